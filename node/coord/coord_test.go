@@ -303,6 +303,7 @@ func TestARequestIsReadBeforeItsMemoryIsUsedAgain(t *testing.T) {
 		first := w.join("", 60000, 60000)
 		w.want("join", first.ErrorCode, int16(0))
 		frame := []byte("subscription")
+		reused := task.NewEvent(w.t.Runtime(), "test.reused")
 		second := task.NewGroup(w.t.Runtime(), "second")
 		second.Go("second", func(t *task.T) {
 			build := joinCommand("", 60000, 60000)
@@ -310,13 +311,16 @@ func TestARequestIsReadBeforeItsMemoryIsUsedAgain(t *testing.T) {
 				join := build(k).(group.Join)
 				join.Req.Protocols[0].Metadata = frame
 				return join
-			}, func() { clear(frame) })
+			}, func() {
+				clear(frame)
+				reused.Set()
+			})
 			w.want("the second", code, int16(0))
 		})
-		w.until("it waits", func() bool { return w.state() == "PreparingRebalance" })
+		w.until("its memory is used again", reused.IsSet)
+		w.want("while it waits", w.state(), "PreparingRebalance")
 		again := w.join(first.MemberID, 60000, 60000)
 		second.Wait(w.t)
-		w.want("used again", frame[0], byte(0))
 		var told []string
 		for _, m := range again.Members {
 			told = append(told, string(m.ProtocolMetadata))
