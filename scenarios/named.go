@@ -24,6 +24,8 @@ var named = []Scenario{
 	{"unfinished-truncation", "invariant I16: a crash while all of a log goes leaves no damage", unfinishedTruncation},
 	{"changed-settings", "SPEC S2, S5: a log that runs takes over what is altered", changedSettings},
 	{"flush-settings", "SPEC S2, S5: what flush.messages, flush.ms and segment.ms promise", flushSettings},
+	{"shared-writes", "SPEC S5: batches that share a write wake who waits for them, and fill indexes one by one", sharedWrites},
+	{"staged-at-the-end", "invariants I12, I17: what waits for a shared write when its epoch ends or its node stops", stagedAtTheEnd},
 	{"returning-directory", "KAFKA-14616: the directory of a deleted topic comes back on a disk that was away", returningDirectory},
 	{"look-up-by-time", "SPEC S4: the first record at or after a time, timestamps going up and down", lookUpByTime},
 	{"prompt-answers", "invariant I30: who waits is woken by what it waits for, not by its deadline", promptAnswers},

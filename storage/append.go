@@ -14,8 +14,12 @@ import (
 // offsets. The error is ErrOffline after a failed write, ErrEpoch, ErrBatchTooLarge, or one
 // of package producer's; in the last three cases nothing was written.
 func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin) (AppendInfo, error) {
+	return l.append(t, leaderEpoch, batches, origin, false)
+}
+
+func (l *Log) append(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
 	l.gate.Enter(t)
-	info, err := l.appendLeader(t, leaderEpoch, batches, origin)
+	info, err := l.appendLeader(t, leaderEpoch, batches, origin, stage)
 	l.gate.Leave(t)
 	if err == nil && !info.Duplicate {
 		err = l.flushIfDue(t, &info)
@@ -23,12 +27,12 @@ func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin
 	return info, err
 }
 
-func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin Origin) (AppendInfo, error) {
+func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
 	if err := l.Err(); err != nil {
 		return AppendInfo{}, err
 	}
 	l.mu.Lock()
-	next, latest, cfg := l.leo.offset, max(l.epochs.Latest(), l.fence), l.cfg
+	next, latest, cfg := l.nextOffset(), max(l.epochs.Latest(), l.fence), l.cfg
 	l.mu.Unlock()
 	if leaderEpoch < latest {
 		return AppendInfo{}, fmt.Errorf("%w: %s: append in epoch %d, log is at %d", ErrEpoch, l.Name(), leaderEpoch, latest)
@@ -70,17 +74,30 @@ func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin 
 	if info.Batches == 0 {
 		return info, fmt.Errorf("storage: %s: append of nothing", l.Name())
 	}
-	if err := l.rollIfDue(t, info.BaseOffset, info.LastOffset, firstMaxTs, int64(len(batches)), &cfg); err != nil {
-		return info, err
-	}
-	if err := l.assignEpoch(t, leaderEpoch, info.BaseOffset); err != nil {
-		return info, err
-	}
-	if err := l.write(t, batches, &cfg); err != nil {
-		return info, err
-	}
 	l.finish(&info, &cfg)
-	return info, nil
+	if stage && info.MustSync && info.Batches == 1 {
+		if staged, err := l.tryStage(t, batches, &cfg); staged || err != nil {
+			return info, err
+		}
+	}
+	return info, l.writeLeader(t, leaderEpoch, batches, &info, firstMaxTs, &cfg)
+}
+
+// writeLeader writes stamped batches behind those that are staged, in a new segment or epoch if
+// one is due. Under the Gate.
+func (l *Log) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info *AppendInfo, firstMaxTs int64, cfg *Config) error {
+	if err := l.writeStaged(t); err != nil {
+		return err
+	}
+	if err := l.rollIfDue(t, info.BaseOffset, info.LastOffset, firstMaxTs, int64(len(batches)), cfg); err != nil {
+		return err
+	}
+	if leaderEpoch != l.LatestEpoch() {
+		if err := l.assignEpoch(t, leaderEpoch, info.BaseOffset); err != nil {
+			return err
+		}
+	}
+	return l.write(t, batches, cfg)
 }
 
 // cutBatch splits the first batch off.
@@ -106,10 +123,13 @@ func (l *Log) duplicate(first *producer.Batch, info AppendInfo) AppendInfo {
 	}
 	info.LogStartOffset = l.start
 	info.MustSync = l.cfg.FlushMessages == 1 && first.LastOffset >= l.synced
+	if l.staged != nil && first.LastOffset >= l.leo.offset {
+		info.MustSync = true // staged before flush.messages changed
+	}
 	return info
 }
 
-// finish fills in what is known once the bytes are in the log.
+// finish fills in what does not depend on the batches.
 func (l *Log) finish(info *AppendInfo, cfg *Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -120,7 +140,7 @@ func (l *Log) finish(info *AppendInfo, cfg *Config) {
 // Fence refuses leaders' appends of epochs below e from now on, having waited for those that
 // are under way: who gives a leadership up does so before it follows the next leader.
 func (l *Log) Fence(t *task.T, e int32) {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	l.mu.Lock()
 	l.fence = max(l.fence, e)
@@ -138,7 +158,7 @@ func (l *Log) AppendFollower(t *task.T, batches []byte) (AppendInfo, error) {
 // first batch of a later epoch: the leader lost its leadership while it read, and where that
 // batch lies in the next leader's log nobody has asked (KAFKA-18723).
 func (l *Log) AppendFetched(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
-	l.gate.Enter(t)
+	l.enter(t)
 	info, err := l.appendFetched(t, leaderEpoch, batches)
 	l.gate.Leave(t)
 	if err == nil && info.Batches > 0 {
@@ -275,8 +295,10 @@ func (l *Log) write(t *task.T, batches []byte, cfg *Config) error {
 		}
 		b.pos = pos
 		s.note(&b, cfg.IndexIntervalBytes)
-		if err := l.applyProducer(t, s, &b.Header, one); err != nil {
-			return err
+		if l.staged == nil { // else these are the staged ones, which the producers know
+			if err := l.applyProducer(t, s, &b.Header, one); err != nil {
+				return err
+			}
 		}
 		l.publish(s, &b)
 		pos += b.size

@@ -50,6 +50,9 @@ type Dir struct {
 	trash     []trash
 	runner    *task.T
 	wakeAt    clock.Instant
+
+	stages      int // made so far
+	spareStages []*stage
 }
 
 // SetRecoveryThreads says how many logs Load recovers at once, where that is known only after

@@ -40,7 +40,7 @@ func (d *Dir) Stray(t *task.T, l *Log) error {
 
 func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.markClosed()
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	d = l.Dir() // it may just have moved
 	to = fmt.Sprintf("%s/%s.%016x%016x%s", d.path, trimmed(l.Name()), d.random(1<<62), d.random(1<<62), suffix)
@@ -123,7 +123,7 @@ func (d *Dir) release(t *task.T) error {
 	var first error
 	for _, l := range d.Logs() {
 		l.markClosed()
-		l.gate.Enter(t)
+		l.enter(t)
 		err := l.closeSegments(t)
 		l.gate.Leave(t)
 		if err != nil && first == nil {
@@ -146,8 +146,11 @@ func (l *Log) errAlone() error {
 
 // closeClean makes everything of the log durable and ends its service.
 func (l *Log) closeClean(t *task.T) error {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
+	if err := l.Err(); err != nil {
+		return err // the producers may know of staged batches that were not written
+	}
 	s := l.active()
 	if err := s.seal(t); err != nil {
 		return l.failed(t, err)

@@ -12,7 +12,8 @@
 // Writers of one log are ordered by its Gate, which is held across their disk calls.
 // Offsets, the high watermark and the segment list are guarded by its Mutex, held for a few
 // statements; readers never take the Gate, so a write that stalls does not stop them. The
-// segment list is copied on write and published.
+// segment list is copied on write and published. With flush.messages=1 small appends share
+// their write as well as their sync: see stage.go.
 //
 // A failed write or sync takes the log and its Dir offline before anything else can be
 // appended or acknowledged; no sync is ever retried.

@@ -29,7 +29,7 @@ var errNotEqual = errors.New("storage: the copy is not the log")
 // log stays where it was. That the old files cannot be removed takes the old directory offline,
 // which concerns the log no more.
 func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, error)) (bool, error) {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return false, err

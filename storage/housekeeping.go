@@ -187,7 +187,7 @@ func (d *Dir) owesNothing(l *Log) {
 }
 
 func (l *Log) writeOwedIndexes(t *task.T) {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	if l.Err() != nil {
 		return

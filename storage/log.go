@@ -15,7 +15,7 @@ import (
 // Log is one partition's batches in order. It is made by its Dir.
 //
 // Offsets, always: LogStartOffset ≤ LastStableOffset ≤ HighWatermark ≤ LogEndOffset, and
-// SyncedEnd ≤ LogEndOffset.
+// SyncedEnd ≤ LogEndOffset ≤ NextOffset.
 type Log struct {
 	env       *Env
 	dir       task.Published[Dir] // changes with an Exchange, under the gate; without an exploration point of its own
@@ -25,9 +25,10 @@ type Log struct {
 	path      string
 	future    bool // a copy that is being made, beside the log itself in another directory
 
-	// gate orders everything that changes files. It is held across disk calls.
+	// gate orders everything that changes files. It is held across disk calls. See enter.
 	gate        task.Gate
-	loadedPoint int64 // the recovery point on disk when the log was loaded, or -1. Gate
+	loadedPoint int64  // the recovery point on disk when the log was loaded, or -1. Gate
+	staged      *stage // nil while nothing is staged. Gate
 
 	// segs is in the order of offsets, the last is active. Copied on write, under mu.
 	segs task.Published[[]*segment]
@@ -37,6 +38,7 @@ type Log struct {
 	start       int64
 	nextStart   int64 // what start is about to be, once that is durable
 	leo         position
+	stagedEnd   int64 // the offset behind what is staged, or 0
 	hw          position
 	lso         position // of the last stable offset, if resolved
 	synced      int64    // everything below is durable
@@ -150,7 +152,7 @@ func (l *Log) LogStartOffset() int64 {
 	return l.start
 }
 
-// LogEndOffset is the offset of the next record to be appended.
+// LogEndOffset is the offset behind the last record in the log's files.
 func (l *Log) LogEndOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -180,8 +182,8 @@ func (l *Log) SyncedEnd() int64 {
 
 // Offsets are the numbers of a log at one instant.
 type Offsets struct {
-	LogStart, LastStable, HighWatermark, SyncedEnd, LogEnd int64
-	LatestEpoch                                            int32
+	LogStart, LastStable, HighWatermark, SyncedEnd, LogEnd, Next int64
+	LatestEpoch                                                  int32
 }
 
 // Offsets reads all numbers at one instant.
@@ -193,7 +195,7 @@ func (l *Log) Offsets() Offsets {
 
 // offsets are the numbers. Under mu.
 func (l *Log) offsets() Offsets {
-	return Offsets{l.start, l.lastStable(), l.hw.offset, l.synced, l.leo.offset, l.epochs.Latest()}
+	return Offsets{l.start, l.lastStable(), l.hw.offset, l.synced, l.leo.offset, l.nextOffset(), l.epochs.Latest()}
 }
 
 // SetHighWatermark moves the high watermark, within [log start, log end], and returns what
@@ -276,7 +278,7 @@ func (l *Log) Epochs() []epoch.Entry {
 // that. A new leader does so before its first append; appends of an earlier epoch that are under
 // way come before it, those that come later are refused.
 func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return -1, err

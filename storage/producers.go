@@ -35,7 +35,7 @@ func (l *Log) checkProducer(h *record.Header, one []byte, base int64, origin Ori
 	return l.producers.Check(&a)
 }
 
-// applyProducer notes a batch that is in the file; h and one bear its offsets. Under the Gate.
+// applyProducer notes a batch that is in the file or staged; h and one bear its offsets. Under the Gate.
 func (l *Log) applyProducer(t *task.T, s *segment, h *record.Header, one []byte) error {
 	l.mu.Lock()
 	done, ok, err := l.producers.Replay(h, one)

@@ -61,7 +61,7 @@ func (l *Log) view(offset int64, bound Bound, f *Fetched) (snapshot, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	f.HighWatermark, f.LogStartOffset, f.LogEndOffset, f.SyncedEnd = l.hw.offset, l.start, l.leo.offset, l.synced
-	f.LastStableOffset = l.lastStable()
+	f.LastStableOffset, f.NextOffset = l.lastStable(), l.nextOffset()
 	if offset < l.start || offset > l.leo.offset {
 		return snapshot{}, fmt.Errorf("%w: %s has [%d, %d], asked for %d", ErrOffsetOutOfRange, logName(l.topic, l.partition), l.start, l.leo.offset, offset)
 	}

@@ -12,7 +12,7 @@ import (
 // demands one. Under the Gate.
 func (l *Log) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *Config) error {
 	s := l.active()
-	have := s.size.Load()
+	have, fill := s.size.Load(), s.fill()
 	switch {
 	case !s.fits(last):
 		if have == 0 {
@@ -21,10 +21,16 @@ func (l *Log) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *Conf
 		return l.roll(t, l.rollBase(first, last))
 	case have == 0:
 		return nil
-	case have > int64(cfg.SegmentBytes)-size, s.full(), l.segmentExpired(s, timestamp, t.UnixMilli(), cfg):
+	case l.outgrown(s, have+size, &fill, timestamp, t.UnixMilli(), cfg):
 		return l.roll(t, l.rollBase(first, last))
 	}
 	return nil
+}
+
+// outgrown reports that a segment takes no batch of the timestamp that would bring it to size
+// bytes, with its indexes so full before it.
+func (l *Log) outgrown(s *segment, size int64, f *fill, timestamp, nowMs int64, cfg *Config) bool {
+	return size > int64(cfg.SegmentBytes) || s.fullAt(f) || l.segmentExpired(s, timestamp, nowMs, cfg)
 }
 
 // rollBase is the new segment's name: the first offset that can be in it, which is the log
@@ -63,7 +69,7 @@ func (l *Log) drawJitter() {
 
 // Roll begins a new segment unless the active one is empty.
 func (l *Log) Roll(t *task.T) error {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return err

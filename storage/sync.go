@@ -9,14 +9,21 @@ import (
 )
 
 // SyncTo waits until everything below offset is durable. Of all who wait, the first syncs,
-// for what all have appended by then; the others park until it is done. An offset above the
-// log end is taken for the log end.
+// for what all have appended by then; the others park until it is done. What is staged is written
+// first; an offset that is above the log end then is taken for the log end.
 func (l *Log) SyncTo(t *task.T, offset int64) error {
+	l.mu.Lock()
+	staged := l.stagedEnd > 0
+	l.mu.Unlock()
+	if staged {
+		l.enter(t)
+		l.gate.Leave(t)
+	}
 	return l.syncUntil(t, func() bool { return l.synced >= min(offset, l.leo.offset) })
 }
 
 // Flush makes everything durable that was appended before.
-func (l *Log) Flush(t *task.T) error { return l.SyncTo(t, l.LogEndOffset()) }
+func (l *Log) Flush(t *task.T) error { return l.SyncTo(t, l.NextOffset()) }
 
 // syncUntil syncs, or waits for those who do, until done, which is called under mu.
 func (l *Log) syncUntil(t *task.T, done func() bool) error {

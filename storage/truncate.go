@@ -18,7 +18,7 @@ import (
 // it returns: a power loss must not bring half of the old tail back behind what is appended
 // next.
 func (l *Log) TruncateTo(t *task.T, offset int64) error {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return err
@@ -267,7 +267,7 @@ func (l *Log) afterTruncation(t *task.T, end int64) error {
 // TruncateFullyAt empties the log and lets it begin again at offset, with no epochs and no
 // producers.
 func (l *Log) TruncateFullyAt(t *task.T, offset int64) error {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return err
@@ -330,7 +330,7 @@ func (l *Log) truncateFully(t *task.T, offset int64) error {
 // DeleteRecords moves the log start up to before, which must not be above the high
 // watermark; -1 means there. It returns the log start, durable.
 func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return -1, err
@@ -354,7 +354,7 @@ func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
 // the log end, and never back. It is durable: the leader will be told of it, and tells its
 // client that nobody has what was deleted.
 func (l *Log) MoveLogStart(t *task.T, to int64) error {
-	l.gate.Enter(t)
+	l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return err

@@ -65,6 +65,8 @@ type Fetched struct {
 	LogEndOffset     int64
 	// SyncedEnd is everything below which is durable.
 	SyncedEnd int64
+	// NextOffset is above LogEndOffset while batches are staged.
+	NextOffset int64
 
 	scratch []byte
 }

@@ -271,7 +271,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchTarget, result *fetchResult, 
 	}
 	result.hw, result.lso, result.logStart = result.data.HighWatermark, result.data.LastStableOffset, result.data.LogStartOffset
 	target.end = end(bound, &result.data)
-	target.hidden = result.data.LogEndOffset > target.end
+	target.hidden = result.data.NextOffset > target.end
 	return 0
 }
 
@@ -320,7 +320,7 @@ func (op *fetchOp) look(target *fetchTarget, result *fetchResult) error {
 	o := target.part.Log().Offsets()
 	result.data.Release()
 	result.data.HighWatermark, result.data.LastStableOffset, result.data.LogStartOffset = o.HighWatermark, o.LastStable, o.LogStart
-	result.data.LogEndOffset, result.data.SyncedEnd = o.LogEnd, o.SyncedEnd
+	result.data.LogEndOffset, result.data.SyncedEnd, result.data.NextOffset = o.LogEnd, o.SyncedEnd, o.Next
 	if target.asked.offset < o.LogStart {
 		return storage.ErrOffsetOutOfRange
 	}

@@ -184,8 +184,12 @@ func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin s
 	return info, epoch, err
 }
 
-func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin storage.Origin) (storage.AppendInfo, error) {
-	info, err := p.log.Append(t, epoch, batches, origin)
+func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin storage.Origin) (info storage.AppendInfo, err error) {
+	if origin == storage.Client {
+		info, err = p.log.Stage(t, epoch, batches)
+	} else {
+		info, err = p.log.Append(t, epoch, batches, origin)
+	}
 	if err != nil {
 		return info, err
 	}
@@ -194,6 +198,7 @@ func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin stor
 	}
 	if info.MustSync {
 		p.syncSoon(t, info.LastOffset+1)
+		return info, nil // nothing of it counts before the sync, whose task tells everybody
 	}
 	if !p.advance() {
 		// Somebody else's append may have moved the high watermark past ours already, before our
@@ -295,7 +300,7 @@ func (p *Partition) sync(t *task.T) {
 	for {
 		p.mu.Lock()
 		// What a truncation took since it was wanted is nobody's any more.
-		p.wantSync = min(p.wantSync, p.log.LogEndOffset())
+		p.wantSync = min(p.wantSync, p.log.NextOffset())
 		want, served := p.wantSync, p.askers
 		p.askers = 0
 		if want <= p.log.SyncedEnd() || p.gone {
