@@ -1,6 +1,8 @@
 package node_test
 
 import (
+	"fmt"
+	"runtime"
 	"testing"
 	"time"
 
@@ -95,4 +97,64 @@ func TestALargeFrameThatTricklesInHoldsNoMoreThanItself(t *testing.T) {
 	if p := w.produced(9, 1, "x", [16]byte{}, 0, batch(t, nil, value("small"))); p.ErrorCode != 0 {
 		t.Errorf("produce: code %d", p.ErrorCode)
 	}
+}
+
+// A request of a hundred bytes can have an answer of many megabytes. However many clients leave
+// theirs unread, the node holds 256 MiB of them, and who reads gets the whole answer.
+func TestLargeAnswersThatNobodyReadsAreBoundedInSum(t *testing.T) {
+	const clients, groups, each = 50, 16, 900 << 10
+	r := start(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1"}, nil)
+	defer r.stop()
+	c := r.client()
+	defer c.Close()
+	describe := kmsg.NewPtrDescribeGroupsRequest()
+	for i := range groups {
+		describe.Groups = append(describe.Groups, fmt.Sprint("g", i))
+		groupOfOne(t, c, describe.Groups[i], make([]byte, each))
+	}
+	before := liveHeap()
+	for range clients {
+		w := r.raw()
+		w.send(w.frame(describe))
+		if _, err := w.c.Read(make([]byte, 1)); err != nil { // the answer is there
+			t.Fatal(err)
+		}
+	}
+	held := liveHeap() - before
+	t.Logf("%d unread answers of %d MB: %d MB", clients, groups*each>>20, held>>20)
+	if held > 320<<20 { // and what connections that were just closed have not let go of yet
+		t.Error("that is more than the bound")
+	}
+	w := r.raw()
+	w.send(w.frame(describe))
+	if answer, err := w.receive(); err != nil || len(answer) < groups*each {
+		t.Errorf("who reads gets %d bytes: %v", len(answer), err)
+	}
+}
+
+// groupOfOne makes a stable group whose member has the assignment.
+func groupOfOne(t *testing.T, c *kgo.Client, group string, assignment []byte) {
+	t.Helper()
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Group, join.InstanceID, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = group, &group, 600_000, 60_000
+	join.ProtocolType, join.Protocols = "any", []kmsg.JoinGroupRequestProtocol{{Name: "p"}}
+	joined, err := join.RequestWith(timeout(t), c)
+	if err != nil || joined.ErrorCode != 0 {
+		t.Fatalf("join: %+v, %v", joined, err)
+	}
+	sync := kmsg.NewPtrSyncGroupRequest()
+	sync.Group, sync.MemberID, sync.Generation = group, joined.MemberID, joined.Generation
+	sync.ProtocolType, sync.Protocol = joined.ProtocolType, joined.Protocol
+	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: assignment}}
+	if synced, err := sync.RequestWith(timeout(t), c); err != nil || synced.ErrorCode != 0 {
+		t.Fatalf("sync: %+v, %v", synced, err)
+	}
+}
+
+// liveHeap is the bytes of the heap without garbage.
+func liveHeap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
 }

@@ -15,7 +15,8 @@ const (
 )
 
 // Budget is the memory that frames of all connections share. Who finds it used up waits in
-// turn, so that a large frame is not passed over for ever by small ones.
+// turn, so that a large frame is not passed over for ever by small ones. Their answers have a
+// bound of their own in it: see unread.
 type Budget struct {
 	mu      task.Mutex
 	limit   int64
@@ -25,6 +26,8 @@ type Budget struct {
 	kept    int64
 	retain  int64
 	waitedN int64
+
+	unread unread
 }
 
 type claim struct {
@@ -38,6 +41,8 @@ type claim struct {
 func NewBudget(rt task.Runtime, limit int64) *Budget {
 	b := &Budget{limit: limit, retain: min(limit, retainMax)}
 	b.mu.Init(rt, "conn.Budget")
+	b.unread.limit = unreadMax
+	b.unread.mu.Init(rt, "conn.unread")
 	return b
 }
 

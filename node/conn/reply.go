@@ -17,7 +17,7 @@ const (
 )
 
 // Reply takes the answer to one request. Exactly one of Send, None and Close is called,
-// once, by any task; none of them waits or touches the network, for the connection's own
+// once, by any task; none of them waits or writes to the network, for the connection's own
 // tasks write. An answer to a connection that is gone is dropped, and its file ranges are
 // released.
 type Reply struct {
@@ -29,6 +29,7 @@ type Reply struct {
 	head  [9]byte
 	frame frame // where the body lies
 	cost  int64 // bytes counted against PipelineBytes
+	large bool  // it counts among the unread answers
 
 	// Under the connection's mu. A reply leaves when it is given and Serve has returned.
 	state  int
@@ -47,9 +48,10 @@ func (r *Reply) Parts() []net.Part { return r.parts[:0] }
 // Send answers with parts, which is what comes after the response header. The bytes in
 // them must not change any more.
 func (r *Reply) Send(parts []net.Part) {
-	n := 1
+	n, held := 1, 0
 	for _, p := range parts {
 		n += partLen(p)
+		held += len(p.Bytes)
 	}
 	if n+4 > math.MaxInt32 {
 		releaseParts(parts)
@@ -57,6 +59,9 @@ func (r *Reply) Send(parts []net.Part) {
 		return
 	}
 	r.parts = parts
+	if r.large = held > bufferKept; r.large {
+		r.req.Conn.s.cfg.Budget.unread.add(r, max(held, cap(r.buf)))
+	}
 	r.give(replySend)
 }
 

@@ -106,6 +106,10 @@ func (c *Conn) retire(r *Reply) {
 	releaseParts(r.parts)
 	c.releaseFrame(&r.frame)
 	r.req.Body = nil
+	if r.large {
+		r.large = false
+		c.s.cfg.Budget.unread.remove(r)
+	}
 	if cap(r.buf) > bufferKept {
 		r.buf = nil
 	}
