@@ -93,6 +93,10 @@ func (l Listener) String() string { return l.Name + "://" + l.Addr() }
 // Parse resolves properties. It returns the names it does not know, sorted, which are worth
 // a warning, and an error that names the first bad value.
 func Parse(props map[string]string) (c *Config, unknown []string, err error) {
+	// Other unknown names cost a feature when they are ignored; this one would let everybody in.
+	if name := strings.TrimSpace(props["authorizer.class.name"]); name != "" {
+		return nil, nil, fmt.Errorf("authorizer.class.name is %s, but ACLs are not served: remove the setting if anybody who can connect may do anything", name)
+	}
 	static := make(map[string]string, len(props))
 	for _, k := range sortedKeys(props) {
 		if brokerByName[k] == nil {
