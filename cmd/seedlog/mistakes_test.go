@@ -8,6 +8,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // mistake runs the program, which must end by itself with the code and one line on stderr
@@ -147,6 +150,7 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 	mistake(t, 1, start("--set", "log.segment.bytes=12"), "log.segment.bytes", "at least")
 	mistake(t, 1, start("--set", "listeners=nonsense"), "listeners", "nonsense")
 	mistake(t, 1, start("--set", "listeners=SSL://127.0.0.1:0"), "SSL", "PLAINTEXT")
+	mistake(t, 1, start("--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"), "ACLs", "remove")
 	mistake(t, 2, start("--set", "num.partitions"), "name=value")
 	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:99999999", "--data-dir", dir}, "99999999")
 	mistake(t, 1, []string{"start", "--config", filepath.Join(dir, "nothing.properties")}, "nothing.properties")
@@ -172,6 +176,29 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 	log, err := os.ReadFile(b.log.Name())
 	if err != nil || !strings.Contains(string(log), "zookeeper.connect") {
 		t.Errorf("no warning of an unknown setting: %v\n%s", err, log)
+	}
+}
+
+// Kafka's default of three copies leaves the groups of a lone node without a coordinator.
+func TestTooFewBrokersForGroupsIsOneLine(t *testing.T) {
+	b, _ := runningBroker(t, "offsets.topic.replication.factor=3")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	find := kmsg.NewPtrFindCoordinatorRequest()
+	find.CoordinatorKeys = []string{"billing"}
+	for range 3 {
+		if _, err := cl.SeedBrokers()[0].Request(t.Context(), find); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := b.stop(); err != nil {
+		t.Fatal(err)
+	}
+	if log, err := os.ReadFile(b.log.Name()); err != nil || strings.Count(string(log), "lower offsets.topic.replication.factor") != 1 {
+		t.Errorf("want one line that says what to do: %v\n%s", err, log)
 	}
 }
 

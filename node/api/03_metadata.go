@@ -105,28 +105,6 @@ func (s *Service) autoCreate(t *task.T, req *kmsg.MetadataRequest) {
 	s.CreateMissing(t, missing)
 }
 
-// CreateMissing creates topics with the settings that automatic creation gives them, and
-// waits a little until they can be used. Whether it worked is seen in the image.
-func (s *Service) CreateMissing(t *task.T, names []string) {
-	if len(names) == 0 {
-		return
-	}
-	cfg := s.Config()
-	create := kmsg.NewPtrCreateTopicsRequest()
-	create.Version = 7
-	create.TimeoutMillis = autoCreateMaxMs
-	for _, name := range names {
-		topic := kmsg.NewCreateTopicsRequestTopic()
-		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
-		if name == coord.Topic {
-			topic.NumPartitions, topic.ReplicationFactor = cfg.OffsetsTopicPartitions, cfg.OffsetsTopicReplication
-			topic.Configs = offsetsTopicConfig(cfg)
-		}
-		create.Topics = append(create.Topics, topic)
-	}
-	_, _ = s.propose(t, nil, create, autoCreateMaxMs)
-}
-
 func (s *Service) oneTopic(image *meta.Image, asked *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.TopicID = asked.Topic, asked.TopicID

@@ -40,6 +40,7 @@ type Service struct {
 	produces    free[produceOp]
 	fetches     free[fetchOp]
 	codecs      codecs
+	tooFewAgain task.Int64 // a clock.Instant: see tooFewBrokers
 }
 
 // New returns the service of the listeners of one role, which is one of the constants.

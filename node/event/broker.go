@@ -16,6 +16,17 @@ func (e RequestMalformed) Fields(f *Fields) {
 	f.Err(e.Err)
 }
 
+// TooFewBrokers: a topic that a client needs was not created, for Setting asks for more replicas
+// than there are brokers.
+type TooFewBrokers struct{ Topic, Setting string }
+
+func (TooFewBrokers) Name() string { return "too-few-brokers" }
+func (TooFewBrokers) Level() Level { return Warn }
+func (e TooFewBrokers) Fields(f *Fields) {
+	f.Str("topic", e.Topic)
+	f.Str("remedy", "the topic cannot be created: start more brokers, or lower "+e.Setting)
+}
+
 // CheckpointFailed: a periodic checkpoint could not be written.
 type CheckpointFailed struct {
 	Dir, What string

@@ -1,0 +1,60 @@
+package api
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/node/event"
+)
+
+// CreateMissing creates topics with the settings that automatic creation gives them, and
+// waits a little until they can be used. Whether it worked is seen in the image.
+func (s *Service) CreateMissing(t *task.T, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	cfg := s.Config()
+	create := kmsg.NewPtrCreateTopicsRequest()
+	create.Version = 7
+	create.TimeoutMillis = autoCreateMaxMs
+	for _, name := range names {
+		topic := kmsg.NewCreateTopicsRequestTopic()
+		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, -1, -1
+		if name == coord.Topic {
+			topic.NumPartitions, topic.ReplicationFactor = cfg.OffsetsTopicPartitions, cfg.OffsetsTopicReplication
+			topic.Configs = offsetsTopicConfig(cfg)
+		}
+		create.Topics = append(create.Topics, topic)
+	}
+	resp, err := s.propose(t, nil, create, autoCreateMaxMs)
+	if err != nil {
+		return
+	}
+	for _, topic := range resp.(*kmsg.CreateTopicsResponse).Topics {
+		if topic.ErrorCode == kerr.InvalidReplicationFactor.Code {
+			s.tooFewBrokers(t.Now(), topic.Topic)
+		}
+	}
+}
+
+// tooFewEvery is how often the operator is told of too few brokers: clients ask many times a second.
+const tooFewEvery = time.Minute
+
+// tooFewBrokers tells the operator what clients are not told: they hear that the topic, or their
+// coordinator, is not there yet, and wait for ever.
+func (s *Service) tooFewBrokers(now clock.Instant, topic string) {
+	if now < clock.Instant(s.tooFewAgain.Load()) {
+		return
+	}
+	s.tooFewAgain.Store(int64(now.Add(tooFewEvery)))
+	setting := "default.replication.factor"
+	if topic == coord.Topic {
+		setting = "offsets.topic.replication.factor"
+	}
+	s.Events.Emit(event.TooFewBrokers{Topic: topic, Setting: setting})
+}
