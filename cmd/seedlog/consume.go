@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -171,16 +173,16 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	err = f.read(ctx, cl, ends, out, c.OutOrStdout())
+	err = f.read(ctx, cl, topic, ends, out, c.OutOrStdout())
 	return errors.Join(err, f.commit(cl))
 }
 
 // read prints until the end, or enough.
-func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, ends logEnds, layout func([]byte, *kgo.Record) []byte, out io.Writer) error {
+func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, topic string, ends logEnds, layout func([]byte, *kgo.Record) []byte, out io.Writer) error {
 	w := bufio.NewWriter(out)
 	var buf []byte
 	for n := int64(0); !(f.exitAtEnd && ends.reached()); {
-		fetches := cl.PollFetches(ctx)
+		fetches := f.poll(ctx, cl, topic, ends)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -206,6 +208,28 @@ func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, ends logEnds, l
 			return nil
 		}
 	}
+	return nil
+}
+
+// othersEvery is how often a member that gets no records looks how far the others are.
+const othersEvery = time.Second
+
+// poll waits for records. A member of a group gets none of the partitions that others own: those
+// are at their end when the group has committed it.
+func (f *consumeFlags) poll(ctx context.Context, cl *kgo.Client, topic string, ends logEnds) kgo.Fetches {
+	if f.group == "" || !f.exitAtEnd {
+		return cl.PollFetches(ctx)
+	}
+	soon, cancel := context.WithTimeout(ctx, othersEvery)
+	defer cancel()
+	if fetches := cl.PollFetches(soon); !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
+		return fetches
+	}
+	committed, _ := kadm.NewClient(cl).FetchOffsets(ctx, f.group) // if it fails, the next look asks again
+	maps.DeleteFunc(ends, func(partition int32, end int64) bool {
+		at, ok := committed.Lookup(topic, partition)
+		return ok && at.At >= end
+	})
 	return nil
 }
 
@@ -263,7 +287,7 @@ func (f *consumeFlags) ends(ctx context.Context, cl *kgo.Client, topic string) (
 	}
 	out := make(logEnds)
 	end.Each(func(o kadm.ListedOffset) {
-		if len(f.partitions) > 0 && !contains(f.partitions, o.Partition) {
+		if len(f.partitions) > 0 && !slices.Contains(f.partitions, o.Partition) {
 			return
 		}
 		s, _ := start.Lookup(topic, o.Partition)
@@ -306,12 +330,3 @@ func (e logEnds) past(r *kgo.Record) bool {
 }
 
 func (e logEnds) reached() bool { return len(e) == 0 }
-
-func contains(list []int32, v int32) bool {
-	for _, e := range list {
-		if e == v {
-			return true
-		}
-	}
-	return false
-}

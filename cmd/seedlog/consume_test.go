@@ -1,11 +1,15 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // numbers are those from one to another, one a line.
@@ -84,4 +88,27 @@ func TestConsumeBeginsAndEndsWhereItIsTold(t *testing.T) {
 	consume("", "-g", "g", "-o", "start", "-e")
 	run(numbers(11, 12), "produce", "t", "-q")
 	consume(numbers(11, 12), "-g", "g", "-o", "start", "-e")
+}
+
+// The only partition is another member's, who commits its end once the command has joined.
+func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
+	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
+	if _, errs, code := ran(t, numbers(1, 10), "produce", "t", "-q", "-b", b.addr); code != 0 {
+		t.Fatal(errs)
+	}
+	other, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"),
+		kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond),
+		kgo.OnPartitionsAssigned(func(ctx context.Context, cl *kgo.Client, _ map[string][]int32) {
+			_ = cl.CommitUncommittedOffsets(ctx) // or the command does not end
+		}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	for n := 0; n < 10; {
+		n += other.PollFetches(t.Context()).NumRecords()
+	}
+	if out, errs, code := ran(t, "", "consume", "t", "-g", "g", "-o", "start", "-e", "-b", b.addr); code != 0 || out != "" {
+		t.Errorf("exit code %d: %s%s", code, out, errs)
+	}
 }
