@@ -93,7 +93,7 @@ func (f *clusterBenchFlags) run(c *cobra.Command) error {
 		name string
 		run  func() error
 	}{{"throughput", r.throughput}, {"latency", r.latency}, {"follower", r.follower}} {
-		if !containsText(f.only, step.name) {
+		if !slices.Contains(f.only, step.name) {
 			continue
 		}
 		if err := step.run(); err != nil {

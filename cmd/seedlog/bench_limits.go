@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -79,7 +80,7 @@ func (f *limitsFlags) run(c *cobra.Command) error {
 		name string
 		run  func() error
 	}{{"produce", r.produce}, {"fetch", r.fetch}, {"sync", r.sync}, {"allocs", r.allocs}, {"start", r.start}} {
-		if !containsText(f.only, step.name) {
+		if !slices.Contains(f.only, step.name) {
 			continue
 		}
 		if err := step.run(); err != nil {
@@ -88,15 +89,6 @@ func (f *limitsFlags) run(c *cobra.Command) error {
 	}
 	r.print(c.OutOrStdout())
 	return nil
-}
-
-func containsText(list []string, v string) bool {
-	for _, e := range list {
-		if e == v {
-			return true
-		}
-	}
-	return false
 }
 
 // inFlight is how many requests are on the way at a time.

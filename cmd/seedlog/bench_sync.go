@@ -31,8 +31,39 @@ func (r *limitsRun) sync() error {
 				}
 			}
 		}
-		return nil
+		return r.compareServed()
 	})
+}
+
+// syncRequests is how many requests of a size a round has.
+func (r *limitsRun) syncRequests(size int) int {
+	return int(max(min(r.bytes/int64(size), 4096), 2*limits.WritesPerSync))
+}
+
+// compareServed tells how much of the raw loop, which has no network, is left once each record
+// takes a round trip of its own.
+func (r *limitsRun) compareServed() error {
+	batch, _, err := benchBatch(1, r.recordSize)
+	if err != nil {
+		return err
+	}
+	loop := r.loop(r.dir, len(batch), r.syncRequests(len(batch)))
+	var ratio series
+	for round := range r.rounds {
+		r.progress("served", len(batch), round)
+		raw, err := limits.Sync(r.ctx, loop)
+		if err != nil {
+			return err
+		}
+		served, err := limits.Served(r.ctx, loop)
+		if err != nil {
+			return err
+		}
+		ratio = append(ratio, served.Median()/raw.Median())
+	}
+	r.more = append(r.more, fmt.Sprintf("a server that only reads, writes, syncs and replies, 1 each, requests of %d bytes: %s of the raw loop",
+		len(batch), spread(ratio, 2)))
+	return nil
 }
 
 // compareSync has each producer of the group keep so many requests of a size in flight.
@@ -42,7 +73,7 @@ func (r *limitsRun) compareSync(b *benchBroker, c *benchConn, group *syncGroup, 
 		return err
 	}
 	row := limitsRow{name: fmt.Sprintf("flush.messages=1, %d each", each), request: len(batch), target: 0.6}
-	n := int(max(min(r.bytes/int64(len(batch)), 4096), 2*limits.WritesPerSync))
+	n := r.syncRequests(len(batch))
 	for round := range r.rounds {
 		r.progress("sync", len(batch), round)
 		raw, err := limits.Sync(r.ctx, r.loop(r.dir, len(batch), n))

@@ -65,7 +65,7 @@ func TestBenchLimitsMeasuresEverything(t *testing.T) {
 		"| produce | 1048473 |", "| produce | 15556 |", "| produce | 1094 |", "| fetch | 1048473 |",
 		"| flush.messages=1, 5 each | 1048473 |", "| flush.messages=1, 5 each | 15556 |", "| flush.messages=1, 5 each | 1094 |",
 		"| flush.messages=1, 1 each | 1048473 |", "| flush.messages=1, 1 each | 15556 |", "| flush.messages=1, 1 each | 1094 |",
-		"per produce", "per fetch", "exec to first acknowledged produce", "resident memory",
+		"a server that only reads", "per produce", "per fetch", "exec to first acknowledged produce", "resident memory",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())

@@ -1,11 +1,12 @@
 //go:build linux
 
-// Package limits measures what this machine can do without a broker: three raw loops with
+// Package limits measures what this machine can do without a broker: raw loops with
 // which the broker's own paths are compared in the same run (see docs/performance.md).
 //
 //	Produce   client -> TCP -> read, CRC-32C, pwrite at the end of a file -> small reply
 //	Fetch     client -> small request -> page cache, sendfile -> TCP -> client
 //	Sync      64 positional writes, one fdatasync
+//	Served    64 clients -> TCP -> one write, one fdatasync -> small replies
 //
 // It shares no code with the broker. Each round uses a file of its own, which it removes.
 package limits

@@ -4,6 +4,7 @@ package limits
 
 import (
 	"context"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -15,7 +16,7 @@ func small(dir string) Config {
 
 func TestEveryLoopMeasures(t *testing.T) {
 	for name, loop := range map[string]func(context.Context, Config) (Result, error){
-		"produce": Produce, "fetch": Fetch, "sync": Sync,
+		"produce": Produce, "fetch": Fetch, "sync": Sync, "served": Served,
 	} {
 		for _, frame := range []int{1, 1024, 70_001} {
 			dir := t.TempDir()
@@ -38,6 +39,30 @@ func TestEveryLoopMeasures(t *testing.T) {
 				t.Errorf("%s leaves %v behind", name, left)
 			}
 		}
+	}
+}
+
+func TestServedStoresEachFrameAndEndsWithItsFile(t *testing.T) {
+	c := small(t.TempDir())
+	clients, servers, err := connectMany(WritesPerSync)
+	defer clients.close()
+	defer servers.close()
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := os.CreateTemp(c.Dir, "x")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const frames = 200
+	if err := errors.Join(c.served(clients, servers, f, frames), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if b, err := os.ReadFile(f.Name()); err != nil || string(b) != strings.Repeat(string(c.pattern()), frames) {
+		t.Errorf("%d bytes, %v", len(b), err)
+	}
+	if err := c.served(clients, servers, f, frames); !errors.Is(err, os.ErrClosed) {
+		t.Errorf("into a closed file: %v", err)
 	}
 }
 

@@ -1,0 +1,157 @@
+//go:build linux
+
+package limits
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// Served measures group commit behind WritesPerSync connections with one frame in flight each.
+// Its server only reads what has come, writes it with one call, syncs and replies, on one thread:
+// against Sync it tells what the sockets and their client cost on this machine, without a broker.
+func Served(ctx context.Context, c Config) (Result, error) {
+	clients, servers, err := connectMany(WritesPerSync)
+	defer clients.close()
+	defer servers.close()
+	if err != nil {
+		return Result{}, err
+	}
+	return c.measure(ctx, "served", func(f *os.File, frames int) error { return c.served(clients, servers, f, frames) })
+}
+
+func (c Config) served(clients, servers *sockets, f *os.File, frames int) error {
+	asked := make(chan error)
+	go func() { asked <- clients.hangUpOn(c.askAll(clients, frames)) }()
+	return errors.Join(servers.hangUpOn(c.commitAll(servers, f, frames)), <-asked)
+}
+
+// askAll sends a frame on each connection, and the next one when its reply has come.
+func (c Config) askAll(s *sockets, frames int) (err error) {
+	frame, reply := c.pattern(), make([]byte, replyBytes)
+	sent := 0
+	ask := func(conn *os.File) {
+		if err == nil && sent < frames {
+			sent++
+			_, err = conn.Write(frame)
+		}
+	}
+	for _, conn := range s.conns {
+		ask(conn)
+	}
+	var ready []*os.File
+	for answered := 0; err == nil && answered < frames; answered += len(ready) {
+		ready, err = s.readable(ready[:0])
+		for i := 0; err == nil && i < len(ready); i++ {
+			_, err = io.ReadFull(ready[i], reply)
+			ask(ready[i])
+		}
+	}
+	return err
+}
+
+// commitAll answers each frame when it is synced.
+func (c Config) commitAll(s *sockets, f *os.File, frames int) (err error) {
+	group, reply := make([]byte, len(s.conns)*c.Frame), make([]byte, replyBytes)
+	var ready []*os.File
+	for done := 0; done < frames; done += len(ready) {
+		if ready, err = s.readable(ready[:0]); err != nil {
+			return err
+		}
+		for i, conn := range ready {
+			if _, err := io.ReadFull(conn, group[i*c.Frame:][:c.Frame]); err != nil {
+				return err
+			}
+		}
+		if _, err := f.WriteAt(group[:len(ready)*c.Frame], int64(done)*int64(c.Frame)); err != nil {
+			return err
+		}
+		if err := unix.Fdatasync(int(f.Fd())); err != nil {
+			return err
+		}
+		for _, conn := range ready {
+			if _, err := conn.Write(reply); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// sockets are one end of many connections. They block, and the runtime's poller does not know
+// them: it would wake a thread for each frame.
+type sockets struct {
+	poll  int
+	conns []*os.File
+}
+
+// connectMany makes n connections. Both ends are to be closed, after an error too.
+func connectMany(n int) (clients, servers *sockets, err error) {
+	clients, servers = new(sockets), new(sockets)
+	err = errors.Join(clients.open(), servers.open())
+	for i := 0; err == nil && i < n; i++ {
+		var client, server *net.TCPConn
+		if client, server, err = connect(); err == nil {
+			err = errors.Join(clients.adopt(client), servers.adopt(server))
+		}
+	}
+	return clients, servers, err
+}
+
+func (s *sockets) open() (err error) {
+	s.poll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	return err
+}
+
+// adopt takes a socket from the runtime.
+func (s *sockets) adopt(c *net.TCPConn) error {
+	defer c.Close()
+	f, err := c.File()
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	fd, err := unix.FcntlInt(f.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(len(s.conns))}
+	err = errors.Join(unix.SetNonblock(fd, false), unix.EpollCtl(s.poll, unix.EPOLL_CTL_ADD, fd, &event))
+	s.conns = append(s.conns, os.NewFile(uintptr(fd), "socket"))
+	return err
+}
+
+// readable waits for connections that have something to read, and appends them.
+func (s *sockets) readable(to []*os.File) ([]*os.File, error) {
+	var events [WritesPerSync]unix.EpollEvent
+	for {
+		n, err := unix.EpollWait(s.poll, events[:], -1)
+		if err == unix.EINTR {
+			continue
+		}
+		for _, e := range events[:max(n, 0)] {
+			to = append(to, s.conns[e.Fd])
+		}
+		return to, err
+	}
+}
+
+// hangUpOn closes the connections if err is not nil, so that the other end stops waiting.
+func (s *sockets) hangUpOn(err error) error {
+	if err != nil {
+		for _, conn := range s.conns {
+			conn.Close()
+		}
+	}
+	return err
+}
+
+func (s *sockets) close() {
+	_ = s.hangUpOn(io.EOF)
+	unix.Close(s.poll)
+}
