@@ -11,6 +11,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/controller"
 	"seedlog/node/meta"
 )
 
@@ -177,10 +178,9 @@ var errGone = errors.New("registration is gone")
 // register registers the broker. It goes on until that works or the controller refuses for
 // good. That no controller can be found is not for good: the others may still start.
 func (b *broker) register(t *task.T) error {
-	req := b.registration()
 	patience := t.Now().Add(time.Duration(b.l.cfg.InitialRegistrationTimeoutMs) * time.Millisecond)
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
-		err := b.tryRegister(t, req)
+		err := b.tryRegister(t, b.previousEpoch())
 		switch {
 		case err == nil:
 			return nil
@@ -194,13 +194,19 @@ func (b *broker) register(t *task.T) error {
 	}
 }
 
-// tryRegister registers once.
-func (b *broker) tryRegister(t *task.T, req *kmsg.BrokerRegistrationRequest) error {
+// tryRegister registers once, in place of the registration of an epoch, or of the one that the
+// controller names instead.
+func (b *broker) tryRegister(t *task.T, predecessor int64) error {
+	req := b.registration()
+	controller.SetPredecessor(req, predecessor)
 	resp, _, err := b.l.routes.lifecycle.Propose(t, req, t.Now().Add(b.patience()))
 	if err != nil {
 		return err
 	}
 	r := resp.(*kmsg.BrokerRegistrationResponse)
+	if r.ErrorCode == kerr.DuplicateBrokerRegistration.Code && r.BrokerEpoch >= 0 && r.BrokerEpoch != predecessor {
+		return b.tryRegister(t, r.BrokerEpoch)
+	}
 	if err := kerr.ErrorForCode(r.ErrorCode); kerr.IsRetriable(err) {
 		return err
 	} else if err != nil {

@@ -131,6 +131,7 @@ var named = []Scenario{
 	{"absent-directory", "SPEC S11, invariant I4: no log begins anew while its directory may come back", absentDirectory},
 	{"waiting-reassignment", "invariant I33: nobody who has everything goes while fewer than min.insync.replicas stay", waitingReassignment},
 	{"uncommitted-offset", "invariant I27: a coordinator that took over tells nothing that is not committed", uncommittedOffset},
+	{"late-registration", "KIP-966: the registration of a dead process does not cost a later one its place among the eligible", lateRegistration},
 	{"registrations", "KIP-631: who may be which broker, and for how long", registrations},
 	{"killed-stopping", "KIP-631: who is killed over its controlled shutdown registers at once", killedStopping},
 	{"refused-proposals", "KIP-497, KIP-841, KIP-903: what the controller takes from nobody about an ISR", refusedProposals},

@@ -57,6 +57,35 @@ func registrations(r *Run) {
 	})
 }
 
+// lateRegistration: the registration of a process that is long dead arrives while a later life of its
+// broker has no session. That one has lost nothing, and must stay eligible: it is the copy that
+// survives the power loss of the others.
+func lateRegistration(r *Run) {
+	tellCluster(r, six(1), func(s *tale) {
+		topic := s.replicated("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})
+		s.kill(4)
+		active := s.cluster.controller()
+		if !s.must(active != nil, "scenario", "there is no controller") || !s.node(4).boot() {
+			return
+		}
+		s.wait(500 * time.Millisecond) // it asks again and again, for its last life still has a session
+		s.World.Net.StallAll(s.node(4).Name, active.Name)
+		s.wait(1500 * time.Millisecond) // and gives that connection up
+		s.kill(4)
+		s.start(4)
+		s.isr(topic, 3)
+		s.wait(time.Second)
+		s.produce(5, topic, -1, 10, nil)
+		s.stopNode(4)
+		s.together()
+		s.wait(time.Second)
+		s.power(5, 6)
+		s.start(5, 6)
+		s.start(4)
+		s.equal(topic, 10)
+	})
+}
+
 // unregister has the controller forget a broker.
 func (s *tale) unregister(id int32) {
 	s.control("unregister", func(ask func(kmsg.Request) kmsg.Response) {

@@ -112,6 +112,10 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 		return Decision{Response: resp}
 	}
 	old := s.image.Broker(r.BrokerID)
+	if old != nil && old.IncarnationID != r.IncarnationID && !succeeds(r, old) {
+		resp.ErrorCode, resp.BrokerEpoch = kerr.DuplicateBrokerRegistration.Code, old.Epoch
+		return Decision{Response: resp}
+	}
 	record := &meta.RegisterBrokerRecord{BrokerID: r.BrokerID, IncarnationID: r.IncarnationID, Rack: r.Rack, LogDirs: slices.Clone(r.LogDirs), Fenced: true}
 	for _, l := range r.Listeners {
 		record.Endpoints = append(record.Endpoints, meta.Endpoint{Name: l.Name, Host: l.Host, Port: l.Port, SecurityProtocol: l.SecurityProtocol})
