@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/sim/simdisk"
 )
 
 // prefer has the first replica of every partition elected.
@@ -54,6 +55,53 @@ func twoFailovers(r *Run) {
 		s.equalOn(topic, 18, 5, 6)
 		s.start(4)
 		s.equal(topic, 18)
+	})
+}
+
+// demotedWhileWriting: a leader's write lasts longer than its leadership. It follows the next leader
+// only from where its log ends after that.
+func demotedWhileWriting(r *Run) {
+	tellCluster(r, six(1), func(s *tale) {
+		topic := s.replicated("demoted", []int32{4, 5, 6})
+		s.produce(4, topic, -1, 10, nil)
+		s.node(4).Disk.HoldFor(simdisk.OpWrite, 10*time.Second, isSegmentOf(topic))
+		s.ask(4, topic)
+		s.ask(4, topic) // waits for the Gate
+		s.apart(4, 1, 2, 3)
+		s.node(4).Disk.CalmDown()
+		s.led(topic, 5)
+		s.together()
+		s.wait(12 * time.Second)
+		s.produce(5, topic, -1, 5, nil)
+		s.equal(topic, 15)
+	})
+}
+
+// readAfterACut: batches of another size take the offsets of those that were cut, and are found
+// where they lie.
+func readAfterACut(r *Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	tellCluster(r, six(1), func(s *tale) {
+		topic := s.replicated("cut", []int32{4, 5, 6})
+		s.produce(4, topic, -1, 2, nil)
+		s.apart(4, 5, 6)
+		s.produce(4, topic, 1, 12, nil)
+		s.apart(4, 1, 2, 3)
+		s.led(topic, 5)
+		s.produce(5, topic, -1, 1, nil)
+		s.at(5, "produce", func(t *task.T, p *client.Plain) {
+			_, err := p.Produce(t, topic, 0, 9, -1, batch(t.UnixMilli(), nobody, 3, 200, 0))
+			s.ok(err, "produce")
+		})
+		s.together()
+		s.equal(topic, 6)
+		s.prefer()
+		s.led(topic, 4)
+		s.wait(2 * time.Second)
+		s.at(4, "fetch", func(t *task.T, p *client.Plain) {
+			got, err := p.Fetch(t, topic, 0, 11, 4, -1)
+			s.must(err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3, "I29", "a fetch at 4 does not begin with the batch at 3: %v", err)
+		})
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"seedlog/checker/store"
 	"seedlog/clock/task"
@@ -54,6 +55,39 @@ func burst(t *task.T, p *client.Plain, topic *client.Topic, n int, end int64) er
 		next = got.Batches[len(got.Batches)-1].Last + 1
 	}
 	return nil
+}
+
+// duringASync: a batch comes while a sync runs, small enough to be staged or so large that it is
+// written at once. That sync does not cover it: the power fails the moment it is acknowledged.
+func duringASync(r *Run) {
+	rng := r.Rand("during")
+	tell(r, func(s *story) {
+		topic := s.topic("t", 1, [2]string{"flush.messages", "1"})
+		for round := int64(1); round <= 12 && !s.failed; round++ {
+			size, acks := []int{50, 40_000, 40_000}[rng.IntN(3)], []int16{-1, -1, 1}[rng.IntN(3)]
+			s.Broker.Disk.HoldFor(simdisk.OpSync, 400*time.Millisecond, isSegmentOf(topic))
+			s.client("produce during a sync", func(t *task.T, p *client.Plain) {
+				first := client.ProduceRequest(topic, 0, 9, 0, batch(t.UnixMilli(), nobody, 1, 50, 0))
+				s.ok(p.Conn.Send(t, first, t.Now().Add(time.Second)), "produce")
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+				a, err := p.Produce(t, topic, 0, 9, acks, batch(t.UnixMilli(), nobody, 1, size, 1))
+				_ = s.ok(err, "produce") && s.code(a.Code, nil, "produce")
+			})
+			s.Broker.Disk.CalmDown()
+			s.Broker.Disk.SetPower(loseAll)
+			if !s.failed && s.crash(true) {
+				end := s.end(topic)
+				s.must(end == 2*round, "I4", "offset %d was acknowledged as synced, the log ends at %d", 2*round-1, end)
+			}
+		}
+	})
+}
+
+// isSegmentOf chooses the .log files of a topic's first partition.
+func isSegmentOf(topic *client.Topic) func(path string) bool {
+	return func(path string) bool {
+		return strings.Contains(path, "/"+topic.Name+"-0/") && strings.HasSuffix(path, ".log")
+	}
 }
 
 // stagedAtTheEnd: batches are staged when their leader's epoch ends, and when the node stops. If
