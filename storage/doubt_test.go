@@ -9,7 +9,7 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// B72 over a restart: after a failed sync the kernel may hold pages that it takes for clean and
+// Even across a restart, after a failed sync the kernel may hold pages that it takes for clean and
 // that are on no disk. The process that comes next can read them; to sync them again proves
 // nothing. What it says to be synced has to survive a power loss all the same.
 func TestWhatAFailedSyncLeftInTheCacheIsNotTakenForDurable(t *testing.T) {

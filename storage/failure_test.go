@@ -31,7 +31,7 @@ func errText(err error) string {
 	return err.Error()
 }
 
-// I34, B72: after a failed sync nothing is appended, acknowledged or synced again, on any log
+// I34: after a failed sync nothing is appended, acknowledged or synced again, on any log
 // of the directory, and a kernel that forgot the data is not believed.
 func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 	for _, fault := range []simdisk.Fault{simdisk.SyncError, simdisk.SyncForgets} {
@@ -87,7 +87,7 @@ func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 	}
 }
 
-// B32: after a failed write no append is accepted, at once.
+// After a failed write no append is accepted, at once.
 func TestFailedWriteTakesTheDirectoryOffline(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
@@ -114,7 +114,7 @@ func TestFailedWriteTakesTheDirectoryOffline(t *testing.T) {
 	})
 }
 
-// S11: a full disk takes one directory offline; the ballast lets deletions through.
+// A full disk takes one directory offline; the ballast lets deletions through.
 func TestFullDisk(t *testing.T) {
 	m := newMachine(t, 2)
 	m.boot(func(tk *task.T, env Env) {
@@ -144,7 +144,7 @@ func TestFullDisk(t *testing.T) {
 	})
 }
 
-// B73: damage below the recovery point is not a torn tail. Nothing is cut; the log is
+// Damage below the recovery point is not a torn tail. Nothing is cut; the log is
 // offline with its name and the offsets; the others go on.
 func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 	for _, c := range []struct {
@@ -220,7 +220,7 @@ func TestDamageAboveTheRecoveryPointIsCut(t *testing.T) {
 	})
 }
 
-// B29, B30: the clean marker is gone once loading begins, and a crash while loading is an
+// The clean marker is gone once loading begins, and a crash while loading is an
 // unclean stop, however often.
 func TestMarkerDoesNotOutliveAnUncleanStart(t *testing.T) {
 	m := newMachine(t, 5)

@@ -37,7 +37,7 @@ func expectErr(what string, err, want error) {
 	}
 }
 
-// B44, B45: any of the last five batches that is sent again is answered with its offsets.
+// Any of the last five batches that is sent again is answered with its offsets.
 func TestRetriesOfTheLastFiveBatches(t *testing.T) {
 	inLog(t, Config{FlushMessages: 1}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		for seq := int32(0); seq < 14; seq += 2 {
@@ -76,7 +76,7 @@ func TestLogAppendTimeStampsTheBatch(t *testing.T) {
 	})
 }
 
-// B33: what does not continue the log is refused, and so are damaged bytes.
+// What does not continue the log is refused, and so are damaged bytes.
 func TestFollowerAppendsAreChecked(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		b := batchOf(3, 10, 5, nil)
@@ -100,7 +100,7 @@ func TestFollowerAppendsAreChecked(t *testing.T) {
 	})
 }
 
-// B7: a leadership without a write has its entry, and loses it to one that begins there too.
+// A leadership without a write has its entry, and loses it to one that begins there too.
 func TestEpochsOfLeadershipsWithoutWrites(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		expect("start", must(l.AssignEpochStart(tk, 0)), int64(0))
@@ -118,7 +118,7 @@ func TestEpochsOfLeadershipsWithoutWrites(t *testing.T) {
 	})
 }
 
-// B20: the high watermark's position belongs to a segment: after a roll at the watermark the
+// The high watermark's position belongs to a segment: after a roll at the watermark the
 // new segment shows nothing.
 func TestHighWatermarkAtARoll(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
@@ -183,7 +183,7 @@ func TestReadersAndDisappearingBytes(t *testing.T) {
 	})
 }
 
-// B35: the late unlinking of a truncated segment does not hit its successor of the same name.
+// The late unlinking of a truncated segment does not hit its successor of the same name.
 func TestLateUnlinkingSparesTheSuccessor(t *testing.T) {
 	inLog(t, Config{SegmentBytes: 1000, FileDeleteDelayMs: 50}, func(tk *task.T, _ *machine, d *Dir, l *Log) {
 		var want []byte

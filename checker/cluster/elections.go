@@ -10,7 +10,7 @@ func (s *State) Unclean(topic string) bool {
 
 // elected is I3 for elections: who is elected was in the ISR or eligible, unless there was
 // nobody left who did not just come back from a crash, or the topic allows others and none of
-// those who are left may lead. Such a leader is marked as recovering (R6, KIP-704).
+// those who are left may lead. Such a leader is marked as recovering (KIP-704).
 func (s *State) elected(was, p *Partition, at int64) {
 	if ended(was, p) && same(p.Replicas, target(was)) {
 		return // a reassignment is done, which lets in and elects at once

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// checkPartition is I8, I9 for partitions, and that each replica has a broker of its own (R8), after a batch of records that changed it.
+// checkPartition is I8, I9 for partitions, and that each replica has a broker of its own, after a batch of records that changed it.
 func (s *State) checkPartition(p *Partition, at int64) {
 	fail := func(invariant, format string, args ...any) {
 		s.v.Failf(invariant, p.Name(), "%s (metadata offset %d: replicas %v, ISR %v, ELR %v, leader %d in epoch %d, partition epoch %d)",

@@ -65,7 +65,7 @@ func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 	return v
 }
 
-// checkSizes is SPEC S2: no segment is larger than segment.bytes.
+// checkSizes checks that no segment is larger than segment.bytes.
 func (p *Partition) checkSizes(v *checker.Verdict, o Options) {
 	for i := range p.Segments {
 		if n := int64(len(p.Segments[i].Log)); o.SegmentBytes > 0 && n > o.SegmentBytes {

@@ -406,11 +406,11 @@ func (inc *incarnation) write(t *task.T) {
 func (inc *incarnation) lead(t *task.T, term quorum.Term) {
 	c, next := inc.m.c, term.NextOffset
 	if start := c.starts[term.Epoch]; term.Image.Offset < start {
-		c.s.Fail("B24", "the term of epoch %d begins with the image of offset %d, and the epoch begins at %d", term.Epoch, term.Image.Offset, start)
+		c.s.Fail("I31", "the term of epoch %d begins with the image of offset %d, and the epoch begins at %d", term.Epoch, term.Image.Offset, start)
 	}
 	for v, at := range c.acked {
 		if got, _ := term.Image.Config(meta.BrokerResource, v).Get("k"); got != v {
-			c.s.Fail("B24", "the term of epoch %d begins at %d without %s, acknowledged at %d", term.Epoch, term.NextOffset, v, at)
+			c.s.Fail("I31", "the term of epoch %d begins at %d without %s, acknowledged at %d", term.Epoch, term.NextOffset, v, at)
 		}
 	}
 	for t.Sleep(t.Now().Add(20 * time.Millisecond)) {

@@ -16,7 +16,7 @@ func of(pairs ...int64) Cache {
 	return c
 }
 
-// B11: epoch 0 is an epoch.
+// Epoch 0 is an epoch.
 func TestEpochZeroCounts(t *testing.T) {
 	c := of(0, 0)
 	if e, end := c.EndOffsetFor(0, 10); e != 0 || end != 10 {
