@@ -283,7 +283,7 @@ func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 
 // slowness is the time a fault adds to a call.
 func (m *Mount) slowness(path string, took time.Duration, writes bool) time.Duration {
-	d := m.d
+	d, usual := m.d, took
 	if d.fires(Slow, path) {
 		took = max(took, 10*time.Microsecond) * time.Duration(10+d.faults[Slow].rng.IntN(990))
 		d.effective(Slow)
@@ -296,5 +296,19 @@ func (m *Mount) slowness(path string, took time.Duration, writes bool) time.Dura
 		took = max(took, m.stallUntil.Sub(now))
 		d.effective(Stalled)
 	}
+	if took > usual {
+		m.delayedUntil = max(m.delayedUntil, m.rt.Now().Add(took))
+	}
 	return took
+}
+
+// Delayed reports whether a call that a fault slowed down or stalled is still in progress.
+// [Disk.CalmDown] does not shorten such calls.
+func (d *Disk) Delayed() bool {
+	for _, m := range d.mounts {
+		if m.rt.Now() < m.delayedUntil {
+			return true
+		}
+	}
+	return false
 }

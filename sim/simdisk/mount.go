@@ -20,6 +20,8 @@ type Mount struct {
 	stallUntil clock.Instant
 	files      []*file
 	locks      []*lock
+
+	delayedUntil clock.Instant // when the last call that a fault delayed returns
 }
 
 var _ disk.Disk = (*Mount)(nil)
