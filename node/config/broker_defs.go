@@ -7,7 +7,7 @@ import (
 
 // brokerDefs is every broker setting that has an effect here, or that a Kafka file commonly
 // carries: one whose default is the only value served says so, and those of retention, compaction
-// and transactions, which are not there yet, are taken and have no effect (docs/operations.md).
+// and transactions, which are not there yet, are taken and have no effect (docs/limits.md).
 var brokerDefs = slices.Concat([]*Def{
 	// Process and quorum.
 	def("process.roles", List, "broker,controller", "The roles of this process.").in("broker", "controller").required(),
