@@ -66,7 +66,7 @@ func (s *Service) coordinatorOf(r *conn.Request, kind int8, key string) kmsg.Fin
 	if topic == nil {
 		return fail(kerr.CoordinatorNotAvailable)
 	}
-	p := topic.Partition(coord.Partition(key, int32(len(topic.Partitions))))
+	p := topic.Partition(coord.GroupPartition(image, key))
 	if p == nil {
 		return fail(kerr.CoordinatorNotAvailable)
 	}

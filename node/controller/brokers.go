@@ -123,6 +123,10 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 	for _, f := range r.Features {
 		record.Features = append(record.Features, meta.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
+	if s.lacksGroupHash(record.Features) {
+		resp.ErrorCode = kerr.UnsupportedVersion.Code
+		return Decision{Response: resp}
+	}
 	var records []meta.Record
 	x := s.sessions[r.BrokerID]
 	if old != nil && old.IncarnationID == r.IncarnationID {

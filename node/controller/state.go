@@ -91,11 +91,11 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	case *kmsg.AlterConfigsRequest:
 		return s.alterConfigs(r, in)
 	case *kmsg.BrokerRegistrationRequest:
-		return s.registerBroker(r, in)
+		return s.keepGroupHash(s.registerBroker(r, in))
 	case *kmsg.BrokerHeartbeatRequest:
 		return s.heartbeat(r, in)
 	case *kmsg.UnregisterBrokerRequest:
-		return s.unregisterBroker(r)
+		return s.keepGroupHash(s.unregisterBroker(r))
 	case *kmsg.AllocateProducerIDsRequest:
 		return s.allocateProducerIDs(r)
 	case *kmsg.AlterPartitionRequest:
@@ -103,7 +103,7 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	case *kmsg.AssignReplicasToDirsRequest:
 		return s.assignReplicasToDirs(r)
 	case *kmsg.ControllerRegistrationRequest:
-		return s.registerController(r)
+		return s.keepGroupHash(s.registerController(r))
 	case *kmsg.ElectLeadersRequest:
 		return s.electLeaders(r)
 	case *kmsg.AlterPartitionAssignmentsRequest:

@@ -461,23 +461,6 @@ func TestLoadingUnderstandsTransactionsAndForeignRecords(t *testing.T) {
 	})
 }
 
-func TestPartitionIsJavasHash(t *testing.T) {
-	// Values of String.hashCode: "" 0, "a" 97, "hello" 99162322, "polygenelubricants" MinInt32.
-	for _, c := range []struct {
-		group string
-		n     int32
-		want  int32
-	}{
-		{"", 50, 0}, {"a", 50, 47}, {"hello", 50, 22}, {"polygenelubricants", 50, 0},
-		{"console-consumer-12345", 50, Partition("console-consumer-12345", 50)},
-		{"ä", 50, 228 % 50}, {"😀", 1 << 30, (31*0xd83d + 0xde00) % (1 << 30)},
-	} {
-		if got := Partition(c.group, c.n); got != c.want {
-			t.Errorf("%q of %d: got %d, want %d", c.group, c.n, got, c.want)
-		}
-	}
-}
-
 func (s *shard) inFlight() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

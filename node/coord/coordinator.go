@@ -2,7 +2,6 @@ package coord
 
 import (
 	"math/rand/v2"
-	"unicode/utf16"
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
@@ -43,6 +42,7 @@ type Coordinator struct {
 	mu     task.Mutex
 	shards map[int32]*shard
 	count  int32
+	legacy bool
 }
 
 // New returns a coordinator without shards; partitions is how many __consumer_offsets has,
@@ -102,27 +102,19 @@ func (c *Coordinator) shard(partition int32) *shard {
 	return c.shards[partition]
 }
 
+// SetLegacyHash says whether __consumer_offsets uses the legacy hash (meta.Image.LegacyGroupHash).
+func (c *Coordinator) SetLegacyHash(legacy bool) {
+	c.mu.Lock()
+	c.legacy = legacy
+	c.mu.Unlock()
+}
+
 // PartitionFor is the partition of __consumer_offsets that a group belongs to.
 func (c *Coordinator) PartitionFor(groupID string) int32 {
 	c.mu.Lock()
-	n := c.count
+	n, legacy := c.count, c.legacy
 	c.mu.Unlock()
-	return Partition(groupID, n)
-}
-
-// Partition hashes a group id to one of n partitions as Kafka does: Java's String.hashCode,
-// which works on UTF-16 units, without its sign bit.
-func Partition(groupID string, n int32) int32 {
-	var h int32
-	for _, r := range groupID {
-		if r > 0xffff {
-			a, b := utf16.EncodeRune(r)
-			h = 31*(31*h+a) + b
-			continue
-		}
-		h = 31*h + r
-	}
-	return h & 0x7fffffff % n
+	return partitionBy(legacy, groupID, n)
 }
 
 // Do has the shard of the group handle a command and waits for its reply, however long that

@@ -36,7 +36,7 @@ const (
 // supported is what this build serves in full; a level that is not served is not listed.
 var supported = [...]FeatureRange{
 	{ELRVersionFeature, 0, 1},
-	{GroupVersionFeature, 0, 0},
+	{GroupVersionFeature, 0, 1},
 	{KRaftVersionFeature, 0, 1},
 	{MetadataVersionFeature, MetadataVersion39IV0, MetadataVersion41IV1},
 	{ShareVersionFeature, 0, 0},
@@ -127,12 +127,22 @@ func (i *Image) CheckServed(served Levels) error {
 	return nil
 }
 
+// initialLevels are the levels that a new cluster finalizes if its metadata.version is at least since.
+var initialLevels = [...]struct {
+	feature      string
+	level, since int16
+}{
+	{ELRVersionFeature, DefaultELRVersion, MetadataVersion40IV1},
+	{GroupVersionFeature, 1, 22}, // 4.0-IV0
+}
+
 // BootstrapRecords are the records that a new cluster begins with.
 func BootstrapRecords() []Record {
-	return []Record{
-		{0, &FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: DefaultMetadataVersion}},
-		{0, &FeatureLevelRecord{Name: ELRVersionFeature, FeatureLevel: DefaultELRVersion}},
+	records := []Record{{0, &FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: DefaultMetadataVersion}}}
+	for _, f := range initialLevels {
+		records = append(records, Record{0, &FeatureLevelRecord{Name: f.feature, FeatureLevel: f.level}})
 	}
+	return records
 }
 
 // RegisterBrokerVersion is the schema version that a finalized metadata.version asks for.

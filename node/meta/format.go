@@ -47,7 +47,7 @@ func ReleaseLevel(release string) (int16, error) {
 // default) and the features that were asked for. The level of kraft.version is not among
 // them, for it is in no record: dynamic says whether the cluster has dynamic voters.
 func InitialRecords(release string, features []FeatureLevel, dynamic bool) ([]Record, error) {
-	level, elr := int16(DefaultMetadataVersion), int16(DefaultELRVersion)
+	level := int16(DefaultMetadataVersion)
 	asked := func(name string) (int16, bool) {
 		i := slices.IndexFunc(features, func(f FeatureLevel) bool { return f.Name == name })
 		if i < 0 {
@@ -67,21 +67,21 @@ func InitialRecords(release string, features []FeatureLevel, dynamic bool) ([]Re
 			return nil, err
 		}
 	}
-	if level < MetadataVersion40IV1 {
-		elr = 0
-	}
-	if n, ok := asked(ELRVersionFeature); ok {
-		elr = n
-	}
 	if err := checkKRaft(asked, dynamic); err != nil {
 		return nil, err
 	}
-	if elr > 0 && level < MetadataVersion40IV1 {
+	if elr, _ := asked(ELRVersionFeature); elr > 0 && level < MetadataVersion40IV1 {
 		return nil, featuref("%s could not be set to %d because it depends on %s level %d", ELRVersionFeature, elr, MetadataVersionFeature, MetadataVersion40IV1)
 	}
 	records := []Record{{0, &FeatureLevelRecord{Name: MetadataVersionFeature, FeatureLevel: level}}}
-	if elr > 0 {
-		records = append(records, Record{0, &FeatureLevelRecord{Name: ELRVersionFeature, FeatureLevel: elr}})
+	for _, f := range initialLevels {
+		n, ok := asked(f.feature)
+		if !ok && level >= f.since {
+			n = f.level
+		}
+		if n > 0 {
+			records = append(records, Record{0, &FeatureLevelRecord{Name: f.feature, FeatureLevel: n}})
+		}
 	}
 	for _, f := range append(slices.Clone(features), FeatureLevel{MetadataVersionFeature, level}) {
 		if err := checkInitial(f); err != nil {

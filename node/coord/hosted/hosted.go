@@ -31,6 +31,7 @@ func New(c *coord.Coordinator, replicas *replica.Manager, self int32) *Listener 
 
 // MetadataChanged implements quorum.Listener.
 func (h *Listener) MetadataChanged(t *task.T, d *meta.Delta) {
+	h.c.SetLegacyHash(d.To.LegacyGroupHash())
 	var deleted []string
 	for i := range d.Topics {
 		td := &d.Topics[i]

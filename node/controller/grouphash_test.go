@@ -1,0 +1,54 @@
+package controller
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
+)
+
+func TestGroupHashIsFixedForTheLifeOfTheOffsetsTopic(t *testing.T) {
+	registerOld := func(w *world) int16 {
+		req := registration(1, 1, -1, "")
+		for i, f := range req.Features {
+			if f.Name == meta.GroupVersionFeature {
+				req.Features[i].MaxSupportedVersion = 0
+			}
+		}
+		return w.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode
+	}
+	for name, retire := range map[string]func(*world){
+		"upgraded": func(w *world) {
+			w.now = w.now.Add(2 * w.state.sessionTimeout())
+			w.register(1, 2, -1, "")
+		},
+		"unregistered": func(w *world) { w.do(&kmsg.UnregisterBrokerRequest{BrokerID: 1}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, nil)
+			expect := func(when string, legacy bool) {
+				t.Helper()
+				if got := w.state.image.LegacyGroupHash(); got != legacy {
+					t.Fatalf("%s: legacy hash is %v", when, got)
+				}
+			}
+			w.append([]meta.Record{{Body: &meta.FeatureLevelRecord{Name: meta.GroupVersionFeature}}})
+			registerOld(w)
+			w.append([]meta.Record{{Body: &meta.TopicRecord{Name: meta.OffsetsTopic, TopicID: meta.UUID{1}}}})
+			expect("with an old broker", true)
+			retire(w)
+			expect("without the old broker", true)
+			w.append([]meta.Record{
+				{Body: &meta.RemoveTopicRecord{TopicID: meta.UUID{1}}},
+				{Body: &meta.TopicRecord{Name: meta.OffsetsTopic, TopicID: meta.UUID{2}}},
+			})
+			expect("with a new topic", false)
+			w.now = w.now.Add(2 * w.state.sessionTimeout())
+			if code := registerOld(w); code != kerr.UnsupportedVersion.Code {
+				t.Fatalf("an old broker registers with code %d", code)
+			}
+		})
+	}
+}

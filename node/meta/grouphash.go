@@ -1,0 +1,63 @@
+package meta
+
+import "slices"
+
+// OffsetsTopic is the topic that stores groups and their offsets.
+const OffsetsTopic = "__consumer_offsets"
+
+// The first release of Seedlog mapped groups to partitions of OffsetsTopic with another hash than
+// Kafka's. A topic that was written that way keeps this legacy hash for as long as it exists.
+//
+// The record that says so is a setting of broker -1, whose value is the topic's id. No such broker
+// can register, so no client can change the setting, and Kafka and the first release keep it in
+// their snapshots without acting on it.
+const (
+	legacyHashBroker  = "-1"
+	legacyHashSetting = "seedlog.legacy.group.hash.topic.id"
+)
+
+// OnlyLegacyGroupHash reports whether the features of a registration are those of the first
+// release. Every Kafka that knows streams.version supports group.version 1.
+func OnlyLegacyGroupHash(features []FeatureRange) bool {
+	return slices.Contains(features, FeatureRange{GroupVersionFeature, 0, 0}) &&
+		slices.Contains(features, FeatureRange{StreamsVersionFeature, 0, 0})
+}
+
+// LegacyGroupHash reports whether OffsetsTopic exists and uses the legacy hash: either that is
+// recorded, or a node of the first release is still registered.
+func (i *Image) LegacyGroupHash() bool {
+	topic := i.Topic(OffsetsTopic)
+	if topic == nil {
+		return false
+	}
+	if i.legacyHashRecorded(topic) {
+		return true
+	}
+	for b := range i.Brokers() {
+		if OnlyLegacyGroupHash(b.Features) {
+			return true
+		}
+	}
+	for c := range i.Controllers() {
+		if OnlyLegacyGroupHash(c.Features) {
+			return true
+		}
+	}
+	return false
+}
+
+func (i *Image) legacyHashRecorded(topic *Topic) bool {
+	id, ok := i.Config(BrokerResource, legacyHashBroker).Get(legacyHashSetting)
+	return ok && id == UUIDString(topic.ID)
+}
+
+// GroupHashRecords returns the record that keeps LegacyGroupHash true after the registrations of
+// the first release are gone, or nil if none is needed.
+func (i *Image) GroupHashRecords() []Record {
+	topic := i.Topic(OffsetsTopic)
+	if !i.LegacyGroupHash() || i.legacyHashRecorded(topic) {
+		return nil
+	}
+	id := UUIDString(topic.ID)
+	return []Record{{Body: &ConfigRecord{ResourceType: BrokerResource, ResourceName: legacyHashBroker, Name: legacyHashSetting, Value: &id}}}
+}
