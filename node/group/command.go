@@ -176,4 +176,6 @@ type Effects struct {
 	Replies []Reply
 	Timers  []Timer
 	Events  []event.Event
+	// Producer, if not nil, makes the batch of Records part of its transaction.
+	Producer *Producer
 }

@@ -12,31 +12,36 @@ import (
 // commit stores offsets of a member of the current generation, or of a group without
 // members (KAFKA-1841: "simple" consumers and administrators).
 func (s *Shard) commit(c Commit) {
-	req := c.Req
-	code := s.checkCommit(req)
+	s.storeOffsets(c.Ticket, c.Req, s.checkCommit(c.Req), nil, func(r *kmsg.OffsetCommitResponse) any { return r })
+}
+
+// storeOffsets writes the offsets of a commit unless code refuses it. producer is nil outside a
+// transaction, and convert turns the response into the type that the command is answered with.
+func (s *Shard) storeOffsets(t Ticket, req *kmsg.OffsetCommitRequest, code int16, producer *Producer, convert func(*kmsg.OffsetCommitResponse) any) {
+	failed := func(code int16) any {
+		return convert(commitResponse(req, func(kmsg.OffsetCommitRequestTopicPartition) int16 { return code }))
+	}
 	if code != codeNone {
-		s.reply(c.Ticket, commitResponse(req, func(kmsg.OffsetCommitRequestTopicPartition) int16 { return code }))
+		s.reply(t, failed(code))
 		return
 	}
 	records, ok := s.offsetRecords(req)
 	if !ok {
-		s.reply(c.Ticket, commitResponse(req, func(kmsg.OffsetCommitRequestTopicPartition) int16 { return kerr.InvalidCommitOffsetSize.Code }))
+		s.reply(t, failed(kerr.InvalidCommitOffsetSize.Code))
 		return
 	}
-	resp := commitResponse(req, func(p kmsg.OffsetCommitRequestTopicPartition) int16 {
+	resp := convert(commitResponse(req, func(p kmsg.OffsetCommitRequestTopicPartition) int16 {
 		if !s.commitFits(p) {
 			return kerr.OffsetMetadataTooLarge.Code
 		}
 		return codeNone
-	})
+	}))
 	if len(records) == 0 {
-		s.reply(c.Ticket, resp)
+		s.reply(t, resp)
 		return
 	}
-	s.propose(stage{records: records})
-	s.staged.reply(s, c.Ticket, resp, func(code int16) any {
-		return commitResponse(req, func(kmsg.OffsetCommitRequestTopicPartition) int16 { return code })
-	})
+	s.propose(stage{records: records, producer: producer})
+	s.staged.reply(s, t, resp, failed)
 }
 
 // commitBytesMax bounds the records of one commit, in bytes. A log takes far smaller batches, and each

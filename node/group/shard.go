@@ -32,6 +32,8 @@ type Shard struct {
 // stage is a step between Handle and Appended.
 type stage struct {
 	records []Record
+	// producer owns the records if they are part of a transaction.
+	producer *Producer
 	// group is reset if the records are refused; empty: none is.
 	group string
 	// applied goes on when the records are replayed; refused answers what applied would have.
@@ -62,6 +64,8 @@ func (s *Shard) Handle(c Command, now Now) Effects {
 		s.leave(c)
 	case Commit:
 		s.commit(c)
+	case TxnCommit:
+		s.txnCommit(c)
 	case Fetch:
 		s.fetch(c)
 	case List:
@@ -81,8 +85,12 @@ func (s *Shard) Appended(base int64, now Now) Effects {
 	st := s.staged
 	s.staged = nil
 	s.begin(now)
+	producer := int64(-1)
+	if st.producer != nil {
+		producer = st.producer.ID
+	}
 	for i, r := range st.records {
-		if err := s.Replay(base+int64(i), -1, r.Key, r.Value); err != nil {
+		if err := s.Replay(base+int64(i), producer, r.Key, r.Value); err != nil {
 			panic(fmt.Sprintf("group: own record does not replay: %v", err))
 		}
 	}
@@ -166,7 +174,7 @@ func (s *Shard) end() Effects {
 	fx := s.fx
 	s.fx = Effects{}
 	if s.staged != nil {
-		fx.Records = s.staged.records
+		fx.Records, fx.Producer = s.staged.records, s.staged.producer
 	}
 	return fx
 }
