@@ -65,6 +65,9 @@ func (c *codecs) putEncoder(e *record.Compressor) {
 // right, and in the topic's codec. What inflating takes is reserved like the memory of
 // requests, or a thousand clients could have a window each at the same time.
 func (s *Service) admit(t *task.T, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
+	if settings.MaxMessageBytes == 0 { // record.Limits takes 0 for no limit
+		return nil, record.Info{}, fmt.Errorf("%w: %d bytes, max.message.bytes is 0", record.ErrTooLarge, len(batch))
+	}
 	info, err := s.validate(t, batch, limits)
 	if err != nil {
 		return nil, info, err

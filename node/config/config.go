@@ -93,13 +93,12 @@ func (l Listener) String() string { return l.Name + "://" + l.Addr() }
 // Parse resolves properties. It returns the names it does not know, sorted, which are worth
 // a warning, and an error that names the first bad value.
 func Parse(props map[string]string) (c *Config, unknown []string, err error) {
-	// Other unknown names cost a feature when they are ignored; this one would let everybody in.
-	if name := strings.TrimSpace(props["authorizer.class.name"]); name != "" {
-		return nil, nil, fmt.Errorf("authorizer.class.name is %s, but ACLs are not served: remove the setting if anybody who can connect may do anything", name)
-	}
 	static := make(map[string]string, len(props))
 	for _, k := range sortedKeys(props) {
-		if brokerByName[k] == nil {
+		if strings.HasPrefix(k, providerPrefix) {
+			continue // read by ResolveProviders
+		}
+		if BrokerDef(k) == nil {
 			unknown = append(unknown, k)
 			continue
 		}
@@ -175,10 +174,27 @@ func (c *Config) num(name string) int64 {
 	return n
 }
 
+// Finite stand-ins for "no limit", so that sums and conversions to nanoseconds do not overflow.
+const (
+	foreverMs      = 30 * 365 * 24 * 3600 * 1000
+	unlimitedBytes = 1 << 50
+)
+
+// millis reads a duration in milliseconds that is safe to convert to a time.Duration.
+func (c *Config) millis(name string) int64 { return min(max(c.num(name), 0), foreverMs) }
+
+// numOr reads a limit that Kafka switches off when it is 0 or negative.
+func (c *Config) numOr(name string, unlimited int64) int64 {
+	if n := c.num(name); n > 0 {
+		return min(n, unlimited)
+	}
+	return unlimited
+}
+
 func (c *Config) flag(name string) bool { return strings.EqualFold(c.text(name), "true") }
 
 func (c *Config) resolve() error {
-	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication} {
+	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.checkRetention} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -189,10 +205,10 @@ func (c *Config) resolve() error {
 	c.DeleteTopics = c.flag("delete.topic.enable")
 
 	c.NumRecoveryThreads = int(c.num("num.recovery.threads.per.data.dir"))
-	c.RecoveryPointCheckpointMs = c.num("log.flush.offset.checkpoint.interval.ms")
-	c.LogStartCheckpointMs = c.num("log.flush.start.offset.checkpoint.interval.ms")
-	c.HighWatermarkCheckpointMs = c.num("replica.high.watermark.checkpoint.interval.ms")
-	c.RetentionCheckMs = c.num("log.retention.check.interval.ms")
+	c.RecoveryPointCheckpointMs = c.numOr("log.flush.offset.checkpoint.interval.ms", foreverMs)
+	c.LogStartCheckpointMs = c.numOr("log.flush.start.offset.checkpoint.interval.ms", foreverMs)
+	c.HighWatermarkCheckpointMs = c.numOr("replica.high.watermark.checkpoint.interval.ms", foreverMs)
+	c.RetentionCheckMs = c.millis("log.retention.check.interval.ms")
 	c.MetadataSnapshotBytes = c.num("metadata.log.max.record.bytes.between.snapshots")
 	c.ControllerElectionTimeoutMs = c.num("controller.quorum.election.timeout.ms")
 	c.ControllerFetchTimeoutMs = c.num("controller.quorum.fetch.timeout.ms")
@@ -207,9 +223,9 @@ func (c *Config) resolve() error {
 	c.resolveGroups()
 	c.resolveFeatures()
 
-	c.QueuedMaxRequestBytes = c.num("queued.max.request.bytes")
+	c.QueuedMaxRequestBytes = c.numOr("queued.max.request.bytes", unlimitedBytes)
 	c.SocketRequestMaxBytes = int32(c.num("socket.request.max.bytes"))
-	c.ConnectionsMaxIdleMs = c.num("connections.max.idle.ms")
+	c.ConnectionsMaxIdleMs = c.numOr("connections.max.idle.ms", foreverMs)
 	c.MaxConnections = int32(c.num("max.connections"))
 	c.MaxConnectionsPerIP = int32(c.num("max.connections.per.ip"))
 	c.FetchMaxBytes = int32(c.num("fetch.max.bytes"))
@@ -230,9 +246,9 @@ func (c *Config) resolveGroups() {
 	c.OffsetsTopicReplication = int16(c.num("offsets.topic.replication.factor"))
 	c.OffsetsTopicSegmentBytes = int32(c.num("offsets.topic.segment.bytes"))
 	c.OffsetsRetentionMs = c.num("offsets.retention.minutes") * 60_000
-	c.OffsetsRetentionCheckMs = c.num("offsets.retention.check.interval.ms")
+	c.OffsetsRetentionCheckMs = c.millis("offsets.retention.check.interval.ms")
 	c.OffsetMetadataMaxBytes = int32(c.num("offset.metadata.max.bytes"))
-	c.GroupInitialRebalanceDelayMs = c.num("group.initial.rebalance.delay.ms")
+	c.GroupInitialRebalanceDelayMs = c.millis("group.initial.rebalance.delay.ms")
 	c.GroupMinSessionTimeoutMs = int32(c.num("group.min.session.timeout.ms"))
 	c.GroupMaxSessionTimeoutMs = int32(c.num("group.max.session.timeout.ms"))
 	c.GroupMaxSize = int32(c.num("group.max.size"))
@@ -240,7 +256,7 @@ func (c *Config) resolveGroups() {
 
 func (c *Config) resolveIdentity() error {
 	c.NodeID = int32(c.num("node.id"))
-	if id, ok := c.static["broker.id"]; ok {
+	if id, ok := c.static["broker.id"]; ok && id != "-1" {
 		if n, set := c.static["node.id"]; set && n != id {
 			return fmt.Errorf("node.id %s and broker.id %s differ: remove broker.id", n, id)
 		}

@@ -46,7 +46,7 @@ func TestWrongValuesAreRefusedInKafkasWords(t *testing.T) {
 		{"segment.bytes", "99999999999", "Invalid value 99999999999 for configuration segment.bytes: Not a number of type INT"},
 		{"preallocate", "maybe", "Invalid value maybe for configuration preallocate: Expected value to be either true or false"},
 		{"cleanup.policy", "shrink", "Invalid value shrink for configuration cleanup.policy: String must be one of: compact, delete"},
-		{"min.cleanable.dirty.ratio", "2", "Invalid value 2 for configuration min.cleanable.dirty.ratio: Value must be no more than 1"},
+		{"min.cleanable.dirty.ratio", "2", "Invalid value 2.0 for configuration min.cleanable.dirty.ratio: Value must be no more than 1"},
 		{"no.such", "1", "Unknown topic config name: no.such"},
 	} {
 		if err := CheckTopic(c.name, c.value); err == nil || err.Error() != c.want {

@@ -10,13 +10,13 @@
 //	properties file and --set            (StaticBroker)
 //	the default                          (Default)
 //
-// It never reads a file, and it never decides what a setting means.
+// Every setting of Kafka 4.4 is defined, with a [Status]: topic settings in topic_defs.go, broker
+// settings by subject in defs_*.go. The package does no I/O.
 package config
 
 import (
 	"fmt"
 	"math"
-	"strconv"
 	"strings"
 )
 
@@ -56,11 +56,16 @@ type Def struct {
 	Doc      string
 	Scope    Scope
 	Internal bool // works, but is not listed
+	Status   Status
+	Reason   string // why the status is not Supported
 
 	min, max int64
 	ranged   bool
 	oneOf    []string
 	nonEmpty bool
+	foldCase bool
+	// rule returns what is wrong with a value of the right type, or "".
+	rule func(name, value string) string
 	// synonyms are broker names that supply the value, in order; the factor turns their
 	// unit into this one's.
 	synonyms []synonym
@@ -89,54 +94,6 @@ type UnknownError struct{ What, Name string }
 
 func (e *UnknownError) Error() string {
 	return fmt.Sprintf("Unknown %s config name: %s", e.What, e.Name)
-}
-
-// Check reports what is wrong with a value, as a [*ValueError].
-func (d *Def) Check(value string) error {
-	bad := func(why string) error { return &ValueError{Name: d.Name, Value: value, Why: why} }
-	v := strings.TrimSpace(value)
-	switch d.Type {
-	case Boolean:
-		if !strings.EqualFold(v, "true") && !strings.EqualFold(v, "false") {
-			return bad("Expected value to be either true or false")
-		}
-	case Int, Short, Long:
-		n, err := strconv.ParseInt(v, 10, d.Type.bits())
-		if err != nil {
-			return bad("Not a number of type " + d.Type.String())
-		}
-		if d.ranged && n < d.min {
-			return bad(fmt.Sprintf("Value must be at least %d", d.min))
-		}
-		if d.ranged && n > d.max {
-			return bad(fmt.Sprintf("Value must be no more than %d", d.max))
-		}
-	case Double:
-		f, err := strconv.ParseFloat(v, 64)
-		if err != nil || math.IsNaN(f) {
-			return bad("Not a number of type DOUBLE")
-		}
-		if d.ranged && f < float64(d.min) { //float: a configured value is in its bounds or not
-			return bad(fmt.Sprintf("Value must be at least %d", d.min))
-		}
-		if d.ranged && f > float64(d.max) { //float: a configured value is in its bounds or not
-			return bad(fmt.Sprintf("Value must be no more than %d", d.max))
-		}
-	case List:
-		for _, e := range SplitList(v) {
-			if len(d.oneOf) > 0 && !contains(d.oneOf, e) {
-				return bad("String must be one of: " + strings.Join(d.oneOf, ", "))
-			}
-		}
-		if d.nonEmpty && len(SplitList(v)) == 0 {
-			return bad("List must not be empty")
-		}
-	default:
-		if len(d.oneOf) > 0 && !contains(d.oneOf, v) {
-			return bad("String must be one of: " + strings.Join(d.oneOf, ", "))
-		}
-	}
-	return nil
 }
 
 // SplitList splits a comma-separated list and trims its elements.
@@ -190,6 +147,10 @@ func (d *Def) atLeast(min int64) *Def { d.min, d.max, d.ranged = min, math.MaxIn
 func (d *Def) between(min, max int64) *Def { d.min, d.max, d.ranged = min, max, true; return d }
 
 func (d *Def) in(values ...string) *Def { d.oneOf = values; return d }
+
+func (d *Def) anyCase() *Def { d.foldCase = true; return d }
+
+func (d *Def) checkedBy(rule func(name, value string) string) *Def { d.rule = rule; return d }
 
 func (d *Def) required() *Def { d.nonEmpty = true; return d }
 

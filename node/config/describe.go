@@ -39,19 +39,14 @@ func (c *Config) DescribeTopic(overrides map[string]string) []Entry {
 		if d.Internal && !overridden {
 			continue
 		}
-		e := Entry{Name: d.Name, Type: d.Type, Doc: d.Doc}
+		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation()}
+		e.Value, e.Source = c.topicDefault(d)
 		if overridden {
-			e.Synonyms = append(e.Synonyms, Synonym{Name: d.Name, Value: v, Source: SourceTopic})
+			e.Value, e.Source = v, SourceTopic
+			e.Synonyms = []Synonym{{Name: d.Name, Value: d.canonical(v), Source: SourceTopic}}
 		}
-		for _, s := range d.synonyms {
-			e.Synonyms = c.layers(e.Synonyms, s.name, s.factor)
-		}
-		name := d.Name
-		if len(d.synonyms) > 0 {
-			name = d.synonyms[0].name
-		}
-		e.Synonyms = append(e.Synonyms, Synonym{Name: name, Value: d.Default, Source: SourceDefault})
-		e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
+		e.Value = d.canonical(e.Value)
+		e.Synonyms = append(e.Synonyms, c.layers(d.synonyms)...)
 		out = append(out, e)
 	}
 	return out
@@ -64,11 +59,8 @@ func (c *Config) DescribeBroker() []Entry {
 		if d.Internal {
 			continue
 		}
-		e := Entry{Name: d.Name, Type: d.Type, Doc: d.Doc, ReadOnly: d.Scope == ReadOnly, Sensitive: d.Type == Password}
-		e.Synonyms = c.layers(nil, d.Name, 1)
-		if !d.Unset {
-			e.Synonyms = append(e.Synonyms, Synonym{Name: d.Name, Value: d.Default, Source: SourceDefault})
-		}
+		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation(), ReadOnly: d.Scope == ReadOnly, Sensitive: d.Type == Password}
+		e.Synonyms = c.layers([]synonym{{name: d.Name}})
 		if len(e.Synonyms) > 0 {
 			e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
 		} else {
@@ -84,8 +76,8 @@ func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []E
 	var out []Entry
 	for _, name := range sortedKeys(overrides) {
 		e := Entry{Name: name, Value: overrides[name], Source: source, Type: String}
-		if d := brokerByName[name]; d != nil {
-			e.Type, e.Doc, e.Sensitive = d.Type, d.Doc, d.Type == Password
+		if d := BrokerDef(name); d != nil {
+			e.Type, e.Doc, e.Sensitive = d.Type, d.documentation(), d.Type == Password
 		}
 		e.Synonyms = []Synonym{{Name: name, Value: e.Value, Source: source}}
 		out = append(out, e)
@@ -93,14 +85,29 @@ func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []E
 	return out
 }
 
-func (c *Config) layers(to []Synonym, name string, factor int64) []Synonym {
-	add := func(m map[string]string, src Source) {
-		if v, ok := m[name]; ok {
-			to = append(to, Synonym{Name: name, Value: scaled(v, factor), Source: src})
+// layers lists the values of broker settings that are synonyms, each in its own unit. As in
+// Kafka, the list starts at the first value of the first name, and is empty if it has none.
+func (c *Config) layers(names []synonym) []Synonym {
+	var out []Synonym
+	add := func(name, value string, source Source) {
+		if len(out) > 0 || name == names[0].name {
+			out = append(out, Synonym{Name: name, Value: value, Source: source})
 		}
 	}
-	add(c.perBroker, SourceDynamicBroker)
-	add(c.allBrokers, SourceDynamicDefault)
-	add(c.static, SourceStatic)
-	return to
+	layer := func(values map[string]string, source Source) {
+		for _, s := range names {
+			if v, ok := values[s.name]; ok {
+				add(s.name, v, source)
+			}
+		}
+	}
+	layer(c.perBroker, SourceDynamicBroker)
+	layer(c.allBrokers, SourceDynamicDefault)
+	layer(c.static, SourceStatic)
+	for _, s := range names {
+		if d := brokerByName[s.name]; !d.Unset {
+			add(s.name, d.Default, SourceDefault)
+		}
+	}
+	return out
 }

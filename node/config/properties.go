@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
+	"unicode/utf16"
 )
 
 // MaxPropertiesBytes bounds a properties file.
@@ -16,6 +18,10 @@ func ParseProperties(text string) (map[string]string, error) {
 	if len(text) > MaxPropertiesBytes {
 		return nil, fmt.Errorf("properties of %d bytes: at most %d are read", len(text), MaxPropertiesBytes)
 	}
+	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
+		return nil, fmt.Errorf("the file is UTF-16: save it as UTF-8")
+	}
+	text = strings.TrimPrefix(text, "\ufeff")
 	out := make(map[string]string)
 	lines := strings.Split(strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), "\n")
 	for i := 0; i < len(lines); i++ {
@@ -95,14 +101,21 @@ func unescape(s string) (string, error) {
 			b.WriteByte('\f')
 		case 'u':
 			if i+5 > len(s) {
-				return "", fmt.Errorf(`malformed \u escape in %q`, s)
+				return "", fmt.Errorf(`malformed \u escape: four hexadecimal digits must follow`)
 			}
 			n, err := strconv.ParseUint(s[i+1:i+5], 16, 32)
 			if err != nil {
-				return "", fmt.Errorf(`malformed \u escape in %q`, s)
+				return "", fmt.Errorf(`malformed \u escape: four hexadecimal digits must follow`)
 			}
-			b.WriteRune(rune(n))
+			r := rune(n)
 			i += 4
+			if rest := s[i+1:]; len(rest) >= 6 && strings.HasPrefix(rest, `\u`) {
+				low, _ := strconv.ParseUint(rest[2:6], 16, 32)
+				if pair := utf16.DecodeRune(r, rune(low)); pair != unicode.ReplacementChar {
+					r, i = pair, i+6
+				}
+			}
+			b.WriteRune(r)
 		default:
 			b.WriteByte(s[i])
 		}

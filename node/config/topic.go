@@ -66,7 +66,7 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 		RetentionMs:       r.num("retention.ms"),
 		RetentionBytes:    r.num("retention.bytes"),
 		LocalRetentionMs:  r.num("local.retention.ms"),
-		FileDeleteDelayMs: r.num("file.delete.delay.ms"),
+		FileDeleteDelayMs: min(r.num("file.delete.delay.ms"), foreverMs),
 
 		DeleteRetentionMs:  r.num("delete.retention.ms"),
 		MinCompactionLagMs: r.num("min.compaction.lag.ms"),
@@ -87,6 +87,9 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 	}
 	if v, _ := strconv.ParseInt(r.text("internal.segment.bytes"), 10, 32); v > 0 {
 		t.SegmentBytes = int32(v)
+	}
+	if t.FlushMs == 0 {
+		t.FlushMessages = 1 // no record may stay unsynced
 	}
 	switch t.CompressionType {
 	case "gzip", "lz4", "zstd":
@@ -124,10 +127,21 @@ func (r topicResolver) flag(name string) bool { return strings.EqualFold(r.text(
 func (c *Config) topicDefault(d *Def) (string, Source) {
 	for _, s := range d.synonyms {
 		if v, src, ok := c.lookup(s.name); ok {
+			if d.Name == "retention.ms" && strings.HasPrefix(v, "-") {
+				return "-1", src // on a broker, every negative retention is unlimited
+			}
 			return scaled(v, s.factor), src
 		}
 	}
 	return d.Default, SourceDefault
+}
+
+// checkRetention refuses a default retention of 0, in whichever unit it is given.
+func (c *Config) checkRetention() error {
+	if v, _ := c.topicDefault(topicByName["retention.ms"]); v == "0" {
+		return rulef("log.retention.ms must be unlimited (-1) or, greater than or equal to 1; so must log.retention.minutes and log.retention.hours")
+	}
+	return nil
 }
 
 func scaled(v string, factor int64) string {

@@ -300,7 +300,7 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 			return err
 		}
 		if err := config.CheckBroker(c.Name, c.Value); err != nil {
-			return failf(kerr.InvalidConfig, "%s", err)
+			return failf(kerr.InvalidRequest, "%s", err)
 		}
 	}
 	for _, name := range a.removals {

@@ -15,7 +15,7 @@ func LogConfig(c *config.Config, t *config.Topic) storage.Config { return logCon
 func logConfig(c *config.Config, t *config.Topic) storage.Config {
 	lc := storage.Config{
 		SegmentBytes:         t.SegmentBytes,
-		IndexIntervalBytes:   t.IndexIntervalBytes,
+		IndexIntervalBytes:   max(t.IndexIntervalBytes, 1), // 0 indexes every batch, as 1 does
 		SegmentIndexBytes:    t.SegmentIndexBytes,
 		SegmentMs:            t.SegmentMs,
 		SegmentJitterMs:      t.SegmentJitterMs,

@@ -1,0 +1,14 @@
+package config
+
+// metricsDefs are the broker settings of metrics.
+func metricsDefs() []*Def {
+	return []*Def{
+		def("kafka.metrics.polling.interval.secs", Int, "10", "").atLeast(1).noEffect(noJMX),
+		def("kafka.metrics.reporters", List, "", "").noEffect(noJMX),
+		def("metric.reporters", List, "org.apache.kafka.common.metrics.JmxReporter", "").dynamic(ClusterWide).noEffect(noJMX),
+		def("metrics.num.samples", Int, "2", "").atLeast(1).noEffect(noJMX),
+		def("metrics.recording.level", String, "INFO", "").noEffect(noJMX),
+		def("metrics.sample.window.ms", Long, "30000", "").atLeast(1).noEffect(noJMX),
+		def("telemetry.max.bytes", Int, "1048576", "").atLeast(1).noEffect(notImplemented),
+	}
+}

@@ -1,0 +1,31 @@
+package config
+
+// replicationDefs are the broker settings of replication and leader election.
+func replicationDefs() []*Def {
+	return []*Def{
+		def("auto.leader.rebalance.enable", Boolean, "true", "Whether leadership moves back to the preferred replicas by itself."),
+		def("controlled.shutdown.enable", Boolean, "true", "Whether a broker moves leadership away before it stops."),
+		def("default.replication.factor", Int, "1", "The replication factor of an automatically created topic.").between(1, 32767),
+		def("follower.replication.throttled.rate", Long, maxLong, "How fast a follower fetches throttled replicas, in bytes a second.").atLeast(0).dynamic(PerBroker),
+		def("leader.imbalance.check.interval.seconds", Long, "300", "How often leadership is checked for balance, in seconds.").atLeast(1),
+		def("leader.imbalance.per.broker.percentage", Int, "10", "How many of a broker's partitions may be led elsewhere, in percent."),
+		def("leader.replication.throttled.rate", Long, maxLong, "How fast a leader sends throttled replicas, in bytes a second.").atLeast(0).dynamic(PerBroker),
+		def("min.insync.replicas", Int, "1", "The default of the topic setting.").atLeast(1).dynamic(ClusterWide),
+		unset("num.replica.alter.log.dirs.threads", Int, "").noEffect(jvmTuning),
+		def("num.replica.fetchers", Int, "1", "How many fetchers copy from each broker.").atLeast(1).dynamic(ClusterWide),
+		def("replica.alter.log.dirs.io.max.bytes.per.second", Long, maxLong, "How fast replicas are moved between directories, in bytes a second.").atLeast(0).dynamic(PerBroker),
+		def("replica.fetch.backoff.ms", Int, "1000", "How long a follower pauses after a failed fetch of a partition, in milliseconds.").atLeast(0),
+		def("replica.fetch.max.bytes", Int, "1048576", "How much of one partition a follower asks for at once, in bytes.").atLeast(0),
+		def("replica.fetch.min.bytes", Int, "1", "How much data a follower's fetch waits for, in bytes."),
+		def("replica.fetch.response.max.bytes", Int, "10485760", "How much a follower asks for at once, in bytes.").atLeast(0),
+		def("replica.fetch.wait.max.ms", Int, "500", "How long a follower's fetch waits for data, in milliseconds."),
+		def("replica.high.watermark.checkpoint.interval.ms", Long, "5000", "How often high watermarks are written, in milliseconds."),
+		def("replica.lag.time.max.ms", Long, "30000", "How long a follower may stay behind before it leaves the ISR, in milliseconds.").atLeast(1),
+		unset("replica.selector.class", String, "Which replica consumers read from: unset or LeaderSelector is the leader, RackAwareReplicaSelector one in the consumer's rack.").in(leaderSelector, RackAwareSelector),
+		def("replica.socket.receive.buffer.bytes", Int, "65536", "").noEffect(kernelTuning),
+		def("replica.socket.timeout.ms", Int, "30000", "How long a follower waits for an answer, in milliseconds."),
+		def("request.timeout.ms", Int, "30000", "How long a broker waits for another node's answer, in milliseconds.").atLeast(0),
+		def("unclean.leader.election.enable", Boolean, "false", "The default of the topic setting.").dynamic(ClusterWide),
+		def("unclean.leader.election.interval.ms", Long, "300000", "How often unclean elections are tried where they are enabled, in milliseconds.").atLeast(1),
+	}
+}

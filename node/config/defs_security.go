@@ -1,0 +1,15 @@
+package config
+
+// securityDefs are the broker settings of authorization and policies.
+func securityDefs() []*Def {
+	return []*Def{
+		def("allow.everyone.if.no.acl.found", Boolean, "false", "").internal().noEffect(noACLs),
+		unset("alter.config.policy.class.name", Class, "").refused(noPlugins),
+		def("authorizer.class.name", String, "", "").refused(noACLs),
+		unset("create.topic.policy.class.name", Class, "").refused(noPlugins),
+		def("principal.builder.class", Class, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", "").dynamic(PerBroker).refused(noPlugins),
+		def("security.inter.broker.protocol", String, "PLAINTEXT", "").in("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL").refused("only PLAINTEXT listeners are supported"),
+		unset("security.providers", String, "").refused(noPlugins),
+		unset("super.users", String, "").internal().noEffect(noACLs),
+	}
+}

@@ -1,0 +1,41 @@
+package config
+
+// tieringDefs are the broker settings of tiered storage.
+func tieringDefs() []*Def {
+	return []*Def{
+		def("follower.fetch.last.tiered.offset.enable", Boolean, "false", "").dynamic(ClusterWide).noEffect(noTiering),
+		def("log.local.retention.bytes", Long, "-2", "The default of local.retention.bytes.").atLeast(-2).dynamic(ClusterWide).noEffect(noTiering),
+		def("log.local.retention.ms", Long, "-2", "The default of local.retention.ms.").atLeast(-2).dynamic(ClusterWide).noEffect(noTiering),
+		def("log.remote.copy.lag.bytes", Long, "-1", "").atLeast(-1).dynamic(ClusterWide).noEffect(noTiering),
+		def("log.remote.copy.lag.ms", Long, "0", "").atLeast(-1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.fetch.max.wait.ms", Int, "500", "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.list.offsets.request.timeout.ms", Long, "30000", "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.log.index.file.cache.total.size.bytes", Long, "1073741824", "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.log.index.file.cache.ttl.ms", Long, "900000", "").atLeast(-1).internal().noEffect(noTiering),
+		def("remote.log.manager.copier.thread.pool.size", Int, "10", "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.log.manager.copy.max.bytes.per.second", Long, maxLong, "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.log.manager.copy.quota.window.num", Int, "11", "").atLeast(1).noEffect(noTiering),
+		def("remote.log.manager.copy.quota.window.size.seconds", Int, "1", "").atLeast(1).noEffect(noTiering),
+		def("remote.log.manager.expiration.thread.pool.size", Int, "10", "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.log.manager.fetch.max.bytes.per.second", Long, maxLong, "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.log.manager.fetch.quota.window.num", Int, "11", "").atLeast(1).noEffect(noTiering),
+		def("remote.log.manager.fetch.quota.window.size.seconds", Int, "1", "").atLeast(1).noEffect(noTiering),
+		def("remote.log.manager.follower.thread.pool.size", Int, "2", "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		def("remote.log.manager.task.interval.ms", Long, "30000", "").atLeast(1).noEffect(noTiering),
+		def("remote.log.manager.task.retry.backoff.max.ms", Long, "30000", "").atLeast(1).internal().noEffect(noTiering),
+		def("remote.log.manager.task.retry.backoff.ms", Long, "500", "").atLeast(1).internal().noEffect(noTiering),
+		def("remote.log.manager.task.retry.jitter", Double, "0.2", "").between(0, 1).internal().noEffect(noTiering),
+		def("remote.log.manager.thread.pool.size", Int, "2", "").atLeast(1).noEffect(noTiering),
+		def("remote.log.metadata.custom.metadata.max.bytes", Int, "128", "").atLeast(0).noEffect(noTiering),
+		def("remote.log.metadata.manager.class.name", String, "org.apache.kafka.server.log.remote.metadata.storage.TopicBasedRemoteLogMetadataManager", "").required().noEffect(noTiering),
+		unset("remote.log.metadata.manager.class.path", String, "").noEffect(noTiering),
+		def("remote.log.metadata.manager.impl.prefix", String, "rlmm.config.", "").required().noEffect(noTiering),
+		unset("remote.log.metadata.manager.listener.name", String, "").required().noEffect(noTiering),
+		def("remote.log.reader.max.pending.tasks", Int, "100", "").atLeast(1).noEffect(noTiering),
+		def("remote.log.reader.threads", Int, "10", "").atLeast(1).dynamic(ClusterWide).noEffect(noTiering),
+		unset("remote.log.storage.manager.class.name", String, "").required().noEffect(noTiering),
+		unset("remote.log.storage.manager.class.path", String, "").noEffect(noTiering),
+		def("remote.log.storage.manager.impl.prefix", String, "rsm.config.", "").required().noEffect(noTiering),
+		def("remote.log.storage.system.enable", Boolean, "false", "").refused(noTiering),
+	}
+}

@@ -1,0 +1,137 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	providerPrefix = "config.providers."
+
+	envProvider       = "org.apache.kafka.common.config.provider.EnvVarConfigProvider"
+	fileProvider      = "org.apache.kafka.common.config.provider.FileConfigProvider"
+	directoryProvider = "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
+)
+
+// ProviderEnv is what config providers read.
+type ProviderEnv struct {
+	LookupEnv func(name string) (string, bool)
+	ReadFile  func(path string) ([]byte, error)
+	// RealPath makes a path absolute and follows its symbolic links, for allowed.paths.
+	RealPath func(path string) (string, error)
+}
+
+// ResolveProviders returns the properties with each ${provider:[path:]key} replaced by the value
+// of Kafka's env, file or directory provider (KIP-421). Kafka keeps a placeholder that it cannot
+// resolve as the value; here that is an error.
+func ResolveProviders(props map[string]string, env ProviderEnv) (map[string]string, error) {
+	placeholder := regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
+	declared := SplitList(props["config.providers"])
+	out := make(map[string]string, len(props))
+	for _, name := range sortedKeys(props) {
+		var failed error
+		out[name] = placeholder.ReplaceAllStringFunc(props[name], func(text string) string {
+			m := placeholder.FindStringSubmatch(text)
+			value, err := text, error(nil) // other text of this shape may be part of a password
+			if slices.Contains(declared, m[1]) {
+				value, err = provider{env, props, providerPrefix + m[1]}.get(m[2], m[3])
+			} else if slices.Contains([]string{"env", "file", "dir", "directory"}, m[1]) {
+				err = fmt.Errorf("config.providers does not list %s", m[1])
+			}
+			if err != nil && failed == nil {
+				failed = fmt.Errorf("%s: cannot resolve %s: %w", name, text, err)
+			}
+			return value
+		})
+		if failed != nil {
+			return nil, failed
+		}
+	}
+	return out, nil
+}
+
+// provider is one entry of config.providers.
+type provider struct {
+	ProviderEnv
+	props  map[string]string
+	prefix string // of its own settings
+}
+
+func (p provider) setting(name string) string { return strings.TrimSpace(p.props[p.prefix+"."+name]) }
+
+func (p provider) get(where, key string) (string, error) {
+	switch class := p.setting("class"); class {
+	case envProvider:
+		if where != "" {
+			return "", errors.New("the provider takes no path")
+		}
+		return p.variable(key)
+	case fileProvider:
+		return p.property(where, key)
+	case directoryProvider:
+		if where == "" || strings.Contains(key, "/") {
+			return "", errors.New("expected ${provider:directory:file}")
+		}
+		return p.read(path.Join(where, key))
+	default:
+		return "", fmt.Errorf("%s.class is %q: use %s, %s or %s", p.prefix, class, envProvider, fileProvider, directoryProvider)
+	}
+}
+
+func (p provider) variable(name string) (string, error) {
+	if pattern := p.setting("param.allowlist.pattern"); pattern != "" {
+		allowed, err := regexp.MatchString("^(?:"+pattern+")$", name)
+		if err != nil {
+			return "", fmt.Errorf("%s.param.allowlist.pattern: %w", p.prefix, err)
+		}
+		if !allowed {
+			return "", fmt.Errorf("%s.param.allowlist.pattern does not match %s", p.prefix, name)
+		}
+	}
+	value, ok := p.LookupEnv(name)
+	if !ok {
+		return "", fmt.Errorf("the environment variable %s is not set", name)
+	}
+	return value, nil
+}
+
+func (p provider) property(file, key string) (string, error) {
+	if file == "" {
+		return "", errors.New("expected ${provider:file:key}")
+	}
+	text, err := p.read(file)
+	if err != nil {
+		return "", err
+	}
+	props, err := ParseProperties(text)
+	if err != nil {
+		return "", err
+	}
+	value, ok := props[key]
+	if !ok {
+		return "", fmt.Errorf("%s has no property %s", file, key)
+	}
+	return value, nil
+}
+
+func (p provider) read(file string) (string, error) {
+	if allowed := SplitList(p.setting("param.allowed.paths")); len(allowed) > 0 {
+		var err error
+		if file, err = p.RealPath(file); err != nil {
+			return "", err
+		}
+		holdsFile := func(root string) bool {
+			resolved, err := p.RealPath(root)
+			return root != "" && err == nil && strings.HasPrefix(file+"/", strings.TrimSuffix(resolved, "/")+"/")
+		}
+		if !slices.ContainsFunc(allowed, holdsFile) {
+			return "", fmt.Errorf("%s is outside %s.param.allowed.paths", file, p.prefix)
+		}
+	}
+	text, err := p.ReadFile(file)
+	return string(text), err
+}

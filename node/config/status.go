@@ -1,0 +1,58 @@
+package config
+
+import "strings"
+
+// Status says what Seedlog does with a setting.
+type Status uint8
+
+const (
+	// Supported settings work as in Kafka.
+	Supported Status = iota
+	// NoEffect settings are validated and stored. [Config.Ignored] and DescribeConfigs report them.
+	NoEffect
+	// Refused settings accept only their default. Ignoring another value would give less
+	// security or durability than the operator asked for.
+	Refused
+)
+
+// Reasons for a status other than Supported.
+const (
+	jvmTuning       = "it tunes Kafka's JVM implementation"
+	kernelTuning    = "the kernel sizes socket buffers and queues"
+	notImplemented  = "it is not implemented"
+	noPlugins       = "Java classes cannot be loaded"
+	noJMX           = "there is no JMX and there are no metrics reporters"
+	noTLS           = "TLS is not supported"
+	noSASL          = "SASL is not supported"
+	noACLs          = "ACLs are not enforced"
+	noTokens        = "delegation tokens are not supported"
+	noTiering       = "tiered storage is not supported"
+	noShareGroups   = "share groups are not supported"
+	noStreamsGroups = "the streams group protocol is not supported"
+)
+
+func (d *Def) noEffect(reason string) *Def { d.Status, d.Reason = NoEffect, reason; return d }
+
+func (d *Def) refused(reason string) *Def { d.Status, d.Reason = Refused, reason; return d }
+
+// documentation is the text that DescribeConfigs returns.
+func (d *Def) documentation() string {
+	switch d.Status {
+	case NoEffect:
+		return strings.TrimSpace("Has no effect: " + d.Reason + ". " + d.Doc)
+	case Refused:
+		return strings.TrimSpace("Only the default is accepted: " + d.Reason + ". " + d.Doc)
+	}
+	return d.Doc
+}
+
+// Ignored returns the static settings that were given but have no effect, sorted by name.
+func (c *Config) Ignored() []*Def {
+	var out []*Def
+	for _, name := range sortedKeys(c.static) {
+		if d := BrokerDef(name); d.Status != Supported {
+			out = append(out, d)
+		}
+	}
+	return out
+}
