@@ -56,10 +56,16 @@ type fetchTarget struct {
 	asked *fetchPart
 	memo  *sessionPart // nil without a session
 	topic string
+	idle  bool // its session may skip it until the partition changes
+	lastRead
+}
 
+// lastRead is the state of a partition when it was last read.
+type lastRead struct {
 	part   *replica.Partition // nil: see the result's code
 	epoch  int32
-	leads  bool  // this broker leads, or the asker reads from a follower
+	leads  bool // this broker leads, or the asker reads from a follower
+	bound  storage.Bound
 	bytes  int64 // appended so far
 	end    int64 // of what may be read
 	hidden bool  // more was appended than may be read: bytes counts it already
@@ -85,7 +91,7 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.send(reply)
 		return
 	}
-	op.aim()
+	op.selectRequested()
 	deadline := r.Received.Add(millis(min(int64(max(op.maxWaitMs, 0)), op.waitMaxMs())))
 	for !op.read(t) && t.Now() < deadline {
 		op.release()
@@ -150,31 +156,41 @@ func (op *fetchOp) longNames() bool {
 
 func (op *fetchOp) closeSession() {
 	if op.session != nil {
+		op.session.finish(op.targets)
 		op.s.sessions.release(op.session)
 		op.session = nil
 	}
 }
 
-// aim lists the partitions to read: the session's, or the request's.
-func (op *fetchOp) aim() {
-	op.targets = op.targets[:0]
+// selectRequested lists the partitions of a request that has no session.
+func (op *fetchOp) selectRequested() {
 	if op.session != nil {
-		for _, p := range op.session.parts {
-			op.targets = append(op.targets, fetchTarget{asked: &p.asked, memo: p, topic: p.key.topic})
-		}
-	} else {
-		for i := range op.parts {
-			op.targets = append(op.targets, fetchTarget{asked: &op.parts[i]})
-		}
+		return
 	}
-	for len(op.results) < len(op.targets) {
-		op.results = append(op.results, fetchResult{})
+	for i := range op.parts {
+		op.targets = append(op.targets, fetchTarget{asked: &op.parts[i]})
+	}
+}
+
+// selectActive lists the active partitions of the session. During a request the list only grows.
+func (op *fetchOp) selectActive(now clock.Instant) {
+	op.targets = op.targets[:0]
+	for _, p := range op.session.activate(op.view(), now) {
+		op.targets = append(op.targets, fetchTarget{asked: &p.asked, memo: p, topic: p.key.topic})
 	}
 }
 
 // read reads every target and reports whether the request can be answered now.
 func (op *fetchOp) read(t *task.T) bool {
 	op.image = op.s.Image()
+	empty := len(op.parts) == 0
+	if op.session != nil {
+		op.selectActive(t.Now())
+		empty = len(op.session.parts) == 0
+	}
+	for len(op.results) < len(op.targets) {
+		op.results = append(op.results, fetchResult{})
+	}
 	left := int64(max(min(op.maxBytes, op.s.Config().FetchMaxBytes), 0))
 	got, failed := int64(0), false
 	for i := range op.targets {
@@ -192,7 +208,7 @@ func (op *fetchOp) read(t *task.T) bool {
 		left = max(left-result.data.Size, 0)
 	}
 	op.need = int64(min(op.minBytes, op.maxBytes, op.s.Config().FetchMaxBytes)) - got
-	return failed || op.need <= 0 || len(op.targets) == 0
+	return failed || op.need <= 0 || empty
 }
 
 // resolve finds the topic and the replica.
@@ -218,6 +234,9 @@ func (op *fetchOp) resolve(target *fetchTarget, result *fetchResult) int16 {
 	part, code := op.s.hosted(op.image, replica.Key{Topic: topic.ID, Partition: result.index})
 	if code != 0 {
 		return code
+	}
+	if memo := target.memo; memo != nil {
+		memo.subscription.Subscribe(&part.Appended, memo)
 	}
 	epoch, leads, err := part.Serves(target.asked.currentEpoch, op.anyReplica())
 	if err == nil && op.fromReplica() {
@@ -270,7 +289,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchTarget, result *fetchResult, 
 		return errorCode(err)
 	}
 	result.hw, result.lso, result.logStart = result.data.HighWatermark, result.data.LastStableOffset, result.data.LogStartOffset
-	target.end = end(bound, &result.data)
+	target.bound, target.end = bound, end(bound, &result.data)
 	target.hidden = result.data.NextOffset > target.end
 	return 0
 }
@@ -365,7 +384,6 @@ func (op *fetchOp) fail(target *fetchTarget, result *fetchResult, code int16) {
 // choose puts the results into the reply: all, or in a session those that say something
 // new.
 func (op *fetchOp) choose() {
-	got := 0
 	for i := range op.targets {
 		result := &op.results[i]
 		memo := op.targets[i].memo
@@ -373,16 +391,13 @@ func (op *fetchOp) choose() {
 		if op.full || changed {
 			op.out.results = append(op.out.results, result)
 		}
-		if result.data.Size > 0 {
-			got++
+		if memo == nil {
+			continue
 		}
-	}
-	if op.session != nil && !op.full && got > 0 && got < len(op.targets) {
-		next := 0
-		op.session.rotate(func(*sessionPart) bool {
-			next++
-			return op.results[next-1].data.Size > 0
-		})
+		op.targets[i].idle = op.idle(&op.targets[i], result)
+		if !op.full && result.data.Size > 0 {
+			op.session.moveToEnd(memo) // so that max_bytes starves no partition
+		}
 	}
 }
 
@@ -415,9 +430,10 @@ func (op *fetchOp) recycle() {
 	clear(op.targets)
 	clear(op.watch)
 	clear(op.out.results)
-	for i := range op.results {
+	for i := range op.targets {
 		op.results[i].reset()
 	}
+	op.targets = op.targets[:0]
 	op.rack, op.unknown = nil, ""
 	if cap(op.rackKept) > keepParts {
 		op.rackKept = nil

@@ -36,10 +36,25 @@ func (op *fetchOp) anyReplica() bool { return !op.fromReplica() && op.version >=
 // checkReplica refuses a broker that is no follower of the partition, or not any more the one
 // that it was.
 func (op *fetchOp) checkReplica(part *replica.Partition, target *fetchTarget) error {
-	if b := op.image.Broker(op.replicaID); b != nil && op.replicaEpoch != -1 && op.replicaEpoch < b.Epoch {
+	if op.staleReplica() {
 		return errStaleReplica
 	}
 	return part.CheckFollower(op.replicaID, target.asked.currentEpoch)
+}
+
+// staleReplica reports whether the request comes from an earlier incarnation of a follower.
+func (op *fetchOp) staleReplica() bool {
+	b := op.image.Broker(op.replicaID)
+	return b != nil && op.replicaEpoch != -1 && op.replicaEpoch < b.Epoch
+}
+
+// otherRack reports whether a consumer could be sent to a replica that is closer than this broker.
+func (op *fetchOp) otherRack() bool {
+	if len(op.rack) == 0 || op.fromReplica() || !op.s.Config().RackAware {
+		return false
+	}
+	self := op.image.Broker(op.s.NodeID)
+	return self == nil || self.Fenced || self.Rack == nil || *self.Rack != unsafeText(op.rack)
 }
 
 // settle looks at the role again after the read: what was read under another leadership is
@@ -79,7 +94,7 @@ func (op *fetchOp) count(t *task.T) {
 
 // sendElsewhere tells a consumer which replica is closer to it, if one is, instead of reading.
 func (op *fetchOp) sendElsewhere(target *fetchTarget, result *fetchResult) bool {
-	if len(op.rack) == 0 || op.fromReplica() || !target.leads || !op.s.Config().RackAware {
+	if !target.leads || !op.otherRack() {
 		return false
 	}
 	nearest := target.part.NearestInRack(unsafeText(op.rack), target.asked.offset, op.listener)

@@ -31,21 +31,12 @@ type sessionKey struct {
 	index int32
 }
 
-// sessionPart is what a session remembers of a partition: what the client asks, and what it
-// was told last.
-type sessionPart struct {
-	key   sessionKey
-	asked fetchPart // name unset
-
-	hw, logStart int64
-}
-
 // fetchSession belongs to the connection that serves its current request; the cache only
 // looks at its counters, under its lock.
 type fetchSession struct {
 	id       int32
 	byID     bool
-	parts    []*sessionPart // in the order in which they are to be fetched
+	parts    []*sessionPart
 	index    map[sessionKey]*sessionPart
 	epoch    int32         // under the cache's mu
 	size     int           // partitions accounted for, under the cache's mu
@@ -54,10 +45,23 @@ type fetchSession struct {
 	busy     bool // a request is being served, under the cache's mu
 	evicted  bool // under the cache's mu
 	replica  bool // of a follower: no consumer takes its place
+
+	active []*sessionPart // read by every request
+	turns  uint64         // the largest turn of a partition
+	woken  task.Signal    // ends the wait of the request
+
+	// Partitions report their changes under mu.
+	mu      task.Mutex
+	marked  []*sessionPart // changed since the last read
+	view    sessionView    // of the last read
+	readAt  clock.Instant
+	serving bool  // a request has begun to read
+	need    int64 // bytes that the request waits for, if positive
 }
 
 // sessionCache holds at most max.incremental.fetch.session.cache.slots sessions.
 type sessionCache struct {
+	rt       task.Runtime
 	mu       task.Mutex
 	rand     *rand.Rand
 	slots    int
@@ -69,7 +73,7 @@ type sessionCache struct {
 
 func (c *sessionCache) init(rt task.Runtime, rand *rand.Rand, slots int) {
 	c.mu.Init(rt, "api.sessionCache")
-	c.rand, c.slots = rand, slots
+	c.rt, c.rand, c.slots = rt, rand, slots
 	c.partsMax = slots * sessionPartitions
 	c.byID = map[int32]*fetchSession{}
 }
@@ -89,6 +93,8 @@ func (c *sessionCache) begin(n int, replica bool, now clock.Instant) *fetchSessi
 		return nil
 	}
 	s := &fetchSession{id: c.newID(), epoch: 1, size: n, replica: replica, lastUsed: now, created: now, busy: true, index: map[sessionKey]*sessionPart{}}
+	s.mu.Init(c.rt, "api.fetchSession")
+	s.woken.Init(c.rt, "api.fetchSession.woken")
 	c.byID[s.id] = s
 	c.list = append(c.list, s)
 	c.parts += n
@@ -141,6 +147,7 @@ func (c *sessionCache) remove(s *fetchSession) {
 	delete(c.byID, s.id)
 	c.list = slices.DeleteFunc(c.list, func(o *fetchSession) bool { return o == s })
 	c.parts -= s.size
+	s.close()
 }
 
 // end removes a session by its id.
@@ -194,54 +201,4 @@ func nextSessionEpoch(e int32) int32 {
 		return 1
 	}
 	return e + 1
-}
-
-// update takes over what a request adds, changes and forgets.
-func (s *fetchSession) update(q *fetchRequest) {
-	topic := "" // the last name that was copied: partitions of a topic share it
-	for i := range q.parts {
-		p := &q.parts[i]
-		part := s.find(&p.fetchKey)
-		if part == nil {
-			if topic != unsafeText(p.name) {
-				topic = string(p.name)
-			}
-			part = &sessionPart{key: sessionKey{topic, p.id, p.index}, hw: -1, logStart: -1}
-			s.index[part.key] = part
-			s.parts = append(s.parts, part)
-		}
-		if part.asked.currentEpoch != p.currentEpoch {
-			part.hw = -1 // a follower drops the answers that it asked for in an earlier epoch
-		}
-		part.asked = *p
-		part.asked.name = nil
-	}
-	if len(q.forgotten) == 0 {
-		return
-	}
-	for i := range q.forgotten {
-		if part := s.find(&q.forgotten[i]); part != nil {
-			delete(s.index, part.key)
-		}
-	}
-	s.parts = slices.DeleteFunc(s.parts, func(p *sessionPart) bool { return s.index[p.key] != p })
-}
-
-func (s *fetchSession) find(k *fetchKey) *sessionPart {
-	return s.index[sessionKey{unsafeText(k.name), k.id, k.index}]
-}
-
-// rotate moves the partitions that got data to the end, so that the others come first next
-// time.
-func (s *fetchSession) rotate(got func(*sessionPart) bool) {
-	var later []*sessionPart
-	kept := s.parts[:0]
-	for _, p := range s.parts {
-		if got(p) {
-			later = append(later, p)
-		} else {
-			kept = append(kept, p)
-		}
-	}
-	s.parts = append(kept, later...)
 }

@@ -37,6 +37,10 @@ func (op *fetchOp) leaveFrame(r *conn.Request, reply *conn.Reply) {
 // wait parks until there may be enough to read, or the deadline. It reports false if the
 // node stops.
 func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
+	if s := op.session; s != nil {
+		seen := s.woken.Generation()
+		return s.expect(op.targets, op.need) || op.s.Replicas.Purgatory().Park(t, &s.woken, seen, deadline) != task.Stopping
+	}
 	op.watch = op.watch[:0]
 	for i := range op.targets {
 		if p := op.targets[i].part; p != nil {
@@ -53,29 +57,35 @@ func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
 func (op *fetchOp) Ready() bool {
 	more := int64(0)
 	for i := range op.targets {
-		target := &op.targets[i]
-		if target.part == nil {
-			continue
-		}
-		if !target.part.ServesStill(target.epoch, target.leads) {
+		gained, now := op.targets[i].gained()
+		if now {
 			return true
 		}
-		end := op.readable(target)
-		switch {
-		case end <= target.end, target.muted:
-		case target.hidden:
-			return true // how much of it became readable is not counted: look
-		default:
-			more += target.part.BytesAppended() - target.bytes
-		}
+		more += gained
 	}
 	return more >= op.need
 }
 
-// readable is the end of what the asker may read now.
-func (op *fetchOp) readable(target *fetchTarget) int64 {
-	log := target.part.Log()
-	switch op.bound(target) {
+// gained returns how many bytes have become readable since the read. now means that the partition
+// must be read again whatever that number is.
+func (r *lastRead) gained() (bytes int64, now bool) {
+	switch {
+	case r.part == nil:
+		return 0, false
+	case !r.part.ServesStill(r.epoch, r.leads):
+		return 0, true
+	case r.readable() <= r.end, r.muted:
+		return 0, false
+	case r.hidden:
+		return 0, true // how much of it became readable is not counted
+	}
+	return r.part.BytesAppended() - r.bytes, false
+}
+
+// readable is the end of what the client may read now.
+func (r *lastRead) readable() int64 {
+	log := r.part.Log()
+	switch r.bound {
 	case storage.ToLogEnd:
 		return log.LogEndOffset()
 	case storage.ToSynced:

@@ -96,6 +96,7 @@ func (s *Service) deleteBefore(t *task.T, image *meta.Image, topic string, index
 		return failed(kerr.PolicyViolation.Code)
 	}
 	start, err := part.Log().DeleteRecords(t, offset)
+	s.Replicas.Purgatory().Check(&part.Appended) // fetch sessions report the new log start offset
 	if err != nil {
 		return failed(errorCode(err))
 	}

@@ -2,6 +2,7 @@ package api
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -82,7 +83,7 @@ func TestASessionTakesChangesAndForgets(t *testing.T) {
 		index  int32
 		offset int64
 	}{{"orders", 1, 99}, {"orders", 2, 10}, {"events", 0, 0}} {
-		if p := s.parts[i]; p.key.topic != want.topic || p.key.index != want.index || p.asked.offset != want.offset {
+		if p := s.activate(sessionView{}, 0)[i]; p.key.topic != want.topic || p.key.index != want.index || p.asked.offset != want.offset {
 			t.Errorf("partition %d is %+v, want %+v", i, p, want)
 		}
 	}
@@ -162,12 +163,38 @@ func TestAnotherEpochIsToldAnew(t *testing.T) {
 func TestPartitionsWithDataGoToTheEnd(t *testing.T) {
 	c := newCache(10)
 	s := begun(t, c, 4, 0)
-	s.rotate(func(p *sessionPart) bool { return p.key.index%2 == 0 })
-	for i, want := range []int32{1, 3, 0, 2} {
-		if s.parts[i].key.index != want {
-			t.Errorf("place %d has partition %d, want %d", i, s.parts[i].key.index, want)
-		}
+	s.moveToEnd(s.parts[0])
+	s.moveToEnd(s.parts[2])
+	wantActive(t, s, sessionView{}, 1, 3, 0, 2)
+}
+
+// wantActive serves a request that reads these partitions and finds all but partition 3 idle.
+func wantActive(t *testing.T, s *fetchSession, view sessionView, want ...int32) {
+	t.Helper()
+	var got []int32
+	var targets []fetchTarget
+	for _, p := range s.activate(view, 0) {
+		got = append(got, p.key.index)
+		targets = append(targets, fetchTarget{memo: p, idle: p.key.index != 3})
 	}
+	s.finish(targets)
+	if !slices.Equal(got, want) {
+		t.Errorf("the request reads partitions %v, want %v", got, want)
+	}
+}
+
+func TestSessionReadsOnlyActivePartitions(t *testing.T) {
+	s := begun(t, newCache(10), 4, 0)
+	wantActive(t, s, sessionView{}, 0, 1, 2, 3)
+	wantActive(t, s, sessionView{}, 3)
+	if s.parts[2].Changed() {
+		t.Error("a marked partition stays subscribed between requests")
+	}
+	s.update(asks("orders", 1))
+	wantActive(t, s, sessionView{}, 0, 2, 3)
+	wantActive(t, s, sessionView{readCommitted: true}, 0, 1, 2, 3)
+	s.remove(s.parts[3])
+	wantActive(t, s, sessionView{readCommitted: true})
 }
 
 func TestAFullCacheEvictsTheStaleThenTheSmaller(t *testing.T) {

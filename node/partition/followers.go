@@ -54,6 +54,14 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	return true, startMoved
 }
 
+// FollowerCaughtUp notes that a follower was still fetching at the leader's log end at an instant.
+// It stands for the fetches of an idle partition, which are not reported one by one.
+func (l *Leader) FollowerCaughtUp(id int32, at clock.Instant) {
+	if f := l.find(id); f != nil && f.known {
+		f.caughtUpAt = max(f.caughtUpAt, at)
+	}
+}
+
 // OutOfSync lists the members of the ISR that must leave it. A follower leaves the ISR when
 // it has not been caught up to the leader's log end for longer than replica.lag.time.max.ms;
 // how many messages it is behind does not matter.

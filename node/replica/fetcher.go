@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -21,38 +22,51 @@ import (
 //	   |                                        \--> refused: later, alone
 //	   \-- a pause, if the leader did not answer or nothing is to be asked
 //
-// A partition that fails waits by itself; the others go on.
+// A partition that fails waits by itself; the others go on. A request within a session visits only
+// the partitions that were in the last response, changed locally, or are paused.
 type fetcher struct {
 	m       *Manager
 	source  source
 	changed task.Signal
 
 	mu     task.Mutex
-	parts  []*followed // in the order of their keys; copied on write
-	remote Remote      // nil while there is nothing to copy
+	parts  map[Key]*followed
+	dirty  []Key  // added, dropped or changed since the last request
+	remote Remote // nil while there is nothing to copy
 	closed bool
 
 	// Of the task alone.
 	session  fetchSession
 	req      kmsg.FetchRequest
-	wants    []want
+	revisit  []Key             // in the last response, or paused
 	asked    map[Key]*followed // by the last request, or in its session
 	failures int               // in a row
 	notUntil clock.Instant     // it asks again
 }
 
-// followed is a partition in one leader epoch. But for p and epoch it is the task's alone.
+// followed is a partition in one leader epoch. But for f, p and epoch it is the task's alone.
 type followed struct {
+	f        *fetcher
 	p        *Partition
 	epoch    int32
 	asked    int64         // the offset
 	notUntil clock.Instant // it is asked for again
 	failures int           // in a row
 	given    bool          // up, until the metadata changes
+
+	subscription Subscription
+}
+
+// Changed implements Subscriber. The next request subscribes again.
+func (x *followed) Changed() (keep bool) {
+	x.f.mu.Lock()
+	x.f.dirty = append(x.f.dirty, x.p.key)
+	x.f.mu.Unlock()
+	return false
 }
 
 func newFetcher(m *Manager, s source) *fetcher {
-	f := &fetcher{m: m, source: s, asked: map[Key]*followed{}}
+	f := &fetcher{m: m, source: s, parts: map[Key]*followed{}, asked: map[Key]*followed{}}
 	f.mu.Init(m.rt, "replica.fetcher")
 	f.changed.Init(m.rt, "replica.fetcher.changed")
 	return f
@@ -61,18 +75,12 @@ func newFetcher(m *Manager, s source) *fetcher {
 // copy lets the partition be copied in the leader epoch.
 func (f *fetcher) copy(p *Partition, epoch int32) {
 	f.mu.Lock()
-	at, found := slices.BinarySearchFunc(f.parts, p.key, func(x *followed, k Key) int { return x.p.key.Compare(k) })
-	if found && f.parts[at].epoch == epoch && f.parts[at].p == p {
+	if x := f.parts[p.key]; x != nil && x.epoch == epoch && x.p == p {
 		f.mu.Unlock()
 		return
 	}
-	next := slices.Clone(f.parts)
-	if found {
-		next[at] = &followed{p: p, epoch: epoch}
-	} else {
-		next = slices.Insert(next, at, &followed{p: p, epoch: epoch})
-	}
-	f.parts = next
+	f.parts[p.key] = &followed{f: f, p: p, epoch: epoch}
+	f.dirty = append(f.dirty, p.key)
 	f.mu.Unlock()
 	f.changed.Raise()
 }
@@ -80,15 +88,37 @@ func (f *fetcher) copy(p *Partition, epoch int32) {
 // drop ends the copying of the partition.
 func (f *fetcher) drop(p *Partition) {
 	f.mu.Lock()
-	f.parts = slices.DeleteFunc(slices.Clone(f.parts), func(x *followed) bool { return x.p == p })
+	if x := f.parts[p.key]; x != nil && x.p == p {
+		delete(f.parts, p.key)
+		f.dirty = append(f.dirty, p.key)
+	}
 	f.mu.Unlock()
 	f.changed.Raise()
 }
 
-func (f *fetcher) list() []*followed {
+func (f *fetcher) empty() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.parts
+	return len(f.parts) == 0
+}
+
+func (f *fetcher) find(k Key) *followed {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.parts[k]
+}
+
+// due lists, in order, the partitions that the next request must visit: all, if it begins a session.
+func (f *fetcher) due() []Key {
+	f.mu.Lock()
+	keys := append(f.revisit, f.dirty...)
+	f.dirty = f.dirty[:0]
+	if f.session.epoch == 0 {
+		keys = slices.AppendSeq(keys, maps.Keys(f.parts)) //order: sorted below
+	}
+	f.mu.Unlock()
+	slices.SortFunc(keys, Key.Compare)
+	return slices.Compact(keys)
 }
 
 // awaken lets the task look at the metadata again.
@@ -109,8 +139,7 @@ func (f *fetcher) close() {
 func (f *fetcher) run(t *task.T) {
 	for !t.Stopping() {
 		seen := f.changed.Generation()
-		list := f.list()
-		if len(list) == 0 {
+		if f.empty() {
 			f.hangUp()
 			f.changed.Wait(t, seen, clock.Never)
 			continue
@@ -121,8 +150,9 @@ func (f *fetcher) run(t *task.T) {
 				continue // whatever changed, the leader did not answer twice
 			}
 		}
-		more := f.compose(t, list)
-		if len(f.wants) == 0 {
+		more := f.compose(t)
+		if len(f.asked) == 0 {
+			f.session.reset() // the request is not sent
 			f.changed.Wait(t, seen, more)
 			continue
 		}
@@ -142,42 +172,31 @@ func (f *fetcher) hangUp() {
 	}
 	f.session.id = 0
 	f.session.reset()
+	clear(f.asked)
 }
 
 // compose fills in the request for those that can be asked for now, and returns when there
 // will be more.
-func (f *fetcher) compose(t *task.T, list []*followed) (more clock.Instant) {
-	cfg := f.m.config()
+func (f *fetcher) compose(t *task.T) (more clock.Instant) {
+	cfg, req := f.m.config(), &f.req
 	more = clock.Never
-	f.wants = f.wants[:0]
-	clear(f.asked)
-	for _, x := range list {
-		now := t.Now()
-		switch {
-		case x.given:
-			continue
-		case x.notUntil > now:
-			more = min(more, x.notUntil)
-			continue
-		case f.throttled(x, now):
-			more = min(more, now.Add(throttlePause))
+	f.session.begin(req)
+	due := f.due()
+	f.revisit = due[:0]
+	for _, k := range due {
+		x := f.find(k)
+		at, retry, ok := f.fetchable(t, x)
+		if ok {
+			x.asked, f.asked[k] = at.offset, x
+			f.session.include(req, k, toldPart{position: at, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes})
 			continue
 		}
-		at, err := x.p.position(t, x.epoch)
-		if err != nil {
-			if f.giveUp(x, err); !x.given {
-				more = min(more, now.Add(f.pause(1)))
-			}
-			continue
+		delete(f.asked, k)
+		f.session.exclude(req, k)
+		if retry != clock.Never {
+			more, f.revisit = min(more, retry), append(f.revisit, k)
 		}
-		x.asked = at.offset
-		f.asked[x.p.key] = x
-		f.wants = append(f.wants, want{x.p.key, toldPart{position: at, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes}})
 	}
-	if len(f.wants) == 0 {
-		return more
-	}
-	req := &f.req
 	req.Version = fetchVersion
 	req.ReplicaID = -1
 	req.ReplicaState = kmsg.NewFetchRequestReplicaState()
@@ -186,8 +205,30 @@ func (f *fetcher) compose(t *task.T, list []*followed) (more clock.Instant) {
 	if more != clock.Never {
 		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(max(more.Sub(t.Now()).Milliseconds(), 1)))
 	}
-	f.session.compose(req, f.wants)
 	return more
+}
+
+// fetchable returns the position to fetch a partition from, or else when to try again. x is nil for
+// a partition that was dropped.
+func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retry clock.Instant, ok bool) {
+	now := t.Now()
+	switch {
+	case x == nil, x.given:
+		return at, clock.Never, false
+	case x.notUntil > now:
+		return at, x.notUntil, false
+	case f.throttled(x, now):
+		return at, now.Add(throttlePause), false
+	}
+	x.subscription.Subscribe(&x.p.Appended, x)
+	at, err := x.p.position(t, x.epoch)
+	if err == nil {
+		return at, clock.Never, true
+	}
+	if f.giveUp(x, err); x.given {
+		return at, clock.Never, false
+	}
+	return at, now.Add(f.pause(1)), false
 }
 
 // fetchVersion has topic ids, the diverging epoch, and the replica's state in a tag.
@@ -223,7 +264,11 @@ func (f *fetcher) fetch(t *task.T) {
 		for j := range topic.Partitions {
 			p := &topic.Partitions[j]
 			x := f.asked[Key{topic.TopicID, p.Partition}]
-			if x != nil && f.take(t, x, p) == partition.AskOffsets {
+			if x == nil {
+				continue
+			}
+			f.revisit = append(f.revisit, x.p.key)
+			if f.take(t, x, p) == partition.AskOffsets {
 				outside = append(outside, x)
 			}
 		}

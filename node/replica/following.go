@@ -60,6 +60,7 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked int64, a partition.
 	if err != nil {
 		return 0, err
 	}
+	defer p.m.purgatory.Check(&p.Appended) // consumers that read here
 	d := partition.AfterAnswer(mine, a, p.log)
 	switch d.Step {
 	case partition.Append:
@@ -118,7 +119,6 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica
 	p.leaderHW.Store(a.HighWatermark)
 	if hw := partition.FollowerHighWatermark(mine, a.HighWatermark); hw > mine.HighWatermark {
 		p.log.SetHighWatermark(hw)
-		p.m.purgatory.Check(&p.Appended) // consumers that read here
 	}
 	return partition.Append, nil
 }
@@ -149,6 +149,7 @@ func (p *Partition) takeOffsets(t *task.T, epoch int32, asked, leaderStart, lead
 	if err != nil {
 		return 0, err
 	}
+	defer p.m.purgatory.Check(&p.Appended)
 	d := partition.AfterOffsets(mine, leaderStart, leaderEnd)
 	switch d.Step {
 	case partition.RestartAt:

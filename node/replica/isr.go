@@ -105,8 +105,12 @@ type proposed struct {
 // union adds the partitions that are not there yet. Each is asked once what it wants: what it said
 // the first time is on its way from then on, and what it said after newer metadata, too.
 func union(batch, more []*Partition) []*Partition {
+	listed := make(map[*Partition]bool, len(batch))
+	for _, p := range batch {
+		listed[p] = true
+	}
 	for _, p := range more {
-		if !slices.Contains(batch, p) {
+		if !listed[p] {
 			batch = append(batch, p)
 		}
 	}
@@ -136,8 +140,9 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 	if !ok || r.ErrorCode != 0 {
 		return k.unsettled(t, wanted)
 	}
+	results := indexResults(r)
 	for _, x := range wanted {
-		code, now := answerFor(r, x.p.key)
+		code, now := resultOf(results[x.p.key])
 		if x.p.answered(t, x.what, code, now) {
 			again = append(again, x.p)
 		}
@@ -173,21 +178,24 @@ func (k *isrKeeper) unsettled(t *task.T, wanted []proposed) (again []*Partition)
 	return again
 }
 
-// answerFor finds a partition's answer.
-func answerFor(r *kmsg.AlterPartitionResponse, k Key) (int16, partition.Registration) {
+func indexResults(r *kmsg.AlterPartitionResponse) map[Key]*kmsg.AlterPartitionResponseTopicPartition {
+	results := map[Key]*kmsg.AlterPartitionResponseTopicPartition{}
 	for i := range r.Topics {
-		if r.Topics[i].TopidID != k.Topic {
-			continue
-		}
 		for j := range r.Topics[i].Partitions {
 			x := &r.Topics[i].Partitions[j]
-			if x.Partition == k.Partition {
-				return x.ErrorCode, partition.Registration{
-					Leader: x.LeaderID, LeaderEpoch: x.LeaderEpoch, PartitionEpoch: x.PartitionEpoch,
-					ISR: slices.Clone(x.ISR), Recovering: x.LeaderRecoveryState == 1,
-				}
-			}
+			results[Key{r.Topics[i].TopidID, x.Partition}] = x
 		}
 	}
-	return codeUnsettled, partition.Registration{}
+	return results
+}
+
+// resultOf decodes a partition's result, which is nil if the response lacks it.
+func resultOf(x *kmsg.AlterPartitionResponseTopicPartition) (int16, partition.Registration) {
+	if x == nil {
+		return codeUnsettled, partition.Registration{}
+	}
+	return x.ErrorCode, partition.Registration{
+		Leader: x.LeaderID, LeaderEpoch: x.LeaderEpoch, PartitionEpoch: x.PartitionEpoch,
+		ISR: slices.Clone(x.ISR), Recovering: x.LeaderRecoveryState == 1,
+	}
 }

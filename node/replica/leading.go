@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/partition"
 	"seedlog/storage"
@@ -56,12 +57,29 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 	joins := p.leader.Joins(f.Replica, p.standings()) && f.Now >= p.proposeAfter
 	p.mu.Unlock()
 	if !p.advance() && startMoved {
-		p.m.purgatory.Check(&p.Committed) // who waits for the low watermark
+		p.check() // the low watermark may have moved; after a late fetch, the current session corrects it
 	}
 	if joins {
 		p.m.isr.ask(p)
 	}
 	return nil
+}
+
+// FollowerCaughtUp notes the last time at which a follower's fetch session skipped the partition as
+// idle in a leader epoch.
+func (p *Partition) FollowerCaughtUp(epoch, follower int32, at clock.Instant) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader != nil && p.leader.LeaderEpoch() == epoch {
+		p.leader.FollowerCaughtUp(follower, at)
+	}
+}
+
+// InSync reports whether this broker leads and has the follower in its ISR.
+func (p *Partition) InSync(follower int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leader != nil && p.leader.InSync(follower)
 }
 
 // LowWatermark is the offset below which no living replica has anything (DeleteRecords waits
@@ -95,10 +113,7 @@ func (p *Partition) Throttled(t *task.T, follower int32) bool {
 	if !p.Settings().LeaderThrottled.Has(p.key.Partition, p.m.self) {
 		return false
 	}
-	p.mu.Lock()
-	inSync := p.leader != nil && p.leader.InSync(follower)
-	p.mu.Unlock()
-	return !inSync && p.m.sent.exceeded(p.m.config().LeaderThrottledRate, t.Now())
+	return !p.InSync(follower) && p.m.sent.exceeded(p.m.config().LeaderThrottledRate, t.Now())
 }
 
 // SentToFollower counts what a follower is sent.
@@ -108,10 +123,21 @@ func (p *Partition) SentToFollower(t *task.T, bytes int64) {
 	}
 }
 
+// lagging reports whether a member of the ISR appears to be out of sync with the log end.
+func (p *Partition) lagging(end int64, lagMax time.Duration, now clock.Instant) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leader != nil && len(p.leader.OutOfSync(end, lagMax, now)) > 0
+}
+
 // proposal is what the controller is to be asked for: what is unsettled, or something new.
 func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (partition.Proposal, bool) {
 	if p.log.Err() != nil {
 		return partition.Proposal{}, false
+	}
+	end, now := p.ownEnd(), t.Now()
+	if p.lagging(end, lagMax, now) {
+		p.m.purgatory.Check(&p.Appended) // sessions in which the partition is idle call FollowerCaughtUp
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -125,7 +151,7 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if t.Now() < p.proposeAfter {
 		return partition.Proposal{}, false
 	}
-	return p.leader.Propose(p.ownEnd(), lagMax, p.standings(), ownEpoch, t.Now())
+	return p.leader.Propose(end, lagMax, p.standings(), ownEpoch, now)
 }
 
 // refusedPause is how long a leader waits after the controller refused a change: the
@@ -156,7 +182,7 @@ func (p *Partition) answered(t *task.T, to partition.Proposal, code int16, now p
 		// The smaller set may have committed more, or be too small; no fetch or append may come
 		// to notice.
 		if !p.advance() {
-			p.m.purgatory.Check(&p.Committed)
+			p.check()
 		}
 	} else {
 		p.m.emit(ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict})

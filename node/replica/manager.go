@@ -255,6 +255,7 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 		}
 		p.syncRest(t)
 		p.advance()
+		p.check()
 	})
 }
 

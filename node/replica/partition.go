@@ -416,7 +416,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 		if updated {
 			p.tellISR(before, reg)
 			p.advance()
-			p.m.purgatory.Check(&p.Committed)
+			p.check()
 		}
 		return nil
 	}

@@ -46,8 +46,9 @@ type watchNode struct {
 // Watchers is the list of operations that wait for one thing, such as the high watermark of
 // one partition.
 type Watchers struct {
-	mu    task.Mutex
-	nodes []*watchNode
+	mu            task.Mutex
+	nodes         []*watchNode
+	subscriptions []*Subscription
 }
 
 // Init sets an embedded list up.
@@ -71,6 +72,7 @@ type Purgatory struct {
 	runner  *task.T
 	sleeps  clock.Instant // until when the runner sleeps
 	waiting int
+	parked  task.Int64
 }
 
 // NewPurgatory returns an empty one. Its Run must be started.
@@ -84,7 +86,7 @@ func NewPurgatory(rt task.Runtime) *Purgatory {
 func (p *Purgatory) Len() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.waiting
+	return p.waiting + int(p.parked.Load())
 }
 
 // Watch lets op wait on the lists until the deadline. It may complete before Watch returns.
@@ -149,8 +151,23 @@ func (p *Purgatory) settle(d *Delayed, until clock.Instant) bool {
 	return true
 }
 
-// Check completes the operations on the list that are ready.
+// Park waits for a signal that a [Subscriber] raises, and counts as a waiting operation meanwhile.
+func (p *Purgatory) Park(t *task.T, s *task.Signal, seen uint64, until clock.Instant) task.Reason {
+	p.parked.Add(1)
+	reason := s.Wait(t, seen, until)
+	p.parked.Add(-1)
+	return reason
+}
+
+// Check notifies the list's subscribers and completes its operations that are ready.
 func (p *Purgatory) Check(w *Watchers) {
+	w.mu.Lock()
+	w.notify()
+	watched := len(w.nodes) > 0
+	w.mu.Unlock()
+	if !watched {
+		return
+	}
 	for {
 		var ready [8]*Delayed
 		var lives [8]uint64

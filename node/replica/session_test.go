@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -24,6 +25,11 @@ func words(req *kmsg.FetchRequest) string {
 	return strings.Join(out, " ")
 }
 
+type want struct {
+	key  Key
+	part toldPart
+}
+
 func wantFrom(topic byte, index int32, offset int64) want {
 	return want{Key{Topic: [16]byte{topic}, Partition: index}, toldPart{position: position{offset: offset}, maxBytes: 1}}
 }
@@ -35,7 +41,15 @@ func TestAFollowersSessionTellsWhatChanged(t *testing.T) {
 	var req kmsg.FetchRequest
 	step := func(what string, wanted string, wants ...want) {
 		t.Helper()
-		s.compose(&req, wants)
+		s.begin(&req)
+		others := maps.Clone(s.told)
+		for _, w := range wants {
+			s.include(&req, w.key, w.part)
+			delete(others, w.key)
+		}
+		for k := range others {
+			s.exclude(&req, k)
+		}
 		if got := words(&req); got != wanted {
 			t.Errorf("%s:\n got %s\nwant %s", what, got, wanted)
 		}
