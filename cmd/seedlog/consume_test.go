@@ -41,7 +41,7 @@ func TestEveryVerbSpeaksJSON(t *testing.T) {
 		{plan, append(reassign, "--cancel"), `"ended": 0`},
 		{"", []string{"topic", "delete", "t"}, `"topic": "t"`},
 	} {
-		out, errs, code := ran(t, c.stdin, append(slices.Clone(c.args), "--format", "json", "-b", b.addr)...)
+		out, errs, code := ran(t, c.stdin, append(slices.Clone(c.args), "--format", "json", "-b", b.Addr)...)
 		if code != 0 || !strings.Contains(out, c.want) {
 			t.Errorf("%v: exit code %d, no %s in %s%s", c.args, code, c.want, out, errs)
 		}
@@ -53,14 +53,14 @@ func TestEveryVerbSpeaksJSON(t *testing.T) {
 			}
 		}
 	}
-	mistake(t, 2, []string{"consume", "t", "--format", "json", "-f", "%v", "-b", b.addr}, "exclude each other")
+	mistake(t, 2, []string{"consume", "t", "--format", "json", "-f", "%v", "-b", b.Addr}, "exclude each other")
 }
 
 func TestConsumeBeginsAndEndsWhereItIsTold(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
 	run := func(stdin string, args ...string) string {
 		t.Helper()
-		out, errs, code := ran(t, stdin, append(args, "-b", b.addr)...)
+		out, errs, code := ran(t, stdin, append(args, "-b", b.Addr)...)
 		if code != 0 {
 			t.Errorf("%v: exit code %d: %s", args, code, errs)
 		}
@@ -93,10 +93,10 @@ func TestConsumeBeginsAndEndsWhereItIsTold(t *testing.T) {
 // The only partition is another member's, who commits its end once the command has joined.
 func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
-	if _, errs, code := ran(t, numbers(1, 10), "produce", "t", "-q", "-b", b.addr); code != 0 {
+	if _, errs, code := ran(t, numbers(1, 10), "produce", "t", "-q", "-b", b.Addr); code != 0 {
 		t.Fatal(errs)
 	}
-	other, err := kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"),
+	other, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"),
 		kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(ctx context.Context, cl *kgo.Client, _ map[string][]int32) {
 			_ = cl.CommitUncommittedOffsets(ctx) // or the command does not end
@@ -108,7 +108,7 @@ func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
 	for n := 0; n < 10; {
 		n += other.PollFetches(t.Context()).NumRecords()
 	}
-	if out, errs, code := ran(t, "", "consume", "t", "-g", "g", "-o", "start", "-e", "-b", b.addr); code != 0 || out != "" {
+	if out, errs, code := ran(t, "", "consume", "t", "-g", "g", "-o", "start", "-e", "-b", b.Addr); code != 0 || out != "" {
 		t.Errorf("exit code %d: %s%s", code, out, errs)
 	}
 }

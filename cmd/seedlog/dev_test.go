@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"seedlog/cmd/port"
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // devCluster is a `seedlog dev` in a process of its own: this binary.
@@ -196,11 +198,11 @@ func (n *devNodeProcess) ended() (code int, line string) {
 // active reports whether a broker is there and not fenced.
 func (d *devCluster) active(id int32) bool {
 	d.t.Helper()
-	return slices.ContainsFunc(d.state().Brokers, func(b clusterBroker) bool { return b.ID == id && !b.Fenced })
+	return slices.ContainsFunc(d.state().Brokers, func(b cluster.Broker) bool { return b.ID == id && !b.Fenced })
 }
 
 // state is the cluster as it says it is now.
-func (d *devCluster) state() (s clusterState) {
+func (d *devCluster) state() (s cluster.State) {
 	d.t.Helper()
 	out, code := d.run("", "cluster", "info", "--format", "json")
 	if out == "" && code == 1 {
@@ -242,10 +244,10 @@ func ran(t *testing.T, stdin string, args ...string) (out, errs string, code int
 }
 
 // health asks for the cluster's health, by its exit code and by its lists, which must agree.
-func (d *devCluster) health() health {
+func (d *devCluster) health() cluster.Health {
 	d.t.Helper()
 	out, code := d.run("", "cluster", "health", "--format", "json")
-	var h health
+	var h cluster.Health
 	if out == "" && code == 1 {
 		return h // nobody answers
 	}
@@ -259,7 +261,7 @@ func (d *devCluster) health() health {
 }
 
 // await asks until the health is as it should be.
-func (d *devCluster) await(what string, holds func(health) bool) {
+func (d *devCluster) await(what string, holds func(cluster.Health) bool) {
 	d.t.Helper()
 	began := time.Now()
 	for until := began.Add(patience); ; {
@@ -283,7 +285,7 @@ func TestDevThroughAKill(t *testing.T) {
 	}
 	t.Parallel()
 	d := startDev(t, 3, "-1s", "broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=200")
-	d.await("healthy", func(h health) bool { return h.Healthy })
+	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
 	victim := d.info().Controller // the hardest to lose: it leads the quorum too
 	if _, code := d.run("", "topic", "create", "t", "-p", "3", "-r", "3"); code != 0 {
 		t.Fatal("no topic")
@@ -295,11 +297,11 @@ func TestDevThroughAKill(t *testing.T) {
 	if _, code := d.run(numbered(500, 1000), "produce", "t"); code != 0 {
 		t.Error("the records after the kill were not written")
 	}
-	d.await("unhealthy", func(h health) bool {
+	d.await("unhealthy", func(h cluster.Health) bool {
 		return !h.Healthy && slices.Equal(h.FencedBrokers, []int32{victim}) && len(h.UnderReplicated) == 3 && len(h.Offline)+len(h.UnderMinISR) == 0
 	})
 	// While it is away, for afterwards it may be elected again.
-	d.await("led by another controller", func(health) bool {
+	d.await("led by another controller", func(cluster.Health) bool {
 		now := d.state().Controller
 		if now == victim {
 			t.Errorf("the controller was %d, was killed, and is %d", victim, now)
@@ -307,7 +309,7 @@ func TestDevThroughAKill(t *testing.T) {
 		return now >= 1
 	})
 	d.start(int(victim))
-	d.await("healthy again", func(h health) bool { return h.Healthy })
+	d.await("healthy again", func(h cluster.Health) bool { return h.Healthy })
 	out, _ := d.run("", "consume", "t", "-o", "start", "-e")
 	if got, want := slices.Sorted(strings.Lines(out)), slices.Sorted(strings.Lines(numbered(0, 1000))); !slices.Equal(got, want) {
 		t.Errorf("%d records came back, want %d, each once", len(got), len(want))
@@ -326,7 +328,7 @@ func TestHealthWithoutAController(t *testing.T) {
 	left := leader%3 + 1
 	d.kill(leader)
 	d.kill(left%3 + 1)
-	d.await("without a controller", func(h health) bool { return !h.Healthy && h.NoController })
+	d.await("without a controller", func(h cluster.Health) bool { return !h.Healthy && h.NoController })
 	if s := d.state(); s.Controller != -1 || len(s.Brokers) != 3 {
 		t.Errorf("the cluster is %+v", s)
 	}
@@ -346,7 +348,7 @@ func TestReassignFromABrokerThatIsDown(t *testing.T) {
 	}
 	victim := int32(d.info().Controller%3 + 1)
 	d.kill(int(victim))
-	d.await("fenced", func(h health) bool { return slices.Equal(h.FencedBrokers, []int32{victim}) })
+	d.await("fenced", func(h cluster.Health) bool { return slices.Equal(h.FencedBrokers, []int32{victim}) })
 	others := slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == victim })
 	execute := func(replicas string) int {
 		plan := fmt.Sprintf(`{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[%s]}]}`, replicas)
@@ -359,10 +361,10 @@ func TestReassignFromABrokerThatIsDown(t *testing.T) {
 	if out, _ := d.run("", "topic", "describe", "t"); strings.Contains(out, "throttled") {
 		t.Errorf("a plan that was refused left its throttle: %s", out)
 	}
-	if execute(idList(others)) != 0 {
+	if execute(cli.IDList(others)) != 0 {
 		t.Error("the plan was refused")
 	}
-	d.await("moved", func(h health) bool { return len(h.UnderReplicated) == 0 && len(h.FencedBrokers) == 1 })
+	d.await("moved", func(h cluster.Health) bool { return len(h.UnderReplicated) == 0 && len(h.FencedBrokers) == 1 })
 }
 
 // numbered are lines for `produce`.
@@ -376,11 +378,11 @@ func numbered(from, to int) string {
 
 // info asks for the cluster, whose brokers are all active, and checks what does not change.
 // On a machine that stood still a broker may be fenced, or nobody lead, for a moment.
-func (d *devCluster) info() (s clusterState) {
+func (d *devCluster) info() (s cluster.State) {
 	d.t.Helper()
-	d.await("whole", func(health) bool {
+	d.await("whole", func(cluster.Health) bool {
 		s = d.state()
-		return s.Controller >= 1 && !slices.ContainsFunc(s.Brokers, func(b clusterBroker) bool { return b.Fenced })
+		return s.Controller >= 1 && !slices.ContainsFunc(s.Brokers, func(b cluster.Broker) bool { return b.Fenced })
 	})
 	if len(s.Brokers) != len(d.brokers) || len(s.ClusterID) != 22 {
 		d.t.Fatalf("the cluster is %+v", s)
@@ -402,7 +404,7 @@ func TestDevStartsANodeAgain(t *testing.T) {
 	}
 	before, id := d.process(1), d.info().ClusterID
 	d.kill(1)
-	d.await("there again", func(h health) bool { return h.Healthy && d.process(1) != before })
+	d.await("there again", func(h cluster.Health) bool { return h.Healthy && d.process(1) != before })
 	out, _ := d.run("", "consume", "t", "-o", "start", "-e")
 	if out != numbered(0, 10) || d.info().ClusterID != id {
 		t.Errorf("it came back with %q: %s", out, &d.said)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/rig"
 )
 
 // mistake runs the program, which must end by itself with the code and one line on stderr
@@ -52,17 +54,17 @@ func mistake(t *testing.T, code int, args []string, want ...string) {
 func formatted(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	b, err := startBenchBroker(dir)
+	b, err := rig.StartBroker(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(b.kill)
-	c, err := b.dial(t.Context())
+	t.Cleanup(b.Kill)
+	c, err := b.Dial(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.close()
-	if err := b.stop(); err != nil {
+	c.Close()
+	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -78,18 +80,18 @@ func write(t *testing.T, path, text string) string {
 
 func TestALockedDirectoryAndATakenPortAreOneLine(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	b, err := startBenchBroker(dir)
+	b, err := rig.StartBroker(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer b.kill()
-	c, err := b.dial(t.Context())
+	defer b.Kill()
+	c, err := b.Dial(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.close()
+	defer c.Close()
 	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, dir, "lock")
-	mistake(t, 1, []string{"start", "--listen", b.addr, "--data-dir", t.TempDir()}, b.addr, "in use")
+	mistake(t, 1, []string{"start", "--listen", b.Addr, "--data-dir", t.TempDir()}, b.Addr, "in use")
 }
 
 func TestADamagedIdentityIsOneLine(t *testing.T) {
@@ -160,20 +162,20 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 	mistake(t, 2, start("--port", "9"), "unknown flag", "--port")
 
 	// A name that is not known is a warning: the node runs.
-	b, err := startBenchBroker(filepath.Join(t.TempDir(), "data"), "zookeeper.connect=here")
+	b, err := rig.StartBroker(filepath.Join(t.TempDir(), "data"), "zookeeper.connect=here")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer b.kill()
-	c, err := b.dial(t.Context())
+	defer b.Kill()
+	c, err := b.Dial(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.close()
-	if err := b.stop(); err != nil {
+	c.Close()
+	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	log, err := os.ReadFile(b.log.Name())
+	log, err := os.ReadFile(b.Log.Name())
 	if err != nil || !strings.Contains(string(log), "zookeeper.connect") {
 		t.Errorf("no warning of an unknown setting: %v\n%s", err, log)
 	}
@@ -182,7 +184,7 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 // Kafka's default of three copies leaves the groups of a lone node without a coordinator.
 func TestTooFewBrokersForGroupsIsOneLine(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.replication.factor=3")
-	cl, err := kgo.NewClient(kgo.SeedBrokers(b.addr))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,10 +196,10 @@ func TestTooFewBrokersForGroupsIsOneLine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := b.stop(); err != nil {
+	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if log, err := os.ReadFile(b.log.Name()); err != nil || strings.Count(string(log), "lower offsets.topic.replication.factor") != 1 {
+	if log, err := os.ReadFile(b.Log.Name()); err != nil || strings.Count(string(log), "lower offsets.topic.replication.factor") != 1 {
 		t.Errorf("want one line that says what to do: %v\n%s", err, log)
 	}
 }
@@ -281,14 +283,14 @@ func TestWhatIsNotThereIsOneLine(t *testing.T) {
 	mistake(t, 1, []string{"consume", "orders", "-b", nobody}, "no broker answers at "+nobody)
 
 	b, _ := runningBroker(t)
-	mistake(t, 1, []string{"consume", "orders", "-b", b.addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
-	mistake(t, 1, []string{"consume", "orders", "-g", "billing", "-b", b.addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
+	mistake(t, 1, []string{"consume", "orders", "-b", b.Addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
+	mistake(t, 1, []string{"consume", "orders", "-g", "billing", "-b", b.Addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
 	// What cannot be printed is not begun: the topic is not there afterwards.
-	mistake(t, 2, []string{"topic", "create", "orders", "--format", "yaml", "-b", b.addr}, "--format", "yaml")
-	mistake(t, 1, []string{"topic", "describe", "orders", "-b", b.addr}, "UNKNOWN_TOPIC_OR_PARTITION")
-	if out, errs, code := ran(t, "", "topic", "create", "orders", "-b", b.addr); code != 0 {
+	mistake(t, 2, []string{"topic", "create", "orders", "--format", "yaml", "-b", b.Addr}, "--format", "yaml")
+	mistake(t, 1, []string{"topic", "describe", "orders", "-b", b.Addr}, "UNKNOWN_TOPIC_OR_PARTITION")
+	if out, errs, code := ran(t, "", "topic", "create", "orders", "-b", b.Addr); code != 0 {
 		t.Fatalf("%s%s", out, errs)
 	}
-	mistake(t, 1, []string{"consume", "orders", "-p", "0,7", "-b", b.addr}, "no partition orders-7")
-	mistake(t, 1, []string{"consume", "orders", "-p", "7", "-e", "-b", b.addr}, "no partition orders-7")
+	mistake(t, 1, []string{"consume", "orders", "-p", "0,7", "-b", b.Addr}, "no partition orders-7")
+	mistake(t, 1, []string{"consume", "orders", "-p", "7", "-e", "-b", b.Addr}, "no partition orders-7")
 }

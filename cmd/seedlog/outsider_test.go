@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // outsider writes the settings of a broker that would join the cluster, and formats its
@@ -44,21 +46,21 @@ var longSession = fmt.Sprint("broker.session.timeout.ms=", patience.Milliseconds
 func TestAnOutsiderIsOneLine(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 3, "-1s", longSession)
-	cluster := d.info().ClusterID
+	clusterID := d.info().ClusterID
 
 	const foreign = "BBBBBBBBQBCBBBBBBBBBBB"
 	file, _ := d.outsider(7, foreign)
 	mistake(t, 1, []string{"start", "--config", file}, "INCONSISTENT_CLUSTER_ID", foreign)
 
-	file, data := d.outsider(8, cluster)
+	file, data := d.outsider(8, clusterID)
 	mistake(t, 1, []string{"start", "--config", file, "--set", "node.id=9"}, data, "has node.id 8, and this node is 9")
 
 	for id := range 3 { // one of them leads the quorum
-		file, _ = d.outsider(id+1, cluster)
+		file, _ = d.outsider(id+1, clusterID)
 		mistake(t, 1, []string{"start", "--config", file}, fmt.Sprint(id+1), "give each node a node.id of its own")
 	}
 
-	file, data = d.outsider(11, cluster)
+	file, data = d.outsider(11, clusterID)
 	props, err := os.ReadFile(filepath.Join(d.node(1), "data", "meta.properties"))
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +69,7 @@ func TestAnOutsiderIsOneLine(t *testing.T) {
 	mistake(t, 1, []string{"start", "--config", file}, "INVALID_REGISTRATION", "was a directory copied?")
 	mistake(t, 1, []string{"start", "--config", file, "--data-dir", t.TempDir()}, "not formatted")
 
-	d.await("healthy", func(h health) bool { return h.Healthy })
+	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
 }
 
 // unregister takes a broker out of the cluster, as an operator does.
@@ -96,7 +98,7 @@ func TestAStaleIncarnationIsOneLine(t *testing.T) {
 	d := startDev(t, 1, "-1s", longSession)
 	file, data := d.outsider(7, d.info().ClusterID)
 	first := startNode(t, file)
-	d.await("joined by a broker", func(health) bool { return d.active(7) })
+	d.await("joined by a broker", func(cluster.Health) bool { return d.active(7) })
 	if err := first.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +108,7 @@ func TestAStaleIncarnationIsOneLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	second := startNode(t, file, "--data-dir", copied, "--listen", fmt.Sprintf("127.0.0.1:%d", portRow(t, 1)))
-	d.await("joined by its successor", func(health) bool { return d.active(7) })
+	d.await("joined by its successor", func(cluster.Health) bool { return d.active(7) })
 	if err := first.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +117,7 @@ func TestAStaleIncarnationIsOneLine(t *testing.T) {
 	if code != 1 || !strings.Contains(line, "broker 7") || !strings.Contains(line, "another process is registered as this broker") {
 		t.Errorf("exit code %d, and it said %q", code, line)
 	}
-	d.await("left to its successor", func(health) bool { return d.active(7) })
+	d.await("left to its successor", func(cluster.Health) bool { return d.active(7) })
 	_ = second.cmd.Process.Signal(syscall.SIGTERM)
 	if code, line := second.ended(); code != 0 {
 		t.Errorf("the successor ended with %d: %s", code, line)

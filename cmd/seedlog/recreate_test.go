@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // Four topics at a time are made and deleted so often: 200 times in all.
@@ -26,7 +28,7 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 		t.Skip("200 topics take seconds: not with -short")
 	}
 	d := startDev(t, 3, "50ms", "broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=200", "log.segment.delete.delay.ms=50")
-	d.await("healthy", func(h health) bool { return h.Healthy })
+	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
 	cl, err := kgo.NewClient(kgo.SeedBrokers(d.brokers...), kgo.AlwaysRetryEOF(), kgo.RetryTimeout(20*time.Second))
 	if err != nil {
 		t.Fatal(err)
@@ -57,7 +59,7 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 		case <-done:
 		}
 	}
-	d.await("healthy again", func(h health) bool { return h.Healthy })
+	d.await("healthy again", func(h cluster.Health) bool { return h.Healthy })
 	var left []string
 	for until := time.Now().Add(20 * time.Second); time.Now().Before(until); <-time.After(200 * time.Millisecond) {
 		if left = d.leftovers(); len(left) == 0 {

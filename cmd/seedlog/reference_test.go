@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/rig"
 	"seedlog/storage/record"
 )
 
@@ -40,8 +41,8 @@ type reference struct {
 	t   *testing.T
 	ctx context.Context
 	dir string
-	b   *benchBroker
-	c   *benchConn
+	b   *rig.Broker
+	c   *rig.Conn
 }
 
 func newReference(t *testing.T) *reference {
@@ -50,7 +51,7 @@ func newReference(t *testing.T) *reference {
 	t.Cleanup(cancel)
 	r := &reference{t: t, ctx: ctx, dir: filepath.Join(t.TempDir(), "data")}
 	r.start(nil)
-	if err := r.c.createTopic(refTopic, [2]string{"segment.bytes", "1048576"}); err != nil {
+	if err := r.c.CreateTopic(refTopic, [2]string{"segment.bytes", "1048576"}); err != nil {
 		t.Fatal(err)
 	}
 	r.write()
@@ -59,21 +60,21 @@ func newReference(t *testing.T) *reference {
 
 func (r *reference) start(wrap []string) {
 	r.t.Helper()
-	b, err := startBrokerUnder(wrap, r.dir)
+	b, err := rig.StartBrokerUnder(wrap, r.dir)
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	r.b = b
-	r.t.Cleanup(b.kill)
-	if r.c, err = b.dial(r.ctx); err != nil {
+	r.t.Cleanup(b.Kill)
+	if r.c, err = b.Dial(r.ctx); err != nil {
 		r.t.Fatal(err)
 	}
 }
 
 func (r *reference) stop() {
 	r.t.Helper()
-	r.c.close()
-	if err := r.b.stop(); err != nil {
+	r.c.Close()
+	if err := r.b.Stop(); err != nil {
 		r.t.Fatal(err)
 	}
 }
@@ -83,7 +84,7 @@ func (r *reference) write() {
 	r.t.Helper()
 	init := kmsg.NewPtrInitProducerIDRequest()
 	init.Version, init.TransactionTimeoutMillis = 4, 60_000
-	resp, err := r.c.ask(init)
+	resp, err := r.c.Request(init)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -103,15 +104,15 @@ func (r *reference) write() {
 		if err != nil || len(batch) != refBatchSize {
 			r.t.Fatalf("a batch of %d bytes, the experiment has %d (%v)", len(batch), refBatchSize, err)
 		}
-		if _, err := r.c.nc.Write(r.c.produceFrame(refTopic, -1, batch)); err != nil {
+		if _, err := r.c.TCP.Write(r.c.ProduceFrame(refTopic, -1, batch)); err != nil {
 			r.t.Fatal(err)
 		}
-		answer, err := r.c.readFrame()
+		answer, err := r.c.ReadFrame()
 		if err != nil {
 			r.t.Fatal(err)
 		}
-		reply := newProduceReply(refTopic)
-		if base, err := reply.check(answer); err != nil || base != int64(seq) {
+		reply := rig.NewProduceReply(refTopic)
+		if base, err := reply.Check(answer); err != nil || base != int64(seq) {
 			r.t.Fatalf("batch of sequence %d got offset %d, %v", seq, base, err)
 		}
 	}
@@ -121,14 +122,14 @@ func (r *reference) write() {
 func (r *reference) fetch(offset int64, maxBytes int32) []byte {
 	r.t.Helper()
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = benchFetchVersion, 500, 1, maxBytes, -1
+	req.Version, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = rig.FetchVersion, 500, 1, maxBytes, -1
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic = refTopic
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.FetchOffset, p.PartitionMaxBytes = offset, maxBytes
 	topic.Partitions = append(topic.Partitions, p)
 	req.Topics = append(req.Topics, topic)
-	resp, err := r.c.ask(req)
+	resp, err := r.c.Request(req)
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -14,14 +14,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/rig"
 )
 
 var statusKB = regexp.MustCompile(`(?m)^VmRSS:\s+(\d+) kB$`)
 
 // resources are the resident memory in bytes and the descriptors of the broker.
-func (b *benchBroker) resources(t *testing.T) (rss int64, descriptors int) {
+func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
 	t.Helper()
-	proc := fmt.Sprintf("/proc/%d/", b.cmd.Process.Pid)
+	proc := fmt.Sprintf("/proc/%d/", b.Cmd.Process.Pid)
 	status, err := os.ReadFile(proc + "status")
 	if err != nil {
 		t.Fatal(err)
@@ -50,18 +52,18 @@ func eventually(t *testing.T, what string, ok func() bool) {
 }
 
 // runningBroker is a broker that serves: it listens before it opens its files.
-func runningBroker(t *testing.T, settings ...string) (*benchBroker, *benchConn) {
+func runningBroker(t *testing.T, settings ...string) (*rig.Broker, *rig.Conn) {
 	t.Helper()
-	b, err := startBenchBroker(filepath.Join(t.TempDir(), "data"), settings...)
+	b, err := rig.StartBroker(filepath.Join(t.TempDir(), "data"), settings...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(b.kill)
-	c, err := b.dial(t.Context())
+	t.Cleanup(b.Kill)
+	c, err := b.Dial(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(c.close)
+	t.Cleanup(c.Close)
 	ask(t, c, kmsg.NewPtrMetadataRequest())
 	return b, c
 }
@@ -69,7 +71,7 @@ func runningBroker(t *testing.T, settings ...string) (*benchBroker, *benchConn) 
 func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
 	const conns = 5000
 	b, _ := runningBroker(t)
-	before, descriptors := b.resources(t)
+	before, descriptors := resources(t, b)
 	hello := kmsg.NewPtrApiVersionsRequest()
 	hello.Version, hello.ClientSoftwareName, hello.ClientSoftwareVersion = 3, "idle", "1"
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("idle")).AppendRequest(nil, hello, 1)
@@ -83,7 +85,7 @@ func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
 	defer closeAll()
 	answer := make([]byte, 4<<10)
 	for range conns {
-		c, err := net.Dial("tcp", b.addr)
+		c, err := net.Dial("tcp", b.Addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -95,7 +97,7 @@ func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
 			t.Fatalf("%d bytes, %v", n, err)
 		}
 	}
-	after, _ := b.resources(t)
+	after, _ := resources(t, b)
 	each := (after - before) / conns
 	t.Logf("%d MB before, %d MB with %d connections: %d bytes each", before>>20, after>>20, conns, each)
 	if each > 16<<10 {
@@ -103,10 +105,10 @@ func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
 	}
 	closeAll()
 	eventually(t, "descriptors are given back", func() bool {
-		_, now := b.resources(t)
+		_, now := resources(t, b)
 		return now <= descriptors+2
 	})
-	if err := b.stop(); err != nil {
+	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -121,7 +123,7 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 		t.Log("with 500 partitions; SEEDLOG_LONG=1 takes 10,000")
 	}
 	b, c := runningBroker(t, "log.segment.delete.delay.ms=500")
-	before, descriptors := b.resources(t)
+	before, descriptors := resources(t, b)
 	var rss int64
 	for round := range 3 {
 		began := time.Now()
@@ -135,18 +137,18 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 		if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "all partitions are there", func() bool { return dirsOf(t, b.dir, name) == int(partitions)-1 })
+		eventually(t, "all partitions are there", func() bool { return dirsOf(t, b.Dir, name) == int(partitions)-1 })
 		created := time.Since(began)
-		full, open := b.resources(t)
+		full, open := resources(t, b)
 		began = time.Now()
 		del := kmsg.NewPtrDeleteTopicsRequest()
 		del.Version, del.TimeoutMillis, del.TopicNames = 5, 120_000, []string{name}
 		if resp := ask(t, c, del).(*kmsg.DeleteTopicsResponse); resp.Topics[0].ErrorCode != 0 {
 			t.Fatal(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
 		}
-		eventually(t, "all directories are gone", func() bool { return dirsOf(t, b.dir, name) == 0 })
+		eventually(t, "all directories are gone", func() bool { return dirsOf(t, b.Dir, name) == 0 })
 		var left int
-		rss, left = b.resources(t)
+		rss, left = resources(t, b)
 		t.Logf("%d partitions: created in %v, %d MB and %d descriptors; deleted in %v, %d MB and %d descriptors",
 			partitions-1, created, full>>20, open, time.Since(began), rss>>20, left)
 		if left > descriptors+8 {
@@ -156,10 +158,10 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 	if grown := rss - before; grown > 64<<20+int64(partitions)*(16<<10) {
 		t.Errorf("the memory grew by %d MB", grown>>20)
 	}
-	if err := b.stop(); err != nil {
+	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	entries, err := os.ReadDir(b.dir)
+	entries, err := os.ReadDir(b.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,15 +171,15 @@ func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"recovery-point-offset-checkpoint", "replication-offset-checkpoint", "log-start-offset-checkpoint"} {
-		if text, err := os.ReadFile(filepath.Join(b.dir, name)); err == nil && bytes.Contains(text, []byte("t0 ")) {
+		if text, err := os.ReadFile(filepath.Join(b.Dir, name)); err == nil && bytes.Contains(text, []byte("t0 ")) {
 			t.Errorf("%s names what is deleted", name)
 		}
 	}
 }
 
-func ask(t *testing.T, c *benchConn, req kmsg.Request) kmsg.Response {
+func ask(t *testing.T, c *rig.Conn, req kmsg.Request) kmsg.Response {
 	t.Helper()
-	resp, err := c.ask(req)
+	resp, err := c.Request(req)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,0 +1,80 @@
+package bench
+
+import (
+	"fmt"
+	"net"
+	"runtime"
+	"slices"
+
+	"seedlog/cmd/seedlog/internal/rig"
+	"seedlog/cmd/seedlog/internal/server"
+)
+
+// allocs counts allocations of the whole process, of which the client makes none, for every
+// produce and every fetch.
+func (r *limitsRun) allocs() error {
+	dir, remove, err := rig.TempDir(r.memory)
+	if err != nil {
+		return err
+	}
+	defer remove()
+	return server.RunInProcess(dir, func(addr string) error {
+		nc, err := net.Dial("tcp", addr)
+		if err != nil {
+			return err
+		}
+		c := rig.NewConn(nc.(*net.TCPConn))
+		defer c.Close()
+		for _, size := range []int{1, 16 << 10, 1 << 20} {
+			if err := r.allocsOf(c, size); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func (r *limitsRun) allocsOf(c *rig.Conn, size int) error {
+	batch, records, err := rig.Batch(size, r.recordSize)
+	if err != nil {
+		return err
+	}
+	topic := fmt.Sprintf("allocs-%d", size)
+	if err := c.CreateTopic(topic, benchTopicSettings...); err != nil {
+		return err
+	}
+	frame := c.ProduceFrame(topic, -1, batch)
+	n := max(50, min(2000, (16<<20)/len(batch)))
+	if err := c.OneByOne(topic, frame, n); err != nil { // warms up
+		return err
+	}
+	produce, err := mallocsOf(n, func() error { return c.OneByOne(topic, frame, n) })
+	if err != nil {
+		return err
+	}
+	if err := c.Fetch(topic, n, len(batch), records, 1); err != nil {
+		return err
+	}
+	fetch, err := mallocsOf(n, func() error { return c.Fetch(topic, n, len(batch), records, 1) })
+	if err != nil {
+		return err
+	}
+	r.say("allocations, requests of %d bytes: %.2f per produce, %.2f per fetch, under %d", len(batch), produce, fetch, allocsMax)
+	return c.DeleteTopic(topic)
+}
+
+// mallocsOf is the median of three runs, for a ticking node allocates now and then.
+func mallocsOf(n int, fn func() error) (float64, error) {
+	var runs []float64
+	for range 3 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if err := fn(); err != nil {
+			return 0, err
+		}
+		runtime.ReadMemStats(&after)
+		runs = append(runs, float64(after.Mallocs-before.Mallocs)/float64(n))
+	}
+	slices.Sort(runs)
+	return runs[1], nil
+}

@@ -1,0 +1,317 @@
+package bench
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net/netip"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"seedlog/cmd/seedlog/internal/rig"
+	"seedlog/cmd/seedlog/limits"
+)
+
+// producerInFlight is how many requests a Kafka producer has on the way by default
+// (max.in.flight.requests.per.connection).
+const producerInFlight = 5
+
+func (r *limitsRun) sync() error {
+	return r.with(r.dir, func(b *rig.Broker, c *rig.Conn) error {
+		group, err := newSyncGroup(b.Addr, limits.WritesPerSync)
+		if err != nil {
+			return err
+		}
+		defer group.close()
+		for _, each := range []int{producerInFlight, 1} {
+			for _, size := range limitsSizes {
+				if err := r.compareSync(b, c, group, size.frame, each); err != nil {
+					return err
+				}
+			}
+		}
+		return r.compareServed()
+	})
+}
+
+// syncRequests is how many requests of a size a round has.
+func (r *limitsRun) syncRequests(size int) int {
+	return int(max(min(r.bytes/int64(size), 4096), 2*limits.WritesPerSync))
+}
+
+// compareServed tells how much of the raw loop, which has no network, is left once each record
+// takes a round trip of its own.
+func (r *limitsRun) compareServed() error {
+	batch, _, err := rig.Batch(1, r.recordSize)
+	if err != nil {
+		return err
+	}
+	loop := r.loop(r.dir, len(batch), r.syncRequests(len(batch)))
+	var ratio series
+	for round := range r.rounds {
+		r.progress("served", len(batch), round)
+		raw, err := limits.Sync(r.ctx, loop)
+		if err != nil {
+			return err
+		}
+		served, err := limits.Served(r.ctx, loop)
+		if err != nil {
+			return err
+		}
+		ratio = append(ratio, served.Median()/raw.Median())
+	}
+	r.more = append(r.more, fmt.Sprintf("a server that only reads, writes, syncs and replies, 1 each, requests of %d bytes: %s of the raw loop",
+		len(batch), spread(ratio, 2)))
+	return nil
+}
+
+// compareSync has each producer of the group keep so many requests of a size in flight.
+func (r *limitsRun) compareSync(b *rig.Broker, c *rig.Conn, group *syncGroup, frame, each int) error {
+	batch, _, err := rig.Batch(frame, r.recordSize)
+	if err != nil {
+		return err
+	}
+	row := limitsRow{name: fmt.Sprintf("flush.messages=1, %d each", each), request: len(batch), target: 0.6}
+	n := r.syncRequests(len(batch))
+	for round := range r.rounds {
+		r.progress("sync", len(batch), round)
+		raw, err := limits.Sync(r.ctx, r.loop(r.dir, len(batch), n))
+		if err != nil {
+			return err
+		}
+		topic := fmt.Sprintf("sync-%d-%d-%d", each, frame, round)
+		if err := c.CreateTopic(topic, append(benchTopicSettings, [2]string{"flush.messages", "1"})...); err != nil {
+			return err
+		}
+		request := c.ProduceFrame(topic, -1, batch)
+		if err := group.produce(topic, request, n/4, each); err != nil {
+			return err
+		}
+		rate, cpu, err := timed(b, n*len(batch), func() error { return group.produce(topic, request, n, each) })
+		if err != nil {
+			return err
+		}
+		row.raw, row.broker, row.cpu = append(row.raw, raw.Median()), append(row.broker, rate), append(row.cpu, cpu)
+		if err := c.DeleteTopic(topic); err != nil {
+			return err
+		}
+	}
+	r.rows = append(r.rows, row)
+	return nil
+}
+
+// syncGroup is producers on a connection each. One loop serves all of them, and what a producer
+// is free to send leaves in one write, so that a request costs the client little: what the
+// clients take of the processors counts against the broker.
+type syncGroup struct {
+	poll      int // an epoll instance, level-triggered
+	producers []*syncProducer
+	events    []unix.EpollEvent
+}
+
+// syncProducer is one of them. Its socket is not known to the runtime's own poller.
+type syncProducer struct {
+	fd      int
+	owed    int // bytes that are to be sent
+	sent    int // bytes of the first frame of those that are out
+	blocked bool
+	replies [1024]byte
+	got     int // bytes of replies
+	check   rig.ProduceReply
+	last    int64 // the offset of the last reply
+	unsent  int   // requests that are not owed yet
+	left    int   // replies to come
+}
+
+func newSyncGroup(addr string, n int) (g *syncGroup, err error) {
+	to, err := netip.ParseAddrPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	g = &syncGroup{events: make([]unix.EpollEvent, n)}
+	if g.poll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+		return nil, fmt.Errorf("epoll_create1: %w", err)
+	}
+	for i := range n {
+		fd, err := dialRaw(to)
+		if err == nil {
+			g.producers = append(g.producers, &syncProducer{fd: fd})
+			err = g.watch(unix.EPOLL_CTL_ADD, i, unix.EPOLLIN)
+		}
+		if err != nil {
+			g.close()
+			return nil, err
+		}
+	}
+	return g, nil
+}
+
+// dialRaw connects a socket that does not block from then on.
+func dialRaw(to netip.AddrPort) (int, error) {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return -1, fmt.Errorf("socket: %w", err)
+	}
+	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: to.Addr().As4(), Port: int(to.Port())})
+	if err == nil {
+		err = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	}
+	if err == nil {
+		err = unix.SetNonblock(fd, true)
+	}
+	if err != nil {
+		unix.Close(fd)
+		return -1, fmt.Errorf("connect %s: %w", to, err)
+	}
+	return fd, nil
+}
+
+func (g *syncGroup) watch(op, i int, events uint32) error {
+	p := g.producers[i]
+	if err := unix.EpollCtl(g.poll, op, p.fd, &unix.EpollEvent{Events: events, Fd: int32(i)}); err != nil {
+		return fmt.Errorf("epoll_ctl: %w", err)
+	}
+	return nil
+}
+
+func (g *syncGroup) close() {
+	for _, p := range g.producers {
+		unix.Close(p.fd)
+	}
+	unix.Close(g.poll)
+}
+
+// produce sends n requests in all, each producer its share with so many in flight, and checks
+// the replies: no error, and offsets that ascend.
+func (g *syncGroup) produce(topic string, frame []byte, n, inFlight int) error {
+	frames := bytes.Repeat(frame, inFlight)
+	busy := 0
+	for i, p := range g.producers {
+		p.left, p.last, p.check = n/len(g.producers), -1, rig.NewProduceReply(topic)
+		p.unsent = p.left
+		if p.left == 0 {
+			continue
+		}
+		busy++
+		p.owe(inFlight, len(frame))
+		if err := g.send(i, frames, len(frame)); err != nil {
+			return err
+		}
+	}
+	for busy > 0 {
+		ready, err := epollWait(g.poll, g.events)
+		if err == unix.EINTR {
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("epoll_wait: %w", err)
+		}
+		for _, e := range g.events[:ready] {
+			done, err := g.step(int(e.Fd), e.Events, frames, len(frame))
+			if err != nil {
+				return err
+			}
+			if done {
+				busy--
+			}
+		}
+	}
+	return nil
+}
+
+// step goes on with a producer whose socket is ready, and tells whether it had its last reply.
+func (g *syncGroup) step(i int, events uint32, frames []byte, size int) (done bool, err error) {
+	p := g.producers[i]
+	if events&^unix.EPOLLOUT != 0 {
+		n, err := p.receive()
+		if err != nil {
+			return false, err
+		}
+		p.left -= n
+		p.owe(n, size)
+		done = n > 0 && p.left == 0
+	}
+	return done, g.send(i, frames, size)
+}
+
+// owe lets the producer send n more requests of a size, if it has any.
+func (p *syncProducer) owe(n, size int) {
+	n = min(n, p.unsent)
+	p.unsent -= n
+	p.owed += n * size
+}
+
+// send writes what is owed, as far as the socket takes it. frames is one frame again and again.
+func (g *syncGroup) send(i int, frames []byte, size int) error {
+	p := g.producers[i]
+	for p.owed > 0 {
+		n, err := unix.Write(p.fd, frames[p.sent:min(p.sent+p.owed, len(frames))])
+		switch {
+		case err == unix.EINTR:
+		case err == unix.EAGAIN:
+			if p.blocked {
+				return nil
+			}
+			p.blocked = true
+			return g.watch(unix.EPOLL_CTL_MOD, i, unix.EPOLLIN|unix.EPOLLOUT)
+		case err != nil:
+			return fmt.Errorf("write: %w", err)
+		default:
+			p.owed -= n
+			p.sent = (p.sent + n) % size
+		}
+	}
+	if p.blocked {
+		p.blocked = false
+		return g.watch(unix.EPOLL_CTL_MOD, i, unix.EPOLLIN)
+	}
+	return nil
+}
+
+// receive reads what is there of the replies, checks those that are whole, and counts them.
+func (p *syncProducer) receive() (n int, err error) {
+	m, err := unix.Read(p.fd, p.replies[p.got:])
+	switch {
+	case err == unix.EINTR || err == unix.EAGAIN:
+		return 0, nil
+	case err != nil:
+		return 0, fmt.Errorf("read: %w", err)
+	case m == 0:
+		return 0, io.ErrUnexpectedEOF
+	}
+	p.got += m
+	rest := p.replies[:p.got]
+	for len(rest) >= 4 {
+		size := int(binary.BigEndian.Uint32(rest))
+		if size > len(p.replies)-4 {
+			return 0, fmt.Errorf("reply of %d bytes", size)
+		}
+		if len(rest) < 4+size {
+			break
+		}
+		base, err := p.check.Check(rest[4 : 4+size])
+		if err != nil {
+			return 0, err
+		}
+		if base <= p.last {
+			return 0, fmt.Errorf("offset %d after %d", base, p.last)
+		}
+		p.last = base
+		rest = rest[4+size:]
+		n++
+	}
+	p.got = copy(p.replies[:], rest)
+	return n, nil
+}
+
+// epollWait waits without telling the runtime: nothing else is to run in this process, and
+// handing the processor over and taking it back costs as much as the wait.
+func epollWait(poll int, events []unix.EpollEvent) (int, error) {
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(poll), uintptr(unsafe.Pointer(unsafe.SliceData(events))), uintptr(len(events)), ^uintptr(0), 0, 0)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
+}

@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// ClientFlags are what every verb that talks to a cluster takes.
+type ClientFlags struct {
+	Brokers []string
+	format  string
+}
+
+// Register adds the flags to a command.
+func (f *ClientFlags) Register(c *cobra.Command) {
+	c.Flags().StringSliceVarP(&f.Brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "brokers to connect to, host:port,...")
+	c.Flags().StringVar(&f.format, "format", "text", "output: text or json")
+}
+
+// JSON reports whether --format is json.
+func (f *ClientFlags) JSON() (bool, error) {
+	switch f.format {
+	case "json":
+		return true, nil
+	case "text":
+		return false, nil
+	}
+	return false, Usagef("--format is %q: use text or json", f.format)
+}
+
+// Client opens a client, which the caller closes. Every command connects through it, so
+// connection options belong here. An immediate EOF is retried: it means that a node stopped.
+func (f *ClientFlags) Client(opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(f.Brokers...), kgo.ClientID("seedlog"), kgo.AlwaysRetryEOF()}, opts...)...)
+}
+
+// Admin opens an administrative client and runs fn with it.
+func (f *ClientFlags) Admin(c *cobra.Command, fn func(ctx context.Context, a *kadm.Client) error) error {
+	return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error { return fn(ctx, kadm.NewClient(cl)) })
+}
+
+// Connect opens a client and runs fn with it.
+func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl *kgo.Client) error) error {
+	if _, err := f.JSON(); err != nil {
+		return err // before anything is changed that could not be printed then
+	}
+	cl, err := f.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	ctx, stop := SignalContext(c.Context())
+	defer stop()
+	return Explain(fn(ctx, cl), f.Brokers)
+}
+
+// Explain adds what to do to an error that says only what failed.
+func Explain(err error, brokers []string) error {
+	switch {
+	case err == nil || !strings.Contains(err.Error(), "connection refused"):
+		return err
+	case slices.ContainsFunc(brokers, answers):
+		return fmt.Errorf("a broker of this cluster is down or restarting; others take over in seconds, try again: %w", err)
+	}
+	return fmt.Errorf("no broker answers at %s: start one with `seedlog start`, or name yours with -b", strings.Join(brokers, ","))
+}
+
+// answers reports whether something accepts connections at an address.
+func answers(addr string) bool {
+	c, err := net.DialTimeout("tcp", addr, time.Second)
+	if err != nil {
+		return false
+	}
+	_ = c.Close()
+	return true
+}

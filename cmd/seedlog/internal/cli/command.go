@@ -1,0 +1,80 @@
+// Package cli holds what all subcommands share: connection flags, output and exit codes.
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/spf13/cobra"
+)
+
+// Execute runs the root command and returns the exit code: 2 for invalid arguments, 1 for any
+// other failure.
+func Execute(root *cobra.Command) int {
+	root.SilenceUsage, root.SilenceErrors = true, true
+	began := false // an error before the command begins is about its arguments
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		err := cmp.Or(c.ValidateRequiredFlags(), c.ValidateFlagGroups())
+		began = err == nil
+		return err
+	}
+	err := root.Execute()
+	if err == nil {
+		return 0
+	}
+	fmt.Fprintln(os.Stderr, "seedlog: "+err.Error())
+	var usage *usageError
+	if !began || errors.As(err, &usage) {
+		return 2
+	}
+	return 1
+}
+
+// Family returns a command that only groups subcommands. Unlike cobra's default, it fails on an
+// unknown subcommand.
+func Family(use, short string, below ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, RunE: func(c *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return Usagef("unknown command %q for %q", args[0], c.CommandPath())
+		}
+		return c.Help()
+	}}
+	c.AddCommand(below...)
+	return c
+}
+
+// usageError is a mistake in the words of a command; it exits with 2.
+type usageError struct{ text string }
+
+func (e *usageError) Error() string { return e.text }
+
+// Usagef returns an error about the arguments; the exit code is 2.
+func Usagef(format string, args ...any) error {
+	return &usageError{fmt.Sprintf(format, args...)}
+}
+
+// TopicArg takes the topic from the argument or from --topic, as Kafka's tools spell it.
+func TopicArg(args []string, flag string) (string, error) {
+	switch {
+	case len(args) == 1 && flag == "":
+		return args[0], nil
+	case len(args) == 0 && flag != "":
+		return flag, nil
+	case len(args) == 0:
+		return "", Usagef("name a topic")
+	}
+	return "", Usagef("name the topic once, as the argument or with --topic")
+}
+
+// SignalContext is cancelled by SIGINT or SIGTERM.
+func SignalContext(parent context.Context) (context.Context, context.CancelFunc) {
+	if parent == nil {
+		parent = context.Background()
+	}
+	return signal.NotifyContext(parent, os.Interrupt, syscall.SIGTERM)
+}

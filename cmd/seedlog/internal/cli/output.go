@@ -1,0 +1,76 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/schollz/progressbar/v3"
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+)
+
+// Print prints v with --format json, and the sentence otherwise.
+func (f *ClientFlags) Print(c *cobra.Command, v any, sentence string, args ...any) error {
+	if asJSON, err := f.JSON(); err != nil || asJSON {
+		return errors.Join(err, PrintJSON(c.OutOrStdout(), v))
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), sentence, args...)
+	return err
+}
+
+// PrintJSON prints v as indented JSON.
+func PrintJSON(w io.Writer, v any) error {
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	return e.Encode(v)
+}
+
+// FormatID prints an id as Kafka's tools do.
+func FormatID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+// Detailed joins the broker's own sentence to the name of the error.
+func Detailed(err error, message string) error {
+	if message == "" || strings.Contains(err.Error(), message) {
+		return err
+	}
+	return fmt.Errorf("%w: %s", err, message)
+}
+
+// Text returns a nullable string, or "" for null.
+func Text(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}
+
+// SortedKeys are a map's keys in order.
+func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
+
+// IDList joins ids with commas.
+func IDList(list []int32) string {
+	var s []string
+	for _, id := range list {
+		s = append(s, fmt.Sprint(id))
+	}
+	return strings.Join(s, ",")
+}
+
+// NewBar is a progress bar on standard error, silent where that is no terminal.
+func NewBar(total int64, what string, bytes, quiet bool) *progressbar.ProgressBar {
+	if quiet || !term.IsTerminal(int(os.Stderr.Fd())) {
+		return progressbar.DefaultSilent(total)
+	}
+	if bytes {
+		return progressbar.DefaultBytes(total, what)
+	}
+	return progressbar.Default(total, what)
+}

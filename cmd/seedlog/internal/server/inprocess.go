@@ -1,0 +1,42 @@
+package server
+
+import (
+	"errors"
+	"log/slog"
+
+	"seedlog/clock"
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/node"
+	"seedlog/node/config"
+)
+
+// RunInProcess runs a node in this process while fn runs, on a host that others may change.
+func RunInProcess(dir string, fn func(addr string) error, change ...func(*node.Host)) error {
+	props := map[string]string{"listeners": "PLAINTEXT://127.0.0.1:0", "log.dirs": dir, "offsets.topic.replication.factor": "1"}
+	cfg, _, err := config.Parse(props)
+	if err != nil {
+		return err
+	}
+	rt := live.New(live.Options{})
+	host := liveHost(rt, logSink{slog.New(slog.DiscardHandler)})
+	host.Format = true
+	for _, f := range change {
+		f(&host)
+	}
+	var ran, fnErr error
+	live.Main(rt, func(t *task.T) {
+		n := node.New(host, *cfg)
+		g := t.Group().Sub("client")
+		g.Go("client", func(t *task.T) {
+			if n.Ready().Wait(t, clock.Never) == task.Woken {
+				fnErr = fn(n.Addr())
+			}
+			n.Stop()
+		})
+		ran = n.Run(t)
+		g.Stop()
+		g.Wait(t)
+	})
+	return errors.Join(ran, fnErr)
+}

@@ -1,0 +1,43 @@
+package main
+
+import (
+	"bytes"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"seedlog/cmd/seedlog/internal/console"
+	"seedlog/cmd/seedlog/internal/logs"
+	"seedlog/cmd/seedlog/internal/server"
+)
+
+func TestLogDumpTakesDirectories(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	err := server.RunInProcess(dir, func(addr string) error {
+		c := console.ProduceCommand()
+		c.SetIn(strings.NewReader("hello\n"))
+		c.SetOut(new(bytes.Buffer))
+		c.SetArgs([]string{"orders", "-b", addr})
+		return c.ExecuteContext(t.Context())
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := logs.Command()
+	var out, errs bytes.Buffer
+	c.SetOut(&out)
+	c.SetErr(&errs)
+	c.SetArgs([]string{"dump", dir, "--print-data-log"})
+	if err := c.ExecuteContext(t.Context()); err != nil {
+		t.Fatalf("%v\n%s", err, errs.String())
+	}
+	for _, want := range []string{"payload: hello", "quorum-state", "meta.properties", "partition.metadata", ".timeindex", ".snapshot"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in the dump", want)
+		}
+	}
+	c.SetArgs([]string{"dump", filepath.Join(dir, "nothing")})
+	if err := c.ExecuteContext(t.Context()); err == nil {
+		t.Error("a file that is not there was dumped")
+	}
+}
