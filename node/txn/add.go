@@ -1,0 +1,41 @@
+package txn
+
+import "slices"
+
+func (c Add) apply(s *Shard, k Ticket) {
+	e := s.ids[c.ID]
+	if e != nil && e.prepared() {
+		s.awaitMarkers(e, k, c)
+		return
+	}
+	if code := e.checkProducer(c.Producer); code != 0 {
+		s.reply(k, Failed(code))
+		return
+	}
+	missing := slices.DeleteFunc(slices.Clone(c.Partitions), e.has)
+	switch {
+	case c.VerifyOnly:
+		r := Result{Missing: map[Partition]bool{}}
+		for _, p := range missing {
+			r.Missing[p] = true
+		}
+		s.reply(k, r)
+	case e.state == ongoing && len(missing) == 0:
+		s.reply(k, Result{})
+	default:
+		m := s.transition(e)
+		if m.state != ongoing {
+			m.state, m.startMs = ongoing, s.now.UnixMs
+		}
+		m.partitions, m.version = Sorted(append(missing, e.partitions...)), protocolVersion(c.V2)
+		s.proposeFor(k, c.ID, m, func(*entry) { s.reply(k, Result{}) })
+	}
+}
+
+// protocolVersion is the version as records and markers carry it. Kafka writes 0 for version 1.
+func protocolVersion(v2 bool) int16 {
+	if v2 {
+		return Version2
+	}
+	return 0
+}

@@ -1,0 +1,148 @@
+package txn
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/node/event"
+)
+
+// Version2 is the level of transaction.version that gives each transaction its own epoch.
+const Version2 = 2
+
+// Config holds the settings of a shard.
+type Config struct {
+	// Version is the finalized transaction.version.
+	Version int16
+	// IDExpirationMs is how long an id without an open transaction is kept after its last change.
+	IDExpirationMs int64
+	// PrepareWaitMs is how long a command waits for the markers of the previous transaction.
+	PrepareWaitMs int64
+}
+
+// Now is the time of a step. Deadlines are monotonic; records carry wall time.
+type Now struct {
+	Mono   clock.Instant
+	UnixMs int64
+}
+
+// Ticket names the request that a reply answers.
+type Ticket uint64
+
+// NoProducerID stands for a missing producer id.
+const NoProducerID = -1
+
+// Producer is a producer id with its epoch.
+type Producer struct {
+	ID    int64
+	Epoch int16
+}
+
+// Partition names a partition of a topic.
+type Partition struct {
+	Topic string
+	Index int32
+}
+
+// Command is one input of a shard. The shard may keep it until it has replied.
+type Command interface{ apply(s *Shard, k Ticket) }
+
+// Init is an InitProducerId. The reply is a [Result].
+type Init struct {
+	ID        string
+	TimeoutMs int32
+	// Expected is the producer that wants to continue (KIP-360). A new instance has NoProducerID.
+	Expected Producer
+	// UnusedID is a fresh producer id, or NoProducerID. See Result.NeedsID.
+	UnusedID int64
+}
+
+// Add adds partitions to a transaction, and opens it if necessary. The reply is a [Result].
+type Add struct {
+	ID         string
+	Producer   Producer
+	Partitions []Partition
+	// VerifyOnly changes nothing and fills Result.Missing.
+	VerifyOnly bool
+	// V2 is set if the request belongs to version 2 of the protocol.
+	V2 bool
+}
+
+// End is an EndTxn. The reply is a [Result].
+type End struct {
+	ID       string
+	Producer Producer
+	Commit   bool
+	// V2 is set if the request belongs to version 2 of the protocol.
+	V2 bool
+	// UnusedID is a fresh producer id, or NoProducerID. See Result.NeedsID.
+	UnusedID int64
+}
+
+// MarkersWritten reports that every partition has committed the id's [Markers]. It has no reply.
+type MarkersWritten struct{ ID string }
+
+// Describe asks for one id. The reply is a kmsg.DescribeTransactionsResponseTransactionState.
+type Describe struct{ ID string }
+
+// List asks for the ids that pass every filter; a nil filter passes all. The reply is a
+// []kmsg.ListTransactionsResponseTransactionState.
+type List struct {
+	States      map[kmsg.TransactionState]bool
+	ProducerIDs map[int64]bool
+	// LongerThanMs selects transactions that began longer ago, unless it is negative.
+	LongerThanMs int64
+}
+
+// Expired reports that the timer of an id is due. It has no reply.
+type Expired struct{ ID string }
+
+// Result answers Init, Add and End.
+type Result struct {
+	// Code is a Kafka error code.
+	Code int16
+	// Producer is what the client continues with after Init and End.
+	Producer Producer
+	// NeedsID asks the caller to repeat the command with an UnusedID.
+	NeedsID bool
+	// Missing holds the verified partitions that are not in the transaction.
+	Missing map[Partition]bool
+}
+
+// Failed returns the result for an error code.
+func Failed(code int16) Result { return Result{Code: code, Producer: Producer{NoProducerID, -1}} }
+
+// Markers is the decision of a transaction, to be written to each of its partitions.
+type Markers struct {
+	ID         string
+	Producer   Producer
+	Commit     bool
+	Version    int16 // of the protocol that ended the transaction
+	Partitions []Partition
+}
+
+// Record is a record of __transaction_state. A nil Value is a tombstone.
+type Record struct{ Key, Value []byte }
+
+// Reply answers a ticket.
+type Reply struct {
+	Ticket Ticket
+	Msg    any
+}
+
+// Timer sets or moves the one timer of an id. clock.Never cancels it.
+type Timer struct {
+	ID string
+	At clock.Instant
+}
+
+// Effects is what the host does after a step.
+type Effects struct {
+	// Record, if not nil, is appended. The next call must be Appended or Refused.
+	Record *Record
+	// Replies and Markers are sent once everything appended so far is committed.
+	Replies []Reply
+	Markers []Markers
+	Timers  []Timer
+	Events  []event.Event
+}

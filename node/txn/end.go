@@ -1,0 +1,93 @@
+package txn
+
+import "github.com/twmb/franz-go/pkg/kerr"
+
+func (c End) apply(s *Shard, k Ticket) {
+	e := s.ids[c.ID]
+	code := e.checkProducer(c.Producer)
+	switch {
+	case e != nil && e.prepared():
+		s.awaitMarkers(e, k, c)
+	case e != nil && c.repeats(e):
+		c.repeat(s, k, e)
+	case code != 0:
+		s.reply(k, Failed(code))
+	case e.state == ongoing, c.V2 && !c.Commit:
+		// A version 2 client cannot know whether a failed Produce opened a transaction, so it may
+		// always abort. The bump fences that Produce.
+		c.prepare(s, k, e)
+	default:
+		s.reply(k, Failed(kerr.InvalidTxnState.Code))
+	}
+}
+
+// repeats reports whether the command names the transaction that completed last.
+func (c End) repeats(e *entry) bool {
+	if c.V2 {
+		return e.completed() && c.Producer.ID >= 0 && c.Producer == e.bumpedFrom()
+	}
+	return e.completed() && e.checkProducer(c.Producer) == 0
+}
+
+func (c End) repeat(s *Shard, k Ticket, e *entry) {
+	switch {
+	case c.Commit != (e.state == completeCommit):
+		s.reply(k, Failed(kerr.InvalidTxnState.Code))
+	case e.producer.Epoch <= lastClientEpoch:
+		s.reply(k, Result{Producer: e.producer})
+	case c.UnusedID == NoProducerID:
+		s.reply(k, Result{NeedsID: true})
+	default: // a timeout used up the reserved epoch
+		m := s.transition(e)
+		m.producer = Producer{c.UnusedID, 0}
+		s.proposeFor(k, c.ID, m, func(e *entry) { s.reply(k, Result{Producer: e.producer}) })
+	}
+}
+
+// prepare records the client's decision. The reply does not wait for the markers.
+func (c End) prepare(s *Shard, k Ticket, e *entry) {
+	m := s.transition(e)
+	if m.state != ongoing {
+		m.startMs = s.now.UnixMs
+	}
+	m.state, m.version = prepareAbort, protocolVersion(c.V2)
+	if c.Commit {
+		m.state = prepareCommit
+	}
+	if c.V2 {
+		m.producer.Epoch++
+	}
+	if m.producer.Epoch > lastClientEpoch {
+		if c.UnusedID == NoProducerID {
+			s.reply(k, Result{NeedsID: true})
+			return
+		}
+		m.nextID = c.UnusedID
+	}
+	s.proposeFor(k, c.ID, m, func(e *entry) { s.reply(k, Result{Producer: e.successor()}) })
+}
+
+// fence returns the metadata that aborts an open transaction on the coordinator's initiative. The
+// bump keeps the producer from continuing as if its transaction were still open.
+func (s *Shard) fence(e *entry) metadata {
+	m := s.transition(e)
+	m.state, m.version = prepareAbort, protocolVersion(s.cfg.Version >= Version2)
+	m.producer.Epoch = min(m.producer.Epoch, lastClientEpoch) + 1
+	return m
+}
+
+func (c MarkersWritten) apply(s *Shard, _ Ticket) {
+	if e := s.ids[c.ID]; e != nil && e.prepared() {
+		s.complete(e)
+	}
+}
+
+func (s *Shard) complete(e *entry) {
+	m := s.transition(e)
+	m.state = completeAbort
+	if e.state == prepareCommit {
+		m.state = completeCommit
+	}
+	m.producer, m.nextID, m.partitions = e.successor(), NoProducerID, nil
+	s.propose(e.id, &m, nil, s.retryLater(e))
+}

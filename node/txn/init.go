@@ -1,0 +1,51 @@
+package txn
+
+import "github.com/twmb/franz-go/pkg/kerr"
+
+func (c Init) apply(s *Shard, k Ticket) {
+	e := s.ids[c.ID]
+	continues := c.Expected.ID != NoProducerID
+	switch {
+	case e == nil:
+		c.grant(s, k, metadata{previousID: c.UnusedID, nextID: NoProducerID, updateMs: s.now.UnixMs}, Producer{c.UnusedID, 0})
+	case e.prepared():
+		s.awaitMarkers(e, k, c)
+	case continues && c.Expected != e.producer && c.Expected != e.resumer:
+		s.reply(k, Failed(kerr.ProducerFenced.Code))
+	case e.state == ongoing:
+		s.proposeFor(k, c.ID, s.fence(e), func(e *entry) {
+			e.resumer = c.Expected
+			s.awaitMarkers(e, k, c)
+		})
+	case continues && c.Expected == e.resumer && e.producer.Epoch <= lastClientEpoch:
+		c.grant(s, k, s.transition(e), e.producer)
+	case e.producer.Epoch >= lastClientEpoch:
+		c.grant(s, k, s.transition(e), Producer{c.UnusedID, 0})
+	default:
+		c.grant(s, k, s.transition(e), Producer{e.producer.ID, e.producer.Epoch + 1})
+	}
+}
+
+// grant gives the id to a producer, without an open transaction.
+func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
+	if p.ID == NoProducerID {
+		s.reply(k, Result{NeedsID: true})
+		return
+	}
+	m.producer, m.state, m.timeoutMs, m.startMs = p, empty, c.TimeoutMs, -1
+	s.proposeFor(k, c.ID, m, func(e *entry) {
+		e.resumer = c.Expected
+		s.reply(k, Result{Producer: p})
+	})
+}
+
+// checkProducer returns the error code for a producer that does not own the id.
+func (e *entry) checkProducer(p Producer) int16 {
+	switch {
+	case e == nil || p.ID != e.producer.ID:
+		return kerr.InvalidProducerIDMapping.Code
+	case p.Epoch != e.producer.Epoch || p.Epoch > lastClientEpoch:
+		return kerr.ProducerFenced.Code
+	}
+	return 0
+}

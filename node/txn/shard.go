@@ -1,0 +1,183 @@
+package txn
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"seedlog/clock"
+)
+
+// Shard holds the transactional ids of one partition of __transaction_state. One task uses it.
+type Shard struct {
+	cfg    Config
+	now    Now
+	ids    map[string]*entry
+	staged *stage
+	ready  []waiter // commands whose wait for markers is over
+	fx     Effects
+	// Unserved counts the skipped records of unknown versions.
+	Unserved int64
+}
+
+// entry is a transactional id with the state that is not stored.
+type entry struct {
+	metadata
+	id string
+	// resumer may call Init again and get the current epoch: it may have missed the last bump.
+	resumer Producer
+	// deadline is when the coordinator acts by itself: see Expired.
+	deadline clock.Instant
+	waiters  []waiter
+}
+
+// stage is a record between its proposal and Appended or Refused.
+type stage struct {
+	id      string
+	record  Record
+	applied func(e *entry)   // may be nil
+	refused func(code int16) // never nil
+}
+
+// NewShard returns an empty shard.
+func NewShard(cfg Config) *Shard { return &Shard{cfg: cfg, ids: map[string]*entry{}} }
+
+// SetConfig changes the settings. Running timers keep their deadlines.
+func (s *Shard) SetConfig(cfg Config) { s.cfg = cfg }
+
+// Replay applies one record. It is the only way in which stored state changes.
+func (s *Shard) Replay(key, value []byte) error {
+	id, m, err := decode(key, value)
+	switch {
+	case errors.Is(err, errUnknownVersion):
+		s.Unserved++
+	case err != nil:
+		return err
+	case m == nil:
+		delete(s.ids, id)
+	default:
+		e := s.ids[id]
+		if e == nil {
+			e = &entry{id: id}
+			s.ids[id] = e
+		}
+		if !e.prepared() || !m.completed() {
+			e.resumer = Producer{ID: NoProducerID}
+		}
+		e.metadata = *m
+		if m.completed() && m.version >= Version2 {
+			e.resumer = m.bumpedFrom()
+		}
+	}
+	return nil
+}
+
+// Loaded starts a shard whose log was replayed. It finishes the transactions that an earlier
+// coordinator had decided.
+func (s *Shard) Loaded(now Now) Effects {
+	s.begin(now)
+	for _, id := range slices.Sorted(maps.Keys(s.ids)) {
+		s.enter(s.ids[id])
+	}
+	return s.end()
+}
+
+// Handle decides one command. The ticket is ignored if the command has no reply.
+func (s *Shard) Handle(k Ticket, c Command, now Now) Effects {
+	s.begin(now)
+	c.apply(s, k)
+	return s.end()
+}
+
+// Appended continues after the log took the record. The effects may hold another one.
+func (s *Shard) Appended(now Now) Effects {
+	st := s.unstage(now)
+	old := s.ids[st.id]
+	wasOngoing := old != nil && old.state == ongoing
+	if err := s.Replay(st.record.Key, st.record.Value); err != nil {
+		panic(fmt.Sprintf("txn: own record does not replay: %v", err))
+	}
+	e := s.ids[st.id]
+	if e != nil && !(wasOngoing && e.state == ongoing) {
+		s.fx.Events = append(s.fx.Events, StateChanged{ID: e.id, Producer: e.producer, State: e.state})
+		s.enter(e)
+	}
+	if st.applied != nil {
+		st.applied(e)
+	}
+	return s.end()
+}
+
+// Refused continues after the log refused the record. The effects may hold another one.
+func (s *Shard) Refused(code int16, now Now) Effects {
+	s.unstage(now).refused(code)
+	return s.end()
+}
+
+// enter starts what the id's new state requires.
+func (s *Shard) enter(e *entry) {
+	switch {
+	case e.prepared():
+		s.fx.Markers = append(s.fx.Markers, Markers{
+			ID: e.id, Producer: e.producer, Commit: e.state == prepareCommit, Version: e.version, Partitions: e.partitions,
+		})
+		e.deadline = clock.Never
+	case e.state == ongoing:
+		e.deadline = s.endOf(e.startMs, int64(e.timeoutMs))
+	default:
+		s.ready, e.waiters = append(s.ready, e.waiters...), nil
+		e.deadline = s.endOf(e.updateMs, s.cfg.IDExpirationMs)
+	}
+	s.setTimer(e)
+}
+
+// transition returns the metadata that a change of e starts from.
+func (s *Shard) transition(e *entry) metadata {
+	m := e.metadata
+	m.previousID, m.updateMs = e.producer.ID, s.now.UnixMs
+	return m
+}
+
+// propose stages the record of m, or a tombstone if m is nil.
+func (s *Shard) propose(id string, m *metadata, applied func(*entry), refused func(int16)) {
+	s.staged = &stage{id: id, record: Record{Key: encodeKey(id)}, applied: applied, refused: refused}
+	if m != nil {
+		s.staged.record.Value = m.encode(s.cfg.Version)
+	}
+}
+
+// proposeFor stages the record of a client's command, which fails if the log refuses it.
+func (s *Shard) proposeFor(k Ticket, id string, m metadata, applied func(*entry)) {
+	s.propose(id, &m, applied, func(code int16) { s.reply(k, Failed(code)) })
+}
+
+func (s *Shard) reply(k Ticket, msg any) { s.fx.Replies = append(s.fx.Replies, Reply{k, msg}) }
+
+func (s *Shard) begin(now Now) {
+	if s.staged != nil {
+		panic("txn: a step begins before the last record was appended or refused")
+	}
+	s.now = now
+}
+
+func (s *Shard) unstage(now Now) *stage {
+	st := s.staged
+	s.staged, s.now = nil, now
+	return st
+}
+
+// end runs ready commands until one needs an append, and returns the step's effects.
+func (s *Shard) end() Effects {
+	for s.staged == nil && len(s.ready) > 0 {
+		w := s.ready[0]
+		s.ready = slices.Delete(s.ready, 0, 1)
+		w.command.apply(s, w.ticket)
+	}
+	fx := s.fx
+	s.fx = Effects{}
+	if s.staged != nil {
+		fx.Record = &s.staged.record
+	}
+	return fx
+}

@@ -1,0 +1,155 @@
+package txn
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	empty          = kmsg.TransactionStateEmpty
+	ongoing        = kmsg.TransactionStateOngoing
+	prepareCommit  = kmsg.TransactionStatePrepareCommit
+	prepareAbort   = kmsg.TransactionStatePrepareAbort
+	completeCommit = kmsg.TransactionStateCompleteCommit
+	completeAbort  = kmsg.TransactionStateCompleteAbort
+)
+
+// lastClientEpoch is the highest epoch that a producer gets. The one above is reserved for the
+// markers that fence it.
+const lastClientEpoch = math.MaxInt16 - 1
+
+// metadata is the stored state of a transactional id.
+type metadata struct {
+	producer   Producer
+	previousID int64 // the producer id before the last transition
+	nextID     int64 // replaces an exhausted producer id when the transaction completes
+	timeoutMs  int32
+	state      kmsg.TransactionState
+	partitions []Partition // sorted; never changed in place
+	startMs    int64
+	updateMs   int64
+	version    int16 // of the client's protocol
+}
+
+func (m *metadata) prepared() bool  { return m.state == prepareCommit || m.state == prepareAbort }
+func (m *metadata) completed() bool { return m.state == completeCommit || m.state == completeAbort }
+
+// successor is the producer that continues after a prepared transaction.
+func (m *metadata) successor() Producer {
+	if m.nextID != NoProducerID {
+		return Producer{m.nextID, 0}
+	}
+	return m.producer
+}
+
+// bumpedFrom is the producer that one bump turns into the current one.
+func (m *metadata) bumpedFrom() Producer {
+	if m.producer.Epoch == 0 && m.previousID != m.producer.ID {
+		return Producer{m.previousID, lastClientEpoch}
+	}
+	return Producer{m.producer.ID, m.producer.Epoch - 1}
+}
+
+func (m *metadata) has(p Partition) bool {
+	_, found := slices.BinarySearchFunc(m.partitions, p, comparePartitions)
+	return found
+}
+
+func comparePartitions(a, b Partition) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Index, b.Index))
+}
+
+// Sorted sorts partitions in place and removes duplicates.
+func Sorted(partitions []Partition) []Partition {
+	slices.SortFunc(partitions, comparePartitions)
+	return slices.Compact(partitions)
+}
+
+// AppendPartitions appends the given partitions of one topic.
+func AppendPartitions(dst []Partition, topic string, indexes []int32) []Partition {
+	for _, index := range indexes {
+		dst = append(dst, Partition{topic, index})
+	}
+	return dst
+}
+
+// ByTopic groups sorted partitions as Kafka's messages do.
+func ByTopic(partitions []Partition) iter.Seq2[string, []int32] {
+	return func(yield func(string, []int32) bool) {
+		var indexes []int32
+		for i, p := range partitions {
+			indexes = append(indexes, p.Index)
+			if i+1 < len(partitions) && partitions[i+1].Topic == p.Topic {
+				continue
+			}
+			if !yield(p.Topic, indexes) {
+				return
+			}
+			indexes = nil
+		}
+	}
+}
+
+func encodeKey(id string) []byte {
+	k := kmsg.TxnMetadataKey{TransactionalID: id}
+	return k.AppendTo(make([]byte, 0, 4+len(id)))
+}
+
+// encode returns the TransactionLogValue for a level of transaction.version.
+func (m *metadata) encode(level int16) []byte {
+	v := kmsg.NewTxnMetadataValue()
+	if level > 0 || m.version >= Version2 {
+		v.Version = 1
+	}
+	v.ProducerID, v.ProducerEpoch, v.PreviousProducerID, v.NextProducerID = m.producer.ID, m.producer.Epoch, m.previousID, m.nextID
+	v.TimeoutMillis, v.State, v.ClientTransactionVersion = m.timeoutMs, m.state, m.version
+	v.StartTimestamp, v.LastUpdateTimestamp = m.startMs, m.updateMs
+	if m.state != empty {
+		v.Topics = []kmsg.TxnMetadataValueTopic{} // Kafka reads null only in the state Empty
+	}
+	for topic, indexes := range ByTopic(m.partitions) {
+		v.Topics = append(v.Topics, kmsg.TxnMetadataValueTopic{Topic: topic, Partitions: indexes})
+	}
+	return v.AppendTo(make([]byte, 0, 128))
+}
+
+var errUnknownVersion = errors.New("unknown record version")
+
+// decode reads a record. The metadata of a tombstone is nil.
+func decode(key, value []byte) (id string, m *metadata, err error) {
+	if len(key) >= 2 && binary.BigEndian.Uint16(key) > 0 || len(value) >= 2 && binary.BigEndian.Uint16(value) > 1 {
+		return "", nil, errUnknownVersion
+	}
+	var k kmsg.TxnMetadataKey
+	if err := k.ReadFrom(key); err != nil {
+		return "", nil, fmt.Errorf("transaction log key: %w", err)
+	}
+	if value == nil {
+		return k.TransactionalID, nil, nil
+	}
+	var v kmsg.TxnMetadataValue
+	if err := v.ReadFrom(value); err != nil {
+		return "", nil, fmt.Errorf("transactional id %q: %w", k.TransactionalID, err)
+	}
+	if v.State < empty || v.State > completeAbort || v.ProducerID < 0 || v.ProducerEpoch < 0 {
+		return "", nil, fmt.Errorf("transactional id %q: invalid state %d of producer %d, epoch %d", k.TransactionalID, v.State, v.ProducerID, v.ProducerEpoch)
+	}
+	m = &metadata{
+		producer: Producer{v.ProducerID, v.ProducerEpoch}, previousID: v.PreviousProducerID, nextID: v.NextProducerID,
+		timeoutMs: v.TimeoutMillis, state: v.State, startMs: v.StartTimestamp, updateMs: v.LastUpdateTimestamp, version: v.ClientTransactionVersion,
+	}
+	if m.state == ongoing || m.prepared() {
+		for _, t := range v.Topics {
+			m.partitions = AppendPartitions(m.partitions, t.Topic, t.Partitions)
+		}
+		m.partitions = Sorted(m.partitions)
+	}
+	return k.TransactionalID, m, nil
+}

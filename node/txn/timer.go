@@ -1,0 +1,72 @@
+package txn
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+)
+
+// retryMs is the pause before the coordinator repeats an append of its own.
+const retryMs = 200
+
+// waiter is a command that waits for the markers of a prepared transaction.
+type waiter struct {
+	ticket  Ticket
+	command Command
+	until   clock.Instant
+}
+
+func (s *Shard) awaitMarkers(e *entry, k Ticket, c Command) {
+	e.waiters = append(e.waiters, waiter{k, c, s.after(s.cfg.PrepareWaitMs)})
+	s.setTimer(e)
+}
+
+func (s *Shard) after(ms int64) clock.Instant {
+	return s.now.Mono.Add(time.Duration(ms) * time.Millisecond)
+}
+
+// endOf is the end of a period that began at a wall time. A start in the future, written by a
+// coordinator whose clock was ahead, does not lengthen it.
+func (s *Shard) endOf(startMs, periodMs int64) clock.Instant {
+	return s.after(periodMs - min(max(s.now.UnixMs-startMs, 0), periodMs))
+}
+
+func (s *Shard) setTimer(e *entry) {
+	at := e.deadline
+	if len(e.waiters) > 0 {
+		at = min(at, e.waiters[0].until)
+	}
+	s.fx.Timers = append(s.fx.Timers, Timer{e.id, at})
+}
+
+// retryLater handles the refusal of a record that no client will send again.
+func (s *Shard) retryLater(e *entry) func(int16) {
+	return func(int16) {
+		e.deadline = s.after(retryMs)
+		s.setTimer(e)
+	}
+}
+
+func (c Expired) apply(s *Shard, _ Ticket) {
+	e := s.ids[c.ID]
+	if e == nil {
+		return
+	}
+	for len(e.waiters) > 0 && e.waiters[0].until <= s.now.Mono {
+		s.reply(e.waiters[0].ticket, Failed(kerr.ConcurrentTransactions.Code))
+		e.waiters = e.waiters[1:]
+	}
+	switch {
+	case s.now.Mono < e.deadline:
+		s.setTimer(e)
+	case e.prepared(): // it has a deadline only after its markers are written
+		s.complete(e)
+	case e.state == ongoing:
+		m, timedOut := s.fence(e), TimedOut{ID: e.id, Producer: e.producer, TimeoutMs: e.timeoutMs}
+		s.propose(e.id, &m, func(*entry) { s.fx.Events = append(s.fx.Events, timedOut) }, s.retryLater(e))
+	default:
+		s.propose(e.id, nil, func(*entry) { s.fx.Events = append(s.fx.Events, IDExpired(c)) }, s.retryLater(e))
+	}
+}
