@@ -81,7 +81,8 @@ type State struct {
 	// below the high watermark; both ascend by first offset.
 	ongoing      []Txn
 	unreplicated []Txn
-	end          int64 // the state covers the log below
+	end          int64                   // the state covers the log below
+	verifying    map[int64]*Verification // by producer id
 }
 
 // NewState returns the state of an empty log that starts at offset.
@@ -180,6 +181,7 @@ func (s *State) Apply(a *Append) {
 	})
 	if a.Transactional && e.TxnFirstOffset == None {
 		e.TxnFirstOffset = a.FirstOffset
+		delete(s.verifying, a.ProducerID)
 		s.ongoing = insertTxn(s.ongoing, Txn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset, LastOffset: None})
 	}
 }
@@ -285,6 +287,7 @@ func (s *State) entry(id int64) *Entry {
 // Expire forgets the producers that have been idle for producer.id.expiration.ms and have no
 // transaction open, and returns how many.
 func (s *State) Expire(nowMs, expirationMs int64) int {
+	s.expireVerifications(nowMs, expirationMs)
 	before := len(s.entries)
 	for id, e := range s.entries { //order: each is judged by itself
 		if e.expired(nowMs, expirationMs) {

@@ -1,0 +1,100 @@
+package producer
+
+import (
+	"fmt"
+	"math"
+
+	"seedlog/storage/record"
+)
+
+// Verification guards the first write of a transaction to a partition (KIP-890). The leader takes
+// one, asks the coordinator whether the partition is in the transaction, and presents it with the
+// batch. A marker in between revokes it, because the coordinator's answer may then be about a
+// transaction that is over. Verifications are compared by identity: a later one does not revive
+// an earlier one.
+type Verification struct {
+	epoch     int16
+	lowestSeq int32 // of all batches that asked
+	startedMs int64
+}
+
+// TxnCheck holds what a leader checks before it appends a transactional batch or a marker.
+type TxnCheck struct {
+	// V2 is set in version 2 of the protocol, where each transaction has its own epoch.
+	V2 bool
+	// Verify requires a data batch to continue an open transaction or to have a valid Verification.
+	Verify       bool
+	Verification *Verification
+}
+
+// StartVerification returns the guard for a producer's batch, or nil if its transaction is open on
+// this partition already. The error is ErrEpoch.
+func (s *State) StartVerification(id int64, epoch int16, firstSeq int32, nowMs int64) (*Verification, error) {
+	if open, err := s.inTxn(id, epoch); open || err != nil {
+		return nil, err
+	}
+	v := s.verifying[id]
+	if v == nil || v.epoch < epoch {
+		v = &Verification{epoch: epoch, lowestSeq: firstSeq, startedMs: nowMs}
+		if s.verifying == nil {
+			s.verifying = map[int64]*Verification{}
+		}
+		s.verifying[id] = v
+	}
+	if v.epoch == epoch {
+		v.lowestSeq = min(v.lowestSeq, firstSeq)
+	}
+	return v, nil
+}
+
+func (s *State) inTxn(id int64, epoch int16) (bool, error) {
+	e, known := s.entries[id]
+	if known && epoch < e.Epoch {
+		return false, fmt.Errorf("%w: producer %d: epoch %d, last seen %d", ErrEpoch, id, epoch, e.Epoch)
+	}
+	return known && e.Epoch == epoch && e.TxnFirstOffset != None, nil
+}
+
+// AdmitTxn checks a transactional batch or a marker on the leader, before Check or CheckMarker.
+// An admitted marker revokes the producer's Verification.
+func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
+	open, err := s.inTxn(h.ProducerID, h.ProducerEpoch)
+	switch {
+	case err != nil:
+		return err
+	case h.IsControl():
+		return s.admitMarker(h, c.V2, open)
+	case open || !c.Verify:
+		return nil
+	}
+	v := s.verifying[h.ProducerID]
+	if v == nil || v != c.Verification {
+		return fmt.Errorf("%w: producer %d: the batch is not part of an open transaction", ErrTxnState, h.ProducerID)
+	}
+	// An unknown producer may start at any sequence, but not behind a batch whose verification failed.
+	if _, known := s.entries[h.ProducerID]; !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
+		return fmt.Errorf("%w: producer %d: sequence %d is not the first of its transaction", ErrOutOfOrder, h.ProducerID, h.BaseSequence)
+	}
+	return nil
+}
+
+// admitMarker applies KIP-1228. A version 2 marker carries the epoch of the next transaction, which
+// it must not end. open tells that a transaction of the marker's epoch is open.
+func (s *State) admitMarker(h *record.Header, v2, open bool) error {
+	if v2 && open && h.ProducerEpoch < math.MaxInt16 {
+		return fmt.Errorf("%w: late marker of producer %d: a transaction of epoch %d is open", ErrEpoch, h.ProducerID, h.ProducerEpoch)
+	}
+	// After a version 2 marker the epoch check alone refuses the batches of its transaction.
+	if v := s.verifying[h.ProducerID]; v != nil && !(v2 && v.epoch >= h.ProducerEpoch) {
+		delete(s.verifying, h.ProducerID)
+	}
+	return nil
+}
+
+func (s *State) expireVerifications(nowMs, expirationMs int64) {
+	for id, v := range s.verifying { //order: each is judged by itself
+		if nowMs-v.startedMs >= expirationMs {
+			delete(s.verifying, id)
+		}
+	}
+}
