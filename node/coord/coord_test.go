@@ -461,13 +461,13 @@ func TestLoadingUnderstandsTransactionsAndForeignRecords(t *testing.T) {
 	})
 }
 
-func (s *shard) inFlight() int {
+func (s *shard[C, K]) inFlight() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.inflight
 }
 
-func (s *shard) queued() int {
+func (s *shard[C, K]) queued() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.mailbox)

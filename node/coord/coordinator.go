@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"fmt"
 	"math/rand/v2"
 
 	"seedlog/clock/task"
@@ -37,69 +38,21 @@ type Env struct {
 
 // Coordinator is the group coordinator of one broker.
 type Coordinator struct {
-	env Env
-
-	mu     task.Mutex
-	shards map[int32]*shard
-	count  int32
-	legacy bool
+	host[group.Command, group.TimerKey]
+	legacy bool // under mu
 }
 
 // New returns a coordinator without shards; partitions is how many __consumer_offsets has,
 // or will have.
 func New(env Env, partitions int32) *Coordinator {
-	c := &Coordinator{env: env, shards: map[int32]*shard{}, count: partitions}
-	c.mu.Init(env.RT, "coord.Coordinator")
+	c := &Coordinator{}
+	c.init(env.RT, "group", env.Tasks, env.Events, partitions)
+	c.newCore = func(name string, epoch int32) core[group.Command, group.TimerKey] {
+		// Each epoch has its own random stream, or it would repeat the member ids of the last.
+		cfg, random := env.Config(), env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))
+		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config}
+	}
 	return c
-}
-
-// SetPartitions says how many partitions __consumer_offsets has.
-func (c *Coordinator) SetPartitions(n int32) {
-	c.mu.Lock()
-	c.count = n
-	c.mu.Unlock()
-}
-
-// Lead starts the shard of a partition that this broker leads from now on, in the epoch.
-func (c *Coordinator) Lead(partition, epoch int32, log Log) {
-	c.mu.Lock()
-	old := c.shards[partition]
-	if old != nil && old.epoch >= epoch {
-		c.mu.Unlock()
-		return
-	}
-	s := newShard(c, partition, epoch, log)
-	c.shards[partition] = s
-	c.mu.Unlock()
-	if old != nil {
-		old.stop()
-	}
-	c.env.Tasks.Go(s.name(), s.run)
-}
-
-// Resign ends the shard of a partition that is led by another broker in the epoch.
-func (c *Coordinator) Resign(partition, epoch int32) {
-	c.mu.Lock()
-	s := c.shards[partition]
-	if s == nil || s.epoch > epoch {
-		c.mu.Unlock()
-		return
-	}
-	delete(c.shards, partition)
-	c.mu.Unlock()
-	s.stop()
-}
-
-// Failed says that this broker leads the partition in the epoch but cannot serve it.
-func (c *Coordinator) Failed(partition, epoch int32, err error) {
-	c.Resign(partition, epoch)
-	c.emit(ShardEnded{Partition: partition, Epoch: epoch, Err: err})
-}
-
-func (c *Coordinator) shard(partition int32) *shard {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.shards[partition]
 }
 
 // SetLegacyHash says whether __consumer_offsets uses the legacy hash (meta.Image.LegacyGroupHash).
@@ -128,59 +81,23 @@ func (c *Coordinator) Do(t *task.T, groupID string, build func(group.Ticket) gro
 // DoRead is Do for a command whose reply may take minutes: t calls read as soon as the group has
 // what it needs of the request, unless the reply is there by then.
 func (c *Coordinator) DoRead(t *task.T, groupID string, build func(group.Ticket) group.Command, read func()) (msg any, code int16) {
-	s := c.shard(c.PartitionFor(groupID))
-	if s == nil {
-		return nil, CodeNotCoordinator
-	}
-	return s.do(t, build, read)
+	return c.do(c.PartitionFor(groupID), &op[group.Command]{t: t, build: groupBuilder(build), read: read})
 }
 
 // All has every shard of this broker handle a command, in the order of partitions, and
 // returns the replies. Shards that are lost meanwhile are left out; one that loads fails
 // the whole.
 func (c *Coordinator) All(t *task.T, build func(group.Ticket) group.Command) (msgs []any, code int16) {
-	for _, s := range c.all() {
-		msg, code := s.do(t, build, nil)
-		switch code {
-		case 0:
-			msgs = append(msgs, msg)
-		case CodeNotCoordinator:
-		default:
-			return nil, code
-		}
-	}
-	return msgs, 0
+	return c.doAll(t, groupBuilder(build))
 }
 
-// all lists the shards by partition.
-func (c *Coordinator) all() []*shard {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	list := make([]*shard, 0, len(c.shards))
-	for p := range c.count {
-		if s := c.shards[p]; s != nil {
-			list = append(list, s)
-		}
-	}
-	return list
+func groupBuilder(build func(group.Ticket) group.Command) func(ticket) group.Command {
+	return func(k ticket) group.Command { return build(group.Ticket(k)) }
 }
 
 // TopicsDeleted tells every shard that topics are gone. It does not wait.
 func (c *Coordinator) TopicsDeleted(topics []string) {
 	for _, s := range c.all() {
 		s.tell(group.TopicsDeleted{Topics: topics})
-	}
-}
-
-// Loaded reports whether the shard of the partition serves; for tests and conditions of
-// liveness.
-func (c *Coordinator) Loaded(partition int32) bool {
-	s := c.shard(partition)
-	return s != nil && s.serving()
-}
-
-func (c *Coordinator) emit(e event.Event) {
-	if c.env.Events != nil {
-		c.env.Events.Emit(e)
 	}
 }

@@ -1,19 +1,20 @@
-// Package coord hosts the group coordinator: one shard (node/group) for each partition of
-// __consumer_offsets that this broker leads, each with one task that owns it.
+// Package coord hosts the group coordinator (node/group, on __consumer_offsets) and the transaction
+// coordinator (node/txn, on __transaction_state). Both run on one generic host, with a shard for
+// each partition that this broker leads and one task for each shard.
 //
-// It owns the mailbox, the loading, the appending, the timers, and the replies that wait
-// for the high watermark. It never decides about groups and never looks into a record.
+// The host owns the mailbox, loading, appending, timers, and everything that waits for the high
+// watermark. It makes no decisions and never looks into a record.
 //
-//	handler: Do ---> mailbox ---> the shard's task:  core.Handle
-//	                                                 log.Append, core.Appended (replay)
-//	                                                 timers -> wheel
-//	   <------------------------- replies, when all that was appended before is committed
+//	handler: Do ---> mailbox ---> the shard's task:  core.handle
+//	                    ^                            log.Append, core.appended (replay)
+//	                    |                            timers -> wheel
+//	                    +-------- actions (markers) \ when everything appended
+//	   <------------------------- replies           / before is committed
 //
-// A shard loads by replaying its partition from the start to the end that the log had when
-// leadership came; requests meanwhile are told COORDINATOR_LOAD_IN_PROGRESS. Its replies
-// wait until that end is committed too, so that what a client is told was never rolled
-// back. When the log says that this broker does not lead any more, the shard ends, and
-// everybody who waits is told NOT_COORDINATOR.
+// A shard loads by replaying its partition up to the end that the log had when leadership came.
+// Requests meanwhile get COORDINATOR_LOAD_IN_PROGRESS. Replies and actions also wait until that end
+// is committed, so they never rest on a record that can be rolled back. When this broker loses the
+// partition, the shard ends and waiting requests get NOT_COORDINATOR.
 //
 // Nothing ticks: the task parks until a request, a commit, or the next deadline.
 package coord

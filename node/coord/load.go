@@ -13,12 +13,12 @@ const (
 )
 
 // load replays the partition up to its end, which replies wait for from then on. A record
-// that does not decode is told and passed over: one bad record must not take all groups of
+// that does not decode is told and passed over: one bad record must not take all keys of
 // its partition away.
-func (s *shard) load(t *task.T) error {
+func (s *shard[C, K]) load(t *task.T) error {
 	start, end := s.log.Bounds()
 	began := t.Now()
-	l := loader{s: s, inflate: new(record.Decompressor)}
+	l := loader[C, K]{s: s, inflate: new(record.Decompressor)}
 	for next := start; next < end; {
 		if s.ending(t) {
 			return nil
@@ -37,13 +37,13 @@ func (s *shard) load(t *task.T) error {
 		next = after
 	}
 	s.written = end
-	s.c.emit(ShardLoaded{Partition: s.partition, Epoch: s.epoch, Start: start, End: end, Records: l.records,
-		Malformed: l.malformed, Unserved: s.core.Unserved, TookMs: t.Now().Sub(began).Milliseconds()})
+	s.c.report(ShardLoaded{Partition: s.partition, Epoch: s.epoch, Start: start, End: end, Records: l.records,
+		Malformed: l.malformed, Unserved: s.core.unserved(), TookMs: t.Now().Sub(began).Milliseconds()})
 	return nil
 }
 
-type loader struct {
-	s         *shard
+type loader[C any, K comparable] struct {
+	s         *shard[C, K]
 	inflate   *record.Decompressor
 	records   int64
 	malformed int64
@@ -51,7 +51,7 @@ type loader struct {
 
 // replay applies the batches' records from offset from up to end, and returns the next
 // offset to read.
-func (l *loader) replay(b []byte, from, end int64) (next int64, err error) {
+func (l *loader[C, K]) replay(b []byte, from, end int64) (next int64, err error) {
 	next = from
 	batches := record.NewBatches(b)
 	for batches.Next() {
@@ -67,7 +67,7 @@ func (l *loader) replay(b []byte, from, end int64) (next int64, err error) {
 	return next, batches.Err()
 }
 
-func (l *loader) batch(b []byte, h *record.Header, from, end int64) error {
+func (l *loader[C, K]) batch(b []byte, h *record.Header, from, end int64) error {
 	if err := record.CheckCRC(b); err != nil {
 		return err
 	}
@@ -88,14 +88,14 @@ func (l *loader) batch(b []byte, h *record.Header, from, end int64) error {
 		l.records++
 		if err := l.s.core.Replay(r.Offset, producer, r.Key, r.Value); err != nil {
 			l.malformed++
-			l.s.c.emit(RecordSkipped{Partition: l.s.partition, Offset: r.Offset, Err: err})
+			l.s.c.report(RecordSkipped{Partition: l.s.partition, Offset: r.Offset, Err: err})
 		}
 	}
 	return it.Err()
 }
 
 // control ends a transaction; other control records are not the coordinator's.
-func (l *loader) control(b []byte, h *record.Header) error {
+func (l *loader[C, K]) control(b []byte, h *record.Header) error {
 	it := record.NewRecords(b, l.inflate, inflatedBytes)
 	defer it.Close()
 	for it.Next() {

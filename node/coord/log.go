@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"seedlog/clock/task"
+	"seedlog/storage/producer"
 )
 
 // Errors of a [Log]. Any other error means that the partition is lost to this broker, and
@@ -15,7 +16,7 @@ var (
 	ErrUnavailable = errors.New("the coordinator's log takes nothing now")
 )
 
-// Log is one partition of __consumer_offsets, led by this broker in one epoch. Only the
+// Log is one partition of a coordinator's topic, led by this broker in one epoch. Only the
 // shard's task calls it.
 type Log interface {
 	// Append writes one batch, built at base offset 0, and returns where it went. A leader
@@ -31,4 +32,11 @@ type Log interface {
 	// Watch calls wake once, when Committed(next) has an answer; it may do so at once. wake
 	// does not wait.
 	Watch(next int64, wake func())
+}
+
+// TxnLog is a Log that keeps producer state. A Log without it takes transactional batches unchecked.
+type TxnLog interface {
+	// AppendTxn is Append for a transactional batch or a marker. It may also return producer.ErrEpoch,
+	// producer.ErrTxnState and producer.ErrCoordinatorFenced, which do not end the shard.
+	AppendTxn(t *task.T, batch []byte, check producer.TxnCheck) (base int64, err error)
 }

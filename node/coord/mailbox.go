@@ -3,14 +3,16 @@ package coord
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/group"
+	"seedlog/storage/record"
 )
 
 // op is a request of a handler on its way.
-type op struct {
-	t     *task.T
-	build func(group.Ticket) group.Command
-	read  func() // nil, or what t calls as soon as its request is not needed any more
+type op[C any] struct {
+	t      *task.T
+	build  func(ticket) C
+	read   func()               // nil, or what t calls as soon as its request is not needed any more
+	txn    *TxnWrite            // nil outside a transaction
+	marker *record.EndTxnMarker // if not nil, it is written instead of handling a command
 	// Under the shard's mu:
 	state opState
 	msg   any
@@ -28,8 +30,8 @@ const (
 
 // do hands an operation over and waits until it is done. Stopping ends the wait as soon as
 // the shard does not read the request any more.
-func (s *shard) do(t *task.T, build func(group.Ticket) group.Command, read func()) (any, int16) {
-	o := &op{t: t, build: build, read: read}
+func (s *shard[C, K]) do(o *op[C]) (any, int16) {
+	t, read := o.t, o.read
 	s.mu.Lock()
 	if code := s.refusal(); code != 0 {
 		s.mu.Unlock()
@@ -64,7 +66,7 @@ func (s *shard) do(t *task.T, build func(group.Ticket) group.Command, read func(
 }
 
 // refusal is the code for a request that comes now.
-func (s *shard) refusal() int16 {
+func (s *shard[C, K]) refusal() int16 {
 	switch {
 	case s.stopped || s.phase == phaseEnded:
 		return CodeNotCoordinator
@@ -76,7 +78,7 @@ func (s *shard) refusal() int16 {
 
 // forget takes an operation out of the mailbox; one that is parked is left to be answered
 // into the void.
-func (s *shard) forget(o *op) {
+func (s *shard[C, K]) forget(o *op[C]) {
 	for i, q := range s.mailbox {
 		if q == o {
 			s.mailbox = append(s.mailbox[:i], s.mailbox[i+1:]...)
@@ -87,7 +89,7 @@ func (s *shard) forget(o *op) {
 }
 
 // tell hands a command over that has no reply.
-func (s *shard) tell(c group.Command) {
+func (s *shard[C, K]) tell(c C) {
 	s.mu.Lock()
 	s.told = append(s.told, c)
 	runner := s.task
@@ -96,7 +98,7 @@ func (s *shard) tell(c group.Command) {
 }
 
 // stop ends the shard soon.
-func (s *shard) stop() {
+func (s *shard[C, K]) stop() {
 	s.mu.Lock()
 	s.stopped = true
 	runner := s.task
@@ -104,7 +106,7 @@ func (s *shard) stop() {
 	wake(runner)
 }
 
-func (s *shard) serving() bool {
+func (s *shard[C, K]) serving() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.phase == phaseServing && !s.stopped
@@ -118,7 +120,7 @@ func wake(t *task.T) {
 
 // take returns what was told, or else the next request: what was told comes first, and if the
 // log is lost over it, the requests are still in the mailbox to be answered.
-func (s *shard) take() (told []group.Command, o *op) {
+func (s *shard[C, K]) take() (told []C, o *op[C]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if told, s.told = s.told, nil; told != nil {
@@ -138,7 +140,7 @@ func (s *shard) take() (told []group.Command, o *op) {
 }
 
 // answer completes an operation; nobody may wait for it any more.
-func (s *shard) answer(o *op, msg any, code int16) {
+func (s *shard[C, K]) answer(o *op[C], msg any, code int16) {
 	s.mu.Lock()
 	waits := o.state != opDone
 	o.state, o.msg, o.code = opDone, msg, code

@@ -7,9 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/group"
+	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
 
@@ -23,8 +25,8 @@ const (
 )
 
 // shard is one partition's task and what it shares with the handlers.
-type shard struct {
-	c         *Coordinator
+type shard[C any, K comparable] struct {
+	c         *host[C, K]
 	partition int32
 	epoch     int32
 	log       Log
@@ -33,63 +35,72 @@ type shard struct {
 	task     *task.T // nil until it runs
 	phase    phase
 	stopped  bool
-	mailbox  []*op
-	told     []group.Command // without reply
-	watching bool            // the log will wake the task
-	inflight int             // requests taken and not answered
+	mailbox  []*op[C]
+	told     []C  // without reply
+	watching bool // the log will wake the task
+	inflight int  // requests taken and not answered
 
 	// The task's own.
-	core     *group.Shard
-	cfg      group.Config
-	timers   timers
-	tickets  group.Ticket
-	waiting  map[group.Ticket]*op
-	deferred []deferred // by next
-	written  int64      // the offset that all later replies wait for
+	core     core[C, K]
+	timers   timers[K]
+	tickets  ticket
+	waiting  map[ticket]*op[C]
+	deferred []deferred[C]      // by next
+	actions  []pendingAction[C] // by next
+	running  *task.Group        // actions that have started
+	txn      *TxnWrite          // of the request being handled
+	written  int64              // the offset that all later replies wait for
 	builder  []byte
 }
 
 // deferred is a reply that waits for next to be committed.
-type deferred struct {
-	op    *op
+type deferred[C any] struct {
+	op    *op[C]
 	msg   any
 	next  int64
 	until clock.Instant
 }
 
-func newShard(c *Coordinator, partition, epoch int32, log Log) *shard {
-	s := &shard{c: c, partition: partition, epoch: epoch, log: log, waiting: map[group.Ticket]*op{}}
-	s.mu.Init(c.env.RT, "coord.shard")
+// pendingAction is an action that waits for next to be committed.
+type pendingAction[C any] struct {
+	run  action[C]
+	next int64
+}
+
+func newShard[C any, K comparable](c *host[C, K], partition, epoch int32, log Log) *shard[C, K] {
+	s := &shard[C, K]{c: c, partition: partition, epoch: epoch, log: log, waiting: map[ticket]*op[C]{}}
+	s.mu.Init(c.rt, "coord.shard")
 	return s
 }
 
-func (s *shard) name() string { return fmt.Sprintf("group coordinator %d", s.partition) }
+func (s *shard[C, K]) name() string { return fmt.Sprintf("%s coordinator %d", s.c.kind, s.partition) }
 
-func (s *shard) ending(t *task.T) bool {
+func (s *shard[C, K]) ending(t *task.T) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stopped || t.Stopping()
 }
 
 // run is the shard's task.
-func (s *shard) run(t *task.T) {
+func (s *shard[C, K]) run(t *task.T) {
 	s.mu.Lock()
 	s.task = t
 	s.mu.Unlock()
-	s.cfg = s.c.env.Config()
-	// A stream of its own for each epoch, or the next one would give the same member ids.
-	s.core = group.NewShard(s.cfg, s.c.env.Rand(fmt.Sprintf("%s epoch %d", s.name(), s.epoch)))
+	s.core = s.c.newCore(s.name(), s.epoch)
+	s.running = s.c.tasks.Sub(s.name() + " action")
 	s.timers.init(t.Now())
 	err := s.load(t)
 	if err == nil {
 		err = s.serve(t)
 	}
-	s.end(t, err)
+	s.running.Stop()
+	s.end(err)
+	s.running.Wait(t)
 }
 
 // serve handles requests, timers and commits until the shard is to end.
-func (s *shard) serve(t *task.T) error {
-	if err := s.effects(t, s.core.Loaded(s.now(t))); err != nil {
+func (s *shard[C, K]) serve(t *task.T) error {
+	if err := s.effects(t, s.core.loaded(t)); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -108,14 +119,11 @@ func (s *shard) serve(t *task.T) error {
 }
 
 // turn does what there is to do once, and tells whether there was anything.
-func (s *shard) turn(t *task.T) (busy bool, err error) {
-	if cfg := s.c.env.Config(); cfg != s.cfg {
-		s.cfg = cfg
-		s.core.SetConfig(cfg)
-	}
+func (s *shard[C, K]) turn(t *task.T) (busy bool, err error) {
+	s.core.refresh()
 	told, o := s.take()
 	for _, c := range told {
-		if err := s.step(t, c); err != nil {
+		if err := s.effects(t, s.core.handle(t, 0, c)); err != nil {
 			return true, err
 		}
 	}
@@ -126,7 +134,7 @@ func (s *shard) turn(t *task.T) (busy bool, err error) {
 		}
 	}
 	for _, key := range s.timers.due(t.Now()) {
-		if err := s.step(t, group.Expired{Key: key}); err != nil {
+		if err := s.effects(t, s.core.expired(t, key)); err != nil {
 			return true, err
 		}
 		busy = true
@@ -134,14 +142,17 @@ func (s *shard) turn(t *task.T) (busy bool, err error) {
 	if err := s.release(t); err != nil {
 		return true, err
 	}
+	if err := s.startActions(); err != nil {
+		return true, err
+	}
+	s.watch()
 	return busy || o != nil || len(told) > 0, nil
 }
 
-func (s *shard) handle(t *task.T, o *op) error {
+func (s *shard[C, K]) handle(t *task.T, o *op[C]) error {
 	s.tickets++
-	ticket := s.tickets
-	s.waiting[ticket] = o
-	err := s.step(t, o.build(ticket))
+	s.waiting[s.tickets] = o
+	err := s.step(t, s.tickets, o)
 	o.build = nil // with the request that it makes the command from
 	s.mu.Lock()
 	waits := o.state == opHandling
@@ -155,32 +166,32 @@ func (s *shard) handle(t *task.T, o *op) error {
 	return err
 }
 
-func (s *shard) now(t *task.T) group.Now { return group.Now{Mono: t.Now(), UnixMs: t.UnixMilli()} }
-
-// step is one command with all that follows from it.
-func (s *shard) step(t *task.T, c group.Command) error {
-	return s.effects(t, s.core.Handle(c, s.now(t)))
+// step is one request with all that follows from it.
+func (s *shard[C, K]) step(t *task.T, k ticket, o *op[C]) error {
+	if o.marker != nil {
+		return s.writeMarker(t, k, o)
+	}
+	s.txn = o.txn
+	return s.effects(t, s.core.handle(t, k, o.build(k)))
 }
 
 // effects carries out a step's effects: its records are in the log and replayed before its
 // replies are queued. An error is the loss of the partition.
-func (s *shard) effects(t *task.T, fx group.Effects) error {
-	s.apply(t, fx)
-	if fx.Records == nil {
-		return nil
-	}
-	base, err := s.append(t, fx.Records)
-	if err != nil {
+func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
+	for s.apply(t, fx); len(fx.records) > 0; s.apply(t, fx) {
+		base, err := s.append(t, fx.records, fx.inTxn)
+		if err == nil {
+			s.written = base + int64(len(fx.records))
+			fx = s.core.appended(t, base)
+			continue
+		}
 		code, lost := refusedCode(err)
-		s.apply(t, s.core.Refused(code, s.now(t)))
 		if lost {
 			return err
 		}
-		s.c.emit(AppendRefused{Partition: s.partition, Records: len(fx.Records), Err: err})
-		return nil
+		s.c.report(AppendRefused{Partition: s.partition, Records: len(fx.records), Err: err})
+		fx = s.core.refused(t, code)
 	}
-	s.written = base + int64(len(fx.Records))
-	s.apply(t, s.core.Appended(base, s.now(t)))
 	return nil
 }
 
@@ -191,12 +202,22 @@ func refusedCode(err error) (code int16, lost bool) {
 		return CodeUnknownServerError, false
 	case errors.Is(err, ErrUnavailable):
 		return CodeNotAvailable, false
+	case errors.Is(err, producer.ErrEpoch):
+		return kerr.InvalidProducerEpoch.Code, false
+	case errors.Is(err, producer.ErrTxnState):
+		return kerr.InvalidTxnState.Code, false
+	case errors.Is(err, producer.ErrCoordinatorFenced):
+		return kerr.TransactionCoordinatorFenced.Code, false
 	}
 	return CodeNotCoordinator, true
 }
 
-func (s *shard) append(t *task.T, records []group.Record) (int64, error) {
-	b := record.NewBuilder(record.NewOptions(0), nil)
+func (s *shard[C, K]) append(t *task.T, records []record.Record, inTxn bool) (int64, error) {
+	opts := record.NewOptions(0)
+	if inTxn {
+		opts.Transactional, opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence = true, s.txn.Producer.ID, s.txn.Producer.Epoch, 0
+	}
+	b := record.NewBuilder(opts, nil)
 	now := t.UnixMilli()
 	for _, r := range records {
 		b.Append(record.Record{Timestamp: now, Key: r.Key, Value: r.Value})
@@ -209,28 +230,34 @@ func (s *shard) append(t *task.T, records []group.Record) (int64, error) {
 	if cap(s.builder) > 1<<20 {
 		s.builder = nil
 	}
+	if inTxn {
+		return s.appendTxn(t, batch, s.txn)
+	}
 	return s.log.Append(t, batch)
 }
 
-// apply takes over timers, events and replies. Replies wait for all that is written so far,
+// apply takes over timers, events, actions and replies. The last two wait for all that is written so far,
 // be it by this step or an earlier one: what they tell may rest on any of it.
-func (s *shard) apply(t *task.T, fx group.Effects) {
-	for _, tm := range fx.Timers {
-		s.timers.set(tm.Key, tm.At)
+func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
+	for _, tm := range fx.timers {
+		s.timers.set(tm.key, tm.at)
 	}
-	for _, e := range fx.Events {
+	for _, e := range fx.events {
 		s.c.emit(e)
 	}
+	for _, run := range fx.actions {
+		s.actions = append(s.actions, pendingAction[C]{run, s.written})
+	}
 	until := t.Now().Add(commitTimeoutMs * time.Millisecond)
-	for _, r := range fx.Replies {
-		o := s.waiting[r.Ticket]
-		delete(s.waiting, r.Ticket)
-		s.deferred = append(s.deferred, deferred{o, r.Msg, s.written, until})
+	for _, r := range fx.replies {
+		o := s.waiting[r.ticket]
+		delete(s.waiting, r.ticket)
+		s.deferred = append(s.deferred, deferred[C]{o, r.msg, s.written, until})
 	}
 }
 
 // release answers those whose records are committed, and those whose time is up.
-func (s *shard) release(t *task.T) error {
+func (s *shard[C, K]) release(t *task.T) error {
 	n := 0
 	now := t.Now()
 	for ; n < len(s.deferred); n++ {
@@ -246,7 +273,6 @@ func (s *shard) release(t *task.T) error {
 			s.answer(d.op, nil, CodeNotAvailable)
 		default:
 			s.dropReleased(n)
-			s.watch(s.deferred[0].next)
 			return nil
 		}
 	}
@@ -254,22 +280,49 @@ func (s *shard) release(t *task.T) error {
 	return nil
 }
 
-func (s *shard) dropReleased(n int) {
+func (s *shard[C, K]) dropReleased(n int) {
 	rest := copy(s.deferred, s.deferred[n:])
 	clear(s.deferred[rest:])
 	s.deferred = s.deferred[:rest]
 }
 
 // releaseBy is when the first deferred reply gives up.
-func (s *shard) releaseBy() clock.Instant {
+func (s *shard[C, K]) releaseBy() clock.Instant {
 	if len(s.deferred) == 0 {
 		return clock.Never
 	}
 	return s.deferred[0].until
 }
 
-// watch asks the log for a wake, unless it owes one.
-func (s *shard) watch(next int64) {
+// startActions starts the actions whose records are committed.
+func (s *shard[C, K]) startActions() error {
+	for ; len(s.actions) > 0; s.actions = s.actions[1:] {
+		a := s.actions[0]
+		if done, err := s.log.Committed(a.next); !done || err != nil {
+			return err
+		}
+		s.running.Go(s.running.Name(), func(t *task.T) {
+			if c, ok := a.run(t); ok {
+				s.tell(c)
+			}
+		})
+	}
+	s.actions = nil
+	return nil
+}
+
+// watch asks the log for a wake when the first reply or action is committed, unless it owes one.
+func (s *shard[C, K]) watch() {
+	if len(s.deferred)+len(s.actions) == 0 {
+		return
+	}
+	next := s.written
+	if len(s.deferred) > 0 {
+		next = s.deferred[0].next
+	}
+	if len(s.actions) > 0 {
+		next = min(next, s.actions[0].next)
+	}
 	s.mu.Lock()
 	owed := s.watching
 	s.watching = true
@@ -286,15 +339,14 @@ func (s *shard) watch(next int64) {
 	})
 }
 
-// end answers everybody: the broker does not coordinate these groups any more.
-func (s *shard) end(t *task.T, err error) {
+// end answers everybody: the broker does not coordinate this partition any more.
+func (s *shard[C, K]) end(err error) {
 	s.mu.Lock()
 	s.phase = phaseEnded
 	left := s.mailbox
 	s.inflight += len(left)
 	s.mailbox, s.told = nil, nil
 	s.mu.Unlock()
-	s.core.Unloaded(CodeNotCoordinator, s.now(t))
 	for _, d := range s.deferred {
 		s.answer(d.op, nil, CodeNotCoordinator)
 	}
@@ -306,5 +358,5 @@ func (s *shard) end(t *task.T, err error) {
 	for _, o := range left {
 		s.answer(o, nil, CodeNotCoordinator)
 	}
-	s.c.emit(ShardEnded{Partition: s.partition, Epoch: s.epoch, Err: err})
+	s.c.report(ShardEnded{Partition: s.partition, Epoch: s.epoch, Err: err})
 }

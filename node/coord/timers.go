@@ -2,24 +2,23 @@ package coord
 
 import (
 	"seedlog/clock"
-	"seedlog/node/group"
 	"seedlog/wheel"
 )
 
 // timers are the deadlines of one shard, on a timing wheel, each under its key.
-type timers struct {
-	wheel *wheel.Wheel[group.TimerKey]
-	byKey map[group.TimerKey]*wheel.Entry[group.TimerKey]
-	free  []*wheel.Entry[group.TimerKey]
+type timers[K comparable] struct {
+	wheel *wheel.Wheel[K]
+	byKey map[K]*wheel.Entry[K]
+	free  []*wheel.Entry[K]
 }
 
-func (ts *timers) init(now clock.Instant) {
-	ts.wheel = wheel.New[group.TimerKey](int64(now))
-	ts.byKey = map[group.TimerKey]*wheel.Entry[group.TimerKey]{}
+func (ts *timers[K]) init(now clock.Instant) {
+	ts.wheel = wheel.New[K](int64(now))
+	ts.byKey = map[K]*wheel.Entry[K]{}
 }
 
 // set makes the key's timer, moves it, or with Never cancels it.
-func (ts *timers) set(k group.TimerKey, at clock.Instant) {
+func (ts *timers[K]) set(k K, at clock.Instant) {
 	e := ts.byKey[k]
 	if at == clock.Never {
 		if e != nil {
@@ -36,25 +35,25 @@ func (ts *timers) set(k group.TimerKey, at clock.Instant) {
 	ts.wheel.Add(e, int64(at))
 }
 
-func (ts *timers) take() *wheel.Entry[group.TimerKey] {
+func (ts *timers[K]) take() *wheel.Entry[K] {
 	if n := len(ts.free); n > 0 {
 		e := ts.free[n-1]
 		ts.free = ts.free[:n-1]
 		return e
 	}
-	return new(wheel.Entry[group.TimerKey])
+	return new(wheel.Entry[K])
 }
 
-func (ts *timers) drop(e *wheel.Entry[group.TimerKey]) {
+func (ts *timers[K]) drop(e *wheel.Entry[K]) {
 	delete(ts.byKey, e.Value)
-	e.Value = group.TimerKey{}
+	e.Value = *new(K)
 	if len(ts.free) < 1024 {
 		ts.free = append(ts.free, e)
 	}
 }
 
 // due takes the timers out that have come by now.
-func (ts *timers) due(now clock.Instant) (keys []group.TimerKey) {
+func (ts *timers[K]) due(now clock.Instant) (keys []K) {
 	ts.wheel.Advance(int64(now))
 	for e := ts.wheel.Pop(); e != nil; e = ts.wheel.Pop() {
 		keys = append(keys, e.Value)
@@ -64,7 +63,7 @@ func (ts *timers) due(now clock.Instant) (keys []group.TimerKey) {
 }
 
 // next is when to look again, or Never.
-func (ts *timers) next() clock.Instant {
+func (ts *timers[K]) next() clock.Instant {
 	at, ok := ts.wheel.NextExpiry()
 	if !ok {
 		return clock.Never

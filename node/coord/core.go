@@ -1,0 +1,55 @@
+package coord
+
+import (
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/storage/record"
+)
+
+// core is the state machine of one shard. C is the type of its commands and K of its timer keys.
+// No method waits; t only tells the time.
+type core[C any, K comparable] interface {
+	// Replay and ReplayMarker apply the log. producer is -1 outside a transaction.
+	Replay(offset, producer int64, key, value []byte) error
+	ReplayMarker(producer int64, commit bool)
+	// unserved counts the replayed records of unknown kinds.
+	unserved() int64
+	// refresh takes over the newest settings.
+	refresh()
+
+	loaded(t *task.T) effects[C, K]
+	handle(t *task.T, k ticket, c C) effects[C, K]
+	expired(t *task.T, key K) effects[C, K]
+	// One of appended and refused follows each step that returned records.
+	appended(t *task.T, base int64) effects[C, K]
+	refused(t *task.T, code int16) effects[C, K]
+}
+
+// ticket names the request that a reply answers.
+type ticket uint64
+
+// effects is what the host does after a step of the core.
+type effects[C any, K comparable] struct {
+	records []record.Record // appended as one batch
+	inTxn   bool            // the batch belongs to the transaction of the request being handled
+	timers  []timer[K]
+	events  []event.Event
+	// Replies and actions start when everything appended so far is committed.
+	replies []reply
+	actions []action[C]
+}
+
+type timer[K comparable] struct {
+	key K
+	at  clock.Instant
+}
+
+type reply struct {
+	ticket ticket
+	msg    any
+}
+
+// action is work that waits, such as a request to another broker. It runs in a task of its own,
+// which is stopped with the shard. If ok, the core handles the returned command.
+type action[C any] func(t *task.T) (done C, ok bool)

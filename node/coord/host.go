@@ -1,0 +1,131 @@
+package coord
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/event"
+)
+
+// host runs the shards of one coordinator.
+type host[C any, K comparable] struct {
+	rt      task.Runtime
+	kind    string // in task names
+	tasks   *task.Group
+	events  event.Sink
+	label   func(event.Event) event.Event // wraps the host's own events; may be nil
+	newCore func(name string, epoch int32) core[C, K]
+
+	mu     task.Mutex
+	shards map[int32]*shard[C, K]
+	count  int32
+}
+
+func (c *host[C, K]) init(rt task.Runtime, kind string, tasks *task.Group, events event.Sink, partitions int32) {
+	c.rt, c.kind, c.tasks, c.events = rt, kind, tasks, events
+	c.shards, c.count = map[int32]*shard[C, K]{}, partitions
+	c.mu.Init(rt, "coord.host")
+}
+
+// SetPartitions says how many partitions the coordinator's topic has.
+func (c *host[C, K]) SetPartitions(n int32) {
+	c.mu.Lock()
+	c.count = n
+	c.mu.Unlock()
+}
+
+// Lead starts the shard of a partition that this broker leads from now on, in the epoch.
+func (c *host[C, K]) Lead(partition, epoch int32, log Log) {
+	c.mu.Lock()
+	old := c.shards[partition]
+	if old != nil && old.epoch >= epoch {
+		c.mu.Unlock()
+		return
+	}
+	s := newShard(c, partition, epoch, log)
+	c.shards[partition] = s
+	c.mu.Unlock()
+	if old != nil {
+		old.stop()
+	}
+	c.tasks.Go(s.name(), s.run)
+}
+
+// Resign ends the shard of a partition that is led by another broker in the epoch.
+func (c *host[C, K]) Resign(partition, epoch int32) {
+	c.mu.Lock()
+	s := c.shards[partition]
+	if s == nil || s.epoch > epoch {
+		c.mu.Unlock()
+		return
+	}
+	delete(c.shards, partition)
+	c.mu.Unlock()
+	s.stop()
+}
+
+// Failed says that this broker leads the partition in the epoch but cannot serve it.
+func (c *host[C, K]) Failed(partition, epoch int32, err error) {
+	c.Resign(partition, epoch)
+	c.report(ShardEnded{Partition: partition, Epoch: epoch, Err: err})
+}
+
+func (c *host[C, K]) shard(partition int32) *shard[C, K] {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.shards[partition]
+}
+
+// all lists the shards by partition.
+func (c *host[C, K]) all() []*shard[C, K] {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	list := make([]*shard[C, K], 0, len(c.shards))
+	for p := range c.count {
+		if s := c.shards[p]; s != nil {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+// Loaded reports whether the shard of the partition serves; for tests and conditions of
+// liveness.
+func (c *host[C, K]) Loaded(partition int32) bool {
+	s := c.shard(partition)
+	return s != nil && s.serving()
+}
+
+func (c *host[C, K]) emit(e event.Event) {
+	if c.events != nil {
+		c.events.Emit(e)
+	}
+}
+
+// report emits one of the host's own events.
+func (c *host[C, K]) report(e event.Event) {
+	if c.label != nil {
+		e = c.label(e)
+	}
+	c.emit(e)
+}
+
+func (c *host[C, K]) do(partition int32, o *op[C]) (msg any, code int16) {
+	s := c.shard(partition)
+	if s == nil || o.txn != nil && o.txn.LeaderEpoch != s.epoch {
+		return nil, CodeNotCoordinator
+	}
+	return s.do(o)
+}
+
+func (c *host[C, K]) doAll(t *task.T, build func(ticket) C) (msgs []any, code int16) {
+	for _, s := range c.all() {
+		msg, code := s.do(&op[C]{t: t, build: build})
+		switch code {
+		case 0:
+			msgs = append(msgs, msg)
+		case CodeNotCoordinator:
+		default:
+			return nil, code
+		}
+	}
+	return msgs, 0
+}

@@ -1,0 +1,79 @@
+package coord
+
+import (
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/txn"
+)
+
+// TxnTopic is the name of the topic that stores transactional ids.
+const TxnTopic = "__transaction_state"
+
+// TxnEnv is what a TxnCoordinator works with.
+type TxnEnv struct {
+	RT task.Runtime
+	// Tasks is the group that the shards run in; stopping it stops them.
+	Tasks  *task.Group
+	Events event.Sink
+	// Config returns the newest settings.
+	Config func() txn.Config
+	// SendMarkers returns true once every partition has committed the marker, or false if t is
+	// stopped first.
+	SendMarkers func(t *task.T, m txn.Markers, coordinatorEpoch int32) bool
+}
+
+// TxnCoordinator is the transaction coordinator of one broker.
+type TxnCoordinator struct {
+	host[txn.Command, string]
+}
+
+// NewTxn returns a coordinator without shards; partitions is how many __transaction_state has, or
+// will have.
+func NewTxn(env TxnEnv, partitions int32) *TxnCoordinator {
+	c := &TxnCoordinator{}
+	c.init(env.RT, "transaction", env.Tasks, env.Events, partitions)
+	c.label = func(e event.Event) event.Event { return TxnShardEvent{e} }
+	c.newCore = func(_ string, epoch int32) core[txn.Command, string] {
+		return &txnCore{shard: txn.NewShard(env.Config()), env: &env, epoch: epoch}
+	}
+	return c
+}
+
+// Do has the shard of a transactional id handle a command. The codes are those of Coordinator.Do.
+func (c *TxnCoordinator) Do(t *task.T, id string, cmd txn.Command) (msg any, code int16) {
+	c.mu.Lock()
+	n := c.count
+	c.mu.Unlock()
+	return c.do(Partition(id, n), &op[txn.Command]{t: t, build: func(ticket) txn.Command { return cmd }})
+}
+
+// Decide is Do for the commands that are answered with a txn.Result.
+func (c *TxnCoordinator) Decide(t *task.T, id string, cmd txn.Command) txn.Result {
+	msg, code := c.Do(t, id, cmd)
+	if code != 0 {
+		return txn.Failed(code)
+	}
+	return msg.(txn.Result)
+}
+
+// All has every shard of this broker handle a command, like Coordinator.All.
+func (c *TxnCoordinator) All(t *task.T, cmd txn.Command) (msgs []any, code int16) {
+	return c.doAll(t, func(ticket) txn.Command { return cmd })
+}
+
+// TxnShardEvent wraps a ShardLoaded, ShardEnded, RecordSkipped or AppendRefused of the transaction
+// coordinator.
+type TxnShardEvent struct{ event.Event }
+
+// Name implements event.Event.
+func (e TxnShardEvent) Name() string { return "txn" + strings.TrimPrefix(e.Event.Name(), "group") }
+
+// Level implements event.Leveled.
+func (e TxnShardEvent) Level() event.Level {
+	if l, ok := e.Event.(event.Leveled); ok {
+		return l.Level()
+	}
+	return event.Info
+}

@@ -1,0 +1,64 @@
+package coord
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/txn"
+	"seedlog/storage/record"
+)
+
+type txnEffects = effects[txn.Command, string]
+
+// txnCore adapts a txn.Shard to the host.
+type txnCore struct {
+	shard *txn.Shard
+	env   *TxnEnv
+	epoch int32
+}
+
+func (c *txnCore) Replay(_, _ int64, key, value []byte) error { return c.shard.Replay(key, value) }
+
+// ReplayMarker does nothing: __transaction_state has no transactional records.
+func (c *txnCore) ReplayMarker(int64, bool) {}
+
+func (c *txnCore) unserved() int64 { return c.shard.Unserved }
+
+func (c *txnCore) refresh() { c.shard.SetConfig(c.env.Config()) }
+
+func (c *txnCore) loaded(t *task.T) txnEffects { return c.convert(c.shard.Loaded(txnNow(t))) }
+
+func (c *txnCore) handle(t *task.T, k ticket, cmd txn.Command) txnEffects {
+	return c.convert(c.shard.Handle(txn.Ticket(k), cmd, txnNow(t)))
+}
+
+func (c *txnCore) expired(t *task.T, id string) txnEffects {
+	return c.handle(t, 0, txn.Expired{ID: id})
+}
+
+func (c *txnCore) appended(t *task.T, _ int64) txnEffects {
+	return c.convert(c.shard.Appended(txnNow(t)))
+}
+
+func (c *txnCore) refused(t *task.T, code int16) txnEffects {
+	return c.convert(c.shard.Refused(code, txnNow(t)))
+}
+
+func txnNow(t *task.T) txn.Now { return txn.Now{Mono: t.Now(), UnixMs: t.UnixMilli()} }
+
+func (c *txnCore) convert(fx txn.Effects) txnEffects {
+	out := txnEffects{events: fx.Events}
+	if r := fx.Record; r != nil {
+		out.records = []record.Record{{Key: r.Key, Value: r.Value}}
+	}
+	for _, tm := range fx.Timers {
+		out.timers = append(out.timers, timer[string]{tm.ID, tm.At})
+	}
+	for _, r := range fx.Replies {
+		out.replies = append(out.replies, reply{ticket(r.Ticket), r.Msg})
+	}
+	for _, m := range fx.Markers {
+		out.actions = append(out.actions, func(t *task.T) (txn.Command, bool) {
+			return txn.MarkersWritten{ID: m.ID}, c.env.SendMarkers(t, m, c.epoch)
+		})
+	}
+	return out
+}
