@@ -6,13 +6,15 @@ import sys
 import threading
 import time
 
-from world import HERE, WORK, Failure, Refused, java, need, run, tail
+from harness import Check
+from world import HERE, WORK, Broker, Failure, Refused, java, need, run, tail
 
 sys.path.insert(0, str(HERE / "python"))
 import gen  # noqa: E402
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 PARTITIONS = 4
+QUICK = ["franz-go", "kcat-zstd", "java"]
 PYTHON = [WORK / "venv" / "bin" / "python", "python/client.py"]
 
 
@@ -100,19 +102,19 @@ class Kcat:
 
 def everyone():
     """The ring: each reads its own topic and that of the one before."""
-    one_empty = "its reader gives the same for a null and an empty value; what it writes keeps them apart"
+    one_empty = "its consumer cannot distinguish null from empty values"
     return [
-        Library("franz-go", "go", [WORK / "bin" / "franz"]),
+        Library("franz-go", "go/franz", [WORK / "bin" / "franz"]),
         Kcat("none"),
-        Library("sarama", "go", [WORK / "bin" / "sarama"]),
+        Library("sarama", "go/sarama", [WORK / "bin" / "sarama"]),
         Kcat("gzip"),
-        Library("kafka-go", "go", [WORK / "bin" / "segmentio"], one_empty),
+        Library("kafka-go", "go/segmentio", [WORK / "bin" / "segmentio"], one_empty),
         Kcat("snappy"),
-        Library("confluent-kafka", "python", [*PYTHON, "confluent-kafka"]),
+        Library("confluent-kafka", "python/confluent-kafka", [*PYTHON, "confluent-kafka"]),
         Kcat("lz4"),
-        Library("kafka-python", "python", [*PYTHON, "kafka-python"]),
+        Library("kafka-python", "python/kafka-python", [*PYTHON, "kafka-python"]),
         Kcat("zstd"),
-        Library("aiokafka", "python", [*PYTHON, "aiokafka"]),
+        Library("aiokafka", "python/aiokafka", [*PYTHON, "aiokafka"]),
         Library("kafkajs", "js", ["node", "js/client.js"]),
         Library("java", "java", java("Client")),
     ]
@@ -123,9 +125,23 @@ class Row:
 
     def __init__(self, client):
         self.client = client
-        self.wrote = self.read = self.crossed = "-"
+        self.crossed = ""
         self.seconds = 0.0
         self.verdict = "ok"
+
+
+def case(r):
+    """Each client produces records of 0 to 20,000 bytes to four partitions, with keys, headers, timestamps, and null and empty values.
+    Libraries use no compression, gzip, snappy, lz4 and zstd; each kcat run uses one codec. The client then consumes its own
+    records and another client's in a consumer group. The test checks contents, order, offsets and the group's commits.
+    """
+    names = QUICK if r.quick and not r.parts else r.select([c.name for c in everyone()])
+    with Broker(r.directory) as broker:
+        for row in run_clients(broker, [c for c in everyone() if c.name in names], r.records, lambda line: print("--", line, flush=True)):
+            details = [f"ok: {r.records:,} records", row.crossed and f"also read {row.crossed}'s", row.client.note]
+            verdict = "; ".join(filter(None, details)) if row.verdict == "ok" else row.verdict
+            r.checks.append(Check(f"{row.client.name} {row.client.version}", row.seconds, verdict))
+        r.check("clean shutdown", broker.stop)
 
 
 def run_clients(broker, clients, n, say, prefix="interop-"):
@@ -159,16 +175,13 @@ def _seed(client):
 
 
 def _own(broker, c, n, row, topics, prefix):
-    need(c.installer, {"js": "node", "java": "java", "kcat": "kcat"}.get(c.installer))
-    need(c.name)
+    need(c.installer)
     topic, group = prefix + c.name, prefix + "own-" + c.name
     helper(broker, "create", topic, PARTITIONS)
     c.write(broker, topic, n, _seed(c))
-    row.wrote = n
     topics[c.name] = topic
     c.read(broker, topic, n, _seed(c), c.profile, group)
     _committed(broker, c, topic, n, group)
-    row.read = n
 
 
 def _cross(broker, c, donor, n, row, topics, prefix):
@@ -187,5 +200,5 @@ def _committed(broker, c, topic, n, group):
 
 def helper(broker, verb, topic, n, group="-"):
     """What the harness itself asks of the broker goes through franz-go."""
-    need("go")
+    need("go/franz")
     run([WORK / "bin" / "franz", verb, broker.address, topic, n, 0, "-", group])

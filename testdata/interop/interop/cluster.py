@@ -2,10 +2,8 @@
 
 import json
 import os
-import random
 import re
 import signal
-import socket
 import subprocess
 import tempfile
 import threading
@@ -14,8 +12,8 @@ from pathlib import Path
 
 import clients
 import dumps
-from tools import TOPIC_TOOL, expect
-from world import SEEDLOG, Failure, Refused, java, run
+from tools import TOPIC_TOOL
+from world import SEEDLOG, Failure, Refused, expect, free_ports, java, run
 
 NODES = 3
 REASSIGN_TOOL = "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"
@@ -35,7 +33,7 @@ class Cluster:
 
     def __init__(self, directory):
         self.directory = Path(directory)
-        base = free_ports()
+        base = free_ports(2 * NODES)
         self.brokers = [f"127.0.0.1:{base + 2 * i}" for i in range(NODES)]
         self.controllers = ",".join(f"127.0.0.1:{base + 2 * i + 1}" for i in range(NODES))
         self.address = ",".join(self.brokers)
@@ -72,23 +70,6 @@ class Cluster:
         if self.process.poll() is None:
             self.process.kill()
             self.process.wait()
-
-
-def free_ports():
-    """The first of a row of free ports, below those that connections leave from: a killed node's stay free."""
-    while True:
-        base = random.randrange(10000, 32768 - 2 * NODES)
-        if all(_free(base + k) for k in range(2 * NODES)):
-            return base
-
-
-def _free(port):
-    with socket.socket() as s:
-        try:
-            s.bind(("127.0.0.1", port))
-            return True
-        except OSError:
-            return False
 
 
 def seedlog(cluster, *args):
@@ -308,22 +289,33 @@ class ClusterTools:
         expect(seen == NODES * KILL_RECORDS, f"kafka-dump-log counts {seen} records of {names[0]} on {NODES} nodes")
 
 
-def checks(cluster, tools, kills):
-    """(name, check) of the tools and of the kills, in the order in which they build on each other."""
-    t = ClusterTools(cluster)
-    with_tools = [
-        ("kafka-topics", t.topics),
-        ("kafka-leader-election", t.election),
-        ("kafka-reassign-partitions", t.reassign),
-        ("seedlog topic reassign, elect-leaders, cluster, quorum", t.ours),
-        ("kafka-metadata-quorum", t.quorum),
-        ("kafka-cluster", t.cluster_tool),
-        ("kafka-features", t.features),
-    ]
-    under_kills = [
-        ("franz-go, kcat and java while nodes are killed", t.under_kills),
-        ("seedlog dev stops cleanly", cluster.stop),
-        ("kafka-dump-log of the replicas, which are equal", t.replicas),
-        ("kafka-dump-log --cluster-metadata-decoder", t.metadata_dump),
-    ]
-    return with_tools * tools + under_kills * kills
+def tools_case(r):
+    """Kafka's cluster tools run against `seedlog dev --nodes 3`. They elect leaders, run, throttle and cancel reassignments,
+    remove and add a controller, and upgrade and downgrade features.
+    """
+    t = ClusterTools(Cluster(r.directory))
+    try:
+        r.check("kafka-topics", t.topics)
+        r.check("kafka-leader-election", t.election)
+        r.check("kafka-reassign-partitions", t.reassign)
+        r.check("seedlog topic reassign, elect-leaders, cluster, quorum", t.ours)
+        r.check("kafka-metadata-quorum", t.quorum)
+        r.check("kafka-cluster", t.cluster_tool)
+        r.check("kafka-features", t.features)
+        r.check("clean shutdown", t.cluster.stop)
+    finally:
+        t.cluster.end()
+
+
+def kills_case(r):
+    """Each of three nodes is killed with -9 in turn and restarts 12 seconds later, while clients produce and consume.
+    Afterwards the replicas of each partition must be identical, and `kafka-dump-log` must read each node's metadata snapshot.
+    """
+    t = ClusterTools(Cluster(r.directory))
+    try:
+        r.check("franz-go, kcat and java while nodes are killed", t.under_kills)
+        r.check("clean shutdown", t.cluster.stop)
+        r.check("replicas are identical", t.replicas)
+        r.check("kafka-dump-log --cluster-metadata-decoder", t.metadata_dump)
+    finally:
+        t.cluster.end()

@@ -7,11 +7,8 @@ import tempfile
 from pathlib import Path
 
 import dumps
-from cluster import FEATURE_TOOL, NODES, QUORUM_TOOL, eventually, free_ports
-from tools import expect
-from world import SEEDLOG, Failure, java, need, run, wait_for_port
-
-CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAQ"
+from cluster import FEATURE_TOOL, NODES, QUORUM_TOOL, eventually
+from world import CLUSTER_ID, SEEDLOG, Failure, expect, free_ports, java, run, wait_for_port
 
 
 class Node:
@@ -54,11 +51,17 @@ log.dirs={self.data}
             self.process.wait()
 
 
+def case(r):
+    """Three nodes start with `controller.quorum.voters` at `kraft.version` 0. `kafka-features` upgrades them to a dynamic quorum
+    and cannot downgrade them. `kafka-metadata-quorum` then removes and adds a controller.
+    """
+    r.check("upgrade to a dynamic quorum", upgrade)
+
+
 def upgrade():
     """kraft.version is raised, dry and for good, is never lowered, and the voters can be changed then."""
-    need("java", "java")
     with tempfile.TemporaryDirectory(prefix="seedlog-interop-") as tmp:
-        base = free_ports()
+        base = free_ports(2 * NODES)
         ports = [base + 2 * i for i in range(NODES)]
         voters = ",".join(f"{i + 1}@127.0.0.1:{p + 1}" for i, p in enumerate(ports))
         nodes = [Node(tmp, i + 1, ports, voters) for i in range(NODES)]

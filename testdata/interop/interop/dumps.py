@@ -7,10 +7,12 @@ import time
 from pathlib import Path
 
 from clients import PARTITIONS, helper
-from world import HERE, SEEDLOG, WORK, Failure, Kafka, java, run
+from world import HERE, SEEDLOG, WORK, Broker, Failure, Kafka, java, run
 
 DUMPED = (".log", ".index", ".timeindex", ".txnindex", ".snapshot")
 GOLDEN = HERE.parent / "kafka-written"
+GOLDEN_SETTINGS = ["offsets.topic.num.partitions=1", "offsets.topic.segment.bytes=1048576", "transaction.state.log.num.partitions=1",
+                   "log.cleaner.enable=false", "log.index.size.max.bytes=1024", "log.retention.ms=-1"]
 DUMP_TOOL = "kafka.tools.DumpLogSegments"
 BAD = ("isvalid: false", "mismatch", "Mismatch", "not found", "invalid bytes", "xception", "out of order", "corrupt")
 CRASH_RECORDS = 400000
@@ -99,10 +101,10 @@ def comparable(text):
     return [line.rstrip() for line in text.splitlines() if line.strip()]
 
 
-def clean_stop(broker_of):
+def clean_stop():
     """What the broker wrote, read by Kafka's tool after a clean stop."""
     with tempfile.TemporaryDirectory(prefix="seedlog-interop-") as tmp:
-        broker = broker_of(tmp)
+        broker = Broker(tmp).start()
         try:
             written(broker, "dumps", 20000)
             broker.stop()
@@ -112,7 +114,7 @@ def clean_stop(broker_of):
             same_dump(broker.data / "dumps-0", "--deep-iteration")
             same_dump(broker.data / "__cluster_metadata-0", "--cluster-metadata-decoder")
         finally:
-            broker.end()
+            broker.kill()
 
 
 def written(broker, topic, n):
@@ -121,10 +123,10 @@ def written(broker, topic, n):
     run([WORK / "bin" / "franz", "read", broker.address, topic, n, 5, "full", topic])
 
 
-def killed(broker_of):
+def killed():
     """A kill -9 under an idempotent writer that goes on after the restart; then a clean stop."""
     with tempfile.TemporaryDirectory(prefix="seedlog-interop-") as tmp:
-        broker = broker_of(tmp)
+        broker = Broker(tmp).start()
         try:
             helper(broker, "create", "crash", PARTITIONS)
             writer = subprocess.Popen([str(a) for a in [WORK / "bin" / "franz", "write", broker.address, "crash", CRASH_RECORDS, 6, "none"]],
@@ -142,7 +144,7 @@ def killed(broker_of):
             kafka_reads(broker.data, ["crash"], CRASH_RECORDS)
             kafka_reads_metadata(broker.data)
         finally:
-            broker.end()
+            broker.kill()
 
 
 def wait_until(condition, seconds=30):
@@ -186,7 +188,7 @@ def golden_compare(directory):
 def kafka_writes(target):
     """Starts Apache Kafka and lets it fill a directory: cleanly stopped, and unclean-0 of a second life that is killed."""
     with tempfile.TemporaryDirectory(prefix="kafka-written-") as tmp:
-        kafka = Kafka(tmp).start()
+        kafka = Kafka(tmp, GOLDEN_SETTINGS).start()
         try:
             run(java("Golden", "clean", kafka.address))
             kafka.stop()
@@ -215,11 +217,19 @@ def write_golden_dumps():
         (GOLDEN / "dumps" / (name + ".txt")).write_text(out)
 
 
-def kafka_written():
-    """The stored directory, and one that Kafka writes now."""
-    golden_check(GOLDEN)
-    with tempfile.TemporaryDirectory(prefix="seedlog-interop-") as tmp:
-        fresh = Path(tmp) / "written"
-        kafka_writes(fresh)
-        golden_check(fresh)
-        golden_compare(fresh)
+def seedlog_written_case(r):
+    """`kafka-dump-log` verifies the segments, indexes, metadata log and `__consumer_offsets` that Seedlog wrote.
+    In the kill -9 check, an idempotent producer continues after the restart, and every record must be stored exactly once.
+    """
+    r.check("after a clean shutdown", clean_stop)
+    if not r.quick:
+        r.check("after kill -9", killed)
+
+
+def kafka_written_case(r):
+    """`seedlog log dump` reads directories that Kafka wrote and prints the same lines as `kafka-dump-log`."""
+    r.check("reads testdata/kafka-written", lambda: golden_check(GOLDEN))
+    fresh = r.directory / "written"
+    kafka_writes(fresh)
+    r.check("reads a directory written during the run", lambda: golden_check(fresh))
+    r.check("prints the same as kafka-dump-log", lambda: golden_compare(fresh))

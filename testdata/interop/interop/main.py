@@ -1,140 +1,76 @@
-"""Runs the interop clients and tools, prints the table, and says by its exit code whether all is well."""
+"""Runs the interop cases. The exit code is 1 if a check fails."""
 
 import argparse
+import signal
 import sys
 import tempfile
-import time
-import traceback
+from pathlib import Path
 
 import clients
-import cluster
-import configured
 import dumps
 import report
-import tools
-from world import Broker, Failure, Refused, need
-
-RECORDS = 100000
-
-
-def say(line):
-    print(f"-- {line}", flush=True)
+from catalogue import CASES
+from harness import Run, attempt
+from world import need
 
 
 def arguments():
-    p = argparse.ArgumentParser(prog="run", description=__doc__)
-    p.add_argument("--only", default="", help="names of clients, or of the parts kafka-tools, kafka-dump-log, kafka-written, cluster, cluster-tools and cluster-kills; separated by commas")
-    p.add_argument("--records", type=int, default=RECORDS)
-    p.add_argument("--write-docs", action="store_true", help="write docs/compatibility.md; with --only, the results of the tools that ran")
-    p.add_argument("--write-golden", action="store_true", help="let Apache Kafka write testdata/kafka-written anew")
-    return p.parse_args()
+    p = argparse.ArgumentParser(prog="run", description=__doc__, epilog="cases: " + ", ".join(c.name for c in CASES))
+    p.add_argument("--only", default="", metavar="CASE[/PART],...", help="run only these cases, clients or differential suites")
+    p.add_argument("--quick", action="store_true", help="run the subset for every commit")
+    p.add_argument("--records", type=int, help="records per client (default 100000, or 10000 with --quick)")
+    p.add_argument("--verbose", action="store_true", help="print every case of the differential test")
+    p.add_argument("--write-docs", action="store_true", help="rewrite the sections of docs/compatibility.md for the cases that ran")
+    p.add_argument("--write-golden", action="store_true", help="regenerate testdata/kafka-written with Apache Kafka")
+    args = p.parse_args()
+    args.selected = selection(args.only) if args.only else {c.name: [] for c in CASES if c.quick or not args.quick}
+    if unknown := set(args.selected) - {c.name for c in CASES}:
+        p.error(f"unknown cases {sorted(unknown)}; {p.epilog}")
+    if args.write_docs and (args.quick or any(args.selected.values())):
+        p.error("--write-docs needs whole cases, without --quick")
+    return args
 
 
-def check(name, work):
-    """A check that is no client: its line and its verdict."""
-    began, verdict = time.monotonic(), "ok"
-    try:
-        work()
-    except Refused as e:
-        verdict = f"REFUSED: {e}"
-    except Failure as e:
-        verdict = f"FAILED: {e}"
-    except Exception:  # a harness that breaks is red, and the rest still runs
-        verdict = f"FAILED: {traceback.format_exc(limit=3)}"
-    seconds = time.monotonic() - began
-    say(f"{name}: {verdict} ({seconds:.1f} s)")
-    return report.Check(name, seconds, verdict)
+def selection(only):
+    """Maps each selected case to its selected parts."""
+    aliases = {c.name: ["clients/" + c.name] for c in clients.everyone()}
+    aliases["cluster"] = [c.name for c in CASES if c.name.startswith("cluster-")]
+    selected = {}
+    for word in filter(None, only.split(",")):
+        for path in aliases.get(word, [word]):
+            name, *parts = path.split("/", 1)
+            selected.setdefault(name, []).extend(parts)
+    return selected
 
 
-def broker_in(directory):
-    return Broker(directory).start()
-
-
-def run_tools(broker):
-    need("java", "java")
-    return [check(name, work) for name, work in tools.checks(broker)]
-
-
-def between_directories():
-    need("java", "java")
-    tools.between_directories()
-
-
-def run_dumps():
-    def with_java(work):
-        need("java", "java")
-        work()
-
-    return [
-        check("kafka-dump-log after a clean stop", lambda: with_java(lambda: dumps.clean_stop(broker_in))),
-        check("kafka-dump-log after kill -9 under a writer", lambda: with_java(lambda: dumps.killed(broker_in))),
-    ]
-
-
-def run_written():
-    def work():
-        dumps.golden_check(dumps.GOLDEN)
-        need("java", "java")
-        dumps.kafka_written()
-
-    return [check("seedlog log dump of Kafka's directories", work)]
-
-
-def run_cluster(with_tools, kills):
-    """A cluster of three nodes and its checks; it is ended even if it does not come up."""
+def run_case(case, args):
+    print(f"== {case.name}", flush=True)
     with tempfile.TemporaryDirectory(prefix="seedlog-interop-") as tmp:
-        try:
-            need("java", "java")
-            three = cluster.Cluster(tmp)
-        except Refused as e:
-            return [report.Check("cluster of three", 0.0, f"REFUSED: {e}")]
-        except Failure as e:
-            return [report.Check("cluster of three", 0.0, f"FAILED: {e}")]
-        try:
-            return [check("cluster of three: " + name, work) for name, work in cluster.checks(three, with_tools, kills)]
-        finally:
-            three.end()
+        r = Run(Path(tmp), args.selected[case.name], args.quick, args.verbose, args.records or (10000 if args.quick else 100000))
+
+        def work():
+            need("seedlog", *case.needs)
+            case.run(r)
+
+        whole = attempt(case.name, work)
+        if whole.verdict != "ok" or not r.checks:
+            r.add(whole)
+        if report.count(r.checks, "FAILED"):
+            report.print_logs(r.directory)
+        return r.checks
 
 
 def main():
     args = arguments()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwind, so that brokers are stopped
     if args.write_golden:
+        need("java")
         dumps.write_golden()
-    only = [name for name in args.only.split(",") if name]
-    ring = clients.everyone()
-    parts = {"kafka-tools", "kafka-dump-log", "kafka-written", "cluster", "cluster-tools", "cluster-kills"}
-    unknown = set(only) - parts - {c.name for c in ring}
-    if unknown:
-        sys.exit(f"no such client or part: {sorted(unknown)}; there are {sorted(parts)} and {[c.name for c in ring]}")
-    wanted = lambda name: not only or name in only
-    rows, checks = [], []
-    with tempfile.TemporaryDirectory(prefix="seedlog-interop-") as tmp:
-        broker = broker_in(tmp)
-        try:
-            rows = clients.run_clients(broker, [c for c in ring if wanted(c.name)], args.records, say)
-            if wanted("kafka-tools"):
-                checks += run_tools(broker)
-                checks.append(check("kafka-reassign-partitions between directories", between_directories))
-            checks.append(check("the broker lives, and stops cleanly", broker.stop))
-        finally:
-            if any(r.verdict.startswith("FAILED") for r in rows + checks):
-                print("\n".join(broker.log_tail()), file=sys.stderr)
-            broker.end()
-    if wanted("kafka-dump-log"):
-        checks += run_dumps()
-    if wanted("kafka-written"):
-        checks += run_written()
-    with_tools, kills = wanted("cluster") or "cluster-tools" in only, wanted("cluster") or "cluster-kills" in only
-    if with_tools or kills:
-        checks += run_cluster(with_tools, kills)
-    if with_tools:
-        checks.append(check("cluster of configured voters: kafka-features, kafka-metadata-quorum", configured.upgrade))
-    report.table(rows, checks)
-    if args.write_docs and only:
-        report.update_docs(checks)
-    elif args.write_docs:
-        report.write_docs(rows, checks, args.records)
-    return 1 if any(r.verdict.startswith("FAILED") for r in rows + checks) else 0
+    results = {case.name: run_case(case, args) for case in CASES if case.name in args.selected}
+    report.table(results)
+    if args.write_docs:
+        report.write_docs(CASES, results)
+    return 1 if any(report.count(checks, "FAILED") for checks in results.values()) else 0
 
 
 sys.exit(main())

@@ -6,7 +6,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from world import Broker, Failure, java, need, run
+from world import Broker, Failure, expect, java, run
 
 TOPIC_TOOL = "org.apache.kafka.tools.TopicCommand"
 CONFIG_TOOL = "kafka.admin.ConfigCommand"
@@ -126,7 +126,7 @@ class Tools:
     def features(self):
         out = self.ask("org.apache.kafka.tools.FeatureCommand", "describe")
         expect(re.search(r"Feature: kraft.version\s.*FinalizedVersionLevel: 1\s", out), out)
-        expect(re.search(r"Feature: group.version\s.*FinalizedVersionLevel: 0\s", out), out)
+        expect(re.search(r"Feature: group.version\s.*FinalizedVersionLevel: 1\s", out), out)
 
 
 def between_directories():
@@ -137,7 +137,7 @@ def between_directories():
         try:
             _move_all(broker, Path(tmp), data, more)
         finally:
-            broker.end()
+            broker.kill()
 
 
 def _move_all(broker, tmp, data, more):
@@ -184,11 +184,6 @@ def _move_all(broker, tmp, data, more):
     expect([p.name for p in more.glob("kept-?")] == [], "a replica is in both directories")
 
 
-def expect(ok, otherwise):
-    if not ok:
-        raise Failure(f"unexpected: {otherwise}"[:1500])
-
-
 def checks(broker):
     """(name, check) in the order in which they build on each other."""
     t = Tools(broker)
@@ -207,5 +202,11 @@ def checks(broker):
     ]
 
 
-def ready():
-    need("java", "java")
+def case(r):
+    """Kafka's command-line tools run against one node. Each must exit with 0 and print the expected values."""
+    with Broker(r.directory) as broker:
+        for name, work in checks(broker):
+            r.check(name, work)
+        r.check("clean shutdown", broker.stop)
+    if not r.quick:
+        r.check("kafka-reassign-partitions between log directories", between_directories)

@@ -1,34 +1,40 @@
 """The broker under test, the commands around it, and what is installed."""
 
+import functools
 import os
+import random
 import shutil
 import signal
 import socket
 import subprocess
 import time
+from collections.abc import Iterable
 from pathlib import Path
+from string import Template
+from typing import Self
 
 HERE = Path(__file__).resolve().parent.parent
 WORK = HERE / ".work"
-SEEDLOG = WORK / "bin" / "seedlog"
-JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xshare:auto", "-Xmx512m"]
+SEEDLOG = Path(os.environ.get("SEEDLOG") or WORK / "bin" / "seedlog").resolve()
+KAFKA_LIBS = Path(os.environ.get("KAFKA_LIBS") or WORK / "java" / "lib").resolve()
+JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xms256m", "-Xmx1g"]
+CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAQ"
 
 
 class Failure(Exception):
     """What a client or a tool did wrong, in a line."""
 
 
-def refused(installer):
-    """The last words of the installer whose registry refused it, or None."""
-    path = WORK / "refused" / installer
-    return path.read_text().strip() or "no reason given" if path.exists() else None
+def expect(ok: object, otherwise: object) -> None:
+    if not ok:
+        raise Failure(f"unexpected: {otherwise}"[:1500])
 
 
-def java(main, *args):
-    return [*JAVA, "-cp", f"{WORK}/java/classes:{WORK}/java/lib/*", main, *map(str, args)]
+def java(main: str, *args: object) -> list[str]:
+    return [*JAVA, "-cp", f"{WORK}/java/classes:{KAFKA_LIBS}/*", main, *map(str, args)]
 
 
-def run(argv, timeout=150, stdin=None):
+def run(argv: Iterable[object], timeout: float = 150, stdin: str | None = None) -> str:
     """Returns standard output of a command that must exit with 0."""
     env = dict(os.environ, NODE_PATH=str(WORK / "js" / "node_modules"), KAFKAJS_NO_PARTITIONER_WARNING="1")
     try:
@@ -40,20 +46,38 @@ def run(argv, timeout=150, stdin=None):
     return p.stdout
 
 
-def tail(text, lines=4):
+def tail(text: str | bytes | None, lines: int = 4) -> str:
     if isinstance(text, bytes):
         text = text.decode(errors="replace")
     kept = [l for l in (text or "").splitlines() if l.strip() and "SLF4J" not in l]
     return " / ".join(kept[-lines:])
 
 
-def free_port():
+_allocated: set[int] = set()
+
+
+def free_ports(count: int) -> int:
+    """The first of count consecutive free ports. They are below the ephemeral range, so a killed node's ports stay free."""
+    low, high = map(int, os.environ.get("INTEROP_PORTS", "10000-32767").split("-"))
+    for _ in range(1000):
+        base = random.randint(low, high + 1 - count)
+        ports = range(base, base + count)
+        if _allocated.isdisjoint(ports) and all(map(_free, ports)):
+            _allocated.update(ports)
+            return base
+    raise Failure(f"no {count} consecutive free ports from {low} to {high}")
+
+
+def _free(port: int) -> bool:
     with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        return s.getsockname()[1]
+        try:
+            s.bind(("127.0.0.1", port))
+            return True
+        except OSError:
+            return False
 
 
-def wait_for_port(port, process, seconds):
+def wait_for_port(port: int, process: subprocess.Popen[bytes], seconds: float) -> None:
     late = time.monotonic() + seconds
     while time.monotonic() < late:
         if process.poll() is not None:
@@ -66,99 +90,114 @@ def wait_for_port(port, process, seconds):
     raise Failure(f"the broker does not serve after {seconds} s")
 
 
-class Broker:
-    """A Seedlog node of its own process, on a free port."""
+class Server:
+    """A single-node cluster in its own process. A with block starts it and kills it at the end."""
 
-    def __init__(self, directory, settings=()):
+    clean_exit = 0
+
+    def __init__(self, directory: str | Path) -> None:
         self.directory = Path(directory)
+        self.directory.mkdir(parents=True, exist_ok=True)
         self.data = self.directory / "data"
-        self.settings = list(settings)
-        self.port = free_port()
+        self.port = free_ports(2)
         self.address = f"127.0.0.1:{self.port}"
-        self.process = None
+        self.controller = f"127.0.0.1:{self.port + 1}"
 
-    def start(self):
-        argv = [SEEDLOG, "start", "--data-dir", self.data, "--listen", self.address]
-        for s in self.settings:
-            argv += ["--set", s]
-        self.log = open(self.directory / "broker.log", "a")
-        self.process = subprocess.Popen([str(a) for a in argv], stdout=self.log, stderr=self.log)
-        wait_for_port(self.port, self.process, 30)
+    def command(self) -> list[str]:
+        raise NotImplementedError
+
+    def start(self) -> Self:
+        with open(self.directory / "broker.log", "a") as log:
+            self.process = subprocess.Popen(self.command(), stdout=log, stderr=log, cwd=self.directory)
+        try:
+            wait_for_port(self.port, self.process, 180)
+        except BaseException:
+            self.kill()
+            raise
         return self
 
-    def stop(self):
+    def stop(self) -> None:
         """A clean stop."""
         self.process.send_signal(signal.SIGTERM)
-        if self.process.wait(timeout=30) != 0:
+        if self.process.wait(timeout=60) != self.clean_exit:
             raise Failure(f"the broker ended with {self.process.returncode} on SIGTERM")
 
-    def kill(self):
+    def kill(self) -> None:
         self.process.kill()
         self.process.wait()
 
-    def alive(self):
-        return self.process is not None and self.process.poll() is None
+    def __enter__(self) -> Self:
+        return self.start()
 
-    def end(self):
-        if self.alive():
-            self.kill()
-
-    def log_tail(self, lines=15):
-        text = (self.directory / "broker.log").read_text(errors="replace").splitlines()
-        return "\n".join(l for l in text if "group-shard" not in l and "log-created" not in l)[-4000:].splitlines()[-lines:]
+    def __exit__(self, *exception: object) -> None:
+        self.kill()
 
 
-class Kafka:
-    """Apache Kafka's own broker, a quorum of one, to write directories for Seedlog to read."""
+class Broker(Server):
+    """A Seedlog node. It uses the quick-start defaults unless properties names a file."""
 
-    def __init__(self, directory):
-        self.directory = Path(directory)
-        self.data = self.directory / "data"
-        self.port, controller = free_port(), free_port()
-        self.address = f"127.0.0.1:{self.port}"
-        self.properties = self.directory / "kafka.properties"
-        self.properties.write_text(
-            f"""process.roles=broker,controller
-node.id=1
-controller.quorum.voters=1@127.0.0.1:{controller}
-listeners=PLAINTEXT://{self.address},CONTROLLER://127.0.0.1:{controller}
-controller.listener.names=CONTROLLER
-log.dirs={self.data}
-offsets.topic.num.partitions=1
-offsets.topic.replication.factor=1
-offsets.topic.segment.bytes=1048576
-transaction.state.log.num.partitions=1
-transaction.state.log.replication.factor=1
-transaction.state.log.min.isr=1
-log.cleaner.enable=false
-log.index.size.max.bytes=1024
-group.initial.rebalance.delay.ms=0
-"""
-        )
-        run(java("kafka.tools.StorageTool", "format", "-t", "AAAAAAAAAAAAAAAAAAAAAQ", "-c", self.properties))
+    def __init__(self, directory: str | Path, settings: Iterable[str] = ()) -> None:
+        super().__init__(directory)
+        self.settings = list(settings)
+        self.properties: Path | None = None
 
-    def start(self):
-        self.log = open(self.directory / "kafka.log", "a")
-        self.process = subprocess.Popen(java("kafka.Kafka", self.properties), stdout=self.log, stderr=self.log, cwd=self.directory)
-        wait_for_port(self.port, self.process, 60)
-        return self
-
-    def stop(self):
-        self.process.send_signal(signal.SIGTERM)
-        self.process.wait(timeout=60)
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
+    def command(self) -> list[str]:
+        flags = ["--config", str(self.properties)] if self.properties else ["--data-dir", str(self.data), "--listen", self.address]
+        return [str(SEEDLOG), "start", *flags, *(f"--set={s}" for s in self.settings)]
 
 
-def need(installer, program=None):
-    """Raises Refused unless what the installer installs is there."""
-    reason = refused(installer)
-    if reason:
-        raise Refused(reason)
-    if program and not shutil.which(program):
-        raise Refused(f"no {program} on this machine")
+class Kafka(Server):
+    """An Apache Kafka node on a newly formatted directory."""
+
+    clean_exit = 128 + signal.SIGTERM
+
+    def __init__(self, directory: str | Path, settings: Iterable[str] = (), format_flags: Iterable[str] = ()) -> None:
+        super().__init__(directory)
+        self.properties = write_properties(self, settings)
+        run(java("kafka.tools.StorageTool", "format", "-t", CLUSTER_ID, "-c", self.properties, *format_flags))
+
+    def command(self) -> list[str]:
+        return java("kafka.Kafka", self.properties)
+
+
+def write_properties(server: Server, settings: Iterable[str]) -> Path:
+    """Writes a server.properties for Seedlog or Kafka. Settings override it, and may use $address and $controller."""
+    lines = [
+        "process.roles=broker,controller",
+        "node.id=1",
+        "controller.quorum.voters=1@$controller",
+        "listeners=PLAINTEXT://$address,CONTROLLER://$controller",
+        "controller.listener.names=CONTROLLER",
+        f"log.dirs={server.data}",
+        "offsets.topic.replication.factor=1",
+        "transaction.state.log.replication.factor=1",
+        "transaction.state.log.min.isr=1",
+        "group.initial.rebalance.delay.ms=0",
+        *settings,
+    ]
+    text = "\n".join({line.split("=")[0]: line for line in map(str.strip, lines)}.values()) + "\n"
+    path = server.directory / "server.properties"
+    path.write_text(Template(text).safe_substitute(address=server.address, controller=server.controller))
+    return path
+
+
+def need(*names: str) -> None:
+    """Installs each name with ../install, once per run. Raises Refused if one is unavailable."""
+    for name in names:
+        program = {"js": "node", "java": "javac", "kafka": "java"}.get(name)
+        if program and not shutil.which(program):
+            raise Refused(f"no {program} on this machine")
+        result = _install(name)
+        if result.returncode == 3:
+            raise Refused(f"{name}: {tail(result.stdout)}")
+        if result.returncode != 0:
+            raise Failure(f"install {name}: {tail(result.stdout, 20)}")
+
+
+@functools.cache
+def _install(name: str) -> subprocess.CompletedProcess[bytes]:
+    env = dict(os.environ, KAFKA_LIBS=str(KAFKA_LIBS)) if os.environ.get("KAFKA_LIBS") else None
+    return subprocess.run([HERE / "install", name], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, env=env, check=False)
 
 
 class Refused(Exception):

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"log"
+	"regexp"
+	"strings"
+)
+
+// An allowance explains a difference from Kafka. Its patterns match whole strings, and * stands
+// for any text.
+type allowance struct {
+	cases      string // the case's name
+	difference string // a line as it is printed: "PATH: seedlog=VALUE kafka=VALUE"
+	reason     string
+}
+
+// allowList tracks which allowances have matched.
+type allowList []allowEntry
+
+type allowEntry struct {
+	allowance
+	pattern *regexp.Regexp
+	used    bool
+}
+
+func newAllowList(allowances []allowance) allowList {
+	var list allowList
+	for _, a := range allowances {
+		if a.reason == "" {
+			log.Fatalf("allow-list entry %q has no reason", a.cases)
+		}
+		pattern := strings.ReplaceAll(regexp.QuoteMeta(a.cases+"\n"+a.difference), `\*`, ".*")
+		list = append(list, allowEntry{allowance: a, pattern: regexp.MustCompile("^" + pattern + "$")})
+	}
+	return list
+}
+
+// allows reports whether an entry matches, and marks the first such entry as used.
+func (l allowList) allows(name, difference string) bool {
+	for i := range l {
+		if l[i].pattern.MatchString(name + "\n" + difference) {
+			l[i].used = true
+			return true
+		}
+	}
+	return false
+}
+
+// stale returns the entries that matched nothing.
+func (l allowList) stale() []allowance {
+	var stale []allowance
+	for _, e := range l {
+		if !e.used {
+			stale = append(stale, e.allowance)
+		}
+	}
+	return stale
+}

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"fmt"
+	"log"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A broker is the client side of Seedlog or of Kafka.
+type broker struct {
+	addr         string
+	admin, login login
+	conns        map[login]net.Conn
+	vars         map[string]any // by "$name"
+	changes      int            // made by settle
+}
+
+func newBroker(addr string, admin login) *broker {
+	return &broker{addr: addr, admin: admin, conns: map[login]net.Conn{}, vars: map[string]any{}}
+}
+
+// do sends a request; see fill for the body. It returns nil if the broker closes the
+// connection, and the SASL response if authentication fails.
+func (b *broker) do(key kmsg.Key, version int16, body string) kmsg.Response {
+	req := key.Request()
+	b.fill(req, body)
+	req.SetVersion(version)
+	if b.conns[b.login] == nil {
+		conn, refusal := dial(b.addr, b.login)
+		if conn == nil {
+			return refusal
+		}
+		b.conns[b.login] = conn
+	}
+	resp := roundTrip(b.conns[b.login], req)
+	if resp == nil {
+		b.conns[b.login].Close()
+		delete(b.conns, b.login)
+	}
+	b.remember(resp)
+	return resp
+}
+
+// remember stores the ids that the broker generates as variables for later requests.
+func (b *broker) remember(resp kmsg.Response) {
+	switch r := resp.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for _, t := range r.Topics {
+			if t.ErrorCode == 0 {
+				b.vars["$id-"+strings.TrimPrefix(t.Topic, prefix)] = t.TopicID
+			}
+		}
+	case *kmsg.JoinGroupResponse:
+		if uuidSuffix.MatchString(r.MemberID) && b.vars["$member"] != r.MemberID {
+			b.vars["$former"], b.vars["$member"] = b.vars["$member"], r.MemberID
+		}
+	case *kmsg.FetchResponse:
+		if r.SessionID != 0 {
+			b.vars["$session"] = r.SessionID
+		}
+	case *kmsg.InitProducerIDResponse:
+		if r.ErrorCode == 0 {
+			b.vars["$producer"], b.vars["$epoch"] = r.ProducerID, r.ProducerEpoch
+		}
+	}
+}
+
+// await polls until done returns true.
+func (b *broker) await(what string, done func() bool) {
+	for deadline := time.Now().Add(waitMax); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			log.Fatalf("%s: timed out waiting for %s", b.addr, what)
+		}
+	}
+}
+
+// retry repeats a request until its response contains no error.
+func (b *broker) retry(key kmsg.Key, version int16, body string) {
+	b.await(key.Name(), func() bool { return succeeded(b.do(key, version, body)) })
+}
+
+// prepare creates the topic that settle uses, and waits for the group coordinator and for producer ids.
+func (b *broker) prepare() {
+	b.retry(kmsg.CreateTopics, 7, `Topics:[{Topic:~settle NumPartitions:1 ReplicationFactor:1}]`)
+	b.retry(kmsg.FindCoordinator, 3, `CoordinatorKey:g`)
+	b.retry(kmsg.InitProducerID, 4, ``)
+	b.settle()
+	for i := range 50 { // consecutive one-character names hash to all 50 partitions
+		b.retry(kmsg.OffsetFetch, 7, fmt.Sprintf(`Group:%c Topics:[]`, 200+i))
+	}
+}
+
+// settle waits until the broker has applied all metadata changes. Kafka responds before that.
+func (b *broker) settle() {
+	defer func(l login) { b.login = l }(b.login)
+	b.login = b.admin
+	for range 2 { // the second change becomes visible only after the first is fully applied
+		b.changes++
+		value := strconv.Itoa(1e9 + b.changes)
+		b.alter(topicResource, "~settle", opSet, "retention.ms", value)
+		b.await("metadata", func() bool {
+			v := b.configs(topicResource, "~settle")["retention.ms"].Value
+			return v != nil && *v == value
+		})
+	}
+}

@@ -1,0 +1,25 @@
+package main
+
+// A suite is a sequence of cases that depends on no other suite.
+type suite struct {
+	Name string
+	// Settings are lines added to the server.properties of both brokers. $address and $controller
+	// stand for the two listener addresses. Suites with equal settings share a pair of brokers.
+	Settings string
+	// admin prepares the brokers, and sends the requests unless the suite calls pair.as.
+	admin   login
+	run     func(*pair)
+	allowed []allowance
+}
+
+var catalogue = []suite{
+	{Name: "topics", run: topics, allowed: topicsAllowed},
+	{Name: "records", run: produceAndFetch, allowed: recordsAllowed},
+	{Name: "classic-groups", run: classicGroups},
+	{Name: "configs", run: configs},
+	{Name: "cluster", run: cluster},
+	{Name: "timeouts", run: timeouts},
+	{Name: "duplicates", run: duplicates},
+	{Name: "empty", run: emptyRequests},
+	{Name: "large", run: largeRequests},
+}

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// differences lists the differing fields, sorted. Where error codes differ, it omits the rest of
+// that struct.
+func differences(seedlog, kafka fields) []string {
+	if maps.Equal(seedlog, kafka) {
+		return nil
+	}
+	line := func(path string) string {
+		return fmt.Sprintf("%s: seedlog=%.100s kafka=%.100s", path, seedlog[path], kafka[path])
+	}
+	differs := func(path string) bool {
+		a, inSeedlog := seedlog[path]
+		b, inKafka := kafka[path]
+		return a != b || inSeedlog != inKafka
+	}
+	if differs("Connection") {
+		return []string{line("Connection")}
+	}
+	// cause is the outermost differing error code around path, or else path.
+	cause := func(path string) string {
+		for i := range len(path) {
+			if (i == 0 || path[i-1] == '.') && differs(path[:i]+"ErrorCode") {
+				return path[:i] + "ErrorCode"
+			}
+		}
+		return path
+	}
+	lines := map[string]bool{}
+	for _, f := range []fields{seedlog, kafka} {
+		for path := range f {
+			if differs(path) {
+				lines[line(cause(path))] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(lines))
+}
+
+// errorCodes lists the distinct error codes, with "closed" for a closed connection.
+func (f fields) errorCodes() []string {
+	codes := map[string]bool{}
+	for path, value := range f {
+		if path == "Connection" || strings.HasSuffix("."+path, ".ErrorCode") {
+			codes[value] = true
+		}
+	}
+	return slices.Sorted(maps.Keys(codes))
+}
+
+func succeeded(resp kmsg.Response) bool {
+	return slices.Equal(flatten(resp).errorCodes(), []string{"NONE"})
+}
+
+// only keeps the fields whose path contains one of the parts.
+func only(f fields, parts ...string) fields {
+	maps.DeleteFunc(f, func(path, _ string) bool {
+		return !slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(path, p) })
+	})
+	return f
+}

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	topicResource, brokerResource         = 2, 4
+	opSet, opDelete, opAppend, opSubtract = 0, 1, 2, 3
+)
+
+type configEntry = kmsg.DescribeConfigsResponseResourceConfig
+
+func (b *broker) configs(kind int, name string) map[string]configEntry {
+	out := map[string]configEntry{}
+	if r, ok := b.do(kmsg.DescribeConfigs, 4, fmt.Sprintf(`Resources:[{ResourceType:%d ResourceName:'%s'}]`, kind, name)).(*kmsg.DescribeConfigsResponse); ok {
+		for _, e := range r.Resources[0].Configs {
+			out[e.Name] = e
+		}
+	}
+	return out
+}
+
+func (b *broker) alter(kind int, resource string, op int, name, value string) fields {
+	return flatten(b.do(kmsg.IncrementalAlterConfigs, 1, fmt.Sprintf(`Resources:[{ResourceType:%d ResourceName:'%s' Configs:[{Name:%s Op:%d Value:'%s'}]}]`, kind, resource, name, op, value)))
+}
+
+// tryEach alters each name=value, reads it back, and removes it again.
+func (p *pair) tryEach(kind int, resource string, op int, list string) {
+	for _, setting := range strings.Fields(list) {
+		name, value, _ := strings.Cut(setting, "=")
+		p.compare(fmt.Sprintf("IncrementalAlterConfigs v1: %v '%s' %v %s", kmsg.ConfigResourceType(kind), resource, kmsg.IncrementalAlterConfigOp(op), setting), func(b *broker) fields {
+			f := b.alter(kind, resource, op, name, value)
+			b.settle()
+			if e := b.configs(kind, resource)[name]; e.Value != nil && e.Source < kmsg.ConfigSourceStaticBrokerConfig {
+				f["then"] = fmt.Sprint(*e.Value, " from ", e.Source)
+			}
+			b.alter(kind, resource, opDelete, name, "")
+			return f
+		})
+	}
+}
+
+// coverage compares which settings are described, and the types and defaults of those that both brokers have.
+func (p *pair) coverage(what string, kind int, resource string) {
+	all := map[*broker]map[string]configEntry{p.seedlog: p.seedlog.configs(kind, resource), p.kafka: p.kafka.configs(kind, resource)}
+	p.compare("DescribeConfigs v4: names of a "+what, func(b *broker) fields {
+		f := fields{}
+		for name := range all[b] {
+			f[name] = "listed"
+		}
+		return f
+	})
+	p.compare("DescribeConfigs v4: types and defaults of a "+what, func(b *broker) fields {
+		f := fields{}
+		for name, e := range all[b] {
+			ours, theirs := all[p.seedlog][name], all[p.kafka][name]
+			if ours.Name != theirs.Name {
+				continue
+			}
+			f[name+" type"], f[name+" read-only"] = e.ConfigType.String(), fmt.Sprint(e.ReadOnly)
+			if ours.Source == kmsg.ConfigSourceDefaultConfig && theirs.Source == ours.Source && e.Value != nil {
+				f[name+" default"] = *e.Value
+			}
+		}
+		return f
+	})
+}
+
+func configs(p *pair) {
+	p.create("compact", 1, "{Name:cleanup.policy Value:compact}")
+	p.create("raw", 1, "{Name:compression.type Value:uncompressed}")
+	p.create("cfg", 1, "")
+	p.coverage("topic", topicResource, "~cfg")
+	p.coverage("broker", brokerResource, "1")
+	for _, x := range []string{"2 ResourceName:~none", "2 ResourceName:'a b'", "4 ResourceName:9", "4 ResourceName:x", "4 ResourceName:''",
+		"2 ResourceName:~compact ConfigNames:[cleanup.policy segment.bytes nope]", "2 ResourceName:~cfg ConfigNames:[retention.ms]"} {
+		p.send("type "+x, kmsg.DescribeConfigs, 4, `IncludeSynonyms:true Resources:[{ResourceType:`+x+`}]`)
+	}
+	var copied string
+	for name, e := range p.kafka.configs(topicResource, "~cfg") {
+		if e.Value != nil {
+			copied += fmt.Sprintf(`{Name:%s Value:'%s'}`, name, *e.Value)
+		}
+	}
+	p.create("with-all-that-kafka-describes", 1, copied)
+	p.tryEach(topicResource, "~cfg", opSet, `retention.ms=1000 retention.ms=-1 retention.ms=-2 retention.ms=x retention.bytes=1000000
+		cleanup.policy=compact,delete cleanup.policy= cleanup.policy=x segment.bytes=1048576 segment.bytes=1000 segment.ms=60000
+		max.message.bytes=10000000 min.insync.replicas=2 min.insync.replicas=0 compression.type=lz4 compression.type=none
+		compression.gzip.level=0 flush.messages=1 flush.ms=0 delete.retention.ms=1 min.cleanable.dirty.ratio=0.01 min.compaction.lag.ms=1
+		message.timestamp.type=LogAppendTime unclean.leader.election.enable=True remote.storage.enable=false remote.storage.enable=False
+		remote.log.copy.disable=false remote.log.delete.on.disable=false local.retention.ms=999999999999 message.format.version=3.0
+		leader.replication.throttled.replicas=0:1 leader.replication.throttled.replicas=* leader.replication.throttled.replicas=0-1`)
+	p.tryEach(topicResource, "~cfg", opAppend, `cleanup.policy=compact retention.ms=1`)
+	p.tryEach(topicResource, "~cfg", opSubtract, `cleanup.policy=delete`)
+	p.tryEach(topicResource, "~none", opSet, `retention.ms=1`)
+	p.tryEach(brokerResource, "", opSet, `log.retention.ms=999999999 log.retention.bytes=999999999 log.retention.hours=100 log.segment.bytes=99999999
+		message.max.bytes=2000000 message.max.bytes=x min.insync.replicas=1 unclean.leader.election.enable=true compression.type=zstd
+		num.replica.fetchers=2 num.recovery.threads.per.data.dir=3 max.connections=9999 max.connections.per.ip=9999 producer.id.expiration.ms=9999999
+		num.io.threads=9 num.network.threads=4 background.threads=11 log.cleaner.threads=2 log.cleaner.backoff.ms=10000
+		max.connection.creation.rate=9999 max.connections.per.ip.overrides=127.0.0.1:9999 auto.create.topics.enable=false
+		num.partitions=3 default.replication.factor=1`)
+	p.tryEach(brokerResource, "1", opSet, `leader.replication.throttled.rate=1000000 follower.replication.throttled.rate=1000000
+		log.retention.ms=999999999 min.insync.replicas=2 listener.name.plaintext.max.connections=9999 node.id=2`)
+	p.change("replaces all", kmsg.AlterConfigs, 2, `Resources:[{ResourceType:2 ResourceName:~raw Configs:[{Name:retention.ms Value:999999}]}]`)
+	p.send("after that", kmsg.DescribeConfigs, 1, `Resources:[{ResourceType:2 ResourceName:~raw ConfigNames:[retention.ms compression.type]}]`)
+}

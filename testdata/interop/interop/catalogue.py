@@ -1,0 +1,20 @@
+"""All cases, in the order in which they run."""
+
+import clients
+import cluster
+import configured
+import differential
+import dumps
+import tools
+from harness import Case
+
+CASES = [
+    Case("clients", clients.case, ["go/franz"], quick=True),
+    Case("differential", differential.case, ["kafka", "go/differential"], quick=True),
+    Case("kafka-tools", tools.case, ["kafka"], quick=True),
+    Case("kafka-dump-log", dumps.seedlog_written_case, ["kafka", "go/franz"], quick=True),
+    Case("kafka-written", dumps.kafka_written_case, ["java"]),
+    Case("cluster-tools", cluster.tools_case, ["kafka"]),
+    Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
+    Case("cluster-static-quorum", configured.case, ["kafka"]),
+]

@@ -1,0 +1,35 @@
+"""Starts Seedlog and Kafka with the same settings and runs go/differential against them."""
+
+import json
+import subprocess
+from functools import partial
+
+from harness import Run
+from world import CLUSTER_ID, SEEDLOG, WORK, Broker, Failure, Kafka, run, tail, write_properties
+
+PROGRAM = WORK / "bin" / "differential"
+
+
+def case(r: Run) -> None:
+    """Seedlog and a Kafka broker receive the same requests, and the responses are compared field by field.
+    Each [suite](../testdata/interop/go/differential) starts with its allowed differences and their reasons.
+    """
+    suites: dict[str, str] = {suite["Name"]: suite["Settings"] for suite in json.loads(run([PROGRAM, "-list"]))}
+    by_settings: dict[str, list[str]] = {}
+    for name in r.select(list(suites)):
+        by_settings.setdefault(suites[name], []).append(name)
+    for settings, names in by_settings.items():
+        seedlog = Broker(r.directory / names[0] / "seedlog")
+        seedlog.properties = write_properties(seedlog, settings.splitlines())
+        run([SEEDLOG, "storage", "format", "--config", seedlog.properties, "--cluster-id", CLUSTER_ID])
+        with seedlog, Kafka(r.directory / names[0] / "kafka", settings.splitlines()) as kafka:
+            for name in names:
+                r.check(name, partial(compare, name, seedlog, kafka, r.verbose))
+
+
+def compare(suite: str, seedlog: Broker, kafka: Kafka, verbose: bool) -> None:
+    argv = [str(PROGRAM), "-seedlog", seedlog.address, "-kafka", kafka.address, f"-v={verbose}", suite]
+    result = subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=900, check=False)
+    print(result.stdout, end="", flush=True)
+    if result.returncode != 0:
+        raise Failure(tail(result.stdout, 1))
