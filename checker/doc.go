@@ -22,7 +22,7 @@ type Violation struct {
 	Text  string
 }
 
-func (v Violation) Error() string { return v.Invariant + " " + v.Where + ": " + v.Text }
+func (v Violation) Error() string { return Label(v.Invariant) + " " + v.Where + ": " + v.Text }
 
 // Verdict collects violations.
 type Verdict struct{ Violations []Violation }

@@ -1,81 +1,72 @@
 package scenarios
 
 import (
-	"encoding/base64"
+	"cmp"
 	"fmt"
-	"time"
+	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"seedlog/clock/task"
-	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/random"
+	"seedlog/scenarios/internal/suites/groups"
+	"seedlog/scenarios/internal/suites/protocol"
+	"seedlog/scenarios/internal/suites/quorum"
+	"seedlog/scenarios/internal/suites/replication"
+	"seedlog/scenarios/internal/suites/storage"
 )
 
-// catalog is what the metadata says there is, by the name of the partition's directory.
-type catalog map[string][16]byte
+// The names of the random scenarios.
+const (
+	// Swarm runs a single broker.
+	Swarm = harness.Swarm
+	// Cluster runs three to seven nodes.
+	Cluster = "cluster"
+	// ClusterOfThree runs three nodes.
+	ClusterOfThree = "cluster-of-three"
+	// ClusterOfOne runs one node that is configured as a cluster.
+	ClusterOfOne = "cluster-of-one"
+)
 
-// changesSettle is longer than a change goes on whose client has gone: the controller still
-// commits it, and its directories are made before the brokers' answers show it.
-const changesSettle = 30 * time.Second
-
-// readCatalog asks the broker for all topics, when nothing changes any more.
-func (r *Run) readCatalog() (c catalog, ok bool) {
-	r.World.Run(nil, changesSettle)
-	var failure error
-	ok = r.Do("catalog", readWithin, func(t *task.T, e *client.Env) {
-		p := client.Open(t, e)
-		defer p.Close()
-		req := kmsg.NewPtrMetadataRequest()
-		req.Version, req.Topics = 12, nil
-		resp, err := p.Call(t, req)
-		if err != nil {
-			failure = err
-			return
-		}
-		c = make(catalog)
-		for _, topic := range resp.(*kmsg.MetadataResponse).Topics {
-			for _, part := range topic.Partitions {
-				c[fmt.Sprintf("%s-%d", *topic.Topic, part.Partition)] = topic.TopicID
-			}
-		}
-	})
-	if failure != nil {
-		r.Failf("liveness", "catalog", "%v", failure)
-	}
-	return c, ok && failure == nil
+var randomScenarios = []Scenario{
+	{Name: Swarm, Doc: "random settings, workloads and faults on a single broker", Run: random.Single},
+	{Name: Cluster, Doc: "the same on three to seven nodes", Run: random.Cluster},
+	{Name: ClusterOfThree, Doc: "the same on three nodes", Run: random.ClusterOfThree},
+	{Name: ClusterOfOne, Doc: "the same on a cluster of one node", Run: random.ClusterOfOne},
 }
 
-// judgeCatalog is I32 for directories: each belongs to a topic of the metadata, by its id, and
-// each partition has one.
-func (g *guard) judgeCatalog(c catalog) {
-	found := make(map[string]bool)
-	for _, path := range g.Dirs() {
-		name := base(path)
-		found[name] = true
-		id, stored := g.topicID(path)
-		switch want, live := c[name]; {
-		case !live:
-			g.r.Failf("I32", path, "is the directory of a partition that the metadata does not have")
-		case stored && id != want:
-			g.r.Failf("I32", path, "belongs to topic id %x, the metadata says %x", id, want)
-		}
-	}
-	for _, t := range g.r.Topics {
-		for i := range t.Partitions {
-			if name := fmt.Sprintf("%s-%d", t.Name, i); !found[name] {
-				g.r.Failf("I32", name, "has no directory")
-			}
-		}
-	}
+// All lists the scenarios, the random ones first.
+func All() []Scenario {
+	return slices.Concat(
+		randomScenarios,
+		storage.Scenarios,
+		protocol.Scenarios,
+		groups.Scenarios,
+		replication.Scenarios,
+		quorum.Scenarios,
+	)
 }
 
-// topicID reads the id in a directory's partition.metadata.
-func (g *guard) topicID(path string) (id [16]byte, ok bool) {
-	b, _ := g.Files.ReadFile(path + "/partition.metadata")
-	var text string
-	if _, err := fmt.Sscanf(string(b), "version: 0\ntopic_id: %s", &text); err != nil {
-		return id, false
+// IsRandom reports whether name is a random scenario. The empty name means [Swarm].
+func IsRandom(name string) bool {
+	return name == "" || slices.ContainsFunc(randomScenarios, func(s Scenario) bool { return s.Name == name })
+}
+
+// Find returns the scenario with a name. The empty name means [Swarm].
+func Find(name string) (Scenario, error) {
+	var names []string
+	for _, s := range All() {
+		if s.Name == cmp.Or(name, Swarm) {
+			return s, nil
+		}
+		names = append(names, s.Name)
 	}
-	n, err := base64.RawURLEncoding.Decode(id[:], []byte(text))
-	return id, err == nil && n == len(id)
+	return Scenario{}, fmt.Errorf("no scenario %q: there are %v", name, names)
+}
+
+// Execute runs one scenario under one seed.
+func Execute(o Options) (*Result, error) {
+	s, err := Find(o.Scenario)
+	if err != nil {
+		return nil, err
+	}
+	return harness.Execute(s, o, IsRandom(s.Name)), nil
 }

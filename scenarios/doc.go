@@ -1,9 +1,17 @@
-// Package scenarios is the catalogue of runs: a world, a workload, a fault plan and the
-// checks, each drawn from the seed. The swarm scenario draws everything; the named ones
-// each tell one story of the specification.
+// Package scenarios is the catalogue of simulated runs. In a random scenario the seed chooses the
+// settings, workloads and faults. A scripted scenario tests one behaviour step by step.
 //
-// A run has three phases. In the safety phase the workload runs under faults. Then the world
-// is healed and named conditions must come true by a simulated deadline: what is still
-// pending says why, in words. At last the nodes stop cleanly, every log is read back from the
-// disk's bytes, unknown outcomes are resolved by it, and the history is judged.
+// A random run has three phases. First the workloads run under faults. Then the faults are healed,
+// and the cluster must make progress by a deadline. Last the nodes stop, and the logs on their
+// disks are compared with what clients were told.
+//
+// Each package under internal imports only those above it in this list:
+//
+//	oracle                  reads disks and events, and feeds package checker
+//	harness                 the run, its servers and its phases
+//	workload, fault, check  the parts of a random run, each with a catalog.go
+//	random, script          the random scenarios, and the API for scripted ones
+//	suites/...              the scripted scenarios, by subject
+//
+// docs/simulation.md shows how to add to each.
 package scenarios

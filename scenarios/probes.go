@@ -1,5 +1,7 @@
 package scenarios
 
+import "seedlog/scenarios/internal/harness"
+
 // Probes are the places that a campaign of the swarm must reach, by the name of the node's
 // event or of the run's own mark.
 //
@@ -24,4 +26,35 @@ var Probes = []string{
 	"group-shard-loaded", "group-stable",
 	// The run's own.
 	"crash-in-recovery", "restart-after-offline",
+}
+
+// ClusterProbes are the places that a campaign of clusters must reach, beside those of one
+// node: names of events, and marks that the run makes of several.
+//
+// Not here: empty-epoch-diverged and log-out-of-range need what the named scripts set up, and
+// quorum-bad-records, quorum-bad-answer and quorum-truncation-refused a node that is not sound.
+var ClusterProbes = []string{
+	// The metadata quorum.
+	"quorum-prospective", "quorum-candidate", "quorum-leader", "quorum-follower", "quorum-vote-granted", "quorum-quorum-lost", "quorum-diverged",
+	"quorum-leader-resigned", "quorum-removed", "quorum-voter-added", "quorum-voter-removed", "quorum-version-raised",
+	"metadata-log-truncated", "metadata-snapshot-installed", "election-within-election", "snapshot-installed-on-voter", "snapshot-read",
+	// Brokers.
+	"broker-registered", "broker-fenced", "broker-unfenced", "broker-stopping", "feature-level", "rolling-restart",
+	"power-loss-in-recovery", "voter-wiped",
+	// Partitions.
+	"isr-shrunk", "isr-shrunk-to-one", "isr-expanded", "isr-proposal-failed", "leader-recovered", "log-diverged", "follower-began",
+	"fetcher-failed", "fetch-refused", "lawful-loss", "log-stray",
+	"leader-online", "leader-preferred", "leader-elr", "leader-last-known", "leader-unclean", "leader-none", "leader-re-elected",
+	"reassignment-begun", "reassignment-completed", "reassignment-cancelled", "reassignment-replaced", "reassignment-cancelled-after-failover",
+}
+
+// ProbesOf are the places that a campaign of a scenario must reach.
+func ProbesOf(scenario string) []string {
+	switch scenario {
+	case "", harness.Swarm:
+		return Probes
+	case Cluster:
+		return append(Probes[:len(Probes):len(Probes)], ClusterProbes...)
+	}
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/cmd/internal/realrun"
 	"seedlog/scenarios"
 )
 
@@ -31,7 +32,7 @@ func main() {
 	case "mutants":
 		err = mutantsCommand(os.Args[2:])
 	case "real":
-		err = realCommand(os.Args[2:])
+		err = realrun.Command(os.Args[2:])
 	case "worker":
 		err = workerCommand(os.Args[2:])
 	case "scenarios":

@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/scenarios"
 )
 
@@ -157,7 +158,7 @@ func (s *summary) print(out *os.File, wall time.Duration, scenario string) {
 		if name == "" {
 			name = scenarios.Swarm
 		}
-		fmt.Fprintf(out, "FAIL %s: %s\n  replay: %s\n", o.Found, o.Line, (&scenarios.Result{Seed: o.Seed, Scenario: name}).Replay())
+		fmt.Fprintf(out, "FAIL %s: %s\n  replay: %s\n", checker.Label(o.Found), o.Line, (&scenarios.Result{Seed: o.Seed, Scenario: name}).Replay())
 	}
 }
 

@@ -1,0 +1,11 @@
+package check
+
+import "seedlog/scenarios/internal/harness"
+
+// All returns new instances of the checks of every random run.
+func All() []harness.Check {
+	return []harness.Check{
+		storedHistory{},
+		directories{},
+	}
+}

@@ -1,0 +1,16 @@
+package check
+
+import "seedlog/scenarios/internal/harness"
+
+// directories checks I32: the partition directories on the disks are those of the metadata.
+type directories struct{}
+
+func (directories) Start(*harness.Run) {}
+
+func (directories) Verify(r *harness.Run) {
+	if r.Cluster != nil {
+		r.Cluster.CheckDirectories(r.FinalCatalog)
+	} else {
+		r.Recovery.CheckDirectories(r.FinalCatalog)
+	}
+}

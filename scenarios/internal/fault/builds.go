@@ -1,0 +1,45 @@
+package fault
+
+import (
+	"math/rand/v2"
+
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+)
+
+// upgrade puts a newer build on a machine and restarts the node, cleanly or not.
+func (p *plan) upgrade(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	if s.Build == harness.NewestBuild {
+		return false, false
+	}
+	s.Install(harness.Build{s.Build.MetadataVersion + int16(rng.IntN(int(harness.NewestBuild.MetadataVersion-s.Build.MetadataVersion)+1)), harness.NewestBuild.ELR})
+	return true, p.restart(s, rng)
+}
+
+// downgrade puts an older build on a machine that serves what is finalized now. What is
+// finalized until it has started it may not serve: the old one is registered as long.
+func (p *plan) downgrade(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	p.Run.Monitor.Refresh()
+	state := p.Run.Monitor.Quorum.State
+	level := state.Level(meta.MetadataVersionFeature)
+	if level < meta.MetadataVersion39IV0 || level >= s.Build.MetadataVersion {
+		return false, false
+	}
+	s.Install(harness.Build{level + int16(rng.IntN(int(s.Build.MetadataVersion-level))), max(state.Level(meta.ELRVersionFeature), int16(rng.IntN(2)))})
+	return true, p.restart(s, rng)
+}
+
+// restart restarts a node and reports whether it ran.
+func (p *plan) restart(s *harness.Server, rng *rand.Rand) bool {
+	switch {
+	case !s.Up():
+		return false
+	case rng.IntN(2) == 0:
+		p.Crash(s, false)
+	default:
+		s.Stop()
+	}
+	return true
+}

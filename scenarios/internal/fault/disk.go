@@ -1,0 +1,157 @@
+package fault
+
+import (
+	"errors"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"seedlog/disk"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim/simdisk"
+)
+
+// mayWipe reports whether a machine's disk may be replaced in this run at all: one of a static
+// quorum cannot be told from itself with an empty disk, and would vote again; nor could voters
+// that change at will be told from those that went with their disks.
+func mayWipe(r *harness.Run, s *harness.Server) bool {
+	return !s.Voter && r.Cluster.Voting != harness.ChangingVoters || r.Cluster.Voting == harness.ReplacedVoters
+}
+
+// spares reports whether the metadata quorum can do without the machine's disk: it has no vote,
+// or all first voters have theirs with the disks of now, so that whatever of an operator's
+// changes comes late changes nothing.
+func (p *plan) spares(s *harness.Server) bool {
+	q := p.Run.Monitor.Quorum
+	if !s.Voter {
+		return true
+	}
+	for _, o := range p.Run.Servers {
+		if o.Voter && (!q.Votes(o.ID) || o.Formatting) {
+			return false
+		}
+	}
+	return true
+}
+
+// wipe replaces a disk, of one of those whose copies are not needed.
+func (p *plan) wipe(rng *rand.Rand) (fired, effective bool) {
+	p.Run.Monitor.Refresh()
+	var able []*harness.Server
+	for _, s := range p.Run.Servers {
+		if mayWipe(p.Run, s) && p.spares(s) && s.Up() && p.Run.CanLoseData(s) {
+			able = append(able, s)
+		}
+	}
+	if len(able) == 0 {
+		return false, false
+	}
+	s := able[rng.IntN(len(able))]
+	if p.Run.Monitor.Quorum.Votes(s.ID) {
+		p.Run.World.Probe("voter-wiped")
+	}
+	s.Recovery.BeforeCrash(false)
+	s.Kill()
+	s.Disk.Wipe()
+	s.Disk.SetCapacity(harness.DiskBytes)
+	s.Disk.SetReadOnly(false)
+	p.Run.Monitor.Wiped(s.Node)
+	s.Formatting = true
+	p.formatAgain(s, harness.LogUniform(rng, 100*time.Millisecond, 3*time.Second))
+	return true, true
+}
+
+// formatAgain formats a new disk and starts the node after a rest. Where a fault of the disk
+// strikes, the operator tries once more, with nothing of the first attempt.
+func (p *plan) formatAgain(s *harness.Server, rest time.Duration) {
+	spec, err := p.Run.Cluster.FormatSpec(s)
+	if err != nil {
+		p.Run.Failf("scenario", s.Name, "format: %v", err)
+		return
+	}
+	s.StartFormat(spec, func(err error) {
+		switch {
+		case err == nil:
+			s.Formatting = false
+			p.BootIn(s, rest)
+		case errors.Is(err, disk.ErrIO) || errors.Is(err, disk.ErrNoSpace) || errors.Is(err, disk.ErrReadOnly):
+			p.Run.World.Sched.At(p.Run.World.Now().Add(rest), func() {
+				s.Disk.Wipe()
+				p.formatAgain(s, rest)
+			})
+		default:
+			p.Run.Failf("scenario", s.Name, "format: %v", err)
+		}
+	})
+}
+
+// rate is a kind of fault that strikes one call of the disk in so many.
+type rate struct {
+	fault simdisk.Fault
+	every int64
+	fired int64
+}
+
+// drawDiskRates switches on faults that strike calls of the disk. Write and sync errors take
+// a directory offline until the operator restarts the node.
+func (p *plan) drawDiskRates(rng *rand.Rand) {
+	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled} {
+		on, every := rng.IntN(6) == 0, harness.LogUniform[int64](rng, 20, 800)
+		if on {
+			p.rates = append(p.rates, &rate{fault: f, every: every})
+			p.Run.EnableFault("disk:" + f.String())
+			p.Run.Prompt = p.Run.Prompt && f != simdisk.Slow && f != simdisk.Stalled
+		}
+	}
+}
+
+// setRate leaves the metadata log alone: its errors end the process.
+func (p *plan) setRate(x *rate) {
+	for _, s := range p.Run.Servers {
+		s.Disk.SetRate(x.fault, x.every, func(path string) bool { return !strings.Contains(path, oracle.MetadataDir) })
+	}
+}
+
+// thinOut makes faults of the disk rarer by an eighth for each that fired.
+func (p *plan) thinOut() {
+	for _, x := range p.rates {
+		fired := int64(0)
+		for _, s := range p.Run.Servers {
+			fired += s.Disk.Count(x.fault).Fired
+		}
+		if fired == x.fired {
+			continue
+		}
+		for ; x.fired < fired && x.every < maxEvery; x.fired++ {
+			x.every += 1 + x.every/8
+		}
+		x.fired = fired
+		p.setRate(x)
+	}
+}
+
+// maxEvery is as rare as a fault gets.
+const maxEvery = 1 << 20
+
+func (p *plan) diskFull(rng *rand.Rand) (fired, effective bool) {
+	d := p.PickServer(rng).Disk
+	before := d.Count(simdisk.NoSpace).Effective
+	d.SetCapacity(d.Used() + rng.Int64N(8<<10))
+	p.After(harness.LogUniform(rng, 500*time.Millisecond, 10*time.Second), func() {
+		d.SetCapacity(harness.DiskBytes)
+		p.Run.CountFault("disk-full", d.Count(simdisk.NoSpace).Effective > before)
+	})
+	return false, false
+}
+
+func (p *plan) readOnly(rng *rand.Rand) (fired, effective bool) {
+	d := p.PickServer(rng).Disk
+	before := d.Count(simdisk.ReadOnly).Effective
+	d.SetReadOnly(true)
+	p.After(harness.LogUniform(rng, 100*time.Millisecond, 5*time.Second), func() {
+		d.SetReadOnly(false)
+		p.Run.CountFault("read-only", d.Count(simdisk.ReadOnly).Effective > before)
+	})
+	return false, false
+}

@@ -1,0 +1,118 @@
+package fault
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+)
+
+// two draws two servers.
+func (p *plan) two(rng *rand.Rand) (a, b *harness.Server) {
+	n := len(p.Run.Servers)
+	i := rng.IntN(n)
+	j := (i + 1 + rng.IntN(n-1)) % n
+	return p.Run.Servers[i], p.Run.Servers[j]
+}
+
+// cut cuts the link between two brokers, one way or both.
+func (p *plan) cut(rng *rand.Rand) (fired, effective bool) {
+	a, b := p.two(rng)
+	net := p.Run.World.Net
+	net.Partition(a.Name, b.Name)
+	if rng.IntN(2) == 0 {
+		net.Partition(b.Name, a.Name)
+	}
+	p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() {
+		net.Heal(a.Name, b.Name)
+		net.Heal(b.Name, a.Name)
+	})
+	return true, a.Up() && b.Up()
+}
+
+// isolate cuts a broker off from all others: what it says, what it hears, or both. Clients may
+// still reach it.
+func (p *plan) isolate(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	if k := rng.IntN(2); k == 0 {
+		if leader := p.Run.Cluster.Controller(); leader != nil {
+			s = leader
+		}
+	}
+	how, net := rng.IntN(3), p.Run.World.Net
+	for _, o := range p.Run.Servers {
+		if o == s {
+			continue
+		}
+		if how != 1 {
+			net.Partition(s.Name, o.Name)
+		}
+		if how != 0 {
+			net.Partition(o.Name, s.Name)
+		}
+	}
+	p.After(harness.LogUniform(rng, 100*time.Millisecond, 20*time.Second), func() {
+		for _, o := range p.Run.Servers {
+			net.Heal(s.Name, o.Name)
+			net.Heal(o.Name, s.Name)
+		}
+	})
+	return true, s.Up()
+}
+
+func (p *plan) clogBrokers(rng *rand.Rand) (fired, effective bool) {
+	a, b := p.two(rng)
+	p.Run.World.Net.Clog(a.Name, b.Name)
+	p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() { p.Run.World.Net.Heal(a.Name, b.Name) })
+	return true, a.Up() && b.Up()
+}
+
+// victim is the machine of a drawn client.
+func (p *plan) victim(rng *rand.Rand) string {
+	return fmt.Sprintf("client%d", 1+rng.IntN(max(1, p.Run.ClientCount)))
+}
+
+func (p *plan) partition(rng *rand.Rand) (fired, effective bool) {
+	a, b := p.victim(rng), p.PickServer(rng).Name
+	if rng.IntN(2) == 0 {
+		a, b = b, a
+	}
+	both := rng.IntN(2) == 0
+	net := p.Run.World.Net
+	net.Partition(a, b)
+	if both {
+		net.Partition(b, a)
+	}
+	p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() {
+		net.Heal(a, b)
+		net.Heal(b, a)
+	})
+	return true, true
+}
+
+func (p *plan) clog(rng *rand.Rand) (fired, effective bool) {
+	a, b := p.victim(rng), p.PickServer(rng).Name
+	if rng.IntN(2) == 0 {
+		a, b = b, a
+	}
+	net := p.Run.World.Net
+	net.Clog(a, b)
+	p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() { net.Heal(a, b) })
+	return true, true
+}
+
+func (p *plan) reset(*rand.Rand) (fired, effective bool) {
+	ok := p.Run.World.Net.ResetOne()
+	return ok, ok
+}
+
+func (p *plan) halfOpen(*rand.Rand) (fired, effective bool) {
+	ok := p.Run.World.Net.HalfOpenOne()
+	return ok, ok
+}
+
+func (p *plan) stallReader(rng *rand.Rand) (fired, effective bool) {
+	ok := p.Run.World.Net.StallOne(harness.LogUniform(rng, 100*time.Millisecond, 8*time.Second))
+	return ok, ok
+}

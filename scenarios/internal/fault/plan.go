@@ -1,0 +1,187 @@
+package fault
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+)
+
+// plan is the faults of a run: a drawn subset, each with its own stream, so that switching
+// one off shifts nothing else. The fault budget of a single machine is simple: it promises
+// to lose nothing to a kill, and to a power loss nothing that it acknowledged as synced;
+// the guard tells the history what a power loss took. That of a cluster is checked by Run.CanLoseData.
+//
+// The budget of a run thins out: each fault of a kind makes the next one a little less likely,
+// so that whatever was drawn the workload comes to an end, and a run is not a long series of
+// restarts.
+type plan struct {
+	Run     *harness.Run
+	classes []*class
+	rates   []*rate
+	// rolling is set during a rolling restart.
+	rolling bool
+}
+
+// class is a kind of fault that is enabled in a run, with its mean interval.
+type class struct {
+	kind
+	mean time.Duration
+	rng  *rand.Rand
+}
+
+// NewPlan draws the subset and the rates.
+func NewPlan(r *harness.Run, rng *rand.Rand) *plan {
+	p := &plan{Run: r}
+	for _, k := range catalog() {
+		if !k.fault.Applies(r) {
+			continue
+		}
+		c := &class{kind: k}
+		on, mean := rng.IntN(3) == 0, harness.LogUniform(rng, 300*time.Millisecond, 6*time.Second)
+		if !on && !c.always {
+			continue
+		}
+		c.mean, c.rng = mean, r.Rand("fault/"+c.name)
+		p.classes = append(p.classes, c)
+		r.EnableFault(c.name)
+	}
+	p.drawDiskRates(rng)
+	r.Prompt = r.Prompt && !p.Has("pause")
+	return p
+}
+
+func (p *plan) String() string {
+	var s []string
+	for _, x := range p.rates {
+		s = append(s, fmt.Sprintf("disk:%v/%d", x.fault, x.every))
+	}
+	for _, c := range p.classes {
+		s = append(s, fmt.Sprintf("%s/%v", c.name, c.mean.Round(100*time.Millisecond)))
+	}
+	return "faults " + strings.Join(s, " ")
+}
+
+// Start schedules the faults until the run is stopped.
+func (p *plan) Start() {
+	for _, x := range p.rates {
+		p.setRate(x)
+	}
+	for _, c := range p.classes {
+		p.schedule(c)
+	}
+	p.supervise()
+}
+
+func (p *plan) schedule(c *class) {
+	p.After(harness.LogUniform(c.rng, c.mean/8, c.mean*2), func() {
+		fired, effective := c.fault.Inject(p, c.rng)
+		if fired {
+			p.Run.CountFault(c.name, effective)
+		}
+		c.mean += c.mean / 8
+		p.schedule(c)
+	})
+}
+
+// After calls fn later, unless the run is stopped by then.
+func (p *plan) After(d time.Duration, fn func()) {
+	w := p.Run.World
+	w.Sched.At(w.Now().Add(d), func() {
+		if !p.Run.Stopping {
+			fn()
+		}
+	})
+}
+
+// supervise is the operator: it restarts a process that ended or lost a directory.
+func (p *plan) supervise() {
+	rng := p.Run.Rand("operator")
+	var look func()
+	look = func() {
+		p.thinOut()
+		for _, s := range p.Run.Servers {
+			p.look(s, rng)
+		}
+		p.After(500*time.Millisecond, look)
+	}
+	p.After(500*time.Millisecond, look)
+}
+
+// look restarts a server where an operator would.
+func (p *plan) look(s *harness.Server, rng *rand.Rand) {
+	inc := s.Incarnation()
+	if inc == nil {
+		return
+	}
+	if ended, err := inc.Ended(); ended {
+		// What a clean stop says is durable must outlive a power loss right after it.
+		power := err == nil && p.Has("power-loss") && rng.IntN(2) == 0
+		s.Crash(power)
+		if err != nil {
+			s.UpgradeIfOutdated()
+		}
+		p.BootIn(s, harness.LogUniform(rng, 10*time.Millisecond, 2*time.Second))
+	} else if s.Offline && rng.IntN(3) == 0 {
+		p.Run.World.Probe("restart-after-offline")
+		p.Crash(s, false)
+	}
+}
+
+// PickServer draws a server.
+func (p *plan) PickServer(rng *rand.Rand) *harness.Server {
+	if len(p.Run.Servers) == 1 {
+		return p.Run.Servers[0]
+	}
+	return p.Run.Servers[rng.IntN(len(p.Run.Servers))]
+}
+
+// Has reports whether a class of faults is part of the run.
+func (p *plan) Has(name string) bool {
+	return slices.ContainsFunc(p.classes, func(c *class) bool { return c.name == name })
+}
+
+// Crash ends the process and schedules its return.
+func (p *plan) Crash(s *harness.Server, power bool) {
+	s.Crash(power)
+	p.BootIn(s, harness.LogUniform(p.Run.Rand(s.Where(fmt.Sprintf("boot%d", s.Boots))), time.Millisecond, 3*time.Second))
+}
+
+// BootIn starts a stopped server after a delay.
+func (p *plan) BootIn(s *harness.Server, d time.Duration) {
+	if s.Booting {
+		return
+	}
+	s.Booting = true
+	p.After(d, func() {
+		s.Booting = false
+		if s.Incarnation() == nil && !s.Gone && !s.Formatting {
+			s.Start()
+			s.WatchReady()
+		}
+	})
+}
+
+// Alternate injects one of the named faults every few seconds until the run stops, and restarts
+// the nodes that exit. It is for scripted scenarios.
+func Alternate(r *harness.Run, rng *rand.Rand, names ...string) *plan {
+	p := &plan{Run: r}
+	kinds := slices.DeleteFunc(catalog(), func(k kind) bool { return !slices.Contains(names, k.name) })
+	for _, k := range kinds {
+		r.EnableFault(k.name)
+	}
+	var next func()
+	next = func() {
+		k := kinds[rng.IntN(len(kinds))]
+		if fired, effective := k.fault.Inject(p, rng); fired {
+			r.CountFault(k.name, effective)
+		}
+		p.After(harness.LogUniform(rng, 100*time.Millisecond, 5*time.Second), next)
+	}
+	p.After(time.Second, next)
+	p.supervise()
+	return p
+}

@@ -1,0 +1,157 @@
+package fault
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simdisk"
+)
+
+func (p *plan) killController(*rand.Rand) (fired, effective bool) {
+	s := p.Run.Cluster.Controller()
+	if s == nil || !s.Up() {
+		return false, false
+	}
+	p.Crash(s, false)
+	return true, true
+}
+
+func (p *plan) pauseController(rng *rand.Rand) (fired, effective bool) {
+	s := p.Run.Cluster.Controller()
+	if s == nil || !s.Up() {
+		return false, false
+	}
+	s.Pause()
+	p.After(harness.LogUniform(rng, 200*time.Millisecond, 15*time.Second), s.Resume)
+	return true, true
+}
+
+// some draws two servers or more.
+func (p *plan) some(rng *rand.Rand) []*harness.Server {
+	list := make([]*harness.Server, 0, len(p.Run.Servers))
+	for _, i := range rng.Perm(len(p.Run.Servers))[:2+rng.IntN(len(p.Run.Servers)-1)] {
+		list = append(list, p.Run.Servers[i])
+	}
+	return list
+}
+
+func (p *plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
+	n := 0
+	for _, s := range p.some(rng) {
+		if s.Up() {
+			p.Crash(s, false)
+			n++
+		}
+	}
+	return n > 1, n > 1
+}
+
+// powerLossOfSeveral takes the power of several machines at one instant. Within the budget it
+// is only those whose copies are not needed.
+func (p *plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
+	n, before, after := 0, int64(0), int64(0)
+	for _, s := range p.some(rng) {
+		if !s.Up() || !p.Run.CanLoseData(s) {
+			continue
+		}
+		before += s.Disk.Count(simdisk.PowerLost).Effective
+		p.Crash(s, true)
+		after += s.Disk.Count(simdisk.PowerLost).Effective
+		n++
+	}
+	return n > 1, n > 1 && after > before
+}
+
+// roll restarts one node after the other, cleanly.
+func (p *plan) roll(rng *rand.Rand) (fired, effective bool) {
+	if p.rolling {
+		return false, false
+	}
+	p.rolling = true
+	p.rollFrom(rng, 0)
+	return true, true
+}
+
+func (p *plan) rollFrom(rng *rand.Rand, i int) {
+	if i == len(p.Run.Servers) {
+		p.rolling = false
+		return
+	}
+	s := p.Run.Servers[i]
+	if s.Ready() {
+		s.Stop()
+		p.Run.World.Probe("rolling-restart")
+	}
+	p.After(harness.LogUniform(rng, 500*time.Millisecond, 5*time.Second), func() { p.rollFrom(rng, i+1) })
+}
+
+func (p *plan) kill(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	if !s.Up() {
+		return false, false
+	}
+	effective = s.Ready()
+	p.Crash(s, false)
+	return true, effective
+}
+
+func (p *plan) powerLoss(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	if !s.Up() || !p.Run.CanLoseData(s) {
+		return false, false
+	}
+	before := s.Disk.Count(simdisk.PowerLost).Effective
+	p.Crash(s, true)
+	return true, s.Disk.Count(simdisk.PowerLost).Effective > before
+}
+
+// killInRecovery kills, and kills again while the next incarnation recovers.
+func (p *plan) killInRecovery(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	if !s.Up() {
+		return false, false
+	}
+	s.Crash(false)
+	p.BootIn(s, time.Millisecond)
+	power := rng.IntN(3) == 0
+	p.After(time.Millisecond+harness.LogUniform(rng, 100*time.Microsecond, 200*time.Millisecond), func() {
+		if s.Up() && !s.Ready() {
+			p.Run.World.Probe("crash-in-recovery")
+			if power = power && p.Run.CanLoseData(s); power {
+				p.Run.World.Probe("power-loss-in-recovery")
+			}
+			p.Crash(s, power)
+		}
+	})
+	return true, true
+}
+
+func (p *plan) cleanRestart(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	if !s.Ready() {
+		return false, false
+	}
+	s.Stop()
+	return true, true
+}
+
+func (p *plan) pause(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	if !s.Up() {
+		return false, false
+	}
+	s.Pause()
+	p.After(harness.LogUniform(rng, 10*time.Millisecond, 10*time.Second), s.Resume)
+	return true, true
+}
+
+func (p *plan) clockJump(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	ms := harness.LogUniform[int64](rng, 1, 7_200_000)
+	if rng.IntN(2) == 0 {
+		ms = -ms
+	}
+	s.Jump(ms)
+	return true, s.Up()
+}

@@ -1,0 +1,46 @@
+package harness
+
+import (
+	"fmt"
+	"strconv"
+
+	"seedlog/node/meta"
+)
+
+// Build is the newest levels that a node serves: those of the build that runs on a machine.
+type Build struct{ MetadataVersion, ELR int16 }
+
+var NewestBuild = Build{meta.MetadataVersion41IV1, 1}
+
+func (b Build) String() string { return fmt.Sprintf("%d/%d", b.MetadataVersion, b.ELR) }
+
+// begins is the metadata.version that a new cluster of these builds is formatted with.
+func (sh *Shape) begins() int16 {
+	level := int16(meta.DefaultMetadataVersion)
+	for _, b := range sh.Builds {
+		level = min(level, b.MetadataVersion)
+	}
+	return level
+}
+
+// Install puts a build on the machine, for the next start.
+func (s *Server) Install(b Build) {
+	s.Build = b
+	s.Settings["internal.metadata.version.max"] = strconv.Itoa(int(b.MetadataVersion))
+	s.Settings["internal.eligible.leader.replicas.version.max"] = strconv.Itoa(int(b.ELR))
+}
+
+// UpgradeIfOutdated gives a machine the newest build if its process ended and could not have gone on: a
+// level is finalized that it does not serve. One that ended without that reason gets none.
+func (s *Server) UpgradeIfOutdated() {
+	c := s.r.Cluster
+	if c == nil || !c.Mixed {
+		return
+	}
+	c.r.Monitor.Refresh()
+	state := c.r.Monitor.Quorum.State
+	if state.Level(meta.MetadataVersionFeature) > s.Build.MetadataVersion || state.Level(meta.ELRVersionFeature) > s.Build.ELR {
+		s.r.World.Probe("older-build-refused")
+		s.Install(NewestBuild)
+	}
+}

@@ -1,0 +1,223 @@
+package harness
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/checker/cluster"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+	"seedlog/node/raft"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/storage/record"
+)
+
+// Cluster is what a run with several nodes has beside the servers.
+type Cluster struct {
+	r     *Run
+	marks *marks
+	// Dynamic: the voters can change (kraft.version 1).
+	Dynamic bool
+	Voting  Voting
+	// Features are those whose levels the run may change.
+	Features []client.Feature
+	// Mixed: some nodes are older builds, and that changes while the cluster works.
+	Mixed bool
+	elr   int16
+	// begins is the metadata.version that the cluster begins with.
+	begins int16
+	// strict: no fault exceeds the fault budget, so that nothing that is committed may be lost.
+	strict bool
+	Text   string
+	// OnLeader, if it is set, hears who leads the quorum, right as it begins.
+	OnLeader func(s *Server, n raft.Note)
+	// OnRaised hears who has a raised kraft.version in its log, as it has.
+	OnRaised func(s *Server)
+}
+
+// Voting is what becomes of dynamic voters in a run. That of a quorum that changes at will and
+// that of voters whose disks go exclude each other: whatever comes late, a majority of the
+// voters keeps its disks.
+type Voting int
+
+const (
+	FixedVoters    Voting = iota
+	ChangingVoters        // any voter may be removed, any other node added
+	ReplacedVoters        // a voter's disk may be replaced; its new directory takes its place
+)
+
+func (v Voting) String() string {
+	return [...]string{"fixed-voters", "changing-voters", "replaced-voters"}[v]
+}
+
+// Shape is what a cluster is made of.
+type Shape struct {
+	Nodes, Voters int
+	Racks         int
+	Dynamic       bool
+	Voting        Voting
+	Features      []client.Feature
+	// Builds are those of the nodes, if not all are the newest.
+	Builds []Build
+	ELR    int16
+	Strict bool
+	Skew   func() sched.ClockParams
+}
+
+// routes is what a new client begins with.
+func (c *Cluster) routes() *client.Routes {
+	var out client.Routes
+	for _, s := range c.r.Servers {
+		out.Bootstrap = append(out.Bootstrap, s.Addr())
+	}
+	return &out
+}
+
+// StartCluster adds the machines, formats them and starts the nodes.
+func (r *Run) StartCluster(sh Shape) bool {
+	c := &Cluster{r: r, marks: newMarks(), Dynamic: sh.Dynamic, Voting: sh.Voting, Features: sh.Features, Mixed: len(sh.Builds) > 0, begins: sh.begins(), elr: sh.ELR, strict: sh.Strict}
+	r.Cluster = c
+	var static []string
+	var voters []cluster.Voter
+	for i := range sh.Nodes {
+		cp := sched.ClockParams{}
+		if sh.Skew != nil {
+			cp = sh.Skew()
+		}
+		s := r.addServer(fmt.Sprintf("b%d", i+1), simdisk.Config{}, cp)
+		if sh.Racks > 0 {
+			s.Rack = fmt.Sprintf("rack%d", i%sh.Racks)
+			s.Settings["broker.rack"] = s.Rack
+		}
+		if c.Mixed {
+			s.Install(sh.Builds[i])
+		}
+		if s.Voter = i < sh.Voters; s.Voter {
+			static = append(static, fmt.Sprintf("%d@%s:9093", s.ID, s.Name))
+			v := cluster.Voter{ID: s.ID}
+			if c.Dynamic {
+				v.Directory = DirectoryID(s.ID)
+			}
+			voters = append(voters, v)
+		}
+	}
+	r.Broker, r.Recovery = r.Servers[0].Machine, r.Servers[0].Recovery
+	for _, s := range r.Servers {
+		s.Settings["controller.listener.names"] = "CONTROLLER"
+		s.Settings["listeners"] = fmt.Sprintf("PLAINTEXT://%s:9092", s.Name)
+		s.Settings["process.roles"] = "broker"
+		if s.Voter || c.Dynamic {
+			s.Settings["process.roles"] = "broker,controller"
+			s.Settings["listeners"] += fmt.Sprintf(",CONTROLLER://%s:9093", s.Name)
+		}
+		if c.Dynamic {
+			var boot []string
+			for _, v := range voters {
+				boot = append(boot, r.Servers[v.ID-1].Name+":9093")
+			}
+			s.Settings["controller.quorum.bootstrap.servers"] = strings.Join(boot, ",")
+		} else {
+			s.Settings["controller.quorum.voters"] = strings.Join(static, ",")
+		}
+		s.Settings["offsets.topic.replication.factor"] = strconv.Itoa(min(3, sh.Nodes))
+	}
+	c.r.Monitor = oracle.NewMonitor(r.Oracle, voters)
+	for _, s := range r.Servers {
+		if n, err := strconv.Atoi(s.allSettings()["min.insync.replicas"]); err == nil {
+			c.r.Monitor.Quorum.State.DefaultMinISR = n
+		}
+		c.r.Monitor.Quorum.State.DefaultUnclean = s.allSettings()["unclean.leader.election.enable"] == "true"
+		if !c.Format(s) {
+			return false
+		}
+	}
+	c.Text = fmt.Sprintf("nodes=%d voters=%d racks=%d dynamic=%v %v elr=%d features=%v strict=%v",
+		sh.Nodes, sh.Voters, sh.Racks, sh.Dynamic, sh.Voting, sh.ELR, len(sh.Features) > 0, sh.Strict)
+	if c.Mixed {
+		c.Text += fmt.Sprintf(" builds=%v", sh.Builds)
+	}
+	if !r.Boot() {
+		return false
+	}
+	c.r.Monitor.Watch()
+	return true
+}
+
+// ClusterID is the same for all, as it must be.
+const ClusterID = "AAAAAAAAQACAAAAAAAAAAA"
+
+// Format formats a server's directories before the first start.
+func (c *Cluster) Format(s *Server) bool {
+	spec, err := c.FormatSpec(s)
+	if err == nil {
+		err = s.Format(spec)
+	}
+	if err != nil {
+		c.r.Failf("scenario", s.Name, "format: %v", err)
+	}
+	return err == nil
+}
+
+// FormatSpec says how; a wiped node of dynamic voters begins without a vote.
+func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
+	cfg, _, err := config.Parse(s.allSettings())
+	if err != nil {
+		return quorum.FormatSpec{}, err
+	}
+	s.Recovery.LogDirs = cfg.LogDirs
+	spec := quorum.FormatSpec{LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, NodeID: s.ID, ClusterID: ClusterID, Voters: quorum.NoVoters}
+	if c.Dynamic && s.Voter && s.Boots == 0 {
+		spec.Voters = quorum.InitialVoters
+		for _, v := range c.r.Servers {
+			if v.Voter {
+				spec.Initial = append(spec.Initial, record.Voter{ID: v.ID, DirectoryID: DirectoryID(v.ID), MaxKRaftVersion: meta.KRaftVersion,
+					Endpoints: []record.VoterEndpoint{{Name: "CONTROLLER", Host: v.Name, Port: 9093}}})
+			}
+		}
+	}
+	spec.Records, err = meta.InitialRecords("", []meta.FeatureLevel{{Name: meta.MetadataVersionFeature, Level: c.begins}, {Name: meta.ELRVersionFeature, Level: c.elr}}, c.Dynamic)
+	return spec, err
+}
+
+// DirectoryID is that of an initial voter's metadata directory.
+func DirectoryID(id int32) (out meta.UUID) {
+	out[6], out[8], out[14], out[15] = 0x40, 0x80, byte(id), 0xd1
+	return out
+}
+
+// CanLoseData reports whether the run's fault budget has room for a loss of the server's unsynced
+// data.
+func (r *Run) CanLoseData(s *Server) bool {
+	if r.Cluster == nil || !r.Cluster.strict {
+		return true
+	}
+	r.Monitor.Refresh()
+	return r.Monitor.Replicas.Affords(s.ID)
+}
+
+// made is I35 for the metadata log: a topic that a client was told of is durable on a majority
+// of the voters.
+func (c *Cluster) made(topic *client.Topic) {
+	c.r.Monitor.Refresh()
+	if !c.r.Monitor.Quorum.Made(topic.ID) {
+		c.r.Failf("I35", topic.Name, "was made, and no majority of the voters %v has it durably", c.r.Monitor.Quorum.Voters())
+	}
+}
+
+// Controller is the server that leads the quorum, as far as the newest epoch on the disks
+// says, or nil.
+func (c *Cluster) Controller() *Server {
+	c.r.Monitor.Refresh()
+	id := c.r.Monitor.Quorum.Leader()
+	i := slices.IndexFunc(c.r.Servers, func(s *Server) bool { return s.ID == id })
+	if i < 0 {
+		return nil
+	}
+	return c.r.Servers[i]
+}

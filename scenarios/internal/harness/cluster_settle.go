@@ -1,0 +1,97 @@
+package harness
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/scenarios/internal/oracle"
+)
+
+// InSyncWithin is how long a healed cluster has to elect leaders and to fill every ISR.
+const InSyncWithin = 3 * time.Minute
+
+// RequireNonePending is require for a condition that says what is pending.
+func (r *Run) RequireNonePending(what string, limit time.Duration, pending func() []string) bool {
+	var last []string
+	step := r.World.Now()
+	ok := r.Require(what, limit, r.mended(func() bool {
+		if now := r.World.Now(); now >= step {
+			last, step = pending(), now.Add(100*time.Millisecond)
+		}
+		return last != nil && len(last) == 0
+	}))
+	if !ok && r.World.Failure() == nil {
+		for i, s := range last {
+			if i == 5 {
+				break
+			}
+			r.Failf("liveness", what, "%s", s)
+		}
+	}
+	return ok
+}
+
+// UnderReplicated lists the partitions that lack a leader or a member of the ISR, or whose reassignment
+// goes on.
+func (c *Cluster) UnderReplicated() []string {
+	c.r.Monitor.Refresh()
+	pending := []string{}
+	state := c.r.Monitor.Quorum.State
+	if len(state.Partitions) == 0 {
+		pending = append(pending, "no partition is known")
+	}
+	for _, p := range state.Partitions {
+		if p.Leader < 0 || len(p.ISR) != len(p.Replicas) || len(p.Adding)+len(p.Removing) > 0 {
+			pending = append(pending, fmt.Sprintf("%s: replicas %v, ISR %v, ELR %v, leader %d in epoch %d, adding %v, removing %v; logs end at %v",
+				p.Name(), p.Replicas, p.ISR, p.ELR, p.Leader, p.LeaderEpoch, p.Adding, p.Removing, c.r.Monitor.Replicas.Ends(p.Name())))
+		}
+	}
+	return pending
+}
+
+// equal lists the partitions whose replicas are not equal yet. Nobody writes any more.
+func (c *Cluster) equal() []string {
+	c.r.Monitor.Refresh()
+	pending := []string{}
+	for _, p := range c.r.Monitor.Quorum.State.Partitions {
+		if why := c.r.Monitor.Replicas.Differ(p); why != "" {
+			pending = append(pending, why)
+		}
+	}
+	return pending
+}
+
+// CheckDirectories is I32 for directories of a cluster: each belongs to a replica that the metadata
+// assigns to the node, by topic id, and each replica has one.
+func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
+	state := c.r.Monitor.Quorum.State
+	for _, s := range c.r.Servers {
+		found := make(map[string]bool)
+		for _, path := range s.Recovery.Dirs() {
+			name := oracle.Base(path)
+			found[name] = true
+			id, stored := s.Recovery.TopicID(path)
+			p := state.Named(name)
+			switch {
+			case p == nil:
+				c.r.Failf("I32", s.Where(path), "is the directory of a partition that the metadata does not have")
+			case stored && id != p.ID:
+				c.r.Failf("I32", s.Where(path), "belongs to topic id %x, the metadata says %x", id, p.ID)
+			case !slices.Contains(p.Replicas, s.ID):
+				c.r.Failf("I32", s.Where(path), "belongs to no replica: these are %v", p.Replicas)
+			}
+		}
+		for _, p := range state.Partitions {
+			if slices.Contains(p.Replicas, s.ID) && !found[p.Name()] && !s.Gone {
+				c.r.Failf("I32", s.Where(p.Name()), "has no directory")
+			}
+		}
+	}
+	for name := range topics { //order: any that is wrong
+		if state.Named(name) == nil && !strings.HasPrefix(name, "__") {
+			c.r.Failf("I32", name, "is in an answer and not in the metadata log")
+		}
+	}
+}

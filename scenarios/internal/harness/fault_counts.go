@@ -1,0 +1,72 @@
+package harness
+
+import (
+	"slices"
+	"strings"
+
+	"seedlog/sim/simdisk"
+	"seedlog/sim/simnet"
+)
+
+// CountFault adds to a fault's count.
+func (r *Run) CountFault(name string, effective bool) {
+	i := slices.IndexFunc(r.faults, func(f FaultCount) bool { return f.Name == name })
+	if i < 0 {
+		r.faults = append(r.faults, FaultCount{Name: name, Enabled: true})
+		i = len(r.faults) - 1
+	}
+	r.faults[i].Fired++
+	if effective {
+		r.faults[i].Effective++
+	}
+}
+
+// EnableFault notes that a fault is part of the run, whether it fires or not.
+func (r *Run) EnableFault(name string) {
+	if !slices.ContainsFunc(r.faults, func(f FaultCount) bool { return f.Name == name }) {
+		r.faults = append(r.faults, FaultCount{Name: name, Enabled: true})
+	}
+}
+
+// planned are the faults of the network that the plan does, under the plan's names.
+var planned = map[simnet.Fault]string{
+	simnet.Partition: "partition", simnet.Clog: "clog", simnet.HalfOpen: "half-open", simnet.Stall: "stalled-reader",
+}
+
+// faultCounts joins the run's own counts with those of disk and network, which know best
+// whether somebody noticed. A range that is bound once more at its delivery is no fault here:
+// nothing truncates a single copy while it serves.
+func (r *Run) faultCounts() []FaultCount {
+	out := slices.Clone(r.faults)
+	add := func(name string, fired, effective int64) {
+		i := slices.IndexFunc(out, func(f FaultCount) bool { return f.Name == name })
+		if i < 0 && fired > 0 {
+			i = len(out)
+			out = append(out, FaultCount{Name: name, Enabled: true})
+		}
+		if i >= 0 {
+			out[i].Fired, out[i].Effective = fired, effective
+		}
+	}
+	for _, f := range simdisk.AllFaults() {
+		switch f {
+		case simdisk.PowerLost, simdisk.NoSpace, simdisk.ReadOnly, simdisk.Wiped:
+		default:
+			var sum simdisk.Counter
+			for _, s := range r.Servers {
+				c := s.Disk.Count(f)
+				sum.Fired, sum.Effective = sum.Fired+c.Fired, sum.Effective+c.Effective
+			}
+			add("disk:"+f.String(), sum.Fired, sum.Effective)
+		}
+	}
+	for _, f := range simnet.Faults() {
+		c := r.World.Net.Count(f)
+		if name, ok := planned[f]; ok {
+			add(name, c.Fired, c.Effective)
+		} else if f != simnet.Rebind {
+			add("net:"+strings.TrimPrefix(f.String(), "net-"), c.Fired, c.Effective)
+		}
+	}
+	return out
+}

@@ -1,0 +1,259 @@
+package harness
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/quorum"
+	"seedlog/node/raft"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/sim/simnet"
+	"seedlog/sim/trace"
+)
+
+// Swarm is the name of the scenario that draws everything.
+const Swarm = "swarm"
+
+// Scenario is a named kind of run.
+type Scenario struct {
+	Name string
+	// Doc says in a line what it shows, with the invariant or KIP it stands for.
+	Doc string
+	Run func(r *Run)
+}
+
+// Run is the state of one simulated run.
+type Run struct {
+	*oracle.Oracle
+	World *sim.World
+	// Brokers are the machines that nodes run on; Broker is the first.
+	Brokers []*sim.Machine
+	Broker  *sim.Machine
+	Rec     *client.Recorder
+	Config  *config.Config
+	// Topics are the topics that the standard clients use and the final reader reads.
+	Topics []*client.Topic
+	Ops    int
+
+	Options Options
+	// Settings are the broker settings that all nodes share.
+	Settings map[string]string
+	// Choices is the stream from which a random scenario draws its setup.
+	Choices *rand.Rand
+	// Description describes what the seed chose, and topicText what it chose for each topic.
+	Description string
+	TopicText   []string
+	Servers     []*Server
+	Cluster     *Cluster         // nil for a single broker
+	Recovery    *oracle.Recovery // of the first server
+	faults      []FaultCount
+	// ClientCount is the number of clients so far.
+	ClientCount int
+	// Stopping is set when the faults have ended and clients should finish.
+	Stopping bool
+	// Prompt is set if nothing in the run delays a response for long.
+	Prompt bool
+	// OnEvent is a script's hook for node events. Other code uses Observe.
+	OnEvent func(s *Server, e event.Event)
+	// FinalReader is the client that read every log at the end, and FinalCatalog the partitions
+	// that the metadata listed then.
+	FinalReader  int
+	FinalCatalog oracle.Catalog
+
+	observers []func(s *Server, e event.Event)
+	checks    []Check
+}
+
+// Check verifies a property of a random run and reports violations with Failf.
+type Check interface {
+	// Start is called when the check is added to the run. It may call [Run.Observe].
+	Start(r *Run)
+	// Verify is called after all nodes have stopped cleanly. It may read their disks.
+	Verify(r *Run)
+}
+
+// AddCheck starts a check and has it verified at the end of the run.
+func (r *Run) AddCheck(c Check) {
+	r.checks = append(r.checks, c)
+	c.Start(r)
+}
+
+// Observe calls fn for every node event. fn runs inside the node's task and must not wait.
+func (r *Run) Observe(fn func(s *Server, e event.Event)) { r.observers = append(r.observers, fn) }
+
+// Execute runs a scenario under one seed. If random is set, the seed also chooses how the
+// scheduler and the network misbehave.
+func Execute(s Scenario, o Options, random bool) *Result {
+	if o.Ops == 0 {
+		o.Ops = 500
+	}
+	began := time.Now()
+	r := &Run{Options: o, Ops: o.Ops, Rec: client.NewRecorder(), Settings: make(map[string]string)}
+	draw := sched.Stream(o.Seed, "scenario")
+	sc, nc := sched.DrawConfig(draw), simnet.DrawConfig(draw)
+	if !random {
+		sc, nc = sched.Calm(), simnet.Calm()
+	}
+	if o.Log == nil {
+		o.Log = new(trace.Log)
+		o.Log.Keep(40)
+	}
+	r.World = sim.New(o.Seed, sc, nc, o.Log)
+	defer r.World.Close()
+	r.Description = fmt.Sprintf("%v; %v", sc, nc)
+	r.Prompt = sc.HoldEvery == 0 || sc.HoldMaxNs <= int64(100*time.Millisecond)
+	r.World.OnEvent(r.saw)
+	r.Oracle = oracle.New(r.World, r.Rec, func() []*client.Topic { return r.Topics })
+	s.Run(r)
+	return r.result(s.Name, began)
+}
+
+func (r *Run) result(name string, began time.Time) *Result {
+	res := &Result{
+		Seed: r.Options.Seed, Scenario: name, Draw: r.Description, Events: r.World.Trace.Count(), Sim: time.Duration(r.World.Now()),
+		Ops: r.Rec.Ops(), Trace: r.World.Trace.Hash(), Faults: r.faultCounts(), Probes: r.World.Probes(),
+		Verdict: r.Verdict, Failure: r.World.Failure(), Wall: time.Since(began),
+	}
+	if !res.OK() {
+		res.Tail = r.World.Trace.Tail(40)
+	}
+	return res
+}
+
+// saw passes a node's event to the checks and hooks.
+func (r *Run) saw(m *sim.Machine, e event.Event) {
+	s := r.ServerOn(m)
+	if s == nil {
+		return
+	}
+	c := r.Cluster
+	if c != nil {
+		c.mark(s, e)
+	}
+	s.HandleEvent(e)
+	if e, ok := e.(quorum.Noted); ok && c != nil {
+		switch {
+		case e.Note.Kind == raft.VersionRaised && c.OnRaised != nil:
+			c.OnRaised(s)
+		case e.Note.Kind == raft.BecameLeader && c.OnLeader != nil:
+			c.OnLeader(s, e.Note)
+		}
+	}
+	if r.OnEvent != nil {
+		r.OnEvent(s, e)
+	}
+	for _, fn := range r.observers {
+		fn(s, e)
+	}
+}
+
+// Rand is a stream of the run.
+func (r *Run) Rand(name string) *rand.Rand { return r.World.Sched.Stream(name) }
+
+// Aborted reports that there is no point in going on.
+func (r *Run) Aborted() bool { return r.World.Failure() != nil || r.Rec.Failed() || r.Found }
+
+// Set sets a broker property before Boot.
+func (r *Run) Set(name, value string) { r.Settings[name] = value }
+
+// DiskBytes is how large a broker's disk is.
+const DiskBytes = 1 << 30
+
+// AddBroker adds the machine that a lone broker runs on.
+func (r *Run) AddBroker(dc simdisk.Config, cp sched.ClockParams) {
+	s := r.addServer("broker", dc, cp)
+	r.Broker, r.Recovery = s.Machine, s.Recovery
+}
+
+// Boot starts every node that is down.
+func (r *Run) Boot() bool {
+	for _, s := range r.Servers {
+		if s.Incarnation() == nil && !s.Gone && !s.Start() {
+			return false
+		}
+	}
+	return true
+}
+
+// Env is a new client's surroundings, and the group of its tasks.
+func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
+	r.ClientCount++
+	name := fmt.Sprintf("client%d", r.ClientCount)
+	group, iface := r.World.Client(name)
+	e := client.Env{
+		Net: iface, Addr: r.Servers[0].Addr(), Rand: r.Rand(name), Rec: r.Rec, ID: r.ClientCount, Name: name, RequestTimeout: timeout,
+		GiveUp: func(p int) bool { return r.Dead[p] },
+		Enough: func() bool { return r.Stopping },
+		Prompt: func() bool { return r.Prompt },
+	}
+	if r.Cluster != nil {
+		e.Routes = r.Cluster.routes()
+	}
+	return e, group
+}
+
+// Do runs fn as a client's task to its end, and reports whether it got there in time.
+func (r *Run) Do(name string, limit time.Duration, fn func(t *task.T, e *client.Env)) bool {
+	e, group := r.Env(5 * time.Second)
+	done := false
+	group.Go(name, func(t *task.T) {
+		fn(t, &e)
+		done = true
+	})
+	if r.World.Run(func() bool { return done }, limit) {
+		return true
+	}
+	if r.World.Failure() == nil {
+		r.Failf("liveness", name, "did not end within %v", limit)
+		r.ReportNodeStates()
+		r.Failf("liveness", "tasks", "\n%s", r.World.Sched.Dump())
+	}
+	return false
+}
+
+// CreateTopic makes a topic, to be used by workloads.
+func (r *Run) CreateTopic(topic *client.Topic, configs [][2]string) bool {
+	var err error
+	ok := r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) { err = client.Create(t, e, topic, configs) })
+	if err != nil {
+		r.Failf("scenario", topic.Name, "%v", err)
+	}
+	if ok && err == nil {
+		r.Topics = append(r.Topics, topic)
+		r.IndexInterval[topic.Name] = 4096
+		for _, kv := range configs {
+			if kv[0] == "index.interval.bytes" {
+				r.IndexInterval[topic.Name], _ = strconv.ParseInt(kv[1], 10, 64)
+			}
+			if kv[0] == "internal.segment.bytes" {
+				r.SegmentBytes[topic.Name], _ = strconv.ParseInt(kv[1], 10, 64)
+			}
+		}
+		if r.Cluster != nil {
+			r.Cluster.made(topic)
+		}
+	}
+	return ok && err == nil
+}
+
+// LogUniform is log-uniform between the bounds.
+func LogUniform[N ~int64](rng *rand.Rand, lo, hi N) N {
+	octaves := 0
+	for lo<<octaves < hi {
+		octaves++
+	}
+	v := lo << rng.IntN(octaves+1)
+	if v >= hi {
+		return hi
+	}
+	return v + N(rng.Int64N(int64(min(v, hi-v))+1))
+}

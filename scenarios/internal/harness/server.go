@@ -1,0 +1,117 @@
+package harness
+
+import (
+	"fmt"
+
+	"seedlog/node/config"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+)
+
+// Server is a machine that a node runs on.
+type Server struct {
+	*oracle.Node
+	r    *Run
+	Rack string
+	// Settings are its settings beyond those of the run.
+	Settings map[string]string
+	// Voter is set if it is an initial voter of the metadata quorum.
+	Voter bool
+	// Build is the installed release, in a cluster of mixed releases.
+	Build Build
+	// Booting is set while a boot is scheduled.
+	Booting bool
+	// Formatting is set while its new disk is formatted.
+	Formatting bool
+}
+
+// addServer adds a machine to the run.
+func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *Server {
+	dc.Capacity = DiskBytes
+	s := &Server{Node: r.AddNode(r.World.AddMachine(name, dc, cp)), r: r, Settings: make(map[string]string)}
+	r.Servers = append(r.Servers, s)
+	r.Brokers = append(r.Brokers, s.Machine)
+	return s
+}
+
+// ServerOn finds what the run knows of a machine, or nil.
+func (r *Run) ServerOn(m *sim.Machine) *Server {
+	for _, s := range r.Servers {
+		if s.Machine == m {
+			return s
+		}
+	}
+	return nil
+}
+
+// allSettings are the properties that the node is started with.
+func (s *Server) allSettings() map[string]string {
+	props := map[string]string{
+		"node.id": fmt.Sprint(s.ID), "log.dirs": "/data", "listeners": "PLAINTEXT://" + s.Addr(),
+		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "2", "group.initial.rebalance.delay.ms": "0",
+	}
+	for name, value := range s.r.Settings { //order: into a map
+		props[name] = value
+	}
+	for name, value := range s.Settings { //order: into a map
+		props[name] = value
+	}
+	return props
+}
+
+// Start starts the node on the machine.
+func (s *Server) Start() bool {
+	cfg, unknown, err := config.Parse(s.allSettings())
+	if err != nil || len(unknown) > 0 {
+		s.r.Failf("scenario", "config", "%v, unknown %v", err, unknown)
+		return false
+	}
+	if s.r.Config == nil || s == s.r.Servers[0] {
+		s.r.Config = cfg
+	}
+	s.BeforeBoot(cfg)
+	s.Boot(cfg)
+	return true
+}
+
+// WatchReady runs the guard's comparison as soon as the incarnation serves.
+func (s *Server) WatchReady() {
+	if s.r.Cluster != nil {
+		return // its directories are compared as they are loaded
+	}
+	inc, w := s.Incarnation(), s.r.World
+	var look func()
+	look = func() {
+		switch {
+		case s.Incarnation() != inc:
+		case s.Ready():
+			s.Recovery.AfterBoot()
+		default:
+			w.Sched.At(w.Now().Add(readyPoll), look)
+		}
+	}
+	look()
+}
+
+// serving is polled while the server is brought up: it boots what is down and restarts what
+// lost a directory.
+func (s *Server) serving() bool {
+	inc := s.Incarnation()
+	switch {
+	case s.Formatting:
+	case inc == nil:
+		s.Start()
+		s.WatchReady()
+	case s.Stopping(): // a clean restart was under way
+	case s.Up() && !s.Offline:
+		return s.Ready()
+	default:
+		_, err := inc.Ended()
+		if s.Crash(false); err != nil {
+			s.UpgradeIfOutdated()
+		}
+	}
+	return false
+}

@@ -1,0 +1,329 @@
+package harness
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim"
+	"seedlog/sim/sched"
+	"seedlog/sim/simnet"
+)
+
+// The deadlines of the liveness phase, in simulated time.
+const (
+	ReadyWithin  = 2 * time.Minute
+	finishWithin = 5 * time.Minute
+	drainWithin  = 5 * time.Minute
+	readWithin   = 3 * time.Minute
+	StopWithin   = 2 * time.Minute
+	framesWithin = time.Minute
+)
+
+// readyPoll is how often a server that starts is looked at.
+const readyPoll = 5 * time.Millisecond
+
+// WatchReady runs the guards' comparison as soon as the incarnations serve.
+func (r *Run) WatchReady() {
+	for _, s := range r.Servers {
+		s.WatchReady()
+	}
+}
+
+// Settle ends a run: it heals all faults, requires progress, stops the nodes and verifies the
+// checks. done reports whether the clients have finished. After that, online is called while the
+// nodes still serve.
+func (r *Run) Settle(done func() bool, online func()) {
+	if r.Aborted() {
+		r.CollectClientFailures()
+		return
+	}
+	r.World.Phase("liveness")
+	r.Stopping = true
+	r.Heal()
+	if !r.quiesce(done) {
+		return
+	}
+	online()
+	var ok bool
+	if r.FinalReader, ok = r.readAll(); !ok {
+		return
+	}
+	if r.FinalCatalog, ok = r.ReadCatalog(); !ok {
+		r.CollectClientFailures()
+		return
+	}
+	if r.Cluster != nil && !r.RequireNonePending("the replicas become equal", InSyncWithin, r.Cluster.equal) {
+		return
+	}
+	r.World.Phase("judgement")
+	r.checkReplicas()
+	if !r.StopCleanly() {
+		r.CollectClientFailures()
+		return
+	}
+	r.checkReplicas()
+	for _, c := range r.checks {
+		c.Verify(r)
+	}
+}
+
+// quiesce waits until the nodes serve, the clients have gone and every ISR is full.
+func (r *Run) quiesce(done func() bool) bool {
+	inSync := func(what string) bool {
+		return r.Cluster == nil || r.RequireNonePending(what, InSyncWithin, r.Cluster.UnderReplicated)
+	}
+	return r.Require("every node serves", ReadyWithin, r.BringUp) &&
+		inSync("every partition has a leader and a full ISR") &&
+		r.Require("every client gets its answers", finishWithin, r.mended(done)) &&
+		r.drain() &&
+		inSync("every partition has a leader and a full ISR, with nobody writing")
+}
+
+func (r *Run) checkReplicas() {
+	if r.Monitor != nil {
+		r.Monitor.Check()
+	}
+}
+
+// CollectClientFailures takes over what clients saw.
+func (r *Run) CollectClientFailures() {
+	_, _, _, v := r.Rec.Take()
+	r.Verdict.Merge(v)
+}
+
+// Heal ends every fault and brings the broker back.
+func (r *Run) Heal() {
+	r.World.Net.HealAll()
+	r.World.Net.SetConfig(simnet.Calm())
+	r.World.Sched.SetConfig(sched.Calm())
+	for _, s := range r.Servers {
+		s.Disk.CalmDown()
+		s.Disk.SetCapacity(DiskBytes)
+		s.Resume()
+	}
+}
+
+// BringUp is polled while the servers are brought up.
+func (r *Run) BringUp() bool {
+	all := true
+	for _, s := range r.Servers {
+		all = (s.Gone || s.serving()) && all
+	}
+	return all
+}
+
+// broken reports whether a server lost a directory.
+func (r *Run) broken() bool {
+	return slices.ContainsFunc(r.Servers, func(s *Server) bool { return s.Offline && !s.Gone })
+}
+
+// mended is a condition that is asked while the broker serves. A call that was under way when
+// the world was healed may still fail and take a directory offline: the operator restarts the
+// broker then, but does not bring back one that ends without such a reason.
+func (r *Run) mended(cond func() bool) func() bool {
+	mending := false
+	return func() bool {
+		if mending = mending || r.broken(); mending {
+			mending = !r.BringUp()
+			return false
+		}
+		return cond()
+	}
+}
+
+// Require runs the world until the condition holds. What is pending after the limit is a
+// failure with a name.
+func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
+	if r.World.Run(func() bool { return cond() || r.Aborted() }, limit) && !r.Aborted() {
+		return true
+	}
+	if !r.Aborted() {
+		r.Failf("liveness", what, "not within %v after healing", limit)
+		if f := r.World.Failure(); f == nil {
+			for i := 1; i <= r.ClientCount; i++ {
+				if note, ok := r.Rec.Notes()[i]; ok {
+					r.Failf("liveness", fmt.Sprintf("client%d", i), "was told last: %s", note)
+				}
+			}
+			r.ReportNodeStates()
+			r.Verdict.Failf("liveness", "tasks", "\n%s", r.World.Sched.Dump())
+		}
+	}
+	r.CollectClientFailures()
+	return false
+}
+
+// ReportNodeStates says of each node that does not serve what became of it.
+func (r *Run) ReportNodeStates() {
+	for _, s := range r.Servers {
+		inc := s.Incarnation()
+		switch {
+		case inc == nil:
+			r.Failf("liveness", s.Name, "is down")
+		case !s.Up():
+			_, err := inc.Ended()
+			r.Failf("liveness", s.Name, "ended with: %v", err)
+		case !s.Ready():
+			r.Failf("liveness", s.Name, "runs and does not serve")
+		case s.Offline:
+			r.Failf("liveness", s.Name, "has a directory offline")
+		}
+	}
+}
+
+// drain waits until the broker has read all that clients sent before they went: a request
+// whose client needs no answer, or stopped waiting for it, may still be on its way, and what
+// it appends is for the final reader to see. A connection whose client vanished is ended by
+// keep-alive. A connection may also end before its last request does, which then takes a
+// moment of a calm disk.
+func (r *Run) drain() bool {
+	// A fetch that a damaged request lets wait for days waits as long as a connection may be idle.
+	idle := time.Duration(r.Config.ConnectionsMaxIdleMs) * time.Millisecond
+	if !r.Require("every connection ends", drainWithin+idle, r.mended(r.drained)) {
+		return false
+	}
+	r.World.Run(r.Aborted, time.Second)
+	// Nodes go on asking each other, and hold what they are asked with.
+	return r.Cluster != nil || r.AwaitFramesFreed()
+}
+
+// AwaitFramesFreed waits until the memory of all requests is given back: nobody is connected, and
+// what such a request still waited for is over by its deadline.
+func (r *Run) AwaitFramesFreed() bool {
+	held := int64(0)
+	if !r.World.Run(func() bool { held = r.Broker.FrameBytes(); return held == 0 || r.Aborted() }, framesWithin) {
+		r.Failf("clean-stop", "requests", "%d bytes of requests are held though nobody is connected", held)
+		r.CollectClientFailures()
+	}
+	return !r.Aborted() && held == 0
+}
+
+// drained reports whether no client is connected. Nodes stay connected to each other.
+func (r *Run) drained() bool {
+	for _, s := range r.Servers {
+		if r.Cluster == nil && s.Connections() > 0 || s.ConnectionsFrom(func(name string) bool { return strings.HasPrefix(name, "client") }) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// logEnds is where each log ends on the disk, by its number: its leader's, for a replica that has
+// not heard of it yet may have a tail that will be cut. Nobody writes any more.
+func (r *Run) logEnds() map[int]int64 {
+	byName := make(map[string]int64)
+	for _, s := range r.Servers {
+		for _, path := range s.Recovery.Dirs() {
+			name := oracle.Base(path)
+			if r.Cluster != nil {
+				if p := r.Monitor.Quorum.State.Named(name); p == nil || p.Leader != s.ID {
+					continue
+				}
+			}
+			byName[name] = max(byName[name], s.Recovery.ParseLogs(path).LogEndOffset())
+		}
+	}
+	ends := make(map[int]int64)
+	h, _, _, _ := r.Rec.Take()
+	for i, p := range h.Partitions {
+		ends[i] = byName[client.PartitionName(p)]
+	}
+	return ends
+}
+
+// readAll reads every partition from its start to its end with one client: the high watermark
+// must come to the end of the log by itself.
+func (r *Run) readAll() (id int, ok bool) {
+	env, group := r.Env(20 * time.Second)
+	c := &client.Consumer{Env: env, Topics: r.Topics, Version: 18, MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, ToEnd: true, Ends: r.logEnds()}
+	done := false
+	group.Go("final reader", func(t *task.T) {
+		c.Run(t)
+		done = true
+	})
+	again := r.World.Now().Add(5 * time.Second)
+	return env.ID, r.Require("every record can be read", readWithin, r.mended(func() bool {
+		if now := r.World.Now(); now >= again && r.Cluster != nil {
+			// Another replica may lead by now, which has not all that nobody was told is committed.
+			maps.Copy(c.Ends, r.logEnds())
+			again = now.Add(5 * time.Second)
+		}
+		return done
+	}))
+}
+
+// StopCleanly stops every node and looks for what it left behind.
+func (r *Run) StopCleanly() bool {
+	var incs []*sim.Incarnation
+	for _, s := range r.Servers {
+		if inc := s.Incarnation(); inc != nil {
+			incs = append(incs, inc)
+			s.Stop()
+		}
+	}
+	stopped := func() bool {
+		for _, inc := range incs {
+			if ended, _ := inc.Ended(); !ended || inc.Tasks() > 0 {
+				return false
+			}
+		}
+		return true
+	}
+	if !r.Require("the brokers stop", StopWithin, stopped) {
+		return false
+	}
+	for _, inc := range incs {
+		name := inc.Machine.Name
+		if _, err := inc.Ended(); err != nil {
+			r.Failf("clean-stop", name, "stopped with %v", err)
+		}
+		if open := inc.OpenFiles(); len(open) > 0 {
+			r.Failf("clean-stop", name, "%d files stay open: %v", len(open), open)
+		}
+	}
+	for _, s := range r.Servers {
+		if !s.DiskLostData() {
+			s.Recovery.CheckHighWatermarks()
+		}
+	}
+	return true
+}
+
+// changesSettle is longer than a change goes on whose client has gone: the controller still
+// commits it, and its directories are made before the brokers' answers show it.
+const changesSettle = 30 * time.Second
+
+// ReadCatalog asks the broker for all topics, when nothing changes any more.
+func (r *Run) ReadCatalog() (c oracle.Catalog, ok bool) {
+	r.World.Run(nil, changesSettle)
+	var failure error
+	ok = r.Do("catalog", readWithin, func(t *task.T, e *client.Env) {
+		p := client.Open(t, e)
+		defer p.Close()
+		req := kmsg.NewPtrMetadataRequest()
+		req.Version, req.Topics = 12, nil
+		resp, err := p.Call(t, req)
+		if err != nil {
+			failure = err
+			return
+		}
+		c = make(oracle.Catalog)
+		for _, topic := range resp.(*kmsg.MetadataResponse).Topics {
+			for _, part := range topic.Partitions {
+				c[fmt.Sprintf("%s-%d", *topic.Topic, part.Partition)] = topic.TopicID
+			}
+		}
+	})
+	if failure != nil {
+		r.Failf("liveness", "catalog", "%v", failure)
+	}
+	return c, ok && failure == nil
+}

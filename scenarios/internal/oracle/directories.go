@@ -1,0 +1,44 @@
+package oracle
+
+import (
+	"encoding/base64"
+	"fmt"
+)
+
+// Catalog is what the metadata says there is, by the name of the partition's directory.
+type Catalog map[string][16]byte
+
+// CheckDirectories is I32 for directories: each belongs to a topic of the metadata, by its id, and
+// each partition has one.
+func (g *Recovery) CheckDirectories(c Catalog) {
+	found := make(map[string]bool)
+	for _, path := range g.Dirs() {
+		name := Base(path)
+		found[name] = true
+		id, stored := g.TopicID(path)
+		switch want, live := c[name]; {
+		case !live:
+			g.r.Failf("I32", path, "is the directory of a partition that the metadata does not have")
+		case stored && id != want:
+			g.r.Failf("I32", path, "belongs to topic id %x, the metadata says %x", id, want)
+		}
+	}
+	for _, t := range g.r.topics() {
+		for i := range t.Partitions {
+			if name := fmt.Sprintf("%s-%d", t.Name, i); !found[name] {
+				g.r.Failf("I32", name, "has no directory")
+			}
+		}
+	}
+}
+
+// TopicID reads the id in a directory's partition.metadata.
+func (g *Recovery) TopicID(path string) (id [16]byte, ok bool) {
+	b, _ := g.Files.ReadFile(path + "/partition.metadata")
+	var text string
+	if _, err := fmt.Sscanf(string(b), "version: 0\ntopic_id: %s", &text); err != nil {
+		return id, false
+	}
+	n, err := base64.RawURLEncoding.Decode(id[:], []byte(text))
+	return id, err == nil && n == len(id)
+}

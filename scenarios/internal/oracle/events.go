@@ -1,0 +1,94 @@
+package oracle
+
+import (
+	"fmt"
+
+	"seedlog/node/event"
+	"seedlog/node/quorum"
+	"seedlog/node/replica"
+)
+
+// HandleEvent watches the node's events.
+func (s *Node) HandleEvent(e event.Event) {
+	if c := s.r.Monitor; c != nil {
+		if _, ok := e.(quorum.Noted); ok && !s.inQuorum {
+			s.inQuorum = true
+			c.entersQuorum(s)
+		}
+	}
+	switch e.Name() {
+	case "node-state":
+		if e, ok := e.(event.NodeState); ok {
+			s.serves = s.serves || e.Stage == "serving"
+			if e.Stage == "loaded" && s.r.Monitor != nil {
+				s.Recovery.afterLoad(e.Text)
+			}
+		}
+	case "leader-began":
+		if e, ok := e.(event.LeaderBegan); ok && s.r.Monitor != nil {
+			s.r.Monitor.began(s, fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.LeaderEpoch, e.Offset)
+		}
+	case "isr-shrunk", "isr-shrunk-to-one":
+		if e, ok := e.(replica.ISRChanged); ok && s.r.Monitor != nil {
+			s.r.Monitor.shrank(s, e)
+		}
+	case "quorum-vote-granted":
+		if e, ok := e.(quorum.Noted); ok && s.r.Monitor != nil {
+			s.r.Monitor.granted(s, e.Note)
+		}
+	case "quorum-voter-added", "quorum-voter-removed", "quorum-voter-updated", "quorum-version-raised":
+		if e, ok := e.(quorum.Noted); ok && s.r.Monitor != nil {
+			s.r.Monitor.voters(s, e.Note)
+		}
+	case "follower-began":
+		if e, ok := e.(replica.FollowerBegan); ok && s.r.Monitor != nil {
+			s.r.Monitor.follows(s, e)
+		}
+	case "log-diverged":
+		if e, ok := e.(replica.LogDiverged); ok && s.r.Monitor != nil {
+			s.r.Monitor.diverged(s, e)
+		}
+	case "log-stray":
+		if e, ok := e.(event.LogStray); ok && s.r.Monitor != nil {
+			s.r.Monitor.stray(s, e)
+		}
+	case "dir-offline", "partition-failed":
+		if c := s.r.Monitor; c != nil && !s.serves {
+			c.begins(s)
+		}
+		s.Offline = true
+	case "quorum-failed":
+		if e, ok := e.(quorum.Failed); ok && diskFailed(e.Err) {
+			s.Offline = true
+		}
+	case "log-corrupt":
+		if e, ok := e.(event.Storage); ok {
+			s.Recovery.corrupt(e)
+		}
+	case "log-truncated":
+		// What is left of the producers is loaded again: of each snapshot the last batch, and what
+		// is replayed on it. That is all that a start remembers, too (I17).
+		if e, ok := e.(event.Storage); ok && e.Topic != quorum.ClusterMetadata {
+			s.r.Rec.Reload(s.Addr(), fmt.Sprintf("%s-%d", e.Topic, e.Partition))
+			s.emptied(e)
+		}
+	case "log-recovered", "log-created":
+		if e, ok := e.(event.Storage); ok {
+			s.emptied(e)
+		}
+	case "log-start-moved":
+		if e, ok := e.(event.Storage); ok {
+			s.Recovery.startMoved(e)
+			if s.r.Monitor != nil {
+				s.r.Monitor.Replicas.Starts(s.ID, fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
+			}
+		}
+	}
+}
+
+// emptied tells the monitor of a log that was loaded or cut, if nothing is left of it.
+func (s *Node) emptied(e event.Storage) {
+	if s.r.Monitor != nil {
+		s.r.Monitor.anew(s, e.Dir, fmt.Sprintf("%s-%d", e.Topic, e.Partition))
+	}
+}

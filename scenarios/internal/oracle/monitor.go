@@ -1,0 +1,254 @@
+package oracle
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/cluster"
+	"seedlog/checker/logfile"
+)
+
+// Monitor reads the logs of all servers from their disks as the run goes on, a bit of it at a
+// time, and hands them to the checks of package cluster.
+type Monitor struct {
+	r        *Oracle
+	Quorum   *cluster.Quorum
+	Replicas *cluster.Replicas
+	verdict  checker.Verdict
+	logs     []map[string]*watched // by server and path
+	cuts     map[int]cut           // by log
+	floors   map[string]floor      // by partition
+	heard    map[processLog][]reportedMark
+	copies   map[processLog]copied
+	rises    int
+}
+
+// NewMonitor returns the monitor of a cluster with these initial voters.
+func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
+	g := &Monitor{r: r, cuts: make(map[int]cut), floors: make(map[string]floor), heard: make(map[processLog][]reportedMark), copies: make(map[processLog]copied)}
+	g.Quorum = cluster.NewQuorum(len(r.nodes), voters, &g.verdict)
+	g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)
+	for range r.nodes {
+		g.logs = append(g.logs, make(map[string]*watched))
+	}
+	r.Rec.OnTold, r.Rec.OnPoll, r.Rec.Leads, r.Rec.LedIn = g.told, g.polled, g.leads, g.ledIn
+	return g
+}
+
+// Refresh reads what is new on all disks.
+func (g *Monitor) Refresh() {
+	for i, s := range g.r.nodes {
+		g.dirs(i, s, true)
+	}
+	g.Quorum.Advance()
+	if id, behind := g.Quorum.Behind(); behind {
+		g.jump(g.r.nodes[id-1])
+		g.Quorum.Advance()
+	}
+	for i, s := range g.r.nodes {
+		g.lookAt(i, s) // whose topics they are is known by now
+	}
+}
+
+// jump begins anew with a server's newest snapshot, where the logs go on nowhere else.
+func (g *Monitor) jump(s *Node) {
+	for _, dir := range s.Recovery.LogDirs {
+		path, newest := dir+"/"+MetadataDir, ""
+		for _, info := range s.Disk.List(path) {
+			if strings.HasSuffix(info.Name, ".checkpoint") {
+				newest = info.Name // names sort by offset
+			}
+		}
+		if b, ok := s.Disk.ReadFile(path + "/" + newest); ok && len(newest) > 20 {
+			end, err := strconv.ParseInt(newest[:20], 10, 64)
+			batches, _, why := logfile.Scan(b)
+			if err == nil && why == "" {
+				g.Quorum.Jump(end, batches)
+			}
+		}
+	}
+}
+
+// Check looks and compares.
+func (g *Monitor) Check() {
+	g.Refresh()
+	g.losses()
+	pending := g.Quorum.Unsettled()
+	g.Replicas.Check(pending, func(node int32) bool {
+		s := g.r.nodes[node-1]
+		return !s.Offline && !s.Gone && !s.dropped()
+	})
+	g.hand()
+}
+
+// hand gives what was found to the run.
+func (g *Monitor) hand() {
+	if !g.verdict.OK() {
+		g.r.Verdict.Merge(g.verdict)
+		g.verdict = checker.Verdict{}
+		g.r.Found = true
+	}
+}
+
+// lookAt reads what is new in a server's partitions.
+func (g *Monitor) lookAt(i int, s *Node) { g.dirs(i, s, false) }
+
+// dirs reads what is new in a server's metadata log, or in its partitions.
+func (g *Monitor) dirs(i int, s *Node, metadata bool) {
+	seen := g.logs[i]
+	for _, w := range seen { //order: each is marked
+		if w.metadata == metadata {
+			w.looked = 0
+		}
+	}
+	for _, dir := range s.Recovery.LogDirs {
+		for _, info := range s.Disk.List(dir) {
+			switch path := dir + "/" + info.Name; {
+			case !info.Dir:
+			case metadata && info.Name == MetadataDir:
+				g.metadata(s, seen, path)
+			case !metadata && isPartition(info.Name):
+				g.partition(s, seen, path)
+			}
+		}
+	}
+	for _, path := range slices.Sorted(maps.Keys(seen)) {
+		if w := seen[path]; w.looked == 0 && w.metadata == metadata {
+			delete(seen, path)
+			if !metadata {
+				g.left(s, seen, path, w.id)
+			}
+		}
+	}
+}
+
+// left notes that a directory of a partition is no more: the replica is gone, or in another
+// directory of the machine (KIP-113).
+func (g *Monitor) left(s *Node, seen map[string]*watched, path string, id cluster.ID) {
+	for _, dir := range s.Recovery.LogDirs {
+		if w := seen[dir+"/"+Base(path)]; w != nil && w.looked > 0 && w.id == id {
+			g.Replicas.See(s.ID, Base(path), id, w.start(), w.entries, 0)
+			return
+		}
+	}
+	g.Replicas.Gone(s.ID, Base(path), id)
+}
+
+func (g *Monitor) partition(s *Node, seen map[string]*watched, path string) {
+	w := seen[path]
+	if w == nil {
+		w = &watched{}
+		seen[path] = w
+	}
+	w.looked = 1
+	// A topic that was deleted and made again since the last look has its directory where the
+	// old one's was.
+	_, named, _, ok := s.Disk.Appended(path+"/partition.metadata", w.named)
+	if !ok || named != w.named {
+		id, ok := s.Recovery.TopicID(path)
+		if !ok {
+			*w = watched{id: w.id} // it is being made, or never was to its end: no log, but another directory may have it
+			return
+		}
+		*w = watched{id: id, named: named, looked: 1}
+	}
+	before := w.end()
+	if kept, changed := w.read(s, path); (changed || kept == 0) && !w.outdated(s, seen, path) {
+		g.Replicas.See(s.ID, Base(path), w.id, w.start(), w.entries, kept)
+	}
+	if w.end() < before && s.Recovery.forgot(path) {
+		w.had = max(w.had, before)
+	}
+}
+
+func (g *Monitor) metadata(s *Node, seen map[string]*watched, path string) {
+	w := seen[path]
+	if w == nil {
+		w = &watched{metadata: true}
+		seen[path] = w
+	}
+	w.looked = 1
+	kept, _ := w.read(s, path)
+	if id, ok := s.DirectoryID(Parent(path)); ok {
+		g.Quorum.Directory(s.ID, id)
+	}
+	g.Quorum.See(s.ID, w.begins(s, path), w.batches, kept, w.durable(s, path))
+	g.vote(s, path)
+	g.snapshots(s, w, path)
+}
+
+// snapshots has those compared that are new.
+func (g *Monitor) snapshots(s *Node, w *watched, path string) {
+	for _, info := range s.Disk.List(path) {
+		end, epoch, ok := cluster.SnapshotID(info.Name)
+		if !ok || w.snapshots[info.Name] {
+			continue
+		}
+		if w.snapshots == nil {
+			w.snapshots = make(map[string]bool)
+		}
+		w.snapshots[info.Name] = true
+		b, _ := s.Disk.ReadFile(path + "/" + info.Name)
+		batches, _, why := logfile.Scan(b)
+		if why != "" {
+			g.verdict.Failf("I31", s.Where(path+"/"+info.Name), "%s", why)
+			continue
+		}
+		g.r.World.Probe("snapshot-read")
+		g.Quorum.Snapshot(s.Where(path+"/"+info.Name), end, epoch, batches)
+	}
+}
+
+// vote reads the durable quorum state.
+func (g *Monitor) vote(s *Node, path string) {
+	b, ok := s.Disk.ReadDurable(path + "/quorum-state")
+	if !ok {
+		return
+	}
+	var state struct{ LeaderEpoch, VotedID int32 }
+	state.VotedID = -1
+	if json.Unmarshal(b, &state) == nil {
+		g.Quorum.Vote(s.ID, state.LeaderEpoch, state.VotedID)
+	}
+}
+
+// began notes where a leader begins, and compares it with what was told to be committed as soon
+// as the metadata on the disks has come to that. Who has not read yet that a topic was deleted may
+// begin to lead it when there is another of the name.
+func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
+	g.Refresh()
+	if id, ok := g.Replicas.ID(name); ok && !g.has(s, name, id) {
+		return
+	}
+	g.Replicas.Began(s.ID, name, epoch, offset, uint64(g.r.Rec.Stamp()))
+	g.Check()
+}
+
+// has reports whether a server has a directory of the topic's partition.
+func (g *Monitor) has(s *Node, name string, id cluster.ID) bool {
+	for _, dir := range s.Recovery.LogDirs {
+		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil && w.id == id {
+			return true
+		}
+	}
+	return false
+}
+
+// every is the simulated time between two looks.
+const every = time.Second
+
+// Watch looks now and then until the run ends.
+func (g *Monitor) Watch() {
+	w := g.r.World
+	var again func()
+	again = func() {
+		g.Check()
+		w.Sched.At(w.Now().Add(every), again)
+	}
+	w.Sched.At(w.Now().Add(every), again)
+}

@@ -1,0 +1,139 @@
+package oracle
+
+import (
+	"encoding/base64"
+	"errors"
+	"slices"
+	"strings"
+
+	"seedlog/checker/cluster"
+	"seedlog/checker/history"
+	"seedlog/disk"
+	"seedlog/node/config"
+	"seedlog/sim"
+	"seedlog/sim/simdisk"
+)
+
+// Node is what the checks know about one machine and the process on it.
+type Node struct {
+	*sim.Machine
+	r        *Oracle
+	ID       int32
+	Recovery *Recovery
+	Config   *config.Config
+	// forgets is how many failed syncs had dropped data when the process started.
+	forgets int64
+	// inQuorum is set once the process has taken part in the quorum.
+	inQuorum bool
+	// born is when the process started. An earlier process answered older requests.
+	born history.Stamp
+	// Offline is set if the process lost a directory and must be restarted.
+	Offline bool
+	// Replaced is set if the disk was replaced by an empty one.
+	Replaced bool
+	// Gone is set if the machine will never start again.
+	Gone bool
+	// serves is set once the process has recovered its logs.
+	serves bool
+	// bootedAt is the end of the committed metadata when the process started.
+	bootedAt int64
+}
+
+// AddNode starts to watch a machine. Node ids count from 1.
+func (r *Oracle) AddNode(m *sim.Machine) *Node {
+	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1)}
+	r.nodes = append(r.nodes, s)
+	s.Recovery = newRecovery(s)
+	s.Disk.OnReuse(func(path, what string) {
+		if strings.HasSuffix(path, ".log") {
+			r.Rec.Failf("I34", s.Where(path), "is %s again by the process that was told it failed", what)
+		}
+	})
+	s.Disk.OnForget(func() {
+		if c := r.Monitor; c != nil {
+			c.lookAt(int(s.ID-1), s) // who is told of what goes now may not have heard yet
+		}
+	})
+	return s
+}
+
+// BeforeBoot records what the process that is about to start must recover.
+func (s *Node) BeforeBoot(cfg *config.Config) {
+	s.Config, s.Recovery.LogDirs = cfg, cfg.LogDirs
+	s.inQuorum, s.serves = false, false
+	s.Offline, s.born, s.forgets = false, s.r.Rec.Stamp(), s.Disk.Count(simdisk.SyncForgets).Fired
+	if c := s.r.Monitor; c != nil {
+		c.Refresh()
+		s.bootedAt = c.Quorum.Committed()
+	}
+	s.Recovery.beforeBoot()
+}
+
+// Where names a place on the machine; a lone broker needs no name.
+func (s *Node) Where(path string) string {
+	if len(s.r.nodes) == 1 {
+		return path
+	}
+	return s.Name + ":" + path
+}
+
+// Crash ends the process, by kill or by power loss; the checks look right before and after.
+func (s *Node) Crash(power bool) {
+	if c := s.r.Monitor; c != nil {
+		c.Refresh()
+	}
+	s.Recovery.BeforeCrash(power)
+	s.serves = false
+	stopped := false
+	if inc := s.Incarnation(); inc != nil {
+		ended, err := inc.Ended()
+		stopped = ended && err == nil
+	}
+	switch {
+	case power:
+		s.PowerLoss()
+	case s.Up() || s.Incarnation() == nil:
+		s.Kill()
+	default:
+		s.Reap()
+	}
+	s.Recovery.crashed(power, stopped)
+}
+
+// dropped reports whether a sync failed and forgot under the running incarnation: what the page cache had is
+// gone, and the process is about to take the directory offline.
+func (s *Node) dropped() bool { return s.Disk.Count(simdisk.SyncForgets).Fired > s.forgets }
+
+// diskFailed reports whether an error is the disk's.
+func diskFailed(err error) bool {
+	return errors.Is(err, disk.ErrNoSpace) || errors.Is(err, disk.ErrReadOnly) || errors.Is(err, disk.ErrIO)
+}
+
+// DirectoryID is the id that one of the machine's log directories has now.
+func (s *Node) DirectoryID(dir string) (id cluster.ID, ok bool) {
+	b, _ := s.Disk.ReadFile(dir + "/meta.properties")
+	for line := range strings.Lines(string(b)) {
+		if text, found := strings.CutPrefix(strings.TrimSpace(line), "directory.id="); found {
+			n, err := base64.RawURLEncoding.Decode(id[:], []byte(text))
+			return id, err == nil && n == len(id)
+		}
+	}
+	return id, false
+}
+
+// DiskLostData says that the disk does not keep what it was told to sync, or spoils it.
+func (s *Node) DiskLostData() bool {
+	return s.Disk.Count(simdisk.SyncForgets).Fired > 0 || len(s.Disk.Damages()) > 0
+}
+
+// forgetsMetadata says so of the quorum's files. What a failed sync forgot of a partition took
+// nothing of theirs.
+func (s *Node) forgetsMetadata() bool {
+	of := func(path string) bool { return strings.Contains(path, MetadataDir) }
+	return slices.ContainsFunc(s.Disk.Forgotten(), of) || slices.ContainsFunc(s.Disk.Damages(), func(d simdisk.Damage) bool { return of(d.Path) })
+}
+
+// LostLogStarts says so of where its logs start.
+func (s *Node) LostLogStarts() bool {
+	return slices.ContainsFunc(s.Disk.Forgotten(), func(path string) bool { return strings.Contains(path, "log-start-offset-checkpoint") })
+}

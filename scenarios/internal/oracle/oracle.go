@@ -1,0 +1,39 @@
+package oracle
+
+import (
+	"seedlog/checker"
+	"seedlog/scenarios/client"
+	"seedlog/sim"
+)
+
+// Oracle is the state that the checks of one run share.
+type Oracle struct {
+	World *sim.World
+	Rec   *client.Recorder
+	// Monitor follows the logs of a cluster. It is nil for a single broker.
+	Monitor *Monitor
+	Verdict checker.Verdict
+	// Found is set when a check has failed and the run should end.
+	Found bool
+	// Dead marks the logs whose only replica was damaged by a fault.
+	Dead map[int]bool
+	// IndexInterval and segment are index.interval.bytes and segment.bytes of the topics that keep
+	// them for the whole run.
+	IndexInterval, SegmentBytes map[string]int64
+
+	nodes []*Node
+	// topics lists the topics that are never deleted.
+	topics func() []*client.Topic
+}
+
+// New returns the oracle of a run. topics lists the topics that are never deleted.
+func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Oracle {
+	r := &Oracle{World: w, Rec: rec, topics: topics, Dead: make(map[int]bool), IndexInterval: make(map[string]int64), SegmentBytes: make(map[string]int64)}
+	rec.Holds = r.holds
+	return r
+}
+
+// Failf notes a broken invariant.
+func (r *Oracle) Failf(invariant, where, format string, args ...any) {
+	r.Verdict.Failf(invariant, where, format, args...)
+}

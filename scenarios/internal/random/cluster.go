@@ -1,0 +1,192 @@
+package random
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/sched"
+)
+
+// Cluster draws a cluster and everything else from the seed.
+func Cluster(r *harness.Run) {
+	rng := r.Rand("cluster")
+	sh := drawShape(rng)
+	mix(&sh, r.Rand("builds"))
+	exploreCluster(r, rng, sh)
+}
+
+// ClusterOfOne is the swarm of a cluster that has one node: a quorum of one on the same path.
+func ClusterOfOne(r *harness.Run) {
+	rng := r.Rand("cluster")
+	sh := drawShape(rng)
+	sh.Nodes, sh.Voters, sh.Strict = 1, 1, false
+	exploreCluster(r, rng, sh)
+}
+
+// ClusterOfThree is the swarm of three nodes, all of them voters: what a campaign's speed is
+// measured with.
+func ClusterOfThree(r *harness.Run) {
+	rng := r.Rand("cluster")
+	sh := drawShape(rng)
+	sh.Nodes, sh.Voters = 3, 3
+	exploreCluster(r, rng, sh)
+}
+
+func exploreCluster(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
+	r.Prompt = false
+	drawKnobs(r, rng)
+	drawClusterKnobs(r, rng, sh)
+	explore(r, rng, func() bool { return r.StartCluster(sh) && createClusterTopics(r, rng, sh) })
+}
+
+func drawShape(rng *rand.Rand) harness.Shape {
+	nodes := []int{3, 3, 3, 3, 4, 5, 5, 7}[rng.IntN(8)]
+	voters := 3
+	if nodes >= 5 && rng.IntN(2) == 0 {
+		voters = 5
+	}
+	sh := harness.Shape{Nodes: nodes, Voters: voters, Dynamic: rng.IntN(3) == 0, ELR: int16(rng.IntN(2)), Strict: rng.IntN(2) == 0}
+	if rng.IntN(3) > 0 {
+		sh.Racks = 2 + rng.IntN(2)
+	}
+	if v := harness.Voting(rng.IntN(4) % 3); sh.Dynamic {
+		sh.Voting = v
+	}
+	if rng.IntN(2) == 0 {
+		sh.Features = changeable(sh.Strict)
+	}
+	sh.Skew = func() sched.ClockParams {
+		return sched.ClockParams{SkewMs: rng.Int64N(2000) - 1000, DriftPPM: rng.Int64N(400) - 200}
+	}
+	return sh
+}
+
+// drawClusterKnobs draws what only matters between nodes.
+func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
+	set := func(odds int, name string, lo, hi int64) {
+		v := harness.LogUniform(rng, lo, hi)
+		if rng.IntN(odds) == 0 && known(name) {
+			r.Set(name, strconv.FormatInt(v, 10))
+		}
+	}
+	delete(r.Settings, "connections.max.idle.ms")
+	heartbeat := harness.LogUniform[int64](rng, 100, 1000)
+	r.Set("broker.heartbeat.interval.ms", strconv.FormatInt(heartbeat, 10))
+	r.Set("broker.session.timeout.ms", strconv.FormatInt(heartbeat*(3+rng.Int64N(6)), 10))
+	set(1, "replica.lag.time.max.ms", 500, 10_000)
+	set(1, "replica.fetch.wait.max.ms", 50, 500)
+	set(2, "replica.fetch.backoff.ms", 10, 500)
+	set(2, "replica.fetch.min.bytes", 1, 1)
+	set(2, "replica.fetch.max.bytes", 100, 1<<20)
+	set(2, "replica.fetch.response.max.bytes", 1000, 10<<20)
+	set(2, "num.replica.fetchers", 1, 3)
+	set(1, "controller.quorum.election.timeout.ms", 100, 1000)
+	set(1, "controller.quorum.fetch.timeout.ms", 300, 2000)
+	set(2, "controller.quorum.election.backoff.max.ms", 20, 1000)
+	set(2, "controller.quorum.append.linger.ms", 1, 25)
+	set(2, "controller.quorum.request.timeout.ms", 300, 2000)
+	set(3, "leader.imbalance.check.interval.seconds", 1, 20)
+	set(2, "unclean.leader.election.interval.ms", 500, 10_000)
+	if sh.Strict {
+		r.Set("min.insync.replicas", "2")
+	}
+	if rng.IntN(3) == 0 && known("replica.selector.class") {
+		r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	}
+}
+
+// known reports whether the broker has a setting of the name.
+func known(name string) bool {
+	return config.CheckBroker(name, "1") == nil || name == "replica.selector.class"
+}
+
+// createClusterTopics makes topics of all replication factors.
+func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool {
+	for i := range 1 + rng.IntN(3) {
+		topic := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(6), Replication: 3, MinInsync: 1 + rng.IntN(2)}
+		if rng.IntN(6) == 0 {
+			topic.MinInsync = 3
+		}
+		if k := rng.IntN(6); k < 2 && !sh.Strict {
+			topic.Replication = int16(1 + k)
+		}
+		topic.Replication = min(topic.Replication, int16(sh.Nodes))
+		topic.MinInsync = min(topic.MinInsync, int(topic.Replication))
+		if sh.Strict {
+			topic.MinInsync = max(topic.MinInsync, 2)
+		}
+		topic.Unclean = !sh.Strict && rng.IntN(5) == 0
+		segment := harness.LogUniform[int64](rng, 1<<10, 64<<10)
+		topic.MaxBatchBytes = int(segment)
+		var configs [][2]string
+		set := func(name string, v int64) { configs = append(configs, [2]string{name, strconv.FormatInt(v, 10)}) }
+		set("internal.segment.bytes", segment)
+		set("index.interval.bytes", harness.LogUniform[int64](rng, 64, 4096))
+		set("segment.index.bytes", harness.LogUniform[int64](rng, 256, 1<<20))
+		set("min.insync.replicas", int64(topic.MinInsync))
+		if rng.IntN(5) == 0 {
+			topic.Synced = true
+			set("flush.messages", 1)
+		} else {
+			topic.Synced = r.Rec.OffsetsSynced
+		}
+		if topic.Unclean {
+			configs = append(configs, [2]string{"unclean.leader.election.enable", "true"})
+		}
+		if rng.IntN(6) == 0 {
+			configs = append(configs, [2]string{"message.timestamp.type", "LogAppendTime"})
+		}
+		text := fmt.Sprintf("%s*%d*%d", topic.Name, topic.Partitions, topic.Replication)
+		for _, kv := range configs {
+			text += " " + kv[0] + "=" + kv[1]
+		}
+		set("message.timestamp.after.max.ms", 1<<62)
+		r.TopicText = append(r.TopicText, text)
+		if !r.CreateTopic(topic, configs) {
+			return false
+		}
+		for i := range topic.Partitions {
+			log := r.Rec.Log(topic.Name, topic.ID, i)
+			r.Rec.Replicate(log, topic.Replicated())
+		}
+	}
+	return true
+}
+
+// mix draws in a third of the runs which nodes are older builds. It has a stream of its own and
+// shifts no other draw. All of them serve what the cluster begins with.
+func mix(sh *harness.Shape, rng *rand.Rand) {
+	if rng.IntN(3) > 0 {
+		return
+	}
+	oldest := harness.Build{meta.MetadataVersion39IV0, 0}
+	if sh.ELR > 0 {
+		oldest = harness.Build{meta.MetadataVersion40IV1, 1}
+	}
+	for range sh.Nodes {
+		b := harness.NewestBuild
+		if rng.IntN(2) == 0 {
+			b.MetadataVersion = oldest.MetadataVersion + int16(rng.IntN(int(harness.NewestBuild.MetadataVersion-oldest.MetadataVersion)))
+			b.ELR = max(oldest.ELR, int16(rng.IntN(2)))
+		}
+		sh.Builds = append(sh.Builds, b)
+	}
+	if len(sh.Features) == 0 {
+		sh.Features = changeable(sh.Strict)
+	}
+}
+
+// changeable are the features whose levels a run may change.
+func changeable(strict bool) []client.Feature {
+	out := []client.Feature{{Name: meta.MetadataVersionFeature, Min: meta.MetadataVersion39IV0, Max: meta.MetadataVersion41IV1}}
+	// Without ELR the last member of an ISR leads again, whatever it lost: beyond the budget.
+	if !strict {
+		out = append(out, client.Feature{Name: meta.ELRVersionFeature, Min: 0, Max: 1})
+	}
+	return out
+}

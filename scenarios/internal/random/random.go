@@ -1,0 +1,46 @@
+package random
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"seedlog/scenarios/internal/check"
+	"seedlog/scenarios/internal/fault"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/workload"
+)
+
+// explore runs all workloads, faults and checks. boot starts the nodes and creates the topics.
+func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
+	r.Choices = rng
+	for _, c := range check.All() {
+		r.AddCheck(c)
+	}
+	workloads, clients := workload.All(), new(workload.Clients)
+	for _, w := range workloads {
+		w.Configure(r)
+	}
+	if !boot() {
+		r.CollectClientFailures()
+		return
+	}
+	for _, w := range workloads {
+		w.Setup(r, clients)
+	}
+	p := fault.NewPlan(r, rng)
+	if r.Cluster != nil {
+		r.Description += "; " + r.Cluster.Text
+	}
+	r.Description = fmt.Sprintf("%s; %s; %s; %s; %s", r.Description, knobText(r), strings.Join(r.TopicText, ", "), clients, p)
+	r.World.Phase("safety")
+	p.Start()
+	clients.Start()
+	r.World.Run(func() bool { return r.Rec.Ops() >= r.Ops || clients.Done() || r.Aborted() }, 3*time.Minute)
+	r.Settle(clients.Done, func() {
+		for _, w := range workloads {
+			w.Check(r)
+		}
+	})
+}

@@ -1,0 +1,90 @@
+package script
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/sim/sched"
+)
+
+// ConcurrentClients is clients that all ask at once, and each of whose answers must come promptly: long
+// before it has to, for nothing is slow.
+type ConcurrentClients struct {
+	*Script
+	left int
+}
+
+const (
+	ResponseDeadline = 20 * time.Second
+	crowdPrompt      = 3 * time.Second
+)
+
+// Concurrently lets tasks interleave: locks let others go first, and tasks come a little late;
+// nothing takes long.
+func (s *Script) Concurrently(name string) *ConcurrentClients {
+	rng := s.Rand(name)
+	cfg := sched.Calm()
+	cfg.YieldEvery, cfg.HoldEvery, cfg.HoldMaxNs, cfg.StepMaxNs = 1+rng.IntN(3), 2+rng.IntN(8), int64(2*time.Millisecond), 2_000+rng.Int64N(30_000)
+	s.World.Sched.SetConfig(cfg)
+	return &ConcurrentClients{Script: s}
+}
+
+// Spawn asks n times.
+func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *client.Plain, i int) error) {
+	c.left++
+	e, group := c.Env(ResponseDeadline)
+	group.Go(what, func(t *task.T) {
+		p := client.Open(t, &e)
+		for i := range n {
+			began := t.Now()
+			err := fn(t, p, i)
+			took := t.Now().Sub(began)
+			if c.Failed || !c.Must(took < crowdPrompt, "I30", "%s %d took %v of the %v it may take, and nothing is slow", what, i, took, ResponseDeadline) || !c.NoError(err, what) {
+				break
+			}
+		}
+		p.Close()
+		c.left--
+	})
+}
+
+// Join waits until all have asked.
+func (c *ConcurrentClients) Join() {
+	c.World.Run(func() bool { return c.left == 0 }, time.Minute)
+	c.Must(c.left == 0, "I30", "%d clients still wait", c.left)
+}
+
+// FetchTogether is many who wait for one record, after which nothing comes that could wake those who were
+// passed by.
+func (c *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
+	for range 60 {
+		c.Spawn("wait", 1, func(t *task.T, p *client.Plain, _ int) error {
+			_, err := p.Await(t, topic, 0, end, ResponseDeadline)
+			return err
+		})
+	}
+	c.Script.Wait(500 * time.Millisecond)
+	c.Spawn("produce for all", 1, func(t *task.T, p *client.Plain, _ int) error {
+		_, err := p.Produce(t, topic, 0, 9, -1, Batch(t.UnixMilli(), NoProducer, 1, 50, 0))
+		return err
+	})
+	c.Join()
+}
+
+// FetchWhileDeleted is who waits for records of a topic that is deleted.
+func (c *ConcurrentClients) FetchWhileDeleted(topic *client.Topic, end int64) {
+	for range 3 {
+		c.Spawn("wait for what goes", 1, func(t *task.T, p *client.Plain, _ int) error {
+			_, err := p.Await(t, topic, 0, end, ResponseDeadline)
+			return err
+		})
+	}
+	c.Script.Wait(500 * time.Millisecond)
+	c.Spawn("delete", 1, func(t *task.T, p *client.Plain, _ int) error {
+		code, err := p.Delete(t, topic.Name)
+		c.ExpectCode(code, nil, "delete")
+		return err
+	})
+	c.Join()
+}

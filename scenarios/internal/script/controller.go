@@ -1,0 +1,120 @@
+package script
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// CallController talks to the active controller on its own listener. What it is asked is answered, or
+// the script has failed and the answer is nil.
+func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg.Response)) {
+	c := s.Cluster.Controller()
+	if s.Failed || !s.Must(c != nil, "scenario", "there is no controller") {
+		return
+	}
+	ok := s.Do(what, time.Minute, func(t *task.T, e *client.Env) {
+		conn := client.OpenAt(t, e, c.Name+":9093")
+		defer conn.Close()
+		fn(func(req kmsg.Request) kmsg.Response {
+			resp, err := conn.Call(t, req)
+			if !s.NoError(err, what) {
+				return nil
+			}
+			return resp
+		})
+	})
+	s.Failed = s.Failed || !ok
+}
+
+// MoveController isolates the controller from the other voters until one of them leads, or
+// this one if that was wanted.
+func (s *Script) MoveController(from, to *harness.Server) {
+	others := slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == from.ID })
+	net := s.World.Net
+	for _, id := range others {
+		net.Partition(from.Name, s.Node(id).Name)
+		net.Partition(s.Node(id).Name, from.Name)
+	}
+	s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != from })
+	for _, id := range others {
+		net.Heal(from.Name, s.Node(id).Name)
+		net.Heal(s.Node(id).Name, from.Name)
+	}
+	if to == nil || s.Cluster.Controller() != to {
+		s.Wait(time.Second)
+	}
+}
+
+// ProposeISR sends an AlterPartition in the name of the partition's leader to the active
+// controller: the ISR with the brokers' epochs.
+func (s *Script) ProposeISR(topic *client.Topic, isr []int32, epochs []int64) (code int16) {
+	return s.ProposeAlteredISR(topic, isr, epochs, nil)
+}
+
+// ProposeAlteredISR is propose with something wrong about it.
+func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []int64, spoil func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) (code int16) {
+	c := s.Cluster.Controller()
+	p := s.Partition(topic)
+	if c == nil || p == nil || s.Failed {
+		s.Must(s.Failed, "scenario", "there is no controller, or no partition")
+		return 0
+	}
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = 3, p.Leader, s.Monitor.Quorum.State.Broker(p.Leader).Epoch
+	part := kmsg.NewAlterPartitionRequestTopicPartition()
+	part.LeaderEpoch, part.PartitionEpoch = p.LeaderEpoch, p.Epoch
+	for i, id := range isr {
+		b := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
+		b.BrokerID, b.BrokerEpoch = id, epochs[i]
+		part.NewEpochISR = append(part.NewEpochISR, b)
+	}
+	if spoil != nil {
+		spoil(req, &part)
+	}
+	rt := kmsg.NewAlterPartitionRequestTopic()
+	rt.TopicID = topic.ID
+	rt.Partitions = append(rt.Partitions, part)
+	req.Topics = append(req.Topics, rt)
+	ok := s.Do("propose", time.Minute, func(t *task.T, e *client.Env) {
+		conn := client.OpenAt(t, e, c.Name+":9093")
+		defer conn.Close()
+		resp, err := conn.Call(t, req)
+		if !s.NoError(err, "propose") {
+			return
+		}
+		r := resp.(*kmsg.AlterPartitionResponse)
+		if code = r.ErrorCode; code == 0 && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
+			code = r.Topics[0].Partitions[0].ErrorCode
+		}
+	})
+	s.Failed = s.Failed || !ok
+	return code
+}
+
+// BrokerEpochs are the broker epochs of nodes.
+func (s *Script) BrokerEpochs(ids ...int32) (out []int64) {
+	s.Monitor.Refresh()
+	for _, id := range ids {
+		epoch := int64(-1)
+		if b := s.Monitor.Quorum.State.Broker(id); b != nil {
+			epoch = b.Epoch
+		}
+		out = append(out, epoch)
+	}
+	return out
+}
+
+// AwaitController waits for a leader of the quorum that will do.
+func (s *Script) AwaitController(will func(c *harness.Server) bool) (c *harness.Server) {
+	s.Until("somebody leads the quorum", 30*time.Second, func() bool {
+		c = s.Cluster.Controller()
+		return c != nil && c.Up() && will(c)
+	})
+	return c
+}

@@ -1,0 +1,53 @@
+package script
+
+import (
+	"slices"
+	"strings"
+
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// TwoDirs are the directories that replicas move between.
+var TwoDirs = []string{"/data", "/more"}
+
+// ThreeDirs are those, and one more.
+var ThreeDirs = append(slices.Clone(TwoDirs), "/third")
+
+// LocateReplica is where a server has the partition: the directory of its log, whether there is a
+// copy elsewhere, and how many logs there are.
+func LocateReplica(s *harness.Server, name string) (dir string, copied bool, logs int) {
+	for _, d := range ThreeDirs {
+		for _, info := range s.Disk.List(d) {
+			switch {
+			case info.Name == name:
+				dir, logs = d, logs+1
+			case strings.HasPrefix(info.Name, name+".") && strings.HasSuffix(info.Name, "-future"):
+				copied = true
+			}
+		}
+	}
+	return dir, copied, logs
+}
+
+// CheckLogs runs the store checker over what a stopped broker left.
+func (s *Script) CheckLogs() {
+	s.Verdict.Merge(s.Recovery.Verdict())
+}
+
+// IsSegmentOf chooses the .log files of a topic's first partition.
+func IsSegmentOf(topic *client.Topic) func(path string) bool {
+	return func(path string) bool {
+		return strings.Contains(path, "/"+topic.Name+"-0/") && strings.HasSuffix(path, ".log")
+	}
+}
+
+// SegmentCount counts the segments of a partition's directory.
+func (s *Script) SegmentCount(path string) (n int) {
+	for _, info := range s.Broker.Disk.List(path) {
+		if strings.HasSuffix(info.Name, ".log") {
+			n++
+		}
+	}
+	return n
+}

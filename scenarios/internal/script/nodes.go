@@ -1,0 +1,128 @@
+package script
+
+import (
+	"fmt"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim"
+	"seedlog/sim/simdisk"
+)
+
+// LoseAll is a power loss that keeps nothing unsynced.
+var LoseAll = simdisk.Power{None: 1}
+
+// Node is one by its id.
+func (s *Script) Node(id int32) *harness.Server { return s.Servers[id-1] }
+
+// Disconnect cuts a node off from others, both ways, and waits until no question of theirs is left
+// that it could answer later.
+func (s *Script) Disconnect(id int32, from ...int32) {
+	for _, o := range from {
+		s.World.Net.Partition(s.Node(id).Name, s.Node(o).Name)
+		s.World.Net.Partition(s.Node(o).Name, s.Node(id).Name)
+	}
+	s.Wait(time.Second)
+}
+
+// Reconnect ends all cuts.
+func (s *Script) Reconnect() { s.World.Net.HealAll() }
+
+// Kill ends nodes as kill -9 does, at one instant.
+func (s *Script) Kill(ids ...int32) {
+	for _, id := range ids {
+		s.Node(id).Crash(false)
+	}
+}
+
+// PowerOff takes the power of nodes at one instant, with everything that was not synced.
+func (s *Script) PowerOff(ids ...int32) {
+	for _, id := range ids {
+		s.Node(id).Disk.SetPower(LoseAll)
+		s.Node(id).Crash(true)
+	}
+}
+
+// Start starts a node that is down and waits until it serves.
+func (s *Script) Start(ids ...int32) bool {
+	for _, id := range ids {
+		if s.Failed || !s.Node(id).Start() {
+			s.Failed = true
+			return false
+		}
+	}
+	return s.Until("the node serves again", harness.ReadyWithin, func() bool {
+		for _, id := range ids {
+			if !s.Node(id).Ready() {
+				return false
+			}
+			s.Node(id).Recovery.AfterBoot()
+		}
+		return true
+	})
+}
+
+// Stop stops a node cleanly.
+func (s *Script) Stop(id int32) bool {
+	inc := s.Node(id).Incarnation()
+	s.Node(id).Stop()
+	return s.AwaitStop(id, inc)
+}
+
+// AwaitStop waits until an incarnation of a node that was asked to stop has done so, cleanly, and
+// long before it would give up asking the controller.
+func (s *Script) AwaitStop(id int32, inc *sim.Incarnation) bool {
+	if !s.Until("the node stops", 20*time.Second, func() bool { ended, _ := inc.Ended(); return ended }) {
+		return false
+	}
+	_, err := inc.Ended()
+	s.Node(id).Crash(false)
+	return s.NoError(err, "clean stop")
+}
+
+// StartBroker starts the broker and waits until it serves.
+func (s *Script) StartBroker() bool {
+	if !s.Boot() {
+		s.Failed = true
+		return false
+	}
+	if !s.World.Run(s.Broker.Ready, harness.ReadyWithin) {
+		return s.Must(false, "liveness", "the broker does not come up: %v", s.ExitError())
+	}
+	s.Recovery.AfterBoot()
+	return true
+}
+
+// ExitError returns why the first node exited, or nil.
+func (s *Script) ExitError() error {
+	if inc := s.Broker.Incarnation(); inc != nil {
+		if ended, err := inc.Ended(); ended {
+			return fmt.Errorf("it ended with %w", err)
+		}
+	}
+	return nil
+}
+
+// CrashAndRestart ends the process, by kill or by power loss, and starts it again.
+func (s *Script) CrashAndRestart(power bool) bool {
+	s.CrashBroker(power)
+	return s.StartBroker()
+}
+
+// CrashBroker kills the first node or cuts its power.
+func (s *Script) CrashBroker(power bool) { s.ServerOn(s.Broker).Crash(power) }
+
+// RestartBroker stops cleanly and starts again.
+func (s *Script) RestartBroker() bool { return s.StopBroker() && s.StartBroker() }
+
+// StopBroker stops the first node cleanly.
+func (s *Script) StopBroker() bool {
+	inc := s.Broker.Incarnation()
+	s.Broker.Stop()
+	done := s.World.Run(func() bool { ended, _ := inc.Ended(); return ended }, harness.StopWithin)
+	if !s.Must(done, "liveness", "the broker does not stop") || !s.NoError(func() error { _, err := inc.Ended(); return err }(), "clean stop") {
+		return false
+	}
+	s.Broker.Reap()
+	return true
+}

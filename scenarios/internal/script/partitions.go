@@ -1,0 +1,142 @@
+package script
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/checker/cluster"
+	"seedlog/checker/history"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// ReplicatedTopic makes a topic of one partition on these nodes.
+func (s *Script) ReplicatedTopic(name string, replicas []int32, configs ...[2]string) *client.Topic {
+	topic := &client.Topic{Name: name, Partitions: 1, Replication: int16(len(replicas)), Assignment: [][]int32{replicas}}
+	s.Failed = s.Failed || !s.CreateTopic(topic, configs)
+	s.Until(name+" is led by its first replica", 20*time.Second, func() bool {
+		p := s.Partition(topic)
+		return p != nil && p.Leader == replicas[0] && len(p.ISR) == len(replicas) && len(s.LogEnds(topic)) == len(replicas)
+	})
+	return topic
+}
+
+// Partition is what the committed metadata says of the topic's only partition now, or nil.
+func (s *Script) Partition(topic *client.Topic) *cluster.Partition {
+	s.Monitor.Refresh()
+	return s.Monitor.Quorum.State.Find(topic.ID, 0)
+}
+
+// LogEnds is where the replicas end, by node.
+func (s *Script) LogEnds(topic *client.Topic) map[int32]int64 {
+	s.Monitor.Refresh()
+	return s.Monitor.Replicas.Ends(topic.Name + "-0")
+}
+
+// AwaitEqualLogs waits until the replicas end at an offset, with the same batches.
+func (s *Script) AwaitEqualLogs(topic *client.Topic, end int64) bool {
+	ok := s.Until(topic.Name+" has the same records on all replicas", 30*time.Second, func() bool {
+		p := s.Partition(topic)
+		if p == nil || s.Monitor.Replicas.Differ(p) != "" || len(p.ISR) != len(p.Replicas) {
+			return false
+		}
+		return s.LogEnds(topic)[p.Replicas[0]] == end
+	})
+	if p := s.Partition(topic); !ok && p != nil {
+		s.Failf("liveness", topic.Name, "wanted %d; ends %v; ISR %v, ELR %v, leader %d in epoch %d", end, s.LogEnds(topic), p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
+	}
+	return ok
+}
+
+// AwaitLeader waits until one of the nodes leads.
+func (s *Script) AwaitLeader(topic *client.Topic, by ...int32) bool {
+	return s.Until(topic.Name+" is led", 30*time.Second, func() bool {
+		p := s.Partition(topic)
+		for _, id := range by {
+			if p.Leader == id {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// AwaitISR waits until it has so many members.
+func (s *Script) AwaitISR(topic *client.Topic, n int) bool {
+	ok := s.Until(topic.Name+" has its ISR", 40*time.Second, func() bool { return len(s.Partition(topic).ISR) == n })
+	if p := s.Partition(topic); !ok && p != nil {
+		s.Failf("liveness", topic.Name, "wanted %d; ISR %v, ELR %v, leader %d in epoch %d", n, p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
+	}
+	s.Wait(200 * time.Millisecond) // what the controller has written, the leader has yet to hear
+	return ok
+}
+
+// Produce sends batches of one record to a node and expects the code of each.
+func (s *Script) Produce(id int32, topic *client.Topic, acks int16, n int, want *kerr.Error) bool {
+	return s.ClientAt(id, "produce", func(t *task.T, p *client.Plain) {
+		p.Within = 10 * time.Second
+		for i := range n {
+			s.Rec.Note(0, "%s: record %d of %d with acks=%d", topic.Name, i, n, acks)
+			var a client.Produced
+			var err error
+			RetryWhileStale(t, func() int16 {
+				a, err = p.Produce(t, topic, 0, 9, acks, Batch(t.UnixMilli(), NoProducer, 1, 20, i))
+				return a.Code
+			})
+			if err == nil && a.Code == 0 && acks == -1 && s.Monitor != nil {
+				s.Monitor.Acknowledged(topic.Name+"-0", a.Base+1)
+			}
+			if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, want, "produce") {
+				return
+			}
+		}
+	})
+}
+
+// HighWatermark asks a node for it, with a fetch at an offset; it returns what could be read.
+func (s *Script) HighWatermark(id int32, topic *client.Topic, from int64) (hw int64, records int) {
+	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
+		var got client.Fetched
+		var err error
+		var asked history.Stamp
+		RetryWhileStale(t, func() int16 {
+			asked = s.Rec.Stamp()
+			got, err = p.Fetch(t, topic, 0, 11, from, -1)
+			return got.Code
+		})
+		if s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch") {
+			s.Node(id).ReportedHighWatermark(topic, got.HighWatermark, asked)
+			hw = got.HighWatermark
+			for _, b := range got.Batches {
+				records += int(b.Count)
+			}
+		}
+	})
+	return hw, records
+}
+
+// AwaitHighWatermark waits until a node says that the high watermark is there.
+func (s *Script) AwaitHighWatermark(id int32, topic *client.Topic, want int64) bool {
+	hw := int64(-1)
+	for range 60 {
+		if hw, _ = s.HighWatermark(id, topic, 0); hw == want || s.Failed {
+			break
+		}
+		s.Wait(500 * time.Millisecond)
+	}
+	return s.Must(hw == want, "R2", "the high watermark of %s is %d, not %d", topic.Name, hw, want)
+}
+
+// RetryWhileStale calls ask again while a broker has not heard of what the controller decided.
+func RetryWhileStale(t *task.T, ask func() int16) {
+	for until := t.Now().Add(10 * time.Second); ; {
+		switch kerr.ErrorForCode(ask()) {
+		case kerr.UnknownTopicOrPartition, kerr.NotLeaderForPartition:
+			if t.Now() < until && t.Sleep(t.Now().Add(50*time.Millisecond)) {
+				continue
+			}
+		}
+		return
+	}
+}

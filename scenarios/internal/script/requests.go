@@ -1,0 +1,163 @@
+package script
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// PendingProduce is a produce request that somebody waits for while the script goes on.
+type PendingProduce struct {
+	Done bool
+	Code int16
+	Err  error
+}
+
+// TryCreateTopic asks a node for a topic and returns the code of its answer.
+func (s *Script) TryCreateTopic(id int32, name string, timeoutMillis int32) (code int16) {
+	s.ClientAt(id, "create", func(t *task.T, p *client.Plain) {
+		var err error
+		code, err = CreateOne(t, p, name, timeoutMillis)
+		s.NoError(err, "create")
+	})
+	return code
+}
+
+// CreateOne sends one CreateTopics request and returns its error code.
+func CreateOne(t *task.T, p *client.Plain, name string, timeoutMillis int32) (code int16, err error) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version, req.TimeoutMillis = 7, timeoutMillis
+	topic := kmsg.NewCreateTopicsRequestTopic()
+	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 1, 1
+	req.Topics = append(req.Topics, topic)
+	resp, err := p.Call(t, req)
+	if err != nil {
+		return 0, err
+	}
+	return resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, nil
+}
+
+// Reassign asks for a reassignment, or, for nil, that one is taken back.
+func (s *Script) Reassign(topic *client.Topic, target []int32) { s.ReassignAt(4, topic, target, nil) }
+
+// ReassignAt asks a node, and expects the code for the partition.
+func (s *Script) ReassignAt(id int32, topic *client.Topic, target []int32, want *kerr.Error) {
+	s.ClientAt(id, "reassign", func(t *task.T, p *client.Plain) {
+		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+		req.TimeoutMillis = 10_000
+		part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
+		part.Replicas = target
+		rt := kmsg.NewAlterPartitionAssignmentsRequestTopic()
+		rt.Topic = topic.Name
+		rt.Partitions = append(rt.Partitions, part)
+		req.Topics = append(req.Topics, rt)
+		resp, err := p.Call(t, req)
+		if s.NoError(err, "reassign") {
+			r := resp.(*kmsg.AlterPartitionAssignmentsResponse)
+			s.ExpectCode(r.ErrorCode, nil, "reassign")
+			s.ExpectCode(r.Topics[0].Partitions[0].ErrorCode, want, "reassign")
+		}
+	})
+}
+
+// DeleteTopic has a node delete a topic that is there.
+func (s *Script) DeleteTopic(id int32, name string) {
+	s.ClientAt(id, "delete", func(t *task.T, p *client.Plain) {
+		code, err := p.Delete(t, name)
+		_ = s.NoError(err, "delete") && s.ExpectCode(code, nil, "delete "+name)
+	})
+}
+
+// CreateAnyTopic tries to make a topic by several names, one after the other, until one is made.
+func (s *Script) CreateAnyTopic(names ...string) { s.CreateAnyTopicAt(4, names...) }
+
+// CreateAnyTopicAt is CreateAnyTopic on a chosen node.
+func (s *Script) CreateAnyTopicAt(id int32, names ...string) {
+	code := int16(-1)
+	for _, name := range names {
+		if code = s.TryCreateTopic(id, name, 2000); code == 0 || s.Failed {
+			return
+		}
+		s.Wait(time.Second)
+	}
+	s.Must(code == 0, "liveness", "no topic can be made: %s", client.CodeName(code))
+}
+
+// Fill appends n plain batches of two records to partition 0.
+func (s *Script) Fill(topic *client.Topic, n int) {
+	s.Client("fill "+topic.Name, func(t *task.T, p *client.Plain) {
+		for i := range n {
+			a, err := p.Produce(t, topic, 0, 9, -1, Batch(t.UnixMilli(), NoProducer, 2, 100, 2*i))
+			if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+				return
+			}
+		}
+	})
+}
+
+// EndOffset is a partition's high watermark as a client sees it.
+func (s *Script) EndOffset(topic *client.Topic) (hw int64) {
+	s.Client("end of "+topic.Name, func(t *task.T, p *client.Plain) {
+		got, err := p.Fetch(t, topic, 0, 11, 0, -1)
+		if s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch") {
+			hw = got.HighWatermark
+		}
+	})
+	return hw
+}
+
+// FillAll appends to every partition of a topic.
+func (s *Script) FillAll(topic *client.Topic) {
+	s.Client("fill all partitions", func(t *task.T, p *client.Plain) {
+		for i := range topic.Partitions {
+			a, err := p.Produce(t, topic, i, 9, -1, Batch(t.UnixMilli(), NoProducer, 2, 100, 0))
+			if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+				return
+			}
+		}
+	})
+}
+
+// DeleteRecords deletes the records of partition 0 below an offset and returns the error code.
+func (s *Script) DeleteRecords(t *task.T, p *client.Plain, topic *client.Topic, before int64) int16 {
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.Version, req.TimeoutMillis = 2, 5000
+	part := kmsg.NewDeleteRecordsRequestTopicPartition()
+	part.Offset = before
+	rt := kmsg.NewDeleteRecordsRequestTopic()
+	rt.Topic = topic.Name
+	rt.Partitions = append(rt.Partitions, part)
+	req.Topics = append(req.Topics, rt)
+	resp, err := p.Call(t, req)
+	if !s.NoError(err, "DeleteRecords") {
+		return 0
+	}
+	return resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode
+}
+
+// AlterConfigs changes settings of a resource.
+func (s *Script) AlterConfigs(kind kmsg.ConfigResourceType, name string, settings ...[2]string) {
+	s.Client("alter", func(t *task.T, p *client.Plain) { s.AlterConfigsOn(t, p, kind, name, settings...) })
+}
+
+// AlterConfigsOn is alter over a connection of the script's.
+func (s *Script) AlterConfigsOn(t *task.T, p *client.Plain, kind kmsg.ConfigResourceType, name string, settings ...[2]string) {
+	req := kmsg.NewIncrementalAlterConfigsRequest()
+	req.Version = 1
+	res := kmsg.NewIncrementalAlterConfigsRequestResource()
+	res.ResourceType, res.ResourceName = kind, name
+	for _, kv := range settings {
+		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		c.Name, c.Value = kv[0], &kv[1]
+		res.Configs = append(res.Configs, c)
+	}
+	req.Resources = append(req.Resources, res)
+	resp, err := p.Call(t, &req)
+	if s.NoError(err, "alter") {
+		s.ExpectCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode, nil, "alter")
+	}
+}

@@ -1,0 +1,345 @@
+package groups
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// overtakenCoordinator is a coordinator that waits for its disk, with more to write, when its broker
+// leads on in the next epoch, in which another coordinator has loaded what there is. That one is not
+// told of anything, so nothing may be written but by it.
+func overtakenCoordinator(r *harness.Run) {
+	r.Set("offsets.topic.num.partitions", "1")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5, 6}, [2]string{"flush.messages", "2"})
+		s.ReplicatedTopic("t", []int32{1})
+		s.ReplicatedTopic("v", []int32{1})
+		s.Failed = s.Failed || !s.CreateTopic(&client.Topic{Name: "u", Partitions: 3, Replication: 1, Assignment: [][]int32{{1}, {1}, {1}}}, nil)
+		commit := func(what string, done *bool, topic string, partitions ...int32) {
+			e, group := s.Env(time.Minute)
+			group.Go(what, func(t *task.T) {
+				p := client.OpenAt(t, &e, s.Node(4).Addr())
+				code := commitOf(s, t, p, 9, topic, partitions...)
+				s.Rec.Note(0, "%s is answered with %s", what, client.CodeName(code))
+				*done = true
+				p.Close()
+			})
+		}
+		s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
+			if s.FindCoordinator(t, p) {
+				script.RetryWhileStale(t, func() int16 { return commitOf(s, t, p, 5, "t", 0) })
+				s.ExpectCode(commitOf(s, t, p, 5, "v", 0), nil, "commit")
+			}
+		})
+		s.Wait(time.Second)
+		var first, second bool
+		s.Node(4).Disk.HoldFor(simdisk.OpSync, 4*time.Second, ofOffsets)
+		commit("the first commit", &first, "u", 0, 1, 2)
+		s.Wait(time.Second)
+		s.ClientAt(1, "delete", func(t *task.T, p *client.Plain) {
+			for _, name := range []string{"u", "v"} { // of the second it writes when that of the first is synced
+				code, err := p.Delete(t, name)
+				if s.NoError(err, "delete") {
+					s.ExpectCode(code, nil, "delete")
+				}
+			}
+		})
+		commit("the second commit", &second, "t", 0)
+		had := s.LogEnds(offsets)[4]
+		s.Until("the deletion is written", 20*time.Second, func() bool { return s.LogEnds(offsets)[4] > had })
+		epoch := s.Partition(offsets).LeaderEpoch
+		s.ReassignAt(1, offsets, []int32{4, 5}, nil)
+		s.Until("the next epoch", 10*time.Second, func() bool {
+			p := s.Partition(offsets)
+			return p.LeaderEpoch > epoch && p.Leader == 4 && slices.Equal(p.Replicas, []int32{4, 5})
+		})
+		s.Wait(time.Second) // the broker is to hear of it
+		end := int64(0)
+		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
+			got, code := readOffset(s, t, p)
+			s.Must(code == 0 && got == 5, "I27", "the offset is said to be %d (%s), and 5 was committed", got, client.CodeName(code))
+			end = s.LogEnds(offsets)[4]
+		})
+		s.Must(!second, "scenario", "the second commit is answered before the next coordinator has loaded")
+		s.Until("the second commit is answered", 30*time.Second, func() bool { return second })
+		s.Wait(5 * time.Second)
+		ends := s.LogEnds(offsets)
+		s.Must(ends[4] == end, "I27", "a coordinator had loaded the log up to %d, and one of an earlier epoch has written up to %d", end, ends[4])
+		s.Node(4).Disk.HoldFor(simdisk.OpSync, 0, nil)
+	})
+}
+
+// endedCoordinator is a coordinator whose broker leads on in the next epoch: who waits for other
+// members there is sent to the next one at once, and so is who is queued behind an append that
+// waits for the disk.
+func endedCoordinator(r *harness.Run) {
+	r.Set("offsets.topic.num.partitions", "1")
+	r.Set("group.initial.rebalance.delay.ms", "0")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5, 6}, [2]string{"flush.messages", "2"})
+		s.ReplicatedTopic("t", []int32{1})
+		s.Failed = s.Failed || !s.CreateTopic(&client.Topic{Name: "u", Partitions: 3, Replication: 1, Assignment: [][]int32{{1}, {1}, {1}}}, nil)
+		answered := 0
+		ask := func(what string, fn func(t *task.T, p *client.Plain) int16) {
+			e, group := s.Env(time.Minute)
+			e.RequestTimeout = 50 * time.Second
+			group.Go(what, func(t *task.T) {
+				p := client.OpenAt(t, &e, s.Node(4).Addr())
+				s.Rec.Note(0, "%s is answered with %s", what, client.CodeName(fn(t, p)))
+				answered++
+				p.Close()
+			})
+		}
+		nextEpoch := func(replicas ...int32) {
+			epoch := s.Partition(offsets).LeaderEpoch
+			s.ReassignAt(1, offsets, replicas, nil)
+			s.Until("the next epoch", 10*time.Second, func() bool {
+				p := s.Partition(offsets)
+				return p.LeaderEpoch > epoch && p.Leader == 4 && slices.Equal(p.Replicas, replicas)
+			})
+		}
+		s.ClientAt(4, "join", func(t *task.T, p *client.Plain) {
+			if s.FindCoordinator(t, p) {
+				joinGroup(s, t, p, "", time.Minute)
+			}
+		})
+		ask("who joins, too,", func(t *task.T, p *client.Plain) int16 {
+			resp, err := p.Call(t, joinRequest(time.Minute, time.Minute))
+			if !s.NoError(err, "join") {
+				return -1
+			}
+			return resp.(*kmsg.JoinGroupResponse).ErrorCode
+		})
+		s.Wait(time.Second)
+		s.Must(answered == 0, "scenario", "nobody waits for the first member")
+		nextEpoch(4, 5)
+		s.Until("who waits for a member is answered", 5*time.Second, func() bool { return answered == 1 })
+		s.ClientAt(4, "wait for the coordinator", func(t *task.T, p *client.Plain) { readOffset(s, t, p) })
+		s.Node(4).Disk.HoldFor(simdisk.OpSync, 8*time.Second, ofOffsets)
+		commit := func(topic string, partitions ...int32) {
+			ask("a commit", func(t *task.T, p *client.Plain) int16 {
+				return commitIn(s, t, p, "of its own", 5, topic, partitions...)
+			})
+			s.Wait(500 * time.Millisecond)
+		}
+		commit("u", 0, 1, 2)
+		commit("t", 0)
+		commit("t", 0)
+		s.Must(answered == 1, "scenario", "no commit waits for the disk")
+		nextEpoch(4)
+		s.Until("who is queued is answered", 15*time.Second, func() bool { return answered == 4 })
+		s.Node(4).Disk.HoldFor(simdisk.OpSync, 0, nil)
+	})
+}
+
+// coordinatorsDisk is a coordinator whose disk fails as it writes that the offsets of a deleted topic
+// are gone: who is queued behind that is told, and the broker can still be stopped.
+func coordinatorsDisk(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	r.Set("offsets.topic.num.partitions", "1")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Topic("u", 2) // the next partition goes to the other directory than that of the metadata
+		s.Client("find", func(t *task.T, p *client.Plain) {
+			if s.FindCoordinator(t, p) {
+				readOffset(s, t, p)
+			}
+		})
+		dir, _, _ := script.LocateReplica(s.ServerOn(s.Broker), oracle.OffsetsTopic+"-0")
+		s.Must(dir == script.TwoDirs[1], "scenario", "the coordinator's log is in %q", dir)
+		s.Broker.Disk.HoldFor(simdisk.OpWrite, 4*time.Second, ofOffsets)
+		var codes []int16
+		commit := func(topic string, partitions ...int32) {
+			e, group := s.Env(time.Minute)
+			e.RequestTimeout = 50 * time.Second
+			group.Go("commit", func(t *task.T) {
+				p := client.Open(t, &e)
+				codes = append(codes, commitOf(s, t, p, 5, topic, partitions...))
+				p.Close()
+			})
+			s.Wait(500 * time.Millisecond)
+		}
+		commit("u", 0, 1)
+		s.Client("delete", func(t *task.T, p *client.Plain) {
+			code, err := p.Delete(t, "u")
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete")
+			}
+		})
+		commit("t", 0)
+		commit("t", 0)
+		before := 1 // writes: that of the first commit, unless the disk has it and only has yet to say so
+		s.Broker.Disk.Walk(func(path string, size int64) {
+			if ofOffsets(path) && size > 0 {
+				before = 0
+			}
+		})
+		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: ofOffsets, Skip: before})
+		s.Must(len(codes) == 0, "scenario", "no commit waits for the disk")
+		s.Wait(8 * time.Second)
+		s.Must(in.Fired && len(codes) == 3, "liveness", "of three commits %d are answered when the disk has failed", len(codes))
+		s.Broker.Disk.HoldFor(simdisk.OpWrite, 0, nil)
+		s.StopBroker()
+	})
+}
+
+// longTexts: no string is so long that it harms a coordinator. What fits into no record is
+// refused; an id that begins with a long name fits, and what is kept of a group with a long
+// id is loaded, which takes more than one read, and can be written away.
+func longTexts(r *harness.Run) {
+	r.Set("offsets.topic.num.partitions", "1")
+	r.Set("group.initial.rebalance.delay.ms", "0")
+	const most = 1<<15 - 1
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 40)
+		s.Client("join a group whose id fits into no record", func(t *task.T, p *client.Plain) {
+			req := joinRequest(10*time.Second, 10*time.Second)
+			req.Version, req.Group = 6, strings.Repeat("g", most+1)
+			_, err := p.Call(t, req)
+			s.Must(err != nil, "codes", "a group id of %d bytes is taken", most+1)
+		})
+		s.Client("join as a client with a long name", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			e := *p.Env
+			e.Name = strings.Repeat("c", most)
+			q := client.Open(t, &e)
+			defer q.Close()
+			req := joinRequest(10*time.Second, 10*time.Second)
+			req.Version = 5
+			resp := s.CallCoordinator(t, q, req, func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+			if resp == nil || !s.ExpectCode(resp.(*kmsg.JoinGroupResponse).ErrorCode, kerr.MemberIDRequired, "join") {
+				return
+			}
+			if member, generation, ok := joinGroup(s, t, q, resp.(*kmsg.JoinGroupResponse).MemberID, 10*time.Second); ok {
+				s.ExpectCode(s.CommitOffset(t, q, member, generation, 5), nil, "commit")
+			}
+		})
+		id := strings.Repeat("g", most)
+		s.Client("commit much in a group with a long id", func(t *task.T, p *client.Plain) {
+			for from := int32(0); from < 40; from += 20 {
+				var partitions []int32
+				for i := range int32(20) {
+					partitions = append(partitions, from+i)
+				}
+				s.ExpectCode(commitIn(s, t, p, id, 5, "t", partitions...), nil, "commit")
+			}
+		})
+		stored := func(want int64, invariant, when string) {
+			s.Client("read", func(t *task.T, p *client.Plain) {
+				req := offsetFetch(s)
+				req.Group, req.Topics[0].Partitions = id, []int32{0, 39}
+				resp := s.CallCoordinator(t, p, req, func(r kmsg.Response) int16 { return r.(*kmsg.OffsetFetchResponse).ErrorCode })
+				if resp == nil {
+					return
+				}
+				for _, got := range resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions {
+					s.Must(got.Offset == want, invariant, "the offset of partition %d is %d, not %d, %s", got.Partition, got.Offset, want, when)
+				}
+			})
+		}
+		if s.Failed || !s.CrashAndRestart(false) {
+			return
+		}
+		stored(5, "I27", "when the coordinator has loaded more than a MiB")
+		s.Client("delete", func(t *task.T, p *client.Plain) {
+			code, err := p.Delete(t, "t")
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete")
+			}
+		})
+		s.Wait(5 * time.Second)
+		s.Topic("t", 40)
+		stored(-1, "I28", "in a new topic of the same name")
+	})
+}
+
+// commitOf commits an offset of each of the partitions.
+func commitOf(s *script.Script, t *task.T, p *client.Plain, offset int64, topic string, partitions ...int32) int16 {
+	return commitIn(s, t, p, "g", offset, topic, partitions...)
+}
+
+func commitIn(s *script.Script, t *task.T, p *client.Plain, group string, offset int64, topic string, partitions ...int32) int16 {
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Version, req.Group, req.Generation = 7, group, -1
+	rt := kmsg.NewOffsetCommitRequestTopic()
+	rt.Topic = topic
+	for _, index := range partitions {
+		part := kmsg.NewOffsetCommitRequestTopicPartition()
+		part.Partition, part.Offset, part.LeaderEpoch = index, offset, -1
+		rt.Partitions = append(rt.Partitions, part)
+	}
+	req.Topics = append(req.Topics, rt)
+	resp, err := p.Call(t, req)
+	if !s.NoError(err, "commit") {
+		return -1
+	}
+	return resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
+}
+
+// coordinatorDurability: with every topic synced (log.flush.interval.messages=1) what the
+// coordinator has answered survives a power loss.
+func coordinatorDurability(r *harness.Run) {
+	r.Set("log.flush.interval.messages", "1")
+	r.Set("group.min.session.timeout.ms", "100")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		var code int16
+		s.Client("commit, and commit while the sync fails", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			member, generation, ok := joinGroup(s, t, p, "", 10*time.Second)
+			if !ok {
+				return
+			}
+			s.ExpectCode(s.CommitOffset(t, p, member, generation, 5), nil, "commit")
+			s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: func(path string) bool {
+				return strings.Contains(path, "/__consumer_offsets-") && strings.HasSuffix(path, ".log")
+			}})
+			code = s.CommitOffset(t, p, member, generation, 9)
+		})
+		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
+		if s.Failed || !s.CrashAndRestart(true) {
+			return
+		}
+		s.Client("read the offset", func(t *task.T, p *client.Plain) {
+			got := committedOffset(s, t, p)
+			s.Must(got == 9 || got == 5 && code != 0, "I27", "the second commit was answered with %s, and after a power loss the offset is %d", client.CodeName(code), got)
+		})
+	})
+}
+
+// countedPartitions is a topic of offsets that was made under another offsets.topic.num.partitions:
+// where a group belongs is counted by the partitions that there are.
+func countedPartitions(r *harness.Run) {
+	r.Set("offsets.topic.num.partitions", "2")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("commit", func(t *task.T, p *client.Plain) {
+			if s.FindCoordinator(t, p) {
+				s.ExpectCode(s.CommitOffset(t, p, "", -1, 5), nil, "commit")
+			}
+		})
+		r.Set("offsets.topic.num.partitions", "7") // "g" would belong to partition 5
+		if s.Failed || !s.RestartBroker() {
+			return
+		}
+		s.Client("read", func(t *task.T, p *client.Plain) {
+			got, code := readOffset(s, t, p)
+			s.Must(code == 0 && got == 5, "I27", "the offset is %d (%s) under another setting, and 5 was committed", got, client.CodeName(code))
+		})
+	})
+}

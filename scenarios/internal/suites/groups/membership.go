@@ -1,0 +1,244 @@
+package groups
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// joinGroup makes a generation of one member, which hands everything to itself.
+func joinGroup(s *script.Script, t *task.T, p *client.Plain, member string, session time.Duration) (id string, generation int32, ok bool) {
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Version, req.Group, req.MemberID, req.ProtocolType = 3, "g", member, "consumer"
+	req.SessionTimeoutMillis = int32(session.Milliseconds())
+	req.RebalanceTimeoutMillis = req.SessionTimeoutMillis
+	proto := kmsg.NewJoinGroupRequestProtocol()
+	proto.Name = "all"
+	reads := kmsg.NewConsumerMemberMetadata()
+	reads.Topics = []string{"t"}
+	proto.Metadata = reads.AppendTo(nil)
+	req.Protocols = append(req.Protocols, proto)
+	resp := s.CallCoordinator(t, p, req, func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+	if resp == nil {
+		return "", 0, false
+	}
+	joined := resp.(*kmsg.JoinGroupResponse)
+	if !s.ExpectCode(joined.ErrorCode, nil, "join") {
+		return "", 0, false
+	}
+	sync := kmsg.NewPtrSyncGroupRequest()
+	sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", joined.MemberID, joined.Generation
+	share := kmsg.NewSyncGroupRequestGroupAssignment()
+	share.MemberID, share.MemberAssignment = joined.MemberID, []byte("everything")
+	sync.GroupAssignment = append(sync.GroupAssignment, share)
+	answer := s.CallCoordinator(t, p, sync, func(r kmsg.Response) int16 { return r.(*kmsg.SyncGroupResponse).ErrorCode })
+	if answer == nil || !s.ExpectCode(answer.(*kmsg.SyncGroupResponse).ErrorCode, nil, "sync") {
+		return "", 0, false
+	}
+	return joined.MemberID, joined.Generation, true
+}
+
+func committedOffset(s *script.Script, t *task.T, p *client.Plain) int64 {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Version, req.Group = 5, "g"
+	rt := kmsg.NewOffsetFetchRequestTopic()
+	rt.Topic, rt.Partitions = "t", []int32{0}
+	req.Topics = append(req.Topics, rt)
+	resp := s.CallCoordinator(t, p, req, func(r kmsg.Response) int16 { return r.(*kmsg.OffsetFetchResponse).ErrorCode })
+	if resp == nil {
+		return -2
+	}
+	return resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset
+}
+
+// silentMember: who says nothing for longer than its session is put out of the group, and
+// the group is empty.
+func silentMember(r *harness.Run) {
+	r.Set("group.min.session.timeout.ms", "100")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("join, and say nothing", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			if _, _, ok := joinGroup(s, t, p, "", time.Second); !ok {
+				return
+			}
+			groupState(s, t, p, "Stable", "after the join")
+			t.Sleep(t.Now().Add(1500 * time.Millisecond))
+			groupState(s, t, p, "Empty", "half a session after the session of its only member")
+		})
+	})
+}
+
+func groupState(s *script.Script, t *task.T, p *client.Plain, want, when string) {
+	req := kmsg.NewPtrDescribeGroupsRequest()
+	req.Version, req.Groups = 3, []string{"g"}
+	resp, err := p.Call(t, req)
+	if s.NoError(err, "describe") {
+		got := resp.(*kmsg.DescribeGroupsResponse).Groups[0].State
+		s.Must(got == want, "liveness", "the group is %s %s, not %s", got, when, want)
+	}
+}
+
+// staleMember: commits are fenced by generation and member.
+func staleMember(r *harness.Run) {
+	r.Set("group.min.session.timeout.ms", "100")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("commit in old generations", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			member, first, ok := joinGroup(s, t, p, "", 10*time.Second)
+			if !ok {
+				return
+			}
+			s.ExpectCode(s.CommitOffset(t, p, member, first, 5), nil, "commit in the first generation")
+			_, second, ok := joinGroup(s, t, p, member, 10*time.Second)
+			if !ok || !s.Must(second > first, "I26", "generation %d follows generation %d", second, first) {
+				return
+			}
+			s.Must(s.CommitOffset(t, p, member, first, 6) == kerr.IllegalGeneration.Code, "I28", "a commit of generation %d was taken in generation %d", first, second)
+			s.Must(s.CommitOffset(t, p, "nobody", second, 7) == kerr.UnknownMemberID.Code, "I28", "a commit of a member that is none was taken")
+			s.Must(s.CommitOffset(t, p, "", -1, 8) != 0, "I28", "a commit from outside was taken by a group with members")
+			s.ExpectCode(sendHeartbeat(s, t, p, member, nil, first), kerr.IllegalGeneration, "heartbeat of an older generation")
+			sync := kmsg.NewPtrSyncGroupRequest()
+			sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", member, first
+			if answer, err := p.Call(t, sync); s.NoError(err, "sync") {
+				s.ExpectCode(answer.(*kmsg.SyncGroupResponse).ErrorCode, kerr.IllegalGeneration, "sync of an older generation")
+			}
+			s.Must(committedOffset(s, t, p) == 5, "I28", "refused commits changed the offset to %d", committedOffset(s, t, p))
+			leaveGroup(s, t, p, member)
+			if _, next, ok := joinGroup(s, t, p, "", 10*time.Second); ok {
+				s.Must(next == second+2, "I26", "generation %d follows generation %d and the one without members", next, second)
+			}
+		})
+	})
+}
+
+func sendHeartbeat(s *script.Script, t *task.T, p *client.Plain, member string, instance *string, generation int32) int16 {
+	req := kmsg.NewPtrHeartbeatRequest()
+	req.Version, req.Group, req.MemberID, req.InstanceID, req.Generation = 3, "g", member, instance, generation
+	resp, err := p.Call(t, req)
+	if !s.NoError(err, "heartbeat") {
+		return -1
+	}
+	return resp.(*kmsg.HeartbeatResponse).ErrorCode
+}
+
+// livingMember: heartbeats and commits, and each of them alone, keep a member in its group;
+// after a restart it has its session again, and not for ever.
+func livingMember(r *harness.Run) {
+	r.Set("group.min.session.timeout.ms", "100")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("live by heartbeats, then by commits", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			member, generation, ok := joinGroup(s, t, p, "", time.Second)
+			for i := 0; ok && i < 8; i++ {
+				t.Sleep(t.Now().Add(600 * time.Millisecond))
+				code := int16(0)
+				if i < 4 {
+					code = sendHeartbeat(s, t, p, member, nil, generation)
+				} else {
+					code = s.CommitOffset(t, p, member, generation, int64(i))
+				}
+				ok = s.Must(code == 0, "liveness", "sign of life %d, 600 ms after the last with a session of 1 s: %s", i, client.CodeName(code))
+			}
+		})
+		if s.Failed || !s.CrashAndRestart(false) {
+			return
+		}
+		s.Client("say nothing after the restart", func(t *task.T, p *client.Plain) {
+			if s.FindCoordinator(t, p) && committedOffset(s, t, p) == 7 {
+				t.Sleep(t.Now().Add(1500 * time.Millisecond))
+				groupState(s, t, p, "Empty", "half a session after a session from the restart on")
+			}
+		})
+	})
+}
+
+// joinStatic takes the instance's place, and returns the share that it was given.
+func joinStatic(s *script.Script, t *task.T, p *client.Plain, instance string) (id string, generation int32, share string, ok bool) {
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Version, req.Group, req.InstanceID, req.ProtocolType = 5, "g", &instance, "consumer"
+	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 30_000, 5_000
+	proto := kmsg.NewJoinGroupRequestProtocol()
+	proto.Name = "all"
+	req.Protocols = append(req.Protocols, proto)
+	resp := s.CallCoordinator(t, p, req, func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+	if resp == nil {
+		return "", 0, "", false
+	}
+	j := resp.(*kmsg.JoinGroupResponse)
+	if !s.ExpectCode(j.ErrorCode, nil, "join of a static member") {
+		return "", 0, "", false
+	}
+	sync := kmsg.NewPtrSyncGroupRequest()
+	sync.Version, sync.Group, sync.MemberID, sync.InstanceID, sync.Generation = 3, "g", j.MemberID, &instance, j.Generation
+	if j.LeaderID == j.MemberID {
+		a := kmsg.NewSyncGroupRequestGroupAssignment()
+		a.MemberID, a.MemberAssignment = j.MemberID, []byte("everything")
+		sync.GroupAssignment = append(sync.GroupAssignment, a)
+	}
+	answer := s.CallCoordinator(t, p, sync, func(r kmsg.Response) int16 { return r.(*kmsg.SyncGroupResponse).ErrorCode })
+	if answer == nil {
+		return "", 0, "", false
+	}
+	got := answer.(*kmsg.SyncGroupResponse)
+	return j.MemberID, j.Generation, string(got.MemberAssignment), s.ExpectCode(got.ErrorCode, nil, "sync of a static member")
+}
+
+// staticMember: one that restarts gets its place, its share and no rebalance, its older self
+// is fenced; a restart of the broker changes nothing of that. Who sleeps through a rebalance is a
+// member as long as its session.
+func staticMember(r *harness.Run) {
+	r.Set("group.initial.rebalance.delay.ms", "0")
+	instance := "one"
+	var old string
+	var generation int32
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		takeOver := func(t *task.T, p *client.Plain) {
+			id, g, share, ok := joinStatic(s, t, p, instance)
+			if !ok {
+				return
+			}
+			s.Must(share == "everything", "I25", "the static member was given %q", share)
+			if old != "" {
+				s.Must(g == generation, "I26", "a static member that restarted found generation %d, not %d", g, generation)
+				s.Must(id != old, "I25", "two processes are one member")
+				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, g), kerr.FencedInstanceID, "heartbeat of the older self")
+			}
+			s.ExpectCode(sendHeartbeat(s, t, p, id, &instance, g), nil, "heartbeat of the newer self")
+			old, generation = id, g
+		}
+		s.Client("start, and start again", func(t *task.T, p *client.Plain) {
+			if s.FindCoordinator(t, p) {
+				takeOver(t, p)
+				takeOver(t, p)
+			}
+		})
+		if s.Failed || !s.CrashAndRestart(false) {
+			return
+		}
+		s.Client("start after the broker's restart", takeOver)
+		s.Client("a rebalance without it", func(t *task.T, p *client.Plain) {
+			p.RequestTimeout = 20 * time.Second
+			_, next, ok := joinGroup(s, t, p, "", 6*time.Second)
+			if ok && s.Must(next > generation, "I26", "generation %d follows generation %d", next, generation) {
+				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, generation), kerr.IllegalGeneration, "heartbeat of a static member that slept through a rebalance, in its generation")
+				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, next), nil, "heartbeat of a static member that slept through a rebalance, in the next generation")
+			}
+		})
+	})
+}

@@ -1,0 +1,334 @@
+package groups
+
+import (
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// ofOffsets are the segments of the topic of the groups.
+func ofOffsets(path string) bool {
+	return strings.Contains(path, "/"+oracle.OffsetsTopic+"-") && strings.HasSuffix(path, ".log")
+}
+
+// deletedWhileLoading is a topic that is deleted while the coordinator loads, which takes long:
+// what was committed for it goes, too.
+func deletedWhileLoading(r *harness.Run) {
+	r.Set("offsets.topic.num.partitions", "1")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("commit", func(t *task.T, p *client.Plain) {
+			if s.FindCoordinator(t, p) {
+				s.ExpectCode(s.CommitOffset(t, p, "", -1, 5), nil, "commit")
+			}
+		})
+		if s.Failed || !s.StopBroker() {
+			return
+		}
+		s.Broker.Disk.HoldFor(simdisk.OpRead, 5*time.Second, ofOffsets)
+		if !s.StartBroker() {
+			return
+		}
+		s.Client("delete", func(t *task.T, p *client.Plain) {
+			code, err := p.Delete(t, "t")
+			if !s.NoError(err, "delete") || !s.ExpectCode(code, nil, "delete") {
+				return
+			}
+			t.Sleep(t.Now().Add(100 * time.Millisecond))
+			resp, err := p.Call(t, offsetFetch(s))
+			if s.NoError(err, "OffsetFetch") {
+				got := resp.(*kmsg.OffsetFetchResponse).ErrorCode
+				s.Must(got == kerr.CoordinatorLoadInProgress.Code, "scenario", "the coordinator answers %s, and was to load still", client.CodeName(got))
+			}
+		})
+		s.Broker.Disk.HoldFor(simdisk.OpRead, 0, nil)
+		s.Topic("t", 1)
+		s.Wait(10 * time.Second)
+		s.Client("read", func(t *task.T, p *client.Plain) {
+			got, code := readOffset(s, t, p)
+			s.Must(code == 0 && got == -1, "I28", "the offset is %d (%s) in a new topic of the same name", got, client.CodeName(code))
+		})
+	})
+}
+
+// lateTombstone is a topic that is deleted and made again while its coordinator can write nothing:
+// who asks for the offset by the new topic's id is not told that of the old one.
+func lateTombstone(r *harness.Run) {
+	r.Set("offsets.topic.num.partitions", "1")
+	r.Set("replica.lag.time.max.ms", "1000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
+		old := s.ReplicatedTopic("t", []int32{1})
+		s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			req := kmsg.NewPtrOffsetCommitRequest()
+			req.Version, req.Group, req.Generation = 10, "g", -1
+			part := kmsg.NewOffsetCommitRequestTopicPartition()
+			part.Offset = 5
+			rt := kmsg.NewOffsetCommitRequestTopic()
+			rt.TopicID, rt.Partitions = old.ID, append(rt.Partitions, part)
+			req.Topics = append(req.Topics, rt)
+			code := func(r kmsg.Response) int16 { return r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode }
+			if resp := s.CallCoordinator(t, p, req, code); resp != nil {
+				s.ExpectCode(code(resp), nil, "commit")
+			}
+		})
+		s.Kill(5)
+		s.AwaitISR(offsets, 1)
+		s.ClientAt(1, "delete", func(t *task.T, p *client.Plain) {
+			code, err := p.Delete(t, "t")
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete")
+			}
+		})
+		again := s.ReplicatedTopic("t", []int32{1})
+		s.ClientAt(4, "read by name", func(t *task.T, p *client.Plain) {
+			got, code := readOffset(s, t, p)
+			s.Must(code == 0 && got == 5, "scenario", "the offset is %d (%s), and its tombstone was not to be written yet", got, client.CodeName(code))
+		})
+		s.ClientAt(4, "read by id", func(t *task.T, p *client.Plain) {
+			req := kmsg.NewPtrOffsetFetchRequest()
+			req.Version = 10
+			rt := kmsg.NewOffsetFetchRequestGroupTopic()
+			rt.TopicID, rt.Partitions = again.ID, []int32{0}
+			g := kmsg.NewOffsetFetchRequestGroup()
+			g.Group, g.Topics = "g", append(g.Topics, rt)
+			req.Groups = append(req.Groups, g)
+			resp, err := p.Call(t, req)
+			if !s.NoError(err, "OffsetFetch") {
+				return
+			}
+			got := resp.(*kmsg.OffsetFetchResponse).Groups[0]
+			if s.ExpectCode(got.ErrorCode, nil, "OffsetFetch") {
+				o := got.Topics[0].Partitions[0]
+				s.Must(o.ErrorCode == 0 && o.Offset == -1, "I28", "the offset is %d (%s) in a new topic of the same name", o.Offset, client.CodeName(o.ErrorCode))
+			}
+		})
+		s.Start(5)
+		s.AwaitISR(offsets, 2)
+	})
+}
+
+// offsetsRetention: offsets outlive their retention while the group has members, and that
+// long after the last has left; with their topic they go at once.
+func offsetsRetention(r *harness.Run) {
+	r.Set("offsets.retention.minutes", "1")
+	r.Set("offsets.retention.check.interval.ms", "1000")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		var member string
+		var generation int32
+		s.Client("commit", func(t *task.T, p *client.Plain) {
+			ok := false
+			if s.FindCoordinator(t, p) {
+				if member, generation, ok = joinGroup(s, t, p, "", 30*time.Second); ok {
+					s.ExpectCode(s.CommitOffset(t, p, member, generation, 5), nil, "commit")
+				}
+			}
+		})
+		for range 6 {
+			s.Wait(15 * time.Second)
+			s.Client("live", func(t *task.T, p *client.Plain) {
+				s.ExpectCode(sendHeartbeat(s, t, p, member, nil, generation), nil, "heartbeat")
+			})
+		}
+		stored := func(want int64, when string) {
+			s.Client("look", func(t *task.T, p *client.Plain) {
+				got := committedOffset(s, t, p)
+				s.Must(got == want, "I28", "the offset is %d, not %d, %s", got, want, when)
+			})
+		}
+		stored(5, "90 s after the commit, in a group with a member and a retention of one minute")
+		s.Client("leave", func(t *task.T, p *client.Plain) { leaveGroup(s, t, p, member) })
+		s.Wait(30 * time.Second)
+		stored(5, "30 s after the group's last member left, with a retention of one minute")
+		s.Wait(40 * time.Second)
+		stored(-1, "70 s after the group's last member left, with a retention of one minute")
+		s.Client("commit from outside, and delete the topic", func(t *task.T, p *client.Plain) {
+			s.ExpectCode(s.CommitOffset(t, p, "", -1, 8), nil, "commit from outside")
+			code, err := p.Delete(t, "t")
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete")
+			}
+		})
+		s.Topic("t", 1)
+		s.Wait(5 * time.Second)
+		stored(-1, "in a new topic of the same name")
+	})
+}
+
+// uncommittedOffset is invariant I27 for a coordinator that has taken over: what it loaded and is
+// not committed yet is told to nobody.
+func uncommittedOffset(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	r.Set("offsets.topic.num.partitions", "1")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5, 6})
+		s.ReplicatedTopic("t", []int32{1})
+		commit := func(offset int64) (code int16) {
+			s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
+				if s.FindCoordinator(t, p) {
+					script.RetryWhileStale(t, func() int16 {
+						code = s.CommitOffset(t, p, "", -1, offset)
+						return code
+					})
+				}
+			})
+			return code
+		}
+		s.ExpectCode(commit(5), nil, "commit")
+		s.Wait(time.Second)
+		s.Disconnect(6, 4, 5)
+		had := s.LogEnds(offsets)[5]
+		s.Must(commit(9) != 0, "I27", "a commit is acknowledged, and the replicas end at %v", s.LogEnds(offsets))
+		s.Must(s.LogEnds(offsets)[5] > had && s.LogEnds(offsets)[6] == had, "scenario", "the replicas end at %v, and %d is committed", s.LogEnds(offsets), had)
+		s.Kill(4)
+		s.AwaitLeader(offsets, 5)
+		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
+			got, code := readOffset(s, t, p)
+			ends := s.LogEnds(offsets)
+			s.Must(code != 0 || got == 5, "I27", "the offset is said to be %d (%s), and the replicas end at %v", got, client.CodeName(code), ends)
+		})
+		s.Reconnect()
+		s.Start(4)
+		s.Until("all is committed", time.Minute, func() bool { return settledOn(s, offsets) })
+		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
+			got := committedOffset(s, t, p)
+			s.Must(got == 9, "I27", "the offset is %d, and 9 was committed", got)
+		})
+	})
+}
+
+// recreatedOffsets is invariant I32 for coordinators: the topic of the groups is deleted and made
+// again while a broker that leads it hears nothing of the metadata, and then of both at once. It
+// coordinates what is in the new one, which is nothing.
+func recreatedOffsets(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "60000")
+	r.Set("offsets.topic.num.partitions", "1")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		offsets := s.ReplicatedTopic(oracle.OffsetsTopic, []int32{4, 5})
+		s.ReplicatedTopic("t", []int32{1})
+		commit := func(offset int64) {
+			s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
+				if s.FindCoordinator(t, p) {
+					code := int16(0)
+					for range 100 {
+						code = s.CommitOffset(t, p, "", -1, offset)
+						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code { // of which it has yet to hear
+							break
+						}
+						t.Sleep(t.Now().Add(100 * time.Millisecond))
+					}
+					s.ExpectCode(code, nil, "commit")
+				}
+			})
+		}
+		commit(5)
+		s.Disconnect(4, 1, 2, 3)
+		s.ClientAt(5, "delete", func(t *task.T, p *client.Plain) {
+			code, err := p.Delete(t, oracle.OffsetsTopic)
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete")
+			}
+		})
+		again := &client.Topic{Name: oracle.OffsetsTopic, Partitions: 1, Replication: 2, Assignment: offsets.Assignment}
+		s.Failed = s.Failed || !s.CreateTopic(again, nil)
+		s.Reconnect()
+		s.AwaitISR(again, 2)
+		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
+			got, code := readOffset(s, t, p)
+			for i := 0; i < 100 && got != -1 && !s.Failed; i++ { // it has yet to hear of that
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+				got, code = readOffset(s, t, p)
+			}
+			s.Must(code == 0, "liveness", "nobody coordinates by a topic that was made again: %s", client.CodeName(code))
+			s.Must(got == -1, "I32", "the offset is said to be %d, by a topic that was made again", got)
+		})
+		commit(9)
+		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
+			got := committedOffset(s, t, p)
+			s.Must(got == 9, "I28", "the offset is %d, and 9 was committed", got)
+		})
+	})
+}
+
+// offsetFetch asks for the offset of "t".
+func offsetFetch(s *script.Script) *kmsg.OffsetFetchRequest {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Version, req.Group = 5, "g"
+	rt := kmsg.NewOffsetFetchRequestTopic()
+	rt.Topic, rt.Partitions = "t", []int32{0}
+	req.Topics = append(req.Topics, rt)
+	return req
+}
+
+// readOffset asks a coordinator, again while it loads, and returns what it says of its own then.
+func readOffset(s *script.Script, t *task.T, p *client.Plain) (offset int64, code int16) {
+	for range 100 {
+		resp, err := p.Call(t, offsetFetch(s))
+		if !s.NoError(err, "OffsetFetch") {
+			return -1, -1
+		}
+		r := resp.(*kmsg.OffsetFetchResponse)
+		switch kerr.ErrorForCode(r.ErrorCode) {
+		case nil:
+			return r.Topics[0].Partitions[0].Offset, r.Topics[0].Partitions[0].ErrorCode
+		case kerr.CoordinatorLoadInProgress, kerr.NotCoordinator:
+			t.Sleep(t.Now().Add(100 * time.Millisecond))
+		default:
+			return -1, r.ErrorCode
+		}
+	}
+	return -1, kerr.NotCoordinator.Code
+}
+
+// settledOn reports whether all replicas of a topic are in sync and equal.
+func settledOn(s *script.Script, topic *client.Topic) bool {
+	p := s.Partition(topic)
+	return len(p.ISR) == len(p.Replicas) && s.Monitor.Replicas.Differ(p) == ""
+}
+
+// committedAnew: a topic takes its offsets along when it is deleted, and none that was committed
+// since for the next topic of its name.
+func committedAnew(r *harness.Run) {
+	r.Set("offsets.retention.check.interval.ms", "20000")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("commit, and delete the topic", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			s.ExpectCode(s.CommitOffset(t, p, "", -1, 5), nil, "commit")
+			code, err := p.Delete(t, "t")
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete")
+			}
+		})
+		s.Topic("t", 1)
+		s.Wait(2 * time.Second)
+		stored := func(want int64, when string) {
+			s.Client("look", func(t *task.T, p *client.Plain) {
+				got := committedOffset(s, t, p)
+				s.Must(got == want, "I28", "the offset is %d, not %d, %s", got, want, when)
+			})
+		}
+		stored(-1, "in a new topic of the same name")
+		s.Client("commit anew", func(t *task.T, p *client.Plain) {
+			s.ExpectCode(s.CommitOffset(t, p, "", -1, 7), nil, "commit anew")
+		})
+		stored(7, "after a commit for the new topic")
+		s.Wait(45 * time.Second)
+		stored(7, "when the offsets of deleted topics were looked for twice more")
+	})
+}

@@ -1,0 +1,374 @@
+package groups
+
+import (
+	"bytes"
+	"maps"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// rejoiningLeader checks rebalancing for who joins a stable group again: the leader does so when there is
+// something else to share, and gets the next generation; another member has missed the answer, and
+// gets it once more.
+func rejoiningLeader(r *harness.Run) {
+	r.Set("group.initial.rebalance.delay.ms", "0")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("join, and join again", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			id, generation, ok := joinGroup(s, t, p, "", 10*time.Second)
+			for range 3 {
+				before := generation
+				if ok {
+					_, generation, ok = joinGroup(s, t, p, id, 10*time.Second)
+				}
+				if !ok || !s.Must(generation > before, "I26", "the leader joins again, and generation %d follows %d", generation, before) {
+					return
+				}
+			}
+			s.ExpectCode(s.CommitOffset(t, p, id, generation, 5), nil, "commit")
+		})
+	})
+}
+
+// refusedGeneration is invariant I27 for a generation that the log does not take: its group is what
+// the log says, and those go on who were in it.
+func refusedGeneration(r *harness.Run) {
+	r.Set("group.min.session.timeout.ms", "100")
+	r.Set("group.initial.rebalance.delay.ms", "0")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("join with too much", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			id, generation, ok := joinGroup(s, t, p, "", 2*time.Second)
+			if !ok {
+				return
+			}
+			code, answered := int16(0), false
+			t.Go("another member", func(t *task.T) {
+				q := client.Open(t, p.Env)
+				defer q.Close()
+				req := joinRequest(2*time.Second, 2*time.Second)
+				req.Version = 3
+				req.Protocols[0].Metadata = bytes.Repeat([]byte("much"), 1<<19)
+				if resp, err := q.Call(t, req); s.NoError(err, "join") {
+					code, answered = resp.(*kmsg.JoinGroupResponse).ErrorCode, true
+				}
+			})
+			if !awaitNotice(s, t, p, id, generation, "a member that joins") {
+				return
+			}
+			for i := 0; i < 40 && !answered && !s.Failed; i++ { // the first one lives, and does not join
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+				sendHeartbeat(s, t, p, id, nil, generation)
+			}
+			if s.Must(answered, "liveness", "a member that joins hears nothing in 4 s, with a rebalance time-out of 2 s") &&
+				s.ExpectCode(code, kerr.UnknownServerError, "a member that is too large for the log") {
+				s.ExpectCode(sendHeartbeat(s, t, p, id, nil, generation), nil, "the group is what it was, heartbeat")
+				s.ExpectCode(s.CommitOffset(t, p, id, generation, 5), nil, "commit")
+			}
+			if id, generation, ok = joinGroup(s, t, p, id, 2*time.Second); ok {
+				s.ExpectCode(s.CommitOffset(t, p, id, generation, 6), nil, "commit in the next generation")
+			}
+		})
+	})
+}
+
+func leaveGroup(s *script.Script, t *task.T, p *client.Plain, member string) {
+	req := kmsg.NewPtrLeaveGroupRequest()
+	req.Version, req.Group, req.MemberID = 1, "g", member
+	resp, err := p.Call(t, req)
+	if s.NoError(err, "leave") {
+		s.ExpectCode(resp.(*kmsg.LeaveGroupResponse).ErrorCode, nil, "leave")
+	}
+}
+
+// awaitNotice heartbeats until the member hears of a rebalance.
+func awaitNotice(s *script.Script, t *task.T, p *client.Plain, member string, generation int32, why string) bool {
+	for range 15 {
+		code := sendHeartbeat(s, t, p, member, nil, generation)
+		if code == kerr.RebalanceInProgress.Code {
+			return true
+		}
+		if !s.ExpectCode(code, nil, "heartbeat before "+why) {
+			return false
+		}
+		t.Sleep(t.Now().Add(100 * time.Millisecond))
+	}
+	return s.Must(false, "liveness", "%s makes no rebalance that the other member hears of", why)
+}
+
+// rebalances: joining and leaving make one that the others hear of, and it does not wait
+// longer for a member that lives and does not join than the member asked for.
+func rebalances(r *harness.Run) {
+	r.Set("group.min.session.timeout.ms", "100")
+	r.Set("group.initial.rebalance.delay.ms", "0")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("join, be joined, be left", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			const session = 2 * time.Second
+			first, generation, ok := joinGroup(s, t, p, "", session)
+			if !ok {
+				return
+			}
+			var other string
+			var otherGeneration int32
+			var joined bool
+			t.Go("another member", func(t *task.T) {
+				q := client.Open(t, p.Env)
+				defer q.Close()
+				other, otherGeneration, joined = joinGroup(s, t, q, "", session)
+			})
+			if !awaitNotice(s, t, p, first, generation, "a member that joins") {
+				return
+			}
+			s.ExpectCode(s.CommitOffset(t, p, first, generation, 5), nil, "commit before the member joins again")
+			// It says that it lives and does not join.
+			for i := 0; i < 40 && !joined && !s.Failed; i++ {
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+				sendHeartbeat(s, t, p, first, nil, generation)
+			}
+			if !s.Must(joined, "liveness", "a rebalance with a time-out of %v goes on after 4 s", session) {
+				return
+			}
+			s.Must(otherGeneration > generation, "I26", "generation %d follows generation %d", otherGeneration, generation)
+			var back string
+			var again bool
+			t.Go("the first member", func(t *task.T) {
+				q := client.Open(t, p.Env)
+				defer q.Close()
+				back, _, again = joinGroup(s, t, q, "", session)
+			})
+			if !awaitNotice(s, t, p, other, otherGeneration, "the member that comes back") {
+				return
+			}
+			if other, otherGeneration, ok = joinGroup(s, t, p, other, session); !ok {
+				return
+			}
+			for i := 0; i < 10 && !again && !s.Failed; i++ {
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+			}
+			if s.Must(again, "liveness", "the second member did not get into its generation") {
+				leaveGroup(s, t, p, back)
+				awaitNotice(s, t, p, other, otherGeneration, "the member that leaves")
+			}
+		})
+	})
+}
+
+// joinAlone makes a generation of one member, which gets no assignment yet.
+func joinAlone(s *script.Script, t *task.T, p *client.Plain, session, rebalance time.Duration) *kmsg.JoinGroupResponse {
+	resp := s.CallCoordinator(t, p, joinRequest(session, rebalance), func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+	if resp == nil || !s.ExpectCode(resp.(*kmsg.JoinGroupResponse).ErrorCode, nil, "join") {
+		return nil
+	}
+	return resp.(*kmsg.JoinGroupResponse)
+}
+
+// joinRequest is of a member without an id.
+func joinRequest(session, rebalance time.Duration) *kmsg.JoinGroupRequest {
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Version, req.Group, req.ProtocolType = 3, "g", "consumer"
+	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = int32(session.Milliseconds()), int32(rebalance.Milliseconds())
+	proto := kmsg.NewJoinGroupRequestProtocol()
+	proto.Name = "all"
+	req.Protocols = append(req.Protocols, proto)
+	return req
+}
+
+// unassignedMember: a generation without an assignment is no stable one, in half of the runs for a
+// broker that loads it: nobody commits in it, and a member that lives and never asks for its share is put out
+// when the time of the rebalance is up.
+func unassignedMember(r *harness.Run) {
+	r.Set("group.initial.rebalance.delay.ms", "0")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		const session, rebalance = 30 * time.Second, 6 * time.Second
+		var j *kmsg.JoinGroupResponse
+		s.Client("join", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) {
+				return
+			}
+			if j = joinAlone(s, t, p, session, rebalance); j != nil {
+				s.ExpectCode(s.CommitOffset(t, p, j.MemberID, j.Generation, 5), kerr.RebalanceInProgress, "commit before there is an assignment")
+				groupState(s, t, p, "CompletingRebalance", "before there is an assignment")
+			}
+		})
+		if s.Failed || j == nil || s.Rand("restart").IntN(2) == 0 && !s.CrashAndRestart(false) {
+			return
+		}
+		s.Client("live on", func(t *task.T, p *client.Plain) {
+			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 {
+				return
+			}
+			groupState(s, t, p, "CompletingRebalance", "still before there is an assignment")
+			code := int16(0)
+			for range 8 {
+				if code = sendHeartbeat(s, t, p, j.MemberID, nil, j.Generation); code != 0 || s.Failed {
+					break
+				}
+				t.Sleep(t.Now().Add(time.Second))
+			}
+			s.Must(code == kerr.UnknownMemberID.Code, "liveness", "a member that never asks for its share is in the group 8 s after a rebalance with a time-out of %v: %s", rebalance, client.CodeName(code))
+			groupState(s, t, p, "Empty", "without its only member")
+		})
+	})
+}
+
+// abandonedSync: whoever waits for its share is told at once when there will be none, for the
+// leader of the generation has left.
+func abandonedSync(r *harness.Run) {
+	r.Set("group.initial.rebalance.delay.ms", "500")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("make the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
+		const patience = 30 * time.Second
+		members, answered := 0, false
+		s.Client("join in twos", func(t *task.T, p *client.Plain) {
+			for range 2 {
+				t.Go("member", func(t *task.T) {
+					q := client.Open(t, p.Env)
+					defer q.Close()
+					j := joinAlone(s, t, q, patience, patience)
+					members++
+					if j == nil {
+						return
+					}
+					if j.LeaderID == j.MemberID {
+						t.Sleep(t.Now().Add(time.Second))
+						leaveGroup(s, t, q, j.MemberID)
+						return
+					}
+					sync := kmsg.NewPtrSyncGroupRequest()
+					sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", j.MemberID, j.Generation
+					resp, err := q.Call(t, sync)
+					if s.NoError(err, "sync") {
+						s.ExpectCode(resp.(*kmsg.SyncGroupResponse).ErrorCode, kerr.RebalanceInProgress, "sync without a leader")
+						answered = true
+					}
+				})
+			}
+			t.Sleep(t.Now().Add(3 * time.Second))
+			s.Must(members == 2, "scenario", "%d members have joined", members)
+			s.Must(answered, "I30", "who waits for its share waits 1.5 s after the leader has left")
+		})
+	})
+}
+
+// subscriber is a member of a group that offers protocols, the one that it likes best first, and
+// says by each what it reads.
+type subscriber struct {
+	id     string
+	offers []string
+	reads  string
+	told   *kmsg.JoinGroupResponse // nil while it waits for the others
+}
+
+func (m *subscriber) metadata(protocol string) string { return protocol + ": " + m.reads }
+
+// subscribe joins, and does not wait for the answer.
+func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
+	m.told = nil
+	req := joinRequest(time.Second, 5*time.Second)
+	req.MemberID, req.Protocols = m.id, nil
+	if m.reads == "c" {
+		req.RebalanceTimeoutMillis = 1000 // the longest of the group counts
+	}
+	for _, name := range m.offers {
+		proto := kmsg.NewJoinGroupRequestProtocol()
+		proto.Name, proto.Metadata = name, []byte(m.metadata(name))
+		req.Protocols = append(req.Protocols, proto)
+	}
+	t.Go("the member that reads "+m.reads, func(t *task.T) {
+		q := client.Open(t, p.Env)
+		defer q.Close()
+		if resp, err := q.Call(t, req); s.NoError(err, "join") {
+			m.told = resp.(*kmsg.JoinGroupResponse)
+		}
+	})
+	t.Sleep(t.Now().Add(100 * time.Millisecond))
+}
+
+// shared waits until all are in one generation, the first of them as its leader, who hears what each
+// says by the protocol that is chosen; then they ask for their shares.
+func shared(s *script.Script, t *task.T, p *client.Plain, protocol string, members ...*subscriber) bool {
+	says := map[string]string{}
+	for _, m := range members {
+		for i := 0; i < 50 && m.told == nil && !s.Failed; i++ {
+			t.Sleep(t.Now().Add(100 * time.Millisecond))
+		}
+		if !s.Must(m.told != nil, "liveness", "who reads %s is in no generation", m.reads) || !s.ExpectCode(m.told.ErrorCode, nil, "join of who reads "+m.reads) {
+			return false
+		}
+		s.Must(m.id == "" || m.id == m.told.MemberID, "I25", "member %s joins again, and is %s", m.id, m.told.MemberID)
+		m.id = m.told.MemberID
+		says[m.id] = m.metadata(protocol)
+	}
+	lead, heard := members[0].told, map[string]string{}
+	for _, m := range lead.Members {
+		heard[m.MemberID] = string(m.ProtocolMetadata)
+	}
+	s.Must(lead.LeaderID == lead.MemberID, "scenario", "the first member does not lead")
+	if chosen := lead.Protocol; s.Must(chosen != nil, "I25", "no protocol is chosen") {
+		s.Must(*chosen == protocol, "I25", "%q is chosen, and most like %q best", *chosen, protocol)
+	}
+	s.Must(maps.Equal(heard, says), "I25", "the leader hears %q, and the members say %q", heard, says)
+	for _, m := range members {
+		sync := kmsg.NewPtrSyncGroupRequest()
+		sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", m.id, lead.Generation
+		if resp, err := p.Call(t, sync); s.NoError(err, "sync") {
+			s.ExpectCode(resp.(*kmsg.SyncGroupResponse).ErrorCode, nil, "sync")
+		}
+	}
+	return !s.Failed
+}
+
+// changedSubscription is a member of a stable group that joins again to read something else: the
+// leader hears of it. Who waits for a member that takes its time stays one for longer than its session.
+func changedSubscription(r *harness.Run) {
+	r.Set("group.min.session.timeout.ms", "100")
+	r.Set("group.initial.rebalance.delay.ms", "500")
+	script.Single(r, func(s *script.Script) {
+		s.Client("subscribe, and subscribe to something else", func(t *task.T, p *client.Plain) {
+			p.RequestTimeout = 20 * time.Second
+			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 { // it has loaded
+				return
+			}
+			first := &subscriber{reads: "a", offers: []string{"range", "sticky"}}
+			second := &subscriber{reads: "b", offers: []string{"sticky", "range"}}
+			third := &subscriber{reads: "c", offers: []string{"sticky", "range"}}
+			for _, m := range []*subscriber{first, second, third} {
+				subscribe(s, t, p, m)
+			}
+			if !shared(s, t, p, "sticky", first, second, third) {
+				return
+			}
+			generation := first.told.Generation
+			second.reads, second.offers = "b and d", []string{"range", "sticky"}
+			subscribe(s, t, p, second)
+			subscribe(s, t, p, third)
+			for range 6 { // the first one has something to finish
+				if !s.ExpectCode(sendHeartbeat(s, t, p, first.id, nil, generation), kerr.RebalanceInProgress, "heartbeat, when another member has subscribed to something else") {
+					return
+				}
+				t.Sleep(t.Now().Add(500 * time.Millisecond))
+			}
+			subscribe(s, t, p, first)
+			shared(s, t, p, "range", first, second, third)
+		})
+	})
+}

@@ -1,0 +1,141 @@
+package protocol
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// idleConnection: one that is used stays, one that is not is closed.
+func idleConnection(r *harness.Run) {
+	r.Set("connections.max.idle.ms", "1000")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1)
+		s.Client("send without an answer", func(t *task.T, p *client.Plain) {
+			for range 8 {
+				if err := p.Conn.Send(t, client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0)), t.Now().Add(time.Second)); err != nil {
+					break // the question below tells
+				}
+				t.Sleep(t.Now().Add(600 * time.Millisecond))
+			}
+			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
+			s.Must(err == nil, "liveness", "a connection with a request without an answer every 600 ms is not served, with an idle time-out of 1 s: %v", err)
+		})
+		s.Client("ask, and fall silent", func(t *task.T, p *client.Plain) {
+			ask := func() error {
+				req := kmsg.NewPtrApiVersionsRequest()
+				_, err := p.Call(t, req)
+				return err
+			}
+			for i := range 8 {
+				err := ask()
+				if !s.Must(err == nil, "liveness", "request %d, 600 ms after the last with an idle time-out of 1 s: %v", i, err) {
+					return
+				}
+				t.Sleep(t.Now().Add(600 * time.Millisecond))
+			}
+			t.Sleep(t.Now().Add(2 * time.Second))
+			s.Must(ask() != nil, "liveness", "a connection that was silent for 2.6 s is served, with an idle time-out of 1 s")
+		})
+	})
+}
+
+// sharedMemory: requests that together are larger than the memory of requests wait for each
+// other, and all are answered. A fetch that waits for news has given its share back, and so has one
+// whose answer nobody reads.
+func sharedMemory(r *harness.Run) {
+	r.Set("queued.max.request.bytes", "65536")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
+		quiet := s.Topic("quiet", 1)
+		produce := func(t *task.T, p *client.Plain, i int) bool {
+			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 10_000, 4*i))
+			return s.Must(err == nil, "liveness", "a request waits for memory that others have given back: %v", err) && s.ExpectCode(a.Code, nil, "produce")
+		}
+		s.Client("produce at once", func(t *task.T, p *client.Plain) {
+			left := 4
+			for range left {
+				t.Go("a producer", func(t *task.T) {
+					q := client.Open(t, p.Env)
+					defer q.Close()
+					for i := range 8 {
+						if !produce(t, q, i) {
+							break
+						}
+					}
+					left--
+				})
+			}
+			for left > 0 {
+				t.Sleep(t.Now().Add(10 * time.Millisecond))
+			}
+		})
+		s.Client("produce beside a fetch that waits", func(t *task.T, p *client.Plain) {
+			answered := false
+			t.Go("a consumer", func(t *task.T) {
+				q := client.Open(t, p.Env)
+				defer q.Close()
+				q.RequestTimeout = 20 * time.Second
+				_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second)) // more than 8 KiB, and not so wide that it may not wait
+				s.NoError(err, "fetch")
+				answered = true
+			})
+			for i := 0; !answered; i++ {
+				if began := t.Now(); !produce(t, p, i) || !s.Must(t.Now().Sub(began) < 5*time.Second, "liveness", "a fetch that waits keeps a producer waiting for %v", t.Now().Sub(began)) {
+					return
+				}
+				t.Sleep(t.Now().Add(200 * time.Millisecond))
+			}
+		})
+		s.Client("produce beside an answer that nobody reads", func(t *task.T, deaf *client.Plain) {
+			all := deaf.Wide(topic, 2500, 0)
+			all.MaxBytes = 4 << 20 // more than the network holds
+			if !s.NoError(deaf.Conn.Send(t, all, t.Now().Add(deaf.RequestTimeout)), "fetch") {
+				return
+			}
+			p := client.Open(t, deaf.Env)
+			defer p.Close()
+			for i := range 3 { // the first may overtake the fetch
+				if !produce(t, p, i) {
+					return
+				}
+				t.Sleep(t.Now().Add(200 * time.Millisecond))
+			}
+		})
+	})
+}
+
+// brokenFrames: large requests that never come to their end give their memory back, and who
+// comes after them is served. Nor do their connections count any more.
+func brokenFrames(r *harness.Run) {
+	r.Set("queued.max.request.bytes", "262144")
+	r.Set("max.connections.per.ip", "20")
+	rng := r.Rand("frames")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1)
+		s.Client("begin large requests, hang up, then send a whole one", func(t *task.T, p *client.Plain) {
+			for range 30 {
+				q := client.Open(t, p.Env)
+				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second)) // it may be sent away before the end
+				t.Sleep(t.Now().Add(time.Duration(rng.IntN(20)) * time.Millisecond))
+				q.Close()
+			}
+			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 30_000, 0))
+			if s.Must(err == nil, "I30", "a request gets no memory, which broken ones hold: %v", err) {
+				s.ExpectCode(a.Code, nil, "produce")
+			}
+			t.Sleep(t.Now().Add(time.Second))
+			q := client.Open(t, p.Env)
+			_, err = q.Call(t, kmsg.NewPtrApiVersionsRequest())
+			s.Must(err == nil, "I30", "a new connection is not served, after 30 that ended: %v", err)
+			q.Close()
+		})
+		s.World.Run(func() bool { return s.Broker.Connections() == 0 }, time.Minute)
+		s.AwaitFramesFreed()
+	})
+}

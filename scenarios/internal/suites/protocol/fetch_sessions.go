@@ -1,0 +1,192 @@
+package protocol
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// fetchSession is a client's side of one session over a topic's partitions.
+type fetchSession struct {
+	s        *script.Script
+	p        *client.Plain
+	topic    *client.Topic
+	id       int32
+	maxBytes int32
+}
+
+// fetch sends one request of a session, which asks for partitions from offsets and forgets
+// others, and returns the answer.
+func (f *fetchSession) fetch(t *task.T, epoch int32, ask map[int32]int64, forget ...int32) *kmsg.FetchResponse {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.MaxBytes, req.SessionID, req.SessionEpoch = 11, f.maxBytes, f.id, epoch
+	rt := kmsg.NewFetchRequestTopic()
+	rt.Topic = f.topic.Name
+	for i := range f.topic.Partitions {
+		if offset, asked := ask[i]; asked {
+			part := kmsg.NewFetchRequestTopicPartition()
+			part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch, part.LogStartOffset = i, offset, 1<<20, -1, -1
+			rt.Partitions = append(rt.Partitions, part)
+		}
+	}
+	if len(rt.Partitions) > 0 {
+		req.Topics = append(req.Topics, rt)
+	}
+	if len(forget) > 0 {
+		gone := kmsg.NewFetchRequestForgottenTopic()
+		gone.Topic, gone.Partitions = f.topic.Name, forget
+		req.ForgottenTopics = append(req.ForgottenTopics, gone)
+	}
+	resp, err := f.p.Call(t, req)
+	if !f.s.NoError(err, "fetch") {
+		return kmsg.NewPtrFetchResponse()
+	}
+	return resp.(*kmsg.FetchResponse)
+}
+
+// answers is which partitions an answer has, and which of them with records.
+func answers(resp *kmsg.FetchResponse) (all, full []int32) {
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			all = append(all, topic.Partitions[i].Partition)
+			if len(topic.Partitions[i].RecordBatches) > 0 {
+				full = append(full, topic.Partitions[i].Partition)
+			}
+		}
+	}
+	slices.Sort(all)
+	slices.Sort(full)
+	return all, full
+}
+
+// fetchSessions walks through a session: what it leaves out, tells, forgets and refuses.
+func fetchSessions(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 3)
+		s.FillAll(topic)
+		s.Client("a session", func(t *task.T, p *client.Plain) {
+			f := &fetchSession{s: s, p: p, topic: topic, maxBytes: 1}
+			has := func(resp *kmsg.FetchResponse, all, full []int32, what string) {
+				gotAll, gotFull := answers(resp)
+				s.Must(resp.ErrorCode == 0 && slices.Equal(gotAll, all) && slices.Equal(gotFull, full), "I29",
+					"%s: %s, partitions %v, with records %v; expected %v, %v", what, client.CodeName(resp.ErrorCode), gotAll, gotFull, all, full)
+			}
+			all := []int32{0, 1, 2}
+			first := f.fetch(t, 0, map[int32]int64{0: 0, 1: 0, 2: 0})
+			has(first, all, []int32{0}, "max_bytes of 1")
+			f.id, f.maxBytes = first.SessionID, 1<<20
+			if !s.Must(f.id != 0, "I29", "no session is given") {
+				return
+			}
+			has(f.fetch(t, 1, nil), all, all, "the same offsets again")
+			has(f.fetch(t, 2, map[int32]int64{0: 2, 1: 2, 2: 2}), nil, nil, "all three at the end")
+			a, err := p.Produce(t, topic, 1, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, 0))
+			if s.NoError(err, "produce") {
+				s.ExpectCode(a.Code, nil, "produce")
+			}
+			has(f.fetch(t, 3, nil), []int32{1}, []int32{1}, "new records in one")
+			s.ExpectCode(s.DeleteRecords(t, p, topic, 1), nil, "delete records")
+			got := f.fetch(t, 4, map[int32]int64{1: 4})
+			has(got, []int32{0}, nil, "a new log start in one")
+			if len(got.Topics) == 1 && len(got.Topics[0].Partitions) == 1 {
+				s.Must(got.Topics[0].Partitions[0].LogStartOffset == 1, "I24", "the log start is told as %d", got.Topics[0].Partitions[0].LogStartOffset)
+			}
+			has(f.fetch(t, 5, map[int32]int64{1: 0, 2: 0}, 2), []int32{1}, []int32{1}, "one forgotten that the request names, too")
+			has(f.fetch(t, 6, map[int32]int64{1: 4}, 1), nil, nil, "another forgotten")
+			s.ExpectCode(f.fetch(t, 9, nil).ErrorCode, kerr.InvalidFetchSessionEpoch, "an epoch that does not come next")
+			s.ExpectCode(f.fetch(t, 6, nil).ErrorCode, kerr.InvalidFetchSessionEpoch, "an epoch that was")
+			f.fetch(t, -1, nil)
+			s.ExpectCode(f.fetch(t, 7, nil).ErrorCode, kerr.FetchSessionIDNotFound, "a session that was ended")
+		})
+		few := s.Topic("few", 1)
+		s.Fill(few, 1)
+		s.Client("want more than there is", func(t *task.T, p *client.Plain) {
+			req, began := p.Wide(few, 1, 2*time.Second), t.Now()
+			req.MinBytes = 1 << 10
+			_, err := p.Call(t, req)
+			s.NoError(err, "fetch")
+			s.Must(t.Now().Sub(began) >= 2*time.Second, "I29", "a fetch is answered with less than min_bytes after %v", t.Now().Sub(began))
+		})
+		inTurn(s, topic)
+		ownSessions(s, topic)
+	})
+}
+
+// ownSessions: no session is anybody else's, also when others ended.
+func ownSessions(s *script.Script, topic *client.Topic) {
+	s.Client("several sessions", func(t *task.T, p *client.Plain) {
+		var live []*fetchSession
+		for i := range int32(24) {
+			f := &fetchSession{s: s, p: p, topic: topic, maxBytes: 1 << 20}
+			f.id = f.fetch(t, 0, map[int32]int64{i % 3: 2}).SessionID
+			taken := slices.ContainsFunc(live, func(o *fetchSession) bool { return o.id == f.id })
+			if !s.Must(f.id != 0 && !taken, "I29", "session %d has the id %d, which is another's: %v", i, f.id, taken) {
+				return
+			}
+			if live = append(live, f); i%3 == 1 {
+				live[0].fetch(t, -1, nil)
+				live = live[1:]
+			}
+		}
+		for _, f := range live {
+			resp := f.fetch(t, 1, nil)
+			s.ExpectCode(resp.ErrorCode, nil, "a session that was not ended")
+			all, _ := answers(resp)
+			s.Must(len(all) <= 1, "I29", "a session of one partition is answered with %v", all)
+		}
+	})
+}
+
+// inTurn is what max_bytes lets through: so many bytes in all, and whoever got nothing comes first
+// the next time.
+func inTurn(s *script.Script, topic *client.Topic) {
+	s.Client("in turn", func(t *task.T, p *client.Plain) {
+		f := &fetchSession{s: s, p: p, topic: topic, maxBytes: 1 << 20}
+		start := make(map[int32]int64)
+		for i := range topic.Partitions {
+			a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, 0))
+			if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+				return
+			}
+			start[i] = a.Base
+		}
+		first := f.fetch(t, 0, start)
+		_, full := answers(first)
+		if !s.Must(len(full) == 3, "I29", "with room for all only %v have records", full) {
+			return
+		}
+		size := bytesOf(first) / 3
+		f.id = first.SessionID
+		for i, most := range []int{size, size + size/2, 2 * size} {
+			f.maxBytes = int32(most)
+			got := bytesOf(f.fetch(t, int32(i+1), nil))
+			s.Must(got == most, "I29", "an answer has %d bytes of records, and max_bytes is %d", got, most)
+		}
+		f.maxBytes = 1
+		seen := make(map[int32]bool)
+		for i := range 3 {
+			_, full := answers(f.fetch(t, int32(i+4), nil))
+			for _, id := range full {
+				seen[id] = true
+			}
+		}
+		s.Must(len(seen) == 3, "I29", "three answers with one batch each are of the partitions %v alone", seen)
+	})
+}
+
+// bytesOf is how many bytes of records an answer has.
+func bytesOf(resp *kmsg.FetchResponse) (n int) {
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			n += len(topic.Partitions[i].RecordBatches)
+		}
+	}
+	return n
+}

@@ -1,0 +1,233 @@
+package protocol
+
+import (
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// sequences: where a producer's sequences wrap, and what a new epoch begins with.
+func sequences(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"message.timestamp.type", "LogAppendTime"})
+		var id int64
+		at := int64(0)
+		send := func(t *task.T, p *client.Plain, epoch int16, seq int32) client.Produced {
+			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(at)))
+			s.NoError(err, "produce")
+			return a
+		}
+		next := func(t *task.T, p *client.Plain, epoch int16, seq int32, what string) int64 {
+			a := send(t, p, epoch, seq)
+			s.Must(a.Code == 0 && a.Base == at, "I18", "%s got %s at %d, expected offset %d", what, client.CodeName(a.Code), a.Base, at)
+			at += 2
+			return a.LogAppendTime
+		}
+		s.Client("up to the largest sequence and on", func(t *task.T, p *client.Plain) {
+			var err error
+			if id, _, err = p.ProducerID(t); !s.NoError(err, "producer id") {
+				return
+			}
+			next(t, p, 0, math.MaxInt32-3, "a first sequence that is not 0")
+			stamp := next(t, p, 0, math.MaxInt32-1, "the largest sequence")
+			next(t, p, 0, 0, "the sequence after the largest")
+			next(t, p, 0, 2, "the one after it")
+			t.Sleep(t.Now().Add(50 * time.Millisecond))
+			a := send(t, p, 0, math.MaxInt32-1)
+			s.Must(a.Code == 0 && a.Base == 2, "I17", "the repeat of the largest sequence got %s at %d", client.CodeName(a.Code), a.Base)
+			s.Must(a.LogAppendTime == stamp, "I17", "a repeat is answered with the time %d, the first one with %d", a.LogAppendTime, stamp)
+		})
+		s.Client("the next epoch", func(t *task.T, p *client.Plain) {
+			s.ExpectCode(send(t, p, 1, 4).Code, kerr.OutOfOrderSequenceNumber, "a new epoch that goes on with the old one's sequence")
+			next(t, p, 1, 0, "a new epoch")
+			next(t, p, 1, 2, "its second batch")
+			next(t, p, 1, 4, "its third batch, with sequences that the old epoch had not")
+			s.ExpectCode(send(t, p, 0, 4).Code, kerr.InvalidProducerEpoch, "the old epoch")
+		})
+		s.RestartBroker()
+		s.Client("after a restart", func(t *task.T, p *client.Plain) {
+			a := send(t, p, 1, 4)
+			s.Must(a.Code == 0 && a.Base == 12, "I17", "after a restart the repeat of the last sequence got %s at %d", client.CodeName(a.Code), a.Base)
+			next(t, p, 1, 6, "the next batch")
+		})
+		if s.StopBroker() {
+			s.CheckLogs()
+		}
+	})
+}
+
+// idleProducers: a broker forgets who was idle for producer.id.expiration.ms, while it runs, and
+// lets whoever comes back begin anywhere. Of those who write it forgets nobody.
+func idleProducers(r *harness.Run) {
+	r.Set("producer.id.expiration.ms", "3000")
+	r.Set("producer.id.expiration.check.interval.ms", "500")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1)
+		n := 0
+		s.Client("producers", func(t *task.T, p *client.Plain) {
+			idle, _, err := p.ProducerID(t)
+			busy, _, err2 := p.ProducerID(t)
+			if !s.NoError(err, "producer id") || !s.NoError(err2, "producer id") {
+				return
+			}
+			send := func(id int64, seq int32, want *kerr.Error, what string) {
+				n++
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, BaseSequence: seq}, 1, 100, n))
+				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, want, what)
+			}
+			send(idle, 0, nil, "a first batch")
+			send(idle, 7, kerr.OutOfOrderSequenceNumber, "a leap of who was just there")
+			for seq := range int32(10) {
+				send(busy, seq, nil, "one of many batches")
+				t.Sleep(t.Now().Add(500 * time.Millisecond))
+			}
+			send(busy, 17, kerr.OutOfOrderSequenceNumber, "a leap of who writes all the time")
+			send(idle, 7, nil, "the first batch of who was forgotten")
+			send(idle, 9, kerr.OutOfOrderSequenceNumber, "a leap of who is known again")
+		})
+		s.Recovery.ProducersExpire = true
+		if s.StopBroker() {
+			s.CheckLogs()
+		}
+	})
+}
+
+// producerIDs: a broker asks for ids in blocks, and gives each of them once.
+func producerIDs(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		s.Client("more ids than two blocks have", func(t *task.T, p *client.Plain) {
+			given := make(map[int64]int)
+			for i := range 2100 {
+				id, _, err := p.ProducerID(t)
+				if !s.NoError(err, "producer id") {
+					return
+				}
+				before, again := given[id]
+				if !s.Must(!again, "I31", "producer %d gets the id %d, which producer %d has", i, id, before) {
+					return
+				}
+				given[id] = i
+			}
+		})
+	})
+}
+
+// producerOutlivesData: the records of a producer are deleted, and it is still known.
+func producerOutlivesData(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "1200"})
+		s.Client("produce, delete everything, go on", func(t *task.T, p *client.Plain) {
+			id, epoch, err := p.ProducerID(t)
+			if !s.NoError(err, "producer id") {
+				return
+			}
+			send := func(epoch int16, seq int32) client.Produced {
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(seq)))
+				s.NoError(err, "produce")
+				return a
+			}
+			for seq := int32(0); seq < 16; seq += 2 {
+				s.ExpectCode(send(epoch, seq).Code, nil, "produce")
+			}
+			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
+			a := send(epoch, 14)
+			s.Must(a.Code == 0 && a.Base == 14, "I17", "the repeat of a batch that was deleted got %s at %d", client.CodeName(a.Code), a.Base)
+			s.Must(send(epoch, 18).Code == kerr.OutOfOrderSequenceNumber.Code, "I17", "a gap is taken once the batch before it is deleted")
+			s.Must(send(epoch+1, 0).Code == 0, "I10", "a new epoch may begin")
+			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
+			s.Must(send(epoch, 16).Code == kerr.InvalidProducerEpoch.Code, "I10", "an old epoch is taken once the new one's batch is deleted")
+		})
+	})
+}
+
+func timestamps(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1)
+		stamped := s.Topic("stamped", 1, [2]string{"message.timestamp.type", "LogAppendTime"})
+		bounded := s.Topic("bounded", 1, [2]string{"message.timestamp.before.max.ms", "60000"})
+		s.Client("produce", func(t *task.T, p *client.Plain) {
+			const hour = int64(time.Hour / time.Millisecond)
+			send := func(topic *client.Topic, shift int64, want *kerr.Error) client.Produced {
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli()+shift, script.NoProducer, 2, 10, 0))
+				if s.NoError(err, "produce") {
+					s.ExpectCode(a.Code, want, "produce")
+				}
+				return a
+			}
+			send(topic, -8*24*hour, nil)
+			a := send(topic, 2*hour, kerr.InvalidTimestamp)
+			s.Must(len(a.Records) == 2 && a.Records[0].RelativeOffset == 0, "codes", "INVALID_TIMESTAMP names records %v", a.Records)
+			send(topic, hour/2, nil)
+			send(bounded, -2*60_000, kerr.InvalidTimestamp)
+			before := t.UnixMilli()
+			a = send(stamped, -8*24*hour, nil)
+			s.Must(a.LogAppendTime >= before && a.LogAppendTime <= t.UnixMilli(), "S8", "LogAppendTime %d, now %d", a.LogAppendTime, t.UnixMilli())
+			got, err := p.Fetch(t, stamped, 0, 11, 0, -1)
+			if s.NoError(err, "fetch") && s.Must(len(got.Batches) == 1, "S8", "%d batches", len(got.Batches)) {
+				s.Must(got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime, "S8", "the stored batch says %d", got.Batches[0].MaxTs)
+			}
+			send(stamped, 2*hour, nil) // what is replaced is not looked at
+		})
+	})
+}
+
+func idempotence(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "1200"})
+		var id int64
+		var epoch int16
+		send := func(t *task.T, p *client.Plain, seq int32) client.Produced {
+			spec := client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}
+			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(1_700_000_000_000, spec, 2, 100, int(seq)))
+			s.NoError(err, "produce")
+			return a
+		}
+		s.Client("eight batches, then the last five again", func(t *task.T, p *client.Plain) {
+			var err error
+			id, epoch, err = p.ProducerID(t)
+			s.NoError(err, "producer id")
+			for seq := int32(0); seq < 16; seq += 2 {
+				s.Must(send(t, p, seq).Base == int64(seq), "I17", "sequence %d is not at its offset", seq)
+			}
+			for seq := int32(6); seq < 16; seq += 2 {
+				a := send(t, p, seq)
+				s.Must(a.Code == 0 && a.Base == int64(seq), "I17", "the repeat of sequence %d got %s at %d", seq, client.CodeName(a.Code), a.Base)
+			}
+			s.ExpectCode(send(t, p, 18).Code, kerr.OutOfOrderSequenceNumber, "a gap")
+		})
+		for _, power := range []bool{false, true} {
+			if power {
+				s.RestartBroker() // everything is synced by a clean stop
+			}
+			if !s.CrashAndRestart(power) {
+				return
+			}
+			s.Client("the last batch again, then a gap, then the next", func(t *task.T, p *client.Plain) {
+				next := int32(16)
+				if power {
+					next = 18
+				}
+				a := send(t, p, next-2)
+				s.Must(a.Code == 0 && a.Base == int64(next-2), "I17", "after a crash the repeat of sequence %d got %s at %d", next-2, client.CodeName(a.Code), a.Base)
+				s.ExpectCode(send(t, p, next+2).Code, kerr.OutOfOrderSequenceNumber, "a gap after a crash")
+				a = send(t, p, next)
+				s.Must(a.Code == 0 && a.Base == int64(next), "I17", "after a crash sequence %d got %s at %d", next, client.CodeName(a.Code), a.Base)
+			})
+		}
+		s.Client("old epochs", func(t *task.T, p *client.Plain) {
+			epoch++
+			s.Must(send(t, p, 0).Code == 0, "I10", "a new epoch may begin at sequence 0")
+			epoch--
+			s.ExpectCode(send(t, p, 20).Code, kerr.InvalidProducerEpoch, "an old epoch")
+		})
+		if s.StopBroker() {
+			s.CheckLogs()
+		}
+	})
+}

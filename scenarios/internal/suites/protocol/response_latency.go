@@ -1,0 +1,178 @@
+package protocol
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// promptAnswers: who waits is woken by what it waits for, not by its deadline, however the
+// tasks interleave. Producers wait for syncs that they share, a consumer for their records.
+func promptAnswers(r *harness.Run) {
+	rng := r.Rand("prompt")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 2, [2]string{"flush.messages", "1"})
+		if s.Failed {
+			return
+		}
+		const each = 80
+		c := s.Concurrently("jostle")
+		producers := 1 + rng.IntN(3) // one alone is woken by nobody else's append
+		next := int64(0)
+		for range producers {
+			c.Spawn("produce", each, func(t *task.T, p *client.Plain, _ int) error {
+				_, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
+				return err
+			})
+		}
+		c.Spawn("fetch", each, func(t *task.T, p *client.Plain, _ int) error {
+			if next >= int64(producers)*each { // the producers may be done
+				return nil
+			}
+			got, err := p.Await(t, topic, 0, next, script.ResponseDeadline)
+			if n := len(got.Batches); n > 0 {
+				next = got.Batches[n-1].Last + 1
+			}
+			return err
+		})
+		c.Spawn("produce and ask", each/2, func(t *task.T, p *client.Plain, _ int) error {
+			return produceAndAsk(t, p, topic)
+		})
+		c.Join()
+		c.FetchTogether(topic, int64(producers)*each)
+		c.FetchWhileDeleted(topic, int64(producers)*each+1)
+	})
+}
+
+// produceAndAsk sends batches and a fetch behind them, which is served in its turn: once the last of
+// their answers, which come late, is written. It knows of what was acknowledged before it.
+func produceAndAsk(t *task.T, p *client.Plain, topic *client.Topic) error {
+	until := t.Now().Add(script.ResponseDeadline)
+	for range 2 {
+		req := client.ProduceRequest(topic, 1, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
+		if err := p.Conn.Send(t, req, until); err != nil {
+			return err
+		}
+	}
+	ask := p.Wide(topic, 1, 0)
+	ask.Topics[0].Partitions[0].Partition = 1
+	if err := p.Conn.Send(t, ask, until); err != nil {
+		return err
+	}
+	acknowledged := int64(0)
+	for range 3 {
+		_, resp, err := p.Conn.Receive(t, until)
+		if err != nil {
+			return err
+		}
+		switch r := resp.(type) {
+		case *kmsg.ProduceResponse:
+			acknowledged = r.Topics[0].Partitions[0].BaseOffset + 1
+		case *kmsg.FetchResponse:
+			if hw := r.Topics[0].Partitions[0].HighWatermark; hw < acknowledged {
+				p.Rec.Failf("I30", topic.Name, "a fetch behind a produce of offset %d tells a high watermark of %d", acknowledged-1, hw)
+			}
+		}
+	}
+	return nil
+}
+
+// promptGroups: commits, joins and leaves wait for the coordinator's log to be synced, and
+// are answered when it is.
+func promptGroups(r *harness.Run) {
+	r.Set("log.flush.interval.messages", "1")
+	r.Set("offsets.topic.num.partitions", "1")
+	rng := r.Rand("prompt")
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Client("make the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
+		if s.Failed {
+			return
+		}
+		c := s.Concurrently("jostle")
+		for range 1 + rng.IntN(2) { // one alone is woken by nobody else's request
+			c.Spawn("commit", 60, func(t *task.T, p *client.Plain, i int) error {
+				s.ExpectCode(s.CommitOffset(t, p, "", -1, int64(i)), nil, "commit from outside")
+				return nil
+			})
+		}
+		if rng.IntN(2) == 0 {
+			c.Spawn("join and leave", 10, func(t *task.T, p *client.Plain, _ int) error {
+				return joinAndLeave(t, p, "h")
+			})
+		}
+		c.Join()
+	})
+}
+
+// joinAndLeave is a short life in a group of its own.
+func joinAndLeave(t *task.T, p *client.Plain, group string) error {
+	join := kmsg.NewPtrJoinGroupRequest()
+	join.Version, join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 3, group, "consumer", 30_000, 30_000
+	proto := kmsg.NewJoinGroupRequestProtocol()
+	proto.Name = "all"
+	join.Protocols = append(join.Protocols, proto)
+	resp, err := p.Call(t, join)
+	if err != nil {
+		return err
+	}
+	j := resp.(*kmsg.JoinGroupResponse)
+	sync := kmsg.NewPtrSyncGroupRequest()
+	sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, group, j.MemberID, j.Generation
+	share := kmsg.NewSyncGroupRequestGroupAssignment()
+	share.MemberID, share.MemberAssignment = j.MemberID, []byte("everything")
+	sync.GroupAssignment = append(sync.GroupAssignment, share)
+	if resp, err = p.Call(t, sync); err != nil {
+		return err
+	}
+	leave := kmsg.NewPtrLeaveGroupRequest()
+	leave.Version, leave.Group, leave.MemberID = 1, group, j.MemberID
+	if code := resp.(*kmsg.SyncGroupResponse).ErrorCode; code != 0 {
+		return fmt.Errorf("sync: %s", client.CodeName(code))
+	}
+	_, err = p.Call(t, leave)
+	return err
+}
+
+// promptControl: whoever changes the metadata is told when the change is committed, and a
+// change is seen right after it was told.
+func promptControl(r *harness.Run) {
+	rng := r.Rand("prompt")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1)
+		s.Fill(topic, 30)
+		if s.Failed {
+			return
+		}
+		c := s.Concurrently("jostle")
+		for who := range 1 + rng.IntN(3) {
+			c.Spawn("create and delete", 12, func(t *task.T, p *client.Plain, i int) error {
+				name := fmt.Sprintf("c%d-%d", who, i)
+				if err := client.Create(t, p.Env, &client.Topic{Name: name, Partitions: 2}, nil); err != nil {
+					return err
+				}
+				code, err := p.Delete(t, name)
+				s.ExpectCode(code, nil, "delete of a topic that was just created")
+				return err
+			})
+		}
+		if rng.IntN(2) == 0 {
+			c.Spawn("producer id", 20, func(t *task.T, p *client.Plain, _ int) error {
+				_, _, err := p.ProducerID(t)
+				return err
+			})
+		}
+		if rng.IntN(2) == 0 {
+			c.Spawn("delete records", 20, func(t *task.T, p *client.Plain, i int) error {
+				s.ExpectCode(s.DeleteRecords(t, p, topic, int64(2*i+1)), nil, "delete records")
+				return nil
+			})
+		}
+		c.Join()
+	})
+}

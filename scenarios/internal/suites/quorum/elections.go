@@ -1,0 +1,267 @@
+package quorum
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// isolatedController is KAFKA-15489: a leader of the quorum that no majority hears of resigns,
+// and brokers that still hear of it find the new one.
+func isolatedController(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		old := s.Cluster.Controller()
+		if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+			return
+		}
+		for id := int32(1); id <= 3; id++ {
+			if id != old.ID {
+				s.World.Net.Partition(old.Name, s.Node(id).Name)
+				s.World.Net.Partition(s.Node(id).Name, old.Name)
+			}
+		}
+		// What it decides alone is not decided.
+		code := s.TryCreateTopic(4, "alone", 1000)
+		known := func(name string) bool {
+			s.Monitor.Refresh()
+			return s.Monitor.Quorum.State.Named(name+"-0") != nil
+		}
+		s.Must(code != 0 || known("alone"), "I31", "a topic was made, and no majority has it")
+		// Nor is what rests on that.
+		code = s.TryCreateTopic(4, "alone", 300)
+		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), "I31", "a topic is said to exist, and no majority has it")
+		s.Wait(5 * time.Second)
+		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
+			if code = s.TryCreateTopic(4, "new", 2000); code == kerr.TopicAlreadyExists.Code {
+				code = 0 // an answer was lost
+			}
+		}
+		s.Must(code == 0, "liveness", "the metadata does not change 25 seconds after its leader was cut off: %s", client.CodeName(code))
+		s.Must(code != 0 || known("new") || known("alone"), "I31", "a topic was made, and no majority has it")
+		s.Reconnect()
+	})
+}
+
+// minorityController is isolatedController for a leader that still hears of somebody: of five
+// voters one other is not enough.
+func minorityController(r *harness.Run) {
+	script.Cluster(r, harness.Shape{Nodes: 6, Voters: 5, ELR: 1}, func(s *script.Script) {
+		old := s.Cluster.Controller()
+		if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+			return
+		}
+		friend := old.ID%5 + 1
+		for id := int32(1); id <= 5; id++ {
+			if id != old.ID && id != friend {
+				s.Disconnect(id, old.ID, friend)
+			}
+		}
+		s.Until("another leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
+		code := int16(-1)
+		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
+			if code = s.TryCreateTopic(6, "new", 2000); code == kerr.TopicAlreadyExists.Code {
+				code = 0 // an answer was lost
+			}
+		}
+		s.Must(code == 0, "liveness", "a broker that all voters reach changes nothing 20 seconds after its leader was left with one of five: %s", client.CodeName(code))
+		s.Reconnect()
+	})
+}
+
+// slowVoter is a voter whose disk is slow: DescribeQuorum tells when it asked last, and that it had
+// everything long before that.
+func slowVoter(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		c := s.AwaitController(func(c *harness.Server) bool { return true })
+		if s.Failed {
+			return
+		}
+		slow := s.Node(otherServers(s, c)[0])
+		slow.Disk.HoldFor(simdisk.OpSync, 3*time.Second, ofMetadata)
+		behind := func(at kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+			return at.LastFetchTimestamp-at.LastCaughtUpTimestamp > 2000
+		}
+		told := false
+		for i := range 20 {
+			s.CreateAnyTopicAt(4, fmt.Sprintf("t%d", i))
+			s.Wait(300 * time.Millisecond)
+			for _, at := range described(s, c) {
+				told = told || at.ReplicaID == slow.ID && behind(at)
+				s.Must(at.ReplicaID == slow.ID || !behind(at), "R12", "voter %d is said to be behind: %+v", at.ReplicaID, at)
+			}
+		}
+		s.Must(told, "R12", "a voter that has never had everything for seconds is said to have had it at each fetch")
+		slow.Disk.HoldFor(simdisk.OpSync, 0, nil)
+	})
+}
+
+// described is what the leader of the quorum says of its voters.
+func described(s *script.Script, c *harness.Server) (voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	s.CallController("describe", func(ask func(kmsg.Request) kmsg.Response) {
+		req := kmsg.NewPtrDescribeQuorumRequest()
+		req.Version = 1
+		rt := kmsg.NewDescribeQuorumRequestTopic()
+		rt.Topic = "__cluster_metadata"
+		rt.Partitions = append(rt.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
+		req.Topics = append(req.Topics, rt)
+		if resp, ok := ask(req).(*kmsg.DescribeQuorumResponse); ok && s.ExpectCode(resp.ErrorCode, nil, "describe") {
+			p := resp.Topics[0].Partitions[0]
+			if s.ExpectCode(p.ErrorCode, nil, "describe") {
+				voters = p.CurrentVoters
+			}
+		}
+	})
+	return voters
+}
+
+// restartedController is KAFKA-10527: a leader of the quorum that restarts at once does not lead
+// on in its epoch, of which it may have lost something.
+func restartedController(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		for range 3 {
+			c := s.AwaitController(func(c *harness.Server) bool { return true })
+			if s.Failed {
+				return
+			}
+			s.PowerOff(c.ID)
+			s.Start(c.ID)
+		}
+		s.CreateAnyTopic("one", "two", "three", "four", "five", "six")
+	})
+}
+
+// steadily lets time pass, in which nobody else may begin to lead the quorum.
+func steadily(s *script.Script, d time.Duration, why string) {
+	epoch := quorumEpoch(s)
+	for until := s.World.Now().Add(d); s.World.Now() < until && !s.Failed; {
+		s.Wait(20 * time.Millisecond)
+		now := quorumEpoch(s)
+		s.Must(now == epoch, "R12", "the quorum went from epoch %d to %d: %s", epoch, now, why)
+	}
+}
+
+func quorumEpoch(s *script.Script) int32 {
+	s.Monitor.Refresh()
+	return s.Monitor.Quorum.Epoch()
+}
+
+// deafVoter is KIP-996: a voter that does not hear the leader wants to lead, and the voter that
+// it reaches hears the leader and is not for it. The leader goes on.
+func deafVoter(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		c := s.AwaitController(func(c *harness.Server) bool { return true })
+		if s.Failed {
+			return
+		}
+		s.CreateAnyTopic("one")
+		s.Disconnect(otherServers(s, c)[0], c.ID)
+		steadily(s, 8*time.Second, "a voter was for another leader than that which it hears")
+		s.CreateAnyTopic("two")
+		s.Reconnect()
+		steadily(s, 3*time.Second, "a voter came back that was cut off from the leader")
+	})
+}
+
+// installingVoter is KIP-630: a voter that fetches a snapshot does not fetch the log, and its
+// leader hears it all the same. The script fetches in its place, as long as it takes a slow one.
+func installingVoter(r *harness.Run) {
+	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		c := s.AwaitController(func(c *harness.Server) bool { return true })
+		if s.Failed {
+			return
+		}
+		for i := 0; i < 200 && newestSnapshot(c) == "" && !s.Failed; i++ {
+			s.CreateAnyTopic(fmt.Sprintf("t%d", i))
+		}
+		if s.Failed {
+			return
+		}
+		away, installs := otherServers(s, c)[0], otherServers(s, c)[1]
+		s.Kill(away)
+		done := false
+		group := awaitSnapshotInstall(s, c, installs, &done)
+		s.Disconnect(installs, c.ID)
+		steadily(s, 6*time.Second, "the leader gave up, though a majority is there with it")
+		s.Reconnect()
+		steadily(s, 2*time.Second, "the voter that installed a snapshot came back")
+		done = true
+		s.Until("the fetching ends", 5*time.Second, func() bool { return group() == 0 })
+		s.Start(away)
+		s.CreateAnyTopic("last")
+	})
+}
+
+// awaitSnapshotInstall fetches a leader's newest snapshot for a voter, piece by piece, again and again.
+func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32, done *bool) (left func() int) {
+	e, group := s.Env(time.Second)
+	group.Go("install", func(t *task.T) {
+		p := client.OpenAt(t, &e, leader.Name+":9093")
+		defer p.Close()
+		wholes := 0
+		for !*done && !s.Aborted() {
+			path := newestSnapshot(leader)
+			file, _ := leader.Disk.ReadFile(path)
+			for at := 0; at < len(file) && !*done && !s.Aborted(); {
+				req := pieceOf(s, path, at)
+				req.ReplicaID = voter
+				resp, err := p.Call(t, req)
+				if !s.NoError(err, "fetch a snapshot") {
+					return
+				}
+				got := resp.(*kmsg.FetchSnapshotResponse).Topics[0].Partitions[0]
+				if !s.Must(got.ErrorCode == 0, "R12", "who fetches a snapshot all the time is told %s", client.CodeName(got.ErrorCode)) ||
+					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), "I31", "%d bytes at %d of a snapshot are not those of the leader's file", len(got.Bytes), at) {
+					return
+				}
+				if at += len(got.Bytes); at == len(file) && at > len(got.Bytes) {
+					wholes++
+				}
+				t.Sleep(t.Now().Add(200 * time.Millisecond))
+			}
+		}
+		s.Must(wholes > 0, "scenario", "no snapshot of several pieces was fetched to its end")
+	})
+	return group.Len
+}
+
+// newestSnapshot is the path of the newest snapshot of the metadata that a server has, empty if it
+// has none.
+func newestSnapshot(n *harness.Server) (path string) {
+	dir := n.Recovery.LogDirs[0] + "/" + oracle.MetadataDir + "/"
+	for _, info := range n.Disk.List(dir[:len(dir)-1]) { // in the order of names
+		if base, ok := strings.CutSuffix(info.Name, ".checkpoint"); ok && len(base) == 31 {
+			path = dir + info.Name
+		}
+	}
+	return path
+}
+
+// pieceOf asks for a piece of a snapshot.
+func pieceOf(s *script.Script, path string, at int) *kmsg.FetchSnapshotRequest {
+	name := strings.TrimSuffix(path[strings.LastIndexByte(path, '/')+1:], ".checkpoint")
+	end, _ := strconv.ParseInt(name[:20], 10, 64)
+	epoch, _ := strconv.ParseInt(name[21:], 10, 32)
+	req := kmsg.NewPtrFetchSnapshotRequest()
+	req.MaxBytes = 1 << 10
+	part := kmsg.NewFetchSnapshotRequestTopicPartition()
+	part.CurrentLeaderEpoch, part.Position = quorumEpoch(s), int64(at)
+	part.SnapshotID.EndOffset, part.SnapshotID.Epoch = end, int32(epoch)
+	rt := kmsg.NewFetchSnapshotRequestTopic()
+	rt.Topic = "__cluster_metadata"
+	rt.Partitions = append(rt.Partitions, part)
+	req.Topics = append(req.Topics, rt)
+	return req
+}

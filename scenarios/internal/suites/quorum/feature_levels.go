@@ -1,0 +1,445 @@
+package quorum
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/cluster"
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// finalize asks the first node for a level of metadata.version: an upgrade, or else a downgrade.
+func finalize(s *script.Script, level int16, want *kerr.Error, words string) bool {
+	return s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
+		req := kmsg.NewPtrUpdateFeaturesRequest()
+		req.Version, req.TimeoutMillis = 1, 10_000
+		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
+		u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.MetadataVersionFeature, level, 1
+		s.Monitor.Refresh()
+		if level < s.Monitor.Quorum.State.Level(u.Feature) {
+			u.UpgradeType = 2
+		}
+		req.FeatureUpdates = append(req.FeatureUpdates, u)
+		resp, err := p.Call(t, req)
+		if !s.NoError(err, "finalize") {
+			return
+		}
+		r, text := resp.(*kmsg.UpdateFeaturesResponse), ""
+		if r.ErrorMessage != nil {
+			text = *r.ErrorMessage
+		}
+		s.ExpectCode(r.ErrorCode, want, "finalize")
+		s.Must(strings.Contains(text, words), "codes", "level %d: %q, without %q", level, text, words)
+	})
+}
+
+// mixedLevels: the cluster finalizes what all builds serve, writes what all read, and a build
+// that does not serve what is finalized ends with a line that says so.
+func mixedLevels(r *harness.Run) {
+	older := harness.Build{meta.MetadataVersion40IV1 - 1, 0}
+	sh := harness.Shape{Nodes: 4, Voters: 3, Builds: []harness.Build{harness.NewestBuild, harness.NewestBuild, older, older}}
+	script.Cluster(r, sh, func(s *script.Script) {
+		topic := s.ReplicatedTopic("t", []int32{4, 1, 2}, [2]string{"min.insync.replicas", "2"})
+		if !s.Produce(4, topic, -1, 3, nil) || !s.Stop(3) {
+			return
+		}
+		s.Node(3).Install(harness.NewestBuild) // a voter: its controller registers anew, too
+		if !s.Start(3) || !finalize(s, 27, kerr.InvalidUpdateVersion, "Broker 4 only supports versions 21-22") {
+			return
+		}
+		// Whatever the controller writes now the older build reads.
+		s.Kill(4)
+		if !s.AwaitISR(topic, 2) || !s.Start(4) || !s.AwaitISR(topic, 3) || !finalize(s, 21, nil, "") || !s.Stop(4) {
+			return
+		}
+		s.Node(4).Install(harness.NewestBuild)
+		if !s.Start(4) || !s.AwaitISR(topic, 3) || !finalize(s, 27, nil, "") || !s.Stop(4) {
+			return
+		}
+		s.Node(4).Install(harness.Build{meta.MetadataVersion41IV1 - 1, 1})
+		if !expectRefused(s, 4, "feature metadata.version is finalized at level 27; this node serves 21 to 26") {
+			return
+		}
+		s.Node(4).Install(harness.NewestBuild)
+		if s.Start(4) && s.AwaitISR(topic, 3) {
+			s.AwaitEqualLogs(topic, 3)
+		}
+	})
+}
+
+// expectRefused starts a node that must end by itself, with a line.
+func expectRefused(s *script.Script, id int32, line string) bool {
+	n := s.Node(id)
+	if s.Failed || !n.Start() {
+		return false
+	}
+	inc := n.Incarnation()
+	if !s.Until("the node ends", 30*time.Second, func() bool { ended, _ := inc.Ended(); return ended }) {
+		return false
+	}
+	_, err := inc.Ended()
+	n.Reap()
+	return s.Must(err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n"), "codes", "the node ends with %v", err)
+}
+
+// raisedVersion is KIP-853 for configured voters: while the cluster works, kraft.version is
+// raised, and they are those that the log names, with the directories that they have. It is
+// refused while one of them is not known. Once the leader has it in its log alone and is cut
+// off, which comes undone; then the leader is killed around the append, which may or may not.
+// What was down meanwhile comes up from snapshots and logs of before. Then voters can go and come,
+// also one that no configuration file of the others names.
+func raisedVersion(r *harness.Run) {
+	r.Set("metadata.log.max.record.bytes.between.snapshots", "1500")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("traffic", []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
+		traffic := traffic(s, topic, 4, 5)
+		unknownVoter(s)
+		raise(s, true, nil, "")
+		shows(s, 0, 1, 2, 3, 4, 5, 6)
+		s.Kill(6)
+		raisedAlone(s)
+		raisedAndKilled(s)
+		s.Start(6)
+		shows(s, 1, 1, 2, 3, 4, 5, 6)
+		lowered(s)
+		votersGoAndCome(s)
+		for _, ids := range [][]int32{{1, 2, 3}, {6}} {
+			s.PowerOff(ids...)
+			s.Start(ids...)
+		}
+		shows(s, 1, 1, 2, 3, 4, 5, 6)
+		s.CreateAnyTopic("one", "two", "three", "four")
+		s.AwaitEqualLogs(topic, traffic())
+	})
+}
+
+// traffic has a topic written to until the end of its log is asked for. Brokers may be fenced
+// while nobody leads the quorum: then it is not, for a while.
+func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() int64) {
+	e, group := s.Env(20 * time.Second)
+	n, over, done := 0, false, false
+	group.Go("traffic", func(t *task.T) {
+		for at := 0; !over && !s.Aborted(); at++ {
+			p := client.OpenAt(t, &e, s.Node(ids[at%len(ids)]).Addr())
+			for !over && !s.Aborted() {
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0))
+				if err != nil || a.Code != 0 {
+					break
+				}
+				s.Monitor.Acknowledged(topic.Name+"-0", a.Base+1)
+				n++
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+			}
+			p.Close()
+			t.Sleep(t.Now().Add(100 * time.Millisecond))
+		}
+		done = true
+	})
+	return func() int64 {
+		over = true
+		s.Until("the last record of the traffic", 30*time.Second, func() bool { return done })
+		s.Must(n > 20, "liveness", "%d records were acknowledged", n)
+		return slices.Max(slices.Collect(maps.Values(s.LogEnds(topic)))) //order: the largest of them
+	}
+}
+
+// raise asks the first broker for kraft.version 1, and has what it answers compared.
+func raise(s *script.Script, dry bool, want *kerr.Error, words string) bool {
+	return s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
+		code, text, err := raiseOne(t, p, 1, 1, dry)
+		if s.NoError(err, "raise") && s.ExpectCode(code, want, "raise") {
+			s.Must(strings.Contains(text, words), "codes", "raising kraft.version: %q, without %q", text, words)
+		}
+	})
+}
+
+func raiseOne(t *task.T, p *client.Plain, level int16, kind int8, dry bool) (code int16, text string, err error) {
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.Version, req.TimeoutMillis, req.ValidateOnly = 1, 10_000, dry
+	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
+	u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.KRaftVersionFeature, level, kind
+	req.FeatureUpdates = append(req.FeatureUpdates, u)
+	resp, err := p.Call(t, req)
+	if err != nil {
+		return 0, "", err
+	}
+	r := resp.(*kmsg.UpdateFeaturesResponse)
+	if r.ErrorMessage != nil {
+		text = *r.ErrorMessage
+	}
+	return r.ErrorCode, text, nil
+}
+
+// asksToRaise asks a node, which may be gone before it answers.
+func asksToRaise(s *script.Script, id int32) *script.PendingProduce {
+	e, group := s.Env(20 * time.Second)
+	a := &script.PendingProduce{}
+	group.Go("raise", func(t *task.T) {
+		p := client.OpenAt(t, &e, s.Node(id).Addr())
+		a.Code, _, a.Err = raiseOne(t, p, 1, 1, false)
+		p.Close()
+		a.Done = true
+	})
+	return a
+}
+
+// shows waits until nodes show a level of kraft.version, as ApiVersions has it.
+func shows(s *script.Script, want int16, ids ...int32) {
+	for _, id := range ids {
+		level := int16(-1)
+		for range 40 {
+			s.ClientAt(id, "show", func(t *task.T, p *client.Plain) {
+				req := kmsg.NewPtrApiVersionsRequest()
+				req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "sim", "1"
+				resp, err := p.Call(t, req)
+				if !s.NoError(err, "show") {
+					return
+				}
+				level = 0
+				for _, f := range resp.(*kmsg.ApiVersionsResponse).FinalizedFeatures {
+					if f.Name == meta.KRaftVersionFeature {
+						level = f.MaxVersionLevel
+					}
+				}
+			})
+			if level == want || s.Failed {
+				break
+			}
+			s.Wait(500 * time.Millisecond)
+		}
+		s.Must(level == want, "I31", "node %d shows kraft.version %d, not %d", id, level, want)
+	}
+}
+
+// unknownVoter: a voter that no process of this time has heard of cannot be written down.
+func unknownVoter(s *script.Script) {
+	s.Kill(1, 2, 3)
+	s.Start(1, 2)
+	s.AwaitController(func(c *harness.Server) bool { return c.ID != 3 })
+	s.Wait(2 * time.Second)
+	raise(s, true, kerr.InvalidUpdateVersion, "the directory id of voter 3 is not known")
+	raise(s, false, kerr.InvalidUpdateVersion, "the directory id of voter 3 is not known")
+	s.Start(3)
+	s.Wait(3 * time.Second)
+}
+
+// refusedLevel: of an update of several levels that the quorum refuses nothing is written, and
+// nothing waits for leaders to read it.
+func refusedLevel(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("asks", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Kill(1, 2, 3)
+		s.Start(1, 2)
+		s.AwaitController(func(c *harness.Server) bool { return c.ID != 3 })
+		s.Wait(5 * time.Second)
+		s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
+			req := kmsg.NewPtrUpdateFeaturesRequest()
+			req.Version, req.TimeoutMillis = 1, 10_000
+			for i, name := range []string{meta.KRaftVersionFeature, meta.MetadataVersionFeature} {
+				u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
+				u.Feature, u.MaxVersionLevel, u.UpgradeType = name, []int16{1, 24}[i], []int8{1, 2}[i]
+				req.FeatureUpdates = append(req.FeatureUpdates, u)
+			}
+			resp, err := p.Call(t, req)
+			if !s.NoError(err, "raise") {
+				return
+			}
+			r := resp.(*kmsg.UpdateFeaturesResponse)
+			s.Must(r.ErrorMessage != nil && strings.Contains(*r.ErrorMessage, "the directory id of voter 3 is not known"), "codes", "raised: %+v", r)
+		})
+		s.Wait(5 * time.Second)
+		code := s.ProposeISR(topic, []int32{4, 5}, s.BrokerEpochs(4, 5))
+		s.Must(code == 0, "liveness", "the ISR of a leader that has read everything: error code %d", code)
+		s.Start(3)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// raisedAlone: nobody hears of it from the leader, which is then lost with its power.
+func raisedAlone(s *script.Script) {
+	c := s.AwaitController(func(c *harness.Server) bool { return true })
+	if s.Failed {
+		return
+	}
+	var raised *harness.Server
+	s.Cluster.OnRaised = func(by *harness.Server) { raised = by }
+	for id := int32(1); id <= 3; id++ {
+		if o := s.Node(id); o != c {
+			s.World.Net.Partition(c.Name, o.Name)
+			s.World.Net.Partition(o.Name, c.Name)
+		}
+	}
+	a := asksToRaise(s, 4)
+	s.Until("the leader has it in its log", 10*time.Second, func() bool { return raised == c })
+	shows(s, 0, c.ID) // which is not committed
+	s.AwaitController(func(now *harness.Server) bool { return now != c })
+	s.Cluster.OnRaised = nil
+	s.PowerOff(c.ID)
+	s.Reconnect()
+	s.Start(c.ID)
+	s.Until("the client is answered", 60*time.Second, func() bool { return a.Done })
+	s.Must(a.Err != nil || a.Code != 0, "I31", "the client is told that kraft.version is raised")
+	s.Wait(2 * time.Second)
+	shows(s, 0, 1, 2, 3, 4, 5)
+	votesAre(s, cluster.Voter{ID: 1}, cluster.Voter{ID: 2}, cluster.Voter{ID: 3})
+}
+
+// raisedAndKilled: the leader is killed soon after it has it in its log, with an answer or not.
+func raisedAndKilled(s *script.Script) {
+	rng := s.Rand("raise")
+	var raised *harness.Server
+	s.Cluster.OnRaised = func(by *harness.Server) {
+		if raised == nil {
+			raised = by
+			s.World.Sched.At(s.World.Now().Add(harness.LogUniform(rng, 20*time.Microsecond, 30*time.Millisecond)), func() { by.Crash(rng.IntN(2) == 0) })
+		}
+	}
+	a := asksToRaise(s, 4)
+	s.Until("the leader has it in its log, and is gone", 20*time.Second, func() bool { return raised != nil && !raised.Up() })
+	s.Cluster.OnRaised = nil
+	if s.Failed {
+		return
+	}
+	s.AwaitController(func(now *harness.Server) bool { return now != raised })
+	s.Until("the client is answered", 60*time.Second, func() bool { return a.Done })
+	if a.Err == nil && a.Code == 0 {
+		shows(s, 1, otherServers(s, raised)...)
+	}
+	s.Start(raised.ID)
+	s.Wait(3 * time.Second)
+	raise(s, false, nil, "")
+}
+
+// otherServers are the voters but one.
+func otherServers(s *script.Script, but *harness.Server) (ids []int32) {
+	for id := int32(1); id <= 3; id++ {
+		if id != but.ID {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// lowered: there is no way back.
+func lowered(s *script.Script) {
+	s.ClientAt(5, "lower", func(t *task.T, p *client.Plain) {
+		for kind := int8(1); kind <= 3; kind++ {
+			code, text, err := raiseOne(t, p, 0, kind, false)
+			if s.NoError(err, "lower") && s.ExpectCode(code, kerr.InvalidUpdateVersion, "lower") {
+				s.Must(strings.Contains(text, "Can't downgrade the version of this feature"), "codes", "lowering kraft.version: %q", text)
+			}
+		}
+	})
+}
+
+// votersGoAndCome: a voter goes and comes back, and a node of which no configuration file says
+// that it votes becomes one.
+func votersGoAndCome(s *script.Script) {
+	voters := namedVoters(s, 1, 2, 3)
+	votesAre(s, voters...)
+	c := s.AwaitController(func(c *harness.Server) bool { return true })
+	if s.Failed {
+		return
+	}
+	out := voters[otherServers(s, c)[0]-1]
+	removes(s, out)
+	s.Until("it is no voter", 10*time.Second, func() bool { s.Monitor.Refresh(); return !s.Monitor.Quorum.Votes(out.ID) })
+	n := s.Node(6)
+	if !s.Stop(n.ID) {
+		return
+	}
+	delete(n.Settings, "controller.quorum.voters")
+	n.Settings["controller.quorum.bootstrap.servers"] = c.Name + ":9093"
+	n.Settings["process.roles"] = "broker,controller"
+	n.Settings["listeners"] += ",CONTROLLER://" + n.Name + ":9093"
+	if !s.Start(n.ID) {
+		return
+	}
+	s.Wait(3 * time.Second)
+	adds(s, append(namedVoters(s, n.ID), out)...)
+	votesAre(s, namedVoters(s, 1, 2, 3, n.ID)...)
+}
+
+// removes has voters removed, one after the other.
+func removes(s *script.Script, voters ...cluster.Voter) {
+	for _, v := range voters {
+		changes(s, "remove", func() kmsg.Request {
+			req := kmsg.NewPtrRemoveRaftVoterRequest()
+			req.VoterID, req.VoterDirectoryID = v.ID, [16]byte(v.Directory)
+			return req
+		})
+	}
+}
+
+// adds has nodes made voters, one after the other.
+func adds(s *script.Script, voters ...cluster.Voter) {
+	for _, v := range voters {
+		changes(s, "add", func() kmsg.Request { return addition(s, v) })
+	}
+}
+
+// addition asks that a node becomes a voter.
+func addition(s *script.Script, v cluster.Voter) *kmsg.AddRaftVoterRequest {
+	req := kmsg.NewPtrAddRaftVoterRequest()
+	req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = v.ID, [16]byte(v.Directory), 5000
+	l := kmsg.NewAddRaftVoterRequestListener()
+	l.Name, l.Host, l.Port = "CONTROLLER", s.Node(v.ID).Name, 9093
+	req.Listeners = append(req.Listeners, l)
+	return req
+}
+
+// changes asks for a change of the voters until it is made.
+func changes(s *script.Script, what string, req func() kmsg.Request) {
+	code := int16(-1)
+	for range 10 {
+		s.ClientAt(4, what, func(t *task.T, p *client.Plain) {
+			resp, err := p.Call(t, req())
+			if !s.NoError(err, what) {
+				return
+			}
+			switch r := resp.(type) {
+			case *kmsg.AddRaftVoterResponse:
+				code = r.ErrorCode
+			case *kmsg.RemoveRaftVoterResponse:
+				code = r.ErrorCode
+			}
+		})
+		if code == 0 || s.Failed {
+			return
+		}
+		s.Wait(time.Second)
+	}
+	s.Must(false, "liveness", "%s a voter: %s", what, client.CodeName(code))
+}
+
+// namedVoters are nodes as the log should name them.
+func namedVoters(s *script.Script, ids ...int32) (voters []cluster.Voter) {
+	for _, id := range ids {
+		dir, ok := s.Node(id).DirectoryID(s.Node(id).Config.LogDirs[0])
+		s.Must(ok, "scenario", "node %d has no directory id", id)
+		voters = append(voters, cluster.Voter{ID: id, Directory: dir})
+	}
+	return voters
+}
+
+// votesAre waits until these are the voters, as far as it is committed.
+func votesAre(s *script.Script, want ...cluster.Voter) {
+	var got []cluster.Voter
+	ok := s.Until("the voters", 10*time.Second, func() bool {
+		s.Monitor.Refresh()
+		got = s.Monitor.Quorum.Voters()
+		return slices.Equal(got, want)
+	})
+	s.Must(ok || s.Failed, "I35", "the voters are %v, and should be %v", got, want)
+}

@@ -1,0 +1,169 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// forwardedOnce: what a broker passes on to the controller is done once. The first time, its
+// bytes lie in a connection that the broker has given up, until the same node is the controller
+// again, two terms later. The second time it was done, the answer is lost, and the broker asks
+// again; the third time there is another controller to ask by then. Meanwhile somebody else
+// deleted the topic, and was told so: it stays deleted. The fourth time the controller was killed
+// before it answered, and says when it is back that it is none.
+func forwardedOnce(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		lateCreation(s, "late")
+		s.Reconnect()
+		lostAnswer(s, "lost", false)
+		lostAnswer(s, "moved", true)
+		restarted(s, "restarted")
+	})
+}
+
+// lateCreation has a CreateTopics arrive when its connection is long given up.
+func lateCreation(s *script.Script, name string) {
+	s.TryCreateTopic(4, "warm", 20_000) // the connection is there
+	first := s.Cluster.Controller()
+	if !s.Must(first != nil, "scenario", "there is no controller") {
+		return
+	}
+	s.World.Net.StallAll(s.Node(4).Name, first.Name)
+	a := creates(s, 4, name)
+	s.Wait(200 * time.Millisecond)
+	s.MoveController(first, nil)
+	s.Until("the client is answered", 30*time.Second, func() bool { return a.Done })
+	s.NoError(a.Err, "create")
+	s.Must(a.Code == 0 || a.Code == kerr.RequestTimedOut.Code, "errors", "the client is told %s", client.CodeName(a.Code))
+	code := s.TryCreateTopic(5, name, 20_000)
+	s.Must(code == 0 || code == kerr.TopicAlreadyExists.Code, "errors", "another client is told %s", client.CodeName(code))
+	s.DeleteTopic(5, name)
+	for range 20 {
+		if c := s.Cluster.Controller(); c != nil && c != first {
+			s.MoveController(c, first)
+		}
+	}
+	s.Must(s.Cluster.Controller() == first, "scenario", "node %d did not become the controller again", first.ID)
+	s.TryCreateTopic(5, "again", 20_000) // it decides
+	s.Reconnect()
+	s.Wait(5 * time.Second)
+	awaitDeleted(s, 5, name)
+}
+
+// lostAnswer has a broker lose the answer of what was done, and was undone by somebody else. It
+// hears it from the same controller. The next one could not know it.
+func lostAnswer(s *script.Script, name string, moves bool) {
+	c := s.Cluster.Controller()
+	if !s.Must(c != nil, "scenario", "there is no controller") {
+		return
+	}
+	s.TryCreateTopic(4, "warm-"+name, 20_000)
+	s.World.Net.Clog(c.Name, s.Node(4).Name)
+	a := creates(s, 4, name)
+	s.Wait(500 * time.Millisecond)
+	s.Must(!a.Done, "scenario", "the answer is there")
+	s.DeleteTopic(5, name)
+	want := (*kerr.Error)(nil)
+	if moves {
+		want = kerr.RequestTimedOut
+		s.MoveController(c, nil)
+		s.Until("the broker hears of another controller", 30*time.Second, func() bool { return a.Done })
+	} else {
+		s.World.Net.ResetAll(s.Node(4).Name, c.Name)
+	}
+	s.World.Net.Heal(c.Name, s.Node(4).Name)
+	s.Until("the client is answered", 30*time.Second, func() bool { return a.Done })
+	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, want, "a creation whose answer was lost")
+	s.Must((s.Cluster.Controller() != c) == moves, "scenario", "the controller moved, or did not")
+	s.Wait(2 * time.Second)
+	awaitDeleted(s, 5, name)
+}
+
+// restarted kills the controller that has done what a broker asked, and starts it at once. Its
+// refusal then says nothing of what it did before: nobody knows, and the client is told so.
+func restarted(s *script.Script, name string) {
+	c := s.Cluster.Controller()
+	if !s.Must(c != nil, "scenario", "there is no controller") {
+		return
+	}
+	s.TryCreateTopic(4, "warm-"+name, 20_000)
+	s.World.Net.Clog(c.Name, s.Node(4).Name)
+	a := creates(s, 4, name)
+	s.Wait(500 * time.Millisecond)
+	s.Must(!a.Done, "scenario", "the answer is there")
+	s.World.Net.ResetAll(s.Node(4).Name, c.Name) // or the answer would come when the clog ends
+	s.Kill(c.ID)
+	s.World.Net.Heal(c.Name, s.Node(4).Name)
+	s.Start(c.ID)
+	s.Until("the client is answered", 30*time.Second, func() bool { return a.Done })
+	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a creation whose controller was restarted")
+}
+
+// waitingForward: a broker passes on more requests at once than it has connections for, to a
+// controller that is paused. Those that waited for a connection are for the next controller: at
+// the one of before they would hang until their clients have given up, and all others behind them.
+func waitingForward(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		s.TryCreateTopic(4, "warm", 20_000)
+		old := s.Cluster.Controller()
+		if !s.Must(old != nil, "scenario", "there is no controller") {
+			return
+		}
+		old.Pause()
+		var clients []*script.PendingProduce
+		for i := range 12 {
+			clients = append(clients, creates(s, 4, fmt.Sprint("waiting-", i)))
+		}
+		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
+		waits := func(a *script.PendingProduce) bool { return !a.Done }
+		s.Until("all clients are answered", 10*time.Second, func() bool { return !slices.ContainsFunc(clients, waits) })
+		made := 0
+		for _, a := range clients {
+			if s.NoError(a.Err, "create") && a.Code == 0 {
+				made++
+			}
+		}
+		s.Must(made > 0, "liveness", "of %d topics the next controller made none", len(clients))
+		old.Resume()
+	})
+}
+
+// creates asks a node for a topic in the background.
+func creates(s *script.Script, id int32, name string) *script.PendingProduce {
+	a := &script.PendingProduce{}
+	e, group := s.Env(2 * time.Minute)
+	group.Go("creates", func(t *task.T) {
+		p := client.OpenAt(t, &e, s.Node(id).Addr())
+		p.Within = time.Minute
+		a.Code, a.Err = script.CreateOne(t, p, name, 40_000)
+		a.Done = true
+		p.Close()
+	})
+	return a
+}
+
+// awaitDeleted expects that a node does not know the topic.
+func awaitDeleted(s *script.Script, id int32, name string) {
+	s.ClientAt(id, "metadata", func(t *task.T, p *client.Plain) {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Version = 12
+		topic := kmsg.NewMetadataRequestTopic()
+		topic.Topic = kmsg.StringPtr(name)
+		req.Topics = append(req.Topics, topic)
+		resp, err := p.Call(t, req)
+		if !s.NoError(err, "metadata") {
+			return
+		}
+		code := resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode
+		s.Must(code == kerr.UnknownTopicOrPartition.Code, "linearizable", "%s was deleted and nobody created it since: %s", name, client.CodeName(code))
+	})
+}

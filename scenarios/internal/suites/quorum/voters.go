@@ -1,0 +1,302 @@
+package quorum
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/cluster"
+	"seedlog/clock/task"
+	"seedlog/node/raft"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// voterChanges is invariant I35 for who votes: a leader changes the voters only when something
+// of its own epoch is committed, and one at a time.
+func voterChanges(r *harness.Run) {
+	sh := script.SixNodes(1)
+	sh.Dynamic = true
+	script.Cluster(r, sh, func(s *script.Script) {
+		old := s.Cluster.Controller()
+		if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+			return
+		}
+		s.Wait(time.Second)
+		// Whoever leads next is cut off from the other voters as it begins.
+		var leader *harness.Server
+		s.Cluster.OnLeader = func(l *harness.Server, n raft.Note) {
+			if leader == nil && l != old {
+				leader = l
+				for id := int32(1); id <= 3; id++ {
+					if o := s.Node(id); o != l {
+						s.World.Net.Partition(l.Name, o.Name)
+						s.World.Net.Partition(o.Name, l.Name)
+					}
+				}
+			}
+		}
+		s.Kill(old.ID)
+		s.Until("another leads", 20*time.Second, func() bool { return leader != nil })
+		if s.Failed {
+			return
+		}
+		removeVoter(s, leader, old.ID, 100*time.Millisecond)
+		s.Reconnect()
+		s.Until("somebody leads and is heard", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c.Up() })
+		s.Start(old.ID)
+		s.CreateAnyTopic("one", "two", "three", "four", "five", "six", "seven", "eight")
+		s.Wait(2 * time.Second)
+		// Two changes, of which the first cannot be committed.
+		if leader = s.Cluster.Controller(); s.Failed || !s.Must(leader != nil, "liveness", "nobody leads the quorum") {
+			return
+		}
+		first, second := int32(0), int32(0)
+		for id := int32(1); id <= 3; id++ {
+			if s.Node(id) != leader {
+				first, second = second, id
+			}
+		}
+		s.World.Net.Partition(s.Node(first).Name, leader.Name)
+		s.World.Net.Partition(leader.Name, s.Node(first).Name)
+		s.World.Net.Partition(s.Node(second).Name, leader.Name)
+		s.World.Net.Partition(leader.Name, s.Node(second).Name)
+		removeVoter(s, leader, first, 200*time.Millisecond)
+		removeVoter(s, leader, second, 200*time.Millisecond)
+		s.AwaitController(func(c *harness.Server) bool { return c != leader })
+		s.Reconnect()
+		s.CreateAnyTopic("nine", "ten", "eleven", "twelve", "thirteen", "fourteen", "fifteen", "sixteen")
+		returns(s, leader)
+		removesItself(s)
+	})
+}
+
+// snapshotVoters is a voter that was away while the others were replaced, and hears of that from a
+// snapshot alone: it asks those for their votes who vote now, when nobody but it can be elected.
+func snapshotVoters(r *harness.Run) {
+	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
+	sh := script.SixNodes(1)
+	sh.Dynamic = true
+	script.Cluster(r, sh, func(s *script.Script) {
+		c := s.AwaitController(func(c *harness.Server) bool { return true })
+		if s.Failed {
+			return
+		}
+		away, first := s.Node(otherServers(s, c)[0]), otherServers(s, c)[1]
+		s.Kill(away.ID)
+		had := s.Monitor.Quorum.Committed()
+		adds(s, namedVoters(s, 4, 5)...)
+		removes(s, namedVoters(s, first, c.ID)...)
+		want := namedVoters(s, away.ID, 4, 5)
+		votesAre(s, want...)
+		start := func(id int32) int64 {
+			return s.Node(id).Recovery.ReadCheckpoint("/data/log-start-offset-checkpoint")[oracle.MetadataDir]
+		}
+		for i := 0; i < 200 && min(start(4), start(5)) <= had && !s.Failed; i++ {
+			s.CreateAnyTopicAt(6, fmt.Sprintf("a%d", i), fmt.Sprintf("b%d", i), fmt.Sprintf("c%d", i))
+		}
+		installed := s.World.Probes()["snapshot-installed-on-voter"]
+		s.Start(away.ID)
+		s.Until("it installs a snapshot", harness.ReadyWithin, func() bool { return s.World.Probes()["snapshot-installed-on-voter"] > installed })
+		s.Kill(first, c.ID)
+		leader := s.AwaitController(func(now *harness.Server) bool { return now.ID == 4 || now.ID == 5 })
+		if s.Failed {
+			return
+		}
+		behind := int32(4 + 5 - leader.ID)
+		s.Kill(behind)
+		s.CreateAnyTopicAt(6, "five", "six")
+		s.Kill(leader.ID)
+		s.Node(behind).Start()
+		s.AwaitController(func(now *harness.Server) bool { return now == away })
+		s.Start(leader.ID, first, c.ID)
+		votesAre(s, want...)
+	})
+}
+
+// anotherDirectory is KIP-853 for a voter whose disk is replaced: under its id it comes back with a
+// directory that nobody named, and has no vote, neither in elections nor for what is committed. It
+// is given one with the new directory in place of the old.
+func anotherDirectory(r *harness.Run) {
+	sh := script.SixNodes(1)
+	sh.Dynamic = true
+	script.Cluster(r, sh, func(s *script.Script) {
+		c := s.AwaitController(func(c *harness.Server) bool { return true })
+		if s.Failed {
+			return
+		}
+		away, wiped := otherServers(s, c)[0], otherServers(s, c)[1]
+		old := namedVoters(s, wiped)
+		s.Kill(away)
+		replaceDisk(s, wiped)
+		for i := range 3 {
+			code := s.TryCreateTopic(4, fmt.Sprintf("t%d", i), 2000)
+			s.Must(code != 0, "I35", "a topic is made, and of three voters %d alone is there: %d is away, and the disk of %d is new", c.ID, away, wiped)
+		}
+		s.Start(away)
+		s.CreateAnyTopic("one", "two", "three")
+		removes(s, old...)
+		adds(s, namedVoters(s, wiped)...)
+		s.Kill(away)
+		s.CreateAnyTopic("four", "five", "six", "seven")
+		s.Start(away)
+	})
+}
+
+// replaceDisk ends a node and starts it with a new disk.
+func replaceDisk(s *script.Script, id int32) {
+	n := s.Node(id)
+	n.Crash(false)
+	n.Disk.Wipe()
+	n.Disk.SetCapacity(harness.DiskBytes)
+	s.Monitor.Wiped(n.Node)
+	s.Failed = s.Failed || !s.Cluster.Format(n) || !n.Start()
+}
+
+// returns lets the leaders of the quorum fail until the old one leads again: the voters that it
+// wanted, and that were cut off its log, are not those that it asks then.
+func returns(s *script.Script, old *harness.Server) {
+	for range 6 {
+		c := s.AwaitController(func(c *harness.Server) bool { return true })
+		if s.Failed || c == old {
+			return
+		}
+		s.Kill(c.ID)
+		s.AwaitController(func(now *harness.Server) bool { return now != c })
+		if s.Start(c.ID); s.Failed {
+			return
+		}
+		s.Wait(2 * time.Second)
+	}
+}
+
+// removesItself: a leader of the quorum that is asked to remove itself does so, and ends with
+// the commit of that. Its own log does not count for it: of two others both must have it.
+func removesItself(s *script.Script) {
+	c := s.AwaitController(func(c *harness.Server) bool { return true })
+	if s.Failed {
+		return
+	}
+	others := otherServers(s, c)
+	s.Disconnect(others[0], c.ID, others[1])
+	removeVoter(s, c, c.ID, 300*time.Millisecond)
+	s.Reconnect()
+	s.AwaitController(func(now *harness.Server) bool { return now != c })
+	s.Until("it is no voter", 20*time.Second, func() bool {
+		s.Monitor.Refresh()
+		return !s.Monitor.Quorum.Votes(c.ID)
+	})
+	s.CreateAnyTopic("seventeen", "eighteen", "nineteen", "twenty")
+}
+
+// joiningVoter is a node that is to become a voter and has not caught up with the log, for its disk is
+// slow. A majority with it could commit nothing until it has, so it is refused until then.
+func joiningVoter(r *harness.Run) {
+	sh := script.SixNodes(1)
+	sh.Dynamic = true
+	script.Cluster(r, sh, func(s *script.Script) {
+		joiner := namedVoters(s, 4)[0]
+		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 10*time.Second, ofMetadata)
+		s.CreateAnyTopicAt(6, "one")
+		s.Wait(3 * time.Second)
+		code := int16(0)
+		s.ClientAt(6, "add", func(t *task.T, p *client.Plain) {
+			resp, err := p.Call(t, addition(s, joiner))
+			if s.NoError(err, "add") {
+				code = resp.(*kmsg.AddRaftVoterResponse).ErrorCode
+			}
+		})
+		s.Monitor.Refresh()
+		s.Must(!s.Monitor.Quorum.Votes(4), "I35", "node 4 is a voter, and was seconds behind")
+		s.ExpectCode(code, kerr.RequestTimedOut, "a voter that is seconds behind")
+		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 0, nil)
+		s.Wait(12 * time.Second)
+		adds(s, joiner)
+		votesAre(s, namedVoters(s, 1, 2, 3, 4)...)
+	})
+}
+
+// ofMetadata are the segments of the metadata log.
+func ofMetadata(path string) bool {
+	return strings.Contains(path, "/"+oracle.MetadataDir+"/") && strings.HasSuffix(path, ".log")
+}
+
+// removeVoter asks a leader of the quorum to remove a voter, and waits for so long; what it
+// answers, and whether it does, depends on how long it leads. If it says that it is done, it is.
+func removeVoter(s *script.Script, leader *harness.Server, id int32, within time.Duration) {
+	e, group := s.Env(within)
+	done := false
+	group.Go("remove a voter", func(t *task.T) {
+		req := kmsg.NewPtrRemoveRaftVoterRequest()
+		req.VoterID, req.VoterDirectoryID = id, harness.DirectoryID(id)
+		p := client.OpenAt(t, &e, leader.Name+":9093")
+		resp, err := p.Call(t, req)
+		s.Rec.Note(0, "node %d asked to remove voter %d: %v", leader.ID, id, err)
+		if err == nil && resp.(*kmsg.RemoveRaftVoterResponse).ErrorCode == 0 {
+			s.Monitor.VoterChanged(id, harness.DirectoryID(id), false)
+		}
+		p.Close()
+		done = true
+	})
+	s.World.Run(func() bool { return done || s.Aborted() }, 2*within)
+}
+
+// movedVoters is KIP-853 for voters that come back at other addresses, one after the other: the voter
+// set names these, and without the leader the others find each other by them.
+func movedVoters(r *harness.Run) {
+	sh := script.SixNodes(1)
+	sh.Dynamic = true
+	script.Cluster(r, sh, func(s *script.Script) {
+		c := s.AwaitController(func(c *harness.Server) bool { return true })
+		if s.Failed {
+			return
+		}
+		moved := otherServers(s, c)
+		for _, id := range moved {
+			n := s.Node(id)
+			if !s.Stop(id) {
+				return
+			}
+			n.Settings["listeners"] = strings.Replace(n.Settings["listeners"], ":9093", ":9094", 1)
+			s.Start(id)
+			s.Wait(5 * time.Second)
+		}
+		s.Must(s.Cluster.Controller() == c, "scenario", "another leads the quorum before the leader is killed")
+		s.Kill(c.ID)
+		s.AwaitController(func(now *harness.Server) bool { return now != c })
+		s.CreateAnyTopic("one", "two", "three", "four")
+		s.Start(c.ID)
+		s.CreateAnyTopic("five", "six")
+	})
+}
+
+// neededByItsRemoval is KIP-853 for a voter whose removal is in its own log alone, with a leader that
+// is lost: no other voter is elected against it, so it has to lead until its removal is committed.
+func neededByItsRemoval(r *harness.Run) {
+	sh := script.SixNodes(1)
+	sh.Dynamic = true
+	script.Cluster(r, sh, func(s *script.Script) {
+		adds(s, namedVoters(s, 4)...)
+		c := s.AwaitController(func(c *harness.Server) bool { return c.ID != 4 })
+		if s.Failed {
+			return
+		}
+		out, stays := otherServers(s, c)[0], otherServers(s, c)[1]
+		for _, id := range []int32{stays, 4} {
+			s.World.Net.Partition(c.Name, s.Node(id).Name)
+			s.World.Net.Partition(s.Node(id).Name, c.Name)
+		}
+		removeVoter(s, c, out, 200*time.Millisecond)
+		s.Kill(c.ID)
+		s.AwaitController(func(now *harness.Server) bool { return now != c })
+		votesAre(s, slices.DeleteFunc(namedVoters(s, 1, 2, 3, 4), func(v cluster.Voter) bool { return v.ID == out })...)
+		s.CreateAnyTopicAt(6, "one", "two", "three", "four")
+	})
+}

@@ -1,0 +1,185 @@
+package replication
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// fencedReplica is KIP-841: who is fenced, or shuts down, does not join the ISR, however well it
+// follows; neither does its leader propose that, nor does the controller take it.
+func fencedReplica(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "3000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("fenced", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(6, 1, 2, 3) // it follows, and the controller does not hear of it
+		s.AwaitISR(topic, 2)
+		s.Produce(4, topic, -1, 10, nil)
+		s.Until("who is fenced follows", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
+		s.Wait(10 * time.Second)
+		p := s.Partition(topic)
+		s.Must(len(p.ISR) == 2 && !slices.Contains(p.ISR, 6), "I8", "node 6 is fenced, and the ISR is %v", p.ISR)
+		ids := []int32{4, 5, 6}
+		s.ExpectCode(s.ProposeISR(topic, ids, s.BrokerEpochs(ids...)), kerr.IneligibleReplica, "an ISR with a fenced broker")
+		s.Reconnect()
+		s.AwaitISR(topic, 3)
+		// Node 5 shuts down, and follows until it ends.
+		inc := s.Node(5).Incarnation()
+		s.Node(5).Stop()
+		s.Until("it leaves the ISR", 20*time.Second, func() bool { return !slices.Contains(s.Partition(topic).ISR, 5) })
+		if ended, _ := inc.Ended(); !ended {
+			code := s.ProposeISR(topic, ids, s.BrokerEpochs(ids...))
+			s.Must(code == kerr.IneligibleReplica.Code || code == kerr.InvalidUpdateVersion.Code, "I8", "an ISR with who shuts down: %s", client.CodeName(code))
+		}
+		s.Until("it stops", harness.StopWithin, func() bool { ended, _ := inc.Ended(); return ended })
+		p = s.Partition(topic)
+		s.Must(!slices.Contains(p.ISR, 5), "I8", "node 5 has shut down, and the ISR is %v", p.ISR)
+		s.Node(5).Reap()
+		s.Start(5)
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// staleReplica is KIP-903: who restarted is another, and what its leader saw of the one before
+// lets it into no ISR.
+func staleReplica(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "2000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("stale", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		ids := []int32{4, 5, 6}
+		old := s.BrokerEpochs(ids...)
+		s.Kill(6)
+		s.AwaitISR(topic, 2)
+		s.Disconnect(6, 4) // so that the leader does not let it in before we ask
+		s.Start(6)
+		s.Wait(2 * time.Second)
+		now := s.BrokerEpochs(ids...)
+		s.Must(now[2] > old[2] && now[0] == old[0], "I10", "broker epochs were %v and are %v", old, now)
+		s.ExpectCode(s.ProposeISR(topic, ids, old), kerr.IneligibleReplica, "an ISR with the epoch of an earlier incarnation")
+		s.Must(len(s.Partition(topic).ISR) == 2, "I8", "the ISR is %v", s.Partition(topic).ISR)
+		// A fetch of the earlier incarnation that comes late counts for nothing.
+		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
+			got, err := p.FetchAs(t, topic, 0, 10, s.Partition(topic).LeaderEpoch, 6, old[2])
+			if s.NoError(err, "fetch") {
+				s.Must(got.Code != 0, "I3", "the leader answers who is gone")
+			}
+		})
+		s.Wait(3 * time.Second)
+		s.Must(len(s.Partition(topic).ISR) == 2, "I3", "the ISR is %v, by a fetch of who is gone", s.Partition(topic).ISR)
+		s.ExpectCode(s.ProposeISR(topic, ids, now), nil, "an ISR with the epochs of now")
+		s.AwaitISR(topic, 3)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// refusedProposals: an AlterPartition is fenced by three epochs, and by what an ISR may be. Each
+// proposal of this script would do without the one thing that is wrong about it.
+func refusedProposals(r *harness.Run) {
+	r.Set("leader.imbalance.check.interval.seconds", "1") // and auto.leader.rebalance.enable is false
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("proposed", []int32{4, 5, 6})
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		s.Start(4)
+		s.AwaitISR(topic, 3)
+		s.Wait(3 * time.Second)
+		p := s.Partition(topic)
+		s.Must(p.Leader == 5, "R7", "nobody asked for it, and node %d leads", p.Leader)
+		leader, others := p.Leader, slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return id == p.Leader })
+		refused := func(isr []int32, want *kerr.Error, what string, spoil func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) {
+			before := *s.Partition(topic)
+			s.ExpectCode(s.ProposeAlteredISR(topic, isr, s.BrokerEpochs(isr...), spoil), want, what)
+			now := s.Partition(topic)
+			s.Must(now.Epoch == before.Epoch && slices.Equal(now.ISR, before.ISR), "I10", "%s: the partition was in epoch %d with the ISR %v, and is in %d with %v", what, before.Epoch, before.ISR, now.Epoch, now.ISR)
+		}
+		two := []int32{leader, others[0]}
+		type request = kmsg.AlterPartitionRequest
+		type part = kmsg.AlterPartitionRequestTopicPartition
+		refused(two, kerr.NotController, "a leader epoch that is not yet", func(_ *request, x *part) { x.LeaderEpoch++ })
+		refused(two, kerr.NotController, "a partition epoch that is not yet", func(_ *request, x *part) { x.PartitionEpoch++ })
+		refused(two, kerr.FencedLeaderEpoch, "an older leader epoch", func(_ *request, x *part) { x.LeaderEpoch-- })
+		refused(two, kerr.InvalidUpdateVersion, "an older partition epoch", func(_ *request, x *part) { x.PartitionEpoch-- })
+		refused(two, kerr.InvalidRequest, "of who does not lead", func(q *request, _ *part) {
+			q.BrokerID, q.BrokerEpoch = others[0], s.BrokerEpochs(others[0])[0]
+		})
+		refused(two, kerr.StaleBrokerEpoch, "of an earlier incarnation of the leader", func(q *request, _ *part) { q.BrokerEpoch-- })
+		refused(others, kerr.InvalidRequest, "an ISR without the leader", nil)
+		refused([]int32{leader, 1}, kerr.InvalidRequest, "an ISR with who has no replica", nil)
+		refused([]int32{leader, others[0], others[0]}, kerr.InvalidRequest, "an ISR with somebody twice", nil)
+		refused([]int32{leader}, kerr.InvalidRequest, "a leader that recovers once more", func(_ *request, x *part) { x.LeaderRecoveryState = 1 })
+		refused(two, kerr.IneligibleReplica, "an ISR with an earlier incarnation", func(_ *request, x *part) { x.NewEpochISR[1].BrokerEpoch-- })
+	})
+}
+
+// unknownDirectory is KIP-858: a replica that its broker says to be in a directory which it has not, for
+// that failed meanwhile, is not in sync until the broker says better.
+func unknownDirectory(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("assigned", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		before := s.Partition(topic).Epoch
+		s.CallController("assign", func(ask func(kmsg.Request) kmsg.Response) {
+			req := kmsg.NewPtrAssignReplicasToDirsRequest()
+			req.BrokerID, req.BrokerEpoch = 6, s.BrokerEpochs(6)[0]
+			part := kmsg.NewAssignReplicasToDirsRequestDirectoryTopicPartition()
+			rt := kmsg.NewAssignReplicasToDirsRequestDirectoryTopic()
+			rt.TopicID = topic.ID
+			rt.Partitions = append(rt.Partitions, part)
+			dir := kmsg.NewAssignReplicasToDirsRequestDirectory()
+			dir.ID = [16]byte{0: 0x77, 6: 0x40, 8: 0x80, 15: 0x77}
+			dir.Topics = append(dir.Topics, rt)
+			req.Directories = append(req.Directories, dir)
+			if resp, ok := ask(req).(*kmsg.AssignReplicasToDirsResponse); ok {
+				s.ExpectCode(resp.ErrorCode, nil, "assign")
+			}
+		})
+		s.Must(s.Partition(topic).Epoch > before, "scenario", "the partition did not change")
+		s.AwaitEqualLogs(topic, 10)
+		s.Produce(4, topic, -1, 10, nil)
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// lateProposal: a proposal lies in a connection that its leader has given up, and is refused when it
+// comes again, for the replica that is to join is fenced. It counts no more from then on, and is not
+// to be taken when the first one arrives: what was committed meanwhile the replica does not have.
+func lateProposal(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "30000")
+	r.Set("replica.lag.time.max.ms", "6000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("late", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(6, 4)
+		s.Produce(4, topic, 1, 1, nil)
+		s.AwaitISR(topic, 2)
+		s.World.Net.StallAll(s.Node(4).Name, s.Cluster.Controller().Name)
+		produceAgain(s, 6, 4)
+		s.Until("6 has it", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 11 })
+		s.Wait(500 * time.Millisecond)
+		s.Disconnect(6, 1, 2, 3, 4) // it stays fenced
+		wantsFence(s, 6)
+		s.Wait(15 * time.Second) // it was proposed again
+		s.Produce(4, topic, -1, 5, nil)
+		produceAgain(s, 6, 1, 2, 3)
+		s.Wait(10 * time.Second) // it is not fenced any more
+		s.Reconnect()            // the first one arrives
+		s.Disconnect(6, 4)
+		s.Wait(5 * time.Second)
+		p := s.Partition(topic)
+		s.Must(!slices.Contains(p.ISR, 6), "I3", "the ISR is %v, and 6 ends at %d of 16", p.ISR, s.LogEnds(topic)[6])
+		s.Reconnect()
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 16)
+	})
+}

@@ -1,0 +1,267 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// impostor is a broker without a process: it is registered, and reports what the script says.
+type impostor struct {
+	s     *script.Script
+	id    int32
+	epoch int64
+}
+
+// register has a new broker known to the controller, which is fenced at first.
+func register(s *script.Script, id int32) *impostor {
+	b := &impostor{s: s, id: id, epoch: -1}
+	s.CallController("register", func(ask func(kmsg.Request) kmsg.Response) {
+		if resp, ok := ask(registration(id)).(*kmsg.BrokerRegistrationResponse); ok && s.ExpectCode(resp.ErrorCode, nil, "register") {
+			b.epoch = resp.BrokerEpoch
+		}
+	})
+	return b
+}
+
+// registration is that of a broker without a process.
+func registration(id int32) *kmsg.BrokerRegistrationRequest {
+	req := kmsg.NewPtrBrokerRegistrationRequest()
+	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, id, harness.ClusterID, -1
+	req.IncarnationID[0], req.IncarnationID[15] = 1, byte(id)
+	dir := [16]byte{0: 2, 15: byte(id)}
+	req.LogDirs = append(req.LogDirs, dir)
+	l := kmsg.NewBrokerRegistrationRequestListener()
+	l.Name, l.Host, l.Port = "PLAINTEXT", "nowhere", 9092
+	req.Listeners = append(req.Listeners, l)
+	for _, f := range meta.SupportedFeatures() {
+		rf := kmsg.NewBrokerRegistrationRequestFeature()
+		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
+		req.Features = append(req.Features, rf)
+	}
+	return req
+}
+
+// reports that the broker has read the metadata up to an offset, and returns whether it is fenced.
+func (b *impostor) reports(offset int64) (fenced bool) {
+	req := kmsg.NewPtrBrokerHeartbeatRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = 1, b.id, b.epoch, offset
+	b.s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
+		if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok && b.s.ExpectCode(resp.ErrorCode, nil, "heartbeat") {
+			fenced = resp.IsFenced
+		}
+	})
+	return fenced
+}
+
+// laggingBrokers: whoever has not read the metadata is waited for. A broker is unfenced when it
+// knows of its own registration, not before; and one that stops goes on until every other has
+// read who leads instead.
+func laggingBrokers(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "9000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("lagging", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		late := register(s, 77)
+		s.Must(late.reports(-1), "I31", "a broker that has read nothing is unfenced")
+		s.Must(late.reports(late.epoch-1), "I31", "a broker that has read nothing of its registration is unfenced")
+		s.Must(!late.reports(late.epoch), "liveness", "a broker that has read its registration stays fenced")
+		inc := s.Node(4).Incarnation()
+		s.Node(4).Stop()
+		s.Until("leadership moves", 20*time.Second, func() bool { return s.Partition(topic).Leader != 4 })
+		s.Wait(2 * time.Second)
+		ended, _ := inc.Ended()
+		s.Must(!ended, "R10", "the node has stopped, and a broker has not read yet who leads instead")
+		late.reports(1 << 40)
+		s.AwaitStop(4, inc)
+		s.Produce(s.Partition(topic).Leader, topic, -1, 10, nil)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// shutdownOfTwoControllers checks controlled shutdown over a change of the controller: the next one waits, too,
+// until every broker has read who leads instead of the one that stops.
+func shutdownOfTwoControllers(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "9000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("handed", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		late := register(s, 77)
+		late.reports(late.epoch)
+		inc := s.Node(4).Incarnation()
+		s.Node(4).Stop()
+		s.Until("leadership moves", 20*time.Second, func() bool { return s.Partition(topic).Leader != 4 })
+		old := s.Cluster.Controller()
+		s.MoveController(old, nil)
+		s.Wait(4 * time.Second)
+		ended, _ := inc.Ended()
+		s.Must(!ended, "R10", "the node has stopped, and a broker has not read yet who leads instead")
+		late.reports(1 << 40)
+		s.AwaitStop(4, inc)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// registrations is KIP-631: who may be which broker, and for how long. Nobody takes the place of a
+// broker that lives; what an earlier incarnation asks for is refused; who falls silent is fenced
+// when its session is over; and a broker that is unregistered is in no ISR.
+func registrations(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("registered", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 10, nil)
+		b := s.Monitor.Quorum.State.Broker(4)
+		s.CallController("register", func(ask func(kmsg.Request) kmsg.Response) {
+			registers := func(id int32, cluster string, want *kerr.Error, what string) {
+				req := registration(id)
+				req.ClusterID = cluster
+				if resp, ok := ask(req).(*kmsg.BrokerRegistrationResponse); ok {
+					s.ExpectCode(resp.ErrorCode, want, what)
+				}
+			}
+			registers(4, harness.ClusterID, kerr.DuplicateBrokerRegistration, "a second broker 4")
+			registers(77, "another", kerr.InconsistentClusterID, "a broker of another cluster")
+			beats := func(id int32, epoch int64, want *kerr.Error, what string) {
+				req := kmsg.NewPtrBrokerHeartbeatRequest()
+				req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantFence = 1, id, epoch, 1<<40, true
+				if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
+					s.ExpectCode(resp.ErrorCode, want, what)
+				}
+			}
+			beats(4, b.Epoch-1, kerr.StaleBrokerEpoch, "the heartbeat of an earlier broker 4")
+			beats(77, 0, kerr.BrokerIDNotRegistered, "the heartbeat of a stranger")
+			ids := kmsg.NewPtrAllocateProducerIDsRequest()
+			ids.BrokerID, ids.BrokerEpoch = 4, b.Epoch-1
+			if resp, ok := ask(ids).(*kmsg.AllocateProducerIDsResponse); ok {
+				s.ExpectCode(resp.ErrorCode, kerr.StaleBrokerEpoch, "producer ids for an earlier broker 4")
+			}
+		})
+		if s.Failed {
+			return
+		}
+		p := s.Partition(topic)
+		s.Must(p.Leader == 4 && p.LeaderEpoch == 0 && len(p.ISR) == 3, "I8", "what was refused changed the partition: %+v", p)
+		falls(s, register(s, 78))
+		s.Kill(6)
+		unregister(s, 6)
+		p = s.Partition(topic)
+		s.Must(s.Monitor.Quorum.State.Broker(6) == nil, "I8", "broker 6 was unregistered, and is registered")
+		s.Must(len(p.ISR) == 2, "I8", "broker 6 was unregistered, and the ISR is %v", p.ISR)
+		s.Start(6)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// lateRegistration: the registration of a process that is long dead arrives while a later life of its
+// broker has no session. That one has lost nothing, and must stay eligible: it is the copy that
+// survives the power loss of the others.
+func lateRegistration(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})
+		s.Kill(4)
+		active := s.Cluster.Controller()
+		if !s.Must(active != nil, "scenario", "there is no controller") || !s.Node(4).Start() {
+			return
+		}
+		s.Wait(500 * time.Millisecond) // it asks again and again, for its last life still has a session
+		s.World.Net.StallAll(s.Node(4).Name, active.Name)
+		s.Wait(1500 * time.Millisecond) // and gives that connection up
+		s.Kill(4)
+		s.Start(4)
+		s.AwaitISR(topic, 3)
+		s.Wait(time.Second)
+		s.Produce(5, topic, -1, 10, nil)
+		s.Stop(4)
+		s.Reconnect()
+		s.Wait(time.Second)
+		s.PowerOff(5, 6)
+		s.Start(5, 6)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// unregister has the controller forget a broker.
+func unregister(s *script.Script, id int32) {
+	s.CallController("unregister", func(ask func(kmsg.Request) kmsg.Response) {
+		req := kmsg.NewPtrUnregisterBrokerRequest()
+		req.BrokerID = id
+		if resp, ok := ask(req).(*kmsg.UnregisterBrokerResponse); ok {
+			s.ExpectCode(resp.ErrorCode, nil, "unregister")
+		}
+	})
+}
+
+// killedStopping: who is killed over its controlled shutdown comes back at once, though the session
+// of the process that was to stop is not over.
+func killedStopping(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("stopping", []int32{5, 4, 6})
+		s.Produce(5, topic, -1, 10, nil)
+		req := kmsg.NewPtrBrokerHeartbeatRequest()
+		req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantShutdown = 1, 5, s.BrokerEpochs(5)[0], -1, true
+		s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
+			if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
+				s.ExpectCode(resp.ErrorCode, nil, "heartbeat")
+			}
+		})
+		s.Kill(5)
+		s.Until("another leads", 10*time.Second, func() bool { return s.Partition(topic).Leader == 4 })
+		if s.Failed || !s.Node(5).Start() {
+			return
+		}
+		if !s.Until("it is there again", 15*time.Second, s.Node(5).Ready) {
+			s.Failf("liveness", "broker 5", "was killed over its controlled shutdown and waits for its own session")
+		}
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// falls silent: a broker that reports once is unfenced for its session, 1.5 s, and no longer.
+func falls(s *script.Script, b *impostor) {
+	s.Must(!b.reports(1<<40), "liveness", "a broker that has read everything stays fenced")
+	fenced := func() bool {
+		s.Monitor.Refresh()
+		known := s.Monitor.Quorum.State.Broker(b.id)
+		return known != nil && known.Fenced
+	}
+	s.Wait(1200 * time.Millisecond)
+	s.Must(!fenced(), "R10", "a broker is fenced 1.2 s after its last heartbeat, with a session of 1.5 s")
+	s.Until("it is fenced", time.Second, fenced)
+}
+
+// nextController checks controller failover for brokers: who leads the quorum changes, and they go on as they
+// were. A new controller has not heard of any of them yet.
+func nextController(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("steady", []int32{4, 5, 6})
+		epoch := s.Partition(topic).LeaderEpoch
+		for range 3 {
+			old := s.Cluster.Controller()
+			if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+				return
+			}
+			s.Kill(old.ID)
+			s.Until("another leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
+			for range 150 {
+				s.Wait(20 * time.Millisecond)
+				p := s.Partition(topic)
+				for _, id := range p.Replicas {
+					b := s.Monitor.Quorum.State.Broker(id)
+					s.Must(b != nil && !b.Fenced, "R12", "broker %d, which runs, is fenced: %+v", id, b)
+				}
+				s.Must(p.LeaderEpoch == epoch && len(p.ISR) == 3, "R12", "the partition is in leader epoch %d, not %d, with the ISR %v", p.LeaderEpoch, epoch, p.ISR)
+			}
+			s.Start(old.ID)
+		}
+	})
+}

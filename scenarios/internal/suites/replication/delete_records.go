@@ -1,0 +1,113 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// followedStart: records are deleted when every living replica has deleted them.
+func followedStart(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("start", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.ClientAt(4, "DeleteRecords", func(t *task.T, p *client.Plain) {
+			req := kmsg.NewPtrDeleteRecordsRequest()
+			req.TimeoutMillis = 10_000
+			part := kmsg.NewDeleteRecordsRequestTopicPartition()
+			part.Partition, part.Offset = 0, 7
+			rt := kmsg.NewDeleteRecordsRequestTopic()
+			rt.Topic = topic.Name
+			rt.Partitions = append(rt.Partitions, part)
+			req.Topics = append(req.Topics, rt)
+			asked := t.Now()
+			resp, err := p.Call(t, req)
+			if s.NoError(err, "DeleteRecords") {
+				s.ExpectCode(resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode, nil, "DeleteRecords")
+			}
+			took := t.Now().Sub(asked)
+			s.Must(took <= 3*time.Second, "I30", "the deletion is answered after %v, and all followers are there", took)
+		})
+		s.Kill(4)
+		s.AwaitLeader(topic, 5, 6)
+		got := int64(-1)
+		s.ClientAt(s.Partition(topic).Leader, "fetch", func(t *task.T, p *client.Plain) {
+			f, err := p.Fetch(t, topic, 0, 11, 8, -1)
+			if s.NoError(err, "fetch") {
+				got = f.LogStart
+			}
+		})
+		s.Must(got == 7, "I24", "the next leader's log starts at %d, and all below 7 was deleted", got)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// deletesRecords asks a node to delete records, and waits in the background.
+func deletesRecords(s *script.Script, id int32, topic *client.Topic, before int64, within time.Duration) *script.PendingProduce {
+	a := &script.PendingProduce{}
+	e, group := s.Env(2 * time.Minute)
+	group.Go("delete records", func(t *task.T) {
+		p := client.OpenAt(t, &e, s.Node(id).Addr())
+		req := kmsg.NewPtrDeleteRecordsRequest()
+		req.TimeoutMillis = int32(within.Milliseconds())
+		part := kmsg.NewDeleteRecordsRequestTopicPartition()
+		part.Offset = before
+		rt := kmsg.NewDeleteRecordsRequestTopic()
+		rt.Topic = topic.Name
+		rt.Partitions = append(rt.Partitions, part)
+		req.Topics = append(req.Topics, rt)
+		resp, err := p.Call(t, req)
+		if a.Err = err; err == nil {
+			a.Code = resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode
+		}
+		a.Done = true
+		p.Close()
+	})
+	return a
+}
+
+// waitingDeletion: records are deleted when no living replica has them, be it in the ISR or not,
+// and whether its leader has heard from it or not. Who is fenced is not waited for.
+func waitingDeletion(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "2000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("deleted", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(6, 4, 5)
+		s.Produce(4, topic, 1, 1, nil)
+		s.AwaitISR(topic, 2)
+		s.Wait(time.Second)
+		a := deletesRecords(s, 4, topic, 7, time.Minute)
+		s.Wait(3 * time.Second)
+		s.Must(!a.Done, "I24", "records are said to be deleted that node 6 has, which lives")
+		s.Disconnect(6, 1, 2, 3)
+		s.Until("node 6 is fenced", 10*time.Second, func() bool {
+			s.Monitor.Refresh()
+			return s.Monitor.Quorum.State.Broker(6).Fenced
+		})
+		awaitProduce(s, a, nil, "the only replica that has the records was fenced")
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 11)
+		// The next leader has not heard from one of its followers.
+		s.Wait(time.Second)
+		s.Disconnect(6, 5)
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		s.AwaitISR(topic, 1)
+		hw, _ := s.HighWatermark(5, topic, 7)
+		s.Must(hw == 11, "R2", "the high watermark of an ISR of one is %d", hw)
+		a = deletesRecords(s, 5, topic, 9, 2*time.Second)
+		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
+		_ = s.Must(a.Done, "I30", "no answer") && s.NoError(a.Err, "delete records") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a deletion that a living replica has not heard of")
+		s.Reconnect()
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 11)
+	})
+}

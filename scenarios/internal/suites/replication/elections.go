@@ -1,0 +1,169 @@
+package replication
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// uncleanOff checks: the partition waits for the one replica that has everything.
+func uncleanOff(r *harness.Run) { unclean(r, "false") }
+
+// uncleanOn is the other side: it does not wait, and loses lawfully what only the old leader had.
+func uncleanOn(r *harness.Run) { unclean(r, "true") }
+
+func unclean(r *harness.Run, allowed string) {
+	r.Set("replica.lag.time.max.ms", "1000")
+	r.Set("unclean.leader.election.interval.ms", "500")
+	script.Cluster(r, script.SixNodes(0), func(s *script.Script) {
+		topic := s.ReplicatedTopic("unclean", []int32{4, 5, 6}, [2]string{"unclean.leader.election.enable", allowed})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(4, 5, 6)
+		s.Produce(4, topic, 1, 1, nil) // who has everything stays in the ISR, however silent
+		s.AwaitISR(topic, 1)
+		s.Produce(4, topic, -1, 9, nil)
+		s.Kill(4)
+		s.Reconnect()
+		if allowed == "true" {
+			s.AwaitLeader(topic, 5, 6)
+			s.Produce(s.Partition(topic).Leader, topic, -1, 3, nil)
+			s.Start(4)
+			s.AwaitEqualLogs(topic, 13)
+			return
+		}
+		s.Wait(10 * time.Second)
+		p := s.Partition(topic)
+		s.Must(p.Leader == -1 && len(p.ISR) == 1, "R6", "the leader is %d, the ISR %v", p.Leader, p.ISR)
+		s.Start(4)
+		s.AwaitLeader(topic, 4)
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// preferredLeader checks: the first replica leads again by command, and by timer.
+func preferredLeader(r *harness.Run) {
+	r.Set("auto.leader.rebalance.enable", "true")
+	r.Set("leader.imbalance.check.interval.seconds", "30")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("preferred", []int32{4, 5, 6})
+		bounce := func() {
+			s.Kill(4)
+			s.AwaitLeader(topic, 5, 6)
+			s.Start(4)
+			s.AwaitISR(topic, 3)
+		}
+		bounce()
+		elect(s, topic, 0, nil)
+		s.AwaitLeader(topic, 4)
+		bounce()
+		s.Until("the timer moves it back", 2*time.Minute, func() bool { return s.Partition(topic).Leader == 4 })
+	})
+}
+
+// controlledShutdown checks: leadership moves before the node stops, and the partition is
+// unavailable for a second at most.
+func controlledShutdown(r *harness.Run) {
+	r.Set("controller.quorum.fetch.timeout.ms", "10000") // of a silent leader; one that stops hands over
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("shutdown", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		began := s.World.Now()
+		moved := time.Duration(-1)
+		inc := s.Node(4).Incarnation()
+		s.Node(4).Stop()
+		s.Until("leadership moves", 20*time.Second, func() bool {
+			p := s.Partition(topic)
+			if p.Leader != 4 && p.Leader >= 0 {
+				moved = s.World.Now().Sub(began)
+			}
+			return moved >= 0
+		})
+		ended, _ := inc.Ended()
+		s.Must(!ended, "R10", "the node was gone before its leadership moved")
+		s.Must(moved <= time.Second, "R10", "leadership moved after %v", moved)
+		s.AwaitStop(4, inc)
+		p := s.Partition(topic)
+		s.Must(len(p.ISR) == 2, "I8", "the ISR is %v after the shutdown of node 4", p.ISR)
+		s.Produce(p.Leader, topic, -1, 10, nil)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 20)
+		c := s.AwaitController(func(*harness.Server) bool { return true })
+		if s.Failed {
+			return
+		}
+		inc = c.Incarnation()
+		c.Stop()
+		s.Until("another controller leads", 5*time.Second, func() bool {
+			now := s.Cluster.Controller()
+			return now != nil && now != c
+		})
+		s.AwaitStop(c.ID, inc)
+	})
+}
+
+// returnedLeader: a leader comes back without what it had, sooner than anybody noticed, and
+// reads from its own disk that it leads. It does not, before the controller knows of it.
+func returnedLeader(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "8000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("returned", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 20, nil)
+		began := s.World.Probes()["leader-began"]
+		s.PowerOff(4)
+		s.Start(4)
+		s.AwaitLeader(topic, 5, 6)
+		n := s.World.Probes()["leader-began"] - began
+		s.Must(n == 1, "I9", "%d leaders began, and one was elected", n)
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// electedByHand is KIP-460: where nobody may lead, an operator has who is left elected, and the log
+// goes on with what that one has.
+func electedByHand(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("by-hand", []int32{4, 5})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(5)
+		s.AwaitISR(topic, 1)
+		s.Kill(4)
+		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		unregister(s, 4) // for I3 a member that may come back is one to wait for, whoever asks
+		s.Start(5)
+		s.Wait(time.Second)
+		p := s.Partition(topic)
+		s.Must(p.Leader == -1 && !slices.Contains(p.ISR, 5), "I3", "nobody asked for it, and node %d leads: the ISR is %v", p.Leader, p.ISR)
+		elect(s, topic, 1, nil)
+		s.AwaitLeader(topic, 5)
+		s.Produce(5, topic, -1, 3, nil)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 13)
+	})
+}
+
+// elect asks for an election of a kind, 0 for the preferred leader or 1 for an unclean one, and
+// expects the code for the partition.
+func elect(s *script.Script, topic *client.Topic, kind int8, want *kerr.Error) {
+	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
+		req := kmsg.NewPtrElectLeadersRequest()
+		req.Version, req.ElectionType, req.TimeoutMillis = 2, kind, 10_000
+		rt := kmsg.NewElectLeadersRequestTopic()
+		rt.Topic, rt.Partitions = topic.Name, []int32{0}
+		req.Topics = append(req.Topics, rt)
+		resp, err := p.Call(t, req)
+		if !s.NoError(err, "elect") {
+			return
+		}
+		r := resp.(*kmsg.ElectLeadersResponse)
+		if s.ExpectCode(r.ErrorCode, nil, "elect") {
+			s.ExpectCode(r.Topics[0].Partitions[0].ErrorCode, want, "elect")
+		}
+	})
+}

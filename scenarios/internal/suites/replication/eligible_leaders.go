@@ -1,0 +1,282 @@
+package replication
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// uncleanlyStopped is KIP-966: who comes back without having stopped cleanly may have lost what
+// it had. It is no eligible leader any more, though it was one when it left.
+func uncleanlyStopped(r *harness.Run) { stoppedUncleanly(r, "false") }
+
+// uncleanlyLed is the same where an unclean election is allowed: the one that may have lost
+// something leads at once, and as who is no member.
+func uncleanlyLed(r *harness.Run) { stoppedUncleanly(r, "true") }
+
+func stoppedUncleanly(r *harness.Run, allowed string) {
+	r.Set("replica.lag.time.max.ms", "1000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("unsure", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"}, [2]string{"unclean.leader.election.enable", allowed})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(6)
+		s.AwaitISR(topic, 2)
+		s.Produce(4, topic, -1, 10, nil)
+		s.PowerOff(5) // with all 20 records: nothing was synced
+		s.AwaitISR(topic, 1)
+		p := s.Partition(topic)
+		s.Must(slices.Equal(p.ELR, []int32{5}), "I8", "eligible are %v, the ISR is %v", p.ELR, p.ISR)
+		s.Disconnect(5, 4)
+		s.Start(5)
+		p = s.Partition(topic)
+		s.Must(!slices.Contains(p.ELR, 5), "I8", "node 5 came back without its records, and eligible are %v", p.ELR)
+		s.Stop(4)
+		s.Wait(3 * time.Second)
+		p = s.Partition(topic)
+		if allowed == "true" {
+			s.AwaitLeader(topic, 5)
+			end := s.LogEnds(topic)[5] // whatever the power left it
+			s.Reconnect()
+			s.Start(4, 6)
+			s.AwaitEqualLogs(topic, end)
+			return
+		}
+		s.Must(p.Leader == -1, "I3", "node %d leads: the ISR is %v, eligible are %v, and node 5 ends at %d", p.Leader, p.ISR, p.ELR, s.LogEnds(topic)[5])
+		s.Reconnect()
+		s.Start(4)
+		s.AwaitLeader(topic, 4)
+		s.Start(6)
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// lastKnownLeader checks KIP-966: ISR and eligible leaders are both empty after an
+// unclean restart of the last one, and it leads again by itself.
+func lastKnownLeader(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("last", []int32{4})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Kill(4)
+		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		s.Start(4)
+		s.AwaitLeader(topic, 4)
+		hw, n := s.HighWatermark(4, topic, 0)
+		s.Must(hw == 10 && n == 10, "R6", "the high watermark is %d, and %d records can be read", hw, n)
+	})
+}
+
+// eligibleLeaders is KIP-966: the ISR shrinks below min.insync.replicas, those who leave stay
+// eligible, the last member loses its tail, and nothing that is committed is lost.
+func eligibleLeaders(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "1000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("elr", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(6)
+		s.AwaitISR(topic, 2)
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(5)
+		s.AwaitISR(topic, 1)
+		p := s.Partition(topic)
+		s.Must(len(p.ELR) == 1 && p.ELR[0] == 5, "I8", "eligible are %v, the ISR is %v", p.ELR, p.ISR)
+		s.PowerOff(4) // with all 20 records: nothing was synced
+		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		s.Start(4)
+		s.Wait(3 * time.Second)
+		p = s.Partition(topic)
+		s.Must(p.Leader != 4, "I4", "the node that lost its log leads again: ISR %v, eligible %v", p.ISR, p.ELR)
+		s.Start(5, 6)
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// unreadSetting: whoever leaves an ISR that is too small is eligible, for the high watermark stands
+// still from then on. It would not where the leader has not read that min.insync.replicas was
+// raised, so the leader gets no such ISR: not until it is known to have read, be it that the setting
+// is new or the controller.
+func unreadSetting(r *harness.Run) {
+	r.Set("broker.heartbeat.interval.ms", "4000") // so long nobody hears what brokers have read
+	r.Set("broker.session.timeout.ms", "30000")
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("unread", []int32{4, 5, 6})
+		two := func() int16 { return s.ProposeISR(topic, []int32{4, 5}, s.BrokerEpochs(4, 5)) }
+		postponed := func(code int16, when string) {
+			p := s.Partition(topic)
+			s.Must(len(p.ISR) == 3, "I3", "the ISR is %v and eligible are %v %s: the leader is not known to have read what it is to wait for", p.ISR, p.ELR, when)
+			s.ExpectCode(code, kerr.OperationNotAttempted, "an ISR of two "+when)
+		}
+		made := func() {
+			s.Wait(10 * time.Second)
+			s.ExpectCode(two(), nil, "an ISR of two")
+			p := s.Partition(topic)
+			s.Must(slices.Equal(p.ELR, []int32{6}), "I8", "the ISR is %v and eligible are %v", p.ISR, p.ELR)
+			s.AwaitISR(topic, 3)
+		}
+		s.Produce(4, topic, -1, 10, nil)
+		s.Wait(10 * time.Second)
+		s.AlterConfigs(kmsg.ConfigResourceTypeTopic, topic.Name, [2]string{"min.insync.replicas", "3"})
+		postponed(two(), "after the setting")
+		made()
+		s.Wait(10 * time.Second)
+		s.Disconnect(4, 1, 2, 3) // it tells the next controller nothing
+		old := s.Cluster.Controller()
+		s.Kill(old.ID)
+		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
+		code := two()
+		for i := 0; i < 100 && code == kerr.NotController.Code; i++ { // elected, and not active yet
+			s.Wait(10 * time.Millisecond)
+			code = two()
+		}
+		postponed(code, "after the election")
+		s.Reconnect()
+		made()
+		s.Start(old.ID)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// settingWithISR: a leader that was cut off from the controllers hears at once that
+// min.insync.replicas was raised and that a replica left the ISR, which is too small now and leaves
+// that one eligible. What the leader has waited for meanwhile is not to be committed without it.
+func settingWithISR(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "30000")
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("behind", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(4, 1, 2, 3, 6)
+		s.Disconnect(6, 1, 2, 3) // it stays fenced
+		a := startProduce(s, 4, topic)
+		s.Wait(time.Second)
+		s.ClientAt(5, "alter", func(t *task.T, p *client.Plain) {
+			s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeTopic, topic.Name, [2]string{"min.insync.replicas", "3"})
+		})
+		wantsFence(s, 6)
+		p := s.Partition(topic)
+		s.Must(slices.Equal(p.ISR, []int32{4, 5}) && slices.Equal(p.ELR, []int32{6}), "scenario", "the ISR is %v and eligible are %v", p.ISR, p.ELR)
+		produceAgain(s, 4, 1, 2, 3)
+		s.Wait(5 * time.Second)
+		hw, _ := s.HighWatermark(4, topic, 0)
+		s.Must(hw == 10 && !a.Done, "I3", "the high watermark is %d, and 6 may lead, which has 10 records", hw)
+		s.Reconnect()
+		s.AwaitISR(topic, 3)
+		awaitProduce(s, a, nil, "all are in sync")
+		s.AwaitEqualLogs(topic, 11)
+	})
+}
+
+// wantsFence reports in the name of a broker that it wants to be fenced. Its own next report takes
+// that back.
+func wantsFence(s *script.Script, id int32) {
+	req := kmsg.NewPtrBrokerHeartbeatRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantFence = 1, id, s.BrokerEpochs(id)[0], -1, true
+	s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
+		if resp, ok := ask(req).(*kmsg.BrokerHeartbeatResponse); ok {
+			s.ExpectCode(resp.ErrorCode, nil, "heartbeat")
+		}
+	})
+}
+
+// twiceEligible is KIP-966 for an ISR that shrinks twice below min.insync.replicas: who left
+// first has everything that was committed, too.
+func twiceEligible(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("twice", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(6)
+		s.AwaitISR(topic, 2)
+		s.Produce(4, topic, -1, 1, kerr.NotEnoughReplicas)
+		s.Stop(5)
+		s.AwaitISR(topic, 1)
+		s.Kill(4)
+		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		p := s.Partition(topic)
+		s.Must(len(p.ELR) == 3, "I8", "eligible are %v, the ISR is %v", p.ELR, p.ISR)
+		s.Start(6)
+		s.AwaitLeader(topic, 6)
+		s.Start(4, 5)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// settledSettings: what a setting means for a partition that waits for it counts at once, though
+// nothing else happens to the partition: fewer that must be in sync need no eligible leaders beside
+// them (KIP-966), and where an unclean election is allowed it is held.
+func settledSettings(r *harness.Run) {
+	r.Set("unclean.leader.election.interval.ms", "600000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		three := s.ReplicatedTopic("three", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
+		two := s.ReplicatedTopic("two", []int32{5, 6})
+		s.Produce(4, three, -1, 10, nil)
+		s.Produce(5, two, -1, 10, nil)
+		s.Kill(6)
+		s.AwaitISR(three, 2)
+		s.AwaitISR(two, 1)
+		s.Kill(5)
+		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(two).Leader == -1 })
+		s.Start(6)
+		s.Until("node 6 is back", 20*time.Second, func() bool { return len(s.Partition(three).ISR) == 2 })
+		p := s.Partition(three)
+		s.Must(len(p.ELR) > 0, "scenario", "the ISR is %v and eligible are %v", p.ISR, p.ELR)
+		s.Wait(2 * time.Second)
+		s.Must(s.Partition(two).Leader == -1, "R6", "node %d leads, which lacks what may be lost nowhere", s.Partition(two).Leader)
+
+		s.AlterConfigs(kmsg.ConfigResourceTypeTopic, three.Name, [2]string{"min.insync.replicas", "2"})
+		p = s.Partition(three)
+		s.Must(len(p.ELR) == 0, "I8", "two must be in sync, the ISR is %v, and eligible are %v", p.ISR, p.ELR)
+		s.AlterConfigs(kmsg.ConfigResourceTypeTopic, two.Name, [2]string{"unclean.leader.election.enable", "true"})
+		s.AwaitLeader(two, 6)
+		s.Start(5)
+		s.AwaitEqualLogs(two, 10)
+		s.AwaitEqualLogs(three, 10)
+	})
+}
+
+// keptOrNot is KIP-966 where it ends, and where it begins, while nobody of a partition is there:
+// the best of those that were eligible is the last member of the ISR then, which a cluster without
+// eligible leaders keeps, and where they are kept again it is in no ISR, but eligible.
+func keptOrNot(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("kept", []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Kill(5)
+		s.AwaitISR(topic, 1)
+		s.Kill(4)
+		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		p := s.Partition(topic)
+		s.Must(len(p.ISR) == 0 && len(p.ELR) == 2, "scenario", "the ISR is %v and eligible are %v", p.ISR, p.ELR)
+		levelOfELR(s, 0)
+		p = s.Partition(topic)
+		s.Must(len(p.ISR) == 1 && len(p.ELR) == 0, "I8", "the ISR is %v and eligible are %v, which are kept no more", p.ISR, p.ELR)
+		levelOfELR(s, 1)
+		p = s.Partition(topic)
+		s.Must(len(p.ISR) == 0 && len(p.ELR) == 1, "I8", "the ISR is %v and eligible are %v, and nobody is there", p.ISR, p.ELR)
+		levelOfELR(s, 0)
+		s.Start(4, 5)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// levelOfELR raises or lowers the level of eligible.leader.replicas.version.
+func levelOfELR(s *script.Script, level int16) {
+	s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
+		req := kmsg.NewPtrUpdateFeaturesRequest()
+		req.Version, req.TimeoutMillis = 1, 10_000
+		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
+		u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.ELRVersionFeature, level, 2-int8(level)
+		req.FeatureUpdates = append(req.FeatureUpdates, u)
+		resp, err := p.Call(t, req)
+		if s.NoError(err, "finalize") {
+			s.ExpectCode(resp.(*kmsg.UpdateFeaturesResponse).ErrorCode, nil, "finalize")
+		}
+	})
+}

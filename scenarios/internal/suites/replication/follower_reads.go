@@ -1,0 +1,161 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// closestReplica checks KIP-392: the leader sends a client of a rack to the replica
+// there, which answers up to what it knows committed.
+func closestReplica(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "6000")
+	r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("close", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Wait(2 * time.Second)
+		ask := func(id int32, offset int64) (got client.Fetched) {
+			s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
+				p.Routes.Rack = s.Node(5).Rack
+				var err error
+				got, err = p.Fetch(t, topic, 0, 11, offset, -1)
+				_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch")
+			})
+			return got
+		}
+		got := ask(4, 0)
+		s.Must(got.Preferred == 5 && len(got.Batches) == 0, "R11", "the leader sends to %d, with %d batches", got.Preferred, len(got.Batches))
+		got = ask(5, 0)
+		s.Must(got.HighWatermark == 10 && len(got.Batches) == 10, "R11", "the replica says %d, with %d batches", got.HighWatermark, len(got.Batches))
+		// Nobody is sent to a replica that does not have the offset, or is not in sync.
+		s.Disconnect(5, 4)
+		s.Produce(4, topic, 1, 5, nil)
+		got = ask(4, 12)
+		s.Must(got.Preferred < 0, "R11", "who reads from offset 12 is sent to %d, which ends at %d", got.Preferred, s.LogEnds(topic)[5])
+		s.AwaitISR(topic, 2)
+		got = ask(4, 0)
+		s.Must(got.Preferred < 0 && len(got.Batches) == 15, "R11", "the leader sends to %d, which is not in the ISR %v, with %d batches", got.Preferred, s.Partition(topic).ISR, len(got.Batches))
+		session, preferred := follows(s, topic, 0, 0)
+		s.Must(session != 0 && preferred < 0, "R11", "session %d begins, and is sent to %d", session, preferred)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 15)
+		for range 20 {
+			if got = ask(4, 0); got.Preferred == 5 || s.Failed {
+				break
+			}
+			s.Wait(500 * time.Millisecond)
+		}
+		s.Must(got.Preferred == 5, "R11", "the replica is in sync again, and the leader sends to %d", got.Preferred)
+		_, preferred = follows(s, topic, session, 1)
+		s.Must(preferred == 5, "R11", "the replica is in sync again, and the leader sends the session to %d", preferred)
+	})
+}
+
+// follows is one request of a fetch session at node 4, by a client in node 5's rack, which asks for the
+// same all the time. It returns the session and where the answer sends to: -1 without a word on that.
+func follows(s *script.Script, topic *client.Topic, session, epoch int32) (id, preferred int32) {
+	preferred = -1
+	s.ClientAt(4, "fetch in a session", func(t *task.T, p *client.Plain) {
+		p.Routes.Rack = s.Node(5).Rack
+		req := p.Wide(topic, 1, 0)
+		req.SessionID, req.SessionEpoch = session, epoch
+		if epoch > 0 {
+			req.Topics = nil
+		}
+		resp, err := p.Call(t, req)
+		if !s.NoError(err, "fetch") || !s.ExpectCode(resp.(*kmsg.FetchResponse).ErrorCode, nil, "fetch") {
+			return
+		}
+		r := resp.(*kmsg.FetchResponse)
+		id = r.SessionID
+		if len(r.Topics) > 0 {
+			preferred = r.Topics[0].Partitions[0].PreferredReadReplica
+		}
+	})
+	return id, preferred
+}
+
+// uncommittedTail is KAFKA-14704 and KIP-392: nobody reads from a follower what its leader has
+// not committed, neither while it is behind nor as it is cut off.
+func uncommittedTail(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("tail", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(6, 4)
+		s.Produce(4, topic, 1, 5, nil)
+		s.Until("node 5 has them", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 15 })
+		s.Wait(time.Second)
+		for _, id := range []int32{4, 5} {
+			hw, n := s.HighWatermark(id, topic, 0)
+			s.Must(hw == 10 && n == 10, "I5", "node %d says %d, and %d records can be read; 10 are committed", id, hw, n)
+		}
+		// Node 6 leads and commits more than the others' tails; a consumer waits at the old leader.
+		s.Disconnect(4, 1, 2, 3, 5)
+		s.Kill(5)
+		s.AwaitLeader(topic, 6)
+		s.Produce(6, topic, -1, 8, nil)
+		over, epoch := false, s.Partition(topic).LeaderEpoch
+		e, group := s.Env(time.Minute)
+		group.Go("wait", func(t *task.T) {
+			p := client.OpenAt(t, &e, s.Node(4).Addr())
+			for !over && !s.Failed {
+				got, err := p.Await(t, topic, 0, 10, 2*time.Second)
+				if err != nil || got.Code != 0 {
+					t.Sleep(t.Now().Add(5 * time.Millisecond))
+					continue
+				}
+				for _, b := range got.Batches {
+					s.Must(b.Epoch >= epoch, "I5", "a consumer of node 4 read offset %d of epoch %d, which was never committed", b.Base, b.Epoch)
+				}
+			}
+			p.Close()
+		})
+		s.Reconnect()
+		s.Start(5)
+		s.AwaitEqualLogs(topic, 18)
+		over = true
+	})
+}
+
+// laggingLeader is invariant I6 for a follower that consumers read from: a new leader knows less
+// of what is committed than it does, and takes nothing of that back.
+func laggingLeader(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	r.Set("leader.replication.throttled.rate", "0")
+	r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	sh := script.SixNodes(1)
+	sh.Nodes = 7
+	script.Cluster(r, sh, func(s *script.Script) {
+		topic := s.ReplicatedTopic("lagging", []int32{4, 5, 6, 7})
+		s.Produce(4, topic, -1, 10, nil)
+		// Node 5 gets the last one and does not hear that it is committed.
+		s.World.Net.Partition(s.Node(7).Name, s.Node(4).Name)
+		s.Wait(time.Second)
+		a := startProduce(s, 4, topic)
+		s.Until("node 5 has it", 10*time.Second, func() bool { e := s.LogEnds(topic); return e[5] == 11 && e[6] == 11 })
+		s.Wait(time.Second)
+		s.Disconnect(5, 4, 7)
+		produceAgain(s, 4, 7)
+		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
+		s.Must(a.Done && a.Code == 0, "liveness", "the record is not committed")
+		s.AwaitHighWatermark(6, topic, 11)
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		for range 4 {
+			s.HighWatermark(6, topic, 0)
+			s.Wait(500 * time.Millisecond)
+		}
+		s.Reconnect()
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 11)
+		s.AwaitHighWatermark(6, topic, 11)
+	})
+}

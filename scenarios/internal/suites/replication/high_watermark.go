@@ -1,0 +1,277 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// cleanlyBehind is I14 for a follower: what its leader says is committed is so here as far as its
+// own log goes, and that is what it keeps when it is stopped on the way.
+func cleanlyBehind(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "2000")
+	r.Set("replica.fetch.max.bytes", "1")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("behind", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(6, 4, 5)
+		s.Produce(4, topic, 1, 1, nil) // who has everything stays in the ISR, however silent
+		s.AwaitISR(topic, 2)
+		s.Produce(4, topic, -1, 39, nil)
+		produceAgain(s, 6, 4, 5)
+		// It gets batch after batch, and hears with the first that 50 are committed.
+		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[6] > 10 }, 20*time.Second)
+		for _, id := range []int32{4, 5} {
+			s.World.Net.Partition(s.Node(id).Name, s.Node(6).Name)
+			s.World.Net.Partition(s.Node(6).Name, s.Node(id).Name)
+		}
+		s.Stop(6)
+		end := s.LogEnds(topic)[6]
+		s.Must(end > 10 && end < 50, "scenario", "node 6 was to be stopped on the way, and ends at %d", end)
+		s.Reconnect()
+		s.Start(6)
+		s.AwaitEqualLogs(topic, 50)
+	})
+}
+
+// silentFollower: a new leader does not know how far its followers are before they have asked,
+// and commits nothing that one of the ISR may not have.
+func silentFollower(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("silent", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(6, 4, 5)
+		s.Produce(4, topic, 1, 5, nil)
+		s.Until("node 5 has them", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 15 })
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		s.Produce(5, topic, -1, 1, kerr.RequestTimedOut)
+		hw, n := s.HighWatermark(5, topic, 0)
+		s.Must(hw == 10 && n == 10, "I7", "the high watermark is %d, and %d records can be read: node 6 is in the ISR %v and ends at %d", hw, n, s.Partition(topic).ISR, s.LogEnds(topic)[6])
+		s.Reconnect()
+		s.AwaitHighWatermark(5, topic, 16)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 16)
+	})
+}
+
+// startProduce produces one record at a node in the background, with acks=all and a minute for it.
+func startProduce(s *script.Script, id int32, topic *client.Topic) *script.PendingProduce {
+	a := &script.PendingProduce{}
+	e, group := s.Env(2 * time.Minute)
+	group.Go("ask", func(t *task.T) {
+		p := client.OpenAt(t, &e, s.Node(id).Addr())
+		p.Within = time.Minute
+		var got client.Produced
+		got, a.Err = p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0))
+		a.Done, a.Code = true, got.Code
+		p.Close()
+	})
+	return a
+}
+
+// awaitProduce expects the answer within a second.
+func awaitProduce(s *script.Script, a *script.PendingProduce, want *kerr.Error, after string) {
+	s.World.Run(func() bool { return a.Done || s.Aborted() }, time.Second)
+	_ = s.Must(a.Done, "I30", "no answer a second after %s", after) && s.NoError(a.Err, "produce") && s.ExpectCode(a.Code, want, "produce")
+}
+
+// shrunkISR is KAFKA-13091: when a silent follower has left the ISR, what waited for it is
+// committed at once, though nobody produces or fetches any more.
+func shrunkISR(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "8000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("shrunk", []int32{4, 5})
+		s.Produce(4, topic, -1, 3, nil)
+		s.Disconnect(4, 5)
+		a := startProduce(s, 4, topic)
+		s.AwaitISR(topic, 1)
+		awaitProduce(s, a, nil, "the ISR shrank")
+	})
+}
+
+// killedFollower: who is fenced is waited for no longer, though it had everything a moment ago and
+// would have a minute to come back with more.
+func killedFollower(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("killed", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 3, nil)
+		s.Kill(5)
+		a := startProduce(s, 4, topic)
+		s.AwaitISR(topic, 2)
+		awaitProduce(s, a, nil, "the follower left the ISR")
+	})
+}
+
+// hiddenRecords: who waits for records that are in the log and not committed is woken when they
+// are, though nothing more is appended.
+func hiddenRecords(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("hidden", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(6, 4, 5)
+		s.Produce(4, topic, 1, 3, nil)
+		const patience = time.Minute
+		e, group := s.Env(2 * time.Minute)
+		e.RequestTimeout = 2 * patience
+		done := false
+		group.Go("wait", func(t *task.T) {
+			p := client.OpenAt(t, &e, s.Node(4).Addr())
+			got, err := p.Await(t, topic, 0, 10, patience)
+			if s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch") {
+				s.Must(len(got.Batches) > 0, "I30", "who waits for records that are committed meanwhile gets none")
+			}
+			done = true
+			p.Close()
+		})
+		s.Wait(3 * time.Second)
+		s.Must(!done, "I5", "who waits for records that are not committed is answered")
+		s.Reconnect()
+		s.AwaitHighWatermark(4, topic, 13)
+		s.World.Run(func() bool { return done || s.Aborted() }, time.Second)
+		s.Must(done, "I30", "no answer a second after the records were committed")
+	})
+}
+
+// demotedLeader is KAFKA-2960: whoever waits for a leader is told at once that it leads no more.
+func demotedLeader(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("demoted", []int32{4, 5, 6})
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		s.Start(4)
+		s.AwaitISR(topic, 3)
+		s.Disconnect(5, 4, 6)
+		a := startProduce(s, 5, topic)
+		s.Wait(500 * time.Millisecond)
+		s.Must(!a.Done, "R4", "acks=all was answered with code %d, and nobody has the record", a.Code)
+		prefer(s)
+		s.AwaitLeader(topic, 4)
+		awaitProduce(s, a, kerr.NotLeaderForPartition, "another leads")
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 0)
+	})
+}
+
+// highWatermarkExample checks: the leader at 5, followers at 5 and 4, and the high
+// watermark is 4: that is what a consumer can read. It is 5 when the last one has come.
+func highWatermarkExample(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("hw", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 4, nil)
+		s.Disconnect(6, 4)
+		began := int64(0)
+		s.ClientAt(4, "what time is it", func(t *task.T, p *client.Plain) { began = t.UnixMilli() })
+		s.Produce(4, topic, 1, 1, nil)
+		s.Until("one follower has it", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 5 })
+		s.Wait(time.Second)
+		ends := s.LogEnds(topic)
+		s.Must(ends[4] == 5 && ends[5] == 5 && ends[6] == 4, "R1", "the replicas end at %v", ends)
+		hw, n := s.HighWatermark(4, topic, 0)
+		s.Must(hw == 4 && n == 4, "R1", "the high watermark is %d, and %d records can be read", hw, n)
+		s.ClientAt(4, "look up", func(t *task.T, p *client.Plain) {
+			for _, when := range []int64{began, -3} { // the time, and the largest
+				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, when)
+				if s.NoError(err, "ListOffsets") {
+					s.Must(got == -1, "I5", "ListOffsets of %d names offset %d, which is not committed", when, got)
+				}
+			}
+		})
+		s.Reconnect()
+		s.AwaitHighWatermark(4, topic, 5)
+	})
+}
+
+// acksTable checks the five rows of acks × min.insync.replicas with three replicas.
+func acksTable(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		min := func(n string) [2]string { return [2]string{"min.insync.replicas", n} }
+		one, two, three := s.ReplicatedTopic("one", []int32{4, 5, 6}), s.ReplicatedTopic("two", []int32{4, 5, 6}, min("2")), s.ReplicatedTopic("three", []int32{4, 5, 6}, min("3"))
+		for _, topic := range []*client.Topic{one, two, three} {
+			s.Produce(4, topic, -1, 1, nil)
+		}
+		// No more can be asked for than there are.
+		alone := s.ReplicatedTopic("alone", []int32{4}, min("2"))
+		s.Produce(4, alone, -1, 1, nil)
+		s.AwaitHighWatermark(4, alone, 1)
+		// Three replicas and all of them asked for: one that is gone and still in the ISR holds
+		// the answer up, and when it has left the high watermark does not move (KIP-966).
+		s.Kill(5)
+		s.Produce(4, three, -1, 1, kerr.RequestTimedOut)
+		s.AwaitISR(three, 2)
+		s.Produce(4, three, -1, 1, kerr.NotEnoughReplicas)
+		s.AwaitISR(two, 2)
+		s.Produce(4, two, -1, 1, nil)
+		s.Kill(6)
+		s.AwaitISR(two, 1)
+		s.AwaitISR(one, 1)
+		s.Produce(4, two, -1, 1, kerr.NotEnoughReplicas)
+		s.Produce(4, one, -1, 1, nil) // all of one
+		hw, _ := s.HighWatermark(4, one, 0)
+		s.Must(hw == 2, "R4", "all with one: the high watermark is %d", hw)
+		// acks=1 below min.insync.replicas succeeds, and stays invisible (R1).
+		s.Produce(4, two, 1, 1, nil)
+		hw, n := s.HighWatermark(4, two, 0)
+		s.Must(hw == 2 && n == 2, "R1", "below min.insync.replicas the high watermark is %d, and %d records can be read", hw, n)
+		s.Start(5)
+		s.AwaitHighWatermark(4, two, 3)
+		s.Start(6)
+		s.AwaitEqualLogs(one, 2)
+		s.AwaitEqualLogs(two, 3)
+		s.AwaitEqualLogs(three, 2)
+	})
+}
+
+// produceAgain connects two nodes that were cut off from each other.
+func produceAgain(s *script.Script, id int32, to ...int32) {
+	for _, o := range to {
+		s.World.Net.Heal(s.Node(id).Name, s.Node(o).Name)
+		s.World.Net.Heal(s.Node(o).Name, s.Node(id).Name)
+	}
+}
+
+// ledBefore is what went wrong in KIP-320's first try: a leader must not count what a follower
+// had when it led before, for the follower has cut it off since.
+func ledBefore(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("before", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(5, 4)
+		s.Produce(4, topic, 1, 5, nil)
+		s.Until("node 6 has them", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 15 })
+		s.Disconnect(4, 1, 2, 3, 6)
+		s.AwaitLeader(topic, 5)
+		equalOn(s, topic, 10, 5, 6)
+		produceAgain(s, 4, 1, 2, 3, 5, 6)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 10)
+		s.Disconnect(6, 4)
+		prefer(s)
+		s.AwaitLeader(topic, 4)
+		s.Produce(4, topic, -1, 1, kerr.RequestTimedOut)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 11)
+	})
+}
+
+// syncedFollowers checks acks=all with flush.messages=1: what a follower has not synced does not
+// count for anybody.
+func syncedFollowers(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("synced", []int32{4, 5, 6}, [2]string{"flush.messages", "1"}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 8, nil)
+		s.PowerOff(5, 6)
+		s.Kill(4)
+		s.Start(4, 5, 6)
+		s.AwaitEqualLogs(topic, 8)
+	})
+}

@@ -1,0 +1,282 @@
+package replication
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// steadyStream: a follower joins the ISR while its leader is written to without a pause: by so
+// many that there is always something that it has not got when it asks.
+func steadyStream(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("stream", []int32{4, 5})
+		s.Stop(5)
+		s.AwaitISR(topic, 1)
+		over, rng := false, s.Rand("stream")
+		for range 48 {
+			e, group := s.Env(time.Minute)
+			group.Go("stream", func(t *task.T) {
+				p := client.OpenAt(t, &e, s.Node(4).Addr())
+				for !over {
+					if _, err := p.Produce(t, topic, 0, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0)); err != nil {
+						break
+					}
+					t.Sleep(t.Now().Add(time.Duration(rng.Int64N(int64(300 * time.Microsecond)))))
+				}
+				p.Close()
+			})
+		}
+		s.Start(5)
+		ok := s.Until("the follower joins under a stream of records", time.Second, func() bool { return len(s.Partition(topic).ISR) == 2 })
+		over = true
+		s.Must(ok, "liveness", "the ISR is %v, the replicas end at %v", s.Partition(topic).ISR, s.LogEnds(topic))
+	})
+}
+
+// oldIncarnation is KIP-903: a proposal that names an incarnation which is gone by the time
+// that the controller hears of it does not let the present one into the ISR.
+func oldIncarnation(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "30000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("old", []int32{4, 5})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(5)
+		s.AwaitISR(topic, 1)
+		s.Produce(4, topic, -1, 10, nil)
+		// The leader knows that node 5 is back, and then says nothing to the controller.
+		s.Disconnect(5, 4)
+		s.Start(5)
+		s.Wait(time.Second)
+		s.Disconnect(4, 1, 2, 3)
+		produceAgain(s, 4, 5)
+		s.Until("node 5 has caught up", 20*time.Second, func() bool { return s.LogEnds(topic)[5] == 20 })
+		s.Wait(time.Second)
+		s.Disconnect(5, 4)
+		s.Stop(5)
+		s.Start(5)
+		s.Wait(time.Second)
+		produceAgain(s, 4, 1, 2, 3)
+		s.Wait(5 * time.Second)
+		p := s.Partition(topic)
+		s.Must(!slices.Contains(p.ISR, 5), "I8", "node 5 is in the ISR %v and has fetched nothing since it registered", p.ISR)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// unheardController: a leader does not hear what became of its proposal. Whoever may be in the
+// ISR by it counts, until the metadata says what it is.
+func unheardController(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "60000")
+	r.Set("replica.lag.time.max.ms", "3000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("unheard", []int32{4, 5})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(5, 4)
+		s.Produce(4, topic, 1, 1, nil)
+		s.AwaitISR(topic, 1) // by a proposal: they have a connection now
+		s.Produce(4, topic, -1, 9, nil)
+		produceAgain(s, 5, 4)
+		// At the instant at which it has everything, and its leader is about to propose it.
+		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[5] == 20 }, 20*time.Second)
+		for id := int32(1); id <= 3; id++ {
+			s.World.Net.Partition(s.Node(id).Name, s.Node(4).Name) // what they say, not what they hear
+		}
+		s.AwaitISR(topic, 2)
+		s.Disconnect(5, 4)
+		s.Produce(4, topic, -1, 1, kerr.RequestTimedOut)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 21)
+	})
+}
+
+// deafController: the controller does not hear that a follower is to leave the ISR, and may
+// elect it: it counts until the controller said otherwise. And the proposal is made again.
+func deafController(r *harness.Run) {
+	r.Set("broker.session.timeout.ms", "60000")
+	r.Set("replica.lag.time.max.ms", "2000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("deaf", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(6)
+		s.AwaitISR(topic, 2)
+		s.Disconnect(4, 1, 2, 3, 5)
+		s.Produce(4, topic, -1, 1, kerr.RequestTimedOut)
+		produceAgain(s, 4, 1, 2, 3)
+		s.AwaitISR(topic, 1)
+		s.AwaitHighWatermark(4, topic, 11)
+		s.Reconnect()
+		s.Start(6)
+		s.AwaitEqualLogs(topic, 11)
+	})
+}
+
+// zombieController is KAFKA-14154: a controller that others have replaced, and does not know,
+// lets nobody out of an ISR.
+func zombieController(r *harness.Run) {
+	r.Set("controller.quorum.fetch.timeout.ms", "4000")
+	r.Set("replica.lag.time.max.ms", "1000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("zombie", []int32{4, 5})
+		s.Produce(4, topic, -1, 10, nil)
+		old := s.Cluster.Controller()
+		if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+			return
+		}
+		for id := int32(1); id <= 3; id++ {
+			if id != old.ID {
+				s.World.Net.Partition(old.Name, s.Node(id).Name)
+				s.World.Net.Partition(s.Node(id).Name, old.Name)
+			}
+		}
+		s.World.Net.Partition(s.Node(4).Name, s.Node(5).Name)
+		s.World.Net.Partition(s.Node(5).Name, s.Node(4).Name)
+		a := startProduce(s, 4, topic)
+		s.Until("it is answered", 30*time.Second, func() bool { return a.Done })
+		// The next controller lets node 5 out, or elects it.
+		if p := s.Partition(topic); s.NoError(a.Err, "produce") && a.Code == 0 {
+			s.Must(len(p.ISR) == 1, "I3", "the record was acknowledged while node 5 is in the ISR %v, and the replicas end at %v", p.ISR, s.LogEnds(topic))
+		}
+		s.Reconnect()
+		s.AwaitISR(topic, 2)
+	})
+}
+
+// behindTheEpoch is KAFKA-7128: a new leader does not know yet what is committed. Who has all
+// below its high watermark, and not all of before its epoch, may not join the ISR.
+func behindTheEpoch(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	r.Set("leader.replication.throttled.rate", "0")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		throttled := [2]string{"leader.replication.throttled.replicas", "0:5"}
+		topic := s.ReplicatedTopic("behind", []int32{4, 5, 6, 1}, throttled)
+		other := s.ReplicatedTopic("other", []int32{5, 6}, throttled)
+		s.Produce(4, topic, -1, 19, nil)
+		s.Stop(1)
+		s.AwaitISR(topic, 3)
+		s.Produce(5, other, -1, 10, nil) // so that node 5 has sent more than it may
+		s.Produce(4, topic, -1, 1, nil)
+		s.World.Net.Partition(s.Node(5).Name, s.Node(6).Name)
+		s.World.Net.Partition(s.Node(6).Name, s.Node(5).Name)
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		ends20(s, topic)
+		s.Start(1)
+		s.Wait(2 * time.Second)
+		p := s.Partition(topic)
+		s.Must(len(p.ISR) == 2, "I3", "the ISR is %v, the replicas end at %v, and 20 is committed", p.ISR, s.LogEnds(topic))
+		s.Reconnect()
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// ends20 is KIP-207: whoever asks a new leader for the end of what is committed is not told
+// less than what its predecessor had committed, which is 20.
+func ends20(s *script.Script, topic *client.Topic) {
+	s.ClientAt(5, "ListOffsets", func(t *task.T, p *client.Plain) {
+		var got kmsg.ListOffsetsResponseTopicPartition
+		script.RetryWhileStale(t, func() int16 {
+			req := kmsg.NewPtrListOffsetsRequest()
+			req.Version, req.ReplicaID = 7, -1
+			part := kmsg.NewListOffsetsRequestTopicPartition()
+			part.CurrentLeaderEpoch, part.Timestamp = -1, -1
+			rt := kmsg.NewListOffsetsRequestTopic()
+			rt.Topic = topic.Name
+			rt.Partitions = append(rt.Partitions, part)
+			req.Topics = append(req.Topics, rt)
+			resp, err := p.Call(t, req)
+			if s.NoError(err, "ListOffsets") {
+				got = resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+			}
+			return got.ErrorCode
+		})
+		s.Must(got.ErrorCode == kerr.OffsetNotAvailable.Code || got.Offset == 20, "I6", "the committed end is said to be %d (code %d), and 20 is committed", got.Offset, got.ErrorCode)
+	})
+}
+
+// patientLeader checks the lag limit for who has just begun to lead: a member of the ISR that it has not
+// heard of has as long as any other.
+func patientLeader(r *harness.Run) {
+	const lag = 10 * time.Second
+	r.Set("replica.lag.time.max.ms", strconv.FormatInt(lag.Milliseconds(), 10))
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("patient", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(6, 5)
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		for until := s.World.Now().Add(lag - time.Second); s.World.Now() < until && !s.Failed; {
+			s.Wait(20 * time.Millisecond)
+			p := s.Partition(topic)
+			s.Must(len(p.ISR) == 2, "R3", "node 5 leads since less than %v, and the ISR is %v", lag, p.ISR)
+		}
+		s.Until("who is silent leaves when the time is over", 8*time.Second, func() bool { return len(s.Partition(topic).ISR) == 1 })
+		s.AwaitISR(topic, 1)
+		s.Reconnect()
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// slowFollower checks: a follower that asks all the time, and gets less than is written, is
+// behind all the time. It leaves the ISR, and comes back when it has everything.
+func slowFollower(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "2000")
+	r.Set("replica.fetch.max.bytes", "1") // a batch for each request
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("slow", []int32{4, 5})
+		s.Produce(4, topic, -1, 10, nil)
+		cfg := s.World.Net.Config()
+		calm := cfg
+		cfg.LatencyMinNs, cfg.LatencyMaxNs = int64(20*time.Millisecond), int64(21*time.Millisecond)
+		s.World.Net.SetConfig(cfg)
+		w := startWriters(s, topic, 6)
+		from, began := s.LogEnds(topic)[5], s.World.Now()
+		s.Until("the follower leaves the ISR", 10*time.Second, func() bool { return len(s.Partition(topic).ISR) == 1 })
+		took := s.World.Now().Sub(began)
+		s.Must(took >= 2*time.Second, "R3", "the follower left the ISR after %v, and may be behind for 2s", took)
+		ends := s.LogEnds(topic)
+		s.Must(ends[5] > from, "scenario", "the follower had %d, and has %d: it does not ask", from, ends[5])
+		w.enough = true
+		s.World.Net.SetConfig(calm)
+		s.Until("the writers end", 10*time.Second, func() bool { return w.writing == 0 })
+		s.AwaitEqualLogs(topic, 10+int64(w.written))
+	})
+}
+
+// writers write one record after the other, each of them.
+type writers struct {
+	enough           bool
+	writing, written int
+}
+
+// startWriters lets so many clients write with acks=1 at node 4.
+func startWriters(s *script.Script, topic *client.Topic, n int) *writers {
+	w := &writers{writing: n}
+	for range n {
+		e, group := s.Env(20 * time.Second)
+		group.Go("write", func(t *task.T) {
+			p := client.OpenAt(t, &e, s.Node(4).Addr())
+			for !w.enough && !s.Failed {
+				a, err := p.Produce(t, topic, 0, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 20, 0))
+				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+					break
+				}
+				w.written++
+			}
+			p.Close()
+			w.writing--
+		})
+	}
+	return w
+}

@@ -1,0 +1,132 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// grownTopic checks replica placement for partitions that come later: they have as many replicas as the first.
+func grownTopic(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("grown", []int32{4, 5, 6})
+		s.ClientAt(4, "grow", func(t *task.T, p *client.Plain) {
+			req := kmsg.NewPtrCreatePartitionsRequest()
+			req.Version, req.TimeoutMillis = 3, 10_000
+			rt := kmsg.NewCreatePartitionsRequestTopic()
+			rt.Topic, rt.Count = topic.Name, 6
+			req.Topics = append(req.Topics, rt)
+			resp, err := p.Call(t, req)
+			if s.NoError(err, "grow") {
+				s.ExpectCode(resp.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode, nil, "grow")
+			}
+		})
+		s.Monitor.Refresh()
+		for i := range int32(6) {
+			p := s.Monitor.Quorum.State.Find(topic.ID, i)
+			s.Must(p != nil && len(p.Replicas) == 3 && len(p.ISR) == 3, "R8", "partition %d of a topic with three replicas is %+v", i, p)
+		}
+		moveBoth(s, topic, []int32{1, 2, 3})
+	})
+}
+
+// moveBoth moves the first two partitions of a topic by one request, as an operator's plan does.
+func moveBoth(s *script.Script, topic *client.Topic, target []int32) {
+	s.ClientAt(4, "move two", func(t *task.T, p *client.Plain) {
+		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+		req.TimeoutMillis = 10_000
+		rt := kmsg.NewAlterPartitionAssignmentsRequestTopic()
+		rt.Topic = topic.Name
+		for i := range int32(2) {
+			part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
+			part.Partition, part.Replicas = i, target
+			rt.Partitions = append(rt.Partitions, part)
+		}
+		req.Topics = append(req.Topics, rt)
+		resp, err := p.Call(t, req)
+		if s.NoError(err, "move two") {
+			for _, part := range resp.(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions {
+				s.ExpectCode(part.ErrorCode, nil, "move two")
+			}
+		}
+	})
+	s.Until("both have moved", time.Minute, func() bool {
+		s.Monitor.Refresh()
+		for i := range int32(2) {
+			if p := s.Monitor.Quorum.State.Find(topic.ID, i); p == nil || !slices.Equal(p.Replicas, target) {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// spreadReplicas checks: whom the controller chooses. No two replicas of a partition stand on
+// one node or, while there are racks enough, in one rack; each node leads as many as any other.
+func spreadReplicas(r *harness.Run) {
+	sh := script.SixNodes(1)
+	sh.Racks = 3
+	script.Cluster(r, sh, func(s *script.Script) {
+		topic := &client.Topic{Name: "spread", Partitions: 12, Replication: 3}
+		if s.Failed = !s.CreateTopic(topic, nil); s.Failed {
+			return
+		}
+		s.Monitor.Refresh()
+		leads := make(map[int32]int)
+		for i := range topic.Partitions {
+			p := s.Monitor.Quorum.State.Find(topic.ID, i)
+			if !s.Must(p != nil && len(p.Replicas) == 3, "R8", "partition %d is %+v", i, p) {
+				return
+			}
+			var racks []string
+			for _, id := range p.Replicas {
+				racks = append(racks, s.Node(id).Rack)
+			}
+			slices.Sort(racks)
+			s.Must(len(slices.Compact(racks)) == 3, "R8", "partition %d is on %v, which are in the racks %v alone", i, p.Replicas, racks)
+			leads[p.Replicas[0]]++
+		}
+		for id := int32(1); id <= 6; id++ {
+			s.Must(leads[id] == 2, "R8", "node %d is the first replica of %d partitions, of 12 on six nodes", id, leads[id])
+		}
+		first := make(map[int32]bool)
+		for i := range 12 {
+			lone := &client.Topic{Name: fmt.Sprint("lone-", i), Partitions: 1, Replication: 3}
+			if s.Failed = s.Failed || !s.CreateTopic(lone, nil); s.Failed {
+				return
+			}
+			s.Monitor.Refresh()
+			if p := s.Monitor.Quorum.State.Find(lone.ID, 0); p != nil {
+				first[p.Replicas[0]] = true
+			}
+		}
+		s.Must(len(first) > 1, "R8", "twelve topics of one partition all begin on one node")
+		passesFenced(s, 6)
+	})
+}
+
+// passesFenced: who is fenced gets no replica while there are others enough.
+func passesFenced(s *script.Script, id int32) {
+	s.Kill(id)
+	s.Until("it is fenced", 20*time.Second, func() bool {
+		s.Monitor.Refresh()
+		b := s.Monitor.Quorum.State.Broker(id)
+		return b != nil && b.Fenced
+	})
+	topic := &client.Topic{Name: "unfenced", Partitions: 12, Replication: 3}
+	if s.Failed = s.Failed || !s.CreateTopic(topic, nil); s.Failed {
+		return
+	}
+	s.Monitor.Refresh()
+	for i := range topic.Partitions {
+		p := s.Monitor.Quorum.State.Find(topic.ID, i)
+		s.Must(p != nil && !slices.Contains(p.Replicas, id), "R8", "node %d is fenced, five others are not, and partition %d is %+v", id, i, p)
+	}
+}

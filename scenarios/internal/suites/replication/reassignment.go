@@ -1,0 +1,257 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// shrinkingReassignment is invariant I33: copies go only when all that stay are in sync.
+func shrinkingReassignment(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("fewer", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(5)
+		s.AwaitISR(topic, 2)
+		s.Reassign(topic, []int32{4, 5})
+		s.Wait(3 * time.Second)
+		p := s.Partition(topic)
+		s.Must(len(p.Removing) == 1 && len(p.ISR) == 2, "I33", "removing %v, the ISR is %v of %v, and node 5 is down", p.Removing, p.ISR, p.Replicas)
+		s.Start(5)
+		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// reassignment checks: replicas move, old ones serve until the new ones have
+// everything, offsets stay; one that is taken back ends as it began.
+func reassignment(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("move", []int32{4, 5})
+		s.Produce(4, topic, -1, 100, nil)
+		// Nobody comes to node 6's replica: the reassignment goes on until it is taken back.
+		s.Disconnect(6, 4)
+		s.Reassign(topic, []int32{6, 2})
+		s.Wait(2 * time.Second)
+		p := s.Partition(topic)
+		s.Must(len(p.Adding) == 2 && len(p.Removing) == 2, "R9", "adding %v, removing %v", p.Adding, p.Removing)
+		s.Must(p.Leader == 4, "R9", "node %d leads while the new replicas are empty", p.Leader)
+		s.Produce(4, topic, -1, 10, nil)
+		s.Reassign(topic, nil)
+		s.Until("it is taken back", 10*time.Second, func() bool {
+			p := s.Partition(topic)
+			return len(p.Adding)+len(p.Removing) == 0 && len(p.Replicas) == 2 && p.Replicas[0] == 4
+		})
+		s.Wait(2 * time.Minute)
+		ends := s.LogEnds(topic)
+		s.Must(len(ends) == 2, "I32", "the replicas that were taken back are still there: %v", ends)
+		s.Reconnect()
+		s.Reassign(topic, []int32{6, 2})
+		s.Until("it ends", time.Minute, func() bool {
+			p := s.Partition(topic)
+			return len(p.Adding)+len(p.Removing) == 0 && len(p.Replicas) == 2 && p.Replicas[0] == 6
+		})
+		s.AwaitLeader(topic, 6, 2)
+		s.AwaitEqualLogs(topic, 110)
+		hw, n := s.HighWatermark(s.Partition(topic).Leader, topic, 0)
+		s.Must(hw == 110 && n == 110, "R9", "the high watermark is %d, and %d records can be read", hw, n)
+		s.Until("the old directories go", 2*time.Minute, func() bool { ends := s.LogEnds(topic); return len(ends) == 2 })
+	})
+}
+
+// keptReassignment is a reassignment whose only member in sync is one that it adds: taking it
+// back would leave nobody who has everything, and is refused (docs/decisions/0009). So is another
+// target that drops it, where unclean elections are allowed, too.
+func keptReassignment(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("kept", []int32{4})
+		bold := s.ReplicatedTopic("bold", []int32{4}, [2]string{"unclean.leader.election.enable", "true"})
+		s.Produce(4, topic, -1, 20, nil)
+		s.Disconnect(6, 4, 5)
+		s.Reassign(topic, []int32{5, 6})
+		s.Reassign(bold, []int32{5, 6})
+		s.AwaitISR(topic, 2)
+		s.AwaitISR(bold, 2)
+		s.Kill(4)
+		s.AwaitISR(topic, 1)
+		s.AwaitLeader(topic, 5)
+		s.AwaitLeader(bold, 5)
+		s.Produce(5, topic, -1, 5, nil)
+		s.ReassignAt(5, topic, nil, kerr.InvalidReplicaAssignment)
+		s.ReassignAt(5, topic, []int32{4, 6}, kerr.InvalidReplicaAssignment)
+		s.ReassignAt(5, bold, []int32{4, 6}, kerr.InvalidReplicaAssignment)
+		s.Produce(5, topic, -1, 5, nil)
+		s.Reconnect()
+		s.Start(4)
+		s.Until("it ends", time.Minute, func() bool {
+			p := s.Partition(topic)
+			return len(p.Adding)+len(p.Removing) == 0 && slices.Equal(p.Replicas, []int32{5, 6})
+		})
+		s.AwaitEqualLogs(topic, 30)
+	})
+}
+
+// takenBackUncleanly checks unclean election for a reassignment that is taken back where only what it added is in
+// sync, and an unclean election is allowed: who leads then loses lawfully what it has not got.
+func takenBackUncleanly(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("back", []int32{4}, [2]string{"unclean.leader.election.enable", "true"})
+		s.Produce(4, topic, -1, 20, nil)
+		s.Disconnect(6, 4, 5)
+		s.Reassign(topic, []int32{5, 6})
+		s.AwaitISR(topic, 2)
+		s.Kill(4)
+		s.AwaitISR(topic, 1)
+		s.AwaitLeader(topic, 5)
+		s.Produce(5, topic, -1, 5, nil)
+		s.Disconnect(4, 5)
+		s.Start(4)
+		s.ReassignAt(5, topic, nil, nil)
+		s.AwaitLeader(topic, 4)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 20)
+	})
+}
+
+// failedOverReassignment checks reassignment over a change of controllers: what one began goes on under
+// the next, which takes it back when it is asked to; nothing of the new replica stays (B79).
+func failedOverReassignment(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("over", []int32{4, 5})
+		s.Produce(4, topic, -1, 20, nil)
+		s.Disconnect(6, 4, 5)
+		s.Reassign(topic, []int32{4, 6})
+		s.Until("the new replica has its directory", 20*time.Second, func() bool { return len(s.LogEnds(topic)) == 3 })
+		first := s.Cluster.Controller()
+		s.Kill(first.ID)
+		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != first })
+		p := s.Partition(topic)
+		s.Must(slices.Equal(p.Adding, []int32{6}) && slices.Equal(p.Removing, []int32{5}) && p.Leader == 4, "R9",
+			"under the next controller: adding %v, removing %v, leader %d", p.Adding, p.Removing, p.Leader)
+		s.Produce(4, topic, -1, 5, nil)
+		s.Wait(2 * time.Second) // what node 4 sends to the killed controller is in doubt (decision 0015)
+		s.Reassign(topic, nil)
+		s.Until("it is taken back", 20*time.Second, func() bool {
+			p := s.Partition(topic)
+			return len(p.Adding)+len(p.Removing) == 0 && slices.Equal(p.Replicas, []int32{4, 5})
+		})
+		s.Reconnect()
+		s.Until("the new replica's directory goes", 2*time.Minute, func() bool { return len(s.LogEnds(topic)) == 2 })
+		s.Must(s.World.Probes()["reassignment-cancelled-after-failover"] == 1, "R9", "the next controller did not take it back")
+		s.Start(first.ID)
+		s.AwaitEqualLogs(topic, 25)
+	})
+}
+
+// waitingReassignment checks reassignment with min.insync.replicas: what it adds is in sync, and who stays is
+// not. Until two are that stay, the one that leaves is one of two copies of what is acknowledged.
+func waitingReassignment(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("waits", []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(6)
+		s.Reassign(topic, []int32{4, 6})
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		s.Start(6)
+		s.Until("what is added is in sync", 30*time.Second, func() bool { return slices.Contains(s.Partition(topic).ISR, 6) })
+		s.Wait(3 * time.Second)
+		p := s.Partition(topic)
+		s.Must(slices.Equal(p.Removing, []int32{5}) && len(p.ISR) == 2, "I33", "node 4 is away, and the ISR is %v of %v, removing %v", p.ISR, p.Replicas, p.Removing)
+		s.Start(4)
+		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// throttled are the sizes of the script of throttles: so many records of so many bytes, at a rate
+// that is measured over ten seconds, so that ten seconds' worth goes at once.
+const (
+	throttledRecords = 60
+	throttledBytes   = 1000
+	throttledRate    = 1000 // bytes per second
+)
+
+// throttledReplicas checks the replication throttle, on the side of the leader and on that of the
+// follower: who is behind gets no more than the rate, and gets there; members of the ISR are not
+// held up.
+func throttledReplicas(r *harness.Run) {
+	r.Set("replica.fetch.max.bytes", fmt.Sprint(throttledBytes))
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		limits(s, 4, "leader.replication.throttled.rate")
+		limits(s, 6, "follower.replication.throttled.rate")
+		throttles(s, "out", [2]string{"leader.replication.throttled.replicas", "0:4"})
+		throttles(s, "in", [2]string{"follower.replication.throttled.replicas", "0:6"})
+	})
+}
+
+// limits sets a rate for one broker alone, as kafka-reassign-partitions --throttle does.
+func limits(s *script.Script, id int32, rate string) {
+	s.ClientAt(id, "limit", func(t *task.T, p *client.Plain) {
+		s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), [2]string{rate, fmt.Sprint(throttledRate)})
+	})
+}
+
+// throttles has a replica added under the setting.
+func throttles(s *script.Script, name string, setting [2]string) {
+	topic := s.ReplicatedTopic(name, []int32{4, 5}, setting)
+	s.Produce(4, topic, -1, 1, nil)
+	s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
+		for i := range throttledRecords {
+			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, throttledBytes, i))
+			if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+				return
+			}
+		}
+	})
+	s.Reassign(topic, []int32{4, 5, 6})
+	began := s.World.Now()
+	for range 10 {
+		s.Wait(2 * time.Second)
+		awaitProduce(s, startProduce(s, 4, topic), nil, "a produce request that waits for members of the ISR alone")
+	}
+	s.Until(name+" has its third replica", 2*time.Minute, func() bool { return len(s.Partition(topic).ISR) == 3 })
+	took := s.World.Now().Sub(began)
+	// Ten seconds' worth at once, one fetch more, and some slack for the windows of a second.
+	least := time.Duration(throttledRecords*throttledBytes/throttledRate-10-1-5) * time.Second
+	s.Must(took >= least, "R9", "%s: %d bytes are copied in %v, at %d bytes a second", name, throttledRecords*throttledBytes, took, throttledRate)
+	s.AwaitEqualLogs(topic, 1+throttledRecords+10)
+}
+
+// ledReassignment is invariant I33 where nobody in sync is there: one who was added was the last
+// member of the ISR, and is away, and an unclean election puts another in its place. The
+// reassignment does not end in the same change, for who was added is not in sync any more.
+func ledReassignment(r *harness.Run) {
+	r.Set("unclean.leader.election.interval.ms", "600000")
+	script.Cluster(r, script.SixNodes(0), func(s *script.Script) {
+		topic := s.ReplicatedTopic("led", []int32{4, 5}, [2]string{"min.insync.replicas", "2"}, [2]string{"unclean.leader.election.enable", "true"})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(6)
+		s.Reassign(topic, []int32{4, 6})
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		s.Start(6)
+		s.Until("what is added is in sync", 30*time.Second, func() bool { return slices.Contains(s.Partition(topic).ISR, 6) })
+		s.Kill(5)
+		s.AwaitISR(topic, 1)
+		s.Kill(6)
+		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
+		p := s.Partition(topic)
+		s.Must(slices.Equal(p.ISR, []int32{6}) && slices.Equal(p.Removing, []int32{5}), "scenario", "the ISR is %v, removing %v", p.ISR, p.Removing)
+		s.Start(4)
+		s.AwaitLeader(topic, 4)
+		p = s.Partition(topic)
+		s.Must(len(p.Replicas) == 3, "I33", "the reassignment ended with %v, and the ISR is %v", p.Replicas, p.ISR)
+		s.Start(5, 6)
+		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
+		s.AwaitEqualLogs(topic, 10)
+	})
+}

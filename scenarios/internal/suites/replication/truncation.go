@@ -1,0 +1,324 @@
+package replication
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// cutAfterFailover checks KIP-101: 200 records that were never replicated are cut off
+// the old leader when it comes back, and the epochs say where.
+func cutAfterFailover(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "30000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("cut", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 100, nil)
+		s.Disconnect(4, 5, 6)
+		s.Produce(4, topic, 1, 200, nil)
+		ends := s.LogEnds(topic)
+		s.Must(ends[4] == 300 && ends[5] == 100 && ends[6] == 100, "R5", "the replicas end at %v", ends)
+		s.Kill(4)
+		s.Reconnect()
+		s.AwaitLeader(topic, 5, 6)
+		leader := s.Partition(topic).Leader
+		s.Produce(leader, topic, -1, 50, nil)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 150)
+		s.Must(s.World.Probes()["log-truncated"] > 0, "R5", "nothing was truncated")
+	})
+}
+
+// shortenedReplica: a replica that came back cuts off what its leader does not have, and takes nothing
+// else from the answer that said so. It hears again how much is committed, though nothing more is
+// written: its readers would wait.
+func shortenedReplica(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	r.Set("replica.high.watermark.checkpoint.interval.ms", "3600000")
+	r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("shortened", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(5, 4, 6)
+		s.Produce(4, topic, 1, 2, nil)
+		s.Until("6 has what 5 has not", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 12 })
+		s.Kill(4, 6)
+		s.Reconnect()
+		s.AwaitLeader(topic, 5)
+		s.Start(6)
+		s.AwaitISR(topic, 2)
+		s.AwaitHighWatermark(6, topic, 10)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
+
+// prefer has the first replica of every partition elected.
+func prefer(s *script.Script) {
+	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
+		req := kmsg.NewPtrElectLeadersRequest()
+		req.Version, req.TimeoutMillis = 2, 10_000
+		_, err := p.Call(t, req)
+		s.NoError(err, "elect")
+	})
+}
+
+// twoFailovers is KAFKA-6361 and KIP-279: what a leader of one epoch wrote lies where the next
+// leader has records of the epoch before, and more of them. Where the logs part only the epochs
+// tell.
+func twoFailovers(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("failovers", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(5, 4, 6)
+		s.Produce(4, topic, 1, 5, nil)
+		s.Until("node 6 has them", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 15 })
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		begins(s, 5, topic, 10)
+		s.Produce(5, topic, 1, 6, nil)
+		s.Kill(5)
+		s.AwaitLeader(topic, 6)
+		s.Reconnect()
+		s.Produce(6, topic, 1, 2, nil)
+		s.Start(5)
+		s.AwaitISR(topic, 2)
+		s.Produce(6, topic, -1, 1, nil)
+		s.Monitor.Check()
+		equalOn(s, topic, 18, 5, 6)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 18)
+	})
+}
+
+// demotedWhileWriting: a leader's write lasts longer than its leadership. It follows the next leader
+// only from where its log ends after that.
+func demotedWhileWriting(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("demoted", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 10*time.Second, script.IsSegmentOf(topic))
+		startProduce(s, 4, topic)
+		startProduce(s, 4, topic) // waits for the Gate
+		s.Disconnect(4, 1, 2, 3)
+		s.Node(4).Disk.CalmDown()
+		s.AwaitLeader(topic, 5)
+		s.Reconnect()
+		s.Wait(12 * time.Second)
+		s.Produce(5, topic, -1, 5, nil)
+		s.AwaitEqualLogs(topic, 15)
+	})
+}
+
+// readAfterACut: batches of another size take the offsets of those that were cut, and are found
+// where they lie.
+func readAfterACut(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("cut", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 2, nil)
+		s.Disconnect(4, 5, 6)
+		s.Produce(4, topic, 1, 12, nil)
+		s.Disconnect(4, 1, 2, 3)
+		s.AwaitLeader(topic, 5)
+		s.Produce(5, topic, -1, 1, nil)
+		s.ClientAt(5, "produce", func(t *task.T, p *client.Plain) {
+			_, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 3, 200, 0))
+			s.NoError(err, "produce")
+		})
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 6)
+		prefer(s)
+		s.AwaitLeader(topic, 4)
+		s.Wait(2 * time.Second)
+		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
+			got, err := p.Fetch(t, topic, 0, 11, 4, -1)
+			s.Must(err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3, "I29", "a fetch at 4 does not begin with the batch at 3: %v", err)
+		})
+	})
+}
+
+// unknownEpoch is KIP-279 for who does not know the epoch that its leader names: all that it has of
+// later ones goes, though that epoch ends further on at the leader than its own log does. Three
+// leaders have records of their own behind the same ten.
+func unknownEpoch(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("unknown", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"}) // who leaves stays eligible
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(4)
+		s.AwaitLeader(topic, 5)
+		s.Produce(5, topic, 1, 10, nil)
+		s.Until("node 6 has them", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
+		s.Disconnect(4, 5, 6)
+		s.Start(4)
+		s.Stop(6)
+		s.Stop(5)
+		s.AwaitLeader(topic, 4)
+		s.Produce(4, topic, 1, 5, nil)
+		s.Start(6)
+		s.Stop(4)
+		s.AwaitLeader(topic, 6)
+		s.Produce(6, topic, 1, 2, nil)
+		s.Reconnect()
+		s.Start(4, 5)
+		s.AwaitEqualLogs(topic, 22)
+	})
+}
+
+// begins is I12: a leader knows where its own epoch begins before it writes anything
+// (KAFKA-7415).
+func begins(s *script.Script, id int32, topic *client.Topic, at int64) {
+	epoch := s.Partition(topic).LeaderEpoch
+	s.ClientAt(id, "OffsetForLeaderEpoch", func(t *task.T, p *client.Plain) {
+		var got kmsg.OffsetForLeaderEpochResponseTopicPartition
+		script.RetryWhileStale(t, func() int16 {
+			req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+			req.Version, req.ReplicaID = 4, -1
+			part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
+			part.CurrentLeaderEpoch, part.LeaderEpoch = -1, epoch
+			rt := kmsg.NewOffsetForLeaderEpochRequestTopic()
+			rt.Topic = topic.Name
+			rt.Partitions = append(rt.Partitions, part)
+			req.Topics = append(req.Topics, rt)
+			resp, err := p.Call(t, req)
+			if s.NoError(err, "OffsetForLeaderEpoch") {
+				got = resp.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
+			}
+			return got.ErrorCode
+		})
+		_ = s.ExpectCode(got.ErrorCode, nil, "OffsetForLeaderEpoch") &&
+			s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, "I12", "epoch %d is said to be %d and to end at %d, not %d", epoch, got.LeaderEpoch, got.EndOffset, at)
+	})
+}
+
+// equalOn waits until two replicas are equal.
+func equalOn(s *script.Script, topic *client.Topic, end int64, a, b int32) {
+	s.Until("two replicas are equal", 20*time.Second, func() bool {
+		ends := s.LogEnds(topic)
+		p := *s.Partition(topic)
+		p.Replicas = []int32{a, b}
+		return ends[a] == end && ends[b] == end && s.Monitor.Replicas.Differ(&p) == ""
+	})
+}
+
+// idleThenElected is KAFKA-15510: a follower had nothing to fetch for a while, led, wrote what
+// nobody got, and follows again: it must still know the epoch of its last record.
+func idleThenElected(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("idle", []int32{4, 5})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Wait(3 * time.Second)
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		s.Start(4)
+		s.AwaitISR(topic, 2)
+		s.Disconnect(5, 4)
+		s.Produce(5, topic, 1, 3, nil)
+		prefer(s)
+		s.AwaitLeader(topic, 4)
+		s.Produce(4, topic, 1, 5, nil)
+		s.Reconnect()
+		s.Produce(4, topic, -1, 1, nil)
+		s.Monitor.Check()
+		s.AwaitEqualLogs(topic, 16)
+	})
+}
+
+// fastFailovers is KIP-279: two leaders in a row fail with records that nobody else has. Both
+// come back to a leader that never heard of their last epoch, and are cut where it parts.
+func fastFailovers(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("fast", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(4, 5, 6)
+		s.Produce(4, topic, 1, 5, nil)
+		s.Disconnect(5, 6)
+		s.Kill(4)
+		s.AwaitLeader(topic, 5)
+		s.Produce(5, topic, 1, 3, nil)
+		ends := s.LogEnds(topic)
+		s.Must(ends[4] == 15 && ends[5] == 13 && ends[6] == 10, "I1", "the replicas end at %v", ends)
+		s.Kill(5)
+		s.AwaitLeader(topic, 6)
+		s.Produce(6, topic, -1, 2, nil)
+		s.Reconnect()
+		// The one with the epoch that the leader does not know comes first: what it is told must
+		// name an epoch that both have.
+		s.Start(5)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 12)
+		s.Must(s.World.Probes()["log-diverged"] >= 2, "I1", "the logs were cut %d times", s.World.Probes()["log-diverged"])
+	})
+}
+
+// fencedReaders is KIP-320: a reader says which leader epoch it knows. An older one is fenced, a
+// newer one unknown to who was replaced and has not heard; and where it read what is gone, it
+// is told where the logs part.
+func fencedReaders(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("fenced", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		before := s.Partition(topic).LeaderEpoch
+		s.Disconnect(4, 1, 2, 3, 5, 6)
+		s.Produce(4, topic, 1, 5, nil)
+		s.AwaitLeader(topic, 5, 6)
+		p := s.Partition(topic)
+		leader, now := p.Leader, p.LeaderEpoch
+		s.Produce(leader, topic, -1, 3, nil)
+		ask := func(id int32, offset int64, current, last int32, want *kerr.Error) (got client.Fetched) {
+			s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
+				var err error
+				got, err = p.FetchAfter(t, topic, 0, offset, current, last)
+				_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, want, "fetch")
+			})
+			return got
+		}
+		ask(leader, 10, before, before, kerr.FencedLeaderEpoch)
+		ask(leader, 10, now+1, before, kerr.UnknownLeaderEpoch)
+		ask(4, 10, now, before, kerr.UnknownLeaderEpoch)
+		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // a follower knows it, too (KIP-392)
+		got := ask(leader, 10, now, before, nil)
+		s.Must(got.DivergingEpoch < 0 && len(got.Batches) == 3, "I5", "who read up to where the logs part gets %d batches, diverging in epoch %d", len(got.Batches), got.DivergingEpoch)
+		got = ask(leader, 12, now, before, nil)
+		s.Must(got.DivergingEpoch == before && got.DivergingEnd == 10 && len(got.Batches) == 0, "I5",
+			"who read what is gone is told epoch %d, which ends at %d, and gets %d batches", got.DivergingEpoch, got.DivergingEnd, len(got.Batches))
+		s.ClientAt(leader, "epochs", func(t *task.T, p *client.Plain) {
+			epoch, end, code, err := client.EpochEnd(t, p.Env, p.Conn, topic, 0, before)
+			_ = s.NoError(err, "epochs") && s.ExpectCode(code, nil, "epochs")
+			s.Must(epoch == before && end == 10, "I12", "epoch %d ends at %d", epoch, end)
+		})
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 13)
+	})
+}
+
+// olderLeader is invariant I1 for what is under way: an answer that an older leader gives to
+// who follows another by then is not copied.
+func olderLeader(r *harness.Run) {
+	r.Set("replica.fetch.wait.max.ms", "10000")
+	r.Set("replica.lag.time.max.ms", "60000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("older", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Wait(time.Second)
+		s.Disconnect(4, 1, 2, 3) // and it goes on to answer nodes 5 and 6
+		s.AwaitLeader(topic, 5)
+		s.Wait(time.Second)
+		s.Produce(4, topic, 1, 3, nil)
+		s.Wait(time.Second)
+		s.Produce(5, topic, -1, 2, nil)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 12)
+	})
+}

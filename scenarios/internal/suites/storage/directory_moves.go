@@ -1,0 +1,211 @@
+package storage
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+func otherDir(dir string) string {
+	if dir == script.TwoDirs[0] {
+		return script.TwoDirs[1]
+	}
+	return script.TwoDirs[0]
+}
+
+// moveReplica asks a broker to have its replica of partition 0 moved.
+func moveReplica(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, to string) {
+	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
+	req.Version = 2
+	rt := kmsg.NewAlterReplicaLogDirsRequestDirTopic()
+	rt.Topic, rt.Partitions = topic.Name, []int32{0}
+	d := kmsg.NewAlterReplicaLogDirsRequestDir()
+	d.Dir, d.Topics = to, append(d.Topics, rt)
+	req.Dirs = append(req.Dirs, d)
+	resp, err := p.Call(t, req)
+	if !s.NoError(err, "AlterReplicaLogDirs") {
+		return
+	}
+	r := resp.(*kmsg.AlterReplicaLogDirsResponse)
+	if s.Must(len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1, "codes", "AlterReplicaLogDirs answers %+v", r) {
+		s.ExpectCode(r.Topics[0].Partitions[0].ErrorCode, nil, "AlterReplicaLogDirs")
+	}
+}
+
+// movedReplica moves the only copy of a topic to and fro while it is written to, and ends the
+// process at a drawn moment in the midst of it, by kill or with the power. What was acknowledged as
+// synced is there, once, and the move goes on.
+func movedReplica(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	r.Set("log.segment.delete.delay.ms", "1000")
+	rng := r.Rand("moved")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"}, [2]string{"internal.segment.bytes", "3000"}, [2]string{"index.interval.bytes", "200"})
+		b, written := s.ServerOn(s.Broker), int64(0)
+		fill := func(n int) {
+			s.Fill(topic, n)
+			written += int64(2 * n)
+		}
+		fill(10)
+		for range 12 {
+			dir, _, _ := script.LocateReplica(b, "t-0")
+			s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, otherDir(dir)) })
+			if rng.IntN(2) == 0 {
+				fill(1 + rng.IntN(5))
+			}
+			s.Wait(harness.LogUniform(rng, 100*time.Microsecond, 100*time.Millisecond))
+			s.Broker.Disk.SetPower(simdisk.Power{None: 1, Prefix: 1, Holes: 1, SizeAhead: 300, Garbage: 300})
+			if s.Failed || !s.CrashAndRestart(rng.IntN(3) > 0) {
+				return
+			}
+			s.Must(s.EndOffset(topic) == written, "I16", "a synced log of %d ends at %d after a crash while it moved", written, s.EndOffset(topic))
+			if _, _, logs := script.LocateReplica(b, "t-0"); !s.Must(logs == 1, "I32", "the replica is in %d directories", logs) {
+				return
+			}
+			fill(1 + rng.IntN(5))
+		}
+		awaitMove(s, b, topic, func() bool { _, copied, _ := script.LocateReplica(b, "t-0"); return !copied })
+		dir, _, _ := script.LocateReplica(b, "t-0")
+		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, otherDir(dir)) })
+		awaitMove(s, b, topic, func() bool { now, copied, _ := script.LocateReplica(b, "t-0"); return now == otherDir(dir) && !copied })
+		fill(3)
+		if s.Failed || !s.RestartBroker() {
+			return
+		}
+		s.Must(s.EndOffset(topic) == written, "I16", "a log of %d ends at %d after a clean stop", written, s.EndOffset(topic))
+		s.Must(s.World.Probes()["move-done"] > 0, "scenario", "nothing moved")
+		if !s.Failed && s.StopBroker() {
+			s.CheckLogs()
+		}
+	})
+}
+
+// awaitMove waits until a move is over.
+func awaitMove(s *script.Script, b *harness.Server, topic *client.Topic, over func() bool) {
+	if !s.Failed {
+		dir, copied, logs := script.LocateReplica(b, topic.Name+"-0")
+		s.Must(s.World.Run(func() bool { return s.Aborted() || over() }, 30*time.Second) && !s.Aborted(), "liveness",
+			"%s-0 moves and does not arrive: was in %s, copied %v, %d logs", topic.Name, dir, copied, logs)
+	}
+}
+
+// movedFollower is KIP-101 for a copy: a leader that is cut off has records of its own, and a copy
+// of them in another directory, when it hears of the next leader. What is cut off the log goes from
+// the copy, which then takes its place, and has what the others have. The copy is made so slowly
+// that it looks at the log before, and again when the log has grown past it.
+func movedFollower(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	r.Set("replica.lag.time.max.ms", "60000")
+	r.Set("replica.fetch.max.bytes", "1")
+	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "125") // over ten seconds: fourteen batches
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("cut", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(4, 1, 2, 3, 5, 6)
+		s.Produce(4, topic, 1, 8, nil)
+		dir, _, _ := script.LocateReplica(s.Node(4), "cut-0")
+		s.ClientAt(4, "move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, otherDir(dir)) })
+		s.Wait(2 * time.Second)
+		_, copied, _ := script.LocateReplica(s.Node(4), "cut-0")
+		s.Must(copied, "scenario", "no copy is made")
+		s.AwaitLeader(topic, 5, 6)
+		s.Produce(s.Partition(topic).Leader, topic, -1, 12, nil)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 22)
+		s.Until("the replica has moved", 2*time.Minute, func() bool {
+			now, copied, logs := script.LocateReplica(s.Node(4), "cut-0")
+			return now == otherDir(dir) && !copied && logs == 1
+		})
+		s.Produce(s.Partition(topic).Leader, topic, -1, 3, nil)
+		s.AwaitEqualLogs(topic, 25)
+		s.Must(s.World.Probes()["copy-diverged"] > 0, "scenario", "the copy was not cut")
+	})
+}
+
+// unfinishedMove is KIP-858: the controller has heard where the replica is about to be, and the
+// broker ends before it is there, and starts without the directory where it is. The copy is not the
+// replica, and nor is an empty log in its place.
+func unfinishedMove(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	script.Single(r, func(s *script.Script) {
+		topic, b := s.Topic("t", 1), s.ServerOn(s.Broker)
+		s.Fill(topic, 5)
+		if dir, _, _ := script.LocateReplica(b, "t-0"); dir == script.TwoDirs[0] { // where the metadata log is
+			s.Client("move away", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[1]) })
+			awaitMove(s, b, topic, func() bool {
+				now, copied, _ := script.LocateReplica(b, "t-0")
+				return now == script.TwoDirs[1] && !copied
+			})
+		}
+		s.Broker.Disk.HoldFor(simdisk.OpSync, time.Minute, func(path string) bool { return strings.Contains(path, "-future/") && strings.HasSuffix(path, ".log") })
+		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[0]) })
+		s.Wait(5 * time.Second)
+		dir, copied, logs := script.LocateReplica(b, "t-0")
+		if !s.Must(dir == script.TwoDirs[1] && copied && logs == 1, "scenario", "the log is in %s, copied %v", dir, copied) {
+			return
+		}
+		s.CrashBroker(false)
+		s.Broker.Disk.HoldFor(simdisk.OpSync, 0, nil)
+		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
+			return path == script.TwoDirs[1]+"/meta.properties"
+		}})
+		if !s.StartBroker() {
+			return
+		}
+		produce := func(what string, want *kerr.Error) {
+			s.Client(what, func(t *task.T, p *client.Plain) {
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
+				for i := 0; err == nil && a.Code == kerr.NotLeaderForPartition.Code && i < 100; i++ { // it has just come back
+					t.Sleep(t.Now().Add(50 * time.Millisecond))
+					a, err = p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
+				}
+				if s.NoError(err, what) && s.ExpectCode(a.Code, want, what) {
+					s.Must(a.Code != 0 || a.Base == 10, "I4", "the partition takes offset %d, and 10 records were acknowledged", a.Base)
+				}
+			})
+		}
+		produce("without the directory", kerr.KafkaStorageError)
+		s.Must(in.Fired, "scenario", "nothing of %s was read", script.TwoDirs[1])
+		if !s.Failed && s.CrashAndRestart(false) {
+			produce("with the directory", nil)
+			awaitMove(s, b, topic, func() bool {
+				now, copied, _ := script.LocateReplica(b, "t-0")
+				return now == script.TwoDirs[0] && !copied
+			})
+			s.Must(s.EndOffset(topic) == 11, "I4", "a log of 11 ends at %d where it moved", s.EndOffset(topic))
+		}
+	})
+}
+
+// sentOn is KIP-113 for a replica that is on its way to one directory when it is asked to be in
+// another: it goes there.
+func sentOn(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
+	r.Set("replica.fetch.max.bytes", "1")
+	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "200") // the copy takes seconds longer than the first burst
+	script.Single(r, func(s *script.Script) {
+		topic, b := s.Topic("t", 1), s.ServerOn(s.Broker)
+		s.Fill(topic, 12)
+		from, _, _ := script.LocateReplica(b, "t-0")
+		to := slices.DeleteFunc(slices.Clone(script.ThreeDirs), func(d string) bool { return d == from })
+		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, to[0]) })
+		s.Wait(time.Second)
+		dir, copied, _ := script.LocateReplica(b, "t-0")
+		s.Must(dir == from && copied, "scenario", "the log is in %s, copied %v", dir, copied)
+		s.Client("move elsewhere", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, to[1]) })
+		awaitMove(s, b, topic, func() bool {
+			now, copied, logs := script.LocateReplica(b, "t-0")
+			return now == to[1] && !copied && logs == 1
+		})
+		s.Must(s.EndOffset(topic) == 24, "I16", "a log of 24 ends at %d where it moved", s.EndOffset(topic))
+	})
+}

@@ -1,0 +1,292 @@
+package storage
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// unreadableDirectory is a directory whose identity cannot be read when its broker starts. The
+// broker serves what is in the other, and has no part in the rest, which is led and held in sync
+// elsewhere; when it comes back with the directory, it has what the others have.
+func unreadableDirectory(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		b := s.Node(6)
+		in := map[string]*client.Topic{} // by where 6 has the log
+		for _, name := range []string{"a", "b", "c"} {
+			topic := s.ReplicatedTopic(name, []int32{6, 4, 5})
+			dir, _, _ := script.LocateReplica(b, name+"-0")
+			in[dir] = topic
+			s.Produce(6, topic, -1, 3, nil)
+		}
+		here, away := in[script.TwoDirs[0]], in[script.TwoDirs[1]]
+		if !s.Must(here != nil && away != nil, "scenario", "all logs are in one directory") || !s.Stop(6) {
+			return
+		}
+		fault := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
+			return path == script.TwoDirs[1]+"/meta.properties"
+		}})
+		if !s.Must(s.Start(6), "S11", "6 does not serve without a directory: %v", s.ExitError()) {
+			return
+		}
+		s.Must(fault.Fired, "scenario", "nothing of %s was read", script.TwoDirs[1])
+		s.AwaitISR(here, 3)
+		s.AwaitLeader(away, 4, 5)
+		leader := s.Partition(away).Leader
+		s.Produce(leader, away, -1, 3, nil)
+		s.Produce(s.Partition(here).Leader, here, -1, 3, nil)
+		s.Wait(5 * time.Second)
+		s.Must(len(s.Partition(away).ISR) == 2, "I8", "the ISR is %v, and 6 has lost the directory", s.Partition(away).ISR)
+		s.AwaitEqualLogs(here, 6)
+		s.Kill(6)
+		s.Start(6)
+		s.AwaitEqualLogs(away, 6)
+		s.AwaitEqualLogs(here, 6)
+	})
+}
+
+// fullBroker is KIP-112: the only directory of a leader finds its disk full, and the process lives on
+// for its metadata (decision 0005). It leads no more, and whoever has the records does.
+func fullBroker(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("full", []int32{4, 5})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Node(4).Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteFull, Match: func(path string) bool {
+			return strings.HasPrefix(path, "/data/full-0/") && strings.HasSuffix(path, ".log")
+		}})
+		s.Produce(4, topic, -1, 1, kerr.KafkaStorageError)
+		s.Until("the other one leads", 5*time.Second, func() bool { return s.Partition(topic).Leader == 5 })
+		s.Must(s.Node(4).Up(), "S11", "a full disk ended the process")
+		s.Produce(5, topic, -1, 3, nil)
+		s.Kill(4)
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 13)
+	})
+}
+
+// failedFsync fails one fsync of a log, with the dirty pages dropped, and goes on producing.
+func failedFsync(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
+		s.Fill(topic, 5)
+		isLog := func(path string) bool { return strings.HasSuffix(path, "/t-0/00000000000000000000.log") }
+		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: isLog})
+		s.Client("produce through a failed fsync", func(t *task.T, p *client.Plain) {
+			for i := range 4 {
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, i))
+				if s.NoError(err, "produce") {
+					s.Must(a.Code != 0, "I34", "batch %d was acknowledged after the fsync failed", i)
+				}
+			}
+		})
+		s.Must(in.Fired, "scenario", "no fsync failed")
+		// What the kernel still has is read after a kill, is not on the device, and looks clean.
+		end := int64(10)
+		if s.Rand("how").IntN(2) == 0 {
+			if !s.CrashAndRestart(false) {
+				return
+			}
+			end = s.EndOffset(topic)
+			s.Broker.Disk.SetPower(simdisk.Power{None: 1})
+		}
+		if s.CrashAndRestart(true) {
+			s.Must(s.EndOffset(topic) >= end, "I34", "%d records were acknowledged as synced, or served after a recovery; the log ends at %d", end, s.EndOffset(topic))
+			s.Fill(topic, 1)
+		}
+	})
+}
+
+// writeError fails one write of one of two directories. Who waits for a partition there is told at
+// once.
+func writeError(r *harness.Run) {
+	r.Set("log.dirs", "/data,/more")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 4)
+		s.FillAll(topic)
+		victim := "/more"
+		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
+			return strings.HasPrefix(path, victim+"/t-") && strings.HasSuffix(path, ".log")
+		}})
+		c := &script.ConcurrentClients{Script: s}
+		for i := range topic.Partitions {
+			c.Spawn("wait", 1, func(t *task.T, p *client.Plain, _ int) error {
+				_, err := p.Await(t, topic, i, 2, script.ResponseDeadline)
+				return err
+			})
+		}
+		s.Wait(100 * time.Millisecond)
+		s.Client("produce through a failed write", func(t *task.T, p *client.Plain) {
+			bad, good := 0, 0
+			for round := range 2 {
+				bad, good = 0, 0
+				for i := range topic.Partitions {
+					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, round))
+					if !s.NoError(err, "produce") {
+						return
+					}
+					if a.Code == 0 {
+						good++
+					} else if s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to the failed directory") {
+						bad++
+					}
+				}
+			}
+			s.Must(in.Fired && bad > 0 && good > 0, "I34", "after a failed write %d partitions refuse and %d take records", bad, good)
+		})
+		c.Join()
+		s.Must(s.Broker.Up(), "I34", "the process ended: %v", s.ExitError())
+		if s.CrashAndRestart(false) {
+			s.FillAll(topic)
+		}
+	})
+}
+
+// failedCreation: a directory that fails while a partition is made in it fails alone. The partition
+// is made in another, and stays there when the directory is back with what was begun.
+func failedCreation(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	script.Single(r, func(s *script.Script) {
+		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
+			return strings.HasPrefix(path, script.TwoDirs[1]+"/t-")
+		}})
+		topic := s.Topic("t", 4)
+		s.Must(in.Fired, "scenario", "nothing was begun in %s", script.TwoDirs[1])
+		s.FillAll(topic)
+		if s.CrashAndRestart(false) {
+			s.Client("produce with the directory back", func(t *task.T, p *client.Plain) {
+				for i := range topic.Partitions {
+					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
+					if s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce") {
+						s.Must(a.Base == 2, "I4", "partition %d takes offset %d, and two records were acknowledged", i, a.Base)
+					}
+				}
+			})
+		}
+	})
+}
+
+// absentDirectory: a directory that cannot be read when the broker starts may have the logs that it
+// lacks. None of them begins anew elsewhere, and all are back with the directory.
+func absentDirectory(r *harness.Run) {
+	r.Set("log.dirs", "/data,/more")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 4)
+		s.FillAll(topic)
+		away := make(map[int32]bool)
+		for i := range topic.Partitions {
+			away[i] = s.SegmentCount(fmt.Sprintf("/more/t-%d", i)) > 0
+		}
+		s.CrashBroker(false)
+		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
+			return strings.HasPrefix(path, "/more/") && strings.HasSuffix(path, "-checkpoint")
+		}})
+		if !s.StartBroker() {
+			return
+		}
+		produce := func(what string, want func(i int32) *kerr.Error) {
+			s.Client(what, func(t *task.T, p *client.Plain) {
+				for i := range topic.Partitions {
+					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
+					if !s.NoError(err, what) || !s.ExpectCode(a.Code, want(i), fmt.Sprintf("%s, partition %d", what, i)) {
+						return
+					}
+					s.Must(a.Code != 0 || a.Base >= 2, "I4", "partition %d takes offset %d, and two records were acknowledged", i, a.Base)
+				}
+			})
+		}
+		produce("without the directory", func(i int32) *kerr.Error {
+			if away[i] {
+				return kerr.KafkaStorageError
+			}
+			return nil
+		})
+		s.Must(in.Fired, "scenario", "nothing of /more was read")
+		if !s.Failed && s.CrashAndRestart(false) {
+			produce("with the directory", func(int32) *kerr.Error { return nil })
+		}
+	})
+}
+
+// diskFull fills the disk, and deletes a topic to make room.
+func diskFull(r *harness.Run) {
+	r.Set("log.segment.delete.delay.ms", "0")
+	script.Single(r, func(s *script.Script) {
+		d := s.Broker.Disk
+		short := s.Topic("short", 1, [2]string{"internal.segment.bytes", "100000"})
+		var used int64
+		s.Client("delete records", func(t *task.T, p *client.Plain) {
+			for i := range 10 {
+				a, err := p.Produce(t, short, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50_000, i))
+				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+					return
+				}
+			}
+			used = d.Used()
+			s.ExpectCode(s.DeleteRecords(t, p, short, -1), nil, "delete records")
+		})
+		s.Wait(5 * time.Second)
+		s.Must(d.Used() < used-400_000, "S11", "deleting half a megabyte of records brought the disk from %d to %d bytes", used, d.Used())
+		big := s.Topic("big", 1)
+		s.Client("fill", func(t *task.T, p *client.Plain) {
+			for i := range 20 {
+				a, err := p.Produce(t, big, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50_000, i))
+				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+					return
+				}
+			}
+		})
+		d.SetCapacity(d.Used() + 20_000)
+		s.Client("produce to a full disk", func(t *task.T, p *client.Plain) {
+			a, err := p.Produce(t, big, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 60_000, 0))
+			if s.NoError(err, "produce") {
+				s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to a full disk")
+			}
+		})
+		s.Must(s.Broker.Up(), "S11", "a full disk ended the process: %v", s.ExitError())
+		used = d.Used()
+		s.Client("delete", func(t *task.T, p *client.Plain) {
+			code, err := p.Delete(t, "big")
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete on a full disk")
+			}
+		})
+		s.Wait(5 * time.Second)
+		s.Must(d.Used() < used-900_000, "S11", "deleting a topic of a megabyte brought the disk from %d to %d bytes", used, d.Used())
+		// With room again a restart brings everything back.
+		d.SetCapacity(harness.DiskBytes)
+		if s.CrashAndRestart(false) {
+			s.Fill(s.Topic("small", 1), 2)
+		}
+	})
+}
+
+// metadataLost fails a write of the metadata log.
+func metadataLost(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		s.Topic("t", 1)
+		s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: func(path string) bool {
+			return strings.Contains(path, oracle.MetadataDir) && strings.HasSuffix(path, ".log")
+		}})
+		inc := s.Broker.Incarnation()
+		env, group := s.Env(time.Second)
+		group.Go("create", func(t *task.T) { _ = client.Create(t, &env, &client.Topic{Name: "u", Partitions: 1}, nil) })
+		s.World.Run(func() bool { ended, _ := inc.Ended(); return ended }, time.Minute)
+		ended, err := inc.Ended()
+		s.Must(ended && err != nil, "S11", "the metadata log failed and the process ended: %v, with: %v", ended, err)
+		group.Stop()
+		s.Broker.Reap()
+		if s.StartBroker() {
+			s.Fill(s.Topics[0], 1)
+		}
+	})
+}

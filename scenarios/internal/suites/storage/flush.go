@@ -1,0 +1,197 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/store"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/storage"
+)
+
+// syncedTail is a log of which the leader has more than it has synced when only what is synced
+// begins to count (flush.messages=1). It syncs that by itself: nobody writes any more, and a
+// follower that was away waits for it.
+func syncedTail(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "2000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("tail", []int32{4, 5, 6})
+		s.Disconnect(6, 4, 5)
+		s.Produce(4, topic, 1, 5, nil)
+		s.AlterConfigs(kmsg.ConfigResourceTypeTopic, "tail", [2]string{"flush.messages", "1"})
+		s.AwaitISR(topic, 2)
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 5)
+		s.AwaitHighWatermark(4, topic, 5)
+	})
+}
+
+// sharedWrites: with flush.messages=1 the batches of a burst wait in memory for one write. A fetch
+// that comes meanwhile is woken by them, though nothing follows, and indexes fill as they would
+// batch by batch.
+func sharedWrites(r *harness.Run) {
+	rng := r.Rand("bursts")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"}, [2]string{"segment.index.bytes", "256"}, [2]string{"index.interval.bytes", "100"})
+		if s.Failed {
+			return
+		}
+		c := s.Concurrently("jostle")
+		end := int64(0)
+		c.Spawn("burst", 40, func(t *task.T, p *client.Plain, _ int) error {
+			n := 1 + rng.IntN(2)*rng.IntN(20)
+			end += int64(n)
+			return burst(t, p, topic, n, end)
+		})
+		c.Join()
+		if !s.Failed && s.StopBroker() {
+			s.CheckLogs()
+		}
+	})
+}
+
+// burst sends n records that have no answer, so that the fetch behind them runs at once, and reads
+// them up to the end.
+func burst(t *task.T, p *client.Plain, topic *client.Topic, n int, end int64) error {
+	for range n {
+		req := client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
+		if err := p.Conn.Send(t, req, t.Now().Add(script.ResponseDeadline)); err != nil {
+			return err
+		}
+	}
+	for next := end - int64(n); next < end; {
+		got, err := p.Await(t, topic, 0, next, script.ResponseDeadline)
+		if err != nil || len(got.Batches) == 0 {
+			return errors.Join(err, fmt.Errorf("nothing to read at %d of %d: %s", next, end, client.CodeName(got.Code)))
+		}
+		next = got.Batches[len(got.Batches)-1].Last + 1
+	}
+	return nil
+}
+
+// duringASync: a batch comes while a sync runs, small enough to be staged or so large that it is
+// written at once. That sync does not cover it: the power fails the moment it is acknowledged.
+func duringASync(r *harness.Run) {
+	rng := r.Rand("during")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
+		for round := int64(1); round <= 12 && !s.Failed; round++ {
+			size, acks := []int{50, 40_000, 40_000}[rng.IntN(3)], []int16{-1, -1, 1}[rng.IntN(3)]
+			s.Broker.Disk.HoldFor(simdisk.OpSync, 400*time.Millisecond, script.IsSegmentOf(topic))
+			s.Client("produce during a sync", func(t *task.T, p *client.Plain) {
+				first := client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
+				s.NoError(p.Conn.Send(t, first, t.Now().Add(time.Second)), "produce")
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+				a, err := p.Produce(t, topic, 0, 9, acks, script.Batch(t.UnixMilli(), script.NoProducer, 1, size, 1))
+				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
+			})
+			s.Broker.Disk.CalmDown()
+			s.Broker.Disk.SetPower(script.LoseAll)
+			if !s.Failed && s.CrashAndRestart(true) {
+				end := s.EndOffset(topic)
+				s.Must(end == 2*round, "I4", "offset %d was acknowledged as synced, the log ends at %d", 2*round-1, end)
+			}
+		}
+	})
+}
+
+// stagedAtTheEnd: batches are staged when their leader's epoch ends, and when the node stops. If
+// their write fails then, the next life must not take them for appended.
+func stagedAtTheEnd(r *harness.Run) {
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // its disk is what is needed
+	rng := r.Rand("staged")
+	for round := 0; round < 10 && !r.Aborted(); round++ {
+		x := &lives{Run: r, rng: rng, root: fmt.Sprint("/staged", round)}
+		x.live(harness.ReadyWithin, func(t *task.T, env storage.Env) error { return x.stageAndStop(t, env, round%2 == 1) })
+		x.live(harness.ReadyWithin, x.sendAgain)
+		p, v := store.Parse("t-0", filesOf(r.Broker.Disk, x.root+"/t-0"))
+		v.Merge(p.Check(store.Options{IndexIntervalBytes: storage.DefaultIndexIntervalBytes, SegmentBytes: storage.DefaultSegmentBytes, Closed: true}))
+		r.Verdict.Merge(v)
+	}
+}
+
+// leadAndStage begins an epoch and stages one producer's records of the sequences [from, to).
+func leadAndStage(t *task.T, log *storage.Log, epoch, from, to int32) error {
+	_, err := log.AssignEpochStart(t, epoch)
+	for seq := from; seq < to && err == nil; seq++ {
+		_, err = log.Stage(t, epoch, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: 7, BaseSequence: seq}, 1, 50, int(seq)))
+	}
+	return err
+}
+
+// stageAndStop syncs four records of two epochs, and stops with a fifth staged.
+func (x *lives) stageAndStop(t *task.T, env storage.Env, writeFails bool) error {
+	dir, err := storage.OpenDir(t, env, x.root, storage.DirConfig{})
+	if err != nil {
+		return err
+	}
+	log, err := dir.Create(t, "t", [16]byte{1}, 0, storage.Config{FlushMessages: 1})
+	if err != nil {
+		return err
+	}
+	err = errors.Join(leadAndStage(t, log, 0, 0, 3), leadAndStage(t, log, 1, 3, 4))
+	log.Fence(t, 2)
+	if end := log.LogEndOffset(); end != 4 {
+		x.Failf("I11", x.root, "a leader that gave out four offsets would follow from %d", end)
+	}
+	err = errors.Join(err, log.Flush(t), leadAndStage(t, log, 3, 4, 5))
+	if writeFails {
+		x.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool { return strings.HasSuffix(path, ".log") }})
+	}
+	if stopped := dir.CloseClean(t, 1); (stopped != nil) != writeFails {
+		x.Failf("I15", x.root, "the write of what is staged fails: %v; the stop says: %v", writeFails, stopped)
+	}
+	return err
+}
+
+// sendAgain repeats the fifth record, which had no answer: then it is in the log, once.
+func (x *lives) sendAgain(t *task.T, env storage.Env) error {
+	log, err := x.load(t, env)
+	if err != nil {
+		return err
+	}
+	err = leadAndStage(t, log, 4, 4, 5)
+	if end := log.LogEndOffset(); err == nil && end != 5 {
+		x.Failf("I17", x.root, "five records are acknowledged, the log ends at %d", end)
+	}
+	return errors.Join(err, log.Dir().CloseClean(t, 1))
+}
+
+// flushSettings: what flush.messages and flush.ms call durable survives a power loss that
+// takes everything else, and segment.ms ends a segment.
+func flushSettings(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		counted := s.Topic("counted", 1, [2]string{"flush.messages", "4"})
+		timed := s.Topic("timed", 1, [2]string{"flush.ms", "500"})
+		rolling := s.Topic("rolling", 1, [2]string{"segment.ms", "1000"})
+		s.Fill(timed, 3)
+		s.Fill(rolling, 1)
+		s.Wait(3 * time.Second)
+		s.Fill(timed, 1)
+		s.Fill(rolling, 1)
+		s.Fill(counted, 4)
+		rolled := s.SegmentCount("/data/rolling-0")
+		s.Must(s.Failed || rolled == 2, "S2", "%d segments, of two batches three seconds apart under segment.ms=1000", rolled)
+		steady := s.Topic("steady", 1, [2]string{"segment.ms", "1000"})
+		for range 6 {
+			s.Fill(steady, 1)
+			s.Wait(400 * time.Millisecond)
+		}
+		rolled = s.SegmentCount("/data/steady-0")
+		s.Must(s.Failed || rolled > 1, "S2", "%d segment, of six batches 400 ms apart under segment.ms=1000", rolled)
+		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
+		if !s.Failed && s.CrashAndRestart(true) {
+			s.Must(s.EndOffset(counted) == 8, "S5", "8 records under flush.messages=4; the log ends at %d", s.EndOffset(counted))
+			s.Must(s.EndOffset(timed) == 8, "S5", "8 records, the last 2 seconds after the others, all long ago, under flush.ms=500; the log ends at %d", s.EndOffset(timed))
+		}
+	})
+}

@@ -1,0 +1,252 @@
+package storage
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// epochLine is where a leadership began.
+type epochLine struct {
+	epoch int32
+	start int64
+}
+
+// leaderEpochs: a log of many leaderships, whose start is moved onto, below and above the
+// beginning of one; what is said of each epoch is what the batches say.
+func leaderEpochs(r *harness.Run) {
+	rng := r.Rand("epochs")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
+		for range 6 {
+			s.Fill(topic, 1+rng.IntN(3))
+			epochsTold(s, topic)
+			if s.Failed || !s.CrashAndRestart(rng.IntN(2) == 0) {
+				return
+			}
+		}
+		s.Fill(topic, 1)
+		for range 3 {
+			lines, _, _ := epochLines(s, topic)
+			if s.Failed || len(lines) < 2 {
+				break
+			}
+			to := lines[1].start + int64(rng.IntN(2)) // the next leadership's beginning, or one above
+			s.Client("move the log start", func(t *task.T, p *client.Plain) {
+				s.ExpectCode(s.DeleteRecords(t, p, topic, to), nil, "delete records")
+			})
+			epochsTold(s, topic)
+			if s.Failed || rng.IntN(2) == 0 && !s.CrashAndRestart(rng.IntN(2) == 0) {
+				return
+			}
+			s.Fill(topic, 1) // a leadership without a batch is not seen in the batches
+		}
+		if s.StopBroker() {
+			s.CheckLogs()
+		}
+	})
+}
+
+// epochLines reads the leaderships in the batches at and above the log start.
+func epochLines(s *script.Script, topic *client.Topic) (lines []epochLine, start, end int64) {
+	s.Client("epochs of "+topic.Name, func(t *task.T, p *client.Plain) {
+		var err error
+		if start, end, err = client.Bounds(t, p.Env, p.Conn, topic, 0); !s.NoError(err, "bounds") {
+			return
+		}
+		got, err := p.Fetch(t, topic, 0, 11, start, -1)
+		if !s.NoError(err, "fetch") || !s.ExpectCode(got.Code, nil, "fetch") {
+			return
+		}
+		for _, b := range got.Batches {
+			if n := len(lines); n == 0 || lines[n-1].epoch != b.Epoch {
+				lines = append(lines, epochLine{b.Epoch, max(b.Base, start)})
+			}
+		}
+	})
+	return lines, start, end
+}
+
+// epochsTold compares what OffsetForLeaderEpoch says of each epoch with the batches (KIP-101:
+// the largest epoch not above the one asked for, and where the next begins), and what ListOffsets
+// says of the first record.
+func epochsTold(s *script.Script, topic *client.Topic) {
+	lines, _, end := epochLines(s, topic)
+	if s.Failed || !s.Must(len(lines) > 0, "scenario", "no epochs") {
+		return
+	}
+	latest := lines[len(lines)-1].epoch
+	s.Client("where epochs end", func(t *task.T, p *client.Plain) {
+		for _, when := range []int64{-2, 0} {
+			first, epoch, err := client.OffsetAndEpoch(t, p.Env, p.Conn, topic, 0, when)
+			if !s.NoError(err, "ListOffsets") || !s.Must(first == lines[0].start && epoch == lines[0].epoch, "I12",
+				"ListOffsets of %d: told offset %d in epoch %d, the batches say %v", when, first, epoch, lines) {
+				return
+			}
+		}
+		for e := int32(0); e <= latest+1; e++ {
+			epoch, offset, code, err := client.EpochEnd(t, p.Env, p.Conn, topic, 0, e)
+			if !s.NoError(err, "OffsetForLeaderEpoch") || !s.ExpectCode(code, nil, "OffsetForLeaderEpoch") {
+				return
+			}
+			i := slices.IndexFunc(lines, func(l epochLine) bool { return l.epoch > e })
+			want := epochLine{e, end}
+			switch {
+			case e > latest:
+				want = epochLine{-1, -1}
+			case i > 0:
+				want = epochLine{lines[i-1].epoch, lines[i].start}
+			case i == 0:
+				want = epochLine{e, lines[0].start}
+			}
+			if !s.Must(epoch == want.epoch && offset == want.start, "I12", "epoch %d: told that epoch %d ends at %d, the batches say epoch %d and %d (%v)", e, epoch, offset, want.epoch, want.start, lines) {
+				return
+			}
+		}
+	})
+}
+
+// smallIndex: a segment ends when its index is full, so that each index is whole.
+func smallIndex(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"segment.index.bytes", "256"}, [2]string{"index.interval.bytes", "100"})
+		s.Fill(topic, 120) // each with an entry, but for the first of a segment
+		n := s.SegmentCount("/data/t-0")
+		s.Must(s.Failed || n > 2, "S2", "%d segments, of 120 batches with an index of 32 entries", n)
+		if s.StopBroker() {
+			s.CheckLogs()
+		}
+	})
+}
+
+// longIndex: a segment with so many index entries that most of them are read from the file. Who
+// catches up from an offset, or from a time, gets the record there first.
+func longIndex(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"index.interval.bytes", "64"})
+		const records = 1200 // each a batch with an entry; a page of the index has 512
+		s.Client("catch up from everywhere", func(t *task.T, p *client.Plain) {
+			began := t.UnixMilli() - records
+			for i := range records {
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(began+int64(i), script.NoProducer, 1, 8, i))
+				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+					return
+				}
+			}
+			for offset := int64(0); offset < records; offset += 7 {
+				got, err := p.Fetch(t, topic, 0, 11, offset, -1)
+				if !s.NoError(err, "fetch") || !s.Must(len(got.Batches) > 0, "I29", "nothing is read at %d of %d", offset, records) {
+					return
+				}
+				if first := got.Batches[0].Base; !s.Must(first == offset, "I29", "a fetch at %d begins with record %d", offset, first) {
+					return
+				}
+				at, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, began+offset)
+				if !s.NoError(err, "ListOffsets") || !s.Must(at == offset, "S4", "the record of the time of %d is found at %d", offset, at) {
+					return
+				}
+			}
+		})
+		n := s.SegmentCount("/data/t-0")
+		s.Must(s.Failed || n == 1, "scenario", "%d segments, not one with a long index", n)
+	})
+}
+
+// lookUpByTime compares ListOffsets by time with what was sent, timestamps going up and down: of
+// segments that the process wrote itself, and of those that it finds, some of them checked after a crash.
+func lookUpByTime(r *harness.Run) {
+	rng := r.Rand("times")
+	script.Single(r, func(s *script.Script) {
+		interval := []string{"300", "4096"}[rng.IntN(2)] // a segment has several entries, or the one of its end
+		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "3000"}, [2]string{"index.interval.bytes", interval})
+		var stamps []int64
+		s.Client("produce", func(t *task.T, p *client.Plain) {
+			began := t.UnixMilli()
+			for range 60 {
+				records := make([]client.Record, 1+rng.IntN(3))
+				for i := range records {
+					records[i] = client.Record{Timestamp: began - 1000 + rng.Int64N(500) + int64(len(stamps)), Value: make([]byte, 50)}
+					stamps = append(stamps, records[i].Timestamp)
+				}
+				b := client.Encode(script.NoProducer, records)
+				if rng.IntN(4) == 0 { // what a client says of its largest timestamp is not believed
+					binary.BigEndian.PutUint64(b[35:], uint64(began-2000+rng.Int64N(4000)))
+					client.Seal(b)
+				}
+				a, err := p.Produce(t, topic, 0, 9, -1, b)
+				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+					return
+				}
+			}
+			// The largest comes again, in other segments too: the first one counts.
+			for range 30 {
+				stamps = append(stamps, slices.Max(stamps))
+				a, err := p.Produce(t, topic, 0, 9, -1, client.Encode(script.NoProducer, []client.Record{{Timestamp: stamps[len(stamps)-1], Value: make([]byte, 50)}}))
+				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
+					return
+				}
+			}
+		})
+		s.Client("look up", func(t *task.T, p *client.Plain) { lookUp(s, t, p, topic, stamps, rng) })
+		if s.Failed || !s.CrashAndRestart(false) || !s.RestartBroker() {
+			return
+		}
+		s.Client("look up after a restart", func(t *task.T, p *client.Plain) {
+			lookUp(s, t, p, topic, stamps, rng)
+			lookUpBehindStart(s, t, p, topic, stamps)
+		})
+	})
+}
+
+// lookUp asks for some times around those of the records, and for the largest.
+func lookUp(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, stamps []int64, rng *rand.Rand) {
+	for range 80 {
+		ts := stamps[rng.IntN(len(stamps))] + rng.Int64N(3) - 1
+		want := int64(slices.IndexFunc(stamps, func(x int64) bool { return x >= ts }))
+		got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
+		if !s.NoError(err, "ListOffsets") || !s.Must(got == want, "S4", "the first record at or after %d is %d, ListOffsets says %d", ts, want, got) {
+			return
+		}
+	}
+	newest := int64(slices.Index(stamps, slices.Max(stamps)))
+	got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, -3)
+	if s.NoError(err, "ListOffsets") {
+		s.Must(got == newest, "S4", "the largest timestamp is at %d, ListOffsets says %d", newest, got)
+	}
+}
+
+// lookUpBehindStart moves the log start, above the largest timestamp in the end, and asks again.
+func lookUpBehindStart(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, stamps []int64) {
+	newest := int64(slices.Index(stamps, slices.Max(stamps)))
+	for _, start := range []int64{int64(len(stamps) / 3), newest, newest + 1} {
+		if start < 1 || start >= int64(len(stamps)) {
+			continue
+		}
+		if !s.ExpectCode(s.DeleteRecords(t, p, topic, start), nil, "delete records") {
+			return
+		}
+		left := stamps[start:]
+		first := func(which func(x int64) bool) int64 {
+			if i := slices.IndexFunc(left, which); i >= 0 {
+				return start + int64(i)
+			}
+			return -1
+		}
+		top := slices.Max(left)
+		for _, ts := range []int64{-3, 0, slices.Min(left), stamps[start-1], top, top + 1} {
+			want := first(func(x int64) bool { return x >= ts })
+			if ts == -3 {
+				want = first(func(x int64) bool { return x == top })
+			}
+			got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
+			if !s.NoError(err, "ListOffsets") || !s.Must(got == want, "S4", "log start %d: ListOffsets of %d is %d, expected %d", start, ts, got, want) {
+				return
+			}
+		}
+	}
+}

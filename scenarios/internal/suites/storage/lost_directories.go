@@ -1,0 +1,136 @@
+package storage
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// lostDirectory is a directory that fails by a write to one of its logs, while a fetch for another
+// waits at its leader. That replica leaves the ISR and stays outside, though the fetch is answered
+// later and had everything; when the broker comes back with the directory, it has what the others
+// have.
+func lostDirectory(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		b := s.Node(6)
+		var idle, busy *client.Topic
+		for _, name := range []string{"a1", "b1", "b2", "a2", "a3", "b3"} { // a's are led by 4, b's by 5
+			topic := s.ReplicatedTopic(name, map[byte][]int32{'a': {4, 5, 6}, 'b': {5, 4, 6}}[name[0]])
+			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir != script.TwoDirs[1] {
+				continue // the metadata log's is not to fail
+			}
+			if name[0] == 'a' {
+				idle = topic
+			} else {
+				busy = topic
+			}
+		}
+		if !s.Must(idle != nil && busy != nil, "scenario", "no two logs in one directory") {
+			return
+		}
+		s.Produce(4, idle, -1, 3, nil)
+		s.Produce(5, busy, -1, 3, nil)
+		in := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
+			return strings.HasPrefix(path, script.TwoDirs[1]+"/"+busy.Name+"-0/") && strings.HasSuffix(path, ".log")
+		}})
+		s.Produce(5, busy, 1, 1, nil)
+		s.Until("the directory fails", 10*time.Second, func() bool { return in.Fired })
+		s.AwaitISR(idle, 2)
+		s.AwaitISR(busy, 2)
+		s.Wait(5 * time.Second)
+		s.Must(len(s.Partition(idle).ISR) == 2, "I8", "the ISR is %v, and 6 has lost the directory", s.Partition(idle).ISR)
+		s.Must(b.Up(), "I34", "the process ended: %v", s.ExitError())
+		s.Kill(6)
+		s.Start(6)
+		s.Produce(4, idle, -1, 3, nil)
+		s.AwaitEqualLogs(idle, 6)
+		s.AwaitEqualLogs(busy, 4)
+	})
+}
+
+// addedBesideLost checks reassignment for a broker that has lost one of three directories: a replica that is
+// added to it is made in one of the others, and the reassignment ends.
+func addedBesideLost(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		b := s.Node(6)
+		added := s.ReplicatedTopic("added", []int32{4, 5})
+		s.Produce(4, added, -1, 5, nil)
+		var lost *client.Topic
+		for _, name := range []string{"a", "b", "c"} {
+			topic := s.ReplicatedTopic(name, []int32{5, 6})
+			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] { // the metadata log's is not to fail
+				lost = topic
+			}
+		}
+		if !s.Must(lost != nil, "scenario", "no log is in %s", script.TwoDirs[1]) {
+			return
+		}
+		in := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
+			return strings.HasPrefix(path, script.TwoDirs[1]+"/"+lost.Name+"-0/") && strings.HasSuffix(path, ".log")
+		}})
+		s.Produce(5, lost, 1, 1, nil)
+		s.Until("the directory fails", 10*time.Second, func() bool { return in.Fired })
+		s.AwaitISR(lost, 1)
+		s.Reassign(added, []int32{4, 6})
+		s.Until("it ends", time.Minute, func() bool {
+			p := s.Partition(added)
+			return len(p.Adding)+len(p.Removing) == 0 && slices.Equal(p.Replicas, []int32{4, 6})
+		})
+		s.Kill(6)
+		s.Start(6)
+		s.Produce(4, added, -1, 3, nil)
+		s.AwaitEqualLogs(added, 8)
+		s.AwaitEqualLogs(lost, 1)
+	})
+}
+
+// withoutDirectory is KIP-858 and KIP-966 for a broker that stops cleanly and comes back without one
+// of its directories, which it was told is not its any more. What it had there nobody may count on:
+// it is no eligible leader of that, and does not lead though nobody else is there.
+func withoutDirectory(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		b := s.Node(6)
+		var topic *client.Topic
+		dir := script.TwoDirs[0] // which has the metadata log, and is not to go
+		for _, name := range []string{"a", "b", "c"} {
+			if topic = s.ReplicatedTopic(name, []int32{4, 6}, [2]string{"min.insync.replicas", "2"}); s.Failed {
+				return
+			}
+			if dir, _, _ = script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] {
+				break
+			}
+		}
+		s.Must(dir == script.TwoDirs[1], "scenario", "no log is in %s", script.TwoDirs[1])
+		s.Produce(4, topic, -1, 10, nil)
+		s.Stop(6)
+		s.AwaitISR(topic, 1)
+		if s.Failed {
+			return
+		}
+		p := s.Partition(topic)
+		s.Must(slices.Equal(p.ELR, []int32{6}), "I8", "eligible are %v, the ISR is %v", p.ELR, p.ISR)
+		s.Disconnect(6, 4)
+		b.Settings["log.dirs"] = script.TwoDirs[0]
+		s.Monitor.DirectoryRemoved(b.Node, script.TwoDirs[1])
+		s.Start(6)
+		p = s.Partition(topic)
+		s.Must(!slices.Contains(p.ELR, 6), "I8", "node 6 came back without its records, and eligible are %v", p.ELR)
+		s.Stop(4)
+		s.Wait(3 * time.Second)
+		p = s.Partition(topic)
+		s.Must(p.Leader == -1, "I3", "node %d leads: the ISR is %v, eligible are %v, and node 6 has nothing", p.Leader, p.ISR, p.ELR)
+		s.Reconnect()
+		s.Start(4)
+		s.AwaitLeader(topic, 4)
+		s.AwaitISR(topic, 2)
+		s.AwaitEqualLogs(topic, 10)
+	})
+}

@@ -1,0 +1,238 @@
+package storage
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// durableCheckpoints: what was answered on the strength of a small file survives the worst
+// power loss right after it: the log start, and the quorum's epoch.
+func durableCheckpoints(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
+		s.Fill(topic, 8)
+		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
+		for start := int64(1); start <= 10; start += 3 {
+			s.Client("delete records", func(t *task.T, p *client.Plain) {
+				s.ExpectCode(s.DeleteRecords(t, p, topic, start), nil, "delete records")
+			})
+			if s.Failed || !s.CrashAndRestart(true) {
+				return
+			}
+			s.Client("log start", func(t *task.T, p *client.Plain) {
+				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, -2)
+				if s.NoError(err, "ListOffsets") {
+					s.Must(got == start, "I24", "records below %d were deleted, and after a power loss the log begins at %d", start, got)
+				}
+			})
+		}
+	})
+}
+
+// sealedSegments: power losses around the end of segments. What lies below the
+// recovery point is durable, with the indexes of the segments that end there; the guard looks
+// at it before the next start does (I16).
+func sealedSegments(r *harness.Run) {
+	r.Set("log.flush.offset.checkpoint.interval.ms", "20")
+	rng := r.Rand("sealed")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "4"}, [2]string{"internal.segment.bytes", "1000"}, [2]string{"index.interval.bytes", "100"})
+		// The name of a new segment may be durable, and nothing that was written meanwhile.
+		s.Broker.Disk.SetPower(simdisk.Power{All: 1, None: 1})
+		for range 80 { // a segment has three batches
+			for range 1 + rng.IntN(3) {
+				s.Fill(topic, 1+rng.IntN(2))
+				if rng.IntN(3) > 0 {
+					s.Wait(100 * time.Millisecond)
+				}
+			}
+			if s.Failed || !s.CrashAndRestart(true) {
+				return
+			}
+		}
+	})
+}
+
+// tornTail: half of the records are synced, half are not; then the power fails with each of
+// the drawn fates. The guard compares bytes (I16); here the numbers are looked at.
+func tornTail(r *harness.Run) {
+	rng := r.Rand("torn")
+	script.Single(r, func(s *script.Script) {
+		synced := s.Topic("synced", 1, [2]string{"flush.messages", "1"})
+		loose := s.Topic("loose", 1, [2]string{"internal.segment.bytes", "4000"})
+		for round := range 6 {
+			s.Broker.Disk.SetPower(simdisk.Power{Prefix: 2, Holes: 2, None: 1, SizeAhead: 700, Garbage: 500})
+			s.Fill(synced, 3)
+			s.Fill(loose, 1+rng.IntN(20))
+			before := s.EndOffset(synced)
+			if !s.CrashAndRestart(true) {
+				return
+			}
+			s.Must(s.EndOffset(synced) == before && before == int64(6*(round+1)), "I16", "a synced log of %d ends at %d after the power loss", before, s.EndOffset(synced))
+			s.EndOffset(loose)
+		}
+		s.RestartBroker()
+		s.Fill(loose, 2)
+	})
+}
+
+// corruption: bytes below the recovery point are damaged while the node is down.
+func corruption(r *harness.Run) {
+	r.Set("log.flush.offset.checkpoint.interval.ms", "100")
+	rng := r.Rand("damage")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
+		other := s.Topic("other", 1)
+		s.Fill(topic, 20)
+		s.Fill(other, 3)
+		s.Wait(time.Second) // the recovery point is written
+		s.CrashBroker(false)
+		const log = "/data/t-0/00000000000000000000.log"
+		size, _ := s.Broker.Disk.Size(log)
+		at := size/2 + rng.Int64N(size/4) // mostly in a record, of which only the CRC tells
+		if rng.IntN(2) == 0 {
+			at = size/20*(10+rng.Int64N(5)) + rng.Int64N(16) // offset, size and epoch, of which it does not
+		}
+		s.Must(s.Broker.Disk.FlipBits(log, at, 0x10), "scenario", "nothing to damage in %d bytes", size)
+		if !s.StartBroker() {
+			return
+		}
+		s.Client("read what is damaged", func(t *task.T, p *client.Plain) {
+			got, err := p.Fetch(t, topic, 0, 11, 0, -1)
+			if s.NoError(err, "fetch") {
+				s.ExpectCode(got.Code, kerr.KafkaStorageError, "fetch from the damaged log")
+			}
+			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 10, 0))
+			if s.NoError(err, "produce") {
+				s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to the damaged log")
+			}
+		})
+		after, _ := s.Broker.Disk.Size(log)
+		s.Must(after == size, "I16", "the damaged log of %d bytes was cut to %d", size, after)
+		s.Must(s.EndOffset(other) == 6, "I16", "the other log ends at %d", s.EndOffset(other))
+		// Nor does a clean stop make the damage good.
+		if !s.StopBroker() {
+			return
+		}
+		_, marked := s.Broker.Disk.Size("/data/.kafka_cleanshutdown")
+		s.Must(!marked, "I15", "the directory of a damaged log was marked as cleanly stopped")
+		if s.StartBroker() {
+			after, _ = s.Broker.Disk.Size(log)
+			s.Must(after == size, "I16", "the damaged log of %d bytes was cut to %d by the second start", size, after)
+		}
+	})
+}
+
+// crashWhileRecovering kills at drawn moments of recoveries, with unsynced tails before.
+func crashWhileRecovering(r *harness.Run) {
+	rng := r.Rand("moments")
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "3000"})
+		for range 4 {
+			s.Fill(topic, 5+rng.IntN(10))
+			clean := rng.IntN(2) == 0
+			if !clean {
+				s.CrashBroker(rng.IntN(2) == 0)
+			} else if !s.StopBroker() {
+				return
+			}
+			for range 3 {
+				if !s.Boot() {
+					return
+				}
+				s.Wait(time.Duration(rng.IntN(30_000)) * time.Microsecond)
+				s.Recovery.Pending = false // it need not have recovered yet
+				s.CrashBroker(rng.IntN(3) == 0)
+				_, marker := s.Broker.Disk.ReadFile("/data/.kafka_cleanshutdown")
+				s.Must(clean || !marker, "I15", "a node that crashed while it recovered left a clean marker")
+			}
+			if !s.StartBroker() {
+				return
+			}
+		}
+	})
+}
+
+// firstEpoch: the first leadership is epoch 0, and an unclean restart must find it again.
+func firstEpoch(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
+		s.Fill(topic, 3)
+		epoch := lastEpoch(s, topic)
+		s.Must(epoch == 0, "I10", "the first leadership has epoch %d", epoch)
+		for i := range 3 {
+			s.CrashBroker(true)
+			if i == 2 {
+				s.Must(s.Broker.Disk.FlipBits("/data/t-0/leader-epoch-checkpoint", 0, 0x40), "scenario", "no epochs to damage")
+			}
+			if !s.StartBroker() {
+				return
+			}
+			s.Fill(topic, 2)
+			next := lastEpoch(s, topic)
+			s.Must(next > epoch, "I10", "a broker that came back leads in epoch %d, as before it was %d", next, epoch)
+			epoch = next
+		}
+		if s.StopBroker() {
+			s.CheckLogs()
+		}
+	})
+}
+
+// loadingLogs is a node that installs a snapshot of the metadata while it loads a log whose reads
+// take long, and is killed then: the log starts that are written for the metadata log keep the
+// line of the one that is not loaded yet, or what was deleted would come back.
+func loadingLogs(r *harness.Run) {
+	r.Set("metadata.log.max.record.bytes.between.snapshots", "300")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		b := s.Node(6)
+		starts := func(s *harness.Server) map[string]int64 {
+			return s.Recovery.ReadCheckpoint("/data/log-start-offset-checkpoint")
+		}
+		topic := s.ReplicatedTopic("t", []int32{6, 5}, [2]string{"internal.segment.bytes", "200"})
+		s.Produce(6, topic, -1, 40, nil)
+		s.ClientAt(6, "delete records", func(t *task.T, p *client.Plain) { s.ExpectCode(s.DeleteRecords(t, p, topic, 7), nil, "delete records") })
+		s.Kill(6)
+		if s.Failed || !s.Must(starts(b)["t-0"] == 7, "I15", "the log start is %d, records below 7 were deleted", starts(b)["t-0"]) {
+			return
+		}
+		b.Disk.SetRate(simdisk.Slow, 1, func(path string) bool { return strings.HasPrefix(path, "/data/t-0/") })
+		loads := s.World.Probes()["loading"]
+		b.Start()
+		s.Until("it loads", harness.ReadyWithin, func() bool { return s.World.Probes()["loading"] > loads })
+		s.Disconnect(6, 1, 2, 3)
+		was := starts(b)[oracle.MetadataDir]
+		for i := range 6 {
+			s.ReplicatedTopic(fmt.Sprintf("more%d", i), []int32{4, 5})
+		}
+		s.Reconnect()
+		s.Until("it installs a snapshot", harness.ReadyWithin, func() bool { return starts(b)[oracle.MetadataDir] > was })
+		s.Must(!b.Ready(), "scenario", "it had loaded before")
+		s.Kill(6)
+		b.Disk.SetRate(simdisk.Slow, 0, nil)
+		s.Must(starts(b)["t-0"] == 7, "I15", "the log start is %d after a kill, records below 7 were deleted", starts(b)["t-0"])
+		s.Start(6)
+		s.AwaitEqualLogs(topic, 40)
+	})
+}
+
+// lastEpoch is the leader epoch of the last batch that can be read.
+func lastEpoch(s *script.Script, topic *client.Topic) (epoch int32) {
+	s.Client("epoch of "+topic.Name, func(t *task.T, p *client.Plain) {
+		got, err := p.Fetch(t, topic, 0, 11, 0, -1)
+		if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, "scenario", "nothing to read") {
+			epoch = got.Batches[len(got.Batches)-1].Epoch
+		}
+	})
+	return epoch
+}

@@ -1,0 +1,342 @@
+package storage
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/fault"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// recreationCycles is how often a run of the script makes a topic and deletes it.
+const recreationCycles = 200
+
+// recreation checks: topics of a few names are made, written to, deleted and made
+// again while nodes are killed, lose power, stop and come back. In the end the directories are
+// those of the replicas that there are, and nothing else is open.
+func recreation(r *harness.Run) {
+	rng := r.Rand("recreation")
+	r.Set("log.segment.delete.delay.ms", strconv.FormatInt(harness.LogUniform[int64](rng, 1, 3000), 10))
+	r.Set("metadata.log.max.record.bytes.between.snapshots", strconv.FormatInt(harness.LogUniform[int64](rng, 300, 20<<10), 10))
+	script.Cluster(r, harness.Shape{Nodes: 3, Voters: 3, ELR: 1}, func(s *script.Script) {
+		x := &recreating{Script: s, rng: rng, names: []string{"again", "anew", "once-more"}}
+		x.strike()
+		s.Failed = !s.Do("make topics and delete them", 30*time.Minute, x.cycles)
+		r.Stopping = true
+		r.Heal()
+		if s.Failed || !r.Require("every node serves", harness.ReadyWithin, r.BringUp) || !r.RequireNonePending("every partition is whole", harness.InSyncWithin, r.Cluster.UnderReplicated) {
+			s.Failed = true
+			return
+		}
+		x.clean()
+	})
+}
+
+// recreating is the script while it is told.
+type recreating struct {
+	*script.Script
+	rng   *rand.Rand
+	names []string
+}
+
+// strike ends a node, one way or another, and does so again until the run is stopped.
+func (x *recreating) strike() {
+	rng := x.Rand("recreation/strikes")
+	p := fault.Alternate(x.Run, rng, "kill", "power-loss", "kill-in-recovery", "clean-restart", "kill-several")
+	// What a snapshot says nothing of must be done when it is there.
+	x.OnEvent = func(s *harness.Server, e event.Event) {
+		if e.Name() == "metadata-snapshot" && rng.IntN(8) == 0 {
+			p.After(0, func() {
+				if s.Up() {
+					p.Crash(s, false)
+				}
+			})
+		}
+	}
+}
+
+// cycles makes and deletes topics. What it leaves of them is drawn.
+func (x *recreating) cycles(t *task.T, e *client.Env) {
+	for i := range recreationCycles {
+		topic := &client.Topic{Name: x.names[x.rng.IntN(len(x.names))], Partitions: 1 + x.rng.Int32N(3), Replication: 3}
+		x.insist(t, e, topic, x.create)
+		for index := range topic.Partitions {
+			x.write(t, e, topic, index)
+		}
+		t.Sleep(t.Now().Add(harness.LogUniform(x.rng, time.Millisecond, time.Second)))
+		if i < recreationCycles-len(x.names) || i < recreationCycles-1 && x.rng.IntN(2) == 0 {
+			x.insist(t, e, topic, x.remove)
+		}
+	}
+}
+
+// insist asks until the answer says that it is so.
+func (x *recreating) insist(t *task.T, e *client.Env, topic *client.Topic, ask func(*task.T, *client.Plain, *client.Topic) bool) {
+	for done := false; !done && !t.Stopping(); {
+		p := client.Open(t, e)
+		if done = ask(t, p, topic); !done {
+			t.Sleep(t.Now().Add(100 * time.Millisecond))
+		}
+		p.Close()
+	}
+}
+
+func (x *recreating) create(t *task.T, p *client.Plain, topic *client.Topic) bool {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version, req.TimeoutMillis = 7, 5000
+	rt := kmsg.NewCreateTopicsRequestTopic()
+	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = topic.Name, topic.Partitions, topic.Replication
+	req.Topics = append(req.Topics, rt)
+	resp, err := p.Call(t, req)
+	if err != nil {
+		return false
+	}
+	switch a := resp.(*kmsg.CreateTopicsResponse).Topics[0]; a.ErrorCode {
+	case 0:
+		topic.ID = a.TopicID
+		return true
+	case kerr.TopicAlreadyExists.Code:
+		return true
+	}
+	return false // too few nodes are up
+}
+
+// write asks one node after the other to take records, until one leads: what matters is that
+// there are some.
+func (x *recreating) write(t *task.T, e *client.Env, topic *client.Topic, index int32) {
+	for _, s := range x.Servers {
+		conn, err := client.Dial(t, e.Net, s.Addr(), e.Name, t.Now().Add(time.Second))
+		if err != nil {
+			continue
+		}
+		p := &client.Plain{Env: e, Conn: conn, Within: time.Second}
+		a, err := p.Produce(t, topic, index, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, 0))
+		p.Close()
+		if err == nil && a.Code == 0 {
+			x.World.Probe("recreated-topic-written")
+			return
+		}
+	}
+}
+
+func (x *recreating) remove(t *task.T, p *client.Plain, topic *client.Topic) bool {
+	code, err := p.Delete(t, topic.Name)
+	return err == nil && (code == 0 || code == kerr.UnknownTopicOrPartition.Code)
+}
+
+// clean looks at what is left, when everything that is deleted has had the time to go.
+func (x *recreating) clean() {
+	var litter []string
+	for range 18 {
+		if litter = x.litter(); len(litter) == 0 {
+			break
+		}
+		x.Wait(10 * time.Second)
+	}
+	if !x.Must(len(litter) == 0, "I32", "left behind are %d: %q", len(litter), litter) {
+		return
+	}
+	topics, ok := x.ReadCatalog()
+	if !x.Must(ok && x.StopCleanly(), "scenario", "the end") {
+		return
+	}
+	x.Monitor.Check()
+	x.Cluster.CheckDirectories(topics)
+}
+
+// litter is what is on the disks, or open, and belongs to no replica.
+func (x *recreating) litter() (out []string) {
+	x.Monitor.Refresh()
+	for _, s := range x.Servers {
+		owned := map[string]bool{}
+		for _, dir := range s.Recovery.LogDirs {
+			owned[dir] = true
+			for _, info := range s.Disk.List(dir) {
+				path := dir + "/" + info.Name
+				p := x.Monitor.Quorum.State.Named(info.Name)
+				owned[path] = info.Name == oracle.MetadataDir || p != nil && slices.Contains(p.Replicas, s.ID)
+				if info.Dir && !owned[path] {
+					out = append(out, s.Where(path))
+				}
+			}
+		}
+		s.Disk.Walk(func(path string, _ int64) {
+			if strings.HasSuffix(path, ".deleted") {
+				out = append(out, s.Where(path))
+			}
+		})
+		open := s.Incarnation().OpenNow()
+		for i, path := range open {
+			if !owned[oracle.Parent(path)] || i > 0 && open[i-1] == path {
+				out = append(out, fmt.Sprintf("%s is open", s.Where(path)))
+			}
+		}
+	}
+	return out
+}
+
+// unseenDeletion is a topic's deletion that a broker has replayed and not seen to when a
+// snapshot of the leader takes the place of its metadata log and it is killed: a slow disk takes
+// its time to delete many directories. They are no strays to its next life.
+func unseenDeletion(r *harness.Run) {
+	r.Set("log.segment.delete.delay.ms", "1")
+	r.Set("metadata.log.max.record.bytes.between.snapshots", "1000")
+	installed := false
+	r.OnEvent = func(s *harness.Server, e event.Event) {
+		installed = installed || s.ID == 6 && e.Name() == "metadata-snapshot-installed"
+	}
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		many := &client.Topic{Name: "many", Partitions: 60, Replication: 1, Assignment: slices.Repeat([][]int32{{6}}, 60)}
+		disk := s.Node(6).Disk
+		left := func() (n int) {
+			for _, info := range disk.List("/data") {
+				if strings.HasPrefix(info.Name, "many-") && !strings.HasSuffix(info.Name, "-delete") {
+					n++
+				}
+			}
+			return n
+		}
+		s.Failed = s.Failed || !s.CreateTopic(many, nil)
+		s.Until("the replicas are there", time.Minute, func() bool { return left() == 60 })
+		disk.SetRate(simdisk.Slow, 1, func(path string) bool { return path == "/data" })
+		s.DeleteTopic(4, "many")
+		s.Until("their deletion has begun", time.Minute, func() bool { return left() < 60 })
+		s.Disconnect(6, 1, 2, 3)
+		for i := range 20 {
+			s.CreateAnyTopic(fmt.Sprint("more-", i))
+		}
+		installed = false
+		s.Reconnect()
+		s.Until("the leader's snapshot is there", time.Minute, func() bool { return installed })
+		if !s.Must(left() > 0, "scenario", "all is deleted before it matters") {
+			return
+		}
+		s.Kill(6)
+		disk.SetRate(simdisk.Slow, 0, nil)
+		s.Start(6)
+		s.Wait(5 * time.Second)
+		s.Must(left() == 0, "I32", "%d directories of a topic that was deleted are left", left())
+	})
+}
+
+// returningDirectory: a topic is deleted and made again while a disk is away that has its
+// old directory; when the disk is back the old bytes are nobody's.
+func returningDirectory(r *harness.Run) {
+	r.Set("log.dirs", "/data,/more")
+	script.Single(r, func(s *script.Script) {
+		old := s.Topic("t", 1)
+		s.Fill(old, 5)
+		if !s.StopBroker() {
+			return
+		}
+		kept := make(map[string][]byte)
+		var names []string
+		for _, dir := range s.Recovery.LogDirs {
+			for _, info := range s.Broker.Disk.List(dir + "/t-0") {
+				kept[info.Name], _ = s.Broker.Disk.ReadFile(dir + "/t-0/" + info.Name)
+				names = append(names, info.Name)
+			}
+		}
+		if !s.StartBroker() {
+			return
+		}
+		s.Client("delete", func(t *task.T, p *client.Plain) {
+			code, err := p.Delete(t, "t")
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete")
+			}
+		})
+		topic := s.Topic("t", 1)
+		s.Fill(topic, 1)
+		if s.Failed || !s.StopBroker() {
+			return
+		}
+		away := s.Recovery.LogDirs[0]
+		if _, there := s.Broker.Disk.Size(away + "/t-0/partition.metadata"); there {
+			away = s.Recovery.LogDirs[1]
+		}
+		for _, name := range names {
+			s.Broker.Disk.WriteFile(away+"/t-0/"+name, kept[name])
+		}
+		for range 2 {
+			if !s.StartBroker() {
+				return
+			}
+			s.Must(s.EndOffset(topic) == 2, "I32", "the new topic has %d records once the old one's directory is back", s.EndOffset(topic))
+			_, ghost := s.Broker.Disk.Size(away + "/t-0/partition.metadata")
+			s.Must(!ghost, "I32", "the old topic's directory is still in its place")
+			if s.Failed || !s.StopBroker() {
+				return
+			}
+		}
+	})
+}
+
+func recreatedTopic(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		old := s.Topic("t", 2)
+		s.FillAll(old)
+		s.Client("delete", func(t *task.T, p *client.Plain) {
+			code, err := p.Delete(t, "t")
+			if s.NoError(err, "delete") {
+				s.ExpectCode(code, nil, "delete")
+			}
+		})
+		s.CrashBroker(r.Rand("crash").IntN(2) == 0)
+		if !s.StartBroker() {
+			return
+		}
+		again := s.Topic("t", 2)
+		s.Must(again.ID != old.ID, "I32", "the new topic has the old one's id")
+		s.Must(s.EndOffset(again) == 0, "I32", "a new topic begins with %d records", s.EndOffset(again))
+		s.Client("by the old id", func(t *task.T, p *client.Plain) {
+			got, err := p.Fetch(t, old, 0, 13, 0, -1)
+			if s.NoError(err, "fetch") {
+				s.ExpectCode(got.Code, kerr.UnknownTopicID, "fetch by the old topic id")
+			}
+			a, err := p.Produce(t, old, 0, 13, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 10, 0))
+			if s.NoError(err, "produce") {
+				s.ExpectCode(a.Code, kerr.UnknownTopicID, "produce by the old topic id")
+			}
+		})
+		s.FillAll(again)
+		if s.RestartBroker() {
+			s.Must(s.EndOffset(again) == 2, "I32", "after a restart the new topic has %d records", s.EndOffset(again))
+		}
+	})
+}
+
+func strays(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := s.Topic("t", 3)
+		s.FillAll(topic)
+		// A directory that no metadata knows.
+		s.Broker.Disk.WriteFile("/data/ghost-0/partition.metadata", []byte("version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAQQ"))
+		s.Broker.Disk.WriteFile("/data/ghost-0/00000000000000000000.log", nil)
+		for range 2 {
+			if !s.RestartBroker() {
+				return
+			}
+			for i := range topic.Partitions {
+				_, ok := s.Broker.Disk.Size("/data/" + client.PartitionName(s.HistoryPartition(topic, i)) + "/00000000000000000000.log")
+				s.Must(ok, "I32", "the directory of a live replica is gone")
+			}
+			_, ghost := s.Broker.Disk.Size("/data/ghost-0/00000000000000000000.log")
+			s.Must(!ghost, "I32", "the stray directory is still served")
+		}
+		s.Must(s.EndOffset(topic) == 2, "I32", "a live replica has %d records", s.EndOffset(topic))
+	})
+}

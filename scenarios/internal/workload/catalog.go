@@ -1,0 +1,33 @@
+package workload
+
+import "seedlog/scenarios/internal/harness"
+
+// Workload is a family of clients in the random scenarios. Each run has its own instance. It
+// draws from its own stream, r.Rand(name), which also decides whether it takes part in the run.
+type Workload interface {
+	// Configure is called before the nodes exist. It may change broker settings with r.Set.
+	Configure(r *harness.Run)
+	// Setup is called after the nodes have booted and before faults start. It creates topics and
+	// adds clients. r.Cluster is nil for a single broker.
+	Setup(r *harness.Run, c *Clients)
+	// Check is called when faults are healed and all clients have finished. The nodes still
+	// serve, so it may send requests with r.Do.
+	Check(r *harness.Run)
+}
+
+// All returns new instances of all workloads.
+func All() []Workload {
+	return []Workload{
+		setupOnly(drawStandard),
+		setupOnly(drawOperators),
+	}
+}
+
+// setupOnly is a Workload that needs no settings and no check of its own.
+type setupOnly func(r *harness.Run, c *Clients)
+
+func (setupOnly) Configure(*harness.Run) {}
+
+func (f setupOnly) Setup(r *harness.Run, c *Clients) { f(r, c) }
+
+func (setupOnly) Check(*harness.Run) {}

@@ -1,0 +1,45 @@
+package workload
+
+import (
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// Clients is the set of client tasks of a run.
+type Clients struct {
+	text    []string
+	starts  []func()
+	running atomic.Int64
+}
+
+// Surroundings makes those of a client, with the group of its tasks.
+type Surroundings func(timeout time.Duration) (client.Env, *task.Group)
+
+// Add adds a client. The first word of text names its task. run must return soon after its
+// Env.Enough reports true.
+func (w *Clients) Add(group *task.Group, text string, run func(t *task.T)) {
+	w.text = append(w.text, text)
+	w.running.Add(1)
+	w.starts = append(w.starts, func() {
+		group.Go(strings.Fields(text)[0], func(t *task.T) {
+			run(t)
+			w.running.Add(-1)
+		})
+	})
+}
+
+// Start starts every client.
+func (w *Clients) Start() {
+	for _, fn := range w.starts {
+		fn()
+	}
+}
+
+// Done reports that every client came to its end.
+func (w *Clients) Done() bool { return w.running.Load() == 0 }
+
+func (w *Clients) String() string { return strings.Join(w.text, ", ") }

@@ -1,0 +1,79 @@
+package workload
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"seedlog/node/meta"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+func drawOperators(r *harness.Run, c *Clients) {
+	if r.Cluster != nil {
+		c.AddOperators(r.Choices, r)
+	}
+}
+
+// AddOperators adds the clients that administer a cluster.
+func (w *Clients) AddOperators(rng *rand.Rand, r *harness.Run) {
+	drawOperator(rng, r, w)
+	drawDirMoves(r, w)
+	drawUpgrader(r, w)
+	drawRaise(r, w)
+}
+
+// drawOperator adds a client that elects leaders, reassigns partitions and changes voters.
+func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
+	if rng.IntN(3) > 0 || r.Cluster.Voting != harness.FixedVoters {
+		e, group := r.Env(5 * time.Second)
+		o := &client.Operator{Env: e, Topics: r.Topics, Ops: 5 + rng.IntN(30), Pace: harness.LogUniform(rng, 100*time.Millisecond, 4*time.Second)}
+		for _, s := range r.Servers {
+			o.Brokers = append(o.Brokers, s.ID)
+			if r.Cluster.Voting != harness.FixedVoters && (s.Voter || r.Cluster.Voting == harness.ChangingVoters) {
+				o.Voters = append(o.Voters, client.Candidate{ID: s.ID, Host: s.Name, Port: 9093, Directory: func() ([16]byte, bool) { return s.DirectoryID(s.Recovery.LogDirs[0]) }})
+			}
+		}
+		o.Shrink = r.Cluster.Voting == harness.ChangingVoters
+		o.Features = r.Cluster.Features
+		o.Did, o.Voted = r.CountFault, r.Monitor.VoterChanged
+		w.Add(group, "operator", o.Run)
+	}
+}
+
+// drawRaise has kraft.version raised in half of the clusters whose voters are configured.
+func drawRaise(r *harness.Run, w *Clients) {
+	rng := r.Rand("raise")
+	if r.Cluster.Dynamic || rng.IntN(2) == 0 {
+		return
+	}
+	e, group := r.Env(5 * time.Second)
+	o := &client.Operator{Env: e, Features: []client.Feature{{Name: meta.KRaftVersionFeature, Min: 1, Max: 1}}, FeaturesOnly: true,
+		Ops: 1 + rng.IntN(8), Pace: harness.LogUniform(rng, 200*time.Millisecond, 10*time.Second), Did: r.CountFault}
+	w.Add(group, "raiser", o.Run)
+}
+
+// drawUpgrader has the levels of features raised and lowered, where the builds differ.
+func drawUpgrader(r *harness.Run, w *Clients) {
+	if !r.Cluster.Mixed {
+		return
+	}
+	rng := r.Rand("upgrader's work")
+	e, group := r.Env(5 * time.Second)
+	o := &client.Operator{Env: e, Features: r.Cluster.Features, FeaturesOnly: true, Ops: 5 + rng.IntN(20), Pace: harness.LogUniform(rng, 200*time.Millisecond, 3*time.Second), Did: r.CountFault}
+	w.Add(group, "upgrader", o.Run)
+}
+
+// drawDirMoves has replicas moved between directories, where the brokers have several.
+func drawDirMoves(r *harness.Run, w *Clients) {
+	rng, dirs := r.Rand("directory moves"), r.Servers[0].Recovery.LogDirs
+	if len(dirs) < 2 || rng.IntN(2) == 0 {
+		return
+	}
+	e, group := r.Env(5 * time.Second)
+	m := &client.DirMover{Env: e, Topics: r.Topics, Dirs: dirs, Ops: 10 + rng.IntN(60), Pace: harness.LogUniform(rng, 50*time.Millisecond, 2*time.Second), Did: r.CountFault}
+	for _, s := range r.Servers {
+		m.Brokers = append(m.Brokers, s.Addr())
+	}
+	w.Add(group, "directory-mover", m.Run)
+}

@@ -1,0 +1,80 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+func drawStandard(r *harness.Run, c *Clients) {
+	c.AddStandard(r.Choices, r.Topics, r.Env, func(*client.Producer) {})
+}
+
+// AddStandard adds producers, consumers, group members, admin clients and misbehaving clients
+// for the topics. also may change each producer.
+func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surroundings, also func(*client.Producer)) {
+	// Some clients rest between operations, so that time passes for faults and time-outs.
+	unpaced := env
+	env = func(timeout time.Duration) (client.Env, *task.Group) {
+		e, group := unpaced(timeout)
+		if e.Pace == 0 && rng.IntN(4) > 0 {
+			e.Pace = harness.LogUniform(rng, time.Millisecond, 300*time.Millisecond)
+		}
+		return e, group
+	}
+	timeout := func() time.Duration { return harness.LogUniform(rng, 300*time.Millisecond, 10*time.Second) }
+	for range 1 + rng.IntN(4) {
+		e, group := env(timeout())
+		p := &client.Producer{
+			Env: e, Topics: topics, Version: int16(3 + rng.IntN(11)), Acks: -1, Idempotent: rng.IntN(3) > 0,
+			Codec: client.Codec(rng.IntN(5)), Budget: 1 << 30, MaxRecords: 1 + rng.IntN(8), MaxValue: int(harness.LogUniform[int64](rng, 1, 2000)), Depth: 1 + rng.IntN(5),
+		}
+		if !p.Idempotent {
+			p.Acks = int16(rng.IntN(3) - 1)
+		}
+		if p.Codec == client.Zstd {
+			p.Version = max(p.Version, 7)
+		}
+		also(p)
+		w.Add(group, fmt.Sprintf("producer v%d acks=%d idempotent=%v codec=%d depth=%d", p.Version, p.Acks, p.Idempotent, p.Codec, p.Depth), p.Run)
+	}
+	for range 1 + rng.IntN(3) {
+		e, group := env(timeout())
+		c := &client.Consumer{
+			Env: e, Topics: topics, Version: int16(4 + rng.IntN(15)), MaxWait: harness.LogUniform(rng, time.Millisecond, 2*time.Second),
+			MinBytes: int32(harness.LogUniform[int64](rng, 1, 5000)), MaxBytes: int32(harness.LogUniform[int64](rng, 100, 1<<20)), SeekOdds: rng.IntN(40), Polls: 1 << 30,
+			Think: harness.LogUniform(rng, time.Millisecond, time.Second),
+		}
+		w.Add(group, fmt.Sprintf("consumer v%d", c.Version), c.Run)
+	}
+	if rng.IntN(2) == 0 {
+		session := harness.LogUniform(rng, 400*time.Millisecond, 10*time.Second)
+		for i := range 1 + rng.IntN(3) {
+			e, group := env(timeout())
+			m := &client.Member{Env: e, Group: "g", Topics: topics, SessionTimeout: session, Commits: 1 << 30, LeaveOdds: 3 + rng.IntN(20)}
+			if rng.IntN(3) == 0 {
+				m.InstanceID = fmt.Sprintf("static%d", i)
+			}
+			w.Add(group, "member", m.Run)
+		}
+	}
+	if rng.IntN(2) == 0 {
+		e, group := env(timeout())
+		c := &client.Churner{Env: e, Names: []string{"churn0", "churn1"}, Ops: 5 + rng.IntN(30)}
+		w.Add(group, "churner", c.Run)
+	}
+	if rng.IntN(3) == 0 {
+		e, group := env(timeout())
+		c := &client.Trimmer{Env: e, Topics: topics, Ops: 1 + rng.IntN(15)}
+		w.Add(group, "trimmer", c.Run)
+	}
+	if rng.IntN(4) == 0 {
+		e, group := env(timeout())
+		c := &client.Rude{Env: e, Topics: topics, Ops: 1 + rng.IntN(30)}
+		w.Add(group, "rude", c.Run)
+	}
+}

@@ -1,0 +1,28 @@
+package scenarios
+
+import (
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/workload"
+)
+
+type (
+	// Scenario is a named kind of run.
+	Scenario = harness.Scenario
+	// Options selects the scenario and the seed.
+	Options = harness.Options
+	// Run is the state of a run in progress.
+	Run = harness.Run
+	// Result is the outcome of a run.
+	Result = harness.Result
+	// FaultCount is how often a fault happened in a run.
+	FaultCount = harness.FaultCount
+	// Files is a broker's disk as a Judge reads it, simulated or real.
+	Files = oracle.Files
+	// Judge compares what clients were told with the disk of a stopped broker.
+	Judge = oracle.Judge
+	// ClusterJudge compares what clients were told with the disks of a stopped cluster.
+	ClusterJudge = oracle.ClusterJudge
+	// Surroundings creates the environment and the task group of a new client.
+	Surroundings = workload.Surroundings
+)
