@@ -34,7 +34,15 @@ var (
 	ErrLocked   = errors.New("locked by another process")
 	ErrNotEmpty = errors.New("directory not empty")
 	ErrIsDir    = errors.New("is a directory")
+	// ErrTooManyFiles is EMFILE or ENFILE. The call had no effect and may be repeated.
+	ErrTooManyFiles = errors.New("too many open files")
 )
+
+// DescriptorLimiter is implemented by a Disk whose process has a limit of open descriptors.
+type DescriptorLimiter interface {
+	// DescriptorLimit is the limit for files and sockets together, or 0 if it is unknown.
+	DescriptorLimit() int
+}
 
 // Mode says how a file is opened.
 type Mode uint8

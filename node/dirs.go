@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -33,17 +32,10 @@ func (d *openDir) lose(err error) {
 // open locks the directories. One that the disk does not let be opened is lost, unless it is
 // the metadata log's; one that another process has locked is a mistake.
 func (l *life) open(t *task.T) error {
-	paths := slices.Clone(l.cfg.LogDirs)
-	if !slices.Contains(paths, l.cfg.MetadataLogDir) {
-		paths = append(paths, l.cfg.MetadataLogDir)
-	}
 	env := storage.Env{RT: l.h.RT, Disk: l.h.Disk, Events: observer{l.h.Events}}
-	for _, path := range paths {
+	for _, path := range l.dirPaths() {
 		metadata := path == l.cfg.MetadataLogDir
-		var cfg storage.DirConfig
-		if metadata {
-			cfg.BallastBytes = ballastBytes
-		}
+		cfg := storage.DirConfig{BallastBytes: ballastBytes, ReserveBytes: reserveBytes, DescriptorLimit: l.descriptors.perDir}
 		env.Rand = l.h.Rand("storage " + path)
 		d, err := storage.OpenDir(t, env, path, cfg)
 		lost := err != nil && !metadata && !errors.Is(err, disk.ErrLocked)
@@ -57,29 +49,35 @@ func (l *life) open(t *task.T) error {
 	return nil
 }
 
-// ballastBytes is what a full disk gives back so that topics can be deleted.
-const ballastBytes = 16 << 20
+const (
+	// ballastBytes is the space that a directory holds in case another process fills the disk.
+	ballastBytes = 16 << 20
+	// reserveBytes is the free space that producers cannot use.
+	reserveBytes = 64 << 20
+)
+
+// metadataDir is the directory of the metadata log.
+func (l *life) metadataDir() *openDir {
+	return l.dirs[slices.IndexFunc(l.dirs, func(d *openDir) bool { return d.metadata })]
+}
 
 // identify reads the directories' meta.properties, or formats them all if none has one, the
 // host allows it and the node is alone. A directory whose file cannot be read is lost, as in
 // Kafka; one that has none, a damaged one or somebody else's is a mistake to be put right.
 func (l *life) identify(t *task.T) error {
-	paths := make([]string, 0, len(l.dirs))
-	for _, d := range l.dirs {
-		paths = append(paths, d.Path())
-	}
-	found, err := quorum.Load(t, l.h.Disk, l.cfg.NodeID, paths)
+	paths := l.dirPaths()
+	found, err := quorum.Load(t, l.metadataDir().Disk(), l.cfg.NodeID, paths)
 	if err != nil {
 		return err
 	}
-	ids, missing := found.IDs, found.Missing
-	switch {
-	case len(missing) == len(paths) && l.h.Format && l.cfg.Alone():
+	ids := found.IDs
+	if len(found.Missing) > 0 {
+		if err := l.mayFormat(t, paths, found.Missing); err != nil {
+			return err
+		}
 		if ids, err = l.format(t, paths); err != nil {
 			return err
 		}
-	case len(missing) > 0:
-		return fmt.Errorf("%w: %s has no meta.properties", ErrNotFormatted, strings.Join(missing, ", "))
 	}
 	for _, d := range l.dirs {
 		id := ids[d.Path()]
@@ -125,7 +123,7 @@ func (l *life) format(t *task.T, paths []string) (map[string]quorum.Identity, er
 		ControllerListener: adv[0].Name, Host: adv[0].Host, Port: uint16(adv[0].Port),
 	}
 	l.n.event("formatting", int64(len(paths)), l.cfg.MetadataLogDir)
-	return quorum.Format(t, l.h.Disk, spec)
+	return quorum.Format(t, l.metadataDir().Disk(), spec)
 }
 
 // openMetadata opens the metadata log. The logs of the directories are recovered later,
@@ -140,7 +138,8 @@ func (l *life) openMetadata(t *task.T) error {
 			return fmt.Errorf("metadata log in %s: %w", d.Path(), err)
 		}
 		env := quorum.Env{
-			RT: l.h.RT, Disk: l.h.Disk, Net: l.h.Net, Rand: l.h.Rand("quorum"), Events: l.h.Events, LeaderMoved: l.leaderMoved,
+			RT: l.h.RT, Disk: d.Disk(), Net: l.h.Net, Rand: l.h.Rand("quorum"), Events: l.h.Events, LeaderMoved: l.leaderMoved,
+			DiskFull: d.Full,
 		}
 		l.quorum, err = quorum.Open(t, env, l.quorumConfig(), log, d.Path()+"/"+log.Name())
 		if err != nil {
@@ -195,6 +194,7 @@ func (l *life) lostDirs(failures []error) error {
 func (l *life) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 	cfg := l.settings.Load()
 	d.SetRecoveryThreads(cfg.NumRecoveryThreads)
+	d.SetCatalog(newCatalog(l.storedTopics, image))
 	logs, err := d.Load(t, func(topic string, _ [16]byte) storage.Config {
 		settings := cfg.Topic(image.Config(meta.TopicResource, topic).Map())
 		return replica.LogConfig(cfg, &settings)

@@ -33,6 +33,9 @@ type life struct {
 	image     task.Published[meta.Image]
 	settings  task.Published[config.Config]
 
+	descriptors  descriptorBudget
+	storedTopics []*meta.Topic // those of the metadata on disk at the start, deleted ones included
+
 	quorum     *quorum.Host
 	controlled *task.Group   // the quorum, and the controller
 	control    *control.Host // nil if the node is no controller
@@ -55,7 +58,7 @@ func (l *life) start(t *task.T) error {
 	l.image.Init(l.h.RT, meta.Empty())
 	l.hosted.Init(l.h.RT, "node.hosted")
 	l.settings.Init(l.h.RT, l.cfg)
-	steps := []func(*task.T) error{l.listen, l.open, l.identify, l.openMetadata, l.decide, l.govern}
+	steps := []func(*task.T) error{l.budgetDescriptors, l.listen, l.check, l.open, l.identify, l.openMetadata, l.decide, l.govern}
 	if l.cfg.IsBroker {
 		steps = append(steps, l.register, l.loaded, l.unfence, l.serve)
 	} else {

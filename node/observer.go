@@ -18,11 +18,11 @@ func (o observer) Observe(e storage.Event) {
 
 func severity(k storage.Kind) event.Level {
 	switch k {
-	case storage.DirOffline, storage.LogOffline, storage.LogCorrupt:
+	case storage.DirOffline, storage.LogOffline, storage.LogCorrupt, storage.DirFull:
 		return event.Error
-	case storage.LogCut, storage.IndexRebuilt, storage.BallastReleased, storage.LogTruncated:
+	case storage.LogCut, storage.IndexRebuilt, storage.BallastReleased, storage.LogTruncated, storage.DescriptorsExhausted, storage.ForeignFile:
 		return event.Warn
-	case storage.LogCreated, storage.LogDeleted, storage.LogMoved, storage.SegmentDeleted, storage.LogStartMoved:
+	case storage.LogCreated, storage.LogDeleted, storage.LogMoved, storage.SegmentDeleted, storage.LogStartMoved, storage.DirWritable:
 		return event.Info
 	}
 	return event.Debug

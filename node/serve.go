@@ -80,7 +80,7 @@ func (l *life) accept(g *task.Group, controllers bool, svc *api.Service) {
 		}
 		cfg := conn.Config{
 			Name: l.cfg.Listeners[i].Name, FrameMaxBytes: l.cfg.SocketRequestMaxBytes,
-			IdleMaxMs: l.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return int(l.settings.Load().MaxConnections) },
+			IdleMaxMs: l.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.settings.Load().MaxConnections), controllers) },
 			MaxConnectionsPerIP: func() int { return int(l.settings.Load().MaxConnectionsPerIP) },
 			Budget:              budget, Events: l.h.Events,
 		}

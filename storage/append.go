@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 
 	"seedlog/clock/task"
@@ -11,8 +13,8 @@ import (
 // Append writes validated batches as the leader of leaderEpoch: it stamps offsets and the
 // epoch into them, in place, checks the producers' sequences, and writes them with one
 // positional write. A repeat of one of a producer's last five batches is answered with its
-// offsets. The error is ErrOffline after a failed write, ErrEpoch, ErrBatchTooLarge, or one
-// of package producer's; in the last three cases nothing was written.
+// offsets. The error is ErrOffline after a failed write, ErrFull, ErrEpoch, ErrBatchTooLarge, or
+// one of package producer's; in the last four cases nothing was written.
 func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin) (AppendInfo, error) {
 	return l.append(t, leaderEpoch, batches, origin, false)
 }
@@ -73,6 +75,9 @@ func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin 
 	}
 	if info.Batches == 0 {
 		return info, fmt.Errorf("storage: %s: append of nothing", l.Name())
+	}
+	if err := l.admit(t, len(batches), origin != Client); err != nil {
+		return info, err
 	}
 	l.finish(&info, &cfg)
 	if stage && info.MustSync && info.Batches == 1 {
@@ -176,6 +181,9 @@ func (l *Log) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Appen
 	next, latest, cfg := l.leo.offset, l.epochs.Latest(), l.cfg
 	l.mu.Unlock()
 	n, err := l.checkFetched(batches, next, latest, leaderEpoch)
+	if err == nil {
+		err = l.admit(t, n, true)
+	}
 	if err != nil {
 		return info, err
 	}
@@ -187,7 +195,9 @@ func (l *Log) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Appen
 		if err := l.assignEpochs(t, run); err != nil {
 			return info, err
 		}
-		if err := l.write(t, run, &cfg); err != nil {
+		if err := l.write(t, run, &cfg); errors.Is(err, ErrFull) {
+			return info, cmp.Or(l.dropEmptyEpochs(t, l.LogEndOffset()), err)
+		} else if err != nil {
 			return info, err
 		}
 		if info.Batches == 0 {
@@ -280,8 +290,8 @@ func (l *Log) assignEpochs(t *task.T, run []byte) error {
 func (l *Log) write(t *task.T, batches []byte, cfg *Config) error {
 	s := l.active()
 	at := s.size.Load()
-	if _, err := s.file.WriteAt(t, batches, at); err != nil {
-		return l.failed(t, err)
+	if err := l.writeBatches(t, s, batches, at); err != nil {
+		return err
 	}
 	// Whatever failed in this directory while the write was under way: nothing is added.
 	if err := l.Err(); err != nil {

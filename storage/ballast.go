@@ -1,82 +1,92 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 )
 
-// ballastFile keeps room that nobody can use up: a full disk's deletions need some.
+// ballastFile holds space that other processes cannot take. Deletions on a full disk need some.
 const ballastFile = ".ballast"
 
-// inflateBallast writes the ballast file if there is none, the disk has plenty of room, and
-// the configuration wants one. Its bytes are written, for a hole would keep nothing.
+// ballastSize is the size of the ballast file, or 0 if there is none.
+func (d *Dir) ballastSize(t *task.T) (int64, error) {
+	in, err := d.rawDisk.Stat(t, d.path+"/"+ballastFile)
+	if errors.Is(err, disk.ErrNotExist) {
+		return 0, nil
+	}
+	return in.Size, err
+}
+
+// changeBallast opens the ballast file, whose own writes are not retried on a full disk.
+func (d *Dir) changeBallast(t *task.T, change func(f disk.File) error) error {
+	return d.retryOpen(t, func() error {
+		f, err := d.rawDisk.Open(t, d.path+"/"+ballastFile, disk.Create)
+		if err != nil {
+			return err
+		}
+		return errors.Join(change(f), f.Close(t))
+	})
+}
+
+// inflateBallast brings the ballast to its full size if that takes at most half of the free space.
 func (d *Dir) inflateBallast(t *task.T) error {
-	want := d.cfg.BallastBytes
-	if want <= 0 {
+	if d.cfg.BallastBytes <= 0 {
 		return nil
 	}
-	path := d.path + "/" + ballastFile
-	usage, err := d.env.Disk.Usage(t, d.path)
+	usage, err := d.rawDisk.Usage(t, d.path)
 	if err != nil {
 		return err
 	}
-	if want = min(want, usage.Total/1024); want <= 0 { // a small disk spares less
-		return nil
-	}
-	in, err := d.env.Disk.Stat(t, path)
-	if err != nil && !errors.Is(err, disk.ErrNotExist) {
+	want := min(d.cfg.BallastBytes, max(usage.Total/1024, 1<<20), usage.Total/32) // a small disk spares less
+	size, err := d.ballastSize(t)
+	if err != nil || size >= want || usage.Free < 2*(want-size) {
 		return err
 	}
-	if err == nil && in.Size >= want {
-		d.ballast = true
-		return nil
-	}
-	if usage.Free < 4*want {
-		return nil
-	}
-	err = fillFile(t, d.env.Disk, path, want)
+	err = d.changeBallast(t, func(f disk.File) (err error) {
+		block := bytes.Repeat([]byte{0xb5}, int(min(want-size, 1<<20))) // zeros may be stored as a hole
+		for at := size; at < want && err == nil; at += int64(len(block)) {
+			_, err = f.WriteAt(t, block[:min(int64(len(block)), want-at)], at)
+		}
+		return err
+	})
 	if errors.Is(err, disk.ErrNoSpace) {
-		return d.env.Disk.Remove(t, path)
+		return nil
 	}
-	d.ballast = err == nil
 	return err
 }
 
-func fillFile(t *task.T, dk disk.Disk, path string, n int64) error {
-	f, err := dk.Open(t, path, disk.Create)
-	if err != nil {
-		return err
+// shrinkBallast releases up to n bytes and reports whether it released any. The rest is kept,
+// because the process that filled the disk would take it.
+func (d *Dir) shrinkBallast(t *task.T, n int64) bool {
+	d.space.gate.Enter(t)
+	defer d.space.gate.Leave(t)
+	size, err := d.ballastSize(t)
+	if err != nil || size == 0 {
+		return false
 	}
-	block := make([]byte, min(n, 1<<20))
-	for i := range block {
-		block[i] = 0xb5 // what is all zeros may be kept as a hole
+	n = min(n, size)
+	if d.changeBallast(t, func(f disk.File) error { return f.Truncate(t, size-n) }) != nil {
+		return false
 	}
-	for at := int64(0); at < n && err == nil; at += int64(len(block)) {
-		_, err = f.WriteAt(t, block[:min(int64(len(block)), n-at)], at)
-	}
-	return errors.Join(err, f.Close(t))
+	d.env.observe(Event{Kind: BallastReleased, Dir: d.path, Bytes: n})
+	return true
 }
 
-// ReleaseBallast gives the ballast's room back. It is done when a write finds the disk full;
-// a host may do it earlier. The next start makes the file anew, if there is room by then.
+// ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory
+// offline; a host may do it earlier. The next start creates the file again if there is space.
 func (d *Dir) ReleaseBallast(t *task.T) error {
-	d.mu.Lock()
-	had := d.ballast
-	d.ballast = false
-	d.mu.Unlock()
-	if !had {
-		return nil
-	}
-	path := d.path + "/" + ballastFile
-	in, err := d.env.Disk.Stat(t, path)
-	if err != nil {
+	d.space.gate.Enter(t)
+	defer d.space.gate.Leave(t)
+	size, err := d.ballastSize(t)
+	if err != nil || size == 0 {
 		return err
 	}
-	if err := d.env.Disk.Remove(t, path); err != nil {
+	if err := d.rawDisk.Remove(t, d.path+"/"+ballastFile); err != nil {
 		return err
 	}
-	d.env.observe(Event{Kind: BallastReleased, Dir: d.path, Bytes: in.Size})
+	d.env.observe(Event{Kind: BallastReleased, Dir: d.path, Bytes: size})
 	return nil
 }

@@ -88,4 +88,10 @@ type DirConfig struct {
 	RecoveryThreads int   // num.recovery.threads.per.data.dir; at least 1
 	MaxOpenFiles    int   // descriptors kept open though nobody uses them; 0: 1024
 	BallastBytes    int64 // room that a full disk's deletions may use; 0: no ballast file
+	// ReserveBytes is the free space below which appends fail with ErrFull. A small disk reserves
+	// less. With 0, a full disk takes the directory offline.
+	ReserveBytes int64
+	// DescriptorLimit bounds the segment files that stay open, whether active, idle or being sent.
+	// 0 is no limit.
+	DescriptorLimit int
 }

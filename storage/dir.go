@@ -29,6 +29,11 @@ type Dir struct {
 	group *task.Group // short tasks: syncs after a roll, recovery
 	lock  disk.Closer // nil for a LostDir
 
+	rawDisk          disk.Disk // env.Disk without retries
+	catalog          Catalog   // may be nil
+	space            space
+	nextFilesWarning task.Int64 // the clock.Instant from which DescriptorsExhausted is reported again
+
 	// Read when the directory was opened.
 	clean     bool
 	prevEpoch int64
@@ -45,7 +50,6 @@ type Dir struct {
 	marks     map[string]int64
 	stale     map[string]bool // names in checkpoint files that may be of deleted logs
 	rand      *rand.Rand
-	ballast   bool
 	owing     []*Log
 	trash     []trash
 	runner    *task.T
@@ -64,6 +68,7 @@ func (d *Dir) SetRecoveryThreads(n int) { d.cfg.RecoveryThreads = max(n, 1) }
 // only CloseClean makes the stop a clean one.
 func OpenDir(t *task.T, env Env, path string, cfg DirConfig) (*Dir, error) {
 	d := newDir(env, path, cfg)
+	env = d.env
 	if err := env.Disk.MkdirAll(t, path); err != nil {
 		return nil, err
 	}
@@ -94,10 +99,16 @@ func newDir(env Env, path string, cfg DirConfig) *Dir {
 	if d.cfg.MaxOpenFiles <= 0 {
 		d.cfg.MaxOpenFiles = 1024
 	}
+	if cfg.DescriptorLimit > 0 {
+		d.cfg.MaxOpenFiles = min(d.cfg.MaxOpenFiles, cfg.DescriptorLimit/4)
+	}
+	d.rawDisk, d.env.Disk = env.Disk, retryDisk{env.Disk, d}
+	d.space.gate.Init(env.RT, "storage.Dir.space")
 	d.SetRecoveryThreads(cfg.RecoveryThreads)
 	d.mu.Init(env.RT, "storage.Dir")
 	d.checkpoints.Init(env.RT, "storage.Dir.checkpoints")
-	d.files.init(env.RT, env.Disk, d.cfg.MaxOpenFiles)
+	d.files.init(env.RT, d.env.Disk, d.cfg.MaxOpenFiles)
+	d.files.total = cfg.DescriptorLimit
 	d.group = task.NewGroup(env.RT, "dir "+path)
 	d.wakeAt = clock.Never
 	return d
@@ -116,7 +127,11 @@ func (d *Dir) open(t *task.T) (err error) {
 	if d.clean, d.prevEpoch, err = takeCleanMarker(t, d.env.Disk, d.path); err != nil {
 		return err
 	}
-	return d.inflateBallast(t)
+	if err := d.inflateBallast(t); err != nil {
+		return err
+	}
+	_ = d.admit(t, 0, false) // finds out whether the directory is full
+	return nil
 }
 
 func parent(path string) string {
@@ -270,10 +285,11 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 	if exists {
 		return nil, fmt.Errorf("%w: %s in %s", ErrExists, name, d.path)
 	}
-	if _, err := d.env.Disk.Stat(t, path); err == nil {
-		return nil, fmt.Errorf("%w: %s", ErrExists, path)
-	} else if !errors.Is(err, disk.ErrNotExist) {
-		return nil, d.fault(t, err)
+	if err := d.claimName(t, path); err != nil {
+		return nil, err
+	}
+	if err := d.admitLog(t, l.topic); err != nil {
+		return nil, err
 	}
 	if stale {
 		// What the checkpoints say of the name is of an earlier topic's log.

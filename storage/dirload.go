@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	"seedlog/clock/task"
 )
@@ -74,11 +73,14 @@ func (d *Dir) discover(t *task.T, cfgOf func(topic string, id [16]byte) Config) 
 		if !in.Dir {
 			continue
 		}
-		if strings.HasSuffix(in.Name, deleteDirSuffix) {
+		if isRetiredLogDir(in.Name, deleteDirSuffix) {
 			d.oweUnlink(trash{path: d.path + "/" + in.Name, dir: true, at: t.Now()})
 			continue
 		}
 		topic, partition, future, ok := parseAnyDir(in.Name)
+		if !ok && !IsSystemFile(in.Name) && !isRetiredLogDir(in.Name, strayDirSuffix) {
+			d.warnForeign(d.path+"/"+in.Name, "its name is not that of a partition")
+		}
 		if !ok || topic == MetadataTopic {
 			continue
 		}
@@ -97,20 +99,16 @@ func (d *Dir) discover(t *task.T, cfgOf func(topic string, id [16]byte) Config) 
 			continue
 		}
 		path := d.path + "/" + in.Name
-		id, err := readMetadata(t, d.env.Disk, path)
+		folder, err := d.examine(t, path, topic, partition)
 		if err != nil {
 			return nil, 0, err
 		}
-		files, err := d.env.Disk.ReadDir(t, path)
-		if err != nil {
-			return nil, 0, err
+		if folder.foreign != "" {
+			d.warnForeign(path, folder.foreign)
+			continue
 		}
-		for _, f := range files {
-			if strings.HasSuffix(f.Name, logSuffix) {
-				segments++
-			}
-		}
-		l := d.newLog(topic, id, partition, cfgOf(topic, id))
+		segments += folder.segments
+		l := d.newLog(topic, folder.id, partition, cfgOf(topic, folder.id))
 		l.path, l.future = path, future
 		logs = append(logs, l)
 	}

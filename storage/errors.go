@@ -10,6 +10,8 @@ var (
 	// ErrOffline: the log, or its whole directory, stopped serving after a failed write,
 	// a failed sync or damage found; it wraps the cause.
 	ErrOffline = errors.New("log is offline")
+	// ErrFull means that a write was refused for lack of space. The log stays online.
+	ErrFull = errors.New("log directory is full")
 	// ErrClosed: the log was closed or deleted.
 	ErrClosed = errors.New("log is closed")
 	// ErrUnexpectedOffset: a follower's append does not continue the log.

@@ -12,8 +12,10 @@ import (
 // .log of each active segment, which is in use all the time, come on top. So do those that are
 // being sent: their descriptors stay open anyway, and a truncation has to cut what it sends.
 type fileCache struct {
-	disk  disk.Disk
-	limit int
+	disk   disk.Disk
+	limit  int
+	total  int        // DirConfig.DescriptorLimit
+	pinned task.Int64 // active segments that stay open
 
 	mu     task.Mutex
 	open   int        // descriptors in all
@@ -192,9 +194,11 @@ func (c *fileCache) rename(t *task.T, h *fileHandle, to string) error {
 const evictTries = 8
 
 // evict takes idle files out until the bound holds. Its caller holds the lock and closes.
-func (c *fileCache) evict() []disk.File {
+func (c *fileCache) evict() []disk.File { return c.evictTo(c.limit, evictTries) }
+
+func (c *fileCache) evictTo(limit, tries int) []disk.File {
 	var out []disk.File
-	for tries := 0; c.idles > c.limit && tries < evictTries; tries++ {
+	for ; c.idles > limit && tries > 0; tries-- {
 		h := c.idle.prev
 		c.unlink(h)
 		if h.file.HasRanges() {

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"fmt"
-	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/storage/producer"
@@ -39,16 +38,9 @@ func (d *Dir) CreateFuture(t *task.T, topic string, id [16]byte, partition int32
 // parseAnyDir splits the name of a log's directory, or of a copy's. What is -stray waits for an
 // operator: it is neither.
 func parseAnyDir(name string) (topic string, partition int32, future, ok bool) {
-	if rest, is := strings.CutSuffix(name, futureDirSuffix); is {
-		i := strings.LastIndexByte(rest, '.')
-		if i < 0 || i == len(rest)-1 {
-			return "", 0, false, false
-		}
-		topic, partition, ok = parseLogDir(rest[:i])
+	if stem, is := cutUniqueSuffix(name, futureDirSuffix); is {
+		topic, partition, ok = parseLogDir(stem)
 		return topic, partition, true, ok
-	}
-	if strings.HasSuffix(name, strayDirSuffix) {
-		return "", 0, false, false
 	}
 	topic, partition, ok = parseLogDir(name)
 	return topic, partition, false, ok

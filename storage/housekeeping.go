@@ -1,14 +1,12 @@
 package storage
 
 import (
-	"errors"
 	"slices"
 	"strconv"
 	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/disk"
 )
 
 // indexDelay is how long an index entry may be in memory only.
@@ -51,7 +49,7 @@ func (d *Dir) Run(t *task.T) {
 		d.wakeAt = next
 		d.mu.Unlock()
 		// What was owed between the two is before next or has woken the task.
-		if next = min(next, d.nextDue()); next <= t.Now() {
+		if next = min(next, d.nextDue()); next <= t.Now() && !t.Stopping() {
 			continue
 		}
 		if t.Park(next) == task.Stopping {
@@ -74,12 +72,13 @@ func (d *Dir) Housekeep(t *task.T) clock.Instant {
 		l.settle(t, d, now)
 	}
 	d.unlinkDue(t, now)
+	d.reclaim(t)
 	return d.nextDue()
 }
 
 // nextDue is when the next thing is due.
 func (d *Dir) nextDue() clock.Instant {
-	at := clock.Never
+	at := d.spaceDue()
 	d.mu.Lock()
 	owing := slices.Clone(d.owing)
 	for i := range d.trash {
@@ -223,8 +222,9 @@ func (d *Dir) oweUnlink(x trash) {
 	}
 }
 
-// unlinkDue unlinks what is due. What cannot be unlinked is left to the next start.
-func (d *Dir) unlinkDue(t *task.T, now clock.Instant) {
+// unlinkDue unlinks what is due and reports whether anything was. What cannot be unlinked is
+// left to the next start.
+func (d *Dir) unlinkDue(t *task.T, now clock.Instant) bool {
 	d.mu.Lock()
 	var due []trash
 	d.trash = slices.DeleteFunc(d.trash, func(x trash) bool {
@@ -240,32 +240,10 @@ func (d *Dir) unlinkDue(t *task.T, now clock.Instant) {
 			_ = d.files.drop(t, x.handle)
 		}
 		if x.dir {
-			_ = removeTree(t, d.env.Disk, x.path)
+			_ = d.removeLogDir(t, x.path)
 		} else {
 			_ = d.env.Disk.Remove(t, x.path)
 		}
 	}
-}
-
-// removeTree removes a directory and the files in it.
-func removeTree(t *task.T, dk disk.Disk, path string) error {
-	infos, err := dk.ReadDir(t, path)
-	if errors.Is(err, disk.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, in := range infos {
-		name := path + "/" + in.Name
-		if in.Dir {
-			err = removeTree(t, dk, name)
-		} else {
-			err = dk.Remove(t, name)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return dk.Remove(t, path)
+	return len(due) > 0
 }

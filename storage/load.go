@@ -84,6 +84,7 @@ func (p *loading) clear(t *task.T) ([]disk.Info, error) {
 	if err != nil {
 		return nil, err
 	}
+	infos = logFiles(infos)
 	changed, err := finishSwaps(t, l.env.Disk, l.path, infos)
 	if err != nil || !changed {
 		return infos, err

@@ -34,6 +34,14 @@ const (
 	BallastReleased
 	// LogMoved: the log, up to Offset, is in another directory of the node now: Dir.
 	LogMoved
+	// DirFull: the directory refuses producers because of Err.
+	DirFull
+	// DirWritable: a full directory accepts producers again; Bytes are free.
+	DirWritable
+	// DescriptorsExhausted: file operations wait for a free descriptor.
+	DescriptorsExhausted
+	// ForeignFile: Err names a file or folder that is not ours and is left untouched.
+	ForeignFile
 )
 
 // String is the kind in kebab-case.
@@ -51,6 +59,7 @@ var kindNames = [...]string{
 	LogOffline: "log-offline", DirOffline: "dir-offline", LogCreated: "log-created",
 	LogDeleted: "log-deleted", BallastReleased: "ballast-released",
 	LogMoved: "log-moved",
+	DirFull:  "dir-full", DirWritable: "dir-writable", DescriptorsExhausted: "descriptors-exhausted", ForeignFile: "foreign-file",
 }
 
 // Event is one happening in a Dir. Which numbers mean something is said at the Kind.

@@ -118,7 +118,7 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 				n = size
 			}
 		}
-		if n <= 0 {
+		if n <= 0 || !f.copied && !s.files.maySend(t, &s.log) {
 			return nil
 		}
 		if err := l.pin(t, v, s, pos, n, f); err != nil {
@@ -281,7 +281,7 @@ func collectTxns(list []index.Txn, offset, upper int64, f *Fetched) bool {
 
 // ReadInto is Read into memory: it returns the bytes in dst, grown if need be. For replay.
 func (l *Log) ReadInto(t *task.T, offset int64, max int32, bound Bound, minOne bool, dst []byte) ([]byte, error) {
-	var f Fetched
+	f := Fetched{copied: true}
 	for {
 		if err := l.Read(t, offset, max, bound, minOne, &f); err != nil {
 			return dst[:0], err

@@ -33,8 +33,8 @@ type segment struct {
 	files *fileCache
 
 	log  fileHandle
-	size task.Int64 // of the whole batches that readers may see
-	file disk.File  // pinned while active. Gate
+	size task.Int64  // of the whole batches that readers may see
+	file *activeFile // nil unless active. Gate
 
 	mu          task.Mutex // guards what follows
 	offsetsFile fileHandle
@@ -79,7 +79,7 @@ func (s *segment) activate(t *task.T, create bool) error {
 		}
 	}
 	if s.file == nil {
-		f, err := s.files.acquire(t, &s.log)
+		f, err := s.files.activate(t, &s.log)
 		if err != nil {
 			return err
 		}
@@ -203,8 +203,9 @@ func (s *segment) seal(t *task.T) error {
 // unpin lets go of the .log's descriptor.
 func (s *segment) unpin(t *task.T) {
 	if s.file != nil {
+		f := s.file
 		s.file = nil
-		s.files.release(t, &s.log)
+		f.unpin(t)
 	}
 }
 

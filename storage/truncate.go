@@ -178,7 +178,7 @@ func (l *Log) truncateFiles(t *task.T, keep *segment, gone []*segment, cut posit
 // one. Under the Gate.
 func (s *segment) truncate(t *task.T, size int64, intervalBytes int32) error {
 	if s.file == nil {
-		f, err := s.files.acquire(t, &s.log)
+		f, err := s.files.activate(t, &s.log)
 		if err != nil {
 			return err
 		}

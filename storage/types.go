@@ -69,6 +69,7 @@ type Fetched struct {
 	NextOffset int64
 
 	scratch []byte
+	copied  bool // the ranges are copied and released at once, not sent
 }
 
 // Release gives the pinned ranges back. The second release is nothing.

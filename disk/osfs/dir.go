@@ -34,7 +34,11 @@ func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 	infos := make([]disk.Info, 0, len(names))
 	for _, n := range names {
 		var st unix.Stat_t
-		switch err := retry(func() error { return unix.Fstatat(fd, n, &st, 0) }); err {
+		err := retry(func() error { return unix.Fstatat(fd, n, &st, 0) })
+		if err == unix.ELOOP || err == unix.EACCES || err == unix.ENOTDIR { // a link that cannot be followed
+			err = retry(func() error { return unix.Fstatat(fd, n, &st, unix.AT_SYMLINK_NOFOLLOW) })
+		}
+		switch err {
 		case nil:
 			infos = append(infos, info(n, &st))
 		case unix.ENOENT:

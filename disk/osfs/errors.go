@@ -33,6 +33,8 @@ func kindOf(err error) error {
 		return disk.ErrExist
 	case unix.ENOSPC, unix.EDQUOT:
 		return disk.ErrNoSpace
+	case unix.EMFILE, unix.ENFILE:
+		return disk.ErrTooManyFiles
 	case unix.EROFS:
 		return disk.ErrReadOnly
 	case unix.EIO, unix.EUCLEAN, unix.ENXIO, unix.ENODEV, unix.ESTALE, unix.ENODATA, unix.EBADMSG:

@@ -242,6 +242,15 @@ func (d *Disk) Usage(t *task.T, name string) (disk.Usage, error) {
 	return disk.Usage{Total: int64(st.Blocks) * unit, Free: int64(st.Bavail) * unit}, nil
 }
 
+// DescriptorLimit is the soft limit RLIMIT_NOFILE.
+func (d *Disk) DescriptorLimit() int {
+	var l unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &l) != nil {
+		return 0
+	}
+	return int(min(l.Cur, 1<<30))
+}
+
 func info(name string, st *unix.Stat_t) disk.Info {
 	i := disk.Info{
 		Name:      name,

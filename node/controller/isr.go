@@ -54,6 +54,9 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 	}
 	c := s.begin(t, x.Partition)
 	c.isr, c.recovery = isr, x.LeaderRecoveryState
+	if wantsHandOver(x) {
+		c.handOver()
+	}
 	records = s.appendChange(nil, c)
 	if c.elr && !c.isrSuffices() && s.lags(r.BrokerID) {
 		out.ErrorCode = kerr.OperationNotAttempted.Code // elr.go says why; it looks again
@@ -61,7 +64,7 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 	}
 	after = s.after(records)
 	next := after.image.Partition(topic, x.Partition)
-	if next.Leader != r.BrokerID { // a reassignment ended, and took the leader with it
+	if next.Leader != r.BrokerID { // it handed over, or a completed reassignment removed it
 		out.ErrorCode = kerr.NewLeaderElected.Code
 		return out, records, after
 	}

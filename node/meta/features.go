@@ -113,16 +113,8 @@ func (i *Image) CheckFeatures(served Levels) error {
 // serve and does not. A node that finds one must not start: it would strip what it does not
 // know, or answer as if it were not there.
 func (i *Image) CheckServed(served Levels) error {
-	if err := i.CheckFeatures(served); err != nil {
-		return err
-	}
-	for r := range i.configs.all() {
-		if r.Type != TopicResource {
-			continue
-		}
-		if v, _ := i.Config(r.Type, r.Name).Get("remote.storage.enable"); v == "true" {
-			return fmt.Errorf("topic %s has remote.storage.enable=true, which this version does not serve", r.Name)
-		}
+	if list := i.Obstacles(served); len(list) > 0 {
+		return list[0]
 	}
 	return nil
 }

@@ -37,6 +37,8 @@ type Proposal struct {
 	PartitionEpoch int32
 	// Recovered tells the controller that the leader has recovered from an unclean election.
 	Recovered bool
+	// HandOver asks that another member of the ISR leads.
+	HandOver bool
 }
 
 func (p *Proposal) names(id int32) bool {

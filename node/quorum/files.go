@@ -52,7 +52,7 @@ func listSnapshots(t *task.T, d disk.Disk, path string) ([]snapshotID, error) {
 	}
 	var out []snapshotID
 	for _, in := range infos {
-		if strings.HasSuffix(in.Name, snapshotSuffix+".tmp") || strings.HasSuffix(in.Name, partSuffix) {
+		if isPartialSnapshot(in) {
 			if err := d.Remove(t, path+"/"+in.Name); err != nil {
 				return nil, err
 			}
@@ -63,6 +63,19 @@ func listSnapshots(t *task.T, d disk.Disk, path string) ([]snapshotID, error) {
 	}
 	slices.SortFunc(out, compareSnapshots)
 	return out, nil
+}
+
+// isPartialSnapshot reports whether a file is a snapshot that was being written or fetched. Its name
+// has a number before ".checkpoint" in Kafka, and after it here.
+func isPartialSnapshot(in disk.Info) bool {
+	const stem = 31 // offset, hyphen, epoch
+	if in.Dir || len(in.Name) < stem {
+		return false
+	}
+	_, _, ok := ParseSnapshotName(in.Name[:stem] + snapshotSuffix)
+	rest, whole := strings.CutPrefix(strings.TrimLeft(in.Name[stem:], "0123456789"), snapshotSuffix)
+	rest = "." + strings.TrimLeft(rest, ".0123456789")
+	return ok && whole && (rest == ".tmp" || rest == partSuffix)
 }
 
 // readFile reads a whole file.

@@ -49,6 +49,8 @@ type Env struct {
 	Events event.Sink // may be nil
 	// LeaderMoved, if set, is called when Leader has changed. It must not wait.
 	LeaderMoved func()
+	// DiskFull, if set, reports that space is short. Snapshots then keep the log small.
+	DiskFull func() bool
 }
 
 // Config is what a Host has to know.

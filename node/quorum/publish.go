@@ -47,7 +47,7 @@ type dueSnapshot struct {
 // offerSnapshot asks for a snapshot once enough was replayed since the last one.
 func (h *Host) offerSnapshot() {
 	r := &h.replayed
-	if h.cfg.SnapshotBytes <= 0 || r.sinceBytes < h.cfg.SnapshotBytes || r.image.InTransaction() {
+	if h.cfg.SnapshotBytes <= 0 || r.sinceBytes < h.snapshotBytes() || r.image.InTransaction() {
 		return
 	}
 	r.sinceBytes = 0
@@ -55,6 +55,15 @@ func (h *Host) offerSnapshot() {
 	h.snapshot = &dueSnapshot{r.image, r.lastTime, r.kraft, r.voters}
 	h.mu.Unlock()
 	h.due.Raise()
+}
+
+// snapshotBytes is how much of the log is replayed between snapshots. On a full disk it is about
+// the size of a snapshot, so that restarts and elections do not use up the reserve.
+func (h *Host) snapshotBytes() int64 {
+	if h.env.DiskFull != nil && h.env.DiskFull() {
+		return min(h.cfg.SnapshotBytes, 16<<10+256*int64(h.replayed.image.NumPartitions()))
+	}
+	return h.cfg.SnapshotBytes
 }
 
 // takeSnapshots writes the snapshots that are due, until t's group stops. One that cannot be

@@ -13,6 +13,8 @@ import (
 
 // MetadataChanged implements quorum.Listener: it makes, deletes and re-leads partitions.
 func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
+	m.assigning.Enter(t)
+	defer m.assigning.Leave(t)
 	m.image.Store(d.To)
 	if d.From.Offset < 0 {
 		m.mu.Lock()
@@ -130,11 +132,14 @@ func (m *Manager) assign(t *task.T, image *meta.Image, a assignment) {
 	}
 	if err != nil && !errors.Is(err, storage.ErrClosed) {
 		m.mu.Lock()
+		reported := isDeferred(err) && isDeferred(m.failed[k])
 		if m.partitions[k] == nil {
 			m.failed[k] = err
 		}
 		m.mu.Unlock()
-		m.emit(event.PartitionFailed{Topic: topic.Name, Partition: index, Err: err})
+		if !reported {
+			m.emit(event.PartitionFailed{Topic: topic.Name, Partition: index, Err: err})
+		}
 	}
 }
 

@@ -102,6 +102,8 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica
 		switch {
 		case errors.Is(err, storage.ErrOffline), errors.Is(err, storage.ErrClosed):
 			return 0, err
+		case errors.Is(err, storage.ErrFull): // deleting records makes room
+			return partition.RetryLater, p.log.MoveLogStart(t, a.LogStart)
 		case err != nil: // what came was not what was asked for
 			p.m.emit(FetchRefused{Topic: p.topic, Partition: p.key.Partition, Err: err})
 			return partition.RetryLater, nil

@@ -164,7 +164,11 @@ func (m *Manager) pick(n name, state *meta.Partition, at int) (*storage.Dir, err
 			best = d.Dir
 			break
 		}
-		if n := m.hosts[d.Dir]; best == nil || n < fewest {
+		n := m.hosts[d.Dir]
+		if d.Dir.Full() {
+			n += 1 << 30 // the last choice
+		}
+		if best == nil || n < fewest {
 			best, fewest = d.Dir, n
 		}
 	}

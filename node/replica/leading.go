@@ -151,7 +151,12 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if t.Now() < p.proposeAfter {
 		return partition.Proposal{}, false
 	}
-	return p.leader.Propose(end, lagMax, p.standings(), ownEpoch, now)
+	what, ok := p.leader.Propose(end, lagMax, p.standings(), ownEpoch, now)
+	if !ok && p.handingOver == p.leader {
+		p.handingOver = nil
+		return p.leader.ProposeHandOver(ownEpoch)
+	}
+	return what, ok
 }
 
 // refusedPause is how long a leader waits after the controller refused a change: the
@@ -216,6 +221,9 @@ func missing(a, b []int32) (n int) {
 func wire(index, self int32, p partition.Proposal, ownEpoch int64) kmsg.AlterPartitionRequestTopicPartition {
 	out := kmsg.NewAlterPartitionRequestTopicPartition()
 	out.Partition, out.LeaderEpoch, out.PartitionEpoch = index, p.LeaderEpoch, p.PartitionEpoch
+	if p.HandOver {
+		out.UnknownTags.Set(partition.HandOverTag, nil)
+	}
 	for _, m := range p.ISR {
 		b := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
 		b.BrokerID, b.BrokerEpoch = m.ID, m.BrokerEpoch

@@ -69,6 +69,8 @@ type Manager struct {
 	placed            func(Key)
 	moves             task.Int64 // and wishes: how many there were since the start
 
+	assigning task.Gate // orders metadata changes and deferred creations
+
 	mu         task.Mutex
 	partitions map[Key]*Partition
 	failed     map[Key]error           // assigned here, and no directory could take them
@@ -117,6 +119,7 @@ func NewManager(env Env) *Manager {
 	}
 	m.image.Init(env.RT, meta.Empty())
 	m.isr.init(m)
+	m.assigning.Init(env.RT, "replica.Manager.assigning")
 	m.sent.init(env.RT)
 	m.received.init(env.RT)
 	m.moved.init(env.RT)
@@ -147,6 +150,7 @@ func (m *Manager) Adopt(skip ...string) {
 // Start begins the periodic work. Close ends it.
 func (m *Manager) Start() {
 	cfg := m.config()
+	m.group.Go("deferred logs", m.createDeferred)
 	m.group.Go("purgatory", m.purgatory.Run)
 	if m.controller != nil {
 		m.group.Go("in-sync sets", m.isr.run)
@@ -162,12 +166,13 @@ func (m *Manager) Start() {
 }
 
 // every writes a checkpoint of each online directory every so many milliseconds. A failed
-// write takes the directory offline, which the directory says itself.
+// write takes the directory offline, which the directory says itself. A full directory is
+// skipped: these checkpoints only shorten a recovery, and would use up its ballast.
 func (m *Manager) every(name string, ms int64, write func(*storage.Dir, *task.T) error) {
 	m.group.Go(name, func(t *task.T) {
 		for t.Sleep(t.Now().Add(millis(ms))) {
 			for _, d := range m.dirs {
-				if d.Dir.Err() != nil {
+				if d.Dir.Err() != nil || d.Dir.Full() {
 					continue
 				}
 				if err := write(d.Dir, t); err != nil {

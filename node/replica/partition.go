@@ -77,6 +77,9 @@ type Partition struct {
 
 	unsettled    bool          // the pending proposal is to be made again
 	proposeAfter clock.Instant // after a refusal
+
+	handingOver   *partition.Leader // the leadership that is to be handed over
+	handOverAfter clock.Instant
 }
 
 func newPartition(m *Manager, key Key, log *storage.Log, settings config.Topic) *Partition {
@@ -181,6 +184,9 @@ func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin s
 		return storage.AppendInfo{}, -1, err
 	}
 	info, err := p.appendIn(t, epoch, batches, origin)
+	if errors.Is(err, storage.ErrFull) {
+		p.handOver(t, err)
+	}
 	return info, epoch, err
 }
 

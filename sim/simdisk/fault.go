@@ -39,12 +39,15 @@ const (
 	NoSpace
 	Wiped
 	PowerLost
+	// TooManyFiles fails one call that needs a descriptor with disk.ErrTooManyFiles.
+	TooManyFiles
 	numFaults
 )
 
 var faultNames = [numFaults]string{
 	"read-error", "write-error", "sync-error", "sync-forgets", "close-error", "write-full",
 	"misdirected", "bit-rot", "slow", "stalled", "read-only", "no-space", "wiped", "power-loss",
+	"too-many-files",
 }
 
 func (f Fault) String() string { return faultNames[f] }
@@ -130,7 +133,7 @@ func (d *Disk) CalmDown() {
 	for _, m := range d.mounts {
 		m.stallUntil = 0
 	}
-	d.readOnly, d.held = false, hold{}
+	d.readOnly, d.noDescriptors, d.held = false, false, hold{}
 }
 
 // gap draws the number of calls to the next fault; uniform, so that no float decides.

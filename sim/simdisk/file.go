@@ -106,7 +106,7 @@ func (f *file) WriteAt(t *task.T, p []byte, off int64) (int, error) {
 		n += k
 	}
 	err = f.finish(t, c, "write", err)
-	if err != nil {
+	if err != nil && !errors.Is(err, disk.ErrNoSpace) { // a full disk leaves nothing in doubt
 		f.n.writeFailed = f.m
 	}
 	return n, err
@@ -155,7 +155,7 @@ func (f *file) write(p []byte, off int64) (int, error) {
 	case d.fires(WriteError, f.path):
 		part, fault = f.part(WriteError, p), disk.ErrIO
 	case d.fires(WriteFull, f.path):
-		part, fault = f.part(WriteFull, p), disk.ErrNoSpace
+		part, fault = f.part(WriteFull, p[:len(p)-1]), disk.ErrNoSpace
 	case d.fires(Misdirected, f.path):
 		d.misdirect(f.n, f.path, p, off)
 		return len(p), nil

@@ -182,6 +182,9 @@ func (m *Mount) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) 
 }
 
 func (m *Mount) openNode(path string, mode disk.Mode) (*inode, error) {
+	if err := m.descriptor(path); err != nil {
+		return nil, err
+	}
 	d := m.d
 	n := d.resolve(path)
 	switch {
@@ -229,6 +232,9 @@ func (m *Mount) Stat(t *task.T, path string) (info disk.Info, err error) {
 // ReadDir implements disk.Disk.
 func (m *Mount) ReadDir(t *task.T, path string) (infos []disk.Info, err error) {
 	err = m.meta(t, "read directory", path, func() error {
+		if err := m.descriptor(path); err != nil {
+			return err
+		}
 		n := m.d.resolve(path)
 		if n == nil {
 			return disk.ErrNotExist
@@ -322,6 +328,9 @@ func (m *Mount) SyncDir(t *task.T, path string) error {
 }
 
 func (m *Mount) syncDir(path string) error {
+	if err := m.descriptor(path); err != nil {
+		return err
+	}
 	d := m.d
 	n := d.resolve(path)
 	if n == nil {

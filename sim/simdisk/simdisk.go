@@ -64,6 +64,9 @@ type Disk struct {
 	capacity int64
 	readOnly bool
 
+	descriptorLimit int
+	noDescriptors   bool
+
 	root    *inode
 	nextID  uint64
 	journal []nameOp // not yet durable, in order

@@ -1,0 +1,92 @@
+package node
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+)
+
+// dirPaths lists log.dirs and the metadata log directory, each once.
+func (l *life) dirPaths() []string {
+	paths := slices.Clone(l.cfg.LogDirs)
+	if !slices.Contains(paths, l.cfg.MetadataLogDir) {
+		paths = append(paths, l.cfg.MetadataLogDir)
+	}
+	return paths
+}
+
+// check decides whether the node can use its directories. It only reads, so a refused directory
+// stays exactly as it was.
+func (l *life) check(t *task.T) error {
+	paths := l.dirPaths()
+	found, err := quorum.Load(t, l.h.Disk, l.cfg.NodeID, paths)
+	if err != nil {
+		return err
+	}
+	if len(found.Missing) > 0 {
+		return l.mayFormat(t, paths, found.Missing)
+	}
+	if err := found.Unreadable[l.cfg.MetadataLogDir]; err != nil {
+		return err
+	}
+	in, err := quorum.Inspect(t, l.h.Disk, l.cfg.MetadataLogDir, l.quorumConfig())
+	if err == nil {
+		err = in.Err()
+	}
+	if err != nil {
+		return fmt.Errorf("log directory %s was not changed: %w", l.cfg.MetadataLogDir, err)
+	}
+	l.storedTopics = slices.AppendSeq(in.Deleted, in.Image.Topics())
+	return nil
+}
+
+// mayFormat returns ErrNotFormatted unless the node may format the directories that have no
+// meta.properties: the host allows it, the node is alone, and all of its directories are empty.
+func (l *life) mayFormat(t *task.T, paths, missing []string) error {
+	if len(missing) < len(paths) || !l.h.Format || !l.cfg.Alone() {
+		return fmt.Errorf("%w: %s has no meta.properties", ErrNotFormatted, strings.Join(missing, ", "))
+	}
+	for _, dir := range paths {
+		names, err := quorum.Contents(t, l.h.Disk, dir)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			nested := func(p string) bool { return strings.HasPrefix(path.Clean(p)+"/", path.Join(dir, name)+"/") }
+			if !slices.ContainsFunc(paths, nested) {
+				return fmt.Errorf(`%w: %s has no meta.properties and contains %q; use an empty directory, or run "seedlog storage format"`, ErrNotFormatted, dir, name)
+			}
+		}
+	}
+	return nil
+}
+
+// catalog implements storage.Catalog.
+type catalog struct {
+	byID       map[meta.UUID]*meta.Topic
+	partitions map[string]int // the most that a topic of the name had
+}
+
+// newCatalog lists the topics of the image and those that the node knew before its start.
+func newCatalog(stored []*meta.Topic, image *meta.Image) catalog {
+	c := catalog{map[meta.UUID]*meta.Topic{}, map[string]int{}}
+	for _, topic := range slices.AppendSeq(slices.Clip(stored), image.Topics()) {
+		c.byID[topic.ID] = topic
+		c.partitions[topic.Name] = max(c.partitions[topic.Name], len(topic.Partitions))
+	}
+	return c
+}
+
+func (c catalog) HasName(topic string, partition int32) bool {
+	return int(partition) < c.partitions[topic]
+}
+
+func (c catalog) Contradicts(id [16]byte, topic string, partition int32) bool {
+	known := c.byID[id]
+	return known != nil && (known.Name != topic || !c.HasName(topic, partition))
+}

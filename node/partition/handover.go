@@ -1,0 +1,24 @@
+package partition
+
+// HandOverTag is a tagged field of a partition in AlterPartition, with which a leader asks that
+// another in-sync replica leads. It is Seedlog's own. A controller that does not know it sees a
+// proposal that changes nothing.
+const HandOverTag = 10000
+
+// ProposeHandOver asks for another leader and keeps the ISR. It reports false while a proposal is
+// pending or no other replica is in sync.
+func (l *Leader) ProposeHandOver(ownEpoch int64) (Proposal, bool) {
+	if l.pending != nil || len(l.reg.ISR) < 2 {
+		return Proposal{}, false
+	}
+	p := Proposal{LeaderEpoch: l.reg.LeaderEpoch, PartitionEpoch: l.reg.PartitionEpoch, HandOver: true}
+	for _, id := range l.reg.ISR {
+		m := Member{id, ownEpoch}
+		if f := l.find(id); f != nil {
+			m.BrokerEpoch = f.brokerEpoch
+		}
+		p.ISR = append(p.ISR, m)
+	}
+	l.pending = &p
+	return p, true
+}

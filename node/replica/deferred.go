@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/storage"
+)
+
+// createRetryInterval is how often the creation of a deferred log is tried again.
+const createRetryInterval = time.Second
+
+// isDeferred reports whether a log was not created for a reason that can pass while the node runs:
+// the disk is full, or a foreign folder has its name.
+func isDeferred(err error) bool {
+	return errors.Is(err, storage.ErrFull) || errors.Is(err, storage.ErrExists)
+}
+
+// createDeferred creates deferred logs as soon as that is possible.
+func (m *Manager) createDeferred(t *task.T) {
+	for t.Sleep(t.Now().Add(createRetryInterval)) {
+		m.mu.Lock()
+		keys := slices.SortedFunc(maps.Keys(m.failed), Key.Compare)
+		m.mu.Unlock()
+		for _, k := range keys {
+			m.retryCreate(t, k)
+		}
+	}
+}
+
+func (m *Manager) retryCreate(t *task.T, k Key) {
+	m.assigning.Enter(t)
+	defer m.assigning.Leave(t)
+	m.mu.Lock()
+	deferred := isDeferred(m.failed[k])
+	m.mu.Unlock()
+	if !deferred || t.Stopping() {
+		return
+	}
+	image := m.image.Load()
+	m.assign(t, image, assignment{image.TopicByID(k.Topic), k.Partition, true})
+	if _, err := m.Partition(k); err == nil {
+		m.tellPlace(k)
+	}
+}

@@ -1,0 +1,24 @@
+package simdisk
+
+import "seedlog/disk"
+
+// SetDescriptorLimit bounds the files that an incarnation has open; 0 is no limit.
+func (d *Disk) SetDescriptorLimit(n int) { d.descriptorLimit = n }
+
+// ExhaustDescriptors makes every call that needs a descriptor fail, or ends that.
+func (d *Disk) ExhaustDescriptors(on bool) { d.noDescriptors = on }
+
+// DescriptorLimit implements disk.DescriptorLimiter.
+func (m *Mount) DescriptorLimit() int { return m.d.descriptorLimit }
+
+// descriptor fails if a call cannot get a descriptor.
+func (m *Mount) descriptor(path string) error {
+	d := m.d
+	if d.noDescriptors || d.descriptorLimit > 0 && len(m.files) >= d.descriptorLimit {
+		d.faults[TooManyFiles].fired++
+	} else if !d.fires(TooManyFiles, path) {
+		return nil
+	}
+	d.effective(TooManyFiles)
+	return disk.ErrTooManyFiles
+}

@@ -1,0 +1,60 @@
+package storage
+
+import (
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/sim/simdisk"
+)
+
+func TestMorePartitionsThanDescriptors(t *testing.T) {
+	m := newMachine(t, 1)
+	m.d.SetDescriptorLimit(24)
+	for start := range int64(2) {
+		m.boot(func(tk *task.T, env Env) {
+			d := must(OpenDir(tk, env, "/data/logs", DirConfig{DescriptorLimit: 16}))
+			for p := range int32(60) {
+				l := must(d.Open(tk, "a", [16]byte{1}, p, Config{}))
+				ensure(must(l.Append(tk, 0, plainBatch(), Client)).BaseOffset == start, "partition %d lost a record", p)
+			}
+			for unread := d.Logs(); len(unread) > 0; { // fetches that each name all unread partitions
+				var left []*Log
+				held := make([]Fetched, len(unread))
+				for i, l := range unread {
+					if check(l.Read(tk, 0, 1000, ToLogEnd, true, &held[i])); held[i].Size == 0 {
+						left = append(left, l)
+					}
+				}
+				for i := range held {
+					held[i].Release()
+				}
+				ensure(len(left) < len(unread), "a fetch returned nothing")
+				unread = left
+			}
+			check(d.CloseClean(tk, 1))
+		})
+	}
+	if n := m.d.Count(simdisk.TooManyFiles).Fired; n > 0 {
+		t.Errorf("the limit was exceeded %d times", n)
+	}
+}
+
+func TestRollWaitsForDescriptors(t *testing.T) {
+	m := newMachine(t, 2)
+	m.d.SetRate(simdisk.TooManyFiles, 2, nil)
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{SegmentBytes: 500}))
+		m.d.ExhaustDescriptors(true)
+		tk.Go("release", func(t *task.T) {
+			t.Sleep(t.Now().Add(time.Minute))
+			m.d.ExhaustDescriptors(false)
+		})
+		for range 20 {
+			must(l.Append(tk, 0, plainBatch(), Client))
+		}
+		ensure(len(l.Segments()) > 2 && m.events.count(DescriptorsExhausted) > 0, "no roll met the fault")
+		check(d.CloseClean(tk, 1))
+	})
+}

@@ -1,0 +1,120 @@
+package storage
+
+import (
+	"errors"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+)
+
+// retryDisk is the disk of a Dir. It repeats calls that fail for lack of descriptors or space.
+// Such a failure says nothing about the device, so it must not take the directory offline.
+type retryDisk struct {
+	disk.Disk
+	dir *Dir
+}
+
+// Disk returns the disk for other files in the directory. Its calls wait for a free descriptor,
+// and take space from the ballast when the disk is full.
+func (d *Dir) Disk() disk.Disk { return d.env.Disk }
+
+const (
+	descriptorPauseMax = 100 * time.Millisecond
+	// descriptorStopWait bounds the wait of a task that is asked to stop.
+	descriptorStopWait = 30 * time.Second
+	// descriptorWarnInterval is the least time between two DescriptorsExhausted events.
+	descriptorWarnInterval = 10 * time.Second
+)
+
+// retry runs a call that needs n bytes of space until it succeeds or fails for good.
+func (d *Dir) retry(t *task.T, n int64, call func() error) error {
+	var pause, waited time.Duration
+	for {
+		err := call()
+		switch {
+		case err == nil:
+			return nil
+		case errors.Is(err, disk.ErrTooManyFiles) && (!t.Stopping() || waited < descriptorStopWait):
+			d.awaitDescriptor(t, pause, err)
+			waited += pause
+			pause = min(2*pause+time.Millisecond, descriptorPauseMax)
+		case d.outOfSpace(t, n, err) && (d.unlinkDue(t, clock.Never) || d.shrinkBallast(t, n+blockBytes)):
+			n = 2*n + blockBytes // another process may be taking what is released
+		default:
+			return err
+		}
+	}
+}
+
+// awaitDescriptor closes the directory's idle files and pauses.
+func (d *Dir) awaitDescriptor(t *task.T, pause time.Duration, cause error) {
+	now := t.Now()
+	if int64(now) >= d.nextFilesWarning.Load() {
+		d.nextFilesWarning.Store(int64(now.Add(descriptorWarnInterval)))
+		d.env.observe(Event{Kind: DescriptorsExhausted, Dir: d.path, Err: cause})
+	}
+	d.files.closeIdle(t)
+	woken := false
+	for until := now.Add(pause); t.Now() < until; {
+		woken = t.Runtime().Park(t, until) == task.Woken || woken
+	}
+	if woken {
+		t.Wake() // the wake was meant for the caller's own wait
+	}
+}
+
+func (r retryDisk) Open(t *task.T, path string, mode disk.Mode) (f disk.File, err error) {
+	err = r.dir.retry(t, 0, func() error { f, err = r.Disk.Open(t, path, mode); return err })
+	if err != nil {
+		return nil, err
+	}
+	return &retryFile{f, r.dir}, nil
+}
+
+func (r retryDisk) ReadDir(t *task.T, path string) (list []disk.Info, err error) {
+	err = r.dir.retry(t, 0, func() error { list, err = r.Disk.ReadDir(t, path); return err })
+	return list, err
+}
+
+func (r retryDisk) Lock(t *task.T, path string) (lock disk.Closer, err error) {
+	err = r.dir.retry(t, 0, func() error { lock, err = r.Disk.Lock(t, path); return err })
+	return lock, err
+}
+
+func (r retryDisk) MkdirAll(t *task.T, path string) error {
+	return r.dir.retry(t, 0, func() error { return r.Disk.MkdirAll(t, path) })
+}
+
+func (r retryDisk) Rename(t *task.T, from, to string) error {
+	return r.dir.retry(t, 0, func() error { return r.Disk.Rename(t, from, to) })
+}
+
+// SyncDir is repeated only if the directory could not be opened. Repeating a failed sync proves
+// nothing.
+func (r retryDisk) SyncDir(t *task.T, path string) error {
+	return r.dir.retryOpen(t, func() error { return r.Disk.SyncDir(t, path) })
+}
+
+// retryOpen is retry for a lack of descriptors only.
+func (d *Dir) retryOpen(t *task.T, call func() error) (err error) {
+	_ = d.retry(t, 0, func() error {
+		if err = call(); errors.Is(err, disk.ErrTooManyFiles) {
+			return err
+		}
+		return nil
+	})
+	return err
+}
+
+// retryFile is a file of a retryDisk. A write is repeated whole, so a partial one leaves no trace.
+type retryFile struct {
+	disk.File
+	dir *Dir
+}
+
+func (f *retryFile) WriteAt(t *task.T, p []byte, off int64) (n int, err error) {
+	err = f.dir.retry(t, int64(len(p)), func() error { n, err = f.File.WriteAt(t, p, off); return err })
+	return n, err
+}
