@@ -25,6 +25,7 @@ type Config struct {
 
 	Cluster
 	Replication
+	Transactions
 
 	Listeners  []Listener
 	Advertised []Listener
@@ -219,7 +220,7 @@ func (c *Config) resolve() error {
 	c.BrokerSessionTimeoutMs = c.num("broker.session.timeout.ms")
 	c.ProducerIDExpirationMs = c.num("producer.id.expiration.ms")
 	c.ProducerIDExpirationCheckMs = c.num("producer.id.expiration.check.interval.ms")
-	c.TransactionMaxTimeoutMs = int32(c.num("transaction.max.timeout.ms"))
+	c.resolveTransactions()
 	c.resolveGroups()
 	c.resolveFeatures()
 

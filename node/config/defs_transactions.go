@@ -3,20 +3,20 @@ package config
 // transactionDefs are the broker settings of transactions and idempotent producers.
 func transactionDefs() []*Def {
 	return []*Def{
-		def("add.partitions.to.txn.retry.backoff.max.ms", Int, "100", "").atLeast(0).noEffect(notImplemented),
-		def("add.partitions.to.txn.retry.backoff.ms", Int, "20", "").atLeast(1).noEffect(notImplemented),
+		def("add.partitions.to.txn.retry.backoff.max.ms", Int, "100", "How long a request waits for its producer's previous transaction to complete, in milliseconds.").atLeast(0),
+		def("add.partitions.to.txn.retry.backoff.ms", Int, "20", "").atLeast(1).noEffect("a waiting request continues as soon as the previous transaction completes"),
 		def("producer.id.expiration.check.interval.ms", Int, "600000", "How often idle producers are looked for, in milliseconds.").atLeast(1).internal(),
 		def("producer.id.expiration.ms", Int, "86400000", "How long an idle producer's state is kept, in milliseconds.").atLeast(1).dynamic(ClusterWide),
-		def("transaction.abort.timed.out.transaction.cleanup.interval.ms", Int, "10000", "").atLeast(1).noEffect(notImplemented),
+		def("transaction.abort.timed.out.transaction.cleanup.interval.ms", Int, "10000", "").atLeast(1).noEffect("each transaction has its own timer"),
 		def("transaction.max.timeout.ms", Int, "900000", "The longest transaction time-out, in milliseconds.").atLeast(1),
-		def("transaction.partition.verification.enable", Boolean, "true", "").dynamic(ClusterWide).noEffect(notImplemented),
-		def("transaction.remove.expired.transaction.cleanup.interval.ms", Int, "3600000", "").atLeast(1).noEffect(notImplemented),
+		def("transaction.partition.verification.enable", Boolean, "true", "Whether leaders verify that a partition was added to a version 1 transaction before they write to it.").dynamic(ClusterWide),
+		def("transaction.remove.expired.transaction.cleanup.interval.ms", Int, "3600000", "").atLeast(1).noEffect("each transactional id has its own timer"),
 		def("transaction.state.log.load.buffer.size", Int, "5242880", "").atLeast(1).noEffect(jvmTuning),
-		def("transaction.state.log.min.isr", Int, "2", "").atLeast(1).noEffect(notImplemented),
-		def("transaction.state.log.num.partitions", Int, "50", "").atLeast(1).noEffect(notImplemented),
-		def("transaction.state.log.replication.factor", Short, "3", "").atLeast(1).noEffect(notImplemented),
-		def("transaction.state.log.segment.bytes", Int, "104857600", "").atLeast(1).noEffect(notImplemented),
+		def("transaction.state.log.min.isr", Int, "2", "The min.insync.replicas that __transaction_state is created with.").atLeast(1),
+		def("transaction.state.log.num.partitions", Int, "50", "How many partitions __transaction_state is created with.").atLeast(1),
+		def("transaction.state.log.replication.factor", Short, "3", "The replication factor __transaction_state is created with.").atLeast(1),
+		def("transaction.state.log.segment.bytes", Int, "104857600", "The segment size of __transaction_state.").atLeast(1),
 		def("transaction.two.phase.commit.enable", Boolean, "false", "").refused("two-phase commit is not supported"),
-		def("transactional.id.expiration.ms", Int, "604800000", "").atLeast(1).noEffect(notImplemented),
+		def("transactional.id.expiration.ms", Int, "604800000", "How long an unused transactional id is kept, in milliseconds.").atLeast(1),
 	}
 }

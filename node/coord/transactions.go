@@ -5,11 +5,22 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/meta"
 	"seedlog/node/txn"
 )
 
 // TxnTopic is the name of the topic that stores transactional ids.
 const TxnTopic = "__transaction_state"
+
+// TxnPartition is the partition of __transaction_state that stores a transactional id, or -1 if the
+// topic does not exist.
+func TxnPartition(image *meta.Image, id string) int32 {
+	topic := image.Topic(TxnTopic)
+	if topic == nil || len(topic.Partitions) == 0 {
+		return -1
+	}
+	return Partition(id, int32(len(topic.Partitions)))
+}
 
 // TxnEnv is what a TxnCoordinator works with.
 type TxnEnv struct {

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/partition"
 	"seedlog/storage"
+	"seedlog/storage/producer"
 )
 
 // Errors of a partition; the text adds its name and the numbers.
@@ -170,6 +171,19 @@ func (p *Partition) Append(t *task.T, batches []byte, origin storage.Origin, all
 
 // AppendIn is Append for one who must not write in another epoch than its own.
 func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool) (storage.AppendInfo, int32, error) {
+	return p.appendChecked(t, ownEpoch, batches, origin, allISR, nil)
+}
+
+// AppendTxn is AppendIn for one transactional batch or marker, which must pass the check.
+func (p *Partition) AppendTxn(t *task.T, ownEpoch int32, batch []byte, origin storage.Origin, allISR bool, check producer.TxnCheck) (storage.AppendInfo, error) {
+	info, _, err := p.appendChecked(t, ownEpoch, batch, origin, allISR, &check)
+	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // the epoch is the broker's own, not a client's
+		err = fmt.Errorf("%s: %w in epoch %d", p, ErrNotLeader, ownEpoch)
+	}
+	return info, err
+}
+
+func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool, check *producer.TxnCheck) (storage.AppendInfo, int32, error) {
 	p.mu.Lock()
 	epoch, err := p.leaderEpoch(ownEpoch)
 	if err == nil && allISR {
@@ -183,15 +197,17 @@ func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin s
 	if err != nil {
 		return storage.AppendInfo{}, -1, err
 	}
-	info, err := p.appendIn(t, epoch, batches, origin)
+	info, err := p.appendIn(t, epoch, batches, origin, check)
 	if errors.Is(err, storage.ErrFull) {
 		p.handOver(t, err)
 	}
 	return info, epoch, err
 }
 
-func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin storage.Origin) (info storage.AppendInfo, err error) {
-	if origin == storage.Client {
+func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin storage.Origin, check *producer.TxnCheck) (info storage.AppendInfo, err error) {
+	if check != nil {
+		info, err = p.log.AppendTxn(t, epoch, batches, origin, *check)
+	} else if origin == storage.Client {
 		info, err = p.log.Stage(t, epoch, batches)
 	} else {
 		info, err = p.log.Append(t, epoch, batches, origin)

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
@@ -107,6 +108,14 @@ type Result struct {
 	NeedsID bool
 	// Missing holds the verified partitions that are not in the transaction.
 	Missing map[Partition]bool
+}
+
+// CodeOf is the error code of one partition of an Add.
+func (r Result) CodeOf(p Partition) int16 {
+	if r.Missing[p] {
+		return kerr.TransactionAbortable.Code
+	}
+	return r.Code
 }
 
 // Failed returns the result for an error code.

@@ -1,4 +1,4 @@
-// Package hosted ties the group coordinator to the partitions that a replica manager hosts:
+// Package hosted ties the coordinators to the partitions that a replica manager hosts:
 // it starts and ends shards as the metadata says who leads, and shows a shard its partition
 // as a log. It decides nothing.
 package hosted
@@ -14,19 +14,35 @@ import (
 	"seedlog/node/partition"
 	"seedlog/node/replica"
 	"seedlog/storage"
+	"seedlog/storage/producer"
 )
 
 // Listener follows the metadata: it starts and ends the shards of the partitions that a
 // replica manager hosts. It is to be told of changes after the manager.
 type Listener struct {
 	c        *coord.Coordinator
+	txns     *coord.TxnCoordinator // may be nil
 	replicas *replica.Manager
 	self     int32
 }
 
 // New returns a listener for the changes of the metadata; self is this broker's id.
 func New(c *coord.Coordinator, replicas *replica.Manager, self int32) *Listener {
-	return &Listener{c, replicas, self}
+	return &Listener{c: c, replicas: replicas, self: self}
+}
+
+// WithTransactions makes the listener serve a transaction coordinator too, and returns it.
+func (h *Listener) WithTransactions(c *coord.TxnCoordinator) *Listener {
+	h.txns = c
+	return h
+}
+
+// shards is either coordinator.
+type shards interface {
+	SetPartitions(n int32)
+	Lead(partition, epoch int32, log coord.Log)
+	Resign(partition, epoch int32)
+	Failed(partition, epoch int32, err error)
 }
 
 // MetadataChanged implements quorum.Listener.
@@ -36,8 +52,11 @@ func (h *Listener) MetadataChanged(t *task.T, d *meta.Delta) {
 	for i := range d.Topics {
 		td := &d.Topics[i]
 		if td.Name == coord.Topic {
-			h.offsetsTopic(td)
+			h.follow(h.c, td)
 			continue
+		}
+		if td.Name == coord.TxnTopic && h.txns != nil {
+			h.follow(h.txns, td)
 		}
 		if td.New == nil {
 			deleted = append(deleted, td.Name)
@@ -48,28 +67,29 @@ func (h *Listener) MetadataChanged(t *task.T, d *meta.Delta) {
 	}
 }
 
-func (h *Listener) offsetsTopic(td *meta.TopicDelta) {
+// follow applies a change of a coordinator's topic.
+func (h *Listener) follow(c shards, td *meta.TopicDelta) {
 	if td.New == nil {
 		for i, p := range td.Old.Partitions {
 			if p != nil {
-				h.c.Resign(int32(i), p.LeaderEpoch)
+				c.Resign(int32(i), p.LeaderEpoch)
 			}
 		}
 		return
 	}
-	h.c.SetPartitions(int32(len(td.New.Partitions)))
+	c.SetPartitions(int32(len(td.New.Partitions)))
 	for _, index := range td.Changed() {
 		p := td.New.Partitions[index]
 		if p.Leader != h.self {
-			h.c.Resign(index, p.LeaderEpoch)
+			c.Resign(index, p.LeaderEpoch)
 			continue
 		}
 		hosted, err := h.replicas.Partition(replica.Key{Topic: td.New.ID, Partition: index})
 		if err != nil {
-			h.c.Failed(index, p.LeaderEpoch, err)
+			c.Failed(index, p.LeaderEpoch, err)
 			continue
 		}
-		h.c.Lead(index, p.LeaderEpoch, newPartitionLog(h.replicas, hosted, p.LeaderEpoch))
+		c.Lead(index, p.LeaderEpoch, newPartitionLog(h.replicas, hosted, p.LeaderEpoch))
 	}
 }
 
@@ -87,10 +107,29 @@ func newPartitionLog(m *replica.Manager, p *replica.Partition, epoch int32) *par
 
 // Append implements coord.Log.
 func (l *partitionLog) Append(t *task.T, batch []byte) (int64, error) {
-	if limit := int(l.p.Settings().MaxMessageBytes); len(batch) > limit {
-		return 0, fmt.Errorf("%w: %s: %d bytes, at most %d", coord.ErrTooLarge, l.p, len(batch), limit)
+	if err := l.checkSize(batch); err != nil {
+		return 0, err
 	}
 	info, _, err := l.p.AppendIn(t, l.epoch, batch, storage.Coordinator, true)
+	return appendResult(info, err)
+}
+
+// AppendTxn implements coord.TxnLog.
+func (l *partitionLog) AppendTxn(t *task.T, batch []byte, check producer.TxnCheck) (int64, error) {
+	if err := l.checkSize(batch); err != nil {
+		return 0, err
+	}
+	return appendResult(l.p.AppendTxn(t, l.epoch, batch, storage.Coordinator, true, check))
+}
+
+func (l *partitionLog) checkSize(batch []byte) error {
+	if limit := int(l.p.Settings().MaxMessageBytes); len(batch) > limit {
+		return fmt.Errorf("%w: %s: %d bytes, at most %d", coord.ErrTooLarge, l.p, len(batch), limit)
+	}
+	return nil
+}
+
+func appendResult(info storage.AppendInfo, err error) (int64, error) {
 	switch {
 	case err == nil:
 		return info.BaseOffset, nil

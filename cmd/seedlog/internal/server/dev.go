@@ -157,6 +157,8 @@ func (n *devNode) properties(all []*devNode, set []string) string {
 		"log.dirs=" + filepath.Join(n.Dir, "data"),
 		fmt.Sprintf("default.replication.factor=%d", copies),
 		fmt.Sprintf("offsets.topic.replication.factor=%d", copies),
+		fmt.Sprintf("transaction.state.log.replication.factor=%d", copies),
+		fmt.Sprintf("transaction.state.log.min.isr=%d", max(1, copies-1)),
 		fmt.Sprintf("min.insync.replicas=%d", max(1, copies-1)),
 		"group.initial.rebalance.delay.ms=0",
 	}

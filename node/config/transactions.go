@@ -1,0 +1,25 @@
+package config
+
+// Transactions holds the settings of the transaction coordinator.
+type Transactions struct {
+	TxnTopicPartitions   int32
+	TxnTopicReplication  int16
+	TxnTopicMinISR       int32
+	TxnTopicSegmentBytes int32
+	TxnIDExpirationMs    int64
+	// TxnPrepareWaitMs is how long a request waits for the markers of the previous transaction.
+	TxnPrepareWaitMs int64
+	// TxnVerification makes leaders verify the partitions of version 1 transactions.
+	TxnVerification bool
+}
+
+func (c *Config) resolveTransactions() {
+	c.TransactionMaxTimeoutMs = int32(c.num("transaction.max.timeout.ms"))
+	c.TxnTopicPartitions = int32(c.num("transaction.state.log.num.partitions"))
+	c.TxnTopicReplication = int16(c.num("transaction.state.log.replication.factor"))
+	c.TxnTopicMinISR = int32(c.num("transaction.state.log.min.isr"))
+	c.TxnTopicSegmentBytes = int32(c.num("transaction.state.log.segment.bytes"))
+	c.TxnIDExpirationMs = c.num("transactional.id.expiration.ms")
+	c.TxnPrepareWaitMs = c.num("add.partitions.to.txn.retry.backoff.max.ms")
+	c.TxnVerification = c.flag("transaction.partition.verification.enable")
+}
