@@ -52,7 +52,7 @@ func usage() {
 	fmt.Fprintln(os.Stderr, `usage:
   campaign run       -seeds A-B [-workers W] [-scenario NAME] [-ops N]
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
-  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-compile] [-dir PATH]
+  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-state DIR] [-compile] [-dir PATH]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-binary PATH] [-dir PATH] [-v]
   campaign real      -failover K [-nodes N] [-binary PATH]
   campaign scenarios`)

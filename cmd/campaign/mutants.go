@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -14,6 +15,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"seedlog/scenarios"
 )
 
 // mutantsCommand puts each bug of testdata/mutants back by overlay, and runs seeds until an
@@ -27,6 +30,8 @@ func mutantsCommand(args []string) error {
 	budget := f.Float64("budget", 60, "core-seconds a mutant")
 	workers := f.Int("workers", runtime.NumCPU(), "worker processes")
 	compileOnly := f.Bool("compile", false, "only apply and compile")
+	randomOnly := f.Bool("random-only", false, "run no scripted scenario, and count any failure that the mutant causes")
+	state := f.String("state", "", "directory that keeps each mutant's result, so that a run can resume")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
@@ -56,11 +61,13 @@ func mutantsCommand(args []string) error {
 		return err
 	}
 	defer os.RemoveAll(tmp)
-	began := time.Now()
-	if err := compileAll(root, tmp, list); err != nil {
-		return err
+	if *compileOnly || !*randomOnly {
+		began := time.Now()
+		if err := compileAll(root, tmp, list); err != nil {
+			return err
+		}
+		fmt.Printf("%d mutants apply and compile (%.0f s)\n", len(list), time.Since(began).Seconds())
 	}
-	fmt.Printf("%d mutants apply and compile (%.0f s)\n", len(list), time.Since(began).Seconds())
 	if *compileOnly {
 		return nil
 	}
@@ -68,11 +75,11 @@ func mutantsCommand(args []string) error {
 	if err != nil {
 		return err
 	}
-	g := &ground{root: root, tmp: tmp, sound: self, workers: *workers, budget: time.Duration(*budget * float64(time.Second))}
+	g := &ground{root: root, tmp: tmp, sound: self, workers: *workers, budget: time.Duration(*budget * float64(time.Second)), randomOnly: *randomOnly}
 	chosen := choose(list, *pick, *salt)
 	var hunts []*hunt
 	for _, m := range chosen {
-		h, err := g.hunt(m)
+		h, err := g.resume(m, *state)
 		if err != nil {
 			return err
 		}
@@ -190,16 +197,19 @@ type ground struct {
 	sound   string
 	workers int
 	budget  time.Duration // of processor time, for each
+	// randomOnly measures the search alone: it uses neither the scripts nor the invariants that
+	// a patch names.
+	randomOnly bool
 }
 
 // hunt is what came of one mutant.
 type hunt struct {
 	m      *mutant
-	caught *outcome
-	by     string
-	seeds  int
-	spent  time.Duration
-	other  map[string]int // what else was found, with how many seeds
+	Caught *outcome
+	By     string
+	Seeds  int
+	Spent  time.Duration
+	Other  map[string]int // what else was found, with how many seeds
 }
 
 // hunt builds this command with the mutant in place and runs seeds until it is caught or the
@@ -210,7 +220,10 @@ func (g *ground) hunt(m *mutant) (*hunt, error) {
 		return nil, fmt.Errorf("%s does not compile: %s", m.Name, out)
 	}
 	defer os.Remove(binary)
-	h := &hunt{m: m, other: make(map[string]int)}
+	h := &hunt{m: m, Other: make(map[string]int)}
+	if g.randomOnly {
+		return h, g.search(h, binary)
+	}
 	// Named scenarios have little to draw: a dozen seeds of each, then the swarm.
 	for _, scenario := range m.Scenarios {
 		if err := g.seedsOf(h, binary, scenario, 1, 12); err != nil {
@@ -225,22 +238,78 @@ func (g *ground) hunt(m *mutant) (*hunt, error) {
 	return h, nil
 }
 
-func (g *ground) over(h *hunt) bool { return h.caught != nil || h.spent >= g.budget }
+// search gives a single broker and clusters equal processor time, unless the patch says which
+// of them runs the code that it changes.
+func (g *ground) search(h *hunt, binary string) error {
+	type share struct {
+		scenario string
+		seeds    uint64
+		spent    time.Duration
+	}
+	shares := []*share{{scenario: scenarios.Swarm}, {scenario: scenarios.Cluster}}
+	if h.m.Swarm != "" {
+		shares = []*share{{scenario: h.m.Swarm}}
+	}
+	const block = 20
+	for !g.over(h) {
+		s := slices.MinFunc(shares, func(a, b *share) int { return cmp.Compare(a.spent, b.spent) })
+		before := h.Spent
+		if err := g.seedsOf(h, binary, s.scenario, s.seeds+1, s.seeds+block); err != nil {
+			return err
+		}
+		s.seeds, s.spent = s.seeds+block, s.spent+h.Spent-before
+	}
+	return nil
+}
+
+// finding returns what an outcome catches the mutant with, or "".
+func (g *ground) finding(m *mutant, o *outcome) string {
+	if g.randomOnly {
+		return cmp.Or(m.name(o), o.Found)
+	}
+	return m.name(o)
+}
+
+// resume returns the result that dir holds for a mutant, or hunts the mutant and stores it.
+func (g *ground) resume(m *mutant, dir string) (*hunt, error) {
+	if dir == "" {
+		return g.hunt(m)
+	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	path := filepath.Join(dir, fmt.Sprintf("%s-%v-random=%v.json", m.Name, g.budget, g.randomOnly))
+	h := &hunt{m: m}
+	if b, err := os.ReadFile(path); err == nil && json.Unmarshal(b, h) == nil {
+		return h, nil
+	}
+	h, err := g.hunt(m)
+	if err != nil {
+		return nil, err
+	}
+	b, err := json.Marshal(h)
+	if err != nil {
+		return nil, err
+	}
+	return h, os.WriteFile(path, b, 0o644)
+}
+
+func (g *ground) over(h *hunt) bool { return h.Caught != nil || h.Spent >= g.budget }
 
 func (g *ground) seedsOf(h *hunt, binary, scenario string, lo, hi uint64) error {
 	for next := lo; next <= hi && !g.over(h); {
 		var suspect *outcome
 		first := next
 		err := each(g.workers, func() *worker { return workerOf(binary, scenario) }, count(first, hi), func(o *outcome) bool {
-			h.seeds++
-			h.spent += o.CPU
+			h.Seeds++
+			h.Spent += o.CPU
 			next = max(next, o.Seed+1)
-			if h.m.name(o) != "" {
+			if g.finding(h.m, o) != "" {
 				suspect = o
 			} else if !o.OK {
-				h.other[o.Found]++
+				h.Other[o.Found]++
 			}
-			return suspect == nil && h.spent < g.budget
+			return suspect == nil && h.Spent < g.budget
 		})
 		if err != nil || suspect == nil {
 			return err
@@ -261,11 +330,11 @@ func (g *ground) confirm(h *hunt, scenario string, o *outcome) error {
 	if err != nil {
 		return err
 	}
-	if h.m.name(sound) != "" {
-		h.other[o.Found+" without the mutant as well"]++
+	if g.finding(h.m, sound) != "" {
+		h.Other[o.Found+" without the mutant as well"]++
 		return nil
 	}
-	h.caught, h.by = o, h.m.name(o)
+	h.Caught, h.By = o, g.finding(h.m, o)
 	return nil
 }
 
@@ -274,26 +343,30 @@ func workerOf(binary, scenario string) *worker {
 }
 
 func (h *hunt) line() string {
-	if h.caught != nil {
-		return fmt.Sprintf("%s: caught by %s after %d seeds, %.1f core-seconds: %s", h.m.Name, h.by, h.seeds, h.spent.Seconds(), h.caught.Line)
+	if h.Caught != nil {
+		return fmt.Sprintf("%s: caught by %s after %d seeds, %.1f core-seconds: %s", h.m.Name, h.By, h.Seeds, h.Spent.Seconds(), h.Caught.Line)
 	}
-	return fmt.Sprintf("%s: SURVIVED %d seeds, %.1f core-seconds, expected %v, other findings %v", h.m.Name, h.seeds, h.spent.Seconds(), h.m.Expect, h.other)
+	return fmt.Sprintf("%s: SURVIVED %d seeds, %.1f core-seconds, expected %v, other findings %v", h.m.Name, h.Seeds, h.Spent.Seconds(), h.m.Expect, h.Other)
 }
 
 // printHunts ends a campaign of mutants with a table.
 func printHunts(out *os.File, hunts []*hunt) error {
-	survived := 0
+	survived, expected := 0, 0
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	fmt.Fprintf(w, "mutant\tcaught by\tscenario\tseed\tseeds run\tcore-seconds\n")
 	for _, h := range hunts {
-		if h.caught == nil {
+		if h.Caught == nil {
 			survived++
-			fmt.Fprintf(w, "%s\tSURVIVED\t\t\t%d\t%.1f\n", h.m.Name, h.seeds, h.spent.Seconds())
+			fmt.Fprintf(w, "%s\tSURVIVED\t\t\t%d\t%.1f\n", h.m.Name, h.Seeds, h.Spent.Seconds())
 			continue
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1f\n", h.m.Name, h.by, h.caught.scenario(), h.caught.Seed, h.seeds, h.spent.Seconds())
+		if slices.Contains(h.m.Expect, h.By) {
+			expected++
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1f\n", h.m.Name, h.By, h.Caught.scenario(), h.Caught.Seed, h.Seeds, h.Spent.Seconds())
 	}
 	w.Flush()
+	fmt.Fprintf(out, "caught %d of %d, %d of them by an invariant that the patch names\n", len(hunts)-survived, len(hunts), expected)
 	if survived > 0 {
 		return fmt.Errorf("%d of %d mutants survived", survived, len(hunts))
 	}

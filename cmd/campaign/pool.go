@@ -14,10 +14,6 @@ import (
 	"time"
 )
 
-// watchdog is how long one seed may take in wall time before its worker is made to dump its
-// stacks and is ended.
-const watchdog = 120 * time.Second
-
 // worker is one worker process.
 type worker struct {
 	binary string
@@ -80,10 +76,10 @@ func (w *worker) run(seed uint64, traceFile string) (*outcome, error) {
 			return nil, err
 		}
 	}
-	timer := time.AfterFunc(watchdog, func() { _ = w.cmd.Process.Signal(syscall.SIGQUIT) })
+	stop := watch(w.cmd.Process)
 	fmt.Fprintf(w.in, "%d %s\n", seed, traceFile)
 	line, err := w.out.ReadBytes('\n')
-	hung := !timer.Stop()
+	hung := stop()
 	if err != nil {
 		_ = w.cmd.Wait()
 		state := w.cmd.ProcessState

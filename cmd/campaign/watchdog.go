@@ -1,0 +1,52 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// watchdog is how much processor time one seed may use, and how long it may go without using any.
+// Wall time alone would report hangs on a busy machine.
+const watchdog = 120 * time.Second
+
+// watch makes a worker that hangs dump its stacks and exit. stop reports whether that happened.
+func watch(p *os.Process) (stop func() (hung bool)) {
+	done, hung := make(chan struct{}), make(chan bool, 1)
+	go func() {
+		defer close(hung)
+		start := processCPU(p.Pid)
+		last, progressed := start, time.Now()
+		for last-start < watchdog && time.Since(progressed) < watchdog {
+			select {
+			case <-done:
+				return
+			case <-time.After(time.Second):
+			}
+			if now := processCPU(p.Pid); now > last {
+				last, progressed = now, time.Now()
+			}
+		}
+		hung <- p.Signal(syscall.SIGQUIT) == nil
+	}()
+	return func() bool {
+		close(done)
+		return <-hung
+	}
+}
+
+// processCPU returns the user time of a process, or 0 where there is no /proc.
+func processCPU(pid int) time.Duration {
+	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	const utime, tick = 11, 10 * time.Millisecond // see proc_pid_stat(5); counted after the name
+	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
+	if len(fields) <= utime {
+		return 0
+	}
+	ticks, _ := strconv.Atoi(fields[utime])
+	return time.Duration(ticks) * tick
+}
