@@ -8,7 +8,7 @@ import (
 )
 
 // upgrade puts a newer build on a machine and restarts the node, cleanly or not.
-func (p *plan) upgrade(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) upgrade(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if s.Build == harness.NewestBuild {
 		return false, false
@@ -19,7 +19,7 @@ func (p *plan) upgrade(rng *rand.Rand) (fired, effective bool) {
 
 // downgrade puts an older build on a machine that serves what is finalized now. What is
 // finalized until it has started it may not serve: the old one is registered as long.
-func (p *plan) downgrade(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) downgrade(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	p.Run.Monitor.Refresh()
 	state := p.Run.Monitor.Quorum.State
@@ -32,7 +32,7 @@ func (p *plan) downgrade(rng *rand.Rand) (fired, effective bool) {
 }
 
 // restart restarts a node and reports whether it ran.
-func (p *plan) restart(s *harness.Server, rng *rand.Rand) bool {
+func (p *Plan) restart(s *harness.Server, rng *rand.Rand) bool {
 	switch {
 	case !s.Up():
 		return false

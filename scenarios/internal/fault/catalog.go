@@ -14,7 +14,7 @@ type Fault interface {
 	Applies(r *harness.Run) bool
 	// Inject causes the fault once. It must not wait: [Plan.After] schedules later steps. It
 	// reports whether the fault happened, and whether a node or client could have noticed.
-	Inject(p *plan, rng *rand.Rand) (fired, effective bool)
+	Inject(p *Plan, rng *rand.Rand) (fired, effective bool)
 }
 
 // kind is a line of the catalogue.
@@ -28,42 +28,42 @@ type kind struct {
 // catalog returns new instances of all faults.
 func catalog() []kind {
 	return []kind{
-		{name: "kill", fault: when{anyRun, (*plan).kill}},
-		{name: "power-loss", fault: when{anyRun, (*plan).powerLoss}},
-		{name: "kill-in-recovery", fault: when{anyRun, (*plan).killInRecovery}},
-		{name: "clean-restart", fault: when{anyRun, (*plan).cleanRestart}},
-		{name: "pause", fault: when{anyRun, (*plan).pause}},
-		{name: "clock-jump", fault: when{anyRun, (*plan).clockJump}},
-		{name: "disk-full", fault: when{anyRun, (*plan).diskFull}},
-		{name: "read-only", fault: when{anyRun, (*plan).readOnly}},
-		{name: "partition", fault: when{anyRun, (*plan).partition}},
-		{name: "clog", fault: when{anyRun, (*plan).clog}},
-		{name: "reset", fault: when{anyRun, (*plan).reset}},
-		{name: "half-open", fault: when{anyRun, (*plan).halfOpen}},
-		{name: "stalled-reader", fault: when{anyRun, (*plan).stallReader}},
-		{name: "broker-partition", fault: when{severalNodes, (*plan).cut}},
-		{name: "isolated-broker", fault: when{severalNodes, (*plan).isolate}},
-		{name: "broker-clog", fault: when{severalNodes, (*plan).clogBrokers}},
-		{name: "controller-kill", fault: when{severalNodes, (*plan).killController}},
-		{name: "controller-pause", fault: when{severalNodes, (*plan).pauseController}},
-		{name: "kill-several", fault: when{severalNodes, (*plan).killSeveral}},
-		{name: "power-loss-of-several", fault: when{severalNodes, (*plan).powerLossOfSeveral}},
-		{name: "rolling-restart", fault: when{severalNodes, (*plan).roll}},
-		{name: "wiped-disk", fault: when{replaceableDisk, (*plan).wipe}},
-		{name: "newer-build", fault: when{mixedBuilds, (*plan).upgrade}, always: true},
-		{name: "older-build", fault: when{mixedBuilds, (*plan).downgrade}, always: true},
+		{name: "kill", fault: when{anyRun, (*Plan).kill}},
+		{name: "power-loss", fault: when{anyRun, (*Plan).powerLoss}},
+		{name: "kill-in-recovery", fault: when{anyRun, (*Plan).killInRecovery}},
+		{name: "clean-restart", fault: when{anyRun, (*Plan).cleanRestart}},
+		{name: "pause", fault: when{anyRun, (*Plan).pause}},
+		{name: "clock-jump", fault: when{anyRun, (*Plan).clockJump}},
+		{name: "disk-full", fault: when{anyRun, (*Plan).diskFull}},
+		{name: "read-only", fault: when{anyRun, (*Plan).readOnly}},
+		{name: "partition", fault: when{anyRun, (*Plan).partition}},
+		{name: "clog", fault: when{anyRun, (*Plan).clog}},
+		{name: "reset", fault: when{anyRun, (*Plan).reset}},
+		{name: "half-open", fault: when{anyRun, (*Plan).halfOpen}},
+		{name: "stalled-reader", fault: when{anyRun, (*Plan).stallReader}},
+		{name: "broker-partition", fault: when{severalNodes, (*Plan).cut}},
+		{name: "isolated-broker", fault: when{severalNodes, (*Plan).isolate}},
+		{name: "broker-clog", fault: when{severalNodes, (*Plan).clogBrokers}},
+		{name: "controller-kill", fault: when{severalNodes, (*Plan).killController}},
+		{name: "controller-pause", fault: when{severalNodes, (*Plan).pauseController}},
+		{name: "kill-several", fault: when{severalNodes, (*Plan).killSeveral}},
+		{name: "power-loss-of-several", fault: when{severalNodes, (*Plan).powerLossOfSeveral}},
+		{name: "rolling-restart", fault: when{severalNodes, (*Plan).roll}},
+		{name: "wiped-disk", fault: when{replaceableDisk, (*Plan).wipe}},
+		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},
+		{name: "older-build", fault: when{mixedBuilds, (*Plan).downgrade}, always: true},
 	}
 }
 
 // when makes a Fault of two functions.
 type when struct {
 	applies func(*harness.Run) bool
-	inject  func(*plan, *rand.Rand) (fired, effective bool)
+	inject  func(*Plan, *rand.Rand) (fired, effective bool)
 }
 
 func (w when) Applies(r *harness.Run) bool { return w.applies(r) }
 
-func (w when) Inject(p *plan, rng *rand.Rand) (fired, effective bool) { return w.inject(p, rng) }
+func (w when) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) { return w.inject(p, rng) }
 
 func anyRun(*harness.Run) bool { return true }
 

@@ -22,7 +22,7 @@ func mayWipe(r *harness.Run, s *harness.Server) bool {
 // spares reports whether the metadata quorum can do without the machine's disk: it has no vote,
 // or all first voters have theirs with the disks of now, so that whatever of an operator's
 // changes comes late changes nothing.
-func (p *plan) spares(s *harness.Server) bool {
+func (p *Plan) spares(s *harness.Server) bool {
 	q := p.Run.Monitor.Quorum
 	if !s.Voter {
 		return true
@@ -36,7 +36,7 @@ func (p *plan) spares(s *harness.Server) bool {
 }
 
 // wipe replaces a disk, of one of those whose copies are not needed.
-func (p *plan) wipe(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) wipe(rng *rand.Rand) (fired, effective bool) {
 	p.Run.Monitor.Refresh()
 	var able []*harness.Server
 	for _, s := range p.Run.Servers {
@@ -64,7 +64,7 @@ func (p *plan) wipe(rng *rand.Rand) (fired, effective bool) {
 
 // formatAgain formats a new disk and starts the node after a rest. Where a fault of the disk
 // strikes, the operator tries once more, with nothing of the first attempt.
-func (p *plan) formatAgain(s *harness.Server, rest time.Duration) {
+func (p *Plan) formatAgain(s *harness.Server, rest time.Duration) {
 	spec, err := p.Run.Cluster.FormatSpec(s)
 	if err != nil {
 		p.Run.Failf("scenario", s.Name, "format: %v", err)
@@ -95,7 +95,7 @@ type rate struct {
 
 // drawDiskRates switches on faults that strike calls of the disk. Write and sync errors take
 // a directory offline until the operator restarts the node.
-func (p *plan) drawDiskRates(rng *rand.Rand) {
+func (p *Plan) drawDiskRates(rng *rand.Rand) {
 	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled} {
 		on, every := rng.IntN(6) == 0, harness.LogUniform[int64](rng, 20, 800)
 		if on {
@@ -107,14 +107,14 @@ func (p *plan) drawDiskRates(rng *rand.Rand) {
 }
 
 // setRate leaves the metadata log alone: its errors end the process.
-func (p *plan) setRate(x *rate) {
+func (p *Plan) setRate(x *rate) {
 	for _, s := range p.Run.Servers {
 		s.Disk.SetRate(x.fault, x.every, func(path string) bool { return !strings.Contains(path, oracle.MetadataDir) })
 	}
 }
 
 // thinOut makes faults of the disk rarer by an eighth for each that fired.
-func (p *plan) thinOut() {
+func (p *Plan) thinOut() {
 	for _, x := range p.rates {
 		fired := int64(0)
 		for _, s := range p.Run.Servers {
@@ -134,7 +134,7 @@ func (p *plan) thinOut() {
 // maxEvery is as rare as a fault gets.
 const maxEvery = 1 << 20
 
-func (p *plan) diskFull(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) diskFull(rng *rand.Rand) (fired, effective bool) {
 	d := p.PickServer(rng).Disk
 	before := d.Count(simdisk.NoSpace).Effective
 	d.SetCapacity(d.Used() + rng.Int64N(8<<10))
@@ -145,7 +145,7 @@ func (p *plan) diskFull(rng *rand.Rand) (fired, effective bool) {
 	return false, false
 }
 
-func (p *plan) readOnly(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) readOnly(rng *rand.Rand) (fired, effective bool) {
 	d := p.PickServer(rng).Disk
 	before := d.Count(simdisk.ReadOnly).Effective
 	d.SetReadOnly(true)

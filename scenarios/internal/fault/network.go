@@ -9,7 +9,7 @@ import (
 )
 
 // two draws two servers.
-func (p *plan) two(rng *rand.Rand) (a, b *harness.Server) {
+func (p *Plan) two(rng *rand.Rand) (a, b *harness.Server) {
 	n := len(p.Run.Servers)
 	i := rng.IntN(n)
 	j := (i + 1 + rng.IntN(n-1)) % n
@@ -17,7 +17,7 @@ func (p *plan) two(rng *rand.Rand) (a, b *harness.Server) {
 }
 
 // cut cuts the link between two brokers, one way or both.
-func (p *plan) cut(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) cut(rng *rand.Rand) (fired, effective bool) {
 	a, b := p.two(rng)
 	net := p.Run.World.Net
 	net.Partition(a.Name, b.Name)
@@ -33,7 +33,7 @@ func (p *plan) cut(rng *rand.Rand) (fired, effective bool) {
 
 // isolate cuts a broker off from all others: what it says, what it hears, or both. Clients may
 // still reach it.
-func (p *plan) isolate(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) isolate(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if k := rng.IntN(2); k == 0 {
 		if leader := p.Run.Cluster.Controller(); leader != nil {
@@ -61,7 +61,7 @@ func (p *plan) isolate(rng *rand.Rand) (fired, effective bool) {
 	return true, s.Up()
 }
 
-func (p *plan) clogBrokers(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) clogBrokers(rng *rand.Rand) (fired, effective bool) {
 	a, b := p.two(rng)
 	p.Run.World.Net.Clog(a.Name, b.Name)
 	p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() { p.Run.World.Net.Heal(a.Name, b.Name) })
@@ -69,11 +69,11 @@ func (p *plan) clogBrokers(rng *rand.Rand) (fired, effective bool) {
 }
 
 // victim is the machine of a drawn client.
-func (p *plan) victim(rng *rand.Rand) string {
+func (p *Plan) victim(rng *rand.Rand) string {
 	return fmt.Sprintf("client%d", 1+rng.IntN(max(1, p.Run.ClientCount)))
 }
 
-func (p *plan) partition(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) partition(rng *rand.Rand) (fired, effective bool) {
 	a, b := p.victim(rng), p.PickServer(rng).Name
 	if rng.IntN(2) == 0 {
 		a, b = b, a
@@ -91,7 +91,7 @@ func (p *plan) partition(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-func (p *plan) clog(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) clog(rng *rand.Rand) (fired, effective bool) {
 	a, b := p.victim(rng), p.PickServer(rng).Name
 	if rng.IntN(2) == 0 {
 		a, b = b, a
@@ -102,17 +102,17 @@ func (p *plan) clog(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-func (p *plan) reset(*rand.Rand) (fired, effective bool) {
+func (p *Plan) reset(*rand.Rand) (fired, effective bool) {
 	ok := p.Run.World.Net.ResetOne()
 	return ok, ok
 }
 
-func (p *plan) halfOpen(*rand.Rand) (fired, effective bool) {
+func (p *Plan) halfOpen(*rand.Rand) (fired, effective bool) {
 	ok := p.Run.World.Net.HalfOpenOne()
 	return ok, ok
 }
 
-func (p *plan) stallReader(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) stallReader(rng *rand.Rand) (fired, effective bool) {
 	ok := p.Run.World.Net.StallOne(harness.LogUniform(rng, 100*time.Millisecond, 8*time.Second))
 	return ok, ok
 }

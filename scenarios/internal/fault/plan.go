@@ -10,7 +10,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// plan is the faults of a run: a drawn subset, each with its own stream, so that switching
+// Plan is the faults of a run: a drawn subset, each with its own stream, so that switching
 // one off shifts nothing else. The fault budget of a single machine is simple: it promises
 // to lose nothing to a kill, and to a power loss nothing that it acknowledged as synced;
 // the guard tells the history what a power loss took. That of a cluster is checked by Run.CanLoseData.
@@ -18,7 +18,7 @@ import (
 // The budget of a run thins out: each fault of a kind makes the next one a little less likely,
 // so that whatever was drawn the workload comes to an end, and a run is not a long series of
 // restarts.
-type plan struct {
+type Plan struct {
 	Run     *harness.Run
 	classes []*class
 	rates   []*rate
@@ -31,11 +31,13 @@ type class struct {
 	kind
 	mean time.Duration
 	rng  *rand.Rand
+	// injections counts the attempts so far.
+	injections int
 }
 
 // NewPlan draws the subset and the rates.
-func NewPlan(r *harness.Run, rng *rand.Rand) *plan {
-	p := &plan{Run: r}
+func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
+	p := &Plan{Run: r}
 	for _, k := range catalog() {
 		if !k.fault.Applies(r) {
 			continue
@@ -54,7 +56,7 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *plan {
 	return p
 }
 
-func (p *plan) String() string {
+func (p *Plan) String() string {
 	var s []string
 	for _, x := range p.rates {
 		s = append(s, fmt.Sprintf("disk:%v/%d", x.fault, x.every))
@@ -66,7 +68,7 @@ func (p *plan) String() string {
 }
 
 // Start schedules the faults until the run is stopped.
-func (p *plan) Start() {
+func (p *Plan) Start() {
 	for _, x := range p.rates {
 		p.setRate(x)
 	}
@@ -76,19 +78,26 @@ func (p *plan) Start() {
 	p.supervise()
 }
 
-func (p *plan) schedule(c *class) {
+func (p *Plan) schedule(c *class) {
 	p.After(harness.LogUniform(c.rng, c.mean/8, c.mean*2), func() {
-		fired, effective := c.fault.Inject(p, c.rng)
-		if fired {
-			p.Run.CountFault(c.name, effective)
-		}
+		p.inject(c)
 		c.mean += c.mean / 8
 		p.schedule(c)
 	})
 }
 
+// inject makes one attempt at a fault. Each attempt has its own name and random stream, so leaving
+// one out changes neither the time nor the choices of the others.
+func (p *Plan) inject(c *class) {
+	c.injections++
+	name := fmt.Sprintf("fault/%s#%d", c.name, c.injections)
+	if fired, effective := c.fault.Inject(p, p.Run.Rand(name)); fired {
+		p.Run.CountFault(c.name, effective)
+	}
+}
+
 // After calls fn later, unless the run is stopped by then.
-func (p *plan) After(d time.Duration, fn func()) {
+func (p *Plan) After(d time.Duration, fn func()) {
 	w := p.Run.World
 	w.Sched.At(w.Now().Add(d), func() {
 		if !p.Run.Stopping {
@@ -98,7 +107,7 @@ func (p *plan) After(d time.Duration, fn func()) {
 }
 
 // supervise is the operator: it restarts a process that ended or lost a directory.
-func (p *plan) supervise() {
+func (p *Plan) supervise() {
 	rng := p.Run.Rand("operator")
 	var look func()
 	look = func() {
@@ -112,7 +121,7 @@ func (p *plan) supervise() {
 }
 
 // look restarts a server where an operator would.
-func (p *plan) look(s *harness.Server, rng *rand.Rand) {
+func (p *Plan) look(s *harness.Server, rng *rand.Rand) {
 	inc := s.Incarnation()
 	if inc == nil {
 		return
@@ -132,7 +141,7 @@ func (p *plan) look(s *harness.Server, rng *rand.Rand) {
 }
 
 // PickServer draws a server.
-func (p *plan) PickServer(rng *rand.Rand) *harness.Server {
+func (p *Plan) PickServer(rng *rand.Rand) *harness.Server {
 	if len(p.Run.Servers) == 1 {
 		return p.Run.Servers[0]
 	}
@@ -140,18 +149,18 @@ func (p *plan) PickServer(rng *rand.Rand) *harness.Server {
 }
 
 // Has reports whether a class of faults is part of the run.
-func (p *plan) Has(name string) bool {
+func (p *Plan) Has(name string) bool {
 	return slices.ContainsFunc(p.classes, func(c *class) bool { return c.name == name })
 }
 
 // Crash ends the process and schedules its return.
-func (p *plan) Crash(s *harness.Server, power bool) {
+func (p *Plan) Crash(s *harness.Server, power bool) {
 	s.Crash(power)
 	p.BootIn(s, harness.LogUniform(p.Run.Rand(s.Where(fmt.Sprintf("boot%d", s.Boots))), time.Millisecond, 3*time.Second))
 }
 
 // BootIn starts a stopped server after a delay.
-func (p *plan) BootIn(s *harness.Server, d time.Duration) {
+func (p *Plan) BootIn(s *harness.Server, d time.Duration) {
 	if s.Booting {
 		return
 	}
@@ -167,8 +176,8 @@ func (p *plan) BootIn(s *harness.Server, d time.Duration) {
 
 // Alternate injects one of the named faults every few seconds until the run stops, and restarts
 // the nodes that exit. It is for scripted scenarios.
-func Alternate(r *harness.Run, rng *rand.Rand, names ...string) *plan {
-	p := &plan{Run: r}
+func Alternate(r *harness.Run, rng *rand.Rand, names ...string) *Plan {
+	p := &Plan{Run: r}
 	kinds := slices.DeleteFunc(catalog(), func(k kind) bool { return !slices.Contains(names, k.name) })
 	for _, k := range kinds {
 		r.EnableFault(k.name)

@@ -8,7 +8,7 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-func (p *plan) killController(*rand.Rand) (fired, effective bool) {
+func (p *Plan) killController(*rand.Rand) (fired, effective bool) {
 	s := p.Run.Cluster.Controller()
 	if s == nil || !s.Up() {
 		return false, false
@@ -17,7 +17,7 @@ func (p *plan) killController(*rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-func (p *plan) pauseController(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) pauseController(rng *rand.Rand) (fired, effective bool) {
 	s := p.Run.Cluster.Controller()
 	if s == nil || !s.Up() {
 		return false, false
@@ -28,7 +28,7 @@ func (p *plan) pauseController(rng *rand.Rand) (fired, effective bool) {
 }
 
 // some draws two servers or more.
-func (p *plan) some(rng *rand.Rand) []*harness.Server {
+func (p *Plan) some(rng *rand.Rand) []*harness.Server {
 	list := make([]*harness.Server, 0, len(p.Run.Servers))
 	for _, i := range rng.Perm(len(p.Run.Servers))[:2+rng.IntN(len(p.Run.Servers)-1)] {
 		list = append(list, p.Run.Servers[i])
@@ -36,7 +36,7 @@ func (p *plan) some(rng *rand.Rand) []*harness.Server {
 	return list
 }
 
-func (p *plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
 	n := 0
 	for _, s := range p.some(rng) {
 		if s.Up() {
@@ -49,7 +49,7 @@ func (p *plan) killSeveral(rng *rand.Rand) (fired, effective bool) {
 
 // powerLossOfSeveral takes the power of several machines at one instant. Within the budget it
 // is only those whose copies are not needed.
-func (p *plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
 	n, before, after := 0, int64(0), int64(0)
 	for _, s := range p.some(rng) {
 		if !s.Up() || !p.Run.CanLoseData(s) {
@@ -64,7 +64,7 @@ func (p *plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
 }
 
 // roll restarts one node after the other, cleanly.
-func (p *plan) roll(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) roll(rng *rand.Rand) (fired, effective bool) {
 	if p.rolling {
 		return false, false
 	}
@@ -73,7 +73,7 @@ func (p *plan) roll(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-func (p *plan) rollFrom(rng *rand.Rand, i int) {
+func (p *Plan) rollFrom(rng *rand.Rand, i int) {
 	if i == len(p.Run.Servers) {
 		p.rolling = false
 		return
@@ -86,7 +86,7 @@ func (p *plan) rollFrom(rng *rand.Rand, i int) {
 	p.After(harness.LogUniform(rng, 500*time.Millisecond, 5*time.Second), func() { p.rollFrom(rng, i+1) })
 }
 
-func (p *plan) kill(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) kill(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Up() {
 		return false, false
@@ -96,7 +96,7 @@ func (p *plan) kill(rng *rand.Rand) (fired, effective bool) {
 	return true, effective
 }
 
-func (p *plan) powerLoss(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) powerLoss(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Up() || !p.Run.CanLoseData(s) {
 		return false, false
@@ -107,7 +107,7 @@ func (p *plan) powerLoss(rng *rand.Rand) (fired, effective bool) {
 }
 
 // killInRecovery kills, and kills again while the next incarnation recovers.
-func (p *plan) killInRecovery(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) killInRecovery(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Up() {
 		return false, false
@@ -127,7 +127,7 @@ func (p *plan) killInRecovery(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-func (p *plan) cleanRestart(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) cleanRestart(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Ready() {
 		return false, false
@@ -136,7 +136,7 @@ func (p *plan) cleanRestart(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-func (p *plan) pause(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) pause(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Up() {
 		return false, false
@@ -146,7 +146,7 @@ func (p *plan) pause(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-func (p *plan) clockJump(rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) clockJump(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	ms := harness.LogUniform[int64](rng, 1, 7_200_000)
 	if rng.IntN(2) == 0 {

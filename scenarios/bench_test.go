@@ -1,0 +1,21 @@
+package scenarios
+
+import "testing"
+
+// BenchmarkSeeds runs one seed per iteration, from seed 1. Compare runs of equal -benchtime=Nx.
+func BenchmarkSeeds(b *testing.B) {
+	for _, name := range []string{Swarm, Cluster} {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			for seed := uint64(1); b.Loop(); seed++ {
+				r, err := Execute(Options{Seed: seed, Scenario: name})
+				if err != nil {
+					b.Fatal(err)
+				}
+				if !r.OK() {
+					b.Error(r.Report())
+				}
+			}
+		})
+	}
+}
