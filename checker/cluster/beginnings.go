@@ -16,6 +16,10 @@ type Loss struct {
 	Empty bool
 	// At is when the leader began, as [Replicas.Began] was told.
 	At uint64
+	// Superseded means that the loss affects only what leaders before Epoch reported: one of them
+	// began to lead after an unclean election had already replaced it. The committed log is
+	// unchanged, and At is zero.
+	Superseded bool
 }
 
 // beginning is that of a leadership.
@@ -29,8 +33,8 @@ type beginning struct {
 
 // Began takes the beginning of a leadership at an offset: one leader an epoch (I9). What the
 // leader does not have is judged when the committed metadata has come as far as the leader's:
-// what a look finds on the disks may lag behind. A leader of an epoch that is over already
-// does not count: nobody follows it.
+// what a look finds on the disks may lag behind. A leader whose epoch is already over
+// does not change the committed log; see [Replicas.supersededLosses].
 func (r *Replicas) Began(node int32, name string, epoch int32, offset int64, at uint64) {
 	p := r.parts[name]
 	if p == nil {
@@ -47,6 +51,7 @@ func (r *Replicas) Began(node int32, name string, epoch int32, offset int64, at 
 		return
 	case m.LeaderEpoch > epoch:
 		r.leads(m, node, epoch)
+		p.superseded = append(p.superseded, p.lineageOf(node, epoch, offset))
 		return
 	}
 	p.extend(m)
@@ -86,7 +91,29 @@ func (r *Replicas) Losses() (losses []Loss) {
 				losses = append(losses, loss)
 			}
 		}
+		if m != nil {
+			losses = append(losses, r.supersededLosses(p, m)...)
+		}
 	}
+	return losses
+}
+
+// supersededLosses judges leaders that began after their epoch had ended, once a later leader is
+// known. Such a leader still acknowledges records if it is alone in its ISR. Only an unclean
+// election can have replaced it then, and that election discards its log from the offset at which
+// the two logs diverge.
+func (r *Replicas) supersededLosses(p *replicated, m *Partition) (losses []Loss) {
+	p.superseded = slices.DeleteFunc(p.superseded, func(lineage []origin) bool {
+		epoch := lineage[len(lineage)-1].epoch
+		if p.leads <= epoch {
+			return false
+		}
+		if r.State.Unclean(m.Topic) && m.strangers(epoch, p.leads) {
+			offset := leaves(lineage, p.lineage, noOffset)
+			losses = append(losses, Loss{Name: p.name, Offset: offset, Epoch: epoch + 1, Unclean: true, Superseded: true})
+		}
+		return true
+	})
 	return losses
 }
 

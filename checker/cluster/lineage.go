@@ -49,11 +49,16 @@ func (p *replicated) succeeds(node, epoch int32, offset int64) int64 {
 	if n := len(p.lineage); n > 0 && p.lineage[n-1].epoch > epoch {
 		return offset
 	}
+	at := leaves(p.lineage, epochs(p.log(node).entries, offset), offset)
+	p.lineage = p.lineageOf(node, epoch, offset)
+	return at
+}
+
+// lineageOf lists the epochs in the log of a leader that begins at an offset, its own included.
+func (p *replicated) lineageOf(node, epoch int32, offset int64) []origin {
 	log := epochs(p.log(node).entries, offset)
-	at := leaves(p.lineage, log, offset)
 	if n := len(log); n == 0 || log[n-1].epoch != epoch {
 		log = append(log, origin{epoch, offset})
 	}
-	p.lineage = log
-	return at
+	return log
 }

@@ -39,6 +39,8 @@ type replicated struct {
 	unjudged []beginning    // the committed metadata has not come to them
 	leads    int32          // the newest epoch of a leader that others follow
 	lineage  []origin       // the epochs of the newest leader's log, its own included
+	// superseded holds the lineage of each leader that began after its epoch had ended.
+	superseded [][]origin
 	// Cuts counts lawful losses.
 	cuts int
 }

@@ -100,7 +100,9 @@ func (g *Monitor) losses() {
 		g.forgets(loss.Name)
 		at := history.Stamp(loss.At)
 		if i := g.r.Rec.Index(loss.Name); i >= 0 {
-			g.cuts[i] = cut{at, loss.Epoch, loss.Offset}
+			if !loss.Superseded {
+				g.cuts[i] = cut{at, loss.Epoch, loss.Offset}
+			}
 			g.r.Rec.Cut(history.Cut{At: at, Partition: i, Offset: loss.Offset, Unclean: loss.Unclean, Wiped: loss.Wiped, Empty: loss.Empty, Epoch: loss.Epoch})
 		}
 	}
