@@ -209,6 +209,9 @@ func (r *Run) AwaitFramesFreed() bool {
 // drained reports whether no client is connected. Nodes stay connected to each other.
 func (r *Run) drained() bool {
 	for _, s := range r.Servers {
+		if s.Disk.Delayed() {
+			return false // a request may still be waiting for the disk
+		}
 		if r.Cluster == nil && s.Connections() > 0 || s.ConnectionsFrom(func(name string) bool { return strings.HasPrefix(name, "client") }) > 0 {
 			return false
 		}
