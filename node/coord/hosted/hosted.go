@@ -135,7 +135,7 @@ func appendResult(info storage.AppendInfo, err error) (int64, error) {
 		return info.BaseOffset, nil
 	case errors.Is(err, storage.ErrBatchTooLarge):
 		return 0, fmt.Errorf("%w: %w", coord.ErrTooLarge, err)
-	case errors.Is(err, partition.ErrNotEnoughReplicas):
+	case errors.Is(err, partition.ErrNotEnoughReplicas), errors.Is(err, storage.ErrFull):
 		return 0, fmt.Errorf("%w: %w", coord.ErrUnavailable, err)
 	}
 	return 0, err
