@@ -24,7 +24,7 @@ func (c End) apply(s *Shard, k Ticket) {
 // repeats reports whether the command names the transaction that completed last.
 func (c End) repeats(e *entry) bool {
 	if c.V2 {
-		return e.completed() && c.Producer.ID >= 0 && c.Producer == e.bumpedFrom()
+		return e.completed() && e.version >= Version2 && c.Producer == e.bumpedFrom()
 	}
 	return e.completed() && e.checkProducer(c.Producer) == 0
 }
