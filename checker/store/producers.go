@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
@@ -28,6 +29,8 @@ type ProducerEntry struct {
 	LastOffset   int64
 	OffsetDelta  int32
 	Timestamp    int64
+	// TxnFirstOffset is where its open transaction begins, or -1.
+	TxnFirstOffset int64
 }
 
 const snapshotEntrySize = 46
@@ -54,6 +57,7 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 		s.Entries = append(s.Entries, ProducerEntry{
 			ID: int64(be.Uint64(rest)), Epoch: int16(be.Uint16(rest[8:])), LastSequence: int32(be.Uint32(rest[10:])),
 			LastOffset: int64(be.Uint64(rest[14:])), OffsetDelta: int32(be.Uint32(rest[22:])), Timestamp: int64(be.Uint64(rest[26:])),
+			TxnFirstOffset: int64(be.Uint64(rest[38:])),
 		})
 	}
 	return s, nil
@@ -74,6 +78,9 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 		epoch int16
 		next  int32
 		last  logfile.Batch
+	}
+	if strings.HasPrefix(p.Name, "__consumer_offsets-") {
+		return // the coordinator gives every transactional batch sequence 0
 	}
 	var states []state
 	p.Batches(func(b *logfile.Batch) {
@@ -114,7 +121,7 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 		}
 		var want []logfile.Batch
 		p.Batches(func(b *logfile.Batch) {
-			if b.Last >= s.Offset || b.ProducerID < 0 || b.IsControl() || b.BaseSequence < 0 {
+			if b.Last >= s.Offset || b.ProducerID < 0 || !b.IsControl() && b.BaseSequence < 0 {
 				return
 			}
 			if i := slices.IndexFunc(want, func(w logfile.Batch) bool { return w.ProducerID == b.ProducerID }); i >= 0 {
@@ -132,6 +139,12 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 				continue
 			}
 			e := s.Entries[i]
+			if open := w.IsTransactional() && !w.IsControl(); open != (e.TxnFirstOffset >= 0) || e.TxnFirstOffset > w.Base {
+				v.Failf("I17", where, "producer %d: open transaction from offset %d; after offset %d of the log one is open: %v", e.ID, e.TxnFirstOffset, w.Last, open)
+			}
+			if w.IsControl() && e.Epoch == w.ProducerEpoch {
+				continue
+			}
 			if e.Epoch != w.ProducerEpoch || e.LastSequence != w.LastSequence() || e.LastOffset != w.Last || int64(e.OffsetDelta) != w.Last-w.Base {
 				v.Failf("I17", where, "producer %d: epoch %d, sequence %d at offset %d; the log has epoch %d, sequence %d at offset %d",
 					e.ID, e.Epoch, e.LastSequence, e.LastOffset, w.ProducerEpoch, w.LastSequence(), w.Last)

@@ -153,6 +153,9 @@ func (e *Env) refresh(t *task.T) {
 	}
 }
 
+// CloseRoutes closes the connection that Find asks for metadata on.
+func (e *Env) CloseRoutes() { e.closeRoutes() }
+
 func (e *Env) closeRoutes() {
 	if r := e.Routes; r != nil && r.conn != nil {
 		r.conn.Close()

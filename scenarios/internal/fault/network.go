@@ -40,6 +40,11 @@ func (p *Plan) isolate(rng *rand.Rand) (fired, effective bool) {
 			s = leader
 		}
 	}
+	p.isolateServer(s, rng)
+	return true, s.Up()
+}
+
+func (p *Plan) isolateServer(s *harness.Server, rng *rand.Rand) {
 	how, net := rng.IntN(3), p.Run.World.Net
 	for _, o := range p.Run.Servers {
 		if o == s {
@@ -58,7 +63,6 @@ func (p *Plan) isolate(rng *rand.Rand) (fired, effective bool) {
 			net.Heal(o.Name, s.Name)
 		}
 	})
-	return true, s.Up()
 }
 
 func (p *Plan) clogBrokers(rng *rand.Rand) (fired, effective bool) {

@@ -25,6 +25,7 @@ type Monitor struct {
 	floors   map[string]floor      // by partition
 	heard    map[processLog][]reportedMark
 	copies   map[processLog]copied
+	lossy    []string // topics with a permitted loss
 	rises    int
 }
 

@@ -97,6 +97,7 @@ func (g *Monitor) losses() {
 		if strings.HasPrefix(loss.Name, OffsetsTopic+"-") {
 			g.r.Rec.PowerLoss() // the coordinators may have forgotten
 		}
+		g.lossy = append(g.lossy, topicOf(loss.Name))
 		g.forgets(loss.Name)
 		at := history.Stamp(loss.At)
 		if i := g.r.Rec.Index(loss.Name); i >= 0 {
@@ -107,3 +108,6 @@ func (g *Monitor) losses() {
 		}
 	}
 }
+
+// MayHaveLost reports whether faults beyond the budget may have taken committed records of a topic.
+func (g *Monitor) MayHaveLost(topic string) bool { return slices.Contains(g.lossy, topic) }
