@@ -137,8 +137,14 @@ func (l *life) hostPartitions() {
 		Placed:              func(k replica.Key) { l.assigner.tell(k) },
 	})
 	l.brokering = task.NewGroup(l.h.RT, "broker")
+	groupMemory := new(task.Int64)
 	l.groups = coord.New(coord.Env{
-		RT: l.h.RT, Tasks: l.brokering, Events: l.h.Events, Rand: l.h.Rand, Config: func() group.Config { return coord.GroupConfig(l.settings.Load()) },
+		RT: l.h.RT, Tasks: l.brokering, Events: l.h.Events, Rand: l.h.Rand,
+		Config: func() group.Config {
+			cfg := coord.GroupConfig(l.settings.Load())
+			cfg.Metadata, cfg.Memory = l.image.Load(), groupMemory
+			return cfg
+		},
 	}, l.cfg.OffsetsTopicPartitions)
 	l.assigner = newAssigner(l)
 	l.quorum.Subscribe(listenerFunc(l.recoverLogs))

@@ -93,7 +93,10 @@ func (s *Service) fetchGroup(t *task.T, rg *kmsg.OffsetFetchRequestGroup, versio
 	if version >= offsetFetchByID && topics != nil {
 		topics, unknown = resolveTopics(image, rg.Topics)
 	}
-	cmd := group.Fetch{Group: rg.Group, Topics: topics, RequireStable: stable}
+	cmd := group.Fetch{Group: rg.Group, Topics: topics, RequireStable: stable, MemberID: rg.MemberID, MemberEpoch: rg.MemberEpoch}
+	if cmd.MemberID == nil && cmd.MemberEpoch >= 0 {
+		cmd.MemberID = ptr("") // an epoch without an id matches no member
+	}
 	msg, code := s.Groups.Do(t, rg.Group, func(k group.Ticket) group.Command {
 		cmd.Ticket = k
 		return cmd

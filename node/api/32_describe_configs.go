@@ -4,8 +4,8 @@ package api
 //
 //	1  source and synonyms     3  type and documentation     4  flexible
 //
-// Topics, this broker, and the defaults of all brokers have tables of settings. Of client
-// metrics and groups what is set on them is shown; loggers there are none. A resource that
+// Topics, groups, this broker, and the defaults of all brokers have tables of settings. Of client
+// metrics what is set on them is shown; loggers there are none. A resource that
 // is named again is answered once: six bytes of a request would become thirty thousand.
 
 import (
@@ -22,11 +22,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// The sources that config.Source has no value for.
-const (
-	sourceClientMetrics = 7
-	sourceGroup         = 8
-)
+// sourceClientMetrics is the source that config.Source has no value for.
+const sourceClientMetrics = 7
 
 func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	image := s.Image()
@@ -86,11 +83,11 @@ func (s *Service) configsOf(image *meta.Image, asked *kmsg.DescribeConfigsReques
 		if name == "" {
 			return nil, kerr.InvalidRequest.Code, "The resource name must not be empty"
 		}
-		kind, source := meta.ResourceType(asked.ResourceType), config.Source(sourceClientMetrics)
+		kind := meta.ResourceType(asked.ResourceType)
 		if kind == meta.GroupResource {
-			source = sourceGroup
+			return cfg.DescribeGroup(image.Config(kind, name).Map()), 0, ""
 		}
-		return cfg.DescribeDynamic(image.Config(kind, name).Map(), source), 0, ""
+		return cfg.DescribeDynamic(image.Config(kind, name).Map(), sourceClientMetrics), 0, ""
 	}
 	return nil, kerr.InvalidRequest.Code, "Unsupported resource type: " + decimal(int64(asked.ResourceType))
 }

@@ -20,6 +20,10 @@ func groupEntries() []entry {
 		{key: 14, measure: measureSyncGroup, min: 0, max: 5, maxFrame: largeFrame, raw: reading((*Service).syncGroup)},
 		{key: 15, min: 0, max: 6, maxFrame: mediumFrame, handle: on((*Service).describeGroups)},
 		{key: 16, min: 0, max: 5, maxFrame: smallFrame, handle: on((*Service).listGroups)},
+		{key: 42, slow: true, min: 0, max: 3, maxFrame: mediumFrame, handle: on((*Service).deleteGroups)},
+		{key: 47, slow: true, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).offsetDelete)},
+		{key: 68, min: 0, max: 1, maxFrame: mediumFrame, handle: on((*Service).consumerGroupHeartbeat)},
+		{key: 69, min: 0, max: 1, maxFrame: mediumFrame, handle: on((*Service).consumerGroupDescribe)},
 	}
 }
 

@@ -60,6 +60,8 @@ type Config struct {
 	GroupInitialRebalanceDelayMs int64
 	GroupMinSessionTimeoutMs     int32
 	GroupMaxSessionTimeoutMs     int32
+	GroupMemoryMaxBytes          int64
+	ConsumerGroups               ConsumerGroups
 	GroupMaxSize                 int32
 
 	QueuedMaxRequestBytes   int64
@@ -195,7 +197,7 @@ func (c *Config) numOr(name string, unlimited int64) int64 {
 func (c *Config) flag(name string) bool { return strings.EqualFold(c.text(name), "true") }
 
 func (c *Config) resolve() error {
-	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.checkRetention} {
+	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.checkRetention} {
 		if err := step(); err != nil {
 			return err
 		}

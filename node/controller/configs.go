@@ -263,6 +263,11 @@ func (s *State) checkConfig(a alteration, next map[string]string) *apiError {
 		if name == "" {
 			return failf(kerr.InvalidRequest, "The name of the resource must not be empty.")
 		}
+		if a.resource.Type == meta.GroupResource {
+			if err := s.brokerConfig().ConsumerGroups.Check(next); err != nil {
+				return failf(kerr.InvalidConfig, "%s", err)
+			}
+		}
 		return checkOther(a.resource.Type, next)
 	}
 	return failf(kerr.InvalidRequest, "Unknown resource type %d", a.resource.Type)
@@ -341,6 +346,8 @@ var (
 		{name: "metrics", typ: config.List},
 	}
 	groupDefs = [...]otherDef{
+		{name: "consumer.assignment.interval.ms", typ: config.Int, dflt: "1000", min: 0, max: 1<<31 - 1},
+		{name: "consumer.assignor.offload.enable", typ: config.Boolean, dflt: "true", oneOf: "true, false"},
 		{name: "consumer.heartbeat.interval.ms", typ: config.Int, dflt: "5000", min: 1, max: 1<<31 - 1},
 		{name: "consumer.session.timeout.ms", typ: config.Int, dflt: "45000", min: 1, max: 1<<31 - 1},
 		{name: "share.auto.offset.reset", typ: config.String, dflt: "latest"},

@@ -19,5 +19,7 @@ func GroupConfig(c *config.Config) group.Config {
 		OffsetMetadataMax:       c.OffsetMetadataMaxBytes,
 		OffsetsRetentionMs:      c.OffsetsRetentionMs,
 		OffsetsRetentionCheckMs: c.OffsetsRetentionCheckMs,
+		Consumer:                c.ConsumerGroups,
+		MemoryMaxBytes:          c.GroupMemoryMaxBytes,
 	}
 }

@@ -15,6 +15,8 @@ type core[C any, K comparable] interface {
 	ReplayMarker(producer int64, commit bool)
 	// unserved counts the replayed records of unknown kinds.
 	unserved() int64
+	// unloaded releases what the core shares with other shards.
+	unloaded()
 	// refresh takes over the newest settings.
 	refresh()
 

@@ -17,6 +17,8 @@ type groupCore struct {
 
 func (g *groupCore) unserved() int64 { return g.Unserved }
 
+func (g *groupCore) unloaded() { g.Unloaded(CodeNotCoordinator, group.Now{}) }
+
 func (g *groupCore) refresh() {
 	if cfg := g.config(); cfg != g.cfg {
 		g.cfg = cfg

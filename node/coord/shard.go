@@ -347,6 +347,7 @@ func (s *shard[C, K]) end(err error) {
 	s.inflight += len(left)
 	s.mailbox, s.told = nil, nil
 	s.mu.Unlock()
+	s.core.unloaded()
 	for _, d := range s.deferred {
 		s.answer(d.op, nil, CodeNotCoordinator)
 	}

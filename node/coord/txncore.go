@@ -20,6 +20,8 @@ func (c *txnCore) Replay(_, _ int64, key, value []byte) error { return c.shard.R
 // ReplayMarker does nothing: __transaction_state has no transactional records.
 func (c *txnCore) ReplayMarker(int64, bool) {}
 
+func (c *txnCore) unloaded() {}
+
 func (c *txnCore) unserved() int64 { return c.shard.Unserved }
 
 func (c *txnCore) refresh() { c.shard.SetConfig(c.env.Config()) }

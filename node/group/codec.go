@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/consumer"
 )
 
 // Records of __consumer_offsets, in Kafka's schemas. A key starts with its version, which
@@ -14,7 +16,8 @@ import (
 //	key 0, 1   OffsetCommit   group, topic, partition         value 0..4 (we write 3;
 //	                                                          4 with a topic id, 1 with an expiry)
 //	key 2      GroupMetadata  group                           value 0..4 (we write 3)
-//	key 3...   groups of the newer protocols, share groups: kept in the log, not served
+//	key 3-8, 16  consumer groups: see package consumer
+//	other keys   share and streams groups: kept in the log, not served
 const (
 	keyOffsetCommit  = 1
 	keyGroupMetadata = 2
@@ -52,7 +55,7 @@ type Offset struct {
 }
 
 // ParseKey tells which kind of record a key is of: exactly one of the results is set, or
-// none for a kind that this version does not serve.
+// none for any other kind.
 func ParseKey(key []byte) (offset *OffsetKey, group *string, err error) {
 	if len(key) < 2 {
 		return nil, nil, fmt.Errorf("%w: key of %d bytes", ErrRecord, len(key))
@@ -147,3 +150,19 @@ func groupKey(id string) []byte {
 }
 
 func groupTombstone(id string) Record { return Record{Key: groupKey(id)} }
+
+// InspectConsumerRecord decodes a record of a consumer group for display, into structs whose fields
+// have Kafka's names. Both results are nil for a record of another kind.
+func InspectConsumerRecord(r Record) (key, value any, err error) {
+	if !consumer.IsKey(r.Key) {
+		return nil, nil, nil
+	}
+	id, k, err := consumer.ParseKey(r.Key)
+	if err == nil {
+		value, err = consumer.ParseValue(k, r.Value)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", ErrRecord, err)
+	}
+	return k.Fields(id), value, nil
+}

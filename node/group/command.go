@@ -4,7 +4,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/meta"
 )
 
 // Config holds the settings of a shard; times in milliseconds.
@@ -19,6 +21,15 @@ type Config struct {
 	OffsetMetadataMax       int32
 	OffsetsRetentionMs      int64
 	OffsetsRetentionCheckMs int64
+	// Consumer holds the settings of consumer groups.
+	Consumer config.ConsumerGroups
+	// Metadata gives the topics to assign and the settings of single groups. Nil has neither.
+	Metadata *meta.Image
+	// MemoryMaxBytes bounds the estimated memory of groups, members and offsets; 0 is no limit.
+	// It covers all shards that share Memory, or this shard alone if Memory is nil. Memory must
+	// not change during the life of a shard.
+	MemoryMaxBytes int64
+	Memory         Counter
 }
 
 // DefaultConfig is Kafka's.
@@ -32,6 +43,7 @@ func DefaultConfig() Config {
 		OffsetMetadataMax:       4096,
 		OffsetsRetentionMs:      10080 * 60000,
 		OffsetsRetentionCheckMs: 600000,
+		Consumer:                config.DefaultConsumerGroups(),
 	}
 }
 
@@ -45,6 +57,7 @@ type Now struct {
 type Ticket uint64
 
 // Command is one thing to handle: [Join], [Sync], [Heartbeat], [Leave], [Commit], [Fetch],
+// [TxnCommit], [ConsumerHeartbeat], [ConsumerDescribe], [Delete], [DeleteOffsets],
 // [List], [Describe], [Expired] or [TopicsDeleted]. A command's request is not kept, nor are
 // the bytes it points at.
 type Command interface{ isCommand() }
@@ -90,6 +103,9 @@ type Fetch struct {
 	Group         string
 	Topics        []kmsg.OffsetFetchRequestGroupTopic
 	RequireStable bool
+	// MemberID, if not nil, and MemberEpoch are checked by a consumer group.
+	MemberID    *string
+	MemberEpoch int32
 }
 
 // List asks for the groups of the shard; it is answered with a *kmsg.ListGroupsResponse.
@@ -124,8 +140,8 @@ func (TopicsDeleted) isCommand() {}
 // FetchReply answers [Fetch].
 type FetchReply struct{ Group kmsg.OffsetFetchResponseGroup }
 
-// DescribeReply answers [Describe]. Found is false for a group that does not exist, which is
-// described as Dead.
+// DescribeReply answers [Describe]. Found is false for a group that does not exist or is not a
+// classic group, which is described as Dead.
 type DescribeReply struct {
 	Found bool
 	Group kmsg.DescribeGroupsResponseGroup
@@ -145,8 +161,8 @@ const (
 	TimerRetention
 )
 
-// TimerKey names a timer; setting it again moves it. Member is empty but for sessions, Group
-// is empty for retention.
+// TimerKey names a timer; setting it again moves it. Member is set for sessions and for all
+// timers of a consumer group. Group is empty for retention.
 type TimerKey struct {
 	Kind   TimerKind
 	Group  string

@@ -88,3 +88,42 @@ func (e OffsetsExpired) Fields(f *event.Fields) {
 	f.Int("offsets", int64(e.Offsets))
 	f.Int("groups", int64(e.Groups))
 }
+
+// Migrated says that a group changed its type to classic or consumer.
+type Migrated struct {
+	Group   string
+	To      string
+	Members int
+}
+
+// Name implements event.Event.
+func (Migrated) Name() string { return "group-migrated" }
+
+// Fields implements event.Event.
+func (e Migrated) Fields(f *event.Fields) {
+	f.Str("group", e.Group)
+	f.Str("to", e.To)
+	f.Int("members", int64(e.Members))
+}
+
+// MemoryExhausted says that a request was refused at the memory limit for groups. A shard emits
+// it at most once a minute.
+type MemoryExhausted struct {
+	Group      string
+	UsedBytes  int64
+	LimitBytes int64
+}
+
+// Name implements event.Event.
+func (MemoryExhausted) Name() string { return "group-memory-exhausted" }
+
+// Level implements event.Leveled.
+func (MemoryExhausted) Level() event.Level { return event.Warn }
+
+// Fields implements event.Event.
+func (e MemoryExhausted) Fields(f *event.Fields) {
+	f.Str("group", e.Group)
+	f.Int("used_bytes", e.UsedBytes)
+	f.Int("limit_bytes", e.LimitBytes)
+	f.Str("setting", memorySetting)
+}

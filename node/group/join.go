@@ -80,6 +80,9 @@ func (s *Shard) join(c Join) {
 	case s.groups[req.Group] == nil && req.MemberID != "":
 		fail(req.MemberID, codeUnknownMember)
 		return
+	case s.consumerGroup(req.Group) != nil:
+		s.joinConsumerGroup(s.groups[req.Group], c)
+		return
 	}
 	g := s.group(req.Group)
 	ps := protocols(req)
@@ -89,6 +92,8 @@ func (s *Shard) join(c Join) {
 		fail("", kerr.GroupMaxSizeReached.Code)
 	case !g.supports(req.ProtocolType, ps):
 		fail(req.MemberID, codeInconsistent)
+	case !s.joinHasRoom(g, c, ps):
+		fail(req.MemberID, kerr.GroupMaxSizeReached.Code)
 	case req.MemberID == "":
 		s.joinNew(g, c, ps)
 	default:
@@ -135,6 +140,7 @@ func (s *Shard) joinNew(g *group, c Join, ps []protocol) {
 		return
 	}
 	if req.Version >= versionMemberIDRequired {
+		g.longestPending = max(g.longestPending, len(id))
 		g.pendingJoin[id] = s.after(int64(req.SessionTimeoutMillis))
 		s.setTimer(TimerKey{TimerSession, g.id, id}, g.pendingJoin[id])
 		s.reply(c.Ticket, joinError(req.Version, id, kerr.MemberIDRequired.Code))

@@ -13,6 +13,10 @@ func (s *Shard) leave(c Leave) {
 		s.reply(c.Ticket, r)
 		return
 	}
+	if cg := s.consumerGroup(req.Group); cg != nil {
+		s.leaveConsumerGroup(cg, c)
+		return
+	}
 	g, left := s.groups[req.Group], false
 	for _, id := range leaving(req) {
 		rm := kmsg.NewLeaveGroupResponseMember()

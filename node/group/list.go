@@ -8,20 +8,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// typeClassic is how ListGroups names groups of this protocol.
-const typeClassic = "classic"
+// Group types, as ListGroups names them.
+const (
+	typeClassic  = "classic"
+	typeConsumer = "consumer"
+)
 
 func (s *Shard) list(c List) {
 	r := kmsg.NewPtrListGroupsResponse()
 	r.Version = c.Req.Version
 	for _, id := range s.sortedGroups() {
 		g := s.groups[id]
-		if !listed(c.Req.StatesFilter, g.state.String()) || !listed(c.Req.TypesFilter, typeClassic) {
-			continue
-		}
 		rg := kmsg.NewListGroupsResponseGroup()
 		rg.Group, rg.ProtocolType, rg.GroupState, rg.GroupType = id, g.protocolType, g.state.String(), typeClassic
-		r.Groups = append(r.Groups, rg)
+		if g.consumer != nil {
+			rg.ProtocolType, rg.GroupState, rg.GroupType = consumerType, g.consumer.State(), typeConsumer
+		}
+		if listed(c.Req.StatesFilter, rg.GroupState) && listed(c.Req.TypesFilter, rg.GroupType) {
+			r.Groups = append(r.Groups, rg)
+		}
 	}
 	s.reply(c.Ticket, r)
 }
@@ -37,7 +42,7 @@ func (s *Shard) describe(c Describe) {
 	r := kmsg.NewDescribeGroupsResponseGroup()
 	r.Group, r.State, r.AuthorizedOperations = c.Group, Dead.String(), -1<<31
 	g := s.groups[c.Group]
-	if g == nil {
+	if g == nil || g.consumer != nil {
 		s.reply(c.Ticket, DescribeReply{Group: r})
 		return
 	}
@@ -65,6 +70,9 @@ func (s *Shard) Dump() string {
 		g := s.groups[id]
 		if g.durable != nil {
 			dumpGroup(&b, g)
+		}
+		if g.consumer != nil {
+			g.consumer.Dump(&b)
 		}
 		for _, tp := range g.sortedOffsets() {
 			o := g.offsets[tp]

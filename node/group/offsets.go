@@ -26,7 +26,7 @@ func (s *Shard) storeOffsets(t Ticket, req *kmsg.OffsetCommitRequest, code int16
 		return
 	}
 	records, ok := s.offsetRecords(req)
-	if !ok {
+	if !ok || !s.commitHasRoom(req, producer != nil) {
 		s.reply(t, failed(kerr.InvalidCommitOffsetSize.Code))
 		return
 	}
@@ -95,6 +95,9 @@ func (s *Shard) checkCommit(req *kmsg.OffsetCommitRequest) int16 {
 			return codeIllegalGeneration
 		}
 	}
+	if g.consumer != nil {
+		return g.consumer.CheckCommit(s.image(), req)
+	}
 	if req.Generation < 0 && g.state == Empty {
 		return codeNone
 	}
@@ -161,6 +164,12 @@ func (s *Shard) fetch(c Fetch) {
 	r := kmsg.NewOffsetFetchResponseGroup()
 	r.Group = c.Group
 	g := s.groups[c.Group]
+	if cg := s.consumerGroup(c.Group); cg != nil && c.MemberID != nil {
+		if r.ErrorCode = cg.CheckFetch(*c.MemberID, c.MemberEpoch); r.ErrorCode != codeNone {
+			s.reply(c.Ticket, FetchReply{r})
+			return
+		}
+	}
 	topics := c.Topics
 	if topics == nil && g != nil {
 		topics = g.offsetTopics()

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/consumer"
 )
 
 // Replay applies one record: the only way in which hard state changes. producer is the
@@ -23,6 +25,8 @@ func (s *Shard) Replay(offset, producer int64, key, value []byte) error {
 		err = s.replayOffset(offset, producer, *ok, value)
 	case gid != nil:
 		err = s.replayGroup(*gid, value)
+	case consumer.IsKey(key):
+		err = s.replayConsumer(key, value)
 	default:
 		s.Unserved++
 	}
@@ -34,16 +38,36 @@ func (s *Shard) Replay(offset, producer int64, key, value []byte) error {
 
 // ReplayMarker ends a producer's transaction.
 func (s *Shard) ReplayMarker(producer int64, commit bool) {
-	pending := s.txns[producer]
-	delete(s.txns, producer)
-	for _, k := range sortedOffsets(pending) {
+	for _, k := range sortedOffsets(s.txns[producer]) {
 		g := s.group(k.Group)
-		delete(g.open, producer)
-		tp, o := topicPartition{k.Topic, k.Partition}, pending[k]
+		tp, o := topicPartition{k.Topic, k.Partition}, s.txns[producer][k]
 		if have, ok := g.offsets[tp]; commit && (!ok || have.at < o.at) {
-			g.offsets[tp] = o
+			s.setOffset(g, tp, o)
 		}
-		s.dropUnused(g)
+		s.dropPending(g, producer, k)
+		if g.unused() {
+			s.dropUnused(g)
+		}
+	}
+}
+
+func (s *Shard) setOffset(g *group, tp topicPartition, o stored) {
+	s.charge(offsetSize(tp.topic, o.Metadata) - g.offsetSize(tp))
+	g.offsets[tp] = o
+}
+
+// dropPending forgets the pending offset of a producer, if it has one for the key.
+func (s *Shard) dropPending(g *group, producer int64, k OffsetKey) {
+	o, ok := s.txns[producer][k]
+	if !ok {
+		return
+	}
+	s.charge(-offsetSize(k.Topic, o.Metadata))
+	if delete(s.txns[producer], k); len(s.txns[producer]) == 0 {
+		delete(s.txns, producer)
+	}
+	if g.open[producer]--; g.open[producer] == 0 {
+		delete(g.open, producer)
 	}
 }
 
@@ -67,9 +91,11 @@ func sortedOffsets(m map[OffsetKey]stored) []OffsetKey {
 func (s *Shard) replayOffset(at, producer int64, k OffsetKey, value []byte) error {
 	if value == nil {
 		if g := s.groups[k.Group]; g != nil {
-			delete(g.offsets, topicPartition{k.Topic, k.Partition})
+			tp := topicPartition{k.Topic, k.Partition}
+			s.charge(-g.offsetSize(tp))
+			delete(g.offsets, tp)
 			for p := range g.open { //order: each deletion is independent
-				delete(s.txns[p], k)
+				s.dropPending(g, p, k)
 			}
 			s.dropUnused(g)
 		}
@@ -81,17 +107,20 @@ func (s *Shard) replayOffset(at, producer int64, k OffsetKey, value []byte) erro
 	}
 	g := s.group(k.Group)
 	if producer < 0 {
-		g.offsets[topicPartition{k.Topic, k.Partition}] = stored{o, at}
+		s.setOffset(g, topicPartition{k.Topic, k.Partition}, stored{o, at})
 		return nil
 	}
+	k.Group = g.id // one copy of the string for all keys
+	s.dropPending(g, producer, k)
+	s.charge(offsetSize(k.Topic, o.Metadata))
 	if s.txns[producer] == nil {
 		s.txns[producer] = map[OffsetKey]stored{}
 	}
 	s.txns[producer][k] = stored{o, at}
 	if g.open == nil {
-		g.open = map[int64]struct{}{}
+		g.open = map[int64]int{}
 	}
-	g.open[producer] = struct{}{}
+	g.open[producer]++
 	return nil
 }
 
@@ -108,7 +137,9 @@ func (s *Shard) replayGroup(id string, value []byte) error {
 	if err != nil {
 		return err
 	}
-	s.group(id).apply(v, value)
+	g := s.group(id)
+	g.apply(v, value)
+	s.measure(g)
 	return nil
 }
 

@@ -32,8 +32,10 @@ func (w *sweep) offset(k OffsetKey) {
 	w.offsets++
 }
 
-func (w *sweep) group(id string) {
-	w.add(groupTombstone(id))
+func (w *sweep) group(g *group) {
+	for _, r := range g.tombstones() {
+		w.add(r)
+	}
 	w.groups++
 }
 
@@ -81,9 +83,9 @@ func (s *Shard) topicsDeleted(c TopicsDeleted) {
 	}
 	for _, id := range s.sortedGroups() {
 		g := s.groups[id]
-		for _, tp := range g.sortedOffsets() {
-			if gone[tp.topic] {
-				s.doomed = append(s.doomed, doomed{OffsetKey{id, tp.topic, tp.partition}, g.offsets[tp].at})
+		for _, k := range s.offsetKeys(g) {
+			if gone[k.Topic] {
+				s.doomed = append(s.doomed, doomed{k, s.lastWritten(g, k)})
 			}
 		}
 	}
@@ -103,7 +105,7 @@ func (s *Shard) sweepDoomed(w *sweep) {
 		if g == nil {
 			continue
 		}
-		if o, ok := g.offsets[topicPartition{d.key.Topic, d.key.Partition}]; !ok || o.at != d.at {
+		if at := s.lastWritten(g, d.key); at < 0 || at > d.at {
 			continue
 		}
 		rest = append(rest, d)
@@ -129,8 +131,8 @@ func (s *Shard) sweepGroup(g *group, w *sweep) {
 		}
 		w.offset(OffsetKey{g.id, tp.topic, tp.partition})
 	}
-	if !left && g.durable != nil && g.state == Empty && len(g.pendingJoin) == 0 {
-		w.group(g.id)
+	if !left && (g.durable != nil || g.consumer != nil) && g.empty() && len(g.pendingJoin) == 0 {
+		w.group(g)
 	}
 }
 
@@ -141,6 +143,12 @@ func (s *Shard) sweepGroup(g *group, w *sweep) {
 func (s *Shard) expiredOffset(g *group, topic string, o stored) bool {
 	since := o.CommitTimestampMs
 	switch {
+	case g.consumer != nil && g.readsTopic(topic):
+		return false
+	case g.consumer != nil:
+		if g.empty() {
+			since = max(since, g.consumer.AssignedAtMs())
+		}
 	case g.state == Empty:
 		since = max(since, g.stateAtMs)
 	case g.state != Stable || g.protocolType != consumerType || !g.subscribedOK || g.readsTopic(topic):

@@ -25,6 +25,10 @@ type Shard struct {
 	// doomed holds the offsets of deleted topics whose tombstones are not written yet.
 	doomed []doomed
 	fx     Effects
+	// deadlines holds the running timers of the members of consumer groups.
+	deadlines map[TimerKey]clock.Instant
+	bytes     int64         // estimated memory
+	warnAt    clock.Instant // the earliest time for the next MemoryExhausted
 	// Unserved counts the records of kinds that this version does not serve.
 	Unserved int64
 }
@@ -43,7 +47,7 @@ type stage struct {
 
 // NewShard returns an empty shard; r gives the member ids.
 func NewShard(cfg Config, r *rand.Rand) *Shard {
-	return &Shard{cfg: cfg, rand: r, groups: map[string]*group{}, txns: map[int64]map[OffsetKey]stored{}}
+	return &Shard{cfg: cfg, rand: r, groups: map[string]*group{}, txns: map[int64]map[OffsetKey]stored{}, deadlines: map[TimerKey]clock.Instant{}}
 }
 
 // SetConfig changes the settings; what already runs keeps its deadlines.
@@ -72,6 +76,14 @@ func (s *Shard) Handle(c Command, now Now) Effects {
 		s.list(c)
 	case Describe:
 		s.describe(c)
+	case ConsumerHeartbeat:
+		s.consumerHeartbeat(c)
+	case ConsumerDescribe:
+		s.consumerDescribe(c)
+	case Delete:
+		s.deleteGroup(c)
+	case DeleteOffsets:
+		s.deleteOffsets(c)
 	case Expired:
 		s.expired(c.Key)
 	case TopicsDeleted:
@@ -136,6 +148,7 @@ func (s *Shard) Unloaded(code int16, now Now) Effects {
 	for _, id := range s.sortedGroups() {
 		s.dismiss(s.groups[id], code)
 	}
+	s.charge(-s.bytes)
 	return s.end()
 }
 
@@ -158,8 +171,13 @@ func (s *Shard) resume(g *group) {
 		}
 		s.setSync(g)
 	}
-	if len(g.members) > int(s.cfg.MaxSize) {
+	if len(g.members) > int(s.cfg.MaxSize) || g.owesRebalance() {
 		s.prepareRebalance(g)
+	}
+	if g.consumer != nil {
+		for _, id := range g.consumer.MemberIDs() {
+			s.renew(g.id, id)
+		}
 	}
 }
 
@@ -259,6 +277,11 @@ func (s *Shard) expired(k TimerKey) {
 	if g == nil {
 		return
 	}
+	if g.consumer != nil {
+		s.expireConsumer(k)
+		return
+	}
+	defer s.measure(g)
 	switch k.Kind {
 	case TimerSession:
 		s.expireSession(g, k.Member)
@@ -278,14 +301,17 @@ func (s *Shard) group(id string) *group {
 	if g == nil {
 		g = newGroup(id)
 		s.groups[id] = g
+		s.measure(g)
 	}
 	return g
 }
 
+// dropUnused ends a change of g: it forgets a group of which nothing is left, and updates its memory.
 func (s *Shard) dropUnused(g *group) {
 	if g.unused() {
 		delete(s.groups, g.id)
 	}
+	s.measure(g)
 }
 
 func (s *Shard) sortedGroups() []string { return sortedKeys(s.groups) }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/internal/consumer"
 )
 
 // State is where a group of the classic protocol stands.
@@ -30,7 +31,7 @@ func (s State) String() string {
 }
 
 // consumerType is the protocol type whose subscriptions the coordinator can read.
-const consumerType = "consumer"
+const consumerType = consumer.ProtocolType
 
 // waiter is a parked JoinGroup or SyncGroup.
 type waiter struct {
@@ -108,8 +109,15 @@ type group struct {
 	subscribedOK bool // subscribed is what the members read; sorted
 
 	offsets map[topicPartition]stored
-	// open holds the producers with offsets in open transactions.
-	open map[int64]struct{}
+	// open counts the pending offsets of each producer with an open transaction.
+	open map[int64]int
+	// consumer is set for a consumer group (KIP-848). The classic fields are then those of an empty
+	// group without a record.
+	consumer *consumer.Group
+	// bytes is what the shard has charged for the group, without offsets.
+	bytes int64
+	// longestPending is the length of the longest id that pendingJoin has held.
+	longestPending int
 
 	// Soft state.
 	state       State
@@ -135,7 +143,7 @@ func newGroup(id string) *group {
 	return g
 }
 
-// clear forgets everything but offsets.
+// clear forgets the classic group; offsets stay.
 func (g *group) clear() {
 	g.durable, g.generation, g.protocolType, g.protocol, g.leader, g.stateAtMs = nil, 0, "", nil, "", -1
 	g.subscribed, g.subscribedOK = nil, false
@@ -147,7 +155,7 @@ func (g *group) clear() {
 
 // unused: nothing hard or soft is left of the group.
 func (g *group) unused() bool {
-	return g.durable == nil && len(g.offsets) == 0 && len(g.open) == 0 && len(g.members) == 0 && len(g.pendingJoin) == 0
+	return g.durable == nil && g.consumer == nil && len(g.offsets) == 0 && len(g.open) == 0 && len(g.members) == 0 && len(g.pendingJoin) == 0
 }
 
 func (g *group) isLeader(id string) bool { return g.leader != "" && g.leader == id }
@@ -300,6 +308,9 @@ func (g *group) subscriptions() (topics []string, ok bool) {
 }
 
 func (g *group) readsTopic(topic string) bool {
+	if g.consumer != nil {
+		return g.consumer.Subscribes(topic)
+	}
 	if !g.subscribedOK {
 		return g.protocolType == consumerType
 	}

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -29,6 +30,10 @@ func (s *Shard) sync(c Sync) {
 		fail(codeInconsistent)
 		return
 	}
+	if cg := s.consumerGroup(req.Group); cg != nil {
+		s.syncConsumerGroup(cg, c)
+		return
+	}
 	g := s.groups[req.Group]
 	if g == nil || g.state == Empty {
 		fail(codeUnknownMember)
@@ -36,6 +41,10 @@ func (s *Shard) sync(c Sync) {
 	}
 	if code := g.checkSync(req); code != codeNone {
 		fail(code)
+		return
+	}
+	if !s.assignmentHasRoom(g, req) {
+		fail(kerr.GroupMaxSizeReached.Code)
 		return
 	}
 	m := g.byID[req.MemberID]
@@ -64,6 +73,8 @@ func (g *group) checkSync(req *kmsg.SyncGroupRequest) int16 {
 	switch {
 	case req.Generation != g.generation:
 		return codeIllegalGeneration
+	case g.state == PreparingRebalance && g.stateAtMs < 0:
+		return codeRebalanceInProgress // a downgrade may have chosen another protocol than the member was told
 	case differ(req.ProtocolType, g.protocolType) || differ(req.Protocol, str(g.protocol)):
 		return codeInconsistent
 	}
@@ -101,6 +112,10 @@ func (s *Shard) assign(g *group, req *kmsg.SyncGroupRequest) {
 // heartbeat renews a member's session, and tells it of a rebalance.
 func (s *Shard) heartbeat(c Heartbeat) {
 	req := c.Req
+	if cg := s.consumerGroup(req.Group); cg != nil {
+		s.heartbeatConsumerGroup(cg, c)
+		return
+	}
 	r := kmsg.NewPtrHeartbeatResponse()
 	r.Version = req.Version
 	r.ErrorCode = s.beat(req)

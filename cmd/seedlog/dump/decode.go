@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/group"
 	"seedlog/node/meta"
 	"seedlog/storage/record"
 )
@@ -57,7 +58,7 @@ func metadataRecord(r *record.Record) string {
 // message is what kmsg's record types have in common.
 type message interface{ ReadFrom([]byte) error }
 
-// groupRecord shows a record of __consumer_offsets written by the classic protocol.
+// groupRecord shows a record of __consumer_offsets.
 func groupRecord(r *record.Record) (key, value string) {
 	if len(r.Key) < 2 {
 		return fmt.Sprintf("Error at offset %d, skipping. The key has %d bytes.", r.Offset, len(r.Key)), ""
@@ -69,7 +70,18 @@ func groupRecord(r *record.Record) (key, value string) {
 	case 2:
 		return keyAndValue(r, version, new(kmsg.GroupMetadataKey), new(kmsg.GroupMetadataValue))
 	}
-	return fmt.Sprintf("Unknown record type %d at offset %d, skipping.", version, r.Offset), ""
+	k, v, err := group.InspectConsumerRecord(group.Record{Key: r.Key, Value: r.Value})
+	switch {
+	case err != nil:
+		return fmt.Sprintf("Error at offset %d, skipping. %v", r.Offset, err), ""
+	case k == nil:
+		return fmt.Sprintf("Unknown record type %d at offset %d, skipping.", version, r.Offset), ""
+	}
+	key = fmt.Sprintf(`{"type":"%d","data":%s}`, version, toJSON(k))
+	if r.Value == nil {
+		return key, "<DELETE>"
+	}
+	return key, fmt.Sprintf(`{"version":"0","data":%s}`, toJSON(v))
 }
 
 // transactionRecord shows a record of __transaction_state.

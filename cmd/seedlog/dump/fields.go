@@ -74,6 +74,11 @@ var fieldRules = map[string]shownField{
 	"OffsetCommitValue.ExpireTimestamp": {optional: true},
 	"OffsetCommitValue.TopicID":         {optional: true},
 
+	"epochValue.MetadataHash":              {optional: true},
+	"targetEpochValue.AssignmentTimestamp": {optional: true},
+	"Subscription.ClassicMemberMetadata":   {optional: true},
+	"topicPartitions.AssignmentEpochs":     {optional: true},
+
 	"txnPartitions.PartitionIDs": {name: "partitionIds"},
 
 	"txnValue.PreviousProducerID":       {optional: true, def: -1},

@@ -16,6 +16,7 @@ var catalogue = []suite{
 	{Name: "topics", run: topics, allowed: topicsAllowed},
 	{Name: "records", run: produceAndFetch, allowed: recordsAllowed},
 	{Name: "classic-groups", run: classicGroups},
+	{Name: "consumer-groups", run: consumerGroups, allowed: consumerGroupsAllowed},
 	{Name: "configs", run: configs},
 	{Name: "cluster", run: cluster},
 	{Name: "timeouts", run: timeouts},

@@ -1,0 +1,41 @@
+package api
+
+// DeleteGroups: deletes groups without members, and their offsets.
+//
+//	2  flexible    3  error message
+//
+// A group that is named again is answered once.
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/group"
+)
+
+func (s *Service) deleteGroups(t *task.T, r *conn.Request, req *kmsg.DeleteGroupsRequest) kmsg.Response {
+	resp := kmsg.NewPtrDeleteGroupsResponse()
+	seen := make(map[string]bool)
+	for _, id := range req.Groups {
+		if !seen[id] {
+			seen[id] = true
+			reply := s.deleteInBatches(t, id, func(k group.Ticket) group.Command { return group.Delete{Ticket: k, Group: id} })
+			resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: reply.Code})
+		}
+	}
+	return resp
+}
+
+// deleteInBatches repeats a deletion until all its tombstones are written.
+func (s *Service) deleteInBatches(t *task.T, id string, build func(group.Ticket) group.Command) group.DeleteReply {
+	for {
+		msg, code := s.Groups.Do(t, id, build)
+		if code != 0 {
+			return group.DeleteReply{Code: code}
+		}
+		if reply := msg.(group.DeleteReply); !reply.More {
+			return reply
+		}
+	}
+}

@@ -1,0 +1,135 @@
+package group
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Delete deletes a group without members, and its offsets. It is answered with [DeleteReply].
+type Delete struct {
+	Ticket Ticket
+	Group  string
+}
+
+// DeleteOffsets deletes offsets of topics that a group does not subscribe to. It is answered with
+// [DeleteReply].
+type DeleteOffsets struct {
+	Ticket Ticket
+	Req    *kmsg.OffsetDeleteRequest
+}
+
+func (Delete) isCommand()        {}
+func (DeleteOffsets) isCommand() {}
+
+// DeleteReply answers [Delete] and [DeleteOffsets].
+type DeleteReply struct {
+	Code int16
+	// More says that one batch did not hold all tombstones: the command must be repeated.
+	More bool
+	// Subscribed holds the topics whose offsets stay because the group subscribes to them.
+	Subscribed map[string]bool
+}
+
+// empty reports whether the group, of either type, has no members.
+func (g *group) empty() bool {
+	return g.state == Empty && (g.consumer == nil || g.consumer.Size() == 0)
+}
+
+// tombstones deletes the group's own records, not its offsets.
+func (g *group) tombstones() []Record {
+	if g.consumer != nil {
+		return consumerRecords(g.id, g.consumer.Tombstones())
+	}
+	return []Record{groupTombstone(g.id)}
+}
+
+func (s *Shard) deleteGroup(c Delete) {
+	switch g := s.groups[c.Group]; {
+	case g == nil:
+		s.reply(c.Ticket, DeleteReply{Code: kerr.GroupIDNotFound.Code})
+	case !g.empty():
+		s.reply(c.Ticket, DeleteReply{Code: kerr.NonEmptyGroup.Code})
+	default:
+		w := &sweep{}
+		more := w.fill(s.offsetKeys(g))
+		if !more {
+			w.group(g)
+		}
+		s.proposeDeletion(c.Ticket, w, DeleteReply{More: more})
+	}
+}
+
+func (s *Shard) deleteOffsets(c DeleteOffsets) {
+	switch g := s.groups[c.Req.Group]; {
+	case g == nil:
+		s.reply(c.Ticket, DeleteReply{Code: kerr.GroupIDNotFound.Code})
+	case g.state != Empty && g.protocolType != consumerType:
+		s.reply(c.Ticket, DeleteReply{Code: kerr.NonEmptyGroup.Code})
+	default:
+		keys, subscribed := map[OffsetKey]stored{}, map[string]bool{}
+		for _, t := range c.Req.Topics {
+			if !g.empty() && g.readsTopic(t.Topic) {
+				subscribed[t.Topic] = true
+				continue
+			}
+			for _, p := range t.Partitions {
+				if k := (OffsetKey{g.id, t.Topic, p.Partition}); s.lastWritten(g, k) >= 0 {
+					keys[k] = stored{}
+				}
+			}
+		}
+		w := &sweep{}
+		more := w.fill(sortedOffsets(keys))
+		s.proposeDeletion(c.Ticket, w, DeleteReply{More: more, Subscribed: subscribed})
+	}
+}
+
+// fill adds tombstones until the batch is full, and reports whether keys are left.
+func (w *sweep) fill(keys []OffsetKey) (more bool) {
+	for _, k := range keys {
+		if w.full() {
+			return true
+		}
+		w.offset(k)
+	}
+	return false
+}
+
+func (s *Shard) proposeDeletion(t Ticket, w *sweep, reply DeleteReply) {
+	if len(w.records) == 0 {
+		s.reply(t, reply)
+		return
+	}
+	s.propose(stage{records: w.records})
+	s.staged.reply(s, t, reply, func(code int16) any { return DeleteReply{Code: code} })
+}
+
+// offsetKeys lists the group's committed and pending offsets in order.
+func (s *Shard) offsetKeys(g *group) []OffsetKey {
+	keys := make(map[OffsetKey]stored, len(g.offsets))
+	for tp, o := range g.offsets { //order: sorted below
+		keys[OffsetKey{g.id, tp.topic, tp.partition}] = o
+	}
+	for producer := range g.open { //order: sorted below
+		for k, o := range s.txns[producer] { //order: sorted below
+			if k.Group == g.id {
+				keys[k] = o
+			}
+		}
+	}
+	return sortedOffsets(keys)
+}
+
+// lastWritten is the log offset of the newest committed or pending record of a key, or -1.
+func (s *Shard) lastWritten(g *group, k OffsetKey) int64 {
+	last := int64(-1)
+	if o, ok := g.offsets[topicPartition{k.Topic, k.Partition}]; ok {
+		last = o.at
+	}
+	for producer := range g.open { //order: a maximum
+		if o, ok := s.txns[producer][k]; ok {
+			last = max(last, o.at)
+		}
+	}
+	return last
+}

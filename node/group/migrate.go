@@ -1,0 +1,88 @@
+package group
+
+// Conversion between classic groups and consumer groups. Offsets stay, and the epoch continues from
+// the generation or the other way round.
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/consumer"
+)
+
+// createConsumerGroup begins a consumer group, with the members of the classic group g if there is one.
+func (s *Shard) createConsumerGroup(ch *consumer.Change, g *group) *consumer.Error {
+	switch {
+	case g == nil:
+		return ch.Create(0, nil)
+	case len(g.members) == 0:
+	case !s.cfg.Consumer.Upgrade:
+		return consumer.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: group.consumer.migration.policy forbids it.", g.id)
+	case g.protocolType != consumerType:
+		return consumer.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: its protocol type is %s.", g.id, g.protocolType)
+	case len(g.members) > int(s.cfg.Consumer.MaxSize):
+		return consumer.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: it is larger than group.consumer.max.size.", g.id)
+	}
+	var members []consumer.ClassicMember
+	for _, m := range g.members {
+		if !m.isNew { // a new member owns nothing yet, and is told to join again
+			members = append(members, consumer.ClassicMember{ID: m.id, Subscription: m.subscription(), Assignment: m.assignment})
+		}
+	}
+	return ch.Create(g.generation, members)
+}
+
+func (m *member) subscription() consumer.Subscription {
+	classic := &consumer.Classic{SessionTimeoutMs: m.sessionMs}
+	for _, p := range m.protocols {
+		classic.SupportedProtocols = append(classic.SupportedProtocols, consumer.Protocol{Name: p.name, Metadata: p.metadata})
+	}
+	return consumer.Subscription{
+		InstanceID: m.instance, ClientID: m.clientID, ClientHost: m.clientHost,
+		RebalanceTimeoutMs: m.rebalanceMs, ClassicMemberMetadata: classic,
+	}
+}
+
+// proposeUpgrade proposes the first records of the consumer group that replaces the classic group g.
+func (s *Shard) proposeUpgrade(g *group, st stage) {
+	classic, applied := *g, st.applied // the tombstone clears g
+	st.records = slices.Insert(st.records, 0, groupTombstone(g.id))
+	st.applied = func() {
+		s.dismiss(&classic, codeRebalanceInProgress)
+		s.cancelAll(&classic)
+		s.resume(s.groups[g.id])
+		s.emit(Migrated{g.id, typeConsumer, len(classic.members)})
+		applied()
+	}
+	s.propose(st)
+}
+
+// downgraded returns the classic group that a change leads to, or nil.
+func (s *Shard) downgraded(ch *consumer.Change) *kmsg.GroupMetadataValue {
+	if len(ch.Removed) == 0 || !s.cfg.Consumer.Downgrade || ch.Size() > int(s.cfg.MaxSize) {
+		return nil
+	}
+	return ch.AsClassic()
+}
+
+// proposeDowngrade replaces the consumer group g by the classic group v, in place of st's records.
+func (s *Shard) proposeDowngrade(g *group, v *kmsg.GroupMetadataValue, st stage) {
+	members, applied := g.consumer.MemberIDs(), st.applied
+	v.Version = valueGroupMetadata
+	st.records = append(g.tombstones(), Record{groupKey(g.id), v.AppendTo(nil)})
+	st.applied = func() {
+		for _, id := range members {
+			s.cancelDeadlines(g.id, id)
+		}
+		s.resume(s.groups[g.id])
+		s.emit(Migrated{g.id, typeClassic, len(v.Members)})
+		applied()
+	}
+	s.propose(st)
+}
+
+// owesRebalance reports whether the group's last record is that of a downgrade, which has
+// assignments but no state timestamp. The partitions of the member that left have no owner yet.
+func (g *group) owesRebalance() bool { return g.state == Stable && g.stateAtMs < 0 }

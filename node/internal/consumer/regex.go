@@ -1,0 +1,66 @@
+package consumer
+
+import (
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"slices"
+)
+
+// regexSizeMax bounds an expression with its repetitions written out. It is twice the longest
+// expression that a record can hold.
+const regexSizeMax = 1 << 16
+
+// compile returns a matcher for whole topic names. The syntax is RE2's, as in Kafka.
+func compile(expr string) (*regexp.Regexp, error) {
+	tree, err := syntax.Parse(expr, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	if expandedSize(tree) > regexSizeMax {
+		return nil, fmt.Errorf("its repetitions expand to more than %d elements", regexSizeMax)
+	}
+	return regexp.Compile("^(?:" + tree.String() + ")$")
+}
+
+func expandedSize(re *syntax.Regexp) int {
+	n := 1
+	if re.Op == syntax.OpLiteral {
+		n = len(re.Rune)
+	}
+	for _, sub := range re.Sub {
+		n += expandedSize(sub) * max(re.Min, re.Max, 1)
+	}
+	return n
+}
+
+// resolveRegexes records which topics each subscribed expression matches, and reports whether that
+// has changed.
+func (c *Change) resolveRegexes() bool {
+	before := len(c.done)
+	for _, expr := range sortedKeys(c.resolved) {
+		if c.regexes[expr] == 0 {
+			c.put(typeRegex, expr, nil)
+		}
+	}
+	for _, expr := range sortedKeys(c.regexes) {
+		old, known := c.resolved[expr]
+		if known && c.checked == c.env.Image.Offset+1 {
+			continue
+		}
+		re, err := compile(expr)
+		if err != nil {
+			continue // only Kafka can have accepted it; its last result stays
+		}
+		var topics []string
+		for t := range c.env.Image.Topics() {
+			if re.MatchString(t.Name) {
+				topics = append(topics, t.Name)
+			}
+		}
+		if !known || !slices.Equal(old, topics) {
+			c.put(typeRegex, expr, &regexValue{topics, c.env.Image.Offset, c.env.NowMs})
+		}
+	}
+	return len(c.done) > before
+}
