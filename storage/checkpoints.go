@@ -52,12 +52,24 @@ func (l *Log) recoveryPoint() int64 {
 
 // CheckpointLogStarts writes the log start offsets of all logs.
 func (d *Dir) CheckpointLogStarts(t *task.T) error {
-	return d.writeOffsets(t, checkpoint.LogStartOffsetFile, d.starts, func(l *Log) int64 { return max(l.start, l.nextStart) })
+	return d.writeOffsets(t, checkpoint.LogStartOffsetFile, d.starts, func(l *Log) int64 { return max(l.start, l.nextStart, l.plannedStart) })
 }
 
 // CheckpointHighWatermarks writes the high watermarks of all logs.
 func (d *Dir) CheckpointHighWatermarks(t *task.T) error {
 	return d.writeOffsets(t, checkpoint.HighWatermarkFile, d.marks, func(l *Log) int64 { return max(l.hw.offset, 0) })
+}
+
+// CheckpointCleanerOffsets writes up to where each log is compacted. It writes nothing in a
+// directory that never had a compacted log.
+func (d *Dir) CheckpointCleanerOffsets(t *task.T) error {
+	d.mu.Lock()
+	needed := d.compacted
+	d.mu.Unlock()
+	if !needed {
+		return nil
+	}
+	return d.writeOffsets(t, checkpoint.CleanerOffsetFile, d.cleaned, func(l *Log) int64 { return l.cleanerOffset })
 }
 
 // writeOffsets replaces a checkpoint file. Logs that are not loaded yet keep their line.
@@ -82,7 +94,7 @@ func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of f
 		l.mu.Lock()
 		offset := of(l)
 		l.mu.Unlock()
-		if offset > 0 || file != checkpoint.LogStartOffsetFile {
+		if offset > 0 || file != checkpoint.LogStartOffsetFile && file != checkpoint.CleanerOffsetFile {
 			list = append(list, checkpoint.Offset{Topic: l.topic, Partition: l.partition, Offset: offset})
 		}
 	}
@@ -97,7 +109,7 @@ func (d *Dir) forget(t *task.T, name string) error {
 	d.mu.Lock()
 	d.dropNumbers(name)
 	d.mu.Unlock()
-	err := errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t))
+	err := errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t), d.CheckpointCleanerOffsets(t))
 	if err == nil {
 		d.mu.Lock()
 		delete(d.stale, name)
@@ -111,6 +123,7 @@ func (d *Dir) dropNumbers(name string) {
 	delete(d.points, name)
 	delete(d.starts, name)
 	delete(d.marks, name)
+	delete(d.cleaned, name)
 }
 
 // prune forgets the numbers of logs that have no directory any more. The metadata log is

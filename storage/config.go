@@ -48,6 +48,13 @@ type Config struct {
 	RetentionBytes int64 // retention.bytes; negative is no limit
 	Compact        bool  // cleanup.policy has compact
 	Delete         bool  // cleanup.policy has delete
+	// ExactRetention applies retention.ms to records instead of whole segments.
+	ExactRetention bool
+
+	DeleteRetentionMs  int64 // delete.retention.ms; 0 is until the next compaction
+	MinCompactionLagMs int64 // min.compaction.lag.ms
+	MaxCompactionLagMs int64 // max.compaction.lag.ms; 0 is no limit
+	MinDirtyPPM        int64 // min.cleanable.dirty.ratio in parts per million; 0 is any dirty segment
 }
 
 // Kafka's defaults.

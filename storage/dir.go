@@ -48,10 +48,13 @@ type Dir struct {
 	points    map[string]int64 // what the checkpoint files said, by log name
 	starts    map[string]int64
 	marks     map[string]int64
+	cleaned   map[string]int64
+	compacted bool            // the directory has a cleaner checkpoint, or needs one
 	stale     map[string]bool // names in checkpoint files that may be of deleted logs
 	rand      *rand.Rand
 	owing     []*Log
 	trash     []trash
+	trashed   map[string]bool // the paths in trash
 	runner    *task.T
 	wakeAt    clock.Instant
 
@@ -95,7 +98,7 @@ func LostDir(env Env, path string, err error) *Dir {
 }
 
 func newDir(env Env, path string, cfg DirConfig) *Dir {
-	d := &Dir{env: env, path: path, cfg: cfg, prevEpoch: -1, logs: map[string]*Log{}, stale: map[string]bool{}, rand: env.Rand}
+	d := &Dir{env: env, path: path, cfg: cfg, prevEpoch: -1, logs: map[string]*Log{}, stale: map[string]bool{}, trashed: map[string]bool{}, rand: env.Rand}
 	if d.cfg.MaxOpenFiles <= 0 {
 		d.cfg.MaxOpenFiles = 1024
 	}
@@ -124,6 +127,10 @@ func (d *Dir) open(t *task.T) (err error) {
 	if d.marks, err = d.readOffsets(t, checkpoint.HighWatermarkFile); err != nil {
 		return err
 	}
+	if d.cleaned, err = d.readOffsets(t, checkpoint.CleanerOffsetFile); err != nil {
+		return err
+	}
+	d.compacted = len(d.cleaned) > 0
 	if d.clean, d.prevEpoch, err = takeCleanMarker(t, d.env.Disk, d.path); err != nil {
 		return err
 	}
@@ -248,6 +255,7 @@ func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Lo
 	l.dir.Store(d)
 	l.path = d.path + "/" + logName(topic, partition)
 	l.gate.Init(d.env.RT, "storage.Log.gate")
+	l.replacing.Init(d.env.RT, "storage.Log.replacing")
 	l.mu.Init(d.env.RT, "storage.Log")
 	l.segs.Init(d.env.RT, new([]*segment))
 	l.reset()

@@ -44,6 +44,9 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 			return nil, err
 		}
 	}
+	if err := d.checkCleanerOffsets(t, logs); err != nil {
+		return nil, err
+	}
 	return d.Logs(), d.Err()
 }
 
@@ -168,7 +171,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	point, known := d.points[name]
 	p := loading{
 		l: l, clean: d.clean && known, checkpoint: point,
-		start: d.starts[name], hw: d.marks[name], onSegment: onSegment,
+		start: d.starts[name], hw: d.marks[name], cleaned: d.cleaned[name], onSegment: onSegment,
 	}
 	d.mu.Unlock()
 	err := p.load(t)
@@ -179,7 +182,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	if errors.Is(err, ErrCorrupt) {
 		l.observe(Event{Kind: LogCorrupt, From: p.end, Offset: p.checkpoint, Err: err})
 		l.mu.Lock()
-		l.start, l.synced = p.start, p.checkpoint
+		l.start, l.synced, l.cleanerOffset = p.start, p.checkpoint, p.cleaned
 		l.mu.Unlock()
 		l.fail(err)
 		return l.Err()

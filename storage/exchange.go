@@ -114,7 +114,8 @@ func (f *Log) takeName(t *task.T) (to string, err error) {
 	d.mu.Lock()
 	for i, x := range d.trash {
 		if rest, ok := strings.CutPrefix(x.path, from+"/"); ok {
-			d.trash[i].path = to + "/" + rest
+			d.trash[i].path, d.trashed[to+"/"+rest] = to+"/"+rest, true
+			delete(d.trashed, x.path)
 		}
 	}
 	d.mu.Unlock()
@@ -135,6 +136,7 @@ func (l *Log) takeSegments(f *Log, path string) (gone []*segment) {
 	gone = *l.segs.Load()
 	l.dir.Store(f.Dir())
 	l.path = path
+	l.cleanupState = cleanupState{cuts: l.cuts + 1} // the copy may be less compacted
 	l.segs.Store(&segs)
 	l.truncations++
 	l.recent.reset()

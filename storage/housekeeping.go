@@ -202,7 +202,7 @@ func (d *Dir) trashName(from string) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	name := from + deletedSuffix
-	for n := 1; slices.ContainsFunc(d.trash, func(x trash) bool { return x.path == name }); n++ {
+	for n := 1; d.trashed[name]; n++ {
 		name = from + "." + strconv.Itoa(n) + deletedSuffix
 	}
 	return name
@@ -211,7 +211,7 @@ func (d *Dir) trashName(from string) string {
 // oweUnlink puts a file or directory that has its last name on the list.
 func (d *Dir) oweUnlink(x trash) {
 	d.mu.Lock()
-	d.trash = append(d.trash, x)
+	d.trash, d.trashed[x.path] = append(d.trash, x), true
 	var wake *task.T
 	if x.at < d.wakeAt {
 		wake, d.wakeAt = d.runner, x.at
@@ -232,6 +232,7 @@ func (d *Dir) unlinkDue(t *task.T, now clock.Instant) bool {
 			return false
 		}
 		due = append(due, x)
+		delete(d.trashed, x.path)
 		return true
 	})
 	d.mu.Unlock()

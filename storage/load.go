@@ -19,6 +19,7 @@ type loading struct {
 	checkpoint int64 // the recovery point: everything below was durable
 	start      int64 // the checkpointed log start
 	hw         int64 // the checkpointed high watermark
+	cleaned    int64 // the checkpointed cleaner offset
 	onSegment  func()
 
 	segs     []*segment
@@ -385,6 +386,7 @@ func (p *loading) serve(t *task.T, l *Log) error {
 	l.mu.Lock()
 	l.segs.Store(&p.segs)
 	l.loadedPoint = p.checkpoint
+	l.cleanerOffset = p.cleaned
 	l.start = p.start
 	l.leo = position{p.end, last.base, last.size.Load()}
 	l.synced = p.end

@@ -117,7 +117,7 @@ func noMarkers(t *task.T, segs []*segment, from, end int64) (bool, error) {
 }
 
 func (l *Log) readSnapshot(t *task.T, offset int64) ([]producer.Entry, error) {
-	b, err := readFile(t, l.env.Disk, segmentName(l.path, offset, snapshotSuffix))
+	b, err := readFile(t, l.env.Disk, segmentName(l.Path(), offset, snapshotSuffix))
 	if err != nil {
 		return nil, err
 	}

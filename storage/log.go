@@ -30,6 +30,9 @@ type Log struct {
 	loadedPoint int64  // the recovery point on disk when the log was loaded, or -1. Gate
 	staged      *stage // nil while nothing is staged. Gate
 
+	// replacing is held for the life of a replacement, and entered before gate.
+	replacing task.Gate
+
 	// segs is in the order of offsets, the last is active. Copied on write, under mu.
 	segs task.Published[[]*segment]
 
@@ -61,6 +64,7 @@ type Log struct {
 	jitterMs    int64    // of the active segment's roll
 	unclean     bool
 	flushing    bool // a task that syncs rolled segments runs
+	cleanupState
 }
 
 // position is an offset and where it is: in the segment that begins at base, pos bytes in.

@@ -42,6 +42,7 @@ func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool,
 			return nil
 		}
 		f.Release()
+		f.FirstBatchIncomplete, f.Aborted = false, f.Aborted[:0]
 		if !l.moved(v.generation) {
 			return fmt.Errorf("%s: read at %d: %w", l.Name(), offset, err)
 		}
@@ -101,7 +102,7 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 	for i := floorSegment(v.segs, offset); i >= 0 && i < len(v.segs); i++ {
 		s := v.segs[i]
 		limit := v.limit(s)
-		if limit <= 0 {
+		if limit <= 0 && s.base >= v.bound.base { // Kafka's cleaner leaves empty segments below it
 			return nil
 		}
 		pos, size, ok, err := l.place(t, v, s, offset, limit, f)
@@ -261,6 +262,9 @@ func (l *Log) collectAborted(t *task.T, v *snapshot, i int, offset, end int64, f
 		if done {
 			break
 		}
+	}
+	if l.moved(v.generation) {
+		return errMoved // the index file may be that of a segment that replaced this one
 	}
 	return nil
 }

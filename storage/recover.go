@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -20,9 +19,8 @@ import (
 // what was never synced may have holes anywhere. What it keeps from there on it writes anew.
 func (p *loading) check(t *task.T, i int) error {
 	s := p.segs[i]
-	if i > 0 && s.base != p.end && s.base-1-p.segs[i-1].base <= math.MaxInt32 {
-		// The end of the segment before is missing, cut at a batch's border. A gap that no segment
-		// could have filled was rolled over.
+	if i > 0 && s.base != p.end && !p.gapBefore(i) {
+		// The end of the segment before is missing, cut at a batch's border.
 		if p.end < p.checkpoint {
 			return p.corrupt(p.end, fmt.Errorf("the next segment begins at %d", s.base))
 		}
@@ -37,6 +35,8 @@ func (p *loading) check(t *task.T, i int) error {
 		epoch = p.epochs.EpochFor(s.base - 1)
 	}
 	var w rewriter
+	sure := p.end      // where damage may begin: a batch after a gap may be the one whose offset is wrong
+	compacted := false // the cleaner wrote the segment, so all of it was synced
 	bad := s.walk(t, 0, s.size.Load(), replayChunk*4, func(sc *scanner, b *batch) (bool, error) {
 		if err := sc.check(t, b); err != nil {
 			return false, err
@@ -47,8 +47,10 @@ func (p *loading) check(t *task.T, i int) error {
 		}
 		// The CRC covers neither the offset nor the epoch: a header that was torn there is sound. An
 		// offset that grew would lift all behind it over the recovery point, to be cut as if nobody
-		// had synced it. Only compaction leaves gaps.
-		if b.BaseOffset > p.end && p.end < p.checkpoint && !p.l.cfg.Compact {
+		// had synced it. The point is at the end of a batch or one below, unless the cleaner has removed
+		// that batch. The current cleanup.policy says nothing about earlier compactions.
+		compacted = compacted || b.BaseOffset > p.end && p.end < p.checkpoint && b.LastOffset() > p.checkpoint
+		if compacted && (i+1 == len(p.segs) || b.NextOffset() > p.segs[i+1].base) {
 			return false, fmt.Errorf("%w at position %d: offset %d, expected %d", errBadBatch, b.pos, b.BaseOffset, p.end)
 		}
 		if b.Magic >= record.MagicV2 && b.LeaderEpoch < epoch {
@@ -62,6 +64,9 @@ func (p *loading) check(t *task.T, i int) error {
 		}
 		s.note(b, p.l.cfg.IndexIntervalBytes)
 		p.epochs.Confirm(b.LeaderEpoch, b.BaseOffset)
+		if sure = p.end; b.BaseOffset == p.end {
+			sure = b.NextOffset()
+		}
 		p.end, good = b.NextOffset(), b.end()
 		return true, nil
 	})
@@ -72,7 +77,8 @@ func (p *loading) check(t *task.T, i int) error {
 	if bad != nil && !errors.Is(bad, errBadBatch) {
 		return bad
 	}
-	if bad != nil && p.end < p.checkpoint {
+	if bad != nil && (p.end < p.checkpoint || compacted) {
+		p.end = sure
 		return p.corrupt(p.end, bad)
 	}
 	if bad != nil {
@@ -81,6 +87,13 @@ func (p *loading) check(t *task.T, i int) error {
 		}
 	}
 	return p.reindexed(t, i)
+}
+
+// gapBefore reports whether segment i may begin above the end of the previous one: the gap is too
+// wide for one segment, or it lies in the compacted part, where Kafka's cleaner leaves such gaps.
+func (p *loading) gapBefore(i int) bool {
+	base := p.segs[i].base
+	return base-1-p.segs[i-1].base > math.MaxInt32 || p.end < base && p.segs[i-1].base < p.cleaned
 }
 
 // cutTail removes the damaged end of segment i and the segments behind it.
@@ -191,97 +204,9 @@ func (l *Log) producersBefore(t *task.T, offset, start int64) (*producer.State, 
 			continue
 		}
 		if err == nil {
-			state.Load(o, entries, t.UnixMilli(), l.cfg.ProducerExpirationMs)
+			state.Load(o, entries, t.UnixMilli(), l.Config().ProducerExpirationMs)
 		}
 		return state, err
 	}
 	return state, nil
-}
-
-// finishSwaps removes what deletions and unfinished compactions left, and completes the
-// compactions that were: a .swap file is whole, and replaces the segments it was made from.
-// The originals go before the .swap is renamed, and no .cleaned is left when one is made; a
-// .swap at or above a .cleaned belongs to a split that did not finish.
-func finishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed bool, err error) {
-	minCleaned := int64(1<<63 - 1)
-	for _, in := range infos {
-		if o, ok := offsetName(in.Name, logSuffix+cleanedSuffix); ok {
-			minCleaned = min(minCleaned, o)
-		}
-	}
-	remove := func(name string) {
-		if err == nil {
-			changed, err = true, d.Remove(t, dir+"/"+name)
-		}
-	}
-	var swaps []string
-	low, high := int64(1<<63-1), int64(-1)
-	for _, in := range infos {
-		base := swapBase(in.Name)
-		switch {
-		case strings.HasSuffix(in.Name, deletedSuffix) && !strings.HasSuffix(in.Name, ".checkpoint"+deletedSuffix),
-			strings.HasSuffix(in.Name, cleanedSuffix):
-			remove(in.Name)
-		case base >= minCleaned:
-			remove(in.Name)
-		case base >= 0:
-			swaps = append(swaps, in.Name)
-			if strings.HasSuffix(in.Name, logSuffix+swapSuffix) && err == nil {
-				var end int64
-				end, err = endOf(t, d, dir+"/"+in.Name, base)
-				low, high = min(low, base), max(high, end)
-			}
-		}
-	}
-	for _, in := range infos {
-		for _, suffix := range [...]string{logSuffix, offsetsSuffix, timesSuffix, txnsSuffix} {
-			if o, ok := offsetName(in.Name, suffix); ok && o >= low && o < high {
-				remove(in.Name)
-			}
-		}
-	}
-	for _, name := range swaps {
-		if err == nil {
-			changed, err = true, d.Rename(t, dir+"/"+name, dir+"/"+strings.TrimSuffix(name, swapSuffix))
-		}
-	}
-	return changed, err
-}
-
-// swapBase is the base offset of a .swap file, or -1.
-func swapBase(name string) int64 {
-	if !strings.HasSuffix(name, swapSuffix) {
-		return -1
-	}
-	for _, suffix := range [...]string{logSuffix, offsetsSuffix, timesSuffix, txnsSuffix} {
-		if o, ok := offsetName(name, suffix+swapSuffix); ok {
-			return o
-		}
-	}
-	return -1
-}
-
-// endOf is the offset after the last batch of a .log file.
-func endOf(t *task.T, d disk.Disk, path string, base int64) (int64, error) {
-	f, err := d.Open(t, path, disk.Read)
-	if err != nil {
-		return base, err
-	}
-	defer f.Close(t)
-	size, err := f.Size(t)
-	if err != nil {
-		return base, err
-	}
-	end := base
-	sc := scanner{file: f, limit: size, chunk: replayChunk}
-	for {
-		b, ok, err := sc.next(t)
-		if errors.Is(err, errBadBatch) {
-			return end, nil
-		}
-		if err != nil || !ok {
-			return end, err
-		}
-		end = b.NextOffset()
-	}
 }

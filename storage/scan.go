@@ -151,3 +151,21 @@ func (s *scanner) peek(t *task.T, pos int64, n int) ([]byte, error) {
 	}
 	return nil, err
 }
+
+// verified is bytes for a batch whose CRC must be right.
+func (s *scanner) verified(t *task.T, b *batch) ([]byte, error) {
+	if b.size > verifyFirstBytes {
+		if err := s.check(t, b); err != nil {
+			return nil, err
+		}
+	}
+	whole, err := s.bytes(t, b)
+	if err != nil {
+		return nil, err
+	}
+	return whole, s.check(t, b)
+}
+
+// verifyFirstBytes is the size above which a batch is checked in pieces before memory is allocated
+// for it: its length field may be damaged.
+const verifyFirstBytes = 8 << 20

@@ -45,6 +45,7 @@ type segment struct {
 	maxTs       int64 // largest timestamp, -1 if there is none; known once loaded
 	maxTsOffset int64 // last offset of the first batch that has it
 	maxKnown    bool
+	firstTs     int64 // see firstTimestamp; 0 until it is read
 
 	// Owned by whoever holds the log's Gate.
 	rollTs      int64 // largest timestamp of the first batch, -1 if unknown

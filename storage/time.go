@@ -57,7 +57,7 @@ func (l *Log) MaxTimestamp(t *task.T) (TimeOffset, error) {
 		}
 		found, err := l.searchTime(t, best, max(start, best.base), bestTs)
 		if err == nil && found.Offset < 0 {
-			// The segment's largest lies below the log start: look at what is left.
+			// The segment's largest lies below the log start, or was compacted away: look at what is left.
 			return l.scanMax(t, segs, start)
 		}
 		return found, err
@@ -165,7 +165,7 @@ func (l *Log) scanMax(t *task.T, segs []*segment, start int64) (TimeOffset, erro
 	best, bestTs := -1, int64(record.NoTimestamp)
 	for i, s := range segs {
 		err := s.walk(t, 0, s.size.Load(), replayChunk, func(sc *scanner, b *batch) (bool, error) {
-			if b.LastOffset() < start {
+			if b.LastOffset() < start || b.Count == 0 {
 				return true, nil
 			}
 			ts := b.MaxTimestamp

@@ -38,6 +38,9 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	if cut.offset < l.LogStartOffset() {
 		return l.truncateFully(t, offset)
 	}
+	if err := l.invalidateCleanup(t, cut.base); err != nil {
+		return err
+	}
 	if err := l.lowerRecoveryPoint(t, cut.offset, cut.offset-1); err != nil {
 		return err
 	}
@@ -199,7 +202,7 @@ func (s *segment) reindex(t *task.T, intervalBytes int32) error {
 	s.offsets.Table.Init(index.OffsetEntrySize)
 	s.times.Table.Init(index.TimeEntrySize)
 	s.offsets.loaded, s.times.loaded, s.maxKnown = true, true, true
-	s.maxTs, s.maxTsOffset = record.NoTimestamp, 0
+	s.maxTs, s.maxTsOffset, s.firstTs = record.NoTimestamp, 0, 0
 	s.mu.Unlock()
 	s.rollTs, s.lastIndexTs, s.sinceIndex = record.NoTimestamp, record.NoTimestamp, 0
 	if s.size.Load() == 0 {
@@ -278,6 +281,9 @@ func (l *Log) TruncateFullyAt(t *task.T, offset int64) error {
 func (l *Log) truncateFully(t *task.T, offset int64) error {
 	if offset < 0 {
 		panic(fmt.Sprintf("storage: %s: truncating to offset %d", l.Name(), offset))
+	}
+	if err := l.invalidateCleanup(t, 0); err != nil {
+		return err
 	}
 	end, committed := l.LogEndOffset(), l.HighWatermark()
 	// All goes, one file after the other: of what a crash leaves nothing may be said to be durable.
@@ -374,16 +380,21 @@ func (l *Log) MoveLogStart(t *task.T, to int64) error {
 // start does not make again; and before the segments go: a power loss may bring some of them
 // back, and not the others.
 func (l *Log) moveStart(t *task.T, to int64) error {
-	segs := *l.segs.Load()
-	n := 0
-	for n < len(segs)-1 && segs[n+1].base <= to {
-		n++
-	}
 	l.mu.Lock()
 	l.nextStart = to
 	l.mu.Unlock()
 	if err := l.Dir().CheckpointLogStarts(t); err != nil {
 		return l.failed(t, err)
+	}
+	return l.applyStart(t, to)
+}
+
+// applyStart raises the log start to an offset that is durable. Under the Gate.
+func (l *Log) applyStart(t *task.T, to int64) error {
+	segs := *l.segs.Load()
+	n := 0
+	for n < len(segs)-1 && segs[n+1].base <= to {
+		n++
 	}
 	l.mu.Lock()
 	l.start, l.nextStart = to, 0

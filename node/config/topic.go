@@ -21,12 +21,14 @@ type Topic struct {
 
 	RetentionMs       int64
 	RetentionBytes    int64
+	ExactRetention    bool
 	LocalRetentionMs  int64
 	FileDeleteDelayMs int64
 
 	DeleteRetentionMs  int64
 	MinCompactionLagMs int64
 	MaxCompactionLagMs int64
+	MinDirtyPPM        int64 // min.cleanable.dirty.ratio in parts per million
 
 	CompressionType  string
 	CompressionLevel int
@@ -65,12 +67,14 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 
 		RetentionMs:       r.num("retention.ms"),
 		RetentionBytes:    r.num("retention.bytes"),
+		ExactRetention:    r.flag("retention.exact.enable"),
 		LocalRetentionMs:  r.num("local.retention.ms"),
 		FileDeleteDelayMs: min(r.num("file.delete.delay.ms"), foreverMs),
 
 		DeleteRetentionMs:  r.num("delete.retention.ms"),
 		MinCompactionLagMs: r.num("min.compaction.lag.ms"),
 		MaxCompactionLagMs: r.num("max.compaction.lag.ms"),
+		MinDirtyPPM:        fixedPoint(r.text("min.cleanable.dirty.ratio"), million),
 
 		CompressionType: r.text("compression.type"),
 

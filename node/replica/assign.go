@@ -46,6 +46,12 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	if len(d.Brokers) > 0 {
 		m.brokersChanged()
 	}
+	if len(d.Configs) > 0 {
+		m.cleaner.Reconfigured()
+	}
+	if m.registered(d.To) {
+		m.settingsCurrent.Store(1)
+	}
 }
 
 // brokersChanged lets those look again who wait for another broker: to be reached, or to be

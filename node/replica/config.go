@@ -30,6 +30,11 @@ func logConfig(c *config.Config, t *config.Topic) storage.Config {
 		RetentionBytes:       t.RetentionBytes,
 		Compact:              t.CleanupCompact,
 		Delete:               t.CleanupDelete,
+		ExactRetention:       t.ExactRetention,
+		DeleteRetentionMs:    t.DeleteRetentionMs,
+		MinCompactionLagMs:   t.MinCompactionLagMs,
+		MaxCompactionLagMs:   t.MaxCompactionLagMs,
+		MinDirtyPPM:          t.MinDirtyPPM,
 	}
 	if t.LogAppendTime {
 		lc.TimestampType = storage.LogAppendTime

@@ -258,6 +258,7 @@ func (f *fetcher) fetch(t *task.T) {
 		return
 	}
 	f.failures, f.notUntil = 0, 0
+	f.moveLogStarts(t, r)
 	var outside []*followed
 	for i := range r.Topics {
 		topic := &r.Topics[i]

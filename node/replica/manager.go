@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/internal/cleaner"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -68,6 +69,8 @@ type Manager struct {
 	moved             throttle // between directories
 	placed            func(Key)
 	moves             task.Int64 // and wishes: how many there were since the start
+	cleaner           *cleaner.Cleaner
+	settingsCurrent   task.Int64 // 1 once the logs have settings from after this start
 
 	assigning task.Gate // orders metadata changes and deferred creations
 
@@ -119,6 +122,7 @@ func NewManager(env Env) *Manager {
 	}
 	m.image.Init(env.RT, meta.Empty())
 	m.isr.init(m)
+	m.cleaner = cleaner.New(env.RT, cleaner.Env{Config: m.config, Replicas: m.cleanables, Emit: m.emit})
 	m.assigning.Init(env.RT, "replica.Manager.assigning")
 	m.sent.init(env.RT)
 	m.received.init(env.RT)
@@ -155,6 +159,7 @@ func (m *Manager) Start() {
 	if m.controller != nil {
 		m.group.Go("in-sync sets", m.isr.run)
 	}
+	m.cleaner.Start(m.group)
 	m.every("high watermark checkpoint", cfg.HighWatermarkCheckpointMs, (*storage.Dir).CheckpointHighWatermarks)
 	m.every("recovery point checkpoint", cfg.RecoveryPointCheckpointMs, (*storage.Dir).CheckpointRecoveryPoints)
 	m.every("log start checkpoint", cfg.LogStartCheckpointMs, (*storage.Dir).CheckpointLogStarts)

@@ -37,6 +37,7 @@ const (
 	RecoveryPointFile     = "recovery-point-offset-checkpoint"
 	HighWatermarkFile     = "replication-offset-checkpoint"
 	LogStartOffsetFile    = "log-start-offset-checkpoint"
+	CleanerOffsetFile     = "cleaner-offset-checkpoint"
 	LeaderEpochFile       = "leader-epoch-checkpoint"
 	PartitionMetadataFile = "partition.metadata"
 	MetaPropertiesFile    = "meta.properties"

@@ -1,0 +1,50 @@
+package config
+
+import (
+	"math"
+	"strconv"
+)
+
+// Cleaner is the broker's settings of retention and compaction.
+type Cleaner struct {
+	RetentionInitialDelayMs int64
+	CleanerThreads          int // 0 switches compaction off
+	CleanerBackoffMs        int64
+	CleanerMapBytes         int64 // of all threads together
+	CleanerMapLoadPPM       int64 // parts per million
+	CleanerBytesPerSecond   int64 // math.MaxInt64 is no limit
+}
+
+// minCleanerBackoffMs keeps an idle cleaner from spinning.
+const minCleanerBackoffMs = 10
+
+func (c *Config) resolveCleaner() error {
+	c.Cleaner = Cleaner{
+		RetentionInitialDelayMs: c.millis("log.initial.task.delay.ms"),
+		CleanerBackoffMs:        max(c.millis("log.cleaner.backoff.ms"), minCleanerBackoffMs),
+		CleanerMapBytes:         c.num("log.cleaner.dedupe.buffer.size"),
+		CleanerMapLoadPPM:       fixedPoint(c.text("log.cleaner.io.buffer.load.factor"), million),
+		CleanerBytesPerSecond:   fixedPoint(c.text("log.cleaner.io.max.bytes.per.second"), 1),
+	}
+	if c.CleanerBytesPerSecond == 0 {
+		c.CleanerBytesPerSecond = math.MaxInt64
+	}
+	if c.flag("log.cleaner.enable") {
+		c.CleanerThreads = int(c.num("log.cleaner.threads"))
+	}
+	return nil
+}
+
+const million = 1_000_000
+
+// fixedPoint converts a checked Double setting to a count of 1/scale, within [0, math.MaxInt64].
+func fixedPoint(text string, scale float64) int64 {
+	f, _ := strconv.ParseFloat(text, 64)
+	switch f = math.Round(f * scale); {
+	case f >= math.MaxInt64: //float: parsing a setting gives the same result everywhere
+		return math.MaxInt64
+	case f > 0: //float: as above
+		return int64(f) //float: as above
+	}
+	return 0
+}

@@ -1,0 +1,68 @@
+// Package cleaner schedules retention and compaction for the replicas of one broker. Package
+// storage does the work on each log.
+//
+// One task checks retention every log.retention.check.interval.ms. Another measures the compacted
+// logs every log.cleaner.backoff.ms and queues those that are due, dirtiest first. Up to
+// log.cleaner.threads workers empty the queue and then end, which frees their offset maps. An idle
+// partition has no task or timer, and its checks do no I/O.
+package cleaner
+
+import (
+	"iter"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/storage"
+)
+
+// Replica is a partition replica of this broker. Values must be comparable.
+type Replica interface {
+	Log() *storage.Log
+	Settings() *config.Topic
+	// FullyReplicated reports whether every copy of the partition has the committed records.
+	FullyReplicated() bool
+	// LogStartMoved is called after retention raised the log start offset.
+	LogStartMoved()
+}
+
+// Env is what the cleaner works with.
+type Env struct {
+	Config   func() *config.Config
+	Replicas iter.Seq[Replica]
+	Emit     func(event.Event)
+}
+
+// Cleaner runs retention and compaction.
+type Cleaner struct {
+	env          Env
+	reconfigured task.Signal
+
+	mu       task.Mutex // guards what follows
+	queue    []job
+	busy     map[Replica]bool
+	failures map[Replica]failure
+	workers  int
+	paidAt   clock.Instant // when the throttle allows the I/O done so far
+}
+
+// New returns a cleaner that has not started.
+func New(rt task.Runtime, env Env) *Cleaner {
+	c := &Cleaner{env: env, busy: map[Replica]bool{}, failures: map[Replica]failure{}}
+	c.mu.Init(rt, "cleaner.Cleaner")
+	c.reconfigured.Init(rt, "cleaner.Cleaner.reconfigured")
+	return c
+}
+
+// Start starts the cleaner's tasks. They end when the group stops.
+func (c *Cleaner) Start(g *task.Group) {
+	g.Go("retention", c.runRetention)
+	g.Go("compaction", c.runCompaction)
+}
+
+// Reconfigured makes waiting tasks read the broker's settings again.
+func (c *Cleaner) Reconfigured() { c.reconfigured.Raise() }
+
+func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -1,0 +1,69 @@
+package replica
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/cleaner"
+	"seedlog/storage"
+)
+
+// cleanable is a partition as the cleaner sees it.
+type cleanable struct{ *Partition }
+
+// cleanables yields the hosted partitions. It yields none until the metadata shows this run of the
+// broker: older settings could delete what the current ones keep.
+func (m *Manager) cleanables(yield func(cleaner.Replica) bool) {
+	if m.settingsCurrent.Load() == 0 {
+		return
+	}
+	for _, p := range m.Partitions() {
+		if !yield(cleanable{p}) {
+			return
+		}
+	}
+}
+
+// FullyReplicated implements cleaner.Replica.
+func (p cleanable) FullyReplicated() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.reg.ISR) == len(p.reg.Replicas) && p.move == nil
+}
+
+// LogStartMoved implements cleaner.Replica.
+func (p cleanable) LogStartMoved() { p.check() }
+
+// moveLogStarts takes over the log start offsets of a response with one checkpoint. Retention on
+// the leader moves many at once, and a checkpoint for each would stall replication.
+func (f *fetcher) moveLogStarts(t *task.T, r *kmsg.FetchResponse) {
+	var moves []*storage.StartMove
+	for i := range r.Topics {
+		for j := range r.Topics[i].Partitions {
+			p := &r.Topics[i].Partitions[j]
+			if p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0 || p.LogStartOffset <= 0 {
+				continue
+			}
+			x := f.asked[Key{r.Topics[i].TopicID, p.Partition}]
+			if x == nil || p.LogStartOffset <= x.p.log.LogStartOffset() {
+				continue
+			}
+			if m := x.planLogStart(t, p.LogStartOffset); m != nil {
+				moves = append(moves, m)
+			}
+		}
+	}
+	storage.MoveLogStarts(t, moves)
+	for _, m := range moves {
+		f.asked[keyOf(m.Log)].p.check()
+	}
+}
+
+func (x *followed) planLogStart(t *task.T, to int64) *storage.StartMove {
+	x.p.role.Enter(t)
+	defer x.p.role.Leave(t)
+	if mine, err := x.p.mine(x.epoch, x.asked); err != nil || to > mine.HighWatermark {
+		return nil // appendFetched moves it
+	}
+	return x.p.log.PlanLogStart(t, to)
+}
