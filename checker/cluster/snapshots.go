@@ -132,6 +132,9 @@ func (q *Quorum) unlike(got *image, end int64) (s string) {
 
 // SnapshotID reads the name of a snapshot's file.
 func SnapshotID(name string) (end int64, epoch int32, ok bool) {
+	if len(name) != 42 {
+		return 0, 0, false
+	}
 	n, err := fmt.Sscanf(name, "%020d-%010d.checkpoint", &end, &epoch)
-	return end, epoch, err == nil && n == 2 && len(name) == 42
+	return end, epoch, err == nil && n == 2
 }

@@ -20,7 +20,7 @@ const (
 	correlationBytes = 4
 	// readMin is how much room a read has; a frame's buffer grows as its bytes arrive, so
 	// that a length alone takes no memory.
-	readMin = 64 << 10
+	readMin = 4 << 10
 )
 
 // read reads one frame, and returns what is behind its size. It lies in c.in.

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"hash/fnv"
+	"sync"
 
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
@@ -121,11 +122,21 @@ func appendField(to, v []byte) []byte {
 	return append(binary.AppendVarint(to, int64(len(v))), v...)
 }
 
+// Creating a compressor costs far more than compressing a small batch.
+var (
+	gzipWriters = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
+	zstdEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
+		return zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(32<<10))
+	})
+)
+
 func compress(c Codec, b []byte) []byte {
 	var out bytes.Buffer
 	switch c {
 	case Gzip:
-		w := gzip.NewWriter(&out)
+		w := gzipWriters.Get().(*gzip.Writer)
+		defer gzipWriters.Put(w)
+		w.Reset(&out)
 		must(w.Write(b))
 		must(0, w.Close())
 	case Snappy:
@@ -136,7 +147,7 @@ func compress(c Codec, b []byte) []byte {
 		must(w.Write(b))
 		must(0, w.Close())
 	case Zstd:
-		e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(32<<10))
+		e, err := zstdEncoder()
 		must(0, err)
 		return e.EncodeAll(b, nil)
 	default:

@@ -34,6 +34,7 @@ type Scheduler struct {
 	victim uint64
 	lowest int64
 	order  lockOrder
+	hooks  Hooks
 
 	steps         uint64
 	sinceCall     int64 // steps since the last callback

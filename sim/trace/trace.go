@@ -143,7 +143,9 @@ func (l *Log) keep(k Kind, a, b, c uint64, text string) {
 		return
 	}
 	l.ring[l.next] = e
-	l.next = (l.next + 1) % len(l.ring)
+	if l.next++; l.next == len(l.ring) {
+		l.next = 0
+	}
 }
 
 // Tail is the last n kept events, oldest first, or fewer.

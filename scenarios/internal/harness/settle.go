@@ -300,13 +300,23 @@ func (r *Run) StopCleanly() bool {
 	return true
 }
 
-// changesSettle is longer than a change goes on whose client has gone: the controller still
-// commits it, and its directories are made before the brokers' answers show it.
-const changesSettle = 30 * time.Second
+// awaitQuiet waits until no log has been created or deleted for a while. A request whose client
+// has gone may still be on its way to the controller.
+func (r *Run) awaitQuiet() {
+	quiet := 2 * time.Second
+	if r.Rand("quiet").IntN(16) == 0 {
+		quiet = 30 * time.Second // slow timers get their turn, too
+	}
+	changes := func() int64 { return r.World.Probes()["log-created"] + r.World.Probes()["log-deleted"] }
+	for seen, rounds := int64(-1), 0; seen != changes() && rounds < 15; rounds++ {
+		seen = changes()
+		r.World.Run(nil, quiet)
+	}
+}
 
 // ReadCatalog asks the broker for all topics, when nothing changes any more.
 func (r *Run) ReadCatalog() (c oracle.Catalog, ok bool) {
-	r.World.Run(nil, changesSettle)
+	r.awaitQuiet()
 	var failure error
 	ok = r.Do("catalog", readWithin, func(t *task.T, e *client.Env) {
 		p := client.Open(t, e)

@@ -16,6 +16,8 @@ import (
 
 // watched is one log directory as it was read last.
 type watched struct {
+	// version is that of the directory when it was last read completely, or 0.
+	version  uint64
 	reading  bool
 	id       cluster.ID
 	named    simdisk.Seen // the file that says the id
@@ -32,6 +34,7 @@ type watched struct {
 
 // file is a segment, with how many batches lie below it and in it.
 type file struct {
+	path  string
 	base  int64
 	seen  simdisk.Seen
 	count int   // entries of this file
@@ -81,6 +84,11 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 	if w.reading {
 		panic("scenarios: a check waited while it read " + path)
 	}
+	version := s.Disk.Version(path)
+	if version != 0 && version == w.version {
+		return len(w.entries), false
+	}
+	w.version = version
 	w.reading = true
 	defer func() { w.reading = false }()
 	bases := segments(s, path)
@@ -96,10 +104,10 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 		if i < len(w.files) && w.files[i].base != start || i == len(w.files) {
 			w.forget(i, at)
 			kept = min(kept, at)
-			w.files = append(w.files, file{base: start})
+			w.files = append(w.files, file{base: start, path: fmt.Sprintf("%s/%020d.log", path, start)})
 		}
 		f := &w.files[i]
-		b, now, all, ok := s.Disk.Appended(fmt.Sprintf("%s/%020d.log", path, start), f.seen)
+		b, now, all, ok := s.Disk.Appended(f.path, f.seen)
 		if !ok || f.seen == now && f.end == now.Size {
 			at += f.count
 			continue
@@ -110,7 +118,7 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 			f = &w.files[i]
 			kept, f.count, f.end = min(kept, at), 0, 0
 		} else if f.end < f.seen.Size { // a batch was half written the last time
-			b, now, _, _ = s.Disk.Appended(fmt.Sprintf("%s/%020d.log", path, start), f.seen.At(f.end))
+			b, now, _, _ = s.Disk.Appended(f.path, f.seen.At(f.end))
 		}
 		changed = true
 		f.seen = now
@@ -125,6 +133,9 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 			batches[k].Pos += f.end
 		}
 		f.end += whole
+		if f.end < now.Size {
+			w.version = 0
+		}
 		w.insert(at+f.count, batches)
 		f.count += len(batches)
 		at += f.count
@@ -214,11 +225,11 @@ func (w *watched) insert(at int, batches []logfile.Batch) {
 }
 
 // durable is the offset below which a power loss takes nothing of the log.
-func (w *watched) durable(s *Node, path string) int64 {
+func (w *watched) durable(s *Node) int64 {
 	at := 0
 	end := int64(0)
 	for _, f := range w.files {
-		bytes := s.Disk.DurableEnd(fmt.Sprintf("%s/%020d.log", path, f.base))
+		bytes := s.Disk.DurableEnd(f.path)
 		for _, b := range w.batches[at : at+f.count] {
 			if b.Pos+b.Size() > bytes {
 				return end

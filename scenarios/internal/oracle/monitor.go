@@ -174,11 +174,14 @@ func (g *Monitor) metadata(s *Node, seen map[string]*watched, path string) {
 		seen[path] = w
 	}
 	w.looked = 1
+	if w.version == s.Disk.Version(path) && s.serves {
+		return
+	}
 	kept, _ := w.read(s, path)
 	if id, ok := s.DirectoryID(Parent(path)); ok {
 		g.Quorum.Directory(s.ID, id)
 	}
-	g.Quorum.See(s.ID, w.begins(s, path), w.batches, kept, w.durable(s, path))
+	g.Quorum.See(s.ID, w.begins(s, path), w.batches, kept, w.durable(s))
 	g.vote(s, path)
 	g.snapshots(s, w, path)
 }

@@ -116,7 +116,7 @@ func TestWatchingALogIsReadingIt(t *testing.T) {
 					t.Fatalf("entry %d is said to be kept and changed from %v to %v", i, last[j], w.entries[i])
 				}
 			}
-			if got := w.durable(s, watchedDir); got != end && end > first {
+			if got := w.durable(s); got != end && end > first {
 				t.Fatalf("all is durable up to %d, not %d", got, end)
 			}
 			last = append(last[:0], w.entries...)

@@ -1,0 +1,44 @@
+package task
+
+import "fmt"
+
+// Tester is implemented by a [Policy] that varies and checks the code that it runs, as the
+// simulator does. Without one, the functions of this file cost a call and a nil check.
+type Tester interface {
+	// Knob returns the run's value for a size or threshold, from least to usual.
+	Knob(name string, least, usual int64) int64
+	// Buggify reports whether to take a rare path now.
+	Buggify(name string) bool
+	// Violated fails the run because an invariant does not hold.
+	Violated(invariant, text string)
+}
+
+// Knob returns usual in production. In simulation some seeds get a smaller value, down to least,
+// which must be positive. A name has one value for a whole run, on all nodes.
+func Knob[N ~int | ~int32 | ~int64](rt Runtime, name string, least, usual N) N {
+	if x, ok := rt.Policy().(Tester); ok {
+		return N(x.Knob(name, int64(least), int64(usual)))
+	}
+	return usual
+}
+
+// Buggify returns false in production. In simulation some seeds enable the name, and then it is
+// sometimes true until faults are healed. The caller then does something rare but permitted.
+func Buggify(rt Runtime, name string) bool {
+	x, ok := rt.Policy().(Tester)
+	return ok && x.Buggify(name)
+}
+
+// Checked reports whether assertions are evaluated. It is false in production.
+func Checked(rt Runtime) bool {
+	_, ok := rt.Policy().(Tester)
+	return ok
+}
+
+// Violated fails a simulated run with an invariant of docs/invariants.md. It does nothing in
+// production, and may be called with locks held.
+func Violated(rt Runtime, invariant, format string, args ...any) {
+	if x, ok := rt.Policy().(Tester); ok {
+		x.Violated(invariant, fmt.Sprintf(format, args...))
+	}
+}
