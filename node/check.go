@@ -1,12 +1,14 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -31,9 +33,12 @@ func (l *life) check(t *task.T) error {
 	if len(found.Missing) > 0 {
 		return l.mayFormat(t, paths, found.Missing)
 	}
-	if err := found.Unreadable[l.cfg.MetadataLogDir]; err != nil {
-		return err
+	for _, dir := range paths {
+		if err := found.Unreadable[dir]; err != nil && (dir == l.cfg.MetadataLogDir || errors.Is(err, disk.ErrTooManyFiles)) {
+			return err
+		}
 	}
+	l.unreadable = found.Unreadable
 	in, err := quorum.Inspect(t, l.h.Disk, l.cfg.MetadataLogDir, l.quorumConfig())
 	if err == nil {
 		err = in.Err()

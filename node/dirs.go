@@ -37,7 +37,11 @@ func (l *life) open(t *task.T) error {
 		metadata := path == l.cfg.MetadataLogDir
 		cfg := storage.DirConfig{BallastBytes: ballastBytes, ReserveBytes: reserveBytes, DescriptorLimit: l.descriptors.perDir}
 		env.Rand = l.h.Rand("storage " + path)
-		d, err := storage.OpenDir(t, env, path, cfg)
+		var d *storage.Dir
+		err := l.unreadable[path]
+		if err == nil {
+			d, err = storage.OpenDir(t, env, path, cfg)
+		}
 		lost := err != nil && !metadata && !errors.Is(err, disk.ErrLocked)
 		if lost {
 			d = storage.LostDir(env, path, err)

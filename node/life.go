@@ -34,7 +34,8 @@ type life struct {
 	settings  task.Published[config.Config]
 
 	descriptors  descriptorBudget
-	storedTopics []*meta.Topic // those of the metadata on disk at the start, deleted ones included
+	unreadable   map[string]error // directories whose meta.properties could not be read; they are not opened
+	storedTopics []*meta.Topic    // those of the metadata on disk at the start, deleted ones included
 
 	quorum     *quorum.Host
 	controlled *task.Group   // the quorum, and the controller

@@ -15,7 +15,8 @@ var Probes = []string{
 	// The node's life.
 	"loading", "node-state", "checkpoint-failed", "leader-began", "partition-failed",
 	// Directories and logs.
-	"ballast-released", "dir-offline", "log-created", "log-cut", "log-deleted",
+	"ballast-released", "descriptors-exhausted", "dir-full", "dir-writable", "foreign-file",
+	"dir-offline", "log-created", "log-cut", "log-deleted",
 	"log-flushed", "log-offline", "log-recovered", "log-start-moved", "segment-deleted", "segment-rolled",
 	// Connections and requests.
 	"connection-closed", "request-malformed",

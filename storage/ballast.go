@@ -27,7 +27,8 @@ func (d *Dir) changeBallast(t *task.T, change func(f disk.File) error) error {
 		if err != nil {
 			return err
 		}
-		return errors.Join(change(f), f.Close(t))
+		defer f.Close(t) // its contents do not matter
+		return change(f)
 	})
 }
 

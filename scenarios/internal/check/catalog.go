@@ -7,5 +7,6 @@ func All() []harness.Check {
 	return []harness.Check{
 		storedHistory{},
 		directories{},
+		resources{},
 	}
 }

@@ -35,6 +35,8 @@ func catalog() []kind {
 		{name: "pause", fault: when{anyRun, (*Plan).pause}},
 		{name: "clock-jump", fault: when{anyRun, (*Plan).clockJump}},
 		{name: "disk-full", fault: when{anyRun, (*Plan).diskFull}},
+		{name: "no-descriptors", fault: when{anyRun, (*Plan).exhaustDescriptors}},
+		{name: "foreign-file", fault: &foreignFiles{}},
 		{name: "read-only", fault: when{anyRun, (*Plan).readOnly}},
 		{name: "partition", fault: when{anyRun, (*Plan).partition}},
 		{name: "clog", fault: when{anyRun, (*Plan).clog}},

@@ -75,7 +75,7 @@ func (p *Plan) formatAgain(s *harness.Server, rest time.Duration) {
 		case err == nil:
 			s.Formatting = false
 			p.BootIn(s, rest)
-		case errors.Is(err, disk.ErrIO) || errors.Is(err, disk.ErrNoSpace) || errors.Is(err, disk.ErrReadOnly):
+		case errors.Is(err, disk.ErrIO) || errors.Is(err, disk.ErrNoSpace) || errors.Is(err, disk.ErrReadOnly) || errors.Is(err, disk.ErrTooManyFiles):
 			p.Run.World.Sched.At(p.Run.World.Now().Add(rest), func() {
 				s.Disk.Wipe()
 				p.formatAgain(s, rest)
@@ -96,7 +96,7 @@ type rate struct {
 // drawDiskRates switches on faults that strike calls of the disk. Write and sync errors take
 // a directory offline until the operator restarts the node.
 func (p *Plan) drawDiskRates(rng *rand.Rand) {
-	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled} {
+	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled, simdisk.TooManyFiles} {
 		on, every := rng.IntN(6) == 0, harness.LogUniform[int64](rng, 20, 800)
 		if on {
 			p.rates = append(p.rates, &rate{fault: f, every: every})
@@ -134,13 +134,26 @@ func (p *Plan) thinOut() {
 // maxEvery is as rare as a fault gets.
 const maxEvery = 1 << 20
 
+// diskFull leaves almost no space, as another process would, or a little more than the reserve.
 func (p *Plan) diskFull(rng *rand.Rand) (fired, effective bool) {
-	d := p.PickServer(rng).Disk
-	before := d.Count(simdisk.NoSpace).Effective
-	d.SetCapacity(d.Used() + rng.Int64N(8<<10))
+	s := p.PickServer(rng)
+	d, before := s.Disk, s.TimesFull
+	d.SetCapacity(d.Used() + rng.Int64N(8<<10) + rng.Int64N(2)*rng.Int64N(1+d.Used()/3))
 	p.After(harness.LogUniform(rng, 500*time.Millisecond, 10*time.Second), func() {
 		d.SetCapacity(harness.DiskBytes)
-		p.Run.CountFault("disk-full", d.Count(simdisk.NoSpace).Effective > before)
+		p.Run.CountFault("disk-full", s.TimesFull > before)
+	})
+	return false, false
+}
+
+// exhaustDescriptors lets no file be opened for a while.
+func (p *Plan) exhaustDescriptors(rng *rand.Rand) (fired, effective bool) {
+	d := p.PickServer(rng).Disk
+	before := d.Count(simdisk.TooManyFiles).Effective
+	d.ExhaustDescriptors(true)
+	p.After(harness.LogUniform(rng, 10*time.Millisecond, 3*time.Second), func() {
+		d.ExhaustDescriptors(false)
+		p.Run.CountFault("no-descriptors", d.Count(simdisk.TooManyFiles).Effective > before)
 	})
 	return false, false
 }

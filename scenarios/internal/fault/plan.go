@@ -52,7 +52,7 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 		r.EnableFault(c.name)
 	}
 	p.drawDiskRates(rng)
-	r.Prompt = r.Prompt && !p.Has("pause")
+	r.Prompt = r.Prompt && !p.Has("pause") && !p.Has("no-descriptors")
 	return p
 }
 
@@ -131,7 +131,7 @@ func (p *Plan) look(s *harness.Server, rng *rand.Rand) {
 		power := err == nil && p.Has("power-loss") && rng.IntN(2) == 0
 		s.Crash(power)
 		if err != nil {
-			s.UpgradeIfOutdated()
+			s.UpgradeIfOutdated(err)
 		}
 		p.BootIn(s, harness.LogUniform(rng, 10*time.Millisecond, 2*time.Second))
 	} else if s.Offline && rng.IntN(3) == 0 {

@@ -1,10 +1,12 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 
 	"seedlog/node/meta"
+	"seedlog/node/quorum"
 )
 
 // Build is the newest levels that a node serves: those of the build that runs on a machine.
@@ -31,15 +33,16 @@ func (s *Server) Install(b Build) {
 }
 
 // UpgradeIfOutdated gives a machine the newest build if its process ended and could not have gone on: a
-// level is finalized that it does not serve. One that ended without that reason gets none.
-func (s *Server) UpgradeIfOutdated() {
+// level that it does not serve is finalized, or is the last one in its own metadata log.
+// One that ended without that reason gets none.
+func (s *Server) UpgradeIfOutdated(exit error) {
 	c := s.r.Cluster
 	if c == nil || !c.Mixed {
 		return
 	}
 	c.r.Monitor.Refresh()
 	state := c.r.Monitor.Quorum.State
-	if state.Level(meta.MetadataVersionFeature) > s.Build.MetadataVersion || state.Level(meta.ELRVersionFeature) > s.Build.ELR {
+	if errors.Is(exit, quorum.ErrUnsupported) || state.Level(meta.MetadataVersionFeature) > s.Build.MetadataVersion || state.Level(meta.ELRVersionFeature) > s.Build.ELR {
 		s.r.World.Probe("older-build-refused")
 		s.Install(NewestBuild)
 	}

@@ -110,7 +110,7 @@ func (s *Server) serving() bool {
 	default:
 		_, err := inc.Ended()
 		if s.Crash(false); err != nil {
-			s.UpgradeIfOutdated()
+			s.UpgradeIfOutdated(err)
 		}
 	}
 	return false

@@ -1,11 +1,13 @@
 package oracle
 
 import (
+	"errors"
 	"fmt"
 
 	"seedlog/node/event"
 	"seedlog/node/quorum"
 	"seedlog/node/replica"
+	"seedlog/storage"
 )
 
 // HandleEvent watches the node's events.
@@ -52,7 +54,12 @@ func (s *Node) HandleEvent(e event.Event) {
 		if e, ok := e.(event.LogStray); ok && s.r.Monitor != nil {
 			s.r.Monitor.stray(s, e)
 		}
+	case "dir-full":
+		s.TimesFull++
 	case "dir-offline", "partition-failed":
+		if e, ok := e.(event.PartitionFailed); ok && errors.Is(e.Err, storage.ErrFull) {
+			break // the node must create the log by itself when space returns
+		}
 		if c := s.r.Monitor; c != nil && !s.serves {
 			c.begins(s)
 		}

@@ -48,6 +48,9 @@ const maxSearched = 20_000
 
 const MetadataDir = "__cluster_metadata-0"
 
+// ForeignPrefix begins the names of files and folders that a run puts beside those of the node.
+const ForeignPrefix = "foreign"
+
 // Dirs lists the partition directories of every log directory, in order.
 func (j *Judge) Dirs() (paths []string) {
 	for _, dir := range j.LogDirs {
@@ -65,7 +68,7 @@ func (j *Judge) Dirs() (paths []string) {
 // client made a request for another one illegible.
 func isPartition(name string) bool {
 	i := strings.LastIndexByte(name, '-')
-	if i < 1 {
+	if i < 1 || strings.HasPrefix(name, ForeignPrefix) {
 		return false
 	}
 	_, err := strconv.Atoi(name[i+1:])

@@ -29,6 +29,8 @@ type Node struct {
 	born history.Stamp
 	// Offline is set if the process lost a directory and must be restarted.
 	Offline bool
+	// TimesFull counts how often a directory became full.
+	TimesFull int
 	// Replaced is set if the disk was replaced by an empty one.
 	Replaced bool
 	// Gone is set if the machine will never start again.
