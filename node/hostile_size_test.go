@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -130,5 +131,21 @@ func largest() []large {
 			list := resp.(*kmsg.AlterConfigsResponse).Resources
 			return len(list), list[len(list)-1].ErrorCode
 		}},
+	}
+}
+
+func TestDescribeConfigsResponseIsBounded(t *testing.T) {
+	const name = "leader.replication.throttled.replicas"
+	r := start(t, t.TempDir(), nil, nil)
+	defer r.stop()
+	r.createTopic("x", 1, map[string]string{name: strings.Repeat("0", 32_000) + ":1"})
+	req := &kmsg.DescribeConfigsRequest{Version: 4, IncludeSynonyms: true}
+	for i := range 2000 { // 64 KB each
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "x", ConfigNames: []string{name, strconv.Itoa(i)}})
+	}
+	got := r.raw().ask(req).(*kmsg.DescribeConfigsResponse).Resources
+	if got[1000].ErrorCode != 0 || got[1100].ErrorCode != kerr.PolicyViolation.Code || len(got) != 2000 {
+		t.Errorf("%d results, code %d below 64 MiB and %d above", len(got), got[1000].ErrorCode, got[1100].ErrorCode)
 	}
 }

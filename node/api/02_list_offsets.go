@@ -62,13 +62,18 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			q := offsetQuery{s: s, image: image, topic: topic.Topic, req: req, p: p}
-			if count[asked{topic.Topic, p.Partition}] > 1 {
+			// As in Kafka, a repeated partition gets one error.
+			key := asked{topic.Topic, p.Partition}
+			if n := count[key]; n > 1 {
 				out.Partitions = append(out.Partitions, q.failed(kerr.InvalidRequest.Code))
-				continue
+				delete(count, key)
+			} else if n == 1 {
+				out.Partitions = append(out.Partitions, q.answer(t))
 			}
-			out.Partitions = append(out.Partitions, q.answer(t))
 		}
-		resp.Topics = append(resp.Topics, out)
+		if len(out.Partitions) > 0 {
+			resp.Topics = append(resp.Topics, out)
+		}
 	}
 	return resp
 }

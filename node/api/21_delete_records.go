@@ -38,18 +38,23 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 		op.wait(t, s, r.Received.Add(millis(min(int64(max(req.TimeoutMillis, 0)), proposeMaxMs))))
 	}
 	resp := kmsg.NewPtrDeleteRecordsResponse()
-	next := 0
+	next, reported := 0, make(map[*deletePart]bool)
 	for _, topic := range req.Topics {
 		out := kmsg.NewDeleteRecordsResponseTopic()
 		out.Topic = topic.Topic
 		for _, p := range topic.Partitions {
-			answer := kmsg.NewDeleteRecordsResponseTopicPartition()
-			answer.Partition = p.Partition
-			answer.LowWatermark, answer.ErrorCode = op.parts[next].answer()
-			out.Partitions = append(out.Partitions, answer)
+			if part := op.parts[next]; !reported[part] {
+				reported[part] = true
+				answer := kmsg.NewDeleteRecordsResponseTopicPartition()
+				answer.Partition = p.Partition
+				answer.LowWatermark, answer.ErrorCode = part.answer()
+				out.Partitions = append(out.Partitions, answer)
+			}
 			next++
 		}
-		resp.Topics = append(resp.Topics, out)
+		if len(out.Partitions) > 0 {
+			resp.Topics = append(resp.Topics, out)
+		}
 	}
 	return resp
 }

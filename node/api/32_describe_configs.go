@@ -11,6 +11,7 @@ package api
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,21 +28,27 @@ const sourceClientMetrics = 7
 
 func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.DescribeConfigsRequest) kmsg.Response {
 	image := s.Image()
-	resp := kmsg.NewPtrDescribeConfigsResponse()
+	resp := new(configsResponse)
+	resp.Version = r.Version
 	type resource struct {
-		kind kmsg.ConfigResourceType
-		name string
+		kind           kmsg.ConfigResourceType
+		name, settings string
 	}
 	seen := make(map[resource]bool)
 	for i := range req.Resources {
 		asked := &req.Resources[i]
-		if seen[resource{asked.ResourceType, asked.ResourceName}] {
+		key := resource{asked.ResourceType, asked.ResourceName, strings.Join(asked.ConfigNames, "\n")}
+		if seen[key] {
 			continue
 		}
-		seen[resource{asked.ResourceType, asked.ResourceName}] = true
+		seen[key] = true
 		out := kmsg.NewDescribeConfigsResponseResource()
 		out.ResourceType, out.ResourceName = asked.ResourceType, asked.ResourceName
-		entries, code, message := s.configsOf(image, asked)
+		var entries []config.Entry
+		code, message := resp.overflow()
+		if code == 0 {
+			entries, code, message = s.configsOf(image, asked)
+		}
 		if code != 0 {
 			out.ErrorCode, out.ErrorMessage = code, textOrNil(message)
 		}
@@ -50,7 +57,7 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 				out.Configs = append(out.Configs, configEntry(&entries[j], req))
 			}
 		}
-		resp.Resources = append(resp.Resources, out)
+		resp.add(out)
 	}
 	return resp
 }

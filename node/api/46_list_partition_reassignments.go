@@ -13,6 +13,7 @@ import (
 )
 
 func (s *Service) listReassignments(t *task.T, r *conn.Request, req *kmsg.ListPartitionReassignmentsRequest) kmsg.Response {
+	req.TimeoutMillis = optionalTimeout(req.TimeoutMillis)
 	resp, err := s.propose(t, r, req, req.TimeoutMillis)
 	if err == nil {
 		return resp

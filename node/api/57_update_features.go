@@ -12,6 +12,7 @@ import (
 )
 
 func (s *Service) updateFeatures(t *task.T, r *conn.Request, req *kmsg.UpdateFeaturesRequest) kmsg.Response {
+	req.TimeoutMillis = optionalTimeout(req.TimeoutMillis)
 	resp, err := s.propose(t, r, req, req.TimeoutMillis)
 	if err == nil {
 		return resp

@@ -22,6 +22,14 @@ import (
 func (s *Service) describeTopicPartitions(t *task.T, r *conn.Request, req *kmsg.DescribeTopicPartitionsRequest) kmsg.Response {
 	image := s.Image()
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
+	if !validCursor(req) {
+		for _, topic := range req.Topics {
+			out := missingTopic(topic.Topic)
+			out.ErrorCode = kerr.InvalidRequest.Code
+			resp.Topics = append(resp.Topics, out)
+		}
+		return resp
+	}
 	names, all := pageTopics(image, req)
 	left := int(s.Config().DescribePartitionsLimit)
 	if req.ResponsePartitionLimit > 0 {
@@ -41,7 +49,7 @@ func (s *Service) describeTopicPartitions(t *task.T, r *conn.Request, req *kmsg.
 		}
 		first := 0
 		if req.Cursor != nil && req.Cursor.Topic == name {
-			first = min(max(int(req.Cursor.Partition), 0), len(topic.Partitions))
+			first = min(int(req.Cursor.Partition), len(topic.Partitions))
 		}
 		end := min(len(topic.Partitions), first+left)
 		resp.Topics = append(resp.Topics, pageOf(image, topic, first, end, r.Conn.Listener()))
@@ -52,6 +60,12 @@ func (s *Service) describeTopicPartitions(t *task.T, r *conn.Request, req *kmsg.
 		}
 	}
 	return resp
+}
+
+// validCursor reports whether the cursor, if any, points into the requested topics.
+func validCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
+	atCursor := func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == req.Cursor.Topic }
+	return req.Cursor == nil || req.Cursor.Partition >= 0 && (len(req.Topics) == 0 || slices.ContainsFunc(req.Topics, atCursor))
 }
 
 // pageTopics lists the topics to describe, sorted, from the cursor on. An empty request is

@@ -86,7 +86,7 @@ func (s *Service) Supports(key, version int16) (ok, flexible bool) {
 }
 
 // waitingShares is how many times the memory may be waited for of requests whose answers take their
-// time. Their frames are a fiftieth of that and less: some 30 MB.
+// time. Their frames take at most 64 MiB, which is that divided by growthText.
 const waitingShares = 6
 
 // passedOnBytes is by how much a frame may grow that a broker passes on, with a header of its own.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
@@ -59,7 +60,19 @@ func (e *entry) cost(r *conn.Request) (int64, error) {
 	if r.Version >= e.flexible {
 		growth = growthFlexible
 	}
-	return int64(len(r.Body)) * max(growth, e.growth), nil
+	size, text := int64(len(r.Body)), int64(0)
+	if e.layout != nil && size > smallFrame {
+		body := wireReader{Reader: kbin.Reader{Src: r.Body}, flexible: r.Version >= e.flexible}
+		text = int64(e.layout(&body, r.Version))
+		if err := body.err(); err != nil {
+			return 0, err
+		}
+	}
+	cost := (size-text)*max(growth, e.growth) + text*growthText
+	if e.key == int16(kmsg.DescribeConfigs) {
+		cost += min(size*configsGrowth, 2*configsBytesMax) // the resources, and their copy in the reply
+	}
+	return cost, nil
 }
 
 // budget is a number of bytes that requests being decoded share.

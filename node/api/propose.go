@@ -6,6 +6,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/control"
 	"seedlog/node/meta"
 )
 
@@ -20,6 +21,9 @@ const proposeMaxMs = 600_000
 // propose has the controller decide req, waits until the change is committed, and then
 // until this broker has seen it, so that the client's next request finds what it created.
 func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutMs int32) (kmsg.Response, error) {
+	if timeoutMs <= 0 { // as in Kafka, a request that has already expired changes nothing
+		return nil, control.ErrTimeout
+	}
 	resp, offset, err := s.ask(t, r, req, t.Now().Add(millis(min(int64(timeoutMs), proposeMaxMs))))
 	if err != nil {
 		return nil, err
@@ -31,6 +35,14 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 		s.awaitEffect(t, func(image *meta.Image) bool { return visible(image, req, resp) }, until)
 	}
 	return resp, nil
+}
+
+// optionalTimeout is for the requests that Kafka serves even with a timeout of 0 or less.
+func optionalTimeout(timeoutMs int32) int32 {
+	if timeoutMs <= 0 {
+		return decideMaxMs
+	}
+	return timeoutMs
 }
 
 // awaitEffect waits until this broker's metadata shows what another node decided. Where that

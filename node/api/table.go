@@ -11,6 +11,7 @@ import (
 const (
 	smallFrame  = 64 << 10
 	mediumFrame = 2 << 20
+	namesFrame  = 8 << 20 // the least for a request that has a layout
 	largeFrame  = 16 << 20
 )
 
@@ -49,6 +50,8 @@ type entry struct {
 	// measure estimates what a body takes when it is decoded, where the general bound is too
 	// rough.
 	measure func(body []byte, version int16) (int64, error)
+	// layout locates the names in a body; see layoutOf.
+	layout layout
 	// handle answers a request decoded by kmsg; raw does its own decoding and replying.
 	handle handler
 	raw    func(s *Service, t *task.T, r *conn.Request, reply *conn.Reply)
@@ -61,7 +64,7 @@ func table() []entry {
 		// Produce is served from 3 and listed from 0: librdkafka compresses only towards a
 		// broker that lists Produce 0 (KAFKA-18659).
 		{key: 0, min: 3, max: 13, maxFrame: 1<<31 - 1, raw: (*Service).produce},
-		{key: 1, at: both, min: 4, max: 18, maxFrame: mediumFrame, raw: (*Service).fetchByRole},
+		{key: 1, at: both, min: 4, max: 18, maxFrame: namesFrame, raw: (*Service).fetchByRole},
 		{key: 2, min: 1, max: 11, maxFrame: mediumFrame, handle: on((*Service).listOffsets)},
 		{key: 3, min: 0, max: 13, maxFrame: mediumFrame, handle: on((*Service).metadata)},
 		{key: 18, at: both, min: 0, max: 4, maxFrame: smallFrame, handle: on((*Service).apiVersions)},
@@ -70,7 +73,7 @@ func table() []entry {
 		{key: 21, slow: true, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).deleteRecords)},
 		{key: 22, min: 0, max: 5, maxFrame: smallFrame, handle: on((*Service).initProducerID)},
 		{key: 23, min: 2, max: 4, maxFrame: mediumFrame, handle: on((*Service).offsetForLeaderEpoch)},
-		{key: 32, at: both, growth: 1024, min: 1, max: 4, maxFrame: mediumFrame, handle: on((*Service).describeConfigs)},
+		{key: 32, at: both, min: 1, max: 4, maxFrame: mediumFrame, handle: on((*Service).describeConfigs)},
 		{key: 33, slow: true, at: both, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).alterConfigs)},
 		{key: 34, slow: true, min: 1, max: 2, maxFrame: mediumFrame, handle: on((*Service).alterReplicaLogDirs)},
 		{key: 35, min: 1, max: 5, maxFrame: mediumFrame, handle: on((*Service).describeLogDirs)},
@@ -91,6 +94,9 @@ func table() []entry {
 		e.listedMin = e.min
 		if e.key == int16(kmsg.Produce) {
 			e.listedMin = 0
+		}
+		if e.layout = layoutOf(kmsg.Key(e.key)); e.layout != nil {
+			e.maxFrame = max(e.maxFrame, namesFrame)
 		}
 		e.flexible = firstFlexible(e.key, e.max)
 	}

@@ -250,6 +250,9 @@ func (s *State) checkConfig(a alteration, next map[string]string) *apiError {
 	name := a.resource.Name
 	switch a.resource.Type {
 	case meta.TopicResource:
+		if name == "" {
+			return failf(kerr.InvalidRequest, "The topic name must not be empty.")
+		}
 		if why := CheckTopicName(name); why != "" {
 			return failf(kerr.InvalidTopicException, "%s", why)
 		}

@@ -28,12 +28,8 @@ func (s *State) electLeaders(r *kmsg.ElectLeadersRequest) Decision {
 	for _, x := range r.Topics {
 		out := kmsg.NewElectLeadersResponseTopic()
 		out.Topic = x.Topic
-		seen := make(map[int32]bool, len(x.Partitions))
 		for _, id := range x.Partitions {
-			if !seen[id] {
-				seen[id] = true
-				out.Partitions = append(out.Partitions, electionResult(id, e.elect(s.image.Topic(x.Topic), id)))
-			}
+			out.Partitions = append(out.Partitions, electionResult(id, e.elect(s.image.Topic(x.Topic), id)))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
@@ -77,7 +73,9 @@ func (e *electionRequest) elect(t *meta.Topic, id int32) *apiError {
 	switch {
 	case p == nil:
 		return failf(kerr.UnknownTopicOrPartition, "")
-	case e.needless(p) || e.elected[p]:
+	case e.elected[p]:
+		return nil
+	case e.needless(p):
 		return failf(kerr.ElectionNotNeeded, "")
 	case len(e.records) >= maxRecordsPerRequest:
 		return failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")

@@ -66,7 +66,7 @@ func TestLeadersAreElectedByCommand(t *testing.T) {
 			t.Errorf("\n got %s\nwant %s", got, want)
 		}
 	}
-	want(w.electFor(askPreferred, only("t", 0, 0, 9), only("x", 0)), "t-0 ELECTION_NOT_NEEDED t-9 UNKNOWN_TOPIC_OR_PARTITION x-0 UNKNOWN_TOPIC_OR_PARTITION ")
+	want(w.electFor(askPreferred, only("t", 0, 0, 9), only("x", 0)), "t-0 ELECTION_NOT_NEEDED t-0 ELECTION_NOT_NEEDED t-9 UNKNOWN_TOPIC_OR_PARTITION x-0 UNKNOWN_TOPIC_OR_PARTITION ")
 	w.silence(1)
 	w.wantLayout("leader=2 epoch=1 replicas=[1 2] adding=[] removing=[] isr=[2] elr=[]")
 	want(w.electFor(askPreferred, only("t", 0)), "t-0 PREFERRED_LEADER_NOT_AVAILABLE ")
@@ -99,7 +99,7 @@ func TestLeadersAreElectedByCommand(t *testing.T) {
 	want(w.electFor(2), "INVALID_REQUEST")
 }
 
-// A topic that is named twice has one election: the second finds what the first decided.
+// A topic that is named twice has one election: both entries report its result.
 func TestATopicThatIsNamedTwiceElectsOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)
@@ -107,7 +107,7 @@ func TestATopicThatIsNamedTwiceElectsOnce(t *testing.T) {
 	w.silence(1)
 	w.heartbeat(1, nil)
 	w.propose(2, 1)
-	if got, want := w.electFor(askPreferred, only("t", 0), only("t", 0)), "t-0 ok t-0 ELECTION_NOT_NEEDED "; got != want {
+	if got, want := w.electFor(askPreferred, only("t", 0), only("t", 0)), "t-0 ok t-0 ok "; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 	w.wantLayout("leader=1 epoch=2 replicas=[1 2] adding=[] removing=[] isr=[2 1] elr=[]")

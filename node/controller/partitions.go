@@ -18,9 +18,14 @@ func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Deci
 		named[r.Topics[i].Topic]++
 	}
 	for _, req := range r.Topics {
+		count := named[req.Topic]
+		if count == 0 {
+			continue // a repeated topic gets one error
+		}
+		delete(named, req.Topic)
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = req.Topic
-		more, err := s.addPartitions(req, named[req.Topic] > 1, maxRecordsPerRequest-len(records), in)
+		more, err := s.addPartitions(req, count > 1, maxRecordsPerRequest-len(records), in)
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = err.code, err.message()
 		} else {

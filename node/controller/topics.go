@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -93,12 +94,17 @@ func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 	full := false // what comes after one topic too many is not even worked out
 	for i := range r.Topics {
 		req := &r.Topics[i]
+		count := named[req.Topic]
+		if count == 0 {
+			continue // a repeated topic gets one error
+		}
+		delete(named, req.Topic)
 		out := kmsg.NewCreateTopicsResponseTopic()
 		out.Topic, out.NumPartitions, out.ReplicationFactor = req.Topic, -1, -1
 		var topic *newTopic
 		err := tooLarge
 		if !full {
-			topic, err = s.createTopic(img, taken, req, named[req.Topic] > 1, in)
+			topic, err = s.createTopic(img, taken, req, count > 1, in)
 		}
 		if err == nil && len(records)+len(topic.records) > maxRecordsPerRequest {
 			full, err = true, tooLarge
@@ -145,9 +151,9 @@ func (s *State) createTopic(img *meta.Image, taken *folded, req *kmsg.CreateTopi
 	}
 	t := &newTopic{id: newID(in.Rand), overrides: overrides, partitions: len(assignments), replicas: len(assignments[0])}
 	t.records = append(t.records, meta.Record{Body: &meta.TopicRecord{Name: req.Topic, TopicID: t.id}})
-	for _, c := range req.Configs {
+	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		t.records = append(t.records, meta.Record{Body: &meta.ConfigRecord{
-			ResourceType: meta.TopicResource, ResourceName: req.Topic, Name: c.Name, Value: c.Value}})
+			ResourceType: meta.TopicResource, ResourceName: req.Topic, Name: name, Value: new(overrides[name])}})
 	}
 	for id, replicas := range assignments {
 		t.records = append(t.records, s.newPartition(t.id, int32(id), replicas))
@@ -174,15 +180,12 @@ func checkNewName(img *meta.Image, taken *folded, name string, twice bool) *apiE
 	return nil
 }
 
-// creationConfigs checks the overrides of a new topic.
+// creationConfigs checks the overrides of a new topic. The last value of a repeated setting applies.
 func (s *State) creationConfigs(req *kmsg.CreateTopicsRequestTopic) (map[string]string, *apiError) {
 	overrides := make(map[string]string, len(req.Configs))
 	for _, c := range req.Configs {
 		if c.Value == nil {
 			return nil, failf(kerr.InvalidConfig, "Null value not supported for topic configs: %s", c.Name)
-		}
-		if _, twice := overrides[c.Name]; twice {
-			return nil, failf(kerr.InvalidRequest, "Error due to duplicate config keys: %s", c.Name)
 		}
 		if err := checkValueSize(*c.Value); err != nil {
 			return nil, err
@@ -290,54 +293,4 @@ func (s *State) describeCreated(out *kmsg.CreateTopicsResponseTopic, t *newTopic
 		}
 		out.Configs = append(out.Configs, c)
 	}
-}
-
-// deleteTopics deletes by name, and from version 6 by name or id.
-func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest) Decision {
-	resp := r.ResponseKind().(*kmsg.DeleteTopicsResponse)
-	asked := slices.Clone(r.Topics)
-	for _, name := range r.TopicNames {
-		asked = append(asked, kmsg.DeleteTopicsRequestTopic{Topic: &name})
-	}
-	var records []meta.Record
-	gone := make(map[meta.UUID]bool)
-	for _, a := range asked {
-		out := kmsg.NewDeleteTopicsResponseTopic()
-		out.Topic, out.TopicID = a.Topic, a.TopicID
-		t, err := s.findDeleted(r, a, gone)
-		if err != nil {
-			out.ErrorCode, out.ErrorMessage = err.code, err.message()
-		} else {
-			gone[t.ID] = true
-			out.Topic, out.TopicID = &t.Name, t.ID
-			records = append(records, meta.Record{Body: &meta.RemoveTopicRecord{TopicID: t.ID}})
-		}
-		resp.Topics = append(resp.Topics, out)
-	}
-	return Decision{Records: records, Response: resp}
-}
-
-func (s *State) findDeleted(r *kmsg.DeleteTopicsRequest, a kmsg.DeleteTopicsRequestTopic, gone map[meta.UUID]bool) (*meta.Topic, *apiError) {
-	if !s.brokerConfig().DeleteTopics {
-		if r.Version < 3 {
-			return nil, failf(kerr.InvalidRequest, "Topic deletion is disabled.")
-		}
-		return nil, failf(kerr.TopicDeletionDisabled, "")
-	}
-	byID := a.TopicID != meta.UUID{}
-	if byID == (a.Topic != nil) {
-		return nil, failf(kerr.InvalidRequest, "A topic is named by its name or by its id, and not by both.")
-	}
-	t := s.image.TopicByID(a.TopicID)
-	unknown := failf(kerr.UnknownTopicID, "")
-	if !byID {
-		t, unknown = s.image.Topic(*a.Topic), failf(kerr.UnknownTopicOrPartition, "")
-	}
-	if t == nil {
-		return nil, unknown
-	}
-	if gone[t.ID] {
-		return nil, failf(kerr.InvalidRequest, "The topic is named twice.")
-	}
-	return t, nil
 }

@@ -96,7 +96,7 @@ func TestTopicsOfOneRequestSeeEachOther(t *testing.T) {
 	for _, x := range w.do(req).(*kmsg.CreateTopicsResponse).Topics {
 		got = append(got, kerr.ErrorForCode(x.ErrorCode))
 	}
-	want := []error{nil, kerr.InvalidTopicException, kerr.InvalidRequest, kerr.InvalidRequest, nil}
+	want := []error{nil, kerr.InvalidTopicException, kerr.InvalidRequest, nil}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v", got)
 	}
@@ -197,7 +197,7 @@ func TestDeleteTopics(t *testing.T) {
 		}
 		return req
 	}
-	req := byName("a", "a", "nope")
+	req := byName("a", "twice", "twice", "nope")
 	req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{TopicID: b.ID}, kmsg.DeleteTopicsRequestTopic{TopicID: meta.UUID{5}}, kmsg.DeleteTopicsRequestTopic{})
 	var got []error
 	for _, x := range w.do(req).(*kmsg.DeleteTopicsResponse).Topics {

@@ -14,8 +14,12 @@ import (
 
 // What a Decompressor may hold in memory, whatever a batch inflates to.
 const (
-	// DefaultWindowMaxBytes is the largest zstd window that is accepted. Every level up to 20 of
-	// the reference encoder stays within it.
+	// LargeWindowBytes is the largest zstd window that is accepted. It is the window of level 22 of
+	// the reference encoder, and the most that the reference decoder accepts by default.
+	LargeWindowBytes = 128 << 20
+	// DefaultWindowMaxBytes is the zstd window of level 20.
+	//
+	// Deprecated: The default limit is LargeWindowBytes.
 	DefaultWindowMaxBytes = 32 << 20
 	// DefaultBlockMaxBytes is the largest single snappy block that is accepted. A framed stream
 	// has blocks of 32 KiB; without framing the whole batch is one block.
@@ -45,11 +49,7 @@ func InflateNeeds(batch []byte) (bytes int64, windowMaxBytes int) {
 	case Lz4:
 		return slack + 2*(4<<20), 0 // the largest block, and the one before
 	case Zstd:
-		window := SmallWindowBytes
-		var z zstd.Header
-		if z.Decode(batch[HeaderSize:]) == nil && (z.WindowSize > SmallWindowBytes || z.SingleSegment && z.FrameContentSize > SmallWindowBytes) {
-			window = DefaultWindowMaxBytes
-		}
+		window, _ := zstdWindow(batch[HeaderSize:])
 		return slack + int64(window)*5/4, window
 	}
 	return 0, 0
@@ -60,7 +60,7 @@ func InflateNeeds(batch []byte) (bytes int64, windowMaxBytes int) {
 // one batch at a time and one task at a time; [Decoders] is a free list of them. The zero value
 // is ready; codecs run synchronously, without goroutines.
 type Decompressor struct {
-	// WindowMaxBytes and BlockMaxBytes bound the memory; 0 means the defaults above.
+	// WindowMaxBytes and BlockMaxBytes bound the memory; 0 means LargeWindowBytes and DefaultBlockMaxBytes.
 	WindowMaxBytes int
 	BlockMaxBytes  int
 
@@ -151,7 +151,7 @@ func (d *Decompressor) windowMax() int {
 	if d.WindowMaxBytes > 0 {
 		return d.WindowMaxBytes
 	}
-	return DefaultWindowMaxBytes
+	return LargeWindowBytes
 }
 
 func (d *Decompressor) blockMax() int {
@@ -190,6 +190,12 @@ func (d *Decompressor) openZstd(src []byte) error {
 	if err := h.Decode(src); err != nil {
 		return err
 	}
+	var frame io.Reader = &d.src
+	if _, reduced := zstdWindow(src); reduced {
+		h.WindowSize = SmallWindowBytes
+		d.src.Reset(src[zstdWindowAt+1:])
+		frame = io.MultiReader(bytes.NewReader(append(src[:zstdWindowAt:zstdWindowAt], zstdSmallWindow)), &d.src)
+	}
 	d.large = max(h.WindowSize, h.FrameContentSize) > keepWindowBytes
 	if d.zstd == nil {
 		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
@@ -200,7 +206,7 @@ func (d *Decompressor) openZstd(src []byte) error {
 		d.zstd = z
 	}
 	d.reader = d.zstd
-	return d.zstd.Reset(&d.src)
+	return d.zstd.Reset(frame)
 }
 
 // close ends the current batch and lets go of its bytes.

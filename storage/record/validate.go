@@ -131,8 +131,6 @@ func checkHeader(h *Header) error {
 		return fmt.Errorf("%w: clients may not write control records", ErrInvalid)
 	case h.Attributes.HasDeleteHorizon():
 		return fmt.Errorf("%w: clients may not set a delete horizon", ErrInvalid)
-	case h.TimestampType() == LogAppendTime:
-		return fmt.Errorf("%w: clients may not set LogAppendTime", ErrInvalidTimestamp)
 	case h.HasProducerID() && h.BaseSequence < 0:
 		return fmt.Errorf("%w: sequence %d of producer %d", ErrInvalid, h.BaseSequence, h.ProducerID)
 	case h.HasProducerID() && h.ProducerEpoch < 0:
@@ -148,6 +146,7 @@ type walk struct {
 	base     int64
 	lo, hi   int64 // timestamps in [lo, hi] are good
 	needKey  bool
+	badType  bool  // the client set LogAppendTime where it may not
 	inflated int64 // bound
 	want     int32
 	info     Info
@@ -167,6 +166,9 @@ func makeWalk(h *Header, lim *Limits) walk {
 			w.hi = lim.NowMs + lim.AfterMaxMs
 		}
 	}
+	// As in Kafka, a batch copied from a LogAppendTime topic may go to a CreateTime topic.
+	w.badType = h.TimestampType() == LogAppendTime &&
+		(lim.TimestampType == LogAppendTime || h.MaxTimestamp == NoTimestamp || h.MaxTimestamp < w.lo || h.MaxTimestamp > w.hi)
 	return w
 }
 
@@ -232,7 +234,7 @@ func (w *walk) record(r walked) error {
 	}
 	if w.needKey && !r.keyed {
 		w.reject(i, ErrInvalid, ts)
-	} else if (ts < w.lo || ts > w.hi) && ts != NoTimestamp {
+	} else if w.badType || (ts < w.lo || ts > w.hi) && ts != NoTimestamp {
 		w.reject(i, ErrInvalidTimestamp, ts)
 	}
 	return nil
@@ -250,7 +252,9 @@ func (w *walk) reject(i int32, kind error, ts int64) {
 		return
 	}
 	message := "compacted topic cannot accept a record without key"
-	if kind == ErrInvalidTimestamp {
+	if kind == ErrInvalidTimestamp && w.badType {
+		message = "a batch marked LogAppendTime needs a CreateTime topic and a max timestamp in range"
+	} else if kind == ErrInvalidTimestamp {
 		message = fmt.Sprintf("timestamp %d is out of range, it should be within [%d, %d]", ts, w.lo, w.hi)
 	}
 	w.bad.Records = append(w.bad.Records, RecordError{Index: i, Message: message})

@@ -6,6 +6,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+var duplicatesAllowed = []allowance{
+	{"Produce v9: * twice", "Topics[*", "Seedlog appends and acknowledges both batches. Kafka silently drops the first."},
+	{"Fetch v12: * twice", "*#2].ErrorCode: seedlog=NONE kafka=",
+		"Seedlog serves each entry of a sessionless fetch, which avoids a lookup per partition. Kafka serves the last."},
+	{"AlterPartitionAssignments v0: * twice", "*#2]*ErrorCode: seedlog=INVALID_REQUEST kafka=NONE",
+		"Seedlog rejects a second target for a partition. Kafka acknowledges both, although only one can apply."},
+	{"UpdateFeatures v2: feature twice", "ErrorCode: seedlog=INVALID_UPDATE_VERSION kafka=NONE",
+		"Seedlog rejects two levels for one feature, because an upgrade may be irreversible. Kafka picks one."},
+	{"OffsetFetch v*: * twice", "*#2]*ErrorCode: seedlog= kafka=NONE", describedOnce},
+	{"FindCoordinator v4: key twice", "*#2].ErrorCode: seedlog= kafka=NONE", describedOnce},
+	{"DescribeGroups v5: group twice", "*#2].ErrorCode: seedlog= kafka=NONE", describedOnce},
+	{"DescribeConfigs v4: resource twice", "*#2].ErrorCode: seedlog= kafka=NONE", describedOnce},
+}
+
+const describedOnce = "Seedlog returns identical results once, so that a small request cannot cause a huge response."
+
 // duplicates names the same topic, partition, group or setting twice in one request.
 func duplicates(p *pair) {
 	p.create("p", 2, "")

@@ -2,6 +2,13 @@ package main
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
+var emptyAllowed = []allowance{
+	{"Produce v9: no partitions", "Topics[~p].Topic*: seedlog=* kafka=", echoesEmptyTopic},
+	{"OffsetCommit v8: no partitions", "Topics[~p].Topic*: seedlog=* kafka=", echoesEmptyTopic},
+}
+
+const echoesEmptyTopic = "Seedlog echoes a topic without partitions and Kafka omits it. Neither response has a result."
+
 // emptyRequests sends empty lists, empty names and negative partitions.
 func emptyRequests(p *pair) {
 	p.create("p", 1, "")

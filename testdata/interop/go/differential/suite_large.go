@@ -6,6 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+var largeAllowed = []allowance{
+	{"CreateTopics v4: more than 10,000 partitions", "*ErrorCode: seedlog=NONE kafka=POLICY_VIOLATION",
+		"Both limit a request to 10,000 metadata records. Seedlog creates the topics that fit; Kafka creates none."},
+}
+
 // largeRequests sends what the tools of a large cluster send: 10,000 long names, 2.4 MB a request.
 func largeRequests(p *pair) {
 	name := "~" + strings.Repeat("payment-events.", 15) + "%05d"

@@ -1,0 +1,57 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// configsBytesMax bounds the settings in one DescribeConfigs response: about 40,000 topics.
+	configsBytesMax = 64 << 20
+	// configsGrowth is the memory reserved for settings per byte of the request.
+	configsGrowth = 1024
+)
+
+// configsResponse is a DescribeConfigs response that encodes each resource as it is added.
+// Settings take several times as much memory in structs as on the wire.
+type configsResponse struct {
+	kmsg.DescribeConfigsResponse // without Resources
+	resources                    [][]byte
+	bytes                        int
+	scratch                      []byte
+}
+
+// overflow returns an error code and message once the response has no room for more settings.
+func (c *configsResponse) overflow() (int16, string) {
+	if c.bytes < configsBytesMax {
+		return 0, ""
+	}
+	return kerr.PolicyViolation.Code, "The response exceeds 64 MiB. Describe fewer resources per request."
+}
+
+// add has kmsg encode a response of one resource, and keeps the resource's bytes.
+func (c *configsResponse) add(resource kmsg.DescribeConfigsResponseResource) {
+	one := kmsg.DescribeConfigsResponse{Version: c.Version, Resources: []kmsg.DescribeConfigsResponseResource{resource}}
+	c.scratch = one.AppendTo(c.scratch[:0])
+	encoded := c.scratch[4+4:] // after the throttle time and the count
+	if c.IsFlexible() {
+		encoded = c.scratch[4+1 : len(c.scratch)-1] // and before the tags
+	}
+	c.resources = append(c.resources, slices.Clone(encoded))
+	c.bytes += len(encoded)
+}
+
+// AppendTo implements kmsg.Response.
+func (c *configsResponse) AppendTo(dst []byte) []byte {
+	const framingBytesMax = 10
+	w := wireWriter{buf: slices.Grow(dst, c.bytes+framingBytesMax), flexible: c.IsFlexible()}
+	w.int32(c.ThrottleMillis)
+	w.array(len(c.resources))
+	for _, encoded := range c.resources {
+		w.buf = append(w.buf, encoded...)
+	}
+	w.noTags()
+	return w.buf
+}

@@ -1,0 +1,118 @@
+package api
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// The growth factors in decode.go assume that a request consists of tiny elements. Real large
+// requests consist mostly of names, which take far less memory. A layout locates the strings of a
+// request without decoding it, so that they can be charged at growthText.
+const (
+	// growthText covers a string's copies in the request, an error message and the response buffer.
+	growthText = 24
+	// shortTextBytes of each string are charged in full: they can make an element distinct, and
+	// so add a result to the response.
+	shortTextBytes = 4
+)
+
+// A layout reads one field and returns how many of its bytes are charged at growthText.
+type layout func(r *wireReader, version int16) int
+
+func textField(r *wireReader, _ int16) int {
+	text, _ := r.nullableText()
+	return max(len(text)-shortTextBytes, 0)
+}
+
+func fixedField(bytes int) layout {
+	return func(r *wireReader, _ int16) int {
+		r.Span(bytes)
+		return 0
+	}
+}
+
+func tagsField(r *wireReader, _ int16) int {
+	r.tags(nil)
+	return 0
+}
+
+func inOrder(fields ...layout) layout {
+	return func(r *wireReader, version int16) (text int) {
+		for _, field := range fields {
+			text += field(r, version)
+		}
+		return text
+	}
+}
+
+func arrayOf(element layout) layout {
+	return func(r *wireReader, version int16) (text int) {
+		for n := r.array(1); n > 0 && r.err() == nil; n-- {
+			text += element(r, version)
+		}
+		return text
+	}
+}
+
+func structsOf(fields ...layout) layout { return arrayOf(inOrder(inOrder(fields...), tagsField)) }
+
+// changedIn is a field that has another layout from the given version on.
+func changedIn(first int16, before, after layout) layout {
+	return func(r *wireReader, version int16) int {
+		if version < first {
+			return before(r, version)
+		}
+		return after(r, version)
+	}
+}
+
+func addedIn(first int16, field layout) layout { return changedIn(first, inOrder(), field) }
+
+// layoutOf describes a request up to the end of its list of names. It returns nil for requests
+// that do not grow with the number of topics or groups.
+func layoutOf(key kmsg.Key) layout {
+	i8, i16, i32, i64, uuid := fixedField(1), fixedField(2), fixedField(4), fixedField(8), fixedField(16)
+	text, texts, ids := textField, arrayOf(textField), arrayOf(i32)
+	partitions := structsOf(text, ids)
+	switch key {
+	case kmsg.ListOffsets:
+		return inOrder(i32, addedIn(2, i8), structsOf(text, structsOf(i32, addedIn(4, i32), i64)))
+	case kmsg.Metadata:
+		return structsOf(addedIn(10, uuid), text)
+	case kmsg.OffsetFetch:
+		groups := structsOf(text, addedIn(9, inOrder(text, i32)), structsOf(changedIn(10, text, uuid), ids))
+		return changedIn(8, inOrder(text, partitions), groups)
+	case kmsg.FindCoordinator:
+		return changedIn(4, text, inOrder(i8, texts))
+	case kmsg.DescribeGroups, kmsg.DeleteGroups, kmsg.ConsumerGroupDescribe, kmsg.DescribeTransactions:
+		return texts
+	case kmsg.CreateTopics:
+		return structsOf(text, i32, i16, structsOf(i32, ids), structsOf(text, text))
+	case kmsg.DeleteTopics:
+		return changedIn(6, texts, structsOf(text, uuid))
+	case kmsg.DeleteRecords:
+		return structsOf(text, structsOf(i32, i64))
+	case kmsg.OffsetForLeaderEpoch:
+		return inOrder(addedIn(3, i32), structsOf(text, structsOf(i32, i32, i32)))
+	case kmsg.DescribeConfigs:
+		return structsOf(i8, text, texts)
+	case kmsg.AlterConfigs:
+		return structsOf(i8, text, structsOf(text, text))
+	case kmsg.IncrementalAlterConfigs:
+		return structsOf(i8, text, structsOf(text, i8, text))
+	case kmsg.AlterReplicaLogDirs:
+		return structsOf(text, partitions)
+	case kmsg.DescribeLogDirs, kmsg.DescribeProducers:
+		return partitions
+	case kmsg.CreatePartitions:
+		return structsOf(text, i32, structsOf(ids))
+	case kmsg.ElectLeaders:
+		return inOrder(addedIn(1, i8), partitions)
+	case kmsg.AlterPartitionAssignments:
+		return inOrder(i32, addedIn(1, i8), structsOf(text, structsOf(i32, ids)))
+	case kmsg.ListPartitionReassignments:
+		return inOrder(i32, partitions)
+	case kmsg.OffsetDelete:
+		return inOrder(text, structsOf(text, structsOf(i32)))
+	case kmsg.DescribeTopicPartitions:
+		return structsOf(text)
+	}
+	return nil
+}

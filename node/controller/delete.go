@@ -1,0 +1,86 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
+)
+
+// topicRef identifies what a DeleteTopics entry refers to.
+type topicRef struct {
+	name  string
+	named bool
+	id    meta.UUID
+}
+
+func refOf(entry kmsg.DeleteTopicsRequestTopic) topicRef {
+	if entry.Topic == nil {
+		return topicRef{id: entry.TopicID}
+	}
+	return topicRef{name: *entry.Topic, named: true, id: entry.TopicID}
+}
+
+// deleteTopics deletes by name, and from version 6 by name or id. As in Kafka, a topic that the
+// request lists more than once is not deleted and gets one error.
+func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest) Decision {
+	resp := r.ResponseKind().(*kmsg.DeleteTopicsResponse)
+	count := make(map[topicRef]int)
+	var distinct []kmsg.DeleteTopicsRequestTopic
+	add := func(entry kmsg.DeleteTopicsRequestTopic) {
+		if count[refOf(entry)]++; count[refOf(entry)] == 1 {
+			distinct = append(distinct, entry)
+		}
+	}
+	for _, entry := range r.Topics {
+		add(entry)
+	}
+	for i := range r.TopicNames {
+		add(kmsg.DeleteTopicsRequestTopic{Topic: &r.TopicNames[i]})
+	}
+	resp.Topics = slices.Grow(resp.Topics, len(distinct))
+	var records []meta.Record
+	for _, entry := range distinct {
+		out := kmsg.NewDeleteTopicsResponseTopic()
+		out.Topic, out.TopicID = entry.Topic, entry.TopicID
+		t, err := s.findDeleted(r.Version, refOf(entry), count[refOf(entry)])
+		if err == nil {
+			out.Topic, out.TopicID = &t.Name, t.ID
+			switch {
+			case count[topicRef{id: t.ID}]+count[topicRef{name: t.Name, named: true}] == 1:
+				records = append(records, meta.Record{Body: &meta.RemoveTopicRecord{TopicID: t.ID}})
+			case entry.Topic == nil:
+				continue // the entry with its name gets the error
+			default:
+				err = failf(kerr.InvalidRequest, "The topic is listed both by name and by id.")
+			}
+		}
+		out.ErrorCode, out.ErrorMessage = err.errorCode(), err.message()
+		resp.Topics = append(resp.Topics, out)
+	}
+	return Decision{Records: records, Response: resp}
+}
+
+// findDeleted resolves a reference that occurs count times in a request.
+func (s *State) findDeleted(version int16, ref topicRef, count int) (*meta.Topic, *apiError) {
+	switch enabled := s.brokerConfig().DeleteTopics; {
+	case !enabled && version < 3:
+		return nil, failf(kerr.InvalidRequest, "Topic deletion is disabled.")
+	case !enabled:
+		return nil, failf(kerr.TopicDeletionDisabled, "")
+	case ref.named == (ref.id != meta.UUID{}):
+		return nil, failf(kerr.InvalidRequest, "Specify either the topic name or the topic id.")
+	case count > 1:
+		return nil, failf(kerr.InvalidRequest, "The topic is listed more than once.")
+	}
+	t, unknown := s.image.TopicByID(ref.id), kerr.UnknownTopicID
+	if ref.named {
+		t, unknown = s.image.Topic(ref.name), kerr.UnknownTopicOrPartition
+	}
+	if t == nil {
+		return nil, failf(unknown, "")
+	}
+	return t, nil
+}

@@ -1,0 +1,56 @@
+package record
+
+import "github.com/klauspost/compress/zstd"
+
+// A streaming zstd encoder declares the window of its level, up to 128 MiB, however little it
+// then writes. The decoder allocates the declared window. To keep small batches cheap, the
+// decoder is shown SmallWindowBytes instead when the whole frame fits in that.
+
+// Frame layout, from RFC 8878 section 3.1.1.
+const (
+	zstdWindowAt         = 5              // position of the window descriptor
+	zstdSmallWindow      = (23 - 10) << 3 // the descriptor for SmallWindowBytes
+	zstdBlockHeaderBytes = 3
+	zstdBlockMaxBytes    = 128 << 10
+	zstdRLEBlock         = 1
+)
+
+// zstdWindow returns the window that decoding the first frame of src needs, from
+// SmallWindowBytes to LargeWindowBytes. reduced reports that the frame declares more than it can use.
+func zstdWindow(src []byte) (bytes int, reduced bool) {
+	var h zstd.Header
+	if h.Decode(src) != nil {
+		return SmallWindowBytes, false
+	}
+	declared := h.WindowSize
+	if h.SingleSegment {
+		declared = h.FrameContentSize
+	}
+	if declared <= SmallWindowBytes || declared > LargeWindowBytes { // the decoder rejects the latter
+		return SmallWindowBytes, false
+	}
+	if !h.SingleSegment && fitsSmallWindow(src[h.HeaderSize:]) {
+		return SmallWindowBytes, true
+	}
+	return int(declared), false
+}
+
+// fitsSmallWindow reports whether there are too few blocks to fill SmallWindowBytes, and no other frame follows.
+func fitsSmallWindow(blocks []byte) bool {
+	const checksumBytes = 4
+	for range SmallWindowBytes / zstdBlockMaxBytes {
+		if len(blocks) < zstdBlockHeaderBytes {
+			return false
+		}
+		header := int(blocks[0]) | int(blocks[1])<<8 | int(blocks[2])<<16
+		last, kind, size := header&1 == 1, header>>1&3, header>>3
+		if kind == zstdRLEBlock {
+			size = 1
+		}
+		blocks = blocks[min(zstdBlockHeaderBytes+size, len(blocks)):]
+		if last {
+			return len(blocks) <= checksumBytes
+		}
+	}
+	return false
+}
