@@ -34,6 +34,7 @@ type cluster struct {
 	t       *testing.T
 	members []*member
 	events  *memberEvents
+	moved   map[string]string // see redirectingNetwork
 }
 
 // member is one node of a cluster, running or not.
@@ -207,7 +208,7 @@ func (m *member) run() {
 	rt := live.New(live.Options{})
 	m.done = make(chan error, 1)
 	m.n = node.New(node.Host{
-		RT: rt, Disk: osfs.New(osfs.Options{}), Net: tcp.New(tcp.Config{}),
+		RT: rt, Disk: osfs.New(osfs.Options{}), Net: redirectingNetwork{tcp.New(tcp.Config{}), m.c.moved},
 		Rand: func(string) *mathrand.Rand {
 			return mathrand.New(mathrand.NewPCG(uint64(m.id), uint64(time.Now().UnixNano())))
 		},

@@ -1,0 +1,104 @@
+package node_test
+
+import (
+	"archive/zip"
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var releaseBinary = flag.String("release-binary", "", "regenerate "+releaseData+" with this seedlog binary")
+
+func TestWriteReleaseData(t *testing.T) {
+	if *releaseBinary == "" {
+		t.Skip("regenerates test data; needs -release-binary")
+	}
+	addr := fmt.Sprint("127.0.0.1:", releasePort)
+	for _, c := range []struct {
+		name  string
+		nodes int16
+		stop  syscall.Signal
+		args  []string
+	}{
+		{"single", 1, syscall.SIGTERM, []string{"start", "--listen", addr}},
+		{"single-killed", 1, syscall.SIGKILL, []string{"start", "--listen", addr}},
+		{"three-nodes", 3, syscall.SIGTERM, []string{"dev", "--port", fmt.Sprint(releasePort)}},
+	} {
+		dir := t.TempDir()
+		cmd := exec.CommandContext(t.Context(), *releaseBinary, append(c.args, "--data-dir", dir,
+			"--set", "offsets.topic.num.partitions=5", "--set", "log.index.size.max.bytes=1024",
+			"--set", "metadata.log.max.record.bytes.between.snapshots=1500")...)
+		requireNoError(t, cmd.Start())
+		fillRelease(t, addr, c.nodes)
+		requireNoError(t, cmd.Process.Signal(c.stop))
+		if err := cmd.Wait(); err != nil && c.stop != syscall.SIGKILL {
+			t.Fatal(err)
+		}
+		packRelease(t, dir, c.name)
+	}
+}
+
+func fillRelease(t *testing.T, addr string, nodes int16) {
+	connect := func(codec kgo.CompressionCodec) *kgo.Client {
+		client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.ProducerBatchCompression(codec), kgo.MetadataMinAge(50*time.Millisecond))
+		requireNoError(t, err)
+		return client
+	}
+	ctx, admin := timeout(t), kadm.NewClient(connect(kgo.NoCompression()))
+	defer admin.Close()
+	for {
+		if m, err := admin.BrokerMetadata(ctx); err == nil && len(m.Brokers) == int(nodes) {
+			break
+		}
+		requireNoError(t, ctx.Err())
+		time.Sleep(50 * time.Millisecond)
+	}
+	for _, topic := range []string{"deleted", "orders", "accounts"} {
+		configs := map[string]*string{}
+		for name, value := range releaseTopics[topic] {
+			configs[name] = &value
+		}
+		_, err := admin.CreateTopic(ctx, releasePartitions, nodes, configs, topic)
+		requireNoError(t, err)
+	}
+	codecs := []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
+	for i, codec := range codecs {
+		client := connect(codec)
+		extendRelease(t, client, int64(i*releaseRecords/len(codecs)), int64((i+1)*releaseRecords/len(codecs)))
+		client.Close()
+	}
+	for name, value := range releaseBrokerConfigs {
+		altered, err := admin.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}})
+		requireNoError(t, err)
+		requireNoError(t, altered[0].Err)
+	}
+	_, err := admin.DeleteTopic(ctx, "deleted")
+	requireNoError(t, err)
+	deleted, err := admin.DeleteRecords(ctx, kadm.Offsets{"orders": {0: {Topic: "orders", At: releaseLogStart}}})
+	requireNoError(t, err, deleted.Error())
+}
+
+func packRelease(t *testing.T, dir, name string) {
+	// The ballast is only reserved space. The other files belong to seedlog dev and contain local paths.
+	for _, pattern := range []string{".ballast", "node-?/data/.ballast", "node-?/*.*"} {
+		paths, err := filepath.Glob(filepath.Join(dir, pattern))
+		requireNoError(t, err)
+		for _, path := range paths {
+			requireNoError(t, os.Remove(path))
+		}
+	}
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	requireNoError(t, w.AddFS(os.DirFS(dir)), w.Close())
+	requireNoError(t, os.WriteFile(filepath.Join(releaseData, name+".zip"), archive.Bytes(), 0o644))
+}
