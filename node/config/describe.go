@@ -1,5 +1,7 @@
 package config
 
+import "slices"
+
 // Source tells which layer a value comes from, numbered as DescribeConfigs does.
 type Source int8
 
@@ -55,8 +57,8 @@ func (c *Config) DescribeTopic(overrides map[string]string) []Entry {
 // DescribeBroker lists every broker setting in the order of the table.
 func (c *Config) DescribeBroker() []Entry {
 	out := make([]Entry, 0, len(brokerDefs))
-	for _, d := range brokerDefs {
-		if d.Internal {
+	for _, d := range slices.Concat(brokerDefs, c.listenerDefs()) {
+		if _, _, set := c.lookup(d.Name); d.Internal && !set {
 			continue
 		}
 		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation(), ReadOnly: d.Scope == ReadOnly, Sensitive: d.Type == Password}
@@ -71,11 +73,25 @@ func (c *Config) DescribeBroker() []Entry {
 	return out
 }
 
+// listenerDefs returns the settings that are set with a listener's prefix, sorted by name.
+func (c *Config) listenerDefs() []*Def {
+	names := slices.Concat(sortedKeys(c.static), sortedKeys(c.perBroker), sortedKeys(c.allBrokers))
+	slices.Sort(names)
+	var out []*Def
+	for _, name := range slices.Compact(names) {
+		if d := BrokerDef(name); d != nil && brokerByName[name] == nil {
+			out = append(out, d)
+		}
+	}
+	return out
+}
+
 // DescribeDynamic lists the overrides that were set on brokers: of one broker, or of all.
 func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []Entry {
 	var out []Entry
 	for _, name := range sortedKeys(overrides) {
 		e := Entry{Name: name, Value: overrides[name], Source: source, Type: String}
+		e.Sensitive = source == SourceDynamicBroker || source == SourceDynamicDefault // an unknown setting may be a password
 		if d := BrokerDef(name); d != nil {
 			e.Type, e.Doc, e.Sensitive = d.Type, d.documentation(), d.Type == Password
 		}
@@ -105,7 +121,7 @@ func (c *Config) layers(names []synonym) []Synonym {
 	layer(c.allBrokers, SourceDynamicDefault)
 	layer(c.static, SourceStatic)
 	for _, s := range names {
-		if d := brokerByName[s.name]; !d.Unset {
+		if d := BrokerDef(s.name); !d.Unset {
 			add(s.name, d.Default, SourceDefault)
 		}
 	}

@@ -162,3 +162,15 @@ func TestZeroNegativeAndEmptyValues(t *testing.T) {
 		t.Errorf("%+v", topic)
 	}
 }
+
+func TestListenerAndUnknownSettingsAreDescribed(t *testing.T) {
+	c := mustParse(t, map[string]string{"listener.name.a.max.connections": "5"})
+	all := c.DescribeBroker()
+	if e := all[len(all)-1]; e.Name != "listener.name.a.max.connections" || e.Value != "5" || e.Source != SourceStatic {
+		t.Errorf("described as %+v", e)
+	}
+	got := c.DescribeDynamic(map[string]string{"max.connections": "5", "plugin.secret": "x"}, SourceDynamicDefault)
+	if got[0].Sensitive || !got[1].Sensitive {
+		t.Errorf("only the unknown setting should be hidden: %+v", got)
+	}
+}

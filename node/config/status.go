@@ -35,11 +35,14 @@ func (d *Def) noEffect(reason string) *Def { d.Status, d.Reason = NoEffect, reas
 
 func (d *Def) refused(reason string) *Def { d.Status, d.Reason = Refused, reason; return d }
 
+// NoEffectPrefix starts the described documentation of a NoEffect setting.
+const NoEffectPrefix = "Has no effect: "
+
 // documentation is the text that DescribeConfigs returns.
 func (d *Def) documentation() string {
 	switch d.Status {
 	case NoEffect:
-		return strings.TrimSpace("Has no effect: " + d.Reason + ". " + d.Doc)
+		return strings.TrimSpace(NoEffectPrefix + d.Reason + ". " + d.Doc)
 	case Refused:
 		return strings.TrimSpace("Only the default is accepted: " + d.Reason + ". " + d.Doc)
 	}
