@@ -1,6 +1,7 @@
 package dump
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"strings"
@@ -58,7 +59,9 @@ func (d *dumper) offsetIndex() error {
 		if d.IndexSanityCheck {
 			continue
 		}
-		d.checkEntry(log, base+int64(e.Rel), int64(e.Position))
+		if !unused(b) {
+			d.checkEntry(log, base+int64(e.Rel), int64(e.Position))
+		}
 		if !d.VerifyIndexOnly {
 			fmt.Fprintf(d.Out, "offset: %d position: %d\n", base+int64(e.Rel), e.Position)
 		}
@@ -66,6 +69,10 @@ func (d *dumper) offsetIndex() error {
 	d.sane()
 	return nil
 }
+
+// unused reports whether an index is preallocated and has no entry yet. Kafka's tool prints one
+// entry of zeros for it, which points at nothing.
+func unused(b []byte) bool { return len(bytes.TrimLeft(b, "\x00")) == 0 }
 
 func (d *dumper) sane() {
 	if d.IndexSanityCheck && d.mismatches == 0 {
@@ -136,7 +143,9 @@ func (d *dumper) timeIndex() error {
 		if d.IndexSanityCheck {
 			continue
 		}
-		d.checkTime(log, e.Timestamp, base+int64(e.Rel))
+		if !unused(b) {
+			d.checkTime(log, e.Timestamp, base+int64(e.Rel))
+		}
 		if !d.VerifyIndexOnly {
 			fmt.Fprintf(d.Out, "timestamp: %d offset: %d\n", e.Timestamp, base+int64(e.Rel))
 		}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"seedlog/storage/record"
 )
@@ -62,6 +63,22 @@ func (s *segment) next() (b []byte, magic int8, err error) {
 	return s.buf, magic, nil
 }
 
+// appendWait is how long a running broker gets to finish writing a segment's last batch.
+const appendWait = 50 * time.Millisecond
+
+// completed reports whether the partial batch at s.pos was an append in progress.
+func (s segment) completed() bool {
+	if s.size%int64(os.Getpagesize()) == 0 { // a write extends the file page by page
+		time.Sleep(appendWait)
+	}
+	info, err := s.file.Stat()
+	if err == nil {
+		s.size = info.Size()
+		_, _, err = s.next()
+	}
+	return err == nil
+}
+
 // log dumps the batches of a segment or a metadata snapshot.
 func (d *dumper) log() error {
 	s, err := openSegment(d.path, d.MaxBytes)
@@ -91,7 +108,7 @@ func (d *dumper) log() error {
 	for _, gap := range w.gaps { // no damage: compaction leaves them
 		fmt.Fprintf(d.Err, "Non-consecutive offsets in %s\n  %d is followed by %d\n", d.path, gap[0], gap[1])
 	}
-	if s.size > s.pos && d.MaxBytes == 0 {
+	if s.size > s.pos && d.MaxBytes == 0 && !s.completed() {
 		d.mismatches++
 		fmt.Fprintf(d.Out, "Found %d invalid bytes at the end of %s\n", s.size-s.pos, d.name)
 	}

@@ -4,6 +4,7 @@ package logs
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -77,10 +78,14 @@ func (f *dumpFlags) run(c *cobra.Command, args []string) error {
 	bar := f.bar(paths)
 	var failed []error
 	for _, p := range paths {
-		if err := dump.Files([]string{p}, f.Options); err != nil {
+		err := dump.Files([]string{p}, f.Options)
+		info, statErr := os.Stat(p)
+		if errors.Is(err, fs.ErrNotExist) && errors.Is(statErr, fs.ErrNotExist) {
+			fmt.Fprintf(f.Err, "%s was deleted during the dump.\n", p)
+		} else if err != nil {
 			failed = append(failed, err)
 		}
-		if info, err := os.Stat(p); err == nil {
+		if statErr == nil {
 			_ = bar.Add64(info.Size()) // a bar that cannot be drawn is nobody's loss
 		}
 	}
@@ -131,6 +136,9 @@ func dumpPaths(args []string) ([]string, error) {
 			continue
 		}
 		err = filepath.WalkDir(a, func(p string, d fs.DirEntry, err error) error {
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil // a running broker deleted it
+			}
 			if err == nil && d.Type().IsRegular() && dumpable(d.Name()) {
 				out = append(out, p)
 			}
