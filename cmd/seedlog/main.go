@@ -13,13 +13,15 @@ import (
 	"seedlog/cmd/seedlog/internal/console"
 	"seedlog/cmd/seedlog/internal/logs"
 	"seedlog/cmd/seedlog/internal/server"
+	"seedlog/cmd/seedlog/internal/settings"
 	"seedlog/cmd/seedlog/internal/topic"
 )
 
 func main() {
 	root := &cobra.Command{
-		Use:   "seedlog",
-		Short: "A Kafka-compatible broker in which every failure replays from a seed",
+		Use:     "seedlog",
+		Version: versionText(),
+		Short:   "A Kafka-compatible broker in which every failure replays from a seed",
 		Long: `Seedlog is a Kafka-compatible broker in one static binary.
 
   seedlog start                               one node on 127.0.0.1:9092
@@ -28,12 +30,15 @@ func main() {
   echo hello | seedlog produce orders         write
   seedlog consume orders -o start -e          read it back`,
 	}
+	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(
 		server.StartCommand(),
 		server.DevCommand(),
 		server.StorageCommand(),
 		cluster.Command(),
 		cluster.QuorumCommand(),
+		cluster.FeatureCommand(),
+		settings.Command(),
 		topic.Command(),
 		console.ProduceCommand(),
 		console.ConsumeCommand(),

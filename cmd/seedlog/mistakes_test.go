@@ -158,7 +158,8 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 	mistake(t, 1, []string{"start", "--config", filepath.Join(dir, "nothing.properties")}, "nothing.properties")
 	mistake(t, 1, []string{"start", "--config", write(t, filepath.Join(dir, "bad.properties"), "a=1\nb=\\u00\n")}, "bad.properties", "line 2")
 	mistake(t, 2, []string{"begin"}, "unknown command", "begin")
-	mistake(t, 2, start("now"), "now")
+	mistake(t, 1, start("now"), "now", "no such file")
+	mistake(t, 2, start("a", "--config", "b"), "once")
 	mistake(t, 2, start("--port", "9"), "unknown flag", "--port")
 
 	// A name that is not known is a warning: the node runs.

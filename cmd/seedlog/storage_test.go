@@ -24,7 +24,7 @@ const aCluster = "AAAAAAAAQACAAAAAAAAAAA"
 func TestFormatOfAClusterAsksWhoTheVotersAre(t *testing.T) {
 	file := clusterFile(t)
 	mistake(t, 2, []string{"storage", "format", "--config", file}, "--cluster-id is missing")
-	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", "x"}, "--cluster-id")
+	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", "x\r"}, "--cluster-id")
 	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster},
 		"you must specify one of the following: --standalone, --initial-controllers, or --no-initial-controllers.")
 	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster, "-s", "-N"}, "standalone", "no-initial-controllers")

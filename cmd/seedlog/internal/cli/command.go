@@ -13,8 +13,11 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Execute runs the root command and returns the exit code: 2 for invalid arguments, 1 for any
-// other failure.
+// ErrInterrupted means that a signal ended a command before the end of its input.
+var ErrInterrupted = errors.New("interrupted")
+
+// Execute runs the root command and returns the exit code: 2 for invalid arguments, 130 for
+// ErrInterrupted, 1 for any other failure.
 func Execute(root *cobra.Command) int {
 	root.SilenceUsage, root.SilenceErrors = true, true
 	began := false // an error before the command begins is about its arguments
@@ -28,6 +31,9 @@ func Execute(root *cobra.Command) int {
 		return 0
 	}
 	fmt.Fprintln(os.Stderr, "seedlog: "+err.Error())
+	if errors.Is(err, ErrInterrupted) {
+		return 130
+	}
 	var usage *usageError
 	if !began || errors.As(err, &usage) {
 		return 2
@@ -56,6 +62,20 @@ func (e *usageError) Error() string { return e.text }
 // Usagef returns an error about the arguments; the exit code is 2.
 func Usagef(format string, args ...any) error {
 	return &usageError{fmt.Sprintf(format, args...)}
+}
+
+// Require marks flags as required.
+func Require(c *cobra.Command, names ...string) {
+	for _, name := range names {
+		if err := c.MarkFlagRequired(name); err != nil {
+			panic(err) // the flag is not defined
+		}
+	}
+}
+
+// TopicFlag adds --topic and -t, for TopicArg.
+func TopicFlag(c *cobra.Command, topic *string) {
+	c.Flags().StringVarP(topic, "topic", "t", "", "the topic, if it is not the argument")
 }
 
 // TopicArg takes the topic from the argument or from --topic, as Kafka's tools spell it.

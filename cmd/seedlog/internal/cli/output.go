@@ -11,9 +11,11 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/term"
 )
 
@@ -24,6 +26,15 @@ func (f *ClientFlags) Print(c *cobra.Command, v any, sentence string, args ...an
 	}
 	_, err := fmt.Fprintf(c.OutOrStdout(), sentence, args...)
 	return err
+}
+
+// PrintTable prints v with --format json, and otherwise aligns rows of tab-separated cells.
+func (f *ClientFlags) PrintTable(c *cobra.Command, v any, rows []string) error {
+	var text strings.Builder
+	tw := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
+	fmt.Fprintln(tw, strings.Join(rows, "\n"))
+	_ = tw.Flush() // a strings.Builder does not fail
+	return f.Print(c, v, "%s", &text)
 }
 
 // PrintJSON prints v as indented JSON.
@@ -38,10 +49,15 @@ func FormatID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(
 
 // Detailed joins the broker's own sentence to the name of the error.
 func Detailed(err error, message string) error {
-	if message == "" || strings.Contains(err.Error(), message) {
+	if err == nil || message == "" || strings.Contains(err.Error(), message) {
 		return err
 	}
 	return fmt.Errorf("%w: %s", err, message)
+}
+
+// ResponseError is the error of a response's code and message, or nil.
+func ResponseError(code int16, message *string) error {
+	return Detailed(kerr.ErrorForCode(code), Text(message))
 }
 
 // Text returns a nullable string, or "" for null.

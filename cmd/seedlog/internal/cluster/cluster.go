@@ -21,7 +21,7 @@ import (
 
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
-	return cli.Family("cluster", "Describe a cluster, and say whether it is healthy", clusterInfo(), clusterHealth())
+	return cli.Family("cluster", "Inspect a cluster, and unregister brokers", clusterInfo(), clusterHealth(), clusterLogDirs(), clusterUnregister())
 }
 
 // State is what `cluster info` prints.
@@ -135,16 +135,13 @@ func (s *State) readController(ctx context.Context, cl *kgo.Client) error {
 }
 
 func (s *State) readFeatures(ctx context.Context, cl *kgo.Client) error {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "seedlog", "cli"
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
+	features, err := readFeatures(ctx, cl)
+	for _, f := range features {
+		if f.Finalized > 0 {
+			s.Features[f.Name] = f.Finalized
+		}
 	}
-	for _, f := range resp.FinalizedFeatures {
-		s.Features[f.Name] = f.MaxVersionLevel
-	}
-	return kerr.ErrorForCode(resp.ErrorCode)
+	return err
 }
 
 func (s *State) readTopics(ctx context.Context, cl *kgo.Client) error {

@@ -20,7 +20,7 @@ import (
 
 // QuorumCommand returns `seedlog quorum`.
 func QuorumCommand() *cobra.Command {
-	return cli.Family("quorum", "Describe the metadata quorum", quorumDescribe())
+	return cli.Family("quorum", "Describe the metadata quorum, and change its voters", quorumDescribe(), quorumAdd(), quorumRemove())
 }
 
 // quorumState is what `quorum describe` prints.

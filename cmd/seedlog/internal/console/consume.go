@@ -3,19 +3,19 @@ package console
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
@@ -27,6 +27,8 @@ type consumeFlags struct {
 	partitions                   []int32
 	max                          int64
 	fromBeginning, exitAtEnd     bool
+	isolation                    string
+	timeoutMs                    uint32
 }
 
 // ConsumeCommand returns `seedlog consume`.
@@ -47,7 +49,7 @@ func ConsumeCommand() *cobra.Command {
 		},
 	}
 	f.Register(c)
-	c.Flags().StringVar(&f.topic, "topic", "", "the topic, if it is not the argument")
+	cli.TopicFlag(c, &f.topic)
 	c.Flags().StringVarP(&f.group, "group", "g", "", "read as a member of this group and commit")
 	c.Flags().StringVarP(&f.layout, "output", "f", "%v\n", "layout of a record: %t topic, %p partition, %o offset, %k key, %v value, %h{...} headers, %d timestamp")
 	c.Flags().StringVarP(&f.offset, "offset", "o", "end", "where to begin: start, end, an offset, or -N before the end")
@@ -56,14 +58,20 @@ func ConsumeCommand() *cobra.Command {
 	c.Flags().Int64Var(&f.max, "max-messages", 0, "the same as -n")
 	c.Flags().BoolVar(&f.fromBeginning, "from-beginning", false, "the same as -o start")
 	c.Flags().BoolVarP(&f.exitAtEnd, "exit-at-end", "e", false, "stop at the end of the log as it was at the beginning")
+	c.Flags().StringVar(&f.isolation, "isolation-level", "read_uncommitted", "read_committed hides open and aborted transactions")
+	c.Flags().Uint32Var(&f.timeoutMs, "timeout-ms", 0, "stop when no record arrives for this long; 0 is never")
 	return c
 }
 
+func (f *consumeFlags) startsAtEnd() bool {
+	return !f.fromBeginning && (f.offset == "end" || f.offset == "latest")
+}
+
 func (f *consumeFlags) start() (kgo.Offset, error) {
-	if f.fromBeginning || f.offset == "start" || f.offset == "beginning" {
+	if f.fromBeginning || f.offset == "start" || f.offset == "beginning" || f.offset == "earliest" {
 		return kgo.NewOffset().AtStart(), nil
 	}
-	if f.offset == "end" {
+	if f.startsAtEnd() {
 		return kgo.NewOffset().AtEnd(), nil
 	}
 	n, err := strconv.ParseInt(f.offset, 10, 64)
@@ -94,50 +102,6 @@ func (f *consumeFlags) printer(c *cobra.Command) (func([]byte, *kgo.Record) []by
 	return layout.AppendRecord, nil
 }
 
-// consumed is a line of --format json. What is no text stands in base64.
-type consumed struct {
-	Topic     string     `json:"topic"`
-	Partition int32      `json:"partition"`
-	Offset    int64      `json:"offset"`
-	Timestamp int64      `json:"timestamp"` // ms
-	Key       *jsonBytes `json:"key"`
-	Value     *jsonBytes `json:"value"`
-	Headers   []jsonPair `json:"headers,omitempty"`
-}
-
-type jsonPair struct {
-	Key   string     `json:"key"`
-	Value *jsonBytes `json:"value"`
-}
-
-// jsonBytes is a string, or {"base64": ...} if it is no UTF-8.
-type jsonBytes []byte
-
-func (b jsonBytes) MarshalJSON() ([]byte, error) {
-	if utf8.Valid(b) {
-		return json.Marshal(string(b))
-	}
-	return json.Marshal(map[string][]byte{"base64": b})
-}
-
-func appendJSON(to []byte, r *kgo.Record) []byte {
-	bytes := func(b []byte) *jsonBytes {
-		if b == nil {
-			return nil
-		}
-		return (*jsonBytes)(&b)
-	}
-	out := consumed{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: bytes(r.Key), Value: bytes(r.Value)}
-	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, jsonPair{h.Key, bytes(h.Value)})
-	}
-	line, err := json.Marshal(out)
-	if err != nil {
-		panic(err) // nothing in it cannot be written
-	}
-	return append(append(to, line...), '\n')
-}
-
 func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	start, err := f.start()
 	if err != nil {
@@ -147,93 +111,129 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	opts := []kgo.Opt{kgo.ConsumeResetOffset(start)}
 	switch {
 	case f.group != "" && len(f.partitions) > 0:
 		return cli.Usagef("--group and --partition exclude each other: a group assigns the partitions")
-	case f.group != "":
-		opts = append(opts, kgo.ConsumerGroup(f.group), kgo.AutoCommitMarks(), kgo.ConsumeTopics(topic))
-	case len(f.partitions) > 0:
-		parts := make(map[int32]kgo.Offset)
-		for _, p := range f.partitions {
-			parts[p] = start
-		}
-		opts = append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: parts}))
-	default:
-		opts = append(opts, kgo.ConsumeTopics(topic))
+	case f.isolation != "read_uncommitted" && !f.committedOnly():
+		return cli.Usagef("--isolation-level is %q: use read_committed or read_uncommitted", f.isolation)
 	}
-	cl, err := f.Client(opts...)
+	admin, err := f.Client(kgo.BrokerMaxReadBytes(clientMaxBytes))
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	ctx, stop := streamContext(c)
+	defer stop()
+	if err := f.check(ctx, admin, topic); err != nil {
+		return err
+	}
+	var left *remaining
+	if f.exitAtEnd {
+		if left, err = f.findEnds(ctx, admin, topic, c.ErrOrStderr()); err != nil || len(left.spans) == 0 {
+			return err
+		}
+	}
+	cl, err := f.Client(f.options(topic, start, left)...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	ctx, stop := cli.SignalContext(c.Context())
-	defer stop()
-	if err := f.check(ctx, cl, topic); err != nil {
-		return err
+	if err = f.read(ctx, cl, left, out, c); errors.Is(err, syscall.EPIPE) {
+		err = nil // the reader, such as head, has seen enough
 	}
-	ends, err := f.ends(ctx, cl, topic)
-	if err != nil {
-		return err
-	}
-	err = f.read(ctx, cl, topic, ends, out, c.OutOrStdout())
 	return errors.Join(err, f.commit(cl))
 }
 
-// read prints until the end, or enough.
-func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, topic string, ends logEnds, layout func([]byte, *kgo.Record) []byte, out io.Writer) error {
-	w := bufio.NewWriter(out)
-	var buf []byte
-	for n := int64(0); !(f.exitAtEnd && ends.reached()); {
-		fetches := f.poll(ctx, cl, topic, ends)
+func (f *consumeFlags) committedOnly() bool { return f.isolation == "read_committed" }
+
+func (f *consumeFlags) options(topic string, start kgo.Offset, left *remaining) []kgo.Opt {
+	// Transaction markers are not printed, but they take offsets, often the last one.
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation(f.committedOnly())), kgo.BrokerMaxReadBytes(clientMaxBytes)}
+	from := make(map[int32]kgo.Offset)
+	switch {
+	case f.group != "":
+		opts = append(opts, kgo.ConsumerGroup(f.group), kgo.AutoCommitMarks())
+	case left != nil:
+		for p, s := range left.spans {
+			from[p] = kgo.NewOffset().At(s.next)
+		}
+		start = kgo.NewOffset().AtStart() // if retention overtakes the command
+	default:
+		for _, p := range f.partitions {
+			from[p] = start
+		}
+	}
+	opts = append(opts, kgo.ConsumeResetOffset(start))
+	if len(from) == 0 {
+		return append(opts, kgo.ConsumeTopics(topic))
+	}
+	return append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))
+}
+
+// stallCheckEvery is how often the command checks for --timeout-ms and for stalled partitions.
+const stallCheckEvery = 500 * time.Millisecond
+
+// read prints records until a limit is reached. left is nil without --exit-at-end.
+func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining, layout func([]byte, *kgo.Record) []byte, c *cobra.Command) error {
+	w := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
+	var waited, idle time.Duration // for records that count: since the last check, and since the last record
+	printed := int64(0)
+	more := func() bool { return (f.max <= 0 || printed < f.max) && (left == nil || len(left.spans) > 0) }
+	for more() && (f.timeoutMs == 0 || idle.Milliseconds() < int64(f.timeoutMs)) {
+		began := time.Now()
+		fetches, err := poll(ctx, cl, c.ErrOrStderr())
 		if ctx.Err() != nil {
 			return nil
 		}
-		for _, e := range fetches.Errors() {
-			return fmt.Errorf("%s-%d: %w", e.Topic, e.Partition, e.Err)
-		}
-		var printed []*kgo.Record
-		for it := fetches.RecordIter(); !it.Done() && (f.max <= 0 || n < f.max); {
+		var done []*kgo.Record
+		for it := fetches.RecordIter(); !it.Done() && more(); {
 			r := it.Next()
-			if f.exitAtEnd && ends.past(r) {
+			if left != nil && !left.admit(r) {
 				continue
 			}
-			buf = layout(buf[:0], r)
-			_, _ = w.Write(buf) // Flush says what failed
-			printed = append(printed, r)
-			n++
+			if !r.Attrs.IsControl() {
+				_, _ = w.Write(layout(w.AvailableBuffer(), r)) // Flush returns the error
+				printed++
+			}
+			done = append(done, r)
 		}
 		if err := w.Flush(); err != nil {
 			return err
 		}
-		cl.MarkCommitRecords(printed...)
-		if f.max > 0 && n >= f.max {
-			return nil
+		cl.MarkCommitRecords(done...)
+		waited, idle = waited+time.Since(began), idle+time.Since(began)
+		if len(done) > 0 {
+			waited, idle = 0, 0
+		}
+		if err == nil && left != nil && waited >= stallCheckEvery {
+			waited, err = 0, left.skipGaps(ctx)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// othersEvery is how often a member that gets no records looks how far the others are.
-const othersEvery = time.Second
-
-// poll waits for records. A member of a group gets none of the partitions that others own: those
-// are at their end when the group has committed it.
-func (f *consumeFlags) poll(ctx context.Context, cl *kgo.Client, topic string, ends logEnds) kgo.Fetches {
-	if f.group == "" || !f.exitAtEnd {
-		return cl.PollFetches(ctx)
-	}
-	soon, cancel := context.WithTimeout(ctx, othersEvery)
+// poll waits briefly for records. Errors from which the client recovers are warnings.
+func poll(ctx context.Context, cl *kgo.Client, warnings io.Writer) (kgo.Fetches, error) {
+	ctx, cancel := context.WithTimeout(ctx, stallCheckEvery)
 	defer cancel()
-	if fetches := cl.PollFetches(soon); !errors.Is(fetches.Err0(), context.DeadlineExceeded) {
-		return fetches
+	fetches := cl.PollFetches(ctx)
+	for _, e := range fetches.Errors() {
+		_, truncated := errors.AsType[*kgo.ErrDataLoss](e.Err)
+		_, unreachable := errors.AsType[*net.OpError](e.Err)
+		switch {
+		case errors.Is(e.Err, ctx.Err()):
+		case truncated, unreachable, errors.Is(e.Err, kerr.UnknownMemberID), errors.Is(e.Err, kerr.IllegalGeneration):
+			fmt.Fprintln(warnings, "Warning:", e.Err)
+		case e.Topic == "":
+			return fetches, e.Err
+		default:
+			return fetches, fmt.Errorf("%s-%d: %w", e.Topic, e.Partition, e.Err)
+		}
 	}
-	committed, _ := kadm.NewClient(cl).FetchOffsets(ctx, f.group) // if it fails, the next look asks again
-	maps.DeleteFunc(ends, func(partition int32, end int64) bool {
-		at, ok := committed.Lookup(topic, partition)
-		return ok && at.At >= end
-	})
-	return nil
+	return fetches, nil
 }
 
 // commitMax is how long the command may take to end for a commit.
@@ -270,46 +270,38 @@ func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, topic string) 
 	return nil
 }
 
-// logEnds is where each partition ended when the command began, and whether it was reached.
-type logEnds map[int32]int64
-
-func (f *consumeFlags) ends(ctx context.Context, cl *kgo.Client, topic string) (logEnds, error) {
-	if !f.exitAtEnd {
-		return nil, nil
-	}
-	a := kadm.NewClient(cl)
-	start, err1 := a.ListStartOffsets(ctx, topic)
-	end, err2 := a.ListEndOffsets(ctx, topic)
-	var committed kadm.OffsetResponses
-	var err3 error
-	if f.group != "" {
-		committed, err3 = a.FetchOffsets(ctx, f.group)
-	}
-	if err := errors.Join(err1, err2, end.Error(), err3); err != nil {
+// findEnds returns what --exit-at-end has to read.
+func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic string, notes io.Writer) (*remaining, error) {
+	left := &remaining{cl: cl, topic: topic, group: f.group, committedOnly: f.committedOnly(), spans: map[int32]*span{}}
+	starts, ends, committed, err := left.bounds(ctx)
+	if err != nil {
 		return nil, err
 	}
-	out := make(logEnds)
-	end.Each(func(o kadm.ListedOffset) {
-		if len(f.partitions) > 0 && !slices.Contains(f.partitions, o.Partition) {
-			return
+	resumed := false
+	for p, end := range ends[topic] {
+		if len(f.partitions) > 0 && !slices.Contains(f.partitions, p) {
+			continue
 		}
-		s, _ := start.Lookup(topic, o.Partition)
-		from := f.begins(s.Offset, o.Offset)
-		if at, ok := committed.Lookup(topic, o.Partition); ok && at.At >= 0 {
-			from = max(s.Offset, at.At)
+		start := starts[topic][p].Offset
+		from := f.begins(start, end.Offset)
+		if at, ok := committed.Lookup(topic, p); ok && at.At >= start { // below the start, the client resets to --offset
+			from, resumed = at.At, true
 		}
-		if from < o.Offset {
-			out[o.Partition] = o.Offset
+		if from < end.Offset {
+			left.spans[p] = &span{next: from, end: end.Offset}
 		}
-	})
-	return out, nil
+	}
+	if f.startsAtEnd() && !resumed {
+		fmt.Fprintf(notes, "Started at the end of %s, so there is nothing to read. Use -o start to read from the beginning.\n", topic)
+	}
+	return left, nil
 }
 
 // begins is the offset that --offset means in a log from start to end.
 func (f *consumeFlags) begins(start, end int64) int64 {
 	n, err := strconv.ParseInt(f.offset, 10, 64)
 	switch {
-	case f.fromBeginning || err != nil && f.offset != "end":
+	case f.fromBeginning || err != nil && !f.startsAtEnd():
 		return start
 	case err != nil:
 		return end
@@ -318,18 +310,3 @@ func (f *consumeFlags) begins(start, end int64) int64 {
 	}
 	return max(start, n)
 }
-
-// past notes how far a partition was read, and reports a record beyond the noted end.
-func (e logEnds) past(r *kgo.Record) bool {
-	end, open := e[r.Partition]
-	if !open || r.Offset >= end {
-		delete(e, r.Partition)
-		return true
-	}
-	if r.Offset == end-1 {
-		delete(e, r.Partition)
-	}
-	return false
-}
-
-func (e logEnds) reached() bool { return len(e) == 0 }

@@ -2,12 +2,16 @@
 package console
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
+	"os/signal"
 	"strings"
 	"sync/atomic"
+	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,10 +21,12 @@ import (
 
 type produceFlags struct {
 	cli.ProducerFlags
-	topic, key, layout string
-	headers            []string
-	partition          int32
-	quiet              bool
+	inputFlags
+	topic, key string
+	headers    []string
+	partition  int32
+	quiet      bool
+	timeout    time.Duration
 }
 
 // ProduceCommand returns `seedlog produce`.
@@ -41,12 +47,16 @@ func ProduceCommand() *cobra.Command {
 		},
 	}
 	f.Register(c)
-	c.Flags().StringVar(&f.topic, "topic", "", "the topic, if it is not the argument")
+	cli.TopicFlag(c, &f.topic)
 	c.Flags().StringVarP(&f.key, "key", "k", "", "the key of every record")
 	c.Flags().StringVarP(&f.layout, "input", "f", "%v\n", "layout of the input: %k key, %v value, and literal text")
 	c.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "a header of every record, key=value; may be repeated")
 	c.Flags().Int32VarP(&f.partition, "partition", "p", -1, "the partition; -1 chooses by key")
 	c.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "do not print where records went")
+	c.Flags().BoolVar(&f.ignoreError, "ignore-error", false, "write a line that does not match -f as a value without a key")
+	c.Flags().BoolVar(&f.keepCR, "keep-cr", false, "keep the CR of a line that ends in CR LF")
+	c.Flags().StringVar(&f.nullMarker, "null-marker", "", "a key or value with this text is null")
+	c.Flags().DurationVar(&f.timeout, "timeout", 2*time.Minute, "fail if records wait and none is acknowledged for this long")
 	return c
 }
 
@@ -69,59 +79,126 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	if f.partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	cl, err := f.Client(opts...)
-	if err != nil {
+	p := &producer{produceFlags: f, out: c.OutOrStdout(), asJSON: asJSON, failed: make(chan error, 1)}
+	if p.in, err = newInput(c.InOrStdin(), f.inputFlags); err != nil {
 		return err
 	}
-	defer cl.Close()
-	in, err := kgo.NewRecordReader(c.InOrStdin(), f.layout)
-	if err != nil {
-		return cli.Usagef("-f: %v", err)
-	}
-	headers, err := parseHeaders(f.headers)
-	if err != nil {
+	if p.extraHeaders, err = parseHeaders(f.headers); err != nil {
 		return err
 	}
-	ctx, stop := cli.SignalContext(c.Context())
+	ctx, stop := streamContext(c)
 	defer stop()
-	if err := cl.Ping(ctx); err != nil {
-		return err // records would wait for a broker without a word
+	if p.sender, err = newSender(ctx, &f.ClientFlags, topic, opts); err != nil {
+		return err
 	}
-	var failed atomic.Pointer[error]
-	for failed.Load() == nil {
-		r, err := in.ReadRecord()
-		if errors.Is(err, io.EOF) {
-			break
+	defer p.sender.close()
+	p.in.maxLineBytes = max(p.in.maxLineBytes, 2*p.sender.limit(ctx, topic)) // hexadecimal input is twice as long
+	read := make(chan error, 1)
+	go func() { read <- p.sendAll(ctx, topic) }() // a read of standard input cannot be cancelled
+	return p.wait(ctx, read)
+}
+
+// streamContext is cancelled by the first SIGINT or SIGTERM; a second one ends the process. A
+// closed standard output becomes a write error, so that the command can finish its work.
+func streamContext(c *cobra.Command) (context.Context, context.CancelFunc) {
+	signal.Ignore(syscall.SIGPIPE)
+	ctx, stop := cli.SignalContext(c.Context())
+	context.AfterFunc(ctx, stop)
+	return ctx, stop
+}
+
+// drainMax is how long records in flight are waited for after a signal or a failure.
+const drainMax = 5 * time.Second
+
+// producer is a running produce command.
+type producer struct {
+	*produceFlags
+	in           *input
+	sender       *sender
+	extraHeaders []kgo.RecordHeader
+	out          io.Writer
+	asJSON       bool
+
+	pending, acknowledged atomic.Int64
+	stopped               atomic.Bool
+	failed                chan error // the first record that failed
+}
+
+// sendAll sends records until the input ends, a record fails or ctx is cancelled.
+func (p *producer) sendAll(ctx context.Context, topic string) error {
+	sendCtx := context.WithoutCancel(ctx)
+	for {
+		r, err := p.in.next()
+		number := p.in.number
+		switch {
+		case ctx.Err() != nil:
+			return cli.ErrInterrupted
+		case err == io.EOF || p.stopped.Load():
+			return nil
+		case err != nil:
+			return p.in.at(number, err)
 		}
-		if err != nil {
-			return fmt.Errorf("standard input: %w", err)
+		r.Topic, r.Partition = cmp.Or(r.Topic, topic), p.partition
+		r.Headers = append(r.Headers, p.extraHeaders...)
+		if p.key != "" {
+			r.Key = []byte(p.key)
 		}
-		r.Headers = append(r.Headers, headers...)
-		if f.key != "" {
-			r.Key = []byte(f.key)
-		}
-		if f.partition >= 0 {
-			r.Partition = f.partition
-		}
-		cl.Produce(ctx, r, func(r *kgo.Record, err error) {
-			switch {
-			case err != nil:
-				failed.CompareAndSwap(nil, &err)
-			case f.quiet:
-			case asJSON:
-				_ = json.NewEncoder(c.OutOrStdout()).Encode(written{r.Topic, r.Partition, r.Offset})
-			default:
-				fmt.Fprintf(c.OutOrStdout(), "Produced to partition %d at offset %d.\n", r.Partition, r.Offset)
+		p.pending.Add(1)
+		p.sender.send(sendCtx, r, func(r *kgo.Record, err error) {
+			defer p.pending.Add(-1)
+			if err == nil {
+				p.report(r)
+			} else if !p.stopped.Swap(true) {
+				p.failed <- p.in.at(number, err)
 			}
 		})
 	}
-	if err := cl.Flush(ctx); err != nil {
-		return err
+}
+
+func (p *producer) report(r *kgo.Record) {
+	p.acknowledged.Add(1)
+	switch {
+	case p.quiet:
+	case p.asJSON:
+		_ = json.NewEncoder(p.out).Encode(written{r.Topic, r.Partition, r.Offset})
+	default:
+		fmt.Fprintf(p.out, "Produced to partition %d at offset %d.\n", r.Partition, r.Offset)
 	}
-	if p := failed.Load(); p != nil {
-		return *p
+}
+
+// wait returns when reading has ended and every record has its result, or when it is time to give up.
+func (p *producer) wait(ctx context.Context, read <-chan error) (err error) {
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	var giveUp <-chan time.Time
+	interrupted, seen, progressAt := ctx.Done(), int64(0), time.Now()
+	for read != nil || p.pending.Load() > 0 || len(p.failed) > 0 {
+		select {
+		case err = <-read:
+			read = nil
+		case err = <-p.failed:
+			read, giveUp = nil, time.After(drainMax)
+		case <-interrupted:
+			read, giveUp = nil, time.After(drainMax)
+			err, interrupted = cmp.Or(err, cli.ErrInterrupted), nil
+		case <-giveUp:
+			return p.withCounts(err)
+		case now := <-tick.C:
+			if n := p.acknowledged.Load(); n > seen || p.pending.Load() == 0 {
+				seen, progressAt = n, now
+			} else if p.timeout > 0 && now.Sub(progressAt) > p.timeout {
+				return p.withCounts(fmt.Errorf("no acknowledgement within %v: see `seedlog cluster health` and the broker's log", p.timeout))
+			}
+		}
 	}
-	return nil
+	return p.withCounts(err)
+}
+
+func (p *producer) withCounts(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w; records written: %d, unconfirmed: %d", err, p.acknowledged.Load(), p.pending.Load())
 }
 
 func parseHeaders(list []string) ([]kgo.RecordHeader, error) {

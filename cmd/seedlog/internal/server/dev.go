@@ -59,8 +59,8 @@ func (f *DevFlags) run(c *cobra.Command) error {
 		return cli.Usagef("--nodes %d from --port %d: there are no such ports", f.Nodes, f.Port)
 	}
 	for _, kv := range f.set {
-		if !strings.Contains(kv, "=") {
-			return cli.Usagef("--set %q: write name=value", kv)
+		if _, _, err := cli.SplitSetting(kv); err != nil {
+			return err
 		}
 	}
 	self, err := os.Executable()

@@ -3,7 +3,6 @@ package server
 
 import (
 	"crypto/rand"
-	"fmt"
 	"hash/fnv"
 	"log/slog"
 	mathrand "math/rand/v2"
@@ -11,7 +10,6 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"strconv"
-	"strings"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -22,108 +20,54 @@ import (
 	"seedlog/disk/osfs"
 	"seedlog/net/tcp"
 	"seedlog/node"
-	"seedlog/node/config"
 )
-
-// quickStart is what a node without a file runs with: one machine, one copy of everything.
-var quickStart = map[string]string{
-	"listeners":                                "PLAINTEXT://127.0.0.1:9092",
-	"offsets.topic.replication.factor":         "1",
-	"transaction.state.log.replication.factor": "1",
-	"transaction.state.log.min.isr":            "1",
-	"group.initial.rebalance.delay.ms":         "0",
-}
 
 // gcPercent trades memory for processor time: an idle broker's heap is a few megabytes, so
 // doubling it before each collection costs nothing that counts.
 const gcPercent = 200
 
 type startFlags struct {
-	nodeFlags
+	NodeFlags
 	verbose bool
-}
-
-// nodeFlags choose a node's settings.
-type nodeFlags struct {
-	file, dataDir, listen string
-	set                   []string
-}
-
-func (f *nodeFlags) register(c *cobra.Command) {
-	c.Flags().StringVar(&f.file, "config", "", "properties file, in Kafka's names")
-	c.Flags().StringVar(&f.dataDir, "data-dir", "", "directory of the data (log.dirs)")
-	c.Flags().StringVar(&f.listen, "listen", "", "host:port to listen on (listeners)")
-	c.Flags().StringArrayVar(&f.set, "set", nil, "a setting, name=value; may be repeated")
-}
-
-// properties joins the quick-start values or the file with the flags.
-func (f *nodeFlags) properties() (map[string]string, error) {
-	props := make(map[string]string)
-	if f.file == "" {
-		for k, v := range quickStart {
-			props[k] = v
-		}
-	} else {
-		text, err := os.ReadFile(f.file)
-		if err != nil {
-			return nil, err
-		}
-		if props, err = config.ParseProperties(string(text)); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.file, err)
-		}
-	}
-	if f.dataDir != "" {
-		props["log.dirs"] = f.dataDir
-	}
-	if f.listen != "" {
-		props["listeners"] = "PLAINTEXT://" + f.listen
-	}
-	for _, kv := range f.set {
-		k, v, ok := strings.Cut(kv, "=")
-		if !ok {
-			return nil, cli.Usagef("--set %q: write name=value", kv)
-		}
-		props[strings.TrimSpace(k)] = v
-	}
-	return props, nil
 }
 
 // StartCommand returns `seedlog start`.
 func StartCommand() *cobra.Command {
 	var f startFlags
 	c := &cobra.Command{
-		Use:   "start",
+		Use:   "start [PROPERTIES]",
 		Short: "Run a broker",
 		Long: `Run a broker.
 
-Without --config it is one node on 127.0.0.1:9092 with its data in ./seedlog-data, which is
-formatted on the first start. With --config the directories must have been formatted with
+Without a file it is one node on 127.0.0.1:9092 with its data in ./seedlog-data, which is
+formatted on the first start. With a file the directories must have been formatted with
 "seedlog storage format": an unmounted disk must not become an empty voter.`,
-		Example: "  seedlog start\n  seedlog start --listen 127.0.0.1:9999 --data-dir /tmp/seedlog --set num.partitions=3",
-		Args:    cobra.NoArgs,
-		RunE:    func(*cobra.Command, []string) error { return f.run() },
+		Example: "  seedlog start\n  seedlog start server.properties --override num.partitions=3\n  seedlog start --listen 127.0.0.1:9999 --data-dir /tmp/seedlog --set num.partitions=3",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				if f.file != "" || args[0] == "" {
+					return cli.Usagef("name the properties file once, as the argument or with --config")
+				}
+				f.file = args[0]
+			}
+			return f.run()
+		},
 	}
-	f.register(c)
+	f.Register(c)
 	c.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "log what happens in detail")
 	return c
 }
 
 func (f *startFlags) run() error {
-	props, err := f.properties()
-	if err != nil {
-		return err
-	}
-	cfg, unknown, err := config.Parse(props)
-	if err != nil {
-		return err
-	}
 	level := slog.LevelInfo
 	if f.verbose {
 		level = slog.LevelDebug
 	}
 	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
-	for _, name := range unknown {
-		log.Warn("unknown setting, ignored", "name", name)
+	cfg, err := f.Load(log)
+	if err != nil {
+		return err
 	}
 	debug.SetGCPercent(gcPercent)
 	raiseDescriptors(log)

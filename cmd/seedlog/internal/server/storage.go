@@ -7,8 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +23,7 @@ import (
 
 // formatFlags say what to format; the names are those of Kafka's tool.
 type formatFlags struct {
-	nodeFlags
+	NodeFlags
 	clusterID     string
 	ignore        bool
 	standalone    bool
@@ -60,9 +60,9 @@ is formatted already is an error.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c.OutOrStdout()) },
 	}
-	f.register(c)
+	f.Register(c)
 	fs := c.Flags()
-	fs.StringVarP(&f.clusterID, "cluster-id", "t", "", "cluster id, 22 characters of base64; drawn for a node that is alone")
+	fs.StringVarP(&f.clusterID, "cluster-id", "t", "", "cluster id, any text; generated for a single node")
 	fs.BoolVarP(&f.ignore, "ignore-formatted", "g", false, "leave directories alone that are formatted already")
 	fs.BoolVarP(&f.standalone, "standalone", "s", false, "this controller is the only voter")
 	fs.BoolVarP(&f.noControllers, "no-initial-controllers", "N", false, "no voters: the node joins a quorum")
@@ -74,11 +74,7 @@ is formatted already is an error.`,
 }
 
 func (f *formatFlags) run(w io.Writer) error {
-	props, err := f.properties()
-	if err != nil {
-		return err
-	}
-	cfg, _, err := config.Parse(props)
+	cfg, err := f.Load(slog.New(slog.NewTextHandler(os.Stderr, nil)))
 	if err != nil {
 		return err
 	}
@@ -128,13 +124,15 @@ func (f *formatFlags) spec(h node.Host, cfg *config.Config) (quorum.FormatSpec, 
 	if err := f.voters(cfg, &spec); err != nil {
 		return spec, err
 	}
-	features, err := parseFeatures(f.features)
+	features, err := cli.ParseFeatures(f.features)
 	if err != nil {
 		return spec, err
 	}
 	spec.Records, err = meta.InitialRecords(f.release, features, spec.Voters != quorum.NoVoters)
 	return spec, err
 }
+
+const clusterIDMaxBytes = 255
 
 func (f *formatFlags) clusterIDError(cfg *config.Config) error {
 	if f.clusterID == "" {
@@ -143,8 +141,8 @@ func (f *formatFlags) clusterIDError(cfg *config.Config) error {
 		}
 		return cli.Usagef("--cluster-id is missing: the nodes of a cluster share one (seedlog storage random-uuid makes one)")
 	}
-	if _, err := meta.ParseUUID(f.clusterID); err != nil {
-		return cli.Usagef("--cluster-id: %v", err)
+	if len(f.clusterID) > clusterIDMaxBytes || !utf8.ValidString(f.clusterID) || strings.TrimSpace(f.clusterID) != f.clusterID {
+		return cli.Usagef("--cluster-id must be UTF-8 text of at most %d bytes, without surrounding white space", clusterIDMaxBytes)
 	}
 	return nil
 }
@@ -179,17 +177,4 @@ func (f *formatFlags) voters(cfg *config.Config, spec *quorum.FormatSpec) error 
 		spec.Host = "localhost"
 	}
 	return nil
-}
-
-func parseFeatures(texts []string) ([]meta.FeatureLevel, error) {
-	var out []meta.FeatureLevel
-	for _, text := range texts {
-		name, level, ok := strings.Cut(text, "=")
-		n, err := strconv.ParseInt(level, 10, 16)
-		if !ok || err != nil {
-			return nil, cli.Usagef("--feature %q: write name=level", text)
-		}
-		out = append(out, meta.FeatureLevel{Name: strings.TrimSpace(name), Level: int16(n)})
-	}
-	return out, nil
 }

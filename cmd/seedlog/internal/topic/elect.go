@@ -52,7 +52,7 @@ unclean    elects a replica that is not in sync where the partition has no leade
 		},
 	}
 	f.Register(c)
-	c.Flags().StringVar(&topic, "topic", "", "the topic, if it is not the argument")
+	cli.TopicFlag(c, &topic)
 	c.Flags().StringVar(&kind, "election-type", "preferred", "preferred or unclean")
 	c.Flags().Int32SliceVar(&partitions, "partition", nil, "the partitions; all of the topic if not given")
 	c.Flags().BoolVar(&all, "all-topic-partitions", false, "every partition of every topic")
@@ -88,7 +88,7 @@ func electionSet(args []string, topic string, partitions []int32, all bool) (kad
 
 // addAll adds every partition of the named topics.
 func addAll(ctx context.Context, a *kadm.Client, set kadm.TopicsSet) error {
-	topics, err := a.ListTopics(ctx, set.Topics()...)
+	topics, err := a.ListTopicsWithInternal(ctx, set.Topics()...)
 	if err == nil {
 		err = topics.Error()
 	}

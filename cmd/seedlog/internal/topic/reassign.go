@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -37,16 +37,18 @@ type reassignFlags struct {
 	file                              string
 	topics                            []string
 	brokers                           []int32
-	throttle                          int64
+	throttle, dirThrottle             int64
 	additional, keepThrottle          bool
+
+	client *kgo.Client // set while a verb runs
 }
 
 func topicReassign() *cobra.Command {
 	var f reassignFlags
 	c := &cobra.Command{
 		Use:   "reassign",
-		Short: "Move partitions between brokers",
-		Long: `Move partitions between brokers.
+		Short: "Move partitions between brokers and log directories",
+		Long: `Move partitions between brokers and log directories.
 
   --generate  prints a plan for the topics over the brokers; the present assignment goes to
               standard error, in the same form, to go back to
@@ -69,6 +71,7 @@ func topicReassign() *cobra.Command {
 	c.Flags().StringSliceVar(&f.topics, "topics", nil, "with --generate: the topics to move")
 	c.Flags().Int32SliceVar(&f.brokers, "broker-list", nil, "with --generate: the brokers to move them to")
 	c.Flags().Int64Var(&f.throttle, "throttle", -1, "with --execute: bytes a second that moving may take on each broker")
+	c.Flags().Int64Var(&f.dirThrottle, "replica-alter-log-dirs-throttle", -1, "with --execute: bytes a second for moves between the log directories of a broker")
 	c.Flags().BoolVar(&f.additional, "additional", false, "with --execute: allow it while other reassignments are under way")
 	c.Flags().BoolVar(&f.keepThrottle, "preserve-throttles", false, "with --verify and --cancel: leave the throttle")
 	return c
@@ -94,7 +97,13 @@ func (f *reassignFlags) run(c *cobra.Command) error {
 	if c.Flags().Changed("throttle") && f.throttle < 1 {
 		return cli.Usagef("--throttle %d: at that rate nothing would ever arrive", f.throttle)
 	}
-	return f.Admin(c, func(ctx context.Context, a *kadm.Client) error { return verbs[0](ctx, c, a) })
+	if c.Flags().Changed("replica-alter-log-dirs-throttle") && f.dirThrottle < 1 {
+		return cli.Usagef("--replica-alter-log-dirs-throttle must be at least 1")
+	}
+	return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+		f.client = cl
+		return verbs[0](ctx, c, kadm.NewClient(cl))
+	})
 }
 
 // plan reads the plan's file.
@@ -115,36 +124,9 @@ func (f *reassignFlags) plan(stdin io.Reader) (*reassignment, error) {
 
 func readInput(file string, stdin io.Reader) ([]byte, error) {
 	if file == "-" {
-		return io.ReadAll(stdin)
+		return cli.ReadAll(stdin, planMaxBytes)
 	}
-	return os.ReadFile(file)
-}
-
-func parsePlan(text []byte) (*reassignment, error) {
-	var plan reassignment
-	if err := json.Unmarshal(text, &plan); err != nil {
-		return nil, err
-	}
-	if plan.Version != 1 {
-		return nil, fmt.Errorf("version %d: only version 1 is known", plan.Version)
-	}
-	if len(plan.Partitions) == 0 {
-		return nil, errors.New("it names no partitions")
-	}
-	seen := make(map[string]bool)
-	for _, p := range plan.Partitions {
-		name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
-		switch {
-		case seen[name]:
-			return nil, fmt.Errorf("%s is named twice", name)
-		case len(p.Replicas) == 0:
-			return nil, fmt.Errorf("%s has no replicas", name)
-		case slices.ContainsFunc(p.LogDirs, func(d string) bool { return d != "any" }):
-			return nil, fmt.Errorf("%s names log directories: only \"any\" is served", name)
-		}
-		seen[name] = true
-	}
-	return &plan, nil
+	return cli.ReadFile(file, planMaxBytes)
 }
 
 func (r *reassignment) set() kadm.TopicsSet {
@@ -194,6 +176,18 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	if err != nil {
 		return err
 	}
+	if err := plan.checkBrokers(ctx, f.client); err != nil {
+		return err
+	}
+	dirMoves, err := plan.dirMoves(ctx, a)
+	if err != nil {
+		return err
+	}
+	for _, m := range dirMoves {
+		if !m.targetOnline {
+			return fmt.Errorf(`partitions[%d]: "log_dirs": broker %d has no online directory %s`, m.entry, m.broker, m.target)
+		}
+	}
 	fmt.Fprintln(c.ErrOrStderr(), "The present assignment, to go back to:")
 	if err := json.NewEncoder(c.ErrOrStderr()).Encode(now); err != nil {
 		return err
@@ -206,7 +200,10 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	if err == nil {
 		err = plan.alter(ctx, a, false)
 	}
-	if err != nil && f.throttle >= 0 {
+	if err == nil {
+		err = startDirMoves(ctx, a, dirMoves, f.dirThrottle)
+	}
+	if err != nil && (f.throttle >= 0 || f.dirThrottle >= 0) {
 		// Ctrl-C ends the move, and not that nothing is left of it.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackMax)
 		defer cancel()
@@ -218,9 +215,31 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	return f.Print(c, map[string]int{"partitions": len(plan.Partitions)}, "Began to move %d partitions.\n", len(plan.Partitions))
 }
 
+// checkBrokers refuses a plan that names an unregistered broker. The controller would refuse only
+// that partition and move the others.
+func (r *reassignment) checkBrokers(ctx context.Context, cl *kgo.Client) error {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	resp, err := req.RequestWith(ctx, cl)
+	if err == nil {
+		err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err != nil {
+		return err
+	}
+	for i, p := range r.Partitions {
+		for _, id := range p.Replicas {
+			if !slices.ContainsFunc(resp.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == id }) {
+				return fmt.Errorf(`partitions[%d]: "replicas": there is no broker %d`, i, id)
+			}
+		}
+	}
+	return nil
+}
+
 // present is the assignment that the partitions of a plan have now.
 func present(ctx context.Context, a *kadm.Client, plan *reassignment) (*reassignment, error) {
-	topics, err := a.ListTopics(ctx, plan.set().Topics()...)
+	topics, err := a.ListTopicsWithInternal(ctx, plan.set().Topics()...)
 	if err == nil {
 		err = topics.Error()
 	}
@@ -262,6 +281,17 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 	states, err := howFar(ctx, a, plan)
 	if err != nil {
 		return err
+	}
+	dirMoves, err := plan.dirMoves(ctx, a)
+	if err != nil {
+		return err
+	}
+	for _, m := range dirMoves {
+		if m.moving {
+			states[m.entry] = reassignMoving
+		} else if m.current != m.target && states[m.entry] == reassignDone {
+			states[m.entry] = reassignElsewhere
+		}
 	}
 	var text strings.Builder
 	moving, elsewhere, out := 0, 0, []verified{}
@@ -339,148 +369,28 @@ func (f *reassignFlags) runCancel(ctx context.Context, c *cobra.Command, a *kadm
 			return err
 		}
 	}
+	dirMoves, err := plan.dirMoves(ctx, a)
+	if err != nil {
+		return err
+	}
+	cancelled := len(moving.Partitions)
+	for _, m := range dirMoves {
+		if !m.moving || m.current == "" {
+			continue
+		}
+		if err := m.moveTo(ctx, a, m.current); err != nil {
+			return err
+		}
+		if states[m.entry] != reassignMoving {
+			states[m.entry] = reassignMoving
+			cancelled++
+		}
+	}
 	if !f.keepThrottle {
 		if err := clearThrottle(ctx, a, plan); err != nil {
 			return err
 		}
 	}
-	ended := map[string]int{"ended": len(moving.Partitions), "partitions": len(plan.Partitions)}
-	return f.Print(c, ended, "Ended %d of %d reassignments; the others were not under way.\n", len(moving.Partitions), len(plan.Partitions))
-}
-
-// takeBackMax is how long the throttle of a move that did not begin is tried to be taken away.
-const takeBackMax = 10 * time.Second
-
-// The settings of a throttle, in Kafka's names.
-const (
-	leaderRate       = "leader.replication.throttled.rate"
-	followerRate     = "follower.replication.throttled.rate"
-	leaderReplicas   = "leader.replication.throttled.replicas"
-	followerReplicas = "follower.replication.throttled.replicas"
-)
-
-// concerned are the moves that a throttle has to name: those of the plan, and those that are under
-// way in its topics, whose settings are replaced. What is being added has not got there yet: it comes
-// from the others.
-func (r *reassignment) concerned(now *reassignment, moving kadm.ListPartitionReassignmentsResponses) (from, to *reassignment) {
-	from, to = &reassignment{}, &reassignment{Partitions: slices.Clone(r.Partitions)}
-	without := func(all, some []int32) []int32 {
-		return slices.DeleteFunc(slices.Clone(all), func(b int32) bool { return slices.Contains(some, b) })
-	}
-	planned := r.set()
-	for _, p := range now.Partitions {
-		p.Replicas = without(p.Replicas, moving[p.Topic][p.Partition].AddingReplicas)
-		from.Partitions = append(from.Partitions, p)
-	}
-	for _, m := range moving.Sorted() {
-		if len(planned[m.Topic]) == 0 || planned.Lookup(m.Topic, m.Partition) {
-			continue
-		}
-		from.Partitions = append(from.Partitions, reassignPart{Topic: m.Topic, Partition: m.Partition, Replicas: without(m.Replicas, m.AddingReplicas)})
-		to.Partitions = append(to.Partitions, reassignPart{Topic: m.Topic, Partition: m.Partition, Replicas: without(m.Replicas, m.RemovingReplicas)})
-	}
-	return from, to
-}
-
-// setThrottle limits what the move may take: on each topic the replicas that it concerns, on
-// each broker the rate.
-func setThrottle(ctx context.Context, a *kadm.Client, now, plan *reassignment, bytesPerSecond int64) error {
-	sources, targets := map[string][]string{}, map[string][]string{}
-	var brokers []int32
-	for i, p := range plan.Partitions {
-		old := now.Partitions[i].Replicas
-		for _, b := range old {
-			sources[p.Topic] = append(sources[p.Topic], fmt.Sprintf("%d:%d", p.Partition, b))
-		}
-		for _, b := range p.Replicas {
-			if !slices.Contains(old, b) {
-				targets[p.Topic] = append(targets[p.Topic], fmt.Sprintf("%d:%d", p.Partition, b))
-			}
-		}
-		brokers = append(append(brokers, old...), p.Replicas...)
-	}
-	brokers, err := alive(ctx, a, brokers)
-	if err != nil {
-		return err
-	}
-	for _, topic := range cli.SortedKeys(sources) {
-		set := []kadm.AlterConfig{setConfig(leaderReplicas, strings.Join(sources[topic], ","))}
-		if len(targets[topic]) > 0 {
-			set = append(set, setConfig(followerReplicas, strings.Join(targets[topic], ",")))
-		}
-		if err := altered(a.AlterTopicConfigs(ctx, set, topic)); err != nil {
-			return err
-		}
-	}
-	if len(brokers) == 0 {
-		return nil // nobody named would be everybody
-	}
-	rate := fmt.Sprint(bytesPerSecond)
-	return altered(a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{setConfig(leaderRate, rate), setConfig(followerRate, rate)}, brokers...))
-}
-
-// alive are those of the brokers that are there. A rate is set on the broker itself, and one that is
-// away, which a partition is often moved because of, neither sends nor fetches.
-func alive(ctx context.Context, a *kadm.Client, brokers []int32) ([]int32, error) {
-	m, err := a.BrokerMetadata(ctx)
-	if err != nil {
-		return nil, err
-	}
-	ids := m.Brokers.NodeIDs()
-	return slices.DeleteFunc(ids, func(id int32) bool { return !slices.Contains(brokers, id) }), nil
-}
-
-func setConfig(name, value string) kadm.AlterConfig {
-	return kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
-}
-
-// unneeded is where nothing moves any more that a throttle is for: topics of the plan, and
-// the brokers, all or none, whose rates all moves share.
-func (r *reassignment) unneeded(under kadm.ListPartitionReassignmentsResponses) (topics []string, brokers bool) {
-	topics = slices.DeleteFunc(r.set().Topics(), func(topic string) bool { return len(under[topic]) > 0 })
-	slices.Sort(topics)
-	return topics, len(under.Sorted()) == 0
-}
-
-// clearThrottle takes the throttle of a move away: from the topics of the plan, and from all
-// brokers. What other moves that are under way need stays until the last of them is done.
-func clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) error {
-	under, err := a.ListPartitionReassignments(ctx, nil)
-	if err != nil {
-		return err
-	}
-	done, brokers := plan.unneeded(under)
-	remove := func(names ...string) (out []kadm.AlterConfig) {
-		for _, n := range names {
-			out = append(out, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: n})
-		}
-		return out
-	}
-	if len(done) > 0 {
-		if err := altered(a.AlterTopicConfigs(ctx, remove(leaderReplicas, followerReplicas), done...)); err != nil {
-			return err
-		}
-	}
-	if !brokers {
-		return nil
-	}
-	m, err := a.BrokerMetadata(ctx)
-	if err != nil {
-		return err
-	}
-	return altered(a.AlterBrokerConfigs(ctx, remove(leaderRate, followerRate), m.Brokers.NodeIDs()...))
-}
-
-// altered is the first thing that an alteration of settings failed with.
-func altered(results kadm.AlterConfigsResponses, err error) error {
-	if err != nil {
-		return err
-	}
-	var failed []error
-	for _, r := range results {
-		if r.Err != nil {
-			failed = append(failed, fmt.Errorf("settings of %s: %w", r.Name, cli.Detailed(r.Err, r.ErrMessage)))
-		}
-	}
-	return errors.Join(failed...)
+	ended := map[string]int{"ended": cancelled, "partitions": len(plan.Partitions)}
+	return f.Print(c, ended, "Ended %d of %d reassignments; the others were not under way.\n", cancelled, len(plan.Partitions))
 }

@@ -22,7 +22,6 @@ func TestPlansThatAreRefused(t *testing.T) {
 		`{"version":1,"partitions":[]}`:                                                                                      "names no partitions",
 		`{"version":1,"partitions":[{"topic":"a","partition":0,"replicas":[]}]}`:                                             "a-0 has no replicas",
 		`{"version":1,"partitions":[{"topic":"a","partition":0,"replicas":[1]},{"topic":"a","partition":0,"replicas":[2]}]}`: "a-0 is named twice",
-		`{"version":1,"partitions":[{"topic":"a","partition":0,"replicas":[1,2],"log_dirs":["any","/data/b"]}]}`:             "only \"any\" is served",
 	} {
 		if _, err := parsePlan([]byte(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)

@@ -13,14 +13,16 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/settings"
 )
 
 // Command returns `seedlog topic`.
 func Command() *cobra.Command {
-	return cli.Family("topic", "Create, list, describe, move and delete topics",
-		topicCreate(), topicList(), topicDescribe(), topicDelete(), topicReassign(), topicElect())
+	return cli.Family("topic", "Create, list, describe, alter, move and delete topics",
+		topicCreate(), topicList(), topicDescribe(), topicAlter(), topicDelete(), topicDeleteRecords(), topicReassign(), topicElect())
 }
 
 func topicCreate() *cobra.Command {
@@ -40,29 +42,26 @@ func topicCreate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			settings := make(map[string]*string)
-			for _, kv := range configs {
-				k, v, ok := strings.Cut(kv, "=")
-				if !ok {
-					return cli.Usagef("--config %q: write name=value", kv)
-				}
-				settings[k] = &v
+			overrides, err := settings.ParsePairs(configs)
+			if err != nil {
+				return err
 			}
 			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
-				r, err := a.CreateTopic(ctx, partitions, replicas, settings, name)
+				r, err := a.CreateTopic(ctx, partitions, replicas, overrides, name)
 				if ifNotExists && errors.Is(err, kerr.TopicAlreadyExists) {
 					return nil
 				}
 				if err != nil {
 					return cli.Detailed(err, r.ErrMessage)
 				}
+				overrides.WarnNoEffect(c.ErrOrStderr(), kmsg.ConfigResourceTypeTopic)
 				made := map[string]any{"topic": name, "topicId": cli.FormatID(r.ID), "partitions": r.NumPartitions, "replicationFactor": r.ReplicationFactor}
 				return f.Print(c, made, "Created topic %s.\n", name)
 			})
 		},
 	}
 	f.Register(c)
-	c.Flags().StringVar(&topic, "topic", "", "the topic, if it is not the argument")
+	cli.TopicFlag(c, &topic)
 	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions; -1 is the broker's num.partitions")
 	c.Flags().Int16VarP(&replicas, "replication-factor", "r", -1, "number of replicas; -1 is the broker's default.replication.factor")
 	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "a topic setting, name=value; may be repeated")
@@ -130,7 +129,7 @@ func topicDelete() *cobra.Command {
 		},
 	}
 	f.Register(c)
-	c.Flags().StringVar(&topic, "topic", "", "the topic, if it is not the argument")
+	cli.TopicFlag(c, &topic)
 	c.Flags().BoolVar(&ifExists, "if-exists", false, "succeed if there is no such topic")
 	return c
 }
@@ -179,12 +178,16 @@ func topicDescribe() *cobra.Command {
 		},
 	}
 	f.Register(c)
-	c.Flags().StringVar(&topic, "topic", "", "the topic, if it is not the argument")
+	cli.TopicFlag(c, &topic)
 	return c
 }
 
 func describeTopics(ctx context.Context, a *kadm.Client, names []string) ([]described, error) {
-	topics, err := a.ListTopics(ctx, names...)
+	list := a.ListTopics
+	if len(names) > 0 {
+		list = a.ListTopicsWithInternal
+	}
+	topics, err := list(ctx, names...)
 	if err != nil {
 		return nil, err
 	}

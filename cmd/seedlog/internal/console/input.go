@@ -1,0 +1,201 @@
+package console
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// inputFlags say how standard input becomes records.
+type inputFlags struct {
+	layout, nullMarker  string
+	keepCR, ignoreError bool
+}
+
+var (
+	layoutEscape = regexp.MustCompile(`\\(x[0-9a-fA-F]{2}|[tnr\\])|%[%{}]`)
+	// A field whose end is not found by a delimiter may contain the record's terminator.
+	selfDelimiting = regexp.MustCompile(`%[TKVHh]|\{(json|re\W|big|little|byte)`)
+	layoutVerb     = regexp.MustCompile(`%[%{}]|%[a-zA-Z](\{([^{}]|\{[^{}]*\})*\})?`)
+)
+
+// splitLayout returns the letters of a layout's verbs, and the literal text before, between and
+// after them.
+func splitLayout(layout string) (verbs string, literals []string) {
+	unescape := func(text string) string {
+		return layoutEscape.ReplaceAllStringFunc(text, func(escape string) string {
+			if escape[0] == '%' {
+				return escape[1:]
+			}
+			s, _ := strconv.Unquote(`"` + escape + `"`) // the pattern matches only valid escapes
+			return s
+		})
+	}
+	from := 0
+	for _, m := range layoutVerb.FindAllStringIndex(layout, -1) {
+		if verb := layout[m[0]+1 : m[0]+2]; !strings.Contains("%{}", verb) {
+			verbs += verb
+			literals = append(literals, unescape(layout[from:m[0]]))
+			from = m[1]
+		}
+	}
+	return verbs, append(literals, unescape(layout[from:]))
+}
+
+// input reads records. Where the layout has an unambiguous terminator, the input is cut into
+// lines first, so that a malformed line cannot run into the next.
+type input struct {
+	inputFlags
+	verbs        string
+	valueOnly    bool // the whole line is the value
+	keyOnOneLine bool // the key ends at a separator, even if the value may span lines
+	parser       *kgo.RecordReader
+	number       int // of the current line or record, from 1
+
+	lines        *bufio.Reader // nil if the parser reads the stream itself
+	terminator   []byte
+	maxLineBytes int
+	current      bytes.Reader // the line that the parser reads
+}
+
+func newInput(r io.Reader, f inputFlags) (*input, error) {
+	verbs, literals := splitLayout(f.layout)
+	text, terminator := strings.Join(literals, ""), literals[len(literals)-1]
+	if strings.HasSuffix(terminator, "\n") && strings.Count(text, "\n") == 1 && !strings.HasSuffix(terminator, "\r\n") {
+		terminator = "\n"
+	}
+	in := &input{inputFlags: f, verbs: verbs, terminator: []byte(terminator), maxLineBytes: requestMaxBytes}
+	in.valueOnly = verbs == "v" && text == terminator && !strings.Contains(f.layout, "{")
+	in.keyOnOneLine = terminator == "\n" && !strings.Contains(verbs, "K") && !strings.Contains(f.layout, "%k{")
+	r = &terminated{r: r, terminator: in.terminator}
+	if terminator != "" && strings.Count(text, terminator) == 1 && !selfDelimiting.MatchString(f.layout) {
+		in.lines, r = bufio.NewReaderSize(r, 64<<10), &in.current
+	}
+	var err error
+	if in.parser, err = kgo.NewRecordReader(r, f.layout); err != nil {
+		return nil, cli.Usagef("-f: %v", err)
+	}
+	return in, nil
+}
+
+// at names a line or record in an error.
+func (in *input) at(number int, err error) error {
+	if string(in.terminator) == "\n" && in.lines != nil {
+		return fmt.Errorf("line %d: %w", number, err)
+	}
+	return fmt.Errorf("record %d: %w", number, err)
+}
+
+// next returns the next record, or io.EOF.
+func (in *input) next() (*kgo.Record, error) {
+	if in.lines == nil {
+		in.number++
+		return in.parse()
+	}
+	for {
+		in.number++
+		line, err := in.readLine()
+		if err != nil {
+			return nil, err
+		}
+		if in.valueOnly {
+			return &kgo.Record{Value: in.field("v", line)}, nil
+		}
+		in.current.Reset(append(line, in.terminator...))
+		r, err := in.parse()
+		if err == nil {
+			return r, nil
+		}
+		in.parser.SetReader(&in.current) // drops the rest of the line
+		switch {
+		case len(line) == 0:
+		case in.ignoreError:
+			return &kgo.Record{Value: line}, nil
+		default:
+			return nil, fmt.Errorf("%w (--ignore-error writes such a line as a value without a key)", err)
+		}
+	}
+}
+
+func (in *input) parse() (*kgo.Record, error) {
+	r, err := in.parser.ReadRecord()
+	if err == io.EOF && in.lines == nil {
+		return nil, err
+	}
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
+		err = errors.New("a separator or field is missing")
+	}
+	if err == nil && in.keyOnOneLine && bytes.Contains(r.Key, in.terminator) {
+		err = errors.New("the separator after the key is missing")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("does not match -f: %w", err)
+	}
+	r.Key, r.Value = in.field("k", r.Key), in.field("v", r.Value)
+	return r, nil
+}
+
+// field keeps empty and null apart: a null value deletes its key from a compacted topic.
+func (in *input) field(verb string, b []byte) []byte {
+	switch {
+	case !strings.Contains(in.verbs, verb), in.nullMarker != "" && string(b) == in.nullMarker:
+		return nil
+	case b == nil:
+		return []byte{}
+	}
+	return b
+}
+
+// readLine returns a line without its terminator, in memory of its own.
+func (in *input) readLine() ([]byte, error) {
+	var line []byte
+	for !bytes.HasSuffix(line, in.terminator) {
+		part, err := in.lines.ReadSlice(in.terminator[len(in.terminator)-1])
+		if len(line)+len(part) > in.maxLineBytes {
+			return nil, fmt.Errorf("longer than %d bytes: raise the topic's max.message.bytes", in.maxLineBytes)
+		}
+		line = append(line, part...)
+		if err == io.EOF && len(line) > 0 {
+			return line, nil
+		}
+		if err != nil && err != bufio.ErrBufferFull {
+			return nil, err
+		}
+	}
+	line = line[:len(line)-len(in.terminator)]
+	if string(in.terminator) == "\n" && !in.keepCR {
+		line = bytes.TrimSuffix(line, []byte("\r"))
+	}
+	return line, nil
+}
+
+// terminated adds the terminator to input that ends without it.
+type terminated struct {
+	r          io.Reader
+	terminator []byte
+	tail       []byte // the last bytes read
+}
+
+func (t *terminated) Read(p []byte) (int, error) {
+	n, err := t.r.Read(p)
+	t.tail = append(t.tail, p[max(0, n-len(t.terminator)):n]...)
+	t.tail = t.tail[max(0, len(t.tail)-len(t.terminator)):]
+	if err != io.EOF || len(t.tail) == 0 || bytes.Equal(t.tail, t.terminator) {
+		return n, err
+	}
+	missing := t.terminator
+	if t.tail[len(t.tail)-1] == '\n' { // the first half of a blank line
+		missing = bytes.TrimPrefix(missing, []byte("\n"))
+	}
+	t.r = bytes.NewReader(missing)
+	return n, nil
+}

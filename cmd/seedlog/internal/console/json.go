@@ -1,0 +1,52 @@
+package console
+
+import (
+	"encoding/json"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// consumed is a line of --format json. What is no text stands in base64.
+type consumed struct {
+	Topic     string     `json:"topic"`
+	Partition int32      `json:"partition"`
+	Offset    int64      `json:"offset"`
+	Timestamp int64      `json:"timestamp"` // ms
+	Key       *jsonBytes `json:"key"`
+	Value     *jsonBytes `json:"value"`
+	Headers   []jsonPair `json:"headers,omitempty"`
+}
+
+type jsonPair struct {
+	Key   string     `json:"key"`
+	Value *jsonBytes `json:"value"`
+}
+
+// jsonBytes is a string, or {"base64": ...} if it is no UTF-8.
+type jsonBytes []byte
+
+func (b jsonBytes) MarshalJSON() ([]byte, error) {
+	if utf8.Valid(b) {
+		return json.Marshal(string(b))
+	}
+	return json.Marshal(map[string][]byte{"base64": b})
+}
+
+func appendJSON(to []byte, r *kgo.Record) []byte {
+	bytes := func(b []byte) *jsonBytes {
+		if b == nil {
+			return nil
+		}
+		return (*jsonBytes)(&b)
+	}
+	out := consumed{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: bytes(r.Key), Value: bytes(r.Value)}
+	for _, h := range r.Headers {
+		out.Headers = append(out.Headers, jsonPair{h.Key, bytes(h.Value)})
+	}
+	line, err := json.Marshal(out)
+	if err != nil {
+		panic(err) // nothing in it cannot be written
+	}
+	return append(append(to, line...), '\n')
+}

@@ -1,0 +1,133 @@
+package settings
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/config"
+)
+
+// ChangeFlags are the flags that set and delete settings.
+type ChangeFlags struct{ set, lists, remove []string }
+
+// Register adds the flags to a command.
+func (f *ChangeFlags) Register(c *cobra.Command) {
+	c.Flags().StringArrayVarP(&f.set, "config", "c", nil, "set name=value; may be repeated")
+	c.Flags().StringArrayVar(&f.lists, "add-config", nil, "set several, as in kafka-configs: a=1,b=[x,y]")
+	c.Flags().StringSliceVar(&f.remove, "delete-config", nil, "return these settings to their defaults")
+}
+
+// Changes maps a setting to its new value, or to nil if it is deleted.
+type Changes map[string]*string
+
+var listEntry = regexp.MustCompile(`(\[[^\]]*\]|[^,])+`)
+
+// Parse returns the changes that the flags name.
+func (f *ChangeFlags) Parse() (Changes, error) {
+	pairs := slices.Clone(f.set)
+	for _, entry := range listEntry.FindAllString(strings.Join(f.lists, ","), -1) {
+		if name, value, _ := strings.Cut(entry, "="); strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {
+			entry = name + "=" + value[1:len(value)-1]
+		}
+		pairs = append(pairs, entry)
+	}
+	changes, err := ParsePairs(pairs)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range f.remove {
+		name = strings.TrimSpace(name)
+		if changes[name] != nil {
+			return nil, cli.Usagef("%s is both set and deleted", name)
+		}
+		changes[name] = nil
+	}
+	return changes, nil
+}
+
+// ParsePairs parses name=value pairs. The last value of a name wins.
+func ParsePairs(pairs []string) (Changes, error) {
+	changes := Changes{}
+	for _, pair := range pairs {
+		name, value, err := cli.SplitSetting(pair)
+		if err != nil {
+			return nil, err
+		}
+		changes[name] = &value
+	}
+	return changes, nil
+}
+
+// Apply makes all of the changes or none.
+func (ch Changes) Apply(ctx context.Context, cl *kgo.Client, r Resource) error {
+	if len(ch) == 0 {
+		return nil
+	}
+	if err := ch.checkDeletions(ctx, cl, r); err != nil {
+		return err
+	}
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: r.Type, ResourceName: r.Name}
+	for _, name := range cli.SortedKeys(ch) {
+		op := kmsg.IncrementalAlterConfigOpSet
+		if ch[name] == nil {
+			op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op, Value: ch[name]})
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = append(req.Resources, resource)
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	for _, result := range resp.Resources {
+		err = errors.Join(err, cli.ResponseError(result.ErrorCode, result.ErrorMessage))
+	}
+	return err
+}
+
+// checkDeletions catches a misspelt name, which the broker would delete without complaint.
+func (ch Changes) checkDeletions(ctx context.Context, cl *kgo.Client, r Resource) error {
+	for _, name := range cli.SortedKeys(ch) {
+		if ch[name] != nil || definition(r.Type, name) != nil {
+			continue
+		}
+		known, err := describe(ctx, cl, r, true)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(known, func(d described) bool { return d.Name == name }) {
+			return fmt.Errorf("--delete-config: there is no setting %s", name)
+		}
+	}
+	return nil
+}
+
+// WarnNoEffect names the settings that were set but have no effect.
+func (ch Changes) WarnNoEffect(w io.Writer, kind kmsg.ConfigResourceType) {
+	for _, name := range cli.SortedKeys(ch) {
+		if d := definition(kind, name); ch[name] != nil && d != nil && d.Status != config.Supported {
+			fmt.Fprintf(w, "Warning: %s has no effect in Seedlog: %s.\n", name, d.Reason)
+		}
+	}
+}
+
+func definition(kind kmsg.ConfigResourceType, name string) *config.Def {
+	switch kind {
+	case kmsg.ConfigResourceTypeTopic:
+		return config.TopicDef(name)
+	case kmsg.ConfigResourceTypeBroker:
+		return config.BrokerDef(name)
+	}
+	return nil
+}

@@ -1,0 +1,183 @@
+// Package settings holds the commands that read and change dynamic settings.
+package settings
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/config"
+)
+
+// Command returns `seedlog config`.
+func Command() *cobra.Command {
+	return cli.Family("config", "Describe and alter the settings of brokers, topics and groups", describeCommand(), alterCommand())
+}
+
+// Resource is a topic, a group or a broker. A broker without a name is the default of all brokers.
+type Resource struct {
+	Type kmsg.ConfigResourceType
+	Name string
+}
+
+// resourceFlags select a resource, with the flag names of kafka-configs.
+type resourceFlags struct {
+	cli.ClientFlags
+	name, entityType string
+	defaults         bool
+}
+
+func (f *resourceFlags) register(c *cobra.Command) {
+	f.Register(c)
+	fs := c.Flags()
+	fs.StringVarP(&f.name, "topic", "t", "", "a topic")
+	fs.StringVar(&f.name, "group", "", "a group")
+	fs.StringVar(&f.name, "broker", "", "a broker id")
+	fs.BoolVar(&f.defaults, "broker-defaults", false, "the defaults of all brokers")
+	fs.StringVar(&f.entityType, "entity-type", "", "topics, brokers or groups")
+	fs.StringVar(&f.name, "entity-name", "", "with --entity-type: the name or id")
+	fs.BoolVar(&f.defaults, "entity-default", false, "with --entity-type brokers: the defaults of all brokers")
+	c.MarkFlagsOneRequired("topic", "group", "broker", "broker-defaults", "entity-type")
+	c.MarkFlagsMutuallyExclusive("topic", "group", "broker", "broker-defaults", "entity-type")
+	c.MarkFlagsMutuallyExclusive("topic", "group", "broker", "broker-defaults", "entity-name", "entity-default")
+}
+
+func (f *resourceFlags) resource(c *cobra.Command) (Resource, error) {
+	is := func(kind string) bool { return c.Flags().Changed(kind) || f.entityType == kind+"s" }
+	r := Resource{Name: f.name}
+	switch {
+	case is("topic"):
+		r.Type = kmsg.ConfigResourceTypeTopic
+	case is("group"):
+		r.Type = kmsg.ConfigResourceTypeGroupConfig
+	case is("broker"), c.Flags().Changed("broker-defaults"):
+		r.Type = kmsg.ConfigResourceTypeBroker
+		if _, err := strconv.ParseUint(f.name, 10, 31); err != nil && !f.defaults {
+			return r, cli.Usagef("%q is not a broker id; --broker-defaults selects all brokers", f.name)
+		}
+		return r, nil
+	default:
+		return r, cli.Usagef("--entity-type is %q: use topics, brokers or groups", f.entityType)
+	}
+	if f.name == "" {
+		return r, cli.Usagef("name the topic or group")
+	}
+	return r, nil
+}
+
+// described is what `config describe` prints of a setting.
+type described struct {
+	Name          string  `json:"name"`
+	Value         *string `json:"value"` // null if unset or sensitive
+	Source        string  `json:"source"`
+	Sensitive     bool    `json:"sensitive"`
+	Documentation string  `json:"documentation"`
+}
+
+// note returns the broker's statement that the setting has no effect, or "".
+func (d described) note() string {
+	if !strings.HasPrefix(d.Documentation, config.NoEffectPrefix) {
+		return ""
+	}
+	sentence, _, _ := strings.Cut(d.Documentation, ". ")
+	return strings.TrimSuffix(sentence, ".")
+}
+
+func describeCommand() *cobra.Command {
+	var f resourceFlags
+	var all bool
+	c := &cobra.Command{
+		Use:     "describe",
+		Short:   "Print the dynamic settings, or all settings",
+		Example: "  seedlog config describe --broker 1 --all\n  seedlog config describe --topic orders",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			r, err := f.resource(c)
+			if err != nil {
+				return err
+			}
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				list, err := describe(ctx, cl, r, all)
+				if err != nil {
+					return err
+				}
+				var text strings.Builder
+				for _, d := range list {
+					value := cli.Text(d.Value)
+					if d.Sensitive {
+						value = "[hidden]"
+					}
+					fmt.Fprintln(&text, strings.TrimSpace(fmt.Sprintf("%s=%s\t%s\t%s", d.Name, value, d.Source, d.note())))
+				}
+				return f.Print(c, list, "%s", &text)
+			})
+		},
+	}
+	f.register(c)
+	c.Flags().BoolVar(&all, "all", false, "include static settings and defaults")
+	return c
+}
+
+func describe(ctx context.Context, cl *kgo.Client, r Resource, all bool) ([]described, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.IncludeDocumentation = true
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: r.Type, ResourceName: r.Name}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	out := []described{}
+	for _, resource := range resp.Resources {
+		if err := cli.ResponseError(resource.ErrorCode, resource.ErrorMessage); err != nil {
+			return nil, err
+		}
+		for _, c := range resource.Configs {
+			if all || c.Source != kmsg.ConfigSourceDefaultConfig && c.Source != kmsg.ConfigSourceStaticBrokerConfig {
+				out = append(out, described{c.Name, c.Value, c.Source.String(), c.IsSensitive, cli.Text(c.Documentation)})
+			}
+		}
+	}
+	slices.SortFunc(out, func(a, b described) int { return cmp.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+func alterCommand() *cobra.Command {
+	var f resourceFlags
+	var flags ChangeFlags
+	c := &cobra.Command{
+		Use:     "alter",
+		Short:   "Set or delete dynamic settings",
+		Example: "  seedlog config alter --broker-defaults -c min.insync.replicas=2\n  seedlog config alter --topic orders --delete-config retention.ms",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			r, err := f.resource(c)
+			if err != nil {
+				return err
+			}
+			changes, err := flags.Parse()
+			if err != nil {
+				return err
+			}
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				if err := changes.Apply(ctx, cl, r); err != nil {
+					return err
+				}
+				changes.WarnNoEffect(c.ErrOrStderr(), r.Type)
+				names := cli.SortedKeys(changes)
+				return f.Print(c, map[string]any{"altered": names}, "Altered %s.\n", strings.Join(names, ", "))
+			})
+		},
+	}
+	f.register(c)
+	flags.Register(c)
+	c.MarkFlagsOneRequired("config", "add-config", "delete-config")
+	return c
+}

@@ -1,0 +1,105 @@
+package topic
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/settings"
+)
+
+func topicAlter() *cobra.Command {
+	var f cli.ClientFlags
+	var flags settings.ChangeFlags
+	var topic string
+	var partitions int32
+	c := &cobra.Command{
+		Use:     "alter TOPIC",
+		Short:   "Add partitions to a topic, or change its settings",
+		Example: "  seedlog topic alter orders -p 6 -c retention.ms=86400000",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			name, err := cli.TopicArg(args, topic)
+			if err != nil {
+				return err
+			}
+			changes, err := flags.Parse()
+			if err != nil {
+				return err
+			}
+			if c.Flags().Changed("partitions") && partitions < 1 {
+				return cli.Usagef("--partitions must be at least 1")
+			}
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				if err := alterTopic(ctx, cl, name, int(partitions), changes); err != nil {
+					return err
+				}
+				changes.WarnNoEffect(c.ErrOrStderr(), kmsg.ConfigResourceTypeTopic)
+				return f.Print(c, map[string]any{"topic": name}, "Altered topic %s.\n", name)
+			})
+		},
+	}
+	f.Register(c)
+	flags.Register(c)
+	cli.TopicFlag(c, &topic)
+	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "the new number of partitions; it can only grow")
+	c.MarkFlagsOneRequired("partitions", "config", "add-config", "delete-config")
+	return c
+}
+
+// alterTopic validates the partition count first, so that an invalid command changes nothing.
+func alterTopic(ctx context.Context, cl *kgo.Client, name string, partitions int, changes settings.Changes) error {
+	grow := func(update func(context.Context, int, ...string) (kadm.CreatePartitionsResponses, error)) error {
+		if partitions == 0 {
+			return nil
+		}
+		results, err := update(ctx, partitions, name)
+		return cli.Detailed(cmp.Or(err, results[name].Err), results[name].ErrMessage)
+	}
+	a := kadm.NewClient(cl)
+	if err := grow(a.ValidateUpdatePartitions); err != nil {
+		return err
+	}
+	if err := changes.Apply(ctx, cl, settings.Resource{Type: kmsg.ConfigResourceTypeTopic, Name: name}); err != nil {
+		return err
+	}
+	return grow(a.UpdatePartitions)
+}
+
+func topicDeleteRecords() *cobra.Command {
+	var f cli.ClientFlags
+	var topic string
+	var before kadm.Offset
+	c := &cobra.Command{
+		Use:     "delete-records TOPIC",
+		Short:   "Delete the records of a partition before an offset",
+		Example: "  seedlog topic delete-records orders --partition 0 --offset 5000",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			if before.Topic, err = cli.TopicArg(args, topic); err != nil {
+				return err
+			}
+			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
+				results, err := a.DeleteRecords(ctx, kadm.Offsets{before.Topic: {before.Partition: before}})
+				r := results[before.Topic][before.Partition]
+				if err := cmp.Or(err, r.Err); err != nil {
+					return fmt.Errorf("%s-%d: %w", before.Topic, before.Partition, err)
+				}
+				out := map[string]any{"topic": r.Topic, "partition": r.Partition, "logStartOffset": r.LowWatermark}
+				return f.Print(c, out, "%s-%d starts at offset %d.\n", r.Topic, r.Partition, r.LowWatermark)
+			})
+		},
+	}
+	f.Register(c)
+	cli.TopicFlag(c, &topic)
+	c.Flags().Int32VarP(&before.Partition, "partition", "p", 0, "the partition")
+	c.Flags().Int64VarP(&before.At, "offset", "o", 0, "the first offset to keep; -1 deletes all records")
+	cli.Require(c, "partition", "offset")
+	return c
+}

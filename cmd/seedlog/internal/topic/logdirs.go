@@ -1,0 +1,119 @@
+package topic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// replicaWaitMax is how long a move between directories waits for a new replica to be created.
+const replicaWaitMax = 30 * time.Second
+
+// dirMove is a replica for which a plan names a log directory.
+type dirMove struct {
+	entry             int // in the plan
+	topic             string
+	partition, broker int32
+	target            string
+
+	targetOnline bool
+	current      string // "" if the broker does not have the replica yet
+	moving       bool
+}
+
+// dirMoves returns the moves between directories that the plan names, and their state.
+func (r *reassignment) dirMoves(ctx context.Context, a *kadm.Client) ([]dirMove, error) {
+	var moves []dirMove
+	described := kadm.DescribedAllLogDirs{}
+	for entry, p := range r.Partitions {
+		for i, dir := range p.LogDirs {
+			if dir == anyDir {
+				continue
+			}
+			m := dirMove{entry: entry, topic: p.Topic, partition: p.Partition, broker: p.Replicas[i], target: path.Clean(dir)}
+			if described[m.broker] == nil {
+				var err error
+				if described[m.broker], err = a.DescribeBrokerLogDirs(ctx, m.broker, r.set()); err != nil {
+					return nil, fmt.Errorf("log directories of broker %d: %w", m.broker, err)
+				}
+			}
+			m.locate(described[m.broker])
+			moves = append(moves, m)
+		}
+	}
+	return moves, nil
+}
+
+func (m *dirMove) locate(dirs kadm.DescribedLogDirs) {
+	for name, dir := range dirs {
+		m.targetOnline = m.targetOnline || name == m.target && dir.Err == nil
+		if replica, ok := dir.Topics.Lookup(m.topic, m.partition); ok && replica.IsFuture {
+			m.moving = true
+		} else if ok {
+			m.current = name
+		}
+	}
+}
+
+// moveTo starts moving the replica. Moving it to its current directory cancels a move.
+func (m *dirMove) moveTo(ctx context.Context, a *kadm.Client, dir string) error {
+	req := kadm.AlterReplicaLogDirsReq{dir: {m.topic: {m.partition: {}}}}
+	for deadline := time.Now().Add(replicaWaitMax); ; time.Sleep(100 * time.Millisecond) {
+		results, err := a.AlterBrokerReplicaLogDirs(ctx, m.broker, req)
+		if err = cmp.Or(err, results[m.topic][m.partition].Err); err == nil {
+			return nil
+		}
+		if !errors.Is(err, kerr.ReplicaNotAvailable) || time.Now().After(deadline) {
+			return fmt.Errorf("moving %s-%d on broker %d to %s: %w", m.topic, m.partition, m.broker, dir, err)
+		}
+	}
+}
+
+// startDirMoves throttles the brokers, if the rate is positive, and starts the moves.
+func startDirMoves(ctx context.Context, a *kadm.Client, moves []dirMove, bytesPerSecond int64) error {
+	throttled := map[int32]bool{}
+	for _, m := range moves {
+		if bytesPerSecond > 0 && !throttled[m.broker] {
+			rate := []kadm.AlterConfig{setConfig(logDirRate, fmt.Sprint(bytesPerSecond))}
+			if err := altered(a.AlterBrokerConfigs(ctx, rate, m.broker)); err != nil {
+				return err
+			}
+			throttled[m.broker] = true
+		}
+		if err := m.moveTo(ctx, a, m.target); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// clearDirThrottle removes the rate from the plan's brokers that move no replica any more.
+func clearDirThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) error {
+	brokers := map[int32]bool{}
+	for _, p := range plan.Partitions {
+		for i, dir := range p.LogDirs {
+			if dir != anyDir {
+				brokers[p.Replicas[i]] = true
+			}
+		}
+	}
+	for _, broker := range cli.SortedKeys(brokers) {
+		dirs, err := a.DescribeBrokerLogDirs(ctx, broker, nil)
+		if err == nil && !slices.ContainsFunc(dirs.SortedPartitions(), func(p kadm.DescribedLogDirPartition) bool { return p.IsFuture }) {
+			err = altered(a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{{Op: kadm.DeleteConfig, Name: logDirRate}}, broker))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
