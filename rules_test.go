@@ -19,6 +19,7 @@ var pure = []string{
 var waiting = []string{
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
+	"node/internal/txnrpc",
 }
 
 // contracts, adapters and simulation are not walked, but what they import is checked.

@@ -165,12 +165,12 @@ func TestIdempotentProducersAreAnsweredAsBefore(t *testing.T) {
 	txn := kmsg.NewPtrInitProducerIDRequest()
 	txn.Version, txn.TransactionalID = 4, kmsg.StringPtr("txn")
 	if got := w.ask(txn).(*kmsg.InitProducerIDResponse); got.ErrorCode == 0 {
-		t.Error("a transactional id was accepted, and transactions are not served")
+		t.Error("a transactional id was accepted, though this broker does not coordinate it")
 	}
 	if got := w.produced(9, -1, "orders", [16]byte{}, 0, batch(t, func(o *record.Options) {
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = second.ProducerID, 0, 0, true
-	}, value("a"))); got.ErrorCode != kerr.InvalidTxnState.Code {
-		t.Errorf("a transactional batch: code %d", got.ErrorCode)
+	}, value("a"))); got.ErrorCode != kerr.TransactionalIDAuthorizationFailed.Code {
+		t.Errorf("a transactional batch without a transactional id: code %d", got.ErrorCode)
 	}
 }
 

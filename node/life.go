@@ -13,6 +13,7 @@ import (
 	"seedlog/node/coord"
 	"seedlog/node/coord/hosted"
 	"seedlog/node/group"
+	"seedlog/node/internal/txnrpc"
 	"seedlog/node/meta"
 	"seedlog/node/peer"
 	"seedlog/node/quorum"
@@ -46,6 +47,7 @@ type life struct {
 	// The broker, nil if the node is none.
 	replicas  *replica.Manager
 	groups    *coord.Coordinator
+	txns      *txnrpc.Broker
 	broker    *broker
 	assigner  *assigner
 	brokering *task.Group // coordinators, reports to the controller
@@ -93,7 +95,7 @@ func (l *life) decide(t *task.T) error {
 		}
 	}))
 	if l.cfg.IsBroker {
-		l.quorum.Subscribe(hosted.New(l.groups, l.replicas, l.cfg.NodeID))
+		l.quorum.Subscribe(hosted.New(l.groups, l.replicas, l.cfg.NodeID).WithTransactions(l.txns.Coordinator))
 		l.quorum.Subscribe(l.assigner)
 	}
 	l.controlled = task.NewGroup(l.h.RT, "quorum")
@@ -147,6 +149,10 @@ func (l *life) hostPartitions() {
 			return cfg
 		},
 	}, l.cfg.OffsetsTopicPartitions)
+	l.txns = txnrpc.New(txnrpc.Env{
+		RT: l.h.RT, Tasks: l.brokering, Events: l.h.Events, Config: l.settings.Load, Image: l.image.Load,
+		Dial: l.peer, Replicas: l.replicas, Groups: l.groups,
+	})
 	l.assigner = newAssigner(l)
 	l.quorum.Subscribe(listenerFunc(l.recoverLogs))
 	l.quorum.Subscribe(l.replicas)
@@ -278,6 +284,9 @@ func (l *life) endBroker(t *task.T) {
 		if !l.governs(i) {
 			ln.Close()
 		}
+	}
+	if l.txns != nil {
+		l.txns.Close()
 	}
 	stop(t, l.serving, l.routes.forwarding)
 	stop(t, l.brokering, l.routes.lifecycle, l.routes.partitions)

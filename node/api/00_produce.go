@@ -9,8 +9,7 @@ package api
 //	11-12 transactions v2 (errors, implicit add)               13 topic ids
 //
 // Versions 0-2 are listed, because librdkafka compresses only towards a broker that lists
-// 0, and refused, as Kafka does (KAFKA-18659). Transactions are not served: a transactional
-// batch is refused with INVALID_TXN_STATE, for there is no transaction it could belong to.
+// 0, and refused, as Kafka does (KAFKA-18659).
 //
 // acks=0 has no reply, and an error closes the connection. acks=1 is answered after the
 // append, acks=all when the high watermark has passed it; where flush.messages makes the
@@ -68,6 +67,10 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	op.image, op.listener, op.admin = s.Image(), r.Conn.Listener(), clientID(r) == adminClient
+	if op.transactional && s.Txns != nil {
+		op.enlist(t)
+	}
+	op.txnID = nil
 	part := 0
 	for i := range op.topics {
 		topic := &op.topics[i]
@@ -118,7 +121,8 @@ func (op *produceOp) append(t *task.T, topic *produceTopic, found *meta.Topic, p
 	}
 	batch, info, err := op.s.admit(t, p.records, limits, settings)
 	if err == nil && info.Header.IsTransactional() {
-		p.fail(kerr.InvalidTxnState.Code, "transactions are not served")
+		op.appendTxn(t, p, batch)
+		op.hint(found, p)
 		return
 	}
 	if err != nil {

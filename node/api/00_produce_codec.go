@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"seedlog/node/internal/txnrpc"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
 )
@@ -13,6 +14,7 @@ import (
 type produceRequest struct {
 	version       int16
 	transactional bool
+	txnID         []byte
 	acks          int16
 	timeoutMs     int32
 	topics        []produceTopic
@@ -30,6 +32,7 @@ type producePart struct {
 	topic   int // index into topics
 	index   int32
 	records []byte
+	txn     *txnrpc.Write // of a transactional batch
 	produceResult
 }
 
@@ -63,7 +66,7 @@ var errTooManyPartitions = errors.New("request names too many partitions")
 func (q *produceRequest) decode(body []byte, version int16, most int) error {
 	r := wireReader{Reader: kbin.Reader{Src: body}, flexible: version >= 9}
 	q.version = version
-	_, q.transactional = r.nullableText()
+	q.txnID, q.transactional = r.nullableText()
 	q.acks = r.Int16()
 	q.timeoutMs = r.Int32()
 	q.topics, q.parts = q.topics[:0], q.parts[:0]
@@ -100,6 +103,7 @@ func (q *produceRequest) decodeTopic(r *wireReader, most int) error {
 
 // forget drops the references into the frame.
 func (q *produceRequest) forget() {
+	q.txnID = nil
 	clear(q.topics)
 	clear(q.parts)
 }

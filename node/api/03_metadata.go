@@ -98,7 +98,7 @@ func (s *Service) autoCreate(t *task.T, req *kmsg.MetadataRequest) {
 		}
 		seen[*topic.Topic] = true
 		// The other internal topics are made by the coordinators that use them.
-		if name := *topic.Topic; controller.CheckTopicName(name) == "" && (!isInternal(name) || name == coord.Topic) {
+		if name := *topic.Topic; controller.CheckTopicName(name) == "" && (!isInternal(name) || name == coord.Topic || name == coord.TxnTopic) {
 			missing = append(missing, name)
 		}
 	}

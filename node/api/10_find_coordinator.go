@@ -1,12 +1,12 @@
 package api
 
-// FindCoordinator: which broker coordinates a group.
+// FindCoordinator: which broker coordinates a group or a transactional id.
 //
 //	0  groups    1  key types, throttle time, error message    3  flexible
 //	4  several keys    5  TRANSACTION_ABORTABLE    6  share groups
 //
-// It creates __consumer_offsets when the first group is looked for. There is no transaction
-// coordinator yet: COORDINATOR_NOT_AVAILABLE. Share groups are not served: INVALID_REQUEST.
+// It creates __consumer_offsets or __transaction_state on first use.
+// Share groups are not served: INVALID_REQUEST.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,8 +27,10 @@ const (
 func (s *Service) findCoordinator(t *task.T, r *conn.Request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	// Once, however many groups are asked for: it may take seconds, and fail.
-	if req.CoordinatorType == coordinatorGroup && s.Image().Topic(coord.Topic) == nil {
-		s.CreateMissing(t, []string{coord.Topic})
+	if req.CoordinatorType == coordinatorGroup {
+		s.ensureTopic(t, coord.Topic)
+	} else if req.CoordinatorType == coordinatorTransaction && s.Txns != nil {
+		s.ensureTopic(t, coord.TxnTopic)
 	}
 	if req.Version < findCoordinatorKeys {
 		c := s.coordinatorOf(r, req.CoordinatorType, req.CoordinatorKey)
@@ -54,19 +56,20 @@ func (s *Service) coordinatorOf(r *conn.Request, kind int8, key string) kmsg.Fin
 		c.ErrorCode, c.ErrorMessage = e.Code, ptr(e.Description)
 		return c
 	}
+	name, partitionOf := coord.Topic, coord.GroupPartition
 	switch kind {
 	case coordinatorGroup:
 	case coordinatorTransaction:
-		return fail(kerr.CoordinatorNotAvailable)
+		name, partitionOf = coord.TxnTopic, coord.TxnPartition
 	default:
 		return fail(kerr.InvalidRequest)
 	}
 	image := s.Image()
-	topic := image.Topic(coord.Topic)
+	topic := image.Topic(name)
 	if topic == nil {
 		return fail(kerr.CoordinatorNotAvailable)
 	}
-	p := topic.Partition(coord.GroupPartition(image, key))
+	p := topic.Partition(partitionOf(image, key))
 	if p == nil {
 		return fail(kerr.CoordinatorNotAvailable)
 	}

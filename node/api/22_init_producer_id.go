@@ -1,12 +1,12 @@
 package api
 
-// InitProducerId: an id for an idempotent producer.
+// InitProducerId: an id for an idempotent or transactional producer.
 //
 //	0-1  the same     2  flexible     3  a producer that goes on names its id and epoch
 //	4    PRODUCER_FENCED              5  transactions v2
 //
-// A transactional id is refused with INVALID_REQUEST: transactions are not served. Without
-// one, id and epoch of a request are ignored, as in Kafka, and a new id given.
+// With a transactional id it fences earlier producers and aborts their open transaction. Without
+// one it always returns a new id, as in Kafka.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,25 +15,29 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/txn"
 )
 
 // allocateMaxMs is how long a request for a producer id waits for the controller.
 const allocateMaxMs = 10_000
 
 func (s *Service) initProducerID(t *task.T, r *conn.Request, req *kmsg.InitProducerIDRequest) kmsg.Response {
-	resp := kmsg.NewPtrInitProducerIDResponse()
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	if req.TransactionalID != nil {
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return resp
+	result := s.withProducerID(t, func(unused int64) txn.Result { return s.initProducer(t, req, unused) })
+	return &kmsg.InitProducerIDResponse{ErrorCode: result.Code, ProducerID: result.Producer.ID, ProducerEpoch: result.Producer.Epoch}
+}
+
+func (s *Service) initProducer(t *task.T, req *kmsg.InitProducerIDRequest, unused int64) txn.Result {
+	id, timeoutMs := req.TransactionalID, req.TransactionTimeoutMillis
+	switch {
+	case (req.ProducerID == -1) != (req.ProducerEpoch == -1), id != nil && !validTxnID(*id):
+		return txn.Failed(kerr.InvalidRequest.Code)
+	case id == nil:
+		return txn.Result{Producer: txn.Producer{ID: unused}, NeedsID: unused == txn.NoProducerID}
+	case timeoutMs <= 0 || timeoutMs > s.Config().TransactionMaxTimeoutMs:
+		return txn.Failed(kerr.InvalidTransactionTimeout.Code)
 	}
-	id, code := s.producerIDs.next(t, s)
-	if code != 0 {
-		resp.ErrorCode = code
-		return resp
-	}
-	resp.ProducerID, resp.ProducerEpoch = id, 0
-	return resp
+	expected := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	return s.decideTxn(t, *id, txn.Init{ID: *id, TimeoutMs: timeoutMs, Expected: expected, UnusedID: unused}, req.Version >= 4)
 }
 
 // producerIDs hands out ids of a block that the controller allotted to this broker.

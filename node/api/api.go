@@ -3,8 +3,8 @@
 //
 // It owns the table of what is served ([table]), the decoding of requests within a memory
 // budget, and the translation between Kafka's wire and the parts of the node that decide:
-// partitions (node/replica), metadata (node/control) and groups (node/coord). It keeps no
-// state of its own but fetch sessions, and what became of the requests that brokers pass on.
+// partitions (node/replica), metadata (node/control), groups and transactions (node/coord). It
+// keeps no state of its own but fetch sessions, and what became of the requests that brokers pass on.
 //
 // A request takes this way:
 //
@@ -57,7 +57,7 @@ func New(d Deps, role Role) *Service {
 	s.fetches.init(d.RT, "api.fetches")
 	s.codecs.init(d.RT)
 	for _, e := range table() {
-		if e.at&role == 0 {
+		if e.at&role == 0 || e.txn && d.Txns == nil {
 			continue
 		}
 		for int(e.key) >= len(s.entries) {

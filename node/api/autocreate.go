@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/node/event"
 )
@@ -29,6 +30,10 @@ func (s *Service) CreateMissing(t *task.T, names []string) {
 			topic.NumPartitions, topic.ReplicationFactor = cfg.OffsetsTopicPartitions, cfg.OffsetsTopicReplication
 			topic.Configs = offsetsTopicConfig(cfg)
 		}
+		if name == coord.TxnTopic {
+			topic.NumPartitions, topic.ReplicationFactor = cfg.TxnTopicPartitions, cfg.TxnTopicReplication
+			topic.Configs = txnTopicConfig(cfg)
+		}
 		create.Topics = append(create.Topics, topic)
 	}
 	resp, err := s.propose(t, nil, create, autoCreateMaxMs)
@@ -39,6 +44,23 @@ func (s *Service) CreateMissing(t *task.T, names []string) {
 		if topic.ErrorCode == kerr.InvalidReplicationFactor.Code {
 			s.tooFewBrokers(t.Now(), topic.Topic)
 		}
+	}
+}
+
+// ensureTopic creates an internal topic unless it exists.
+func (s *Service) ensureTopic(t *task.T, name string) {
+	if s.Image().Topic(name) == nil {
+		s.CreateMissing(t, []string{name})
+	}
+}
+
+func txnTopicConfig(cfg *config.Config) []kmsg.CreateTopicsRequestTopicConfig {
+	return []kmsg.CreateTopicsRequestTopicConfig{
+		{Name: "cleanup.policy", Value: ptr("compact")},
+		{Name: "compression.type", Value: ptr("uncompressed")},
+		{Name: "min.insync.replicas", Value: ptr(decimal(int64(cfg.TxnTopicMinISR)))},
+		{Name: "segment.bytes", Value: ptr(decimal(int64(cfg.TxnTopicSegmentBytes)))},
+		{Name: "unclean.leader.election.enable", Value: ptr("false")},
 	}
 }
 
@@ -55,6 +77,9 @@ func (s *Service) tooFewBrokers(now clock.Instant, topic string) {
 	setting := "default.replication.factor"
 	if topic == coord.Topic {
 		setting = "offsets.topic.replication.factor"
+	}
+	if topic == coord.TxnTopic {
+		setting = "transaction.state.log.replication.factor"
 	}
 	s.Events.Emit(event.TooFewBrokers{Topic: topic, Setting: setting})
 }

@@ -11,6 +11,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/node/event"
+	"seedlog/node/internal/txnrpc"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/replica"
@@ -43,6 +44,8 @@ type Deps struct {
 	Replicas *replica.Manager
 	Groups   *coord.Coordinator
 	Events   event.Sink
+	// Txns may be nil; then transactions are not served.
+	Txns *txnrpc.Broker
 	// Rand draws fetch session ids.
 	Rand *rand.Rand
 	// BrokerEpoch is the epoch of this broker's registration.

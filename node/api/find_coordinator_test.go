@@ -46,7 +46,7 @@ func TestCoordinatorsOfManyGroupsTakeOneAttempt(t *testing.T) {
 	if err != nil || nobody.asked != 1 {
 		t.Errorf("%d attempts, answered with %v", nobody.asked, err)
 	}
-	// Transactions have no coordinator: nothing is created for them.
+	// A service without a transaction coordinator creates no topic for one.
 	req.CoordinatorType = coordinatorTransaction
 	live.Main(rt, func(t *task.T) { s.findCoordinator(t, &conn.Request{Version: 4}, req) })
 	if nobody.asked != 1 {

@@ -47,6 +47,8 @@ type entry struct {
 	// the client says: what such requests take in memory is counted apart, and nobody else waits for
 	// it.
 	slow bool
+	// txn tells that the key is served only with Deps.Txns.
+	txn bool
 	// measure estimates what a body takes when it is decoded, where the general bound is too
 	// rough.
 	measure func(body []byte, version int16) (int64, error)
@@ -84,6 +86,7 @@ func table() []entry {
 		{key: 75, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeTopicPartitions)},
 	}
 	es = append(es, groupEntries()...)
+	es = append(es, txnEntries()...)
 	es = append(es, quorumEntries()...)
 	es = append(es, controllerEntries()...)
 	for i := range es {

@@ -41,7 +41,7 @@ var supported = [...]FeatureRange{
 	{MetadataVersionFeature, MetadataVersion39IV0, MetadataVersion41IV1},
 	{ShareVersionFeature, 0, 0},
 	{StreamsVersionFeature, 0, 0},
-	{TransactionVersionFeature, 0, 0},
+	{TransactionVersionFeature, 0, 2},
 }
 
 // Levels are what a node serves of each feature, in the order of names. A feature that is not
@@ -125,7 +125,8 @@ var initialLevels = [...]struct {
 	level, since int16
 }{
 	{ELRVersionFeature, DefaultELRVersion, MetadataVersion40IV1},
-	{GroupVersionFeature, 1, 22}, // 4.0-IV0
+	{GroupVersionFeature, 1, 22},       // 4.0-IV0
+	{TransactionVersionFeature, 2, 24}, // 4.0-IV2
 }
 
 // BootstrapRecords are the records that a new cluster begins with.

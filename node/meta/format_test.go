@@ -17,6 +17,7 @@ func TestWhatANewClusterBeginsWith(t *testing.T) {
 	mv := func(n int16) FeatureLevel { return FeatureLevel{MetadataVersionFeature, n} }
 	elr := func(n int16) FeatureLevel { return FeatureLevel{ELRVersionFeature, n} }
 	kraft := func(n int16) FeatureLevel { return FeatureLevel{KRaftVersionFeature, n} }
+	txn := FeatureLevel{TransactionVersionFeature, 2}
 	group := FeatureLevel{GroupVersionFeature, 1}
 	for _, c := range []struct {
 		release  string
@@ -28,8 +29,8 @@ func TestWhatANewClusterBeginsWith(t *testing.T) {
 		{"", nil, true, levels(BootstrapRecords()), ""},
 		{"", []FeatureLevel{kraft(1)}, true, levels(BootstrapRecords()), ""},
 		{"3.9", nil, false, []FeatureLevel{mv(21)}, ""},
-		{"4.0", nil, false, []FeatureLevel{mv(25), elr(1), group}, ""},
-		{"4.1.2", nil, false, []FeatureLevel{mv(27), elr(1), group}, ""},
+		{"4.0", nil, false, []FeatureLevel{mv(25), elr(1), group, txn}, ""},
+		{"4.1.2", nil, false, []FeatureLevel{mv(27), elr(1), group, txn}, ""},
 		{"4.0-IV1", []FeatureLevel{elr(0)}, false, []FeatureLevel{mv(23), group}, ""},
 		{"", []FeatureLevel{mv(22)}, false, []FeatureLevel{mv(22), group}, ""},
 		{"2.8", nil, false, nil, "Unknown release version '2.8'. Supported versions are: 3.9-IV0 to 4.1-IV1"},

@@ -157,6 +157,6 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 	find.CoordinatorKey, find.CoordinatorType = "tx", 1
 	resp, err := p.Call(t, find)
 	if s.NoError(err, "FindCoordinator") {
-		s.Must(resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0, "codes", "a transaction coordinator is promised")
+		s.Must(resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0, "codes", "a transaction coordinator is found, though one broker cannot hold three replicas of its log")
 	}
 }

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/txnrpc"
+	"seedlog/node/meta"
+	"seedlog/node/txn"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+// The versions of Produce that changed transactions.
+const (
+	produceAbortable = 11
+	produceTxnV2     = 12
+)
+
+// enlist checks all transactional batches with their coordinator, in one request. The connection
+// reads nothing meanwhile, which keeps the producer's batches in order.
+func (op *produceOp) enlist(t *task.T) {
+	tx := txnrpc.Transaction{ID: string(op.txnID), V2: op.version >= produceTxnV2, Abortable: op.version >= produceAbortable}
+	var writes []*txnrpc.Write
+	for i := range op.parts {
+		p := &op.parts[i]
+		part, code := op.target(op.lookup(&op.topics[p.topic]), p)
+		h, err := record.ParseHeader(p.records)
+		if err != nil || !h.IsTransactional() {
+			continue
+		}
+		p.txn = &txnrpc.Write{Partition: part, FirstSeq: h.BaseSequence, Code: code}
+		switch producer := (txn.Producer{ID: h.ProducerID, Epoch: h.ProducerEpoch}); {
+		case code != 0:
+		case !validTxnID(tx.ID):
+			p.txn.Code = kerr.InvalidRequest.Code
+		case !h.HasProducerID() || h.BaseSequence < 0:
+			p.txn.Code = kerr.InvalidRecord.Code
+		case writes != nil && producer != tx.Producer:
+			p.txn.Code = kerr.InvalidProducerIDMapping.Code
+		default:
+			tx.Producer, writes = producer, append(writes, p.txn)
+		}
+	}
+	op.s.Txns.Enlist(t, tx, writes...)
+}
+
+// lookup finds a topic that has not been resolved yet.
+func (op *produceOp) lookup(topic *produceTopic) *meta.Topic {
+	if op.version >= 13 {
+		return op.image.TopicByID(topic.id)
+	}
+	return op.image.Topic(unsafeText(topic.frame))
+}
+
+// appendTxn appends a valid transactional batch.
+func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte) {
+	switch w := p.txn; {
+	case w == nil:
+		p.fail(kerr.TransactionalIDAuthorizationFailed.Code, "a transactional batch needs a transactional id")
+	case w.Code == kerr.CoordinatorNotAvailable.Code, w.Code == kerr.ConcurrentTransactions.Code && op.version < produceTxnV2:
+		// Producers do not expect these codes. Like Kafka, return one that all of them retry.
+		p.fail(kerr.NotEnoughReplicas.Code, "cannot verify the partition with the transaction coordinator: "+kerr.TypedErrorForCode(w.Code).Message)
+	case w.Code == kerr.InvalidTxnState.Code:
+		p.fail(w.Code, "the partition is not in the transaction")
+	case w.Code != 0:
+		p.fail(w.Code, "")
+	default:
+		done, err := w.Partition.AppendTxn(t, w.LeaderEpoch, batch, storage.Client, op.acks == acksAll, w.Check)
+		if err != nil {
+			p.fail(errorCode(err), err.Error())
+			return
+		}
+		op.appended(p, w.Partition, &done, w.LeaderEpoch)
+	}
+}

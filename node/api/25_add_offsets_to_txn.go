@@ -1,0 +1,29 @@
+package api
+
+// AddOffsetsToTxn: adds a group's partition of __consumer_offsets to a transaction of version 1.
+//
+//	0-1  the same     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/coord"
+	"seedlog/node/txn"
+)
+
+func (s *Service) addOffsetsToTxn(t *task.T, _ *conn.Request, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
+	// The topic decides the group's partition, and a marker for an unknown topic would be skipped.
+	s.ensureTopic(t, coord.Topic)
+	index := coord.GroupPartition(s.Image(), req.Group)
+	if index < 0 {
+		return &kmsg.AddOffsetsToTxnResponse{ErrorCode: kerr.CoordinatorLoadInProgress.Code}
+	}
+	add := txn.Add{
+		ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+		Partitions: []txn.Partition{{Topic: coord.Topic, Index: index}},
+	}
+	return &kmsg.AddOffsetsToTxnResponse{ErrorCode: s.decideTxn(t, add.ID, add, req.Version >= 2).Code}
+}

@@ -1,0 +1,26 @@
+package api
+
+// EndTxn: commits or aborts a transaction.
+//
+//	0-1  the same     2  PRODUCER_FENCED     3  flexible     4  TRANSACTION_ABORTABLE
+//	5    version 2 of the protocol: the response has the producer's next id and epoch
+//
+// The response leaves when the decision is committed. The markers follow.
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/txn"
+)
+
+func (s *Service) endTxn(t *task.T, _ *conn.Request, req *kmsg.EndTxnRequest) kmsg.Response {
+	r := s.withProducerID(t, func(unused int64) txn.Result {
+		return s.decideTxn(t, req.TransactionalID, txn.End{
+			ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+			Commit: req.Commit, V2: req.Version >= 5, UnusedID: unused,
+		}, req.Version >= 2)
+	})
+	return &kmsg.EndTxnResponse{ErrorCode: r.Code, ProducerID: r.Producer.ID, ProducerEpoch: r.Producer.Epoch}
+}

@@ -1,0 +1,109 @@
+package api
+
+// TxnOffsetCommit: offsets that become visible when their transaction commits.
+//
+//	0-1  the same     2  leader epoch     3  flexible; member and generation (KIP-447)
+//	4    TRANSACTION_ABORTABLE     5  version 2 of the protocol: no AddOffsetsToTxn before it
+//	6    topics by id
+//
+// A topic or partition that does not exist gets its own error; the rest is committed.
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/coord"
+	"seedlog/node/group"
+	"seedlog/node/internal/txnrpc"
+	"seedlog/node/txn"
+)
+
+func (s *Service) txnOffsetCommit(t *task.T, _ *conn.Request, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
+	resp, valid, slots := s.resolveTxnOffsets(req)
+	if len(slots) == 0 {
+		return resp
+	}
+	msg, code := s.commitInTxn(t, valid)
+	if code != 0 {
+		for _, slot := range slots {
+			*slot = code
+		}
+		return resp
+	}
+	for _, topic := range msg.(*kmsg.TxnOffsetCommitResponse).Topics {
+		for _, p := range topic.Partitions {
+			*slots[0], slots = p.ErrorCode, slots[1:]
+		}
+	}
+	return resp
+}
+
+// resolveTxnOffsets returns the response, the request without unknown partitions, and where in the
+// response the codes of the remaining ones go.
+func (s *Service) resolveTxnOffsets(req *kmsg.TxnOffsetCommitRequest) (resp *kmsg.TxnOffsetCommitResponse, valid *kmsg.TxnOffsetCommitRequest, slots []*int16) {
+	resp, valid = kmsg.NewPtrTxnOffsetCommitResponse(), ptr(*req)
+	valid.Topics = nil
+	image := s.Image()
+	for _, rt := range req.Topics {
+		topic, unknown := image.Topic(rt.Topic), kerr.UnknownTopicOrPartition.Code
+		if req.Version >= 6 {
+			if topic = image.TopicByID(rt.TopicID); topic == nil {
+				unknown = kerr.UnknownTopicID.Code
+			}
+		}
+		var known []kmsg.TxnOffsetCommitRequestTopicPartition
+		results := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(rt.Partitions))
+		for i, p := range rt.Partitions {
+			results[i].Partition, results[i].ErrorCode = p.Partition, unknown
+			if topic.Partition(p.Partition) != nil {
+				known, slots = append(known, p), append(slots, &results[i].ErrorCode)
+			}
+		}
+		if known != nil {
+			valid.Topics = append(valid.Topics, kmsg.TxnOffsetCommitRequestTopic{Topic: topic.Name, TopicID: topic.ID, Partitions: known})
+		}
+		resp.Topics = append(resp.Topics, kmsg.TxnOffsetCommitResponseTopic{Topic: rt.Topic, TopicID: rt.TopicID, Partitions: results})
+	}
+	return resp, valid, slots
+}
+
+func (s *Service) commitInTxn(t *task.T, req *kmsg.TxnOffsetCommitRequest) (msg any, code int16) {
+	w, code := s.enlistOffsets(t, req)
+	if code == 0 {
+		msg, code = s.Groups.DoInTxn(t, w, func(k group.Ticket) group.Command { return group.TxnCommit{Ticket: k, Req: req} })
+	}
+	if code == coord.CodeLoadInProgress && req.Version < 2 { // old clients do not retry it (KAFKA-7296)
+		code = coord.CodeNotAvailable
+	}
+	return msg, code
+}
+
+// enlistOffsets checks that the group's partition of __consumer_offsets is in the transaction.
+func (s *Service) enlistOffsets(t *task.T, req *kmsg.TxnOffsetCommitRequest) (w coord.TxnWrite, code int16) {
+	switch {
+	case req.Group == "" || len(req.Group) > textMax:
+		return w, kerr.InvalidGroupID.Code
+	case !validTxnID(req.TransactionalID):
+		return w, kerr.InvalidRequest.Code
+	case req.ProducerID < 0 || req.ProducerEpoch < 0:
+		return w, kerr.InvalidProducerIDMapping.Code
+	}
+	image := s.Image()
+	w.Partition, w.Producer = coord.GroupPartition(image, req.Group), txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	part, code := s.byName(image, coord.Topic, w.Partition)
+	if code != 0 {
+		return w, coord.CodeNotCoordinator
+	}
+	write := txnrpc.Write{Partition: part}
+	s.Txns.Enlist(t, txnrpc.Transaction{ID: req.TransactionalID, Producer: w.Producer, V2: req.Version >= 5, Abortable: req.Version >= 4}, &write)
+	w.LeaderEpoch, w.Check = write.LeaderEpoch, write.Check
+	switch write.Code {
+	case kerr.NotLeaderForPartition.Code, kerr.UnknownTopicOrPartition.Code, kerr.KafkaStorageError.Code:
+		return w, coord.CodeNotCoordinator
+	case coord.CodeNotAvailable, kerr.ConcurrentTransactions.Code:
+		return w, coord.CodeLoadInProgress // every client retries this at the same group coordinator
+	}
+	return w, write.Code
+}

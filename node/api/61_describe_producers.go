@@ -1,0 +1,59 @@
+package api
+
+// DescribeProducers: the producers that a replica remembers, with their open transactions.
+//
+//	0  flexible
+//
+// Followers answer too. A partition that is named again is answered once.
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/controller"
+	"seedlog/node/meta"
+	"seedlog/node/txn"
+)
+
+func (s *Service) describeProducers(_ *task.T, _ *conn.Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
+	resp := kmsg.NewPtrDescribeProducersResponse()
+	image := s.Image()
+	seen := map[txn.Partition]bool{}
+	for _, topic := range req.Topics {
+		out := kmsg.DescribeProducersResponseTopic{Topic: topic.Topic}
+		valid := controller.CheckTopicName(topic.Topic) == ""
+		for _, index := range topic.Partitions {
+			p := txn.Partition{Topic: topic.Topic, Index: index}
+			result := kmsg.DescribeProducersResponseTopicPartition{Partition: index, ErrorCode: kerr.InvalidTopicException.Code}
+			if valid {
+				if seen[p] {
+					continue
+				}
+				seen[p] = true
+				result.ActiveProducers, result.ErrorCode = s.activeProducers(image, p)
+			}
+			out.Partitions = append(out.Partitions, result)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	return resp
+}
+
+func (s *Service) activeProducers(image *meta.Image, p txn.Partition) (list []kmsg.DescribeProducersResponseTopicPartitionActiveProducer, code int16) {
+	part, code := s.byName(image, p.Topic, p.Index)
+	if code != 0 {
+		return nil, code
+	}
+	if err := part.Log().Err(); err != nil {
+		return nil, errorCode(err)
+	}
+	for _, e := range part.Log().Producers() {
+		list = append(list, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
+			ProducerID: e.ProducerID, ProducerEpoch: int32(e.Epoch), LastSequence: e.LastSeq(), LastTimestamp: e.LastTimestamp,
+			CoordinatorEpoch: e.CoordinatorEpoch, CurrentTxnStartOffset: e.TxnFirstOffset,
+		})
+	}
+	return list, 0
+}

@@ -1,0 +1,39 @@
+package api
+
+// DescribeTransactions: the state of transactional ids at their coordinator.
+//
+//	0  flexible
+//
+// An id that is named again is answered once.
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/txn"
+)
+
+func (s *Service) describeTransactions(t *task.T, _ *conn.Request, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
+	resp := kmsg.NewPtrDescribeTransactionsResponse()
+	seen := map[string]bool{}
+	for _, id := range req.TransactionalIDs {
+		if !seen[id] {
+			seen[id] = true
+			resp.TransactionStates = append(resp.TransactionStates, s.describeTransaction(t, id))
+		}
+	}
+	return resp
+}
+
+func (s *Service) describeTransaction(t *task.T, id string) kmsg.DescribeTransactionsResponseTransactionState {
+	if !validTxnID(id) {
+		return kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: kerr.InvalidRequest.Code}
+	}
+	msg, code := s.Txns.Coordinator.Do(t, id, txn.Describe{ID: id})
+	if code != 0 {
+		return kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code}
+	}
+	return msg.(kmsg.DescribeTransactionsResponseTransactionState)
+}

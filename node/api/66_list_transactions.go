@@ -1,0 +1,82 @@
+package api
+
+// ListTransactions: the transactional ids that this broker coordinates.
+//
+//	0  flexible; filters by state and producer id     1  by duration     2  by pattern
+
+import (
+	"regexp"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/txn"
+)
+
+// txnPatternMax bounds a pattern, in bytes: its compiled form can be thousands of times larger.
+const txnPatternMax = 4096
+
+func (s *Service) listTransactions(t *task.T, _ *conn.Request, req *kmsg.ListTransactionsRequest) kmsg.Response {
+	resp := kmsg.NewPtrListTransactionsResponse()
+	matches := txnIDFilter(req.TransactionalIDPattern)
+	if matches == nil {
+		resp.ErrorCode = kerr.InvalidRegularExpression.Code
+		return resp
+	}
+	list := txn.List{LongerThanMs: req.DurationFilterMillis}
+	list.States, resp.UnknownStateFilters = txnStateFilter(req.StateFilters)
+	if len(req.ProducerIDFilters) > 0 {
+		list.ProducerIDs = map[int64]bool{}
+		for _, id := range req.ProducerIDFilters {
+			list.ProducerIDs[id] = true
+		}
+	}
+	msgs, code := s.Txns.Coordinator.All(t, list)
+	resp.ErrorCode = code
+	for _, msg := range msgs {
+		for _, state := range msg.([]kmsg.ListTransactionsResponseTransactionState) {
+			if matches(state.TransactionalID) {
+				resp.TransactionStates = append(resp.TransactionStates, state)
+			}
+		}
+	}
+	return resp
+}
+
+// txnIDFilter matches whole ids against a pattern. It is nil if the pattern is invalid.
+func txnIDFilter(pattern *string) func(id string) bool {
+	if pattern == nil || *pattern == "" {
+		return func(string) bool { return true }
+	}
+	if len(*pattern) > txnPatternMax {
+		return nil
+	}
+	re, err := regexp.Compile(*pattern)
+	if err != nil {
+		return nil
+	}
+	re.Longest()
+	return func(id string) bool { return re.FindString(id) == id }
+}
+
+func txnStateFilter(names []string) (states map[kmsg.TransactionState]bool, unknown []string) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	states = map[kmsg.TransactionState]bool{}
+	seen := map[string]bool{}
+	for _, name := range names {
+		if seen[name] {
+			continue
+		}
+		seen[name] = true
+		if state, err := kmsg.ParseTransactionState(name); err == nil && state.String() == name {
+			states[state] = true
+		} else {
+			unknown = append(unknown, name)
+		}
+	}
+	return states, unknown
+}

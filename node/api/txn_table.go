@@ -1,0 +1,50 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/node/txn"
+)
+
+// txnEntries lists the keys of transactions, except InitProducerId.
+func txnEntries() []entry {
+	return []entry{
+		{key: 24, txn: true, min: 0, max: 5, maxFrame: mediumFrame, handle: on((*Service).addPartitionsToTxn)},
+		{key: 25, txn: true, min: 0, max: 4, maxFrame: 2 * smallFrame, handle: on((*Service).addOffsetsToTxn)},
+		{key: 26, txn: true, min: 0, max: 5, maxFrame: smallFrame, handle: on((*Service).endTxn)},
+		{key: 27, txn: true, min: 1, max: 2, maxFrame: mediumFrame, handle: on((*Service).writeTxnMarkers)},
+		{key: 28, txn: true, min: 0, max: 6, maxFrame: mediumFrame, handle: on((*Service).txnOffsetCommit)},
+		{key: 61, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeProducers)},
+		{key: 65, txn: true, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeTransactions)},
+		{key: 66, txn: true, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).listTransactions)},
+	}
+}
+
+// validTxnID reports whether a record can have the transactional id as its key.
+func validTxnID(id string) bool { return id != "" && len(id) <= textMax }
+
+// decideTxn has the transaction coordinator decide a command. knowsFenced tells that the client
+// knows PRODUCER_FENCED.
+func (s *Service) decideTxn(t *task.T, id string, c txn.Command, knowsFenced bool) txn.Result {
+	if !validTxnID(id) || s.Txns == nil {
+		return txn.Failed(kerr.InvalidRequest.Code)
+	}
+	r := s.Txns.Coordinator.Decide(t, id, c)
+	if r.Code == kerr.ProducerFenced.Code && !knowsFenced {
+		r.Code = kerr.InvalidProducerEpoch.Code
+	}
+	return r
+}
+
+// withProducerID calls decide without a producer id, and again with a new one if it needs one.
+func (s *Service) withProducerID(t *task.T, decide func(unused int64) txn.Result) txn.Result {
+	if r := decide(txn.NoProducerID); !r.NeedsID {
+		return r
+	}
+	id, code := s.producerIDs.next(t, s)
+	if code != 0 {
+		return txn.Failed(code)
+	}
+	return decide(id)
+}

@@ -1,0 +1,119 @@
+package txnrpc
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/node/replica"
+	"seedlog/node/txn"
+	"seedlog/storage/producer"
+)
+
+// Transaction identifies the transaction of a Produce or TxnOffsetCommit.
+type Transaction struct {
+	ID       string
+	Producer txn.Producer
+	// V2: the request adds its partitions itself. Otherwise the client must have added them.
+	V2 bool
+	// Abortable: the client knows the error TRANSACTION_ABORTABLE.
+	Abortable bool
+}
+
+// Write is a transactional batch that is about to be appended.
+type Write struct {
+	Partition *replica.Partition
+	FirstSeq  int32
+
+	// Enlist sets the rest. If Code is 0, append with Check in LeaderEpoch.
+	Code        int16
+	LeaderEpoch int32
+	Check       producer.TxnCheck
+}
+
+func (w *Write) name() txn.Partition {
+	return txn.Partition{Topic: w.Partition.Topic(), Index: w.Partition.Key().Partition}
+}
+
+// Enlist makes sure that the coordinator will send a marker to the partition of each write. It asks
+// only about partitions on which the transaction is not open yet. COORDINATOR_NOT_AVAILABLE stands
+// for every temporary failure to reach the coordinator.
+func (b *Broker) Enlist(t *task.T, tx Transaction, writes ...*Write) {
+	add := txn.Add{ID: tx.ID, Producer: tx.Producer, VerifyOnly: !tx.V2, V2: true}
+	check := producer.TxnCheck{V2: tx.V2, Verify: tx.V2 || b.env.Config().TxnVerification}
+	minEpoch := int32(-1)
+	for _, w := range writes {
+		var err error
+		w.Check = check
+		if w.LeaderEpoch, err = w.Partition.LeaderEpoch(-1); err == nil && check.Verify {
+			var seen int32
+			w.Check.Verification, seen, err = w.Partition.Log().StartVerification(tx.Producer.ID, tx.Producer.Epoch, w.FirstSeq, t.UnixMilli())
+			minEpoch = max(minEpoch, seen)
+		}
+		w.Code = partitionCode(err)
+		if w.Check.Verification != nil {
+			add.Partitions = append(add.Partitions, w.name())
+		}
+	}
+	if len(add.Partitions) == 0 {
+		return
+	}
+	codeOf := b.addPartitions(t, add, minEpoch)
+	for _, w := range writes {
+		if w.Check.Verification != nil {
+			w.Code = tx.clientCode(codeOf(w.name()))
+		}
+	}
+}
+
+// clientCode translates the coordinator's answer for the producer.
+func (tx *Transaction) clientCode(code int16) int16 {
+	switch code {
+	case kerr.ProducerFenced.Code:
+		return kerr.InvalidProducerEpoch.Code
+	case kerr.TransactionAbortable.Code:
+		if !tx.Abortable {
+			return kerr.InvalidTxnState.Code
+		}
+	case kerr.NotCoordinator.Code, kerr.CoordinatorLoadInProgress.Code,
+		kerr.UnknownTopicOrPartition.Code, kerr.OperationNotAttempted.Code: // the coordinator's metadata lags
+		return kerr.CoordinatorNotAvailable.Code
+	}
+	return code
+}
+
+// addPartitions asks the coordinator and returns its code for each partition. A coordinator older
+// than minEpoch is not asked: it may not know that the transaction has ended.
+func (b *Broker) addPartitions(t *task.T, add txn.Add, minEpoch int32) func(txn.Partition) int16 {
+	image := b.env.Image()
+	state := image.Topic(coord.TxnTopic).Partition(coord.TxnPartition(image, add.ID))
+	if state == nil || state.LeaderEpoch < minEpoch {
+		return txn.Failed(kerr.CoordinatorNotAvailable.Code).CodeOf
+	}
+	if state.Leader == b.self {
+		return b.Coordinator.Decide(t, add.ID, add).CodeOf
+	}
+	codes := partitionCodes{missing: kerr.CoordinatorNotAvailable.Code}
+	// After an error every partition is missing from the response.
+	_ = b.enlistments.do(t, state.Leader, addRequest(add), func(resp kmsg.Response) {
+		for _, tx := range resp.(*kmsg.AddPartitionsToTxnResponse).Transactions {
+			for _, topic := range tx.Topics {
+				for _, p := range topic.Partitions {
+					codes.set(topic.Topic, p.Partition, p.ErrorCode)
+				}
+			}
+		}
+	})
+	return codes.of
+}
+
+func addRequest(add txn.Add) kmsg.Request {
+	tx := kmsg.AddPartitionsToTxnRequestTransaction{
+		TransactionalID: add.ID, ProducerID: add.Producer.ID, ProducerEpoch: add.Producer.Epoch, VerifyOnly: add.VerifyOnly,
+	}
+	for topic, indexes := range txn.ByTopic(txn.Sorted(add.Partitions)) {
+		tx.Topics = append(tx.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: topic, Partitions: indexes})
+	}
+	return &kmsg.AddPartitionsToTxnRequest{Version: 5, Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{tx}}
+}

@@ -1,0 +1,109 @@
+package txnrpc
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/peer"
+)
+
+// connectionsMax bounds the connections of a pool to one broker.
+const connectionsMax = 32
+
+// pool lends connections to other brokers. A broker serves one request of a connection at a time,
+// so on a single connection one slow partition would delay every transaction.
+type pool struct {
+	env  *Env
+	name string
+
+	mu      task.Mutex
+	closed  bool
+	all     []*peer.Client
+	brokers map[int32][]*connection
+}
+
+type connection struct {
+	*peer.Client
+	turn  task.Gate // held until the response has been read
+	users int       // under the pool's mu
+}
+
+func (p *pool) init(env *Env, name string) {
+	p.env, p.name, p.brokers = env, name, map[int32][]*connection{}
+	p.mu.Init(env.RT, "txnrpc.pool")
+}
+
+// do sends an idempotent request and passes the response to read, which must not keep it.
+func (p *pool) do(t *task.T, broker int32, req kmsg.Request, read func(kmsg.Response)) error {
+	addr, err := p.address(broker)
+	if err != nil {
+		return err
+	}
+	c := p.take(broker)
+	if c == nil {
+		return peer.ErrClosed
+	}
+	err = c.do(t, addr, req, t.Now().Add(requestTimeout), read)
+	p.mu.Lock()
+	c.users--
+	p.mu.Unlock()
+	return err
+}
+
+func (c *connection) do(t *task.T, addr string, req kmsg.Request, until clock.Instant, read func(kmsg.Response)) error {
+	c.turn.Enter(t)
+	defer c.turn.Leave(t)
+	resp, err := c.Do(t, addr, req, until)
+	if err != nil && !errors.Is(err, peer.ErrUnsent) && t.Now() < until {
+		resp, err = c.Do(t, addr, req, until) // the other side may have closed an idle connection
+	}
+	if err == nil {
+		read(resp)
+	}
+	return err
+}
+
+func (p *pool) address(broker int32) (string, error) {
+	listener := p.env.Config().InterBrokerListener
+	if b := p.env.Image().Broker(broker); b != nil {
+		if e, ok := b.Endpoint(listener); ok {
+			return config.Listener{Host: e.Host, Port: int32(e.Port)}.Addr(), nil
+		}
+	}
+	return "", fmt.Errorf("broker %d has no listener %s", broker, listener)
+}
+
+// take returns an idle connection, a new one, or the least busy one; nil after close.
+func (p *pool) take(broker int32) *connection {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return nil
+	}
+	list := p.brokers[broker]
+	if len(list) < connectionsMax && !slices.ContainsFunc(list, func(c *connection) bool { return c.users == 0 }) {
+		c := &connection{Client: p.env.Dial(p.name)}
+		c.turn.Init(p.env.RT, "txnrpc.connection")
+		list = append(list, c)
+		p.brokers[broker], p.all = list, append(p.all, c.Client)
+	}
+	c := slices.MinFunc(list, func(a, b *connection) int { return a.users - b.users })
+	c.users++
+	return c
+}
+
+func (p *pool) close() {
+	p.mu.Lock()
+	p.closed = true
+	all := p.all
+	p.mu.Unlock()
+	for _, c := range all {
+		c.Close()
+	}
+}

@@ -1,0 +1,142 @@
+package txnrpc
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/node/replica"
+	"seedlog/node/txn"
+	"seedlog/storage"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// markerWrite is one marker for one partition that this broker leads.
+type markerWrite struct {
+	coord.TxnWrite
+	marker record.EndTxnMarker
+	part   *replica.Partition
+	next   int64  // the offset behind the marker
+	code   *int16 // in the response
+}
+
+// WriteMarkers appends the markers of a request and waits until they are committed.
+func (b *Broker) WriteMarkers(t *task.T, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
+	until := t.Now().Add(commitTimeout)
+	resp, writes := b.resolve(req)
+	var appended, offsets []*markerWrite
+	for _, w := range writes {
+		if w.part.Topic() == coord.Topic {
+			offsets = append(offsets, w)
+		} else if *w.code = w.append(t); *w.code == 0 {
+			appended = append(appended, w)
+		}
+	}
+	for _, w := range offsets {
+		*w.code = b.writeToGroups(t, w, until)
+	}
+	for _, w := range appended {
+		*w.code = b.awaitCommit(t, w, until)
+	}
+	return resp
+}
+
+// resolve builds the response, with the codes of the partitions that cannot be written here.
+func (b *Broker) resolve(req *kmsg.WriteTxnMarkersRequest) (resp *kmsg.WriteTxnMarkersResponse, writes []*markerWrite) {
+	resp = kmsg.NewPtrWriteTxnMarkersResponse()
+	for i := range req.Markers {
+		m := &req.Markers[i]
+		out := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
+		for _, topic := range m.Topics {
+			slices.Sort(topic.Partitions)
+			indexes := slices.Compact(topic.Partitions)
+			results := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(indexes))
+			for j, index := range indexes {
+				w, code := b.newWrite(m, topic.Topic, index)
+				results[j].Partition, results[j].ErrorCode = index, code
+				if code == 0 {
+					w.code, writes = &results[j].ErrorCode, append(writes, w)
+				}
+			}
+			out.Topics = append(out.Topics, kmsg.WriteTxnMarkersResponseMarkerTopic{Topic: topic.Topic, Partitions: results})
+		}
+		resp.Markers = append(resp.Markers, out)
+	}
+	return resp, writes
+}
+
+func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, index int32) (*markerWrite, int16) {
+	topic := b.env.Image().Topic(name)
+	if topic.Partition(index) == nil {
+		return nil, kerr.UnknownTopicOrPartition.Code
+	}
+	if m.ProducerID < 0 || m.ProducerEpoch < 0 {
+		return nil, kerr.InvalidRequest.Code
+	}
+	part, err := b.env.Replicas.Partition(replica.Key{Topic: topic.ID, Partition: index})
+	if err != nil {
+		return nil, partitionCode(err)
+	}
+	w := &markerWrite{part: part, marker: record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: m.CoordinatorEpoch}}
+	if m.Committed {
+		w.marker.Type = record.Commit
+	}
+	w.Partition, w.Producer = index, txn.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}
+	w.Check = producer.TxnCheck{V2: m.TransactionVersion >= txn.Version2}
+	w.LeaderEpoch, err = part.LeaderEpoch(-1)
+	return w, partitionCode(err)
+}
+
+func (w *markerWrite) append(t *task.T) int16 {
+	batch := record.AppendEndTxnBatch(nil, w.Producer.ID, w.Producer.Epoch, w.marker, t.UnixMilli())
+	info, err := w.part.AppendTxn(t, w.LeaderEpoch, batch, storage.Coordinator, true, w.Check)
+	w.next = info.LastOffset + 1
+	return partitionCode(err)
+}
+
+// writeToGroups has the group coordinator write the marker, which ends its pending offsets.
+func (b *Broker) writeToGroups(t *task.T, w *markerWrite, until clock.Instant) int16 {
+	if t.Now() >= until {
+		return kerr.RequestTimedOut.Code
+	}
+	switch code := b.env.Groups.WriteMarker(t, w.TxnWrite, w.marker); code {
+	case 0, kerr.InvalidProducerEpoch.Code, kerr.TransactionCoordinatorFenced.Code:
+		return code
+	}
+	return kerr.NotLeaderForPartition.Code
+}
+
+func (b *Broker) awaitCommit(t *task.T, w *markerWrite, until clock.Instant) int16 {
+	if !w.Ready() {
+		wait := &commitWait{markerWrite: w}
+		wait.over.Init(b.env.RT, "txnrpc.commitWait")
+		b.env.Replicas.Purgatory().Watch(&wait.delayed, wait, until, &w.part.Committed)
+		wait.over.Wait(t, clock.Never)
+	}
+	done, err := w.part.CommittedTo(w.next, w.LeaderEpoch)
+	if !done {
+		return kerr.RequestTimedOut.Code
+	}
+	return partitionCode(err)
+}
+
+// Ready reports that the marker is committed or never will be.
+func (w *markerWrite) Ready() bool {
+	done, _ := w.part.CommittedTo(w.next, w.LeaderEpoch)
+	return done
+}
+
+// commitWait is a marker's place in the purgatory.
+type commitWait struct {
+	*markerWrite
+	delayed replica.Delayed
+	over    task.Event
+}
+
+// Complete implements replica.Operation.
+func (w *commitWait) Complete(bool) { w.over.Set() }
