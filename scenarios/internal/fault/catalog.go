@@ -52,6 +52,7 @@ func catalog() []kind {
 		{name: "power-loss-of-several", fault: when{severalNodes, (*Plan).powerLossOfSeveral}},
 		{name: "rolling-restart", fault: when{severalNodes, (*Plan).roll}},
 		{name: "wiped-disk", fault: when{replaceableDisk, (*Plan).wipe}},
+		{name: "txn-coordinator-failover", fault: new(txnFailover)},
 		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},
 		{name: "older-build", fault: when{mixedBuilds, (*Plan).downgrade}, always: true},
 	}

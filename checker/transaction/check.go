@@ -1,0 +1,184 @@
+package transaction
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"seedlog/checker"
+)
+
+// judge holds what the final logs say.
+type judge struct {
+	*History
+	checker.Verdict
+	visible   map[string][]Record // the committed records of each log that is not compacted
+	committed map[*Txn]bool       // at least one of its records is
+}
+
+// Check judges the history by the logs that are not compacted and those of __transaction_state.
+func (h *History) Check(data, state []Log) checker.Verdict {
+	j := &judge{History: h, visible: map[string][]Record{}, committed: map[*Txn]bool{}}
+	for _, log := range data {
+		j.replay(log)
+	}
+	for _, x := range h.txns {
+		j.checkAtomic(x)
+	}
+	for _, p := range h.polls {
+		j.checkPoll(p)
+	}
+	j.checkCycles()
+	j.checkOffsets()
+	j.checkTables()
+	j.checkStateLogs(state)
+	return j.Verdict
+}
+
+// replay applies the markers of a log to its records.
+func (j *judge) replay(log Log) {
+	var visible []Record
+	open, stored := map[int64][]Record{}, map[string]bool{}
+	for _, b := range log.Batches {
+		pending := open[b.ProducerID]
+		if m, ok := b.Marker(); ok {
+			if m.Commit {
+				visible = append(visible, pending...)
+			}
+			delete(open, b.ProducerID)
+			continue
+		}
+		records, err := b.Records()
+		if err != nil {
+			j.Failf("I11", log.Name, "offset %d: %v", b.Base, err)
+		}
+		for _, r := range records {
+			value := string(r.Value)
+			if stored[value] {
+				j.Failf("I18", log.Name, "record %s is stored again at offset %d", value, r.Offset)
+			}
+			if len(pending) > 0 && j.writers[pending[0].Value] != j.writers[value] {
+				j.Failf("I19", log.Name, "%v, open since offset %d, has no marker before %v writes at offset %d",
+					j.writers[pending[0].Value], pending[0].Offset, j.writers[value], r.Offset)
+			}
+			stored[value], pending = true, append(pending, Record{r.Offset, string(r.Key), value})
+			open[b.ProducerID] = pending
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(open)) {
+		j.Failf("I21", log.Name, "%v (producer %d) is still open from offset %d", j.writers[open[id][0].Value], id, open[id][0].Offset)
+	}
+	slices.SortFunc(visible, func(a, b Record) int { return cmp.Compare(a.Offset, b.Offset) })
+	for _, r := range visible {
+		j.committed[j.writers[r.Value]] = true
+	}
+	j.visible[log.Name] = visible
+}
+
+// between returns the records of [from, next).
+func between(records []Record, from, next int64) []Record {
+	at := func(offset int64) int {
+		i, _ := slices.BinarySearchFunc(records, offset, func(r Record, o int64) int { return cmp.Compare(r.Offset, o) })
+		return i
+	}
+	return records[at(from):at(next)]
+}
+
+func (j *judge) checkAtomic(x *Txn) {
+	switch {
+	case j.committed[x] && x.Outcome == Aborted:
+		j.Failf("I19", x.String(), "is committed, though its producer never asked for that")
+	case !j.committed[x] && x.Outcome == Committed:
+		j.Failf("I19", x.String(), "is not committed, though the commit was acknowledged")
+	case j.committed[x]:
+		for _, w := range x.Writes {
+			if visible, ok := j.visible[w.Log]; ok && !slices.Contains(between(visible, w.Offset, w.Offset+1), w.Record) {
+				j.Failf("torn-transaction", x.String(), "is committed without its record at offset %d of %s", w.Offset, w.Log)
+			}
+		}
+	}
+}
+
+func (j *judge) checkPoll(p Poll) {
+	for _, r := range p.Records {
+		if x := j.writers[r.Value]; !j.committed[x] {
+			j.Failf("G1a", p.Log, "offset %d was read, but %v is aborted", r.Offset, x)
+		} else if j.early[r.Value] {
+			j.Failf("I20", p.Log, "offset %d was read while %v was open", r.Offset, x)
+		}
+	}
+	if p.LastStable > p.HighWatermark || p.Next > max(p.From, p.LastStable) {
+		j.Failf("I20", p.Log, "a poll reached offset %d with last stable offset %d and high watermark %d", p.Next, p.LastStable, p.HighWatermark)
+	}
+	if visible, ok := j.visible[p.Log]; ok {
+		if want := between(visible, p.From, p.Next); !slices.Equal(p.Records, want) {
+			j.Failf("I20", p.Log, "a poll of [%d, %d) returned %v; committed are %v", p.From, p.Next, p.Records, want)
+		}
+	}
+}
+
+// checkCycles searches the write-read edges. Kafka lets the writes of transactions interleave, so
+// write-write edges prove nothing.
+func (j *judge) checkCycles() {
+	done := map[*Txn]bool{nil: true}
+	var visit func(path []*Txn, x *Txn)
+	visit = func(path []*Txn, x *Txn) {
+		if done[x] {
+			return
+		}
+		if i := slices.Index(path, x); i >= 0 {
+			j.Failf("G1c", x.String(), "each of %v read a record of the next, and the last of the first", path[i:])
+			return
+		}
+		for _, r := range x.Reads {
+			visit(append(path, x), j.writers[r.Value])
+		}
+		done[x] = true
+	}
+	for _, x := range j.txns {
+		visit(nil, x)
+	}
+}
+
+// checkOffsets follows each group's offset. Committed transactions of one id cannot overlap, so they
+// began in the order in which they committed.
+func (j *judge) checkOffsets() {
+	last := map[string]int64{}
+	expect := func(id, reader string, got int64) {
+		want, ok := last[id]
+		if !ok {
+			want = -1
+		}
+		if got != want && !(got < 0 && j.OffsetsExpire) {
+			j.Failf("I28", id, "%s found offset %d; the last committed transaction stored %d", reader, got, want)
+		}
+	}
+	for _, x := range j.txns {
+		if x.Consumes && j.committed[x] {
+			expect(x.ID, x.String(), x.From)
+			last[x.ID] = x.To
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(j.Offsets)) {
+		expect(id, "the final reader", j.Offsets[id])
+	}
+}
+
+func (j *judge) checkTables() {
+	for _, log := range slices.Sorted(maps.Keys(j.Tables)) {
+		got, want := map[string]Record{}, map[string]Record{}
+		for _, r := range j.Tables[log] {
+			got[r.Key] = r
+		}
+		for _, x := range j.txns {
+			for _, w := range x.Writes {
+				if j.committed[x] && w.Log == log && w.Offset >= want[w.Key].Offset {
+					want[w.Key] = w.Record
+				}
+			}
+		}
+		if !maps.Equal(got, want) {
+			j.Failf("I23", log, "the newest records by key are %v; committed are %v", got, want)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+// Package transaction checks transactions: what producers decided and read_committed consumers saw,
+// against the final logs.
+//
+//	I10               the coordinator raises a producer epoch by one at a time
+//	I19               a transaction ends with the marker that was decided, and shares it with no other
+//	I20               a poll returns exactly the committed records of its range, below the LSO
+//	I21               no transaction is open on a partition once the coordinators have none
+//	I22               __transaction_state holds legal transitions, and equals the coordinator's memory
+//	I23               compaction keeps the newest committed record of each key
+//	I28               committed transactions consume each input record exactly once
+//	G1a               no consumer reads a record of an aborted transaction
+//	G1c               transactions do not read each other's records in a cycle
+//	torn-transaction  a transaction is not committed in part
+//
+// The checks assume that no acknowledged write was lost.
+package transaction
+
+import (
+	"fmt"
+
+	"seedlog/checker/logfile"
+)
+
+// Outcome is what a producer knows about its transaction.
+type Outcome uint8
+
+const (
+	// Aborted: the producer has not asked to commit.
+	Aborted Outcome = iota
+	// InDoubt: it has asked, without success so far.
+	InDoubt
+	// Committed: the commit was acknowledged.
+	Committed
+)
+
+// Record is a record in a log. Its value is unique in the history.
+type Record struct {
+	Offset     int64
+	Key, Value string
+}
+
+// Write is a record that a transaction sent. Its offset is -1 until it is acknowledged.
+type Write struct {
+	Log string
+	Record
+}
+
+// Txn is one transaction. Its producer commits only if every write was acknowledged, and at least
+// one went to a log that is not compacted.
+type Txn struct {
+	ID      string // the transactional id, which also names its consumer group
+	Outcome Outcome
+	Writes  []*Write
+	Reads   []Record
+	// Consumes is set if it found the committed offset From (-1: none) and sent the offset To.
+	Consumes bool
+	From, To int64
+
+	number int
+}
+
+func (x *Txn) String() string { return fmt.Sprintf("transaction %d of %s", x.number, x.ID) }
+
+// Poll is a read_committed fetch of the offsets [From, Next).
+type Poll struct {
+	Log                       string
+	From, Next                int64
+	LastStable, HighWatermark int64
+	Records                   []Record // without those that the aborted list names
+}
+
+// History is what the clients of a run did. The zero value is empty.
+type History struct {
+	// Offsets, States and Tables are read at the end, when no transaction is open: the committed offset
+	// and the coordinator's state by transactional id, and the records of each compacted log.
+	Offsets map[string]int64
+	States  map[string]State
+	Tables  map[string][]Record
+	// OffsetsExpire tells that committed offsets may have expired.
+	OffsetsExpire bool
+
+	txns    []*Txn
+	polls   []Poll
+	writers map[string]*Txn // by value
+	early   map[string]bool // values that were read before their producer asked to commit
+}
+
+// Log is the final content of a partition.
+type Log struct {
+	Name    string
+	Batches []logfile.Batch
+}
+
+// Begin records a new transaction.
+func (h *History) Begin(id string) *Txn {
+	x := &Txn{ID: id, number: len(h.txns)}
+	h.txns = append(h.txns, x)
+	return x
+}
+
+// Write records a write before it is sent, and gives it its value.
+func (h *History) Write(x *Txn, log, key string) *Write {
+	w := &Write{log, Record{-1, key, fmt.Sprintf("%d.%d", x.number, len(x.Writes))}}
+	x.Writes = append(x.Writes, w)
+	if h.writers == nil {
+		h.writers, h.early = map[string]*Txn{}, map[string]bool{}
+	}
+	h.writers[w.Value] = x
+	return w
+}
+
+// Polled records a poll as soon as its response has arrived.
+func (h *History) Polled(p Poll) {
+	h.polls = append(h.polls, p)
+	for _, r := range p.Records {
+		if x := h.writers[r.Value]; x != nil && x.Outcome == Aborted {
+			h.early[r.Value] = true
+		}
+	}
+}

@@ -1,0 +1,178 @@
+// Package txnclient holds the simulated transactional producer and read_committed consumer. They
+// record what they do in a transaction.History.
+package txnclient
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/transaction"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// attemptsMax is how often a request is tried.
+const attemptsMax = 12
+
+// Client sends requests to leaders and coordinators. One task uses it.
+type Client struct {
+	client.Env
+	History *transaction.History
+
+	conns        map[string]*client.Conn
+	coordinators map[coordinator]string
+	lastAddr     string // of the last request
+	// unanswered is set when a request may still be on its way.
+	unanswered bool
+}
+
+// New returns a client without connections.
+func New(e client.Env, h *transaction.History) *Client {
+	return &Client{Env: e, History: h, conns: map[string]*client.Conn{}, coordinators: map[coordinator]string{}}
+}
+
+// Close closes the connections.
+func (c *Client) Close() {
+	for _, addr := range slices.Sorted(maps.Keys(c.conns)) {
+		c.conns[addr].Close()
+	}
+	c.CloseRoutes()
+}
+
+// destination finds the broker for a request, or returns "".
+type destination interface {
+	find(t *task.T, c *Client) (addr string)
+}
+
+// Partition is a partition of a topic. As a destination it is its leader.
+type Partition struct {
+	Topic *client.Topic
+	Index int32
+}
+
+func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic.Name, p.Index) }
+
+func (p Partition) find(t *task.T, c *Client) string {
+	addr, _ := c.Find(t, p.Topic, p.Index)
+	return addr
+}
+
+// broker is the destination with this address.
+type broker string
+
+func (b broker) find(*task.T, *Client) string { return string(b) }
+
+func (c *Client) anyBroker() broker {
+	if c.Routes == nil {
+		return broker(c.Addr)
+	}
+	return broker(pick(c, c.Routes.Bootstrap))
+}
+
+type coordinator struct {
+	kind int8
+	key  string
+}
+
+func groupCoordinator(id string) coordinator { return coordinator{0, id} }
+func txnCoordinator(id string) coordinator   { return coordinator{1, id} }
+
+func (k coordinator) find(t *task.T, c *Client) string {
+	if c.coordinators[k] == "" {
+		resp, code := c.once(t, c.anyBroker(), &kmsg.FindCoordinatorRequest{Version: c.between(1, 3), CoordinatorType: k.kind, CoordinatorKey: k.key})
+		if code == 0 {
+			r := resp.(*kmsg.FindCoordinatorResponse)
+			c.coordinators[k] = fmt.Sprintf("%s:%d", r.Host, r.Port)
+		}
+	}
+	return c.coordinators[k]
+}
+
+// once sends a request one time. Without a response the code is NETWORK_EXCEPTION.
+func (c *Client) once(t *task.T, to destination, req kmsg.Request) (kmsg.Response, int16) {
+	addr := to.find(t, c)
+	if addr == "" {
+		return nil, kerr.NetworkException.Code
+	}
+	until := t.Now().Add(c.RequestTimeout)
+	if c.lastAddr = addr; c.conns[addr] == nil {
+		conn, err := client.Dial(t, c.Net, addr, c.Name, until)
+		if err != nil {
+			return nil, kerr.NetworkException.Code
+		}
+		c.conns[addr] = conn
+	}
+	resp, err := c.conns[addr].Call(t, req, until)
+	if err != nil {
+		c.conns[addr].Close()
+		delete(c.conns, addr)
+		c.unanswered = true
+		return nil, kerr.NetworkException.Code
+	}
+	return resp, errorCode(resp)
+}
+
+// call repeats a request while its error is temporary.
+func (c *Client) call(t *task.T, to destination, req kmsg.Request) (resp kmsg.Response, code int16) {
+	for range attemptsMax {
+		resp, code = c.once(t, to, req)
+		if code != kerr.ConcurrentTransactions.Code && !kerr.IsRetriable(kerr.ErrorForCode(code)) {
+			break
+		}
+		c.Outdated()
+		clear(c.coordinators)
+		c.sleep(t, 5*time.Millisecond, 500*time.Millisecond)
+	}
+	return resp, code
+}
+
+// errorCode is the code of a response to a request about one thing.
+func errorCode(resp kmsg.Response) int16 {
+	switch r := resp.(type) {
+	case *kmsg.FindCoordinatorResponse:
+		return r.ErrorCode
+	case *kmsg.InitProducerIDResponse:
+		return r.ErrorCode
+	case *kmsg.AddOffsetsToTxnResponse:
+		return r.ErrorCode
+	case *kmsg.EndTxnResponse:
+		return r.ErrorCode
+	case *kmsg.AddPartitionsToTxnResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.ProduceResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.FetchResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.OffsetCommitResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.TxnOffsetCommitResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.DescribeProducersResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.DescribeTransactionsResponse:
+		return r.TransactionStates[0].ErrorCode
+	case *kmsg.OffsetFetchResponse:
+		if r.ErrorCode != 0 {
+			return r.ErrorCode
+		}
+		return r.Topics[0].Partitions[0].ErrorCode
+	}
+	panic(fmt.Sprintf("txnclient: no error code in %T", resp))
+}
+
+func (c *Client) sleep(t *task.T, lo, hi time.Duration) {
+	t.Sleep(t.Now().Add(harness.LogUniform(c.Rand, lo, hi)))
+}
+
+func (c *Client) between(lo, hi int16) int16 { return lo + int16(c.Rand.IntN(int(hi-lo+1))) }
+
+// oneIn is true once in n calls, and never if n is 0.
+func (c *Client) oneIn(n int) bool { return n > 0 && c.Rand.IntN(n) == 0 }
+
+func pick[V any](c *Client, from []V) V { return from[c.Rand.IntN(len(from))] }

@@ -1,0 +1,47 @@
+package txnclient
+
+import (
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/scenarios/client"
+)
+
+// RunNearExhaustion is Run for an id that has almost used up its epochs, which no run is long enough
+// for. It writes the id's record to __transaction_state and waits until a coordinator has loaded it.
+// It reports whether that happened.
+func (p *Producer) RunNearExhaustion(t *task.T, stateTopic *client.Topic) bool {
+	p.plant(t, stateTopic)
+	for !p.Enough() {
+		if s, _ := p.Describe(t, p.TxnID); s.Name != "" {
+			p.Run(t)
+			return true
+		}
+		p.sleep(t, 200*time.Millisecond, time.Second)
+	}
+	p.Close()
+	return false
+}
+
+func (p *Producer) plant(t *task.T, stateTopic *client.Topic) {
+	admin := New(p.Env, nil)
+	admin.Name = "__admin_client" // may write to internal topics
+	defer admin.Close()
+	resp, code := admin.call(t, admin.anyBroker(), &kmsg.InitProducerIDRequest{})
+	if code != 0 {
+		return
+	}
+	key := kmsg.TxnMetadataKey{TransactionalID: p.TxnID}
+	value := kmsg.TxnMetadataValue{
+		ProducerID: resp.(*kmsg.InitProducerIDResponse).ProducerID, ProducerEpoch: math.MaxInt16 - p.between(1, 5),
+		TimeoutMillis: 1, StartTimestamp: -1, LastUpdateTimestamp: t.UnixMilli(),
+	}
+	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
+		[]client.Record{{Timestamp: t.UnixMilli(), Key: key.AppendTo(nil), Value: value.AppendTo(nil)}})
+	to := Partition{stateTopic, coord.Partition(p.TxnID, stateTopic.Partitions)}
+	admin.once(t, to, client.ProduceRequest(stateTopic, to.Index, 9, -1, batch)) // a retry could overwrite later state
+}

@@ -1,0 +1,205 @@
+package txnclient
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/transaction"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// Producer runs a consume-transform-produce loop. Producers with the same TxnID fence each other.
+//
+// Version 1 of the protocol cannot tell a delayed request from one of the next transaction
+// (KAFKA-17754). A version 1 producer therefore gets a new epoch whenever one may be on its way.
+type Producer struct {
+	*Client
+	TxnID   string // also the consumer group
+	V2      bool
+	Timeout time.Duration
+	Txns    int // how many transactions it tries
+	// It reads Input and writes to Logs and to the compacted Tables.
+	Input        Partition
+	Logs, Tables []Partition
+	// One step in so many outlasts Timeout, is delivered again later, or aborts a transaction whose
+	// Produce is in flight. 0 is never.
+	StallOdds, DuplicateOdds, CancelOdds int
+	// LostMarkers counts the occasions on which a broker may have left a marker on its way.
+	LostMarkers func() int
+	// Probe notes that something rare was reached.
+	Probe func(name string)
+
+	id          int64
+	epoch       int16
+	sequences   map[Partition]int32
+	lostMarkers int // when the epoch began
+	delayed     *task.Group
+}
+
+// Run runs transactions until it has tried enough or the run ends.
+func (p *Producer) Run(t *task.T) {
+	p.delayed = task.NewGroup(t.Runtime(), "delayed requests")
+	defer p.delayed.Wait(t)
+	defer p.Close()
+	p.id, p.epoch = -1, -1
+	for ready := false; p.Txns > 0 && !p.Enough(); p.Txns-- {
+		ready = (ready || p.init(t)) && p.transact(t) && (p.V2 || !p.unanswered)
+		p.sleep(t, p.Pace/16, p.Pace)
+	}
+}
+
+// init gets a new epoch, as the same instance or as a new one.
+func (p *Producer) init(t *task.T) bool {
+	p.lostMarkers, p.unanswered = p.LostMarkers(), false
+	resp, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.InitProducerIDRequest{
+		Version: p.between(0, 5), TransactionalID: &p.TxnID, TransactionTimeoutMillis: int32(p.Timeout.Milliseconds()), ProducerID: p.id, ProducerEpoch: p.epoch,
+	})
+	if !p.succeeded(code) {
+		p.id, p.epoch = -1, -1
+		p.sleep(t, 10*time.Millisecond, 2*time.Second)
+		return false
+	}
+	r := resp.(*kmsg.InitProducerIDResponse)
+	p.id, p.epoch, p.sequences = r.ProducerID, r.ProducerEpoch, map[Partition]int32{}
+	return true
+}
+
+func (p *Producer) succeeded(code int16) bool {
+	switch kerr.ErrorForCode(code) {
+	case kerr.ProducerFenced, kerr.InvalidProducerEpoch:
+		p.Probe("txn-producer-fenced")
+	case kerr.UnknownServerError, kerr.InvalidRequest, kerr.InvalidRecord:
+		p.Rec.Failf("codes", p.Name, "a valid request of %s failed with %s", p.TxnID, client.CodeName(code))
+	}
+	return code == 0
+}
+
+// transact runs one transaction and reports whether the producer can go on without init.
+func (p *Producer) transact(t *task.T) bool {
+	x := p.History.Begin(p.TxnID)
+	first := pick(p.Client, p.Logs)
+	ok := p.write(t, x, first)
+	for steps := p.Rand.IntN(4); ok && steps > 0; steps-- {
+		if p.oneIn(p.StallOdds) {
+			p.sleep(t, p.Timeout/2, 2*p.Timeout)
+		}
+		if !x.Consumes && p.oneIn(2) {
+			ok = p.consume(t, x)
+		} else {
+			ok = p.write(t, x, pick(p.Client, pick(p.Client, [][]Partition{p.Logs, p.Tables})))
+		}
+	}
+	if p.oneIn(20) {
+		return false // a crash: the next init or the timeout aborts
+	}
+	return p.end(t, x, ok && !p.oneIn(4), first) && (ok || p.V2)
+}
+
+// send is call for the requests of a transaction.
+func (p *Producer) send(t *task.T, to destination, req kmsg.Request) (kmsg.Response, bool) {
+	resp, code := p.call(t, to, req)
+	if p.oneIn(p.DuplicateOdds) {
+		p.sendLate(p.lastAddr, req, 8*p.Pace)
+	}
+	return resp, p.succeeded(code)
+}
+
+// enlist sends the request with which version 1 adds a partition to the transaction.
+func (p *Producer) enlist(t *task.T, req kmsg.Request) bool {
+	if p.V2 {
+		return true
+	}
+	_, ok := p.send(t, txnCoordinator(p.TxnID), req)
+	return ok && p.lostMarkers == p.LostMarkers()
+}
+
+// version draws a request version for the producer's protocol.
+func (p *Producer) version(oldest, firstV2, newest int16) int16 {
+	if p.V2 {
+		return p.between(firstV2, newest)
+	}
+	return p.between(oldest, firstV2-1)
+}
+
+func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
+	if !p.enlist(t, &kmsg.AddPartitionsToTxnRequest{
+		Version: p.between(0, 3), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.Topic.Name, Partitions: []int32{to.Index}}},
+	}) {
+		return false
+	}
+	records, first := make([]client.Record, 1+p.Rand.IntN(3)), len(x.Writes)
+	for i := range records {
+		w := p.History.Write(x, to.String(), strconv.Itoa(p.Rand.IntN(6)))
+		records[i] = client.Record{Timestamp: t.UnixMilli(), Key: []byte(w.Key), Value: []byte(w.Value)}
+	}
+	const transactional = 0x10
+	batch := client.Encode(client.BatchSpec{ProducerID: p.id, ProducerEpoch: p.epoch, BaseSequence: p.sequences[to], Attributes: transactional}, records)
+	req := client.ProduceRequest(to.Topic, to.Index, p.version(3, 12, 13), -1, batch)
+	req.TransactionID, req.TimeoutMillis = &p.TxnID, int32(p.RequestTimeout.Milliseconds())
+	if p.oneIn(p.CancelOdds) {
+		p.abandon(to.find(t, p.Client), req)
+		return false
+	}
+	resp, ok := p.send(t, to, req)
+	if ok {
+		p.sequences[to] += int32(len(records))
+		for i, w := range x.Writes[first:] {
+			w.Offset = resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset + int64(i)
+		}
+	}
+	return ok
+}
+
+// consume polls from the group's offset and adds the next offset to the transaction.
+func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
+	from, ok := p.StableOffset(t, p.TxnID, p.Input, p.Tables[0])
+	if !ok {
+		return false
+	}
+	poll, _ := p.Poll(t, p.Input, max(from, 0), 0)
+	x.Consumes, x.From, x.To, x.Reads = true, from, poll.Next, poll.Records
+	if !p.enlist(t, &kmsg.AddOffsetsToTxnRequest{Version: p.between(0, 4), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.TxnID}) {
+		return false
+	}
+	_, ok = p.send(t, groupCoordinator(p.TxnID), &kmsg.TxnOffsetCommitRequest{
+		Version: p.version(0, 5, 6), TransactionalID: p.TxnID, Group: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+			Topic: p.Input.Topic.Name, TopicID: p.Input.Topic.ID,
+			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p.Input.Index, Offset: x.To, LeaderEpoch: -1}},
+		}},
+	})
+	return ok
+}
+
+// end commits or aborts. The marker for the partition may be delivered again later.
+func (p *Producer) end(t *task.T, x *transaction.Txn, commit bool, partition Partition) bool {
+	if commit {
+		x.Outcome = transaction.InDoubt
+	}
+	resp, ok := p.send(t, txnCoordinator(p.TxnID), &kmsg.EndTxnRequest{
+		Version: p.version(0, 5, 5), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit,
+	})
+	if ok && commit {
+		x.Outcome = transaction.Committed
+		p.Probe("txn-committed")
+	}
+	if !ok || !p.V2 {
+		return ok
+	}
+	r := resp.(*kmsg.EndTxnResponse)
+	if r.ProducerID != p.id {
+		p.Probe("txn-epoch-exhausted")
+	} else if p.oneIn(p.DuplicateOdds) {
+		p.duplicateMarker(t, partition, r.ProducerEpoch, commit)
+	}
+	if r.ProducerID != p.id || r.ProducerEpoch != p.epoch {
+		p.id, p.epoch = r.ProducerID, r.ProducerEpoch
+		clear(p.sequences)
+	}
+	return true
+}

@@ -1,0 +1,115 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker/logfile"
+	"seedlog/checker/store"
+	"seedlog/checker/transaction"
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/txnclient"
+)
+
+// txnsEndWithin is how long a healed cluster has to end all transactions.
+const txnsEndWithin = time.Minute
+
+// Check waits until no transaction is open, and reads the final state into the history.
+func (w *transactions) Check(r *harness.Run) {
+	if w.rng == nil {
+		return
+	}
+	r.Do("final transaction reader", 10*txnsEndWithin, func(t *task.T, e *client.Env) {
+		c := txnclient.New(*e, &w.history)
+		defer c.Close()
+		until := t.Now().Add(txnsEndWithin)
+		for w.pending = w.readFinal(t, r, c); w.pending != "" && t.Now() < until && !w.lostWrites(r); w.pending = w.readFinal(t, r, c) {
+			t.Sleep(t.Now().Add(time.Second))
+		}
+	})
+}
+
+// readFinal returns what is not final yet, or "".
+func (w *transactions) readFinal(t *task.T, r *harness.Run, c *txnclient.Client) (pending string) {
+	h := &w.history
+	h.States, h.Offsets, h.Tables = map[string]transaction.State{}, map[string]int64{}, map[string][]transaction.Record{}
+	for _, p := range w.pipelines {
+		s, ok := c.Describe(t, p.TxnID)
+		if !ok || s.Name == "Ongoing" || strings.HasPrefix(s.Name, "Prepare") {
+			return fmt.Sprintf("%s is in state %q", p.TxnID, s.Name)
+		}
+		offset, ok := c.StableOffset(t, p.TxnID, p.Input, w.tables[0])
+		if !ok {
+			return p.TxnID + " has no stable offset"
+		}
+		h.States[p.TxnID], h.Offsets[p.TxnID] = s, offset
+	}
+	for _, p := range slices.Concat(w.logs, w.tables) {
+		var records []transaction.Record
+		for next, end := int64(0), longestReplica(r, p).LogEndOffset(); next < end; {
+			poll, _ := c.Poll(t, p, next, time.Second)
+			if poll.Next == next && poll.LastStable < end {
+				return fmt.Sprintf("%v ends at %d and has last stable offset %d", p, end, poll.LastStable)
+			}
+			records, next = append(records, poll.Records...), max(poll.Next, next+1)
+		}
+		if slices.Contains(w.tables, p) {
+			h.Tables[p.String()] = records
+		}
+	}
+	return ""
+}
+
+// lostWrites reports whether faults may have taken acknowledged writes of the logs that transactions
+// rest on. Nothing is promised then.
+func (w *transactions) lostWrites(r *harness.Run) bool {
+	if r.Cluster == nil {
+		return r.Rec.PowerLosses() > 0 && !r.Rec.OffsetsSynced || len(r.Servers[0].Disk.Damages()) > 0
+	}
+	return slices.ContainsFunc([]string{w.logs[0].Topic.Name, w.tables[0].Topic.Name, coord.Topic, coord.TxnTopic}, r.Monitor.MayHaveLost)
+}
+
+// Verify implements harness.Check.
+func (w *transactions) Verify(r *harness.Run) {
+	if w.lostWrites(r) {
+		return
+	}
+	r.World.Probe("txn-history-checked")
+	if w.pending != "" {
+		r.Failf("I21", "transactions", "%v after the last client left, %s", txnsEndWithin, w.pending)
+	}
+	// Clocks jump by hours.
+	w.history.OffsetsExpire = r.Config.OffsetsRetentionMs < (72 * time.Hour).Milliseconds()
+	r.Verdict.Merge(w.history.Check(storedLogs(r, w.logs), storedLogs(r, w.states)))
+}
+
+func storedLogs(r *harness.Run, partitions []txnclient.Partition) (logs []transaction.Log) {
+	for _, p := range partitions {
+		log := transaction.Log{Name: p.String()}
+		longestReplica(r, p).Batches(func(b *logfile.Batch) { log.Batches = append(log.Batches, *b) })
+		logs = append(logs, log)
+	}
+	return logs
+}
+
+// longestReplica reads a partition from the disks.
+func longestReplica(r *harness.Run, p txnclient.Partition) *store.Partition {
+	longest := new(store.Partition)
+	for _, s := range r.Servers {
+		for _, path := range s.Recovery.Dirs() {
+			if oracle.Base(path) != p.String() {
+				continue
+			}
+			if log := s.Recovery.ParseLogs(path); log.LogEndOffset() > longest.LogEndOffset() {
+				longest = log
+			}
+		}
+	}
+	return longest
+}
