@@ -1,0 +1,183 @@
+package transaction
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/storage/record"
+)
+
+// idsPerRequest keeps a DescribeTransactions request well below the broker's size limit.
+const idsPerRequest = 1000
+
+// listTxns describes the transactional ids that pass the filters, sorted.
+func listTxns(ctx context.Context, a *kadm.Client, producerIDs []int64, states []string) (txns []kadm.DescribedTransaction, err error) {
+	listed, err := a.ListTransactions(ctx, producerIDs, states)
+	if err != nil {
+		return nil, err
+	}
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(listed)), idsPerRequest) {
+		described, err := a.DescribeTransactions(ctx, ids...)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range described.Sorted() {
+			if t.Err == nil {
+				txns = append(txns, t)
+			} else if !errors.Is(t.Err, kerr.TransactionalIDNotFound) { // it may have just expired
+				return nil, fmt.Errorf("transactional id %q: %w", t.TxnID, t.Err)
+			}
+		}
+	}
+	return txns, nil
+}
+
+func describeTxn(ctx context.Context, a *kadm.Client, id string) (kadm.DescribedTransaction, error) {
+	described, err := a.DescribeTransactions(ctx, id)
+	if err = cmp.Or(err, described[id].Err); err != nil {
+		err = fmt.Errorf("transactional id %q: %w", id, err)
+	}
+	return described[id], err
+}
+
+// openTxn is a transaction that is open on one partition.
+type openTxn struct {
+	Topic         string `json:"topic"`
+	Partition     int32  `json:"partition"`
+	StartOffset   int64  `json:"startOffset"`
+	ProducerID    int64  `json:"producerId"`
+	ProducerEpoch int16  `json:"producerEpoch"`
+	ID            string `json:"transactionalId,omitempty"`
+	// HoldsLSO is set for the partition's oldest transaction: read_committed consumers stop there.
+	HoldsLSO bool `json:"holdsLastStableOffset"`
+	// Hanging is set if no coordinator will write its marker.
+	Hanging bool      `json:"hanging"`
+	Since   time.Time `json:"since,omitzero"`
+
+	producer kadm.DescribedProducer
+}
+
+const openHeader = "TOPIC\tPARTITION\tSTART OFFSET\tPRODUCER\tEPOCH\tTRANSACTIONAL ID\tHOLDS LSO\tHANGING\tSINCE"
+
+func (o openTxn) line() string {
+	return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%s\t%v\t%v\t%s", o.Topic, o.Partition, o.StartOffset, o.ProducerID, o.ProducerEpoch,
+		printable(o.ID), o.HoldsLSO, o.Hanging, since(o.Since))
+}
+
+// findOpen lists the open transactions of partitions. With an error it returns those that it could
+// judge. It asks the leaders before and after the coordinators, so that a transaction that begins or
+// ends meanwhile is not taken for a hanging one.
+func findOpen(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) (open []openTxn, err error) {
+	a := kadm.NewClient(cl)
+	before, errBefore := describeOpen(ctx, a, partitions)
+	if len(before) == 0 {
+		return nil, errBefore
+	}
+	owners, err := findOwners(ctx, a, before)
+	if err != nil {
+		return nil, err
+	}
+	after, err := describeOpen(ctx, a, partitions)
+	for _, o := range after {
+		if _, found := slices.BinarySearchFunc(before, o, comparePositions); !found {
+			continue
+		}
+		owner := owners[o.ProducerID]
+		o.ID, o.Hanging = owner.TxnID, !owner.Topics.Lookup(o.Topic, o.Partition)
+		ms := owner.StartTimestamp
+		if o.Hanging {
+			ms = firstTimestamp(ctx, cl, o.producer)
+		}
+		if t := time.UnixMilli(ms).UTC(); ms >= 0 && t.Year() <= 9999 {
+			o.Since = t
+		}
+		open = append(open, o)
+	}
+	return open, cmp.Or(errBefore, err)
+}
+
+func comparePositions(a, b openTxn) int {
+	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.StartOffset, b.StartOffset))
+}
+
+func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet) (open []openTxn, err error) {
+	if len(partitions) == 0 {
+		return nil, nil
+	}
+	described, err := a.DescribeProducers(ctx, partitions)
+	for _, part := range described.SortedPartitions() {
+		if part.Err != nil && err == nil {
+			err = fmt.Errorf("%s-%d: %w", part.Topic, part.Partition, part.Err)
+		}
+		first := len(open)
+		for _, p := range part.ActiveProducers {
+			if p.CurrentTxnStartOffset >= 0 {
+				open = append(open, openTxn{Topic: p.Topic, Partition: p.Partition, StartOffset: p.CurrentTxnStartOffset,
+					ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, producer: p})
+			}
+		}
+		if len(open) > first {
+			slices.SortFunc(open[first:], comparePositions)
+			open[first].HoldsLSO = true
+		}
+	}
+	return open, err
+}
+
+// findOwners returns the transactional ids by producer id. It fails while a coordinator is offline,
+// whose transactions would all seem to hang.
+func findOwners(ctx context.Context, a *kadm.Client, open []openTxn) (map[int64]kadm.DescribedTransaction, error) {
+	const stateTopic = "__transaction_state"
+	m, err := a.Metadata(ctx, stateTopic)
+	if err != nil {
+		return nil, err
+	}
+	var ids []int64
+	for _, o := range open {
+		ids = append(ids, o.ProducerID)
+	}
+	slices.Sort(ids)
+	txns, err := listTxns(ctx, a, slices.Compact(ids), nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range m.Topics[stateTopic].Partitions.Sorted() {
+		if p.Leader < 0 {
+			return nil, fmt.Errorf("%s-%d has no leader, so its transactions are unknown", stateTopic, p.Partition)
+		}
+	}
+	owners := map[int64]kadm.DescribedTransaction{}
+	for _, t := range txns {
+		owners[t.ProducerID] = t
+	}
+	return owners, nil
+}
+
+// firstTimestamp is the time of a transaction's first batch or, if that cannot be read, of its last.
+func firstTimestamp(ctx context.Context, cl *kgo.Client, p kadm.DescribedProducer) int64 {
+	m, err := kadm.NewClient(cl).Metadata(ctx, p.Topic)
+	if err != nil {
+		return p.LastTimestamp
+	}
+	part := kmsg.NewFetchRequestTopicPartition()
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Partition, p.CurrentTxnStartOffset, 1
+	req := kmsg.NewPtrFetchRequest()
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: m.Topics[p.Topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	resp, err := req.RequestWith(ctx, cl.Broker(int(p.Leader)))
+	if err == nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
+		if h, err := record.ParseHeader(resp.Topics[0].Partitions[0].RecordBatches); err == nil {
+			return h.MaxTimestamp
+		}
+	}
+	return p.LastTimestamp
+}
