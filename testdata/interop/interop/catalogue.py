@@ -6,6 +6,7 @@ import configured
 import differential
 import dumps
 import tools
+import transactions
 from harness import Case
 
 CASES = [
@@ -14,6 +15,8 @@ CASES = [
     Case("kafka-tools", tools.case, ["kafka"], quick=True),
     Case("kafka-dump-log", dumps.seedlog_written_case, ["kafka", "go/franz"], quick=True),
     Case("kafka-written", dumps.kafka_written_case, ["java"]),
+    Case("transactions", transactions.clients_case, ["java", "go/transactions", "python/confluent-kafka"]),
+    Case("kafka-transactions", transactions.tool_case, ["kafka", "go/transactions"]),
     Case("cluster-tools", cluster.tools_case, ["kafka"]),
     Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
     Case("cluster-static-quorum", configured.case, ["kafka"]),

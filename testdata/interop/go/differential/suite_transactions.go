@@ -1,0 +1,227 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const transactionsSettings = `transaction.state.log.num.partitions=1
+transaction.abort.timed.out.transaction.cleanup.interval.ms=50`
+
+var transactionsAllowed = []allowance{}
+
+// A txnStep is a request of the transactional id $txn with $producer and the epoch $e.
+type txnStep struct {
+	name    string
+	key     kmsg.Key
+	version int16
+	body    string
+}
+
+const (
+	txnOwner  = `TransactionalID:$txn ProducerID:$producer ProducerEpoch:$e `
+	txnTopics = `Topics:[{Topic:~x Partitions:[0]}] `
+)
+
+func initStep(version int16, owner string) txnStep {
+	return txnStep{"init", kmsg.InitProducerID, version, `TransactionalID:$txn TransactionTimeoutMillis:600000 ` + owner}
+}
+
+func addStep(version int16) txnStep {
+	return txnStep{"add", kmsg.AddPartitionsToTxn, version, txnOwner + txnTopics + `Transactions:[{` + txnOwner + txnTopics + `}]`}
+}
+
+func endStep(version int16, commit bool) txnStep {
+	return txnStep{fmt.Sprint("commit=", commit), kmsg.EndTxn, version, fmt.Sprint(txnOwner, "Commit:", commit)}
+}
+
+func produceStep(version int16, topic string) txnStep {
+	return txnStep{"produce", kmsg.Produce, version,
+		fmt.Sprintf(`TransactionID:$txn Acks:-1 TimeoutMillis:30000 Topics:[{Topic:~%s TopicID:$id-%[1]s Partitions:[{Records:$batch}]}]`, topic)}
+}
+
+func offsetsStep(version int16) txnStep {
+	return txnStep{"offsets", kmsg.TxnOffsetCommit, version, txnOwner + `Group:$txn Topics:[{Topic:~x TopicID:$id-x Partitions:[{Offset:7}]}]`}
+}
+
+// step sends a request with the current epoch plus delta, and waits until no markers are pending.
+func (b *broker) step(s txnStep, delta int16) (resp kmsg.Response) {
+	epoch := b.vars["$epoch"].(int16) + delta
+	b.vars["$e"], b.vars["$batch"] = epoch, batch(attributes(16), sequence(b.vars["$producer"].(int64), epoch, 0))
+	b.await("markers", func() bool {
+		resp = b.do(s.key, s.version, s.body)
+		return flatten(resp)["ErrorCode"] != kerr.ConcurrentTransactions.Message
+	})
+	b.awaitTxn(func(state string) bool { return !strings.HasPrefix(state, "Prepare") })
+	return resp
+}
+
+// awaitTxn waits for a state of $txn and remembers its epoch.
+func (b *broker) awaitTxn(done func(state string) bool) {
+	b.await("a transaction state", func() bool {
+		d := b.describeTxn().TransactionStates[0]
+		b.vars["$epoch"] = d.ProducerEpoch
+		return done(d.State)
+	})
+}
+
+func (b *broker) describeTxn() *kmsg.DescribeTransactionsResponse {
+	return b.do(kmsg.DescribeTransactions, 0, `TransactionalIDs:[$txn]`).(*kmsg.DescribeTransactionsResponse)
+}
+
+// newTxn selects a new transactional id, raises its epoch above 1 and runs the steps.
+func (p *pair) newTxn(steps ...txnStep) {
+	p.set("$txn", fmt.Sprint(prefix, p.total))
+	p.each(func(b *broker) {
+		for _, s := range append([]txnStep{initStep(4, ""), initStep(4, ""), initStep(4, "")}, steps...) {
+			b.step(s, 0)
+		}
+	})
+}
+
+// step compares the response to a step and the state that it leaves.
+func (p *pair) step(name string, s txnStep, delta int16, skip ...string) {
+	p.compare(fmt.Sprintf("%s v%d: %s, %s, epoch %+d", s.key.Name(), s.version, s.name, name, delta), func(b *broker) fields {
+		f := flatten(b.step(s, delta), skip...)
+		d := b.describeTxn().TransactionStates[0]
+		f["State"] = fmt.Sprintf("%s,epoch=%d,topics=%d,started=%v", d.State, d.ProducerEpoch, len(d.Topics), d.StartTimestamp > 0)
+		return f
+	})
+}
+
+func transactions(p *pair) {
+	p.create("x", 2, "")
+	p.each(func(b *broker) {
+		b.retry(kmsg.FindCoordinator, 3, `CoordinatorType:1 CoordinatorKey:t`)
+		b.retry(kmsg.InitProducerID, 4, `TransactionalID:~first TransactionTimeoutMillis:1000`)
+	})
+	p.send("transactional ids", kmsg.FindCoordinator, 6, `CoordinatorType:1 CoordinatorKeys:[a b]`)
+	p.compare("settings of __transaction_state", func(b *broker) fields {
+		f := fields{}
+		for name, c := range b.configs(topicResource, "__transaction_state") {
+			if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				f[name] = *c.Value
+			}
+		}
+		return f
+	})
+	txnVisibility(p)
+	txnListings(p)
+	txnMarkers(p)
+	txnMistakes(p)
+	txnStates(p)
+}
+
+// txnStates sends each request in each state, with the current epoch and its neighbours.
+func txnStates(p *pair) {
+	states := []struct {
+		name  string
+		steps []txnStep
+	}{
+		{"empty", nil},
+		{"resumed", []txnStep{initStep(4, txnOwner)}},
+		{"ongoing", []txnStep{addStep(3)}},
+		{"committed in version 1", []txnStep{addStep(3), endStep(4, true)}},
+		{"aborted in version 1", []txnStep{addStep(3), endStep(4, false)}},
+		{"committed in version 2", []txnStep{addStep(5), endStep(5, true)}},
+		{"aborted in version 2", []txnStep{addStep(5), endStep(5, false)}},
+	}
+	steps := []txnStep{
+		initStep(2, ""), initStep(3, txnOwner), initStep(5, txnOwner), addStep(1), addStep(3), addStep(5),
+		{"verify", kmsg.AddPartitionsToTxn, 5, `Transactions:[{VerifyOnly:true ` + txnOwner + `Topics:[{Topic:~x Partitions:[0 1]}]}]`},
+		{"add", kmsg.AddOffsetsToTxn, 1, txnOwner + `Group:g`}, {"add", kmsg.AddOffsetsToTxn, 4, txnOwner + `Group:g`},
+		endStep(1, true), endStep(4, true), endStep(4, false), endStep(5, true), endStep(5, false),
+		produceStep(9, "x"), produceStep(11, "x"), produceStep(13, "x"), offsetsStep(3), offsetsStep(4), offsetsStep(6),
+	}
+	for _, state := range states {
+		for _, s := range steps {
+			for delta := int16(-1); delta <= 1; delta++ {
+				p.newTxn(state.steps...)
+				p.step(state.name, s, delta, "BaseOffset")
+			}
+		}
+	}
+	for _, s := range steps {
+		p.newTxn(initStep(4, "TransactionTimeoutMillis:1"), addStep(5))
+		p.each(func(b *broker) { b.awaitTxn(func(state string) bool { return state == "CompleteAbort" }) })
+		p.step("timed out", s, -1)
+	}
+}
+
+// txnVisibility compares what consumers and operators see of open, aborted and committed transactions.
+func txnVisibility(p *pair) {
+	p.create("v", 1, "")
+	look := func(when string) {
+		for level := range 2 {
+			name, isolation := fmt.Sprint(when, ", isolation ", level), fmt.Sprint("IsolationLevel:", level)
+			p.send(name, kmsg.Fetch, 12, isolation+` Topics:[{Topic:~v Partitions:[{PartitionMaxBytes:100000}]}]`)
+			p.send(name, kmsg.ListOffsets, 7, isolation+` Topics:[{Topic:~v Partitions:[{Timestamp:-1}]}]`)
+			p.send(name+", by time", kmsg.ListOffsets, 7, isolation+` Topics:[{Topic:~v Partitions:[{Timestamp:1}]}]`)
+			p.send(name, kmsg.OffsetFetch, 7, fmt.Sprint(`Group:$txn `, txnTopics, `RequireStable:`, level == 1))
+		}
+		p.send(when, kmsg.DescribeProducers, 0, `Topics:[{Topic:~v Partitions:[0]}]`, "LastTimestamp")
+		p.send(when, kmsg.DescribeTransactions, 0, `TransactionalIDs:[$txn]`, "StartTimestamp")
+	}
+	p.newTxn()
+	for _, commit := range []bool{false, true, false} {
+		p.step("visibility", produceStep(12, "v"), 0)
+		p.step("visibility", offsetsStep(5), 0)
+		look("open")
+		p.step("visibility", endStep(5, commit), 0)
+		look(fmt.Sprint("commit=", commit))
+	}
+}
+
+func txnListings(p *pair) {
+	p.newTxn(addStep(3))
+	for _, filter := range []string{
+		``, `StateFilters:[Ongoing Empty]`, `StateFilters:[ongoing]`, `StateFilters:[Dead]`, `ProducerIDFilters:[$producer]`,
+		`DurationFilterMillis:3600000`, `TransactionalIDPattern:~fir`, `TransactionalIDPattern:~f|~first`, `TransactionalIDPattern:(`,
+	} {
+		p.send(filter, kmsg.ListTransactions, 2, `TransactionalIDPattern:~.* `+filter)
+	}
+	p.send("by producer", kmsg.ListTransactions, 0, `ProducerIDFilters:[$producer]`)
+	p.send("unknown and empty", kmsg.DescribeTransactions, 0, `TransactionalIDs:[~none '']`)
+	p.send("unknown and invalid", kmsg.DescribeProducers, 0, `Topics:[{Topic:~x Partitions:[1 2 -1]} {Topic:~none Partitions:[0]} {Topic:a/b Partitions:[0]}]`)
+}
+
+func txnMarkers(p *pair) {
+	p.create("m", 1, "")
+	p.newTxn(produceStep(12, "m"))
+	marker := func(name string, version, delta int16, more string) {
+		body := `Markers:[{ProducerID:$producer ProducerEpoch:$e CoordinatorEpoch:5 Topics:[{Topic:~m Partitions:[0]}] ` + more + `}]`
+		p.step(name, txnStep{"abort", kmsg.WriteTxnMarkers, version, body}, delta)
+		p.send("after a marker: "+name, kmsg.DescribeProducers, 0, `Topics:[{Topic:~m Partitions:[0]}]`, "LastTimestamp")
+	}
+	marker("old producer", 1, -1, "")
+	marker("late in version 2", 2, 0, "TransactionVersion:2")
+	marker("by an operator", 1, 0, "")
+	marker("old coordinator", 1, 0, "CoordinatorEpoch:4")
+	marker("version 2", 2, 1, "TransactionVersion:2")
+	marker("repeated in version 2", 2, 1, "TransactionVersion:2")
+	marker("unknown partitions", 2, 1, "Topics:[{Topic:~m Partitions:[7]} {Topic:~none Partitions:[0]}]")
+}
+
+func txnMistakes(p *pair) {
+	try := func(s txnStep, changes ...string) {
+		for _, change := range changes {
+			p.newTxn()
+			p.step(change, txnStep{s.name, s.key, s.version, s.body + " " + change}, 0, "BaseOffset")
+		}
+	}
+	for _, s := range []txnStep{initStep(4, txnOwner), addStep(3), endStep(4, true), endStep(5, false), offsetsStep(5)} {
+		try(s, `TransactionalID:''`, fmt.Sprint(`TransactionalID:~unknown`, s.key.Int16()), `ProducerID:987654321`, `ProducerID:-1`)
+	}
+	try(initStep(4, txnOwner), `ProducerEpoch:-1`, `TransactionTimeoutMillis:0`, `TransactionTimeoutMillis:900000`, `TransactionTimeoutMillis:900001`)
+	try(addStep(3), `Topics:[]`, `Topics:[{Topic:~x Partitions:[0 0]}]`, `Topics:[{Topic:~x Partitions:[0 9]} {Topic:~none Partitions:[0]}]`)
+	try(offsetsStep(5), `Group:''`, `Generation:3 MemberID:m`, `Topics:[]`, `Topics:[{Topic:~x Partitions:[{} {Partition:9}]} {Topic:~none Partitions:[{}]}]`)
+	try(offsetsStep(6), `Generation:3 MemberID:m`, `Topics:[{TopicID:none Partitions:[{}]}]`)
+	try(produceStep(12, "x"), `TransactionID:''`, `TransactionID:~none`, `Acks:1`)
+	p.send("no transactional id", kmsg.Produce, 12, `Acks:-1 Topics:[{Topic:~x Partitions:[{Records:$batch}]}]`)
+	p.newTxn()
+	p.each(func(b *broker) { b.vars["$batch"] = batch(attributes(16), sequence(b.vars["$producer"].(int64), 2, 5)) })
+	p.send("version 2 does not start at sequence 0", kmsg.Produce, 12, produceStep(12, "x").body)
+}
