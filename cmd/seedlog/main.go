@@ -15,6 +15,7 @@ import (
 	"seedlog/cmd/seedlog/internal/server"
 	"seedlog/cmd/seedlog/internal/settings"
 	"seedlog/cmd/seedlog/internal/topic"
+	"seedlog/cmd/seedlog/internal/transaction"
 )
 
 func main() {
@@ -40,6 +41,7 @@ func main() {
 		cluster.FeatureCommand(),
 		settings.Command(),
 		topic.Command(),
+		transaction.Command(),
 		console.ProduceCommand(),
 		console.ConsumeCommand(),
 		logs.Command(),

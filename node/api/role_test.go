@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/node/config"
+	"seedlog/node/internal/txnrpc"
 )
 
 func serviceOf(t *testing.T, role Role) *Service {
@@ -15,7 +16,7 @@ func serviceOf(t *testing.T, role Role) *Service {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return New(Deps{
+	return New(Deps{Txns: new(txnrpc.Broker),
 		RT: live.New(live.Options{}), Config: func() *config.Config { return cfg },
 		Rand: rand.New(rand.NewPCG(1, 2)), DecodeBytesMax: 1 << 20,
 	}, role)
