@@ -5,7 +5,17 @@ import subprocess
 from functools import partial
 
 from harness import Run
-from world import CLUSTER_ID, SEEDLOG, WORK, Broker, Failure, Kafka, run, tail, write_properties
+from world import (
+    CLUSTER_ID,
+    SEEDLOG,
+    WORK,
+    Broker,
+    Failure,
+    Kafka,
+    run,
+    tail,
+    write_properties,
+)
 
 PROGRAM = WORK / "bin" / "differential"
 

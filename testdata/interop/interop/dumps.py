@@ -13,7 +13,7 @@ DUMPED = (".log", ".index", ".timeindex", ".txnindex", ".snapshot")
 GOLDEN = HERE.parent / "kafka-written"
 GOLDEN_SETTINGS = ["offsets.topic.num.partitions=1", "offsets.topic.segment.bytes=1048576", "transaction.state.log.num.partitions=1",
                    "log.cleaner.enable=false", "log.index.size.max.bytes=1024", "log.retention.ms=-1"]
-DUMP_TOOL = "kafka.tools.DumpLogSegments"
+DUMP_TOOL = "org.apache.kafka.tools.DumpLogSegments"
 BAD = ("isvalid: false", "mismatch", "Mismatch", "not found", "invalid bytes", "xception", "out of order", "corrupt")
 CRASH_RECORDS = 400000
 CRASH_AFTER_BYTES = 20 << 20
@@ -188,7 +188,7 @@ def golden_compare(directory):
 def kafka_writes(target):
     """Starts Apache Kafka and lets it fill a directory: cleanly stopped, and unclean-0 of a second life that is killed."""
     with tempfile.TemporaryDirectory(prefix="kafka-written-") as tmp:
-        kafka = Kafka(tmp, GOLDEN_SETTINGS).start()
+        kafka = Kafka(tmp, GOLDEN_SETTINGS, ["--release-version", "4.1"]).start()
         try:
             run(java("Golden", "clean", kafka.address))
             kafka.stop()
@@ -227,7 +227,7 @@ def seedlog_written_case(r):
 
 
 def kafka_written_case(r):
-    """`seedlog log dump` reads directories that Kafka wrote and prints the same lines as `kafka-dump-log`."""
+    """`seedlog log dump` reads directories that Kafka wrote at `metadata.version` 4.1, and prints the same lines as `kafka-dump-log`."""
     r.check("reads testdata/kafka-written", lambda: golden_check(GOLDEN))
     fresh = r.directory / "written"
     kafka_writes(fresh)

@@ -9,7 +9,7 @@ from pathlib import Path
 from world import Broker, Failure, expect, java, run
 
 TOPIC_TOOL = "org.apache.kafka.tools.TopicCommand"
-CONFIG_TOOL = "kafka.admin.ConfigCommand"
+CONFIG_TOOL = "org.apache.kafka.tools.ConfigCommand"
 OFFSETS_TOOL = "org.apache.kafka.tools.GetOffsetShell"
 GROUP_TOOL = "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand"
 PERF_RECORDS = 50000
@@ -55,10 +55,10 @@ class Tools:
 
     def console(self):
         lines = "".join(f"k{i}:value {i}\n" for i in range(500))
-        self.ask("org.apache.kafka.tools.ConsoleProducer", "--topic", "tools", "--property", "parse.key=true",
-                 "--property", "key.separator=:", "--compression-codec", "zstd", stdin=lines)
+        self.ask("org.apache.kafka.tools.ConsoleProducer", "--topic", "tools", "--reader-property", "parse.key=true",
+                 "--reader-property", "key.separator=:", "--compression-codec", "zstd", stdin=lines)
         out = self.ask("org.apache.kafka.tools.consumer.ConsoleConsumer", "--topic", "tools", "--from-beginning", "--max-messages", 500,
-                       "--group", "console", "--property", "print.key=true", "--property", "key.separator=:", "--timeout-ms", 30000)
+                       "--group", "console", "--formatter-property", "print.key=true", "--formatter-property", "key.separator=:", "--timeout-ms", 30000)
         expect(sorted(out.splitlines()) == sorted(lines.splitlines()), f"{len(out.splitlines())} lines came back other than they went")
         out = self.ask(GROUP_TOOL, "--describe", "--group", "console")
         rows = [l.split() for l in out.splitlines() if l.startswith("console")]
