@@ -20,6 +20,7 @@ func All() []Workload {
 	return []Workload{
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
+		new(fetchSessions),
 	}
 }
 

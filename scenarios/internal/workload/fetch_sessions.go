@@ -1,0 +1,207 @@
+package workload
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// fetchSessions checks that an incremental fetch session reports what a full fetch does (I29).
+// Under faults, one client per broker keeps a session at the end of every partition, where the
+// broker treats it as idle. After healing, what the session has reported must equal a fetch without
+// a session.
+type fetchSessions struct {
+	sessions []*watchedSession
+}
+
+// sessionAgreesWithin is how long a session may differ from a full fetch. They are separate
+// requests, and a partition can change between them.
+const sessionAgreesWithin = 2 * time.Minute
+
+func (*fetchSessions) Configure(*harness.Run) {}
+
+func (w *fetchSessions) Setup(r *harness.Run, c *Clients) {
+	rng := r.Rand("fetch sessions")
+	if rng.IntN(3) > 0 {
+		return
+	}
+	for _, server := range r.Servers {
+		s := &watchedSession{server: server, version: int16(7 + rng.IntN(12)), isolation: int8(rng.IntN(2))}
+		for _, topic := range r.Topics {
+			for index := range topic.Partitions {
+				s.parts = append(s.parts, watchedPartition{topic: topic, index: index})
+			}
+		}
+		w.sessions = append(w.sessions, s)
+		pace := harness.LogUniform(rng, 100*time.Millisecond, 2*time.Second)
+		e, group := r.Env(5 * time.Second)
+		c.Add(group, fmt.Sprintf("session-watcher v%d", s.version), func(t *task.T) {
+			defer s.disconnect()
+			for polls := 0; polls < 100 && !e.Enough() && t.Sleep(t.Now().Add(pace)); polls++ {
+				s.poll(t, &e)
+			}
+		})
+	}
+}
+
+func (w *fetchSessions) Check(r *harness.Run) {
+	for _, s := range w.sessions {
+		r.Do("session-check", 2*sessionAgreesWithin, func(t *task.T, e *client.Env) {
+			defer s.disconnect()
+			for until := t.Now().Add(sessionAgreesWithin); s.poll(t, e); t.Sleep(t.Now().Add(time.Second)) {
+				difference := s.compare(t, e)
+				if difference == "" {
+					return
+				}
+				if t.Now() >= until {
+					e.Rec.Failf("I29", s.server.Name, "%s", difference)
+					return
+				}
+			}
+		})
+	}
+}
+
+// watchedSession is a client's copy of a fetch session.
+type watchedSession struct {
+	server    *harness.Server
+	version   int16
+	isolation int8
+	conn      *client.Conn
+	id, epoch int32
+	parts     []watchedPartition
+}
+
+type watchedPartition struct {
+	topic        *client.Topic
+	index        int32
+	offset, sent int64 // to fetch from, and as the session has it
+	reported     fetchState
+}
+
+// fetchState is what a response says about a partition.
+type fetchState struct {
+	Code                    int16
+	HighWatermark, LogStart int64
+	Records                 bool
+}
+
+func stateOf(p *kmsg.FetchResponseTopicPartition) fetchState {
+	return fetchState{p.ErrorCode, p.HighWatermark, p.LogStartOffset, len(p.RecordBatches) > 0}
+}
+
+// poll sends the session's next request and reports whether it succeeded.
+func (s *watchedSession) poll(t *task.T, e *client.Env) bool {
+	req := s.request(s.id, s.epoch)
+	for i := range s.parts {
+		p := &s.parts[i]
+		if s.epoch == 0 || p.offset != p.sent {
+			p.sent = p.offset
+			p.addTo(req)
+		}
+		p.reported.Records = false
+	}
+	id, ok := s.call(t, e, req, func(p *watchedPartition, got *kmsg.FetchResponseTopicPartition) {
+		switch {
+		case got.ErrorCode == kerr.OffsetOutOfRange.Code:
+			p.offset = s.latest(t, e, p)
+		case got.ErrorCode == 0 && s.isolation == 1:
+			p.offset = got.LastStableOffset
+		case got.ErrorCode == 0:
+			p.offset = got.HighWatermark
+		}
+		p.reported = stateOf(got)
+	})
+	if s.id, s.epoch = id, s.epoch+1; id == 0 {
+		s.epoch = 0
+	}
+	return ok
+}
+
+// latest returns the end of a partition on this broker, or 0 if it does not lead.
+func (s *watchedSession) latest(t *task.T, e *client.Env, p *watchedPartition) int64 {
+	part := kmsg.NewListOffsetsRequestTopicPartition()
+	part.Partition, part.Timestamp = p.index, -1
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version = 1
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{part}}}
+	if resp, ok := s.send(t, e, req).(*kmsg.ListOffsetsResponse); ok {
+		return max(resp.Topics[0].Partitions[0].Offset, 0)
+	}
+	return 0
+}
+
+// compare describes a partition for which a full fetch differs from the session, if there is one.
+func (s *watchedSession) compare(t *task.T, e *client.Env) (difference string) {
+	req := s.request(0, -1)
+	for i := range s.parts {
+		s.parts[i].addTo(req)
+	}
+	s.call(t, e, req, func(p *watchedPartition, got *kmsg.FetchResponseTopicPartition) {
+		if full := stateOf(got); full != p.reported {
+			difference = fmt.Sprintf("%s-%d at offset %d: the session reported %+v, a full fetch %+v", p.topic.Name, p.index, p.sent, p.reported, full)
+		}
+	})
+	return difference
+}
+
+func (s *watchedSession) request(id, epoch int32) *kmsg.FetchRequest {
+	req := kmsg.NewPtrFetchRequest()
+	req.Version, req.IsolationLevel, req.SessionID, req.SessionEpoch = s.version, s.isolation, id, epoch
+	return req
+}
+
+func (p *watchedPartition) addTo(req *kmsg.FetchRequest) {
+	part := kmsg.NewFetchRequestTopicPartition()
+	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.index, p.sent, 100
+	req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic.Name, TopicID: p.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}})
+}
+
+// call sends a Fetch, visits each partition of the response, and returns the session ID.
+func (s *watchedSession) call(t *task.T, e *client.Env, req *kmsg.FetchRequest, visit func(*watchedPartition, *kmsg.FetchResponseTopicPartition)) (id int32, ok bool) {
+	resp, ok := s.send(t, e, req).(*kmsg.FetchResponse)
+	if !ok || resp.ErrorCode != 0 {
+		return 0, false
+	}
+	for _, topic := range resp.Topics {
+		for _, got := range topic.Partitions {
+			for i := range s.parts {
+				if p := &s.parts[i]; p.index == got.Partition && (p.topic.Name == topic.Topic || s.version >= 13 && p.topic.ID == topic.TopicID) {
+					visit(p, &got)
+				}
+			}
+		}
+	}
+	return resp.SessionID, true
+}
+
+// send returns the response, or nil if the connection fails.
+func (s *watchedSession) send(t *task.T, e *client.Env, req kmsg.Request) kmsg.Response {
+	until := t.Now().Add(e.RequestTimeout)
+	if s.conn == nil {
+		conn, err := client.Dial(t, e.Net, s.server.Addr(), e.Name, until)
+		if err != nil {
+			return nil
+		}
+		s.conn = conn
+	}
+	resp, err := s.conn.Call(t, req, until)
+	if err != nil {
+		s.disconnect()
+		return nil
+	}
+	return resp
+}
+
+func (s *watchedSession) disconnect() {
+	if s.conn != nil {
+		s.conn.Close()
+		s.conn = nil
+	}
+}
