@@ -12,13 +12,14 @@ import "strings"
 var pure = []string{
 	"wheel", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
-	"node/event", "node/config", "node/internal/assignor", "node/internal/consumer", "checker", "checker/...",
+	"node/event", "node/config", "node/sasl", "node/internal/assignor", "node/internal/consumer", "checker", "checker/...",
 }
 
 // waiting packages are tasks.
 var waiting = []string{
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
+	"node/internal/authn",
 	"node/internal/txnrpc",
 }
 
@@ -72,6 +73,7 @@ var importExceptions = map[string]string{
 	"clock/task sync":                                  "the seam: task.Mutex is a sync.Mutex in production",
 	"clock/task sync/atomic":                           "the seam: published values and the stop flag are atomics in production",
 	"checker/linear github.com/anishathalye/porcupine": "judges a finished history, after the run",
+	"node/sasl github.com/xdg-go/scram":                "it is given its nonces, and never waits under its lock",
 	"checker/logfile compress/gzip":                    "its own reader: another library than the broker's",
 }
 

@@ -265,6 +265,7 @@ func (b *broker) registration() *kmsg.BrokerRegistrationRequest {
 	for _, a := range l.advertised(l.cfg.AdvertisedBrokers()) {
 		e := kmsg.NewBrokerRegistrationRequestListener()
 		e.Name, e.Host, e.Port = a.Name, a.Host, uint16(a.Port)
+		e.SecurityProtocol = int16(l.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
 	for _, f := range l.cfg.Features {

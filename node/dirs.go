@@ -143,7 +143,8 @@ func (l *life) openMetadata(t *task.T) error {
 		}
 		env := quorum.Env{
 			RT: l.h.RT, Disk: d.Disk(), Net: l.h.Net, Rand: l.h.Rand("quorum"), Events: l.h.Events, LeaderMoved: l.leaderMoved,
-			DiskFull: d.Full,
+			Credentials: l.authn.ToControllers(),
+			DiskFull:    d.Full,
 		}
 		l.quorum, err = quorum.Open(t, env, l.quorumConfig(), log, d.Path()+"/"+log.Name())
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/coord"
 	"seedlog/node/coord/hosted"
 	"seedlog/node/group"
+	"seedlog/node/internal/authn"
 	"seedlog/node/internal/txnrpc"
 	"seedlog/node/meta"
 	"seedlog/node/peer"
@@ -38,6 +39,9 @@ type life struct {
 	unreadable   map[string]error // directories whose meta.properties could not be read; they are not opened
 	storedTopics []*meta.Topic    // those of the metadata on disk at the start, deleted ones included
 
+	authn             *authn.Manager
+	storedCredentials *meta.Image // see loadCredentials
+
 	quorum     *quorum.Host
 	controlled *task.Group   // the quorum, and the controller
 	control    *control.Host // nil if the node is no controller
@@ -61,7 +65,7 @@ func (l *life) start(t *task.T) error {
 	l.image.Init(l.h.RT, meta.Empty())
 	l.hosted.Init(l.h.RT, "node.hosted")
 	l.settings.Init(l.h.RT, l.cfg)
-	steps := []func(*task.T) error{l.budgetDescriptors, l.listen, l.check, l.open, l.identify, l.openMetadata, l.decide, l.govern}
+	steps := []func(*task.T) error{l.budgetDescriptors, l.loadSecurity, l.listen, l.check, l.open, l.identify, l.openMetadata, l.loadCredentials, l.decide, l.govern}
 	if l.cfg.IsBroker {
 		steps = append(steps, l.register, l.loaded, l.unfence, l.serve)
 	} else {
@@ -104,6 +108,7 @@ func (l *life) decide(t *task.T) error {
 			l.controlled.Go("dir "+d.Path(), d.Run)
 		}
 	}
+	l.authn.Watch(l.controlled)
 	l.run("quorum", l.quorum.Run)
 	if l.control != nil {
 		l.run("controller", l.control.Run)
@@ -164,11 +169,12 @@ type listenerFunc func(t *task.T, d *meta.Delta)
 func (f listenerFunc) MetadataChanged(t *task.T, d *meta.Delta) { f(t, d) }
 
 // settingsChanged takes over what the metadata sets for this broker and for all.
-func (l *life) settingsChanged(_ *task.T, d *meta.Delta) {
+func (l *life) settingsChanged(t *task.T, d *meta.Delta) {
 	for _, r := range d.Configs {
 		if r.Type == meta.BrokerResource {
 			own := d.To.Config(meta.BrokerResource, fmt.Sprint(l.cfg.NodeID)).Map()
 			l.settings.Store(l.cfg.WithDynamic(own, d.To.Config(meta.BrokerResource, "").Map()))
+			l.authn.Reconfigure(t, l.settings.Load())
 			return
 		}
 	}
@@ -193,14 +199,18 @@ func (r routes) all() []*control.Router {
 func (l *life) router(name string, lines int) *control.Router {
 	return control.NewRouter(control.RouterEnv{
 		RT: l.h.RT, Host: l.control, Leader: l.leader, Lines: lines,
-		Connect: func(name string) control.Peer { return l.peer(name) },
+		Connect: func(name string) control.Peer { return l.client(name, l.authn.ToControllers()) },
 		Process: fmt.Sprintf("node-%d/%016x", l.cfg.NodeID, l.h.Rand("router "+name).Uint64()),
 	}, name)
 }
 
-// peer returns a new client of other nodes.
-func (l *life) peer(name string) *peer.Client {
-	return peer.NewClient(peer.Env{RT: l.h.RT, Net: l.h.Net, ClientID: fmt.Sprintf("node-%d", l.cfg.NodeID), Events: l.h.Events}, name)
+// peer returns a new client of other brokers.
+func (l *life) peer(name string) *peer.Client { return l.client(name, l.authn.ToBrokers()) }
+
+func (l *life) client(name string, credentials peer.Credentials) *peer.Client {
+	return peer.NewClient(peer.Env{
+		RT: l.h.RT, Net: l.h.Net, ClientID: fmt.Sprintf("node-%d", l.cfg.NodeID), Events: l.h.Events, Credentials: credentials,
+	}, name)
 }
 
 // leader is who leads the quorum.

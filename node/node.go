@@ -42,6 +42,8 @@ type Host struct {
 	// Format allows to format log directories when none is: the start of a new node that is
 	// alone.
 	Format bool
+	// Security is needed for TLS and OAUTHBEARER; otherwise it may be nil.
+	Security SecurityProvider
 }
 
 // Node is one node, for one life: it runs once.

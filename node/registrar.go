@@ -55,6 +55,7 @@ func (r *registrar) register(t *task.T) bool {
 	for _, a := range r.l.quorum.Endpoints() {
 		e := kmsg.NewControllerRegistrationRequestListener()
 		e.Name, e.Host, e.Port = a.Name, a.Host, a.Port
+		e.SecurityProtocol = int16(r.l.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
 	for _, f := range r.l.cfg.Features {

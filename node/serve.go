@@ -54,6 +54,7 @@ func (l *life) serve(t *task.T) error {
 	d := l.deps("fetch sessions")
 	d.Control = l.routes.forwarding
 	d.Replicas, d.Groups, d.BrokerEpoch = l.replicas, l.groups, l.broker.epoch.Load
+	d.Txns = l.txns
 	l.serving = task.NewGroup(l.h.RT, "serving")
 	l.accept(l.serving, false, api.New(d, api.Broker))
 	return nil
@@ -82,7 +83,7 @@ func (l *life) accept(g *task.Group, controllers bool, svc *api.Service) {
 			Name: l.cfg.Listeners[i].Name, FrameMaxBytes: l.cfg.SocketRequestMaxBytes,
 			IdleMaxMs: l.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.settings.Load().MaxConnections), controllers) },
 			MaxConnectionsPerIP: func() int { return int(l.settings.Load().MaxConnectionsPerIP) },
-			Budget:              budget, Events: l.h.Events,
+			Budget:              budget, Events: l.h.Events, Security: l.authn.Listener(l.cfg.Listeners[i].Name),
 		}
 		g.Go("accept "+cfg.Name, func(t *task.T) { conn.Serve(t, cfg, ln, svc) })
 	}

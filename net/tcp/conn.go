@@ -18,7 +18,8 @@ type conn struct {
 	n             *Network
 	c             *stdnet.TCPConn
 	raw           syscall.RawConn
-	tls           *tls.Conn // nil on plaintext
+	tls           *tls.Conn     // nil on plaintext
+	records       *recordWriter // below tls
 	local, remote string
 
 	// A deadline is a system timer; it is only set when it changes.
@@ -27,7 +28,7 @@ type conn struct {
 	out sender
 }
 
-func (n *Network) newConn(c *stdnet.TCPConn, secure *tls.Conn) (*conn, error) {
+func (n *Network) newConn(c *stdnet.TCPConn) (*conn, error) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		c.Close()
@@ -35,7 +36,7 @@ func (n *Network) newConn(c *stdnet.TCPConn, secure *tls.Conn) (*conn, error) {
 	}
 	// The standard library sets TCP_NODELAY on every connection.
 	cn := &conn{
-		n: n, c: c, raw: raw, tls: secure,
+		n: n, c: c, raw: raw,
 		local: c.LocalAddr().String(), remote: c.RemoteAddr().String(),
 		readUntil: clock.Never, writeUntil: clock.Never,
 	}
@@ -66,6 +67,10 @@ func (c *conn) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
 	}
 	if err == io.EOF {
 		return 0, io.EOF
+	}
+	if c.tls != nil && isAlert(err) {
+		// In TLS 1.3, a client learns only now that its certificate was rejected.
+		return 0, fmt.Errorf("read %s: %w: %w", c.remote, net.ErrHandshake, err)
 	}
 	return 0, mapErr("read", c.remote, err)
 }
@@ -130,6 +135,7 @@ func anyBytes(parts []net.Part) bool {
 // Close implements net.Conn.
 func (c *conn) Close() {
 	if c.tls != nil {
+		c.records.beginClose()
 		c.tls.Close() // says goodbye, then closes the socket
 		return
 	}

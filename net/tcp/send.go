@@ -20,7 +20,7 @@ const (
 	// makes a truncation wait.
 	pieceBytes = 1 << 20
 	// copyBytes is the buffer of those who cannot sendfile.
-	copyBytes = 64 << 10
+	copyBytes = 128 << 10
 )
 
 // sender does the system calls of one write at a time. Its callbacks are made once, so that
@@ -201,7 +201,7 @@ func (c *conn) copyParts(t *task.T, parts []net.Part) error {
 	defer copyPool.Put(buf)
 	fill := 0
 	flush := func() error {
-		_, err := c.tls.Write(buf[:fill])
+		err := c.records.encrypt(c.tls, buf[:fill])
 		fill = 0
 		return err
 	}

@@ -84,31 +84,23 @@ func (n *Network) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, e
 	if err != nil {
 		return nil, mapErr("dial", addr, err)
 	}
+	dialled, err := n.newConn(c.(*stdnet.TCPConn))
+	if err != nil {
+		return nil, err
+	}
+	if n.cfg.ClientTLS == nil {
+		return dialled, nil
+	}
 	cfg := n.cfg.ClientTLS
-	if cfg != nil && cfg.ServerName == "" && !cfg.InsecureSkipVerify {
-		host, _, err := stdnet.SplitHostPort(addr)
-		if err != nil {
-			c.Close()
-			return nil, mapErr("dial", addr, err)
-		}
+	if cfg.ServerName == "" && !cfg.InsecureSkipVerify {
 		cfg = cfg.Clone()
-		cfg.ServerName = host
+		cfg.ServerName, _, _ = stdnet.SplitHostPort(addr) // the dial has parsed it
 	}
-	if cfg == nil {
-		return n.newConn(c.(*stdnet.TCPConn), nil)
-	}
-	secure := tls.Client(c, cfg)
-	ctx := context.Background()
-	if until != clock.Never {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, d.Deadline)
-		defer cancel()
-	}
-	if err := secure.HandshakeContext(ctx); err != nil {
+	if _, err := TLSClient(dialled, cfg).Handshake(t, until); err != nil {
 		c.Close()
-		return nil, mapErr("dial", addr, err)
+		return nil, err
 	}
-	return n.newConn(c.(*stdnet.TCPConn), secure)
+	return dialled, nil
 }
 
 type listener struct {
@@ -122,19 +114,23 @@ func (l *listener) Accept(_ *task.T) (net.Conn, error) {
 	if err != nil {
 		return nil, mapErr("accept", l.addr, err)
 	}
-	if l.n.cfg.ServerTLS == nil {
-		return l.n.newConn(c, nil)
+	accepted, err := l.n.newConn(c)
+	if err != nil {
+		return nil, err
 	}
-	secure := tls.Server(c, l.n.cfg.ServerTLS)
+	if l.n.cfg.ServerTLS == nil {
+		return accepted, nil
+	}
+	accepted.startTLS(tls.Server, l.n.cfg.ServerTLS)
 	// Accept does not wait for the handshake; the first Read or Write does.
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), handshakeMax)
 		defer cancel()
-		if secure.HandshakeContext(ctx) != nil {
+		if accepted.tls.HandshakeContext(ctx) != nil {
 			c.Close()
 		}
 	}()
-	return l.n.newConn(c, secure)
+	return accepted, nil
 }
 
 func (l *listener) Addr() string { return l.addr }

@@ -67,6 +67,8 @@ func visible(image *meta.Image, req kmsg.Request, resp kmsg.Response) bool {
 				return false
 			}
 		}
+	case *kmsg.AlterUserSCRAMCredentialsResponse:
+		return scramChangesVisible(image, req.(*kmsg.AlterUserSCRAMCredentialsRequest), r)
 	case *kmsg.DeleteTopicsResponse:
 		for i := range r.Topics {
 			x := &r.Topics[i]

@@ -89,6 +89,7 @@ func table() []entry {
 	es = append(es, txnEntries()...)
 	es = append(es, quorumEntries()...)
 	es = append(es, controllerEntries()...)
+	es = append(es, saslEntries()...)
 	for i := range es {
 		e := &es[i]
 		if e.at == 0 {

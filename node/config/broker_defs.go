@@ -50,7 +50,8 @@ func BrokerDef(name string) *Def {
 
 // perListener reports whether a listener can override a setting.
 func perListener(name string) bool {
-	return strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") || name == "connections.max.reauth.ms"
+	return strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") ||
+		name == "connections.max.reauth.ms" || name == "connection.failed.authentication.delay.ms"
 }
 
 // CheckBroker checks one broker setting: [*UnknownError] or [*ValueError].

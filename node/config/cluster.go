@@ -205,9 +205,9 @@ func (c *Config) checkBrokerListeners() error {
 	if len(names) == 0 {
 		return rulef("There must be at least one broker advertised listener. Perhaps all listeners appear in controller.listener.names?")
 	}
-	c.InterBrokerListener = strings.ToUpper(c.text("inter.broker.listener.name"))
-	if c.InterBrokerListener == "" {
-		c.InterBrokerListener = names[0]
+	var err error
+	if c.InterBrokerListener, err = c.interBrokerListener(names); err != nil {
+		return err
 	}
 	if !slices.Contains(names, c.InterBrokerListener) {
 		return rulef("inter.broker.listener.name must be a listener name defined in advertised.listeners. The valid options based on currently configured listeners are %s", strings.Join(names, ","))

@@ -74,6 +74,7 @@ type Config struct {
 	FetchSessionSlots       int
 	DescribePartitionsLimit int32
 
+	protocols  map[string]Protocol // by listener name
 	static     map[string]string
 	perBroker  map[string]string
 	allBrokers map[string]string
@@ -307,45 +308,11 @@ func (c *Config) resolveListeners() error {
 	if len(c.Listeners) == 0 {
 		return fmt.Errorf("listeners is empty: name at least one, as PLAINTEXT://:9092")
 	}
-	protocols := SplitList(c.text("listener.security.protocol.map"))
-	if _, _, set := c.lookup("listener.security.protocol.map"); !set {
-		for _, n := range c.ControllerListeners {
-			if !isProtocol(n) {
-				protocols = append(protocols, n+":PLAINTEXT")
-			}
-		}
-	}
-	for _, n := range c.ControllerListeners {
-		if err := servedProtocol(n, protocols); err != nil {
-			return err
-		}
-	}
-	for _, l := range c.Listeners {
-		if err := servedProtocol(l.Name, protocols); err != nil {
-			return err
-		}
+	if err := c.resolveProtocols(); err != nil {
+		return err
 	}
 	c.Advertised, err = parseListeners("advertised.listeners", c.text("advertised.listeners"))
 	return err
-}
-
-// isProtocol reports whether a listener is named as one of Kafka's security protocols: it means
-// that one.
-func isProtocol(name string) bool {
-	return name == "PLAINTEXT" || name == "SSL" || name == "SASL_PLAINTEXT" || name == "SASL_SSL"
-}
-
-func servedProtocol(name string, protocols []string) error {
-	protocol := name
-	for _, p := range protocols {
-		if n, proto, ok := strings.Cut(p, ":"); ok && strings.EqualFold(n, name) {
-			protocol = proto
-		}
-	}
-	if !strings.EqualFold(protocol, "PLAINTEXT") {
-		return fmt.Errorf("listener %s uses %s: only PLAINTEXT listeners are served", name, protocol)
-	}
-	return nil
 }
 
 // hostBytes are what Kafka takes for the host of a listener.

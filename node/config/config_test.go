@@ -99,7 +99,7 @@ func TestListenersAndDirectories(t *testing.T) {
 		t.Errorf("%+v", c)
 	}
 	for _, bad := range []map[string]string{
-		{"listeners": "9092"}, {"listeners": "PLAINTEXT://:99999"}, {"listeners": "SSL://:9093"},
+		{"listeners": "9092"}, {"listeners": "PLAINTEXT://:99999"}, {"listeners": "UNMAPPED://:9093"},
 		{"listeners": "A://:1,A://:2"}, {"log.dirs": "/a,/a"}, {"node.id": "1", "broker.id": "2"}, {"listeners": ""},
 	} {
 		if _, _, err := Parse(bad); err == nil {

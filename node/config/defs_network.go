@@ -10,7 +10,7 @@ func networkDefs() []*Def {
 		def("fetch.max.bytes", Int, "57671680", "The largest fetch response, in bytes.").atLeast(1024),
 		def("fetch.purgatory.purge.interval.requests", Int, "1000", "").noEffect(jvmTuning),
 		unset("inter.broker.listener.name", String, "The listener that brokers use among themselves."),
-		def("listener.security.protocol.map", String, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", "The protocol of each listener name. Only PLAINTEXT is served."),
+		def("listener.security.protocol.map", String, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", "The protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."),
 		def("listeners", List, "PLAINTEXT://:9092", "Where the node listens: NAME://host:port,..."),
 		def("max.connections", Int, "2147483647", "How many connections are accepted at once.").atLeast(1).dynamic(ClusterWide),
 		def("max.connections.per.ip", Int, "2147483647", "How many connections are accepted at once from one address.").atLeast(1).dynamic(ClusterWide),

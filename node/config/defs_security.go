@@ -8,7 +8,7 @@ func securityDefs() []*Def {
 		def("authorizer.class.name", String, "", "").refused(noACLs),
 		unset("create.topic.policy.class.name", Class, "").refused(noPlugins),
 		def("principal.builder.class", Class, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", "").dynamic(PerBroker).refused(noPlugins),
-		def("security.inter.broker.protocol", String, "PLAINTEXT", "").in("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL").refused("only PLAINTEXT listeners are supported"),
+		def("security.inter.broker.protocol", String, "PLAINTEXT", "The listener that brokers use among themselves, if it is named after its protocol.").in("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
 		unset("security.providers", String, "").refused(noPlugins),
 		unset("super.users", String, "").internal().noEffect(noACLs),
 	}

@@ -22,8 +22,6 @@ const (
 	notImplemented  = "it is not implemented"
 	noPlugins       = "Java classes cannot be loaded"
 	noJMX           = "there is no JMX and there are no metrics reporters"
-	noTLS           = "TLS is not supported"
-	noSASL          = "SASL is not supported"
 	noACLs          = "ACLs are not enforced"
 	noTokens        = "delegation tokens are not supported"
 	noTiering       = "tiered storage is not supported"

@@ -22,6 +22,9 @@ type Conn struct {
 	client *string // the client id that was seen last
 	writes bool    // the writing task was started
 
+	principal string
+	session   session
+
 	mu       task.Mutex
 	queue    []*Reply // not yet given, or given and not yet taken to be written; oldest first
 	queued   int64    // cost of all replies that are not retired
@@ -54,12 +57,11 @@ func (c *Conn) LocalAddr() string { return c.nc.LocalAddr() }
 
 // run is the reading task.
 func (c *Conn) run(t *task.T) {
-	for {
-		if err := c.one(t); err != nil {
-			c.shut(err)
-			return
-		}
+	err := c.authenticate(t)
+	for err == nil {
+		err = c.one(t)
 	}
+	c.shut(err)
 }
 
 // one reads and serves one request.
@@ -68,6 +70,14 @@ func (c *Conn) one(t *task.T) error {
 	if err != nil {
 		return err
 	}
+	if c.endsSession(t, key) {
+		return c.renewSession(t, key)
+	}
+	return c.serve(t, size, key, version)
+}
+
+// serve reads and serves the request that head announced.
+func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	// A Produce may run behind others that wait; anything else is alone.
 	most, bytes := 0, int64(0)
 	if key == keyProduce {

@@ -10,6 +10,9 @@
 // does not parse, an unknown key or version) closes its connection with an event; only an
 // unknown version of ApiVersions is passed on.
 //
+// Authentication. On a listener with [Security], the reading task first runs the TLS handshake and
+// the SASL exchange. Until they succeed, only ApiVersions reaches the Service.
+//
 // Order. Kafka serves one request of a connection at a time, and clients rely on it. A
 // Produce whose reply has to wait does not hold up the Produces behind it; any other request
 // starts when all earlier replies are out, and nothing is read behind it until its own is.

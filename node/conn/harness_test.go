@@ -118,7 +118,7 @@ func (e *env) begin(set func(e *env), fn func(e *env, t *task.T) error) {
 	})
 }
 
-// fakeService serves Produce 0-12, Metadata 0-13, ApiVersions 0-4 and ControlledShutdown 0.
+// fakeService serves Produce 0-12, Metadata 0-13, ApiVersions 0-4, SASL 0-1 and ControlledShutdown 0.
 type fakeService struct {
 	max   int32
 	serve func(t *task.T, r *Request, reply *Reply)
@@ -136,6 +136,8 @@ func (s *fakeService) Supports(key, version int16) (ok, flexible bool) {
 		return version >= 0 && version <= 13, version >= 9
 	case 18:
 		return version >= 0 && version <= 4, version >= 3
+	case 17, 36:
+		return version >= 0 && version <= 1, false
 	case 7:
 		return version == 0, false
 	}

@@ -469,7 +469,7 @@ func (timedOutConn) Read(*task.T, []byte, clock.Instant) (int, error) { return 0
 
 func TestReadThatTimesOutBeforeItsDeadlineIsFinal(t *testing.T) {
 	live.Main(live.New(live.Options{}), func(tk *task.T) {
-		c := &Conn{nc: timedOutConn{}, idle: time.Hour, active: tk.Now()}
+		c := &Conn{session: session{deadline: clock.Never}, nc: timedOutConn{}, idle: time.Hour, active: tk.Now()}
 		c.mu.Init(tk.Runtime(), "conn.Conn")
 		c.in.until = tk.Now().Add(time.Hour)
 		if _, err := c.read(tk, make([]byte, 1)); !errors.Is(err, net.ErrTimeout) {

@@ -63,6 +63,13 @@ type input struct {
 // read reads something into p. Deadlines are moved lazily: a read that ends by the old one
 // goes on if there was activity meanwhile, or a reply is still to come.
 func (c *Conn) read(t *task.T, p []byte) (int, error) {
+	if c.session.deadline != clock.Never {
+		n, err := c.nc.Read(t, p, c.session.deadline)
+		if errors.Is(err, net.ErrTimeout) {
+			err = refuse("authentication took too long")
+		}
+		return n, err
+	}
 	for {
 		n, err := c.nc.Read(t, p, c.in.until)
 		if !errors.Is(err, net.ErrTimeout) {

@@ -61,6 +61,8 @@ type Config struct {
 	// Budget bounds the memory of frames; connections of all listeners share it. It must be
 	// there.
 	Budget *Budget
+	// Security returns how new connections authenticate; nil is PLAINTEXT.
+	Security func() *Security
 	// Events hears of closed connections; nil for nobody.
 	Events event.Sink
 }

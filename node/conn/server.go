@@ -121,8 +121,14 @@ func (s *server) room(t *task.T) bool {
 
 // open starts a connection's reading task.
 func (s *server) open(t *task.T, nc net.Conn) {
+	if s.cfg.Security != nil {
+		if tls := s.cfg.Security().TLS; tls != nil {
+			nc = tls.Server(nc)
+		}
+	}
 	c := &Conn{s: s, nc: nc, idle: time.Duration(s.cfg.IdleMaxMs) * time.Millisecond}
 	c.mu.Init(t.Runtime(), "conn.Conn")
+	c.principal, c.session = Anonymous, session{expires: clock.Never, deadline: clock.Never}
 	c.active = t.Now()
 	c.in = input{small: make([]byte, smallMin), gen: 1, until: c.active.Add(c.idle)}
 	ip := addrIP(nc.RemoteAddr())

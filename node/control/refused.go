@@ -51,6 +51,8 @@ func partCode(resp kmsg.Response) (code int16, ok bool) {
 	switch r := resp.(type) {
 	case *kmsg.CreateTopicsResponse:
 		return first(r.Topics, func(x *kmsg.CreateTopicsResponseTopic) int16 { return x.ErrorCode })
+	case *kmsg.AlterUserSCRAMCredentialsResponse:
+		return first(r.Results, func(x *kmsg.AlterUserSCRAMCredentialsResponseResult) int16 { return x.ErrorCode })
 	case *kmsg.DeleteTopicsResponse:
 		return first(r.Topics, func(x *kmsg.DeleteTopicsResponseTopic) int16 { return x.ErrorCode })
 	case *kmsg.CreatePartitionsResponse:

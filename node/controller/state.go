@@ -104,6 +104,8 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 		return s.assignReplicasToDirs(r)
 	case *kmsg.ControllerRegistrationRequest:
 		return s.keepGroupHash(s.registerController(r))
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		return s.alterScramCredentials(r)
 	case *kmsg.ElectLeadersRequest:
 		return s.electLeaders(r)
 	case *kmsg.AlterPartitionAssignmentsRequest:

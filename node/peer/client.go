@@ -44,6 +44,8 @@ type Env struct {
 	Events   event.Sink // may be nil
 	// MaxBytes bounds a response frame; 0 is 100 MiB.
 	MaxBytes int32
+	// Credentials secure each connection; nil is PLAINTEXT.
+	Credentials Credentials
 }
 
 // Client talks to one node at a time.
@@ -59,7 +61,8 @@ type Client struct {
 	conn   net.Conn
 
 	// Of whoever has the turn.
-	addr        string // conn's
+	addr        string        // conn's
+	replaceAt   clock.Instant // when conn's SASL session is about to expire
 	correlation int32
 	out, in     []byte
 	parts       [1]net.Part
@@ -194,7 +197,7 @@ func (c *Client) exchange(t *task.T, conn net.Conn, clientID string, req kmsg.Re
 // connect returns the connection to addr, a new one if need be.
 func (c *Client) connect(t *task.T, addr string, until clock.Instant) (net.Conn, error) {
 	if conn := c.current(); conn != nil {
-		if c.addr == addr {
+		if c.addr == addr && t.Now() < c.replaceAt {
 			return conn, nil
 		}
 		c.drop()
@@ -206,6 +209,7 @@ func (c *Client) connect(t *task.T, addr string, until clock.Instant) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
+	conn = c.encrypt(conn, addr)
 	c.mu.Lock()
 	closed := c.closed
 	if !closed {
@@ -215,6 +219,9 @@ func (c *Client) connect(t *task.T, addr string, until clock.Instant) (net.Conn,
 	if closed {
 		conn.Close()
 		return nil, ErrClosed
+	}
+	if err := c.authenticate(t, conn, until); err != nil {
+		return nil, err
 	}
 	c.emit(Connected{Client: c.name, Addr: addr})
 	return conn, nil

@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 
+	"seedlog/net"
 	"seedlog/node/event"
 )
 
@@ -36,9 +37,9 @@ type Lost struct {
 // Name implements event.Event.
 func (Lost) Name() string { return "peer-lost" }
 
-// Level is Warn where the other node broke the protocol.
+// Level is Warn where the other node broke the protocol or authentication failed.
 func (e Lost) Level() event.Level {
-	if errors.Is(e.Err, ErrProtocol) {
+	if errors.Is(e.Err, ErrProtocol) || errors.Is(e.Err, ErrAuthentication) || errors.Is(e.Err, net.ErrHandshake) {
 		return event.Warn
 	}
 	return event.Debug

@@ -13,6 +13,7 @@ import (
 	"seedlog/net"
 	"seedlog/node/event"
 	"seedlog/node/meta"
+	"seedlog/node/peer"
 	"seedlog/node/raft"
 	"seedlog/storage"
 	"seedlog/storage/epoch"
@@ -49,6 +50,8 @@ type Env struct {
 	Events event.Sink // may be nil
 	// LeaderMoved, if set, is called when Leader has changed. It must not wait.
 	LeaderMoved func()
+	// Credentials secure the connections to other members; nil is PLAINTEXT.
+	Credentials peer.Credentials
 	// DiskFull, if set, reports that space is short. Snapshots then keep the log small.
 	DiskFull func() bool
 }

@@ -70,6 +70,7 @@ func (h *Host) installs(t *task.T) {
 			if order = next; order != nil {
 				client = peer.NewClient(peer.Env{
 					RT: h.env.RT, Net: h.env.Net, ClientID: fmt.Sprintf("raft-client-%d", h.cfg.NodeID), Events: h.env.Events,
+					Credentials: h.env.Credentials,
 				}, "quorum snapshot fetcher")
 				number++
 				c, d := client, &download{order: order, part: h.partOf(order, number)}

@@ -46,6 +46,7 @@ func (h *Host) newLine(t *task.T, name string, key raft.ReplicaKey) *line {
 	l := &line{h: h, name: name, key: key}
 	l.client = peer.NewClient(peer.Env{
 		RT: h.env.RT, Net: h.env.Net, ClientID: fmt.Sprintf("raft-client-%d", h.cfg.NodeID), Events: h.env.Events,
+		Credentials: h.env.Credentials,
 	}, name)
 	l.ready.Init(h.env.RT, "quorum.line")
 	t.Go(name, l.run)

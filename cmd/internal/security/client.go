@@ -1,0 +1,91 @@
+package security
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	kgosasl "github.com/twmb/franz-go/pkg/sasl"
+	kgooauth "github.com/twmb/franz-go/pkg/sasl/oauth"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"seedlog/cmd/internal/security/oauth"
+	"seedlog/cmd/internal/security/tlsconfig"
+	"seedlog/node/config"
+	"seedlog/node/sasl"
+)
+
+const dialTimeout = 10 * time.Second
+
+// ClientOptions translates security.protocol and the ssl.* and sasl.* properties of a Kafka client.
+func ClientOptions(props map[string]string) ([]kgo.Opt, error) {
+	protocol, ok := config.ParseProtocol(cmp.Or(props["security.protocol"], "PLAINTEXT"))
+	if !ok {
+		return nil, fmt.Errorf("security.protocol is %q: use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", props["security.protocol"])
+	}
+	settings, err := config.ClientSecurity(props)
+	if err != nil {
+		return nil, err
+	}
+	var opts []kgo.Opt
+	if protocol.UsesTLS() {
+		tls, err := tlsconfig.Load(settings, nil)
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+			defer cancel()
+			return tls.Dial(ctx, network, addr)
+		}))
+	}
+	if protocol.UsesSASL() {
+		mechanism, err := clientMechanism(settings)
+		if err != nil {
+			return nil, err
+		}
+		opts = append(opts, kgo.SASL(mechanism))
+	}
+	return opts, nil
+}
+
+func clientMechanism(settings config.Security) (kgosasl.Mechanism, error) {
+	name := strings.ToUpper(cmp.Or(settings["sasl.mechanism"], "GSSAPI"))
+	if err := sasl.CheckMechanism(name); err != nil {
+		return nil, fmt.Errorf("sasl.mechanism: %w", err)
+	}
+	module, err := clientModule(name, settings["sasl.jaas.config"])
+	if err != nil {
+		return nil, err
+	}
+	if name == sasl.OAuthBearer {
+		source, err := oauth.NewSource(settings, module)
+		return kgooauth.Oauth(func(context.Context) (kgooauth.Auth, error) {
+			token, err := source.Token(time.Now())
+			return kgooauth.Auth{Token: token, Extensions: module.WithPrefix("extension_")}, err
+		}), err
+	}
+	user, password, err := module.UserAndPassword()
+	switch name {
+	case sasl.ScramSHA256:
+		return scram.Auth{User: user, Pass: password}.AsSha256Mechanism(), err
+	case sasl.ScramSHA512:
+		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), err
+	}
+	return plain.Auth{User: user, Pass: password}.AsMechanism(), err
+}
+
+func clientModule(mechanism, jaasConfig string) (m sasl.LoginModule, err error) {
+	var modules []sasl.LoginModule
+	if jaasConfig == "" {
+		if modules, err = (Provider{}).LoginModules("KafkaClient"); err != nil {
+			return m, err
+		}
+	}
+	return sasl.FindModule(mechanism, jaasConfig, modules)
+}

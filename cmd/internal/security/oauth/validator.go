@@ -1,0 +1,91 @@
+package oauth
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"seedlog/node/config"
+	"seedlog/node/sasl"
+)
+
+// algorithms excludes "none", and HMAC, for which a public key could be misused as the secret.
+var algorithms = []jose.SignatureAlgorithm{
+	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+}
+
+// Validator verifies tokens against a JSON Web Key Set. It is safe for concurrent use.
+type Validator struct {
+	keys      keyCache
+	expected  jwt.Expected
+	skew      time.Duration
+	userClaim string
+}
+
+// NewValidator checks the settings and fetches the keys. log hears of later fetches that fail.
+func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) (*Validator, error) {
+	jwks, err := newEndpoint(s, "sasl.oauthbearer.jwks.endpoint.url", module)
+	if err != nil {
+		return nil, err
+	}
+	for _, claim := range []string{"audience", "issuer"} {
+		expected, waiver := "sasl.oauthbearer.expected."+claim, "sasl.oauthbearer.allow.unverified."+claim
+		if s[expected] == "" && !s.Bool(waiver) {
+			return nil, fmt.Errorf("set %s, or set %s=true to accept tokens with any %s", expected, waiver, claim)
+		}
+	}
+	v := &Validator{
+		keys:      keyCache{endpoint: jwks, maxAge: s.Millis("sasl.oauthbearer.jwks.endpoint.refresh.ms"), log: log},
+		expected:  jwt.Expected{Issuer: s["sasl.oauthbearer.expected.issuer"], AnyAudience: config.SplitList(s["sasl.oauthbearer.expected.audience"])},
+		skew:      time.Duration(s.Int("sasl.oauthbearer.clock.skew.seconds")) * time.Second,
+		userClaim: s["sasl.oauthbearer.sub.claim.name"],
+	}
+	deadline := time.Now().Add(s.Millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"))
+	for pause := max(s.Millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"), time.Millisecond); ; pause *= 2 {
+		err := v.keys.refresh(time.Now())
+		if err == nil {
+			return v, nil
+		}
+		if jwks.client == nil || time.Now().After(deadline) {
+			return nil, err
+		}
+		time.Sleep(min(pause, time.Until(deadline)))
+	}
+}
+
+// Validate checks a token's signature and claims. Its errors never quote the token.
+func (v *Validator) Validate(token string, now time.Time) (sasl.Identity, error) {
+	var claims jwt.Claims
+	var all map[string]any
+	if err := v.verify(token, now, &claims, &all); err != nil {
+		return sasl.Identity{}, err
+	}
+	user, _ := all[v.userClaim].(string)
+	if user = strings.TrimSpace(user); user == "" || claims.Expiry == nil || claims.IssuedAt == nil {
+		return sasl.Identity{}, fmt.Errorf("the token lacks one of the claims %s, exp and iat", v.userClaim)
+	}
+	claims.IssuedAt = nil // Kafka accepts one in the future
+	if err := claims.ValidateWithLeeway(v.expected.WithTime(now), v.skew); err != nil {
+		return sasl.Identity{}, fmt.Errorf("token of user %q: %w", user, err)
+	}
+	return sasl.Identity{User: user, ExpiresMs: claims.Expiry.Time().UnixMilli()}, nil
+}
+
+func (v *Validator) verify(token string, now time.Time, claims ...any) error {
+	parsed, err := jwt.ParseSigned(token, algorithms)
+	if err != nil {
+		return errors.New("the token is not a JWT with an RSA, ECDSA or Ed25519 signature")
+	}
+	header := parsed.Headers[0]
+	for _, key := range v.keys.lookup(header.KeyID, now) {
+		if (key.Algorithm == "" || key.Algorithm == header.Algorithm) && parsed.Claims(key.Key, claims...) == nil {
+			return nil
+		}
+	}
+	return errors.New("no key of the JWKS endpoint verifies the token, or its claims are malformed")
+}

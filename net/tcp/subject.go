@@ -1,0 +1,62 @@
+package tcp
+
+import (
+	"encoding/asn1"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// attributeSET is a relative distinguished name. encoding/asn1 reads the suffix of the type's name.
+type attributeSET []struct {
+	Type  asn1.ObjectIdentifier
+	Value asn1.RawValue
+}
+
+// keywords are the attribute types that RFC 2253 names.
+var keywords = map[string]string{
+	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
+	"0.9.2342.19200300.100.1.1": "UID", "0.9.2342.19200300.100.1.25": "DC",
+}
+
+// formatSubject formats a DER name like Java's X500Principal.getName, because ACLs that were
+// written for Kafka contain that text. pkix.Name.String differs in order, keywords and escapes.
+func formatSubject(der []byte) (string, error) {
+	var sets []attributeSET
+	if _, err := asn1.Unmarshal(der, &sets); err != nil {
+		return "", fmt.Errorf("certificate subject: %w", err)
+	}
+	var names []string
+	for _, set := range slices.Backward(sets) {
+		var attributes []string
+		for _, a := range set {
+			attributes = append(attributes, formatAttribute(a.Type.String(), a.Value.FullBytes))
+		}
+		names = append(names, strings.Join(attributes, "+"))
+	}
+	return strings.Join(names, ","), nil
+}
+
+func formatAttribute(oid string, der []byte) string {
+	keyword, known := keywords[oid]
+	if !known {
+		return fmt.Sprintf("%s=#%x", oid, der)
+	}
+	var value string
+	if _, err := asn1.Unmarshal(der, &value); err != nil {
+		return fmt.Sprintf("%s=#%x", keyword, der)
+	}
+	first, end := len(value)-len(strings.TrimLeft(value, " \r")), len(strings.TrimRight(value, " \r"))
+	out := []byte(keyword + "=")
+	for i, c := range []byte(value) {
+		switch {
+		case c == 0:
+			out = append(out, `\00`...)
+		case i < first || i >= end || strings.IndexByte(`,=+<>#;"\`, c) >= 0:
+			out = append(out, '\\', c)
+		default:
+			out = append(out, c)
+		}
+	}
+	return string(out)
+}

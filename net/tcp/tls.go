@@ -1,0 +1,141 @@
+package tcp
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	stdnet "net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/net"
+)
+
+// TLSServer encrypts a connection that this package accepted and that has not been used.
+func TLSServer(c net.Conn, cfg *tls.Config) net.TLSConn { return c.(*conn).startTLS(tls.Server, cfg) }
+
+// TLSClient encrypts a connection that this package dialled and that has not been used.
+func TLSClient(c net.Conn, cfg *tls.Config) net.TLSConn { return c.(*conn).startTLS(tls.Client, cfg) }
+
+type tlsConn struct{ *conn }
+
+func (c *conn) startTLS(side func(stdnet.Conn, *tls.Config) *tls.Conn, cfg *tls.Config) tlsConn {
+	c.records = &recordWriter{Conn: c.c, raw: c.raw}
+	c.tls = side(c.records, cfg)
+	return tlsConn{c}
+}
+
+// Handshake implements net.TLSConn.
+func (c tlsConn) Handshake(t *task.T, until clock.Instant) (string, error) {
+	err := c.c.SetDeadline(deadline(t, until))
+	if err == nil {
+		err = c.tls.Handshake()
+	}
+	if err == nil {
+		err = c.c.SetDeadline(time.Time{})
+	}
+	if err != nil {
+		return "", c.handshakeError(err)
+	}
+	certs := c.tls.ConnectionState().PeerCertificates
+	if len(certs) == 0 {
+		return "", nil
+	}
+	subject, err := formatSubject(certs[0].RawSubject)
+	if err != nil {
+		return "", c.handshakeError(err)
+	}
+	return subject, nil
+}
+
+// handshakeError separates a lost connection, such as a port probe, from a rejection.
+func (c tlsConn) handshakeError(err error) error {
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	if _, network := errors.AsType[*stdnet.OpError](err); network && !isAlert(err) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return mapErr("handshake", c.remote, err)
+	}
+	return fmt.Errorf("%w: %w", net.ErrHandshake, err)
+}
+
+// isAlert reports whether err is a TLS alert, for which crypto/tls exports no type.
+func isAlert(err error) bool {
+	op, ok := errors.AsType[*stdnet.OpError](err)
+	return ok && (op.Op == "remote error" || op.Op == "local error")
+}
+
+// recordWriter is the socket as crypto/tls sees it. It sends the records of one write in one
+// system call, where crypto/tls would make one for each 16 KiB.
+type recordWriter struct {
+	stdnet.Conn
+	raw     syscall.RawConn
+	closing atomic.Bool
+
+	mu    sync.Mutex // keeps records in order, because reading can write alerts and key updates
+	batch *[]byte    // collects records during encrypt
+}
+
+var recordPool = sync.Pool{New: func() any {
+	b := make([]byte, 0, copyBytes+1024) // with record headers and tags
+	return &b
+}}
+
+// encrypt sends plaintext through secure, which writes to w.
+func (w *recordWriter) encrypt(secure *tls.Conn, plaintext []byte) error {
+	if err := secure.Handshake(); err != nil { // its records must not be held back
+		return err
+	}
+	batch := recordPool.Get().(*[]byte)
+	defer recordPool.Put(batch)
+	*batch = (*batch)[:0]
+	w.mu.Lock()
+	w.batch = batch
+	w.mu.Unlock()
+
+	_, err := secure.Write(plaintext)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.batch = nil
+	if err == nil {
+		_, err = w.send(*batch)
+	}
+	return err
+}
+
+func (w *recordWriter) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.batch == nil {
+		return w.send(p)
+	}
+	*w.batch = append(*w.batch, p...)
+	return len(p), nil
+}
+
+func (w *recordWriter) send(p []byte) (int, error) {
+	if !w.closing.Load() {
+		return w.Conn.Write(p)
+	}
+	// close_notify is sent only if the socket has room for it.
+	_ = w.raw.Control(func(fd uintptr) { _ = unix.Send(int(fd), p, unix.MSG_NOSIGNAL) })
+	return 0, stdnet.ErrClosed
+}
+
+// beginClose keeps tls.Conn.Close from waiting for a peer that does not read.
+func (w *recordWriter) beginClose() {
+	w.closing.Store(true)
+	if w.mu.TryLock() {
+		w.mu.Unlock()
+	} else {
+		w.Conn.Close() // ends the write in progress
+	}
+}

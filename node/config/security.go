@@ -1,0 +1,176 @@
+package config
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Protocol is a security protocol, numbered as in broker registrations.
+type Protocol int16
+
+// The security protocols.
+const (
+	Plaintext Protocol = iota
+	SSL
+	SASLPlaintext
+	SASLSSL
+)
+
+var protocolNames = [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
+
+// ParseProtocol returns the protocol with the given name, in any case.
+func ParseProtocol(name string) (Protocol, bool) {
+	for p, known := range protocolNames {
+		if strings.EqualFold(strings.TrimSpace(name), known) {
+			return Protocol(p), true
+		}
+	}
+	return Plaintext, false
+}
+
+func (p Protocol) String() string { return protocolNames[p] }
+
+// UsesTLS reports whether connections are encrypted.
+func (p Protocol) UsesTLS() bool { return p == SSL || p == SASLSSL }
+
+// UsesSASL reports whether clients authenticate with SASL.
+func (p Protocol) UsesSASL() bool { return p == SASLPlaintext || p == SASLSSL }
+
+// Protocol returns the security protocol of a listener.
+func (c *Config) Protocol(listener string) Protocol { return c.protocols[listener] }
+
+// resolveProtocols finds the protocol of each listener that the node serves or connects to.
+func (c *Config) resolveProtocols() error {
+	const setting = "listener.security.protocol.map"
+	c.protocols = map[string]Protocol{}
+	for p, name := range protocolNames {
+		c.protocols[name] = Protocol(p)
+	}
+	for _, entry := range SplitList(c.text(setting)) {
+		name, value, _ := strings.Cut(entry, ":")
+		p, ok := ParseProtocol(value)
+		if !ok && entry != "" {
+			return &ValueError{Name: setting, Value: entry, Why: "Expected NAME:PROTOCOL, with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL"}
+		}
+		c.protocols[strings.ToUpper(strings.TrimSpace(name))] = p
+	}
+	names := slices.Clone(c.ControllerListeners)
+	for _, l := range c.Listeners {
+		names = append(names, l.Name)
+	}
+	// As in Kafka, controller listeners default to PLAINTEXT only on a node without any security.
+	_, _, mapped := c.lookup(setting)
+	secured := slices.ContainsFunc(names, func(name string) bool { return c.protocols[name] != Plaintext })
+	for _, name := range names {
+		if _, ok := c.protocols[name]; !ok && (mapped || secured || !c.IsControllerListener(name)) {
+			return rulef("No security protocol defined for listener %s: add it to %s", name, setting)
+		}
+	}
+	return nil
+}
+
+// interBrokerListener chooses among the advertised listeners the one that brokers connect to.
+func (c *Config) interBrokerListener(advertised []string) (string, error) {
+	name := strings.ToUpper(c.text("inter.broker.listener.name"))
+	protocol, _ := ParseProtocol(c.text("security.inter.broker.protocol"))
+	switch {
+	case name != "" && protocol != Plaintext:
+		return "", rulef("Only one of inter.broker.listener.name and security.inter.broker.protocol should be set.")
+	case name != "":
+		return name, nil
+	case protocol != Plaintext, c.Protocol(advertised[0]) != Plaintext && slices.Contains(advertised, protocol.String()):
+		return protocol.String(), nil
+	}
+	return advertised[0], nil
+}
+
+// Security is the effective TLS and SASL settings of a listener or a client, by their names
+// without a prefix. It includes the defaults, and holds passwords: never print it.
+type Security map[string]string
+
+// Int returns a numeric setting, or 0 if it is unset.
+func (s Security) Int(name string) int64 {
+	n, _ := strconv.ParseInt(s[name], 10, 64)
+	return n
+}
+
+// Millis returns a setting in milliseconds, or 0 if it is unset or negative.
+func (s Security) Millis(name string) time.Duration {
+	return time.Duration(min(max(s.Int(name), 0), foreverMs)) * time.Millisecond
+}
+
+// Bool returns a boolean setting.
+func (s Security) Bool(name string) bool { return strings.EqualFold(s[name], "true") }
+
+func securityDefaults() Security {
+	s := Security{}
+	for _, d := range brokerDefs {
+		if perListener(d.Name) {
+			s[d.Name] = d.Default
+		}
+	}
+	return s
+}
+
+// overlay copies the security settings that have a lower-case prefix.
+func (s Security) overlay(props map[string]string, prefix string) {
+	for _, key := range sortedKeys(props) {
+		if name, ok := strings.CutPrefix(strings.ToLower(key), prefix); ok && perListener(name) {
+			s[name] = strings.TrimSpace(props[key])
+		}
+	}
+}
+
+func (c *Config) overlaySecurity(s Security, prefix string) {
+	for _, layer := range []map[string]string{c.static, c.allBrokers, c.perBroker} {
+		s.overlay(layer, strings.ToLower(prefix))
+	}
+}
+
+// ListenerSecurity returns the settings of a listener: listener.name.LISTENER.NAME, or else NAME.
+func (c *Config) ListenerSecurity(listener string) Security {
+	s := securityDefaults()
+	c.overlaySecurity(s, "")
+	if c.Protocol(listener) == SASLSSL {
+		s["ssl.client.auth"] = "none" // only the prefixed setting applies (KIP-684)
+	}
+	c.overlaySecurity(s, "listener.name."+listener+".")
+	return s
+}
+
+// MechanismSecurity is ListenerSecurity, overridden by listener.name.LISTENER.MECHANISM.NAME. It
+// has sasl.jaas.config only if that is set for the mechanism.
+func (c *Config) MechanismSecurity(listener, mechanism string) Security {
+	s := c.ListenerSecurity(listener)
+	delete(s, "sasl.jaas.config")
+	c.overlaySecurity(s, "listener.name."+listener+"."+mechanism+".")
+	return s
+}
+
+// ClientSecurity checks and returns the security settings among a Kafka client's properties.
+func ClientSecurity(props map[string]string) (Security, error) {
+	for _, name := range sortedKeys(props) {
+		if d := brokerByName[name]; d != nil && perListener(name) {
+			if err := d.Check(props[name]); err != nil {
+				return nil, err
+			}
+		}
+	}
+	s := securityDefaults()
+	s.overlay(props, "")
+	return s, nil
+}
+
+// builtIn returns a rule that accepts only the given classes of org.apache.kafka.common.security,
+// whose behavior Seedlog implements.
+func builtIn(classes ...string) func(name, value string) string {
+	const prefix = "org.apache.kafka.common.security."
+	return func(_, value string) string {
+		if class, ok := strings.CutPrefix(value, prefix); value == "" || ok && slices.Contains(classes, class) {
+			return ""
+		}
+		return noPlugins + ": remove the setting or use " + prefix + classes[0]
+	}
+}

@@ -1,0 +1,146 @@
+package conn
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/net"
+	"seedlog/node/sasl"
+)
+
+// Anonymous is the principal of a client that did not have to authenticate.
+const Anonymous = "User:ANONYMOUS"
+
+// Limits on a client that has not authenticated. Its frames never take memory from the Budget,
+// so it cannot make other clients wait.
+const (
+	// authTimeout bounds the TLS handshake and the SASL exchange together.
+	authTimeout = 15 * time.Second
+	// authRequestsMax and authFrameMax bound the requests up to and including SaslHandshake.
+	authRequestsMax = 8
+	authFrameMax    = smallMax - 4
+)
+
+// Security says how the clients of a listener authenticate. It is never changed.
+type Security struct {
+	// TLS encrypts connections; nil is plaintext.
+	TLS net.TLS
+	// User maps the subject of a client certificate to a user name, on a listener without SASL.
+	User func(subject string) (string, error)
+	// Mechanisms are the enabled SASL mechanisms. If there are any, every client must use one.
+	Mechanisms []Mechanism
+	// MessageMaxBytes is sasl.server.max.receive.size.
+	MessageMaxBytes int32
+	// FailureDelay is connection.failed.authentication.delay.ms.
+	FailureDelay time.Duration
+}
+
+// Mechanism is one SASL mechanism of a listener.
+type Mechanism struct {
+	Name string
+	// SessionMax is connections.max.reauth.ms; 0 is unlimited.
+	SessionMax time.Duration
+	// Start begins an exchange that t runs.
+	Start func(t *task.T) sasl.Server
+}
+
+// session is a connection's authentication state. It belongs to the reading task.
+type session struct {
+	mechanism string        // "" until a SASL exchange has succeeded
+	expires   clock.Instant // when the client must have re-authenticated, or clock.Never
+	deadline  clock.Instant // of the authentication in progress, or clock.Never
+}
+
+// Principal is who the client is, as "User:NAME". It does not change once the connection has
+// served a request other than ApiVersions.
+func (c *Conn) Principal() string { return c.principal }
+
+// RemoteHost is the client's IP address, without brackets.
+func (c *Conn) RemoteHost() string { return strings.Trim(addrIP(c.nc.RemoteAddr()), "[]") }
+
+// authenticate establishes the principal of a new connection.
+func (c *Conn) authenticate(t *task.T) error {
+	if c.s.cfg.Security == nil {
+		return nil
+	}
+	security := c.s.cfg.Security()
+	c.session.deadline = t.Now().Add(min(authTimeout, c.idle))
+	defer func() { c.session.deadline = clock.Never }()
+	if security.TLS != nil {
+		if err := c.handshakeTLS(t, security); err != nil {
+			return err
+		}
+	}
+	if len(security.Mechanisms) == 0 {
+		return nil
+	}
+	for range authRequestsMax {
+		size, key, version, err := c.head(t)
+		switch {
+		case err != nil:
+			return err
+		case key != keyApiVersions && key != keySASLHandshake:
+			return refuse("%s before SASL authentication: check the client's security.protocol", name(key, version))
+		case size > authFrameMax:
+			return refuse("frame of %d bytes before SASL authentication, at most %d are allowed", size, authFrameMax)
+		case key == keySASLHandshake:
+			return c.exchangeSASL(t)
+		}
+		if err := c.serve(t, size, key, version); err != nil {
+			return err
+		}
+	}
+	return refuse("no SaslHandshake among the first %d requests", authRequestsMax)
+}
+
+func (c *Conn) handshakeTLS(t *task.T, security *Security) error {
+	subject, err := c.nc.(net.TLSConn).Handshake(t, c.session.deadline)
+	if errors.Is(err, net.ErrHandshake) {
+		return c.failAuthentication(t, "TLS", err)
+	}
+	if err != nil || len(security.Mechanisms) > 0 {
+		return err
+	}
+	if subject != "" {
+		user, err := security.User(subject)
+		if err != nil {
+			return c.failAuthentication(t, "TLS", err)
+		}
+		c.principal = "User:" + user
+	}
+	c.s.emit(Authenticated{Listener: c.Listener(), Remote: c.RemoteAddr(), Mechanism: "TLS", Principal: c.principal})
+	return nil
+}
+
+// endsSession reports whether the next request starts a re-authentication (KIP-368) or comes too
+// late for one.
+func (c *Conn) endsSession(t *task.T, key int16) bool {
+	return c.session.expires != clock.Never && (key == keySASLHandshake || t.Now() > c.session.expires)
+}
+
+// renewSession re-authenticates the client after the responses to its earlier requests.
+func (c *Conn) renewSession(t *task.T, key int16) error {
+	if err := c.await(t, 0, 0); err != nil {
+		return err
+	}
+	if key != keySASLHandshake {
+		c.s.emit(SessionExpired{Listener: c.Listener(), Remote: c.RemoteAddr(), Principal: c.principal})
+		return errors.New("the SASL session has expired")
+	}
+	c.session.deadline = t.Now().Add(min(authTimeout, c.idle))
+	defer func() { c.session.deadline = clock.Never }()
+	return c.exchangeSASL(t)
+}
+
+// failAuthentication logs a failure, and delays the client to slow down its retries.
+func (c *Conn) failAuthentication(t *task.T, mechanism string, err error) error {
+	c.s.emit(AuthenticationFailed{Listener: c.Listener(), Remote: c.RemoteAddr(), Mechanism: mechanism, Err: err})
+	delay := c.s.cfg.Security().FailureDelay
+	c.session.deadline = c.session.deadline.Add(delay)
+	t.Sleep(t.Now().Add(delay))
+	return fmt.Errorf("authentication failed: %w", err)
+}

@@ -1,0 +1,202 @@
+// Package authn turns a node's settings into the TLS and SASL configuration of its listeners and
+// of its connections to other nodes. It reloads that when settings or key store files change.
+//
+// node/conn and node/peer run the exchanges, and node/sasl implements the mechanisms.
+package authn
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/net"
+	"seedlog/node/config"
+	"seedlog/node/conn"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/peer"
+	"seedlog/node/sasl"
+)
+
+// watchInterval is how often key store and trust store files are checked for changes.
+const watchInterval = 2 * time.Second
+
+// Provider does the I/O and cryptography that cannot replay from a seed. PLAIN and SCRAM work
+// without one.
+type Provider interface {
+	// LoadTLS reads the stores that the settings name. previous is what the result will replace,
+	// or nil. It is returned if nothing has changed.
+	LoadTLS(t *task.T, s config.Security, previous net.TLS) (net.TLS, error)
+	// LoginModules returns the first of the sections that the JAAS file has, or nil.
+	LoginModules(sections ...string) ([]sasl.LoginModule, error)
+	// TokenValidator returns a function that verifies OAUTHBEARER tokens.
+	TokenValidator(t *task.T, s config.Security, m sasl.LoginModule) (func(t *task.T, token string) (sasl.Identity, error), error)
+	// TokenSource returns a function that gets this node's own OAUTHBEARER token.
+	TokenSource(t *task.T, s config.Security, m sasl.LoginModule) (func(t *task.T) (string, error), error)
+}
+
+// Env is what a Manager depends on.
+type Env struct {
+	Provider Provider // may be nil
+	Entropy  func([]byte)
+	Events   event.Sink
+	// Credentials returns the image that holds the current SCRAM credentials.
+	Credentials func() *meta.Image
+}
+
+// Manager holds the security state of every listener that is not PLAINTEXT.
+type Manager struct {
+	env       Env
+	listeners []*listener
+
+	reloading task.Gate // guards cfg and listener.failure
+	cfg       *config.Config
+}
+
+// listener is a listener that the node serves, connects to on other nodes, or both.
+type listener struct {
+	name   string
+	served bool
+	// loginSetting names the mechanism that the node connects with; "" if it does not connect.
+	loginSetting string
+	state        task.Published[state]
+	failure      string // of the last reload, so that it is logged once
+}
+
+const (
+	brokerLogin     = "sasl.mechanism.inter.broker.protocol"
+	controllerLogin = "sasl.mechanism.controller.protocol"
+)
+
+// New loads the security state of a node's listeners.
+func New(t *task.T, env Env, cfg *config.Config) (*Manager, error) {
+	m := &Manager{env: env, cfg: cfg}
+	m.reloading.Init(t.Runtime(), "authn.reloading")
+	var all []*listener
+	for _, l := range cfg.Listeners {
+		all = append(all, &listener{name: l.Name, served: true})
+	}
+	if !cfg.IsController {
+		all = append(all, &listener{name: cfg.ControllerListeners[0]})
+	}
+	for _, l := range all {
+		switch {
+		case cfg.Protocol(l.name) == config.Plaintext:
+			continue
+		case slices.Index(cfg.ControllerListeners, l.name) == 0:
+			l.loginSetting = controllerLogin
+		case l.name == cfg.InterBrokerListener && !cfg.Alone():
+			l.loginSetting = brokerLogin
+		}
+		s, err := m.load(t, l, cfg, &state{})
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: %w", l.name, err)
+		}
+		l.state.Init(t.Runtime(), s)
+		m.listeners = append(m.listeners, l)
+	}
+	return m, nil
+}
+
+// Listener returns the value of conn.Config.Security for a listener.
+func (m *Manager) Listener(name string) func() *conn.Security {
+	for _, l := range m.listeners {
+		if l.name == name {
+			return func() *conn.Security { return &l.state.Load().server }
+		}
+	}
+	return nil
+}
+
+// AcceptsScram reports whether the node serves a listener with a SCRAM mechanism.
+func (m *Manager) AcceptsScram(name string) bool {
+	security := m.Listener(name)
+	return security != nil && slices.ContainsFunc(security().Mechanisms, func(m conn.Mechanism) bool {
+		_, ok := sasl.ScramByName(m.Name)
+		return ok
+	})
+}
+
+// ToBrokers returns the credentials for the inter-broker listener, or nil if it needs none.
+func (m *Manager) ToBrokers() peer.Credentials { return m.credentials(brokerLogin) }
+
+// ToControllers returns the credentials for the controller listener, or nil if it needs none.
+func (m *Manager) ToControllers() peer.Credentials { return m.credentials(controllerLogin) }
+
+func (m *Manager) credentials(loginSetting string) peer.Credentials {
+	for _, l := range m.listeners {
+		if l.loginSetting == loginSetting {
+			return l
+		}
+	}
+	return nil
+}
+
+// TLS implements peer.Credentials.
+func (l *listener) TLS() net.TLS { return l.state.Load().server.TLS }
+
+// SASL implements peer.Credentials.
+func (l *listener) SASL(t *task.T) (string, sasl.Client, error) {
+	login := l.state.Load().login
+	if login.start == nil {
+		return "", nil, nil
+	}
+	client, err := login.start(t)
+	return login.mechanism, client, err
+}
+
+// Check returns the error that Reconfigure would log for the settings. It changes nothing.
+func (m *Manager) Check(t *task.T, cfg *config.Config) error {
+	for _, l := range m.listeners {
+		if _, err := m.load(t, l, cfg, l.state.Load()); err != nil {
+			return fmt.Errorf("listener %s: %w", l.name, err)
+		}
+	}
+	return nil
+}
+
+// Reconfigure applies new settings to new connections. A listener whose settings cannot be loaded
+// keeps its previous ones.
+func (m *Manager) Reconfigure(t *task.T, cfg *config.Config) {
+	if len(m.listeners) == 0 {
+		return
+	}
+	m.reloading.Enter(t)
+	defer m.reloading.Leave(t)
+	m.cfg = cfg
+	m.reload(t)
+}
+
+// Watch starts a task in g that reloads stores when their files change.
+func (m *Manager) Watch(g *task.Group) {
+	if !slices.ContainsFunc(m.listeners, func(l *listener) bool { return l.TLS() != nil }) {
+		return
+	}
+	g.Go("certificate watcher", func(t *task.T) {
+		for t.Sleep(t.Now().Add(watchInterval)) {
+			m.reloading.Enter(t)
+			m.reload(t)
+			m.reloading.Leave(t)
+		}
+	})
+}
+
+func (m *Manager) reload(t *task.T) {
+	for _, l := range m.listeners {
+		old := l.state.Load()
+		next, err := m.load(t, l, m.cfg, old)
+		if err != nil {
+			if l.failure != err.Error() {
+				l.failure = err.Error()
+				m.env.Events.Emit(reloadFailed{Listener: l.name, Err: err})
+			}
+			continue
+		}
+		l.failure = ""
+		l.state.Store(next)
+		if next.server.TLS != old.server.TLS {
+			m.env.Events.Emit(certificatesReloaded{Listener: l.name})
+		}
+	}
+}

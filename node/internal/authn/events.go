@@ -1,0 +1,34 @@
+package authn
+
+import "seedlog/node/event"
+
+// certificatesReloaded reports that new connections of a listener use new stores.
+type certificatesReloaded struct {
+	Listener string
+}
+
+// Name implements event.Event.
+func (certificatesReloaded) Name() string { return "certificates-reloaded" }
+
+// Fields implements event.Event.
+func (e certificatesReloaded) Fields(f *event.Fields) {
+	f.Str("listener", e.Listener)
+}
+
+// reloadFailed reports that a listener keeps its previous security settings.
+type reloadFailed struct {
+	Listener string
+	Err      error
+}
+
+// Name implements event.Event.
+func (reloadFailed) Name() string { return "security-reload-failed" }
+
+// Level implements event.Leveled.
+func (reloadFailed) Level() event.Level { return event.Error }
+
+// Fields implements event.Event.
+func (e reloadFailed) Fields(f *event.Fields) {
+	f.Str("listener", e.Listener)
+	f.Err(e.Err)
+}

@@ -1,0 +1,12 @@
+package meta
+
+import "iter"
+
+// ScramCredential returns a user's credential for a SCRAM mechanism, or nil.
+func (i *Image) ScramCredential(mechanism int8, user string) *UserScramCredentialRecord {
+	c, _ := i.scram.get(scramKey(mechanism, user))
+	return c
+}
+
+// ScramCredentials visits the SCRAM credentials, ordered by mechanism and user.
+func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return values(&i.scram) }

@@ -1,0 +1,81 @@
+package sasl
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	plainModule = "org.apache.kafka.common.security.plain.PlainLoginModule"
+	scramModule = "org.apache.kafka.common.security.scram.ScramLoginModule"
+	oauthModule = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
+)
+
+// LoginModule is one entry of a JAAS configuration.
+type LoginModule struct {
+	Class   string
+	Options map[string]string
+}
+
+// FindModule returns the module in the value of sasl.jaas.config. If that is empty, it returns the
+// mechanism's module from a section of a JAAS file, or else the section's first, because Kafka
+// accepts the credentials of any module. Without either it returns the zero module.
+func FindModule(mechanism, jaasConfig string, modules []LoginModule) (LoginModule, error) {
+	if jaasConfig != "" {
+		m, err := ParseJAAS(jaasConfig)
+		if err != nil {
+			return m, fmt.Errorf("sasl.jaas.config: %w", err)
+		}
+		modules = []LoginModule{m}
+	}
+	if len(modules) == 0 {
+		return LoginModule{}, nil
+	}
+	class := scramModule
+	switch mechanism {
+	case Plain:
+		class = plainModule
+	case OAuthBearer:
+		class = oauthModule
+	}
+	m := modules[max(0, slices.IndexFunc(modules, func(m LoginModule) bool { return m.Class == class }))]
+	switch {
+	case strings.HasSuffix(m.Class, ".Krb5LoginModule"):
+		return m, CheckMechanism("GSSAPI")
+	case m.Class != plainModule && m.Class != scramModule && m.Class != oauthModule:
+		return m, fmt.Errorf("the JAAS login module is not supported, because Java classes cannot be loaded: use %s", class)
+	case strings.EqualFold(m.Options["tokenauth"], "true"):
+		return m, errors.New("delegation tokens are not supported: remove the JAAS option tokenauth")
+	}
+	return m, nil
+}
+
+// WithPrefix returns the options whose names have a prefix, such as "user_", without it.
+func (m LoginModule) WithPrefix(prefix string) map[string]string {
+	out := map[string]string{}
+	for key, value := range m.Options { //order: fills a map
+		if name, ok := strings.CutPrefix(key, prefix); ok {
+			out[name] = value
+		}
+	}
+	return out
+}
+
+// UserAndPassword returns what a PLAIN or SCRAM client logs in with.
+func (m LoginModule) UserAndPassword() (user, password string, err error) {
+	user, password = m.Options["username"], m.Options["password"]
+	if user == "" || password == "" {
+		err = errors.New("logging in needs the options username and password in sasl.jaas.config")
+	}
+	return user, password, err
+}
+
+// PasswordClients returns a function that starts SCRAM or PLAIN exchanges as one user.
+func PasswordClients(mechanism, user, password string, entropy func([]byte)) func() Client {
+	if scram, ok := ScramByName(mechanism); ok {
+		return scram.Clients(user, password, Nonces(entropy))
+	}
+	return func() Client { return PlainClient(user, password) }
+}

@@ -1,0 +1,38 @@
+package node
+
+import (
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/authn"
+	"seedlog/node/meta"
+)
+
+// SecurityProvider gives a node what TLS and SASL need from outside: key stores, a JAAS file and an
+// OAuth identity provider.
+type SecurityProvider = authn.Provider
+
+// loadSecurity reads the certificates and SASL settings, so that a mistake in them stops the
+// node before it touches a directory.
+func (l *life) loadSecurity(t *task.T) (err error) {
+	l.authn, err = authn.New(t, authn.Env{
+		Provider: l.h.Security, Entropy: l.h.Entropy, Events: l.h.Events, Credentials: l.scramCredentials,
+	}, l.cfg)
+	return err
+}
+
+// loadCredentials reads the SCRAM credentials that a controller listener uses until there is an image.
+func (l *life) loadCredentials(t *task.T) (err error) {
+	if slices.ContainsFunc(l.cfg.ControllerListeners, l.authn.AcceptsScram) {
+		l.storedCredentials, err = l.quorum.StoredCredentials(t)
+	}
+	return err
+}
+
+func (l *life) scramCredentials() *meta.Image {
+	image := l.image.Load()
+	if image.MetadataVersion() == 0 && l.storedCredentials != nil {
+		return l.storedCredentials
+	}
+	return image
+}
