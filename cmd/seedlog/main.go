@@ -16,6 +16,7 @@ import (
 	"seedlog/cmd/seedlog/internal/settings"
 	"seedlog/cmd/seedlog/internal/topic"
 	"seedlog/cmd/seedlog/internal/transaction"
+	"seedlog/cmd/seedlog/internal/user"
 )
 
 func main() {
@@ -41,6 +42,7 @@ func main() {
 		cluster.FeatureCommand(),
 		settings.Command(),
 		topic.Command(),
+		user.Command(),
 		transaction.Command(),
 		console.ProduceCommand(),
 		console.ConsumeCommand(),

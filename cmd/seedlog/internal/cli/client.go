@@ -2,10 +2,13 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,12 +20,18 @@ import (
 type ClientFlags struct {
 	Brokers []string
 	format  string
+
+	command       *cobra.Command
+	commandConfig string
+	configured    []kgo.Opt // from commandConfig, once it is read
 }
 
 // Register adds the flags to a command.
 func (f *ClientFlags) Register(c *cobra.Command) {
 	c.Flags().StringSliceVarP(&f.Brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "brokers to connect to, host:port,...")
 	c.Flags().StringVar(&f.format, "format", "text", "output: text or json")
+	c.Flags().StringVar(&f.commandConfig, "command-config", "", "file with Kafka client properties, for TLS and SASL")
+	f.command = c
 }
 
 // JSON reports whether --format is json.
@@ -39,7 +48,12 @@ func (f *ClientFlags) JSON() (bool, error) {
 // Client opens a client, which the caller closes. Every command connects through it, so
 // connection options belong here. An immediate EOF is retried: it means that a node stopped.
 func (f *ClientFlags) Client(opts ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(f.Brokers...), kgo.ClientID("seedlog"), kgo.AlwaysRetryEOF()}, opts...)...)
+	configured, err := f.commandConfigOptions()
+	if err != nil {
+		return nil, err
+	}
+	defaults := []kgo.Opt{kgo.SeedBrokers(f.Brokers...), kgo.ClientID("seedlog"), kgo.AlwaysRetryEOF()}
+	return kgo.NewClient(slices.Concat(defaults, configured, opts)...)
 }
 
 // Admin opens an administrative client and runs fn with it.
@@ -65,6 +79,8 @@ func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl 
 // Explain adds what to do to an error that says only what failed.
 func Explain(err error, brokers []string) error {
 	switch {
+	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+		return fmt.Errorf("the broker closed the connection; if its listener uses TLS or SASL, set security.protocol with --command-config: %w", err)
 	case err == nil || !strings.Contains(err.Error(), "connection refused"):
 		return err
 	case slices.ContainsFunc(brokers, answers):

@@ -1,10 +1,7 @@
 package server
 
 import (
-	"fmt"
 	"log/slog"
-	"os"
-	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -44,12 +41,9 @@ func (f *NodeFlags) properties() (map[string]string, error) {
 			props[k] = v
 		}
 	} else {
-		text, err := readSettingsFile(f.file)
-		if err != nil {
+		var err error
+		if props, err = cli.ReadProperties(f.file); err != nil {
 			return nil, err
-		}
-		if props, err = config.ParseProperties(string(text)); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.file, err)
 		}
 	}
 	if f.dataDir != "" {
@@ -74,7 +68,7 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	props, err = config.ResolveProviders(props, config.ProviderEnv{LookupEnv: os.LookupEnv, ReadFile: readSettingsFile, RealPath: realPath})
+	props, err = cli.ResolveProviders(props)
 	if err != nil {
 		return nil, err
 	}
@@ -89,17 +83,4 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 		log.Warn("setting has no effect", "name", d.Name, "reason", d.Reason)
 	}
 	return cfg, nil
-}
-
-func readSettingsFile(name string) ([]byte, error) {
-	text, err := cli.ReadFile(name, config.MaxPropertiesBytes)
-	return cli.ToUTF8(text), err
-}
-
-func realPath(name string) (string, error) {
-	name, err := filepath.Abs(name)
-	if err != nil {
-		return "", err
-	}
-	return filepath.EvalSymlinks(name)
 }

@@ -16,6 +16,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/security"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/disk/osfs"
 	"seedlog/net/tcp"
@@ -113,8 +114,9 @@ func liveHost(rt *live.Runtime, sink logSink) node.Host {
 			}
 			return mathrand.New(mathrand.NewPCG(s, h.Sum64()))
 		},
-		Entropy: entropy,
-		Events:  sink,
+		Entropy:  entropy,
+		Events:   sink,
+		Security: security.Provider{Log: sink.log},
 	}
 }
 

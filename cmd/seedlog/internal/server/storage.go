@@ -31,6 +31,7 @@ type formatFlags struct {
 	controllers   string
 	release       string
 	features      []string
+	scram         []string
 }
 
 // StorageCommand returns `seedlog storage`.
@@ -69,6 +70,7 @@ is formatted already is an error.`,
 	fs.StringVarP(&f.controllers, "initial-controllers", "I", "", "the voters: id@host:port:directoryId,...")
 	fs.StringVarP(&f.release, "release-version", "r", "", "the release whose features the cluster begins with, as 4.0")
 	fs.StringArrayVarP(&f.features, "feature", "f", nil, "a feature and its level, name=level; may be repeated")
+	fs.StringArrayVarP(&f.scram, "add-scram", "S", nil, "an initial user, as SCRAM-SHA-256=[name=NAME,password=PASSWORD]; may be repeated")
 	c.MarkFlagsMutuallyExclusive("standalone", "no-initial-controllers", "initial-controllers")
 	return c
 }
@@ -129,6 +131,9 @@ func (f *formatFlags) spec(h node.Host, cfg *config.Config) (quorum.FormatSpec, 
 		return spec, err
 	}
 	spec.Records, err = meta.InitialRecords(f.release, features, spec.Voters != quorum.NoVoters)
+	if err == nil {
+		spec.Records, err = appendScramRecords(spec.Records, f.scram)
+	}
 	return spec, err
 }
 

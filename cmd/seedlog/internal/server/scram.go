@@ -1,0 +1,78 @@
+package server
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/meta"
+	"seedlog/node/sasl"
+)
+
+var (
+	scramArgument = regexp.MustCompile(`^\s*([^=]*)=\[(.*)\]\s*$`)
+	scramField    = regexp.MustCompile(`^\s*(name|password|salt|saltedpassword|iterations)=(?:"(.*?)"|([^,]*?))\s*(?:,|$)`)
+)
+
+// appendScramRecords appends the credentials of --add-scram. Errors do not quote the arguments.
+func appendScramRecords(records []meta.Record, arguments []string) ([]meta.Record, error) {
+	for i, argument := range arguments {
+		credential, err := parseScram(argument)
+		if err != nil {
+			return nil, cli.Usagef("--add-scram number %d: %v", i+1, err)
+		}
+		records = append(records, meta.Record{Body: credential})
+	}
+	return records, nil
+}
+
+// parseScram reads Kafka's syntax, SCRAM-SHA-256=[name=alice,password=secret] (KIP-900).
+func parseScram(argument string) (*meta.UserScramCredentialRecord, error) {
+	m := scramArgument.FindStringSubmatch(argument)
+	if m == nil {
+		return nil, errors.New("write SCRAM-SHA-256=[name=NAME,password=PASSWORD]")
+	}
+	mechanism, ok := sasl.ScramByName(m[1])
+	if !ok {
+		return nil, errors.New("the mechanism must be SCRAM-SHA-256 or SCRAM-SHA-512")
+	}
+	fields := map[string]string{}
+	for rest := strings.TrimSpace(m[2]); rest != ""; {
+		f := scramField.FindStringSubmatch(rest)
+		if f == nil {
+			return nil, errors.New("the fields are name, password, salt, saltedpassword and iterations; quote a value that has a comma")
+		}
+		fields[f[1]], rest = f[2]+f[3], rest[len(f[0]):]
+	}
+	return scramCredential(mechanism, fields)
+}
+
+func scramCredential(mechanism sasl.Scram, fields map[string]string) (*meta.UserScramCredentialRecord, error) {
+	iterations, err := strconv.Atoi(cmp.Or(fields["iterations"], strconv.Itoa(sasl.MinIterations)))
+	salt, saltErr := base64.RawStdEncoding.DecodeString(strings.TrimRight(fields["salt"], "="))
+	salted, saltedErr := base64.RawStdEncoding.DecodeString(strings.TrimRight(fields["saltedpassword"], "="))
+	switch {
+	case fields["name"] == "":
+		return nil, errors.New("name is missing")
+	case err != nil || iterations < sasl.MinIterations || iterations > sasl.MaxIterations:
+		return nil, fmt.Errorf("iterations must be from %d to %d", sasl.MinIterations, sasl.MaxIterations)
+	case saltErr != nil || saltedErr != nil:
+		return nil, errors.New("salt and saltedpassword must be in base64")
+	case fields["password"] != "":
+		if len(salt) == 0 {
+			salt = []byte(rand.Text())
+		}
+		if salted, err = mechanism.SaltPassword(fields["password"], salt, int32(iterations)); err != nil {
+			return nil, err
+		}
+	case len(salt) == 0 || len(salted) == 0:
+		return nil, errors.New("give password, or salt and saltedpassword")
+	}
+	return mechanism.Credential(fields["name"], salt, salted, int32(iterations)), nil
+}

@@ -1,0 +1,113 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"seedlog/cmd/internal/security/testca"
+	"seedlog/cmd/seedlog/internal/rig"
+)
+
+// securedNode is a broker with a SASL_SSL listener and the SCRAM user admin. Every password
+// contains "s3cret".
+type securedNode struct {
+	*rig.Broker
+	t   *testing.T
+	dir string
+	ca  *testca.Authority
+}
+
+func startSecured(t *testing.T) *securedNode {
+	n := &securedNode{t: t, dir: t.TempDir(), ca: testca.New()}
+	addr, data := fmt.Sprintf("127.0.0.1:%d", portRow(t, 1)), filepath.Join(n.dir, "data")
+	n.file("ca.pem", n.ca.TrustStore())
+	server := n.file("server.properties", "log.dirs="+data, "listeners=SASL_SSL://"+addr,
+		"listener.name.sasl_ssl.ssl.keystore.location="+n.file("server.pem", n.ca.KeyStore("broker", "127.0.0.1")),
+		"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "connection.failed.authentication.delay.ms=0")
+	program(t, "storage", "format", "--config", server, "--add-scram", `SCRAM-SHA-512=[name=admin,password="s3cret,1"]`)
+	self, err := os.Executable()
+	if err == nil {
+		n.Broker, err = rig.RunBroker(addr, data, []string{self, "start", "-v", server})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := n.Stop(); err != nil || n.logged("s3cret") {
+			t.Errorf("the broker failed or logged a password: %v", err)
+		}
+	})
+	eventually(t, "the broker serves", func() bool { return n.logged("serving") })
+	return n
+}
+
+func (n *securedNode) file(name string, lines ...string) string {
+	return write(n.t, filepath.Join(n.dir, name), strings.Join(lines, "\n"))
+}
+
+func (n *securedNode) logged(text string) bool {
+	log, _ := os.ReadFile(n.Log.Name())
+	return strings.Contains(string(log), text)
+}
+
+func (n *securedNode) login(user, password string) string {
+	return n.file(user+".properties", "bootstrap.servers="+n.Addr, "security.protocol=SASL_SSL", "sasl.mechanism=SCRAM-SHA-512",
+		"ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"),
+		fmt.Sprintf("sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \\\n username=%q password=%q;", user, password))
+}
+
+// expect runs a client command and checks its exit code and output.
+func (n *securedNode) expect(properties, command, stdin string, code int, want string) {
+	n.t.Helper()
+	out, errs, got := ran(n.t, stdin, append(strings.Fields(command), "--command-config", properties)...)
+	if out += errs; got != code || !strings.Contains(out, want) || strings.Contains(out, "s3cret") {
+		n.t.Errorf("%s: exit code %d, want %d and %q:\n%s", command, got, code, want, out)
+	}
+}
+
+func TestUsersLogInUntilTheyAreDeleted(t *testing.T) {
+	t.Parallel()
+	n := startSecured(t)
+	admin, alice := n.login("admin", "s3cret,1"), n.login("alice", "s3cret é")
+	n.expect(admin, "user set alice --iterations 5000", "s3cret é\r\n", 0, "Set the password")
+	n.expect(admin, "user set alice", "", 2, "standard input")
+	n.expect(alice, "user list", "", 0, "alice  SCRAM-SHA-256  5000")
+	n.expect(alice, "topic create t", "", 0, "Created")
+	n.expect(alice, "produce t", "hello\n", 0, "")
+	n.expect(alice, "consume t -o start -e", "", 0, "hello")
+	n.expect(admin, "user delete alice", "", 0, "SCRAM-SHA-256 and SCRAM-SHA-512")
+	n.expect(admin, "user delete alice", "", 1, "no such credential")
+	for _, command := range []string{"topic list", "produce t", "consume t", "cluster health"} {
+		n.expect(alice, command, "x\n", 1, "invalid credentials")
+	}
+}
+
+func TestKeyStoreFileIsReloaded(t *testing.T) {
+	t.Parallel()
+	n := startSecured(t)
+	admin, next := n.login("admin", "s3cret,1"), testca.New()
+	n.file("server.pem", "half a file")
+	eventually(t, "the damaged store is reported", func() bool { return n.logged("security-reload-failed") })
+	n.expect(admin, "user list", "", 0, "admin")
+	n.file("server.pem", next.KeyStore("broker", "127.0.0.1"))
+	eventually(t, "the store is reloaded", func() bool { return n.logged("certificates-reloaded") })
+	n.expect(admin, "user list", "", 1, "unknown authority")
+	n.file("ca.pem", next.TrustStore())
+	n.expect(admin, "user list", "", 0, "admin")
+}
+
+func TestUnsupportedSecurityIsRefusedAtStart(t *testing.T) {
+	t.Parallel()
+	for setting, want := range map[string]string{
+		"sasl.enabled.mechanisms=GSSAPI":      "Kerberos",
+		"sasl.enabled.mechanisms=PLAIN":       "listener.name.sasl_plaintext.plain.sasl.jaas.config",
+		"sasl.enabled.mechanisms=OAUTHBEARER": "unsigned tokens",
+		"sasl.enabled.mechanisms=":            "is empty",
+		"delegation.token.secret.key=x":       "delegation tokens",
+	} {
+		mistake(t, 1, []string{"start", "--data-dir", t.TempDir(), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", setting}, want)
+	}
+}
