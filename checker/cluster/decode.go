@@ -75,7 +75,13 @@ type (
 	endTransaction   struct{}
 	abortTransaction struct{}
 	noOp             struct{}
-	otherRecord      struct {
+	credentialRecord struct {
+		user      string
+		mechanism int8
+		keys      string
+		removed   bool
+	}
+	otherRecord struct {
 		key  uint64
 		rest string
 	}
@@ -196,6 +202,10 @@ func (r *reader) body(key, version uint64) any {
 		return r.change()
 	case 9:
 		return removeTopicRecord{r.uuid()}
+	case 11, 22:
+		user, _ := r.string()
+		mechanism := r.int8()
+		return credentialRecord{user, mechanism, string(r.b), key == 22}
 	case 12:
 		name, _ := r.string()
 		return featureLevel{name, r.int16()}

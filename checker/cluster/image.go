@@ -91,6 +91,8 @@ func (m *image) record(rec any) {
 		m.setOrDrop(fmt.Sprintf("config %d/%s/%s", r.kind, r.res, r.name), r.value, r.without)
 	case featureLevel:
 		m.setOrDrop("feature "+r.name, fmt.Sprint(r.level), r.level == 0)
+	case credentialRecord:
+		m.setOrDrop(fmt.Sprintf("credential %d/%s", r.mechanism, r.user), fmt.Sprintf("%x", r.keys), r.removed)
 	case producerIDs:
 		m.set("producer ids", fmt.Sprint(r.next))
 	case registerController:

@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/cmd/campaign/links"
+	"seedlog/net"
 	"seedlog/net/tcp"
 	"seedlog/scenarios"
 	"seedlog/scenarios/client"
@@ -39,7 +40,7 @@ type clusterRun struct {
 	nodes   []*node
 	rules   *links.Rules
 	exits   chan nodeExit
-	net     *tcp.Network
+	net     net.Network
 	rt      *live.Runtime
 	pace    time.Duration
 	clients int
@@ -49,6 +50,7 @@ type clusterRun struct {
 	segment  map[string]int64
 	topics   []*client.Topic
 	faults   *faultPlan
+	security *security // nil without -secure
 	began    time.Time
 	story    []string // what was done, for the report
 }
@@ -105,8 +107,12 @@ func (r *clusterRun) drawSettings() []string {
 func (r *clusterRun) start(binary, dir string, network links.Network, count int) error {
 	static, settings := r.rng.IntN(3) == 0, r.drawSettings()
 	fmt.Printf("real: seed=%d nodes=%d static-voters=%v %s\n", r.seed, count, static, strings.Join(settings, " "))
+	var formatArgs []string
+	if r.security != nil {
+		settings, formatArgs = append(settings, r.security.settings()...), r.security.formatArgs()
+	}
 	var err error
-	if r.nodes, err = newNodes(binary, dir, network, count, static, settings, r.exits); err != nil {
+	if r.nodes, err = newNodes(binary, dir, network, count, static, settings, r.exits, formatArgs...); err != nil {
 		return err
 	}
 	for _, n := range r.nodes {
@@ -169,7 +175,7 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 	fmt.Printf("real: seed=%d %s\n", r.seed, w)
 	w.Start()
 	r.faults = newFaultPlan(r)
-	if err := r.faults.run(duration); err != nil {
+	if err := r.security.rotateDuring(func() error { return r.faults.run(duration) }); err != nil {
 		return v, err
 	}
 	r.stopped.Store(true)

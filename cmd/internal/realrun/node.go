@@ -54,7 +54,7 @@ func (n *node) log() string  { return filepath.Join(n.root, "log") }
 
 // newNodes lays out a cluster: directories, settings, formatted disks. With static voters they
 // are in the settings, else in the format.
-func newNodes(binary, root string, network links.Network, count int, static bool, settings []string, exits chan<- nodeExit) ([]*node, error) {
+func newNodes(binary, root string, network links.Network, count int, static bool, settings []string, exits chan<- nodeExit, formatArgs ...string) ([]*node, error) {
 	var nodes []*node
 	var controllers, static3, initial []string
 	for i := 1; i <= count; i++ {
@@ -91,7 +91,7 @@ func newNodes(binary, root string, network links.Network, count int, static bool
 		if err := os.WriteFile(n.file(), []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
 			return nil, err
 		}
-		args := []string{"storage", "format", "--config", n.file(), "--cluster-id", clusterID}
+		args := append([]string{"storage", "format", "--config", n.file(), "--cluster-id", clusterID}, formatArgs...)
 		if !static {
 			args = append(args, "--initial-controllers", strings.Join(initial, ","))
 		}

@@ -32,7 +32,7 @@ type realFlags struct {
 	duration         time.Duration
 	binary, dir, net string
 	nodes, failover  int
-	verbose          bool
+	verbose, secure  bool
 }
 
 // Command runs the simulator's workload and checkers against real processes on a real
@@ -49,9 +49,13 @@ func Command(args []string) error {
 	f.IntVar(&o.nodes, "nodes", 1, "how many nodes")
 	f.IntVar(&o.failover, "failover", 0, "measure so many failovers of each kind instead")
 	f.BoolVar(&o.verbose, "v", false, "say what is done")
+	f.BoolVar(&o.secure, "secure", false, "use mutual TLS and SCRAM, and rotate the certificates")
 	_ = f.Parse(args) // exits on an error
 	if f.NArg() > 0 {
 		return fmt.Errorf("real takes no %q", f.Arg(0))
+	}
+	if o.secure && (o.nodes < 2 || o.failover > 0) {
+		return errors.New("-secure needs -nodes 2 or more, and no -failover")
 	}
 	tmp, err := os.MkdirTemp("", "seedlog-real")
 	if err != nil {
@@ -111,7 +115,7 @@ func realCluster(o realFlags) (kept bool, err error) {
 	if !links.Alone() && o.net != "relay" {
 		// Once more, in a network namespace of its own; the binary and the directory are made.
 		args := []string{"real", "-seed", fmt.Sprint(o.seed), "-duration", o.duration.String(), "-binary", o.binary, "-dir", o.dir, "-network", o.net,
-			"-nodes", fmt.Sprint(o.nodes), fmt.Sprintf("-v=%v", o.verbose)}
+			"-nodes", fmt.Sprint(o.nodes), fmt.Sprintf("-v=%v", o.verbose), fmt.Sprintf("-secure=%v", o.secure)}
 		started, err := links.Again(args)
 		if started || o.net == "namespaces" {
 			if err != nil && started {
@@ -128,6 +132,11 @@ func realCluster(o realFlags) (kept bool, err error) {
 	}
 	defer network.Close()
 	defer r.killAll()
+	if o.secure {
+		if err := r.secure(o.dir, network, o.nodes); err != nil {
+			return false, err
+		}
+	}
 	if err := r.start(o.binary, o.dir, network, o.nodes); err != nil {
 		return true, err
 	}

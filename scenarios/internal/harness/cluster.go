@@ -182,6 +182,9 @@ func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 		}
 	}
 	spec.Records, err = meta.InitialRecords("", []meta.FeatureLevel{{Name: meta.MetadataVersionFeature, Level: c.begins}, {Name: meta.ELRVersionFeature, Level: c.elr}}, c.Dynamic)
+	if c.r.SASL != nil {
+		spec.Records = append(spec.Records, c.r.SASL.bootstrap...)
+	}
 	return spec, err
 }
 

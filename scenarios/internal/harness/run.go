@@ -55,6 +55,7 @@ type Run struct {
 	Servers     []*Server
 	Cluster     *Cluster         // nil for a single broker
 	Recovery    *oracle.Recovery // of the first server
+	SASL        *SASL            // nil unless EnableSASL was called
 	faults      []FaultCount
 	// ClientCount is the number of clients so far.
 	ClientCount int
@@ -197,6 +198,9 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	}
 	if r.Cluster != nil {
 		e.Routes = r.Cluster.routes()
+	}
+	if r.SASL != nil {
+		e.Net = r.SASL.As(iface, ClientUser)
 	}
 	return e, group
 }

@@ -1,0 +1,63 @@
+package harness
+
+import (
+	"fmt"
+	"strings"
+
+	"seedlog/net"
+	"seedlog/node/meta"
+	"seedlog/node/sasl"
+	"seedlog/scenarios/client"
+)
+
+// The users of a run with SASL.
+const (
+	NodeUser   = "node"   // nodes log in to each other as this user
+	ClientUser = "client" // every client of Env starts as this one
+)
+
+// SASL is the authentication of a run.
+type SASL struct {
+	r         *Run
+	users     []string      // of PLAIN
+	bootstrap []meta.Record // the nodes' SCRAM credentials
+}
+
+func passwordOf(user string) string { return user + "-secret" }
+
+// EnableSASL makes every listener SASL_PLAINTEXT, with PLAIN and SCRAM. The arguments are the
+// mechanisms that nodes log in with. It must be called before the nodes exist.
+func (r *Run) EnableSASL(toBrokers, toControllers string) {
+	r.SASL = &SASL{r: r}
+	r.Set("listener.security.protocol.map", "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT")
+	r.Set("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")
+	r.Set("sasl.mechanism.inter.broker.protocol", toBrokers)
+	r.Set("sasl.mechanism.controller.protocol", toControllers)
+	r.SASL.AddUsers(NodeUser, ClientUser)
+	for _, name := range []string{toBrokers, toControllers} {
+		if scram, ok := sasl.ScramByName(name); ok {
+			salt := []byte(NodeUser)
+			salted, err := scram.SaltPassword(passwordOf(NodeUser), salt, sasl.MinIterations)
+			if err != nil {
+				r.Failf("scenario", "SASL", "%v", err)
+			}
+			r.SASL.bootstrap = append(r.SASL.bootstrap, meta.Record{Body: scram.Credential(NodeUser, salt, salted, sasl.MinIterations)})
+		}
+	}
+}
+
+// AddUsers adds users of PLAIN. It must be called before the nodes exist.
+func (s *SASL) AddUsers(users ...string) {
+	s.users = append(s.users, users...)
+	var jaas strings.Builder
+	fmt.Fprintf(&jaas, "org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q", NodeUser, passwordOf(NodeUser))
+	for _, user := range s.users {
+		fmt.Fprintf(&jaas, " user_%s=%q", user, passwordOf(user))
+	}
+	s.r.Set("sasl.jaas.config", jaas.String()+";")
+}
+
+// As returns a network whose connections log in as one of the users.
+func (s *SASL) As(n net.Network, user string) net.Network {
+	return client.WithPlain(n, user, passwordOf(user))
+}
