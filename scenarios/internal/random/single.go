@@ -85,7 +85,11 @@ func createTopics(r *harness.Run, rng *rand.Rand) bool {
 		switch rng.IntN(6) {
 		case 0, 1:
 			topic.Synced = true
-			set("flush.messages", 1)
+			if rng.IntN(4) == 0 {
+				set("flush.ms", 0)
+			} else {
+				set("flush.messages", 1)
+			}
 		case 2:
 			topic.Synced = false
 			set("flush.messages", harness.LogUniform[int64](rng, 2, 200))

@@ -188,8 +188,11 @@ func flushSettings(r *harness.Run) {
 		}
 		rolled = s.SegmentCount("/data/steady-0")
 		s.Must(s.Failed || rolled > 1, "S2", "%d segment, of six batches 400 ms apart under segment.ms=1000", rolled)
+		immediate := s.Topic("immediate", 1, [2]string{"flush.ms", "0"})
+		s.Fill(immediate, 1)
 		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		if !s.Failed && s.CrashAndRestart(true) {
+			s.Must(s.EndOffset(immediate) == 2, "S5", "2 records under flush.ms=0; the log ends at %d", s.EndOffset(immediate))
 			s.Must(s.EndOffset(counted) == 8, "S5", "8 records under flush.messages=4; the log ends at %d", s.EndOffset(counted))
 			s.Must(s.EndOffset(timed) == 8, "S5", "8 records, the last 2 seconds after the others, all long ago, under flush.ms=500; the log ends at %d", s.EndOffset(timed))
 		}
