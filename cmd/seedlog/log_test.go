@@ -41,3 +41,17 @@ func TestLogDumpTakesDirectories(t *testing.T) {
 		t.Error("a file that is not there was dumped")
 	}
 }
+
+func TestIndexIntervalZeroIndexesEveryBatch(t *testing.T) {
+	b, _ := runningBroker(t, "log.index.interval.bytes=0")
+	for range 3 {
+		shell{t, b.Addr}.expect(0, "x", "produce t", "")
+	}
+	if err := b.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	out := program(t, "log", "dump", filepath.Join(b.Dir, "t-0", segmentFile(0, ".index")))
+	if !strings.HasSuffix(out, "offset: 1 position: 69\noffset: 2 position: 138\n") {
+		t.Error(out)
+	}
+}

@@ -270,10 +270,17 @@ func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, topic string) 
 	return nil
 }
 
+// leaderWaitMax is how long the command waits for partition leaders and the group's coordinator.
+const leaderWaitMax = 30 * time.Second
+
 // findEnds returns what --exit-at-end has to read.
 func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic string, notes io.Writer) (*remaining, error) {
 	left := &remaining{cl: cl, topic: topic, group: f.group, committedOnly: f.committedOnly(), spans: map[int32]*span{}}
 	starts, ends, committed, err := left.bounds(ctx)
+	for deadline := time.Now().Add(leaderWaitMax); kerr.IsRetriable(err) && time.Now().Before(deadline); {
+		time.Sleep(stallCheckEvery)
+		starts, ends, committed, err = left.bounds(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -31,10 +31,12 @@ type Conn struct {
 	buf  []byte
 }
 
+// NewConn wraps a connection to a broker.
 func NewConn(nc *net.TCPConn) *Conn {
 	return &Conn{TCP: nc, r: bufio.NewReaderSize(nc, 64<<10), form: kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench"))}
 }
 
+// Close closes the connection.
 func (c *Conn) Close() { c.TCP.Close() }
 
 // ReadFrame reads the next reply; it is valid until the next call.
@@ -147,6 +149,7 @@ func (c *Conn) ProduceFrame(topic string, acks int16, batch []byte) []byte {
 // ProduceReply checks replies to a produceFrame without decoding them.
 type ProduceReply struct{ codeAt, size int }
 
+// NewProduceReply returns the layout of a topic's produce response.
 func NewProduceReply(topic string) ProduceReply {
 	// correlation id, tags, one topic of that name, one partition with its index
 	at := 4 + 1 + 1 + 1 + len(topic) + 1 + 4

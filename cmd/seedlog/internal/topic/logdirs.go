@@ -64,6 +64,15 @@ func (m *dirMove) locate(dirs kadm.DescribedLogDirs) {
 	}
 }
 
+func checkTargets(moves []dirMove) error {
+	for _, m := range moves {
+		if !m.targetOnline {
+			return fmt.Errorf(`partitions[%d]: "log_dirs": broker %d has no online directory %s`, m.entry, m.broker, m.target)
+		}
+	}
+	return nil
+}
+
 // moveTo starts moving the replica. Moving it to its current directory cancels a move.
 func (m *dirMove) moveTo(ctx context.Context, a *kadm.Client, dir string) error {
 	req := kadm.AlterReplicaLogDirsReq{dir: {m.topic: {m.partition: {}}}}

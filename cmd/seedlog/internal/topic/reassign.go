@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -180,13 +181,8 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 		return err
 	}
 	dirMoves, err := plan.dirMoves(ctx, a)
-	if err != nil {
+	if err := cmp.Or(err, checkTargets(dirMoves)); err != nil {
 		return err
-	}
-	for _, m := range dirMoves {
-		if !m.targetOnline {
-			return fmt.Errorf(`partitions[%d]: "log_dirs": broker %d has no online directory %s`, m.entry, m.broker, m.target)
-		}
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "The present assignment, to go back to:")
 	if err := json.NewEncoder(c.ErrOrStderr()).Encode(now); err != nil {
@@ -283,7 +279,7 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 		return err
 	}
 	dirMoves, err := plan.dirMoves(ctx, a)
-	if err != nil {
+	if err := cmp.Or(err, checkTargets(dirMoves)); err != nil {
 		return err
 	}
 	for _, m := range dirMoves {
