@@ -11,7 +11,15 @@ import (
 const transactionsSettings = `transaction.state.log.num.partitions=1
 transaction.abort.timed.out.transaction.cleanup.interval.ms=50`
 
-var transactionsAllowed = []allowance{}
+var transactionsAllowed = []allowance{
+	{"AddPartitionsToTxn v3: *Partitions:[0 0]*", "*[0#2].ErrorCode: seedlog= kafka=NONE", "A partition that is named twice is answered once."},
+	{"InitProducerID v*: init, ongoing, epoch -1", "State: seedlog=Ongoing,* kafka=CompleteAbort,*",
+		"Both fence the stale producer. Kafka first aborts the transaction of its successor."},
+	{"InitProducerID v*: init, ongoing, epoch +1", "ErrorCode: seedlog=*PRODUCER* kafka=NONE",
+		"Kafka aborts before it checks the epoch, so an epoch that nobody was given passes on the retry."},
+	{"EndTxn v5: * in version 1, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=*",
+		"Version 1 bumped no epoch, so this is no retry. Kafka can give the fenced producer its successor's epoch."},
+}
 
 // A txnStep is a request of the transactional id $txn with $producer and the epoch $e.
 type txnStep struct {

@@ -1,0 +1,105 @@
+package transaction
+
+import (
+	"encoding/binary"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/logfile"
+)
+
+// run builds a history and its logs. Transaction a belongs to producer 0, b to producer 1.
+type run struct {
+	History
+	data, state Log
+	a, b        *Txn
+}
+
+func (l *Log) append(producer int64, attributes int16, key, value []byte) int64 {
+	body := (&kmsg.Record{Key: key, Value: value}).AppendTo(nil)[1:]
+	raw := append(binary.AppendVarint(make([]byte, 61), int64(len(body))), body...)
+	offset := int64(len(l.Batches))
+	l.Batches = append(l.Batches, logfile.Batch{Base: offset, Last: offset, ProducerID: producer, Attributes: attributes, Count: 1, Raw: raw})
+	return offset
+}
+
+func (r *run) write(x *Txn) Record {
+	w := r.Write(x, r.data.Name, "k")
+	w.Offset = r.data.append(int64(x.number%2), 0x10, []byte(w.Key), []byte(w.Value))
+	return w.Record
+}
+
+// end writes a marker: 0 aborts, 1 commits.
+func (r *run) end(x *Txn, marker byte, known Outcome) {
+	x.Outcome = known
+	r.data.append(int64(x.number%2), 0x30, []byte{0, 0, 0, marker}, make([]byte, 6))
+}
+
+func (r *run) poll(records ...Record) {
+	end := int64(len(r.data.Batches))
+	r.Polled(Poll{Log: r.data.Name, Next: end, LastStable: end, HighWatermark: end, Records: records})
+}
+
+func (r *run) store(state kmsg.TransactionState, epoch int16) {
+	key, value := kmsg.TxnMetadataKey{TransactionalID: "a"}, kmsg.TxnMetadataValue{State: state, ProducerEpoch: epoch}
+	r.state.append(-1, 0, key.AppendTo(nil), value.AppendTo(nil))
+}
+
+func TestAnomaliesAreFound(t *testing.T) {
+	for name, c := range map[string]struct {
+		want string
+		// then continues after a has written its first record.
+		then func(r *run, first Record)
+	}{
+		"interleaved transactions": {"", func(r *run, first Record) {
+			r.write(r.b)
+			r.end(r.a, 1, InDoubt)
+			r.end(r.b, 0, InDoubt)
+			r.poll(first)
+		}},
+		"aborted read":    {"G1a", func(r *run, first Record) { r.end(r.a, 0, Aborted); r.poll(first) }},
+		"read while open": {"I20", func(r *run, first Record) { r.poll(first); r.end(r.a, 1, Committed) }},
+		"record skipped":  {"I20", func(r *run, _ Record) { r.end(r.a, 1, Committed); r.poll() }},
+		"commit lost":     {"I19", func(r *run, _ Record) { r.end(r.a, 0, Committed) }},
+		"abort committed": {"I19", func(r *run, _ Record) { r.end(r.a, 1, Aborted) }},
+		"shared marker":   {"I19", func(r *run, _ Record) { r.write(r.Begin("a")); r.end(r.a, 0, Aborted) }},
+		"no marker":       {"I21", func(*run, Record) {}},
+		"torn": {"torn-transaction", func(r *run, _ Record) {
+			r.end(r.a, 0, Aborted)
+			r.write(r.a)
+			r.end(r.a, 1, Committed)
+		}},
+		"circular reads": {"G1c", func(r *run, first Record) {
+			r.a.Reads, r.b.Reads = []Record{r.write(r.b)}, []Record{first}
+			r.end(r.a, 1, Committed)
+			r.end(r.b, 1, Committed)
+		}},
+		"offset of an aborted transaction": {"I28", func(r *run, _ Record) {
+			r.a.Consumes, r.a.From, r.a.To, r.Offsets = true, -1, 5, map[string]int64{"a": 5}
+			r.end(r.a, 0, Aborted)
+		}},
+		"key lost in compaction": {"I23", func(r *run, _ Record) {
+			r.Write(r.a, "table", "k").Offset, r.Tables = 0, map[string][]Record{"table": nil}
+			r.end(r.a, 1, Committed)
+		}},
+		"complete without prepare": {"I22", func(r *run, _ Record) { r.end(r.a, 1, Committed); r.store(kmsg.TransactionStateCompleteCommit, 1) }},
+		"epoch skipped":            {"I10", func(r *run, _ Record) { r.end(r.a, 0, Aborted); r.store(kmsg.TransactionStatePrepareAbort, 2) }},
+		"memory differs from the log": {"I22", func(r *run, _ Record) {
+			r.end(r.a, 0, Aborted)
+			r.States = map[string]State{"a": {Name: "Empty"}}
+		}},
+	} {
+		r := &run{data: Log{Name: "data"}}
+		r.a, r.b = r.Begin("a"), r.Begin("b")
+		r.store(kmsg.TransactionStateOngoing, 0)
+		c.then(r, r.write(r.a))
+		v, first := r.Check([]Log{r.data}, []Log{r.state}), ""
+		if !v.OK() {
+			first = v.Violations[0].Invariant
+		}
+		if first != c.want {
+			t.Errorf("%s: found %v, want %q", name, v.Violations, c.want)
+		}
+	}
+}

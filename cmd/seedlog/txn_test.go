@@ -1,0 +1,85 @@
+package main
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/storage/record"
+)
+
+func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
+	b, conn := runningBroker(t, "transaction.partition.verification.enable=false", "transaction.state.log.num.partitions=2")
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	args := func(line string) []string { return append(strings.Fields("txn "+line), "-b", b.Addr) }
+	expect := func(line, want string) string {
+		t.Helper()
+		out, errs, code := ran(t, "", args(line)...)
+		if out = strings.Join(strings.Fields(out), " "); code != 0 || !strings.Contains(out, want) {
+			t.Fatalf("txn %s: exit %d, %q, %q; want %q", line, code, out, errs, want)
+		}
+		return out
+	}
+	must(conn.CreateTopic("orders"))
+
+	// Offsets 0 and 1 belong to a producer that no coordinator knows, offset 2 to a live one.
+	for seq := range int32(2) {
+		o := record.NewOptions(0)
+		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 777, 3, seq, true
+		batch, err := record.AppendBatch(nil, o, nil, record.Record{Timestamp: 1_700_000_000_000 + 60_000*int64(seq)})
+		must(err)
+		ask(t, conn, &kmsg.ProduceRequest{Version: 9, TransactionID: kmsg.StringPtr("lost"), Acks: -1,
+			Topics: []kmsg.ProduceRequestTopic{{Topic: "orders", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}})
+	}
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.TransactionalID("live"), kgo.TransactionTimeout(10*time.Minute))
+	must(err)
+	defer cl.Close()
+	must(cl.BeginTransaction())
+	must(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+
+	expect("list --state ongoing", "live 1 0 0 Ongoing")
+	expect("list --state Empty --format json", "[]")
+	expect("describe live", "orders 0 2 0 0 live false false")
+	if out := expect("find-hanging", "orders 0 0 777 3 - true true 2023-11-14T22:13:20Z"); strings.Contains(out, "live") {
+		t.Errorf("a transaction in progress is listed as hanging: %s", out)
+	}
+	mistake(t, 1, args("abort --topic orders -p 0 --start-offset 2"), "seedlog txn abort live")
+	mistake(t, 1, args("abort --topic orders -p 0 --start-offset 1"), "no open transaction")
+	mistake(t, 1, args("find-hanging --topic orders -p 9"), "no partition 9")
+	mistake(t, 1, args("describe nobody"), "TRANSACTIONAL_ID_NOT_FOUND")
+	mistake(t, 2, args("abort live --topic orders"), "either")
+	mistake(t, 2, args("list --state open"), "Ongoing")
+
+	expect("abort --topic orders -p 0 --start-offset 0", "producer 777")
+	ends, err := kadm.NewClient(cl).ListCommittedOffsets(t.Context(), "orders")
+	if lso := ends["orders"][0].Offset; err != nil || lso != 2 {
+		t.Errorf("the last stable offset is %d (%v), want 2", lso, err)
+	}
+	expect("find-hanging --all", "orders 0 2 0 0 live true false")
+	expect("abort live", "Aborted")
+	if cl.EndTransaction(t.Context(), kgo.TryCommit) == nil {
+		t.Error("an aborted transaction was committed")
+	}
+}
+
+func TestBenchTxnComparesTwoClusters(t *testing.T) {
+	b, _ := runningBroker(t, "transaction.state.log.num.partitions=2")
+	out, errs, _ := ran(t, "", strings.Fields("bench txn --producers 2 --rounds 2 --duration 1ms --warm-up 0 --format json -b "+b.Addr+" --baseline "+b.Addr)...)
+	var result struct{ Ratio []float64 }
+	if err := json.Unmarshal([]byte(out), &result); err != nil || len(result.Ratio) != 2 || result.Ratio[0] <= 0 {
+		t.Fatalf("%v: %s%s", err, out, errs)
+	}
+	if topics, _, _ := ran(t, "", "topic", "list", "-b", b.Addr); topics != "" {
+		t.Errorf("topics are left behind: %s", topics)
+	}
+}
