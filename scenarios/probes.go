@@ -17,6 +17,7 @@ var Probes = []string{
 	// Directories and logs.
 	"ballast-released", "descriptors-exhausted", "dir-full", "dir-writable", "foreign-file",
 	"dir-offline", "log-created", "log-cut", "log-deleted",
+	"log-compacted", "compaction-interrupted", "retention-applied", "cleanup-policy-changed",
 	"log-flushed", "log-offline", "log-recovered", "log-start-moved", "segment-deleted", "segment-rolled",
 	// Connections and requests.
 	"connection-closed", "request-malformed",

@@ -23,6 +23,7 @@ type Machine struct {
 	number int
 	clock  sched.ClockParams
 	jumped int64 // milliseconds, both ways
+	peakMs int64 // the most that the wall clock showed before a jump
 	inc    *Incarnation
 	// Boots counts incarnations.
 	Boots int
@@ -139,6 +140,7 @@ func (m *Machine) PowerLoss() { m.end(true) }
 
 func (m *Machine) end(power bool) {
 	inc := m.inc
+	m.peakMs = m.LatestUnixMilli()
 	m.inc = nil
 	// Disk and network first: killed from one of its own tasks, a runtime does not return.
 	if power {
@@ -218,12 +220,24 @@ func (m *Machine) Resume() {
 // Jump moves the machine's wall clock by milliseconds.
 func (m *Machine) Jump(ms int64) {
 	m.jumped += max(ms, -ms)
+	m.peakMs = m.LatestUnixMilli()
 	if m.Up() {
 		m.inc.rt.Jump(ms)
 	} else {
 		m.clock.SkewMs += ms
 	}
 }
+
+// UnixMilli is the wall clock of the running process, or 0 if there is none.
+func (m *Machine) UnixMilli() int64 {
+	if m.inc == nil {
+		return 0
+	}
+	return m.inc.rt.UnixMilli()
+}
+
+// LatestUnixMilli is the most that the wall clock has shown.
+func (m *Machine) LatestUnixMilli() int64 { return max(m.peakMs, m.UnixMilli()) }
 
 // JumpedMs is the sum of all jumps of the wall clock, both ways.
 func (m *Machine) JumpedMs() int64 { return m.jumped }

@@ -99,6 +99,8 @@ type Poll struct {
 	HighWatermark  int64
 	LogStart       int64
 	Records        []Seen // those at or above From
+	// Next is the offset after the last batch, or 0. Compaction may have removed the records before it.
+	Next int64
 	// Seek says that the client chose From anew instead of going on.
 	Seek bool
 	// Synced says that the topic acknowledges only what is synced.
@@ -200,6 +202,9 @@ type History struct {
 	StartsKept []bool
 	// Retention says that old segments may be removed by policy.
 	Retention bool
+	// Compacted, if set, reports whether compaction removed an offset from any replica. Logs still
+	// has such records, and polls may skip them.
+	Compacted func(partition int, offset int64) bool
 	// ProducersExpire says that a broker may have forgotten producers by their age.
 	ProducersExpire bool
 	// Final says that the last poll of each partition by FinalClient read it to the end.

@@ -38,7 +38,7 @@ func (j *judge) polls() {
 			}
 			if r.Offset < expect {
 				j.v.Failf("int-nonmonotonic-poll", where, "client %d asked for %d and read %d after %d", q.Client, q.From, r.Offset, expect-1)
-			} else if r.Offset > expect {
+			} else if !j.compacted(p, expect, r.Offset) {
 				j.v.Failf("int-poll-skip", where, "client %d asked for %d and read %d where %d was next", q.Client, q.From, r.Offset, expect)
 			}
 			next[key] = r.Offset + 1
@@ -53,7 +53,21 @@ func (j *judge) polls() {
 				first[p][r.Offset] = seen{r.Digest, q.Invoke, q.since(), q.ledIn()}
 			}
 		}
+		if !j.compacted(p, next[key], q.Next) {
+			j.v.Failf("int-poll-skip", where, "client %d got a batch that ends at %d, without the records from %d on", q.Client, q.Next, next[key])
+		}
+		next[key] = max(next[key], q.Next)
 	}
+}
+
+// compacted reports whether compaction removed all offsets in [from, to).
+func (j *judge) compacted(p int, from, to int64) bool {
+	for ; from < to; from++ {
+		if j.h.Compacted == nil || !j.h.Compacted(p, from) {
+			return false
+		}
+	}
+	return true
 }
 
 func (j *judge) cutSince(p int, before Stamp) bool {
@@ -172,7 +186,7 @@ func (j *judge) unseen() {
 			}
 		}
 		for _, r := range j.h.Logs[p].Records {
-			if r.Offset >= j.h.Logs[p].Start && !read[r.Offset] {
+			if r.Offset >= j.h.Logs[p].Start && !read[r.Offset] && !j.compacted(p, r.Offset, r.Offset+1) {
 				j.v.Failf("unseen", j.where(p), "value %016x is stored at %d and the final reader never saw it", r.Digest, r.Offset)
 				break
 			}

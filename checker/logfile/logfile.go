@@ -47,7 +47,7 @@ func (b *Batch) IsControl() bool { return b.Attributes&0x20 != 0 }
 func (b *Batch) LogAppendTime() bool { return b.Attributes&0x08 != 0 }
 
 // LastSequence is the sequence of the last record; sequences wrap from 2³¹-1 to 0.
-func (b *Batch) LastSequence() int32 { return Add(b.BaseSequence, b.Count-1) }
+func (b *Batch) LastSequence() int32 { return Add(b.BaseSequence, int32(b.Last-b.Base)) }
 
 // Add moves a sequence on by n, wrapping.
 func Add(seq, n int32) int32 {

@@ -17,8 +17,8 @@ func (p *Partition) CheckSealed(recoveryPoint int64, o Options) checker.Verdict 
 	var found, v checker.Verdict
 	for i := 0; i+1 < len(p.Segments) && p.Segments[i+1].Base <= recoveryPoint; i++ {
 		if p.Segments[i+1].Base > o.LogStartOffset {
-			p.checkIndex(&found, i, o)
-			p.checkTimeIndex(&found, i)
+			p.Stored().checkIndex(&found, i, o)
+			p.Stored().checkTimeIndex(&found, i)
 		}
 		if s := p.Segments[i+1].Base; slices.Contains(p.BadSnapshots, s) {
 			found.Failf("I16", fmt.Sprintf("%s/%020d.snapshot", p.Name, s), "is damaged")
@@ -68,6 +68,9 @@ func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 // checkSizes checks that no segment is larger than segment.bytes.
 func (p *Partition) checkSizes(v *checker.Verdict, o Options) {
 	for i := range p.Segments {
+		if slices.ContainsFunc(p.Segments[i].Batches, func(b logfile.Batch) bool { return hasHorizon(&b) }) {
+			continue // a delete horizon lengthens the timestamps of its batch
+		}
 		if n := int64(len(p.Segments[i].Log)); o.SegmentBytes > 0 && n > o.SegmentBytes {
 			v.Failf("S2", fmt.Sprintf("%s/%020d.log", p.Name, p.Segments[i].Base), "has %d bytes, segment.bytes is %d", n, o.SegmentBytes)
 		}

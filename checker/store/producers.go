@@ -131,6 +131,9 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 			}
 		})
 		for _, w := range want {
+			if p.archive.find(&w) != nil {
+				continue // a follower may have copied the log without this batch
+			}
 			i := slices.IndexFunc(s.Entries, func(e ProducerEntry) bool { return e.ID == w.ProducerID })
 			if i < 0 {
 				if !o.ProducersExpire {

@@ -8,7 +8,8 @@
 // When: at named moments of a run (a clean stop, after a recovery, the end), never while a
 // write may be in progress.
 //
-// It deliberately does not read compacted logs (offsets would have gaps) or transactions.
+// Each step of compaction (I23) and retention (I24) is checked as it happens. An [Archive] then
+// restores compacted logs for the other checks.
 package store
 
 import (
@@ -52,6 +53,9 @@ type Partition struct {
 	BadSnapshots []int64
 	Epochs       []Epoch
 	HasEpochs    bool
+
+	stored  *Partition // what is on the disk, if this one is restored
+	archive *Archive
 }
 
 // Epoch is a line of leader-epoch-checkpoint.
@@ -191,11 +195,11 @@ type Options struct {
 func (p *Partition) Check(o Options) checker.Verdict {
 	var v checker.Verdict
 	p.checkOffsets(&v)
-	p.checkSizes(&v, o)
-	p.checkEpochs(&v, o)
+	p.Stored().checkSizes(&v, o)
+	p.Stored().checkEpochs(&v, o)
 	for i := range p.Segments {
-		p.checkIndex(&v, i, o)
-		p.checkTimeIndex(&v, i)
+		p.Stored().checkIndex(&v, i, o)
+		p.Stored().checkTimeIndex(&v, i)
 	}
 	p.checkSequences(&v, o)
 	p.checkSnapshots(&v, o)

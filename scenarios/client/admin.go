@@ -15,6 +15,7 @@ import (
 
 // Create makes a topic and waits until it is there; for the set-up of a run.
 func Create(t *task.T, e *Env, topic *Topic, configs [][2]string) error {
+	e.Rec.noteConfigs(topic.Name, configs)
 	for !t.Stopping() {
 		conn := e.dial(t)
 		if conn == nil {

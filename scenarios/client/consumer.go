@@ -329,7 +329,7 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 		c.sent(t, p, r.PreferredReadReplica)
 		return nil
 	}
-	seen, epoch, why := seenFrom(r.RecordBatches, p.inFrom)
+	seen, next, epoch, why := seenFrom(r.RecordBatches, p.inFrom)
 	if why != "" {
 		c.Rec.Failf("I29", where, "client %d asked for %d and got bytes that are no batch: %s", c.ID, p.inFrom, why)
 	}
@@ -339,13 +339,13 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 	}
 	c.Rec.Poll(history.Poll{
 		Client: c.ID, Partition: p.log, Invoke: c.invoked, Return: c.Rec.Stamp(), From: p.inFrom, HighWatermark: r.HighWatermark,
-		LogStart: start, Records: seen, Seek: p.seek, Synced: p.topic.Synced, LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.addr,
+		LogStart: start, Records: seen, Next: next, Seek: p.seek, Synced: p.topic.Synced, LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.addr,
 	})
 	p.seek = false
-	if n := len(seen); n > 0 {
-		p.next, p.lastEpoch = seen[n-1].Offset+1, epoch
+	if next > p.inFrom {
+		p.next, p.lastEpoch = next, epoch
 	}
-	if len(seen) > 0 && p.next > r.HighWatermark && r.HighWatermark >= 0 {
+	if next > p.inFrom && p.next > r.HighWatermark && r.HighWatermark >= 0 {
 		c.Rec.Failf("I5", where, "client %d read up to %d, above the high watermark %d of the same answer", c.ID, p.next, r.HighWatermark)
 	}
 	if p.read, p.high = true, r.HighWatermark; c.ToEnd && !c.atEnd(p) {
@@ -356,25 +356,25 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 
 // Seen decodes the records of a fetch answer at or above an offset.
 func Seen(b []byte, from int64) (out []history.Seen, why string) {
-	out, _, why = seenFrom(b, from)
+	out, _, _, why = seenFrom(b, from)
 	return out, why
 }
 
-// seenFrom also tells the leader epoch of the last batch.
-func seenFrom(b []byte, from int64) (out []history.Seen, epoch int32, why string) {
+// seenFrom also tells the end and the leader epoch of the last batch.
+func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32, why string) {
 	epoch = -1
 	batches, end, why := logfile.Scan(b)
 	if why != "" && logfile.Partial(b[end:]) {
 		why = ""
 	}
 	for i := range batches {
-		epoch = batches[i].Epoch
+		next, epoch = batches[i].Last+1, batches[i].Epoch
 		if batches[i].IsControl() {
 			continue
 		}
 		records, err := batches[i].Records()
 		if err != nil {
-			return out, epoch, err.Error()
+			return out, next, epoch, err.Error()
 		}
 		for _, r := range records {
 			if r.Offset >= from {
@@ -382,7 +382,7 @@ func seenFrom(b []byte, from int64) (out []history.Seen, epoch int32, why string
 			}
 		}
 	}
-	return out, epoch, why
+	return out, next, epoch, why
 }
 
 // outOfRange asks whether the refusal was right: the position must lie outside the bounds

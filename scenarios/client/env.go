@@ -28,6 +28,8 @@ type Topic struct {
 	MinInsync int
 	// Unclean: unclean.leader.election.enable is set.
 	Unclean bool
+	// Keys, if not 0, is how many different keys producers use. Every record has one then.
+	Keys int
 }
 
 // Replicated reports whether there is more than one copy of what it holds.

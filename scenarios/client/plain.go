@@ -210,5 +210,24 @@ func (p *Plain) ProducerID(t *task.T) (id int64, epoch int16, err error) {
 	return r.ProducerID, r.ProducerEpoch, nil
 }
 
+// AlterConfigs sets settings of a resource and returns the error code.
+func (p *Plain) AlterConfigs(t *task.T, kind kmsg.ConfigResourceType, name string, settings [][2]string) (int16, error) {
+	req := kmsg.NewIncrementalAlterConfigsRequest()
+	req.Version = 1
+	res := kmsg.NewIncrementalAlterConfigsRequestResource()
+	res.ResourceType, res.ResourceName = kind, name
+	for _, kv := range settings {
+		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		c.Name, c.Value = kv[0], &kv[1]
+		res.Configs = append(res.Configs, c)
+	}
+	req.Resources = append(req.Resources, res)
+	resp, err := p.Call(t, &req)
+	if err != nil {
+		return 0, err
+	}
+	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode, nil
+}
+
 // CodeName is the name of an error code.
 func CodeName(code int16) string { return name(code) }

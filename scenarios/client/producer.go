@@ -258,7 +258,7 @@ func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 	records := make([]Record, n)
 	stamp := p.Rec.Stamp()
 	for i := range records {
-		records[i] = p.record(t, to.topic.room(n))
+		records[i] = p.record(t, to.topic.room(n), to.topic.Keys)
 		o.sends = append(o.sends, p.Rec.Send(history.Send{
 			Client: p.ID, Partition: to.log, Digest: Digest(records[i].Key, records[i].Value, records[i].Headers),
 			Invoke: stamp, Offset: -1, Acks: int8(p.Acks), Idempotent: p.Idempotent, BatchOrdinal: i,
@@ -273,14 +273,27 @@ func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 }
 
 // record makes a unique record: client and serial number, then drawn filling, in the value
-// or, where that is null, in the key.
-func (p *Producer) record(t *task.T, room int) Record {
+// or, where that is null, in the key. With keys, it draws one of that many, and a tombstone has its
+// serial number in a header.
+func (p *Producer) record(t *task.T, room, keys int) Record {
 	p.serial++
 	id := binary.BigEndian.AppendUint64(nil, uint64(p.ID)<<48|p.serial)
 	r := Record{Timestamp: t.UnixMilli() - int64(p.Rand.IntN(50))}
 	fill := make([]byte, p.Rand.IntN(min(p.MaxValue, room)+1))
 	for i := range fill {
 		fill[i] = byte(p.Rand.IntN(7) * 37)
+	}
+	if keys > 0 {
+		// The first two keys equal those of transaction markers.
+		k := p.Rand.IntN(1 + p.Rand.IntN(keys))
+		r.Key, r.Value = binary.BigEndian.AppendUint32(make([]byte, k/2%3*8), uint32(k)), append(id, fill...)
+		if p.Rand.IntN(5) == 0 {
+			r.Value, r.Headers = nil, []logfile.Header{{Key: "id", Value: id}}
+		}
+		if p.Rand.IntN(10) == 0 {
+			r.Timestamp += p.Rand.Int64N(10_000) - 5_000
+		}
+		return r
 	}
 	switch p.Rand.IntN(8) {
 	case 0:

@@ -32,6 +32,7 @@ type Recorder struct {
 	epochsLosses int
 	// excusable are reports of what only a lawful loss of the same log may excuse.
 	excusable []excusable
+	configs   map[string]map[string]string
 	// powerLosses counts so far; a client may not blame a broker for forgetting after one.
 	powerLosses int
 	// boots of the brokers so far, and the loads of producers, in the order in which they began.
@@ -428,4 +429,23 @@ func (r *Recorder) Notes() map[int]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.notes
+}
+
+func (r *Recorder) noteConfigs(topic string, configs [][2]string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.configs == nil {
+		r.configs = map[string]map[string]string{}
+	}
+	r.configs[topic] = map[string]string{}
+	for _, kv := range configs {
+		r.configs[topic][kv[0]] = kv[1]
+	}
+}
+
+// TopicConfigs returns the settings that [Create] was given for a topic, or nil.
+func (r *Recorder) TopicConfigs(topic string) map[string]string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.configs[topic]
 }

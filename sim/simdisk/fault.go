@@ -109,6 +109,9 @@ func (d *Disk) SetRate(f Fault, every int64, match func(path string) bool) {
 // what is on the disk. what is "written" or "synced".
 func (d *Disk) OnReuse(fn func(path, what string)) { d.onReuse = fn }
 
+// OnRename registers what is called right after each rename. It must not wait.
+func (d *Disk) OnRename(fn func(to string)) { d.onRename = fn }
+
 // OnForget registers what is called right before a failed sync forgets what it did not write.
 func (d *Disk) OnForget(fn func()) { d.onForget = fn }
 

@@ -287,7 +287,11 @@ func (m *Mount) Rename(t *task.T, from, to string) error {
 		}
 		m.d.noteName(trace.DiskRename, a.id, name)
 		m.d.noteName(trace.DiskRename, b.id, newName)
-		return m.d.rename(a, name, b, newName)
+		err := m.d.rename(a, name, b, newName)
+		if err == nil && m.d.onRename != nil {
+			m.d.onRename(to)
+		}
+		return err
 	})
 }
 

@@ -40,6 +40,8 @@ type Judge struct {
 	// Reader is the client that read everything at the end, if Final.
 	Reader int
 	Final  bool
+
+	archives map[string]*store.Archive
 }
 
 // maxSearched bounds the second opinion, whose search is quadratic; runs of the simulator
@@ -81,7 +83,8 @@ func Base(path string) string { return path[strings.LastIndexByte(path, '/')+1:]
 // Parent returns the directory of a path.
 func Parent(path string) string { return path[:strings.LastIndexByte(path, '/')] }
 
-// Parse parses a partition directory as it is on the disk now.
+// Parse parses a partition directory as it is on the disk now, and restores what compaction was
+// seen to remove.
 func (j *Judge) Parse(path string) (*store.Partition, checker.Verdict) {
 	return j.parse(path, func(string) bool { return true })
 }
@@ -107,15 +110,16 @@ func (j *Judge) ParseSealed(path string) *store.Partition {
 
 func (j *Judge) parse(path string, wanted func(name string) bool) (*store.Partition, checker.Verdict) {
 	var files []store.File
-	for _, info := range j.Files.List(path) {
-		if info.Dir || !wanted(info.Name) {
+	for _, info := range liveFiles(j.Files, path) {
+		if info.Dir || !wanted(liveName(info)) {
 			continue
 		}
 		if b, ok := j.Files.ReadFile(path + "/" + info.Name); ok {
-			files = append(files, store.File{Name: info.Name, Data: b})
+			files = append(files, store.File{Name: liveName(info), Data: b})
 		}
 	}
-	return store.Parse(Base(path), files)
+	p, v := store.Parse(Base(path), files)
+	return p.Restored(j.archives[p.Name]), v
 }
 
 // ReadCheckpoint reads an offset checkpoint: version, count, then "topic partition offset" lines.

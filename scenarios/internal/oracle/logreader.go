@@ -66,15 +66,15 @@ func (w *watched) epoch() int32 {
 }
 
 // segments lists the segments of a directory.
-func segments(s *Node, path string) (out []int64) {
-	for _, info := range s.Disk.List(path) {
-		if digits, ok := strings.CutSuffix(info.Name, ".log"); ok && len(digits) == 20 {
+func segments(s *Node, path string) (out []int64, names []string) {
+	for _, info := range liveFiles(s.Disk, path) {
+		if digits, ok := strings.CutSuffix(liveName(info), ".log"); ok && len(digits) == 20 {
 			if n, err := strconv.ParseInt(digits, 10, 64); err == nil {
-				out = append(out, n)
+				out, names = append(out, n), append(names, info.Name)
 			}
 		}
 	}
-	return out
+	return out, names
 }
 
 // read brings what is known of the log up to date; entries[:kept] are as they were. It runs in the
@@ -91,7 +91,7 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 	w.version = version
 	w.reading = true
 	defer func() { w.reading = false }()
-	bases := segments(s, path)
+	bases, names := segments(s, path)
 	// Segments that were removed from the front take their entries along.
 	for len(w.files) > 0 && (len(bases) == 0 || w.files[0].base < bases[0]) {
 		w.drop(0, w.files[0].count)
@@ -104,9 +104,12 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 		if i < len(w.files) && w.files[i].base != start || i == len(w.files) {
 			w.forget(i, at)
 			kept = min(kept, at)
-			w.files = append(w.files, file{base: start, path: fmt.Sprintf("%s/%020d.log", path, start)})
+			w.files = append(w.files, file{base: start})
 		}
 		f := &w.files[i]
+		if !strings.HasSuffix(f.path, names[i]) {
+			f.path = path + "/" + names[i]
+		}
 		b, now, all, ok := s.Disk.Appended(f.path, f.seen)
 		if !ok || f.seen == now && f.end == now.Size {
 			at += f.count
@@ -123,6 +126,11 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 		changed = true
 		f.seen = now
 		batches, whole, _ := logfile.Scan(b)
+		next, epoch := start, int32(-1)
+		if n := at + f.count; n > 0 {
+			next, epoch = max(start, w.entries[n-1].Last+1), w.entries[n-1].Epoch
+		}
+		batches = s.r.archives[Base(path)].Restore(next, epoch, batches)
 		if !s.serves || s.dropped() {
 			before := w.entries[at : at+f.count]
 			if n := sound(before, start, batches); n < len(batches) {
@@ -242,6 +250,9 @@ func (w *watched) durable(s *Node) int64 {
 }
 
 func (w *watched) keeps(s *Node, path string, below int64) bool {
+	if below <= s.r.archives[Base(path)].End() {
+		return true // the file may be in the middle of a swap, which was checked to be durable
+	}
 	for i := len(w.files) - 1; i >= 0; i-- {
 		if w.files[i].base >= below {
 			continue

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"seedlog/checker"
+	"seedlog/checker/store"
 	"seedlog/scenarios/client"
 	"seedlog/sim"
 )
@@ -22,6 +23,8 @@ type Oracle struct {
 	IndexInterval, SegmentBytes map[string]int64
 
 	nodes []*Node
+	// archives hold what compaction changed, by partition.
+	archives map[string]*store.Archive
 	// topics lists the topics that are never deleted.
 	topics func() []*client.Topic
 }
@@ -29,6 +32,7 @@ type Oracle struct {
 // New returns the oracle of a run. topics lists the topics that are never deleted.
 func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Oracle {
 	r := &Oracle{World: w, Rec: rec, topics: topics, Dead: make(map[int]bool), IndexInterval: make(map[string]int64), SegmentBytes: make(map[string]int64)}
+	r.archives = make(map[string]*store.Archive)
 	rec.Holds = r.holds
 	return r
 }

@@ -29,7 +29,7 @@ type Recovery struct {
 
 func newRecovery(s *Node) *Recovery {
 	r := s.r
-	return &Recovery{s: s, r: r, Judge: &Judge{Files: s.Disk, Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes}}
+	return &Recovery{s: s, r: r, Judge: &Judge{Files: s.Disk, Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, archives: r.archives}}
 }
 
 // beforeBoot works out what the coming recovery must find.

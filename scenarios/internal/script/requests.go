@@ -146,18 +146,8 @@ func (s *Script) AlterConfigs(kind kmsg.ConfigResourceType, name string, setting
 
 // AlterConfigsOn is alter over a connection of the script's.
 func (s *Script) AlterConfigsOn(t *task.T, p *client.Plain, kind kmsg.ConfigResourceType, name string, settings ...[2]string) {
-	req := kmsg.NewIncrementalAlterConfigsRequest()
-	req.Version = 1
-	res := kmsg.NewIncrementalAlterConfigsRequestResource()
-	res.ResourceType, res.ResourceName = kind, name
-	for _, kv := range settings {
-		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Value = kv[0], &kv[1]
-		res.Configs = append(res.Configs, c)
-	}
-	req.Resources = append(req.Resources, res)
-	resp, err := p.Call(t, &req)
+	code, err := p.AlterConfigs(t, kind, name, settings)
 	if s.NoError(err, "alter") {
-		s.ExpectCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode, nil, "alter")
+		s.ExpectCode(code, nil, "alter")
 	}
 }

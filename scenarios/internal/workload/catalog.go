@@ -18,6 +18,7 @@ type Workload interface {
 // All returns new instances of all workloads.
 func All() []Workload {
 	return []Workload{
+		new(cleanup), // first, so that the others use its topic
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
 		new(fetchSessions),

@@ -2,6 +2,7 @@
 
 import clients
 import cluster
+import compaction
 import configured
 import differential
 import dumps
@@ -15,6 +16,7 @@ CASES = [
     Case("kafka-tools", tools.case, ["kafka"], quick=True),
     Case("kafka-dump-log", dumps.seedlog_written_case, ["kafka", "go/franz"], quick=True),
     Case("kafka-written", dumps.kafka_written_case, ["java"]),
+    Case("compaction", compaction.case, ["kafka", "go/cleanup"]),
     Case("transactions", transactions.clients_case, ["java", "go/transactions", "python/confluent-kafka"]),
     Case("kafka-transactions", transactions.tool_case, ["kafka", "go/transactions"]),
     Case("cluster-tools", cluster.tools_case, ["kafka"]),

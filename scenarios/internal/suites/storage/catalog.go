@@ -6,6 +6,9 @@ import "seedlog/scenarios/internal/harness"
 // Scenarios lists the suite.
 var Scenarios = []harness.Scenario{
 	{Name: "reference-experiment", Doc: "the numbers measured on Kafka 4.1.2, over the wire", Run: referenceExperiment},
+	{Name: "retention-by-time", Doc: "time retention keeps what Kafka keeps; exact retention keeps no expired record", Run: retentionByTime},
+	{Name: "retention-defaults", Doc: "the default check interval, retention time and delete delay", Run: retentionDefaults},
+	{Name: "cleaner-scheduling", Doc: "the cleaner is throttled, and one failing log does not stop it", Run: cleanerScheduling},
 	{Name: "torn-tail", Doc: "a power loss tears the unsynced tail; what was synced stays", Run: tornTail},
 	{Name: "corruption-below-recovery-point", Doc: "damage below the recovery point cuts nothing and takes the only copy offline", Run: corruption},
 	{Name: "crash-while-recovering", Doc: "KAFKA-10471: a crash during recovery leaves no clean marker", Run: crashWhileRecovering},

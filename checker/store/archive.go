@@ -1,0 +1,159 @@
+package store
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"seedlog/checker/logfile"
+)
+
+// Archive keeps the batches that compaction changed on any replica of one partition. With it a
+// compacted log is restored to what was appended, and all other checks apply to that. A batch
+// that went missing in any other way stays missing. A nil Archive is empty.
+type Archive struct {
+	byLast  map[int64][]*archived
+	removed map[int64]bool // offsets of records
+	decoded map[batchID][]logfile.Record
+	end     int64
+}
+
+// NewArchive returns an empty archive.
+func NewArchive() *Archive {
+	return &Archive{byLast: map[int64][]*archived{}, removed: map[int64]bool{}, decoded: map[batchID][]logfile.Record{}}
+}
+
+// batchID identifies one version of a batch.
+type batchID struct {
+	base  int64
+	epoch int32
+	crc   uint32
+}
+
+func idOf(b *logfile.Batch) batchID {
+	return batchID{b.Base, b.Epoch, binary.BigEndian.Uint32(b.Raw[17:])}
+}
+
+type archived struct {
+	original logfile.Batch
+	versions []batchID // the original and what compaction made of it
+	dropped  bool      // some replica removed the whole batch
+}
+
+// Removed reports whether compaction removed the record at an offset from any replica.
+func (a *Archive) Removed(offset int64) bool { return a != nil && a.removed[offset] }
+
+// End is the offset below which some replica has replaced its segments.
+func (a *Archive) End() int64 {
+	if a == nil {
+		return 0
+	}
+	return a.end
+}
+
+func (a *Archive) find(b *logfile.Batch) *archived {
+	if a == nil {
+		return nil
+	}
+	for _, e := range a.byLast[b.Last] {
+		if slices.Contains(e.versions, idOf(b)) {
+			return e
+		}
+	}
+	return nil
+}
+
+// add notes that compaction replaced a batch by another, or by nothing if now is nil.
+func (a *Archive) add(was, now *logfile.Batch) {
+	e := a.find(was)
+	if e == nil {
+		e = &archived{original: *was, versions: []batchID{idOf(was)}}
+		a.byLast[was.Last] = append(a.byLast[was.Last], e)
+	}
+	if now == nil {
+		e.dropped = true
+	} else {
+		e.versions = append(e.versions, idOf(now))
+	}
+}
+
+// records decodes a batch once. A malformed batch yields fewer records than it counts.
+func (a *Archive) records(b *logfile.Batch) []logfile.Record {
+	list, ok := a.decoded[idOf(b)]
+	if !ok {
+		list, _ = b.Records()
+		a.decoded[idOf(b)] = list
+	}
+	return list
+}
+
+// Restore returns batches as they were appended. next is the offset that should come first, and
+// epoch that of the batch before it, or -1. A restored batch has the position of the stored one
+// that replaced or follows it.
+func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []logfile.Batch {
+	if a == nil {
+		return batches
+	}
+	out := make([]logfile.Batch, 0, len(batches))
+	for _, b := range batches {
+		out = append(out, a.gap(next, epoch, &b)...)
+		if e := a.find(&b); e != nil {
+			pos := b.Pos
+			b = e.original
+			b.Pos = pos
+		}
+		out, next, epoch = append(out, b), b.Last+1, b.Epoch
+	}
+	return out
+}
+
+// gap returns the dropped batches from an offset up to b, or none unless they fill the gap. They
+// have the epoch of the batch before them, because the first batch of an epoch is never dropped.
+func (a *Archive) gap(from int64, epoch int32, b *logfile.Batch) (out []logfile.Batch) {
+	for end := b.Base; end > from; {
+		var best *archived
+		for _, e := range a.byLast[end-1] {
+			its := e.original.Epoch
+			if e.dropped && its <= b.Epoch && (its == epoch || best == nil || best.original.Epoch != epoch && its > best.original.Epoch) {
+				best = e
+			}
+		}
+		if best == nil {
+			return nil
+		}
+		out, end = append(out, best.original), best.original.Base
+		out[len(out)-1].Pos = b.Pos
+	}
+	slices.Reverse(out)
+	return out
+}
+
+// Restored returns the partition with its batches as they were appended.
+func (p *Partition) Restored(a *Archive) *Partition {
+	if a == nil {
+		return p
+	}
+	r := *p
+	r.Segments, r.stored, r.archive = slices.Clone(p.Segments), p, a
+	epoch := int32(-1)
+	for i := range r.Segments {
+		s := &r.Segments[i]
+		if len(s.Batches) == 0 {
+			continue
+		}
+		gap := s.Batches[0].Base > s.Base
+		s.Batches = a.Restore(s.Base, epoch, s.Batches)
+		if i == 0 && gap { // a follower may start inside a dropped batch
+			s.Base = min(s.Base, s.Batches[0].Base)
+		}
+		epoch = s.Batches[len(s.Batches)-1].Epoch
+	}
+	return &r
+}
+
+// Stored undoes Restored.
+func (p *Partition) Stored() *Partition {
+	if p.stored != nil {
+		return p.stored
+	}
+	return p
+}

@@ -1,0 +1,231 @@
+package store
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+)
+
+// Swap is a compacted segment that is about to replace segments of a log.
+type Swap struct {
+	Base   int64
+	Log    []byte
+	Policy Policy
+	// EarliestMs and LatestMs bound what the broker's clock showed during the compaction.
+	EarliestMs, LatestMs int64
+	// Durable is the offset below which a power loss takes nothing of the log.
+	Durable int64
+	// ProducersExpire says that the broker may have forgotten producers.
+	ProducersExpire bool
+}
+
+// CheckSwap is I23, and I17 for compaction. It compares the new segment with the stored log p, and
+// archives what changes. The caller must verify that all offsets below reliesOn are committed.
+func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Verdict) {
+	after, _, why := logfile.Scan(s.Log)
+	if why != "" || len(after) == 0 {
+		v.Failf("I23", p.Name, "compacted segment %d has %d batches: %s", s.Base, len(after), why)
+		return 0, v
+	}
+	end := after[len(after)-1].Last + 1
+	begins := func(offset int64) bool {
+		return slices.ContainsFunc(p.Segments, func(x Segment) bool { return x.Base == offset })
+	}
+	if !begins(s.Base) || !begins(end) {
+		v.Failf("I23", p.Name, "compacted segment [%d, %d) does not match sealed segments of the log, which ends at %d", s.Base, end, p.LogEndOffset())
+		return 0, v
+	}
+	c := swapCheck{Swap: s, a: a, name: p.Name, reliesOn: end, kept: map[string]bool{}, open: map[int64]bool{}}
+	c.survey(p)
+	if !s.Policy.Compact {
+		c.failf("it was compacted, and cleanup.policy never asked for that")
+	}
+	epoch := int32(0)
+	p.Batches(func(was *logfile.Batch) {
+		switch {
+		case was.Base < s.Base:
+			c.stays(was)
+		case was.Base >= end:
+		case len(after) > 0 && after[0].Base == was.Base:
+			c.compare(was, &after[0])
+			after = after[1:]
+		case was.Epoch > epoch:
+			c.failf("batch %d, the first of epoch %d, was dropped", was.Base, was.Epoch)
+		default:
+			c.compare(was, nil)
+		}
+		epoch = was.Epoch
+	})
+	if len(after) > 0 {
+		c.failf("batch %d-%d of the compacted segment is not in the log", after[0].Base, after[0].Last)
+	}
+	if c.reliesOn > min(c.stable, s.Durable) {
+		c.failf("compaction relies on offset %d; the log is stable below %d and durable below %d", c.reliesOn-1, c.stable, s.Durable)
+	}
+	a.end = max(a.end, end)
+	return c.reliesOn, c.v
+}
+
+type swapCheck struct {
+	Swap
+	a        *Archive
+	name     string
+	v        checker.Verdict
+	reliesOn int64
+
+	// Of the log before the swap.
+	aborted map[int64]bool     // base offsets of batches
+	stable  int64              // first offset of an open transaction
+	writes  map[string][]int64 // offsets of the records that were not aborted, by key
+	last    map[int64]int64    // base offset of the last data batch in a producer's last epoch
+
+	// Of the log after the swap, up to the current batch.
+	kept map[string]bool // keys
+	open map[int64]bool  // producers with a transactional batch after their last marker
+}
+
+func (c *swapCheck) failf(format string, args ...any) { c.v.Failf("I23", c.name, format, args...) }
+
+func (c *swapCheck) survey(p *Partition) {
+	c.aborted, c.writes, c.last, c.stable = map[int64]bool{}, map[string][]int64{}, map[int64]int64{}, math.MaxInt64
+	pending, epochs := map[int64][]int64{}, map[int64]int16{}
+	p.Batches(func(b *logfile.Batch) {
+		id := b.ProducerID
+		if m, ok := b.Marker(); ok {
+			for _, base := range pending[id] {
+				c.aborted[base] = !m.Commit
+			}
+			if delete(pending, id); b.ProducerEpoch != epochs[id] {
+				delete(c.last, id)
+			}
+		} else if id >= 0 {
+			if c.last[id], epochs[id] = b.Base, b.ProducerEpoch; b.IsTransactional() {
+				pending[id] = append(pending[id], b.Base)
+			}
+		}
+	})
+	for _, bases := range pending { //order: the smallest
+		c.stable = min(c.stable, bases[0])
+	}
+	p.Batches(func(b *logfile.Batch) {
+		if b.IsControl() || c.aborted[b.Base] {
+			return
+		}
+		for _, r := range c.a.records(b) {
+			if r.Key != nil {
+				c.writes[string(r.Key)] = append(c.writes[string(r.Key)], r.Offset)
+			}
+		}
+	})
+}
+
+// stays notes a batch of the log after the swap.
+func (c *swapCheck) stays(b *logfile.Batch) {
+	if b.IsTransactional() {
+		c.open[b.ProducerID] = !b.IsControl()
+	}
+	for _, r := range c.a.records(b) {
+		if !b.IsControl() && !c.aborted[b.Base] && r.Key != nil {
+			c.kept[string(r.Key)] = true
+		}
+	}
+}
+
+// compare checks what became of a batch. now is nil if it was dropped.
+func (c *swapCheck) compare(was, now *logfile.Batch) {
+	if now != nil && bytes.Equal(was.Raw, now.Raw) {
+		c.stays(now)
+		return
+	}
+	c.a.add(was, now)
+	var left []logfile.Record
+	if now != nil {
+		left = c.a.records(now)
+		c.compareHeaders(was, now, left)
+		defer c.stays(now)
+	}
+	if base, ok := c.last[was.ProducerID]; ok && base == was.Base && !c.ProducersExpire && (now == nil || now.ProducerID < 0) {
+		c.v.Failf("I17", c.name, "compaction dropped batch %d-%d, the last of producer %d", was.Base, was.Last, was.ProducerID)
+	}
+	for _, r := range c.a.records(was) {
+		if len(left) > 0 && sameRecord(r, left[0]) {
+			left = left[1:]
+			continue
+		}
+		c.a.removed[r.Offset] = true
+		c.checkRemoval(was, r)
+	}
+	if len(left) > 0 {
+		c.failf("the record at offset %d differs from the one in the log", left[0].Offset)
+	}
+}
+
+func (c *swapCheck) compareHeaders(was, now *logfile.Batch, records []logfile.Record) {
+	same := now.ProducerID == was.ProducerID && now.ProducerEpoch == was.ProducerEpoch && now.BaseSequence == was.BaseSequence &&
+		now.IsTransactional() == was.IsTransactional() && now.IsControl() == was.IsControl()
+	anonymous := now.Count == 0 && now.ProducerID < 0
+	if now.Last != was.Last || now.Epoch != was.Epoch || !same && !anonymous || len(records) != int(now.Count) {
+		c.failf("the header of batch %d-%d changed", was.Base, was.Last)
+	}
+	if slices.ContainsFunc(records, func(r logfile.Record) bool { return r.Timestamp > now.MaxTs }) {
+		c.failf("batch %d-%d has a record above its largest timestamp", now.Base, now.Last)
+	}
+	switch from := now.BaseTs - c.Policy.DeleteRetentionMs; {
+	case !hasHorizon(now):
+	case hasHorizon(was) && now.BaseTs != was.BaseTs:
+		c.failf("the delete horizon of batch %d moved from %d to %d", was.Base, was.BaseTs, now.BaseTs)
+	case !hasHorizon(was) && (from < c.EarliestMs || from > c.LatestMs):
+		c.failf("the delete horizon of batch %d counts from %d; the compaction ran from %d to %d", was.Base, from, c.EarliestMs, c.LatestMs)
+	}
+}
+
+// checkRemoval requires a reason why a record is gone.
+func (c *swapCheck) checkRemoval(b *logfile.Batch, r logfile.Record) {
+	expired := hasHorizon(b) && b.BaseTs <= c.LatestMs
+	writes := c.writes[string(r.Key)]
+	newer, _ := slices.BinarySearch(writes, r.Offset+1)
+	switch {
+	case c.Policy.MinCompactionLagMs > 0 && r.Timestamp > c.LatestMs-c.Policy.MinCompactionLagMs:
+		c.failf("offset %d was removed at the age of %d ms, within min.compaction.lag.ms", r.Offset, c.LatestMs-r.Timestamp)
+	case b.IsControl():
+		if !expired || c.open[b.ProducerID] {
+			c.failf("the marker at offset %d was removed; past its horizon: %v, batches of its transaction left: %v", r.Offset, expired, c.open[b.ProducerID])
+		}
+	case r.Key == nil, c.aborted[b.Base]:
+	case r.Value == nil && expired && !c.kept[string(r.Key)]:
+	case newer < len(writes):
+		c.reliesOn = max(c.reliesOn, writes[newer]+1)
+	default:
+		c.failf("offset %d, the latest of key %q, was removed; tombstone: %v, past its horizon: %v", r.Offset, r.Key, r.Value == nil, expired)
+	}
+}
+
+// hasHorizon reports that BaseTs is a delete horizon (KIP-534).
+func hasHorizon(b *logfile.Batch) bool { return b.Attributes&0x40 != 0 }
+
+func sameRecord(a, b logfile.Record) bool {
+	same := func(x, y []byte) bool { return bytes.Equal(x, y) && (x == nil) == (y == nil) }
+	return a.Offset == b.Offset && a.Timestamp == b.Timestamp && same(a.Key, b.Key) && same(a.Value, b.Value) &&
+		slices.EqualFunc(a.Headers, b.Headers, func(x, y logfile.Header) bool { return x.Key == y.Key && same(x.Value, y.Value) })
+}
+
+// CheckCleanerOffset is I23 for the cleaner checkpoint: no key occurs twice below it.
+func (p *Partition) CheckCleanerOffset(offset int64) (v checker.Verdict) {
+	seen := map[string]int64{}
+	p.Stored().Batches(func(b *logfile.Batch) {
+		if b.IsControl() || b.Base >= offset {
+			return
+		}
+		records, _ := b.Records()
+		for _, r := range records {
+			if first, twice := seen[string(r.Key)]; twice && r.Offset < offset {
+				v.Failf("I23", p.Name, "key %q is at offsets %d and %d, and the log is said to be clean below %d", r.Key, first, r.Offset, offset)
+			}
+			seen[string(r.Key)] = r.Offset
+		}
+	})
+	return v
+}

@@ -1,0 +1,72 @@
+package store
+
+import (
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+)
+
+// Policy is a topic's settings of retention and compaction.
+type Policy struct {
+	Compact, Delete, Exact                bool
+	RetentionMs, RetentionBytes           int64 // negative for no limit
+	DeleteRetentionMs, MinCompactionLagMs int64
+}
+
+// CheckRetention is I24 for a log start offset that is about to move: one of the policies must
+// allow that each record in [from, to) is deleted. latestMs is the most that the broker's clock showed.
+func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs int64) (v checker.Verdict) {
+	p.Stored().Batches(func(b *logfile.Batch) {
+		if b.Last < from || b.Base >= to || !v.OK() {
+			return
+		}
+		left := p.bytesAbove(b.Last)
+		// A compaction may have merged segments since retention chose the offset.
+		whole := to == p.LogEndOffset() || to < p.archive.End() || slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Base == to })
+		records, _ := b.Records()
+		for _, r := range records {
+			allows := func(x Policy) bool {
+				return x.Delete && (whole || x.Exact) &&
+					(x.RetentionMs >= 0 && latestMs-r.Timestamp > x.RetentionMs || x.RetentionBytes >= 0 && left >= x.RetentionBytes)
+			}
+			if r.Offset >= from && r.Offset < to && !slices.ContainsFunc(policies, allows) {
+				v.Failf("I24", p.Name, "the log start moves from %d to %d, past offset %d, which is %d ms old and followed by %d bytes; policies: %+v",
+					from, to, r.Offset, latestMs-r.Timestamp, left, policies)
+				return
+			}
+		}
+	})
+	return v
+}
+
+// bytesAbove is the size of the batches above an offset, before or after compaction, whichever is more.
+func (p *Partition) bytesAbove(offset int64) (most int64) {
+	for _, version := range []*Partition{p, p.Stored()} {
+		size := int64(0)
+		version.Batches(func(b *logfile.Batch) {
+			if b.Base > offset {
+				size += b.Size()
+			}
+		})
+		most = max(most, size)
+	}
+	return most
+}
+
+// CheckRetained is I24 for a log that has been committed and idle for a check interval before
+// nowMs: retention has nothing left to delete.
+func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
+	p = p.Stored()
+	if !x.Delete || len(p.Segments) == 0 || len(p.Segments[0].Batches) == 0 {
+		return v
+	}
+	oldest, newest := p.Segments[0].Batches, int64(-1)
+	for _, b := range oldest {
+		newest = max(newest, b.MaxTs)
+	}
+	if left := p.bytesAbove(oldest[len(oldest)-1].Last); x.RetentionBytes >= 0 && left >= x.RetentionBytes || x.RetentionMs >= 0 && nowMs-newest > x.RetentionMs {
+		v.Failf("I24", p.Name, "segment %d is %d ms old and followed by %d bytes, and was not deleted; policy: %+v", p.Segments[0].Base, nowMs-newest, left, x)
+	}
+	return v
+}
