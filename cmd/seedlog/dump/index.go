@@ -220,10 +220,10 @@ func printProducer(w io.Writer, e *producer.Entry) {
 	if e.TxnFirstOffset != producer.None {
 		txn = fmt.Sprintf("OptionalLong[%d]", e.TxnFirstOffset)
 	}
-	fmt.Fprintf(w, "producerId: %d producerEpoch: %d coordinatorEpoch: %d currentTxnFirstOffset: %s lastTimestamp: %d ",
+	fmt.Fprintf(w, "producerId: %d producerEpoch: %d coordinatorEpoch: %d currentTxnFirstOffset: %s lastTimestamp: %d",
 		e.ProducerID, e.Epoch, e.CoordinatorEpoch, txn, e.LastTimestamp)
 	if b, ok := e.LastBatch(); ok {
-		fmt.Fprintf(w, "firstSequence: %d lastSequence: %d lastOffset: %d offsetDelta: %d timestamp: %d",
+		fmt.Fprintf(w, " firstSequence: %d lastSequence: %d lastOffset: %d offsetDelta: %d timestamp: %d",
 			b.FirstSeq(), b.LastSeq, b.LastOffset, b.OffsetDelta, b.Timestamp)
 	}
 	fmt.Fprintln(w)

@@ -97,16 +97,16 @@ func viewAssignment(raw []byte) any {
 
 type txnValue struct {
 	ProducerID                       int64
+	PreviousProducerID               int64
+	NextProducerID                   int64
 	ProducerEpoch                    int16
+	NextProducerEpoch                int16
 	TransactionTimeoutMs             int32
-	TransactionStatus                int8
+	TransactionStatus                string
 	TransactionPartitions            any
 	TransactionLastUpdateTimestampMs int64
 	TransactionStartTimestampMs      int64
-	PreviousProducerID               int64
-	NextProducerID                   int64
 	ClientTransactionVersion         int16
-	NextProducerEpoch                int16
 }
 
 type txnPartitions struct {
@@ -115,8 +115,8 @@ type txnPartitions struct {
 }
 
 func viewTxn(v *kmsg.TxnMetadataValue) txnValue {
-	t := txnValue{v.ProducerID, v.ProducerEpoch, v.TimeoutMillis, int8(v.State), nil, v.LastUpdateTimestamp, v.StartTimestamp,
-		v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion, v.NextProducerEpoch}
+	t := txnValue{v.ProducerID, v.PreviousProducerID, v.NextProducerID, v.ProducerEpoch, v.NextProducerEpoch, v.TimeoutMillis,
+		v.State.String(), nil, v.LastUpdateTimestamp, v.StartTimestamp, v.ClientTransactionVersion}
 	if v.Topics == nil {
 		return t
 	}

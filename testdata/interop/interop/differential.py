@@ -33,6 +33,7 @@ def case(r: Run) -> None:
         seedlog.properties = write_properties(seedlog, settings.splitlines())
         run([SEEDLOG, "storage", "format", "--config", seedlog.properties, "--cluster-id", CLUSTER_ID])
         with seedlog, Kafka(r.directory / names[0] / "kafka", settings.splitlines()) as kafka:
+            print(f"-- Seedlog at {seedlog.address}, Kafka at {kafka.address}", flush=True)
             for name in names:
                 r.check(name, partial(compare, name, seedlog, kafka, r.verbose))
 

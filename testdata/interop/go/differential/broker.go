@@ -81,7 +81,7 @@ func (b *broker) await(what string, done func() bool) {
 
 // retry repeats a request until its response contains no error.
 func (b *broker) retry(key kmsg.Key, version int16, body string) {
-	b.await(key.Name(), func() bool { return succeeded(b.do(key, version, body)) })
+	b.await(key.Name()+" "+body, func() bool { return succeeded(b.do(key, version, body)) })
 }
 
 // prepare creates the topic that settle uses, and waits for the group coordinator and for producer ids.

@@ -12,12 +12,12 @@ var configsAllowed = []allowance{
 	{"*names of a broker", "replica.alter.log.dirs.io.max.bytes.per.second: seedlog=listed kafka=", hiddenByKafka},
 	{"*names of a broker", "unclean.leader.election.interval.ms: seedlog=listed kafka=", hiddenByKafka},
 	{"*names of a broker", "leader.imbalance.per.broker.percentage: seedlog=listed kafka=", "Kafka 4 removed this setting. Seedlog still supports it."},
+	{"*names of a broker", "group.coordinator.memory.max.bytes: seedlog=listed kafka=", "Only Seedlog limits the memory of groups."},
 	{"*defaults of a broker", "listener* read-only: seedlog=true kafka=false", "Seedlog needs a restart to change its listeners."},
 	{"*defaults of a broker", "config.providers read-only: seedlog=true kafka=false", "Seedlog resolves config providers only at startup."},
 	{"*defaults of a broker", "log.dir default: seedlog=seedlog-data *", "Seedlog does not store data in /tmp by default."},
 	{"*defaults of a broker", "queued.max.request.bytes default: seedlog=134217728 kafka=-1", "Seedlog bounds request memory by default."},
 	{"* SET max.connections.per.ip.overrides=*", "*", "Seedlog has no per-address overrides, and rejects the setting rather than ignore it."},
-	{"* SET listener.name.plaintext.max.connections=*", "then: seedlog= *", "Seedlog has no per-listener override of this limit, and does not describe it as set."},
 }
 
 const hiddenByKafka = "Both accept this setting. Kafka does not describe it while it is unset."
