@@ -17,6 +17,7 @@ var pure = []string{
 
 // waiting packages are tasks.
 var waiting = []string{
+	"node/internal/failover",
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
 	"node/internal/authn",

@@ -109,6 +109,7 @@ func (l *life) decide(t *task.T) error {
 		}
 	}
 	l.authn.Watch(l.controlled)
+	l.watchBrokers()
 	l.run("quorum", l.quorum.Run)
 	if l.control != nil {
 		l.run("controller", l.control.Run)

@@ -28,6 +28,7 @@ type Replication struct {
 	LeaderImbalanceCheckMs       int64
 	LeaderImbalancePercentage    int32
 	UncleanElectionIntervalMs    int64
+	FastFailover                 bool
 	ControlledShutdown           bool
 	InitialRegistrationTimeoutMs int64
 	RequestTimeoutMs             int32
@@ -53,6 +54,7 @@ func (c *Config) resolveReplication() error {
 	c.LeaderImbalanceCheckMs = min(c.num("leader.imbalance.check.interval.seconds"), foreverMs/1000) * 1000
 	c.LeaderImbalancePercentage = int32(c.num("leader.imbalance.per.broker.percentage"))
 	c.UncleanElectionIntervalMs = c.millis("unclean.leader.election.interval.ms")
+	c.FastFailover = c.flag("fast.failover.enable")
 	c.ControlledShutdown = c.flag("controlled.shutdown.enable")
 	c.InitialRegistrationTimeoutMs = c.num("initial.broker.registration.timeout.ms")
 	c.RequestTimeoutMs = int32(c.num("request.timeout.ms"))

@@ -62,6 +62,8 @@ type Host struct {
 	active bool  // commands are taken: this node leads and knows all that was before
 	closed error // set once Run returned
 
+	refusals []controller.Refusal // under mu
+
 	// Of the controller task alone.
 	state *controller.State
 	term  quorum.Term
@@ -204,6 +206,7 @@ func (h *Host) ended() error {
 func (h *Host) activate() {
 	h.mu.Lock()
 	h.active, h.taken = true, h.term.Epoch
+	h.refusals = nil
 	h.mu.Unlock()
 	h.activated.Raise()
 }
@@ -268,6 +271,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 				return err
 			}
 		}
+		h.applyRefusals(now)
 		// After what waited by then, and as of then: a report that came while this task was held up
 		// counts.
 		records, expires := h.state.Expire(now)

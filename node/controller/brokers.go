@@ -28,6 +28,8 @@ type session struct {
 	// registered is the offset of its registration, as far as this controller wrote it: that of
 	// an amended one is above the epoch.
 	registered int64
+	// trustedUntil is until when a refused connection does not end the session.
+	trustedUntil clock.Instant
 }
 
 func newSession(epoch int64) *session {

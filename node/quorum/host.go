@@ -87,6 +87,8 @@ type Config struct {
 	// Kafka's defaults where zero: controller.quorum.{election.timeout, election.backoff.max,
 	// fetch.timeout, request.timeout, retry.backoff}.ms.
 	ElectionTimeout, ElectionBackoffMax, FetchTimeout, RequestTimeout, RetryBackoff time.Duration
+	// FastFailover starts a pre-vote as soon as the leader's port refuses connections.
+	FastFailover bool
 }
 
 // Log is what a Host needs of the metadata log: *storage.Log.

@@ -13,6 +13,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/net"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
 )
@@ -186,6 +187,9 @@ func (l *line) exchange(t *task.T, s *raft.Send) inbound {
 		}
 		h.suspectCluster(addr, err)
 		l.complain(addr, err)
+	}
+	if h.cfg.FastFailover && errors.Is(err, net.ErrRefused) {
+		return inbound{event: raft.ConnectionRefused{Seq: s.Seq}}
 	}
 	return inbound{event: raft.NoResponse{Seq: s.Seq}}
 }

@@ -31,6 +31,8 @@ type Core struct {
 	// roleAt is when the role has lasted long enough: a follower's leader is lost, an election
 	// has to begin, or to end.
 	roleAt clock.Instant
+	// suspectAfter is when a refused connection may next shorten the fetch timeout.
+	suspectAfter clock.Instant
 	// backingOff: the candidate was not elected, and waits until roleAt to try again.
 	backingOff bool
 	// elections are those in a row that this node did not win.
@@ -138,6 +140,8 @@ func (c *Core) take(e Event, s *step) {
 		c.response(e.Seq, e.Reply, s)
 	case NoResponse:
 		c.noResponse(e.Seq, s)
+	case ConnectionRefused:
+		c.connectionRefused(e.Seq, s)
 	case SnapshotPart:
 		c.snapshotPart(e, s)
 	case SnapshotInstalled:

@@ -66,6 +66,12 @@ func (n *Net) Clog(from, to string) {
 	n.link(from, to).stop(clogged)
 }
 
+// RefuseFor refuses new connections from one machine to another for a time, or until HealAll, as a
+// firewall that rejects them does.
+func (n *Net) RefuseFor(from, to string, d time.Duration) {
+	n.link(from, to).refusesUntil = n.s.Now().Add(d)
+}
+
 // Heal lets the link flow again.
 func (n *Net) Heal(from, to string) { n.link(from, to).flow() }
 
@@ -73,6 +79,7 @@ func (n *Net) Heal(from, to string) { n.link(from, to).flow() }
 func (n *Net) HealAll() {
 	for _, l := range n.linkList {
 		l.flow()
+		l.refusesUntil = 0
 	}
 	for _, e := range n.open {
 		e.out.unstall()

@@ -19,6 +19,8 @@ type link struct {
 	hit      bool          // the block held something back
 	held     []*pipe       // in the order in which they came to wait
 
+	refusesUntil clock.Instant // new connections
+
 	latency, loss     *rand.Rand
 	tail, lost, reset countdown
 	split, rebind     countdown

@@ -147,7 +147,7 @@ func (d *dialing) arrive() {
 	case n.link(d.ifc.m.name, d.m.name).blocked(), !d.m.up, l != nil && len(l.backlog) >= backlogMax:
 		n.s.At(n.s.Now().Add(redial), d.arrive)
 		return
-	case l == nil:
+	case l == nil, n.s.Now() < n.link(d.ifc.m.name, d.m.name).refusesUntil:
 		d.err = net.ErrRefused
 	default:
 		var server *end

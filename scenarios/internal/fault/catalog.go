@@ -45,6 +45,7 @@ func catalog() []kind {
 		{name: "stalled-reader", fault: when{anyRun, (*Plan).stallReader}},
 		{name: "broker-partition", fault: when{severalNodes, (*Plan).cut}},
 		{name: "isolated-broker", fault: when{severalNodes, (*Plan).isolate}},
+		{name: "false-suspicion", fault: when{severalNodes, (*Plan).falseSuspicion}},
 		{name: "broker-clog", fault: when{severalNodes, (*Plan).clogBrokers}},
 		{name: "controller-kill", fault: when{severalNodes, (*Plan).killController}},
 		{name: "controller-pause", fault: when{severalNodes, (*Plan).pauseController}},

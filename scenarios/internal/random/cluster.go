@@ -77,6 +77,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	delete(r.Settings, "connections.max.idle.ms")
 	heartbeat := harness.LogUniform[int64](rng, 100, 1000)
 	r.Set("broker.heartbeat.interval.ms", strconv.FormatInt(heartbeat, 10))
+	r.Set("fast.failover.enable", strconv.FormatBool(r.Rand("fast failover").IntN(3) > 0))
 	r.Set("broker.session.timeout.ms", strconv.FormatInt(heartbeat*(3+rng.Int64N(6)), 10))
 	set(1, "replica.lag.time.max.ms", 500, 10_000)
 	set(1, "replica.fetch.wait.max.ms", 50, 500)

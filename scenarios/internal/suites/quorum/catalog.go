@@ -8,6 +8,8 @@ var Scenarios = []harness.Scenario{
 	{Name: "forwarded-once", Doc: "decision 0015: what a broker passes on is done once, whenever its bytes arrive", Run: forwardedOnce},
 	{Name: "isolated-controller", Doc: "KAFKA-15489: a leader of the quorum without a majority resigns, and brokers find the new one", Run: isolatedController},
 	{Name: "restarted-controller", Doc: "KAFKA-10527, invariant I9: a leader of the quorum that restarts leads nothing by what it was", Run: restartedController},
+	{Name: "fast-failover", Doc: "a killed broker or controller is replaced before its timeout; a silent one is not", Run: fastFailover},
+	{Name: "flaky-link", Doc: "a link that keeps resetting and refusing connections causes no election storm", Run: flakyLink},
 	{Name: "joining-voter", Doc: "KIP-853: who has not caught up with the log becomes no voter", Run: joiningVoter},
 	{Name: "slow-voter", Doc: "KIP-836: DescribeQuorum tells who of the quorum is behind, and since when", Run: slowVoter},
 	{Name: "snapshot-voters", Doc: "KIP-853, KIP-630: a snapshot says who votes", Run: snapshotVoters},

@@ -1,0 +1,31 @@
+package control
+
+import (
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/node/controller"
+)
+
+// BrokerRefused tells the active controller that a broker appears to be dead. A standby ignores it.
+func (h *Host) BrokerRefused(r controller.Refusal) {
+	h.mu.Lock()
+	taken := h.active && !slices.Contains(h.refusals, r)
+	if taken {
+		h.refusals = append(h.refusals, r)
+	}
+	h.mu.Unlock()
+	if taken {
+		h.arrived.Raise()
+	}
+}
+
+func (h *Host) applyRefusals(now clock.Instant) {
+	h.mu.Lock()
+	refusals := h.refusals
+	h.refusals = nil
+	h.mu.Unlock()
+	for _, r := range refusals {
+		h.state.BrokerRefused(r, now)
+	}
+}

@@ -1,0 +1,32 @@
+package controller
+
+import (
+	"time"
+
+	"seedlog/clock"
+)
+
+// earlyFencingPause is the least time between two early ends of one incarnation's session. A second
+// one means that the first was a mistake, so a bad link moves leadership at most this often.
+const earlyFencingPause = 5 * time.Minute
+
+// Refusal says that an incarnation of a broker closed its connection at Since, and that its port
+// has refused new ones.
+type Refusal struct {
+	Broker int32
+	Epoch  int64
+	Since  clock.Instant
+}
+
+// BrokerRefused ends the session of a broker that appears to be dead, so that [State.Expire] fences
+// it. A mistake costs only availability: the broker's next heartbeat unfences it.
+func (s *State) BrokerRefused(r Refusal, now clock.Instant) {
+	x := s.sessions[r.Broker]
+	if x == nil || x.epoch != r.Epoch || now < x.trustedUntil {
+		return
+	}
+	if heardSince := x.heard && x.until > r.Since.Add(s.sessionTimeout()); heardSince {
+		return
+	}
+	x.until, x.trustedUntil = min(x.until, now), now.Add(earlyFencingPause)
+}

@@ -1,0 +1,155 @@
+// Package failover detects that a broker's process has died, long before its session expires.
+//
+// Every controller, active or not, keeps one idle TCP connection to each unfenced broker. When a
+// process dies the kernel closes that connection and refuses the next one. A port that never
+// accepted a connection proves nothing: the controller may have no route to it.
+//
+// The package only reports. The controller decides whether to fence the broker.
+package failover
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/net"
+	"seedlog/node/controller"
+	"seedlog/node/meta"
+)
+
+const (
+	// The pause between connections doubles from redialMin to redialMax while they fail or end early.
+	redialMin = 5 * time.Millisecond
+	redialMax = 5 * time.Second
+	// reportEvery is how often a refusal is confirmed and repeated: this controller may become active.
+	reportEvery = 50 * time.Millisecond
+	// dialTimeout is short because a stopping node waits for a dial.
+	dialTimeout = time.Second
+)
+
+// Env is what a Detector works with.
+type Env struct {
+	Net  net.Network
+	Self int32
+	// Listener names the endpoint to connect to. A broker without it is watched on its first one.
+	Listener string
+	// SessionTimeout is how long a refusal is reported.
+	SessionTimeout time.Duration
+	// Report must not wait.
+	Report func(controller.Refusal)
+}
+
+// Detector watches the unfenced brokers of the metadata.
+type Detector struct {
+	env     Env
+	image   task.Published[meta.Image]
+	changed task.Signal
+}
+
+// New returns a Detector. It must be subscribed to the metadata, and its Run started.
+func New(rt task.Runtime, env Env) *Detector {
+	d := &Detector{env: env}
+	d.image.Init(rt, meta.Empty())
+	d.changed.Init(rt, "failover.Detector")
+	return d
+}
+
+// MetadataChanged implements quorum.Listener.
+func (d *Detector) MetadataChanged(_ *task.T, delta *meta.Delta) {
+	if len(delta.Brokers) > 0 {
+		d.image.Store(delta.To)
+		d.changed.Raise()
+	}
+}
+
+// Run starts and ends watches until t's group stops.
+func (d *Detector) Run(t *task.T) {
+	watches := map[int32]*watch{}
+	for {
+		seen, image, stopping := d.changed.Generation(), d.image.Load(), t.Stopping()
+		for _, id := range slices.Sorted(maps.Keys(watches)) {
+			if b := image.Broker(id); stopping || b == nil || b.Fenced || b.Epoch != watches[id].broker.Epoch {
+				watches[id].end()
+				delete(watches, id)
+			}
+		}
+		if stopping {
+			return
+		}
+		for b := range image.Brokers() {
+			if watches[b.ID] == nil && !b.Fenced && b.ID != d.env.Self && len(b.Endpoints) > 0 {
+				w := &watch{env: &d.env, broker: b}
+				w.mu.Init(t.Runtime(), "failover.watch")
+				watches[b.ID] = w
+				t.Go(fmt.Sprintf("watch broker %d", b.ID), w.run)
+			}
+		}
+		d.changed.Wait(t, seen, clock.Never)
+	}
+}
+
+// watch holds the connection to one incarnation of a broker.
+type watch struct {
+	env    *Env
+	broker *meta.Broker
+
+	mu    task.Mutex
+	conn  net.Conn
+	ended bool
+}
+
+func (w *watch) run(t *task.T) {
+	endpoint, ok := w.broker.Endpoint(w.env.Listener)
+	if !ok {
+		endpoint = w.broker.Endpoints[0]
+	}
+	lost := clock.Never // when the last connection ended
+	for pause := redialMin; w.setConn(nil); pause = min(2*pause, redialMax) {
+		began := t.Now()
+		conn, err := w.env.Net.Dial(t, endpoint.Addr(), began.Add(dialTimeout))
+		switch {
+		case err == nil:
+			w.awaitClose(t, conn)
+			if lost = t.Now(); lost.Sub(began) > pause {
+				pause = redialMin
+			}
+		case errors.Is(err, net.ErrRefused) && lost <= began && began.Sub(lost) < w.env.SessionTimeout:
+			w.env.Report(controller.Refusal{Broker: w.broker.ID, Epoch: w.broker.Epoch, Since: lost})
+			pause = reportEvery
+		}
+		if !t.Sleep(t.Now().Add(pause)) {
+			return
+		}
+	}
+}
+
+// awaitClose waits until the connection or the watch ends. A broker sends nothing unasked.
+func (w *watch) awaitClose(t *task.T, conn net.Conn) {
+	if w.setConn(conn) {
+		var b [1]byte
+		_, _ = conn.Read(t, b[:], clock.Never)
+	}
+	conn.Close()
+}
+
+// setConn records the connection that end must close, and reports whether the watch goes on.
+func (w *watch) setConn(conn net.Conn) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.conn = conn
+	return !w.ended
+}
+
+func (w *watch) end() {
+	w.mu.Lock()
+	conn := w.conn
+	w.ended = true
+	w.mu.Unlock()
+	if conn != nil {
+		conn.Close()
+	}
+}

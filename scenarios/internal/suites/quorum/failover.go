@@ -1,0 +1,71 @@
+package quorum
+
+import (
+	"time"
+
+	"seedlog/node/controller"
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// withDefaultTimeouts runs a script on three combined nodes with fast failover and Kafka's timeouts.
+func withDefaultTimeouts(r *harness.Run, fn func(s *script.Script, active *harness.Server)) {
+	r.Set("fast.failover.enable", "true")
+	r.Set("broker.heartbeat.interval.ms", "2000")
+	r.Set("broker.session.timeout.ms", "9000")
+	r.Set("controller.quorum.election.timeout.ms", "1000")
+	r.Set("controller.quorum.fetch.timeout.ms", "2000")
+	script.Cluster(r, harness.Shape{Nodes: 3, Voters: 3, ELR: 1}, func(s *script.Script) {
+		if active := s.AwaitController(func(*harness.Server) bool { return true }); !s.Failed {
+			fn(s, active)
+		}
+	})
+}
+
+// fastFailover kills a broker and then the active controller. Leadership moves within 1 and 2 s.
+// After a power loss, which closes no connection, it waits for the session timeout.
+func fastFailover(r *harness.Run) {
+	withDefaultTimeouts(r, func(s *script.Script, active *harness.Server) {
+		others := otherServers(s, active)
+		topic := s.ReplicatedTopic("t", []int32{others[0], active.ID, others[1]})
+		failOver := func(fail func(...int32), least, most time.Duration) {
+			if !s.AwaitISR(topic, 3) {
+				return
+			}
+			s.Wait(time.Second)
+			victim, began := s.Partition(topic).Leader, s.World.Now()
+			fail(victim)
+			s.AwaitLeader(topic, otherServers(s, s.Node(victim))...)
+			s.Produce(s.Partition(topic).Leader, topic, -1, 1, nil)
+			took := s.World.Now().Sub(began)
+			s.Must(least <= took && took <= most, "liveness", "failover from node %d took %v, want %v to %v", victim, took, least, most)
+			s.Start(victim)
+		}
+		failOver(s.Kill, 0, time.Second)
+		failOver(s.Kill, 0, 2*time.Second)
+		failOver(s.PowerOff, 6*time.Second, 15*time.Second)
+	})
+}
+
+// flakyLink resets and refuses the connections between the active controller and another node 60
+// times. The quorum holds no election, and the broker is fenced once.
+func flakyLink(r *harness.Run) {
+	withDefaultTimeouts(r, func(s *script.Script, active *harness.Server) {
+		s.Wait(time.Second)
+		fenced := 0
+		r.Observe(func(_ *harness.Server, e event.Event) {
+			if e.Name() == controller.BrokerFenced {
+				fenced++
+			}
+		})
+		other, net := s.Node(otherServers(s, active)[0]), s.World.Net
+		for i := 0; i < 60 && !s.Failed; i++ {
+			net.RefuseFor(active.Name, other.Name, 400*time.Millisecond)
+			net.RefuseFor(other.Name, active.Name, 400*time.Millisecond)
+			net.ResetAll(active.Name, other.Name)
+			steadily(s, time.Second, "one flaky link caused an election")
+		}
+		s.Must(fenced == 1, "liveness", "the broker was fenced %d times, want once", fenced)
+	})
+}
