@@ -26,6 +26,10 @@ var Probes = []string{
 	// Groups.
 	"group-member-fenced", "group-member-removed", "group-rebalanced", "group-shard-ended",
 	"group-shard-loaded", "group-stable",
+	// Transactions.
+	"txn-committed", "txn-timed-out", "txn-producer-fenced", "txn-id-expired", "txn-epoch-exhausted", "txn-append-refused",
+	"txn-late-request", "txn-history-checked", "txn-failover-at-Empty", "txn-failover-at-Ongoing", "txn-failover-at-PrepareCommit",
+	"txn-failover-at-PrepareAbort", "txn-failover-at-CompleteCommit", "txn-failover-at-CompleteAbort",
 	// The run's own.
 	"crash-in-recovery", "restart-after-offline",
 }

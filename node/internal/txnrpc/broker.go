@@ -69,3 +69,10 @@ func (b *Broker) Close() {
 	b.enlistments.close()
 	b.markers.close()
 }
+
+// delayInSimulation stands for a slow network, also where the request is a function call.
+func delayInSimulation(t *task.T, point string) {
+	if task.Buggify(t.Runtime(), point) {
+		t.Sleep(t.Now().Add(50 * time.Millisecond))
+	}
+}

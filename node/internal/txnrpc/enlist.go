@@ -60,6 +60,7 @@ func (b *Broker) Enlist(t *task.T, tx Transaction, writes ...*Write) {
 		return
 	}
 	codeOf := b.addPartitions(t, add, minEpoch)
+	delayInSimulation(t, "txn-slow-verification")
 	for _, w := range writes {
 		if w.Check.Verification != nil {
 			w.Code = tx.clientCode(codeOf(w.name()))

@@ -19,8 +19,9 @@ const connectionsMax = 32
 // pool lends connections to other brokers. A broker serves one request of a connection at a time,
 // so on a single connection one slow partition would delay every transaction.
 type pool struct {
-	env  *Env
-	name string
+	env   *Env
+	name  string
+	limit int
 
 	mu      task.Mutex
 	closed  bool
@@ -36,6 +37,7 @@ type connection struct {
 
 func (p *pool) init(env *Env, name string) {
 	p.env, p.name, p.brokers = env, name, map[int32][]*connection{}
+	p.limit = task.Knob(env.RT, "txn-connections", 1, connectionsMax)
 	p.mu.Init(env.RT, "txnrpc.pool")
 }
 
@@ -87,7 +89,7 @@ func (p *pool) take(broker int32) *connection {
 		return nil
 	}
 	list := p.brokers[broker]
-	if len(list) < connectionsMax && !slices.ContainsFunc(list, func(c *connection) bool { return c.users == 0 }) {
+	if len(list) < p.limit && !slices.ContainsFunc(list, func(c *connection) bool { return c.users == 0 }) {
 		c := &connection{Client: p.env.Dial(p.name)}
 		c.turn.Init(p.env.RT, "txnrpc.connection")
 		list = append(list, c)

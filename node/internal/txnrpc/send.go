@@ -96,6 +96,7 @@ func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *de
 	}
 	req := &kmsg.WriteTxnMarkersRequest{Version: 2, Markers: []kmsg.WriteTxnMarkersRequestMarker{marker}}
 	d.codes.missing = kerr.LeaderNotAvailable.Code
+	delayInSimulation(t, "txn-slow-marker")
 	if d.leader == b.self {
 		d.read(b.WriteMarkers(t, req))
 	} else if d.leader >= 0 && b.markers.do(t, d.leader, req, d.read) != nil {

@@ -22,6 +22,7 @@ func All() []Workload {
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
 		new(fetchSessions),
+		new(transactions),
 	}
 }
 

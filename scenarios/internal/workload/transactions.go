@@ -63,6 +63,7 @@ func (w *transactions) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	r.AddCheck(w)
+	r.Ops += r.Ops / 2 // a transaction takes many round trips
 	for i := range 1 + w.rng.IntN(3) {
 		id, input := fmt.Sprintf("pipeline%d", i), w.logs[i%len(w.logs)]
 		p, group, text := w.producer(r, id, input)
@@ -98,9 +99,12 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 	topic := &client.Topic{Name: name, Partitions: 1 + w.rng.Int32N(3), Replication: int16(min(3, len(r.Servers)))}
 	configs := [][2]string{
 		{"cleanup.policy", policy}, {"retention.ms", "-1"}, {"retention.bytes", "-1"},
-		{"min.insync.replicas", strconv.Itoa(min(int(topic.Replication), 2+w.rng.IntN(4)/3))},
-		{"internal.segment.bytes", w.draw(512, 8192)}, {"delete.retention.ms", w.draw(100, 100_000)},
+		{"min.insync.replicas", strconv.Itoa(min(int(topic.Replication), 2+w.rng.IntN(8)/7))},
+		{"internal.segment.bytes", w.draw(512, 8192)},
 		{"min.cleanable.dirty.ratio", "0.1"}, {"message.timestamp.after.max.ms", strconv.FormatInt(1<<62, 10)},
+	}
+	if r.Cluster == nil { // a replica must not be away for longer than markers are kept
+		configs = append(configs, [2]string{"delete.retention.ms", w.draw(100, 100_000)})
 	}
 	r.Do("create "+name, 5*time.Minute, func(t *task.T, e *client.Env) {
 		if err := client.Create(t, e, topic, configs); err != nil {
@@ -116,14 +120,14 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 
 func (w *transactions) client(r *harness.Run) (*txnclient.Client, *task.Group) {
 	e, group := r.Env(harness.LogUniform(w.rng, 300*time.Millisecond, 5*time.Second))
-	e.Pace = harness.LogUniform(w.rng, 5*time.Millisecond, time.Second)
+	e.Pace = harness.LogUniform(w.rng, 2*time.Millisecond, 300*time.Millisecond)
 	return txnclient.New(e, &w.history), group
 }
 
 func (w *transactions) producer(r *harness.Run, id string, input txnclient.Partition) (p *txnclient.Producer, group *task.Group, text string) {
-	odds := func() int { return w.rng.IntN(2) * int(harness.LogUniform[int64](w.rng, 2, 16)) }
+	odds := func() int { return w.rng.IntN(2) * int(harness.LogUniform[int64](w.rng, 3, 24)) }
 	p = &txnclient.Producer{
-		TxnID: id, V2: w.rng.IntN(2) == 0, Timeout: harness.LogUniform(w.rng, 100*time.Millisecond, 10*time.Second), Txns: r.Ops / 10,
+		TxnID: id, V2: w.rng.IntN(2) == 0, Timeout: harness.LogUniform(w.rng, 200*time.Millisecond, 5*time.Second), Txns: r.Ops / 10,
 		Input: input, Logs: w.logs, Tables: w.tables, StallOdds: odds(), DuplicateOdds: odds(), CancelOdds: odds(),
 		LostMarkers: func() int { return w.lostMarkers }, Probe: r.World.Probe,
 	}
