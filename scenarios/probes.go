@@ -20,7 +20,7 @@ var Probes = []string{
 	"log-compacted", "compaction-interrupted", "retention-applied", "cleanup-policy-changed",
 	"log-flushed", "log-offline", "log-recovered", "log-start-moved", "segment-deleted", "segment-rolled",
 	// Connections and requests.
-	"connection-closed", "request-malformed",
+	"connection-closed", "request-malformed", "authenticated", "authentication-failed", "sasl-session-expired",
 	// The metadata quorum.
 	"metadata-snapshot", "quorum-failed", "quorum-leader-elected",
 	// Groups.

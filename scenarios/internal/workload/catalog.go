@@ -19,6 +19,7 @@ type Workload interface {
 func All() []Workload {
 	return []Workload{
 		new(cleanup), // first, so that the others use its topic
+		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
 		new(fetchSessions),

@@ -1,0 +1,262 @@
+package workload
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/peer"
+	"seedlog/node/sasl"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+const (
+	rotatedUser = "rotated"
+	// intruderUser is what requests without a valid session try to create.
+	intruderUser = "intruder"
+)
+
+// credentials enables SASL in a quarter of the runs. One client changes and deletes a user's SCRAM
+// password while another logs in with current, old and wrong ones. It checks that:
+//
+//   - a broker that has accepted a password never again accepts one that it replaced;
+//   - a request before a login, after a failed one or after the session's end has no response
+//     and no effect;
+//   - in the end all brokers agree on a credential that the acknowledged changes allow.
+type credentials struct {
+	r          *harness.Run
+	mechanism  string
+	scram      sasl.Scram
+	sessionMax time.Duration
+	// changes are in the order sent; the first is the initial absence of the user. The iteration
+	// count of a credential is sasl.MinIterations plus its index.
+	changes []*credentialChange
+	newest  map[string]int // by broker, the latest change whose password it has accepted
+}
+
+type credentialChange struct {
+	deletion bool
+	// acknowledged is false if the change may take effect at any later time, or never.
+	acknowledged bool
+	// login uses the change's password. That of a deletion was never valid.
+	login func() sasl.Client
+}
+
+func (w *credentials) Configure(r *harness.Run) {
+	rng := r.Rand("sasl")
+	if rng.IntN(4) > 0 {
+		return
+	}
+	names := []string{sasl.ScramSHA256, sasl.ScramSHA512, sasl.Plain, sasl.Plain}
+	r.EnableSASL(names[rng.IntN(4)], names[rng.IntN(4)])
+	w.r, w.mechanism, w.newest = r, names[rng.IntN(2)], map[string]int{}
+	w.scram, _ = sasl.ScramByName(w.mechanism)
+	w.sessionMax = time.Duration(harness.LogUniform[int64](rng, 1000, 16_000)) * time.Millisecond
+	for _, prefix := range []string{"plaintext." + strings.ToLower(w.mechanism), "controller"} {
+		r.Set("listener.name."+prefix+".connections.max.reauth.ms", fmt.Sprint(w.sessionMax.Milliseconds()))
+	}
+	w.addChange(true).acknowledged = true
+}
+
+func (w *credentials) Setup(r *harness.Run, c *Clients) {
+	if w.r == nil {
+		return
+	}
+	w.repeat(c, "password-changer "+w.mechanism, 6, w.change)
+	w.repeat(c, "logins", 16, w.tryLogin)
+}
+
+// repeat adds a client that runs op against random brokers.
+func (w *credentials) repeat(c *Clients, text string, times int, op func(t *task.T, e *client.Env, addr string)) {
+	e, group := w.r.Env(5 * time.Second)
+	c.Add(group, text, func(t *task.T) {
+		for ; times > 0 && !e.Enough(); times-- {
+			op(t, &e, w.r.Servers[e.Rand.IntN(len(w.r.Servers))].Addr())
+			t.Sleep(t.Now().Add(harness.LogUniform(e.Rand, 50*time.Millisecond, 4*time.Second)))
+		}
+	})
+}
+
+func rotatedPassword(change int) string { return fmt.Sprint("password-", change) }
+
+func (w *credentials) addChange(deletion bool) *credentialChange {
+	login := w.scram.Clients(rotatedUser, rotatedPassword(len(w.changes)), func() string { return "nonce" })
+	change := &credentialChange{deletion: deletion, login: login}
+	w.changes = append(w.changes, change)
+	return change
+}
+
+func (w *credentials) change(t *task.T, e *client.Env, addr string) {
+	until := t.Now().Add(e.RequestTimeout)
+	conn, err := client.Dial(t, e.Net, addr, e.Name, until)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	index, req := len(w.changes), kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+	change := w.addChange(e.Rand.IntN(4) == 0)
+	if change.deletion {
+		req.Deletions = append(req.Deletions, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: rotatedUser, Mechanism: int8(w.scram)})
+	} else {
+		u := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: rotatedUser, Mechanism: int8(w.scram), Iterations: int32(sasl.MinIterations + index), Salt: []byte{byte(index)}}
+		if u.SaltedPassword, err = w.scram.SaltPassword(rotatedPassword(index), u.Salt, u.Iterations); err != nil {
+			w.r.Failf("scenario", e.Name, "%v", err)
+		}
+		req.Upsertions = append(req.Upsertions, u)
+	}
+	if resp, err := conn.Call(t, req, until); err == nil {
+		code := resp.(*kmsg.AlterUserSCRAMCredentialsResponse).Results[0].ErrorCode
+		change.acknowledged = code == 0 || code == kerr.ResourceNotFound.Code
+	}
+	w.r.CountFault("credential-change", change.acknowledged)
+}
+
+func (w *credentials) tryLogin(t *task.T, e *client.Env, addr string) {
+	conn, err := client.Dial(t, client.WithoutSASL(e.Net), addr, e.Name, t.Now().Add(e.RequestTimeout))
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	for range e.Rand.IntN(4) { // all but the first are re-authentications
+		index := len(w.changes) - 1
+		if e.Rand.IntN(4) == 0 {
+			index = e.Rand.IntN(len(w.changes))
+		}
+		if err = w.login(t, e, conn, addr, index); err != nil {
+			break
+		}
+		if e.Rand.IntN(2) == 0 {
+			return
+		}
+		t.Sleep(t.Now().Add(w.sessionMax * 5 / 4)) // with room for clock drift
+	}
+	if err == nil || errors.Is(err, peer.ErrAuthentication) {
+		w.intrude(t, e, conn, addr)
+	}
+}
+
+// login tries the password of a change, and checks that the broker may accept it.
+func (w *credentials) login(t *task.T, e *client.Env, conn *client.Conn, addr string, index int) error {
+	change := w.changes[index]
+	lifetimeMs, err := conn.Login(t, w.mechanism, change.login(), t.Now().Add(e.RequestTimeout))
+	switch {
+	case err != nil:
+		return err
+	case change.deletion:
+		w.r.Failf("authentication", addr, "accepted a password that was never set")
+	case change.acknowledged && index < w.newest[addr]:
+		w.r.Failf("authentication", addr, "accepted password %d after password %d had replaced it", index, w.newest[addr])
+	case lifetimeMs != w.sessionMax.Milliseconds():
+		w.r.Failf("authentication", addr, "the session lasts %d ms, want %v", lifetimeMs, w.sessionMax)
+	}
+	w.newest[addr] = max(w.newest[addr], index)
+	return nil
+}
+
+// intrude sends a request on a connection that has no valid session.
+func (w *credentials) intrude(t *task.T, e *client.Env, conn *client.Conn, addr string) {
+	req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+		{Name: intruderUser, Mechanism: int8(w.scram), Iterations: sasl.MinIterations, Salt: []byte{1}, SaltedPassword: []byte{1}},
+	}}
+	if _, err := conn.Call(t, req, t.Now().Add(e.RequestTimeout)); err == nil {
+		w.r.Failf("authentication", addr, "served a request without a valid session")
+	}
+}
+
+func (w *credentials) Check(r *harness.Run) {
+	if w.r == nil {
+		return
+	}
+	r.Do("credentials", 5*time.Minute, func(t *task.T, e *client.Env) {
+		err := w.converged(t, e)
+		for until := t.Now().Add(time.Minute); err != nil && t.Now() < until; err = w.converged(t, e) {
+			t.Sleep(t.Now().Add(time.Second))
+		}
+		if err != nil {
+			r.Failf("authentication", "after healing", "%v", err)
+		}
+	})
+}
+
+// converged returns an error unless all brokers have the same, permitted credential.
+func (w *credentials) converged(t *task.T, e *client.Env) error {
+	agreed := -1
+	for _, s := range w.r.Servers {
+		if s.Gone {
+			continue
+		}
+		index, err := w.describe(t, e, s.Addr())
+		switch {
+		case err != nil:
+		case !w.mayRemain(index):
+			err = fmt.Errorf("has credential %d (0 is none), which an acknowledged change replaced", index)
+		case agreed >= 0 && index != agreed:
+			err = fmt.Errorf("has credential %d, and another broker has %d", index, agreed)
+		default:
+			err = w.acceptsOnly(t, e, s.Addr(), index)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", s.Name, err)
+		}
+		agreed = index
+	}
+	return nil
+}
+
+// describe returns the change whose credential a broker has, or 0 if it has none.
+func (w *credentials) describe(t *task.T, e *client.Env, addr string) (index int, err error) {
+	p := client.OpenAt(t, e, addr)
+	defer p.Close()
+	resp, err := p.Call(t, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	if err != nil {
+		return 0, err
+	}
+	for _, u := range resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results {
+		switch u.User {
+		case intruderUser:
+			return 0, errors.New("a request without a valid session created a user")
+		case rotatedUser:
+			index = int(u.CredentialInfos[0].Iterations) - sasl.MinIterations
+		}
+	}
+	return index, nil
+}
+
+// mayRemain reports whether the last acknowledged change, or an unacknowledged one, leaves a credential.
+func (w *credentials) mayRemain(index int) bool {
+	replaced := false
+	for i := len(w.changes) - 1; i >= 0; i-- {
+		c := w.changes[i]
+		if (i == index || index == 0 && c.deletion) && !(c.acknowledged && replaced) {
+			return true
+		}
+		replaced = replaced || c.acknowledged
+	}
+	return false
+}
+
+// acceptsOnly tries the current password and the latest other one.
+func (w *credentials) acceptsOnly(t *task.T, e *client.Env, addr string, current int) error {
+	other := len(w.changes) - 1
+	for other > 0 && (other == current || w.changes[other].deletion) {
+		other--
+	}
+	for _, index := range []int{current, other} {
+		conn, err := client.Dial(t, client.WithoutSASL(e.Net), addr, e.Name, t.Now().Add(e.RequestTimeout))
+		if err != nil {
+			return err
+		}
+		err = w.login(t, e, conn, addr, index)
+		conn.Close()
+		if (err == nil) != (index == current && current > 0) {
+			return fmt.Errorf("has credential %d, and a login with password %d returned %v", current, index, err)
+		}
+	}
+	return nil
+}
