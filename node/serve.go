@@ -55,6 +55,7 @@ func (l *life) serve(t *task.T) error {
 	d.Control = l.routes.forwarding
 	d.Replicas, d.Groups, d.BrokerEpoch = l.replicas, l.groups, l.broker.epoch.Load
 	d.Txns = l.txns
+	d.CheckSecurity = l.authn.Check
 	l.serving = task.NewGroup(l.h.RT, "serving")
 	l.accept(l.serving, false, api.New(d, api.Broker))
 	return nil

@@ -80,7 +80,7 @@ func TestUsersLogInUntilTheyAreDeleted(t *testing.T) {
 	n.expect(alice, "consume t -o start -e", "", 0, "hello")
 	n.expect(admin, "user delete alice", "", 0, "SCRAM-SHA-256 and SCRAM-SHA-512")
 	n.expect(admin, "user delete alice", "", 1, "no such credential")
-	for _, command := range []string{"topic list", "produce t", "consume t", "cluster health"} {
+	for _, command := range []string{"topic list", "produce t", "consume t", "cluster health", "bench consume t"} {
 		n.expect(alice, command, "x\n", 1, "invalid credentials")
 	}
 }

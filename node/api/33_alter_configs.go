@@ -16,11 +16,15 @@ import (
 const alterConfigsMaxMs = 30_000
 
 func (s *Service) alterConfigs(t *task.T, r *conn.Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
+	refused := s.screenConfigs(t, req)
 	resp, err := s.propose(t, r, req, alterConfigsMaxMs)
 	if err == nil {
-		return resp
+		out := resp.(*kmsg.AlterConfigsResponse)
+		out.Resources = append(out.Resources, refused...)
+		return out
 	}
 	out := kmsg.NewPtrAlterConfigsResponse()
+	out.Resources = refused
 	for _, res := range req.Resources {
 		failed := kmsg.NewAlterConfigsResponseResource()
 		failed.ResourceType, failed.ResourceName = res.ResourceType, res.ResourceName

@@ -12,11 +12,15 @@ import (
 )
 
 func (s *Service) incrementalAlterConfigs(t *task.T, r *conn.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
+	refused := s.screenIncrementalConfigs(t, req)
 	resp, err := s.propose(t, r, req, alterConfigsMaxMs)
 	if err == nil {
-		return resp
+		out := resp.(*kmsg.IncrementalAlterConfigsResponse)
+		out.Resources = append(out.Resources, refused...)
+		return out
 	}
 	out := kmsg.NewPtrIncrementalAlterConfigsResponse()
+	out.Resources = refused
 	for _, res := range req.Resources {
 		failed := kmsg.NewIncrementalAlterConfigsResponseResource()
 		failed.ResourceType, failed.ResourceName = res.ResourceType, res.ResourceName

@@ -46,6 +46,8 @@ type Deps struct {
 	Events   event.Sink
 	// Txns may be nil; then transactions are not served.
 	Txns *txnrpc.Broker
+	// CheckSecurity reports whether the TLS and SASL settings of cfg can be loaded; it may be nil.
+	CheckSecurity func(t *task.T, cfg *config.Config) error
 	// Rand draws fetch session ids.
 	Rand *rand.Rand
 	// BrokerEpoch is the epoch of this broker's registration.

@@ -17,6 +17,7 @@ package config
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -106,6 +107,31 @@ func SplitList(v string) []string {
 		parts[i] = strings.TrimSpace(parts[i])
 	}
 	return parts
+}
+
+// EditList appends the elements that a comma-separated list lacks, or subtracts them from it.
+func EditList(value, elements string, subtract bool) string {
+	list, given := SplitList(value), SplitList(elements)
+	if subtract {
+		remove := setOf(given)
+		return strings.Join(slices.DeleteFunc(list, func(e string) bool { return remove[e] }), ",")
+	}
+	have := setOf(list)
+	for _, e := range given {
+		if !have[e] {
+			have[e] = true
+			list = append(list, e)
+		}
+	}
+	return strings.Join(list, ",")
+}
+
+func setOf(list []string) map[string]bool {
+	set := make(map[string]bool, len(list))
+	for _, e := range list {
+		set[e] = true
+	}
+	return set
 }
 
 func (t Type) bits() int {

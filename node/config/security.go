@@ -104,6 +104,12 @@ func (s Security) Millis(name string) time.Duration {
 // Bool returns a boolean setting.
 func (s Security) Bool(name string) bool { return strings.EqualFold(s[name], "true") }
 
+// IsSecurity reports whether a name, with or without a listener prefix, is a TLS or SASL setting.
+func IsSecurity(name string) bool {
+	_, base, _ := strings.Cut(strings.TrimPrefix(name, "listener.name."), ".")
+	return BrokerDef(name) != nil && (perListener(name) || perListener(base) || strings.Contains(base, ".sasl."))
+}
+
 func securityDefaults() Security {
 	s := Security{}
 	for _, d := range brokerDefs {

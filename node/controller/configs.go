@@ -158,27 +158,7 @@ func listOp(t meta.ResourceType, current meta.Config, c kmsg.IncrementalAlterCon
 	if !set {
 		value = dflt
 	}
-	list, given := config.SplitList(value), config.SplitList(*c.Value)
-	if c.Op == kmsg.IncrementalAlterConfigOpSubtract {
-		remove := setOf(given)
-		return strings.Join(slices.DeleteFunc(list, func(e string) bool { return remove[e] }), ","), nil
-	}
-	have := setOf(list)
-	for _, e := range given {
-		if !have[e] {
-			have[e] = true
-			list = append(list, e)
-		}
-	}
-	return strings.Join(list, ","), nil
-}
-
-func setOf(list []string) map[string]bool {
-	set := make(map[string]bool, len(list))
-	for _, e := range list {
-		set[e] = true
-	}
-	return set
+	return config.EditList(value, *c.Value, c.Op == kmsg.IncrementalAlterConfigOpSubtract), nil
 }
 
 // replacing is the old request: what it does not name is removed.
@@ -307,6 +287,9 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if err := s.checkBrokerChange(a, c.Name); err != nil {
 			return err
 		}
+		if err := checkSecurityScope(a.resource.Name, c.Name); err != nil {
+			return err
+		}
 		if err := config.CheckBroker(c.Name, c.Value); err != nil {
 			return failf(kerr.InvalidRequest, "%s", err)
 		}
@@ -318,6 +301,19 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if name == minISRName && a.resource.Name == "" && s.elrEnabled() {
 			return failf(kerr.InvalidConfig, "Cluster-level %s cannot be removed while ELR is enabled.", minISRName)
 		}
+	}
+	return nil
+}
+
+// checkSecurityScope allows a TLS or SASL setting only for one broker, which checks that it can
+// load the value. As in Kafka, a store can be set only for one listener.
+func checkSecurityScope(broker, name string) *apiError {
+	switch {
+	case !config.IsSecurity(name):
+	case broker == "":
+		return failf(kerr.InvalidRequest, "Cannot update these configs at default cluster level, broker id must be specified: Set(%s)", name)
+	case strings.HasPrefix(name, "ssl.key"), strings.HasPrefix(name, "ssl.truststore."):
+		return failf(kerr.InvalidRequest, "These security configs can be dynamically updated only per-listener using the listener prefix: Set(%s)", name)
 	}
 	return nil
 }

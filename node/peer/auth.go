@@ -32,6 +32,10 @@ type Credentials interface {
 	SASL(t *task.T) (mechanism string, client sasl.Client, err error)
 }
 
+func isRejection(err error) bool {
+	return errors.Is(err, ErrAuthentication) || errors.Is(err, net.ErrHandshake)
+}
+
 // encrypt wraps a new connection if the listener uses TLS.
 func (c *Client) encrypt(conn net.Conn, addr string) net.Conn {
 	if c.env.Credentials != nil {

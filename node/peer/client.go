@@ -63,6 +63,7 @@ type Client struct {
 	// Of whoever has the turn.
 	addr        string        // conn's
 	replaceAt   clock.Instant // when conn's SASL session is about to expire
+	rejected    bool          // the last call failed to authenticate
 	correlation int32
 	out, in     []byte
 	parts       [1]net.Part
@@ -104,6 +105,8 @@ func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until 
 	resp, err := c.exchange(t, conn, clientID, req, until)
 	if err != nil {
 		err = fmt.Errorf("%s: %w", c.name, c.lost(addr, err))
+	} else {
+		c.rejected = false
 	}
 	c.leave()
 	return resp, err
@@ -259,7 +262,8 @@ func (c *Client) lost(addr string, err error) error {
 	if errors.Is(err, net.ErrTimeout) {
 		err = fmt.Errorf("%w: %w", ErrTimeout, err)
 	}
-	c.emit(Lost{Client: c.name, Addr: addr, Err: err})
+	c.emit(Lost{Client: c.name, Addr: addr, Err: err, Repeated: c.rejected})
+	c.rejected = isRejection(err)
 	return err
 }
 

@@ -3,7 +3,6 @@ package peer
 import (
 	"errors"
 
-	"seedlog/net"
 	"seedlog/node/event"
 )
 
@@ -32,6 +31,8 @@ func (e Connected) Fields(f *event.Fields) {
 type Lost struct {
 	Client, Addr string
 	Err          error
+	// Repeated is set if the previous attempt failed to authenticate too.
+	Repeated bool
 }
 
 // Name implements event.Event.
@@ -39,7 +40,7 @@ func (Lost) Name() string { return "peer-lost" }
 
 // Level is Warn where the other node broke the protocol or authentication failed.
 func (e Lost) Level() event.Level {
-	if errors.Is(e.Err, ErrProtocol) || errors.Is(e.Err, ErrAuthentication) || errors.Is(e.Err, net.ErrHandshake) {
+	if errors.Is(e.Err, ErrProtocol) || isRejection(e.Err) && !e.Repeated {
 		return event.Warn
 	}
 	return event.Debug

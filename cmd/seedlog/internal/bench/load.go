@@ -130,6 +130,9 @@ func (f *benchConsumeFlags) bench(c *cobra.Command, topic string) error {
 	defer cl.Close()
 	ctx, stop := cli.SignalContext(c.Context())
 	defer stop()
+	if err := cl.Ping(ctx); err != nil { // polling would hide a failed login
+		return err
+	}
 	load := newLoad(f.records, "records", isTerminal(c.ErrOrStderr()))
 	for load.n < f.records {
 		polled, cancel := context.WithTimeout(ctx, f.timeout)

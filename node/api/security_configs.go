@@ -1,0 +1,104 @@
+package api
+
+// Only a broker can read its own key stores. It therefore checks changes to its TLS and SASL
+// settings itself, and removes the resources that fail before the controller sees the request.
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+)
+
+func (s *Service) screenIncrementalConfigs(t *task.T, req *kmsg.IncrementalAlterConfigsRequest) []kmsg.IncrementalAlterConfigsResponseResource {
+	own := func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
+		return s.isSelf(r.ResourceType, r.ResourceName)
+	}
+	i := slices.IndexFunc(req.Resources, own)
+	if i < 0 {
+		return nil
+	}
+	res, touched := req.Resources[i], false
+	next := s.Image().Config(meta.BrokerResource, res.ResourceName).Map()
+	for _, c := range res.Configs {
+		if config.IsSecurity(c.Name) {
+			touched = true
+			applyConfigOp(next, c)
+		}
+	}
+	if !touched {
+		return nil
+	}
+	message := s.securityProblem(t, next)
+	if message == nil {
+		return nil
+	}
+	req.Resources = slices.DeleteFunc(req.Resources, own)
+	return []kmsg.IncrementalAlterConfigsResponseResource{
+		{ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: kerr.InvalidRequest.Code, ErrorMessage: message},
+	}
+}
+
+func (s *Service) screenConfigs(t *task.T, req *kmsg.AlterConfigsRequest) []kmsg.AlterConfigsResponseResource {
+	own := func(r kmsg.AlterConfigsRequestResource) bool { return s.isSelf(r.ResourceType, r.ResourceName) }
+	i := slices.IndexFunc(req.Resources, own)
+	if i < 0 {
+		return nil
+	}
+	res, next := req.Resources[i], map[string]string{}
+	for _, c := range res.Configs {
+		if c.Value != nil {
+			next[c.Name] = *c.Value
+		}
+	}
+	message := s.securityProblem(t, next)
+	if message == nil {
+		return nil
+	}
+	req.Resources = slices.DeleteFunc(req.Resources, own)
+	return []kmsg.AlterConfigsResponseResource{
+		{ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: kerr.InvalidRequest.Code, ErrorMessage: message},
+	}
+}
+
+func (s *Service) isSelf(kind kmsg.ConfigResourceType, name string) bool {
+	return kind == kmsg.ConfigResourceTypeBroker && name == decimal(int64(s.NodeID))
+}
+
+// securityProblem says why this broker cannot use the overrides, or returns nil.
+func (s *Service) securityProblem(t *task.T, overrides map[string]string) *string {
+	if s.CheckSecurity == nil {
+		return nil
+	}
+	for name := range overrides { //order: filters a map
+		if d := config.BrokerDef(name); d == nil || d.Scope == config.ReadOnly {
+			delete(overrides, name) // the controller refuses it, so its URL must not be fetched
+		}
+	}
+	cfg := s.Config().WithDynamic(overrides, s.Image().Config(meta.BrokerResource, "").Map())
+	if err := s.CheckSecurity(t, cfg); err != nil {
+		return textOrNil(err.Error())
+	}
+	return nil
+}
+
+// applyConfigOp applies a valid operation. The controller reports an invalid one.
+func applyConfigOp(overrides map[string]string, c kmsg.IncrementalAlterConfigsRequestResourceConfig) {
+	switch {
+	case c.Op == kmsg.IncrementalAlterConfigOpDelete:
+		delete(overrides, c.Name)
+	case c.Value == nil:
+	case c.Op == kmsg.IncrementalAlterConfigOpSet:
+		overrides[c.Name] = *c.Value
+	default:
+		current, set := overrides[c.Name]
+		if !set {
+			current = config.BrokerDef(c.Name).Default
+		}
+		overrides[c.Name] = config.EditList(current, *c.Value, c.Op == kmsg.IncrementalAlterConfigOpSubtract)
+	}
+}
