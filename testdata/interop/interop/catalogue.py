@@ -6,6 +6,7 @@ import compaction
 import configured
 import differential
 import dumps
+import security
 import tools
 import transactions
 from harness import Case
@@ -19,6 +20,7 @@ CASES = [
     Case("compaction", compaction.case, ["kafka", "go/cleanup"]),
     Case("transactions", transactions.clients_case, ["java", "go/transactions", "python/confluent-kafka"]),
     Case("kafka-transactions", transactions.tool_case, ["kafka", "go/transactions"]),
+    Case("security", security.case, ["java", "python/confluent-kafka"]),
     Case("cluster-tools", cluster.tools_case, ["kafka"]),
     Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
     Case("cluster-static-quorum", configured.case, ["kafka"]),
