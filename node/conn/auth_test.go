@@ -83,6 +83,7 @@ func TestOnlyAuthenticatedRequestsAreServed(t *testing.T) {
 	}{
 		"login":               {[][]byte{versions, alice}, 1, "idle"},
 		"bare messages":       {[][]byte{slices.Concat(handshakeFrame(0, sasl.Plain), plainMessage("alice", "secret"), request)}, 1, "idle"},
+		"silence":             {[][]byte{nil}, 0, "idle"},
 		"no login":            {[][]byte{request}, 0, "before SASL authentication"},
 		"half a login":        {[][]byte{handshakeFrame(1, sasl.Plain), request}, 0, "during SASL authentication"},
 		"wrong password":      {[][]byte{append(loginFrames("alice", "wrong"), alice...)}, 0, "wrong password"},

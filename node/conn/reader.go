@@ -66,6 +66,9 @@ func (c *Conn) read(t *task.T, p []byte) (int, error) {
 	if c.session.deadline != clock.Never {
 		n, err := c.nc.Read(t, p, c.session.deadline)
 		if errors.Is(err, net.ErrTimeout) {
+			if c.requests == 0 && c.in.w == 0 {
+				return 0, errIdle // a health check, which is not worth a warning
+			}
 			err = refuse("authentication took too long")
 		}
 		return n, err
