@@ -20,6 +20,7 @@ var catalogue = []suite{
 	{Name: "configs", run: configs, allowed: configsAllowed},
 	{Name: "transactions", Settings: transactionsSettings, run: transactions, allowed: transactionsAllowed},
 	{Name: "cluster", run: cluster},
+	{Name: "scram", run: scramCredentials},
 	{Name: "timeouts", run: timeouts},
 	{Name: "duplicates", run: duplicates, allowed: duplicatesAllowed},
 	{Name: "empty", run: emptyRequests, allowed: emptyAllowed},
