@@ -241,3 +241,10 @@ func (m *Machine) LatestUnixMilli() int64 { return max(m.peakMs, m.UnixMilli()) 
 
 // JumpedMs is the sum of all jumps of the wall clock, both ways.
 func (m *Machine) JumpedMs() int64 { return m.jumped }
+
+// Audit evaluates the node's assertions about its idle state, if it serves and is idle.
+func (m *Machine) Audit() {
+	if m.Ready() && !m.inc.stopping && !m.inc.mount.Busy() {
+		m.inc.rt.AuditIfIdle()
+	}
+}

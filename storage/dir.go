@@ -100,7 +100,7 @@ func LostDir(env Env, path string, err error) *Dir {
 func newDir(env Env, path string, cfg DirConfig) *Dir {
 	d := &Dir{env: env, path: path, cfg: cfg, prevEpoch: -1, logs: map[string]*Log{}, stale: map[string]bool{}, trashed: map[string]bool{}, rand: env.Rand}
 	if d.cfg.MaxOpenFiles <= 0 {
-		d.cfg.MaxOpenFiles = 1024
+		d.cfg.MaxOpenFiles = task.Knob(env.RT, "open-files", 2, 1024)
 	}
 	if cfg.DescriptorLimit > 0 {
 		d.cfg.MaxOpenFiles = min(d.cfg.MaxOpenFiles, cfg.DescriptorLimit/4)

@@ -47,6 +47,7 @@ type Log struct {
 	synced      int64    // everything below is durable
 	pointMax    int64    // bounds the recovery point while a truncation is under way
 	truncations int64    // generation: readers and syncs that straddle one start over
+	audited     int64    // Audit has reported the generations below this one
 	recent      recent
 	epochs      epoch.Cache
 	fence       int32 // leaders' appends of earlier epochs are refused
@@ -207,6 +208,7 @@ func (l *Log) offsets() Offsets {
 func (l *Log) SetHighWatermark(hw int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.reportHighWatermark(hw)
 	return l.setHW(hw)
 }
 

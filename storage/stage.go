@@ -67,12 +67,14 @@ func (l *Log) tryStage(t *task.T, one []byte, cfg *Config) (staged bool, err err
 // mayStage reports that a batch is small and would change no file but the active .log and its
 // indexes: it begins neither a segment nor an epoch, and ends no transaction. Under the Gate.
 func (l *Log) mayStage(b *batch, nowMs int64, cfg *Config) bool {
+	batchMax := task.Knob[int64](l.env.RT, "stage-batch-bytes", 64, stageBatchMax)
+	heldMax := task.Knob[int64](l.env.RT, "stage-bytes", 256, stageBytes)
 	s := l.active()
 	written, held, fill := s.size.Load(), b.size, s.fill()
 	if l.staged != nil {
 		held, fill = held+int64(len(l.staged.batches)), l.staged.fill
 	}
-	small := b.size <= stageBatchMax && held <= stageBytes
+	small := b.size <= batchMax && held <= heldMax
 	sameSegment := written > 0 && s.fits(b.LastOffset()) && !l.outgrown(s, written+held, &fill, b.MaxTimestamp, nowMs, cfg)
 	return small && sameSegment && b.LeaderEpoch == l.LatestEpoch() && !b.IsControl()
 }
@@ -111,7 +113,7 @@ func (d *Dir) takeStage() *stage {
 		d.spareStages = d.spareStages[:n-1]
 		return s
 	}
-	if d.stages == stagesPerDir {
+	if d.stages == task.Knob(d.env.RT, "stages-per-dir", 1, stagesPerDir) {
 		return nil
 	}
 	d.stages++

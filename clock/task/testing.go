@@ -11,6 +11,10 @@ type Tester interface {
 	Buggify(name string) bool
 	// Violated fails the run because an invariant does not hold.
 	Violated(invariant, text string)
+	// Audit registers assertions about an idle process.
+	Audit(check func())
+	// Report passes a fact to checks outside the process.
+	Report(fact any)
 }
 
 // Knob returns usual in production. In simulation some seeds get a smaller value, down to least,
@@ -40,5 +44,22 @@ func Checked(rt Runtime) bool {
 func Violated(rt Runtime, invariant, format string, args ...any) {
 	if x, ok := rt.Policy().(Tester); ok {
 		x.Violated(invariant, fmt.Sprintf(format, args...))
+	}
+}
+
+// Audit has the simulator call check now and then while the process is idle: every task waits,
+// and none for the disk. No change is half done then, and no wake-up is on its way. check runs
+// outside any task; it may lock a Mutex and must not wait. Production never calls it.
+func Audit(rt Runtime, check func()) {
+	if x, ok := rt.Policy().(Tester); ok {
+		x.Audit(check)
+	}
+}
+
+// Report passes a fact to the simulator, which compares it with all nodes' disks. It may be called
+// with locks held. Call it only if [Checked], so that production allocates nothing.
+func Report(rt Runtime, fact any) {
+	if x, ok := rt.Policy().(Tester); ok {
+		x.Report(fact)
 	}
 }

@@ -14,6 +14,7 @@ package control
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -249,6 +250,7 @@ func (h *Host) serve(t *task.T) error {
 // lead decides until the term ends.
 func (h *Host) lead(t *task.T, term quorum.Term) error {
 	h.state = controller.New(h.q.ClusterID(), h.cfg, term.Image)
+	h.state.FirstEpoch = math.MaxInt32 - task.Knob[int32](t.Runtime(), "epochs-left", 1<<16, math.MaxInt32)
 	h.term, h.next = term, term.NextOffset
 	if err := h.append(t, h.state.Activate(t.Now(), h.q.Bootstrap())); err != nil {
 		return err

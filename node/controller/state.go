@@ -28,6 +28,10 @@ import (
 
 // State is the controller's view. It is not safe for concurrent use.
 type State struct {
+	// FirstEpoch is the leader epoch and partition epoch of a new partition. It is 0 except in
+	// simulations of an old cluster.
+	FirstEpoch int32
+
 	clusterID string
 	static    *config.Config // the settings of this process
 	image     *meta.Image

@@ -278,6 +278,7 @@ func (s *State) newPartition(topic meta.UUID, id int32, replicas []int32) meta.R
 	}
 	return meta.Record{Version: meta.PartitionVersion(s.image.MetadataVersion()), Body: &meta.PartitionRecord{
 		PartitionID: id, TopicID: topic, Replicas: replicas, ISR: isr, Leader: isr[0], Directories: dirs,
+		LeaderEpoch: s.FirstEpoch, PartitionEpoch: s.FirstEpoch,
 	}}
 }
 

@@ -23,7 +23,7 @@ func (s *shard[C, K]) load(t *task.T) error {
 		if s.ending(t) {
 			return nil
 		}
-		b, err := s.log.Read(t, next, loadBytes)
+		b, err := s.log.Read(t, next, task.Knob[int32](t.Runtime(), "coordinator-load-bytes", 64, loadBytes))
 		if err != nil {
 			return fmt.Errorf("loading at offset %d: %w", next, err)
 		}

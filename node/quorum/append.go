@@ -71,7 +71,7 @@ func (h *Host) write(t *task.T, ops []appendOp) error {
 	for len(ops) > 0 {
 		epoch, base := ops[0].epoch, ops[0].base
 		var batches []byte
-		for len(ops) > 0 && (len(batches) == 0 || len(batches)+len(ops[0].batch) <= writeMax) {
+		for len(ops) > 0 && (len(batches) == 0 || len(batches)+len(ops[0].batch) <= task.Knob(t.Runtime(), "metadata-write-bytes", 64, writeMax)) {
 			batches = append(batches, ops[0].batch...)
 			ops = ops[1:]
 		}

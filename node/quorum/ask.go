@@ -117,7 +117,7 @@ func (h *Host) read(t *task.T, offset int64, c *call) error {
 	if f := c.body.(raft.Fetch); f.Replica.ID == raft.None {
 		bound = storage.ToHighWatermark
 	}
-	records, err := h.log.ReadInto(t, offset, min(max(c.maxBytes, 1), fetchMaxBytes), bound, true, nil)
+	records, err := h.log.ReadInto(t, offset, min(max(c.maxBytes, 1), task.Knob[int32](t.Runtime(), "metadata-fetch-bytes", 256, fetchMaxBytes)), bound, true, nil)
 	c.records = records
 	return err
 }

@@ -138,17 +138,18 @@ type Host struct {
 	install   task.Signal // wanted changed
 
 	// Of the raft task alone.
-	core     *raft.Core
-	self     raft.ReplicaKey
-	todo     []raft.Event // follow-up events of the effects carried out
-	fetched  []byte       // the records of the Response being stepped
-	calls    map[uint64]*call
-	lastCall uint64
-	begun    *raft.Begin // this node leads since then
-	begunAt  int64       // offset of its LeaderChange record
-	buf      []byte
-	replayed replay
-	gone     deletions
+	core       *raft.Core
+	assertions raft.Assertions
+	self       raft.ReplicaKey
+	todo       []raft.Event // follow-up events of the effects carried out
+	fetched    []byte       // the records of the Response being stepped
+	calls      map[uint64]*call
+	lastCall   uint64
+	begun      *raft.Begin // this node leads since then
+	begunAt    int64       // offset of its LeaderChange record
+	buf        []byte
+	replayed   replay
+	gone       deletions
 
 	mu          task.Mutex // guards what follows
 	inbox       []inbound

@@ -143,7 +143,7 @@ func (h *Host) readLog(t *task.T, from, to int64, bound storage.Bound, visit fun
 func (h *Host) readSome(t *task.T, from, to int64, bound storage.Bound, visit func(*record.Header, []byte) error) (int64, error) {
 	max := h.cfg.ReplayMaxBytes
 	if max <= 0 {
-		max = readMax
+		max = task.Knob[int32](t.Runtime(), "metadata-read-bytes", 64, readMax)
 	}
 	b, err := h.log.ReadInto(t, from, max, bound, true, h.buf)
 	if err != nil {

@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"time"
+
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/meta"
@@ -23,6 +25,9 @@ func (h *Host) publish(t *task.T) {
 			continue
 		}
 		for _, l := range h.listeners {
+			if task.Buggify(t.Runtime(), "slow-metadata-listener") {
+				t.Sleep(t.Now().Add(100 * time.Millisecond))
+			}
 			if t.Stopping() {
 				return
 			}

@@ -122,6 +122,7 @@ func (h *Host) settle(t *task.T) error {
 		e := h.todo[0]
 		h.todo = h.todo[1:]
 		effects := h.core.Step(e, t.Now(), h.env.Rand)
+		h.assertStep(t, e, &effects)
 		if err := h.carryOut(t, &effects); err != nil {
 			return err
 		}

@@ -74,7 +74,7 @@ func (k *isrKeeper) run(t *task.T) {
 		seen := k.arrived.Generation()
 		batch := union(again, k.take())
 		again = nil
-		if now := t.Now(); now >= lookAt {
+		if now := t.Now(); now >= lookAt || task.Buggify(k.m.rt, "early-isr-check") {
 			batch, lookAt = k.m.Partitions(), now.Add(k.lookEvery())
 			for _, p := range batch {
 				p.advance() // who stopped to keep up is awaited no longer
@@ -138,6 +138,9 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 	}
 	r, ok := resp.(*kmsg.AlterPartitionResponse)
 	if !ok || r.ErrorCode != 0 {
+		return k.unsettled(t, wanted)
+	}
+	if task.Buggify(k.m.rt, "lost-alter-partition-response") {
 		return k.unsettled(t, wanted)
 	}
 	results := indexResults(r)

@@ -156,6 +156,9 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 		p.handingOver = nil
 		return p.leader.ProposeHandOver(ownEpoch)
 	}
+	if ok && task.Checked(p.m.rt) {
+		p.assert("I8", p.leader.AssertProposal(what, partition.Surroundings{Brokers: p.standings(), LagMax: lagMax, Now: now}))
+	}
 	return what, ok
 }
 

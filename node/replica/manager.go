@@ -155,6 +155,7 @@ func (m *Manager) Adopt(skip ...string) {
 func (m *Manager) Start() {
 	cfg := m.config()
 	m.group.Go("deferred logs", m.createDeferred)
+	m.startAudit()
 	m.group.Go("purgatory", m.purgatory.Run)
 	if m.controller != nil {
 		m.group.Go("in-sync sets", m.isr.run)

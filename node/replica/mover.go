@@ -299,7 +299,7 @@ func (x *move) swap(t *task.T) error {
 
 // complete copies what the log has got since the last look; nothing comes meanwhile.
 func (x *move) complete(t *task.T) (bool, error) {
-	for range completeChunks {
+	for range task.Knob(t.Runtime(), "move-chunks", 1, completeChunks) {
 		look, copied := x.look()
 		switch d := partition.Reconcile(original(look), copied, x.future); d.Step {
 		case partition.MoveSwap:

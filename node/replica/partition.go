@@ -263,6 +263,9 @@ func (p *Partition) advance() bool {
 		hw, moved = p.leader.AdvanceHighWatermark(p.ownEnd(), p.minInSync(), p.surroundings())
 		if moved {
 			p.log.SetHighWatermark(hw)
+			if task.Checked(p.m.rt) {
+				p.assert("I7", p.leader.AssertCommitted(p.minInSync()))
+			}
 		}
 	}
 	p.mu.Unlock()

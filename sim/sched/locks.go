@@ -69,6 +69,9 @@ func (rt *Runtime) Locking(m *task.Mutex) bool {
 		return false
 	}
 	s := rt.s
+	if s.hooks.Stall != nil {
+		s.stall(m.Class())
+	}
 	if s.exploreNow() {
 		s.preempt()
 	}

@@ -26,6 +26,7 @@ type Runtime struct {
 	dead    bool
 	paused  bool
 	frozen  []*proc // runnable when paused
+	audits  []func()
 
 	first, last *proc
 }

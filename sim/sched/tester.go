@@ -1,5 +1,11 @@
 package sched
 
+import (
+	"time"
+
+	"seedlog/sim/trace"
+)
+
 // Hooks let a scenario answer the calls of task.Tester. Each may be nil.
 type Hooks struct {
 	// Knob chooses a value from least to usual. The default is usual.
@@ -8,6 +14,10 @@ type Hooks struct {
 	Buggify func(name string) bool
 	// Violated receives a failed assertion. The default is to fail the run.
 	Violated func(machine, invariant, text string)
+	// Report receives the facts that nodes report.
+	Report func(machine string, fact any)
+	// Stall says how long a task that holds no lock stops before it takes a lock of a class.
+	Stall func(machine, class string) time.Duration
 }
 
 // Hooks returns the scheduler's hooks, for the caller to set.
@@ -34,5 +44,42 @@ func (rt *Runtime) Violated(invariant, text string) {
 		rt.s.hooks.Violated(rt.machine, invariant, text)
 	default:
 		rt.s.Fail(Invariant, "%s: %s", invariant, text)
+	}
+}
+
+// Report implements task.Tester.
+func (rt *Runtime) Report(fact any) {
+	if report := rt.s.hooks.Report; report != nil && !rt.inert() {
+		report(rt.machine, fact)
+	}
+}
+
+// Audit implements task.Tester.
+func (rt *Runtime) Audit(check func()) { rt.audits = append(rt.audits, check) }
+
+// AuditIfIdle runs the registered audits if every task of the process is parked. The caller makes
+// sure that none waits for the disk.
+func (rt *Runtime) AuditIfIdle() {
+	for p := rt.first; p != nil; p = p.next {
+		if p.state != parked {
+			return
+		}
+	}
+	for _, check := range rt.audits {
+		check()
+	}
+}
+
+// stall stops the running task for as long as the Stall hook says.
+func (s *Scheduler) stall(class string) {
+	p := s.cur
+	if p == nil || len(p.locks) > 0 {
+		return
+	}
+	if d := s.hooks.Stall(p.rt.machine, class); d > 0 {
+		p.state = held
+		s.log.Add(trace.Hold, p.id, uint64(d), 0)
+		s.heap.push(s.now.Add(d), &p.ev)
+		p.yield()
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 // Mount is the disk as one incarnation sees it.
 type Mount struct {
+	waiting    int // calls in progress
 	d          *Disk
 	rt         task.Runtime
 	dead       bool
@@ -86,6 +87,9 @@ func (m *Mount) enter(t *task.T, op Op, path string, bytes int) (call, error) {
 		return call{}, errDead(path)
 	}
 	d := m.d
+	if d.onCall != nil {
+		d.onCall(op, path)
+	}
 	took := m.slowness(path, d.latency.Draw(op, bytes, d.waitRng), op == OpWrite || op == OpSync)
 	if h := &d.held; h.op == op && h.least > took && h.match(path) {
 		took = h.least
@@ -110,13 +114,21 @@ func (m *Mount) leave(t *task.T, c call, path string) error {
 func (m *Mount) wait(t *task.T, time time.Duration, path string) error {
 	until := t.Now().Add(time)
 	for t.Now() < until {
+		m.waiting++
 		m.rt.Park(t, until)
+		m.waiting--
 		if m.gone() {
 			return errDead(path)
 		}
 	}
 	return nil
 }
+
+// Busy reports whether a call is in progress.
+func (m *Mount) Busy() bool { return m.waiting > 0 }
+
+// OnCall registers a function that sees every call begin. It must not wait.
+func (d *Disk) OnCall(fn func(op Op, path string)) { d.onCall = fn }
 
 // gone reports whether the incarnation has ended: what its tasks still do, when they are
 // unwound, has no effect.

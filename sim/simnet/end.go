@@ -120,6 +120,9 @@ func (e *end) Write(t *task.T, parts []net.Part, until clock.Instant) (err error
 	if err := e.usable(); err != nil {
 		return err
 	}
+	if e.n.tap != nil && len(parts) > 0 {
+		e.tap(parts[0].Bytes)
+	}
 	small := 0
 	if l := e.out.l; l.split.hit(e.n.cfg.SplitEvery, l.loss) {
 		small = 1 + l.loss.IntN(200)

@@ -48,6 +48,7 @@ type Net struct {
 	lastConn uint64
 	faults   *rand.Rand // which connection a fault hits
 	counts   [numFaults]Count
+	tap      func(Write) Fate
 }
 
 // New returns the network of s.

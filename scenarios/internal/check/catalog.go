@@ -7,6 +7,8 @@ func All() []harness.Check {
 	return []harness.Check{
 		storedHistory{},
 		directories{},
+		commits{},
+		restoredState{},
 		resources{},
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// Fault is one way to disturb a random run. A seed enables about a third of the faults that
+// Fault is one way to disturb a random run. A seed enables some of the faults that
 // apply, and injects each of them repeatedly.
 type Fault interface {
 	// Applies reports whether the fault makes sense in the run. The nodes have booted.
@@ -23,6 +23,8 @@ type kind struct {
 	fault Fault
 	// always enables the fault in every run that it applies to.
 	always bool
+	// often enables it in half of them.
+	often bool
 }
 
 // catalog returns new instances of all faults.
@@ -43,6 +45,12 @@ func catalog() []kind {
 		{name: "reset", fault: when{anyRun, (*Plan).reset}},
 		{name: "half-open", fault: when{anyRun, (*Plan).halfOpen}},
 		{name: "stalled-reader", fault: when{anyRun, (*Plan).stallReader}},
+		{name: "triggered", fault: when{anyRun, (*Plan).chain}, often: true},
+		{name: "message-delay", fault: when{anyRun, (*Plan).delayMessages}, often: true},
+		{name: "lock-stall", fault: when{anyRun, (*Plan).stallLocks}, often: true},
+		{name: "slow-files", fault: when{anyRun, (*Plan).slowFiles}, often: true},
+		{name: "leader-flips", fault: when{severalNodes, (*Plan).flipLeader}, often: true},
+		{name: "lagging-node", fault: when{severalNodes, (*Plan).lagOne}, often: true},
 		{name: "broker-partition", fault: when{severalNodes, (*Plan).cut}},
 		{name: "isolated-broker", fault: when{severalNodes, (*Plan).isolate}},
 		{name: "false-suspicion", fault: when{severalNodes, (*Plan).falseSuspicion}},

@@ -23,7 +23,9 @@ type Plan struct {
 	classes []*class
 	rates   []*rate
 	// rolling is set during a rolling restart.
-	rolling bool
+	rolling  bool
+	wire     *wire
+	triggers triggers
 }
 
 // class is a kind of fault that is enabled in a run, with its mean interval.
@@ -38,12 +40,18 @@ type class struct {
 // NewPlan draws the subset and the rates.
 func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	p := &Plan{Run: r}
+	// With many kinds at once the cluster is mostly down and little else happens.
+	sparse := []int{3, 6, 12, 24}[rng.IntN(4)]
 	for _, k := range catalog() {
 		if !k.fault.Applies(r) {
 			continue
 		}
 		c := &class{kind: k}
-		on, mean := rng.IntN(3) == 0, harness.LogUniform(rng, 300*time.Millisecond, 6*time.Second)
+		odds := sparse
+		if k.often {
+			odds = 2
+		}
+		on, mean := rng.IntN(odds) == 0, harness.LogUniform(rng, 300*time.Millisecond, 6*time.Second)
 		if !on && !c.always {
 			continue
 		}
@@ -51,7 +59,9 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 		p.classes = append(p.classes, c)
 		r.EnableFault(c.name)
 	}
-	p.drawDiskRates(rng)
+	if rng.IntN(sparse) < 4 {
+		p.drawDiskRates(rng)
+	}
 	r.Prompt = r.Prompt && !p.Has("pause") && !p.Has("no-descriptors")
 	return p
 }

@@ -104,6 +104,9 @@ func Execute(s Scenario, o Options, random bool) *Result {
 	if !random {
 		sc, nc = sched.Calm(), simnet.Calm()
 	}
+	if draw.IntN(2) == 0 {
+		nc = simnet.Calm() // only planned faults disturb the network
+	}
 	if o.Log == nil {
 		o.Log = new(trace.Log)
 		o.Log.Keep(40)
@@ -113,6 +116,7 @@ func Execute(s Scenario, o Options, random bool) *Result {
 	r.Description = fmt.Sprintf("%v; %v", sc, nc)
 	r.Prompt = sc.HoldEvery == 0 || sc.HoldMaxNs <= int64(100*time.Millisecond)
 	r.World.OnEvent(r.saw)
+	r.World.Sched.Hooks().Violated = r.assertionFailed
 	r.Oracle = oracle.New(r.World, r.Rec, func() []*client.Topic { return r.Topics })
 	s.Run(r)
 	return r.result(s.Name, began)

@@ -43,6 +43,14 @@ func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 
 // Refresh reads what is new on all disks.
 func (g *Monitor) Refresh() {
+	g.refreshMetadata()
+	for i, s := range g.r.nodes {
+		g.lookAt(i, s) // whose topics they are is known by now
+	}
+}
+
+// refreshMetadata reads what is new in the metadata logs.
+func (g *Monitor) refreshMetadata() {
 	for i, s := range g.r.nodes {
 		g.dirs(i, s, true)
 	}
@@ -50,9 +58,6 @@ func (g *Monitor) Refresh() {
 	if id, behind := g.Quorum.Behind(); behind {
 		g.jump(g.r.nodes[id-1])
 		g.Quorum.Advance()
-	}
-	for i, s := range g.r.nodes {
-		g.lookAt(i, s) // whose topics they are is known by now
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 // explore runs all workloads, faults and checks. boot starts the nodes and creates the topics.
 func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 	r.Choices = rng
+	instrument(r)
 	for _, c := range check.All() {
 		r.AddCheck(c)
 	}

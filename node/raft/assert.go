@@ -1,0 +1,90 @@
+package raft
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"seedlog/clock"
+)
+
+// Assertions watches the steps of one Core for violations of Raft's rules. The simulator
+// evaluates it. The zero value is ready for use.
+type Assertions struct {
+	state         ElectionState
+	highWatermark int64
+	// since is when the node became leader or the voters changed, and fetched when each replica
+	// last contacted the leader.
+	since   clock.Instant
+	voters  int64
+	fetched map[int32]clock.Instant
+}
+
+// After checks a step before its effects are carried out. It returns the violated invariant and
+// the reason, or a nil error.
+func (a *Assertions) After(c *Core, e Event, out *Effects, now clock.Instant) (invariant string, err error) {
+	was, committed := a.state, a.highWatermark
+	a.state, a.highWatermark = c.state, c.highWatermark
+	_, starts := e.(Start)
+	switch {
+	case starts:
+	case c.state.Epoch < was.Epoch:
+		return "I10", fmt.Errorf("the epoch goes from %d back to %d", was.Epoch, c.state.Epoch)
+	case c.state != was && out.Persist == nil:
+		return "I9", fmt.Errorf("the election state %+v is not persisted", c.state)
+	case c.highWatermark < committed:
+		return "I6", fmt.Errorf("the high watermark goes from %d back to %d", committed, c.highWatermark)
+	case out.Truncate != nil && *out.Truncate < committed:
+		return "I35", fmt.Errorf("the log is truncated to %d, below the high watermark %d", *out.Truncate, committed)
+	case c.role == Leader && out.HighWatermark >= 0 && out.HighWatermark <= c.lead.epochStart:
+		return "I35", fmt.Errorf("the leader commits %d, and its epoch starts at %d", out.HighWatermark, c.lead.epochStart)
+	}
+	r, _ := e.(Request)
+	if v, ok := r.Body.(Vote); ok && slices.ContainsFunc(out.Answers, func(x Answer) bool { return x.ID == r.ID && x.Reply.Granted }) {
+		return "I9", assertVote(c, v, was)
+	}
+	return "I35", a.assertMajority(c, r.Body, out.Begin != nil, now)
+}
+
+// assertVote checks a vote that was granted.
+func assertVote(c *Core, v Vote, was ElectionState) error {
+	end, epoch := c.cfg.Log.End()
+	switch {
+	case cmp.Or(cmp.Compare(v.LastEpoch, epoch), cmp.Compare(v.EndOffset, end)) < 0:
+		return fmt.Errorf("%+v is granted by a log that ends at %d in epoch %d", v, end, epoch)
+	case v.Epoch < was.Epoch, !v.PreVote && v.Epoch == was.Epoch && was.Voted.ID != None && was.Voted.ID != v.Candidate.ID:
+		return fmt.Errorf("%+v is granted in the state %+v", v, was)
+	}
+	return nil
+}
+
+// assertMajority checks that a leader has heard from a majority within four fetch timeouts.
+func (a *Assertions) assertMajority(c *Core, m Message, begins bool, now clock.Instant) error {
+	if c.role != Leader {
+		return nil
+	}
+	if set := c.lastSet().Offset; begins || set != a.voters || a.fetched == nil {
+		a.since, a.voters, a.fetched = now, set, map[int32]clock.Instant{}
+	}
+	previous := a.fetched[c.cfg.Self.ID] // the step before: the process may have been paused since
+	a.fetched[c.cfg.Self.ID] = now
+	if now.Sub(previous) > 2*c.cfg.FetchTimeout {
+		a.since = now
+	}
+	switch m := m.(type) {
+	case Fetch:
+		a.fetched[m.Replica.ID] = now
+	case FetchSnapshot:
+		a.fetched[m.Replica.ID] = now
+	}
+	heard, limit := 0, 4*c.cfg.FetchTimeout
+	for _, v := range c.Voters() {
+		if now.Sub(max(a.fetched[v.Key.ID], a.since)) <= limit {
+			heard++
+		}
+	}
+	if heard <= len(c.Voters())/2 {
+		return fmt.Errorf("the leader has heard from %d of %d voters in %v and does not resign", heard, len(c.Voters()), limit)
+	}
+	return nil
+}

@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+// auditor holds the assertions that the simulator evaluates while the broker is idle: the
+// partitions agree with the metadata, and nothing waits for what has already happened.
+type auditor struct {
+	m    *Manager
+	last clock.Instant // of the previous audit
+	seen map[*Partition]*audited
+}
+
+// audited is what the auditor remembers about a partition.
+type audited struct {
+	// settings are derived from broker and overrides.
+	settings  storage.Config
+	minInSync int
+	broker    *config.Config
+	overrides meta.Config
+	// before is a time before the partition epoch became epoch.
+	epoch  int32
+	before clock.Instant
+}
+
+func (m *Manager) startAudit() {
+	task.Audit(m.rt, (&auditor{m: m, seen: map[*Partition]*audited{}}).audit)
+}
+
+func (a *auditor) audit() {
+	if !a.m.assigning.Held(nil) {
+		return
+	}
+	for _, p := range a.m.Partitions() {
+		for _, list := range []*Watchers{&p.Appended, &p.Committed} {
+			for _, n := range list.nodes {
+				if n.d.state == delayedWaiting && n.d.op.Ready() {
+					p.assert("I30", fmt.Errorf("a delayed operation (%T) is ready and was not completed", n.d.op))
+				}
+			}
+		}
+		if p.log.Err() == nil && !p.gone {
+			a.partition(p)
+		}
+	}
+	a.last = a.m.rt.Now()
+}
+
+func (a *auditor) partition(p *Partition) {
+	image := a.m.image.Load()
+	state, want := image.Partition(p.key.Topic, p.key.Partition), a.expected(p, image)
+	switch {
+	case state == nil || !slices.Contains(state.Replicas, a.m.self):
+		p.assert("I32", errors.New("the broker hosts a replica that the metadata does not assign to it"))
+	case p.reg.LeaderEpoch != state.LeaderEpoch || p.reg.PartitionEpoch < state.PartitionEpoch || p.leader != nil && state.Leader != a.m.self:
+		p.assert("I31", fmt.Errorf("the replica is at %+v, the metadata at %+v", p.reg, registration(state)))
+	case p.minInSync() != want.minInSync:
+		p.assert("I31", fmt.Errorf("min.insync.replicas is %d instead of %d", p.minInSync(), want.minInSync))
+	case p.leader != nil:
+		if p.log.LatestEpoch() != state.LeaderEpoch {
+			p.assert("I12", fmt.Errorf("the leader of epoch %d has not recorded its start", state.LeaderEpoch))
+		}
+		// The passing of time alone need not move the high watermark at once.
+		trial, w := *p.leader, p.surroundings()
+		w.Now = want.before
+		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves {
+			p.assert("I30", fmt.Errorf("the high watermark stays at %d though %d is replicated to the ISR %v", p.leader.HighWatermark(), hw, p.reg.ISR))
+		}
+	}
+	p.log.Audit(want.settings)
+}
+
+func (a *auditor) expected(p *Partition, image *meta.Image) *audited {
+	want := a.seen[p]
+	if want == nil {
+		want = new(audited)
+		a.seen[p] = want
+	}
+	if broker, overrides := a.m.config(), image.Config(meta.TopicResource, p.topic); want.broker != broker || !slices.Equal(want.overrides, overrides) {
+		topic := broker.Topic(overrides.Map())
+		want.broker, want.overrides = broker, overrides
+		want.settings, want.minInSync = logConfig(broker, &topic), int(topic.MinInsyncReplicas)
+	}
+	if want.epoch != p.reg.PartitionEpoch {
+		want.epoch, want.before = p.reg.PartitionEpoch, a.last
+	}
+	return want
+}
+
+// assert fails a simulated run unless err is nil.
+func (p *Partition) assert(invariant string, err error) {
+	if err != nil {
+		task.Violated(p.m.rt, invariant, "%s: %v", p, err)
+	}
+}

@@ -1,0 +1,56 @@
+package check
+
+import (
+	"fmt"
+
+	"seedlog/checker/logfile"
+	"seedlog/checker/store"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/storage"
+	"seedlog/storage/producer"
+)
+
+// restoredState compares the leader epochs and producers that a log has in memory after a restart
+// or a truncation with the batches in its files (I12, I17).
+type restoredState struct{}
+
+func (restoredState) Start(r *harness.Run) {
+	r.OnFact(func(s *harness.Server, fact any) {
+		if state, ok := fact.(storage.StateRestored); ok && !s.DiskLostData() {
+			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path).Stored(), producersExpire(r)); err != nil {
+				r.Rec.Failf(invariant, s.Where(state.Path), "after a restart or truncation: %v", err)
+			}
+		}
+	})
+}
+
+func (restoredState) Verify(*harness.Run) {}
+
+func compareRestored(state storage.StateRestored, log *store.Partition, mayExpire bool) (invariant string, err error) {
+	end := state.Offsets.LogEnd
+	for _, e := range state.Epochs.Entries() {
+		if e.Start > end {
+			return "I12", fmt.Errorf("epoch %d starts at %d, beyond the log end %d", e.Epoch, e.Start, end)
+		}
+	}
+	producers := make(map[int64]producer.Entry)
+	for _, p := range state.Producers {
+		producers[p.ProducerID] = p
+		if b, ok := p.LastBatch(); ok && b.LastOffset >= end || p.TxnFirstOffset >= end {
+			return "I17", fmt.Errorf("producer %d has records beyond the log end %d", p.ProducerID, end)
+		}
+	}
+	log.Batches(func(b *logfile.Batch) {
+		p, known := producers[b.ProducerID]
+		last, _ := p.LastBatch()
+		switch epoch := state.Epochs.EpochFor(b.Last); {
+		case err != nil || b.Base < state.Offsets.LogStart:
+		case epoch != b.Epoch:
+			invariant, err = "I12", fmt.Errorf("offset %d has epoch %d, and the cache says %d", b.Last, b.Epoch, epoch)
+		case b.ProducerID < 0 || b.IsControl() || mayExpire:
+		case !known || p.Epoch == b.ProducerEpoch && last.LastOffset < b.Last:
+			invariant, err = "I17", fmt.Errorf("the batch of producer %d at offset %d is forgotten", b.ProducerID, b.Base)
+		}
+	})
+	return invariant, err
+}

@@ -1,0 +1,88 @@
+package fault
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simnet"
+)
+
+// messageKind is a kind of request or response.
+type messageKind struct {
+	key      kmsg.Key
+	response bool
+	// controller is set on the controller listener, where Fetch replicates the metadata.
+	controller bool
+}
+
+// rule applies a fate to one kind of message for a while. An empty machine name matches any.
+type rule struct {
+	kind     messageKind
+	from, to string
+	fate     simnet.Fate
+	until    clock.Instant
+}
+
+// wire sees the messages of a run.
+type wire struct {
+	p *Plan
+	// asked is the last request on each connection. It names the responses, which carry no key.
+	asked map[uint64]kmsg.Key
+	rules []rule
+}
+
+func (w *wire) tap(m simnet.Write) simnet.Fate {
+	if w.p.Run.Stopping {
+		return simnet.Fate{}
+	}
+	if !m.Response && len(m.Head) >= 6 {
+		w.asked[m.Conn] = kmsg.Key(binary.BigEndian.Uint16(m.Head[4:]))
+	}
+	kind := messageKind{w.asked[m.Conn], m.Response, strings.HasSuffix(m.Listener, ":9093")}
+	w.p.triggers.saw(signal{signalKind: signalKind{source: fromNetwork, message: kind}, machine: m.From, peer: m.To})
+	now := w.p.Run.World.Now()
+	w.rules = slices.DeleteFunc(w.rules, func(r rule) bool { return r.until < now })
+	for _, r := range w.rules {
+		if r.kind == kind && cmp.Or(r.from, m.From) == m.From && cmp.Or(r.to, m.To) == m.To {
+			return r.fate
+		}
+	}
+	return simnet.Fate{}
+}
+
+// disturb applies a fate to the messages of a kind that are sent during d.
+func (p *Plan) disturb(kind messageKind, from, to string, fate simnet.Fate, d time.Duration) {
+	p.watch()
+	p.wire.rules = append(p.wire.rules, rule{kind, from, to, fate, p.Run.World.Now().Add(d)})
+}
+
+// delayMessages delays or loses one kind of message on one link, while everything else flows.
+func (p *Plan) delayMessages(rng *rand.Rand) (fired, effective bool) {
+	p.onRare(rng, func(s signal) bool { return s.source == fromNetwork }, func(s signal) {
+		fate := simnet.Fate{Delay: harness.LogUniform(rng, 20*time.Millisecond, 8*time.Second), Reset: rng.IntN(4) == 0}
+		p.disturb(s.message, s.machine, s.peer, fate, harness.LogUniform(rng, time.Millisecond, 4*time.Second))
+		p.Run.CountFault("message-delay", true)
+	})
+	return false, false
+}
+
+// lag delays the Fetch responses that a node receives: those with metadata, or those with records.
+// Its heartbeats go on, so it stays registered while it falls behind.
+func (p *Plan) lag(s *harness.Server, metadata bool, rng *rand.Rand) {
+	d := harness.LogUniform(rng, 200*time.Millisecond, 8*time.Second)
+	p.disturb(messageKind{kmsg.Fetch, true, metadata}, "", s.Name, simnet.Fate{Delay: d}, d)
+}
+
+func (p *Plan) lagOne(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	p.lag(s, rng.IntN(3) == 0, rng)
+	return true, s.Up()
+}

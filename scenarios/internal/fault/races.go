@@ -1,0 +1,46 @@
+package fault
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+)
+
+// stallLocks makes the tasks of one node stop now and then before they take locks of a few classes.
+// That stretches the gap between two critical sections from microseconds to a whole election.
+func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
+	s, hooks := p.PickServer(rng), p.Run.World.Sched.Hooks()
+	until, longest := p.Run.World.Now().Add(3*time.Second), harness.LogUniform(rng, time.Millisecond, time.Second)
+	chosen := make(map[string]bool)
+	p.Run.Prompt = false
+	hooks.Stall = func(machine, class string) time.Duration {
+		if p.Run.Stopping || p.Run.World.Now() > until {
+			hooks.Stall = nil
+		}
+		if machine != s.Name {
+			return 0
+		}
+		if _, drawn := chosen[class]; !drawn {
+			chosen[class] = rng.IntN(6) == 0
+		}
+		if !chosen[class] || rng.IntN(16) > 0 {
+			return 0
+		}
+		return harness.LogUniform(rng, longest/16, longest)
+	}
+	return true, s.Up()
+}
+
+// slowFiles slows one kind of disk call on one type of file, so that other work overtakes it.
+func (p *Plan) slowFiles(rng *rand.Rand) (fired, effective bool) {
+	p.onRare(rng, func(s signal) bool { return s.source == fromDisk }, func(s signal) {
+		until := p.Run.World.Now().Add(3 * time.Second)
+		p.Run.Prompt = false
+		p.Run.ServerNamed(s.machine).Disk.HoldFor(s.op, harness.LogUniform(rng, 5*time.Millisecond, time.Second), func(file string) bool {
+			return p.Run.World.Now() < until && fileType(file) == s.name
+		})
+		p.Run.CountFault("slow-files", true)
+	})
+	return false, false
+}

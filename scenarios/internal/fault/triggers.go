@@ -1,0 +1,200 @@
+package fault
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simdisk"
+)
+
+// source is where a signal comes from.
+type source int
+
+const (
+	fromNode source = iota
+	fromNetwork
+	fromDisk
+)
+
+// signalKind groups signals, so that rare kinds can be told from common ones.
+type signalKind struct {
+	source  source
+	name    string // of a node event, or the type of a file
+	message messageKind
+	op      simdisk.Op
+}
+
+// signal is something that can trigger a fault: a node event, a message or a disk call.
+type signal struct {
+	signalKind
+	// machine is where it happened, and peer the receiver of a message.
+	machine, peer string
+	// partition is the name of the partition that a node event is about, or "".
+	partition string
+}
+
+// triggers are the faults that wait for a signal.
+type triggers struct {
+	seen map[signalKind]int
+	// armed functions return true when they have fired or expired.
+	armed []func(signal) bool
+}
+
+func (t *triggers) saw(s signal) {
+	t.seen[s.signalKind]++
+	t.armed = slices.DeleteFunc(t.armed, func(fire func(signal) bool) bool { return fire(s) })
+}
+
+// watch subscribes the plan to all signals, once.
+func (p *Plan) watch() {
+	if p.wire != nil {
+		return
+	}
+	p.wire, p.triggers.seen = &wire{p: p, asked: make(map[uint64]kmsg.Key)}, make(map[signalKind]int)
+	p.Run.World.Net.Tap(p.wire.tap)
+	p.Run.Observe(func(s *harness.Server, e event.Event) {
+		p.triggers.saw(signal{signalKind: signalKind{source: fromNode, name: e.Name()}, machine: s.Name, partition: partitionOf(e)})
+	})
+	for _, s := range p.Run.Servers {
+		s.Disk.OnCall(func(op simdisk.Op, file string) {
+			if op != simdisk.OpRead && !p.Run.Stopping {
+				p.triggers.saw(signal{signalKind: signalKind{source: fromDisk, name: fileType(file), op: op}, machine: s.Name})
+			}
+		})
+	}
+}
+
+// fileType is a file's name without the offset or partition number.
+func fileType(file string) string { return strings.Trim(path.Base(file), "0123456789-") }
+
+func partitionOf(e event.Event) string {
+	var fields event.Fields
+	e.Fields(&fields)
+	topic := ""
+	for _, f := range fields.List {
+		switch f.Key {
+		case "topic":
+			topic = f.Text
+		case "partition":
+			return fmt.Sprintf("%s-%d", topic, f.Num)
+		}
+	}
+	return ""
+}
+
+// triggerLife is how long a fault waits for its signal.
+const triggerLife = 15 * time.Second
+
+// on calls fire for the next signal that matches. fire runs inside a task: it must use After to
+// touch a node or to wait for another signal.
+func (p *Plan) on(match func(signal) bool, fire func(signal)) {
+	p.watch()
+	until := p.Run.World.Now().Add(triggerLife)
+	p.triggers.armed = append(p.triggers.armed, func(s signal) bool {
+		if p.Run.Stopping || p.Run.World.Now() > until {
+			return true
+		}
+		if !match(s) {
+			return false
+		}
+		fire(s)
+		return true
+	})
+}
+
+// onRare is on for a random signal among those that match. The n-th signal of a kind is taken with
+// a probability of 1/(4n), so a kind that happens once competes with one that happens all the time.
+func (p *Plan) onRare(rng *rand.Rand, match func(signal) bool, fire func(signal)) {
+	p.on(func(s signal) bool { return match(s) && rng.IntN(4*p.triggers.seen[s.signalKind]) == 0 }, fire)
+}
+
+// chain strikes right after a signal, up to three times in a row. Later steps prefer signals from
+// the node or partition of the step before.
+func (p *Plan) chain(rng *rand.Rand) (fired, effective bool) {
+	p.chainStep(rng, 1+rng.IntN(3), signal{})
+	return false, false
+}
+
+func (p *Plan) chainStep(rng *rand.Rand, steps int, previous signal) {
+	from := []source{fromNode, fromNode, fromNode, fromNetwork, fromDisk}[rng.IntN(5)]
+	anywhere := previous.machine == "" || rng.IntN(3) == 0
+	match := func(s signal) bool {
+		return s.source == from && (anywhere || s.machine == previous.machine || s.partition != "" && s.partition == previous.partition)
+	}
+	p.onRare(rng, match, func(s signal) {
+		p.After(soon(rng), func() {
+			p.Run.CountFault("triggered", p.strike(p.involved(s, rng), rng))
+			if steps > 1 {
+				p.chainStep(rng, steps-1, s)
+			}
+		})
+	})
+}
+
+// soon is no time at all, or the time of a few disk calls or round trips.
+func soon(rng *rand.Rand) time.Duration {
+	if rng.IntN(3) == 0 {
+		return 0
+	}
+	return harness.LogUniform(rng, 20*time.Microsecond, 200*time.Millisecond)
+}
+
+// involved draws a server that has to do with a signal.
+func (p *Plan) involved(s signal, rng *rand.Rand) *harness.Server {
+	r := p.Run
+	var other *harness.Server
+	switch k := rng.IntN(6); {
+	case r.Cluster == nil:
+	case k == 0:
+		other = r.Cluster.Controller()
+	case k <= 2:
+		other = cmp.Or(r.ServerNamed(s.peer), p.leader(s.partition))
+	}
+	return cmp.Or(other, r.ServerNamed(s.machine), r.ServerNamed(s.peer), r.Servers[0])
+}
+
+// leader returns the leader of a partition by the committed metadata, or nil.
+func (p *Plan) leader(partition string) *harness.Server {
+	if m := p.Run.Monitor.Quorum.State.Named(partition); m != nil && m.Leader > 0 {
+		return p.Run.Servers[m.Leader-1]
+	}
+	return nil
+}
+
+// strike does one random thing to a server and reports whether its process was running.
+func (p *Plan) strike(s *harness.Server, rng *rand.Rand) bool {
+	if !s.Up() {
+		return false
+	}
+	ways := 6
+	if severalNodes(p.Run) {
+		ways = 9
+	}
+	switch way := rng.IntN(ways); way {
+	case 0, 1, 2:
+		p.Crash(s, way > 0 && p.Run.CanLoseData(s))
+	case 3:
+		s.Stop()
+	case 4:
+		p.Run.Prompt = false
+		s.Pause()
+		p.After(harness.LogUniform(rng, 50*time.Millisecond, 10*time.Second), s.Resume)
+	case 5:
+		p.Run.Prompt = false
+		s.Disk.StallFor(harness.LogUniform(rng, 10*time.Millisecond, 3*time.Second))
+	case 6:
+		p.isolateServer(s, rng)
+	default:
+		p.lag(s, way == 7, rng)
+	}
+	return true
+}

@@ -1,0 +1,37 @@
+package harness
+
+// OnFact calls fn for every fact that a node passes to task.Report. fn runs inside the node's task,
+// possibly with locks held, and must not wait or call into the node.
+func (r *Run) OnFact(fn func(s *Server, fact any)) {
+	hooks := r.World.Sched.Hooks()
+	earlier := hooks.Report
+	hooks.Report = func(machine string, fact any) {
+		if earlier != nil {
+			earlier(machine, fact)
+		}
+		if s := r.ServerNamed(machine); s != nil {
+			fn(s, fact)
+		}
+	}
+}
+
+// ServerNamed returns the server on a machine, or nil for a client's machine.
+func (r *Run) ServerNamed(machine string) *Server {
+	for _, s := range r.Servers {
+		if s.Name == machine {
+			return s
+		}
+	}
+	return nil
+}
+
+// assertionFailed records a failed assertion of a node and ends the run.
+func (r *Run) assertionFailed(machine, invariant, text string) {
+	if !r.Found {
+		r.Failf(invariant, machine, "%s", text)
+		r.Found = true
+	}
+}
+
+// Losses counts the events so far that were permitted to lose committed records.
+func (r *Run) Losses() int64 { return int64(r.Rec.PowerLosses()) + r.World.Probes()["lawful-loss"] }

@@ -1,0 +1,53 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/storage"
+)
+
+// Committed checks a high watermark that a node is setting.
+func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
+	if e.Topic == metadataTopic {
+		g.metadataCommitted(s, e)
+		return
+	}
+	name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
+	if e.Offset <= g.Replicas.HighWatermark(name) {
+		return
+	}
+	g.refreshMetadata()
+	g.Replicas.Commits(s.ID, name, e.TopicID, e.Epoch, e.Offset)
+	p := g.Quorum.State.Find(e.TopicID, e.Partition)
+	if p == nil {
+		return
+	}
+	// Reading this partition alone is cheap. The full check decides whether a short log is excused.
+	for i, o := range g.r.nodes {
+		for _, dir := range o.Recovery.LogDirs {
+			if path := dir + "/" + name; p.Member(o.ID) && g.logs[i][path] != nil {
+				g.partition(o, g.logs[i], path)
+			}
+		}
+	}
+	ends := g.Replicas.Ends(name)
+	if slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), func(id int32) bool { return ends[id] < e.Offset }) {
+		g.Check()
+	}
+	g.synced(name, e.Offset)
+	g.hand()
+}
+
+// metadataCommitted checks I35: a majority of the voters has synced what a node calls committed.
+func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
+	if e.Offset <= g.Quorum.Committed() {
+		return
+	}
+	g.refreshMetadata()
+	lost := slices.ContainsFunc(g.r.nodes, func(o *Node) bool { return o.Replaced || o.forgetsMetadata() })
+	if e.Offset > g.Quorum.Committed() && e.Epoch == g.Quorum.Epoch() && s.ID == g.Quorum.Leader() && !lost {
+		g.verdict.Failf("I35", s.Name, "commits the metadata up to %d; a majority of %v has synced up to %d", e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
+	}
+	g.hand()
+}

@@ -1,0 +1,66 @@
+package random
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simdisk"
+)
+
+// auditEvery is the mean simulated time between two audits of a node.
+const auditEvery = 150 * time.Millisecond
+
+// instrument connects the nodes' knobs, buggify points and audits to the run. Each name has its own
+// random stream, so adding one does not change the others.
+func instrument(r *harness.Run) {
+	hooks := r.World.Sched.Hooks()
+	knobs := make(map[string]int64)
+	hooks.Knob = func(name string, least, usual int64) int64 {
+		if knobs[name] == 0 {
+			knobs[name] = usual
+			if rng := r.Rand("knob/" + name); rng.IntN(3) == 0 {
+				knobs[name] = harness.LogUniform(rng, least, min(usual, 32*least))
+				r.Description += fmt.Sprintf("; %s=%d", name, knobs[name])
+			}
+		}
+		return knobs[name]
+	}
+	points := make(map[string]*rand.Rand) // nil if the point is off
+	hooks.Buggify = func(name string) bool {
+		rng, drawn := points[name]
+		if !drawn {
+			if rng = r.Rand("buggify/" + name); rng.IntN(4) > 0 {
+				rng = nil
+			}
+			points[name] = rng
+		}
+		if rng == nil || r.Stopping || rng.IntN(8) > 0 {
+			return false
+		}
+		r.CountFault("buggify:"+name, true)
+		return true
+	}
+	scheduleAudits(r)
+}
+
+func scheduleAudits(r *harness.Run) {
+	rng := r.Rand("audits")
+	refused, busyUntil := map[*harness.Server]simdisk.Counter{}, map[*harness.Server]clock.Instant{}
+	var audit func()
+	audit = func() {
+		for _, s := range r.Servers {
+			// A task that sleeps until it gets a descriptor is in the middle of a disk call.
+			if n := s.Disk.Count(simdisk.TooManyFiles); n != refused[s] {
+				refused[s], busyUntil[s] = n, r.World.Now().Add(time.Second)
+			}
+			if !s.Offline && r.World.Now() > busyUntil[s] {
+				s.Audit()
+			}
+		}
+		r.World.Sched.At(r.World.Now().Add(time.Duration(rng.Int64N(int64(2*auditEvery)))), audit)
+	}
+	audit()
+}

@@ -1,0 +1,38 @@
+package simnet
+
+import "time"
+
+// Write describes one write to a connection.
+type Write struct {
+	// Conn identifies the connection, and Listener is the address that was dialled.
+	Conn     uint64
+	Listener string
+	// From and To are machines. Response is set if From accepted the connection.
+	From, To string
+	Response bool
+	// Head is the first part of the write. It is valid during the call only.
+	Head []byte
+}
+
+// Fate is what happens to a write. The zero Fate delivers it as usual.
+type Fate struct {
+	// Delay holds back this write and those behind it.
+	Delay time.Duration
+	// Reset ends the connection when the write would arrive.
+	Reset bool
+}
+
+// Tap registers a function that decides the fate of every write. It must not wait.
+func (n *Net) Tap(fn func(Write) Fate) { n.tap = fn }
+
+func (e *end) tap(head []byte) {
+	w := Write{Conn: e.id / 2, Listener: e.remote, From: e.out.l.from, To: e.out.l.to, Response: e.id&1 == 1, Head: head}
+	if w.Response {
+		w.Listener = e.local
+	}
+	fate := e.n.tap(w)
+	e.out.last = max(e.out.last, e.n.after(int64(fate.Delay)))
+	if fate.Reset {
+		e.out.send(piece{kind: broken})
+	}
+}

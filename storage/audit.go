@@ -1,0 +1,65 @@
+package storage
+
+import (
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/storage/epoch"
+	"seedlog/storage/producer"
+)
+
+// HighWatermarkRaised is reported to the simulator (task.Report) when a replica declares
+// records committed.
+type HighWatermarkRaised struct {
+	Topic     string
+	TopicID   [16]byte
+	Partition int32
+	// Epoch is the latest leader epoch of the log.
+	Epoch  int32
+	Offset int64
+}
+
+// StateRestored is reported to the simulator after a log was loaded or truncated. It holds the
+// state that the log derived from its files.
+type StateRestored struct {
+	Path      string
+	Offsets   Offsets
+	Epochs    epoch.Cache
+	Producers []producer.Entry
+}
+
+// reportHighWatermark is called before the high watermark is set to hw. Under mu.
+func (l *Log) reportHighWatermark(hw int64) {
+	if hw = min(hw, l.leo.offset); task.Checked(l.env.RT) && hw > l.hw.offset && !l.future {
+		task.Report(l.env.RT, HighWatermarkRaised{l.topic, l.id, l.partition, l.epochs.Latest(), hw})
+	}
+}
+
+// Audit asserts that the log's state is consistent and that it uses these settings. It is for
+// task.Audit.
+func (l *Log) Audit(settings Config) {
+	if l.Err() != nil || !l.gate.Held(nil) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	o := l.offsets()
+	fail := func(invariant, format string, args ...any) {
+		task.Violated(l.env.RT, invariant, "%s: %s; %+v", l.Name(), fmt.Sprintf(format, args...), o)
+	}
+	switch active := l.active(); {
+	case o.LogStart > o.LastStable || o.LastStable > o.HighWatermark || o.HighWatermark > o.LogEnd:
+		fail("I14", "the offsets are out of order")
+	case o.SyncedEnd > o.LogEnd:
+		fail("I15", "more is marked as synced than the log holds")
+	case l.leo.base != active.base || l.leo.pos != active.size.Load():
+		fail("I11", "the log ends at %+v, not at the end of segment %d", l.leo, active.base)
+	case l.recent.n > 0 && l.recent.last[(l.recent.n-1)%recentBatches] >= o.LogEnd:
+		fail("I29", "the position of a truncated batch is still cached")
+	case l.cfg != settings.withDefaults():
+		fail("I31", "the log uses the settings %+v instead of %+v", l.cfg, settings)
+	case l.audited <= l.truncations && o.Next == o.LogEnd:
+		l.audited = l.truncations + 1
+		task.Report(l.env.RT, StateRestored{l.path, o, l.epochs.Clone(), l.producers.Entries()})
+	}
+}
