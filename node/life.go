@@ -145,6 +145,9 @@ func (l *life) hostPartitions() {
 		Incarnation:         l.broker.incarnation,
 		Placed:              func(k replica.Key) { l.assigner.tell(k) },
 	})
+	l.n.mu.Lock()
+	l.n.replicas = l.replicas
+	l.n.mu.Unlock()
 	l.brokering = task.NewGroup(l.h.RT, "broker")
 	groupMemory := new(task.Int64)
 	l.groups = coord.New(coord.Env{

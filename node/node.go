@@ -21,6 +21,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/conn"
 	"seedlog/node/event"
+	"seedlog/node/replica"
 )
 
 // ErrNotFormatted: a log directory has no meta.properties, and the host did not allow to
@@ -57,6 +58,8 @@ type Node struct {
 	failed error
 	addrs  []string
 	frames []*conn.Budget // of the listeners for clients and of those for controllers
+
+	replicas *replica.Manager
 }
 
 // New describes a node. Nothing happens before Run.
@@ -93,6 +96,17 @@ func (n *Node) Addrs() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.addrs
+}
+
+// Replicas lists the partitions that the node hosts, for inspection.
+func (n *Node) Replicas() []*replica.Partition {
+	n.mu.Lock()
+	m := n.replicas
+	n.mu.Unlock()
+	if m == nil {
+		return nil
+	}
+	return m.Partitions()
 }
 
 // FrameBytes is the memory that requests hold now. Without connections it is nothing.

@@ -209,6 +209,9 @@ func (m *Machine) Pause() {
 	}
 }
 
+// Paused reports whether the process is paused.
+func (m *Machine) Paused() bool { return m.Up() && m.inc.paused }
+
 // Resume lets a paused process go on.
 func (m *Machine) Resume() {
 	if m.inc != nil && m.inc.paused {

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime"
 	"sync"
 	"testing"
@@ -15,21 +16,31 @@ import (
 var (
 	seed     = flag.Uint64("seed", 0, "run this seed only")
 	scenario = flag.String("scenario", "", "scenario to run; the swarm, or with no seed all")
+	file     = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
+	ops      = flag.Int("ops", 0, "client operations of the run with -seed")
 	events   = flag.String("events", "", "file to write every event of the run to")
 	seeds    = flag.Int("seeds", 300, "how many swarm seeds to run if no seed is given")
 	clusters = flag.Int("clusters", 300, "how many cluster seeds to run if no seed is given")
 )
 
-// TestSim is the front door: with -seed it replays one run, else it runs a block of swarm
+// TestSim is the front door: with -seed or -replay it replays one run, else it runs a block of swarm
 // seeds and every named scenario.
 func TestSim(t *testing.T) {
-	if *seed != 0 {
-		r := replay(t)
-		fmt.Println(r.Report())
-		if !r.OK() {
-			t.Fail()
-		}
+	given := make(map[string]bool)
+	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	switch _, err := scenarios.Find(*scenario); {
+	case err != nil:
+		t.Fatal(err)
+	case given["replay"] && (given["seed"] || given["scenario"] || given["ops"]):
+		t.Fatal("-replay excludes -seed, -scenario and -ops")
+	case given["replay"]:
+		replayFile(t)
 		return
+	case given["seed"]:
+		replay(t, scenarios.Replay{Seed: *seed, Scenario: *scenario, Ops: *ops})
+		return
+	case given["events"] || given["ops"]:
+		t.Fatal("-events and -ops need -seed")
 	}
 	var todo []scenarios.Options
 	for _, s := range scenarios.All() {
@@ -56,9 +67,30 @@ func TestSim(t *testing.T) {
 	})
 }
 
+func replayFile(t *testing.T) {
+	t.Chdir("..")
+	run, err := scenarios.ReadReplay(*file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if run.Mutant == "" {
+		replay(t, run)
+		return
+	}
+	if *events != "" {
+		t.Fatal("-events does not work with a mutant")
+	}
+	// The mutant has to be compiled in.
+	cmd := exec.Command("go", "run", "./cmd/campaign", "replay", "-replay", *file)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	if err := cmd.Run(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // replay runs the one seed, and writes its trace if asked to.
-func replay(t *testing.T) *scenarios.Result {
-	o := scenarios.Options{Seed: *seed, Scenario: *scenario}
+func replay(t *testing.T, run scenarios.Replay) {
+	o := run.Options()
 	if *events != "" {
 		f, err := os.Create(*events)
 		if err != nil {
@@ -66,7 +98,6 @@ func replay(t *testing.T) *scenarios.Result {
 		}
 		defer f.Close()
 		o.Log = new(trace.Log)
-		o.Log.Keep(40)
 		o.Log.Write(f)
 		defer o.Log.Flush()
 	}
@@ -74,7 +105,10 @@ func replay(t *testing.T) *scenarios.Result {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return r
+	fmt.Println(run.Drift(r.Trace) + r.Report())
+	if !r.OK() {
+		t.Fail()
+	}
 }
 
 // parallel runs fn for every run, one on each processor.

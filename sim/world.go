@@ -22,6 +22,7 @@ type World struct {
 	clients  int
 	probes   map[string]int64
 	onEvent  []func(m *Machine, e event.Event)
+	onStep   func()
 	fields   event.Fields
 }
 
@@ -43,6 +44,12 @@ func (w *World) Now() clock.Instant { return w.Sched.Now() }
 // Run runs until the condition holds, or the simulated duration passes. It reports whether
 // the condition was met.
 func (w *World) Run(until func() bool, limit time.Duration) bool {
+	if condition := until; w.onStep != nil {
+		until = func() bool {
+			defer w.onStep()
+			return condition != nil && condition()
+		}
+	}
 	return w.Sched.Run(until, w.Now().Add(limit)) == sched.Met
 }
 
@@ -64,6 +71,9 @@ func (w *World) Probes() map[string]int64 { return w.probes }
 
 // OnEvent calls fn for every event of every node, as it happens.
 func (w *World) OnEvent(fn func(m *Machine, e event.Event)) { w.onEvent = append(w.onEvent, fn) }
+
+// OnStep makes Run call fn between the scheduler's steps, outside any task.
+func (w *World) OnStep(fn func()) { w.onStep = fn }
 
 // Phase notes the beginning of a part of the run in the trace.
 func (w *World) Phase(name string) { w.Trace.AddString(trace.PhaseStart, 0, name) }

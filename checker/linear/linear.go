@@ -107,12 +107,14 @@ func stepTopic(s topicState, op TopicOp) (bool, any) {
 }
 
 // CheckTopics judges a history of topic operations.
-func CheckTopics(ops []TopicOp) checker.Verdict {
+func CheckTopics(ops []TopicOp) checker.Verdict { return topicsProblem(ops).check() }
+
+func topicsProblem(ops []TopicOp) problem {
 	var h []porcupine.Operation
 	for _, o := range ops {
 		h = append(h, operation(o.Client, o, o.Invoke, o.Return, o.Unknown))
 	}
-	return check(topicsModel(), h, "topic metadata")
+	return problem{topicsModel(), h, "topic metadata"}
 }
 
 // OffsetOp is one commit or fetch of a committed offset.
@@ -129,7 +131,9 @@ type OffsetOp struct {
 
 // CheckOffsets judges a history of committed offsets: each (group, topic, partition) is a
 // register. Refused commits are not part of the history: they had no effect.
-func CheckOffsets(ops []OffsetOp) checker.Verdict {
+func CheckOffsets(ops []OffsetOp) checker.Verdict { return offsetsProblem(ops).check() }
+
+func offsetsProblem(ops []OffsetOp) problem {
 	model := porcupine.Model{
 		Partition: func(h []porcupine.Operation) [][]porcupine.Operation {
 			return split(h, func(o porcupine.Operation) string {
@@ -154,7 +158,7 @@ func CheckOffsets(ops []OffsetOp) checker.Verdict {
 		}
 		h = append(h, operation(o.Client, o, o.Invoke, o.Return, o.Unknown))
 	}
-	return check(model, h, "committed offsets")
+	return problem{model, h, "committed offsets"}
 }
 
 // LogOp is a resolved append of Count records at Offset, or a read that saw the log up to
@@ -171,7 +175,9 @@ type LogOp struct {
 
 // CheckLogs is the second opinion on resolved logs: an append happens at the end, a read sees
 // no more than there is.
-func CheckLogs(ops []LogOp) checker.Verdict {
+func CheckLogs(ops []LogOp) checker.Verdict { return logsProblem(ops).check() }
+
+func logsProblem(ops []LogOp) problem {
 	model := porcupine.Model{
 		Partition: func(h []porcupine.Operation) [][]porcupine.Operation {
 			return split(h, func(o porcupine.Operation) string { return o.Input.(LogOp).Log })
@@ -190,7 +196,7 @@ func CheckLogs(ops []LogOp) checker.Verdict {
 	for _, o := range ops {
 		h = append(h, operation(o.Client, o, o.Invoke, o.Return, o.Unknown))
 	}
-	return check(model, h, "partition log")
+	return problem{model, h, "partition log"}
 }
 
 func operation(client int, in any, invoke, ret int64, unknown bool) porcupine.Operation {
@@ -200,9 +206,17 @@ func operation(client int, in any, invoke, ret int64, unknown bool) porcupine.Op
 	return porcupine.Operation{ClientId: client, Input: in, Call: invoke, Return: ret}
 }
 
-func check(model porcupine.Model, h []porcupine.Operation, what string) checker.Verdict {
+// problem is a history with the model that must explain it.
+type problem struct {
+	model   porcupine.Model
+	history []porcupine.Operation
+	what    string
+}
+
+func (p problem) check() checker.Verdict {
+	model, what := p.model, p.what
 	var v checker.Verdict
-	for _, part := range model.Partition(h) {
+	for _, part := range model.Partition(p.history) {
 		one := model
 		one.Partition = nil
 		switch porcupine.CheckOperationsTimeout(one, part, searchLimit) {

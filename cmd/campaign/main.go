@@ -1,6 +1,11 @@
 // Command campaign runs many seeds.
 //
 //	campaign run     -seeds A-B [-workers W] [-scenario NAME]   run, and report
+//	campaign run     -duration D -shard I/N -out DIR            run one shard of a long campaign
+//	campaign report  DIR...                                     merge shards into one page
+//	campaign shrink  -seed N                                    reduce a failure to a replay file
+//	campaign explain -seed N                                    draw a run
+//	campaign replay  -seed N                                    print the report of a run
 //	campaign verify  -seeds A-B                                 run twice, and compare hashes
 //	campaign mutants [-only NAMES]                              put bugs back, and see them caught
 //	campaign real    -seed N -duration D [-nodes N]             the same against real processes
@@ -9,11 +14,15 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
+	"os/signal"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"seedlog/cmd/internal/realrun"
 	"seedlog/scenarios"
@@ -27,6 +36,14 @@ func main() {
 	switch os.Args[1] {
 	case "run":
 		err = runCommand(os.Args[2:])
+	case "report":
+		err = reportCommand(os.Args[2:])
+	case "shrink":
+		err = shrinkCommand(os.Args[2:])
+	case "explain":
+		err = explainCommand(os.Args[2:])
+	case "replay":
+		err = replayCommand(os.Args[2:])
 	case "verify":
 		err = verifyCommand(os.Args[2:])
 	case "mutants":
@@ -44,6 +61,9 @@ func main() {
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "campaign: "+err.Error())
+		if errors.Is(err, errInterrupted) {
+			os.Exit(130)
+		}
 		os.Exit(1)
 	}
 }
@@ -51,12 +71,24 @@ func main() {
 func usage() {
 	fmt.Fprintln(os.Stderr, `usage:
   campaign run       -seeds A-B [-workers W] [-scenario NAME] [-ops N]
+  campaign run       -duration D [-shard I/N] [-out DIR] [-seeds A-] [-shrink D] [-mutant NAME]
+  campaign report    [-o FILE] DIR...
+  campaign shrink    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-budget D]
+  campaign explain   (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE]
+  campaign replay    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE)
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
   campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-state DIR] [-compile] [-dir PATH]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-binary PATH] [-dir PATH] [-v]
   campaign real      -failover K [-nodes N] [-binary PATH]
   campaign scenarios`)
 	os.Exit(2)
+}
+
+// interruptible returns a context that SIGINT or SIGTERM cancels. A second signal ends the process.
+func interruptible() (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	return ctx, stop
 }
 
 // parseFlags parses the flags of a command that takes no other words.

@@ -71,13 +71,26 @@ func (w *worker) start() error {
 // run runs one seed in the worker, and starts the process if there is none. A process that
 // dies or hangs is an outcome, not an error.
 func (w *worker) run(seed uint64, traceFile string) (*outcome, error) {
+	return w.exchange(seed, fmt.Sprintf("%d %s", seed, traceFile))
+}
+
+// ask is run for a request.
+func (w *worker) ask(r request) (*outcome, error) {
+	line, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	return w.exchange(r.Run.Seed, string(line))
+}
+
+func (w *worker) exchange(seed uint64, input string) (*outcome, error) {
 	if w.cmd == nil {
 		if err := w.start(); err != nil {
 			return nil, err
 		}
 	}
 	stop := watch(w.cmd.Process)
-	fmt.Fprintf(w.in, "%d %s\n", seed, traceFile)
+	fmt.Fprintln(w.in, input)
 	line, err := w.out.ReadBytes('\n')
 	hung := stop()
 	if err != nil {
@@ -87,7 +100,7 @@ func (w *worker) run(seed uint64, traceFile string) (*outcome, error) {
 		if hung {
 			what = "hang"
 		}
-		o := &outcome{Seed: seed, Found: what, Kind: what, CPU: max(0, state.UserTime()+state.SystemTime()-w.used),
+		o := &outcome{Seed: seed, Found: what, Signature: what, Kind: what, CPU: max(0, state.UserTime()+state.SystemTime()-w.used),
 			Line:   fmt.Sprintf("sim: seed=%d verdict=%s", seed, what),
 			Report: fmt.Sprintf("sim: seed=%d verdict=%s\n%s", seed, what, w.err.String())}
 		w.cmd = nil

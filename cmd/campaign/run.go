@@ -1,165 +1,94 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
-	"text/tabwriter"
 	"time"
 
-	"seedlog/checker"
+	"seedlog/cmd/internal/results"
 	"seedlog/scenarios"
 )
 
 func runCommand(args []string) error {
 	f := flag.NewFlagSet("run", flag.ExitOnError)
-	seeds := f.String("seeds", "1-100", "seeds, A-B")
-	workers := f.Int("workers", runtime.NumCPU(), "worker processes")
-	scenario := f.String("scenario", "", "scenario; the swarm if not given")
+	c := new(campaign)
+	seeds := f.String("seeds", "", "seeds, A-B, or A- for no last seed (default 1-100, or 1- with -duration)")
+	workers := f.Int("workers", runtime.GOMAXPROCS(0), "worker processes")
+	scenario := f.String("scenario", "", "scenarios, separated by commas (default swarm, or cluster,swarm with -duration)")
 	ops := f.Int("ops", 0, "client operations a seed")
+	shard := f.String("shard", "0/1", "I/N runs the seeds that equal I modulo N")
+	mutant := f.String("mutant", "", "patch of testdata/mutants to apply")
+	f.DurationVar(&c.duration, "duration", 0, "stop after this wall time, including that of earlier starts")
+	f.StringVar(&c.dir, "out", "", "directory for results; the same command resumes from it")
+	f.DurationVar(&c.shrinkBudget, "shrink", time.Minute, "CPU time for shrinking each kind of failure, with -out")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
-	if _, err := scenarios.Find(*scenario); err != nil {
-		return err
+	switch {
+	case *workers < 1:
+		return fmt.Errorf("-workers %d: nothing would be run", *workers)
+	case c.duration < 0 || c.shrinkBudget < 0 || *ops < 0:
+		return errors.New("-duration, -shrink and -ops must not be negative")
+	case c.duration > 0:
+		*seeds, *scenario = cmp.Or(*seeds, "1-"), cmp.Or(*scenario, scenarios.Cluster+","+scenarios.Swarm)
 	}
-	lo, hi, err := parseSeeds(*seeds)
+	plan, err := parsePlan(cmp.Or(*seeds, "1-100"), *shard, *scenario)
 	if err != nil {
 		return err
 	}
-	self, err := os.Executable()
-	if err != nil {
+	if c.build, err = newBuild(*mutant); err != nil {
 		return err
 	}
-	make := func() *worker {
-		return &worker{binary: self, args: []string{"-scenario", *scenario, "-ops", strconv.Itoa(*ops)}, env: []string{"GOMAXPROCS=1"}}
-	}
-	sum := newSummary()
-	began := time.Now()
-	err = each(*workers, make, count(lo, hi), func(o *outcome) bool {
-		sum.add(o)
-		if !o.OK {
-			fmt.Println(o.Report)
-		}
-		progress(sum, hi-lo+1, began)
-		return true
-	})
-	if err != nil {
+	defer c.build.remove()
+	plan.Ops, plan.Mutant = *ops, *mutant
+	if err := c.run(plan, *workers); err != nil {
 		return err
 	}
-	sum.print(os.Stdout, time.Since(began), *scenario)
-	if len(sum.failures) > 0 {
-		return fmt.Errorf("%d of %d seeds found something", len(sum.failures), sum.seeds)
+	printSummary(os.Stdout, c.shard)
+	if c.dir != "" && !c.shard.Finished {
+		return errInterrupted
+	}
+	if t := c.shard.Totals; t.Failures > 0 {
+		return fmt.Errorf("%d of %d seeds found something", t.Failures, t.Runs)
 	}
 	return nil
 }
 
-// progress shows how far a long campaign is, on a terminal only.
-func progress(s *summary, total uint64, began time.Time) {
-	if info, err := os.Stderr.Stat(); err != nil || info.Mode()&os.ModeCharDevice == 0 {
-		return
-	}
-	fmt.Fprintf(os.Stderr, "\r%d of %d seeds, %d failures, %s ", s.seeds, total, len(s.failures), time.Since(began).Round(time.Second))
-}
+// errInterrupted has its own exit code, so that a job runner can tell it from a failing seed.
+var errInterrupted = errors.New("interrupted; repeat the command to resume")
 
-// summary is what a campaign ends with.
-type summary struct {
-	seeds    int
-	failures []*outcome
-	events   uint64
-	cpu      time.Duration
-	sim      time.Duration
-	ops      int
-	rolled   int // seeds with three segment rolls
-	faults   map[string]*faultSum
-	probes   map[string]int64
-}
-
-type faultSum struct {
-	enabled, effectiveSeeds int
-	fired, effective        int64
-}
-
-func newSummary() *summary {
-	return &summary{faults: map[string]*faultSum{}, probes: map[string]int64{}}
-}
-
-func (s *summary) add(o *outcome) {
-	s.seeds++
-	s.events += o.Events
-	s.cpu += o.CPU
-	s.sim += o.Sim
-	s.ops += o.Ops
-	if !o.OK {
-		s.failures = append(s.failures, o)
-	}
-	for _, f := range o.Faults {
-		if s.faults[f.Name] == nil {
-			s.faults[f.Name] = new(faultSum)
+func parsePlan(seeds, shard, names string) (p results.Plan, err error) {
+	for name := range strings.SplitSeq(names, ",") {
+		s, err := scenarios.Find(strings.TrimSpace(name))
+		if err != nil {
+			return p, err
 		}
-		x := s.faults[f.Name]
-		x.fired += f.Fired
-		x.effective += f.Effective
-		if f.Enabled {
-			x.enabled++
-			if f.Effective > 0 {
-				x.effectiveSeeds++
-			}
-		}
+		p.Scenarios = append(p.Scenarios, s.Name)
 	}
-	for name, n := range o.Probes {
-		s.probes[name] += n
+	if strings.HasSuffix(seeds, "-") {
+		seeds += strconv.FormatUint(math.MaxUint64, 10)
 	}
-	if o.Probes["segment-rolled"] >= 3 {
-		s.rolled++
+	if p.First, p.Last, err = parseSeeds(seeds); err != nil {
+		return p, err
 	}
-}
-
-func (s *summary) print(out *os.File, wall time.Duration, scenario string) {
-	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-	fmt.Fprintf(w, "fault\tseeds enabled\teffective in\tfired\teffective\n")
-	var names []string
-	for n := range s.faults {
-		names = append(names, n)
+	i, n, _ := strings.Cut(shard, "/")
+	index, indexErr := strconv.ParseUint(i, 10, 32)
+	p.Count, err = strconv.ParseUint(n, 10, 32)
+	if indexErr != nil || err != nil || p.Count == 0 || index > p.Count {
+		return p, fmt.Errorf("-shard %q: write I/N, with I from 0 to N-1 or from 1 to N", shard)
 	}
-	slices.Sort(names)
-	for _, n := range names {
-		f := s.faults[n]
-		fmt.Fprintf(w, "%s\t%d\t%d%%\t%d\t%d\n", n, f.enabled, 100*f.effectiveSeeds/max(1, f.enabled), f.fired, f.effective)
+	p.Index = index % p.Count
+	if _, ok := p.Run(0); !ok {
+		return p, fmt.Errorf("-shard %s has none of the seeds %s", shard, seeds)
 	}
-	w.Flush()
-	var reached []string
-	for n := range s.probes {
-		reached = append(reached, fmt.Sprintf("%s %d", n, s.probes[n]))
-	}
-	slices.Sort(reached)
-	fmt.Fprintf(out, "probes: %s\n", strings.Join(reached, ", "))
-	if probes := scenarios.ProbesOf(scenario); len(probes) > 0 {
-		var never []string
-		for _, n := range probes {
-			if s.probes[n] == 0 {
-				never = append(never, n)
-			}
-		}
-		fmt.Fprintf(out, "probes never reached: %d %s\n", len(never), strings.Join(never, " "))
-	}
-	fmt.Fprintf(out, "three segment rolls in %d%% of seeds\n", 100*s.rolled/max(1, s.seeds))
-	cpu := max(s.cpu.Seconds(), 1e-9)
-	fmt.Fprintf(out, "seeds=%d failures=%d events=%d ops=%d sim=%.0fs wall=%.1fs cpu=%.1fs events/s/core=%.0f seeds/core-hour=%.0f ops/seed=%.0f sim/real=%.0f\n",
-		s.seeds, len(s.failures), s.events, s.ops, s.sim.Seconds(), wall.Seconds(), s.cpu.Seconds(), float64(s.events)/cpu,
-		float64(s.seeds)/cpu*3600, float64(s.ops)/float64(max(1, s.seeds)), s.sim.Seconds()/cpu)
-	for _, o := range s.failures {
-		name := scenario
-		if name == "" {
-			name = scenarios.Swarm
-		}
-		fmt.Fprintf(out, "FAIL %s: %s\n  replay: %s\n", checker.Label(o.Found), o.Line, (&scenarios.Result{Seed: o.Seed, Scenario: name}).Replay())
-	}
+	return p, nil
 }
 
 var errMismatch = errors.New("hashes differ")

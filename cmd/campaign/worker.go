@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"seedlog/scenarios"
+	"seedlog/sim/timeline"
 	"seedlog/sim/trace"
 )
 
@@ -32,11 +34,29 @@ type outcome struct {
 	Trace  uint64
 	Faults []scenarios.FaultCount
 	Probes map[string]int64
+
+	// Signature, Parts and Length describe a failure.
+	Signature string
+	Parts     []scenarios.Usage
+	Length    time.Duration
+	Timeline  *timeline.Timeline
 }
+
+// request asks a worker for a run. A failure's report and a timeline each need a second run.
+type request struct {
+	Run              scenarios.Replay
+	Report, Timeline bool
+	traceFile        string
+}
+
+// maxRequestBytes is enough for a reduction with 100,000 parts.
+const maxRequestBytes = 16 << 20
 
 // workerCommand runs the seeds that it reads from standard input, a line each:
 //
 //	SEED [TRACEFILE]
+//
+// A line may also be a request as JSON.
 func workerCommand(args []string) error {
 	f := flag.NewFlagSet("worker", flag.ExitOnError)
 	scenario := f.String("scenario", "", "scenario")
@@ -45,36 +65,29 @@ func workerCommand(args []string) error {
 	// An interrupted campaign lets its workers finish their seeds.
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)
 	in := bufio.NewScanner(os.Stdin)
+	in.Buffer(nil, maxRequestBytes)
 	out := json.NewEncoder(os.Stdout)
 	for in.Scan() {
 		words := strings.Fields(in.Text())
 		if len(words) == 0 {
 			continue
 		}
-		seed, err := strconv.ParseUint(words[0], 10, 64)
+		var req request
+		var err error
+		if strings.HasPrefix(words[0], "{") {
+			err = json.Unmarshal(in.Bytes(), &req)
+		} else {
+			req = request{Run: scenarios.Replay{Scenario: *scenario, Ops: *ops}, Report: true, traceFile: strings.Join(words[1:], " ")}
+			req.Run.Seed, err = strconv.ParseUint(words[0], 10, 64)
+		}
 		if err != nil {
 			return err
 		}
 		// The seed is written down before it runs, so that a process that dies names it.
-		fmt.Fprintf(os.Stderr, "seed %d\n", seed)
-		o := scenarios.Options{Seed: seed, Scenario: *scenario, Ops: *ops}
-		var file *os.File
-		if len(words) == 2 {
-			if file, err = os.Create(words[1]); err != nil {
-				return err
-			}
-			o.Log = new(trace.Log)
-			o.Log.Write(file)
-		}
-		r, err := one(o)
+		fmt.Fprintf(os.Stderr, "seed %d\n", req.Run.Seed)
+		r, err := req.execute()
 		if err != nil {
 			return err
-		}
-		if file != nil {
-			if err := o.Log.Flush(); err != nil {
-				return err
-			}
-			file.Close()
 		}
 		if err := out.Encode(r); err != nil {
 			return err
@@ -83,7 +96,17 @@ func workerCommand(args []string) error {
 	return in.Err()
 }
 
-func one(o scenarios.Options) (*outcome, error) {
+func (req request) execute() (_ *outcome, err error) {
+	o := req.Run.Options()
+	if req.traceFile != "" {
+		var file *os.File
+		if file, err = os.Create(req.traceFile); err != nil {
+			return nil, err
+		}
+		o.Log = new(trace.Log)
+		o.Log.Write(file)
+		defer func() { err = errors.Join(err, o.Log.Flush(), file.Close()) }()
+	}
 	cpu := cpuTime()
 	r, err := scenarios.Execute(o)
 	if err != nil {
@@ -100,7 +123,13 @@ func one(o scenarios.Options) (*outcome, error) {
 		w.All = append(w.All, v.Invariant)
 	}
 	if !w.OK {
-		w.Report = r.Report()
+		w.Signature, w.Parts, w.Length = r.Signature(), r.Parts, r.SafetyLength
+	}
+	if req.Report {
+		w.Report = strings.Replace(r.Report(), r.Replay(), replayCommandLine(req.Run), 1)
+	}
+	if req.Timeline {
+		w.Timeline = r.Timeline()
 	}
 	return w, nil
 }

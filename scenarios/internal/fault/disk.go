@@ -109,7 +109,8 @@ func (p *Plan) drawDiskRates(rng *rand.Rand) {
 // setRate leaves the metadata log alone: its errors end the process.
 func (p *Plan) setRate(x *rate) {
 	for _, s := range p.Run.Servers {
-		s.Disk.SetRate(x.fault, x.every, func(path string) bool { return !strings.Contains(path, oracle.MetadataDir) })
+		gate := p.Run.Gate(harness.FaultPart, s.Name+":"+x.fault.String()).CountWith(func() int { return int(s.Disk.Count(x.fault).Fired) })
+		s.Disk.SetRate(x.fault, x.every, func(path string) bool { return gate.Open() && !strings.Contains(path, oracle.MetadataDir) })
 	}
 }
 

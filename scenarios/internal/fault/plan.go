@@ -100,8 +100,12 @@ func (p *Plan) schedule(c *class) {
 // one out changes neither the time nor the choices of the others.
 func (p *Plan) inject(c *class) {
 	c.injections++
-	name := fmt.Sprintf("fault/%s#%d", c.name, c.injections)
-	if fired, effective := c.fault.Inject(p, p.Run.Rand(name)); fired {
+	name := fmt.Sprintf("%s#%d", c.name, c.injections)
+	if !p.Run.Gate(harness.FaultPart, name).Pass() {
+		return
+	}
+	p.Run.NoteFault("", "inject %s", name)
+	if fired, effective := c.fault.Inject(p, p.Run.Rand("fault/"+name)); fired {
 		p.Run.CountFault(c.name, effective)
 	}
 }

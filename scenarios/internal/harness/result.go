@@ -2,11 +2,13 @@ package harness
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
 	"seedlog/checker"
 	"seedlog/sim/sched"
+	"seedlog/sim/timeline"
 	"seedlog/sim/trace"
 )
 
@@ -19,6 +21,23 @@ type Options struct {
 	Ops int
 	// Log may keep or write the trace's events; nil only hashes.
 	Log *trace.Log
+	// Reduction, unless it is nil, restricts a random scenario to some of its parts.
+	Reduction *Reduction
+}
+
+// defaultOps is the default of Options.Ops.
+const defaultOps = 500
+
+// Command returns the command that runs the whole seed.
+func (o Options) Command() string {
+	s := fmt.Sprintf("go test ./sim -seed=%d", o.Seed)
+	if o.Scenario != "" && o.Scenario != Swarm {
+		s += " -scenario=" + o.Scenario
+	}
+	if o.Ops != 0 && o.Ops != defaultOps {
+		s += fmt.Sprintf(" -ops=%d", o.Ops)
+	}
+	return s + " -v"
 }
 
 // FaultCount is how often a fault happened in a run.
@@ -45,6 +64,53 @@ type Result struct {
 	Verdict  checker.Verdict
 	Failure  *sched.Failure
 	Tail     []trace.Event
+	// Parts and SafetyLength are what a Reduction can remove or shorten.
+	Parts        []Usage
+	SafetyLength time.Duration
+
+	options  Options
+	timeline func() *timeline.Timeline
+}
+
+// Timeline returns the history of the run. The first call repeats the run to record it. It returns
+// nil if the repetition has another trace.
+func (r *Result) Timeline() *timeline.Timeline {
+	if r.timeline == nil {
+		return nil
+	}
+	return r.timeline()
+}
+
+// violation describes the first thing that was found, or is "".
+func (r *Result) violation() string {
+	switch {
+	case r.Failure != nil:
+		return fmt.Sprintf("%s in %s: %s", r.Failure.Kind, r.Failure.Task, r.Failure.Text)
+	case !r.Verdict.OK():
+		return r.Verdict.Violations[0].Error()
+	}
+	return ""
+}
+
+// particulars matches what differs between two failures with one cause: lists, structs, quoted
+// strings, ids, and words with digits.
+var particulars = regexp.MustCompile(`\{.*\}|\[[^\])]*[\])]+|"[^"]*"|[\w/.#-]*\d[\w/.#µ-]*|\b(true|false)\b`)
+
+// Signature is the first violation without its numbers and names, or "" if the run passed.
+func (r *Result) Signature() string {
+	var text string
+	switch {
+	case r.OK():
+		return ""
+	case r.Failure != nil:
+		text = r.Failure.Text
+	case r.Found() == "liveness" || r.Found() == "linearizable":
+		text = r.Verdict.Violations[0].Where
+	default:
+		text = r.Verdict.Violations[0].Text
+	}
+	text, _, _ = strings.Cut(text, "\n")
+	return fmt.Sprintf("%s: %.160s", checker.Label(r.Found()), particulars.ReplaceAllString(text, "_"))
 }
 
 // OK reports whether nothing was found.
@@ -77,22 +143,20 @@ func (r *Result) Line() string {
 
 // Replay is the command that runs it again.
 func (r *Result) Replay() string {
-	s := fmt.Sprintf("go test ./sim -seed=%d -v", r.Seed)
-	if r.Scenario != Swarm {
-		s = fmt.Sprintf("go test ./sim -seed=%d -scenario=%s -v", r.Seed, r.Scenario)
-	}
-	return s
+	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.options.Ops}.Command()
 }
 
-// Report is the line and, of a failure, the broken invariants with their numbers, the last
-// events, and the command that replays it.
+// Report is the run's line. For a failure it adds the invariant in words, the violations, a short
+// timeline, the seed's choices and the command that replays it.
 func (r *Result) Report() string {
 	var s strings.Builder
 	s.WriteString(r.Line())
 	if r.OK() {
 		return s.String()
 	}
-	fmt.Fprintf(&s, "\n  drawn: %s", r.Draw)
+	if statement := checker.Statement(r.Found()); statement != "" {
+		fmt.Fprintf(&s, "\n  violated: %s", statement)
+	}
 	if r.Failure != nil {
 		fmt.Fprintf(&s, "\n  %v", r.Failure)
 	}
@@ -103,12 +167,15 @@ func (r *Result) Report() string {
 		}
 		fmt.Fprintf(&s, "\n  %v", v)
 	}
-	if len(r.Tail) > 0 {
-		s.WriteString("\n  last events:")
-		for _, e := range r.Tail {
-			fmt.Fprintf(&s, "\n    %v", e)
-		}
+	if t := r.Timeline(); t != nil {
+		fmt.Fprintf(&s, "\n  %v", t)
+	} else if r.timeline != nil {
+		s.WriteString("\n  no timeline: the run is not deterministic; see campaign verify")
 	}
-	fmt.Fprintf(&s, "\n  replay: %s", r.Replay())
+	if r.options.Reduction == nil {
+		fmt.Fprintf(&s, "\n  drawn: %s\n  replay: %s", r.Draw, r.Replay())
+	} else {
+		fmt.Fprintf(&s, "\n  drawn before shrinking: %s", r.Draw)
+	}
 	return s.String()
 }

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"sync"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
@@ -17,6 +19,7 @@ import (
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
+	"seedlog/sim/timeline"
 	"seedlog/sim/trace"
 )
 
@@ -72,6 +75,13 @@ type Run struct {
 
 	observers []func(s *Server, e event.Event)
 	checks    []Check
+
+	gates        []*Gate
+	gateByName   map[string]*Gate
+	network      func() simnet.Config // the configuration that the gates permit now
+	safetyStart  clock.Instant
+	safetyLength time.Duration
+	recording    *recording // nil unless the timeline is recorded
 }
 
 // Check verifies a property of a random run and reports violations with Failf.
@@ -94,8 +104,20 @@ func (r *Run) Observe(fn func(s *Server, e event.Event)) { r.observers = append(
 // Execute runs a scenario under one seed. If random is set, the seed also chooses how the
 // scheduler and the network misbehave.
 func Execute(s Scenario, o Options, random bool) *Result {
+	res, _ := execute(s, o, random, false)
+	res.timeline = sync.OnceValue(func() *timeline.Timeline {
+		o.Log = new(trace.Log)
+		if again, t := execute(s, o, random, true); again.Trace == res.Trace {
+			return t
+		}
+		return nil
+	})
+	return res
+}
+
+func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Timeline) {
 	if o.Ops == 0 {
-		o.Ops = 500
+		o.Ops = defaultOps
 	}
 	began := time.Now()
 	r := &Run{Options: o, Ops: o.Ops, Rec: client.NewRecorder(), Settings: make(map[string]string)}
@@ -111,6 +133,7 @@ func Execute(s Scenario, o Options, random bool) *Result {
 		o.Log = new(trace.Log)
 		o.Log.Keep(40)
 	}
+	sc, nc = r.reduceNoise(sc, nc)
 	r.World = sim.New(o.Seed, sc, nc, o.Log)
 	defer r.World.Close()
 	r.Description = fmt.Sprintf("%v; %v", sc, nc)
@@ -118,8 +141,15 @@ func Execute(s Scenario, o Options, random bool) *Result {
 	r.World.OnEvent(r.saw)
 	r.World.Sched.Hooks().Violated = r.assertionFailed
 	r.Oracle = oracle.New(r.World, r.Rec, func() []*client.Topic { return r.Topics })
+	if record {
+		r.record()
+	}
 	s.Run(r)
-	return r.result(s.Name, began)
+	res := r.result(s.Name, began)
+	if record {
+		return res, r.recording.finish(res)
+	}
+	return res, nil
 }
 
 func (r *Run) result(name string, began time.Time) *Result {
@@ -127,6 +157,7 @@ func (r *Run) result(name string, began time.Time) *Result {
 		Seed: r.Options.Seed, Scenario: name, Draw: r.Description, Events: r.World.Trace.Count(), Sim: time.Duration(r.World.Now()),
 		Ops: r.Rec.Ops(), Trace: r.World.Trace.Hash(), Faults: r.faultCounts(), Probes: r.World.Probes(),
 		Verdict: r.Verdict, Failure: r.World.Failure(), Wall: time.Since(began),
+		Parts: r.usage(), SafetyLength: r.safetyLength, options: r.Options,
 	}
 	if !res.OK() {
 		res.Tail = r.World.Trace.Tail(40)
@@ -195,9 +226,9 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	name := fmt.Sprintf("client%d", r.ClientCount)
 	group, iface := r.World.Client(name)
 	e := client.Env{
-		Net: iface, Addr: r.Servers[0].Addr(), Rand: r.Rand(name), Rec: r.Rec, ID: r.ClientCount, Name: name, RequestTimeout: timeout,
+		Net: iface, Addr: r.Servers[0].Addr(), Rand: r.Rand(r.variant(name)), Rec: r.Rec, ID: r.ClientCount, Name: name, RequestTimeout: timeout,
 		GiveUp: func(p int) bool { return r.Dead[p] },
-		Enough: func() bool { return r.Stopping },
+		Enough: r.enough(name, r.ClientCount),
 		Prompt: func() bool { return r.Prompt },
 	}
 	if r.Cluster != nil {

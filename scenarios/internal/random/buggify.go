@@ -37,9 +37,10 @@ func instrument(r *harness.Run) {
 			}
 			points[name] = rng
 		}
-		if rng == nil || r.Stopping || rng.IntN(8) > 0 {
+		if rng == nil || r.Stopping || rng.IntN(8) > 0 || !r.Gate(harness.FaultPart, "buggify:"+name).Pass() {
 			return false
 		}
+		r.NoteFault("", "buggify %s", name)
 		r.CountFault("buggify:"+name, true)
 		return true
 	}

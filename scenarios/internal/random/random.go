@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
-	"time"
 
 	"seedlog/scenarios/internal/check"
 	"seedlog/scenarios/internal/fault"
@@ -35,10 +34,10 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 		r.Description += "; " + r.Cluster.Text
 	}
 	r.Description = fmt.Sprintf("%s; %s; %s; %s; %s", r.Description, knobText(r), strings.Join(r.TopicText, ", "), clients, p)
-	r.World.Phase("safety")
-	p.Start()
-	clients.Start()
-	r.World.Run(func() bool { return r.Rec.Ops() >= r.Ops || clients.Done() || r.Aborted() }, 3*time.Minute)
+	r.RunSafetyPhase(func() {
+		p.Start()
+		clients.StartWith(r.StartClient)
+	}, clients.Done)
 	r.Settle(clients.Done, func() {
 		for _, w := range workloads {
 			w.Check(r)

@@ -12,6 +12,7 @@ import (
 // Clients is the set of client tasks of a run.
 type Clients struct {
 	text    []string
+	names   []string
 	starts  []func()
 	running atomic.Int64
 }
@@ -23,6 +24,7 @@ type Surroundings func(timeout time.Duration) (client.Env, *task.Group)
 // Env.Enough reports true.
 func (w *Clients) Add(group *task.Group, text string, run func(t *task.T)) {
 	w.text = append(w.text, text)
+	w.names = append(w.names, group.Name())
 	w.running.Add(1)
 	w.starts = append(w.starts, func() {
 		group.Go(strings.Fields(text)[0], func(t *task.T) {
@@ -36,6 +38,15 @@ func (w *Clients) Add(group *task.Group, text string, run func(t *task.T)) {
 func (w *Clients) Start() {
 	for _, fn := range w.starts {
 		fn()
+	}
+}
+
+// StartWith passes each client to schedule, which starts it now or later, or reports false.
+func (w *Clients) StartWith(schedule func(name string, start func()) bool) {
+	for i, start := range w.starts {
+		if !schedule(w.names[i], start) {
+			w.running.Add(-1)
+		}
 	}
 }
 

@@ -1,0 +1,190 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/term"
+
+	"seedlog/cmd/internal/results"
+	"seedlog/scenarios"
+)
+
+const (
+	// saveEvery bounds the work that a kill loses.
+	saveEvery = 2 * time.Second
+	// logEvery is the interval of progress lines when standard error is not a terminal.
+	logEvery = 30 * time.Second
+)
+
+// campaign runs one shard on several workers.
+type campaign struct {
+	build                  *build
+	dir                    string
+	duration, shrinkBudget time.Duration
+	store                  *results.Store // nil without dir
+	// origin is the start, moved back by the time that earlier starts used.
+	origin time.Time
+
+	mu    sync.Mutex
+	shard *results.Shard
+	// repeat lists the runs that an earlier start did not finish.
+	repeat []uint64
+	// offered counts the groups that were considered for shrinking.
+	offered       int
+	saved, logged time.Time
+}
+
+func (c *campaign) run(plan results.Plan, workers int) (err error) {
+	c.shard = &results.Shard{Plan: plan}
+	if c.dir != "" {
+		if plan.Build, err = c.build.id(); err != nil {
+			return err
+		}
+		if c.store, c.shard, err = results.Open(c.dir, plan); err != nil {
+			return err
+		}
+		defer c.store.Close()
+	}
+	s := c.shard
+	if s.Starts > 0 {
+		fmt.Fprintf(os.Stderr, "resuming %s\n", c.status())
+	}
+	s.Starts, s.Finished, s.Revision = s.Starts+1, false, revision()
+	c.origin, c.logged, c.repeat = time.Now().Add(-s.Elapsed), time.Now(), slices.Clone(s.Pending)
+	ctx, stop := interruptible()
+	defer stop()
+	errs := make([]error, workers)
+	var wg sync.WaitGroup
+	for i := range workers {
+		wg.Go(func() {
+			if errs[i] = c.work(ctx); errs[i] != nil {
+				stop()
+			}
+		})
+	}
+	wg.Wait()
+	s.Finished = ctx.Err() == nil
+	return errors.Join(append(errs, c.save())...)
+}
+
+func (c *campaign) work(ctx context.Context) (err error) {
+	w := c.build.worker()
+	defer w.close()
+	for err == nil && ctx.Err() == nil {
+		if g, example := c.nextGroup(); g != nil {
+			err = c.shrink(ctx, w, g, example)
+		} else if n, ok := c.nextRun(); ok {
+			err = c.runSeed(ctx, w, n)
+		} else {
+			break
+		}
+	}
+	return err
+}
+
+func (c *campaign) nextRun() (n uint64, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.repeat) > 0 {
+		n, c.repeat = c.repeat[0], c.repeat[1:]
+		return n, true
+	}
+	n = c.shard.Next
+	if _, ok := c.shard.Plan.Run(n); !ok || n > 0 && c.duration > 0 && time.Since(c.origin) >= c.duration {
+		return 0, false
+	}
+	c.shard.Next, c.shard.Pending = n+1, append(c.shard.Pending, n)
+	return n, true
+}
+
+// nextGroup returns a group that needs shrinking and its first run, or nil.
+func (c *campaign) nextGroup() (*results.Group, scenarios.Replay) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.store != nil && c.shrinkBudget > 0 && c.offered < len(c.shard.Groups) {
+		g := c.shard.Groups[c.offered]
+		if c.offered++; g.Shrunk == nil && g.NotShrunk == "" {
+			return g, g.Examples[0]
+		}
+	}
+	return nil, scenarios.Replay{}
+}
+
+func (c *campaign) runSeed(ctx context.Context, w *worker, n uint64) error {
+	run, _ := c.shard.Plan.Run(n)
+	o, err := w.ask(request{Run: run, Report: true})
+	if err != nil || o.Kind == "crash" && ctx.Err() != nil {
+		return err // the signal may have ended the worker, so the run stays pending
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.shard.Pending = slices.DeleteFunc(c.shard.Pending, func(p uint64) bool { return p == n })
+	c.shard.Totals.Add(o.totals())
+	if !o.OK {
+		isNew := c.shard.AddGroup(results.Group{Signature: o.Signature, Count: 1, Examples: []scenarios.Replay{run}, Report: o.Report})
+		if isNew || c.store == nil {
+			fmt.Println(o.Report)
+		}
+	} else if time.Since(c.saved) < saveEvery {
+		return nil
+	}
+	err = c.save()
+	c.showProgress()
+	return err
+}
+
+// shrink reduces a group's first run, and writes its replay file and its page.
+func (c *campaign) shrink(ctx context.Context, w *worker, g *results.Group, run scenarios.Replay) error {
+	base := filepath.Join(c.dir, fmt.Sprintf("%s-%d", run.Scenario, run.Seed))
+	fmt.Fprintf(os.Stderr, "shrinking seed %d of %s\n", run.Seed, run.Scenario)
+	shrunk, err := shrinkRun(ctx, w, run, c.shrinkBudget)
+	if ctx.Err() != nil {
+		return nil // the next start shrinks it
+	}
+	if err == nil {
+		if err := errors.Join(writeReplay(base+".json", shrunk.Replay), writePage(base+".html", w, shrunk.Replay)); err != nil {
+			return err
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if g.Shrunk = shrunk; err != nil {
+		g.NotShrunk = err.Error()
+	}
+	return c.save()
+}
+
+// save is called with mu held, or after the workers have ended.
+func (c *campaign) save() error {
+	c.saved, c.shard.Elapsed = time.Now(), time.Since(c.origin)
+	if c.store == nil {
+		return nil
+	}
+	return c.store.Save(c.shard)
+}
+
+func (c *campaign) showProgress() {
+	if term.IsTerminal(int(os.Stderr.Fd())) {
+		fmt.Fprintf(os.Stderr, "%s \r", c.status())
+	} else if time.Since(c.logged) >= logEvery {
+		c.logged = time.Now()
+		fmt.Fprintln(os.Stderr, c.status())
+	}
+}
+
+func (c *campaign) status() string {
+	s := c.shard
+	run, _ := s.Plan.Run(max(s.Next, 1) - 1)
+	text := fmt.Sprintf("%s: seed=%d runs=%d failures=%d signatures=%d after %v", s.Plan.Name(), run.Seed, s.Totals.Runs, s.Totals.Failures, len(s.Groups), s.Elapsed.Round(time.Second))
+	if c.duration > 0 {
+		text += " of " + c.duration.String()
+	}
+	return text
+}

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+
+	"seedlog/checker"
+	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/runpage"
+	"seedlog/scenarios"
+)
+
+func replayCommand(args []string) error {
+	return withSelection(flag.NewFlagSet("replay", flag.ExitOnError), args, func(_ context.Context, s *selection) error {
+		o, err := s.worker.ask(request{Run: s.run, Report: true})
+		if err != nil {
+			return err
+		}
+		fmt.Println(s.run.Drift(o.Trace) + o.Report)
+		if !o.OK {
+			return errors.New("the run failed with " + checker.Label(o.Found))
+		}
+		return nil
+	})
+}
+
+func explainCommand(args []string) error {
+	f := flag.NewFlagSet("explain", flag.ExitOnError)
+	out := f.String("o", "run.html", "page to write")
+	return withSelection(f, args, func(_ context.Context, s *selection) error { return writePage(*out, s.worker, s.run) })
+}
+
+func writePage(path string, w *worker, run scenarios.Replay) error {
+	o, err := w.ask(request{Run: run, Report: true, Timeline: true})
+	if err != nil {
+		return err
+	}
+	if o.Timeline == nil {
+		return fmt.Errorf("the run left no timeline:\n%s", o.Report)
+	}
+	fmt.Println(run.Drift(o.Trace) + o.Line)
+	title := fmt.Sprintf("Seed %d of %s", run.Seed, run.Scenario)
+	if run.Mutant != "" {
+		title += " with " + run.Mutant
+	}
+	if run.Reduction != nil {
+		title += ", shrunk"
+	}
+	return writeHTML(path, runpage.Page{Title: title, Report: o.Report, Timeline: o.Timeline}.Write)
+}
+
+func reportCommand(args []string) error {
+	f := flag.NewFlagSet("report", flag.ExitOnError)
+	out := f.String("o", "report.html", "page to write")
+	var dirs []string
+	for _ = f.Parse(args); f.NArg() > 0; _ = f.Parse(f.Args()[1:]) { // flags may follow directories
+		dirs = append(dirs, f.Arg(0))
+	}
+	if len(dirs) == 0 {
+		return errors.New("report needs the directories that `campaign run -out` wrote")
+	}
+	r, err := results.Merge(dirs)
+	if err != nil {
+		return err
+	}
+	fmt.Printf("shards=%d runs=%d failures=%d signatures=%d\n", len(r.Shards), r.Totals.Runs, r.Totals.Failures, len(r.Groups))
+	for _, warning := range r.Warnings {
+		fmt.Println("incomplete: " + warning)
+	}
+	printGroups(os.Stdout, r.Groups)
+	return writeHTML(*out, r.Write)
+}
+
+func writeHTML(path string, write func(io.Writer) error) error {
+	var page bytes.Buffer
+	if err := write(&page); err != nil {
+		return err
+	}
+	if err := os.WriteFile(path, page.Bytes(), 0o644); err != nil {
+		return err
+	}
+	fmt.Println("wrote " + path)
+	return nil
+}

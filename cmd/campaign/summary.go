@@ -1,0 +1,76 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"seedlog/cmd/internal/results"
+	"seedlog/scenarios"
+)
+
+// totals counts one run.
+func (o *outcome) totals() results.Totals {
+	one := map[bool]int{true: 1}
+	t := results.Totals{
+		Runs: 1, Failures: one[!o.OK], Events: o.Events, Ops: o.Ops, CPU: o.CPU, Sim: o.Sim,
+		Rolled: one[o.Probes["segment-rolled"] >= 3], Probes: o.Probes, Faults: make(map[string]results.FaultTotal),
+	}
+	for _, f := range o.Faults {
+		t.Faults[f.Name] = results.FaultTotal{EnabledRuns: one[f.Enabled], EffectiveRuns: one[f.Enabled && f.Effective > 0], Fired: f.Fired, Effective: f.Effective}
+	}
+	return t
+}
+
+func printSummary(out io.Writer, s *results.Shard) {
+	t := s.Totals
+	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+	fmt.Fprintf(w, "fault\tseeds enabled\teffective in\tfired\teffective\n")
+	for _, name := range slices.Sorted(maps.Keys(t.Faults)) {
+		f := t.Faults[name]
+		fmt.Fprintf(w, "%s\t%d\t%d%%\t%d\t%d\n", name, f.EnabledRuns, 100*f.EffectiveRuns/max(1, f.EnabledRuns), f.Fired, f.Effective)
+	}
+	w.Flush()
+	var reached, expected []string
+	for _, name := range slices.Sorted(maps.Keys(t.Probes)) {
+		reached = append(reached, fmt.Sprintf("%s %d", name, t.Probes[name]))
+	}
+	fmt.Fprintf(out, "probes: %s\n", strings.Join(reached, ", "))
+	for _, scenario := range s.Plan.Scenarios {
+		expected = append(expected, scenarios.ProbesOf(scenario)...)
+	}
+	if len(expected) > 0 {
+		slices.Sort(expected)
+		never := slices.DeleteFunc(slices.Compact(expected), func(name string) bool { return t.Probes[name] > 0 })
+		fmt.Fprintf(out, "probes never reached: %d %s\n", len(never), strings.Join(never, " "))
+	}
+	fmt.Fprintf(out, "three segment rolls in %d%% of seeds\n", 100*t.Rolled/max(1, t.Runs))
+	cpu := max(t.CPU.Seconds(), 1e-9)
+	fmt.Fprintf(out, "seeds=%d failures=%d events=%d ops=%d sim=%.0fs wall=%.1fs cpu=%.1fs events/s/core=%.0f seeds/core-hour=%.0f ops/seed=%.0f sim/real=%.0f\n",
+		t.Runs, t.Failures, t.Events, t.Ops, t.Sim.Seconds(), s.Elapsed.Seconds(), t.CPU.Seconds(), float64(t.Events)/cpu,
+		float64(t.Runs)/cpu*3600, float64(t.Ops)/float64(max(1, t.Runs)), t.Sim.Seconds()/cpu)
+	printGroups(out, s.Groups)
+}
+
+func printGroups(out io.Writer, groups []*results.Group) {
+	for _, g := range groups {
+		fmt.Fprintf(out, "FAIL %s (%d runs)\n", g.Signature, g.Count)
+		for _, run := range g.Examples {
+			fmt.Fprintf(out, "  replay: %s\n", replayCommandLine(run))
+		}
+		if s := g.Shrunk; s != nil {
+			fmt.Fprintf(out, "  shrunk to %v in %s-%d.json\n", s.After, s.Replay.Scenario, s.Replay.Seed)
+		}
+	}
+}
+
+// replayCommandLine is the command that repeats a whole seed.
+func replayCommandLine(run scenarios.Replay) string {
+	if run.Mutant == "" {
+		return run.Options().Command()
+	}
+	return fmt.Sprintf("go run ./cmd/campaign replay -mutant %s -scenario %s -seed %d -ops %d", run.Mutant, run.Scenario, run.Seed, run.Ops)
+}

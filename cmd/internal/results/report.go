@@ -1,0 +1,97 @@
+package results
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"time"
+)
+
+//go:embed report.html
+var reportSource string
+
+// Report is the merged result of several shards.
+type Report struct {
+	Findings
+	Shards []*Shard
+	// Warnings say why the report may be incomplete.
+	Warnings []string
+}
+
+// Merge reads the shards in and below the directories. Of several copies of a shard it takes the
+// most advanced.
+func Merge(dirs []string) (*Report, error) {
+	r := new(Report)
+	for _, dir := range dirs {
+		if err := r.read(dir); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(r.Shards, func(a, b *Shard) int { return cmp.Compare(a.Plan.Index, b.Plan.Index) })
+	present := make(map[string]uint64)
+	campaign := func(p Plan) string {
+		return fmt.Sprintf("build %s, scenarios %v, first seed %d, %d shards", p.Build, p.Scenarios, p.First, p.Count)
+	}
+	for _, s := range r.Shards {
+		r.Totals.Add(s.Totals)
+		for _, g := range s.Groups {
+			r.AddGroup(*g)
+		}
+		if !s.Finished {
+			r.Warnings = append(r.Warnings, s.Plan.Name()+" has not finished")
+		}
+		present[campaign(s.Plan)]++
+	}
+	for _, s := range r.Shards {
+		if name := campaign(s.Plan); present[name] < s.Plan.Count {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s: %d missing", name, s.Plan.Count-present[name]))
+			present[name] = s.Plan.Count
+		}
+	}
+	slices.SortStableFunc(r.Groups, func(a, b *Group) int { return cmp.Compare(b.Count, a.Count) })
+	return r, nil
+}
+
+func (r *Report) read(dir string) error {
+	root, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return err
+	}
+	found := false
+	err = filepath.WalkDir(root, func(path string, _ fs.DirEntry, err error) error {
+		if isState, _ := filepath.Match("shard-*-of-*.json", filepath.Base(path)); err != nil || !isState {
+			return err
+		}
+		s, err := readShard(path)
+		if err != nil {
+			return err
+		}
+		found = true
+		if i := slices.IndexFunc(r.Shards, func(old *Shard) bool { return reflect.DeepEqual(old.Plan, s.Plan) }); i < 0 {
+			r.Shards = append(r.Shards, s)
+		} else if s.Elapsed > r.Shards[i].Elapsed {
+			r.Shards[i] = s
+		}
+		return nil
+	})
+	if err == nil && !found {
+		return fmt.Errorf("%s holds no results of `campaign run -out`", dir)
+	}
+	return err
+}
+
+// Write writes the report as one HTML page.
+func (r *Report) Write(w io.Writer) error {
+	round := func(d time.Duration) time.Duration { return d.Round(time.Second) }
+	t, err := template.New("report").Funcs(template.FuncMap{"json": JSON, "round": round}).Parse(reportSource)
+	if err != nil {
+		return err
+	}
+	return t.Execute(w, r)
+}

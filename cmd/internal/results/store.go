@@ -1,0 +1,96 @@
+package results
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"syscall"
+)
+
+// Store is a shard's files in a directory. Several shards may share the directory.
+type Store struct {
+	base string
+	lock *os.File
+}
+
+// Open locks a shard's files and returns its saved state, or a new one.
+func Open(dir string, plan Plan) (*Store, *Shard, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, nil, err
+	}
+	base := filepath.Join(dir, plan.Name())
+	lock, err := os.OpenFile(base+".lock", os.O_CREATE|os.O_RDWR, 0o644)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
+		lock.Close()
+		return nil, nil, fmt.Errorf("cannot lock %s; is this shard already running? %w", lock.Name(), err)
+	}
+	shard, err := readShard(base + ".json")
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		shard, err = &Shard{Plan: plan}, nil
+	case err == nil && !reflect.DeepEqual(shard.Plan, plan):
+		err = fmt.Errorf("%s.json belongs to another build or other flags; use a new directory\n  saved: %+v\n  now:   %+v", base, shard.Plan, plan)
+	}
+	if err != nil {
+		lock.Close()
+		return nil, nil, err
+	}
+	return &Store{base, lock}, shard, nil
+}
+
+// Close releases the lock.
+func (s *Store) Close() error { return s.lock.Close() }
+
+// Save writes the state as JSON and as JUnit XML. A kill leaves the old or the new content.
+func (s *Store) Save(shard *Shard) error {
+	state, err := JSON(shard)
+	if err != nil {
+		return err
+	}
+	junit, err := shard.junit()
+	if err != nil {
+		return err
+	}
+	return errors.Join(replaceFile(s.base+".json", []byte(state)), replaceFile(s.base+".xml", junit))
+}
+
+// JSON formats a value for a file.
+func JSON(v any) (string, error) {
+	b, err := json.MarshalIndent(v, "", "  ")
+	return string(b) + "\n", err
+}
+
+func replaceFile(path string, content []byte) error {
+	f, err := os.Create(path + ".tmp")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
+}
+
+func readShard(path string) (*Shard, error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	s := new(Shard)
+	if err := json.Unmarshal(b, s); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	if s.Plan.Index >= s.Plan.Count || slices.ContainsFunc(s.Groups, func(g *Group) bool { return g == nil || len(g.Examples) == 0 }) {
+		return nil, fmt.Errorf("%s is not the state of a shard", path)
+	}
+	return s, nil
+}

@@ -1,0 +1,30 @@
+package client
+
+import "seedlog/checker/history"
+
+// LastStamp returns the newest event number without advancing it.
+func (r *Recorder) LastStamp() history.Stamp {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stamp
+}
+
+// OpsByClient counts the recorded operations of each client.
+func (r *Recorder) OpsByClient() map[int]int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	ops := make(map[int]int)
+	for _, o := range r.h.Sends {
+		ops[o.Client]++
+	}
+	for _, o := range r.h.Polls {
+		ops[o.Client]++
+	}
+	for _, o := range r.topics {
+		ops[o.Client]++
+	}
+	for _, o := range r.offsets {
+		ops[o.Client]++
+	}
+	return ops
+}

@@ -1,0 +1,186 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"html"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/node/event"
+	"seedlog/sim"
+	"seedlog/sim/simdisk"
+	"seedlog/sim/timeline"
+)
+
+// recording builds a run's timeline. It only reads, so the run has the same trace without it.
+type recording struct {
+	timeline.Timeline
+	r *Run
+	// stamps is the time of each event number of the clients' history.
+	stamps     []time.Duration
+	links      []string
+	diskKinds  []simdisk.Fault
+	diskFaults [][]int64 // by node and kind
+	failed     bool
+}
+
+func (r *Run) record() {
+	r.recording = &recording{r: r, diskKinds: simdisk.AllFaults()}
+	r.World.OnEvent(r.recording.event)
+	r.World.OnStep(r.recording.sample)
+}
+
+// NoteFault adds a fault to the run's timeline. machine may be empty.
+func (r *Run) NoteFault(machine, format string, args ...any) {
+	if r.recording != nil {
+		r.recording.add(timeline.Entry{Kind: timeline.Fault, Actor: machine, Text: fmt.Sprintf(format, args...)})
+	}
+}
+
+func (c *recording) add(e timeline.Entry) {
+	if !c.failed {
+		e.At = time.Duration(c.r.World.Now())
+		c.Entries = append(c.Entries, e)
+	}
+}
+
+// routineEvents are prefixes of the names of events that are frequent or repeat another event.
+var routineEvents = []string{"node-state", "peer-", "connection-", "fetcher-failed", "fetch-refused", "authenticated", "follower-began", "group-shard-ended", "txn-shard-ended"}
+
+func (c *recording) event(m *sim.Machine, e event.Event) {
+	name := e.Name()
+	if slices.ContainsFunc(routineEvents, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+		return
+	}
+	entry := timeline.Entry{Kind: timeline.Change, Actor: m.Name}
+	var fields event.Fields
+	e.Fields(&fields)
+	details := ""
+	for _, f := range fields.List {
+		value := f.Text
+		if f.IsNum {
+			value = fmt.Sprint(f.Num)
+		}
+		switch {
+		case f.Key == "topic":
+			entry.Topic = value
+		case f.Key == "partition" && entry.Topic != "":
+			entry.Partition = entry.Topic + "-" + value
+		case f.Key == "group" || f.Key == "transactional_id":
+			entry.Group = value
+		default:
+			details += " " + f.Key + "=" + value
+		}
+	}
+	subject := cmp.Or(entry.Group, entry.Partition, entry.Topic)
+	if l, ok := e.(event.Leveled); ok && l.Level() == event.Debug && subject == "" {
+		return
+	}
+	entry.Text = strings.TrimSpace(name+" "+subject) + details
+	c.add(entry)
+}
+
+// sample runs between two steps of the scheduler.
+func (c *recording) sample() {
+	r, now := c.r, time.Duration(c.r.World.Now())
+	for last := int(r.Rec.LastStamp()); len(c.stamps) <= last; {
+		c.stamps = append(c.stamps, now)
+	}
+	if c.failed {
+		return
+	}
+	failed := r.Aborted() || !r.Verdict.OK()
+	// Replicas are costly to read, so that happens at most once in a simulated millisecond.
+	due := failed || now/time.Millisecond != c.End/time.Millisecond
+	previous := c.End
+	c.End = now
+	if r.Stopping && c.Healed == 0 {
+		c.Healed = now
+		r.NoteFault("", "all faults are healed")
+	}
+	for i, s := range r.Servers {
+		if i == len(c.Nodes) {
+			c.Nodes = append(c.Nodes, &timeline.Node{Name: s.Name, Replicas: make(map[string]*timeline.Series[timeline.Replica])})
+			c.diskFaults = append(c.diskFaults, make([]int64, len(c.diskKinds)))
+		}
+		for k, f := range c.diskKinds {
+			if fired := s.Disk.Count(f).Fired; fired > c.diskFaults[i][k] {
+				c.diskFaults[i][k] = fired
+				r.NoteFault(s.Name, "disk: %v", f)
+			}
+		}
+		c.sampleProcess(c.Nodes[i], s)
+		if due {
+			sampleReplicas(c.Nodes[i], s, previous)
+		}
+	}
+	c.sampleLinks()
+	c.failed = failed
+}
+
+func (c *recording) sampleProcess(n *timeline.Node, s *Server) {
+	state := timeline.Running
+	switch {
+	case !s.Up():
+		state = timeline.Down
+	case s.Paused():
+		state = timeline.Paused
+	case s.Stopping():
+		state = timeline.Stopping
+	}
+	// The first start and the final shutdown are no faults.
+	if n.States.Set(c.End, state) && len(n.States) > 1 && (len(n.States) > 2 || state != timeline.Running) && c.r.FinalCatalog == nil {
+		c.r.NoteFault(s.Name, "process is %s", state)
+	}
+}
+
+func sampleReplicas(n *timeline.Node, s *Server, at time.Duration) {
+	open := make(map[string]bool, len(n.Replicas))
+	if s.Up() {
+		for _, p := range s.Incarnation().Node.Replicas() {
+			name, offsets := p.Log().Name(), p.Log().Offsets()
+			if n.Replicas[name] == nil {
+				n.Replicas[name] = new(timeline.Series[timeline.Replica])
+			}
+			_, epoch := p.Leader()
+			open[name] = true
+			n.Replicas[name].Set(at, timeline.Replica{Open: true, Leader: p.Leads(epoch), LeaderEpoch: epoch, LogEnd: offsets.LogEnd, HighWatermark: offsets.HighWatermark})
+		}
+	}
+	for name, series := range n.Replicas { //order: each has its own series
+		if !open[name] {
+			series.Set(at, timeline.Replica{})
+		}
+	}
+}
+
+func (c *recording) sampleLinks() {
+	i := 0
+	c.r.World.Net.EachLink(func(from, to, state string) {
+		if i == len(c.links) {
+			c.links = append(c.links, "healed")
+		}
+		if c.links[i] != state && !c.r.Stopping {
+			c.r.NoteFault(from, "link to %s is %s", to, state)
+		}
+		c.links[i] = state
+		i++
+	})
+}
+
+// finish completes the timeline when the run has its result.
+func (c *recording) finish(res *Result) *timeline.Timeline {
+	c.sample()
+	c.Violation, c.Meaning = res.violation(), checker.Statement(res.Found())
+	c.addOperations()
+	slices.SortStableFunc(c.Entries, func(a, b timeline.Entry) int { return cmp.Compare(a.At, b.At) })
+	var err error
+	if c.Linearization, err = c.r.Linearization(); err != nil {
+		c.Linearization = html.EscapeString(err.Error())
+	}
+	t := c.Timeline // a copy does not keep the run in memory
+	return &t
+}

@@ -1,0 +1,14 @@
+package oracle
+
+import "seedlog/checker/linear"
+
+// Linearization returns porcupine's HTML view of the first linearizability violation, or "".
+func (r *Oracle) Linearization() (string, error) {
+	for _, v := range r.Verdict.Violations {
+		if v.Invariant == "linearizable" {
+			h, topics, offsets, _ := r.Rec.Take()
+			return linear.Visualize(v.Where, topics, offsets, secondOpinion(h))
+		}
+	}
+	return "", nil
+}

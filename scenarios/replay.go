@@ -1,0 +1,84 @@
+package scenarios
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+
+	"seedlog/scenarios/internal/harness"
+)
+
+type (
+	// Reduction restricts a random run to some of its parts.
+	Reduction = harness.Reduction
+	// Part is a fault, client or topic that a run can do without.
+	Part = harness.Part
+	// PartKind classifies parts.
+	PartKind = harness.PartKind
+	// Usage is what a part did in a run.
+	Usage = harness.Usage
+)
+
+// The kinds of parts.
+const (
+	FaultPart  = harness.FaultPart
+	ClientPart = harness.ClientPart
+	TopicPart  = harness.TopicPart
+	TimingPart = harness.TimingPart
+)
+
+// Replay identifies one run. It is the content of a replay file.
+type Replay struct {
+	Scenario string `json:"scenario"`
+	Seed     uint64 `json:"seed"`
+	Ops      int    `json:"ops,omitempty"`
+	// Mutant names the patch of testdata/mutants that the run needs, if any.
+	Mutant string `json:"mutant,omitempty"`
+	// Verdict and Trace are the result of the run when the file was written.
+	Verdict   string     `json:"verdict,omitempty"`
+	Trace     uint64     `json:"trace,omitempty,string"`
+	Reduction *Reduction `json:"reduction,omitempty"`
+}
+
+// Options returns the options that repeat the run.
+func (r Replay) Options() Options {
+	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.Ops, Reduction: r.Reduction}
+}
+
+// Drift returns a line of warning if a run's trace is not the recorded one, or else "".
+func (r Replay) Drift(trace uint64) string {
+	if r.Trace == 0 || r.Trace == trace {
+		return ""
+	}
+	return fmt.Sprintf("note: the file recorded trace=%016x verdict=%s; the code or the file has changed since\n", r.Trace, r.Verdict)
+}
+
+// ReadReplay reads a replay file.
+func ReadReplay(path string) (r Replay, err error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return r, err
+	}
+	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(b, []byte("\ufeff"))))
+	d.DisallowUnknownFields()
+	if err = d.Decode(&r); err == nil {
+		err = r.validate()
+	}
+	if err != nil {
+		return r, fmt.Errorf("%s is not a valid replay file: %w", path, err)
+	}
+	return r, nil
+}
+
+func (r Replay) validate() error {
+	switch red := r.Reduction; {
+	case r.Scenario == "":
+		return errors.New("it names no scenario")
+	case r.Ops < 0 || red != nil && (red.Length < 0 || red.Variant < 0):
+		return errors.New("ops, length_ns and variant must not be negative")
+	}
+	_, err := Find(r.Scenario)
+	return err
+}

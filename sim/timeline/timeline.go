@@ -1,0 +1,171 @@
+// Package timeline describes what happened in a simulated run, and selects what concerns a failure.
+package timeline
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// Kind classifies an entry.
+type Kind string
+
+// The kinds of entries.
+const (
+	// Fault is an injected fault or its effect on a process, disk or link.
+	Fault Kind = "fault"
+	// Change is a node's event, such as an election, an ISR change or a truncation.
+	Change Kind = "change"
+	// Operation is a client's request with its result.
+	Operation Kind = "operation"
+)
+
+// Entry is one thing that happened. Times are simulated and count from the start of the run.
+type Entry struct {
+	At   time.Duration
+	Kind Kind
+	// Actor is a node or a client. It is empty for the simulator.
+	Actor string
+	Text  string
+	// Topic, Partition ("orders-0") and Group say what the entry is about. Group may be a
+	// transactional id. All are empty if it concerns the whole cluster.
+	Topic, Partition, Group string
+	// Cited is set if the violation names a record that this operation wrote.
+	Cited bool
+}
+
+func (e Entry) String() string {
+	return fmt.Sprintf("%9.3fs  %-8s %s", e.At.Seconds(), e.Actor, e.Text)
+}
+
+// State is the condition of a node's process.
+type State string
+
+// The states of a process.
+const (
+	Running  State = "running"
+	Paused   State = "paused"
+	Stopping State = "stopping"
+	Down     State = "down"
+)
+
+// Sample is a value that holds from a time until the next sample.
+type Sample[V comparable] struct {
+	At    time.Duration
+	Value V
+}
+
+// Series is a value over time.
+type Series[V comparable] []Sample[V]
+
+// Set records the value and reports whether it changed.
+func (s *Series[V]) Set(at time.Duration, v V) bool {
+	if n := len(*s); n > 0 && (*s)[n-1].Value == v {
+		return false
+	}
+	*s = append(*s, Sample[V]{at, v})
+	return true
+}
+
+// Replica is the state of a replica. It is zero while the node does not have the log open.
+type Replica struct {
+	Open, Leader          bool
+	LeaderEpoch           int32
+	LogEnd, HighWatermark int64
+}
+
+// Node is the history of one machine.
+type Node struct {
+	Name     string
+	States   Series[State]
+	Replicas map[string]*Series[Replica] // by partition
+}
+
+// Timeline is the history of one run.
+type Timeline struct {
+	Nodes   []*Node
+	Entries []Entry // in time order
+	// Healed is when the faults ended, or zero if the run ended first.
+	Healed time.Duration
+	// End is when the violation was detected, or else when the run ended.
+	End time.Duration
+	// Violation is the first violation, or "", and Meaning its invariant in words.
+	Violation, Meaning string
+	// Linearization is porcupine's HTML view of a history that is not linearizable, or "".
+	Linearization string
+}
+
+// Subject returns the partition, or else the group or topic, that the violation names, or "".
+func (t *Timeline) Subject() string {
+	words := strings.FieldsFunc(t.Violation, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_'
+	})
+	partitions, groups, topics := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for _, e := range t.Entries {
+		partitions[e.Partition], groups[e.Group], topics[e.Topic] = true, true, true
+	}
+	for _, known := range []map[string]bool{partitions, groups, topics} {
+		if i := slices.IndexFunc(words, func(w string) bool { return known[w] }); i >= 0 {
+			return words[i]
+		}
+	}
+	return ""
+}
+
+// About returns the entries that concern a subject or the whole cluster; all entries for "".
+func (t *Timeline) About(subject string) []Entry {
+	return slices.DeleteFunc(slices.Clone(t.Entries), func(e Entry) bool {
+		return subject != "" && !e.general() && e.Partition != subject && e.Group != subject && e.Topic != subject
+	})
+}
+
+func (e Entry) general() bool { return e.Topic == "" && e.Group == "" }
+
+// Excerpt returns at most 40 entries about the violation's subject, and how many it left out. It
+// prefers those near the record that the violation names, or else near the last fault.
+func (t *Timeline) Excerpt() (entries []Entry, omitted int) {
+	all := t.About(t.Subject())
+	anchor := cmp.Or(t.Healed, t.End)
+	if i := slices.IndexFunc(all, func(e Entry) bool { return e.Cited }); i >= 0 {
+		anchor = all[i].At
+	}
+	order := make([]int, len(all))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare((all[a].At - anchor).Abs(), (all[b].At - anchor).Abs()) })
+	type class struct {
+		kind    Kind
+		general bool
+	}
+	room := map[class]int{{Fault, true}: 14, {Change, true}: 5, {Change, false}: 14, {Operation, false}: 7}
+	chosen := make([]bool, len(all))
+	for _, i := range order {
+		c := class{all[i].Kind, all[i].general()}
+		chosen[i] = room[c] > 0
+		room[c]--
+	}
+	for i, e := range all {
+		if chosen[i] {
+			entries = append(entries, e)
+		}
+	}
+	return entries, len(all) - len(entries)
+}
+
+// String is the excerpt as text.
+func (t *Timeline) String() string {
+	entries, omitted := t.Excerpt()
+	var s strings.Builder
+	fmt.Fprintf(&s, "timeline of %s (%d of %d entries):", cmp.Or(t.Subject(), "the run"), len(entries), len(entries)+omitted)
+	if t.Violation != "" {
+		entries = append(entries, Entry{At: t.End, Text: "VIOLATION detected"})
+	}
+	for _, e := range entries {
+		fmt.Fprintf(&s, "\n  %v", e)
+	}
+	return s.String()
+}
