@@ -2,6 +2,7 @@ package coord
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"seedlog/clock/task"
@@ -100,12 +101,11 @@ func (l *memLog) Read(t *task.T, offset int64, max int32) ([]byte, error) {
 	l.while(t, &l.stalled)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i, b := range l.batches {
-		if i+1 == len(l.bases) || l.bases[i+1] > offset {
-			return b, nil
-		}
+	after, _ := slices.BinarySearch(l.bases, offset+1)
+	if after == 0 {
+		return nil, nil
 	}
-	return nil, nil
+	return l.batches[after-1], nil
 }
 
 func (l *memLog) Committed(next int64) (bool, error) {

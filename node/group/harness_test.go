@@ -263,6 +263,8 @@ func describeRecord(r Record) string {
 	case ok != nil:
 		o, err := ParseOffset(r.Value)
 		return fmt.Sprintf("offset %s %s-%d = %d epoch %d %q err=%v", ok.Group, ok.Topic, ok.Partition, o.Offset, o.LeaderEpoch, o.Metadata, err)
+	case gid == nil:
+		return fmt.Sprintf("%q = %x", r.Key, r.Value)
 	case r.Value == nil:
 		return fmt.Sprintf("group %s tombstone", *gid)
 	}

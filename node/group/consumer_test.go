@@ -1,0 +1,235 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"pgregory.net/rapid"
+
+	"seedlog/node/meta"
+)
+
+// consumerHost is a host whose metadata has the topic t with four partitions.
+func consumerHost(t failer) *host {
+	cfg := DefaultConfig()
+	cfg.Metadata, cfg.InitialRebalanceDelayMs, cfg.Consumer.AssignmentIntervalMs = meta.Empty(), 0, 0
+	h := newHost(t, cfg, 1)
+	h.createTopic("t", 1, 4)
+	return h
+}
+
+func (h *host) createTopic(name string, id byte, partitions int32) {
+	h.publish(&meta.TopicRecord{Name: name, TopicID: meta.UUID{id}})
+	for i := range partitions {
+		h.publish(&meta.PartitionRecord{TopicID: meta.UUID{id}, PartitionID: i, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
+	}
+}
+
+func (h *host) publish(body meta.Body) {
+	image, _, err := h.cfg.Metadata.Apply([]meta.Record{{Body: body}}, h.cfg.Metadata.Offset+1, 1)
+	if err != nil {
+		h.t.Fatalf("%v", err)
+	}
+	h.cfg.Metadata = image
+	h.shard.SetConfig(h.cfg)
+}
+
+// ask returns the reply to a command with the newest ticket, or nil if it does not come at once.
+func (h *host) ask(c Command) (reply any) {
+	h.onReply = func(k Ticket, msg any) {
+		if k == h.next {
+			reply = msg
+		}
+	}
+	h.do(c)
+	h.advance(0)
+	return reply
+}
+
+func beatOf(member string, epoch int32, owned ...int32) *kmsg.ConsumerGroupHeartbeatRequest {
+	req := &kmsg.ConsumerGroupHeartbeatRequest{
+		Version: 1, Group: "g", MemberID: member, MemberEpoch: epoch, RebalanceTimeoutMillis: 10_000,
+		SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}
+	if len(owned) > 0 {
+		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: meta.UUID{1}, Partitions: owned})
+	}
+	return req
+}
+
+func (h *host) beat(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
+	return h.ask(ConsumerHeartbeat{Ticket: h.ticket("heartbeat"), Req: req}).(*kmsg.ConsumerGroupHeartbeatResponse)
+}
+
+// expectBeat compares the error's name, or the epoch and the partitions of each topic.
+func (h *host) expectBeat(req *kmsg.ConsumerGroupHeartbeatRequest, want string) {
+	r := h.beat(req)
+	got := errName(r.ErrorCode)
+	if r.Assignment != nil {
+		got = fmt.Sprint(r.MemberEpoch)
+		for _, t := range r.Assignment.Topics {
+			got += fmt.Sprint(" ", t.Partitions)
+		}
+	}
+	if got != want {
+		h.t.Fatalf("heartbeat of %.20s in epoch %d: got %s, want %s", req.MemberID, req.MemberEpoch, got, want)
+	}
+}
+
+func (h *host) joinClassic(member string, instance *string, owned ...int32) *kmsg.JoinGroupResponse {
+	sub := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: owned}}}
+	r, _ := h.ask(Join{Ticket: h.ticket("join"), Req: &kmsg.JoinGroupRequest{
+		Version: 3, Group: "g", MemberID: member, InstanceID: instance, SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 10_000,
+		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: sub.AppendTo(nil)}},
+	}}).(*kmsg.JoinGroupResponse)
+	return r
+}
+
+// commitTo commits the first partitions of t in the name of no member.
+func (h *host) commitTo(group string, partitions int32) string {
+	topic := kmsg.OffsetCommitRequestTopic{Topic: "t"}
+	for i := range partitions {
+		topic.Partitions = append(topic.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: i})
+	}
+	req := &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{topic}}
+	return errName(h.ask(Commit{h.ticket("commit"), req}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+}
+
+func TestMemberThatDoesNotRevokeIsRemoved(t *testing.T) {
+	h := consumerHost(t)
+	h.expectBeat(beatOf("a", 0), "2 [0 1 2 3]")
+	h.expectBeat(beatOf("b", 0), "3")
+	h.expectBeat(beatOf("a", 2, 0, 1, 2, 3), "2 [0 1]")
+	h.boot()
+	h.advance(9 * time.Second)
+	h.expectBeat(beatOf("a", 2, 0, 1, 2, 3), "2 [0 1]")
+	h.refuse = refused // the first attempt to remove it
+	h.advance(2 * time.Second)
+	h.expectBeat(beatOf("a", 2, 0, 1), "UNKNOWN_MEMBER_ID")
+	h.expectBeat(beatOf("b", 3), "4 [0 1 2 3]")
+}
+
+func TestGroupConfigsApply(t *testing.T) {
+	h := consumerHost(t)
+	for name, value := range map[string]string{"consumer.session.timeout.ms": "55000", "consumer.assignment.interval.ms": "2000"} {
+		h.publish(&meta.ConfigRecord{ResourceType: meta.GroupResource, ResourceName: "g", Name: name, Value: &value})
+	}
+	h.expectBeat(beatOf("a", 0), "2 [0 1 2 3]")
+	h.expectBeat(beatOf("b", 0), "2")
+	h.advance(54 * time.Second)
+	h.expectBeat(beatOf("b", 2), "3")
+	h.advance(2 * time.Second)
+	h.expectBeat(beatOf("b", 3), "4 [0 1 2 3]")
+}
+
+func TestRegexFollowsTopics(t *testing.T) {
+	h := consumerHost(t)
+	regex := func(expr string, epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
+		req := beatOf("a", epoch)
+		req.SubscribedTopicNames, req.SubscribedTopicRegex = nil, &expr
+		return req
+	}
+	h.expectBeat(regex(strings.Repeat("a{1000}", 100), 0), "INVALID_REGULAR_EXPRESSION")
+	h.expectBeat(regex(strings.Repeat("a", 1<<15), 0), "INVALID_REQUEST")
+	h.expectBeat(regex(`x|x\d`, 0), "2")
+	h.createTopic("x1", 2, 1)
+	h.createTopic("x12", 3, 3)
+	h.expectBeat(regex(`x|x\d`, 2), "3 [0]")
+	h.publish(&meta.RemoveTopicRecord{TopicID: meta.UUID{2}})
+	h.createTopic("x1", 4, 2)
+	h.expectBeat(regex(`x|x\d`, 3), "4 [0 1]")
+}
+
+func TestMigrationDuringRebalanceAndFailover(t *testing.T) {
+	h := consumerHost(t)
+	id := h.joinClassic("", nil, 0, 1, 2, 3).MemberID
+	h.expectBeat(beatOf("a", 0), "2") // the cooperative member has no assignment, but owns everything
+	generation := h.joinClassic(id, nil, 0, 1).Generation
+	h.expectBeat(beatOf("a", 2), "2 [2 3]")
+	h.expectBeat(beatOf("a", -1), "ok")
+	h.boot()
+	got := replyText(h.ask(Heartbeat{h.ticket("heartbeat"), &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: generation}}))
+	if got != "REBALANCE_IN_PROGRESS" {
+		t.Errorf("after a downgrade and a failover the heartbeat is answered %s", got)
+	}
+	h.cfg.Consumer.Upgrade = false
+	h.boot()
+	h.expectBeat(beatOf("a", 0), "GROUP_ID_NOT_FOUND")
+}
+
+func TestConsumerOffsetsExpireFromTheLastLeave(t *testing.T) {
+	h := consumerHost(t)
+	h.cfg.OffsetsRetentionMs, h.cfg.OffsetsRetentionCheckMs = 20_000, 1000
+	h.boot()
+	h.commitTo("g", 1)
+	h.beat(beatOf("a", 0))
+	h.advance(64 * time.Second) // the session ends after 45 s
+	if !strings.Contains(h.shard.Dump(), `offset "g"`) {
+		t.Error("the offset expired early")
+	}
+	h.advance(2 * time.Second)
+	if left := h.shard.Dump(); left != "" {
+		t.Errorf("left after the retention:\n%s", left)
+	}
+}
+
+func TestMemoryLimitRefusesOnlyGrowth(t *testing.T) {
+	h := consumerHost(t)
+	h.commitTo("large", 2500)
+	h.beat(beatOf("a", 0))
+	h.cfg.MemoryMaxBytes = h.shard.bytes
+	h.boot()
+	h.expectBeat(beatOf("b", 0), "GROUP_MAX_SIZE_REACHED")
+	h.expectBeat(beatOf("a", 2), "2 [0 1 2 3]")
+	got := []string{errName(h.joinClassic("", nil).ErrorCode), h.commitTo("new", 1), h.commitTo("large", 5000), h.commitTo("large", 1)}
+	if want := []string{"GROUP_MAX_SIZE_REACHED", "INVALID_COMMIT_OFFSET_SIZE", "INVALID_COMMIT_OFFSET_SIZE", "ok"}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	for _, more := range []bool{true, true, false} {
+		if r := h.ask(Delete{h.ticket("delete"), "large"}).(DeleteReply); r.Code != 0 || r.More != more {
+			t.Fatalf("deletion: %+v, want More %v", r, more)
+		}
+	}
+	h.expectBeat(beatOf("b", 0), "3")
+}
+
+// The host compares the live state with replays of the whole, the compacted and the shuffled log
+// after every step (I27). In the end nothing may be left: no record, timer, request or memory.
+func TestArbitraryRequestsOfBothProtocols(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		h := consumerHost(t)
+		ids, epochs := []string{"a", "b"}, map[string]int32{}
+		for range 25 {
+			id := rapid.SampledFrom(ids).Draw(t, "member")
+			instance := rapid.SampledFrom([]*string{nil, nil, new("i")}).Draw(t, "instance")
+			owned := rapid.SliceOfN(rapid.Int32Range(0, 4), 0, 2).Draw(t, "owned")
+			h.refuse = rapid.SampledFrom([]int16{0, 0, 0, 0, refused}).Draw(t, "append")
+			switch step := rapid.IntRange(0, 9).Draw(t, "step"); step {
+			case 0, 1, 2, 3:
+				req := []*kmsg.ConsumerGroupHeartbeatRequest{beatOf(id, 0), beatOf(id, epochs[id], owned...), beatOf(id, -1), beatOf(id, -2)}[step]
+				req.InstanceID, req.SubscribedTopicRegex = instance, rapid.SampledFrom([]*string{nil, new(""), new(".")}).Draw(t, "regex")
+				epochs[id] = h.beat(req).MemberEpoch
+			case 4, 5:
+				if r := h.joinClassic([]string{"", id}[step-4], instance, owned...); r != nil && r.ErrorCode == 0 {
+					ids, epochs[r.MemberID] = append(ids, r.MemberID), r.Generation
+				}
+			case 6:
+				h.do(Sync{h.ticket("sync"), &kmsg.SyncGroupRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
+			case 7:
+				h.do(Heartbeat{h.ticket("heartbeat"), &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
+			case 8:
+				h.advance(16 * time.Second)
+			case 9:
+				h.boot()
+			}
+		}
+		h.advance(time.Hour)
+		if left := h.shard.Dump(); left != "" || len(h.timers) > 1 || len(h.open)+len(h.shard.deadlines) > 0 || h.shard.bytes != 0 {
+			t.Fatalf("timers %v, requests %v, %d bytes and records are left:\n%s", h.timers, h.open, h.shard.bytes, left)
+		}
+	})
+}
