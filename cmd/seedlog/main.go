@@ -11,6 +11,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlog/internal/console"
+	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlog/internal/logs"
 	"seedlog/cmd/seedlog/internal/server"
 	"seedlog/cmd/seedlog/internal/settings"
@@ -46,6 +47,7 @@ func main() {
 		transaction.Command(),
 		console.ProduceCommand(),
 		console.ConsumeCommand(),
+		groups.Command(),
 		logs.Command(),
 		bench.Command(),
 		versionCommand(),

@@ -1,0 +1,159 @@
+// Package groups holds the commands that inspect and manage consumer groups.
+package groups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// Command returns `seedlog group`.
+func Command() *cobra.Command {
+	return cli.Family("group", "List, describe, seek and delete consumer groups", listCommand(), describeCommand(), seekCommand(), deleteCommand())
+}
+
+// summary is one line of `group list`.
+type summary struct {
+	Group       string `json:"group"`
+	Type        string `json:"type"`
+	State       string `json:"state"`
+	Coordinator int32  `json:"coordinator"`
+}
+
+func listCommand() *cobra.Command {
+	var f cli.ClientFlags
+	var states, types []string
+	c := &cobra.Command{
+		Use:     "list",
+		Short:   "List groups",
+		Example: "  seedlog group list --state empty",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
+				listed, err := a.ListGroupsByType(ctx, types, states...)
+				if err != nil {
+					return err
+				}
+				out, t := []summary{}, table{{"GROUP", "TYPE", "STATE", "COORDINATOR"}}
+				for _, g := range listed.Sorted() {
+					out = append(out, summary{g.Group, g.GroupType, g.State, g.Coordinator})
+					t.add(g.Group, g.GroupType, g.State, g.Coordinator)
+				}
+				return f.Print(c, out, "%s", t)
+			})
+		},
+	}
+	f.Register(c)
+	c.Flags().StringSliceVar(&states, "state", nil, "only groups in these states, such as stable or empty")
+	c.Flags().StringSliceVar(&types, "type", nil, "only groups of these types: classic, consumer")
+	return c
+}
+
+func deleteCommand() *cobra.Command {
+	var f cli.ClientFlags
+	var topics []string
+	c := &cobra.Command{
+		Use:     "delete GROUP...",
+		Short:   "Delete groups without members, or some of their offsets",
+		Example: "  seedlog group delete billing\n  seedlog group delete billing --topic orders:0,1",
+		Args:    cobra.MinimumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
+				selected, err := selectPartitions(ctx, a, topics)
+				if err != nil {
+					return err
+				}
+				for _, group := range args {
+					what, failure := deleteOne(ctx, a, group, selected)
+					if failure != nil {
+						err = errors.Join(err, fmt.Errorf("group %s: %w", cell(group), failure))
+						continue
+					}
+					err = errors.Join(err, f.Print(c, map[string]any{"group": group}, "Deleted %s %s.\n", what, cell(group)))
+				}
+				return err
+			})
+		},
+	}
+	f.Register(c)
+	c.Flags().StringArrayVar(&topics, "topic", nil, "delete only the offsets of TOPIC or TOPIC:PARTITION,...; may be repeated")
+	return c
+}
+
+func deleteOne(ctx context.Context, a *kadm.Client, group string, selected kadm.TopicsSet) (what string, err error) {
+	if selected == nil {
+		r, err := a.DeleteGroups(ctx, group)
+		return "group", errors.Join(err, r.Error())
+	}
+	r, err := a.DeleteOffsets(ctx, group, selected)
+	return "the selected offsets of group", errors.Join(err, r.Error())
+}
+
+// selectPartitions resolves --topic flags. The result is nil if there are none.
+func selectPartitions(ctx context.Context, a *kadm.Client, specs []string) (selected kadm.TopicsSet, err error) {
+	for _, spec := range specs {
+		name, list, some := strings.Cut(spec, ":")
+		topics, err := a.ListTopicsWithInternal(ctx, name)
+		if err = errors.Join(err, topics.Error()); err != nil {
+			return nil, fmt.Errorf("topic %q: %w", name, err)
+		}
+		if !some {
+			selected.Add(name, topics[name].Partitions.Numbers()...)
+			continue
+		}
+		for text := range strings.SplitSeq(list, ",") {
+			n, err := strconv.ParseInt(text, 10, 32)
+			if _, exists := topics[name].Partitions[int32(n)]; err != nil || !exists {
+				return nil, fmt.Errorf("topic %s has no partition %q", name, text)
+			}
+			selected.Add(name, int32(n))
+		}
+	}
+	return selected, nil
+}
+
+// table is text in aligned columns.
+type table [][]any
+
+func (t *table) add(row ...any) { *t = append(*t, row) }
+
+func (t table) String() string {
+	var b strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	for _, row := range t {
+		cells := make([]string, len(row))
+		for i, v := range row {
+			cells[i] = cell(v)
+		}
+		_, _ = io.WriteString(w, strings.Join(cells, "\t")+"\n")
+	}
+	_ = w.Flush()
+	return b.String()
+}
+
+// cell prints a dash for no value, and quotes text that a terminal would interpret.
+func cell(v any) string {
+	if n, ok := v.(*int64); ok {
+		if n == nil {
+			return "-"
+		}
+		v = *n
+	}
+	switch s := fmt.Sprint(v); {
+	case s == "":
+		return "-"
+	case strconv.Quote(s) != `"`+s+`"`:
+		return strconv.Quote(s)
+	default:
+		return s
+	}
+}

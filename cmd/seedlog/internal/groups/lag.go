@@ -1,0 +1,136 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// leaderWait bounds each wait for partition leaders. What they have not told by then stays unknown.
+const leaderWait = 10 * time.Second
+
+// progress is a group's position in one partition. Nil is unknown.
+type progress struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Committed *int64 `json:"committed"`
+	End       *int64 `json:"end"`
+	Lag       *int64 `json:"lag"`
+	TimeLagMs *int64 `json:"timeLagMs"`
+	Member    string `json:"member"`
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// addOffsets lists the partitions that are assigned or have a committed offset.
+func (d *description) addOffsets(ctx context.Context, a *kadm.Client) error {
+	committed, err := a.FetchOffsets(ctx, d.Group)
+	if err = cmp.Or(err, committed.Error()); err != nil {
+		return err
+	}
+	all, owners := committed.Partitions(), map[topicPartition]string{}
+	for _, m := range d.Members {
+		m.assigned.Each(func(topic string, index int32) {
+			all.Add(topic, index)
+			owners[topicPartition{topic, index}] = m.ID
+		})
+	}
+	if d.Partitions = []*progress{}; len(all) == 0 {
+		return nil
+	}
+	// An offline partition must not hide the others, so failures only leave its offsets unknown.
+	list := func(fn func(context.Context, ...string) (kadm.ListedOffsets, error)) kadm.ListedOffsets {
+		ctx, cancel := context.WithTimeout(ctx, leaderWait)
+		defer cancel()
+		offsets, _ := fn(ctx, all.Topics()...)
+		return offsets
+	}
+	starts, ends := list(a.ListStartOffsets), list(a.ListEndOffsets)
+	for _, t := range all.Sorted() {
+		for _, index := range t.Partitions {
+			p := &progress{Topic: t.Topic, Partition: index, Member: owners[topicPartition{t.Topic, index}]}
+			p.Committed, p.End = committedOffset(committed, t.Topic, index), listedOffset(ends, t.Topic, index)
+			if start := listedOffset(starts, t.Topic, index); start != nil && p.Committed != nil && p.End != nil {
+				p.Lag = new(max(*p.End-max(*p.Committed, *start), 0))
+				d.Lag += *p.Lag
+			}
+			d.Partitions = append(d.Partitions, p)
+		}
+	}
+	return ctx.Err()
+}
+
+func committedOffset(offsets kadm.OffsetResponses, topic string, index int32) *int64 {
+	if o, ok := offsets.Lookup(topic, index); ok && o.At >= 0 {
+		return &o.At
+	}
+	return nil
+}
+
+func listedOffset(offsets kadm.ListedOffsets, topic string, index int32) *int64 {
+	if o, ok := offsets.Lookup(topic, index); ok && o.Err == nil && o.Offset >= 0 {
+		return &o.Offset
+	}
+	return nil
+}
+
+// addTimeLag reads the first unread record of each lagging partition.
+func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*progress) error {
+	waiting, from := map[topicPartition]*progress{}, map[string]map[int32]kgo.Offset{}
+	for _, p := range partitions {
+		switch {
+		case p.Lag == nil:
+		case *p.Lag == 0:
+			p.TimeLagMs = new(int64)
+		default:
+			if from[p.Topic] == nil {
+				from[p.Topic] = map[int32]kgo.Offset{}
+			}
+			from[p.Topic][p.Partition] = kgo.NewOffset().At(*p.End - *p.Lag)
+			waiting[topicPartition{p.Topic, p.Partition}] = p
+		}
+	}
+	if len(waiting) == 0 {
+		return nil
+	}
+	cl, err := f.Client(kgo.ConsumePartitions(from), kgo.KeepControlRecords(), kgo.FetchMaxPartitionBytes(64<<10), kgo.FetchMaxWait(100*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	limited, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	for len(waiting) > 0 && limited.Err() == nil {
+		done := map[string][]int32{}
+		cl.PollFetches(limited).EachRecord(func(r *kgo.Record) {
+			if k := (topicPartition{r.Topic, r.Partition}); waiting[k] != nil && waiting[k].dateBy(r) {
+				delete(waiting, k)
+				done[r.Topic] = append(done[r.Topic], r.Partition)
+			}
+		})
+		cl.PauseFetchPartitions(done)
+	}
+	return ctx.Err()
+}
+
+// dateBy sets the time lag from an unread record, and reports whether the search is over.
+// Transaction markers do not count: a consumer that has read everything often stops before one.
+func (p *progress) dateBy(r *kgo.Record) bool {
+	switch {
+	case r.Attrs.IsControl() && r.Offset+1 < *p.End:
+		return false
+	case r.Attrs.IsControl():
+		p.TimeLagMs = new(int64)
+	case r.Timestamp.UnixMilli() >= 0:
+		p.TimeLagMs = new(max(time.Since(r.Timestamp).Milliseconds(), 0))
+	}
+	return true
+}

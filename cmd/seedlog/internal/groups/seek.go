@@ -1,0 +1,146 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// position is a parsed --to: a time if at is set, else an offset or a shift.
+type position struct {
+	at       time.Time
+	offset   int64
+	relative bool
+}
+
+func parsePosition(text string, now time.Time) (position, error) {
+	switch text {
+	case "start", "earliest":
+		return position{}, nil
+	case "end", "latest":
+		return position{offset: 1<<63 - 1}, nil
+	}
+	if n, err := strconv.ParseInt(text, 10, 63); err == nil { // 63 bits, so that a shift cannot overflow
+		return position{offset: n, relative: text[0] == '+' || text[0] == '-'}, nil
+	}
+	if d, err := time.ParseDuration(text); err == nil && text[0] != '+' {
+		return position{at: now.Add(-d.Abs())}, nil
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
+		if at, err := time.Parse(layout, text); err == nil {
+			return position{at: at}, nil
+		}
+	}
+	return position{}, cli.Usagef("--to is %q: use start, end, an offset, +N, -N, an age such as 90m, or a time such as 2026-01-31T12:00:00Z", text)
+}
+
+// move is the change of one offset.
+type move struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      *int64 `json:"from"`
+	To        int64  `json:"to"`
+}
+
+func seekCommand() *cobra.Command {
+	var f cli.ClientFlags
+	var to string
+	var topics []string
+	var dryRun bool
+	c := &cobra.Command{
+		Use:     "seek GROUP --to POSITION",
+		Short:   "Set the committed offsets of a group without members",
+		Example: "  seedlog group seek billing --to start\n  seedlog group seek billing --to 2h --topic orders --dry-run",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			pos, err := parsePosition(to, time.Now())
+			if err != nil {
+				return err
+			}
+			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
+				moves, err := planSeek(ctx, a, args[0], topics, pos)
+				if err == nil && !dryRun {
+					err = commit(ctx, a, args[0], moves)
+				}
+				if err != nil {
+					return fmt.Errorf("group %s: %w", cell(args[0]), err)
+				}
+				t := table{{"TOPIC", "PARTITION", "FROM", "TO"}}
+				for _, m := range moves {
+					t.add(m.Topic, m.Partition, m.From, m.To)
+				}
+				return f.Print(c, moves, "%s", t)
+			})
+		},
+	}
+	f.Register(c)
+	c.Flags().StringVar(&to, "to", "", "start, end, an offset, +N or -N from the committed offset, an age (90m) or a time (2026-01-31T12:00:00Z)")
+	c.Flags().StringArrayVar(&topics, "topic", nil, "TOPIC or TOPIC:PARTITION,...; may be repeated; the default is every committed partition")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "print the new offsets without committing them")
+	return c
+}
+
+// planSeek works out the new offsets, each within the bounds of its log.
+func planSeek(ctx context.Context, a *kadm.Client, group string, topics []string, pos position) (moves []move, err error) {
+	committed, err := a.FetchOffsets(ctx, group)
+	if err = cmp.Or(err, committed.Error()); err != nil {
+		return nil, err
+	}
+	selected, err := selectPartitions(ctx, a, topics)
+	if err != nil {
+		return nil, err
+	}
+	if selected == nil {
+		selected = committed.Partitions()
+	}
+	if len(selected) == 0 {
+		return nil, errors.New("it has no committed offsets: name a topic with --topic")
+	}
+	starts, startErr := a.ListStartOffsets(ctx, selected.Topics()...)
+	ends, endErr := a.ListEndOffsets(ctx, selected.Topics()...)
+	var byTime kadm.ListedOffsets
+	if !pos.at.IsZero() {
+		byTime, err = a.ListOffsetsAfterMilli(ctx, max(pos.at.UnixMilli(), 0), selected.Topics()...)
+	}
+	for _, t := range selected.Sorted() {
+		for _, index := range t.Partitions {
+			from, to := committedOffset(committed, t.Topic, index), &pos.offset
+			switch {
+			case !pos.at.IsZero():
+				to = listedOffset(byTime, t.Topic, index)
+			case pos.relative && from == nil:
+				return nil, fmt.Errorf("%s-%d has no committed offset to shift", t.Topic, index)
+			case pos.relative:
+				to = new(*from + pos.offset)
+			}
+			start, end := listedOffset(starts, t.Topic, index), listedOffset(ends, t.Topic, index)
+			if to == nil || start == nil || end == nil {
+				cause := cmp.Or[error](startErr, endErr, err, starts.Error(), ends.Error(), byTime.Error(), kerr.UnknownTopicOrPartition)
+				return nil, fmt.Errorf("cannot list the offsets of %s-%d: %w", t.Topic, index, cause)
+			}
+			moves = append(moves, move{t.Topic, index, from, min(max(*to, *start), *end)})
+		}
+	}
+	return moves, nil
+}
+
+func commit(ctx context.Context, a *kadm.Client, group string, moves []move) error {
+	var offsets kadm.Offsets
+	for _, m := range moves {
+		offsets.AddOffset(m.Topic, m.Partition, m.To, -1)
+	}
+	err := a.CommitAllOffsets(ctx, group, offsets)
+	if errors.Is(err, kerr.UnknownMemberID) {
+		return errors.New("it has members: stop its consumers first")
+	}
+	return err
+}
