@@ -6,6 +6,9 @@ import compaction
 import configured
 import differential
 import dumps
+import frameworks
+import franz_tests
+import groups
 import security
 import tools
 import transactions
@@ -21,6 +24,12 @@ CASES = [
     Case("transactions", transactions.clients_case, ["java", "go/transactions", "python/confluent-kafka"]),
     Case("kafka-transactions", transactions.tool_case, ["kafka", "go/transactions"]),
     Case("security", security.case, ["java", "python/confluent-kafka"]),
+    Case("group-protocols", groups.clients_case, ["java", "go/member", "python/confluent-kafka"]),
+    Case("group-tools", groups.tools_case, ["kafka", "go/member", "python/confluent-kafka"]),
+    Case("group-handover", groups.handover_case, ["java", "python/confluent-kafka"]),
+    Case("kafka-streams", frameworks.streams_case, ["java"]),
+    Case("kafka-connect", frameworks.connect_case, ["java"]),
+    Case("franz-go-tests", franz_tests.case, ["go/franz"]),
     Case("cluster-tools", cluster.tools_case, ["kafka"]),
     Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
     Case("cluster-static-quorum", configured.case, ["kafka"]),
