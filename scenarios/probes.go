@@ -8,8 +8,8 @@ import "seedlog/scenarios/internal/harness"
 // Not here, because one node cannot come there: log-truncated is a follower's, a stray log is of
 // a replica that was moved to another node (log-stray), and an append of a group is refused for
 // want of replicas (group-append-refused). Nor can the swarm: it damages
-// no stored bytes (log-corrupt, index-rebuilt, group-record-skipped), does not run for the
-// minutes after which offsets expire (group-offsets-expired), and its listeners never fail
+// no stored bytes (log-corrupt, index-rebuilt, group-record-skipped),
+// and its listeners never fail
 // (accept-failed). The named scenarios come to some of these.
 var Probes = []string{
 	// The node's life.
@@ -25,7 +25,7 @@ var Probes = []string{
 	"metadata-snapshot", "quorum-failed", "quorum-leader-elected",
 	// Groups.
 	"group-member-fenced", "group-member-removed", "group-rebalanced", "group-shard-ended",
-	"group-shard-loaded", "group-stable",
+	"group-shard-loaded", "group-stable", "group-migrated", "group-offsets-expired",
 	// Transactions.
 	"txn-committed", "txn-timed-out", "txn-producer-fenced", "txn-id-expired", "txn-epoch-exhausted", "txn-append-refused",
 	"txn-late-request", "txn-history-checked", "txn-failover-at-Empty", "txn-failover-at-Ongoing", "txn-failover-at-PrepareCommit",

@@ -17,13 +17,15 @@ type Workload interface {
 
 // All returns new instances of all workloads.
 func All() []Workload {
+	txns := new(transactions)
 	return []Workload{
 		new(cleanup), // first, so that the others use its topic
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
 		new(fetchSessions),
-		new(transactions),
+		txns,
+		&mixedGroups{transactions: txns},
 	}
 }
 

@@ -1,0 +1,46 @@
+// Package groups checks what the clients of consumer groups observed: exclusive ownership (I25),
+// epochs (I26) and committed offsets (I27, I28).
+package groups
+
+import "seedlog/checker"
+
+// Lease is a time in which a member certainly owned a partition. It had received the partition at
+// From, and had not given it up when it sent a commit at Until that the coordinator accepted.
+type Lease struct {
+	Partition   string
+	Member      string
+	From, Until int64
+}
+
+// EpochRead compares the epoch that a member was told with what an up-to-date coordinator showed
+// afterwards: the member's epoch or, if the member was gone, the group's.
+type EpochRead struct {
+	Member      string
+	Told, Later int32
+}
+
+// Membership is the history of one group.
+type Membership struct {
+	Group  string
+	Leases []*Lease
+	Epochs []EpochRead
+}
+
+// Check reports partitions with two owners and epochs that went back.
+func (h *Membership) Check() (v checker.Verdict) {
+	earlier := map[string][]*Lease{}
+	for _, a := range h.Leases {
+		for _, b := range earlier[a.Partition] {
+			if from, until := max(a.From, b.From), min(a.Until, b.Until); a.Member != b.Member && from < until {
+				v.Failf("I25", h.Group, "%s and %s both owned %s from event %d to %d", b.Member, a.Member, a.Partition, from, until)
+			}
+		}
+		earlier[a.Partition] = append(earlier[a.Partition], a)
+	}
+	for _, e := range h.Epochs {
+		if e.Later < e.Told {
+			v.Failf("I26", h.Group, "%s was told epoch %d, but the coordinator later had %d", e.Member, e.Told, e.Later)
+		}
+	}
+	return v
+}

@@ -1,0 +1,84 @@
+package groups
+
+import "seedlog/checker"
+
+// Kind is a kind of operation on a committed offset.
+type Kind string
+
+// The kinds of operations.
+const (
+	Commit         Kind = "commit"
+	CommitExpiring Kind = "commit-expiring" // with a retention that may end at any moment
+	Stage          Kind = "stage"           // TxnOffsetCommit
+	CommitTxn      Kind = "commit-txn"
+	AbortTxn       Kind = "abort-txn"
+	Delete         Kind = "delete"      // of the offset or of its group
+	Subscribe      Kind = "subscribe"   // the group has a member that reads the topic
+	Unsubscribe    Kind = "unsubscribe" // the member may be gone
+	Read           Kind = "read"
+	ReadStable     Kind = "read-stable" // with require_stable, and not refused
+)
+
+// Op is one successful operation. Offset is what was written or read; -1 is none.
+type Op struct {
+	Kind   Kind
+	Offset int64
+}
+
+// Offsets is the history of one committed offset. Its operations did not overlap.
+type Offsets struct {
+	Group string
+	Ops   []Op
+}
+
+// offsetModel is what the operations so far allow.
+type offsetModel struct {
+	value      int64
+	expiring   bool // value has a short retention
+	mayBeGone  bool // it was unused at some time since it was last seen
+	subscribed bool
+	staged     int64 // what a commit marker would make the value, or -1
+	readEarly  bool  // a stable read succeeded while staged was pending
+}
+
+// Check reports the first operation that the earlier ones do not explain.
+func (h *Offsets) Check() (v checker.Verdict) {
+	m := offsetModel{value: -1, staged: -1}
+	for i, op := range h.Ops {
+		if problem := m.apply(op); problem != "" {
+			v.Failf("I28", h.Group, "%s: %v", problem, h.Ops[:i+1])
+			break
+		}
+		m.mayBeGone = m.expiring && (m.mayBeGone || !m.subscribed)
+	}
+	return v
+}
+
+func (m *offsetModel) apply(op Op) (problem string) {
+	switch op.Kind {
+	case Commit, CommitExpiring: // the later record wins over a pending one
+		m.value, m.expiring, m.mayBeGone, m.staged = op.Offset, op.Kind == CommitExpiring, false, -1
+	case Delete:
+		m.value, m.staged = -1, -1
+	case Stage:
+		m.staged = op.Offset
+	case CommitTxn:
+		if m.readEarly {
+			return "a stable read ignored a pending offset"
+		}
+		if m.staged >= 0 {
+			m.value, m.expiring, m.staged = m.staged, false, -1
+		}
+	case AbortTxn: // a timeout may have aborted it before any read
+		m.staged, m.readEarly = -1, false
+	case Subscribe, Unsubscribe:
+		m.subscribed = op.Kind == Subscribe
+	case Read, ReadStable:
+		if op.Offset != m.value && (op.Offset != -1 || !m.mayBeGone) {
+			return "the last read returned a wrong offset"
+		}
+		m.value, m.mayBeGone = op.Offset, false
+		m.readEarly = m.readEarly || op.Kind == ReadStable && m.staged >= 0
+	}
+	return ""
+}

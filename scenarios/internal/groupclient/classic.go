@@ -1,0 +1,134 @@
+package groupclient
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+)
+
+// runClassic is a life with the classic protocol, eager or cooperative.
+func (m *member) runClassic(t *task.T) {
+	cooperative, rejoin, partitions := m.oneIn(2), true, 0
+	for alive := true; alive; alive = m.step(t) {
+		m.commit(t)
+		var code int16
+		if n := len(m.g.partitions()); rejoin || n != partitions {
+			if !cooperative {
+				m.keepOnly(nil)
+			}
+			partitions = n
+			rejoin, code = m.rebalance(t)
+		} else {
+			_, code = m.send(t, &kmsg.HeartbeatRequest{Version: 4, Group: m.key, MemberID: m.id, InstanceID: m.instance, Generation: m.epoch})
+		}
+		switch code {
+		case 0, unknown:
+		case kerr.RebalanceInProgress.Code:
+			rejoin = true
+		case kerr.IllegalGeneration.Code:
+			m.keepOnly(nil)
+			rejoin = true
+		default:
+			m.expect(code)
+			return
+		}
+	}
+	if !m.oneIn(3) {
+		m.send(t, &kmsg.LeaveGroupRequest{Version: 5, Group: m.key, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}})
+	}
+}
+
+func joinRequest(group, member string, timeoutMs int32, sub kmsg.ConsumerMemberMetadata) *kmsg.JoinGroupRequest {
+	return &kmsg.JoinGroupRequest{
+		Version: 9, Group: group, MemberID: member, SessionTimeoutMillis: timeoutMs, RebalanceTimeoutMillis: timeoutMs,
+		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: sub.AppendTo(nil)}},
+	}
+}
+
+// rebalance joins and syncs once, and reports whether the member must do so again.
+func (m *member) rebalance(t *task.T) (again bool, code int16) {
+	clear(m.leases) // a join also succeeds for a member that was removed meanwhile
+	sub := kmsg.ConsumerMemberMetadata{Version: 3, Topics: m.topics, Generation: m.epoch}
+	for _, p := range m.owned {
+		sub.OwnedPartitions = append(sub.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: p.topic.Name, Partitions: []int32{p.index}})
+	}
+	join := joinRequest(m.key, m.id, int32(m.g.Session.Milliseconds()), sub)
+	join.InstanceID = m.instance
+	resp, code := m.send(t, join)
+	joined, _ := resp.(*kmsg.JoinGroupResponse)
+	if code == kerr.MemberIDRequired.Code {
+		m.id = joined.MemberID
+		return m.rebalance(t)
+	}
+	if code != 0 {
+		return true, code
+	}
+	if !m.inDoubt {
+		m.sawEpoch(joined.Generation)
+	}
+	m.id, m.epoch = joined.MemberID, joined.Generation
+	sync := &kmsg.SyncGroupRequest{
+		Version: m.version(3, 5), Group: m.key, MemberID: m.id, InstanceID: m.instance, Generation: m.epoch,
+		ProtocolType: joined.ProtocolType, Protocol: joined.Protocol,
+	}
+	sync.GroupAssignment, again = m.assign(joined.Members)
+	if m.rarely(5) {
+		m.sleep(t, m.g.Session/2)
+	}
+	if resp, code = m.send(t, sync); code != 0 {
+		return true, code
+	}
+	var a kmsg.ConsumerMemberAssignment
+	m.decode(&a, resp.(*kmsg.SyncGroupResponse).MemberAssignment)
+	var assigned []partition
+	for _, topic := range a.Topics {
+		assigned = append(assigned, m.g.resolve(topic.Topic, [16]byte{}, topic.Partitions)...)
+	}
+	m.take(assigned)
+	revokes := len(m.owned) > len(assigned)
+	m.keepOnly(assigned)
+	return again || revokes || joined.SkipAssignment, 0
+}
+
+func (m *member) decode(into interface{ ReadFrom([]byte) error }, b []byte) {
+	if err := into.ReadFrom(b); err != nil && len(b) > 0 {
+		m.Rec.Failf("I30", m.key, "member %s cannot decode the %T %x", m.id, into, b)
+	}
+}
+
+// assign is the leader's round-robin assignor. It withholds partitions that another member still owns.
+func (m *member) assign(members []kmsg.JoinGroupResponseMember) (out []kmsg.SyncGroupRequestGroupAssignment, withheld bool) {
+	subscribers, owners := map[string][]int{}, map[partition]int{}
+	for i, other := range members {
+		var sub kmsg.ConsumerMemberMetadata
+		m.decode(&sub, other.ProtocolMetadata)
+		for _, topic := range sub.Topics {
+			subscribers[topic] = append(subscribers[topic], i)
+		}
+		for _, topic := range sub.OwnedPartitions {
+			for _, p := range m.g.resolve(topic.Topic, [16]byte{}, topic.Partitions) {
+				owners[p] = i
+			}
+		}
+	}
+	shares := slices.Repeat([]kmsg.ConsumerMemberAssignment{{Version: 3}}, len(members))
+	for n, p := range m.g.partitions() {
+		candidates := subscribers[p.topic.Name]
+		if len(candidates) == 0 {
+			continue
+		}
+		to := candidates[n%len(candidates)]
+		if owner, owned := owners[p]; owned && owner != to {
+			withheld = true
+			continue
+		}
+		shares[to].Topics = append(shares[to].Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.topic.Name, Partitions: []int32{p.index}})
+	}
+	for i, other := range members {
+		out = append(out, kmsg.SyncGroupRequestGroupAssignment{MemberID: other.MemberID, MemberAssignment: shares[i].AppendTo(nil)})
+	}
+	return out, withheld
+}

@@ -1,0 +1,112 @@
+package groupclient
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+)
+
+// runConsumer is a life with the KIP-848 protocol.
+func (m *member) runConsumer(t *task.T) {
+	var assigned []partition
+	byRegex, slowness, full := m.oneIn(3), 1<<m.Rand.IntN(5), true
+	assignor := []*string{nil, new("uniform"), new("range")}[m.Rand.IntN(3)]
+	for alive := true; alive; alive = m.step(t) {
+		if m.commit(t) == unknown {
+			m.audit(t)
+		}
+		if m.Enough() || m.oneIn(slowness) {
+			m.keepOnly(assigned)
+		}
+		if m.instance == nil && m.rarely(15) {
+			m.resubscribe()
+			full = true
+		}
+		req := m.heartbeat(full || m.inDoubt, byRegex)
+		req.ServerAssignor = assignor
+		resp, code := m.send(t, req)
+		switch code {
+		case 0:
+		case unknown:
+			m.audit(t)
+			continue
+		default:
+			// UNSUPPORTED_VERSION comes from a broker that has not read the new group.version yet.
+			m.expect(code, kerr.UnsupportedVersion, kerr.FencedMemberEpoch, kerr.UnreleasedInstanceID, kerr.GroupIDNotFound)
+			m.audit(t)
+			return
+		}
+		r := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
+		m.sawEpoch(r.MemberEpoch)
+		m.epoch, full = r.MemberEpoch, false
+		if r.Assignment != nil {
+			assigned = nil
+			for _, topic := range r.Assignment.Topics {
+				assigned = append(assigned, m.g.resolve("", topic.TopicID, topic.Partitions)...)
+			}
+			m.take(assigned)
+		}
+	}
+	if m.oneIn(5) {
+		return // without leaving
+	}
+	req := m.heartbeat(false, false)
+	if req.MemberEpoch = -1; m.instance != nil && m.oneIn(2) {
+		req.MemberEpoch = -2
+	}
+	m.send(t, req)
+}
+
+func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatRequest {
+	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	req.Version, req.Group, req.MemberID, req.MemberEpoch, req.InstanceID = m.version(0, 1), m.key, m.id, m.epoch, m.instance
+	if full {
+		req.Version, req.RebalanceTimeoutMillis = 1, int32(2*m.g.Session.Milliseconds())
+		req.SubscribedTopicNames, req.SubscribedTopicRegex = append([]string{}, m.topics...), new("")
+		if byRegex {
+			req.SubscribedTopicNames, req.SubscribedTopicRegex = []string{}, new(strings.Join(m.topics, "|"))
+		}
+	} else if m.oneIn(3) {
+		return req
+	}
+	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	for _, p := range m.owned {
+		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.topic.ID, Partitions: []int32{p.index}})
+	}
+	return req
+}
+
+// audit checks that the coordinator, which may be a new one, has the epoch that the member was told.
+func (m *member) audit(t *task.T) {
+	for m.epoch > 0 && m.running(t) {
+		resp, code := m.read(t, m.g.Topics[0], &kmsg.ConsumerGroupDescribeRequest{Version: m.version(0, 1), Groups: []string{m.key}})
+		if code == unknown {
+			m.inDoubt = true
+			m.sleep(t, m.g.Session/10)
+			continue
+		}
+		if code == 0 {
+			g := resp.(*kmsg.ConsumerGroupDescribeResponse).Groups[0]
+			m.sawEpoch(g.Epoch)
+			for _, other := range g.Members {
+				if other.MemberID == m.id {
+					m.sawEpoch(other.MemberEpoch)
+				}
+			}
+		}
+		return
+	}
+}
+
+// expect reports an error that a correct client must never get. Any member may be removed or replaced.
+func (m *member) expect(code int16, allowed ...*kerr.Error) {
+	for _, e := range append(allowed, kerr.UnknownMemberID, kerr.FencedInstanceID) {
+		if code == e.Code {
+			return
+		}
+	}
+	m.Rec.Failf("I30", m.key, "member %s got %v", m.id, kerr.ErrorForCode(code))
+}

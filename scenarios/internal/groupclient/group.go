@@ -1,0 +1,122 @@
+package groupclient
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/groups"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// convergeWithin is how long after the end of the faults the group must have handed out every partition.
+const convergeWithin = 4 * time.Minute
+
+// Group is what the members of one group share.
+type Group struct {
+	Topics  []*client.Topic
+	Session time.Duration
+	// ClassicPercent is how many of the members' lives use the classic protocol.
+	ClassicPercent int
+	// Durable reports that no acknowledged write can have been lost so far. Nothing is recorded otherwise.
+	Durable func() bool
+
+	History groups.Membership
+	// Stuck says why the group did not converge, or is empty.
+	Stuck string
+
+	members  []*member // the current life of each client
+	finished bool
+}
+
+// Create raises group.version, which is 0 in a cluster of an old release, and commits an offset.
+// That keeps the group and its epoch alive while it has no members.
+func (g *Group) Create(t *task.T, e *client.Env) {
+	g.History.Group = "mixed" + idSuffix
+	l := link{Env: e, key: g.History.Group}
+	defer l.close()
+	upgrade := &kmsg.UpdateFeaturesRequest{
+		TimeoutMillis: 5000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "group.version", MaxVersionLevel: 1}},
+	}
+	for _, req := range []kmsg.Request{upgrade, commitRequest(l.key, 0, partition{g.Topics[0], 0})} {
+		for !t.Stopping() && !l.succeeds(t, req) {
+			l.sleep(t, time.Second)
+		}
+	}
+}
+
+// Supervise adds partitions during the faults. After them it waits until the group has converged,
+// which ends the members.
+func (g *Group) Supervise(t *task.T, e *client.Env) {
+	l := link{Env: e, key: g.History.Group}
+	defer l.close()
+	for additions := l.Rand.IntN(3); !e.Enough() && !t.Stopping(); l.sleep(t, 2*time.Second) {
+		if additions > 0 && l.oneIn(5) {
+			additions--
+			g.addPartition(t, &l)
+		}
+	}
+	for until := t.Now().Add(convergeWithin); g.Durable() && g.pending() != "" && !t.Stopping(); l.sleep(t, 200*time.Millisecond) {
+		if t.Now() > until {
+			g.Stuck = g.pending()
+			break
+		}
+	}
+	g.finished = true
+}
+
+func (g *Group) addPartition(t *task.T, l *link) {
+	topic := g.Topics[l.Rand.IntN(len(g.Topics))]
+	count := topic.Partitions + 1
+	if _, code := l.call(t, &kmsg.CreatePartitionsRequest{
+		Version: 3, TimeoutMillis: 5000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: count}},
+	}); code == 0 || code == kerr.InvalidPartitions.Code {
+		topic.Partitions = count
+	}
+}
+
+func (g *Group) partitions() (all []partition) {
+	for _, topic := range g.Topics {
+		for i := range topic.Partitions {
+			all = append(all, partition{topic, i})
+		}
+	}
+	return all
+}
+
+// pending names something that has not converged, or nothing.
+func (g *Group) pending() string {
+	for _, m := range g.members {
+		if m.epoch == 0 {
+			return m.Name + " is not a member"
+		}
+	}
+	for _, p := range g.partitions() {
+		owners, want := 0, 0
+		for _, m := range g.members {
+			if slices.Contains(m.topics, p.topic.Name) {
+				want = 1
+			}
+			if slices.Contains(m.owned, p) {
+				owners++
+			}
+		}
+		if owners != want {
+			return fmt.Sprintf("%v has %d owners instead of %d", p, owners, want)
+		}
+	}
+	return ""
+}
+
+// resolve returns partitions of the topic with this name or id.
+func (g *Group) resolve(name string, id [16]byte, indexes []int32) (ps []partition) {
+	topic := g.Topics[slices.IndexFunc(g.Topics, func(t *client.Topic) bool { return t.Name == name || t.ID == id })]
+	for _, i := range indexes {
+		ps = append(ps, partition{topic, i})
+	}
+	return ps
+}

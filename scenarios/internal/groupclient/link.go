@@ -1,0 +1,155 @@
+// Package groupclient holds simulated clients of the group coordinator: members of both protocols
+// that share one group, and a client that commits, deletes and reads offsets.
+package groupclient
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// Group ids end in idSuffix. Replacing it by twinSuffix keeps the hash code, and so the coordinator.
+const idSuffix, twinSuffix = "-Aa", "-BB"
+
+// unknown is the code of a request that may or may not have had an effect.
+const unknown int16 = -2
+
+// link is a connection to the coordinator of a group (kind 0) or of a transactional id (kind 1).
+type link struct {
+	*client.Env
+	kind int8
+	key  string
+	conn *client.Conn
+}
+
+func (l *link) close() {
+	if l.conn != nil {
+		l.conn.Close()
+		l.conn = nil
+	}
+}
+
+// connect makes one attempt to reach the coordinator, unless it is connected.
+func (l *link) connect(t *task.T) bool {
+	if l.conn != nil {
+		return true
+	}
+	p := client.Open(t, l.Env)
+	defer p.Close()
+	resp, _ := p.Call(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: l.kind, CoordinatorKey: l.key})
+	if r, ok := resp.(*kmsg.FindCoordinatorResponse); ok && r.ErrorCode == 0 {
+		l.conn, _ = client.Dial(t, l.Net, fmt.Sprintf("%s:%d", r.Host, r.Port), l.Name, t.Now().Add(l.RequestTimeout))
+	}
+	if l.conn == nil {
+		l.sleep(t, time.Second)
+	}
+	return l.conn != nil
+}
+
+// call sends a request once. The response is nil if the code is unknown.
+func (l *link) call(t *task.T, req kmsg.Request) (kmsg.Response, int16) {
+	if !l.connect(t) {
+		return nil, unknown
+	}
+	if resp, err := l.conn.Call(t, req, t.Now().Add(l.RequestTimeout)); err == nil {
+		code := errorCode(resp)
+		l.Rec.Note(l.ID, "%s: %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
+		if code != kerr.NotCoordinator.Code && code != kerr.CoordinatorNotAvailable.Code && code != kerr.CoordinatorLoadInProgress.Code {
+			return resp, code
+		}
+	}
+	l.close()
+	l.sleep(t, 500*time.Millisecond)
+	return nil, unknown
+}
+
+func (l *link) succeeds(t *task.T, req kmsg.Request) bool {
+	_, code := l.call(t, req)
+	return code == 0
+}
+
+// read is call for a request that writes nothing, which a deposed coordinator would answer from old
+// state. A commit to the group's twin first proves that the coordinator is current.
+func (l *link) read(t *task.T, topic *client.Topic, req kmsg.Request) (kmsg.Response, int16) {
+	if !l.succeeds(t, commitRequest(strings.TrimSuffix(l.key, idSuffix)+twinSuffix, 0, partition{topic, 0})) {
+		return nil, unknown
+	}
+	return l.call(t, req)
+}
+
+func (l *link) sleep(t *task.T, atMost time.Duration) {
+	t.Sleep(t.Now().Add(time.Duration(1 + l.Rand.Int64N(int64(atMost)))))
+}
+
+func (l *link) oneIn(n int) bool { return l.Rand.IntN(n) == 0 }
+
+func (l *link) version(lo, hi int) int16 { return int16(lo + l.Rand.IntN(hi-lo+1)) }
+
+// errorCode is the code of a response, or of its first element.
+func errorCode(resp kmsg.Response) int16 {
+	switch r := resp.(type) {
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		return r.ErrorCode
+	case *kmsg.ConsumerGroupDescribeResponse:
+		return r.Groups[0].ErrorCode
+	case *kmsg.JoinGroupResponse:
+		return r.ErrorCode
+	case *kmsg.SyncGroupResponse:
+		return r.ErrorCode
+	case *kmsg.HeartbeatResponse:
+		return r.ErrorCode
+	case *kmsg.LeaveGroupResponse:
+		return r.ErrorCode
+	case *kmsg.OffsetCommitResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.TxnOffsetCommitResponse:
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.OffsetFetchResponse:
+		if r.ErrorCode != 0 {
+			return r.ErrorCode
+		}
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.OffsetDeleteResponse:
+		if r.ErrorCode != 0 {
+			return r.ErrorCode
+		}
+		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.DeleteGroupsResponse:
+		return r.Groups[0].ErrorCode
+	case *kmsg.InitProducerIDResponse:
+		return r.ErrorCode
+	case *kmsg.AddOffsetsToTxnResponse:
+		return r.ErrorCode
+	case *kmsg.UpdateFeaturesResponse:
+		return r.ErrorCode
+	case *kmsg.EndTxnResponse:
+		return r.ErrorCode
+	case *kmsg.CreatePartitionsResponse:
+		return r.Topics[0].ErrorCode
+	}
+	panic(fmt.Sprintf("groupclient: unexpected %T", resp))
+}
+
+type partition struct {
+	topic *client.Topic
+	index int32
+}
+
+func (p partition) String() string { return fmt.Sprintf("%s-%d", p.topic.Name, p.index) }
+
+// commitRequest commits one offset to partitions, in the name of no member.
+func commitRequest(group string, offset int64, partitions ...partition) *kmsg.OffsetCommitRequest {
+	req := &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1}
+	for _, p := range partitions {
+		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{
+			Topic: p.topic.Name, TopicID: p.topic.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.index, Offset: offset}},
+		})
+	}
+	return req
+}

@@ -1,0 +1,134 @@
+package groupclient
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/groups"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// member is one life of a consumer, from its first join until it leaves, dies or is fenced.
+type member struct {
+	*link
+	g        *Group
+	id       string
+	instance *string
+	topics   []string
+	epoch    int32 // or generation; 0 before it has joined
+	owned    []partition
+	leases   map[partition]*groups.Lease
+	// inDoubt is set after a request with an unknown outcome. It may still arrive, and then reports
+	// partitions as given up that the member received later. So those get no lease.
+	inDoubt bool
+	// steps is how many more heartbeats the member lives for.
+	steps int
+}
+
+// RunMember runs one consumer, which restarts again and again with either protocol.
+func (g *Group) RunMember(t *task.T, e *client.Env) {
+	l := &link{Env: e, key: g.History.Group}
+	defer l.close()
+	m := &member{link: l, g: g}
+	g.members = append(g.members, m)
+	m.resubscribe()
+	if m.oneIn(3) {
+		m.instance = &e.Name
+	}
+	stamina := 4 << m.Rand.IntN(5)
+	for life := 0; m.running(t); life++ {
+		if !m.connect(t) {
+			continue
+		}
+		m.id, m.leases, m.inDoubt, m.steps = "", map[partition]*groups.Lease{}, false, 1+m.Rand.IntN(stamina)
+		if m.Rand.IntN(100) < g.ClassicPercent {
+			m.runClassic(t)
+		} else {
+			m.id = fmt.Sprintf("%s-%d", e.Name, life)
+			m.runConsumer(t)
+		}
+		m.epoch, m.owned = 0, nil
+		m.sleep(t, g.Session/2)
+	}
+}
+
+func (m *member) running(t *task.T) bool { return !m.g.finished && !t.Stopping() }
+
+// step waits for the next heartbeat, and reports whether this life goes on.
+func (m *member) step(t *task.T) bool {
+	m.sleep(t, m.g.Session/5)
+	if m.rarely(60) { // a pause that may outlast the session
+		m.sleep(t, 2*m.g.Session)
+	}
+	m.steps--
+	return m.running(t) && (m.steps >= 0 || m.Enough())
+}
+
+// rarely is oneIn until the faults end.
+func (m *member) rarely(n int) bool { return !m.Enough() && m.oneIn(n) }
+
+func (m *member) resubscribe() {
+	m.topics = nil
+	for _, topic := range m.g.Topics {
+		if !m.oneIn(5) {
+			m.topics = append(m.topics, topic.Name)
+		}
+	}
+}
+
+func (m *member) send(t *task.T, req kmsg.Request) (kmsg.Response, int16) {
+	resp, code := m.call(t, req)
+	m.inDoubt = m.inDoubt || code == unknown
+	return resp, code
+}
+
+// take starts to consume assigned partitions.
+func (m *member) take(assigned []partition) {
+	for _, p := range assigned {
+		if !slices.Contains(m.owned, p) {
+			m.owned = append(m.owned, p)
+		}
+		if m.leases[p] == nil && !m.inDoubt {
+			m.leases[p] = &groups.Lease{Partition: p.String(), Member: m.id, From: int64(m.Rec.Stamp())}
+			m.g.History.Leases = append(m.g.History.Leases, m.leases[p])
+		}
+	}
+}
+
+// keepOnly stops consuming all other partitions.
+func (m *member) keepOnly(assigned []partition) {
+	m.owned = slices.DeleteFunc(m.owned, func(p partition) bool {
+		if slices.Contains(assigned, p) {
+			return false
+		}
+		delete(m.leases, p)
+		return true
+	})
+}
+
+// commit commits all owned partitions. Success proves that the member was still in the group.
+func (m *member) commit(t *task.T) int16 {
+	if len(m.owned) == 0 {
+		return 0
+	}
+	sent := int64(m.Rec.Stamp())
+	req := commitRequest(m.key, sent, m.owned...)
+	req.Version, req.MemberID, req.InstanceID, req.Generation = m.version(9, 10), m.id, m.instance, m.epoch
+	_, code := m.send(t, req)
+	for _, p := range m.owned {
+		if lease := m.leases[p]; lease != nil && code == 0 && m.g.Durable() {
+			lease.Until = sent
+		}
+	}
+	return code
+}
+
+// sawEpoch records an epoch that must not be below the member's.
+func (m *member) sawEpoch(later int32) {
+	if m.g.Durable() {
+		m.g.History.Epochs = append(m.g.History.Epochs, groups.EpochRead{Member: m.id, Told: m.epoch, Later: later})
+	}
+}

@@ -1,0 +1,240 @@
+package groupclient
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/groups"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// Committer applies random operations to the offset of partition 0 in one private group after
+// another: commits, transactions, deletions, joins and rebalances. It abandons a group after a write
+// with an unknown outcome. The others are read again later, after failovers and compaction.
+type Committer struct {
+	// Topic has at least two partitions.
+	Topic *client.Topic
+	// Pause bounds the time between two operations.
+	Pause time.Duration
+	// Durable is as in Group.
+	Durable func() bool
+
+	Histories []*groups.Offsets
+	complete  []*groups.Offsets
+}
+
+// session is the work on one group. Its operations report whether their outcome is known.
+type session struct {
+	link
+	c       *Committer
+	history *groups.Offsets
+	next    int64 // the last offset written
+
+	member  string // empty while the group has none
+	epoch   int32
+	classic bool
+
+	txn      link
+	producer *kmsg.InitProducerIDResponse // nil outside a transaction
+	witness  int64                        // what the transaction has staged for partition 1
+}
+
+// Run works until the faults end.
+func (c *Committer) Run(t *task.T, e *client.Env) {
+	for n := 0; n < 30 && !e.Enough() && !t.Stopping(); n++ {
+		s := c.open(e, &groups.Offsets{Group: fmt.Sprintf("%s-%d%s", e.Name, n, idSuffix)})
+		c.Histories = append(c.Histories, s.history)
+		if s.run(t) {
+			c.complete = append(c.complete, s.history)
+		}
+		s.close()
+		s.txn.close()
+		if len(c.complete) > 0 {
+			c.reread(t, e, c.complete[e.Rand.IntN(len(c.complete))])
+		}
+	}
+}
+
+// ReadAll reads every completed group once more.
+func (c *Committer) ReadAll(t *task.T, e *client.Env) {
+	for _, h := range c.complete {
+		c.reread(t, e, h)
+	}
+}
+
+func (c *Committer) open(e *client.Env, h *groups.Offsets) *session {
+	return &session{link: link{Env: e, key: h.Group}, txn: link{Env: e, kind: 1, key: h.Group}, c: c, history: h}
+}
+
+func (c *Committer) reread(t *task.T, e *client.Env, h *groups.Offsets) {
+	s := c.open(e, h)
+	s.observe(t)
+	s.close()
+}
+
+func (s *session) run(t *task.T) bool {
+	ops := []func(*task.T) bool{s.commit, s.commit, s.commit, s.stage, s.stage, s.endTxn, s.join, s.join, s.leave, s.delete}
+	for left := 3 + s.Rand.IntN(12); left > 0 && !s.Enough() && !t.Stopping(); {
+		if !s.connect(t) {
+			continue
+		}
+		if left--; !ops[s.Rand.IntN(len(ops))](t) {
+			return false
+		}
+		s.sleep(t, s.c.Pause)
+		s.observe(t)
+	}
+	s.record(groups.Unsubscribe, 0)
+	s.member = ""
+	return s.endTxn(t)
+}
+
+func (s *session) record(kind groups.Kind, offset int64) bool {
+	if s.c.Durable() {
+		s.history.Ops = append(s.history.Ops, groups.Op{Kind: kind, Offset: offset})
+	}
+	return true
+}
+
+func (s *session) fetch(t *task.T, index int32, stable bool) (offset int64, ok bool) {
+	resp, code := s.read(t, s.c.Topic, &kmsg.OffsetFetchRequest{
+		Version: 7, Group: s.key, RequireStable: stable, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: s.c.Topic.Name, Partitions: []int32{index}}},
+	})
+	if code != 0 {
+		return 0, false
+	}
+	return resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset, true
+}
+
+// observe reads the offset, and then finds out whether the member was there all the time.
+func (s *session) observe(t *task.T) {
+	kind := []groups.Kind{groups.Read, groups.ReadStable}[s.Rand.IntN(2)]
+	offset, ok := s.fetch(t, 0, kind == groups.ReadStable)
+	if !ok {
+		return
+	}
+	var probe kmsg.Request = s.heartbeat(s.epoch)
+	if s.classic { // unlike Heartbeat, this fails while a coordinator loads
+		probe = s.sync()
+	}
+	if s.member != "" && !s.succeeds(t, probe) {
+		s.record(groups.Unsubscribe, 0)
+	}
+	s.record(kind, offset)
+}
+
+func (s *session) commit(t *task.T) bool {
+	s.next++
+	req, kind := commitRequest(s.key, s.next, partition{s.c.Topic, 0}), groups.Commit
+	if s.member != "" {
+		req.MemberID, req.Generation = s.member, s.epoch
+	}
+	if (s.member == "" || s.classic) && !s.oneIn(3) {
+		req.Version, req.RetentionTimeMillis, kind = s.version(2, 4), s.Rand.Int64N(2*s.c.Pause.Milliseconds()), groups.CommitExpiring
+	}
+	return s.succeeds(t, req) && s.record(kind, s.next)
+}
+
+func (s *session) delete(t *task.T) bool {
+	var req kmsg.Request = &kmsg.OffsetDeleteRequest{
+		Group: s.key, Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: s.c.Topic.Name, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}},
+	}
+	if s.producer == nil && s.oneIn(2) {
+		req = &kmsg.DeleteGroupsRequest{Version: s.version(0, 3), Groups: []string{s.key}}
+	}
+	switch _, code := s.read(t, s.c.Topic, req); code { // a deletion that finds nothing only reads
+	case 0:
+		return s.record(groups.Delete, 0)
+	case kerr.GroupIDNotFound.Code, kerr.NonEmptyGroup.Code, kerr.GroupSubscribedToTopic.Code:
+		return true
+	}
+	return false
+}
+
+func (s *session) heartbeat(epoch int32) *kmsg.ConsumerGroupHeartbeatRequest {
+	return &kmsg.ConsumerGroupHeartbeatRequest{
+		Version: 1, Group: s.key, MemberID: s.member, MemberEpoch: epoch, RebalanceTimeoutMillis: 10_000,
+		SubscribedTopicNames: []string{s.c.Topic.Name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}
+}
+
+func (s *session) sync() *kmsg.SyncGroupRequest {
+	return &kmsg.SyncGroupRequest{Group: s.key, MemberID: s.member, Generation: s.epoch}
+}
+
+// join adds a member of either protocol, or has a classic one start a rebalance that the next read ends.
+func (s *session) join(t *task.T) bool {
+	if s.member == "" {
+		s.classic = s.oneIn(2)
+	} else if !s.classic {
+		return true
+	}
+	var req kmsg.Request
+	if s.classic {
+		req = joinRequest(s.key, s.member, 10_000, kmsg.ConsumerMemberMetadata{Topics: []string{s.c.Topic.Name}})
+		req.SetVersion(s.version(0, 3))
+	} else {
+		s.member = s.Name
+		req = s.heartbeat(0)
+	}
+	resp, code := s.call(t, req)
+	switch r := resp.(type) {
+	case *kmsg.JoinGroupResponse:
+		s.member, s.epoch = r.MemberID, r.Generation
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		s.epoch = r.MemberEpoch
+	}
+	return code == 0 && s.record(groups.Subscribe, 0)
+}
+
+func (s *session) leave(t *task.T) bool {
+	if s.member == "" {
+		return true
+	}
+	req := &kmsg.LeaveGroupRequest{Group: s.key, MemberID: s.member}
+	s.member = ""
+	return s.record(groups.Unsubscribe, 0) && s.succeeds(t, req)
+}
+
+// stage commits an offset in the open transaction, or in a new one.
+func (s *session) stage(t *task.T) bool {
+	if s.producer == nil {
+		resp, code := s.txn.call(t, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &s.key, TransactionTimeoutMillis: 10_000})
+		p, _ := resp.(*kmsg.InitProducerIDResponse)
+		if code != 0 || !s.txn.succeeds(t, &kmsg.AddOffsetsToTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: s.key}) {
+			return true // the group is untouched
+		}
+		s.producer = p
+	}
+	s.next++
+	s.witness = s.next
+	return s.succeeds(t, &kmsg.TxnOffsetCommitRequest{
+		Version: s.version(0, 4), TransactionalID: s.key, Group: s.key, ProducerID: s.producer.ProducerID, ProducerEpoch: s.producer.ProducerEpoch, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+			Topic: s.c.Topic.Name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: s.next}, {Partition: 1, Offset: s.witness}},
+		}},
+	}) && s.record(groups.Stage, s.next)
+}
+
+// endTxn ends the open transaction. Partition 1, which nothing else writes, shows the outcome.
+func (s *session) endTxn(t *task.T) bool {
+	p := s.producer
+	if p == nil {
+		return true
+	}
+	s.producer = nil
+	s.txn.call(t, &kmsg.EndTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: !s.oneIn(4)})
+	for range 10 {
+		s.sleep(t, s.c.Pause)
+		if offset, ok := s.fetch(t, 1, true); ok && offset == s.witness {
+			return s.record(groups.CommitTxn, 0)
+		} else if ok {
+			return s.record(groups.AbortTxn, 0)
+		}
+	}
+	return false
+}

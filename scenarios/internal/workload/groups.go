@@ -1,0 +1,116 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/node/event"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/groupclient"
+	"seedlog/scenarios/internal/harness"
+)
+
+// mixedGroups runs members of both group protocols in one group, and a client that commits and
+// deletes offsets, while offsets expire and __consumer_offsets is compacted.
+type mixedGroups struct {
+	rng       *rand.Rand // nil if the run does not have this workload
+	group     groupclient.Group
+	committer groupclient.Committer
+	// transactions is set up earlier, and creates __transaction_state if it takes part.
+	transactions *transactions
+}
+
+func (w *mixedGroups) Configure(r *harness.Run) {
+	rng := r.Rand("mixed groups")
+	if rng.IntN(3) > 0 {
+		return
+	}
+	w.rng = rng
+	w.group.Session = harness.LogUniform(rng, time.Second, 8*time.Second)
+	w.committer.Pause = harness.LogUniform(rng, 300*time.Millisecond, 2*time.Second)
+	set := func(name string, d time.Duration) { r.Set(name, strconv.FormatInt(d.Milliseconds(), 10)) }
+	for _, prefix := range []string{"group.consumer.", "group.consumer.min."} {
+		set(prefix+"session.timeout.ms", w.group.Session)
+		set(prefix+"heartbeat.interval.ms", w.group.Session/10)
+	}
+	set("group.consumer.assignment.interval.ms", time.Duration(rng.IntN(2))*w.group.Session/4)
+	set("offsets.retention.check.interval.ms", w.committer.Pause)
+	if r.Settings["log.cleaner.backoff.ms"] == "" {
+		set("log.cleaner.backoff.ms", harness.LogUniform(rng, 500*time.Millisecond, 5*time.Second))
+	}
+	if rng.IntN(4) == 0 {
+		r.Set("group.consumer.migration.policy", "upgrade")
+	}
+	if rng.IntN(3) == 0 {
+		r.Set("log.flush.interval.messages", "1")
+		r.Rec.OffsetsSynced = true
+	}
+}
+
+func (w *mixedGroups) Setup(r *harness.Run, c *Clients) {
+	if w.rng == nil || !r.Do("create groups", 10*time.Minute, func(t *task.T, e *client.Env) { w.create(t, e, r) }) {
+		return
+	}
+	r.AddCheck(w)
+	w.group.ClassicPercent = []int{0, 30, 60, 85}[w.rng.IntN(4)]
+	w.group.Durable = func() bool { return r.Rec.PowerLosses() == 0 || r.Cluster == nil && r.Rec.OffsetsSynced }
+	w.committer.Topic, w.committer.Durable = w.group.Topics[0], w.group.Durable
+	add := func(text string, run func(*task.T, *client.Env)) {
+		e, tasks := r.Env(w.group.Session + 3*time.Second) // longer than a rebalance
+		c.Add(tasks, text, func(t *task.T) { run(t, &e) })
+	}
+	add(fmt.Sprintf("mixed-group classic=%d%%", w.group.ClassicPercent), w.group.Supervise)
+	for range 2 + w.rng.IntN(3) {
+		add("mixed-member", w.group.RunMember)
+	}
+	add("committer", w.committer.Run)
+}
+
+func (w *mixedGroups) create(t *task.T, e *client.Env, r *harness.Run) {
+	create := func(name string, partitions int32, replicas int, configs ...[2]string) *client.Topic {
+		topic := &client.Topic{Name: name, Partitions: partitions, Replication: int16(min(replicas, len(r.Servers)))}
+		if err := client.Create(t, e, topic, configs); err != nil {
+			r.Failf("scenario", name, "%v", err)
+		}
+		return topic
+	}
+	compact := [2]string{"cleanup.policy", "compact"}
+	create(coord.Topic, r.Config.OffsetsTopicPartitions, 3, compact, [2]string{"internal.segment.bytes", "6000"}, [2]string{"min.cleanable.dirty.ratio", "0.1"})
+	if w.transactions.states == nil {
+		create(coord.TxnTopic, 1, 3, compact)
+	}
+	w.group.Topics = []*client.Topic{create("mixed-a", 2+w.rng.Int32N(3), 3), create("mixed-b", 1, 3)}
+	w.group.Create(t, e)
+}
+
+func (w *mixedGroups) Check(r *harness.Run) {
+	if w.rng != nil {
+		r.Do("read offsets", 10*time.Minute, w.committer.ReadAll)
+	}
+}
+
+// Start checks that coordinators load whatever compaction has left.
+func (w *mixedGroups) Start(r *harness.Run) {
+	r.Observe(func(s *harness.Server, e event.Event) {
+		if e, ok := e.(coord.RecordSkipped); ok {
+			r.Failf("I27", s.Name, "cannot load partition %d: %v", e.Partition, e.Err)
+		}
+	})
+}
+
+func (w *mixedGroups) Verify(r *harness.Run) {
+	if r.Cluster != nil && !w.group.Durable() {
+		return // a cluster's permitted loss may be noticed after clients have seen it
+	}
+	if w.group.Stuck != "" {
+		r.Failf("liveness", w.group.History.Group, "the group does not converge: %s", w.group.Stuck)
+	}
+	r.Verdict.Merge(w.group.History.Check())
+	for _, h := range w.committer.Histories {
+		r.Verdict.Merge(h.Check())
+	}
+}
