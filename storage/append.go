@@ -275,7 +275,13 @@ func (l *Log) assignEpochs(t *task.T, run []byte) error {
 	for len(run) > 0 {
 		h, _ := record.ParseHeader(run)
 		if h.LeaderEpoch > latest {
-			if err := l.assignEpoch(t, h.LeaderEpoch, h.BaseOffset); err != nil {
+			start := h.BaseOffset
+			if o := l.Offsets(); latest < 0 && o.LogStart > 0 && o.LogStart == o.LogEnd {
+				// The leader's log may begin with a compacted gap. It must not count as part of an
+				// older epoch, or a diverged replica would later keep its own records there.
+				start = o.LogStart
+			}
+			if err := l.assignEpoch(t, h.LeaderEpoch, start); err != nil {
 				return err
 			}
 			latest = h.LeaderEpoch

@@ -184,6 +184,15 @@ func TestLogThatKafkaCompacted(t *testing.T) {
 	})
 }
 
+func TestLeadingGapBelongsToNoOlderEpoch(t *testing.T) {
+	inLog(t, Config{Compact: true}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
+		check(l.TruncateFullyAt(tk, 50))
+		must(l.AppendFollower(tk, keyedBatch(1, func(o *record.Options) { o.BaseOffset, o.LeaderEpoch = 58, 8 }, "a=1")))
+		_, end := l.EndOffsetForEpoch(7)
+		expect("end of epoch 7", end, int64(50))
+	})
+}
+
 func TestCompactAndDeleteDoesNotMergeOldWithNew(t *testing.T) {
 	inLog(t, Config{Compact: true, Delete: true, RetentionMs: 60_000, RetentionBytes: -1}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		sealKeyed(tk, l, "old=1")

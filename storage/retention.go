@@ -63,14 +63,8 @@ func (m *StartMove) apply(t *task.T) error {
 	if err := l.uncut(m.cuts); err != nil {
 		return err
 	}
-	v, before := l.cleanupView(), l.Size()
-	to := max(m.To, v.LogStart)
-	if v.rollsAt(to) {
-		if err := l.roll(t, v.LogEnd); err != nil {
-			return err
-		}
-	}
-	err := l.applyStart(t, to)
+	before := l.Size()
+	err := l.applyStart(t, max(m.To, l.LogStartOffset()))
 	m.DeletedBytes = before - l.Size()
 	return err
 }
@@ -113,6 +107,18 @@ func (l *Log) planRetention(t *task.T) (*StartMove, error) {
 	defer l.gate.Leave(t)
 	if l.uncut(v.cuts) != nil || l.moved(v.generation) || l.Config() != v.cfg {
 		return nil, ErrInterrupted
+	}
+	// The active segment is rolled now, or appends would keep it alive. If one was faster, the
+	// segment is no longer the one that was judged.
+	if v.rollsAt(to) {
+		active := v.segs[len(v.segs)-1]
+		if end := l.LogEndOffset(); end > v.LogEnd && !v.exact() {
+			to = max(v.LogStart, active.base)
+		} else if l.active() == active {
+			if err := l.roll(t, end); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return l.planStart(to), err
 }

@@ -23,7 +23,7 @@ func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs i
 		}
 		left := p.bytesAbove(b.Last)
 		// A compaction may have merged segments since retention chose the offset.
-		whole := to == p.LogEndOffset() || to < p.archive.End() || slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Base == to })
+		whole := to < p.archive.End() || slices.ContainsFunc(p.Segments, func(s Segment) bool { return s.Base == to })
 		records, _ := b.Records()
 		for _, r := range records {
 			allows := func(x Policy) bool {

@@ -26,6 +26,8 @@ type cleanup struct {
 	idleSince map[int32]int64
 }
 
+const keyedTopic = "keyed"
+
 func (w *cleanup) draw(lo, hi int64) int64 { return harness.LogUniform(w.rng, lo, hi) }
 
 func (w *cleanup) Configure(r *harness.Run) {
@@ -78,7 +80,7 @@ func (w *cleanup) Setup(r *harness.Run, c *Clients) {
 func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 	rng := w.rng
 	topic := &client.Topic{
-		Name: "keyed", Partitions: 1 + rng.Int32N(2), Keys: int(w.draw(2, 40)), MaxBatchBytes: int(w.draw(1<<10, 4<<10)), Synced: r.Rec.OffsetsSynced,
+		Name: keyedTopic, Partitions: 1 + rng.Int32N(2), Keys: int(w.draw(2, 40)), MaxBatchBytes: int(w.draw(1<<10, 4<<10)), Synced: r.Rec.OffsetsSynced,
 	}
 	policy, maxLagMs := store.Policy{DeleteRetentionMs: w.draw(1, 10_000) - 1}, int64(math.MaxInt64)
 	if rng.IntN(4) == 0 {
@@ -148,6 +150,9 @@ func (w *cleanup) Check(r *harness.Run) {
 	w.idleSince = map[int32]int64{}
 	for _, s := range r.Servers {
 		w.idleSince[s.ID] = s.UnixMilli()
+	}
+	if p := w.watch.Policies[keyedTopic]; len(p) == 1 && !p[0].Compact {
+		r.World.Run(r.Aborted, time.Duration(r.Config.RetentionCheckMs)*time.Millisecond+time.Second)
 	}
 }
 

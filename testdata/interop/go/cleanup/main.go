@@ -100,6 +100,8 @@ func (t *target) history(deleteRetentionMs int) {
 			}
 		}
 	}
+	// This batch will be emptied, and stays for its producer's sequence.
+	gen.Fatal(producers[2].ProduceSync(t.ctx, kgo.KeyStringRecord(rollKey, "")).FirstErr())
 }
 
 func drawRecord(rng *rand.Rand, round int) *kgo.Record {
