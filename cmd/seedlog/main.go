@@ -37,6 +37,7 @@ func main() {
 	root.AddCommand(
 		server.StartCommand(),
 		server.DevCommand(),
+		server.ContainerCommand(),
 		server.StorageCommand(),
 		cluster.Command(),
 		cluster.QuorumCommand(),

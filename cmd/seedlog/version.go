@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// version is the release; the commit comes from the build.
-const version = "0.1.0"
+// version is the release, which a release build sets; the commit comes from the build.
+var version = "0.1.0"
 
 func versionCommand() *cobra.Command {
 	return &cobra.Command{

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -18,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
@@ -146,30 +149,19 @@ func (n *devNode) properties(all []*devNode, set []string) string {
 	for _, o := range all {
 		controllers = append(controllers, o.control)
 	}
-	copies := min(3, len(all))
-	lines := []string{
-		"# Written by seedlog dev at each start.",
-		"process.roles=broker,controller",
-		fmt.Sprintf("node.id=%d", n.id),
-		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", n.Broker, n.control),
-		"controller.listener.names=CONTROLLER",
-		"controller.quorum.bootstrap.servers=" + strings.Join(controllers, ","),
-		"log.dirs=" + filepath.Join(n.Dir, "data"),
-		fmt.Sprintf("default.replication.factor=%d", copies),
-		fmt.Sprintf("offsets.topic.replication.factor=%d", copies),
-		fmt.Sprintf("transaction.state.log.replication.factor=%d", copies),
-		fmt.Sprintf("transaction.state.log.min.isr=%d", max(1, copies-1)),
-		fmt.Sprintf("min.insync.replicas=%d", max(1, copies-1)),
-		"group.initial.rebalance.delay.ms=0",
+	settings := livenode.LocalSettings(n.id, n.Broker, controllers, filepath.Join(n.Dir, "data"))
+	lines := []string{"# Written by seedlog dev at each start."}
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		lines = append(lines, name+"="+settings[name])
 	}
 	return strings.Join(append(lines, set...), "\n") + "\n"
 }
 
 // format formats a new cluster with all nodes as its voters.
 func format(nodes []*devNode) error {
-	cluster, voters := randomID(), make([]string, len(nodes))
+	cluster, voters := livenode.RandomID(), make([]string, len(nodes))
 	for i, n := range nodes {
-		voters[i] = fmt.Sprintf("%d@%s:%s", n.id, n.control, randomID())
+		voters[i] = fmt.Sprintf("%d@%s:%s", n.id, n.control, livenode.RandomID())
 	}
 	for _, n := range nodes {
 		cmd := exec.Command(n.self, "storage", "format", "--config", n.File, "--cluster-id", cluster, "--initial-controllers", strings.Join(voters, ","))
@@ -178,18 +170,6 @@ func format(nodes []*devNode) error {
 		}
 	}
 	return nil
-}
-
-// randomID is an id as Kafka writes them. None begins with a dash: that is a flag.
-func randomID() string {
-	for {
-		var id [16]byte
-		entropy(id[:])
-		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
-		if s := cli.FormatID(id); s[0] != '-' {
-			return s
-		}
-	}
 }
 
 // keep runs the node until ctx ends, and again when it dies.

@@ -7,6 +7,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/livenode"
 	"seedlog/node"
 	"seedlog/node/config"
 )
@@ -19,7 +20,7 @@ func RunInProcess(dir string, fn func(addr string) error, change ...func(*node.H
 		return err
 	}
 	rt := live.New(live.Options{})
-	host := liveHost(rt, logSink{slog.New(slog.DiscardHandler)})
+	host := livenode.Host(rt, slog.New(slog.DiscardHandler))
 	host.Format = true
 	for _, f := range change {
 		f(&host)

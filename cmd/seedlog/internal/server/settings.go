@@ -2,6 +2,7 @@ package server
 
 import (
 	"log/slog"
+	"maps"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,8 @@ var quickStart = map[string]string{
 type NodeFlags struct {
 	file, dataDir, listen string
 	set                   []string
+	// base, if set, takes the place of the file and of the quick-start values.
+	base map[string]string
 }
 
 // Register adds the flags to a command.
@@ -36,7 +39,9 @@ func (f *NodeFlags) Register(c *cobra.Command) {
 // properties joins the quick-start values or the file with the flags.
 func (f *NodeFlags) properties() (map[string]string, error) {
 	props := make(map[string]string)
-	if f.file == "" {
+	if f.base != nil {
+		maps.Copy(props, f.base)
+	} else if f.file == "" {
 		for k, v := range quickStart {
 			props[k] = v
 		}

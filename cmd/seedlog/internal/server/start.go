@@ -2,10 +2,7 @@
 package server
 
 import (
-	"crypto/rand"
-	"hash/fnv"
 	"log/slog"
-	mathrand "math/rand/v2"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -16,10 +13,8 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
-	"seedlog/cmd/internal/security"
+	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/disk/osfs"
-	"seedlog/net/tcp"
 	"seedlog/node"
 )
 
@@ -55,9 +50,13 @@ formatted on the first start. With a file the directories must have been formatt
 			return f.run()
 		},
 	}
+	f.register(c)
+	return c
+}
+
+func (f *startFlags) register(c *cobra.Command) {
 	f.Register(c)
 	c.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "log what happens in detail")
-	return c
 }
 
 func (f *startFlags) run() error {
@@ -74,9 +73,9 @@ func (f *startFlags) run() error {
 	raiseDescriptors(log)
 
 	rt := live.New(live.Options{})
-	host := liveHost(rt, logSink{log})
+	host := livenode.Host(rt, log)
 	// An unmounted disk must not become an empty voter: only a node without a file formats.
-	host.Format = f.file == ""
+	host.Format = f.file == "" && f.base == nil
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	live.Main(rt, func(t *task.T) {
@@ -95,35 +94,6 @@ func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
 	<-signals
 	log.Error("stopped at once; the next start will recover")
 	os.Exit(130)
-}
-
-// liveHost is this machine.
-func liveHost(rt *live.Runtime, sink logSink) node.Host {
-	return node.Host{
-		RT:   rt,
-		Disk: osfs.New(osfs.Options{}),
-		Net:  tcp.New(tcp.Config{}),
-		Rand: func(name string) *mathrand.Rand {
-			h := fnv.New64a()
-			h.Write([]byte(name))
-			var seed [8]byte
-			entropy(seed[:])
-			var s uint64
-			for _, b := range seed {
-				s = s<<8 | uint64(b)
-			}
-			return mathrand.New(mathrand.NewPCG(s, h.Sum64()))
-		},
-		Entropy:  entropy,
-		Events:   sink,
-		Security: security.Provider{Log: sink.log},
-	}
-}
-
-func entropy(b []byte) {
-	if _, err := rand.Read(b); err != nil {
-		panic(err) // crypto/rand.Read never fails on Linux
-	}
 }
 
 // raiseDescriptors lifts the soft limit of open files to the hard one, for partitions and

@@ -14,6 +14,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node"
 	"seedlog/node/config"
@@ -38,7 +39,7 @@ type formatFlags struct {
 func StorageCommand() *cobra.Command {
 	return cli.Family("storage", "Prepare data directories", formatCommand(), &cobra.Command{
 		Use: "random-uuid", Short: "Print a new id, for a cluster or a directory", Example: "  seedlog storage random-uuid", Args: cobra.NoArgs,
-		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), randomID()) },
+		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), livenode.RandomID()) },
 	})
 }
 
@@ -80,8 +81,12 @@ func (f *formatFlags) run(w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	return f.format(w, cfg)
+}
+
+func (f *formatFlags) format(w io.Writer, cfg *config.Config) error {
 	rt := live.New(live.Options{})
-	host := liveHost(rt, logSink{slog.New(slog.DiscardHandler)})
+	host := livenode.Host(rt, slog.New(slog.DiscardHandler))
 	spec, err := f.spec(host, cfg)
 	if err != nil {
 		return err
