@@ -1,0 +1,36 @@
+version: 2
+project_name: seedlog
+
+builds:
+  - main: ./cmd/seedlog
+    env: [CGO_ENABLED=0]
+    flags: [-trimpath]
+    ldflags: ["-s -w -X main.version={{ .Version }}"]
+    goos: [linux, darwin]
+    goarch: [amd64, arm64]
+
+archives:
+  - wrap_in_directory: true
+    files: [LICENSE, README.md, CHANGELOG.md, docs, deploy]
+
+nfpms:
+  - formats: [deb]
+    maintainer: Seedlog maintainers
+    description: Kafka-compatible broker in one static binary
+    license: Apache-2.0
+    section: net
+    dependencies: [passwd]
+    contents:
+      - src: deploy/debian/seedlog.service
+        dst: /usr/lib/systemd/system/seedlog.service
+      - src: deploy/debian/server.properties
+        dst: /etc/seedlog/server.properties
+        type: config|noreplace
+      - src: LICENSE
+        dst: /usr/share/doc/seedlog/copyright
+    scripts:
+      postinstall: deploy/debian/postinst
+      preremove: deploy/debian/prerm
+
+changelog:
+  disable: true

@@ -1,0 +1,20 @@
+# Build from the repository root: docker build -f deploy/Dockerfile -t seedlog .
+FROM golang:1.26 AS build
+WORKDIR /src
+COPY go.mod go.sum ./
+RUN go mod download
+COPY . .
+RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w" -o /out/seedlog ./cmd/seedlog \
+    && mkdir -p /out/kafka/data /out/root && mkdir -m 1777 /out/root/tmp
+
+FROM scratch
+COPY --from=build /out/root/ /
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY --from=build /out/seedlog /usr/bin/seedlog
+# The user ID and the data directory are those of the apache/kafka image.
+COPY --from=build --chown=1000:1000 /out/kafka /var/lib/kafka
+USER 1000:1000
+VOLUME /var/lib/kafka/data
+EXPOSE 9092
+ENTRYPOINT ["/usr/bin/seedlog"]
+CMD ["container"]
