@@ -361,6 +361,7 @@ func TestAReassignmentMovesTheReplica(t *testing.T) {
 // A throttled follower catches up at its rate; what is not throttled is not slowed.
 func TestAThrottledFollowerCatchesUpSlowly(t *testing.T) {
 	settings := map[string]string{"follower.replication.throttled.rate": "100", "replica.fetch.max.bytes": "500", "replica.lag.time.max.ms": "600000"}
+	settings["log.retention.ms"] = "-1" // the records have old timestamps
 	inCluster(t, 2, settings, func(c *cluster) {
 		slow, fast := c.create(7, 1, 2), c.create(8, 1, 2)
 		all := "*"
