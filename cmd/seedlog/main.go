@@ -18,6 +18,7 @@ import (
 	"seedlog/cmd/seedlog/internal/topic"
 	"seedlog/cmd/seedlog/internal/transaction"
 	"seedlog/cmd/seedlog/internal/user"
+	"seedlog/cmd/seedlog/internal/verify"
 )
 
 func main() {
@@ -50,6 +51,7 @@ func main() {
 		console.ConsumeCommand(),
 		groups.Command(),
 		logs.Command(),
+		verify.Command(),
 		bench.Command(),
 		versionCommand(),
 	)

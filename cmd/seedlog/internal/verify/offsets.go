@@ -1,0 +1,89 @@
+package verify
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/checker/linear"
+)
+
+const (
+	// commitsPerClient and maxCommitters keep the search for a linearization short.
+	commitsPerClient = 50
+	maxCommitters    = 3
+)
+
+// commitOffsets commits unique offsets for partition 0 and reads them back, concurrently with the
+// other clients.
+func (w *workload) commitOffsets(ctx context.Context, id int) error {
+	if id >= maxCommitters {
+		return nil
+	}
+	// A hidden retry could apply one commit twice.
+	cl, err := w.Client(kgo.RequestRetries(0))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	admin := kadm.NewClient(cl)
+	for i := 0; err == nil && i < commitsPerClient && w.pace(ctx, i, commitsPerClient); i++ {
+		err = w.retry(ctx, "commit offsets", func(ctx context.Context) error {
+			// Reading first avoids commits with unknown outcomes while there is no coordinator.
+			if err := w.fetchOffset(ctx, admin, id); err != nil {
+				return err
+			}
+			return w.commitOffset(ctx, admin, id)
+		})
+	}
+	return err
+}
+
+func (w *workload) fetchOffset(ctx context.Context, admin *kadm.Client, id int) error {
+	op := linear.OffsetOp{Client: id, Invoke: int64(w.stamp()), Offset: -1}
+	fetched, err := admin.FetchOffsets(ctx, w.name)
+	if err = cmp.Or(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return err
+	}
+	if o, ok := fetched.Lookup(w.name, 0); ok {
+		op.Offset = o.At
+	}
+	w.recordOffset(op)
+	return nil
+}
+
+func (w *workload) commitOffset(ctx context.Context, admin *kadm.Client, id int) error {
+	invoked := int64(w.stamp())
+	var offsets kadm.Offsets
+	offsets.AddOffset(w.name, 0, invoked, -1)
+	committed, err := admin.CommitOffsets(ctx, w.name, offsets)
+	err = cmp.Or(err, committed.Error())
+	w.recordOffset(linear.OffsetOp{Client: id, Invoke: invoked, Commit: true, Offset: invoked, Unknown: err != nil})
+	return err
+}
+
+func (w *workload) recordOffset(op linear.OffsetOp) {
+	op.Group, op.Topic, op.Return = w.name, w.name, int64(w.stamp())
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.offsets = append(w.offsets, op)
+}
+
+// resolvedOffsets leaves out the commits with unknown outcomes that nobody read. Each commit has a
+// unique value, so they cannot explain anything, and each would double the search.
+func (w *workload) resolvedOffsets() (ops []linear.OffsetOp) {
+	read := make(map[int64]bool)
+	for _, op := range w.offsets {
+		read[op.Offset] = read[op.Offset] || !op.Commit
+	}
+	for _, op := range w.offsets {
+		if !op.Unknown || read[op.Offset] {
+			ops = append(ops, op)
+		}
+	}
+	return ops
+}
