@@ -66,6 +66,8 @@ type Env struct {
 	// Prompt, if it is set, says that nothing makes anybody wait for long: no slow disk, no
 	// pause, no task that is held back.
 	Prompt func() bool
+	// OnRequest, if it is set, hears of requests that are not part of the Recorder's history.
+	OnRequest func(Request)
 }
 
 func (e *Env) deadline(t *task.T) clock.Instant { return t.Now().Add(e.RequestTimeout) }

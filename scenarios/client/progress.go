@@ -1,6 +1,17 @@
 package client
 
-import "seedlog/checker/history"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/history"
+)
+
+// Request is a finished request about a partition, or about a group or transactional id.
+type Request struct {
+	Key                     kmsg.Key
+	Topic, Partition, Group string
+	Code                    int16
+}
 
 // LastStamp returns the newest event number without advancing it.
 func (r *Recorder) LastStamp() history.Stamp {

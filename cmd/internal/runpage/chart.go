@@ -162,8 +162,16 @@ func (c *chart) addNode(n *timeline.Node) *lane {
 
 func (l *lane) addMark(x int, e timeline.Entry) {
 	m := mark{X: x, Y: l.Height - 8, Class: string(e.Kind), Text: e.String()}
-	if (e.Actor == "" || e.Cited) && x >= l.labelEnd {
+	switch {
+	case x < l.labelEnd:
+	case e.Actor == "":
 		m.Label = strings.TrimPrefix(e.Text, "inject ")
+	case e.Cited:
+		m.Label = "affected write"
+	case strings.HasPrefix(e.Text, "log-truncated"):
+		m.Label = "truncated"
+	}
+	if m.Label != "" {
 		l.labelEnd = x + charWidth*(len(m.Label)+1)
 	}
 	l.Marks = append(l.Marks, m)

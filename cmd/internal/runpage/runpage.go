@@ -40,13 +40,14 @@ func (p Page) Write(w io.Writer) error {
 	view.Headline, _, _ = strings.Cut(p.Violation, "\n")
 	view.Short, _ = p.Excerpt()
 	partitions := p.partitions()
-	view.Main = []*chart{draw(p.Timeline, partitions[0], view.All, 0, p.End)}
-	if from, to := span(view.Short); to > from && to-from < p.End/2 {
-		margin := (to - from) / 20
+	start, _ := span(view.All)
+	view.Main = []*chart{draw(p.Timeline, partitions[0], view.All, start, p.End)}
+	if from, to := span(view.Short); to > from && to-from < (p.End-start)/3 {
+		margin := (to - from) / 8
 		view.Main = append(view.Main, draw(p.Timeline, partitions[0], view.All, max(0, from-margin), min(p.End, to+margin)))
 	}
 	for _, name := range partitions[1:] {
-		view.Others = append(view.Others, draw(p.Timeline, name, p.About(name), 0, p.End))
+		view.Others = append(view.Others, draw(p.Timeline, name, p.About(name), start, p.End))
 	}
 	return t.Execute(w, view)
 }

@@ -48,7 +48,10 @@ func (c *recording) add(e timeline.Entry) {
 }
 
 // routineEvents are prefixes of the names of events that are frequent or repeat another event.
-var routineEvents = []string{"node-state", "peer-", "connection-", "fetcher-failed", "fetch-refused", "authenticated", "follower-began", "group-shard-ended", "txn-shard-ended"}
+var routineEvents = []string{
+	"node-state", "log-flushed", "log-created", "peer-", "connection-", "fetcher-failed", "fetch-refused", "authenticated",
+	"follower-began", "group-shard-ended", "txn-shard-ended",
+}
 
 func (c *recording) event(m *sim.Machine, e event.Event) {
 	name := e.Name()

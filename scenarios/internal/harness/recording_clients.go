@@ -10,6 +10,17 @@ import (
 	"seedlog/sim/timeline"
 )
 
+// noteRequest counts a request as an operation of its client and adds it to the timeline.
+func (r *Run) noteRequest(name string, req client.Request) {
+	if g := r.gateByName[name]; g != nil {
+		g.usage.Ops++
+	}
+	if r.recording != nil {
+		text := fmt.Sprintf("%s %s%s: error=%s", req.Key.Name(), req.Partition, req.Group, client.CodeName(req.Code))
+		r.recording.add(timeline.Entry{Kind: timeline.Operation, Actor: name, Text: text, Topic: req.Topic, Partition: req.Partition, Group: req.Group})
+	}
+}
+
 // addOperations adds the clients' history. An operation stands at the time of its response, or of
 // its request if it got none.
 func (c *recording) addOperations() {

@@ -49,7 +49,7 @@ type Usage struct {
 	// Count is what Limit bounds, and Last is when the part was last active.
 	Count int
 	Last  time.Duration
-	// Ops is the number of a client's operations in the history, or else of its steps.
+	// Ops is the number of a client's recorded operations, or else of its steps.
 	Ops int
 }
 
@@ -217,7 +217,7 @@ func (r *Run) usage() (parts []Usage) {
 			u.Count = g.count()
 		}
 		if u.Kind == ClientPart {
-			if u.Ops = ops[g.client]; u.Ops == 0 {
+			if u.Ops += ops[g.client]; u.Ops == 0 {
 				u.Ops = u.Count
 			}
 		}

@@ -227,9 +227,10 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	group, iface := r.World.Client(name)
 	e := client.Env{
 		Net: iface, Addr: r.Servers[0].Addr(), Rand: r.Rand(r.variant(name)), Rec: r.Rec, ID: r.ClientCount, Name: name, RequestTimeout: timeout,
-		GiveUp: func(p int) bool { return r.Dead[p] },
-		Enough: r.enough(name, r.ClientCount),
-		Prompt: func() bool { return r.Prompt },
+		GiveUp:    func(p int) bool { return r.Dead[p] },
+		Enough:    r.enough(name, r.ClientCount),
+		OnRequest: func(req client.Request) { r.noteRequest(name, req) },
+		Prompt:    func() bool { return r.Prompt },
 	}
 	if r.Cluster != nil {
 		e.Routes = r.Cluster.routes()

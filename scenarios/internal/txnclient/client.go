@@ -129,7 +129,23 @@ func (c *Client) call(t *task.T, to destination, req kmsg.Request) (resp kmsg.Re
 		clear(c.coordinators)
 		c.sleep(t, 5*time.Millisecond, 500*time.Millisecond)
 	}
+	c.report(to, req, code)
 	return resp, code
+}
+
+// report adds a request to the run's timeline.
+func (c *Client) report(to destination, req kmsg.Request, code int16) {
+	if c.OnRequest == nil {
+		return
+	}
+	r := client.Request{Key: kmsg.Key(req.Key()), Code: code}
+	switch to := to.(type) {
+	case Partition:
+		r.Topic, r.Partition = to.Topic.Name, to.String()
+	case coordinator:
+		r.Group = to.key
+	}
+	c.OnRequest(r)
 }
 
 // errorCode is the code of a response to a request about one thing.

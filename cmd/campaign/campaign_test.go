@@ -1,0 +1,103 @@
+package main
+
+import (
+	"encoding/xml"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"seedlog/cmd/internal/results"
+	"seedlog/scenarios"
+)
+
+// Workers run this executable, which here is the test binary.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && os.Args[1] == "worker" {
+		main()
+		return
+	}
+	os.Exit(m.Run())
+}
+
+func must[V any](v V, err error) V {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func TestShardsRunEverySeedOnce(t *testing.T) {
+	for _, shards := range []string{"0/3 1/3 2/3", "1/3 2/3 3/3", "1/1"} {
+		var seeds []uint64
+		for shard := range strings.FieldsSeq(shards) {
+			plan := must(parsePlan("5-11", shard, ""))
+			for n := range uint64(20) {
+				if run, ok := plan.Run(n); ok {
+					seeds = append(seeds, run.Seed)
+				}
+			}
+		}
+		if slices.Sort(seeds); !slices.Equal(seeds, []uint64{5, 6, 7, 8, 9, 10, 11}) {
+			t.Errorf("%s run %v", shards, seeds)
+		}
+	}
+	for _, shard := range []string{"", "1", "3/2", "0/0", "-1/2", "1/100"} {
+		if _, err := parsePlan("5-11", shard, ""); err == nil {
+			t.Errorf("-shard %q was accepted", shard)
+		}
+	}
+}
+
+func TestKilledShardResumesAndMerges(t *testing.T) {
+	dir := t.TempDir()
+	run := func(flags string) error {
+		return runCommand(append(strings.Fields("-seeds 1-8 -ops 20 -workers 2 "+flags), "-out", dir))
+	}
+	expect := func(err error, text string) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), text) {
+			t.Fatalf("got %v, want %q", err, text)
+		}
+	}
+	// Shard 0 was killed after seed 4 had failed, while seed 2 was running.
+	plan := must(parsePlan("1-8", "0/2", ""))
+	plan.Ops, plan.Build = 20, must(must(newBuild("")).id())
+	store, shard, err := results.Open(dir, plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	shard.Next, shard.Pending, shard.Totals = 2, []uint64{0}, results.Totals{Runs: 1, Failures: 1}
+	shard.AddGroup(results.Group{Signature: "<b>lost</b>", Count: 1, Examples: []scenarios.Replay{{Scenario: "swarm", Seed: 4, Ops: 20}}})
+	if err := store.Save(shard); err != nil {
+		t.Fatal(err)
+	}
+	expect(run("-shard 0/2"), "already running")
+	store.Close()
+	if r := must(results.Merge([]string{dir})); len(r.Warnings) != 2 {
+		t.Errorf("warnings %q, want an unfinished and a missing shard", r.Warnings)
+	}
+	expect(run("-shard 0/2 -scenario cluster"), "other flags")
+	expect(run("-shard 0/2"), "1 of 4 seeds")
+	if err := run("-shard 1/2"); err != nil {
+		t.Fatal(err)
+	}
+
+	path := filepath.Join(dir, "report.html")
+	if err := reportCommand([]string{dir, dir, "-o", path}); err != nil {
+		t.Fatal(err)
+	}
+	page := string(must(os.ReadFile(path)))
+	for text, want := range map[string]bool{"1 of 8 runs failed": true, "&lt;b&gt;lost": true, "nothing to shrink": true, "Incomplete": false} {
+		if strings.Contains(page, text) != want {
+			t.Errorf("the report contains %q: %v", text, !want)
+		}
+	}
+	var suite struct {
+		Failures []string `xml:"testcase>failure"`
+	}
+	if err := xml.Unmarshal(must(os.ReadFile(filepath.Join(dir, "shard-0-of-2.xml"))), &suite); err != nil || len(suite.Failures) != 1 {
+		t.Errorf("JUnit has %d failures: %v", len(suite.Failures), err)
+	}
+}
