@@ -3,6 +3,7 @@
 import base64
 import json
 import re
+import shutil
 import subprocess
 import time
 from dataclasses import dataclass
@@ -165,9 +166,10 @@ def check_kafka_configs(setup: Setup, admin: Path) -> None:
     prefix = "listener.name.mutual.ssl.keystore"
     alter = partial(configs, "--broker", "1", "--alter", "--add-config")
     expect(attempt("alter", partial(alter, f"{prefix}.password=wrong-secret")).verdict != "ok", "a wrong store password is accepted")
-    alter(f"{prefix}.location={STORES}/legacy.p12,{prefix}.password=store-secret")
+    moved = shutil.copy(STORES / "server.p12", setup.directory / "moved.p12")
+    alter(f"{prefix}.location={moved},{prefix}.password=store-secret")
     described = configs("--broker", "1", "--describe", "--all")
-    expect("legacy.p12" in described and "-secret" not in described, "the new store is not shown, or a password is")
+    expect("moved.p12" in described and "-secret" not in described, "the new store is not shown, or a password is")
 
 
 class OAuthKafka(Kafka):
