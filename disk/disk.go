@@ -113,6 +113,13 @@ const (
 	WillNeed
 )
 
+// CacheProber is implemented by a File that knows what is in the page cache.
+type CacheProber interface {
+	// Cached reports whether [off, off+n), which lies within the open file, can be read without the
+	// device. It does not wait, and reads nothing.
+	Cached(off, n int64) bool
+}
+
 // File is an open file. All offsets are explicit; there is no position.
 type File interface {
 	// ReadAt reads len(p) bytes at off, or fewer with io.EOF at the end of the file.

@@ -35,7 +35,7 @@ func (l *life) open(t *task.T) error {
 	env := storage.Env{RT: l.h.RT, Disk: l.h.Disk, Events: observer{l.h.Events}}
 	for _, path := range l.dirPaths() {
 		metadata := path == l.cfg.MetadataLogDir
-		cfg := storage.DirConfig{BallastBytes: ballastBytes, ReserveBytes: reserveBytes, DescriptorLimit: l.descriptors.perDir}
+		cfg := storage.DirConfig{BallastBytes: ballastBytes, ReserveBytes: reserveBytes, DescriptorLimit: l.descriptors.perDir, ColdReadPercent: l.cfg.ColdReadPercent}
 		env.Rand = l.h.Rand("storage " + path)
 		var d *storage.Dir
 		err := l.unreadable[path]

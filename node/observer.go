@@ -18,9 +18,9 @@ func (o observer) Observe(e storage.Event) {
 
 func severity(k storage.Kind) event.Level {
 	switch k {
-	case storage.DirOffline, storage.LogOffline, storage.LogCorrupt, storage.DirFull:
+	case storage.DirOffline, storage.LogOffline, storage.LogCorrupt, storage.DirFull, storage.LogDamaged:
 		return event.Error
-	case storage.LogCut, storage.IndexRebuilt, storage.BallastReleased, storage.LogTruncated, storage.DescriptorsExhausted, storage.ForeignFile:
+	case storage.LogCut, storage.IndexRebuilt, storage.BallastReleased, storage.LogTruncated, storage.DescriptorsExhausted, storage.ForeignFile, storage.LogRepaired:
 		return event.Warn
 	case storage.LogCreated, storage.LogDeleted, storage.LogMoved, storage.SegmentDeleted, storage.LogStartMoved, storage.DirWritable:
 		return event.Info

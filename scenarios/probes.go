@@ -15,7 +15,7 @@ var Probes = []string{
 	// The node's life.
 	"loading", "node-state", "checkpoint-failed", "leader-began", "partition-failed",
 	// Directories and logs.
-	"ballast-released", "descriptors-exhausted", "dir-full", "dir-writable", "foreign-file",
+	"ballast-released", "descriptors-exhausted", "dir-full", "log-damaged", "dir-writable", "foreign-file",
 	"dir-offline", "log-created", "log-cut", "log-deleted",
 	"log-compacted", "compaction-interrupted", "retention-applied", "cleanup-policy-changed",
 	"log-flushed", "log-offline", "log-recovered", "log-start-moved", "segment-deleted", "segment-rolled",

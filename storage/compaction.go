@@ -202,12 +202,16 @@ func (x *compaction) pace(t *task.T) error {
 // scan calls fn for the batches of s in the positions [from, limit), until it returns false. It
 // verifies them first, since a new CRC would hide damage. end is the next segment's base.
 func (x *compaction) scan(t *task.T, s *segment, from, limit, end int64, fn func(b *batch, whole []byte) (bool, error)) error {
-	next := s.base
-	err := s.walk(t, from, limit, replacementChunk, func(sc *scanner, b *batch) (bool, error) {
-		if b.BaseOffset < next || b.BaseOffset >= end || b.LastOffset() >= end {
-			return false, fmt.Errorf("%w at position %d: offset %d is outside [%d, %d)", errBadBatch, b.pos, b.BaseOffset, next, end)
+	extent, err := x.l.extent(s)
+	if err != nil {
+		return ErrInterrupted
+	}
+	extent.end = min(extent.end, end)
+	v := extent.verifier(s.base)
+	err = s.walk(t, from, limit, replacementChunk, func(sc *scanner, b *batch) (bool, error) {
+		if err := v.verifyHeader(t, sc, b); err != nil {
+			return false, err
 		}
-		next = b.NextOffset()
 		whole, err := sc.verified(t, b)
 		if err != nil {
 			return false, err
@@ -220,6 +224,7 @@ func (x *compaction) scan(t *task.T, s *segment, from, limit, end int64, fn func
 		return fn(b, whole)
 	})
 	if err != nil {
+		_ = x.l.suspect(s, s.base, err)
 		return fmt.Errorf("segment %d: %w", s.base, err)
 	}
 	return x.pace(t)

@@ -101,4 +101,6 @@ type DirConfig struct {
 	// DescriptorLimit bounds the segment files that stay open, whether active, idle or being sent.
 	// 0 is no limit.
 	DescriptorLimit int
+	// ColdReadPercent is log.cold.read.max.percent; 0 is no limit.
+	ColdReadPercent int
 }

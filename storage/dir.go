@@ -32,6 +32,8 @@ type Dir struct {
 	rawDisk          disk.Disk // env.Disk without retries
 	catalog          Catalog   // may be nil
 	space            space
+	cold             coldReads
+	onSuspect        task.Published[func()]
 	nextFilesWarning task.Int64 // the clock.Instant from which DescriptorsExhausted is reported again
 
 	// Read when the directory was opened.
@@ -58,8 +60,9 @@ type Dir struct {
 	runner    *task.T
 	wakeAt    clock.Instant
 
-	stages      int // made so far
-	spareStages []*stage
+	stages       int // made so far
+	spareBuffers [][]byte
+	spareStages  []*stage
 }
 
 // SetRecoveryThreads says how many logs Load recovers at once, where that is known only after
@@ -106,6 +109,7 @@ func newDir(env Env, path string, cfg DirConfig) *Dir {
 		d.cfg.MaxOpenFiles = min(d.cfg.MaxOpenFiles, cfg.DescriptorLimit/4)
 	}
 	d.rawDisk, d.env.Disk = env.Disk, retryDisk{env.Disk, d}
+	d.cold.turn.Init(env.RT, "storage.Dir.cold")
 	d.space.gate.Init(env.RT, "storage.Dir.space")
 	d.SetRecoveryThreads(cfg.RecoveryThreads)
 	d.mu.Init(env.RT, "storage.Dir")

@@ -174,7 +174,11 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 		start: d.starts[name], hw: d.marks[name], cleaned: d.cleaned[name], onSegment: onSegment,
 	}
 	d.mu.Unlock()
+	p.clean = p.clean && !l.Unloaded()
 	err := p.load(t)
+	if errors.Is(err, errBadBatch) && !errors.Is(err, ErrCorrupt) {
+		err = p.corrupt(p.start, err)
+	}
 	if err == nil {
 		return nil
 	}
@@ -183,6 +187,8 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 		l.observe(Event{Kind: LogCorrupt, From: p.end, Offset: p.checkpoint, Err: err})
 		l.mu.Lock()
 		l.start, l.synced, l.cleanerOffset = p.start, p.checkpoint, p.cleaned
+		l.unloaded = true
+		l.everSuspected.Store(1)
 		l.mu.Unlock()
 		l.fail(err)
 		return l.Err()

@@ -103,15 +103,7 @@ func (p *loading) openSegments(t *task.T, infos []disk.Info) error {
 	for _, in := range infos {
 		p.sizes[in.Name] = in.Size
 	}
-	for _, in := range infos {
-		if base, ok := offsetName(in.Name, logSuffix); ok {
-			s := newSegment(l.env.RT, &l.Dir().files, l.path, base, &l.cfg)
-			s.size.Store(in.Size)
-			s.createdMs = in.ModMillis
-			p.segs = append(p.segs, s)
-		}
-	}
-	slices.SortFunc(p.segs, func(a, b *segment) int { return int(min(max(a.base-b.base, -1), 1)) })
+	p.listSegments(infos, &l.cfg)
 	for _, in := range infos {
 		for _, suffix := range [...]string{offsetsSuffix, timesSuffix, txnsSuffix} {
 			base, ok := offsetName(in.Name, suffix)
@@ -126,6 +118,20 @@ func (p *loading) openSegments(t *task.T, infos []disk.Info) error {
 		}
 	}
 	return nil
+}
+
+// listSegments describes the segments among the files.
+func (p *loading) listSegments(infos []disk.Info, cfg *Config) {
+	l := p.l
+	for _, in := range infos {
+		if base, ok := offsetName(in.Name, logSuffix); ok {
+			s := newSegment(l.env.RT, &l.Dir().files, l.path, base, cfg)
+			s.size.Store(in.Size)
+			s.createdMs = in.ModMillis
+			p.segs = append(p.segs, s)
+		}
+	}
+	slices.SortFunc(p.segs, func(a, b *segment) int { return int(min(max(a.base-b.base, -1), 1)) })
 }
 
 // dropBelowStart removes segments below the log start. Their removal may have been undone by
@@ -235,10 +241,27 @@ func (p *loading) trust(t *task.T, i int) error {
 		p.end = b.NextOffset()
 		return true, nil
 	})
+	if err != nil || p.end != p.checkpoint { // a clean stop left the recovery point at the end
+		x := p.extent(i)
+		p.end = s.base
+		err = x.walk(t, entry, &buf, func(_ *scanner, b *batch) (bool, error) {
+			p.end = b.NextOffset()
+			return true, nil
+		})
+	}
 	if err != nil {
 		return p.badTrusted(s, err)
 	}
 	return l.resume(t, s)
+}
+
+// extent describes segment i with the stored epochs and recovery point.
+func (p *loading) extent(i int) *extent {
+	x := extentOf(p.segs, i)
+	if x.point = p.checkpoint; !p.noEpochs {
+		x.epochs = p.epochs.Clone()
+	}
+	return &x
 }
 
 // badTrusted is the error for damage in a segment that was durable.

@@ -145,7 +145,7 @@ func walkFrom(t *task.T, segs []*segment, from, end int64, fn func(s *segment, s
 		if err != nil {
 			return err
 		}
-		err = s.walk(t, pos, s.size.Load(), replayChunk, func(sc *scanner, b *batch) (bool, error) {
+		err = extentOf(segs, i).walkTrusting(t, pos, func(sc *scanner, b *batch) (bool, error) {
 			if b.LastOffset() < from {
 				return true, nil
 			}

@@ -33,6 +33,8 @@ type Log struct {
 	// replacing is held for the life of a replacement, and entered before gate.
 	replacing task.Gate
 
+	everSuspected task.Int64 // 1 once there was a sign of damage
+
 	// segs is in the order of offsets, the last is active. Copied on write, under mu.
 	segs task.Published[[]*segment]
 
@@ -65,6 +67,7 @@ type Log struct {
 	jitterMs    int64    // of the active segment's roll
 	unclean     bool
 	flushing    bool // a task that syncs rolled segments runs
+	unloaded    bool // see Unloaded
 	cleanupState
 }
 

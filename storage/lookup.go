@@ -97,12 +97,8 @@ func (s *segment) floorTime(t *task.T, ts int64) (int64, error) {
 	return s.base + int64(index.TimeAt(page, i).Rel), nil
 }
 
-// find is the first batch below limit whose last offset reaches offset.
-func (s *segment) find(t *task.T, offset, limit int64, buf *[]byte) (batch, bool, error) {
-	pos, err := s.floor(t, offset, buf)
-	if err != nil {
-		return batch{}, false, err
-	}
+// findFrom is the first batch in the positions [pos, limit) whose last offset reaches offset.
+func (s *segment) findFrom(t *task.T, pos, offset, limit int64, buf *[]byte) (batch, bool, error) {
 	f, err := s.files.acquire(t, &s.log)
 	if err != nil {
 		return batch{}, false, err

@@ -42,6 +42,10 @@ const (
 	DescriptorsExhausted
 	// ForeignFile: Err names a file or folder that is not ours and is left untouched.
 	ForeignFile
+	// LogDamaged: the offsets [From, Offset), Bytes of them, cannot be read because of Err.
+	LogDamaged
+	// LogRepaired: the offsets [From, Offset) were restored with Bytes from other replicas.
+	LogRepaired
 )
 
 // String is the kind in kebab-case.
@@ -60,6 +64,7 @@ var kindNames = [...]string{
 	LogDeleted: "log-deleted", BallastReleased: "ballast-released",
 	LogMoved: "log-moved",
 	DirFull:  "dir-full", DirWritable: "dir-writable", DescriptorsExhausted: "descriptors-exhausted", ForeignFile: "foreign-file",
+	LogDamaged: "log-damaged", LogRepaired: "log-repaired",
 }
 
 // Event is one happening in a Dir. Which numbers mean something is said at the Kind.

@@ -105,11 +105,16 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 		if limit <= 0 && s.base >= v.bound.base { // Kafka's cleaner leaves empty segments below it
 			return nil
 		}
-		pos, size, ok, err := l.place(t, v, s, offset, limit, f)
+		wanted := max
+		if minOne && max <= 0 {
+			wanted = 1
+		}
+		at, err := l.locateRead(t, v, s, offset, wanted, bound, f)
 		if err != nil {
 			return err
 		}
-		if !ok {
+		pos, size, limit := at.pos, at.size, at.limit
+		if size == 0 {
 			continue // a gap at the segment's end: the next one has the first batch
 		}
 		n := min(max, limit-pos)
@@ -178,35 +183,8 @@ func (l *Log) locateOnDisk(t *task.T, segs []*segment, offset int64, buf *[]byte
 	if i < 0 {
 		return position{offset, segs[0].base, 0}, nil
 	}
-	s := segs[i]
-	if err := l.loadSegment(t, s); err != nil {
-		return position{}, err
-	}
-	size := s.size.Load()
-	b, ok, err := s.find(t, offset, size, buf)
-	if err != nil {
-		return position{}, err
-	}
-	if !ok {
-		return position{offset, s.base, size}, nil
-	}
-	return position{offset, s.base, b.pos}, nil
-}
-
-// place finds the first batch in s that reaches offset, and its size.
-func (l *Log) place(t *task.T, v *snapshot, s *segment, offset, limit int64, f *Fetched) (pos, size int64, ok bool, err error) {
-	l.mu.Lock()
-	p, n, found := l.recent.findSized(offset)
-	same := l.truncations == v.generation
-	l.mu.Unlock()
-	if found && same && p.base == s.base && p.pos+n <= limit {
-		return p.pos, n, true, nil
-	}
-	if err := l.loadSegment(t, s); err != nil {
-		return 0, 0, false, err
-	}
-	b, ok, err := s.find(t, offset, limit, &f.scratch)
-	return b.pos, b.size, ok, err
+	pos, err := l.positionOf(t, segs[i], offset, buf)
+	return position{offset, segs[i].base, pos}, err
 }
 
 // loadSegment brings a segment's indexes into memory.
@@ -215,7 +193,7 @@ func (l *Log) loadSegment(t *task.T, s *segment) error {
 	if rebuilt {
 		l.observe(Event{Kind: IndexRebuilt, Offset: s.base})
 	}
-	return err
+	return l.suspect(s, s.base, err)
 }
 
 // pin makes the range, unless a truncation came between: it cuts the ranges there are and

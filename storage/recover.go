@@ -35,6 +35,7 @@ func (p *loading) check(t *task.T, i int) error {
 		epoch = p.epochs.EpochFor(s.base - 1)
 	}
 	var w rewriter
+	durable := p.extent(i).verifier(p.end)
 	sure := p.end      // where damage may begin: a batch after a gap may be the one whose offset is wrong
 	compacted := false // the cleaner wrote the segment, so all of it was synced
 	bad := s.walk(t, 0, s.size.Load(), replayChunk*4, func(sc *scanner, b *batch) (bool, error) {
@@ -55,6 +56,11 @@ func (p *loading) check(t *task.T, i int) error {
 		}
 		if b.Magic >= record.MagicV2 && b.LeaderEpoch < epoch {
 			return false, fmt.Errorf("%w at position %d: offset %d has epoch %d, the one before it %d", errBadBatch, b.pos, b.BaseOffset, b.LeaderEpoch, epoch)
+		}
+		if p.end < p.checkpoint {
+			if err := durable.verifyHeader(t, sc, b); err != nil {
+				return false, err
+			}
 		}
 		epoch = max(epoch, b.LeaderEpoch)
 		if b.NextOffset() > p.checkpoint {

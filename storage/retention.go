@@ -174,17 +174,13 @@ func (l *Log) firstUnexpired(t *task.T, v *cleanupView, s *segment, start, nowMs
 	if err != nil {
 		return start, err
 	}
-	pos, err := s.floor(t, max(indexed, start), new([]byte))
-	if err != nil {
-		return start, err
-	}
 	to, kept := start, noTime()
-	err = s.walk(t, pos, s.size.Load(), lookupChunk, func(sc *scanner, b *batch) (bool, error) {
+	err = l.walkVerified(t, s, max(indexed, start), new([]byte), func(sc *scanner, b *batch) (bool, error) {
 		// Records without timestamps expire with a later record, or with their segment.
 		if b.LastOffset() < start || b.MaxTimestamp == record.NoTimestamp {
 			return true, nil
 		}
-		whole, err := sc.verified(t, b)
+		whole, err := sc.bytes(t, b)
 		if err == nil && b.MaxTimestamp >= cutoff {
 			kept, err = l.searchRecords(b, whole, start, cutoff)
 		}

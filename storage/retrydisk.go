@@ -118,3 +118,8 @@ func (f *retryFile) WriteAt(t *task.T, p []byte, off int64) (n int, err error) {
 	err = f.dir.retry(t, int64(len(p)), func() error { n, err = f.File.WriteAt(t, p, off); return err })
 	return n, err
 }
+
+func (f *retryFile) Cached(off, n int64) bool {
+	p, ok := f.File.(disk.CacheProber)
+	return !ok || p.Cached(off, n)
+}

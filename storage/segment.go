@@ -46,6 +46,8 @@ type segment struct {
 	maxTsOffset int64 // last offset of the first batch that has it
 	maxKnown    bool
 	firstTs     int64 // see firstTimestamp; 0 until it is read
+	integrity
+	readHistory
 
 	// Owned by whoever holds the log's Gate.
 	rollTs      int64 // largest timestamp of the first batch, -1 if unknown
@@ -311,7 +313,7 @@ func (s *segment) rebuild(t *task.T, intervalBytes int32) (*segment, error) {
 	shadow.times.Table.Init(index.TimeEntrySize)
 	shadow.offsets.entry, shadow.offsets.maxSize = s.offsets.entry, s.offsets.maxSize
 	shadow.times.entry, shadow.times.maxSize = s.times.entry, s.times.maxSize
-	err := s.walk(t, 0, s.size.Load(), replayChunk, func(_ *scanner, b *batch) (bool, error) {
+	err := extentOf([]*segment{s}, 0).walkTrusting(t, 0, func(_ *scanner, b *batch) (bool, error) {
 		shadow.note(b, intervalBytes)
 		return true, nil
 	})

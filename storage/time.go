@@ -97,13 +97,8 @@ func (l *Log) searchTime(t *task.T, s *segment, from, ts int64) (TimeOffset, err
 	if err != nil {
 		return noTime(), err
 	}
-	var buf []byte
-	pos, err := s.floor(t, max(indexed, from), &buf)
-	if err != nil {
-		return noTime(), err
-	}
 	out := noTime()
-	err = s.walk(t, pos, s.size.Load(), lookupChunk, func(sc *scanner, b *batch) (bool, error) {
+	err = l.walkVerified(t, s, max(indexed, from), new([]byte), func(sc *scanner, b *batch) (bool, error) {
 		if b.MaxTimestamp < ts || b.LastOffset() < from {
 			return true, nil
 		}
@@ -164,7 +159,7 @@ func searchLegacy(whole []byte, from, ts int64) (TimeOffset, error) {
 func (l *Log) scanMax(t *task.T, segs []*segment, start int64) (TimeOffset, error) {
 	best, bestTs := -1, int64(record.NoTimestamp)
 	for i, s := range segs {
-		err := s.walk(t, 0, s.size.Load(), replayChunk, func(sc *scanner, b *batch) (bool, error) {
+		err := l.walkVerified(t, s, s.base, new([]byte), func(sc *scanner, b *batch) (bool, error) {
 			if b.LastOffset() < start || b.Count == 0 {
 				return true, nil
 			}

@@ -31,6 +31,9 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	if offset < segs[0].base {
 		return l.truncateFully(t, offset)
 	}
+	if err := l.checkBeforeCut(t, segs, offset); err != nil {
+		return err
+	}
 	cut, err := l.cutAt(t, segs, offset)
 	if err != nil {
 		return l.failed(t, err)
@@ -74,6 +77,9 @@ func (l *Log) dropEmptyEpochs(t *task.T, end int64) error {
 // cutAt finds where the log ends once it is cut at offset: a batch that straddles it goes.
 func (l *Log) cutAt(t *task.T, segs []*segment, offset int64) (position, error) {
 	s := segs[floorSegment(segs, offset)]
+	if offset == s.base {
+		return position{offset, s.base, 0}, nil
+	}
 	if err := l.loadSegment(t, s); err != nil {
 		return position{}, err
 	}
@@ -88,7 +94,7 @@ func (l *Log) cutAt(t *task.T, segs []*segment, offset int64) (position, error) 
 			return false, nil
 		}
 		cut.offset, cut.pos = b.NextOffset(), b.end()
-		return true, nil
+		return cut.offset < offset, nil // what follows may be damaged
 	})
 	return cut, err
 }
@@ -199,6 +205,7 @@ func (s *segment) truncate(t *task.T, size int64, intervalBytes int32) error {
 // reindex rebuilds the indexes of a segment from its batches, for appending.
 func (s *segment) reindex(t *task.T, intervalBytes int32) error {
 	s.mu.Lock()
+	s.integrity = integrity{} // see checkBeforeCut
 	s.offsets.Table.Init(index.OffsetEntrySize)
 	s.times.Table.Init(index.TimeEntrySize)
 	s.offsets.loaded, s.times.loaded, s.maxKnown = true, true, true

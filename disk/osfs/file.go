@@ -5,6 +5,7 @@ package osfs
 import (
 	"io"
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -21,6 +22,9 @@ type file struct {
 	path string
 	adm  *admission
 	pins disk.Pins
+
+	wroteAt   atomic.Int64 // the second of the last write
+	freshFrom atomic.Int64 // where the first write of that second began
 
 	mu     sync.Mutex
 	users  int  // calls in progress
@@ -122,6 +126,7 @@ func (f *file) WriteAt(t *task.T, p []byte, off int64) (int, error) {
 		return 0, fail("write", f.path, unix.EBADF)
 	}
 	n, err := f.pwrite(p, off)
+	f.noteWrite(off)
 	f.end()
 	return n, err
 }

@@ -235,6 +235,10 @@ func (op *fetchOp) resolve(target *fetchTarget, result *fetchResult) int16 {
 	if code != 0 {
 		return code
 	}
+	if op.forRepair(target) {
+		target.part = part
+		return 0
+	}
 	if memo := target.memo; memo != nil {
 		memo.subscription.Subscribe(&part.Appended, memo)
 	}
@@ -262,6 +266,9 @@ func (op *fetchOp) nameOf(frame []byte) string {
 }
 
 func (op *fetchOp) readOne(t *task.T, target *fetchTarget, result *fetchResult, left int64, minOne bool) int16 {
+	if op.forRepair(target) {
+		return op.readForRepair(t, target, result, left)
+	}
 	if op.sendElsewhere(target, result) {
 		return 0
 	}

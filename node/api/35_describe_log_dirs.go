@@ -13,6 +13,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/partition"
 	"seedlog/node/replica"
 	"seedlog/storage"
 )
@@ -27,6 +28,9 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 			dir.ErrorCode = kerr.KafkaStorageError.Code
 			resp.Dirs = append(resp.Dirs, dir)
 			continue
+		}
+		if d.Dir.Full() {
+			dir.UnknownTags.Set(partition.FullTag, nil)
 		}
 		dir.Topics = s.logsOf(d, asked)
 		if usage, err := s.Disk.Usage(t, d.Dir.Path()); err == nil {
@@ -76,6 +80,13 @@ func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.Describe
 			out.OffsetLag = max(p.Log().LogEndOffset()-h.log.LogEndOffset(), 0)
 		} else {
 			out.OffsetLag = max(p.Log().HighWatermark()-p.Log().LogEndOffset(), 0)
+		}
+		var damage []byte
+		for _, x := range h.log.Damage() {
+			damage = partition.AppendDamage(damage, x.From, x.To)
+		}
+		if damage != nil {
+			out.UnknownTags.Set(partition.DamageTag, damage)
 		}
 		topic := &topics[len(topics)-1]
 		topic.Partitions = append(topic.Partitions, out)

@@ -18,6 +18,8 @@ var codes = []struct {
 	is   error
 	code int16
 }{
+	{storage.ErrCorrupt, kerr.KafkaStorageError.Code}, // first: its cause may be an error of package record
+
 	{record.ErrTooLarge, kerr.MessageTooLarge.Code},
 	{record.ErrCodec, kerr.UnsupportedCompressionType.Code},
 	{record.ErrInvalidTimestamp, kerr.InvalidTimestamp.Code},
@@ -46,7 +48,6 @@ var codes = []struct {
 	{storage.ErrEpoch, kerr.NotLeaderForPartition.Code},
 	{storage.ErrClosed, kerr.NotLeaderForPartition.Code},
 	{storage.ErrOffline, kerr.KafkaStorageError.Code},
-	{storage.ErrCorrupt, kerr.KafkaStorageError.Code},
 
 	{control.ErrNotController, kerr.NotController.Code},
 	{control.ErrTimeout, kerr.RequestTimedOut.Code},

@@ -11,6 +11,7 @@ var brokerDefs = slices.Concat(
 	logDefs(),
 	replicationDefs(),
 	cleanerDefs(),
+	integrityDefs(),
 	clusterDefs(),
 	groupDefs(),
 	transactionDefs(),

@@ -27,6 +27,7 @@ type Config struct {
 	Replication
 	Transactions
 	Cleaner
+	Integrity
 
 	Listeners  []Listener
 	Advertised []Listener
@@ -199,7 +200,7 @@ func (c *Config) numOr(name string, unlimited int64) int64 {
 func (c *Config) flag(name string) bool { return strings.EqualFold(c.text(name), "true") }
 
 func (c *Config) resolve() error {
-	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.checkRetention} {
+	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.checkRetention} {
 		if err := step(); err != nil {
 			return err
 		}

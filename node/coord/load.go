@@ -2,6 +2,7 @@ package coord
 
 import (
 	"fmt"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/storage/record"
@@ -16,6 +17,11 @@ const (
 // that does not decode is told and passed over: one bad record must not take all keys of
 // its partition away.
 func (s *shard[C, K]) load(t *task.T) error {
+	for s.awaitRepair(t, nil) {
+		if s.ending(t) {
+			return nil
+		}
+	}
 	start, end := s.log.Bounds()
 	began := t.Now()
 	l := loader[C, K]{s: s, inflate: new(record.Decompressor)}
@@ -24,6 +30,9 @@ func (s *shard[C, K]) load(t *task.T) error {
 			return nil
 		}
 		b, err := s.log.Read(t, next, task.Knob[int32](t.Runtime(), "coordinator-load-bytes", 64, loadBytes))
+		if err != nil && s.awaitRepair(t, err) {
+			continue
+		}
 		if err != nil {
 			return fmt.Errorf("loading at offset %d: %w", next, err)
 		}
@@ -40,6 +49,16 @@ func (s *shard[C, K]) load(t *task.T) error {
 	s.c.report(ShardLoaded{Partition: s.partition, Epoch: s.epoch, Start: start, End: end, Records: l.records,
 		Malformed: l.malformed, Unserved: s.core.unserved(), TookMs: t.Now().Sub(began).Milliseconds()})
 	return nil
+}
+
+// awaitRepair pauses and reports true if the log, or the read that failed with err, awaits a repair.
+func (s *shard[C, K]) awaitRepair(t *task.T, err error) bool {
+	log, ok := s.log.(interface{ AwaitsRepair(readErr error) bool })
+	if !ok || !log.AwaitsRepair(err) {
+		return false
+	}
+	t.Sleep(t.Now().Add(100 * time.Millisecond))
+	return true
 }
 
 type loader[C any, K comparable] struct {

@@ -12,6 +12,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/partition"
+	"seedlog/storage"
 )
 
 // fetcher copies some of the partitions that one broker leads. Its task asks the leader for
@@ -352,6 +353,9 @@ func (f *fetcher) take(t *task.T, x *followed, p *kmsg.FetchResponseTopicPartiti
 
 // after decides when a partition is asked for again.
 func (f *fetcher) after(t *task.T, x *followed, step partition.Step, err error, code int16) partition.Step {
+	if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, storage.ErrOffline) { // a truncation waits for a repair
+		step, err = partition.RetryLater, nil
+	}
 	switch {
 	case err != nil:
 		f.giveUp(x, err)

@@ -72,7 +72,8 @@ type Manager struct {
 	cleaner           *cleaner.Cleaner
 	settingsCurrent   task.Int64 // 1 once the logs have settings from after this start
 
-	assigning task.Gate // orders metadata changes and deferred creations
+	repairer  repairer
+	assigning task.Gate // orders metadata changes, deferred creations and reloads
 
 	mu         task.Mutex
 	partitions map[Key]*Partition
@@ -154,6 +155,7 @@ func (m *Manager) Adopt(skip ...string) {
 // Start begins the periodic work. Close ends it.
 func (m *Manager) Start() {
 	cfg := m.config()
+	m.repairer.start(m)
 	m.group.Go("deferred logs", m.createDeferred)
 	m.startAudit()
 	m.group.Go("purgatory", m.purgatory.Run)

@@ -57,6 +57,10 @@ type Partition struct {
 	fetchedBy *fetcher   // under Manager.mu
 	isrAsked  bool       // under isrKeeper.mu
 
+	scrubbed  scrubState
+	repairs   repairState
+	reloading task.Int64 // 1 while a repaired log returns to service
+
 	// moves orders what is done about the replica's move to another directory.
 	moves task.Gate
 
@@ -486,7 +490,7 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	if led {
 		p.log.Fence(t, reg.LeaderEpoch)
 	}
-	if began {
+	if began && !p.log.Unloaded() || p.reloading.Load() > 0 { // an unloaded log has no end yet
 		o := p.log.Offsets()
 		p.m.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
 			Offset: o.LogEnd, Epoch: int64(o.LatestEpoch)})

@@ -63,6 +63,9 @@ func New(seed uint64, cfg Config, log *trace.Log) *Scheduler {
 	return s
 }
 
+// Config is the current behaviour.
+func (s *Scheduler) Config() Config { return s.cfg }
+
 // SetConfig changes the behaviour from now on; the epoch stays what New was given.
 func (s *Scheduler) SetConfig(cfg Config) {
 	if s.world != nil {

@@ -53,7 +53,7 @@ func (f *file) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return f.read(t, c, p, off)
+	return f.read(t, c, p, off, false)
 }
 
 // ReadPinned implements disk.Pinned.
@@ -62,10 +62,10 @@ func (f *file) ReadPinned(t *task.T, p []byte, off int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return f.read(t, c, p, off)
+	return f.read(t, c, p, off, true)
 }
 
-func (f *file) read(t *task.T, c call, p []byte, off int64) (n int, err error) {
+func (f *file) read(t *task.T, c call, p []byte, off int64, pinned bool) (n int, err error) {
 	d := f.m.d
 	switch {
 	case len(p) == 0:
@@ -78,6 +78,9 @@ func (f *file) read(t *task.T, c call, p []byte, off int64) (n int, err error) {
 		}
 		if n = f.n.read(d, p, off); n < len(p) {
 			err = io.EOF
+		}
+		if readable, failed := f.n.distort(p[:n], off, pinned); failed != nil {
+			return readable, f.finish(t, c, "read", failed)
 		}
 	}
 	d.note(trace.DiskRead, f.n.id, uint64(off), uint64(n))

@@ -57,6 +57,8 @@ type inode struct {
 	rewrites      uint64 // changes that were no appends
 	held          int64  // sectors with data
 	evictions     int    // sectors dropped from the page cache while the machine ran
+	flaws         []*Flaw
+	accesses      int64 // see Disk.Accesses
 
 	ents, dur []dent // of a directory: names now, and durable ones
 	lock      *lock
@@ -199,6 +201,7 @@ func (n *inode) write(d *Disk, p []byte, off int64) int {
 		}
 		p, off, i = p[k:], off+k, i+1
 	}
+	n.mend(start, off-start)
 	n.changed(start, off-start)
 	return int(off - start)
 }
@@ -224,6 +227,7 @@ func (n *inode) changed(off, count int64) {
 func (n *inode) truncate(d *Disk, size int64) {
 	if size < n.size {
 		n.rewrites++
+		n.mend(size, n.size-size)
 		n.clear(d, size, n.size-size)
 	}
 	if size != n.size {

@@ -185,3 +185,8 @@ func (w *watcher) Ready() bool {
 
 // Complete implements replica.Operation.
 func (w *watcher) Complete(bool) { w.wake() }
+
+// AwaitsRepair reports whether loading can succeed once the replica has been repaired.
+func (l *partitionLog) AwaitsRepair(readErr error) bool {
+	return l.p.Repairing() || errors.Is(readErr, storage.ErrCorrupt)
+}

@@ -112,6 +112,10 @@ func (g *Recovery) kept() {
 // under a clean marker, and not merely torn.
 func (g *Recovery) corrupt(e event.Storage) {
 	path := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
+	if g.s.Disk.HadFlaws(path) {
+		delete(g.expected, path) // it is recovered after its repair
+		return
+	}
 	if g.expected[path].Corrupt == "" && !g.damaged(path) && len(g.s.Disk.Forgotten()) == 0 {
 		g.Rec.Failf("I16", Base(path), "the recovery calls it corrupt from %d on, and nothing damaged it: %v", e.From, e.Err)
 	}

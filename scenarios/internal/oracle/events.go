@@ -60,6 +60,9 @@ func (s *Node) HandleEvent(e event.Event) {
 		if e, ok := e.(event.PartitionFailed); ok && errors.Is(e.Err, storage.ErrFull) {
 			break // the node must create the log by itself when space returns
 		}
+		if e, ok := e.(event.PartitionFailed); ok && errors.Is(e.Err, storage.ErrCorrupt) && s.Disk.HadFlaws("/") {
+			break // the node must repair and reload the log by itself
+		}
 		if c := s.r.Monitor; c != nil && !s.serves {
 			c.begins(s)
 		}
@@ -81,6 +84,9 @@ func (s *Node) HandleEvent(e event.Event) {
 		}
 	case "log-recovered", "log-created":
 		if e, ok := e.(event.Storage); ok {
+			if name := fmt.Sprintf("%s-%d", e.Topic, e.Partition); s.serves && s.Disk.HadFlaws(e.Dir+"/"+name) {
+				s.r.Rec.Reload(s.Addr(), name) // after a repair
+			}
 			s.emptied(e)
 		}
 	case "log-start-moved":

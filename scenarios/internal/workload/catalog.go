@@ -19,7 +19,8 @@ type Workload interface {
 func All() []Workload {
 	txns := new(transactions)
 	return []Workload{
-		new(cleanup), // first, so that the others use its topic
+		new(damage),  // first: the checks of the others need repaired logs
+		new(cleanup), // before the others, so that they use its topic
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),

@@ -12,7 +12,7 @@ import (
 // Command returns `seedlog bench`.
 func Command() *cobra.Command {
 	return cli.Family("bench", "Measure this machine, and a broker on it",
-		benchLimitsCommand(), benchClusterCommand(), benchProduceCommand(), benchConsumeCommand(), benchTxnCommand())
+		benchLimitsCommand(), benchClusterCommand(), benchProduceCommand(), benchConsumeCommand(), benchReplayCommand(), benchTxnCommand())
 }
 
 // series is what was measured, round by round.

@@ -25,6 +25,10 @@ type Health struct {
 	UnderReplicated []string `json:"underReplicatedPartitions"`
 	AtMinISR        []string `json:"atMinIsrPartitions"`
 	SilentVoters    []int32  `json:"silentVoters"`
+
+	Damaged          []DamagedReplica `json:"damagedReplicas"`
+	FullDirs         []string         `json:"fullLogDirs"`      // broker:path
+	UncheckedBrokers []int32          `json:"uncheckedBrokers"` // did not describe their log directories
 }
 
 // voterSilentMaxMs is how long a voter may not have fetched before it counts as silent: the
@@ -38,9 +42,9 @@ func clusterHealth() *cobra.Command {
 		Short: "Say whether anything is offline or short of replicas",
 		Long: `Say whether anything is offline or short of replicas.
 
-The exit code is 1 if the cluster is not healthy: no controller, a fenced broker, a silent voter, or a
-partition that is offline, below min.insync.replicas or short of replicas. A partition that is at
-min.insync.replicas is listed, and healthy.`,
+The exit code is 1 if the cluster is not healthy: no controller, a fenced broker, a silent voter, a full
+log directory, a damaged replica, or a partition that is offline, below min.insync.replicas or short of
+replicas. A partition that is at min.insync.replicas is listed, and healthy.`,
 		Example: "  seedlog cluster health --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -92,7 +96,9 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	if s.quorum != nil {
 		h.SilentVoters = append(h.SilentVoters, s.quorum.silent(voterSilentMaxMs)...)
 	}
-	h.Healthy = !h.NoController && len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters) == 0
+	h.readDisks(ctx, cl)
+	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs) == 0 &&
+		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters) == 0
 	return h, nil
 }
 
@@ -153,6 +159,13 @@ func (h *Health) print(w io.Writer) error {
 	if len(h.SilentVoters) > 0 {
 		fmt.Fprintf(w, "Voters that do not fetch: %s\n", cli.IDList(h.SilentVoters))
 	}
+	if len(h.UncheckedBrokers) > 0 {
+		fmt.Fprintf(w, "Brokers that did not describe their log directories: %s\n", cli.IDList(h.UncheckedBrokers))
+	}
+	for _, d := range h.Damaged {
+		fmt.Fprintf(w, "Damaged replica: %s-%d on broker %d, offsets %d to %d\n", d.Topic, d.Partition, d.Broker, d.FirstOffset, d.LastOffset)
+	}
+	line("Full log directories", h.FullDirs)
 	line("Offline partitions", h.Offline)
 	line("Partitions below min.insync.replicas", h.UnderMinISR)
 	line("Under-replicated partitions", h.UnderReplicated)

@@ -22,7 +22,7 @@ import (
 
 // Command returns `seedlog log`.
 func Command() *cobra.Command {
-	return cli.Family("log", "Look into the files of a data directory", logDumpCommand())
+	return cli.Family("log", "Inspect and repair the files of a data directory", logDumpCommand(), logRepairCommand())
 }
 
 type dumpFlags struct {

@@ -1,0 +1,50 @@
+//go:build linux
+
+package osfs
+
+import (
+	"slices"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"seedlog/disk"
+)
+
+var _ disk.CacheProber = (*file)(nil)
+
+// noteWrite records a write that began at off.
+func (f *file) noteWrite(off int64) {
+	now := time.Now().Unix()
+	if f.wroteAt.Swap(now) != now {
+		f.freshFrom.Store(off)
+	}
+}
+
+// Cached implements disk.CacheProber with cachestat, or with mincore before Linux 6.5.
+func (f *file) Cached(off, n int64) bool {
+	if off >= f.freshFrom.Load() && f.wroteAt.Load() == time.Now().Unix() {
+		return true // written in this second, so readers at the tail need no system call
+	}
+	page := int64(unix.Getpagesize())
+	off, n = off/page*page, n+off%page
+	pages := (n + page - 1) / page
+	var stat unix.Cachestat_t
+	if unix.Cachestat(uint(f.fd), &unix.CachestatRange{Off: uint64(off), Len: uint64(n)}, &stat, 0) == nil {
+		return int64(stat.Cache) >= pages
+	}
+	return resident(f.fd, off, n, pages)
+}
+
+// resident maps whole pages without touching them, and asks which are in memory.
+func resident(fd int, off, n, pages int64) bool {
+	mapped, err := unix.Mmap(fd, off, int(n), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return true
+	}
+	defer unix.Munmap(mapped)
+	states := make([]byte, pages)
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapped[0])), uintptr(n), uintptr(unsafe.Pointer(&states[0])))
+	return errno != 0 || !slices.ContainsFunc(states, func(s byte) bool { return s&1 == 0 })
+}

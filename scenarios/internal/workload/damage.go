@@ -1,0 +1,275 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker/logfile"
+	"seedlog/checker/store"
+	"seedlog/clock"
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim/simdisk"
+)
+
+// damage inflicts bit rot and misdirected writes on segments. Damaged bytes must never be served.
+// They must be repaired if another replica has them, and reported otherwise.
+//
+// It removes damage that no node could undo, as an operator with a backup would:
+//   - when the node has reported it and no other replica has the offsets;
+//   - when it lies above the recovery point at a start, where it looks like a torn tail;
+//   - when its records are deleted.
+type damage struct {
+	r     *harness.Run
+	rng   *rand.Rand // nil in runs without damage
+	sites []*damageSite
+}
+
+// damageSite is one damaged place.
+type damageSite struct {
+	*simdisk.Flaw
+	kind      string
+	server    *harness.Server
+	boots     int
+	partition string
+	from, to  int64 // the offsets; a report may widen them
+	reported  clock.Instant
+}
+
+const (
+	sectorBytes = 512
+	// operatorDelay leaves a follower the time to truncate damage that has diverged.
+	operatorDelay = 3 * time.Second
+)
+
+func (d *damage) Configure(r *harness.Run) {
+	if rng := r.Rand("damage"); rng.IntN(3) == 0 {
+		d.r, d.rng = r, rng
+		r.Set("log.scrub.interval.ms", fmt.Sprint(harness.LogUniform[int64](rng, 2000, 30_000)))
+	}
+}
+
+func (d *damage) Setup(r *harness.Run, _ *Clients) {
+	if d.rng == nil {
+		return
+	}
+	r.EnableFault("bit-rot")
+	r.EnableFault("misdirected-write")
+	r.Observe(d.observe)
+	d.schedule(harness.LogUniform(d.rng, 100*time.Millisecond, 2*time.Second))
+	d.operate()
+}
+
+func (d *damage) after(delay time.Duration, fn func()) {
+	d.r.World.Sched.At(d.r.World.Now().Add(delay), fn)
+}
+
+// schedule damages a segment now and then, less and less often.
+func (d *damage) schedule(mean time.Duration) {
+	d.after(harness.LogUniform(d.rng, mean/4, 2*mean), func() {
+		if d.r.Stopping {
+			return
+		}
+		d.schedule(mean + mean/8)
+		s := d.r.Servers[d.rng.IntN(len(d.r.Servers))]
+		path := d.pickSegment(s)
+		accesses := s.Disk.Accesses(path)
+		if path == "" || accesses < 0 || s.Paused() || s.Disk.Delayed() {
+			return
+		}
+		// Only a file that nobody reads for a while leaves the page cache.
+		d.after(200*time.Millisecond+time.Duration(d.r.World.Sched.Config().HoldMaxNs), func() {
+			if !d.r.Stopping && s.Disk.Accesses(path) == accesses && !s.Paused() && !s.Disk.Delayed() {
+				d.inflict(s, path)
+			}
+		})
+	})
+}
+
+func (d *damage) pickSegment(s *harness.Server) (path string) {
+	seen := 0
+	for _, dir := range s.Recovery.Dirs() {
+		for _, f := range s.Disk.List(dir) {
+			if strings.HasSuffix(f.Name, ".log") && f.Size > 0 {
+				if seen++; d.rng.IntN(seen) == 0 {
+					path = dir + "/" + f.Name
+				}
+			}
+		}
+	}
+	return path
+}
+
+func (d *damage) inflict(s *harness.Server, path string) {
+	data, _ := s.Disk.ReadFile(path)
+	batches, end, _ := logfile.Scan(data)
+	if len(batches) == 0 || s.Up() && !s.Ready() {
+		return
+	}
+	site := &damageSite{kind: "bit-rot", server: s, boots: s.Boots, partition: oracle.Base(oracle.Parent(path))}
+	at := d.rng.Int64N(end)
+	if d.rng.IntN(2) == 0 { // the fields that the CRC does not cover
+		at = batches[d.rng.IntN(len(batches))].Pos + d.rng.Int64N(17)
+	}
+	content := []byte{data[at] ^ 1<<d.rng.IntN(8)}
+	if d.rng.IntN(3) == 0 {
+		// The place that a write missed holds zeros, and the place that it hit holds other batches.
+		site.kind, at = "misdirected-write", at/sectorBytes*sectorBytes
+		content = make([]byte, min(sectorBytes<<d.rng.IntN(4), end-at))
+		if other, _ := s.Disk.ReadFile(d.pickSegment(s)); len(other) > 1 && d.rng.IntN(2) == 0 {
+			copy(content, other[d.rng.IntN(len(other)):])
+		}
+	}
+	if !site.locate(batches, data, at, content) || site.from < d.logStart(site.partition) {
+		return
+	}
+	if slices.ContainsFunc(d.sites, func(o *damageSite) bool { return o.server == s && o.overlaps(site) }) {
+		return // the node may still know the place as damaged, and would not report it again
+	}
+	site.Flaw = s.Disk.AddFlaw(path, at, content)
+	d.sites = append(d.sites, site)
+}
+
+// locate finds the offsets that the change damages. It reports false if there are none, or if Kafka's
+// format cannot show the change: a batch stays valid, and has room to move or is another one.
+func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, content []byte) bool {
+	changed := slices.Concat(data[:at], content, data[at+int64(len(content)):])
+	for i, b := range batches {
+		if slices.Equal(b.Raw, changed[b.Pos:b.Pos+b.Size()]) {
+			continue
+		}
+		if valid, _, _ := logfile.Scan(changed[b.Pos:]); len(valid) > 0 {
+			dense := i > 0 && batches[i-1].Last+1 == b.Base && (i+1 == len(batches) || batches[i+1].Base == b.Last+1)
+			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1) // a recovery point may be one below the end
+			if len(content) > 1 || valid[0].Base != b.Base && !dense {
+				return false
+			}
+		}
+		if site.to == 0 {
+			site.from = b.Base
+		}
+		site.to = b.Last + 1
+	}
+	return site.to > 0
+}
+
+// logStart is the highest stored log start offset of the partition's replicas.
+func (d *damage) logStart(partition string) (start int64) {
+	for _, s := range d.r.Servers {
+		for _, dir := range s.Recovery.LogDirs {
+			start = max(start, s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[partition])
+		}
+	}
+	return start
+}
+
+func (site *damageSite) overlaps(o *damageSite) bool {
+	return o.partition == site.partition && o.from < site.to && site.from < o.to
+}
+
+// folder is the partition's folder, or "" if the damage is no longer part of a log.
+func (site *damageSite) folder() string {
+	if path := site.Path(); strings.HasSuffix(path, ".log") && oracle.Base(oracle.Parent(path)) == site.partition {
+		return oracle.Parent(path)
+	}
+	return ""
+}
+
+func (d *damage) observe(s *harness.Server, e event.Event) {
+	stored, _ := e.(event.Storage)
+	for _, site := range d.sites {
+		if site.server == s && site.boots != s.Boots { // the first event of a start, before any recovery
+			site.boots = s.Boots
+			if dir := site.folder(); dir != "" {
+				point := s.Recovery.ReadCheckpoint(oracle.Parent(dir) + "/recovery-point-offset-checkpoint")[site.partition]
+				if site.to > point || site.from < d.logStart(site.partition) {
+					site.Remove()
+				}
+			} else {
+				site.Remove()
+			}
+		}
+		if stored.Kind != "log-start-moved" && stored.Kind != "log-damaged" || fmt.Sprintf("%s-%d", stored.Topic, stored.Partition) != site.partition {
+			continue
+		}
+		switch {
+		case stored.Offset <= site.from:
+		case stored.Kind == "log-start-moved":
+			site.Remove()
+		case site.server == s && stored.From < site.to:
+			site.from, site.to = min(site.from, stored.From), max(site.to, stored.Offset)
+			if site.reported == 0 {
+				site.reported = d.r.World.Now()
+			}
+		}
+	}
+}
+
+// operate restores reported damage of which there is no other copy.
+func (d *damage) operate() {
+	for _, site := range d.sites {
+		if site.Sent {
+			site.Sent = false
+			d.r.Failf("damage-served", site.server.Where(site.partition), "damaged bytes of offsets [%d, %d) were served", site.from, site.to)
+		}
+		due := site.reported != 0 && d.r.World.Now().Sub(site.reported) > operatorDelay && site.folder() != ""
+		if due && !slices.ContainsFunc(d.r.Servers, func(s *harness.Server) bool { return d.hasCopy(s, site) }) {
+			d.r.World.Probe("damage-without-copy")
+			site.Remove()
+		}
+	}
+	d.after(time.Second, d.operate)
+}
+
+// hasCopy reports whether another replica, on s, has the offsets of the site intact.
+func (d *damage) hasCopy(s *harness.Server, site *damageSite) bool {
+	if s == site.server || s.Gone {
+		return false
+	}
+	p := d.r.Monitor.Quorum.State.Named(site.partition)
+	overlaps := func(o *damageSite) bool {
+		return o.server == s && o.overlaps(site) && o.folder() != ""
+	}
+	if p == nil || !slices.Contains(p.Replicas, s.ID) || slices.ContainsFunc(d.sites, overlaps) {
+		return false
+	}
+	epoch := epochAt(site.server.Recovery.ParseLogs(site.folder()), site.to-1)
+	return slices.ContainsFunc(s.Recovery.LogDirs, func(dir string) bool {
+		log := s.Recovery.ParseLogs(dir + "/" + site.partition)
+		return len(log.Segments) > 0 && log.Segments[0].Base <= site.from && epochAt(log, site.to-1) == epoch
+	})
+}
+
+// epochAt is the leader epoch of the first batch that reaches the offset, or -1.
+func epochAt(log *store.Partition, offset int64) int32 {
+	epoch := int32(-1)
+	log.Batches(func(b *logfile.Batch) {
+		if epoch < 0 && b.Last >= offset {
+			epoch = b.Epoch
+		}
+	})
+	return epoch
+}
+
+func (d *damage) Check(r *harness.Run) {
+	if len(d.sites) == 0 {
+		return
+	}
+	r.RequireNonePending("damage is repaired", 2*time.Minute, func() []string {
+		pending := []string{}
+		for _, site := range d.sites {
+			if site.folder() != "" && !site.server.Gone {
+				pending = append(pending, fmt.Sprintf("%s: %s in [%d, %d), reported: %v", site.server.Where(site.Path()), site.kind, site.from, site.to, site.reported != 0))
+			}
+		}
+		return pending
+	})
+	r.World.Run(r.Aborted, 15*time.Second) // the next attempt of a repair finds what was restored
+	for _, site := range d.sites {
+		r.CountFault(site.kind, site.Read)
+	}
+}

@@ -1,0 +1,119 @@
+package simdisk
+
+import (
+	"slices"
+
+	"seedlog/disk"
+)
+
+// Flaw is damage that only the machine's own reads see. ReadFile and the other inspections return
+// what was written, so every check of stored data applies unchanged, and fails if the node copies
+// damaged bytes. Overwriting or truncating the bytes ends the flaw.
+type Flaw struct {
+	// Read says that a read returned damaged bytes, and Sent that it was the read of a disk.Range.
+	Read, Sent bool
+	// Unreadable makes reads of the bytes fail with disk.ErrIO.
+	Unreadable bool
+
+	d    *Disk
+	file *inode
+	off  int64
+	mask []byte // XOR
+}
+
+// AddFlaw makes the file read as content at off. It returns nil if that is outside the file.
+// From then on the file counts as evicted from the page cache.
+func (d *Disk) AddFlaw(name string, off int64, content []byte) *Flaw {
+	n := d.resolve(name)
+	if n == nil || off+int64(len(content)) > n.size {
+		return nil
+	}
+	f := &Flaw{d: d, file: n, off: off, mask: make([]byte, len(content))}
+	n.mend(off, int64(len(content)))
+	n.read(d, f.mask, off)
+	for i := range content {
+		f.mask[i] ^= content[i]
+	}
+	n.flaws = append(n.flaws, f)
+	return f
+}
+
+// Path returns the current name of the damaged file, or "" if the file or the flaw is gone.
+func (f *Flaw) Path() (path string) {
+	if slices.ContainsFunc(f.mask, func(b byte) bool { return b != 0 }) {
+		f.d.eachFile(f.d.root, "", func(p string, n *inode) {
+			if n == f.file {
+				path = p
+			}
+		})
+	}
+	return path
+}
+
+// Remove ends the flaw, as restoring the file from a backup would.
+func (f *Flaw) Remove() { f.mask = nil }
+
+// HadFlaws reports whether a file in the directory has or had a flaw.
+func (d *Disk) HadFlaws(dir string) (had bool) {
+	if n := d.resolve(dir); n != nil {
+		d.eachFile(n, "", func(_ string, f *inode) { had = had || len(f.flaws) > 0 })
+	}
+	return had
+}
+
+// Accesses counts the reads of a file, or returns -1 while it is being sent. Bytes that are in use
+// stay in the page cache, where damage on the device does not reach them.
+func (d *Disk) Accesses(name string) int64 {
+	n := d.resolve(name)
+	for _, m := range d.mounts {
+		if slices.ContainsFunc(m.files, func(f *file) bool { return f.n == n && f.pins.Any() }) {
+			return -1
+		}
+	}
+	if n == nil {
+		return -1
+	}
+	return n.accesses
+}
+
+// Cached implements disk.CacheProber.
+func (f *file) Cached(_, _ int64) bool {
+	f.n.accesses++
+	return len(f.n.flaws) == 0
+}
+
+// overlap returns the part of the mask within [off, off+n), and where it begins in that range.
+func (f *Flaw) overlap(off, n int64) (mask []byte, at int64) {
+	from, to := max(off, f.off), min(off+n, f.off+int64(len(f.mask)))
+	if from >= to {
+		return nil, 0
+	}
+	return f.mask[from-f.off : to-f.off], from - off
+}
+
+// distort applies the flaws to what was read at off. It returns how many bytes are readable.
+func (n *inode) distort(p []byte, off int64, sent bool) (readable int, err error) {
+	n.accesses++
+	readable = len(p)
+	for _, f := range n.flaws {
+		mask, at := f.overlap(off, int64(len(p)))
+		for i, bits := range mask {
+			if bits == 0 {
+				continue
+			}
+			p[int(at)+i] ^= bits
+			if f.Read, f.Sent = true, f.Sent || sent; f.Unreadable {
+				readable, err = min(readable, int(at)+i), disk.ErrIO
+			}
+		}
+	}
+	return readable, err
+}
+
+// mend ends the flaws in a range.
+func (n *inode) mend(off, count int64) {
+	for _, f := range n.flaws {
+		mask, _ := f.overlap(off, count)
+		clear(mask)
+	}
+}

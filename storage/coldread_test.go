@@ -1,0 +1,41 @@
+package storage
+
+import (
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/sim/simdisk"
+)
+
+func TestColdConsumersYieldOnlyWhileTheTailIsRead(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		d := must(OpenDir(tk, env, "/data/logs", DirConfig{ColdReadPercent: 25}))
+		old, live := must(d.Create(tk, "old", [16]byte{1}, 0, Config{})), must(d.Create(tk, "live", [16]byte{2}, 0, Config{}))
+		for range 200 {
+			must(old.Append(tk, 0, batchOf(1, 50_000, 0, nil), Client))
+		}
+		old.SetHighWatermark(200)
+		m.d.AddFlaw(segmentName(old.Path(), 0, logSuffix), 0, nil) // evicts it
+		m.d.HoldFor(simdisk.OpRead, 5*time.Millisecond, func(string) bool { return true })
+		replay := func(bound Bound, tail bool) (waitedPercent time.Duration) {
+			var f Fetched
+			defer f.Release()
+			_, before := d.ColdReads()
+			began := tk.Now()
+			for offset := range int64(20) {
+				if tail {
+					check(live.Read(tk, must(live.Append(tk, 0, plainBatch(), Client)).BaseOffset, 1000, ToLogEnd, true, &f))
+				}
+				check(old.Read(tk, offset, 1000, bound, true, &f))
+			}
+			_, after := d.ColdReads()
+			return 100 * (after - before) / tk.Now().Sub(began)
+		}
+		ensure(replay(ToHighWatermark, false) == 0, "a replay waits on an idle broker")
+		ensure(replay(ToLogEnd, true) == 0, "a follower waits")
+		waited := replay(ToHighWatermark, true)
+		ensure(waited > 60 && waited <= 75, "a replay waits %d%% of the time, want about 75", waited)
+	})
+}

@@ -1,0 +1,223 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/sim/simdisk"
+	"seedlog/storage/record"
+)
+
+// numberedBatch has one record. Its key is one of 5, except that every fourth key is unique.
+func numberedBatch(i int) []byte {
+	key := i % 5
+	if i%4 == 0 {
+		key = 100 + i
+	}
+	return must(record.AppendBatch(nil, record.NewOptions(0), nil, record.Record{Timestamp: 1, Key: fmt.Appendf(nil, "%03d", key), Value: fmt.Appendf(nil, "%03d", i)}))
+}
+
+var replicaConfig = Config{IndexIntervalBytes: 200, Compact: true}
+
+// newReplica has 20 synced batches, the first 10 of leader epoch 2 and the others of epoch 3.
+func newReplica(t *task.T, env Env, n int) *Log {
+	l := must(openDir(t, env, fmt.Sprint("/data/", n)).Create(t, "a", [16]byte{1}, 0, replicaConfig))
+	for i := range 20 {
+		must(l.Append(t, int32(2+i/10), numberedBatch(i), Client))
+	}
+	l.SetHighWatermark(20)
+	check(l.Flush(t))
+	check(l.Dir().CheckpointRecoveryPoints(t))
+	return l
+}
+
+func loadReplica(t *task.T, env Env, n int) *Log {
+	return must(openDir(t, env, fmt.Sprint("/data/", n)).Load(t, func(string, [16]byte) Config { return replicaConfig }, nil))[0]
+}
+
+func peersOf(logs ...*Log) (peers []Peer) {
+	for _, l := range logs {
+		peers = append(peers, func(t *task.T, offset int64) PeerData {
+			var f Fetched
+			defer f.Release()
+			if l.ReadForRepair(t, offset, 200, &f) != nil {
+				return PeerData{}
+			}
+			b := make([]byte, 0, f.Size)
+			check(f.copyTo(t, &b))
+			return PeerData{Batches: b, Aborted: f.Aborted}
+		})
+	}
+	return peers
+}
+
+// rot flips bits of a byte of the n-th batch in the log's first segment.
+func (m *machine) rot(l *Log, n, at int, bits byte) *simdisk.Flaw {
+	path := segmentName(l.Path(), 0, logSuffix)
+	data, _ := m.d.ReadFile(path)
+	at += n * len(numberedBatch(0))
+	return m.d.AddFlaw(path, int64(at), []byte{data[at] ^ bits})
+}
+
+func findDamage(t *task.T, l *Log) []Damage {
+	l.Scrub(t, 0, 1<<20, new([]byte))
+	check(l.Survey(t))
+	return l.Damage()
+}
+
+func storedOffsets(t *task.T, l *Log) (offsets []int64) {
+	for it := record.NewBatches(readAll(t, l, ToLogEnd)); it.Next(); {
+		if it.Header().Count > 0 {
+			offsets = append(offsets, it.Header().BaseOffset)
+		}
+	}
+	return offsets
+}
+
+func TestAnyChangedByteIsFoundWithheldAndRepaired(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
+		want, size := readAll(tk, good, ToLogEnd), len(numberedBatch(0))
+		for _, n := range []int{0, 6, 9, 10, 19} {
+			for i := range 2 * size {
+				flaw, what := m.rot(l, n, i/2, 1<<(i%2*6)), fmt.Sprintf("batch %d, byte %d", n, i/2)
+				_, err := l.ReadInto(tk, int64(n), 1000, ToHighWatermark, true, nil)
+				ensure(errors.Is(err, ErrCorrupt) && l.NeedsRepair(), "%s: read: %v", what, err)
+				check(l.Survey(tk))
+				ensure(slices.Equal(l.Damage(), []Damage{{int64(n), int64(n + 1)}}), "%s: damage %v", what, l.Damage())
+				rest := must(l.ReadInto(tk, int64(n+1), 10_000, ToHighWatermark, true, nil))
+				ensure(bytes.Equal(rest, want[(n+1)*size:]), "%s: the batches after it are not served", what)
+				ensure(errors.Is(l.Repair(tk, nil), ErrNoCopy), "%s: repaired without a peer", what)
+				check(l.Repair(tk, peersOf(good)))
+				check(l.Survey(tk))
+				ensure(!l.NeedsRepair() && !flaw.Sent && bytes.Equal(readAll(tk, l, ToLogEnd), want), "%s: not repaired", what)
+			}
+		}
+	})
+}
+
+func TestRepeatedFetchIsVerified(t *testing.T) {
+	m := newMachine(t, 2)
+	m.boot(func(tk *task.T, env Env) {
+		l := newReplica(tk, env, 1)
+		m.d.FlipBits(segmentName(l.Path(), 0, logSuffix), 70, 1) // in the page cache too
+		must(l.ReadInto(tk, 0, 1000, ToHighWatermark, true, nil))
+		tk.Sleep(tk.Now().Add(time.Second))
+		_, err := l.ReadInto(tk, 0, 1000, ToHighWatermark, true, nil)
+		ensure(errors.Is(err, ErrCorrupt), "the second read: %v", err)
+	})
+}
+
+func TestUnloadedReplicasRepairEachOther(t *testing.T) {
+	m := newMachine(t, 3)
+	var want []byte
+	m.boot(func(tk *task.T, env Env) {
+		for i, at := range []int{70, 10, 7} { // a value, a length, an offset
+			l := newReplica(tk, env, i)
+			want = readAll(tk, l, ToLogEnd)
+			m.rot(l, 4+i, at, 2)
+		}
+	})
+	m.boot(func(tk *task.T, env Env) {
+		logs := []*Log{loadReplica(tk, env, 0), loadReplica(tk, env, 1), loadReplica(tk, env, 2)}
+		for _, l := range logs {
+			ensure(l.Unloaded() && len(findDamage(tk, l)) == 1, "damage %v, error %v", l.Damage(), l.Err())
+		}
+		for i, l := range logs {
+			check(l.Repair(tk, peersOf(logs[(i+1)%3], logs[(i+2)%3])))
+			check(l.Reload(tk))
+			ensure(bytes.Equal(readAll(tk, l, ToLogEnd), want), "replica %d differs", i)
+			must(l.Append(tk, 3, plainBatch(), Client))
+		}
+	})
+}
+
+func TestRepairBetweenDifferentlyCompactedReplicas(t *testing.T) {
+	for _, damagedIsCompacted := range []bool{false, true} {
+		m := newMachine(t, 4)
+		m.boot(func(tk *task.T, env Env) {
+			l, peer := newReplica(tk, env, 1), newReplica(tk, env, 2)
+			compact := func(l *Log) {
+				check(l.Roll(tk))
+				must((&Compactor{MapBytes: 1 << 16, MapLoadPPM: 900_000}).Compact(tk, l, false))
+			}
+			if damagedIsCompacted {
+				compact(l)
+			} else {
+				compact(peer)
+			}
+			m.d.AddFlaw(segmentName(l.Path(), 0, logSuffix), 100, make([]byte, 300))
+			ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Damage())
+			check(l.Repair(tk, peersOf(peer)))
+			compact(l)
+			got := storedOffsets(tk, l) // the unique keys, and the last record of each other key
+			ensure(slices.Equal(got, []int64{0, 4, 8, 11, 12, 15, 16, 17, 18, 19}), "offsets %v", got)
+		})
+	}
+}
+
+func TestUnreadableBlockAndWrongIndexAreRepaired(t *testing.T) {
+	m := newMachine(t, 5)
+	m.boot(func(tk *task.T, env Env) {
+		l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
+		m.rot(l, 5, 70, 1).Unreadable = true
+		ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Damage())
+		check(l.Repair(tk, peersOf(good)))
+		ensure(bytes.Equal(readAll(tk, l, ToLogEnd), readAll(tk, good, ToLogEnd)), "the replicas differ")
+		check(l.Dir().CloseClean(tk, 1))
+
+		m.d.FlipBits(segmentName(l.Path(), 0, offsetsSuffix), 7, 8) // the position of offset 3
+		l = loadReplica(tk, env, 1)
+		_, err := l.ReadInto(tk, 3, 1, ToLogEnd, true, nil)
+		ensure(errors.Is(err, ErrCorrupt), "read through the wrong entry: %v", err)
+		check(l.Survey(tk))
+		ensure(baseOffsetOf(must(l.ReadInto(tk, 3, 1, ToLogEnd, true, nil))) == 3, "the index was not rebuilt")
+	})
+}
+
+func TestDivergedPeerIsNoCopy(t *testing.T) {
+	m := newMachine(t, 6)
+	m.boot(func(tk *task.T, env Env) {
+		l, leader := newReplica(tk, env, 1), newReplica(tk, env, 2)
+		check(leader.TruncateTo(tk, 12))
+		for i := range 8 {
+			must(leader.Append(tk, 4, numberedBatch(50+i), Client))
+		}
+		m.rot(l, 14, 70, 1)
+		ensure(errors.Is(l.TruncateTo(tk, 17), ErrCorrupt) && l.Err() == nil, "truncated above damage")
+		check(l.Survey(tk))
+		ensure(errors.Is(l.Repair(tk, peersOf(leader)), ErrNoCopy), "repaired from another history")
+		check(l.DropDamaged(tk, 14))
+		ensure(l.LogEndOffset() == 14 && !l.NeedsRepair(), "the log ends at %d", l.LogEndOffset())
+	})
+}
+
+func TestSalvageLosesOnlyDamagedBatches(t *testing.T) {
+	m := newMachine(t, 7)
+	m.boot(func(tk *task.T, env Env) {
+		l := newReplica(tk, env, 1)
+		check(l.Dir().CloseClean(tk, 1))
+		path, size := segmentName(l.Path(), 0, logSuffix), int64(len(numberedBatch(0)))
+		for _, at := range []int64{3*size + 70, 8*size + 7, 19*size + 10} { // a value, an offset, the last length
+			m.d.FlipBits(path, at, 2)
+		}
+		before, _ := m.d.ReadFile(path)
+		ensure(len(must(Salvage(tk, env, l.Path(), true))) == 3, "the dry run missed damage")
+		done := must(Salvage(tk, env, l.Path(), false))
+		ensure(len(done) == 3 && done[0].Damage == Damage{3, 4} && done[1].Restored && done[2].Damage == Damage{19, 20}, "%+v", done)
+		for range 2 { // after a clean stop, and after a crash
+			l = loadReplica(tk, env, 1)
+			got := storedOffsets(tk, l)
+			ensure(len(got) == 18 && !slices.Contains(got, 3) && l.LogEndOffset() == 20 && findDamage(tk, l) == nil, "offsets %v", got)
+			check(l.Dir().Close(tk))
+		}
+		backup, _ := m.d.ReadFile(done[0].Backup)
+		ensure(bytes.Equal(backup, before), "the backup differs from the damaged file")
+	})
+}
