@@ -76,7 +76,7 @@ func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin 
 	if info.Batches == 0 {
 		return info, fmt.Errorf("storage: %s: append of nothing", l.Name())
 	}
-	if err := l.admit(t, len(batches), origin != Client); err != nil {
+	if err := l.admitInOrder(t, batches, origin); err != nil {
 		return info, err
 	}
 	l.finish(&info, &cfg)

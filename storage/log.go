@@ -30,6 +30,8 @@ type Log struct {
 	loadedPoint int64  // the recovery point on disk when the log was loaded, or -1. Gate
 	staged      *stage // nil while nothing is staged. Gate
 
+	refusals map[int64]refusal // by producer id. Gate
+
 	// replacing is held for the life of a replacement, and entered before gate.
 	replacing task.Gate
 

@@ -206,5 +206,6 @@ func (l *Log) writeBatches(t *task.T, s *segment, batches []byte, at int64) erro
 	if err := l.syncUntil(t, func() bool { return !l.namesDirty && !l.syncing }); err != nil {
 		return err
 	}
+	l.noteRefusal(batches)
 	return l.Dir().errFull()
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/storage/producer"
 )
 
 func ensure(ok bool, format string, args ...any) {
@@ -96,5 +97,24 @@ func TestDiskFilledByAnotherProcess(t *testing.T) {
 		info := must(l.Append(tk, 0, batchOf(1, 5000, 0, idempotent(7, 0, 1)), Client))
 		ensure(info.BaseOffset == 1 && !info.Duplicate, "the retry got %+v", info)
 		ensure(fileSize(tk, env.Disk, "/data/logs/.ballast") == 1<<20, "the ballast was not restored")
+	})
+}
+
+func TestRefusedFirstBatchIsNotOvertaken(t *testing.T) {
+	m := newMachine(t, 3)
+	m.boot(func(tk *task.T, env Env) {
+		l := must(openWithReserve(tk, env).Create(tk, "a", [16]byte{1}, 0, Config{}))
+		send := func(sequence int32, want error) {
+			_, err := l.Append(tk, 0, batchOf(1, 5000, 0, idempotent(7, 0, sequence)), Client)
+			ensure(errors.Is(err, want), "sequence %d: got %v, want %v", sequence, err, want)
+		}
+		m.d.SetCapacity(m.d.Used())
+		send(0, ErrFull)
+		send(1, ErrFull)
+		m.d.SetCapacity(1 << 30)
+		tk.Sleep(tk.Now().Add(time.Second))
+		send(1, producer.ErrOutOfOrder)
+		send(0, nil)
+		send(1, nil)
 	})
 }
