@@ -66,6 +66,9 @@ type Run struct {
 	Stopping bool
 	// Prompt is set if nothing in the run delays a response for long.
 	Prompt bool
+	// Focus names a fault that a random run always has. The other faults are then rarer and clients
+	// slower, so that a workload whose operations take many steps gets through them.
+	Focus string
 	// OnEvent is a script's hook for node events. Other code uses Observe.
 	OnEvent func(s *Server, e event.Event)
 	// FinalReader is the client that read every log at the end, and FinalCatalog the partitions
@@ -237,6 +240,9 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	}
 	if r.SASL != nil {
 		e.Net = r.SASL.As(iface, ClientUser)
+	}
+	if r.Focus != "" && !r.Stopping {
+		e.Pace = 300 * time.Millisecond
 	}
 	return e, group
 }

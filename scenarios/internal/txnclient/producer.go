@@ -52,6 +52,19 @@ func (p *Producer) Run(t *task.T) {
 	}
 }
 
+// CommitOne reports whether a new instance of the producer, on another client, commits a transaction.
+func (p *Producer) CommitOne(t *task.T, c *Client) bool {
+	p.Client, p.Timeout, p.DuplicateOdds, p.CancelOdds = c, 10*time.Second, 0, 0
+	for range 5 {
+		p.id, p.epoch = -1, -1
+		x := p.History.Begin(p.TxnID)
+		if p.init(t) && p.write(t, x, p.Input) && p.end(t, x, true, p.Input) {
+			return true
+		}
+	}
+	return false
+}
+
 // init gets a new epoch, as the same instance or as a new one.
 func (p *Producer) init(t *task.T) bool {
 	p.lostMarkers, p.unanswered = p.LostMarkers(), false

@@ -26,6 +26,8 @@ type transactions struct {
 	logs, tables, states []txnclient.Partition
 	pipelines            []*txnclient.Producer // one of each transactional id
 	lostMarkers          int
+	// stuck is set if no transaction could commit after the faults were healed.
+	stuck bool
 	// pending is what the final reader was still waiting for when its time ran out.
 	pending string
 }
@@ -36,6 +38,9 @@ func (w *transactions) Configure(r *harness.Run) {
 		return
 	}
 	w.rng = rng
+	if rng.IntN(2) == 0 {
+		r.Focus = "txn-coordinator-failover"
+	}
 	r.Set("add.partitions.to.txn.retry.backoff.max.ms", w.draw(1, 1000))
 	if rng.IntN(4) == 0 {
 		r.Set("transactional.id.expiration.ms", w.draw(200, 20_000))
@@ -63,7 +68,6 @@ func (w *transactions) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	r.AddCheck(w)
-	r.Ops += r.Ops / 2 // a transaction takes many round trips
 	for i := range 1 + w.rng.IntN(3) {
 		id, input := fmt.Sprintf("pipeline%d", i), w.logs[i%len(w.logs)]
 		p, group, text := w.producer(r, id, input)

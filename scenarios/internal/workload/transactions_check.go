@@ -28,6 +28,9 @@ func (w *transactions) Check(r *harness.Run) {
 	r.Do("final transaction reader", 10*txnsEndWithin, func(t *task.T, e *client.Env) {
 		c := txnclient.New(*e, &w.history)
 		defer c.Close()
+		last := *w.pipelines[0]
+		last.TxnID = "last" // a new id, so that it hides nothing that the others left open
+		w.stuck, w.pipelines = !last.CommitOne(t, c), append(w.pipelines, &last)
 		until := t.Now().Add(txnsEndWithin)
 		for w.pending = w.readFinal(t, r, c); w.pending != "" && t.Now() < until && !w.lostWrites(r); w.pending = w.readFinal(t, r, c) {
 			t.Sleep(t.Now().Add(time.Second))
@@ -81,6 +84,9 @@ func (w *transactions) Verify(r *harness.Run) {
 		return
 	}
 	r.World.Probe("txn-history-checked")
+	if w.stuck {
+		r.Failf("liveness", "transactions", "no transaction commits after the faults are healed")
+	}
 	if w.pending != "" {
 		r.Failf("I21", "transactions", "%v after the last client left, %s", txnsEndWithin, w.pending)
 	}
