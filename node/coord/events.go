@@ -93,3 +93,15 @@ func (e AppendRefused) Fields(f *event.Fields) {
 	f.Int("records", int64(e.Records))
 	f.Err(e.Err)
 }
+
+// LoadDelayed reports a failed read of a loading shard, which will try again.
+type LoadDelayed RecordSkipped
+
+// Name implements event.Event.
+func (LoadDelayed) Name() string { return "group-load-delayed" }
+
+// Level implements event.Leveled.
+func (LoadDelayed) Level() event.Level { return event.Warn }
+
+// Fields implements event.Event.
+func (e LoadDelayed) Fields(f *event.Fields) { RecordSkipped(e).Fields(f) }

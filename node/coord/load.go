@@ -11,6 +11,9 @@ import (
 const (
 	loadBytes     = 1 << 20
 	inflatedBytes = 64 << 20
+
+	loadBackoffMin = 100 * time.Millisecond
+	loadBackoffMax = 10 * time.Second
 )
 
 // load replays the partition up to its end, which replies wait for from then on. A record
@@ -29,10 +32,7 @@ func (s *shard[C, K]) load(t *task.T) error {
 		if s.ending(t) {
 			return nil
 		}
-		b, err := s.log.Read(t, next, task.Knob[int32](t.Runtime(), "coordinator-load-bytes", 64, loadBytes))
-		if err != nil && s.awaitRepair(t, err) {
-			continue
-		}
+		b, err := s.read(t, next)
 		if err != nil {
 			return fmt.Errorf("loading at offset %d: %w", next, err)
 		}
@@ -59,6 +59,26 @@ func (s *shard[C, K]) awaitRepair(t *task.T, err error) bool {
 	}
 	t.Sleep(t.Now().Add(100 * time.Millisecond))
 	return true
+}
+
+// read retries while this broker leads the partition. A read error does not take the log offline,
+// so no other broker would take over from a shard that gave up.
+func (s *shard[C, K]) read(t *task.T, offset int64) ([]byte, error) {
+	for backoff := loadBackoffMin; ; backoff = min(2*backoff, loadBackoffMax) {
+		start, _ := s.log.Bounds()
+		b, err := s.log.Read(t, max(offset, start), task.Knob[int32](t.Runtime(), "coordinator-load-bytes", 64, loadBytes))
+		if err == nil {
+			return b, nil
+		}
+		if _, lost := s.log.Committed(offset); lost != nil || s.ending(t) {
+			return nil, err
+		}
+		if s.awaitRepair(t, err) {
+			continue
+		}
+		s.c.report(LoadDelayed{Partition: s.partition, Offset: offset, Err: err})
+		t.Park(t.Now().Add(backoff))
+	}
 }
 
 type loader[C any, K comparable] struct {

@@ -74,8 +74,7 @@ func (c *TxnCoordinator) All(t *task.T, cmd txn.Command) (msgs []any, code int16
 	return c.doAll(t, func(ticket) txn.Command { return cmd })
 }
 
-// TxnShardEvent wraps a ShardLoaded, ShardEnded, RecordSkipped or AppendRefused of the transaction
-// coordinator.
+// TxnShardEvent wraps an event of the host, such as ShardLoaded, for the transaction coordinator.
 type TxnShardEvent struct{ event.Event }
 
 // Name implements event.Event.
