@@ -98,7 +98,7 @@ type rate struct {
 func (p *Plan) drawDiskRates(rng *rand.Rand) {
 	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled, simdisk.TooManyFiles} {
 		on, every := rng.IntN(6) == 0, harness.LogUniform[int64](rng, 20, 800)
-		if on && p.survivesFocus(rng) {
+		if on {
 			p.rates = append(p.rates, &rate{fault: f, every: every})
 			p.Run.EnableFault("disk:" + f.String())
 			p.Run.Prompt = p.Run.Prompt && f != simdisk.Slow && f != simdisk.Stalled

@@ -42,6 +42,9 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	p := &Plan{Run: r}
 	// With many kinds at once the cluster is mostly down and little else happens.
 	sparse := []int{3, 6, 12, 24}[rng.IntN(4)]
+	if r.Focus != "" {
+		sparse *= 2
+	}
 	for _, k := range catalog() {
 		if !k.fault.Applies(r) {
 			continue
@@ -52,7 +55,7 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 			odds = 2
 		}
 		on, mean := rng.IntN(odds) == 0, harness.LogUniform(rng, 300*time.Millisecond, 6*time.Second)
-		if !(on && p.survivesFocus(rng)) && !c.always && c.name != r.Focus {
+		if !on && !c.always && c.name != r.Focus {
 			continue
 		}
 		c.mean, c.rng = mean, r.Rand("fault/"+c.name)
@@ -65,9 +68,6 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	r.Prompt = r.Prompt && !p.Has("pause") && !p.Has("no-descriptors")
 	return p
 }
-
-// survivesFocus drops most of the drawn faults of a run with a harness.Run.Focus.
-func (p *Plan) survivesFocus(rng *rand.Rand) bool { return p.Run.Focus == "" || rng.IntN(5) == 0 }
 
 func (p *Plan) String() string {
 	var s []string

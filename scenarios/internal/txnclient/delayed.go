@@ -31,10 +31,11 @@ func (p *Producer) sendLate(addr string, req kmsg.Request, within time.Duration)
 }
 
 // abandon leaves several attempts of a Produce in flight, to race with the abort that follows.
-func (p *Producer) abandon(addr string, req kmsg.Request) {
-	for range 2 + p.Rand.IntN(5) {
-		p.sendLate(addr, req, 50*time.Millisecond)
+func (p *Producer) abandon(t *task.T, addr string, req kmsg.Request) {
+	for range 2 + p.Rand.IntN(10) {
+		p.sendLate(addr, req, 100*time.Millisecond)
 	}
+	p.sleep(t, time.Millisecond, 20*time.Millisecond)
 }
 
 // duplicateMarker delivers the marker of a decided transaction once more, as happens when a

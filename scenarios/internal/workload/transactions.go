@@ -132,7 +132,7 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 	odds := func() int { return w.rng.IntN(2) * int(harness.LogUniform[int64](w.rng, 3, 24)) }
 	p = &txnclient.Producer{
 		TxnID: id, V2: w.rng.IntN(2) == 0, Timeout: harness.LogUniform(w.rng, 200*time.Millisecond, 5*time.Second), Txns: r.Ops / 10,
-		Input: input, Logs: w.logs, Tables: w.tables, StallOdds: odds(), DuplicateOdds: odds(), CancelOdds: odds(),
+		Input: input, Logs: w.logs, Tables: w.tables, StallOdds: odds(), DuplicateOdds: odds(), CancelOdds: 3 + w.rng.IntN(12),
 		LostMarkers: func() int { return w.lostMarkers }, Probe: r.World.Probe,
 	}
 	p.Client, group = w.client(r)
