@@ -184,7 +184,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	}
 	err = errors.Join(err, p.close(t))
 	if errors.Is(err, ErrCorrupt) {
-		l.observe(Event{Kind: LogCorrupt, From: p.end, Offset: p.checkpoint, Err: err})
+		l.observe(Event{Kind: LogCorrupt, From: min(p.end, p.checkpoint), Offset: p.checkpoint, Err: err})
 		l.mu.Lock()
 		l.start, l.synced, l.cleanerOffset = p.start, p.checkpoint, p.cleaned
 		l.unloaded = true

@@ -54,8 +54,10 @@ func (a *Archive) find(b *logfile.Batch) *archived {
 	if a == nil {
 		return nil
 	}
+	// A repair from a replica that has dropped a batch marks its last offset with an empty one.
+	placeholder := b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last
 	for _, e := range a.byLast[b.Last] {
-		if slices.Contains(e.versions, idOf(b)) {
+		if slices.Contains(e.versions, idOf(b)) || placeholder && e.dropped && e.original.Epoch == b.Epoch {
 			return e
 		}
 	}

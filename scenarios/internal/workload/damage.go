@@ -27,6 +27,8 @@ type damage struct {
 	r     *harness.Run
 	rng   *rand.Rand // nil in runs without damage
 	sites []*damageSite
+	// unloaded holds the logs whose recovery has yet to be repeated, by machine and folder.
+	unloaded map[string]bool
 }
 
 // damageSite is one damaged place.
@@ -48,7 +50,7 @@ const (
 
 func (d *damage) Configure(r *harness.Run) {
 	if rng := r.Rand("damage"); rng.IntN(3) == 0 {
-		d.r, d.rng = r, rng
+		d.r, d.rng, d.unloaded = r, rng, map[string]bool{}
 		r.Set("log.scrub.interval.ms", fmt.Sprint(harness.LogUniform[int64](rng, 2000, 30_000)))
 	}
 }
@@ -107,7 +109,7 @@ func (d *damage) pickSegment(s *harness.Server) (path string) {
 func (d *damage) inflict(s *harness.Server, path string) {
 	data, _ := s.Disk.ReadFile(path)
 	batches, end, _ := logfile.Scan(data)
-	if len(batches) == 0 || s.Up() && !s.Ready() {
+	if len(batches) == 0 || s.Up() && (!s.Ready() || d.unloaded[s.Where(oracle.Parent(path))]) {
 		return
 	}
 	site := &damageSite{kind: "bit-rot", server: s, boots: s.Boots, partition: oracle.Base(oracle.Parent(path))}
@@ -181,6 +183,9 @@ func (site *damageSite) folder() string {
 
 func (d *damage) observe(s *harness.Server, e event.Event) {
 	stored, _ := e.(event.Storage)
+	if stored.Kind == "log-corrupt" || stored.Kind == "log-recovered" {
+		d.unloaded[s.Where(fmt.Sprintf("%s/%s-%d", stored.Dir, stored.Topic, stored.Partition))] = stored.Kind == "log-corrupt"
+	}
 	for _, site := range d.sites {
 		if site.server == s && site.boots != s.Boots { // the first event of a start, before any recovery
 			site.boots = s.Boots
