@@ -10,6 +10,7 @@ import "strings"
 
 // pure packages decide: input in, decision out.
 var pure = []string{
+	"node/internal/acl", "node/internal/quota",
 	"wheel", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
 	"node/event", "node/config", "node/sasl", "node/internal/assignor", "node/internal/consumer", "checker", "checker/...",
@@ -20,7 +21,7 @@ var waiting = []string{
 	"node/internal/failover",
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
-	"node/internal/authn",
+	"node/internal/authn", "node/internal/envelope", "node/internal/throttle",
 	"node/internal/txnrpc",
 }
 
@@ -63,7 +64,7 @@ var forbidden = []struct{ from, to, instead string }{
 // std is what P and T packages may import of the standard library.
 var std = words(`bytes cmp container/heap container/list crypto/hmac crypto/pbkdf2 crypto/sha256 crypto/sha512 crypto/subtle
 	encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash hash/crc32 io iter maps math math/bits
-	math/rand/v2 path regexp regexp/syntax slices sort strconv strings time unicode unicode/utf16 unicode/utf8`)
+	math/rand/v2 net/netip path regexp regexp/syntax slices sort strconv strings time unicode unicode/utf16 unicode/utf8`)
 
 // third is what they may import of other modules, by prefix.
 var third = words(`github.com/twmb/franz-go/pkg/kmsg github.com/twmb/franz-go/pkg/kbin github.com/twmb/franz-go/pkg/kerr

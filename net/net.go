@@ -49,6 +49,12 @@ type Network interface {
 	Dial(t *task.T, addr string, until clock.Instant) (Conn, error)
 }
 
+// Resolver is implemented by a Network whose hosts have names besides their addresses.
+type Resolver interface {
+	// LookupHost returns the IP addresses of a host, or fails by the deadline.
+	LookupHost(t *task.T, host string, until clock.Instant) ([]string, error)
+}
+
 // Listener accepts connections.
 type Listener interface {
 	// Accept waits for a connection. It returns ErrClosed after Close.

@@ -224,6 +224,8 @@ func (b *broker) refused(err error) error {
 		why = "another process is registered as this broker and runs: give each node a node.id of its own"
 	case kerr.InconsistentClusterID:
 		why = fmt.Sprintf("the directories of this node belong to cluster %s, and the controller is of another", b.l.identity.ClusterID)
+	case kerr.ClusterAuthorizationFailed:
+		why = "the principal of this node lacks CLUSTER_ACTION: add it to super.users on the controllers"
 	case kerr.InvalidRegistration:
 		why = "a log directory of this node is registered by another broker, or none can be: was a directory copied?"
 	case kerr.UnsupportedVersion:

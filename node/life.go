@@ -14,6 +14,7 @@ import (
 	"seedlog/node/coord/hosted"
 	"seedlog/node/group"
 	"seedlog/node/internal/authn"
+	"seedlog/node/internal/throttle"
 	"seedlog/node/internal/txnrpc"
 	"seedlog/node/meta"
 	"seedlog/node/peer"
@@ -41,6 +42,8 @@ type life struct {
 
 	authn             *authn.Manager
 	storedCredentials *meta.Image // see loadCredentials
+	usage             *throttle.Usage
+	connections       *throttle.Connections
 
 	quorum     *quorum.Host
 	controlled *task.Group   // the quorum, and the controller
@@ -65,7 +68,7 @@ func (l *life) start(t *task.T) error {
 	l.image.Init(l.h.RT, meta.Empty())
 	l.hosted.Init(l.h.RT, "node.hosted")
 	l.settings.Init(l.h.RT, l.cfg)
-	steps := []func(*task.T) error{l.budgetDescriptors, l.loadSecurity, l.listen, l.check, l.open, l.identify, l.openMetadata, l.loadCredentials, l.decide, l.govern}
+	steps := []func(*task.T) error{l.budgetDescriptors, l.loadSecurity, l.loadQuotas, l.listen, l.check, l.open, l.identify, l.openMetadata, l.loadCredentials, l.decide, l.govern}
 	if l.cfg.IsBroker {
 		steps = append(steps, l.register, l.loaded, l.unfence, l.serve)
 	} else {
@@ -90,7 +93,8 @@ func (l *life) decide(t *task.T) error {
 	if l.cfg.IsBroker {
 		l.hostPartitions()
 	}
-	l.quorum.Subscribe(listenerFunc(func(_ *task.T, d *meta.Delta) {
+	l.quorum.Subscribe(listenerFunc(func(t *task.T, d *meta.Delta) {
+		l.connections.Update(t, l.settings.Load(), d.To.Quotas())
 		l.image.Store(d.To)
 		l.hosted.Set()
 		l.n.moved.Raise()

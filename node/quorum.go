@@ -19,6 +19,7 @@ func (l *life) quorumConfig() quorum.Config {
 		Endpoints:       endpoints(l.advertised(l.cfg.AdvertisedControllers())),
 		ElectionTimeout: ms(l.cfg.ControllerElectionTimeoutMs), ElectionBackoffMax: ms(l.cfg.ControllerElectionBackoffMs),
 		FetchTimeout: ms(l.cfg.ControllerFetchTimeoutMs), RequestTimeout: ms(l.cfg.ControllerRequestTimeoutMs),
+		EnforcesACLs: l.cfg.Authorizer.Enabled,
 		FastFailover: l.cfg.FastFailover,
 		RetryBackoff: ms(l.cfg.ControllerRetryBackoffMs),
 	}

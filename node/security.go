@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/internal/authn"
+	"seedlog/node/internal/throttle"
 	"seedlog/node/meta"
 )
 
@@ -35,4 +36,11 @@ func (l *life) scramCredentials() *meta.Image {
 		return l.storedCredentials
 	}
 	return image
+}
+
+// loadQuotas sets up the quotas and connection limits that all listeners share.
+func (l *life) loadQuotas(t *task.T) error {
+	l.usage = throttle.NewUsage(l.h.RT, l.cfg.Quotas, l.h.Events)
+	l.connections = throttle.NewConnections(t, l.usage, l.h.Net, l.cfg)
+	return nil
 }

@@ -65,7 +65,7 @@ func (l *life) serve(t *task.T) error {
 func (l *life) deps(random string) api.Deps {
 	return api.Deps{
 		RT: l.h.RT, Disk: l.h.Disk, NodeID: l.cfg.NodeID, ClusterID: l.identity.ClusterID,
-		Config: l.settings.Load, Image: l.image.Load, Quorum: l.quorum, Events: l.h.Events,
+		Config: l.settings.Load, Image: l.image.Load, Quorum: l.quorum, Usage: l.usage, Events: l.h.Events,
 		Rand: l.h.Rand(random), BrokerEpoch: func() int64 { return -1 }, DecodeBytesMax: decodeBytesMax,
 	}
 }
@@ -83,8 +83,7 @@ func (l *life) accept(g *task.Group, controllers bool, svc *api.Service) {
 		cfg := conn.Config{
 			Name: l.cfg.Listeners[i].Name, FrameMaxBytes: l.cfg.SocketRequestMaxBytes,
 			IdleMaxMs: l.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.settings.Load().MaxConnections), controllers) },
-			MaxConnectionsPerIP: func() int { return int(l.settings.Load().MaxConnectionsPerIP) },
-			Budget:              budget, Events: l.h.Events, Security: l.authn.Listener(l.cfg.Listeners[i].Name),
+			Limiter: l.connections, Budget: budget, Events: l.h.Events, Security: l.authn.Listener(l.cfg.Listeners[i].Name),
 		}
 		g.Go("accept "+cfg.Name, func(t *task.T) { conn.Serve(t, cfg, ln, svc) })
 	}

@@ -79,6 +79,8 @@ type T struct {
 	// Its place among its group's tasks, guarded by the group's Mutex.
 	liveNext, livePrev *T
 
+	watch stopwatch
+
 	// Impl belongs to the Runtime.
 	Impl any
 }
@@ -103,6 +105,9 @@ func (t *T) UnixMilli() int64 { return t.rt.UnixMilli() }
 func (t *T) Park(until clock.Instant) Reason {
 	if t.group.stopping.Load() {
 		return Stopping
+	}
+	if t.watch.running {
+		defer t.resumeStopwatch(t.Now())
 	}
 	r := t.rt.Park(t, until)
 	if t.group.stopping.Load() {

@@ -152,7 +152,7 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 	mistake(t, 1, start("--set", "log.segment.bytes=12"), "log.segment.bytes", "at least")
 	mistake(t, 1, start("--set", "listeners=nonsense"), "listeners", "nonsense")
 	mistake(t, 1, start("--set", "listeners=SSL://127.0.0.1:0"), "SSL", "ssl.keystore.location")
-	mistake(t, 1, start("--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"), "ACLs", "remove")
+	mistake(t, 1, start("--set", "authorizer.class.name=com.example.Authorizer"), "ACLs", "StandardAuthorizer")
 	mistake(t, 2, start("--set", "num.partitions"), "name=value")
 	mistake(t, 1, []string{"start", "--listen", "127.0.0.1:99999999", "--data-dir", dir}, "99999999")
 	mistake(t, 1, []string{"start", "--config", filepath.Join(dir, "nothing.properties")}, "nothing.properties")

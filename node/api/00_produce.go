@@ -17,11 +17,14 @@ package api
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
+	"seedlog/node/internal/quota"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -67,6 +70,10 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	op.image, op.listener, op.admin = s.Image(), r.Conn.Listener(), clientID(r) == adminClient
+	c := callerOf(r)
+	if c.Restricted() {
+		op.authorize(c)
+	}
 	if op.transactional && s.Txns != nil {
 		op.enlist(t)
 	}
@@ -80,7 +87,32 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 			part++
 		}
 	}
+	c.exempt = op.acks == acksNone
+	op.throttleMs = s.throttle(t, r, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))
 	op.finish(t)
+}
+
+// authorize marks the topics that the client may not write to. A transactional batch also needs
+// its transactional id.
+func (op *produceOp) authorize(c *caller) {
+	var denied int16
+	inTxn := func(p producePart) bool {
+		h, err := record.ParseHeader(p.records)
+		return err == nil && h.IsTransactional()
+	}
+	if op.transactional && !c.Can(acl.Write, acl.TransactionalID(unsafeText(op.txnID))) && slices.ContainsFunc(op.parts, inTxn) {
+		denied = c.Authorize(acl.Write, acl.TransactionalID(string(op.txnID)))
+	}
+	for i := range op.topics {
+		topic := &op.topics[i]
+		if denied != 0 {
+			topic.denied = denied
+		} else if op.version < 13 {
+			topic.denied = c.authorizeData(acl.Write, unsafeText(topic.frame))
+		} else if found := op.lookup(topic); found != nil {
+			topic.denied = c.authorizeData(acl.Write, found.Name)
+		}
+	}
 }
 
 // resolve finds the topic and makes its name the metadata's own, which outlives the frame.
@@ -146,6 +178,8 @@ func (op *produceOp) append(t *task.T, topic *produceTopic, found *meta.Topic, p
 // target finds the replica that a batch is for.
 func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partition, int16) {
 	switch {
+	case op.topics[p.topic].denied != 0:
+		return nil, op.topics[p.topic].denied
 	case op.acks < acksAll || op.acks > acksLeader:
 		return nil, kerr.InvalidRequiredAcks.Code
 	case found == nil && op.version >= 13:

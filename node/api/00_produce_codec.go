@@ -19,13 +19,15 @@ type produceRequest struct {
 	timeoutMs     int32
 	topics        []produceTopic
 	parts         []producePart // of all topics, in order
+	throttleMs    int32         // of the response
 }
 
 type produceTopic struct {
-	frame []byte   // its name in the frame, 0-12
-	name  string   // its name once it is resolved or copied, 0-12
-	id    [16]byte // 13
-	count int      // its partitions
+	frame  []byte   // its name in the frame, 0-12
+	name   string   // its name once it is resolved or copied, 0-12
+	id     [16]byte // 13
+	count  int      // its partitions
+	denied int16    // the error code if the client may not write to it
 }
 
 type producePart struct {
@@ -127,7 +129,7 @@ func (q *produceRequest) encode(buf []byte, endpoints []endpoint) []byte {
 		}
 		w.noTags()
 	}
-	w.int32(0) // throttle_time_ms
+	w.int32(q.throttleMs)
 	if q.version >= 10 {
 		w.endpointTags(endpoints)
 	} else {

@@ -22,6 +22,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -41,6 +42,10 @@ type fetchOp struct {
 	out      fetchReply
 	unknown  string // the last topic that nobody knows
 	held     hold
+
+	caller       *caller
+	falseReplica bool // it has a replica id without the permission of a broker
+	overQuota    bool // it gets no records
 
 	// While it waits.
 	rackKept []byte // what rack is then
@@ -85,10 +90,13 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	op.listener = r.Conn.Listener()
+	op.caller = callerOf(r)
+	op.authorizeReplica()
+	op.limitToQuota(t)
 	op.out = fetchReply{version: r.Version, cuts: op.out.cuts[:0], results: op.out.results[:0]}
 	if code := op.openSession(t.Now()); code != 0 {
 		op.out.code = code
-		op.send(reply)
+		op.send(t, r, reply)
 		return
 	}
 	op.selectRequested()
@@ -101,11 +109,13 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 			reply.Close("stopping")
 			return // op is still in the purgatory: it is not used again
 		}
+		op.s.refreshACLs(op.caller)
+		op.authorizeReplica()
 	}
 	op.choose()
 	op.count(t)
 	op.closeSession()
-	op.send(reply)
+	op.send(t, r, reply)
 }
 
 // openSession finds or begins the session that the request belongs to.
@@ -118,7 +128,7 @@ func (op *fetchOp) openSession(now clock.Instant) int16 {
 			cache.end(op.sessionID)
 		}
 		if op.sessionEpoch == sessionEpochInitial && len(op.parts) > 0 && !op.longNames() {
-			op.session = cache.begin(len(op.parts), op.fromReplica(), now)
+			op.session = cache.begin(len(op.parts), op.fromReplica() && !op.falseReplica, now)
 		}
 		if op.session != nil {
 			op.session.byID = op.version >= 13
@@ -198,7 +208,7 @@ func (op *fetchOp) read(t *task.T) bool {
 		result.reset()
 		code := op.resolve(target, result)
 		if code == 0 {
-			code = op.readOne(t, target, result, left, got == 0)
+			code = op.readOne(t, target, result, left, got == 0 && !op.overQuota)
 		}
 		if code != 0 {
 			op.fail(target, result, code)
@@ -218,7 +228,7 @@ func (op *fetchOp) resolve(target *fetchTarget, result *fetchResult) int16 {
 	var topic *meta.Topic
 	if op.version >= 13 {
 		result.id = target.asked.id
-		if topic = op.image.TopicByID(target.asked.id); topic == nil {
+		if topic = op.image.TopicByID(target.asked.id); topic == nil && !op.falseReplica {
 			return kerr.UnknownTopicID.Code
 		}
 	} else {
@@ -227,6 +237,9 @@ func (op *fetchOp) resolve(target *fetchTarget, result *fetchResult) int16 {
 		}
 		result.topic = target.topic
 		topic = op.image.Topic(target.topic)
+	}
+	if code := op.authorize(topic, target.topic); code != 0 {
+		return code
 	}
 	if topic.Partition(result.index) == nil {
 		return kerr.UnknownTopicOrPartition.Code
@@ -251,6 +264,19 @@ func (op *fetchOp) resolve(target *fetchTarget, result *fetchResult) int16 {
 	}
 	target.part, target.epoch, target.leads = part, epoch, leads
 	return 0
+}
+
+// authorize checks READ for a consumer. topic is nil if the name is unknown.
+func (op *fetchOp) authorize(topic *meta.Topic, name string) int16 {
+	switch {
+	case op.falseReplica:
+		return kerr.TopicAuthorizationFailed.Code
+	case op.fromReplica():
+		return 0
+	case topic != nil:
+		name = topic.Name
+	}
+	return op.caller.authorizeData(acl.Read, name)
 }
 
 // nameOf is the metadata's own copy of a name in the frame, if it has one, or else one that the
@@ -420,7 +446,8 @@ func (p *sessionPart) changed(r *fetchResult) bool {
 	return changed
 }
 
-func (op *fetchOp) send(reply *conn.Reply) {
+func (op *fetchOp) send(t *task.T, r *conn.Request, reply *conn.Reply) {
+	op.out.throttleMs = op.s.throttle(t, r, op.chargeQuota(t))
 	if op.version >= 16 {
 		op.out.endpoints = op.hints.endpoints
 	}
@@ -441,7 +468,7 @@ func (op *fetchOp) recycle() {
 		op.results[i].reset()
 	}
 	op.targets = op.targets[:0]
-	op.rack, op.unknown = nil, ""
+	op.rack, op.unknown, op.caller = nil, "", nil
 	if cap(op.rackKept) > keepParts {
 		op.rackKept = nil
 	}

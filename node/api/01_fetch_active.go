@@ -14,6 +14,7 @@ import (
 	"slices"
 
 	"seedlog/clock"
+	"seedlog/node/meta"
 	"seedlog/node/replica"
 )
 
@@ -35,16 +36,21 @@ type sessionPart struct {
 
 // sessionView holds the parameters of a request that affect the result of every partition.
 type sessionView struct {
-	replicaID     int32
-	replicaEpoch  int64
-	staleReplica  bool
-	anyReplica    bool
-	readCommitted bool
-	otherRack     bool
+	replicaID       int32
+	replicaEpoch    int64
+	staleReplica    bool
+	anyReplica      bool
+	readCommitted   bool
+	otherRack       bool
+	principal, host string
+	acls            *meta.ACLs
 }
 
 func (op *fetchOp) view() sessionView {
-	return sessionView{op.replicaID, op.replicaEpoch, op.staleReplica(), op.anyReplica(), op.readCommitted, op.otherRack()}
+	return sessionView{
+		op.replicaID, op.replicaEpoch, op.staleReplica(), op.anyReplica(), op.readCommitted, op.otherRack(),
+		op.caller.Principal, op.caller.Host, op.caller.ACLs,
+	}
 }
 
 // Changed implements replica.Subscriber. Between requests one mark is enough, so an abandoned

@@ -174,12 +174,13 @@ func (p *fetchResult) sameTopic(o *fetchResult) bool { return p.topic == o.topic
 
 // fetchReply encodes a reply around the file ranges of its results.
 type fetchReply struct {
-	version   int16
-	code      int16
-	sessionID int32
-	results   []*fetchResult
-	endpoints []endpoint
-	cuts      []cut
+	version    int16
+	code       int16
+	sessionID  int32
+	throttleMs int32
+	results    []*fetchResult
+	endpoints  []endpoint
+	cuts       []cut
 }
 
 // cut is where the file ranges of a result come in.
@@ -193,7 +194,7 @@ type cut struct {
 func (f *fetchReply) encode(buf []byte, parts []net.Part) ([]byte, []net.Part) {
 	w := wireWriter{buf: buf, flexible: f.version >= 12}
 	f.cuts = f.cuts[:0]
-	w.int32(0) // throttle_time_ms
+	w.int32(f.throttleMs)
 	if f.version >= 7 {
 		w.int16(f.code)
 		w.int32(f.sessionID)

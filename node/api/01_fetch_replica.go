@@ -30,6 +30,11 @@ var (
 // fromReplica reports whether a follower asks.
 func (op *fetchOp) fromReplica() bool { return op.replicaID >= 0 }
 
+// authorizeReplica checks that only a broker fetches as a follower.
+func (op *fetchOp) authorizeReplica() {
+	op.falseReplica = op.fromReplica() && op.caller.authorizeNode() != 0
+}
+
 // anyReplica reports whether the asker may read from a follower.
 func (op *fetchOp) anyReplica() bool { return !op.fromReplica() && op.version >= 11 }
 

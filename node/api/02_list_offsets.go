@@ -16,6 +16,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -59,12 +60,15 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 	for _, topic := range req.Topics {
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic = topic.Topic
+		denied := callerOf(r).Authorize(acl.Describe, acl.Topic(topic.Topic))
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			q := offsetQuery{s: s, image: image, topic: topic.Topic, req: req, p: p}
 			// As in Kafka, a repeated partition gets one error.
 			key := asked{topic.Topic, p.Partition}
-			if n := count[key]; n > 1 {
+			if n := count[key]; denied != 0 {
+				out.Partitions = append(out.Partitions, q.failed(denied))
+			} else if n > 1 {
 				out.Partitions = append(out.Partitions, q.failed(kerr.InvalidRequest.Code))
 				delete(count, key)
 			} else if n == 1 {

@@ -11,6 +11,8 @@ package api
 //	13  top-level error
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,6 +20,7 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/controller"
 	"seedlog/node/coord"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -26,8 +29,9 @@ import (
 const autoCreateMaxMs = 2000
 
 func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) kmsg.Response {
+	c := callerOf(r)
 	if s.shouldCreate(req) {
-		s.autoCreate(t, req)
+		s.autoCreate(t, r, req)
 	}
 	image := s.Image()
 	listener := r.Conn.Listener()
@@ -45,11 +49,13 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	resp.ControllerID = s.controllerID(brokers)
 	resp.AuthorizedOperations = operationsOmitted
 	if req.IncludeClusterAuthorizedOperations {
-		resp.AuthorizedOperations = allClusterOperations
+		resp.AuthorizedOperations = c.clusterOperations()
 	}
 	if req.Topics == nil || r.Version == 0 && len(req.Topics) == 0 {
 		for topic := range image.Topics() {
-			resp.Topics = append(resp.Topics, s.describeTopic(image, topic, listener, req))
+			if c.sees(topic.Name) {
+				resp.Topics = append(resp.Topics, s.describeTopic(c, image, topic, listener, req))
+			}
 		}
 		return resp
 	}
@@ -67,7 +73,7 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 		}
 		if !seen[k] {
 			seen[k] = true
-			resp.Topics = append(resp.Topics, s.oneTopic(image, asked, listener, req))
+			resp.Topics = append(resp.Topics, s.oneTopic(c, image, asked, listener, req))
 		}
 	}
 	return resp
@@ -82,7 +88,7 @@ const autoCreateMax = 1000
 
 // autoCreate creates the topics that are asked for and missing, and waits for them: a
 // client that is answered at once would only come back.
-func (s *Service) autoCreate(t *task.T, req *kmsg.MetadataRequest) {
+func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) {
 	image := s.Image()
 	var missing []string
 	seen := make(map[string]bool)
@@ -97,15 +103,18 @@ func (s *Service) autoCreate(t *task.T, req *kmsg.MetadataRequest) {
 			continue
 		}
 		seen[*topic.Topic] = true
+		if c := callerOf(r); !c.sees(*topic.Topic) || !c.CanCreate(*topic.Topic) {
+			continue
+		}
 		// The other internal topics are made by the coordinators that use them.
 		if name := *topic.Topic; controller.CheckTopicName(name) == "" && (!isInternal(name) || name == coord.Topic || name == coord.TxnTopic) {
 			missing = append(missing, name)
 		}
 	}
-	s.CreateMissing(t, missing)
+	s.createMissing(t, r, missing)
 }
 
-func (s *Service) oneTopic(image *meta.Image, asked *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+func (s *Service) oneTopic(c *caller, image *meta.Image, asked *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.TopicID = asked.Topic, asked.TopicID
 	missing.AuthorizedOperations = operationsOmitted
@@ -118,30 +127,38 @@ func (s *Service) oneTopic(image *meta.Image, asked *kmsg.MetadataRequestTopic, 
 		}
 		return missing
 	case byID:
-		if topic := image.TopicByID(asked.TopicID); topic != nil {
-			return s.describeTopic(image, topic, listener, req)
-		}
 		missing.Topic, missing.ErrorCode = nil, kerr.UnknownTopicID.Code
+		if topic := image.TopicByID(asked.TopicID); topic != nil {
+			if missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic.Name)); missing.ErrorCode == 0 {
+				return s.describeTopic(c, image, topic, listener, req)
+			}
+		}
+		return missing
+	}
+	if missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(*asked.Topic)); missing.ErrorCode != 0 {
 		return missing
 	}
 	if topic := image.Topic(*asked.Topic); topic != nil {
-		return s.describeTopic(image, topic, listener, req)
+		return s.describeTopic(c, image, topic, listener, req)
 	}
 	missing.IsInternal = isInternal(*asked.Topic)
 	missing.ErrorCode = kerr.UnknownTopicOrPartition.Code
 	if controller.CheckTopicName(*asked.Topic) != "" {
 		missing.ErrorCode = kerr.InvalidTopicException.Code
 	}
+	if s.shouldCreate(req) {
+		missing.ErrorCode = cmp.Or(c.AuthorizeCreate(*asked.Topic), missing.ErrorCode)
+	}
 	return missing
 }
 
-func (s *Service) describeTopic(image *meta.Image, topic *meta.Topic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+func (s *Service) describeTopic(c *caller, image *meta.Image, topic *meta.Topic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID = ptr(topic.Name), topic.ID
 	out.IsInternal = isInternal(topic.Name)
 	out.AuthorizedOperations = operationsOmitted
 	if req.IncludeTopicAuthorizedOperations {
-		out.AuthorizedOperations = allTopicOperations
+		out.AuthorizedOperations = c.topicOperations(topic.Name)
 	}
 	out.Partitions = make([]kmsg.MetadataResponseTopicPartition, 0, len(topic.Partitions))
 	for i, p := range topic.Partitions {

@@ -10,12 +10,15 @@ package api
 // A topic or partition that does not exist gets its own error; the rest is committed.
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -27,9 +30,12 @@ func (s *Service) offsetCommit(t *task.T, r *conn.Request, req *kmsg.OffsetCommi
 	valid.Topics = nil
 	var slots []*int16 // the code of each valid partition, in order
 	image := s.Image()
+	c := callerOf(r)
+	groupDenied := c.Authorize(acl.Read, acl.Group(req.Group))
 	for i := range req.Topics {
 		rt := &req.Topics[i]
 		topic, missing := commitTopic(image, req.Version, rt)
+		denied := cmp.Or(groupDenied, c.authorizeTopic(acl.Read, topic, rt.Topic, req.Version >= offsetCommitByID))
 		out := kmsg.NewOffsetCommitResponseTopic()
 		out.Topic, out.TopicID = rt.Topic, rt.TopicID
 		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(rt.Partitions))
@@ -42,6 +48,8 @@ func (s *Service) offsetCommit(t *task.T, r *conn.Request, req *kmsg.OffsetCommi
 			op := &out.Partitions[j]
 			op.Partition = p.Partition
 			switch {
+			case denied != 0:
+				op.ErrorCode = denied
 			case topic == nil:
 				op.ErrorCode = missing
 			case topic.Partition(p.Partition) == nil:

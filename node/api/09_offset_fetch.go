@@ -20,6 +20,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -36,7 +37,7 @@ func (s *Service) offsetFetch(t *task.T, r *conn.Request, req *kmsg.OffsetFetchR
 		for i := range req.Groups {
 			if g := &req.Groups[i]; !seen[g.Group] {
 				seen[g.Group] = true
-				resp.Groups = append(resp.Groups, s.fetchGroup(t, g, req.Version, req.RequireStable))
+				resp.Groups = append(resp.Groups, s.fetchGroup(t, callerOf(r), g, req.Version, req.RequireStable))
 			}
 		}
 		return resp
@@ -51,7 +52,7 @@ func (s *Service) offsetFetch(t *task.T, r *conn.Request, req *kmsg.OffsetFetchR
 		gt.Topic, gt.Partitions = rt.Topic, rt.Partitions
 		one.Topics = append(one.Topics, gt)
 	}
-	g := s.fetchGroup(t, &one, req.Version, req.RequireStable)
+	g := s.fetchGroup(t, callerOf(r), &one, req.Version, req.RequireStable)
 	if g.ErrorCode != 0 && req.Version < offsetFetchTopError {
 		g.Topics = failedTopics(one.Topics, g.ErrorCode)
 	}
@@ -85,14 +86,24 @@ func failedTopics(topics []kmsg.OffsetFetchRequestGroupTopic, code int16) []kmsg
 	return out
 }
 
-func (s *Service) fetchGroup(t *task.T, rg *kmsg.OffsetFetchRequestGroup, version int16, stable bool) kmsg.OffsetFetchResponseGroup {
+func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGroup, version int16, stable bool) kmsg.OffsetFetchResponseGroup {
+	if code := c.Authorize(acl.Describe, acl.Group(rg.Group)); code != 0 {
+		return kmsg.OffsetFetchResponseGroup{Group: rg.Group, ErrorCode: code}
+	}
 	image := s.Image()
-	var unknown []kmsg.OffsetFetchRequestGroupTopic
+	var unknown, denied []kmsg.OffsetFetchRequestGroupTopic
 	rg.Topics = onceEach(rg.Topics)
 	topics := rg.Topics
 	if version >= offsetFetchByID && topics != nil {
 		topics, unknown = resolveTopics(image, rg.Topics)
 	}
+	topics = slices.DeleteFunc(slices.Clone(topics), func(rt kmsg.OffsetFetchRequestGroupTopic) bool {
+		hidden := c.Authorize(acl.Describe, acl.Topic(rt.Topic)) != 0
+		if hidden {
+			denied = append(denied, rt)
+		}
+		return hidden
+	})
 	cmd := group.Fetch{Group: rg.Group, Topics: topics, RequireStable: stable, MemberID: rg.MemberID, MemberEpoch: rg.MemberEpoch}
 	if cmd.MemberID == nil && cmd.MemberEpoch >= 0 {
 		cmd.MemberID = ptr("") // an epoch without an id matches no member
@@ -107,6 +118,10 @@ func (s *Service) fetchGroup(t *task.T, rg *kmsg.OffsetFetchRequestGroup, versio
 		return g
 	}
 	g := msg.(group.FetchReply).Group
+	g.Topics = slices.DeleteFunc(g.Topics, func(gt kmsg.OffsetFetchResponseGroupTopic) bool { return !c.sees(gt.Topic) })
+	if g.ErrorCode == 0 {
+		g.Topics = append(g.Topics, failedTopics(denied, kerr.TopicAuthorizationFailed.Code)...)
+	}
 	if version >= offsetFetchByID {
 		g.Topics = append(withIDs(image, g.Topics), failedTopics(unknown, kerr.UnknownTopicID.Code)...)
 	}

@@ -9,12 +9,15 @@ package api
 // Share groups are not served: INVALID_REQUEST.
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/coord"
+	"seedlog/node/internal/acl"
 )
 
 const (
@@ -26,10 +29,12 @@ const (
 
 func (s *Service) findCoordinator(t *task.T, r *conn.Request, req *kmsg.FindCoordinatorRequest) kmsg.Response {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
+	allowed := func(key string) bool { return callerOf(r).Can(acl.Describe, coordinated(req.CoordinatorType, key)) }
+	wanted := req.Version < findCoordinatorKeys && allowed(req.CoordinatorKey) || slices.ContainsFunc(req.CoordinatorKeys, allowed)
 	// Once, however many groups are asked for: it may take seconds, and fail.
-	if req.CoordinatorType == coordinatorGroup {
+	if wanted && req.CoordinatorType == coordinatorGroup {
 		s.ensureTopic(t, coord.Topic)
-	} else if req.CoordinatorType == coordinatorTransaction && s.Txns != nil {
+	} else if wanted && req.CoordinatorType == coordinatorTransaction && s.Txns != nil {
 		s.ensureTopic(t, coord.TxnTopic)
 	}
 	if req.Version < findCoordinatorKeys {
@@ -64,6 +69,9 @@ func (s *Service) coordinatorOf(r *conn.Request, kind int8, key string) kmsg.Fin
 	default:
 		return fail(kerr.InvalidRequest)
 	}
+	if code := callerOf(r).Authorize(acl.Describe, coordinated(kind, key)); code != 0 {
+		return fail(kerr.TypedErrorForCode(code))
+	}
 	image := s.Image()
 	topic := image.Topic(name)
 	if topic == nil {
@@ -79,4 +87,12 @@ func (s *Service) coordinatorOf(r *conn.Request, kind int8, key string) kmsg.Fin
 	}
 	c.NodeID, c.Host, c.Port = b.ID, e.Host, int32(e.Port)
 	return c
+}
+
+// coordinated returns the resource that a coordinator key names.
+func coordinated(kind int8, key string) acl.Resource {
+	if kind == coordinatorTransaction {
+		return acl.TransactionalID(key)
+	}
+	return acl.Group(key)
 }

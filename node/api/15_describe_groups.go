@@ -16,6 +16,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 )
 
 const describeGroupsNotFound = 6
@@ -29,13 +30,16 @@ func (s *Service) describeGroups(t *task.T, r *conn.Request, req *kmsg.DescribeG
 	for _, id := range req.Groups {
 		if !seen[id] {
 			seen[id] = true
-			resp.Groups = append(resp.Groups, s.describeGroup(t, id, req))
+			resp.Groups = append(resp.Groups, s.describeGroup(t, callerOf(r), id, req))
 		}
 	}
 	return resp
 }
 
-func (s *Service) describeGroup(t *task.T, id string, req *kmsg.DescribeGroupsRequest) kmsg.DescribeGroupsResponseGroup {
+func (s *Service) describeGroup(t *task.T, c *caller, id string, req *kmsg.DescribeGroupsRequest) kmsg.DescribeGroupsResponseGroup {
+	if code := c.Authorize(acl.Describe, acl.Group(id)); code != 0 {
+		return kmsg.DescribeGroupsResponseGroup{Group: id, ErrorCode: code, AuthorizedOperations: operationsOmitted}
+	}
 	msg, code := s.Groups.Do(t, id, func(k group.Ticket) group.Command { return group.Describe{Ticket: k, Group: id} })
 	if code != 0 {
 		g := kmsg.NewDescribeGroupsResponseGroup()
@@ -48,7 +52,7 @@ func (s *Service) describeGroup(t *task.T, id string, req *kmsg.DescribeGroupsRe
 		g.ErrorCode, g.ErrorMessage = kerr.GroupIDNotFound.Code, ptr(fmt.Sprintf("Group %s not found.", id))
 	}
 	if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-		g.AuthorizedOperations = allGroupOperations
+		g.AuthorizedOperations = c.groupOperations(id)
 	}
 	return g
 }

@@ -6,11 +6,14 @@ package api
 //	5  types, and a filter by them
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 )
 
 func (s *Service) listGroups(t *task.T, r *conn.Request, req *kmsg.ListGroupsRequest) kmsg.Response {
@@ -22,6 +25,9 @@ func (s *Service) listGroups(t *task.T, r *conn.Request, req *kmsg.ListGroupsReq
 	}
 	for _, msg := range msgs {
 		resp.Groups = append(resp.Groups, msg.(*kmsg.ListGroupsResponse).Groups...)
+	}
+	if c := callerOf(r); !c.Can(acl.Describe, acl.Cluster()) {
+		resp.Groups = slices.DeleteFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !c.Can(acl.Describe, acl.Group(g.Group)) })
 	}
 	return resp
 }

@@ -12,6 +12,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 )
@@ -33,7 +34,7 @@ type deletePart struct {
 
 func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	image := s.Image()
-	op := &deleteOp{parts: s.deleteAll(t, image, req.Topics)}
+	op := &deleteOp{parts: s.deleteAll(t, callerOf(r), image, req.Topics)}
 	if !op.Ready() {
 		op.wait(t, s, r.Received.Add(millis(min(int64(max(req.TimeoutMillis, 0)), proposeMaxMs))))
 	}
@@ -61,7 +62,7 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 
 // deleteAll moves the start of every log that is named. Of one that is named again the last offset
 // counts, as in Kafka, and once: each takes two syncs.
-func (s *Service) deleteAll(t *task.T, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
+func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
 	type place struct {
 		topic string
 		index int32
@@ -76,7 +77,7 @@ func (s *Service) deleteAll(t *task.T, image *meta.Image, topics []kmsg.DeleteRe
 		for _, p := range topic.Partitions {
 			at := place{topic.Topic, p.Partition}
 			if done[at] == nil {
-				done[at] = s.deleteBefore(t, image, topic.Topic, p.Partition, offsets[at])
+				done[at] = s.deleteBefore(t, c, image, topic.Topic, p.Partition, offsets[at])
 			}
 			parts = append(parts, done[at])
 		}
@@ -85,8 +86,11 @@ func (s *Service) deleteAll(t *task.T, image *meta.Image, topics []kmsg.DeleteRe
 }
 
 // deleteBefore moves the start of one log.
-func (s *Service) deleteBefore(t *task.T, image *meta.Image, topic string, index int32, offset int64) *deletePart {
+func (s *Service) deleteBefore(t *task.T, c *caller, image *meta.Image, topic string, index int32, offset int64) *deletePart {
 	failed := func(code int16) *deletePart { return &deletePart{low: -1, code: code} }
+	if code := c.Authorize(acl.Delete, acl.Topic(topic)); code != 0 {
+		return failed(code)
+	}
 	if isInternal(topic) {
 		return failed(kerr.InvalidTopicException.Code)
 	}

@@ -15,6 +15,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/txn"
 )
 
@@ -22,8 +23,21 @@ import (
 const allocateMaxMs = 10_000
 
 func (s *Service) initProducerID(t *task.T, r *conn.Request, req *kmsg.InitProducerIDRequest) kmsg.Response {
+	if code := authorizeProducer(callerOf(r), req.TransactionalID); code != 0 {
+		return &kmsg.InitProducerIDResponse{ErrorCode: code, ProducerID: -1, ProducerEpoch: -1}
+	}
 	result := s.withProducerID(t, func(unused int64) txn.Result { return s.initProducer(t, req, unused) })
 	return &kmsg.InitProducerIDResponse{ErrorCode: result.Code, ProducerID: result.Producer.ID, ProducerEpoch: result.Producer.Epoch}
+}
+
+func authorizeProducer(c *caller, transactionalID *string) int16 {
+	switch {
+	case transactionalID != nil:
+		return c.Authorize(acl.Write, acl.TransactionalID(*transactionalID))
+	case c.CanWriteSomeTopic():
+		return 0
+	}
+	return c.Authorize(acl.IdempotentWrite, acl.Cluster())
 }
 
 func (s *Service) initProducer(t *task.T, req *kmsg.InitProducerIDRequest, unused int64) txn.Result {

@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -20,16 +21,21 @@ func (s *Service) offsetForLeaderEpoch(t *task.T, r *conn.Request, req *kmsg.Off
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		out.Topic = topic.Topic
 		for i := range topic.Partitions {
-			out.Partitions = append(out.Partitions, s.epochEnd(image, topic.Topic, &topic.Partitions[i]))
+			out.Partitions = append(out.Partitions, s.epochEnd(callerOf(r), image, topic.Topic, &topic.Partitions[i]))
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
 	return resp
 }
 
-func (s *Service) epochEnd(image *meta.Image, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition) kmsg.OffsetForLeaderEpochResponseTopicPartition {
+func (s *Service) epochEnd(c *caller, image *meta.Image, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 	out.Partition, out.LeaderEpoch, out.EndOffset = p.Partition, -1, -1
+	if !c.Can(acl.ClusterAction, acl.Cluster()) {
+		if out.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic)); out.ErrorCode != 0 {
+			return out
+		}
+	}
 	part, code := s.byName(image, topic, p.Partition)
 	if code != 0 {
 		out.ErrorCode = code

@@ -8,6 +8,7 @@ package api
 // If a partition does not exist, none is added.
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,16 +16,20 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/txn"
 )
 
 const addPartitionsFromBrokers = 4
 
-func (s *Service) addPartitionsToTxn(t *task.T, _ *conn.Request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
+func (s *Service) addPartitionsToTxn(t *task.T, r *conn.Request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if req.Version >= addPartitionsFromBrokers {
+		if resp.ErrorCode = callerOf(r).authorizeNode(); resp.ErrorCode != 0 {
+			return resp
+		}
 		for i := range req.Transactions {
-			resp.Transactions = append(resp.Transactions, s.addToTxn(t, req.Version, &req.Transactions[i]))
+			resp.Transactions = append(resp.Transactions, s.addToTxn(t, callerOf(r), req.Version, &req.Transactions[i]))
 		}
 		return resp
 	}
@@ -32,7 +37,7 @@ func (s *Service) addPartitionsToTxn(t *task.T, _ *conn.Request, req *kmsg.AddPa
 	for _, topic := range req.Topics {
 		tx.Topics = append(tx.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(topic))
 	}
-	for _, topic := range s.addToTxn(t, req.Version, &tx).Topics {
+	for _, topic := range s.addToTxn(t, callerOf(r), req.Version, &tx).Topics {
 		out := kmsg.AddPartitionsToTxnResponseTopic{Topic: topic.Topic}
 		for _, p := range topic.Partitions {
 			out.Partitions = append(out.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition(p))
@@ -42,7 +47,7 @@ func (s *Service) addPartitionsToTxn(t *task.T, _ *conn.Request, req *kmsg.AddPa
 	return resp
 }
 
-func (s *Service) addToTxn(t *task.T, version int16, tx *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+func (s *Service) addToTxn(t *task.T, c *caller, version int16, tx *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
 	add := txn.Add{
 		ID: tx.TransactionalID, Producer: txn.Producer{ID: tx.ProducerID, Epoch: tx.ProducerEpoch},
 		VerifyOnly: tx.VerifyOnly, V2: version >= addPartitionsFromBrokers,
@@ -53,8 +58,12 @@ func (s *Service) addToTxn(t *task.T, version int16, tx *kmsg.AddPartitionsToTxn
 	add.Partitions = txn.Sorted(add.Partitions)
 	image := s.Image()
 	unknown := func(p txn.Partition) bool { return image.Topic(p.Topic).Partition(p.Index) == nil }
+	var denied map[string]int16
+	if version < addPartitionsFromBrokers {
+		denied = deniedInTxn(c, tx)
+	}
 	result := txn.Failed(kerr.OperationNotAttempted.Code)
-	if !slices.ContainsFunc(add.Partitions, unknown) {
+	if len(denied) == 0 && !slices.ContainsFunc(add.Partitions, unknown) {
 		result = s.decideTxn(t, add.ID, add, version >= 2)
 	}
 	out := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: add.ID}
@@ -63,11 +72,29 @@ func (s *Service) addToTxn(t *task.T, version int16, tx *kmsg.AddPartitionsToTxn
 		for i, index := range indexes {
 			p := txn.Partition{Topic: name, Index: index}
 			results[i].Partition, results[i].ErrorCode = index, result.CodeOf(p)
-			if unknown(p) {
+			if denied[name] != 0 {
+				results[i].ErrorCode = denied[name]
+			} else if unknown(p) {
 				results[i].ErrorCode = kerr.UnknownTopicOrPartition.Code
 			}
 		}
 		out.Topics = append(out.Topics, kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: name, Partitions: results})
 	}
 	return out
+}
+
+// deniedInTxn returns the error codes of the topics that a client may not add to a transaction.
+// The key "" is present if the transactional id is denied, because a request may have no topics.
+func deniedInTxn(c *caller, tx *kmsg.AddPartitionsToTxnRequestTransaction) map[string]int16 {
+	denied := map[string]int16{}
+	idCode := c.Authorize(acl.Write, acl.TransactionalID(tx.TransactionalID))
+	if idCode != 0 {
+		denied[""] = idCode
+	}
+	for _, topic := range tx.Topics {
+		if code := cmp.Or(idCode, c.Authorize(acl.Write, acl.Topic(topic.Topic))); code != 0 {
+			denied[topic.Topic] = code
+		}
+	}
+	return denied
 }

@@ -11,10 +11,14 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/coord"
+	"seedlog/node/internal/acl"
 	"seedlog/node/txn"
 )
 
-func (s *Service) addOffsetsToTxn(t *task.T, _ *conn.Request, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
+func (s *Service) addOffsetsToTxn(t *task.T, r *conn.Request, req *kmsg.AddOffsetsToTxnRequest) kmsg.Response {
+	if code := callerOf(r).Authorize(acl.Read, acl.Group(req.Group)); code != 0 {
+		return denial(req, code)
+	}
 	// The topic decides the group's partition, and a marker for an unknown topic would be skipped.
 	s.ensureTopic(t, coord.Topic)
 	index := coord.GroupPartition(s.Image(), req.Group)

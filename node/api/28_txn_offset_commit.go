@@ -9,6 +9,8 @@ package api
 // A topic or partition that does not exist gets its own error; the rest is committed.
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,12 +18,13 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/coord"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 	"seedlog/node/internal/txnrpc"
 	"seedlog/node/txn"
 )
 
-func (s *Service) txnOffsetCommit(t *task.T, _ *conn.Request, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
-	resp, valid, slots := s.resolveTxnOffsets(req)
+func (s *Service) txnOffsetCommit(t *task.T, r *conn.Request, req *kmsg.TxnOffsetCommitRequest) kmsg.Response {
+	resp, valid, slots := s.resolveTxnOffsets(callerOf(r), req)
 	if len(slots) == 0 {
 		return resp
 	}
@@ -40,11 +43,12 @@ func (s *Service) txnOffsetCommit(t *task.T, _ *conn.Request, req *kmsg.TxnOffse
 	return resp
 }
 
-// resolveTxnOffsets returns the response, the request without unknown partitions, and where in the
+// resolveTxnOffsets returns the response, the request without unknown or denied partitions, and where in the
 // response the codes of the remaining ones go.
-func (s *Service) resolveTxnOffsets(req *kmsg.TxnOffsetCommitRequest) (resp *kmsg.TxnOffsetCommitResponse, valid *kmsg.TxnOffsetCommitRequest, slots []*int16) {
+func (s *Service) resolveTxnOffsets(c *caller, req *kmsg.TxnOffsetCommitRequest) (resp *kmsg.TxnOffsetCommitResponse, valid *kmsg.TxnOffsetCommitRequest, slots []*int16) {
 	resp, valid = kmsg.NewPtrTxnOffsetCommitResponse(), ptr(*req)
 	valid.Topics = nil
+	allDenied := cmp.Or(c.Authorize(acl.Write, acl.TransactionalID(req.TransactionalID)), c.Authorize(acl.Read, acl.Group(req.Group)))
 	image := s.Image()
 	for _, rt := range req.Topics {
 		topic, unknown := image.Topic(rt.Topic), kerr.UnknownTopicOrPartition.Code
@@ -52,6 +56,9 @@ func (s *Service) resolveTxnOffsets(req *kmsg.TxnOffsetCommitRequest) (resp *kms
 			if topic = image.TopicByID(rt.TopicID); topic == nil {
 				unknown = kerr.UnknownTopicID.Code
 			}
+		}
+		if denied := cmp.Or(allDenied, c.authorizeTopic(acl.Read, topic, rt.Topic, req.Version >= 6)); denied != 0 {
+			topic, unknown = nil, denied
 		}
 		var known []kmsg.TxnOffsetCommitRequestTopicPartition
 		results := make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(rt.Partitions))

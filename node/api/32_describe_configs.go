@@ -20,6 +20,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -46,6 +47,9 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 		out.ResourceType, out.ResourceName = asked.ResourceType, asked.ResourceName
 		var entries []config.Entry
 		code, message := resp.overflow()
+		if code == 0 {
+			code = callerOf(r).Authorize(acl.DescribeConfigs, acl.ConfigOwner(meta.ResourceType(asked.ResourceType), asked.ResourceName))
+		}
 		if code == 0 {
 			entries, code, message = s.configsOf(image, asked)
 		}

@@ -16,7 +16,7 @@ import (
 const alterConfigsMaxMs = 30_000
 
 func (s *Service) alterConfigs(t *task.T, r *conn.Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
-	refused := s.screenConfigs(t, req)
+	refused := s.screenConfigs(t, callerOf(r), req)
 	resp, err := s.propose(t, r, req, alterConfigsMaxMs)
 	if err == nil {
 		out := resp.(*kmsg.AlterConfigsResponse)

@@ -13,6 +13,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/replica"
 	"seedlog/storage"
 )
@@ -28,6 +29,7 @@ func (s *Service) alterReplicaLogDirs(t *task.T, r *conn.Request, req *kmsg.Alte
 			}
 		}
 	}
+	denied := callerOf(r).Authorize(acl.Alter, acl.Cluster())
 	at := map[string]int{}
 	for i, d := range req.Dirs {
 		for _, topic := range d.Topics {
@@ -44,7 +46,9 @@ func (s *Service) alterReplicaLogDirs(t *task.T, r *conn.Request, req *kmsg.Alte
 					resp.Topics = append(resp.Topics, out)
 				}
 				p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-				p.Partition, p.ErrorCode = index, moveCode(s.Replicas.MoveTo(t, topic.Topic, index, d.Dir))
+				if p.Partition, p.ErrorCode = index, denied; denied == 0 {
+					p.ErrorCode = moveCode(s.Replicas.MoveTo(t, topic.Topic, index, d.Dir))
+				}
 				out := &resp.Topics[at[topic.Topic]]
 				out.Partitions = append(out.Partitions, p)
 			}

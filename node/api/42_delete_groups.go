@@ -12,6 +12,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 )
 
 func (s *Service) deleteGroups(t *task.T, r *conn.Request, req *kmsg.DeleteGroupsRequest) kmsg.Response {
@@ -20,8 +21,11 @@ func (s *Service) deleteGroups(t *task.T, r *conn.Request, req *kmsg.DeleteGroup
 	for _, id := range req.Groups {
 		if !seen[id] {
 			seen[id] = true
-			reply := s.deleteInBatches(t, id, func(k group.Ticket) group.Command { return group.Delete{Ticket: k, Group: id} })
-			resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: reply.Code})
+			code := callerOf(r).Authorize(acl.Delete, acl.Group(id))
+			if code == 0 {
+				code = s.deleteInBatches(t, id, func(k group.Ticket) group.Command { return group.Delete{Ticket: k, Group: id} }).Code
+			}
+			resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id, ErrorCode: code})
 		}
 	}
 	return resp

@@ -12,7 +12,7 @@ import (
 )
 
 func (s *Service) incrementalAlterConfigs(t *task.T, r *conn.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
-	refused := s.screenIncrementalConfigs(t, req)
+	refused := s.screenIncrementalConfigs(t, callerOf(r), req)
 	resp, err := s.propose(t, r, req, alterConfigsMaxMs)
 	if err == nil {
 		out := resp.(*kmsg.IncrementalAlterConfigsResponse)

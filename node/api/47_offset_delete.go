@@ -9,15 +9,20 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 )
 
 func (s *Service) offsetDelete(t *task.T, r *conn.Request, req *kmsg.OffsetDeleteRequest) kmsg.Response {
 	if req.Group == "" {
 		return &kmsg.OffsetDeleteResponse{ErrorCode: kerr.InvalidGroupID.Code}
 	}
-	image := s.Image()
+	image, denied := s.Image(), map[string]bool{}
 	known := &kmsg.OffsetDeleteRequest{Group: req.Group}
 	for _, rt := range req.Topics {
+		if callerOf(r).Authorize(acl.Read, acl.Topic(rt.Topic)) != 0 {
+			denied[rt.Topic] = true
+			continue
+		}
 		kt, topic := kmsg.OffsetDeleteRequestTopic{Topic: rt.Topic}, image.Topic(rt.Topic)
 		for _, p := range rt.Partitions {
 			if topic.Partition(p.Partition) != nil {
@@ -36,6 +41,8 @@ func (s *Service) offsetDelete(t *task.T, r *conn.Request, req *kmsg.OffsetDelet
 		for _, p := range rt.Partitions {
 			op := kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition}
 			switch {
+			case denied[rt.Topic]:
+				op.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			case topic.Partition(p.Partition) == nil:
 				op.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			case reply.Subscribed[rt.Topic]:

@@ -12,6 +12,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -22,6 +23,11 @@ const (
 )
 
 func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.DescribeClusterRequest) kmsg.Response {
+	if s.role == Controller {
+		if code := callerOf(r).Authorize(acl.Alter, acl.Cluster()); code != 0 {
+			return denial(req, code)
+		}
+	}
 	image := s.Image()
 	listener := r.Conn.Listener()
 	resp := kmsg.NewPtrDescribeClusterResponse()
@@ -35,7 +41,7 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 		return resp
 	}
 	if req.IncludeClusterAuthorizedOperations {
-		resp.ClusterAuthorizedOperations = allClusterOperations
+		resp.ClusterAuthorizedOperations = callerOf(r).clusterOperations()
 	}
 	if s.role == Controller {
 		leader, _ := s.Quorum.Leader()

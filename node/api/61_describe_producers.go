@@ -13,16 +13,18 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 	"seedlog/node/txn"
 )
 
-func (s *Service) describeProducers(_ *task.T, _ *conn.Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
+func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	image := s.Image()
 	seen := map[txn.Partition]bool{}
 	for _, topic := range req.Topics {
 		out := kmsg.DescribeProducersResponseTopic{Topic: topic.Topic}
+		denied := callerOf(r).Authorize(acl.Read, acl.Topic(topic.Topic))
 		valid := controller.CheckTopicName(topic.Topic) == ""
 		for _, index := range topic.Partitions {
 			p := txn.Partition{Topic: topic.Topic, Index: index}
@@ -32,7 +34,9 @@ func (s *Service) describeProducers(_ *task.T, _ *conn.Request, req *kmsg.Descri
 					continue
 				}
 				seen[p] = true
-				result.ActiveProducers, result.ErrorCode = s.activeProducers(image, p)
+				if result.ErrorCode = denied; denied == 0 {
+					result.ActiveProducers, result.ErrorCode = s.activeProducers(image, p)
+				}
 			}
 			out.Partitions = append(out.Partitions, result)
 		}

@@ -7,27 +7,33 @@ package api
 // An id that is named again is answered once.
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/txn"
 )
 
-func (s *Service) describeTransactions(t *task.T, _ *conn.Request, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
+func (s *Service) describeTransactions(t *task.T, r *conn.Request, req *kmsg.DescribeTransactionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	seen := map[string]bool{}
 	for _, id := range req.TransactionalIDs {
 		if !seen[id] {
 			seen[id] = true
-			resp.TransactionStates = append(resp.TransactionStates, s.describeTransaction(t, id))
+			resp.TransactionStates = append(resp.TransactionStates, s.describeTransaction(t, callerOf(r), id))
 		}
 	}
 	return resp
 }
 
-func (s *Service) describeTransaction(t *task.T, id string) kmsg.DescribeTransactionsResponseTransactionState {
+func (s *Service) describeTransaction(t *task.T, c *caller, id string) kmsg.DescribeTransactionsResponseTransactionState {
+	if code := c.Authorize(acl.Describe, acl.TransactionalID(id)); code != 0 {
+		return kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code}
+	}
 	if !validTxnID(id) {
 		return kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: kerr.InvalidRequest.Code}
 	}
@@ -35,5 +41,7 @@ func (s *Service) describeTransaction(t *task.T, id string) kmsg.DescribeTransac
 	if code != 0 {
 		return kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code}
 	}
-	return msg.(kmsg.DescribeTransactionsResponseTransactionState)
+	state := msg.(kmsg.DescribeTransactionsResponseTransactionState)
+	state.Topics = slices.DeleteFunc(state.Topics, func(x kmsg.DescribeTransactionsResponseTransactionStateTopic) bool { return !c.sees(x.Topic) })
+	return state
 }

@@ -12,13 +12,14 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 	"seedlog/node/txn"
 )
 
 // txnPatternMax bounds a pattern, in bytes: its compiled form can be thousands of times larger.
 const txnPatternMax = 4096
 
-func (s *Service) listTransactions(t *task.T, _ *conn.Request, req *kmsg.ListTransactionsRequest) kmsg.Response {
+func (s *Service) listTransactions(t *task.T, r *conn.Request, req *kmsg.ListTransactionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	matches := txnIDFilter(req.TransactionalIDPattern)
 	if matches == nil {
@@ -37,7 +38,7 @@ func (s *Service) listTransactions(t *task.T, _ *conn.Request, req *kmsg.ListTra
 	resp.ErrorCode = code
 	for _, msg := range msgs {
 		for _, state := range msg.([]kmsg.ListTransactionsResponseTransactionState) {
-			if matches(state.TransactionalID) {
+			if matches(state.TransactionalID) && callerOf(r).Can(acl.Describe, acl.TransactionalID(state.TransactionalID)) {
 				resp.TransactionStates = append(resp.TransactionStates, state)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -24,7 +25,12 @@ func (s *Service) consumerGroupHeartbeat(t *task.T, r *conn.Request, req *kmsg.C
 	if !s.consumerProtocolEnabled() {
 		return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: kerr.UnsupportedVersion.Code, ErrorMessage: ptr(consumerProtocolDisabled)}
 	}
-	cmd := group.ConsumerHeartbeat{ClientID: clientID(r), ClientHost: clientHost(r), Req: req}
+	for _, name := range req.SubscribedTopicNames {
+		if code := callerOf(r).Authorize(acl.Describe, acl.Topic(name)); code != 0 {
+			return denial(req, code)
+		}
+	}
+	cmd := group.ConsumerHeartbeat{ClientID: clientID(r), ClientHost: clientHost(r), Caller: callerOf(r).Subject, Req: req}
 	msg, code := s.Groups.Do(t, req.Group, func(k group.Ticket) group.Command {
 		cmd.Ticket = k
 		return cmd

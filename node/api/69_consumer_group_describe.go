@@ -7,12 +7,15 @@ package api
 // A group that is named again is answered once.
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
+	"seedlog/node/internal/acl"
 )
 
 func (s *Service) consumerGroupDescribe(t *task.T, r *conn.Request, req *kmsg.ConsumerGroupDescribeRequest) kmsg.Response {
@@ -23,28 +26,45 @@ func (s *Service) consumerGroupDescribe(t *task.T, r *conn.Request, req *kmsg.Co
 			continue
 		}
 		seen[id] = true
-		g := s.describeConsumerGroup(t, id)
+		g := s.describeConsumerGroup(t, callerOf(r), id)
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
-			g.AuthorizedOperations = allGroupOperations
+			g.AuthorizedOperations = callerOf(r).groupOperations(id)
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
 	return resp
 }
 
-func (s *Service) describeConsumerGroup(t *task.T, id string) kmsg.ConsumerGroupDescribeResponseGroup {
+func (s *Service) describeConsumerGroup(t *task.T, c *caller, id string) kmsg.ConsumerGroupDescribeResponseGroup {
 	failed := kmsg.ConsumerGroupDescribeResponseGroup{Group: id, AuthorizedOperations: operationsOmitted}
 	switch {
 	case !s.consumerProtocolEnabled():
 		failed.ErrorCode = kerr.UnsupportedVersion.Code
+	case c.Authorize(acl.Describe, acl.Group(id)) != 0:
+		failed.ErrorCode = kerr.GroupAuthorizationFailed.Code
 	case id == "":
 		failed.ErrorCode = kerr.InvalidGroupID.Code
 	default:
 		msg, code := s.Groups.Do(t, id, func(k group.Ticket) group.Command { return group.ConsumerDescribe{Ticket: k, Group: id} })
+		if code == 0 {
+			code = authorizeAssignments(c, msg.(kmsg.ConsumerGroupDescribeResponseGroup))
+		}
 		if code == 0 {
 			return msg.(kmsg.ConsumerGroupDescribeResponseGroup)
 		}
 		failed.ErrorCode = code
 	}
 	return failed
+}
+
+// authorizeAssignments denies a description that would reveal a hidden topic.
+func authorizeAssignments(c *caller, g kmsg.ConsumerGroupDescribeResponseGroup) int16 {
+	for _, m := range g.Members {
+		for _, assigned := range slices.Concat(m.Assignment.TopicPartitions, m.TargetAssignment.TopicPartitions) {
+			if code := c.Authorize(acl.Describe, acl.Topic(assigned.Topic)); code != 0 {
+				return code
+			}
+		}
+	}
+	return 0
 }

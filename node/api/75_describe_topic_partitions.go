@@ -16,6 +16,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -31,6 +32,16 @@ func (s *Service) describeTopicPartitions(t *task.T, r *conn.Request, req *kmsg.
 		return resp
 	}
 	names, all := pageTopics(image, req)
+	c := callerOf(r)
+	var denied []kmsg.DescribeTopicPartitionsResponseTopic
+	names = slices.DeleteFunc(names, func(name string) bool {
+		hidden := !c.sees(name)
+		if hidden && !all {
+			code := c.Authorize(acl.Describe, acl.Topic(name))
+			denied = append(denied, kmsg.DescribeTopicPartitionsResponseTopic{Topic: ptr(name), ErrorCode: code, AuthorizedOperations: operationsOmitted})
+		}
+		return hidden
+	})
 	left := int(s.Config().DescribePartitionsLimit)
 	if req.ResponsePartitionLimit > 0 {
 		left = min(left, int(req.ResponsePartitionLimit))
@@ -52,13 +63,14 @@ func (s *Service) describeTopicPartitions(t *task.T, r *conn.Request, req *kmsg.
 			first = min(int(req.Cursor.Partition), len(topic.Partitions))
 		}
 		end := min(len(topic.Partitions), first+left)
-		resp.Topics = append(resp.Topics, pageOf(image, topic, first, end, r.Conn.Listener()))
+		resp.Topics = append(resp.Topics, pageOf(c, image, topic, first, end, r.Conn.Listener()))
 		left -= end - first
 		if end < len(topic.Partitions) {
 			resp.NextCursor = cursorAt(name, int32(end))
 			break
 		}
 	}
+	resp.Topics = append(resp.Topics, denied...)
 	return resp
 }
 
@@ -107,10 +119,10 @@ func missingTopic(name string) kmsg.DescribeTopicPartitionsResponseTopic {
 	return out
 }
 
-func pageOf(image *meta.Image, topic *meta.Topic, first, end int, listener string) kmsg.DescribeTopicPartitionsResponseTopic {
+func pageOf(c *caller, image *meta.Image, topic *meta.Topic, first, end int, listener string) kmsg.DescribeTopicPartitionsResponseTopic {
 	out := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	out.Topic, out.TopicID, out.IsInternal = ptr(topic.Name), topic.ID, isInternal(topic.Name)
-	out.AuthorizedOperations = allTopicOperations
+	out.AuthorizedOperations = c.topicOperations(topic.Name)
 	for i := first; i < end; i++ {
 		p := topic.Partitions[i]
 		part := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()

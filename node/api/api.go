@@ -11,6 +11,8 @@
 //	node/conn --> Serve --> table[key] --> raw(...)                       Produce, Fetch
 //	                                  \--> decode --> handle(...) --> encode   all others
 //
+// Each entry of the table declares who authorizes its requests ([access]).
+//
 // A handler runs in the connection's task and may wait: no other request of that
 // connection is served meanwhile (Produce is the exception, and replies from elsewhere).
 // What it returns leaves as the reply. A body that does not decode closes the connection
@@ -23,6 +25,9 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/event"
+	"seedlog/node/internal/acl"
+	"seedlog/node/internal/quota"
+	"seedlog/node/internal/throttle"
 )
 
 // Service implements conn.Service for the listeners of one role.
@@ -36,6 +41,7 @@ type Service struct {
 
 	sessions    sessionCache
 	once        once
+	denials     denialLog
 	producerIDs producerIDs
 	produces    free[produceOp]
 	fetches     free[fetchOp]
@@ -52,6 +58,10 @@ func New(d Deps, role Role) *Service {
 	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // a frame may be all that followers could send theirs in
 	s.sessions.init(d.RT, d.Rand, d.Config().FetchSessionSlots)
 	s.once.mu.Init(d.RT, "api.once")
+	s.denials.mu.Init(d.RT, "api.denials")
+	if s.Usage == nil {
+		s.Usage = throttle.NewUsage(d.RT, d.Config().Quotas, d.Events)
+	}
 	s.producerIDs.init(d.RT)
 	s.produces.init(d.RT, "api.produces")
 	s.fetches.init(d.RT, "api.fetches")
@@ -112,6 +122,14 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		s.refuse(reply)
 		return
 	}
+	c := s.identify(r)
+	if !s.prepare(c, e, clientID(r)) && e.access.by != byNobody {
+		reply.Close("the ACLs are not loaded yet, and " + c.Principal + " is not in super.users")
+		return
+	}
+	if c.limits[quota.RequestTime].Rate != 0 {
+		t.StartStopwatch()
+	}
 	if e.raw != nil {
 		e.raw(s, t, r, reply)
 		return
@@ -121,13 +139,14 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		s.malformed(r, reply, err)
 		return
 	}
-	if a, ok := s.attempt(r); ok {
+	if denied := e.access.check(c, req); denied != nil {
+		s.respond(t, r, reply, denied)
+	} else if a, ok := s.attempt(r); ok && c.Can(acl.ClusterAction, acl.Cluster()) {
 		s.handleOnce(t, e, r, req, reply, a)
 	} else if resp := e.handle(s, t, r, req); resp == nil {
 		reply.None()
 	} else {
-		resp.SetVersion(r.Version)
-		reply.SendBody(resp.AppendTo(reply.Buffer()))
+		s.respond(t, r, reply, resp)
 	}
 	held.end()
 }

@@ -9,13 +9,17 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/config"
+	"seedlog/node/conn"
 	"seedlog/node/coord"
 	"seedlog/node/event"
 )
 
 // CreateMissing creates topics with the settings that automatic creation gives them, and
 // waits a little until they can be used. Whether it worked is seen in the image.
-func (s *Service) CreateMissing(t *task.T, names []string) {
+func (s *Service) CreateMissing(t *task.T, names []string) { s.createMissing(t, nil, names) }
+
+// createMissing acts for the client of r, or for the broker if r is nil.
+func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) {
 	if len(names) == 0 {
 		return
 	}
@@ -36,7 +40,7 @@ func (s *Service) CreateMissing(t *task.T, names []string) {
 		}
 		create.Topics = append(create.Topics, topic)
 	}
-	resp, err := s.propose(t, nil, create, autoCreateMaxMs)
+	resp, err := s.propose(t, r, create, autoCreateMaxMs)
 	if err != nil {
 		return
 	}

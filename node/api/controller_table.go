@@ -5,23 +5,24 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 )
 
 // controllerEntries lists the keys that only a controller decides, on its own listener and,
 // passed on, on those of brokers. Their handlers stand in the files of their keys.
 func controllerEntries() []entry {
 	return []entry{
-		{key: 43, slow: true, at: both, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).electLeaders)},
-		{key: 45, slow: true, at: both, min: 0, max: 1, maxFrame: mediumFrame, handle: on((*Service).alterReassignments)},
-		{key: 46, slow: true, at: both, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).listReassignments)},
-		{key: 56, at: Controller, min: 2, max: 3, maxFrame: largeFrame, handle: on((*Service).alterPartition)},
-		{key: 57, slow: true, at: both, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).updateFeatures)},
-		{key: 62, at: Controller, min: 0, max: 4, maxFrame: smallFrame, handle: on((*Service).brokerRegistration)},
-		{key: 63, at: Controller, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).brokerHeartbeat)},
-		{key: 64, slow: true, at: both, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).unregisterBroker)},
-		{key: 67, at: Controller, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).allocateProducerIDs)},
-		{key: 70, at: Controller, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).controllerRegistration)},
-		{key: 73, at: Controller, min: 0, max: 0, maxFrame: largeFrame, handle: on((*Service).assignReplicasToDirs)},
+		{key: 43, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).electLeaders)},
+		{key: 45, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 1, maxFrame: mediumFrame, handle: on((*Service).alterReassignments)},
+		{key: 46, access: forwarded(acl.Describe), slow: true, at: both, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).listReassignments)},
+		{key: 56, access: needs(acl.ClusterAction), at: Controller, min: 2, max: 3, maxFrame: largeFrame, handle: on((*Service).alterPartition)},
+		{key: 57, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).updateFeatures)},
+		{key: 62, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 4, maxFrame: smallFrame, handle: on((*Service).brokerRegistration)},
+		{key: 63, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).brokerHeartbeat)},
+		{key: 64, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).unregisterBroker)},
+		{key: 67, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).allocateProducerIDs)},
+		{key: 70, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).controllerRegistration)},
+		{key: 73, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 0, maxFrame: largeFrame, handle: on((*Service).assignReplicasToDirs)},
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/node/event"
+	"seedlog/node/internal/throttle"
 	"seedlog/node/internal/txnrpc"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
@@ -48,6 +49,8 @@ type Deps struct {
 	Txns *txnrpc.Broker
 	// CheckSecurity reports whether the TLS and SASL settings of cfg can be loaded; it may be nil.
 	CheckSecurity func(t *task.T, cfg *config.Config) error
+	// Usage is shared by the services of a node. If it is nil, the service has its own.
+	Usage *throttle.Usage
 	// Rand draws fetch session ids.
 	Rand *rand.Rand
 	// BrokerEpoch is the epoch of this broker's registration.

@@ -49,6 +49,9 @@ var codes = []struct {
 	{storage.ErrClosed, kerr.NotLeaderForPartition.Code},
 	{storage.ErrOffline, kerr.KafkaStorageError.Code},
 
+	{control.ErrDenied, kerr.ClusterAuthorizationFailed.Code},
+	{control.ErrUnsupported, kerr.UnsupportedVersion.Code},
+	{control.ErrEnvelope, kerr.UnknownServerError.Code},
 	{control.ErrNotController, kerr.NotController.Code},
 	{control.ErrTimeout, kerr.RequestTimedOut.Code},
 	{control.ErrUnsettled, kerr.RequestTimedOut.Code},

@@ -37,7 +37,7 @@ func TestCoordinatorsOfManyGroupsTakeOneAttempt(t *testing.T) {
 	req.Version, req.CoordinatorKeys = 4, []string{"a", "b", "c"}
 	live.Main(rt, func(t *task.T) {
 		err = nil
-		for _, c := range s.findCoordinator(t, &conn.Request{Version: 4}, req).(*kmsg.FindCoordinatorResponse).Coordinators {
+		for _, c := range s.findCoordinator(t, &conn.Request{Version: 4, Caller: new(caller)}, req).(*kmsg.FindCoordinatorResponse).Coordinators {
 			if c.ErrorCode != kerr.CoordinatorNotAvailable.Code {
 				err = kerr.ErrorForCode(c.ErrorCode)
 			}
@@ -48,7 +48,7 @@ func TestCoordinatorsOfManyGroupsTakeOneAttempt(t *testing.T) {
 	}
 	// A service without a transaction coordinator creates no topic for one.
 	req.CoordinatorType = coordinatorTransaction
-	live.Main(rt, func(t *task.T) { s.findCoordinator(t, &conn.Request{Version: 4}, req) })
+	live.Main(rt, func(t *task.T) { s.findCoordinator(t, &conn.Request{Version: 4, Caller: new(caller)}, req) })
 	if nobody.asked != 1 {
 		t.Errorf("%d attempts after transactional ids", nobody.asked)
 	}

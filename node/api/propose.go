@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/control"
+	"seedlog/node/internal/quota"
 	"seedlog/node/meta"
 )
 
@@ -24,7 +25,7 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	if timeoutMs <= 0 { // as in Kafka, a request that has already expired changes nothing
 		return nil, control.ErrTimeout
 	}
-	resp, offset, err := s.ask(t, r, req, t.Now().Add(millis(min(int64(timeoutMs), proposeMaxMs))))
+	resp, offset, err := s.askForClient(t, r, req, t.Now().Add(millis(min(int64(timeoutMs), proposeMaxMs))))
 	if err != nil {
 		return nil, err
 	}
@@ -35,6 +36,27 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 		s.awaitEffect(t, func(image *meta.Image) bool { return visible(image, req, resp) }, until)
 	}
 	return resp, nil
+}
+
+// forClient attaches a client to a request, for the controller to authorize.
+func (s *Service) forClient(c *caller, req kmsg.Request) *control.ClientRequest {
+	return &control.ClientRequest{Request: req, Caller: c.Subject, ClientID: c.clientID, Needs: s.entry(req.Key()).access.op}
+}
+
+// askForClient is ask under the ACLs and the quota of r's client. If r is nil, the broker asks
+// for itself.
+func (s *Service) askForClient(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
+	_, isRouter := s.Control.(forwarder)
+	_, isHost := s.Control.(inTerm)
+	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // other Proposers expect kmsg's types
+		return s.ask(t, r, req, until)
+	}
+	var delayMs task.Int64
+	client := s.forClient(callerOf(r), req)
+	client.Charge = s.mutationCharger(callerOf(r).limits[quota.Mutations], req, &delayMs)
+	resp, offset, err := s.ask(t, r, client, until)
+	setThrottle(resp, int32(delayMs.Load()))
+	return resp, offset, err
 }
 
 // optionalTimeout is for the requests that Kafka serves even with a timeout of 0 or less.
@@ -69,6 +91,12 @@ func visible(image *meta.Image, req kmsg.Request, resp kmsg.Response) bool {
 		}
 	case *kmsg.AlterUserSCRAMCredentialsResponse:
 		return scramChangesVisible(image, req.(*kmsg.AlterUserSCRAMCredentialsRequest), r)
+	case *kmsg.CreateACLsResponse:
+		return createdACLsVisible(image, req.(*kmsg.CreateACLsRequest), r)
+	case *kmsg.DeleteACLsResponse:
+		return deletedACLsGone(image, r)
+	case *kmsg.AlterClientQuotasResponse:
+		return quotaChangesVisible(image, req.(*kmsg.AlterClientQuotasRequest), r)
 	case *kmsg.DeleteTopicsResponse:
 		for i := range r.Topics {
 			x := &r.Topics[i]

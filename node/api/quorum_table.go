@@ -8,20 +8,21 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/control"
+	"seedlog/node/internal/acl"
 )
 
 // quorumEntries lists the keys of the metadata quorum. Their handlers stand in the files of
 // their keys; what they decide is decided in node/quorum.
 func quorumEntries() []entry {
 	return []entry{
-		{key: 52, at: Controller, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).vote)},
-		{key: 53, at: Controller, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).beginQuorumEpoch)},
-		{key: 54, at: Controller, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).endQuorumEpoch)},
-		{key: 55, at: both, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).describeQuorum)},
-		{key: 59, at: Controller, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).fetchSnapshot)},
-		{key: 80, slow: true, at: both, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).addRaftVoter)},
-		{key: 81, slow: true, at: both, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).removeRaftVoter)},
-		{key: 82, at: Controller, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).updateRaftVoter)},
+		{key: 52, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).vote)},
+		{key: 53, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).beginQuorumEpoch)},
+		{key: 54, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).endQuorumEpoch)},
+		{key: 55, access: forwarded(acl.Describe), at: both, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).describeQuorum)},
+		{key: 59, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).fetchSnapshot)},
+		{key: 80, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).addRaftVoter)},
+		{key: 81, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).removeRaftVoter)},
+		{key: 82, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).updateRaftVoter)},
 	}
 }
 
@@ -34,6 +35,13 @@ type forwarder interface {
 // node, or nobody; on a broker's the request goes to where the leader is. refuse is the answer
 // if it could not be reached.
 func (s *Service) byLeader(t *task.T, r *conn.Request, req kmsg.Request, timeoutMs int64, local func() (resp kmsg.Response, leads bool), refuse func(code int16) kmsg.Response) kmsg.Response {
+	client := s.forClient(callerOf(r), req)
+	authorized := func() (kmsg.Response, bool) {
+		if code := client.Caller.Authorize(client.Needs, acl.Cluster()); code != 0 {
+			return refuse(code), true
+		}
+		return local()
+	}
 	f, ok := s.Control.(forwarder)
 	if !ok || s.role != Broker {
 		if a, numbered := s.attempt(r); numbered {
@@ -41,11 +49,11 @@ func (s *Service) byLeader(t *task.T, r *conn.Request, req kmsg.Request, timeout
 				return refuse(kerr.NotController.Code)
 			}
 		}
-		resp, _ := local()
+		resp, _ := authorized()
 		return resp
 	}
-	resp, err := f.Forward(t, req, t.Now().Add(millis(timeoutMs)), func() (kmsg.Response, error) {
-		resp, leads := local()
+	resp, err := f.Forward(t, client, t.Now().Add(millis(timeoutMs)), func() (kmsg.Response, error) {
+		resp, leads := authorized()
 		if !leads {
 			return nil, control.ErrNotController
 		}
@@ -77,6 +85,10 @@ func (s *Service) fetchMetadata(t *task.T, r *conn.Request, reply *conn.Reply) {
 	}
 	fetch := req.(*kmsg.FetchRequest)
 	held.end()
+	if code := callerOf(r).authorizeNode(); code != 0 {
+		s.respond(t, r, reply, &kmsg.FetchResponse{ErrorCode: code})
+		return
+	}
 	listener := r.Conn.Listener()
 	reply.ReleaseBody()
 	resp := s.Quorum.Fetch(t, fetch, listener)

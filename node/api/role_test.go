@@ -40,7 +40,7 @@ func TestEachListenerServesItsOwnKeys(t *testing.T) {
 			}
 		}
 	}
-	onBoth := []int16{1, 17, 18, 19, 20, 32, 33, 36, 37, 43, 44, 45, 46, 49, 50, 51, 55, 57, 60, 64, 80, 81}
+	onBoth := []int16{1, 17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 43, 44, 45, 46, 49, 50, 51, 55, 57, 60, 64, 80, 81}
 	onControllers := []int16{52, 53, 54, 56, 58, 59, 62, 63, 67, 70, 73, 82}
 	for _, e := range table() {
 		want := Broker
@@ -52,6 +52,14 @@ func TestEachListenerServesItsOwnKeys(t *testing.T) {
 		}
 		if e.at != want && !(e.key == 1 && e.at == Broker) {
 			t.Errorf("key %d is served at %d, want %d", e.key, e.at, want)
+		}
+	}
+}
+
+func TestEveryEntryDeclaresItsAuthorization(t *testing.T) {
+	for _, e := range table() {
+		if e.access.by == 0 {
+			t.Errorf("key %d has no access", e.key)
 		}
 	}
 }

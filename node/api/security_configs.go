@@ -11,10 +11,11 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/config"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
-func (s *Service) screenIncrementalConfigs(t *task.T, req *kmsg.IncrementalAlterConfigsRequest) []kmsg.IncrementalAlterConfigsResponseResource {
+func (s *Service) screenIncrementalConfigs(t *task.T, from *caller, req *kmsg.IncrementalAlterConfigsRequest) []kmsg.IncrementalAlterConfigsResponseResource {
 	own := func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
 		return s.isSelf(r.ResourceType, r.ResourceName)
 	}
@@ -33,17 +34,17 @@ func (s *Service) screenIncrementalConfigs(t *task.T, req *kmsg.IncrementalAlter
 	if !touched {
 		return nil
 	}
-	message := s.securityProblem(t, next)
-	if message == nil {
+	code, message := s.securityProblem(t, from, next)
+	if code == 0 {
 		return nil
 	}
 	req.Resources = slices.DeleteFunc(req.Resources, own)
 	return []kmsg.IncrementalAlterConfigsResponseResource{
-		{ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: kerr.InvalidRequest.Code, ErrorMessage: message},
+		{ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: code, ErrorMessage: message},
 	}
 }
 
-func (s *Service) screenConfigs(t *task.T, req *kmsg.AlterConfigsRequest) []kmsg.AlterConfigsResponseResource {
+func (s *Service) screenConfigs(t *task.T, from *caller, req *kmsg.AlterConfigsRequest) []kmsg.AlterConfigsResponseResource {
 	own := func(r kmsg.AlterConfigsRequestResource) bool { return s.isSelf(r.ResourceType, r.ResourceName) }
 	i := slices.IndexFunc(req.Resources, own)
 	if i < 0 {
@@ -55,13 +56,13 @@ func (s *Service) screenConfigs(t *task.T, req *kmsg.AlterConfigsRequest) []kmsg
 			next[c.Name] = *c.Value
 		}
 	}
-	message := s.securityProblem(t, next)
-	if message == nil {
+	code, message := s.securityProblem(t, from, next)
+	if code == 0 {
 		return nil
 	}
 	req.Resources = slices.DeleteFunc(req.Resources, own)
 	return []kmsg.AlterConfigsResponseResource{
-		{ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: kerr.InvalidRequest.Code, ErrorMessage: message},
+		{ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: code, ErrorMessage: message},
 	}
 }
 
@@ -69,10 +70,11 @@ func (s *Service) isSelf(kind kmsg.ConfigResourceType, name string) bool {
 	return kind == kmsg.ConfigResourceTypeBroker && name == decimal(int64(s.NodeID))
 }
 
-// securityProblem says why this broker cannot use the overrides, or returns nil.
-func (s *Service) securityProblem(t *task.T, overrides map[string]string) *string {
-	if s.CheckSecurity == nil {
-		return nil
+// securityProblem says why this broker cannot use the overrides, or returns 0. It reads the
+// files and URLs in them, so it authorizes the caller first.
+func (s *Service) securityProblem(t *task.T, from *caller, overrides map[string]string) (code int16, message *string) {
+	if code := from.Authorize(acl.AlterConfigs, acl.Cluster()); code != 0 || s.CheckSecurity == nil {
+		return code, nil
 	}
 	for name := range overrides { //order: filters a map
 		if d := config.BrokerDef(name); d == nil || d.Scope == config.ReadOnly {
@@ -81,9 +83,9 @@ func (s *Service) securityProblem(t *task.T, overrides map[string]string) *strin
 	}
 	cfg := s.Config().WithDynamic(overrides, s.Image().Config(meta.BrokerResource, "").Map())
 	if err := s.CheckSecurity(t, cfg); err != nil {
-		return textOrNil(err.Error())
+		return kerr.InvalidRequest.Code, textOrNil(err.Error())
 	}
-	return nil
+	return 0, nil
 }
 
 // applyConfigOp applies a valid operation. The controller reports an invalid one.

@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 )
 
 // Frame limits. Only Produce may be as large as socket.request.max.bytes allows.
@@ -32,6 +33,7 @@ const (
 type entry struct {
 	key      int16
 	min, max int16
+	access   access
 	// at is where the key is served; the zero Role is Broker alone. Anywhere else it is as
 	// unknown as a key that does not exist.
 	at Role
@@ -65,31 +67,32 @@ func table() []entry {
 	es := []entry{
 		// Produce is served from 3 and listed from 0: librdkafka compresses only towards a
 		// broker that lists Produce 0 (KAFKA-18659).
-		{key: 0, min: 3, max: 13, maxFrame: 1<<31 - 1, raw: (*Service).produce},
-		{key: 1, at: both, min: 4, max: 18, maxFrame: namesFrame, raw: (*Service).fetchByRole},
-		{key: 2, min: 1, max: 11, maxFrame: mediumFrame, handle: on((*Service).listOffsets)},
-		{key: 3, min: 0, max: 13, maxFrame: mediumFrame, handle: on((*Service).metadata)},
-		{key: 18, at: both, min: 0, max: 4, maxFrame: smallFrame, handle: on((*Service).apiVersions)},
-		{key: 19, slow: true, at: both, min: 2, max: 7, maxFrame: mediumFrame, handle: on((*Service).createTopics)},
-		{key: 20, slow: true, at: both, growth: 192, min: 1, max: 6, maxFrame: mediumFrame, handle: on((*Service).deleteTopics)},
-		{key: 21, slow: true, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).deleteRecords)},
-		{key: 22, min: 0, max: 5, maxFrame: smallFrame, handle: on((*Service).initProducerID)},
-		{key: 23, min: 2, max: 4, maxFrame: mediumFrame, handle: on((*Service).offsetForLeaderEpoch)},
-		{key: 32, at: both, min: 1, max: 4, maxFrame: mediumFrame, handle: on((*Service).describeConfigs)},
-		{key: 33, slow: true, at: both, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).alterConfigs)},
-		{key: 34, slow: true, min: 1, max: 2, maxFrame: mediumFrame, handle: on((*Service).alterReplicaLogDirs)},
-		{key: 35, min: 1, max: 5, maxFrame: mediumFrame, handle: on((*Service).describeLogDirs)},
-		{key: 37, slow: true, at: both, min: 0, max: 3, maxFrame: mediumFrame, handle: on((*Service).createPartitions)},
-		{key: 44, slow: true, at: both, min: 0, max: 1, maxFrame: mediumFrame, handle: on((*Service).incrementalAlterConfigs)},
-		{key: 60, at: both, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).describeCluster)},
-		{key: 74, min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).listConfigResources)},
-		{key: 75, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeTopicPartitions)},
+		{key: 0, access: perResource(), min: 3, max: 13, maxFrame: 1<<31 - 1, raw: (*Service).produce},
+		{key: 1, access: perResource(), at: both, min: 4, max: 18, maxFrame: namesFrame, raw: (*Service).fetchByRole},
+		{key: 2, access: perResource(), min: 1, max: 11, maxFrame: mediumFrame, handle: on((*Service).listOffsets)},
+		{key: 3, access: perResource(), min: 0, max: 13, maxFrame: mediumFrame, handle: on((*Service).metadata)},
+		{key: 18, access: public(), at: both, min: 0, max: 4, maxFrame: smallFrame, handle: on((*Service).apiVersions)},
+		{key: 19, access: forwardedPerResource(), slow: true, at: both, min: 2, max: 7, maxFrame: mediumFrame, handle: on((*Service).createTopics)},
+		{key: 20, access: forwardedPerResource(), slow: true, at: both, growth: 192, min: 1, max: 6, maxFrame: mediumFrame, handle: on((*Service).deleteTopics)},
+		{key: 21, access: perResource(), slow: true, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).deleteRecords)},
+		{key: 22, access: perResource(), min: 0, max: 5, maxFrame: smallFrame, handle: on((*Service).initProducerID)},
+		{key: 23, access: perResource(), min: 2, max: 4, maxFrame: mediumFrame, handle: on((*Service).offsetForLeaderEpoch)},
+		{key: 32, access: perResource(), at: both, min: 1, max: 4, maxFrame: mediumFrame, handle: on((*Service).describeConfigs)},
+		{key: 33, access: forwardedPerResource(), slow: true, at: both, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).alterConfigs)},
+		{key: 34, access: perResource(), slow: true, min: 1, max: 2, maxFrame: mediumFrame, handle: on((*Service).alterReplicaLogDirs)},
+		{key: 35, access: needs(acl.Describe), min: 1, max: 5, maxFrame: mediumFrame, handle: on((*Service).describeLogDirs)},
+		{key: 37, access: forwardedPerResource(), slow: true, at: both, min: 0, max: 3, maxFrame: mediumFrame, handle: on((*Service).createPartitions)},
+		{key: 44, access: forwardedPerResource(), slow: true, at: both, min: 0, max: 1, maxFrame: mediumFrame, handle: on((*Service).incrementalAlterConfigs)},
+		{key: 60, access: perResource(), at: both, min: 0, max: 2, maxFrame: smallFrame, handle: on((*Service).describeCluster)},
+		{key: 74, access: needs(acl.DescribeConfigs), min: 0, max: 1, maxFrame: smallFrame, handle: on((*Service).listConfigResources)},
+		{key: 75, access: perResource(), min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeTopicPartitions)},
 	}
 	es = append(es, groupEntries()...)
 	es = append(es, txnEntries()...)
 	es = append(es, quorumEntries()...)
 	es = append(es, controllerEntries()...)
 	es = append(es, saslEntries()...)
+	es = append(es, aclEntries()...)
 	for i := range es {
 		e := &es[i]
 		if e.at == 0 {

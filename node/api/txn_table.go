@@ -4,20 +4,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
+	"seedlog/node/internal/acl"
 	"seedlog/node/txn"
 )
 
 // txnEntries lists the keys of transactions, except InitProducerId.
 func txnEntries() []entry {
 	return []entry{
-		{key: 24, txn: true, min: 0, max: 5, maxFrame: mediumFrame, handle: on((*Service).addPartitionsToTxn)},
-		{key: 25, txn: true, min: 0, max: 4, maxFrame: 2 * smallFrame, handle: on((*Service).addOffsetsToTxn)},
-		{key: 26, txn: true, min: 0, max: 5, maxFrame: smallFrame, handle: on((*Service).endTxn)},
-		{key: 27, txn: true, min: 1, max: 2, maxFrame: mediumFrame, handle: on((*Service).writeTxnMarkers)},
-		{key: 28, txn: true, min: 0, max: 6, maxFrame: mediumFrame, handle: on((*Service).txnOffsetCommit)},
-		{key: 61, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeProducers)},
-		{key: 65, txn: true, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeTransactions)},
-		{key: 66, txn: true, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).listTransactions)},
+		{key: 24, access: perResource(), txn: true, min: 0, max: 5, maxFrame: mediumFrame, handle: on((*Service).addPartitionsToTxn)},
+		{key: 25, access: needs(acl.Write), txn: true, min: 0, max: 4, maxFrame: 2 * smallFrame, handle: on((*Service).addOffsetsToTxn)},
+		{key: 26, access: needs(acl.Write), txn: true, min: 0, max: 5, maxFrame: smallFrame, handle: on((*Service).endTxn)},
+		{key: 27, access: perResource(), txn: true, min: 1, max: 2, maxFrame: mediumFrame, handle: on((*Service).writeTxnMarkers)},
+		{key: 28, access: perResource(), txn: true, min: 0, max: 6, maxFrame: mediumFrame, handle: on((*Service).txnOffsetCommit)},
+		{key: 61, access: perResource(), min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeProducers)},
+		{key: 65, access: perResource(), txn: true, min: 0, max: 0, maxFrame: mediumFrame, handle: on((*Service).describeTransactions)},
+		{key: 66, access: perResource(), txn: true, min: 0, max: 2, maxFrame: mediumFrame, handle: on((*Service).listTransactions)},
 	}
 }
 

@@ -43,7 +43,7 @@ func BrokerDef(name string) *Def {
 	}
 	d := *brokerByName[base]
 	d.Name = name
-	if d.Status == Supported && !perListener(base) {
+	if d.Status == Supported && !perListener(base) && base != connectionRate {
 		d.noEffect("it cannot be set for one listener")
 	}
 	return &d

@@ -29,6 +29,9 @@ type Config struct {
 	Cleaner
 	Integrity
 
+	Authorizer Authorizer
+	Quotas     Quotas
+
 	Listeners  []Listener
 	Advertised []Listener
 
@@ -200,7 +203,7 @@ func (c *Config) numOr(name string, unlimited int64) int64 {
 func (c *Config) flag(name string) bool { return strings.EqualFold(c.text(name), "true") }
 
 func (c *Config) resolve() error {
-	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.checkRetention} {
+	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas} {
 		if err := step(); err != nil {
 			return err
 		}

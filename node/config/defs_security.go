@@ -3,13 +3,13 @@ package config
 // securityDefs are the broker settings of authorization and policies.
 func securityDefs() []*Def {
 	return []*Def{
-		def("allow.everyone.if.no.acl.found", Boolean, "false", "").internal().noEffect(noACLs),
+		def("allow.everyone.if.no.acl.found", Boolean, "false", "Whether everyone may use a resource that has no ACL.").internal(),
 		unset("alter.config.policy.class.name", Class, "").refused(noPlugins),
-		def("authorizer.class.name", String, "", "").refused(noACLs),
+		def("authorizer.class.name", String, "", StandardAuthorizer+" enforces ACLs.").checkedBy(checkAuthorizer),
 		unset("create.topic.policy.class.name", Class, "").refused(noPlugins),
 		def("principal.builder.class", Class, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", "").dynamic(PerBroker).refused(noPlugins),
 		def("security.inter.broker.protocol", String, "PLAINTEXT", "The listener that brokers use among themselves, if it is named after its protocol.").in("PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"),
 		unset("security.providers", String, "").refused(noPlugins),
-		unset("super.users", String, "").internal().noEffect(noACLs),
+		unset("super.users", String, "Principals that may do everything: User:NAME;User:NAME").internal(),
 	}
 }

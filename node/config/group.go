@@ -14,6 +14,8 @@ const SourceGroup Source = 8
 
 // ConsumerGroups holds the settings of consumer groups (KIP-848).
 type ConsumerGroups struct {
+	// Authorized says that ACLs limit the topics that a regular expression matches.
+	Authorized bool
 	// Enabled says that group.coordinator.rebalance.protocols includes consumer.
 	Enabled              bool
 	SessionTimeoutMs     int32

@@ -22,7 +22,6 @@ const (
 	notImplemented  = "it is not implemented"
 	noPlugins       = "Java classes cannot be loaded"
 	noJMX           = "there is no JMX and there are no metrics reporters"
-	noACLs          = "ACLs are not enforced"
 	noTokens        = "delegation tokens are not supported"
 	noTiering       = "tiered storage is not supported"
 	noShareGroups   = "share groups are not supported"

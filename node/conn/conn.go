@@ -13,6 +13,9 @@ import (
 
 // Conn is one connection of a client.
 type Conn struct {
+	// State is for the Service to keep between requests. Only the task that runs Serve may use it.
+	State any
+
 	s      *server
 	nc     net.Conn
 	id     int64
@@ -24,6 +27,7 @@ type Conn struct {
 
 	principal string
 	session   session
+	muted     time.Duration // see Mute
 
 	mu       task.Mutex
 	queue    []*Reply // not yet given, or given and not yet taken to be written; oldest first
@@ -57,7 +61,7 @@ func (c *Conn) LocalAddr() string { return c.nc.LocalAddr() }
 
 // run is the reading task.
 func (c *Conn) run(t *task.T) {
-	err := c.authenticate(t)
+	err := c.admit(t)
 	for err == nil {
 		err = c.one(t)
 	}
@@ -66,6 +70,9 @@ func (c *Conn) run(t *task.T) {
 
 // one reads and serves one request.
 func (c *Conn) one(t *task.T) error {
+	if err := c.pause(t); err != nil {
+		return err
+	}
 	size, key, version, err := c.head(t)
 	if err != nil {
 		return err

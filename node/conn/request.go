@@ -20,6 +20,8 @@ type Request struct {
 	Conn *Conn
 	// Received is when the frame was complete.
 	Received clock.Instant
+	// Caller is for the Service to note whom the request acts for.
+	Caller any
 }
 
 // Service answers requests.
@@ -54,6 +56,8 @@ type Config struct {
 	// MaxConnectionsPerIP is what max.connections.per.ip is now (nil, 0: no limit): one more is
 	// closed at once.
 	MaxConnectionsPerIP func() int
+	// Limiter may be nil. Otherwise it replaces MaxConnectionsPerIP.
+	Limiter Limiter
 	// PipelineMax (64) and PipelineBytes (64 MiB) bound the requests of one connection that
 	// run or wait for their reply.
 	PipelineMax   int

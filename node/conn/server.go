@@ -78,6 +78,7 @@ func (s *server) accept(t *task.T) {
 	for s.room(t) {
 		nc, err := s.ln.Accept(t)
 		if err == nil {
+			s.paceAccepts(t)
 			s.open(t, nc)
 			continue
 		}
@@ -132,10 +133,11 @@ func (s *server) open(t *task.T, nc net.Conn) {
 	c.active = t.Now()
 	c.in = input{small: make([]byte, smallMin), gen: 1, until: c.active.Add(c.idle)}
 	ip := addrIP(nc.RemoteAddr())
+	most, limited := s.maxFrom(c.RemoteHost())
 	s.mu.Lock()
 	refused := s.stopping
 	var err error
-	if most := s.cfg.MaxConnectionsPerIP(); most > 0 && s.perIP[ip] >= most {
+	if limited && s.perIP[ip] >= most {
 		refused, err = true, fmt.Errorf("%w: %d", errPerIP, s.perIP[ip])
 	}
 	if !refused {

@@ -309,10 +309,15 @@ func (h *Host) take() []*command {
 // decide completes c, or ends the term with an error.
 func (h *Host) decide(t *task.T, c *command) error {
 	in := controller.Input{Rand: h.rand}
-	if _, ok := c.req.(*kmsg.UpdateFeaturesRequest); ok {
+	req, err := h.admit(c.req, &in)
+	if err != nil {
+		c.fail(err)
+		return nil
+	}
+	if _, ok := req.(*kmsg.UpdateFeaturesRequest); ok {
 		in.KRaftVersion, in.Voters = h.q.KRaftVersion(), h.q.OtherVoters()
 	}
-	resp, raised, err := h.decideIn(t, c.req, in)
+	resp, raised, err := h.decideIn(t, req, in)
 	switch {
 	case errors.Is(err, quorum.ErrStopping):
 		c.fail(errStopped)

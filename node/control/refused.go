@@ -53,6 +53,12 @@ func partCode(resp kmsg.Response) (code int16, ok bool) {
 		return first(r.Topics, func(x *kmsg.CreateTopicsResponseTopic) int16 { return x.ErrorCode })
 	case *kmsg.AlterUserSCRAMCredentialsResponse:
 		return first(r.Results, func(x *kmsg.AlterUserSCRAMCredentialsResponseResult) int16 { return x.ErrorCode })
+	case *kmsg.CreateACLsResponse:
+		return first(r.Results, func(x *kmsg.CreateACLsResponseResult) int16 { return x.ErrorCode })
+	case *kmsg.DeleteACLsResponse:
+		return first(r.Results, func(x *kmsg.DeleteACLsResponseResult) int16 { return x.ErrorCode })
+	case *kmsg.AlterClientQuotasResponse:
+		return first(r.Entries, func(x *kmsg.AlterClientQuotasResponseEntry) int16 { return x.ErrorCode })
 	case *kmsg.DeleteTopicsResponse:
 		return first(r.Topics, func(x *kmsg.DeleteTopicsResponseTopic) int16 { return x.ErrorCode })
 	case *kmsg.CreatePartitionsResponse:

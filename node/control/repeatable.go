@@ -11,7 +11,9 @@ import (
 // somebody else and then created again by the same request is not what anybody asked for. Nor is
 // an ISR that was refused, with which its leader has stopped to reckon.
 func repeatable(req kmsg.Request) bool {
-	switch req.(type) {
+	switch r := req.(type) {
+	case *ClientRequest:
+		return repeatable(r.Request)
 	case *kmsg.AssignReplicasToDirsRequest, *kmsg.AllocateProducerIDsRequest,
 		*kmsg.BrokerRegistrationRequest, *kmsg.BrokerHeartbeatRequest, *kmsg.ControllerRegistrationRequest,
 		*kmsg.DescribeQuorumRequest, *kmsg.ListPartitionReassignmentsRequest:

@@ -66,6 +66,7 @@ type Router struct {
 	made   int
 	free   []*number // of those who sent nothing that could still arrive
 	names  int
+	apis   *controllerAPIs
 	closed bool
 }
 
@@ -177,14 +178,19 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 		r.put(l)
 		return nil, errTryAgain
 	}
-	resp, err := l.peer.DoAs(t, leader.Addr, r.mark(f, leader.Epoch), f.req, f.until)
+	resp, err := r.send(t, l, f)
 	r.put(l)
 	switch {
 	case t.Stopping():
 		return nil, ErrStopping
 	case err != nil && t.Now() >= f.until:
 		return nil, fmt.Errorf("%w: %w", ErrTimeout, err)
-	case errors.Is(err, peer.ErrUnsent), err == nil && refused(resp):
+	case errors.Is(err, ErrUnsupported), errors.Is(err, ErrEnvelope):
+		if f.sent {
+			return nil, ErrUnsettled
+		}
+		return nil, err
+	case errors.Is(err, peer.ErrUnsent), errors.Is(err, ErrNotController), err == nil && refused(resp):
 		// Says nothing of an earlier attempt: the process that may have done it is perhaps gone.
 		if !f.sent {
 			r.settle(f)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -51,7 +53,7 @@ func (s *State) incrementalAlterConfigs(r *kmsg.IncrementalAlterConfigsRequest, 
 	for i := range r.Resources {
 		all[i].resource = resourceOf(r.Resources[i].ResourceType, r.Resources[i].ResourceName)
 	}
-	records := s.alterAll(all, func(i int) { s.incremental(&all[i], &r.Resources[i]) })
+	records := s.alterAll(&in.Caller, all, func(i int) { s.incremental(&all[i], &r.Resources[i]) })
 	for _, a := range all {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.resource.Type), a.resource.Name
@@ -67,7 +69,7 @@ func (s *State) alterConfigs(r *kmsg.AlterConfigsRequest, in Input) Decision {
 	for i := range r.Resources {
 		all[i].resource = resourceOf(r.Resources[i].ResourceType, r.Resources[i].ResourceName)
 	}
-	records := s.alterAll(all, func(i int) { s.replacing(&all[i], &r.Resources[i]) })
+	records := s.alterAll(&in.Caller, all, func(i int) { s.replacing(&all[i], &r.Resources[i]) })
 	for _, a := range all {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.resource.Type), a.resource.Name
@@ -80,7 +82,7 @@ func (s *State) alterConfigs(r *kmsg.AlterConfigsRequest, in Input) Decision {
 // alterAll decides each alteration of a request by itself, once work has filled it in. What is
 // wrong with one is in its err then. What is named twice, or comes after one too many, is not
 // even worked out.
-func (s *State) alterAll(all []alteration, work func(i int)) (records []meta.Record) {
+func (s *State) alterAll(c *acl.Subject, all []alteration, work func(i int)) (records []meta.Record) {
 	seen := make(map[meta.ConfigResource]int, len(all))
 	for i := range all {
 		seen[all[i].resource]++
@@ -90,6 +92,9 @@ func (s *State) alterAll(all []alteration, work func(i int)) (records []meta.Rec
 		a := &all[i]
 		if seen[a.resource] > 1 {
 			a.err = failf(kerr.InvalidRequest, "Each resource must appear at most once.")
+			continue
+		}
+		if a.err = denied(c.Authorize(acl.AlterConfigs, acl.ConfigOwner(a.resource.Type, a.resource.Name))); a.err != nil {
 			continue
 		}
 		if !full {
@@ -205,7 +210,7 @@ func (s *State) alter(records []meta.Record, a *alteration) []meta.Record {
 	for _, name := range a.removals {
 		delete(next, name)
 	}
-	if a.err = s.checkConfig(*a, next); a.err != nil {
+	if a.err = cmp.Or(s.checkConfig(*a, next), s.checkConnectionLimits(a.resource, next)); a.err != nil {
 		return records
 	}
 	broker := a.resource.Type == meta.BrokerResource

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -25,7 +26,7 @@ func refOf(entry kmsg.DeleteTopicsRequestTopic) topicRef {
 
 // deleteTopics deletes by name, and from version 6 by name or id. As in Kafka, a topic that the
 // request lists more than once is not deleted and gets one error.
-func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest) Decision {
+func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.DeleteTopicsResponse)
 	count := make(map[topicRef]int)
 	var distinct []kmsg.DeleteTopicsRequestTopic
@@ -46,11 +47,18 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest) Decision {
 		out := kmsg.NewDeleteTopicsResponseTopic()
 		out.Topic, out.TopicID = entry.Topic, entry.TopicID
 		t, err := s.findDeleted(r.Version, refOf(entry), count[refOf(entry)])
+		if code := authorizeDeletion(&in.Caller, entry.Topic, t); code != 0 {
+			if err = denied(code); t != nil && in.Caller.Can(acl.Describe, acl.Topic(t.Name)) {
+				out.Topic = &t.Name
+			}
+		}
 		if err == nil {
 			out.Topic, out.TopicID = &t.Name, t.ID
 			switch {
 			case count[topicRef{id: t.ID}]+count[topicRef{name: t.Name, named: true}] == 1:
-				records = append(records, meta.Record{Body: &meta.RemoveTopicRecord{TopicID: t.ID}})
+				if err = in.charge(len(t.Partitions)); err == nil {
+					records = append(records, meta.Record{Body: &meta.RemoveTopicRecord{TopicID: t.ID}})
+				}
 			case entry.Topic == nil:
 				continue // the entry with its name gets the error
 			default:
@@ -61,6 +69,21 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest) Decision {
 		resp.Topics = append(resp.Topics, out)
 	}
 	return Decision{Records: records, Response: resp}
+}
+
+// authorizeDeletion checks an entry, whose topic t may be nil. Only a client that may describe a
+// name learns that no topic has it.
+func authorizeDeletion(c *acl.Subject, name *string, t *meta.Topic) int16 {
+	if c.Can(acl.Delete, acl.Cluster()) {
+		return 0
+	}
+	if name != nil && !c.Can(acl.Describe, acl.Topic(*name)) {
+		return c.Authorize(acl.Describe, acl.Topic(*name))
+	}
+	if t == nil {
+		return 0
+	}
+	return c.Authorize(acl.Delete, acl.Topic(t.Name))
 }
 
 // findDeleted resolves a reference that occurs count times in a request.

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -26,6 +27,9 @@ func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Deci
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = req.Topic
 		more, err := s.addPartitions(req, count > 1, maxRecordsPerRequest-len(records), in)
+		if err == nil {
+			err = in.charge(len(more))
+		}
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = err.code, err.message()
 		} else {
@@ -44,6 +48,9 @@ func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Deci
 func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool, room int, in Input) ([]meta.Record, *apiError) {
 	if twice {
 		return nil, failf(kerr.InvalidRequest, "Duplicate topic name.")
+	}
+	if err := denied(in.Caller.Authorize(acl.Alter, acl.Topic(req.Topic))); err != nil {
+		return nil, err
 	}
 	t := s.image.Topic(req.Topic)
 	if t == nil {

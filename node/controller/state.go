@@ -23,6 +23,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/config"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -65,6 +66,10 @@ type Input struct {
 	// version, and the ids of its other voters.
 	KRaftVersion int16
 	Voters       []int32
+	// Caller is the client whose ACLs apply to each topic and configuration. The zero value may do everything.
+	Caller acl.Subject
+	// Charge reports whether the client's quota allows creating or deleting partitions; nil is unlimited.
+	Charge func(partitions int) bool
 }
 
 // Decision is what a command comes to.
@@ -87,7 +92,7 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	case *kmsg.CreateTopicsRequest:
 		return s.createTopics(r, in)
 	case *kmsg.DeleteTopicsRequest:
-		return s.deleteTopics(r)
+		return s.deleteTopics(r, in)
 	case *kmsg.CreatePartitionsRequest:
 		return s.createPartitions(r, in)
 	case *kmsg.IncrementalAlterConfigsRequest:
@@ -110,6 +115,12 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 		return s.keepGroupHash(s.registerController(r))
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
 		return s.alterScramCredentials(r)
+	case *kmsg.CreateACLsRequest:
+		return s.createACLs(r, in)
+	case *kmsg.DeleteACLsRequest:
+		return s.deleteACLs(r)
+	case *kmsg.AlterClientQuotasRequest:
+		return s.alterClientQuotas(r)
 	case *kmsg.ElectLeadersRequest:
 		return s.electLeaders(r)
 	case *kmsg.AlterPartitionAssignmentsRequest:

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )
 
@@ -109,12 +110,20 @@ func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 		if err == nil && len(records)+len(topic.records) > maxRecordsPerRequest {
 			full, err = true, tooLarge
 		}
+		if err == nil {
+			err = in.charge(topic.partitions)
+		}
 		if err != nil {
 			out.ErrorCode, out.ErrorMessage = err.code, err.message()
 			resp.Topics = append(resp.Topics, out)
 			continue
 		}
-		s.describeCreated(&out, topic)
+		if in.Caller.Can(acl.DescribeConfigs, acl.Topic(req.Topic)) {
+			s.describeCreated(&out, topic)
+		} else {
+			out.TopicID, out.ConfigErrorCode = topic.id, kerr.TopicAuthorizationFailed.Code
+			out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+		}
 		resp.Topics = append(resp.Topics, out)
 		records = append(records, topic.records...)
 		if i+1 < len(r.Topics) {
@@ -138,6 +147,9 @@ func mustApply(img *meta.Image, records []meta.Record) *meta.Image {
 }
 
 func (s *State) createTopic(img *meta.Image, taken *folded, req *kmsg.CreateTopicsRequestTopic, twice bool, in Input) (*newTopic, *apiError) {
+	if err := denied(in.Caller.AuthorizeCreate(req.Topic)); err != nil {
+		return nil, err
+	}
 	if err := checkNewName(img, taken, req.Topic, twice); err != nil {
 		return nil, err
 	}

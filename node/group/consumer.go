@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/internal/acl"
 	"seedlog/node/internal/consumer"
 	"seedlog/node/meta"
 )
@@ -19,6 +20,7 @@ type ConsumerHeartbeat struct {
 	Ticket     Ticket
 	ClientID   string
 	ClientHost string
+	Caller     acl.Subject
 	Req        *kmsg.ConsumerGroupHeartbeatRequest
 }
 
@@ -86,7 +88,7 @@ func (s *Shard) consumerHeartbeat(c ConsumerHeartbeat) {
 	s.changeConsumerGroup(req.Group, consumerStep{
 		member: id, reason: "left",
 		decide: func(ch *consumer.Change) (err *consumer.Error) {
-			resp, err = ch.Heartbeat(id, consumer.Client{ID: c.ClientID, Host: c.ClientHost}, req)
+			resp, err = ch.Heartbeat(id, consumer.Client{ID: c.ClientID, Host: c.ClientHost, Subject: c.Caller}, req)
 			return err
 		},
 		done:   func() { s.reply(c.Ticket, resp) },

@@ -113,8 +113,7 @@ func (b *builder) apply(body Body) error {
 	return nil
 }
 
-// applyOther keeps what this build does not serve by looking it up, only by writing it
-// back.
+// applyOther applies the records that a Delta does not list one by one.
 func (b *builder) applyOther(body Body) error {
 	switch r := body.(type) {
 	case *NoOpRecord:
@@ -124,9 +123,9 @@ func (b *builder) applyOther(body Body) error {
 	case *ClientQuotaRecord:
 		b.quota(r)
 	case *AccessControlEntryRecord:
-		b.acls = b.acls.set(r.ID, r)
+		b.addACL(r)
 	case *RemoveAccessControlEntryRecord:
-		b.acls = b.acls.delete(r.ID)
+		b.removeACL(r.ID)
 	case *UserScramCredentialRecord:
 		b.scram = b.scram.set(scramKey(r.Mechanism, r.Name), r)
 	case *RemoveUserScramCredentialRecord:
@@ -356,21 +355,4 @@ func (b *builder) registrationChange(r *BrokerRegistrationChangeRecord) error {
 			n.LogDirs = r.LogDirs
 		}
 	})
-}
-
-// quota keeps one record per entity and quota name.
-func (b *builder) quota(r *ClientQuotaRecord) {
-	c := codec{}
-	c.string(&r.QuotaName)
-	entity := slices.Clone(r.Entity)
-	slices.SortFunc(entity, func(x, y QuotaEntity) int { return compareStrings(x.Type, y.Type) })
-	for _, e := range entity {
-		c.string(&e.Type)
-		c.nullableString(&e.Name)
-	}
-	if r.Remove {
-		b.quotas = b.quotas.delete(string(c.buf))
-	} else {
-		b.quotas = b.quotas.set(string(c.buf), r)
-	}
 }

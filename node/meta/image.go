@@ -24,6 +24,8 @@ type Image struct {
 	configs     sorted[ConfigResource, Config]
 	quotas      sorted[string, *ClientQuotaRecord]
 	acls        sorted[UUID, *AccessControlEntryRecord]
+	quotaView   *Quotas
+	aclIndex    *ACLs
 	scram       sorted[string, *UserScramCredentialRecord]
 	tokens      sorted[string, *DelegationTokenRecord]
 	producerIDs ProducerIdsRecord

@@ -10,9 +10,6 @@ func (i *Image) Obstacles(served Levels) (list []error) {
 			list = append(list, err)
 		}
 	}
-	if i.acls.size > 0 {
-		list = append(list, fmt.Errorf("the metadata contains ACLs (%d), which this version does not enforce", i.acls.size))
-	}
 	for r, c := range i.configs.all() {
 		if v, _ := c.Get("remote.storage.enable"); r.Type == TopicResource && v == "true" {
 			list = append(list, fmt.Errorf("topic %s has remote.storage.enable=true, which this version does not serve", r.Name))

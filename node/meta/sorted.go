@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+	"sort"
 )
 
 // chunkMax is where a chunk of a sorted map is split; a change copies one chunk and the
@@ -43,6 +44,16 @@ func (m *sorted[K, V]) find(k K) (chunk, at int, found bool) {
 	}
 	at, found = slices.BinarySearchFunc(m.chunks[chunk], k, func(e entry[K, V], k K) int { return m.compare(e.key, k) })
 	return chunk, at, found
+}
+
+// search returns the position of the first key for which reached is true. It must be true for all
+// later keys.
+func (m *sorted[K, V]) search(reached func(K) bool) (chunk, at int) {
+	chunk = sort.Search(len(m.chunks), func(i int) bool { return reached(m.chunks[i][len(m.chunks[i])-1].key) })
+	if chunk < len(m.chunks) {
+		at = sort.Search(len(m.chunks[chunk]), func(i int) bool { return reached(m.chunks[chunk][i].key) })
+	}
+	return chunk, at
 }
 
 func (m *sorted[K, V]) get(k K) (v V, ok bool) {

@@ -75,6 +75,8 @@ type Config struct {
 	// Features are the levels that this node serves; none is all that the build serves. What
 	// is finalized beyond them ends the host.
 	Features meta.Levels
+	// EnforcesACLs tells that the node has an authorizer. Otherwise it does not start on metadata with ACLs.
+	EnforcesACLs bool
 	// Listener is the name of the listener through which the members reach each other: the
 	// first of controller.listener.names.
 	Listener string

@@ -42,7 +42,7 @@ func (in *Inspection) Err() error {
 }
 
 // Inspect reads the metadata in the log directory dir. It writes nothing and takes no lock. Of cfg
-// it uses Features, Observer and StaticVoters. The error is a failed read or a damaged snapshot.
+// it uses Features, EnforcesACLs, Observer and StaticVoters. The error is a failed read or a damaged snapshot.
 // A damaged log is read up to the damage, which recovery judges.
 func Inspect(t *task.T, d disk.Disk, dir string, cfg Config) (*Inspection, error) {
 	if cfg.Features == nil {
@@ -62,6 +62,9 @@ func Inspect(t *task.T, d disk.Disk, dir string, cfg Config) (*Inspection, error
 		in.Obstacles = append(in.Obstacles, err)
 	}
 	in.Obstacles = append(in.Obstacles, in.Image.Obstacles(cfg.Features)...)
+	if err := in.Image.CheckNoACLs(); err != nil && !cfg.EnforcesACLs {
+		in.Obstacles = append(in.Obstacles, err)
+	}
 	if in.unknown != nil {
 		in.Obstacles = append(in.Obstacles, in.unknown)
 	}

@@ -87,6 +87,9 @@ func (h *Host) show(delta *meta.Delta) error {
 		if err := r.image.CheckServed(h.cfg.Features); err != nil {
 			return err
 		}
+		if err := r.image.CheckNoACLs(); err != nil && !h.cfg.EnforcesACLs {
+			return err
+		}
 		r.shown = true
 		delta = r.image.Full()
 		delta.Deleted, r.deleted = r.deleted, nil

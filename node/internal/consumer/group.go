@@ -62,6 +62,8 @@ type Group struct {
 
 	// checked is one past the metadata offset at which the group was last found up to date, or 0.
 	checked int64
+	// viewers are by regular expression. No record holds them.
+	viewers map[string]viewer
 }
 
 type counts[K comparable] map[K]int
@@ -80,7 +82,7 @@ func New(id string) *Group {
 		id: id, records: map[Key][]byte{}, members: map[string]*Subscription{}, targets: map[string]partitions{},
 		currents: map[string]current{}, resolved: map[string][]string{}, holders: counts[partition]{},
 		topics: counts[string]{}, regexes: counts[string]{}, assignors: counts[string]{}, protocols: counts[string]{},
-		instances: map[string][]string{},
+		instances: map[string][]string{}, viewers: map[string]viewer{},
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/acl"
 )
 
 // Member epochs with a special meaning in a heartbeat.
@@ -21,7 +22,10 @@ const (
 )
 
 // Client is where a request comes from.
-type Client struct{ ID, Host string }
+type Client struct {
+	ID, Host string
+	Subject  acl.Subject
+}
 
 // CheckHeartbeat checks what does not depend on the group.
 func CheckHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, settings config.ConsumerGroups) *Error {
@@ -77,6 +81,7 @@ func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartb
 			return nil, Errorf(kerr.InvalidRegularExpression, "Cannot subscribe to `%.200s`: %v.", expr, err)
 		}
 	}
+	c.offerViewer(sub.regex(), viewer{id, from.Subject})
 	before := c.currents[id].assigned
 	c.update(id, &sub, owned)
 	m := c.currents[id]

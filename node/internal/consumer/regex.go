@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
+
+	"seedlog/node/internal/acl"
 )
 
 // regexSizeMax bounds an expression with its repetitions written out. It is twice the longest
@@ -54,7 +56,7 @@ func (c *Change) resolveRegexes() bool {
 		}
 		var topics []string
 		for t := range c.env.Image.Topics() {
-			if re.MatchString(t.Name) {
+			if re.MatchString(t.Name) && c.visible(expr, t.Name) {
 				topics = append(topics, t.Name)
 			}
 		}
@@ -63,4 +65,39 @@ func (c *Change) resolveRegexes() bool {
 		}
 	}
 	return len(c.done) > before
+}
+
+// viewer is the member whose ACLs decide which topics an expression matches. It keeps that role
+// while it subscribes, or members with different ACLs would cause a rebalance with each heartbeat.
+type viewer struct {
+	member  string
+	subject acl.Subject
+}
+
+// offerViewer makes v the viewer of an expression that has none.
+func (c *Change) offerViewer(expr string, v viewer) {
+	if expr == "" || !c.env.Settings.Authorized {
+		return
+	}
+	for e, old := range c.viewers { //order: filters a map
+		if m := c.members[old.member]; m == nil || m.regex() != e {
+			delete(c.viewers, e)
+		}
+	}
+	if _, ok := c.viewers[expr]; !ok {
+		v.subject.ACLs = nil // visible uses the newest
+		c.viewers[expr], c.checked = v, 0
+	}
+}
+
+// visible reports whether an expression may match a topic. Without a viewer, as after loading, it
+// gains no topics.
+func (c *Change) visible(expr, topic string) bool {
+	v, ok := c.viewers[expr]
+	if !ok {
+		_, matched := slices.BinarySearch(c.resolved[expr], topic)
+		return matched || !c.env.Settings.Authorized
+	}
+	v.subject.ACLs = c.env.Image.ACLs()
+	return v.subject.Can(acl.Describe, acl.Topic(topic))
 }

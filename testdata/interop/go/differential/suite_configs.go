@@ -17,7 +17,6 @@ var configsAllowed = []allowance{
 	{"*defaults of a broker", "config.providers read-only: seedlog=true kafka=false", "Seedlog resolves config providers only at startup."},
 	{"*defaults of a broker", "log.dir default: seedlog=seedlog-data *", "Seedlog does not store data in /tmp by default."},
 	{"*defaults of a broker", "queued.max.request.bytes default: seedlog=134217728 kafka=-1", "Seedlog bounds request memory by default."},
-	{"* SET max.connections.per.ip.overrides=*", "*", "Seedlog has no per-address overrides, and rejects the setting rather than ignore it."},
 }
 
 const hiddenByKafka = "Both accept this setting. Kafka does not describe it while it is unset."

@@ -1,0 +1,38 @@
+package api
+
+// AlterClientQuotas: decided by the controller.
+//
+//	1  flexible
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/internal/quota"
+	"seedlog/node/meta"
+)
+
+func (s *Service) alterClientQuotas(t *task.T, r *conn.Request, req *kmsg.AlterClientQuotasRequest) kmsg.Response {
+	resp, err := s.propose(t, r, req, decideMaxMs)
+	if err == nil {
+		return resp
+	}
+	out, message := kmsg.NewPtrAlterClientQuotasResponse(), err.Error()
+	for _, e := range req.Entries {
+		out.Entries = append(out.Entries, quota.Result(e, errorCode(err), &message))
+	}
+	return out
+}
+
+// quotaChangesVisible reports whether the image has the quotas of a request that fully succeeded.
+func quotaChangesVisible(image *meta.Image, req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse) bool {
+	failed := func(e kmsg.AlterClientQuotasResponseEntry) bool { return e.ErrorCode != 0 }
+	pending := func(e kmsg.AlterClientQuotasRequestEntry) bool {
+		records, _ := quota.Alter(image.Quotas(), e)
+		return len(records) > 0
+	}
+	return req.ValidateOnly || slices.ContainsFunc(resp.Entries, failed) || !slices.ContainsFunc(req.Entries, pending)
+}

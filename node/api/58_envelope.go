@@ -1,0 +1,58 @@
+package api
+
+// Envelope: a client's request that a broker forwards, with the client's principal and address.
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/control"
+	"seedlog/node/internal/envelope"
+)
+
+func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest) kmsg.Response {
+	fail := func(code int16) kmsg.Response { return &kmsg.EnvelopeResponse{ErrorCode: code} }
+	opened, code := envelope.Open(req)
+	e := s.entry(opened.Key)
+	switch {
+	case code != 0:
+		return fail(code)
+	case e == nil || opened.Version < e.min || opened.Version > e.max:
+		return fail(kerr.UnsupportedVersion.Code)
+	case e.access.by != byController || len(opened.Body) > int(e.maxFrame):
+		return fail(kerr.InvalidRequest.Code)
+	}
+	c := s.newCaller(opened.From.Principal, opened.From.Host)
+	if !s.prepare(c, e, opened.From.ID) {
+		return fail(kerr.NotController.Code)
+	}
+	inner := *r // keeps the broker's client id, which numbers the attempt
+	inner.Key, inner.Version, inner.Body, inner.Caller = opened.Key, opened.Version, opened.Body, c
+	decoded, held, err := s.decode(t, e, &inner)
+	if errors.Is(err, errBusy) || errors.Is(err, errStopping) {
+		return fail(kerr.NotController.Code) // nothing was done, and the broker tries again
+	} else if err != nil {
+		return fail(kerr.UnsupportedVersion.Code)
+	}
+	defer held.end()
+	resp := e.handle(s, t, &inner, decoded)
+	if resp.SetVersion(opened.Version); control.NotController(resp) {
+		return fail(kerr.NotController.Code) // a Kafka broker retries only on the envelope's code
+	}
+	return opened.Respond(resp)
+}
+
+// measureEnvelope counts only the tags. The fields stay in the frame, and the inner request
+// reserves its own memory.
+func measureEnvelope(body []byte, _ int16) (int64, error) {
+	m := newMeter(body, true)
+	for range 3 {
+		m.nullableBytes()
+	}
+	m.ended()
+	return m.cost(nil)
+}

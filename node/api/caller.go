@@ -1,0 +1,156 @@
+package api
+
+import (
+	"strings"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
+	"seedlog/node/internal/quota"
+	"seedlog/node/meta"
+)
+
+const (
+	// cachedTopicsMax bounds the decisions that a connection remembers.
+	cachedTopicsMax = 1024
+	// denialsPerSecond bounds the log: one request can name many thousands of resources.
+	denialsPerSecond = 100
+)
+
+// caller is the client of a connection, or of one forwarded request. It belongs to the
+// connection's task.
+type caller struct {
+	acl.Subject
+	topics map[string]acl.Operations // decisions under Subject.ACLs
+
+	clientID string
+	quotas   *meta.Quotas
+	limits   quota.Limits // of clientID under quotas
+	exempt   bool         // the current request does not count against request_percentage
+}
+
+func callerOf(r *conn.Request) *caller { return r.Caller.(*caller) }
+
+func (s *Service) newCaller(principal, host string) *caller {
+	c := &caller{Subject: acl.NewSubject(s.Config().Authorizer, principal, host)}
+	c.Log = s.logDenial
+	return c
+}
+
+// identify attaches the connection's caller to a request.
+func (s *Service) identify(r *conn.Request) *caller {
+	c, _ := r.Conn.State.(*caller)
+	if c == nil || c.Principal != r.Conn.Principal() { // ApiVersions may come before SASL
+		c = s.newCaller(r.Conn.Principal(), r.Conn.RemoteHost())
+		r.Conn.State = c
+	}
+	r.Caller = c
+	return c
+}
+
+// prepare brings a caller up to date for a request. It reports whether the ACLs are loaded.
+func (s *Service) prepare(c *caller, e *entry, clientID string) bool {
+	c.API, c.exempt = e.key, e.access.by == byNobody || e.access.op == acl.ClusterAction
+	if quotas := s.Image().Quotas(); quotas != c.quotas || quotas != nil && clientID != c.clientID {
+		c.quotas, c.limits = quotas, quota.Resolve(quotas, c.Principal, clientID)
+	}
+	c.clientID = clientID
+	return s.refreshACLs(c)
+}
+
+// refreshACLs gives a caller the newest committed ACLs, and reports whether they are loaded.
+// Deps.Image would lag behind while replicas recover.
+func (s *Service) refreshACLs(c *caller) bool {
+	if !c.Restricted() {
+		return true
+	}
+	image := s.Quorum.Image()
+	if acls := image.ACLs(); acls != c.ACLs {
+		c.ACLs = acls
+		clear(c.topics)
+	}
+	return image.MetadataVersion() != 0
+}
+
+// authorizeData is Authorize for Produce and Fetch. The name may lie in a frame.
+func (c *caller) authorizeData(op acl.Operation, topic string) int16 {
+	if !c.Restricted() {
+		return 0
+	}
+	ops, cached := c.topics[topic]
+	if !cached {
+		ops = c.Operations(acl.Topic(topic))
+		if c.topics == nil {
+			c.topics = map[string]acl.Operations{}
+		}
+		if len(c.topics) < cachedTopicsMax && len(topic) <= sessionNameMax {
+			c.topics[strings.Clone(topic)] = ops
+		}
+	}
+	if ops.Has(op) {
+		return 0
+	}
+	return c.Authorize(op, acl.Topic(strings.Clone(topic)))
+}
+
+// authorizeNode authorizes a request that only nodes send. Such a request is never throttled.
+func (c *caller) authorizeNode() int16 {
+	code := c.Authorize(acl.ClusterAction, acl.Cluster())
+	c.exempt = code == 0
+	return code
+}
+
+// authorizeTopic authorizes a topic that a request gives by name or by id; found is nil if it does
+// not exist. An unknown id has no name to authorize.
+func (c *caller) authorizeTopic(op acl.Operation, found *meta.Topic, name string, byID bool) int16 {
+	if found != nil {
+		name = found.Name
+	} else if byID {
+		return 0
+	}
+	return c.Authorize(op, acl.Topic(name))
+}
+
+func (c *caller) sees(topic string) bool { return c.Can(acl.Describe, acl.Topic(topic)) }
+
+func (c *caller) topicOperations(name string) int32 {
+	return int32(c.Operations(acl.Topic(name))) & allTopicOperations
+}
+
+func (c *caller) groupOperations(id string) int32 {
+	return int32(c.Operations(acl.Group(id))) & allGroupOperations
+}
+
+func (c *caller) clusterOperations() int32 {
+	if ops := c.Operations(acl.Cluster()); ops.Has(acl.Describe) {
+		return int32(ops) & allClusterOperations
+	}
+	return 0
+}
+
+// denialLog counts the denials of the current second.
+type denialLog struct {
+	mu                 task.Mutex
+	until              clock.Instant
+	logged, suppressed int64
+}
+
+func (s *Service) logDenial(d acl.Denied) {
+	l, now := &s.denials, s.RT.Now()
+	l.mu.Lock()
+	if now >= l.until {
+		l.until, l.logged = now.Add(time.Second), 0
+	}
+	if l.logged == denialsPerSecond {
+		l.suppressed++
+		l.mu.Unlock()
+		return
+	}
+	l.logged++
+	d.Suppressed, l.suppressed = l.suppressed, 0
+	l.mu.Unlock()
+	d.Resource.Name = d.Resource.Name[:min(len(d.Resource.Name), 1024)]
+	s.Events.Emit(d)
+}

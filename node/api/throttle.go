@@ -1,0 +1,99 @@
+package api
+
+// Throttling follows KIP-219: the response leaves at once with a throttle time, and the connection
+// reads nothing for that long.
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/conn"
+	"seedlog/node/internal/quota"
+)
+
+// requestOverhead is charged for reading a request and writing its response, which are not timed.
+const requestOverhead = 10 * time.Microsecond
+
+// throttle charges the request's time, mutes the connection for the longer of that quota's delay
+// and the given one, and returns the throttle time in milliseconds.
+func (s *Service) throttle(t *task.T, r *conn.Request, delay time.Duration) int32 {
+	c := callerOf(r)
+	if limit := &c.limits[quota.RequestTime]; limit.Rate != 0 && !c.exempt {
+		used := t.StopStopwatch() + requestOverhead
+		delay = max(delay, s.Usage.Charge(*limit, 100*used.Seconds(), t.Now()))
+	}
+	r.Conn.Mute(delay.Truncate(time.Millisecond))
+	return int32(delay.Milliseconds())
+}
+
+// chargeBytes charges a produce or fetch quota, and returns its delay.
+func (s *Service) chargeBytes(t *task.T, c *caller, kind quota.Kind, bytes int64) time.Duration {
+	if c.limits[kind].Rate == 0 {
+		return 0
+	}
+	return s.Usage.Charge(c.limits[kind], float64(bytes), t.Now())
+}
+
+// respond sends a response. The controller may have put a throttle time into it.
+func (s *Service) respond(t *task.T, r *conn.Request, reply *conn.Reply, resp kmsg.Response) {
+	resp.SetVersion(r.Version)
+	var ms int32
+	if throttled, ok := resp.(kmsg.ThrottleResponse); ok {
+		ms, _ = throttled.Throttle()
+	}
+	setThrottle(resp, s.throttle(t, r, millis(int64(ms))))
+	reply.SendBody(resp.AppendTo(reply.Buffer()))
+}
+
+func setThrottle(resp kmsg.Response, ms int32) {
+	if throttled, ok := resp.(kmsg.SetThrottleResponse); ok && ms > 0 {
+		throttled.SetThrottle(ms)
+	}
+}
+
+// limitToQuota shrinks a consumer's Fetch to one window of its quota, which keeps its pauses short.
+// A client that is more than all windows in debt has avoided its pauses by reconnecting, and gets
+// no records.
+func (op *fetchOp) limitToQuota(t *task.T) {
+	op.overQuota = false
+	rate := op.caller.limits[quota.Fetch].Rate
+	if rate == 0 || op.fromReplica() {
+		return
+	}
+	window := op.s.Config().Quotas.Window
+	op.maxBytes = int32(min(float64(op.maxBytes), rate*window.Size.Seconds()))
+	if debt := op.s.chargeBytes(t, op.caller, quota.Fetch, 0); int64(debt/window.Size) >= window.Count {
+		op.overQuota, op.maxBytes = true, 0
+	}
+}
+
+// chargeQuota charges the records of a consumer's response.
+func (op *fetchOp) chargeQuota(t *task.T) time.Duration {
+	if op.fromReplica() {
+		return 0
+	}
+	var bytes int64
+	for _, result := range op.out.results {
+		bytes += result.data.Size
+	}
+	return op.s.chargeBytes(t, op.caller, quota.Fetch, bytes)
+}
+
+// mutationCharger returns a controller.Input.Charge that stores the throttle time in delayMs.
+// Clients that know THROTTLING_QUOTA_EXCEEDED are refused while they are in debt (KIP-599).
+// Older ones are only delayed.
+func (s *Service) mutationCharger(limit quota.Limit, req kmsg.Request, delayMs *task.Int64) func(int) bool {
+	key, version := kmsg.Key(req.Key()), req.GetVersion()
+	strict := key == kmsg.CreateTopics && version >= 6 || key == kmsg.DeleteTopics && version >= 5 || key == kmsg.CreatePartitions && version >= 3
+	charge := s.Usage.Charge
+	if strict {
+		charge = s.Usage.Admit
+	}
+	return func(partitions int) bool {
+		delay := charge(limit, float64(partitions), s.RT.Now())
+		delayMs.Store(max(delayMs.Load(), delay.Milliseconds()))
+		return !strict || delay == 0
+	}
+}

@@ -1,0 +1,69 @@
+package conn
+
+import (
+	"errors"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+)
+
+var errConnectionRate = errors.New("the address exceeds its connection_creation_rate")
+
+// Limiter limits new connections (KIP-612). Its methods must not wait.
+type Limiter interface {
+	// MaxFrom returns how many connections an address may have at once.
+	MaxFrom(host string) int
+	// AcceptDelay counts a new connection, and returns how long the listener pauses before serving it.
+	AcceptDelay(listener string, now clock.Instant) time.Duration
+	// RefuseAfter returns 0 if the address may open a connection now. Otherwise the connection
+	// is held for that time and then closed.
+	RefuseAfter(listener, host string, now clock.Instant) time.Duration
+}
+
+// Mute stops the connection from reading for a time after the current request, while responses
+// still leave (KIP-219). Only the task that runs Serve may call it.
+func (c *Conn) Mute(d time.Duration) { c.muted = d }
+
+// pause waits while the connection is muted. The client may be gone, so the idle timeout bounds it.
+func (c *Conn) pause(t *task.T) error {
+	if c.muted <= 0 {
+		return nil
+	}
+	if !t.Sleep(t.Now().Add(min(c.muted, c.idle))) {
+		return errStopped
+	}
+	c.muted = 0
+	c.in.until = t.Now().Add(c.idle)
+	return nil
+}
+
+// admit applies the quota of the client's address, and then authenticates the client.
+func (c *Conn) admit(t *task.T) error {
+	if l := c.s.cfg.Limiter; l != nil {
+		if hold := l.RefuseAfter(c.Listener(), c.RemoteHost(), t.Now()); hold > 0 {
+			t.Sleep(t.Now().Add(hold))
+			return errConnectionRate
+		}
+	}
+	return c.authenticate(t)
+}
+
+// paceAccepts keeps the listener within its connection rate.
+func (s *server) paceAccepts(t *task.T) {
+	if s.cfg.Limiter == nil {
+		return
+	}
+	if delay := s.cfg.Limiter.AcceptDelay(s.cfg.Name, t.Now()); delay > 0 {
+		t.Sleep(t.Now().Add(delay))
+	}
+}
+
+// maxFrom returns the connection limit of an address.
+func (s *server) maxFrom(host string) (most int, limited bool) {
+	if s.cfg.Limiter != nil {
+		return s.cfg.Limiter.MaxFrom(host), true
+	}
+	most = s.cfg.MaxConnectionsPerIP()
+	return most, most > 0
+}

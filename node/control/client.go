@@ -1,0 +1,124 @@
+package control
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/controller"
+	"seedlog/node/internal/acl"
+	"seedlog/node/internal/envelope"
+	"seedlog/node/peer"
+)
+
+// Errors of a ClientRequest. Nothing was changed.
+var (
+	// ErrDenied: the client lacks the operation on the cluster that the request needs.
+	ErrDenied = errors.New("cluster authorization failed")
+	// ErrUnsupported: the active controller runs a version that cannot serve the request.
+	ErrUnsupported = errors.New("the active controller must be upgraded first")
+	// ErrEnvelope: the controller refused the envelope, usually because this broker lacks CLUSTER_ACTION.
+	ErrEnvelope = errors.New("the controller does not accept requests forwarded by this broker")
+)
+
+// ClientRequest is a request made for a client. A Host authorizes it by the controller's newest
+// ACLs, and a Router sends it to another node in an envelope.
+type ClientRequest struct {
+	kmsg.Request
+	Caller   acl.Subject
+	ClientID string
+	// Needs is an operation on the cluster, or 0 if the controller checks each resource.
+	Needs acl.Operation
+	// Charge is controller.Input.Charge.
+	Charge func(partitions int) bool
+}
+
+// admit returns the request to decide, and adds its client to the input.
+func (h *Host) admit(req kmsg.Request, in *controller.Input) (kmsg.Request, error) {
+	c, ok := req.(*ClientRequest)
+	if !ok {
+		return req, nil
+	}
+	in.Caller, in.Charge = c.Caller, c.Charge
+	in.Caller.ACLs = h.state.Image().ACLs()
+	if c.Needs != 0 && in.Caller.Authorize(c.Needs, acl.Cluster()) != 0 {
+		return nil, ErrDenied
+	}
+	return c.Request, nil
+}
+
+// controllerAPIs are the requests that the controller of one epoch serves.
+type controllerAPIs struct {
+	epoch int32
+	keys  []kmsg.ApiVersionsResponseApiKey
+}
+
+func (a *controllerAPIs) serves(key, version int16) bool {
+	return slices.ContainsFunc(a.keys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == key && version >= k.MinVersion && version <= k.MaxVersion
+	})
+}
+
+// apisOf asks the controller for its versions once per epoch: an upgrade ends its epoch.
+func (r *Router) apisOf(t *task.T, l *line, f *forward) (*controllerAPIs, error) {
+	r.mu.Lock()
+	apis := r.apis
+	r.mu.Unlock()
+	if apis != nil && apis.epoch == l.epoch {
+		return apis, nil
+	}
+	resp, err := l.peer.DoAs(t, l.addr, "", kmsg.NewPtrApiVersionsRequest(), f.until)
+	if err != nil {
+		return nil, err
+	}
+	versions := resp.(*kmsg.ApiVersionsResponse)
+	if err := kerr.ErrorForCode(versions.ErrorCode); err != nil {
+		return nil, err
+	}
+	apis = &controllerAPIs{l.epoch, versions.ApiKeys}
+	r.mu.Lock()
+	r.apis = apis
+	r.mu.Unlock()
+	return apis, nil
+}
+
+// send makes one attempt on a line.
+func (r *Router) send(t *task.T, l *line, f *forward) (kmsg.Response, error) {
+	do := func(req kmsg.Request) (kmsg.Response, error) {
+		return l.peer.DoAs(t, l.addr, r.mark(f, l.epoch), req, f.until)
+	}
+	c, ok := f.req.(*ClientRequest)
+	if !ok {
+		return do(f.req)
+	}
+	switch apis, err := r.apisOf(t, l, f); {
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", peer.ErrUnsent, err)
+	case !apis.serves(c.Key(), c.GetVersion()):
+		return nil, fmt.Errorf("%w: it does not serve %s v%d", ErrUnsupported, kmsg.NameForKey(c.Key()), c.GetVersion())
+	case apis.serves(int16(kmsg.Envelope), 0):
+	case c.Caller.CanDoEverything():
+		return do(c.Request)
+	default:
+		return nil, fmt.Errorf("%w: it cannot authorize clients", ErrUnsupported)
+	}
+	resp, err := do(envelope.Wrap(c.Request, envelope.Client{Principal: c.Caller.Principal, Host: c.Caller.Host, ID: c.ClientID}))
+	if err != nil {
+		return nil, err
+	}
+	switch e := resp.(*kmsg.EnvelopeResponse); e.ErrorCode {
+	case 0:
+		return envelope.Unwrap(e, c.Request)
+	case kerr.NotController.Code:
+		return nil, ErrNotController
+	default:
+		return nil, fmt.Errorf("%w: %w", ErrEnvelope, kerr.ErrorForCode(e.ErrorCode))
+	}
+}
+
+// NotController reports whether a response says that its sender is not the active controller.
+func NotController(resp kmsg.Response) bool { return refused(resp) }

@@ -1,0 +1,116 @@
+package controller
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/acl"
+	"seedlog/node/meta"
+)
+
+const (
+	// cidrMetadataVersion is 4.4-IV1, from which the host of an ACL may be a range.
+	cidrMetadataVersion = 32
+	// Bounds on one DeleteAcls request, whose filters may overlap: heartbeats wait meanwhile.
+	aclsExaminedMax = 100_000_000
+	aclsMatchedMax  = 10 * maxRecordsPerRequest
+)
+
+// checkACLRequest returns the error for one ACL or filter, given what is invalid about it.
+func (s *State) checkACLRequest(invalid error) *apiError {
+	switch {
+	case !s.static.Authorizer.Enabled:
+		return failf(kerr.SecurityDisabled, "The controller has no authorizer: set authorizer.class.name.")
+	case invalid != nil:
+		return failf(kerr.InvalidRequest, "%v", invalid)
+	}
+	return nil
+}
+
+// createACLs adds the valid ACLs. One that exists already is a success.
+func (s *State) createACLs(r *kmsg.CreateACLsRequest, in Input) Decision {
+	resp := r.ResponseKind().(*kmsg.CreateACLsResponse)
+	var records []meta.Record
+	added := map[acl.Entry]bool{}
+	tooMany := failf(kerr.PolicyViolation, "A request can create at most %d ACLs.", maxRecordsPerRequest)
+	for _, c := range r.Creations {
+		entry, err := acl.EntryOf(c), tooMany
+		if len(r.Creations) <= maxRecordsPerRequest {
+			err = s.checkACLRequest(acl.Check(&entry))
+		}
+		switch {
+		case err != nil, added[entry], s.image.ACLs().Contains(entry):
+		case acl.IsRange(entry.Host) && s.image.MetadataVersion() < cidrMetadataVersion:
+			err = failf(kerr.UnsupportedVersion, "A CIDR range needs metadata.version 4.4-IV1.")
+		default:
+			added[entry] = true
+			entry.ID = newID(in.Rand)
+			records = append(records, meta.Record{Body: &entry})
+		}
+		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: err.errorCode(), ErrorMessage: err.message()})
+	}
+	return Decision{Records: records, Response: resp}
+}
+
+// deleteACLs removes all the ACLs that a filter matches, or none of them.
+func (s *State) deleteACLs(r *kmsg.DeleteACLsRequest) Decision {
+	resp := r.ResponseKind().(*kmsg.DeleteACLsResponse)
+	d := aclDeletion{removed: map[meta.UUID]bool{}}
+	tooMany := failf(kerr.InvalidRequest, "A request can delete at most %d ACLs: use fewer or narrower filters.", maxRecordsPerRequest)
+	for i := range r.Filters {
+		var result kmsg.DeleteACLsResponseResult
+		filter, err := (*acl.Filter)(&r.Filters[i]), tooMany
+		if i < maxRecordsPerRequest {
+			err = s.checkACLRequest(filter.Check())
+		}
+		if err == nil && !d.add(s.image.ACLs(), filter, &result) {
+			err = tooMany
+		}
+		result.ErrorCode, result.ErrorMessage = err.errorCode(), err.message()
+		resp.Results = append(resp.Results, result)
+	}
+	return Decision{Records: d.records, Response: resp}
+}
+
+// aclDeletion is what the filters of one request have removed so far.
+type aclDeletion struct {
+	records           []meta.Record
+	removed           map[meta.UUID]bool
+	examined, matched int
+}
+
+// add applies a filter. It reports false if that would exceed the bounds of a request.
+func (d *aclDeletion) add(acls *meta.ACLs, filter *acl.Filter, result *kmsg.DeleteACLsResponseResult) bool {
+	if d.examined > aclsExaminedMax || d.matched > aclsMatchedMax {
+		return false
+	}
+	matches, examined := filter.Select(acls)
+	d.examined, d.matched = d.examined+examined, d.matched+len(matches)
+	records := d.records
+	for _, e := range matches {
+		if !d.removed[e.ID] {
+			records = append(records, meta.Record{Body: &meta.RemoveAccessControlEntryRecord{ID: e.ID}})
+		}
+	}
+	if len(records) > maxRecordsPerRequest {
+		return false
+	}
+	d.records = records
+	for _, e := range matches {
+		d.removed[e.ID] = true
+		result.MatchingACLs = append(result.MatchingACLs, kmsg.DeleteACLsResponseResultMatchingACL{
+			ResourceType: kmsg.ACLResourceType(e.ResourceType), ResourceName: e.ResourceName,
+			ResourcePatternType: kmsg.ACLResourcePatternType(e.PatternType), Principal: e.Principal, Host: e.Host,
+			Operation: kmsg.ACLOperation(e.Operation), PermissionType: kmsg.ACLPermissionType(e.PermissionType),
+		})
+	}
+	return true
+}
+
+// denied turns the result of an authorization into an error, or nil.
+func denied(code int16) *apiError {
+	if code == 0 {
+		return nil
+	}
+	return &apiError{code, "Authorization failed."}
+}

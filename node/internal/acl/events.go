@@ -1,0 +1,32 @@
+package acl
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/event"
+)
+
+// Denied reports an operation that a client requested and may not do.
+type Denied struct {
+	Principal, Host string
+	API             int16
+	Operation       Operation
+	Resource        Resource
+	// Suppressed counts the denials before this one that were not logged.
+	Suppressed int64
+}
+
+// Name implements event.Event.
+func (Denied) Name() string { return "authorization-denied" }
+
+// Fields implements event.Event.
+func (e Denied) Fields(f *event.Fields) {
+	f.Str("principal", e.Principal)
+	f.Str("host", e.Host)
+	f.Str("request", kmsg.NameForKey(e.API))
+	f.Str("operation", e.Operation.String())
+	f.Str("resource", e.Resource.Type.String()+":"+e.Resource.Name)
+	if e.Suppressed > 0 {
+		f.Int("suppressed", e.Suppressed)
+	}
+}

@@ -1,0 +1,173 @@
+package acl
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/config"
+	"seedlog/node/meta"
+)
+
+// Subject is a client together with the ACLs that apply. A copy can be given to another task.
+// The zero Subject may do everything.
+type Subject struct {
+	Principal, Host string
+	ACLs            *meta.ACLs
+	// API is the key of the current request, for the log.
+	API int16
+	// Log is told of the denials of Authorize; it may be nil.
+	Log func(Denied)
+
+	addr           netip.Addr
+	restricted     bool
+	allowByDefault bool
+}
+
+// NewSubject returns a subject without ACLs.
+func NewSubject(cfg config.Authorizer, principal, host string) Subject {
+	return Subject{
+		Principal: principal, Host: host, addr: config.ParseIP(host),
+		restricted: cfg.Enabled && !slices.Contains(cfg.SuperUsers, principal), allowByDefault: cfg.AllowIfNoACL,
+	}
+}
+
+// Restricted reports whether ACLs apply: there is an authorizer, and the subject is no super user.
+func (s *Subject) Restricted() bool { return s.restricted }
+
+// CanDoEverything reports whether no request of the subject needs a check under the current ACLs.
+func (s *Subject) CanDoEverything() bool { return !s.restricted || s.allowByDefault && s.ACLs == nil }
+
+// Authorize returns 0 if the operation is allowed. Otherwise it logs the denial and returns its
+// error code.
+func (s *Subject) Authorize(op Operation, r Resource) int16 {
+	if s.Can(op, r) {
+		return 0
+	}
+	if s.Log != nil {
+		s.Log(Denied{Principal: s.Principal, Host: s.Host, API: s.API, Operation: op, Resource: r})
+	}
+	return r.DeniedCode()
+}
+
+// Can reports whether the operation is allowed, and logs nothing.
+func (s *Subject) Can(op Operation, r Resource) bool { return !s.restricted || s.Operations(r).Has(op) }
+
+// CanCreate reports whether an ACL on the cluster or on the topic allows its creation.
+func (s *Subject) CanCreate(topic string) bool {
+	return s.Can(Create, Cluster()) || s.Can(Create, Topic(topic))
+}
+
+// AuthorizeCreate is Authorize for a new topic.
+func (s *Subject) AuthorizeCreate(topic string) int16 {
+	if s.CanCreate(topic) {
+		return 0
+	}
+	return s.Authorize(Create, Topic(topic))
+}
+
+// verdict sums up the ACLs of the patterns that match a resource.
+type verdict struct {
+	allowed, denied Operations
+	protected       bool // an ACL matches the resource, for any principal
+}
+
+// Operations returns what the subject may do to a resource.
+func (s *Subject) Operations(r Resource) Operations {
+	if !s.restricted {
+		return everything
+	}
+	var v verdict
+	s.addPattern(&v, literal, r)
+	s.addWiderPatterns(&v, r)
+	if !v.protected && s.allowByDefault {
+		return everything
+	}
+	return v.allowed &^ v.denied
+}
+
+// addWiderPatterns adds the wildcard and every prefix of the name. Each search skips the prefix
+// lengths that cannot have an ACL.
+func (s *Subject) addWiderPatterns(v *verdict, r Resource) {
+	s.addPattern(v, literal, Resource{r.Type, wildcard})
+	for n := 0; n <= len(r.Name); n++ {
+		next, ok := s.nextName(prefixed, Resource{r.Type, r.Name[:n]})
+		if !ok || !strings.HasPrefix(next, r.Name[:n]) {
+			return
+		}
+		for n < min(len(next), len(r.Name)) && next[n] == r.Name[n] {
+			n++
+		}
+		if n == len(next) {
+			s.addPattern(v, prefixed, Resource{r.Type, next})
+		}
+	}
+}
+
+// nextName returns the least name of a pattern that is not less than r's.
+func (s *Subject) nextName(pattern int8, r Resource) (name string, ok bool) {
+	for e := range s.ACLs.From(Entry{ResourceType: int8(r.Type), PatternType: pattern, ResourceName: r.Name}) {
+		return e.ResourceName, e.ResourceType == int8(r.Type) && e.PatternType == pattern
+	}
+	return "", false
+}
+
+func (s *Subject) addPattern(v *verdict, pattern int8, r Resource) {
+	if name, ok := s.nextName(pattern, r); !ok || name != r.Name {
+		return
+	}
+	v.protected = true
+	for _, principal := range [...]string{s.Principal, anyUser} {
+		start := Entry{ResourceType: int8(r.Type), PatternType: pattern, ResourceName: r.Name, Principal: principal}
+		for e := range s.ACLs.From(start) {
+			if !SamePattern(e, &start) || e.Principal != principal {
+				break
+			}
+			switch {
+			case !s.isAt(e.Host):
+			case e.PermissionType == allow:
+				v.allowed |= covered(e)
+			default:
+				v.denied |= covered(e)
+			}
+		}
+	}
+}
+
+// isAt reports whether the host of an ACL matches. An IPv6 address has several spellings.
+func (s *Subject) isAt(host string) bool {
+	switch {
+	case host == wildcard, host == s.Host:
+		return true
+	case IsRange(host):
+		network, err := netip.ParsePrefix(host)
+		return err == nil && network.Contains(s.addr)
+	}
+	return s.addr.Is6() && config.ParseIP(host) == s.addr
+}
+
+// CanWriteSomeTopic reports whether the subject may write to any topic name. That is enough for
+// an idempotent producer's id (KIP-679).
+func (s *Subject) CanWriteSomeTopic() bool {
+	if s.Can(Write, Topic("")) { // only the wildcard and the default apply to this name
+		return true
+	}
+	const topic = int8(kmsg.ACLResourceTypeTopic)
+	for e := range s.ACLs.From(Entry{ResourceType: topic}) {
+		if e.ResourceType != topic {
+			break
+		}
+		if e.Principal != s.Principal && e.Principal != anyUser {
+			continue
+		}
+		var v verdict
+		s.addPattern(&v, e.PatternType, Topic(e.ResourceName))
+		s.addWiderPatterns(&v, Topic(e.ResourceName))
+		if (v.allowed &^ v.denied).Has(Write) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,99 @@
+// Package envelope encodes the contents of Envelope requests and responses (KIP-590), in which a
+// broker forwards a client's request and identity to the controller.
+package envelope
+
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/config"
+	"seedlog/node/conn"
+)
+
+// Client is who sent a forwarded request.
+type Client struct{ Principal, Host, ID string }
+
+// principalVersion is the version of Kafka's DefaultPrincipalData.
+const principalVersion = 0
+
+// Wrap puts a client's request into an envelope.
+func Wrap(req kmsg.Request, from Client) *kmsg.EnvelopeRequest {
+	kind, name, _ := strings.Cut(from.Principal, ":")
+	principal := kbin.AppendCompactString(kbin.AppendCompactString(kbin.AppendInt16(nil, principalVersion), kind), name)
+	principal = append(principal, 0, 0) // not authenticated by a token; no tags
+	addr := config.ParseIP(from.Host)
+	if !addr.IsValid() { // a simulated host has only a name
+		addr = netip.IPv4Unspecified()
+	}
+	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ID)).AppendRequest(nil, req, 0)
+	return &kmsg.EnvelopeRequest{RequestData: frame[4:], RequestPrincipal: principal, ClientHostAddress: addr.AsSlice()}
+}
+
+// Request is a forwarded request.
+type Request struct {
+	From         Client
+	Key, Version int16
+	Body         []byte // part of the envelope
+	correlation  int32
+}
+
+// Open returns the request in an envelope, or the error code for the envelope's response.
+func Open(e *kmsg.EnvelopeRequest) (req Request, code int16) {
+	p := kbin.Reader{Src: e.RequestPrincipal}
+	version, kind, name, _ := p.Int16(), p.CompactString(), p.CompactString(), p.Bool()
+	if !p.Ok() || version != principalVersion {
+		return req, kerr.PrincipalDeserializationFailure.Code
+	}
+	addr, ok := netip.AddrFromSlice(e.ClientHostAddress)
+	if !ok {
+		return req, kerr.InvalidRequest.Code
+	}
+	req.From = Client{Principal: kind + ":" + name, Host: addr.Unmap().String()}
+	r := kbin.Reader{Src: e.RequestData}
+	req.Key, req.Version, req.correlation = r.Int16(), r.Int16(), r.Int32()
+	if id := r.NullableString(); id != nil {
+		req.From.ID = *id
+	}
+	inner := kmsg.RequestForKey(req.Key)
+	if inner == nil {
+		return req, kerr.UnsupportedVersion.Code
+	}
+	inner.SetVersion(req.Version)
+	var err error
+	if req.Body, err = afterHeader(&r, inner.IsFlexible()); err != nil {
+		return req, kerr.UnsupportedVersion.Code
+	}
+	return req, 0
+}
+
+// Respond puts the response to the request into an envelope.
+func (r *Request) Respond(resp kmsg.Response) *kmsg.EnvelopeResponse {
+	resp.SetVersion(r.Version)
+	header := kbin.AppendInt32(nil, r.correlation)
+	if resp.IsFlexible() {
+		header = append(header, 0)
+	}
+	return &kmsg.EnvelopeResponse{ResponseData: resp.AppendTo(header)}
+}
+
+// Unwrap returns the response to req from an envelope that has no error code.
+func Unwrap(e *kmsg.EnvelopeResponse, req kmsg.Request) (kmsg.Response, error) {
+	resp, r := req.ResponseKind(), kbin.Reader{Src: e.ResponseData}
+	r.Int32() // the correlation id
+	body, err := afterHeader(&r, resp.IsFlexible())
+	if err != nil {
+		return nil, err
+	}
+	return resp, resp.ReadFrom(body)
+}
+
+func afterHeader(r *kbin.Reader, hasTags bool) ([]byte, error) {
+	if !r.Ok() || !hasTags {
+		return r.Src, r.Complete()
+	}
+	return conn.SkipTags(r.Src)
+}

@@ -1,0 +1,77 @@
+// Package quota decides which quota applies to a client, and for how long a client that exceeds
+// it must pause. Package throttle holds a node's usage.
+package quota
+
+import (
+	"strings"
+
+	"seedlog/node/meta"
+)
+
+// Kind is what a quota limits.
+type Kind uint8
+
+// The kinds. Those before Connections apply to users and client ids.
+const (
+	Produce     Kind = iota // bytes per second
+	Fetch                   // bytes per second
+	RequestTime             // percent of one thread
+	Mutations               // partitions created or deleted per second
+	Connections             // per second, from one IP address
+	Accepts                 // connections per second, of a listener or the broker
+)
+
+var kindNames = [...]string{
+	"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate",
+	"connection_creation_rate", "max.connection.creation.rate",
+}
+
+// String returns Kafka's name of the quota.
+func (k Kind) String() string { return kindNames[k] }
+
+// Entity types.
+const (
+	User     = "user"
+	ClientID = "client-id"
+	IP       = "ip"
+)
+
+// Key identifies those who share a quota.
+type Key struct {
+	Kind     Kind
+	Name     string // a user, an IP address or a listener
+	ClientID string
+	ByClient bool
+}
+
+// Limit is the quota that applies to a client. A Rate of 0 is unlimited.
+type Limit struct {
+	Key
+	Rate float64
+}
+
+// Limits are a client's quotas by kind.
+type Limits [Connections]Limit
+
+// Resolve finds the most specific quota of each kind. A named user comes before the default user,
+// and that before no user. Within each, client ids have the same order.
+func Resolve(quotas *meta.Quotas, principal, clientID string) (limits Limits) {
+	_, user, _ := strings.Cut(principal, ":")
+	for _, u := range [][]meta.QuotaEntity{{{Type: User, Name: &user}}, {{Type: User}}, nil} {
+		for _, c := range [][]meta.QuotaEntity{{{Type: ClientID, Name: &clientID}}, {{Type: ClientID}}, nil} {
+			var key Key
+			if u != nil {
+				key.Name = principal
+			}
+			if c != nil {
+				key.ClientID, key.ByClient = clientID, true
+			}
+			for key.Kind = range Connections {
+				if rate, ok := quotas.Get(key.Kind.String(), append(u, c...)...); ok && limits[key.Kind].Rate == 0 && rate > 0 {
+					limits[key.Kind] = Limit{key, rate}
+				}
+			}
+		}
+	}
+	return limits
+}

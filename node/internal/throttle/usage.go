@@ -1,0 +1,126 @@
+// Package throttle holds how much of their quotas the clients of a node have used, and limits new
+// connections. The rules are in package quota.
+package throttle
+
+import (
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/internal/quota"
+)
+
+const (
+	// memoryMax bounds the buckets, because clients choose their ids. Beyond it, new clients
+	// share one bucket per kind.
+	memoryMax   = 32 << 20
+	bucketBytes = 160
+	// keepUnused is how long an unused bucket keeps its balance while memory is available.
+	keepUnused = time.Hour
+	// logEvery is how often a client that stays throttled is logged.
+	logEvery = time.Minute
+)
+
+// Usage holds the buckets of one node. Any task may use it.
+type Usage struct {
+	cfg    config.Quotas // only the windows, which are static
+	events event.Sink
+
+	mu       task.Mutex
+	accounts map[quota.Key]*account
+	bytes    int
+	swept    clock.Instant
+}
+
+type account struct {
+	*quota.Bucket
+	logAt clock.Instant
+}
+
+// NewUsage returns a Usage without buckets.
+func NewUsage(rt task.Runtime, cfg config.Quotas, events event.Sink) *Usage {
+	u := &Usage{cfg: cfg, events: events, accounts: map[quota.Key]*account{}}
+	u.mu.Init(rt, "throttle.Usage")
+	return u
+}
+
+// Charge records usage and returns how long the client must pause.
+func (u *Usage) Charge(l quota.Limit, amount float64, now clock.Instant) time.Duration {
+	return u.charge(l, amount, now, false)
+}
+
+// Admit records usage and returns 0, unless the client is in debt. Then it records nothing and
+// returns how long the client must pause.
+func (u *Usage) Admit(l quota.Limit, amount float64, now clock.Instant) time.Duration {
+	return u.charge(l, amount, now, true)
+}
+
+func (u *Usage) charge(l quota.Limit, amount float64, now clock.Instant, strict bool) time.Duration {
+	if l.Rate == 0 {
+		return 0
+	}
+	var debtMax time.Duration
+	if l.Kind == quota.RequestTime || l.Kind == quota.Accepts {
+		debtMax = u.cfg.Window.Size // as in Kafka: a stalled broker must not lock a client out
+	}
+	u.mu.Lock()
+	a := u.account(l, now)
+	a.Refill(l.Rate, now)
+	delay := a.Debt()
+	if !strict || delay == 0 {
+		a.Take(amount, debtMax)
+	}
+	if !strict {
+		delay = a.Debt()
+	}
+	log := delay > 0 && now >= a.logAt
+	if log {
+		a.logAt = now.Add(logEvery)
+	}
+	u.mu.Unlock()
+	if log {
+		u.events.Emit(Exceeded{l, delay})
+	}
+	return delay
+}
+
+// account finds or creates a client's account; mu is held.
+func (u *Usage) account(l quota.Limit, now clock.Instant) *account {
+	if a := u.accounts[l.Key]; a != nil {
+		return a
+	}
+	if u.sweep(now); u.bytes >= memoryMax {
+		l.Key = quota.Key{Kind: l.Kind}
+	}
+	if u.accounts[l.Key] == nil {
+		window := u.cfg.Window
+		if l.Kind == quota.Mutations {
+			window = u.cfg.ControllerWindow
+		}
+		u.accounts[l.Key] = &account{Bucket: quota.NewBucket(l, window, now)}
+		u.bytes += sizeOf(l.Key)
+	}
+	return u.accounts[l.Key]
+}
+
+// sweep drops unused accounts from time to time; mu is held.
+func (u *Usage) sweep(now clock.Instant) {
+	keep := keepUnused
+	if u.bytes >= memoryMax {
+		keep = u.cfg.Window.Size
+	}
+	if now.Sub(u.swept) < keep {
+		return
+	}
+	u.swept = now
+	for key, a := range u.accounts { //order: filters a map
+		if a.Unused(keep, now) {
+			delete(u.accounts, key)
+			u.bytes -= sizeOf(key)
+		}
+	}
+}
+
+func sizeOf(k quota.Key) int { return bucketBytes + len(k.Name) + len(k.ClientID) }

@@ -1,0 +1,83 @@
+package meta
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"iter"
+	"strings"
+)
+
+// ACLs are the ACLs of an image, ordered by resource type, pattern type, resource name and
+// principal. They never change, so equal pointers mean equal ACLs. Nil is empty.
+type ACLs struct {
+	index sorted[*AccessControlEntryRecord, struct{}]
+}
+
+// ACLs returns the ACLs, or nil if there are none.
+func (i *Image) ACLs() *ACLs { return i.aclIndex }
+
+// CheckNoACLs returns an error if there are ACLs, which a node without an authorizer would ignore.
+func (i *Image) CheckNoACLs() error {
+	if i.acls.size == 0 {
+		return nil
+	}
+	return fmt.Errorf("the metadata contains ACLs (%d), which this node would not enforce: set authorizer.class.name", i.acls.size)
+}
+
+// From visits the ACLs in order, beginning with the first that is not less than start.
+func (a *ACLs) From(start AccessControlEntryRecord) iter.Seq[*AccessControlEntryRecord] {
+	return func(yield func(*AccessControlEntryRecord) bool) {
+		if a == nil {
+			return
+		}
+		chunk, at := a.index.search(func(r *AccessControlEntryRecord) bool { return compareACLs(r, &start) >= 0 })
+		for _, entries := range a.index.chunks[chunk:] {
+			for _, e := range entries[at:] {
+				if !yield(e.key) {
+					return
+				}
+			}
+			at = 0
+		}
+	}
+}
+
+// Contains reports whether an ACL equals r in everything but its id.
+func (a *ACLs) Contains(r AccessControlEntryRecord) bool {
+	r.ID = UUID{}
+	for found := range a.From(r) {
+		r.ID = found.ID
+		return r == *found
+	}
+	return false
+}
+
+func compareACLs(a, b *AccessControlEntryRecord) int {
+	if c := cmp.Or(cmp.Compare(a.ResourceType, b.ResourceType), cmp.Compare(a.PatternType, b.PatternType)); c != 0 {
+		return c
+	}
+	if c := strings.Compare(a.ResourceName, b.ResourceName); c != 0 {
+		return c
+	}
+	return cmp.Or(strings.Compare(a.Principal, b.Principal), strings.Compare(a.Host, b.Host),
+		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.PermissionType, b.PermissionType), bytes.Compare(a.ID[:], b.ID[:]))
+}
+
+func (b *builder) addACL(r *AccessControlEntryRecord) {
+	b.removeACL(r.ID)
+	index := newSorted[*AccessControlEntryRecord, struct{}](compareACLs)
+	if b.aclIndex != nil {
+		index = b.aclIndex.index
+	}
+	b.acls, b.aclIndex = b.acls.set(r.ID, r), &ACLs{index.set(r, struct{}{})}
+}
+
+func (b *builder) removeACL(id UUID) {
+	if r, ok := b.acls.get(id); ok {
+		b.acls, b.aclIndex = b.acls.delete(id), &ACLs{b.aclIndex.index.delete(r)}
+	}
+	if b.acls.size == 0 {
+		b.aclIndex = nil
+	}
+}

@@ -1,0 +1,60 @@
+package meta
+
+import (
+	"iter"
+	"slices"
+)
+
+// Quotas are the client quotas of an image. They never change, so equal pointers mean equal
+// quotas. Nil is empty.
+type Quotas struct {
+	records sorted[string, *ClientQuotaRecord]
+}
+
+// Quotas returns the client quotas, or nil if there are none.
+func (i *Image) Quotas() *Quotas { return i.quotaView }
+
+// Get returns a quota of exactly this entity.
+func (q *Quotas) Get(name string, entity ...QuotaEntity) (value float64, ok bool) {
+	if q == nil {
+		return 0, false
+	}
+	r, ok := q.records.get(QuotaKey(name, entity))
+	if !ok {
+		return 0, false
+	}
+	return r.Value, true
+}
+
+// All visits one record per entity and quota name.
+func (q *Quotas) All() iter.Seq[*ClientQuotaRecord] {
+	if q == nil {
+		q = new(Quotas)
+	}
+	return values(&q.records)
+}
+
+// QuotaKey identifies a quota of an entity, whatever the order of the entity's parts.
+func QuotaKey(name string, entity []QuotaEntity) string {
+	c := codec{}
+	c.string(&name)
+	entity = slices.Clone(entity)
+	slices.SortFunc(entity, func(x, y QuotaEntity) int { return compareStrings(x.Type, y.Type) })
+	for _, e := range entity {
+		c.string(&e.Type)
+		c.nullableString(&e.Name)
+	}
+	return string(c.buf)
+}
+
+func (b *builder) quota(r *ClientQuotaRecord) {
+	if key := QuotaKey(r.QuotaName, r.Entity); r.Remove {
+		b.quotas = b.quotas.delete(key)
+	} else {
+		b.quotas = b.quotas.set(key, r)
+	}
+	b.quotaView = nil
+	if b.quotas.size > 0 {
+		b.quotaView = &Quotas{b.quotas}
+	}
+}
