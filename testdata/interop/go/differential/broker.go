@@ -39,11 +39,15 @@ func (b *broker) do(key kmsg.Key, version int16, body string) kmsg.Response {
 	}
 	resp := roundTrip(b.conns[b.login], req)
 	if resp == nil {
-		b.conns[b.login].Close()
-		delete(b.conns, b.login)
+		b.disconnect()
 	}
 	b.remember(resp)
 	return resp
+}
+
+func (b *broker) disconnect() {
+	b.conns[b.login].Close()
+	delete(b.conns, b.login)
 }
 
 // remember stores the ids that the broker generates as variables for later requests.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log"
 	"net"
+	"net/netip"
 	"os"
 	"time"
 
@@ -16,11 +17,19 @@ import (
 const waitMax = 2 * time.Minute
 
 // A login is a SASL/PLAIN principal. The zero value does not authenticate.
-type login struct{ user, password string }
+type login struct {
+	user, password string
+	// controller selects the controller listener, whose port follows the broker's.
+	controller bool
+}
 
 // dial connects and authenticates. If authentication fails, it returns no connection and the
 // response that reported the failure, if any.
 func dial(addr string, l login) (net.Conn, kmsg.Response) {
+	if l.controller {
+		broker := netip.MustParseAddrPort(addr)
+		addr = netip.AddrPortFrom(broker.Addr(), broker.Port()+1).String()
+	}
 	conn, err := net.DialTimeout("tcp", addr, waitMax)
 	if err != nil {
 		log.Fatal(err)

@@ -19,6 +19,8 @@ func cluster(p *pair) {
 		p.send(x, kmsg.AlterPartitionAssignments, 0, `Topics:[{Topic:~p Partitions:[{`+x+`}]}]`)
 	}
 	p.send("all", kmsg.ListPartitionReassignments, 0, ``)
+	p.send("no authorizer", kmsg.DescribeACLs, 3, anyACL)
+	p.send("no authorizer", kmsg.DeleteACLs, 3, `Filters:[{`+anyACL+`}]`)
 	p.send("unknown broker", kmsg.UnregisterBroker, 0, `BrokerID:99`)
 	p.send("unknown feature", kmsg.UpdateFeatures, 2, `ValidateOnly:true FeatureUpdates:[{Feature:nope MaxVersionLevel:1 UpgradeType:1}]`)
 	p.send("brokers", kmsg.ListConfigResources, 1, `ResourceTypes:[4]`)
