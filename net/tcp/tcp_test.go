@@ -41,7 +41,7 @@ func TestConformanceTLS(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) *nettest.World { return world(t, tcp.New(cfg)) })
 }
 
-func selfSigned(t *testing.T) tcp.Config {
+func selfSigned(t testing.TB) tcp.Config {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
