@@ -11,7 +11,20 @@ from functools import partial
 from pathlib import Path
 
 from harness import Run, attempt
-from world import CLUSTER_ID, HERE, SEEDLOG, WORK, Broker, Kafka, Server, expect, free_ports, java, run, write_properties
+from world import (
+    CLUSTER_ID,
+    HERE,
+    SEEDLOG,
+    WORK,
+    Broker,
+    Kafka,
+    Server,
+    expect,
+    free_ports,
+    java,
+    run,
+    write_properties,
+)
 
 STORES = HERE.parent.parent / "cmd/internal/security/keystore/testdata"  # made with keytool
 PACKAGE = "org.apache.kafka.common.security"

@@ -6,7 +6,19 @@ import tempfile
 from pathlib import Path
 
 from security import STORES
-from world import CLUSTER_ID, KAFKA_LIBS, SEEDLOG, Broker, Kafka, Server, expect, free_ports, need, run, write_properties
+from world import (
+    CLUSTER_ID,
+    KAFKA_LIBS,
+    SEEDLOG,
+    Broker,
+    Kafka,
+    Server,
+    expect,
+    free_ports,
+    need,
+    run,
+    write_properties,
+)
 
 RECORDS, RECORD_BYTES = 25_000, 10_000
 READS_PER_ROUND, WARMUP_ROUNDS, ROUNDS = 8, 8, 3
