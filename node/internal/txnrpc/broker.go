@@ -73,6 +73,6 @@ func (b *Broker) Close() {
 // delayInSimulation stands for a slow network, also where the request is a function call.
 func delayInSimulation(t *task.T, point string) {
 	if task.Buggify(t.Runtime(), point) {
-		t.Sleep(t.Now().Add(200 * time.Millisecond))
+		t.Sleep(t.Now().Add(100 * time.Millisecond))
 	}
 }

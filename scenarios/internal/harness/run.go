@@ -69,6 +69,8 @@ type Run struct {
 	// Focus names a fault that a random run always has. The other faults are then rarer and clients
 	// slower, so that a workload whose operations take many steps gets through them.
 	Focus string
+	// BuggifyOdds turns buggify points on, for one call in so many. The seed decides about the others.
+	BuggifyOdds map[string]int
 	// OnEvent is a script's hook for node events. Other code uses Observe.
 	OnEvent func(s *Server, e event.Event)
 	// FinalReader is the client that read every log at the end, and FinalCatalog the partitions

@@ -1,6 +1,7 @@
 package random
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -31,13 +32,14 @@ func instrument(r *harness.Run) {
 	points := make(map[string]*rand.Rand) // nil if the point is off
 	hooks.Buggify = func(name string) bool {
 		rng, drawn := points[name]
+		odds := r.BuggifyOdds[name]
 		if !drawn {
-			if rng = r.Rand("buggify/" + name); rng.IntN(4) > 0 {
+			if rng = r.Rand("buggify/" + name); rng.IntN(4) > 0 && odds == 0 {
 				rng = nil
 			}
 			points[name] = rng
 		}
-		if rng == nil || r.Stopping || rng.IntN(8) > 0 || !r.Gate(harness.FaultPart, "buggify:"+name).Pass() {
+		if rng == nil || r.Stopping || rng.IntN(cmp.Or(odds, 8)) > 0 || !r.Gate(harness.FaultPart, "buggify:"+name).Pass() {
 			return false
 		}
 		r.NoteFault("", "buggify %s", name)

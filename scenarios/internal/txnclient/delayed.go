@@ -30,12 +30,11 @@ func (p *Producer) sendLate(addr string, req kmsg.Request, within time.Duration)
 	})
 }
 
-// abandon leaves several attempts of a Produce in flight, to race with the abort that follows.
+// abandon leaves a Produce in flight, to race with the abort that follows. Its retry comes after that.
 func (p *Producer) abandon(t *task.T, addr string, req kmsg.Request) {
-	for range 2 + p.Rand.IntN(10) {
-		p.sendLate(addr, req, 100*time.Millisecond)
-	}
-	p.sleep(t, time.Millisecond, 20*time.Millisecond)
+	p.sendLate(addr, req, time.Millisecond)
+	p.sleep(t, time.Millisecond, 50*time.Millisecond)
+	p.retry = func() { p.sendLate(addr, req, 200*time.Millisecond) }
 }
 
 // duplicateMarker delivers the marker of a decided transaction once more, as happens when a

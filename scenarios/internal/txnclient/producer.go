@@ -38,6 +38,7 @@ type Producer struct {
 	sequences   map[Partition]int32
 	lostMarkers int // when the epoch began
 	delayed     *task.Group
+	retry       func() // of an abandoned Produce
 }
 
 // Run runs transactions until it has tried enough or the run ends.
@@ -106,10 +107,16 @@ func (p *Producer) transact(t *task.T) bool {
 			ok = p.write(t, x, pick(p.Client, pick(p.Client, [][]Partition{p.Logs, p.Tables})))
 		}
 	}
-	if p.oneIn(20) {
+	if ok && p.oneIn(20) {
 		return false // a crash: the next init or the timeout aborts
 	}
-	return p.end(t, x, ok && !p.oneIn(4), first) && (ok || p.V2)
+	ended := p.end(t, x, ok && !p.oneIn(4), first)
+	if p.retry != nil {
+		p.retry()
+		p.retry = nil
+		p.sleep(t, 100*time.Millisecond, 500*time.Millisecond) // the next epoch would fence what is in flight
+	}
+	return ended && (ok || p.V2)
 }
 
 // send is call for the requests of a transaction.

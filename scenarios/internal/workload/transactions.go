@@ -41,6 +41,9 @@ func (w *transactions) Configure(r *harness.Run) {
 	if rng.IntN(2) == 0 {
 		r.Focus = "txn-coordinator-failover"
 	}
+	if rng.IntN(2) == 0 {
+		r.BuggifyOdds = map[string]int{"txn-slow-verification": 2 + rng.IntN(3)}
+	}
 	r.Set("add.partitions.to.txn.retry.backoff.max.ms", w.draw(1, 1000))
 	if rng.IntN(4) == 0 {
 		r.Set("transactional.id.expiration.ms", w.draw(200, 20_000))
@@ -132,7 +135,7 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 	odds := func() int { return w.rng.IntN(2) * int(harness.LogUniform[int64](w.rng, 3, 24)) }
 	p = &txnclient.Producer{
 		TxnID: id, V2: w.rng.IntN(2) == 0, Timeout: harness.LogUniform(w.rng, 200*time.Millisecond, 5*time.Second), Txns: r.Ops / 10,
-		Input: input, Logs: w.logs, Tables: w.tables, StallOdds: odds(), DuplicateOdds: odds(), CancelOdds: 3 + w.rng.IntN(12),
+		Input: input, Logs: w.logs, Tables: w.tables, StallOdds: odds(), DuplicateOdds: odds(), CancelOdds: int(harness.LogUniform[int64](w.rng, 3, 48)),
 		LostMarkers: func() int { return w.lostMarkers }, Probe: r.World.Probe,
 	}
 	p.Client, group = w.client(r)
