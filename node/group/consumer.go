@@ -140,6 +140,9 @@ func (s *Shard) changeConsumerGroup(id string, step consumerStep) {
 		if ch.Assignor != "" {
 			s.emitAssigned(id, ch.Assignor)
 		}
+		if ch.Revoked {
+			s.cancelDeadline(TimerKey{TimerJoin, id, step.member})
+		}
 		s.renew(id, step.member)
 		step.done()
 	}

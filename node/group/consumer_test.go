@@ -113,6 +113,19 @@ func TestMemberThatDoesNotRevokeIsRemoved(t *testing.T) {
 	h.expectBeat(beatOf("b", 3), "4 [0 1 2 3]")
 }
 
+func TestEachRevocationGetsTheWholeRebalanceTimeout(t *testing.T) {
+	h := consumerHost(t)
+	h.beat(beatOf("a", 0))
+	h.beat(beatOf("b", 0))
+	h.expectBeat(beatOf("a", 2, 0, 1, 2, 3), "2 [0 1]")
+	h.beat(beatOf("c", 0))
+	h.beat(beatOf("d", 0))
+	for range 2 {
+		h.advance(9 * time.Second)
+		h.expectBeat(beatOf("a", 2, 0, 1), "2 [0]")
+	}
+}
+
 func TestGroupConfigsApply(t *testing.T) {
 	h := consumerHost(t)
 	for name, value := range map[string]string{"consumer.session.timeout.ms": "55000", "consumer.assignment.interval.ms": "2000"} {

@@ -46,6 +46,8 @@ type Change struct {
 	Removed []string
 	// Assignor names the assignor if the decision computed a target assignment.
 	Assignor string
+	// Revoked says that the member finished a revocation. It may have to begin the next one.
+	Revoked bool
 }
 
 // Begin starts a decision. The caller must call End.

@@ -44,6 +44,7 @@ func (c *Change) reconcile(id string, m current, owned partitions) current {
 	}
 	target, _ := c.targets[id].split(subscribed) // the target may be older than the subscription
 	keep, lose := m.assigned.split(target.has)
+	c.Revoked = m.state == unrevoked
 	if lose.any(mayOwn) {
 		return current{m.epoch, m.epoch, unrevoked, keep, lose}
 	}
