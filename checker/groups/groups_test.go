@@ -10,6 +10,7 @@ func TestMembership(t *testing.T) {
 		"handover":        {Membership{Leases: []*Lease{{"t-0", "a", 1, 5}, {"t-0", "b", 6, 9}, {"t-1", "b", 1, 9}}}, ""},
 		"two owners":      {Membership{Leases: []*Lease{{"t-0", "a", 1, 7}, {"t-0", "b", 6, 9}}}, "I25"},
 		"never confirmed": {Membership{Leases: []*Lease{{"t-0", "a", 7, 0}, {"t-0", "b", 6, 9}}}, ""},
+		"released early":  {Membership{Assignments: []AssignmentRead{{"a", []string{"t-0"}, []string{"t-1"}}}}, "I25"},
 		"epoch kept":      {Membership{Epochs: []EpochRead{{"a", 3, 3}}}, ""},
 		"epoch lost":      {Membership{Epochs: []EpochRead{{"a", 3, 2}}}, "I26"},
 	} {

@@ -2,7 +2,11 @@
 // epochs (I26) and committed offsets (I27, I28).
 package groups
 
-import "seedlog/checker"
+import (
+	"slices"
+
+	"seedlog/checker"
+)
 
 // Lease is a time in which a member certainly owned a partition. It had received the partition at
 // From, and had not given it up when it sent a commit at Until that the coordinator accepted.
@@ -19,11 +23,19 @@ type EpochRead struct {
 	Told, Later int32
 }
 
+// AssignmentRead compares the partitions that a member had not given up with those that an
+// up-to-date coordinator described as its own. Any other partition can go to a second owner.
+type AssignmentRead struct {
+	Member           string
+	Owned, Described []string
+}
+
 // Membership is the history of one group.
 type Membership struct {
-	Group  string
-	Leases []*Lease
-	Epochs []EpochRead
+	Group       string
+	Leases      []*Lease
+	Epochs      []EpochRead
+	Assignments []AssignmentRead
 }
 
 // Check reports partitions with two owners and epochs that went back.
@@ -36,6 +48,13 @@ func (h *Membership) Check() (v checker.Verdict) {
 			}
 		}
 		earlier[a.Partition] = append(earlier[a.Partition], a)
+	}
+	for _, a := range h.Assignments {
+		for _, p := range a.Owned {
+			if !slices.Contains(a.Described, p) {
+				v.Failf("I25", h.Group, "%s still owned %s, but the coordinator had released it", a.Member, p)
+			}
+		}
 	}
 	for _, e := range h.Epochs {
 		if e.Later < e.Told {

@@ -13,15 +13,16 @@ import (
 func (m *member) runConsumer(t *task.T) {
 	var assigned []partition
 	byRegex, slowness, full := m.oneIn(3), 1<<m.Rand.IntN(5), true
+	restlessness := 2 << m.Rand.IntN(6)
 	assignor := []*string{nil, new("uniform"), new("range")}[m.Rand.IntN(3)]
 	for alive := true; alive; alive = m.step(t) {
-		if m.commit(t) == unknown {
+		if revoking := len(m.owned) > len(assigned); m.commit(t) == unknown || revoking && m.oneIn(2) {
 			m.audit(t)
 		}
 		if m.Enough() || m.oneIn(slowness) {
 			m.keepOnly(assigned)
 		}
-		if m.instance == nil && m.rarely(15) {
+		if m.instance == nil && m.rarely(restlessness) {
 			m.resubscribe()
 			full = true
 		}
@@ -79,7 +80,8 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 	return req
 }
 
-// audit checks that the coordinator, which may be a new one, has the epoch that the member was told.
+// audit checks that the coordinator, which may be a new one, has the epoch that the member was told
+// and knows what it still owns.
 func (m *member) audit(t *task.T) {
 	for m.epoch > 0 && m.running(t) {
 		resp, code := m.read(t, m.g.Topics[0], &kmsg.ConsumerGroupDescribeRequest{Version: m.version(0, 1), Groups: []string{m.key}})
@@ -94,6 +96,7 @@ func (m *member) audit(t *task.T) {
 			for _, other := range g.Members {
 				if other.MemberID == m.id {
 					m.sawEpoch(other.MemberEpoch)
+					m.sawAssignment(other.Assignment)
 				}
 			}
 		}

@@ -20,6 +20,8 @@ const convergeWithin = 4 * time.Minute
 type Group struct {
 	Topics  []*client.Topic
 	Session time.Duration
+	// Interval bounds the usual time between two heartbeats.
+	Interval time.Duration
 	// ClassicPercent is how many of the members' lives use the classic protocol.
 	ClassicPercent int
 	// Durable reports that no acknowledged write can have been lost so far. Nothing is recorded otherwise.

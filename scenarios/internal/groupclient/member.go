@@ -51,7 +51,7 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 			m.runConsumer(t)
 		}
 		m.epoch, m.owned = 0, nil
-		m.sleep(t, g.Session/2)
+		m.sleep(t, 4*g.Interval)
 	}
 }
 
@@ -59,8 +59,8 @@ func (m *member) running(t *task.T) bool { return !m.g.finished && !t.Stopping()
 
 // step waits for the next heartbeat, and reports whether this life goes on.
 func (m *member) step(t *task.T) bool {
-	m.sleep(t, m.g.Session/5)
-	if m.rarely(60) { // a pause that may outlast the session
+	m.sleep(t, m.g.Interval)
+	if m.rarely(100) { // a pause that may outlast the session
 		m.sleep(t, 2*m.g.Session)
 	}
 	m.steps--
@@ -130,5 +130,23 @@ func (m *member) commit(t *task.T) int16 {
 func (m *member) sawEpoch(later int32) {
 	if m.g.Durable() {
 		m.g.History.Epochs = append(m.g.History.Epochs, groups.EpochRead{Member: m.id, Told: m.epoch, Later: later})
+	}
+}
+
+// sawAssignment records what the coordinator believes the member to hold.
+func (m *member) sawAssignment(a kmsg.Assignment) {
+	read := groups.AssignmentRead{Member: m.id}
+	for _, topic := range a.TopicPartitions {
+		for _, p := range m.g.resolve(topic.Topic, topic.TopicID, topic.Partitions) {
+			read.Described = append(read.Described, p.String())
+		}
+	}
+	for _, p := range m.owned {
+		if m.leases[p] != nil {
+			read.Owned = append(read.Owned, p.String())
+		}
+	}
+	if m.g.Durable() {
+		m.g.History.Assignments = append(m.g.History.Assignments, read)
 	}
 }

@@ -18,7 +18,7 @@ import (
 type Committer struct {
 	// Topic has at least two partitions.
 	Topic *client.Topic
-	// Pause bounds the time between two operations.
+	// Pause is the scale of the waits between operations, and of short retentions.
 	Pause time.Duration
 	// Durable is as in Group.
 	Durable func() bool
@@ -77,7 +77,13 @@ func (c *Committer) reread(t *task.T, e *client.Env, h *groups.Offsets) {
 }
 
 func (s *session) run(t *task.T) bool {
-	ops := []func(*task.T) bool{s.commit, s.commit, s.commit, s.stage, s.stage, s.endTxn, s.join, s.join, s.leave, s.delete}
+	// Each group gets a subset of the operations, which makes their combinations frequent.
+	ops := []func(*task.T) bool{s.commit, s.commit}
+	for _, family := range [][]func(*task.T) bool{{s.stage, s.endTxn}, {s.join, s.join}, {s.leave, s.delete}} {
+		if s.oneIn(2) {
+			ops = append(ops, family...)
+		}
+	}
 	for left := 3 + s.Rand.IntN(12); left > 0 && !s.Enough() && !t.Stopping(); {
 		if !s.connect(t) {
 			continue
@@ -85,7 +91,9 @@ func (s *session) run(t *task.T) bool {
 		if left--; !ops[s.Rand.IntN(len(ops))](t) {
 			return false
 		}
-		s.sleep(t, s.c.Pause)
+		if s.oneIn(3) {
+			s.sleep(t, 3*s.c.Pause)
+		}
 		s.observe(t)
 	}
 	s.record(groups.Unsubscribe, 0)
@@ -134,7 +142,7 @@ func (s *session) commit(t *task.T) bool {
 		req.MemberID, req.Generation = s.member, s.epoch
 	}
 	if (s.member == "" || s.classic) && !s.oneIn(3) {
-		req.Version, req.RetentionTimeMillis, kind = s.version(2, 4), s.Rand.Int64N(2*s.c.Pause.Milliseconds()), groups.CommitExpiring
+		req.Version, req.RetentionTimeMillis, kind = s.version(2, 4), s.Rand.Int64N(s.c.Pause.Milliseconds()), groups.CommitExpiring
 	}
 	return s.succeeds(t, req) && s.record(kind, s.next)
 }

@@ -31,7 +31,8 @@ func (w *mixedGroups) Configure(r *harness.Run) {
 	}
 	w.rng = rng
 	w.group.Session = harness.LogUniform(rng, time.Second, 8*time.Second)
-	w.committer.Pause = harness.LogUniform(rng, 300*time.Millisecond, 2*time.Second)
+	w.group.Interval = harness.LogUniform(rng, 100*time.Millisecond, w.group.Session/5)
+	w.committer.Pause = harness.LogUniform(rng, 150*time.Millisecond, time.Second)
 	set := func(name string, d time.Duration) { r.Set(name, strconv.FormatInt(d.Milliseconds(), 10)) }
 	for _, prefix := range []string{"group.consumer.", "group.consumer.min."} {
 		set(prefix+"session.timeout.ms", w.group.Session)
