@@ -2,6 +2,7 @@ package coord
 
 import (
 	"fmt"
+	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -28,6 +29,7 @@ func BenchmarkLoadOffsets(b *testing.B) {
 					put(fmt.Sprint("group-", i%c.groups), i/c.groups)
 				}
 				put("g", 0)
+				before := cpuMs(b)
 				for b.Loop() {
 					w.boot()
 					w.lead(1)
@@ -35,7 +37,16 @@ func BenchmarkLoadOffsets(b *testing.B) {
 						b.Errorf("the last offset is %d, want 7", got)
 					}
 				}
+				b.ReportMetric((cpuMs(b)-before)/float64(b.N), "cpu-ms/op")
 			})
 		})
 	}
+}
+
+func cpuMs(b *testing.B) float64 {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		b.Error(err)
+	}
+	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e6
 }
