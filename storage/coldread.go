@@ -195,7 +195,9 @@ func (l *Log) verifyRead(t *task.T, s *segment, offset, n, limit int64) (at span
 func (l *Log) readCold(t *task.T, s *segment, offset, n, limit int64, consumer bool) (span, error) {
 	d := l.Dir()
 	c, percent := &d.cold, time.Duration(d.cfg.ColdReadPercent)
-	if arrived := t.Now(); consumer && percent > 0 && percent < 100 && int64(arrived) < c.tailUntil.Load() {
+	arrived := t.Now()
+	paced := consumer && percent > 0 && percent < 100 && int64(arrived) < c.tailUntil.Load()
+	if paced {
 		c.turn.Enter(t)
 		defer c.turn.Leave(t)
 		t.Sleep(c.notBefore)
@@ -206,7 +208,9 @@ func (l *Log) readCold(t *task.T, s *segment, offset, n, limit int64, consumer b
 	at, err := l.verifyRead(t, s, offset, n, limit)
 	if read := at.limit - at.pos; read > 0 {
 		c.bytes.Add(read)
-		s.advise(t, disk.WillNeed, at.limit, min(read, readAheadBytes, limit-at.limit))
+		if !paced { // more than the kernel's own read-ahead would keep the disk busy during the pause
+			s.advise(t, disk.WillNeed, at.limit, min(read, readAheadBytes, limit-at.limit))
+		}
 		s.dropBehind(t, at.pos, read)
 	}
 	return at, err
