@@ -194,6 +194,7 @@ func (p *Partition) answered(t *task.T, to partition.Proposal, code int16, now p
 		}
 	} else {
 		p.m.emit(ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict})
+		p.advance() // a replica that was refused no longer holds the high watermark back
 	}
 	return verdict == partition.Unsettled
 }
