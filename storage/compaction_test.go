@@ -59,6 +59,18 @@ func TestTombstoneLivesFromItsFirstCompaction(t *testing.T) {
 	})
 }
 
+func TestCompactionInsideALargeBatch(t *testing.T) {
+	for _, n := range []int{64, 65, 200} {
+		inLog(t, Config{Compact: true}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
+			pairs := append([]string{"a=1"}, slices.Repeat([]string{"b=1"}, n-1)...)
+			must(l.Append(tk, 0, keyedBatch(1, func(o *record.Options) { o.Codec = record.Snappy }, pairs...), Client))
+			sealKeyed(tk, l)
+			compactNow(tk, l)
+			expect("contents", contents(tk, l), fmt.Sprintf("0:a=1 %d:b=1", n-1))
+		})
+	}
+}
+
 func TestDirtyRatioAndLags(t *testing.T) {
 	cfg := Config{Compact: true, MinDirtyPPM: 500_000, MinCompactionLagMs: 60_000, MaxCompactionLagMs: 600_000}
 	inLog(t, cfg, func(tk *task.T, _ *machine, _ *Dir, l *Log) {

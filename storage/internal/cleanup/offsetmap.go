@@ -41,6 +41,7 @@ type OffsetMap struct {
 	used, limit int
 	base        int64 // one below the first offset
 	seed        uint64
+	prefetched  uint32 // keeps the compiler from removing the reads of prefetch
 }
 
 // Reset empties the map and sizes it for at most keys keys, within maxBytes. It accepts keys until
@@ -64,16 +65,39 @@ func (m *OffsetMap) Reset(keys, maxBytes, loadPPM int64, seed uint64) {
 // Len is the number of keys.
 func (m *OffsetMap) Len() int { return m.used }
 
-// Put records a key's offset, which must be above all earlier ones. It returns false if the map
+// lookup is a record's key and offset on their way to the map.
+type lookup struct {
+	key              digest
+	offset           int64
+	keyed, tombstone bool
+}
+
+// lookupGroup is how many lookups are prefetched together.
+const lookupGroup = 64
+
+// prefetch reads the first slots of several keys, so that their cache misses overlap. Those misses
+// are most of the cost of a large map.
+func (m *OffsetMap) prefetch(group []lookup) {
+	var homes [lookupGroup]uint64
+	for i := range group {
+		homes[i] = m.home(&group[i].key)
+	}
+	sum := uint32(0)
+	for _, i := range homes[:len(group)] {
+		sum += m.slots[i].delta + uint32(m.slots[i].key[0])
+	}
+	m.prefetched = sum
+}
+
+// put records a key's offset, which must be above all earlier ones. It returns false if the map
 // has no room for the key, or the offset is 2^32-1 or more above the first.
-func (m *OffsetMap) Put(key []byte, offset int64) bool {
+func (m *OffsetMap) put(d digest, offset int64) bool {
 	if m.used == 0 {
 		m.base = offset - 1
 	}
 	if offset-m.base > math.MaxUint32 {
 		return false
 	}
-	d := digestOf(key)
 	s := m.find(&d)
 	if s.delta == 0 {
 		if m.used == m.limit {
@@ -86,9 +110,8 @@ func (m *OffsetMap) Put(key []byte, offset int64) bool {
 	return true
 }
 
-// Get returns the latest offset of a key, or -1.
-func (m *OffsetMap) Get(key []byte) int64 {
-	d := digestOf(key)
+// get returns the latest offset of a key, or -1.
+func (m *OffsetMap) get(d digest) int64 {
 	if s := m.find(&d); s.delta != 0 {
 		return m.base + int64(s.delta)
 	}
@@ -97,9 +120,7 @@ func (m *OffsetMap) Get(key []byte) int64 {
 
 // find returns the slot that holds d, or the free slot where it belongs.
 func (m *OffsetMap) find(d *digest) *slot {
-	hash := mix(mix(binary.LittleEndian.Uint64(d[:8])^m.seed) ^ binary.LittleEndian.Uint64(d[8:]))
-	i, _ := bits.Mul64(hash, uint64(len(m.slots)))
-	for {
+	for i := m.home(d); ; {
 		if s := &m.slots[i]; s.delta == 0 || s.key == *d {
 			return s
 		}
@@ -107,6 +128,13 @@ func (m *OffsetMap) find(d *digest) *slot {
 			i = 0
 		}
 	}
+}
+
+// home is the first slot to probe for d.
+func (m *OffsetMap) home(d *digest) uint64 {
+	hash := mix(mix(binary.LittleEndian.Uint64(d[:8])^m.seed) ^ binary.LittleEndian.Uint64(d[8:]))
+	i, _ := bits.Mul64(hash, uint64(len(m.slots)))
+	return i
 }
 
 func mix(x uint64) uint64 {

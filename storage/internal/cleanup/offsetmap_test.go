@@ -18,7 +18,7 @@ func TestOffsetMapIsAMapWithinItsMemory(t *testing.T) {
 			key := make([]byte, n)
 			_, known := want[string(key)]
 			fits := known || int64(len(want)) < slots-1
-			if !known && m.Get(key) != -1 || m.Put(key, int64(offset)) != fits {
+			if !known && m.get(digestOf(key)) != -1 || m.put(digestOf(key), int64(offset)) != fits {
 				t.Fatalf("key of %d bytes with %d of %d slots used: known %v, fits %v", n, len(want), slots, known, fits)
 			}
 			if fits {
@@ -26,7 +26,7 @@ func TestOffsetMapIsAMapWithinItsMemory(t *testing.T) {
 			}
 		}
 		for key, offset := range want {
-			if got := m.Get([]byte(key)); got != offset {
+			if got := m.get(digestOf([]byte(key))); got != offset {
 				t.Fatalf("key of %d bytes is at %d, want %d", len(key), got, offset)
 			}
 		}
@@ -41,8 +41,8 @@ func TestOffsetsFarApart(t *testing.T) {
 	var m OffsetMap
 	m.Reset(math.MaxInt64, 1000, Million, 0)
 	key := []byte("a")
-	if !m.Put(key, first) || !m.Put(key, first+math.MaxUint32-1) || m.Put(key, first+math.MaxUint32) || m.Get(key) != first+math.MaxUint32-1 {
-		t.Errorf("the map does not end where relative offsets overflow: the key is at %d", m.Get(key))
+	if !m.put(digestOf(key), first) || !m.put(digestOf(key), first+math.MaxUint32-1) || m.put(digestOf(key), first+math.MaxUint32) || m.get(digestOf(key)) != first+math.MaxUint32-1 {
+		t.Errorf("the map does not end where relative offsets overflow: the key is at %d", m.get(digestOf(key)))
 	}
 	segs := []Segment{{Base: 0, End: 10}, {Base: 10, End: math.MaxInt32 + 1}, {Base: math.MaxInt32 + 1, End: math.MaxInt32 + 2}}
 	if n := Merge(segs, 1000, 0); n != 2 {

@@ -41,6 +41,7 @@ type Pass struct {
 	records  record.Records
 	inflater record.Decompressor
 	builder  *record.Builder
+	group    []lookup
 	keep     []bool // by record of the current batch
 	out      []byte
 }
@@ -65,13 +66,26 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 	}
 	it := p.iterate(batch)
 	defer it.Close()
-	for it.Next() {
-		if r := it.Record(); r.Key != nil && r.Offset >= p.opts.From && !p.latest.Put(r.Key, r.Offset) {
-			p.End = r.Offset
-			return false, nil
+	for more = true; more; {
+		more = p.nextGroup(it)
+		for _, r := range p.group {
+			if r.keyed && r.offset >= p.opts.From && !p.latest.put(r.key, r.offset) {
+				p.End = r.offset
+				return false, nil
+			}
 		}
 	}
 	return true, it.Err()
+}
+
+// nextGroup reads the next records into p.group, and reports whether more may follow.
+func (p *Pass) nextGroup(it *record.Records) bool {
+	for p.group = p.group[:0]; len(p.group) < lookupGroup && it.Next(); {
+		r := it.Record()
+		p.group = append(p.group, lookup{digestOf(r.Key), r.Offset, r.Key != nil, r.Value == nil})
+	}
+	p.latest.prefetch(p.group)
+	return len(p.group) == lookupGroup
 }
 
 // Filtered is what becomes of a batch.
@@ -123,14 +137,16 @@ func (p *Pass) selectRecords(h *record.Header, batch []byte) (kept int32, tombst
 	p.keep = p.keep[:0]
 	expired := p.expired(h)
 	it := p.iterate(batch)
-	for it.Next() {
-		r := it.Record()
-		keep := r.Offset >= p.End || r.Key != nil && (r.Value != nil || !expired) && r.Offset >= p.latest.Get(r.Key)
-		if keep {
-			kept++
-			tombstones = tombstones || r.Value == nil
+	for more := true; more; {
+		more = p.nextGroup(it)
+		for _, r := range p.group {
+			keep := r.offset >= p.End || r.keyed && !(r.tombstone && expired) && r.offset >= p.latest.get(r.key)
+			if keep {
+				kept++
+				tombstones = tombstones || r.tombstone
+			}
+			p.keep = append(p.keep, keep)
 		}
-		p.keep = append(p.keep, keep)
 	}
 	return kept, tombstones, it.Err()
 }
