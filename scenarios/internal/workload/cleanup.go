@@ -16,12 +16,14 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim/simdisk"
 )
 
 // cleanup runs retention and compaction often in half of the runs. It compacts the internal topics
 // and adds a keyed topic, whose policy may change. The standard clients use that topic too.
 type cleanup struct {
 	rng       *rand.Rand // nil if it takes no part
+	slow      bool       // see slowCompactions
 	watch     *oracle.Cleanup
 	idleSince map[int32]int64
 }
@@ -59,6 +61,9 @@ func (w *cleanup) Setup(r *harness.Run, c *Clients) {
 	if w.rng == nil {
 		return
 	}
+	if w.slow = r.Cluster != nil && w.rng.IntN(3) == 0; w.slow {
+		w.slowCompactions(r)
+	}
 	topic := w.createTopic(r)
 	if topic == nil {
 		return
@@ -75,6 +80,32 @@ func (w *cleanup) Setup(r *harness.Run, c *Clients) {
 		e, group := r.Env(2 * time.Second)
 		c.Add(group, "policy-changer", func(t *task.T) { w.changePolicies(t, r, &e, topic) })
 	}
+}
+
+// slowCompactions makes compactions last for seconds, as those of large logs do, and now and then
+// pauses a broker during one. Its replica falls behind retention or loses its leadership, and is
+// truncated while the compacted segment waits for its swap.
+func (w *cleanup) slowCompactions(r *harness.Run) {
+	paused := false
+	after := func(d time.Duration, fn func()) { r.World.Sched.At(r.World.Now().Add(d), fn) }
+	r.Observe(func(s *harness.Server, e event.Event) {
+		if r.Stopping || e.Name() != "compaction-started" {
+			return
+		}
+		s.Disk.HoldFor(simdisk.OpSync, 3*time.Second, func(path string) bool {
+			if !strings.Contains(path, "/"+keyedTopic+"-") || !strings.HasSuffix(path, ".cleaned") || strings.Contains(path, ".snapshot") {
+				return false
+			}
+			if !paused && strings.HasSuffix(path, ".log.cleaned") {
+				paused = true
+				d := harness.LogUniform(w.rng, 3*time.Second, 10*time.Second)
+				after(0, s.Pause)
+				after(d, s.Resume)
+				after(d+2*time.Second, func() { paused = false })
+			}
+			return true
+		})
+	})
 }
 
 func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
@@ -128,6 +159,9 @@ func (w *cleanup) nextPolicy(topic *client.Topic, x store.Policy) [][2]string {
 		x.RetentionMs = -1
 	case 1:
 		x.RetentionBytes = -1
+	}
+	if w.slow {
+		name, x.Compact, x.Delete, x.RetentionMs = "compact,delete", true, true, w.draw(1_000, 3_000)
 	}
 	w.watch.Policies[topic.Name] = append(w.watch.Policies[topic.Name], x)
 	return [][2]string{
