@@ -1,6 +1,8 @@
 package linear
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/anishathalye/porcupine"
@@ -14,7 +16,9 @@ func Visualize(where string, topics []TopicOp, offsets []OffsetOp, logs []LogOp)
 		if p.what != where {
 			continue
 		}
+		p.model.DescribeOperation = label
 		for _, part := range p.model.Partition(p.history) {
+			numberLanes(part)
 			if result, info := porcupine.CheckOperationsVerbose(p.model, part, searchLimit); result == porcupine.Illegal {
 				err := porcupine.Visualize(p.model, info, &page)
 				return page.String(), err
@@ -22,4 +26,48 @@ func Visualize(where string, topics []TopicOp, offsets []OffsetOp, logs []LogOp)
 		}
 	}
 	return "", nil
+}
+
+// numberLanes renumbers the clients from 0, because porcupine draws a lane for every number.
+func numberLanes(h []porcupine.Operation) {
+	var clients []int
+	for i, o := range h {
+		if !slices.Contains(clients, o.ClientId) {
+			clients = append(clients, o.ClientId)
+		}
+		h[i].ClientId = slices.Index(clients, o.ClientId)
+	}
+}
+
+// label describes an operation briefly enough for a box.
+func label(in, _ any) string {
+	switch o := in.(type) {
+	case OffsetOp:
+		if o.Commit {
+			return fmt.Sprintf("commit %d", o.Offset)
+		}
+		return fmt.Sprintf("read %d", o.Offset)
+	case LogOp:
+		if o.Append {
+			return fmt.Sprintf("append %d at %d", o.Count, o.Offset)
+		}
+		return fmt.Sprintf("read up to %d", o.Offset)
+	}
+	return in.(TopicOp).Summary()
+}
+
+// Summary describes the operation and its result.
+func (o TopicOp) Summary() string {
+	verb := [...]string{CreateTopic: "create", DeleteTopic: "delete", CreatePartitions: "grow", DescribeTopic: "describe"}[o.Kind]
+	result := fmt.Sprintf("exists=%v", o.Exists)
+	switch {
+	case o.Unknown:
+		result = "outcome unknown"
+	case o.Kind == DescribeTopic:
+	case o.OK:
+		result = "ok"
+	default:
+		result = "refused"
+	}
+	return fmt.Sprintf("%s topic %s partitions=%d: %s", verb, o.Topic, o.Partitions, result)
 }

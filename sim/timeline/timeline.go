@@ -33,7 +33,7 @@ type Entry struct {
 	// Topic, Partition ("orders-0") and Group say what the entry is about. Group may be a
 	// transactional id. All are empty if it concerns the whole cluster.
 	Topic, Partition, Group string
-	// Cited is set if the violation names a record that this operation wrote.
+	// Cited is set if the violation names this operation or a record that it wrote.
 	Cited bool
 }
 
@@ -125,7 +125,7 @@ func (t *Timeline) About(subject string) []Entry {
 func (e Entry) general() bool { return e.Topic == "" && e.Group == "" }
 
 // Excerpt returns at most 40 entries about the violation's subject, and how many it left out. It
-// prefers those near the record that the violation names, or else near the last fault.
+// prefers those near the operation that the violation names, or else near the last fault.
 func (t *Timeline) Excerpt() (entries []Entry, omitted int) {
 	all := t.About(t.Subject())
 	anchor := cmp.Or(t.Healed, t.End)

@@ -167,7 +167,7 @@ func (l *lane) addMark(x int, e timeline.Entry) {
 	case e.Actor == "":
 		m.Label = strings.TrimPrefix(e.Text, "inject ")
 	case e.Cited:
-		m.Label = "affected write"
+		m.Label = "affected operation"
 	case strings.HasPrefix(e.Text, "log-truncated"):
 		m.Label = "truncated"
 	}

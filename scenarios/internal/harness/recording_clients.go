@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"seedlog/checker/history"
-	"seedlog/checker/linear"
 	"seedlog/scenarios/client"
 	"seedlog/sim/timeline"
 )
@@ -55,11 +54,10 @@ func (c *recording) addOperations() {
 		e.Text = fmt.Sprintf("delete records of %s below %d: %s", e.Partition, d.Before, outcomeText(d.Acked, !d.Acked))
 		c.addOperation(e, 0, int64(d.Invoke), 0)
 	}
-	verbs := map[linear.TopicKind]string{linear.CreateTopic: "create", linear.DeleteTopic: "delete", linear.CreatePartitions: "grow", linear.DescribeTopic: "describe"}
+	// A linearizability violation ends with the first operation that no order explains.
+	cited := func(op any) bool { return strings.HasSuffix(c.Violation, fmt.Sprintf("%+v", op)) }
 	for _, o := range topics {
-		ok := o.OK || o.Kind == linear.DescribeTopic && o.Exists
-		text := fmt.Sprintf("%s topic %s partitions=%d: %s", verbs[o.Kind], o.Topic, o.Partitions, outcomeText(ok, o.Unknown))
-		c.addOperation(timeline.Entry{Topic: o.Topic, Text: text}, o.Client, o.Invoke, o.Return)
+		c.addOperation(timeline.Entry{Topic: o.Topic, Text: o.Summary(), Cited: cited(o)}, o.Client, o.Invoke, o.Return)
 	}
 	for _, o := range offsets {
 		verb := "read committed"
@@ -67,7 +65,7 @@ func (c *recording) addOperations() {
 			verb = "commit"
 		}
 		text := fmt.Sprintf("%s offset %d of %s-%d in group %s: %s", verb, o.Offset, o.Topic, o.Partition, o.Group, outcomeText(true, o.Unknown))
-		c.addOperation(timeline.Entry{Group: o.Group, Text: text}, o.Client, o.Invoke, o.Return)
+		c.addOperation(timeline.Entry{Group: o.Group, Text: text, Cited: cited(o)}, o.Client, o.Invoke, o.Return)
 	}
 }
 
