@@ -1,0 +1,74 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 1 * * *"
+  workflow_dispatch:
+    inputs:
+      duration:
+        description: Time for each shard. Hosted runners stop a job after six hours.
+        default: 5h
+
+permissions:
+  contents: read
+
+jobs:
+  campaign:
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [0, 1, 2, 3]
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: go build -o bin/ ./cmd/campaign
+      - name: Run fresh seeds
+        timeout-minutes: 345
+        env:
+          DURATION: ${{ inputs.duration || '5h' }}
+          SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
+        run: bin/campaign run -duration "$DURATION" -shard "$SHARD" -seeds "${GITHUB_RUN_NUMBER}00000000-" -out results
+      - uses: actions/upload-artifact@v5
+        if: always()
+        with:
+          name: shard-${{ matrix.shard }}
+          path: results
+          overwrite: true
+
+  report:
+    needs: campaign
+    if: ${{ !cancelled() }}
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - uses: actions/download-artifact@v6
+        with:
+          pattern: shard-*
+          path: results
+      - name: Merge the shards
+        shell: bash
+        run: go run ./cmd/campaign report results | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
+      - uses: actions/upload-artifact@v5
+        with:
+          name: report
+          path: report.html
+          overwrite: true
+
+  checks:
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [seeds, race, mutants, interop, packaging, fuzz]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/toolchains
+      - run: .ci/nightly ${{ matrix.part }}
