@@ -53,14 +53,16 @@ func (r Run) Size() (s Size) {
 // it fails in the same way. The search ends early once exhausted reports true.
 func Minimize(failing Run, try func(*scenarios.Reduction) (Run, bool), exhausted func() bool) Run {
 	s := &search{current: failing, best: failing, run: try, exhausted: exhausted}
-	// The larger the run still is, the more rounds without progress are worth trying.
-	for idle := 0; idle < 2+s.best.Size().weight()/20 && !exhausted(); idle++ {
+	for idle := 0; idle < s.patience() && !exhausted(); idle++ {
 		before := s.best.Size().weight()
 		s.vary = idle > 0
 		for _, kind := range []scenarios.PartKind{scenarios.TimingPart, scenarios.FaultPart, scenarios.ClientPart, scenarios.TopicPart} {
 			s.remove(kind)
 		}
 		s.shorten()
+		for _, factor := range []int{8, 6, 4, 3, 2} {
+			s.compress(factor)
+		}
 		for _, p := range s.current.Parts {
 			for s.narrow(p.Name) {
 			}
@@ -82,6 +84,12 @@ type search struct {
 	variants int
 }
 
+// patience is how many rounds without progress end the search. A large run is worth many more.
+func (s *search) patience() int {
+	weight := s.best.Size().weight()
+	return 2 + weight*weight/200
+}
+
 // try runs the current reduction with a change, and keeps the change if the run still fails.
 func (s *search) try(change func(*scenarios.Reduction)) bool {
 	if s.exhausted() {
@@ -90,7 +98,7 @@ func (s *search) try(change func(*scenarios.Reduction)) bool {
 	// The margin lets the same failure happen a little later.
 	c := &scenarios.Reduction{Length: s.current.Length + time.Second}
 	if old := s.current.Reduction; old != nil {
-		c.Length, c.Variant = min(c.Length, old.Length), old.Variant
+		c.Length, c.Variant, c.Speedup = min(c.Length, old.Length), old.Variant, old.Speedup
 	}
 	if s.vary {
 		s.variants++
@@ -140,6 +148,29 @@ func (s *search) remove(kind scenarios.PartKind) {
 func (s *search) shorten() {
 	for s.current.Length > 500*time.Millisecond && s.try(func(c *scenarios.Reduction) { c.Length = s.current.Length / 2 }) {
 	}
+}
+
+// maxSpeedup ends compression: at this value nearly every disk call fails.
+const maxSpeedup = 1000
+
+// compress tries faults that come sooner with clients that do less. It removes the operations that
+// only pass the time until a fault.
+func (s *search) compress(factor int) {
+	if s.current.Size().Ops < 2*factor {
+		return
+	}
+	s.try(func(c *scenarios.Reduction) {
+		c.Speedup = min(max(1, c.Speedup)*int64(factor), maxSpeedup)
+		for i, p := range s.current.Parts {
+			c.Parts[i].From /= time.Duration(factor)
+			switch p.Kind {
+			case scenarios.ClientPart:
+				c.Parts[i].Limit = max(1, (p.Count+factor-1)/factor)
+			case scenarios.FaultPart:
+				c.Parts[i].Limit = p.Count
+			}
+		}
+	})
 }
 
 // narrow tries to keep only the start or only the end of what a part does, and reports success.

@@ -110,7 +110,7 @@ func (p *Plan) drawDiskRates(rng *rand.Rand) {
 func (p *Plan) setRate(x *rate) {
 	for _, s := range p.Run.Servers {
 		gate := p.Run.Gate(harness.FaultPart, s.Name+":"+x.fault.String()).CountWith(func() int { return int(s.Disk.Count(x.fault).Fired) })
-		s.Disk.SetRate(x.fault, x.every, func(path string) bool { return gate.Open() && !strings.Contains(path, oracle.MetadataDir) })
+		s.Disk.SetRate(x.fault, max(1, x.every/p.Run.FaultSpeedup()), func(path string) bool { return gate.Open() && !strings.Contains(path, oracle.MetadataDir) })
 	}
 }
 

@@ -92,7 +92,7 @@ func (p *Plan) Start() {
 }
 
 func (p *Plan) schedule(c *class) {
-	p.After(harness.LogUniform(c.rng, c.mean/8, c.mean*2), func() {
+	p.After(harness.LogUniform(c.rng, c.mean/8, c.mean*2)/time.Duration(p.Run.FaultSpeedup()), func() {
 		p.inject(c)
 		c.mean += c.mean / 8
 		p.schedule(c)

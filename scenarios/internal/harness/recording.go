@@ -25,6 +25,9 @@ type recording struct {
 	diskKinds  []simdisk.Fault
 	diskFaults [][]int64 // by node and kind
 	failed     bool
+
+	lastFault   timeline.Entry // without its time
+	lastFaultAt time.Duration
 }
 
 func (r *Run) record() {
@@ -41,10 +44,18 @@ func (r *Run) NoteFault(machine, format string, args ...any) {
 }
 
 func (c *recording) add(e timeline.Entry) {
-	if !c.failed {
-		e.At = time.Duration(c.r.World.Now())
-		c.Entries = append(c.Entries, e)
+	if c.failed {
+		return
 	}
+	now := time.Duration(c.r.World.Now())
+	if e.Kind == timeline.Fault {
+		if e == c.lastFault && now < c.lastFaultAt+time.Second {
+			return // a burst of one fault is one entry
+		}
+		c.lastFault, c.lastFaultAt = e, now
+	}
+	e.At = now
+	c.Entries = append(c.Entries, e)
 }
 
 // routineEvents are prefixes of the names of events that are frequent or repeat another event.

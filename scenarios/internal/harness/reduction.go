@@ -41,6 +41,8 @@ type Reduction struct {
 	Length time.Duration `json:"length_ns"`
 	// Variant, unless it is 0, selects another task schedule and other choices of the clients.
 	Variant int `json:"variant,omitempty"`
+	// Speedup, if it is above 1, makes injections and disk faults come that many times sooner.
+	Speedup int64 `json:"speedup,omitempty"`
 }
 
 // Usage is what a part did in a run.
@@ -139,6 +141,14 @@ func (r *Run) enough(name string, id int) func() bool {
 		}
 		return r.Stopping || g != nil && !g.Pass()
 	}
+}
+
+// FaultSpeedup is what the intervals between faults are divided by.
+func (r *Run) FaultSpeedup() int64 {
+	if red := r.Options.Reduction; red != nil {
+		return max(1, red.Speedup)
+	}
+	return 1
 }
 
 // variant returns the name of a random stream in the run's variant.
