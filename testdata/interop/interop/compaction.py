@@ -51,6 +51,6 @@ def dump(seedlog: Broker) -> None:
     files = sorted(f for topic in ("kept", "expired") for f in (seedlog.data / f"{topic}-0").iterdir() if f.suffix in suffixes)
     out = kafka_dump(files, "--deep-iteration")
     expect("deleteHorizonMs: OptionalLong[" in out and " count: 0 " in out, "no delete horizon or no empty batch in the dump")
-    indexes = [f for f in files if f.suffix in (".index", ".timeindex")]
+    indexes = [f for f in files if f.suffix in (".index", ".timeindex") and f.stat().st_size > 0]  # the tool skips empty ones
     out = kafka_dump(indexes, "--index-sanity-check")
     expect(out.count("passed sanity check") == len(indexes), out)
