@@ -19,7 +19,7 @@ CRASH_RECORDS = 400000
 CRASH_AFTER_BYTES = 20 << 20
 
 
-def kafka_dump(files, *flags):
+def kafka_dump(files: list[Path], *flags: str) -> str:
     out = run(java(DUMP_TOOL, *flags, "--files", ",".join(map(str, files))), timeout=120)
     for line in out.splitlines():
         if any(word in line for word in BAD):
