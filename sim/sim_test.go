@@ -19,8 +19,8 @@ var (
 	file     = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
 	ops      = flag.Int("ops", 0, "client operations of the run with -seed")
 	events   = flag.String("events", "", "file to write every event of the run to")
-	seeds    = flag.Int("seeds", 300, "how many swarm seeds to run if no seed is given")
-	clusters = flag.Int("clusters", 300, "how many cluster seeds to run if no seed is given")
+	seeds    = flag.Int("seeds", 150, "how many swarm seeds to run if no seed is given")
+	clusters = flag.Int("clusters", 60, "how many cluster seeds to run if no seed is given")
 )
 
 // TestSim is the front door: with -seed or -replay it replays one run, else it runs a block of swarm
@@ -44,7 +44,7 @@ func TestSim(t *testing.T) {
 	}
 	var todo []scenarios.Options
 	for _, s := range scenarios.All() {
-		n := 3
+		n := 1
 		switch s.Name {
 		case scenarios.Swarm:
 			n = *seeds

@@ -27,7 +27,7 @@ import (
 func onDisk(t *testing.T) *Node {
 	w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 	t.Cleanup(w.Close)
-	return &Node{Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{})}
+	return &Node{r: &Oracle{}, Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{})}
 }
 
 const watchedDir = "/data/t-0"
@@ -251,7 +251,7 @@ func TestWhatTheDiskDroppedIsLostWithTheProcess(t *testing.T) {
 	for _, drops := range []bool{true, false} {
 		w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 		t.Cleanup(w.Close)
-		s := &Node{Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
+		s := &Node{r: &Oracle{}, Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
 		s.Recovery = &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: []string{"/data"}}, s: s}
 		g := &Monitor{r: &Oracle{nodes: []*Node{s}}, logs: []map[string]*watched{{}}}
 		g.Quorum = cluster.NewQuorum(1, nil, &g.verdict)
@@ -353,7 +353,7 @@ func TestAForgottenPartitionExcusesNoVote(t *testing.T) {
 	for path, excused := range map[string]bool{segmentPath(0): false, "/data/" + MetadataDir + "/quorum-state": true} {
 		w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 		t.Cleanup(w.Close)
-		s := &Node{Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
+		s := &Node{r: &Oracle{}, Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
 		s.Recovery = &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: []string{"/data"}}, s: s}
 		g := &Monitor{r: &Oracle{nodes: []*Node{s}}}
 		s.Disk.WriteFile(path, nil)
@@ -475,9 +475,9 @@ func TestWhoHasNotLedSinceALossTellsOfBefore(t *testing.T) {
 	} {
 		w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 		t.Cleanup(w.Close)
-		one := &Node{Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
-		two := &Node{Machine: w.AddMachine("b2", simdisk.Config{}, sched.ClockParams{}), ID: 2}
-		three := &Node{Machine: w.AddMachine("b3", simdisk.Config{}, sched.ClockParams{}), ID: 3}
+		one := &Node{r: &Oracle{}, Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
+		two := &Node{r: &Oracle{}, Machine: w.AddMachine("b2", simdisk.Config{}, sched.ClockParams{}), ID: 2}
+		three := &Node{r: &Oracle{}, Machine: w.AddMachine("b3", simdisk.Config{}, sched.ClockParams{}), ID: 3}
 		r := &Oracle{Rec: client.NewRecorder(), nodes: []*Node{one, two, three}}
 		g := &Monitor{r: r, cuts: make(map[int]cut), floors: make(map[string]floor)}
 		g.Quorum = cluster.NewQuorum(2, nil, &g.verdict)
