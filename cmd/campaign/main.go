@@ -8,6 +8,7 @@
 //	campaign replay  -seed N                                    print the report of a run
 //	campaign verify  -seeds A-B                                 run twice, and compare hashes
 //	campaign mutants [-only NAMES]                              put bugs back, and see them caught
+//	campaign coverage -seeds A-B                                list code that random runs miss
 //	campaign real    -seed N -duration D [-nodes N]             the same against real processes
 //	campaign real    -failover K                                how long failovers take
 //	campaign scenarios                                          list the named scenarios
@@ -48,6 +49,8 @@ func main() {
 		err = verifyCommand(os.Args[2:])
 	case "mutants":
 		err = mutantsCommand(os.Args[2:])
+	case "coverage":
+		err = coverageCommand(os.Args[2:])
 	case "real":
 		err = realrun.Command(os.Args[2:])
 	case "worker":
@@ -78,6 +81,7 @@ func usage() {
   campaign replay    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE)
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
   campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-state DIR] [-compile] [-dir PATH]
+  campaign coverage  [-seeds A-B] [-workers W] [-o PROFILE]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-binary PATH] [-dir PATH] [-v]
   campaign real      -failover K [-nodes N] [-binary PATH]
   campaign scenarios`)

@@ -1,0 +1,130 @@
+package main
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"golang.org/x/tools/cover"
+
+	"seedlog/scenarios"
+)
+
+// coverageCommand lists the code in node and storage that the random scenarios do not reach.
+func coverageCommand(args []string) error {
+	f := flag.NewFlagSet("coverage", flag.ExitOnError)
+	seeds := f.String("seeds", "1-300", "seeds, A-B; each runs on a single broker and on a cluster")
+	workers := f.Int("workers", runtime.NumCPU(), "worker processes")
+	profile := f.String("o", "", "file to keep the profile in, for go tool cover")
+	if err := parseFlags(f, args); err != nil {
+		return err
+	}
+	lo, hi, err := parseSeeds(*seeds)
+	if err != nil {
+		return err
+	}
+	tmp, err := os.MkdirTemp("", "seedlog-coverage")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(tmp)
+	binary := filepath.Join(tmp, "campaign")
+	// A program writes its counters only if its main package is instrumented, too.
+	if out, err := exec.Command("go", "build", "-coverpkg=./node/...,./storage/...,./cmd/campaign", "-o", binary, "./cmd/campaign").CombinedOutput(); err != nil {
+		return fmt.Errorf("building with coverage, which needs the repository's root as the working directory: %w\n%s", err, out)
+	}
+	for _, scenario := range []string{scenarios.Swarm, scenarios.Cluster} {
+		start := func() *worker {
+			w := workerOf(binary, scenario)
+			w.env = append(w.env, "GOCOVERDIR="+tmp)
+			return w
+		}
+		if err := each(*workers, start, count(lo, hi), func(o *outcome) bool {
+			if !o.OK {
+				fmt.Fprintln(os.Stderr, o.Line)
+			}
+			return true
+		}); err != nil {
+			return err
+		}
+	}
+	file := cmp.Or(*profile, filepath.Join(tmp, "profile"))
+	if out, err := exec.Command("go", "tool", "covdata", "textfmt", "-i", tmp, "-o", file).CombinedOutput(); err != nil {
+		return fmt.Errorf("merging coverage: %w\n%s", err, out)
+	}
+	profiles, err := cover.ParseProfiles(file)
+	if err != nil {
+		return err
+	}
+	return printCoverage(os.Stdout, profiles)
+}
+
+// printCoverage prints a line for each function with unreached code, then totals by package.
+func printCoverage(out io.Writer, profiles []*cover.Profile) error {
+	reached, all := map[string]int{}, map[string]int{}
+	for _, p := range profiles {
+		file := strings.TrimPrefix(p.FileName, "seedlog/")
+		if strings.HasPrefix(file, "cmd/") {
+			continue
+		}
+		if err := printUnreached(out, file, p.Blocks); err != nil {
+			return err
+		}
+		for _, b := range p.Blocks {
+			for _, name := range []string{path.Dir(file), "total"} {
+				all[name] += b.NumStmt
+				reached[name] += b.NumStmt * min(b.Count, 1)
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		fmt.Fprintf(out, "%5.1f%% of %5d statements reached: %s\n", 100*float64(reached[name])/float64(max(all[name], 1)), all[name], name)
+	}
+	return nil
+}
+
+func printUnreached(out io.Writer, file string, blocks []cover.ProfileBlock) error {
+	positions := token.NewFileSet()
+	syntax, err := parser.ParseFile(positions, file, nil, parser.SkipObjectResolution)
+	if err != nil {
+		return err
+	}
+	for _, decl := range syntax.Decls {
+		fn, ok := decl.(*ast.FuncDecl)
+		if !ok {
+			continue
+		}
+		first, last := positions.Position(fn.Pos()).Line, positions.Position(fn.End()).Line
+		var missed []string
+		called := false
+		for _, b := range blocks {
+			switch {
+			case b.StartLine < first || b.StartLine > last:
+			case b.Count > 0:
+				called = true
+			default:
+				missed = append(missed, fmt.Sprintf("%d-%d", b.StartLine, b.EndLine))
+			}
+		}
+		switch {
+		case len(missed) == 0:
+		case called:
+			fmt.Fprintf(out, "%s:%d: %s: lines %s\n", file, first, fn.Name, strings.Join(missed, ", "))
+		default:
+			fmt.Fprintf(out, "%s:%d: %s: never called\n", file, first, fn.Name)
+		}
+	}
+	return nil
+}
