@@ -44,6 +44,9 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 		c.failf("it was compacted, and cleanup.policy never asked for that")
 	}
 	epoch := int32(0)
+	if first := p.Segments[0]; first.Base > 0 && len(first.Batches) > 0 {
+		epoch = first.Batches[0].Epoch // retention may have deleted its first batch during the pass
+	}
 	if p.Segments[0].Base > 0 {
 		epoch = math.MaxInt32 // the first batch of the first epoch may have been deleted
 	}

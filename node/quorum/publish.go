@@ -24,10 +24,10 @@ func (h *Host) publish(t *task.T) {
 			h.changed.Wait(t, seen, clock.Never)
 			continue
 		}
+		if task.Buggify(t.Runtime(), "slow-metadata-listener") {
+			t.Sleep(t.Now().Add(100 * time.Millisecond))
+		}
 		for _, l := range h.listeners {
-			if task.Buggify(t.Runtime(), "slow-metadata-listener") {
-				t.Sleep(t.Now().Add(100 * time.Millisecond))
-			}
 			if t.Stopping() {
 				return
 			}

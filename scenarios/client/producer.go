@@ -403,7 +403,8 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 		}
 		o.to.remove(o)
 	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.bounced:
-		if !o.to.leapt {
+		// A later batch may have been taken as the producer's first, and its response lost.
+		if !o.to.leapt && (o.to.known || len(o.to.queue) == 1) {
 			p.disowned(o, l.addr)
 		}
 		p.renew(t, l)

@@ -2,15 +2,11 @@ package check
 
 import (
 	"slices"
-	"time"
 
 	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 )
-
-// clocksApart bounds how far the clocks of broker and clients are apart, jumps aside.
-const clocksApart = 10 * time.Second
 
 // storedHistory compares what clients were told with the logs on the disks.
 type storedHistory struct{}
@@ -24,13 +20,8 @@ func (storedHistory) Verify(r *harness.Run) {
 	}
 	j := r.Recovery.Judge
 	j.Reader, j.Final = r.FinalReader, true
-	j.ProducersExpire, j.StartsKept = producersExpire(r), !r.Servers[0].LostLogStarts()
+	j.ProducersExpire, j.StartsKept = r.ProducersMayExpire(), !r.Servers[0].LostLogStarts()
 	r.Verdict.Merge(j.Verdict())
-}
-
-// producersExpire reports whether any clock advanced enough for producer state to expire.
-func producersExpire(r *harness.Run) bool {
-	return r.Config.ProducerIDExpirationMs <= r.World.Now().Sub(0).Milliseconds()+jumped(r)+clocksApart.Milliseconds()
 }
 
 // judgeCluster compares the stopped brokers' disks with each other and with the history.
@@ -40,7 +31,7 @@ func judgeCluster(r *harness.Run) checker.Verdict {
 		StartsKept:      !slices.ContainsFunc(r.Servers, func(s *harness.Server) bool { return s.Replaced || s.LostLogStarts() }),
 		Unclean:         make(map[string]bool),
 		Anew:            make(map[string]map[int32]int64),
-		ProducersExpire: producersExpire(r),
+		ProducersExpire: r.ProducersMayExpire(),
 	}
 	for _, s := range r.Servers {
 		j.Nodes = append(j.Nodes, s.Recovery.Judge)
@@ -50,15 +41,4 @@ func judgeCluster(r *harness.Run) checker.Verdict {
 		j.Unclean[p.Name()] = p.Strange()
 	}
 	return j.Verdict()
-}
-
-// jumped is the most that jumps put two of the clocks apart: with LogAppendTime a leader stamps a
-// producer's batch by one, and whoever replicates it finds the producer idle by another.
-func jumped(r *harness.Run) int64 {
-	most, second := int64(0), int64(0)
-	for _, s := range r.Servers {
-		ms := s.JumpedMs()
-		most, second = max(most, ms), max(second, min(most, ms))
-	}
-	return most + second
 }

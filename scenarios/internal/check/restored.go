@@ -17,7 +17,7 @@ type restoredState struct{}
 func (restoredState) Start(r *harness.Run) {
 	r.OnFact(func(s *harness.Server, fact any) {
 		if state, ok := fact.(storage.StateRestored); ok && !s.DiskLostData() {
-			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path).Stored(), producersExpire(r)); err != nil {
+			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path).Stored(), r.ProducersMayExpire()); err != nil {
 				r.Rec.Failf(invariant, s.Where(state.Path), "after a restart or truncation: %v", err)
 			}
 		}

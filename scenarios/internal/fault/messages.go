@@ -23,6 +23,17 @@ type messageKind struct {
 	controller bool
 }
 
+func (k messageKind) String() string {
+	text := k.key.Name() + " requests"
+	if k.response {
+		text = k.key.Name() + " responses"
+	}
+	if k.controller {
+		text += " on the controller listener"
+	}
+	return text
+}
+
 // rule applies a fate to one kind of message for a while. An empty machine name matches any.
 type rule struct {
 	kind     messageKind
@@ -61,6 +72,7 @@ func (w *wire) tap(m simnet.Write) simnet.Fate {
 // disturb applies a fate to the messages of a kind that are sent during d.
 func (p *Plan) disturb(kind messageKind, from, to string, fate simnet.Fate, d time.Duration) {
 	p.watch()
+	p.Run.NoteFault(to, "for %v, %v from %s to %s: %+v", d, kind, cmp.Or(from, "anywhere"), to, fate)
 	p.wire.rules = append(p.wire.rules, rule{kind, from, to, fate, p.Run.World.Now().Add(d)})
 }
 

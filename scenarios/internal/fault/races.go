@@ -14,6 +14,7 @@ func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
 	until, longest := p.Run.World.Now().Add(3*time.Second), harness.LogUniform(rng, time.Millisecond, time.Second)
 	chosen := make(map[string]bool)
 	p.Run.Prompt = false
+	p.Run.NoteFault(s.Name, "tasks stall at locks for up to %v", longest)
 	hooks.Stall = func(machine, class string) time.Duration {
 		if p.Run.Stopping || p.Run.World.Now() > until {
 			hooks.Stall = nil
@@ -40,6 +41,7 @@ func (p *Plan) slowFiles(rng *rand.Rand) (fired, effective bool) {
 		p.Run.ServerNamed(s.machine).Disk.HoldFor(s.op, harness.LogUniform(rng, 5*time.Millisecond, time.Second), func(file string) bool {
 			return p.Run.World.Now() < until && fileType(file) == s.name
 		})
+		p.Run.NoteFault(s.machine, "%v is slow", s.signalKind)
 		p.Run.CountFault("slow-files", true)
 	})
 	return false, false

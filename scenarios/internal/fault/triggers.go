@@ -33,6 +33,10 @@ type signalKind struct {
 	op      simdisk.Op
 }
 
+func (k signalKind) String() string {
+	return [...]string{fromNode: k.name, fromNetwork: k.message.String(), fromDisk: "a disk call on " + k.name}[k.source]
+}
+
 // signal is something that can trigger a fault: a node event, a message or a disk call.
 type signal struct {
 	signalKind
@@ -132,6 +136,7 @@ func (p *Plan) chainStep(rng *rand.Rand, steps int, previous signal) {
 	}
 	p.onRare(rng, match, func(s signal) {
 		p.After(soon(rng), func() {
+			p.Run.NoteFault(s.machine, "a fault is triggered by %v", s.signalKind)
 			p.Run.CountFault("triggered", p.strike(p.involved(s, rng), rng))
 			if steps > 1 {
 				p.chainStep(rng, steps-1, s)

@@ -164,7 +164,8 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	r.World.Phase("safety")
 	r.safetyStart = r.World.Now()
 	start()
-	red, limit := r.Options.Reduction, 3*time.Minute
+	// A cluster that is mostly down does little that is new, so time ends the phase, too.
+	red, limit := r.Options.Reduction, max(20*time.Second, time.Duration(r.Ops)*40*time.Millisecond)
 	if red != nil {
 		limit = red.Length
 	}

@@ -22,7 +22,7 @@ func instrument(r *harness.Run) {
 	hooks.Knob = func(name string, least, usual int64) int64 {
 		if knobs[name] == 0 {
 			knobs[name] = usual
-			if rng := r.Rand("knob/" + name); rng.IntN(3) == 0 {
+			if rng := r.Rand("knob/" + name); rng.IntN(3) == 0 && r.Gate(harness.TimingPart, "knob:"+name).Pass() {
 				knobs[name] = harness.LogUniform(rng, least, min(usual, 32*least))
 				r.Description += fmt.Sprintf("; %s=%d", name, knobs[name])
 			}

@@ -108,8 +108,9 @@ func known(name string) bool {
 
 // createClusterTopics makes topics of all replication factors.
 func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool {
-	for i := range 1 + rng.IntN(3) {
-		topic := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(6), Replication: 3, MinInsync: 1 + rng.IntN(2)}
+	topics, partitions := drawWidth(rng, 3)
+	for i := range topics {
+		topic := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(partitions), Replication: 3, MinInsync: 1 + rng.IntN(2)}
 		if rng.IntN(6) == 0 {
 			topic.MinInsync = 3
 		}

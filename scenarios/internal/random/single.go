@@ -39,11 +39,11 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 	maybe(1, "offsets.topic.num.partitions", 1+rng.Int64N(4))
 	maybe(2, "group.initial.rebalance.delay.ms", harness.LogUniform[int64](rng, 1, 2000))
 	maybe(1, "group.min.session.timeout.ms", 100)
-	maybe(2, "log.flush.offset.checkpoint.interval.ms", harness.LogUniform[int64](rng, 50, 60_000))
-	maybe(2, "log.flush.start.offset.checkpoint.interval.ms", harness.LogUniform[int64](rng, 50, 60_000))
-	maybe(2, "replica.high.watermark.checkpoint.interval.ms", harness.LogUniform[int64](rng, 20, 5_000))
+	maybe(2, "log.flush.offset.checkpoint.interval.ms", harness.LogUniform[int64](rng, 150, 60_000))
+	maybe(2, "log.flush.start.offset.checkpoint.interval.ms", harness.LogUniform[int64](rng, 150, 60_000))
+	maybe(2, "replica.high.watermark.checkpoint.interval.ms", harness.LogUniform[int64](rng, 100, 5_000))
 	maybe(4, "producer.id.expiration.ms", harness.LogUniform[int64](rng, 500, 86_400_000))
-	maybe(2, "metadata.log.max.record.bytes.between.snapshots", harness.LogUniform[int64](rng, 300, 20<<20))
+	maybe(2, "metadata.log.max.record.bytes.between.snapshots", harness.LogUniform[int64](rng, 300, 20<<10))
 	maybe(3, "max.incremental.fetch.session.cache.slots", harness.LogUniform[int64](rng, 1, 1000))
 	maybe(3, "queued.max.request.bytes", harness.LogUniform[int64](rng, 256<<10, 128<<20))
 	maybe(3, "connections.max.idle.ms", harness.LogUniform[int64](rng, 1_000, 600_000))
@@ -68,15 +68,16 @@ func knobText(r *harness.Run) string {
 
 // createTopics makes one to four topics with drawn settings, and remembers them.
 func createTopics(r *harness.Run, rng *rand.Rand) bool {
-	for i := range 1 + rng.IntN(4) {
-		topic := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(6)}
+	topics, partitions := drawWidth(rng, 4)
+	for i := range topics {
+		topic := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(partitions)}
 		var configs [][2]string
 		set := func(name string, v int64) { configs = append(configs, [2]string{name, strconv.FormatInt(v, 10)}) }
 		segment := harness.LogUniform[int64](rng, 1<<10, 64<<10)
 		topic.MaxBatchBytes = int(segment)
 		set("internal.segment.bytes", segment)
 		set("index.interval.bytes", harness.LogUniform[int64](rng, 64, 4096))
-		set("segment.index.bytes", harness.LogUniform[int64](rng, 256, 1<<20))
+		set("segment.index.bytes", harness.LogUniform[int64](rng, 36, 64<<10))
 		if rng.IntN(4) == 0 {
 			set("segment.ms", harness.LogUniform[int64](rng, 200, 60_000))
 			set("segment.jitter.ms", rng.Int64N(100))

@@ -24,6 +24,7 @@ func All() []Workload {
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
+		setupOnly(drawModels),
 		new(fetchSessions),
 		txns,
 		&mixedGroups{transactions: txns},

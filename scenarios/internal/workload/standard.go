@@ -11,7 +11,21 @@ import (
 )
 
 func drawStandard(r *harness.Run, c *Clients) {
-	c.AddStandard(r.Choices, r.Topics, r.Env, func(*client.Producer) {})
+	// In most runs all clients are slow. The operations then span more faults, and partitions
+	// are often idle, so that no later request makes up for a missed wake-up.
+	rng := r.Rand("standard clients")
+	slow := rng.IntN(4) > 0
+	env := func(timeout time.Duration) (client.Env, *task.Group) {
+		e, group := r.Env(timeout)
+		if slow {
+			e.Pace = harness.LogUniform(rng, 20*time.Millisecond, 400*time.Millisecond)
+		}
+		if e.Routes != nil {
+			e.Routes.Rack = r.Servers[rng.IntN(len(r.Servers))].Rack
+		}
+		return e, group
+	}
+	c.AddStandard(r.Choices, r.Topics, env, func(*client.Producer) {})
 }
 
 // AddStandard adds producers, consumers, group members, admin clients and misbehaving clients

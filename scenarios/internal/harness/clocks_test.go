@@ -1,9 +1,8 @@
-package check
+package harness
 
 import (
 	"testing"
 
-	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
 	"seedlog/sim/sched"
@@ -26,9 +25,9 @@ func TestTwoClocksJumpApart(t *testing.T) {
 	} {
 		w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 		t.Cleanup(w.Close)
-		r := &harness.Run{World: w}
+		r := &Run{World: w}
 		for _, ms := range c.jumps {
-			s := &harness.Server{Node: &oracle.Node{Machine: w.AddMachine("b", simdisk.Config{}, sched.ClockParams{})}}
+			s := &Server{Node: &oracle.Node{Machine: w.AddMachine("b", simdisk.Config{}, sched.ClockParams{})}}
 			s.Jump(ms)
 			r.Servers = append(r.Servers, s)
 		}

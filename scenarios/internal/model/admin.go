@@ -1,0 +1,158 @@
+package model
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/client"
+)
+
+// setting is a configuration with values that no other check depends on.
+type setting struct {
+	name   string
+	values []string
+}
+
+var (
+	topicSettings = []setting{
+		{"segment.ms", []string{"50", "1000", "60000"}},
+		{"flush.ms", []string{"10", "500", "5000"}},
+		{"file.delete.delay.ms", []string{"0", "20", "2000"}},
+		{"max.message.bytes", []string{"200000", "2000000"}},
+		{"leader.replication.throttled.replicas", []string{"*"}},
+		{"follower.replication.throttled.replicas", []string{"*"}},
+	}
+	brokerSettings = []setting{
+		{"log.roll.ms", []string{"500", "60000"}},
+		{"log.segment.delete.delay.ms", []string{"0", "20", "2000"}},
+		{"num.replica.fetchers", []string{"1", "2"}},
+		{"leader.replication.throttled.rate", []string{"20000", "1000000"}},
+		{"follower.replication.throttled.rate", []string{"20000", "1000000"}},
+	}
+)
+
+// Administer changes topics that are in use and the brokers' settings, and describes the cluster.
+func (c *Client) Administer(topics []*client.Topic) {
+	for c.rest(time.Second) {
+		conn, topic := c.dialAny(), pick(c.Rand, topics...)
+		switch c.Rand.IntN(6) {
+		case 0, 1:
+			conn.alter(kmsg.ConfigResourceTypeTopic, topic.Name, pick(c.Rand, topicSettings...))
+		case 2:
+			conn.alter(kmsg.ConfigResourceTypeBroker, pick(c.Rand, "", strconv.Itoa(1+c.Rand.IntN(len(c.Run.Servers)))), pick(c.Rand, brokerSettings...))
+		case 3:
+			conn.call(&kmsg.CreatePartitionsRequest{Version: c.version(0, 3), TimeoutMillis: 1000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: topic.Partitions + 1}}})
+		default:
+			conn.describe(topic.Name)
+		}
+		conn.close()
+	}
+}
+
+// alter sets or deletes a configuration.
+func (c *conn) alter(kind kmsg.ConfigResourceType, name string, s setting) {
+	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.name, Value: kmsg.StringPtr(pick(c.Rand, s.values...))}
+	if c.Rand.IntN(3) == 0 {
+		change.Op, change.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+	}
+	c.call(&kmsg.IncrementalAlterConfigsRequest{Version: c.version(0, 1), Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: kind, ResourceName: name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}},
+	}})
+}
+
+// describe sends read-only requests in any version that the broker offers. Each response must decode.
+func (c *conn) describe(topic string) {
+	offered, ok := c.call(&kmsg.ApiVersionsRequest{Version: c.version(0, 4), ClientSoftwareName: "model", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
+	if !ok {
+		return
+	}
+	for _, req := range []kmsg.Request{
+		kmsg.NewPtrMetadataRequest(), kmsg.NewPtrDescribeClusterRequest(), kmsg.NewPtrDescribeLogDirsRequest(), kmsg.NewPtrListGroupsRequest(),
+		kmsg.NewPtrDescribeTopicPartitionsRequest(), kmsg.NewPtrListTransactionsRequest(), kmsg.NewPtrListConfigResourcesRequest(),
+		&kmsg.ListPartitionReassignmentsRequest{TimeoutMillis: 1000},
+		&kmsg.DescribeGroupsRequest{Groups: []string{"g"}},
+		&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{0}}}},
+		describeConfigs(topic),
+	} {
+		i := slices.IndexFunc(offered.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() })
+		if i >= 0 && c.Rand.IntN(3) == 0 {
+			req.SetVersion(c.version(offered.ApiKeys[i].MinVersion, min(offered.ApiKeys[i].MaxVersion, req.MaxVersion())))
+			c.call(req)
+		}
+	}
+}
+
+func describeConfigs(topic string) *kmsg.DescribeConfigsRequest {
+	return &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}}
+}
+
+// CheckRecreation creates a topic, uses it and deletes it while it is in use, again and again. Each
+// record holds the id of the topic that it was sent to, and must never show up in another (I32).
+func (c *Client) CheckRecreation(name string) {
+	for c.rest(500 * time.Millisecond) {
+		conn, s := c.dialAny(), pick(c.Rand, topicSettings...)
+		resp, ok := conn.call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic: name, NumPartitions: 1, ReplicationFactor: int16(min(3, len(c.Run.Servers))),
+			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: s.name, Value: &s.values[0]}},
+		}}}).(*kmsg.CreateTopicsResponse)
+		if ok && resp.Topics[0].ErrorCode == 0 {
+			topic := &client.Topic{Name: name, ID: resp.Topics[0].TopicID}
+			conn.checkOverrides(topic)
+			c.use(topic, conn)
+		}
+		if !c.Enough() {
+			conn.deleteTopic(name)
+		}
+		conn.close()
+	}
+}
+
+func (c *conn) deleteTopic(name string) {
+	c.call(&kmsg.DeleteTopicsRequest{Version: c.version(1, 6), TimeoutMillis: 1000, TopicNames: []string{name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}})
+}
+
+// checkOverrides checks that a topic that was created with one setting has inherited no other.
+func (c *conn) checkOverrides(topic *client.Topic) {
+	resp, ok := c.call(describeConfigs(topic.Name)).(*kmsg.DescribeConfigsResponse)
+	if !ok || resp.Resources[0].ErrorCode != 0 {
+		return
+	}
+	var set []string
+	for _, config := range resp.Resources[0].Configs {
+		if config.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			set = append(set, config.Name)
+		}
+	}
+	if len(set) != 1 {
+		c.Rec.Failf("I32", topic.Name, "was created with one setting and has %v", set)
+	}
+}
+
+// use writes to a topic and reads it, and has admin delete it under a waiting fetch.
+func (c *Client) use(topic *client.Topic, admin *conn) {
+	for left := c.Rand.IntN(6); left >= 0 && c.rest(500*time.Millisecond); left-- {
+		v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
+		batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: c.T.UnixMilli(), Value: topic.ID[:]}})
+		v.call(client.ProduceRequest(topic, 0, 13, 1, batch))
+		req := v.fetchRequest(0)
+		req.Version = c.version(13, 18)
+		batches, _, _ := logfile.Scan(v.fetch(req).RecordBatches)
+		for _, b := range batches {
+			if !bytes.Contains(b.Raw, topic.ID[:]) {
+				c.Rec.Failf("I32", topic.Name+"-0", "offset %d holds a record of a deleted topic of the same name", b.Base)
+			}
+		}
+		if left == 0 {
+			req.MinBytes, req.MaxWaitMillis = 1<<10, 1000
+			v.send(req)
+			admin.deleteTopic(topic.Name)
+			v.receive()
+		}
+		v.close()
+	}
+}

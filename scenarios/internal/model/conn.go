@@ -1,0 +1,105 @@
+// Package model holds clients that know what each response must be. They send random valid and
+// invalid requests, in every version, while faults go on. When a fault makes the outcome of a request
+// unknown they drop what they knew and start again, so a fault never causes a false report.
+package model
+
+import (
+	"errors"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// Client is what the model clients share.
+type Client struct {
+	client.Env
+	Run *harness.Run
+	T   *task.T
+}
+
+// conn is a connection to one process. After the first error every call fails.
+type conn struct {
+	*Client
+	addr string
+	c    *client.Conn
+}
+
+func (c *Client) dial(addr string) *conn {
+	k, _ := client.Dial(c.T, c.Net, addr, c.Name, c.T.Now().Add(c.RequestTimeout))
+	return &conn{c, addr, k}
+}
+
+func (c *Client) dialAny() *conn { return c.dial(pick(c.Rand, c.Run.Servers...).Addr()) }
+
+// dialLeader connects to the leader of a partition by the committed metadata, or to any broker.
+func (c *Client) dialLeader(topic *client.Topic, index int32) *conn {
+	if m := c.Run.Monitor; m != nil {
+		if p := m.Quorum.State.Find(topic.ID, index); p != nil && p.Leader > 0 {
+			return c.dial(c.Run.Servers[p.Leader-1].Addr())
+		}
+	}
+	return c.dialAny()
+}
+
+func (c *conn) close() {
+	if c != nil && c.c != nil {
+		c.c.Close()
+		c.c = nil
+	}
+}
+
+func (c *conn) send(req kmsg.Request) {
+	if c.c != nil && c.c.Send(c.T, req, c.T.Now().Add(c.RequestTimeout)) != nil {
+		c.close()
+	}
+}
+
+// receive returns the next response, or nil.
+func (c *conn) receive() kmsg.Response {
+	if c.c == nil {
+		return nil
+	}
+	_, resp, err := c.c.Receive(c.T, c.T.Now().Add(c.RequestTimeout))
+	if errors.Is(err, client.ErrProtocol) {
+		c.Rec.Failf("I30", c.Name, "%v", err)
+	}
+	if err != nil {
+		c.close()
+		return nil
+	}
+	return resp
+}
+
+// call returns the response to a request, or nil.
+func (c *conn) call(req kmsg.Request) kmsg.Response {
+	c.send(req)
+	return c.receive()
+}
+
+// noResponse stands for the error code of a response that did not arrive.
+const noResponse int16 = math.MinInt16
+
+// version draws a request version.
+func (c *Client) version(oldest, newest int16) int16 {
+	return oldest + int16(c.Rand.IntN(int(newest-oldest)+1))
+}
+
+// rest sleeps for up to d and reports whether the client should go on.
+func (c *Client) rest(d time.Duration) bool {
+	return c.T.Sleep(c.T.Now().Add(time.Duration(c.Rand.Int64N(int64(d))))) && !c.Enough()
+}
+
+func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }
+
+// is reports whether code is that of one of the errors.
+func is(code int16, errs ...*kerr.Error) bool {
+	return slices.ContainsFunc(errs, func(e *kerr.Error) bool { return e.Code == code })
+}

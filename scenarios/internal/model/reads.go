@@ -1,0 +1,227 @@
+package model
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// logView is a committed prefix of a log, read from one process in one leader epoch. While the
+// epoch and the log start stay the same, it determines the result of every lookup.
+type logView struct {
+	*conn
+	topic                *client.Topic
+	index, epoch         int32
+	start, highWatermark int64
+	batches              []logfile.Batch
+	// records are those from the log start on.
+	records []logfile.Record
+}
+
+// CheckReads reads random partitions and compares lookups by time, epoch and offset with what it read.
+func (c *Client) CheckReads(topics []*client.Topic) {
+	for c.rest(2 * time.Second) {
+		topic := pick(c.Rand, topics...)
+		c.checkPartition(topic, c.Rand.Int32N(topic.Partitions))
+	}
+}
+
+// checkPartition is one round of CheckReads. It returns what it read, or nil.
+func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
+	v := &logView{conn: c.dialLeader(topic, index), topic: topic, index: index, epoch: -1}
+	defer v.close()
+	if !v.read() {
+		return nil
+	}
+	for range 10 {
+		pick(c.Rand, v.byTime, v.byTime, v.largestTime, v.epochEnd, v.byOffset, v.divergence, v.fencing, v.longPoll)()
+	}
+	c.Run.World.Probe("model-reads")
+	return v
+}
+
+func (v *logView) read() bool {
+	committed, losses := int64(0), v.Run.Losses()
+	if m := v.Run.Monitor; m != nil {
+		committed = m.Replicas.HighWatermark(v.name())
+	}
+	latest := v.listOffset(-1, -1)
+	v.epoch, v.highWatermark = latest.LeaderEpoch, latest.Offset
+	earliest := v.listOffset(-2, v.epoch)
+	if v.start = earliest.Offset; latest.ErrorCode != 0 || earliest.ErrorCode != 0 {
+		return false
+	}
+	if latest.Offset < committed && losses == 0 && v.Run.Losses() == 0 && v.Run.Monitor.Quorum.State.Find(v.topic.ID, v.index).LeaderEpoch == v.epoch {
+		v.failf("I6", "ListOffsets returns %d as the latest offset after %d was committed", latest.Offset, committed)
+	}
+	for next, fetches := v.start, 0; next < v.highWatermark && fetches < 20; fetches++ {
+		batches, _, _ := logfile.Scan(v.fetch(v.fetchRequest(next)).RecordBatches)
+		for _, b := range batches {
+			records, _ := b.Records()
+			for _, r := range records {
+				if b.LogAppendTime() {
+					r.Timestamp = b.MaxTs
+				}
+				if r.Offset >= v.start {
+					v.records = append(v.records, r)
+				}
+			}
+			v.batches, next = append(v.batches, b), b.Last+1
+		}
+	}
+	if len(v.records) > 0 && earliest.LeaderEpoch != v.batches[0].Epoch {
+		v.failf("I12", "the earliest offset is listed with epoch %d; its batch has %d", earliest.LeaderEpoch, v.batches[0].Epoch)
+	}
+	return len(v.records) > 0
+}
+
+func (v *logView) name() string { return fmt.Sprintf("%s-%d", v.topic.Name, v.index) }
+
+// failf reports a violation if the view still holds.
+func (v *logView) failf(invariant, format string, args ...any) {
+	if now := v.listOffset(-2, v.epoch); now.ErrorCode == 0 && now.Offset == v.start {
+		v.Rec.Failf(invariant, v.name(), "%s (%s leads in epoch %d, log start %d)", fmt.Sprintf(format, args...), v.addr, v.epoch, v.start)
+	}
+}
+
+func (v *logView) listOffset(timestamp int64, epoch int32) kmsg.ListOffsetsResponseTopicPartition {
+	req := kmsg.NewPtrListOffsetsRequest()
+	if req.Version = v.version(4, 10); timestamp == -3 {
+		req.Version = v.version(7, 10)
+	}
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: v.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: epoch, Timestamp: timestamp}}}}
+	if resp, ok := v.call(req).(*kmsg.ListOffsetsResponse); ok {
+		return resp.Topics[0].Partitions[0]
+	}
+	return kmsg.ListOffsetsResponseTopicPartition{ErrorCode: noResponse}
+}
+
+func (v *logView) fetchRequest(offset int64) *kmsg.FetchRequest {
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.Version, req.SessionEpoch = v.version(10, 18), -1
+	p.Partition, p.FetchOffset, p.CurrentLeaderEpoch, p.PartitionMaxBytes = v.index, offset, v.epoch, 32<<10
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: v.topic.Name, TopicID: v.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	return req
+}
+
+func (c *conn) fetch(req *kmsg.FetchRequest) kmsg.FetchResponseTopicPartition {
+	if resp, ok := c.call(req).(*kmsg.FetchResponse); ok && resp.ErrorCode == 0 {
+		return resp.Topics[0].Partitions[0]
+	}
+	return kmsg.FetchResponseTopicPartition{ErrorCode: noResponse}
+}
+
+func (v *logView) offsetForEpoch(epoch, current int32) kmsg.OffsetForLeaderEpochResponseTopicPartition {
+	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+	req.Version, req.ReplicaID = v.version(2, 4), -1
+	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: v.topic.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: current, LeaderEpoch: epoch}}}}
+	if resp, ok := v.call(req).(*kmsg.OffsetForLeaderEpochResponse); ok {
+		return resp.Topics[0].Partitions[0]
+	}
+	return kmsg.OffsetForLeaderEpochResponseTopicPartition{ErrorCode: noResponse}
+}
+
+func (v *logView) byTime() {
+	at := pick(v.Rand, v.records...).Timestamp - v.Rand.Int64N(2)
+	want := v.records[slices.IndexFunc(v.records, func(r logfile.Record) bool { return r.Timestamp >= at })]
+	if got := v.listOffset(at, v.epoch); got.ErrorCode == 0 && (got.Offset != want.Offset || got.Timestamp != want.Timestamp) {
+		v.failf("I13", "the first record at or after time %d is listed as offset %d at %d, and is offset %d at %d", at, got.Offset, got.Timestamp, want.Offset, want.Timestamp)
+	}
+}
+
+func (v *logView) largestTime() {
+	want := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
+	if got := v.listOffset(-3, v.epoch); got.ErrorCode == 0 && got.Offset >= 0 && got.Timestamp < want.Timestamp {
+		v.failf("I13", "the largest timestamp is listed as %d, and offset %d has %d", got.Timestamp, want.Offset, want.Timestamp)
+	}
+}
+
+// finishedEpoch draws an epoch that ends within the view. It returns the last batch up to that
+// epoch and the epoch's end.
+func (v *logView) finishedEpoch() (epoch int32, last logfile.Batch, end int64, ok bool) {
+	first, newest := v.batches[0].Epoch, v.batches[len(v.batches)-1].Epoch
+	if first >= newest {
+		return 0, last, 0, false
+	}
+	epoch = first + v.Rand.Int32N(newest-first)
+	i := slices.IndexFunc(v.batches, func(b logfile.Batch) bool { return b.Epoch > epoch })
+	return epoch, v.batches[i-1], v.batches[i].Base, true
+}
+
+func (v *logView) epochEnd() {
+	epoch, last, end, ok := v.finishedEpoch()
+	if !ok {
+		return
+	}
+	if got := v.offsetForEpoch(epoch, v.epoch); got.ErrorCode == 0 && (got.EndOffset != end || got.LeaderEpoch != last.Epoch) {
+		v.failf("I12", "epoch %d is said to end as epoch %d at %d; the batches say epoch %d at %d", epoch, got.LeaderEpoch, got.EndOffset, last.Epoch, end)
+	}
+}
+
+// divergence fetches as a reader that has a record which the leader does not have (KIP-595).
+func (v *logView) divergence() {
+	epoch, last, end, ok := v.finishedEpoch()
+	if !ok {
+		return
+	}
+	req := v.fetchRequest(end + 1)
+	if epoch != last.Epoch {
+		req = v.fetchRequest(end)
+	}
+	req.Version, req.Topics[0].Partitions[0].LastFetchedEpoch = v.version(12, 18), epoch
+	if got := v.fetch(req); got.ErrorCode == 0 && (got.DivergingEpoch.EndOffset != end || got.DivergingEpoch.Epoch != last.Epoch) {
+		v.failf("I12", "a reader in epoch %d is told that it diverges at %+v; the batches say epoch %d at %d", epoch, got.DivergingEpoch, last.Epoch, end)
+	}
+}
+
+func (v *logView) byOffset() {
+	want, limit := pick(v.Rand, v.batches...), int32(harness.LogUniform[int64](v.Rand, 1, 8<<10))
+	offset := max(v.start, want.Base+v.Rand.Int64N(want.Last-want.Base+1))
+	req := v.fetchRequest(offset)
+	*pick(v.Rand, &req.MaxBytes, &req.Topics[0].Partitions[0].PartitionMaxBytes) = limit
+	switch got := v.fetch(req); {
+	case got.ErrorCode != 0 && !is(got.ErrorCode, kerr.OffsetOutOfRange):
+	case !bytes.HasPrefix(got.RecordBatches, want.Raw):
+		v.failf("I29", "a fetch at %d does not start with the batch %d-%d", offset, want.Base, want.Last)
+	case len(got.RecordBatches) > max(int(limit), len(want.Raw)):
+		v.failf("I29", "a fetch of at most %d bytes returns %d", limit, len(got.RecordBatches))
+	}
+}
+
+// fencing sends requests with a leader epoch that is over or has not begun (KIP-320).
+func (v *logView) fencing() {
+	const far = 10_000
+	wrong, other := pick(v.Rand, v.epoch-1, v.epoch+far), v.conn
+	if wrong < 0 {
+		return
+	}
+	if wrong > v.epoch { // a follower must refuse that, too
+		other = v.dialAny()
+		defer other.close()
+	}
+	req := v.fetchRequest(v.start)
+	req.Topics[0].Partitions[0].CurrentLeaderEpoch = wrong
+	if codes := []int16{other.fetch(req).ErrorCode, v.listOffset(-1, wrong).ErrorCode, v.offsetForEpoch(v.epoch, wrong).ErrorCode}; slices.Contains(codes, 0) {
+		v.failf("codes", "Fetch, ListOffsets and OffsetForLeaderEpoch in epoch %d return the codes %v", wrong, codes)
+	}
+}
+
+// longPoll checks that a fetch that finds nothing waits for its whole time.
+func (v *logView) longPoll() {
+	req, sent := v.fetchRequest(v.highWatermark), v.T.Now()
+	req.MinBytes, req.MaxWaitMillis = 1, 1+v.Rand.Int32N(100)
+	got := v.fetch(req)
+	wait := time.Duration(req.MaxWaitMillis) * time.Millisecond
+	if took := v.T.Now().Sub(sent); got.ErrorCode == 0 && got.HighWatermark == v.highWatermark && took < wait-wait/1000 { // clocks drift
+		v.failf("I30", "a fetch that may wait %v returns nothing after %v", wait, took)
+	}
+}

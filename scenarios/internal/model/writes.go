@@ -1,0 +1,220 @@
+package model
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/client"
+)
+
+// writer is an idempotent producer on partition 0 of a topic that nobody else writes to.
+type writer struct {
+	*Client
+	topic  *client.Topic
+	leader *conn
+	// spec holds the producer's id, epoch and next sequence.
+	spec client.BatchSpec
+	// acked are the batches of this producer epoch, the oldest first.
+	acked []written
+	// losses is Run.Losses when the producer got its id. A later loss may have taken its batches.
+	losses int64
+}
+
+// written is an acknowledged batch.
+type written struct {
+	bytes  []byte
+	offset int64
+	by     *conn
+}
+
+// CheckWrites produces with sequences and epochs near their limits. It mixes in retries, gaps,
+// stale epochs and invalid batches. The topic's max.message.bytes must be its MaxBatchBytes.
+func (c *Client) CheckWrites(topic *client.Topic) {
+	w := &writer{Client: c, topic: topic}
+	defer func() { w.leader.close() }()
+	for c.rest(300 * time.Millisecond) {
+		if len(w.acked) == 0 || w.losses != c.Run.Losses() {
+			w.begin()
+			continue
+		}
+		pick(c.Rand, w.next, w.next, w.next, w.next, w.retry, w.retry, w.gap, w.nextEpoch, w.invalid, w.deleteRecords, w.readBack)()
+	}
+}
+
+func (w *writer) begin() {
+	conn, req := w.dialAny(), kmsg.NewPtrInitProducerIDRequest()
+	defer conn.close()
+	req.Version, w.acked, w.losses = w.version(0, 5), nil, w.Run.Losses()
+	if resp, ok := conn.call(req).(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
+		w.spec = client.BatchSpec{ProducerID: resp.ProducerID, ProducerEpoch: pick[int16](w.Rand, 0, math.MaxInt16-3), BaseSequence: math.MaxInt32 - w.Rand.Int32N(8)}
+		w.next()
+	}
+}
+
+// failf reports a violation unless the producer's state may have been lost or have expired.
+func (w *writer) failf(invariant, format string, args ...any) {
+	if w.losses == w.Run.Losses() && !w.Run.ProducersMayExpire() {
+		w.Rec.Failf(invariant, w.topic.Name+"-0", "producer %d in epoch %d, next sequence %d: %s", w.spec.ProducerID, w.spec.ProducerEpoch, w.spec.BaseSequence, fmt.Sprintf(format, args...))
+	}
+	w.acked = nil
+}
+
+// batch encodes n records whose timestamps go up and down.
+func (w *writer) batch(spec client.BatchSpec, n int32) []byte {
+	records := make([]client.Record, n)
+	for i := range records {
+		records[i] = client.Record{Timestamp: w.T.UnixMilli() - w.Rand.Int64N(1000), Value: make([]byte, w.Rand.IntN(100))}
+	}
+	spec.Codec = pick(w.Rand, client.Uncompressed, client.Snappy)
+	return client.Encode(spec, records)
+}
+
+func (w *writer) connect() *conn {
+	if w.leader == nil || w.leader.c == nil {
+		w.leader = w.dialLeader(w.topic, 0)
+	}
+	return w.leader
+}
+
+// produce sends a batch until the leader accepts or rejects it, or the run ends.
+func (w *writer) produce(batch []byte) (code int16, offset int64) {
+	for {
+		req := client.ProduceRequest(w.topic, 0, w.version(3, 13), -1, batch)
+		req.TimeoutMillis = 1000
+		if resp, ok := w.connect().call(req).(*kmsg.ProduceResponse); ok {
+			if p := resp.Topics[0].Partitions[0]; !kerr.IsRetriable(kerr.ErrorForCode(p.ErrorCode)) || is(p.ErrorCode, kerr.CorruptMessage) {
+				return p.ErrorCode, p.BaseOffset
+			}
+		}
+		if w.leader.close(); !w.rest(500 * time.Millisecond) {
+			return noResponse, -1
+		}
+	}
+}
+
+// knowsProducer reports whether the broker that answered acknowledged the last batch. Another may be
+// a former leader that lacks it.
+func (w *writer) knowsProducer() bool {
+	return len(w.acked) > 0 && w.acked[len(w.acked)-1].by.addr == w.leader.addr
+}
+
+func (w *writer) next() {
+	n := 1 + w.Rand.Int32N(3)
+	batch := w.batch(w.spec, n)
+	if w.Rand.IntN(4) == 0 { // the broker must correct a wrong largest timestamp
+		binary.BigEndian.PutUint64(batch[35:], uint64(w.T.UnixMilli()-2000))
+		client.Seal(batch)
+	}
+	switch code, offset := w.produce(batch); {
+	case code == 0 && len(w.acked) > 0 && offset <= w.acked[len(w.acked)-1].offset:
+		w.failf("I18", "a new batch is acknowledged at the used offset %d", offset)
+	case code == 0:
+		w.acked, w.spec.BaseSequence = append(w.acked, written{batch, offset, w.leader}), logfile.Add(w.spec.BaseSequence, n)
+		w.Run.World.Probe("model-writes")
+	case code != noResponse && w.knowsProducer():
+		w.failf("I18", "the next batch is rejected with %s", client.CodeName(code))
+	default:
+		w.acked = nil
+	}
+}
+
+// retry repeats one of the last five batches. A broker that reloaded the log remembers only the last.
+func (w *writer) retry() {
+	back := w.Rand.IntN(min(5, len(w.acked)))
+	old := w.acked[len(w.acked)-1-back]
+	code, offset := w.produce(old.bytes)
+	if code == 0 && offset != old.offset || code > 0 && back == 0 && w.knowsProducer() {
+		w.failf("I17", "the retry of the batch at %d returns %s and offset %d", old.offset, client.CodeName(code), offset)
+	}
+}
+
+func (w *writer) gap() {
+	spec := w.spec
+	spec.BaseSequence = logfile.Add(spec.BaseSequence, 1<<20)
+	if code, offset := w.produce(w.batch(spec, 1)); code == 0 {
+		w.failf("I18", "sequence %d is accepted at offset %d", spec.BaseSequence, offset)
+	}
+}
+
+func (w *writer) nextEpoch() {
+	old := w.spec
+	if old.ProducerEpoch == math.MaxInt16 {
+		w.acked = nil
+		return
+	}
+	w.spec.ProducerEpoch, w.spec.BaseSequence = old.ProducerEpoch+1, 0
+	if w.next(); len(w.acked) == 0 {
+		return
+	}
+	w.acked = w.acked[len(w.acked)-1:]
+	if code, offset := w.produce(w.batch(old, 1)); code == 0 {
+		w.failf("I10", "a batch of the previous epoch is accepted at offset %d", offset)
+	}
+}
+
+func (w *writer) invalid() {
+	anonymous := client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
+	batch, flaw := w.batch(anonymous, 2), pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp")
+	switch flaw {
+	case "checksum":
+		batch[17]++
+	case "record count":
+		batch[60]++
+		client.Seal(batch)
+	case "last offset":
+		batch[26]++
+		client.Seal(batch)
+	case "size":
+		const overhead = 70 // of a batch with one record of 64 to 8,000 bytes
+		batch = client.Encode(anonymous, []client.Record{{Timestamp: w.T.UnixMilli(), Value: make([]byte, w.topic.MaxBatchBytes+1-overhead)}})
+	case "timestamp":
+		batch = client.Encode(anonymous, []client.Record{{Timestamp: w.T.UnixMilli() + 2*TimestampAfterMaxMs}})
+	}
+	if code, offset := w.produce(batch); code == 0 {
+		w.Rec.Failf("codes", w.topic.Name+"-0", "a batch with an invalid %s is accepted at offset %d", flaw, offset)
+	}
+}
+
+// TimestampAfterMaxMs is the message.timestamp.after.max.ms that CheckWrites expects. It is far more
+// than clocks jump.
+const TimestampAfterMaxMs = 1 << 36
+
+// deleteRecords deletes the producer's records, which must not make a single broker forget it
+// (KIP-360), or tries to delete beyond the log end.
+func (w *writer) deleteRecords() {
+	const toHighWatermark, beyond = -1, 1 << 62
+	offset := pick(w.Rand, beyond, pick(w.Rand, w.acked...).offset)
+	if w.Run.Cluster == nil && w.Rand.IntN(3) == 0 {
+		offset = toHighWatermark
+	}
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.Version, req.TimeoutMillis = w.version(0, 2), 1000
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: w.topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}}
+	if resp, ok := w.connect().call(req).(*kmsg.DeleteRecordsResponse); ok {
+		if p := resp.Topics[0].Partitions[0]; p.ErrorCode == 0 && (offset == beyond || p.LowWatermark < offset) {
+			w.failf("I24", "DeleteRecords below %d succeeds with the low watermark %d", offset, p.LowWatermark)
+		}
+	}
+}
+
+func (w *writer) readBack() {
+	v := w.checkPartition(w.topic, 0)
+	if v == nil {
+		return
+	}
+	const producerAt, recordsAt = 43, 61 // the header's producer id, epoch, sequence and record count
+	for _, a := range w.acked {
+		i := slices.IndexFunc(v.batches, func(b logfile.Batch) bool { return b.Last >= a.offset })
+		if i >= 0 && a.offset >= v.start && !bytes.Equal(v.batches[i].Raw[producerAt:recordsAt], a.bytes[producerAt:recordsAt]) {
+			w.failf("I4", "offset %d holds another batch than the one that was acknowledged there", a.offset)
+		}
+	}
+}

@@ -1,0 +1,89 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/model"
+	"seedlog/scenarios/internal/oracle"
+)
+
+// addModel adds a client of package model to one run in three, and reports whether it did.
+func addModel(r *harness.Run, c *Clients, name string, run func(*model.Client)) bool {
+	if r.Rand(name).IntN(3) > 0 {
+		return false
+	}
+	e, group := r.Env(5 * time.Second)
+	c.Add(group, name, func(t *task.T) { run(&model.Client{Env: e, Run: r, T: t}) })
+	return true
+}
+
+func drawModels(r *harness.Run, c *Clients) {
+	// The cleanup workload's topic changes under a reader, and has settings of its own to check.
+	topics := slices.DeleteFunc(slices.Clone(r.Topics), func(t *client.Topic) bool { return r.Rec.TopicConfigs(t.Name)["cleanup.policy"] != "" })
+	if len(topics) == 0 {
+		return
+	}
+	addModel(r, c, "read-model", func(m *model.Client) { m.CheckReads(topics) })
+	addModel(r, c, "group-model", func(m *model.Client) { m.CheckGroups(topics[0].Name) })
+	addModel(r, c, "administrator", func(m *model.Client) { m.Administer(topics) })
+	addModel(r, c, "recreator", func(m *model.Client) { m.CheckRecreation("recreated") })
+	topic := &client.Topic{Name: "aged", Partitions: 1, Replication: int16(min(3, len(r.Servers))), MaxBatchBytes: 600}
+	if addModel(r, c, "write-model", func(m *model.Client) { m.CheckWrites(topic) }) {
+		createAged(r, topic)
+	}
+}
+
+// createAged creates the write model's topic. In some runs its log starts just below a power of two,
+// as if retention had deleted years of records.
+func createAged(r *harness.Run, topic *client.Topic) {
+	rng := r.Rand("aged")
+	configs := [][2]string{
+		{"max.message.bytes", strconv.Itoa(topic.MaxBatchBytes)},
+		{"message.timestamp.after.max.ms", strconv.FormatInt(model.TimestampAfterMaxMs, 10)},
+		{"internal.segment.bytes", strconv.Itoa(1024 << rng.IntN(3))},
+		{"index.interval.bytes", strconv.Itoa(1 << rng.IntN(10))},
+		{"segment.index.bytes", strconv.Itoa(36 << rng.IntN(4))},
+	}
+	r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) {
+		if err := client.Create(t, e, topic, configs); err != nil {
+			r.Failf("scenario", topic.Name, "%v", err)
+		}
+	})
+	if rng.IntN(2) == 0 || !r.Gate(harness.TimingPart, "aged-log").Pass() {
+		return
+	}
+	start := int64(1)<<[]int{31, 32, 53}[rng.IntN(3)] - 1 - rng.Int64N(20)
+	type replica struct {
+		server *harness.Server
+		dir    string
+	}
+	var replicas []replica
+	r.World.Run(nil, 100*time.Millisecond)
+	for _, s := range r.Servers {
+		for _, dir := range s.Recovery.Dirs() {
+			if oracle.Base(dir) == topic.Name+"-0" && len(s.Recovery.ParseLogs(dir).Segments) == 1 {
+				replicas = append(replicas, replica{s, dir})
+			}
+		}
+	}
+	if len(replicas) < int(topic.Replication) {
+		return // a slow node has not created its log yet
+	}
+	for _, x := range replicas {
+		x.server.Crash(false)
+		for _, f := range x.server.Disk.List(x.dir) {
+			if f.Name != "partition.metadata" {
+				x.server.Disk.RemoveFile(x.dir + "/" + f.Name)
+			}
+		}
+		x.server.Disk.WriteFile(fmt.Sprintf("%s/%020d.log", x.dir, start), nil)
+	}
+	r.World.Probe("aged-log")
+	r.World.Run(r.BringUp, harness.ReadyWithin)
+}
