@@ -10,7 +10,6 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
-	"seedlog/node/raft"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/sched"
@@ -35,10 +34,6 @@ type Cluster struct {
 	// strict: no fault exceeds the fault budget, so that nothing that is committed may be lost.
 	strict bool
 	Text   string
-	// OnLeader, if it is set, hears who leads the quorum, right as it begins.
-	OnLeader func(s *Server, n raft.Note)
-	// OnRaised hears who has a raised kraft.version in its log, as it has.
-	OnRaised func(s *Server)
 }
 
 // Voting is what becomes of dynamic voters in a run. That of a quorum that changes at will and

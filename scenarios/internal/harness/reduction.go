@@ -164,7 +164,9 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	r.World.Phase("safety")
 	r.safetyStart = r.World.Now()
 	start()
-	// A cluster that is mostly down does little that is new, so time ends the phase, too.
+	// A cluster that is mostly down or retrying does little that is new, so simulated time and the
+	// number of events end the phase, too.
+	lastEvent := r.World.Trace.Count() + 400*uint64(max(r.Ops, 500))
 	red, limit := r.Options.Reduction, max(20*time.Second, time.Duration(r.Ops)*40*time.Millisecond)
 	if red != nil {
 		limit = red.Length
@@ -173,7 +175,7 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 		if red != nil {
 			r.World.Net.SetConfig(r.network())
 		}
-		return r.Rec.Ops() >= r.Ops || red == nil && clientsDone() || r.Aborted()
+		return r.Rec.Ops() >= r.Ops || red == nil && (clientsDone() || r.World.Trace.Count() > lastEvent) || r.Aborted()
 	}, limit)
 	r.safetyLength = r.sinceSafetyStart()
 }

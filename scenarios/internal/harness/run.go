@@ -11,8 +11,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
-	"seedlog/node/quorum"
-	"seedlog/node/raft"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
@@ -176,19 +174,10 @@ func (r *Run) saw(m *sim.Machine, e event.Event) {
 	if s == nil {
 		return
 	}
-	c := r.Cluster
-	if c != nil {
+	if c := r.Cluster; c != nil {
 		c.mark(s, e)
 	}
 	s.HandleEvent(e)
-	if e, ok := e.(quorum.Noted); ok && c != nil {
-		switch {
-		case e.Note.Kind == raft.VersionRaised && c.OnRaised != nil:
-			c.OnRaised(s)
-		case e.Note.Kind == raft.BecameLeader && c.OnLeader != nil:
-			c.OnLeader(s, e.Note)
-		}
-	}
 	if r.OnEvent != nil {
 		r.OnEvent(s, e)
 	}

@@ -2,7 +2,6 @@ package oracle
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -52,7 +51,7 @@ func (g *Monitor) Refresh() {
 // refreshMetadata reads what is new in the metadata logs.
 func (g *Monitor) refreshMetadata() {
 	for i, s := range g.r.nodes {
-		g.dirs(i, s, true)
+		g.lookAtMetadata(i, s)
 	}
 	g.Quorum.Advance()
 	if id, behind := g.Quorum.Behind(); behind {
@@ -102,33 +101,42 @@ func (g *Monitor) hand() {
 }
 
 // lookAt reads what is new in a server's partitions.
-func (g *Monitor) lookAt(i int, s *Node) { g.dirs(i, s, false) }
-
-// dirs reads what is new in a server's metadata log, or in its partitions.
-func (g *Monitor) dirs(i int, s *Node, metadata bool) {
+func (g *Monitor) lookAt(i int, s *Node) {
 	seen := g.logs[i]
 	for _, w := range seen { //order: each is marked
-		if w.metadata == metadata {
-			w.looked = 0
-		}
+		w.looked = 0
 	}
 	for _, dir := range s.Recovery.LogDirs {
 		for _, info := range s.Disk.List(dir) {
-			switch path := dir + "/" + info.Name; {
-			case !info.Dir:
-			case metadata && info.Name == MetadataDir:
-				g.metadata(s, seen, path)
-			case !metadata && isPartition(info.Name):
-				g.partition(s, seen, path)
+			if info.Dir && isPartition(info.Name) {
+				g.partition(s, seen, dir+"/"+info.Name)
 			}
 		}
 	}
-	for _, path := range slices.Sorted(maps.Keys(seen)) {
-		if w := seen[path]; w.looked == 0 && w.metadata == metadata {
+	var gone []string
+	for path, w := range seen { //order: sorted below
+		if w.looked == 0 && !w.metadata {
+			gone = append(gone, path)
+		}
+	}
+	slices.Sort(gone)
+	for _, path := range gone {
+		id := seen[path].id
+		delete(seen, path)
+		g.left(s, seen, path, id)
+	}
+}
+
+// lookAtMetadata reads what is new in a server's metadata log.
+func (g *Monitor) lookAtMetadata(i int, s *Node) {
+	seen := g.logs[i]
+	for _, dir := range s.Recovery.LogDirs {
+		path := dir + "/" + MetadataDir
+		switch version, w := s.Disk.Version(path), seen[path]; {
+		case version == 0:
 			delete(seen, path)
-			if !metadata {
-				g.left(s, seen, path, w.id)
-			}
+		case w == nil || w.version != version || !s.serves && s.Up():
+			g.metadata(s, seen, path)
 		}
 	}
 }
@@ -177,10 +185,6 @@ func (g *Monitor) metadata(s *Node, seen map[string]*watched, path string) {
 	if w == nil {
 		w = &watched{metadata: true}
 		seen[path] = w
-	}
-	w.looked = 1
-	if w.version == s.Disk.Version(path) && s.serves {
-		return
 	}
 	kept, _ := w.read(s, path)
 	if id, ok := s.DirectoryID(Parent(path)); ok {

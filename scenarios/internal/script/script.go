@@ -8,6 +8,7 @@ import (
 
 	"seedlog/checker/history"
 	"seedlog/clock/task"
+	"seedlog/node/event"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/sched"
@@ -175,4 +176,13 @@ func (s *Script) ClientAt(id int32, what string, fn func(t *task.T, p *client.Pl
 	})
 	s.Failed = s.Failed || !ok
 	return !s.Failed
+}
+
+// On sets OnEvent to call fn for each node event with a name.
+func (s *Script) On(name string, fn func(*harness.Server)) {
+	s.OnEvent = func(server *harness.Server, e event.Event) {
+		if e.Name() == name {
+			fn(server)
+		}
+	}
 }

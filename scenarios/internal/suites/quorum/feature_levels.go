@@ -273,7 +273,7 @@ func raisedAlone(s *script.Script) {
 		return
 	}
 	var raised *harness.Server
-	s.Cluster.OnRaised = func(by *harness.Server) { raised = by }
+	s.On("quorum-version-raised", func(by *harness.Server) { raised = by })
 	for id := int32(1); id <= 3; id++ {
 		if o := s.Node(id); o != c {
 			s.World.Net.Partition(c.Name, o.Name)
@@ -284,7 +284,7 @@ func raisedAlone(s *script.Script) {
 	s.Until("the leader has it in its log", 10*time.Second, func() bool { return raised == c })
 	shows(s, 0, c.ID) // which is not committed
 	s.AwaitController(func(now *harness.Server) bool { return now != c })
-	s.Cluster.OnRaised = nil
+	s.OnEvent = nil
 	s.PowerOff(c.ID)
 	s.Reconnect()
 	s.Start(c.ID)
@@ -299,15 +299,15 @@ func raisedAlone(s *script.Script) {
 func raisedAndKilled(s *script.Script) {
 	rng := s.Rand("raise")
 	var raised *harness.Server
-	s.Cluster.OnRaised = func(by *harness.Server) {
+	s.On("quorum-version-raised", func(by *harness.Server) {
 		if raised == nil {
 			raised = by
 			s.World.Sched.At(s.World.Now().Add(harness.LogUniform(rng, 20*time.Microsecond, 30*time.Millisecond)), func() { by.Crash(rng.IntN(2) == 0) })
 		}
-	}
+	})
 	a := asksToRaise(s, 4)
 	s.Until("the leader has it in its log, and is gone", 20*time.Second, func() bool { return raised != nil && !raised.Up() })
-	s.Cluster.OnRaised = nil
+	s.OnEvent = nil
 	if s.Failed {
 		return
 	}

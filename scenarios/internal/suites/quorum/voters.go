@@ -11,7 +11,6 @@ import (
 
 	"seedlog/checker/cluster"
 	"seedlog/clock/task"
-	"seedlog/node/raft"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
@@ -32,7 +31,7 @@ func voterChanges(r *harness.Run) {
 		s.Wait(time.Second)
 		// Whoever leads next is cut off from the other voters as it begins.
 		var leader *harness.Server
-		s.Cluster.OnLeader = func(l *harness.Server, n raft.Note) {
+		s.On("quorum-leader", func(l *harness.Server) {
 			if leader == nil && l != old {
 				leader = l
 				for id := int32(1); id <= 3; id++ {
@@ -42,7 +41,7 @@ func voterChanges(r *harness.Run) {
 					}
 				}
 			}
-		}
+		})
 		s.Kill(old.ID)
 		s.Until("another leads", 20*time.Second, func() bool { return leader != nil })
 		if s.Failed {
