@@ -45,6 +45,8 @@ type Host struct {
 	Format bool
 	// Security is needed for TLS and OAUTHBEARER; otherwise it may be nil.
 	Security SecurityProvider
+	// Meter returns what measures the requests of a listener; it may be nil.
+	Meter func(listener string) conn.Meter
 }
 
 // Node is one node, for one life: it runs once.
@@ -60,6 +62,7 @@ type Node struct {
 	frames []*conn.Budget // of the listeners for clients and of those for controllers
 
 	replicas *replica.Manager
+	life     *life // may be read once ready is set
 }
 
 // New describes a node. Nothing happens before Run.
@@ -168,6 +171,7 @@ func (n *Node) Run(t *task.T) error {
 	err := l.start(t)
 	if err == nil {
 		n.event("serving", int64(t.Now().Sub(l.began).Milliseconds()), n.Addr())
+		n.life = l
 		n.ready.Set()
 		n.stop.Wait(t, clock.Never)
 		err = n.failure()

@@ -85,6 +85,9 @@ func (l *life) accept(g *task.Group, controllers bool, svc *api.Service) {
 			IdleMaxMs: l.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.settings.Load().MaxConnections), controllers) },
 			Limiter: l.connections, Budget: budget, Events: l.h.Events, Security: l.authn.Listener(l.cfg.Listeners[i].Name),
 		}
+		if l.h.Meter != nil {
+			cfg.Meter = l.h.Meter(cfg.Name)
+		}
 		g.Go("accept "+cfg.Name, func(t *task.T) { conn.Serve(t, cfg, ln, svc) })
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -18,10 +19,11 @@ import (
 // descriptor is closed when the last of them is done, for a reused descriptor would read
 // and write another file.
 type file struct {
-	fd   int
-	path string
-	adm  *admission
-	pins disk.Pins
+	fd    int
+	path  string
+	adm   *admission
+	pins  disk.Pins
+	syncs SyncMeter
 
 	wroteAt   atomic.Int64 // the second of the last write
 	freshFrom atomic.Int64 // where the first write of that second began
@@ -236,7 +238,11 @@ func (f *file) Sync(t *task.T) error {
 	if !f.begin(t) {
 		return fail("sync", f.path, unix.EBADF)
 	}
+	began := time.Now()
 	err := retry(func() error { return unix.Fdatasync(f.fd) })
+	if f.syncs != nil {
+		f.syncs.SyncDone(time.Since(began))
+	}
 	f.end()
 	if err != nil {
 		f.pins.CutAll()

@@ -23,6 +23,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -39,11 +40,19 @@ type Options struct {
 	// BlockingPerDir is how many calls of one directory tree may be in the kernel at a time;
 	// 0 is DefaultBlockingPerDir.
 	BlockingPerDir int
+	// Syncs may be nil.
+	Syncs SyncMeter
+}
+
+// SyncMeter is told how long each sync of a file took.
+type SyncMeter interface {
+	SyncDone(took time.Duration)
 }
 
 // Disk is the machine's file system.
 type Disk struct {
 	perDir int
+	syncs  SyncMeter
 	other  *admission
 
 	mu    sync.Mutex
@@ -62,7 +71,7 @@ func New(o Options) *Disk {
 	if o.BlockingPerDir <= 0 {
 		o.BlockingPerDir = DefaultBlockingPerDir
 	}
-	d := &Disk{perDir: o.BlockingPerDir, other: newAdmission(o.BlockingPerDir)}
+	d := &Disk{perDir: o.BlockingPerDir, syncs: o.Syncs, other: newAdmission(o.BlockingPerDir)}
 	d.trees.Store(new([]tree))
 	return d
 }
@@ -129,7 +138,7 @@ func (d *Disk) Open(t *task.T, name string, mode disk.Mode) (disk.File, error) {
 			return nil, fail("open", name, err)
 		}
 	}
-	return &file{fd: fd, path: name, adm: adm}, nil
+	return &file{fd: fd, path: name, adm: adm, syncs: d.syncs}, nil
 }
 
 // Stat describes a path.

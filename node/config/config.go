@@ -28,6 +28,7 @@ type Config struct {
 	Transactions
 	Cleaner
 	Integrity
+	Monitoring
 
 	Authorizer Authorizer
 	Quotas     Quotas
@@ -203,7 +204,7 @@ func (c *Config) numOr(name string, unlimited int64) int64 {
 func (c *Config) flag(name string) bool { return strings.EqualFold(c.text(name), "true") }
 
 func (c *Config) resolve() error {
-	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas} {
+	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.resolveMonitoring, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas} {
 		if err := step(); err != nil {
 			return err
 		}

@@ -21,7 +21,7 @@ const (
 	kernelTuning    = "the kernel sizes socket buffers and queues"
 	notImplemented  = "it is not implemented"
 	noPlugins       = "Java classes cannot be loaded"
-	noJMX           = "there is no JMX and there are no metrics reporters"
+	noJMX           = "there is no JMX and there are no metrics reporters; http.address serves metrics"
 	noTokens        = "delegation tokens are not supported"
 	noTiering       = "tiered storage is not supported"
 	noShareGroups   = "share groups are not supported"

@@ -69,6 +69,8 @@ type Config struct {
 	Security func() *Security
 	// Events hears of closed connections; nil for nobody.
 	Events event.Sink
+	// Meter may be nil.
+	Meter Meter
 }
 
 func (c Config) withDefaults() Config {

@@ -31,6 +31,7 @@ func (c *Conn) flush(t *task.T) error {
 		c.mu.Unlock()
 
 		err := c.writeBatch(t)
+		c.measureBatch(t)
 		for i, r := range c.batch {
 			c.retire(r)
 			c.batch[i] = nil

@@ -27,14 +27,15 @@ type LeaderChanged struct {
 	Previous    int32 // who led last
 	LeaderEpoch int32
 	How         string
+	// Planned says that the previous leader is in controlled shutdown.
+	Planned bool
 }
 
 func (LeaderChanged) Name() string { return "leader-elected" }
 
-// Level is Warn for what may lose records, or stops a partition.
+// Level is Warn for what may lose records, or stops a partition unexpectedly.
 func (e LeaderChanged) Level() event.Level {
-	switch e.How {
-	case HowUnclean, HowLastKnown, HowNone:
+	if e.How == HowUnclean || e.How == HowLastKnown || e.How == HowNone && !e.Planned {
 		return event.Warn
 	}
 	return event.Debug
@@ -164,7 +165,8 @@ func Events(d *meta.Delta, emit func(event.Event)) {
 		}
 		for _, id := range t.Changed() {
 			if old := t.Old.Partition(id); old != nil {
-				partitionEvents(t.Name, id, old, t.New.Partitions[id], emit)
+				leader := d.To.Broker(old.Leader)
+				partitionEvents(t.Name, id, old, t.New.Partitions[id], leader != nil && leader.InControlledShutdown, emit)
 			}
 		}
 	}
@@ -211,7 +213,7 @@ func brokerEvents(old, now *meta.Broker, emit func(event.Event)) {
 	}
 }
 
-func partitionEvents(topic string, id int32, old, now *meta.Partition, emit func(event.Event)) {
+func partitionEvents(topic string, id int32, old, now *meta.Partition, planned bool, emit func(event.Event)) {
 	if what := reassigned(old, now); what != "" {
 		emit(Reassignment{what, topic, id, now.Replicas, now.AddingReplicas, now.RemovingReplicas})
 	}
@@ -223,7 +225,7 @@ func partitionEvents(topic string, id int32, old, now *meta.Partition, emit func
 		if previous < 0 && len(old.LastKnownELR) == 1 {
 			previous = old.LastKnownELR[0]
 		}
-		emit(LeaderChanged{topic, id, now.Leader, previous, now.LeaderEpoch, how(old, now)})
+		emit(LeaderChanged{topic, id, now.Leader, previous, now.LeaderEpoch, how(old, now), planned})
 	}
 }
 

@@ -95,9 +95,20 @@ type NodeState struct {
 func (NodeState) Name() string { return "node-state" }
 func (e NodeState) Fields(f *Fields) {
 	f.Str("stage", e.Stage)
-	f.Int("number", e.Number)
+	number, text := "took-ms", "reason"
+	switch e.Stage {
+	case "stopping", "stopped":
+		return
+	case "formatting":
+		number, text = "dirs", "metadata-dir"
+	case "loaded":
+		number, text = "logs", "dir"
+	case "serving":
+		text = "address"
+	}
+	f.Int(number, e.Number)
 	if e.Text != "" {
-		f.Str("text", e.Text)
+		f.Str(text, e.Text)
 	}
 }
 

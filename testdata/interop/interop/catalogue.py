@@ -9,6 +9,7 @@ import dumps
 import frameworks
 import franz_tests
 import groups
+import monitoring
 import security
 import tools
 import transactions
@@ -31,6 +32,7 @@ CASES = [
     Case("kafka-connect", frameworks.connect_case, ["java"]),
     Case("franz-go-tests", franz_tests.case, ["go/franz"]),
     Case("cluster-tools", cluster.tools_case, ["kafka"]),
+    Case("monitoring", monitoring.case, ["prometheus"]),
     Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
     Case("cluster-static-quorum", configured.case, ["kafka"]),
 ]

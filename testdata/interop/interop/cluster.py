@@ -31,13 +31,13 @@ KILL_RECORDS = 20000
 class Cluster:
     """`seedlog dev`: three nodes of their own processes, which come back when they are killed."""
 
-    def __init__(self, directory):
+    def __init__(self, directory: str | Path, *flags: str) -> None:
         self.directory = Path(directory)
         base = free_ports(2 * NODES)
         self.brokers = [f"127.0.0.1:{base + 2 * i}" for i in range(NODES)]
         self.controllers = ",".join(f"127.0.0.1:{base + 2 * i + 1}" for i in range(NODES))
         self.address = ",".join(self.brokers)
-        argv = [SEEDLOG, "dev", "--nodes", NODES, "--port", base, "--data-dir", self.directory / "dev", "--restart", f"{DOWN_S}s"]
+        argv = [SEEDLOG, "dev", "--nodes", NODES, "--port", base, "--data-dir", self.directory / "dev", "--restart", f"{DOWN_S}s", *flags]
         for s in SETTINGS:
             argv += ["--set", s]
         self.log = open(self.directory / "dev.log", "w")

@@ -31,6 +31,7 @@ type DevFlags struct {
 	Port    int
 	set     []string
 	restart time.Duration
+	http    string
 }
 
 // DevCommand returns `seedlog dev`.
@@ -44,7 +45,10 @@ controller, each with a directory of its own below --data-dir.
 
 Node 1 listens on --port for clients and on the next port for the quorum, node 2 on the two
 after these, and so on. The nodes are formatted on the first start. A node that dies, by
-kill -9 or by itself, is started again after --restart; Ctrl-C stops all of them cleanly.`,
+kill -9 or by itself, is started again after --restart; Ctrl-C stops all of them cleanly.
+
+The HTTP ports count up from --http. Without that flag, if --port is given or the default ports
+are taken, each node picks a free loopback port and logs it.`,
 		Example: "  seedlog dev --nodes 3\n  seedlog dev --nodes 5 --port 19092 --data-dir /tmp/five --set min.insync.replicas=2",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
@@ -54,6 +58,7 @@ kill -9 or by itself, is started again after --restart; Ctrl-C stops all of them
 	c.Flags().IntVar(&f.Port, "port", 9092, "the first of two ports a node")
 	c.Flags().StringArrayVar(&f.set, "set", nil, "a setting of every node, name=value; may be repeated")
 	c.Flags().DurationVar(&f.restart, "restart", time.Second, "how long a node that died stays down; negative: for good")
+	c.Flags().StringVar(&f.http, "http", devHTTPAddress, "host:port of node 1's metrics and health checks; empty: none")
 	return c
 }
 
@@ -65,6 +70,9 @@ func (f *DevFlags) run(c *cobra.Command) error {
 		if _, _, err := cli.SplitSetting(kv); err != nil {
 			return err
 		}
+	}
+	if !c.Flags().Changed("http") && (c.Flags().Changed("port") || !f.httpPortsFree()) {
+		f.http = anyLoopbackPort // several clusters can run side by side
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -100,15 +108,20 @@ type devNode struct {
 	Dir, File       string
 	Broker, control string // host:port
 	self            string // the binary
+	http            string // http.address
 }
 
 // Prepare writes each node's settings, and formats the nodes if none is.
 func (f *DevFlags) Prepare(self string) ([]*devNode, error) {
+	http, err := httpAddresses(f.http, f.Nodes)
+	if err != nil {
+		return nil, err
+	}
 	nodes := make([]*devNode, f.Nodes)
 	for i := range nodes {
 		dir := filepath.Join(f.Dir, fmt.Sprintf("node-%d", i+1))
 		nodes[i] = &devNode{
-			id: i + 1, Dir: dir, File: filepath.Join(dir, "server.properties"), self: self,
+			id: i + 1, Dir: dir, File: filepath.Join(dir, "server.properties"), self: self, http: http[i],
 			Broker: fmt.Sprintf("127.0.0.1:%d", f.Port+2*i), control: fmt.Sprintf("127.0.0.1:%d", f.Port+2*i+1),
 		}
 	}
@@ -150,6 +163,9 @@ func (n *devNode) properties(all []*devNode, set []string) string {
 		controllers = append(controllers, o.control)
 	}
 	settings := livenode.LocalSettings(n.id, n.Broker, controllers, filepath.Join(n.Dir, "data"))
+	if n.http != "" {
+		settings["http.address"] = n.http
+	}
 	lines := []string{"# Written by seedlog dev at each start."}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		lines = append(lines, name+"="+settings[name])

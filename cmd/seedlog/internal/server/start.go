@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/monitor"
 	"seedlog/node"
 )
 
@@ -24,7 +25,8 @@ const gcPercent = 200
 
 type startFlags struct {
 	NodeFlags
-	verbose bool
+	verbose, pprof  bool
+	http, logFormat string
 }
 
 // StartCommand returns `seedlog start`.
@@ -57,17 +59,49 @@ formatted on the first start. With a file the directories must have been formatt
 func (f *startFlags) register(c *cobra.Command) {
 	f.Register(c)
 	c.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "log what happens in detail")
+	c.Flags().StringVar(&f.logFormat, "log-format", "text", "format of the log: text or json")
+	c.Flags().StringVar(&f.http, "http", "", "host:port that serves /metrics, /healthz and /readyz (http.address)")
+	c.Flags().BoolVar(&f.pprof, "pprof", false, "serve /debug/pprof/ there too (http.pprof.enable)")
 }
 
 func (f *startFlags) run() error {
-	level := slog.LevelInfo
-	if f.verbose {
-		level = slog.LevelDebug
+	log, err := newLogger(f.logFormat, f.verbose)
+	if err != nil {
+		return err
 	}
-	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	if f.http != "" {
+		f.set = append(f.set, "http.address="+f.http)
+	}
+	if f.pprof {
+		f.set = append(f.set, "http.pprof.enable=true")
+	}
+	if err = f.serve(log); err != nil && f.logFormat == "json" {
+		log.Error("node-failed", "error", err)
+	}
+	return err
+}
+
+func newLogger(format string, verbose bool) (*slog.Logger, error) {
+	options := &slog.HandlerOptions{Level: slog.LevelInfo}
+	if verbose {
+		options.Level = slog.LevelDebug
+	}
+	switch format {
+	case "text":
+		return slog.New(slog.NewTextHandler(os.Stderr, options)), nil
+	case "json":
+		return slog.New(slog.NewJSONHandler(os.Stderr, options)), nil
+	}
+	return nil, cli.Usagef("--log-format %q: want text or json", format)
+}
+
+func (f *startFlags) serve(log *slog.Logger) error {
 	cfg, err := f.Load(log)
 	if err != nil {
 		return err
+	}
+	if cfg.Pprof && cfg.HTTPAddress == "" {
+		log.Warn("setting has no effect", "name", "http.pprof.enable", "reason", "http.address is not set")
 	}
 	debug.SetGCPercent(gcPercent)
 	raiseDescriptors(log)
@@ -78,11 +112,20 @@ func (f *startFlags) run() error {
 	host.Format = f.file == "" && f.base == nil
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	live.Main(rt, func(t *task.T) {
-		n := node.New(host, *cfg)
-		go stopOn(signals, n, log)
-		err = n.Run(t)
-	})
+	var metrics *monitor.Metrics
+	if cfg.HTTPAddress != "" {
+		metrics = monitor.Instrument(&host)
+	}
+	n := node.New(host, *cfg)
+	if metrics != nil {
+		server, err := metrics.Serve(rt, n, cfg.Monitoring, log)
+		if err != nil {
+			return err
+		}
+		defer server.Close()
+	}
+	go stopOn(signals, n, log)
+	live.Main(rt, func(t *task.T) { err = n.Run(t) })
 	return err
 }
 

@@ -13,6 +13,7 @@ var configsAllowed = []allowance{
 	{"*names of a broker", "unclean.leader.election.interval.ms: seedlog=listed kafka=", hiddenByKafka},
 	{"*names of a broker", "leader.imbalance.per.broker.percentage: seedlog=listed kafka=", "Kafka 4 removed this setting. Seedlog still supports it."},
 	{"*names of a broker", "group.coordinator.memory.max.bytes: seedlog=listed kafka=", "Only Seedlog limits the memory of groups."},
+	{"*names of a broker", "http.*: seedlog=listed kafka=", "Only Seedlog serves metrics over HTTP."},
 	{"*defaults of a broker", "listener* read-only: seedlog=true kafka=false", "Seedlog needs a restart to change its listeners."},
 	{"*defaults of a broker", "config.providers read-only: seedlog=true kafka=false", "Seedlog resolves config providers only at startup."},
 	{"*defaults of a broker", "log.dir default: seedlog=seedlog-data *", "Seedlog does not store data in /tmp by default."},

@@ -1,0 +1,98 @@
+package monitor
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/controller"
+	"seedlog/node/event"
+	"seedlog/node/replica"
+	"seedlog/node/txn"
+)
+
+// fieldMetrics are the metrics that follow a numeric field of an event.
+var fieldMetrics = []struct {
+	event, field string
+	scale        float64
+	gauge        bool // the last value, rather than the sum
+	name, help   string
+}{
+	{"retention-applied", "bytes", 1, false, "retention_deleted_bytes_total", "Bytes deleted by retention."},
+	{"log-compacted", "bytes-read", 1, false, "cleaner_read_bytes_total", "Bytes read by compaction."},
+	{"log-compacted", "bytes-written", 1, false, "cleaner_written_bytes_total", "Bytes written by compaction."},
+	{"compaction-backlog", "max-dirty-ppm", 1e-6, true, "cleaner_max_dirty_ratio", "The highest dirty ratio of a compacted log."},
+	{"compaction-backlog", "max-delay-ms", 1e-3, true, "cleaner_max_delay_seconds", "The longest overrun of max.compaction.lag.ms."},
+	{"compaction-backlog", "uncleanable-partitions", 1, true, "cleaner_uncleanable_partitions", "Logs whose last compaction failed."},
+	{"log-scrubbed", "bytes", 1, false, "scrubber_verified_bytes_total", "Bytes verified in complete passes over a log."},
+}
+
+// watchedEvents start at 0, because rate() misses the first increase of a new series.
+var watchedEvents = []string{
+	"authentication-failed", "authorization-denied", "security-reload-failed", "quota-exceeded",
+	"log-damaged", "log-repaired", "group-rebalanced", "txn-timed-out",
+}
+
+// eventCounter counts events and passes them on. Only constants become labels.
+type eventCounter struct {
+	next                                       event.Sink
+	events                                     *prometheus.CounterVec
+	shrinks, expands, unclean, commits, aborts prometheus.Counter
+	fields                                     map[string]map[string]func(int64) // by event and field
+}
+
+func newEventCounter(m *Metrics, next event.Sink) *eventCounter {
+	transactions := m.counter("transactions_total", "Transactions that this coordinator completed.", "result")
+	c := &eventCounter{
+		next:    next,
+		events:  m.counter("events_total", "Log events of all levels.", "event"),
+		shrinks: m.counter("isr_shrinks_total", "ISR shrinks that this leader requested.").WithLabelValues(),
+		expands: m.counter("isr_expands_total", "ISR expansions that this leader requested.").WithLabelValues(),
+		unclean: m.counter("unclean_leader_elections_total", "Elections that may have lost records.").WithLabelValues(),
+		commits: transactions.WithLabelValues("commit"),
+		aborts:  transactions.WithLabelValues("abort"),
+		fields:  map[string]map[string]func(int64){},
+	}
+	for _, name := range watchedEvents {
+		c.events.WithLabelValues(name)
+	}
+	for _, f := range fieldMetrics {
+		var record func(float64)
+		if f.gauge {
+			record = promauto.With(m.registry).NewGauge(prometheus.GaugeOpts{Name: prefix + f.name, Help: f.help}).Set
+		} else {
+			record = m.counter(f.name, f.help).WithLabelValues().Add
+		}
+		if c.fields[f.event] == nil {
+			c.fields[f.event] = map[string]func(int64){}
+		}
+		c.fields[f.event][f.field] = func(v int64) { record(float64(max(v, 0)) * f.scale) }
+	}
+	return c
+}
+
+// Emit implements event.Sink.
+func (c *eventCounter) Emit(e event.Event) {
+	name := e.Name()
+	c.events.WithLabelValues(name).Inc()
+	switch e := e.(type) {
+	case replica.ISRChanged:
+		c.shrinks.Add(oneIf(e.Left > 0))
+		c.expands.Add(oneIf(e.Joined > 0))
+	case controller.LeaderChanged:
+		c.unclean.Add(oneIf(e.How == controller.HowUnclean || e.How == controller.HowLastKnown))
+	case txn.StateChanged:
+		c.commits.Add(oneIf(e.State == kmsg.TransactionStateCompleteCommit))
+		c.aborts.Add(oneIf(e.State == kmsg.TransactionStateCompleteAbort))
+	}
+	if recorders := c.fields[name]; recorders != nil {
+		var fields event.Fields
+		e.Fields(&fields)
+		for _, f := range fields.List {
+			if record := recorders[f.Key]; record != nil {
+				record(f.Num)
+			}
+		}
+	}
+	c.next.Emit(e)
+}

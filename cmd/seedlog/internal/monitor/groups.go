@@ -1,0 +1,107 @@
+package monitor
+
+import (
+	"strconv"
+	"sync"
+	"time"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/node"
+	"seedlog/node/replica"
+)
+
+const (
+	offsetsWait   = time.Second
+	offsetsMaxAge = 2 * time.Minute
+)
+
+var (
+	groupOffset = describe("group_committed_offset", "A group's committed offset, on its coordinator.", "group", "topic", "partition")
+	groupLag    = describe("group_local_lag_records", "A group's lag, for partitions with a replica on its coordinator.", "group", "topic", "partition")
+)
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+type committed struct {
+	group string
+	topicPartition
+	offset int64
+}
+
+// readOffsets returns a node's committed offsets. It stops after the group that exceeds the limit.
+func readOffsets(rt *live.Runtime, n *node.Node, limit int) (list []committed) {
+	live.Main(rt, func(t *task.T) {
+		for g := range n.CommittedOffsets(t) {
+			group := labelValue(g.Group)
+			for _, topic := range g.Topics {
+				for _, p := range topic.Partitions {
+					if p.Offset >= 0 {
+						list = append(list, committed{group, topicPartition{topic.Topic, p.Partition}, p.Offset})
+					}
+				}
+			}
+			if len(list) > limit {
+				return
+			}
+		}
+	})
+	return list
+}
+
+// offsetReader keeps a coordinator that waits for replication from delaying scrapes.
+type offsetReader struct {
+	read func() []committed
+
+	mu      sync.Mutex
+	pending chan struct{} // closed when the read in progress ends
+	last    []committed
+	readAt  time.Time
+}
+
+// recent reads the offsets. If that takes too long, it returns the previous result.
+func (r *offsetReader) recent() []committed {
+	r.mu.Lock()
+	if r.pending == nil {
+		r.pending = make(chan struct{})
+		go r.refresh()
+	}
+	pending := r.pending
+	r.mu.Unlock()
+	select {
+	case <-pending:
+	case <-time.After(offsetsWait):
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if time.Since(r.readAt) > offsetsMaxAge {
+		return nil
+	}
+	return r.last
+}
+
+func (r *offsetReader) refresh() {
+	list := r.read()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	close(r.pending)
+	r.pending, r.last, r.readAt = nil, list, time.Now()
+}
+
+func (s scrape) groups(offsets []committed, replicas []*replica.Partition, maxSeries int) {
+	local := make(map[topicPartition]*replica.Partition, len(replicas))
+	for _, p := range replicas {
+		local[topicPartition{p.Topic(), p.Key().Partition}] = p
+	}
+	s.gauge(truncated, oneIf(len(offsets) > maxSeries), "group")
+	for _, o := range offsets[:min(len(offsets), maxSeries)] {
+		labels := []string{o.group, labelValue(o.topic), strconv.Itoa(int(o.partition))}
+		s.gauge(groupOffset, float64(o.offset), labels...)
+		if p := local[o.topicPartition]; p != nil {
+			s.gauge(groupLag, float64(max(p.Log().HighWatermark()-o.offset, 0)), labels...)
+		}
+	}
+}

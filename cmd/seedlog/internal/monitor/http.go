@@ -1,0 +1,78 @@
+package monitor
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"seedlog/clock/live"
+	"seedlog/node"
+	"seedlog/node/config"
+)
+
+const (
+	maxConnections = 64 // HTTP clients must not take the descriptors that logs need
+	maxScrapes     = 8
+)
+
+// Serve serves the endpoint of n until the returned server is closed. n need not run yet.
+func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, log *slog.Logger) (*http.Server, error) {
+	ln, err := net.Listen("tcp", cfg.HTTPAddress)
+	if err != nil {
+		return nil, fmt.Errorf("http.address (--http) must be a free host:port: %w", err)
+	}
+	state := &stateCollector{node: n, maxSeries: cfg.MetricsMaxSeries}
+	state.offsets.read = func() []committed { return readOffsets(rt, n, cfg.MetricsMaxSeries) }
+	m.registry.MustRegister(state)
+	errorLog := slog.NewLogLogger(log.Handler(), slog.LevelWarn)
+	server := &http.Server{
+		Addr: ln.Addr().String(), Handler: m.routes(n, cfg.Pprof, errorLog), ErrorLog: errorLog, ConnState: limitConnections(),
+		ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
+	}
+	log.Info("http-listening", "address", server.Addr)
+	go func() {
+		if err := server.Serve(ln); !errors.Is(err, http.ErrServerClosed) {
+			log.Error("http-failed", "error", err)
+		}
+	}()
+	return server, nil
+}
+
+func (m *Metrics) routes(n *node.Node, profiles bool, log promhttp.Logger) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{
+		ErrorLog: log, ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: maxScrapes,
+	}))
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
+		if err := n.CheckReady(); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ok")
+	})
+	if profiles { // without pprof.Cmdline: the arguments may hold passwords
+		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	}
+	return mux
+}
+
+func limitConnections() func(net.Conn, http.ConnState) {
+	var open atomic.Int64
+	return func(c net.Conn, state http.ConnState) {
+		if state == http.StateClosed {
+			open.Add(-1)
+		} else if state == http.StateNew && open.Add(1) > maxConnections {
+			c.Close()
+		}
+	}
+}

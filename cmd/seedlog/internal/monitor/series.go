@@ -1,0 +1,47 @@
+package monitor
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// labelMaxBytes is above the longest topic name. A group ID may have 32 KiB.
+const labelMaxBytes = 256
+
+// labelValue returns text as a valid label of bounded length. Different texts stay different.
+func labelValue(text string) string {
+	if len(text) <= labelMaxBytes && utf8.ValidString(text) {
+		return text
+	}
+	sum := sha256.Sum256([]byte(text))
+	return fmt.Sprintf("%s#%x", strings.ToValidUTF8(text[:min(len(text), labelMaxBytes)], "?"), sum[:8])
+}
+
+func describe(name, help string, labels ...string) *prometheus.Desc {
+	return prometheus.NewDesc(prefix+name, help, labels, nil)
+}
+
+// scrape takes the samples of one scrape.
+type scrape chan<- prometheus.Metric
+
+func (s scrape) gauge(d *prometheus.Desc, value float64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value, labels...)
+}
+
+func (s scrape) counter(d *prometheus.Desc, value float64, labels ...string) {
+	s <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, value, labels...)
+}
+
+// single reports a gauge without labels.
+func (s scrape) single(name, help string, value float64) { s.gauge(describe(name, help), value) }
+
+func oneIf(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

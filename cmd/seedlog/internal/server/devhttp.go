@@ -1,0 +1,50 @@
+package server
+
+import (
+	"net"
+	"strconv"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+const (
+	devHTTPAddress  = "127.0.0.1:9644"
+	anyLoopbackPort = "127.0.0.1:0"
+)
+
+// httpAddresses returns the HTTP address of each node, counting ports up from first.
+// If first is empty or has port 0, all nodes get it unchanged.
+func httpAddresses(first string, nodes int) ([]string, error) {
+	addresses := make([]string, nodes)
+	if first == "" {
+		return addresses, nil
+	}
+	host, portText, _ := net.SplitHostPort(first) // an error leaves no port
+	port, err := strconv.Atoi(portText)
+	if err != nil || port < 0 || port > 65536-nodes {
+		return nil, cli.Usagef("--http %q: want host:port, with room for %d consecutive ports", first, nodes)
+	}
+	if host == "" {
+		host = "127.0.0.1"
+	}
+	for i := range addresses {
+		addresses[i] = net.JoinHostPort(host, strconv.Itoa(port))
+		if port != 0 {
+			port++
+		}
+	}
+	return addresses, nil
+}
+
+// httpPortsFree reports whether every node could listen on its HTTP address.
+func (f *DevFlags) httpPortsFree() bool {
+	addresses, err := httpAddresses(f.http, f.Nodes)
+	for _, address := range addresses {
+		ln, err := net.Listen("tcp", address)
+		if err != nil {
+			return false
+		}
+		ln.Close()
+	}
+	return err == nil
+}

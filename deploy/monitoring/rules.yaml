@@ -1,0 +1,140 @@
+# Prometheus rules. They expect one job per cluster, with a name that starts with "seedlog".
+groups:
+  - name: seedlog
+    rules:
+      - record: seedlog:partition_high_watermark
+        expr: max by (job, topic, partition) (seedlog_partition_high_watermark)
+      - record: seedlog:group_lag_records
+        expr: |
+          clamp_min(
+            seedlog:partition_high_watermark
+            - on (job, topic, partition) group_right ()
+            max by (job, group, topic, partition) (seedlog_group_committed_offset), 0)
+      # An estimate: how long producers take to write that many records at their recent rate.
+      - record: seedlog:group_lag_seconds
+        expr: |
+          seedlog:group_lag_records
+          / on (job, topic, partition) group_left ()
+          (delta(seedlog:partition_high_watermark[10m]) / 600 > 0)
+          or seedlog:group_lag_records == 0
+
+      - alert: SeedlogNodeDown
+        expr: up{job=~"seedlog.*"} == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+
+      - alert: SeedlogNodeNotReady
+        expr: seedlog_ready == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not ready. Its /readyz says why."
+
+      - alert: SeedlogNoActiveController
+        expr: max by (job) (seedlog_active_controller) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} has no active controller. Start a majority of the voters."
+
+      - alert: SeedlogBrokerFenced
+        expr: max by (job) (seedlog_fenced_brokers) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has {{ $value }} fenced brokers. Start or unregister them."
+
+      - alert: SeedlogOfflinePartitions
+        expr: max by (job) (seedlog_offline_partitions) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have no leader."
+
+      - alert: SeedlogUnderMinISR
+        expr: sum by (job) (seedlog_under_min_isr_partitions) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} refuse acks=all."
+
+      - alert: SeedlogUnderReplicatedPartitions
+        expr: sum by (job) (seedlog_under_replicated_partitions) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync."
+
+      - alert: SeedlogISRFlapping
+        expr: rate(seedlog_isr_shrinks_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Followers of {{ $labels.instance }} keep falling behind."
+
+      - alert: SeedlogUncleanElection
+        expr: increase(seedlog_unclean_leader_elections_total[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "An election in {{ $labels.job }} may have lost records."
+
+      - alert: SeedlogLogDirOffline
+        expr: seedlog_log_dir_offline == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} has failed."
+
+      - alert: SeedlogLogDirFull
+        expr: seedlog_log_dir_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} is full and refuses producers."
+
+      - alert: SeedlogDamagedReplicas
+        expr: seedlog_damaged_replicas > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} damaged replicas on {{ $labels.instance }} are not repaired."
+
+      - alert: SeedlogDamageRepaired
+        expr: increase(seedlog_events_total{event="log-repaired"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} repaired damaged data. Check its disks."
+
+      - alert: SeedlogSlowSyncs
+        expr: histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[5m])) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Syncs on {{ $labels.instance }} take over a second."
+
+      - alert: SeedlogCompactionFailing
+        expr: seedlog_cleaner_uncleanable_partitions > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} logs on {{ $labels.instance }} cannot be compacted."
+
+      - alert: SeedlogSecurityReloadFailed
+        expr: increase(seedlog_events_total{event="security-reload-failed"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not reload its certificates or keys."
+
+      - alert: SeedlogGroupLagging
+        expr: max by (job, group) (seedlog:group_lag_seconds) > 600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} is over ten minutes behind."
+
+      - alert: SeedlogSeriesTruncated
+        expr: seedlog_series_truncated == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} omits series. Raise http.metrics.max.series."

@@ -1,0 +1,17 @@
+package config
+
+// Monitoring is the settings of the HTTP endpoint, which the program around the node serves.
+type Monitoring struct {
+	HTTPAddress      string // empty if there is no endpoint
+	MetricsMaxSeries int
+	Pprof            bool
+}
+
+func (c *Config) resolveMonitoring() error {
+	c.Monitoring = Monitoring{
+		HTTPAddress:      c.text("http.address"),
+		MetricsMaxSeries: int(c.num("http.metrics.max.series")),
+		Pprof:            c.flag("http.pprof.enable"),
+	}
+	return nil
+}

@@ -1,0 +1,29 @@
+package replica
+
+import "time"
+
+// Stats is a partition's replication state as its leader sees it. It is zero on a follower.
+type Stats struct {
+	Leads, UnderReplicated, UnderMinISR bool
+	// LagRecords and Lag are the results of [partition.Leader.FollowerLag].
+	LagRecords int64
+	Lag        time.Duration
+}
+
+// Stats returns the replication state.
+func (p *Partition) Stats() Stats {
+	end, now := p.log.LogEndOffset(), p.m.rt.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.gone || p.leader == nil {
+		return Stats{}
+	}
+	reg := p.leader.Registration()
+	wanted := len(reg.Replicas)
+	if state := p.brokers.state; state != nil {
+		wanted -= len(state.AddingReplicas) // as in Kafka, a reassignment is not under-replication
+	}
+	s := Stats{Leads: true, UnderReplicated: len(reg.ISR) < wanted, UnderMinISR: p.leader.CheckMinInSync(p.minInSync()) != nil}
+	s.LagRecords, s.Lag = p.leader.FollowerLag(end, now)
+	return s
+}

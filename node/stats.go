@@ -1,0 +1,81 @@
+package node
+
+import (
+	"errors"
+	"iter"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/group"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+// CheckReady returns nil if the node serves, and otherwise why it does not. A broker stays ready
+// without a controller, because its partitions still work.
+func (n *Node) CheckReady() error {
+	switch {
+	case n.stop.IsSet():
+		return errors.New("stopping")
+	case !n.ready.IsSet():
+		return errors.New("starting")
+	case n.cfg.IsBroker:
+		if own := n.life.image.Load().Broker(n.cfg.NodeID); own == nil || own.Fenced {
+			return errors.New("fenced")
+		}
+	default:
+		if leader, _ := n.life.quorum.Leader(); leader < 0 {
+			return errors.New("no active controller")
+		}
+	}
+	return nil
+}
+
+// Stats is the state of a node, for monitoring. [Node.Replicas] has that of its partitions.
+type Stats struct {
+	Metadata         *meta.Image
+	ActiveController bool
+	Dirs             []*storage.Dir
+	Purgatory        int // requests that wait for data or for replication
+}
+
+// Stats returns the node's state without waiting. ok is false while the node starts or stops.
+func (n *Node) Stats() (s Stats, ok bool) {
+	if !n.running() {
+		return s, false
+	}
+	l := n.life
+	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads()}
+	for _, d := range l.dirs {
+		s.Dirs = append(s.Dirs, d.Dir)
+	}
+	if l.replicas != nil {
+		s.Purgatory = l.replicas.Purgatory().Len()
+	}
+	return s, true
+}
+
+func (n *Node) running() bool { return n.ready.IsSet() && !n.stop.IsSet() }
+
+// CommittedOffsets yields the offsets of the groups that this node coordinates, or nothing while the
+// coordinator loads. Like OffsetFetch, it waits for pending commits.
+func (n *Node) CommittedOffsets(t *task.T) iter.Seq[kmsg.OffsetFetchResponseGroup] {
+	return func(yield func(kmsg.OffsetFetchResponseGroup) bool) {
+		if !n.running() || n.life.groups == nil {
+			return
+		}
+		groups := n.life.groups
+		lists, _ := groups.All(t, func(k group.Ticket) group.Command {
+			return group.List{Ticket: k, Req: kmsg.NewPtrListGroupsRequest()}
+		})
+		for _, list := range lists {
+			for _, g := range list.(*kmsg.ListGroupsResponse).Groups {
+				msg, _ := groups.Do(t, g.Group, func(k group.Ticket) group.Command { return group.Fetch{Ticket: k, Group: g.Group} })
+				if reply, ok := msg.(group.FetchReply); ok && !yield(reply.Group) {
+					return
+				}
+			}
+		}
+	}
+}
