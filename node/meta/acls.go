@@ -64,18 +64,26 @@ func compareACLs(a, b *AccessControlEntryRecord) int {
 		cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.PermissionType, b.PermissionType), bytes.Compare(a.ID[:], b.ID[:]))
 }
 
+// ownACLs prepares the ACLs for changes in place, once per Apply: a batch can have thousands.
+func (b *builder) ownACLs() {
+	switch b.aclIndex {
+	case nil:
+		b.acls, b.aclIndex = b.acls.owned(), &ACLs{newSorted[*AccessControlEntryRecord, struct{}](compareACLs)}
+	case b.delta.From.aclIndex:
+		b.acls, b.aclIndex = b.acls.owned(), &ACLs{b.aclIndex.index.owned()}
+	}
+}
+
 func (b *builder) addACL(r *AccessControlEntryRecord) {
 	b.removeACL(r.ID)
-	index := newSorted[*AccessControlEntryRecord, struct{}](compareACLs)
-	if b.aclIndex != nil {
-		index = b.aclIndex.index
-	}
-	b.acls, b.aclIndex = b.acls.set(r.ID, r), &ACLs{index.set(r, struct{}{})}
+	b.ownACLs()
+	b.acls, b.aclIndex.index = b.acls.setOwned(r.ID, r), b.aclIndex.index.setOwned(r, struct{}{})
 }
 
 func (b *builder) removeACL(id UUID) {
 	if r, ok := b.acls.get(id); ok {
-		b.acls, b.aclIndex = b.acls.delete(id), &ACLs{b.aclIndex.index.delete(r)}
+		b.ownACLs()
+		b.acls, b.aclIndex.index = b.acls.deleteOwned(id), b.aclIndex.index.deleteOwned(r)
 	}
 	if b.acls.size == 0 {
 		b.aclIndex = nil

@@ -48,10 +48,13 @@ func QuotaKey(name string, entity []QuotaEntity) string {
 }
 
 func (b *builder) quota(r *ClientQuotaRecord) {
+	if b.quotaView == b.delta.From.quotaView {
+		b.quotas = b.quotas.owned()
+	}
 	if key := QuotaKey(r.QuotaName, r.Entity); r.Remove {
-		b.quotas = b.quotas.delete(key)
+		b.quotas = b.quotas.deleteOwned(key)
 	} else {
-		b.quotas = b.quotas.set(key, r)
+		b.quotas = b.quotas.setOwned(key, r)
 	}
 	b.quotaView = nil
 	if b.quotas.size > 0 {

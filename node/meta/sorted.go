@@ -64,9 +64,17 @@ func (m *sorted[K, V]) get(k K) (v V, ok bool) {
 	return v, ok
 }
 
-func (m sorted[K, V]) set(k K, v V) sorted[K, V] {
-	c, i, found := m.find(k)
+// owned returns the map with a list of chunks of its own, for a series of setOwned and deleteOwned.
+func (m sorted[K, V]) owned() sorted[K, V] {
 	m.chunks = slices.Clone(m.chunks)
+	return m
+}
+
+func (m sorted[K, V]) set(k K, v V) sorted[K, V] { return m.owned().setOwned(k, v) }
+
+// setOwned changes the list of chunks in place, so only the result may be used afterwards.
+func (m sorted[K, V]) setOwned(k K, v V) sorted[K, V] {
+	c, i, found := m.find(k)
 	switch {
 	case len(m.chunks) == 0:
 		m.chunks = [][]entry[K, V]{{{k, v}}}
@@ -91,11 +99,17 @@ func (m sorted[K, V]) set(k K, v V) sorted[K, V] {
 }
 
 func (m sorted[K, V]) delete(k K) sorted[K, V] {
+	if _, found := m.get(k); !found {
+		return m
+	}
+	return m.owned().deleteOwned(k)
+}
+
+func (m sorted[K, V]) deleteOwned(k K) sorted[K, V] {
 	c, i, found := m.find(k)
 	if !found {
 		return m
 	}
-	m.chunks = slices.Clone(m.chunks)
 	m.size--
 	if len(m.chunks[c]) == 1 {
 		m.chunks = slices.Delete(m.chunks, c, c+1)
