@@ -65,7 +65,7 @@ func TestWideRequestsStayWithinTheBudget(t *testing.T) {
 		switch k[0] {
 		case 0, 1:
 			continue // decoded by hand, and counted
-		case 12, 16, 18, 22, 55, 57, 60, 64, 74, 80, 81:
+		case 12, 16, 18, 22, 48, 55, 57, 60, 64, 74, 80, 81:
 			size = 60 << 10
 		case 32:
 			size = 250 << 10

@@ -94,6 +94,8 @@ func deniedInTxn(c *caller, tx *kmsg.AddPartitionsToTxnRequestTransaction) map[s
 	for _, topic := range tx.Topics {
 		if code := cmp.Or(idCode, c.Authorize(acl.Write, acl.Topic(topic.Topic))); code != 0 {
 			denied[topic.Topic] = code
+		} else if isInternal(topic.Topic) {
+			denied[topic.Topic] = kerr.TopicAuthorizationFailed.Code
 		}
 	}
 	return denied

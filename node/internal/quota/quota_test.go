@@ -1,0 +1,42 @@
+package quota
+
+import (
+	"testing"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+)
+
+// The entities are in the order of Kafka's documentation, from the least specific.
+func TestTheMostSpecificQuotaApplies(t *testing.T) {
+	u, c := "u", "c"
+	user, anyUser := meta.QuotaEntity{Type: User, Name: &u}, meta.QuotaEntity{Type: User}
+	id, anyID := meta.QuotaEntity{Type: ClientID, Name: &c}, meta.QuotaEntity{Type: ClientID}
+	image := meta.Empty()
+	for i, entity := range [][]meta.QuotaEntity{{anyID}, {id}, {anyUser}, {anyUser, anyID}, {anyUser, id}, {user}, {user, anyID}, {user, id}} {
+		var err error
+		record := &meta.ClientQuotaRecord{Entity: entity, QuotaName: "consumer_byte_rate", Value: float64(i + 1)}
+		if image, _, err = image.Apply([]meta.Record{{Body: record}}, int64(i), 0); err != nil {
+			t.Fatal(err)
+		}
+		limits := Resolve(image.Quotas(), "User:u", c)
+		got, byUser, byClient := limits[Fetch], entity[0].Type == User, entity[len(entity)-1].Type == ClientID
+		if got.Rate != record.Value || (got.Name != "") != byUser || got.ByClient != byClient || limits[Produce].Rate != 0 {
+			t.Errorf("level %d: %+v", i, limits)
+		}
+	}
+}
+
+// The example of KIP-599: 560 mutations at a rate of 5 with a burst of 500 cost 12 seconds.
+func TestABucketSavesUpToItsBurst(t *testing.T) {
+	var start clock.Instant
+	b := NewBucket(Limit{Key{Kind: Mutations}, 5}, config.QuotaWindow{Count: 100, Size: time.Second}, start)
+	for _, now := range []clock.Instant{start, start.Add(time.Hour)} {
+		b.Refill(5, now)
+		if b.Take(560, 0); b.Debt() != 12*time.Second {
+			t.Errorf("the debt is %v", b.Debt())
+		}
+	}
+}
