@@ -7,12 +7,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/seedlog/internal/acl"
 	"seedlog/cmd/seedlog/internal/bench"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlog/internal/console"
 	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlog/internal/logs"
+	"seedlog/cmd/seedlog/internal/quota"
 	"seedlog/cmd/seedlog/internal/server"
 	"seedlog/cmd/seedlog/internal/settings"
 	"seedlog/cmd/seedlog/internal/topic"
@@ -46,6 +48,8 @@ func main() {
 		settings.Command(),
 		topic.Command(),
 		user.Command(),
+		acl.Command(),
+		quota.Command(),
 		transaction.Command(),
 		console.ProduceCommand(),
 		console.ConsumeCommand(),

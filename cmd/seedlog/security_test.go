@@ -20,13 +20,13 @@ type securedNode struct {
 	ca  *testca.Authority
 }
 
-func startSecured(t *testing.T) *securedNode {
+func startSecured(t *testing.T, settings ...string) *securedNode {
 	n := &securedNode{t: t, dir: t.TempDir(), ca: testca.New()}
 	addr, data := fmt.Sprintf("127.0.0.1:%d", portRow(t, 1)), filepath.Join(n.dir, "data")
 	n.file("ca.pem", n.ca.TrustStore())
 	server := n.file("server.properties", "log.dirs="+data, "listeners=SASL_SSL://"+addr,
 		"listener.name.sasl_ssl.ssl.keystore.location="+n.file("server.pem", n.ca.KeyStore("broker", "127.0.0.1")),
-		"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "connection.failed.authentication.delay.ms=0")
+		"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "connection.failed.authentication.delay.ms=0", strings.Join(settings, "\n"))
 	program(t, "storage", "format", "--config", server, "--add-scram", `SCRAM-SHA-512=[name=admin,password="s3cret,1"]`)
 	self, err := os.Executable()
 	if err == nil {

@@ -10,8 +10,10 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
+	"unicode"
 
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
@@ -35,6 +37,14 @@ func (f *ClientFlags) PrintTable(c *cobra.Command, v any, rows []string) error {
 	fmt.Fprintln(tw, strings.Join(rows, "\n"))
 	_ = tw.Flush() // a strings.Builder does not fail
 	return f.Print(c, v, "%s", &text)
+}
+
+// Cell quotes text that would break a table or control the terminal.
+func Cell(text string) string {
+	if strings.ContainsFunc(text, unicode.IsControl) {
+		return strconv.Quote(text)
+	}
+	return text
 }
 
 // PrintJSON prints v as indented JSON.

@@ -8,10 +8,8 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"text/tabwriter"
-	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -197,10 +195,7 @@ func table(rows []credential) string {
 	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "USER\tMECHANISM\tITERATIONS")
 	for _, r := range rows {
-		if strings.ContainsFunc(r.User, unicode.IsControl) {
-			r.User = strconv.Quote(r.User)
-		}
-		fmt.Fprintf(w, "%s\t%s\t%d\n", r.User, r.Mechanism, r.Iterations)
+		fmt.Fprintf(w, "%s\t%s\t%d\n", cli.Cell(r.User), r.Mechanism, r.Iterations)
 	}
 	_ = w.Flush() // a Builder does not fail
 	return text.String()
