@@ -21,6 +21,7 @@ var Probes = []string{
 	"log-flushed", "log-offline", "log-recovered", "log-start-moved", "segment-deleted", "segment-rolled",
 	// Connections and requests.
 	"connection-closed", "request-malformed", "authenticated", "authentication-failed", "sasl-session-expired",
+	"authorization-denied", "quota-exceeded",
 	// The metadata quorum.
 	"metadata-snapshot", "quorum-failed", "quorum-leader-elected",
 	// Groups.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // The metadata records that matter to the checks, decoded here by the public schemas and not
@@ -75,6 +76,11 @@ type (
 	endTransaction   struct{}
 	abortTransaction struct{}
 	noOp             struct{}
+	// keyedRecord sets or removes an ACL or a quota.
+	keyedRecord struct {
+		key, value string
+		removed    bool
+	}
 	credentialRecord struct {
 		user      string
 		mechanism int8
@@ -209,6 +215,11 @@ func (r *reader) body(key, version uint64) any {
 	case 12:
 		name, _ := r.string()
 		return featureLevel{name, r.int16()}
+	case 14:
+		return r.quota()
+	case 18, 19:
+		id := r.uuid()
+		return keyedRecord{fmt.Sprintf("ACL %x", id[:]), string(r.b), key == 19}
 	case 15:
 		r.int32()
 		r.int64()
@@ -311,6 +322,19 @@ func (r *reader) partition(version uint64) any {
 		}
 	})
 	return rec
+}
+
+func (r *reader) quota() any {
+	var entity []string
+	r.skipArray(func() {
+		kind, _ := r.string()
+		name, _ := r.string()
+		r.tags(func(uint64, *reader) {})
+		entity = append(entity, kind+"="+name)
+	})
+	slices.Sort(entity)
+	name, _ := r.string()
+	return keyedRecord{fmt.Sprintf("quota %s of %q", name, entity), string(r.take(8)), r.int8() != 0}
 }
 
 func (r *reader) change() any {

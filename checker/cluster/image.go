@@ -93,6 +93,8 @@ func (m *image) record(rec any) {
 		m.setOrDrop("feature "+r.name, fmt.Sprint(r.level), r.level == 0)
 	case credentialRecord:
 		m.setOrDrop(fmt.Sprintf("credential %d/%s", r.mechanism, r.user), fmt.Sprintf("%x", r.keys), r.removed)
+	case keyedRecord:
+		m.setOrDrop(r.key, fmt.Sprintf("%x", r.value), r.removed)
 	case producerIDs:
 		m.set("producer ids", fmt.Sprint(r.next))
 	case registerController:

@@ -121,6 +121,9 @@ func (r *clusterRun) start(binary, dir string, network links.Network, count int)
 			return err
 		}
 	}
+	if err := r.grantClients(); err != nil {
+		return err
+	}
 	if what := r.require(serveWithin, r.serving); what != "" {
 		return fmt.Errorf("the cluster does not come up: %s\n%s", what, r.nodes[0].lastWords())
 	}

@@ -49,7 +49,7 @@ func Command(args []string) error {
 	f.IntVar(&o.nodes, "nodes", 1, "how many nodes")
 	f.IntVar(&o.failover, "failover", 0, "measure so many failovers of each kind instead")
 	f.BoolVar(&o.verbose, "v", false, "say what is done")
-	f.BoolVar(&o.secure, "secure", false, "use mutual TLS and SCRAM, and rotate the certificates")
+	f.BoolVar(&o.secure, "secure", false, "use mutual TLS, SCRAM and ACLs, and rotate the certificates")
 	_ = f.Parse(args) // exits on an error
 	if f.NArg() > 0 {
 		return fmt.Errorf("real takes no %q", f.Arg(0))

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/cmd/campaign/links"
@@ -23,7 +25,7 @@ import (
 
 const rotateEvery = 5 * time.Second
 
-// security is what -secure adds to a cluster: mutual TLS and SCRAM on every listener. Each rotation
+// security is what -secure adds to a cluster: mutual TLS, SCRAM and ACLs on every listener. Each rotation
 // replaces the certificate authority too, so a node that does not reload is soon locked out.
 type security struct {
 	net.Network // without TLS
@@ -57,6 +59,7 @@ func (s *security) settings() []string {
 		"listener.security.protocol.map=PLAINTEXT:SASL_SSL,CONTROLLER:SASL_SSL",
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + filepath.Join(s.dir, "keystore.pem"),
 		"ssl.truststore.type=PEM", "ssl.truststore.location=" + filepath.Join(s.dir, "truststore.pem"),
+		"authorizer.class.name=" + config.StandardAuthorizer, "super.users=User:node",
 		"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
 		"sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512", "sasl.mechanism.controller.protocol=SCRAM-SHA-512",
 	}
@@ -73,6 +76,41 @@ func (s *security) formatArgs() []string {
 		"--add-scram", "SCRAM-SHA-512=[name=node,password=" + s.password + "]",
 		"--add-scram", "SCRAM-SHA-256=[name=client,password=" + s.password + "]",
 	}
+}
+
+// grantClients gives the clients' user its ACLs. It asks every node, because a node responds only
+// once it has them.
+func (r *clusterRun) grantClients() error {
+	if r.security == nil {
+		return nil
+	}
+	req := &kmsg.CreateACLsRequest{Version: 3}
+	for kind, name := range map[kmsg.ACLResourceType]string{
+		kmsg.ACLResourceTypeTopic: "*", kmsg.ACLResourceTypeGroup: "*", kmsg.ACLResourceTypeTransactionalId: "*", kmsg.ACLResourceTypeCluster: "kafka-cluster",
+	} {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: kind, ResourceName: name, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: "User:client", Host: "*", Operation: kmsg.ACLOperationAll, PermissionType: kmsg.ACLPermissionTypeAllow,
+		})
+	}
+	env, group := r.env(10 * time.Second)
+	env.Net = &client.SASLNetwork{Network: r.security, Mechanism: sasl.ScramSHA512, Start: sasl.SHA512.Clients("node", r.security.password, rand.Text)}
+	var granted atomic.Bool
+	group.Go("grant", func(t *task.T) {
+		for i := 0; i < len(r.nodes) && t.Sleep(t.Now().Add(50*time.Millisecond)); {
+			p := client.OpenAt(t, &env, r.nodes[i].broker)
+			if resp, err := p.Call(t, req); err == nil && resp.(*kmsg.CreateACLsResponse).Results[0].ErrorCode == 0 {
+				i++
+			}
+			p.Close()
+		}
+		granted.Store(true)
+	})
+	defer group.Stop()
+	if !within(time.Minute, granted.Load) {
+		return errors.New("the clients' ACLs were not created within a minute")
+	}
+	return nil
 }
 
 func (s *security) rotate() error {

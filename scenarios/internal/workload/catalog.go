@@ -26,6 +26,8 @@ func All() []Workload {
 		setupOnly(drawOperators),
 		setupOnly(drawModels),
 		new(fetchSessions),
+		new(acls), // after credentials, which enables SASL
+		new(quotas),
 		txns,
 		&mixedGroups{transactions: txns},
 	}

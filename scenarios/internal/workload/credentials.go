@@ -68,19 +68,8 @@ func (w *credentials) Setup(r *harness.Run, c *Clients) {
 	if w.r == nil {
 		return
 	}
-	w.repeat(c, "password-changer "+w.mechanism, 6, w.change)
-	w.repeat(c, "logins", 16, w.tryLogin)
-}
-
-// repeat adds a client that runs op against random brokers.
-func (w *credentials) repeat(c *Clients, text string, times int, op func(t *task.T, e *client.Env, addr string)) {
-	e, group := w.r.Env(5 * time.Second)
-	c.Add(group, text, func(t *task.T) {
-		for ; times > 0 && !e.Enough(); times-- {
-			op(t, &e, w.r.Servers[e.Rand.IntN(len(w.r.Servers))].Addr())
-			t.Sleep(t.Now().Add(harness.LogUniform(e.Rand, 50*time.Millisecond, 4*time.Second)))
-		}
-	})
+	repeat(r, c, "password-changer "+w.mechanism, 6, w.change)
+	repeat(r, c, "logins", 16, w.tryLogin)
 }
 
 func rotatedPassword(change int) string { return fmt.Sprint("password-", change) }
@@ -173,15 +162,7 @@ func (w *credentials) Check(r *harness.Run) {
 	if w.r == nil {
 		return
 	}
-	r.Do("credentials", 5*time.Minute, func(t *task.T, e *client.Env) {
-		err := w.converged(t, e)
-		for until := t.Now().Add(time.Minute); err != nil && t.Now() < until; err = w.converged(t, e) {
-			t.Sleep(t.Now().Add(time.Second))
-		}
-		if err != nil {
-			r.Failf("authentication", "after healing", "%v", err)
-		}
-	})
+	eventually(r, "authentication", w.converged)
 }
 
 // converged returns an error unless all brokers have the same, permitted credential.

@@ -1,0 +1,121 @@
+package workload
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+const (
+	meteredClient = "metered"
+	// meteredRate is the highest byte rate that the metered client is given.
+	meteredRate = 2000
+	// driftMargin allows for a broker's clock that runs faster than a client's.
+	driftMargin = 1.25
+)
+
+// quotas changes the quotas of one client id in a quarter of the runs, while a client with that id
+// ignores its throttle times. It checks that:
+//
+//   - a broker serves nothing on a connection during a throttle time;
+//   - once throttled, a producer stays within its quota;
+//   - after healing, every broker enforces a new quota, and stops when it is removed.
+type quotas struct{ r *harness.Run }
+
+func (*quotas) Configure(*harness.Run) {}
+
+func (w *quotas) Setup(r *harness.Run, c *Clients) {
+	if r.Rand("quotas").IntN(4) > 0 || len(r.Topics) == 0 {
+		return
+	}
+	w.r = r
+	repeat(r, c, "quota-changer", 6, func(t *task.T, e *client.Env, addr string) {
+		r.CountFault("quota-change", setQuota(t, e, addr, meteredClient, oneOf[float64](e.Rand, meteredRate, meteredRate*3/4)))
+	})
+	repeat(r, c, "metered-client", 4, w.exceed)
+}
+
+// quotaChange sets the quotas of a client id, or removes them if the rate is 0.
+func quotaChange(clientID string, rate float64) kmsg.Request {
+	entry := kmsg.AlterClientQuotasRequestEntry{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "client-id", Name: &clientID}}}
+	for _, key := range []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage"} {
+		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: key, Value: rate, Remove: rate == 0})
+	}
+	return &kmsg.AlterClientQuotasRequest{Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}
+}
+
+func setQuota(t *task.T, e *client.Env, addr, clientID string, rate float64) bool {
+	resp, ok := callOnce(t, e, addr, quotaChange(clientID, rate)).(*kmsg.AlterClientQuotasResponse)
+	return ok && resp.Entries[0].ErrorCode == 0
+}
+
+// filler is a Produce request that counts against the quota and stores nothing.
+func filler(bytes int) kmsg.Request {
+	return client.ProduceRequest(&client.Topic{Name: "no-such-topic"}, 0, 9, 1, make([]byte, bytes))
+}
+
+func (w *quotas) exceed(t *task.T, e *client.Env, addr string) {
+	conn, err := client.Dial(t, e.Net, addr, meteredClient, t.Now().Add(e.RequestTimeout))
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	req, size := filler(meteredRate), meteredRate
+	if e.Rand.IntN(3) == 0 {
+		fetch := (&watchedSession{version: 12}).request(0, -1)
+		(&watchedPartition{topic: oneOf(e.Rand, w.r.Topics...)}).addTo(fetch)
+		req, size = fetch, 0
+	}
+	var mutedUntil clock.Instant
+	throttledSince, produced := clock.Never, 0
+	for n := 0; n < 16 && !e.Enough(); n++ {
+		sent := t.Now()
+		resp, err := conn.Call(t, req, sent.Add(e.RequestTimeout))
+		if err != nil {
+			return
+		}
+		if t.Now() < mutedUntil {
+			w.r.Failf("quota", addr, "responded %v before the end of the throttle time", mutedUntil.Sub(t.Now()))
+		}
+		if throttledSince < sent {
+			if elapsed := t.Now().Sub(throttledSince); float64(produced) > meteredRate*driftMargin*elapsed.Seconds() {
+				w.r.Failf("quota", addr, "accepted %d bytes in %v under a quota of at most %d per second", produced, elapsed, meteredRate)
+			}
+			produced += size
+		}
+		if ms, _ := resp.(kmsg.ThrottleResponse).Throttle(); ms > 0 {
+			throttledSince = min(throttledSince, sent)
+			mutedUntil = sent.Add(time.Duration(float64(ms)/driftMargin) * time.Millisecond)
+		}
+	}
+}
+
+func (w *quotas) Check(r *harness.Run) {
+	if w.r == nil {
+		return
+	}
+	for _, rate := range []float64{meteredRate, 0} {
+		eventually(r, "quota", func(t *task.T, e *client.Env) error { return w.enforced(t, *e, rate) })
+	}
+}
+
+// enforced sets or removes a quota, and checks the effect on every broker.
+func (w *quotas) enforced(t *task.T, e client.Env, rate float64) error {
+	e.Name = "late-" + meteredClient
+	for _, s := range w.r.Servers {
+		if s.Gone {
+			continue
+		}
+		setQuota(t, &e, s.Addr(), e.Name, rate)
+		if resp, ok := callOnce(t, &e, s.Addr(), filler(12*meteredRate)).(*kmsg.ProduceResponse); !ok || (resp.ThrottleMillis > 0) != (rate > 0) {
+			return fmt.Errorf("%s returned %+v under a quota of %v", s.Name, resp, rate)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package workload
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// repeat adds a client that runs op against random brokers.
+func repeat(r *harness.Run, c *Clients, text string, times int, op func(t *task.T, e *client.Env, addr string)) {
+	e, group := r.Env(5 * time.Second)
+	c.Add(group, text, func(t *task.T) {
+		for ; times > 0 && !e.Enough(); times-- {
+			op(t, &e, r.Servers[e.Rand.IntN(len(r.Servers))].Addr())
+			t.Sleep(t.Now().Add(harness.LogUniform(e.Rand, 50*time.Millisecond, 4*time.Second)))
+		}
+	})
+}
+
+// callOnce sends a request on a new connection. It returns nil if there is no response.
+func callOnce(t *task.T, e *client.Env, addr string, req kmsg.Request) kmsg.Response {
+	until := t.Now().Add(e.RequestTimeout)
+	conn, err := client.Dial(t, e.Net, addr, e.Name, until)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	resp, err := conn.Call(t, req, until)
+	if err != nil {
+		return nil
+	}
+	return resp
+}
+
+// eventually fails the run unless check passes within a minute after healing.
+func eventually(r *harness.Run, invariant string, check func(t *task.T, e *client.Env) error) {
+	r.Do(invariant, 5*time.Minute, func(t *task.T, e *client.Env) {
+		err := check(t, e)
+		for until := t.Now().Add(time.Minute); err != nil && t.Now() < until; err = check(t, e) {
+			t.Sleep(t.Now().Add(time.Second))
+		}
+		if err != nil {
+			r.Failf(invariant, "after healing", "%v", err)
+		}
+	})
+}
