@@ -1,5 +1,6 @@
 """All cases, in the order in which they run."""
 
+import authorization
 import clients
 import cluster
 import compaction
@@ -25,6 +26,7 @@ CASES = [
     Case("transactions", transactions.clients_case, ["java", "go/transactions", "python/confluent-kafka"]),
     Case("kafka-transactions", transactions.tool_case, ["kafka", "go/transactions"]),
     Case("security", security.case, ["java", "python/confluent-kafka"]),
+    Case("authorization", authorization.case, ["kafka"]),
     Case("group-protocols", groups.clients_case, ["java", "go/member", "python/confluent-kafka"]),
     Case("group-tools", groups.tools_case, ["kafka", "go/member", "python/confluent-kafka"]),
     Case("group-handover", groups.handover_case, ["java", "python/confluent-kafka"]),

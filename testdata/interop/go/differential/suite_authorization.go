@@ -88,6 +88,7 @@ var brokerCalls = []apiCall{
 	{kmsg.OffsetForLeaderEpoch, 4, `Topics:[{Topic:~a Partitions:[{Partition:0}]} {Topic:~none Partitions:[{Partition:0}]}]`, ""},
 	{kmsg.AddPartitionsToTxn, 3, staleProducer + partitionLists, ""},
 	{kmsg.AddPartitionsToTxn, 4, `Transactions:[{` + staleProducer + partitionLists + `}]`, ""},
+	{kmsg.AddPartitionsToTxn, 2, staleProducer + `Topics:[{Topic:__consumer_offsets Partitions:[0]}]`, ""},
 	{kmsg.AddOffsetsToTxn, 3, staleProducer + `Group:~g`, ""},
 	{kmsg.EndTxn, 3, staleProducer, ""},
 	{kmsg.WriteTxnMarkers, 1, `Markers:[{ProducerID:1 Topics:[{Topic:~none Partitions:[0]}]}]`, ""},
