@@ -54,5 +54,6 @@ func measureEnvelope(body []byte, _ int16) (int64, error) {
 		m.nullableBytes()
 	}
 	m.ended()
+	m.elements = 2 // the envelope and its response
 	return m.cost(nil)
 }

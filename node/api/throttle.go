@@ -22,7 +22,7 @@ func (s *Service) throttle(t *task.T, r *conn.Request, delay time.Duration) int3
 	c := callerOf(r)
 	if limit := &c.limits[quota.RequestTime]; limit.Rate != 0 && !c.exempt {
 		used := t.StopStopwatch() + requestOverhead
-		delay = max(delay, s.Usage.Charge(*limit, 100*used.Seconds(), t.Now()))
+		delay = max(delay, s.Usage.Charge(*limit, used.Nanoseconds(), t.Now()))
 	}
 	r.Conn.Mute(delay.Truncate(time.Millisecond))
 	return int32(delay.Milliseconds())
@@ -33,7 +33,7 @@ func (s *Service) chargeBytes(t *task.T, c *caller, kind quota.Kind, bytes int64
 	if c.limits[kind].Rate == 0 {
 		return 0
 	}
-	return s.Usage.Charge(c.limits[kind], float64(bytes), t.Now())
+	return s.Usage.Charge(c.limits[kind], bytes, t.Now())
 }
 
 // respond sends a response. The controller may have put a throttle time into it.
@@ -63,7 +63,7 @@ func (op *fetchOp) limitToQuota(t *task.T) {
 		return
 	}
 	window := op.s.Config().Quotas.Window
-	op.maxBytes = int32(min(float64(op.maxBytes), rate*window.Size.Seconds()))
+	op.maxBytes = int32(min(int64(op.maxBytes), rate.During(window.Size)))
 	if debt := op.s.chargeBytes(t, op.caller, quota.Fetch, 0); int64(debt/window.Size) >= window.Count {
 		op.overQuota, op.maxBytes = true, 0
 	}
@@ -92,7 +92,7 @@ func (s *Service) mutationCharger(limit quota.Limit, req kmsg.Request, delayMs *
 		charge = s.Usage.Admit
 	}
 	return func(partitions int) bool {
-		delay := charge(limit, float64(partitions), s.RT.Now())
+		delay := charge(limit, int64(partitions), s.RT.Now())
 		delayMs.Store(max(delayMs.Load(), delay.Milliseconds()))
 		return !strict || delay == 0
 	}

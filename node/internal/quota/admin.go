@@ -50,7 +50,7 @@ func Alter(quotas *meta.Quotas, e kmsg.AlterClientQuotasRequestEntry) (records [
 		} else if err := cmp.Or(checkAddress(entity[0]), checkValue(entity[0].Type == IP, op.Key, op.Value)); err != nil {
 			return nil, err
 		}
-		if old, set := quotas.Get(op.Key, entity...); old != op.Value || set && op.Remove {
+		if old, set := quotas.Get(op.Key, entity...); math.Float64bits(old) != math.Float64bits(op.Value) || set && op.Remove {
 			records = append(records, meta.Record{Body: &meta.ClientQuotaRecord{Entity: entity, QuotaName: op.Key, Value: op.Value, Remove: op.Remove}})
 		}
 	}
@@ -101,12 +101,12 @@ func checkValue(ofIP bool, name string, value float64) error {
 	switch {
 	case kind == Accepts || ofIP != (kind == Connections):
 		return fmt.Errorf("%q is not a quota of this entity type", name)
-	case value <= 0 || math.IsNaN(value):
+	case value <= 0 || math.IsNaN(value): //float: compares the value as it was sent
 		return fmt.Errorf("%s must be greater than 0", name)
 	case kind == RequestTime || kind == Mutations:
-	case value > math.MaxInt64 || ofIP && value > math.MaxInt32:
+	case value > math.MaxInt64 || ofIP && value > math.MaxInt32: //float: compares the value as it was sent
 		return fmt.Errorf("%s is too large", name)
-	case math.Mod(value, 1) > 1e-6:
+	case math.Mod(value, 1) > 1e-6: //float: the remainder is exact
 		return fmt.Errorf("%s must be a whole number", name)
 	}
 	return nil

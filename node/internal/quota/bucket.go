@@ -2,56 +2,89 @@ package quota
 
 import (
 	"math"
+	"math/bits"
 	"time"
 
 	"seedlog/clock"
 	"seedlog/node/config"
 )
 
-// delayMax is the longest throttle time that a response can carry.
-const delayMax = math.MaxInt32 * time.Millisecond
+// Rate is a quota in millionths of its unit. Integers give the same delays on every processor.
+type Rate int64
 
-// Bucket is a token bucket that can go into debt. Its balance is in seconds of quota: it gains one
-// per second, up to the length of all windows.
+const (
+	rateScale = 1_000_000
+	rateMax   = 1e18
+	// delayMax is the longest throttle time that a response can carry.
+	delayMax = math.MaxInt32 * time.Millisecond
+)
+
+// RateOf converts a quota's value, to a Rate of at least 1.
+func RateOf(value float64) Rate {
+	if math.IsNaN(value) {
+		return rateMax
+	}
+	return Rate(min(max(value*rateScale, 1), rateMax)) //float: one IEEE multiplication is the same everywhere
+}
+
+// During returns how many units the rate allows in d.
+func (r Rate) During(d time.Duration) int64 {
+	return int64(scale(d, int64(r), rateScale*int64(time.Second)))
+}
+
+// scale returns d*mul/div without overflow, and at most delayMax. No argument is negative.
+func scale(d time.Duration, mul, div int64) time.Duration {
+	hi, lo := bits.Mul64(uint64(d), uint64(mul))
+	if hi >= uint64(div) {
+		return delayMax
+	}
+	quotient, _ := bits.Div64(hi, lo, uint64(div))
+	return time.Duration(min(quotient, uint64(delayMax)))
+}
+
+// Bucket is a token bucket that can go into debt. Its balance is time at the quota's rate, and
+// grows with the clock up to the length of all windows.
 type Bucket struct {
-	balance, capacity float64
-	rate              float64
-	at                clock.Instant
+	balance, capacity, debtMax time.Duration
+	unitCost                   time.Duration // at a quota of 1
+	rate                       Rate
+	at                         clock.Instant
 }
 
 // NewBucket returns the bucket of a new client. A byte or time quota starts with one window, so
 // that the client's average is close to the quota from the start. Other quotas start full.
 func NewBucket(l Limit, w config.QuotaWindow, now clock.Instant) *Bucket {
-	b := &Bucket{balance: w.Size.Seconds(), capacity: float64(w.Count) * w.Size.Seconds(), rate: l.Rate, at: now}
+	b := &Bucket{balance: w.Size, capacity: scale(w.Size, w.Count, 1), debtMax: delayMax, unitCost: time.Second, rate: l.Rate, at: now}
 	if l.Kind >= Mutations {
 		b.balance = b.capacity
+	}
+	if l.Kind == RequestTime {
+		b.unitCost = 100 * time.Nanosecond // a nanosecond at one percent
+	}
+	if l.Kind == RequestTime || l.Kind == Accepts {
+		b.debtMax = min(w.Size, delayMax) // as in Kafka: a stalled broker must not lock a client out
 	}
 	return b
 }
 
 // Refill adds the time since the last call. A higher rate pays a debt off sooner.
-func (b *Bucket) Refill(rate float64, now clock.Instant) {
+func (b *Bucket) Refill(rate Rate, now clock.Instant) {
 	if now > b.at {
-		b.balance, b.at = min(b.balance+now.Sub(b.at).Seconds(), b.capacity), now
+		b.balance, b.at = min(b.balance+now.Sub(b.at), b.capacity), now
 	}
 	if b.balance < 0 && rate > b.rate {
-		b.balance *= b.rate / rate
+		b.balance = -scale(-b.balance, int64(b.rate), int64(rate))
 	}
 	b.rate = rate
 }
 
-// Take subtracts usage. The debt stops growing at debtMax, unless that is 0.
-func (b *Bucket) Take(amount float64, debtMax time.Duration) {
-	if debtMax == 0 {
-		debtMax = delayMax
-	}
-	b.balance = max(b.balance-amount/b.rate, -debtMax.Seconds())
+// Take subtracts bytes, nanoseconds, partitions or connections.
+func (b *Bucket) Take(amount int64) {
+	b.balance = max(b.balance-scale(b.unitCost*rateScale, amount, int64(b.rate)), -b.debtMax)
 }
 
 // Debt returns how long the client must pause to be within its quota.
-func (b *Bucket) Debt() time.Duration {
-	return time.Duration(max(-b.balance, 0) * float64(time.Second))
-}
+func (b *Bucket) Debt() time.Duration { return max(-b.balance, 0) }
 
 // Unused reports whether the bucket has been out of use and out of debt for at least d.
 func (b *Bucket) Unused(d time.Duration, now clock.Instant) bool { return now.Sub(b.at) >= b.Debt()+d }

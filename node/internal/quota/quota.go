@@ -47,7 +47,7 @@ type Key struct {
 // Limit is the quota that applies to a client. A Rate of 0 is unlimited.
 type Limit struct {
 	Key
-	Rate float64
+	Rate Rate
 }
 
 // Limits are a client's quotas by kind.
@@ -67,8 +67,8 @@ func Resolve(quotas *meta.Quotas, principal, clientID string) (limits Limits) {
 				key.ClientID, key.ByClient = clientID, true
 			}
 			for key.Kind = range Connections {
-				if rate, ok := quotas.Get(key.Kind.String(), append(u, c...)...); ok && limits[key.Kind].Rate == 0 && rate > 0 {
-					limits[key.Kind] = Limit{key, rate}
+				if rate, ok := quotas.Get(key.Kind.String(), append(u, c...)...); ok && limits[key.Kind].Rate == 0 {
+					limits[key.Kind] = Limit{key, RateOf(rate)}
 				}
 			}
 		}

@@ -23,7 +23,7 @@ func TestTheMostSpecificQuotaApplies(t *testing.T) {
 		}
 		limits := Resolve(image.Quotas(), "User:u", c)
 		got, byUser, byClient := limits[Fetch], entity[0].Type == User, entity[len(entity)-1].Type == ClientID
-		if got.Rate != record.Value || (got.Name != "") != byUser || got.ByClient != byClient || limits[Produce].Rate != 0 {
+		if got.Rate != RateOf(record.Value) || (got.Name != "") != byUser || got.ByClient != byClient || limits[Produce].Rate != 0 {
 			t.Errorf("level %d: %+v", i, limits)
 		}
 	}
@@ -32,11 +32,19 @@ func TestTheMostSpecificQuotaApplies(t *testing.T) {
 // The example of KIP-599: 560 mutations at a rate of 5 with a burst of 500 cost 12 seconds.
 func TestABucketSavesUpToItsBurst(t *testing.T) {
 	var start clock.Instant
-	b := NewBucket(Limit{Key{Kind: Mutations}, 5}, config.QuotaWindow{Count: 100, Size: time.Second}, start)
+	b := NewBucket(Limit{Key{Kind: Mutations}, RateOf(5)}, config.QuotaWindow{Count: 100, Size: time.Second}, start)
 	for _, now := range []clock.Instant{start, start.Add(time.Hour)} {
-		b.Refill(5, now)
-		if b.Take(560, 0); b.Debt() != 12*time.Second {
+		b.Refill(RateOf(5), now)
+		if b.Take(560); b.Debt() != 12*time.Second {
 			t.Errorf("the debt is %v", b.Debt())
 		}
+	}
+}
+
+// At 50 percent, 600 ms of work use up 1.2 s, of which the first window is free.
+func TestRequestTimeIsAPercentageOfOneThread(t *testing.T) {
+	b := NewBucket(Limit{Key{Kind: RequestTime}, RateOf(50)}, config.QuotaWindow{Count: 11, Size: time.Second}, 0)
+	if b.Take(int64(600 * time.Millisecond)); b.Debt() != 200*time.Millisecond {
+		t.Errorf("the debt is %v", b.Debt())
 	}
 }

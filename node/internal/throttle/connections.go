@@ -2,7 +2,6 @@ package throttle
 
 import (
 	"cmp"
-	"math"
 	"slices"
 	"time"
 
@@ -27,8 +26,8 @@ type Connections struct {
 type connectionLimits struct {
 	cfg    *config.Config
 	quotas *meta.Quotas
-	counts map[string]int     // by address
-	rates  map[string]float64 // by address; "" is the default
+	counts map[string]int        // by address
+	rates  map[string]quota.Rate // by address; "" is the default
 }
 
 // NewConnections returns the limits of the static settings.
@@ -44,7 +43,7 @@ func (c *Connections) Update(t *task.T, cfg *config.Config, quotas *meta.Quotas)
 	if old.cfg == cfg && old.quotas == quotas {
 		return
 	}
-	next := &connectionLimits{cfg, quotas, old.counts, map[string]float64{}}
+	next := &connectionLimits{cfg, quotas, old.counts, map[string]quota.Rate{}}
 	if !slices.Equal(old.cfg.Quotas.HostLimits, cfg.Quotas.HostLimits) {
 		next.counts = c.resolve(t, cfg.Quotas.HostLimits)
 	}
@@ -52,9 +51,9 @@ func (c *Connections) Update(t *task.T, cfg *config.Config, quotas *meta.Quotas)
 		switch {
 		case r.QuotaName != quota.Connections.String() || len(r.Entity) != 1:
 		case r.Entity[0].Name == nil:
-			next.rates[""] = r.Value
+			next.rates[""] = quota.RateOf(r.Value)
 		default:
-			next.rates[canonical(*r.Entity[0].Name)] = r.Value
+			next.rates[canonical(*r.Entity[0].Name)] = quota.RateOf(r.Value)
 		}
 	}
 	c.limits.Store(next)
@@ -101,7 +100,7 @@ func (c *Connections) AcceptDelay(listener string, now clock.Instant) time.Durat
 		if !limited {
 			return 0
 		}
-		return c.usage.Charge(quota.Limit{Key: quota.Key{Kind: quota.Accepts, Name: name}, Rate: max(rate, math.SmallestNonzeroFloat32)}, 1, now)
+		return c.usage.Charge(quota.Limit{Key: quota.Key{Kind: quota.Accepts, Name: name}, Rate: quota.RateOf(rate)}, 1, now)
 	}
 	if onlyForNodes(cfg, listener) {
 		return charge(listener)

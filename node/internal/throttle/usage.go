@@ -16,7 +16,7 @@ const (
 	// memoryMax bounds the buckets, because clients choose their ids. Beyond it, new clients
 	// share one bucket per kind.
 	memoryMax   = 32 << 20
-	bucketBytes = 160
+	bucketBytes = 200
 	// keepUnused is how long an unused bucket keeps its balance while memory is available.
 	keepUnused = time.Hour
 	// logEvery is how often a client that stays throttled is logged.
@@ -47,30 +47,26 @@ func NewUsage(rt task.Runtime, cfg config.Quotas, events event.Sink) *Usage {
 }
 
 // Charge records usage and returns how long the client must pause.
-func (u *Usage) Charge(l quota.Limit, amount float64, now clock.Instant) time.Duration {
+func (u *Usage) Charge(l quota.Limit, amount int64, now clock.Instant) time.Duration {
 	return u.charge(l, amount, now, false)
 }
 
 // Admit records usage and returns 0, unless the client is in debt. Then it records nothing and
 // returns how long the client must pause.
-func (u *Usage) Admit(l quota.Limit, amount float64, now clock.Instant) time.Duration {
+func (u *Usage) Admit(l quota.Limit, amount int64, now clock.Instant) time.Duration {
 	return u.charge(l, amount, now, true)
 }
 
-func (u *Usage) charge(l quota.Limit, amount float64, now clock.Instant, strict bool) time.Duration {
+func (u *Usage) charge(l quota.Limit, amount int64, now clock.Instant, strict bool) time.Duration {
 	if l.Rate == 0 {
 		return 0
-	}
-	var debtMax time.Duration
-	if l.Kind == quota.RequestTime || l.Kind == quota.Accepts {
-		debtMax = u.cfg.Window.Size // as in Kafka: a stalled broker must not lock a client out
 	}
 	u.mu.Lock()
 	a := u.account(l, now)
 	a.Refill(l.Rate, now)
 	delay := a.Debt()
 	if !strict || delay == 0 {
-		a.Take(amount, debtMax)
+		a.Take(amount)
 	}
 	if !strict {
 		delay = a.Debt()
