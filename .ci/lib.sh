@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # Functions and settings that the scripts in .ci share. Source it from the repository root.
-export GOFLAGS="${GOFLAGS:-} -buildvcs=false"
+# With -trimpath, clones in different directories share the build cache.
+export GOFLAGS="${GOFLAGS:-} -buildvcs=false -trimpath"
 
 # step NAME COMMAND... runs a command and reports how long it took.
 step() {

@@ -26,14 +26,14 @@ def clients_case(r: Run) -> None:
     """On three nodes, at each level of `transaction.version`, clients commit and abort transactions, fence a zombie and read with
     `read_committed`. The Java client and librdkafka also send offsets.
     """
-    cluster = Cluster(r.directory)  # type: ignore[no-untyped-call]
+    cluster = Cluster(r.directory)
     try:
         for level, verb in enumerate(["downgrade", "upgrade", "upgrade"]):
             run(java(FEATURE_TOOL, "--bootstrap-server", cluster.address, verb, "--feature", f"transaction.version={level}"))
             for client in r.select(list(CLIENTS)):
                 r.check(f"{client}, transaction.version={level}", partial(script, cluster.address, client, f"{client}-{level}"))
     finally:
-        cluster.end()  # type: ignore[no-untyped-call]
+        cluster.end()
 
 
 def script(address: str, client: str, name: str) -> None:
