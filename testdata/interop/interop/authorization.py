@@ -6,7 +6,18 @@ from functools import partial
 from pathlib import Path
 
 from harness import Run
-from world import CLUSTER_ID, SEEDLOG, Broker, Failure, Kafka, Server, expect, java, run, write_properties
+from world import (
+    CLUSTER_ID,
+    SEEDLOG,
+    Broker,
+    Failure,
+    Kafka,
+    Server,
+    expect,
+    java,
+    run,
+    write_properties,
+)
 
 LOGIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required password="pw"'
 SETTINGS = [
