@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux || darwin
 
 package osfs
 
@@ -71,7 +71,7 @@ func readNames(fd int) ([]string, error) {
 
 // Lock takes the lock of a directory tree, which from now on has its own bound on calls.
 //
-// The lock belongs to the open file description (F_OFD_SETLK): it excludes the POSIX locks
+// The lock belongs to the open file description: it excludes the POSIX locks
 // of other processes, a JVM's included, and, unlike those, also a second Lock in this
 // process, and is not lost when some other descriptor of the same file is closed.
 func (d *Disk) Lock(t *task.T, name string) (disk.Closer, error) {
@@ -83,8 +83,7 @@ func (d *Disk) Lock(t *task.T, name string) (disk.Closer, error) {
 	if err != nil {
 		return nil, fail("lock", name, err)
 	}
-	whole := unix.Flock_t{Type: unix.F_WRLCK, Whence: unix.SEEK_SET}
-	err = retry(func() error { return unix.FcntlFlock(uintptr(fd), unix.F_OFD_SETLK, &whole) })
+	err = retry(func() error { return lockFile(fd) })
 	if err != nil {
 		closeFD(fd)
 		if err == unix.EAGAIN || err == unix.EACCES {

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux || darwin
 
 package osfs
 
@@ -37,7 +37,7 @@ func kindOf(err error) error {
 		return disk.ErrTooManyFiles
 	case unix.EROFS:
 		return disk.ErrReadOnly
-	case unix.EIO, unix.EUCLEAN, unix.ENXIO, unix.ENODEV, unix.ESTALE, unix.ENODATA, unix.EBADMSG:
+	case unix.EIO, errDamaged, unix.ENXIO, unix.ENODEV, unix.ESTALE, unix.ENODATA, unix.EBADMSG:
 		return disk.ErrIO
 	case unix.EBADF:
 		return disk.ErrClosed

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux || darwin
 
 package osfs
 
@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -151,9 +150,6 @@ func (f *file) pwrite(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// iovBatch is how many buffers go into one pwritev; the array lives on the stack.
-const iovBatch = 64
-
 // WriteVec writes the buffers one after the other.
 func (f *file) WriteVec(t *task.T, bufs [][]byte, off int64) (int64, error) {
 	if !f.begin(t) {
@@ -162,61 +158,6 @@ func (f *file) WriteVec(t *task.T, bufs [][]byte, off int64) (int64, error) {
 	n, err := f.pwritev(bufs, off)
 	f.end()
 	return n, err
-}
-
-func (f *file) pwritev(bufs [][]byte, off int64) (int64, error) {
-	var total int64
-	skip := 0 // bytes of bufs[0] that are written
-	for {
-		for len(bufs) > 0 && skip == len(bufs[0]) {
-			bufs, skip = bufs[1:], 0
-		}
-		if len(bufs) == 0 {
-			return total, nil
-		}
-		var iov [iovBatch]unix.Iovec
-		k := fillIovec(&iov, bufs, skip)
-		pos := off + total
-		r, _, errno := unix.Syscall6(unix.SYS_PWRITEV, uintptr(f.fd), uintptr(unsafe.Pointer(&iov[0])),
-			uintptr(k), uintptr(pos), uintptr(pos>>32), 0) // the high word counts where words are short
-		if errno == unix.EINTR {
-			continue
-		}
-		if errno != 0 {
-			return total, fail("write", f.path, errno)
-		}
-		if r == 0 {
-			return total, fail("write", f.path, unix.EIO)
-		}
-		total += int64(r)
-		for m := int(r); m > 0; {
-			if left := len(bufs[0]) - skip; m >= left {
-				m -= left
-				bufs, skip = bufs[1:], 0
-			} else {
-				skip, m = skip+m, 0
-			}
-		}
-	}
-}
-
-func fillIovec(iov *[iovBatch]unix.Iovec, bufs [][]byte, skip int) int {
-	k := 0
-	for i, b := range bufs {
-		if i == 0 {
-			b = b[skip:]
-		}
-		if len(b) == 0 {
-			continue
-		}
-		if k == iovBatch {
-			break
-		}
-		iov[k].Base = &b[0]
-		iov[k].SetLen(len(b))
-		k++
-	}
-	return k
 }
 
 // Truncate cuts the ranges above size, then the file.
@@ -233,13 +174,13 @@ func (f *file) Truncate(t *task.T, size int64) error {
 	return nil
 }
 
-// Sync is fdatasync, which includes the size.
+// Sync makes the data and the size durable.
 func (f *file) Sync(t *task.T) error {
 	if !f.begin(t) {
 		return fail("sync", f.path, unix.EBADF)
 	}
 	began := time.Now()
-	err := retry(func() error { return unix.Fdatasync(f.fd) })
+	err := retry(func() error { return syncData(f.fd) })
 	if f.syncs != nil {
 		f.syncs.SyncDone(time.Since(began))
 	}
@@ -270,11 +211,7 @@ func (f *file) Advise(t *task.T, a disk.Advice, off, n int64) {
 	if !f.begin(t) {
 		return
 	}
-	advice := unix.FADV_DONTNEED
-	if a == disk.WillNeed {
-		advice = unix.FADV_WILLNEED
-	}
-	unix.Fadvise(f.fd, off, n, advice)
+	advise(f.fd, a, off, n)
 	f.end()
 }
 
@@ -286,9 +223,7 @@ func (f *file) PunchHole(t *task.T, off, n int64) error {
 	if !f.begin(t) {
 		return fail("punch hole", f.path, unix.EBADF)
 	}
-	err := retry(func() error {
-		return unix.Fallocate(f.fd, unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, off, n)
-	})
+	err := retry(func() error { return f.punchHole(off, n) })
 	f.end()
 	if err != nil {
 		return fail("punch hole", f.path, err)

@@ -1,8 +1,8 @@
-//go:build linux
+//go:build linux || darwin
 
-// Package osfs is the disk of production: Linux files, through raw system calls.
+// Package osfs is the disk of production: Linux or macOS files, through system calls.
 //
-// It owns the mapping of the contract onto the kernel:
+// It owns the mapping of the contract onto the kernel (sys_darwin.go has that of macOS):
 //
 //	ReadAt, WriteAt   pread, pwrite until done     Sync       fdatasync (covers the size)
 //	WriteVec          pwritev                      SyncDir    fsync of the directory
@@ -224,7 +224,7 @@ func (d *Disk) SyncDir(t *task.T, name string) error {
 	if err != nil {
 		return fail("sync directory", name, err)
 	}
-	err = retry(func() error { return unix.Fsync(fd) })
+	err = retry(func() error { return syncDir(fd) })
 	if e := closeFD(fd); err == nil {
 		err = e
 	}
@@ -244,10 +244,7 @@ func (d *Disk) Usage(t *task.T, name string) (disk.Usage, error) {
 	if err := retry(func() error { return unix.Statfs(name, &st) }); err != nil {
 		return disk.Usage{}, fail("statfs", name, err)
 	}
-	unit := int64(st.Frsize)
-	if unit == 0 {
-		unit = int64(st.Bsize)
-	}
+	unit := blockSize(&st)
 	return disk.Usage{Total: int64(st.Blocks) * unit, Free: int64(st.Bavail) * unit}, nil
 }
 

@@ -56,7 +56,7 @@ func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
 	s.first, s.n, s.err = 0, 0, nil
 	s.flags = unix.MSG_NOSIGNAL
 	if more {
-		s.flags |= unix.MSG_MORE
+		s.flags |= msgMore
 	}
 	for i := range parts {
 		if b := parts[i].Bytes; len(b) > 0 {
@@ -82,7 +82,7 @@ func (s *sender) iovStep(fd uintptr) bool {
 	for s.first < s.n {
 		s.msg.Iov = &s.iov[s.first]
 		s.msg.SetIovlen(s.n - s.first)
-		n, _, errno := unix.Syscall(unix.SYS_SENDMSG, fd, uintptr(unsafe.Pointer(&s.msg)), s.flags)
+		n, errno := sendmsg(fd, &s.msg, s.flags)
 		switch errno {
 		case 0:
 		case unix.EINTR:
@@ -159,7 +159,7 @@ func (s *sender) fileStep(fd uintptr) bool {
 
 // writeRange sends one file range; more tells that the write goes on after it.
 func (c *conn) writeRange(t *task.T, r *disk.Range, more bool) error {
-	if from, ok := r.File().(disk.Descriptor); ok {
+	if from, ok := r.File().(disk.Descriptor); ok && useSendfile {
 		return c.out.file(t, c.raw, r, from)
 	}
 	buf := copyPool.Get().(*[copyBytes]byte)

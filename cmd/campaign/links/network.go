@@ -1,15 +1,18 @@
 package links
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"sync"
-	"syscall"
 )
+
+var errNeedsLinux = errors.New("network faults between real processes need Linux")
 
 // Network is where the nodes of a cluster listen, and what is between them.
 type Network interface {
@@ -97,6 +100,9 @@ type relayed struct {
 
 // NewRelays puts a relay in front of each listener of each node.
 func NewRelays(rules *Rules, nodes int) (Network, error) {
+	if runtime.GOOS != "linux" {
+		return nil, errNeedsLinux
+	}
 	n := &relays{thread: newThread(), pids: make([]int, nodes)}
 	for i := 1; i <= nodes; i++ {
 		var x relayed
@@ -224,11 +230,8 @@ func Again(args []string) (started bool, err error) {
 	cmd := exec.Command(self, args...)
 	cmd.Env = append(os.Environ(), alone+"=1")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
-	if os.Geteuid() != 0 {
-		cmd.SysProcAttr.Cloneflags |= syscall.CLONE_NEWUSER
-		cmd.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}}
-		cmd.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getgid(), Size: 1}}
+	if err := isolate(cmd); err != nil {
+		return false, err
 	}
 	t := newThread() // the kernel kills the process when this thread ends: it waits
 	defer t.Close()

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"runtime"
 	"syscall"
+
+	"seedlog/cmd/internal/child"
 )
 
 // thread is a thread of the kernel that lives as long as its work. It is not given back to the
@@ -37,7 +39,7 @@ func (t *thread) Close() { close(t.work) }
 // start starts a process that the kernel kills when the thread ends: no node outlives the
 // campaign, however that ends.
 func (t *thread) start(cmd *exec.Cmd) (err error) {
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = child.Attributes(syscall.SIGKILL)
 	t.Do(func() { err = cmd.Start() })
 	return err
 }

@@ -2,6 +2,7 @@
 package bench
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -40,4 +41,12 @@ func (s series) over(o series) series {
 		r[i] = s[i] / o[i]
 	}
 	return r
+}
+
+// spread is the median and, in parentheses, the least and the greatest.
+func spread(s series, digits int) string {
+	if s.max() < 10 {
+		digits = 2
+	}
+	return fmt.Sprintf("%.*f (%.*f–%.*f)", digits, s.median(), digits, s.min(), digits, s.max())
 }

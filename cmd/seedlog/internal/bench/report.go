@@ -1,19 +1,13 @@
+//go:build linux
+
 package bench
 
 import (
 	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"text/tabwriter"
-
-	"golang.org/x/term"
 )
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
 
 // print writes what was found.
 func (r *limitsRun) print(w io.Writer) {
@@ -44,14 +38,6 @@ func (r *limitsRun) print(w io.Writer) {
 		}
 		fmt.Fprintln(w, m)
 	}
-}
-
-// spread is the median and, in parentheses, the least and the greatest.
-func spread(s series, digits int) string {
-	if s.max() < 10 {
-		digits = 2
-	}
-	return fmt.Sprintf("%.*f (%.*f–%.*f)", digits, s.median(), digits, s.min(), digits, s.max())
 }
 
 func printTable(w io.Writer, head []string, lines [][]string) {

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/child"
 	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -247,7 +248,7 @@ func (n *devNode) once(ctx context.Context, said *lines) error {
 	// kernel ties to the thread that starts the node.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
+	cmd.SysProcAttr = child.Attributes(syscall.SIGTERM)
 	if err := cmd.Start(); err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"os/signal"
+	"runtime"
 	"runtime/debug"
 	"strconv"
 	"syscall"
@@ -142,6 +143,9 @@ func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
 // raiseDescriptors lifts the soft limit of open files to the hard one, for partitions and
 // connections cost descriptors.
 func raiseDescriptors(log *slog.Logger) {
+	if runtime.GOOS == "darwin" {
+		return // Go has raised it to kern.maxfilesperproc, which is the real limit
+	}
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil || l.Cur >= l.Max {
 		return

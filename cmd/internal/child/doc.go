@@ -1,0 +1,2 @@
+// Package child holds the attributes of child processes that differ between operating systems.
+package child
