@@ -217,19 +217,53 @@ func (x *extent) patched(t *task.T, patches []*patch, aborted []index.Txn, emit 
 	return copyTo(x.size)
 }
 
-// DropDamaged truncates the log at the beginning of the damage that holds the offset. It is for
-// a follower whose log has diverged from the leader's there, so that no replica has a copy.
-func (l *Log) DropDamaged(t *task.T, offset int64) error {
+// holeAt returns the known hole that holds the offset, and its segment or nil.
+func (l *Log) holeAt(offset int64) (*segment, hole) {
 	for _, s := range *l.segs.Load() {
 		for _, h := range s.knownHoles() {
-			switch {
-			case offset < h.From || offset >= h.To:
-			case l.Unloaded():
-				return l.truncateUnloaded(t, s, h)
-			default:
-				return l.TruncateTo(t, h.From)
+			if h.From <= offset && offset < h.To {
+				return s, h
 			}
 		}
 	}
-	return ErrInterrupted
+	return nil, hole{}
+}
+
+// RepairBelow repairs the part of a hole that lies below the offset at which the log has diverged
+// from the peers. The next Survey finds the rest. It reports false without an error if the peers
+// have that part, but it cannot be written in place.
+func (l *Log) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired bool, err error) {
+	s, h := l.holeAt(offset)
+	if s == nil {
+		return false, ErrInterrupted
+	}
+	x, cuts, err := l.stableExtent(t, s)
+	if err != nil {
+		return false, err
+	}
+	if !slices.ContainsFunc(x.holes, func(o hole) bool { return o.Damage == h.Damage }) {
+		return false, ErrInterrupted // it was truncated
+	}
+	part := h
+	part.To, part.open = offset, true // its size is unknown
+	p, err := planPatch(t, &x, part, l.LogStartOffset(), peers)
+	if err != nil || !p.identical || !h.open && p.pos+p.bytes > h.end || errors.Is(h.cause, disk.ErrIO) {
+		return false, err
+	}
+	p.end, p.open = p.pos+p.bytes, false
+	err = l.overwrite(t, s, cuts, p)
+	return err == nil, err
+}
+
+// DropDamaged truncates the log at the beginning of the damage that holds the offset. It is for
+// a follower whose log has diverged from the leader's there, so that no replica has a copy.
+func (l *Log) DropDamaged(t *task.T, offset int64) error {
+	s, h := l.holeAt(offset)
+	switch {
+	case s == nil:
+		return ErrInterrupted
+	case l.Unloaded():
+		return l.truncateUnloaded(t, s, h)
+	}
+	return l.TruncateTo(t, h.From)
 }

@@ -198,6 +198,53 @@ func TestDivergedPeerIsNoCopy(t *testing.T) {
 	})
 }
 
+func TestDamageBelowTheDivergenceIsRepaired(t *testing.T) {
+	m := newMachine(t, 8)
+	m.boot(func(tk *task.T, env Env) {
+		l, leader, size := newReplica(tk, env, 1), newReplica(tk, env, 2), len(numberedBatch(0))
+		check(leader.TruncateTo(tk, 12))
+		m.d.AddFlaw(segmentName(l.Path(), 0, logSuffix), int64(8*size), make([]byte, 7*size))
+		ensure(slices.Equal(findDamage(tk, l), []Damage{{8, 15}}), "damage %v", l.Damage())
+		_, err := l.RepairBelow(tk, 12, nil)
+		ensure(errors.Is(err, ErrNoCopy), "without a peer: %v", err)
+		ensure(must(l.RepairBelow(tk, 12, peersOf(leader))), "not repaired")
+		check(l.Survey(tk))
+		check(l.DropDamaged(tk, 14))
+		ensure(bytes.Equal(readAll(tk, l, ToLogEnd), readAll(tk, leader, ToLogEnd)), "the log ends at %d", l.LogEndOffset())
+	})
+}
+
+func TestInterruptedOfflineRepairKeepsTheIndexes(t *testing.T) {
+	for seed, done := uint64(0), false; !done; seed++ {
+		m := newMachine(t, seed)
+		var folder string
+		m.boot(func(tk *task.T, env Env) {
+			l := newReplica(tk, env, 1)
+			check(l.Roll(tk))
+			check(l.Dir().CloseClean(tk, 1))
+			folder = l.Path()
+			m.d.FlipBits(segmentName(folder, 0, logSuffix), 70, 1)
+			m.s.At(m.s.Now().Add(time.Duration(seed)*100*time.Microsecond), func() {
+				if !done {
+					m.rt.Kill()
+					m.d.PowerLoss()
+				}
+			})
+			must(Salvage(tk, env, folder, false))
+			done = true
+		})
+		m.boot(func(tk *task.T, env Env) {
+			must(finishSwaps(tk, env.Disk, folder, logFiles(must(env.Disk.ReadDir(tk, folder)))))
+			for _, suffix := range []string{logSuffix, offsetsSuffix, timesSuffix} {
+				_, there := m.d.ReadFile(segmentName(folder, 0, suffix))
+				ensure(there, "seed %d: no %s file", seed, suffix)
+			}
+			got := must(loadReplica(tk, env, 1).ReadInto(tk, 15, 1, ToLogEnd, true, nil))
+			ensure(baseOffsetOf(got) == 15, "seed %d: read offset %d", seed, baseOffsetOf(got))
+		})
+	}
+}
+
 func TestSalvageLosesOnlyDamagedBatches(t *testing.T) {
 	m := newMachine(t, 7)
 	m.boot(func(tk *task.T, env Env) {

@@ -108,18 +108,26 @@ func (r *replacement) create(t *task.T, handles ...*fileHandle) error {
 	return nil
 }
 
-// add appends one whole batch.
-func (r *replacement) add(t *task.T, one []byte) error {
+// extend indexes the next batch of a segment that is not yet part of a log.
+func (s *segment) extend(one []byte, intervalBytes int32) error {
 	b, err := parseBatch(one)
 	if err != nil {
 		return err
 	}
-	b.pos = r.seg.size.Load()
-	if b.end() > math.MaxInt32 || !r.seg.fits(b.LastOffset()) {
-		return fmt.Errorf("offset %d at position %d does not fit into segment %d", b.LastOffset(), b.pos, r.seg.base)
+	b.pos = s.size.Load()
+	if b.end() > math.MaxInt32 || !s.fits(b.LastOffset()) {
+		return fmt.Errorf("offset %d at position %d does not fit into segment %d", b.LastOffset(), b.pos, s.base)
 	}
-	r.seg.note(&b, r.cfg.IndexIntervalBytes)
-	r.seg.size.Store(b.end())
+	s.note(&b, intervalBytes)
+	s.size.Store(b.end())
+	return nil
+}
+
+// add appends one whole batch.
+func (r *replacement) add(t *task.T, one []byte) error {
+	if err := r.seg.extend(one, r.cfg.IndexIntervalBytes); err != nil {
+		return err
+	}
 	if r.buf = append(r.buf, one...); len(r.buf) < replacementChunk {
 		return nil
 	}

@@ -45,7 +45,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		return slices.ContainsFunc(list, func(in disk.Info) bool { return strings.HasSuffix(in.Name, suffix) })
 	}
 	if has(swapSuffix) {
-		return nil, fmt.Errorf("%s has an unfinished compaction: start and stop the node first", folder)
+		return nil, fmt.Errorf("%s has an unfinished compaction or repair: start and stop the node first", folder)
 	} else if !has(logSuffix) {
 		return nil, fmt.Errorf("%s has no segments", folder)
 	}

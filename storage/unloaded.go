@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -109,37 +110,83 @@ func (l *Log) Reload(t *task.T) error {
 	return nil
 }
 
-// replaceUnloaded replaces the .log of a segment by a patched copy. The indexes are removed first,
-// so after a crash recovery rebuilds them for whichever file is there. Under the Gate.
+// replaceUnloaded replaces a segment by a patched copy, in the steps of a replacement. Under the Gate.
 func (l *Log) replaceUnloaded(t *task.T, s *segment, patches []*patch) error {
-	x, err := l.extent(s)
+	written, err := l.writePatched(t, s, patches)
 	if err != nil {
+		for _, path := range written {
+			_ = l.env.Disk.Remove(t, path+cleanedSuffix) // or else recovery does
+		}
 		return err
 	}
-	aborted, _ := s.loadTxns(t) // recovery rebuilds a damaged one
-	dk, path := l.env.Disk, segmentName(l.path, s.base, logSuffix)
-	err = writeNewFile(t, dk, path+cleanedSuffix, func(emit func([]byte) error) error {
+	_ = s.close(t) // its positions are those of the old file
+	if err := l.swapUnloaded(t, written); err != nil {
+		return l.failed(t, err)
+	}
+	return nil
+}
+
+// writePatched writes the .cleaned files of a patched segment, and returns their final paths.
+func (l *Log) writePatched(t *task.T, s *segment, patches []*patch) (written []string, err error) {
+	x, err := l.extent(s)
+	if err != nil {
+		return nil, err
+	}
+	dk, cfg := l.env.Disk, l.Config()
+	txns, err := readFile(t, dk, s.txns.h.path)
+	if err != nil && !errors.Is(err, disk.ErrNotExist) {
+		return nil, err
+	}
+	aborted, _ := s.loadTxns(t) // a damaged one is copied too, so that recovery rebuilds it
+	seg := newSegment(l.env.RT, s.files, l.path, s.base, &cfg)
+	err = writeNewFile(t, dk, seg.log.path+cleanedSuffix, func(emit func([]byte) error) error {
 		return x.patched(t, patches, aborted, func(one []byte) error {
-			if err := l.admit(t, len(one), true); err != nil {
+			if err := errors.Join(l.admit(t, len(one), true), seg.extend(one, cfg.IndexIntervalBytes)); err != nil {
 				return err
 			}
 			return emit(one)
 		})
 	})
 	if err != nil {
+		return nil, err
+	}
+	written = append(written, seg.log.path)
+	write := func(h *fileHandle, content []byte) error {
+		written = append(written, h.path)
+		return writeNewFile(t, dk, h.path+cleanedSuffix, func(emit func([]byte) error) error { return emit(content) })
+	}
+	seg.noteTime(true)
+	offsets, _ := seg.offsets.Unwritten(true)
+	times, _ := seg.times.Unwritten(true)
+	err = errors.Join(write(&seg.offsetsFile, offsets), write(&seg.timesFile, times))
+	if err == nil && len(txns) > 0 {
+		err = write(&seg.txns.h, txns)
+	}
+	return written, err
+}
+
+// swapUnloaded commits .cleaned files, and completes the swap as recovery would.
+func (l *Log) swapUnloaded(t *task.T, paths []string) error {
+	dk := l.env.Disk
+	list, err := dk.ReadDir(t, l.path)
+	if err != nil {
 		return err
 	}
-	if err := l.removeSegmentFiles(t, s, offsetsSuffix, timesSuffix); err != nil {
+	for _, in := range logFiles(list) { // a leftover would undo the swap
+		if path, ok := strings.CutSuffix(l.path+"/"+in.Name, cleanedSuffix); ok && !slices.Contains(paths, path) {
+			err = errors.Join(err, dk.Remove(t, path+cleanedSuffix))
+		}
+	}
+	if err := errors.Join(err, dk.SyncDir(t, l.path)); err != nil {
 		return err
 	}
-	if err := dk.Rename(t, path+cleanedSuffix, path); err != nil {
-		return err
+	for _, path := range paths {
+		if err := dk.Rename(t, path+cleanedSuffix, path+swapSuffix); err != nil {
+			return err
+		}
 	}
-	_ = s.close(t) // its positions are those of the old file
-	if err := dk.SyncDir(t, l.path); err != nil {
-		return l.failed(t, err)
-	}
-	return nil
+	_, err = (&loading{l: l}).clear(t)
+	return err
 }
 
 // writeNewFile writes and syncs what fill emits. After an error the file is removed.
@@ -164,16 +211,6 @@ func writeNewFile(t *task.T, dk disk.Disk, path string, fill func(emit func([]by
 		_ = dk.Remove(t, path)
 	}
 	return err
-}
-
-// removeSegmentFiles removes some files of a segment, durably.
-func (l *Log) removeSegmentFiles(t *task.T, s *segment, suffixes ...string) error {
-	for _, suffix := range suffixes {
-		if err := l.env.Disk.Remove(t, segmentName(l.path, s.base, suffix)); err != nil && !errors.Is(err, disk.ErrNotExist) {
-			return err
-		}
-	}
-	return l.env.Disk.SyncDir(t, l.path)
 }
 
 // truncateUnloaded lowers the recovery point to a hole and cuts its segment there. Reload then

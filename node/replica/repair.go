@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -115,7 +116,7 @@ func (r *repairer) repair(t *task.T, p *Partition) error {
 		}
 	}
 	err := p.log.Repair(t, peers)
-	if errors.Is(err, storage.ErrNoCopy) && r.dropDiverged(t, p) {
+	if errors.Is(err, storage.ErrNoCopy) && r.dropDiverged(t, p, peers) {
 		err = nil
 	}
 	if err != nil || !p.log.Unloaded() {
@@ -185,31 +186,54 @@ func (r *repairer) peer(p *Partition, broker int32) storage.Peer {
 	}
 }
 
-// dropDiverged truncates a follower at its first damage if the leader's log has diverged by the end
-// of it, and reports whether it did.
-func (r *repairer) dropDiverged(t *task.T, p *Partition) bool {
+// dropDiverged truncates a follower at its first damage if the leader's log has diverged there, and
+// reports whether it did. Damaged records below the divergence may be committed, so it repairs those
+// and leaves the rest to the next attempt.
+func (r *repairer) dropDiverged(t *task.T, p *Partition, peers []storage.Peer) bool {
 	reg, damage := p.registration(), p.log.Damage()
 	if len(damage) == 0 || reg.Leader == r.m.self {
 		return false
 	}
-	last := damage[0].To - 1
-	epoch := p.log.EpochAt(last)
-	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.Version, req.ReplicaID = 4, r.m.self
-	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: p.topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
-		{Partition: p.key.Partition, CurrentLeaderEpoch: reg.LeaderEpoch, LeaderEpoch: epoch},
-	}}}
-	resp, _ := r.ask(t, reg.Leader, req).(*kmsg.OffsetForLeaderEpochResponse)
-	if resp == nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+	first := damage[0]
+	common, ok := r.commonEnd(t, p, reg, first)
+	if !ok || common == first.To {
 		return false
 	}
-	got := resp.Topics[0].Partitions[0]
-	if got.ErrorCode != 0 || got.EndOffset < 0 || got.LeaderEpoch == epoch && got.EndOffset > last {
-		return false
+	if common > first.From {
+		// What a peer has in another form is fetched again, once the replica has left the ISR.
+		if repaired, err := p.log.RepairBelow(t, common, peers); repaired || err != nil || slices.Contains(reg.ISR, r.m.self) {
+			return false
+		}
 	}
 	p.role.Enter(t)
 	defer p.role.Leave(t)
-	return p.follows(reg.LeaderEpoch) && p.log.DropDamaged(t, last) == nil
+	return p.follows(reg.LeaderEpoch) && p.log.DropDamaged(t, first.To-1) == nil
+}
+
+// commonEnd asks the leader up to which offset of the damage both logs have the same history.
+func (r *repairer) commonEnd(t *task.T, p *Partition, reg partition.Registration, d storage.Damage) (end int64, ok bool) {
+	for end = d.To; end > d.From; {
+		epoch := p.log.EpochAt(end - 1)
+		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+		req.Version, req.ReplicaID = 4, r.m.self
+		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: p.topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			{Partition: p.key.Partition, CurrentLeaderEpoch: reg.LeaderEpoch, LeaderEpoch: epoch},
+		}}}
+		resp, _ := r.ask(t, reg.Leader, req).(*kmsg.OffsetForLeaderEpochResponse)
+		if resp == nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return 0, false
+		}
+		got := resp.Topics[0].Partitions[0]
+		if got.ErrorCode != 0 || got.EndOffset < 0 {
+			return 0, false
+		}
+		if got.LeaderEpoch >= epoch {
+			return min(end, got.EndOffset), true
+		}
+		_, own := p.log.EndOffsetForEpoch(got.LeaderEpoch)
+		end = min(end-1, own, got.EndOffset)
+	}
+	return end, true
 }
 
 // RepairFailed says that a damaged log could not be repaired. The broker keeps trying.
