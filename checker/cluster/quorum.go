@@ -148,15 +148,36 @@ func (q *Quorum) leader(b *logfile.Batch, where string) {
 // of the newest epoch that anybody has: of an older one a majority says nothing yet. Then all
 // logs are compared below it.
 func (q *Quorum) Advance() {
+	newest := q.newestEpoch()
+	q.advance(q.inForce(newest), newest, noOffset)
+}
+
+// AdvanceBelowChange is Advance by the committed voters, up to end and below any change of them. A
+// leader may commit those records and append the change before anybody looks at its log.
+func (q *Quorum) AdvanceBelowChange(leader int32, end int64) {
+	batches := q.logs[leader-1].batches
+	for _, b := range batches[find(batches, q.Committed()):] {
+		if records, _ := b.Records(); b.IsControl() && votersIn(records) != nil {
+			q.advance(q.voters, q.newestEpoch(), min(end, b.Base))
+			return
+		}
+	}
+}
+
+// newestEpoch is the highest epoch in any log, or -1.
+func (q *Quorum) newestEpoch() int32 {
 	newest := int32(-1)
 	for i := range q.logs {
 		if n := len(q.logs[i].batches); n > 0 {
 			newest = max(newest, q.logs[i].batches[n-1].Epoch)
 		}
 	}
+	return newest
+}
+
+func (q *Quorum) advance(voters []Voter, newest int32, limit int64) {
 	var of []*metadataLog
 	var durable []int64
-	voters := q.inForce(newest)
 	for _, v := range voters {
 		if !q.Live(v) {
 			continue
@@ -171,7 +192,7 @@ func (q *Quorum) Advance() {
 	q.stuck = false
 	if len(of) >= need {
 		slices.SortFunc(durable, func(a, b int64) int { return cmp.Compare(b, a) })
-		q.stuck = !q.commit(of, durable[need-1])
+		q.stuck = !q.commit(of, min(durable[need-1], limit))
 	}
 	for i := range q.logs {
 		if n := len(q.logs[i].batches); n > 0 && q.logs[i].batches[n-1].Epoch == newest {

@@ -258,7 +258,7 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 // batches.
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if !p.HasEpochs {
-		if p.LogEndOffset() > 0 && o.Closed {
+		if o.Closed && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) {
 			v.Failf("I12", p.Name, "a log that ends at %d has no leader-epoch-checkpoint", p.LogEndOffset())
 		}
 		return

@@ -42,7 +42,10 @@ func (c *Client) Administer(topics []*client.Topic) {
 		conn, topic := c.dialAny(), pick(c.Rand, topics...)
 		switch c.Rand.IntN(6) {
 		case 0, 1:
-			conn.alter(kmsg.ConfigResourceTypeTopic, topic.Name, pick(c.Rand, topicSettings...))
+			// A topic may be Synced through flush.ms=0.
+			if s := pick(c.Rand, topicSettings...); s.name != "flush.ms" || c.Rec.TopicConfigs(topic.Name)[s.name] != "0" {
+				conn.alter(kmsg.ConfigResourceTypeTopic, topic.Name, s)
+			}
 		case 2:
 			conn.alter(kmsg.ConfigResourceTypeBroker, pick(c.Rand, "", strconv.Itoa(1+c.Rand.IntN(len(c.Run.Servers)))), pick(c.Rand, brokerSettings...))
 		case 3:

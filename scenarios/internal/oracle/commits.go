@@ -45,8 +45,12 @@ func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
 		return
 	}
 	g.refreshMetadata()
+	leads := e.Epoch == g.Quorum.Epoch() && s.ID == g.Quorum.Leader()
+	if leads && e.Offset > g.Quorum.Committed() {
+		g.Quorum.AdvanceBelowChange(s.ID, e.Offset)
+	}
 	lost := slices.ContainsFunc(g.r.nodes, func(o *Node) bool { return o.Replaced || o.forgetsMetadata() })
-	if e.Offset > g.Quorum.Committed() && e.Epoch == g.Quorum.Epoch() && s.ID == g.Quorum.Leader() && !lost {
+	if e.Offset > g.Quorum.Committed() && leads && !lost {
 		g.verdict.Failf("I35", s.Name, "commits the metadata up to %d; a majority of %v has synced up to %d", e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
 	}
 	g.hand()
