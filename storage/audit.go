@@ -54,7 +54,7 @@ func (l *Log) Audit(settings Config) {
 		fail("I15", "more is marked as synced than the log holds")
 	case l.leo.base != active.base || l.leo.pos != active.size.Load():
 		fail("I11", "the log ends at %+v, not at the end of segment %d", l.leo, active.base)
-	case l.recent.n > 0 && l.recent.last[(l.recent.n-1)%recentBatches] >= o.LogEnd:
+	case l.recent.n > 0 && l.recent.ring[(l.recent.n-1)%recentBatches].last >= o.LogEnd:
 		fail("I29", "the position of a truncated batch is still cached")
 	case l.cfg != settings.withDefaults():
 		fail("I31", "the log uses the settings %+v instead of %+v", l.cfg, settings)

@@ -3,10 +3,13 @@ package storage
 // recent remembers where the last batches of a log lie, so that readers at the tail and the
 // high watermark need neither index nor disk. Guarded by the log's Mutex.
 type recent struct {
-	ring [recentBatches]position // offset is the batch's base
-	last [recentBatches]int64    // its last offset
-	size [recentBatches]int64    // its bytes
-	n    int                     // added since the reset
+	ring []recentBatch // grows to recentBatches, so that an idle log holds little
+	n    int           // added since the reset
+}
+
+type recentBatch struct {
+	position   // offset is the batch's base
+	last, size int64
 }
 
 const recentBatches = 32
@@ -15,7 +18,10 @@ func (r *recent) reset() { r.n = 0 }
 
 func (r *recent) add(p position, last, size int64) {
 	i := r.n % recentBatches
-	r.ring[i], r.last[i], r.size[i] = p, last, size
+	if i == len(r.ring) {
+		r.ring = append(r.ring, recentBatch{})
+	}
+	r.ring[i] = recentBatch{p, last, size}
 	r.n++
 }
 
@@ -25,7 +31,7 @@ func (r *recent) find(offset int64) (position, bool) {
 	if i < 0 {
 		return position{}, false
 	}
-	return r.ring[i], true
+	return r.ring[i].position, true
 }
 
 // findSized is find, with the batch's bytes.
@@ -34,19 +40,19 @@ func (r *recent) findSized(offset int64) (position, int64, bool) {
 	if i < 0 {
 		return position{}, 0, false
 	}
-	return r.ring[i], r.size[i], true
+	return r.ring[i].position, r.ring[i].size, true
 }
 
 func (r *recent) index(offset int64) int {
 	have := min(r.n, recentBatches)
 	// The oldest batch bounds what is certain: offset must not lie before it.
 	lo, hi := r.n-have, r.n
-	if have == 0 || r.ring[lo%recentBatches].offset > offset || r.last[(hi-1)%recentBatches] < offset {
+	if have == 0 || r.ring[lo%recentBatches].offset > offset || r.ring[(hi-1)%recentBatches].last < offset {
 		return -1
 	}
 	for lo < hi {
 		mid := (lo + hi) / 2
-		if r.last[mid%recentBatches] < offset {
+		if r.ring[mid%recentBatches].last < offset {
 			lo = mid + 1
 		} else {
 			hi = mid

@@ -48,7 +48,7 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 	m.mu.Lock()
 	m.partitions[k] = p
 	delete(m.failed, k)
-	list := append(slices.Clone(*m.list.Load()), p)
+	list := append(*m.list.Load(), p) // readers of the old list do not see past its length
 	m.list.Store(&list)
 	m.mu.Unlock()
 	if future != nil {
