@@ -19,8 +19,8 @@ import (
 
 // What a failover may take with default time-outs.
 const (
-	failoverMax           = 10 * time.Second
-	controllerFailoverMax = 14 * time.Second
+	failoverMax           = time.Second
+	controllerFailoverMax = 2 * time.Second
 	shutdownMax           = time.Second
 )
 
