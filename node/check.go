@@ -41,6 +41,10 @@ func (l *life) check(t *task.T) error {
 	l.unreadable = found.Unreadable
 	in, err := quorum.Inspect(t, l.h.Disk, l.cfg.MetadataLogDir, l.quorumConfig())
 	if err == nil {
+		readable := slices.DeleteFunc(paths, func(dir string) bool { return found.Unreadable[dir] != nil })
+		err = InspectTakeover(t, l.h.Disk, in, l.cfg.NodeID, readable)
+	}
+	if err == nil {
 		err = in.Err()
 	}
 	if err != nil {

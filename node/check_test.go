@@ -100,7 +100,11 @@ func TestUnsupportedMetadataIsRefusedWithoutAWrite(t *testing.T) {
 	}
 	encode := func(b meta.Body) []byte { return meta.AppendRecord(nil, meta.Record{Body: b}) }
 	unknown := []byte{1, 99, 0, 0} // frame version, type, version, no tags
+	kafka := encode(&meta.RegisterBrokerRecord{BrokerID: 1, Features: []meta.FeatureRange{{Name: "metadata.version", Min: 7, Max: 33}}})
+	class := "com.example.Builder"
 	for text, values := range map[string][][]byte{
+		"delegation tokens (1)":                      {kafka, encode(&meta.DelegationTokenRecord{TokenID: "t"})},
+		"--delete-config principal.builder.class":    {kafka, encode(&meta.ConfigRecord{ResourceType: meta.BrokerResource, ResourceName: "1", Name: "principal.builder.class", Value: &class})},
 		"metadata.version is finalized at level 999": {unknown, encode(&meta.FeatureLevelRecord{Name: "metadata.version", FeatureLevel: 999})},
 		"later.version is finalized at level 1":      {encode(&meta.FeatureLevelRecord{Name: "later.version", FeatureLevel: 1})},
 		"ACLs":                                       {encode(&meta.AccessControlEntryRecord{ID: meta.UUID{1}})},

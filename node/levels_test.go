@@ -47,7 +47,7 @@ func TestFeatureLevelsOfAMixedCluster(t *testing.T) {
 	old.settings["internal.metadata.version.max"] = "25"
 	old.run()
 	old.ready()
-	if got := [2][2]int16{lead.served(), old.served()}; got != [2][2]int16{{21, 27}, {21, 25}} {
+	if got := [2][2]int16{lead.served(), old.served()}; got != [2][2]int16{{21, 33}, {21, 25}} {
 		t.Errorf("served: %v", got)
 	}
 	if why := old.finalize(26); !strings.Contains(why, "Broker 2 only supports versions 21-25") {

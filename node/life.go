@@ -178,6 +178,7 @@ func (f listenerFunc) MetadataChanged(t *task.T, d *meta.Delta) { f(t, d) }
 
 // settingsChanged takes over what the metadata sets for this broker and for all.
 func (l *life) settingsChanged(t *task.T, d *meta.Delta) {
+	l.warnOfRefusedSettings(d)
 	for _, r := range d.Configs {
 		if r.Type == meta.BrokerResource {
 			own := d.To.Config(meta.BrokerResource, fmt.Sprint(l.cfg.NodeID)).Map()

@@ -165,7 +165,7 @@ func TestFeaturesAreRaisedWhereAllServeThem(t *testing.T) {
 	if now := finalized(); now != before {
 		t.Errorf("a dry run raised %d to %d", before, now)
 	}
-	if r := update(28, false); r.ErrorCode != kerr.InvalidUpdateVersion.Code || r.ErrorMessage == nil {
+	if r := update(34, false); r.ErrorCode != kerr.InvalidUpdateVersion.Code || r.ErrorMessage == nil {
 		t.Errorf("%+v", r)
 	}
 	if r := update(27, false); r.ErrorCode != 0 {

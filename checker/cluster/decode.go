@@ -53,8 +53,9 @@ type (
 		features []span
 		rest     string // what follows the id
 	}
-	unregisterBroker struct{ id int32 }
-	brokerChange     struct {
+	unregisterController struct{ id int32 }
+	unregisterBroker     struct{ id int32 }
+	brokerChange         struct {
 		id               int32
 		epoch            int64
 		fenced, shutting int8 // 1 yes, -1 no, 0 unchanged
@@ -247,6 +248,8 @@ func (r *reader) body(key, version uint64) any {
 		return abortTransaction{}
 	case 27:
 		return r.registerController()
+	case 29:
+		return unregisterController{id: r.int32()}
 	}
 	return otherRecord{key, string(r.b)}
 }

@@ -99,6 +99,8 @@ func (m *image) record(rec any) {
 		m.set("producer ids", fmt.Sprint(r.next))
 	case registerController:
 		m.set(fmt.Sprintf("controller %d", r.id), fmt.Sprintf("%x", r.rest))
+	case unregisterController:
+		m.drop(fmt.Sprintf("controller %d", r.id))
 	case otherRecord:
 		m.set(fmt.Sprintf("record of type %d", r.key), fmt.Sprintf("%x", r.rest))
 	}

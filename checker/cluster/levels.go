@@ -13,10 +13,10 @@ const metadataVersion = "metadata.version"
 // versions are the schema versions of records above 0, and the metadata.version from which on
 // each may be written. Of all other records there is version 0 alone.
 var versions = map[uint64][]int16{
-	0:  {7, 8, 17}, // RegisterBrokerRecord: controlled shutdown, migration, directories
-	3:  {17, 23},   // PartitionRecord: directories, eligible leaders
-	5:  {17, 23},   // PartitionChangeRecord
-	17: {7, 17},    // BrokerRegistrationChangeRecord
+	0:  {7, 8, 17, 30}, // RegisterBrokerRecord: controlled shutdown, migration, directories, cordons
+	3:  {17, 23},       // PartitionRecord: directories, eligible leaders
+	5:  {17, 23},       // PartitionChangeRecord
+	17: {7, 17, 30},    // BrokerRegistrationChangeRecord
 }
 
 // tooNew says of a record that its version is one that a metadata.version does not allow, or
@@ -25,6 +25,9 @@ func tooNew(b []byte, level int16) string {
 	r := &reader{b: b}
 	r.uvarint() // the frame
 	key, version := r.uvarint(), r.uvarint()
+	if key == 29 && level < 33 {
+		return fmt.Sprintf("an UnregisterControllerRecord needs %s 33, at level %d", metadataVersion, level)
+	}
 	if level == 0 || version == 0 {
 		return ""
 	}

@@ -316,6 +316,8 @@ func (s *State) record(rec any, at int64) {
 		if !before && s.ELR() {
 			s.elrBegins()
 		}
+	case unregisterController:
+		delete(s.controllers, r.id)
 	case registerController:
 		s.controllers[r.id] = r.features
 	case configRecord:

@@ -4,9 +4,6 @@ package api
 // listener.
 //
 //	0  flexible     1  directories that failed (KIP-858)     2  cordoned directories (KIP-1066)
-//
-// Cordoned directories take a metadata.version that is not served yet; until then the
-// controller has no place to keep them, and they are passed over as in Kafka.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -23,6 +23,7 @@ func controllerEntries() []entry {
 		{key: 67, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).allocateProducerIDs)},
 		{key: 70, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).controllerRegistration)},
 		{key: 73, access: needs(acl.ClusterAction), at: Controller, min: 0, max: 0, maxFrame: largeFrame, handle: on((*Service).assignReplicasToDirs)},
+		{key: 94, access: forwarded(acl.Alter), slow: true, at: both, min: 0, max: 0, maxFrame: smallFrame, handle: on((*Service).unregisterController)},
 	}
 }
 

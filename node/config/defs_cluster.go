@@ -45,7 +45,7 @@ func clusterDefs() []*Def {
 		def("unstable.feature.versions.enable", Boolean, "false", "").internal().noEffect(notImplemented),
 
 		// Mixed clusters, for tests: a node serves a feature only up to a level, as an older build.
-		newest("metadata.version", 21, 27),
+		newest("metadata.version", 21, 33),
 		newest("eligible.leader.replicas.version", 0, 1),
 		newest("kraft.version", 0, 1),
 	}

@@ -405,7 +405,7 @@ func TestADirectoryFromAnotherFutureIsRefused(t *testing.T) {
 		for err := errors.New("first"); err != nil; {
 			if n.quorum.HighWatermark() > term.NextOffset {
 				term.NextOffset = n.quorum.HighWatermark()
-				_, err = n.quorum.Append(t.UnixMilli(), term.Epoch, term.NextOffset, []meta.Record{{Body: &meta.FeatureLevelRecord{Name: meta.ShareVersionFeature, FeatureLevel: 1}}})
+				_, err = n.quorum.Append(t.UnixMilli(), term.Epoch, term.NextOffset, []meta.Record{{Body: &meta.FeatureLevelRecord{Name: meta.ShareVersionFeature, FeatureLevel: 3}}})
 			}
 			t.Sleep(t.Now().Add(time.Millisecond))
 		}
@@ -417,7 +417,7 @@ func TestADirectoryFromAnotherFutureIsRefused(t *testing.T) {
 	m.boot(func(t *task.T, n *node) {
 		if _, err := n.quorum.AwaitTerm(t, -1); err == nil {
 			m.tb.Error("a share.version that is not served is accepted")
-		} else if want := "share.version is finalized at level 1"; !contains(err.Error(), want) {
+		} else if want := "share.version is finalized at level 3"; !contains(err.Error(), want) {
 			m.tb.Errorf("%v", err)
 		}
 	})
@@ -450,7 +450,7 @@ func TestKRaftVersionIsRaised(t *testing.T) {
 		if code, why := n.finalize(t, true, 1, map[string]int16{kraft: 1, mv: 27}); code != 0 || n.quorum.HighWatermark() != before {
 			m.tb.Errorf("dry: %d %s, and %d records", code, why, n.quorum.HighWatermark()-before)
 		}
-		if code, why := n.finalize(t, false, 1, map[string]int16{kraft: 1, mv: 28}); code != kerr.InvalidUpdateVersion.Code || n.quorum.HighWatermark() != before {
+		if code, why := n.finalize(t, false, 1, map[string]int16{kraft: 1, mv: 34}); code != kerr.InvalidUpdateVersion.Code || n.quorum.HighWatermark() != before {
 			m.tb.Errorf("all or none: %d %s", code, why)
 		}
 		if code, why := n.finalize(t, false, 1, map[string]int16{kraft: 1, mv: 27}); code != 0 {

@@ -23,6 +23,8 @@ func codeOf(resp kmsg.Response) (code int16, ok bool) {
 		return r.ErrorCode, true
 	case *kmsg.UnregisterBrokerResponse:
 		return r.ErrorCode, true
+	case *kmsg.UnregisterControllerResponse:
+		return r.ErrorCode, true
 	case *kmsg.AlterPartitionResponse:
 		return r.ErrorCode, true
 	case *kmsg.AllocateProducerIDsResponse:

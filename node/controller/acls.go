@@ -9,8 +9,6 @@ import (
 )
 
 const (
-	// cidrMetadataVersion is 4.4-IV1, from which the host of an ACL may be a range.
-	cidrMetadataVersion = 32
 	// Bounds on one DeleteAcls request, whose filters may overlap: heartbeats wait meanwhile.
 	aclsExaminedMax = 100_000_000
 	aclsMatchedMax  = 10 * maxRecordsPerRequest
@@ -40,7 +38,7 @@ func (s *State) createACLs(r *kmsg.CreateACLsRequest, in Input) Decision {
 		}
 		switch {
 		case err != nil, added[entry], s.image.ACLs().Contains(entry):
-		case acl.IsRange(entry.Host) && s.image.MetadataVersion() < cidrMetadataVersion:
+		case acl.IsRange(entry.Host) && s.image.MetadataVersion() < meta.MetadataVersion44IV1:
 			err = failf(kerr.UnsupportedVersion, "A CIDR range needs metadata.version 4.4-IV1.")
 		default:
 			added[entry] = true

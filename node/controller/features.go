@@ -141,6 +141,8 @@ func (s *State) checkLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8,
 		return invalidLevel(u, "The controller does not support the given upgrade type.")
 	case next < 0:
 		return invalidLevel(u, "A feature version cannot be less than 0.")
+	case next > now && meta.ToleratedFeature(u.Feature):
+		return invalidLevel(u, "Local controller does not support this feature.")
 	}
 	if why := s.notSupported(u.Feature, next, in); why != "" {
 		return invalidLevel(u, "%s", why)

@@ -46,7 +46,7 @@ func TestFeatureLevels(t *testing.T) {
 	}{
 		{"an upgrade", upgrade, []any{mv, 27}, "", [2]int16{27, 1}},
 		{"the same level again", upgrade, []any{mv, 27}, "", [2]int16{27, 1}},
-		{"beyond what is served", upgrade, []any{mv, 28}, "Local controller only supports versions 21-27", [2]int16{27, 1}},
+		{"beyond what is served", upgrade, []any{mv, 34}, "Local controller only supports versions 21-33", [2]int16{27, 1}},
 		{"no such feature", upgrade, []any{"x", 1}, "Local controller does not support this feature.", [2]int16{27, 1}},
 		{"one not served", upgrade, []any{meta.ShareVersionFeature, 1}, "does not support this feature", [2]int16{27, 1}},
 		{"negative", upgrade, []any{mv, -1}, "cannot be less than 0", [2]int16{27, 1}},
@@ -105,7 +105,7 @@ func TestTheLevelOfTheQuorum(t *testing.T) {
 	if want := "Invalid update version 1 for feature kraft.version. voter 2 is odd."; !strings.HasSuffix(why, want) {
 		t.Errorf("%q", why)
 	}
-	req.FeatureUpdates[1].MaxVersionLevel = 28
+	req.FeatureUpdates[1].MaxVersionLevel = 34
 	if d = w.state.Decide(req, in); d.KRaftVersion != 0 || len(d.Records) > 0 || d.Response.(*kmsg.UpdateFeaturesResponse).ErrorCode == 0 {
 		t.Errorf("all or none: %+v", d)
 	}

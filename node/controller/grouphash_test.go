@@ -13,7 +13,7 @@ func TestGroupHashIsFixedForTheLifeOfTheOffsetsTopic(t *testing.T) {
 	registerOld := func(w *world) int16 {
 		req := registration(1, 1, -1, "")
 		for i, f := range req.Features {
-			if f.Name == meta.GroupVersionFeature {
+			if f.Name == meta.GroupVersionFeature || meta.ToleratedFeature(f.Name) {
 				req.Features[i].MaxSupportedVersion = 0
 			}
 		}

@@ -33,8 +33,7 @@ const (
 	mayStop // the broker may stop now
 )
 
-// heartbeat renews a session and moves the broker between its states. Version 2 says which
-// directories are cordoned (KIP-1066), which no finalized metadata.version can keep yet.
+// heartbeat renews a session and moves the broker between its states.
 func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
 	resp.IsFenced = true
@@ -46,6 +45,7 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	x := s.touch(b, r, in.Now)
 	resp.IsCaughtUp = x.caughtUp(b, r.CurrentMetadataOffset)
 	records := s.offlineDirs(b, r.OfflineLogDirs)
+	records = append(records, s.cordonDirs(b, r.CordonedLogDirs)...)
 	next := s.after(records)
 	b = next.image.Broker(r.BrokerID)
 	v := next.judge(b, x, r)

@@ -48,6 +48,24 @@ func (s *State) registerController(r *kmsg.ControllerRegistrationRequest) Decisi
 	return Decision{Records: []meta.Record{{Body: record}}, Response: resp}
 }
 
+// unregisterController removes a registration, which then no longer limits feature upgrades.
+func (s *State) unregisterController(r *kmsg.UnregisterControllerRequest) Decision {
+	resp := r.ResponseKind().(*kmsg.UnregisterControllerResponse)
+	var err *apiError
+	switch {
+	case r.ControllerID == s.static.NodeID:
+		err = failf(kerr.InvalidRequest, "Controller %d is the active controller.", r.ControllerID)
+	case s.image.MetadataVersion() < meta.MetadataVersion44IV2:
+		err = failf(kerr.UnsupportedVersion, "Unregistering a controller needs metadata.version 4.4-IV2.")
+	case s.image.Controller(r.ControllerID) == nil:
+		err = failf(kerr.ControllerIDNotRegistered, "Controller %d is not registered.", r.ControllerID)
+	default:
+		return Decision{Records: []meta.Record{{Body: &meta.UnregisterControllerRecord{ControllerID: r.ControllerID}}}, Response: resp}
+	}
+	resp.ErrorCode, resp.ErrorMessage = err.code, err.message()
+	return Decision{Response: resp}
+}
+
 // newID draws a topic id: a random UUID of version 4 whose text does not begin with a dash,
 // which a command line would take for a flag.
 func newID(rnd *rand.Rand) meta.UUID {

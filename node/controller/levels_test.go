@@ -72,3 +72,51 @@ func TestABrokerMustServeWhatIsFinalized(t *testing.T) {
 		t.Error(why)
 	}
 }
+
+func TestUnregisterController(t *testing.T) {
+	w := newWorld(t, map[string]string{"node.id": "1"})
+	unregister := func(id int32, want error) {
+		t.Helper()
+		resp := w.do(&kmsg.UnregisterControllerRequest{ControllerID: id}).(*kmsg.UnregisterControllerResponse)
+		if got := kerr.ErrorForCode(resp.ErrorCode); got != want {
+			t.Errorf("controller %d: %v, want %v", id, got, want)
+		}
+	}
+	unregister(2, kerr.UnsupportedVersion)
+	w.finalize(upgrade, false, meta.MetadataVersionFeature, 33)
+	if why := w.finalize(safeDowngrade, false, meta.MetadataVersionFeature, 32); !strings.Contains(why, "might delete metadata") {
+		t.Errorf("downgrade: %q", why)
+	}
+	w.do(&kmsg.ControllerRegistrationRequest{ControllerID: 2})
+	unregister(1, kerr.InvalidRequest)
+	unregister(2, nil)
+	unregister(2, kerr.ControllerIDNotRegistered)
+}
+
+func TestCordonedBrokerGetsNoNewReplicas(t *testing.T) {
+	w := newWorld(t, nil)
+	w.start(2)
+	all := registration(2, 1, -1, "").LogDirs
+	for i, c := range []struct {
+		level   int
+		dirs    []meta.UUID
+		records int
+		want    error
+	}{
+		{29, all, 0, nil},
+		{30, all, 1, kerr.InvalidReplicationFactor},
+		{30, all, 0, kerr.InvalidReplicationFactor},
+		{30, nil, 0, kerr.InvalidReplicationFactor},
+		{30, []meta.UUID{}, 1, nil},
+	} {
+		w.finalize(upgrade, false, meta.MetadataVersionFeature, c.level)
+		before := len(w.log)
+		w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.CordonedLogDirs = c.dirs })
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.ValidateOnly, req.Topics = true, []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 2}}
+		got := kerr.ErrorForCode(w.do(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+		if got != c.want || len(w.log)-before != c.records {
+			t.Errorf("step %d: %v and %d records, want %v and %d", i, got, len(w.log)-before, c.want, c.records)
+		}
+	}
+}

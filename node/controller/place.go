@@ -10,11 +10,14 @@ import (
 )
 
 // place draws the replicas of count partitions over the brokers of the cluster. Fenced
-// brokers may follow and never lead; those in controlled shutdown get none.
+// brokers may follow and never lead; those in controlled shutdown or cordoned get none.
 func (s *State) place(first, count, factor int, rnd *rand.Rand) ([][]int32, *apiError) {
 	var active, fenced []*meta.Broker
+	var cordoned string
 	for b := range s.image.Brokers() {
 		switch {
+		case s.cordoned(b):
+			cordoned = " Brokers whose log directories are all cordoned do not count."
 		case b.Active():
 			active = append(active, b)
 		case b.Fenced:
@@ -22,10 +25,10 @@ func (s *State) place(first, count, factor int, rnd *rand.Rand) ([][]int32, *api
 		}
 	}
 	if len(active) == 0 {
-		return nil, failf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced or in controlled shutdown.", factor)
+		return nil, failf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced or in controlled shutdown.%s", factor, cordoned)
 	}
 	if n := len(active) + len(fenced); factor > n {
-		return nil, failf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.", factor, factor, n)
+		return nil, failf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.%s", factor, factor, n, cordoned)
 	}
 	return Place(active, fenced, first, count, factor, rnd), nil
 }

@@ -93,6 +93,9 @@ func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor boo
 		if s.image.Broker(b) == nil {
 			return failf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", b)
 		}
+		if err := s.checkUncordoned(b); err != nil {
+			return err
+		}
 		if i > 0 && ordered[i-1] == b {
 			return failf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes the broker %d more than once.", b)
 		}

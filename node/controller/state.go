@@ -113,6 +113,8 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 		return s.assignReplicasToDirs(r)
 	case *kmsg.ControllerRegistrationRequest:
 		return s.keepGroupHash(s.registerController(r))
+	case *kmsg.UnregisterControllerRequest:
+		return s.keepGroupHash(s.unregisterController(r))
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
 		return s.alterScramCredentials(r)
 	case *kmsg.CreateACLsRequest:

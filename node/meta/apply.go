@@ -120,6 +120,8 @@ func (b *builder) applyOther(body Body) error {
 		return nil
 	case *RegisterControllerRecord:
 		b.controllers = b.controllers.set(r.ControllerID, r)
+	case *UnregisterControllerRecord:
+		b.controllers = b.controllers.delete(r.ControllerID)
 	case *ClientQuotaRecord:
 		b.quota(r)
 	case *AccessControlEntryRecord:
@@ -317,6 +319,7 @@ func (b *builder) registerBroker(r *RegisterBrokerRecord) {
 		ID: r.BrokerID, Epoch: r.BrokerEpoch, IncarnationID: r.IncarnationID,
 		Endpoints: r.Endpoints, Features: r.Features, Rack: r.Rack, Fenced: r.Fenced,
 		InControlledShutdown: r.InControlledShutdown, LogDirs: r.LogDirs, IsMigratingZkBroker: r.IsMigratingZkBroker,
+		CordonedLogDirs: r.CordonedLogDirs,
 	})
 	b.delta.broker(r.BrokerID)
 }
@@ -353,6 +356,9 @@ func (b *builder) registrationChange(r *BrokerRegistrationChangeRecord) error {
 		}
 		if len(r.LogDirs) > 0 {
 			n.LogDirs = r.LogDirs
+		}
+		if r.CordonedLogDirs != nil {
+			n.CordonedLogDirs = r.CordonedLogDirs
 		}
 	})
 }

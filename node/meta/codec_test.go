@@ -80,7 +80,7 @@ func everyKind() []Body {
 	ids := []UUID{{1}, {2}}
 	return []Body{
 		&RegisterBrokerRecord{BrokerID: 1, IncarnationID: UUID{3}, BrokerEpoch: 4, Endpoints: []Endpoint{{"n", "h", 1, 2}},
-			Features: []FeatureRange{{"f", 1, 2}}, Rack: ptr("r"), Fenced: true, InControlledShutdown: true, LogDirs: ids, IsMigratingZkBroker: true},
+			Features: []FeatureRange{{"f", 1, 2}}, Rack: ptr("r"), Fenced: true, InControlledShutdown: true, LogDirs: ids, CordonedLogDirs: ids[:1], IsMigratingZkBroker: true},
 		&UnregisterBrokerRecord{1, 2},
 		&TopicRecord{"t", UUID{1}},
 		&PartitionRecord{1, UUID{1}, []int32{1}, []int32{2}, []int32{3}, []int32{4}, 5, 1, 7, 8, ids, []int32{9}, []int32{10}},
@@ -94,7 +94,7 @@ func everyKind() []Body {
 		&FeatureLevelRecord{"f", 1},
 		&ClientQuotaRecord{[]QuotaEntity{{"user", ptr("u")}, {"client-id", nil}}, "producer_byte_rate", 1.5, true},
 		&ProducerIdsRecord{1, 2, 3000},
-		&BrokerRegistrationChangeRecord{1, 2, 1, 1, ids},
+		&BrokerRegistrationChangeRecord{1, 2, 1, 1, ids, []UUID{}},
 		&AccessControlEntryRecord{UUID{1}, 2, "n", 3, "User:a", "*", 4, 5},
 		&RemoveAccessControlEntryRecord{UUID{1}},
 		&NoOpRecord{},
@@ -106,6 +106,7 @@ func everyKind() []Body {
 		&RemoveDelegationTokenRecord{"id"},
 		&RegisterControllerRecord{1, UUID{1}, true, []Endpoint{{"n", "h", 1, 2}}, []FeatureRange{{"f", 1, 2}}},
 		&ClearElrRecord{"t"},
+		&UnregisterControllerRecord{1},
 	}
 }
 
@@ -145,7 +146,7 @@ func TestEveryRecordTypeRoundTripsInEveryVersion(t *testing.T) {
 }
 
 func TestUnknownRecordsAreRefusedByName(t *testing.T) {
-	for _, b := range [][]byte{{1, 29, 0, 0}, {1, 2, 1, 0}, {2, 2, 0, 0}} {
+	for _, b := range [][]byte{{1, 99, 0, 0}, {1, 2, 1, 0}, {2, 2, 0, 0}} {
 		if _, err := ParseRecord(b); !errors.Is(err, ErrUnknownRecord) {
 			t.Errorf("%x: %v", b, err)
 		}

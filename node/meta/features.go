@@ -16,12 +16,15 @@ const (
 	StreamsVersionFeature     = "streams.version"
 )
 
-// Levels of metadata.version. 4.1 reads up to 27.
+// Levels of metadata.version.
 const (
 	MetadataVersion39IV0 = 21 // the oldest that kraft.version 1 works with
 	MetadataVersion40IV1 = 23 // eligible leader replicas
 	MetadataVersion40IV3 = 25 // the newest of Kafka 4.0
 	MetadataVersion41IV1 = 27 // the newest of Kafka 4.1
+	MetadataVersion43IV0 = 30 // cordoned log directories
+	MetadataVersion44IV1 = 32 // CIDR ranges in ACLs
+	MetadataVersion44IV2 = 33 // UnregisterController; the newest of Kafka 4.4
 
 	// DefaultMetadataVersion is what a new directory finalizes: Kafka 4.0 and later read it.
 	DefaultMetadataVersion = MetadataVersion40IV3
@@ -33,15 +36,21 @@ const (
 	KRaftVersion = 1
 )
 
-// supported is what this build serves in full; a level that is not served is not listed.
+// supported lists the levels at which this build runs. It implements all but those of [ToleratedFeature].
 var supported = [...]FeatureRange{
 	{ELRVersionFeature, 0, 1},
 	{GroupVersionFeature, 0, 1},
 	{KRaftVersionFeature, 0, 1},
-	{MetadataVersionFeature, MetadataVersion39IV0, MetadataVersion41IV1},
-	{ShareVersionFeature, 0, 0},
-	{StreamsVersionFeature, 0, 0},
+	{MetadataVersionFeature, MetadataVersion39IV0, MetadataVersion44IV2},
+	{ShareVersionFeature, 0, 2},
+	{StreamsVersionFeature, 0, 1},
 	{TransactionVersionFeature, 0, 2},
+}
+
+// ToleratedFeature reports whether a feature may stay enabled although its APIs are not served.
+// Kafka enables these by default and admits only nodes that list them. Seedlog never enables one.
+func ToleratedFeature(name string) bool {
+	return name == ShareVersionFeature || name == StreamsVersionFeature
 }
 
 // Levels are what a node serves of each feature, in the order of names. A feature that is not
@@ -79,14 +88,18 @@ func (l Levels) Check(name string, level int16) error {
 			continue
 		}
 		if level < f.Min || level > f.Max {
-			return fmt.Errorf("feature %s is finalized at level %d; this node serves %d to %d", name, level, f.Min, f.Max)
+			remedy := "run a newer build, or downgrade the feature"
+			if level < f.Min {
+				remedy = "upgrade the feature first"
+			}
+			return fmt.Errorf("feature %s is finalized at level %d; this node serves %d to %d: %s", name, level, f.Min, f.Max, remedy)
 		}
 		return nil
 	}
 	if level == 0 {
 		return nil
 	}
-	return fmt.Errorf("feature %s is finalized at level %d and unknown to this node", name, level)
+	return fmt.Errorf("feature %s is finalized at level %d and unknown to this node: run a newer build, or disable the feature", name, level)
 }
 
 func (l Levels) String() string {
@@ -141,6 +154,8 @@ func BootstrapRecords() []Record {
 // RegisterBrokerVersion is the schema version that a finalized metadata.version asks for.
 func RegisterBrokerVersion(metadataVersion int16) int16 {
 	switch {
+	case metadataVersion >= MetadataVersion43IV0:
+		return 4
 	case metadataVersion >= 17: // 3.7-IV2: directories
 		return 3
 	case metadataVersion >= 8: // 3.4-IV0: ZooKeeper migration
@@ -154,6 +169,8 @@ func RegisterBrokerVersion(metadataVersion int16) int16 {
 // BrokerRegistrationChangeVersion is the schema version for a finalized metadata.version.
 func BrokerRegistrationChangeVersion(metadataVersion int16) int16 {
 	switch {
+	case metadataVersion >= MetadataVersion43IV0:
+		return 3
 	case metadataVersion >= 17:
 		return 2
 	case metadataVersion >= 7:
@@ -177,7 +194,12 @@ func PartitionVersion(metadataVersion int16) int16 {
 // ChangedBetween reports whether going from metadata.version to back to from forgets
 // something that the later one keeps in the log.
 func ChangedBetween(from, to int16) bool {
-	return from < MetadataVersion40IV1 && to >= MetadataVersion40IV1 // ELR in partition records
+	for _, level := range [...]int16{MetadataVersion40IV1, MetadataVersion43IV0, MetadataVersion44IV1, MetadataVersion44IV2} {
+		if from < level && level <= to {
+			return true
+		}
+	}
+	return false
 }
 
 // Dependency says that a feature from a level on builds on a level of another.

@@ -26,6 +26,8 @@ var releases = [...]struct {
 }{
 	{"3.9-IV0", MetadataVersion39IV0}, {"4.0-IV0", 22}, {"4.0-IV1", MetadataVersion40IV1}, {"4.0-IV2", 24},
 	{"4.0-IV3", MetadataVersion40IV3}, {"4.1-IV0", 26}, {"4.1-IV1", MetadataVersion41IV1},
+	{"4.2-IV0", 28}, {"4.2-IV1", 29}, {"4.3-IV0", MetadataVersion43IV0},
+	{"4.4-IV0", 31}, {"4.4-IV1", MetadataVersion44IV1}, {"4.4-IV2", MetadataVersion44IV2},
 }
 
 // ReleaseLevel is the metadata.version of a release: 4.0 is the newest of 4.0.
@@ -111,6 +113,9 @@ func checkInitial(f FeatureLevel) error {
 		return featuref("Unsupported feature: %s. Supported features are: %s", f.Name, strings.Join(names, ", "))
 	}
 	for _, s := range supported {
+		if ToleratedFeature(s.Name) {
+			s.Max = 0
+		}
 		if s.Name == f.Name && (f.Level < s.Min || f.Level > s.Max) {
 			return featuref("No feature:%s with feature level %d; this version serves %d to %d", f.Name, f.Level, s.Min, s.Max)
 		}

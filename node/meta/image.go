@@ -93,6 +93,7 @@ type Broker struct {
 	InControlledShutdown bool
 	LogDirs              []UUID
 	IsMigratingZkBroker  bool
+	CordonedLogDirs      []UUID // take no new replicas (KIP-1066); nil until the broker reports them
 }
 
 // Active reports whether the broker may lead: it is neither fenced nor shutting down.

@@ -140,7 +140,7 @@ func TestEveryRecordTypeIsKeptBySnapshots(t *testing.T) {
 	for _, body := range everyKind() {
 		img, _ := apply(t, Empty(), &FeatureLevelRecord{MetadataVersionFeature, DefaultMetadataVersion})
 		switch r := body.(type) {
-		case *UnregisterBrokerRecord, *FenceBrokerRecord, *UnfenceBrokerRecord, *BrokerRegistrationChangeRecord,
+		case *UnregisterBrokerRecord, *UnregisterControllerRecord, *FenceBrokerRecord, *UnfenceBrokerRecord, *BrokerRegistrationChangeRecord,
 			*RemoveTopicRecord, *RemoveAccessControlEntryRecord, *RemoveUserScramCredentialRecord, *RemoveDelegationTokenRecord, *ClearElrRecord,
 			*NoOpRecord, *BeginTransactionRecord, *EndTransactionRecord, *AbortTransactionRecord:
 			continue // changes and removals leave no record of their own
@@ -212,7 +212,7 @@ func TestCheckServedNamesTheObstacle(t *testing.T) {
 		t.Error(err)
 	}
 	for _, b := range []Body{
-		&FeatureLevelRecord{ShareVersionFeature, 1}, &FeatureLevelRecord{"x.version", 1}, &FeatureLevelRecord{MetadataVersionFeature, 30},
+		&FeatureLevelRecord{ShareVersionFeature, 3}, &FeatureLevelRecord{"x.version", 1}, &FeatureLevelRecord{MetadataVersionFeature, 34},
 		&FeatureLevelRecord{MetadataVersionFeature, 7}, &ConfigRecord{TopicResource, "t", "remote.storage.enable", ptr("true")},
 	} {
 		bad, _ := apply(t, img, b)

@@ -35,9 +35,7 @@ func TestEveryRecordMatchesKafkasEncoder(t *testing.T) {
 		want := Record{v.Version, newBody(v.Type)}
 		got, err := ParseRecord(v.Wire)
 		if want.Body == nil || v.Version > want.Body.MaxVersion() {
-			if !errors.Is(err, ErrUnknownRecord) {
-				t.Errorf("unsupported type %d v%d: %v", v.Type, v.Version, err)
-			}
+			t.Errorf("unsupported type %d v%d: %v", v.Type, v.Version, err)
 			continue
 		}
 		fields := json.NewDecoder(strings.NewReader(ourNames.Replace(string(v.Fields))))
@@ -60,7 +58,7 @@ func TestRecordVersionsMatchKafkaAtEveryLevel(t *testing.T) {
 	for _, want := range readKafkaVectors[vector](t, "metadata-versions.json") {
 		level := want.Level
 		got := vector{level, PartitionVersion(level), PartitionVersion(level), RegisterBrokerVersion(level)}
-		if level <= SupportedFeatures().Newest(MetadataVersionFeature) && got != want {
+		if got != want {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
 	}

@@ -1,6 +1,9 @@
 package meta
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Obstacles lists everything in the image that a node with the given levels cannot serve. Feature
 // levels come first.
@@ -11,9 +14,29 @@ func (i *Image) Obstacles(served Levels) (list []error) {
 		}
 	}
 	for r, c := range i.configs.all() {
-		if v, _ := c.Get("remote.storage.enable"); r.Type == TopicResource && v == "true" {
-			list = append(list, fmt.Errorf("topic %s has remote.storage.enable=true, which this version does not serve", r.Name))
+		if v, _ := c.Get("remote.storage.enable"); r.Type == TopicResource && strings.EqualFold(strings.TrimSpace(v), "true") {
+			list = append(list, fmt.Errorf("topic %s has remote.storage.enable=true, which this version does not serve: copy its records to a topic without tiered storage, and delete it", r.Name))
 		}
 	}
 	return list
+}
+
+// NumDelegationTokens is the number of delegation tokens, which Seedlog keeps but does not accept.
+func (i *Image) NumDelegationTokens() int { return i.tokens.size }
+
+// RegisteredByKafka reports whether Apache Kafka wrote a current registration of the node. Every
+// Kafka up to 4.4 supports older levels of metadata.version than any Seedlog does.
+func (i *Image) RegisteredByKafka(id int32) bool {
+	var features []FeatureRange
+	if b := i.Broker(id); b != nil {
+		features = b.Features
+	} else if c := i.Controller(id); c != nil {
+		features = c.Features
+	}
+	for _, f := range features {
+		if f.Name == MetadataVersionFeature {
+			return f.Min < MetadataVersion39IV0
+		}
+	}
+	return false
 }

@@ -119,6 +119,8 @@ func newBody(key uint64) Body {
 		return &RegisterControllerRecord{}
 	case 28:
 		return &ClearElrRecord{}
+	case 29:
+		return &UnregisterControllerRecord{}
 	}
 	return nil
 }

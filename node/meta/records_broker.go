@@ -64,10 +64,11 @@ type RegisterBrokerRecord struct {
 	Fenced               bool
 	InControlledShutdown bool   // version 1
 	LogDirs              []UUID // version 3
+	CordonedLogDirs      []UUID // version 4: nil until the broker reports them
 }
 
 func (*RegisterBrokerRecord) Key() int16        { return 0 }
-func (*RegisterBrokerRecord) MaxVersion() int16 { return 3 }
+func (*RegisterBrokerRecord) MaxVersion() int16 { return 4 }
 func (r *RegisterBrokerRecord) walk(c *codec) {
 	c.int32(&r.BrokerID)
 	if c.version >= 2 {
@@ -82,11 +83,14 @@ func (r *RegisterBrokerRecord) walk(c *codec) {
 	if c.version >= 1 {
 		c.bool(&r.InControlledShutdown)
 	}
+	var tags []tag
 	if c.version >= 3 {
-		c.tags(tag{0, len(r.LogDirs) > 0, func() { c.uuids(&r.LogDirs) }})
-	} else {
-		c.tags()
+		tags = append(tags, tag{0, len(r.LogDirs) > 0, func() { c.uuids(&r.LogDirs) }})
 	}
+	if c.version >= 4 {
+		tags = append(tags, tag{1, r.CordonedLogDirs != nil, func() { c.nullableUUIDs(&r.CordonedLogDirs) }})
+	}
+	c.tags(tags...)
 }
 
 // UnregisterBrokerRecord forgets a broker.
@@ -138,10 +142,11 @@ type BrokerRegistrationChangeRecord struct {
 	Fenced               int8   // -1 unfenced, 0 as it was, 1 fenced
 	InControlledShutdown int8   // version 1: 0 as it was, 1 shutting down
 	LogDirs              []UUID // version 2: empty is as it was
+	CordonedLogDirs      []UUID // version 3: nil is unchanged
 }
 
 func (*BrokerRegistrationChangeRecord) Key() int16        { return 17 }
-func (*BrokerRegistrationChangeRecord) MaxVersion() int16 { return 2 }
+func (*BrokerRegistrationChangeRecord) MaxVersion() int16 { return 3 }
 func (r *BrokerRegistrationChangeRecord) walk(c *codec) {
 	c.int32(&r.BrokerID)
 	c.int64(&r.BrokerEpoch)
@@ -151,6 +156,9 @@ func (r *BrokerRegistrationChangeRecord) walk(c *codec) {
 	}
 	if c.version >= 2 {
 		tags = append(tags, tag{2, len(r.LogDirs) > 0, func() { c.uuids(&r.LogDirs) }})
+	}
+	if c.version >= 3 {
+		tags = append(tags, tag{3, r.CordonedLogDirs != nil, func() { c.nullableUUIDs(&r.CordonedLogDirs) }})
 	}
 	c.tags(tags...)
 }
@@ -172,6 +180,16 @@ func (r *RegisterControllerRecord) walk(c *codec) {
 	c.bool(&r.ZkMigrationReady)
 	c.endpoints(&r.Endpoints)
 	c.featureRanges(&r.Features)
+	c.tags()
+}
+
+// UnregisterControllerRecord removes the registration of a controller.
+type UnregisterControllerRecord struct{ ControllerID int32 }
+
+func (*UnregisterControllerRecord) Key() int16        { return 29 }
+func (*UnregisterControllerRecord) MaxVersion() int16 { return 0 }
+func (r *UnregisterControllerRecord) walk(c *codec) {
+	c.int32(&r.ControllerID)
 	c.tags()
 }
 

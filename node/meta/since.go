@@ -75,6 +75,7 @@ func sameBroker(a, b *Broker) bool {
 	sameRack := a.Rack == b.Rack || a.Rack != nil && b.Rack != nil && *a.Rack == *b.Rack
 	return sameRack && a.Epoch == b.Epoch && a.IncarnationID == b.IncarnationID && a.Fenced == b.Fenced &&
 		a.InControlledShutdown == b.InControlledShutdown && a.IsMigratingZkBroker == b.IsMigratingZkBroker &&
+		slices.Equal(a.CordonedLogDirs, b.CordonedLogDirs) && (a.CordonedLogDirs == nil) == (b.CordonedLogDirs == nil) &&
 		slices.Equal(a.LogDirs, b.LogDirs) && slices.Equal(a.Endpoints, b.Endpoints) && slices.Equal(a.Features, b.Features)
 }
 

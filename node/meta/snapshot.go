@@ -38,7 +38,7 @@ func (i *Image) writeNodes(yield func(Record) bool) bool {
 		if !yield(Record{version, &RegisterBrokerRecord{
 			BrokerID: b.ID, IsMigratingZkBroker: b.IsMigratingZkBroker, IncarnationID: b.IncarnationID, BrokerEpoch: b.Epoch,
 			Endpoints: b.Endpoints, Features: b.Features, Rack: b.Rack, Fenced: b.Fenced,
-			InControlledShutdown: b.InControlledShutdown, LogDirs: b.LogDirs,
+			InControlledShutdown: b.InControlledShutdown, LogDirs: b.LogDirs, CordonedLogDirs: b.CordonedLogDirs,
 		}}) {
 			return false
 		}

@@ -33,7 +33,7 @@ type Credentials interface {
 }
 
 func isRejection(err error) bool {
-	return errors.Is(err, ErrAuthentication) || errors.Is(err, net.ErrHandshake)
+	return errors.Is(err, ErrAuthentication) || errors.Is(err, net.ErrHandshake) || errors.Is(err, ErrVersion)
 }
 
 // encrypt wraps a new connection if the listener uses TLS.

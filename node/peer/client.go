@@ -61,9 +61,10 @@ type Client struct {
 	conn   net.Conn
 
 	// Of whoever has the turn.
-	addr        string        // conn's
-	replaceAt   clock.Instant // when conn's SASL session is about to expire
-	rejected    bool          // the last call failed to authenticate
+	addr        string                    // conn's
+	replaceAt   clock.Instant             // when conn's SASL session is about to expire
+	rejected    bool                      // the last call failed to authenticate or to negotiate
+	versions    *kmsg.ApiVersionsResponse // conn's; nil until a request needs them
 	correlation int32
 	out, in     []byte
 	parts       [1]net.Part
@@ -86,7 +87,7 @@ func NewClient(env Env, name string) *Client {
 // answer until the deadline. It dials if it is not connected to addr. Calls of several
 // tasks run one after the other. What the response refers to is valid until the next Do.
 // Any error closes the connection; then it is unknown whether the other node acted, except
-// after ErrUnsent.
+// after ErrUnsent. An older node may get a lower version of req, which the response then has too.
 func (c *Client) Do(t *task.T, addr string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
 	return c.DoAs(t, addr, "", req, until)
 }
@@ -97,6 +98,9 @@ func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until 
 		return nil, fmt.Errorf("%s: %w: %w", c.name, ErrUnsent, err)
 	}
 	conn, err := c.connect(t, addr, until)
+	if err == nil {
+		req, err = c.negotiate(t, conn, req, until)
+	}
 	if err != nil {
 		err = fmt.Errorf("%s: %w: %w", c.name, ErrUnsent, c.lost(addr, err))
 		c.leave()
@@ -216,7 +220,7 @@ func (c *Client) connect(t *task.T, addr string, until clock.Instant) (net.Conn,
 	c.mu.Lock()
 	closed := c.closed
 	if !closed {
-		c.conn, c.addr = conn, addr
+		c.conn, c.addr, c.versions = conn, addr, nil
 	}
 	c.mu.Unlock()
 	if closed {

@@ -31,14 +31,14 @@ func (e Connected) Fields(f *event.Fields) {
 type Lost struct {
 	Client, Addr string
 	Err          error
-	// Repeated is set if the previous attempt failed to authenticate too.
+	// Repeated is set if the previous attempt was rejected too.
 	Repeated bool
 }
 
 // Name implements event.Event.
 func (Lost) Name() string { return "peer-lost" }
 
-// Level is Warn where the other node broke the protocol or authentication failed.
+// Level is Warn where the other node broke the protocol or is too old, or authentication failed.
 func (e Lost) Level() event.Level {
 	if errors.Is(e.Err, ErrProtocol) || isRejection(e.Err) && !e.Repeated {
 		return event.Warn

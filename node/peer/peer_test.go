@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -472,5 +473,36 @@ func TestEvents(t *testing.T) {
 			err = errors.Join(err, fmt.Errorf("events %s", got))
 		}
 		return err
+	})
+}
+
+func TestVersionsAreNegotiatedPerConnection(t *testing.T) {
+	everywhere(t, func(tk *task.T, w *world) error {
+		var asked atomic.Int32 // the node serves Vote v1 on the first connection, and v2 on the second
+		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte {
+			if kmsg.Key(binary.BigEndian.Uint16(req)) != kmsg.ApiVersions {
+				return answerVote(req)
+			}
+			resp := kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Vote), MaxVersion: int16(asked.Add(1))}}}
+			return frame(binary.BigEndian.Uint32(req[4:]), nil, resp.AppendTo(nil))
+		})
+		if err != nil {
+			return err
+		}
+		defer n.close(tk)
+		c := w.peer(nil)
+		defer c.Close()
+		for i, step := range []struct {
+			preVote bool
+			version int16
+			err     error
+		}{{false, 1, nil}, {false, 1, nil}, {true, 0, peer.ErrVersion}, {true, 2, nil}, {false, 2, nil}} {
+			req := &kmsg.VoteRequest{Version: 2, Topics: []kmsg.VoteRequestTopic{{Partitions: []kmsg.VoteRequestTopicPartition{{PreVote: step.preVote}}}}}
+			resp, err := c.Do(tk, n.ln.Addr(), req, tk.Now().Add(time.Minute))
+			if !errors.Is(err, step.err) || err == nil && resp.GetVersion() != step.version || req.Version != 2 {
+				return fmt.Errorf("step %d: %+v, %v", i, resp, err)
+			}
+		}
+		return nil
 	})
 }

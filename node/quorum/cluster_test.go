@@ -299,6 +299,7 @@ func (inc *incarnation) answer(t *task.T, req kmsg.Request) kmsg.Response {
 		return inc.host.UpdateVoter(t, r, listener)
 	case *kmsg.ApiVersionsRequest:
 		resp := kmsg.NewPtrApiVersionsResponse()
+		resp.ApiKeys = []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Fetch), MaxVersion: 18}, {ApiKey: int16(kmsg.Vote), MaxVersion: 2}}
 		f := kmsg.NewApiVersionsResponseSupportedFeature()
 		f.Name, f.MaxVersion = meta.KRaftVersionFeature, 1
 		resp.SupportedFeatures = append(resp.SupportedFeatures, f)

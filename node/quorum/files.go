@@ -127,11 +127,15 @@ func readBootstrap(t *task.T, d disk.Disk, dir string) ([]meta.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The level of kraft.version is the quorum's own matter and not in the image.
+	return s.bootstrapRecords(), nil
+}
+
+// bootstrapRecords omits kraft.version, which belongs to the quorum and is not in the image.
+func (s *Snapshot) bootstrapRecords() []meta.Record {
 	return slices.DeleteFunc(s.Records, func(r meta.Record) bool {
 		f, ok := r.Body.(*meta.FeatureLevelRecord)
 		return ok && f.Name == meta.KRaftVersionFeature
-	}), nil
+	})
 }
 
 func readElection(t *task.T, d disk.Disk, path string) (raft.ElectionState, error) {

@@ -95,8 +95,11 @@ func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
 			break
 		}
 	}
-	next := newest.end
-	return storage.ScanLog(t, d, path, next-1, func(h *record.Header, batch []byte) bool {
+	snapshot, next := in.Image, newest.end
+	if next == 0 { // it has at most bootstrap records, which matter only while the log is new
+		in.Image = meta.Empty()
+	}
+	err = storage.ScanLog(t, d, path, next-1, func(h *record.Header, batch []byte) bool {
 		if h.NextOffset() == newest.end {
 			return h.LeaderEpoch == newest.epoch // otherwise the snapshot replaces the log: see joinLog
 		}
@@ -104,6 +107,10 @@ func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
 		next = h.NextOffset()
 		return follows && in.apply(h, batch, snapshotID{next, h.LeaderEpoch}) == nil
 	})
+	if in.Image.MetadataVersion() == 0 && snapshot.MetadataVersion() != 0 {
+		in.Image = snapshot
+	}
+	return err
 }
 
 func (in *inspector) readSnapshot(t *task.T, d disk.Disk, path string, id snapshotID) error {

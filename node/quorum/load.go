@@ -37,8 +37,10 @@ func (h *Host) load(t *task.T) (n named, err error) {
 	if err := h.joinLog(t); err != nil {
 		return n, err
 	}
-	if h.bootstrap, err = readBootstrap(t, h.env.Disk, parentOf(h.path)); err != nil {
-		return n, err
+	if len(h.bootstrap) == 0 {
+		if h.bootstrap, err = readBootstrap(t, h.env.Disk, parentOf(h.path)); err != nil {
+			return n, err
+		}
 	}
 	h.replayed.to, h.committedTo = h.replayed.next, h.replayed.next
 	return n, h.scanVoters(t, &n)
@@ -63,6 +65,10 @@ func (h *Host) loadSnapshot(t *task.T, id snapshotID) (n named, err error) {
 	s, err := readSnapshot(t, h.env.Disk, path)
 	if err != nil {
 		return n, err
+	}
+	if id.end == 0 {
+		// Kafka 4.4 keeps the bootstrap records here. They count once a leader has appended them.
+		h.bootstrap, s.Records = s.bootstrapRecords(), nil
 	}
 	image, err := s.image(id)
 	if err != nil {

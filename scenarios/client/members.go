@@ -142,6 +142,9 @@ const (
 func (o *Operator) feature(t *task.T, conn *Conn) error {
 	f := o.Features[o.Rand.IntN(len(o.Features))]
 	level := f.Min + int16(o.Rand.IntN(int(f.Max-f.Min)+1))
+	if f.Max >= unregistrationLevel && o.Rand.IntN(3) == 0 {
+		level = f.Max
+	}
 	version := int16(1 + o.Rand.IntN(2))
 	kinds := [2]int8{featureUp, int8(featureDown + o.Rand.IntN(2))}
 	for _, kind := range kinds {
@@ -150,10 +153,25 @@ func (o *Operator) feature(t *task.T, conn *Conn) error {
 			return err
 		}
 		if o.did("feature-change", code); code == 0 {
+			if level >= unregistrationLevel {
+				return o.unregisterController(t, conn)
+			}
 			break
 		}
 	}
 	return nil
+}
+
+// unregistrationLevel is metadata.version 4.4-IV2. No other feature has a level this high.
+const unregistrationLevel = 33
+
+// unregisterController removes a random registration. A running controller then registers again.
+func (o *Operator) unregisterController(t *task.T, conn *Conn) error {
+	resp, err := conn.Call(t, &kmsg.UnregisterControllerRequest{ControllerID: 1 + o.Rand.Int32N(3)}, o.deadline(t))
+	if err == nil {
+		o.did("controller-unregistration", resp.(*kmsg.UnregisterControllerResponse).ErrorCode)
+	}
+	return err
 }
 
 func (o *Operator) updateFeature(t *task.T, conn *Conn, version int16, name string, level int16, kind int8) (int16, error) {

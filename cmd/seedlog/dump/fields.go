@@ -37,14 +37,16 @@ func field(typeName, name string) shownField {
 
 // fieldRules are Kafka's names where ours differ, and what Kafka leaves out at its default.
 var fieldRules = map[string]shownField{
-	"RegisterBrokerRecord.Endpoints":     {name: "endPoints"},
-	"RegisterBrokerRecord.LogDirs":       {optional: true},
-	"RegisterControllerRecord.Endpoints": {name: "endPoints"},
-	"FeatureRange.Min":                   {name: "minSupportedVersion"},
-	"FeatureRange.Max":                   {name: "maxSupportedVersion"},
+	"RegisterBrokerRecord.Endpoints":       {name: "endPoints"},
+	"RegisterBrokerRecord.CordonedLogDirs": {optional: true},
+	"RegisterBrokerRecord.LogDirs":         {optional: true},
+	"RegisterControllerRecord.Endpoints":   {name: "endPoints"},
+	"FeatureRange.Min":                     {name: "minSupportedVersion"},
+	"FeatureRange.Max":                     {name: "maxSupportedVersion"},
 
 	"BrokerRegistrationChangeRecord.Fenced":               {optional: true},
 	"BrokerRegistrationChangeRecord.InControlledShutdown": {optional: true},
+	"BrokerRegistrationChangeRecord.CordonedLogDirs":      {optional: true},
 	"BrokerRegistrationChangeRecord.LogDirs":              {optional: true},
 
 	"BeginTransactionRecord.Name":   {optional: true},

@@ -12,7 +12,7 @@ import (
 // Build is the newest levels that a node serves: those of the build that runs on a machine.
 type Build struct{ MetadataVersion, ELR int16 }
 
-var NewestBuild = Build{meta.MetadataVersion41IV1, 1}
+var NewestBuild = Build{meta.MetadataVersion44IV2, 1}
 
 func (b Build) String() string { return fmt.Sprintf("%d/%d", b.MetadataVersion, b.ELR) }
 

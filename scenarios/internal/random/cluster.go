@@ -188,7 +188,7 @@ func mix(sh *harness.Shape, rng *rand.Rand) {
 
 // changeable are the features whose levels a run may change.
 func changeable(strict bool) []client.Feature {
-	out := []client.Feature{{Name: meta.MetadataVersionFeature, Min: meta.MetadataVersion39IV0, Max: meta.MetadataVersion41IV1}}
+	out := []client.Feature{{Name: meta.MetadataVersionFeature, Min: meta.MetadataVersion39IV0, Max: meta.MetadataVersion44IV2}}
 	// Without ELR the last member of an ISR leads again, whatever it lost: beyond the budget.
 	if !strict {
 		out = append(out, client.Feature{Name: meta.ELRVersionFeature, Min: 0, Max: 1})

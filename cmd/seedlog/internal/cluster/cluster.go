@@ -21,7 +21,7 @@ import (
 
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
-	return cli.Family("cluster", "Inspect a cluster, and unregister brokers", clusterInfo(), clusterHealth(), clusterLogDirs(), clusterUnregister())
+	return cli.Family("cluster", "Inspect a cluster, and unregister nodes", clusterInfo(), clusterHealth(), clusterLogDirs(), clusterUnregister(), clusterUnregisterController())
 }
 
 // State is what `cluster info` prints.

@@ -140,3 +140,30 @@ func printVoter(f *cli.ClientFlags, c *cobra.Command, verb string, id int32, dir
 	text := cli.FormatID(directory)
 	return f.Print(c, map[string]any{"id": id, "directoryId": text}, "%s controller %d with directory id %s.\n", verb, id, text)
 }
+
+func clusterUnregisterController() *cobra.Command {
+	var f cli.ClientFlags
+	req := kmsg.NewPtrUnregisterControllerRequest()
+	c := &cobra.Command{
+		Use:     "unregister-controller",
+		Short:   "Remove the registration of a controller that was removed from the quorum and stopped",
+		Example: "  seedlog cluster unregister-controller --id 3",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				resp, err := req.RequestWith(ctx, cl)
+				if err == nil {
+					err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+				}
+				if err != nil {
+					return err
+				}
+				return f.Print(c, map[string]any{"id": req.ControllerID}, "Unregistered controller %d.\n", req.ControllerID)
+			})
+		},
+	}
+	f.Register(c)
+	c.Flags().Int32VarP(&req.ControllerID, "id", "i", 0, "the controller's id")
+	cli.Require(c, "id")
+	return c
+}

@@ -1,0 +1,119 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/disk"
+	"seedlog/disk/osfs"
+	"seedlog/node"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+	"seedlog/storage/checkpoint"
+)
+
+func checkCommand() *cobra.Command {
+	var f NodeFlags
+	c := &cobra.Command{
+		Use:   "check [DIR...]",
+		Short: "Check whether Seedlog can take over the directories of a node",
+		Long: `Check whether Seedlog can take over the directories of a node, and list each obstacle with its remedy.
+
+Name all log directories of the node, or pass --config, which also checks the settings.
+Nothing is written or locked, so the node may be running. The exit code is 1 if there is an obstacle.`,
+		Example: "  seedlog storage check /var/lib/kafka\n  seedlog storage check --config server.properties",
+		RunE: func(c *cobra.Command, dirs []string) (err error) {
+			if (f.file == "") == (len(dirs) == 0) {
+				return cli.Usagef("give either the log directories or --config")
+			}
+			var cfg *config.Config
+			if f.file != "" {
+				if cfg, err = f.Load(slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))); err != nil {
+					return err
+				}
+				dirs = append([]string{cfg.MetadataLogDir}, cfg.LogDirs...)
+			}
+			var in *quorum.Inspection
+			live.Main(live.New(live.Options{}), func(t *task.T) {
+				in, err = inspectDirs(t, osfs.New(osfs.Options{}), slices.Compact(slices.Sorted(slices.Values(dirs))), cfg)
+			})
+			if err != nil {
+				return err
+			}
+			return printInspection(c.OutOrStdout(), in, cfg != nil)
+		},
+	}
+	c.Flags().StringVarP(&f.file, "config", "c", "", "the node's properties file")
+	return c
+}
+
+// inspectDirs runs the checks with which a node starts. cfg is nil if the settings are unknown.
+func inspectDirs(t *task.T, d disk.Disk, dirs []string, cfg *config.Config) (*quorum.Inspection, error) {
+	var metadataDir string
+	for _, dir := range dirs {
+		if _, err := os.Stat(filepath.Join(dir, checkpoint.MetaPropertiesFile)); err != nil {
+			return nil, fmt.Errorf("%s is not a formatted log directory: %w", dir, err)
+		}
+		if _, err := os.Stat(filepath.Join(dir, quorum.ClusterMetadata+"-0")); err == nil {
+			metadataDir = dir
+		}
+	}
+	identity, err := checkpoint.ReadMetaProperties(t, d, filepath.Join(dirs[0], checkpoint.MetaPropertiesFile))
+	if err != nil {
+		return nil, err
+	}
+	q := quorum.Config{NodeID: identity.NodeID, EnforcesACLs: true}
+	if cfg != nil {
+		q = quorum.Config{NodeID: cfg.NodeID, EnforcesACLs: cfg.Authorizer.Enabled, Features: cfg.Features, Observer: !cfg.IsController}
+		metadataDir = cfg.MetadataLogDir
+	}
+	found, err := quorum.Load(t, d, q.NodeID, dirs)
+	for _, dir := range dirs {
+		err = errors.Join(err, found.Unreadable[dir])
+	}
+	if err != nil {
+		return nil, err
+	}
+	if metadataDir == "" {
+		return nil, fmt.Errorf("no metadata log in %s: add the node's metadata.log.dir, or pass --config", strings.Join(dirs, ", "))
+	}
+	in, err := quorum.Inspect(t, d, metadataDir, q)
+	if err != nil {
+		return nil, err
+	}
+	return in, node.InspectTakeover(t, d, in, q.NodeID, dirs)
+}
+
+func printInspection(w io.Writer, in *quorum.Inspection, settingsChecked bool) error {
+	fmt.Fprintf(w, "topics: %d\npartitions: %d\n%s: %d\n", in.Image.NumTopics(), in.Image.NumPartitions(), meta.KRaftVersionFeature, in.KRaftVersion)
+	for name, level := range in.Image.Features() {
+		note := ""
+		if meta.ToleratedFeature(name) {
+			note = " (may stay enabled, but its groups are not served)"
+		}
+		fmt.Fprintf(w, "%s: %d%s\n", name, level, note)
+	}
+	if !settingsChecked && in.Image.CheckNoACLs() != nil {
+		fmt.Fprintln(w, "note: the metadata contains ACLs, so the node needs authorizer.class.name")
+	}
+	for _, o := range in.Obstacles {
+		fmt.Fprintln(w, "obstacle:", o)
+	}
+	if len(in.Obstacles) > 0 {
+		return errors.New("this node cannot be taken over: remove the obstacles while its current software runs")
+	}
+	_, err := fmt.Fprintln(w, "Seedlog can take over this node.")
+	return err
+}

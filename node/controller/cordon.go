@@ -1,0 +1,39 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/node/meta"
+)
+
+// cordonDirs records the cordoned directories of a heartbeat (KIP-1066). Only Kafka brokers report them.
+func (s *State) cordonDirs(b *meta.Broker, dirs []meta.UUID) []meta.Record {
+	level := s.image.MetadataVersion()
+	if dirs == nil || level < meta.MetadataVersion43IV0 {
+		return nil
+	}
+	if old := b.CordonedLogDirs; old != nil && containsDirs(old, dirs) && containsDirs(dirs, old) {
+		return nil
+	}
+	change := &meta.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: slices.Clone(dirs)}
+	return []meta.Record{{Version: meta.BrokerRegistrationChangeVersion(level), Body: change}}
+}
+
+// cordoned reports whether a broker has no directory for new replicas.
+func (s *State) cordoned(b *meta.Broker) bool {
+	return len(b.CordonedLogDirs) > 0 && s.image.MetadataVersion() >= meta.MetadataVersion43IV0 && containsDirs(b.CordonedLogDirs, b.LogDirs)
+}
+
+// checkUncordoned refuses a manual assignment to a registered broker that is cordoned.
+func (s *State) checkUncordoned(id int32) *apiError {
+	if s.cordoned(s.image.Broker(id)) {
+		return failf(kerr.InvalidReplicaAssignment, "Broker %d takes no new replicas, because all of its log directories are cordoned.", id)
+	}
+	return nil
+}
+
+func containsDirs(set, dirs []meta.UUID) bool {
+	return !slices.ContainsFunc(dirs, func(d meta.UUID) bool { return !slices.Contains(set, d) })
+}

@@ -1,0 +1,94 @@
+package peer
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/net"
+)
+
+// ErrVersion means that the other node serves no version that can express the request.
+var ErrVersion = errors.New("no common API version: upgrade the other node")
+
+// fallback reports whether req is newer than Kafka 3.9, which has the oldest supported
+// metadata.version. If so, older is a copy in Kafka 3.9's version, or nil if that would change
+// its meaning. A request that nodes start to send in a newer version needs a case here.
+func fallback(req kmsg.Request) (older kmsg.Request, newer bool) {
+	switch r := req.(type) {
+	case *kmsg.FetchRequest:
+		return copyAt(r, 17) // without the follower's high watermark
+	case *kmsg.WriteTxnMarkersRequest:
+		return copyAt(r, 1) // without the transaction version
+	case *kmsg.VoteRequest:
+		for _, topic := range r.Topics {
+			for _, p := range topic.Partitions {
+				if p.PreVote {
+					return nil, true
+				}
+			}
+		}
+		return copyAt(r, 1)
+	}
+	return nil, false
+}
+
+// copyAt returns a shallow copy of req in the given version, if that is lower than its own.
+func copyAt[R any, P interface {
+	*R
+	kmsg.Request
+}](req P, version int16) (kmsg.Request, bool) {
+	if req.GetVersion() <= version {
+		return nil, false
+	}
+	older := *req
+	P(&older).SetVersion(version)
+	return P(&older), true
+}
+
+// negotiate returns req in a version that the other node serves. It sends ApiVersions at most
+// once per connection, and not for a request that every node serves.
+func (c *Client) negotiate(t *task.T, conn net.Conn, req kmsg.Request, until clock.Instant) (kmsg.Request, error) {
+	if c.serves(req) {
+		return req, nil
+	}
+	older, newer := fallback(req)
+	if !newer {
+		return req, nil
+	}
+	if c.versions == nil {
+		resp, err := c.exchange(t, conn, "", kmsg.NewPtrApiVersionsRequest(), until)
+		if err != nil {
+			return nil, err
+		}
+		c.versions = resp.(*kmsg.ApiVersionsResponse)
+		if err := kerr.ErrorForCode(c.versions.ErrorCode); err != nil {
+			return nil, fmt.Errorf("ApiVersions: %w", err)
+		}
+	}
+	switch {
+	case c.serves(req):
+		return req, nil
+	case older != nil && c.serves(older):
+		return older, nil
+	}
+	return nil, fmt.Errorf("%s v%d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), ErrVersion)
+}
+
+// serves reports whether the other node has listed the version of req.
+func (c *Client) serves(req kmsg.Request) bool {
+	if c.versions == nil {
+		return false
+	}
+	key, version := req.Key(), req.GetVersion()
+	for _, k := range c.versions.ApiKeys {
+		if k.ApiKey == key {
+			return k.MinVersion <= version && version <= k.MaxVersion
+		}
+	}
+	return false
+}
