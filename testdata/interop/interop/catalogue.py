@@ -10,6 +10,7 @@ import dumps
 import frameworks
 import franz_tests
 import groups
+import migration
 import monitoring
 import security
 import tools
@@ -37,4 +38,7 @@ CASES = [
     Case("monitoring", monitoring.case, ["prometheus"]),
     Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
     Case("cluster-static-quorum", configured.case, ["kafka"]),
+    Case("migration", migration.kafka_case, ["java"]),
+    Case("migration-refusals", migration.refusal_case, ["java"]),
+    Case("rolling-upgrade", migration.release_case, ["java", "release"]),
 ]

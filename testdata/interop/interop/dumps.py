@@ -188,7 +188,7 @@ def golden_compare(directory):
 def kafka_writes(target):
     """Starts Apache Kafka and lets it fill a directory: cleanly stopped, and unclean-0 of a second life that is killed."""
     with tempfile.TemporaryDirectory(prefix="kafka-written-") as tmp:
-        kafka = Kafka(tmp, GOLDEN_SETTINGS, ["--release-version", "4.1"]).start()
+        kafka = Kafka(tmp, GOLDEN_SETTINGS).start()
         try:
             run(java("Golden", "clean", kafka.address))
             kafka.stop()
@@ -227,7 +227,7 @@ def seedlog_written_case(r):
 
 
 def kafka_written_case(r):
-    """`seedlog log dump` reads directories that Kafka wrote at `metadata.version` 4.1, and prints the same lines as `kafka-dump-log`."""
+    """`seedlog log dump` reads directories that Kafka wrote at `metadata.version` 4.1 (stored) and 4.4, and prints the same lines as `kafka-dump-log`."""
     r.check("reads testdata/kafka-written", lambda: golden_check(GOLDEN))
     fresh = r.directory / "written"
     kafka_writes(fresh)

@@ -106,9 +106,12 @@ class Server:
     def command(self) -> list[str]:
         raise NotImplementedError
 
-    def start(self) -> Self:
+    def spawn(self) -> None:
         with open(self.directory / "broker.log", "a") as log:
             self.process = subprocess.Popen(self.command(), stdout=log, stderr=log, cwd=self.directory)
+
+    def start(self) -> Self:
+        self.spawn()
         try:
             wait_for_port(self.port, self.process, 180)
         except BaseException:

@@ -1,0 +1,173 @@
+"""Replaces Apache Kafka or the first release with this build, on the same directories. See docs/migration.md."""
+
+import json
+import os
+import subprocess
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+
+from background import Program, until
+from harness import Run
+from world import CLUSTER_ID, SEEDLOG, WORK, Broker, Failure, Kafka, Server, expect, java, run, wait_for_port, write_properties
+
+RELEASE = Path(os.environ.get("SEEDLOG_RELEASE") or WORK / "bin" / "seedlog-release").resolve()
+TIMEOUT = 300
+SETTINGS = [
+    "offsets.topic.replication.factor=3",
+    "offsets.topic.num.partitions=3",
+    "transaction.state.log.replication.factor=3",
+    "transaction.state.log.min.isr=2",
+    "transaction.state.log.num.partitions=3",
+    "min.insync.replicas=2",
+    # Each program starts from a snapshot that the other one wrote.
+    "metadata.log.max.record.bytes.between.snapshots=2000",
+    # Several JVMs may share a busy machine.
+    "broker.session.timeout.ms=30000",
+    "controller.quorum.fetch.timeout.ms=10000",
+    "controller.quorum.election.timeout.ms=5000",
+    "controller.quorum.request.timeout.ms=10000",
+    f"initial.broker.registration.timeout.ms={TIMEOUT * 1000}",
+]
+
+
+class Node(Server):
+    """A node that runs a Seedlog binary, or Kafka if binary is None."""
+
+    def __init__(self, directory: Path, node_id: int, binary: Path | None) -> None:
+        super().__init__(directory / f"node{node_id}")
+        self.id, self.binary = node_id, binary
+        self.properties = self.directory / "server.properties"
+
+    def command(self) -> list[str]:
+        return [str(self.binary), "start", "--config", str(self.properties)] if self.binary else java("kafka.Kafka", self.properties)
+
+    def cli(self, *args: object) -> str:
+        return run([SEEDLOG, *args, "-b", self.address])
+
+    def succeeds(self, *args: object) -> bool:
+        expect(self.process.poll() is None, f"node {self.id} exited with {self.process.returncode}")
+        try:
+            self.cli(*args)
+        except Failure:
+            return False
+        return True
+
+    def await_health(self) -> None:
+        until(f"healthy cluster at node {self.id}", lambda: self.succeeds("cluster", "health"), TIMEOUT)
+
+
+@contextmanager
+def cluster(directory: Path, binary: Path | None, dynamic: bool) -> Iterator[list[Node]]:
+    """Formats three nodes with their program's default features, and starts them."""
+    nodes = [Node(directory, i, binary) for i in (1, 2, 3)]
+    quorum, flags = ["controller.quorum.voters=" + ",".join(f"{n.id}@{n.controller}" for n in nodes)], []
+    if dynamic:
+        quorum = ["controller.quorum.voters=", "controller.quorum.bootstrap.servers=" + ",".join(n.controller for n in nodes)]
+        flags = ["--initial-controllers", ",".join(f"{n.id}@{n.controller}:{run([SEEDLOG, 'storage', 'random-uuid']).strip()}" for n in nodes)]
+    tool = [str(binary), "storage"] if binary else java("kafka.tools.StorageTool")
+    with ExitStack() as running:
+        for n in nodes:
+            write_properties(n, [f"node.id={n.id}", *quorum, *SETTINGS])
+            run([*tool, "format", "-t", CLUSTER_ID, "--config", n.properties, *flags])
+            n.spawn()
+            running.callback(n.kill)
+        for n in nodes:
+            wait_for_port(n.port, n.process, TIMEOUT)
+            n.await_health()
+        nodes[0].cli("topic", "create", "rolling", "-p", 3, "-r", 3)
+        yield nodes
+
+
+def await_progress(clients: Program) -> None:
+    def progress() -> int:
+        return max(map(int, clients.lines()), default=0)
+
+    target = progress() + 10
+    until("progress of the clients", lambda: progress() >= target, TIMEOUT)
+
+
+def replace(nodes: list[Node], node: Node, binary: Path | None, clients: Program) -> None:
+    """Restarts a node with another program, and moves leadership back to it."""
+    node.clean_exit = Broker.clean_exit if node.binary else Kafka.clean_exit
+    node.stop()
+    run([SEEDLOG, "storage", "check", "--config", node.properties])
+    node.binary = binary
+    node.start()
+    node.await_health()
+    until("preferred leaders", lambda: node.succeeds("topic", "elect-leaders", "--all-topic-partitions"), TIMEOUT)
+    for n in nodes:  # every broker reaches the controller
+        n.cli("topic", "create", f"via-{n.id}-{node.process.pid}", "-p", 1, "-r", 3)
+    await_progress(clients)
+    node.await_health()
+
+
+def roll(r: Run, old: Path | None, workload: list[str]) -> None:
+    for quorum in r.select(["dynamic", "static"]):
+        with (
+            cluster(r.directory / quorum, old, quorum == "dynamic") as nodes,
+            Program(r.directory / quorum / "clients", java("Rolling", ",".join(n.address for n in nodes), *workload)) as clients,
+        ):
+            await_progress(clients)
+            # The active controller goes last, so that the old program controls new brokers. The rollback tests the reverse.
+            leader = json.loads(nodes[0].cli("quorum", "describe", "--format", "json"))["leader"]
+            order = sorted(nodes, key=lambda n: n.id == leader)
+            steps = {f"replace node {i + 1} of 3": partial(replace, nodes, n, SEEDLOG, clients) for i, n in enumerate(order)}
+            steps["roll one node back"] = partial(replace, nodes, order[0], old, clients)
+            if all(r.check(f"{quorum} quorum: {name}", step) for name, step in steps.items()):
+                r.check(f"{quorum} quorum: no record or offset is lost or duplicated", clients.finish)
+
+
+def kafka_case(r: Run) -> None:
+    """Three Kafka nodes at their default feature levels are replaced one by one on the same directories, and one is rolled back.
+    A transactional Java producer, a classic group and a KIP-848 group run throughout.
+    """
+    roll(r, None, ["transactional", "classic:classic", "consumer:consumer"])
+
+
+def release_case(r: Run) -> None:
+    """Three nodes of Seedlog's first release are upgraded one by one, and one is rolled back.
+    An idempotent Java producer and two classic groups run throughout.
+    """
+    roll(r, RELEASE, ["idempotent", "classic:classic", "consumer:classic"])  # the id "consumer" has a negative hash
+
+
+def expect_refusal(kafka: Kafka, *args: object) -> None:
+    def contents() -> dict[Path, bytes]:
+        return {p: p.read_bytes() for p in kafka.data.rglob("*") if p.is_file()}
+
+    before = contents()
+    result = subprocess.run([SEEDLOG, *map(str, args)], capture_output=True, text=True, timeout=TIMEOUT, check=False)
+    names = ['share group "queue"', 'streams group "app"', "--delete-config max.decompressed.message.bytes"]
+    expect(result.returncode == 1 and all(name in result.stdout + result.stderr for name in names), result)
+    expect(contents() == before, "the directory changed")
+
+
+def expect_served(kafka: Kafka) -> None:
+    """Starts Seedlog with the settings and the directory of a stopped Kafka."""
+    broker = Broker(kafka.directory)
+    broker.properties, broker.port = kafka.properties, kafka.port
+    with broker:
+        features = json.loads(run([SEEDLOG, "cluster", "info", "--format", "json", "-b", kafka.address]))["features"]
+        expect(features["metadata.version"] == 33 and features["streams.version"] == 1, features)
+        broker.stop()
+
+
+def refusal_case(r: Run) -> None:
+    """`seedlog storage check` and `seedlog start` name a share group, a streams group and an unsupported dynamic setting in
+    Kafka's directory, and change nothing. After the remedies, Seedlog takes the directory over.
+    """
+    share = [f"share.coordinator.state.topic.{name}=1" for name in ("replication.factor", "min.isr", "num.partitions")]
+    kafka = Kafka(r.directory, ["offsets.topic.num.partitions=2", *share])
+    r.check("starts on a directory that Kafka only formatted", lambda: expect_served(kafka))
+    with kafka:
+        run(java("Obstacles", kafka.address, r.directory / "state", "create"), TIMEOUT)
+        kafka.stop()
+    r.check("storage check names the obstacles", lambda: expect_refusal(kafka, "storage", "check", kafka.data))
+    r.check("start names the obstacles", lambda: expect_refusal(kafka, "start", kafka.properties))
+    with kafka:
+        run(java("Obstacles", kafka.address, r.directory / "state", "remove"), TIMEOUT)
+        r.check("storage check passes after the remedies, while Kafka runs", lambda: run([SEEDLOG, "storage", "check", kafka.data]))
+        kafka.stop()
+    r.check("starts after the remedies", lambda: expect_served(kafka))
