@@ -97,12 +97,12 @@ func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []lo
 	}
 	out := make([]logfile.Batch, 0, len(batches))
 	for _, b := range batches {
-		out = append(out, a.gap(next, epoch, &b)...)
 		if e := a.find(&b); e != nil {
 			pos := b.Pos
 			b = e.original
 			b.Pos = pos
 		}
+		out = append(out, a.gap(next, epoch, &b)...)
 		out, next, epoch = append(out, b), b.Last+1, b.Epoch
 	}
 	return out
