@@ -12,6 +12,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "torn-tail", Doc: "a power loss tears the unsynced tail; what was synced stays", Run: tornTail},
 	{Name: "corruption-below-recovery-point", Doc: "damage below the recovery point cuts nothing and takes the only copy offline", Run: corruption},
 	{Name: "self-repair", Doc: "replicas with damage at different offsets repair each other within a minute", Run: selfRepair},
+	{Name: "diverged-damage", Doc: "a follower keeps the committed part of damage that spans its divergence", Run: divergedDamage},
 	{Name: "crash-while-recovering", Doc: "KAFKA-10471: a crash during recovery leaves no clean marker", Run: crashWhileRecovering},
 	{Name: "failed-fsync", Doc: "ATC'20 fsync paper: after a failed fsync nothing is acknowledged until the log was reopened", Run: failedFsync},
 	{Name: "write-error", Doc: "KAFKA-10778: a failed write takes the directory offline at once; other directories go on", Run: writeError},

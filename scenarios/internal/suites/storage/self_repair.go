@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
 	"seedlog/sim/simdisk"
@@ -35,5 +36,38 @@ func selfRepair(r *harness.Run) {
 		s.Must(p.LeaderEpoch > 0, "liveness", "the damaged leader did not hand over")
 		_, read := s.HighWatermark(p.Leader, topic, 0)
 		s.Must(read == records, "I4", "%d of %d records are readable", read, records)
+	})
+}
+
+// divergedDamage damages a leader's last committed records together with some that only it has.
+// As a follower it must keep the former. In half of the runs it restarts, so that its log is offline.
+func divergedDamage(r *harness.Run) {
+	restart := r.Rand("restart").IntN(2) == 0
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		const segment, committed = "/data/t-0/00000000000000000000.log", 10
+		topic := s.ReplicatedTopic("t", []int32{4, 5, 6})
+		if !s.Produce(4, topic, -1, committed, nil) || !s.AwaitEqualLogs(topic, committed) {
+			return
+		}
+		s.Disconnect(4, 5, 6)
+		s.Produce(4, topic, 1, committed, nil)
+		data, _ := s.Node(4).Disk.ReadFile(segment)
+		flaw := s.Node(4).Disk.AddFlaw(segment, int64(len(data)/4), make([]byte, len(data)/2))
+		if !s.AwaitLeader(topic, 5, 6) {
+			return
+		}
+		if restart {
+			s.Kill(4)
+			s.Start(4)
+		}
+		r.Observe(func(_ *harness.Server, e event.Event) {
+			if e, _ := e.(event.Storage); e.Topic == topic.Name && (e.Kind == "log-truncated" || e.Kind == "log-recovered") {
+				s.Must(e.Offset >= committed, "I3", "the log was cut to %d, and %d records are committed", e.Offset, committed)
+			}
+		})
+		s.Reconnect()
+		if s.Until("the damage is gone", time.Minute, func() bool { return flaw.Path() == "" }) && s.AwaitEqualLogs(topic, committed) {
+			s.AwaitISR(topic, 3)
+		}
 	})
 }
