@@ -10,7 +10,20 @@ from pathlib import Path
 
 from background import Program, until
 from harness import Run
-from world import CLUSTER_ID, SEEDLOG, WORK, Broker, Failure, Kafka, Server, expect, java, run, wait_for_port, write_properties
+from world import (
+    CLUSTER_ID,
+    SEEDLOG,
+    WORK,
+    Broker,
+    Failure,
+    Kafka,
+    Server,
+    expect,
+    java,
+    run,
+    wait_for_port,
+    write_properties,
+)
 
 RELEASE = Path(os.environ.get("SEEDLOG_RELEASE") or WORK / "bin" / "seedlog-release").resolve()
 TIMEOUT = 300
