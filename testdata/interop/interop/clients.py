@@ -61,7 +61,7 @@ class Kcat:
         for i in range(n):
             key, value, _, _ = gen.make(i, seed, "kcat")
             lines.append((key or b"") + b"\t" + (value or b"") + b"\n")
-        argv = ["kcat", "-P", "-b", broker.address, "-t", topic, "-K", "\t", "-Z", "-z", self.codec, "-H", "src=kcat", "-X", "acks=all"]
+        argv = ["kcat", "-E", "-P", "-b", broker.address, "-t", topic, "-K", "\t", "-Z", "-z", self.codec, "-H", "src=kcat", "-X", "acks=all"]
         argv += ["-X", "enable.idempotence=true"] if self.idempotent else []
         p = subprocess.run(argv, input=b"".join(lines), capture_output=True, timeout=120)
         if p.returncode != 0:
@@ -73,7 +73,7 @@ class Kcat:
         self.version = f"{words[words.index('Version') + 1]} (librdkafka {librdkafka})"
 
     def read(self, broker, topic, n, seed, profile, group):
-        argv = ["kcat", "-u", "-b", broker.address, "-G", group, "-X", "auto.offset.reset=earliest", "-f", "%p %o %T %K %S %h\n%k%s\n", topic]
+        argv = ["kcat", "-E", "-u", "-b", broker.address, "-G", group, "-X", "auto.offset.reset=earliest", "-f", "%p %o %T %K %S %h\n%k%s\n", topic]
         p = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         watch = threading.Timer(90, p.kill)
         watch.start()
