@@ -290,9 +290,11 @@ func (v *verifier) step(t *task.T, sc *scanner) (b batch, err error) {
 
 // holeEnd finds the position and the offset of the first intact batch after the bad one.
 func (x *extent) holeEnd(t *task.T, sc *scanner, h *hole, bad *batch) (pos, offset int64) {
+	s := holeSearch{extent: x, sc: sc, after: h.From}
 	// Mostly one field is wrong, so that the bad batch still tells where the next one is.
 	if pos = h.pos + bad.size; bad.size > 0 && pos < x.size {
-		offset, ok := x.intactFrom(t, sc, pos, h.From, 1)
+		s.expectedAt, s.expected = pos, h.From+int64(bad.LastOffsetDelta)+1
+		offset, ok := s.intactFrom(t, pos, 1)
 		if ok && (bad.BaseOffset == h.From || offset == h.From+int64(bad.LastOffsetDelta)+1) {
 			return pos, offset
 		}
@@ -303,7 +305,7 @@ func (x *extent) holeEnd(t *task.T, sc *scanner, h *hole, bad *batch) (pos, offs
 			pos |= blockBytes - 1 // skips an unreadable block
 		} else if x.seg.fits(baseOffsetOf(head)) && baseOffsetOf(head) > h.From {
 			// A record's value or a misdirected write may hold valid batches, so one proves nothing.
-			if offset, ok := x.intactFrom(t, sc, pos, h.From, replayChunk); ok {
+			if offset, ok := s.intactFrom(t, pos, replayChunk); ok {
 				return pos, offset
 			}
 		}
@@ -311,25 +313,45 @@ func (x *extent) holeEnd(t *task.T, sc *scanner, h *hole, bad *batch) (pos, offs
 	return x.size, x.end
 }
 
+// holeSearch looks for the end of a hole.
+type holeSearch struct {
+	*extent
+	sc    *scanner
+	after int64 // where the hole begins
+	// The batch that ends at position expectedAt says that offset expected or a higher one is next.
+	expectedAt, expected int64
+}
+
 // intactFrom reports whether intact batches with offsets above after begin at pos, and go on for so
 // many bytes or to the end of the extent. It returns their first offset.
-func (x *extent) intactFrom(t *task.T, sc *scanner, pos, after, bytes int64) (offset int64, ok bool) {
+func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok bool) {
+	sc := s.sc
 	head, err := sc.peek(t, pos, record.LogOverhead)
-	if err != nil || baseOffsetOf(head) <= after {
+	if err != nil || baseOffsetOf(head) <= s.after {
 		return 0, false
 	}
 	offset = baseOffsetOf(head)
-	v := x.verifier(offset)
-	for sc.pos = pos; sc.pos < x.size; {
+	v := s.verifier(offset)
+	overlaps := pos == s.expectedAt && offset < s.expected
+	sc.pos = pos
+	for n := 0; sc.pos < s.size; n++ {
 		// The first batch is confirmed by its successor's offset.
-		if head, err = sc.peek(t, sc.pos, record.LogOverhead); err == nil && sc.pos-pos >= bytes {
-			return offset, baseOffsetOf(head) >= v.next && x.seg.fits(baseOffsetOf(head)) || v.next >= x.point
+		at := sc.pos
+		head, err = sc.peek(t, at, record.LogOverhead)
+		if err == nil && n == 1 && overlaps && baseOffsetOf(head) != v.next {
+			return 0, false // it fits neither neighbor, so its offset is damaged
+		}
+		if err == nil && at-pos >= bytes {
+			return offset, baseOffsetOf(head) >= v.next && s.seg.fits(baseOffsetOf(head)) || v.next >= s.point
 		}
 		if _, err := v.step(t, sc); err != nil {
+			if n > 0 {
+				s.expectedAt, s.expected = at, v.next
+			}
 			return 0, false
 		}
 	}
-	return offset, v.next == x.end || x.end > x.point
+	return offset, v.next == s.end || s.end > s.point
 }
 
 // checkBeforeCut returns ErrCorrupt if a truncation to the offset would rebuild indexes or producer

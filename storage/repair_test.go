@@ -102,6 +102,18 @@ func TestAnyChangedByteIsFoundWithheldAndRepaired(t *testing.T) {
 	})
 }
 
+func TestHoleDoesNotEndAtADamagedOffset(t *testing.T) {
+	m := newMachine(t, 9)
+	m.boot(func(tk *task.T, env Env) {
+		l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
+		m.rot(l, 11, 9, 1) // a length
+		m.rot(l, 18, 7, 2) // offset 18 becomes 16
+		damage := findDamage(tk, l)
+		check(l.Repair(tk, peersOf(good)))
+		ensure(bytes.Equal(readAll(tk, l, ToLogEnd), readAll(tk, good, ToLogEnd)), "the replicas differ after repairing %v", damage)
+	})
+}
+
 func TestRepeatedFetchIsVerified(t *testing.T) {
 	m := newMachine(t, 2)
 	m.boot(func(tk *task.T, env Env) {
