@@ -42,6 +42,7 @@ type patch struct {
 	next      int64 // the offset after what was emitted
 	bytes     int64
 	identical bool // the batches are uncompacted and fill the hole exactly
+	spansEnd  bool // see errSpansHoleEnd
 }
 
 func newPatch(x *extent, h hole, deletedBelow int64, peers []Peer) *patch {
@@ -82,7 +83,11 @@ func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 		}
 		if at == from {
 			if at = deleted; at <= from {
-				return fmt.Errorf("%w of offsets %d to %d", ErrNoCopy, from, p.To-1)
+				err := fmt.Errorf("%w of offsets %d to %d", ErrNoCopy, from, p.To-1)
+				if p.spansEnd {
+					err = fmt.Errorf("%w: %w", err, errSpansHoleEnd)
+				}
+				return err
 			}
 		}
 	}
@@ -108,6 +113,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 			return p.To, nil // compaction has removed the rest
 		}
 		if !p.accepts(&b) {
+			p.spansEnd = p.spansEnd || b.BaseOffset < p.To && b.NextOffset() > p.To
 			break
 		}
 		if err := p.skipTo(b.BaseOffset, emit); err != nil {

@@ -13,6 +13,9 @@ import (
 // ErrNoCopy means that no replica could supply the damaged offsets.
 var ErrNoCopy = errors.New("no replica has an intact copy")
 
+// errSpansHoleEnd comes with ErrNoCopy if a peer's batch begins in a hole and ends after it.
+var errSpansHoleEnd = errors.New("another replica's batch reaches beyond them")
+
 // ReadForRepair is Read for another replica's Repair. It returns verified batches only, committed or
 // not, and also works on an unloaded log. An empty result means that the log does not have the offset.
 func (l *Log) ReadForRepair(t *task.T, offset int64, maxBytes int32, f *Fetched) error {
@@ -65,6 +68,12 @@ func (l *Log) repairSegment(t *task.T, s *segment, peers []Peer) error {
 	for _, h := range x.holes {
 		p, err := planPatch(t, &x, h, l.LogStartOffset(), peers)
 		switch {
+		case errors.Is(err, errSpansHoleEnd) && x.end <= x.point:
+			// What follows the hole only looks intact: a misdirected write left another log's batches.
+			h.end, h.To = x.size, x.end
+			if p, err := planPatch(t, &x, h, l.LogStartOffset(), peers); err == nil && p.identical {
+				return errors.Join(failed, l.overwrite(t, s, cuts, p))
+			}
 		case err != nil:
 		case p.identical && !errors.Is(h.cause, disk.ErrIO):
 			err = l.overwrite(t, s, cuts, p)

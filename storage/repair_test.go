@@ -114,6 +114,21 @@ func TestHoleDoesNotEndAtADamagedOffset(t *testing.T) {
 	})
 }
 
+func TestForeignBatchAfterAHoleIsReplaced(t *testing.T) {
+	m := newMachine(t, 10)
+	m.boot(func(tk *task.T, env Env) {
+		l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
+		large, foreign := batchOf(3, 100, 1, func(*record.Options) {}), numberedBatch(7)
+		must(l.Append(tk, 3, large, Client))
+		must(good.Append(tk, 3, large, Client))
+		record.Stamp(foreign, 22, 3)
+		m.d.AddFlaw(segmentName(l.Path(), 0, logSuffix), int64(20*len(foreign)), append(make([]byte, len(large)-len(foreign)), foreign...))
+		ensure(slices.Equal(findDamage(tk, l), []Damage{{20, 22}}), "damage %v", l.Damage())
+		check(l.Repair(tk, peersOf(good)))
+		ensure(bytes.Equal(readAll(tk, l, ToLogEnd), readAll(tk, good, ToLogEnd)), "the replicas differ")
+	})
+}
+
 func TestRepeatedFetchIsVerified(t *testing.T) {
 	m := newMachine(t, 2)
 	m.boot(func(tk *task.T, env Env) {
