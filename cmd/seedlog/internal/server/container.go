@@ -52,7 +52,8 @@ Directories that are not formatted yet are formatted with CLUSTER_ID.`,
 			}
 			format := formatFlags{clusterID: cmp.Or(os.Getenv("CLUSTER_ID"), imageClusterID), ignore: true}
 			format.controllers = os.Getenv("KAFKA_INITIAL_CONTROLLERS")
-			format.noControllers = format.controllers == "" && !cfg.Alone()
+			format.noControllers = len(cfg.Voters)+len(cfg.BootstrapServers) > 0
+			format.standalone = cfg.IsController && !format.noControllers
 			if err := format.format(c.OutOrStdout(), cfg); err != nil {
 				return err
 			}
