@@ -13,7 +13,10 @@ func (p *Plan) upgrade(rng *rand.Rand) (fired, effective bool) {
 	if s.Build == harness.NewestBuild {
 		return false, false
 	}
-	s.Install(harness.Build{s.Build.MetadataVersion + int16(rng.IntN(int(harness.NewestBuild.MetadataVersion-s.Build.MetadataVersion)+1)), harness.NewestBuild.ELR})
+	s.Install(harness.Build{
+		MetadataVersion: s.Build.MetadataVersion + int16(rng.IntN(int(harness.NewestBuild.MetadataVersion-s.Build.MetadataVersion)+1)),
+		ELR:             harness.NewestBuild.ELR,
+	})
 	return true, p.restart(s, rng)
 }
 
@@ -27,7 +30,10 @@ func (p *Plan) downgrade(rng *rand.Rand) (fired, effective bool) {
 	if level < meta.MetadataVersion39IV0 || level >= s.Build.MetadataVersion {
 		return false, false
 	}
-	s.Install(harness.Build{level + int16(rng.IntN(int(s.Build.MetadataVersion-level))), max(state.Level(meta.ELRVersionFeature), int16(rng.IntN(2)))})
+	s.Install(harness.Build{
+		MetadataVersion: level + int16(rng.IntN(int(s.Build.MetadataVersion-level))),
+		ELR:             max(state.Level(meta.ELRVersionFeature), int16(rng.IntN(2))),
+	})
 	return true, p.restart(s, rng)
 }
 

@@ -169,9 +169,9 @@ func mix(sh *harness.Shape, rng *rand.Rand) {
 	if rng.IntN(3) > 0 {
 		return
 	}
-	oldest := harness.Build{meta.MetadataVersion39IV0, 0}
+	oldest := harness.Build{MetadataVersion: meta.MetadataVersion39IV0}
 	if sh.ELR > 0 {
-		oldest = harness.Build{meta.MetadataVersion40IV1, 1}
+		oldest = harness.Build{MetadataVersion: meta.MetadataVersion40IV1, ELR: 1}
 	}
 	for range sh.Nodes {
 		b := harness.NewestBuild

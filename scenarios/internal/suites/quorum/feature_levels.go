@@ -45,7 +45,7 @@ func finalize(s *script.Script, level int16, want *kerr.Error, words string) boo
 // mixedLevels: the cluster finalizes what all builds serve, writes what all read, and a build
 // that does not serve what is finalized ends with a line that says so.
 func mixedLevels(r *harness.Run) {
-	older := harness.Build{meta.MetadataVersion40IV1 - 1, 0}
+	older := harness.Build{MetadataVersion: meta.MetadataVersion40IV1 - 1}
 	sh := harness.Shape{Nodes: 4, Voters: 3, Builds: []harness.Build{harness.NewestBuild, harness.NewestBuild, older, older}}
 	script.Cluster(r, sh, func(s *script.Script) {
 		topic := s.ReplicatedTopic("t", []int32{4, 1, 2}, [2]string{"min.insync.replicas", "2"})
@@ -65,7 +65,7 @@ func mixedLevels(r *harness.Run) {
 		if !s.Start(4) || !s.AwaitISR(topic, 3) || !finalize(s, 27, nil, "") || !s.Stop(4) {
 			return
 		}
-		s.Node(4).Install(harness.Build{meta.MetadataVersion41IV1 - 1, 1})
+		s.Node(4).Install(harness.Build{MetadataVersion: meta.MetadataVersion41IV1 - 1, ELR: 1})
 		if !expectRefused(s, 4, "feature metadata.version is finalized at level 27; this node serves 21 to 26") {
 			return
 		}
