@@ -36,11 +36,11 @@ class Program:
         self.process.wait()
 
 
-def until(what: str, ready: Callable[[], object], seconds: float = 180) -> None:
+def until(what: str, ready: Callable[[], object], seconds: float = 180, poll: float = 0.5) -> None:
     deadline = time.monotonic() + seconds
     while not ready():
         expect(time.monotonic() < deadline, f"no {what} after {seconds} s")
-        time.sleep(0.5)
+        time.sleep(poll)
 
 
 def describe_group(address: str, group: str) -> dict[str, Any]:

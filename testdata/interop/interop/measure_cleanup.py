@@ -1,7 +1,6 @@
 """Measures compaction against Kafka's cleaner, and resource use under retention. See docs/performance.md."""
 
 import argparse
-import os
 import subprocess
 import tempfile
 import time
@@ -10,23 +9,7 @@ from pathlib import Path
 from statistics import mean
 
 from compaction import PROGRAM, SETTINGS, await_clean
-from world import KAFKA_LIBS, Broker, Kafka, Server, expect, need, run
-
-
-class ProductionKafka(Kafka):
-    """Kafka with the optimizing compiler, and the heap and collector of its start script."""
-
-    def command(self) -> list[str]:
-        return ["java", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-cp", f"{KAFKA_LIBS}/*", "kafka.Kafka", str(self.properties)]
-
-
-def cpu_seconds(server: Server) -> float:
-    fields = Path(f"/proc/{server.process.pid}/stat").read_text().rpartition(")")[2].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
-def memory_mib(server: Server, field: str) -> float:
-    return int(Path(f"/proc/{server.process.pid}/status").read_text().split(f"{field}:")[1].split()[0]) / 1024
+from world import Broker, ProductionKafka, Server, expect, need, run
 
 
 def disk_mib(server: Server, pattern: str) -> float:
@@ -43,10 +26,10 @@ def speed(directory: Path, records: int, keys: int, key_bytes: int) -> None:
         with kind(directory / kind.__name__, [*SETTINGS, "log.segment.delete.delay.ms=0"]) as server:
             for topic, share in (("warm-up", 10), ("measured", 1)):
                 run([PROGRAM, "fill", server.address, topic, records // share, keys // share, key_bytes], timeout=1800)
-                cpu, began = cpu_seconds(server), time.monotonic()
+                cpu, began = server.cpu_seconds(), time.monotonic()
                 await_clean(server, topic, int(run([PROGRAM, "compact", server.address, topic, 40])))
-            print(f"{kind.__name__}: {time.monotonic() - began:.2f} s, {cpu_seconds(server) - cpu:.2f} CPU s,",
-                  f"peak memory {memory_mib(server, 'VmHWM'):.0f} MiB, {disk_mib(server, 'measured-0/*.log'):.1f} MiB left", flush=True)
+            print(f"{kind.__name__}: {time.monotonic() - began:.2f} s, {server.cpu_seconds() - cpu:.2f} CPU s,",
+                  f"peak memory {server.memory_mib('VmHWM'):.0f} MiB, {disk_mib(server, 'measured-0/*.log'):.1f} MiB left", flush=True)
 
 
 def soak(directory: Path, minutes: int) -> None:
@@ -58,8 +41,7 @@ def soak(directory: Path, minutes: int) -> None:
                 samples = []
                 for _ in range(30):
                     time.sleep(2)
-                    descriptors = len(os.listdir(f"/proc/{broker.process.pid}/fd"))
-                    samples.append((disk_mib(broker, "load-*/*"), disk_mib(broker, "__consumer_offsets-*/*"), memory_mib(broker, "VmRSS"), descriptors))
+                    samples.append((disk_mib(broker, "load-*/*"), disk_mib(broker, "__consumer_offsets-*/*"), broker.memory_mib(), broker.descriptors()))
                 expect(load.poll() is None, "the load has ended")
                 print(minute, *(f"{mean(column):.1f}" for column in zip(*samples)), flush=True)
         finally:

@@ -4,29 +4,24 @@ import json
 import os
 import subprocess
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
 from background import Program, until
 from harness import Run
+from nodes import TIMEOUT, Node, running_cluster
 from world import (
-    CLUSTER_ID,
     SEEDLOG,
     WORK,
     Broker,
-    Failure,
     Kafka,
-    Server,
     expect,
     java,
     run,
-    wait_for_port,
-    write_properties,
 )
 
 RELEASE = Path(os.environ.get("SEEDLOG_RELEASE") or WORK / "bin" / "seedlog-release").resolve()
-TIMEOUT = 300
 SETTINGS = [
     "offsets.topic.replication.factor=3",
     "offsets.topic.num.partitions=3",
@@ -45,50 +40,9 @@ SETTINGS = [
 ]
 
 
-class Node(Server):
-    """A node that runs a Seedlog binary, or Kafka if binary is None."""
-
-    def __init__(self, directory: Path, node_id: int, binary: Path | None) -> None:
-        super().__init__(directory / f"node{node_id}")
-        self.id, self.binary = node_id, binary
-        self.properties = self.directory / "server.properties"
-
-    def command(self) -> list[str]:
-        return [str(self.binary), "start", "--config", str(self.properties)] if self.binary else java("kafka.Kafka", self.properties)
-
-    def cli(self, *args: object) -> str:
-        return run([SEEDLOG, *args, "-b", self.address])
-
-    def succeeds(self, *args: object) -> bool:
-        expect(self.process.poll() is None, f"node {self.id} exited with {self.process.returncode}")
-        try:
-            self.cli(*args)
-        except Failure:
-            return False
-        return True
-
-    def await_health(self) -> None:
-        until(f"healthy cluster at node {self.id}", lambda: self.succeeds("cluster", "health"), TIMEOUT)
-
-
 @contextmanager
 def cluster(directory: Path, binary: Path | None, dynamic: bool) -> Iterator[list[Node]]:
-    """Formats three nodes with their program's default features, and starts them."""
-    nodes = [Node(directory, i, binary) for i in (1, 2, 3)]
-    quorum, flags = ["controller.quorum.voters=" + ",".join(f"{n.id}@{n.controller}" for n in nodes)], []
-    if dynamic:
-        quorum = ["controller.quorum.voters=", "controller.quorum.bootstrap.servers=" + ",".join(n.controller for n in nodes)]
-        flags = ["--initial-controllers", ",".join(f"{n.id}@{n.controller}:{run([SEEDLOG, 'storage', 'random-uuid']).strip()}" for n in nodes)]
-    tool = [str(binary), "storage"] if binary else java("kafka.tools.StorageTool")
-    with ExitStack() as running:
-        for n in nodes:
-            write_properties(n, [f"node.id={n.id}", *quorum, *SETTINGS])
-            run([*tool, "format", "-t", CLUSTER_ID, "--config", n.properties, *flags])
-            n.spawn()
-            running.callback(n.kill)
-        for n in nodes:
-            wait_for_port(n.port, n.process, TIMEOUT)
-            n.await_health()
+    with running_cluster([Node(directory, i, binary) for i in (1, 2, 3)], SETTINGS, dynamic) as nodes:
         nodes[0].cli("topic", "create", "rolling", "-p", 3, "-r", 3)
         yield nodes
 

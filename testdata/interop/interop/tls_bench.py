@@ -1,6 +1,5 @@
 """Compares the broker CPU time that Seedlog and Kafka need to serve fetches over TLS."""
 
-import os
 import statistics
 import tempfile
 from pathlib import Path
@@ -8,10 +7,9 @@ from pathlib import Path
 from security import STORES
 from world import (
     CLUSTER_ID,
-    KAFKA_LIBS,
     SEEDLOG,
     Broker,
-    Kafka,
+    ProductionKafka,
     Server,
     expect,
     free_ports,
@@ -24,18 +22,6 @@ RECORDS, RECORD_BYTES = 25_000, 10_000
 READS_PER_ROUND, WARMUP_ROUNDS, ROUNDS = 8, 8, 3
 
 
-class OptimizedKafka(Kafka):
-    """Kafka with the collector of its start script and the optimizing compiler, which AES-GCM needs."""
-
-    def command(self) -> list[str]:
-        return ["java", "-server", "-XX:+UseG1GC", "-Xms1g", "-Xmx1g", "-cp", f"{KAFKA_LIBS}/*", "kafka.Kafka", str(self.properties)]
-
-
-def cpu_seconds(server: Server) -> float:
-    fields = Path(f"/proc/{server.process.pid}/stat").read_text().rsplit(") ", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-
 def measure(server: Server, client: Path) -> float:
     """Returns the median CPU seconds per GB after the warm-up."""
     costs = []
@@ -43,11 +29,11 @@ def measure(server: Server, client: Path) -> float:
         run([SEEDLOG, "topic", "create", "t", "-b", server.address])
         run([SEEDLOG, "bench", "produce", "t", "-b", server.address, "--records", RECORDS, "--record-size", RECORD_BYTES])
         for _ in range(WARMUP_ROUNDS + ROUNDS):
-            before = cpu_seconds(server)
+            before = server.cpu_seconds()
             for _ in range(READS_PER_ROUND):
                 report = run([SEEDLOG, "bench", "consume", "t", "--records", RECORDS, "--command-config", client])
                 expect(report.startswith(f"{RECORDS} records"), report)
-            costs.append((cpu_seconds(server) - before) * 1e9 / (READS_PER_ROUND * RECORDS * RECORD_BYTES))
+            costs.append((server.cpu_seconds() - before) * 1e9 / (READS_PER_ROUND * RECORDS * RECORD_BYTES))
     print(server.directory.name, "CPU s/GB by round:", *(f"{cost:.2f}" for cost in costs), flush=True)
     return statistics.median(costs[WARMUP_ROUNDS:])
 
@@ -69,7 +55,7 @@ def main(directory: Path) -> None:
     broker = Broker(directory / "seedlog")
     broker.properties = write_properties(broker, settings)
     run([SEEDLOG, "storage", "format", "-t", CLUSTER_ID, "-c", broker.properties])
-    ours, kafkas = measure(broker, client), measure(OptimizedKafka(directory / "kafka", settings), client)
+    ours, kafkas = measure(broker, client), measure(ProductionKafka(directory / "kafka", settings), client)
     print(f"Seedlog {ours:.2f} CPU s/GB, Kafka {kafkas:.2f} CPU s/GB, ratio {ours / kafkas:.2f}")
 
 

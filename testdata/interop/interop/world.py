@@ -18,6 +18,8 @@ WORK = HERE / ".work"
 SEEDLOG = Path(os.environ.get("SEEDLOG") or WORK / "bin" / "seedlog").resolve()
 KAFKA_LIBS = Path(os.environ.get("KAFKA_LIBS") or WORK / "java" / "lib").resolve()
 JAVA = ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData", "-Xms256m", "-Xmx1g"]
+# The heap and collector of Kafka's start script, and the optimizing compiler.
+PRODUCTION_JAVA = ["java", "-server", "-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"]
 CLUSTER_ID = "AAAAAAAAAAAAAAAAAAAAAQ"
 
 
@@ -32,6 +34,10 @@ def expect(ok: object, otherwise: object) -> None:
 
 def java(main: str, *args: object) -> list[str]:
     return [*JAVA, "-cp", f"{WORK}/java/classes:{KAFKA_LIBS}/*", main, *map(str, args)]
+
+
+def production_java(main: str, *args: object) -> list[str]:
+    return [*PRODUCTION_JAVA, "-cp", f"{KAFKA_LIBS}/*", main, *map(str, args)]
 
 
 def run(argv: Iterable[object], timeout: float = 150, stdin: str | None = None) -> str:
@@ -129,6 +135,15 @@ class Server:
         self.process.kill()
         self.process.wait()
 
+    def cpu_seconds(self) -> float:
+        return time.clock_gettime(~self.process.pid << 3 | 2)  # the clock of clock_getcpuclockid(3)
+
+    def memory_mib(self, field: str = "VmRSS") -> float:
+        return int(Path(f"/proc/{self.process.pid}/status").read_text().split(f"{field}:")[1].split()[0]) / 1024
+
+    def descriptors(self) -> int:
+        return len(os.listdir(f"/proc/{self.process.pid}/fd"))
+
     def __enter__(self) -> Self:
         return self.start()
 
@@ -161,6 +176,13 @@ class Kafka(Server):
 
     def command(self) -> list[str]:
         return java("kafka.Kafka", self.properties)
+
+
+class ProductionKafka(Kafka):
+    """Kafka as its start script runs it, for benchmarks."""
+
+    def command(self) -> list[str]:
+        return production_java("kafka.Kafka", self.properties)
 
 
 def write_properties(server: Server, settings: Iterable[str]) -> Path:

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog-interop/gen"
+)
+
+func (o *options) producer(opts ...kgo.Opt) *kgo.Client {
+	return o.client(append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+}
+
+// tail measures the time from a producer to a consumer. Records go to the partitions in turn.
+func tail(o *options) result {
+	producer := o.producer()
+	var ends kadm.ListedOffsets
+	retry(func() (err error) {
+		if ends, err = kadm.NewClient(producer).ListEndOffsets(o.ctx, o.topic); err != nil {
+			return err
+		}
+		return ends.Error()
+	})
+	consumer, began := o.client(kgo.ConsumePartitions(ends.KOffsets())), time.Now()
+	defer consumer.Close() // ends its fetch session
+	sent := 0
+	send := func(start time.Time) {
+		value := binary.BigEndian.AppendUint64(make([]byte, o.recordBytes-8, o.recordBytes), uint64(start.Sub(began)))
+		producer.Produce(o.ctx, &kgo.Record{Partition: int32(sent % o.partitions), Value: value}, func(_ *kgo.Record, err error) { gen.Fatal(err) })
+		sent++
+	}
+	receive := func(ctx context.Context, t *tally) {
+		fetches := consumer.PollFetches(ctx)
+		if err := fetches.Err(); !errors.Is(err, context.Canceled) {
+			gen.Fatal(err)
+		}
+		for r := range fetches.RecordsAll() {
+			start := time.Duration(binary.BigEndian.Uint64(r.Value[len(r.Value)-8:]))
+			t.bytes, t.latencies = t.bytes+int64(len(r.Value)), append(t.latencies, time.Since(began)-start)
+		}
+	}
+	for range o.partitions {
+		send(began)
+	}
+	for warmUp := new(tally); len(warmUp.latencies) < o.partitions; {
+		receive(o.ctx, warmUp)
+	}
+	return o.measure(func(end time.Time) (t tally) {
+		sending, done := context.WithCancel(o.ctx)
+		go func() {
+			defer done()
+			pace(o.rate, end, send)
+		}()
+		for sending.Err() == nil {
+			receive(sending, &t)
+		}
+		for len(t.latencies) < sent-o.partitions {
+			receive(o.ctx, &t)
+		}
+		return t
+	})
+}
+
+// failover has one operation: from kill -9 to the acknowledgement of a record sent after it.
+func failover(o *options) result {
+	if o.victim <= 0 {
+		gen.Fatal(errors.New("failover needs -victim"))
+	}
+	producer := o.producer(kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
+	write := func() {
+		gen.Fatal(producer.ProduceSync(o.ctx, &kgo.Record{Partition: int32(o.partition), Value: make([]byte, o.recordBytes)}).FirstErr())
+	}
+	write()
+	return o.measure(func(time.Time) tally {
+		began := time.Now()
+		gen.Fatal(syscall.Kill(o.victim, syscall.SIGKILL))
+		write()
+		return tally{latencies: []time.Duration{time.Since(began)}}
+	})
+}

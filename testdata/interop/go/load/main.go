@@ -1,0 +1,145 @@
+// Command load runs one round of a workload against Seedlog or Kafka, and prints the result as JSON.
+//
+//	load produce  [flags]   sends prebuilt Produce requests, as fast as possible or at -rate
+//	load consume  [flags]   reads the topic from its start, again and again
+//	load commit   [flags]   commits offsets, one group per connection
+//	load tail     [flags]   sends -rate records a second from one franz-go client to another
+//	load failover [flags]   kills -victim and waits for the next acknowledgement on -partition
+//
+// The first three do not encode or decode records during the round, so that the broker is the
+// bottleneck. The topic must exist.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"seedlog-interop/gen"
+)
+
+type options struct {
+	ctx                     context.Context
+	brokers, topic, codec   string
+	pids                    string
+	connections, inFlight   int
+	batchBytes, recordBytes int
+	maxBytes                int64
+	rate                    float64
+	duration                time.Duration
+	partitions              int
+	partition, victim       int
+}
+
+// result is one round. An operation is a request, or a record for tail.
+type result struct {
+	Operations       int64   `json:"operations"`
+	Bytes            int64   `json:"bytes"`
+	Seconds          float64 `json:"seconds"`
+	BrokerCPUSeconds float64 `json:"broker_cpu"`
+	ClientCPUSeconds float64 `json:"client_cpu"`
+	P50Ms            float64 `json:"p50_ms"`
+	P99Ms            float64 `json:"p99_ms"`
+}
+
+// tally is what one connection did.
+type tally struct {
+	bytes     int64
+	latencies []time.Duration
+}
+
+func must[V any](v V, err error) V {
+	gen.Fatal(err)
+	return v
+}
+
+func main() {
+	workloads := map[string]func(*options) result{"produce": produce, "consume": consume, "commit": commit, "tail": tail, "failover": failover}
+	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
+		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|tail|failover [flags]"))
+	}
+	o := options{ctx: context.Background()}
+	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
+	f.StringVar(&o.brokers, "brokers", "", "bootstrap servers")
+	f.StringVar(&o.topic, "topic", "", "topic")
+	f.StringVar(&o.pids, "pids", "", "broker processes whose CPU time is measured, separated by commas")
+	f.StringVar(&o.codec, "codec", "none", "compression of produced batches")
+	f.IntVar(&o.connections, "connections", 1, "connections, spread over the partitions")
+	f.IntVar(&o.inFlight, "in-flight", 1, "requests in flight on each connection, without -rate")
+	f.IntVar(&o.batchBytes, "batch-bytes", 0, "uncompressed size of a batch; 0 is one record")
+	f.IntVar(&o.recordBytes, "record-bytes", 200, "size of a record's value")
+	f.Int64Var(&o.maxBytes, "max-bytes", 1<<30, "produce ends early after this many bytes")
+	f.Float64Var(&o.rate, "rate", 0, "operations a second")
+	f.DurationVar(&o.duration, "duration", 2*time.Second, "length of the round")
+	f.IntVar(&o.partitions, "partitions", 1, "partitions of the topic")
+	f.IntVar(&o.partition, "partition", 0, "partition that failover writes to")
+	f.IntVar(&o.victim, "victim", 0, "process that failover kills")
+	f.Parse(os.Args[2:])
+	gen.Fatal(json.NewEncoder(os.Stdout).Encode(workloads[os.Args[1]](&o)))
+}
+
+// measure runs the workers concurrently until each has returned.
+func (o *options) measure(workers ...func(end time.Time) tally) result {
+	brokerCPU, clientCPU, began := o.brokerCPU(), cpuSeconds(os.Getpid()), time.Now()
+	tallies := make(chan tally)
+	for _, work := range workers {
+		go func() { tallies <- work(began.Add(o.duration)) }()
+	}
+	var all []tally
+	for range workers {
+		all = append(all, <-tallies)
+	}
+	r := result{Seconds: time.Since(began).Seconds(), BrokerCPUSeconds: o.brokerCPU() - brokerCPU, ClientCPUSeconds: cpuSeconds(os.Getpid()) - clientCPU}
+	var latencies []time.Duration
+	for _, t := range all {
+		r.Bytes += t.bytes
+		latencies = append(latencies, t.latencies...)
+	}
+	if len(latencies) == 0 {
+		gen.Fatal(fmt.Errorf("no operation completed in %v", o.duration))
+	}
+	slices.Sort(latencies)
+	r.Operations = int64(len(latencies))
+	r.P50Ms, r.P99Ms = latencies[len(latencies)/2].Seconds()*1000, latencies[len(latencies)*99/100].Seconds()*1000
+	return r
+}
+
+func (o *options) brokerCPU() (seconds float64) {
+	for pid := range strings.FieldsFuncSeq(o.pids, func(r rune) bool { return r == ',' }) {
+		seconds += cpuSeconds(must(strconv.Atoi(pid)))
+	}
+	return seconds
+}
+
+// cpuSeconds reads the clock that clock_getcpuclockid(3) returns for a process on Linux.
+func cpuSeconds(pid int) float64 {
+	var t unix.Timespec
+	gen.Fatal(unix.ClockGettime(int32(^pid<<3|2), &t))
+	return time.Duration(t.Nano()).Seconds()
+}
+
+// pace calls send at a fixed rate until the end. send gets the time from which latency counts: a
+// late call counts from when it was due, unless the delay is this process's own timer.
+func pace(rate float64, end time.Time, send func(start time.Time)) {
+	interval := time.Duration(float64(time.Second) / rate)
+	var woke time.Time
+	for due := time.Now(); due.Before(end); due = due.Add(interval) {
+		if wait := time.Until(due); wait > 0 {
+			time.Sleep(wait)
+			woke = time.Now()
+		}
+		if woke.After(due) {
+			send(woke)
+		} else {
+			send(due)
+		}
+	}
+}

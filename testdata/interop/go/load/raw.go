@@ -1,0 +1,197 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog-interop/gen"
+)
+
+type worker = func(end time.Time) tally
+
+// eachConnection prepares one worker per connection and measures them. prepare is repeated while it fails.
+func (o *options) eachConnection(prepare func(cl *kgo.Client, i int) (worker, error)) result {
+	cl := o.client()
+	workers := make([]worker, o.connections)
+	for i := range workers {
+		retry(func() (err error) {
+			workers[i], err = prepare(cl, i)
+			return err
+		})
+	}
+	cl.Close()
+	return o.measure(workers...)
+}
+
+func (o *options) dialLeader(cl *kgo.Client, partition int32) (*conn, error) {
+	m, err := kadm.NewClient(cl).Metadata(o.ctx, o.topic)
+	if err != nil {
+		return nil, err
+	}
+	p, ok := m.Topics[o.topic].Partitions[partition]
+	for _, b := range m.Brokers {
+		if ok && b.NodeID == p.Leader {
+			return dial(b.Host, b.Port), nil
+		}
+	}
+	return nil, fmt.Errorf("%s-%d has no leader", o.topic, partition)
+}
+
+// exchange sends a few different prebuilt requests in turn, and checks each response.
+type exchange struct {
+	*conn
+	frames [][]byte
+	sent   int
+	check  func() error // receives one response
+}
+
+func (e *exchange) next() []byte {
+	e.sent++
+	return e.frames[e.sent%len(e.frames)]
+}
+
+// probe sends one request, and closes the connection if it fails.
+func (e *exchange) probe() error {
+	must(e.Write(e.next()))
+	err := e.check()
+	if err != nil {
+		e.Close()
+	}
+	return err
+}
+
+// saturate keeps inFlight requests outstanding until the end, or until maxBytes were sent.
+func (e *exchange) saturate(end time.Time, inFlight int, maxBytes int64) (t tally) {
+	var starts []time.Time
+	for now := time.Now(); ; {
+		var out net.Buffers
+		for len(starts) < inFlight && now.Before(end) && t.bytes < maxBytes {
+			out, starts = append(out, e.next()), append(starts, now)
+			t.bytes += int64(len(out[len(out)-1]))
+		}
+		if len(starts) == 0 {
+			return t
+		}
+		must(out.WriteTo(e.Conn))
+		for more := true; more; more = e.in.Buffered() > 0 {
+			gen.Fatal(e.check())
+			now = time.Now()
+			t.latencies, starts = append(t.latencies, now.Sub(starts[0])), starts[1:]
+		}
+	}
+}
+
+// paced sends at a fixed rate, without waiting for responses.
+func (e *exchange) paced(end time.Time, rate float64) (t tally) {
+	starts := make(chan time.Time, 1<<16)
+	go func() {
+		defer close(starts)
+		pace(rate, end, func(start time.Time) {
+			starts <- start
+			t.bytes += int64(must(e.Write(e.next())))
+		})
+	}()
+	for start := range starts {
+		gen.Fatal(e.check())
+		t.latencies = append(t.latencies, time.Since(start))
+	}
+	return t
+}
+
+func produce(o *options) result {
+	rng := rand.New(rand.NewPCG(1, 2))
+	batches := make([][]byte, max(1, min(16, (1<<20)/max(o.batchBytes, 1))))
+	for i := range batches {
+		batches[i] = o.batch(rng)
+	}
+	return o.eachConnection(func(cl *kgo.Client, i int) (worker, error) {
+		partition := int32(i % o.partitions)
+		c, err := o.dialLeader(cl, partition)
+		if err != nil {
+			return nil, err
+		}
+		resp := kmsg.ProduceResponse{Version: 11}
+		e := &exchange{conn: c, check: func() error {
+			c.receive(&resp)
+			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		}}
+		for _, b := range batches {
+			e.frames = append(e.frames, frame(&kmsg.ProduceRequest{Version: resp.Version, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
+				{Topic: o.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b}}},
+			}}))
+		}
+		return func(end time.Time) tally {
+			if o.rate > 0 {
+				return e.paced(end, o.rate/float64(o.connections))
+			}
+			return e.saturate(end, o.inFlight, o.maxBytes/int64(o.connections))
+		}, e.probe()
+	})
+}
+
+func commit(o *options) result {
+	return o.eachConnection(func(cl *kgo.Client, i int) (worker, error) {
+		group := fmt.Sprint("load-", i)
+		coordinator := kadm.NewClient(cl).FindGroupCoordinators(o.ctx, group)[group]
+		if coordinator.Err != nil {
+			return nil, coordinator.Err
+		}
+		c, resp := dial(coordinator.Host, coordinator.Port), kmsg.OffsetCommitResponse{Version: 8}
+		e := &exchange{conn: c, check: func() error {
+			c.receive(&resp)
+			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		}}
+		for offset := range int64(16) {
+			e.frames = append(e.frames, frame(&kmsg.OffsetCommitRequest{Version: resp.Version, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+				{Topic: o.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
+			}}))
+		}
+		return func(end time.Time) tally { return e.saturate(end, o.inFlight, o.maxBytes) }, e.probe()
+	})
+}
+
+func consume(o *options) result {
+	return o.eachConnection(func(cl *kgo.Client, i int) (worker, error) {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.PartitionMaxBytes = int32(i%o.partitions), 1<<20
+		c, err := o.dialLeader(cl, p.Partition)
+		if err != nil {
+			return nil, err
+		}
+		req := kmsg.NewPtrFetchRequest()
+		req.Version, req.MinBytes, req.MaxWaitMillis, req.SessionEpoch = 12, 1, 500, -1
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: o.topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		return func(end time.Time) (t tally) {
+			resp, offset := kmsg.FetchResponse{Version: req.Version}, &req.Topics[0].Partitions[0].FetchOffset
+			for start := time.Now(); start.Before(end); start = time.Now() {
+				must(c.Write(frame(req)))
+				c.receive(&resp)
+				got := &resp.Topics[0].Partitions[0]
+				gen.Fatal(kerr.ErrorForCode(got.ErrorCode))
+				next, bytes := wholeBatches(got.RecordBatches)
+				if bytes == 0 {
+					gen.Fatal(errors.New("a fetch returned no records"))
+				}
+				*offset = next % got.HighWatermark
+				t.bytes, t.latencies = t.bytes+bytes, append(t.latencies, time.Since(start))
+			}
+			return t
+		}, nil
+	})
+}
+
+// wholeBatches returns the offset after the last complete batch, and the size up to there.
+func wholeBatches(data []byte) (next, bytes int64) {
+	for b := new(kmsg.RecordBatch); b.ReadFrom(data[bytes:]) == nil; {
+		next, bytes = b.FirstOffset+int64(b.LastOffsetDelta)+1, bytes+12+int64(b.Length)
+	}
+	return next, bytes
+}

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog-interop/gen"
+)
+
+// conn speaks flexible request versions to one broker.
+type conn struct {
+	net.Conn
+	in  *bufio.Reader
+	buf []byte
+}
+
+func dial(host string, port int32) *conn {
+	c := must(net.Dial("tcp", net.JoinHostPort(host, strconv.Itoa(int(port)))))
+	return &conn{Conn: c, in: bufio.NewReader(c)}
+}
+
+func frame(req kmsg.Request) []byte {
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("load")).AppendRequest(nil, req, 0)
+}
+
+// receive decodes the next response, which is valid until the next call.
+func (c *conn) receive(resp kmsg.Response) {
+	var size [4]byte
+	must(io.ReadFull(c.in, size[:]))
+	n := int(binary.BigEndian.Uint32(size[:]))
+	if n > cap(c.buf) {
+		c.buf = make([]byte, n)
+	}
+	must(io.ReadFull(c.in, c.buf[:n]))
+	gen.Fatal(resp.ReadFrom(c.buf[5:n])) // after the correlation id and the empty tags
+}
+
+// retry repeats attempt until it succeeds, for example until a new partition has a leader.
+func retry(attempt func() error) {
+	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		err := attempt()
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			gen.Fatal(err)
+		}
+	}
+}
+
+func (o *options) client(opts ...kgo.Opt) *kgo.Client {
+	return must(kgo.NewClient(append(opts, kgo.SeedBrokers(strings.Split(o.brokers, ",")...), kgo.DefaultProduceTopic(o.topic),
+		kgo.MetadataMinAge(10*time.Millisecond), kgo.UnknownTopicRetries(-1))...))
+}
+
+// batch builds a record batch of JSON events, compressed as franz-go would.
+func (o *options) batch(rng *rand.Rand) []byte {
+	now := time.Now().UnixMilli()
+	b := kmsg.RecordBatch{Magic: 2, PartitionLeaderEpoch: -1, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}
+	for b.NumRecords == 0 || len(b.Records)+o.recordBytes+100 <= o.batchBytes {
+		r := kmsg.Record{OffsetDelta: b.NumRecords, Value: event(rng, o.recordBytes)}
+		r.Length = int32(len(r.AppendTo(nil)) - 1) // a length of 0 takes one byte
+		b.Records, b.LastOffsetDelta = r.AppendTo(b.Records), b.NumRecords
+		b.NumRecords++
+	}
+	if o.codec != "none" {
+		codec, ok := map[string]kgo.CompressionCodec{
+			"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+		}[o.codec]
+		if !ok {
+			gen.Fatal(fmt.Errorf("unknown codec %q", o.codec))
+		}
+		records, kind := must(kgo.DefaultCompressor(codec)).Compress(new(bytes.Buffer), b.Records)
+		b.Records, b.Attributes = records, int16(kind)
+	}
+	const lengthEnd, crcAt = 12, 17
+	b.Length = int32(len(b.AppendTo(nil)) - lengthEnd)
+	out := b.AppendTo(nil)
+	binary.BigEndian.PutUint32(out[crcAt:], crc32.Checksum(out[crcAt+4:], crc32.MakeTable(crc32.Castagnoli)))
+	return out
+}
+
+// event is a JSON object of the given size that compresses about as application events do.
+func event(rng *rand.Rand, size int) []byte {
+	words := strings.Fields("view click order refund search login cart error mobile desktop europe asia basket price stock")
+	word := func() string { return words[rng.IntN(len(words))] }
+	b := fmt.Appendf(nil, `{"id":"%016x","user":%d,"time":%d,"type":%q,"amount":%.2f,"note":"`,
+		rng.Uint64(), rng.IntN(100_000), 1_700_000_000_000+rng.Int64N(1e6), word(), rng.Float64()*500)
+	for len(b) < size {
+		b = append(append(b, word()...), ' ')
+	}
+	return append(b[:max(size-2, 0)], `"}`...)
+}

@@ -1,0 +1,103 @@
+"""A cluster under measurement, and the load generator in go/load."""
+
+import json
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from background import until
+from nodes import TIMEOUT, Node, running_cluster
+from world import WORK, Broker, Kafka, production_java, run
+
+
+class BenchNode(Node):
+    def command(self) -> list[str]:
+        self.clean_exit = Broker.clean_exit if self.binary else Kafka.clean_exit
+        return super().command() if self.binary else production_java("kafka.Kafka", self.properties)
+
+
+@dataclass(frozen=True)
+class Round:
+    """The output of go/load."""
+
+    operations: int
+    bytes: int
+    seconds: float
+    broker_cpu: float
+    client_cpu: float
+    p50_ms: float
+    p99_ms: float
+
+
+@dataclass
+class Cluster:
+    nodes: list[Node]
+
+    @property
+    def address(self) -> str:
+        return ",".join(n.address for n in self.nodes)
+
+    def load(self, workload: str, topic: str, **flags: object) -> Round:
+        pids = ",".join(str(n.process.pid) for n in self.nodes)
+        options = [f"-{name.replace('_', '-')}={value}" for name, value in flags.items()]
+        return Round(**json.loads(run([WORK / "bin" / "load", workload, "-brokers", self.address, "-topic", topic, "-pids", pids, *options], TIMEOUT)))
+
+    def create(self, topic: str, partitions: int, *settings: str) -> None:
+        self.nodes[0].cli("topic", "create", topic, "-p", partitions, "-r", len(self.nodes), *(f"--config={s}" for s in settings))
+
+    @contextmanager
+    def topic(self, partitions: int, *settings: str) -> Iterator[str]:
+        """A temporary topic. Its files are gone afterwards, so that their deletion disturbs no later round."""
+        name = f"bench{time.monotonic_ns()}"
+        self.create(name, partitions, *settings)
+        yield name
+        self.nodes[0].cli("topic", "delete", name)
+        until("deletion of the topic", lambda: not any(any(n.data.glob(name + "-*")) for n in self.nodes), TIMEOUT, poll=0.02)
+
+    def await_health(self) -> None:
+        for n in self.nodes:
+            n.await_health()
+
+    def restart(self, clean: bool) -> float:
+        """Restarts all nodes. Returns the seconds from exec until every partition has a leader and a full ISR."""
+        for n in self.nodes:
+            if clean:
+                n.stop()
+            else:
+                n.kill()
+        began = time.monotonic()
+        for n in self.nodes:
+            n.spawn()
+        self.await_health()
+        return time.monotonic() - began
+
+    def failover(self, topic: str, controller: bool) -> float:
+        """Kills a leader that is or is not the active controller. Returns the seconds until a write is acknowledged."""
+        until("preferred leaders", lambda: self.nodes[0].succeeds("topic", "elect-leaders", "--all-topic-partitions"), TIMEOUT)
+        time.sleep(1)
+        active = json.loads(self.nodes[0].cli("quorum", "describe", "--format", "json"))["leader"]
+        partitions = json.loads(self.nodes[0].cli("topic", "describe", topic, "--format", "json"))["partitions"]
+        partition = next(p for p in partitions if (p["leader"] == active) == controller)
+        victim = next(n for n in self.nodes if n.id == partition["leader"])
+        flags = ["-brokers", self.address, "-topic", topic, "-partition", partition["partition"], "-victim", victim.process.pid]
+        seconds = Round(**json.loads(run([WORK / "bin" / "load", "failover", *flags]))).seconds
+        victim.process.wait()
+        victim.start()
+        self.await_health()
+        return seconds
+
+
+@contextmanager
+def start(directory: Path, binary: Path | None, size: int) -> Iterator[Cluster]:
+    """Starts Seedlog, or Kafka if binary is None. Apart from replication and prompt deletion, all settings are the defaults."""
+    settings = [
+        f"offsets.topic.replication.factor={size}",
+        f"transaction.state.log.replication.factor={size}",
+        f"min.insync.replicas={min(size, 2)}",
+        "log.segment.delete.delay.ms=0",
+        *([] if binary else ["log.initial.task.delay.ms=0"]),
+    ]
+    with running_cluster([BenchNode(directory, i + 1, binary) for i in range(size)], settings) as nodes:
+        yield Cluster(nodes)

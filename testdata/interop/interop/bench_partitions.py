@@ -1,0 +1,58 @@
+"""What idle partitions cost Seedlog."""
+
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from statistics import median
+
+from bench_cluster import Cluster, start
+from world import SEEDLOG
+
+TOPIC_PARTITIONS = 5000  # below the limit of one request
+
+
+def create(cluster: Cluster, partitions: int) -> float:
+    began = time.monotonic()
+    for first in range(0, partitions, TOPIC_PARTITIONS):
+        cluster.create(f"idle{first}", min(TOPIC_PARTITIONS, partitions - first))
+    cluster.await_health()
+    return time.monotonic() - began
+
+
+def p50_ms(cluster: Cluster) -> float:
+    return median(cluster.load("produce", "busy", rate=1000).p50_ms for _ in range(3))
+
+
+def idle(cluster: Cluster) -> Iterator[tuple[str, str]]:
+    seconds = 20
+    time.sleep(5)
+    before = [n.cpu_seconds() for n in cluster.nodes]
+    time.sleep(seconds)
+    yield "Idle CPU per node", f"{median(n.cpu_seconds() - cpu for n, cpu in zip(cluster.nodes, before)) / seconds:.1%} of a core"
+    yield "Resident memory per node", f"{median(n.memory_mib() for n in cluster.nodes):.0f} MiB"
+    yield "Descriptors per node", f"{max(n.descriptors() for n in cluster.nodes):,}"
+
+
+def restarts(cluster: Cluster) -> Iterator[tuple[str, str]]:
+    yield "Start after a clean stop", f"{cluster.restart(clean=True):.1f} s"
+    yield "Start after kill -9", f"{cluster.restart(clean=False):.1f} s"
+
+
+def replicated(directory: Path, partitions: int) -> Iterator[tuple[str, str]]:
+    with start(directory, SEEDLOG, 3) as cluster:
+        cluster.create("busy", 3)
+        alone = p50_ms(cluster)
+        yield "Create", f"{create(cluster, partitions):.1f} s"
+        yield from idle(cluster)
+        beside = p50_ms(cluster)
+        yield "p50 of one busy partition", f"{beside:.2f} ms, {beside / alone:.2f} times that without them"
+        yield "Failover of a leader", f"{cluster.failover('busy', controller=False):.1f} s"
+        yield "Failover of the active controller", f"{cluster.failover('busy', controller=True):.1f} s"
+        yield from restarts(cluster)
+
+
+def single(directory: Path, partitions: int) -> Iterator[tuple[str, str]]:
+    with start(directory, SEEDLOG, 1) as cluster:
+        yield "Create", f"{create(cluster, partitions):.1f} s"
+        yield from idle(cluster)
+        yield from restarts(cluster)

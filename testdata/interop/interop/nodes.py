@@ -1,0 +1,66 @@
+"""Clusters whose nodes each run a Seedlog binary or Apache Kafka, from the same server.properties."""
+
+from collections.abc import Iterable, Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+
+from background import until
+from world import (
+    CLUSTER_ID,
+    SEEDLOG,
+    Failure,
+    Server,
+    expect,
+    java,
+    run,
+    wait_for_port,
+    write_properties,
+)
+
+TIMEOUT = 300
+
+
+class Node(Server):
+    """A node that runs a Seedlog binary, or Kafka if binary is None."""
+
+    def __init__(self, directory: Path, node_id: int, binary: Path | None) -> None:
+        super().__init__(directory / f"node{node_id}")
+        self.id, self.binary = node_id, binary
+        self.properties = self.directory / "server.properties"
+
+    def command(self) -> list[str]:
+        return [str(self.binary), "start", "--config", str(self.properties)] if self.binary else java("kafka.Kafka", self.properties)
+
+    def cli(self, *args: object) -> str:
+        return run([SEEDLOG, *args, "-b", self.address])
+
+    def succeeds(self, *args: object) -> bool:
+        expect(self.process.poll() is None, f"node {self.id} exited with {self.process.returncode}")
+        try:
+            self.cli(*args)
+        except Failure:
+            return False
+        return True
+
+    def await_health(self) -> None:
+        until(f"healthy cluster at node {self.id}", lambda: self.succeeds("cluster", "health"), TIMEOUT, poll=0.1)
+
+
+@contextmanager
+def running_cluster(nodes: list[Node], settings: Iterable[str], dynamic: bool = False) -> Iterator[list[Node]]:
+    """Formats the nodes with their program's default features, and starts them."""
+    quorum, flags = ["controller.quorum.voters=" + ",".join(f"{n.id}@{n.controller}" for n in nodes)], []
+    if dynamic:
+        quorum = ["controller.quorum.voters=", "controller.quorum.bootstrap.servers=" + ",".join(n.controller for n in nodes)]
+        flags = ["--initial-controllers", ",".join(f"{n.id}@{n.controller}:{run([SEEDLOG, 'storage', 'random-uuid']).strip()}" for n in nodes)]
+    with ExitStack() as running:
+        for n in nodes:
+            write_properties(n, [f"node.id={n.id}", *quorum, *settings])
+            tool = [str(n.binary), "storage"] if n.binary else java("kafka.tools.StorageTool")
+            run([*tool, "format", "-t", CLUSTER_ID, "--config", n.properties, *flags])
+            n.spawn()
+            running.callback(n.kill)
+        for n in nodes:
+            wait_for_port(n.port, n.process, TIMEOUT)
+            n.await_health()
+        yield nodes
