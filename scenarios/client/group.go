@@ -31,7 +31,7 @@ type Member struct {
 	generation int32
 	highest    int32 // generation seen
 	moved      bool  // the coordinator is another broker
-	losses     int   // power losses before it joined
+	era        era   // when it joined
 	owned      []owned
 }
 
@@ -140,7 +140,7 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	p := kmsg.NewJoinGroupRequestProtocol()
 	p.Name, p.Metadata = "turns", []byte(m.Name)
 	req.Protocols = append(req.Protocols, p)
-	m.losses = m.Rec.PowerLosses()
+	m.era = m.Rec.currentEra(m.Group)
 	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
 	if err != nil {
 		return nil, err
@@ -233,10 +233,30 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 	return true, nil
 }
 
-// shareKey names what a member is handed in its generation; ok is false where a power loss may have
-// taken the generation, whose number is then used again.
-func (r *Recorder) shareKey(m *Member, memberID string) (key string, ok bool) {
-	return fmt.Sprintf("%d/%s/%d/%s", r.powerLosses, m.Group, m.generation, memberID), r.powerLosses == m.losses
+// era is a time in which no generation of a group is used twice. A power loss may take generations
+// with it, and an empty group may expire and begin again at generation 1.
+type era struct{ powerLosses, emptied int }
+
+// GroupEmptied notes that a coordinator has removed the last member of a group.
+func (r *Recorder) GroupEmptied(group string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.emptied == nil {
+		r.emptied = make(map[string]int)
+	}
+	r.emptied[group]++
+}
+
+func (r *Recorder) currentEra(group string) era {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return era{r.powerLosses, r.emptied[group]}
+}
+
+// generationKey names something in m's generation. ok is false if a new era has begun since m
+// sent its JoinGroup, so that the generation is ambiguous.
+func (r *Recorder) generationKey(m *Member, name string) (key string, ok bool) {
+	return fmt.Sprintf("%v/%s/%d/%s", m.era, m.Group, m.generation, name), m.era == era{r.powerLosses, r.emptied[m.Group]}
 }
 
 // handOut notes what m, which leads its generation, hands to a member.
@@ -246,7 +266,7 @@ func (r *Recorder) handOut(m *Member, memberID string, share []byte) {
 	if r.shares == nil {
 		r.shares = make(map[string][]byte)
 	}
-	if key, ok := r.shareKey(m, memberID); ok {
+	if key, ok := r.generationKey(m, memberID); ok {
 		r.shares[key] = share
 	}
 }
@@ -255,7 +275,7 @@ func (r *Recorder) handOut(m *Member, memberID string, share []byte) {
 func (r *Recorder) handed(m *Member, share []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	key, ok := r.shareKey(m, m.memberID)
+	key, ok := r.generationKey(m, m.memberID)
 	want, known := r.shares[key]
 	if !ok || !known || bytes.Equal(want, share) {
 		return true
@@ -271,12 +291,10 @@ func (r *Recorder) own(m *Member, o owned) {
 	if r.owners == nil {
 		r.owners = make(map[string]string)
 	}
-	// A power loss may take generations with it, which are then used again; of an answer that
-	// was under way meanwhile nobody knows which of them it means.
-	if r.powerLosses != m.losses {
+	key, ok := r.generationKey(m, fmt.Sprintf("%s-%d", o.topic.Name, o.index))
+	if !ok {
 		return
 	}
-	key := fmt.Sprintf("%d/%s/%d/%s-%d", r.powerLosses, m.Group, m.generation, o.topic.Name, o.index)
 	// A static member that restarts takes its share over under a new member id.
 	if other, ok := r.owners[key]; ok && other != m.Name {
 		r.verdict.Failf("I25", m.Group, "%s-%d is owned by %s and by %s in generation %d", o.topic.Name, o.index, other, m.Name, m.generation)

@@ -25,6 +25,7 @@ type Recorder struct {
 	owners  map[string]string // who owns what in a generation
 	shares  map[string][]byte // what leaders handed out, by member
 	joined  map[string]int32  // the newest generation of each group that a member was told of
+	emptied map[string]int    // how often each group has lost its last member
 	given   map[int64]int     // who was given a producer id
 	notes   map[int]string    // what each client was told last
 	// epochs are the answers to OffsetForLeaderEpoch, by partition, since so many power losses.

@@ -77,8 +77,8 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	dir := Parent(path)
 	name := Base(dir)
 	pass := c.passes[replicaName{s.ID, name}]
-	if pass.boots != s.Boots {
-		return // not the cleaner's
+	if pass.boots != s.Boots || c.r.World.Sched.Current().Name() != "compactor" {
+		return // a repair or a recovery swaps segments too, also during a compaction
 	}
 	p := s.Recovery.ParseLogs(dir).Stored()
 	swap := store.Swap{EarliestMs: pass.nowMs - (s.JumpedMs() - pass.jumpedMs), LatestMs: s.LatestUnixMilli(), Durable: durableEnd(s, dir, p)}

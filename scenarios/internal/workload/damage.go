@@ -108,7 +108,7 @@ func (d *damage) pickSegment(s *harness.Server) (path string) {
 
 func (d *damage) inflict(s *harness.Server, path string) {
 	data, _ := s.Disk.ReadFile(path)
-	batches, end, _ := logfile.Scan(data)
+	batches, end := ascendingBatches(data)
 	if len(batches) == 0 || s.Up() && (!s.Ready() || d.unloaded[s.Where(oracle.Parent(path))]) {
 		return
 	}
@@ -134,6 +134,18 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	}
 	site.Flaw = s.Disk.AddFlaw(path, at, content)
 	d.sites = append(d.sites, site)
+}
+
+// ascendingBatches returns the valid batches of a segment, and where they end. A crash can leave a
+// tail with right CRCs and wrong offsets, which recovery will cut.
+func ascendingBatches(data []byte) ([]logfile.Batch, int64) {
+	batches, end, _ := logfile.Scan(data)
+	for i := 1; i < len(batches); i++ {
+		if batches[i].Base <= batches[i-1].Last {
+			return batches[:i], batches[i].Pos
+		}
+	}
+	return batches, end
 }
 
 // locate finds the offsets that the change damages. It reports false if there are none, or if Kafka's

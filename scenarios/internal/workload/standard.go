@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/group"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 )
@@ -25,6 +27,11 @@ func drawStandard(r *harness.Run, c *Clients) {
 		}
 		return e, group
 	}
+	r.Observe(func(_ *harness.Server, e event.Event) {
+		if e, ok := e.(group.Rebalanced); ok && e.Members == 0 {
+			r.Rec.GroupEmptied(e.Group)
+		}
+	})
 	c.AddStandard(r.Choices, r.Topics, env, func(*client.Producer) {})
 }
 
