@@ -33,6 +33,10 @@ var (
 	ErrCut = errors.New("file range cut while sending")
 )
 
+// NoWait is a deadline that has always passed. A Read with it may return bytes that have already
+// arrived, and otherwise fails with ErrTimeout at once.
+const NoWait clock.Instant = -1 << 62
+
 // Part is a piece of a write: Bytes, or, if it is not nil, File. Bytes must not change
 // until the write returns (the simulator copies them at once). A File range is bound late;
 // the connection releases it when it is sent or the write fails, in every case.
@@ -70,8 +74,8 @@ type Conn interface {
 	// Read reads at least one byte. io.EOF: the peer closed its side after its last byte.
 	// ErrTimeout leaves the connection usable; clock.Never waits for ever.
 	Read(t *task.T, p []byte, until clock.Instant) (int, error)
-	// Write writes all parts in order, or ends the connection. On a plaintext socket a file
-	// range leaves by sendfile.
+	// Write writes all parts in order, or ends the connection. On a plaintext socket a large
+	// file range leaves by sendfile.
 	Write(t *task.T, parts []Part, until clock.Instant) error
 	// LocalAddr and RemoteAddr are "host:port".
 	LocalAddr() string

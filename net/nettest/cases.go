@@ -248,6 +248,28 @@ func readDeadline(e *env, t *task.T) error {
 	return errors.Join(err, same("after the timeout", got, []byte("late")))
 }
 
+func readNoWait(e *env, t *task.T) error {
+	p, err := e.connect(t)
+	if err != nil {
+		return err
+	}
+	defer p.close()
+	buf := make([]byte, 4)
+	_, err = p.server.Read(t, buf, net.NoWait)
+	if err := errors.Join(is("read", err, net.ErrTimeout), write(t, p.client, []byte("data"))); err != nil {
+		return err
+	}
+	t.Sleep(t.Now().Add(20 * time.Millisecond))
+	n, err := p.server.Read(t, buf[:2], net.NoWait)
+	if n == 0 {
+		if err := is("read", err, net.ErrTimeout); err != nil {
+			return err
+		}
+	}
+	rest, err := readFull(t, p.server, 4-n)
+	return errors.Join(err, same("both reads", append(buf[:n], rest...), []byte("data")))
+}
+
 func writeDeadline(e *env, t *task.T) error {
 	p, err := e.connect(t)
 	if err != nil {

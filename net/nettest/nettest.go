@@ -74,6 +74,7 @@ func Run(t *testing.T, f Factory) {
 		{"closing twice is nothing", closeTwice},
 		{"writing to a closed peer is a reset", writeToClosed},
 		{"a read deadline leaves the connection usable", readDeadline},
+		{"a read without waiting loses nothing", readNoWait},
 		{"a write deadline ends the connection", writeDeadline},
 		{"a slow reader holds the writer back", backPressure},
 		{"parts arrive in order", partsOrder},

@@ -25,6 +25,7 @@ type conn struct {
 	// A deadline is a system timer; it is only set when it changes.
 	readUntil, writeUntil clock.Instant
 
+	in  receiver
 	out sender
 }
 
@@ -40,6 +41,7 @@ func (n *Network) newConn(c *stdnet.TCPConn) (*conn, error) {
 		local: c.LocalAddr().String(), remote: c.RemoteAddr().String(),
 		readUntil: clock.Never, writeUntil: clock.Never,
 	}
+	cn.in.init()
 	cn.out.init(&n.counters)
 	return cn, nil
 }
@@ -49,6 +51,9 @@ func (c *conn) RemoteAddr() string { return c.remote }
 
 // Read implements net.Conn.
 func (c *conn) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
+	if until == net.NoWait {
+		return c.readArrived(p)
+	}
 	if until != c.readUntil {
 		if err := c.c.SetReadDeadline(deadline(t, until)); err != nil {
 			return 0, mapErr("read", c.remote, err)
@@ -75,6 +80,16 @@ func (c *conn) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
 	return 0, mapErr("read", c.remote, err)
 }
 
+// readArrived reads without waiting. An end or error is left for the next Read to report.
+func (c *conn) readArrived(p []byte) (int, error) {
+	if c.tls == nil {
+		if n := c.in.arrived(c.raw, p); n > 0 {
+			return n, nil
+		}
+	}
+	return 0, net.ErrTimeout
+}
+
 // Write implements net.Conn.
 func (c *conn) Write(t *task.T, parts []net.Part, until clock.Instant) error {
 	err := c.write(t, parts, until)
@@ -98,7 +113,7 @@ func (c *conn) write(t *task.T, parts []net.Part, until clock.Instant) error {
 		}
 		c.writeUntil = until
 	}
-	if c.tls != nil {
+	if c.tls != nil || onlySmallRanges(parts) {
 		return c.copyParts(t, parts)
 	}
 	for len(parts) > 0 {
@@ -119,6 +134,19 @@ func (c *conn) write(t *task.T, parts []net.Part, until clock.Instant) error {
 		parts = parts[n:]
 	}
 	return nil
+}
+
+// onlySmallRanges reports whether there are file ranges, and all are cheaper to copy than to send by sendfile.
+func onlySmallRanges(parts []net.Part) (ranges bool) {
+	for i := range parts {
+		if r := parts[i].File; r != nil {
+			if r.Len > smallRangeBytes {
+				return false
+			}
+			ranges = true
+		}
+	}
+	return ranges
 }
 
 // anyBytes tells whether something is left to send. Only then may the bytes before it say

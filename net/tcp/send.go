@@ -19,6 +19,8 @@ const (
 	// pieceBytes is the most one sendfile call takes: it holds an admission to the disk and
 	// makes a truncation wait.
 	pieceBytes = 1 << 20
+	// smallRangeBytes is the largest file range that is copied into one write with the bytes around it.
+	smallRangeBytes = 32 << 10
 	// copyBytes is the buffer of those who cannot sendfile.
 	copyBytes = 128 << 10
 )
@@ -195,15 +197,18 @@ func (c *conn) readPiece(t *task.T, r *disk.Range, p []byte, off int64) (int, er
 	return n, nil
 }
 
-// copyParts writes everything through one buffer, so that small parts share a TLS record.
+// copyParts writes everything through one buffer, so that small parts share a system call and a TLS record.
 func (c *conn) copyParts(t *task.T, parts []net.Part) error {
 	buf := copyPool.Get().(*[copyBytes]byte)
 	defer copyPool.Put(buf)
 	fill := 0
 	flush := func() error {
-		err := c.records.encrypt(c.tls, buf[:fill])
+		out := [1]net.Part{{Bytes: buf[:fill]}}
 		fill = 0
-		return err
+		if c.tls != nil {
+			return c.records.encrypt(c.tls, out[0].Bytes)
+		}
+		return c.out.bytes(c.raw, out[:], false)
 	}
 	for _, p := range parts {
 		for off := int64(0); ; {

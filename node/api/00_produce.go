@@ -75,6 +75,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.authorize(c)
 	}
 	if op.transactional && s.Txns != nil {
+		r.Conn.Prompt() // the next request may wait for the coordinator too
 		op.enlist(t)
 	}
 	op.txnID = nil

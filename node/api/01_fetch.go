@@ -104,6 +104,7 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 	for !op.read(t) && t.Now() < deadline {
 		op.release()
 		op.leaveFrame(r, reply)
+		r.Conn.Flush(t)
 		if !op.wait(t, deadline) {
 			op.closeSession()
 			reply.Close("stopping")

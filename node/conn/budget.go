@@ -52,19 +52,28 @@ func class(n int) int { return max(bits.Len(uint(n-1)), bits.Len(classMin-1)) }
 // cost is what a buffer for n bytes takes of the budget.
 func (b *Budget) cost(n int) int64 { return min(int64(1)<<class(n), b.limit) }
 
+// tryTake returns a buffer of n bytes, or nil if take would wait.
+func (b *Budget) tryTake(n int) []byte {
+	b.mu.Lock()
+	if len(b.queue) > 0 || b.used+b.cost(n) > b.limit {
+		b.mu.Unlock()
+		return nil
+	}
+	b.used += b.cost(n)
+	buf := b.reuse(n)
+	b.mu.Unlock()
+	return fresh(buf, n)
+}
+
 // take waits for room and returns a buffer of n bytes, or nil if t's group stops.
 func (b *Budget) take(t *task.T, n int) []byte {
-	cost := b.cost(n)
+	c := &claim{t: t, n: b.cost(n)}
 	b.mu.Lock()
-	if len(b.queue) == 0 && b.used+cost <= b.limit {
-		b.used += cost
-		buf := b.reuse(n)
-		b.mu.Unlock()
-		return fresh(buf, n)
-	}
-	c := &claim{t: t, n: cost}
 	b.queue = append(b.queue, c)
-	b.waitedN++
+	b.grant() // no claim before c fits, so this can grant only c
+	if !c.granted {
+		b.waitedN++
+	}
 	for !c.granted {
 		b.mu.Unlock()
 		r := t.Park(clock.Never)

@@ -28,6 +28,7 @@ type Conn struct {
 	principal string
 	session   session
 	muted     time.Duration // see Mute
+	held      held
 
 	mu       task.Mutex
 	queue    []*Reply // not yet given, or given and not yet taken to be written; oldest first
@@ -65,6 +66,7 @@ func (c *Conn) run(t *task.T) {
 	for err == nil {
 		err = c.one(t)
 	}
+	c.Flush(t) // a bad frame does not cost the requests before it their responses
 	c.shut(err)
 }
 
@@ -90,8 +92,11 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if key == keyProduce {
 		most, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
 	}
-	if err := c.await(t, most, bytes); err != nil {
-		return err
+	// Held responses are complete, so no client can tell that a small Fetch ran before they were written.
+	if key != keyFetch || c.held.responses == 0 || 4+size > smallMax {
+		if err := c.await(t, most, bytes); err != nil {
+			return err
+		}
 	}
 	f, err := c.body(t, size)
 	if err != nil {
@@ -103,6 +108,10 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	}
 	c.s.svc.Serve(t, &r.req, r)
 	late := c.served(r)
+	if !late && c.hold(r, key, size) {
+		return nil
+	}
+	c.held = held{}
 	if err := c.flush(t); err != nil || !late {
 		return err
 	}
@@ -223,6 +232,7 @@ func (c *Conn) await(t *task.T, most int, bytes int64) error {
 		}
 		if !c.writing && ready(c.queue) {
 			c.mu.Unlock()
+			c.held = held{}
 			if err := c.flush(t); err != nil {
 				return err
 			}

@@ -118,7 +118,7 @@ func (e *env) begin(set func(e *env), fn func(e *env, t *task.T) error) {
 	})
 }
 
-// fakeService serves Produce 0-12, Metadata 0-13, ApiVersions 0-4, SASL 0-1 and ControlledShutdown 0.
+// fakeService serves Produce 0-12, Fetch and Metadata 0-13, ApiVersions 0-4, SASL 0-1 and ControlledShutdown 0.
 type fakeService struct {
 	max   int32
 	serve func(t *task.T, r *Request, reply *Reply)
@@ -132,7 +132,7 @@ func (s *fakeService) Supports(key, version int16) (ok, flexible bool) {
 	switch key {
 	case 0:
 		return version >= 0 && version <= 12, version >= 9
-	case 3:
+	case 1, 3:
 		return version >= 0 && version <= 13, version >= 9
 	case 18:
 		return version >= 0 && version <= 4, version >= 3

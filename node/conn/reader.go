@@ -17,6 +17,9 @@ const (
 	// to have more to say. Frames that do not fit take one from the budget.
 	smallMin = 1 << 10
 	smallMax = 8 << 10
+	// readAheadBytes of the next frame are read with the end of a large one if its buffer has
+	// room. That saves a read, and shows that the client pipelines.
+	readAheadBytes = 8
 	// graceBytes is from which size on a frame has a time-out of its own.
 	graceBytes = 64 << 10
 	// gracePiece is how much of it has to arrive in the time that so much of it may take.
@@ -63,6 +66,9 @@ type input struct {
 // read reads something into p. Deadlines are moved lazily: a read that ends by the old one
 // goes on if there was activity meanwhile, or a reply is still to come.
 func (c *Conn) read(t *task.T, p []byte) (int, error) {
+	if n, err := c.readArrived(t, p); n > 0 || err != nil {
+		return n, err
+	}
 	if c.session.deadline != clock.Never {
 		n, err := c.nc.Read(t, p, c.session.deadline)
 		if errors.Is(err, net.ErrTimeout) {
@@ -178,9 +184,9 @@ func (c *Conn) body(t *task.T, size int) (frame, error) {
 		in.r += 4 + size
 		return f, nil
 	}
-	big := c.s.cfg.Budget.take(t, size)
-	if big == nil {
-		return frame{}, errStopped
+	big, err := c.takeBuffer(t, size)
+	if err != nil {
+		return frame{}, err
 	}
 	f := frame{big: big, bytes: big}
 	n := copy(big, in.small[in.r+4:in.w])
@@ -190,6 +196,23 @@ func (c *Conn) body(t *task.T, size int) (frame, error) {
 		return frame{}, err
 	}
 	return f, nil
+}
+
+// takeBuffer takes a frame's memory from the budget. Held responses are written first if that
+// means a wait, or if the frame is so large that a client which does not read must not hold it.
+func (c *Conn) takeBuffer(t *task.T, size int) ([]byte, error) {
+	if size <= graceBytes {
+		if big := c.s.cfg.Budget.tryTake(size); big != nil {
+			return big, nil
+		}
+	}
+	if err := c.release(t); err != nil {
+		return nil, err
+	}
+	if big := c.s.cfg.Budget.take(t, size); big != nil {
+		return big, nil
+	}
+	return nil, errStopped
 }
 
 // readFull reads the rest of a large frame, of which n bytes are there. It has its time in all, and
@@ -208,7 +231,7 @@ func (c *Conn) readFull(t *task.T, big []byte, n int) error {
 		var m int
 		var err error
 		if until == clock.Never {
-			m, err = c.read(t, big[n:])
+			m, err = c.read(t, big[n:min(len(big)+readAheadBytes, cap(big))])
 		} else if m, err = c.nc.Read(t, big[n:], until); errors.Is(err, net.ErrTimeout) {
 			err = refuse("frame of %d bytes took too long, %d arrived", len(big), n)
 		}
@@ -219,6 +242,12 @@ func (c *Conn) readFull(t *task.T, big []byte, n int) error {
 			return err
 		}
 		n += m
+	}
+	if ahead := big[len(big):n]; len(ahead) > 0 {
+		if c.in.w+len(ahead) > len(c.in.small) {
+			c.makeRoom(len(ahead))
+		}
+		c.in.w += copy(c.in.small[c.in.w:], ahead)
 	}
 	return nil
 }

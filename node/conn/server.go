@@ -26,6 +26,8 @@ type server struct {
 	svc   Service
 	group *task.Group
 
+	holdBytes int
+
 	mu       task.Mutex
 	conns    []*Conn
 	perIP    map[string]int
@@ -42,6 +44,7 @@ func Serve(t *task.T, cfg Config, ln net.Listener, svc Service) {
 	s := &server{
 		rt: t.Runtime(), cfg: cfg.withDefaults(), ln: ln, svc: svc, main: t,
 		group: t.Group().Sub("conns-" + cfg.Name), perIP: map[string]int{},
+		holdBytes: task.Knob(t.Runtime(), "conn.holdBytes", 1, holdBytes),
 	}
 	s.mu.Init(t.Runtime(), "conn.server")
 	s.group.Go("accept-"+cfg.Name, s.accept)

@@ -98,7 +98,7 @@ func swarmClient(e *env, t *task.T, draw func() uint64) (int, error) {
 		if i == requests-1 && draw()%2 == 0 {
 			kind = 9
 		}
-		a := ask{key: []int16{0, 0, 3}[draw()%3], body: bytes.Repeat([]byte{byte(i)}, 5+sizes[draw()%6])}
+		a := ask{key: []int16{0, 0, 0, 1, 1, 3}[draw()%6], body: bytes.Repeat([]byte{byte(i)}, 5+sizes[draw()%6])}
 		a.body[0] = kind
 		binary.BigEndian.PutUint32(a.body[1:], uint32(i))
 		asks[i] = a

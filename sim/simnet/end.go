@@ -83,7 +83,7 @@ func (e *end) park(t *task.T, place **task.T, until clock.Instant) task.Reason {
 
 // Read implements net.Conn.
 func (e *end) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
-	for late := false; ; {
+	for late := until == net.NoWait; ; {
 		switch {
 		case e.shutDown || e.ifc.dead():
 			return 0, e.err("read", net.ErrClosed)

@@ -1,0 +1,78 @@
+package conn
+
+// Holding responses. A client that pipelines Produce or Fetch requests gets the responses to all
+// requests that have already arrived in one write. The reading task holds a response only while it
+// can go on without waiting for the client, and writes what it holds before any long wait.
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/net"
+)
+
+// holdBytes bounds the requests and responses that one write may be delayed for.
+const holdBytes = 128 << 10
+
+// held counts the responses that are ready but not yet written. It belongs to the reading task.
+type held struct {
+	responses int
+	bytes     int
+	prompt    bool // see Prompt
+}
+
+// Prompt keeps the response to the current request from being held for the next request. Only the
+// task that runs Serve may call it.
+func (c *Conn) Prompt() { c.held.prompt = true }
+
+// hold reports whether r, which Serve has just completed, may wait for the next request.
+func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
+	if c.in.r == c.in.w || c.held.prompt || c.muted > 0 || key != keyProduce && key != keyFetch {
+		return false
+	}
+	next := held{responses: c.held.responses + 1, bytes: c.held.bytes + requestBytes}
+	c.mu.Lock()
+	// Behind a response that is still open, another task may write r at any time.
+	ok := !c.writing && len(c.queue) == next.responses && r.state != replyClose
+	if ok {
+		for _, p := range r.parts {
+			next.bytes += partLen(p)
+		}
+	}
+	c.mu.Unlock()
+	if !ok || next.bytes > c.s.holdBytes || next.responses >= min(batchMax, c.s.cfg.PipelineMax) {
+		return false
+	}
+	c.held = next
+	return true
+}
+
+// release writes the held responses.
+func (c *Conn) release(t *task.T) error {
+	if c.held.responses == 0 {
+		return nil
+	}
+	c.held = held{}
+	return c.flush(t)
+}
+
+// Flush writes the responses to earlier requests that were held to share a write with this one.
+// Serve calls it before a wait that may be long. Only the task that runs Serve may call it.
+func (c *Conn) Flush(t *task.T) {
+	if err := c.release(t); err != nil {
+		c.shut(err)
+	}
+}
+
+// readArrived reads what has already arrived while responses are held. If nothing has, it writes
+// them and returns 0.
+func (c *Conn) readArrived(t *task.T, p []byte) (int, error) {
+	if c.held.responses == 0 {
+		return 0, nil
+	}
+	n, err := c.nc.Read(t, p, net.NoWait)
+	if errors.Is(err, net.ErrTimeout) {
+		return 0, c.release(t)
+	}
+	return n, err
+}

@@ -1,0 +1,104 @@
+package conn
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/sim/simnet"
+)
+
+func pipelined(key int16, sizes ...int) (frames []byte) {
+	for i, size := range sizes {
+		frames = append(frames, frameOf(key, 1, int32(i+1), nil, false, bytes.Repeat([]byte{byte(i)}, size))...)
+	}
+	return frames
+}
+
+func TestResponsesToRequestsThatArriveTogetherAreHeld(t *testing.T) {
+	for _, key := range []int16{keyProduce, keyFetch} {
+		var held []int
+		onSim(t, 1, simnet.Calm(), func(e *env) {
+			e.svc.serve = func(_ *task.T, r *Request, reply *Reply) {
+				held = append(held, r.Conn.held.responses)
+				reply.SendBody(reply.Buffer())
+			}
+		}, func(e *env, t *task.T) error {
+			c, err := e.dial(t)
+			if err != nil {
+				return err
+			}
+			defer c.nc.Close()
+			return errors.Join(c.write(t, pipelined(key, 10, 10, 10)), c.expect(t, 1, nil), c.expect(t, 2, nil), c.expect(t, 3, nil))
+		})
+		if want := []int{0, 1, 2}; !slices.Equal(held, want) {
+			t.Errorf("key %d: held %v responses when the requests ran, want %v", key, held, want)
+		}
+	}
+}
+
+// A client may wait for a response before it completes its next request.
+func TestAHeldResponseDoesNotWaitForAnIncompleteRequest(t *testing.T) {
+	for _, sizes := range [][2]int{{10, 10}, {10, 20_000}, {20_000, 20_000}, {10, 200_000}} {
+		for _, sent := range []int{1, 8, 15} {
+			t.Run(fmt.Sprint(sizes, sent), func(t *testing.T) {
+				onBoth(t, nil, func(e *env, t *task.T) error {
+					c, err := e.dial(t)
+					if err != nil {
+						return err
+					}
+					defer c.nc.Close()
+					frames, cut := pipelined(keyProduce, sizes[:]...), len(pipelined(keyProduce, sizes[0]))+sent
+					return errors.Join(c.write(t, frames[:cut]), c.expect(t, 1, make([]byte, sizes[0])),
+						c.write(t, frames[cut:]), c.expect(t, 2, bytes.Repeat([]byte{1}, sizes[1])))
+				})
+			})
+		}
+	}
+}
+
+func TestAHeldResponseIsWrittenBeforeABadFrameClosesTheConnection(t *testing.T) {
+	onBoth(t, nil, func(e *env, t *task.T) error {
+		c, err := e.dial(t)
+		if err != nil {
+			return err
+		}
+		defer c.nc.Close()
+		return errors.Join(c.write(t, append(pipelined(keyProduce, 1), 0xff, 0xff, 0xff, 0xff)), c.expect(t, 1, []byte{0}), c.gone(t))
+	})
+}
+
+func TestFlushAndPromptWriteAResponseBeforeTheNextRequestWaits(t *testing.T) {
+	for name, waitIn := range map[string]func(t *task.T, r *Request){
+		"Flush":  func(t *task.T, r *Request) { r.Conn.Flush(t) },
+		"Prompt": func(_ *task.T, r *Request) { r.Conn.Prompt() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			const wait = 10 * time.Second
+			onSim(t, 4, simnet.Calm(), func(e *env) {
+				e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
+					if waitIn(t, r); r.CorrelationID == 2 {
+						t.Sleep(t.Now().Add(wait))
+					}
+					reply.SendBody(reply.Buffer())
+				}
+			}, func(e *env, t *task.T) error {
+				c, err := e.dial(t)
+				if err != nil {
+					return err
+				}
+				defer c.nc.Close()
+				began := t.Now()
+				err = errors.Join(c.write(t, pipelined(keyFetch, 1, 1)), c.expect(t, 1, nil))
+				if took := t.Now().Sub(began); took >= wait {
+					return fmt.Errorf("the first response took %v", took)
+				}
+				return err
+			})
+		})
+	}
+}
