@@ -68,7 +68,7 @@ var std = words(`bytes cmp container/heap container/list crypto/hmac crypto/pbkd
 
 // third is what they may import of other modules, by prefix.
 var third = words(`github.com/twmb/franz-go/pkg/kmsg github.com/twmb/franz-go/pkg/kbin github.com/twmb/franz-go/pkg/kerr
-	github.com/klauspost/compress/ github.com/pierrec/lz4/v4`)
+	github.com/golang/snappy github.com/klauspost/compress/ github.com/pierrec/lz4/v4`)
 
 // importExceptions are imports ("package import") beyond the allow-list, with the reason.
 var importExceptions = map[string]string{

@@ -264,3 +264,16 @@ func count(it *record.Records) (n int) {
 	}
 	return n
 }
+
+// In S2, a copy with offset 0 repeats the previous offset. Snappy's format forbids it, so other
+// clients could not read the batch.
+func TestAnS2BlockIsNotSnappy(t *testing.T) {
+	records := append([]byte{2 * 18, 0, 0, 0, 1, 2 * 12}, "aaaaaaaaaaaa\x00"...)
+	for offset, want := range map[byte]error{1: nil, 0: record.ErrInvalid} {
+		block := append([]byte{byte(len(records)), 9 << 2}, records[:10]...) // a literal of 10 bytes
+		block = append(block, 1, 1, 1, offset, 0, 0)                         // two copies of 4 bytes, and a literal of 1
+		if _, err := record.ValidateProduce(put16(21, int16(record.Snappy))(plain(block)), anyLimits(), nil); !errors.Is(err, want) {
+			t.Errorf("offset %d: got %v, want %v", offset, err, want)
+		}
+	}
+}

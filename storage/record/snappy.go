@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/klauspost/compress/snappy"
+	"github.com/golang/snappy"
 )
 
 // Snappy comes in two shapes, told apart by the first eight bytes. The Java clients write
@@ -54,7 +54,8 @@ func (s *snappyBlocks) next(left int64) ([]byte, error) {
 	if n > s.max || n > 22*len(chunk) {
 		return nil, fmt.Errorf("%w: %d", errSnappyBlock, n)
 	}
-	s.block, err = snappy.DecodeStrict(s.block[:cap(s.block)], chunk)
+	// This decoder is in assembly and rejects the S2 extensions, which other clients cannot read.
+	s.block, err = snappy.Decode(s.block[:cap(s.block)], chunk)
 	return s.block, err
 }
 
