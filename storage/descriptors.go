@@ -1,30 +1,107 @@
 package storage
 
 import (
+	"time"
+
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
 )
 
-// activeFile is the .log of an active segment. It stays open while active segments use less than
-// half of DirConfig.DescriptorLimit. Beyond that it is cached like any other file, so the limit
-// does not bound the number of partitions.
+// idleFileDelay is how often the active segments that were not written meanwhile are unpinned.
+const idleFileDelay = 10 * time.Second
+
+// activeFile is the .log of an active segment. It is pinned open while it is being appended to,
+// as long as pinned files use less than half of DirConfig.DescriptorLimit. Otherwise it is cached
+// like any other file, so idle partitions hold no descriptor. Guarded by the log's Gate.
 type activeFile struct {
-	cache  *fileCache
-	handle *fileHandle
-	pinned disk.File // nil if it is not kept open
+	cache   *fileCache
+	handle  *fileHandle
+	pinned  disk.File // nil if it is not kept open
+	written bool      // since the last sweep
 }
 
-// activate opens the .log of a segment that becomes active.
+// activate opens the .log of a segment that becomes active, which may create it.
 func (c *fileCache) activate(t *task.T, h *fileHandle) (*activeFile, error) {
-	f, err := c.acquire(t, h)
-	if err != nil {
-		return nil, err
+	return &activeFile{cache: c, handle: h}, c.with(t, h, func(disk.File) error { return nil })
+}
+
+// pin keeps the file open if the limit allows. A failure to open it is left to the write.
+func (a *activeFile) pin(t *task.T) {
+	c := a.cache
+	if pinned := c.pinned.Add(1); c.total <= 0 || pinned <= int64(c.total/2) {
+		a.pinned, _ = c.acquire(t, a.handle)
 	}
-	a := &activeFile{c, h, f}
-	if pinned := c.pinned.Add(1); c.total > 0 && pinned > int64(c.total/2) {
+	if a.pinned == nil {
+		c.pinned.Add(-1)
+	}
+}
+
+// keepOpen pins the active segment for a write. Under the Gate.
+func (l *Log) keepOpen(t *task.T, a *activeFile) {
+	if a.written = true; a.pinned != nil {
+		return
+	}
+	if a.pin(t); a.pinned != nil && l.sweptBy != l.Dir() {
+		l.sweptBy = l.Dir()
+		l.sweptBy.sweepLater(t, l)
+	}
+}
+
+// sweepLater lists logs for the next sweep.
+func (d *Dir) sweepLater(t *task.T, logs ...*Log) {
+	d.mu.Lock()
+	if len(d.pinning) == 0 {
+		d.sweepAt = t.Now().Add(task.Knob(d.env.RT, "idle-file-delay", 100*time.Millisecond, idleFileDelay))
+	}
+	d.pinning = append(d.pinning, logs...)
+	at := d.sweepAt
+	d.mu.Unlock()
+	d.owe(nil, false, at)
+}
+
+// sweepDue is the time of the next sweep. Under mu.
+func (d *Dir) sweepDue() clock.Instant {
+	if len(d.pinning) == 0 {
+		return clock.Never
+	}
+	return d.sweepAt
+}
+
+// sweep unpins the active segments that were not written since the previous sweep, if it is due.
+func (d *Dir) sweep(t *task.T, now clock.Instant) {
+	var logs, busy []*Log
+	d.mu.Lock()
+	if d.sweepDue() <= now {
+		logs, d.pinning = d.pinning, nil
+	}
+	d.mu.Unlock()
+	for _, l := range logs {
+		if l.unpinIfIdle(t, d) {
+			busy = append(busy, l)
+		}
+	}
+	if len(busy) > 0 {
+		d.sweepLater(t, busy...)
+	}
+}
+
+// unpinIfIdle reports whether d must sweep the log again.
+func (l *Log) unpinIfIdle(t *task.T, d *Dir) (busy bool) {
+	l.gate.Enter(t)
+	defer l.gate.Leave(t)
+	if l.sweptBy != d {
+		return false // it has moved
+	}
+	if l.Err() == nil && l.active().file != nil {
+		a := l.active().file
+		if busy, a.written = a.written, false; busy {
+			return true
+		}
 		a.unpin(t)
 	}
-	return a, nil
+	l.sweptBy = nil
+	return false
 }
 
 func (a *activeFile) unpin(t *task.T) {

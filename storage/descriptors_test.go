@@ -58,3 +58,28 @@ func TestRollWaitsForDescriptors(t *testing.T) {
 		check(d.CloseClean(tk, 1))
 	})
 }
+
+func TestOnlyPartitionsInUseKeepTheirFileOpen(t *testing.T) {
+	newMachine(t, 3).boot(func(tk *task.T, env Env) {
+		d := must(OpenDir(tk, env, "/data/logs", DirConfig{MaxOpenFiles: 2}))
+		var logs []*Log
+		for p := range int32(20) {
+			logs = append(logs, must(d.Open(tk, "a", [16]byte{1}, p, Config{})))
+		}
+		appendFor := func(length time.Duration, logs []*Log) {
+			for end := tk.Now().Add(length); tk.Now() < end; tk.Sleep(tk.Now().Add(time.Second)) {
+				for _, l := range logs {
+					must(l.Append(tk, 0, plainBatch(), Client))
+				}
+				d.Housekeep(tk)
+			}
+			ensure(len(logs) <= d.files.open && d.files.open <= len(logs)+2, "%d files are open for %d busy logs", d.files.open, len(logs))
+		}
+		appendFor(time.Second, nil)
+		appendFor(time.Second, logs)
+		appendFor(25*time.Second, logs[:3])
+		appendFor(25*time.Second, nil)
+		appendFor(time.Second, logs[:1])
+		check(d.CloseClean(tk, 1))
+	})
+}

@@ -55,6 +55,8 @@ type Dir struct {
 	stale     map[string]bool // names in checkpoint files that may be of deleted logs
 	rand      *rand.Rand
 	owing     []*Log
+	pinning   []*Log // whose active segments may be pinned open
+	sweepAt   clock.Instant
 	trash     []trash
 	trashed   map[string]bool // the paths in trash
 	runner    *task.T

@@ -54,7 +54,7 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	end := l.LogEndOffset()
 	gone := l.takeSegments(future, to)
 	l.wakeSyncWaiters()
-	future.Dir().rehome(l, future)
+	future.Dir().rehome(t, l, future)
 	from.retire(t, l, old, gone)
 	l.observe(Event{Kind: LogMoved, Offset: end})
 	return true, nil
@@ -151,7 +151,9 @@ func (l *Log) takeSegments(f *Log, path string) (gone []*segment) {
 }
 
 // rehome lists the log in place of its copy.
-func (d *Dir) rehome(l, f *Log) {
+func (d *Dir) rehome(t *task.T, l, f *Log) {
+	l.sweptBy = d // the copy has pinned its active segment
+	d.sweepLater(t, l)
 	d.mu.Lock()
 	d.logs[l.Name()] = l
 	d.owesNothing(f)

@@ -9,7 +9,7 @@ import (
 
 // fileCache bounds the idle descriptors of one Dir: files that nobody uses stay open until
 // there are limit of them, and then the one used longest ago is closed. Files in use, and the
-// .log of each active segment, which is in use all the time, come on top. So do those that are
+// .log of each segment that is being appended to, come on top. So do those that are
 // being sent: their descriptors stay open anyway, and a truncation has to cut what it sends.
 type fileCache struct {
 	disk   disk.Disk

@@ -9,8 +9,12 @@ import (
 	"seedlog/clock/task"
 )
 
-// indexDelay is how long an index entry may be in memory only.
-const indexDelay = time.Second
+const (
+	// indexDelay is how long an index entry may be in memory only.
+	indexDelay = time.Second
+	// indexTick makes the index writes of all logs due together, so that housekeeping runs seldom.
+	indexTick = clock.Instant(indexDelay / 4)
+)
 
 // dueTimes is what housekeeping owes one log. Guarded by its mu; zero is nothing.
 type dueTimes struct {
@@ -38,7 +42,7 @@ type trash struct {
 }
 
 // Run is the directory's housekeeping: index tails written within a second, flush.ms,
-// unlinking. It returns when t's group stops.
+// closing idle files, unlinking. It returns when t's group stops.
 func (d *Dir) Run(t *task.T) {
 	d.mu.Lock()
 	d.runner = t
@@ -71,6 +75,7 @@ func (d *Dir) Housekeep(t *task.T) clock.Instant {
 	for _, l := range owing {
 		l.settle(t, d, now)
 	}
+	d.sweep(t, now)
 	d.unlinkDue(t, now)
 	d.reclaim(t)
 	return d.nextDue()
@@ -81,6 +86,7 @@ func (d *Dir) nextDue() clock.Instant {
 	at := d.spaceDue()
 	d.mu.Lock()
 	owing := slices.Clone(d.owing)
+	at = min(at, d.sweepDue())
 	for i := range d.trash {
 		at = min(at, d.trash[i].at)
 	}
@@ -120,7 +126,7 @@ func (l *Log) oweIndexWrite(t *task.T, s *segment) {
 		l.mu.Unlock()
 		return
 	}
-	at := t.Now().Add(indexDelay)
+	at := t.Now().Add(indexDelay) / indexTick * indexTick
 	l.dueAt.index = at
 	list := !l.dueAt.listed
 	l.dueAt.listed = true

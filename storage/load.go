@@ -406,8 +406,9 @@ func (p *loading) serve(t *task.T, l *Log) error {
 		return err
 	}
 	last := p.segs[len(p.segs)-1]
+	segs := p.segs // a pointer into p would keep all of it alive
 	l.mu.Lock()
-	l.segs.Store(&p.segs)
+	l.segs.Store(&segs)
 	l.loadedPoint = p.checkpoint
 	l.cleanerOffset = p.cleaned
 	l.start = p.start

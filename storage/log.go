@@ -29,6 +29,7 @@ type Log struct {
 	gate        task.Gate
 	loadedPoint int64  // the recovery point on disk when the log was loaded, or -1. Gate
 	staged      *stage // nil while nothing is staged. Gate
+	sweptBy     *Dir   // the directory that will unpin the active segment, or nil. Gate
 
 	refusals map[int64]refusal // by producer id. Gate
 

@@ -247,6 +247,7 @@ func TestHousekeeping(t *testing.T) {
 				panic("flush.ms never came")
 			}
 		}
+		tk.Sleep(tk.Now().Add(3 * idleFileDelay))
 		expect("next", d.nextDue(), clock.Never)
 		tk.Group().Stop()
 	})

@@ -183,6 +183,7 @@ func (d *Dir) admitLog(t *task.T, topic string) error {
 // space from the ballast, as the metadata log does. Under the Gate.
 func (l *Log) writeBatches(t *task.T, s *segment, batches []byte, at int64) error {
 	undoable := l.staged == nil && l.topic != MetadataTopic
+	l.keepOpen(t, s.file)
 	err := s.file.with(t, func(f disk.File) error {
 		if r, ok := f.(*retryFile); ok && undoable {
 			f = r.File

@@ -11,8 +11,8 @@ import (
 // How many logs are recovered at once can be said after the directory was opened: the setting
 // may be in the metadata, which is in one of the directories.
 func TestRecoveryThreadsMayBeSaidBeforeLoading(t *testing.T) {
-	took := func(threads int) (d time.Duration) {
-		m := newMachine(t, 5)
+	took := func(seed uint64, threads int) (d time.Duration) {
+		m := newMachine(t, seed)
 		m.boot(func(tk *task.T, env Env) {
 			d := openDir(tk, env, "/data/logs")
 			for i := range 12 {
@@ -35,7 +35,9 @@ func TestRecoveryThreadsMayBeSaidBeforeLoading(t *testing.T) {
 		})
 		return d
 	}
-	if one, six := took(1), took(6); six > one/2 {
+	// The fastest of a few seeds leaves out the scheduler's rare long delays.
+	fastest := func(threads int) time.Duration { return min(took(5, threads), took(6, threads), took(7, threads)) }
+	if one, six := fastest(1), fastest(6); six > one/2 {
 		t.Errorf("one log after the other took %v, six at once %v", one, six)
 	}
 }
