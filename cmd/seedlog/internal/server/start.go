@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
 	"strconv"
 	"syscall"
 
@@ -19,10 +18,6 @@ import (
 	"seedlog/cmd/seedlog/internal/monitor"
 	"seedlog/node"
 )
-
-// gcPercent trades memory for processor time: an idle broker's heap is a few megabytes, so
-// doubling it before each collection costs nothing that counts.
-const gcPercent = 200
 
 type startFlags struct {
 	NodeFlags
@@ -104,7 +99,7 @@ func (f *startFlags) serve(log *slog.Logger) error {
 	if cfg.Pprof && cfg.HTTPAddress == "" {
 		log.Warn("setting has no effect", "name", "http.pprof.enable", "reason", "http.address is not set")
 	}
-	debug.SetGCPercent(gcPercent)
+	paceCollector()
 	raiseDescriptors(log)
 
 	rt := live.New(live.Options{})

@@ -1,0 +1,28 @@
+package server
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+)
+
+// gcHeadroomBytes is how much garbage a heap of middle size may gather between collections.
+const gcHeadroomBytes = 16 << 20
+
+// gcPercent lets a small heap triple, which saves collections, and a large one grow by half. A large
+// heap is mostly partitions and groups, and the data path allocates little.
+func gcPercent(liveBytes uint64) int {
+	return int(min(max(100*gcHeadroomBytes/max(liveBytes, 1), 50), 200))
+}
+
+// paceCollector applies gcPercent now and after each collection, unless GOGC is set.
+func paceCollector() {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	debug.SetGCPercent(gcPercent(live[0].Value.Uint64()))
+	runtime.AddCleanup(new(*int), func(struct{}) { paceCollector() }, struct{}{})
+}
