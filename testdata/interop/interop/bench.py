@@ -20,7 +20,7 @@ def arguments() -> argparse.Namespace:
     p = argparse.ArgumentParser(prog="bench", description=__doc__)
     p.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(COMPARISONS)} (the default); {', '.join(PARTITIONS)} (Seedlog only)")
     p.add_argument("--rounds", type=int, default=3, help="measured rounds of each workload (default 3)")
-    p.add_argument("--warm-up", type=float, default=10, metavar="SECONDS", help="how long Kafka first runs each workload (default 10)")
+    p.add_argument("--warm-up", type=float, default=90, metavar="SECONDS", help="longest warm-up of Kafka for each workload (default 90)")
     p.add_argument("--partitions", type=int, help="idle partitions (default 10,000 on three nodes and 100,000 on one)")
     p.add_argument("--memory-dir", default="/dev/shm", help="tmpfs with 4 GiB free (default /dev/shm)")
     p.add_argument("--dir", default="/var/tmp", help="directory on disk for the part synced (default /var/tmp)")

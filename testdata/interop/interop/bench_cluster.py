@@ -3,7 +3,7 @@
 import json
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -38,6 +38,18 @@ class Cluster:
     @property
     def address(self) -> str:
         return ",".join(n.address for n in self.nodes)
+
+    def cpu_seconds(self) -> float:
+        return sum(n.cpu_seconds() for n in self.nodes)
+
+    def jit_seconds(self) -> float:
+        """The CPU time of the JVMs' compiler threads."""
+        nanoseconds = 0
+        for thread in (t for n in self.nodes for t in Path(f"/proc/{n.process.pid}/task").iterdir()):
+            with suppress(OSError):  # the thread has ended
+                if "CompilerThre" in (thread / "comm").read_text():
+                    nanoseconds += int((thread / "schedstat").read_text().split()[0])
+        return nanoseconds / 1e9
 
     def load(self, workload: str, topic: str, **flags: object) -> Round:
         pids = ",".join(str(n.process.pid) for n in self.nodes)
@@ -78,7 +90,7 @@ class Cluster:
         until("preferred leaders", lambda: self.nodes[0].succeeds("topic", "elect-leaders", "--all-topic-partitions"), TIMEOUT)
         time.sleep(1)
         active = json.loads(self.nodes[0].cli("quorum", "describe", "--format", "json"))["leader"]
-        partitions = json.loads(self.nodes[0].cli("topic", "describe", topic, "--format", "json"))["partitions"]
+        partitions = json.loads(self.nodes[0].cli("topic", "describe", topic, "--format", "json"))[0]["partitions"]
         partition = next(p for p in partitions if (p["leader"] == active) == controller)
         victim = next(n for n in self.nodes if n.id == partition["leader"])
         flags = ["-brokers", self.address, "-topic", topic, "-partition", partition["partition"], "-victim", victim.process.pid]

@@ -17,8 +17,7 @@ from world import SEEDLOG, production_java, run
 
 T = TypeVar("T")
 MIB = 1 << 20
-BATCHES = {"connections": 4, "in_flight": 5}
-ONE_RECORD = {"connections": 16}
+WARM_JIT_SHARE = 0.10
 
 
 @dataclass
@@ -26,14 +25,21 @@ class Pair:
     seedlog: Cluster
     kafka: Cluster
     rounds: int
-    warm_up: float  # seconds that Kafka runs each workload before it is measured
+    warm_up: float  # the longest time that Kafka runs a workload before it is measured
+
+    def warm_kafka(self, measure: Callable[[Cluster], object]) -> None:
+        """Repeats a workload until the JIT compiler takes a small share of Kafka's CPU time, twice in a row."""
+        began, shares = time.monotonic(), [1.0]
+        while max(shares[-2:]) > WARM_JIT_SHARE and time.monotonic() < began + self.warm_up:
+            jit, total = self.kafka.jit_seconds(), self.kafka.cpu_seconds()
+            measure(self.kafka)
+            shares.append((self.kafka.jit_seconds() - jit) / (self.kafka.cpu_seconds() - total))
+        print(f"-- after {time.monotonic() - began:.0f} s, the JIT compiler takes {shares[-1]:.0%} of Kafka's CPU time", flush=True)
 
     def alternate(self, measure: Callable[[Cluster], T], warm_up: bool = True) -> tuple[list[T], list[T]]:
         if warm_up:
             measure(self.seedlog)
-            end = time.monotonic() + self.warm_up
-            while time.monotonic() < end:
-                measure(self.kafka)
+            self.warm_kafka(measure)
         results = [(measure(self.seedlog), measure(self.kafka)) for _ in range(self.rounds)]
         return [ours for ours, _ in results], [theirs for _, theirs in results]
 
@@ -83,7 +89,7 @@ def on_topic(p: Pair, topic: str, partitions: int, workload: str, **flags: objec
     for cluster in (p.seedlog, p.kafka):
         cluster.create(topic, partitions)
         if workload == "consume":
-            cluster.load("produce", topic, partitions=partitions, batch_bytes=16384, max_bytes=512 * MIB, **BATCHES)
+            cluster.load("produce", topic, partitions=partitions, batch_bytes=16384, max_bytes=512 * MIB, connections=4, in_flight=5)
     return p.alternate(lambda cluster: cluster.load(workload, topic, partitions=partitions, **flags))
 
 
@@ -96,21 +102,20 @@ def perf_test(cluster: Cluster) -> tuple[float, float]:
     """Returns the broker's CPU seconds per GB, and MB/s, under Kafka's own load generator."""
     records, size = 500_000, 1000
     with cluster.topic(4) as topic:
-        before = cluster.nodes[0].cpu_seconds()
+        before = cluster.cpu_seconds()
         output = run(production_java("org.apache.kafka.tools.ProducerPerformance", "--bootstrap-server", cluster.address, "--topic", topic,
                                      "--num-records", records, "--record-size", size, "--throughput", -1))
-        return (cluster.nodes[0].cpu_seconds() - before) * 1e9 / (records * size), float(re.findall(r"([\d.]+) records/sec", output)[-1]) * size / 1e6
+        return (cluster.cpu_seconds() - before) * 1e9 / (records * size), float(re.findall(r"([\d.]+) records/sec", output)[-1]) * size / 1e6
 
 
-def transactions(p: Pair) -> Row:
-    result = json.loads(run([SEEDLOG, "bench", "txn", "-b", p.seedlog.address, "--baseline", p.kafka.address, "--format", "json",
-                             "--rounds", p.rounds, "--duration", "2s", "--warm-up", f"{2 * p.warm_up}s"], timeout=600))
-    return Row("Transactions, 16 producers", "transactions/s", result["transactionsPerSecond"], result["baseline"], 1.5)
+def transactions(cluster: Cluster) -> float:
+    result = run([SEEDLOG, "bench", "txn", "-b", cluster.address, "--format", "json", "--rounds", 1, "--duration", "3s", "--warm-up", "500ms"])
+    return float(json.loads(result)["transactionsPerSecond"][0])
 
 
 def single(p: Pair) -> Iterator[Row]:
     yield memory(p, "Memory after start")
-    yield from request_rows("Produce, one record per request", p.alternate(lambda c: produce(c, 4, (), **ONE_RECORD)), 0.30)
+    yield from request_rows("Produce, one record per request", p.alternate(partial(produce, connections=16)), 0.30)
     for name, size in (("16 KiB", 16384), ("1 MB", 1_000_000)):
         yield from byte_rows(f"Produce, {name} batches", p.alternate(partial(produce, batch_bytes=size, max_bytes=2048 * MIB, connections=4, in_flight=5)), 0.45)
     for codec in ("zstd", "snappy", "lz4", "gzip"):
@@ -119,22 +124,18 @@ def single(p: Pair) -> Iterator[Row]:
     yield row("kafka-producer-perf-test", "CPU s/GB", results, lambda r: r[0])
     yield row("kafka-producer-perf-test", "MB/s", results, lambda r: r[1])
     yield from byte_rows("Consume from the start", on_topic(p, "consume", 4, "consume", connections=4), 0.45)
-    yield from request_rows("Offset commits", on_topic(p, "commit", 1, "commit", **ONE_RECORD))
-    yield transactions(p)
+    yield from request_rows("Offset commits", on_topic(p, "commit", 1, "commit", connections=16))
+    yield row("Transactions, 16 producers", "transactions/s", p.alternate(transactions), float, 1.5)
     for partitions in (16, 1000):
         rounds = on_topic(p, f"tail{partitions}", partitions, "tail", rate=2000)
         yield row(f"2,000 records/s tailed, {partitions:,} partitions", "CPU µs/record", rounds, cpu_per_operation, 0.35)
     yield memory(p, "Memory after these workloads")
 
 
-def start_up(p: Pair) -> Iterator[Row]:
-    yield row("Start-up", "seconds", p.alternate(lambda c: c.restart(clean=True), warm_up=False), float)
-
-
 def synced(p: Pair) -> Iterator[Row]:
     results = p.alternate(partial(produce, settings=("flush.messages=1",), connections=64, in_flight=5))
     yield from request_rows("flush.messages=1 on disk", results)
-    yield from start_up(p)
+    yield row("Start-up", "seconds", p.alternate(lambda c: c.restart(clean=True), warm_up=False), float)
 
 
 def replicated(p: Pair) -> Iterator[Row]:
