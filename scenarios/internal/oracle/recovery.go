@@ -25,6 +25,8 @@ type Recovery struct {
 	// before is the bytes of the logs of each log directory when the incarnation began.
 	before map[string]int64
 	led    led
+	// unfinished holds the folders whose creation a crash cut short: they have no topic id and no record.
+	unfinished map[string]bool
 }
 
 func newRecovery(s *Node) *Recovery {
@@ -37,7 +39,7 @@ func (g *Recovery) beforeBoot() {
 	g.Rec.Boot(g.s.Addr())
 	g.expected, g.Pending = make(map[string]store.Recovered), true
 	g.forgotten = len(g.s.Disk.Forgotten())
-	g.before = make(map[string]int64)
+	g.before, g.unfinished = make(map[string]int64), make(map[string]bool)
 	for _, dir := range g.LogDirs {
 		g.before[dir] = g.sizes(dir)
 	}
@@ -54,6 +56,8 @@ func (g *Recovery) beforeBoot() {
 			}
 		}
 		g.expected[path] = rec
+		metadata, _ := g.Files.ReadFile(path + "/partition.metadata")
+		g.unfinished[path] = rec.LogEndOffset == 0 && !strings.Contains(string(metadata), "topic_id: ")
 	}
 }
 
