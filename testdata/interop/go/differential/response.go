@@ -24,7 +24,7 @@ var (
 	// presenceOnly fields are compared only for whether they are set.
 	presenceOnly = strings.Fields("SessionID ProducerID LogAppendTime TotalBytes UsableBytes")
 	// labels identify the elements of a list, whose order is not compared.
-	labels = strings.Fields("Topic Partition Group Name Key ResourceName TransactionalID User")
+	labels = strings.Fields("Topic Partition Group Name Key ResourceName TransactionalID User Mechanism")
 	// uuidSuffix ends a generated member id.
 	uuidSuffix = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 )
