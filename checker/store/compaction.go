@@ -113,6 +113,13 @@ func (c *swapCheck) survey(p *Partition) {
 			}
 		}
 	})
+	// An unclean election may truncate the batch for which a producer's later batches were dropped.
+	// What remains of the producer then is not its last batch.
+	p.Restored(c.a).Batches(func(b *logfile.Batch) {
+		if base, ok := c.last[b.ProducerID]; ok && !b.IsControl() && b.Base > base {
+			delete(c.last, b.ProducerID)
+		}
+	})
 	for _, bases := range pending { //order: the smallest
 		c.stable = min(c.stable, bases[0])
 	}

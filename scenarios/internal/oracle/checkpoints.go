@@ -102,7 +102,7 @@ func (g *Recovery) kept() {
 		} else if !g.s.Offline { // a directory that failed meanwhile was perhaps not recovered
 			g.r.Verdict.Merge(rec.CheckTail(after))
 		}
-		if g.live(Base(path)) && !g.unfinished[path] && !slices.ContainsFunc(g.Dirs(), func(now string) bool { return Base(now) == Base(path) }) {
+		if g.live(Base(path)) && !slices.ContainsFunc(g.Dirs(), func(now string) bool { return Base(now) == Base(path) }) {
 			g.r.Failf("I32", Base(path), "the directory of a live replica is gone")
 		}
 	}

@@ -1,6 +1,7 @@
 package oracle
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -25,8 +26,8 @@ type Recovery struct {
 	// before is the bytes of the logs of each log directory when the incarnation began.
 	before map[string]int64
 	led    led
-	// unfinished holds the folders whose creation a crash cut short: they have no topic id and no record.
-	unfinished map[string]bool
+	// topicIDs are those of the folders before the boot. A folder whose creation was cut short has none.
+	topicIDs map[string]string
 }
 
 func newRecovery(s *Node) *Recovery {
@@ -39,7 +40,7 @@ func (g *Recovery) beforeBoot() {
 	g.Rec.Boot(g.s.Addr())
 	g.expected, g.Pending = make(map[string]store.Recovered), true
 	g.forgotten = len(g.s.Disk.Forgotten())
-	g.before, g.unfinished = make(map[string]int64), make(map[string]bool)
+	g.before, g.topicIDs = make(map[string]int64), make(map[string]string)
 	for _, dir := range g.LogDirs {
 		g.before[dir] = g.sizes(dir)
 	}
@@ -55,10 +56,23 @@ func (g *Recovery) beforeBoot() {
 				g.r.Failf("I15", Base(path), "%s, and nothing damaged the disk", rec.Corrupt)
 			}
 		}
-		g.expected[path] = rec
-		metadata, _ := g.Files.ReadFile(path + "/partition.metadata")
-		g.unfinished[path] = rec.LogEndOffset == 0 && !strings.Contains(string(metadata), "topic_id: ")
+		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)
 	}
+}
+
+func (g *Recovery) topicID(path string) string {
+	metadata, _ := g.Files.ReadFile(path + "/partition.metadata")
+	_, id, _ := strings.Cut(string(metadata), "topic_id: ")
+	return id
+}
+
+// forgetRemoved drops the expectations of folders that a start may remove: those without a topic id
+// and a record, and those of a deleted topic. A new topic may have taken the path.
+func (g *Recovery) forgetRemoved() {
+	maps.DeleteFunc(g.expected, func(path string, rec store.Recovered) bool {
+		was := g.topicIDs[path]
+		return was == "" && rec.LogEndOffset == 0 && !slices.Contains(g.Dirs(), path) || !g.live(Base(path)) && g.topicID(path) != was
+	})
 }
 
 // damaged reports whether a fault changed stored bytes below the path.
@@ -115,6 +129,7 @@ func (g *Recovery) AfterBoot() {
 		return
 	}
 	g.Pending = false
+	g.forgetRemoved()
 	g.kept()
 	g.leaders()
 	for _, path := range g.Dirs() {
