@@ -22,9 +22,12 @@ func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin
 func (l *Log) append(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
 	l.gate.Enter(t)
 	info, err := l.appendLeader(t, leaderEpoch, batches, origin, stage)
+	generation := l.checkedGeneration()
 	l.gate.Leave(t)
 	if err == nil && !info.Duplicate {
-		err = l.flushIfDue(t, &info)
+		if err = l.flushIfDue(t, &info); err == nil {
+			l.assertFlushed(info.LastOffset+1, generation)
+		}
 	}
 	return info, err
 }

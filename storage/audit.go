@@ -35,6 +35,28 @@ func (l *Log) reportHighWatermark(hw int64) {
 	}
 }
 
+// checkedGeneration is the number of truncations, for assertFlushed.
+func (l *Log) checkedGeneration() int64 {
+	if !task.Checked(l.env.RT) {
+		return 0
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.truncations
+}
+
+// assertFlushed asserts that an append up to end leaves fewer than flush.messages records unsynced.
+func (l *Log) assertFlushed(end, generation int64) {
+	if !task.Checked(l.env.RT) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n := l.cfg.FlushMessages; n > 1 && generation == l.truncations && min(end, l.leo.offset)-l.synced >= n {
+		task.Violated(l.env.RT, "S5", "%s: an append up to %d returns with the log synced up to %d, and flush.messages is %d", l.Name(), end, l.synced, n)
+	}
+}
+
 // Audit asserts that the log's state is consistent and that it uses these settings. It is for
 // task.Audit.
 func (l *Log) Audit(settings Config) {

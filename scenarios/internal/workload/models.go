@@ -33,6 +33,7 @@ func drawModels(r *harness.Run, c *Clients) {
 	addModel(r, c, "group-model", func(m *model.Client) { m.CheckGroups(topics[0].Name) })
 	addModel(r, c, "administrator", func(m *model.Client) { m.Administer(topics) })
 	addModel(r, c, "recreator", func(m *model.Client) { m.CheckRecreation("recreated") })
+	addModel(r, c, "topic-model", func(m *model.Client) { m.CheckTopicChanges("changed") })
 	topic := &client.Topic{Name: "aged", Partitions: 1, Replication: int16(min(3, len(r.Servers))), MaxBatchBytes: 600}
 	if addModel(r, c, "write-model", func(m *model.Client) { m.CheckWrites(topic) }) {
 		createAged(r, topic)

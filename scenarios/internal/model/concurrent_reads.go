@@ -1,0 +1,77 @@
+package model
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/logfile"
+)
+
+// manyWaiters parks fetches on many connections at the end of the log. The node's audit reports
+// any of them that an append fails to wake.
+func (v *logView) manyWaiters() {
+	req := v.fetchRequest(max(v.listOffset(-1, v.epoch).Offset, 0))
+	req.MinBytes, req.MaxWaitMillis = 1, 1000
+	waiters := make([]*conn, 2+v.Rand.IntN(24))
+	for i := range waiters {
+		if waiters[i] = v.dial(v.addr); waiters[i].c == nil {
+			break
+		}
+	}
+	waiters = slices.DeleteFunc(waiters, func(c *conn) bool { return c == nil })
+	for _, c := range waiters {
+		c.send(req)
+	}
+	waiters[0].receive()
+	for _, c := range waiters {
+		c.close()
+	}
+}
+
+// pipelined sends several fetches before it reads a response. Each must get its own batch.
+func (v *logView) pipelined() {
+	wanted := make([]logfile.Batch, 2+v.Rand.IntN(4))
+	for i := range wanted {
+		wanted[i] = pick(v.Rand, v.batches...)
+		v.send(v.fetchRequest(wanted[i].Last))
+	}
+	var wrong []int64
+	for _, want := range wanted {
+		if resp, ok := v.receive().(*kmsg.FetchResponse); ok && resp.ErrorCode == 0 {
+			if got := resp.Topics[0].Partitions[0]; got.ErrorCode == 0 && !bytes.HasPrefix(got.RecordBatches, want.Raw) {
+				wrong = append(wrong, want.Last)
+			}
+		}
+	}
+	if len(wrong) > 0 {
+		v.failf("I29", "pipelined fetches at %v do not start with their batches", wrong)
+	}
+}
+
+// allPartitions checks that only the first batch of a response may exceed max_bytes (KIP-74).
+func (v *logView) allPartitions() {
+	req := v.fetchRequest(v.start)
+	req.MaxBytes = 1 + v.Rand.Int32N(2000)
+	for i := range v.topic.Partitions {
+		if p := req.Topics[0].Partitions[0]; i != v.index {
+			p.Partition, p.CurrentLeaderEpoch = i, -1
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
+		}
+	}
+	resp, ok := v.call(req).(*kmsg.FetchResponse)
+	if !ok || resp.ErrorCode != 0 {
+		return
+	}
+	total, limit := 0, int(req.MaxBytes)
+	for _, p := range resp.Topics[0].Partitions {
+		if batches, _, _ := logfile.Scan(p.RecordBatches); total == 0 && len(batches) > 0 {
+			limit = max(limit, len(batches[0].Raw))
+		}
+		total += len(p.RecordBatches)
+	}
+	if total > limit {
+		v.failf("I29", "a fetch of at most %d bytes from all partitions returns %d", req.MaxBytes, total)
+	}
+}

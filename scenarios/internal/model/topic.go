@@ -1,0 +1,121 @@
+package model
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// topicModel is a topic that only one client changes. A broker may lag behind and a request may take
+// effect late, so it holds everything that was ever requested.
+type topicModel struct {
+	*conn
+	name       string
+	replicas   int
+	partitions int32               // the most
+	values     map[string][]string // by setting
+	listed     int                 // entries appended to listSetting
+}
+
+const listSetting = "follower.replication.throttled.replicas"
+
+// CheckTopicChanges grows a topic and changes its settings. It checks that the brokers show
+// nothing that was not requested, or that was only validated.
+func (c *Client) CheckTopicChanges(name string) {
+	m := &topicModel{name: name, replicas: 1 + c.Rand.IntN(min(3, len(c.Run.Servers))), partitions: 1, values: map[string][]string{}}
+	// Few settings, so that the topic often has none left.
+	settings := []setting{pick(c.Rand, topicSettings[:4]...), pick(c.Rand, topicSettings[:4]...)}
+	for created := false; c.rest(500 * time.Millisecond); m.close() {
+		if m.conn = c.dialAny(); !created {
+			resp, ok := m.call(&kmsg.CreateTopicsRequest{Version: c.version(2, 7), TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{
+				{Topic: name, NumPartitions: 1, ReplicationFactor: int16(m.replicas)},
+			}}).(*kmsg.CreateTopicsResponse)
+			created = ok && (resp.Topics[0].ErrorCode == 0 || is(resp.Topics[0].ErrorCode, kerr.TopicAlreadyExists))
+			continue
+		}
+		switch n := c.Rand.IntN(20); {
+		case n < 4:
+			m.grow()
+		case n == 4:
+			m.appendToList()
+		default:
+			m.change(pick(c.Rand, settings...))
+		}
+		m.checkPartitions()
+		m.checkSettings()
+	}
+}
+
+func (m *topicModel) grow() {
+	req := &kmsg.CreatePartitionsRequest{Version: m.version(0, 3), TimeoutMillis: 1000, ValidateOnly: m.partitions >= 3 || m.Rand.IntN(3) == 0}
+	req.Topics = []kmsg.CreatePartitionsRequestTopic{{Topic: m.name, Count: m.partitions + 1}}
+	if !req.ValidateOnly {
+		m.partitions++
+	}
+	m.call(req)
+}
+
+func (m *topicModel) change(s setting) {
+	config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.name, Value: kmsg.StringPtr(pick(m.Rand, s.values...))}
+	validateOnly := m.Rand.IntN(4) == 0
+	if m.Rand.IntN(2) == 0 {
+		config.Op, config.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+	} else if !validateOnly {
+		m.values[s.name] = append(m.values[s.name], *config.Value)
+	}
+	m.alterTopic(config, validateOnly)
+}
+
+// appendToList adds so many entries that a few calls exceed the longest string of the protocol.
+func (m *topicModel) appendToList() {
+	entries := make([]string, 1200)
+	for i := range entries {
+		entries[i] = "1000000:" + strconv.Itoa(1_000_000+m.listed+i)
+	}
+	m.listed += len(entries)
+	m.alterTopic(kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: listSetting, Op: kmsg.IncrementalAlterConfigOpAppend, Value: kmsg.StringPtr(strings.Join(entries, ","))}, false)
+}
+
+func (m *topicModel) alterTopic(config kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) {
+	m.call(&kmsg.IncrementalAlterConfigsRequest{Version: m.version(0, 1), ValidateOnly: validateOnly, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: m.name, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{config}},
+	}})
+}
+
+func (m *topicModel) checkPartitions() {
+	resp, ok := m.call(&kmsg.MetadataRequest{Version: m.version(4, 12), Topics: []kmsg.MetadataRequestTopic{{Topic: &m.name}}}).(*kmsg.MetadataResponse)
+	if !ok {
+		return
+	}
+	for _, p := range resp.Topics[0].Partitions {
+		if p.Partition >= m.partitions {
+			m.Rec.Failf("I31", m.name, "has partition %d, and at most %d partitions were requested", p.Partition, m.partitions)
+		}
+		if len(p.Replicas) != m.replicas {
+			m.Rec.Failf("R8", m.name, "partition %d has the replicas %v, and the replication factor is %d", p.Partition, p.Replicas, m.replicas)
+		}
+	}
+}
+
+func (m *topicModel) checkSettings() {
+	req := describeConfigs(m.name)
+	req.Version = m.version(1, 4)
+	resp, ok := m.call(req).(*kmsg.DescribeConfigsResponse)
+	if !ok {
+		return
+	}
+	for _, config := range resp.Resources[0].Configs {
+		switch {
+		case config.Source != kmsg.ConfigSourceDynamicTopicConfig:
+		case config.Value == nil || len(*config.Value) > math.MaxInt16:
+			m.Rec.Failf("codes", m.name, "%s has no value that every version of DescribeConfigs can hold", config.Name)
+		case config.Name != listSetting && !slices.Contains(m.values[config.Name], *config.Value):
+			m.Rec.Failf("I31", m.name, "has %s=%s, which was never set", config.Name, *config.Value)
+		}
+	}
+}
