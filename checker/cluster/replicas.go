@@ -301,7 +301,8 @@ func position(entries []Entry, off int64) int {
 // hold compares a replica with the committed log.
 func (p *replicated) hold(v *checker.Verdict, node int32, invariant string) {
 	l := p.log(node)
-	if e := l.end(); e < p.told {
+	// Recovery restarts a log at its start offset if a power loss took deleted records below it.
+	if e := max(l.end(), l.floor); e < p.told {
 		v.Failf(invariant, p.name, "node %d may be elected and ends at %d; %d was told to be committed", node, e, p.told)
 		p.told = e // once
 		p.committed = p.committed[:position(p.committed, e)]
