@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -75,7 +76,9 @@ func mutantsCommand(args []string) error {
 	if err != nil {
 		return err
 	}
-	g := &ground{root: root, tmp: tmp, sound: self, workers: *workers, budget: time.Duration(*budget * float64(time.Second)), randomOnly: *randomOnly}
+	ctx, stop := interruptible()
+	defer stop()
+	g := &ground{ctx: ctx, root: root, tmp: tmp, sound: self, workers: *workers, budget: time.Duration(*budget * float64(time.Second)), randomOnly: *randomOnly}
 	chosen := choose(list, *pick, *salt)
 	var hunts []*hunt
 	for _, m := range chosen {
@@ -192,6 +195,7 @@ func compile(root, tmp, name string, list []*mutant, args ...string) (output []b
 
 // ground is where mutants are hunted.
 type ground struct {
+	ctx       context.Context
 	root, tmp string
 	// sound is the worker without a mutant.
 	sound   string
@@ -214,13 +218,18 @@ type hunt struct {
 
 // hunt builds this command with the mutant in place and runs seeds until it is caught or the
 // budget is spent.
-func (g *ground) hunt(m *mutant) (*hunt, error) {
+func (g *ground) hunt(m *mutant) (h *hunt, err error) {
+	defer func() {
+		if g.ctx.Err() != nil { // an unfinished hunt must not count as a survivor
+			h, err = nil, errInterrupted
+		}
+	}()
 	binary := filepath.Join(g.tmp, m.Name)
 	if out, err := compile(g.root, g.tmp, m.Name, []*mutant{m}, "-o", binary, "./cmd/campaign"); err != nil {
 		return nil, fmt.Errorf("%s does not compile: %s", m.Name, out)
 	}
 	defer os.Remove(binary)
-	h := &hunt{m: m, Other: make(map[string]int)}
+	h = &hunt{m: m, Other: make(map[string]int)}
 	if g.randomOnly {
 		return h, g.search(h, binary)
 	}
@@ -294,7 +303,9 @@ func (g *ground) resume(m *mutant, dir string) (*hunt, error) {
 	return h, os.WriteFile(path, b, 0o644)
 }
 
-func (g *ground) over(h *hunt) bool { return h.Caught != nil || h.Spent >= g.budget }
+func (g *ground) over(h *hunt) bool {
+	return h.Caught != nil || h.Spent >= g.budget || g.ctx.Err() != nil
+}
 
 func (g *ground) seedsOf(h *hunt, binary, scenario string, lo, hi uint64) error {
 	for next := lo; next <= hi && !g.over(h); {
