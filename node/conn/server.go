@@ -47,6 +47,7 @@ func Serve(t *task.T, cfg Config, ln net.Listener, svc Service) {
 		holdBytes: task.Knob(t.Runtime(), "conn.holdBytes", 1, holdBytes),
 	}
 	s.mu.Init(t.Runtime(), "conn.server")
+	task.Audit(s.rt, s.audit)
 	s.group.Go("accept-"+cfg.Name, s.accept)
 	for s.accepting() && t.Park(clock.Never) != task.Stopping {
 	}

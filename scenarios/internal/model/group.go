@@ -251,14 +251,21 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 func (g *group) awaitRebalance(members []*member, within time.Duration) {
 	due := g.T.Now().Add(within + 10*time.Second)
 	for len(members) > 0 && g.known() {
+		preparing := g.describedAsPreparing(members[0])
 		for _, m := range members {
 			sent, code := g.T.Now(), g.heartbeat(m, g.generation)
 			if is(code, kerr.RebalanceInProgress) || !g.expect(code, nil, "a heartbeat") {
 				return
 			}
+			g.must(!preparing, "I26", "a heartbeat does not announce the rebalance that DescribeGroups shows")
 			m.renewed = sent
 		}
 		g.must(g.T.Now() < due, "I30", "a silent member is not removed after its session of %v", g.session)
 		g.rest(g.session / 4)
 	}
+}
+
+func (g *group) describedAsPreparing(m *member) bool {
+	resp, ok := m.call(&kmsg.DescribeGroupsRequest{Version: g.version(0, 5), Groups: []string{g.name}}).(*kmsg.DescribeGroupsResponse)
+	return ok && resp.Groups[0].State == "PreparingRebalance"
 }

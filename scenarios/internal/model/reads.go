@@ -43,7 +43,7 @@ func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 		return nil
 	}
 	for range 10 {
-		pick(c.Rand, v.byTime, v.byTime, v.largestTime, v.epochEnd, v.byOffset, v.divergence, v.fencing, v.longPoll)()
+		pick(c.Rand, v.byTime, v.byTime, v.afterAllTimes, v.largestTime, v.epochEnd, v.byOffset, v.divergence, v.fencing, v.longPoll)()
 	}
 	pick(c.Rand, v.manyWaiters, v.pipelined, v.allPartitions)()
 	c.Run.World.Probe("model-reads")
@@ -141,8 +141,17 @@ func (v *logView) byTime() {
 
 func (v *logView) largestTime() {
 	want := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
-	if got := v.listOffset(-3, v.epoch); got.ErrorCode == 0 && got.Offset >= 0 && got.Timestamp < want.Timestamp {
-		v.failf("I13", "the largest timestamp is listed as %d, and offset %d has %d", got.Timestamp, want.Offset, want.Timestamp)
+	if got := v.listOffset(-3, v.epoch); got.ErrorCode == 0 && got.Offset >= 0 &&
+		(got.Timestamp < want.Timestamp || got.Timestamp == want.Timestamp && got.Offset > want.Offset) {
+		v.failf("I13", "the largest timestamp is listed as %d at offset %d, and offset %d has %d", got.Timestamp, got.Offset, want.Offset, want.Timestamp)
+	}
+}
+
+// afterAllTimes checks that a lookup by time finds only committed records.
+func (v *logView) afterAllTimes() {
+	at := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) }).Timestamp + 1
+	if got, latest := v.listOffset(at, v.epoch), v.listOffset(-1, v.epoch); got.ErrorCode == 0 && latest.ErrorCode == 0 && got.Offset >= latest.Offset {
+		v.failf("I5", "time %d is listed at offset %d, and the high watermark is then %d", at, got.Offset, latest.Offset)
 	}
 }
 
