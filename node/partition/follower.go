@@ -11,6 +11,7 @@ type Replica struct {
 	LogStart      int64
 	LogEnd        int64
 	HighWatermark int64
+	LastEpoch     int32 // the latest leader epoch of the log
 }
 
 // EpochCache is the follower's leader-epoch cache.
@@ -30,6 +31,8 @@ type Answer struct {
 	Diverges     bool
 	DivergeEpoch int32
 	DivergeEnd   int64
+	// LeaderEpoch is the epoch in which the follower asked.
+	LeaderEpoch int32
 }
 
 // Step is what a follower does next.
@@ -88,6 +91,11 @@ func AfterAnswer(mine Replica, a Answer, epochs EpochCache) Decision {
 			return Decision{Step: RestartAt, Offset: a.LogStart}
 		}
 		return Decision{Step: Truncate, Offset: at}
+	case mine.LogEnd <= a.LogStart && mine.HighWatermark < mine.LogEnd && mine.LastEpoch < a.LeaderEpoch:
+		// The log ends with an earlier leader's records that may never have been committed, and the
+		// leader has deleted what they could be compared with. Their producers must be forgotten, or
+		// a retry would be acknowledged as a duplicate of a record that nobody could read.
+		return Decision{Step: RestartAt, Offset: a.LogStart}
 	}
 	return Decision{Step: Append}
 }

@@ -61,6 +61,7 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked int64, a partition.
 		return 0, err
 	}
 	defer p.m.purgatory.Check(&p.Appended) // consumers that read here
+	a.LeaderEpoch = epoch
 	d := partition.AfterAnswer(mine, a, p.log)
 	switch d.Step {
 	case partition.Append:
@@ -90,7 +91,7 @@ func (p *Partition) mine(epoch int32, asked int64) (partition.Replica, error) {
 	if o.LogEnd != asked {
 		return partition.Replica{}, errMoved
 	}
-	return partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd, HighWatermark: o.HighWatermark}, nil
+	return partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd, HighWatermark: o.HighWatermark, LastEpoch: o.LatestEpoch}, nil
 }
 
 func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica, a partition.Answer, batches []byte) (partition.Step, error) {
