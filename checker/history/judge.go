@@ -171,7 +171,7 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 func (j *judge) disowned() {
 	for i := range j.h.Sends {
 		s := &j.h.Sends[i]
-		if !s.Disowned || s.Bereft || s.Deposed || j.h.Deleted[s.Partition] || j.h.ProducersExpire || s.BatchOrdinal > 0 {
+		if !s.Disowned || s.Bereft || s.Deposed || j.h.Deleted[s.Partition] || j.h.ProducersExpire || s.BatchOrdinal > 0 || j.overtaken(s) {
 			continue
 		}
 		_, stored := j.offsets[s.Partition][s.Digest]
@@ -185,6 +185,24 @@ func (j *judge) disowned() {
 				s.Digest, s.Client, s.Invoke, s.Return)
 		}
 	}
+}
+
+// overtaken reports whether a leader that had forgotten the producer accepted a later batch than s.
+// Any sequence may come first there (KIP-360), and s is then out of order.
+func (j *judge) overtaken(s *Send) bool {
+	last := int64(-1) // of the producer's records before s
+	for i := range j.h.Sends {
+		if o := &j.h.Sends[i]; o.Client == s.Client && o.Partition == s.Partition && o.Invoke < s.Invoke && o.Outcome == OK {
+			last = max(last, o.Offset)
+		}
+	}
+	return last >= 0 && slices.ContainsFunc(j.h.Sends, func(o Send) bool {
+		if o.Client != s.Client || o.Partition != s.Partition || o.Invoke <= s.Invoke {
+			return false
+		}
+		at, stored := j.offsets[o.Partition][o.Digest]
+		return stored && j.unknown(o.Partition, last, at) || o.Outcome == OK && last < j.h.Anew[o.Partition][o.LeaderEpoch]
+	})
 }
 
 // order: ack(a) before invoke(b) means offset(a) < offset(b), by a sweep over stamps.
