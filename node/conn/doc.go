@@ -19,7 +19,8 @@
 // How many run or wait, and how many bytes, is bounded. Replies leave in request order.
 //
 // Who writes. A reply that is there when Serve returns is written by the reading task, at
-// no allocation. Replies to Produce and Fetch requests that arrived together share a write. A reading task that waits for a reply writes it when it comes. While it
+// no allocation. Replies to Produce and Fetch requests that arrived together share a write.
+// A reading task that waits for a reply writes it when it comes. While it
 // reads behind a waiting Produce, a second task, started when first needed, writes. One of
 // them writes at a time, everything that is ready in one go. Whoever completes a request
 // only marks it and wakes.
