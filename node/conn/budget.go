@@ -67,10 +67,13 @@ func (b *Budget) tryTake(n int) []byte {
 
 // take waits for room and returns a buffer of n bytes, or nil if t's group stops.
 func (b *Budget) take(t *task.T, n int) []byte {
+	if buf := b.tryTake(n); buf != nil {
+		return buf
+	}
 	c := &claim{t: t, n: b.cost(n)}
 	b.mu.Lock()
 	b.queue = append(b.queue, c)
-	b.grant() // no claim before c fits, so this can grant only c
+	b.grant() // room may have come meanwhile; no claim before c fits, so this can grant only c
 	if !c.granted {
 		b.waitedN++
 	}
