@@ -336,5 +336,6 @@ func (l *Log) publish(s *segment, b *batch) {
 	l.recent.add(position{b.BaseOffset, s.base, b.pos}, b.LastOffset(), b.size)
 	l.leo = position{b.NextOffset(), s.base, b.end()}
 	s.size.Store(b.end())
+	s.nonEmpty.noteAppend(b)
 	l.mu.Unlock()
 }

@@ -29,8 +29,9 @@ const (
 	repeatSampleFor = 3 * time.Second
 )
 
-// readHistory is what a segment remembers of its readers. Guarded by its mu.
+// readHistory is what a segment remembers of its readers. Guarded by its mu, except nonEmpty.
 type readHistory struct {
+	nonEmpty  nonEmptySpans
 	coldBelow int64 // a position
 	coldUntil clock.Instant
 	samples   [3]struct {

@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/index"
+	"seedlog/storage/record"
 )
 
 // snapshot is what a read needs of the log at one instant.
@@ -21,7 +22,8 @@ type snapshot struct {
 // segment, never past the bound. With minOne the first batch comes whole even if it is
 // larger than max. An offset at the bound is an empty answer; one below the log start or
 // above the log end (for ToHighWatermark and below: above the high watermark is empty, too)
-// is ErrOffsetOutOfRange.
+// is ErrOffsetOutOfRange. ToHighWatermark and ToLastStable leave out empty batches, except one
+// that ends at the high watermark.
 func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool, f *Fetched) error {
 	f.Release()
 	f.FirstBatchIncomplete = false
@@ -99,7 +101,8 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 	if err := l.resolve(t, v, bound, f); err != nil {
 		return err
 	}
-	for i := floorSegment(v.segs, offset); i >= 0 && i < len(v.segs); i++ {
+	consumer := !f.copied && bound <= ToLastStable
+	for i := floorSegment(v.segs, offset); i >= 0 && i < len(v.segs) && offset < v.bound.offset; {
 		s := v.segs[i]
 		limit := v.limit(s)
 		if limit <= 0 && s.base >= v.bound.base { // Kafka's cleaner leaves empty segments below it
@@ -115,7 +118,16 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 		}
 		pos, size, limit := at.pos, at.size, at.limit
 		if size == 0 {
-			continue // a gap at the segment's end: the next one has the first batch
+			i++ // a gap at the segment's end: the next one has the first batch
+			continue
+		}
+		if consumer && size == record.HeaderSize && wanted > 0 {
+			asked := offset
+			if offset, err = l.skipHidden(t, s, at, offset, wanted, f.HighWatermark); err != nil {
+				return err
+			} else if offset > asked {
+				continue
+			}
 		}
 		n := min(max, limit-pos)
 		if n < size {
@@ -127,13 +139,15 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 		if n <= 0 || !f.copied && !s.files.maySend(t, &s.log) {
 			return nil
 		}
-		if err := l.pin(t, v, s, pos, n, f); err != nil {
-			return err
+		if consumer {
+			err = l.pinVisible(t, v, s, at, offset, n, f)
+		} else {
+			err = l.pin(t, v, s, pos, n, f)
 		}
-		if bound == ToLastStable {
+		if err == nil && bound == ToLastStable {
 			return l.collectAborted(t, v, i, offset, pos+n, f)
 		}
-		return nil
+		return err
 	}
 	return nil
 }
@@ -261,7 +275,8 @@ func collectTxns(list []index.Txn, offset, upper int64, f *Fetched) bool {
 	return false
 }
 
-// ReadInto is Read into memory: it returns the bytes in dst, grown if need be. For replay.
+// ReadInto is Read into memory: it returns the bytes in dst, grown if need be. It is for replay,
+// and includes all empty batches.
 func (l *Log) ReadInto(t *task.T, offset int64, max int32, bound Bound, minOne bool, dst []byte) ([]byte, error) {
 	f := Fetched{copied: true}
 	for {

@@ -87,8 +87,8 @@ func (c *Conn) Receive(t *task.T, until clock.Instant) (kmsg.Request, kmsg.Respo
 	var resp kmsg.Response
 	if corr := int32(binary.BigEndian.Uint32(frame)); corr != next.corr {
 		err = fmt.Errorf("%w: correlation id %d where %d is next", ErrProtocol, corr, next.corr)
-	} else {
-		resp, err = Decode(next.req, frame[4:])
+	} else if resp, err = Decode(next.req, frame[4:]); err == nil {
+		err = checkEmptyBatches(next.req, resp)
 	}
 	if errors.Is(err, ErrProtocol) && c.broken != nil {
 		c.broken(err)

@@ -93,7 +93,7 @@ func (e *Env) dial(t *task.T) *Conn {
 	for !t.Stopping() {
 		c, err := Dial(t, e.Net, e.anywhere(), e.Name, e.deadline(t))
 		if err == nil {
-			c.broken = func(err error) { e.Rec.Failf("I30", e.Name, "%v", err) }
+			c.broken = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
 			return c
 		}
 		if !e.pause(t) {

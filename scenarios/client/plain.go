@@ -26,7 +26,7 @@ func Open(t *task.T, e *Env) *Plain { return &Plain{Env: e, Conn: e.dial(t)} }
 func OpenAt(t *task.T, e *Env, addr string) *Plain {
 	for !t.Stopping() {
 		if c, err := Dial(t, e.Net, addr, e.Name, e.deadline(t)); err == nil {
-			c.broken = func(err error) { e.Rec.Failf("I30", e.Name, "%v", err) }
+			c.broken = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
 			return &Plain{Env: e, Conn: c}
 		}
 		e.pause(t)

@@ -131,7 +131,7 @@ func (e *Env) refresh(t *task.T) {
 			e.pause(t)
 			return
 		}
-		c.broken = func(err error) { e.Rec.Failf("I30", e.Name, "%v", err) }
+		c.broken = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
 		r.conn, r.told = c, make(map[string]int32)
 	}
 	req := kmsg.NewPtrMetadataRequest()
@@ -208,6 +208,6 @@ func (e *Env) connect(t *task.T, addr string) *Conn {
 		e.pause(t)
 		return nil
 	}
-	c.broken = func(err error) { e.Rec.Failf("I30", e.Name, "%v", err) }
+	c.broken = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
 	return c
 }

@@ -16,4 +16,6 @@
 //     later decides where a diverged replica truncates.
 //   - It is the last of its segment. Segments then have no gaps between them, so recovery can
 //     still detect a lost tail, and a .swap file shows which segments it replaces.
+//
+// Package storage leaves these batches out of what consumers read.
 package cleanup

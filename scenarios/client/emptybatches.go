@@ -1,0 +1,40 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/logfile"
+)
+
+var errEmptyBatch = fmt.Errorf("%w: a consumer was sent an empty batch", ErrProtocol)
+
+// invariantOf names the rule that a response with ErrProtocol breaks.
+func invariantOf(err error) string {
+	if errors.Is(err, errEmptyBatch) {
+		return "I29"
+	}
+	return "I30"
+}
+
+// checkEmptyBatches refuses a consumer's Fetch response with an empty batch that does not end at the
+// high watermark. kafka-go reads again from offset 1 after one, and KafkaJS stops at it.
+func checkEmptyBatches(req kmsg.Request, resp kmsg.Response) error {
+	fetch, ok := req.(*kmsg.FetchRequest)
+	if !ok || fetch.ReplicaID >= 0 || fetch.ReplicaState.ID >= 0 {
+		return nil
+	}
+	for _, topic := range resp.(*kmsg.FetchResponse).Topics {
+		for _, p := range topic.Partitions {
+			batches, _, _ := logfile.Scan(p.RecordBatches)
+			for _, b := range batches {
+				if b.Count == 0 && b.Last+1 != p.HighWatermark {
+					return fmt.Errorf("%w: partition %d, offsets %d-%d, high watermark %d", errEmptyBatch, p.Partition, b.Base, b.Last, p.HighWatermark)
+				}
+			}
+		}
+	}
+	return nil
+}
