@@ -19,6 +19,7 @@ type cleanupState struct {
 	// plannedStart is the highest log start offset of a StartMove. It may be checkpointed already.
 	plannedStart int64
 	oldest       oldestRecord
+	snapshotList *snapshotList // nil until the folder is listed
 }
 
 // invalidateCleanup must be called before the log's content changes from an offset on, other than by

@@ -257,20 +257,23 @@ func (x *compaction) index(t *task.T, from int64) error {
 func (x *compaction) keepProducers(t *task.T, uncleanable int64) error {
 	l := x.l
 	x.pass.KeepProducers(l.Producers())
-	l.enter(t)
-	defer l.gate.Leave(t)
-	if err := x.check(t); err != nil {
+	for { // appends go on meanwhile, and retention may delete what is being read
+		v := l.cleanupView()
+		if err := x.check(t); err != nil {
+			return err
+		}
+		state, err := l.producersBefore(t, uncleanable, v.segs[0].base)
+		if err == nil {
+			err = replayProducers(t, v.segs, state, state.End(), uncleanable, nil)
+		}
+		if l.moved(v.generation) {
+			continue
+		}
+		if err == nil {
+			x.pass.KeepProducers(state.Entries())
+		}
 		return err
 	}
-	segs := *l.segs.Load()
-	state, err := l.producersBefore(t, uncleanable, segs[0].base)
-	if err == nil {
-		err = replayProducers(t, segs, state, state.End(), uncleanable, nil)
-	}
-	if err == nil {
-		x.pass.KeepProducers(state.Entries())
-	}
-	return err
 }
 
 // rewrite filters the segments in groups, oldest first. Each group is durable before the next one

@@ -56,42 +56,6 @@ func (l *Log) deleteDue(t *task.T) clock.Instant {
 	return t.Now().Add(time.Duration(max(l.Config().FileDeleteDelayMs, 0)) * time.Millisecond)
 }
 
-// snapshots lists the producer snapshots in the log's directory, ascending.
-func (l *Log) snapshots(t *task.T) ([]int64, error) {
-	infos, err := l.env.Disk.ReadDir(t, l.path)
-	if err != nil {
-		return nil, err
-	}
-	var list []int64
-	for _, in := range infos {
-		if o, ok := offsetName(in.Name, snapshotSuffix); ok {
-			list = append(list, o)
-		}
-	}
-	return list, nil
-}
-
-// removeSnapshots removes the snapshots whose offset satisfies which. Like every deletion it
-// renames first.
-func (l *Log) removeSnapshots(t *task.T, which func(offset int64) bool) error {
-	list, err := l.snapshots(t)
-	if err != nil {
-		return err
-	}
-	for _, o := range list {
-		if !which(o) {
-			continue
-		}
-		path := segmentName(l.path, o, snapshotSuffix)
-		to := l.Dir().trashName(path)
-		if err := l.env.Disk.Rename(t, path, to); err != nil {
-			return err
-		}
-		l.Dir().oweUnlink(trash{path: to, at: l.deleteDue(t)})
-	}
-	return nil
-}
-
 // offsetName parses "<20 digits><suffix>".
 func offsetName(name, suffix string) (int64, bool) {
 	digits, ok := strings.CutSuffix(name, suffix)

@@ -87,8 +87,8 @@ func (d *Dir) nextDue() clock.Instant {
 	d.mu.Lock()
 	owing := slices.Clone(d.owing)
 	at = min(at, d.sweepDue())
-	for i := range d.trash {
-		at = min(at, d.trash[i].at)
+	if len(d.trash) > 0 {
+		at = min(at, d.trash[0].at)
 	}
 	d.mu.Unlock()
 	for _, l := range owing {
@@ -214,10 +214,21 @@ func (d *Dir) trashName(from string) string {
 	return name
 }
 
+// trashDue is how many entries of the trash, which is sorted by time, are due at now. Under mu.
+func (d *Dir) trashDue(now clock.Instant) int {
+	n, _ := slices.BinarySearchFunc(d.trash, now, func(x trash, now clock.Instant) int {
+		if x.at <= now {
+			return -1
+		}
+		return 1
+	})
+	return n
+}
+
 // oweUnlink puts a file or directory that has its last name on the list.
 func (d *Dir) oweUnlink(x trash) {
 	d.mu.Lock()
-	d.trash, d.trashed[x.path] = append(d.trash, x), true
+	d.trash, d.trashed[x.path] = slices.Insert(d.trash, d.trashDue(x.at), x), true
 	var wake *task.T
 	if x.at < d.wakeAt {
 		wake, d.wakeAt = d.runner, x.at
@@ -232,15 +243,13 @@ func (d *Dir) oweUnlink(x trash) {
 // left to the next start.
 func (d *Dir) unlinkDue(t *task.T, now clock.Instant) bool {
 	d.mu.Lock()
-	var due []trash
-	d.trash = slices.DeleteFunc(d.trash, func(x trash) bool {
-		if x.at > now {
-			return false
-		}
-		due = append(due, x)
+	n := d.trashDue(now)
+	due := slices.Clone(d.trash[:n])
+	clear(d.trash[:n])
+	d.trash = d.trash[n:]
+	for _, x := range due {
 		delete(d.trashed, x.path)
-		return true
-	})
+	}
 	d.mu.Unlock()
 	for _, x := range due {
 		if x.handle != nil {

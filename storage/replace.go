@@ -69,7 +69,7 @@ func (r *replacement) check() error {
 		return err
 	}
 	segs := *r.l.segs.Load()
-	if i := slices.Index(segs, r.old[0]); i < 0 || i+len(r.old) >= len(segs) || !slices.Equal(segs[i:i+len(r.old)], r.old) {
+	if i := floorSegment(segs, r.old[0].base); i < 0 || i+len(r.old) >= len(segs) || !slices.Equal(segs[i:i+len(r.old)], r.old) {
 		return ErrInterrupted
 	}
 	return nil
@@ -255,7 +255,7 @@ func (r *replacement) retire(t *task.T) error {
 	r.seg.createdMs = r.old[len(r.old)-1].createdMs
 	l.mu.Lock()
 	segs := *l.segs.Load()
-	i := slices.Index(segs, r.old[0])
+	i := floorSegment(segs, first)
 	list := slices.Concat(segs[:i], []*segment{r.seg}, segs[i+len(r.old):])
 	l.segs.Store(&list)
 	l.truncations++
@@ -271,10 +271,7 @@ func (r *replacement) retire(t *task.T) error {
 			return err
 		}
 	}
-	if first == last {
-		return nil
-	}
-	return l.removeSnapshots(t, func(o int64) bool { return o > first && o <= last })
+	return l.removeSnapshotsIn(t, first+1, last+1)
 }
 
 // close ends the replacement, and removes its files unless it was committed.

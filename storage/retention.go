@@ -63,9 +63,11 @@ func (m *StartMove) apply(t *task.T) error {
 	if err := l.uncut(m.cuts); err != nil {
 		return err
 	}
-	before := l.Size()
+	before := *l.segs.Load()
 	err := l.applyStart(t, max(m.To, l.LogStartOffset()))
-	m.DeletedBytes = before - l.Size()
+	for _, s := range before[:len(before)-len(*l.segs.Load())] {
+		m.DeletedBytes += s.size.Load()
+	}
 	return err
 }
 

@@ -213,6 +213,7 @@ func (l *Log) encodeProducers() []byte {
 }
 
 func (l *Log) writeSnapshotAs(t *task.T, offset int64, suffix string, b []byte) error {
+	l.noteSnapshot(offset)
 	if err := putFile(t, l.env.Disk, segmentName(l.path, offset, suffix), b); err != nil {
 		return fmt.Errorf("producer snapshot: %w", err)
 	}

@@ -447,7 +447,7 @@ func (l *Log) removeFront(t *task.T, segs []*segment, n int) error {
 		}
 	}
 	first := list[0].base
-	if err := l.removeSnapshots(t, func(o int64) bool { return o < first }); err != nil {
+	if err := l.removeSnapshotsIn(t, 0, first); err != nil {
 		return l.failed(t, err)
 	}
 	return nil

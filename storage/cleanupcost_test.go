@@ -1,0 +1,77 @@
+package storage
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/sim/simdisk"
+)
+
+// listingDisk counts each listed name as a call, since each costs a stat.
+type listingDisk struct {
+	disk.Disk
+	calls *int
+}
+
+func (d listingDisk) ReadDir(t *task.T, path string) ([]disk.Info, error) {
+	list, err := d.Disk.ReadDir(t, path)
+	*d.calls += len(list)
+	return list, err
+}
+
+// cleanupCalls is the number of disk calls of work, with its unlinking, in a log of n segments.
+// Two segments fit into one.
+func cleanupCalls(t *testing.T, n int, work func(t *task.T, l *Log)) (calls int) {
+	m := newMachine(t, 1)
+	m.d.OnCall(func(simdisk.Op, string) { calls++ })
+	m.boot(func(tk *task.T, env Env) {
+		env.Disk = listingDisk{env.Disk, &calls}
+		d := openDir(tk, env, "/data/logs")
+		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{Compact: true, SegmentBytes: 200}))
+		for i := range n {
+			sealKeyed(tk, l, fmt.Sprintf("%04d=v", i))
+		}
+		check(l.syncUntil(tk, func() bool { return len(l.unsealed) == 0 }))
+		calls = 0
+		work(tk, l)
+		d.unlinkDue(tk, clock.Never)
+		snapshots := 0
+		for _, in := range m.d.List(l.Path()) {
+			if strings.Contains(in.Name, snapshotSuffix) {
+				snapshots++
+			}
+		}
+		ensure(snapshots <= len(l.Segments()), "%d snapshots are left for %d segments", snapshots, len(l.Segments()))
+	})
+	return calls
+}
+
+func TestAMergeCostsTheSameAmongMoreSegments(t *testing.T) {
+	perMerge := func(n int) int {
+		return cleanupCalls(t, n, func(tk *task.T, l *Log) {
+			compactNow(tk, l)
+			expect("segments", len(l.Segments()), n/2+1)
+		}) / (n / 2)
+	}
+	if small, large := perMerge(20), perMerge(200); large > small+small/4 {
+		t.Errorf("a merge takes %d disk calls among 20 segments and %d among 200", small, large)
+	}
+}
+
+func TestDeletingASegmentCostsTheSameAmongMoreSegments(t *testing.T) {
+	deleteTen := func(n int) int {
+		return cleanupCalls(t, n, func(tk *task.T, l *Log) {
+			for to := range int64(10) {
+				MoveLogStarts(tk, []*StartMove{l.PlanLogStart(tk, to+1)})
+			}
+			expect("segments", len(l.Segments()), n-10+1)
+		})
+	}
+	if small, large := deleteTen(20), deleteTen(200); large > small+small/10 {
+		t.Errorf("deleting ten segments takes %d disk calls among 20 segments and %d among 200", small, large)
+	}
+}
