@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 
 	"seedlog/clock/task"
@@ -13,6 +14,7 @@ type descriptorBudget struct {
 	perDir                int
 	perBrokerListener     int
 	perControllerListener int
+	sparePerListener      int
 }
 
 const (
@@ -20,6 +22,8 @@ const (
 	minDescriptors = 128
 	// brokerListenerWeight is the share of a broker listener relative to a controller listener.
 	brokerListenerWeight = 4
+	// spareConnectionsMax is how many connections a full listener accepts to find those of other nodes.
+	spareConnectionsMax = 256
 )
 
 // budgetDescriptors sets aside descriptors for outgoing connections and short-lived files. It gives
@@ -43,8 +47,13 @@ func (l *life) budgetDescriptors(*task.T) error {
 		}
 	}
 	share := max(half/max(shares, 1), 1)
-	l.descriptors = descriptorBudget{max(half/len(l.dirPaths()), 4), share * brokerListenerWeight, share}
+	spare := max(limit/32/max(len(l.cfg.Listeners), 1), 1) // half of what grows with the limit and is set aside
+	l.descriptors = descriptorBudget{max(half/len(l.dirPaths()), 4), share * brokerListenerWeight, share, spare}
 	return nil
+}
+
+func (b descriptorBudget) spareConnections() int {
+	return min(cmp.Or(b.sparePerListener, spareConnectionsMax), spareConnectionsMax)
 }
 
 // connections lowers a listener's connection limit, where 0 means none, to its share.

@@ -88,7 +88,7 @@ func (l *life) decide(t *task.T) error {
 		l.control = control.New(l.h.RT, l.quorum, l.cfg, l.h.Rand("controller"))
 		l.control.Events = l.h.Events
 	}
-	l.routes = routes{lifecycle: l.router("lifecycle", 2), partitions: l.router("partitions", 1), forwarding: l.router("forwarding", 4)}
+	l.routes = routes{lifecycle: l.router("lifecycle", 2), partitions: l.router("partitions", 1), forwarding: l.router("forwarding", 8)}
 	l.quorum.Subscribe(listenerFunc(l.settingsChanged))
 	if l.cfg.IsBroker {
 		l.hostPartitions()

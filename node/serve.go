@@ -72,9 +72,9 @@ func (l *life) deps(random string) api.Deps {
 
 // accept accepts connections of the controller listeners, or of the others.
 func (l *life) accept(g *task.Group, controllers bool, svc *api.Service) {
-	budget := conn.NewBudget(l.h.RT, l.cfg.QueuedMaxRequestBytes)
+	budget, nodeBudget := conn.NewBudget(l.h.RT, l.cfg.QueuedMaxRequestBytes), conn.NewBudget(l.h.RT, l.cfg.QueuedMaxRequestBytes)
 	l.n.mu.Lock()
-	l.n.frames = append(l.n.frames, budget)
+	l.n.frames = append(l.n.frames, budget, nodeBudget)
 	l.n.mu.Unlock()
 	for i, ln := range l.listeners {
 		if l.governs(i) != controllers {
@@ -84,6 +84,10 @@ func (l *life) accept(g *task.Group, controllers bool, svc *api.Service) {
 			Name: l.cfg.Listeners[i].Name, FrameMaxBytes: l.cfg.SocketRequestMaxBytes,
 			IdleMaxMs: l.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.settings.Load().MaxConnections), controllers) },
 			Limiter: l.connections, Budget: budget, Events: l.h.Events, Security: l.authn.Listener(l.cfg.Listeners[i].Name),
+		}
+		cfg.SpareConnections = l.descriptors.spareConnections()
+		if controllers || cfg.Name == l.cfg.InterBrokerListener {
+			cfg.Origin, cfg.NodeBudget = svc.Origin, nodeBudget
 		}
 		if l.h.Meter != nil {
 			cfg.Meter = l.h.Meter(cfg.Name)

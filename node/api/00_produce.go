@@ -53,6 +53,7 @@ type produceOp struct {
 	reply    *conn.Reply
 	image    *meta.Image
 	listener string
+	owner    string
 	admin    bool
 	hints    leaderHints
 	told     int // errors of single records
@@ -63,7 +64,7 @@ type produceOp struct {
 
 func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op := s.produces.get()
-	op.s, op.reply = s, reply
+	op.s, op.reply, op.owner = s, reply, callerOf(r).owner
 	if err := op.decodeHeld(t, r.Body, r.Version); err != nil {
 		op.recycle()
 		s.malformed(r, reply, err)
@@ -152,7 +153,7 @@ func (op *produceOp) append(t *task.T, topic *produceTopic, found *meta.Topic, p
 	if settings.LogAppendTime {
 		limits.TimestampType = record.LogAppendTime
 	}
-	batch, info, err := op.s.admit(t, p.records, limits, settings)
+	batch, info, err := op.s.admit(t, op.owner, p.records, limits, settings)
 	if err == nil && info.Header.IsTransactional() {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)

@@ -84,7 +84,7 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.woken.Init(s.RT, "api.fetchOp")
 		op.ready = true
 	}
-	if err := op.decodeHeld(t, r.Body, r.Version); err != nil {
+	if err := op.decodeHeld(t, r); err != nil {
 		op.recycle()
 		s.malformed(r, reply, err)
 		return
@@ -101,7 +101,7 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 	}
 	op.selectRequested()
 	deadline := r.Received.Add(millis(min(int64(max(op.maxWaitMs, 0)), op.waitMaxMs())))
-	for !op.read(t) && t.Now() < deadline {
+	for !op.read(t) && t.Now() < deadline && !op.session.ends() {
 		op.release()
 		op.leaveFrame(r, reply)
 		r.Conn.Flush(t)
@@ -129,7 +129,7 @@ func (op *fetchOp) openSession(now clock.Instant) int16 {
 			cache.end(op.sessionID)
 		}
 		if op.sessionEpoch == sessionEpochInitial && len(op.parts) > 0 && !op.longNames() {
-			op.session = cache.begin(len(op.parts), op.fromReplica() && !op.falseReplica, now)
+			op.session = cache.begin(len(op.parts), op.fromReplica() && !op.falseReplica, op.caller.owner, now)
 		}
 		if op.session != nil {
 			op.session.byID = op.version >= 13

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"slices"
 
@@ -36,6 +37,7 @@ type sessionKey struct {
 type fetchSession struct {
 	id       int32
 	byID     bool
+	owner    string // see conn.OwnerOf
 	parts    []*sessionPart
 	index    map[sessionKey]*sessionPart
 	epoch    int32         // under the cache's mu
@@ -55,6 +57,7 @@ type fetchSession struct {
 	marked  []*sessionPart // changed since the last read
 	view    sessionView    // of the last read
 	readAt  clock.Instant
+	ending  bool  // it was evicted during a request, which must stop waiting
 	serving bool  // a request has begun to read
 	need    int64 // bytes that the request waits for, if positive
 }
@@ -80,19 +83,23 @@ func (c *sessionCache) init(rt task.Runtime, rand *rand.Rand, slots int) {
 
 // begin makes a session for n partitions, or returns nil if the cache has no room. replica
 // tells that a follower asks.
-func (c *sessionCache) begin(n int, replica bool, now clock.Instant) *fetchSession {
+func (c *sessionCache) begin(n int, replica bool, owner string, now clock.Instant) *fetchSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.slots <= 0 || c.parts+n > c.partsMax && !c.evict(n, replica, now) {
+	if c.slots <= 0 || n > c.partsMax {
 		return nil
 	}
-	if len(c.list) >= c.slots && !c.evict(n, replica, now) {
-		return nil
+	for c.parts+n > c.partsMax || len(c.list) >= c.slots {
+		victim := c.outdated(n, replica, now)
+		if victim == nil {
+			victim = c.outranked(n, replica, owner)
+		}
+		if victim == nil {
+			return nil
+		}
+		c.remove(victim)
 	}
-	if c.parts+n > c.partsMax {
-		return nil
-	}
-	s := &fetchSession{id: c.newID(), epoch: 1, size: n, replica: replica, lastUsed: now, created: now, busy: true, index: map[sessionKey]*sessionPart{}}
+	s := &fetchSession{id: c.newID(), epoch: 1, size: n, replica: replica, owner: owner, lastUsed: now, created: now, busy: true, index: map[sessionKey]*sessionPart{}}
 	s.mu.Init(c.rt, "api.fetchSession")
 	s.woken.Init(c.rt, "api.fetchSession.woken")
 	c.byID[s.id] = s
@@ -110,10 +117,9 @@ func (c *sessionCache) newID() int32 {
 	}
 }
 
-// evict makes room: the least recently used session goes if it was idle for long enough, or
-// else the smallest of those old enough that is smaller than the newcomer, or a consumer's
-// where a follower comes.
-func (c *sessionCache) evict(n int, replica bool, now clock.Instant) bool {
+// outdated returns the least recently used session if it was idle for long enough, or else the
+// smallest of those old enough that are smaller than the newcomer and of its kind.
+func (c *sessionCache) outdated(n int, replica bool, now clock.Instant) *fetchSession {
 	idle := millis(sessionIdleMs)
 	var stalest, smallest *fetchSession
 	for _, s := range c.list {
@@ -123,20 +129,36 @@ func (c *sessionCache) evict(n int, replica bool, now clock.Instant) bool {
 		if now.Sub(s.lastUsed) > idle && (stalest == nil || s.lastUsed < stalest.lastUsed) {
 			stalest = s
 		}
-		lesser := s.size < n && s.replica == replica || replica && !s.replica
+		lesser := s.size < n && s.replica == replica
 		if now.Sub(s.created) > idle && lesser && (smallest == nil || s.size < smallest.size) {
 			smallest = s
 		}
 	}
-	victim := stalest
-	if victim == nil {
-		victim = smallest
+	return cmp.Or(stalest, smallest)
+}
+
+// outranked returns a consumer's session that gives way whatever its age, even while its request
+// waits. Any does for a follower. For another consumer, those of an owner with more than half of the
+// cache do, while the newcomer's owner stays within half.
+func (c *sessionCache) outranked(n int, replica bool, owner string) *fetchSession {
+	// A session weighs the larger of its parts of the slots and of the partitions.
+	weights := map[string]int{}
+	for _, s := range c.list {
+		if !s.replica {
+			weights[s.owner] += max(s.size, sessionPartitions)
+		}
 	}
-	if victim == nil {
-		return false
+	var victim *fetchSession
+	for _, s := range c.list {
+		if !s.replica && (victim == nil || weights[s.owner] > weights[victim.owner] || s.owner == victim.owner && s.lastUsed < victim.lastUsed) {
+			victim = s
+		}
 	}
-	c.remove(victim)
-	return true
+	half := c.partsMax / 2
+	if victim == nil || replica || weights[victim.owner] > half && weights[owner]+max(n, sessionPartitions) <= half {
+		return victim
+	}
+	return nil
 }
 
 func (c *sessionCache) remove(s *fetchSession) {
@@ -147,7 +169,24 @@ func (c *sessionCache) remove(s *fetchSession) {
 	delete(c.byID, s.id)
 	c.list = slices.DeleteFunc(c.list, func(o *fetchSession) bool { return o == s })
 	c.parts -= s.size
-	s.close()
+	if !s.busy {
+		s.close()
+		return
+	}
+	s.mu.Lock()
+	s.ending = true
+	s.mu.Unlock()
+	s.woken.Raise()
+}
+
+// ends reports whether the session, which may be nil, was evicted during its request.
+func (s *fetchSession) ends() bool {
+	if s == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.ending
 }
 
 // end removes a session by its id.
@@ -184,6 +223,7 @@ func (c *sessionCache) release(s *fetchSession) {
 	defer c.mu.Unlock()
 	s.busy = false
 	if s.evicted {
+		s.close()
 		return
 	}
 	c.parts += len(s.parts) - s.size

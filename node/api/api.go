@@ -38,6 +38,7 @@ type Service struct {
 	budget                    budget   // of requests being decoded and answered, but for the following
 	slow                      budget   // of those that wait for the controller, for replicas or for disks
 	wideProduces, wideFetches budget
+	nodes                     budget // of the requests of other nodes, of any kind
 
 	sessions    sessionCache
 	once        once
@@ -53,6 +54,7 @@ type Service struct {
 func New(d Deps, role Role) *Service {
 	s := &Service{Deps: d, role: role}
 	s.budget.init(d.RT, d.DecodeBytesMax, -1)
+	s.nodes.init(d.RT, d.DecodeBytesMax, -1)
 	s.slow.init(d.RT, d.DecodeBytesMax, waitingShares*d.DecodeBytesMax)
 	s.wideFetches.init(d.RT, d.DecodeBytesMax, waitingShares*d.DecodeBytesMax)
 	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // a frame may be all that followers could send theirs in
@@ -122,7 +124,8 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		s.refuse(reply)
 		return
 	}
-	c := s.identify(r)
+	c := s.identify(r.Conn)
+	r.Caller = c
 	if !s.prepare(c, e, clientID(r)) && e.access.by != byNobody {
 		reply.Close("the ACLs are not loaded yet, and " + c.Principal + " is not in super.users")
 		return
@@ -133,6 +136,9 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if e.raw != nil {
 		e.raw(s, t, r, reply)
 		return
+	}
+	if e.slow {
+		reply.DetachBody() // s.slow bounds it, also while it waits
 	}
 	req, held, err := s.decode(t, e, r)
 	if err != nil {

@@ -23,6 +23,7 @@ const (
 // connection's task.
 type caller struct {
 	acl.Subject
+	owner  string                    // see conn.OwnerOf
 	topics map[string]acl.Operations // decisions under Subject.ACLs
 
 	clientID string
@@ -35,18 +36,18 @@ func callerOf(r *conn.Request) *caller { return r.Caller.(*caller) }
 
 func (s *Service) newCaller(principal, host string) *caller {
 	c := &caller{Subject: acl.NewSubject(s.Config().Authorizer, principal, host)}
+	c.owner = conn.OwnerOf(principal, host)
 	c.Log = s.logDenial
 	return c
 }
 
-// identify attaches the connection's caller to a request.
-func (s *Service) identify(r *conn.Request) *caller {
-	c, _ := r.Conn.State.(*caller)
-	if c == nil || c.Principal != r.Conn.Principal() { // ApiVersions may come before SASL
-		c = s.newCaller(r.Conn.Principal(), r.Conn.RemoteHost())
-		r.Conn.State = c
+// identify returns the caller of a connection.
+func (s *Service) identify(from *conn.Conn) *caller {
+	c, _ := from.State.(*caller)
+	if c == nil || c.Principal != from.Principal() { // ApiVersions may come before SASL
+		c = s.newCaller(from.Principal(), from.RemoteHost())
+		from.State = c
 	}
-	r.Caller = c
 	return c
 }
 

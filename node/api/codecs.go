@@ -64,11 +64,11 @@ func (c *codecs) putEncoder(e *record.Compressor) {
 // admit validates a batch and makes it what the topic stores: with the largest timestamp
 // right, and in the topic's codec. What inflating takes is reserved like the memory of
 // requests, or a thousand clients could have a window each at the same time.
-func (s *Service) admit(t *task.T, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
+func (s *Service) admit(t *task.T, owner string, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
 	if settings.MaxMessageBytes == 0 { // record.Limits takes 0 for no limit
 		return nil, record.Info{}, fmt.Errorf("%w: %d bytes, max.message.bytes is 0", record.ErrTooLarge, len(batch))
 	}
-	info, err := s.validate(t, batch, limits)
+	info, err := s.validate(t, owner, batch, limits)
 	if err != nil {
 		return nil, info, err
 	}
@@ -79,34 +79,34 @@ func (s *Service) admit(t *task.T, batch []byte, limits record.Limits, settings 
 	if want == info.Header.Codec() {
 		return batch, info, nil
 	}
-	batch, err = s.recompress(t, batch, want, info.InflatedBytes, settings)
+	batch, err = s.recompress(t, owner, batch, want, info.InflatedBytes, settings)
 	return batch, info, err
 }
 
-func (s *Service) validate(t *task.T, batch []byte, limits record.Limits) (record.Info, error) {
+func (s *Service) validate(t *task.T, owner string, batch []byte, limits record.Limits) (record.Info, error) {
 	needs, window := record.InflateNeeds(batch)
 	if needs == 0 {
 		return record.ValidateProduce(batch, limits, nil)
 	}
-	if err := s.budget.reserve(t, needs); err != nil {
+	if err := s.budget.reserve(t, owner, needs); err != nil {
 		return record.Info{}, err
 	}
 	d := s.codecs.decoder(window)
 	info, err := record.ValidateProduce(batch, limits, d)
 	s.codecs.putDecoder(d)
-	s.budget.release(needs)
+	s.budget.release(owner, needs)
 	return info, err
 }
 
 // recompress holds all records of the batch inflated, and may make about as much of them
 // again: a batch that is too large for that is refused.
-func (s *Service) recompress(t *task.T, batch []byte, codec record.Codec, inflated int64, settings *config.Topic) ([]byte, error) {
+func (s *Service) recompress(t *task.T, owner string, batch []byte, codec record.Codec, inflated int64, settings *config.Topic) ([]byte, error) {
 	needs, window := record.InflateNeeds(batch)
 	held := needs + 2*inflated
 	if codec == record.None {
 		held = needs + 2*min(inflated, int64(settings.MaxMessageBytes)) // what comes out may not be larger
 	}
-	if err := s.budget.reserve(t, held); errors.Is(err, errOverBudget) {
+	if err := s.budget.reserve(t, owner, held); errors.Is(err, errOverBudget) {
 		return nil, fmt.Errorf("%w: inflates to %d bytes, which is too much to be compressed as %v", record.ErrTooLarge, inflated, codec)
 	} else if err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (s *Service) recompress(t *task.T, batch []byte, codec record.Codec, inflat
 	out, err := record.Recompress(nil, batch, codec, settings.CompressionLevel, d, e, inflated, settings.MaxMessageBytes)
 	s.codecs.putEncoder(e)
 	s.codecs.putDecoder(d)
-	s.budget.release(held)
+	s.budget.release(owner, held)
 	return out, err
 }
 

@@ -28,7 +28,7 @@ func asks(topic string, n int) *fetchRequest {
 // begun is a session over n partitions that no request uses.
 func begun(t *testing.T, c *sessionCache, n int, now clock.Instant) *fetchSession {
 	t.Helper()
-	s := c.begin(n, false, now)
+	s := c.begin(n, false, "a", now)
 	if s == nil {
 		t.Fatal("no room for a session")
 	}
@@ -201,23 +201,23 @@ func TestAFullCacheEvictsTheStaleThenTheSmaller(t *testing.T) {
 	at := func(s int) clock.Instant { return clock.Instant(time.Duration(s) * time.Second) }
 	c := newCache(2)
 	small, large := begun(t, c, 1, at(0)), begun(t, c, 5, at(0))
-	if c.begin(9, false, at(60)) != nil {
+	if c.begin(9, false, "a", at(60)) != nil {
 		t.Error("a young session was evicted")
 	}
 	if got, _ := c.resume(small.id, 1, at(120)); got == nil {
 		t.Fatal("no session")
 	}
 	c.release(small)
-	fresh := c.begin(2, false, at(121)) // large was idle for longer than two minutes
+	fresh := c.begin(2, false, "a", at(121)) // large was idle for longer than two minutes
 	if fresh == nil || !large.evicted || small.evicted {
 		t.Fatalf("evicted large %t, small %t", large.evicted, small.evicted)
 	}
 	fresh.update(asks("events", 2))
 	c.release(fresh)
-	if c.begin(1, false, at(130)) != nil {
+	if c.begin(1, false, "a", at(130)) != nil {
 		t.Error("a session gave way to one that is not larger")
 	}
-	if c.begin(2, false, at(130)) == nil || !small.evicted {
+	if c.begin(2, false, "a", at(130)) == nil || !small.evicted {
 		t.Error("a smaller, old session did not give way")
 	}
 }
@@ -225,13 +225,40 @@ func TestAFullCacheEvictsTheStaleThenTheSmaller(t *testing.T) {
 func TestSessionsAreBoundedByPartitionsToo(t *testing.T) {
 	c := newCache(2)
 	begun(t, c, 2*sessionPartitions-1, 0)
-	if c.begin(2, false, 0) != nil {
+	if c.begin(2, false, "a", 0) != nil {
 		t.Error("more partitions than the cache may hold")
 	}
-	if c.begin(1, false, 0) == nil {
+	if c.begin(1, false, "a", 0) == nil {
 		t.Error("there was room")
 	}
-	if none := newCache(0); none.begin(1, false, 0) != nil {
+	if none := newCache(0); none.begin(1, false, "a", 0) != nil {
 		t.Error("a session without slots")
+	}
+}
+
+func TestAFollowerTakesAConsumersSessionAtOnce(t *testing.T) {
+	c := newCache(1)
+	parked := c.begin(1, false, "a", 0) // its request has not ended
+	follower := c.begin(1, true, "a", 0)
+	if follower == nil || !parked.ends() || !parked.expect(nil, 1) {
+		t.Fatalf("the follower's session is %v; the consumer's request ends: %t", follower, parked.ends())
+	}
+	c.release(parked)
+	if c.begin(1, false, "b", 0) != nil || c.begin(1, true, "b", 0) != nil || c.parts != 1 {
+		t.Errorf("the follower's session gave way, or %d partitions are counted", c.parts)
+	}
+}
+
+func TestAnOwnerKeepsOnlyHalfOfAContendedCache(t *testing.T) {
+	c := newCache(10)
+	for range 10 {
+		begun(t, c, 1, 0)
+	}
+	got := 0
+	for got <= 10 && c.begin(1, false, "b", 0) != nil {
+		got++
+	}
+	if got != 5 || c.begin(1, false, "a", 0) != nil {
+		t.Errorf("the second owner got %d of 10 sessions, or the first took one back", got)
 	}
 }

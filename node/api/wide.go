@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"seedlog/clock/task"
+	"seedlog/node/conn"
 )
 
 // A Produce or Fetch of thousands of partitions takes tens of megabytes, and holds them while it
@@ -23,13 +24,17 @@ const (
 )
 
 // decodeHeld decodes a request, with the memory held that a wide one takes.
-func (op *fetchOp) decodeHeld(t *task.T, body []byte, version int16) error {
-	if len(body) > wideFetchBytes {
-		if err := op.held.take(t, &op.s.wideFetches, int64(len(body))*wideFetchGrowth); err != nil {
+func (op *fetchOp) decodeHeld(t *task.T, r *conn.Request) error {
+	if len(r.Body) > wideFetchBytes {
+		b := &op.s.wideFetches
+		if fromNode(r) {
+			b = &op.s.nodes
+		}
+		if err := op.held.take(t, b, callerOf(r).owner, int64(len(r.Body))*wideFetchGrowth); err != nil {
 			return err
 		}
 	}
-	return op.decode(body, version)
+	return op.decode(r.Body, r.Version)
 }
 
 // waitMaxMs is the longest that the request may wait for news: its client may be gone meanwhile, which
@@ -38,7 +43,7 @@ func (op *fetchOp) waitMaxMs() int64 {
 	switch {
 	case op.held.bytes == 0:
 		return op.s.Config().ConnectionsMaxIdleMs
-	case op.s.wideFetches.wanted():
+	case op.held.budget.wanted():
 		return wideFetchWaitMs / 10
 	}
 	return wideFetchWaitMs
@@ -50,7 +55,7 @@ func (op *produceOp) decodeHeld(t *task.T, body []byte, version int16) error {
 	err := op.decode(body, version, keepParts)
 	for most := keepParts; errors.Is(err, errTooManyPartitions) && most < partitionsMax; {
 		most = min(10*most, partitionsMax)
-		if err := op.held.take(t, &op.s.wideProduces, int64(most)*wideProducePart); err != nil {
+		if err := op.held.take(t, &op.s.wideProduces, op.owner, int64(most)*wideProducePart); err != nil {
 			return err
 		}
 		err = op.decode(body, version, most)

@@ -1,159 +1,236 @@
 package conn
 
 import (
-	"math/bits"
+	"slices"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 )
 
 const (
-	// classMin is the smallest buffer that the budget hands out.
-	classMin = 4 << 10
-	// retainMax is how many bytes of free buffers are kept for reuse, whatever the limit.
-	retainMax = 32 << 20
+	// stallTime is how long a frame may make too little progress while another waits for memory.
+	stallTime = 2 * time.Second
+	// patience is how long a frame waits for memory before stalled frames are closed for it, and
+	// how often it looks for them.
+	patience = 500 * time.Millisecond
 )
 
-// Budget is the memory that frames of all connections share. Who finds it used up waits in
-// turn, so that a large frame is not passed over for ever by small ones. Their answers have a
-// bound of their own in it: see unread.
+// Budget is the memory that the large frames of many connections share.
+//
+// A frame's buffer grows as its bytes arrive, and [shares] bounds what each owner holds. A frame that
+// finds no room waits, the smallest first. Partly read frames cannot deadlock, because the oldest one
+// gets the overflow: a buffer for one whole frame outside the limit. While a frame waits, the
+// connections of stalled frames are closed.
+//
+// Unread responses and SASL messages have their own limits in it: see [holders].
 type Budget struct {
-	mu      task.Mutex
-	limit   int64
-	used    int64
-	queue   []*claim
-	free    [32][][]byte // by the power of two
-	kept    int64
-	retain  int64
-	waitedN int64
+	mu       task.Mutex
+	shares   shares
+	free     freeList
+	overflow int64      // bytes of the overflow buffer; 0 if it is free
+	arriving []*arrival // the frames that hold memory and are not complete
+	queue    []*claim   // by the size of the frame
+	sweepAt  clock.Instant
+	waitedN  int64
 
-	unread unread
+	unread, handshakes holders
 }
 
+// buffer is memory from a Budget.
+type buffer struct {
+	bytes  []byte
+	budget *Budget // nil if it is not charged
+	charge charge
+}
+
+// claim is a frame that waits for its next buffer.
 type claim struct {
 	t       *task.T
-	n       int64
+	a       *arrival
+	since   clock.Instant
 	granted bool
 }
 
-// NewBudget returns a budget of limit bytes. A single frame that is larger is let in when
-// nothing else is.
+// NewBudget returns a budget of limit bytes. One frame at a time may exceed it.
 func NewBudget(rt task.Runtime, limit int64) *Budget {
-	b := &Budget{limit: limit, retain: min(limit, retainMax)}
+	b := &Budget{shares: newShares(limit), free: freeList{limit: min(limit, retainMax)}}
 	b.mu.Init(rt, "conn.Budget")
-	b.unread.limit = unreadMax
-	b.unread.mu.Init(rt, "conn.unread")
+	b.unread.init(rt, "an unread response", unreadMax)
+	b.handshakes.init(rt, "an incomplete SASL message", handshakesMax)
 	return b
 }
 
-// class is the power of two of a buffer for n bytes.
-func class(n int) int { return max(bits.Len(uint(n-1)), bits.Len(classMin-1)) }
-
-// cost is what a buffer for n bytes takes of the budget.
-func (b *Budget) cost(n int) int64 { return min(int64(1)<<class(n), b.limit) }
-
-// tryTake returns a buffer of n bytes, or nil if take would wait.
-func (b *Budget) tryTake(n int) []byte {
+// tryGrow returns the frame's next buffer, or nil if grow would wait. The frame's previous buffer
+// is no longer charged then.
+func (b *Budget) tryGrow(a *arrival) []byte {
 	b.mu.Lock()
-	if len(b.queue) > 0 || b.used+b.cost(n) > b.limit {
+	if !b.admit(a) {
 		b.mu.Unlock()
 		return nil
 	}
-	b.used += b.cost(n)
-	buf := b.reuse(n)
-	b.mu.Unlock()
-	return fresh(buf, n)
+	return b.allocateAndUnlock(a)
 }
 
-// take waits for room and returns a buffer of n bytes, or nil if t's group stops.
-func (b *Budget) take(t *task.T, n int) []byte {
-	if buf := b.tryTake(n); buf != nil {
-		return buf
-	}
-	c := &claim{t: t, n: b.cost(n)}
+// grow is tryGrow that waits for room. It returns nil if t's group stops.
+func (b *Budget) grow(t *task.T, a *arrival) []byte {
+	c := &claim{t: t, a: a, since: t.Now()}
 	b.mu.Lock()
-	b.queue = append(b.queue, c)
-	b.grant() // room may have come meanwhile; no claim before c fits, so this can grant only c
-	if !c.granted {
-		b.waitedN++
+	if b.admit(a) {
+		return b.allocateAndUnlock(a)
 	}
+	b.waitedN++
+	at := len(b.queue)
+	for at > 0 && b.queue[at-1].a.size > a.size {
+		at--
+	}
+	b.queue = slices.Insert(b.queue, at, c)
 	for !c.granted {
 		b.mu.Unlock()
-		r := t.Park(clock.Never)
+		reason := t.Park(t.Now().Add(patience))
+		if reason == task.TimedOut {
+			b.closeStalled(t.Now())
+		}
 		b.mu.Lock()
-		if r == task.Stopping && !c.granted {
-			b.withdraw(c)
-			wake := b.grant()
+		if reason == task.Stopping && !c.granted {
+			b.queue = slices.DeleteFunc(b.queue, func(o *claim) bool { return o == c })
 			b.mu.Unlock()
-			wakeAll(wake)
 			return nil
 		}
 	}
-	buf := b.reuse(n)
-	b.mu.Unlock()
-	return fresh(buf, n)
+	return b.allocateAndUnlock(a)
 }
 
-func fresh(buf []byte, n int) []byte {
+// allocateAndUnlock returns a buffer for the frame's new charge.
+func (b *Budget) allocateAndUnlock(a *arrival) []byte {
+	n := int(a.charge.bytes)
+	buf := b.free.take(n)
+	b.grantAndUnlock() // a frame that moves to the overflow leaves room
 	if buf == nil {
-		buf = make([]byte, 1<<class(n))
+		buf = make([]byte, n)
 	}
-	return buf[:n]
+	return buf[:min(n, a.size)]
 }
 
-// reuse takes a free buffer of the class of n, or returns nil.
-func (b *Budget) reuse(n int) []byte {
-	list := &b.free[class(n)]
-	last := len(*list) - 1
-	if last < 0 {
-		return nil
+// admit charges a frame for its next buffer if there is room; mu is held.
+func (b *Budget) admit(a *arrival) bool {
+	whole := charge{a.owner, advanced, bufferSize(a.size)}
+	if a.trusted && (b.exchange(a, whole) || !b.shares.canEverHold(whole) && b.admitOverflow(a)) {
+		return true
 	}
-	buf := (*list)[last]
-	(*list)[last] = nil
-	*list = (*list)[:last]
-	b.kept -= int64(cap(buf))
-	return buf
+	return a.read >= firstBytes && (b.exchange(a, a.nextCharge()) || b.admitOverflow(a))
 }
 
-// give returns a buffer.
-func (b *Budget) give(buf []byte) {
-	cost := b.cost(len(buf))
-	b.mu.Lock()
-	b.used -= cost
-	if b.kept+int64(cap(buf)) <= b.retain {
-		list := &b.free[class(cap(buf))]
-		*list = append(*list, buf)
-		b.kept += int64(cap(buf))
+func (b *Budget) exchange(a *arrival, next charge) bool {
+	if !b.shares.exchange(a.charge, next) {
+		return false
 	}
-	wake := b.grant()
+	b.track(a, next)
+	return true
+}
+
+func (b *Budget) admitOverflow(a *arrival) bool {
+	if b.overflow > 0 {
+		return false
+	}
+	b.shares.remove(a.charge)
+	b.overflow = bufferSize(a.size)
+	b.track(a, charge{a.owner, overflowing, b.overflow})
+	return true
+}
+
+func (b *Budget) track(a *arrival, next charge) {
+	if a.charge.bytes == 0 {
+		a.place = len(b.arriving)
+		b.arriving = append(b.arriving, a)
+	}
+	a.charge = next
+}
+
+// grantAndUnlock admits and wakes the waiting frames that there is room for.
+func (b *Budget) grantAndUnlock() {
+	var wake []*task.T
+	if len(b.queue) > 0 {
+		if oldest := slices.MinFunc(b.queue, func(x, y *claim) int { return int(x.since - y.since) }); b.overflow == 0 {
+			oldest.granted = b.admit(oldest.a)
+		}
+		b.queue = slices.DeleteFunc(b.queue, func(c *claim) bool {
+			if c.granted = c.granted || b.admit(c.a); c.granted {
+				wake = append(wake, c.t)
+			}
+			return c.granted
+		})
+	}
 	b.mu.Unlock()
-	wakeAll(wake)
-}
-
-// grant lets in who is first as long as there is room.
-func (b *Budget) grant() (wake []*task.T) {
-	for len(b.queue) > 0 && b.used+b.queue[0].n <= b.limit {
-		c := b.queue[0]
-		b.queue = append(b.queue[:0], b.queue[1:]...)
-		c.granted = true
-		b.used += c.n
-		wake = append(wake, c.t)
+	for _, t := range wake {
+		t.Wake()
 	}
-	return wake
 }
 
-func (b *Budget) withdraw(c *claim) {
-	for i, o := range b.queue {
-		if o == c {
-			b.queue = append(b.queue[:i], b.queue[i+1:]...)
-			return
+// finish ends the arrival of a frame, complete or not, and returns its buffer for release.
+func (b *Budget) finish(a *arrival, bytes []byte) buffer {
+	if a.charge.bytes == 0 {
+		return buffer{}
+	}
+	b.mu.Lock()
+	last := len(b.arriving) - 1
+	b.arriving[a.place], b.arriving[last].place = b.arriving[last], a.place
+	b.arriving[last] = nil
+	b.arriving = b.arriving[:last]
+	held := a.charge
+	if held.kind != overflowing {
+		held = b.shares.settle(held)
+	}
+	a.charge = charge{}
+	b.grantAndUnlock()
+	return buffer{bytes, b, held}
+}
+
+// recycle keeps a buffer that is no longer charged for reuse.
+func (b *Budget) recycle(buf []byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.free.put(buf)
+}
+
+// release ends the charge for a buffer, and keeps its bytes for reuse unless they are nil.
+func (buf buffer) release() {
+	b := buf.budget
+	if b == nil {
+		return
+	}
+	b.mu.Lock()
+	if buf.charge.kind == overflowing {
+		b.overflow = 0
+	} else {
+		b.shares.remove(buf.charge)
+	}
+	b.free.put(buf.bytes)
+	b.grantAndUnlock()
+}
+
+// closeStalled closes the connections of stalled frames on behalf of those that have run out of
+// patience. It spares owners that hold less than every waiting one, since they are not the cause.
+func (b *Budget) closeStalled(now clock.Instant) {
+	var stalled []*Conn
+	b.mu.Lock()
+	if now >= b.sweepAt {
+		b.sweepAt = now.Add(patience / 2)
+		leastHeld, smallest := b.shares.limit, 0
+		for _, c := range slices.Backward(b.queue) {
+			if now.Sub(c.since) >= patience {
+				leastHeld, smallest = min(leastHeld, b.shares.heldBy(c.a.owner)), c.a.size
+			}
+		}
+		for _, a := range b.arriving {
+			if smallest > 0 && a.stalled(now, smallest) && (a.charge.kind == overflowing || b.shares.heldBy(a.owner) >= leastHeld) {
+				stalled = append(stalled, a.conn)
+			}
 		}
 	}
-}
-
-func wakeAll(ts []*task.T) {
-	for _, t := range ts {
-		t.Wake()
+	b.mu.Unlock()
+	for _, c := range stalled {
+		c.shut(refuse("a request arrives too slowly while others wait for its memory (queued.max.request.bytes)"))
 	}
 }
 
@@ -161,5 +238,5 @@ func wakeAll(ts []*task.T) {
 func (b *Budget) Used() (bytes, waits int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used, b.waitedN
+	return b.shares.used.total + b.overflow, b.waitedN
 }

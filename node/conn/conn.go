@@ -25,10 +25,16 @@ type Conn struct {
 	client *string // the client id that was seen last
 	writes bool    // the writing task was started
 
-	principal string
-	session   session
-	muted     time.Duration // see Mute
-	held      held
+	seat seat
+
+	principal     string
+	owner         string
+	authenticated bool
+	seated        bool // it has a slot, and the server knows its owner
+	origin        Origin
+	session       session
+	muted         time.Duration // see Mute
+	held          held
 
 	mu       task.Mutex
 	queue    []*Reply // not yet given, or given and not yet taken to be written; oldest first
@@ -63,6 +69,7 @@ func (c *Conn) LocalAddr() string { return c.nc.LocalAddr() }
 // run is the reading task.
 func (c *Conn) run(t *task.T) {
 	err := c.admit(t)
+	c.owner, c.authenticated = OwnerOf(c.principal, c.RemoteHost()), true
 	for err == nil {
 		err = c.one(t)
 	}
@@ -87,6 +94,12 @@ func (c *Conn) one(t *task.T) error {
 
 // serve reads and serves the request that head announced.
 func (c *Conn) serve(t *task.T, size int, key, version int16) error {
+	if err := c.classify(t, size, key, version); err != nil {
+		return err
+	}
+	if err := c.takeSeat(t); err != nil {
+		return err
+	}
 	// A Produce may run behind others that wait; anything else is alone.
 	most, bytes := 0, int64(0)
 	if key == keyProduce {
@@ -151,6 +164,7 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 	defer c.mu.Unlock()
 	r := c.reply()
 	r.frame, r.cost = f, int64(len(f.bytes))
+	r.budget, r.owner = c.budget(), c.owner
 	r.tags = flexible && key != keyApiVersions
 	r.req = Request{
 		Key: key, Version: version, CorrelationID: h.correlationID,
@@ -196,7 +210,7 @@ func (c *Conn) clientID(h header) *string {
 // served notes that Serve returned, and tells whether the reply is still to come. If it is not, the
 // frame goes back: how long the client takes to read is nothing that others should wait for.
 func (c *Conn) served(r *Reply) (late bool) {
-	var big []byte
+	var big buffer
 	c.mu.Lock()
 	r.served = true
 	r.late = r.state == replyOpen
@@ -207,9 +221,7 @@ func (c *Conn) served(r *Reply) (late bool) {
 		big = c.dropFrame(&r.frame)
 	}
 	c.mu.Unlock()
-	if big != nil {
-		c.s.cfg.Budget.give(big)
-	}
+	big.release()
 	if dead && !late {
 		c.retire(r)
 	}

@@ -25,9 +25,8 @@
 // them writes at a time, everything that is ready in one go. Whoever completes a request
 // only marks it and wakes.
 //
-// Slow peers. A frame that does not arrive, an idle connection and a client that does not
-// read all end by time-outs, and hold bounded memory until then: a small buffer for each
-// connection, a share of the budget for each frame that is not answered yet, PipelineBytes for
-// replies that wait. Large answers that are not read are bounded in sum: the oldest goes, with
-// its connection.
+// Slow peers. No client can keep others waiting by being slow or silent. A frame is charged as it
+// arrives, within the share of its owner ([OwnerOf]). A connection is closed if others need what
+// it holds: the memory of a stalled frame or of an unread response, or a slot that it does not use.
+// Otherwise time-outs end it. Requests of other nodes ([Origin]) have their own memory and need no slot.
 package conn

@@ -111,8 +111,8 @@ func (e *env) begin(set func(e *env), fn func(e *env, t *task.T) error) {
 		if used, _ := e.budget.Used(); used != 0 {
 			err = errors.Join(err, fmt.Errorf("%d bytes of the budget were not given back", used))
 		}
-		if u := &e.budget.unread; u.bytes != 0 || len(u.answers) != 0 {
-			err = errors.Join(err, fmt.Errorf("%d answers of %d bytes still count as unread", len(u.answers), u.bytes))
+		if u := &e.budget.unread; u.bytes != 0 || len(u.list) != 0 {
+			err = errors.Join(err, fmt.Errorf("%d answers of %d bytes still count as unread", len(u.list), u.bytes))
 		}
 		return err
 	})

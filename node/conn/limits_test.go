@@ -137,7 +137,7 @@ func TestClientThatNeverReadsIsClosedAndHoldsBoundedMemory(t *testing.T) {
 
 func TestBudgetMakesFramesWaitTheirTurn(t *testing.T) {
 	onSim(t, 6, calm, func(e *env) { parkProduce(e) }, func(e *env, t *task.T) error {
-		e.budget.limit = 3 << 20
+		e.budget.shares.limit = 3 << 20
 		var clients []*client
 		for range 6 { // each frame takes 2 MiB
 			c, err := e.dial(t)
@@ -209,7 +209,7 @@ func TestAnAnswerThatIsNotReadHoldsNoFrame(t *testing.T) {
 	onSim(t, 4, calm, func(e *env) {
 		e.svc.serve = func(t *task.T, r *Request, reply *Reply) { reply.SendBody(make([]byte, 4<<20)) }
 	}, func(e *env, t *task.T) error {
-		e.budget.limit = 1 << 20
+		e.budget.shares.limit = 1 << 20
 		deaf, err := e.dial(t)
 		if err != nil {
 			return err

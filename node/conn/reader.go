@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -17,19 +16,7 @@ const (
 	// to have more to say. Frames that do not fit take one from the budget.
 	smallMin = 1 << 10
 	smallMax = 8 << 10
-	// readAheadBytes of the next frame are read with the end of a large one if its buffer has
-	// room. That saves a read, and shows that the client pipelines.
-	readAheadBytes = 8
-	// graceBytes is from which size on a frame has a time-out of its own.
-	graceBytes = 64 << 10
-	// gracePiece is how much of it has to arrive in the time that so much of it may take.
-	gracePiece = 1 << 20
-	// graceRate is how many bytes of such a frame have to arrive in a second, and of an answer to leave.
-	graceRate = 32 << 10
 )
-
-// passage is how long so many bytes may take on their way.
-func passage(bytes int) time.Duration { return time.Duration(bytes/graceRate) * time.Second }
 
 // Why reading ends without it being anybody's fault.
 var (
@@ -47,7 +34,7 @@ func refuse(format string, args ...any) error { return &refusal{fmt.Sprintf(form
 // frame is where the bytes of a request lie: in the small buffer of a generation, or in a
 // buffer of the budget.
 type frame struct {
-	big   []byte
+	big   buffer
 	gen   int // of the small buffer; 0 for none
 	bytes []byte
 }
@@ -61,6 +48,8 @@ type input struct {
 	live  int // frames in use that lie in the present one
 	grow  bool
 	until clock.Instant // the deadline of reads
+
+	arrival arrival
 }
 
 // read reads something into p. Deadlines are moved lazily: a read that ends by the old one
@@ -170,7 +159,7 @@ func (c *Conn) head(t *task.T) (size int, key, version int16, err error) {
 	return int(n), key, version, nil
 }
 
-// body reads the rest of the frame that head announced. Only now its memory is taken.
+// body reads the rest of the frame that head announced.
 func (c *Conn) body(t *task.T, size int) (frame, error) {
 	in := &c.in
 	if 4+size <= smallMax {
@@ -184,72 +173,7 @@ func (c *Conn) body(t *task.T, size int) (frame, error) {
 		in.r += 4 + size
 		return f, nil
 	}
-	big, err := c.takeBuffer(t, size)
-	if err != nil {
-		return frame{}, err
-	}
-	f := frame{big: big, bytes: big}
-	n := copy(big, in.small[in.r+4:in.w])
-	in.r = in.w
-	if err := c.readFull(t, big, n); err != nil {
-		c.releaseFrame(&f)
-		return frame{}, err
-	}
-	return f, nil
-}
-
-// takeBuffer takes a frame's memory from the budget. Held responses are written first if that
-// means a wait, or if the frame is so large that a client which does not read must not hold it.
-func (c *Conn) takeBuffer(t *task.T, size int) ([]byte, error) {
-	if size <= graceBytes {
-		if big := c.s.cfg.Budget.tryTake(size); big != nil {
-			return big, nil
-		}
-	}
-	if err := c.release(t); err != nil {
-		return nil, err
-	}
-	if big := c.s.cfg.Budget.take(t, size); big != nil {
-		return big, nil
-	}
-	return nil, errStopped
-}
-
-// readFull reads the rest of a large frame, of which n bytes are there. It has its time in all, and
-// each gracePiece of it, so that who announces much and is silent holds the memory for a minute only.
-func (c *Conn) readFull(t *task.T, big []byte, n int) error {
-	all, until, next := clock.Never, clock.Never, n
-	grace := time.Duration(c.s.cfg.FrameGraceMs) * time.Millisecond
-	if len(big) > graceBytes {
-		all = t.Now().Add(grace + passage(len(big)))
-	}
-	for n < len(big) {
-		if all != clock.Never && n >= next {
-			piece := min(len(big)-n, gracePiece)
-			next, until = n+piece, min(all, t.Now().Add(grace+passage(piece)))
-		}
-		var m int
-		var err error
-		if until == clock.Never {
-			m, err = c.read(t, big[n:min(len(big)+readAheadBytes, cap(big))])
-		} else if m, err = c.nc.Read(t, big[n:], until); errors.Is(err, net.ErrTimeout) {
-			err = refuse("frame of %d bytes took too long, %d arrived", len(big), n)
-		}
-		if err != nil {
-			if err == io.EOF {
-				err = refuse("connection ended within a frame of %d bytes, after %d", len(big), n)
-			}
-			return err
-		}
-		n += m
-	}
-	if ahead := big[len(big):n]; len(ahead) > 0 {
-		if c.in.w+len(ahead) > len(c.in.small) {
-			c.makeRoom(len(ahead))
-		}
-		c.in.w += copy(c.in.small[c.in.w:], ahead)
-	}
-	return nil
+	return c.largeBody(t, size, c.budget())
 }
 
 // releaseFrame gives the memory of a frame back. The second time is nothing.
@@ -260,14 +184,12 @@ func (c *Conn) releaseFrame(f *frame) {
 		c.mu.Unlock()
 		return
 	}
-	if big := c.dropFrame(f); big != nil {
-		c.s.cfg.Budget.give(big)
-	}
+	c.dropFrame(f).release()
 }
 
 // dropFrame ends the use of a frame and returns what the budget gets back. One in a small buffer
 // takes mu.
-func (c *Conn) dropFrame(f *frame) (big []byte) {
+func (c *Conn) dropFrame(f *frame) (big buffer) {
 	if f.gen > 0 && f.gen == c.in.gen {
 		c.in.live--
 	}

@@ -21,15 +21,17 @@ const (
 // tasks write. An answer to a connection that is gone is dropped, and its file ranges are
 // released.
 type Reply struct {
-	req   Request
-	parts []net.Part
-	buf   []byte // what Buffer hands out
-	why   string // of Close
-	tags  bool   // the response header ends with (empty) tags
-	head  [9]byte
-	frame frame // where the body lies
-	cost  int64 // bytes counted against PipelineBytes
-	large bool  // it counts among the unread answers
+	req    Request
+	parts  []net.Part
+	buf    []byte // what Buffer hands out
+	why    string // of Close
+	tags   bool   // the response header ends with (empty) tags
+	head   [9]byte
+	frame  frame // where the body lies
+	cost   int64 // bytes counted against PipelineBytes
+	large  bool  // it counts among the unread answers
+	budget *Budget
+	owner  string
 
 	// Under the connection's mu. A reply leaves when it is given and Serve has returned.
 	state  int
@@ -60,7 +62,7 @@ func (r *Reply) Send(parts []net.Part) {
 	}
 	r.parts = parts
 	if r.large = held > bufferKept; r.large {
-		r.req.Conn.s.cfg.Budget.unread.add(r, max(held, cap(r.buf)))
+		r.budget.unread.add(holding{r, r.req.Conn, r.owner, max(held, cap(r.buf))})
 	}
 	r.give(replySend)
 }
@@ -95,6 +97,15 @@ func (r *Reply) SendParts(b []byte, parts []net.Part) {
 func (r *Reply) ReleaseBody() {
 	r.req.Body = nil
 	r.req.Conn.releaseFrame(&r.frame)
+}
+
+// DetachBody takes the request's frame out of the Budget, and leaves Body valid. It is for a request
+// that may wait long, and whose memory the Service bounds. Only the task that runs Serve may call it,
+// before Serve returns.
+func (r *Reply) DetachBody() {
+	big := r.frame.big
+	r.frame.big, big.bytes = buffer{}, nil
+	big.release()
 }
 
 // give is the one end of Send, None and Close.

@@ -50,9 +50,11 @@ type Config struct {
 	// FrameGraceMs (30,000) plus a second per 32 KiB is how long a frame of more than 64 KiB
 	// may take to arrive, and each MiB of it, for it holds memory that others wait for.
 	FrameGraceMs int64
-	// MaxConnections is what max.connections is now (nil, 0: no limit): beyond it nothing is
-	// accepted until one closes, or the limit rises.
+	// MaxConnections is what max.connections is now (nil, 0: no limit): beyond it a client is not
+	// served until a connection closes or is silent, or the limit rises.
 	MaxConnections func() int
+	// SpareConnections (2) are accepted beyond MaxConnections, for other nodes and for waiting clients.
+	SpareConnections int
 	// MaxConnectionsPerIP is what max.connections.per.ip is now (nil, 0: no limit): one more is
 	// closed at once.
 	MaxConnectionsPerIP func() int
@@ -65,6 +67,11 @@ type Config struct {
 	// Budget bounds the memory of frames; connections of all listeners share it. It must be
 	// there.
 	Budget *Budget
+	// Origin classifies a request other than Produce by its header, in the reading task. clientID
+	// is cut to 64 bytes and must not be kept. If it is nil, all requests are FromClient.
+	Origin func(c *Conn, key, version int16, clientID []byte) Origin
+	// NodeBudget (Budget) is the Budget of requests that are FromNode.
+	NodeBudget *Budget
 	// Security returns how new connections authenticate; nil is PLAINTEXT.
 	Security func() *Security
 	// Events hears of closed connections; nil for nobody.
@@ -82,6 +89,12 @@ func (c Config) withDefaults() Config {
 	}
 	if c.MaxConnectionsPerIP == nil {
 		c.MaxConnectionsPerIP = func() int { return 0 }
+	}
+	if c.SpareConnections <= 0 {
+		c.SpareConnections = 2
+	}
+	if c.NodeBudget == nil {
+		c.NodeBudget = c.Budget
 	}
 	if c.IdleMaxMs <= 0 {
 		c.IdleMaxMs = 600_000

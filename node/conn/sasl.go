@@ -183,6 +183,11 @@ func (x *exchange) readFrame(t *task.T, maxBytes int32) ([]byte, error) {
 		return nil, refuse("frame of %d bytes during SASL authentication, at most %d are allowed", size, maxBytes)
 	}
 	in.r += 4
+	if size > smallMax {
+		handshakes := &x.c.s.cfg.Budget.handshakes
+		handshakes.add(holding{conn: x.c, owner: x.c.owner, bytes: int(size)})
+		defer handshakes.remove(x.c, nil)
+	}
 	var frame []byte
 	for len(frame) < int(size) {
 		if err := x.c.fill(t, 1); err != nil {

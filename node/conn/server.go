@@ -28,14 +28,16 @@ type server struct {
 
 	holdBytes int
 
-	mu       task.Mutex
-	conns    []*Conn
-	perIP    map[string]int
-	accepted int64
-	stopping bool
-	acceptor *task.T // if it waits for room
-	main     *task.T
-	over     bool // accepting has ended
+	mu        task.Mutex
+	conns     []*Conn
+	spare     []*Conn // those of conns without a slot, oldest first
+	reclaimAt clock.Instant
+	perIP     map[string]int
+	accepted  int64
+	stopping  bool
+	acceptor  *task.T // if it waits for room
+	main      *task.T
+	over      bool // accepting has ended
 }
 
 // Serve accepts connections and serves them until t's group stops or ln is closed. Then it
@@ -100,30 +102,6 @@ func (s *server) accept(t *task.T) {
 	s.main.Wake()
 }
 
-// fullLook is how often a full listener asks whether its limit was raised.
-const fullLook = time.Second
-
-// room waits until another connection is allowed; false if it never will be.
-func (s *server) room(t *task.T) bool {
-	for {
-		s.mu.Lock()
-		s.acceptor = nil
-		if s.stopping {
-			s.mu.Unlock()
-			return false
-		}
-		if most := s.cfg.MaxConnections(); most <= 0 || len(s.conns) < most {
-			s.mu.Unlock()
-			return true
-		}
-		s.acceptor = t
-		s.mu.Unlock()
-		if t.Park(t.Now().Add(fullLook)) == task.Stopping {
-			return false
-		}
-	}
-}
-
 // open starts a connection's reading task.
 func (s *server) open(t *task.T, nc net.Conn) {
 	if s.cfg.Security != nil {
@@ -135,6 +113,7 @@ func (s *server) open(t *task.T, nc net.Conn) {
 	c.mu.Init(t.Runtime(), "conn.Conn")
 	c.principal, c.session = Anonymous, session{expires: clock.Never, deadline: clock.Never}
 	c.active = t.Now()
+	c.owner, c.seat.opened = c.RemoteHost(), c.active
 	c.in = input{small: make([]byte, smallMin), gen: 1, until: c.active.Add(c.idle)}
 	ip := addrIP(nc.RemoteAddr())
 	most, limited := s.maxFrom(c.RemoteHost())
@@ -147,6 +126,9 @@ func (s *server) open(t *task.T, nc net.Conn) {
 	if !refused {
 		s.accepted++
 		c.id, c.place = s.accepted, len(s.conns)
+		if c.seat.slot = s.slotFree(); !c.seat.slot {
+			s.spare = append(s.spare, c)
+		}
 		s.conns = append(s.conns, c)
 		s.perIP[ip]++
 	}
@@ -174,7 +156,11 @@ func (s *server) closed(c *Conn) {
 		delete(s.perIP, ip)
 	}
 	acceptor := s.acceptor
+	successor := s.vacate(c)
 	s.mu.Unlock()
+	if successor != nil {
+		successor.Wake()
+	}
 	if acceptor != nil {
 		acceptor.Wake()
 	}

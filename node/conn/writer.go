@@ -109,7 +109,7 @@ func (c *Conn) retire(r *Reply) {
 	r.req.Body = nil
 	if r.large {
 		r.large = false
-		c.s.cfg.Budget.unread.remove(r)
+		r.budget.unread.remove(c, r)
 	}
 	if cap(r.buf) > bufferKept {
 		r.buf = nil

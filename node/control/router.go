@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/conn"
 	"seedlog/node/peer"
 )
 
@@ -39,6 +40,7 @@ type RouterEnv struct {
 	// Connect returns a new client, which the Router closes.
 	Connect func(name string) Peer
 	// Lines is how many requests may be on their way to the controller at once; others wait.
+	// Clients leave one line to the node itself, and one principal uses at most half of them.
 	Lines int
 	// Process names this process among all that ever speak to a controller: "node-4/9f3c2a11d0b7e655".
 	Process string
@@ -75,6 +77,7 @@ type line struct {
 	peer  Peer
 	addr  string
 	epoch int32
+	owner string // of the client whose request it carries; "" for the node's own
 }
 
 // The pauses between two attempts.
@@ -169,7 +172,7 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 	case leader.ID < 0 || leader.Addr == "":
 		return nil, errTryAgain
 	}
-	l, err := r.take(t, leader, f.until)
+	l, err := r.take(t, leader, ownerOf(f.req), f.until)
 	if err != nil {
 		return nil, err
 	}
@@ -240,13 +243,13 @@ func (r *Router) settle(f *forward) {
 }
 
 // take waits for a line.
-func (r *Router) take(t *task.T, leader Leader, until clock.Instant) (*line, error) {
+func (r *Router) take(t *task.T, leader Leader, owner string, until clock.Instant) (*line, error) {
 	for {
 		seen := r.freed.Generation()
 		r.mu.Lock()
-		l, closed := r.line(), r.closed
+		l, closed := r.line(owner), r.closed
 		if l != nil {
-			l.addr, l.epoch = leader.Addr, leader.Epoch
+			l.addr, l.epoch, l.owner = leader.Addr, leader.Epoch, owner
 			r.busy = append(r.busy, l)
 		}
 		r.mu.Unlock()
@@ -266,9 +269,9 @@ func (r *Router) take(t *task.T, leader Leader, until clock.Instant) (*line, err
 }
 
 // line returns an idle line, or a new one if there may be more; under mu.
-func (r *Router) line() *line {
+func (r *Router) line(owner string) *line {
 	switch n := len(r.idle); {
-	case r.closed:
+	case r.closed, owner != "" && !r.hasShare(owner):
 		return nil
 	case n > 0:
 		l := r.idle[n-1]
@@ -279,6 +282,27 @@ func (r *Router) line() *line {
 		return &line{peer: r.env.Connect(r.name)}
 	}
 	return nil
+}
+
+// hasShare reports whether a client's request may have a line; under mu.
+func (r *Router) hasShare(owner string) bool {
+	clients, own := 0, 0
+	for _, l := range r.busy {
+		if l.owner != "" {
+			clients++
+		}
+		if l.owner == owner {
+			own++
+		}
+	}
+	return clients < max(r.env.Lines-1, 1) && own < max(r.env.Lines/2, 1)
+}
+
+func ownerOf(req kmsg.Request) string {
+	if c, ok := req.(*ClientRequest); ok {
+		return conn.OwnerOf(c.Caller.Principal, c.Caller.Host)
+	}
+	return ""
 }
 
 // put gives a line back. One that was cut off is not used again.

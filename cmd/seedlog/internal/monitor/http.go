@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -15,11 +14,6 @@ import (
 	"seedlog/clock/live"
 	"seedlog/node"
 	"seedlog/node/config"
-)
-
-const (
-	maxConnections = 64 // HTTP clients must not take the descriptors that logs need
-	maxScrapes     = 8
 )
 
 // Serve serves the endpoint of n until the returned server is closed. n need not run yet.
@@ -33,7 +27,8 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, l
 	m.registry.MustRegister(state)
 	errorLog := slog.NewLogLogger(log.Handler(), slog.LevelWarn)
 	server := &http.Server{
-		Addr: ln.Addr().String(), Handler: m.routes(n, cfg.Pprof, errorLog), ErrorLog: errorLog, ConnState: limitConnections(),
+		Addr: ln.Addr().String(), Handler: m.routes(n, cfg.Pprof, errorLog), ErrorLog: errorLog,
+		ConnState: limitConnections(), ConnContext: withConn,
 		ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 	}
 	log.Info("http-listening", "address", server.Addr)
@@ -47,9 +42,9 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, l
 
 func (m *Metrics) routes(n *node.Node, profiles bool, log promhttp.Logger) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{
-		ErrorLog: log, ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: maxScrapes,
-	}))
+	mux.Handle("GET /metrics", limitScrapes(promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{
+		ErrorLog: log, ErrorHandling: promhttp.ContinueOnError,
+	})))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		if err := n.CheckReady(); err != nil {
@@ -64,15 +59,4 @@ func (m *Metrics) routes(n *node.Node, profiles bool, log promhttp.Logger) http.
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	return mux
-}
-
-func limitConnections() func(net.Conn, http.ConnState) {
-	var open atomic.Int64
-	return func(c net.Conn, state http.ConnState) {
-		if state == http.StateClosed {
-			open.Add(-1)
-		} else if state == http.StateNew && open.Add(1) > maxConnections {
-			c.Close()
-		}
-	}
 }

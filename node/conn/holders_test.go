@@ -28,7 +28,7 @@ func TestTheOldestUnreadAnswerMakesRoom(t *testing.T) {
 			t.Sleep(t.Now().Add(time.Second))
 		}
 		ev, err := e.events.closed(t, 0)
-		if err != nil || !ev.Bad || ev.Remote != clients[0].nc.LocalAddr() || !strings.Contains(ev.Reason, "unread answer") {
+		if err != nil || !ev.Bad || ev.Remote != clients[0].nc.LocalAddr() || !strings.Contains(ev.Reason, "unread response") {
 			return fmt.Errorf("closed: %+v, %v", ev, err)
 		}
 		// What was read counts no more: the second keeps its answer, however much the third asks for.

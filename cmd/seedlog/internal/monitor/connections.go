@@ -1,0 +1,93 @@
+package monitor
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	maxConnections = 64 // HTTP clients must not take the descriptors that logs need
+	maxScrapes     = 8
+	// scrapePatience is how long a scrape waits for its turn before the oldest one is closed.
+	scrapePatience = time.Second
+)
+
+// connList holds connections, the least recently active first.
+type connList struct {
+	mu    sync.Mutex
+	conns []net.Conn
+}
+
+// touch moves c to the end, and returns the length of the list.
+func (l *connList) touch(c net.Conn) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.conns = append(slices.DeleteFunc(l.conns, func(o net.Conn) bool { return o == c }), c)
+	return len(l.conns)
+}
+
+func (l *connList) remove(c net.Conn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.conns = slices.DeleteFunc(l.conns, func(o net.Conn) bool { return o == c })
+}
+
+func (l *connList) closeOldest() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.conns) > 0 {
+		l.conns[0].Close()
+		l.conns = slices.Delete(l.conns, 0, 1)
+	}
+}
+
+// limitConnections is a ConnState hook. A connection beyond the limit replaces the one that has been
+// silent for longest, so that silent clients cannot keep a probe out.
+func limitConnections() func(net.Conn, http.ConnState) {
+	var open connList
+	return func(c net.Conn, state http.ConnState) {
+		if state == http.StateClosed {
+			open.remove(c)
+		} else if open.touch(c) > maxConnections {
+			open.closeOldest()
+		}
+	}
+}
+
+type connKey struct{}
+
+// withConn is a ConnContext hook for limitScrapes.
+func withConn(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, c)
+}
+
+// limitScrapes runs at most maxScrapes requests at once. A client that does not read its response
+// loses its turn to one that waits.
+func limitScrapes(next http.Handler) http.Handler {
+	turns := make(chan struct{}, maxScrapes)
+	var running connList
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		patience := time.NewTicker(scrapePatience)
+		defer patience.Stop()
+		for {
+			select {
+			case turns <- struct{}{}:
+				defer func() { <-turns }()
+				if c, ok := r.Context().Value(connKey{}).(net.Conn); ok {
+					running.touch(c)
+					defer running.remove(c)
+				}
+				next.ServeHTTP(w, r)
+				return
+			case <-patience.C:
+				running.closeOldest()
+			case <-r.Context().Done():
+				return
+			}
+		}
+	})
+}

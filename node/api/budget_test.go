@@ -1,0 +1,72 @@
+package api
+
+import (
+	"errors"
+	"testing"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+)
+
+// Who waits for memory waits with a frame that others wait for: only so much may.
+func TestOnlySoMuchMayWaitForMemory(t *testing.T) {
+	rt := live.New(live.Options{})
+	live.Main(rt, func(tk *task.T) {
+		var none, some budget
+		none.init(rt, 10, 0)
+		some.init(rt, 10, 8)
+		var a, b hold
+		if a.take(tk, &none, "a", 8) != nil || b.take(tk, &some, "b", 8) != nil {
+			t.Fatal("there is room")
+		}
+		var c hold
+		if err := c.take(tk, &none, "c", 3); !errors.Is(err, errBusy) {
+			t.Errorf("nobody may wait, and somebody did: %v", err)
+		}
+		waiting := task.NewGroup(rt, "waiting")
+		waiting.Go("six", func(tk *task.T) {
+			var h hold
+			if err := h.take(tk, &some, "h", 6); err != nil {
+				t.Error(err)
+			}
+			h.end()
+		})
+		for !some.wanted() {
+			tk.Yield()
+		}
+		if err := c.take(tk, &some, "c", 3); !errors.Is(err, errBusy) {
+			t.Errorf("6 of 8 wait, and 3 more did: %v", err)
+		}
+		a.keep(7)
+		if err := c.take(tk, &none, "c", 3); err != nil {
+			t.Errorf("what was not kept is not free: %v", err)
+		}
+		b.end()
+		waiting.Wait(tk)
+		if some.wanted() || len(some.owners) != 0 {
+			t.Errorf("%v is held, somebody waits: %v", some.owners, some.wanted())
+		}
+	})
+}
+
+func TestAnOwnerLeavesMemoryForOthers(t *testing.T) {
+	const total, small = 256 << 10, 1 << 10
+	rt := live.New(live.Options{})
+	live.Main(rt, func(tk *task.T) {
+		fill := func(b *budget, owner string, n int64) (taken int64) {
+			for b.reserve(tk, owner, n) == nil {
+				taken += n
+			}
+			return taken
+		}
+		var b, whole budget
+		b.init(rt, total, 0)
+		if a, other := fill(&b, "a", total/8), fill(&b, "b", total/8); a != total/8*5 || other != total/8*3 {
+			t.Errorf("two owners took %d and %d of %d", a, other, total)
+		}
+		whole.init(rt, total, 0)
+		if a, more, other := fill(&whole, "a", total), fill(&whole, "a", small), fill(&whole, "b", small); a != total || more != total/16 || other != total/16 {
+			t.Errorf("beside one request of %d, small ones of its owner took %d and those of another %d", a, more, other)
+		}
+	})
+}

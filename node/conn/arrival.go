@@ -1,0 +1,210 @@
+package conn
+
+// Reading a frame that does not fit the connection's own buffer.
+
+import (
+	"errors"
+	"io"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/net"
+)
+
+const (
+	// firstBytes of a frame are read before it is charged. Every large frame has more.
+	firstBytes = smallMax - 4
+	// growth is the factor from one buffer of a frame to the next.
+	growth = 4
+	// readAheadBytes of the next frame are read with the end of a large one if its buffer has
+	// room. That saves a read, and shows that the client pipelines.
+	readAheadBytes = 8
+	// graceBytes is from which size on a frame has a time-out of its own.
+	graceBytes = 64 << 10
+	// gracePiece is how much of it has to arrive in the time that so much of it may take.
+	gracePiece = 1 << 20
+	// graceRate is how many bytes of such a frame have to arrive in a second, and of an answer to leave.
+	graceRate = 32 << 10
+	// paceParts: a frame keeps pace if it fills one of so many parts of its buffer in each stallTime.
+	paceParts = 8
+)
+
+// passage is how long so many bytes may take on their way.
+func passage(bytes int) time.Duration { return time.Duration(bytes/graceRate) * time.Second }
+
+// arrival is the large frame that a connection is reading. The reading task writes its fields, except
+// those that are under the Budget's mu.
+type arrival struct {
+	conn  *Conn
+	owner string
+	size  int
+	read  int
+	// trusted: the connection has delivered a frame of this size before. It then gets the whole buffer
+	// in advance if there is room, so that a steady producer's bytes are never copied.
+	trusted bool
+	largest int64 // the largest buffer that a complete frame has had
+
+	alive, keepsPace progress
+	deadline         clock.Instant // of the whole frame
+	pieceDeadline    clock.Instant
+	pieceEnd         int
+
+	// Under the Budget's mu.
+	charge charge
+	place  int // in arriving
+}
+
+// progress records when a frame last advanced by a step.
+type progress struct {
+	step, next int
+	at         task.Int64 // a clock.Instant
+}
+
+func (p *progress) restart(step, read int, now clock.Instant) {
+	p.step, p.next = step, read+step
+	p.at.Store(int64(now))
+}
+
+func (p *progress) note(t *task.T, read int) {
+	if read >= p.next {
+		p.restart(p.step, read, t.Now())
+	}
+}
+
+func (p *progress) stalled(now clock.Instant) bool {
+	return clock.Instant(p.at.Load()) <= now.Add(-stallTime)
+}
+
+// stalled reports whether the frame must give way to a waiting one of the given size. A frame that is
+// only slow gives way to smaller ones alone, or two slow clients would close each other for ever.
+func (a *arrival) stalled(now clock.Instant, waiting int) bool {
+	return a.alive.stalled(now) || waiting < a.size && a.keepsPace.stalled(now)
+}
+
+// watch starts to measure progress in a buffer of so many bytes. clock.Never suspends it.
+func (a *arrival) watch(bytes int, now clock.Instant) {
+	a.keepsPace.restart(bytes/paceParts, a.read, now)
+	a.alive.restart(min(bytes/paceParts, graceRate*int(stallTime/time.Second)), a.read, now)
+}
+
+// nextCharge is for the buffer after the present one, which is full. Sizes are counted back from the
+// last buffer, so that all copies together are at most a third of it.
+func (a *arrival) nextCharge() charge {
+	next := charge{a.owner, earned, bufferSize(a.size)}
+	for n := 1 << class(a.size) / growth; n > max(a.read, smallMax); n /= growth {
+		next.kind, next.bytes = growing, int64(n)
+	}
+	return next
+}
+
+// largeBody reads a frame into memory from the budget.
+func (c *Conn) largeBody(t *task.T, size int, budget *Budget) (frame, error) {
+	if size > graceBytes { // writing takes as long as the client likes
+		if err := c.release(t); err != nil {
+			return frame{}, err
+		}
+	}
+	in, a := &c.in, &c.in.arrival
+	buf := in.small[in.r+4 : in.w]
+	in.r = in.w
+	a.conn, a.owner, a.size, a.read, a.trusted = c, c.owner, size, len(buf), bufferSize(size) <= a.largest
+	a.deadline, a.pieceEnd = clock.Never, 0
+	if size > graceBytes {
+		a.deadline = t.Now().Add(c.grace(size))
+	}
+	var err error
+	for a.read < size && err == nil {
+		if a.read == len(buf) {
+			buf, err = c.enlarge(t, buf, budget)
+		} else {
+			err = c.readPiece(t, buf)
+		}
+	}
+	f := frame{big: budget.finish(a, buf), bytes: buf}
+	if err != nil {
+		c.releaseFrame(&f)
+		return frame{}, err
+	}
+	a.largest = max(a.largest, bufferSize(size))
+	if ahead := buf[size:a.read]; len(ahead) > 0 {
+		if in.w+len(ahead) > len(in.small) {
+			c.makeRoom(len(ahead))
+		}
+		in.w += copy(in.small[in.w:], ahead)
+	}
+	return f, nil
+}
+
+func (c *Conn) grace(bytes int) time.Duration {
+	return time.Duration(c.s.cfg.FrameGraceMs)*time.Millisecond + passage(bytes)
+}
+
+// enlarge moves the frame from a full buffer to the next one. On an error it returns full.
+func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
+	a := &c.in.arrival
+	charged := a.charge.bytes > 0
+	a.watch(0, clock.Never)
+	next := budget.tryGrow(a)
+	if next == nil && a.read < firstBytes {
+		return append(make([]byte, 0, firstBytes), full...)[:firstBytes], nil
+	}
+	if next == nil {
+		var err error
+		if next, err = c.awaitBuffer(t, budget); err != nil {
+			return full, err
+		}
+	}
+	copy(next, full)
+	if charged {
+		budget.recycle(full)
+	}
+	a.watch(len(next), t.Now())
+	return next, nil
+}
+
+// awaitBuffer writes the held responses and waits for memory. The wait does not count against the client.
+func (c *Conn) awaitBuffer(t *task.T, budget *Budget) ([]byte, error) {
+	a := &c.in.arrival
+	a.watch(a.read, t.Now())
+	if err := c.release(t); err != nil {
+		return nil, err
+	}
+	a.watch(0, clock.Never)
+	began := t.Now()
+	next := budget.grow(t, a)
+	if next == nil {
+		return nil, errStopped
+	}
+	if a.deadline != clock.Never {
+		a.deadline, a.pieceEnd = a.deadline.Add(t.Now().Sub(began)), 0
+	}
+	return next, nil
+}
+
+// readPiece reads more of the frame into buf. A frame over graceBytes has a deadline, and so has each
+// gracePiece of it.
+func (c *Conn) readPiece(t *task.T, buf []byte) error {
+	a := &c.in.arrival
+	var n int
+	var err error
+	if a.deadline == clock.Never {
+		n, err = c.read(t, buf[a.read:min(len(buf)+readAheadBytes, cap(buf))])
+	} else {
+		if a.read >= a.pieceEnd {
+			piece := min(a.size-a.read, gracePiece)
+			a.pieceEnd, a.pieceDeadline = a.read+piece, min(a.deadline, t.Now().Add(c.grace(piece)))
+		}
+		if n, err = c.nc.Read(t, buf[a.read:], a.pieceDeadline); errors.Is(err, net.ErrTimeout) {
+			return refuse("frame of %d bytes took too long, %d arrived", a.size, a.read)
+		}
+	}
+	if err == io.EOF {
+		return refuse("connection ended within a frame of %d bytes, after %d", a.size, a.read)
+	}
+	if a.read += n; a.read < a.size {
+		a.alive.note(t, a.read)
+		a.keepsPace.note(t, a.read)
+	}
+	return err
+}

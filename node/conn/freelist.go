@@ -1,0 +1,56 @@
+package conn
+
+import "math/bits"
+
+// retainMax is how many bytes of free buffers are kept for reuse, whatever the limit.
+const retainMax = 32 << 20
+
+// freeList keeps buffers for reuse.
+type freeList struct {
+	limit, kept int64
+	classes     [32][][]byte // by the power of two
+}
+
+// class is the power of two of a buffer for n bytes.
+func class(n int) int { return bits.Len(uint(n - 1)) }
+
+// bufferSize is the capacity of a buffer for n bytes: a power of two if it can be reused.
+func bufferSize(n int) int64 {
+	if n > retainMax {
+		return int64(n)
+	}
+	return 1 << class(n)
+}
+
+// take returns a free buffer for n bytes, or nil.
+func (f *freeList) take(n int) []byte {
+	list := &f.classes[class(n)]
+	last := len(*list) - 1
+	if last < 0 {
+		return nil
+	}
+	buf := (*list)[last]
+	(*list)[last] = nil
+	*list = (*list)[:last]
+	f.kept -= int64(cap(buf))
+	return buf
+}
+
+// put keeps a buffer, which may be nil, at the expense of buffers of other sizes: those served
+// traffic that may be over.
+func (f *freeList) put(buf []byte) {
+	size := int64(cap(buf))
+	if size == 0 || size > f.limit {
+		return
+	}
+	own := class(cap(buf))
+	for other := 0; other <= class(retainMax) && f.kept+size > f.limit; {
+		if other == own || f.take(1<<other) == nil {
+			other++
+		}
+	}
+	if f.kept+size <= f.limit {
+		f.classes[own] = append(f.classes[own], buf)
+		f.kept += size
+	}
+}

@@ -1,0 +1,60 @@
+package conn
+
+import (
+	"encoding/binary"
+
+	"seedlog/clock/task"
+)
+
+// Origin says on whose behalf a request is made.
+type Origin uint8
+
+const (
+	// FromClient is any request that is not known to come from a node.
+	FromClient Origin = iota
+	// FromNode is the cluster's own traffic. It waits neither for the memory of clients nor for a
+	// connection slot.
+	FromNode
+	// Forwarded is sent by a node for a client. It uses the memory of clients, but needs no slot.
+	Forwarded
+)
+
+// originClientIDMax is how much of a client id Config.Origin gets to see.
+const originClientIDMax = 64
+
+// Origin is that of the current request. Only the task that runs Serve may call it.
+func (c *Conn) Origin() Origin { return c.origin }
+
+// OwnerOf names whose share of the node's memory and connections a client uses: its principal's, or
+// its address's if it is anonymous.
+func OwnerOf(principal, host string) string {
+	if principal == Anonymous {
+		return host
+	}
+	return principal
+}
+
+// classify reads the client id of the request that head announced, and sets the origin.
+func (c *Conn) classify(t *task.T, size int, key, version int16) error {
+	c.origin = FromClient
+	if c.s.cfg.Origin == nil || key == keyProduce || !c.authenticated || size < headerMin+2 {
+		return nil
+	}
+	const idAt = 4 + headerMin + 2
+	n := min(4+size, idAt+originClientIDMax)
+	if err := c.fill(t, n); err != nil {
+		return err
+	}
+	head := c.in.small[c.in.r : c.in.r+n]
+	length := max(int(int16(binary.BigEndian.Uint16(head[idAt-2:]))), 0)
+	c.origin = c.s.cfg.Origin(c, key, version, head[idAt:min(idAt+length, n)])
+	return nil
+}
+
+// budget is the one of the current request.
+func (c *Conn) budget() *Budget {
+	if c.origin == FromNode {
+		return c.s.cfg.NodeBudget
+	}
+	return c.s.cfg.Budget
+}

@@ -1,0 +1,100 @@
+package conn
+
+// chargeKind says what a buffer is to its frame.
+type chargeKind uint8
+
+const (
+	// earned: it holds the whole frame, of which at least a part in proportion has arrived.
+	earned chargeKind = iota
+	// growing: it holds the start of the frame, which will need a larger one.
+	growing
+	// advanced: it holds the whole frame, and was given before the bytes arrived.
+	advanced
+	// overflowing: it holds the whole frame, outside the limit.
+	overflowing
+)
+
+// charge is the memory of one buffer.
+type charge struct {
+	owner string // see OwnerOf
+	kind  chargeKind
+	bytes int64
+}
+
+// usage is a sum of charges.
+type usage struct{ total, growing, advanced int64 }
+
+func (u usage) plus(c charge, sign int64) usage {
+	u.total += sign * c.bytes
+	switch c.kind {
+	case growing:
+		u.growing += sign * c.bytes
+	case advanced:
+		u.advanced += sign * c.bytes
+	}
+	return u
+}
+
+// shares divides a limit among owners.
+//
+// An owner may hold three times what remains free: three quarters of the limit if it is alone, and
+// never all that others have left. A buffer must also leave as much of that share as it takes, which
+// bounds one connection and keeps room for the owner's smaller frames.
+//
+// The same rule applies to growing and to advanced buffers, within half the limit each, so that
+// neither kind keeps frames from completing.
+type shares struct {
+	limit  int64
+	used   usage
+	owners map[string]usage
+}
+
+const shareOfFree = 3
+
+func newShares(limit int64) shares {
+	return shares{limit: min(limit, 1<<60), owners: map[string]usage{}}
+}
+
+// fits reports whether an owner that holds held bytes may take n more of free ones.
+func fits(held, n, free int64) bool { return held+2*n <= shareOfFree*(free-n) }
+
+func (s *shares) allows(used, held usage, c charge) bool {
+	switch {
+	case c.kind == growing && !fits(held.growing, c.bytes, s.limit/2-used.growing):
+		return false
+	case c.kind == advanced && !fits(held.advanced, c.bytes, s.limit/2-used.advanced):
+		return false
+	}
+	return fits(held.total, c.bytes, s.limit-used.total)
+}
+
+// canEverHold reports whether c would fit if nothing else were held.
+func (s *shares) canEverHold(c charge) bool { return s.allows(usage{}, usage{}, c) }
+
+// exchange replaces old, which may be zero, with next if that fits. Both have the same owner.
+func (s *shares) exchange(old, next charge) bool {
+	used, held := s.used.plus(old, -1), s.owners[next.owner].plus(old, -1)
+	if !s.allows(used, held, next) {
+		return false
+	}
+	s.used, s.owners[next.owner] = used.plus(next, 1), held.plus(next, 1)
+	return true
+}
+
+// settle turns the charge of a frame that has stopped arriving into an earned one.
+func (s *shares) settle(c charge) charge {
+	next := charge{c.owner, earned, c.bytes}
+	s.used, s.owners[c.owner] = s.used.plus(c, -1).plus(next, 1), s.owners[c.owner].plus(c, -1).plus(next, 1)
+	return next
+}
+
+func (s *shares) remove(c charge) {
+	s.used = s.used.plus(c, -1)
+	if held := s.owners[c.owner].plus(c, -1); held.total > 0 {
+		s.owners[c.owner] = held
+	} else {
+		delete(s.owners, c.owner)
+	}
+}
+
+func (s *shares) heldBy(owner string) int64 { return s.owners[owner].total }
