@@ -101,7 +101,7 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 	}
 	op.selectRequested()
 	deadline := r.Received.Add(millis(min(int64(max(op.maxWaitMs, 0)), op.waitMaxMs())))
-	for !op.read(t) && t.Now() < deadline && !op.session.ends() {
+	for !op.read(t) && t.Now() < deadline {
 		op.release()
 		op.leaveFrame(r, reply)
 		r.Conn.Flush(t)
@@ -109,6 +109,9 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 			op.closeSession()
 			reply.Close("stopping")
 			return // op is still in the purgatory: it is not used again
+		}
+		if op.session.ends() {
+			deadline = t.Now()
 		}
 		op.s.refreshACLs(op.caller)
 		op.authorizeReplica()

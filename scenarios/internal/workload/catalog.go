@@ -28,6 +28,7 @@ func All() []Workload {
 		new(fetchSessions),
 		new(acls), // after credentials, which enables SASL
 		new(quotas),
+		new(slowClients),
 		txns,
 		&mixedGroups{transactions: txns},
 	}
