@@ -201,11 +201,11 @@ func (c *cluster) brokers() []string {
 func (m *member) run() {
 	t := m.c.t
 	t.Helper()
-	cfg, unknown, err := config.Parse(m.settings)
+	rt, settings := runtimeFor(t, m.settings)
+	cfg, unknown, err := config.Parse(settings)
 	if err != nil || len(unknown) > 0 {
 		t.Fatal(err, unknown)
 	}
-	rt := live.New(live.Options{})
 	m.done = make(chan error, 1)
 	m.n = node.New(node.Host{
 		RT: rt, Disk: osfs.New(osfs.Options{}), Net: redirectingNetwork{tcp.New(tcp.Config{}), m.c.moved},

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	mathrand "math/rand/v2"
 	"os"
 	"path/filepath"
@@ -88,6 +89,23 @@ func (s *events) Emit(e event.Event) {
 	s.t.Errorf("event %s: %+v", e.Name(), f.List)
 }
 
+// wallClock is a setting of the tests alone: the time, in RFC 3339, that a node's clock shows at its start.
+const wallClock = "wall-clock"
+
+// runtimeFor returns a node's runtime, and its settings without wallClock.
+func runtimeFor(t testing.TB, settings map[string]string) (*live.Runtime, map[string]string) {
+	var o live.Options
+	if text, ok := settings[wallClock]; ok {
+		at, err := time.Parse(time.RFC3339, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.WallOffset, settings = time.Until(at), maps.Clone(settings)
+		delete(settings, wallClock)
+	}
+	return live.New(o), settings
+}
+
 // start brings a node up on dir and returns when it serves.
 func start(t testing.TB, dir string, settings map[string]string, sink *events) *running {
 	t.Helper()
@@ -98,6 +116,7 @@ func start(t testing.TB, dir string, settings map[string]string, sink *events) *
 	for k, v := range settings {
 		props[k] = v
 	}
+	rt, props := runtimeFor(t, props)
 	cfg, _, err := config.Parse(props)
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +124,6 @@ func start(t testing.TB, dir string, settings map[string]string, sink *events) *
 	if sink == nil {
 		sink = &events{t: t}
 	}
-	rt := live.New(live.Options{})
 	r := &running{t: t, done: make(chan error, 1), net: tcp.New(tcp.Config{})}
 	r.n = node.New(node.Host{
 		RT: rt, Disk: osfs.New(osfs.Options{}), Net: r.net,

@@ -58,7 +58,7 @@ func TestOpensDataOfTheFirstRelease(t *testing.T) {
 	settings := map[string]string{"offsets.retention.minutes": "52560000"} // the commits must outlive the archives
 	for _, name := range []string{"single", "single-killed"} {
 		t.Run(name, func(t *testing.T) {
-			dir := unpackRelease(t, name)
+			dir := unpackRelease(t, releaseData, name)
 			for restarts := range int64(2) {
 				func() {
 					r := start(t, dir, settings, nil)
@@ -69,20 +69,25 @@ func TestOpensDataOfTheFirstRelease(t *testing.T) {
 		})
 	}
 	t.Run("three-nodes", func(t *testing.T) {
-		dir := unpackRelease(t, "three-nodes")
-		c := newCluster(t, 3, false, settings)
-		c.moved = map[string]string{}
-		for i, m := range c.members {
-			m.settings["log.dirs"] = filepath.Join(dir, fmt.Sprint("node-", m.id), "data")
-			c.moved[fmt.Sprint("127.0.0.1:", releasePort+2*i)] = m.broker
-			c.moved[fmt.Sprint("127.0.0.1:", releasePort+2*i+1)] = m.control
-		}
+		c := clusterOnRelease(t, unpackRelease(t, releaseData, "three-nodes"), releasePort, settings)
 		for restarts := range int64(2) {
 			c.start()
 			checkAndExtendRelease(t, c.client, releaseRecords+restarts)
 			c.stop()
 		}
 	})
+}
+
+// clusterOnRelease returns a cluster on the directories of `seedlog dev --port port`.
+func clusterOnRelease(t *testing.T, dir string, port int, settings map[string]string) *cluster {
+	c := newCluster(t, 3, false, settings)
+	c.moved = map[string]string{}
+	for i, m := range c.members {
+		m.settings["log.dirs"] = filepath.Join(dir, fmt.Sprint("node-", m.id), "data")
+		c.moved[fmt.Sprint("127.0.0.1:", port+2*i)] = m.broker
+		c.moved[fmt.Sprint("127.0.0.1:", port+2*i+1)] = m.control
+	}
+	return c
 }
 
 // redirectingNetwork dials a node's new address in place of the one in stored metadata.
@@ -107,8 +112,8 @@ func requireNoError(t *testing.T, errs ...error) {
 	}
 }
 
-func unpackRelease(t *testing.T, name string) string {
-	archive, err := zip.OpenReader(filepath.Join(releaseData, name+".zip"))
+func unpackRelease(t *testing.T, folder, name string) string {
+	archive, err := zip.OpenReader(filepath.Join(folder, name+".zip"))
 	requireNoError(t, err)
 	defer archive.Close()
 	dir := t.TempDir()
@@ -116,13 +121,13 @@ func unpackRelease(t *testing.T, name string) string {
 	return dir
 }
 
-func checkAndExtendRelease(t *testing.T, connect func(...kgo.Opt) *kgo.Client, end int64) {
+func checkAndExtendRelease(t *testing.T, connect func(...kgo.Opt) *kgo.Client, end int64, otherTopics ...string) {
 	client := connect(kgo.ConsumeTopics("orders", "accounts"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))
 	defer client.Close()
 	checkReleaseRecords(t, client, end)
 	admin := kadm.NewClient(client)
-	checkReleaseConfigs(t, admin)
+	checkReleaseConfigs(t, admin, otherTopics)
 	same := func(a, b kadm.Offset) bool { return a.At == b.At && a.Metadata == b.Metadata }
 	for i, group := range releaseGroups {
 		got, err := admin.FetchOffsets(timeout(t), group)
@@ -153,7 +158,7 @@ func checkReleaseRecords(t *testing.T, client *kgo.Client, end int64) {
 	}
 }
 
-func checkReleaseConfigs(t *testing.T, admin *kadm.Client) {
+func checkReleaseConfigs(t *testing.T, admin *kadm.Client, otherTopics []string) {
 	check := func(resource kadm.ResourceConfig, want map[string]string) {
 		got := map[string]string{}
 		for _, c := range resource.Configs {
@@ -174,7 +179,7 @@ func checkReleaseConfigs(t *testing.T, admin *kadm.Client) {
 	requireNoError(t, err)
 	check(described[0], releaseBrokerConfigs)
 	topics, err := admin.ListTopics(timeout(t))
-	if err != nil || len(topics) != len(releaseTopics) {
+	if err != nil || len(topics) != len(releaseTopics)+len(otherTopics) {
 		t.Errorf("topics: %v, %v", topics.Names(), err)
 	}
 }

@@ -22,7 +22,13 @@ func TestWriteReleaseData(t *testing.T) {
 	if *releaseBinary == "" {
 		t.Skip("regenerates test data; needs -release-binary")
 	}
-	addr := fmt.Sprint("127.0.0.1:", releasePort)
+	writeRelease(t, *releaseBinary, releaseData, releasePort, nil, func(string, string, int16) {})
+}
+
+// writeRelease runs a binary on one node and on three, and packs its directories into folder. fillMore
+// adds to what fillRelease writes.
+func writeRelease(t *testing.T, binary, folder string, port int, settings []string, fillMore func(dir, addr string, nodes int16)) {
+	addr := fmt.Sprint("127.0.0.1:", port)
 	for _, c := range []struct {
 		name  string
 		nodes int16
@@ -31,19 +37,24 @@ func TestWriteReleaseData(t *testing.T) {
 	}{
 		{"single", 1, syscall.SIGTERM, []string{"start", "--listen", addr}},
 		{"single-killed", 1, syscall.SIGKILL, []string{"start", "--listen", addr}},
-		{"three-nodes", 3, syscall.SIGTERM, []string{"dev", "--port", fmt.Sprint(releasePort)}},
+		{"three-nodes", 3, syscall.SIGTERM, []string{"dev", "--port", fmt.Sprint(port)}},
 	} {
 		dir := t.TempDir()
-		cmd := exec.CommandContext(t.Context(), *releaseBinary, append(c.args, "--data-dir", dir,
+		for _, setting := range settings {
+			c.args = append(c.args, "--set", setting)
+		}
+		cmd := exec.CommandContext(t.Context(), binary, append(c.args, "--data-dir", dir,
 			"--set", "offsets.topic.num.partitions=5", "--set", "log.index.size.max.bytes=1024",
 			"--set", "metadata.log.max.record.bytes.between.snapshots=1500")...)
+		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets dev stop its nodes
 		requireNoError(t, cmd.Start())
 		fillRelease(t, addr, c.nodes)
+		fillMore(dir, addr, c.nodes)
 		requireNoError(t, cmd.Process.Signal(c.stop))
 		if err := cmd.Wait(); err != nil && c.stop != syscall.SIGKILL {
 			t.Fatal(err)
 		}
-		packRelease(t, dir, c.name)
+		packRelease(t, dir, filepath.Join(folder, c.name+".zip"))
 	}
 }
 
@@ -88,7 +99,7 @@ func fillRelease(t *testing.T, addr string, nodes int16) {
 	requireNoError(t, err, deleted.Error())
 }
 
-func packRelease(t *testing.T, dir, name string) {
+func packRelease(t *testing.T, dir, to string) {
 	// The ballast is only reserved space. The other files belong to seedlog dev and contain local paths.
 	for _, pattern := range []string{".ballast", "node-?/data/.ballast", "node-?/*.*"} {
 		paths, err := filepath.Glob(filepath.Join(dir, pattern))
@@ -100,5 +111,5 @@ func packRelease(t *testing.T, dir, name string) {
 	var archive bytes.Buffer
 	w := zip.NewWriter(&archive)
 	requireNoError(t, w.AddFS(os.DirFS(dir)), w.Close())
-	requireNoError(t, os.WriteFile(filepath.Join(releaseData, name+".zip"), archive.Bytes(), 0o644))
+	requireNoError(t, os.WriteFile(to, archive.Bytes(), 0o644))
 }

@@ -21,17 +21,20 @@ import (
 type Options struct {
 	// Chaos, if not zero, seeds random yields before locks.
 	Chaos uint64
+	// WallOffset is added to the wall clock, for tests that open data of another date.
+	WallOffset time.Duration
 }
 
 // Runtime is a task.Runtime on goroutines.
 type Runtime struct {
 	start  time.Time
+	offset time.Duration
 	policy task.Policy
 }
 
 // New returns a runtime whose monotonic clock starts now.
 func New(o Options) *Runtime {
-	rt := &Runtime{start: time.Now()}
+	rt := &Runtime{start: time.Now(), offset: o.WallOffset}
 	if o.Chaos != 0 {
 		rt.policy = &chaos{seed: o.Chaos}
 	}
@@ -41,8 +44,8 @@ func New(o Options) *Runtime {
 // Now is the time since the runtime was made.
 func (rt *Runtime) Now() clock.Instant { return clock.Instant(time.Since(rt.start)) }
 
-// UnixMilli is the machine's wall clock.
-func (rt *Runtime) UnixMilli() int64 { return time.Now().UnixMilli() }
+// UnixMilli is the machine's wall clock, plus Options.WallOffset.
+func (rt *Runtime) UnixMilli() int64 { return time.Now().UnixMilli() + rt.offset.Milliseconds() }
 
 // Policy is nil unless Options.Chaos was set.
 func (rt *Runtime) Policy() task.Policy { return rt.policy }
