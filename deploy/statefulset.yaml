@@ -13,6 +13,26 @@ spec:
     - {name: controller, port: 9093}
     - {name: http, port: 9644}
 ---
+# The controller port has no authentication, so only the nodes may reach it. This needs a network plugin
+# that enforces policies. Ports that are not listed here are closed.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: seedlog
+spec:
+  podSelector:
+    matchLabels: {app.kubernetes.io/name: seedlog}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: {app.kubernetes.io/name: seedlog}
+      ports:
+        - {protocol: TCP, port: 9093}
+    - ports:  # from anywhere; add `from` to admit only your clients and your monitoring
+        - {protocol: TCP, port: 9092}
+        - {protocol: TCP, port: 9644}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
