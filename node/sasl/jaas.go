@@ -1,9 +1,12 @@
 package sasl
 
 import (
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // ParseJAAS reads the value of sasl.jaas.config, which holds one module:
@@ -20,36 +23,94 @@ func ParseJAAS(text string) (LoginModule, error) {
 	return m, p.err
 }
 
-// ParseJAASFile reads a file as java.security.auth.login.config names it, and returns the
+// JAAS returns the module as a value of sasl.jaas.config. It holds passwords: never print it.
+func (m LoginModule) JAAS() string {
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
+	var b strings.Builder
+	fmt.Fprintf(&b, `"%s" required`, escape(m.Class))
+	for _, name := range slices.Sorted(maps.Keys(m.Options)) {
+		fmt.Fprintf(&b, ` "%s"="%s"`, escape(name), escape(m.Options[name]))
+	}
+	return b.String() + ";"
+}
+
+// ParseJAASFile is [ExpandJAASFile] without any system property.
+func ParseJAASFile(text string) (map[string][]LoginModule, error) { return ExpandJAASFile(text, nil) }
+
+// ExpandJAASFile reads a file as java.security.auth.login.config names it, and returns the
 // modules by section:
 //
 //	KafkaServer { MODULE; ... }; ...
-func ParseJAASFile(text string) (map[string][]LoginModule, error) {
+//
+// As in the JVM, ${NAME} in an option's value stands for a system property.
+func ExpandJAASFile(text string, properties map[string]string) (map[string][]LoginModule, error) {
 	p := &jaasParser{text: strings.TrimPrefix(text, "\ufeff")}
+	p.expand = func(value string) (string, error) { return ExpandProperties(value, properties) }
 	sections := map[string][]LoginModule{}
 	for p.more() {
 		name := p.word("a section name")
-		p.expect('{')
-		for p.err == nil && !p.accept('}') {
-			sections[name] = append(sections[name], p.module())
+		if _, seen := sections[name]; seen {
+			p.refuse("an earlier section has the same name: merge them")
 		}
+		p.expect('{')
+		var modules []LoginModule
+		for p.err == nil && !p.accept('}') {
+			modules = append(modules, p.module())
+		}
+		sections[name] = modules
 		p.expect(';')
 	}
 	return sections, p.err
 }
 
-// jaasParser keeps its first error and reads nothing after it.
-type jaasParser struct {
-	text string
-	at   int
-	err  error
+// ExpandProperties replaces each ${NAME} with a system property and ${/} with a slash, as the JVM
+// does. It keeps ${{...}} and an unclosed ${. Errors do not quote the text, which may be a password.
+func ExpandProperties(text string, properties map[string]string) (string, error) {
+	var b strings.Builder
+	for rest := text; rest != ""; {
+		before, after, opened := strings.Cut(rest, "${")
+		end := "}"
+		if strings.HasPrefix(after, "{") {
+			end = "}}"
+		}
+		name, after, closed := strings.Cut(after, end)
+		if !opened || !closed {
+			return b.String() + rest, nil
+		}
+		value, set := properties[name]
+		switch {
+		case end == "}}":
+			value = "${" + name + end
+		case name == "/":
+			value = "/"
+		case !set:
+			return "", errors.New("a ${NAME} placeholder names a system property that is not set: add -DNAME=VALUE to KAFKA_OPTS")
+		}
+		b.WriteString(before + value)
+		rest = after
+	}
+	if b.Len() == 0 && text != "" {
+		return "", errors.New("a ${NAME} placeholder expands to an empty value: give the system property a value")
+	}
+	return b.String(), nil
 }
 
-func (p *jaasParser) fail(expected string) {
+// jaasParser reads the tokens of java.io.StreamTokenizer. It also takes bare words that Java
+// refuses, such as numbers. It keeps its first error and reads nothing after it.
+type jaasParser struct {
+	text   string
+	expand func(value string) (string, error) // nil in sasl.jaas.config
+	at     int
+	err    error
+}
+
+func (p *jaasParser) fail(expected string) { p.refuse("expected " + expected) }
+
+func (p *jaasParser) refuse(why string) {
 	if p.err == nil {
 		before := p.text[:p.at]
-		p.err = fmt.Errorf("invalid JAAS configuration at line %d, column %d: expected %s",
-			1+strings.Count(before, "\n"), p.at-strings.LastIndexByte(before, '\n'), expected)
+		p.err = fmt.Errorf("invalid JAAS configuration at line %d, column %d: %s",
+			1+strings.Count(before, "\n"), p.at-strings.LastIndexByte(before, '\n'), why)
 	}
 }
 
@@ -62,9 +123,21 @@ func (p *jaasParser) module() LoginModule {
 	for p.err == nil && !p.accept(';') {
 		name := p.word("an option or a semicolon")
 		p.expect('=')
-		m.Options[name] = p.word("a value")
+		m.Options[name] = p.value()
 	}
 	return m
+}
+
+func (p *jaasParser) value() string {
+	value := p.word("a value")
+	if p.expand == nil {
+		return value
+	}
+	value, err := p.expand(value)
+	if err != nil {
+		p.refuse(err.Error())
+	}
+	return value
 }
 
 // more skips space and comments, and reports whether a token follows.
@@ -76,14 +149,19 @@ func (p *jaasParser) more() bool {
 		case strings.HasPrefix(rest, "/*"):
 			_, rest, _ = strings.Cut(rest[2:], "*/")
 			p.at = len(p.text) - len(rest)
-		case strings.HasPrefix(rest, "//"):
-			_, rest, _ = strings.Cut(rest, "\n")
-			p.at = len(p.text) - len(rest)
+		case rest[0] == '/': // one slash is enough
+			for p.inLine() {
+				p.at++
+			}
 		default:
 			return true
 		}
 	}
 	return false
+}
+
+func (p *jaasParser) inLine() bool {
+	return p.at < len(p.text) && p.text[p.at] != '\n' && p.text[p.at] != '\r'
 }
 
 func (p *jaasParser) accept(c byte) bool {
@@ -101,23 +179,37 @@ func (p *jaasParser) expect(c byte) {
 }
 
 // word reads a bare or quoted string.
-func (p *jaasParser) word(what string) string {
+func (p *jaasParser) word(what string) (word string) {
 	if p.accept('"') || p.accept('\'') {
-		return p.quoted(p.text[p.at-1])
+		word = p.quoted(p.text[p.at-1])
+	} else {
+		word = p.bare(what)
 	}
+	if !utf8.ValidString(word) {
+		p.refuse("the text is not UTF-8: convert its encoding")
+	}
+	return word
+}
+
+func (p *jaasParser) bare(what string) string {
 	start := p.at
 	for p.at < len(p.text) && p.text[p.at] > ' ' && strings.IndexByte(`=;{}"'/`, p.text[p.at]) < 0 {
 		p.at++
 	}
 	if p.at == start {
 		p.fail(what)
+	} else if rest := p.text[p.at:]; strings.HasPrefix(rest, "/") {
+		// Part of a path, URL or password would be read as a comment.
+		if p.text[p.at-1] == ':' || !strings.HasPrefix(rest, "//") && !strings.HasPrefix(rest, "/*") {
+			p.fail("quotes around a value that has a slash")
+		}
 	}
 	return p.text[start:p.at]
 }
 
 func (p *jaasParser) quoted(quote byte) string {
 	var b strings.Builder
-	for p.at < len(p.text) && p.text[p.at] != '\n' {
+	for p.inLine() {
 		c := p.text[p.at]
 		p.at++
 		switch {

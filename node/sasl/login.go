@@ -3,6 +3,7 @@ package sasl
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -22,6 +23,9 @@ type LoginModule struct {
 // FindModule returns the module in the value of sasl.jaas.config. If that is empty, it returns the
 // mechanism's module from a section of a JAAS file, or else the section's first, because Kafka
 // accepts the credentials of any module. Without either it returns the zero module.
+//
+// For PLAIN, the user_NAME options of the result are those of every PlainLoginModule, and of no
+// other class. The first module that names a user gives its password.
 func FindModule(mechanism, jaasConfig string, modules []LoginModule) (LoginModule, error) {
 	if jaasConfig != "" {
 		m, err := ParseJAAS(jaasConfig)
@@ -33,23 +37,70 @@ func FindModule(mechanism, jaasConfig string, modules []LoginModule) (LoginModul
 	if len(modules) == 0 {
 		return LoginModule{}, nil
 	}
-	class := scramModule
-	switch mechanism {
-	case Plain:
-		class = plainModule
-	case OAuthBearer:
-		class = oauthModule
-	}
+	class := ModuleClass(mechanism)
 	m := modules[max(0, slices.IndexFunc(modules, func(m LoginModule) bool { return m.Class == class }))]
 	switch {
-	case strings.HasSuffix(m.Class, ".Krb5LoginModule"):
+	case m.isKerberos():
 		return m, CheckMechanism("GSSAPI")
-	case m.Class != plainModule && m.Class != scramModule && m.Class != oauthModule:
+	case slices.ContainsFunc(modules, LoginModule.isPlugin):
 		return m, fmt.Errorf("the JAAS login module is not supported, because Java classes cannot be loaded: use %s", class)
 	case strings.EqualFold(m.Options["tokenauth"], "true"):
 		return m, errors.New("delegation tokens are not supported: remove the JAAS option tokenauth")
+	case mechanism == Plain:
+		m.Options = withPlainUsers(withCredentials(m.Options, modules), modules)
+	case mechanism != OAuthBearer:
+		m.Options = withCredentials(m.Options, modules)
 	}
 	return m, nil
+}
+
+// ModuleClass returns the class of Kafka's login module for a mechanism.
+func ModuleClass(mechanism string) string {
+	switch mechanism {
+	case Plain:
+		return plainModule
+	case OAuthBearer:
+		return oauthModule
+	}
+	return scramModule
+}
+
+func (m LoginModule) isKerberos() bool { return strings.HasSuffix(m.Class, ".Krb5LoginModule") }
+
+func (m LoginModule) isPlugin() bool {
+	return m.Class != plainModule && m.Class != scramModule && m.Class != oauthModule && !m.isKerberos()
+}
+
+func withPlainUsers(options map[string]string, modules []LoginModule) map[string]string {
+	out := map[string]string{}
+	for name, value := range options { //order: fills a map
+		if !strings.HasPrefix(name, "user_") {
+			out[name] = value
+		}
+	}
+	for _, m := range slices.Backward(modules) {
+		if m.Class == plainModule {
+			for user, password := range m.WithPrefix("user_") { //order: fills a map
+				out["user_"+user] = password
+			}
+		}
+	}
+	return out
+}
+
+// withCredentials adds the username and password that options lacks from the section's modules.
+// Kafka pools those of all PLAIN and SCRAM modules, and picks among several in no defined order.
+func withCredentials(options map[string]string, section []LoginModule) map[string]string {
+	out := map[string]string{}
+	maps.Copy(out, options)
+	for _, m := range section {
+		for _, name := range []string{"username", "password"} {
+			if value := m.Options[name]; value != "" && out[name] == "" && (m.Class == plainModule || m.Class == scramModule) {
+				out[name] = value
+			}
+		}
+	}
+	return out
 }
 
 // WithPrefix returns the options whose names have a prefix, such as "user_", without it.

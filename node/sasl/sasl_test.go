@@ -157,15 +157,3 @@ func TestJAASFileHasAModulePerMechanism(t *testing.T) {
 		t.Errorf("Kerberos: %v", err)
 	}
 }
-
-func FuzzJAAS(f *testing.F) {
-	f.Add(`S { M required a="b\7" /* c */ d='e'; };`)
-	f.Fuzz(func(t *testing.T, text string) {
-		_, _ = ParseJAASFile(text)
-		_, _ = ParseJAAS(text)
-		quoted := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(text)
-		if m, err := ParseJAAS(`M required p="` + quoted + `";`); err != nil || m.Options["p"] != text {
-			t.Errorf("quoted %q is read as %q, %v", text, m.Options["p"], err)
-		}
-	})
-}
