@@ -64,7 +64,11 @@ func refusedSettings(r meta.ConfigResource, set meta.Config) (list []error) {
 		if def == nil || def.Status == config.NoEffect {
 			continue
 		}
-		if err := def.Check(e.Value); err != nil {
+		err := def.Check(e.Value)
+		if r.Type == meta.BrokerResource {
+			err = config.CheckDynamicBroker(e.Name, e.Value)
+		}
+		if err != nil {
 			list = append(list, fmt.Errorf("dynamic setting of %s: %w (kafka-configs --alter --delete-config %s)", owner, err, e.Name))
 		}
 	}

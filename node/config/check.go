@@ -10,6 +10,10 @@ import (
 
 // Check reports what is wrong with a value, as a [*ValueError]. The error never holds a password.
 func (d *Def) Check(value string) error {
+	if d.Type != Password && holdsSecret(value) {
+		return &ValueError{Name: d.Name, Value: "[hidden]", Why: "The value holds a private key or a password: " +
+			"check the setting's name, and that its line does not end with a backslash"}
+	}
 	if err := d.validate(value); err != nil {
 		return err
 	}
@@ -17,6 +21,20 @@ func (d *Def) Check(value string) error {
 		return d.invalid(value, d.Reason+": remove the setting to run without it")
 	}
 	return nil
+}
+
+// holdsSecret recognizes a secret in the wrong setting, which errors and DescribeConfigs would show.
+func holdsSecret(value string) bool {
+	return slices.ContainsFunc([]string{"PRIVATE KEY-----", "sasl.jaas.config=", "LoginModule required", ".password=", ".secret="},
+		func(mark string) bool { return strings.Contains(value, mark) })
+}
+
+// trim removes the space around a value. As in Kafka, a password keeps spaces outside ASCII. d may be nil.
+func (d *Def) trim(value string) string {
+	if d != nil && d.Type == Password {
+		return strings.TrimFunc(value, func(r rune) bool { return r <= ' ' })
+	}
+	return strings.TrimSpace(value)
 }
 
 func (d *Def) invalid(value, why string) error {

@@ -113,9 +113,18 @@ func parseServers(text string) ([]string, error) {
 	return out, nil
 }
 
+// TrimListenerName returns host:port without the NAME:// that Kafka allows before it and ignores.
+func TrimListenerName(addr string) string {
+	if name, rest, ok := strings.Cut(addr, "://"); ok && !strings.Contains(name, ":") && strings.Trim(name, hostBytes) == "" {
+		return rest
+	}
+	return addr
+}
+
 // splitHostPort splits "host:port"; what says which half is wrong, or is empty. An IPv6
 // address stands in brackets.
 func splitHostPort(addr string) (host string, port int32, what string) {
+	addr = TrimListenerName(addr)
 	colon := strings.LastIndexByte(addr, ':')
 	if colon < 0 {
 		return "", 0, "port"

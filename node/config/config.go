@@ -115,7 +115,7 @@ func Parse(props map[string]string) (c *Config, unknown []string, err error) {
 		if err := CheckBroker(k, props[k]); err != nil {
 			return nil, unknown, err
 		}
-		static[k] = strings.TrimSpace(props[k])
+		static[k] = BrokerDef(k).trim(props[k])
 	}
 	c = &Config{static: static}
 	if err := c.resolve(); err != nil {
@@ -138,8 +138,8 @@ func (c *Config) WithDynamic(perBroker, allBrokers map[string]string) *Config {
 func valid(props map[string]string) map[string]string {
 	out := make(map[string]string, len(props))
 	for _, k := range sortedKeys(props) {
-		if CheckBroker(k, props[k]) == nil {
-			out[k] = strings.TrimSpace(props[k])
+		if CheckDynamicBroker(k, props[k]) == nil {
+			out[k] = BrokerDef(k).trim(props[k])
 		}
 	}
 	return out

@@ -1,6 +1,9 @@
 package config
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Source tells which layer a value comes from, numbered as DescribeConfigs does.
 type Source int8
@@ -61,7 +64,7 @@ func (c *Config) DescribeBroker() []Entry {
 		if _, _, set := c.lookup(d.Name); d.Internal && !set {
 			continue
 		}
-		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation(), ReadOnly: d.Scope == ReadOnly, Sensitive: d.Type == Password}
+		e := Entry{Name: d.Name, Type: d.Type, Doc: d.documentation(), ReadOnly: d.Scope == ReadOnly, Sensitive: d.sensitive()}
 		e.Synonyms = c.layers([]synonym{{name: d.Name}})
 		if len(e.Synonyms) > 0 {
 			e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source
@@ -71,6 +74,22 @@ func (c *Config) DescribeBroker() []Entry {
 		out = append(out, e)
 	}
 	return out
+}
+
+// sensitive reports whether DescribeConfigs hides a broker setting. Kafka hides passwords and every
+// setting whose type it does not know: the authorizer's, and most that have a mechanism's prefix.
+func (d *Def) sensitive() bool {
+	name := d.Name
+	if rest, ok := strings.CutPrefix(name, "listener.name."); ok {
+		_, name, _ = strings.Cut(rest, ".")
+	}
+	if brokerByName[name] == nil {
+		_, name, _ = strings.Cut(name, ".")
+		return !slices.Contains([]string{
+			"sasl.login.callback.handler.class", "sasl.login.class", "sasl.server.callback.handler.class", "connections.max.reauth.ms",
+		}, name)
+	}
+	return d.Type == Password || name == "super.users" || name == "allow.everyone.if.no.acl.found"
 }
 
 // listenerDefs returns the settings that are set with a listener's prefix, sorted by name.
@@ -93,7 +112,7 @@ func (c *Config) DescribeDynamic(overrides map[string]string, source Source) []E
 		e := Entry{Name: name, Value: overrides[name], Source: source, Type: String}
 		e.Sensitive = source == SourceDynamicBroker || source == SourceDynamicDefault // an unknown setting may be a password
 		if d := BrokerDef(name); d != nil {
-			e.Type, e.Doc, e.Sensitive = d.Type, d.documentation(), d.Type == Password
+			e.Type, e.Doc, e.Sensitive = d.Type, d.documentation(), d.sensitive()
 		}
 		e.Synonyms = []Synonym{{Name: name, Value: e.Value, Source: source}}
 		out = append(out, e)

@@ -1,50 +1,126 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf16"
+	"unicode/utf8"
 )
 
 // MaxPropertiesBytes bounds a properties file.
 const MaxPropertiesBytes = 1 << 20
 
+// Property is one entry of a properties file.
+type Property struct {
+	Name, Value string
+	// Line is where the entry begins, from 1.
+	Line int
+	// UTF8 is set if the entry has UTF-8 outside ASCII, which Java reads as other characters.
+	UTF8 bool
+}
+
 // ParseProperties reads Java's properties syntax: `key=value`, `key: value` or `key value`
 // lines, # and ! comments, \ at the end of a line to go on, and \t \n \r \f \uXXXX escapes.
-// A later line wins. The error names the line.
+// A later line wins. An entry that is not valid UTF-8 is ISO-8859-1, as every entry is in Java.
+// The error names the line.
 func ParseProperties(text string) (map[string]string, error) {
+	entries, err := ScanProperties(text)
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[string]string, len(entries))
+	for _, p := range entries {
+		out[p.Name] = p.Value
+	}
+	return out, nil
+}
+
+// ScanProperties is [ParseProperties], but returns every entry in the order of the text.
+func ScanProperties(text string) ([]Property, error) {
 	if len(text) > MaxPropertiesBytes {
 		return nil, fmt.Errorf("properties of %d bytes: at most %d are read", len(text), MaxPropertiesBytes)
 	}
 	if strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
 		return nil, fmt.Errorf("the file is UTF-16: save it as UTF-8")
 	}
-	text = strings.TrimPrefix(text, "\ufeff")
-	out := make(map[string]string)
-	lines := strings.Split(strings.ReplaceAll(strings.ReplaceAll(text, "\r\n", "\n"), "\r", "\n"), "\n")
-	for i := 0; i < len(lines); i++ {
-		first := i + 1
-		line := strings.TrimLeft(lines[i], " \t\f")
-		if line == "" || line[0] == '#' || line[0] == '!' {
-			continue
-		}
-		for continues(line) {
-			line = line[:len(line)-1]
-			if i+1 == len(lines) {
-				break
+	var out []Property
+	for _, line := range logicalLines(strings.TrimPrefix(text, "\ufeff")) {
+		if entry := line.text; entry != "" && entry[0] != '#' && entry[0] != '!' {
+			p := Property{Line: line.number}
+			entry, p.UTF8 = decode(entry)
+			var err error
+			if p.Name, p.Value, err = splitProperty(entry); err != nil {
+				return nil, fmt.Errorf("line %d: %w", p.Line, err)
 			}
-			i++
-			line += strings.TrimLeft(lines[i], " \t\f")
+			out = append(out, p)
 		}
-		k, v, err := splitProperty(line)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", first, err)
-		}
-		out[k] = v
 	}
 	return out, nil
+}
+
+// ParsePropertyValue reads text as what follows `key=` in a properties file. A line break that no
+// backslash precedes would end the value there. It is kept, and reported as multiline.
+func ParsePropertyValue(text string) (value string, multiline bool, err error) {
+	if continues(text) {
+		return "", false, errors.New(`the value ends with a backslash: write \\ for a backslash`)
+	}
+	var lines []string
+	for _, line := range logicalLines("=" + text) {
+		if line.text != "" {
+			decoded, _ := decode(line.text)
+			lines = append(lines, decoded)
+		}
+	}
+	value, err = unescape(strings.TrimLeft(strings.Join(lines, "\n")[1:], blanks))
+	return value, len(lines) > 1, err
+}
+
+// blanks is the white space of a properties file.
+const blanks = " \t\f"
+
+// logicalLine is a line with its continuations, without leading white space.
+type logicalLine struct {
+	text   string
+	number int
+}
+
+func logicalLines(text string) []logicalLine {
+	var out []logicalLine
+	var joined strings.Builder
+	first := 0
+	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n")
+	for i, line := range lines {
+		line = strings.TrimLeft(line, blanks)
+		comment := false
+		if joined.Len() == 0 {
+			first, comment = i+1, strings.HasPrefix(line, "#") || strings.HasPrefix(line, "!")
+		}
+		more := !comment && continues(line)
+		if more {
+			line = line[:len(line)-1]
+		}
+		joined.WriteString(line)
+		if !more || i == len(lines)-1 {
+			out = append(out, logicalLine{joined.String(), first})
+			joined.Reset()
+		}
+	}
+	return out
+}
+
+// decode converts text to UTF-8 from ISO-8859-1, unless it is UTF-8 already.
+func decode(text string) (decoded string, multibyte bool) {
+	if utf8.ValidString(text) {
+		return text, utf8.RuneCountInString(text) < len(text)
+	}
+	runes := make([]rune, len(text))
+	for i := range runes {
+		runes[i] = rune(text[i])
+	}
+	return string(runes), false
 }
 
 // continues reports whether the line ends in an odd number of backslashes.
@@ -68,9 +144,9 @@ func splitProperty(line string) (key, value string, err error) {
 			break
 		}
 	}
-	rest := strings.TrimLeft(line[end:], " \t\f")
+	rest := strings.TrimLeft(line[end:], blanks)
 	if rest != "" && (rest[0] == '=' || rest[0] == ':') {
-		rest = strings.TrimLeft(rest[1:], " \t\f")
+		rest = strings.TrimLeft(rest[1:], blanks)
 	}
 	if key, err = unescape(line[:end]); err != nil {
 		return "", "", err

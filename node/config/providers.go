@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 const (
@@ -25,33 +26,75 @@ type ProviderEnv struct {
 	RealPath func(path string) (string, error)
 }
 
+var (
+	placeholder = regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
+	// secretPlaceholder matches a password, alone or as a JAAS option, that is nothing but ${...}.
+	secretPlaceholder = regexp.MustCompile(`(?:^|=\s*["'])\$\{[^}]+\}(?:$|["'])`)
+)
+
+// IsPlaceholder reports whether the whole of a password has the form ${...}.
+func IsPlaceholder(password string) bool {
+	return password != "" && secretPlaceholder.FindString(password) == password
+}
+
 // ResolveProviders returns the properties with each ${provider:[path:]key} replaced by the value
 // of Kafka's env, file or directory provider (KIP-421). Kafka keeps a placeholder that it cannot
-// resolve as the value; here that is an error.
+// resolve as the value; here that is an error. So is a password that has the form ${...} and
+// names no provider.
 func ResolveProviders(props map[string]string, env ProviderEnv) (map[string]string, error) {
-	placeholder := regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
-	declared := SplitList(props["config.providers"])
 	out := make(map[string]string, len(props))
 	for _, name := range sortedKeys(props) {
-		var failed error
-		out[name] = placeholder.ReplaceAllStringFunc(props[name], func(text string) string {
-			m := placeholder.FindStringSubmatch(text)
-			value, err := text, error(nil) // other text of this shape may be part of a password
-			if slices.Contains(declared, m[1]) {
-				value, err = provider{env, props, providerPrefix + m[1]}.get(m[2], m[3])
-			} else if slices.Contains([]string{"env", "file", "dir", "directory"}, m[1]) {
-				err = fmt.Errorf("config.providers does not list %s", m[1])
-			}
-			if err != nil && failed == nil {
-				failed = fmt.Errorf("%s: cannot resolve %s: %w", name, text, err)
-			}
-			return value
-		})
-		if failed != nil {
-			return nil, failed
+		var err error
+		if out[name], err = resolve(name, props, env); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return out, nil
+}
+
+func resolve(name string, props map[string]string, env ProviderEnv) (resolved string, failed error) {
+	declared := SplitList(props["config.providers"])
+	isDeclared := func(text string) bool {
+		m := placeholder.FindStringSubmatch(text)
+		return m != nil && slices.Contains(declared, m[1])
+	}
+	resolved = placeholder.ReplaceAllStringFunc(props[name], func(text string) string {
+		m := placeholder.FindStringSubmatch(text)
+		p := provider{env, props, providerPrefix + m[1]}
+		value, err := text, error(nil) // other text of this shape may be part of a password
+		if isDeclared(text) {
+			value, err = p.get(m[2], m[3])
+		} else if p.setting("class") != "" || slices.Contains([]string{"env", "file", "dir", "directory"}, m[1]) {
+			err = fmt.Errorf("config.providers does not list %s", m[1])
+		}
+		if err != nil && failed == nil {
+			failed = fmt.Errorf("cannot resolve %s: %w", text, err)
+		}
+		return value
+	})
+	for _, text := range secretPlaceholders(name, props[name]) {
+		if failed == nil && !isDeclared(text) {
+			failed = errors.New("a password is a ${...} placeholder that no provider in config.providers resolves: " +
+				"write the password, or read it with a config provider")
+		}
+	}
+	return resolved, failed
+}
+
+func secretPlaceholders(name, value string) []string {
+	if d := BrokerDef(name); d == nil || d.Type != Password {
+		return nil
+	}
+	return secretPlaceholder.FindAllString(strings.TrimSpace(value), -1)
+}
+
+// CheckDynamicBroker is [CheckBroker] for a value in the cluster metadata. It also refuses
+// placeholders, which Kafka resolves there and Seedlog does not.
+func CheckDynamicBroker(name, value string) error {
+	if d := BrokerDef(name); d != nil && (placeholder.MatchString(value) || secretPlaceholders(name, value) != nil) {
+		return d.invalid(value, "Placeholders are not resolved in dynamic settings: give the value itself, or put the placeholder in the properties file")
+	}
+	return CheckBroker(name, value)
 }
 
 // provider is one entry of config.providers.
@@ -76,7 +119,11 @@ func (p provider) get(where, key string) (string, error) {
 		if where == "" || strings.Contains(key, "/") {
 			return "", errors.New("expected ${provider:directory:file}")
 		}
-		return p.read(path.Join(where, key))
+		text, err := p.read(path.Join(where, key))
+		if err == nil && !utf8.ValidString(text) {
+			return "", errors.New("the file is not UTF-8")
+		}
+		return text, err
 	default:
 		return "", fmt.Errorf("%s.class is %q: use %s, %s or %s", p.prefix, class, envProvider, fileProvider, directoryProvider)
 	}

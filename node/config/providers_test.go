@@ -1,6 +1,7 @@
 package config
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,5 +55,37 @@ func TestProviders(t *testing.T) {
 		} else if got := mustParse(t, props).Rack; err != nil || got != c.want {
 			t.Errorf("%s: got %q, %v, want %q", c.value, got, err, c.want)
 		}
+	}
+}
+
+func TestAPlaceholderIsNeverAPassword(t *testing.T) {
+	const jaas = "listener.name.a.plain.sasl.jaas.config"
+	env := ProviderEnv{LookupEnv: func(string) (string, bool) { return "${kept}", true }}
+	for _, c := range []struct {
+		name, value     string
+		static, dynamic bool // accepted
+	}{
+		{"ssl.key.password", "${hunter2}", false, false},
+		{"ssl.key.password", "${vault:a:hunter2}", false, false},
+		{"ssl.key.password", "a${unlisted:b}", false, false},
+		{"ssl.key.password", "${env:A}", true, false},
+		{"ssl.key.password", "a${hunter2}b", true, true},
+		{"ssl.keystore.location", "${env:A}/store", true, false},
+		{jaas, `M required user_a="${hunter2}";`, false, false},
+		{jaas, `M required user_a="${env:A}" user_b = '${hunter2}';`, false, false},
+		{jaas, `M required user_a="${env:A}";`, true, false},
+		{jaas, `M required user_a="\${hunter2}";`, true, true},
+	} {
+		_, static := ResolveProviders(map[string]string{
+			c.name: c.value, "config.providers": "env", "config.providers.env.class": envProvider, "config.providers.unlisted.class": envProvider,
+		}, env)
+		dynamic := CheckDynamicBroker(c.name, c.value)
+		if (static == nil) != c.static || (dynamic == nil) != c.dynamic || strings.Contains(fmt.Sprint(static, dynamic), "hunter2") {
+			t.Errorf("%s=%s: in a file: %v; dynamic: %v", c.name, c.value, static, dynamic)
+		}
+	}
+	cfg := mustParse(t, map[string]string{jaas: "static"}).WithDynamic(map[string]string{jaas: `M required user_a="${env:A}";`}, nil)
+	if got := cfg.MechanismSecurity("A", "PLAIN")["sasl.jaas.config"]; got != "static" {
+		t.Errorf("a stored placeholder is applied: %s", got)
 	}
 }

@@ -124,7 +124,7 @@ func securityDefaults() Security {
 func (s Security) overlay(props map[string]string, prefix string) {
 	for _, key := range sortedKeys(props) {
 		if name, ok := strings.CutPrefix(strings.ToLower(key), prefix); ok && perListener(name) {
-			s[name] = strings.TrimSpace(props[key])
+			s[name] = brokerByName[name].trim(props[key])
 		}
 	}
 }

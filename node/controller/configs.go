@@ -295,7 +295,7 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if err := checkSecurityScope(a.resource.Name, c.Name); err != nil {
 			return err
 		}
-		if err := config.CheckBroker(c.Name, c.Value); err != nil {
+		if err := config.CheckDynamicBroker(c.Name, c.Value); err != nil {
 			return failf(kerr.InvalidRequest, "%s", err)
 		}
 	}
