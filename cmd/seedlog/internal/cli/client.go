@@ -14,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/node/config"
 )
 
 // ClientFlags are what every verb that talks to a cluster takes.
@@ -52,8 +54,18 @@ func (f *ClientFlags) Client(opts ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	defaults := []kgo.Opt{kgo.SeedBrokers(f.Brokers...), kgo.ClientID("seedlog"), kgo.AlwaysRetryEOF()}
+	defaults := []kgo.Opt{kgo.SeedBrokers(addresses(f.Brokers)...), kgo.ClientID("seedlog"), kgo.AlwaysRetryEOF()}
 	return kgo.NewClient(slices.Concat(defaults, configured, opts)...)
+}
+
+// addresses returns host:port for each bootstrap server. As in Kafka, a prefix such as SSL:// is
+// ignored: only security.protocol selects the protocol.
+func addresses(servers []string) []string {
+	var out []string
+	for _, server := range servers {
+		out = append(out, config.TrimListenerName(strings.TrimSpace(server)))
+	}
+	return out
 }
 
 // Admin opens an administrative client and runs fn with it.
@@ -83,7 +95,7 @@ func Explain(err error, brokers []string) error {
 		return fmt.Errorf("the broker closed the connection; if its listener uses TLS or SASL, set security.protocol with --command-config: %w", err)
 	case err == nil || !strings.Contains(err.Error(), "connection refused"):
 		return err
-	case slices.ContainsFunc(brokers, answers):
+	case slices.ContainsFunc(addresses(brokers), answers):
 		return fmt.Errorf("a broker of this cluster is down or restarting; others take over in seconds, try again: %w", err)
 	}
 	return fmt.Errorf("no broker answers at %s: start one with `seedlog start`, or name yours with -b", strings.Join(brokers, ","))

@@ -26,3 +26,10 @@ func TestRefusedConnectionsAreExplained(t *testing.T) {
 		t.Errorf("another error: %v", got)
 	}
 }
+
+func TestBootstrapServersMayNameAListener(t *testing.T) {
+	got := strings.Join(addresses([]string{"PLAINTEXT://a:1", " SASL_SSL://[::1]:2", "b:3"}), ",")
+	if want := "a:1,[::1]:2,b:3"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf16"
+	"unicode/utf8"
 
 	"seedlog/node/meta"
 )
@@ -75,6 +76,9 @@ func SplitSetting(pair string) (name, value string, err error) {
 	}
 	if !ok {
 		return "", "", Usagef("setting %q: write name=value", name)
+	}
+	if !utf8.ValidString(value) {
+		return "", "", Usagef("setting %q: the value is not UTF-8", name)
 	}
 	return name, value, nil
 }

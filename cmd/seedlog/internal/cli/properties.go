@@ -4,26 +4,67 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/jvm"
 	"seedlog/cmd/internal/security"
 	"seedlog/node/config"
 )
 
-// ReadProperties reads a Java properties file.
-func ReadProperties(name string) (map[string]string, error) {
-	text, err := readSettingsFile(name)
+// PropertiesFile is a Java properties file.
+type PropertiesFile struct {
+	Path    string
+	Values  map[string]string
+	entries map[string]config.Property
+}
+
+// ReadPropertiesFile reads a Java properties file.
+func ReadPropertiesFile(path string) (*PropertiesFile, error) {
+	text, err := readSettingsFile(path)
 	if err != nil {
 		return nil, err
 	}
-	props, err := config.ParseProperties(string(text))
+	entries, err := config.ScanProperties(string(text))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return props, nil
+	f := &PropertiesFile{Path: path, Values: map[string]string{}, entries: map[string]config.Property{}}
+	for _, p := range entries {
+		f.Values[p.Name], f.entries[p.Name] = p.Value, p
+	}
+	return f, nil
 }
+
+// ReadProperties returns the values of a Java properties file.
+func ReadProperties(path string) (map[string]string, error) {
+	f, err := ReadPropertiesFile(path)
+	if err != nil {
+		return nil, err
+	}
+	return f.Values, nil
+}
+
+// settingName matches lower-case words with dots, and the two client properties that have no dot.
+var settingName = regexp.MustCompile(`^(?:[a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+|acks|retries)$`)
+
+// Printable returns the name of an unknown property, or its line if it does not look like a setting.
+// A key or password whose previous line lacks a backslash is read as a name. f may be nil.
+func (f *PropertiesFile) Printable(name string) string {
+	if f == nil {
+		return name
+	}
+	p, inFile := f.entries[name]
+	if !inFile || settingName.MatchString(name) && p.Value != "" {
+		return name
+	}
+	return fmt.Sprintf("[hidden, line %d]", p.Line)
+}
+
+// HasUTF8 reports whether the file gives a property in UTF-8 outside ASCII. f may be nil.
+func (f *PropertiesFile) HasUTF8(name string) bool { return f != nil && f.entries[name].UTF8 }
 
 // ResolveProviders replaces the placeholders of config.providers with this machine's values.
 func ResolveProviders(props map[string]string) (map[string]string, error) {
@@ -48,12 +89,13 @@ func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 	if f.commandConfig == "" || f.configured != nil {
 		return f.configured, nil
 	}
-	props, err := ReadProperties(f.commandConfig)
-	if err == nil {
-		props, err = ResolveProviders(props)
-	}
+	file, err := ReadPropertiesFile(f.commandConfig)
 	if err != nil {
 		return nil, err
+	}
+	props, err := clientProperties(file.Values)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", f.commandConfig, err)
 	}
 	opts, err := security.ClientOptions(props)
 	if err != nil {
@@ -69,9 +111,27 @@ func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 				f.Brokers = config.SplitList(props[name])
 			}
 		case name != "security.protocol" && family != "ssl" && family != "sasl" && family != "config":
-			f.command.PrintErrf("warning: %s: the property %q is ignored\n", f.commandConfig, name)
+			f.command.PrintErrf("warning: %s: the property %q is ignored\n", f.commandConfig, file.Printable(name))
 		}
 	}
 	f.configured = append([]kgo.Opt{}, opts...)
 	return f.configured, nil
+}
+
+// clientProperties resolves a client's placeholders and applies the JVM options.
+func clientProperties(props map[string]string) (map[string]string, error) {
+	if props["config.providers"] != "" {
+		options, err := jvm.FromEnvironment()
+		if err == nil {
+			err = options.CheckClientProviders(props)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	props, err := ResolveProviders(props)
+	if err != nil {
+		return nil, err
+	}
+	return jvm.ClientProperties(props)
 }

@@ -1,29 +1,27 @@
 package server
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
+	"io"
 	"log/slog"
-	"maps"
+	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/image"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/node/sasl"
+	"seedlog/storage/checkpoint"
 )
 
-// Paths and the default cluster ID of the apache/kafka image.
-const (
-	imageConfigFile = "/mnt/shared/config/server.properties"
-	imageSecretsDir = "/etc/kafka/secrets"
-	imageDataDir    = "/var/lib/kafka/data"
-	imageClusterID  = "5L6g3nShT-eMCtK--X86sw"
-)
+// quorumWait is how long a new controller waits for a bootstrap server that starts beside it.
+const quorumWait = 5 * time.Second
 
 // ContainerCommand returns `seedlog container`.
 func ContainerCommand() *cobra.Command {
@@ -34,27 +32,33 @@ func ContainerCommand() *cobra.Command {
 		Long: `Format and run a node from the variables of the apache/kafka image.
 
 KAFKA_NUM_PARTITIONS sets num.partitions: "_" stands for ".", "__" for "_" and "___" for "-".
-The variables override the properties file, by default ` + imageConfigFile + `.
+The variables override the properties file, by default ` + image.ConfigFile + `.
+Bitnami's KAFKA_CFG_ variables and its variables for users and certificates work too.
 Directories that are not formatted yet are formatted with CLUSTER_ID.`,
 		Example: "  KAFKA_LOG_DIRS=/tmp/seedlog KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092 seedlog container",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			file, err := cli.ReadProperties(cmp.Or(f.file, imageConfigFile))
-			if err != nil && (f.file != "" || !errors.Is(err, fs.ErrNotExist)) {
-				return err
-			}
-			if f.base, err = containerSettings(file, os.Environ(), imageSecretsDir); err != nil {
-				return err
-			}
-			cfg, err := f.Load(slog.New(slog.DiscardHandler)) // run logs the warnings
+			in, err := image.Read(image.Source{Environ: os.Environ(), Root: "/", File: f.file, QuickStart: quickStart})
 			if err != nil {
 				return err
 			}
-			format := formatFlags{clusterID: cmp.Or(os.Getenv("CLUSTER_ID"), imageClusterID), ignore: true}
-			format.controllers = os.Getenv("KAFKA_INITIAL_CONTROLLERS")
-			format.noControllers = len(cfg.Voters)+len(cfg.BootstrapServers) > 0
-			format.standalone = cfg.IsController && !format.noControllers
-			if err := format.format(c.OutOrStdout(), cfg); err != nil {
+			f.base, f.source = in.Settings, in.File
+			if err := os.Setenv("KAFKA_OPTS", in.KafkaOpts); err != nil {
+				return err
+			}
+			log, err := newLogger(f.logFormat, f.verbose)
+			if err != nil {
+				return err
+			}
+			for _, name := range in.UTF8 {
+				warnOfUTF8(log, name)
+			}
+			cfg, err := f.Load(slog.New(slog.DiscardHandler)) // run logs the warnings
+			if err != nil {
+				_, _ = f.Load(log) // an unknown name may be the cause
+				return err
+			}
+			if err := formatVolume(c.OutOrStdout(), cfg, in, quorumWait); err != nil {
 				return err
 			}
 			return f.run()
@@ -64,53 +68,42 @@ Directories that are not formatted yet are formatted with CLUSTER_ID.`,
 	return c
 }
 
-var (
-	settingSeparators = strings.NewReplacer("___", "-", "__", "_", "_", ".")
-	listenerHost      = regexp.MustCompile(`://[^,]*:`)
-)
-
-// containerSettings merges a properties file with the KAFKA_ variables. Variables for the JVM become
-// unknown settings, which are reported as ignored.
-func containerSettings(file map[string]string, environ []string, secretsDir string) (map[string]string, error) {
-	props := map[string]string{}
-	maps.Copy(props, file)
-	for _, variable := range environ {
-		name, value, _ := strings.Cut(variable, "=")
-		if name, ok := strings.CutPrefix(name, "KAFKA_"); ok && name != "INITIAL_CONTROLLERS" && name != "OPTS" {
-			props[settingSeparators.Replace(strings.ToLower(name))] = value
+// formatVolume formats the directories that are not formatted yet.
+func formatVolume(w io.Writer, cfg *config.Config, in *image.Inputs, wait time.Duration) error {
+	format := formatFlags{ignore: true, clusterID: in.ClusterIDFor(cfg.MetadataLogDir), controllers: in.InitialControllers}
+	format.noControllers = len(cfg.Voters)+len(cfg.BootstrapServers) > 0
+	format.standalone = cfg.IsController && !format.noControllers
+	for _, u := range in.ScramUsers {
+		mechanism, _ := sasl.ScramByName(u.Mechanism)
+		credential, err := scramCredential(mechanism, map[string]string{"name": u.Name, "password": u.Password})
+		if err != nil {
+			return fmt.Errorf("the SCRAM user %q: %w", u.Name, err)
 		}
+		format.records = append(format.records, meta.Record{Body: credential})
 	}
-	setDefault := func(name, value string) { props[name] = cmp.Or(props[name], value) }
-	if props["listeners"] == "" {
-		setDefault("advertised.listeners", "PLAINTEXT://localhost:9092")
-		props["listeners"] = listenerHost.ReplaceAllString(props["advertised.listeners"], "://0.0.0.0:")
+	_, err := os.Stat(filepath.Join(cfg.MetadataLogDir, checkpoint.MetaPropertiesFile))
+	joins := cfg.IsController && len(cfg.Voters) == 0 && len(cfg.BootstrapServers) > 0 && in.InitialControllers == ""
+	if errors.Is(err, os.ErrNotExist) && joins && !anyListens(cfg.BootstrapServers, wait) {
+		// Formatted without voters, the node could never start a quorum. Formatted as the only voter, it
+		// could start a second one beside a quorum that is only unreachable.
+		return fmt.Errorf("this controller has no voters, and no quorum answers at %s, so nothing was formatted: "+
+			"for a new cluster, set KAFKA_CONTROLLER_QUORUM_VOTERS or KAFKA_INITIAL_CONTROLLERS; to join one, start its controllers first",
+			strings.Join(cfg.BootstrapServers, ","))
 	}
-	if props["process.roles"] == "" {
-		for name, value := range quickStart {
-			setDefault(name, value)
-		}
-	}
-	if props["log.dir"] == "" {
-		setDefault("log.dirs", imageDataDir)
-	}
-	return props, resolveSecrets(props, secretsDir)
+	return format.format(w, cfg)
 }
 
-// resolveSecrets replaces the image's references to files in its secrets directory with settings.
-func resolveSecrets(props map[string]string, dir string) error {
-	for _, prefix := range []string{"ssl.key.", "ssl.keystore.", "ssl.truststore."} {
-		if name := props[prefix+"filename"]; name != "" {
-			props[prefix+"location"] = filepath.Join(dir, name)
-		}
-		if name := props[prefix+"credentials"]; name != "" {
-			password, err := os.ReadFile(filepath.Join(dir, name))
-			if err != nil {
-				return fmt.Errorf("reading %spassword: %w", prefix, err)
+// anyListens reports whether one of the addresses accepts a connection. It retries for the given time.
+func anyListens(addrs []string, wait time.Duration) bool {
+	for deadline := time.Now().Add(wait); ; time.Sleep(250 * time.Millisecond) {
+		for _, addr := range addrs {
+			if c, err := net.DialTimeout("tcp", addr, 2*time.Second); err == nil {
+				_ = c.Close()
+				return true
 			}
-			props[prefix+"password"] = strings.TrimRight(string(password), "\r\n")
 		}
-		delete(props, prefix+"filename")
-		delete(props, prefix+"credentials")
+		if !time.Now().Before(deadline) {
+			return false
+		}
 	}
-	return nil
 }

@@ -1,39 +1,42 @@
 package server
 
 import (
+	"io"
+	"net"
 	"os"
-	"path/filepath"
+	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
+	"seedlog/cmd/seedlog/internal/image"
+	"seedlog/node/config"
 )
 
-// The naming rules and the SSL variables are those of the apache/kafka image's usage guide.
-func TestContainerSettings(t *testing.T) {
-	secrets := t.TempDir()
-	if err := os.WriteFile(filepath.Join(secrets, "creds"), []byte("s3cret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	got, err := containerSettings(map[string]string{"node.id": "1", "process.roles": "broker"}, []string{
-		"PATH=/bin", "KAFKA_NODE_ID=4", "KAFKA_ABC_DEF=a=b", "KAFKA_ABC__DEF=2", "KAFKA_ABC___DEF=3",
-		"KAFKA_ADVERTISED_LISTENERS=SSL://kafka-1:9093,HOST://[::1]:29092",
-		"KAFKA_SSL_KEYSTORE_FILENAME=broker.jks", "KAFKA_SSL_KEYSTORE_CREDENTIALS=creds",
-	}, secrets)
+func TestAControllerWithoutVotersIsFormattedOnlyBesideAQuorum(t *testing.T) {
+	quorum, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := map[string]string{
-		"node.id": "4", "process.roles": "broker", "abc.def": "a=b", "abc_def": "2", "abc-def": "3",
-		"advertised.listeners":  "SSL://kafka-1:9093,HOST://[::1]:29092",
-		"listeners":             "SSL://0.0.0.0:9093,HOST://0.0.0.0:29092",
-		"ssl.keystore.location": filepath.Join(secrets, "broker.jks"),
-		"ssl.keystore.password": "s3cret",
-		"log.dirs":              "/var/lib/kafka/data",
+	defer quorum.Close()
+	format := func(dir, server string) error {
+		cfg, _, err := config.Parse(map[string]string{
+			"process.roles": "controller", "node.id": "1", "log.dirs": dir, "listeners": "CONTROLLER://127.0.0.1:0",
+			"controller.listener.names": "CONTROLLER", "controller.quorum.bootstrap.servers": server,
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return formatVolume(io.Discard, cfg, &image.Inputs{}, 0)
 	}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
+	const nobody = "127.0.0.1:0"
+	dir := t.TempDir()
+	err = format(dir, nobody)
+	if files, _ := os.ReadDir(dir); err == nil || !strings.Contains(err.Error(), "KAFKA_INITIAL_CONTROLLERS") || len(files) > 0 {
+		t.Errorf("alone: %v, with %d files", err, len(files))
 	}
-	if _, err := containerSettings(nil, []string{"KAFKA_SSL_KEY_CREDENTIALS=missing"}, secrets); err == nil {
-		t.Error("a missing credentials file is accepted")
+	if err := format(dir, quorum.Addr().String()); err != nil {
+		t.Errorf("beside a quorum: %v", err)
+	}
+	if err := format(dir, nobody); err != nil {
+		t.Errorf("at a restart: %v", err)
 	}
 }

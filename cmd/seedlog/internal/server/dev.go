@@ -171,7 +171,12 @@ func (n *devNode) properties(all []*devNode, set []string) string {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		lines = append(lines, name+"="+settings[name])
 	}
-	return strings.Join(append(lines, set...), "\n") + "\n"
+	lines = append(lines, set...)
+	escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`) // a flag's value has no escapes
+	for i := range lines {
+		lines[i] = escape.Replace(lines[i])
+	}
+	return strings.Join(lines, "\n") + "\n"
 }
 
 // format formats a new cluster with all nodes as its voters.

@@ -13,7 +13,10 @@ func TestSettingsOfDev(t *testing.T) {
 		{id: 2, Dir: "d/node-2", Broker: "127.0.0.1:9094", control: "127.0.0.1:9095"},
 		{id: 3, Dir: "d/node-3", Broker: "127.0.0.1:9096", control: "127.0.0.1:9097"},
 	}
-	props, err := config.ParseProperties(nodes[1].properties(nodes, []string{"num.partitions=4"}))
+	props, err := config.ParseProperties(nodes[1].properties(nodes, []string{"num.partitions=4", "ssl.key.password=a\\b\nc"}))
+	if got := props["ssl.key.password"]; got != "a\\b\nc" {
+		t.Errorf("a value of --set is read as %q", got)
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

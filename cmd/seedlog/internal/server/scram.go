@@ -9,8 +9,10 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/node/sasl"
 )
@@ -60,6 +62,10 @@ func scramCredential(mechanism sasl.Scram, fields map[string]string) (*meta.User
 	switch {
 	case fields["name"] == "":
 		return nil, errors.New("name is missing")
+	case !utf8.ValidString(fields["name"]) || !utf8.ValidString(fields["password"]):
+		return nil, errors.New("name and password must be UTF-8")
+	case config.IsPlaceholder(fields["password"]):
+		return nil, errors.New("the password is a ${...} placeholder, which is not resolved here: give the password itself")
 	case err != nil || iterations < sasl.MinIterations || iterations > sasl.MaxIterations:
 		return nil, fmt.Errorf("iterations must be from %d to %d", sasl.MinIterations, sasl.MaxIterations)
 	case saltErr != nil || saltedErr != nil:

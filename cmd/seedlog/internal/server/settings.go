@@ -1,11 +1,16 @@
 package server
 
 import (
+	"cmp"
+	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/jvm"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 )
@@ -25,6 +30,8 @@ type NodeFlags struct {
 	set                   []string
 	// base, if set, takes the place of the file and of the quick-start values.
 	base map[string]string
+	// source is the file that the settings were read from, or nil.
+	source *cli.PropertiesFile
 }
 
 // Register adds the flags to a command.
@@ -47,9 +54,10 @@ func (f *NodeFlags) properties() (map[string]string, error) {
 		}
 	} else {
 		var err error
-		if props, err = cli.ReadProperties(f.file); err != nil {
+		if f.source, err = cli.ReadPropertiesFile(f.file); err != nil {
 			return nil, err
 		}
+		maps.Copy(props, f.source.Values)
 	}
 	if f.dataDir != "" {
 		props["log.dirs"] = f.dataDir
@@ -79,7 +87,7 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 	}
 	cfg, unknown, err := config.Parse(props)
 	for _, name := range unknown { // a misspelt name may be the cause of err
-		log.Warn("unknown setting, ignored", "name", name)
+		log.Warn("unknown setting, ignored", "name", f.source.Printable(name))
 	}
 	if err != nil {
 		return nil, err
@@ -87,5 +95,54 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 	for _, d := range cfg.Ignored() {
 		log.Warn("setting has no effect", "name", d.Name, "reason", d.Reason)
 	}
+	for _, name := range cli.SortedKeys(props) {
+		if config.BrokerDef(name) != nil && f.source.HasUTF8(name) {
+			warnOfUTF8(log, name)
+		}
+	}
+	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props)); err != nil {
+		return nil, err
+	}
 	return cfg, nil
+}
+
+func warnOfUTF8(log *slog.Logger, name string) {
+	log.Warn("setting is read as UTF-8, but Kafka reads ISO-8859-1", "name", name, "remedy", `write \uXXXX escapes, which both read alike`)
+}
+
+// checkPrefixCase refuses a security setting with capitals in its listener prefix if it contradicts
+// one without. Seedlog would use the first, and Kafka the second.
+func checkPrefixCase(props map[string]string) error {
+	for _, name := range cli.SortedKeys(props) {
+		lower := strings.ToLower(name)
+		if name == lower || !config.IsSecurity(name) {
+			continue
+		}
+		_, general, _ := strings.Cut(strings.TrimPrefix(lower, "listener.name."), ".")
+		for _, other := range []string{lower, general} {
+			if value, set := props[other]; set && value != props[name] {
+				return fmt.Errorf("%s has capitals, so Kafka ignores it and uses %s: remove it, or write it in lower case", name, other)
+			}
+		}
+	}
+	return nil
+}
+
+// checkJVMOptions refuses the security options that Kafka would apply to this node and Seedlog cannot.
+func checkJVMOptions(cfg *config.Config, props map[string]string) error {
+	var protocols []config.Protocol
+	for _, l := range cfg.Listeners {
+		protocols = append(protocols, cfg.Protocol(l.Name))
+	}
+	for _, name := range cfg.ControllerListeners {
+		protocols = append(protocols, cfg.Protocol(name))
+	}
+	if slices.Max(protocols) == config.Plaintext {
+		return nil
+	}
+	options, err := jvm.FromEnvironment()
+	if err != nil {
+		return err
+	}
+	return options.Check(props, protocols...)
 }

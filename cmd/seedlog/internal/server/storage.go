@@ -33,6 +33,7 @@ type formatFlags struct {
 	release       string
 	features      []string
 	scram         []string
+	records       []meta.Record // further initial records
 }
 
 // StorageCommand returns `seedlog storage`.
@@ -137,7 +138,7 @@ func (f *formatFlags) spec(h node.Host, cfg *config.Config) (quorum.FormatSpec, 
 	}
 	spec.Records, err = meta.InitialRecords(f.release, features, spec.Voters != quorum.NoVoters)
 	if err == nil {
-		spec.Records, err = appendScramRecords(spec.Records, f.scram)
+		spec.Records, err = appendScramRecords(append(spec.Records, f.records...), f.scram)
 	}
 	return spec, err
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode/utf8"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -160,7 +161,7 @@ func readPassword(c *cobra.Command) (string, error) {
 		input, err = io.ReadAll(io.LimitReader(c.InOrStdin(), maxPasswordBytes+1))
 	}
 	password := strings.TrimRight(strings.TrimPrefix(string(input), "\ufeff"), "\r\n")
-	if err == nil && (password == "" || len(input) > maxPasswordBytes || strings.ContainsAny(password, "\n\x00")) {
+	if err == nil && (password == "" || !utf8.ValidString(password) || len(input) > maxPasswordBytes || strings.ContainsAny(password, "\n\x00")) {
 		err = cli.Usagef("give the password on standard input, as one line of UTF-8 with at most %d bytes", maxPasswordBytes)
 	}
 	return password, err

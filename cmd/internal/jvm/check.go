@@ -1,0 +1,146 @@
+package jvm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"seedlog/node/config"
+	"seedlog/node/sasl"
+)
+
+const (
+	securityFile      = "java.security.properties"
+	allowedModules    = "org.apache.kafka.allowed.login.modules"
+	disallowedModules = "org.apache.kafka.disallowed.login.modules"
+	allowedURLs       = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
+	allowedProviders  = "org.apache.kafka.automatic.config.providers"
+)
+
+// tlsPrefixes begin the names of the JVM's properties about TLS, trust and revocation. One that is
+// not listed below is refused.
+var tlsPrefixes = []string{
+	"com.sun.net.ssl.", "com.sun.security.", "https.cipherSuites", "https.protocols", "javax.net.ssl.", "jdk.certpath.",
+	"jdk.disabled.namedCurves", "jdk.security.", "jdk.tls.", "jsse.", "ocsp.", "ssl.", "sun.security.certpath.", "sun.security.ssl.",
+	"sun.security.validator.",
+}
+
+// acceptedTLS lists the properties that are applied, or that cannot make Seedlog accept a peer that
+// Kafka refuses.
+var acceptedTLS = strings.Fields(`
+	javax.net.ssl.trustStore javax.net.ssl.trustStorePassword javax.net.ssl.trustStoreType
+	javax.net.ssl.keyStore javax.net.ssl.keyStorePassword javax.net.ssl.keyStoreType javax.net.ssl.sessionCacheSize
+	jdk.tls.acknowledgeCloseNotify jdk.tls.ephemeralDHKeySize jdk.tls.rejectClientInitiatedRenegotiation
+	jdk.tls.client.enableSessionTicketExtension jdk.tls.server.enableSessionTicketExtension`)
+
+// offByDefault lists the switches that are accepted when they are false.
+var offByDefault = strings.Fields(`
+	com.sun.net.ssl.checkRevocation com.sun.security.enableCRLDP com.sun.security.enableAIAcaIssuers ocsp.enable
+	jdk.security.allowNonCaAnchor jdk.tls.trustNameService sun.security.ssl.allowUnsafeRenegotiation`)
+
+// Check refuses the options that Seedlog cannot apply to a node or client with these properties
+// and protocols, and the properties that the options forbid.
+func (o *Options) Check(props map[string]string, protocols ...config.Protocol) error {
+	usesTLS, usesSASL := slices.ContainsFunc(protocols, config.Protocol.UsesTLS), slices.ContainsFunc(protocols, config.Protocol.UsesSASL)
+	for _, name := range slices.Sorted(maps.Keys(props)) {
+		if !usesSASL || config.BrokerDef(name) == nil {
+			continue
+		}
+		value := strings.TrimSpace(props[name])
+		if err := o.checkSASLSetting(name, value); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		usesTLS = usesTLS || isEndpoint(name) && strings.HasPrefix(strings.ToLower(value), "https:")
+	}
+	for _, name := range slices.Sorted(maps.Keys(o.sources)) {
+		if usesTLS && refusedForTLS(name, o.properties[name]) {
+			return fmt.Errorf("%s: %s", o.describe(name), remedy(name))
+		}
+	}
+	return o.checkSecurityFile(usesTLS)
+}
+
+func refusedForTLS(name, value string) bool {
+	return hasPrefix(name, tlsPrefixes...) && !slices.Contains(acceptedTLS, name) &&
+		!(slices.Contains(offByDefault, name) && strings.EqualFold(value, "false"))
+}
+
+func hasPrefix(name string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+func remedy(property string) string {
+	about := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(strings.ToLower(property), word) })
+	}
+	switch {
+	case about("revocation", "crl", "ocsp", "stapling", "statusrequest"):
+		return "certificate revocation is not checked: remove the option, and deny revoked principals with ACLs or replace their certificate authority"
+	case about("protocols", "ciphersuites", "tls.disabledalgorithms"):
+		return "this JVM security option is not supported: remove it, and use ssl.enabled.protocols and ssl.cipher.suites"
+	}
+	return "this JVM security option is not supported: remove it to run without it"
+}
+
+// checkSecurityFile checks the file that overrides the JDK's java.security.
+func (o *Options) checkSecurityFile(usesTLS bool) error {
+	if o.sources[securityFile] == "" {
+		return nil
+	}
+	file, text, err := o.readFileOf(securityFile)
+	if err != nil {
+		return err
+	}
+	entries, err := config.ScanProperties(text)
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	for _, p := range entries {
+		if usesTLS && refusedForTLS(p.Name, strings.TrimSpace(p.Value)) || hasPrefix(p.Name, "login.", "policy.", "security.provider.", "include") {
+			return fmt.Errorf("%s: %s sets %s: %s", o.describe(securityFile), file, p.Name, remedy(p.Name))
+		}
+	}
+	return nil
+}
+
+func isEndpoint(setting string) bool { return strings.HasSuffix(setting, ".endpoint.url") }
+
+func (o *Options) checkSASLSetting(name, value string) error {
+	if isEndpoint(name) && value != "" && !o.allows(allowedURLs, value) {
+		return fmt.Errorf("%s does not list the URL", o.describe(allowedURLs))
+	}
+	if strings.HasSuffix(name, "sasl.jaas.config") {
+		if m, err := sasl.ParseJAAS(value); err == nil { // an error is reported where the setting is used
+			return o.checkModules(m)
+		}
+	}
+	return nil
+}
+
+func (o *Options) checkModules(modules ...sasl.LoginModule) error {
+	for _, m := range modules {
+		if !o.allows(allowedModules, m.Class) {
+			return fmt.Errorf("%s does not list the JAAS login module", o.describe(allowedModules))
+		}
+		if o.sources[allowedModules] == "" && slices.Contains(config.SplitList(o.properties[disallowedModules]), m.Class) {
+			return fmt.Errorf("%s lists the JAAS login module %s", o.describe(disallowedModules), m.Class)
+		}
+	}
+	return nil
+}
+
+// CheckClientProviders applies Kafka's allow list to the config providers of a client.
+func (o *Options) CheckClientProviders(props map[string]string) error {
+	for _, name := range config.SplitList(props["config.providers"]) {
+		if !o.allows(allowedProviders, strings.TrimSpace(props["config.providers."+name+".class"])) {
+			return fmt.Errorf("%s does not list the class of the config provider %s", o.describe(allowedProviders), name)
+		}
+	}
+	return nil
+}
+
+// allows reports whether a property is unset or lists the value.
+func (o *Options) allows(property, value string) bool {
+	return o.sources[property] == "" || slices.Contains(config.SplitList(o.properties[property]), value)
+}

@@ -1,0 +1,143 @@
+// Package jvm reads the JVM options that Kafka's scripts and the JVM take from the environment, and
+// applies those that concern security: the JAAS file with its placeholders, the default trust store
+// and Kafka's allow lists. It refuses the security options that Seedlog cannot apply.
+//
+// A system property can hold a password, so errors name properties and never quote their values.
+package jvm
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+)
+
+// variables holds options in the order in which the JVM receives them from kafka-server-start.sh.
+// A later value of a property wins.
+var variables = []struct {
+	name string
+	// quoting is set if the JVM splits the value. The shell splits the others at every space.
+	quoting bool
+}{
+	{"JAVA_TOOL_OPTIONS", true},
+	{"JDK_JAVA_OPTIONS", true},
+	{"KAFKA_HEAP_OPTS", false},
+	{"KAFKA_JVM_PERFORMANCE_OPTS", false},
+	{"KAFKA_GC_LOG_OPTS", false},
+	{"KAFKA_JMX_OPTS", false},
+	{"KAFKA_LOG4J_OPTS", false},
+	{"JAVA_DEBUG_OPTS", false},
+	{"KAFKA_OPTS", false},
+	{"EXTRA_ARGS", false},
+	{"_JAVA_OPTIONS", true},
+}
+
+// IsVariable reports whether an environment variable holds JVM options.
+func IsVariable(name string) bool {
+	for _, v := range variables {
+		if v.name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// Options are the system properties that a JVM would start with.
+type Options struct {
+	properties map[string]string
+	sources    map[string]string // the variable that sets each property
+}
+
+// FromEnvironment reads the options of this process's environment.
+func FromEnvironment() (*Options, error) { return Parse(os.Getenv) }
+
+// Parse reads the options of an environment.
+func Parse(getenv func(name string) string) (*Options, error) {
+	o := &Options{sources: map[string]string{}, properties: map[string]string{"file.separator": "/", "path.separator": ":"}}
+	dir, _ := os.Getwd()
+	for name, value := range map[string]string{"user.home": getenv("HOME"), "user.name": getenv("USER"), "user.dir": dir} {
+		if value != "" {
+			o.properties[name] = value
+		}
+	}
+	for _, v := range variables {
+		if v.name == "JAVA_DEBUG_OPTS" && getenv("KAFKA_DEBUG") == "" {
+			continue
+		}
+		split := splitAtSpaces
+		if v.quoting {
+			split = splitQuoted
+		}
+		words, err := split(getenv(v.name))
+		if err == nil {
+			err = o.add(v.name, words)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", v.name, err)
+		}
+	}
+	return o, nil
+}
+
+func (o *Options) add(variable string, words []string) error {
+	for i, word := range words {
+		definition, isProperty := strings.CutPrefix(word, "-D")
+		switch {
+		case isProperty:
+			name, value, _ := strings.Cut(definition, "=")
+			o.properties[name], o.sources[name] = value, variable
+		case strings.HasPrefix(word, "@"), strings.HasPrefix(word, "-XX:VMOptionsFile="):
+			return errors.New("files of JVM options are not read, and may hold security options: put their -D options in KAFKA_OPTS")
+		case i > 0 && strings.HasPrefix(words[i-1], "-D") && !strings.HasPrefix(word, "-"):
+			return fmt.Errorf("word %d is not an option: quote a value that has spaces, and put it in JAVA_TOOL_OPTIONS", i+1)
+		}
+	}
+	return nil
+}
+
+// splitAtSpaces splits as the shell splits an unquoted variable: quotes are ordinary characters.
+// The JVM would not start if they enclosed options, as a container's env file may leave them.
+// Those quotes are removed, so that the options inside are not overlooked.
+func splitAtSpaces(text string) ([]string, error) {
+	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == '\t' || r == '\n' })
+	closing := ""
+	for i, word := range words {
+		if strings.HasPrefix(word, `"-`) || strings.HasPrefix(word, `'-`) {
+			closing, word = word[:1], word[1:]
+		}
+		word, closed := strings.CutSuffix(word, closing)
+		if closed {
+			closing = ""
+		}
+		words[i] = word
+	}
+	return words, nil
+}
+
+// splitQuoted splits as the JVM does: quotes group characters, and there are no escapes.
+func splitQuoted(text string) ([]string, error) {
+	var words []string
+	var word []byte
+	var quote byte
+	for _, c := range []byte(text + " ") {
+		switch {
+		case quote != 0 && c == quote:
+			quote = 0
+		case quote == 0 && (c == '"' || c == '\''):
+			quote = c
+		case quote != 0 || !strings.ContainsRune(" \t\n\v\f\r", rune(c)):
+			word = append(word, c)
+		case len(word) > 0:
+			words, word = append(words, string(word)), nil
+		}
+	}
+	if quote != 0 {
+		return nil, errors.New("a quote is not closed")
+	}
+	return words, nil
+}
+
+// describe names a property with its variable, for errors.
+func (o *Options) describe(property string) string {
+	return fmt.Sprintf("-D%s in %s", property, o.sources[property])
+}

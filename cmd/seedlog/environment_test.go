@@ -1,0 +1,73 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"seedlog/cmd/internal/security/testca"
+	"seedlog/cmd/seedlog/internal/rig"
+)
+
+// startContainer runs `seedlog container` with a SASL_SSL listener and further variables.
+func startContainer(t *testing.T, variables func(n *securedNode) []string) *securedNode {
+	n := &securedNode{t: t, dir: t.TempDir(), ca: testca.New()}
+	addr, data := fmt.Sprintf("127.0.0.1:%d", portRow(t, 1)), filepath.Join(n.dir, "data")
+	n.file("ca.pem", n.ca.TrustStore())
+	self, err := os.Executable()
+	if err == nil {
+		n.Broker, err = rig.RunBroker(addr, data, slices.Concat([]string{
+			"env", "KAFKA_LOG_DIRS=" + data, "KAFKA_CONNECTION_FAILED_AUTHENTICATION_DELAY_MS=0",
+			"KAFKA_LISTENERS=SASL_SSL://" + addr, "KAFKA_SSL_KEYSTORE_LOCATION=" + n.file("server.pem", n.ca.KeyStore("broker", "127.0.0.1")),
+		}, variables(n), []string{self, "container"}))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := n.Stop(); err != nil || n.logged("s3cret") {
+			t.Errorf("the broker failed or logged a password: %v", err)
+		}
+	})
+	eventually(t, "the broker serves", func() bool { return n.logged("serving") })
+	return n
+}
+
+func (n *securedNode) plainLogin(user, password string, more ...string) string {
+	return n.file("plain.properties", append(more, "bootstrap.servers=SASL_SSL://"+n.Addr, "security.protocol=SASL_SSL", "sasl.mechanism=PLAIN",
+		"ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"),
+		fmt.Sprintf(`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="%s" password="%s";`, user, password))...)
+}
+
+func TestBitnamiVariablesCreateUsersAndEnableACLs(t *testing.T) {
+	t.Parallel()
+	n := startContainer(t, func(n *securedNode) []string {
+		return []string{
+			"KAFKA_CLIENT_USERS=admin,alice", "KAFKA_CLIENT_PASSWORDS=s3cret-ü,s3cret-2", "KAFKA_TLS_TRUSTSTORE_FILE=" + filepath.Join(n.dir, "ca.pem"),
+			"KAFKA_CFG_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "KAFKA_CFG_SUPER_USERS=User:admin",
+		}
+	})
+	n.expect(n.login("admin", "s3cret-ü"), "topic create a", "", 0, "Created")
+	n.expect(n.plainLogin("admin", "s3cret-\xfc"), "topic create b", "", 0, "Created")
+	n.expect(n.login("alice", "s3cret-2"), "topic create c", "", 1, "AUTHORIZATION_FAILED")
+	n.expect(n.plainLogin("user", "bitnami"), "topic list", "", 1, "Invalid username or password")
+	n.expect(n.login("admin", "s3cret-ü"), "config alter --broker 1 -c listener.name.sasl_ssl.ssl.key.password=${env:s3cret}", "", 1, "Placeholders")
+}
+
+func TestJVMOptionsGiveTheJAASFileAndTheTrustStore(t *testing.T) {
+	t.Parallel()
+	n := startContainer(t, func(n *securedNode) []string {
+		const module = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+		jaas := n.file("jaas.conf", "KafkaServer {", module+`user_alice="s3cret";`, module+`user_bob="${bob}";`, "};")
+		return []string{
+			"KAFKA_SASL_ENABLED_MECHANISMS=PLAIN", "KAFKA_LISTENER_NAME_SASL__SSL_SSL_CLIENT_AUTH=required",
+			"KAFKA_JMX_OPTS=-Djava.security.auth.login.config=" + jaas, `JAVA_TOOL_OPTIONS=-Dbob="s3cret b"`,
+			"KAFKA_OPTS=-Djavax.net.ssl.trustStore=" + filepath.Join(n.dir, "ca.pem"),
+		}
+	})
+	keys := "ssl.keystore.location=" + n.file("client.pem", n.ca.KeyStore("client"))
+	n.expect(n.plainLogin("bob", "s3cret b", keys, "s3cretLineOfAKey=="), "topic create t", "", 0, "line 2")
+	n.expect(n.plainLogin("bob", `\\${bob}`, keys), "topic list", "", 1, "Invalid username or password")
+}

@@ -1,0 +1,145 @@
+package image
+
+// The inputs of Bitnami's image. It derives TLS and SASL settings from its own variables, and a
+// setting that is given explicitly wins. Its default passwords are public, so they are never used.
+
+import (
+	"cmp"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"seedlog/cmd/internal/jvm"
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/config"
+	"seedlog/storage/checkpoint"
+)
+
+const (
+	bitnamiVolume    = "/bitnami/kafka"
+	bitnamiConfigDir = "/opt/bitnami/kafka/config"
+	settingPrefix    = "KAFKA_CFG_"
+)
+
+// ownVariable matches the variables that are not settings. Each has a form NAME_FILE.
+var ownVariable = regexp.MustCompile(`^(KAFKA_(?:(?:INTER_BROKER|CONTROLLER|BROKER)_(?:USER|PASSWORD)|CLIENT_(?:USERS|PASSWORDS|LISTENER_NAME)|` +
+	`CERTIFICATE_PASSWORD|TLS_TYPE|TLS_TRUSTSTORE_FILE|TLS_(?:\w+_)?CLIENT_AUTH|KRAFT_CLUSTER_ID|MOUNTED_CONF_DIR|\w+_COMMAND))(_FILE)?$`)
+
+// fileVariable returns the variable whose value is in the file that another one names, or "".
+func fileVariable(name string) string {
+	if m := ownVariable.FindStringSubmatch(name); m != nil && m[2] != "" {
+		return m[1]
+	}
+	target, ok := strings.CutSuffix(name, "_FILE")
+	if ok && slices.Contains([]string{"KAFKA_OPTS", "KAFKA_CLUSTER_ID", settingPrefix + "SASL_ENABLED_MECHANISMS"}, target) {
+		return target
+	}
+	return ""
+}
+
+func isBitnamiVariable(name string) bool {
+	return strings.HasPrefix(name, settingPrefix) || ownVariable.MatchString(name) || fileVariable(name) != ""
+}
+
+func (r *reader) isBitnami() bool {
+	return slices.ContainsFunc(cli.SortedKeys(r.env), isBitnamiVariable) || r.mounted("server.properties") != ""
+}
+
+// hasBitnamiDefaults reports whether the image's own server.properties would be the base of the settings.
+func (r *reader) hasBitnamiDefaults() bool {
+	return r.Inputs.File == nil && slices.ContainsFunc(cli.SortedKeys(r.env), func(name string) bool { return strings.HasPrefix(name, settingPrefix) })
+}
+
+// mounted returns the path of a file in the image's configuration directories, or "".
+func (r *reader) mounted(name string) string {
+	dir := cmp.Or(r.env["KAFKA_MOUNTED_CONF_DIR"], r.path(bitnamiVolume+"/config"))
+	return firstPresent(filepath.Join(dir, name), filepath.Join(r.path(bitnamiConfigDir), name))
+}
+
+// prepareBitnami resolves the variables and files that stand for other inputs.
+func (r *reader) prepareBitnami() (err error) {
+	for _, name := range cli.SortedKeys(r.env) {
+		if r.env[name] == "" {
+			continue
+		}
+		if strings.HasPrefix(name, "KAFKA_") && strings.HasSuffix(name, "_COMMAND") {
+			return fmt.Errorf("%s: commands cannot be run, because the image has no shell: set the setting's own variable", name)
+		}
+		if target := fileVariable(name); target != "" {
+			if r.env[target], err = readSecret(r.env[name]); err != nil {
+				return fmt.Errorf("reading the file that %s names: %w", name, err)
+			}
+			delete(r.env, name)
+		}
+	}
+	r.Source.File = cmp.Or(r.Source.File, r.mounted("server.properties"))
+	if file := r.mounted("kafka_jaas.conf"); file != "" {
+		r.env["KAFKA_OPTS"] = strings.TrimSpace("-D" + jvm.JAASProperty + "=" + file + " " + r.env["KAFKA_OPTS"])
+	}
+	return nil
+}
+
+var protocolNames = strings.NewReplacer("sasl.ssl", "sasl_ssl", "sasl.plaintext", "sasl_plaintext")
+
+// readBitnamiSettings applies KAFKA_CFG_*. The two images disagree on which of two values wins.
+func (r *reader) readBitnamiSettings() error {
+	for _, variable := range cli.SortedKeys(r.env) {
+		name, ok := strings.CutPrefix(variable, settingPrefix)
+		if !ok {
+			continue
+		}
+		name = protocolNames.Replace(settingSeparators.Replace(strings.ToLower(name)))
+		other, wasSet := r.Settings[name]
+		if err := r.set(name, r.env[variable]); err != nil {
+			return fmt.Errorf("%s: %w", variable, err)
+		}
+		if wasSet && other != r.Settings[name] {
+			return fmt.Errorf("%s differs from the %s of another variable or of the properties file: set it only once", variable, name)
+		}
+	}
+	return nil
+}
+
+func (r *reader) setBitnamiDefaults() error {
+	volumeMounted := firstPresent(r.path(bitnamiVolume)) != ""
+	if r.Settings["log.dir"] == "" && volumeMounted && firstPresent(filepath.Join(r.path(dataDir), checkpoint.MetaPropertiesFile)) == "" {
+		r.setDefault("log.dirs", r.path(bitnamiVolume+"/data"))
+	}
+	if r.hasBitnamiDefaults() {
+		for _, name := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"} {
+			r.setDefault(name, "1")
+		}
+	}
+	return nil
+}
+
+// listeners returns the upper-case names of the listeners that the node serves or connects to,
+// if their protocol satisfies uses.
+func (r *reader) listeners(uses func(config.Protocol) bool) []string {
+	protocols := map[string]string{}
+	for _, entry := range config.SplitList(strings.ToUpper(r.Settings["listener.security.protocol.map"])) {
+		name, protocol, _ := strings.Cut(entry, ":")
+		protocols[strings.TrimSpace(name)] = protocol
+	}
+	var names []string
+	for _, entry := range config.SplitList(strings.ToUpper(r.Settings["listeners"] + "," + r.Settings["controller.listener.names"])) {
+		name, _, _ := strings.Cut(entry, ":")
+		if p, _ := config.ParseProtocol(cmp.Or(protocols[name], name)); uses(p) && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func listenerPrefix(listener string) string {
+	return "listener.name." + strings.ToLower(listener) + "."
+}
+
+// derive sets what the image derives from its variables, unless it is empty or given explicitly.
+func (r *reader) derive(name, value string) {
+	if _, set := r.Settings[name]; !set && value != "" {
+		r.Settings[name] = value
+	}
+}

@@ -1,0 +1,207 @@
+// Package image reads a node's settings from the variables and mounted files of two container images:
+// apache/kafka and bitnami/kafka. It writes nothing, and its errors never quote a value.
+package image
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"seedlog/cmd/internal/jvm"
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/config"
+	"seedlog/storage/checkpoint"
+)
+
+// Paths and the default cluster ID of the apache/kafka image.
+const (
+	ConfigFile = "/mnt/shared/config/server.properties"
+	secretsDir = "/etc/kafka/secrets"
+	dataDir    = "/var/lib/kafka/data"
+	clusterID  = "5L6g3nShT-eMCtK--X86sw"
+)
+
+// Source is where the inputs come from.
+type Source struct {
+	Environ []string
+	// Root is the directory that the images' own paths are in.
+	Root string
+	// File is the properties file, or "" for the image's.
+	File string
+	// QuickStart holds the defaults of a single node.
+	QuickStart map[string]string
+}
+
+// Inputs is what a container is asked to run.
+type Inputs struct {
+	Settings map[string]string
+	// File is the properties file among them, or nil.
+	File *cli.PropertiesFile
+	// UTF8 lists the settings whose variables have UTF-8 outside ASCII.
+	UTF8 []string
+	// KafkaOpts is the value that KAFKA_OPTS must have.
+	KafkaOpts string
+	// InitialControllers and ScramUsers are what an empty directory is formatted with.
+	InitialControllers string
+	ScramUsers         []ScramUser
+
+	clusterID string
+}
+
+// ScramUser is one SCRAM credential.
+type ScramUser struct{ Mechanism, Name, Password string }
+
+// ClusterIDFor returns the cluster ID that the variables give. Without one, it returns that of a
+// formatted directory, because Bitnami's image generates it, or else the default of apache/kafka.
+func (in *Inputs) ClusterIDFor(dir string) string {
+	stored, _ := cli.ReadProperties(filepath.Join(dir, checkpoint.MetaPropertiesFile)) // formatting reports a damaged file
+	return cmp.Or(in.clusterID, stored["cluster.id"], clusterID)
+}
+
+// reader holds the state of one Read.
+type reader struct {
+	Source
+	Inputs
+	env map[string]string
+}
+
+var (
+	settingSeparators = strings.NewReplacer("___", "-", "__", "_", "_", ".")
+	listenerHost      = regexp.MustCompile(`://[^,]*:`)
+)
+
+// Read merges the properties file with the variables.
+func Read(s Source) (*Inputs, error) {
+	r := &reader{Source: s, Inputs: Inputs{Settings: map[string]string{}}, env: map[string]string{}}
+	for _, variable := range s.Environ {
+		name, value, _ := strings.Cut(variable, "=")
+		r.env[name] = value
+	}
+	steps := []func() error{r.readFile, r.readVariables, r.readSecrets, r.setDefaults}
+	if r.isBitnami() {
+		steps = []func() error{
+			r.prepareBitnami, r.readFile, r.readVariables, r.readBitnamiSettings, r.readSecrets,
+			r.setBitnamiDefaults, r.setDefaults, r.configureTLS, r.configureSASL,
+		}
+	}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	r.KafkaOpts, r.InitialControllers = r.env["KAFKA_OPTS"], r.env["KAFKA_INITIAL_CONTROLLERS"]
+	r.clusterID = cmp.Or(r.env["CLUSTER_ID"], r.env["KAFKA_CLUSTER_ID"], r.env["KAFKA_KRAFT_CLUSTER_ID"])
+	return &r.Inputs, nil
+}
+
+func (r *reader) path(name string) string { return filepath.Join(r.Root, name) }
+
+// firstPresent returns the first path that may exist, or "". An unreadable one is not skipped.
+func firstPresent(paths ...string) string {
+	for _, path := range paths {
+		if _, err := os.Stat(path); !os.IsNotExist(err) {
+			return path
+		}
+	}
+	return ""
+}
+
+func (r *reader) readFile() (err error) {
+	if path := cmp.Or(r.Source.File, firstPresent(r.path(ConfigFile))); path != "" {
+		if r.Inputs.File, err = cli.ReadPropertiesFile(path); err == nil {
+			maps.Copy(r.Settings, r.Inputs.File.Values)
+		}
+	}
+	return err
+}
+
+func (r *reader) readVariables() error {
+	for _, variable := range cli.SortedKeys(r.env) {
+		name, ok := strings.CutPrefix(variable, "KAFKA_")
+		if !ok || name == "INITIAL_CONTROLLERS" || name == "CLUSTER_ID" || jvm.IsVariable(variable) || isBitnamiVariable(variable) {
+			continue
+		}
+		if err := r.set(settingSeparators.Replace(strings.ToLower(name)), r.env[variable]); err != nil {
+			return fmt.Errorf("%s: %w", variable, err)
+		}
+	}
+	return nil
+}
+
+// set reads a value as the images do: they write it into a properties file without escaping it.
+func (r *reader) set(name, text string) error {
+	d := config.BrokerDef(name)
+	if d == nil && !strings.HasPrefix(name, "config.providers.") {
+		r.Settings[name] = text // an unknown setting, or the name of a file
+		return nil
+	}
+	value, multiline, err := config.ParsePropertyValue(text)
+	if err != nil {
+		return err
+	}
+	// The images end the value at a line break. Kafka cannot start with part of a PEM text or login
+	// module, so only those can be read whole without meaning something else.
+	if multiline && !strings.HasSuffix(name, "sasl.jaas.config") && !strings.Contains(value, "-----BEGIN") {
+		return errors.New("the value has a line break, where Kafka would end it: join the lines, or end each with a backslash")
+	}
+	if utf8.ValidString(text) && utf8.RuneCountInString(text) < len(text) {
+		r.UTF8 = append(r.UTF8, name)
+	}
+	r.Settings[name] = value
+	return nil
+}
+
+func (r *reader) setDefault(name, value string) { r.Settings[name] = cmp.Or(r.Settings[name], value) }
+
+func (r *reader) setDefaults() error {
+	if r.Settings["listeners"] == "" {
+		r.setDefault("advertised.listeners", "PLAINTEXT://localhost:9092")
+		r.Settings["listeners"] = listenerHost.ReplaceAllString(r.Settings["advertised.listeners"], "://0.0.0.0:")
+	}
+	if r.Settings["process.roles"] == "" {
+		for name, value := range r.QuickStart {
+			r.setDefault(name, value)
+		}
+	}
+	if r.Settings["log.dir"] == "" {
+		r.setDefault("log.dirs", r.path(dataDir))
+	}
+	return nil
+}
+
+// readSecrets replaces the references to files in the secrets directory with settings.
+func (r *reader) readSecrets() error {
+	for _, prefix := range []string{"ssl.key.", "ssl.keystore.", "ssl.truststore."} {
+		if name := r.Settings[prefix+"filename"]; name != "" {
+			r.Settings[prefix+"location"] = filepath.Join(r.path(secretsDir), name)
+		}
+		if name := r.Settings[prefix+"credentials"]; name != "" {
+			password, err := readSecret(filepath.Join(r.path(secretsDir), name))
+			if err == nil {
+				err = r.set(prefix+"password", password)
+			}
+			if err != nil {
+				return fmt.Errorf("reading %spassword from the credentials file in %s: %w", prefix, secretsDir, err)
+			}
+		}
+		delete(r.Settings, prefix+"filename")
+		delete(r.Settings, prefix+"credentials")
+	}
+	return nil
+}
+
+// readSecret reads a file without its last line breaks. The error omits the path, because a variable
+// that should name the file often holds the password instead.
+func readSecret(path string) (string, error) {
+	text, err := cli.ReadFile(path, config.MaxPropertiesBytes)
+	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
+		err = pathErr.Err
+	}
+	return strings.TrimRight(string(text), "\r\n"), err
+}

@@ -1,0 +1,51 @@
+package server
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// loadFile returns the log and the error of loading a properties file.
+func loadFile(t *testing.T, text string) string {
+	f := NodeFlags{file: filepath.Join(t.TempDir(), "server.properties")}
+	if err := os.WriteFile(f.file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var log strings.Builder
+	_, err := f.Load(slog.New(slog.NewTextHandler(&log, nil)))
+	return fmt.Sprint(log.String(), err)
+}
+
+func TestLinesOfASecretAreNotLoggedAsSettings(t *testing.T) {
+	got := loadFile(t, "num.partitons=3\nssl.keystore.key=-----BEGIN PRIVATE KEY-----\nMIGHhunter2/+\nhunter2==\n-----END PRIVATE KEY-----\n"+
+		"ssl.key.password=\nmy.hunter2\n")
+	if strings.Contains(got, "hunter2") || !strings.Contains(got, "num.partitons") || !strings.Contains(got, "line 4") {
+		t.Error(got)
+	}
+}
+
+func TestSettingsThatKafkaReadsDifferentlyAreReported(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", "-Dcom.sun.net.ssl.checkRevocation=true")
+	for text, want := range map[string]string{
+		"listeners=PLAINTEXT://:1": "<nil>",
+		"listeners=SSL://:1":       "revocation",
+		"ssl.key.password=ü":       "ISO-8859-1",
+		"ssl.client.auth=required\nlistener.name.EXT.ssl.client.auth=none": "lower case",
+	} {
+		if got := loadFile(t, text); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestAddScramRefusesWhatIsNotAPassword(t *testing.T) {
+	for _, password := range []string{"${env:PASSWORD}", "Gr\xfc\xdfe"} {
+		if _, err := parseScram("SCRAM-SHA-256=[name=a,password=" + password + "]"); err == nil {
+			t.Errorf("%q is accepted", password)
+		}
+	}
+}
