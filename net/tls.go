@@ -23,6 +23,33 @@ type TLS interface {
 type TLSConn interface {
 	Conn
 	// Handshake must succeed before Read or Write is called. It returns the subject of the
-	// peer's certificate in the format of RFC 2253, or "" if the peer sent none.
+	// peer's certificate in the format of RFC 2253, or "" if the peer sent none. A subject can
+	// also be empty: see [PeerCertifier].
 	Handshake(t *task.T, until clock.Instant) (subject string, err error)
+}
+
+// PeerCertifier is an optional interface of a [TLSConn].
+type PeerCertifier interface {
+	// HasPeerCertificate reports whether the peer presented a certificate in the handshake.
+	HasPeerCertificate() bool
+}
+
+// TLSInspector is an optional interface of [TLS]. Its methods use no network.
+type TLSInspector interface {
+	// Certificates lists the key store's chains and the trust store's certificates.
+	Certificates() []Certificate
+	// Warnings describes the parts of the stores and settings that cannot be used.
+	Warnings() []string
+	// CheckServer returns the error of a handshake with server, which must have the same
+	// implementation. An empty host is not verified.
+	CheckServer(server TLS, host string) error
+	// CheckClientCertificate says why a server that trusts the issuer would refuse the certificate.
+	CheckClientCertificate() error
+}
+
+// Certificate describes a certificate for monitoring.
+type Certificate struct {
+	Subject        string
+	Trusted        bool  // it is in the trust store, rather than the key store
+	NotAfterUnixMs int64 // when it expires
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // attributeSET is a relative distinguished name. encoding/asn1 reads the suffix of the type's name.
@@ -30,21 +31,38 @@ func formatSubject(der []byte) (string, error) {
 	for _, set := range slices.Backward(sets) {
 		var attributes []string
 		for _, a := range set {
-			attributes = append(attributes, formatAttribute(a.Type.String(), a.Value.FullBytes))
+			attributes = append(attributes, formatAttribute(a.Type.String(), a.Value))
 		}
 		names = append(names, strings.Join(attributes, "+"))
 	}
 	return strings.Join(names, ","), nil
 }
 
-func formatAttribute(oid string, der []byte) string {
+// attributeText returns the value of a string type that Java prints as text. Java 17 reads every such
+// type as UTF-8, so that different names in the two older encodings can get the same text. Those are
+// decoded as their type says.
+func attributeText(v asn1.RawValue) (text string, ok bool) {
+	if v.Class != asn1.ClassUniversal || v.IsCompound {
+		return "", false
+	}
+	switch v.Tag {
+	case asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagIA5String, asn1.TagGeneralString:
+		return string(v.Bytes), utf8.Valid(v.Bytes)
+	case asn1.TagT61String, asn1.TagBMPString:
+		_, err := asn1.Unmarshal(v.FullBytes, &text)
+		return text, err == nil
+	}
+	return "", false
+}
+
+func formatAttribute(oid string, v asn1.RawValue) string {
 	keyword, known := keywords[oid]
 	if !known {
-		return fmt.Sprintf("%s=#%x", oid, der)
+		return fmt.Sprintf("%s=#%x", oid, v.FullBytes)
 	}
-	var value string
-	if _, err := asn1.Unmarshal(der, &value); err != nil {
-		return fmt.Sprintf("%s=#%x", keyword, der)
+	value, ok := attributeText(v)
+	if !ok {
+		return fmt.Sprintf("%s=#%x", keyword, v.FullBytes)
 	}
 	first, end := len(value)-len(strings.TrimLeft(value, " \r")), len(strings.TrimRight(value, " \r"))
 	out := []byte(keyword + "=")

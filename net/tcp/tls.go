@@ -55,6 +55,9 @@ func (c tlsConn) Handshake(t *task.T, until clock.Instant) (string, error) {
 	return subject, nil
 }
 
+// HasPeerCertificate implements net.PeerCertifier.
+func (c tlsConn) HasPeerCertificate() bool { return len(c.tls.ConnectionState().PeerCertificates) > 0 }
+
 // handshakeError separates a lost connection, such as a port probe, from a rejection.
 func (c tlsConn) handshakeError(err error) error {
 	if err == io.EOF {

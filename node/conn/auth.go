@@ -105,7 +105,8 @@ func (c *Conn) handshakeTLS(t *task.T, security *Security) error {
 	if err != nil || len(security.Mechanisms) > 0 {
 		return err
 	}
-	if subject != "" {
+	// A certificate may have an empty subject, as those of SPIFFE do.
+	if peer, ok := c.nc.(net.PeerCertifier); subject != "" || ok && peer.HasPeerCertificate() {
 		user, err := security.User(subject)
 		if err != nil {
 			return c.failAuthentication(t, "TLS", err)
