@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"strings"
 	"time"
@@ -37,6 +38,9 @@ func ClientOptions(props map[string]string) ([]kgo.Opt, error) {
 		tls, err := tlsconfig.Load(settings, nil)
 		if err != nil {
 			return nil, err
+		}
+		for _, problem := range tls.Warnings() {
+			slog.Warn("a TLS setting is not fully used", "problem", problem)
 		}
 		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)

@@ -4,171 +4,165 @@ package keystore
 
 import (
 	"bytes"
-	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
-	"software.sslmate.com/src/go-pkcs12"
 )
 
 var (
-	errFormat      = errors.New("not a JKS, PKCS12 or PEM store")
-	errNoKey       = errors.New("the store has no private key")
-	errKeyPassword = errors.New("cannot decrypt the private key: check ssl.key.password")
+	errFormat = errors.New("not a JKS, PKCS12 or PEM store: convert it with " +
+		"`keytool -importkeystore -srckeystore FILE -srcstoretype TYPE -destkeystore new.p12 -deststoretype PKCS12`")
+	errJCEKS = errors.New("JCEKS stores are not supported: convert it with " +
+		"`keytool -importkeystore -srckeystore FILE -srcstoretype JCEKS -destkeystore new.p12 -deststoretype PKCS12`")
+	errStorePassword = errors.New("the store password is missing or incorrect, or the store is damaged")
+	errKeyPassword   = errors.New("cannot decrypt the private key: check ssl.key.password")
+	errNoKey         = errors.New("the store has no private key")
+	errKeyType       = errors.New("the private key is damaged or not supported: use an RSA, Ed25519, P-256, P-384 or P-521 key")
 )
 
-func isJKS(data []byte) bool    { return bytes.HasPrefix(data, []byte{0xfe, 0xed, 0xfe, 0xed}) }
-func isPEM(data []byte) bool    { return bytes.Contains(data, []byte("-----BEGIN")) }
-func isPKCS12(data []byte) bool { return bytes.HasPrefix(data, []byte{0x30}) } // an ASN.1 sequence
+// contents is a decoded store. Certificates are in DER.
+type contents struct {
+	keys    []keyEntry
+	trusted [][]byte
+	// unmarked are the certificates of a PKCS12 file without Java's trust attribute.
+	unmarked [][]byte
+}
 
-// Keys returns the private keys of a store with their certificate chains. A JKS key without a
-// password of its own has the store's.
-func Keys(data []byte, storePassword, keyPassword string) ([]tls.Certificate, error) {
-	var key any
-	var certs []*x509.Certificate
-	var err error
+// keyEntry is a private key that is still encrypted.
+type keyEntry struct {
+	alias   string
+	decrypt func(password string) (any, error)
+	// leaf is the certificate that the store pairs with the key, or nil.
+	leaf []byte
+	// others contain the rest of its chain, in any order.
+	others [][]byte
+}
+
+func decode(data []byte, password string) (contents, error) {
+	const sequence, longLength = 0x30, 0x80
 	switch {
-	case isJKS(data):
-		return jksKeys(data, storePassword, cmp.Or(keyPassword, storePassword))
-	case isPEM(data):
-		if certs, err = pemCertificates(data); err == nil {
-			key, err = pemKey(data, keyPassword)
-		}
-	case isPKCS12(data):
-		var first *x509.Certificate
-		key, first, certs, err = pkcs12.DecodeChain(data, storePassword)
-		certs = slices.Insert(certs, 0, first)
-	default:
-		err = errFormat
+	case bytes.HasPrefix(data, []byte(jksMagic)):
+		return decodeJKS(data, password)
+	case bytes.HasPrefix(data, []byte("\xce\xce\xce\xce")):
+		return contents{}, errJCEKS
+	case len(data) > 1 && data[0] == sequence && data[1] >= longLength:
+		return decodePKCS12(data, password)
+	case pemBlock.Match(data):
+		return decodePEM(data)
+	case len(data) > 0 && data[0] == sequence:
+		return decodePKCS12(data, password)
 	}
+	return contents{}, errFormat
+}
+
+// KeyPair is a private key with its certificate chain.
+type KeyPair struct {
+	tls.Certificate
+	// Chain starts with Leaf. An issuer that crypto/x509 cannot parse has only its names and validity.
+	Chain []*x509.Certificate
+}
+
+// Keys returns the private keys of a store. A key without a password of its own has the store's.
+func Keys(data []byte, storePassword, keyPassword string) ([]KeyPair, error) {
+	store, err := decode(data, storePassword)
 	if err != nil {
 		return nil, err
 	}
-	pair, _, err := keyPair(key, certs)
-	return []tls.Certificate{pair}, err
-}
-
-// Trusted returns the certificates that Java trusts in a store: the trusted entries, and the
-// first certificate of each key entry.
-func Trusted(data []byte, password string) (certs []*x509.Certificate, err error) {
-	switch {
-	case isJKS(data):
-		certs, err = jksTrusted(data, password)
-	case isPEM(data):
-		certs, err = pemCertificates(data)
-	case isPKCS12(data):
-		certs, err = pkcs12Trusted(data, password)
-	default:
-		err = errFormat
-	}
-	if err == nil && len(certs) == 0 {
-		err = errors.New("the store has no certificates")
-	}
-	return certs, err
-}
-
-// keyPair builds a key's chain from certificates in any order, and returns the unused ones.
-func keyPair(key any, certs []*x509.Certificate) (pair tls.Certificate, unused []*x509.Certificate, err error) {
-	signer, ok := key.(crypto.Signer)
-	if !ok {
-		return pair, nil, errors.New("the private key is not an RSA, ECDSA or Ed25519 key")
-	}
-	public := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
-	i := slices.IndexFunc(certs, func(c *x509.Certificate) bool { return public.Equal(c.PublicKey) })
-	if i < 0 {
-		return pair, nil, errors.New("no certificate matches the private key")
-	}
-	pair = tls.Certificate{PrivateKey: key, Leaf: certs[i]}
-	for i >= 0 {
-		last := certs[i]
-		pair.Certificate = append(pair.Certificate, last.Raw)
-		certs = slices.Delete(certs, i, i+1)
-		i = slices.IndexFunc(certs, func(c *x509.Certificate) bool { return bytes.Equal(c.RawSubject, last.RawIssuer) && !c.Equal(last) })
-	}
-	return pair, certs, nil
-}
-
-func pkcs12Trusted(data []byte, password string) ([]*x509.Certificate, error) {
-	key, first, others, err := pkcs12.DecodeChain(data, password)
-	if err != nil {
-		return pkcs12.DecodeTrustStore(data, password)
-	}
-	pair, trusted, err := keyPair(key, slices.Insert(others, 0, first))
-	return append(trusted, pair.Leaf), err
-}
-
-// loadJKS reads a store. Without a password it skips the integrity check, as Java does.
-func loadJKS(data []byte, password string) (jks.KeyStore, error) {
-	store := jks.New(jks.WithOrderedAliases(), jks.WithCaseExactAliases())
-	err := store.Load(bytes.NewReader(data), []byte(password))
-	if err == nil || !strings.Contains(err.Error(), "invalid digest") {
-		return store, err
-	}
-	if password != "" {
-		return store, errors.New("the store password is incorrect, or the store is damaged")
-	}
-	return store, nil
-}
-
-func jksKeys(data []byte, storePassword, keyPassword string) ([]tls.Certificate, error) {
-	store, err := loadJKS(data, storePassword)
-	if err != nil {
-		return nil, err
-	}
-	var pairs []tls.Certificate
-	for _, alias := range store.Aliases() {
-		if store.IsPrivateKeyEntry(alias) {
-			pair, err := jksKey(store, alias, keyPassword)
-			if err != nil {
-				return nil, fmt.Errorf("entry %q: %w", alias, err)
-			}
-			pairs = append(pairs, pair)
-		}
-	}
-	if len(pairs) == 0 {
+	if len(store.keys) == 0 {
 		return nil, errNoKey
+	}
+	pairs := make([]KeyPair, len(store.keys))
+	for i, e := range store.keys {
+		if pairs[i], err = e.open(slices.Compact(slices.Concat(spellings(keyPassword), spellings(storePassword)))); err != nil {
+			if e.alias != "" {
+				err = fmt.Errorf("entry %q: %w", e.alias, err)
+			}
+			return nil, err
+		}
 	}
 	return pairs, nil
 }
 
-func jksKey(store jks.KeyStore, alias, password string) (pair tls.Certificate, err error) {
-	entry, err := store.GetPrivateKeyEntry(alias, []byte(password))
-	if err != nil {
-		return pair, errKeyPassword
-	}
-	key, err := x509.ParsePKCS8PrivateKey(entry.PrivateKey)
-	if err != nil {
-		return pair, fmt.Errorf("the private key is not an RSA, ECDSA or Ed25519 key: %w", err)
-	}
-	var der []byte
-	for _, c := range entry.CertificateChain {
-		der = append(der, c.Content...)
-	}
-	certs, err := x509.ParseCertificates(der)
-	if err == nil {
-		pair, _, err = keyPair(key, certs)
-	}
-	return pair, err
-}
-
-func jksTrusted(data []byte, password string) ([]*x509.Certificate, error) {
-	store, err := loadJKS(data, password)
-	if err != nil {
-		return nil, err
-	}
-	var der []byte
-	for _, alias := range store.Aliases() {
-		if entry, err := store.GetTrustedCertificateEntry(alias); err == nil {
-			der = append(der, entry.Certificate.Content...)
-		} else if chain, _ := store.GetPrivateKeyEntryCertificateChain(alias); len(chain) > 0 {
-			der = append(der, chain[0].Content...)
+func (e keyEntry) open(passwords []string) (pair KeyPair, err error) {
+	for _, password := range passwords {
+		if pair.PrivateKey, err = e.decrypt(password); err != errKeyPassword {
+			break
 		}
 	}
-	return x509.ParseCertificates(der)
+	if err != nil {
+		return pair, err
+	}
+	signer, ok := pair.PrivateKey.(crypto.Signer)
+	if !ok {
+		return pair, errKeyType
+	}
+	certs, err := e.certificates()
+	if err != nil {
+		return pair, err
+	}
+	public := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
+	i := slices.IndexFunc(certs, func(c certificate) bool { return public.Equal(c.PublicKey) })
+	if i < 0 {
+		err := errors.New("no certificate matches the private key")
+		if j := slices.IndexFunc(certs, func(c certificate) bool { return c.unusable != nil }); j >= 0 {
+			err = fmt.Errorf("%w, and %q cannot be used: %w", err, certs[j].Subject, certs[j].unusable)
+		}
+		return pair, err
+	}
+	pair.Leaf, pair.Chain = certs[i].Certificate, buildChain(certs[i], certs)
+	for _, c := range pair.Chain {
+		pair.Certificate.Certificate = append(pair.Certificate.Certificate, c.Raw)
+	}
+	return pair, nil
+}
+
+// certificates parses the leaf, if there is one, and then the others.
+func (e keyEntry) certificates() ([]certificate, error) {
+	if e.leaf == nil {
+		return parseCertificates(e.others)
+	}
+	return parseCertificates(slices.Concat([][]byte{e.leaf}, e.others))
+}
+
+// Trusted returns the certificates that Java trusts in a store: the trusted entries, and the
+// first certificate of each key entry. skipped gives the reason for each one that is left out.
+func Trusted(data []byte, password string) (trusted []*x509.Certificate, skipped []error, err error) {
+	store, err := decode(data, password)
+	if err != nil {
+		return nil, nil, err
+	}
+	ders, seen := store.trusted, map[string]bool{}
+	for _, e := range store.keys {
+		if certs, err := e.certificates(); err == nil && e.leaf != nil {
+			ders = append(ders, e.leaf)
+			for _, c := range buildChain(certs[0], certs) {
+				seen[string(c.Raw)] = true
+			}
+		}
+	}
+	certs, err := parseCertificates(slices.Concat(ders, store.unmarked))
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, c := range certs {
+		switch {
+		case i < len(ders) && c.unusable == nil:
+			trusted = append(trusted, c.Certificate)
+		case i < len(ders):
+			skipped = append(skipped, fmt.Errorf("certificate %q is skipped: %w", c.Subject, c.unusable))
+		case !seen[string(c.Raw)]:
+			skipped = append(skipped, fmt.Errorf("certificate %q is skipped: it is not marked as trusted; add it with `keytool -importcert`, or use a PEM file", c.Subject))
+		}
+		seen[string(c.Raw)] = true
+	}
+	switch {
+	case len(trusted) > 0:
+		return trusted, skipped, nil
+	case len(skipped) > 0:
+		return nil, nil, fmt.Errorf("the store has no usable certificate: %w", skipped[0])
+	}
+	return nil, nil, errors.New("the store has no certificates: add those of the authorities to trust")
 }

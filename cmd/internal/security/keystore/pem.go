@@ -10,63 +10,59 @@ import (
 )
 
 // pemBlock matches a block even without line breaks, which a properties file removes from a
-// value. encoding/pem requires them. A block that is cut short matches without its last group.
-var pemBlock = regexp.MustCompile(`-----BEGIN ([A-Z0-9 ]+)-----([A-Za-z0-9+/=\s]*)(-----END)?`)
+// value. encoding/pem requires them. Like Kafka, it accepts any number of dashes. Its groups are the
+// label, the headers, the body and the end, which a block that is cut short lacks.
+var pemBlock = regexp.MustCompile(`-+ ?BEGIN\s*([A-Z0-9][A-Z0-9 .]*?) ?-+((?:\s*[\w-]+:[^\r\n]*[\r\n])*)([A-Za-z0-9+/=\s]*)(-+ ?END)?`)
 
-type block struct {
-	label string
-	der   []byte
-}
-
-func pemBlocks(data []byte, labelSuffix string) ([]block, error) {
-	var blocks []block
+func decodePEM(data []byte) (store contents, err error) {
+	var keys [][]string
 	for _, m := range pemBlock.FindAllStringSubmatch(string(data), -1) {
-		if !strings.HasSuffix(m[1], labelSuffix) {
-			continue
+		switch label := m[1]; {
+		case strings.HasSuffix(label, "PRIVATE KEY"):
+			keys = append(keys, m)
+		case strings.HasSuffix(label, "CERTIFICATE"):
+			der, err := pemBody(m)
+			if err != nil {
+				return contents{}, err
+			}
+			store.trusted = append(store.trusted, der)
 		}
-		body := strings.Join(strings.Fields(m[2]), "")
-		if body == "Proc" { // the header Proc-Type
-			return nil, errors.New("the key has OpenSSL's legacy encryption: convert it with `openssl pkcs8 -topk8`")
-		}
-		der, err := base64.StdEncoding.DecodeString(body)
-		if err != nil || m[3] == "" {
-			return nil, fmt.Errorf("a PEM %s block is damaged or incomplete", labelSuffix)
-		}
-		blocks = append(blocks, block{m[1], der})
 	}
-	return blocks, nil
+	if len(keys) > 0 {
+		decrypt := func(password string) (any, error) { return pemKey(keys, password) }
+		store.keys = []keyEntry{{decrypt: decrypt, others: store.trusted}}
+	}
+	return store, nil
 }
 
-func pemCertificates(data []byte) ([]*x509.Certificate, error) {
-	blocks, err := pemBlocks(data, "CERTIFICATE")
+func pemBody(match []string) ([]byte, error) {
+	der, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(strings.Join(strings.Fields(match[3]), ""), "="))
+	if err != nil || match[4] == "" {
+		return nil, fmt.Errorf("a PEM %s block is damaged or incomplete", match[1])
+	}
+	return der, nil
+}
+
+func pemKey(matches [][]string, password string) (key any, err error) {
+	if len(matches) > 1 {
+		return nil, fmt.Errorf("expected one private key, found %d", len(matches))
+	}
+	m := matches[0]
+	if strings.Contains(m[2], "Proc-Type") || strings.TrimSpace(m[3]) == "Proc" {
+		return nil, errors.New("the key has OpenSSL's legacy encryption: convert it with `openssl pkcs8 -topk8 -v2 aes256 -in FILE`")
+	}
+	der, err := pemBody(m)
 	if err != nil {
 		return nil, err
 	}
-	var der []byte
-	for _, b := range blocks {
-		der = append(der, b.der...)
+	if m[1] == "ENCRYPTED PRIVATE KEY" {
+		return decryptPKCS8(der, password)
 	}
-	return x509.ParseCertificates(der)
-}
-
-func pemKey(data []byte, password string) (any, error) {
-	blocks, err := pemBlocks(data, "PRIVATE KEY")
-	switch {
-	case err != nil:
-		return nil, err
-	case len(blocks) == 0:
-		return nil, errNoKey
-	case len(blocks) > 1:
-		return nil, fmt.Errorf("expected one private key, found %d", len(blocks))
+	// Kafka reads PKCS #8 under any label.
+	if key, err = x509.ParsePKCS1PrivateKey(der); err != nil {
+		if key, err = x509.ParseECPrivateKey(der); err != nil {
+			return parsePKCS8(der)
+		}
 	}
-	switch b := blocks[0]; b.label {
-	case "ENCRYPTED PRIVATE KEY":
-		return decryptPKCS8(b.der, password)
-	case "RSA PRIVATE KEY":
-		return x509.ParsePKCS1PrivateKey(b.der)
-	case "EC PRIVATE KEY":
-		return x509.ParseECPrivateKey(b.der)
-	default:
-		return x509.ParsePKCS8PrivateKey(b.der)
-	}
+	return key, nil
 }

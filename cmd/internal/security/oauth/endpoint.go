@@ -25,9 +25,10 @@ const (
 
 // endpoint is a URL of the identity provider, or a file that stands in for it.
 type endpoint struct {
-	setting string
-	url     *url.URL
-	client  *http.Client // nil for a file
+	setting  string
+	url      *url.URL
+	client   *http.Client // nil for a file
+	warnings []string     // about the settings of HTTPS
 }
 
 // newEndpoint reads a URL setting. As in Kafka, the login module's ssl.* options configure HTTPS.
@@ -51,6 +52,7 @@ func newEndpoint(s config.Security, setting string, module sasl.LoginModule) (*e
 	if err != nil {
 		return nil, err
 	}
+	e.warnings = tls.Warnings()
 	e.client = &http.Client{
 		Timeout: requestTimeout,
 		Transport: &http.Transport{
@@ -86,7 +88,11 @@ func (e *endpoint) fetch(form url.Values, user, password string) ([]byte, error)
 
 func (e *endpoint) open(form url.Values, user, password string) (io.ReadCloser, error) {
 	if e.client == nil {
-		return os.Open(cmp.Or(e.url.Path, e.url.Opaque))
+		path := cmp.Or(e.url.Path, e.url.Opaque)
+		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would wait for a writer
+			return nil, fmt.Errorf("%s is not a regular file", path)
+		}
+		return os.Open(path)
 	}
 	req, err := http.NewRequest(http.MethodGet, e.url.String(), strings.NewReader(form.Encode()))
 	if err != nil {

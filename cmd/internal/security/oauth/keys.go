@@ -1,19 +1,21 @@
 package oauth
 
 import (
-	"encoding/json"
+	"bytes"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/go-jose/go-jose/v4"
 )
 
-// refreshPause is the least time between two requests for keys, so that tokens with unknown key
-// ids cannot flood the identity provider.
-const refreshPause = 10 * time.Second
+// The time between two requests for keys is sasl.oauthbearer.jwks.endpoint.refresh.ms, within these
+// bounds, so that tokens with unknown key ids cannot flood the identity provider.
+const (
+	minRefreshPause = 100 * time.Millisecond
+	maxRefreshPause = 10 * time.Second
+)
 
 // keyCache holds the identity provider's signing keys. It keeps them while the provider is down.
 type keyCache struct {
@@ -27,62 +29,70 @@ type keyCache struct {
 }
 
 type keySet struct {
-	keys    []jose.JSONWebKey
-	fetched time.Time
+	document []byte
+	keys     []verificationKey
+	skipped  []skippedKey
+	fetched  time.Time
 }
 
 // matching returns the keys with an id, or all keys if it is empty.
-func (s *keySet) matching(id string) []jose.JSONWebKey {
-	var keys []jose.JSONWebKey
-	for _, k := range s.keys {
-		if id == "" || k.KeyID == id {
-			keys = append(keys, k)
-		}
-	}
-	return keys
+func (s *keySet) matching(id string) []verificationKey {
+	return slices.DeleteFunc(slices.Clone(s.keys), func(k verificationKey) bool { return id != "" && k.id != id })
 }
 
 // lookup refreshes the keys if they are old or lack the id. A caller whose key is cached does not
 // wait for another caller's refresh.
-func (c *keyCache) lookup(id string, now time.Time) []jose.JSONWebKey {
+func (c *keyCache) lookup(id string, now time.Time) ([]verificationKey, error) {
+	if c.endpoint.client == nil {
+		return c.lookupInFile(id, now)
+	}
 	set := c.current.Load()
 	if keys := set.matching(id); len(keys) == 0 {
 		c.refreshing.Lock()
 	} else if now.Sub(set.fetched) < c.maxAge || !c.refreshing.TryLock() {
-		return keys
+		return keys, nil
 	}
 	defer c.refreshing.Unlock()
-	if now.Sub(c.attempted) >= refreshPause {
+	if now.Sub(c.attempted) >= min(max(c.maxAge, minRefreshPause), maxRefreshPause) {
 		c.attempted = now
 		if err := c.refresh(now); err != nil {
 			c.log.Warn("cannot refresh the OAuth signing keys; keeping the previous ones", "error", err)
 		}
 	}
-	return c.current.Load().matching(id)
+	return c.current.Load().matching(id), nil
 }
 
+// lookupInFile reads the file for each token. As in Kafka, a change applies at once, and a missing
+// or damaged file verifies nothing.
+func (c *keyCache) lookupInFile(id string, now time.Time) ([]verificationKey, error) {
+	c.refreshing.Lock()
+	defer c.refreshing.Unlock()
+	if err := c.refresh(now); err != nil {
+		return nil, err
+	}
+	return c.current.Load().matching(id), nil
+}
+
+// refresh replaces the keys with those that the endpoint publishes, even if that leaves none.
 func (c *keyCache) refresh(now time.Time) error {
 	data, err := c.endpoint.fetch(nil, "", "")
 	if err != nil {
 		return err
 	}
-	var document struct{ Keys []json.RawMessage }
-	if err := json.Unmarshal(data, &document); err != nil {
+	if old := c.current.Load(); old != nil && bytes.Equal(data, old.document) {
+		c.current.Store(&keySet{old.document, old.keys, old.skipped, now})
+		return nil
+	}
+	keys, skipped, err := parseKeySet(data)
+	if err != nil {
 		return fmt.Errorf("%s is not a JSON Web Key Set: %w", c.endpoint.setting, err)
 	}
-	set := &keySet{fetched: now}
-	for _, raw := range document.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use == "enc" {
-			continue // RFC 7517, section 5: ignore keys that are not understood
-		}
-		if public := key.Public(); public.Valid() {
-			set.keys = append(set.keys, public)
-		}
+	for _, k := range skipped {
+		c.log.Warn("skipping an OAuth signing key", "kid", fmt.Sprintf("%.200s", k.id), "index", k.index, "reason", k.reason)
 	}
-	if len(set.keys) == 0 {
-		return fmt.Errorf("%s has no RSA, ECDSA or Ed25519 signing key", c.endpoint.setting)
+	if len(keys) == 0 {
+		c.log.Warn("there is no OAuth signing key; all tokens are refused", "setting", c.endpoint.setting)
 	}
-	c.current.Store(set)
+	c.current.Store(&keySet{data, keys, skipped, now})
 	return nil
 }

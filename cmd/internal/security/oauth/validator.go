@@ -27,11 +27,15 @@ type Validator struct {
 	userClaim string
 }
 
-// NewValidator checks the settings and fetches the keys. log hears of later fetches that fail.
+// NewValidator checks the settings and fetches the keys. log hears of skipped keys, and of later
+// fetches that fail.
 func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) (*Validator, error) {
 	jwks, err := newEndpoint(s, "sasl.oauthbearer.jwks.endpoint.url", module)
 	if err != nil {
 		return nil, err
+	}
+	for _, warning := range jwks.warnings {
+		log.Warn("the login module's ssl.* options are not fully used", "reason", warning)
 	}
 	for _, claim := range []string{"audience", "issuer"} {
 		expected, waiver := "sasl.oauthbearer.expected."+claim, "sasl.oauthbearer.allow.unverified."+claim
@@ -49,13 +53,21 @@ func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) 
 	for pause := max(s.Millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"), time.Millisecond); ; pause *= 2 {
 		err := v.keys.refresh(time.Now())
 		if err == nil {
-			return v, nil
+			return v, v.checkUsable()
 		}
 		if jwks.client == nil || time.Now().After(deadline) {
 			return nil, err
 		}
 		time.Sleep(min(pause, time.Until(deadline)))
 	}
+}
+
+// checkUsable refuses a key set that has keys, but none that can be used here.
+func (v *Validator) checkUsable() error {
+	if set := v.keys.current.Load(); len(set.keys) == 0 && len(set.skipped) > 0 {
+		return fmt.Errorf("%s needs an RSA, ECDSA or Ed25519 signing key, and its first key is skipped: %w", v.keys.endpoint.setting, set.skipped[0].reason)
+	}
+	return nil
 }
 
 // Validate checks a token's signature and claims. Its errors never quote the token.
@@ -82,8 +94,13 @@ func (v *Validator) verify(token string, now time.Time, claims ...any) error {
 		return errors.New("the token is not a JWT with an RSA, ECDSA or Ed25519 signature")
 	}
 	header := parsed.Headers[0]
-	for _, key := range v.keys.lookup(header.KeyID, now) {
-		if (key.Algorithm == "" || key.Algorithm == header.Algorithm) && parsed.Claims(key.Key, claims...) == nil {
+	keys, err := v.keys.lookup(header.KeyID, now)
+	if err != nil {
+		return err
+	}
+	for _, key := range keys {
+		// As in Kafka, a key's algorithm only chooses among several keys.
+		if (len(keys) == 1 || key.algorithm == "" || key.algorithm == header.Algorithm) && parsed.Claims(key.public, claims...) == nil {
 			return nil
 		}
 	}

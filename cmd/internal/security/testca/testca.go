@@ -31,6 +31,11 @@ func (a *Authority) TrustStore() string { return encode("CERTIFICATE", a.cert.Ra
 
 // KeyStore returns a new key and its certificate in PEM format. hosts are names or IP addresses.
 func (a *Authority) KeyStore(commonName string, hosts ...string) string {
+	return a.EditedKeyStore(func(*x509.Certificate) {}, commonName, hosts...)
+}
+
+// EditedKeyStore is KeyStore with a certificate that edit changes before it is signed.
+func (a *Authority) EditedKeyStore(edit func(*x509.Certificate), commonName string, hosts ...string) string {
 	template, key := newTemplate(commonName)
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
@@ -39,6 +44,7 @@ func (a *Authority) KeyStore(commonName string, hosts ...string) string {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
+	edit(template)
 	der := must(x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key))
 	return encode("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key))) + encode("CERTIFICATE", der)
 }

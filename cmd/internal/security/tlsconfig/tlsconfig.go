@@ -6,13 +6,11 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
 	stdnet "net"
 	"os"
-	"slices"
 	"strings"
 
 	"seedlog/cmd/internal/security/keystore"
@@ -24,11 +22,16 @@ import (
 // maxStoreBytes bounds a store file. The JDK's cacerts has about 200 KB.
 const maxStoreBytes = 16 << 20
 
-// Config is one version of a key store and a trust store with their settings. It implements net.TLS.
+// Config is one version of a key store and a trust store with their settings. It implements net.TLS
+// and net.TLSInspector.
 type Config struct {
 	settings    config.Security
 	keys, trust store
+	pairs       []keystore.KeyPair
 	tls         *tls.Config
+
+	certificates []net.Certificate
+	warnings     []string
 }
 
 // store is the content of a key store or trust store.
@@ -94,23 +97,19 @@ func readFile(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxStoreBytes))
 }
 
-func (c *Config) decode() (err error) {
-	s := c.settings
+func (c *Config) decode() error {
+	if err := checkNoPlugins(c.settings); err != nil {
+		return err
+	}
 	// Clients need whole responses, so small records would only cost CPU.
-	c.tls = &tls.Config{DynamicRecordSizingDisabled: true}
-	if c.keys.source != "" {
-		if c.tls.Certificates, err = keystore.Keys(c.keys.data, s["ssl.keystore.password"], s["ssl.key.password"]); err != nil {
-			return fmt.Errorf("%s: %w", c.keys.source, err)
-		}
+	c.tls = &tls.Config{DynamicRecordSizingDisabled: true, VerifyConnection: c.verifyClient}
+	if err := c.decodeKeys(); err != nil {
+		return fmt.Errorf("%s: %w", c.keys.source, err)
 	}
-	if c.trust.source != "" {
-		certs, err := keystore.Trusted(c.trust.data, s["ssl.truststore.password"])
-		if err != nil {
-			return fmt.Errorf("%s: %w", c.trust.source, err)
-		}
-		c.tls.ClientCAs = newPool(certs)
+	if err := c.decodeTrust(); err != nil {
+		return fmt.Errorf("%s: %w", c.trust.source, err)
 	}
-	switch s["ssl.client.auth"] {
+	switch c.settings["ssl.client.auth"] {
 	case "required":
 		c.tls.ClientAuth = tls.RequireAndVerifyClientCert
 	case "requested":
@@ -119,27 +118,50 @@ func (c *Config) decode() (err error) {
 	return c.selectProtocols()
 }
 
-// selectProtocols enables the TLS versions that are listed and have a cipher suite.
-func (c *Config) selectProtocols() error {
-	protocols, names := config.SplitList(c.settings["ssl.enabled.protocols"]), config.SplitList(c.settings["ssl.cipher.suites"])
-	var versions []uint16
-	for name, version := range map[string]uint16{"TLSv1.2": tls.VersionTLS12, "TLSv1.3": tls.VersionTLS13} {
-		if len(protocols) > 0 && !slices.Contains(protocols, name) {
-			continue
-		}
-		for _, suite := range tls.CipherSuites() {
-			if slices.Contains(suite.SupportedVersions, version) && (len(names) == 0 || slices.Contains(names, suite.Name)) {
-				c.tls.CipherSuites = append(c.tls.CipherSuites, suite.ID)
-				versions = append(versions, version)
-			}
-		}
+func (c *Config) decodeKeys() (err error) {
+	if c.keys.source == "" {
+		return nil
 	}
-	if len(versions) == 0 {
-		return errors.New("ssl.enabled.protocols and ssl.cipher.suites allow neither TLSv1.3 nor TLSv1.2 with a supported ECDHE cipher suite")
+	c.pairs, err = keystore.Keys(c.keys.data, c.settings["ssl.keystore.password"], c.settings["ssl.key.password"])
+	for _, pair := range c.pairs {
+		c.tls.Certificates = append(c.tls.Certificates, pair.Certificate)
+		c.record(c.keys, pair.Chain, false)
 	}
-	c.tls.MinVersion, c.tls.MaxVersion = slices.Min(versions), slices.Max(versions)
-	return nil
+	return err
 }
+
+func (c *Config) decodeTrust() error {
+	if c.trust.source == "" {
+		return nil
+	}
+	certs, skipped, err := keystore.Trusted(c.trust.data, c.settings["ssl.truststore.password"])
+	for _, why := range skipped {
+		c.warnf("%s: %v", c.trust.source, why)
+	}
+	c.record(c.trust, certs, true)
+	c.tls.ClientCAs = newPool(certs)
+	return err
+}
+
+// record lists certificates for monitoring, and warns of those that are not valid now.
+func (c *Config) record(from store, certs []*x509.Certificate, trusted bool) {
+	for _, cert := range certs {
+		c.certificates = append(c.certificates, net.Certificate{Subject: cert.Subject.String(), Trusted: trusted, NotAfterUnixMs: cert.NotAfter.UnixMilli()})
+		if err := checkValidity(cert); err != nil {
+			c.warnf("%s: %v", from.source, err)
+		}
+	}
+}
+
+func (c *Config) warnf(format string, args ...any) {
+	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
+}
+
+// Warnings implements net.TLSInspector.
+func (c *Config) Warnings() []string { return c.warnings }
+
+// Certificates implements net.TLSInspector.
+func (c *Config) Certificates() []net.Certificate { return c.certificates }
 
 // Server implements net.TLS.
 func (c *Config) Server(conn net.Conn) net.TLSConn { return tcp.TLSServer(conn, c.tls) }
@@ -157,13 +179,21 @@ func (c *Config) Dial(ctx context.Context, network, addr string) (stdnet.Conn, e
 // ForServer returns the configuration of a client that connects to addr, "host:port".
 func (c *Config) ForServer(addr string) *tls.Config {
 	host, _, _ := stdnet.SplitHostPort(addr)
+	return c.client(host, c.verifiesHosts())
+}
+
+func (c *Config) verifiesHosts() bool {
+	return c.settings["ssl.endpoint.identification.algorithm"] != ""
+}
+
+func (c *Config) client(host string, verifiesHost bool) *tls.Config {
 	cfg := c.tls.Clone()
 	cfg.ServerName = host
 	// The built-in verification can neither skip the host name nor match a common name.
 	cfg.InsecureSkipVerify = true
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
-		err := c.verifyChain(state.PeerCertificates, x509.ExtKeyUsageServerAuth)
-		if err == nil && c.settings["ssl.endpoint.identification.algorithm"] != "" {
+		err := c.verifyServerChain(state.PeerCertificates)
+		if err == nil && verifiesHost {
 			err = verifyHost(state.PeerCertificates[0], host)
 		}
 		return err

@@ -1,10 +1,12 @@
 package tlsconfig
 
 import (
+	"crypto/tls"
 	"crypto/x509"
-	"errors"
+	"encoding/asn1"
 	"fmt"
 	"slices"
+	"time"
 )
 
 func newPool(certs []*x509.Certificate) *x509.CertPool {
@@ -15,9 +17,9 @@ func newPool(certs []*x509.Certificate) *x509.CertPool {
 	return pool
 }
 
-// verifyChain checks a chain against the trust store, or the system's roots if there is none.
-func (c *Config) verifyChain(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: c.tls.ClientCAs, Intermediates: newPool(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
+// verifyServerChain checks a chain against the trust store, or the system's roots if there is none.
+func (c *Config) verifyServerChain(chain []*x509.Certificate) error {
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: c.tls.ClientCAs, Intermediates: newPool(chain[1:])})
 	return err
 }
 
@@ -31,62 +33,48 @@ func verifyHost(cert *x509.Certificate, host string) error {
 	return named.VerifyHostname(host)
 }
 
-// checkReplaces refuses a reload that would change the node's principal, drop a name that clients
-// verify, or make the nodes distrust each other.
-func (c *Config) checkReplaces(old *Config) error {
-	for _, pair := range old.tls.Certificates {
-		err := errors.New("the key store cannot be removed without a restart")
-		for _, next := range c.tls.Certificates {
-			if err = c.checkSameIdentity(pair.Leaf, next.Leaf); err == nil {
-				break
-			}
-		}
-		if err != nil {
-			return err
-		}
+// verifyClient adds the checks of a Java server that crypto/tls lacks.
+func (c *Config) verifyClient(state tls.ConnectionState) error {
+	if c.forbids(state.CipherSuite) {
+		return fmt.Errorf("ssl.cipher.suites does not allow %s", tls.CipherSuiteName(state.CipherSuite))
 	}
-	if old.trust.source != "" && c.trust.source == "" {
-		return errors.New("the trust store cannot be removed without a restart")
+	// Java does not check the uses of a certificate that is itself in the trust store.
+	if len(state.VerifiedChains) == 0 || len(state.VerifiedChains[0]) == 1 {
+		return nil
 	}
-	if err := c.verifyOwn(); err != nil && old.verifyOwn() == nil {
-		return fmt.Errorf("the trust store would no longer accept this node's own certificate: %w", err)
+	return checkClientUse(state.PeerCertificates[0])
+}
+
+func checkClientUse(cert *x509.Certificate) error {
+	allowsClients := func(u x509.ExtKeyUsage) bool { return u == x509.ExtKeyUsageClientAuth || u == x509.ExtKeyUsageAny }
+	switch {
+	case len(cert.ExtKeyUsage)+len(cert.UnknownExtKeyUsage) > 0 && !slices.ContainsFunc(cert.ExtKeyUsage, allowsClients):
+		return fmt.Errorf("certificate %q lacks the extended key usage clientAuth", cert.Subject)
+	case cert.KeyUsage != 0 && cert.KeyUsage&x509.KeyUsageDigitalSignature == 0:
+		return fmt.Errorf("certificate %q lacks the key usage digitalSignature", cert.Subject)
 	}
 	return nil
 }
 
-func (c *Config) checkSameIdentity(old, next *x509.Certificate) error {
-	if !c.settings.Bool("ssl.allow.dn.changes") && old.Subject.String() != next.Subject.String() {
-		return fmt.Errorf("the certificate's subject would change from %q to %q, and ssl.allow.dn.changes is false", old.Subject, next.Subject)
-	}
-	names := alternativeNames(next)
-	for _, name := range alternativeNames(old) {
-		if !c.settings.Bool("ssl.allow.san.changes") && !slices.Contains(names, name) {
-			return fmt.Errorf("the new certificate lacks the subject alternative name %q, and ssl.allow.san.changes is false", name)
-		}
+// checkValidity's error does not depend on the time of the call, so that a repeated one is recognized.
+func checkValidity(cert *x509.Certificate) error {
+	if now := time.Now(); now.Before(cert.NotBefore) || now.After(cert.NotAfter) {
+		return validityError(cert)
 	}
 	return nil
 }
 
-func alternativeNames(cert *x509.Certificate) []string {
-	names := slices.Concat(cert.DNSNames, cert.EmailAddresses)
-	for _, ip := range cert.IPAddresses {
-		names = append(names, ip.String())
-	}
-	for _, uri := range cert.URIs {
-		names = append(names, uri.String())
+func validityError(cert *x509.Certificate) error {
+	return fmt.Errorf("certificate %q has expired or is not valid yet: it is valid from %s to %s",
+		cert.Subject, cert.NotBefore.Format(time.RFC3339), cert.NotAfter.Format(time.RFC3339))
+}
+
+// alternativeNames returns the subject alternative names of all types.
+func alternativeNames(cert *x509.Certificate) (names []asn1.RawValue) {
+	for _, e := range cert.Extensions {
+		if e.Id.Equal(asn1.ObjectIdentifier{2, 5, 29, 17}) {
+			_, _ = asn1.Unmarshal(e.Value, &names) // crypto/x509 has parsed it
+		}
 	}
 	return names
-}
-
-func (c *Config) verifyOwn() error {
-	for _, pair := range c.tls.Certificates {
-		chain, err := x509.ParseCertificates(slices.Concat(pair.Certificate...))
-		if err == nil {
-			err = c.verifyChain(chain, x509.ExtKeyUsageAny)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -1,0 +1,81 @@
+package tlsconfig
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/node/config"
+)
+
+// protocolVersions has the names that Java knows. Its default policy disables those without a version.
+var protocolVersions = map[string]uint16{
+	"TLSv1.3": tls.VersionTLS13, "TLSv1.2": tls.VersionTLS12, "TLSv1.1": 0, "TLSv1": 0, "SSLv3": 0, "SSLv2Hello": 0,
+}
+
+var tls13Suites = []uint16{tls.TLS_AES_128_GCM_SHA256, tls.TLS_AES_256_GCM_SHA384, tls.TLS_CHACHA20_POLY1305_SHA256}
+
+// selectProtocols enables the TLS versions that are listed and have a cipher suite.
+func (c *Config) selectProtocols() error {
+	protocols := config.SplitList(c.settings["ssl.enabled.protocols"])
+	if len(protocols) == 0 {
+		protocols = []string{"TLSv1.2", "TLSv1.3"}
+	}
+	suites := c.listedSuites()
+	var versions []uint16
+	for _, name := range protocols {
+		version, known := protocolVersions[name]
+		if !known {
+			return fmt.Errorf("ssl.enabled.protocols has the unknown version %q: use TLSv1.2 or TLSv1.3", name)
+		} else if version == 0 {
+			c.warnf("ssl.enabled.protocols: %s is never used", name)
+		}
+		for _, suite := range suites {
+			if slices.Contains(suite.SupportedVersions, version) {
+				c.tls.CipherSuites = append(c.tls.CipherSuites, suite.ID)
+				versions = append(versions, version)
+			}
+		}
+	}
+	if len(versions) == 0 {
+		return errors.New("ssl.enabled.protocols and ssl.cipher.suites allow neither TLSv1.3 nor TLSv1.2 with a supported ECDHE cipher suite")
+	}
+	c.tls.MinVersion, c.tls.MaxVersion = slices.Min(versions), slices.Max(versions)
+	if c.tls.MaxVersion == tls.VersionTLS13 && slices.ContainsFunc(tls13Suites, c.forbids) {
+		c.tls.GetConfigForClient = c.hideForbiddenSuites
+	}
+	return nil
+}
+
+// listedSuites returns the supported suites of ssl.cipher.suites, or all if it is empty.
+func (c *Config) listedSuites() []*tls.CipherSuite {
+	names, supported := config.SplitList(c.settings["ssl.cipher.suites"]), tls.CipherSuites()
+	if len(names) == 0 {
+		return supported
+	}
+	var suites []*tls.CipherSuite
+	for _, name := range names {
+		if i := slices.IndexFunc(supported, func(s *tls.CipherSuite) bool { return s.Name == name }); i >= 0 {
+			suites = append(suites, supported[i])
+		} else {
+			c.warnf("ssl.cipher.suites: %s is not supported and is never used", name)
+		}
+	}
+	return suites
+}
+
+func (c *Config) forbids(suite uint16) bool { return !slices.Contains(c.tls.CipherSuites, suite) }
+
+// hideForbiddenSuites applies ssl.cipher.suites to TLS 1.3, for which crypto/tls has no setting. It
+// chooses from the slice that it passes here, and hashes the message as it was received. That is not
+// a documented behavior, so verifyClient checks the outcome.
+func (c *Config) hideForbiddenSuites(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	const nullSuite = 0 // is never negotiated
+	for i, suite := range hello.CipherSuites {
+		if slices.Contains(tls13Suites, suite) && c.forbids(suite) {
+			hello.CipherSuites[i] = nullSuite
+		}
+	}
+	return nil, nil
+}
