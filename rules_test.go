@@ -76,6 +76,8 @@ var importExceptions = map[string]string{
 	"clock/task sync/atomic":                           "the seam: published values and the stop flag are atomics in production",
 	"checker/linear github.com/anishathalye/porcupine": "judges a finished history, after the run",
 	"node/sasl github.com/xdg-go/scram":                "it is given its nonces, and never waits under its lock",
+	"node/internal/authn golang.org/x/text/cases":      "tables: Java's case mapping of user names",
+	"node/internal/authn golang.org/x/text/language":   "names the language of that mapping",
 	"checker/logfile compress/gzip":                    "its own reader: another library than the broker's",
 }
 

@@ -3,8 +3,11 @@ package authn
 import (
 	"fmt"
 	"regexp"
-	"strconv"
 	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/language"
 )
 
 // principalRules map certificate subjects to user names (KIP-371). The first rule that matches
@@ -13,9 +16,9 @@ type principalRules []principalRule
 
 // principalRule is RULE:pattern/replacement/[LU]. The zero value is DEFAULT.
 type principalRule struct {
-	pattern, whole *regexp.Regexp
-	template       string // in the syntax of regexp.Expand
-	letterCase     string
+	pattern    *javaPattern
+	template   string // in the syntax of regexp.Expand
+	letterCase string
 }
 
 func parsePrincipalRules(text string) (principalRules, error) {
@@ -33,35 +36,16 @@ func parsePrincipalRules(text string) (principalRules, error) {
 		var rule principalRule
 		if strings.HasPrefix(text, "RULE:") {
 			var err error
-			if rule.pattern, err = regexp.Compile(m[1]); err == nil {
-				rule.whole, err = regexp.Compile(`^(?:` + m[1] + `)$`)
+			if rule.pattern, err = compileJava(m[1]); err == nil {
+				rule.template, err = rule.pattern.template(m[2])
 			}
 			if err != nil {
-				return nil, fmt.Errorf("%w (patterns have RE2 syntax, without lookaround or backreferences)", err)
+				return nil, err
 			}
-			rule.template, rule.letterCase = expandTemplate(m[2], rule.pattern.NumSubexp()), m[3]
+			rule.letterCase = m[3]
 		}
 		rules, text = append(rules, rule), text[len(m[0]):]
 	}
-}
-
-// expandTemplate translates a Java replacement string. A group number takes as many digits as
-// still name a group, and a reference to a missing group is literal text.
-func expandTemplate(replacement string, groups int) string {
-	return regexp.MustCompile(`\\.|\$\{\w+\}|\$\d{0,4}`).ReplaceAllStringFunc(replacement, func(token string) string {
-		switch {
-		case token[0] == '\\':
-			return strings.ReplaceAll(token[1:], "$", "$$")
-		case strings.HasPrefix(token, "${"):
-			return token
-		}
-		for end := len(token); end > 1; end-- {
-			if n, _ := strconv.Atoi(token[1:end]); n <= groups {
-				return "${" + strconv.Itoa(n) + "}" + token[end:]
-			}
-		}
-		return "$" + token
-	})
 }
 
 func (rules principalRules) user(subject string) (string, error) {
@@ -69,15 +53,18 @@ func (rules principalRules) user(subject string) (string, error) {
 		if r.pattern == nil {
 			return subject, nil
 		}
-		if !r.whole.MatchString(subject) {
+		if strings.ContainsAny(subject, r.pattern.ambiguous) || !utf8.ValidString(subject) {
+			return "", fmt.Errorf("ssl.principal.mapping.rules cannot be applied to %q, which has a line break or a similar character", subject)
+		}
+		if !r.pattern.whole.MatchString(subject) {
 			continue
 		}
-		user := r.pattern.ReplaceAllString(subject, r.template)
-		switch r.letterCase {
+		user := r.pattern.replaceAll(subject, r.template)
+		switch r.letterCase { // strings.ToLower would turn "admİn" into "admin", unlike Java
 		case "L":
-			user = strings.ToLower(user)
+			user = cases.Lower(language.English).String(user)
 		case "U":
-			user = strings.ToUpper(user)
+			user = cases.Upper(language.English).String(user)
 		}
 		return user, nil
 	}
