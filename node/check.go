@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -9,6 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -22,20 +24,58 @@ func (l *life) dirPaths() []string {
 	return paths
 }
 
+// Check runs the checks with which a node starts, without binding a port or locking or changing a
+// directory. What is wrong with the limits, the security settings or the metadata is among the
+// obstacles. The error means that the directories cannot be inspected.
+func Check(t *task.T, h Host, cfg config.Config) (*quorum.Inspection, error) {
+	h.Format = false
+	n := New(h, cfg)
+	l := &life{n: n, h: n.h, cfg: n.cfg}
+	failures := []error{l.budgetDescriptors(t), l.loadSecurity(t)}
+	in, err := l.inspect(t)
+	for _, dir := range l.dirPaths() {
+		err = cmp.Or(err, l.unreadable[dir]) // a node would start without it, but its contents are unchecked
+	}
+	if err != nil {
+		return nil, errors.Join(append(failures, err)...)
+	}
+	if l.authn != nil {
+		failures = append(failures, l.checkSecurity(t, in))
+	}
+	in.Obstacles = append(in.Obstacles, slices.DeleteFunc(failures, func(err error) bool { return err == nil })...)
+	return in, nil
+}
+
 // check decides whether the node can use its directories. It only reads, so a refused directory
 // stays exactly as it was.
 func (l *life) check(t *task.T) error {
+	in, err := l.inspect(t)
+	if in == nil {
+		return err
+	}
+	if err := l.checkSecurity(t, in); err != nil {
+		return err
+	}
+	if err := in.Err(); err != nil {
+		return l.unchanged(err)
+	}
+	l.storedTopics = slices.AppendSeq(in.Deleted, in.Image.Topics())
+	return nil
+}
+
+// inspect reads the directories. It returns neither result if the node may format them.
+func (l *life) inspect(t *task.T) (*quorum.Inspection, error) {
 	paths := l.dirPaths()
 	found, err := quorum.Load(t, l.h.Disk, l.cfg.NodeID, paths)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if len(found.Missing) > 0 {
-		return l.mayFormat(t, paths, found.Missing)
+		return nil, l.mayFormat(t, paths, found.Missing)
 	}
 	for _, dir := range paths {
 		if err := found.Unreadable[dir]; err != nil && (dir == l.cfg.MetadataLogDir || errors.Is(err, disk.ErrTooManyFiles)) {
-			return err
+			return nil, err
 		}
 	}
 	l.unreadable = found.Unreadable
@@ -44,14 +84,14 @@ func (l *life) check(t *task.T) error {
 		readable := slices.DeleteFunc(paths, func(dir string) bool { return found.Unreadable[dir] != nil })
 		err = InspectTakeover(t, l.h.Disk, in, l.cfg.NodeID, readable)
 	}
-	if err == nil {
-		err = in.Err()
-	}
 	if err != nil {
-		return fmt.Errorf("log directory %s was not changed: %w", l.cfg.MetadataLogDir, err)
+		return nil, l.unchanged(err)
 	}
-	l.storedTopics = slices.AppendSeq(in.Deleted, in.Image.Topics())
-	return nil
+	return in, nil
+}
+
+func (l *life) unchanged(cause error) error {
+	return fmt.Errorf("log directory %s was not changed: %w", l.cfg.MetadataLogDir, cause)
 }
 
 // mayFormat returns ErrNotFormatted unless the node may format the directories that have no

@@ -170,6 +170,7 @@ func (n *Node) Run(t *task.T) error {
 	l := &life{n: n, h: n.h, cfg: n.cfg}
 	err := l.start(t)
 	if err == nil {
+		l.authn.Started(t)
 		n.event("serving", int64(t.Now().Sub(l.began).Milliseconds()), n.Addr())
 		n.life = l
 		n.ready.Set()

@@ -16,12 +16,14 @@ func (l *life) quorumConfig() quorum.Config {
 	cfg := quorum.Config{
 		NodeID: l.cfg.NodeID, Identity: l.identity, SnapshotBytes: l.cfg.MetadataSnapshotBytes,
 		Features: l.cfg.Features, Observer: !l.cfg.IsController, Bootstrap: l.cfg.BootstrapServers,
-		Endpoints:       endpoints(l.advertised(l.cfg.AdvertisedControllers())),
 		ElectionTimeout: ms(l.cfg.ControllerElectionTimeoutMs), ElectionBackoffMax: ms(l.cfg.ControllerElectionBackoffMs),
 		FetchTimeout: ms(l.cfg.ControllerFetchTimeoutMs), RequestTimeout: ms(l.cfg.ControllerRequestTimeoutMs),
 		EnforcesACLs: l.cfg.Authorizer.Enabled,
 		FastFailover: l.cfg.FastFailover,
 		RetryBackoff: ms(l.cfg.ControllerRetryBackoffMs),
+	}
+	if l.listeners != nil { // Check binds none
+		cfg.Endpoints = endpoints(l.advertised(l.cfg.AdvertisedControllers()))
 	}
 	cfg.Guessed = slices.ContainsFunc(l.cfg.AdvertisedControllers(), config.Listener.Everywhere)
 	if names := l.cfg.ControllerListeners; len(names) > 0 {

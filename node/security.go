@@ -1,12 +1,14 @@
 package node
 
 import (
+	"fmt"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/node/internal/authn"
 	"seedlog/node/internal/throttle"
 	"seedlog/node/meta"
+	"seedlog/node/quorum"
 )
 
 // SecurityProvider gives a node what TLS and SASL need from outside: key stores, a JAAS file and an
@@ -19,6 +21,20 @@ func (l *life) loadSecurity(t *task.T) (err error) {
 	l.authn, err = authn.New(t, authn.Env{
 		Provider: l.h.Security, Entropy: l.h.Entropy, Events: l.h.Events, Credentials: l.scramCredentials,
 	}, l.cfg)
+	return err
+}
+
+// checkSecurity checks the listeners under the dynamic settings on disk. One that cannot be applied
+// is an obstacle only in a takeover: later, the metadata on disk may be older than its remedy.
+func (l *life) checkSecurity(t *task.T, in *quorum.Inspection) error {
+	if !l.authn.Secures() {
+		return nil
+	}
+	own := in.Image.Config(meta.BrokerResource, fmt.Sprint(l.cfg.NodeID)).Map()
+	notApplied, err := l.authn.CheckStart(t, l.cfg.WithDynamic(own, in.Image.Config(meta.BrokerResource, "").Map()))
+	if in.Image.RegisteredByKafka(l.cfg.NodeID) {
+		in.Obstacles = append(in.Obstacles, notApplied...)
+	}
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/net"
 	"seedlog/node/group"
 	"seedlog/node/meta"
 	"seedlog/storage"
@@ -38,6 +39,8 @@ type Stats struct {
 	ActiveController bool
 	Dirs             []*storage.Dir
 	Purgatory        int // requests that wait for data or for replication
+	// Certificates are those of the key stores and trust stores in use, by listener.
+	Certificates map[string][]net.Certificate
 }
 
 // Stats returns the node's state without waiting. ok is false while the node starts or stops.
@@ -46,7 +49,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 		return s, false
 	}
 	l := n.life
-	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads()}
+	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads(), Certificates: l.authn.Certificates()}
 	for _, d := range l.dirs {
 		s.Dirs = append(s.Dirs, d.Dir)
 	}

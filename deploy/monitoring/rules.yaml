@@ -125,6 +125,21 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} could not reload its certificates or keys."
 
+      # Lower the threshold if certificates are issued for less than a month.
+      - alert: SeedlogCertificateExpiring
+        expr: seedlog_certificate_expiry_timestamp_seconds - time() < 14 * 86400 > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subject }} in the {{ $labels.store }} of {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+
+      # Bundles of roots often keep expired ones, so trust stores are left out.
+      - alert: SeedlogCertificateExpired
+        expr: seedlog_certificate_expiry_timestamp_seconds{store="keystore"} <= time()
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.subject }} of {{ $labels.listener }} on {{ $labels.instance }} has expired. Replace the key store."
+
       - alert: SeedlogGroupLagging
         expr: max by (job, group) (seedlog:group_lag_seconds) > 600
         for: 15m

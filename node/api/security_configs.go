@@ -4,6 +4,7 @@ package api
 // settings itself, and removes the resources that fail before the controller sees the request.
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,14 +72,20 @@ func (s *Service) isSelf(kind kmsg.ConfigResourceType, name string) bool {
 }
 
 // securityProblem says why this broker cannot use the overrides, or returns 0. It reads the
-// files and URLs in them, so it authorizes the caller first.
+// files that they name, so it authorizes the caller first.
 func (s *Service) securityProblem(t *task.T, from *caller, overrides map[string]string) (code int16, message *string) {
 	if code := from.Authorize(acl.AlterConfigs, acl.Cluster()); code != 0 || s.CheckSecurity == nil {
 		return code, nil
 	}
-	for name := range overrides { //order: filters a map
+	stored := s.Image().Config(meta.BrokerResource, decimal(int64(s.NodeID)))
+	for _, name := range slices.Sorted(maps.Keys(overrides)) {
+		if old, set := stored.Get(name); set && old == overrides[name] {
+			continue
+		}
 		if d := config.BrokerDef(name); d == nil || d.Scope == config.ReadOnly {
-			delete(overrides, name) // the controller refuses it, so its URL must not be fetched
+			delete(overrides, name) // the controller refuses it
+		} else if err := config.CheckSecurityChange(name); err != nil {
+			return kerr.InvalidRequest.Code, textOrNil(err.Error())
 		}
 	}
 	cfg := s.Config().WithDynamic(overrides, s.Image().Config(meta.BrokerResource, "").Map())

@@ -1,5 +1,6 @@
 // Package authn turns a node's settings into the TLS and SASL configuration of its listeners and
-// of its connections to other nodes. It reloads that when settings or key store files change.
+// of its connections to other nodes. It reloads the key stores and trust stores when their settings
+// or files change. As in Kafka, the other settings are fixed once the node has started.
 //
 // node/conn and node/peer run the exchanges, and node/sasl implements the mechanisms.
 package authn
@@ -7,7 +8,6 @@ package authn
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"seedlog/clock/task"
 	"seedlog/net"
@@ -18,9 +18,6 @@ import (
 	"seedlog/node/peer"
 	"seedlog/node/sasl"
 )
-
-// watchInterval is how often key store and trust store files are checked for changes.
-const watchInterval = 2 * time.Second
 
 // Provider does the I/O and cryptography that cannot replay from a seed. PLAIN and SCRAM work
 // without one.
@@ -52,6 +49,7 @@ type Manager struct {
 
 	reloading task.Gate // guards cfg and listener.failure
 	cfg       *config.Config
+	warned    []string // about the latest settings, so that each is logged once
 }
 
 // listener is a listener that the node serves, connects to on other nodes, or both.
@@ -60,6 +58,7 @@ type listener struct {
 	served bool
 	// loginSetting names the mechanism that the node connects with; "" if it does not connect.
 	loginSetting string
+	role         peerRole
 	state        task.Published[state]
 	failure      string // of the last reload, so that it is logged once
 }
@@ -73,6 +72,7 @@ const (
 func New(t *task.T, env Env, cfg *config.Config) (*Manager, error) {
 	m := &Manager{env: env, cfg: cfg}
 	m.reloading.Init(t.Runtime(), "authn.reloading")
+	m.warnOfSettings(cfg)
 	var all []*listener
 	for _, l := range cfg.Listeners {
 		all = append(all, &listener{name: l.Name, served: true})
@@ -89,11 +89,13 @@ func New(t *task.T, env Env, cfg *config.Config) (*Manager, error) {
 		case l.name == cfg.InterBrokerListener && !cfg.Alone():
 			l.loginSetting = brokerLogin
 		}
+		l.role = newPeerRole(l, cfg)
 		s, err := m.load(t, l, cfg, &state{})
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", l.name, err)
 		}
 		l.state.Init(t.Runtime(), s)
+		m.warnOfStores(l, s.server.TLS)
 		m.listeners = append(m.listeners, l)
 	}
 	return m, nil
@@ -146,57 +148,16 @@ func (l *listener) SASL(t *task.T) (string, sasl.Client, error) {
 	return login.mechanism, client, err
 }
 
-// Check returns the error that Reconfigure would log for the settings. It changes nothing.
-func (m *Manager) Check(t *task.T, cfg *config.Config) error {
+// Secures reports whether any listener uses TLS or SASL.
+func (m *Manager) Secures() bool { return len(m.listeners) > 0 }
+
+// Certificates returns the certificates that new connections use, by listener.
+func (m *Manager) Certificates() map[string][]net.Certificate {
+	certs := map[string][]net.Certificate{}
 	for _, l := range m.listeners {
-		if _, err := m.load(t, l, cfg, l.state.Load()); err != nil {
-			return fmt.Errorf("listener %s: %w", l.name, err)
+		if tls, ok := l.TLS().(net.TLSInspector); ok {
+			certs[l.name] = tls.Certificates()
 		}
 	}
-	return nil
-}
-
-// Reconfigure applies new settings to new connections. A listener whose settings cannot be loaded
-// keeps its previous ones.
-func (m *Manager) Reconfigure(t *task.T, cfg *config.Config) {
-	if len(m.listeners) == 0 {
-		return
-	}
-	m.reloading.Enter(t)
-	defer m.reloading.Leave(t)
-	m.cfg = cfg
-	m.reload(t)
-}
-
-// Watch starts a task in g that reloads stores when their files change.
-func (m *Manager) Watch(g *task.Group) {
-	if !slices.ContainsFunc(m.listeners, func(l *listener) bool { return l.TLS() != nil }) {
-		return
-	}
-	g.Go("certificate watcher", func(t *task.T) {
-		for t.Sleep(t.Now().Add(watchInterval)) {
-			m.reloading.Enter(t)
-			m.reload(t)
-			m.reloading.Leave(t)
-		}
-	})
-}
-
-func (m *Manager) reload(t *task.T) {
-	for _, l := range m.listeners {
-		old := l.state.Load()
-		next, err := m.load(t, l, m.cfg, old)
-		if err != nil {
-			if l.failure != err.Error() {
-				l.failure = err.Error()
-				m.env.Events.Emit(reloadFailed{Listener: l.name, Err: err})
-			}
-			continue
-		}
-		l.failure = ""
-		l.state.Store(next)
-		if next.server.TLS != old.server.TLS {
-			m.env.Events.Emit(certificatesReloaded{Listener: l.name})
-		}
-	}
+	return certs
 }

@@ -32,3 +32,17 @@ func (e reloadFailed) Fields(f *event.Fields) {
 	f.Str("listener", e.Listener)
 	f.Err(e.Err)
 }
+
+// warning reports a part of a listener's settings or stores that is not used as written.
+type warning struct {
+	Problem string
+}
+
+// Name implements event.Event.
+func (warning) Name() string { return "listener-warning" }
+
+// Level implements event.Leveled.
+func (warning) Level() event.Level { return event.Warn }
+
+// Fields implements event.Event.
+func (e warning) Fields(f *event.Fields) { f.Str("problem", e.Problem) }

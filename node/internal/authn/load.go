@@ -13,13 +13,18 @@ import (
 	"seedlog/node/sasl"
 )
 
+const mappingRules = "ssl.principal.mapping.rules"
+
 var errNoProvider = errors.New("TLS and OAUTHBEARER need node.Host.Security")
 
 // state is what new connections of a listener use. It is never changed.
 type state struct {
-	cfg    *config.Config // that it was loaded from
-	server conn.Security
-	login  login
+	// fixed has the settings other than those of the stores once the node has started, and is nil before.
+	fixed    *config.Config
+	cfg      *config.Config  // that the SASL mechanisms were loaded from
+	settings config.Security // in effect
+	server   conn.Security
+	login    login
 }
 
 // login is how the node authenticates to other nodes.
@@ -32,12 +37,15 @@ type login struct {
 // with the keys and tokens that they have cached.
 func (m *Manager) load(t *task.T, l *listener, cfg *config.Config, old *state) (*state, error) {
 	protocol, settings := cfg.Protocol(l.name), cfg.ListenerSecurity(l.name)
+	if old.fixed != nil {
+		cfg, settings = old.fixed, withStores(old.fixed.ListenerSecurity(l.name), settings)
+	}
 	next := *old
-	next.cfg = cfg
+	next.cfg, next.settings = cfg, settings
 	next.server.MessageMaxBytes = int32(settings.Int("sasl.server.max.receive.size"))
 	next.server.FailureDelay = settings.Millis("connection.failed.authentication.delay.ms")
 	if protocol.UsesTLS() {
-		if err := m.loadTLS(t, l, settings, &next.server); err != nil {
+		if err := m.loadTLS(t, l, old, &next); err != nil {
 			return nil, err
 		}
 	}
@@ -49,22 +57,36 @@ func (m *Manager) load(t *task.T, l *listener, cfg *config.Config, old *state) (
 	return &next, nil
 }
 
-func (m *Manager) loadTLS(t *task.T, l *listener, settings config.Security, server *conn.Security) (err error) {
+func (m *Manager) loadTLS(t *task.T, l *listener, old, next *state) (err error) {
+	settings, previous := next.settings, old.server.TLS
 	if l.served && settings["ssl.keystore.location"] == "" && settings["ssl.keystore.key"] == "" {
 		return errors.New("TLS needs ssl.keystore.location, or ssl.keystore.key with ssl.keystore.certificate.chain")
 	}
-	if server.User == nil { // the rules are read-only
-		rules, err := parsePrincipalRules(settings["ssl.principal.mapping.rules"])
+	if old.server.User == nil || old.settings[mappingRules] != settings[mappingRules] {
+		rules, err := parsePrincipalRules(settings[mappingRules])
 		if err != nil {
-			return fmt.Errorf("ssl.principal.mapping.rules: %w", err)
+			return fmt.Errorf("%s: %w", mappingRules, err)
 		}
-		server.User = rules.user
+		next.server.User = rules.user
 	}
 	if m.env.Provider == nil {
 		return errNoProvider
 	}
-	server.TLS, err = m.env.Provider.LoadTLS(t, settings, server.TLS)
-	return err
+	if next.server.TLS, err = m.env.Provider.LoadTLS(t, settings, previous); err != nil || previous == nil || previous == next.server.TLS {
+		return err
+	}
+	return l.role.checkReplacement(previous, next.server.TLS)
+}
+
+// withStores returns base with the key store and trust store settings of other.
+func withStores(base, other config.Security) config.Security {
+	s := maps.Clone(base)
+	for _, name := range slices.Sorted(maps.Keys(other)) {
+		if config.IsStore(name) {
+			s[name] = other[name]
+		}
+	}
+	return s
 }
 
 // sameSASL reports whether a listener's SASL settings are unchanged. old may be nil.

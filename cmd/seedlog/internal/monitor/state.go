@@ -44,6 +44,7 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.single("request_memory_bytes", "Memory held by request frames.", float64(c.node.FrameBytes()))
 	replicas := c.node.Replicas()
 	s.cluster(stats.Metadata)
+	s.certificates(stats.Certificates)
 	s.dirs(stats.Dirs, replicas)
 	s.replicas(replicas, c.maxSeries)
 	s.groups(c.offsets.recent(), replicas, c.maxSeries)

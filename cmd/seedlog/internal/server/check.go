@@ -14,11 +14,10 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/disk"
-	"seedlog/disk/osfs"
 	"seedlog/node"
-	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/storage/checkpoint"
@@ -31,36 +30,46 @@ func checkCommand() *cobra.Command {
 		Short: "Check whether Seedlog can take over the directories of a node",
 		Long: `Check whether Seedlog can take over the directories of a node, and list each obstacle with its remedy.
 
-Name all log directories of the node, or pass --config, which also checks the settings.
+With --config, it runs the checks of "seedlog start" on the settings, the key stores and the directories.
+Run it with the user, environment, working directory and --set flags of the node.
+Without --config, name all log directories of the node.
 Nothing is written or locked, so the node may be running. The exit code is 1 if there is an obstacle.`,
 		Example: "  seedlog storage check /var/lib/kafka\n  seedlog storage check --config server.properties",
 		RunE: func(c *cobra.Command, dirs []string) (err error) {
 			if (f.file == "") == (len(dirs) == 0) {
 				return cli.Usagef("give either the log directories or --config")
 			}
-			var cfg *config.Config
+			if f.file == "" && len(f.set) > 0 {
+				return cli.Usagef("--set needs --config")
+			}
+			rt, log := live.New(live.Options{}), slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
+			host := livenode.Host(rt, log)
+			inspect := func(t *task.T) (*quorum.Inspection, error) {
+				return inspectDirs(t, host.Disk, slices.Compact(slices.Sorted(slices.Values(dirs))))
+			}
 			if f.file != "" {
-				if cfg, err = f.Load(slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))); err != nil {
+				cfg, err := f.Load(log)
+				if err != nil {
 					return err
 				}
-				dirs = append([]string{cfg.MetadataLogDir}, cfg.LogDirs...)
+				inspect = func(t *task.T) (*quorum.Inspection, error) { return node.Check(t, host, *cfg) }
 			}
 			var in *quorum.Inspection
-			live.Main(live.New(live.Options{}), func(t *task.T) {
-				in, err = inspectDirs(t, osfs.New(osfs.Options{}), slices.Compact(slices.Sorted(slices.Values(dirs))), cfg)
-			})
+			live.Main(rt, func(t *task.T) { in, err = inspect(t) })
 			if err != nil {
 				return err
 			}
-			return printInspection(c.OutOrStdout(), in, cfg != nil)
+			return printInspection(c.OutOrStdout(), in, f.file != "")
 		},
 	}
 	c.Flags().StringVarP(&f.file, "config", "c", "", "the node's properties file")
+	c.Flags().StringArrayVar(&f.set, "set", nil, "a setting, name=value; may be repeated")
+	c.Flags().Var(c.Flags().Lookup("set").Value, "override", "the same as --set")
 	return c
 }
 
-// inspectDirs runs the checks with which a node starts. cfg is nil if the settings are unknown.
-func inspectDirs(t *task.T, d disk.Disk, dirs []string, cfg *config.Config) (*quorum.Inspection, error) {
+// inspectDirs runs the checks that need no settings.
+func inspectDirs(t *task.T, d disk.Disk, dirs []string) (*quorum.Inspection, error) {
 	var metadataDir string
 	for _, dir := range dirs {
 		if _, err := os.Stat(filepath.Join(dir, checkpoint.MetaPropertiesFile)); err != nil {
@@ -75,10 +84,6 @@ func inspectDirs(t *task.T, d disk.Disk, dirs []string, cfg *config.Config) (*qu
 		return nil, err
 	}
 	q := quorum.Config{NodeID: identity.NodeID, EnforcesACLs: true}
-	if cfg != nil {
-		q = quorum.Config{NodeID: cfg.NodeID, EnforcesACLs: cfg.Authorizer.Enabled, Features: cfg.Features, Observer: !cfg.IsController}
-		metadataDir = cfg.MetadataLogDir
-	}
 	found, err := quorum.Load(t, d, q.NodeID, dirs)
 	for _, dir := range dirs {
 		err = errors.Join(err, found.Unreadable[dir])
@@ -104,6 +109,9 @@ func printInspection(w io.Writer, in *quorum.Inspection, settingsChecked bool) e
 			note = " (may stay enabled, but its groups are not served)"
 		}
 		fmt.Fprintf(w, "%s: %d%s\n", name, level, note)
+	}
+	if !settingsChecked {
+		fmt.Fprintln(w, "note: the settings and key stores are checked only with --config")
 	}
 	if !settingsChecked && in.Image.CheckNoACLs() != nil {
 		fmt.Fprintln(w, "note: the metadata contains ACLs, so the node needs authorizer.class.name")

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"crypto/x509"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"seedlog/cmd/internal/security/testca"
+	"seedlog/cmd/seedlog/internal/rig"
+)
+
+// mutualNode is a formatted cluster of one node. Its listeners BROKER, CONTROLLER and CLIENT
+// require certificates, and ADMIN is plaintext.
+type mutualNode struct {
+	securedNode
+	port   int // of ADMIN; CLIENT, BROKER, CONTROLLER and HTTP follow
+	server string
+}
+
+func formatMutual(t *testing.T, settings ...string) *mutualNode {
+	n := &mutualNode{securedNode: securedNode{t: t, dir: t.TempDir(), ca: testca.New()}, port: portRow(t, 5)}
+	n.server = n.file("server.properties", "node.id=1", "process.roles=broker,controller", "log.dirs="+filepath.Join(n.dir, "data"),
+		fmt.Sprintf("listeners=ADMIN://%s,CLIENT://%s,BROKER://%s,CONTROLLER://%s", n.addr(0), n.addr(1), n.addr(2), n.addr(3)),
+		"listener.security.protocol.map=ADMIN:PLAINTEXT,CLIENT:SSL,BROKER:SSL,CONTROLLER:SSL", "http.address="+n.addr(4),
+		"inter.broker.listener.name=BROKER", "controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers="+n.addr(3),
+		"ssl.keystore.location="+n.file("server.pem", n.ca.KeyStore("node", "127.0.0.1")), "ssl.truststore.location="+n.file("ca.pem", n.ca.TrustStore()),
+		"ssl.client.auth=required", "connection.failed.authentication.delay.ms=0", strings.Join(settings, "\n"))
+	program(t, "storage", "format", "--config", n.server, "--standalone", "--cluster-id", aCluster)
+	return n
+}
+
+func (n *mutualNode) addr(i int) string { return fmt.Sprintf("127.0.0.1:%d", n.port+i) }
+
+func (n *mutualNode) start() *mutualNode {
+	self, err := os.Executable()
+	if err == nil {
+		n.Broker, err = rig.RunBroker(n.addr(0), filepath.Join(n.dir, "data"), []string{self, "start", n.server})
+	}
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	broker := n.Broker
+	n.t.Cleanup(func() { _ = broker.Stop() })
+	eventually(n.t, "the node serves", func() bool { return n.logged("stage=serving") })
+	return n
+}
+
+// client returns the properties of a client of CLIENT.
+func (n *mutualNode) client(keys string) string {
+	return n.file("client.properties", "bootstrap.servers="+n.addr(1), "security.protocol=SSL",
+		"ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"), "ssl.keystore.location="+n.file("client.pem", keys))
+}
+
+// alter sets dynamic settings of the node. refusal is a part of the expected error, or empty.
+func (n *mutualNode) alter(refusal string, settings ...string) {
+	n.t.Helper()
+	n.expect(n.file("admin.properties", "bootstrap.servers="+n.addr(0)), "config alter --broker 1 -c "+strings.Join(settings, " -c "), "", min(len(refusal), 1), refusal)
+}
+
+func serverOnly(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }
+
+func TestEmptySubjectIsNotAnonymous(t *testing.T) {
+	t.Parallel()
+	acls := "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS;User:workload"
+	for rules, want := range map[string]string{"DEFAULT": "AUTHORIZATION_FAILED", "RULE:^$/workload/": "Created"} {
+		n := formatMutual(t, acls, "ssl.principal.mapping.rules="+rules).start()
+		spiffe := n.ca.EditedKeyStore(func(c *x509.Certificate) { c.URIs = []*url.URL{{Scheme: "spiffe", Host: "example.org"}} }, "")
+		out, errs, _ := ran(t, "", "topic", "create", "t", "--command-config", n.client(spiffe))
+		if !strings.Contains(out+errs, want) {
+			t.Errorf("%s: want %s, got %s%s", rules, want, out, errs)
+		}
+	}
+}
+
+func TestRunningListenersChangeOnlyTheirStores(t *testing.T) {
+	t.Parallel()
+	n := formatMutual(t, "ssl.allow.san.changes=true", "listener.name.missing.ssl.client.auth=none").start()
+	for _, setting := range []string{
+		"listener.name.client.ssl.client.auth=none", "ssl.client.auth=none", "listener.name.client.ssl.enabled.protocols=TLSv1.2",
+		"listener.name.broker.ssl.endpoint.identification.algorithm=", "sasl.enabled.mechanisms=PLAIN",
+	} {
+		n.alter("restart the node", setting)
+	}
+
+	other := testca.New()
+	renewed := n.file("renewed.pem", n.ca.EditedKeyStore(serverOnly, "node", "127.0.0.1"))
+	foreign := n.file("foreign.pem", other.KeyStore("node", "127.0.0.1"))
+	both := n.file("both.pem", n.ca.TrustStore(), other.TrustStore())
+	for _, prefix := range []string{"listener.name.broker.ssl.", "listener.name.controller.ssl."} {
+		n.alter("key usage", prefix+"keystore.location="+renewed)
+		n.alter("unknown authority", prefix+"keystore.location="+foreign)
+		n.alter("not 127.0.0.1", prefix+"keystore.location="+n.file("moved.pem", n.ca.KeyStore("node", "127.0.0.2")))
+		n.alter("nodes with the old stores", prefix+"keystore.location="+foreign, prefix+"truststore.location="+both)
+	}
+	n.alter("", "listener.name.client.ssl.keystore.location="+renewed)
+	n.alter("", "listener.name.gone.ssl.keystore.location="+renewed)
+	for _, listener := range []string{"missing", "gone"} {
+		eventually(t, "a warning names listener "+listener, func() bool { return n.logged(`listener-warning problem="listener.name.` + listener) })
+	}
+
+	n.file("server.pem", n.ca.EditedKeyStore(serverOnly, "node", "127.0.0.1"))
+	eventually(t, "the file is refused too", func() bool { return n.logged("security-reload-failed listener=BROKER") })
+}
+
+func TestCertificateExpiryIsAMetric(t *testing.T) {
+	t.Parallel()
+	n := formatMutual(t).start()
+	expiry := time.Unix(4_000_000_000, 0)
+	n.file("server.pem", n.ca.EditedKeyStore(func(c *x509.Certificate) { c.NotAfter = expiry }, "node", "127.0.0.1"))
+	eventually(t, "the renewed certificate is reported", func() bool {
+		resp, err := http.Get("http://" + n.addr(4) + "/metrics")
+		if err != nil {
+			return false
+		}
+		defer resp.Body.Close()
+		page, _ := io.ReadAll(resp.Body)
+		return strings.Contains(string(page), `seedlog_certificate_expiry_timestamp_seconds{listener="CLIENT",store="keystore",subject="CN=node"} 4e+09`)
+	})
+}
+
+func TestStorageCheckRefusesWhatStartRefuses(t *testing.T) {
+	t.Parallel()
+	n := formatMutual(t)
+	if out := program(t, "storage", "check", "--config", n.server); !strings.Contains(out, "can take over") {
+		t.Errorf("a usable node: %s", out)
+	}
+	for setting, want := range map[string]string{
+		"ssl.keystore.location=" + filepath.Join(n.dir, "missing"):                                 "no such file",
+		"ssl.truststore.location=" + n.file("trust.jceks", "\xce\xce\xce\xce"):                     "keytool",
+		"ssl.keystore.location=" + n.file("renewed.pem", n.ca.EditedKeyStore(serverOnly, "node")):  "key usage",
+		"ssl.principal.mapping.rules=RULE:(?!a)/b/":                                                "lookaround",
+		"listener.security.protocol.map=ADMIN:SASL_PLAINTEXT,CLIENT:SSL,BROKER:SSL,CONTROLLER:SSL": "Kerberos",
+	} {
+		mistake(t, 1, []string{"start", n.server, "--set", setting}, want)
+		if out, errs, code := ran(t, "", "storage", "check", "--config", n.server, "--set", setting); code != 1 || !strings.Contains(out, want) {
+			t.Errorf("%s: exit code %d, want an obstacle with %q:\n%s%s", setting, code, want, out, errs)
+		}
+	}
+}
+
+func TestNodeStartsWithItsDynamicKeyStore(t *testing.T) {
+	t.Parallel()
+	n := formatMutual(t).start()
+	n.alter("", "listener.name.broker.ssl.keystore.location="+n.file("renewed.pem", n.ca.KeyStore("node", "127.0.0.1")))
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	n.file("server.pem", n.ca.EditedKeyStore(func(c *x509.Certificate) { c.NotAfter = c.NotBefore }, "node", "127.0.0.1"))
+	if n.start(); !n.logged("certificates-reloaded listener=BROKER") || !n.logged("has expired") {
+		t.Error("the expired certificate was not reported and replaced")
+	}
+}

@@ -1,0 +1,95 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const listenerPrefix = "listener.name."
+
+// IsStore reports whether a name, with or without a listener prefix, is a setting of a key store or
+// a trust store. They are the only TLS and SASL settings that a running listener can change.
+func IsStore(name string) bool {
+	if rest, ok := strings.CutPrefix(name, listenerPrefix); ok {
+		_, name, _ = strings.Cut(rest, ".")
+	}
+	return name == "ssl.key.password" || strings.HasPrefix(name, "ssl.keystore.") || strings.HasPrefix(name, "ssl.truststore.")
+}
+
+// CheckSecurityChange refuses a new dynamic value for a TLS or SASL setting that needs a restart.
+func CheckSecurityChange(name string) error {
+	if IsSecurity(name) && !IsStore(name) {
+		return fmt.Errorf("%s cannot be updated dynamically for an existing listener: set it in the properties file and restart the node", name)
+	}
+	return nil
+}
+
+// listenerNames returns the listeners that the node serves or connects to.
+func (c *Config) listenerNames() []string {
+	var names []string
+	for _, l := range c.Listeners {
+		names = append(names, l.Name)
+	}
+	for _, name := range c.ControllerListeners {
+		if !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// ListenerWarnings describes the static and dynamic settings that do not apply to a listener as
+// their names suggest.
+func (c *Config) ListenerWarnings() (warnings []string) {
+	names := slices.Concat(sortedKeys(c.static), sortedKeys(c.perBroker), sortedKeys(c.allBrokers))
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if !strings.HasPrefix(name, listenerPrefix) {
+			continue
+		}
+		if problem := c.prefixProblem(name); problem != "" {
+			warnings = append(warnings, name+" "+problem)
+		}
+	}
+	for _, l := range c.Listeners {
+		own := listenerPrefix + strings.ToLower(l.Name) + ".ssl.client.auth"
+		_, _, set := c.lookup(own)
+		if !set && c.Protocol(l.Name) == SASLSSL && c.text("ssl.client.auth") != "none" && c.ListenerSecurity(l.Name)["ssl.client.auth"] == "none" {
+			warnings = append(warnings, fmt.Sprintf("ssl.client.auth has no effect on the SASL_SSL listener %s: set %s", l.Name, own))
+		}
+	}
+	return warnings
+}
+
+func (c *Config) prefixProblem(name string) string {
+	lower, listeners := strings.ToLower(name), c.listenerNames()
+	for _, listener := range listeners {
+		setting, ok := strings.CutPrefix(lower, listenerPrefix+strings.ToLower(listener)+".")
+		if !ok {
+			continue
+		}
+		protocol := c.Protocol(listener)
+		mechanism, base, _ := strings.Cut(setting, ".")
+		if brokerByName[setting] != nil {
+			mechanism, base = "", setting
+		}
+		switch tls := strings.HasPrefix(base, "ssl."); {
+		case tls && !protocol.UsesTLS(), !tls && !protocol.UsesSASL() && (mechanism != "" || strings.HasPrefix(base, "sasl.")):
+			return fmt.Sprintf("has no effect: listener %s uses %s", listener, protocol)
+		case tls && mechanism != "":
+			return "has no effect: TLS cannot be configured for one mechanism"
+		case mechanism != "" && !c.usesMechanism(listener, mechanism):
+			return fmt.Sprintf("has no effect: listener %s does not use the mechanism %s", listener, strings.ToUpper(mechanism))
+		case name != lower:
+			return "is applied, but Kafka ignores a prefix with capital letters: rename it to " + lower
+		}
+		return ""
+	}
+	return "has no effect: this node has no such listener, only " + strings.Join(listeners, ", ")
+}
+
+func (c *Config) usesMechanism(listener, mechanism string) bool {
+	s := c.ListenerSecurity(listener)
+	used := append(SplitList(s["sasl.enabled.mechanisms"]), s["sasl.mechanism.controller.protocol"])
+	return slices.ContainsFunc(used, func(name string) bool { return strings.EqualFold(name, mechanism) })
+}

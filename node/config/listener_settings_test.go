@@ -1,0 +1,38 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func withListeners(t *testing.T, settings ...string) *Config {
+	props := map[string]string{"listeners": "PLAINTEXT://:1,SSL://:2,SASL_SSL://:3", "sasl.enabled.mechanisms": "PLAIN"}
+	for _, s := range settings {
+		name, value, _ := strings.Cut(s, "=")
+		props[name] = value
+	}
+	return mustParse(t, props)
+}
+
+func TestSettingsThatMissTheirListenerAreReported(t *testing.T) {
+	for setting, want := range map[string]string{
+		"listener.name.ssl.ssl.client.auth=required":              "",
+		"listener.name.sasl_ssl.plain.sasl.jaas.config=x":         "",
+		"listener.name.plaintext.max.connection.creation.rate=1":  "",
+		"listener.name.tls.ssl.client.auth=required":              "no such listener",
+		"listener.name.tls.max.connection.creation.rate=1":        "no such listener",
+		"listener.name.plaintext.ssl.client.auth=required":        "uses PLAINTEXT",
+		"listener.name.ssl.plain.sasl.jaas.config=x":              "uses SSL",
+		"listener.name.sasl_ssl.plain.ssl.client.auth=required":   "one mechanism",
+		"listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=x": "SCRAM-SHA-512",
+		"listener.name.SSL.ssl.client.auth=required":              "capital letters",
+		"ssl.client.auth=required":                                "set listener.name.sasl_ssl.ssl.client.auth",
+	} {
+		name, value, _ := strings.Cut(setting, "=")
+		for _, c := range []*Config{withListeners(t, setting), withListeners(t).WithDynamic(map[string]string{name: value}, nil)} {
+			if got := strings.Join(c.ListenerWarnings(), "\n"); (got == "") != (want == "") || !strings.Contains(got, want) {
+				t.Errorf("%s: got %q, want %q", setting, got, want)
+			}
+		}
+	}
+}

@@ -1,0 +1,127 @@
+package authn
+
+// Nodes connect to each other with the stores of the inter-broker listener and of the first
+// controller listener. A node cannot see the stores of the others, so it checks its own against
+// themselves, as Kafka does.
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/net"
+	"seedlog/node/config"
+)
+
+// peerRole says how nodes use a listener among themselves. The zero value is a listener for clients.
+type peerRole struct {
+	connects bool
+	// strict is set if a node must be able to connect to itself. Controllers may have other
+	// certificates and authorities than the brokers that connect to them.
+	strict bool
+	// needsCertificate is set if controllers may ask this broker for a certificate.
+	needsCertificate bool
+	host             string // that other nodes verify; "" if it is unknown
+}
+
+func newPeerRole(l *listener, cfg *config.Config) peerRole {
+	if l.loginSetting == "" && l.name != cfg.InterBrokerListener {
+		return peerRole{}
+	}
+	role := peerRole{connects: true, strict: l.loginSetting == brokerLogin}
+	role.needsCertificate = !l.served && (cfg.Protocol(l.name) == config.SSL || cfg.ListenerSecurity(l.name)["ssl.client.auth"] != "none")
+	for _, a := range append(cfg.AdvertisedBrokers(), cfg.AdvertisedControllers()...) {
+		if a.Name == l.name && l.served && !a.Everywhere() {
+			role.host = a.Host
+		}
+	}
+	return role
+}
+
+func connect(client, server net.TLS, host string) error {
+	if inspector, ok := client.(net.TLSInspector); ok {
+		return inspector.CheckServer(server, host)
+	}
+	return nil
+}
+
+func checkClientCertificate(tls net.TLS) error {
+	if inspector, ok := tls.(net.TLSInspector); ok {
+		return inspector.CheckClientCertificate()
+	}
+	return nil
+}
+
+func unusableBetweenNodes(err error) error {
+	return fmt.Errorf("nodes could not connect to each other with these stores: %w; the certificate must be valid for the advertised host, "+
+		"be accepted by the trust store, and allow serverAuth and, with ssl.client.auth, clientAuth", err)
+}
+
+// checkReplacement refuses stores that fail a check which the old ones pass.
+func (r peerRole) checkReplacement(old, next net.TLS) error {
+	if !r.connects {
+		return nil
+	}
+	if err := connect(next, next, ""); err != nil && (r.strict || connect(old, old, "") == nil) {
+		return unusableBetweenNodes(err)
+	}
+	if r.host != "" {
+		if err := connect(next, next, r.host); err != nil && connect(old, old, r.host) == nil {
+			return unusableBetweenNodes(err)
+		}
+	}
+	if err := checkClientCertificate(next); r.needsCertificate && err != nil && checkClientCertificate(old) == nil {
+		return unusableBetweenNodes(err)
+	}
+	return nil
+}
+
+// checkRequest adds Kafka's rules for a request, which changes one node while the others keep their
+// stores. Files are exempt, because a rotation replaces them on all nodes and must not get stuck.
+func (l *listener) checkRequest(old, next *state) error {
+	if old.server.TLS == next.server.TLS {
+		return nil
+	}
+	if !hasTrustStore(old.settings) && hasTrustStore(next.settings) {
+		return errors.New("a trust store cannot be added to a running listener: set it in the properties file and restart the node")
+	}
+	from, to := old.server.TLS, next.server.TLS
+	if !l.role.connects || !l.served || connect(from, from, "") != nil {
+		return nil // an expired certificate must be replaceable
+	}
+	for _, err := range []error{connect(from, to, ""), connect(to, from, "")} {
+		if err != nil {
+			return fmt.Errorf("nodes with the old stores could not connect to this one: %w; "+
+				"add a new authority to all trust stores first, then replace the key stores, and remove the old authority last", err)
+		}
+	}
+	return nil
+}
+
+func hasTrustStore(s config.Security) bool {
+	return s["ssl.truststore.location"] != "" || s["ssl.truststore.certificates"] != ""
+}
+
+// CheckStart checks the listeners under cfg, which includes the dynamic settings on disk.
+// notApplied lists the listeners that will keep their static settings. err means that brokers could
+// not connect to each other.
+func (m *Manager) CheckStart(t *task.T, cfg *config.Config) (notApplied []error, err error) {
+	for _, l := range m.listeners {
+		s := l.state.Load()
+		if next, err := m.load(t, l, cfg, s); err != nil {
+			notApplied = append(notApplied, fmt.Errorf("the dynamic settings of listener %s: %w", l.name, err))
+		} else {
+			s = next
+		}
+		tls := s.server.TLS
+		if !l.role.connects || !l.served || cfg.Alone() {
+			continue
+		}
+		if failure := connect(tls, tls, ""); failure != nil && l.role.strict {
+			err = fmt.Errorf("listener %s: %w", l.name, unusableBetweenNodes(failure))
+		} else if failure := connect(tls, tls, l.role.host); failure != nil {
+			m.warn(fmt.Sprintf("listener %s: %v", l.name, unusableBetweenNodes(failure)))
+		}
+	}
+	return notApplied, err
+}
