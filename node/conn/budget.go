@@ -14,6 +14,8 @@ const (
 	// patience is how long a frame waits for memory before stalled frames are closed for it, and
 	// how often it looks for them.
 	patience = 500 * time.Millisecond
+	// A frame of at most one of ordinaryParts parts of the limit gets its whole buffer if it cannot grow.
+	ordinaryParts = 64
 )
 
 // Budget is the memory that the large frames of many connections share.
@@ -118,7 +120,12 @@ func (b *Budget) admit(a *arrival) bool {
 	if a.trusted && (b.exchange(a, whole) || !b.shares.canEverHold(whole) && b.admitOverflow(a)) {
 		return true
 	}
-	return a.read >= firstBytes && (b.exchange(a, a.nextCharge()) || b.admitOverflow(a))
+	if a.read < firstBytes {
+		return false
+	}
+	// Waiting frames cannot be closed as stalled, and may hold all the room for growing buffers.
+	ordinary := whole.bytes <= b.shares.limit/ordinaryParts
+	return b.exchange(a, a.nextCharge()) || ordinary && b.exchange(a, whole) || b.admitOverflow(a)
 }
 
 func (b *Budget) exchange(a *arrival, next charge) bool {

@@ -77,14 +77,16 @@ func sharedMemory(r *harness.Run) {
 		})
 		s.Client("produce beside a fetch that waits", func(t *task.T, p *client.Plain) {
 			answered := false
-			t.Go("a consumer", func(t *task.T) {
-				q := client.Open(t, p.Env)
-				defer q.Close()
-				q.RequestTimeout = 20 * time.Second
-				_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second)) // more than 8 KiB, and not so wide that it may not wait
-				s.NoError(err, "fetch")
-				answered = true
-			})
+			for range 5 { // their frames together are more than the memory
+				t.Go("a consumer", func(t *task.T) {
+					q := client.Open(t, p.Env)
+					defer q.Close()
+					q.RequestTimeout = 20 * time.Second
+					_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second)) // more than 8 KiB, and not so wide that it may not wait
+					s.NoError(err, "fetch")
+					answered = true
+				})
+			}
 			for i := 0; !answered; i++ {
 				if began := t.Now(); !produce(t, p, i) || !s.Must(t.Now().Sub(began) < 5*time.Second, "liveness", "a fetch that waits keeps a producer waiting for %v", t.Now().Sub(began)) {
 					return
