@@ -40,5 +40,5 @@ CASES = [
     Case("cluster-static-quorum", configured.case, ["kafka"]),
     Case("migration", migration.kafka_case, ["java"]),
     Case("migration-refusals", migration.refusal_case, ["java"]),
-    Case("rolling-upgrade", migration.release_case, ["java", "release"]),
+    Case("rolling-upgrade", migration.release_case, ["java", *(f"release/{commit}" for commit in migration.RELEASES)]),
 ]

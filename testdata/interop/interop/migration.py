@@ -1,4 +1,4 @@
-"""Replaces Apache Kafka or the first release with this build, on the same directories. See docs/migration.md."""
+"""Replaces Apache Kafka or a release of Seedlog with this build, on the same directories. See docs/migration.md."""
 
 import json
 import os
@@ -21,7 +21,15 @@ from world import (
     run,
 )
 
-RELEASE = Path(os.environ.get("SEEDLOG_RELEASE") or WORK / "bin" / "seedlog-release").resolve()
+FULL_WORKLOAD = ["transactional", "classic:classic", "consumer:consumer"]
+# The binary of each release, and the clients that it can serve. The group id "consumer" has a negative hash.
+RELEASES = {
+    "b5bd73a": (
+        Path(os.environ.get("SEEDLOG_RELEASE") or WORK / "bin" / "seedlog-b5bd73a").resolve(),
+        ["idempotent", "classic:classic", "consumer:classic"],
+    ),
+    "02bb438": (WORK / "bin" / "seedlog-02bb438", FULL_WORKLOAD),
+}
 SETTINGS = [
     "offsets.topic.replication.factor=3",
     "offsets.topic.num.partitions=3",
@@ -70,11 +78,12 @@ def replace(nodes: list[Node], node: Node, binary: Path | None, clients: Program
     node.await_health()
 
 
-def roll(r: Run, old: Path | None, workload: list[str]) -> None:
+def roll(r: Run, old: Path | None, workload: list[str], label: str = "") -> None:
     for quorum in r.select(["dynamic", "static"]):
+        directory, title = r.directory / f"{label}{quorum}", f"{label} {quorum} quorum".strip()
         with (
-            cluster(r.directory / quorum, old, quorum == "dynamic") as nodes,
-            Program(r.directory / quorum / "clients", java("Rolling", ",".join(n.address for n in nodes), *workload)) as clients,
+            cluster(directory, old, quorum == "dynamic") as nodes,
+            Program(directory / "clients", java("Rolling", ",".join(n.address for n in nodes), *workload)) as clients,
         ):
             await_progress(clients)
             # The active controller goes last, so that the old program controls new brokers. The rollback tests the reverse.
@@ -82,22 +91,24 @@ def roll(r: Run, old: Path | None, workload: list[str]) -> None:
             order = sorted(nodes, key=lambda n: n.id == leader)
             steps = {f"replace node {i + 1} of 3": partial(replace, nodes, n, SEEDLOG, clients) for i, n in enumerate(order)}
             steps["roll one node back"] = partial(replace, nodes, order[0], old, clients)
-            if all(r.check(f"{quorum} quorum: {name}", step) for name, step in steps.items()):
-                r.check(f"{quorum} quorum: no record or offset is lost or duplicated", clients.finish)
+            if all(r.check(f"{title}: {name}", step) for name, step in steps.items()):
+                r.check(f"{title}: no record or offset is lost or duplicated", clients.finish)
 
 
 def kafka_case(r: Run) -> None:
     """Three Kafka nodes at their default feature levels are replaced one by one on the same directories, and one is rolled back.
     A transactional Java producer, a classic group and a KIP-848 group run throughout.
     """
-    roll(r, None, ["transactional", "classic:classic", "consumer:consumer"])
+    roll(r, None, FULL_WORKLOAD)
 
 
 def release_case(r: Run) -> None:
-    """Three nodes of Seedlog's first release are upgraded one by one, and one is rolled back.
-    An idempotent Java producer and two classic groups run throughout.
+    """Three nodes of each Seedlog release are upgraded one by one, and one is rolled back.
+    From b5bd73a, an idempotent Java producer and two classic groups run throughout.
+    From 02bb438, a transactional producer, a classic group and a KIP-848 group do.
     """
-    roll(r, RELEASE, ["idempotent", "classic:classic", "consumer:classic"])  # the id "consumer" has a negative hash
+    for commit, (binary, workload) in RELEASES.items():
+        roll(r, binary, workload, commit)
 
 
 def expect_refusal(kafka: Kafka, *args: object) -> None:
