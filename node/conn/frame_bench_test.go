@@ -1,0 +1,55 @@
+package conn
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"seedlog/clock"
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/net/tcp"
+)
+
+// BenchmarkLargeFrames sends Produce frames over TCP, one at a time, to a service that only acknowledges.
+func BenchmarkLargeFrames(b *testing.B) {
+	for _, size := range []int{16_000, 1_000_000, 24 << 20, 65 << 20} {
+		b.Run(fmt.Sprint(size), func(b *testing.B) {
+			live.Main(live.New(live.Options{}), func(t *task.T) {
+				if err := sendFrames(b, t, size); err != nil {
+					b.Error(err)
+				}
+			})
+		})
+	}
+}
+
+// anySize lifts the fake service's limit on frames.
+type anySize struct{ *fakeService }
+
+func (anySize) MaxFrame(_, _ int16) int32 { return 100 << 20 }
+
+func sendFrames(b *testing.B, t *task.T, size int) error {
+	n := tcp.New(tcp.Config{})
+	ln, err := n.Listen(t, "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	svc := anySize{&fakeService{serve: func(_ *task.T, _ *Request, reply *Reply) { reply.SendBody(reply.Buffer()) }}}
+	g := t.Group().Sub("server")
+	g.Go("serve", func(t *task.T) { Serve(t, Config{Budget: NewBudget(t.Runtime(), 128<<20)}, ln, svc) })
+	defer g.Wait(t)
+	defer g.Stop()
+	nc, err := n.Dial(t, ln.Addr(), clock.Never)
+	if err != nil {
+		return err
+	}
+	defer nc.Close()
+	c, frame := &client{nc: nc}, frameOf(0, 3, 1, nil, false, make([]byte, size))
+	b.SetBytes(int64(size))
+	b.ResetTimer()
+	for i := 0; i < b.N && err == nil; i++ {
+		err = errors.Join(c.write(t, frame), c.expect(t, 1, nil))
+	}
+	return err
+}
