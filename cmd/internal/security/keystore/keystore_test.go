@@ -184,3 +184,12 @@ func TestPKCS12InBER(t *testing.T) {
 		t.Errorf("deep nesting: %v", err)
 	}
 }
+
+// The files are the test vectors in appendix A of RFC 9579.
+func TestPBMAC1(t *testing.T) {
+	for file, valid := range map[string]bool{"a1.p12": true, "a2.p12": true, "a4.p12": false, "a6.p12": false} {
+		if _, err := Keys(read(t, "rfc9579/"+file), "1234", ""); (err == nil) != valid {
+			t.Errorf("%s: %v", file, err)
+		}
+	}
+}
