@@ -9,6 +9,7 @@ import differential
 import dumps
 import frameworks
 import franz_tests
+import gaps
 import groups
 import migration
 import monitoring
@@ -24,6 +25,7 @@ CASES = [
     Case("kafka-dump-log", dumps.seedlog_written_case, ["kafka", "go/franz"], quick=True),
     Case("kafka-written", dumps.kafka_written_case, ["java"]),
     Case("compaction", compaction.case, ["kafka", "go/cleanup"]),
+    Case("gaps", gaps.case, ["go/sparse"]),
     Case("transactions", transactions.clients_case, ["java", "go/transactions", "python/confluent-kafka"]),
     Case("kafka-transactions", transactions.tool_case, ["kafka", "go/transactions"]),
     Case("security", security.case, ["java", "python/confluent-kafka"]),

@@ -57,6 +57,7 @@ public final class Client {
         Properties p = new Properties();
         p.put("bootstrap.servers", broker);
         p.put("group.id", group);
+        p.put("isolation.level", profile.equals("sparse") ? "read_committed" : "read_uncommitted");
         p.put("auto.offset.reset", "earliest");
         p.put("enable.auto.commit", "false");
         p.put("key.deserializer", ByteArrayDeserializer.class.getName());

@@ -49,7 +49,7 @@ final class Gen {
             value = Arrays.copyOf(prefix, prefix.length + length);
             System.arraycopy(TABLE, start, value, prefix.length, length);
         }
-        byte[] key = i % 10 != 0 || kind <= 5 ? ascii("key-" + i) : null;
+        byte[] key = i % 10 != 0 || kind <= 5 || profile.equals("sparse") ? ascii("key-" + i) : null;
         if (kcat) {
             return new Rec(key, value, List.of(new RecordHeader("src", ascii("kcat"))), null);
         }
@@ -94,7 +94,8 @@ final class Gen {
             require(!seen[i], at + " came twice");
             seen[i] = true;
             long[] before = last.put(r.partition(), new long[] {i, r.offset()});
-            require(before == null || (i > before[0] && r.offset() == before[1] + 1), at + " after " + Arrays.toString(before));
+            long gapMax = profile.equals("sparse") ? Long.MAX_VALUE : 1;
+            require(before == null || (i > before[0] && r.offset() > before[1] && r.offset() - before[1] <= gapMax), at + " after " + Arrays.toString(before));
             count++;
             Rec want = make(i, seed, profile);
             require(Arrays.equals(want.key, r.key()), at + ": key");

@@ -29,7 +29,7 @@ function make(i, seed, profile) {
     const start = x % 40000
     value = Buffer.concat([Buffer.from(`${i}:`), table.subarray(start, start + length)])
   }
-  const key = i % 10 || kind <= 5 ? Buffer.from(`key-${i}`) : null
+  const key = i % 10 || kind <= 5 || profile === 'sparse' ? Buffer.from(`key-${i}`) : null
   if (profile === 'kcat') return { key, value, headers: { src: 'kcat' } }
   const headers = {}
   if (i % 3 > 0) headers.i = `${i}`
@@ -57,7 +57,8 @@ class Checker {
     this.seen[i] = 1
     const last = this.last.get(partition)
     const offset = Number(message.offset)
-    if (last && (i < last.i || offset !== last.offset + 1)) throw new Error(`${at} after index ${last.i} at ${last.offset}`)
+    const follows = last && (this.profile === 'sparse' ? offset > last.offset : offset === last.offset + 1)
+    if (last && (i < last.i || !follows)) throw new Error(`${at} after index ${last.i} at ${last.offset}`)
     this.last.set(partition, { i, offset })
     this.count++
     this.compare(i, at, message)

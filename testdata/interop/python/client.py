@@ -70,7 +70,8 @@ def kafka_python_read(broker, topic, n, seed, profile, group):
     import kafka
 
     consumer = kafka.KafkaConsumer(
-        topic, bootstrap_servers=broker, group_id=group, auto_offset_reset="earliest", enable_auto_commit=False
+        topic, bootstrap_servers=broker, group_id=group, auto_offset_reset="earliest", enable_auto_commit=False,
+        isolation_level="read_committed" if profile == "sparse" else "read_uncommitted"
     )
     check, late = gen.Checker(n, seed, profile), time.monotonic() + LIMIT_SECONDS
     while not check.done():
@@ -105,7 +106,8 @@ async def aiokafka_read(broker, topic, n, seed, profile, group):
     import aiokafka
 
     consumer = aiokafka.AIOKafkaConsumer(
-        topic, bootstrap_servers=broker, group_id=group, auto_offset_reset="earliest", enable_auto_commit=False
+        topic, bootstrap_servers=broker, group_id=group, auto_offset_reset="earliest", enable_auto_commit=False,
+        isolation_level="read_committed" if profile == "sparse" else "read_uncommitted"
     )
     await consumer.start()
     check, late = gen.Checker(n, seed, profile), time.monotonic() + LIMIT_SECONDS

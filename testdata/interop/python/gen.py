@@ -37,7 +37,7 @@ def make(i, seed, profile):
         length = (x >> 8) % (20000 if kind == 99 else 2000 if kind >= 90 else 200)
         start = x % 40000
         value = b"%d:" % i + TABLE[start : start + length]
-    key = b"key-%d" % i if i % 10 or kind <= 5 else None
+    key = b"key-%d" % i if i % 10 or kind <= 5 or profile == "sparse" else None
     if profile == "kcat":
         return key, value, [("src", b"kcat")], None
     headers = []
@@ -74,7 +74,7 @@ class Checker:
         self.seen[i] = 1
         if partition in self.last:
             last_i, last_offset = self.last[partition]
-            assert i > last_i and offset == last_offset + 1, f"{at} after index {last_i} at {last_offset}"
+            assert i > last_i and (offset == last_offset + 1 or self.profile == "sparse" and offset > last_offset), f"{at} after index {last_i} at {last_offset}"
         self.last[partition] = i, offset
         self.count += 1
         want = make(i, self.seed, self.profile)

@@ -91,7 +91,11 @@ func write(ctx context.Context, a gen.Args, k int, codec string) error {
 }
 
 func read(ctx context.Context, a gen.Args) error {
-	cl, err := open(a, kgo.ConsumerGroup(a.Group), kgo.ConsumeTopics(a.Topic),
+	isolation := kgo.ReadUncommitted()
+	if a.Profile == gen.Sparse {
+		isolation = kgo.ReadCommitted()
+	}
+	cl, err := open(a, kgo.FetchIsolationLevel(isolation), kgo.ConsumerGroup(a.Group), kgo.ConsumeTopics(a.Topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.DisableAutoCommit())
 	if err != nil {
 		return err

@@ -17,6 +17,13 @@ type Header struct {
 	Value []byte
 }
 
+const (
+	// Sparse is the profile of logs with gaps. All its records have keys, and consumers use read_committed.
+	Sparse = "sparse"
+	// Stale is repeated in the value of a record that is superseded, aborted or deleted.
+	Stale = "STALE"
+)
+
 // Record is a record as its topic must hold it; nil key or value is null.
 type Record struct {
 	Key, Value []byte
@@ -56,7 +63,7 @@ func Make(i int, seed uint32, profile string) Record {
 	if profile == "kcat" && kind == 5 {
 		r.Value = nil
 	}
-	if i%10 != 0 || kind <= 5 {
+	if i%10 != 0 || kind <= 5 || profile == Sparse {
 		r.Key = []byte("key-" + strconv.Itoa(i))
 	}
 	if profile == "kcat" {
@@ -133,7 +140,7 @@ func (c *Checker) Add(g Got) error {
 		return fmt.Errorf("index %d came twice, now at %d/%d", i, g.Partition, g.Offset)
 	}
 	c.seen[i] = true
-	if p, ok := c.last[g.Partition]; ok && (i < p.index || g.Offset != p.offset+1) {
+	if p, ok := c.last[g.Partition]; ok && (i < p.index || g.Offset <= p.offset || g.Offset > p.offset+1 && c.profile != Sparse) {
 		return fmt.Errorf("partition %d: index %d at offset %d after index %d at offset %d", g.Partition, i, g.Offset, p.index, p.offset)
 	}
 	c.last[g.Partition] = place{i, g.Offset}

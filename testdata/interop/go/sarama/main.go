@@ -108,6 +108,9 @@ func read(a gen.Args) error {
 	c := config()
 	c.Consumer.Offsets.Initial = sarama.OffsetOldest
 	c.Consumer.Offsets.AutoCommit.Enable = false
+	if a.Profile == gen.Sparse {
+		c.Consumer.IsolationLevel = sarama.ReadCommitted
+	}
 	g, err := sarama.NewConsumerGroup([]string{a.Broker}, a.Group, c)
 	if err != nil {
 		return err
