@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/group"
@@ -81,7 +82,22 @@ func (c *Coordinator) Do(t *task.T, groupID string, build func(group.Ticket) gro
 // DoRead is Do for a command whose reply may take minutes: t calls read as soon as the group has
 // what it needs of the request, unless the reply is there by then.
 func (c *Coordinator) DoRead(t *task.T, groupID string, build func(group.Ticket) group.Command, read func()) (msg any, code int16) {
-	return c.do(c.PartitionFor(groupID), &op[group.Command]{t: t, build: groupBuilder(build), read: read})
+	o := &op[group.Command]{t: t, build: groupBuilder(build), read: read}
+	if !task.Checked(c.rt) {
+		return c.do(c.PartitionFor(groupID), o)
+	}
+	command, began := build(0), t.Now()
+	msg, code = c.do(c.PartitionFor(groupID), o)
+	task.Report(c.rt, Answered{Command: command, Reply: msg, Began: began, Queued: o.queued})
+	return msg, code
+}
+
+// Answered is reported to the simulator for each request to a group. The request reached its shard
+// between Began and Queued. Reply is nil if the shard gave none.
+type Answered struct {
+	Command       group.Command
+	Reply         any
+	Began, Queued clock.Instant
 }
 
 // All has every shard of this broker handle a command, in the order of partitions, and

@@ -8,7 +8,7 @@ import (
 )
 
 // core is the state machine of one shard. C is the type of its commands and K of its timer keys.
-// No method waits; t only tells the time.
+// No method waits.
 type core[C any, K comparable] interface {
 	// Replay and ReplayMarker apply the log. producer is -1 outside a transaction.
 	Replay(offset, producer int64, key, value []byte) error
@@ -20,12 +20,18 @@ type core[C any, K comparable] interface {
 	// refresh takes over the newest settings.
 	refresh()
 
-	loaded(t *task.T) effects[C, K]
-	handle(t *task.T, k ticket, c C) effects[C, K]
-	expired(t *task.T, key K) effects[C, K]
+	loaded(now moment) effects[C, K]
+	handle(now moment, k ticket, c C) effects[C, K]
+	expired(now moment, key K) effects[C, K]
 	// One of appended and refused follows each step that returned records.
-	appended(t *task.T, base int64) effects[C, K]
-	refused(t *task.T, code int16) effects[C, K]
+	appended(now moment, base int64) effects[C, K]
+	refused(now moment, code int16) effects[C, K]
+}
+
+// moment is the time as a core sees it. Mono leaves out the shard's stalls.
+type moment struct {
+	Mono   clock.Instant
+	UnixMs int64
 }
 
 // ticket names the request that a reply answers.

@@ -16,5 +16,7 @@
 // is committed, so they never rest on a record that can be rolled back. When this broker loses the
 // partition, the shard ends and waiting requests get NOT_COORDINATOR.
 //
-// Nothing ticks: the task parks until a request, a commit, or the next deadline.
+// A stall of the coordinator costs no client its session or transaction. A timer fires only after
+// the requests that arrived before its deadline, and timers run on a clock that stops while the task
+// is stuck in a write, replies wait in vain for a commit, or the process is paused.
 package coord

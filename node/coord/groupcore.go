@@ -1,7 +1,6 @@
 package coord
 
 import (
-	"seedlog/clock/task"
 	"seedlog/node/group"
 	"seedlog/storage/record"
 )
@@ -26,25 +25,23 @@ func (g *groupCore) refresh() {
 	}
 }
 
-func (g *groupCore) loaded(t *task.T) groupEffects { return fromGroup(g.Loaded(groupNow(t))) }
+func (g *groupCore) loaded(now moment) groupEffects { return fromGroup(g.Loaded(group.Now(now))) }
 
-func (g *groupCore) handle(t *task.T, _ ticket, c group.Command) groupEffects {
-	return fromGroup(g.Handle(c, groupNow(t)))
+func (g *groupCore) handle(now moment, _ ticket, c group.Command) groupEffects {
+	return fromGroup(g.Handle(c, group.Now(now)))
 }
 
-func (g *groupCore) expired(t *task.T, key group.TimerKey) groupEffects {
-	return g.handle(t, 0, group.Expired{Key: key})
+func (g *groupCore) expired(now moment, key group.TimerKey) groupEffects {
+	return g.handle(now, 0, group.Expired{Key: key})
 }
 
-func (g *groupCore) appended(t *task.T, base int64) groupEffects {
-	return fromGroup(g.Appended(base, groupNow(t)))
+func (g *groupCore) appended(now moment, base int64) groupEffects {
+	return fromGroup(g.Appended(base, group.Now(now)))
 }
 
-func (g *groupCore) refused(t *task.T, code int16) groupEffects {
-	return fromGroup(g.Refused(code, groupNow(t)))
+func (g *groupCore) refused(now moment, code int16) groupEffects {
+	return fromGroup(g.Refused(code, group.Now(now)))
 }
-
-func groupNow(t *task.T) group.Now { return group.Now{Mono: t.Now(), UnixMs: t.UnixMilli()} }
 
 func fromGroup(fx group.Effects) groupEffects {
 	out := groupEffects{events: fx.Events, inTxn: fx.Producer != nil, records: make([]record.Record, len(fx.Records))}

@@ -13,6 +13,7 @@ type op[C any] struct {
 	read   func()               // nil, or what t calls as soon as its request is not needed any more
 	txn    *TxnWrite            // nil outside a transaction
 	marker *record.EndTxnMarker // if not nil, it is written instead of handling a command
+	queued clock.Instant        // set in simulation, once it is in the mailbox
 	// Under the shard's mu:
 	state opState
 	msg   any
@@ -40,6 +41,9 @@ func (s *shard[C, K]) do(o *op[C]) (any, int16) {
 	s.mailbox = append(s.mailbox, o)
 	runner := s.task
 	s.mu.Unlock()
+	if task.Checked(s.c.rt) {
+		o.queued = t.Now()
+	}
 	wake(runner)
 	for {
 		s.mu.Lock()
@@ -116,6 +120,13 @@ func wake(t *task.T) {
 	if t != nil {
 		t.Wake()
 	}
+}
+
+// backlog is the number of requests in the mailbox.
+func (s *shard[C, K]) backlog() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.mailbox)
 }
 
 // take returns what was told, or else the next request: what was told comes first, and if the

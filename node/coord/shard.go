@@ -11,6 +11,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/internal/stall"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -42,6 +43,7 @@ type shard[C any, K comparable] struct {
 
 	// The task's own.
 	core     core[C, K]
+	clock    stall.Clock // of the core and its timers
 	timers   timers[K]
 	tickets  ticket
 	waiting  map[ticket]*op[C]
@@ -88,7 +90,8 @@ func (s *shard[C, K]) run(t *task.T) {
 	s.mu.Unlock()
 	s.core = s.c.newCore(s.name(), s.epoch)
 	s.running = s.c.tasks.Sub(s.name() + " action")
-	s.timers.init(t.Now())
+	s.clock = stall.NewClock(t.Now(), commitTimeoutMs*time.Millisecond)
+	s.timers.init(s.now(t).Mono)
 	err := s.load(t)
 	if err == nil {
 		err = s.serve(t)
@@ -96,57 +99,6 @@ func (s *shard[C, K]) run(t *task.T) {
 	s.running.Stop()
 	s.end(err)
 	s.running.Wait(t)
-}
-
-// serve handles requests, timers and commits until the shard is to end.
-func (s *shard[C, K]) serve(t *task.T) error {
-	if err := s.effects(t, s.core.loaded(t)); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	s.phase = phaseServing
-	s.mu.Unlock()
-	for !s.ending(t) {
-		busy, err := s.turn(t)
-		if err != nil {
-			return err
-		}
-		if !busy {
-			t.Park(min(s.timers.next(), s.releaseBy()))
-		}
-	}
-	return nil
-}
-
-// turn does what there is to do once, and tells whether there was anything.
-func (s *shard[C, K]) turn(t *task.T) (busy bool, err error) {
-	s.core.refresh()
-	told, o := s.take()
-	for _, c := range told {
-		if err := s.effects(t, s.core.handle(t, 0, c)); err != nil {
-			return true, err
-		}
-	}
-	if o != nil {
-		err := s.handle(t, o)
-		if err != nil {
-			return true, err
-		}
-	}
-	for _, key := range s.timers.due(t.Now()) {
-		if err := s.effects(t, s.core.expired(t, key)); err != nil {
-			return true, err
-		}
-		busy = true
-	}
-	if err := s.release(t); err != nil {
-		return true, err
-	}
-	if err := s.startActions(); err != nil {
-		return true, err
-	}
-	s.watch()
-	return busy || o != nil || len(told) > 0, nil
 }
 
 func (s *shard[C, K]) handle(t *task.T, o *op[C]) error {
@@ -172,7 +124,7 @@ func (s *shard[C, K]) step(t *task.T, k ticket, o *op[C]) error {
 		return s.writeMarker(t, k, o)
 	}
 	s.txn = o.txn
-	return s.effects(t, s.core.handle(t, k, o.build(k)))
+	return s.effects(t, s.core.handle(s.now(t), k, o.build(k)))
 }
 
 // effects carries out a step's effects: its records are in the log and replayed before its
@@ -182,7 +134,7 @@ func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
 		base, err := s.append(t, fx.records, fx.inTxn)
 		if err == nil {
 			s.written = base + int64(len(fx.records))
-			fx = s.core.appended(t, base)
+			fx = s.core.appended(s.now(t), base)
 			continue
 		}
 		code, lost := refusedCode(err)
@@ -190,7 +142,7 @@ func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
 			return err
 		}
 		s.c.report(AppendRefused{Partition: s.partition, Records: len(fx.records), Err: err})
-		fx = s.core.refused(t, code)
+		fx = s.core.refused(s.now(t), code)
 	}
 	return nil
 }
@@ -256,15 +208,22 @@ func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
 	}
 }
 
-// release answers those whose records are committed, and those whose time is up.
+// release answers those whose records are committed, and those whose time is up. The shard is stalled
+// while replies wait and none is committed.
 func (s *shard[C, K]) release(t *task.T) error {
 	n := 0
 	now := t.Now()
+	if len(s.deferred) == 0 {
+		s.clock.Progress(now)
+	}
 	for ; n < len(s.deferred); n++ {
 		d := &s.deferred[n]
 		done, err := s.log.Committed(d.next)
 		if err != nil {
 			return err
+		}
+		if done {
+			s.clock.Progress(now)
 		}
 		switch {
 		case done:
@@ -284,14 +243,6 @@ func (s *shard[C, K]) dropReleased(n int) {
 	rest := copy(s.deferred, s.deferred[n:])
 	clear(s.deferred[rest:])
 	s.deferred = s.deferred[:rest]
-}
-
-// releaseBy is when the first deferred reply gives up.
-func (s *shard[C, K]) releaseBy() clock.Instant {
-	if len(s.deferred) == 0 {
-		return clock.Never
-	}
-	return s.deferred[0].until
 }
 
 // startActions starts the actions whose records are committed.

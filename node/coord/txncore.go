@@ -26,25 +26,23 @@ func (c *txnCore) unserved() int64 { return c.shard.Unserved }
 
 func (c *txnCore) refresh() { c.shard.SetConfig(c.env.Config()) }
 
-func (c *txnCore) loaded(t *task.T) txnEffects { return c.convert(c.shard.Loaded(txnNow(t))) }
+func (c *txnCore) loaded(now moment) txnEffects { return c.convert(c.shard.Loaded(txn.Now(now))) }
 
-func (c *txnCore) handle(t *task.T, k ticket, cmd txn.Command) txnEffects {
-	return c.convert(c.shard.Handle(txn.Ticket(k), cmd, txnNow(t)))
+func (c *txnCore) handle(now moment, k ticket, cmd txn.Command) txnEffects {
+	return c.convert(c.shard.Handle(txn.Ticket(k), cmd, txn.Now(now)))
 }
 
-func (c *txnCore) expired(t *task.T, id string) txnEffects {
-	return c.handle(t, 0, txn.Expired{ID: id})
+func (c *txnCore) expired(now moment, id string) txnEffects {
+	return c.handle(now, 0, txn.Expired{ID: id})
 }
 
-func (c *txnCore) appended(t *task.T, _ int64) txnEffects {
-	return c.convert(c.shard.Appended(txnNow(t)))
+func (c *txnCore) appended(now moment, _ int64) txnEffects {
+	return c.convert(c.shard.Appended(txn.Now(now)))
 }
 
-func (c *txnCore) refused(t *task.T, code int16) txnEffects {
-	return c.convert(c.shard.Refused(code, txnNow(t)))
+func (c *txnCore) refused(now moment, code int16) txnEffects {
+	return c.convert(c.shard.Refused(code, txn.Now(now)))
 }
-
-func txnNow(t *task.T) txn.Now { return txn.Now{Mono: t.Now(), UnixMs: t.UnixMilli()} }
 
 func (c *txnCore) convert(fx txn.Effects) txnEffects {
 	out := txnEffects{events: fx.Events}

@@ -78,7 +78,7 @@ func (s *Shard) Replay(key, value []byte) error {
 func (s *Shard) Loaded(now Now) Effects {
 	s.begin(now)
 	for _, id := range slices.Sorted(maps.Keys(s.ids)) {
-		s.enter(s.ids[id])
+		s.enter(s.ids[id], s.ids[id].startMs)
 	}
 	return s.end()
 }
@@ -101,7 +101,7 @@ func (s *Shard) Appended(now Now) Effects {
 	e := s.ids[st.id]
 	if e != nil && !(wasOngoing && e.state == ongoing) {
 		s.fx.Events = append(s.fx.Events, StateChanged{ID: e.id, Producer: e.producer, State: e.state})
-		s.enter(e)
+		s.enter(e, now.UnixMs) // the time that the append took is not the producer's
 	}
 	if st.applied != nil {
 		st.applied(e)
@@ -115,8 +115,8 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 	return s.end()
 }
 
-// enter starts what the id's new state requires.
-func (s *Shard) enter(e *entry) {
+// enter starts what the id's new state requires. An open transaction is timed from startMs.
+func (s *Shard) enter(e *entry, startMs int64) {
 	switch {
 	case e.prepared():
 		s.fx.Markers = append(s.fx.Markers, Markers{
@@ -124,7 +124,7 @@ func (s *Shard) enter(e *entry) {
 		})
 		e.deadline = clock.Never
 	case e.state == ongoing:
-		e.deadline = s.endOf(e.startMs, int64(e.timeoutMs))
+		e.deadline = s.endOf(startMs, int64(e.timeoutMs))
 	default:
 		s.ready, e.waiters = append(s.ready, e.waiters...), nil
 		e.deadline = s.endOf(e.updateMs, s.cfg.IDExpirationMs)

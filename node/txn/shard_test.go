@@ -188,6 +188,17 @@ func TestTimeoutAndExpirySurviveFailover(t *testing.T) {
 // Kafka's log records the commands that it handled. Given the same ones, the shard writes the same bytes,
 // apart from the order of partitions. The file is __transaction_state-0 of a new Kafka 4.4.0 broker after
 // testdata/interop/go/transactions ran against it.
+func TestTheTimeoutBeginsWhenTheFirstRecordIsWritten(t *testing.T) {
+	h := newHost(t, 3)
+	h.shard.Handle(1, add(Producer{7, 3}), h.now)
+	h.now = Now{h.now.Mono.Add(time.Minute), h.now.UnixMs + 60_000}
+	h.run(h.shard.Appended(h.now))
+	h.wait(999)
+	h.expect(len(h.markers), 0)
+	h.wait(1)
+	h.expectMarker(Producer{7, 4}, false)
+}
+
 func TestRecordsEqualKafkas(t *testing.T) {
 	file, err := os.ReadFile("testdata/kafka-4.4.log")
 	batches, _, _ := logfile.Scan(file)

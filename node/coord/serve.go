@@ -1,0 +1,101 @@
+package coord
+
+import (
+	"seedlog/clock"
+	"seedlog/clock/task"
+)
+
+// serve handles requests, timers and commits until the shard is to end.
+func (s *shard[C, K]) serve(t *task.T) error {
+	s.clock.Progress(t.Now())
+	if err := s.effects(t, s.core.loaded(s.now(t))); err != nil {
+		return err
+	}
+	s.mu.Lock()
+	s.phase = phaseServing
+	s.mu.Unlock()
+	for !s.ending(t) {
+		busy, err := s.turn(t)
+		if err != nil {
+			return err
+		}
+		if !busy {
+			t.Park(s.wakeAt(t))
+		}
+	}
+	return nil
+}
+
+func (s *shard[C, K]) now(t *task.T) moment { return moment{s.clock.At(t.Now()), t.UnixMilli()} }
+
+// wakeAt is when the next timer or reply is due.
+func (s *shard[C, K]) wakeAt(t *task.T) clock.Instant {
+	next := s.timers.next()
+	if len(s.deferred) == 0 {
+		return s.clock.Idle(t.Now(), next)
+	}
+	return min(s.clock.Reaches(next), s.deferred[0].until)
+}
+
+// turn handles the requests that are waiting, and only then fires the timers that were due when it
+// began: a request that arrived before a deadline counts. It reports whether there was anything to do.
+func (s *shard[C, K]) turn(t *task.T) (busy bool, err error) {
+	if err := s.deliver(t); err != nil {
+		return true, err
+	}
+	began := s.now(t).Mono
+	for range max(s.backlog(), 1) {
+		handled, err := s.handleNext(t)
+		if err != nil || s.ending(t) {
+			return true, err
+		}
+		busy = busy || handled
+	}
+	for _, key := range s.timers.due(began) {
+		if err := s.effects(t, s.core.expired(s.now(t), key)); err != nil {
+			return true, err
+		}
+		if err := s.deliver(t); err != nil {
+			return true, err
+		}
+		busy = true
+	}
+	return busy, nil
+}
+
+// handleNext handles what the shard was told, and then the next request if there is one.
+func (s *shard[C, K]) handleNext(t *task.T) (handled bool, err error) {
+	for {
+		s.core.refresh()
+		told, o := s.take()
+		if o == nil && len(told) == 0 {
+			return handled, nil
+		}
+		handled = true
+		for _, c := range told {
+			if err := s.effects(t, s.core.handle(s.now(t), 0, c)); err != nil {
+				return true, err
+			}
+		}
+		if o != nil {
+			if err := s.handle(t, o); err != nil {
+				return true, err
+			}
+		}
+		if err := s.deliver(t); err != nil || o != nil {
+			return true, err
+		}
+	}
+}
+
+// deliver sends the replies and starts the actions whose records are committed, and watches for the rest.
+func (s *shard[C, K]) deliver(t *task.T) error {
+	if err := s.release(t); err != nil {
+		return err
+	}
+	if err := s.startActions(); err != nil {
+		return err
+	}
+	s.watch()
+	return nil
+}
