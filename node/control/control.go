@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,6 +25,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/event"
+	"seedlog/node/internal/stall"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -67,6 +69,7 @@ type Host struct {
 
 	// Of the controller task alone.
 	state *controller.State
+	clock stall.Clock // of the state: broker sessions do not run while this task is stalled
 	term  quorum.Term
 	next  int64 // the offset of the next record
 }
@@ -252,7 +255,8 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 	h.state = controller.New(h.q.ClusterID(), h.cfg, term.Image)
 	h.state.FirstEpoch = math.MaxInt32 - task.Knob[int32](t.Runtime(), "epochs-left", 1<<16, math.MaxInt32)
 	h.term, h.next = term, term.NextOffset
-	if err := h.append(t, h.state.Activate(t.Now(), h.q.Bootstrap())); err != nil {
+	h.clock = stall.NewClock(t.Now(), time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond)
+	if err := h.append(t, h.state.Activate(h.now(t), h.q.Bootstrap())); err != nil {
 		return err
 	}
 	h.activate()
@@ -264,7 +268,7 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		if !h.leads() {
 			return quorum.ErrNotLeader
 		}
-		now, queue := t.Now(), h.take()
+		now, queue := h.now(t), h.take()
 		for i, c := range queue {
 			if err := h.decide(t, c); err != nil {
 				for _, rest := range queue[i+1:] {
@@ -281,10 +285,12 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 			return err
 		}
 		if len(queue) == 0 && len(records) == 0 {
-			h.arrived.Wait(t, seen, expires)
+			h.arrived.Wait(t, seen, h.clock.Idle(t.Now(), expires))
 		}
 	}
 }
+
+func (h *Host) now(t *task.T) clock.Instant { return h.clock.Progress(t.Now()) }
 
 // leads reports whether the term goes on. Commands that change nothing would not find out.
 func (h *Host) leads() bool {
@@ -336,7 +342,7 @@ func (h *Host) decide(t *task.T, c *command) error {
 // kraft.version in its log already.
 func (h *Host) decideIn(t *task.T, req kmsg.Request, in controller.Input) (resp kmsg.Response, raised bool, err error) {
 	for {
-		in.NextOffset, in.Now = h.next, t.Now()
+		in.NextOffset, in.Now = h.next, h.now(t)
 		d := h.state.Decide(req, in)
 		if d.KRaftVersion > in.KRaftVersion {
 			in.KRaftVersion = d.KRaftVersion

@@ -374,6 +374,24 @@ func TestReportsThatWaitForADecisionCount(t *testing.T) {
 	})
 }
 
+func TestAPausedControllerWaitsForHeartbeats(t *testing.T) {
+	m := newMachine(t, 5)
+	m.boot(func(t *task.T, n *node) {
+		n.register(t)
+		rt := t.Runtime().(*sched.Runtime)
+		m.s.At(m.s.Now().Add(time.Second), rt.Pause)
+		m.s.At(m.s.Now().Add(time.Minute), rt.Resume) // a session lasts 9 s
+		t.Sleep(t.Now().Add(time.Minute + 2*time.Second))
+		if n.quorum.Image().Broker(1).Fenced {
+			m.tb.Error("the broker was fenced before its heartbeat could be read")
+		}
+		t.Sleep(t.Now().Add(9 * time.Second))
+		if !n.quorum.Image().Broker(1).Fenced {
+			m.tb.Error("the silent broker was not fenced")
+		}
+	})
+}
+
 func TestAFailedMetadataDirectoryEndsTheQuorum(t *testing.T) {
 	m := newMachine(t, 3)
 	m.boot(func(t *task.T, n *node) {

@@ -26,6 +26,7 @@ func (h *Host) applyRefusals(now clock.Instant) {
 	h.refusals = nil
 	h.mu.Unlock()
 	for _, r := range refusals {
+		r.Since = h.clock.At(r.Since)
 		h.state.BrokerRefused(r, now)
 	}
 }

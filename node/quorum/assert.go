@@ -11,7 +11,7 @@ func (h *Host) assertStep(t *task.T, e raft.Event, effects *raft.Effects) {
 	if !task.Checked(rt) {
 		return
 	}
-	if invariant, err := h.assertions.After(h.core, e, effects, t.Now()); err != nil {
+	if invariant, err := h.assertions.After(h.core, e, effects, h.now); err != nil {
 		task.Violated(rt, invariant, "metadata quorum: %v", err)
 	}
 	// Only this task writes h.term.

@@ -12,6 +12,7 @@ import (
 	"seedlog/disk"
 	"seedlog/net"
 	"seedlog/node/event"
+	"seedlog/node/internal/stall"
 	"seedlog/node/meta"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
@@ -141,6 +142,8 @@ type Host struct {
 
 	// Of the raft task alone.
 	core       *raft.Core
+	clock      stall.Clock   // of the core: its timeouts do not run while this task is stalled
+	now        clock.Instant // by clock, of the steps of this turn
 	assertions raft.Assertions
 	self       raft.ReplicaKey
 	todo       []raft.Event // follow-up events of the effects carried out

@@ -24,10 +24,12 @@ func (h *Host) Describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Descri
 	}
 	var q raft.Quorum
 	var voters []raft.Voter
+	var now clock.Instant // of the core
 	leads := false
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
 	if !h.inspect(t, func(c *raft.Core) {
-		q, leads = c.Describe(t.Now())
+		now = h.now
+		q, leads = c.Describe(now)
 		voters = c.Voters()
 	}) {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
@@ -36,10 +38,10 @@ func (h *Host) Describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Descri
 	if leads {
 		out.LeaderID, out.LeaderEpoch, out.HighWatermark = q.LeaderID, q.Epoch, q.HighWatermark
 		for _, s := range q.Voters {
-			out.CurrentVoters = append(out.CurrentVoters, h.replicaState(t, s))
+			out.CurrentVoters = append(out.CurrentVoters, h.replicaState(t, s, now))
 		}
 		for _, s := range q.Observers {
-			out.Observers = append(out.Observers, h.replicaState(t, s))
+			out.Observers = append(out.Observers, h.replicaState(t, s, now))
 		}
 		resp.Nodes = describeNodes(voters)
 	} else {
@@ -53,14 +55,14 @@ func (h *Host) Describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Descri
 
 // replicaState is a replica with wall-clock times. The leader itself fetched, and had all
 // there is, just now, as Kafka says.
-func (h *Host) replicaState(t *task.T, s raft.ReplicaState) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
+func (h *Host) replicaState(t *task.T, s raft.ReplicaState, now clock.Instant) kmsg.DescribeQuorumResponseTopicPartitionReplicaState {
 	out := kmsg.NewDescribeQuorumResponseTopicPartitionReplicaState()
 	out.ReplicaID, out.ReplicaDirectoryID, out.LogEndOffset = s.Key.ID, s.Key.Directory, s.End
 	wall := func(at clock.Instant) int64 {
 		if at == clock.Never {
 			return -1
 		}
-		return t.UnixMilli() - t.Now().Sub(at).Milliseconds()
+		return t.UnixMilli() - now.Sub(at).Milliseconds()
 	}
 	out.LastFetchTimestamp, out.LastCaughtUpTimestamp = wall(s.LastFetch), wall(s.LastCaughtUp)
 	return out

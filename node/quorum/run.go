@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/node/internal/stall"
 	"seedlog/node/raft"
 )
 
@@ -16,6 +17,8 @@ func (h *Host) Run(t *task.T) error {
 	t.Go("metadata-snapshotter", h.takeSnapshots)
 	t.Go("metadata-installer", h.installs)
 	h.know()
+	h.now = t.Now()
+	h.clock = stall.NewClock(h.now, h.cfg.FetchTimeout)
 	// A loaded log is synced: what a killed process left in the page cache alone is written anew.
 	// The first Fetch of a follower says that it is durable.
 	err := h.step(t, raft.Start{})
@@ -31,6 +34,10 @@ func (h *Host) Run(t *task.T) error {
 // turn does what there is to do, or waits for something.
 func (h *Host) turn(t *task.T) error {
 	seen := h.work.Generation()
+	// The core acts on a deadline in any step at or after it. Messages that are waiting may have
+	// arrived before it, so they are stepped at an earlier time.
+	began := h.clock.Progress(t.Now())
+	h.now = max(h.now, min(began, h.core.NextDeadline()-1))
 	in := h.takeInbox()
 	for _, m := range in {
 		if err := h.receive(t, m); err != nil {
@@ -51,7 +58,7 @@ func (h *Host) turn(t *task.T) error {
 			return err
 		}
 	}
-	if t.Now() >= h.core.NextDeadline() {
+	if h.now = began; h.now >= h.core.NextDeadline() {
 		if err := h.step(t, raft.Tick{}); err != nil {
 			return err
 		}
@@ -60,7 +67,7 @@ func (h *Host) turn(t *task.T) error {
 		return h.replayMore(t)
 	}
 	if len(in) == 0 && len(ops) == 0 {
-		h.work.Wait(t, seen, h.core.NextDeadline())
+		h.work.Wait(t, seen, h.clock.Idle(t.Now(), h.core.NextDeadline()))
 	}
 	return nil
 }
@@ -121,7 +128,7 @@ func (h *Host) settle(t *task.T) error {
 	for len(h.todo) > 0 {
 		e := h.todo[0]
 		h.todo = h.todo[1:]
-		effects := h.core.Step(e, t.Now(), h.env.Rand)
+		effects := h.core.Step(e, h.now, h.env.Rand)
 		h.assertStep(t, e, &effects)
 		if err := h.carryOut(t, &effects); err != nil {
 			return err
@@ -232,7 +239,7 @@ func (h *Host) know() {
 
 // end resigns: nobody waits for this node any longer.
 func (h *Host) end(t *task.T, err error) {
-	h.core.Step(raft.Failed{}, t.Now(), h.env.Rand)
+	h.core.Step(raft.Failed{}, h.now, h.env.Rand)
 	h.mu.Lock()
 	h.term, h.pending, h.err, h.over, h.leading = nil, nil, err, true, false
 	if h.leader.LeaderID == h.cfg.NodeID {
