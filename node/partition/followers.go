@@ -62,6 +62,14 @@ func (l *Leader) FollowerCaughtUp(id int32, at clock.Instant) {
 	}
 }
 
+// Excuse notes that the leader did not serve a follower for a period. If the follower was in sync
+// when the period began, its lag counts from the end.
+func (l *Leader) Excuse(id int32, from, to clock.Instant, lagMax time.Duration) {
+	if f := l.find(id); f != nil && f.caughtUpAt >= from.Add(-lagMax) {
+		f.caughtUpAt = max(f.caughtUpAt, to)
+	}
+}
+
 // OutOfSync lists the members of the ISR that must leave it. A follower leaves the ISR when
 // it has not been caught up to the leader's log end for longer than replica.lag.time.max.ms;
 // how many messages it is behind does not matter.

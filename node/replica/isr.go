@@ -27,6 +27,7 @@ type Controller interface {
 type isrKeeper struct {
 	m       *Manager
 	arrived task.Signal
+	stalls  leaderStalls
 
 	mu    task.Mutex
 	asked []*Partition // each once: see Partition.isrAsked
@@ -37,6 +38,8 @@ const unsettledPause = 50 * time.Millisecond
 
 func (k *isrKeeper) init(m *Manager) {
 	k.m = m
+	k.stalls.mu.Init(m.rt, "replica.leaderStalls")
+	k.stalls.last = map[int32]leaderStall{}
 	k.mu.Init(m.rt, "replica.isrKeeper")
 	k.arrived.Init(m.rt, "replica.isrKeeper.arrived")
 }
@@ -81,7 +84,9 @@ func (k *isrKeeper) run(t *task.T) {
 			}
 		}
 		if len(batch) == 0 {
+			began := t.Now()
 			k.arrived.Wait(t, seen, lookAt)
+			k.stalls.slept(began, lookAt, t.Now(), k.lagMax())
 			continue
 		}
 		if again = k.propose(t, batch); len(again) > 0 {

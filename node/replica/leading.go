@@ -138,6 +138,7 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	end, now := p.ownEnd(), t.Now()
 	if p.lagging(end, lagMax, now) {
 		p.m.purgatory.Check(&p.Appended) // sessions in which the partition is idle call FollowerCaughtUp
+		p.excuseStalls(now, lagMax)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,0 +1,112 @@
+package replica
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+)
+
+// allFollowers stands for every follower in a leaderStall.
+const allFollowers = -1
+
+// leaderStall is a period in which this broker kept a follower from catching up.
+type leaderStall struct {
+	follower int32
+	from, to clock.Instant
+}
+
+// leaderStalls remembers when this broker took long to read a follower's fetch, or was paused. Such
+// a follower lags through no fault of its own, and removing it from the ISR would leave new records
+// on the slow broker alone.
+type leaderStalls struct {
+	mu      task.Mutex
+	reading []leaderStall         // reads in progress; to is unset
+	last    map[int32]leaderStall // by follower
+}
+
+// FollowerRead is a read of the logs on behalf of a follower's fetch.
+type FollowerRead struct {
+	keeper *isrKeeper
+	read   leaderStall
+}
+
+// BeginFollowerRead notes that a follower's fetch waits for this broker's disks until End is called.
+func (m *Manager) BeginFollowerRead(t *task.T, follower int32) FollowerRead {
+	s, read := &m.isr.stalls, leaderStall{follower: follower, from: t.Now()}
+	s.mu.Lock()
+	s.reading = append(s.reading, read)
+	s.mu.Unlock()
+	return FollowerRead{&m.isr, read}
+}
+
+// End notes that the read is over.
+func (r FollowerRead) End(t *task.T) {
+	s, lagMax, now := &r.keeper.stalls, r.keeper.lagMax(), t.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	i := slices.Index(s.reading, r.read)
+	s.reading = slices.Delete(s.reading, i, i+1)
+	s.note(r.read, now, lagMax)
+}
+
+// stallMin is the shortest delay that is a stall. A follower needs two fetches to catch up, so shorter
+// delays leave it half of its time.
+func stallMin(lagMax time.Duration) time.Duration { return lagMax / 4 }
+
+// note records a delay that has lasted until now, if it is a stall. Under mu.
+func (s *leaderStalls) note(x leaderStall, now clock.Instant, lagMax time.Duration) {
+	if now.Sub(x.from) < stallMin(lagMax) {
+		return
+	}
+	if last, ok := s.last[x.follower]; ok && x.from.Sub(last.to) <= lagMax {
+		x.from = min(x.from, last.from)
+	}
+	x.to = now
+	s.last[x.follower] = x
+}
+
+// slept notes a wait of the ISR task. If it ended long after its deadline, the process was paused.
+func (s *leaderStalls) slept(from, deadline, now clock.Instant, lagMax time.Duration) {
+	if now.Sub(max(from, deadline)) >= stallMin(lagMax) {
+		s.mu.Lock()
+		s.note(leaderStall{follower: allFollowers, from: from}, now, lagMax)
+		s.mu.Unlock()
+	}
+}
+
+// recent returns the stalls that are in progress or ended within lagMax, and forgets the others.
+func (s *leaderStalls) recent(now clock.Instant, lagMax time.Duration) (stalls []leaderStall) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, x := range s.reading {
+		s.note(x, now, lagMax)
+	}
+	for _, follower := range slices.Sorted(maps.Keys(s.last)) {
+		if x := s.last[follower]; now.Sub(x.to) <= lagMax {
+			stalls = append(stalls, x)
+		} else {
+			delete(s.last, follower)
+		}
+	}
+	return stalls
+}
+
+// excuseStalls keeps this broker's stalls from counting as lag of the partition's followers.
+func (p *Partition) excuseStalls(now clock.Instant, lagMax time.Duration) {
+	stalls := p.m.isr.stalls.recent(now, lagMax)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader == nil {
+		return
+	}
+	for _, x := range stalls {
+		for _, id := range p.leader.Registration().ISR {
+			if x.follower == id || x.follower == allFollowers {
+				p.leader.Excuse(id, x.from, x.to, lagMax)
+			}
+		}
+	}
+}
