@@ -51,12 +51,24 @@ func (s *Shard) deleteGroup(c Delete) {
 		s.reply(c.Ticket, DeleteReply{Code: kerr.NonEmptyGroup.Code})
 	default:
 		w := &sweep{}
-		more := w.fill(s.offsetKeys(g))
+		more := w.fill(s.leftToDelete(g))
 		if !more {
 			w.group(g)
 		}
 		s.proposeDeletion(c.Ticket, w, DeleteReply{More: more})
 	}
+}
+
+// leftToDelete lists the offsets of a group that is being deleted. The batches of a large group share
+// one list. The last batch lists them again, so that it includes what was committed meanwhile.
+func (s *Shard) leftToDelete(g *group) []OffsetKey {
+	for len(g.deleting) > 0 && s.lastWritten(g, g.deleting[0]) < 0 {
+		g.deleting = g.deleting[1:]
+	}
+	if len(g.deleting) <= sweepMax {
+		g.deleting = s.offsetKeys(g, func(string) bool { return true })
+	}
+	return g.deleting
 }
 
 func (s *Shard) deleteOffsets(c DeleteOffsets) {
@@ -73,7 +85,7 @@ func (s *Shard) deleteOffsets(c DeleteOffsets) {
 				continue
 			}
 			for _, p := range t.Partitions {
-				if k := (OffsetKey{g.id, t.Topic, p.Partition}); s.lastWritten(g, k) >= 0 {
+				if k := (OffsetKey{g.id, t.Topic, p.Partition}); len(keys) <= sweepMax && s.lastWritten(g, k) >= 0 {
 					keys[k] = stored{}
 				}
 			}
@@ -104,15 +116,17 @@ func (s *Shard) proposeDeletion(t Ticket, w *sweep, reply DeleteReply) {
 	s.staged.reply(s, t, reply, func(code int16) any { return DeleteReply{Code: code} })
 }
 
-// offsetKeys lists the group's committed and pending offsets in order.
-func (s *Shard) offsetKeys(g *group) []OffsetKey {
-	keys := make(map[OffsetKey]stored, len(g.offsets))
+// offsetKeys lists the group's committed and pending offsets of some topics, in order.
+func (s *Shard) offsetKeys(g *group, of func(topic string) bool) []OffsetKey {
+	keys := map[OffsetKey]stored{}
 	for tp, o := range g.offsets { //order: sorted below
-		keys[OffsetKey{g.id, tp.topic, tp.partition}] = o
+		if of(tp.topic) {
+			keys[OffsetKey{g.id, tp.topic, tp.partition}] = o
+		}
 	}
 	for producer := range g.open { //order: sorted below
 		for k, o := range s.txns[producer] { //order: sorted below
-			if k.Group == g.id {
+			if k.Group == g.id && of(k.Topic) {
 				keys[k] = o
 			}
 		}

@@ -53,7 +53,18 @@ func (s *Shard) ReplayMarker(producer int64, commit bool) {
 
 func (s *Shard) setOffset(g *group, tp topicPartition, o stored) {
 	s.charge(offsetSize(tp.topic, o.Metadata) - g.offsetSize(tp))
+	if _, ok := g.offsets[tp]; !ok {
+		s.readers.add(tp.topic, g.id, 1)
+	}
 	g.offsets[tp] = o
+}
+
+func (s *Shard) dropOffset(g *group, tp topicPartition) {
+	if _, ok := g.offsets[tp]; ok {
+		s.charge(-g.offsetSize(tp))
+		s.readers.add(tp.topic, g.id, -1)
+		delete(g.offsets, tp)
+	}
 }
 
 // dropPending forgets the pending offset of a producer, if it has one for the key.
@@ -63,6 +74,7 @@ func (s *Shard) dropPending(g *group, producer int64, k OffsetKey) {
 		return
 	}
 	s.charge(-offsetSize(k.Topic, o.Metadata))
+	s.readers.add(k.Topic, g.id, -1)
 	if delete(s.txns[producer], k); len(s.txns[producer]) == 0 {
 		delete(s.txns, producer)
 	}
@@ -91,9 +103,7 @@ func sortedOffsets(m map[OffsetKey]stored) []OffsetKey {
 func (s *Shard) replayOffset(at, producer int64, k OffsetKey, value []byte) error {
 	if value == nil {
 		if g := s.groups[k.Group]; g != nil {
-			tp := topicPartition{k.Topic, k.Partition}
-			s.charge(-g.offsetSize(tp))
-			delete(g.offsets, tp)
+			s.dropOffset(g, topicPartition{k.Topic, k.Partition})
 			for p := range g.open { //order: each deletion is independent
 				s.dropPending(g, p, k)
 			}
@@ -113,6 +123,7 @@ func (s *Shard) replayOffset(at, producer int64, k OffsetKey, value []byte) erro
 	k.Group = g.id // one copy of the string for all keys
 	s.dropPending(g, producer, k)
 	s.charge(offsetSize(k.Topic, o.Metadata))
+	s.readers.add(k.Topic, g.id, 1)
 	if s.txns[producer] == nil {
 		s.txns[producer] = map[OffsetKey]stored{}
 	}

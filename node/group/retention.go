@@ -1,5 +1,7 @@
 package group
 
+import "seedlog/clock"
+
 // Bounds of one batch of tombstones. A key may be as long as the id of its group, and a batch
 // that the log finds too large would be tried again and again, and nothing behind it swept.
 const (
@@ -7,18 +9,26 @@ const (
 	sweepBytes = 256 << 10
 )
 
-func (s *Shard) scheduleRetention() {
-	s.setTimer(TimerKey{Kind: TimerRetention}, s.after(s.cfg.OffsetsRetentionCheckMs))
+// expiryScanMax is how many offsets one step of the search for expired ones examines, give or take a
+// group. Requests are handled between the steps.
+const expiryScanMax = 20_000
+
+// expiryPass is the search for expired offsets. Each step continues where the last one ended.
+type expiryPass struct {
+	at      clock.Instant // when the next pass begins
+	groups  []string      // that the running pass has not finished
+	expired []OffsetKey   // of groups[0], found and not deleted yet
 }
 
-// doomed is an offset of a deleted topic; at tells it from one committed since.
-type doomed struct {
-	key OffsetKey
-	at  int64
+// scheduleRetention ends the running pass and schedules the next.
+func (s *Shard) scheduleRetention() {
+	s.expiry = expiryPass{at: s.after(s.cfg.OffsetsRetentionCheckMs)}
+	s.setTimer(TimerKey{Kind: TimerRetention}, s.expiry.at)
 }
 
 // sweep collects the tombstones of one batch.
 type sweep struct {
+	scanned int // offsets examined for expiry
 	records []Record
 	bytes   int // of the keys
 	offsets int
@@ -50,16 +60,24 @@ func (w *sweep) add(r Record) {
 func (s *Shard) expireOffsets() {
 	w := &sweep{}
 	s.sweepDoomed(w)
-	for _, id := range s.sortedGroups() {
-		if w.full() {
-			break
-		}
-		s.sweepGroup(s.groups[id], w)
+	e := &s.expiry
+	due := s.now.Mono >= e.at
+	if due && len(e.groups) == 0 {
+		e.groups = s.sortedGroups()
 	}
-	if w.full() {
-		s.setTimer(TimerKey{Kind: TimerRetention}, s.now.Mono)
-	} else {
+	for len(e.groups) > 0 && !w.full() && w.scanned < expiryScanMax {
+		if g := s.groups[e.groups[0]]; g == nil || s.sweepGroup(g, w) {
+			e.groups, e.expired = e.groups[1:], nil
+		}
+	}
+	switch {
+	case due && len(e.groups) == 0:
 		s.scheduleRetention()
+	case !due:
+		s.setTimer(TimerKey{Kind: TimerRetention}, e.at)
+	}
+	if w.full() || len(e.groups) > 0 {
+		s.setTimer(TimerKey{Kind: TimerRetention}, s.now.Mono)
 	}
 	s.proposeSweep(w)
 }
@@ -75,65 +93,44 @@ func (s *Shard) proposeSweep(w *sweep) {
 	})
 }
 
-// topicsDeleted dooms the offsets of topics that are gone.
-func (s *Shard) topicsDeleted(c TopicsDeleted) {
-	gone := map[string]bool{}
-	for _, t := range c.Topics {
-		gone[t] = true
-	}
-	for _, id := range s.sortedGroups() {
-		g := s.groups[id]
-		for _, k := range s.offsetKeys(g) {
-			if gone[k.Topic] {
-				s.doomed = append(s.doomed, doomed{k, s.lastWritten(g, k)})
-			}
-		}
-	}
-	w := &sweep{}
-	s.sweepDoomed(w)
-	if w.full() {
-		s.setTimer(TimerKey{Kind: TimerRetention}, s.now.Mono)
-	}
-	s.proposeSweep(w)
-}
-
-// sweepDoomed takes what fits; what is swept leaves the list when it is found gone.
-func (s *Shard) sweepDoomed(w *sweep) {
-	rest := s.doomed[:0]
-	for _, d := range s.doomed {
-		g := s.groups[d.key.Group]
-		if g == nil {
-			continue
-		}
-		if at := s.lastWritten(g, d.key); at < 0 || at > d.at {
-			continue
-		}
-		rest = append(rest, d)
-		if !w.full() {
-			w.offset(d.key)
-		}
-	}
-	s.doomed = rest
-}
-
 // sweepGroup expires a group's offsets that it does not use, and the group itself when it is
-// empty and nothing of it is left.
-func (s *Shard) sweepGroup(g *group, w *sweep) {
-	left := len(g.open) > 0
-	for _, tp := range g.sortedOffsets() {
-		o := g.offsets[tp]
-		if !s.expiredOffset(g, tp.topic, o) || s.inTransaction(g, OffsetKey{g.id, tp.topic, tp.partition}) {
-			left = true
-			continue
-		}
-		if w.full() {
-			return
-		}
-		w.offset(OffsetKey{g.id, tp.topic, tp.partition})
+// empty and nothing of it is left. It reports false if the batch was full first.
+func (s *Shard) sweepGroup(g *group, w *sweep) (finished bool) {
+	e := &s.expiry
+	if len(e.expired) == 0 {
+		e.expired = s.expiredKeys(g)
+		w.scanned += 1 + len(g.offsets)
 	}
-	if !left && (g.durable != nil || g.consumer != nil) && g.empty() && len(g.pendingJoin) == 0 {
+	left := len(g.offsets)
+	for ; len(e.expired) > 0; e.expired = e.expired[1:] {
+		if w.full() {
+			return false
+		}
+		if k := e.expired[0]; s.expires(g, k) { // it may have been committed again since the last step
+			w.offset(k)
+			left--
+		}
+	}
+	if left+len(g.open) == 0 && (g.durable != nil || g.consumer != nil) && g.empty() && len(g.pendingJoin) == 0 {
 		w.group(g)
 	}
+	return true
+}
+
+// expiredKeys lists the group's expired offsets in order.
+func (s *Shard) expiredKeys(g *group) []OffsetKey {
+	keys := map[OffsetKey]stored{}
+	for tp, o := range g.offsets { //order: sorted below
+		if k := (OffsetKey{g.id, tp.topic, tp.partition}); s.expires(g, k) {
+			keys[k] = o
+		}
+	}
+	return sortedOffsets(keys)
+}
+
+func (s *Shard) expires(g *group, k OffsetKey) bool {
+	o, ok := g.offsets[topicPartition{k.Topic, k.Partition}]
+	return ok && s.expiredOffset(g, k.Topic, o) && !s.inTransaction(g, k)
 }
 
 // expiredOffset: a group without members keeps an offset for the retention after the later

@@ -23,8 +23,10 @@ type Shard struct {
 	txns   map[int64]map[OffsetKey]stored
 	staged *stage
 	// doomed holds the offsets of deleted topics whose tombstones are not written yet.
-	doomed []doomed
-	fx     Effects
+	doomed  []doomed
+	readers readers
+	expiry  expiryPass
+	fx      Effects
 	// deadlines holds the running timers of the members of consumer groups.
 	deadlines map[TimerKey]clock.Instant
 	bytes     int64         // estimated memory
@@ -47,7 +49,7 @@ type stage struct {
 
 // NewShard returns an empty shard; r gives the member ids.
 func NewShard(cfg Config, r *rand.Rand) *Shard {
-	return &Shard{cfg: cfg, rand: r, groups: map[string]*group{}, txns: map[int64]map[OffsetKey]stored{}, deadlines: map[TimerKey]clock.Instant{}}
+	return &Shard{cfg: cfg, rand: r, groups: map[string]*group{}, readers: readers{}, txns: map[int64]map[OffsetKey]stored{}, deadlines: map[TimerKey]clock.Instant{}}
 }
 
 // SetConfig changes the settings; what already runs keeps its deadlines.

@@ -111,6 +111,8 @@ type group struct {
 	offsets map[topicPartition]stored
 	// open counts the pending offsets of each producer with an open transaction.
 	open map[int64]int
+	// deleting is what a deletion of the group in several batches has left, in order.
+	deleting []OffsetKey
 	// consumer is set for a consumer group (KIP-848). The classic fields are then those of an empty
 	// group without a record.
 	consumer *consumer.Group

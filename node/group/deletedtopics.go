@@ -1,0 +1,70 @@
+package group
+
+// readers counts the committed and pending offsets of each topic by group. With it, deleting a
+// topic visits only the groups that have read it.
+type readers map[string]map[string]int32
+
+func (r readers) add(topic, group string, n int32) {
+	if r[topic] == nil {
+		r[topic] = map[string]int32{}
+	}
+	groups := r[topic]
+	if groups[group] += n; groups[group] == 0 {
+		delete(groups, group)
+	}
+	if len(groups) == 0 {
+		delete(r, topic)
+	}
+}
+
+// doomed is an offset of a deleted topic; at tells it from one committed since.
+type doomed struct {
+	key OffsetKey
+	at  int64
+}
+
+// topicsDeleted dooms the offsets of topics that are gone.
+func (s *Shard) topicsDeleted(c TopicsDeleted) {
+	gone, groups := map[string]bool{}, map[string]bool{}
+	for _, t := range c.Topics {
+		gone[t] = true
+		for id := range s.readers[t] { //order: into a map
+			groups[id] = true
+		}
+	}
+	for _, id := range sortedKeys(groups) {
+		g := s.groups[id]
+		for _, k := range s.offsetKeys(g, func(topic string) bool { return gone[topic] }) {
+			s.doomed = append(s.doomed, doomed{k, s.lastWritten(g, k)})
+		}
+	}
+	w := &sweep{}
+	s.sweepDoomed(w)
+	if w.full() {
+		s.setTimer(TimerKey{Kind: TimerRetention}, s.now.Mono)
+	}
+	s.proposeSweep(w)
+}
+
+// sweepDoomed fills the batch from the front of the list. An offset leaves the list once it is found
+// gone, because the log may refuse its tombstone.
+func (s *Shard) sweepDoomed(w *sweep) {
+	var swept []doomed
+	n := 0
+	for ; n < len(s.doomed) && !w.full(); n++ {
+		d := s.doomed[n]
+		g := s.groups[d.key.Group]
+		if g == nil {
+			continue
+		}
+		if at := s.lastWritten(g, d.key); at < 0 || at > d.at {
+			continue
+		}
+		swept = append(swept, d)
+		w.offset(d.key)
+	}
+	s.doomed = s.doomed[n-len(swept):]
+	if copy(s.doomed, swept); len(s.doomed) == 0 {
+		s.doomed = nil
+	}
+}

@@ -1,0 +1,50 @@
+package group
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// commitMany commits offsets of the first n partitions of a topic.
+func (h *host) commitMany(id, topic string, n int32) {
+	req := commitOf(id, topic, 0)
+	for p := int32(1); p < n; p++ {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p})
+	}
+	h.do(Commit{Ticket: h.ticket("commit"), Req: req})
+}
+
+func TestSweepsOfManyBatchesDeleteExactlyTheirOffsets(t *testing.T) {
+	const many = 2*sweepMax + 100
+	cfg := DefaultConfig()
+	cfg.OffsetsRetentionMs = time.Hour.Milliseconds()
+	h := newHost(t, cfg, 1)
+	left := func(what, want string) {
+		t.Helper()
+		if got := fmt.Sprint(h.shard.readers); got != want {
+			t.Fatalf("%s, the offsets by topic and group are %s, want %s", what, got, want)
+		}
+	}
+	for _, id := range []string{"a", "b", "c"} {
+		h.commitMany(id, "gone", many)
+		h.commitMany(id, "kept", many)
+	}
+	h.do(TopicsDeleted{Topics: []string{"gone"}})
+	h.advance(time.Second)
+	left("after the topic's deletion", "map[kept:map[a:2100 b:2100 c:2100]]")
+
+	h.do(Delete{Ticket: h.ticket("delete"), Group: "a"})
+	h.commitMany("a", "early", 1) // sorts before what is left of the deletion
+	for range 2 {
+		h.do(Delete{Ticket: h.ticket("delete"), Group: "a"})
+	}
+	left("after the group's deletion", "map[kept:map[b:2100 c:2100]]")
+
+	h.advance(50 * time.Minute)
+	h.commitMany("b", "kept", 7)
+	h.advance(30 * time.Minute)
+	left("after the retention", "map[kept:map[b:7]]")
+}
