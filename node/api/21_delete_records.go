@@ -6,6 +6,9 @@ package api
 //	0-1  the same     2  flexible
 
 import (
+	"cmp"
+	"errors"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,11 +18,13 @@ import (
 	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
+	"seedlog/storage"
 )
 
 // deleteOp is one DeleteRecords request. It waits for the low watermarks.
 type deleteOp struct {
 	parts   []*deletePart
+	awaited task.Int64 // the index of the part that last had no answer
 	delayed replica.Delayed
 	woken   task.Signal
 }
@@ -27,6 +32,7 @@ type deleteOp struct {
 // deletePart is one partition's share.
 type deletePart struct {
 	part   *replica.Partition // nil: nothing to wait for
+	move   *storage.StartMove // nil if the log start stays
 	before int64              // what the low watermark has to reach
 	low    int64
 	code   int16
@@ -61,7 +67,7 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 }
 
 // deleteAll moves the start of every log that is named. Of one that is named again the last offset
-// counts, as in Kafka, and once: each takes two syncs.
+// counts, as in Kafka, and once.
 func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
 	type place struct {
 		topic string
@@ -73,20 +79,44 @@ func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []km
 			offsets[place{topic.Topic, p.Partition}] = p.Offset
 		}
 	}
+	var moving []*deletePart
 	for _, topic := range topics {
 		for _, p := range topic.Partitions {
 			at := place{topic.Topic, p.Partition}
 			if done[at] == nil {
-				done[at] = s.deleteBefore(t, c, image, topic.Topic, p.Partition, offsets[at])
+				done[at] = s.planDeletion(t, c, image, topic.Topic, p.Partition, offsets[at])
+				if done[at].move != nil {
+					moving = append(moving, done[at])
+				}
 			}
 			parts = append(parts, done[at])
 		}
 	}
+	s.moveStarts(t, moving)
 	return parts
 }
 
-// deleteBefore moves the start of one log.
-func (s *Service) deleteBefore(t *task.T, c *caller, image *meta.Image, topic string, index int32, offset int64) *deletePart {
+// moveStarts carries out planned deletions with one checkpoint per log directory.
+func (s *Service) moveStarts(t *task.T, parts []*deletePart) {
+	moves := make([]*storage.StartMove, len(parts))
+	for i, p := range parts {
+		moves[i] = p.move
+	}
+	for i, stored := range storage.StoreLogStarts(t, moves) {
+		p := parts[i]
+		err := stored.Apply(t)
+		s.Replicas.Purgatory().Check(&p.part.Appended) // fetch sessions report the new log start offset
+		if errors.Is(err, storage.ErrInterrupted) {
+			err = cmp.Or(p.part.Log().Err(), replica.ErrNotLeader)
+		}
+		if err != nil {
+			p.part, p.code = nil, errorCode(err)
+		}
+	}
+}
+
+// planDeletion checks the request for one partition and plans to move the start of its log.
+func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic string, index int32, offset int64) *deletePart {
 	failed := func(code int16) *deletePart { return &deletePart{low: -1, code: code} }
 	if code := c.Authorize(acl.Delete, acl.Topic(topic)); code != 0 {
 		return failed(code)
@@ -104,12 +134,11 @@ func (s *Service) deleteBefore(t *task.T, c *caller, image *meta.Image, topic st
 	if !part.Settings().CleanupDelete {
 		return failed(kerr.PolicyViolation.Code)
 	}
-	start, err := part.Log().DeleteRecords(t, offset)
-	s.Replicas.Purgatory().Check(&part.Appended) // fetch sessions report the new log start offset
+	start, move, err := part.Log().PlanDeleteRecords(t, offset)
 	if err != nil {
 		return failed(errorCode(err))
 	}
-	return &deletePart{part: part, before: start, low: -1}
+	return &deletePart{part: part, move: move, before: start, low: -1}
 }
 
 // look finds out whether the partition has its answer.
@@ -145,10 +174,13 @@ func (op *deleteOp) wait(t *task.T, s *Service, until clock.Instant) {
 	op.woken.Wait(t, seen, clock.Never)
 }
 
-// Ready implements replica.Operation.
+// Ready implements replica.Operation. Each partition calls it, so it begins where it last found no answer.
 func (op *deleteOp) Ready() bool {
-	for _, p := range op.parts {
-		if _, _, done := p.look(); !done {
+	first, count := op.awaited.Load(), int64(len(op.parts))
+	for n := range count {
+		i := (first + n) % count
+		if _, _, done := op.parts[i].look(); !done {
+			op.awaited.Store(i)
 			return false
 		}
 	}

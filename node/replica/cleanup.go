@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/internal/cleaner"
+	"seedlog/node/partition"
 	"seedlog/storage"
 )
 
@@ -48,22 +49,34 @@ func (f *fetcher) moveLogStarts(t *task.T, r *kmsg.FetchResponse) {
 			if x == nil || p.LogStartOffset <= x.p.log.LogStartOffset() {
 				continue
 			}
-			if m := x.planLogStart(t, p.LogStartOffset); m != nil {
+			if m := x.planLogStart(t, p); m != nil {
 				moves = append(moves, m)
 			}
 		}
 	}
-	storage.MoveLogStarts(t, moves)
-	for _, m := range moves {
-		f.asked[keyOf(m.Log)].p.check()
+	for i, stored := range storage.StoreLogStarts(t, moves) {
+		f.asked[keyOf(moves[i].Log)].applyLogStart(t, stored)
 	}
 }
 
-func (x *followed) planLogStart(t *task.T, to int64) *storage.StartMove {
+// planLogStart plans the move that appendFetched would make, if the response leads there.
+func (x *followed) planLogStart(t *task.T, p *kmsg.FetchResponseTopicPartition) *storage.StartMove {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
-	if mine, err := x.p.mine(x.epoch, x.asked); err != nil || to > mine.HighWatermark {
-		return nil // appendFetched moves it
+	mine, err := x.p.mine(x.epoch, x.asked)
+	a := partition.Answer{HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, LeaderEpoch: x.epoch}
+	if err != nil || a.LogStart > mine.LogEnd || partition.AfterAnswer(mine, a, x.p.log).Step != partition.Append {
+		return nil
 	}
-	return x.p.log.PlanLogStart(t, to)
+	return x.p.log.PlanLeaderStart(t, a.LogStart)
+}
+
+// applyLogStart may raise the high watermark, so the replica must still follow the same leader.
+func (x *followed) applyLogStart(t *task.T, stored storage.StoredStart) {
+	x.p.role.Enter(t)
+	defer x.p.role.Leave(t)
+	if _, err := x.p.mine(x.epoch, x.asked); err == nil {
+		_ = stored.Apply(t) // appendFetched tries again and reports the error
+		x.p.check()
+	}
 }

@@ -1,0 +1,79 @@
+package storage
+
+// The log start offsets of a directory share one checkpoint file. Moving many of them takes three
+// steps, so that it is written once: plan each move, StoreLogStarts, and Apply each move.
+
+import (
+	"fmt"
+
+	"seedlog/clock/task"
+)
+
+// PlanDeleteRecords plans what [Log.DeleteRecords] does. It returns the log start offset that will
+// result, and no move if the log starts there already.
+func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, error) {
+	l.enter(t)
+	defer l.gate.Leave(t)
+	to, err := l.startAfterDeletion(before)
+	if err != nil || to == l.LogStartOffset() {
+		return to, nil, err
+	}
+	return to, l.planStart(to), nil
+}
+
+// startAfterDeletion is the log start that DeleteRecords leads to. Under the Gate.
+func (l *Log) startAfterDeletion(before int64) (int64, error) {
+	if err := l.Err(); err != nil {
+		return -1, err
+	}
+	l.mu.Lock()
+	start, hw := l.start, l.hw.offset
+	l.mu.Unlock()
+	if before == -1 {
+		before = hw
+	}
+	if before < 0 || before > hw {
+		return -1, fmt.Errorf("%w: %s: deleting below %d, high watermark %d", ErrOffsetOutOfRange, l.Name(), before, hw)
+	}
+	return max(before, start), nil
+}
+
+// PlanLeaderStart plans what [Log.MoveLogStart] does. It returns nil if that changes nothing.
+func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
+	l.enter(t)
+	defer l.gate.Leave(t)
+	o := l.Offsets()
+	if to = min(to, o.LogEnd); to <= o.LogStart {
+		return nil
+	}
+	return l.planStart(to)
+}
+
+// StoredStart is a planned move after [StoreLogStarts].
+type StoredStart struct {
+	move *StartMove
+	err  error
+}
+
+// StoreLogStarts makes planned log start offsets durable with one checkpoint per directory. The
+// results are in the order of the moves.
+func StoreLogStarts(t *task.T, moves []*StartMove) []StoredStart {
+	stored, errs := make([]StoredStart, len(moves)), map[*Dir]error{}
+	for i, m := range moves {
+		d := m.Log.Dir()
+		if _, done := errs[d]; !done {
+			errs[d] = d.CheckpointLogStarts(t)
+		}
+		stored[i] = StoredStart{m, errs[d]}
+	}
+	return stored
+}
+
+// Apply raises the log start offset and deletes the segments below it. It returns the checkpoint's
+// error, or ErrInterrupted if the log was truncated, moved or closed since the move was planned.
+func (s StoredStart) Apply(t *task.T) error {
+	if s.err != nil {
+		return s.err
+	}
+	return s.move.apply(t)
+}
