@@ -8,7 +8,7 @@ import "seedlog/scenarios/internal/harness"
 // Not here, because one node cannot come there: log-truncated is a follower's, a stray log is of
 // a replica that was moved to another node (log-stray), and an append of a group is refused for
 // want of replicas (group-append-refused). Nor can the swarm: it damages
-// no stored bytes (log-corrupt, index-rebuilt, group-record-skipped),
+// no stored bytes (log-corrupt, group-record-skipped),
 // and its listeners never fail
 // (accept-failed). The named scenarios come to some of these.
 var Probes = []string{
@@ -18,7 +18,7 @@ var Probes = []string{
 	"ballast-released", "descriptors-exhausted", "dir-full", "log-damaged", "dir-writable", "foreign-file",
 	"dir-offline", "log-created", "log-cut", "log-deleted",
 	"log-compacted", "compaction-interrupted", "retention-applied", "cleanup-policy-changed",
-	"log-flushed", "log-offline", "log-recovered", "log-start-moved", "segment-deleted", "segment-rolled",
+	"index-rebuilt", "log-flushed", "log-offline", "log-recovered", "log-start-moved", "segment-deleted", "segment-rolled",
 	// Connections and requests.
 	"connection-closed", "request-malformed", "authenticated", "authentication-failed", "sasl-session-expired",
 	"authorization-denied", "quota-exceeded",

@@ -14,7 +14,7 @@ import (
 const lockFile = ".lock"
 
 // readOffsets reads a checkpoint file into a map by log name. A missing file is an empty
-// one, and so is a damaged one: without a recovery point everything is checked, without a
+// one, and so is a damaged one: recovery infers a lost recovery point (see lostpoint.go), and without a
 // log start the first segment's base is it.
 func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 	list, err := checkpoint.ReadOffsets(t, d.env.Disk, d.path+"/"+file)
@@ -32,7 +32,12 @@ func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 
 // CheckpointRecoveryPoints writes the recovery points of all logs.
 func (d *Dir) CheckpointRecoveryPoints(t *task.T) error {
-	return d.writeOffsets(t, checkpoint.RecoveryPointFile, d.points, (*Log).recoveryPoint)
+	marked := d.markedLogs()
+	if err := d.writeOffsets(t, checkpoint.RecoveryPointFile, d.points, (*Log).recoveryPoint); err != nil {
+		return err
+	}
+	d.unmark(t, marked)
+	return nil
 }
 
 // recoveryPoint is where a check would have to begin: below it, logs are durable, and so are

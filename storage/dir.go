@@ -37,8 +37,9 @@ type Dir struct {
 	nextFilesWarning task.Int64 // the clock.Instant from which DescriptorsExhausted is reported again
 
 	// Read when the directory was opened.
-	clean     bool
-	prevEpoch int64
+	clean      bool
+	prevEpoch  int64
+	pointsLost bool // there was no recovery point of any log
 
 	// checkpoints orders the writing of checkpoint files.
 	checkpoints task.Gate
@@ -136,7 +137,7 @@ func (d *Dir) open(t *task.T) (err error) {
 	if d.cleaned, err = d.readOffsets(t, checkpoint.CleanerOffsetFile); err != nil {
 		return err
 	}
-	d.compacted = len(d.cleaned) > 0
+	d.compacted, d.pointsLost = len(d.cleaned) > 0, len(d.points) == 0
 	if d.clean, d.prevEpoch, err = takeCleanMarker(t, d.env.Disk, d.path); err != nil {
 		return err
 	}
@@ -262,6 +263,7 @@ func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Lo
 	l.path = d.path + "/" + logName(topic, partition)
 	l.gate.Init(d.env.RT, "storage.Log.gate")
 	l.replacing.Init(d.env.RT, "storage.Log.replacing")
+	l.summarizing.Init(d.env.RT, "storage.Log.summarizing")
 	l.mu.Init(d.env.RT, "storage.Log")
 	l.segs.Init(d.env.RT, new([]*segment))
 	l.reset()
@@ -387,6 +389,11 @@ func (d *Dir) Open(t *task.T, topic string, id [16]byte, partition int32, cfg Co
 	err := d.loadLog(t, l, nil)
 	if aerr := d.add(t, l); aerr != nil {
 		return nil, aerr
+	}
+	if err == nil || errors.Is(err, ErrCorrupt) {
+		if cerr := d.checkpointInferred(t, l); cerr != nil {
+			return nil, cerr
+		}
 	}
 	return l, err
 }

@@ -44,6 +44,9 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 			return nil, err
 		}
 	}
+	if err := d.checkpointInferred(t, logs...); err != nil {
+		return nil, err
+	}
 	if err := d.checkCleanerOffsets(t, logs); err != nil {
 		return nil, err
 	}
@@ -173,9 +176,11 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 		l: l, clean: d.clean && known, checkpoint: point,
 		start: d.starts[name], hw: d.marks[name], cleaned: d.cleaned[name], onSegment: onSegment,
 	}
+	p.listed, p.stoppedCleanly, p.noCleaner = known, d.clean && d.pointsLost, !d.compacted
 	d.mu.Unlock()
 	p.clean = p.clean && !l.Unloaded()
 	err := p.load(t)
+	l.pointInferred = p.inferred
 	if errors.Is(err, errBadBatch) && !errors.Is(err, ErrCorrupt) {
 		err = p.corrupt(p.start, err)
 	}
@@ -185,6 +190,11 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	err = errors.Join(err, p.close(t))
 	if errors.Is(err, ErrCorrupt) {
 		l.observe(Event{Kind: LogCorrupt, From: min(p.end, p.checkpoint), Offset: p.checkpoint, Err: err})
+		if p.inferred {
+			d.mu.Lock()
+			d.points[name] = p.checkpoint // for Reload
+			d.mu.Unlock()
+		}
 		l.mu.Lock()
 		l.start, l.synced, l.cleanerOffset = p.start, p.checkpoint, p.cleaned
 		l.unloaded = true

@@ -9,6 +9,7 @@
 //	          cleaner-offset-checkpoint .ballast
 //	<log.dir>/<topic>-<partition>/00000000000000000000.log ...
 //	                              leader-epoch-checkpoint partition.metadata
+//	                              segment-summaries recovery-point-pending
 //
 // Writers of one log are ordered by its Gate, which is held across their disk calls.
 // Offsets, the high watermark and the segment list are guarded by its Mutex, held for a few

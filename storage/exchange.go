@@ -126,7 +126,7 @@ func (f *Log) takeName(t *task.T) (to string, err error) {
 // producers, epochs and the high watermark is the same in both, and stays. Under both gates.
 func (l *Log) takeSegments(f *Log, path string) (gone []*segment) {
 	f.mu.Lock()
-	segs, leo, synced := *f.segs.Load(), f.leo, f.synced
+	segs, leo, synced, marked := *f.segs.Load(), f.leo, f.synced, f.marked
 	f.segs.Store(new([]*segment))
 	f.closed = true
 	f.pointMax = leo.offset - 1 // a checkpoint that has f on its list speaks of the log, which goes on
@@ -135,7 +135,7 @@ func (l *Log) takeSegments(f *Log, path string) (gone []*segment) {
 	defer l.mu.Unlock()
 	gone = *l.segs.Load()
 	l.dir.Store(f.Dir())
-	l.path = path
+	l.path, l.marked = path, marked
 	l.cleanupState = cleanupState{cuts: l.cuts + 1} // the copy may be less compacted
 	l.segs.Store(&segs)
 	l.truncations++

@@ -208,7 +208,15 @@ func moveCrashRun(t *testing.T, seed uint64, seen map[string]int) {
 				seen["moved"]++
 			}
 		})
-		crashAt(200 * time.Millisecond)
+		if seed%10 > 0 {
+			crashAt(200 * time.Millisecond)
+		} else { // both directories have the log for a moment only
+			m.d.OnRename(func(to string) {
+				if to == "/data/d1/t0-0" && m.n == 1 {
+					m.s.At(m.s.Now(), crash)
+				}
+			})
+		}
 		for t.Park(clock.Never) == task.Woken {
 		}
 	})

@@ -9,7 +9,7 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/epoch"
-	"seedlog/storage/index"
+	"seedlog/storage/producer"
 )
 
 // loading is one log on its way from files to service.
@@ -22,6 +22,10 @@ type loading struct {
 	cleaned    int64 // the checkpointed cleaner offset
 	onSegment  func()
 
+	listed         bool // the recovery point checkpoint has a line for the log
+	stoppedCleanly bool // the directory has lost that checkpoint after a clean stop
+	noCleaner      bool // the directory has no cleaner offsets
+
 	segs     []*segment
 	epochs   epoch.Cache
 	sizes    map[string]int64 // of the files in the directory, by name
@@ -30,7 +34,15 @@ type loading struct {
 	cut      bool // a tail was removed
 	fresh    bool // there was no segment: the one there is now is new, and empty
 	checked  int64
-	txnsLost []*segment // their transaction indexes are damaged
+	txnsLost []*segment // their transaction indexes are to be rebuilt
+
+	marked       bool // the folder has the marker of a new log
+	inferred     bool // the recovery point was lost
+	snapshots    []int64
+	summaries    map[int64]summary // as stored, by base offset
+	unsummarized []*segment        // read in full, so that they need a new summary
+	rescanned    bool
+	replayed     *producer.State // see findAborted
 }
 
 // load reads the log's directory, checks what may be damaged, and rebuilds what is derived.
@@ -49,6 +61,19 @@ func (p *loading) load(t *task.T) error {
 	}
 	if err := p.readEpochs(t); err != nil {
 		return err
+	}
+	if err := p.readSummaries(t); err != nil {
+		return err
+	}
+	if !p.listed && !p.marked && len(p.segs) > 0 {
+		if err := p.inferRecoveryPoint(t); err != nil {
+			return err
+		}
+	}
+	if p.noEpochs {
+		if err := p.rebuildEpochs(t); err != nil {
+			return err
+		}
 	}
 	if err := p.verify(t); err != nil {
 		return err
@@ -102,7 +127,12 @@ func (p *loading) openSegments(t *task.T, infos []disk.Info) error {
 	p.sizes = map[string]int64{}
 	for _, in := range infos {
 		p.sizes[in.Name] = in.Size
+		if o, ok := offsetName(in.Name, snapshotSuffix); ok {
+			p.snapshots = append(p.snapshots, o)
+		}
 	}
+	slices.Sort(p.snapshots)
+	_, p.marked = p.sizes[newLogMarker]
 	p.listSegments(infos, &l.cfg)
 	for _, in := range infos {
 		for _, suffix := range [...]string{offsetsSuffix, timesSuffix, txnsSuffix} {
@@ -146,7 +176,7 @@ func (p *loading) dropBelowStart(t *task.T) error {
 	return nil
 }
 
-// readEpochs reads the leader-epoch checkpoint. A lost or damaged one is rebuilt from the
+// readEpochs reads the leader-epoch checkpoint. A lost, empty or damaged one is rebuilt from the
 // batches, which knows less than the file did.
 func (p *loading) readEpochs(t *task.T) error {
 	c, err := readEpochs(t, p.l.env.Disk, p.l.path)
@@ -156,6 +186,9 @@ func (p *loading) readEpochs(t *task.T) error {
 		err = nil
 	case err != nil:
 		return err
+	}
+	if size, ok := p.sizes[checkpoint.LeaderEpochFile]; ok && size == 0 {
+		p.noEpochs = true
 	}
 	p.epochs = c
 	return nil
@@ -194,31 +227,18 @@ func (p *loading) durable(i int) bool { return p.segs[i+1].base <= p.checkpoint 
 
 // corrupt is the error for durable bytes that are damaged.
 func (p *loading) corrupt(from int64, why error) error {
+	if p.inferred {
+		why = fmt.Errorf("%w (the log has no recovery point, so nothing is cut)", why)
+	}
 	return fmt.Errorf("%w: %s: offsets [%d, %d) were durable and are damaged: %w", ErrCorrupt, p.l.Name(), from, p.checkpoint, why)
 }
 
-// trust takes a segment as it is. Its indexes must be there; if they are not they are
-// rebuilt and written.
+// trust takes the batches of a segment as they are. It reads them only if derived files are lost or
+// in doubt.
 func (p *loading) trust(t *task.T, i int) error {
 	l, s := p.l, p.segs[i]
 	last := i == len(p.segs)-1
-	if err := p.restoreIndexes(t, s, last); err != nil {
-		return err
-	}
-	if p.noEpochs {
-		err := s.walk(t, 0, s.size.Load(), replayChunk, func(_ *scanner, b *batch) (bool, error) {
-			p.epochs.Confirm(b.LeaderEpoch, b.BaseOffset)
-			return true, nil
-		})
-		if err != nil {
-			return p.badTrusted(s, err)
-		}
-	}
-	if _, there := p.sizes[s.txns.h.path[len(l.path)+1:]]; !there {
-		s.txns.loaded = true // as most segments, it has none
-	} else if _, err := s.loadTxns(t); errors.Is(err, index.ErrDamaged) {
-		p.txnsLost = append(p.txnsLost, s)
-	} else if err != nil {
+	if err := p.restoreIndexes(t, i); err != nil {
 		return err
 	}
 	if !last {
@@ -273,19 +293,17 @@ func (p *loading) badTrusted(s *segment, err error) error {
 	return err
 }
 
-// restoreIndexes makes sure that both index files are there and of a possible size; the last
-// segment's are read, the others' at their first look-up.
-func (p *loading) restoreIndexes(t *task.T, s *segment, last bool) error {
-	l := p.l
-	if !last {
-		good := true
-		for _, x := range [...]*indexFile{&s.offsets, &s.times} {
-			size, there := p.sizes[x.h.path[len(l.path)+1:]]
-			good = good && there && size%int64(x.entry) == 0
-		}
-		if good {
-			return nil
-		}
+// restoreIndexes makes sure that the index files of segment i are complete. The last segment's offset
+// and time index are read, the others' at their first look-up.
+func (p *loading) restoreIndexes(t *task.T, i int) error {
+	l, s := p.l, p.segs[i]
+	switch intact, err := p.indexesIntact(t, i); {
+	case err != nil:
+		return err
+	case !intact:
+		return p.rescan(t, i)
+	case i+1 < len(p.segs):
+		return nil
 	}
 	rebuilt, err := s.load(t, l.cfg.IndexIntervalBytes)
 	if err != nil {
@@ -310,7 +328,7 @@ func (p *loading) restoreIndexes(t *task.T, s *segment, last bool) error {
 func (l *Log) resume(t *task.T, s *segment) error {
 	s.mu.Lock()
 	e, ok := s.lastOffsetEntry()
-	te, _ := s.lastTime()
+	te, _ := lastTime(&s.times.Table)
 	s.mu.Unlock()
 	s.lastIndexTs = te.Timestamp
 	s.sinceIndex = s.size.Load()
@@ -359,6 +377,9 @@ func (p *loading) restart(t *task.T, at int64) error {
 	p.end = at
 	p.epochs.Clear()
 	p.cut = true
+	if p.fresh {
+		return p.markNew(t)
+	}
 	return nil
 }
 
@@ -375,7 +396,7 @@ func (p *loading) activate(t *task.T) error {
 	if err := s.writeIndexes(t, true); err != nil {
 		return err
 	}
-	if p.clean && !p.cut {
+	if p.clean && !p.cut && !p.rescanned {
 		return nil
 	}
 	if err := p.settleSnapshots(t); err != nil {
@@ -397,12 +418,15 @@ func (p *loading) activate(t *task.T) error {
 // serve fills the Log in.
 func (p *loading) serve(t *task.T, l *Log) error {
 	for _, s := range p.txnsLost {
-		if err := l.rebuildTxns(t, p.segs, s); err != nil {
+		if err := p.rebuildTxns(t, s); err != nil {
 			return err
 		}
 	}
 	state, err := l.loadProducers(t, p.segs, p.end, max(p.hw, p.start))
 	if err != nil {
+		return err
+	}
+	if err := p.restoreSnapshots(t); err != nil {
 		return err
 	}
 	last := p.segs[len(p.segs)-1]
@@ -417,9 +441,13 @@ func (p *loading) serve(t *task.T, l *Log) error {
 	l.epochs = p.epochs
 	l.producers = state
 	l.unclean = !p.clean
+	l.marked = p.marked
 	l.hw = unresolved(-1)
 	l.setHW(p.hw)
 	l.mu.Unlock()
+	if err := p.storeSummaries(t); err != nil {
+		return err
+	}
 	l.drawJitter()
 	l.observe(Event{Kind: LogRecovered, From: p.checkpoint, Offset: p.end, Bytes: p.checked, Clean: p.clean})
 	return nil

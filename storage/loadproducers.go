@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	"seedlog/clock/task"
@@ -41,9 +42,8 @@ func (l *Log) loadProducers(t *task.T, segs []*segment, end, hw int64) (*produce
 		if o > hw || slices.Contains(remove, o) {
 			continue
 		}
-		entries, err := l.readSnapshot(t, o)
+		err := l.loadSnapshot(t, segs, o, state)
 		if err == nil {
-			state.Load(o, entries, t.UnixMilli(), l.Config().ProducerExpirationMs)
 			break
 		}
 		if !errors.Is(err, producer.ErrSnapshot) {
@@ -173,8 +173,11 @@ func replayBatch(t *task.T, sc *scanner, b *batch, s *segment, state *producer.S
 		}
 	}
 	done, ok, err := state.Replay(&b.Header, whole)
-	if err != nil || !ok || onDone == nil {
-		return err
+	if err != nil {
+		return fmt.Errorf("%w at position %d: %w", errBadBatch, b.pos, err)
+	}
+	if !ok || onDone == nil {
+		return nil
 	}
 	return onDone(s, done)
 }

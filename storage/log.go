@@ -35,6 +35,10 @@ type Log struct {
 
 	// replacing is held for the life of a replacement, and entered before gate.
 	replacing task.Gate
+	// summarizing orders the writes of the summaries. No other gate of the log is entered under it.
+	summarizing task.Gate
+
+	pointInferred bool // it was loaded without a recovery point; set before the Dir lists it, or under the Gate
 
 	everSuspected task.Int64 // 1 once there was a sign of damage
 
@@ -71,6 +75,7 @@ type Log struct {
 	unclean     bool
 	flushing    bool // a task that syncs rolled segments runs
 	unloaded    bool // see Unloaded
+	marked      bool // the folder has the marker of a new log
 	cleanupState
 }
 

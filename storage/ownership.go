@@ -52,7 +52,7 @@ func isLogFile(in disk.Info) bool {
 	if deleted { // see trashName
 		name = strings.TrimSuffix(strings.TrimRight(name, "0123456789"), ".")
 	}
-	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile {
+	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == summariesFile || name == newLogMarker {
 		return true
 	}
 	name = strings.TrimSuffix(strings.TrimSuffix(name, swapSuffix), cleanedSuffix)

@@ -8,7 +8,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/storage/index"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -96,10 +95,13 @@ func (p *loading) check(t *task.T, i int) error {
 }
 
 // gapBefore reports whether segment i may begin above the end of the previous one: the gap is too
-// wide for one segment, or it lies in the compacted part, where Kafka's cleaner leaves such gaps.
+// wide for one segment, or a cleaner may have left it. The cleaner offset or a summary shows that. An
+// adopted log has no summaries, so its cleanup.policy decides if the cleaner offsets are lost.
 func (p *loading) gapBefore(i int) bool {
 	base := p.segs[i].base
-	return base-1-p.segs[i-1].base > math.MaxInt32 || p.end < base && p.segs[i-1].base < p.cleaned
+	_, durable := p.summaryOf(i - 1)
+	cleaned := p.segs[i-1].base < p.cleaned || durable || p.noCleaner && p.adopted() && p.l.cfg.Compact
+	return base-1-p.segs[i-1].base > math.MaxInt32 || p.end < base && cleaned
 }
 
 // cutTail removes the damaged end of segment i and the segments behind it.
@@ -144,6 +146,7 @@ func (p *loading) cutFrom(t *task.T, i int) error {
 func (p *loading) reindexed(t *task.T, i int) error {
 	s := p.segs[i]
 	p.txnsLost = append(p.txnsLost, s)
+	p.unsummarized = append(p.unsummarized, s)
 	s.mu.Lock()
 	s.noteTime(true) // as a stop would have, and Kafka does
 	s.mu.Unlock()
@@ -151,47 +154,6 @@ func (p *loading) reindexed(t *task.T, i int) error {
 		return err
 	}
 	return s.times.save(t, s.files, &s.mu)
-}
-
-// rebuildTxns makes the transaction index of one segment anew, replaying the producers from
-// the newest snapshot at or before it.
-func (l *Log) rebuildTxns(t *task.T, segs []*segment, s *segment) error {
-	i := slices.Index(segs, s)
-	if i < 0 {
-		return nil // cut away meanwhile
-	}
-	path := s.txns.h.path
-	_, err := l.env.Disk.Stat(t, path)
-	exists := err == nil
-	if err != nil && !errors.Is(err, disk.ErrNotExist) {
-		return err
-	}
-	if exists {
-		if err := s.txns.reset(t, s.files, &s.mu, 0); err != nil {
-			return err
-		}
-	}
-	s.txns.loaded = true
-	state, err := l.producersBefore(t, s.base, segs[0].base)
-	if err != nil {
-		return err
-	}
-	if err := replayProducers(t, segs[:i], state, state.End(), s.base, nil); err != nil {
-		return err
-	}
-	err = replayProducers(t, segs[i:i+1], state, s.base, 1<<63-1, func(_ *segment, done producer.Completed) error {
-		if !done.Aborted {
-			return nil
-		}
-		return s.txns.add(t, s.files, &s.mu, index.Txn{
-			ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,
-			LastOffset: done.LastOffset, LastStableOffset: done.LastStableOffset,
-		})
-	})
-	if err != nil || len(s.txns.list) == 0 && !exists {
-		return err
-	}
-	return l.syncHandle(t, &s.txns.h)
 }
 
 // producersBefore is the state of the newest good snapshot at or below offset.

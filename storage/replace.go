@@ -162,7 +162,10 @@ func (r *replacement) commit(t *task.T) error {
 	if err := r.swap(t); err != nil {
 		return err
 	}
-	return r.syncDir(t)
+	if err := r.syncDir(t); err != nil {
+		return err
+	}
+	return r.diskError(t, r.l.storeSummaries(t, r.l.summarizeSealed(*r.l.segs.Load(), []*segment{r.seg}, -1)))
 }
 
 // finish writes and syncs all files.
@@ -180,11 +183,7 @@ func (r *replacement) finish(t *task.T) error {
 		if err := r.create(t, &s.txns.h); err != nil {
 			return err
 		}
-		var b []byte
-		for _, e := range r.aborted {
-			b = index.AppendTxn(b, e)
-		}
-		if err := r.writeAt(t, &s.txns.h, b, 0); err != nil {
+		if err := r.writeAt(t, &s.txns.h, encodeTxns(r.aborted), 0); err != nil {
 			return err
 		}
 	}
@@ -198,7 +197,12 @@ func (r *replacement) finish(t *task.T) error {
 
 // syncDir syncs the log's directory without holding up appends.
 func (r *replacement) syncDir(t *task.T) error {
-	switch err := r.l.env.Disk.SyncDir(t, r.dir); {
+	return r.diskError(t, r.l.env.Disk.SyncDir(t, r.dir))
+}
+
+// diskError takes the log offline for an error in its directory, unless that was renamed meanwhile.
+func (r *replacement) diskError(t *task.T, err error) error {
+	switch {
 	case err == nil:
 		return nil
 	case errors.Is(err, disk.ErrNotExist), r.l.Path() != r.dir:

@@ -45,7 +45,8 @@ type segment struct {
 	maxTs       int64 // largest timestamp, -1 if there is none; known once loaded
 	maxTsOffset int64 // last offset of the first batch that has it
 	maxKnown    bool
-	firstTs     int64 // see firstTimestamp; 0 until it is read
+	firstTs     int64   // see firstTimestamp; 0 until it is read
+	summary     summary // the one that is stored, if any
 	integrity
 	readHistory
 
@@ -233,12 +234,15 @@ func (s *segment) close(t *task.T) error {
 // from the log, in memory only, for a reader may be doing it. rebuilt tells that.
 func (s *segment) load(t *task.T, intervalBytes int32) (rebuilt bool, err error) {
 	s.mu.Lock()
-	loaded := s.offsets.loaded && s.times.loaded
+	loaded, stored := s.offsets.loaded && s.times.loaded, s.summary
 	s.mu.Unlock()
 	if loaded {
 		return false, nil
 	}
 	offsets, times, err := s.readTables(t)
+	if last, _ := lastTime(&times); err == nil && stored.bytes > 0 && last.Timestamp != stored.maxTs {
+		err = index.ErrDamaged // retention would go by a wrong time
+	}
 	if errors.Is(err, index.ErrDamaged) || errors.Is(err, disk.ErrNotExist) {
 		shadow, err := s.rebuild(t, intervalBytes)
 		if err != nil {
@@ -253,26 +257,30 @@ func (s *segment) load(t *task.T, intervalBytes int32) (rebuilt bool, err error)
 	if s.offsets.loaded && s.times.loaded {
 		return false, nil
 	}
+	s.setTables(offsets, times)
+	return rebuilt, nil
+}
+
+// setTables gives a sealed segment its indexes. Under s.mu.
+func (s *segment) setTables(offsets, times index.Table) {
 	s.offsets.Table, s.times.Table = offsets, times
 	s.offsets.loaded, s.times.loaded = true, true
 	if !s.maxKnown {
-		if e, ok := s.lastTime(); ok {
+		if e, ok := lastTime(&times); ok {
 			s.maxTs, s.maxTsOffset = e.Timestamp, s.base+int64(e.Rel)
 		}
 		s.maxKnown = true
 	}
-	return rebuilt, nil
 }
 
-// lastTime is the last entry of the time index. Under s.mu.
-func (s *segment) lastTime() (index.Time, bool) {
-	n := s.times.Len()
+// lastTime is the last entry of a time index.
+func lastTime(times *index.Table) (index.Time, bool) {
+	n := times.Len()
 	if n == 0 {
 		return index.Time{Timestamp: record.NoTimestamp}, false
 	}
-	p := (n - 1) / s.times.PerPage()
-	b, _ := s.times.Page(p)
-	return index.TimeAt(b, (n-1)%s.times.PerPage()), true
+	b, _ := times.Page((n - 1) / times.PerPage())
+	return index.TimeAt(b, (n-1)%times.PerPage()), true
 }
 
 // lastOffsetEntry is the last entry of the offset index. Under s.mu.
@@ -304,15 +312,20 @@ func (s *segment) readTables(t *task.T) (offsets, times index.Table, err error) 
 	return offsets, times, err
 }
 
-// rebuild makes the tables anew by walking the batches' headers: what it returns is a
-// segment that only has tables.
-func (s *segment) rebuild(t *task.T, intervalBytes int32) (*segment, error) {
+// shadow returns a segment that only has empty tables, in which those of s can be made anew.
+func (s *segment) shadow(t *task.T) *segment {
 	shadow := &segment{base: s.base, maxTs: record.NoTimestamp, rollTs: record.NoTimestamp, lastIndexTs: record.NoTimestamp}
 	shadow.mu.Init(t.Runtime(), "storage.segment.rebuild")
 	shadow.offsets.Table.Init(index.OffsetEntrySize)
 	shadow.times.Table.Init(index.TimeEntrySize)
 	shadow.offsets.entry, shadow.offsets.maxSize = s.offsets.entry, s.offsets.maxSize
 	shadow.times.entry, shadow.times.maxSize = s.times.entry, s.times.maxSize
+	return shadow
+}
+
+// rebuild fills a shadow by walking the batches' headers.
+func (s *segment) rebuild(t *task.T, intervalBytes int32) (*segment, error) {
+	shadow := s.shadow(t)
 	err := extentOf([]*segment{s}, 0).walkTrusting(t, 0, func(_ *scanner, b *batch) (bool, error) {
 		shadow.note(b, intervalBytes)
 		return true, nil

@@ -85,9 +85,16 @@ func (l *Log) syncOnce(t *task.T) error {
 	path := l.path
 	l.mu.Unlock()
 
+	summaries := l.summarizeSealed(segs, sealed, to) // first, so that they describe nothing unsynced
 	err := l.syncFiles(t, segs, sealed, from, path)
 	if err == nil && names {
 		err = l.env.Disk.SyncDir(t, path)
+	}
+	if err == nil {
+		err = l.storeSummaries(t, summaries)
+	}
+	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] { // a clean stop
+		err = l.pruneSummaries(t)
 	}
 	l.mu.Lock()
 	removed := generation != l.truncations || l.closed

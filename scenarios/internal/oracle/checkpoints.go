@@ -37,6 +37,9 @@ func (g *Recovery) claims() {
 	for _, path := range g.Dirs() {
 		g.whole(path+"/leader-epoch-checkpoint", wholeList)
 		g.whole(path+"/partition.metadata", func(b string) bool { return strings.HasPrefix(b, "version: 0\ntopic_id: ") })
+		if g.rebuilding[path] {
+			continue
+		}
 		p := g.ParseSealed(path)
 		point := g.ReadCheckpoint(Parent(path) + "/recovery-point-offset-checkpoint")[Base(path)]
 		start := g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[Base(path)]

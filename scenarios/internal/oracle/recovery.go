@@ -28,6 +28,29 @@ type Recovery struct {
 	led    led
 	// topicIDs are those of the folders before the boot. A folder whose creation was cut short has none.
 	topicIDs map[string]string
+	// rebuilding are the folders from which a fault took derived files, until their logs are loaded.
+	rebuilding map[string]bool
+}
+
+// LostDerivedFiles excuses the indexes in a folder from the checks before a boot, until Rebuilt.
+func (g *Recovery) LostDerivedFiles(path string) {
+	if g.rebuilding == nil {
+		g.rebuilding = make(map[string]bool)
+	}
+	g.rebuilding[path] = true
+}
+
+// Rebuilding reports whether the folder has lost derived files and has not been loaded since.
+func (g *Recovery) Rebuilding(path string) bool { return g.rebuilding[path] }
+
+// Rebuilt notes that the log in the folder was loaded.
+func (g *Recovery) Rebuilt(path string) { delete(g.rebuilding, path) }
+
+// LostCleanMarker notes that the node will register as one that crashed.
+func (g *Recovery) LostCleanMarker() {
+	if g.r.Monitor != nil {
+		g.r.Monitor.begins(g.s)
+	}
 }
 
 func newRecovery(s *Node) *Recovery {

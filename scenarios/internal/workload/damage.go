@@ -109,7 +109,7 @@ func (d *damage) pickSegment(s *harness.Server) (path string) {
 func (d *damage) inflict(s *harness.Server, path string) {
 	data, _ := s.Disk.ReadFile(path)
 	batches, end := ascendingBatches(data)
-	if len(batches) == 0 || s.Up() && (!s.Ready() || d.unloaded[s.Where(oracle.Parent(path))]) {
+	if len(batches) == 0 || s.Recovery.Rebuilding(oracle.Parent(path)) || s.Up() && (!s.Ready() || d.unloaded[s.Where(oracle.Parent(path))]) {
 		return
 	}
 	site := &damageSite{kind: "bit-rot", server: s, boots: s.Boots, partition: oracle.Base(oracle.Parent(path))}

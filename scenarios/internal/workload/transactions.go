@@ -40,6 +40,8 @@ func (w *transactions) Configure(r *harness.Run) {
 	w.rng = rng
 	if rng.IntN(2) == 0 {
 		r.Focus = "txn-coordinator-failover"
+	} else if rng.IntN(3) == 0 {
+		r.Focus = "lost-derived-files"
 	}
 	if rng.IntN(2) == 0 {
 		r.BuggifyOdds = map[string]int{"txn-slow-verification": 2 + rng.IntN(3)}

@@ -1,0 +1,179 @@
+package fault
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker/store"
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+)
+
+// lostDerivedFiles stops a node in one of three ways, and removes or truncates some of its indexes,
+// snapshots and checkpoints. It spares what the batches cannot replace: a log start offset inside a
+// segment, the producers of deleted segments, and the recovery point of a log that may be torn.
+type lostDerivedFiles struct{ observing bool }
+
+func (*lostDerivedFiles) Applies(*harness.Run) bool { return true }
+
+func (f *lostDerivedFiles) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	if !s.Ready() || s.Stopping() {
+		return false, false
+	}
+	if !f.observing {
+		f.observing = true
+		p.Run.Observe(func(s *harness.Server, e event.Event) {
+			if e, ok := e.(event.Storage); ok && e.Kind == "log-recovered" {
+				s.Recovery.Rebuilt(fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition))
+			}
+		})
+	}
+	strike := func(power, synced bool) {
+		p.Crash(s, power)
+		loss := fileLoss{s: s, rng: rng, odds: map[string]int{}, namesSynced: synced}
+		for _, dir := range s.Recovery.LogDirs {
+			loss.inDirectory(dir)
+		}
+		p.Run.CountFault("lost-derived-files", loss.files > 0)
+	}
+	if rng.IntN(3) == 0 {
+		power := rng.IntN(2) == 0 && p.Run.CanLoseData(s)
+		strike(power, power)
+		return false, false
+	}
+	s.Stop()
+	inc := s.Incarnation()
+	var poll func()
+	poll = func() {
+		switch ended, err := inc.Ended(); {
+		case s.Incarnation() != inc || err != nil:
+		case ended:
+			strike(false, !s.Offline)
+		default:
+			p.After(5*time.Millisecond, poll)
+		}
+	}
+	poll()
+	return false, false
+}
+
+// fileLoss is one loss of files on a stopped node.
+type fileLoss struct {
+	s   *harness.Server
+	rng *rand.Rand
+	// odds are drawn for each kind of file, so that all, some or none of a kind are lost.
+	odds map[string]int
+	// namesSynced says that no power loss can bring deleted segments back.
+	namesSynced bool
+	files       int
+}
+
+// hits draws whether an existing file is lost.
+func (x *fileLoss) hits(path string) bool {
+	kind := strings.TrimLeft(oracle.Base(path), "0123456789")
+	if x.odds[kind] == 0 {
+		x.odds[kind] = []int{1, 1, 3, 1 << 20}[x.rng.IntN(4)]
+	}
+	if _, exists := x.s.Disk.Size(path); !exists || x.rng.IntN(x.odds[kind]) > 0 {
+		return false
+	}
+	x.files++
+	return true
+}
+
+func (x *fileLoss) remove(path string) bool {
+	hit := x.hits(path)
+	if hit {
+		x.s.Disk.RemoveFile(path)
+	}
+	return hit
+}
+
+// removeOrTruncate may cut the file after any of its entries.
+func (x *fileLoss) removeOrTruncate(path string, entryBytes int) {
+	if !x.hits(path) {
+		return
+	}
+	if size, _ := x.s.Disk.Size(path); size == 0 || size > 1<<16 || x.rng.IntN(2) == 0 {
+		x.s.Disk.RemoveFile(path)
+		return
+	}
+	b, _ := x.s.Disk.ReadFile(path)
+	x.s.Disk.WriteFile(path, b[:x.rng.IntN(len(b))/entryBytes*entryBytes])
+}
+
+func (x *fileLoss) inDirectory(dir string) {
+	g := x.s.Recovery
+	starts := g.ReadCheckpoint(dir + "/log-start-offset-checkpoint")
+	whole, startsAtSegments := !x.s.DiskLostData(), x.namesSynced
+	for _, in := range x.s.Disk.List(dir) {
+		path := dir + "/" + in.Name
+		if !in.Dir || strings.HasPrefix(in.Name, oracle.ForeignPrefix) || strings.HasSuffix(in.Name, "-delete") || strings.HasSuffix(in.Name, "-stray") {
+			continue
+		}
+		log := g.ParseLogs(path)
+		whole = whole && x.cannotBeTorn(path, log)
+		if strings.HasSuffix(in.Name, "-future") || len(log.Segments) == 0 {
+			startsAtSegments = false
+			continue
+		}
+		startsAtSegments = startsAtSegments && starts[in.Name] <= log.Segments[0].Base
+		x.inFolder(path, log, starts[in.Name])
+	}
+	if whole {
+		x.remove(dir + "/recovery-point-offset-checkpoint")
+	}
+	if startsAtSegments {
+		x.remove(dir + "/log-start-offset-checkpoint")
+	}
+	x.remove(dir + "/replication-offset-checkpoint")
+	x.remove(dir + "/cleaner-offset-checkpoint")
+	if x.remove(dir + "/.kafka_cleanshutdown") {
+		g.LostCleanMarker()
+	}
+}
+
+// cannotBeTorn reports whether all bytes of a log are durable, intact and without a gap.
+func (x *fileLoss) cannotBeTorn(path string, log *store.Partition) bool {
+	if x.s.Disk.HadFlaws(path) || log.Recover(0, 0, false).LogEndOffset != log.LogEndOffset() {
+		return false
+	}
+	return !slices.ContainsFunc(log.Stored().Segments, func(s store.Segment) bool {
+		return s.Why != "" || x.s.Disk.DurableEnd(fmt.Sprintf("%s/%020d.log", path, s.Base)) != int64(len(s.Log))
+	})
+}
+
+func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
+	first := log.Segments[0].Base
+	for _, s := range log.Segments {
+		if s.Base <= start {
+			first = s.Base
+		}
+	}
+	x.s.Recovery.LostDerivedFiles(path)
+	for _, in := range x.s.Disk.List(path) {
+		switch file := path + "/" + in.Name; strings.TrimLeft(in.Name, "0123456789") {
+		case ".index":
+			x.removeOrTruncate(file, 8)
+		case ".timeindex":
+			x.removeOrTruncate(file, 12)
+		case ".txnindex":
+			x.removeOrTruncate(file, 34)
+		case "segment-summaries":
+			x.removeOrTruncate(file, 1)
+		case "leader-epoch-checkpoint":
+			if !x.s.Disk.HadFlaws(path) { // a repair accepts no copy without it
+				x.remove(file)
+			}
+		case ".snapshot":
+			if in.Name > fmt.Sprintf("%020d.snapshot", first) {
+				x.remove(file)
+			}
+		}
+	}
+}

@@ -1,0 +1,411 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/index"
+	"seedlog/storage/record"
+)
+
+const lossDir, lossFolder = "/data/logs", "/data/logs/a-0"
+
+// isDerived reports whether a file of a log directory holds nothing but what follows from the batches.
+func isDerived(name string) bool {
+	return !isLog(name) && name != checkpoint.PartitionMetadataFile && name != lockFile && !strings.HasSuffix(name, deletedSuffix)
+}
+
+// segmentBytes returns the contents of the .log files by name.
+func (m *machine) segmentBytes() map[string]string {
+	out := map[string]string{}
+	for _, in := range m.d.List(lossFolder) {
+		if b, _ := m.d.ReadFile(lossFolder + "/" + in.Name); isLog(in.Name) {
+			out[in.Name] = string(b)
+		}
+	}
+	return out
+}
+
+// lose removes or truncates derived files. It draws the odds for each kind of file, so that a run may
+// lose all of one kind, some or none.
+func (m *machine) lose(r *rand.Rand) {
+	odds := map[string]int{}
+	for _, dir := range []string{lossDir, lossFolder} {
+		for _, in := range m.d.List(dir) {
+			if in.Dir || !isDerived(in.Name) {
+				continue
+			}
+			kind, path := strings.TrimLeft(in.Name, "0123456789"), dir+"/"+in.Name
+			if odds[kind] == 0 {
+				odds[kind] = []int{1, 2, 4, 1000}[r.IntN(4)]
+			}
+			if r.IntN(odds[kind]) > 0 {
+				continue
+			}
+			unit := max(map[string]int{offsetsSuffix: 8, timesSuffix: 12, txnsSuffix: index.TxnEntrySize, summariesFile: summarySize}[kind]*r.IntN(2), 1)
+			if b, _ := m.d.ReadFile(path); r.IntN(2) == 0 || len(b) == 0 || kind == checkpoint.CleanShutdownFile {
+				m.d.RemoveFile(path)
+			} else {
+				m.d.WriteFile(path, b[:r.IntN(2)*r.IntN(len(b))/unit*unit])
+			}
+		}
+	}
+}
+
+// loseAll leaves a partition's folder as if its segments had been copied into a new directory.
+func (m *machine) loseAll() {
+	for _, dir := range []string{lossDir, lossFolder} {
+		for _, in := range m.d.List(dir) {
+			if isDerived(in.Name) {
+				m.d.RemoveFile(dir + "/" + in.Name)
+			}
+		}
+	}
+}
+
+// compactAsKafka removes from the sealed segments what Kafka's cleaner would not have kept of what ours
+// did: empty batches, and markers without data. Only the last batch below the offset must stay.
+func (m *machine) compactAsKafka(below int64) {
+	segments := m.segmentBytes()
+	names := slices.Sorted(maps.Keys(segments))
+	hasData := map[int64]bool{}
+	names = slices.DeleteFunc(names, func(name string) bool { return must1(offsetName(name, logSuffix)) > below })
+	end := must1(offsetName(names[len(names)-1], logSuffix))
+	for _, name := range names[:len(names)-1] {
+		var kept []byte
+		for it := record.NewBatches([]byte(segments[name])); it.Next(); {
+			h := it.Header()
+			if h.NextOffset() == end || h.Count > 0 && (!h.IsControl() || hasData[h.ProducerID]) {
+				kept, hasData[h.ProducerID] = append(kept, it.Bytes()...), !h.IsControl()
+			}
+		}
+		m.d.WriteFile(lossFolder+"/"+name, kept)
+		for _, suffix := range []string{offsetsSuffix, timesSuffix} {
+			m.d.RemoveFile(lossFolder + "/" + strings.TrimSuffix(name, logSuffix) + suffix)
+		}
+	}
+	m.d.RemoveFile(lossFolder + "/" + summariesFile)
+}
+
+// lossRound is one run of the process, and what happens to the files after it.
+type lossRound struct {
+	Writes               []keyedWrite
+	Compact, Delete      bool
+	Clean, Copied, Kafka bool
+	Loss                 uint64
+	// RecoveryCrash is the file operation before which the first start after the loss is killed.
+	RecoveryCrash int
+}
+
+// served is what a log shows to clients and other replicas.
+type served struct {
+	start, stable int64
+	committed     []keyed
+	newestMs      int64
+}
+
+// visibleRecords reads batch by batch, and leaves out those that the read reports as aborted.
+func visibleRecords(t *task.T, l *Log) (out []keyed) {
+	f := Fetched{copied: true}
+	defer f.Release()
+	for at := l.LogStartOffset(); at < l.LastStableOffset(); {
+		check(l.Read(t, at, 1, ToLastStable, true, &f))
+		b := make([]byte, 0, f.Size)
+		check(f.copyTo(t, &b))
+		h := must(record.ParseHeader(b))
+		aborted := slices.ContainsFunc(f.Aborted, func(a AbortedTxn) bool { return a.ProducerID == h.ProducerID && a.FirstOffset <= h.LastOffset() })
+		for rs := record.NewRecords(b, nil, 0); !aborted && !h.IsControl() && rs.Next(); {
+			out = append(out, keyed{rs.Record().Offset, string(rs.Record().Key), string(rs.Record().Value)})
+		}
+		at = h.NextOffset()
+	}
+	return out
+}
+
+func observeLog(t *task.T, l *Log) served {
+	l.SetHighWatermark(1 << 62)
+	s := served{start: l.LogStartOffset(), stable: l.LastStableOffset(), committed: visibleRecords(t, l), newestMs: must(l.MaxTimestamp(t)).Timestamp}
+	for it := record.NewBatches(readAll(t, l, ToLogEnd)); it.Next(); {
+		expect("the cached epoch of a batch", l.EpochAt(it.Header().LastOffset()), it.Header().LeaderEpoch)
+	}
+	return s
+}
+
+func (k *keyedModel) openLog(t *task.T, env Env) *Log {
+	return must(openDir(t, env, lossDir).Open(t, "a", [16]byte{1}, 0, k.cfg))
+}
+
+func (k *keyedModel) playLoss(r lossRound) {
+	var before served
+	k.m.boot(func(t *task.T, env Env) {
+		l := k.openLog(t, env)
+		for i, w := range r.Writes {
+			if k.write(t, l, w); i == len(r.Writes)/2 {
+				check(errors.Join(l.Flush(t), l.Dir().CheckpointRecoveryPoints(t)))
+			}
+		}
+		if l.SetHighWatermark(k.end); r.Compact {
+			compactNow(t, l)
+		}
+		if segs := l.Segments(); r.Delete && len(segs) > 2 {
+			must(l.DeleteRecords(t, max(segs[1].BaseOffset, l.LogStartOffset())))
+		}
+		before = observeLog(t, l)
+		check(errors.Join(l.Dir().CheckpointCleanerOffsets(t), l.Dir().CheckpointHighWatermarks(t)))
+		if r.Clean {
+			check(l.Dir().CloseClean(t, 1))
+		}
+	})
+	if r.Kafka && r.Clean {
+		k.m.compactAsKafka(before.stable)
+	}
+	if k.m.lose(rand.New(rand.NewPCG(r.Loss, 0))); r.Copied {
+		k.m.loseAll()
+	}
+	segments := k.m.segmentBytes()
+	k.m.boot(func(t *task.T, env Env) {
+		left := r.RecoveryCrash
+		env.Disk = hookedDisk{env.Disk, func(t *task.T) {
+			if left--; left == 0 {
+				for k.m.s.At(k.m.s.Now(), k.m.rt.Kill); ; {
+					t.ParkHard()
+				}
+			}
+		}}
+		k.openLog(t, env)
+	})
+	k.m.rt.Kill()
+	k.m.boot(func(t *task.T, env Env) {
+		l := k.openLog(t, env)
+		expect("the segments are unchanged", maps.Equal(k.m.segmentBytes(), segments), true)
+		expect("log end", l.LogEndOffset(), k.end)
+		after := observeLog(t, l)
+		expect("log start", after.start, before.start)
+		expect("newest timestamp", after.newestMs, before.newestMs)
+		// A transaction whose batches are all deleted is forgotten with the snapshots.
+		if after.stable != before.stable && (before.stable > before.start || after.stable < before.stable) {
+			panic(fmt.Sprintf("the last stable offset went from %d to %d", before.stable, after.stable))
+		}
+		k.expectCommitted(after, before.committed)
+		compactNow(t, l)
+		compacted := observeLog(t, l)
+		k.expectCommitted(compacted, nil)
+		expect("the table after compaction", fmt.Sprint(table(compacted.committed)), fmt.Sprint(table(after.committed)))
+		for _, e := range l.Producers() {
+			k.sequences[e.ProducerID] = e.LastSeq() + 1
+		}
+	})
+}
+
+// expectCommitted checks that only committed records are served, and that they begin with the prefix.
+func (k *keyedModel) expectCommitted(s served, prefix []keyed) {
+	for _, r := range s.committed {
+		ensure(slices.Contains(k.committed, r), "%v is served and was not committed", r)
+	}
+	ensure(slices.Equal(s.committed[:min(len(prefix), len(s.committed))], prefix), "served %v, and before the loss %v", s.committed, prefix)
+}
+
+func TestLosingDerivedFilesChangesNothingThatIsServed(t *testing.T) {
+	write := rapid.Custom(func(t *rapid.T) keyedWrite {
+		return keyedWrite{
+			Producer: rapid.SampledFrom([]int64{2, 3, 2, 3, 0, 1}).Draw(t, "producer"), Keys: rapid.SliceOfN(rapid.IntRange(0, 12), 1, 3).Draw(t, "keys"),
+			End: rapid.SampledFrom([]int{2, 0, 0, 1}).Draw(t, "end"), NewEpoch: rapid.IntRange(0, 9).Draw(t, "epoch") == 9,
+		}
+	})
+	round := rapid.Custom(func(t *rapid.T) lossRound {
+		return lossRound{
+			Writes: rapid.SliceOfN(write, 8, 30).Draw(t, "writes"), Compact: rapid.Bool().Draw(t, "compact"), Delete: rapid.Bool().Draw(t, "delete"),
+			Clean: rapid.Bool().Draw(t, "clean"), Copied: rapid.IntRange(0, 4).Draw(t, "copied") == 4, Kafka: rapid.Bool().Draw(t, "kafka"),
+			Loss: rapid.Uint64().Draw(t, "loss"), RecoveryCrash: rapid.IntRange(0, 9).Draw(t, "tens")*10 + rapid.IntRange(0, 9).Draw(t, "ones"),
+		}
+	})
+	rapid.Check(t, func(t *rapid.T) {
+		k := keyedModel{m: newMachine(t, rapid.Uint64().Draw(t, "seed")), cfg: Config{
+			Compact: true, SegmentBytes: rapid.Int32Range(300, 1200).Draw(t, "segment"), IndexIntervalBytes: 100, SegmentIndexBytes: 1200,
+		}}
+		for _, r := range rapid.SliceOfN(round, 1, 4).Draw(t, "rounds") {
+			k.playLoss(r)
+		}
+	})
+}
+
+// writePlain writes a log of 32 batches in segments of five.
+func writePlain(m *machine, clean bool) (cfg Config) {
+	cfg = Config{SegmentBytes: 1000, SegmentIndexBytes: 1200}
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, cfg))
+		for range 32 {
+			must(l.Append(t, 0, plainBatch(), Client))
+		}
+		l.SetHighWatermark(32)
+		check(errors.Join(l.Flush(t), l.Dir().CheckpointRecoveryPoints(t)))
+		if clean {
+			check(l.Dir().CloseClean(t, 1))
+		}
+	})
+	return cfg
+}
+
+func (m *machine) load(cfg Config, main func(t *task.T, l *Log)) {
+	m.boot(func(t *task.T, env Env) {
+		main(t, must(openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil))[0])
+	})
+}
+
+func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := newMachine(t, 1)
+		clean := rapid.Bool().Draw(t, "clean")
+		cfg := writePlain(m, clean)
+		batch, at := rapid.Int64Range(0, 31).Draw(t, "batch"), rapid.Int64Range(0, int64(len(plainBatch()))-1).Draw(t, "byte")
+		if batch == 31 && at <= 16 {
+			at = 17 // a last batch with a wrong length or magic is an unfinished write
+		}
+		m.d.FlipBits(segmentName(lossFolder, batch/5*5, logSuffix), batch%5*int64(len(plainBatch()))+at, 1<<rapid.IntRange(0, 7).Draw(t, "bit"))
+		m.lose(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "loss"), 0)))
+		if m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile); rapid.Bool().Draw(t, "copied") {
+			m.loseAll()
+		}
+		segments := m.segmentBytes()
+		for range 2 {
+			m.load(cfg, func(_ *task.T, l *Log) {
+				ensure(errors.Is(l.Err(), ErrCorrupt) || l.LogEndOffset() == 32, "the log ends at %d: %v", l.LogEndOffset(), l.Err())
+			})
+			expect("the segments are unchanged", maps.Equal(m.segmentBytes(), segments), true)
+		}
+	})
+}
+
+func TestADamagedEpochDoesNotEnterARebuiltCache(t *testing.T) {
+	for _, batch := range []int64{7, 9, 30} {
+		m := newMachine(t, 1)
+		cfg := writePlain(m, false)
+		m.d.FlipBits(segmentName(lossFolder, batch/5*5, logSuffix), batch%5*int64(len(plainBatch()))+14, 8)
+		m.loseAll()
+		m.load(cfg, func(t *task.T, l *Log) {
+			l.Scrub(t, batch/5*5, 1<<20, new([]byte))
+			check(l.Survey(t))
+			expect("latest epoch", l.LatestEpoch(), int32(0))
+			expect("damage", fmt.Sprint(l.Damage()), fmt.Sprint([]Damage{{batch, batch + 1}}))
+		})
+	}
+}
+
+func TestSalvageFollowsAStartWithoutARecoveryPoint(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg := writePlain(m, true)
+	m.d.FlipBits(segmentName(lossFolder, 5, logSuffix), 80, 1)
+	m.loseAll()
+	m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
+	m.boot(func(t *task.T, env Env) {
+		expect("given up", must(Salvage(t, env, lossFolder, false))[0].Damage, Damage{5, 6})
+	})
+	m.load(cfg, func(t *task.T, l *Log) { expect("records left", countRecords(readAll(t, l, ToLogEnd)), 31) })
+}
+
+func TestOnlyAnUnfinishedWriteIsCutWithoutARecoveryPoint(t *testing.T) {
+	for _, clean := range []bool{false, true} {
+		m := newMachine(t, 1)
+		cfg := writePlain(m, clean)
+		last := segmentName(lossFolder, 30, logSuffix)
+		b, _ := m.d.ReadFile(last)
+		m.d.WriteFile(last, b[:len(b)-20])
+		m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile)
+		m.load(cfg, func(t *task.T, l *Log) {
+			if clean {
+				expectOffline(l.Err(), ErrCorrupt)
+				return
+			}
+			expect("log end", l.LogEndOffset(), int64(31))
+			expect("the stored recovery point", must(l.Dir().readOffsets(t, checkpoint.RecoveryPointFile))["a-0"], int64(30))
+		})
+	}
+}
+
+func TestASegmentThatLostItsTailIsNotTakenForCompacted(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg := writePlain(m, false)
+	torn := segmentName(lossFolder, 25, logSuffix)
+	b, _ := m.d.ReadFile(torn)
+	m.d.WriteFile(torn, b[:len(plainBatch())])
+	b, _ = m.d.ReadFile(lossFolder + "/" + summariesFile)
+	m.d.WriteFile(lossFolder+"/"+summariesFile, b[:5*summarySize]) // it was never synced
+	m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile)
+	for range 2 {
+		m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
+	}
+}
+
+// openedDisk records the .log files that are opened.
+type openedDisk struct {
+	disk.Disk
+	opened map[string]bool
+}
+
+func (d openedDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
+	if isLog(path) {
+		d.opened[filepath.Base(path)] = true
+	}
+	return d.Disk.Open(t, path, mode)
+}
+
+func TestAStartReadsOnlyTheSegmentsThatLostFiles(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg := writePlain(m, true)
+	start := func(clean bool, want ...int64) {
+		m.boot(func(t *task.T, env Env) {
+			opened := map[string]bool{}
+			env.Disk = openedDisk{env.Disk, opened}
+			l := must(openDir(t, env, lossDir).Open(t, "a", [16]byte{1}, 0, cfg))
+			must(l.ReadInto(t, 0, 100, ToLastStable, true, nil))
+			var got []int64
+			for _, name := range slices.Sorted(maps.Keys(opened)) {
+				got = append(got, must1(offsetName(name, logSuffix)))
+			}
+			expect("segments opened", fmt.Sprint(got), fmt.Sprint(want))
+			if clean {
+				check(l.Dir().CloseClean(t, 1))
+			}
+		})
+	}
+	start(false, 0, 30)
+	start(true, 0, 30)
+	m.d.RemoveFile(segmentName(lossFolder, 10, timesSuffix))
+	start(false, 0, 10, 30)
+	start(true, 0, 30)
+	m.d.RemoveFile(lossFolder + "/" + summariesFile)
+	start(false, 0, 5, 10, 15, 20, 25, 30)
+	start(true, 0, 30)
+}
+
+func TestEachLostFileOfKafkasLogIsRebuilt(t *testing.T) {
+	for _, in := range must(os.ReadDir(kafkaWritten + "/txn-0")) {
+		if !isDerived(in.Name()) {
+			continue
+		}
+		onDisk(t, func(tk *task.T, env Env, root string) {
+			copyKafkaLogs(root, true)
+			check(os.Remove(filepath.Join(root, "txn-0", in.Name())))
+			d := openDir(tk, env, root)
+			verifyKafkaLog(tk, must(d.Open(tk, "txn", [16]byte{}, 0, Config{IndexIntervalBytes: 256})))
+			if strings.HasSuffix(in.Name(), txnsSuffix) {
+				kafkas := must(os.ReadFile(filepath.Join(kafkaWritten, "txn-0", in.Name())))
+				expect("the index is Kafka's", bytes.Equal(must(os.ReadFile(filepath.Join(root, "txn-0", in.Name()))), kafkas), true)
+			}
+			check(d.Close(tk))
+		})
+	}
+}
