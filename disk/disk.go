@@ -19,6 +19,7 @@ package disk
 
 import (
 	"errors"
+	"fmt"
 
 	"seedlog/clock/task"
 )
@@ -36,7 +37,22 @@ var (
 	ErrIsDir    = errors.New("is a directory")
 	// ErrTooManyFiles is EMFILE or ENFILE. The call had no effect and may be repeated.
 	ErrTooManyFiles = errors.New("too many open files")
+	// ErrFileTooLarge is EFBIG. It is also an ErrNoSpace, which otherwise means that the file system
+	// or a quota has no blocks, inodes or directory entries left.
+	ErrFileTooLarge = fmt.Errorf("%w: file too large", ErrNoSpace)
 )
+
+// InodeCounter is implemented by a Disk whose file systems may limit the number of files.
+type InodeCounter interface {
+	// Inodes is Usage in inodes. Total is 0 if the file system does not count them.
+	Inodes(t *task.T, path string) (Usage, error)
+}
+
+// FileSizeLimiter is implemented by a Disk whose process may have a limit on the size of a file.
+type FileSizeLimiter interface {
+	// FileSizeLimit is the limit in bytes, or 0 if there is none.
+	FileSizeLimit() int64
+}
 
 // DescriptorLimiter is implemented by a Disk whose process has a limit of open descriptors.
 type DescriptorLimiter interface {

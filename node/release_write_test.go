@@ -101,7 +101,7 @@ func fillRelease(t *testing.T, addr string, nodes int16) {
 
 func packRelease(t *testing.T, dir, to string) {
 	// The ballast is only reserved space. The other files belong to seedlog dev and contain local paths.
-	for _, pattern := range []string{".ballast", "node-?/data/.ballast", "node-?/*.*"} {
+	for _, pattern := range []string{".ballast*", "node-?/data/.ballast*", "node-?/*.*"} {
 		paths, err := filepath.Glob(filepath.Join(dir, pattern))
 		requireNoError(t, err)
 		for _, path := range paths {

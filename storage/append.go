@@ -39,6 +39,7 @@ func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin 
 	l.mu.Lock()
 	next, latest, cfg := l.nextOffset(), max(l.epochs.Latest(), l.fence), l.cfg
 	l.mu.Unlock()
+	l.Dir().limitSegments(&cfg)
 	if leaderEpoch < latest {
 		return AppendInfo{}, fmt.Errorf("%w: %s: append in epoch %d, log is at %d", ErrEpoch, l.Name(), leaderEpoch, latest)
 	}
@@ -183,6 +184,7 @@ func (l *Log) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Appen
 	l.mu.Lock()
 	next, latest, cfg := l.leo.offset, l.epochs.Latest(), l.cfg
 	l.mu.Unlock()
+	l.Dir().limitSegments(&cfg)
 	n, err := l.checkFetched(batches, next, latest, leaderEpoch)
 	if err == nil {
 		err = l.admit(t, n, true)

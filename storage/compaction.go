@@ -32,7 +32,7 @@ func (l *Log) CheckCompaction(t *task.T) (need CompactionNeed, err error) {
 		return need, nil
 	}
 	delay, err := v.compactionDelay(t, len(v.segs)-1, nowMs)
-	if err == nil && delay > 0 {
+	if err == nil && delay > 0 && l.mayRoll(t) {
 		err = l.Roll(t)
 		v = l.cleanupView()
 	}
@@ -104,11 +104,12 @@ type compaction struct {
 	pass    *cleanup.Pass
 	result  Compacted
 	charged int64 // bytes that Throttle was told of
+	held    int64 // bytes of the replacement that is being written
 }
 
 // Compact runs one pass over the log. With keepExpired it removes no tombstones and markers for
 // their age, because a replica may not have them yet. Errors include ErrInterrupted, also when t is
-// stopping, and ErrCorrupt. [Dir.CheckpointCleanerOffsets] makes the progress known to the next start.
+// stopping, ErrFull and ErrCorrupt. [Dir.CheckpointCleanerOffsets] makes the progress known to the next start.
 func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, error) {
 	l.enter(t) // no truncation is half done
 	x := compaction{Compactor: c, l: l, view: l.cleanupView()}
@@ -196,6 +197,11 @@ func (x *compaction) pace(t *task.T) error {
 		x.Throttle(t, total-x.charged)
 	}
 	x.charged = total
+	if x.held > 0 { // producers may need the space by now
+		if err := x.l.admitTemporary(t, x.held, 0); err != nil {
+			return err
+		}
+	}
 	return x.check(t)
 }
 
@@ -284,6 +290,7 @@ func (x *compaction) rewrite(t *task.T) error {
 	if ms := v.retention().Ms; ms >= 0 {
 		windowMs = max(min(ms, v.cfg.SegmentMs), 1)
 	}
+	x.l.Dir().limitSegments(&v.cfg)
 	// A merged segment must not need more index entries than its files can hold.
 	entries := index.MaxEntries(v.cfg.SegmentIndexBytes, index.TimeEntrySize)
 	maxBytes := min(int64(v.cfg.SegmentBytes), int64(entries-1)*int64(max(v.cfg.IndexIntervalBytes, record.HeaderSize)))
@@ -300,12 +307,25 @@ func (x *compaction) rewrite(t *task.T) error {
 		if v.generation, n = now.generation, 1; described[i].Base < now.segs[0].base {
 			continue // retention deleted it
 		}
-		n = cleanup.Merge(described[i:], maxBytes, windowMs)
+		// Where the merged segment might not fit on the disk, a smaller one may.
+		for limit := maxBytes; ; limit /= 2 {
+			n = cleanup.Merge(described[i:], limit, windowMs)
+			if size := totalSize(described[i : i+n]); n == 1 || x.l.AdmitTemporary(t, size) == nil {
+				break
+			}
+		}
 		if err := x.rewriteGroup(t, v.segs[i:i+n], described[i:i+n]); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func totalSize(segs []cleanup.Segment) (bytes int64) {
+	for _, s := range segs {
+		bytes += s.Size
+	}
+	return bytes
 }
 
 // rewriteGroup replaces segments by one with what is left of them.
@@ -322,10 +342,7 @@ func (x *compaction) rewriteGroup(t *task.T, group []*segment, described []clean
 			return err
 		}
 	}
-	left := int64(0)
-	for _, d := range described {
-		left += d.Size
-	}
+	left := totalSize(described)
 	for i, s := range group {
 		err := x.scan(t, s, 0, described[i].Size, described[i].End, func(b *batch, whole []byte) (bool, error) {
 			left -= b.size
@@ -382,11 +399,13 @@ func (w *groupWriter) write(t *task.T, b *batch, whole []byte, f cleanup.Filtere
 		return nil
 	}
 	w.x.result.BytesWritten += int64(len(whole))
-	return w.out.add(t, whole)
+	err := w.out.add(t, whole)
+	w.x.held = w.out.written()
+	return err
 }
 
 func (w *groupWriter) close(t *task.T) {
-	if w.out != nil {
+	if w.x.held = 0; w.out != nil {
 		w.out.close(t)
 	}
 }

@@ -313,6 +313,9 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 			return nil, d.fault(t, err)
 		}
 	}
+	if err := d.claimFolder(t, l); err != nil {
+		return nil, err
+	}
 	if err := d.makeLog(t, l); err != nil {
 		return nil, d.fault(t, err)
 	}

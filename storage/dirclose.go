@@ -155,7 +155,8 @@ func (l *Log) closeClean(t *task.T) error {
 	if err := s.seal(t); err != nil {
 		return l.failed(t, err)
 	}
-	if end := l.LogEndOffset(); end > 0 {
+	// The snapshot only shortens the next start, which needs the ballast more.
+	if end := l.LogEndOffset(); end > 0 && l.Dir().space.exhausted.Load() == 0 {
 		if err := l.replaceSnapshot(t, end, l.encodeProducers()); err != nil {
 			return l.failed(t, err)
 		}

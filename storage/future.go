@@ -29,6 +29,9 @@ func (d *Dir) CreateFuture(t *task.T, topic string, id [16]byte, partition int32
 	if err := d.Err(); err != nil {
 		return nil, err
 	}
+	if err := d.AdmitCopy(t, logOverheadBytes); err != nil {
+		return nil, err
+	}
 	l := d.newLog(topic, id, partition, cfg)
 	l.path = fmt.Sprintf("%s/%s.%016x%016x%s", d.path, l.Name(), d.random(1<<62), d.random(1<<62), futureDirSuffix)
 	l.future = true

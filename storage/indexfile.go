@@ -47,7 +47,10 @@ func (x *indexFile) activate(t *task.T, c *fileCache) error {
 		if err := f.Truncate(t, written); err != nil || x.maxSize <= written {
 			return err
 		}
-		return f.Truncate(t, x.maxSize)
+		if err := f.Truncate(t, x.maxSize); !errors.Is(err, disk.ErrFileTooLarge) {
+			return err
+		}
+		return nil // the padding is optional
 	})
 }
 

@@ -152,8 +152,8 @@ func (d *Dir) removeLogDir(t *task.T, path string) error {
 // lock, the ballast, or something that file systems and deployment tools create.
 func IsSystemFile(name string) bool {
 	switch name {
-	case lockFile, ballastFile, "lost+found", ".snapshot", ".snapshots", ".zfs", ".keep", ".gitkeep", ".gitignore", ".DS_Store":
+	case lockFile, "lost+found", ".snapshot", ".snapshots", ".zfs", ".keep", ".gitkeep", ".gitignore", ".DS_Store":
 		return true
 	}
-	return false
+	return isBallast(name)
 }

@@ -52,6 +52,9 @@ func (l *Log) beginReplacement(t *task.T, old []*segment, cuts int64) (*replacem
 	if err := l.syncUntil(t, func() bool { return !slices.Contains(l.unsealed, last) }); err != nil {
 		return nil, err
 	}
+	if err := l.admitTemporary(t, 0, 0); err != nil {
+		return nil, err
+	}
 	l.replacing.Enter(t)
 	r := &replacement{l: l, dir: l.Path(), cuts: cuts, cfg: l.Config(), old: old}
 	r.seg = newSegment(l.env.RT, old[0].files, r.dir, old[0].base, &r.cfg)
@@ -134,18 +137,21 @@ func (r *replacement) add(t *task.T, one []byte) error {
 	return r.flush(t)
 }
 
+// written is the size of the new segment's file.
+func (r *replacement) written() int64 { return r.seg.size.Load() - int64(len(r.buf)) }
+
 func (r *replacement) flush(t *task.T) error {
-	if err := r.l.admit(t, len(r.buf), true); err != nil {
+	if err := r.l.admitTemporary(t, r.written(), int64(len(r.buf))); err != nil {
 		return err
 	}
-	err := r.writeAt(t, &r.seg.log, r.buf, r.seg.size.Load()-int64(len(r.buf)))
+	err := r.writeAt(t, &r.seg.log, r.buf, r.written())
 	r.buf = r.buf[:0]
 	return err
 }
 
 func (r *replacement) writeAt(t *task.T, h *fileHandle, b []byte, at int64) error {
 	return r.seg.files.with(t, h, func(f disk.File) error {
-		_, err := f.WriteAt(t, b, at)
+		_, err := writeOnce(t, f, b, at)
 		return err
 	})
 }

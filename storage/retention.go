@@ -112,17 +112,27 @@ func (l *Log) planRetention(t *task.T) (*StartMove, error) {
 	}
 	// The active segment is rolled now, or appends would keep it alive. If one was faster, the
 	// segment is no longer the one that was judged.
-	if v.rollsAt(to) {
-		active := v.segs[len(v.segs)-1]
-		if end := l.LogEndOffset(); end > v.LogEnd && !v.exact() {
-			to = max(v.LogStart, active.base)
-		} else if l.active() == active {
-			if err := l.roll(t, end); err != nil {
-				return nil, err
-			}
+	if !v.rollsAt(to) {
+		return l.planStart(to), err
+	}
+	active, roomy := v.segs[len(v.segs)-1], l.mayRoll(t)
+	if end := l.LogEndOffset(); end > v.LogEnd && !v.exact() {
+		to = max(v.LogStart, active.base)
+	} else if l.active() == active && (roomy || to == end) {
+		if err := l.roll(t, end); err != nil {
+			return nil, err
 		}
 	}
-	return l.planStart(to), err
+	m := l.planStart(to)
+	if !roomy && to > m.From {
+		// The rolls of all logs may not fit together, so each gives its files back before the next.
+		before := l.Size()
+		if err := l.moveStart(t, to); err != nil {
+			return nil, err
+		}
+		m.DeletedBytes = before - l.Size()
+	}
+	return m, err
 }
 
 // retainedFrom is the first offset that retention keeps.

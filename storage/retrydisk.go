@@ -40,12 +40,41 @@ func (d *Dir) retry(t *task.T, n int64, call func() error) error {
 			d.awaitDescriptor(t, pause, err)
 			waited += pause
 			pause = min(2*pause+time.Millisecond, descriptorPauseMax)
-		case d.outOfSpace(t, n, err) && (d.unlinkDue(t, clock.Never) || d.shrinkBallast(t, n+blockBytes)):
+		case d.makeRoom(t, n, err):
 			n = 2*n + blockBytes // another process may be taking what is released
 		default:
 			return err
 		}
 	}
+}
+
+// makeRoom reports whether a call that needs n bytes failed for lack of room, and some was made.
+func (d *Dir) makeRoom(t *task.T, n int64, err error) bool {
+	if errors.Is(err, disk.ErrFileTooLarge) || !d.outOfSpace(t, n, err) {
+		return false
+	}
+	return d.unlinkDue(t, clock.Never) || d.shrinkBallast(t, n+blockBytes, isNameError(err))
+}
+
+// nameError is the error of a call that creates a file or folder, and may have lacked an inode.
+type nameError struct{ error }
+
+func (e *nameError) Unwrap() error { return e.error }
+
+func isNameError(err error) bool {
+	var e *nameError
+	return errors.As(err, &e)
+}
+
+// retryCreate is retry for a call that may create a file or folder.
+func (d *Dir) retryCreate(t *task.T, call func() error) (err error) {
+	_ = d.retry(t, 0, func() error {
+		if err = call(); err != nil {
+			return &nameError{err}
+		}
+		return nil
+	})
+	return err
 }
 
 // awaitDescriptor closes the directory's idle files and pauses.
@@ -66,11 +95,11 @@ func (d *Dir) awaitDescriptor(t *task.T, pause time.Duration, cause error) {
 }
 
 func (r retryDisk) Open(t *task.T, path string, mode disk.Mode) (f disk.File, err error) {
-	err = r.dir.retry(t, 0, func() error { f, err = r.Disk.Open(t, path, mode); return err })
+	err = r.dir.retryCreate(t, func() error { f, err = r.Disk.Open(t, path, mode); return err })
 	if err != nil {
 		return nil, err
 	}
-	return &retryFile{f, r.dir}, nil
+	return &retryFile{File: f, dir: r.dir}, nil
 }
 
 func (r retryDisk) ReadDir(t *task.T, path string) (list []disk.Info, err error) {
@@ -79,16 +108,21 @@ func (r retryDisk) ReadDir(t *task.T, path string) (list []disk.Info, err error)
 }
 
 func (r retryDisk) Lock(t *task.T, path string) (lock disk.Closer, err error) {
-	err = r.dir.retry(t, 0, func() error { lock, err = r.Disk.Lock(t, path); return err })
+	err = r.dir.retryCreate(t, func() error { lock, err = r.Disk.Lock(t, path); return err })
 	return lock, err
 }
 
 func (r retryDisk) MkdirAll(t *task.T, path string) error {
-	return r.dir.retry(t, 0, func() error { return r.Disk.MkdirAll(t, path) })
+	return r.dir.retryCreate(t, func() error { return r.Disk.MkdirAll(t, path) })
 }
 
 func (r retryDisk) Rename(t *task.T, from, to string) error {
 	return r.dir.retry(t, 0, func() error { return r.Disk.Rename(t, from, to) })
+}
+
+// Remove needs space on a copy-on-write file system.
+func (r retryDisk) Remove(t *task.T, path string) error {
+	return r.dir.retry(t, 0, func() error { return r.Disk.Remove(t, path) })
 }
 
 // SyncDir is repeated only if the directory could not be opened. Repeating a failed sync proves
@@ -106,20 +140,4 @@ func (d *Dir) retryOpen(t *task.T, call func() error) (err error) {
 		return nil
 	})
 	return err
-}
-
-// retryFile is a file of a retryDisk. A write is repeated whole, so a partial one leaves no trace.
-type retryFile struct {
-	disk.File
-	dir *Dir
-}
-
-func (f *retryFile) WriteAt(t *task.T, p []byte, off int64) (n int, err error) {
-	err = f.dir.retry(t, int64(len(p)), func() error { n, err = f.File.WriteAt(t, p, off); return err })
-	return n, err
-}
-
-func (f *retryFile) Cached(off, n int64) bool {
-	p, ok := f.File.(disk.CacheProber)
-	return !ok || p.Cached(off, n)
 }

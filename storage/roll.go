@@ -121,6 +121,7 @@ func (l *Log) newActive(t *task.T, base int64) (*segment, error) {
 	l.mu.Lock()
 	cfg := l.cfg
 	l.mu.Unlock()
+	l.Dir().chargeFiles(filesPerRoll)
 	s := newSegment(l.env.RT, &l.Dir().files, l.path, base, &cfg)
 	s.createdMs = t.UnixMilli()
 	if err := s.activate(t, true); err != nil {

@@ -14,10 +14,14 @@ import (
 // A directory with DirConfig.ReserveBytes stays online when its disk fills. Writes are refused
 // with ErrFull in the order of their importance:
 //
-//	free space below   refused
-//	the reserve        producers' appends
-//	half the reserve   replication, coordinators' appends, new logs
-//	zero               nothing more: checkpoints and the metadata log take space from the ballast
+//	free blocks or inodes below   refused
+//	twice the reserve             background work, as far as it would crowd out producers
+//	the reserve                   producers' appends
+//	half the reserve              replication, coordinators' appends, new logs
+//	zero                          nothing more: checkpoints and the metadata log use the ballast
+//
+// A quota does not show in the free space. So a call that fails for lack of room counts as zero,
+// until the ballast and a probe file fit again.
 const (
 	// spaceCheckInterval is how long a measurement of the free space is used.
 	spaceCheckInterval = 500 * time.Millisecond
@@ -25,25 +29,31 @@ const (
 	blockBytes = 4 << 10
 	// logOverheadBytes covers the small files of one log, which a creation or a clean stop writes.
 	logOverheadBytes = 4 * blockBytes
+	// probeBytes is how much must fit before a directory is written to again.
+	probeBytes = 1 << 20
 )
 
 // space is what a Dir knows about the free space of its disk.
 type space struct {
 	gate    task.Gate  // orders measurements and changes of the ballast
-	budget  task.Int64 // bytes that may be written before the next measurement
 	expires task.Int64 // the clock.Instant of the next measurement
-	wanted  task.Int64 // while full, the size of the write that was refused first; otherwise 0
+	// What may be used before the next measurement.
+	budget, background task.Int64 // bytes, by appends and by background work
+	files              task.Int64
+
+	wanted    task.Int64 // while full, the size of the write that was refused first; otherwise 0
+	exhausted task.Int64 // what failed calls lacked: noBlocks and noInodes
+	inUse     task.Int64 // 1 once the directory has logs: see beginUse
+	fileMax   task.Int64 // the limit of a file's size, or 0 before the first measurement
 }
+
+const (
+	noBlocks = 1 << iota
+	noInodes
+)
 
 // Full reports whether the directory refuses producers' appends for lack of space.
 func (d *Dir) Full() bool { return d.space.wanted.Load() > 0 }
-
-// reserve is the free space that producers must leave on a disk of the given size.
-func (d *Dir) reserve(total int64) int64 {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return min(d.cfg.ReserveBytes, total/16) + min(int64(len(d.logs))*logOverheadBytes, total/8)
-}
 
 // admit returns ErrFull unless n more bytes may be written. Writes with priority may use half of
 // the reserve.
@@ -54,14 +64,14 @@ func (d *Dir) admit(t *task.T, n int64, priority bool) error {
 	}
 	n += blockBytes
 	if int64(t.Now()) < s.expires.Load() {
-		if full := d.Full(); full && !priority {
+		if full := d.Full(); full && (!priority || s.exhausted.Load() != 0) {
 			return d.errFull()
 		} else if !full && s.budget.Add(-n) >= 0 {
 			return nil
 		}
 	}
-	free, reserve, err := d.measure(t, n)
-	if err != nil || !d.Full() || priority && free-n >= reserve/2 {
+	r, err := d.measure(t, n)
+	if err != nil || !d.Full() || priority && s.exhausted.Load() == 0 && r.fitsPriority(n) {
 		return nil // if the disk cannot be measured, the write itself shows what is wrong
 	}
 	return d.errFull()
@@ -69,33 +79,57 @@ func (d *Dir) admit(t *task.T, n int64, priority bool) error {
 
 func (d *Dir) errFull() error { return fmt.Errorf("%w: %s", ErrFull, d.path) }
 
+// chargeFiles counts files that are about to be created toward the next measurement.
+func (d *Dir) chargeFiles(n int64) {
+	if d.space.files.Add(-n) < 0 && !d.Full() {
+		d.space.expires.Store(0)
+	}
+}
+
 // measure reads the free space and decides whether the directory is full for a write of n bytes.
-func (d *Dir) measure(t *task.T, n int64) (free, reserve int64, err error) {
+// When space gets short, it first unlinks deleted data without waiting for file.delete.delay.ms.
+func (d *Dir) measure(t *task.T, n int64) (room, error) {
 	s := &d.space
 	s.gate.Enter(t)
 	defer s.gate.Leave(t)
-	usage, err := d.env.Disk.Usage(t, d.path)
+	r, err := d.readRoom(t)
+	if err == nil && !r.ample(n) {
+		s.gate.Leave(t) // unlinking may need the ballast
+		unlinked := d.unlinkDue(t, clock.Never)
+		s.gate.Enter(t)
+		if unlinked {
+			r, err = d.readRoom(t)
+		}
+	}
 	s.expires.Store(int64(t.Now().Add(spaceCheckInterval)))
 	if err != nil {
-		return 0, 0, err
+		return r, err
 	}
-	if usage.Total <= 0 { // some network and FUSE file systems report no size
-		usage = disk.Usage{Total: 1 << 60, Free: 1 << 60}
-	}
-	reserve = d.reserve(usage.Total)
-	spare := usage.Free - reserve - n
+	spare := r.bytes.spare() - n
 	// Other directories and processes may share the disk, so only a part is handed out.
 	s.budget.Store(spare / 8)
+	s.files.Store((r.files.spare() - r.files.reserve) / 8)
+	if r.ample(n) {
+		s.background.Store((spare - r.bytes.reserve) / 8)
+	} else {
+		s.background.Store(-1)
+	}
+	if s.exhausted.Load() != 0 && r.fitsPriority(0) {
+		err := d.withProbe(t, min(probeBytes, r.bytes.reserve/4), func() error { return d.restoreBallast(t) })
+		if !errors.Is(err, disk.ErrNoSpace) {
+			s.exhausted.Store(0)
+		}
+	}
 	switch {
-	case spare < 0:
-		d.markFull(t, n, fmt.Errorf("%w: %d bytes are free and %d are reserved", disk.ErrNoSpace, usage.Free, reserve))
-	case d.Full() && spare >= max(s.wanted.Load(), reserve/8):
-		_ = d.inflateBallast(t) // the directory works without it
+	case spare < 0 || r.files.spare() < 0:
+		d.markFull(t, n, r.shortage())
+	case d.Full() && s.exhausted.Load() == 0 && spare >= max(s.wanted.Load(), r.bytes.reserve/8) && r.files.spare() >= r.files.reserve/8:
+		_ = d.restoreBallast(t) // the directory works without it
 		s.budget.Store(0)
 		s.wanted.Store(0)
-		d.env.observe(Event{Kind: DirWritable, Dir: d.path, Bytes: usage.Free})
+		d.env.observe(Event{Kind: DirWritable, Dir: d.path, Bytes: r.bytes.free})
 	}
-	return usage.Free, reserve, nil
+	return r, nil
 }
 
 // markFull starts to refuse producers after a write of n bytes did not fit. Under space.gate.
@@ -109,7 +143,7 @@ func (d *Dir) markFull(t *task.T, n int64, cause error) {
 	d.owe(nil, false, t.Now())
 }
 
-// outOfSpace records that a write of n bytes failed with err, and reports whether the directory
+// outOfSpace records that a call that needed n bytes failed with err, and reports whether the directory
 // can stay online.
 func (d *Dir) outOfSpace(t *task.T, n int64, err error) bool {
 	if d.cfg.ReserveBytes <= 0 || !errors.Is(err, disk.ErrNoSpace) {
@@ -117,6 +151,11 @@ func (d *Dir) outOfSpace(t *task.T, n int64, err error) bool {
 	}
 	d.space.gate.Enter(t)
 	defer d.space.gate.Leave(t)
+	lacked := int64(noBlocks)
+	if isNameError(err) {
+		lacked = noInodes
+	}
+	d.space.exhausted.Store(d.space.exhausted.Load() | lacked)
 	d.markFull(t, n, err)
 	return true
 }
@@ -141,7 +180,7 @@ func (d *Dir) reclaim(t *task.T) {
 		}
 	}
 	d.unlinkDue(t, clock.Never)
-	_, _, _ = d.measure(t, 0) // tried again at spaceDue
+	_, _ = d.measure(t, 0) // tried again at spaceDue
 }
 
 // dropDeletedSegments removes the segments of a log whose records have all been deleted.
@@ -163,19 +202,42 @@ func (l *Log) dropDeletedSegments(t *task.T) error {
 // admit returns ErrFull unless n bytes may be appended. The metadata log is never refused,
 // because deletions are written to it.
 func (l *Log) admit(t *task.T, n int, priority bool) error {
-	if n == 0 || l.topic == MetadataTopic {
+	if l.Dir().beginUse(t); n == 0 || l.topic == MetadataTopic {
 		return nil
+	}
+	if l.future {
+		return l.Dir().AdmitCopy(t, int64(n))
 	}
 	return l.Dir().admit(t, int64(n), priority)
 }
 
 // admitLog returns ErrFull unless a log of the topic may be created. Consumer groups cannot read
-// without the internal topics, so those are never refused.
+// without the internal topics, so those are refused only when there are no inodes for them.
 func (d *Dir) admitLog(t *task.T, topic string) error {
-	if strings.HasPrefix(topic, "__") {
+	d.beginUse(t)
+	d.chargeFiles(filesPerLog)
+	if !strings.HasPrefix(topic, "__") {
+		return d.admit(t, logOverheadBytes, true)
+	}
+	if topic == MetadataTopic || d.cfg.ReserveBytes <= 0 || int64(t.Now()) < d.space.expires.Load() && !d.Full() {
 		return nil
 	}
-	return d.admit(t, logOverheadBytes, true)
+	if r, err := d.measure(t, 0); err == nil && r.files.free < filesPerLog || d.space.exhausted.Load()&noInodes != 0 {
+		return d.errFull()
+	}
+	return nil
+}
+
+// claimFolder creates the folder of a new log without the ballast, which is of no help to a file
+// system that limits the folders in a directory. Other errors are left to makeLog.
+func (d *Dir) claimFolder(t *task.T, l *Log) error {
+	if l.topic == MetadataTopic || d.cfg.ReserveBytes <= 0 {
+		return nil
+	}
+	if err := d.rawDisk.MkdirAll(t, l.path); errors.Is(err, disk.ErrNoSpace) {
+		return fmt.Errorf("%w: %w", ErrFull, err)
+	}
+	return nil
 }
 
 // writeBatches writes at the end of the active segment. If another process has filled the disk, it
@@ -185,10 +247,14 @@ func (l *Log) writeBatches(t *task.T, s *segment, batches []byte, at int64) erro
 	undoable := l.staged == nil && l.topic != MetadataTopic
 	l.keepOpen(t, s.file)
 	err := s.file.with(t, func(f disk.File) error {
-		if r, ok := f.(*retryFile); ok && undoable {
-			f = r.File
+		if !undoable {
+			_, err := f.WriteAt(t, batches, at)
+			return err
 		}
-		_, err := f.WriteAt(t, batches, at)
+		_, err := writeOnce(t, f, batches, at)
+		if errors.Is(err, disk.ErrNoSpace) && l.Dir().unlinkDue(t, clock.Never) {
+			_, err = writeOnce(t, f, batches, at)
+		}
 		return err
 	})
 	if err == nil {

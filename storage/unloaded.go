@@ -141,7 +141,7 @@ func (l *Log) writePatched(t *task.T, s *segment, patches []*patch) (written []s
 	seg := newSegment(l.env.RT, s.files, l.path, s.base, &cfg)
 	err = writeNewFile(t, dk, seg.log.path+cleanedSuffix, func(emit func([]byte) error) error {
 		return x.patched(t, patches, aborted, func(one []byte) error {
-			if err := errors.Join(l.admit(t, len(one), true), seg.extend(one, cfg.IndexIntervalBytes)); err != nil {
+			if err := errors.Join(l.admitTemporary(t, seg.size.Load(), int64(len(one))), seg.extend(one, cfg.IndexIntervalBytes)); err != nil {
 				return err
 			}
 			return emit(one)

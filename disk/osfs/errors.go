@@ -3,6 +3,7 @@
 package osfs
 
 import (
+	"errors"
 	"fmt"
 
 	"golang.org/x/sys/unix"
@@ -22,7 +23,13 @@ func fail(op, path string, err error) error {
 // mapped is a contract error that remembers the errno without saying it twice.
 type mapped struct{ kind, errno error }
 
-func (m *mapped) Error() string   { return m.kind.Error() }
+func (m *mapped) Error() string {
+	if errors.Is(m.kind, disk.ErrNoSpace) {
+		return m.errno.Error() // the operator must know which limit it is
+	}
+	return m.kind.Error()
+}
+
 func (m *mapped) Unwrap() []error { return []error{m.kind, m.errno} }
 
 func kindOf(err error) error {
@@ -31,8 +38,10 @@ func kindOf(err error) error {
 		return disk.ErrNotExist
 	case unix.EEXIST:
 		return disk.ErrExist
-	case unix.ENOSPC, unix.EDQUOT:
+	case unix.ENOSPC, unix.EDQUOT, unix.EMLINK:
 		return disk.ErrNoSpace
+	case unix.EFBIG:
+		return disk.ErrFileTooLarge
 	case unix.EMFILE, unix.ENFILE:
 		return disk.ErrTooManyFiles
 	case unix.EROFS:

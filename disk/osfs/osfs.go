@@ -237,15 +237,41 @@ func (d *Disk) SyncDir(t *task.T, name string) error {
 // Usage tells the size and free space of the file system; free is what an unprivileged
 // process may use.
 func (d *Disk) Usage(t *task.T, name string) (disk.Usage, error) {
-	adm := d.admission(name)
-	adm.enter(t)
-	defer adm.leave()
 	var st unix.Statfs_t
-	if err := retry(func() error { return unix.Statfs(name, &st) }); err != nil {
-		return disk.Usage{}, fail("statfs", name, err)
+	if err := d.statfs(t, name, &st); err != nil {
+		return disk.Usage{}, err
 	}
 	unit := blockSize(&st)
 	return disk.Usage{Total: int64(st.Blocks) * unit, Free: int64(st.Bavail) * unit}, nil
+}
+
+// Inodes counts the inodes of the file system. Those without a limit, such as Btrfs and CephFS,
+// report no total or more free ones than the total.
+func (d *Disk) Inodes(t *task.T, name string) (disk.Usage, error) {
+	var st unix.Statfs_t
+	if err := d.statfs(t, name, &st); err != nil || st.Ffree > st.Files {
+		return disk.Usage{}, err
+	}
+	return disk.Usage{Total: int64(min(st.Files, 1<<60)), Free: int64(min(st.Ffree, 1<<60))}, nil
+}
+
+func (d *Disk) statfs(t *task.T, name string, st *unix.Statfs_t) error {
+	adm := d.admission(name)
+	adm.enter(t)
+	defer adm.leave()
+	if err := retry(func() error { return unix.Statfs(name, st) }); err != nil {
+		return fail("statfs", name, err)
+	}
+	return nil
+}
+
+// FileSizeLimit is the soft limit RLIMIT_FSIZE.
+func (d *Disk) FileSizeLimit() int64 {
+	var l unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_FSIZE, &l) != nil || l.Cur >= 1<<62 {
+		return 0
+	}
+	return int64(l.Cur)
 }
 
 // DescriptorLimit is the soft limit RLIMIT_NOFILE.

@@ -100,6 +100,11 @@ func (h *Host) takeSnapshots(t *task.T) {
 	}
 }
 
+// spaceAdmitter is a Log that keeps background work from using up the producers' disk space.
+type spaceAdmitter interface {
+	AdmitTemporary(t *task.T, bytes int64) error
+}
+
 func (h *Host) writeSnapshot(t *task.T, id snapshotID, s *dueSnapshot) (bytes int, err error) {
 	b, err := encodeSnapshot(snapshotSpec{
 		epoch: id.epoch, unixMilli: t.UnixMilli(), lastTimestamp: s.lastTime,
@@ -107,6 +112,11 @@ func (h *Host) writeSnapshot(t *task.T, id snapshotID, s *dueSnapshot) (bytes in
 	})
 	if err != nil {
 		return 0, err
+	}
+	if log, ok := h.log.(spaceAdmitter); ok {
+		if err := log.AdmitTemporary(t, int64(len(b))); err != nil {
+			return 0, err
+		}
 	}
 	return len(b), checkpoint.Replace(t, h.env.Disk, h.path+"/"+id.name(), b)
 }

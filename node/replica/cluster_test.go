@@ -30,6 +30,7 @@ type cluster struct {
 	t       *testing.T
 	tk      *task.T
 	disk    disk.Disk
+	device  *simdisk.Disk
 	s       *sched.Scheduler
 	cfg     *config.Config
 	image   *meta.Image
@@ -67,7 +68,7 @@ func inCluster(t *testing.T, n int32, settings map[string]string, fn func(c *clu
 	mount := d.Mount(rt)
 	g := task.NewGroup(rt, "test")
 	g.Go("test", func(tk *task.T) {
-		c := &cluster{t: t, tk: tk, s: s, disk: mount, cfg: cfg, image: meta.Empty(), brokers: map[int32]*broker{},
+		c := &cluster{t: t, tk: tk, s: s, disk: mount, device: d, cfg: cfg, image: meta.Empty(), brokers: map[int32]*broker{},
 			cut: map[int32]bool{}, refuse: map[Key]int16{}, fetches: map[Key][]int64{}}
 		var bodies []meta.Body
 		for id := int32(1); id <= n; id++ {
@@ -108,7 +109,7 @@ func check(err error) {
 func (c *cluster) start(id int32) {
 	path := fmt.Sprint("/data/", id)
 	env := storage.Env{RT: c.tk.Runtime(), Disk: c.disk, Rand: c.s.Stream(path)}
-	dir := must(storage.OpenDir(c.tk, env, path, storage.DirConfig{RecoveryThreads: 1}))
+	dir := must(storage.OpenDir(c.tk, env, path, storage.DirConfig{RecoveryThreads: 1, ReserveBytes: reserveBytes}))
 	topic := c.cfg.Topic(nil)
 	must(dir.Load(c.tk, func(string, [16]byte) storage.Config { return LogConfig(c.cfg, &topic) }, nil))
 	b := &broker{c: c, id: id, dir: dir}

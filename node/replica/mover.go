@@ -163,6 +163,9 @@ func (x *move) advance(t *task.T) (next clock.Instant, err error) {
 			x.notUntil = t.Now().Add(throttlePause)
 			return x.notUntil, nil
 		}
+		if err := x.admit(t, look); err != nil {
+			return 0, err
+		}
 		return 0, x.copy(t, look)
 	case partition.MoveAnnounce, partition.MoveAwait:
 		x.announce(t)
@@ -171,6 +174,17 @@ func (x *move) advance(t *task.T) (next clock.Instant, err error) {
 		return 0, x.swap(t)
 	}
 	return 0, x.correct(t, look, d)
+}
+
+// admit returns storage.ErrFull unless the rest of the log fits into the new directory. If producers
+// are refused there, an unfinished copy gives its space back.
+func (x *move) admit(t *task.T, look storage.Standing) error {
+	d, copied := x.target.Dir, x.future.Size()
+	err := d.AdmitCopy(t, max(x.p.log.Size()-copied, 0))
+	if err != nil && d.Full() && copied > 0 && !x.state.Announced() {
+		return errors.Join(err, x.correct(t, look, partition.MoveDecision{Step: partition.MoveRestart, Offset: look.LogStart}))
+	}
+	return err
 }
 
 // look reads the copy's numbers, and then the log's at one instant.

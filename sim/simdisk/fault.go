@@ -41,13 +41,20 @@ const (
 	PowerLost
 	// TooManyFiles fails one call that needs a descriptor with disk.ErrTooManyFiles.
 	TooManyFiles
+	// NoInodes is SetInodes, or the inodes of SetQuota. It is effective when a call fails.
+	NoInodes
+	// NameFull fails one creation, rename, removal or truncation with disk.ErrNoSpace, without effect.
+	NameFull
+	// SyncFull is SyncError of a file, and CloseFull is CloseError, with disk.ErrNoSpace.
+	SyncFull
+	CloseFull
 	numFaults
 )
 
 var faultNames = [numFaults]string{
 	"read-error", "write-error", "sync-error", "sync-forgets", "close-error", "write-full",
 	"misdirected", "bit-rot", "slow", "stalled", "read-only", "no-space", "wiped", "power-loss",
-	"too-many-files",
+	"too-many-files", "no-inodes", "name-full", "sync-full", "close-full",
 }
 
 func (f Fault) String() string { return faultNames[f] }

@@ -112,6 +112,9 @@ func (f *file) WriteAt(t *task.T, p []byte, off int64) (int, error) {
 	if err != nil && !errors.Is(err, disk.ErrNoSpace) { // a full disk leaves nothing in doubt
 		f.n.writeFailed = f.m
 	}
+	if err == nil && off == 0 && int64(n) == f.n.size {
+		f.n.syncFailed = nil // all of it is dirty again
+	}
 	return n, err
 }
 
@@ -155,6 +158,8 @@ func (f *file) write(p []byte, off int64) (int, error) {
 	var fault error
 	part := p
 	switch {
+	case !within(off+int64(len(p)), d.limits.fileBytes):
+		part, fault = p[:max(d.limits.fileBytes-off, 0)], disk.ErrFileTooLarge
 	case d.fires(WriteError, f.path):
 		part, fault = f.part(WriteError, p), disk.ErrIO
 	case d.fires(WriteFull, f.path):
@@ -189,6 +194,16 @@ func (f *file) mayChange() error {
 	return nil
 }
 
+func (f *file) mayTruncate(size int64) error {
+	if err := f.mayChange(); err != nil {
+		return err
+	}
+	if size > f.n.size && !within(size, f.m.d.limits.fileBytes) {
+		return disk.ErrFileTooLarge
+	}
+	return f.m.d.lacksSpace(NameFull, f.path)
+}
+
 // Truncate implements disk.File.
 func (f *file) Truncate(t *task.T, size int64) error {
 	f.pins.CutAbove(t, size)
@@ -196,7 +211,7 @@ func (f *file) Truncate(t *task.T, size int64) error {
 	if err != nil {
 		return err
 	}
-	if err = f.mayChange(); err == nil {
+	if err = f.mayTruncate(size); err == nil {
 		f.m.d.note(trace.DiskTruncate, f.n.id, uint64(size), 0)
 		f.n.mtime = f.m.rt.UnixMilli()
 		f.n.truncate(f.m.d, size)
@@ -243,6 +258,9 @@ func (f *file) sync() (forgets bool, err error) {
 		return false, disk.ErrIO
 	case d.fires(SyncForgets, f.path):
 		return true, disk.ErrIO
+	}
+	if err := d.lacksSpace(SyncFull, f.path); err != nil {
+		return false, err
 	}
 	f.n.sync(d)
 	return false, nil
@@ -322,6 +340,8 @@ func (f *file) Close(t *task.T) error {
 	if f.m.d.fires(CloseError, f.path) {
 		f.m.d.effective(CloseError)
 		err = disk.ErrIO
+	} else {
+		err = f.m.d.lacksSpace(CloseFull, f.path)
 	}
 	return f.finish(t, c, "close", err)
 }

@@ -188,7 +188,7 @@ func (n *inode) write(d *Disk, p []byte, off int64) int {
 		no, at := off/sectorSize, off%sectorSize
 		k := min(int64(len(p)), sectorSize-at)
 		fresh := i == len(n.sectors) || n.sectors[i].no != no
-		if (fresh || n.sectors[i].cur == nil) && (d.used+1)*sectorSize > d.capacity {
+		if (fresh || n.sectors[i].cur == nil) && (d.used+1)*sectorSize > d.byteLimit() {
 			break
 		}
 		if fresh {

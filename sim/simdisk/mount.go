@@ -169,6 +169,9 @@ func (m *Mount) change(t *task.T, op, path string, effect func() error) error {
 			m.d.effective(ReadOnly)
 			return disk.ErrReadOnly
 		}
+		if err := m.d.lacksSpace(NameFull, path); err != nil {
+			return err
+		}
 		return effect()
 	})
 }
@@ -215,6 +218,9 @@ func (m *Mount) openNode(path string, mode disk.Mode) (*inode, error) {
 		dir, name := d.parent(path)
 		if dir == nil || name == "" {
 			return nil, disk.ErrNotExist
+		}
+		if err := d.mayCreate(path); err != nil {
+			return nil, err
 		}
 		n = d.newInode(false)
 		n.mtime = m.rt.UnixMilli()
@@ -274,6 +280,9 @@ func (m *Mount) MkdirAll(t *task.T, path string) error {
 				if d.readOnly {
 					d.effective(ReadOnly)
 					return disk.ErrReadOnly
+				}
+				if err := d.mayCreate(path); err != nil {
+					return err
 				}
 				next = d.newInode(true)
 				next.mtime = m.rt.UnixMilli()

@@ -64,6 +64,7 @@ type Disk struct {
 	latency  Latency
 	power    Power
 	capacity int64
+	limits   limits
 	readOnly bool
 
 	descriptorLimit int

@@ -2,6 +2,7 @@ package check
 
 import (
 	"errors"
+	"strings"
 
 	"seedlog/disk"
 	"seedlog/node/event"
@@ -10,7 +11,7 @@ import (
 )
 
 // resources checks that no directory goes offline for lack of descriptors, or for lack of space
-// while it can release ballast.
+// while it can release ballast. Only a failed sync or close of a log's own files may do that.
 type resources struct{}
 
 func (resources) Start(r *harness.Run) {
@@ -19,12 +20,21 @@ func (resources) Start(r *harness.Run) {
 		if !ok || offline.Kind != "dir-offline" {
 			return
 		}
-		ballast, _ := s.Disk.Size(offline.Dir + "/.ballast")
-		releasable := ballast > 0 && s.Disk.Count(simdisk.ReadOnly).Effective == 0
-		if errors.Is(offline.Err, disk.ErrTooManyFiles) || errors.Is(offline.Err, disk.ErrNoSpace) && releasable {
+		if errors.Is(offline.Err, disk.ErrTooManyFiles) || errors.Is(offline.Err, disk.ErrNoSpace) && couldMakeRoom(s, offline) {
 			r.Failf("needlessly-offline", s.Where(offline.Dir), "%v", offline.Err)
 		}
 	})
+}
+
+func couldMakeRoom(s *harness.Server, offline event.Storage) bool {
+	cause := offline.Err.Error()
+	inDoubt := (strings.Contains(cause, "sync ") || strings.Contains(cause, "close ")) && !strings.Contains(cause, ".tmp")
+	if inDoubt || s.Disk.Count(simdisk.ReadOnly).Effective > 0 {
+		return false
+	}
+	ballast, _ := s.Disk.Size(offline.Dir + "/.ballast")
+	_, inode := s.Disk.Size(offline.Dir + "/.ballast-00")
+	return ballast > 0 || inode && (strings.Contains(cause, "open ") || strings.Contains(cause, "mkdir "))
 }
 
 func (resources) Verify(*harness.Run) {}

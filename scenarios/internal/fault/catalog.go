@@ -37,6 +37,8 @@ func catalog() []kind {
 		{name: "pause", fault: when{anyRun, (*Plan).pause}},
 		{name: "clock-jump", fault: when{anyRun, (*Plan).clockJump}},
 		{name: "disk-full", fault: when{anyRun, (*Plan).diskFull}},
+		{name: "no-inodes", fault: when{anyRun, (*Plan).exhaustInodes}},
+		{name: "disk-quota", fault: when{anyRun, (*Plan).exceedQuota}},
 		{name: "no-descriptors", fault: when{anyRun, (*Plan).exhaustDescriptors}},
 		{name: "foreign-file", fault: &foreignFiles{}},
 		{name: "read-only", fault: when{anyRun, (*Plan).readOnly}},

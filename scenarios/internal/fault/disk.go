@@ -54,7 +54,7 @@ func (p *Plan) wipe(rng *rand.Rand) (fired, effective bool) {
 	s.Recovery.BeforeCrash(false)
 	s.Kill()
 	s.Disk.Wipe()
-	s.Disk.SetCapacity(harness.DiskBytes)
+	s.RestoreSpace()
 	s.Disk.SetReadOnly(false)
 	p.Run.Monitor.Wiped(s.Node)
 	s.Formatting = true
@@ -96,7 +96,8 @@ type rate struct {
 // drawDiskRates switches on faults that strike calls of the disk. Write and sync errors take
 // a directory offline until the operator restarts the node.
 func (p *Plan) drawDiskRates(rng *rand.Rand) {
-	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled, simdisk.TooManyFiles} {
+	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled, simdisk.TooManyFiles,
+		simdisk.NameFull, simdisk.SyncFull, simdisk.CloseFull} {
 		on, every := rng.IntN(6) == 0, harness.LogUniform[int64](rng, 20, 800)
 		if on {
 			p.rates = append(p.rates, &rate{fault: f, every: every})
@@ -137,12 +138,42 @@ const maxEvery = 1 << 20
 
 // diskFull leaves almost no space, as another process would, or a little more than the reserve.
 func (p *Plan) diskFull(rng *rand.Rand) (fired, effective bool) {
+	return p.limitSpace(rng, "disk-full", func(d *simdisk.Disk) { d.SetCapacity(fewBytes(rng, d)) })
+}
+
+// exhaustInodes is diskFull for the number of files.
+func (p *Plan) exhaustInodes(rng *rand.Rand) (fired, effective bool) {
+	return p.limitSpace(rng, "no-inodes", func(d *simdisk.Disk) { d.SetInodes(fewInodes(rng, d)) })
+}
+
+// exceedQuota limits the bytes or the files while the file system shows plenty of both.
+func (p *Plan) exceedQuota(rng *rand.Rand) (fired, effective bool) {
+	return p.limitSpace(rng, "disk-quota", func(d *simdisk.Disk) {
+		if rng.IntN(2) == 0 {
+			d.SetQuota(fewBytes(rng, d), 0)
+		} else {
+			d.SetQuota(0, fewInodes(rng, d))
+		}
+	})
+}
+
+func fewBytes(rng *rand.Rand, d *simdisk.Disk) int64 {
+	return d.Used() + rng.Int64N(8<<10) + rng.Int64N(2)*rng.Int64N(1+d.Used()/3)
+}
+
+func fewInodes(rng *rand.Rand, d *simdisk.Disk) int64 {
+	return d.UsedInodes() + rng.Int64N(3) + rng.Int64N(2)*rng.Int64N(1+d.UsedInodes()/3)
+}
+
+// limitSpace applies a limit to one disk for a while.
+func (p *Plan) limitSpace(rng *rand.Rand, name string, limit func(*simdisk.Disk)) (fired, effective bool) {
 	s := p.PickServer(rng)
-	d, before := s.Disk, s.TimesFull
-	d.SetCapacity(d.Used() + rng.Int64N(8<<10) + rng.Int64N(2)*rng.Int64N(1+d.Used()/3))
+	before := s.TimesFull
+	limit(s.Disk)
+	s.SpaceLimited = true
 	p.After(harness.LogUniform(rng, 500*time.Millisecond, 10*time.Second), func() {
-		d.SetCapacity(harness.DiskBytes)
-		p.Run.CountFault("disk-full", s.TimesFull > before)
+		s.RestoreSpace()
+		p.Run.CountFault(name, s.TimesFull > before)
 	})
 	return false, false
 }

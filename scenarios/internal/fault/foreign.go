@@ -28,7 +28,7 @@ func (*foreignFiles) Applies(*harness.Run) bool { return true }
 
 func (f *foreignFiles) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
-	if !s.Ready() || s.Disk.Capacity() < harness.DiskBytes {
+	if !s.Ready() || s.SpaceLimited {
 		return false, false
 	}
 	if len(f.placed) == 0 {

@@ -25,15 +25,26 @@ type Server struct {
 	Booting bool
 	// Formatting is set while its new disk is formatted.
 	Formatting bool
+	// SpaceLimited is set while a fault limits the bytes or inodes of its disk.
+	SpaceLimited bool
 }
 
 // addServer adds a machine to the run.
 func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *Server {
 	dc.Capacity = DiskBytes
 	s := &Server{Node: r.AddNode(r.World.AddMachine(name, dc, cp)), r: r, Settings: make(map[string]string)}
+	s.RestoreSpace()
 	r.Servers = append(r.Servers, s)
 	r.Brokers = append(r.Brokers, s.Machine)
 	return s
+}
+
+// RestoreSpace gives the disk its usual size and inodes, and no quota.
+func (s *Server) RestoreSpace() {
+	s.SpaceLimited = false
+	s.Disk.SetCapacity(DiskBytes)
+	s.Disk.SetInodes(DiskBytes / (16 << 10))
+	s.Disk.SetQuota(0, 0)
 }
 
 // ServerOn finds what the run knows of a machine, or nil.

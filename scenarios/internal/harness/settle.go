@@ -106,7 +106,7 @@ func (r *Run) Heal() {
 	r.World.Sched.SetConfig(sched.Calm())
 	for _, s := range r.Servers {
 		s.Disk.CalmDown()
-		s.Disk.SetCapacity(DiskBytes)
+		s.RestoreSpace()
 		s.Resume()
 	}
 }

@@ -1,0 +1,50 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"seedlog/storage"
+)
+
+// reserveBytes is the reserve of the brokers of a cluster, which share one disk.
+const reserveBytes = 1 << 20
+
+// leaveFree fills the disk, as another process would.
+func (c *cluster) leaveFree(bytes int64) {
+	c.device.WriteFile("/data/filler", make([]byte, 16*reserveBytes))
+	c.device.SetCapacity(c.device.Used() + bytes)
+	c.pass(time.Second)
+}
+
+func (c *cluster) pass(d time.Duration) { c.tk.Sleep(c.tk.Now().Add(d)) }
+
+func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
+	inCluster(t, 1, nil, func(c *cluster) {
+		k := c.create(7, 1)
+		c.hear()
+		c.produce(1, k, 20)
+		p := must(c.brokers[1].m.Partition(k))
+		target := must(storage.OpenDir(c.tk, storage.Env{RT: c.tk.Runtime(), Disk: c.disk}, "/data/target", storage.DirConfig{ReserveBytes: reserveBytes}))
+		x := &move{p: p, target: Dir{Dir: target}, future: must(target.CreateFuture(c.tk, p.topic, k.Topic, 0, p.log.Config()))}
+		step := func() int64 {
+			x.step(c.tk)
+			return x.future.Size()
+		}
+		c.leaveFree(reserveBytes * 3 / 2)
+		if step() != 0 {
+			panic("the copy took the producers' space")
+		}
+		c.leaveFree(3 * reserveBytes)
+		if step() == 0 {
+			panic("the copy does not go on when there is space")
+		}
+		c.produce(1, k, 1)
+		x.state.Abandon() // it has not caught up
+		c.leaveFree(reserveBytes / 2)
+		if step() != 0 {
+			panic("the copy keeps its space while producers are refused")
+		}
+		check(target.Close(c.tk))
+	})
+}

@@ -1,0 +1,187 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/sim/simdisk"
+)
+
+// sealRecords seals one segment of 10 kB records with the keys [from, to), after an older value of the first.
+func sealRecords(t *task.T, l *Log, from, to int) {
+	pairs := []string{fmt.Sprintf("%d=old", from)}
+	for i := from; i < to; i++ {
+		pairs = append(pairs, fmt.Sprintf("%d=%s", i, strings.Repeat("v", 10_000)))
+	}
+	sealKeyed(t, l, pairs...)
+}
+
+// onSmallDisk runs main with a compacted log on a disk of 16 MiB, with a reserve of 1 MiB.
+func onSmallDisk(t *testing.T, cfg Config, main func(t *task.T, m *machine, d *Dir, l *Log)) {
+	m := newMachine(t, 1)
+	m.d.SetCapacity(16 << 20)
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		cfg.Compact = true
+		main(tk, m, d, must(d.Create(tk, "a", [16]byte{1}, 0, cfg)))
+	})
+}
+
+func tryCompact(t *task.T, l *Log, meanwhile func(*task.T, int64)) error {
+	_, err := (&Compactor{MapBytes: 1 << 20, MapLoadPPM: 900_000, Throttle: meanwhile}).Compact(t, l, false)
+	return err
+}
+
+func TestCompactionThatDoesNotFitRefusesNoProducer(t *testing.T) {
+	for _, size := range []int{1, 20_000} { // of the appends during the compaction
+		onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {
+			other := must(d.Create(tk, "b", [16]byte{2}, 0, Config{}))
+			sealRecords(tk, l, 0, 800)
+			before := m.d.Used()
+			err := tryCompact(tk, l, func(tk *task.T, _ int64) { must(other.Append(tk, 0, batchOf(1, size, 0, nil), Client)) })
+			expectErr("compaction", err, ErrFull)
+			expect("times full", m.events.count(DirFull), 0)
+			ensure(m.d.Used()-other.Size() < before+64<<10, "the compaction left its files")
+		})
+	}
+}
+
+func TestCompactionOfManySegmentsReusesTheirSpace(t *testing.T) {
+	onSmallDisk(t, Config{FileDeleteDelayMs: 60_000}, func(tk *task.T, m *machine, _ *Dir, l *Log) {
+		for i := range 12 {
+			sealRecords(tk, l, 100*i, 100*i+100)
+		}
+		check(tryCompact(tk, l, nil))
+		expect("records", len(readCommitted(tk, l)), 1200)
+		expect("times full", m.events.count(DirFull), 0)
+	})
+}
+
+func TestCompactionMakesRoomOnAFullDisk(t *testing.T) {
+	onSmallDisk(t, Config{SegmentBytes: 1 << 20}, func(tk *task.T, _ *machine, d *Dir, l *Log) {
+		value := "k=" + strings.Repeat("v", 10_000)
+		for !d.Full() {
+			_, err := l.Append(tk, 0, keyedBatch(1, nil, value), Client)
+			ensure(err == nil || errors.Is(err, ErrFull), "append: %v", err)
+		}
+		l.SetHighWatermark(l.LogEndOffset())
+		check(tryCompact(tk, l, nil))
+		tk.Sleep(tk.Now().Add(time.Second))
+		must(l.Append(tk, 0, keyedBatch(1, nil, value), Client))
+	})
+}
+
+func TestMovedReplicaLeavesSpaceForProducers(t *testing.T) {
+	onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {
+		future := must(d.CreateFuture(tk, "b", [16]byte{2}, 0, Config{}))
+		ensure(fillLog(tk, future, Coordinator) > 12<<20, "the copy was refused early")
+		expect("times full", m.events.count(DirFull), 0)
+		ensure(fillLog(tk, l, Client) > 900<<10, "producers have less than the reserve left")
+	})
+}
+
+func TestEveryLackOfRoomIsFull(t *testing.T) {
+	limits := map[string]func(d *simdisk.Disk){
+		"inodes":          func(d *simdisk.Disk) { d.SetInodes(d.UsedInodes()) },
+		"quota of bytes":  func(d *simdisk.Disk) { d.SetQuota(d.Used(), 0) },
+		"quota of inodes": func(d *simdisk.Disk) { d.SetQuota(0, d.UsedInodes()) },
+	}
+	cfg := func(string, [16]byte) Config { return Config{SegmentBytes: 30_000} }
+	for name, limit := range limits {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t, 1)
+			m.d.SetInodes(10_000)
+			var stored int
+			m.boot(func(tk *task.T, env Env) {
+				d := openWithReserve(tk, env)
+				for i := range int32(2 * ballastInodes) {
+					l := must(d.Create(tk, "a", [16]byte{1}, i, cfg("", [16]byte{})))
+					must(l.Append(tk, 0, batchOf(1, 10_000, 0, nil), Client))
+				}
+				limit(m.d)
+				stored = len(batchOf(1, 10_000, 0, nil)) + fillLog(tk, d.Logs()[0], Client)
+				fillLog(tk, d.Logs()[1], Coordinator)
+				_, err := d.Create(tk, "b", [16]byte{2}, 0, Config{})
+				expectErr("create", err, ErrFull)
+				check(d.CloseClean(tk, 1))
+			})
+			for i := range 2 * ballastInodes {
+				m.boot(func(tk *task.T, env Env) {
+					d := openWithReserve(tk, env)
+					logs := must(d.Load(tk, cfg, nil))
+					expect("bytes", len(readAll(tk, logs[0], ToLogEnd)), stored)
+					if check(d.Err()); i%8 != 0 {
+						check(d.CloseClean(tk, 1))
+					}
+				})
+			}
+			m.boot(func(tk *task.T, env Env) {
+				d := openWithReserve(tk, env)
+				logs := must(d.Load(tk, cfg, nil))
+				tk.Go("housekeeping", d.Run)
+				for _, l := range logs[1:] {
+					check(d.Delete(tk, l))
+				}
+				tk.Sleep(tk.Now().Add(2 * time.Minute))
+				ensure(fillLog(tk, logs[0], Client) > 100_000, "deleting logs made no room")
+			})
+		})
+	}
+}
+
+func TestSegmentsStayBelowTheFileSizeLimit(t *testing.T) {
+	m := newMachine(t, 1)
+	m.d.SetFileSizeLimit(50_000)
+	m.boot(func(tk *task.T, env Env) {
+		l := must(openWithReserve(tk, env).Create(tk, "a", [16]byte{1}, 0, Config{Compact: true}))
+		sealRecords(tk, l, 0, 30)
+		compactNow(tk, l)
+		expect("records", len(readCommitted(tk, l)), 30)
+		_, err := l.Append(tk, 0, batchOf(1, 50_000, 0, nil), Client)
+		expectErr("a batch above the limit", err, ErrBatchTooLarge)
+	})
+}
+
+func TestCheckpointSurvivesALackOfSpaceInAnyCall(t *testing.T) {
+	for _, fault := range []simdisk.Fault{simdisk.NameFull, simdisk.WriteFull, simdisk.SyncFull, simdisk.CloseFull} {
+		for skip := range 3 {
+			onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, _ *Log) {
+				in := m.d.Arm(&simdisk.Injection{Fault: fault, Skip: skip, Match: func(path string) bool { return strings.Contains(path, ".tmp") }})
+				for range 3 {
+					check(d.CheckpointHighWatermarks(tk))
+				}
+				ensure(in.Fired && d.Err() == nil, "%v in call %d: fired %v, directory: %v", fault, skip, in.Fired, d.Err())
+			})
+		}
+	}
+}
+
+func TestRetentionDeletesWithoutFreeInodes(t *testing.T) {
+	m := newMachine(t, 1)
+	m.d.SetInodes(10_000)
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		for i := range int32(ballastInodes) {
+			l := must(d.Create(tk, "a", [16]byte{1}, i, Config{Delete: true, RetentionMs: 1, RetentionBytes: -1}))
+			must(l.Append(tk, 0, batchOf(1, 100, 1, nil), Client))
+			l.SetHighWatermark(1)
+			check(l.Roll(tk))
+			must(l.Append(tk, 0, batchOf(1, 100, 1, nil), Client))
+			l.SetHighWatermark(2)
+		}
+		m.d.SetInodes(m.d.UsedInodes())
+		var moves []*StartMove
+		for _, l := range d.Logs() {
+			moves = append(moves, must(l.PlanRetention(tk)))
+		}
+		MoveLogStarts(tk, moves)
+		check(d.Err())
+		for _, l := range d.Logs() {
+			expect("size", l.Size(), int64(0))
+		}
+	})
+}
