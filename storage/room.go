@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// filesPerRoll is the new files of a roll, and the most that a replacement has.
-	filesPerRoll = 4
+	// filesPerRoll bounds the files of a segment: its log, three indexes and a producer snapshot.
+	filesPerRoll = 5
 	// filesPerLog is the inodes of a new log, with those that are temporary.
 	filesPerLog = 8
 	// reserveFiles is the inodes that producers leave, besides two for each log.
