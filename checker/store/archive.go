@@ -15,6 +15,8 @@ type Archive struct {
 	removed map[int64]bool // offsets of records
 	decoded map[batchID][]logfile.Record
 	end     int64
+	// OnEmptied, if set, is called when a batch is accepted because a repair emptied it.
+	OnEmptied func()
 }
 
 // NewArchive returns an empty archive.
@@ -60,8 +62,22 @@ func (a *Archive) find(b *logfile.Batch) *archived {
 		if slices.Contains(e.versions, idOf(b)) || placeholder && e.dropped && e.original.Epoch == b.Epoch {
 			return e
 		}
+		if e.dropped && emptied(&e.original, b) {
+			e.versions = append(e.versions, idOf(b))
+			if a.OnEmptied != nil {
+				a.OnEmptied()
+			}
+			return e
+		}
 	}
 	return nil
+}
+
+// emptied reports whether b is a transactional batch without its records. A repair writes that for
+// an aborted batch which compaction had dropped and the other replica still has.
+func emptied(was, b *logfile.Batch) bool {
+	return b.Count == 0 && b.IsTransactional() && !was.IsControl() && b.Base == was.Base && b.Epoch == was.Epoch &&
+		b.ProducerID == was.ProducerID && b.ProducerEpoch == was.ProducerEpoch && b.BaseSequence == was.BaseSequence
 }
 
 // add notes that compaction replaced a batch by another, or by nothing if now is nil.

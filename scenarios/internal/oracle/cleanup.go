@@ -93,6 +93,7 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	})
 	if c.r.archives[name] == nil {
 		c.r.archives[name] = store.NewArchive()
+		c.r.archives[name].OnEmptied = func() { c.r.World.Probe("excused-batch-emptied-by-repair") }
 	}
 	reliesOn, v := c.r.archives[name].CheckSwap(p, swap)
 	if intact(s, dir) {
