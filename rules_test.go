@@ -10,7 +10,7 @@ import "strings"
 
 // pure packages decide: input in, decision out.
 var pure = []string{
-	"node/internal/acl", "node/internal/quota", "node/internal/stall",
+	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/stall",
 	"wheel", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
 	"node/event", "node/config", "node/sasl", "node/internal/assignor", "node/internal/consumer", "checker", "checker/...",

@@ -12,6 +12,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/controller"
+	"seedlog/node/internal/logreport"
 	"seedlog/node/meta"
 )
 
@@ -86,6 +87,9 @@ func (b *broker) becomeReady() {
 // metadataChanged has the broker report at once when the metadata shows it unregistered or
 // fenced: it need not be so for longer than a report takes.
 func (b *broker) metadataChanged(d *meta.Delta) {
+	if lostLeader(d, b.l.cfg.NodeID) {
+		b.due.Raise()
+	}
 	if !slices.Contains(d.Brokers, b.l.cfg.NodeID) || !b.unfenced.IsSet() {
 		return
 	}
@@ -100,6 +104,20 @@ func (b *broker) metadataChanged(d *meta.Delta) {
 		b.released.Set() // it leads nothing; the answer that says so may have been lost
 	}
 	b.due.Raise()
+}
+
+// lostLeader reports whether the delta leaves a partition without a leader, which the broker's
+// log may then be compared for.
+func lostLeader(d *meta.Delta, broker int32) bool {
+	for i := range d.Topics {
+		for _, index := range d.Topics[i].Changed() {
+			p := d.To.Partition(d.Topics[i].ID, index)
+			if p != nil && p.Leader < 0 && len(p.Replicas) > 1 && slices.Contains(p.Replicas, broker) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // leave asks the controller to move leadership away and waits until it has, or until it
@@ -312,6 +330,8 @@ func (b *broker) previousEpoch() int64 {
 // report again.
 func (b *broker) report(t *task.T) (pause time.Duration, err error) {
 	req := b.heartbeat()
+	reports, more := b.l.replicas.LogReports(task.Knob(b.l.h.RT, "log-reports", 1, logreport.MaxPerHeartbeat))
+	logreport.Attach(req, reports)
 	resp, offset, err := b.l.routes.lifecycle.Propose(t, req, t.Now().Add(b.patience()))
 	if err != nil {
 		return 0, err
@@ -337,7 +357,7 @@ func (b *broker) report(t *task.T) (pause time.Duration, err error) {
 		if !b.seeUnfenced(t, offset) {
 			pause = min(pause, soon)
 		}
-	case r.IsFenced && !req.WantFence:
+	case r.IsFenced && !req.WantFence, more:
 		pause = min(pause, soon)
 	}
 	return pause, nil

@@ -28,6 +28,32 @@ type StateRestored struct {
 	Producers []producer.Entry
 }
 
+// ProducersExpired is reported to the simulator when a log has expired idle producers.
+type ProducersExpired struct {
+	Path   string
+	LogEnd int64
+}
+
+// ProducersDropped is reported to the simulator before a log is emptied to start again at Offset.
+type ProducersDropped struct {
+	Path   string
+	Offset int64
+	// Epoch is the leader epoch of the record below Offset, or -1 if the log does not have it.
+	Epoch int32
+}
+
+// reportDropped is called before the log is emptied. Under the Gate.
+func (l *Log) reportDropped(offset int64) {
+	if !task.Checked(l.env.RT) || l.future {
+		return
+	}
+	fact := ProducersDropped{l.path, offset, epoch.None}
+	if o := l.Offsets(); o.LogStart < offset && offset <= o.LogEnd {
+		fact.Epoch = l.EpochAt(offset - 1)
+	}
+	task.Report(l.env.RT, fact)
+}
+
 // reportHighWatermark is called before the high watermark is set to hw. Under mu.
 func (l *Log) reportHighWatermark(hw int64) {
 	if hw = min(hw, l.leo.offset); task.Checked(l.env.RT) && hw > l.hw.offset && !l.future {

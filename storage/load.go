@@ -345,7 +345,9 @@ func (l *Log) resume(t *task.T, s *segment) error {
 // log that a crash left empty has no epoch, though the one before its start was in force there.
 func (p *loading) finishEpochs(t *task.T) error {
 	before := p.epochs.Entries()
-	p.epochs.TruncateFromStart(p.start)
+	if first, _ := p.epochs.Earliest(); first.Start != p.l.epochsFrom(p.start) {
+		p.epochs.TruncateFromStart(p.start) // the entry below the start may be from before a truncation
+	}
 	p.epochs.TruncateFromEnd(p.end)
 	if p.noEpochs && p.epochs.Len() == 0 {
 		return nil // a log without epochs needs no file

@@ -269,14 +269,6 @@ func (l *Log) LatestEpoch() int32 {
 	return l.epochs.Latest()
 }
 
-// EndOffsetForEpoch is the largest known epoch at or below epoch, and where it ended: what
-// OffsetsForLeaderEpoch answers. Unknown is (-1, -1).
-func (l *Log) EndOffsetForEpoch(e int32) (int32, int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.epochs.EndOffsetFor(e, l.leo.offset)
-}
-
 // EpochAt is the leader epoch of the record at offset, -1 if unknown.
 func (l *Log) EpochAt(offset int64) int32 {
 	l.mu.Lock()

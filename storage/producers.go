@@ -93,5 +93,9 @@ func (l *Log) OngoingTxns() []producer.Txn {
 func (l *Log) ExpireProducers(nowMs int64) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
+	n := l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
+	if n > 0 && task.Checked(l.env.RT) {
+		task.Report(l.env.RT, ProducersExpired{l.path, l.leo.offset})
+	}
+	return n
 }

@@ -289,6 +289,7 @@ func (l *Log) truncateFully(t *task.T, offset int64) error {
 	if offset < 0 {
 		panic(fmt.Sprintf("storage: %s: truncating to offset %d", l.Name(), offset))
 	}
+	l.reportDropped(offset)
 	if err := l.invalidateCleanup(t, 0); err != nil {
 		return err
 	}
@@ -413,7 +414,7 @@ func (l *Log) applyStart(t *task.T, to int64) error {
 	next := l.epochs.Clone()
 	l.mu.Unlock()
 	l.observe(Event{Kind: LogStartMoved, Offset: to})
-	if next.TruncateFromStart(to) {
+	if next.TruncateFromStart(l.epochsFrom(to)) {
 		if err := l.storeEpochs(t, next); err != nil {
 			return err
 		}

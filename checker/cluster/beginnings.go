@@ -73,7 +73,8 @@ func (r *Replicas) leads(m *Partition, node, epoch int32) {
 //     that was elected since the last beginning that was judged;
 //   - or the leader itself crashed and lost it, and either as many replicas crashed since they
 //     were last in the ISR as min.insync.replicas asks for, or there are no eligible leader
-//     replicas to keep the last member out of the ISR, or were none as the others left.
+//     replicas to keep the last member out of the ISR, or were none as the others left;
+//   - or the leader was elected by an unclean recovery, and that many replicas did lose records.
 func (r *Replicas) Losses() (losses []Loss) {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
@@ -120,8 +121,12 @@ func (r *Replicas) supersededLosses(p *replicated, m *Partition) (losses []Loss)
 // lost judges a beginning.
 func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lost bool) {
 	unclean := r.State.Unclean(m.Topic) && m.strangers(p.leads, b.epoch)
-	p.leads = max(p.leads, b.epoch)
 	lawful := p.crashed(b.node) && len(p.lossy) >= r.State.lossNeeds(m)
+	if m.strangers(p.leads, b.epoch) {
+		lawful = p.lostRecords() >= r.State.lossNeeds(m)
+	}
+	p.leads = max(p.leads, b.epoch)
+	r.checkReplaced(p, m, b)
 	offset := min(b.offset, p.agrees(b.node))
 	if unclean { // who led before may still be told of, and tell, more
 		// The leader may have records of its own where others committed: what was told there is gone, too.
@@ -146,6 +151,30 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 	l := p.log(b.node)
 	empty := l.there && len(l.entries) == 0 && l.start == offset
 	return Loss{Name: p.name, Offset: offset, Epoch: b.epoch, Unclean: unclean, Wiped: wiped, Empty: empty, At: b.at}, true
+}
+
+// lostRecords counts the replicas that a crash took records from.
+func (p *replicated) lostRecords() (n int) {
+	for _, c := range p.lossy {
+		if c.lost {
+			n++
+		}
+	}
+	return n
+}
+
+// checkReplaced is I4 for a leader whose disk was replaced and that has fetched nothing since. No
+// other replica may hold records that were committed by then, whatever the topic's settings.
+func (r *Replicas) checkReplaced(p *replicated, m *Partition, b beginning) {
+	if b.offset > 0 || p.log(b.node).misses == 0 {
+		return
+	}
+	for _, id := range m.Replicas {
+		l := p.log(id)
+		if id != b.node && len(l.entries) > 0 && l.entries[0].Base < min(p.log(b.node).misses, p.told, p.agrees(id)) {
+			r.v.Failf("I4", p.name, "node %d leads in epoch %d with the empty log of a replaced disk, and node %d has committed records", b.node, b.epoch, id)
+		}
+	}
 }
 
 // LedIn is who has led a partition in an epoch, or -1.

@@ -9,13 +9,13 @@ func (s *State) Unclean(topic string) bool {
 }
 
 // elected is I3 for elections: who is elected was in the ISR or eligible, unless there was
-// nobody left who did not just come back from a crash, or the topic allows others and none of
+// nobody left who did not just come back from a crash or lose its directory, or the topic allows others and none of
 // those who are left may lead. Such a leader is marked as recovering (KIP-704).
 func (s *State) elected(was, p *Partition, at int64) {
 	if ended(was, p) && same(p.Replicas, target(was)) {
 		return // a reassignment is done, which lets in and elects at once
 	}
-	if p.Leader < 0 || slices.Contains(was.ISR, p.Leader) || slices.Contains(was.ELR, p.Leader) {
+	if p.Leader < 0 || was.Member(p.Leader) && !s.dirLost(was, p.Leader) {
 		return
 	}
 	p.stranger = p.LeaderEpoch
@@ -23,13 +23,20 @@ func (s *State) elected(was, p *Partition, at int64) {
 		s.v.Failf("R6", p.Name(), "broker %d, which was neither in the ISR %v nor eligible %v, is elected in epoch %d and not recovering (metadata offset %d)", p.Leader, was.ISR, was.ELR, p.LeaderEpoch, at)
 	}
 	p.strange = append(p.strange, epochSpan{p.LeaderEpoch - 1, p.LeaderEpoch})
-	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), func(id int32) bool { return slices.Contains(s.came, id) })
+	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), func(id int32) bool { return slices.Contains(s.came, id) || s.dirLost(was, id) })
 	switch alive := s.mayLead(p, left); {
 	case s.Unclean(p.Topic) && len(alive) > 0:
 		s.passed = append(s.passed, passedOver{p, p.Leader, p.LeaderEpoch, alive, at})
 	case len(left) > 0 && !s.Unclean(p.Topic):
 		s.v.Failf("I3", p.Name(), "broker %d is elected in epoch %d, and was neither in the ISR %v nor eligible %v (metadata offset %d)", p.Leader, p.LeaderEpoch, was.ISR, was.ELR, at)
 	}
+}
+
+// dirLost reports whether a broker lacks the directory of its replica. Sole replicas do not count:
+// their brokers name a new directory before they are elected.
+func (s *State) dirLost(p *Partition, id int32) bool {
+	b := s.Broker(id)
+	return b != nil && len(p.Replicas) > 1 && p.lost(b)
 }
 
 // passedOver is an unclean election, and the members that could have been elected.

@@ -29,6 +29,9 @@ func (s *State) checkPartition(p *Partition, at int64) {
 		}
 	}
 	for _, id := range p.ELR {
+		if slices.Contains(p.replaced, id) {
+			fail("I8", "broker %d stays eligible although its replica was replaced", id)
+		}
 		if !slices.Contains(p.Replicas, id) {
 			fail("I8", "eligible leader %d is no replica", id)
 		}
@@ -61,12 +64,12 @@ func (s *State) checkPartition(p *Partition, at int64) {
 }
 
 // forgets reports whether a broker that was in the ISR or eligible is neither without a reason: an
-// ISR that is large enough, its new start, a reassignment or an unclean election in the same batch.
+// ISR that is large enough, its new start or directory, a reassignment or an unclean election in the same batch.
 func (s *State) forgets(p *Partition, id int32) bool {
 	switch {
 	case s.loading, !s.ELR(), s.elrEnds, len(p.ISR) >= s.MinISR(p), p.stranger == p.LeaderEpoch && p.LeaderEpoch > p.wasEpoch:
 		return false
-	case slices.Contains(p.ELR, id), slices.Contains(p.ISR, id), !slices.Contains(p.Replicas, id):
+	case slices.Contains(p.ELR, id), slices.Contains(p.ISR, id), !slices.Contains(p.Replicas, id), slices.Contains(p.replaced, id):
 		return false
 	}
 	return s.Broker(id) != nil && !slices.Contains(s.came, id)

@@ -52,6 +52,7 @@ type replica struct {
 	checked int64 // compared with the committed log up to here
 	floor   int64 // what lies below is deleted
 	anew    int64 // where it began with nothing: of producers below it knows none
+	misses  int64 // what was committed when its disk was replaced, until it has records again
 }
 
 // crash is an unclean end of a replica.
@@ -108,6 +109,9 @@ func (r *Replicas) See(node int32, name string, id ID, start int64, entries []En
 		p.named[key] = e.CRC
 	}
 	l.entries, l.start, l.there = entries, start, true
+	if l.end() > 0 {
+		l.misses = 0
+	}
 	if len(entries) > 0 && entries[0].Base < l.anew {
 		l.anew = 0 // a crash brought back what was there before
 	}
@@ -191,9 +195,17 @@ func (r *Replicas) Crashed(node int32, lost func(name string) bool) {
 
 // Wiped notes that a node's disk was replaced by an empty one.
 func (r *Replicas) Wiped(node int32) {
-	r.Crashed(node, func(string) bool { return true })
+	r.Erased(node, func(string) bool { return true })
+}
+
+// Erased notes that some of a node's replicas were removed from its disk while it was down.
+func (r *Replicas) Erased(node int32, erased func(name string) bool) {
+	r.Crashed(node, erased)
 	for _, p := range r.list {
-		*p.log(node) = replica{}
+		if !erased(p.name) {
+			continue
+		}
+		*p.log(node) = replica{misses: p.told}
 		for i := range p.lossy {
 			p.lossy[i].wiped = p.lossy[i].wiped || p.lossy[i].node == node
 		}

@@ -40,9 +40,11 @@ type Partition struct {
 	recovering bool
 	// wasELR is who was eligible beside the ISR.
 	wasELR []int32
+	// replaced are the members of the ELR that got a new directory for a lost one in this batch.
+	replaced []int32
 	// wasEpoch is the leader epoch before the present batch of records.
 	wasEpoch int32
-	known    []int32 // the last known leader
+	known    []int32 // the last known ELR
 	dirs     []ID    // of each replica, or none
 	// leaders by leader epoch.
 	leaders map[int32]int32
@@ -350,7 +352,7 @@ func (p *Partition) keeps() { p.kept = max(p.kept, len(p.ISR)+len(p.ELR)) }
 func (s *State) touch(p *Partition) {
 	if !p.touched {
 		p.touched, p.wasISR, p.wasEpoch = true, slices.Clone(p.ISR), p.LeaderEpoch
-		p.wasELR = slices.Clone(p.ELR)
+		p.wasELR, p.replaced = slices.Clone(p.ELR), nil
 		if p.wasEligible = p.wasELR; len(p.ELR) == 0 {
 			p.wasEligible = slices.Clone(p.known)
 		}
@@ -416,6 +418,11 @@ func (s *State) change(r partitionChange, at int64) {
 	set(&p.Removing, r.removing)
 	if r.dirs != nil {
 		p.dirs = r.dirs
+		for _, id := range was.ELR {
+			if s.dirLost(&was, id) && !s.dirLost(p, id) {
+				p.replaced = append(p.replaced, id)
+			}
+		}
 	}
 	if r.recovering >= 0 {
 		p.recovering = r.recovering == 1

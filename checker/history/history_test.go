@@ -263,6 +263,16 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			writtenAgain(h)
 			h.Anew[0] = map[int32]int64{1: 1}
 		}},
+		{"", func(h *History) {
+			// A delayed request arrived after its producer had expired.
+			writtenAgain(h)
+			h.Sends[0].Idempotent, h.ProducersExpire, h.Expired = true, true, func(int, int64, int64) bool { return true }
+		}},
+		{"I4", func(h *History) {
+			// Producers could have expired, but none did between the two appends.
+			writtenAgain(h)
+			h.Sends[0].Idempotent, h.ProducersExpire, h.Expired = true, true, func(int, int64, int64) bool { return false }
+		}},
 		{"I4", func(h *History) {
 			// Another leader did.
 			writtenAgain(h)

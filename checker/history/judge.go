@@ -99,6 +99,12 @@ func (j *judge) unknown(p int, was, written int64) bool {
 	return false
 }
 
+// expired reports whether a late copy of an idempotent send may have been stored at an offset
+// because its producer had been idle for producer.id.expiration.ms.
+func (j *judge) expired(s *Send, at int64) bool {
+	return s.Idempotent && j.h.ProducersExpire && j.h.Expired != nil && j.h.Expired(s.Partition, s.Offset, at)
+}
+
 // sends is I4 and G1a: an acknowledged value stands at its offset until it is lawfully gone;
 // a definitely failed one is nowhere. At most one offset is acknowledged to one value.
 func (j *judge) sends() {
@@ -145,7 +151,7 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 	case stored:
 		// It may stand elsewhere only if the acknowledged place was lost, or deleted and forgotten, and a
 		// retry wrote it again.
-		if !j.lost(s.Partition, s.Offset, s.Invoke, s.LeaderEpoch) && !(j.removed(s.Partition, s.Offset) && j.unknown(s.Partition, s.Offset, at)) {
+		if !j.lost(s.Partition, s.Offset, s.Invoke, s.LeaderEpoch) && !(j.removed(s.Partition, s.Offset) && (j.unknown(s.Partition, s.Offset, at) || j.expired(s, at))) {
 			j.v.Failf("I4", where, "value %016x was acknowledged at %d and is stored at %d", s.Digest, s.Offset, at)
 		}
 	case j.removed(s.Partition, s.Offset):

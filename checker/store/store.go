@@ -255,7 +255,7 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 
 // checkEpochs is I12: the cache strictly increases in both columns and equals a rebuild
 // from the batches plus the leader's own start entries, which may name epochs without
-// batches.
+// batches. It also keeps the epoch of the record just below the log start.
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if !p.HasEpochs {
 		if o.Closed && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) {
@@ -269,7 +269,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 			v.Failf("I12", p.Name, "epoch %d from %d is followed by epoch %d from %d", a.Epoch, a.Start, b.Epoch, b.Start)
 		}
 	}
-	if len(p.Epochs) > 0 && o.Closed && p.Epochs[0].Start < o.LogStartOffset {
+	if len(p.Epochs) > 0 && o.Closed && p.Epochs[0].Start < o.LogStartOffset-1 {
 		v.Failf("I12", p.Name, "the cache begins with epoch %d from %d, the log at %d", p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
 	}
 	last, first := int32(-1), true
@@ -285,7 +285,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		switch {
 		case i < 0:
 			v.Failf("I12", p.Name, "batch %d-%d has epoch %d, which the cache lacks: %v", b.Base, b.Last, b.Epoch, p.Epochs)
-		case p.Epochs[i].Start != b.Base && !(first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset)):
+		case p.Epochs[i].Start != b.Base && !(first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1)):
 			v.Failf("I12", p.Name, "epoch %d begins with batch %d, the cache says %d", b.Epoch, b.Base, p.Epochs[i].Start)
 		}
 		first = false

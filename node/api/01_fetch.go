@@ -14,7 +14,6 @@ package api
 
 import (
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -381,30 +380,6 @@ func (op *fetchOp) look(target *fetchTarget, result *fetchResult) error {
 		return storage.ErrOffsetOutOfRange
 	}
 	return nil
-}
-
-// diverged compares the epoch of the asker's last record with the log (KIP-595). It reports
-// false if the log cannot tell where that epoch ended. A follower's end says nothing: what a
-// consumer has beyond it may be what the leader has.
-func (op *fetchOp) diverged(target *fetchTarget, result *fetchResult) (known bool) {
-	if target.asked.lastFetchedEpoch < 0 {
-		return true
-	}
-	log, logEnd := target.part.Log(), int64(math.MaxInt64)
-	if !target.leads {
-		logEnd = log.LogEndOffset()
-	}
-	epoch, end := log.EndOffsetForEpoch(target.asked.lastFetchedEpoch)
-	switch {
-	case epoch < 0 || end < 0:
-		return false
-	case end >= logEnd:
-		return true
-	}
-	if epoch < target.asked.lastFetchedEpoch || end < target.asked.offset {
-		result.diverges, result.divergeEpoch, result.divergeOffset = true, epoch, end
-	}
-	return true
 }
 
 func (op *fetchOp) fail(target *fetchTarget, result *fetchResult, code int16) {

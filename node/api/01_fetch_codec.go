@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"seedlog/net"
+	"seedlog/node/partition"
 	"seedlog/storage"
 )
 
@@ -147,6 +148,7 @@ type fetchResult struct {
 	diverges      bool
 	divergeEpoch  int32
 	divergeOffset int64
+	checksStart   bool // see partition.ChecksStartTag
 
 	leader, leaderEpoch int32
 	tellLeader          bool
@@ -285,6 +287,9 @@ func (f *fetchReply) encodeTags(w *wireWriter, p *fetchResult) {
 	if p.tellLeader {
 		n++
 	}
+	if p.checksStart {
+		n++
+	}
 	w.uvarint(n)
 	if p.diverges {
 		w.uvarint(0)
@@ -295,6 +300,10 @@ func (f *fetchReply) encodeTags(w *wireWriter, p *fetchResult) {
 	}
 	if p.tellLeader {
 		w.leaderTag(1, p.leader, p.leaderEpoch)
+	}
+	if p.checksStart {
+		w.uvarint(partition.ChecksStartTag)
+		w.uvarint(0)
 	}
 }
 

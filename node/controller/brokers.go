@@ -30,6 +30,10 @@ type session struct {
 	registered int64
 	// trustedUntil is until when a refused connection does not end the session.
 	trustedUntil clock.Instant
+	// logs are the broker's reports of partitions without a leader. noReports says that its version
+	// sends none.
+	logs      map[logKey]reportedLog
+	noReports bool
 }
 
 func newSession(epoch int64) *session {

@@ -11,7 +11,7 @@ import (
 //
 //	is a reassignment done?            reassignment.go
 //	who is eligible beside the ISR?    elr.go
-//	who leads?                         election.go
+//	who leads?                         election.go, recovery.go
 //
 // and says only what differs from now. The leader epoch grows when the leader changes, and
 // when a replica leaves: it must not be taken for one any more.
@@ -29,6 +29,13 @@ type change struct {
 	defaultDir func(broker int32) meta.UUID
 	// uncleanlyStopped is the broker that lost its tail, or -1.
 	uncleanlyStopped int32
+	// replacedBroker is the broker whose replica returns from a lost directory in another one, or -1.
+	replacedBroker int32
+	// logs are the replicas' reports; nil if this change elects nobody by them.
+	logs           *recovery
+	sendsNoReports func(broker int32) bool
+	// givesUp says that an unclean election gave up what the other replicas may hold.
+	givesUp bool
 
 	// What is wanted; begin fills in the present state.
 	isr, targetELR             []int32
@@ -47,7 +54,8 @@ func (s *State) begin(t *meta.Topic, id int32) *change {
 		partition: p, topic: t.ID, id: id, minISR: s.minISR(t.Name), elr: s.elrEnabled(),
 		acceptable:       func(b int32) bool { return s.active(b) && s.dirOnline(p, b) },
 		defaultDir:       s.defaultDir,
-		uncleanlyStopped: -1, movedBroker: -1, election: electOnline,
+		sendsNoReports:   s.sendsNoReports,
+		uncleanlyStopped: -1, replacedBroker: -1, movedBroker: -1, election: electOnline,
 		isr: p.ISR, targetELR: p.ELR, replicas: p.Replicas, adding: p.AddingReplicas, removing: p.RemovingReplicas,
 		recovery: p.LeaderRecoveryState,
 	}

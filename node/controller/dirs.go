@@ -112,10 +112,15 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 	if !online { // it failed meanwhile
 		c.isr = without(p.ISR, broker)
 	}
+	// What is in the new directory need not be what was lost, such as an older backup.
+	replaced := online && !s.dirOnline(p, broker) && len(p.Replicas) > 1 && c.elr
+	if replaced {
+		c.uncleanlyStopped, c.replacedBroker = broker, broker
+	}
 	was := c.acceptable
 	c.acceptable = func(b int32) bool {
 		if b == broker {
-			return online && s.active(b)
+			return online && !replaced && s.active(b)
 		}
 		return was(b)
 	}

@@ -87,7 +87,7 @@ func (e *electionRequest) elect(t *meta.Topic, id int32) *apiError {
 			return failf(kerr.PreferredLeaderNotAvailable, "")
 		}
 	} else {
-		c.election = electUnclean
+		c.election, c.logs = electForced, e.recoveryOf(c, 0)
 		if leader, _ := c.leader(); leader < 0 {
 			return failf(kerr.EligibleLeadersNotAvailable, "")
 		}

@@ -222,6 +222,7 @@ func TestAnotherControllerRescuesPartitions(t *testing.T) {
 		t.Errorf("%d records, and again at %v", len(records), next)
 	}
 	w.now = next
+	w.heartbeat(2, nil)
 	records, next = w.state.Expire(w.now)
 	w.append(records)
 	w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=1")

@@ -14,8 +14,10 @@ const (
 	electOnline election = iota
 	// electPreferred takes the first replica wherever it may lead.
 	electPreferred
-	// electUnclean takes any live replica before none.
+	// electUnclean takes a live replica that may lack records before none.
 	electUnclean
+	// electForced is electUnclean at an operator's request: it waits for nothing.
+	electForced
 )
 
 // elect finds a leader, and adapts ISR, ELR and recovery to how it was found.
@@ -24,6 +26,10 @@ func (c *change) elect() (leader int32) {
 	switch {
 	case unclean:
 		c.isr, c.targetELR, c.recovery = []int32{leader}, nil, 1
+		c.givesUp = c.election == electUnclean || c.election == electForced
+		if !c.acceptable(leader) { // a replaced log; its broker will name the directory
+			c.movedBroker, c.movedTo = leader, c.defaultDir(leader)
+		}
 	case leader >= 0 && len(c.isr) == 0: // from the ELR
 		c.isr, c.targetELR = []int32{leader}, without(c.targetELR, leader)
 		c.dropNeedlessELR()
@@ -44,10 +50,18 @@ func (c *change) leader() (broker int32, unclean bool) {
 			return b, false
 		}
 	}
+	unreported := func(b int32) bool { return c.sendsNoReports(b) && c.acceptable(b) }
+	if len(c.replicas) > 1 && !slices.ContainsFunc(c.replicas, unreported) {
+		if x, ok := c.recoveredLeader(); ok {
+			return x.broker, true
+		}
+		return meta.NoLeader, false
+	}
+	// There are no logs to compare, so Kafka's rules apply.
 	if b, ok := c.lastKnownLeader(); ok {
 		return b, true
 	}
-	if c.election == electUnclean {
+	if c.election == electUnclean || c.election == electForced {
 		for _, b := range c.replicas {
 			if c.acceptable(b) {
 				return b, true
@@ -67,7 +81,7 @@ func (c *change) mayBeElected(b int32) bool {
 // lastKnownLeader is who led last, once nobody is left who surely has everything.
 func (c *change) lastKnownLeader() (int32, bool) {
 	last := c.partition.LastKnownELR
-	if !c.elr || len(c.isr) > 0 || len(c.targetELR) > 0 || len(last) != 1 {
+	if !c.elr || len(c.isr) > 0 || len(c.targetELR) > 0 || len(last) == 0 {
 		return 0, false
 	}
 	return last[0], slices.Contains(c.replicas, last[0]) && c.acceptable(last[0])

@@ -11,10 +11,9 @@ import (
 //
 //	ISR member leaves, ISR stays ≥ min.insync.replicas    gone
 //	ISR member leaves, ISR below it                        joins the ELR
-//	stopped uncleanly                                      leaves ISR and ELR
-//	ISR ≥ min.insync.replicas again                        the ELR is empty
-//	ISR and ELR empty                                      the last known leader is remembered,
-//	                                                       and elected when it comes back
+//	stopped uncleanly                                      leaves ISR and ELR for the last known ELR
+//	ISR ≥ min.insync.replicas again                        the ELR and the last known ELR are empty
+//	ISR and ELR empty                                      the logs are compared; see recovery.go
 //
 // It works because the high watermark stands still while the ISR is too small. A leader that
 // has not read a higher min.insync.replicas yet would move it nevertheless, once its proposal is
@@ -71,24 +70,32 @@ func (c *change) keepLastMember() {
 	}
 }
 
-// lastKnown is who led when the ISR became empty, forgotten with a new leader. Where the ISR
-// had no leader any more, each of its members is as good; so is who was eligible last, where the
-// one who led is no replica any more.
-func (c *change) lastKnown(leader int32) []int32 {
-	p := c.partition
-	switch {
-	case !c.elr || leader >= 0:
+// lastKnown is the last known ELR: the replicas that had all committed records until they stopped
+// uncleanly. While the ISR is empty, the last leader comes first, as Kafka expects.
+func (c *change) lastKnown(leader int32) (list []int32) {
+	if !c.elr || c.isrSuffices() || c.givesUp {
 		return nil
-	case len(c.isr) == 0 && len(p.ISR) > 0 && p.Leader >= 0:
-		return within([]int32{p.Leader}, c.replicas)
-	case len(c.isr) == 0 && len(p.ISR) > 0:
-		return within(p.ISR[:1], c.replicas)
 	}
-	last := within(p.LastKnownELR, c.replicas)
-	if eligible := within(p.ELR, c.replicas); len(last)+len(c.isr)+len(c.targetELR) == 0 && len(eligible) > 0 {
-		return eligible[:1]
+	p := c.partition
+	add := func(brokers ...int32) {
+		for _, b := range brokers {
+			eligible := slices.Contains(c.isr, b) || leader >= 0 && slices.Contains(c.targetELR, b)
+			if slices.Contains(c.replicas, b) && !eligible && !slices.Contains(list, b) {
+				list = append(list, b)
+			}
+		}
 	}
-	return last
+	if len(c.isr) == 0 {
+		add(p.Leader)
+		add(p.ISR...)
+	}
+	add(p.LastKnownELR...)
+	add(within([]int32{c.uncleanlyStopped}, slices.Concat(p.ISR, p.ELR))...)
+	if leader < 0 && slices.Contains(list, c.replacedBroker) { // any other replica may have more
+		add(c.replicas...)
+		list = append(without(list, c.replacedBroker), c.replacedBroker)
+	}
+	return list
 }
 
 // elrBegins is what the cluster needs when eligible leader replicas begin to be kept: one

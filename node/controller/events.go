@@ -14,8 +14,8 @@ const (
 	HowOnline    = "online"     // the first of the ISR that may lead
 	HowPreferred = "preferred"  // back to the first replica, from one that may lead, too
 	HowELR       = "elr"        // an eligible leader replica (KIP-966)
-	HowLastKnown = "last-known" // who led last, after ISR and ELR were empty; may have lost records
-	HowUnclean   = "unclean"    // any live replica; has likely lost records
+	HowLastKnown = "last-known" // a last known ELR member, after ISR and ELR were empty; may have lost records
+	HowUnclean   = "unclean"    // any other replica; has likely lost records
 	HowNone      = "none"       // nobody may lead
 )
 
@@ -222,7 +222,7 @@ func partitionEvents(topic string, id int32, old, now *meta.Partition, planned b
 	}
 	if old.Leader != now.Leader {
 		previous := old.Leader
-		if previous < 0 && len(old.LastKnownELR) == 1 {
+		if previous < 0 && len(old.LastKnownELR) > 0 {
 			previous = old.LastKnownELR[0]
 		}
 		emit(LeaderChanged{topic, id, now.Leader, previous, now.LeaderEpoch, how(old, now), planned})

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"seedlog/node/internal/logreport"
 	"seedlog/node/meta"
 )
 
@@ -18,6 +19,10 @@ type ghost struct {
 	joined map[memberKey]int64
 	// proposed: the present command is a leader's, which has the answer before the metadata.
 	proposed bool
+	// forced: the present command is an operator's election.
+	forced bool
+	// reports: the brokers report their logs, unlike Kafka's.
+	reports bool
 	// voluntary is the partition whose reassignment the present command replaces or cancels.
 	voluntary partitionKey
 	before    *meta.Image
@@ -209,11 +214,41 @@ func (g *ghost) follow(k partitionKey, old, now *meta.Partition) {
 		return
 	}
 	if now.Leader != old.Leader {
+		g.judgeRecovery(k, old, now)
 		if now.LeaderRecoveryState == 1 || !g.state.elrEnabled() {
 			l.hw = min(l.hw, l.leo[now.Leader]) // lawful, and marked; or the hole that ELR closes
 		}
 		l.seen = map[int32]int{now.Leader: l.leo[now.Leader]}
 	}
+}
+
+// judgeRecovery: unless an unclean election was allowed, no last known ELR member has more than
+// the leader that a recovery elects.
+func (g *ghost) judgeRecovery(k partitionKey, old, now *meta.Partition) {
+	recovered := len(old.ISR)+len(old.ELR) == 0 && !g.nodes[now.Leader].lossy
+	if !recovered || !g.reports || g.forced || g.state.uncleanElection(g.state.image.TopicByID(k.topic).Name) {
+		return
+	}
+	for _, b := range within(old.LastKnownELR, now.Replicas) {
+		if l := g.truth(k); l.leo[b] > l.leo[now.Leader] {
+			g.t.Fatalf("%v: %d is elected with %d records, and %d has %d: %+v", k, now.Leader, l.leo[now.Leader], b, l.leo[b], *old)
+		}
+	}
+}
+
+// logReports is what a broker reports of its replicas without a leader.
+func (g *ghost) logReports(b int32) (reports []logreport.Report) {
+	for t := range g.state.image.Topics() {
+		for id, p := range t.Partitions {
+			if p.Leader < 0 && slices.Contains(p.Replicas, b) && g.serves(p, b) {
+				reports = append(reports, logreport.Report{
+					Topic: t.ID, Partition: int32(id), LeaderEpoch: p.LeaderEpoch,
+					LogEnd: int64(g.truth(partitionKey{t.ID, int32(id)}).leo[b]), Replaced: !g.state.dirOnline(p, b),
+				})
+			}
+		}
+	}
+	return reports
 }
 
 // judgeMembers is I3, and that nobody stays in an ISR over a restart.
@@ -255,7 +290,7 @@ func (g *ghost) judgeLeader(p *meta.Partition) {
 	if len(candidates) == 0 {
 		candidates = p.ELR
 	}
-	if len(candidates) == 0 {
+	if len(candidates) == 0 && len(p.Replicas) == 1 {
 		candidates = p.LastKnownELR
 	}
 	for _, b := range candidates {

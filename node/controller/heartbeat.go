@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/internal/logreport"
 	"seedlog/node/meta"
 )
 
@@ -43,13 +44,22 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	}
 	b := s.image.Broker(r.BrokerID)
 	x := s.touch(b, r, in.Now)
+	reports, supported := logreport.Read(r)
+	if !supported && !x.noReports { // unclean elections may have waited for its reports
+		s.timers.rescueAt = in.Now
+	}
+	x.noReports = !supported
 	resp.IsCaughtUp = x.caughtUp(b, r.CurrentMetadataOffset)
 	records := s.offlineDirs(b, r.OfflineLogDirs)
 	records = append(records, s.cordonDirs(b, r.CordonedLogDirs)...)
 	next := s.after(records)
 	b = next.image.Broker(r.BrokerID)
 	v := next.judge(b, x, r)
-	records = append(records, next.move(b, v)...)
+	moved := next.move(b, v)
+	if len(reports) > 0 {
+		next = next.after(moved)
+	}
+	records = slices.Concat(records, moved, next.takeReports(x, reports, in.Now))
 	resp.IsFenced = v == staysFenced || v == becomesFenced || v == mayStop
 	resp.ShouldShutdown = v == mayStop
 	switch v {

@@ -176,7 +176,7 @@ func TestAnUnregisteredBrokerIsNotEligible(t *testing.T) {
 	if r := w.do(req).(*kmsg.UnregisterBrokerResponse); r.ErrorCode != 0 {
 		t.Fatal(kerr.ErrorForCode(r.ErrorCode))
 	}
-	w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=0")
+	w.want("t", "leader=2 isr=[2] elr=[] last=[1] recovering=0")
 	if r := w.do(req).(*kmsg.UnregisterBrokerResponse); r.ErrorCode != kerr.BrokerIDNotRegistered.Code {
 		t.Errorf("%+v", r)
 	}

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"seedlog/clock"
+	"seedlog/node/internal/logreport"
 	"seedlog/node/meta"
 )
 
@@ -79,7 +80,7 @@ const brokers = 5
 func newMachine(r *rapid.T) *machine {
 	props := map[string]string{"min.insync.replicas": rapid.SampledFrom([]string{"1", "2", "3"}).Draw(r, "min")}
 	m := &machine{r: r, ghost: ghost{world: newWorld(r, props), nodes: map[int32]*node{}, logs: map[partitionKey]*ghostLog{}, joined: map[memberKey]int64{}}}
-	m.before = m.state.image
+	m.before, m.reports = m.state.image, rapid.Bool().Draw(r, "reports")
 	for id := int32(1); id <= brokers; id++ {
 		m.nodes[id] = &node{dirs: []meta.UUID{{9, byte(id), 1}, {9, byte(id), 2}}[:1+id%2]}
 		m.boot(id, -1)
@@ -96,8 +97,9 @@ func (m *machine) ask(r *rapid.T, req kmsg.Request) kmsg.Response {
 	from := len(m.log)
 	resp := m.do(req)
 	_, m.proposed = req.(*kmsg.AlterPartitionRequest)
+	_, m.forced = req.(*kmsg.ElectLeadersRequest)
 	m.judge(m.log[from:])
-	m.proposed = false
+	m.proposed, m.forced = false, false
 	return resp
 }
 
@@ -106,6 +108,9 @@ func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest))
 	m.nodes[id].knows = m.state.image
 	resp := m.world.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) {
 		q.Version, q.OfflineLogDirs = 2, m.nodes[id].broken
+		if m.reports {
+			logreport.Attach(q, m.logReports(id))
+		}
 		if change != nil {
 			change(q)
 		}
@@ -533,6 +538,9 @@ func (m *machine) finish() {
 		m.heartbeat(id, nil)
 	}
 	for range 3 { // an election may have to wait for a directory, an ISR for its leader
+		for id := int32(1); id <= brokers; id++ {
+			m.heartbeat(id, nil)
+		}
 		for t := range m.state.image.Topics() {
 			for id := range t.Partitions {
 				m.settlePartition(t, int32(id))

@@ -62,7 +62,7 @@ func TestNoHistoryBreaksTheISR(t *testing.T) {
 				r.Fatalf("epochs %d, %d after %d, %d", p.LeaderEpoch, p.PartitionEpoch, leaderEpoch, partitionEpoch)
 			}
 			leaderEpoch, partitionEpoch = p.LeaderEpoch, p.PartitionEpoch
-			if p.Leader < 0 && len(p.ISR) == 0 && len(p.ELR) == 0 && len(p.LastKnownELR) != 1 {
+			if p.Leader < 0 && len(p.ISR) == 0 && len(p.ELR) == 0 && len(p.LastKnownELR) == 0 {
 				r.Fatalf("nobody can ever lead again: %s", w.describe("t"))
 			}
 		}

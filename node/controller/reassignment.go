@@ -72,5 +72,5 @@ func (c *change) losesData() bool {
 	case len(p.ELR) > 0:
 		return !kept(p.ELR)
 	}
-	return len(p.LastKnownELR) > 0 && !kept(p.LastKnownELR)
+	return !containsAll(c.replicas, p.LastKnownELR) // any of them may have the longest log
 }

@@ -365,7 +365,7 @@ func TestEligibleLeaderReplicas(t *testing.T) {
 	w.want("t", "leader=2 isr=[2] elr=[3] last=[] recovering=0")
 	// One that stopped uncleanly is eligible no more.
 	w.register(3, 2, -1, "")
-	w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=0")
+	w.want("t", "leader=2 isr=[2] elr=[] last=[3] recovering=0")
 	w.heartbeat(3, nil)
 	w.alterPartition(2, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(2, -1, 3, -1) })
 	w.want("t", "leader=2 isr=[2 3] elr=[] last=[] recovering=0")

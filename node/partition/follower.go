@@ -33,7 +33,14 @@ type Answer struct {
 	DivergeEnd   int64
 	// LeaderEpoch is the epoch in which the follower asked.
 	LeaderEpoch int32
+	// ChecksStart says that the leader sent ChecksStartTag.
+	ChecksStart bool
 }
+
+// ChecksStartTag is an empty tagged field of a partition in a replica's Fetch response. It says that
+// the leader reports a diverging epoch unless it can confirm the follower's last record, even if that
+// lies just below its log start. Kafka and earlier releases accept such a follower unchecked.
+const ChecksStartTag = 10000
 
 // Step is what a follower does next.
 type Step uint8
@@ -85,13 +92,12 @@ func AfterAnswer(mine Replica, a Answer, epochs EpochCache) Decision {
 		return Decision{Step: RetryLater}
 	case a.Diverges:
 		at := truncationOffset(mine, a, epochs)
-		if at <= a.LogStart && a.LogStart > 0 {
-			// What is left would lie below the leader's log, which cannot tell whose it is: not even
-			// where it ends at the leader's start, for an epoch is known from there on at the earliest.
+		if a.LogStart > 0 && (at < a.LogStart || at == a.LogStart && !a.ChecksStart) {
+			// The leader could not confirm what is left, because it has deleted those offsets.
 			return Decision{Step: RestartAt, Offset: a.LogStart}
 		}
 		return Decision{Step: Truncate, Offset: at}
-	case mine.LogEnd <= a.LogStart && mine.HighWatermark < mine.LogEnd && mine.LastEpoch < a.LeaderEpoch:
+	case !a.ChecksStart && mine.LogEnd <= a.LogStart && mine.HighWatermark < mine.LogEnd && mine.LastEpoch < a.LeaderEpoch:
 		// The log ends with an earlier leader's records that may never have been committed, and the
 		// leader has deleted what they could be compared with. Their producers must be forgotten, or
 		// a retry would be acknowledged as a duplicate of a record that nobody could read.

@@ -1,6 +1,25 @@
 package partition
 
-import "testing"
+import (
+	"testing"
+
+	"seedlog/storage/epoch"
+)
+
+func TestALeaderThatChecksItsStartLetsAFollowerKeepItsProducers(t *testing.T) {
+	mine := Replica{LogEnd: 14, HighWatermark: 12}
+	answer := Answer{HighWatermark: 20, LogStart: 14, LeaderEpoch: 4, ChecksStart: true}
+	if got := AfterAnswer(mine, answer, nil); got.Step != Append {
+		t.Errorf("a confirmed log: %v", got)
+	}
+	mine.LogEnd, answer.Diverges = 16, true
+	for end, want := range map[int64]Decision{14: {Truncate, 14}, 13: {RestartAt, 14}} {
+		answer.DivergeEnd = end
+		if got := AfterAnswer(mine, answer, cacheOf(t, 16, epoch.Entry{})); got != want {
+			t.Errorf("an epoch that ended at %d: got %v, want %v", end, got, want)
+		}
+	}
+}
 
 func TestAnUncommittedTailAtTheLeadersLogStartIsDropped(t *testing.T) {
 	answer := Answer{HighWatermark: 20, LogStart: 14, LeaderEpoch: 4}

@@ -32,7 +32,7 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 			// What the first metadata names may be in a directory that is offline.
 			before := topic.Old.Partition(index)
 			fresh := d.From.Offset >= 0 && (before == nil || !slices.Contains(before.Replicas, m.self))
-			work = append(work, assignment{topic.New, index, fresh})
+			work = append(work, assignment{topic: topic.New, index: index, fresh: fresh, atStart: d.From.Offset < 0})
 		}
 	}
 	m.minISRRaised(d)
@@ -92,6 +92,8 @@ type assignment struct {
 	topic *meta.Topic
 	index int32
 	fresh bool // the change made the replica: what an offline directory may have of it does not count
+	// atStart says that this is the first metadata after the broker's start.
+	atStart bool
 }
 
 // Many partitions are assigned by several tasks, for each waits for the disk.
@@ -135,15 +137,20 @@ func (m *Manager) assign(t *task.T, image *meta.Image, a assignment) {
 	}
 	if err == nil {
 		m.refetch(p, registration(state))
+		m.noteLeader(k, state)
 	}
 	if err != nil && !errors.Is(err, storage.ErrClosed) {
 		m.mu.Lock()
-		reported := isDeferred(err) && isDeferred(m.failed[k])
+		reported := isDeferred(err) && isDeferred(m.failed[k]) || errors.Is(m.failed[k], errMissing) && errors.Is(err, errMissing)
 		if m.partitions[k] == nil {
 			m.failed[k] = err
 		}
 		m.mu.Unlock()
-		if !reported {
+		switch {
+		case reported:
+		case errors.Is(err, errMissing):
+			m.emit(replicaMissing{topic.Name, index})
+		default:
 			m.emit(event.PartitionFailed{Topic: topic.Name, Partition: index, Err: err})
 		}
 	}
@@ -154,6 +161,9 @@ func (p *Partition) become(t *task.T, state *meta.Partition, registered bool) er
 	p.mu.Lock()
 	p.brokers.state = state
 	p.mu.Unlock()
+	if p.replaced.Load() == 1 && !p.replacesLost(state) {
+		p.replaced.Store(0)
+	}
 	reg := registration(state)
 	if state.Leader != p.m.self || !registered {
 		p.follow(t, reg)

@@ -41,7 +41,7 @@ func (m *Manager) retryCreate(t *task.T, k Key) {
 		return
 	}
 	image := m.image.Load()
-	m.assign(t, image, assignment{image.TopicByID(k.Topic), k.Partition, true})
+	m.assign(t, image, assignment{topic: image.TopicByID(k.Topic), index: k.Partition, fresh: true})
 	if _, err := m.Partition(k); err == nil {
 		m.tellPlace(k)
 	}

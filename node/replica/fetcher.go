@@ -344,6 +344,7 @@ func (f *fetcher) take(t *task.T, x *followed, p *kmsg.FetchResponseTopicPartiti
 	if p.DivergingEpoch.EndOffset >= 0 && p.DivergingEpoch.Epoch >= 0 {
 		a.Diverges, a.DivergeEpoch, a.DivergeEnd = true, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset
 	}
+	p.UnknownTags.Each(func(tag uint32, _ []byte) { a.ChecksStart = a.ChecksStart || tag == partition.ChecksStartTag })
 	if n := int64(len(p.RecordBatches)); n > 0 && x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.m.self) {
 		f.m.received.add(n, t.Now())
 	}

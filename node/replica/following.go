@@ -14,6 +14,11 @@ import (
 // of no use.
 var errMoved = errors.New("the replica moved on")
 
+// replicaEpochs is a log's partition.EpochCache.
+type replicaEpochs struct{ log *storage.Log }
+
+func (e replicaEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) { return e.log.ReplicaEpochEnd(epoch) }
+
 // position is from where a follower fetches on.
 type position struct {
 	offset    int64
@@ -62,7 +67,7 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked int64, a partition.
 	}
 	defer p.m.purgatory.Check(&p.Appended) // consumers that read here
 	a.LeaderEpoch = epoch
-	d := partition.AfterAnswer(mine, a, p.log)
+	d := partition.AfterAnswer(mine, a, replicaEpochs{p.log})
 	switch d.Step {
 	case partition.Append:
 		return p.appendFetched(t, epoch, mine, a, batches)
@@ -118,6 +123,9 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica
 		if err := p.log.MoveLogStart(t, a.LogStart); err != nil {
 			return 0, err
 		}
+	}
+	if len(batches) > 0 || mine.LogEnd >= a.HighWatermark {
+		p.fetchedFromLeader()
 	}
 	p.leaderHW.Store(a.HighWatermark)
 	if hw := partition.FollowerHighWatermark(mine, a.HighWatermark); hw > mine.HighWatermark {

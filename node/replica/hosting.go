@@ -32,6 +32,9 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 			if err := m.unfinished(t, future, state); err != nil {
 				return nil, err
 			}
+			if err := m.checkMissing(a, state); err != nil {
+				return nil, err
+			}
 		}
 		if err := m.clearName(t, topic.Name, k); err != nil {
 			return nil, err
@@ -45,6 +48,9 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 		m.moveHost(log.Dir(), 1)
 	}
 	p = newPartition(m, k, log, settings)
+	if p.replacesLost(state) {
+		p.replaced.Store(1)
+	}
 	m.mu.Lock()
 	m.partitions[k] = p
 	delete(m.failed, k)
@@ -192,6 +198,7 @@ func (m *Manager) remove(t *task.T, k Key) {
 	p := m.partitions[k]
 	delete(m.partitions, k)
 	delete(m.failed, k)
+	delete(m.leaderless, k)
 	if p != nil {
 		m.hosts[p.log.Dir()]--
 		list := slices.DeleteFunc(slices.Clone(*m.list.Load()), func(o *Partition) bool { return o == p })

@@ -75,7 +75,10 @@ type Manager struct {
 	repairer  repairer
 	assigning task.Gate // orders metadata changes, deferred creations and reloads
 
+	unreported []Key // of the heartbeat task; see LogReports
+
 	mu         task.Mutex
+	leaderless map[Key]bool // hosted partitions with other replicas and no leader
 	partitions map[Key]*Partition
 	failed     map[Key]error           // assigned here, and no directory could take them
 	unclaimed  map[Key][]*storage.Log  // loaded, and not yet seen in the metadata; several where a topic id is missing
@@ -106,6 +109,7 @@ func NewManager(env Env) *Manager {
 		purgatory:  NewPurgatory(env.RT),
 		group:      task.NewGroup(env.RT, "replica"),
 		partitions: map[Key]*Partition{},
+		leaderless: map[Key]bool{},
 		failed:     map[Key]error{},
 		unclaimed:  map[Key][]*storage.Log{},
 		names:      map[name][]*storage.Log{},

@@ -156,7 +156,7 @@ func (x *move) step(t *task.T) (next clock.Instant, over bool) {
 func (x *move) advance(t *task.T) (next clock.Instant, err error) {
 	m, f := x.p.m, x.future
 	look, copied := x.look()
-	d := x.state.Next(original(look), copied, f, x.assigned())
+	d := x.state.Next(original(look), copied, replicaEpochs{f}, x.assigned())
 	switch d.Step {
 	case partition.MoveCopy:
 		if m.moved.exceeded(m.config().AlterLogDirsThrottledRate, t.Now()) {
@@ -315,7 +315,7 @@ func (x *move) swap(t *task.T) error {
 func (x *move) complete(t *task.T) (bool, error) {
 	for range task.Knob(t.Runtime(), "move-chunks", 1, completeChunks) {
 		look, copied := x.look()
-		switch d := partition.Reconcile(original(look), copied, x.future); d.Step {
+		switch d := partition.Reconcile(original(look), copied, replicaEpochs{x.future}); d.Step {
 		case partition.MoveSwap:
 			return true, nil
 		case partition.MoveCopy:

@@ -164,14 +164,17 @@ func (m *Manager) FutureOf(p *Partition) *storage.Log {
 }
 
 // PlaceOf is the directory that the controller is to have the partition's replica in: the one
-// that it is in, or that it is about to be in. A replica of which there is only a copy that was
-// not finished is in none.
+// that it is in, or that it is about to be in. A replica whose folder is missing, or of which there is
+// only an unfinished copy, is in none.
 func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) {
 	m.mu.Lock()
-	p, lost := m.partitions[k], m.failed[k] != nil && m.futures[k] != nil
+	p, lost := m.partitions[k], m.failed[k] != nil && m.futures[k] != nil || errors.Is(m.failed[k], errMissing)
 	m.mu.Unlock()
 	if p == nil {
 		return meta.DirLost, lost
+	}
+	if p.replaced.Load() == 1 {
+		return meta.UUID{}, false
 	}
 	if m.moves.Load() > 0 {
 		p.mu.Lock()

@@ -60,6 +60,7 @@ type Partition struct {
 	scrubbed  scrubState
 	repairs   repairState
 	reloading task.Int64 // 1 while a repaired log returns to service
+	replaced  task.Int64 // 1 while the log replaces a lost one; see replacesLost
 
 	// moves orders what is done about the replica's move to another directory.
 	moves task.Gate

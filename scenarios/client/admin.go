@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -211,20 +212,30 @@ type Trimmer struct {
 	Env
 	Topics []*Topic
 	Ops    int
+	// MaxPause is the longest time between two deletions. The default is two seconds.
+	MaxPause time.Duration
+	// Choose, if set, returns the offset below which to delete, or -1 to skip the partition.
+	Choose func(partition string) int64
 }
 
 // Run trims until the budget is spent.
 func (c *Trimmer) Run(t *task.T) {
 	var conn *Conn
 	for ; c.Ops > 0 && !c.Enough() && !t.Stopping(); c.Ops-- {
-		t.Sleep(t.Now().Add(time.Duration(c.Rand.IntN(2000)) * time.Millisecond))
+		t.Sleep(t.Now().Add(time.Duration(c.Rand.Int64N(int64(cmp.Or(c.MaxPause, 2*time.Second))))))
+		topic := c.Topics[c.Rand.IntN(len(c.Topics))]
+		index := c.Rand.Int32N(topic.Partitions)
+		chosen := int64(-1)
+		if c.Choose != nil {
+			if chosen = c.Choose(PartitionName(history.Partition{Topic: topic.Name, Index: index})); chosen < 0 {
+				continue
+			}
+		}
 		if conn == nil {
 			if conn = c.dial(t); conn == nil {
 				break
 			}
 		}
-		topic := c.Topics[c.Rand.IntN(len(c.Topics))]
-		index := c.Rand.Int32N(topic.Partitions)
 		if c.Routes != nil {
 			conn.Close()
 			addr, _ := c.Find(t, topic, index)
@@ -236,7 +247,7 @@ func (c *Trimmer) Run(t *task.T) {
 				continue
 			}
 		}
-		if err := c.trim(t, conn, topic, index); err != nil {
+		if err := c.trim(t, conn, topic, index, chosen); err != nil {
 			conn.Close()
 			conn = nil
 		}
@@ -247,12 +258,17 @@ func (c *Trimmer) Run(t *task.T) {
 	}
 }
 
-func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32) error {
+// trim deletes below an offset, or below a drawn one if that is -1.
+func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before int64) error {
 	start, end, err := Bounds(t, &c.Env, conn, topic, index)
 	if err != nil || start < 0 || end == start {
 		return err
 	}
-	before := start + c.Rand.Int64N((end-start)/2+1)
+	if before < 0 {
+		before = start + c.Rand.Int64N((end-start)/2+1)
+	} else if before <= start || before > end {
+		return nil
+	}
 	log := c.partition(topic, index)
 	removal := c.Rec.Removal(history.Removal{Invoke: c.Rec.Stamp(), Partition: log, Before: before})
 	req := kmsg.NewPtrDeleteRecordsRequest()

@@ -220,6 +220,17 @@ func (s Seen) At(size int64) Seen {
 	return s
 }
 
+// RemoveFolder removes a folder and its files, durably.
+func (d *Disk) RemoveFolder(name string) {
+	for _, f := range d.List(name) {
+		d.RemoveFile(name + "/" + f.Name)
+	}
+	if dir := d.resolve(path.Dir(name)); dir != nil {
+		dir.ents = unset(dir.ents, path.Base(name))
+		dir.dur = unset(dir.dur, path.Base(name))
+	}
+}
+
 // RemoveFile removes a file, durably.
 func (d *Disk) RemoveFile(name string) {
 	dir := d.resolve(path.Dir(name))

@@ -9,6 +9,7 @@ func All() []harness.Check {
 		directories{},
 		commits{},
 		restoredState{},
+		forgottenProducers{},
 		resources{},
 	}
 }

@@ -63,6 +63,8 @@ func catalog() []kind {
 		{name: "power-loss-of-several", fault: when{severalNodes, (*Plan).powerLossOfSeveral}},
 		{name: "rolling-restart", fault: when{severalNodes, (*Plan).roll}},
 		{name: "wiped-disk", fault: when{replaceableDisk, (*Plan).wipe}},
+		{name: "outage-with-new-disk", fault: when{replaceableDisk, (*Plan).outageWithNewDisk}},
+		{name: "lost-replica", fault: when{severalNodes, (*Plan).loseReplica}},
 		{name: "txn-coordinator-failover", fault: new(txnFailover)},
 		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},
 		{name: "older-build", fault: when{mixedBuilds, (*Plan).downgrade}, always: true},

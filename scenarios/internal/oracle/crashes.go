@@ -90,6 +90,14 @@ func (g *Monitor) DirectoryRemoved(s *Node, dir string) {
 	g.Replicas.Crashed(s.ID, func(name string) bool { return there[name] })
 }
 
+// FolderRemoved tells the checks that a partition's folder is deleted from a server that is down.
+func (g *Monitor) FolderRemoved(s *Node, path string) {
+	g.Refresh()
+	delete(g.logs[s.ID-1], path)
+	s.Replaced = true
+	g.Replicas.Erased(s.ID, func(name string) bool { return name == Base(path) })
+}
+
 // Wiped tells the checks that a server has an empty disk now.
 func (g *Monitor) Wiped(s *Node) {
 	for path, w := range g.logs[s.ID-1] { //order: each is forgotten

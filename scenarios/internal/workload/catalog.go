@@ -24,6 +24,7 @@ func All() []Workload {
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
+		setupOnly(drawReplicaTrimmer),
 		setupOnly(drawModels),
 		new(fetchSessions),
 		new(acls), // after credentials, which enables SASL

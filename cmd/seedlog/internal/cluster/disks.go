@@ -26,11 +26,12 @@ type DamagedReplica struct {
 // logDirsTimeout bounds the wait for a broker that is down and not fenced yet.
 const logDirsTimeout = 3 * time.Second
 
-// readDisks asks every broker for its damaged replicas and full directories.
+// readDisks asks every broker for its replicas, their damage and its full directories.
 func (h *Health) readDisks(ctx context.Context, cl *kgo.Client) {
 	ctx, cancel := context.WithTimeout(ctx, logDirsTimeout)
 	defer cancel()
 	h.Damaged, h.FullDirs, h.UncheckedBrokers = []DamagedReplica{}, []string{}, []int32{}
+	h.online = map[replicaID]bool{}
 	shards := cl.RequestSharded(ctx, kmsg.NewPtrDescribeLogDirsRequest())
 	slices.SortFunc(shards, func(a, b kgo.ResponseShard) int { return cmp.Compare(a.Meta.NodeID, b.Meta.NodeID) })
 	for _, shard := range shards {
@@ -53,8 +54,11 @@ func (h *Health) addDir(broker int32, dir *kmsg.DescribeLogDirsResponseDir) {
 	})
 	for _, topic := range dir.Topics {
 		for _, p := range topic.Partitions {
+			id := replicaID{topic.Topic, p.Partition, broker}
+			h.online[id] = h.online[id] || !p.IsFuture
 			p.UnknownTags.Each(func(tag uint32, value []byte) {
 				if tag == partition.DamageTag {
+					h.online[id] = false
 					partition.EachDamage(value, func(from, to int64) {
 						h.Damaged = append(h.Damaged, DamagedReplica{topic.Topic, p.Partition, broker, from, to - 1})
 					})

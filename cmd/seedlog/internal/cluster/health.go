@@ -29,6 +29,10 @@ type Health struct {
 	Damaged          []DamagedReplica `json:"damagedReplicas"`
 	FullDirs         []string         `json:"fullLogDirs"`      // broker:path
 	UncheckedBrokers []int32          `json:"uncheckedBrokers"` // did not describe their log directories
+
+	Elections []PendingElection `json:"pendingElections"`
+
+	online map[replicaID]bool // the replicas that their brokers describe as undamaged
 }
 
 // voterSilentMaxMs is how long a voter may not have fetched before it counts as silent: the
@@ -44,7 +48,8 @@ func clusterHealth() *cobra.Command {
 
 The exit code is 1 if the cluster is not healthy: no controller, a fenced broker, a silent voter, a full
 log directory, a damaged replica, or a partition that is offline, below min.insync.replicas or short of
-replicas. A partition that is at min.insync.replicas is listed, and healthy.`,
+replicas. A partition that is at min.insync.replicas is listed, and healthy. For an offline partition it
+names the brokers that the election waits for.`,
 		Example: "  seedlog cluster health --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -88,15 +93,21 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	if err != nil {
 		return nil, err
 	}
+	var leaderless []string
 	for _, topic := range s.topics.Sorted() {
+		offline := len(h.Offline)
 		for _, p := range topic.Partitions.Sorted() {
 			h.judge(p, minISR[topic.Topic])
+		}
+		if len(h.Offline) > offline {
+			leaderless = append(leaderless, topic.Topic)
 		}
 	}
 	if s.quorum != nil {
 		h.SilentVoters = append(h.SilentVoters, s.quorum.silent(voterSilentMaxMs)...)
 	}
 	h.readDisks(ctx, cl)
+	h.readElections(ctx, cl, leaderless)
 	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs) == 0 &&
 		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters) == 0
 	return h, nil
@@ -167,6 +178,7 @@ func (h *Health) print(w io.Writer) error {
 	}
 	line("Full log directories", h.FullDirs)
 	line("Offline partitions", h.Offline)
+	printElections(w, h.Elections)
 	line("Partitions below min.insync.replicas", h.UnderMinISR)
 	line("Under-replicated partitions", h.UnderReplicated)
 	line("Partitions at min.insync.replicas", h.AtMinISR)

@@ -24,8 +24,8 @@ func topicElect() *cobra.Command {
 		Long: `Elect the preferred leaders, or unclean ones.
 
 preferred  gives each partition back to the first of its replicas, if that one is in sync.
-unclean    elects a replica that is not in sync where the partition has no leader: what only the
-           others have is lost.`,
+unclean    elects the live replica with the longest log where the partition has no leader: what only
+           the others have is lost.`,
 		Example: "  seedlog topic elect-leaders --election-type preferred --all-topic-partitions\n  seedlog topic elect-leaders orders --election-type unclean --partition 3",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

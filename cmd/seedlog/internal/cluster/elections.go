@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// PendingElection says which brokers a partition without a leader waits for.
+type PendingElection struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	WaitsFor  []int32 `json:"waitsFor"`
+	// CompareLogs says that all of them must return, so that the longest log can be elected.
+	// Otherwise each has all committed records, and one is enough.
+	CompareLogs bool `json:"compareLogs"`
+	// CanForce says that an unclean election would find a leader now.
+	CanForce bool `json:"canForce"`
+}
+
+// replicaID names a replica.
+type replicaID struct {
+	topic             string
+	partition, broker int32
+}
+
+// readElections explains the offline partitions of the topics. A cluster that cannot describe
+// them leaves them unexplained; they are still listed as offline.
+func (h *Health) readElections(ctx context.Context, cl *kgo.Client, topics []string) {
+	h.Elections = []PendingElection{}
+	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
+	}
+	for more := len(topics) > 0; more; {
+		resp, err := req.RequestWith(ctx, cl)
+		if err != nil {
+			return
+		}
+		for _, t := range resp.Topics {
+			for i := range t.Partitions {
+				if e, ok := h.pendingElection(cli.Text(t.Topic), &t.Partitions[i]); ok {
+					h.Elections = append(h.Elections, e)
+				}
+			}
+		}
+		if more = resp.NextCursor != nil; more {
+			req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
+			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic < req.Cursor.Topic })
+		}
+	}
+}
+
+// pendingElection follows the controller's rules for a partition without a leader.
+func (h *Health) pendingElection(topic string, p *kmsg.DescribeTopicPartitionsResponseTopicPartition) (e PendingElection, waits bool) {
+	online := func(b int32) bool { return h.online[replicaID{topic, p.Partition, b}] }
+	// The metadata lists an empty replacement as offline until it has fetched from a leader.
+	replaced := func(b int32) bool { return online(b) && slices.Contains(p.OfflineReplicas, b) }
+	e = PendingElection{Topic: topic, Partition: p.Partition, CanForce: slices.ContainsFunc(p.Replicas, online)}
+	members := slices.Concat(p.ISR, p.EligibleLeaderReplicas)
+	if e.WaitsFor = slices.DeleteFunc(slices.Clone(members), replaced); len(e.WaitsFor) == 0 {
+		e.CompareLogs, e.WaitsFor = true, p.LastKnownELR
+		if len(members) > 0 || len(p.LastKnownELR) == 0 || slices.ContainsFunc(p.LastKnownELR, replaced) {
+			e.WaitsFor = p.Replicas
+		}
+	}
+	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
+	slices.Sort(e.WaitsFor)
+	return e, p.LeaderID < 0 && len(e.WaitsFor) > 0
+}
+
+// printElections prints one line for each reason to wait.
+func printElections(w io.Writer, elections []PendingElection) {
+	var reasons []string
+	partitions := map[string][]string{}
+	for _, e := range elections {
+		reason := e.reason()
+		if partitions[reason] == nil {
+			reasons = append(reasons, reason)
+		}
+		partitions[reason] = append(partitions[reason], fmt.Sprintf("%s-%d", e.Topic, e.Partition))
+	}
+	for _, reason := range reasons {
+		fmt.Fprintf(w, "  Waiting for %s (%d): %v\n", reason, len(partitions[reason]), partitions[reason])
+	}
+	if i := slices.IndexFunc(elections, func(e PendingElection) bool { return e.CanForce }); i >= 0 {
+		fmt.Fprintf(w, "  To elect the longest available log now, and lose the records that it lacks, run for each partition:\n"+
+			"    seedlog topic elect-leaders %s --partition %d --election-type unclean\n", elections[i].Topic, elections[i].Partition)
+	}
+}
+
+func (e PendingElection) reason() string {
+	brokers := cli.IDList(e.WaitsFor)
+	switch one := len(e.WaitsFor) == 1; {
+	case e.CompareLogs && one:
+		return "the replica on broker " + brokers + ", which may have the longest log"
+	case e.CompareLogs:
+		return "the replicas on brokers " + brokers + ", any of which may have the longest log"
+	case one:
+		return "the replica on broker " + brokers + ", which was in sync"
+	}
+	return "a replica on one of the brokers " + brokers + ", which were in sync"
+}

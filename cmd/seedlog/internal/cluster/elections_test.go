@@ -1,0 +1,36 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestHealthSaysWhatAnElectionWaitsFor(t *testing.T) {
+	for name, c := range map[string]struct {
+		elr, lastKnown, offline, online []int32
+		want                            string
+		force                           bool
+	}{
+		"eligible replicas":   {[]int32{2, 3}, []int32{3}, []int32{2, 3}, []int32{1}, "one of the brokers 2,3, which were in sync", true},
+		"a last known member": {nil, []int32{3, 2}, []int32{1, 2}, []int32{3}, "the replica on broker 2, which may have the longest log", true},
+		"a replaced disk":     {nil, []int32{3}, []int32{1, 2, 3}, []int32{3}, "the replicas on brokers 1,2, any of which", true},
+		"a missing folder":    {[]int32{3}, []int32{3}, []int32{1, 3}, []int32{2, 3}, "the replica on broker 1, which may", true},
+		"no live replica":     {[]int32{3}, []int32{3}, []int32{1, 2, 3}, nil, "the replica on broker 3, which was in sync", false},
+	} {
+		h := Health{online: map[replicaID]bool{}}
+		for _, b := range c.online {
+			h.online[replicaID{"orders", 4, b}] = true
+		}
+		e, waits := h.pendingElection("orders", &kmsg.DescribeTopicPartitionsResponseTopicPartition{
+			Partition: 4, LeaderID: -1, Replicas: []int32{1, 2, 3}, EligibleLeaderReplicas: c.elr, LastKnownELR: c.lastKnown, OfflineReplicas: c.offline,
+		})
+		var out strings.Builder
+		printElections(&out, []PendingElection{e})
+		force := strings.Contains(out.String(), "seedlog topic elect-leaders orders --partition 4 --election-type unclean")
+		if !waits || !strings.Contains(out.String(), c.want) || force != c.force {
+			t.Errorf("%s: waits=%v\n%s", name, waits, &out)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package controller
+
+import (
+	"cmp"
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/node/internal/logreport"
+	"seedlog/node/meta"
+)
+
+// Unclean recovery (KIP-966). When no replica that is known to have all committed records can
+// lead, brokers report their logs and the controller elects the longest. Whose report it needs
+// depends on the election:
+//
+//	default    every last known ELR member, or every replica if one of those was replaced
+//	unclean    no particular one; unclean.leader.election.enable prefers availability
+//	forced     none; an operator asked with ElectLeaders
+//
+// Except when forced, it waits up to one session timeout for the other replicas, and elects a
+// replaced log only if every replica has reported.
+
+type logKey struct {
+	topic meta.UUID
+	id    int32
+}
+
+// reportedLog is a broker's report and when it first arrived.
+type reportedLog struct {
+	logreport.Report
+	at clock.Instant
+}
+
+// candidate is a replica in a recovery.
+type candidate struct {
+	reportedLog
+	broker int32
+	active bool
+	// waitUntil is how long its broker is expected to report, if it has not.
+	waitUntil clock.Instant
+}
+
+// recovery holds the replicas of one partition without a leader.
+type recovery struct {
+	now                  clock.Instant
+	reported, unreported []candidate
+}
+
+// takeReports stores a broker's reports and holds the elections that they make possible.
+func (s *State) takeReports(x *session, reports []logreport.Report, now clock.Instant) (records []meta.Record) {
+	if len(reports) == 0 {
+		x.logs = nil // the broker has no partition without a leader
+		return nil
+	}
+	if x.logs == nil {
+		x.logs = make(map[logKey]reportedLog)
+	}
+	seen := make(map[logKey]bool, len(reports))
+	for _, r := range reports {
+		k, p := logKey{r.Topic, r.Partition}, s.image.Partition(r.Topic, r.Partition)
+		if p == nil || p.Leader >= 0 || p.LeaderEpoch != r.LeaderEpoch || seen[k] {
+			continue
+		}
+		if seen[k] = true; x.logs[k].Report != r {
+			x.logs[k] = reportedLog{r, now}
+		}
+		c := s.begin(s.image.TopicByID(r.Topic), r.Partition)
+		c.logs = s.recoveryOf(c, now)
+		records = s.appendChange(records, c)
+	}
+	return records
+}
+
+// recoveryOf collects the current reports for a partition.
+func (s *State) recoveryOf(c *change, now clock.Instant) *recovery {
+	r, newest := &recovery{now: now}, clock.Instant(0)
+	for _, b := range c.replicas {
+		one := candidate{broker: b, active: s.active(b)}
+		if x := s.sessions[b]; x != nil && s.checkEpoch(b, x.epoch) == nil {
+			log, ok := x.logs[logKey{c.topic, c.id}]
+			if ok && log.LeaderEpoch == c.partition.LeaderEpoch {
+				one.reportedLog, newest = log, max(newest, log.at)
+				r.reported = append(r.reported, one)
+				continue
+			}
+			one.waitUntil = x.until.Add(s.sessionTimeout())
+		}
+		r.unreported = append(r.unreported, one)
+	}
+	for i := range r.unreported {
+		r.unreported[i].waitUntil = min(r.unreported[i].waitUntil, newest.Add(s.sessionTimeout()))
+	}
+	return r
+}
+
+// sendsNoReports reports whether a broker runs a version without log reports.
+func (s *State) sendsNoReports(broker int32) bool {
+	x := s.sessions[broker]
+	return x != nil && x.noReports
+}
+
+// recoveredLeader is the replica to elect by its log.
+func (c *change) recoveredLeader() (leader candidate, ok bool) {
+	r := c.logs
+	if r == nil {
+		return leader, false // the next report decides
+	}
+	if c.election == electUnclean || c.election == electForced {
+		leader, ok = c.longest(slices.DeleteFunc(slices.Clone(r.reported), func(x candidate) bool { return !x.active }))
+	} else {
+		leader, ok = c.longest(r.reported)
+	}
+	if c.election == electForced {
+		// A log that is not reported yet is no worse than a replaced one.
+		if i := slices.IndexFunc(r.unreported, func(x candidate) bool { return c.acceptable(x.broker) }); i >= 0 && (!ok || leader.Replaced) {
+			return r.unreported[i], true
+		}
+		return leader, ok
+	}
+	ok = ok && leader.active && (leader.Replaced || c.acceptable(leader.broker))
+	if !ok || leader.Replaced && len(r.unreported) > 0 {
+		return leader, false
+	}
+	if c.election == electUnclean {
+		return leader, !slices.ContainsFunc(r.unreported, func(x candidate) bool { return c.acceptable(x.broker) && r.now < x.waitUntil })
+	}
+	return leader, c.mayRecover()
+}
+
+// mayRecover reports whether the reports suffice for an election that nobody allowed to be unclean.
+func (c *change) mayRecover() bool {
+	r, lastKnown := c.logs, c.partition.LastKnownELR
+	replaced := func(b int32) bool {
+		return slices.ContainsFunc(r.reported, func(x candidate) bool { return x.broker == b && x.Replaced })
+	}
+	members := slices.Concat(c.isr, c.targetELR)
+	if slices.ContainsFunc(members, func(b int32) bool { return !replaced(b) }) {
+		return false // it has all committed records, and may return
+	}
+	needsAll := len(members) > 0 || len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced)
+	return !slices.ContainsFunc(r.unreported, func(x candidate) bool {
+		return needsAll || slices.Contains(lastKnown, x.broker) || r.now < x.waitUntil
+	})
+}
+
+// longest is the log with the latest leader epoch and, among those, the highest end offset. A log
+// that ends below another's start holds only deleted records, whatever its epoch.
+func (c *change) longest(logs []candidate) (best candidate, ok bool) {
+	if len(logs) == 0 {
+		return best, false
+	}
+	start := slices.MaxFunc(logs, func(a, b candidate) int { return cmp.Compare(a.LogStart, b.LogStart) }).LogStart
+	ledLast := func(x candidate) bool { return slices.Index(c.partition.LastKnownELR, x.broker) == 0 }
+	return slices.MaxFunc(logs, func(a, b candidate) int {
+		return cmp.Or(prefer(a.LogEnd >= start, b.LogEnd >= start), cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.LogEnd, b.LogEnd),
+			prefer(!a.Replaced, !b.Replaced), prefer(a.active, b.active), prefer(ledLast(a), ledLast(b)))
+	}), true
+}
+
+// prefer orders true after false.
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}

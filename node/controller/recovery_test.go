@@ -1,0 +1,196 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/logreport"
+	"seedlog/node/meta"
+)
+
+// outage is a cluster of three brokers that report their logs of topic "t".
+type outage struct {
+	*world
+	logs map[int32]logreport.Report
+}
+
+// newOutage creates "t" on brokers 3, 1 and 2, and then loses brokers 1, 2 and 3 in this order.
+func newOutage(t *testing.T, props map[string]string, prepare func(*world)) outage {
+	o := outage{newWorld(t, props), map[int32]logreport.Report{}}
+	for id := int32(1); id <= 3; id++ {
+		o.register(id, 1, -1, "")
+		o.report(id)
+	}
+	if prepare != nil {
+		prepare(o.world)
+	}
+	o.create("t", 3, 1, 2)
+	for id := int32(1); id <= 3; id++ {
+		o.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) { q.WantFence = true; logreport.Attach(q, nil) })
+	}
+	return o
+}
+
+func (o outage) report(id int32) {
+	var reports []logreport.Report
+	if r, ok := o.logs[id]; ok {
+		r.Topic, r.LeaderEpoch = o.state.image.Topic("t").ID, o.partition("t").LeaderEpoch
+		reports = append(reports, r)
+	}
+	o.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) { logreport.Attach(q, reports) })
+}
+
+// returns starts a broker after an unclean stop.
+func (o outage) returns(id, lastEpoch int32, end int64) {
+	o.register(id, 2, -1, "")
+	o.logs[id] = logreport.Report{LastEpoch: lastEpoch, LogEnd: end}
+	o.report(id)
+}
+
+func (o outage) returnsWithNewDisk(id int32) {
+	req := registration(id, 2, -1, "")
+	req.LogDirs = [][16]byte{{8, byte(id)}}
+	o.do(req)
+	o.logs[id] = logreport.Report{LastEpoch: -1, Replaced: true}
+	o.report(id)
+}
+
+// wait lets a minute pass in which the brokers that returned keep reporting.
+func (o outage) wait() {
+	for range 30 {
+		o.now = o.now.Add(2 * time.Second)
+		for id := range o.logs {
+			o.report(id)
+		}
+	}
+}
+
+func (o outage) wantLeader(id int32) {
+	o.t.Helper()
+	if o.partition("t").Leader != id {
+		o.t.Fatalf("want leader %d: %s", id, o.describe("t"))
+	}
+}
+
+func (o outage) force() {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.ElectionType = askUnclean
+	o.do(req)
+}
+
+func minISR(n string) map[string]string { return map[string]string{minISRName: n} }
+
+func TestRecoveryElectsTheLatestEpochAndThenTheLongestLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		epochs [3]int32
+		ends   [3]int64
+		want   int32
+	}{
+		"equal logs go to the last leader": {[3]int32{4, 4, 4}, [3]int64{9, 9, 9}, 3},
+		"the last leader lost its tail":    {[3]int32{4, 4, 4}, [3]int64{8, 9, 7}, 2},
+		"a follower that left the ISR":     {[3]int32{4, 4, 4}, [3]int64{9, 8, 7}, 1},
+		"a longer tail of an older epoch":  {[3]int32{3, 4, 4}, [3]int64{20, 9, 7}, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOutage(t, minISR("2"), nil)
+			for i := range int32(3) {
+				o.wantLeader(-1)
+				o.returns(3-i, c.epochs[2-i], c.ends[2-i])
+			}
+			o.wantLeader(c.want)
+		})
+	}
+}
+
+func TestRecoveryPrefersALogWhoseRecordsWereAllDeleted(t *testing.T) {
+	o := newOutage(t, minISR("2"), nil)
+	o.returns(1, 2, 50)
+	o.register(2, 2, -1, "")
+	o.logs[2] = logreport.Report{LastEpoch: -1, LogStart: 100, LogEnd: 100}
+	o.report(2)
+	o.returns(3, 2, 60)
+	o.wantLeader(2)
+}
+
+func TestRecoveryWaitsOnlyBrieflyForAReplicaThatWasOutOfSync(t *testing.T) {
+	o := newOutage(t, minISR("2"), nil)
+	o.returns(2, 0, 9)
+	o.returns(3, 0, 8)
+	o.wantLeader(-1)
+	o.wait()
+	o.want("t", "leader=2 isr=[2] elr=[] last=[3] recovering=1")
+}
+
+func TestRecoveryWaitsForEveryLastKnownMember(t *testing.T) {
+	o := newOutage(t, minISR("2"), nil)
+	o.register(2, 2, -1, "") // and stops again before it reports
+	o.returns(1, 0, 5)
+	o.returns(3, 0, 8)
+	o.wait()
+	o.wantLeader(-1)
+	o.force()
+	o.want("t", "leader=3 isr=[3] elr=[] last=[] recovering=1")
+}
+
+func TestAReplacedDiskIsNotElectedWhileAnotherReplicaMayHaveRecords(t *testing.T) {
+	withoutELR := func(w *world) {
+		w.append([]meta.Record{{Body: &meta.FeatureLevelRecord{Name: meta.ELRVersionFeature}}})
+	}
+	for name, c := range map[string]struct {
+		props   map[string]string
+		prepare func(*world)
+		atOnce  bool // one other replica is enough
+	}{
+		"min.insync.replicas=1": {props: minISR("1")},
+		"min.insync.replicas=2": {props: minISR("2")},
+		"without ELR":           {props: minISR("2"), prepare: withoutELR},
+		"unclean elections":     {props: map[string]string{uncleanElectionName: "true"}, atOnce: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOutage(t, c.props, c.prepare)
+			o.returnsWithNewDisk(3)
+			o.wait()
+			o.wantLeader(-1)
+			o.returns(2, 0, 8)
+			o.wait()
+			if c.atOnce {
+				o.wantLeader(2)
+				return
+			}
+			o.wantLeader(-1)
+			o.returns(1, 0, 9)
+			o.wantLeader(1)
+		})
+	}
+}
+
+func TestAReplacedDiskIsElectedWhenNothingElseIsLeft(t *testing.T) {
+	o := newOutage(t, minISR("2"), nil)
+	for id := int32(1); id <= 3; id++ {
+		o.wantLeader(-1)
+		o.returnsWithNewDisk(id)
+	}
+	o.wantLeader(3)
+	if dir, _ := o.partition("t").Dir(3); dir != (meta.UUID{8, 3}) {
+		t.Errorf("the leader's replica is in directory %v", dir)
+	}
+}
+
+func TestAnOperatorCanElectAReplacedDisk(t *testing.T) {
+	o := newOutage(t, minISR("2"), nil)
+	o.returnsWithNewDisk(3)
+	o.force()
+	o.wantLeader(3)
+}
+
+func TestAnOperatorsElectionTakesTheLongestLiveLog(t *testing.T) {
+	o := newOutage(t, minISR("1"), nil)
+	o.returns(1, 0, 5)
+	o.returns(2, 0, 8)
+	o.wait()
+	o.want("t", "leader=-1 isr=[] elr=[3] last=[3] recovering=0")
+	o.force()
+	o.wantLeader(2)
+}

@@ -1,0 +1,111 @@
+package replica
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"seedlog/node/event"
+	"seedlog/node/internal/logreport"
+	"seedlog/node/meta"
+)
+
+// errMissing is the state of a replica whose folder is gone while the controller counts on its
+// records. An empty log is created once the metadata says that the replica was lost.
+var errMissing = errors.New("the partition's folder is missing")
+
+// replicaMissing says that a partition's folder is missing. It is copied from the other replicas.
+type replicaMissing struct {
+	topic     string
+	partition int32
+}
+
+func (replicaMissing) Name() string       { return "replica-missing" }
+func (replicaMissing) Level() event.Level { return event.Warn }
+func (e replicaMissing) Fields(f *event.Fields) {
+	f.Str("topic", e.topic)
+	f.Int("partition", int64(e.partition))
+}
+
+// checkMissing returns errMissing if an empty log could be mistaken for the replica that this
+// broker had before it started.
+func (m *Manager) checkMissing(a assignment, state *meta.Partition) error {
+	m.mu.Lock()
+	missing := a.atStart || errors.Is(m.failed[Key{a.topic.ID, a.index}], errMissing)
+	m.mu.Unlock()
+	countedOn := slices.Contains(state.ISR, m.self) || slices.Contains(state.ELR, m.self) || slices.Contains(state.LastKnownELR, m.self)
+	if missing && countedOn && m.placed != nil && len(state.Replicas) > 1 && !m.lostIn(state) {
+		return errMissing
+	}
+	return nil
+}
+
+// lostIn reports whether the metadata places this broker's replica in a directory that it lacks.
+func (m *Manager) lostIn(state *meta.Partition) bool {
+	dir, known := state.Dir(m.self)
+	return known && (dir == meta.DirLost || !meta.ReservedUUID(dir) && !slices.ContainsFunc(m.dirs, func(d Dir) bool { return d.ID == dir }))
+}
+
+// replacesLost reports whether the log is an empty replacement for a lost one. The controller is
+// not told its directory until it has fetched from a leader. The lost directory in the metadata
+// keeps it from being elected meanwhile, across restarts of brokers and controllers.
+func (p *Partition) replacesLost(state *meta.Partition) bool {
+	if len(state.Replicas) < 2 || !p.m.lostIn(state) || p.log.Unloaded() {
+		return false
+	}
+	o := p.log.Offsets()
+	return o.LogEnd == o.LogStart
+}
+
+// fetchedFromLeader ends the state of replacesLost.
+func (p *Partition) fetchedFromLeader() {
+	if p.replaced.Load() == 1 {
+		p.replaced.Store(0)
+		p.m.tellPlace(p.key)
+	}
+}
+
+// noteLeader keeps the set of partitions whose logs are reported to the controller.
+func (m *Manager) noteLeader(k Key, state *meta.Partition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if state.Leader < 0 && len(state.Replicas) > 1 {
+		m.leaderless[k] = true
+	} else {
+		delete(m.leaderless, k)
+	}
+}
+
+// LogReports describes the next replicas that have no leader. Successive calls go round all of
+// them; more says that the round is not finished. Only the heartbeat task calls it.
+func (m *Manager) LogReports(most int) (reports []logreport.Report, more bool) {
+	if len(m.unreported) == 0 {
+		m.mu.Lock()
+		m.unreported = slices.SortedFunc(maps.Keys(m.leaderless), Key.Compare)
+		m.mu.Unlock()
+	}
+	for ; len(m.unreported) > 0 && len(reports) < most; m.unreported = m.unreported[1:] {
+		if p, err := m.Partition(m.unreported[0]); err == nil {
+			if r, ok := p.logReport(); ok {
+				reports = append(reports, r)
+			}
+		}
+	}
+	return reports, len(m.unreported) > 0
+}
+
+// logReport describes a log that is online and has no leader. The controller drops a report whose
+// leader epoch is over, so a role change during the call does no harm.
+func (p *Partition) logReport() (r logreport.Report, ok bool) {
+	p.mu.Lock()
+	reg := p.reg
+	p.mu.Unlock()
+	if reg.Leader >= 0 || p.Repairing() || p.log.Err() != nil {
+		return r, false
+	}
+	o := p.log.Offsets()
+	return logreport.Report{
+		Topic: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch,
+		LastEpoch: p.log.EpochAt(o.LogEnd - 1), LogStart: o.LogStart, LogEnd: o.LogEnd, Replaced: p.replaced.Load() == 1,
+	}, true
+}

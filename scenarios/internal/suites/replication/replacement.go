@@ -1,0 +1,54 @@
+package replication
+
+import (
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// replacedLastReplica: all replicas crash, and the last one in sync returns first, with a new disk.
+func replacedLastReplica(r *harness.Run) {
+	loseLastReplica(r, func(s *script.Script) {
+		n := s.Node(4)
+		s.Kill(4)
+		n.Disk.Wipe()
+		n.Disk.SetCapacity(harness.DiskBytes)
+		s.Monitor.Wiped(n.Node)
+		s.Failed = s.Failed || !s.Cluster.Format(n)
+	})
+}
+
+// deletedLastReplica: the last replica in sync stops cleanly, and returns without its folder.
+func deletedLastReplica(r *harness.Run) {
+	loseLastReplica(r, func(s *script.Script) {
+		n := s.Node(4)
+		s.Stop(4)
+		for _, dir := range n.Recovery.LogDirs {
+			s.Monitor.FolderRemoved(n.Node, dir+"/orders-0")
+			n.Disk.RemoveFolder(dir + "/orders-0")
+		}
+	})
+}
+
+func loseLastReplica(r *harness.Run, lose func(*script.Script)) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("orders", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Kill(5)
+		s.AwaitISR(topic, 2)
+		s.Produce(4, topic, -1, 5, nil)
+		s.Kill(6)
+		s.AwaitISR(topic, 1)
+		lose(s)
+		for _, id := range []int32{4, 5} {
+			s.Start(id)
+			s.Wait(10 * time.Second)
+			s.Must(s.Partition(topic).Leader < 0, "I4", "node %d leads before node 6, which has the longest log, is back", s.Partition(topic).Leader)
+		}
+		s.Start(6)
+		s.AwaitLeader(topic, 6)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 15)
+	})
+}

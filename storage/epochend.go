@@ -1,0 +1,35 @@
+package storage
+
+// A log keeps the leader epoch of the record just below its start. With it, a leader can tell
+// whether a follower whose log ends at that start has the same history, although the records that
+// both had are deleted. Kafka drops that entry, and so clients do not see it.
+
+// epochsFrom is the lowest offset whose epoch a log with this start keeps. The metadata log keeps
+// none below its start, because its snapshots name that epoch.
+func (l *Log) epochsFrom(start int64) int64 {
+	if l.topic == MetadataTopic {
+		return start
+	}
+	return max(start-1, 0)
+}
+
+// EndOffsetForEpoch is the largest known epoch at or below e, and where it ended: what
+// OffsetForLeaderEpoch answers. An epoch whose records are all deleted ends at the log start.
+// Unknown is (-1, -1).
+func (l *Log) EndOffsetForEpoch(e int32) (int32, int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	epoch, end := l.epochs.EndOffsetFor(e, l.leo.offset)
+	if end >= 0 && end <= l.start {
+		return e, l.start
+	}
+	return epoch, end
+}
+
+// ReplicaEpochEnd is EndOffsetForEpoch for comparing replicas. It also uses the epoch below the
+// log start, so the end may be one below that start.
+func (l *Log) ReplicaEpochEnd(e int32) (int32, int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.epochs.EndOffsetFor(e, l.leo.offset)
+}
