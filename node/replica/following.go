@@ -101,6 +101,9 @@ func (p *Partition) mine(epoch int32, asked int64) (partition.Replica, error) {
 
 func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica, a partition.Answer, batches []byte) (partition.Step, error) {
 	if len(batches) > 0 {
+		if p.admitFetched(t, len(batches)) != nil {
+			return partition.RetryLater, p.log.MoveLogStart(t, a.LogStart)
+		}
 		info, err := p.log.AppendFetched(t, epoch, batches)
 		if errors.Is(err, storage.ErrUnexpectedOffset) {
 			info, err = p.appendMisfit(t, epoch, mine, a.LogStart, batches, err)

@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"seedlog/node/meta"
 	"seedlog/storage"
 )
 
@@ -18,6 +20,26 @@ func (c *cluster) leaveFree(bytes int64) {
 }
 
 func (c *cluster) pass(d time.Duration) { c.tk.Sleep(c.tk.Now().Add(d)) }
+
+func TestAnAddedReplicaWaitsForSpaceWhileOthersReplicate(t *testing.T) {
+	inCluster(t, 3, nil, func(c *cluster) {
+		k := c.create(7, 1, 2)
+		c.hear()
+		c.leaveFree(reserveBytes * 3 / 2)
+		c.produce(1, k, 20)
+		c.caughtUp(k, 1, 2)
+		change := meta.NewPartitionChange(k.Topic, 0)
+		change.Replicas, change.AddingReplicas = []int32{1, 2, 3}, []int32{3}
+		c.decide(change)
+		c.hear()
+		c.pass(5 * time.Second)
+		if end := must(c.brokers[3].m.Partition(k)).Log().LogEndOffset(); end != 0 {
+			panic(fmt.Sprint("the new replica took the producers' space for offsets up to ", end))
+		}
+		c.leaveFree(3 * reserveBytes)
+		c.until("3 joined", func() bool { return len(c.image.Partition(k.Topic, 0).ISR) == 3 })
+	})
+}
 
 func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
 	inCluster(t, 1, nil, func(c *cluster) {
