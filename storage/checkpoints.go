@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"maps"
 	"strings"
 
 	"seedlog/clock/task"
@@ -25,7 +26,7 @@ func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 	for _, o := range list {
 		name := logName(o.Topic, o.Partition)
 		out[name] = o.Offset
-		d.stale[name] = true
+		d.markStale(name)
 	}
 	return out, nil
 }
@@ -106,21 +107,60 @@ func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of f
 	if err := checkpoint.WriteOffsets(t, d.env.Disk, d.path+"/"+file, list); err != nil {
 		return d.fault(t, err)
 	}
+	if file == checkpoint.RecoveryPointFile {
+		for i, l := range logs {
+			l.mu.Lock()
+			l.storedPoint = storedPoint{d, list[len(list)-len(logs)+i].Offset}
+			l.mu.Unlock()
+		}
+	}
 	return nil
 }
 
-// forget removes what the checkpoint files say of a log that is no more.
+// storedPoint is the recovery point that a directory last wrote for a log.
+type storedPoint struct {
+	dir    *Dir
+	offset int64
+}
+
+// pointStoredBelow reports whether the recovery point on disk has been replaced by one below the offset.
+func (l *Log) pointStoredBelow(offset int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.storedPoint.dir == l.Dir() && l.storedPoint.offset < offset
+}
+
+// markStale notes that the checkpoint files may have lines for a name. Under mu.
+func (d *Dir) markStale(name string) {
+	d.staleMarks++
+	d.stale[name] = d.staleMarks
+}
+
+// forget removes what the checkpoint files say of a log that is no more. The new files lack the other
+// deleted logs too, so creating those again does not rewrite them.
 func (d *Dir) forget(t *task.T, name string) error {
 	d.mu.Lock()
 	d.dropNumbers(name)
+	gone := maps.Clone(d.stale)
+	maps.DeleteFunc(gone, func(name string, _ int64) bool { return d.logs[name] != nil || d.hasNumbers(name) })
 	d.mu.Unlock()
 	err := errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t), d.CheckpointCleanerOffsets(t))
 	if err == nil {
 		d.mu.Lock()
-		delete(d.stale, name)
+		maps.DeleteFunc(d.stale, func(name string, mark int64) bool { return gone[name] == mark })
 		d.mu.Unlock()
 	}
 	return err
+}
+
+// hasNumbers reports whether a log that is not loaded keeps a line in a checkpoint file. Under mu.
+func (d *Dir) hasNumbers(name string) bool {
+	for _, stored := range []map[string]int64{d.points, d.starts, d.marks, d.cleaned} {
+		if _, ok := stored[name]; ok {
+			return true
+		}
+	}
+	return false
 }
 
 // dropNumbers removes what was read of a log. Under mu.

@@ -44,24 +44,25 @@ type Dir struct {
 	// checkpoints orders the writing of checkpoint files.
 	checkpoints task.Gate
 
-	mu        task.Mutex // guards what follows
-	err       error
-	onOffline []func(error)
-	logs      map[string]*Log
-	points    map[string]int64 // what the checkpoint files said, by log name
-	starts    map[string]int64
-	marks     map[string]int64
-	cleaned   map[string]int64
-	compacted bool            // the directory has a cleaner checkpoint, or needs one
-	stale     map[string]bool // names in checkpoint files that may be of deleted logs
-	rand      *rand.Rand
-	owing     []*Log
-	pinning   []*Log // whose active segments may be pinned open
-	sweepAt   clock.Instant
-	trash     []trash
-	trashed   map[string]bool // the paths in trash
-	runner    *task.T
-	wakeAt    clock.Instant
+	mu         task.Mutex // guards what follows
+	err        error
+	onOffline  []func(error)
+	logs       map[string]*Log
+	points     map[string]int64 // what the checkpoint files said, by log name
+	starts     map[string]int64
+	marks      map[string]int64
+	cleaned    map[string]int64
+	compacted  bool             // the directory has a cleaner checkpoint, or needs one
+	stale      map[string]int64 // names in checkpoint files that may be of deleted logs, and staleMarks at the time
+	staleMarks int64
+	rand       *rand.Rand
+	owing      []*Log
+	pinning    []*Log // whose active segments may be pinned open
+	sweepAt    clock.Instant
+	trash      []trash
+	trashed    map[string]bool // the paths in trash
+	runner     *task.T
+	wakeAt     clock.Instant
 
 	stages       int // made so far
 	spareBuffers [][]byte
@@ -104,7 +105,7 @@ func LostDir(env Env, path string, err error) *Dir {
 }
 
 func newDir(env Env, path string, cfg DirConfig) *Dir {
-	d := &Dir{env: env, path: path, cfg: cfg, prevEpoch: -1, logs: map[string]*Log{}, stale: map[string]bool{}, trashed: map[string]bool{}, rand: env.Rand}
+	d := &Dir{env: env, path: path, cfg: cfg, prevEpoch: -1, logs: map[string]*Log{}, stale: map[string]int64{}, trashed: map[string]bool{}, rand: env.Rand}
 	if d.cfg.MaxOpenFiles <= 0 {
 		d.cfg.MaxOpenFiles = task.Knob(env.RT, "open-files", 2, 1024)
 	}
@@ -296,7 +297,7 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 	path := d.path + "/" + name
 	d.mu.Lock()
 	_, exists := d.logs[name]
-	stale := d.stale[name]
+	_, stale := d.stale[name]
 	d.mu.Unlock()
 	if exists {
 		return nil, fmt.Errorf("%w: %s in %s", ErrExists, name, d.path)
@@ -360,7 +361,7 @@ func (d *Dir) add(t *task.T, l *Log) error {
 	_, exists := d.logs[l.Name()]
 	if !exists {
 		d.logs[l.Name()] = l
-		d.stale[l.Name()] = true
+		d.markStale(l.Name())
 	}
 	d.mu.Unlock()
 	if exists {

@@ -27,9 +27,10 @@ type Log struct {
 
 	// gate orders everything that changes files. It is held across disk calls. See enter.
 	gate        task.Gate
-	loadedPoint int64  // the recovery point on disk when the log was loaded, or -1. Gate
-	staged      *stage // nil while nothing is staged. Gate
-	sweptBy     *Dir   // the directory that will unpin the active segment, or nil. Gate
+	loadedPoint int64       // the recovery point on disk when the log was loaded, or -1. Gate
+	storedPoint storedPoint // mu
+	staged      *stage      // nil while nothing is staged. Gate
+	sweptBy     *Dir        // the directory that will unpin the active segment, or nil. Gate
 
 	refusals map[int64]refusal // by producer id. Gate
 

@@ -87,7 +87,7 @@ func (l *Log) Roll(t *task.T) error {
 // a task, for appends must not wait for it. Under the Gate.
 func (l *Log) roll(t *task.T, base int64) error {
 	old := l.active()
-	if base <= l.loadedPoint {
+	if base <= l.loadedPoint && !l.pointStoredBelow(base) {
 		// A clean stop says that all is durable up to its end; this segment is not, once it ends there.
 		if err := l.Dir().CheckpointRecoveryPoints(t); err != nil {
 			return l.failed(t, err)

@@ -294,6 +294,7 @@ func (l *Log) truncateFully(t *task.T, offset int64) error {
 		return err
 	}
 	end, committed := l.LogEndOffset(), l.HighWatermark()
+	lowersStart := offset < l.LogStartOffset()
 	// All goes, one file after the other: of what a crash leaves nothing may be said to be durable.
 	if err := l.lowerRecoveryPoint(t, offset, 0); err != nil {
 		return err
@@ -330,9 +331,12 @@ func (l *Log) truncateFully(t *task.T, offset int64) error {
 	if err := l.env.Disk.SyncDir(t, l.path); err != nil {
 		return l.failed(t, err)
 	}
-	// A log start above what is there would empty the log at the next start.
-	if err := l.Dir().CheckpointLogStarts(t); err != nil {
-		return l.failed(t, err)
+	// A log start above what is there would empty the log at the next start. A higher one needs no
+	// checkpoint, because the first segment begins there. Partitions restart by the thousand and skip it.
+	if lowersStart || l.topic == MetadataTopic {
+		if err := l.Dir().CheckpointLogStarts(t); err != nil {
+			return l.failed(t, err)
+		}
 	}
 	if err := l.lowerMark(t, committed); err != nil {
 		return err
@@ -346,22 +350,11 @@ func (l *Log) truncateFully(t *task.T, offset int64) error {
 func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
 	l.enter(t)
 	defer l.gate.Leave(t)
-	if err := l.Err(); err != nil {
-		return -1, err
+	to, err := l.startAfterDeletion(before)
+	if err != nil || to == l.LogStartOffset() {
+		return to, err
 	}
-	l.mu.Lock()
-	start, hw := l.start, l.hw.offset
-	l.mu.Unlock()
-	if before == -1 {
-		before = hw
-	}
-	if before < 0 || before > hw {
-		return -1, fmt.Errorf("%w: %s: deleting below %d, high watermark %d", ErrOffsetOutOfRange, l.Name(), before, hw)
-	}
-	if before <= start {
-		return start, nil
-	}
-	return before, l.moveStart(t, before)
+	return to, l.moveStart(t, to)
 }
 
 // MoveLogStart raises the log start, as a follower does when its leader's moved: not above

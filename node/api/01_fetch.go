@@ -195,6 +195,9 @@ func (op *fetchOp) selectActive(now clock.Instant) {
 
 // read reads every target and reports whether the request can be answered now.
 func (op *fetchOp) read(t *task.T) bool {
+	if op.fromReplica() && !op.falseReplica {
+		defer op.s.Replicas.BeginFollowerRead(t, op.replicaID).End(t)
+	}
 	op.image = op.s.Image()
 	empty := len(op.parts) == 0
 	if op.session != nil {

@@ -192,7 +192,17 @@ func (m *Manager) deleteTopic(t *task.T, topic *meta.Topic) {
 	m.forgetWishes(topic)
 }
 
-// remove ends a replica and deletes its log.
+// unlistRemoved takes the replicas that were removed off the list, with one copy for all of them.
+func (m *Manager) unlistRemoved() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if list := *m.list.Load(); len(list) > len(m.partitions) {
+		list = slices.DeleteFunc(slices.Clone(list), func(p *Partition) bool { return m.partitions[p.key] != p })
+		m.list.Store(&list)
+	}
+}
+
+// remove ends a replica and deletes its log. It stays listed until unlistRemoved.
 func (m *Manager) remove(t *task.T, k Key) {
 	m.mu.Lock()
 	p := m.partitions[k]
@@ -201,8 +211,6 @@ func (m *Manager) remove(t *task.T, k Key) {
 	delete(m.leaderless, k)
 	if p != nil {
 		m.hosts[p.log.Dir()]--
-		list := slices.DeleteFunc(slices.Clone(*m.list.Load()), func(o *Partition) bool { return o == p })
-		m.list.Store(&list)
 	}
 	m.mu.Unlock()
 	if p == nil {

@@ -11,5 +11,6 @@ func All() []harness.Check {
 		restoredState{},
 		forgottenProducers{},
 		resources{},
+		new(groupSessions),
 	}
 }

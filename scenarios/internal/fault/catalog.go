@@ -51,6 +51,7 @@ func catalog() []kind {
 		{name: "message-delay", fault: when{anyRun, (*Plan).delayMessages}, often: true},
 		{name: "lock-stall", fault: when{anyRun, (*Plan).stallLocks}, often: true},
 		{name: "slow-files", fault: when{anyRun, (*Plan).slowFiles}, often: true},
+		{name: "stalled-log", fault: when{anyRun, (*Plan).stallLog}},
 		{name: "leader-flips", fault: when{severalNodes, (*Plan).flipLeader}, often: true},
 		{name: "lagging-node", fault: when{severalNodes, (*Plan).lagOne}, often: true},
 		{name: "broker-partition", fault: when{severalNodes, (*Plan).cut}},

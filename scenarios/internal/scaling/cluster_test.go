@@ -1,0 +1,216 @@
+package scaling
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"runtime"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/quorum"
+	"seedlog/scenarios/client"
+	"seedlog/sim"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/sim/simnet"
+)
+
+// period is how long a row is measured, and the interval of the job that it turns on. Heartbeats and
+// fetches recur a whole number of times within it.
+const (
+	period   = 2 * time.Second
+	periodMs = "2000"
+)
+
+// cluster is two brokers. Broker 1 is the controller and leads every partition, and broker 2 follows.
+type cluster struct {
+	t        *testing.T
+	size     size
+	world    *sim.World
+	settings map[string]string // of the row that the brokers were last started for
+	clients  *task.Group
+	net      *simnet.Iface
+	conn     *client.Conn
+	spent    cost           // of the disks
+	events   map[string]int // by name
+	round    int            // counts the measurements, so that each can use new names
+}
+
+// Draw implements simdisk.Latency. It counts the call, which takes no time.
+func (c *cluster) Draw(_ simdisk.Op, bytes int, _ *rand.Rand) time.Duration {
+	c.spent.diskCalls++
+	c.spent.diskBytes += int64(bytes)
+	return 0
+}
+
+func newCluster(t *testing.T, s size) *cluster {
+	c := &cluster{t: t, size: s, world: sim.New(1, sched.Calm(), simnet.Calm(), nil), events: map[string]int{}}
+	c.world.OnEvent(func(_ *sim.Machine, e event.Event) { c.events[e.Name()]++ })
+	c.clients, c.net = c.world.Client("client")
+	for id := int32(1); id <= 2; id++ {
+		m := c.world.AddMachine(fmt.Sprint("b", id), simdisk.Config{Latency: c}, sched.ClockParams{})
+		c.check(m.Format(quorum.FormatSpec{
+			LogDirs: []string{"/data", "/more"}, NodeID: id, ClusterID: "AAAAAAAAQACAAAAAAAAAAA", Voters: quorum.NoVoters, Records: c.initialRecords(),
+		}))
+	}
+	c.start(nil)
+	c.populate()
+	return c
+}
+
+// config has every background job off, unless the row's settings turn it on.
+func (c *cluster) config(id int) *config.Config {
+	const never = "2000000000"
+	props := map[string]string{
+		"node.id": fmt.Sprint(id), "log.dirs": "/data,/more", "process.roles": "broker", "listeners": fmt.Sprintf("PLAINTEXT://b%d:9092", id),
+		"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@b1:9093",
+		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS",
+		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
+
+		"log.scrub.max.bytes.per.second": "0", "log.cleaner.enable": "false", "auto.leader.rebalance.enable": "false",
+		"log.initial.task.delay.ms": never, "log.retention.check.interval.ms": never, "log.segment.delete.delay.ms": "0",
+		"log.flush.offset.checkpoint.interval.ms": never, "log.flush.start.offset.checkpoint.interval.ms": never,
+		"replica.high.watermark.checkpoint.interval.ms": never, "replica.lag.time.max.ms": never,
+		"offsets.retention.check.interval.ms": never, "producer.id.expiration.check.interval.ms": never,
+		"unclean.leader.election.interval.ms": never,
+	}
+	if id == 1 {
+		props["process.roles"] = "broker,controller"
+		props["listeners"] += ",CONTROLLER://b1:9093"
+	}
+	maps.Copy(props, c.settings)
+	cfg, unknown, err := config.Parse(props)
+	if err != nil || len(unknown) > 0 {
+		c.t.Fatalf("settings: %v, unknown: %v", err, unknown)
+	}
+	return cfg
+}
+
+// start stops the brokers if they run, the follower first, and starts them with more settings.
+func (c *cluster) start(settings map[string]string) {
+	c.settings = settings
+	for _, m := range slices.Backward(c.world.Machines()) {
+		m.Stop()
+		c.until("the broker stops", func() bool { return !m.Up() })
+		m.Reap()
+	}
+	for i, m := range c.world.Machines() {
+		m.Boot(c.config(i + 1))
+		c.until("the broker serves", m.Ready)
+	}
+	c.do(func(t *task.T) (err error) {
+		c.conn, err = client.Dial(t, c.net, "b1:9092", "client", t.Now().Add(time.Minute))
+		return err
+	})
+	c.wait(period)
+}
+
+func (c *cluster) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *cluster) until(what string, cond func() bool) {
+	if !c.world.Run(cond, time.Minute) {
+		c.t.Fatalf("not within a minute: %s (%v)", what, c.world.Failure())
+	}
+}
+
+func (c *cluster) wait(d time.Duration) { c.world.Run(nil, d) }
+
+// do runs fn as a task of the client.
+func (c *cluster) do(fn func(t *task.T) error) {
+	var err error
+	done := false
+	c.clients.Go("client", func(t *task.T) { err, done = fn(t), true })
+	c.until("the client finishes", func() bool { return done })
+	c.check(err)
+}
+
+func (c *cluster) call(req kmsg.Request) (resp kmsg.Response) {
+	c.do(func(t *task.T) (err error) {
+		resp, err = c.conn.Call(t, req, t.Now().Add(time.Minute))
+		return err
+	})
+	return resp
+}
+
+// must sends a request that has to succeed.
+func (c *cluster) must(req kmsg.Request) kmsg.Response {
+	c.t.Helper()
+	resp := c.call(req)
+	if code := firstError(reflect.ValueOf(resp)); code != 0 {
+		c.t.Fatalf("%s: %v", kmsg.NameForKey(req.Key()), kerr.ErrorForCode(code))
+	}
+	return resp
+}
+
+// firstError is the first error code at any depth of a response.
+func firstError(v reflect.Value) (code int16) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		return firstError(v.Elem())
+	case reflect.Slice:
+		for i := 0; i < v.Len() && code == 0; i++ {
+			code = firstError(v.Index(i))
+		}
+	case reflect.Struct:
+		if f := v.FieldByName("ErrorCode"); f.IsValid() {
+			code = int16(f.Int())
+		}
+		for i := 0; i < v.NumField() && code == 0; i++ {
+			code = firstError(v.Field(i))
+		}
+	}
+	return code
+}
+
+// total is what has been spent so far.
+func (c *cluster) total() cost {
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	return cost{c.spent.diskCalls, c.spent.diskBytes, int64(m.Mallocs), int64(m.TotalAlloc)}
+}
+
+// measure runs a row once, and fails if it did not do its work.
+func (c *cluster) measure(r row) cost {
+	if !maps.Equal(r.settings, c.settings) {
+		c.start(r.settings)
+	}
+	c.round++
+	if r.prepare != nil {
+		r.prepare(c)
+	}
+	var req kmsg.Request
+	var resp kmsg.Response
+	if r.request != nil {
+		req = r.request(c)
+	}
+	seen, before := c.events[r.event], c.total()
+	if req != nil {
+		resp = c.call(req)
+	}
+	if r.action != nil {
+		r.action(c)
+	}
+	c.wait(period)
+	after := c.total()
+	if code := firstError(reflect.ValueOf(resp)); code != r.code {
+		c.t.Errorf("%s: got %v, want %v", r.name, kerr.ErrorForCode(code), kerr.ErrorForCode(r.code))
+	}
+	if r.event != "" && c.events[r.event] == seen {
+		c.t.Errorf("%s: no %s event", r.name, r.event)
+	}
+	return cost{after.diskCalls - before.diskCalls, after.diskBytes - before.diskBytes, after.allocations - before.allocations, after.allocatedBytes - before.allocatedBytes}
+}

@@ -1,0 +1,165 @@
+package scaling
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/coord"
+	"seedlog/node/meta"
+	"seedlog/scenarios/client"
+)
+
+const (
+	// readers is the number of groups that have offsets of the topic "read".
+	readers = 20
+	// segmentSize is a topic setting under which each batch of fill gets a segment.
+	segmentSize = "internal.segment.bytes=200"
+)
+
+func (c *cluster) initialRecords() []meta.Record {
+	records, err := meta.InitialRecords("", nil, false)
+	c.check(err)
+	return records
+}
+
+// populate gives the cluster its size.
+func (c *cluster) populate() {
+	c.must(createTopic(coord.Topic, 1, "cleanup.policy=compact"))
+	c.must(createTopic(coord.TxnTopic, 1, "cleanup.policy=compact"))
+	c.must(createTopic("small", 1))
+	c.must(createTopic("read", 10*baseSize()[offsets]))
+	c.must(createTopic("wide", c.size[partitions]))
+	c.must(createTopic("long", 1, segmentSize))
+	c.wait(period)
+	c.fill("wide", c.size[partitions], 1)
+	c.fill("long", 1, c.size[segments])
+	for i := range c.size[groups] {
+		c.must(commit(fmt.Sprint("group-", i), "small", 1))
+	}
+	for i := range readers {
+		c.must(commit(fmt.Sprint("reader-", i), "read", c.size[offsets]))
+	}
+	for i := range c.size[producers] {
+		id := c.must(initProducer(fmt.Sprint("txn-", i))).(*kmsg.InitProducerIDResponse).ProducerID
+		c.produce("small", 1, client.BatchSpec{ProducerID: id})
+	}
+	c.wait(period)
+}
+
+// name is a name that is new in each measurement.
+func (c *cluster) name(prefix string) string { return fmt.Sprintf("%s-%04d", prefix, c.round) }
+
+// each makes a list of n elements.
+func each[T any](n int, element func(i int32) T) (list []T) {
+	for i := range int32(n) {
+		list = append(list, element(i))
+	}
+	return list
+}
+
+func indexes(n int) []int32 { return each(n, func(i int32) int32 { return i }) }
+
+// fill appends batches to the first n partitions of a topic. All records have the same key.
+func (c *cluster) fill(topic string, n, batches int) {
+	for range batches {
+		c.produce(topic, n, client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1})
+	}
+}
+
+func (c *cluster) produce(topic string, n int, spec client.BatchSpec) {
+	batch := client.Encode(spec, []client.Record{{Timestamp: c.world.Machines()[0].UnixMilli(), Key: []byte("k"), Value: make([]byte, 100)}})
+	c.must(&kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+		Topic: topic,
+		Partitions: each(n, func(i int32) kmsg.ProduceRequestTopicPartition {
+			return kmsg.ProduceRequestTopicPartition{Partition: i, Records: batch}
+		}),
+	}}})
+}
+
+// create makes a topic and waits until both brokers have it.
+func (c *cluster) create(name string, n int, settings ...string) {
+	c.must(createTopic(name, n, settings...))
+	c.wait(period)
+}
+
+// remove deletes a topic if it exists.
+func (c *cluster) remove(name string) {
+	c.call(deleteTopic(name))
+	c.wait(period)
+}
+
+func createTopic(name string, n int, settings ...string) kmsg.Request {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	topic.ReplicaAssignment = each(n, func(i int32) kmsg.CreateTopicsRequestTopicReplicaAssignment {
+		return kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: i, Replicas: []int32{1, 2}}
+	})
+	for _, s := range settings {
+		name, value, _ := strings.Cut(s, "=")
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
+	}
+	return &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 30_000, Topics: []kmsg.CreateTopicsRequestTopic{topic}}
+}
+
+func deleteTopic(name string) kmsg.Request {
+	return &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 30_000, TopicNames: []string{name}}
+}
+
+// deleteRecords empties the first n partitions of a topic.
+func deleteRecords(topic string, n int) kmsg.Request {
+	return &kmsg.DeleteRecordsRequest{Version: 2, TimeoutMillis: 30_000, Topics: []kmsg.DeleteRecordsRequestTopic{{
+		Topic: topic,
+		Partitions: each(n, func(i int32) kmsg.DeleteRecordsRequestTopicPartition {
+			return kmsg.DeleteRecordsRequestTopicPartition{Partition: i, Offset: -1}
+		}),
+	}}}
+}
+
+func setConfig(kind kmsg.ConfigResourceType, resource, name string, value any) kmsg.Request {
+	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kind, ResourceName: resource, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: new(fmt.Sprint(value))}},
+	}}}
+}
+
+// commit commits offsets of the first n partitions of a topic.
+func commit(group, topic string, n int) *kmsg.OffsetCommitRequest {
+	return &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+		Topic: topic,
+		Partitions: each(n, func(i int32) kmsg.OffsetCommitRequestTopicPartition {
+			return kmsg.OffsetCommitRequestTopicPartition{Partition: i}
+		}),
+	}}}
+}
+
+func initProducer(id string) kmsg.Request {
+	return &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 60_000, ProducerID: -1, ProducerEpoch: -1}
+}
+
+// reassign gives the first n partitions of a topic other replicas.
+func reassign(topic string, n int, replicas ...int32) kmsg.Request {
+	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 30_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: topic,
+		Partitions: each(n, func(i int32) kmsg.AlterPartitionAssignmentsRequestTopicPartition {
+			return kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: i, Replicas: replicas}
+		}),
+	}}}
+}
+
+func electPreferred(topic string, n int) kmsg.Request {
+	return &kmsg.ElectLeadersRequest{Version: 2, TimeoutMillis: 30_000, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: indexes(n)}}}
+}
+
+// moveReplicas moves broker 1's replicas of the first n partitions of a topic to a log directory.
+func moveReplicas(topic string, n int, dir string) kmsg.Request {
+	return &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{
+		Dir: dir, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: indexes(n)}},
+	}}}
+}
+
+func createACL(topic string) kmsg.Request {
+	return &kmsg.CreateACLsRequest{Version: 3, Creations: []kmsg.CreateACLsRequestCreation{{
+		ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: topic, ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+		Principal: "User:a", Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
+	}}}
+}

@@ -1,0 +1,123 @@
+package scaling
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// dimension is a way in which a cluster grows.
+type dimension string
+
+const (
+	partitions dimension = "partitions" // of the topic "wide"
+	segments   dimension = "segments"   // of the topic "long"
+	groups     dimension = "groups"     // each with an offset of the topic "small"
+	offsets    dimension = "offsets"    // of the topic "read", in each of a fixed number of groups
+	producers  dimension = "producers"  // transactional ids, and producer ids in the topic "small"
+)
+
+type size map[dimension]int
+
+func baseSize() size {
+	return size{partitions: 40, segments: 20, groups: 100, offsets: 10, producers: 100}
+}
+
+// cost is what both brokers and the client spend on a row.
+type cost struct{ diskCalls, diskBytes, allocations, allocatedBytes int64 }
+
+// row is one request or background job.
+type row struct {
+	name string
+	// grows lists the dimensions that the work is proportional to.
+	grows []dimension
+	// settings turn a background job on. The brokers restart with them.
+	settings map[string]string
+	// prepare is not measured. It may be nil.
+	prepare func(c *cluster)
+	// request is measured, with all that follows from it within a period. A row without
+	// a request or an action measures a period of the background jobs.
+	request func(c *cluster) kmsg.Request
+	// action is measured like a request. It may be nil.
+	action func(c *cluster)
+	// code is the error that the response may have.
+	code int16
+	// event must be emitted in each measured period, if it is set.
+	event string
+}
+
+func rows() []row { return append(requestRows(), jobRows()...) }
+
+// costs measures every row. It takes the least of two rounds, which leaves out one-time work
+// such as the growth of a map.
+func costs(t *testing.T, s size) map[string]cost {
+	c, all := newCluster(t, s), map[string]cost{}
+	defer c.world.Close()
+	for _, r := range rows() {
+		a, b := c.measure(r), c.measure(r)
+		all[r.name] = cost{min(a.diskCalls, b.diskCalls), min(a.diskBytes, b.diskBytes), min(a.allocations, b.allocations), min(a.allocatedBytes, b.allocatedBytes)}
+	}
+	return all
+}
+
+func TestCostsGrowOnlyWithTheWork(t *testing.T) {
+	base := costs(t, baseSize())
+	for _, d := range slices.Sorted(maps.Keys(baseSize())) {
+		t.Run(string(d), func(t *testing.T) {
+			s := baseSize()
+			s[d] *= 10
+			grown := costs(t, s)
+			for _, r := range rows() {
+				compare(t, r, d, base[r.name], grown[r.name])
+			}
+		})
+	}
+}
+
+func compare(t *testing.T, r row, d dimension, small, large cost) {
+	t.Logf("%s: %v, then %v", r.name, small, large)
+	// Proportional work costs ten times as much, a little more with longer names and slices that
+	// double. Quadratic work costs up to a hundred times as much.
+	percent := int64(125)
+	if slices.Contains(r.grows, d) {
+		percent = 1400
+	}
+	for _, m := range []struct {
+		unit                string
+		small, large, noise int64
+	}{
+		{"disk calls", small.diskCalls, large.diskCalls, 16},
+		{"disk bytes", small.diskBytes, large.diskBytes, 2 << 10},
+		{"allocations", small.allocations, large.allocations, 150},
+		// The simulated disk takes its memory in large pieces.
+		{"allocated bytes", small.allocatedBytes, large.allocatedBytes, 48<<10 + small.allocatedBytes/4},
+	} {
+		if limit := m.small*percent/100 + m.noise; m.large > limit {
+			t.Errorf("%s: %d %s become %d with ten times the %s; the limit is %d", r.name, m.small, m.unit, m.large, d, limit)
+		}
+	}
+}
+
+// clientAPIs are sent by producers, consumers and brokers in the course of their own work. All other APIs
+// need a row.
+func clientAPIs() []kmsg.Key {
+	return []kmsg.Key{
+		kmsg.Produce, kmsg.Fetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.SASLHandshake,
+		kmsg.SASLAuthenticate, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit,
+	}
+}
+
+func TestEveryServedAdminAPIHasARow(t *testing.T) {
+	c, covered := newCluster(t, size{partitions: 1, segments: 1, groups: 1, offsets: 1, producers: 1}), clientAPIs()
+	defer c.world.Close()
+	for _, r := range requestRows() {
+		covered = append(covered, kmsg.Key(r.request(c).Key()))
+	}
+	for _, api := range c.must(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
+		if key := kmsg.Key(api.ApiKey); !slices.Contains(covered, key) {
+			t.Errorf("%s is served and has no row in requestRows", key.Name())
+		}
+	}
+}
