@@ -64,19 +64,18 @@ func (x *followed) planLogStart(t *task.T, p *kmsg.FetchResponseTopicPartition) 
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
 	mine, err := x.p.mine(x.epoch, x.asked)
-	a := partition.Answer{HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, LeaderEpoch: x.epoch}
-	if err != nil || a.LogStart > mine.LogEnd || partition.AfterAnswer(mine, a, x.p.log).Step != partition.Append {
+	a := partition.Answer{HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, LeaderEpoch: x.epoch, ChecksStart: checksStart(p)}
+	if err != nil || a.LogStart > mine.LogEnd || partition.AfterAnswer(mine, a, replicaEpochs{x.p.log}).Step != partition.Append {
 		return nil
 	}
 	return x.p.log.PlanLeaderStart(t, a.LogStart)
 }
 
-// applyLogStart may raise the high watermark, so the replica must still follow the same leader.
+// applyLogStart finishes the move even if the leader has changed since. The checkpoint has the new
+// start already, and the leader had committed all below it.
 func (x *followed) applyLogStart(t *task.T, stored storage.StoredStart) {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
-	if _, err := x.p.mine(x.epoch, x.asked); err == nil {
-		_ = stored.Apply(t) // appendFetched tries again and reports the error
-		x.p.check()
-	}
+	_ = stored.Apply(t) // appendFetched tries again and reports the error
+	x.p.check()
 }

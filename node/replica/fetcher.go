@@ -340,16 +340,21 @@ func (f *fetcher) pause(failures int) time.Duration {
 
 // take lets one partition act on its answer.
 func (f *fetcher) take(t *task.T, x *followed, p *kmsg.FetchResponseTopicPartition) partition.Step {
-	a := partition.Answer{Code: p.ErrorCode, HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset}
+	a := partition.Answer{Code: p.ErrorCode, HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, ChecksStart: checksStart(p)}
 	if p.DivergingEpoch.EndOffset >= 0 && p.DivergingEpoch.Epoch >= 0 {
 		a.Diverges, a.DivergeEpoch, a.DivergeEnd = true, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset
 	}
-	p.UnknownTags.Each(func(tag uint32, _ []byte) { a.ChecksStart = a.ChecksStart || tag == partition.ChecksStartTag })
 	if n := int64(len(p.RecordBatches)); n > 0 && x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.m.self) {
 		f.m.received.add(n, t.Now())
 	}
 	step, err := x.p.takeAnswer(t, x.epoch, x.asked, a, p.RecordBatches)
 	return f.after(t, x, step, err, p.ErrorCode)
+}
+
+// checksStart reports whether the leader sent partition.ChecksStartTag.
+func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
+	p.UnknownTags.Each(func(tag uint32, _ []byte) { sent = sent || tag == partition.ChecksStartTag })
+	return sent
 }
 
 // after decides when a partition is asked for again.
