@@ -41,6 +41,7 @@ func catalog() []kind {
 		{name: "disk-quota", fault: when{anyRun, (*Plan).exceedQuota}},
 		{name: "no-descriptors", fault: when{anyRun, (*Plan).exhaustDescriptors}},
 		{name: "foreign-file", fault: &foreignFiles{}},
+		{name: "lost-derived-files", fault: new(lostDerivedFiles)},
 		{name: "read-only", fault: when{anyRun, (*Plan).readOnly}},
 		{name: "partition", fault: when{anyRun, (*Plan).partition}},
 		{name: "clog", fault: when{anyRun, (*Plan).clog}},
