@@ -142,12 +142,20 @@ func (d *Dir) forget(t *task.T, name string) error {
 	d.mu.Lock()
 	d.dropNumbers(name)
 	gone := maps.Clone(d.stale)
-	maps.DeleteFunc(gone, func(name string, _ int64) bool { return d.logs[name] != nil || d.hasNumbers(name) })
+	for name := range gone { //order: each by itself
+		if d.logs[name] != nil || d.hasNumbers(name) {
+			delete(gone, name)
+		}
+	}
 	d.mu.Unlock()
 	err := errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t), d.CheckpointCleanerOffsets(t))
 	if err == nil {
 		d.mu.Lock()
-		maps.DeleteFunc(d.stale, func(name string, mark int64) bool { return gone[name] == mark })
+		for name, mark := range gone { //order: each by itself
+			if d.stale[name] == mark {
+				delete(d.stale, name)
+			}
+		}
 		d.mu.Unlock()
 	}
 	return err

@@ -277,11 +277,15 @@ func (l *Log) EpochAt(offset int64) int32 {
 	return l.epochs.EpochFor(offset)
 }
 
-// Epochs are the entries of the leader-epoch cache.
+// Epochs are the entries of the leader-epoch cache, from the log start on.
 func (l *Log) Epochs() []epoch.Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.epochs.Entries()
+	visible := l.epochs.Clone()
+	if first, _ := visible.Earliest(); first.Start == l.epochsFrom(l.start) {
+		visible.TruncateFromStart(l.start)
+	}
+	return visible.Entries()
 }
 
 // AssignEpochStart records that leadership epoch begins at the log's end, durably, and returns
