@@ -169,8 +169,8 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			r.See(2, "t-0", id, 0, nil, 0)
 			r.Check(none, anyone)
 			isr(r, 2)
-			begins(r, 2, 2, 0)
-		}, ""},
+			begins(r, 2, 2, 0) // although the others have the records
+		}, "I4"},
 		{"the last member was killed and lost something", 0, func(r *Replicas) {
 			alone(r, 2)
 			r.Crashed(2, no)
