@@ -68,11 +68,12 @@ func (l *Log) loadSnapshot(t *task.T, segs []*segment, offset int64, state *prod
 		if offset >= segs[len(segs)-1].base || e.TxnFirstOffset == producer.None {
 			continue
 		}
-		b, err := l.nextBatchOf(t, segs, e.ProducerID, e.TxnFirstOffset)
+		b, dense, err := l.nextBatchOf(t, segs, e.ProducerID, e.TxnFirstOffset)
 		switch {
 		case errors.Is(err, errBadBatch): // the snapshot knows more than a damaged log
 		case err != nil:
 			return err
+		case dense: // nothing was compacted, although the first batches may be deleted
 		case b == nil || !b.IsControl() && b.BaseOffset >= offset:
 			e.TxnFirstOffset = producer.None
 		}
@@ -82,25 +83,28 @@ func (l *Log) loadSnapshot(t *task.T, segs []*segment, offset int64, state *prod
 }
 
 // nextBatchOf returns the producer's first batch that reaches the offset, or nil. An emptied marker does
-// not count.
-func (l *Log) nextBatchOf(t *task.T, segs []*segment, id, offset int64) (found *batch, err error) {
+// not count. dense says that compaction has removed no batch or marker before it.
+func (l *Log) nextBatchOf(t *task.T, segs []*segment, id, offset int64) (found *batch, dense bool, err error) {
+	dense, next := true, max(offset, segs[0].base)
 	for _, s := range segs[max(floorSegment(segs, offset), 0):] {
+		dense = dense && s.base <= next
 		if _, err := s.load(t, l.Config().IndexIntervalBytes); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		pos, err := s.floor(t, offset-1, new([]byte))
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		err = s.walk(t, pos, s.size.Load(), replayChunk, func(_ *scanner, b *batch) (bool, error) {
+			dense, next = dense && b.BaseOffset <= next && b.Count > 0, max(next, b.NextOffset())
 			if b.ProducerID == id && b.LastOffset() >= offset && (b.Count > 0 || !b.IsControl()) {
 				found = b
 			}
 			return found == nil, nil
 		})
 		if found != nil || err != nil {
-			return found, err
+			return found, dense, err
 		}
 	}
-	return nil, nil
+	return nil, dense, nil
 }
