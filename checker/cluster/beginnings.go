@@ -10,7 +10,7 @@ type Loss struct {
 	// Unclean: the leader, or one before it whose beginning was not judged, was no member, and the
 	// topic allows that.
 	Unclean bool
-	// Wiped: the leader's disk was replaced.
+	// Wiped: the leader's disk was replaced, or in an unclean recovery that of a replica which had more.
 	Wiped bool
 	// Empty: the leader's log begins at Offset, with nothing: it knows of no producer either.
 	Empty bool
@@ -122,7 +122,8 @@ func (r *Replicas) supersededLosses(p *replicated, m *Partition) (losses []Loss)
 func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lost bool) {
 	unclean := r.State.Unclean(m.Topic) && m.strangers(p.leads, b.epoch)
 	lawful := p.crashed(b.node) && len(p.lossy) >= r.State.lossNeeds(m)
-	if m.strangers(p.leads, b.epoch) {
+	recovered := m.strangers(p.leads, b.epoch)
+	if recovered {
 		lawful = p.lostRecords() >= r.State.lossNeeds(m)
 	}
 	p.leads = max(p.leads, b.epoch)
@@ -147,7 +148,7 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 	for i := range p.logs {
 		p.logs[i].checked = min(p.logs[i].checked, offset)
 	}
-	wiped := slices.ContainsFunc(p.lossy, func(c crash) bool { return c.node == b.node && c.wiped })
+	wiped := slices.ContainsFunc(p.lossy, func(c crash) bool { return c.wiped && (c.node == b.node || recovered) })
 	l := p.log(b.node)
 	empty := l.there && len(l.entries) == 0 && l.start == offset
 	return Loss{Name: p.name, Offset: offset, Epoch: b.epoch, Unclean: unclean, Wiped: wiped, Empty: empty, At: b.at}, true

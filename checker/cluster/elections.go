@@ -15,7 +15,7 @@ func (s *State) elected(was, p *Partition, at int64) {
 	if ended(was, p) && same(p.Replicas, target(was)) {
 		return // a reassignment is done, which lets in and elects at once
 	}
-	if p.Leader < 0 || was.Member(p.Leader) && !s.dirLost(was, p.Leader) {
+	if p.Leader < 0 || was.Member(p.Leader) && !(p.recovering && s.dirLost(was, p.Leader)) {
 		return
 	}
 	p.stranger = p.LeaderEpoch
