@@ -7,8 +7,9 @@ import (
 
 // Compaction and repair leave empty batches that replicas and recovery need (see package cleanup).
 // kafka-go and KafkaJS cannot get past a response that holds nothing else, so consumers are not
-// sent them. The exception is one that ends at the high watermark, which Kafka keeps too
-// (KAFKA-17076): without it a consumer's position would never reach the end of the log.
+// sent them. The exception is one that ends at the read's bound: the high watermark, or the last
+// stable offset for read_committed. Kafka keeps that batch too (KAFKA-17076): without it a consumer's
+// position would never reach the end offset.
 
 const (
 	// rangesMax bounds the pieces that empty batches split one read into.
@@ -63,18 +64,18 @@ func (k *nonEmptySpans) noteScan(s byteSpan) {
 }
 
 // hidden reports whether consumers are not sent the batch. Damage must not pass for an empty batch.
-func hidden(t *task.T, sc *scanner, b *batch, highWatermark int64) (bool, error) {
-	if !b.isEmpty() || b.NextOffset() >= highWatermark {
+func hidden(t *task.T, sc *scanner, b *batch, bound int64) (bool, error) {
+	if !b.isEmpty() || b.NextOffset() >= bound {
 		return false, nil
 	}
 	return true, sc.check(t, b)
 }
 
 // skipHidden returns the offset after the hidden batches that a read of n bytes begins with.
-func (l *Log) skipHidden(t *task.T, s *segment, at span, offset, n, highWatermark int64) (int64, error) {
+func (l *Log) skipHidden(t *task.T, s *segment, at span, offset, n, bound int64) (int64, error) {
 	next := offset
 	err := s.walk(t, at.pos, at.limit, lookupChunk, func(sc *scanner, b *batch) (bool, error) {
-		hide, err := hidden(t, sc, b, highWatermark)
+		hide, err := hidden(t, sc, b, bound)
 		if !hide || err != nil {
 			return false, err
 		}
@@ -97,7 +98,7 @@ func (l *Log) pinVisible(t *task.T, v *snapshot, s *segment, at span, offset, n 
 	if known || n <= at.size {
 		return l.pin(t, v, s, at.pos, n, f)
 	}
-	visible, err := l.scanVisible(t, s, at, end, f.HighWatermark)
+	visible, err := l.scanVisible(t, s, at, end, v.bound.offset)
 	_ = l.suspect(s, offset, err)
 	for _, part := range visible {
 		if err := l.pin(t, v, s, part.from, min(part.to, end)-part.from, f); err != nil {
@@ -107,7 +108,7 @@ func (l *Log) pinVisible(t *task.T, v *snapshot, s *segment, at span, offset, n 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.truncations == v.generation && len(visible) == 1 {
-		// Its last batch may be the empty one at the high watermark.
+		// Its last batch may be the empty one at the bound.
 		s.nonEmpty.noteScan(byteSpan{at.pos, visible[0].to - visible[0].emptyTail})
 	}
 	return nil
@@ -120,7 +121,7 @@ type visibleSpan struct {
 }
 
 // scanVisible reads the headers of the batches that begin below end.
-func (l *Log) scanVisible(t *task.T, s *segment, at span, end, highWatermark int64) ([]visibleSpan, error) {
+func (l *Log) scanVisible(t *task.T, s *segment, at span, end, bound int64) ([]visibleSpan, error) {
 	visible := []visibleSpan{{byteSpan: byteSpan{at.pos, at.pos + at.size}}}
 	file, err := s.files.acquire(t, &s.log)
 	if err != nil {
@@ -139,7 +140,7 @@ func (l *Log) scanVisible(t *task.T, s *segment, at span, end, highWatermark int
 			return visible, err
 		}
 		size = b.size
-		if hide, err := hidden(t, &sc, &b, highWatermark); err != nil {
+		if hide, err := hidden(t, &sc, &b, bound); err != nil {
 			return visible, err
 		} else if hide {
 			continue

@@ -60,6 +60,24 @@ func TestConsumersSkipTheEmptyBatchAtASegmentEnd(t *testing.T) {
 	})
 }
 
+// A consumer that waits for its position to reach the end offset, as kcat -e does, needs that batch.
+func TestReadCommittedReachesTheLastStableOffsetThroughEmptyBatches(t *testing.T) {
+	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
+		for _, size := range []int{10, 0, 0} {
+			replicateBatch(tk, l, size)
+		}
+		must(l.Append(tk, 0, batchOf(1, 10, 1, func(o *record.Options) {
+			idempotent(7, 0, 0)(o)
+			o.Transactional = true
+		}), Client))
+		l.SetHighWatermark(l.LogEndOffset())
+		for _, maxBytes := range []int32{1, 1 << 20} {
+			expect("read_committed", fmt.Sprint(consumeOffsets(tk, l, 0, maxBytes, ToLastStable)), "[0 2]")
+			expect("read_uncommitted", fmt.Sprint(consumeOffsets(tk, l, 0, maxBytes, ToHighWatermark)), "[0 3]")
+		}
+	})
+}
+
 func TestEmptyBatchesDoNotShortenARead(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		for i := range 4 * rangesMax {

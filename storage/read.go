@@ -23,7 +23,7 @@ type snapshot struct {
 // larger than max. An offset at the bound is an empty answer; one below the log start or
 // above the log end (for ToHighWatermark and below: above the high watermark is empty, too)
 // is ErrOffsetOutOfRange. ToHighWatermark and ToLastStable leave out empty batches, except one
-// that ends at the high watermark.
+// that ends at the bound.
 func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool, f *Fetched) error {
 	f.Release()
 	f.FirstBatchIncomplete = false
@@ -123,7 +123,7 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 		}
 		if consumer && size == record.HeaderSize && wanted > 0 {
 			asked := offset
-			if offset, err = l.skipHidden(t, s, at, offset, wanted, f.HighWatermark); err != nil {
+			if offset, err = l.skipHidden(t, s, at, offset, wanted, v.bound.offset); err != nil {
 				return err
 			} else if offset > asked {
 				continue

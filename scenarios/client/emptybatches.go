@@ -20,7 +20,8 @@ func invariantOf(err error) string {
 }
 
 // checkEmptyBatches refuses a consumer's Fetch response with an empty batch that does not end at the
-// high watermark. kafka-go reads again from offset 1 after one, and KafkaJS stops at it.
+// high watermark, or for read_committed at the last stable offset. kafka-go reads again from offset 1
+// after one, and KafkaJS stops at it.
 func checkEmptyBatches(req kmsg.Request, resp kmsg.Response) error {
 	fetch, ok := req.(*kmsg.FetchRequest)
 	if !ok || fetch.ReplicaID >= 0 || fetch.ReplicaState.ID >= 0 {
@@ -28,10 +29,14 @@ func checkEmptyBatches(req kmsg.Request, resp kmsg.Response) error {
 	}
 	for _, topic := range resp.(*kmsg.FetchResponse).Topics {
 		for _, p := range topic.Partitions {
+			end := p.HighWatermark
+			if fetch.IsolationLevel == 1 && fetch.Version >= 4 {
+				end = p.LastStableOffset
+			}
 			batches, _, _ := logfile.Scan(p.RecordBatches)
 			for _, b := range batches {
-				if b.Count == 0 && b.Last+1 != p.HighWatermark {
-					return fmt.Errorf("%w: partition %d, offsets %d-%d, high watermark %d", errEmptyBatch, p.Partition, b.Base, b.Last, p.HighWatermark)
+				if b.Count == 0 && b.Last+1 != end {
+					return fmt.Errorf("%w: partition %d, offsets %d-%d, end offset %d", errEmptyBatch, p.Partition, b.Base, b.Last, end)
 				}
 			}
 		}
