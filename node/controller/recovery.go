@@ -118,7 +118,9 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 		return leader, ok
 	}
 	ok = ok && leader.active && (leader.Replaced || c.acceptable(leader.broker))
-	if !ok || leader.Replaced && len(r.unreported) > 0 {
+	// A broker reports before it is unfenced, so a longer log may not be among the active ones yet.
+	overall, _ := c.longest(r.reported)
+	if !ok || leader.Replaced && (len(r.unreported) > 0 || !overall.Replaced) {
 		return leader, false
 	}
 	if c.election == electUnclean {

@@ -166,6 +166,25 @@ func TestAReplacedDiskIsNotElectedWhileAnotherReplicaMayHaveRecords(t *testing.T
 	}
 }
 
+func TestAnUncleanElectionWaitsForFencedReplicasRatherThanElectAReplacedDisk(t *testing.T) {
+	o := newOutage(t, map[string]string{uncleanElectionName: "true"}, nil)
+	o.returnsWithNewDisk(3)
+	for id := int32(1); id <= 2; id++ {
+		o.register(id, 2, -1, "")
+	}
+	for id := int32(1); id <= 2; id++ {
+		r := logreport.Report{Topic: o.state.image.Topic("t").ID, LeaderEpoch: o.partition("t").LeaderEpoch, LogEnd: 9}
+		o.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) {
+			q.WantFence = true
+			logreport.Attach(q, []logreport.Report{r})
+		})
+	}
+	o.wantLeader(-1)
+	o.logs[2] = logreport.Report{LogEnd: 9}
+	o.report(2)
+	o.wantLeader(2)
+}
+
 func TestAReplacedDiskIsElectedWhenNothingElseIsLeft(t *testing.T) {
 	o := newOutage(t, minISR("2"), nil)
 	for id := int32(1); id <= 3; id++ {
