@@ -436,6 +436,7 @@ func (p *loading) serve(t *task.T, l *Log) error {
 	l.mu.Lock()
 	l.segs.Store(&segs)
 	l.loadedPoint = p.checkpoint
+	l.lostTail = p.listed && p.end < p.checkpoint
 	l.cleanerOffset = p.cleaned
 	l.start = p.start
 	l.leo = position{p.end, last.base, last.size.Load()}
@@ -453,4 +454,12 @@ func (p *loading) serve(t *task.T, l *Log) error {
 	l.drawJitter()
 	l.observe(Event{Kind: LogRecovered, From: p.checkpoint, Offset: p.end, Bytes: p.checked, Clean: p.clean})
 	return nil
+}
+
+// LostTail reports whether the log was loaded without records that had been durable, because its
+// last segments were removed or shortened while the node was stopped.
+func (l *Log) LostTail() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lostTail
 }

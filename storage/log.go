@@ -40,6 +40,7 @@ type Log struct {
 	summarizing task.Gate
 
 	pointInferred bool // it was loaded without a recovery point; set before the Dir lists it, or under the Gate
+	lostTail      bool // see LostTail. mu
 
 	everSuspected task.Int64 // 1 once there was a sign of damage
 

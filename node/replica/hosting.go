@@ -45,6 +45,9 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 		}
 	} else {
 		log.SetConfig(logConfig(cfg, &settings))
+		if err := m.checkShortened(a, state, log); err != nil {
+			return nil, err
+		}
 		m.moveHost(log.Dir(), 1)
 	}
 	p = newPartition(m, k, log, settings)
@@ -94,6 +97,10 @@ func (m *Manager) claim(k Key) []*storage.Log {
 	logs := slices.Clone(m.unclaimed[k])
 	for _, l := range logs {
 		m.take(l)
+	}
+	if l := m.shortened[k]; l != nil {
+		delete(m.shortened, k)
+		logs = append(logs, l)
 	}
 	return logs
 }
@@ -214,6 +221,7 @@ func (m *Manager) remove(t *task.T, k Key) {
 	}
 	m.mu.Unlock()
 	if p == nil {
+		m.dropShortened(t, k)
 		m.dropFuture(t, k)
 		return
 	}

@@ -5,16 +5,18 @@ import (
 	"maps"
 	"slices"
 
+	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/internal/logreport"
 	"seedlog/node/meta"
+	"seedlog/storage"
 )
 
-// errMissing is the state of a replica whose folder is gone while the controller counts on its
-// records. An empty log is created once the metadata says that the replica was lost.
-var errMissing = errors.New("the partition's folder is missing")
+// errMissing is the state of a replica whose folder or last segments are gone while the controller
+// counts on its records. It gets a log once the metadata says that the replica was lost.
+var errMissing = errors.New("the partition's folder or its last segments are missing")
 
-// replicaMissing says that a partition's folder is missing. It is copied from the other replicas.
+// replicaMissing says that a partition's folder or last segments are missing. They are copied from the other replicas.
 type replicaMissing struct {
 	topic     string
 	partition int32
@@ -38,6 +40,35 @@ func (m *Manager) checkMissing(a assignment, state *meta.Partition) error {
 		return errMissing
 	}
 	return nil
+}
+
+// checkShortened is checkMissing for a log that has lost durable records. After a clean stop it would
+// still be eligible, and the other replicas would truncate to it. The log is kept for the next claim.
+func (m *Manager) checkShortened(a assignment, state *meta.Partition, log *storage.Log) error {
+	if !log.LostTail() {
+		return nil
+	}
+	err := m.checkMissing(a, state)
+	if err != nil {
+		m.mu.Lock()
+		m.shortened[Key{a.topic.ID, a.index}] = log
+		m.mu.Unlock()
+	}
+	return err
+}
+
+// dropShortened deletes the log that checkShortened kept, if there is one.
+func (m *Manager) dropShortened(t *task.T, k Key) {
+	m.mu.Lock()
+	log := m.shortened[k]
+	delete(m.shortened, k)
+	m.mu.Unlock()
+	if log == nil {
+		return
+	}
+	if err := log.Dir().Delete(t, log); err != nil {
+		m.emit(event.PartitionFailed{Topic: log.Topic(), Partition: k.Partition, Err: err})
+	}
 }
 
 // lostIn reports whether the metadata places this broker's replica in a directory that it lacks.

@@ -82,6 +82,7 @@ type Manager struct {
 	partitions map[Key]*Partition
 	failed     map[Key]error           // assigned here, and no directory could take them
 	unclaimed  map[Key][]*storage.Log  // loaded, and not yet seen in the metadata; several where a topic id is missing
+	shortened  map[Key]*storage.Log    // claimed, and out of service; see checkShortened
 	deleted    []meta.UUID             // topics that the first metadata says were deleted
 	names      map[name][]*storage.Log // of unclaimed
 	futures    map[Key]*storage.Log    // loaded copies of replicas that were moving between directories
@@ -112,6 +113,7 @@ func NewManager(env Env) *Manager {
 		leaderless: map[Key]bool{},
 		failed:     map[Key]error{},
 		unclaimed:  map[Key][]*storage.Log{},
+		shortened:  map[Key]*storage.Log{},
 		names:      map[name][]*storage.Log{},
 		futures:    map[Key]*storage.Log{},
 		wishes:     map[name]*storage.Dir{},
