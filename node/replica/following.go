@@ -17,7 +17,9 @@ var errMoved = errors.New("the replica moved on")
 // replicaEpochs is a log's partition.EpochCache.
 type replicaEpochs struct{ log *storage.Log }
 
-func (e replicaEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) { return e.log.ReplicaEpochEnd(epoch) }
+func (e replicaEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
+	return e.log.ReplicaEpochEnd(epoch)
+}
 
 // position is from where a follower fetches on.
 type position struct {
