@@ -127,7 +127,7 @@ func (l *Log) storeSummaries(t *task.T, list []summarized) error {
 	}
 	path := l.Path() + "/" + summariesFile
 	size, err := appendSummaries(t, l.env.Disk, path, b)
-	if err != nil || size/summarySize <= int64(2*len(*l.segs.Load())+task.Knob(l.env.RT, "spare-summaries", 0, spareSummaries)) {
+	if err != nil || size/summarySize <= int64(2*len(*l.segs.Load())+task.Knob(l.env.RT, "spare-summaries", 1, spareSummaries)) {
 		return err
 	}
 	return checkpoint.Replace(t, l.env.Disk, path, l.liveSummaries())

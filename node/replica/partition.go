@@ -262,20 +262,22 @@ func (p *Partition) syncRest(t *task.T) {
 // advance moves the high watermark as far as it may and completes who waited for it.
 func (p *Partition) advance() bool {
 	p.mu.Lock()
-	moved := false
-	if p.leader != nil {
-		var hw int64
-		hw, moved = p.leader.AdvanceHighWatermark(p.ownEnd(), p.minInSync(), p.surroundings())
-		if moved {
-			p.log.SetHighWatermark(hw)
-			if task.Checked(p.m.rt) {
-				p.assert("I7", p.leader.AssertCommitted(p.minInSync()))
-			}
-		}
-	}
+	moved := p.leader != nil && p.raiseHighWatermark()
 	p.mu.Unlock()
 	if moved {
 		p.check()
+	}
+	return moved
+}
+
+// raiseHighWatermark moves a leader's high watermark as far as it may. Under mu.
+func (p *Partition) raiseHighWatermark() bool {
+	hw, moved := p.leader.AdvanceHighWatermark(p.ownEnd(), p.minInSync(), p.surroundings())
+	if moved {
+		p.log.SetHighWatermark(hw)
+		if task.Checked(p.m.rt) {
+			p.assert("I7", p.leader.AssertCommitted(p.minInSync()))
+		}
 	}
 	return moved
 }
@@ -459,11 +461,12 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	if err != nil {
 		return err
 	}
+	p.m.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
 	p.mu.Lock()
 	p.leader = partition.NewLeader(p.m.self, reg, start, p.log.HighWatermark(), t.Now())
 	p.reg = reg
+	p.raiseHighWatermark() // before a consumer can see a stale one from the checkpoint
 	p.mu.Unlock()
-	p.m.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
 	p.syncRest(t)
 	p.advance()
 	p.check()
