@@ -105,6 +105,7 @@ func (d *Dir) measure(t *task.T, n int64) (room, error) {
 	if err != nil {
 		return r, err
 	}
+	r.bytes.free -= d.growBallast(t, r, n)
 	spare := r.bytes.spare() - n
 	// Other directories and processes may share the disk, so only a part is handed out.
 	s.budget.Store(spare / 8)
@@ -216,6 +217,9 @@ func (l *Log) admit(t *task.T, n int, priority bool) error {
 func (d *Dir) admitLog(t *task.T, topic string) error {
 	d.beginUse(t)
 	d.chargeFiles(filesPerLog)
+	if logs := d.logCount(); logs > 0 && logs%ballastStep == 0 {
+		d.space.expires.Store(0) // the measurement grows the ballast
+	}
 	if !strings.HasPrefix(topic, "__") {
 		return d.admit(t, logOverheadBytes, true)
 	}

@@ -1,0 +1,36 @@
+package storage
+
+import (
+	"testing"
+
+	"seedlog/clock/task"
+)
+
+func TestManyLogsStopAndStartOnADiskThatAnotherProcessFilled(t *testing.T) {
+	const logs = 300
+	for _, clean := range []bool{true, false} {
+		m := newMachine(t, 1)
+		m.d.SetCapacity(1 << 30)
+		m.boot(func(tk *task.T, env Env) {
+			d := must(OpenDir(tk, env, "/data/logs", DirConfig{BallastBytes: 8 << 10, ReserveBytes: 1 << 20}))
+			for i := range int32(logs) {
+				l := must(d.Create(tk, "a", [16]byte{1}, i, Config{}))
+				must(l.Append(tk, 0, batchOf(1, 10, 1, nil), Client))
+				check(l.Flush(tk))
+			}
+			if m.d.SetCapacity(m.d.Used()); clean {
+				check(d.CloseClean(tk, 1))
+			}
+		})
+		m.d.SetCapacity(m.d.Used())
+		m.boot(func(tk *task.T, env Env) {
+			d := openWithReserve(tk, env)
+			loaded := must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))
+			expect("logs", len(loaded), logs)
+			for _, l := range loaded {
+				expect("the log end", l.LogEndOffset(), int64(1))
+			}
+			check(d.CloseClean(tk, 1))
+		})
+	}
+}
