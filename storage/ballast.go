@@ -18,6 +18,8 @@ const (
 	ballastInodes = 32
 	// probeFile exists while the directory finds out whether it can write.
 	probeFile = ballastFile + "-probe"
+	// releaseAttempts bounds how often one call that releases space is made.
+	releaseAttempts = 4
 )
 
 // isBallast reports whether the name is that of a ballast file.
@@ -49,6 +51,22 @@ func (d *Dir) changeBallast(t *task.T, path string, change func(f disk.File) err
 	})
 }
 
+// retryRelease repeats a truncation or removal that fails for lack of space. A copy-on-write file
+// system needs space for those too, and Dir.retry cannot help, since it depends on them.
+func retryRelease(call func() error) (err error) {
+	for range releaseAttempts {
+		if err = call(); !errors.Is(err, disk.ErrNoSpace) {
+			break
+		}
+	}
+	return err
+}
+
+// removeBallast removes one of the ballast's files.
+func (d *Dir) removeBallast(t *task.T, path string) error {
+	return retryRelease(func() error { return d.rawDisk.Remove(t, path) })
+}
+
 // fillBallast makes a file longer, from one size to another.
 func (d *Dir) fillBallast(t *task.T, path string, from, to int64) error {
 	return d.changeBallast(t, path, func(f disk.File) (err error) {
@@ -63,7 +81,7 @@ func (d *Dir) fillBallast(t *task.T, path string, from, to int64) error {
 // withProbe calls fn while a new file of n bytes exists, or returns why there is no room for one.
 func (d *Dir) withProbe(t *task.T, n int64, fn func() error) error {
 	path := d.path + "/" + probeFile
-	defer d.rawDisk.Remove(t, path) // or else the next probe does
+	defer d.removeBallast(t, path) // or else the next probe does
 	if err := d.fillBallast(t, path, 0, min(n, d.fileSizeLimit())); err != nil {
 		return err
 	}
@@ -136,13 +154,24 @@ func (d *Dir) restoreInodeBallast(t *task.T) error {
 
 // shrinkBallast releases up to n bytes, and with inode also one of those. It reports whether it
 // released anything. The rest is kept, because the process that filled the disk would take it.
+// If there is no space to truncate the file, all of it is released.
 func (d *Dir) shrinkBallast(t *task.T, n int64, inode bool) bool {
 	d.space.gate.Enter(t)
 	defer d.space.gate.Leave(t)
 	released := inode && d.releaseInodes(t, 1)
 	size, err := d.ballastSize(t)
 	n = min(n, size)
-	if err != nil || n == 0 || d.changeBallast(t, d.path+"/"+ballastFile, func(f disk.File) error { return f.Truncate(t, size-n) }) != nil {
+	if err != nil || n == 0 {
+		return released
+	}
+	path := d.path + "/" + ballastFile
+	err = retryRelease(func() error {
+		return d.changeBallast(t, path, func(f disk.File) error { return f.Truncate(t, size-n) })
+	})
+	if errors.Is(err, disk.ErrNoSpace) {
+		n, err = size, d.removeBallast(t, path)
+	}
+	if err != nil {
 		return released
 	}
 	d.env.observe(Event{Kind: BallastReleased, Dir: d.path, Bytes: n})
@@ -153,7 +182,7 @@ func (d *Dir) shrinkBallast(t *task.T, n int64, inode bool) bool {
 func (d *Dir) releaseInodes(t *task.T, n int) bool {
 	left := n
 	for i := ballastInodes - 1; i >= 0 && left > 0; i-- {
-		if d.rawDisk.Remove(t, d.inodeBallast(i)) == nil {
+		if d.removeBallast(t, d.inodeBallast(i)) == nil {
 			left--
 		}
 	}
@@ -170,7 +199,7 @@ func (d *Dir) ReleaseBallast(t *task.T) error {
 	if err != nil || size == 0 {
 		return err
 	}
-	if err := d.rawDisk.Remove(t, d.path+"/"+ballastFile); err != nil {
+	if err := d.removeBallast(t, d.path+"/"+ballastFile); err != nil {
 		return err
 	}
 	d.env.observe(Event{Kind: BallastReleased, Dir: d.path, Bytes: size})

@@ -160,6 +160,34 @@ func TestCheckpointSurvivesALackOfSpaceInAnyCall(t *testing.T) {
 	}
 }
 
+func TestReleasingBallastSurvivesALackOfSpace(t *testing.T) {
+	for failures := 1; failures < 2*releaseAttempts; failures++ {
+		onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, _ *Log) {
+			m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteFull})
+			var last *simdisk.Injection
+			for range failures {
+				last = m.d.Arm(&simdisk.Injection{Fault: simdisk.NameFull, Match: func(path string) bool { return strings.HasSuffix(path, ballastFile) }})
+			}
+			check(d.CheckpointHighWatermarks(tk))
+			ensure(last.Fired && d.Err() == nil, "%d failures: fired %v, directory: %v", failures, last.Fired, d.Err())
+			_, kept := m.d.Size(d.path + "/" + ballastFile)
+			expect("the rest of the ballast is kept", kept, failures < releaseAttempts)
+		})
+	}
+}
+
+func TestReleasingTheLastInodeSurvivesALackOfSpace(t *testing.T) {
+	m := newMachine(t, 1)
+	m.d.SetInodes(10_000)
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
+		d.releaseInodes(tk, ballastInodes-1)
+		in := m.d.Arm(&simdisk.Injection{Fault: simdisk.NameFull, Match: func(path string) bool { return path == d.inodeBallast(0) }})
+		ensure(d.releaseInodes(tk, 1) && in.Fired, "the last inode was kept, or the fault did not fire")
+	})
+}
+
 func TestRetentionDeletesWithoutFreeInodes(t *testing.T) {
 	m := newMachine(t, 1)
 	m.d.SetInodes(10_000)
