@@ -57,6 +57,7 @@ type life struct {
 	txns      *txnrpc.Broker
 	broker    *broker
 	assigner  *assigner
+	shards    *hosted.Listener
 	brokering *task.Group // coordinators, reports to the controller
 	serving   *task.Group // connections of the other listeners
 	hosted    task.Event  // the partitions of the first metadata are there
@@ -103,7 +104,7 @@ func (l *life) decide(t *task.T) error {
 		}
 	}))
 	if l.cfg.IsBroker {
-		l.quorum.Subscribe(hosted.New(l.groups, l.replicas, l.cfg.NodeID).WithTransactions(l.txns.Coordinator))
+		l.quorum.Subscribe(l.shards)
 		l.quorum.Subscribe(l.assigner)
 	}
 	l.controlled = task.NewGroup(l.h.RT, "quorum")
@@ -148,6 +149,7 @@ func (l *life) hostPartitions() {
 		BrokerEpoch:         l.broker.epoch.Load,
 		Incarnation:         l.broker.incarnation,
 		Placed:              func(k replica.Key) { l.assigner.tell(k) },
+		Created:             func(t *task.T, k replica.Key) { l.shards.LogCreated(t, k) },
 	})
 	l.n.mu.Lock()
 	l.n.replicas = l.replicas
@@ -167,6 +169,7 @@ func (l *life) hostPartitions() {
 		Dial: l.peer, Replicas: l.replicas, Groups: l.groups,
 	})
 	l.assigner = newAssigner(l)
+	l.shards = hosted.New(l.groups, l.replicas, l.cfg.NodeID).WithTransactions(l.txns.Coordinator).WithLateLogs(l.h.RT)
 	l.quorum.Subscribe(listenerFunc(l.recoverLogs))
 	l.quorum.Subscribe(l.replicas)
 }

@@ -44,5 +44,8 @@ func (m *Manager) retryCreate(t *task.T, k Key) {
 	m.assign(t, image, assignment{topic: image.TopicByID(k.Topic), index: k.Partition, fresh: true})
 	if _, err := m.Partition(k); err == nil {
 		m.tellPlace(k)
+		if m.created != nil {
+			m.created(t, k)
+		}
 	}
 }

@@ -39,6 +39,8 @@ type Env struct {
 	// Placed has the controller told where a replica is (PlaceOf); who does so calls PlaceTold. It
 	// must not wait. Without it nobody is told.
 	Placed func(Key)
+	// Created, if set, is called when a log exists whose creation had to be retried.
+	Created func(*task.T, Key)
 }
 
 // Dir is a log directory with its id from meta.properties.
@@ -68,6 +70,7 @@ type Manager struct {
 	sent, received    throttle // of throttled replicas, to followers and from leaders
 	moved             throttle // between directories
 	placed            func(Key)
+	created           func(*task.T, Key)
 	moves             task.Int64 // and wishes: how many there were since the start
 	cleaner           *cleaner.Cleaner
 	settingsCurrent   task.Int64 // 1 once the logs have settings from after this start
@@ -122,7 +125,7 @@ func NewManager(env Env) *Manager {
 		fetchers:   map[source]*fetcher{},
 
 		dial: env.Dial, listener: env.InterBrokerListener, controller: env.Controller, brokerEpoch: env.BrokerEpoch,
-		fetchersPerBroker: env.Config().NumReplicaFetchers, incarnation: env.Incarnation, placed: env.Placed,
+		fetchersPerBroker: env.Config().NumReplicaFetchers, incarnation: env.Incarnation, placed: env.Placed, created: env.Created,
 	}
 	if m.brokerEpoch == nil {
 		m.brokerEpoch = func() int64 { return -1 }

@@ -24,11 +24,35 @@ type Listener struct {
 	txns     *coord.TxnCoordinator // may be nil
 	replicas *replica.Manager
 	self     int32
+
+	order *task.Gate  // of metadata changes and LogCreated; nil without WithLateLogs
+	image *meta.Image // the last one, under order
 }
 
 // New returns a listener for the changes of the metadata; self is this broker's id.
 func New(c *coord.Coordinator, replicas *replica.Manager, self int32) *Listener {
 	return &Listener{c: c, replicas: replicas, self: self}
+}
+
+// WithLateLogs lets the listener take calls of LogCreated, and returns it.
+func (h *Listener) WithLateLogs(rt task.Runtime) *Listener {
+	h.order, h.image = new(task.Gate), meta.Empty()
+	h.order.Init(rt, "hosted.Listener")
+	return h
+}
+
+// LogCreated starts the shard of a partition whose log was created after its metadata came, for
+// example because the disk was full.
+func (h *Listener) LogCreated(t *task.T, k replica.Key) {
+	h.order.Enter(t)
+	defer h.order.Leave(t)
+	switch topic := h.image.TopicByID(k.Topic); {
+	case topic.Partition(k.Partition) == nil:
+	case topic.Name == coord.Topic:
+		h.followPartition(h.c, topic, k.Partition)
+	case topic.Name == coord.TxnTopic && h.txns != nil:
+		h.followPartition(h.txns, topic, k.Partition)
+	}
 }
 
 // WithTransactions makes the listener serve a transaction coordinator too, and returns it.
@@ -47,6 +71,11 @@ type shards interface {
 
 // MetadataChanged implements quorum.Listener.
 func (h *Listener) MetadataChanged(t *task.T, d *meta.Delta) {
+	if h.order != nil {
+		h.order.Enter(t)
+		defer h.order.Leave(t)
+		h.image = d.To
+	}
 	h.c.SetLegacyHash(d.To.LegacyGroupHash())
 	var deleted []string
 	for i := range d.Topics {
@@ -79,18 +108,23 @@ func (h *Listener) follow(c shards, td *meta.TopicDelta) {
 	}
 	c.SetPartitions(int32(len(td.New.Partitions)))
 	for _, index := range td.Changed() {
-		p := td.New.Partitions[index]
-		if p.Leader != h.self {
-			c.Resign(index, p.LeaderEpoch)
-			continue
-		}
-		hosted, err := h.replicas.Partition(replica.Key{Topic: td.New.ID, Partition: index})
-		if err != nil {
-			c.Failed(index, p.LeaderEpoch, err)
-			continue
-		}
-		c.Lead(index, p.LeaderEpoch, newPartitionLog(h.replicas, hosted, p.LeaderEpoch))
+		h.followPartition(c, td.New, index)
 	}
+}
+
+// followPartition starts or ends one shard.
+func (h *Listener) followPartition(c shards, topic *meta.Topic, index int32) {
+	p := topic.Partitions[index]
+	if p.Leader != h.self {
+		c.Resign(index, p.LeaderEpoch)
+		return
+	}
+	hosted, err := h.replicas.Partition(replica.Key{Topic: topic.ID, Partition: index})
+	if err != nil {
+		c.Failed(index, p.LeaderEpoch, err)
+		return
+	}
+	c.Lead(index, p.LeaderEpoch, newPartitionLog(h.replicas, hosted, p.LeaderEpoch))
 }
 
 // partitionLog is a hosted partition as a shard sees it.
