@@ -133,7 +133,8 @@ func (s *State) fencedLeaveISR() []meta.Record {
 
 // elrEnds is what becomes of the ELR when it is kept no more. Where it was all there was,
 // the best of those that may lead is the last member of the ISR again; the last known
-// leader, of whom nobody knows whether it has everything, recovers.
+// leader, of whom nobody knows whether it has everything, recovers. If that is available, it is
+// waiting for the other replicas' logs, and the ISR stays empty until they are compared.
 func (s *State) elrEnds() []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {
@@ -146,7 +147,7 @@ func (s *State) elrEnds() []meta.Record {
 			if len(p.ISR) == 0 {
 				if eligible := within(p.Replicas, p.ELR); len(eligible) > 0 {
 					r.ISR = eligible[:1]
-				} else if len(p.LastKnownELR) > 0 {
+				} else if len(p.LastKnownELR) > 0 && !(s.active(p.LastKnownELR[0]) && s.dirOnline(p, p.LastKnownELR[0])) {
 					r.ISR = p.LastKnownELR[:1]
 					r.LeaderRecoveryState = 1
 				}

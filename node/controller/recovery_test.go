@@ -91,6 +91,8 @@ func TestRecoveryElectsTheLatestEpochAndThenTheLongestLog(t *testing.T) {
 		"equal logs go to the last leader": {[3]int32{4, 4, 4}, [3]int64{9, 9, 9}, 3},
 		"the last leader lost its tail":    {[3]int32{4, 4, 4}, [3]int64{8, 9, 7}, 2},
 		"a follower that left the ISR":     {[3]int32{4, 4, 4}, [3]int64{9, 8, 7}, 1},
+		"an out-of-sync later epoch":       {[3]int32{5, 4, 4}, [3]int64{20, 9, 9}, 3},
+		"a later epoch that was in sync":   {[3]int32{4, 5, 4}, [3]int64{9, 8, 9}, 2},
 		"a longer tail of an older epoch":  {[3]int32{3, 4, 4}, [3]int64{20, 9, 7}, 2},
 	} {
 		t.Run(name, func(t *testing.T) {
