@@ -195,17 +195,23 @@ func (r *Replicas) Crashed(node int32, lost func(name string) bool) {
 
 // Wiped notes that a node's disk was replaced by an empty one.
 func (r *Replicas) Wiped(node int32) {
-	r.Erased(node, func(string) bool { return true })
+	r.erase(node, func(string) bool { return true }, true)
 }
 
 // Erased notes that some of a node's replicas were removed from its disk while it was down.
-func (r *Replicas) Erased(node int32, erased func(name string) bool) {
+func (r *Replicas) Erased(node int32, erased func(name string) bool) { r.erase(node, erased, false) }
+
+func (r *Replicas) erase(node int32, erased func(name string) bool, wholeDisk bool) {
 	r.Crashed(node, erased)
 	for _, p := range r.list {
 		if !erased(p.name) {
 			continue
 		}
 		*p.log(node) = replica{misses: p.told}
+		// A broker cannot tell a missing folder from one that it never had, unless it was in sync.
+		if m := r.State.Find(p.id, index(p.name)); !wholeDisk && m != nil && !m.Member(node) {
+			p.log(node).misses = 0
+		}
 		for i := range p.lossy {
 			p.lossy[i].wiped = p.lossy[i].wiped || p.lossy[i].node == node
 		}
