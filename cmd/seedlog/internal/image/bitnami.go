@@ -25,7 +25,12 @@ const (
 
 // ownVariable matches the variables that are not settings. Each has a form NAME_FILE.
 var ownVariable = regexp.MustCompile(`^(KAFKA_(?:(?:INTER_BROKER|CONTROLLER|BROKER)_(?:USER|PASSWORD)|CLIENT_(?:USERS|PASSWORDS|LISTENER_NAME)|` +
-	`CERTIFICATE_PASSWORD|TLS_TYPE|TLS_TRUSTSTORE_FILE|TLS_(?:\w+_)?CLIENT_AUTH|KRAFT_CLUSTER_ID|MOUNTED_CONF_DIR|\w+_COMMAND))(_FILE)?$`)
+	`CERTIFICATE_PASSWORD|TLS_TYPE|TLS_TRUSTSTORE_FILE|TLS_(?:\w+_)?CLIENT_AUTH|MOUNTED_CONF_DIR|` +
+	`(?:NODE_ID|BROKER_ID|BROKER_RACK|CONTROLLER_QUORUM_VOTERS)_COMMAND))(_FILE)?$`)
+
+// clusterIDVariables are read only by Bitnami's image. They are often set for that of apache/kafka
+// too, whose volumes then have the default ID.
+var clusterIDVariables = []string{"KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"}
 
 // fileVariable returns the variable whose value is in the file that another one names, or "".
 func fileVariable(name string) string {
@@ -33,7 +38,7 @@ func fileVariable(name string) string {
 		return m[1]
 	}
 	target, ok := strings.CutSuffix(name, "_FILE")
-	if ok && slices.Contains([]string{"KAFKA_OPTS", "KAFKA_CLUSTER_ID", settingPrefix + "SASL_ENABLED_MECHANISMS"}, target) {
+	if ok && slices.Contains(append([]string{"KAFKA_OPTS", settingPrefix + "SASL_ENABLED_MECHANISMS"}, clusterIDVariables...), target) {
 		return target
 	}
 	return ""
@@ -47,10 +52,17 @@ func (r *reader) isBitnami() bool {
 	return slices.ContainsFunc(cli.SortedKeys(r.env), isBitnamiVariable) || r.mounted("server.properties") != ""
 }
 
-// hasBitnamiDefaults reports whether the image's own server.properties would be the base of the settings.
-func (r *reader) hasBitnamiDefaults() bool {
-	return r.Inputs.File == nil && slices.ContainsFunc(cli.SortedKeys(r.env), func(name string) bool { return strings.HasPrefix(name, settingPrefix) })
+// writtenForBitnami tells a setup for Bitnami's image from one for apache/kafka with a stray variable.
+func (r *reader) writtenForBitnami() bool {
+	if r.env["KAFKA_PROCESS_ROLES"] != "" && r.env[settingPrefix+"PROCESS_ROLES"] == "" && r.env[settingPrefix+"LISTENERS"] == "" {
+		return false
+	}
+	isSetting := func(name string) bool { return strings.HasPrefix(name, settingPrefix) }
+	return slices.ContainsFunc(cli.SortedKeys(r.env), isSetting) || r.mounted("server.properties") != ""
 }
+
+// hasBitnamiDefaults reports whether the image's own server.properties would be the base of the settings.
+func (r *reader) hasBitnamiDefaults() bool { return r.Inputs.File == nil && r.writtenForBitnami() }
 
 // mounted returns the path of a file in the image's configuration directories, or "".
 func (r *reader) mounted(name string) string {
@@ -64,13 +76,19 @@ func (r *reader) prepareBitnami() (err error) {
 		if r.env[name] == "" {
 			continue
 		}
-		if strings.HasPrefix(name, "KAFKA_") && strings.HasSuffix(name, "_COMMAND") {
+		if ownVariable.MatchString(name) && strings.HasSuffix(name, "_COMMAND") {
 			return fmt.Errorf("%s: commands cannot be run, because the image has no shell: set the setting's own variable", name)
 		}
 		if target := fileVariable(name); target != "" {
 			if r.env[target], err = readSecret(r.env[name]); err != nil {
 				return fmt.Errorf("reading the file that %s names: %w", name, err)
 			}
+			delete(r.env, name)
+		}
+	}
+	if r.writtenForBitnami() {
+		for _, name := range clusterIDVariables {
+			r.clusterID = cmp.Or(r.clusterID, r.env[name])
 			delete(r.env, name)
 		}
 	}

@@ -96,7 +96,7 @@ func Read(s Source) (*Inputs, error) {
 		}
 	}
 	r.KafkaOpts, r.InitialControllers = r.env["KAFKA_OPTS"], r.env["KAFKA_INITIAL_CONTROLLERS"]
-	r.clusterID = cmp.Or(r.env["CLUSTER_ID"], r.env["KAFKA_CLUSTER_ID"], r.env["KAFKA_KRAFT_CLUSTER_ID"])
+	r.clusterID = cmp.Or(r.env["CLUSTER_ID"], r.clusterID)
 	return &r.Inputs, nil
 }
 
@@ -124,7 +124,7 @@ func (r *reader) readFile() (err error) {
 func (r *reader) readVariables() error {
 	for _, variable := range cli.SortedKeys(r.env) {
 		name, ok := strings.CutPrefix(variable, "KAFKA_")
-		if !ok || name == "INITIAL_CONTROLLERS" || name == "CLUSTER_ID" || jvm.IsVariable(variable) || isBitnamiVariable(variable) {
+		if !ok || name == "INITIAL_CONTROLLERS" || jvm.IsVariable(variable) || isBitnamiVariable(variable) {
 			continue
 		}
 		if err := r.set(settingSeparators.Replace(strings.ToLower(name)), r.env[variable]); err != nil {

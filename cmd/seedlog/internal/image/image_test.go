@@ -103,6 +103,17 @@ func TestBitnamiVariables(t *testing.T) {
 	}
 }
 
+// The apache/kafka image ignores these variables.
+func TestStrayVariablesChangeNeitherTheClusterIDNorTheDefaults(t *testing.T) {
+	for _, stray := range []string{"KAFKA_CLUSTER_ID=id", "KAFKA_KRAFT_CLUSTER_ID=id", "KAFKA_CFG_NUM_PARTITIONS=2", "KAFKA_START_COMMAND=run"} {
+		root := t.TempDir()
+		in := read(t, root, "KAFKA_PROCESS_ROLES=broker", "KAFKA_LISTENERS=SSL://:1", stray)
+		if in.ClusterIDFor(root) != clusterID || in.Settings["offsets.topic.replication.factor"] != "" || in.Settings["ssl.client.auth"] != "" {
+			t.Errorf("%s: got %+v", stray, in)
+		}
+	}
+}
+
 func TestBitnamiMountedFiles(t *testing.T) {
 	root := mount(t, map[string]string{
 		bitnamiVolume + "/config/server.properties": "listeners=SASL_PLAINTEXT://:1", bitnamiVolume + "/config/kafka_jaas.conf": "",
