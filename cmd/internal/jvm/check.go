@@ -21,28 +21,33 @@ const (
 // tlsPrefixes begin the names of the JVM's properties about TLS, trust and revocation. One that is
 // not listed below is refused.
 var tlsPrefixes = []string{
-	"com.sun.net.ssl.", "com.sun.security.", "https.cipherSuites", "https.protocols", "javax.net.ssl.", "jdk.certpath.",
-	"jdk.disabled.namedCurves", "jdk.security.", "jdk.tls.", "jsse.", "ocsp.", "ssl.", "sun.security.certpath.", "sun.security.ssl.",
-	"sun.security.validator.",
+	"com.sun.net.ssl.", "com.sun.security.", "javax.net.ssl.", "jdk.certpath.",
+	"jdk.disabled.namedCurves", "jdk.security.", "jdk.tls.", "jsse.", "ocsp.", "ssl.KeyManagerFactory.", "ssl.ServerSocketFactory.",
+	"ssl.SocketFactory.", "ssl.TrustManagerFactory.", "sun.security.certpath.", "sun.security.ssl.", "sun.security.validator.",
 }
 
 // acceptedTLS lists the properties that are applied, or that cannot make Seedlog accept a peer that
-// Kafka refuses.
+// Kafka refuses. ssl.enabled.protocols overrides the JVM's protocols on Kafka's own connections.
 var acceptedTLS = strings.Fields(`
 	javax.net.ssl.trustStore javax.net.ssl.trustStorePassword javax.net.ssl.trustStoreType
 	javax.net.ssl.keyStore javax.net.ssl.keyStorePassword javax.net.ssl.keyStoreType javax.net.ssl.sessionCacheSize
 	jdk.tls.acknowledgeCloseNotify jdk.tls.ephemeralDHKeySize jdk.tls.rejectClientInitiatedRenegotiation
-	jdk.tls.client.enableSessionTicketExtension jdk.tls.server.enableSessionTicketExtension`)
+	jdk.tls.client.enableSessionTicketExtension jdk.tls.server.enableSessionTicketExtension jdk.tls.server.sessionTicketTimeout
+	jdk.tls.client.protocols jdk.tls.server.protocols jdk.tls.client.enableCAExtension jdk.tls.client.useCompatibilityMode
+	jdk.tls.maxHandshakeMessageSize jsse.enableCBCProtection jsse.enableFFDHE jsse.enableMFLNExtension jsse.enableSNIExtension
+	jsse.SSLEngine.acceptLargeFragments sun.security.ssl.allowLegacyHelloMessages sun.security.ssl.allowUnsafeRenegotiation`)
 
 // offByDefault lists the switches that are accepted when they are false.
 var offByDefault = strings.Fields(`
 	com.sun.net.ssl.checkRevocation com.sun.security.enableCRLDP com.sun.security.enableAIAcaIssuers ocsp.enable
-	jdk.security.allowNonCaAnchor jdk.tls.trustNameService sun.security.ssl.allowUnsafeRenegotiation`)
+	jdk.security.allowNonCaAnchor jdk.tls.trustNameService
+	jdk.tls.client.enableStatusRequestExtension jdk.tls.server.enableStatusRequestExtension`)
 
 // Check refuses the options that Seedlog cannot apply to a node or client with these properties
 // and protocols, and the properties that the options forbid.
 func (o *Options) Check(props map[string]string, protocols ...config.Protocol) error {
 	usesTLS, usesSASL := slices.ContainsFunc(protocols, config.Protocol.UsesTLS), slices.ContainsFunc(protocols, config.Protocol.UsesSASL)
+	usesHTTPS := false
 	for _, name := range slices.Sorted(maps.Keys(props)) {
 		if !usesSASL || config.BrokerDef(name) == nil {
 			continue
@@ -51,10 +56,11 @@ func (o *Options) Check(props map[string]string, protocols ...config.Protocol) e
 		if err := o.checkSASLSetting(name, value); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		usesTLS = usesTLS || isEndpoint(name) && strings.HasPrefix(strings.ToLower(value), "https:")
+		usesHTTPS = usesHTTPS || isEndpoint(name) && strings.HasPrefix(strings.ToLower(value), "https:")
 	}
+	usesTLS = usesTLS || usesHTTPS
 	for _, name := range slices.Sorted(maps.Keys(o.sources)) {
-		if usesTLS && refusedForTLS(name, o.properties[name]) {
+		if usesTLS && refusedForTLS(name, o.properties[name]) || usesHTTPS && restrictsHTTPS(name, o.properties[name]) {
 			return fmt.Errorf("%s: %s", o.describe(name), remedy(name))
 		}
 	}
@@ -64,6 +70,12 @@ func (o *Options) Check(props map[string]string, protocols ...config.Protocol) e
 func refusedForTLS(name, value string) bool {
 	return hasPrefix(name, tlsPrefixes...) && !slices.Contains(acceptedTLS, name) &&
 		!(slices.Contains(offByDefault, name) && strings.EqualFold(value, "false"))
+}
+
+// restrictsHTTPS reports whether a property forbids what Seedlog may use with an identity provider.
+func restrictsHTTPS(name, value string) bool {
+	return name == "https.cipherSuites" ||
+		(name == "https.protocols" || name == "jdk.tls.client.protocols") && !strings.Contains(value, "TLSv1.2")
 }
 
 func hasPrefix(name string, prefixes ...string) bool {

@@ -60,7 +60,11 @@ func TestSecurityOptionsAreAppliedOrRefused(t *testing.T) {
 		{"-Dcom.sun.net.ssl.checkRevocation=true", config.SASLPlaintext, oauth, "revocation"},
 		{"-Dcom.sun.net.ssl.checkRevocation=true", config.SASLPlaintext, plain, "<nil>"},
 		{"-Dcom.sun.net.ssl.checkRevocation=false -Djdk.tls.ephemeralDHKeySize=2048 -Dlog4j=x", config.SSL, nil, "<nil>"},
-		{"-Djdk.tls.server.protocols=TLSv1.3", config.SASLSSL, nil, "ssl.enabled.protocols"},
+		// Kafka 4.4 accepts TLS 1.2 in spite of the first two.
+		{"-Djdk.tls.server.protocols=TLSv1.3 -Djdk.tls.client.protocols=TLSv1.3 -Dhttps.protocols=TLSv1.3", config.SASLSSL, nil, "<nil>"},
+		{"-Djdk.tls.client.protocols=TLSv1.2 -Dhttps.protocols=TLSv1.2,TLSv1.3", config.SASLSSL, oauth, "<nil>"},
+		{"-Dhttps.protocols=TLSv1.3", config.SASLSSL, oauth, "ssl.enabled.protocols"},
+		{"-Djsse.enableSNIExtension=false -Djdk.tls.maxHandshakeMessageSize=65536 -Dssl.key.password=hunter2", config.SSL, nil, "<nil>"},
 		{"-Djdk.tls.namedGroups=hunter2", config.SSL, nil, "jdk.tls.namedGroups"},
 		{"-Djava.security.properties==" + write(t, "s", "jdk.certpath.disabledAlgorithms=RSA"), config.SSL, nil, "jdk.certpath"},
 		{"-Djava.security.properties=" + write(t, "s", "login.config.url.1=file:/a"), config.SASLPlaintext, nil, "login.config"},
@@ -69,8 +73,12 @@ func TestSecurityOptionsAreAppliedOrRefused(t *testing.T) {
 		{"-D" + allowedURLs + "=a", config.SASLSSL, oauth, "does not list the URL"},
 		{"-D" + allowedModules + "=a", config.SASLSSL, plain, "does not list"},
 		{"-D" + disallowedModules + "=" + sasl.ModuleClass(sasl.Plain), config.SASLSSL, plain, "lists"},
-		{"@options", config.SSL, nil, "files of JVM options"},
-		{"-XX:VMOptionsFile=options", config.SSL, nil, "files of JVM options"},
+		{"@" + write(t, "o", "# a comment\n-Xmx1g\r\n-Da='b c'\n"), config.SSL, nil, "<nil>"},
+		{"@" + write(t, "o", "-Xmx1g\n\"-Docsp.enable=true\""), config.SSL, nil, "revocation"},
+		{"-XX:VMOptionsFile=" + write(t, "o", "-Docsp.enable=true"), config.SSL, nil, "revocation"},
+		{"@" + write(t, "o", "-Xmx1g\n-Da=hunter2 # b"), config.SSL, nil, "line 2"},
+		{"@" + write(t, "o", "@more"), config.SSL, nil, "names another"},
+		{"-Dpassword=a @hunter2", config.SSL, nil, "no such file"},
 		{"-Dpassword=a hunter2", config.SSL, nil, "word 2"},
 	} {
 		for _, variable := range []string{"KAFKA_OPTS", "KAFKA_JVM_PERFORMANCE_OPTS", "JAVA_TOOL_OPTIONS"} {
@@ -133,6 +141,9 @@ func FuzzOptions(f *testing.F) {
 	f.Add(`-Da="b c" '-Dd=e' -Xmx1g`)
 	f.Add(`"-Da=b`)
 	f.Fuzz(func(t *testing.T, text string) {
+		if strings.Contains(text, "@") || strings.Contains(text, "=/") {
+			return // it would read this machine's files
+		}
 		for _, variable := range []string{"KAFKA_OPTS", "JAVA_TOOL_OPTIONS"} {
 			o, err := environment{variable: text + " -Dcom.sun.net.ssl.checkRevocation=true"}.parse()
 			if err == nil && o.Check(nil, config.SSL) == nil {

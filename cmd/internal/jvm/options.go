@@ -70,6 +70,9 @@ func Parse(getenv func(name string) string) (*Options, error) {
 		}
 		words, err := split(getenv(v.name))
 		if err == nil {
+			words, err = expandFiles(words)
+		}
+		if err == nil {
 			err = o.add(v.name, words)
 		}
 		if err != nil {
@@ -86,13 +89,53 @@ func (o *Options) add(variable string, words []string) error {
 		case isProperty:
 			name, value, _ := strings.Cut(definition, "=")
 			o.properties[name], o.sources[name] = value, variable
-		case strings.HasPrefix(word, "@"), strings.HasPrefix(word, "-XX:VMOptionsFile="):
-			return errors.New("files of JVM options are not read, and may hold security options: put their -D options in KAFKA_OPTS")
+		case optionsFile(word) != "":
+			return errors.New("a file of JVM options names another: put its options in the first")
 		case i > 0 && strings.HasPrefix(words[i-1], "-D") && !strings.HasPrefix(word, "-"):
 			return fmt.Errorf("word %d is not an option: quote a value that has spaces, and put it in JAVA_TOOL_OPTIONS", i+1)
 		}
 	}
 	return nil
+}
+
+// optionsFile returns the file of further options that a word names, or "".
+func optionsFile(word string) string {
+	for _, prefix := range []string{"@", "-XX:VMOptionsFile="} {
+		if name, ok := strings.CutPrefix(word, prefix); ok {
+			return name
+		}
+	}
+	return ""
+}
+
+// expandFiles replaces each file of options with its words. The JVM's two kinds of file differ in
+// escapes and in comments after an option, so those are refused.
+func expandFiles(words []string) (expanded []string, err error) {
+	for i, word := range words {
+		name := optionsFile(word)
+		if name == "" {
+			expanded = append(expanded, word)
+			continue
+		}
+		text, err := readFile(name)
+		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
+			err = pathErr.Err // the word may be part of a password
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the file of JVM options in word %d: %w", i+1, err)
+		}
+		for n, line := range strings.Split(text, "\n") {
+			if strings.HasPrefix(strings.TrimSpace(line), "#") {
+				continue
+			}
+			more, err := splitQuoted(line)
+			if err != nil || strings.ContainsAny(line, `\#`) {
+				return nil, fmt.Errorf("%s, line %d: a backslash, a # or an open quote is not supported: put the option in KAFKA_OPTS", name, n+1)
+			}
+			expanded = append(expanded, more...)
+		}
+	}
+	return expanded, nil
 }
 
 // splitAtSpaces splits as the shell splits an unquoted variable: quotes are ordinary characters.
