@@ -26,7 +26,7 @@ func Host(rt *live.Runtime, log *slog.Logger) node.Host {
 		},
 		Entropy:  Entropy,
 		Events:   logSink{log},
-		Security: jvmSecurity{security.Provider{Log: log}},
+		Security: security.NewProvider(log),
 	}
 }
 

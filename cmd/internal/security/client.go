@@ -24,6 +24,7 @@ import (
 const dialTimeout = 10 * time.Second
 
 // ClientOptions translates security.protocol and the ssl.* and sasl.* properties of a Kafka client.
+// A JAAS file is not read here: jvm.ClientProperties turns it into sasl.jaas.config.
 func ClientOptions(props map[string]string) ([]kgo.Opt, error) {
 	protocol, ok := config.ParseProtocol(cmp.Or(props["security.protocol"], "PLAINTEXT"))
 	if !ok {
@@ -63,7 +64,7 @@ func clientMechanism(settings config.Security) (kgosasl.Mechanism, error) {
 	if err := sasl.CheckMechanism(name); err != nil {
 		return nil, fmt.Errorf("sasl.mechanism: %w", err)
 	}
-	module, err := clientModule(name, settings["sasl.jaas.config"])
+	module, err := sasl.FindModule(name, settings["sasl.jaas.config"], nil)
 	if err != nil {
 		return nil, err
 	}
@@ -82,14 +83,4 @@ func clientMechanism(settings config.Security) (kgosasl.Mechanism, error) {
 		return scram.Auth{User: user, Pass: password}.AsSha512Mechanism(), err
 	}
 	return plain.Auth{User: user, Pass: password}.AsMechanism(), err
-}
-
-func clientModule(mechanism, jaasConfig string) (m sasl.LoginModule, err error) {
-	var modules []sasl.LoginModule
-	if jaasConfig == "" {
-		if modules, err = (Provider{}).LoginModules("KafkaClient"); err != nil {
-			return m, err
-		}
-	}
-	return sasl.FindModule(mechanism, jaasConfig, modules)
 }

@@ -3,13 +3,12 @@
 package security
 
 import (
-	"fmt"
 	"log/slog"
-	"os"
-	"regexp"
+	"sync"
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/jvm"
 	"seedlog/cmd/internal/security/oauth"
 	"seedlog/cmd/internal/security/tlsconfig"
 	"seedlog/net"
@@ -19,39 +18,33 @@ import (
 
 // Provider implements node.SecurityProvider for connections of net/tcp.
 type Provider struct {
-	// Log hears of failures that the node survives.
-	Log *slog.Logger
+	log     *slog.Logger
+	options func() (*jvm.Options, error)
 }
 
-var jaasOption = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
+// NewProvider returns a provider that reads the JVM options in the environment when it first needs
+// them. Failures that the node survives go to log.
+func NewProvider(log *slog.Logger) Provider {
+	return Provider{log, sync.OnceValues(jvm.FromEnvironment)}
+}
 
-// LoginModules returns the first of the sections that the JAAS file has. Like Kafka's scripts, it
-// finds the file through -Djava.security.auth.login.config in KAFKA_OPTS.
-func (Provider) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
-	option := jaasOption.FindStringSubmatch(os.Getenv("KAFKA_OPTS"))
-	if option == nil {
-		return nil, nil
-	}
-	text, err := os.ReadFile(option[1])
+// LoginModules implements node.SecurityProvider.
+func (p Provider) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
+	options, err := p.options()
 	if err != nil {
-		return nil, fmt.Errorf("the JAAS file in KAFKA_OPTS: %w", err)
+		return nil, err
 	}
-	file, err := sasl.ParseJAASFile(string(text))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", option[1], err)
-	}
-	for _, name := range sections {
-		if modules := file[name]; modules != nil {
-			return modules, nil
-		}
-	}
-	return nil, nil
+	return options.LoginModules(sections...)
 }
 
 // LoadTLS implements node.SecurityProvider.
-func (Provider) LoadTLS(_ *task.T, s config.Security, previous net.TLS) (net.TLS, error) {
+func (p Provider) LoadTLS(_ *task.T, s config.Security, previous net.TLS) (net.TLS, error) {
+	options, err := p.options()
+	if err != nil {
+		return nil, err
+	}
 	old, _ := previous.(*tlsconfig.Config)
-	c, err := tlsconfig.Load(s, old)
+	c, err := tlsconfig.Load(options.WithTrustStore(s), old)
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +53,11 @@ func (Provider) LoadTLS(_ *task.T, s config.Security, previous net.TLS) (net.TLS
 
 // TokenValidator implements node.SecurityProvider.
 func (p Provider) TokenValidator(_ *task.T, s config.Security, m sasl.LoginModule) (func(*task.T, string) (sasl.Identity, error), error) {
-	v, err := oauth.NewValidator(s, m, p.Log)
+	options, err := p.options()
+	if err != nil {
+		return nil, err
+	}
+	v, err := oauth.NewValidator(s, options.ForIdentityProvider(m), p.log)
 	if err != nil {
 		return nil, err
 	}
@@ -68,8 +65,12 @@ func (p Provider) TokenValidator(_ *task.T, s config.Security, m sasl.LoginModul
 }
 
 // TokenSource implements node.SecurityProvider.
-func (Provider) TokenSource(_ *task.T, s config.Security, m sasl.LoginModule) (func(*task.T) (string, error), error) {
-	source, err := oauth.NewSource(s, m)
+func (p Provider) TokenSource(_ *task.T, s config.Security, m sasl.LoginModule) (func(*task.T) (string, error), error) {
+	options, err := p.options()
+	if err != nil {
+		return nil, err
+	}
+	source, err := oauth.NewSource(s, options.ForIdentityProvider(m))
 	if err != nil {
 		return nil, err
 	}
