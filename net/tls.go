@@ -47,6 +47,9 @@ type TLSInspector interface {
 	CheckClientCertificate() error
 }
 
+// ErrUnsupportedCertificate is in the error of [TLSInspector.CheckServer] if Java may accept the certificate.
+var ErrUnsupportedCertificate = errors.New("signatures with SHA-1 and expired roots are not supported")
+
 // Certificate describes a certificate for monitoring.
 type Certificate struct {
 	Subject        string

@@ -24,16 +24,16 @@ func (l *life) loadSecurity(t *task.T) (err error) {
 	return err
 }
 
-// checkSecurity checks the listeners under the dynamic settings on disk. One that cannot be applied
-// is an obstacle only in a takeover: later, the metadata on disk may be older than its remedy.
+// checkSecurity checks the listeners under the dynamic settings on disk. What only Kafka can use is
+// an obstacle only in a takeover: later, the metadata on disk may be older than its remedy.
 func (l *life) checkSecurity(t *task.T, in *quorum.Inspection) error {
 	if !l.authn.Secures() {
 		return nil
 	}
 	own := in.Image.Config(meta.BrokerResource, fmt.Sprint(l.cfg.NodeID)).Map()
-	notApplied, err := l.authn.CheckStart(t, l.cfg.WithDynamic(own, in.Image.Config(meta.BrokerResource, "").Map()))
+	obstacles, err := l.authn.CheckStart(t, l.cfg.WithDynamic(own, in.Image.Config(meta.BrokerResource, "").Map()))
 	if in.Image.RegisteredByKafka(l.cfg.NodeID) {
-		in.Obstacles = append(in.Obstacles, notApplied...)
+		in.Obstacles = append(in.Obstacles, obstacles...)
 	}
 	return err
 }

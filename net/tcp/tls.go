@@ -84,6 +84,15 @@ type recordWriter struct {
 
 	mu    sync.Mutex // keeps records in order, because reading can write alerts and key updates
 	batch *[]byte    // collects records during encrypt
+	first func()     // runs before the next write, once
+}
+
+// BeforeNextWrite lets a callback of crypto/tls, which gets w as its connection, undo a change to
+// the ClientHello before the server answers it.
+func (w *recordWriter) BeforeNextWrite(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.first = f
 }
 
 var recordPool = sync.Pool{New: func() any {
@@ -117,6 +126,10 @@ func (w *recordWriter) encrypt(secure *tls.Conn, plaintext []byte) error {
 func (w *recordWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.first != nil {
+		w.first()
+		w.first = nil
+	}
 	if w.batch == nil {
 		return w.send(p)
 	}

@@ -57,12 +57,17 @@ func unusableBetweenNodes(err error) error {
 		"be accepted by the trust store, and allow serverAuth and, with ssl.client.auth, clientAuth", err)
 }
 
+// refuses reports whether Kafka too would refuse stores whose handshake with themselves fails so.
+func (r peerRole) refuses(failure error) bool {
+	return r.strict && failure != nil && !errors.Is(failure, net.ErrUnsupportedCertificate)
+}
+
 // checkReplacement refuses stores that fail a check which the old ones pass.
 func (r peerRole) checkReplacement(old, next net.TLS) error {
 	if !r.connects {
 		return nil
 	}
-	if err := connect(next, next, ""); err != nil && (r.strict || connect(old, old, "") == nil) {
+	if err := connect(next, next, ""); r.refuses(err) || err != nil && connect(old, old, "") == nil {
 		return unusableBetweenNodes(err)
 	}
 	if r.host != "" {
@@ -102,26 +107,38 @@ func hasTrustStore(s config.Security) bool {
 	return s["ssl.truststore.location"] != "" || s["ssl.truststore.certificates"] != ""
 }
 
-// CheckStart checks the listeners under cfg, which includes the dynamic settings on disk.
-// notApplied lists the listeners that will keep their static settings. err means that brokers could
-// not connect to each other.
-func (m *Manager) CheckStart(t *task.T, cfg *config.Config) (notApplied []error, err error) {
+// CheckStart checks the listeners under cfg, which includes the dynamic settings on disk. obstacles
+// lists what works in Kafka and not here, although the node can run. err means that brokers could not
+// connect to each other, which Kafka refuses too.
+func (m *Manager) CheckStart(t *task.T, cfg *config.Config) (obstacles []error, err error) {
 	for _, l := range m.listeners {
 		s := l.state.Load()
 		if next, err := m.load(t, l, cfg, s); err != nil {
-			notApplied = append(notApplied, fmt.Errorf("the dynamic settings of listener %s: %w", l.name, err))
+			obstacles = append(obstacles, fmt.Errorf("the dynamic settings of listener %s: %w", l.name, err))
 		} else {
 			s = next
 		}
-		tls := s.server.TLS
 		if !l.role.connects || !l.served || cfg.Alone() {
 			continue
 		}
-		if failure := connect(tls, tls, ""); failure != nil && l.role.strict {
-			err = fmt.Errorf("listener %s: %w", l.name, unusableBetweenNodes(failure))
-		} else if failure := connect(tls, tls, l.role.host); failure != nil {
-			m.warn(fmt.Sprintf("listener %s: %v", l.name, unusableBetweenNodes(failure)))
+		tls := s.server.TLS
+		failure := connect(tls, tls, "")
+		fatal := l.role.refuses(failure)
+		if failure == nil {
+			failure = connect(tls, tls, l.role.host)
+		}
+		if failure == nil {
+			continue
+		}
+		failure = fmt.Errorf("listener %s: %w", l.name, unusableBetweenNodes(failure))
+		if errors.Is(failure, net.ErrUnsupportedCertificate) {
+			obstacles = append(obstacles, failure)
+		}
+		if fatal {
+			err = failure
+		} else {
+			m.warn(failure.Error())
 		}
 	}
-	return notApplied, err
+	return obstacles, err
 }

@@ -6,9 +6,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	stdnet "net"
+	"slices"
 
+	"seedlog/cmd/internal/security/keystore"
 	"seedlog/net"
 )
 
@@ -21,9 +24,9 @@ func (c *Config) CheckClientCertificate() error {
 func (c *Config) CheckServer(server net.TLS, host string) error {
 	// Each side writes a few flights of a few records, so no write waits.
 	up, down := make(chan []byte, 256), make(chan []byte, 256)
-	accepted := make(chan error)
+	accepted, other := make(chan error), server.(*Config)
 	go func() {
-		err := tls.Server(&memoryConn{in: up, out: down}, server.(*Config).tls).Handshake()
+		err := tls.Server(&memoryConn{in: up, out: down}, other.tls).Handshake()
 		close(down)
 		accepted <- err
 	}()
@@ -36,9 +39,23 @@ func (c *Config) CheckServer(server net.TLS, host string) error {
 		<-accepted
 	}
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		return validityError(invalid.Cert)
+		if err = validityError(invalid.Cert); invalid.Cert.IsCA && isSelfIssued(invalid.Cert) && anyPair(other.pairs, checkValidity) == nil {
+			return fmt.Errorf("%w: %w", net.ErrUnsupportedCertificate, err)
+		}
+	}
+	if err != nil && slices.ContainsFunc(other.pairs, signedWithSHA1) {
+		return fmt.Errorf("%w: %w", net.ErrUnsupportedCertificate, err)
 	}
 	return err
+}
+
+func isSelfIssued(cert *x509.Certificate) bool { return bytes.Equal(cert.RawSubject, cert.RawIssuer) }
+
+// signedWithSHA1 ignores a root, whose own signature is never verified.
+func signedWithSHA1(pair keystore.KeyPair) bool {
+	return slices.ContainsFunc(pair.Chain, func(cert *x509.Certificate) bool {
+		return !isSelfIssued(cert) && (cert.SignatureAlgorithm == x509.SHA1WithRSA || cert.SignatureAlgorithm == x509.ECDSAWithSHA1)
+	})
 }
 
 // memoryConn has what a handshake needs of a connection. net.Pipe has no buffer, so both sides

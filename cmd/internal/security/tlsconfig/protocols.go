@@ -72,6 +72,11 @@ func (c *Config) forbids(suite uint16) bool { return !slices.Contains(c.tls.Ciph
 // a documented behavior, so verifyClient checks the outcome.
 func (c *Config) hideForbiddenSuites(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	const nullSuite = 0 // is never negotiated
+	// After a HelloRetryRequest, crypto/tls compares the second ClientHello with this one.
+	if conn, ok := hello.Conn.(interface{ BeforeNextWrite(func()) }); ok {
+		offered := slices.Clone(hello.CipherSuites)
+		conn.BeforeNextWrite(func() { copy(hello.CipherSuites, offered) })
+	}
 	for i, suite := range hello.CipherSuites {
 		if slices.Contains(tls13Suites, suite) && c.forbids(suite) {
 			hello.CipherSuites[i] = nullSuite

@@ -4,12 +4,18 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/security/keystore"
 	"seedlog/cmd/internal/security/testca"
+	"seedlog/net"
+	"seedlog/net/tcp"
 	"seedlog/node/config"
 )
 
@@ -132,6 +138,21 @@ func TestHandshakeInMemoryNamesTheCause(t *testing.T) {
 	}
 }
 
+func TestAnExpiredLeafIsNotMistakenForAnExpiredRoot(t *testing.T) {
+	ca := testca.New()
+	node := load(t, ca.EditedKeyStore(expire, "b1"), ca.TrustStore())
+	if err := node.CheckServer(node, ""); err == nil || errors.Is(err, net.ErrUnsupportedCertificate) {
+		t.Errorf("an expired leaf: %v", err)
+	}
+	node = load(t, ca.KeyStore("b1"), ca.TrustStore())
+	roots, _, _ := keystore.Trusted([]byte(ca.TrustStore()), "")
+	expire(roots[0])
+	node.tls.ClientCAs = newPool(roots)
+	if err := node.CheckServer(node, ""); !errors.Is(err, net.ErrUnsupportedCertificate) {
+		t.Errorf("an expired root: %v", err)
+	}
+}
+
 func TestServerNegotiatesOnlyListedTLS13Suites(t *testing.T) {
 	ca := testca.New()
 	client := load(t, "", ca.TrustStore()) // offers all suites
@@ -146,6 +167,37 @@ func TestServerNegotiatesOnlyListedTLS13Suites(t *testing.T) {
 			t.Errorf("%s: negotiated %s, %v", tls.CipherSuiteName(suite), tls.CipherSuiteName(negotiated), err)
 		}
 	}
+}
+
+func TestListedTLS13SuitesSurviveAHelloRetryRequest(t *testing.T) {
+	ca := testca.New()
+	server, client := load(t, ca.KeyStore("b1", "127.0.0.1"), "", "ssl.cipher.suites", "TLS_AES_256_GCM_SHA384"), load(t, "", ca.TrustStore())
+	server.tls.CurvePreferences = []tls.CurveID{tls.CurveP384} // the client's first message has no such key share
+	live.Main(live.New(live.Options{}), func(tt *task.T) {
+		ln, err := tcp.New(tcp.Config{}).Listen(tt, "127.0.0.1:0")
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer ln.Close()
+		negotiated := make(chan tls.ConnectionState, 1)
+		go func() {
+			defer close(negotiated)
+			if conn, err := client.Dial(t.Context(), "tcp", ln.Addr()); err == nil {
+				defer conn.Close()
+				negotiated <- conn.(*tls.Conn).ConnectionState()
+			}
+		}()
+		conn, err := ln.Accept(tt)
+		if err == nil {
+			secure := server.Server(conn)
+			_, err = secure.Handshake(tt, tt.Now().Add(time.Minute))
+			secure.Close()
+		}
+		if got := <-negotiated; !got.HelloRetryRequest || got.CipherSuite != tls.TLS_AES_256_GCM_SHA384 {
+			t.Errorf("negotiated %s, retry %t: %v", tls.CipherSuiteName(got.CipherSuite), got.HelloRetryRequest, err)
+		}
+	})
 }
 
 func TestUnusedProtocolsAndSuitesAreReported(t *testing.T) {
