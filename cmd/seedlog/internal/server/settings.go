@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
@@ -100,7 +101,7 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 			warnOfUTF8(log, name)
 		}
 	}
-	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props)); err != nil {
+	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress)); err != nil {
 		return nil, err
 	}
 	return cfg, nil
@@ -108,6 +109,21 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 
 func warnOfUTF8(log *slog.Logger, name string) {
 	log.Warn("setting is read as UTF-8, but Kafka reads ISO-8859-1", "name", name, "remedy", `write \uXXXX escapes, which both read alike`)
+}
+
+// checkHTTPAddress checks the form of the address, because `storage check` does not bind it.
+func checkHTTPAddress(addr string) error {
+	if addr == "" {
+		return nil
+	}
+	_, port, err := net.SplitHostPort(addr)
+	if err == nil {
+		_, err = net.LookupPort("tcp", port)
+	}
+	if err != nil {
+		return fmt.Errorf("http.address (--http) must be a free host:port: %w", err)
+	}
+	return nil
 }
 
 // checkPrefixCase refuses a security setting with capitals in its listener prefix if it contradicts

@@ -42,6 +42,14 @@ func TestSettingsThatKafkaReadsDifferentlyAreReported(t *testing.T) {
 	}
 }
 
+func TestAMalformedHTTPAddressIsRefusedWithoutBindingIt(t *testing.T) {
+	for addr, want := range map[string]string{":9644": "<nil>", "9644": "host:port", "a:99999": "host:port"} {
+		if got := loadFile(t, "http.address="+addr); !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", addr, got, want)
+		}
+	}
+}
+
 func TestAddScramRefusesWhatIsNotAPassword(t *testing.T) {
 	for _, password := range []string{"${env:PASSWORD}", "Gr\xfc\xdfe"} {
 		if _, err := parseScram("SCRAM-SHA-256=[name=a,password=" + password + "]"); err == nil {
