@@ -12,6 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/cmd/internal/security/testca"
 	"seedlog/cmd/seedlog/internal/rig"
 )
@@ -82,12 +86,10 @@ func TestEmptySubjectIsNotAnonymous(t *testing.T) {
 func TestRunningListenersChangeOnlyTheirStores(t *testing.T) {
 	t.Parallel()
 	n := formatMutual(t, "ssl.allow.san.changes=true", "listener.name.missing.ssl.client.auth=none").start()
-	for _, setting := range []string{
-		"listener.name.client.ssl.client.auth=none", "ssl.client.auth=none", "listener.name.client.ssl.enabled.protocols=TLSv1.2",
-		"listener.name.broker.ssl.endpoint.identification.algorithm=", "sasl.enabled.mechanisms=PLAIN",
-	} {
+	for _, setting := range []string{"listener.name.client.ssl.client.auth=none", "listener.name.client.ssl.client.auth=requested", "ssl.client.auth=none"} {
 		n.alter("restart the node", setting)
 	}
+	n.alter("unknown version", "listener.name.client.ssl.enabled.protocols=TLS9")
 
 	other := testca.New()
 	renewed := n.file("renewed.pem", n.ca.EditedKeyStore(serverOnly, "node", "127.0.0.1"))
@@ -107,6 +109,54 @@ func TestRunningListenersChangeOnlyTheirStores(t *testing.T) {
 
 	n.file("server.pem", n.ca.EditedKeyStore(serverOnly, "node", "127.0.0.1"))
 	eventually(t, "the file is refused too", func() bool { return n.logged("security-reload-failed listener=BROKER") })
+}
+
+// Kafka 4.4 accepts such a change, and its running listener keeps the old users.
+func TestDynamicUsersApplyAtTheNextRestart(t *testing.T) {
+	t.Parallel()
+	const jaas = "listener.name.client.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
+	n := formatMutual(t, "listener.security.protocol.map=ADMIN:PLAINTEXT,CLIENT:SASL_PLAINTEXT,BROKER:SSL,CONTROLLER:SSL",
+		"sasl.enabled.mechanisms=PLAIN", jaas+`user_old="a";`).start()
+	added := n.file("added.properties", "bootstrap.servers="+n.addr(1), "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
+		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="added" password="b";`)
+	if _, errs, code := ran(t, "", "config", "alter", "-b", n.addr(0), "--broker", "1", "-c", jaas+`user_added="b";`); code != 0 || !strings.Contains(errs, "restarts") {
+		t.Fatalf("exit code %d: %s", code, errs)
+	}
+	eventually(t, "the node warns", func() bool { return n.logged("takes effect at the next restart") })
+	n.expect(added, "cluster info", "", 1, "SASL_AUTHENTICATION_FAILED")
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	n.start().expect(added, "cluster info", "", 0, aCluster)
+}
+
+func TestABrokerRefusesTheSecuritySettingsOfAnother(t *testing.T) {
+	t.Parallel()
+	n := formatMutual(t).start()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(n.addr(0)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "2",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "ssl.client.auth", Value: kmsg.StringPtr("none")}},
+	}}
+	resp, err := req.RequestWith(t.Context(), cl.SeedBrokers()[0])
+	if err != nil || len(resp.Resources) != 1 || resp.Resources[0].ErrorCode != kerr.InvalidRequest.Code {
+		t.Errorf("got %+v, %v", resp, err)
+	}
+}
+
+// Java accepts the certificate, and a cluster of one broker never has to verify it.
+func TestNodeStartsWithACertificateSignedWithSHA1(t *testing.T) {
+	t.Parallel()
+	n := formatMutual(t)
+	n.file("server.pem", n.ca.EditedKeyStore(func(c *x509.Certificate) { c.SignatureAlgorithm = x509.ECDSAWithSHA1 }, "node", "127.0.0.1"))
+	if !n.start().logged("SHA-1") {
+		t.Error("there is no warning")
+	}
 }
 
 func TestCertificateExpiryIsAMetric(t *testing.T) {

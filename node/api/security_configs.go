@@ -16,83 +16,88 @@ import (
 	"seedlog/node/meta"
 )
 
-func (s *Service) screenIncrementalConfigs(t *task.T, from *caller, req *kmsg.IncrementalAlterConfigsRequest) []kmsg.IncrementalAlterConfigsResponseResource {
-	own := func(r kmsg.IncrementalAlterConfigsRequestResource) bool {
-		return s.isSelf(r.ResourceType, r.ResourceName)
-	}
-	i := slices.IndexFunc(req.Resources, own)
-	if i < 0 {
-		return nil
-	}
-	res, touched := req.Resources[i], false
-	next := s.Image().Config(meta.BrokerResource, res.ResourceName).Map()
-	for _, c := range res.Configs {
-		if config.IsSecurity(c.Name) {
-			touched = true
-			applyConfigOp(next, c)
+func (s *Service) screenIncrementalConfigs(t *task.T, from *caller, req *kmsg.IncrementalAlterConfigsRequest) (refused []kmsg.IncrementalAlterConfigsResponseResource) {
+	req.Resources = slices.DeleteFunc(req.Resources, func(res kmsg.IncrementalAlterConfigsRequestResource) bool {
+		if res.ResourceType != kmsg.ConfigResourceTypeBroker {
+			return false
 		}
-	}
-	if !touched {
-		return nil
-	}
-	code, message := s.securityProblem(t, from, next)
-	if code == 0 {
-		return nil
-	}
-	req.Resources = slices.DeleteFunc(req.Resources, own)
-	return []kmsg.IncrementalAlterConfigsResponseResource{
-		{ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: code, ErrorMessage: message},
-	}
-}
-
-func (s *Service) screenConfigs(t *task.T, from *caller, req *kmsg.AlterConfigsRequest) []kmsg.AlterConfigsResponseResource {
-	own := func(r kmsg.AlterConfigsRequestResource) bool { return s.isSelf(r.ResourceType, r.ResourceName) }
-	i := slices.IndexFunc(req.Resources, own)
-	if i < 0 {
-		return nil
-	}
-	res, next := req.Resources[i], map[string]string{}
-	for _, c := range res.Configs {
-		if c.Value != nil {
-			next[c.Name] = *c.Value
+		var next map[string]string
+		for _, c := range res.Configs {
+			if config.IsSecurity(c.Name) {
+				if next == nil {
+					next = s.Image().Config(meta.BrokerResource, res.ResourceName).Map()
+				}
+				applyConfigOp(next, c)
+			}
 		}
-	}
-	code, message := s.securityProblem(t, from, next)
-	if code == 0 {
-		return nil
-	}
-	req.Resources = slices.DeleteFunc(req.Resources, own)
-	return []kmsg.AlterConfigsResponseResource{
-		{ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: code, ErrorMessage: message},
-	}
+		if next == nil {
+			return false
+		}
+		code, message := s.securityProblem(t, from, res.ResourceName, next)
+		if code != 0 {
+			refused = append(refused, kmsg.IncrementalAlterConfigsResponseResource{
+				ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return code != 0
+	})
+	return refused
 }
 
-func (s *Service) isSelf(kind kmsg.ConfigResourceType, name string) bool {
-	return kind == kmsg.ConfigResourceTypeBroker && name == decimal(int64(s.NodeID))
+func (s *Service) screenConfigs(t *task.T, from *caller, req *kmsg.AlterConfigsRequest) (refused []kmsg.AlterConfigsResponseResource) {
+	req.Resources = slices.DeleteFunc(req.Resources, func(res kmsg.AlterConfigsRequestResource) bool {
+		if res.ResourceType != kmsg.ConfigResourceTypeBroker {
+			return false
+		}
+		next := map[string]string{}
+		for _, c := range res.Configs {
+			if c.Value != nil {
+				next[c.Name] = *c.Value
+			}
+		}
+		code, message := s.securityProblem(t, from, res.ResourceName, next)
+		if code != 0 {
+			refused = append(refused, kmsg.AlterConfigsResponseResource{
+				ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: code, ErrorMessage: message,
+			})
+		}
+		return code != 0
+	})
+	return refused
 }
 
-// securityProblem says why this broker cannot use the overrides, or returns 0. It reads the
-// files that they name, so it authorizes the caller first.
-func (s *Service) securityProblem(t *task.T, from *caller, overrides map[string]string) (code int16, message *string) {
+// securityProblem says why a broker cannot have the overrides, or returns 0. It reads the files and
+// URLs in them, so it authorizes the caller first.
+func (s *Service) securityProblem(t *task.T, from *caller, broker string, overrides map[string]string) (code int16, message *string) {
+	own := broker == decimal(int64(s.NodeID))
+	if broker == "" || !own && !slices.ContainsFunc(slices.Sorted(maps.Keys(overrides)), config.IsSecurity) {
+		return 0, nil // the controller decides
+	}
 	if code := from.Authorize(acl.AlterConfigs, acl.Cluster()); code != 0 || s.CheckSecurity == nil {
 		return code, nil
 	}
-	stored := s.Image().Config(meta.BrokerResource, decimal(int64(s.NodeID)))
-	for _, name := range slices.Sorted(maps.Keys(overrides)) {
-		if old, set := stored.Get(name); set && old == overrides[name] {
-			continue
-		}
-		if d := config.BrokerDef(name); d == nil || d.Scope == config.ReadOnly {
-			delete(overrides, name) // the controller refuses it
-		} else if err := config.CheckSecurityChange(name); err != nil {
-			return kerr.InvalidRequest.Code, textOrNil(err.Error())
-		}
+	if !own {
+		return kerr.InvalidRequest.Code, ptr("a broker must check its own TLS and SASL settings: send the request to the broker that it changes")
 	}
-	cfg := s.Config().WithDynamic(overrides, s.Image().Config(meta.BrokerResource, "").Map())
-	if err := s.CheckSecurity(t, cfg); err != nil {
+	if err := s.checkOwnSecurity(t, overrides); err != nil {
 		return kerr.InvalidRequest.Code, textOrNil(err.Error())
 	}
 	return 0, nil
+}
+
+func (s *Service) checkOwnSecurity(t *task.T, overrides map[string]string) error {
+	stored := s.Image().Config(meta.BrokerResource, decimal(int64(s.NodeID)))
+	for _, name := range slices.Sorted(maps.Keys(overrides)) {
+		old, set := stored.Get(name)
+		if d := config.BrokerDef(name); (!set || old != overrides[name]) && (d == nil || d.Scope == config.ReadOnly) {
+			delete(overrides, name) // the controller refuses it, so its URL must not be fetched
+		}
+	}
+	next := s.Config().WithDynamic(overrides, s.Image().Config(meta.BrokerResource, "").Map())
+	if err := s.Config().CheckClientAuth(next); err != nil {
+		return err
+	}
+	return s.CheckSecurity(t, next)
 }
 
 // applyConfigOp applies a valid operation. The controller reports an invalid one.

@@ -17,10 +17,20 @@ func IsStore(name string) bool {
 	return name == "ssl.key.password" || strings.HasPrefix(name, "ssl.keystore.") || strings.HasPrefix(name, "ssl.truststore.")
 }
 
-// CheckSecurityChange refuses a new dynamic value for a TLS or SASL setting that needs a restart.
-func CheckSecurityChange(name string) error {
-	if IsSecurity(name) && !IsStore(name) {
-		return fmt.Errorf("%s cannot be updated dynamically for an existing listener: set it in the properties file and restart the node", name)
+// NeedsRestart reports whether a name is a TLS or SASL setting that a running listener cannot change.
+func NeedsRestart(name string) bool { return IsSecurity(name) && !IsStore(name) }
+
+// CheckClientAuth refuses dynamic settings that would make a listener's ssl.client.auth weaker than
+// the static settings do. Otherwise ALTER_CONFIGS alone could open it to anonymous clients.
+func (c *Config) CheckClientAuth(next *Config) error {
+	const name = "ssl.client.auth"
+	levels, static := []string{"none", "requested", "required"}, c.WithDynamic(nil, nil)
+	for _, l := range c.Listeners {
+		from, to, least := c.ListenerSecurity(l.Name)[name], next.ListenerSecurity(l.Name)[name], static.ListenerSecurity(l.Name)[name]
+		if c.Protocol(l.Name).UsesTLS() && to != from && slices.Index(levels, to) < slices.Index(levels, least) {
+			return fmt.Errorf("listener %s: %s cannot be weakened dynamically from %s to %s: set it in the properties file and restart the node",
+				l.Name, name, least, to)
+		}
 	}
 	return nil
 }

@@ -36,3 +36,23 @@ func TestSettingsThatMissTheirListenerAreReported(t *testing.T) {
 		}
 	}
 }
+
+func TestClientAuthCannotFallBelowTheStaticSetting(t *testing.T) {
+	const name = "listener.name.ssl.ssl.client.auth"
+	for _, c := range []struct {
+		static, stored, next string
+		accepted             bool
+	}{
+		{"none", "none", "requested", true},
+		{"requested", "required", "requested", true},
+		{"required", "none", "none", true}, // a stored value does not block other changes
+		{"required", "required", "requested", false},
+		{"requested", "required", "none", false},
+	} {
+		static := withListeners(t, "ssl.client.auth="+c.static)
+		err := static.WithDynamic(map[string]string{name: c.stored}, nil).CheckClientAuth(static.WithDynamic(map[string]string{name: c.next}, nil))
+		if (err == nil) != c.accepted {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}

@@ -298,12 +298,6 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if err := config.CheckDynamicBroker(c.Name, c.Value); err != nil {
 			return failf(kerr.InvalidRequest, "%s", err)
 		}
-		// AlterConfigs repeats the values that are already stored.
-		if old, set := s.image.Config(a.resource.Type, a.resource.Name).Get(c.Name); !set || old != c.Value {
-			if err := config.CheckSecurityChange(c.Name); err != nil {
-				return failf(kerr.InvalidRequest, "%s", err)
-			}
-		}
 	}
 	for _, name := range a.removals {
 		if err := s.checkBrokerChange(a, name); err != nil {

@@ -22,11 +22,23 @@ func (m *Manager) Check(t *task.T, cfg *config.Config) error {
 		if err == nil {
 			err = l.checkRequest(old, next)
 		}
+		if err == nil && old.fixed != nil && !sameExceptStores(l.name, old.fixed, cfg) {
+			err = m.checkRestart(t, l, cfg)
+		}
 		if err != nil {
 			return fmt.Errorf("listener %s: %w", l.name, err)
 		}
 	}
 	return nil
+}
+
+// checkRestart refuses settings that would fail when the next restart applies them.
+func (m *Manager) checkRestart(t *task.T, l *listener, cfg *config.Config) error {
+	next, err := m.load(t, l, cfg, &state{})
+	if err != nil || next.server.TLS == nil {
+		return err
+	}
+	return l.role.checkReplacement(l.TLS(), next.server.TLS)
 }
 
 // Started fixes all settings except those of the stores. Until then, Reconfigure applies the

@@ -113,11 +113,13 @@ func (ch Changes) checkDeletions(ctx context.Context, cl *kgo.Client, r Resource
 	return nil
 }
 
-// WarnNoEffect names the settings that were set but have no effect.
+// WarnNoEffect names the settings that were set but have no effect, or none before a restart.
 func (ch Changes) WarnNoEffect(w io.Writer, kind kmsg.ConfigResourceType) {
 	for _, name := range cli.SortedKeys(ch) {
 		if d := definition(kind, name); ch[name] != nil && d != nil && d.Status != config.Supported {
 			fmt.Fprintf(w, "Warning: %s has no effect in Seedlog: %s.\n", name, d.Reason)
+		} else if kind == kmsg.ConfigResourceTypeBroker && config.NeedsRestart(name) {
+			fmt.Fprintf(w, "Warning: the change to %s takes effect when the broker restarts.\n", name)
 		}
 	}
 }
