@@ -12,7 +12,7 @@ import (
 const (
 	maxConnections = 64 // HTTP clients must not take the descriptors that logs need
 	maxScrapes     = 8
-	// scrapePatience is how long a scrape waits for its turn before the oldest one is closed.
+	// scrapePatience is how long a scrape waits for its turn before one that is not being read is closed.
 	scrapePatience = time.Second
 )
 
@@ -65,11 +65,24 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
+// watchedWriter keeps its connection in a list while it writes.
+type watchedWriter struct {
+	http.ResponseWriter
+	conn    net.Conn
+	writing *connList
+}
+
+func (w watchedWriter) Write(p []byte) (int, error) {
+	w.writing.touch(w.conn)
+	defer w.writing.remove(w.conn)
+	return w.ResponseWriter.Write(p)
+}
+
 // limitScrapes runs at most maxScrapes requests at once. A client that does not read its response
-// loses its turn to one that waits.
+// loses its turn to one that waits. A scrape that is still collecting does not: closing would not stop it.
 func limitScrapes(next http.Handler) http.Handler {
 	turns := make(chan struct{}, maxScrapes)
-	var running connList
+	var writing connList
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		patience := time.NewTicker(scrapePatience)
 		defer patience.Stop()
@@ -78,13 +91,12 @@ func limitScrapes(next http.Handler) http.Handler {
 			case turns <- struct{}{}:
 				defer func() { <-turns }()
 				if c, ok := r.Context().Value(connKey{}).(net.Conn); ok {
-					running.touch(c)
-					defer running.remove(c)
+					w = watchedWriter{w, c, &writing}
 				}
 				next.ServeHTTP(w, r)
 				return
 			case <-patience.C:
-				running.closeOldest()
+				writing.closeOldest()
 			case <-r.Context().Done():
 				return
 			}

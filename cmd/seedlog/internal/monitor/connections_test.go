@@ -1,12 +1,15 @@
 package monitor
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // limitedServer has the hooks of Serve, and no time-outs that could free anything.
@@ -72,4 +75,23 @@ func TestUnreadScrapesDoNotKeepAnotherOut(t *testing.T) {
 		<-started
 	}
 	expectOK(t, s)
+}
+
+func TestScrapesThatCollectSlowlyAreNotClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := limitScrapes(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(3 * scrapePatience) }))
+		errs := make(chan error)
+		for range 2 * maxScrapes {
+			go func() {
+				c, _ := net.Pipe()
+				h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(withConn(context.Background(), c), "GET", "/", nil))
+				errs <- c.SetDeadline(time.Time{}) // fails if c is closed
+			}()
+		}
+		for range 2 * maxScrapes {
+			if err := <-errs; err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }
