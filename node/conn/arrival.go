@@ -28,6 +28,9 @@ const (
 	graceRate = 32 << 10
 	// paceParts: a frame keeps pace if it fills one of so many parts of its buffer in each stallTime.
 	paceParts = 8
+	// aliveBytes in each stallTime keep a frame of any size from being stalled. That is half the rate
+	// at which a gracePiece meets its deadline, so a client that is only slow is not taken for silent.
+	aliveBytes = 16 << 10
 )
 
 // passage is how long so many bytes may take on their way.
@@ -76,16 +79,16 @@ func (p *progress) stalled(now clock.Instant) bool {
 	return clock.Instant(p.at.Load()) <= now.Add(-stallTime)
 }
 
-// stalled reports whether the frame must give way to a waiting one of the given size. A frame that is
-// only slow gives way to smaller ones alone, or two slow clients would close each other for ever.
-func (a *arrival) stalled(now clock.Instant, waiting int) bool {
-	return a.alive.stalled(now) || waiting < a.size && a.keepsPace.stalled(now)
+// lags reports whether the frame is slow enough to give way to a waiting one of the given size. That one
+// must be at most half as large, or slow clients with similar requests would close each other for ever.
+func (a *arrival) lags(now clock.Instant, waiting int) bool {
+	return waiting <= a.size/2 && a.keepsPace.stalled(now)
 }
 
 // watch starts to measure progress in a buffer of so many bytes. clock.Never suspends it.
 func (a *arrival) watch(bytes int, now clock.Instant) {
 	a.keepsPace.restart(bytes/paceParts, a.read, now)
-	a.alive.restart(min(bytes/paceParts, graceRate*int(stallTime/time.Second)), a.read, now)
+	a.alive.restart(min(bytes/paceParts, aliveBytes), a.read, now)
 }
 
 // nextCharge is for the buffer after the present one, which is full. Sizes are counted back from the
@@ -147,7 +150,7 @@ func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 	a.watch(0, clock.Never)
 	next := budget.tryGrow(a)
 	if next == nil && a.read < firstBytes {
-		return append(make([]byte, 0, firstBytes), full...)[:firstBytes], nil
+		next = make([]byte, firstBytes)
 	}
 	if next == nil {
 		var err error

@@ -1,6 +1,8 @@
 package conn
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -16,6 +18,9 @@ const (
 	patience = 500 * time.Millisecond
 	// A frame of at most one of ordinaryParts parts of the limit gets its whole buffer if it cannot grow.
 	ordinaryParts = 64
+	// refusalsMax bounds the cost of a long queue: a search of it ends after so many frames that do
+	// not fit. Those behind them move up, or try for themselves after patience.
+	refusalsMax = 16
 )
 
 // Budget is the memory that the large frames of many connections share.
@@ -32,7 +37,7 @@ type Budget struct {
 	free     freeList
 	overflow int64      // bytes of the overflow buffer; 0 if it is free
 	arriving []*arrival // the frames that hold memory and are not complete
-	queue    []*claim   // by the size of the frame
+	queue    []*claim   // in the order of compareClaims
 	sweepAt  clock.Instant
 	waitedN  int64
 
@@ -51,7 +56,13 @@ type claim struct {
 	t       *task.T
 	a       *arrival
 	since   clock.Instant
+	number  int64 // counts claims from 1
 	granted bool
+}
+
+// compareClaims puts smaller frames first, then those that are nearer to their end, then older claims.
+func compareClaims(x, y *claim) int {
+	return cmp.Or(cmp.Compare(class(x.a.size), class(y.a.size)), cmp.Compare(y.a.read, x.a.read), cmp.Compare(x.number, y.number))
 }
 
 // NewBudget returns a budget of limit bytes. One frame at a time may exceed it.
@@ -82,10 +93,8 @@ func (b *Budget) grow(t *task.T, a *arrival) []byte {
 		return b.allocateAndUnlock(a)
 	}
 	b.waitedN++
-	at := len(b.queue)
-	for at > 0 && b.queue[at-1].a.size > a.size {
-		at--
-	}
+	c.number = b.waitedN
+	at, _ := slices.BinarySearchFunc(b.queue, c, compareClaims)
 	b.queue = slices.Insert(b.queue, at, c)
 	for !c.granted {
 		b.mu.Unlock()
@@ -95,9 +104,12 @@ func (b *Budget) grow(t *task.T, a *arrival) []byte {
 		}
 		b.mu.Lock()
 		if reason == task.Stopping && !c.granted {
-			b.queue = slices.DeleteFunc(b.queue, func(o *claim) bool { return o == c })
+			b.dequeue(c)
 			b.mu.Unlock()
 			return nil
+		}
+		if !c.granted {
+			b.grant(c)
 		}
 	}
 	return b.allocateAndUnlock(a)
@@ -154,19 +166,33 @@ func (b *Budget) track(a *arrival, next charge) {
 	a.charge = next
 }
 
+// grant admits a waiting frame if there is room; mu is held.
+func (b *Budget) grant(c *claim) bool {
+	if c.granted = b.admit(c.a); c.granted {
+		b.dequeue(c)
+	}
+	return c.granted
+}
+
+func (b *Budget) dequeue(c *claim) {
+	at, _ := slices.BinarySearchFunc(b.queue, c, compareClaims)
+	b.queue = slices.Delete(b.queue, at, at+1)
+}
+
 // grantAndUnlock admits and wakes the waiting frames that there is room for.
 func (b *Budget) grantAndUnlock() {
 	var wake []*task.T
-	if len(b.queue) > 0 {
-		if oldest := slices.MinFunc(b.queue, func(x, y *claim) int { return int(x.since - y.since) }); b.overflow == 0 {
-			oldest.granted = b.admit(oldest.a)
+	if len(b.queue) > 0 && b.overflow == 0 {
+		if oldest := slices.MinFunc(b.queue, func(x, y *claim) int { return cmp.Compare(x.number, y.number) }); b.grant(oldest) {
+			wake = append(wake, oldest.t)
 		}
-		b.queue = slices.DeleteFunc(b.queue, func(c *claim) bool {
-			if c.granted = c.granted || b.admit(c.a); c.granted {
-				wake = append(wake, c.t)
-			}
-			return c.granted
-		})
+	}
+	for refused := 0; refused < min(len(b.queue), refusalsMax); {
+		if c := b.queue[refused]; b.grant(c) {
+			wake = append(wake, c.t)
+		} else {
+			refused++
+		}
 	}
 	b.mu.Unlock()
 	for _, t := range wake {
@@ -216,24 +242,42 @@ func (buf buffer) release() {
 	b.grantAndUnlock()
 }
 
-// closeStalled closes the connections of stalled frames on behalf of those that have run out of
-// patience. It spares owners that hold less than every waiting one, since they are not the cause.
+// stalledConns returns the connections that give way to the frames that have run out of patience: those
+// of all stalled frames, and that of the largest lagging one. It spares owners that hold less than
+// every waiting one, since they are not the cause. mu is held.
+func (b *Budget) stalledConns(now clock.Instant) (conns []*Conn) {
+	leastHeld, smallest := b.shares.limit, math.MaxInt
+	for _, c := range b.queue {
+		if now.Sub(c.since) >= patience {
+			leastHeld, smallest = min(leastHeld, b.shares.heldBy(c.a.owner)), min(smallest, c.a.size)
+		}
+	}
+	if smallest == math.MaxInt {
+		return nil
+	}
+	var lagging *arrival
+	for _, a := range b.arriving {
+		switch {
+		case a.charge.kind != overflowing && b.shares.heldBy(a.owner) < leastHeld:
+		case a.alive.stalled(now):
+			conns = append(conns, a.conn)
+		case a.lags(now, smallest) && (lagging == nil || a.charge.bytes > lagging.charge.bytes):
+			lagging = a
+		}
+	}
+	if lagging != nil {
+		conns = append(conns, lagging.conn)
+	}
+	return conns
+}
+
+// closeStalled closes stalledConns, unless another waiting frame has just done so.
 func (b *Budget) closeStalled(now clock.Instant) {
 	var stalled []*Conn
 	b.mu.Lock()
 	if now >= b.sweepAt {
 		b.sweepAt = now.Add(patience / 2)
-		leastHeld, smallest := b.shares.limit, 0
-		for _, c := range slices.Backward(b.queue) {
-			if now.Sub(c.since) >= patience {
-				leastHeld, smallest = min(leastHeld, b.shares.heldBy(c.a.owner)), c.a.size
-			}
-		}
-		for _, a := range b.arriving {
-			if smallest > 0 && a.stalled(now, smallest) && (a.charge.kind == overflowing || b.shares.heldBy(a.owner) >= leastHeld) {
-				stalled = append(stalled, a.conn)
-			}
-		}
+		stalled = b.stalledConns(now)
 	}
 	b.mu.Unlock()
 	for _, c := range stalled {

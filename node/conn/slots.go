@@ -151,7 +151,7 @@ func (s *server) reclaim(now clock.Instant) {
 		w := -1
 		if owner == "" && now.Sub(h.seat.opened) >= silentTime {
 			w = len(waiters) - 1
-		} else if owner != "" && 2*slots[owner] > len(holders) && now.Sub(h.conn.lastActive()) >= hoardTime {
+		} else if owner != "" && 2*slots[owner] > len(holders) && h.conn.idleFor(now, hoardTime) {
 			w = slices.IndexFunc(waiters, func(w slotHolder) bool { return slots[w.seat.owner]+1 < slots[owner] })
 		}
 		if w >= 0 {
@@ -178,8 +178,11 @@ func (s *server) transfer(from, to *Conn) {
 	}
 }
 
-func (c *Conn) lastActive() clock.Instant {
+// idleFor reports whether the connection has had no request in progress for d. A request that has
+// stopped arriving does not count.
+func (c *Conn) idleFor(now clock.Instant, d time.Duration) bool {
+	received := clock.Instant(c.in.arrival.alive.at.Load())
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.active
+	return len(c.queue) == 0 && !c.writing && max(c.active, received) <= now.Add(-d)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 )
 
@@ -83,12 +84,59 @@ func TestStalledFramesDoNotHoldUpOthers(t *testing.T) {
 	}
 }
 
-func TestSlowClientsOfOneSizeDoNotCloseEachOther(t *testing.T) {
-	onSim(t, 2, calm, acknowledge, func(e *env, t *task.T) error {
-		e.budget.shares.limit = 64 << 10
-		a, errA := e.sendPart(t, 2<<20, 100_000, 100_000)
-		b, errB := e.sendPart(t, 2<<20, 100_000, 100_000)
-		return errors.Join(errA, errB, a.expect(t, 1, []byte("ok")), b.expect(t, 1, []byte("ok")))
+func TestSlowClientsOfSimilarSizesDoNotCloseEachOther(t *testing.T) {
+	for _, rate := range []int{20_000, 50_000} {
+		onSim(t, 2, calm, acknowledge, func(e *env, t *task.T) error {
+			e.budget.shares.limit = 64 << 10
+			a, errA := e.sendPart(t, 1_000_000, 100_000, rate)
+			t.Sleep(t.Now().Add(time.Second))
+			b, errB := e.sendPart(t, 800_000, 100_000, rate)
+			return errors.Join(errA, errB, a.expect(t, 1, []byte("ok")), b.expect(t, 1, []byte("ok")))
+		})
+	}
+}
+
+func TestOnlyTheLargestLaggingFrameGivesWay(t *testing.T) {
+	b := &Budget{shares: newShares(128 << 20), queue: []*claim{{a: &arrival{size: 20_000}}}}
+	now := clock.Instant(0).Add(time.Minute)
+	for _, size := range []int{1 << 20, 4 << 20, 2 << 20} {
+		a := &arrival{conn: new(Conn), size: size, charge: charge{bytes: int64(size)}}
+		a.alive.restart(aliveBytes, 0, now)
+		b.arriving = append(b.arriving, a)
+	}
+	if got := b.stalledConns(now); len(got) != 1 || got[0] != b.arriving[1].conn {
+		t.Errorf("%d connections give way, want only that of the largest frame", len(got))
+	}
+}
+
+// The queue is longer than one search of it, and the frames at its head are over their owner's share.
+func TestAFrameBehindALongQueueGetsFreeMemory(t *testing.T) {
+	onSim(t, 2, calm, nil, func(_ *env, t *task.T) error {
+		b := NewBudget(t.Runtime(), 4<<20)
+		frame := func(owner string) *arrival { return &arrival{owner: owner, size: 16 << 10, read: firstBytes} }
+		fill := func(owner string) (held []buffer) {
+			for a := frame(owner); b.tryGrow(a) != nil; a = frame(owner) {
+				held = append(held, b.finish(a, nil))
+			}
+			return held
+		}
+		fill("greedy")
+		held := fill("other")
+		waiters, served := t.Group().Sub("waiters"), false
+		for range 2 * refusalsMax {
+			waiters.Go("greedy", func(t *task.T) { b.grow(t, frame("greedy")) })
+		}
+		t.Sleep(t.Now().Add(time.Second))
+		waiters.Go("other", func(t *task.T) { served = b.grow(t, frame("other")) != nil })
+		t.Sleep(t.Now().Add(time.Second))
+		held[0].release()
+		t.Sleep(t.Now().Add(2 * patience))
+		waiters.Stop()
+		waiters.Wait(t)
+		if !served || len(b.queue) > 0 {
+			return fmt.Errorf("served: %v, %d claims are left", served, len(b.queue))
+		}
+		return nil
 	})
 }
 
@@ -212,6 +260,36 @@ func TestSilentConnectionsGiveUpTheirSlots(t *testing.T) {
 		}
 		t.Sleep(t.Now().Add(100 * time.Millisecond))
 		return e.servedWithin(t, 5*time.Second, 3, 10)
+	})
+}
+
+func TestOnlyAnIdleConnectionGivesUpItsSlot(t *testing.T) {
+	onSim(t, 2, calm, func(e *env) {
+		e.cfg.MaxConnections = func() int { return 3 }
+		e.svc.serve = func(_ *task.T, r *Request, reply *Reply) {
+			if r.Key == keyFetch {
+				e.svc.park(reply)
+			} else {
+				reply.SendBody([]byte("ok"))
+			}
+		}
+	}, func(e *env, t *task.T) error {
+		delayed, err1 := e.dial(t)
+		sending, err2 := e.sendPart(t, 1_000_000, 40_000, 40_000)
+		idle, err3 := e.dial(t)
+		if err := errors.Join(err1, err2, err3); err != nil {
+			return err
+		}
+		if err := errors.Join(delayed.ask(t, keyFetch, 3, nil), idle.ask(t, 3, 1, nil), idle.expect(t, 1, []byte("ok"))); err != nil {
+			return err
+		}
+		t.Sleep(t.Now().Add(hoardTime + time.Second))
+		e.client = e.server // another address
+		if err := e.servedWithin(t, time.Second, 3, 10); err != nil {
+			return err
+		}
+		e.svc.take(0).SendBody([]byte("ok"))
+		return errors.Join(delayed.expect(t, 1, []byte("ok")), sending.expect(t, 1, []byte("ok")), idle.gone(t))
 	})
 }
 
