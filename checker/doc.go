@@ -24,16 +24,22 @@ type Violation struct {
 
 func (v Violation) Error() string { return Label(v.Invariant) + " " + v.Where + ": " + v.Text }
 
-// Verdict collects violations.
-type Verdict struct{ Violations []Violation }
+// Verdict collects violations, and counts what was judged and excused.
+type Verdict struct {
+	Violations []Violation
+	Tally
+}
 
 // Failf adds a violation.
 func (v *Verdict) Failf(invariant, where, format string, args ...any) {
 	v.Violations = append(v.Violations, Violation{invariant, where, fmt.Sprintf(format, args...)})
 }
 
-// Merge adds another verdict's violations.
-func (v *Verdict) Merge(o Verdict) { v.Violations = append(v.Violations, o.Violations...) }
+// Merge adds another verdict's violations and counts.
+func (v *Verdict) Merge(o Verdict) {
+	v.Violations = append(v.Violations, o.Violations...)
+	v.Add(&o.Tally)
+}
 
 // OK reports whether nothing was violated.
 func (v *Verdict) OK() bool { return len(v.Violations) == 0 }

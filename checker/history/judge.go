@@ -128,6 +128,7 @@ func (j *judge) sends() {
 			if s.Offset < 0 {
 				continue // acks=0: nothing was promised
 			}
+			j.v.Count(checker.Sends, 1)
 			if r, ok := j.h.Logs[s.Partition].At(s.Offset); ok && r.Digest == s.Digest {
 				at = s.Offset // maybe not the first place
 			}

@@ -58,6 +58,9 @@ func runCommand(args []string) error {
 	if t := c.shard.Totals; t.Failures > 0 {
 		return fmt.Errorf("%d of %d seeds found something", t.Failures, t.Runs)
 	}
+	if idle := c.shard.IdleChecks(); len(idle) > 0 {
+		return fmt.Errorf("checks that judged nothing in %d runs: %v", c.shard.Totals.Runs, idle)
+	}
 	return nil
 }
 

@@ -17,7 +17,7 @@ func (o *outcome) totals() results.Totals {
 	one := map[bool]int{true: 1}
 	t := results.Totals{
 		Runs: 1, Failures: one[!o.OK], Events: o.Events, Ops: o.Ops, CPU: o.CPU, Sim: o.Sim,
-		Rolled: one[o.Probes["segment-rolled"] >= 3], Probes: o.Probes, Faults: make(map[string]results.FaultTotal),
+		Rolled: one[o.Probes["segment-rolled"] >= 3], Probes: o.Probes, Counts: o.Counts, Faults: make(map[string]results.FaultTotal),
 	}
 	for _, f := range o.Faults {
 		t.Faults[f.Name] = results.FaultTotal{EnabledRuns: one[f.Enabled], EffectiveRuns: one[f.Enabled && f.Effective > 0], Fired: f.Fired, Effective: f.Effective}
@@ -34,6 +34,7 @@ func printSummary(out io.Writer, s *results.Shard) {
 		fmt.Fprintf(w, "%s\t%d\t%d%%\t%d\t%d\n", name, f.EnabledRuns, 100*f.EffectiveRuns/max(1, f.EnabledRuns), f.Fired, f.Effective)
 	}
 	w.Flush()
+	printChecks(out, t)
 	var reached, expected []string
 	for _, name := range slices.Sorted(maps.Keys(t.Probes)) {
 		reached = append(reached, fmt.Sprintf("%s %d", name, t.Probes[name]))
@@ -53,6 +54,21 @@ func printSummary(out io.Writer, s *results.Shard) {
 		t.Runs, t.Failures, t.Events, t.Ops, t.Sim.Seconds(), s.Elapsed.Seconds(), t.CPU.Seconds(), float64(t.Events)/cpu,
 		float64(t.Runs)/cpu*3600, float64(t.Ops)/float64(max(1, t.Runs)), t.Sim.Seconds()/cpu)
 	printGroups(out, s.Groups)
+}
+
+// printChecks prints what each check judged, and how often each exemption was used.
+func printChecks(out io.Writer, t results.Totals) {
+	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+	fmt.Fprintf(w, "check\tjudged\texcused\tshare judged\tof\n")
+	for _, c := range t.CheckRows() {
+		fmt.Fprintf(w, "%v\t%d\t%d\t%.2f%%\t%s\n", c.Check, c.Judged, c.Excused, c.Percent(), c.Unit())
+	}
+	w.Flush()
+	var uses []string
+	for _, e := range t.ExemptionRows() {
+		uses = append(uses, fmt.Sprintf("%v %d", e.Exemption, e.Used))
+	}
+	fmt.Fprintf(out, "exemptions: %s\n", strings.Join(uses, ", "))
 }
 
 func printGroups(out io.Writer, groups []*results.Group) {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/scenarios"
 	"seedlog/sim/timeline"
 	"seedlog/sim/trace"
@@ -34,6 +35,7 @@ type outcome struct {
 	Trace  uint64
 	Faults []scenarios.FaultCount
 	Probes map[string]int64
+	Counts checker.Counts
 
 	// Signature, Parts and Length describe a failure.
 	Signature string
@@ -114,7 +116,7 @@ func (req request) execute() (_ *outcome, err error) {
 	}
 	w := &outcome{
 		Seed: r.Seed, OK: r.OK(), Found: r.Found(), Line: r.Line(), Events: r.Events, Sim: r.Sim, CPU: cpuTime() - cpu,
-		Ops: r.Ops, Trace: r.Trace, Faults: r.Faults, Probes: r.Probes,
+		Ops: r.Ops, Trace: r.Trace, Faults: r.Faults, Probes: r.Probes, Counts: r.Verdict.Counts(),
 	}
 	if r.Failure != nil {
 		w.Kind = r.Failure.Kind

@@ -21,6 +21,7 @@ type Recorder struct {
 	topics  []linear.TopicOp
 	offsets []linear.OffsetOp
 	verdict checker.Verdict
+	tally   checker.Tally // apart from verdict, which Take returns many times
 	ops     int
 	owners  map[string]string // who owns what in a generation
 	shares  map[string][]byte // what leaders handed out, by member
@@ -313,6 +314,28 @@ func (r *Recorder) Failf(invariant, where, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.verdict.Failf(invariant, where, format, args...)
+}
+
+// Count notes n operations that a client's check applies to.
+func (r *Recorder) Count(c checker.Check, n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.tally.Count(c, n)
+}
+
+// Excuse notes that an exemption kept a client's check from judging an operation. It returns true.
+func (r *Recorder) Excuse(c checker.Check, e checker.Exemption) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.tally.Excuse(c, e)
+}
+
+// Tally returns a copy of what Count and Excuse have noted.
+func (r *Recorder) Tally() *checker.Tally {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	t := r.tally
+	return &t
 }
 
 // Failed reports whether a client saw something that no broker may do.

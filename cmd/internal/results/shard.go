@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/cmd/internal/shrink"
 	"seedlog/scenarios"
 )
@@ -107,6 +108,8 @@ type Totals struct {
 	Rolled int                   `json:"rolled"`
 	Faults map[string]FaultTotal `json:"faults"`
 	Probes map[string]int64      `json:"probes"`
+	// Counts says what the checks judged and excused.
+	Counts checker.Counts `json:"counts"`
 }
 
 // FaultTotal counts one kind of fault.
@@ -126,6 +129,7 @@ func (t *Totals) Add(o Totals) {
 	t.CPU += o.CPU
 	t.Sim += o.Sim
 	t.Rolled += o.Rolled
+	t.Counts.Add(o.Counts)
 	if t.Faults == nil || t.Probes == nil {
 		t.Faults, t.Probes = make(map[string]FaultTotal), make(map[string]int64)
 	}

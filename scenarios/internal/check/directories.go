@@ -1,6 +1,9 @@
 package check
 
-import "seedlog/scenarios/internal/harness"
+import (
+	"seedlog/checker"
+	"seedlog/scenarios/internal/harness"
+)
 
 // directories checks I32: the partition directories on the disks are those of the metadata.
 type directories struct{}
@@ -8,6 +11,7 @@ type directories struct{}
 func (directories) Start(*harness.Run) {}
 
 func (directories) Verify(r *harness.Run) {
+	r.Count(checker.Directories, len(r.FinalCatalog))
 	if r.Cluster != nil {
 		r.Cluster.CheckDirectories(r.FinalCatalog)
 	} else {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage"
@@ -32,7 +33,7 @@ func (forgottenProducers) Start(r *harness.Run) {
 	h.Expired = func(log int, first, second int64) bool {
 		expired := slices.ContainsFunc(expiries[r.Rec.Name(log)], func(end int64) bool { return first < end && end <= second })
 		if expired {
-			r.World.Probe("excused-retry-after-producer-expiry")
+			r.Excuse(checker.Sends, checker.ExpiredProducer)
 		}
 		return expired
 	}

@@ -162,6 +162,7 @@ func (r *Run) result(name string, began time.Time) *Result {
 		Verdict: r.Verdict, Failure: r.World.Failure(), Wall: time.Since(began),
 		Parts: r.usage(), SafetyLength: r.safetyLength, options: r.Options,
 	}
+	res.Verdict.Add(r.Rec.Tally())
 	if !res.OK() {
 		res.Tail = r.World.Trace.Tail(40)
 	}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
@@ -93,8 +94,9 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	})
 	if c.r.archives[name] == nil {
 		c.r.archives[name] = store.NewArchive()
-		c.r.archives[name].OnEmptied = func() { c.r.World.Probe("excused-batch-emptied-by-repair") }
+		c.r.archives[name].OnEmptied = func() { c.r.Excuse(checker.Swaps, checker.EmptiedByRepair) }
 	}
+	c.r.Count(checker.Swaps, 1)
 	reliesOn, v := c.r.archives[name].CheckSwap(p, swap)
 	if intact(s, dir) {
 		c.r.Verdict.Merge(v)

@@ -93,11 +93,9 @@ func (g *Monitor) Check() {
 
 // hand gives what was found to the run.
 func (g *Monitor) hand() {
-	if !g.verdict.OK() {
-		g.r.Verdict.Merge(g.verdict)
-		g.verdict = checker.Verdict{}
-		g.r.Found = true
-	}
+	g.r.Found = g.r.Found || !g.verdict.OK()
+	g.r.Verdict.Merge(g.verdict)
+	g.verdict = checker.Verdict{}
 }
 
 // lookAt reads what is new in a server's partitions.

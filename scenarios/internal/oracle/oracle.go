@@ -37,6 +37,12 @@ func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Ora
 	return r
 }
 
+// Count notes n operations that a check applies to.
+func (r *Oracle) Count(c checker.Check, n int) { r.Verdict.Count(c, n) }
+
+// Excuse notes that an exemption kept a check from judging one counted operation. It returns true.
+func (r *Oracle) Excuse(c checker.Check, e checker.Exemption) bool { return r.Verdict.Excuse(c, e) }
+
 // Failf notes a broken invariant.
 func (r *Oracle) Failf(invariant, where, format string, args ...any) {
 	r.Verdict.Failf(invariant, where, format, args...)

@@ -1,0 +1,62 @@
+package results
+
+import (
+	"cmp"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/scenarios"
+)
+
+// minRunsForIdle is the number of runs of a random scenario in which even the rarest check is all
+// but certain to judge something.
+const minRunsForIdle = 1000
+
+// IdleChecks lists the checks that judged nothing although the shard has run enough seeds for them.
+// Shortened runs and runs with a mutant prove nothing about that.
+func (s *Shard) IdleChecks() []checker.Check {
+	p := s.Plan
+	if p.Ops != 0 || p.Mutant != "" || s.Totals.Runs < minRunsForIdle*len(p.Scenarios) {
+		return nil
+	}
+	var runs checker.Runs
+	if slices.Contains(p.Scenarios, scenarios.Swarm) {
+		runs |= checker.SingleRuns
+	}
+	if slices.Contains(p.Scenarios, scenarios.Cluster) {
+		runs |= checker.ClusterRuns
+	}
+	return s.Totals.Counts.Idle(runs)
+}
+
+// CheckRow is a check with its totals.
+type CheckRow struct {
+	checker.Check
+	checker.Share
+}
+
+// CheckRows lists the checks that applied to something, the smallest judged share first.
+func (t Totals) CheckRows() (rows []CheckRow) {
+	for _, c := range checker.Checks() {
+		if share, ok := t.Counts.Checks[c.String()]; ok {
+			rows = append(rows, CheckRow{c, share})
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b CheckRow) int { return cmp.Compare(a.Percent(), b.Percent()) })
+	return rows
+}
+
+// ExemptionRow is an exemption with the number of its uses.
+type ExemptionRow struct {
+	checker.Exemption
+	Used int64
+}
+
+// ExemptionRows lists all exemptions, the most used first.
+func (t Totals) ExemptionRows() (rows []ExemptionRow) {
+	for _, e := range checker.Exemptions() {
+		rows = append(rows, ExemptionRow{e, t.Counts.Exemptions[e.String()]})
+	}
+	slices.SortStableFunc(rows, func(a, b ExemptionRow) int { return cmp.Compare(b.Used, a.Used) })
+	return rows
+}

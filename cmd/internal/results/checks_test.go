@@ -1,0 +1,53 @@
+package results
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"seedlog/checker"
+	"seedlog/scenarios"
+)
+
+func TestIdleChecksCountOnlyInLongRandomCampaigns(t *testing.T) {
+	var tally checker.Tally
+	for _, c := range checker.Checks() {
+		if c != checker.Swaps {
+			tally.Count(c, 1)
+		}
+	}
+	for _, c := range []struct {
+		plan Plan
+		runs int
+		want []checker.Check
+	}{
+		{Plan{Scenarios: []string{scenarios.Swarm}}, 1000, []checker.Check{checker.Swaps}},
+		{Plan{Scenarios: []string{scenarios.Swarm}}, 999, nil},
+		{Plan{Scenarios: []string{scenarios.Swarm, scenarios.Cluster}}, 1000, nil},
+		{Plan{Scenarios: []string{scenarios.Swarm}, Ops: 10}, 1000, nil},
+		{Plan{Scenarios: []string{"failed-fsync"}}, 1000, nil},
+	} {
+		s := Shard{Plan: c.plan}
+		s.Totals.Add(Totals{Runs: c.runs, Counts: tally.Counts()})
+		if got := s.IdleChecks(); !slices.Equal(got, c.want) {
+			t.Errorf("%d runs of %+v: idle checks %v, want %v", c.runs, c.plan, got, c.want)
+		}
+	}
+}
+
+func TestReportShowsSharesAndReasons(t *testing.T) {
+	var tally checker.Tally
+	tally.Count(checker.Sends, 8)
+	tally.Excuse(checker.Sends, checker.ExpiredProducer)
+	var r Report
+	r.Totals.Add(Totals{Counts: tally.Counts()})
+	var page strings.Builder
+	if err := r.Write(&page); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"87.50 %", checker.ExpiredProducer.Reason()} {
+		if !strings.Contains(page.String(), want) {
+			t.Errorf("the page lacks %q", want)
+		}
+	}
+}
