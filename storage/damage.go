@@ -27,8 +27,11 @@ type hole struct {
 	pos, end int64
 	epoch    int32 // of the batch before it, or 0
 	// open says that the hole reaches the recovery point of an unloaded log, so its size is unknown.
-	open  bool
-	cause error
+	open bool
+	// missing says that the segment has no bytes, and perhaps no file. end is the size that it had, or 0.
+	missing bool
+	dense   bool // the log is known never to have been compacted
+	cause   error
 }
 
 // integrity is what is known about damage in a segment. Guarded by its mu.

@@ -180,7 +180,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	d.mu.Unlock()
 	p.clean = p.clean && !l.Unloaded()
 	err := p.load(t)
-	l.pointInferred = p.inferred
+	l.pointInferred = p.storePoint
 	if errors.Is(err, errBadBatch) && !errors.Is(err, ErrCorrupt) {
 		err = p.corrupt(p.start, err)
 	}
@@ -190,7 +190,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	err = errors.Join(err, p.close(t))
 	if errors.Is(err, ErrCorrupt) {
 		l.observe(Event{Kind: LogCorrupt, From: min(p.end, p.checkpoint), Offset: p.checkpoint, Err: err})
-		if p.inferred {
+		if p.storePoint {
 			d.mu.Lock()
 			d.points[name] = p.checkpoint // for Reload
 			d.mu.Unlock()

@@ -38,11 +38,13 @@ type loading struct {
 
 	marked       bool // the folder has the marker of a new log
 	inferred     bool // the recovery point was lost
+	storePoint   bool // the recovery point must be stored before the log is used
 	snapshots    []int64
 	summaries    map[int64]summary // as stored, by base offset
 	unsummarized []*segment        // read in full, so that they need a new summary
 	rescanned    bool
 	replayed     *producer.State // see findAborted
+	gapEvidence
 }
 
 // load reads the log's directory, checks what may be damaged, and rebuilds what is derived.
@@ -53,9 +55,7 @@ func (p *loading) load(t *task.T) error {
 	if err != nil {
 		return err
 	}
-	if err := p.openSegments(t, names); err != nil {
-		return err
-	}
+	p.list(names)
 	if err := p.dropBelowStart(t); err != nil {
 		return err
 	}
@@ -76,6 +76,9 @@ func (p *loading) load(t *task.T) error {
 		}
 	}
 	if err := p.verify(t); err != nil {
+		return err
+	}
+	if err := p.removeOrphans(t); err != nil {
 		return err
 	}
 	if p.end < p.start || len(p.segs) == 0 {
@@ -111,6 +114,7 @@ func (p *loading) clear(t *task.T) ([]disk.Info, error) {
 		return nil, err
 	}
 	infos = logFiles(infos)
+	p.thinning = slices.ContainsFunc(infos, func(in disk.Info) bool { return segmentFileBase(in.Name, swapSuffix) >= 0 })
 	changed, err := finishSwaps(t, l.env.Disk, l.path, infos)
 	if err != nil || !changed {
 		return infos, err
@@ -121,8 +125,8 @@ func (p *loading) clear(t *task.T) ([]disk.Info, error) {
 	return l.env.Disk.ReadDir(t, l.path)
 }
 
-// openSegments describes the segments there are, and removes index files without a log.
-func (p *loading) openSegments(t *task.T, infos []disk.Info) error {
+// list describes the files of the log.
+func (p *loading) list(infos []disk.Info) {
 	l := p.l
 	p.sizes = map[string]int64{}
 	for _, in := range infos {
@@ -135,19 +139,12 @@ func (p *loading) openSegments(t *task.T, infos []disk.Info) error {
 	_, p.marked = p.sizes[newLogMarker]
 	p.listSegments(infos, &l.cfg)
 	for _, in := range infos {
-		for _, suffix := range [...]string{offsetsSuffix, timesSuffix, txnsSuffix} {
-			base, ok := offsetName(in.Name, suffix)
-			if !ok {
-				continue
-			}
+		if base := segmentFileBase(in.Name, ""); base >= 0 && !slices.Contains(p.orphans, base) {
 			if _, has := p.sizes[fmt.Sprintf("%020d%s", base, logSuffix)]; !has {
-				if err := l.env.Disk.Remove(t, l.path+"/"+in.Name); err != nil {
-					return err
-				}
+				p.orphans = append(p.orphans, base)
 			}
 		}
 	}
-	return nil
 }
 
 // listSegments describes the segments among the files.
@@ -302,6 +299,9 @@ func (p *loading) restoreIndexes(t *task.T, i int) error {
 		return err
 	case !intact:
 		return p.rescan(t, i)
+	case i+1 < len(p.segs) && s.size.Load() == 0:
+		p.end = s.base
+		return p.checkGap(t, i)
 	case i+1 < len(p.segs):
 		return nil
 	}

@@ -37,9 +37,10 @@ type Log struct {
 	// replacing is held for the life of a replacement, and entered before gate.
 	replacing task.Gate
 	// summarizing orders the writes of the summaries. No other gate of the log is entered under it.
-	summarizing task.Gate
+	summarizing   task.Gate
+	summariesOwed bool // their file is missing or incomplete for lack of space. summarizing
 
-	pointInferred bool // it was loaded without a recovery point; set before the Dir lists it, or under the Gate
+	pointInferred bool // loading has set its recovery point; set before the Dir lists it, or under the Gate
 	lostTail      bool // see LostTail. mu
 
 	everSuspected task.Int64 // 1 once there was a sign of damage

@@ -73,7 +73,7 @@ func (p *loading) inferRecoveryPoint(t *task.T) error {
 	if err != nil {
 		return err
 	}
-	p.checkpoint, p.inferred = tail.offset, true
+	p.checkpoint, p.inferred, p.storePoint = tail.offset, true, true
 	if tail.pos == s.size.Load() {
 		return nil
 	}
@@ -124,21 +124,6 @@ func (s *segment) findTail(t *task.T) (tail segmentTail, err error) {
 		return nil
 	})
 	return tail, err
-}
-
-// lostItsTail reports that the rescanned segment i ends before the next one begins, in a log whose
-// recovery point was lost and in which no cleaner can have left that gap.
-func (p *loading) lostItsTail(i int) bool {
-	if _, wasDurable := p.summaries[p.segs[i].base]; !p.inferred || wasDurable || p.adopted() || p.l.cfg.Compact {
-		return false
-	}
-	return i+1 < len(p.segs) && p.end < p.segs[i+1].base && !p.gapBefore(i+1)
-}
-
-// adopted reports that the folder has none of Seedlog's own files: Kafka or an earlier release wrote it.
-func (p *loading) adopted() bool {
-	_, summarized := p.sizes[summariesFile]
-	return !summarized && !p.marked
 }
 
 // checkpointInferred stores the inferred recovery points of loaded logs, before anything is appended to

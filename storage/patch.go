@@ -64,7 +64,7 @@ func planPatch(t *task.T, x *extent, h hole, logStart int64, peers []Peer) (best
 			best = p
 		}
 	}
-	best.compacted = !h.open && best.bytes > h.end-h.pos
+	best.compacted = !h.open && !h.dense && best.bytes > h.end-h.pos
 	return best, nil
 }
 

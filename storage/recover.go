@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"seedlog/clock/task"
@@ -18,12 +17,12 @@ import (
 // what was never synced may have holes anywhere. What it keeps from there on it writes anew.
 func (p *loading) check(t *task.T, i int) error {
 	s := p.segs[i]
-	if i > 0 && s.base != p.end && !p.gapBefore(i) {
-		// The end of the segment before is missing, cut at a batch's border.
-		if p.end < p.checkpoint {
-			return p.corrupt(p.end, fmt.Errorf("the next segment begins at %d", s.base))
+	if i > 0 && s.base != p.end {
+		if ok, err := p.continues(t, i); err != nil {
+			return err
+		} else if !ok {
+			return p.cutFrom(t, i)
 		}
-		return p.cutFrom(t, i)
 	}
 	p.end = max(p.end, s.base)
 	s.offsets.loaded, s.times.loaded, s.maxKnown, s.txns.loaded = true, true, true, true
@@ -92,16 +91,6 @@ func (p *loading) check(t *task.T, i int) error {
 		}
 	}
 	return p.reindexed(t, i)
-}
-
-// gapBefore reports whether segment i may begin above the end of the previous one: the gap is too
-// wide for one segment, or a cleaner may have left it. The cleaner offset or a summary shows that. An
-// adopted log has no summaries, so its cleanup.policy decides if the cleaner offsets are lost.
-func (p *loading) gapBefore(i int) bool {
-	base := p.segs[i].base
-	_, durable := p.summaryOf(i - 1)
-	cleaned := p.segs[i-1].base < p.cleaned || durable || p.noCleaner && p.adopted() && p.l.cfg.Compact
-	return base-1-p.segs[i-1].base > math.MaxInt32 || p.end < base && cleaned
 }
 
 // cutTail removes the damaged end of segment i and the segments behind it.

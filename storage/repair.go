@@ -68,14 +68,14 @@ func (l *Log) repairSegment(t *task.T, s *segment, peers []Peer) error {
 	for _, h := range x.holes {
 		p, err := planPatch(t, &x, h, l.LogStartOffset(), peers)
 		switch {
-		case errors.Is(err, errSpansHoleEnd) && x.end <= x.point:
+		case errors.Is(err, errSpansHoleEnd) && x.end <= x.point && !h.missing:
 			// What follows the hole only looks intact: a misdirected write left another log's batches.
 			h.end, h.To = x.size, x.end
 			if p, err := planPatch(t, &x, h, l.LogStartOffset(), peers); err == nil && p.identical {
 				return errors.Join(failed, l.overwrite(t, s, cuts, p))
 			}
 		case err != nil:
-		case p.identical && !errors.Is(h.cause, disk.ErrIO):
+		case p.identical && h.writable():
 			err = l.overwrite(t, s, cuts, p)
 		default:
 			patches = append(patches, p)
@@ -98,6 +98,9 @@ func (l *Log) repairSegment(t *task.T, s *segment, peers []Peer) error {
 	}
 	return nil
 }
+
+// writable reports whether the hole's bytes can be overwritten in place.
+func (h *hole) writable() bool { return !h.missing && !errors.Is(h.cause, disk.ErrIO) }
 
 // overwrite repairs a hole in place. It changes damaged bytes only, so a crash can lose nothing.
 func (l *Log) overwrite(t *task.T, s *segment, cuts int64, p *patch) error {
@@ -192,6 +195,9 @@ func (l *Log) replaceSegment(t *task.T, s *segment, patches []*patch) error {
 func (x *extent) patched(t *task.T, patches []*patch, aborted []index.Txn, emit func(one []byte) error) error {
 	v, pos := x.verifier(x.seg.base), int64(0)
 	copyTo := func(limit int64) error {
+		if pos >= limit {
+			return nil
+		}
 		err := x.seg.walk(t, pos, limit, replacementChunk, func(sc *scanner, b *batch) (bool, error) {
 			if err := v.verify(t, sc, b); err != nil {
 				return false, err
@@ -256,7 +262,7 @@ func (l *Log) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired bool,
 	part := h
 	part.To, part.open = offset, true // its size is unknown
 	p, err := planPatch(t, &x, part, l.LogStartOffset(), peers)
-	if err != nil || !p.identical || !h.open && p.pos+p.bytes > h.end || errors.Is(h.cause, disk.ErrIO) {
+	if err != nil || !p.identical || !h.open && p.pos+p.bytes > h.end || !h.writable() {
 		return false, err
 	}
 	p.end, p.open = p.pos+p.bytes, false

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"pgregory.net/rapid"
+
 	"seedlog/clock/task"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/record"
@@ -293,5 +295,53 @@ func TestSalvageLosesOnlyDamagedBatches(t *testing.T) {
 		}
 		backup, _ := m.d.ReadFile(done[0].Backup)
 		ensure(bytes.Equal(backup, before), "the backup differs from the damaged file")
+	})
+}
+
+func TestSalvageKeepsIntactBatchesBetweenDamage(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m, size := newMachine(t, 1), len(numberedBatch(0))
+		type harm struct{ At, Zeros int } // one flipped bit without zeros
+		harms := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) harm {
+			return harm{rapid.IntRange(0, 18).Draw(t, "batch")*size + rapid.IntRange(8, size-1).Draw(t, "byte"), rapid.SampledFrom([]int{0, 10, 150}).Draw(t, "zeros")}
+		}), 2, 6).Draw(t, "harms")
+		m.boot(func(tk *task.T, env Env) {
+			l := newReplica(tk, env, 1)
+			check(l.Dir().CloseClean(tk, 1))
+			path := segmentName(l.Path(), 0, logSuffix)
+			good, _ := m.d.ReadFile(path)
+			good, bad := slices.Clone(good), slices.Clone(good)
+			for _, h := range harms {
+				bad[h.At] ^= 4
+				clear(bad[h.At:min(h.At+h.Zeros, len(bad))])
+			}
+			m.d.WriteFile(path, bad)
+			must(Salvage(tk, env, l.Path(), false))
+			l = loadReplica(tk, env, 1)
+			kept := storedOffsets(tk, l)
+			for i := range 20 {
+				batch := good[i*size:][:size]
+				if slices.Contains(kept, int64(i)) {
+					ensure(bytes.Equal(must(l.ReadInto(tk, int64(i), 1, ToLogEnd, true, nil)), batch), "batch %d has changed", i)
+				} else {
+					ensure(!bytes.Equal(bad[i*size:][:size], batch), "batch %d was intact, and only %v are left", i, kept)
+				}
+			}
+			ensure(l.LogEndOffset() == 20 && findDamage(tk, l) == nil, "end %d, damage %v", l.LogEndOffset(), l.Damage())
+		})
+	})
+}
+
+func TestSalvageTakesNoValueForABatch(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		l, inner := newReplica(tk, env, 1), numberedBatch(1)
+		record.Stamp(inner, 21, 3)
+		outer := must(record.AppendBatch(nil, record.NewOptions(0), nil, record.Record{Value: inner}, record.Record{Offset: 1}, record.Record{Offset: 2}))
+		at := l.Size()
+		must(l.Append(tk, 3, slices.Concat(outer, numberedBatch(2)), Client))
+		check(l.Dir().CloseClean(tk, 1))
+		m.d.FlipBits(segmentName(l.Path(), 0, logSuffix), at+9, 1)
+		expect("given up", must(Salvage(tk, env, l.Path(), false))[0].Damage, Damage{20, 23})
 	})
 }

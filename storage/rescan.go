@@ -3,7 +3,6 @@ package storage
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 
@@ -37,9 +36,10 @@ func (p *loading) rescan(t *task.T, i int) error {
 	if p.end = v.next; err != nil {
 		return p.badTrusted(s, err)
 	}
-	if p.lostItsTail(i) {
-		p.checkpoint = p.end + 1
-		return p.corrupt(p.end, fmt.Errorf("the next segment begins at %d", x.end))
+	if i+1 < len(p.segs) {
+		if err := p.checkGap(t, i); err != nil {
+			return err
+		}
 	}
 	shadow.noteTime(true)
 	indexes, err := s.completeIndexes(t, shadow)

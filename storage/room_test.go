@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/sim/simdisk"
 )
 
@@ -211,5 +212,94 @@ func TestRetentionDeletesWithoutFreeInodes(t *testing.T) {
 		for _, l := range d.Logs() {
 			expect("size", l.Size(), int64(0))
 		}
+	})
+}
+
+func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
+	for name, limit := range map[string]func(d *simdisk.Disk){
+		"bytes":           func(d *simdisk.Disk) { d.SetCapacity(d.Used()) },
+		"inodes":          func(d *simdisk.Disk) { d.SetInodes(d.UsedInodes()) },
+		"quota of bytes":  func(d *simdisk.Disk) { d.SetQuota(d.Used()+2000, 0) },
+		"quota of inodes": func(d *simdisk.Disk) { d.SetQuota(0, d.UsedInodes()+5) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			const logs = 2 * ballastInodes
+			m := newMachine(t, 1)
+			m.boot(func(tk *task.T, env Env) { // as a release without summaries and without a ballast of inodes
+				d := must(OpenDir(tk, env, lossDir, DirConfig{BallastBytes: 8 << 10}))
+				for i := range int32(logs) {
+					l := must(d.Create(tk, "a", [16]byte{1}, i, Config{}))
+					for range 3 {
+						must(l.Append(tk, 0, plainBatch(), Client))
+						check(l.Roll(tk))
+					}
+				}
+				check(d.CloseClean(tk, 1))
+			})
+			summaries := func(i int) string { return fmt.Sprintf("%s/a-%d/%s", lossDir, i, summariesFile) }
+			for i := range logs {
+				m.d.RemoveFile(summaries(i))
+			}
+			start := func() {
+				m.boot(func(tk *task.T, env Env) {
+					d := openWithReserve(tk, env)
+					for _, l := range must(d.Load(tk, defaultConfig, nil)) {
+						expect("records", countRecords(readAll(tk, l, ToLogEnd)), 3)
+					}
+					check(d.CloseClean(tk, 1))
+				})
+			}
+			m.d.SetInodes(10_000)
+			limit(m.d)
+			start()
+			start()
+			m.d.SetCapacity(1 << 30)
+			m.d.SetInodes(0)
+			m.d.SetQuota(0, 0)
+			start()
+			size, _ := m.d.Size(summaries(logs - 1))
+			expect("summaries once there is room", size, int64(3*summarySize))
+		})
+	}
+}
+
+func TestSummariesThatDoNotFitAreWrittenLater(t *testing.T) {
+	for _, fault := range []simdisk.Fault{simdisk.WriteFull, simdisk.SyncFull} {
+		onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {
+			in := m.d.Arm(&simdisk.Injection{Fault: fault, Match: func(path string) bool { return strings.HasSuffix(path, summariesFile) }})
+			for i := range 2 {
+				tk.Sleep(tk.Now().Add(time.Second))
+				sealRecords(tk, l, i, i+1)
+				check(l.syncUntil(tk, func() bool { return len(l.unsealed) == 0 }))
+			}
+			stored, _ := m.d.ReadDurable(l.Path() + "/" + summariesFile)
+			ensure(in.Fired && d.Err() == nil && len(parseSummaries(stored)) == 2, "%v: fired %v, %d bytes, directory: %v", fault, in.Fired, len(stored), d.Err())
+		})
+	}
+}
+
+func TestALackOfSpaceInALogsSyncLeavesRoomToRestart(t *testing.T) {
+	m := newMachine(t, 1)
+	m.d.SetCapacity(16 << 20)
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		l, other := must(d.Create(tk, "a", [16]byte{1}, 0, Config{})), must(d.Create(tk, "b", [16]byte{2}, 0, Config{}))
+		must(other.Append(tk, 0, plainBatch(), Client))
+		must(l.Append(tk, 0, plainBatch(), Client))
+		check(l.Flush(tk))
+		must(l.Append(tk, 0, plainBatch(), Client))
+		m.d.SetCapacity(m.d.Used())
+		m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncFull, Match: isLog})
+		expectOffline(l.Flush(tk), disk.ErrNoSpace)
+		expectOffline(l.Flush(tk), disk.ErrNoSpace) // a second sync would prove nothing
+		expect("synced end", l.SyncedEnd(), int64(1))
+		expect("records of another log", countRecords(readAll(tk, other, ToLogEnd)), 1)
+		check(d.Delete(tk, other))
+	})
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		l := must(d.Load(tk, defaultConfig, nil))[0]
+		expect("records", countRecords(readAll(tk, l, ToLogEnd)), 2)
+		check(errors.Join(d.Delete(tk, l), d.CloseClean(tk, 1)))
 	})
 }

@@ -17,7 +17,7 @@ import (
 type Salvaged struct {
 	Damage
 	Segment string // the path of the .log
-	Backup  string // the path of its copy; empty in a dry run
+	Backup  string // the path of its copy; empty in a dry run, or if the segment is missing
 	Bytes   int64
 	// Restored says that only offsets or leader epochs were wrong, so that no record is lost.
 	Restored bool
@@ -55,8 +55,8 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	}
 	defer func() { err = errors.Join(err, d.Close(t)) }()
 	l := d.newLog(topic, [16]byte{}, partition, Config{})
-	var stored [3]int64
-	for i, file := range []string{checkpoint.LogStartOffsetFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile} {
+	var stored [4]int64
+	for i, file := range []string{checkpoint.LogStartOffsetFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerOffsetFile} {
 		offsets, err := d.readOffsets(t, file)
 		if err != nil {
 			return nil, err
@@ -64,7 +64,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		stored[i] = offsets[l.Name()]
 	}
 	// Recovery would cut everything after damage above the recovery point, committed or not.
-	l.unloaded, l.start, l.synced = true, stored[0], max(stored[1], stored[2])
+	l.unloaded, l.start, l.synced, l.cleanerOffset = true, stored[0], max(stored[1], stored[2]), stored[3]
 	if l.synced == 0 && slices.ContainsFunc(list, func(in disk.Info) bool { return in.Size > 0 && strings.HasSuffix(in.Name, logSuffix) }) {
 		return nil, fmt.Errorf("the checkpoints in %s do not say where %s ends; repair it inside its log directory", d.path, l.Name())
 	}
@@ -87,11 +87,19 @@ func (l *Log) salvageSegment(t *task.T, s *segment, recoveryPoint int64, dryRun 
 		return nil, err
 	}
 	file, backup := segmentName(l.path, s.base, logSuffix), ""
-	if !dryRun {
+	if !dryRun && x.size > 0 {
 		backup = fmt.Sprintf("%s.%d.damaged", file, t.UnixMilli())
 	}
-	var patches []*patch
+	var holes []hole
 	for _, h := range x.holes {
+		parts, err := x.splitHole(t, h)
+		if err != nil {
+			return nil, err
+		}
+		holes = append(holes, parts...)
+	}
+	var patches []*patch
+	for _, h := range holes {
 		restored := x.restamp(t, h)
 		p := newPatch(&x, h, h.To, []Peer{func(*task.T, int64) PeerData { return PeerData{Batches: restored} }})
 		p.anchor = recoveryPoint
@@ -101,8 +109,10 @@ func (l *Log) salvageSegment(t *task.T, s *segment, recoveryPoint int64, dryRun 
 	if dryRun {
 		return done, nil
 	}
-	if err := l.backUp(t, s, backup); err != nil {
-		return nil, fmt.Errorf("backing up %s: %w", file, err)
+	if backup != "" {
+		if err := l.backUp(t, s, backup); err != nil {
+			return nil, fmt.Errorf("backing up %s: %w", file, err)
+		}
 	}
 	return done, l.replaceUnloaded(t, s, patches)
 }

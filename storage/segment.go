@@ -47,6 +47,7 @@ type segment struct {
 	maxKnown    bool
 	firstTs     int64   // see firstTimestamp; 0 until it is read
 	summary     summary // the one that is stored, if any
+	withdrawn   bool    // see withdrawSummaries
 	integrity
 	readHistory
 

@@ -117,7 +117,7 @@ func (l *Log) storeSummaries(t *task.T, list []summarized) error {
 	var b []byte
 	for _, m := range list {
 		m.seg.mu.Lock()
-		if m.seg.summary != m.summary {
+		if m.seg.summary != m.summary && !m.seg.withdrawn {
 			m.seg.summary, b = m.summary, appendSummary(b, m.summary)
 		}
 		m.seg.mu.Unlock()
@@ -125,12 +125,58 @@ func (l *Log) storeSummaries(t *task.T, list []summarized) error {
 	if len(b) == 0 {
 		return nil
 	}
-	path := l.Path() + "/" + summariesFile
-	size, err := appendSummaries(t, l.env.Disk, path, b)
-	if err != nil || size/summarySize <= int64(2*len(*l.segs.Load())+task.Knob(l.env.RT, "spare-summaries", 1, spareSummaries)) {
-		return err
+	if !l.summariesOwed {
+		var size int64
+		err := l.writeSummaries(t, func(d disk.Disk, path string) (err error) {
+			size, err = appendSummaries(t, d, path, b)
+			return err
+		})
+		if err != nil || size/summarySize <= int64(2*len(*l.segs.Load())+task.Knob(l.env.RT, "spare-summaries", 1, spareSummaries)) {
+			return err
+		}
 	}
-	return checkpoint.Replace(t, l.env.Disk, path, l.liveSummaries())
+	return l.replaceSummaries(t)
+}
+
+// writeSummaries changes the file without taking from the ballast. A lack of space is not an error: the
+// log works without summaries, and the next write replaces the whole file. Under summarizing.
+func (l *Log) writeSummaries(t *task.T, write func(d disk.Disk, path string) error) error {
+	d, path := l.Dir(), l.Path()+"/"+summariesFile
+	err := d.retryOpen(t, func() error { return write(d.rawDisk, path) })
+	if l.summariesOwed = errors.Is(err, disk.ErrNoSpace); l.summariesOwed {
+		d.outOfSpace(t, 0, err)
+		return nil
+	}
+	return err
+}
+
+// replaceSummaries writes the file anew, unless the directory is full. Under summarizing.
+func (l *Log) replaceSummaries(t *task.T) error {
+	if l.Dir().Full() {
+		return nil
+	}
+	return l.writeSummaries(t, func(d disk.Disk, path string) error { return checkpoint.Replace(t, d, path, l.liveSummaries()) })
+}
+
+// withdrawSummaries removes the summaries of segments before a truncation removes them. A power loss may
+// undo only some of the removals, and the others must not pass for missing segments. Under the Gate.
+func (l *Log) withdrawSummaries(t *task.T, gone []*segment) error {
+	if len(gone) < 2 {
+		return nil
+	}
+	l.summarizing.Enter(t)
+	defer l.summarizing.Leave(t)
+	stored := false
+	for _, s := range gone {
+		s.mu.Lock()
+		stored = stored || s.summary != (summary{})
+		s.summary, s.withdrawn = summary{}, true
+		s.mu.Unlock()
+	}
+	if !stored {
+		return nil
+	}
+	return checkpoint.Replace(t, l.env.Disk, l.path+"/"+summariesFile, l.liveSummaries())
 }
 
 // liveSummaries encodes the stored summaries of the segments that the log has now.
@@ -150,12 +196,11 @@ func (l *Log) liveSummaries() (b []byte) {
 func (l *Log) pruneSummaries(t *task.T) error {
 	l.summarizing.Enter(t)
 	defer l.summarizing.Leave(t)
-	path, live := l.Path()+"/"+summariesFile, l.liveSummaries()
-	stored, err := readFile(t, l.env.Disk, path)
-	if err != nil && !errors.Is(err, disk.ErrNotExist) || err == nil && bytes.Equal(stored, live) {
+	stored, err := readFile(t, l.env.Disk, l.Path()+"/"+summariesFile)
+	if err != nil && !errors.Is(err, disk.ErrNotExist) || err == nil && !l.summariesOwed && bytes.Equal(stored, l.liveSummaries()) {
 		return err
 	}
-	return checkpoint.Replace(t, l.env.Disk, path, live)
+	return l.replaceSummaries(t)
 }
 
 // appendSummaries writes records after the last whole one of a file, or over it if the first of them
@@ -245,11 +290,13 @@ func (p *loading) storeSummaries(t *task.T) error {
 	if _, exists := p.sizes[summariesFile]; exists || p.fresh {
 		return l.storeSummaries(t, list)
 	}
-	var b []byte
 	for _, m := range list {
 		m.seg.mu.Lock()
-		m.seg.summary, b = m.summary, appendSummary(b, m.summary)
+		m.seg.summary = m.summary
 		m.seg.mu.Unlock()
 	}
-	return checkpoint.Replace(t, l.env.Disk, l.path+"/"+summariesFile, b) // all at once: see gapBefore
+	l.summarizing.Enter(t)
+	defer l.summarizing.Leave(t)
+	l.summariesOwed = true
+	return l.replaceSummaries(t) // all at once: see adopted
 }

@@ -165,6 +165,9 @@ func (l *Log) hideAbove(segs []*segment, cut position) (keep *segment, gone []*s
 // left after a crash is one piece, and then cuts the segment that it falls into.
 // A snapshot of producers that came back would speak of another history.
 func (l *Log) truncateFiles(t *task.T, keep *segment, gone []*segment, cut position) error {
+	if err := l.withdrawSummaries(t, gone); err != nil {
+		return err
+	}
 	for _, s := range slices.Backward(gone) {
 		// Readers that already have the file must not send what is no longer the log.
 		if err := l.discard(t, s, true); err != nil {
@@ -301,6 +304,9 @@ func (l *Log) truncateFully(t *task.T, offset int64) error {
 	}
 	defer l.liftRecoveryPoint()
 	segs := *l.segs.Load()
+	if err := l.withdrawSummaries(t, segs); err != nil {
+		return l.failed(t, err)
+	}
 	// The old segments go first: a new one could bear the name of one of them.
 	for _, s := range slices.Backward(segs) {
 		if err := l.discard(t, s, true); err != nil {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -50,23 +51,39 @@ func (l *Log) surveyFiles(t *task.T, all bool) error {
 	if err != nil {
 		return err
 	}
-	p, v := loading{l: l}, l.cleanupView()
-	if err := p.readEpochs(t); err != nil {
+	v := l.cleanupView()
+	p := loading{l: l, checkpoint: v.SyncedEnd, cleaned: v.cleanerOffset}
+	p.list(logFiles(list))
+	if err := errors.Join(p.readEpochs(t), p.readSummaries(t)); err != nil {
 		return err
 	}
-	p.listSegments(logFiles(list), &v.cfg)
 	p.segs = p.segs[max(floorSegment(p.segs, v.LogStart), 0):]
+	var missing []*segment
 	for i, s := range slices.Backward(p.segs) {
-		x := extentOf(p.segs, i)
+		x, end := extentOf(p.segs, i), s.base
 		x.epochs, x.point = p.epochs, v.SyncedEnd
 		s.offsets.loaded, s.times.loaded = true, true
-		if s.holes, err = x.findHoles(t, func(b *batch) { s.note(b, v.cfg.IndexIntervalBytes) }); err != nil {
+		s.holes, err = x.findHoles(t, func(b *batch) {
+			s.note(b, v.cfg.IndexIntervalBytes)
+			end = b.NextOffset()
+		})
+		l.reportHoles(s.holes)
+		if n := len(s.holes); n > 0 {
+			end = max(end, s.holes[n-1].To)
+		}
+		var after []*segment
+		if err == nil && x.end <= x.point {
+			after, err = p.describeMissing(t, i, end)
+		}
+		if err != nil {
 			return errors.Join(err, p.close(t))
 		}
-		if l.reportHoles(s.holes); len(s.holes) > 0 && !all {
+		if missing = append(missing, after...); len(s.holes)+len(missing) > 0 && !all {
 			break
 		}
 	}
+	p.segs = append(p.segs, missing...)
+	slices.SortFunc(p.segs, func(a, b *segment) int { return cmp.Compare(a.base, b.base) })
 	l.mu.Lock()
 	l.epochs = p.epochs
 	l.mu.Unlock()
@@ -213,8 +230,7 @@ func writeNewFile(t *task.T, dk disk.Disk, path string, fill func(emit func([]by
 	return err
 }
 
-// truncateUnloaded lowers the recovery point to a hole and cuts its segment there. Reload then
-// removes the later segments, as after a torn tail.
+// truncateUnloaded lowers the recovery point to a hole, and removes everything from there on.
 func (l *Log) truncateUnloaded(t *task.T, s *segment, h hole) error {
 	l.enter(t)
 	defer l.gate.Leave(t)
@@ -231,8 +247,26 @@ func (l *Log) truncateUnloaded(t *task.T, s *segment, h hole) error {
 	if err := d.CheckpointRecoveryPoints(t); err != nil {
 		return err
 	}
-	if err := s.files.with(t, &s.log, func(f disk.File) error { return errors.Join(f.Truncate(t, h.pos), f.Sync(t)) }); err != nil {
+	if err := l.cutUnloaded(t, s, h); err != nil {
 		return l.failed(t, err)
 	}
 	return nil
+}
+
+// cutUnloaded removes the later segments first, so that a crash leaves the hole to be found again.
+func (l *Log) cutUnloaded(t *task.T, s *segment, h hole) error {
+	segs := *l.segs.Load()
+	n := slices.Index(segs, s) + 1
+	if n == 0 {
+		return nil // a survey came between
+	}
+	for _, later := range slices.Backward(segs[n:]) {
+		if err := l.discard(t, later, false); err != nil {
+			return err
+		}
+	}
+	if err := l.env.Disk.SyncDir(t, l.path); err != nil || h.missing {
+		return err
+	}
+	return s.files.with(t, &s.log, func(f disk.File) error { return errors.Join(f.Truncate(t, h.pos), f.Sync(t)) })
 }

@@ -165,7 +165,11 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 		case ".txnindex":
 			x.removeOrTruncate(file, 34)
 		case "segment-summaries":
-			x.removeOrTruncate(file, 1)
+			if !x.s.DiskLostData() && x.cannotBeTorn(path, log) { // otherwise a lost tail may pass for compaction
+				x.removeOrTruncate(file, 1)
+			} else if b, _ := x.s.Disk.ReadFile(file); len(b) > 0 && x.hits(file) {
+				x.s.Disk.WriteFile(file, b[:x.rng.IntN(len(b))])
+			}
 		case "leader-epoch-checkpoint":
 			if !x.s.Disk.HadFlaws(path) { // a repair accepts no copy without it
 				x.remove(file)

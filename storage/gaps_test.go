@@ -1,0 +1,187 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"seedlog/clock/task"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/record"
+)
+
+// writeSegments writes six segments of five offsets and an empty active one. Each has a transaction of
+// two batches that the first offset of the next segment aborts.
+func writeSegments(t *task.T, env Env, dir string, cfg Config) *Log {
+	l := must(openDir(t, env, dir).Create(t, "a", [16]byte{1}, 0, cfg))
+	for i := range int32(30) {
+		switch {
+		case i%5 == 0 && i > 0:
+			must(l.Append(t, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Abort}, 1), Coordinator))
+		case i%5 >= 3 && i < 25:
+			must(l.Append(t, 0, keyedBatch(1, func(o *record.Options) {
+				o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 7, 0, i/5*2+i%5-3, true
+			}, "k=aborted"), Client))
+		default:
+			must(l.Append(t, 0, keyedBatch(1, nil, fmt.Sprintf("%d=v", i)), Client))
+		}
+		if i%5 == 4 {
+			check(l.Roll(t))
+		}
+	}
+	l.SetHighWatermark(30)
+	check(l.syncUntil(t, func() bool { return len(l.unsealed) == 0 }))
+	return l
+}
+
+func (m *machine) removeSegment(base int64, suffixes ...string) {
+	for _, suffix := range suffixes {
+		m.d.RemoveFile(segmentName(lossFolder, base, suffix))
+	}
+}
+
+var segmentSuffixes = []string{logSuffix, offsetsSuffix, timesSuffix, txnsSuffix, snapshotSuffix}
+
+func TestAMissingSegmentIsDamage(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m, cfg := newMachine(t, 1), Config{SegmentBytes: 500, Compact: rapid.Bool().Draw(t, "compact")}
+		stop := rapid.SampledFrom([]string{"clean", "checkpointed", "killed"}).Draw(t, "stop")
+		var want []keyed
+		m.boot(func(t *task.T, env Env) {
+			check(writeSegments(t, env, "/data/1", cfg).Dir().CloseClean(t, 1))
+			l := writeSegments(t, env, lossDir, cfg)
+			if cfg.Compact {
+				compactNow(t, l)
+				check(l.Dir().CheckpointCleanerOffsets(t))
+			}
+			switch want = visibleRecords(t, l); stop {
+			case "clean":
+				check(l.Dir().CloseClean(t, 1))
+			case "checkpointed":
+				check(l.Dir().CheckpointRecoveryPoints(t))
+			}
+		})
+		from := 5 * rapid.Int64Range(1, 5).Draw(t, "first")
+		to, files := min(from+5*rapid.Int64Range(1, 3).Draw(t, "segments"), 30), rapid.SampledFrom([]int{1, 5}).Draw(t, "files")
+		for base := from; base < to; base += 5 {
+			m.removeSegment(base, segmentSuffixes[:files]...)
+		}
+		if stop != "killed" && (files == 1 || !cfg.Compact) && rapid.Bool().Draw(t, "no summaries") {
+			m.d.RemoveFile(lossFolder + "/" + summariesFile)
+		}
+		segments, salvage := m.segmentBytes(), rapid.Bool().Draw(t, "salvage")
+		for range 2 {
+			m.load(cfg, func(t *task.T, l *Log) {
+				expectOffline(l.Err(), ErrCorrupt)
+				check(l.Survey(t))
+				damage := l.Damage()
+				expect("damage", Damage{damage[0].From, damage[len(damage)-1].To}, Damage{from, to})
+				expectErr("repair without a peer", l.Repair(t, nil), ErrNoCopy)
+			})
+			expect("the segments are unchanged", maps.Equal(m.segmentBytes(), segments), true)
+		}
+		m.boot(func(t *task.T, env Env) {
+			if salvage {
+				expect("given up from", must(Salvage(t, env, lossFolder, false))[0].From, from)
+				want = slices.DeleteFunc(want, func(r keyed) bool { return from <= r.offset && r.offset < to })
+				return
+			}
+			l, peer := must(openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil))[0], loadReplica(t, env, 1)
+			check(errors.Join(l.Survey(t), l.Repair(t, peersOf(peer)), l.Reload(t)))
+			ensure(cfg.Compact || bytes.Equal(readAll(t, l, ToLogEnd), readAll(t, peer, ToLogEnd)), "the replicas differ")
+		})
+		m.load(cfg, func(t *task.T, l *Log) {
+			check(l.Err())
+			expect("log end", l.SetHighWatermark(1<<62), int64(30))
+			if !salvage || files == 1 { // only the transaction index knows of a lost abort marker
+				expect("records", fmt.Sprint(visibleRecords(t, l)), fmt.Sprint(want))
+			}
+		})
+	})
+}
+
+func TestADivergedFollowerDropsAMissingSegmentWithTheRest(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg := writePlain(m, true)
+	m.removeSegment(10, logSuffix)
+	m.load(cfg, func(t *task.T, l *Log) {
+		check(errors.Join(l.Survey(t), l.DropDamaged(t, 12), l.Reload(t)))
+		expect("log end", l.LogEndOffset(), int64(10))
+	})
+}
+
+func TestAnInterruptedTruncationLeavesNoMissingSegment(t *testing.T) {
+	for seed := range uint64(300) {
+		m := newMachine(t, seed)
+		cfg := writePlain(m, false)
+		m.load(cfg, func(t *task.T, l *Log) {
+			renames := 1 + seed%15
+			m.d.OnRename(func(to string) {
+				if strings.HasSuffix(to, deletedSuffix) {
+					if renames--; renames == 0 {
+						m.s.At(m.s.Now(), func() { m.rt.Kill(); m.d.PowerLoss() })
+					}
+				}
+			})
+			_ = []func(*task.T, int64) error{l.TruncateTo, l.TruncateFullyAt}[seed%2](t, 3)
+		})
+		m.load(cfg, func(_ *task.T, l *Log) { check(l.Err()) })
+	}
+}
+
+// keepBatches rewrites a segment of writePlain with some of its batches, as Kafka's cleaner would.
+func (m *machine) keepBatches(base int64, batches ...int) {
+	path, size := segmentName(lossFolder, base, logSuffix), len(plainBatch())
+	all, _ := m.d.ReadFile(path)
+	var kept []byte
+	for _, i := range batches {
+		kept = append(kept, all[i*size:][:size]...)
+	}
+	m.d.WriteFile(path, kept)
+	m.removeSegment(base, offsetsSuffix, timesSuffix)
+}
+
+func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
+	for _, point := range []int64{-1, 0, 7, 12, 31} {
+		for _, thinned := range []bool{true, false} {
+			m := newMachine(t, 1)
+			cfg := writePlain(m, false)
+			m.keepBatches(5, 0, 1)
+			if m.removeSegment(10, segmentSuffixes...); thinned {
+				m.keepBatches(15, 1, 4)
+			}
+			m.d.RemoveFile(lossFolder + "/" + summariesFile)
+			if m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile); point >= 0 {
+				m.d.WriteFile(lossDir+"/"+checkpoint.RecoveryPointFile, fmt.Appendf(nil, "0\n1\na 0 %d\n", point))
+			}
+			segments := m.segmentBytes()
+			for range 2 {
+				m.load(cfg, func(t *task.T, l *Log) {
+					if !thinned { // nothing shows that the log was ever compacted
+						expectOffline(l.Err(), ErrCorrupt)
+						return
+					}
+					check(l.Err())
+					expect("records", countRecords(readAll(t, l, ToLogEnd)), 21)
+				})
+				expect("the segments are unchanged", maps.Equal(m.segmentBytes(), segments), true)
+				m.d.WriteFile(lossFolder+"/"+summariesFile, nil)
+			}
+		}
+	}
+}
+
+func TestKafkaMayCompactALogThatHasSummaries(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg := writePlain(m, true)
+	m.removeSegment(10, segmentSuffixes...)
+	m.keepBatches(15, 4)
+	cfg.Compact = true
+	m.load(cfg, func(_ *task.T, l *Log) { check(l.Err()) })
+}
