@@ -161,10 +161,10 @@ func (d *Dir) shrinkBallast(t *task.T, n int64, inode bool) bool {
 	released := inode && d.releaseInodes(t, 1)
 	size, err := d.ballastSize(t)
 	n = min(n, size)
-	if err != nil || n == 0 {
-		return released
-	}
 	path := d.path + "/" + ballastFile
+	if err != nil || n == 0 {
+		return released || inode && err == nil && d.removeBallast(t, path) == nil // its last inode
+	}
 	err = retryRelease(func() error {
 		return d.changeBallast(t, path, func(f disk.File) error { return f.Truncate(t, size-n) })
 	})

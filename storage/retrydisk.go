@@ -26,6 +26,8 @@ const (
 	descriptorStopWait = 30 * time.Second
 	// descriptorWarnInterval is the least time between two DescriptorsExhausted events.
 	descriptorWarnInterval = 10 * time.Second
+	// inodeWait is how long a call waits for the inode that another task's temporary file may hold.
+	inodeWait, inodePause = time.Second, 2 * time.Millisecond
 )
 
 // retry runs a call that needs n bytes of space until it succeeds or fails for good.
@@ -68,13 +70,22 @@ func isNameError(err error) bool {
 
 // retryCreate is retry for a call that may create a file or folder.
 func (d *Dir) retryCreate(t *task.T, call func() error) (err error) {
-	_ = d.retry(t, 0, func() error {
-		if err = call(); err != nil {
-			return &nameError{err}
+	for waited, renames := time.Duration(0), d.space.renames.Load(); ; waited += inodePause {
+		_ = d.retry(t, 0, func() error {
+			if err = call(); err != nil {
+				return &nameError{err}
+			}
+			return nil
+		})
+		// Replacing a checkpoint gives an inode back, so one is enough for tasks that take turns.
+		if n := d.space.renames.Load(); n != renames {
+			waited, renames = 0, n
 		}
-		return nil
-	})
-	return err
+		if !errors.Is(err, disk.ErrNoSpace) || d.cfg.ReserveBytes <= 0 || waited >= inodeWait {
+			return err
+		}
+		pauseFor(t, inodePause)
+	}
 }
 
 // awaitDescriptor closes the directory's idle files and pauses.
@@ -85,8 +96,13 @@ func (d *Dir) awaitDescriptor(t *task.T, pause time.Duration, cause error) {
 		d.env.observe(Event{Kind: DescriptorsExhausted, Dir: d.path, Err: cause})
 	}
 	d.files.closeIdle(t)
+	pauseFor(t, pause)
+}
+
+// pauseFor sleeps even if the task is stopping or woken.
+func pauseFor(t *task.T, pause time.Duration) {
 	woken := false
-	for until := now.Add(pause); t.Now() < until; {
+	for until := t.Now().Add(pause); t.Now() < until; {
 		woken = t.Runtime().Park(t, until) == task.Woken || woken
 	}
 	if woken {
@@ -117,6 +133,7 @@ func (r retryDisk) MkdirAll(t *task.T, path string) error {
 }
 
 func (r retryDisk) Rename(t *task.T, from, to string) error {
+	defer r.dir.space.renames.Add(1)
 	return r.dir.retry(t, 0, func() error { return r.Disk.Rename(t, from, to) })
 }
 

@@ -303,3 +303,23 @@ func TestALackOfSpaceInALogsSyncLeavesRoomToRestart(t *testing.T) {
 		check(errors.Join(d.Delete(tk, l), d.CloseClean(tk, 1)))
 	})
 }
+
+func TestCheckpointsShareTheLastInode(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) { // without a ballast of inodes
+		d := openWithReserve(tk, env)
+		for i := range int32(8) {
+			must(must(d.Create(tk, "a", [16]byte{1}, i, Config{})).Append(tk, 0, plainBatch(), Client))
+		}
+		check(d.CheckpointRecoveryPoints(tk))
+	})
+	m.d.SetInodes(m.d.UsedInodes())
+	m.boot(func(tk *task.T, env Env) {
+		d, leaders := openWithReserve(tk, env), task.NewGroup(env.RT, "leaders")
+		for _, l := range must(d.Load(tk, defaultConfig, nil)) {
+			leaders.Go("leader", func(tk *task.T) { must(l.AssignEpochStart(tk, 1)) })
+		}
+		leaders.Wait(tk)
+		check(d.Err())
+	})
+}

@@ -45,6 +45,7 @@ type space struct {
 	exhausted task.Int64 // what failed calls lacked: noBlocks and noInodes
 	inUse     task.Int64 // 1 once the directory has logs: see beginUse
 	fileMax   task.Int64 // the limit of a file's size, or 0 before the first measurement
+	renames   task.Int64 // counts them: see retryCreate
 }
 
 const (
