@@ -105,7 +105,8 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 	for i := floorSegment(v.segs, offset); i >= 0 && i < len(v.segs) && offset < v.bound.offset; {
 		s := v.segs[i]
 		limit := v.limit(s)
-		if limit <= 0 && s.base >= v.bound.base { // Kafka's cleaner leaves empty segments below it
+		// Kafka's cleaner leaves empty segments below the bound. A bound inside a hole lies at its start.
+		if limit <= 0 && s.base >= v.bound.base && len(s.knownHoles()) == 0 {
 			return nil
 		}
 		wanted := max
