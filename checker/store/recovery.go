@@ -45,7 +45,8 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 			return r.damaged(recoveryPoint, clean, fmt.Sprintf("segment %d begins where %d is next", s.Base, next))
 		}
 		for j := range s.Batches {
-			if s.Batches[j].Base != next {
+			// A repair does not restore deleted records, so it may leave a gap below the log start.
+			if base := s.Batches[j].Base; base < next || base > max(next, logStart) {
 				r.LogEndOffset = next
 				return r.damaged(recoveryPoint, clean, fmt.Sprintf("batch %d-%d where %d is next", s.Batches[j].Base, s.Batches[j].Last, next))
 			}

@@ -259,3 +259,14 @@ func TestWhereEpochsEndIsWhatTheBatchesSay(t *testing.T) {
 		}
 	}
 }
+
+// A repair of offsets 2 and 3, which were deleted meanwhile, wrote only a batch for the last one.
+func TestRecoveryAcceptsAGapBelowTheLogStart(t *testing.T) {
+	before, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 2, 0, -1, -1), batch(3, 1, 0, -1, -1), batch(4, 1, 0, -1, -1))}})
+	if r := before.Recover(4, 4, false); r.LogEndOffset != 5 || r.Corrupt != "" {
+		t.Errorf("%+v", r)
+	}
+	if r := before.Recover(4, 2, false); r.Corrupt == "" {
+		t.Errorf("a gap above the log start was accepted: %+v", r)
+	}
+}
