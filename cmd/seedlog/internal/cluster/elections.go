@@ -71,9 +71,15 @@ func (h *Health) pendingElection(topic string, p *kmsg.DescribeTopicPartitionsRe
 		}
 	}
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
+	if len(e.WaitsFor) == 0 && e.CompareLogs { // another replica reported the longest log, or may yet
+		e.WaitsFor = slices.DeleteFunc(slices.Clone(p.Replicas), online)
+	}
 	slices.Sort(e.WaitsFor)
 	return e, p.LeaderID < 0 && len(e.WaitsFor) > 0
 }
+
+// namesShown is how many partitions are named for each reason.
+const namesShown = 20
 
 // printElections prints one line for each reason to wait.
 func printElections(w io.Writer, elections []PendingElection) {
@@ -87,7 +93,11 @@ func printElections(w io.Writer, elections []PendingElection) {
 		partitions[reason] = append(partitions[reason], fmt.Sprintf("%s-%d", e.Topic, e.Partition))
 	}
 	for _, reason := range reasons {
-		fmt.Fprintf(w, "  Waiting for %s (%d): %v\n", reason, len(partitions[reason]), partitions[reason])
+		names, more := partitions[reason], ""
+		if len(names) > namesShown {
+			names, more = names[:namesShown], " and more; --format json lists all"
+		}
+		fmt.Fprintf(w, "  Waiting for %s (%d): %v%s\n", reason, len(partitions[reason]), names, more)
 	}
 	if i := slices.IndexFunc(elections, func(e PendingElection) bool { return e.CanForce }); i >= 0 {
 		fmt.Fprintf(w, "  To elect the longest available log now, and lose the records that it lacks, run for each partition:\n"+
