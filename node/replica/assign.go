@@ -150,7 +150,9 @@ func (m *Manager) assign(t *task.T, image *meta.Image, a assignment) {
 		switch {
 		case reported:
 		case errors.Is(err, errMissing):
-			m.emit(replicaMissing{topic.Name, index})
+			if m.countedOn(state) { // otherwise it may have been assigned while this broker was down
+				m.emit(replicaMissing{topic.Name, index})
+			}
 		default:
 			m.emit(event.PartitionFailed{Topic: topic.Name, Partition: index, Err: err})
 		}

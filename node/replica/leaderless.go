@@ -13,7 +13,7 @@ import (
 )
 
 // errMissing is the state of a replica whose folder or last segments are gone while the controller
-// counts on its records. It gets a log once the metadata says that the replica was lost.
+// may elect it for its records. It gets a log once the metadata says that the replica was lost.
 var errMissing = errors.New("the partition's folder or its last segments are missing")
 
 // replicaMissing says that a partition's folder or last segments are missing. They are copied from the other replicas.
@@ -30,16 +30,23 @@ func (e replicaMissing) Fields(f *event.Fields) {
 }
 
 // checkMissing returns errMissing if an empty log could be mistaken for the replica that this
-// broker had before it started.
+// broker had before it started. That includes an out-of-sync replica with an assigned directory,
+// which an unclean election could choose.
 func (m *Manager) checkMissing(a assignment, state *meta.Partition) error {
 	m.mu.Lock()
 	missing := a.atStart || errors.Is(m.failed[Key{a.topic.ID, a.index}], errMissing)
 	m.mu.Unlock()
-	countedOn := slices.Contains(state.ISR, m.self) || slices.Contains(state.ELR, m.self) || slices.Contains(state.LastKnownELR, m.self)
-	if missing && countedOn && m.placed != nil && len(state.Replicas) > 1 && !m.lostIn(state) {
+	dir, known := state.Dir(m.self)
+	mayHaveExisted := m.countedOn(state) || known && !meta.ReservedUUID(dir)
+	if missing && mayHaveExisted && m.placed != nil && len(state.Replicas) > 1 && !m.lostIn(state) {
 		return errMissing
 	}
 	return nil
+}
+
+// countedOn reports whether the controller expects this broker's replica to have committed records.
+func (m *Manager) countedOn(state *meta.Partition) bool {
+	return slices.Contains(state.ISR, m.self) || slices.Contains(state.ELR, m.self) || slices.Contains(state.LastKnownELR, m.self)
 }
 
 // checkShortened is checkMissing for a log that has lost durable records. After a clean stop it would

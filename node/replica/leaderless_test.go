@@ -62,6 +62,24 @@ func TestALogThatLostDurableRecordsIsReportedLostBeforeItServes(t *testing.T) {
 	}
 }
 
+func TestAnOutOfSyncReplicaWithoutItsFolderIsReportedAsReplaced(t *testing.T) {
+	bodies, k := placedTopic("a", 7, meta.UUID{1}), Key{Topic: meta.UUID{7}}
+	p := bodies[1].(*meta.PartitionRecord)
+	p.Replicas, p.ISR, p.Directories, p.Leader = []int32{self, 2}, []int32{2}, []meta.UUID{{1}, {9}}, meta.NoLeader
+	image, _ := withRecords(t, meta.Empty(), bodies...)
+	withDirs(t, [2]string{t.TempDir(), t.TempDir()}, "", image, func(h *host) {
+		if id, ok := h.m.PlaceOf(k); !ok || id != meta.DirLost {
+			t.Errorf("the controller is told directory %v", id)
+		}
+		change := meta.NewPartitionChange(k.Topic, 0)
+		change.Directories = []meta.UUID{meta.DirLost, {9}}
+		h.apply(change)
+		if reports, _ := h.m.LogReports(10); len(reports) != 1 || !reports[0].Replaced {
+			t.Errorf("reports: %+v", reports)
+		}
+	})
+}
+
 func TestAShortenedLogIsDeletedWithItsTopic(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", stopWithShortenedLog(t, paths, os.Remove), func(h *host) {
