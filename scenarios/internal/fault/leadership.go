@@ -53,6 +53,29 @@ func (p *Plan) flip(rng *rand.Rand, partition string, times int, violent bool) {
 	})
 }
 
+// absentLeader kills a partition's leader, and keeps it down until its successor has led for a while.
+func (p *Plan) absentLeader(rng *rand.Rand) (fired, effective bool) {
+	all := slices.DeleteFunc(slices.Clone(p.Run.Monitor.Quorum.State.Partitions), func(m *cluster.Partition) bool { return len(m.ISR) < 2 })
+	if len(all) == 0 || slices.ContainsFunc(p.Run.Servers, func(s *harness.Server) bool { return !s.Ready() }) {
+		return false, false
+	}
+	partition := all[rng.IntN(len(all))].Name()
+	leader := p.leader(partition)
+	if leader == nil {
+		return false, false
+	}
+	leader.Crash(false)
+	boots, stays := leader.Boots, harness.LogUniform(rng, 300*time.Millisecond, 3*time.Second)
+	back := func() {
+		if leader.Boots == boots {
+			p.BootIn(leader, stays)
+		}
+	}
+	p.on(func(s signal) bool { return s.name == "leader-began" && s.partition == partition }, func(signal) { back() })
+	p.After(8*time.Second, back)
+	return true, true
+}
+
 // elect makes a replica the preferred one and asks for an election, as an operator would.
 func (p *Plan) elect(m *cluster.Partition, id int32) {
 	order := append([]int32{id}, slices.DeleteFunc(slices.Clone(m.Replicas), func(o int32) bool { return o == id })...)

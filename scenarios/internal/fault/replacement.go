@@ -3,8 +3,10 @@ package fault
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
+	"seedlog/disk"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 )
@@ -22,6 +24,11 @@ func (p *Plan) outageWithNewDisk(rng *rand.Rand) (fired, effective bool) {
 		}
 	}
 	return true, true
+}
+
+// hasForeignFile reports whether the foreign-file fault has put a file into the folder.
+func hasForeignFile(s *harness.Server, dir string) bool {
+	return slices.ContainsFunc(s.Disk.List(dir), func(f disk.Info) bool { return strings.HasPrefix(f.Name, oracle.ForeignPrefix) })
 }
 
 // loseReplica stops all replicas of a partition cleanly, and deletes the folder of one.
@@ -49,7 +56,7 @@ func (p *Plan) loseReplica(rng *rand.Rand) (fired, effective bool) {
 			p.After(5*time.Millisecond, remove)
 		case p.Run.CanLoseData(s) && len(m.Replicas) > 1 && len(m.Adding)+len(m.Removing) == 0:
 			dirs := s.Recovery.Dirs()
-			if i := slices.IndexFunc(dirs, func(dir string) bool { return oracle.Base(dir) == m.Name() }); i >= 0 {
+			if i := slices.IndexFunc(dirs, func(dir string) bool { return oracle.Base(dir) == m.Name() }); i >= 0 && !hasForeignFile(s, dirs[i]) {
 				p.Run.Monitor.FolderRemoved(s.Node, dirs[i])
 				s.Disk.RemoveFolder(dirs[i])
 				p.Run.CountFault("lost-replica", true)

@@ -8,18 +8,31 @@ import (
 )
 
 // drawReplicaTrimmer deletes records up to the log end of a replica that is down. When it returns,
-// its log ends exactly where its leader's starts.
+// its log ends where its leader's starts, or one offset away.
 func drawReplicaTrimmer(r *harness.Run, c *Clients) {
-	if r.Cluster == nil || r.Rand("replica trimmer").IntN(4) > 0 {
+	rng := r.Rand("replica trimmer")
+	if r.Cluster == nil || rng.IntN(3) > 0 {
 		return
 	}
+	type target struct {
+		partition string
+		end       int64
+	}
+	const maxTries = 8
+	tries := map[target]int{}
+	offBy := []int64{0, 0, 0, -1, 1}[rng.IntN(5)]
 	e, group := r.Env(time.Second)
-	trimmer := &client.Trimmer{Env: e, Topics: r.Topics, Ops: 200, MaxPause: 300 * time.Millisecond}
+	trimmer := &client.Trimmer{Env: e, Topics: r.Topics, Ops: 1000, MaxPause: 50 * time.Millisecond}
 	trimmer.Choose = func(partition string) int64 {
+		m := r.Monitor.Quorum.State.Named(partition)
+		if m == nil || m.Leader <= 0 || !r.Servers[m.Leader-1].Ready() {
+			return -1
+		}
 		ends := r.Monitor.Replicas.Ends(partition)
 		for _, s := range r.Servers {
-			if end := ends[s.ID]; end > 0 && !s.Ready() {
-				return end
+			if at := (target{partition, ends[s.ID]}); at.end > 0 && !s.Ready() && tries[at] < maxTries {
+				tries[at]++
+				return at.end + offBy
 			}
 		}
 		return -1
