@@ -97,15 +97,16 @@ func (l *life) decide(t *task.T) error {
 	l.quorum.Subscribe(listenerFunc(func(t *task.T, d *meta.Delta) {
 		l.connections.Update(t, l.settings.Load(), d.To.Quotas())
 		l.image.Store(d.To)
-		l.hosted.Set()
+		if l.broker == nil || l.broker.registeredIn(d.To) {
+			l.hosted.Set()
+		}
 		l.n.moved.Raise()
 		if l.broker != nil {
 			l.broker.metadataChanged(d)
 		}
 	}))
 	if l.cfg.IsBroker {
-		l.quorum.Subscribe(l.shards)
-		l.quorum.Subscribe(l.assigner)
+		l.subscribeOnceRegistered(l.shards, l.assigner)
 	}
 	l.controlled = task.NewGroup(l.h.RT, "quorum")
 	for _, d := range l.dirs {
@@ -170,8 +171,7 @@ func (l *life) hostPartitions() {
 	})
 	l.assigner = newAssigner(l)
 	l.shards = hosted.New(l.groups, l.replicas, l.cfg.NodeID).WithTransactions(l.txns.Coordinator).WithLateLogs(l.h.RT)
-	l.quorum.Subscribe(listenerFunc(l.recoverLogs))
-	l.quorum.Subscribe(l.replicas)
+	l.subscribeOnceRegistered(listenerFunc(l.recoverLogs), l.replicas)
 }
 
 // listenerFunc is a function that listens to the metadata.

@@ -55,6 +55,9 @@ type Env struct {
 	Credentials peer.Credentials
 	// DiskFull, if set, reports that space is short. Snapshots then keep the log small.
 	DiskFull func() bool
+	// HeldBack, if set, reports that a listener has not acted on any delta yet, although it may have
+	// received some. Until it has, deletions count as unseen and no snapshot is taken.
+	HeldBack func() bool
 }
 
 // Config is what a Host has to know.

@@ -14,7 +14,7 @@ type replay struct {
 	next       int64       // the offset after what image contains
 	to         int64       // the end of what is committed
 	shown      bool        // somebody has seen an image
-	deleted    []meta.UUID // topics whose deletion was replayed before that
+	deleted    []meta.UUID // topics whose deletion was replayed before that, or while Env.HeldBack
 	lastTime   int64       // timestamp of the last batch applied
 	sinceBytes int64       // replayed since the last snapshot
 	voters     []record.Voter
@@ -111,6 +111,11 @@ func (h *Host) show(delta *meta.Delta) error {
 	h.mu.Unlock()
 	h.changed.Raise()
 	h.committed.Raise()
+	if h.env.HeldBack != nil && h.env.HeldBack() {
+		r.deleted = append(r.deleted, delta.Deleted...)
+		return nil
+	}
+	r.deleted = nil
 	h.offerSnapshot()
 	return nil
 }

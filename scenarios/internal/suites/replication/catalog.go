@@ -12,6 +12,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "unclean-on", Doc: "an unclean leader loses lawfully", Run: uncleanOn},
 	{Name: "last-known-leader", Doc: "KIP-966: the last known leader leads again after an unclean restart", Run: lastKnownLeader},
 	{Name: "replaced-last-replica", Doc: "KIP-966: the longest log is elected when the last in-sync replica returns with a new disk", Run: replacedLastReplica},
+	{Name: "replaced-metadata-disk", Doc: "a broker keeps its replicas when the disk with its metadata log is replaced", Run: replacedMetadataDisk},
 	{Name: "deleted-last-replica", Doc: "the longest log is elected when the last in-sync replica returns without its folder", Run: deletedLastReplica},
 	{Name: "retry-after-deletion", Doc: "a replica whose log ends at its leader's start keeps the producers of committed batches only", Run: retryAfterDeletion},
 	{Name: "eligible-leaders", Doc: "KIP-966, KAFKA-15583: the last member of the ISR loses its tail, an eligible leader has it", Run: eligibleLeaders},

@@ -1,9 +1,12 @@
 package replication
 
 import (
+	"fmt"
 	"time"
 
+	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
 )
 
@@ -27,6 +30,39 @@ func deletedLastReplica(r *harness.Run) {
 		for _, dir := range n.Recovery.LogDirs {
 			s.Monitor.FolderRemoved(n.Node, dir+"/orders-0")
 			n.Disk.RemoveFolder(dir + "/orders-0")
+		}
+	})
+}
+
+// replacedMetadataDisk: a broker's first directory, which has the metadata log, is replaced. The
+// broker first gets the leader's snapshot, which is older than some logs in its second directory.
+func replacedMetadataDisk(r *harness.Run) {
+	r.Set("log.dirs", "/data,/more")
+	r.Set("metadata.log.max.record.bytes.between.snapshots", "1500")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		var topics []*client.Topic
+		for i := range 20 + r.Rand("topics").IntN(8) {
+			topics = append(topics, s.ReplicatedTopic(fmt.Sprint("orders", i), []int32{4, 5}))
+			s.Produce(4, topics[i], -1, 3, nil)
+		}
+		n := s.Node(4)
+		s.Kill(4)
+		for _, dir := range n.Recovery.Dirs() {
+			if oracle.Parent(dir) == "/data" {
+				s.Monitor.FolderRemoved(n.Node, dir)
+			}
+		}
+		n.Disk.RemoveFolder("/data")
+		s.Monitor.Quorum.Forget(4)
+		spec, err := s.Cluster.FormatSpec(n)
+		spec.IgnoreFormatted = true
+		if !s.NoError(err, "format") || !s.NoError(n.Format(spec), "format") {
+			return
+		}
+		s.Start(4)
+		for _, topic := range topics {
+			s.AwaitISR(topic, 2)
+			s.AwaitEqualLogs(topic, 3)
 		}
 	})
 }

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+)
+
+// registeredListener holds the metadata back from a listener until it shows this start of the
+// broker. Earlier images may be older than the broker's logs, for example after the disk with the
+// metadata log was replaced. Acting on one would set live replicas aside as strays, and create an
+// empty log for a replica that the controller counts on.
+type registeredListener struct {
+	next       quorum.Listener
+	registered func(*meta.Image) bool
+
+	started bool
+	deleted []meta.UUID // topics deleted in the deltas that were held back
+}
+
+// MetadataChanged implements quorum.Listener. The first delta that it passes on is a full one.
+func (r *registeredListener) MetadataChanged(t *task.T, d *meta.Delta) {
+	if !r.started {
+		r.deleted = append(r.deleted, d.Deleted...)
+		if !r.registered(d.To) {
+			return
+		}
+		d = d.To.Full()
+		d.Deleted, r.deleted, r.started = r.deleted, nil, true
+	}
+	r.next.MetadataChanged(t, d)
+}
+
+// subscribeOnceRegistered subscribes listeners that act on the broker's logs.
+func (l *life) subscribeOnceRegistered(listeners ...quorum.Listener) {
+	for _, next := range listeners {
+		l.quorum.Subscribe(&registeredListener{next: next, registered: l.broker.registeredIn})
+	}
+}
+
+// registeredIn reports whether the image has the registration of this start of the broker.
+func (b *broker) registeredIn(image *meta.Image) bool {
+	own := image.Broker(b.l.cfg.NodeID)
+	return own != nil && own.IncarnationID == b.incarnation
+}
