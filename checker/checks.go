@@ -10,6 +10,28 @@ const (
 	Swaps
 	Directories
 
+	// Promises and transitions, checked when they are made.
+	ProduceAcks
+	Reads
+	LogStarts
+	Checkpoints
+	ReplicaPositions
+	Appends
+	Roles
+	ISRJoins
+	Truncations
+	Elections
+	QuorumPositions
+	ControllerResponses
+	AdminResponses
+	GroupResponses
+	OffsetResponses
+	GroupSteps
+	TransactionResponses
+	TransactionSteps
+	Markers
+	ProducerIDs
+
 	numChecks
 )
 
@@ -31,6 +53,27 @@ var checks = [numChecks]struct {
 	Sends:       {"sends", AllRuns, "acknowledged records"},
 	Swaps:       {"compaction", AllRuns, "segment swaps"},
 	Directories: {"directories", AllRuns, "partitions"},
+
+	ProduceAcks:          {"produce-acks", AllRuns, "acknowledged batches"},
+	Reads:                {"reads", AllRuns, "partitions in responses"},
+	LogStarts:            {"log-starts", AllRuns, "log start offsets"},
+	Checkpoints:          {"checkpoints", AllRuns, "checkpoint entries"},
+	ReplicaPositions:     {"replica-positions", ClusterRuns, "fetch offsets"},
+	Appends:              {"appends", AllRuns, "written batches"},
+	Roles:                {"roles", AllRuns, "role changes and ISR proposals"},
+	ISRJoins:             {"isr-joins", ClusterRuns, "replicas that joined"},
+	Truncations:          {"truncations", ClusterRuns, "truncations by followers"},
+	Elections:            {"elections", AllRuns, "quorum messages and batches"},
+	QuorumPositions:      {"quorum-positions", ClusterRuns, "metadata offsets"},
+	ControllerResponses:  {"controller-responses", ClusterRuns, "responses to nodes"},
+	AdminResponses:       {"admin-responses", AllRuns, "acknowledged changes"},
+	GroupResponses:       {"group-responses", AllRuns, "responses"},
+	OffsetResponses:      {"offset-responses", AllRuns, "responses"},
+	GroupSteps:           {"group-steps", AllRuns, "stored changes"},
+	TransactionResponses: {"transaction-responses", AllRuns, "responses"},
+	TransactionSteps:     {"transaction-steps", AllRuns, "stored changes and batches"},
+	Markers:              {"markers", AllRuns, "transaction markers"},
+	ProducerIDs:          {"producer-ids", AllRuns, "issued ids"},
 }
 
 // Checks lists all checks.

@@ -8,6 +8,10 @@ type Exemption uint8
 const (
 	ExpiredProducer Exemption = iota
 	EmptiedByRepair
+	DeletedBeforeCopied
+	DeposedController
+	TruncatedIntoHole
+	LoadingCoordinator
 
 	numExemptions
 )
@@ -31,6 +35,14 @@ var exemptions = [numExemptions]struct {
 		"A log forgets a producer after producer.id.expiration.ms, and then accepts any sequence from it."},
 	EmptiedByRepair: {"emptied-by-repair", OneRange,
 		"A repair writes an empty batch for an aborted one that compaction had dropped and the other replica still has."},
+	DeletedBeforeCopied: {"deleted-before-copied", OneRange,
+		"A replica that joins the ISR need not have records below the log start, whose acknowledgement may still be on its way."},
+	DeposedController: {"deposed-controller", TimeWindow,
+		"Until it learns of its successor, a controller answers requests that change nothing from its last committed metadata."},
+	TruncatedIntoHole: {"truncated-into-hole", OneRange,
+		"A follower that is truncated to an offset that compaction removed ends at its last batch before that offset."},
+	LoadingCoordinator: {"loading-coordinator", TimeWindow,
+		"As in Kafka, a group coordinator accepts every Heartbeat while it loads."},
 }
 
 // Exemptions lists all exemptions.

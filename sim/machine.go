@@ -52,6 +52,11 @@ func (w *World) AddMachine(name string, dc simdisk.Config, cp sched.ClockParams)
 	dc.Trace, dc.ID = w.Trace, uint64(m.number)
 	dc.Rand = func(stream string) *rand.Rand { return w.Sched.Stream(name + "/disk/" + stream) }
 	m.Disk = simdisk.New(dc)
+	m.Disk.Watch(func(c simdisk.Change) {
+		if w.onDisk != nil {
+			w.onDisk(m, c)
+		}
+	})
 	w.machines = append(w.machines, m)
 	return m
 }

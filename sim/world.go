@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
 	"seedlog/sim/trace"
 )
@@ -22,6 +23,7 @@ type World struct {
 	clients  int
 	probes   map[string]int64
 	onEvent  []func(m *Machine, e event.Event)
+	onDisk   func(m *Machine, c simdisk.Change)
 	onStep   func()
 	fields   event.Fields
 }
@@ -71,6 +73,9 @@ func (w *World) Probes() map[string]int64 { return w.probes }
 
 // OnEvent calls fn for every event of every node, as it happens.
 func (w *World) OnEvent(fn func(m *Machine, e event.Event)) { w.onEvent = append(w.onEvent, fn) }
+
+// OnDiskChange calls fn for every write, sync and rename on every machine, as it takes effect.
+func (w *World) OnDiskChange(fn func(m *Machine, c simdisk.Change)) { w.onDisk = fn }
 
 // OnStep makes Run call fn between the scheduler's steps, outside any task.
 func (w *World) OnStep(fn func()) { w.onStep = fn }

@@ -169,6 +169,7 @@ func (f *file) write(p []byte, off int64) (int, error) {
 		return len(p), nil
 	}
 	n := f.n.write(d, part, off)
+	d.changed(Change{Kind: Wrote, File: File{d, f.n}, Path: f.path, From: off, To: off + int64(n)})
 	if n < len(part) {
 		d.faults[NoSpace].fired++
 		d.effective(NoSpace)
@@ -263,6 +264,7 @@ func (f *file) sync() (forgets bool, err error) {
 		return false, err
 	}
 	f.n.sync(d)
+	d.changed(Change{Kind: Synced, File: File{d, f.n}, Path: f.path})
 	return false, nil
 }
 

@@ -72,15 +72,22 @@ func (d *Disk) Appended(name string, since Seen) (b []byte, now Seen, all, ok bo
 		from = 0
 	}
 	b = make([]byte, n.size-from)
+	n.peek(b, from)
+	return b, now, all, true
+}
+
+// peek copies the bytes at from into b, which holds zeros.
+func (n *inode) peek(b []byte, from int64) {
 	for i := n.find(from / sectorSize); i < len(n.sectors); i++ {
 		s := &n.sectors[i]
 		at := s.no * sectorSize
-		if at >= n.size || s.cur == nil {
-			continue
+		if at >= from+int64(len(b)) {
+			return
 		}
-		copy(b[max(at-from, 0):], s.cur[max(from-at, 0):])
+		if s.cur != nil {
+			copy(b[max(at-from, 0):], s.cur[max(from-at, 0):])
+		}
 	}
-	return b, now, all, true
 }
 
 // DurableEnd is up to where a power loss cannot take what is in a file now.

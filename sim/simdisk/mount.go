@@ -309,6 +309,9 @@ func (m *Mount) Rename(t *task.T, from, to string) error {
 		m.d.noteName(trace.DiskRename, a.id, name)
 		m.d.noteName(trace.DiskRename, b.id, newName)
 		err := m.d.rename(a, name, b, newName)
+		if err == nil {
+			m.d.changed(Change{Kind: Renamed, Path: to})
+		}
 		if err == nil && m.d.onRename != nil {
 			m.d.onRename(to)
 		}
@@ -370,6 +373,7 @@ func (m *Mount) syncDir(path string) error {
 		return disk.ErrIO
 	}
 	d.syncDir(n)
+	d.changed(Change{Kind: SyncedDir, Path: path})
 	return nil
 }
 

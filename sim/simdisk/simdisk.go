@@ -59,6 +59,7 @@ type Disk struct {
 	onReuse  func(path, what string)
 	onRename func(to string)
 	onForget func()
+	watch    func(Change)
 	id       uint64
 	trace    *trace.Log
 	latency  Latency

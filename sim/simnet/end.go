@@ -146,6 +146,7 @@ func (e *end) Write(t *task.T, parts []net.Part, until clock.Instant) (err error
 				b := part.Bytes[off : off+int64(n)]
 				copy(e.out.grow(n), b)
 				e.n.log.AddBytes(trace.NetWrite, e.id, 0, b)
+				e.sent(b)
 				e.out.send(piece{n: n})
 			} else if err := e.sendRange(t, part.File, off, n); err != nil {
 				return err
@@ -199,6 +200,7 @@ func (e *end) sendRange(t *task.T, r *disk.Range, off int64, n int) error {
 	}
 	copy(e.out.grow(n), b)
 	e.n.log.AddBytes(trace.NetWrite, e.id, 1, b)
+	e.sent(b)
 	e.out.send(piece{n: n, file: r.File(), off: r.Off + off, evictions: evictions(r.File())})
 	return nil
 }

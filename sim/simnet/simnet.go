@@ -49,6 +49,7 @@ type Net struct {
 	faults   *rand.Rand // which connection a fault hits
 	counts   [numFaults]Count
 	tap      func(Write) Fate
+	watch    func(Write)
 }
 
 // New returns the network of s.

@@ -25,12 +25,16 @@ type Fate struct {
 // Tap registers a function that decides the fate of every write. It must not wait.
 func (n *Net) Tap(fn func(Write) Fate) { n.tap = fn }
 
-func (e *end) tap(head []byte) {
+func (e *end) describe(head []byte) Write {
 	w := Write{Conn: e.id / 2, Listener: e.remote, From: e.out.l.from, To: e.out.l.to, Response: e.id&1 == 1, Head: head}
 	if w.Response {
 		w.Listener = e.local
 	}
-	fate := e.n.tap(w)
+	return w
+}
+
+func (e *end) tap(head []byte) {
+	fate := e.n.tap(e.describe(head))
 	e.out.last = max(e.out.last, e.n.after(int64(fate.Delay)))
 	if fate.Reset {
 		e.out.send(piece{kind: broken})

@@ -12,5 +12,6 @@ func All() []harness.Check {
 		forgottenProducers{},
 		resources{},
 		new(groupSessions),
+		promises{},
 	}
 }

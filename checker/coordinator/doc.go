@@ -1,0 +1,16 @@
+// Package coordinator replays the records of __consumer_offsets and __transaction_state, by Kafka's
+// schemas, and checks that each batch is a legal step from the state before it.
+//
+// States are immutable. Apply returns a new one that shares what the batch did not touch, so a
+// caller can keep the state after every batch.
+package coordinator
+
+import "strconv"
+
+// Partition names a partition by its topic's name.
+type Partition struct {
+	Topic string
+	Index int32
+}
+
+func (p Partition) String() string { return p.Topic + "-" + strconv.Itoa(int(p.Index)) }

@@ -1,0 +1,159 @@
+package coordinator
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// staticLeaveEpoch is the epoch of a static member that has left for a restart (KIP-848).
+const staticLeaveEpoch = -2
+
+// CheckGroupStep checks what one batch did to a group. It returns the violated invariant and the
+// reason, or a nil error.
+func CheckGroupStep(before, after Group) (invariant string, err error) {
+	switch {
+	case after.Classic != nil && after.Consumer:
+		return "I27", errors.New("it is both a classic and a consumer group")
+	case after.Classic == nil && !after.Consumer:
+		if n := max(before.Size(), after.Size()); n > 0 {
+			return "I27", fmt.Errorf("it is deleted with %d members", n)
+		}
+		return "", nil
+	case after.Classic != nil && before.Consumer: // no member knows more than the assignment epoch
+		if after.Classic.Generation < before.TargetEpoch {
+			return "I26", fmt.Errorf("it goes from assignment epoch %d back to generation %d", before.TargetEpoch, after.Classic.Generation)
+		}
+		return "I26", checkClassic(after.Classic)
+	case after.generation() < before.generation():
+		return "I26", fmt.Errorf("its generation goes from %d back to %d", before.generation(), after.generation())
+	case after.Classic != nil && after.Classic == before.Classic:
+		return "", nil
+	case after.Classic != nil:
+		return "I26", cmp.Or(checkClassic(after.Classic), checkClassicStep(before.Classic, after.Classic))
+	}
+	if err := checkEpochs(before, after); err != nil {
+		return "I26", err
+	}
+	return "I25", checkOwners(before, after)
+}
+
+func (g Group) generation() int32 {
+	if g.Classic != nil {
+		return g.Classic.Generation
+	}
+	return g.Epoch
+}
+
+func checkClassic(g *kmsg.GroupMetadataValue) error {
+	ids, instances := map[string]bool{}, map[string]bool{}
+	for _, m := range g.Members {
+		if ids[m.MemberID] || m.InstanceID != nil && instances[*m.InstanceID] {
+			return fmt.Errorf("member %s or its instance is listed twice", m.MemberID)
+		}
+		if ids[m.MemberID] = true; m.InstanceID != nil {
+			instances[*m.InstanceID] = true
+		}
+	}
+	if len(ids) > 0 && (g.Leader == nil || !ids[*g.Leader] || g.Protocol == nil) {
+		return fmt.Errorf("generation %d lacks a protocol or a leader among its members", g.Generation)
+	}
+	return nil
+}
+
+// checkClassicStep requires a new generation for every change but that of a static member's id.
+func checkClassicStep(before, after *kmsg.GroupMetadataValue) error {
+	switch {
+	case before == nil || after.Generation == before.Generation+1:
+		return nil
+	case after.Generation != before.Generation:
+		return fmt.Errorf("its generation jumps from %d to %d", before.Generation, after.Generation)
+	case !slices.Equal(seats(before), seats(after)):
+		return fmt.Errorf("generation %d had the members %v and has %v", after.Generation, seats(before), seats(after))
+	case len(after.Members) > 0 && *before.Protocol != *after.Protocol:
+		return fmt.Errorf("generation %d changes its protocol from %s to %s", after.Generation, *before.Protocol, *after.Protocol)
+	}
+	return nil
+}
+
+// seats lists static members by instance id and the others by member id.
+func seats(g *kmsg.GroupMetadataValue) (list []string) {
+	for _, m := range g.Members {
+		list = append(list, *cmp.Or(m.InstanceID, &m.MemberID))
+	}
+	slices.Sort(list)
+	return list
+}
+
+func checkEpochs(before, after Group) error {
+	if after.TargetEpoch > after.Epoch || after.TargetEpoch < before.TargetEpoch {
+		return fmt.Errorf("its assignment epoch goes from %d to %d, and its group epoch is %d", before.TargetEpoch, after.TargetEpoch, after.Epoch)
+	}
+	bumped := !before.Consumer || after.Epoch > before.Epoch
+	if after.Size() < before.Size() && !bumped {
+		return fmt.Errorf("a member leaves and the group epoch stays at %d", after.Epoch)
+	}
+	for _, id := range slices.Sorted(maps.Keys(after.Members)) {
+		m := after.Members[id]
+		was, stays := before.Members[id]
+		switch {
+		case m.Epoch > after.TargetEpoch:
+			return fmt.Errorf("member %s has epoch %d, above the assignment epoch %d", id, m.Epoch, after.TargetEpoch)
+		case !stays || m.Epoch == staticLeaveEpoch || replaces(before, after, m):
+		case m.Epoch < was.Epoch:
+			return fmt.Errorf("the epoch of member %s goes from %d back to %d", id, was.Epoch, m.Epoch)
+		case m.Epoch > was.Epoch && was.Epoch > 0 && len(m.Revoking) > 0:
+			return fmt.Errorf("member %s enters epoch %d before it has revoked its partitions", id, m.Epoch)
+		case !slices.Equal(m.Topics, was.Topics) && !bumped:
+			return fmt.Errorf("member %s changes its subscription and the group epoch stays at %d", id, after.Epoch)
+		case !slices.Equal(m.Target, was.Target) && after.TargetEpoch == before.TargetEpoch:
+			return fmt.Errorf("the target of member %s changes and the assignment epoch stays at %d", id, after.TargetEpoch)
+		}
+	}
+	return nil
+}
+
+// replaces reports whether m has taken over the instance id of a member that is gone.
+func replaces(before, after Group, m Member) bool {
+	for id, old := range before.Members { //order: any match gives the same result
+		if _, stays := after.Members[id]; !stays && m.Instance != nil && old.Instance != nil && *m.Instance == *old.Instance {
+			return true
+		}
+	}
+	return false
+}
+
+// checkOwners requires that a member gains only partitions of its target that nobody else holds.
+func checkOwners(before, after Group) error {
+	if !before.Consumer {
+		return nil // the assignments come from the leader of a classic group
+	}
+	ids := slices.Sorted(maps.Keys(after.Members))
+	for _, id := range ids {
+		m, was := after.Members[id], before.Members[id]
+		if replaces(before, after, m) {
+			continue
+		}
+		for _, p := range m.Assigned {
+			holds := func(other string) bool { return other != id && after.Members[other].Holds(p) }
+			if was.Holds(p) {
+				continue
+			} else if i := slices.IndexFunc(ids, holds); i >= 0 {
+				return fmt.Errorf("member %s gets partition %d of topic %x, which %s still holds", id, p.Index, p.Topic, ids[i])
+			} else if !slices.Contains(m.Target, p) {
+				return fmt.Errorf("member %s gets partition %d of topic %x, which is not in its target", id, p.Index, p.Topic)
+			}
+		}
+		for _, p := range m.Target {
+			shares := func(other string) bool { return other != id && slices.Contains(after.Members[other].Target, p) }
+			if !slices.Contains(was.Target, p) && slices.ContainsFunc(ids, shares) {
+				return fmt.Errorf("partition %d of topic %x is in the target of %s and of another member", p.Index, p.Topic, id)
+			}
+		}
+	}
+	return nil
+}

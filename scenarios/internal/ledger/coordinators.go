@@ -1,0 +1,53 @@
+package ledger
+
+import (
+	"seedlog/checker/coordinator"
+	"seedlog/node/coord"
+)
+
+// Stored is what a replay of a coordinator's log gives after a batch.
+type Stored struct {
+	Groups       coordinator.Groups
+	Transactions coordinator.Transactions
+	// Touched lists the groups or transactional ids that the batch has records for.
+	Touched []string
+}
+
+// Before returns the stored state that the batch was appended to.
+func (b *Batch) Before() Stored { return Tip{Batch: b.Prev}.Stored() }
+
+// Stored returns the stored state at the tip.
+func (t Tip) Stored() Stored {
+	if t.Batch == nil {
+		return Stored{}
+	}
+	return t.Batch.Stored
+}
+
+// replay computes the stored state after a new batch of a coordinator's log.
+func (b *Batch) replay() (err error) {
+	switch s := &b.Stored; b.Log.Topic {
+	case coord.Topic:
+		s.Groups, s.Touched, err = b.Before().Groups.Apply(&b.Batch)
+	case coord.TxnTopic:
+		s.Transactions, s.Touched, err = b.Before().Transactions.Apply(&b.Batch)
+	}
+	return err
+}
+
+// GroupLog returns the partition that stores a group, or nil.
+func (l *Ledger) GroupLog(group string) *Log {
+	return l.current(coord.Topic, coord.GroupPartition(l.Metadata.Latest().Image, group))
+}
+
+// TransactionLog returns the partition that stores a transactional id, or nil.
+func (l *Ledger) TransactionLog(id string) *Log {
+	return l.current(coord.TxnTopic, coord.TxnPartition(l.Metadata.Latest().Image, id))
+}
+
+func (l *Ledger) current(topic string, index int32) *Log {
+	if t := l.Metadata.Latest().Topic(topic); t != nil {
+		return l.Log(t.ID, index)
+	}
+	return nil
+}

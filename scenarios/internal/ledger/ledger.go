@@ -1,0 +1,258 @@
+// Package ledger records the history of the simulated disks: every batch that any node has written
+// or synced, and every version of the metadata that a majority of the voters has made durable.
+//
+// Nothing is forgotten when a log is truncated, compacted or lost. A response may leave long after
+// it was decided, so checks ask whether something has happened by now, not whether it still holds.
+//
+// The ledger only watches: it does not wait, draws no random numbers and adds nothing to the trace.
+package ledger
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/checker/logfile"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim"
+	"seedlog/sim/simdisk"
+)
+
+// Ledger is the history of one run.
+type Ledger struct {
+	Metadata *Metadata
+
+	r      *harness.Run
+	logs   map[logKey]*Log
+	byName map[string][]*Log
+	files  map[simdisk.File]*segment
+	// syncing holds the segments of each node that were synced and may still lack a durable name.
+	syncing map[*harness.Server][]*segment
+
+	settings map[meta.UUID]config.Topic
+
+	onWrite    []func(s *harness.Server, b, after *Batch)
+	onStart    []func(s *harness.Server, log *Log, folder string, offset int64)
+	onRename   []func(s *harness.Server, path string)
+	onMetadata []func(v *Version)
+}
+
+type logKey struct {
+	topic meta.UUID
+	index int32
+}
+
+// segment is a segment file. log is nil for any other file.
+type segment struct {
+	file simdisk.File
+	path string
+	log  *Log
+	// batches are those written to it, in order. The first synced of them are durable, and the first
+	// flushed have been through a sync.
+	batches         []placed
+	synced, flushed int
+}
+
+// placed is a batch with the position at which it ends.
+type placed struct {
+	*Batch
+	end int64
+}
+
+// holds reports whether the file still exists and has the batch.
+func (seg *segment) holds(b *Batch) bool {
+	i := slices.IndexFunc(seg.batches, func(p placed) bool { return p.Batch == b })
+	if i < 0 || seg.file.Path(seg.path) == "" {
+		return false
+	}
+	return seg.batches[i].end <= seg.file.Size()
+}
+
+// New starts the ledger of a run that has no nodes yet.
+func New(r *harness.Run) *Ledger {
+	l := &Ledger{
+		r: r, logs: map[logKey]*Log{}, byName: map[string][]*Log{}, settings: map[meta.UUID]config.Topic{},
+		files: map[simdisk.File]*segment{}, syncing: map[*harness.Server][]*segment{},
+	}
+	l.Metadata = newMetadata(l)
+	r.World.OnDiskChange(l.changed)
+	r.Observe(l.observe)
+	return l
+}
+
+// OnWrite calls fn when a node has written a batch for the first time. The batch is new if the node
+// is its Writer. after is the batch before it in the same file, or nil.
+func (l *Ledger) OnWrite(fn func(s *harness.Server, b, after *Batch)) {
+	l.onWrite = append(l.onWrite, fn)
+}
+
+// OnStart calls fn when a node has raised a log start offset, before Log.Start follows.
+func (l *Ledger) OnStart(fn func(s *harness.Server, log *Log, folder string, offset int64)) {
+	l.onStart = append(l.onStart, fn)
+}
+
+// OnRename calls fn when a node has renamed a file to path.
+func (l *Ledger) OnRename(fn func(s *harness.Server, path string)) {
+	l.onRename = append(l.onRename, fn)
+}
+
+// OnMetadata calls fn for each new version of the committed metadata.
+func (l *Ledger) OnMetadata(fn func(v *Version)) { l.onMetadata = append(l.onMetadata, fn) }
+
+// Log returns a partition that the committed metadata has or had, or nil.
+func (l *Ledger) Log(topic meta.UUID, index int32) *Log { return l.logs[logKey{topic, index}] }
+
+// Named returns the partitions of all topics that ever had a name, the oldest first.
+func (l *Ledger) Named(topic string, index int32) []*Log { return l.byName[logName(topic, index)] }
+
+// In returns the partition that a folder of a node belongs to, or nil.
+func (l *Ledger) In(s *harness.Server, folder string) *Log {
+	name := oracle.Base(folder)
+	if name == oracle.MetadataDir {
+		return l.Metadata.Log
+	}
+	if strings.HasSuffix(name, "-future") {
+		name = name[:max(0, strings.LastIndexByte(name, '.'))]
+	}
+	index, err := strconv.ParseInt(name[strings.LastIndexByte(name, '-')+1:], 10, 32)
+	if id, ok := s.Recovery.TopicID(folder); ok && err == nil {
+		return l.Log(id, int32(index))
+	}
+	return nil
+}
+
+// On returns a node's replica of a partition name with its folder, or nil.
+func (l *Ledger) On(s *harness.Server, topic string, index int32) (log *Log, folder string) {
+	for _, dir := range s.Recovery.LogDirs {
+		folder = dir + "/" + logName(topic, index)
+		if log = l.In(s, folder); log != nil {
+			return log, folder
+		}
+	}
+	return nil, ""
+}
+
+func logName(topic string, index int32) string { return topic + "-" + strconv.Itoa(int(index)) }
+
+func (l *Ledger) observe(s *harness.Server, e event.Event) {
+	switch e := e.(type) {
+	case event.Storage:
+		if e.Kind != "log-start-moved" {
+			return
+		}
+		folder := e.Dir + "/" + logName(e.Topic, e.Partition)
+		if log := l.In(s, folder); log != nil {
+			for _, fn := range l.onStart {
+				fn(s, log, folder, e.Offset)
+			}
+			log.Start = max(log.Start, e.Offset)
+		}
+	case event.LeaderBegan:
+		if log, _ := l.On(s, e.Topic, e.Partition); log != nil {
+			log.replica(s.ID).addTip(l.r.World.Trace.Count(), log.EndOf(s.ID, e.Offset), e.Offset)
+		}
+	}
+}
+
+func (l *Ledger) changed(m *sim.Machine, c simdisk.Change) {
+	s := l.r.ServerOn(m)
+	switch {
+	case s == nil:
+	case c.Kind == simdisk.Wrote:
+		if seg := l.segment(s, c); seg != nil {
+			l.wrote(s, seg, c.From, c.To)
+		}
+	case c.Kind == simdisk.Renamed:
+		for _, fn := range l.onRename {
+			fn(s, c.Path)
+		}
+	default:
+		if seg := l.files[c.File]; seg != nil && seg.flushed < len(seg.batches) {
+			seg.flushed = len(seg.batches)
+			l.syncing[s] = append(l.syncing[s], seg)
+		}
+		if c.Kind == simdisk.SyncedDir && oracle.Base(c.Path) == oracle.MetadataDir {
+			l.Metadata.Election(s)
+		}
+		l.settle(s)
+	}
+}
+
+// segment returns the segment that was written, or nil for any other file.
+func (l *Ledger) segment(s *harness.Server, c simdisk.Change) *segment {
+	seg := l.files[c.File]
+	if seg != nil || !strings.Contains(oracle.Base(c.Path), ".log") {
+		return seg
+	}
+	path := c.File.Path(c.Path)
+	if !strings.HasSuffix(path, ".log") {
+		return nil
+	}
+	if log := l.In(s, oracle.Parent(path)); log != nil {
+		seg = &segment{file: c.File, path: path, log: log}
+		l.files[c.File] = seg
+	}
+	return seg
+}
+
+func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
+	n, at := len(seg.batches), int64(0)
+	for n > 0 && seg.batches[n-1].end > from {
+		n--
+	}
+	if n > 0 {
+		at = seg.batches[n-1].end
+	}
+	seg.batches, seg.synced, seg.flushed = seg.batches[:n], min(seg.synced, n), min(seg.flushed, n)
+	batches, _, _ := logfile.Scan(seg.file.Read(at, to))
+	for i := range batches {
+		var after *Batch
+		if n := len(seg.batches); n > 0 {
+			after = seg.batches[n-1].Batch
+		}
+		b, first := seg.log.wrote(s.ID, &batches[i], l.r.World)
+		seg.batches = append(seg.batches, placed{b, at + batches[i].Pos + batches[i].Size()})
+		if seg.log.replica(s.ID).files[b] = seg; !first {
+			continue
+		}
+		if b.Writer == s.ID {
+			l.appended(s, b)
+		}
+		for _, fn := range l.onWrite {
+			fn(s, b, after)
+		}
+	}
+}
+
+// appended takes a batch that no node has written before.
+func (l *Ledger) appended(s *harness.Server, b *Batch) {
+	if b.Log == l.Metadata.Log {
+		l.Metadata.appended(b)
+	} else if err := b.replay(); err != nil {
+		l.r.Rec.Failf("I27", s.Where(b.Log.String()), "%v cannot be read: %v", b, err)
+	}
+}
+
+// settle marks the batches that a sync of a file or directory has made durable.
+func (l *Ledger) settle(s *harness.Server) {
+	waiting := l.syncing[s][:0]
+	for _, seg := range l.syncing[s] {
+		if seg.path = seg.file.Path(seg.path); seg.path == "" {
+			continue
+		}
+		for end := s.Disk.DurableEnd(seg.path); seg.synced < len(seg.batches) && seg.batches[seg.synced].end <= end; seg.synced++ {
+			b := seg.batches[seg.synced].Batch
+			if b.synced.add(s.ID); b.Log == l.Metadata.Log {
+				l.Metadata.synced(s, b)
+			}
+		}
+		if seg.synced < seg.flushed {
+			waiting = append(waiting, seg)
+		}
+	}
+	l.syncing[s] = waiting
+}

@@ -1,0 +1,285 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"math/bits"
+	"slices"
+
+	"seedlog/checker/logfile"
+	"seedlog/clock"
+	"seedlog/node/meta"
+	"seedlog/sim"
+)
+
+// Log is the history of one partition, over all its replicas and leaders. Its batches form a tree.
+type Log struct {
+	Topic   string
+	TopicID meta.UUID
+	Index   int32
+	// Batches are in the order of their first writes.
+	Batches []*Batch
+	// Terms are in the order of their leader epochs.
+	Terms []Term
+	// Start is the highest log start offset of any replica.
+	Start int64
+	// Deleted is set once the topic's deletion is committed.
+	Deleted bool
+
+	rules    []Rule
+	byEnd    map[int64][]*Batch
+	replicas map[int32]*replica
+}
+
+// Term is a leader epoch with the last state that the partition had in it.
+type Term struct {
+	*meta.Partition
+	// Began is the metadata offset at which the epoch began.
+	Began int64
+}
+
+// Rule holds the settings that decide when a record is committed.
+type Rule struct {
+	MinISR int
+	// Synced is set if only synced records count (flush.messages=1).
+	Synced bool
+	from   int64 // the metadata offset
+}
+
+// Batch is a batch as its leader wrote it.
+type Batch struct {
+	logfile.Batch
+	Log    *Log
+	Writer int32
+	// Event is the number of trace events at the first write, and Time its simulated time.
+	Event uint64
+	Time  clock.Instant
+	// Prev is the batch before it in the leader's log, or nil.
+	Prev *Batch
+	// Stored is set in the logs of the coordinators.
+	Stored Stored
+
+	written nodeSet
+	held    nodeSet // wrote it or a batch after it
+	synced  nodeSet
+	durable nodeSet // synced it and all before it
+
+	committed bool
+}
+
+func (b *Batch) String() string {
+	return fmt.Sprintf("batch %d-%d of epoch %d", b.Base, b.Last, b.Epoch)
+}
+
+type nodeSet uint64
+
+func (s nodeSet) has(node int32) bool { return s&(1<<(node&63)) != 0 }
+func (s *nodeSet) add(node int32)     { *s |= 1 << (node & 63) }
+
+type replica struct {
+	// ends holds the batch that the node wrote last, by the offset after it.
+	ends map[int64]*Batch
+	tips []Tip
+	// files holds the segment that each batch was last written to.
+	files map[*Batch]*segment
+}
+
+// Tip is the end of a node's log at a moment at which it led.
+type Tip struct {
+	// Batch is the last one, or nil if there is none.
+	Batch *Batch
+	End   int64
+	event uint64
+}
+
+func newLog(topic string, id meta.UUID, index int32) *Log {
+	return &Log{Topic: topic, TopicID: id, Index: index, byEnd: map[int64][]*Batch{}, replicas: map[int32]*replica{}}
+}
+
+func (l *Log) String() string { return logName(l.Topic, l.Index) }
+
+func (l *Log) replica(node int32) *replica {
+	r := l.replicas[node]
+	if r == nil {
+		r = &replica{ends: map[int64]*Batch{}, files: map[*Batch]*segment{}}
+		l.replicas[node] = r
+	}
+	return r
+}
+
+func (r *replica) addTip(event uint64, b *Batch, end int64) {
+	r.tips = append(r.tips, Tip{b, end, event})
+}
+
+// Tips returns the ends that a node's log has had as leader since a trace event.
+func (l *Log) Tips(node int32, since uint64) []Tip {
+	tips := l.replica(node).tips
+	n := len(tips)
+	for n > 0 && tips[n-1].event >= since {
+		n--
+	}
+	return tips[max(0, n-1):]
+}
+
+// EndingAt returns the batches whose last offset is end-1.
+func (l *Log) EndingAt(end int64) []*Batch { return l.byEnd[end] }
+
+// Find returns the batch with an epoch and a last offset, or nil.
+func (l *Log) Find(epoch int32, last int64) *Batch {
+	for _, b := range l.byEnd[last+1] {
+		if b.Epoch == epoch {
+			return b
+		}
+	}
+	return nil
+}
+
+// EndOf returns the last batch of a node's log when that ends at an offset, or nil.
+func (l *Log) EndOf(node int32, end int64) *Batch {
+	if b := l.replica(node).ends[end]; b != nil {
+		return b
+	}
+	for _, b := range slices.Backward(l.byEnd[end]) {
+		if b.held.has(node) { // compaction removed it before the node came
+			return b
+		}
+	}
+	return nil
+}
+
+// wrote notes a write, and reports whether the node had not written the batch before.
+func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, first bool) {
+	r, end := l.replica(node), stored.Last+1
+	if b = l.Find(stored.Epoch, stored.Last); b == nil {
+		b = &Batch{Batch: *stored, Log: l, Writer: node, Event: w.Trace.Count(), Time: w.Now(), Prev: l.EndOf(node, stored.Base)}
+		l.Batches, l.byEnd[end] = append(l.Batches, b), append(l.byEnd[end], b)
+		r.addTip(b.Event, b, end)
+	}
+	r.ends[end], first = b, !b.written.has(node)
+	b.written.add(node)
+	for x := b; x != nil && !x.held.has(node); x = x.Prev {
+		x.held.add(node)
+		r.ends[x.Last+1] = x
+	}
+	return b, first
+}
+
+// Term returns a leader epoch of the committed metadata, or nil.
+func (l *Log) Term(epoch int32) *Term {
+	for i := len(l.Terms) - 1; i >= 0; i-- {
+		if l.Terms[i].LeaderEpoch == epoch {
+			return &l.Terms[i]
+		}
+	}
+	return nil
+}
+
+// Rule returns the weakest settings that a replica may have used in a leader epoch or later. It has
+// read the metadata up to the beginning of the epoch, and may lag behind the rest.
+func (l *Log) Rule(epoch int32) Rule {
+	weakest, term := l.rules[len(l.rules)-1], l.Term(epoch)
+	for i := len(l.rules) - 1; i > 0 && (term == nil || l.rules[i].from > term.Began); i-- {
+		older := l.rules[i-1]
+		weakest = Rule{MinISR: min(weakest.MinISR, older.MinISR), Synced: weakest.Synced && older.Synced}
+	}
+	return weakest
+}
+
+// WrittenBy reports whether a node has written the batch.
+func (b *Batch) WrittenBy(node int32) bool { return b.written.has(node) }
+
+// HeldBy reports whether a node has had the batch in its log, or a later one that follows from it.
+func (b *Batch) HeldBy(node int32) bool { return b.held.has(node) }
+
+// DurableOn reports whether a node has synced the batch and all that it wrote before it, down to the
+// log start.
+func (b *Batch) DurableOn(node int32) bool {
+	if !b.held.has(node) {
+		return false
+	}
+	unknown := func(x *Batch) bool { return x != nil && !x.durable.has(node) && x.Last >= x.Log.Start }
+	for x := b; unknown(x); x = x.Prev {
+		// An earlier batch may have been lost, and then compacted away before the node fetched again.
+		if x.written.has(node) && !x.synced.has(node) && (x == b || b.Log.replica(node).files[x].holds(x)) {
+			return false
+		}
+	}
+	for x := b; unknown(x); x = x.Prev {
+		x.durable.add(node)
+	}
+	return true
+}
+
+// SyncedOn reports whether a node has synced the batch itself.
+func (b *Batch) SyncedOn(node int32) bool { return b.synced.has(node) }
+
+// Committed returns nil if the disks have allowed a leader to commit the batch: in some leader epoch
+// every member of the ISR has it, synced if the topic asks for that, and min.insync.replicas have it.
+func (b *Batch) Committed() error {
+	if b.committed {
+		return nil
+	}
+	rule, err := b.Log.Rule(b.Epoch), errors.New("its leader epoch is not committed")
+	if n := bits.OnesCount64(uint64(b.held)); n < rule.MinISR {
+		return fmt.Errorf("%v is on %d replicas, and min.insync.replicas is %d", b, n, rule.MinISR)
+	}
+	for _, t := range slices.Backward(b.Log.Terms) {
+		if t.LeaderEpoch < b.Epoch {
+			break
+		}
+		if t.Leader < 0 {
+			continue
+		}
+		if err = b.replicated(t, rule); err == nil {
+			b.committed = true
+			return nil
+		}
+	}
+	return fmt.Errorf("%v is not committed: %w", b, err)
+}
+
+func (b *Batch) replicated(t Term, rule Rule) error {
+	for _, node := range t.ISR {
+		if !b.HeldBy(node) {
+			return fmt.Errorf("node %d of the ISR %v in epoch %d has not written it", node, t.ISR, t.LeaderEpoch)
+		}
+		if rule.Synced && !b.DurableOn(node) {
+			return fmt.Errorf("node %d of the ISR %v in epoch %d has not synced it", node, t.ISR, t.LeaderEpoch)
+		}
+	}
+	return nil
+}
+
+// CommittedTo returns nil if the disks have allowed a leader to commit everything below an offset.
+func (l *Log) CommittedTo(end int64) error {
+	if end <= l.Start || len(l.Batches) == 0 || end <= l.Batches[0].Base {
+		return nil
+	}
+	var err error
+	for b := range l.Containing(end - 1) {
+		if err = b.Committed(); err == nil {
+			return nil
+		}
+	}
+	if err == nil {
+		err = fmt.Errorf("no replica has written offset %d", end-1)
+	}
+	return err
+}
+
+// Containing returns the batches that have an offset. It lists those that end there first.
+func (l *Log) Containing(offset int64) iter.Seq[*Batch] {
+	return func(yield func(*Batch) bool) {
+		for _, b := range l.byEnd[offset+1] {
+			if !yield(b) {
+				return
+			}
+		}
+		for _, b := range slices.Backward(l.Batches) {
+			if b.Base <= offset && offset < b.Last && !yield(b) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,316 @@
+package ledger
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"seedlog/checker/cluster"
+	"seedlog/clock"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/storage/record"
+)
+
+// Metadata is the history of the metadata quorum. A batch is committed once a majority of the voters
+// has synced it, or a later one, in the epoch of that batch. No node can know that any earlier.
+type Metadata struct {
+	Log *Log
+	// Versions holds the state after each committed batch. The first is the empty one.
+	Versions []*Version
+
+	l *Ledger
+	// voters are those in force after each batch, and newest is the last batch of each epoch.
+	voters map[*Batch][]cluster.Voter
+	newest map[int32]*Batch
+	// acks holds the last batch of each epoch that a node has synced while it was in that epoch.
+	acks      map[ack]*Batch
+	votes     map[ack]int32
+	elections map[int32][]Election
+}
+
+// ack names a node's metadata directory in an epoch.
+type ack struct {
+	cluster.Voter
+	epoch int32
+}
+
+// Version is the committed metadata after one batch.
+type Version struct {
+	*meta.Image
+	Delta  *meta.Delta
+	Voters []cluster.Voter
+	// Batch is nil in the first version.
+	Batch *Batch
+	// Event is the number of trace events when it was committed, and Time the simulated time.
+	Event uint64
+	Time  clock.Instant
+}
+
+// Election is a node's durable quorum-state.
+type Election struct {
+	Epoch  int32 `json:"leaderEpoch"`
+	Leader int32 `json:"leaderId"`
+	Voted  int32 `json:"votedId"`
+	text   []byte
+	since  uint64
+}
+
+func newMetadata(l *Ledger) *Metadata {
+	return &Metadata{
+		l: l, Log: newLog("__cluster_metadata", meta.UUID{}, 0), Versions: []*Version{{Image: meta.Empty()}},
+		voters: map[*Batch][]cluster.Voter{}, newest: map[int32]*Batch{},
+		acks: map[ack]*Batch{}, votes: map[ack]int32{}, elections: map[int32][]Election{},
+	}
+}
+
+// Latest returns the newest committed version.
+func (m *Metadata) Latest() *Version { return m.Versions[len(m.Versions)-1] }
+
+// End is the offset after the last committed record.
+func (m *Metadata) End() int64 {
+	if b := m.Latest().Batch; b != nil {
+		return b.Last + 1
+	}
+	return 0
+}
+
+// Since returns the versions that have been the latest since a trace event.
+func (m *Metadata) Since(event uint64) []*Version {
+	n := len(m.Versions)
+	for n > 1 && m.Versions[n-1].Event >= event {
+		n--
+	}
+	return m.Versions[n-1:]
+}
+
+// Voters returns the voters that are in force after a batch.
+func (m *Metadata) Voters(after *Batch) []cluster.Voter {
+	if after != nil {
+		return m.voters[after]
+	}
+	var initial []cluster.Voter
+	for _, s := range m.l.r.Servers {
+		switch c := m.l.r.Cluster; {
+		case c != nil && !s.Voter:
+		case c != nil && c.Dynamic:
+			initial = append(initial, cluster.Voter{ID: s.ID, Directory: harness.DirectoryID(s.ID)})
+		default:
+			initial = append(initial, cluster.Voter{ID: s.ID})
+		}
+	}
+	return initial
+}
+
+// Folder returns the folder of a node's metadata log.
+func Folder(s *harness.Server) string { return metadataDir(s) + "/" + oracle.MetadataDir }
+
+func metadataDir(s *harness.Server) string {
+	if s.Config == nil { // it is being formatted
+		return s.Recovery.LogDirs[0]
+	}
+	return s.Config.MetadataLogDir
+}
+
+// Election reads what a power loss would leave of a node's quorum-state.
+func (m *Metadata) Election(s *harness.Server) Election {
+	text, _ := s.Disk.ReadDurable(Folder(s) + "/quorum-state")
+	if all := m.elections[s.ID]; len(all) > 0 && bytes.Equal(all[len(all)-1].text, text) {
+		return all[len(all)-1]
+	}
+	e := Election{Leader: -1, Voted: -1, text: text, since: m.l.r.World.Trace.Count()}
+	if json.Unmarshal(text, &e) == nil && e.Leader == s.ID {
+		e.Voted = s.ID // a sole voter stores only that it leads
+	}
+	if e.Voted >= 0 {
+		for _, key := range keysOf(s, e.Epoch) {
+			m.votes[key] = e.Voted
+		}
+	}
+	m.elections[s.ID] = append(m.elections[s.ID], e)
+	return e
+}
+
+// InEpochSince reports whether a node had not durably left an epoch at a trace event.
+func (m *Metadata) InEpochSince(node, epoch int32, event uint64) bool {
+	return !slices.ContainsFunc(m.elections[node], func(e Election) bool { return e.Epoch > epoch && e.since < event })
+}
+
+// keysOf names a node as a dynamic and as a static voter.
+func keysOf(s *harness.Server, epoch int32) [2]ack {
+	directory, _ := s.DirectoryID(metadataDir(s))
+	return [2]ack{{cluster.Voter{ID: s.ID, Directory: directory}, epoch}, {cluster.Voter{ID: s.ID}, epoch}}
+}
+
+// Voted reports whether a voter's vote for a candidate in an epoch has been durable.
+func (m *Metadata) Voted(voter cluster.Voter, epoch, candidate int32) bool {
+	vote, ok := m.votes[ack{voter, epoch}]
+	return ok && vote == candidate
+}
+
+// appended takes a batch that the quorum's leader has written.
+func (m *Metadata) appended(b *Batch) {
+	for _, v := range slices.Backward(m.Versions[1:]) {
+		if v.Batch.Last+1 == b.Base && b.Epoch >= m.Latest().Epoch {
+			b.Prev = v.Batch // the leader may have it only in a snapshot
+		}
+		if v.Batch.Last < b.Base {
+			break
+		}
+	}
+	m.voters[b], m.newest[b.Epoch] = m.Voters(b.Prev), b
+	if voters := votersIn(b); voters != nil {
+		m.voters[b] = voters
+		m.advance(b.Epoch)
+	}
+}
+
+func votersIn(b *Batch) (voters []cluster.Voter) {
+	if !b.IsControl() {
+		return nil
+	}
+	records, _ := b.Records()
+	for _, r := range records {
+		if kind, err := record.ParseControlKey(r.Key); err != nil || kind != record.KRaftVoters {
+			continue
+		}
+		value, _ := record.ParseControlValue(record.KRaftVoters, r.Value)
+		named, _ := value.(record.VotersValue)
+		for _, v := range named.Voters {
+			voters = append(voters, cluster.Voter{ID: v.ID, Directory: v.DirectoryID})
+		}
+	}
+	return voters
+}
+
+func (m *Metadata) synced(s *harness.Server, b *Batch) {
+	if m.Election(s).Epoch != b.Epoch {
+		return
+	}
+	for _, key := range keysOf(s, b.Epoch) {
+		if old := m.acks[key]; old == nil || old.Last < b.Last {
+			m.acks[key] = b
+		}
+	}
+	m.advance(b.Epoch)
+}
+
+// advance commits what a majority has synced in an epoch.
+func (m *Metadata) advance(epoch int32) {
+	voters := m.voters[m.newest[epoch]]
+	var ends []*Batch
+	for _, v := range voters {
+		if b := m.acks[ack{v, epoch}]; b != nil {
+			ends = append(ends, b)
+		}
+	}
+	if len(ends) <= len(voters)/2 {
+		return
+	}
+	slices.SortFunc(ends, func(a, b *Batch) int { return int(b.Last - a.Last) })
+	var chain []*Batch
+	for b := ends[len(voters)/2]; b != nil && b.Base >= m.End(); b = b.Prev {
+		chain = append(chain, b)
+	}
+	for _, b := range slices.Backward(chain) {
+		m.commit(b)
+	}
+}
+
+func (m *Metadata) commit(b *Batch) {
+	image, delta, err := m.Latest().Apply(m.records(b), b.Last, b.Epoch)
+	if err != nil || b.Prev != m.Latest().Batch {
+		m.l.r.Rec.Failf("I35", "metadata log", "a majority has synced %v, which does not continue the committed %v: %v", b, m.Latest().Batch, err)
+		return
+	}
+	w := m.l.r.World
+	v := &Version{Image: image, Delta: delta, Voters: m.voters[b], Batch: b, Event: w.Trace.Count(), Time: w.Now()}
+	m.Versions, b.committed = append(m.Versions, v), true
+	m.l.follow(v)
+	for _, fn := range m.l.onMetadata {
+		fn(v)
+	}
+}
+
+func (m *Metadata) records(b *Batch) (records []meta.Record) {
+	if b.IsControl() {
+		return nil
+	}
+	stored, err := b.Records()
+	for _, r := range stored {
+		var parsed meta.Record
+		if parsed, err = meta.ParseRecord(r.Value); err != nil {
+			break
+		}
+		records = append(records, parsed)
+	}
+	if err != nil {
+		m.l.r.Rec.Failf("I31", "metadata log", "the committed %v cannot be read: %v", b, err)
+	}
+	return records
+}
+
+// follow updates the terms and rules of the partitions.
+func (l *Ledger) follow(v *Version) {
+	if len(v.Delta.Configs) > 0 {
+		clear(l.settings)
+	}
+	for i := range v.Delta.Topics {
+		switch d := &v.Delta.Topics[i]; {
+		case d.New == nil:
+			for index := range d.Old.Partitions {
+				l.Log(d.ID, int32(index)).Deleted = true
+			}
+		default:
+			for _, index := range d.Changed() {
+				l.partitionChanged(v, d.New, index)
+			}
+			l.updateRules(v, d.New)
+		}
+	}
+	if len(v.Delta.Configs) > 0 {
+		for topic := range v.Topics() {
+			l.updateRules(v, topic)
+		}
+	}
+}
+
+func (l *Ledger) partitionChanged(v *Version, topic *meta.Topic, index int32) {
+	log, p := l.Log(topic.ID, index), topic.Partitions[index]
+	if log == nil {
+		log = newLog(topic.Name, topic.ID, index)
+		l.logs[logKey{topic.ID, index}], l.byName[log.String()] = log, append(l.byName[log.String()], log)
+	}
+	if t := log.Term(p.LeaderEpoch); t != nil {
+		t.Partition = p
+	} else {
+		log.Terms = append(log.Terms, Term{p, v.Offset})
+	}
+}
+
+func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
+	settings, ok := l.settings[topic.ID]
+	if !ok {
+		settings = Settings(l.r.Servers[0], v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
+		l.settings[topic.ID] = settings
+	}
+	for index, p := range topic.Partitions {
+		log := l.Log(topic.ID, int32(index))
+		rule := Rule{MinISR: min(int(settings.MinInsyncReplicas), len(p.Replicas)), Synced: settings.FlushMessages == 1, from: v.Offset}
+		if n := len(log.rules); n == 0 || log.rules[n-1].MinISR != rule.MinISR || log.rules[n-1].Synced != rule.Synced {
+			log.rules = append(log.rules, rule)
+		}
+	}
+}
+
+// Settings returns a node's settings with the dynamic ones of an image.
+func Settings(s *harness.Server, image *meta.Image) *config.Config {
+	own, shared := image.Config(meta.BrokerResource, strconv.Itoa(int(s.ID))), image.Config(meta.BrokerResource, "")
+	if len(own)+len(shared) == 0 {
+		return s.Config
+	}
+	return s.Config.WithDynamic(own.Map(), shared.Map())
+}

@@ -1,0 +1,153 @@
+package promise
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"seedlog/checker"
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/oracle"
+)
+
+// watchCheckpoints checks the promises that a process makes to the next one on its machine.
+func (w *watcher) watchCheckpoints() {
+	w.l.OnRename(func(s *harness.Server, path string) {
+		switch oracle.Base(path) {
+		case "recovery-point-offset-checkpoint":
+			w.eachEntry(s, path, "I15", func(log *ledger.Log, offset int64) error { return syncedTo(s, log, offset) })
+		case "replication-offset-checkpoint", "cleaner-offset-checkpoint":
+			w.eachEntry(s, path, "I7", (*ledger.Log).CommittedTo)
+		case ".kafka_cleanshutdown":
+			w.judge(checker.Checkpoints, "I15", s, path, allDurable(s, oracle.Parent(path)))
+		}
+	})
+	w.l.OnStart(func(s *harness.Server, log *ledger.Log, folder string, offset int64) {
+		if log == w.l.Metadata.Log {
+			w.judge(checker.LogStarts, "I35", s, log, w.metadataCommitted("the log start offset", offset))
+			return
+		}
+		if err := log.CommittedTo(offset); err != nil {
+			w.judge(checker.LogStarts, "I24", s, log, fmt.Errorf("the log start offset moves to %d: %w", offset, err))
+			return
+		}
+		w.judge(checker.LogStarts, "I24", s, log, w.startsAt(s, log, offset))
+	})
+	w.l.OnWrite(func(s *harness.Server, b, after *ledger.Batch) {
+		if after != nil && after.Epoch < b.Epoch && b.Log != w.l.Metadata.Log {
+			w.judge(checker.Checkpoints, "I12", s, b.Log, epochStored(s, b))
+		}
+	})
+	w.r.Observe(func(s *harness.Server, e event.Event) {
+		if e, ok := e.(event.Storage); ok && (e.Kind == "log-truncated" || e.Kind == "log-recovered") {
+			if log, _ := w.l.On(s, e.Topic, e.Partition); log != nil {
+				w.readStart(s, log)
+			}
+		}
+	})
+}
+
+// entries calls fn with the fields of each entry of a checkpoint file.
+func entries(file []byte, fn func(fields []string)) {
+	for i, line := range strings.Split(string(file), "\n") {
+		if fields := strings.Fields(line); i >= 2 && len(fields) >= 2 {
+			fn(fields)
+		}
+	}
+}
+
+func number(s string) int64 {
+	n, _ := strconv.ParseInt(s, 10, 64)
+	return n
+}
+
+// eachEntry judges the offsets of a checkpoint file.
+func (w *watcher) eachEntry(s *harness.Server, path, invariant string, test func(*ledger.Log, int64) error) {
+	file, _ := s.Disk.ReadFile(path)
+	entries(file, func(f []string) {
+		offset := number(f[len(f)-1])
+		err := anyOf(w.l.Named(f[0], int32(number(f[1]))), nil, func(log *ledger.Log) error { return test(log, offset) })
+		if err != nil {
+			err = fmt.Errorf("it has the entry %v: %w", f, err)
+		}
+		w.judge(checker.Checkpoints, invariant, s, path, err)
+	})
+}
+
+func syncedTo(s *harness.Server, log *ledger.Log, offset int64) error {
+	if offset <= log.Start || len(log.Batches) == 0 || offset <= log.Batches[0].Base {
+		return nil
+	}
+	for b := range log.Containing(offset - 1) {
+		if b.DurableOn(s.ID) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the node has not synced the log up to offset %d", offset)
+}
+
+// allDurable checks that a power loss would take nothing from the segments of a log directory.
+func allDurable(s *harness.Server, dir string) error {
+	for _, folder := range s.Recovery.Dirs() {
+		if oracle.Parent(folder) != dir {
+			continue
+		}
+		for _, f := range s.Disk.List(folder) {
+			if path := folder + "/" + f.Name; strings.HasSuffix(f.Name, ".log") && s.Disk.DurableEnd(path) < f.Size {
+				return fmt.Errorf("only %d of the %d bytes of %s are durable", s.Disk.DurableEnd(path), f.Size, path)
+			}
+		}
+	}
+	return nil
+}
+
+// epochStored checks that a leader epoch is durable before its first batch is written.
+func epochStored(s *harness.Server, b *ledger.Batch) error {
+	for _, dir := range s.Recovery.LogDirs {
+		found := false
+		file, _ := s.Disk.ReadDurable(dir + "/" + b.Log.String() + "/leader-epoch-checkpoint")
+		entries(file, func(f []string) { found = found || number(f[0]) == int64(b.Epoch) })
+		if found {
+			return nil
+		}
+	}
+	return fmt.Errorf("%v is written before its epoch is durable in leader-epoch-checkpoint", b)
+}
+
+// startsAt checks that a log start offset has been durable on a node.
+func (w *watcher) startsAt(s *harness.Server, log *ledger.Log, offset int64) error {
+	key := replicaKey{s.ID, log}
+	if w.replicas.starts[key] < offset {
+		w.readStart(s, log)
+	}
+	if durable := w.replicas.starts[key]; durable < offset {
+		return fmt.Errorf("the log start offset %d is not durable on node %d, whose files start at %d", offset, s.ID, durable)
+	}
+	return nil
+}
+
+// readStart notes where a replica would start after a power loss.
+func (w *watcher) readStart(s *harness.Server, log *ledger.Log) {
+	key := replicaKey{s.ID, log}
+	raise := func(offset int64) { w.replicas.starts[key] = max(w.replicas.starts[key], offset) }
+	for _, dir := range s.Recovery.LogDirs {
+		folder := dir + "/" + log.String()
+		if w.l.In(s, folder) != log {
+			continue
+		}
+		file, _ := s.Disk.ReadDurable(dir + "/log-start-offset-checkpoint")
+		entries(file, func(f []string) {
+			if f[0] == log.Topic && number(f[1]) == int64(log.Index) {
+				raise(number(f[len(f)-1]))
+			}
+		})
+		for _, f := range s.Disk.List(folder) {
+			if base, ok := strings.CutSuffix(f.Name, ".log"); ok {
+				raise(number(base))
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,210 @@
+package promise
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/node/control"
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/wiretap"
+)
+
+// controllerState is what the checks of the controller's responses remember.
+type controllerState struct {
+	// attempts holds when the current request of each line was first sent. A repetition gets the
+	// response to the first attempt.
+	attempts map[string]attempt
+}
+
+type attempt struct {
+	number uint64
+	asked  uint64
+}
+
+func (w *watcher) watchController(tap *wiretap.Tap) {
+	w.controller.attempts = map[string]attempt{}
+	tap.OnRequest(func(x *wiretap.Exchange) {
+		a, ok := control.ParseAttempt(x.ClientID)
+		if first, known := w.controller.attempts[a.Line]; known && first.number == a.Number {
+			x.Asked = first.asked
+		} else if ok {
+			w.controller.attempts[a.Line] = attempt{a.Number, x.Asked}
+		}
+	})
+}
+
+var errNotCommitted = errors.New("no metadata that was committed since the request shows this result")
+
+// requireChange requires a version that was committed after the request, and for which shows holds.
+func (m *message) requireChange(check checker.Check, subject any, shows func(*ledger.Version) bool) {
+	var err error
+	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked)[1:], shows) {
+		err = errNotCommitted
+	}
+	m.require(check, "I31", subject, err)
+}
+
+// requireState is requireChange for a request that succeeds without a record if nothing has to change.
+func (m *message) requireState(check checker.Check, subject any, shows func(*ledger.Version) bool) {
+	var err error
+	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked), shows) && !(m.deposed(shows) && m.r.Verdict.Excuse(check, checker.DeposedController)) {
+		err = errNotCommitted
+	}
+	m.require(check, "I31", subject, err)
+}
+
+// deposed reports whether shows holds at the end of an earlier epoch, whose controller has not left it
+// before the request.
+func (m *message) deposed(shows func(*ledger.Version) bool) bool {
+	all := m.l.Metadata.Versions
+	for i := len(all) - 2; i > 0; i-- {
+		v := all[i]
+		if v.Epoch != all[i+1].Epoch && m.l.Metadata.InEpochSince(v.Batch.Writer, v.Epoch, m.Asked) && shows(v) {
+			return true
+		}
+	}
+	return false
+}
+
+type brokerID int32
+
+func (id brokerID) String() string { return fmt.Sprintf("broker %d", int32(id)) }
+
+// registered returns a broker if it has the epoch, and otherwise nil.
+func registered(v *ledger.Version, id int32, epoch int64) *meta.Broker {
+	if b := v.Broker(id); b != nil && b.Epoch == epoch {
+		return b
+	}
+	return nil
+}
+
+func brokerRegistered(m *message, req *kmsg.BrokerRegistrationRequest, resp *kmsg.BrokerRegistrationResponse) {
+	if resp.ErrorCode != 0 {
+		return
+	}
+	m.requireChange(checker.ControllerResponses, brokerID(req.BrokerID), func(v *ledger.Version) bool {
+		b := registered(v, req.BrokerID, resp.BrokerEpoch)
+		return b != nil && b.IncarnationID == req.IncarnationID && slices.Equal(b.LogDirs, req.LogDirs)
+	})
+}
+
+func controllerRegistered(m *message, req *kmsg.ControllerRegistrationRequest, resp *kmsg.ControllerRegistrationResponse) {
+	if resp.ErrorCode != 0 {
+		return
+	}
+	m.requireChange(checker.ControllerResponses, fmt.Sprint("controller ", req.ControllerID), func(v *ledger.Version) bool {
+		c := v.Controller(req.ControllerID)
+		return c != nil && c.IncarnationID == req.IncarnationID
+	})
+}
+
+func reporting(m *message, req *kmsg.BrokerHeartbeatRequest) {
+	m.require(checker.QuorumPositions, "I31", brokerID(req.BrokerID), m.metadataCommitted("the end of its metadata", req.CurrentMetadataOffset+1))
+}
+
+func brokerHeartbeatAccepted(m *message, req *kmsg.BrokerHeartbeatRequest, resp *kmsg.BrokerHeartbeatResponse) {
+	if resp.ErrorCode != 0 {
+		return
+	}
+	m.requireState(checker.ControllerResponses, brokerID(req.BrokerID), func(v *ledger.Version) bool {
+		b := registered(v, req.BrokerID, req.BrokerEpoch)
+		switch {
+		case b == nil || b.Fenced != resp.IsFenced || resp.IsCaughtUp && req.CurrentMetadataOffset < b.Epoch:
+			return false
+		case slices.ContainsFunc(req.OfflineLogDirs, func(dir meta.UUID) bool { return slices.Contains(b.LogDirs, dir) }) && !b.Fenced:
+			return false
+		}
+		return !resp.ShouldShutdown || (req.WantShutdown || b.InControlledShutdown) && !leadsAny(v, b.ID)
+	})
+}
+
+func leadsAny(v *ledger.Version, broker int32) bool {
+	for t := range v.Topics() {
+		if slices.ContainsFunc(t.Partitions, func(p *meta.Partition) bool { return p.Leader == broker }) {
+			return true
+		}
+	}
+	return false
+}
+
+func proposedISR(p *kmsg.AlterPartitionRequestTopicPartition) []int32 {
+	isr := slices.Clone(p.NewISR)
+	for _, b := range p.NewEpochISR {
+		isr = append(isr, b.BrokerID)
+	}
+	return isr
+}
+
+func proposingISR(m *message, req *kmsg.AlterPartitionRequest) {
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			m.requireOfLog(checker.Roles, "I8", m.logs("", t.TopicID, p.Partition), func(log *ledger.Log) error {
+				term := log.Term(p.LeaderEpoch)
+				if term == nil || term.Leader != m.sender.ID {
+					return fmt.Errorf("the node does not lead in epoch %d", p.LeaderEpoch)
+				}
+				return cmp.Or(
+					unless(p.PartitionEpoch <= term.PartitionEpoch, "partition epoch %d is not committed", p.PartitionEpoch),
+					unless(slices.Contains(proposedISR(p), m.sender.ID), "the proposed ISR lacks the leader"),
+				)
+			})
+		}
+	}
+}
+
+func partitionAltered(m *message, req *kmsg.AlterPartitionRequest, resp *kmsg.AlterPartitionResponse) {
+	for i, t := range resp.Topics {
+		for j, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				continue
+			}
+			asked := &req.Topics[i].Partitions[j]
+			m.requireState(checker.ControllerResponses, m.l.Log(t.TopidID, p.Partition), func(v *ledger.Version) bool {
+				now := v.Partition(t.TopidID, p.Partition)
+				switch {
+				case now == nil || now.PartitionEpoch < p.PartitionEpoch || registered(v, req.BrokerID, req.BrokerEpoch) == nil:
+					return false
+				case p.PartitionEpoch > asked.PartitionEpoch+1 || p.LeaderID != req.BrokerID:
+					return false // a stale proposal was accepted
+				}
+				return now.PartitionEpoch > p.PartitionEpoch || now.LeaderEpoch == p.LeaderEpoch && slices.Equal(now.ISR, p.ISR)
+			})
+		}
+	}
+}
+
+func producerIDsAllocated(m *message, req *kmsg.AllocateProducerIDsRequest, resp *kmsg.AllocateProducerIDsResponse) {
+	if resp.ErrorCode != 0 {
+		return
+	}
+	m.requireChange(checker.ControllerResponses, brokerID(req.BrokerID), func(v *ledger.Version) bool {
+		return v.Delta.From.NextProducerID() <= resp.ProducerIDStart && resp.ProducerIDStart+int64(resp.ProducerIDLen) <= v.NextProducerID()
+	})
+}
+
+func directoriesAssigned(m *message, req *kmsg.AssignReplicasToDirsRequest, resp *kmsg.AssignReplicasToDirsResponse) {
+	for _, d := range resp.Directories {
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode != 0 || resp.ErrorCode != 0 {
+					continue
+				}
+				m.requireState(checker.ControllerResponses, m.l.Log(t.TopicID, p.Partition), func(v *ledger.Version) bool {
+					now := v.Partition(t.TopicID, p.Partition)
+					if now == nil {
+						return false
+					}
+					dir, _ := now.Dir(req.BrokerID)
+					return dir == d.ID
+				})
+			}
+		}
+	}
+}

@@ -1,0 +1,38 @@
+package promise
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/checker"
+	"seedlog/scenarios/internal/ledger"
+)
+
+// requireStored requires what every response of a coordinator promises: at some moment since the
+// request, the sender's log ended with a state for which test holds, and that is committed.
+func (m *message) requireStored(check checker.Check, invariant, id string, log *ledger.Log, test func(ledger.Tip) error) {
+	if log == nil {
+		m.require(check, invariant, id, errors.New("the coordinator's topic does not exist"))
+		return
+	}
+	var uncommitted error
+	err := anyOf(log.Tips(m.sender.ID, m.Asked), fmt.Errorf("the node has never led %v", log), func(tip ledger.Tip) error {
+		if err := test(tip); err != nil {
+			return fmt.Errorf("%v ends at %d, where %w", log, tip.End, err)
+		}
+		if tip.Batch == nil {
+			return nil
+		}
+		uncommitted = m.acknowledged(check, tip.Batch)
+		return uncommitted
+	})
+	if err != nil && uncommitted != nil {
+		err = fmt.Errorf("%v: %w", log, uncommitted)
+	}
+	m.require(check, invariant, id, err)
+}
+
+// appendedSince reports whether the sender has appended the tip's batch since the request.
+func (m *message) appendedSince(tip ledger.Tip) bool {
+	return tip.Batch != nil && tip.Batch.Writer == m.sender.ID && tip.Batch.Event >= m.Asked
+}

@@ -1,0 +1,230 @@
+package promise
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/coordinator"
+	"seedlog/node/coord"
+	"seedlog/node/group"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/wiretap"
+)
+
+// groupState is what the checks of groups remember.
+type groupState struct {
+	// recorded holds the trace event at which each classic member first appeared in a record.
+	recorded map[memberKey]uint64
+	// deleting holds the groups for which a client has asked to delete offsets.
+	deleting map[string]bool
+	// unserved holds the trace event at which a member's Heartbeat last got no reply from a shard.
+	unserved map[memberKey]uint64
+}
+
+type memberKey struct{ group, member string }
+
+func (w *watcher) watchGroups(tap *wiretap.Tap) {
+	w.groups = groupState{recorded: map[memberKey]uint64{}, deleting: map[string]bool{}, unserved: map[memberKey]uint64{}}
+	w.r.OnFact(func(s *harness.Server, fact any) {
+		if a, ok := fact.(coord.Answered); ok && a.Reply == nil {
+			if c, ok := a.Command.(group.Heartbeat); ok {
+				w.groups.unserved[memberKey{strings.Clone(c.Req.Group), strings.Clone(c.Req.MemberID)}] = w.r.World.Trace.Count()
+			}
+		}
+	})
+	tap.OnRequest(func(x *wiretap.Exchange) {
+		switch req := x.Request.(type) {
+		case *kmsg.OffsetDeleteRequest:
+			w.groups.deleting[req.Group] = true
+		case *kmsg.DeleteGroupsRequest:
+			for _, id := range req.Groups {
+				w.groups.deleting[id] = true
+			}
+		}
+	})
+	w.l.OnWrite(func(s *harness.Server, b, _ *ledger.Batch) {
+		if b.Writer == s.ID && b.Log.Topic == coord.Topic {
+			for _, id := range b.Stored.Touched {
+				w.groupChanged(s, b, id)
+			}
+		}
+	})
+}
+
+func (w *watcher) groupChanged(s *harness.Server, b *ledger.Batch, id string) {
+	before, after := b.Before().Groups[id], b.Stored.Groups[id]
+	invariant, err := coordinator.CheckGroupStep(before, after)
+	if err == nil {
+		invariant, err = "I28", w.checkRemovedOffsets(s, id, before, after)
+	}
+	if err == nil && w.l.GroupLog(id) != b.Log {
+		invariant, err = "I27", errors.New("the group belongs to another partition")
+	}
+	if err != nil {
+		err = fmt.Errorf("%v of %v: %w", b, b.Log, err)
+	}
+	w.judge(checker.GroupSteps, invariant, s, id, err)
+	for i := 0; after.Classic != before.Classic && after.Classic != nil && i < len(after.Classic.Members); i++ {
+		if key := (memberKey{id, after.Classic.Members[i].MemberID}); w.groups.recorded[key] == 0 {
+			w.groups.recorded[key] = b.Event
+		}
+	}
+}
+
+// requireGroup is requireStored for the state of one group.
+func (m *message) requireGroup(invariant, id string, test func(coordinator.Group) error) {
+	m.requireStored(checker.GroupResponses, invariant, id, m.l.GroupLog(id), func(tip ledger.Tip) error { return test(tip.Stored().Groups[id]) })
+}
+
+func inGeneration(g coordinator.Group, member string, generation int32) error {
+	switch stored, ok := g.Generation(member); {
+	case !ok:
+		return fmt.Errorf("%s is not a member", member)
+	case stored != generation:
+		return fmt.Errorf("%s is in generation %d, not %d", member, stored, generation)
+	}
+	return nil
+}
+
+// holdsInstance checks that a static member has not been fenced (KIP-345).
+func holdsInstance(g coordinator.Group, member string, instance *string) error {
+	stored := g.Members[member].Instance
+	if m := g.ClassicMember(member); m != nil {
+		stored = m.InstanceID
+	}
+	if instance != nil && text(stored) != *instance {
+		return fmt.Errorf("%s does not hold the instance id %s", member, *instance)
+	}
+	return nil
+}
+
+func joined(m *message, req *kmsg.JoinGroupRequest, resp *kmsg.JoinGroupResponse) {
+	if resp.ErrorCode != 0 {
+		return
+	}
+	m.requireGroup("I26", req.Group, func(g coordinator.Group) error {
+		if err := inGeneration(g, resp.MemberID, resp.Generation); err != nil || g.Classic == nil {
+			return err
+		}
+		unknown := func(x kmsg.JoinGroupResponseMember) bool {
+			stored := g.ClassicMember(x.MemberID)
+			return stored == nil || !bytes.Equal(stored.Subscription, x.ProtocolMetadata)
+		}
+		listed := len(resp.Members) == g.Size() && !slices.ContainsFunc(resp.Members, unknown)
+		return cmp.Or(
+			unless(text(g.Classic.Protocol) == text(resp.Protocol), "the protocol is %s, not %s", text(g.Classic.Protocol), text(resp.Protocol)),
+			unless(resp.LeaderID != resp.MemberID || text(g.Classic.Leader) == resp.MemberID, "%s is not the leader", resp.MemberID),
+			unless(resp.LeaderID != resp.MemberID || listed, "the members are not those that the leader is given"),
+		)
+	})
+}
+
+func synced(m *message, req *kmsg.SyncGroupRequest, resp *kmsg.SyncGroupResponse) {
+	if resp.ErrorCode != 0 {
+		return
+	}
+	m.requireGroup("I25", req.Group, func(g coordinator.Group) error {
+		if err := cmp.Or(inGeneration(g, req.MemberID, req.Generation), holdsInstance(g, req.MemberID, req.InstanceID)); err != nil || g.Classic == nil {
+			return err
+		}
+		return unless(bytes.Equal(g.ClassicMember(req.MemberID).Assignment, resp.MemberAssignment), "%s has another assignment", req.MemberID)
+	})
+}
+
+func heartbeatAccepted(m *message, req *kmsg.HeartbeatRequest, resp *kmsg.HeartbeatResponse) {
+	if resp.ErrorCode != 0 {
+		return
+	}
+	role := m.replicas.roles[replicaKey{m.sender.ID, m.l.GroupLog(req.Group)}]
+	if (role.leads || role.since >= m.Asked) && m.groups.unserved[memberKey{req.Group, req.MemberID}] >= m.Asked {
+		m.r.Verdict.Count(checker.GroupResponses, 1)
+		m.r.Verdict.Excuse(checker.GroupResponses, checker.LoadingCoordinator)
+		return
+	}
+	m.requireGroup("I26", req.Group, func(g coordinator.Group) error {
+		return cmp.Or(inGeneration(g, req.MemberID, req.Generation), holdsInstance(g, req.MemberID, req.InstanceID))
+	})
+}
+
+// left checks consumer groups. A classic group stores a departure only with its next generation.
+func left(m *message, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) {
+	members := resp.Members
+	if resp.Version < 3 {
+		members = []kmsg.LeaveGroupResponseMember{{MemberID: req.MemberID}}
+	}
+	for _, x := range members {
+		if resp.ErrorCode == 0 && x.ErrorCode == 0 {
+			m.requireGroup("I27", req.Group, func(g coordinator.Group) error { return isGone(g, x.MemberID) })
+		}
+	}
+}
+
+func isGone(g coordinator.Group, member string) error {
+	_, stays := g.Members[member]
+	return unless(!stays, "%s is still a member", member)
+}
+
+func consumerHeartbeatAccepted(m *message, req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) {
+	const joining, leaving = 0, -1
+	if resp.ErrorCode != 0 {
+		return
+	}
+	id := text(resp.MemberID)
+	m.requireGroup("I26", req.Group, func(g coordinator.Group) error {
+		if resp.MemberEpoch == leaving {
+			return isGone(g, id)
+		}
+		if err := cmp.Or(inGeneration(g, id, resp.MemberEpoch), holdsInstance(g, id, req.InstanceID)); err != nil || resp.Assignment == nil {
+			return err
+		}
+		var told []coordinator.Assigned
+		for _, t := range resp.Assignment.Topics {
+			told = appendAssigned(told, t.TopicID, t.Partitions)
+		}
+		return unless(slices.Equal(coordinator.SortAssigned(told), g.Members[id].Assigned), "%s has another assignment", id)
+	})
+	if req.MemberEpoch > joining {
+		m.requireGroup("I26", req.Group, func(g coordinator.Group) error {
+			stored, ok := g.Members[id]
+			return unless(ok && (req.MemberEpoch == stored.Epoch || req.MemberEpoch == stored.PreviousEpoch), "epoch %d of %s is fenced", req.MemberEpoch, id)
+		})
+	}
+}
+
+func appendAssigned(list []coordinator.Assigned, topic [16]byte, indexes []int32) []coordinator.Assigned {
+	for _, index := range indexes {
+		list = append(list, coordinator.Assigned{Topic: topic, Index: index})
+	}
+	return list
+}
+
+func consumerGroupsDescribed(m *message, _ *kmsg.ConsumerGroupDescribeRequest, resp *kmsg.ConsumerGroupDescribeResponse) {
+	for _, d := range resp.Groups {
+		if d.ErrorCode != 0 {
+			continue
+		}
+		m.requireGroup("I27", d.Group, func(g coordinator.Group) error {
+			err := unless(g.Epoch == d.Epoch && g.Size() == len(d.Members), "the group has epoch %d and %d members, not %d and %d", g.Epoch, g.Size(), d.Epoch, len(d.Members))
+			for _, x := range d.Members {
+				err = cmp.Or(err, inGeneration(g, x.MemberID, x.MemberEpoch))
+			}
+			return err
+		})
+	}
+}
+
+func groupsDeleted(m *message, _ *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse) {
+	for _, d := range resp.Groups {
+		if d.ErrorCode == 0 {
+			m.requireGroup("I27", d.Group, func(g coordinator.Group) error { return unless(!g.Exists(), "the group still has records") })
+		}
+	}
+}

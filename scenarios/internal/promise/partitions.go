@@ -1,0 +1,256 @@
+package promise
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+	"seedlog/scenarios/internal/ledger"
+)
+
+var errNoPartition = errors.New("the committed metadata has never had the partition")
+
+// logs returns the partitions that a message may mean. A name can belong to several topics.
+func (w *watcher) logs(name string, id meta.UUID, index int32) []*ledger.Log {
+	if id == (meta.UUID{}) {
+		return w.l.Named(name, index)
+	}
+	if log := w.l.Log(id, index); log != nil {
+		return []*ledger.Log{log}
+	}
+	return nil
+}
+
+// requireOfLog requires that test holds for one of the partitions that a message may mean.
+func (m *message) requireOfLog(check checker.Check, invariant string, logs []*ledger.Log, test func(*ledger.Log) error) {
+	var subject any = "an unknown partition"
+	if len(logs) > 0 {
+		subject = logs[0]
+	}
+	m.require(check, invariant, subject, anyOf(logs, errNoPartition, test))
+}
+
+func produced(m *message, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				continue
+			}
+			sent := sentBatches(req, t.Topic, t.TopicID, p.Partition)
+			m.requireOfLog(checker.ProduceAcks, "I4", m.logs(t.Topic, t.TopicID, p.Partition), func(log *ledger.Log) error {
+				return anyOf(sent, errors.New("the request has no valid batch"), func(sent logfile.Batch) error {
+					return m.stored(log, &sent, p.BaseOffset, req.Acks)
+				})
+			})
+		}
+	}
+}
+
+func sentBatches(req *kmsg.ProduceRequest, name string, id meta.UUID, index int32) (sent []logfile.Batch) {
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			if t.Topic == name && t.TopicID == id && p.Partition == index && len(p.Records) > 8 {
+				clear(p.Records[:8]) // a broker ignores the base offset
+				batches, _, _ := logfile.Scan(p.Records)
+				sent = append(sent, batches...)
+			}
+		}
+	}
+	return sent
+}
+
+// stored checks that a produced batch is at an offset, as safely as acks and flush.messages demand.
+func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, acks int16) error {
+	absent := fmt.Errorf("the node has not written the batch at offset %d", offset)
+	same := slices.DeleteFunc(slices.Clone(log.EndingAt(offset+int64(sent.Count))), func(b *ledger.Batch) bool {
+		if b.Base != offset || b.ProducerID != sent.ProducerID || !b.HeldBy(m.sender.ID) {
+			return true
+		}
+		if b.ProducerID < 0 {
+			return b.Writer != m.sender.ID || b.Event < m.Asked
+		}
+		return b.ProducerEpoch != sent.ProducerEpoch || b.BaseSequence != sent.BaseSequence
+	})
+	return anyOf(same, absent, func(b *ledger.Batch) error {
+		if acks == -1 {
+			return m.acknowledged(checker.ProduceAcks, b)
+		}
+		return m.syncedIfDue(b)
+	})
+}
+
+// syncedIfDue requires that the sender has synced a batch if the topic counts only synced records.
+func (m *message) syncedIfDue(b *ledger.Batch) error {
+	if b.Log.Rule(b.Epoch).Synced && !b.DurableOn(m.sender.ID) {
+		return fmt.Errorf("flush.messages is 1, and the node has not synced its log up to %v", b)
+	}
+	return nil
+}
+
+func fetching(m *message, req *kmsg.FetchRequest) {
+	if m.toController() {
+		fetchingMetadata(m, req)
+		return
+	}
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			if p.CurrentLeaderEpoch == partition.RepairEpoch {
+				continue
+			}
+			logs := m.logs(t.Topic, t.TopicID, p.Partition)
+			m.requireOfLog(checker.ReplicaPositions, "I3", logs, func(log *ledger.Log) error {
+				return cmp.Or(m.follows(log, p.CurrentLeaderEpoch), m.reaches(log, p.FetchOffset, p.LastFetchedEpoch))
+			})
+			m.requireOfLog(checker.LogStarts, "I24", logs, func(log *ledger.Log) error {
+				return m.startsAt(m.sender, log, p.LogStartOffset)
+			})
+		}
+	}
+}
+
+// follows checks that a follower fetches from the leader of a committed epoch.
+func (m *message) follows(log *ledger.Log, epoch int32) error {
+	if t := log.Term(epoch); t == nil || t.Leader != m.r.ServerNamed(m.Server).ID {
+		return fmt.Errorf("%s does not lead in epoch %d", m.Server, epoch)
+	}
+	return nil
+}
+
+// reaches checks a follower's fetch offset, on which the leader commits.
+func (m *message) reaches(log *ledger.Log, offset int64, lastEpoch int32) error {
+	if offset <= log.Start || len(log.Batches) == 0 || offset <= log.Batches[0].Base {
+		return nil
+	}
+	var err error
+	for b := range log.Containing(offset - 1) {
+		if b.Epoch <= lastEpoch && b.HeldBy(m.sender.ID) {
+			if err = m.syncedIfDue(b); err == nil {
+				return nil
+			}
+		}
+	}
+	return cmp.Or(err, fmt.Errorf("the follower has not written offset %d in epoch %d or before", offset-1, lastEpoch))
+}
+
+func fetched(m *message, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
+	if m.toController() {
+		metadataFetched(m, resp)
+		return
+	}
+	replica := req.ReplicaID
+	if req.Version >= 15 {
+		replica = req.ReplicaState.ID
+	}
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			if p.ErrorCode != 0 || p.HighWatermark < 0 {
+				continue
+			}
+			m.requireOfLog(checker.Reads, "I5", m.logs(t.Topic, t.TopicID, p.Partition), func(log *ledger.Log) error {
+				if err := log.CommittedTo(p.HighWatermark); err != nil {
+					return fmt.Errorf("the high watermark is %d: %w", p.HighWatermark, err)
+				}
+				return cmp.Or(m.served(log, p.RecordBatches, replica), m.startsAt(m.sender, log, p.LogStartOffset))
+			})
+		}
+	}
+}
+
+// served checks the last whole batch of a response. Consumers get only committed ones.
+func (m *message) served(log *ledger.Log, records []byte, replica int32) error {
+	epoch, last := lastBatch(records)
+	switch b := log.Find(epoch, last); {
+	case last < 0:
+		return nil
+	case b == nil || !b.HeldBy(m.sender.ID):
+		return fmt.Errorf("the node has not written a batch of epoch %d that ends at %d", epoch, last)
+	case replica == -1:
+		return m.acknowledged(checker.Reads, b)
+	case replica >= 0:
+		return m.syncedIfDue(b)
+	}
+	return nil
+}
+
+// lastBatch returns the leader epoch and the last offset of the last whole batch, or -1.
+func lastBatch(b []byte) (epoch int32, last int64) {
+	be := binary.BigEndian
+	for last = -1; len(b) >= 27 && int64(be.Uint32(b[8:]))+12 <= int64(len(b)); b = b[12+be.Uint32(b[8:]):] {
+		epoch, last = int32(be.Uint32(b[12:])), int64(be.Uint64(b))+int64(be.Uint32(b[23:]))
+	}
+	return epoch, last
+}
+
+func offsetsListed(m *message, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 || p.Offset < 0 || req.ReplicaID != -1 {
+				continue
+			}
+			end := p.Offset
+			if p.Timestamp >= 0 { // it names a record
+				end++
+			}
+			m.requireOfLog(checker.Reads, "I5", m.l.Named(t.Topic, p.Partition), func(log *ledger.Log) error { return log.CommittedTo(end) })
+		}
+	}
+}
+
+func recordsDeleted(m *message, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse) {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode != 0 {
+				continue
+			}
+			m.requireOfLog(checker.LogStarts, "I24", m.l.Named(t.Topic, p.Partition), func(log *ledger.Log) error {
+				if asked := askedToDelete(req, t.Topic, p.Partition); p.LowWatermark < asked {
+					return fmt.Errorf("the low watermark %d is below the requested offset %d", p.LowWatermark, asked)
+				}
+				err := m.startsAt(m.sender, log, p.LowWatermark)
+				for _, node := range m.steadyISR(log) {
+					err = cmp.Or(err, m.startsAt(m.server(node), log, p.LowWatermark))
+				}
+				return err
+			})
+		}
+	}
+}
+
+func askedToDelete(req *kmsg.DeleteRecordsRequest, topic string, index int32) (offset int64) {
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			if t.Topic == topic && p.Partition == index {
+				offset = p.Offset
+			}
+		}
+	}
+	return offset
+}
+
+// steadyISR returns the replicas that the sender has known to be in sync since the request.
+func (m *message) steadyISR(log *ledger.Log) (isr []int32) {
+	role := m.replicas.roles[replicaKey{m.sender.ID, log}]
+	if !role.leads || role.since >= m.Asked {
+		return nil
+	}
+	for i, v := range m.l.Metadata.Since(m.Asked) {
+		p := v.Partition(log.TopicID, log.Index)
+		if p == nil || p.LeaderEpoch != role.epoch {
+			return nil
+		}
+		if i == 0 {
+			isr = slices.Clone(p.ISR)
+		}
+		isr = slices.DeleteFunc(isr, func(node int32) bool { return !slices.Contains(p.ISR, node) })
+	}
+	return isr
+}

@@ -1,0 +1,121 @@
+// Package promise checks each acknowledgement when a node sends it, and each state transition when a
+// node writes it. docs/promises.md lists the rules.
+//
+// It works from outside the nodes. Package wiretap supplies the messages, and package ledger what the
+// disks have held so far. A later crash is not needed to expose an acknowledgement that came early,
+// and a later repair cannot hide one.
+package promise
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/wiretap"
+)
+
+// watcher holds what the checks of one run share.
+type watcher struct {
+	r *harness.Run
+	l *ledger.Ledger
+
+	replicas     replicaState
+	controller   controllerState
+	groups       groupState
+	transactions transactionState
+}
+
+// Watch starts all checks in a run that has no nodes yet.
+func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
+	w := &watcher{r: r, l: l}
+	w.watchReplicas()
+	w.watchCheckpoints()
+	w.watchQuorum()
+	w.watchController(tap)
+	w.watchGroups(tap)
+	w.watchTransactions(tap)
+	byKey := map[int16]api{}
+	for _, a := range apis() {
+		byKey[int16(a.key)] = a
+	}
+	tap.OnRequest(func(x *wiretap.Exchange) {
+		if a := byKey[x.Request.Key()]; a.request != nil {
+			if s := r.ServerNamed(x.Client); s != nil {
+				a.request(&message{w, x, s, "request"})
+			}
+		}
+	})
+	tap.OnResponse(func(x *wiretap.Exchange) {
+		if a := byKey[x.Request.Key()]; a.response != nil {
+			if s := r.ServerNamed(x.Server); s != nil {
+				a.response(&message{w, x, s, "response"})
+			}
+		}
+	})
+}
+
+// judge counts one operation of a check, and fails the run unless err is nil.
+func (w *watcher) judge(check checker.Check, invariant string, s *harness.Server, subject any, err error) {
+	w.r.Verdict.Count(check, 1)
+	if err != nil && !w.r.Rec.Failed() {
+		w.r.Rec.Failf(invariant, s.Where(fmt.Sprint(subject)), "%v", err)
+	}
+}
+
+// committed is Batch.Committed, except that replicas need not copy records that are deleted already.
+func (w *watcher) committed(check checker.Check, b *ledger.Batch) error {
+	err := b.Committed()
+	if err != nil && b.Last < b.Log.Start && w.r.Verdict.Excuse(check, checker.DeletedBeforeCopied) {
+		return nil
+	}
+	return err
+}
+
+// message is a request or response that a node is sending.
+type message struct {
+	*watcher
+	*wiretap.Exchange
+	sender *harness.Server
+	kind   string
+}
+
+// require fails the run unless err is nil.
+func (m *message) require(check checker.Check, invariant string, subject any, err error) {
+	if err != nil {
+		err = fmt.Errorf("%s v%d %s on connection %d: %w", kmsg.NameForKey(m.Request.Key()), m.Request.GetVersion(), m.kind, m.Conn, err)
+	}
+	m.judge(check, invariant, m.sender, subject, err)
+}
+
+// toController reports whether the exchange is on a controller listener.
+func (m *message) toController() bool { return strings.HasSuffix(m.Listener, ":9093") }
+
+// unless returns an error if a condition does not hold.
+func unless(holds bool, format string, args ...any) error {
+	if holds {
+		return nil
+	}
+	return fmt.Errorf(format, args...)
+}
+
+// anyOf returns nil if test does for an element, and otherwise the last error, or none if there is none.
+func anyOf[E any](list []E, none error, test func(E) error) error {
+	err := none
+	for _, e := range list {
+		if err = test(e); err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+func text(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}

@@ -1,0 +1,186 @@
+package promise
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/checker"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/oracle"
+)
+
+// replicaState is what the checks of replicas remember.
+type replicaState struct {
+	roles map[replicaKey]role
+	// required is the last batch that a follower needs in order to join the ISR in a leader epoch: the
+	// leader's last one from before the epoch, or a later one that was acknowledged.
+	required map[termKey]*ledger.Batch
+	// starts holds the highest log start offset that has been durable.
+	starts map[replicaKey]int64
+	// swapped holds the trace event at which a segment was last replaced.
+	swapped map[replicaKey]uint64
+}
+
+type replicaKey struct {
+	node int32
+	log  *ledger.Log
+}
+
+type termKey struct {
+	log   *ledger.Log
+	epoch int32
+}
+
+// role is the leader epoch in which a replica last began to lead or follow.
+type role struct {
+	leads bool
+	epoch int32
+	boots int
+	since uint64
+}
+
+func (w *watcher) server(node int32) *harness.Server { return w.r.Servers[node-1] }
+
+func (w *watcher) watchReplicas() {
+	w.replicas = replicaState{
+		roles: map[replicaKey]role{}, required: map[termKey]*ledger.Batch{}, starts: map[replicaKey]int64{}, swapped: map[replicaKey]uint64{},
+	}
+	w.l.OnRename(func(s *harness.Server, path string) {
+		if strings.HasSuffix(path, ".log.swap") {
+			w.replicas.swapped[replicaKey{s.ID, w.l.In(s, oracle.Parent(path))}] = w.r.World.Trace.Count()
+		}
+	})
+	w.l.OnWrite(func(s *harness.Server, b, after *ledger.Batch) {
+		w.judge(checker.Appends, "I1", s, b.Log, continues(b, after))
+		if b.Writer == s.ID && b.Log != w.l.Metadata.Log {
+			w.judge(checker.Appends, "I9", s, b.Log, w.leads(s, b))
+		}
+	})
+	w.l.OnMetadata(w.checkJoins)
+	w.r.Observe(func(s *harness.Server, e event.Event) {
+		switch e := e.(type) {
+		case event.LeaderBegan:
+			w.began(s, e.Topic, e.Partition, role{leads: true, epoch: e.LeaderEpoch}, s.ID)
+		case replica.FollowerBegan:
+			w.began(s, e.Topic, e.Partition, role{epoch: e.LeaderEpoch}, e.Leader)
+		case replica.LogDiverged:
+			w.truncated(s, e)
+		}
+	})
+}
+
+// continues checks that a batch follows the same batches in every log (Raft's log matching).
+func continues(b, after *ledger.Batch) error {
+	if after == nil || after.Last < b.Log.Start {
+		return nil
+	}
+	before := b.Prev
+	for before != nil && before.Last > after.Last { // compaction may have removed some
+		before = before.Prev
+	}
+	if before != after || b.Epoch < after.Epoch {
+		return fmt.Errorf("%v is written after %v, where its leader has %v", b, after, before)
+	}
+	return nil
+}
+
+// leads checks that a new batch is appended by the leader of its epoch, which has not moved on.
+func (w *watcher) leads(s *harness.Server, b *ledger.Batch) error {
+	switch t, now := b.Log.Term(b.Epoch), w.replicas.roles[replicaKey{s.ID, b.Log}]; {
+	case t == nil || t.Leader != s.ID:
+		return fmt.Errorf("the node appends %v, in which it does not lead", b)
+	case now.epoch > b.Epoch:
+		return fmt.Errorf("the node appends %v after it has entered epoch %d", b, now.epoch)
+	case b.Prev == nil && b.Base > max(b.Log.Start, b.Log.Batches[0].Base):
+		return fmt.Errorf("the node appends %v without the batch before it", b)
+	}
+	return nil
+}
+
+// began checks that a replica takes the role that the committed metadata gives it, in ascending epochs.
+func (w *watcher) began(s *harness.Server, topic string, index int32, now role, leader int32) {
+	log, _ := w.l.On(s, topic, index)
+	if log == nil {
+		return
+	}
+	key := replicaKey{s.ID, log}
+	was, t := w.replicas.roles[key], log.Term(now.epoch)
+	now.boots, now.since = s.Boots, w.r.World.Trace.Count()
+	w.replicas.roles[key] = now
+	w.judge(checker.Roles, "I9", s, log, cmp.Or(
+		unless(t != nil && t.Leader == leader, "the replica takes node %d for the leader of epoch %d, which the committed metadata does not", leader, now.epoch),
+		unless(was.boots != now.boots || was.epoch <= now.epoch, "the replica goes from epoch %d back to %d", was.epoch, now.epoch),
+	))
+	if now.leads {
+		tips := log.Tips(s.ID, now.since+1)
+		w.replicas.required[termKey{log, now.epoch}] = tips[len(tips)-1].Batch
+	}
+}
+
+// acknowledged is committed for a batch that a client is told of.
+func (w *watcher) acknowledged(check checker.Check, b *ledger.Batch) error {
+	key := termKey{b.Log, b.Epoch}
+	if old := w.replicas.required[key]; old == nil || old.Last < b.Last {
+		w.replicas.required[key] = b
+	}
+	return w.committed(check, b)
+}
+
+// checkJoins checks each replica that a committed change adds to the ISR of a continuing leader.
+func (w *watcher) checkJoins(v *ledger.Version) {
+	eachChange(v, func(id meta.UUID, index int32, was, now *meta.Partition) {
+		log := w.l.Log(id, index)
+		need := w.replicas.required[termKey{log, was.LeaderEpoch}]
+		if need == nil || need.Last < log.Start || was.Leader < 0 || now.LeaderRecoveryState != 0 {
+			return
+		}
+		for _, node := range now.ISR {
+			if !slices.Contains(was.ISR, node) {
+				w.judge(checker.ISRJoins, "I3", w.server(node), log, unless(need.HeldBy(node), "the replica joins the ISR %v without %v", was.ISR, need))
+			}
+		}
+	})
+}
+
+// eachChange calls fn for the partitions that a version has changed, except new ones.
+func eachChange(v *ledger.Version, fn func(id meta.UUID, index int32, was, now *meta.Partition)) {
+	for i := range v.Delta.Topics {
+		if d := &v.Delta.Topics[i]; d.Old != nil && d.New != nil {
+			for _, index := range d.Changed() {
+				if was := d.Old.Partition(index); was != nil {
+					fn(d.ID, index, was, d.New.Partitions[index])
+				}
+			}
+		}
+	}
+}
+
+// mayLack reports whether compaction may have left a hole for a batch in a node's log.
+func (w *watcher) mayLack(s *harness.Server, b *ledger.Batch) bool {
+	compacted := !b.WrittenBy(s.ID) || w.replicas.swapped[replicaKey{s.ID, b.Log}] > b.Event
+	return compacted && w.r.Verdict.Excuse(checker.Truncations, checker.TruncatedIntoHole)
+}
+
+// truncated checks R5: a follower removes only batches that its leader does not have.
+func (w *watcher) truncated(s *harness.Server, e replica.LogDiverged) {
+	log, _ := w.l.On(s, e.Topic, e.Partition)
+	if log == nil || e.To >= e.From || e.To <= log.Start {
+		return
+	}
+	removed := log.EndOf(s.ID, e.From)
+	for removed != nil && removed.Base > e.To {
+		removed = removed.Prev
+	}
+	kept := w.replicas.required[termKey{log, e.LeaderEpoch}]
+	for kept != nil && kept.Base > e.To {
+		kept = kept.Prev
+	}
+	w.judge(checker.Truncations, "R5", s, log, unless(removed == nil || removed != kept || w.mayLack(s, removed),
+		"the follower truncates from %d to %d, although the leader of epoch %d has %v", e.From, e.To, e.LeaderEpoch, removed))
+}

@@ -1,0 +1,101 @@
+package promise
+
+import "github.com/twmb/franz-go/pkg/kmsg"
+
+// api holds the checks for a node that sends a request or a response of one API.
+type api struct {
+	key               kmsg.Key
+	request, response func(*message)
+}
+
+// apis lists the APIs whose messages promise something. Every served API is either here or in
+// withoutPromise.
+func apis() []api {
+	return []api{
+		// Partitions.
+		{kmsg.Produce, nil, response(produced)},
+		{kmsg.Fetch, request(fetching), response(fetched)},
+		{kmsg.ListOffsets, nil, response(offsetsListed)},
+		{kmsg.DeleteRecords, nil, response(recordsDeleted)},
+
+		// Groups.
+		{kmsg.OffsetCommit, nil, response(offsetsCommitted)},
+		{kmsg.TxnOffsetCommit, nil, response(txnOffsetsCommitted)},
+		{kmsg.OffsetFetch, nil, response(offsetsFetched)},
+		{kmsg.OffsetDelete, nil, response(offsetsDeleted)},
+		{kmsg.DeleteGroups, nil, response(groupsDeleted)},
+		{kmsg.JoinGroup, nil, response(joined)},
+		{kmsg.SyncGroup, nil, response(synced)},
+		{kmsg.Heartbeat, nil, response(heartbeatAccepted)},
+		{kmsg.LeaveGroup, nil, response(left)},
+		{kmsg.ConsumerGroupHeartbeat, nil, response(consumerHeartbeatAccepted)},
+		{kmsg.ConsumerGroupDescribe, nil, response(consumerGroupsDescribed)},
+
+		// Transactions.
+		{kmsg.InitProducerID, nil, response(producerInitialized)},
+		{kmsg.AddPartitionsToTxn, nil, response(partitionsAdded)},
+		{kmsg.AddOffsetsToTxn, nil, response(offsetsAdded)},
+		{kmsg.EndTxn, nil, response(transactionEnded)},
+		{kmsg.WriteTxnMarkers, request(sendingMarkers), response(markersWritten)},
+		{kmsg.DescribeTransactions, nil, response(transactionsDescribed)},
+		{kmsg.ListTransactions, nil, response(transactionsListed)},
+
+		// The quorum.
+		{kmsg.Vote, request(standing), response(voted)},
+		{kmsg.BeginQuorumEpoch, request(beginning), response(begun)},
+		{kmsg.EndQuorumEpoch, request(resigning), response(resigned)},
+		{kmsg.FetchSnapshot, nil, response(snapshotFetched)},
+		{kmsg.DescribeQuorum, nil, response(quorumDescribed)},
+		{kmsg.AddRaftVoter, nil, response(voterAdded)},
+		{kmsg.RemoveRaftVoter, nil, response(voterRemoved)},
+
+		// Nodes and the controller.
+		{kmsg.BrokerRegistration, nil, response(brokerRegistered)},
+		{kmsg.BrokerHeartbeat, request(reporting), response(brokerHeartbeatAccepted)},
+		{kmsg.AlterPartition, request(proposingISR), response(partitionAltered)},
+		{kmsg.AllocateProducerIDs, nil, response(producerIDsAllocated)},
+		{kmsg.AssignReplicasToDirs, nil, response(directoriesAssigned)},
+		{kmsg.ControllerRegistration, nil, response(controllerRegistered)},
+
+		// Administration.
+		{kmsg.Metadata, nil, response(metadataListed)},
+		{kmsg.CreateTopics, nil, response(topicsCreated)},
+		{kmsg.DeleteTopics, nil, response(topicsDeleted)},
+		{kmsg.CreatePartitions, nil, response(partitionsCreated)},
+		{kmsg.AlterConfigs, nil, response(configsReplaced)},
+		{kmsg.IncrementalAlterConfigs, nil, response(configsAltered)},
+		{kmsg.ElectLeaders, nil, response(leadersElected)},
+		{kmsg.AlterPartitionAssignments, nil, response(partitionsReassigned)},
+		{kmsg.UpdateFeatures, nil, response(featuresUpdated)},
+		{kmsg.UnregisterBroker, nil, response(brokerUnregistered)},
+		{kmsg.UnregisterController, nil, response(controllerUnregistered)},
+		{kmsg.CreateACLs, nil, response(aclsCreated)},
+		{kmsg.DeleteACLs, nil, response(aclsDeleted)},
+		{kmsg.AlterClientQuotas, nil, response(quotasAltered)},
+		{kmsg.AlterUserSCRAMCredentials, nil, response(credentialsAltered)},
+	}
+}
+
+// withoutPromise lists the APIs on whose responses nobody may rely after a crash.
+func withoutPromise() []kmsg.Key {
+	return []kmsg.Key{
+		// They concern one connection.
+		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate,
+		// They show one node's view, which may be stale or not stored at all.
+		kmsg.FindCoordinator, kmsg.DescribeGroups, kmsg.ListGroups, kmsg.OffsetForLeaderEpoch, kmsg.DescribeProducers,
+		kmsg.DescribeConfigs, kmsg.ListConfigResources, kmsg.DescribeLogDirs, kmsg.DescribeCluster, kmsg.DescribeTopicPartitions,
+		kmsg.ListPartitionReassignments, kmsg.DescribeACLs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials,
+		// They only start something.
+		kmsg.AlterReplicaLogDirs, kmsg.UpdateRaftVoter,
+		// Its contents are checked when the broker passes them on to its client.
+		kmsg.Envelope,
+	}
+}
+
+func request[Q kmsg.Request](fn func(*message, Q)) func(*message) {
+	return func(m *message) { fn(m, m.Request.(Q)) }
+}
+
+func response[Q kmsg.Request, R kmsg.Response](fn func(*message, Q, R)) func(*message) {
+	return func(m *message) { fn(m, m.Request.(Q), m.Response.(R)) }
+}

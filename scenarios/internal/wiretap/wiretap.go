@@ -1,0 +1,171 @@
+// Package wiretap turns the bytes on all simulated connections back into requests and responses. It
+// only watches: it does not wait, draws no random numbers and adds nothing to the trace.
+package wiretap
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/sim"
+	"seedlog/sim/simnet"
+)
+
+// Exchange is a request and, once it has been sent, its response.
+type Exchange struct {
+	Conn uint64
+	// Client and Server are machines, and Listener is the address that the client dialled.
+	Client, Server, Listener string
+	ClientID                 string
+	Request                  kmsg.Request
+	Response                 kmsg.Response
+	// Asked is the number of trace events when the request began to be sent.
+	Asked uint64
+	// Due is when the request was complete and all earlier responses were sent. Answered is when its
+	// own response began.
+	Due, Answered clock.Instant
+	// Previous is the last response on the connection before Due, or nil.
+	Previous kmsg.Response
+
+	correlation int32
+}
+
+// Tap reassembles frames. It skips those that do not decode.
+type Tap struct {
+	world                 *sim.World
+	conns                 map[uint64]*connection
+	onRequest, onResponse []func(*Exchange)
+}
+
+type connection struct {
+	requests, responses stream
+	pending             []*Exchange
+	previous            kmsg.Response
+}
+
+// stream is one direction of a connection.
+type stream struct {
+	buf []byte
+	// began and beganAt are when the first byte of buf was sent.
+	began   uint64
+	beganAt clock.Instant
+	broken  bool // by an impossible frame size
+}
+
+// frameMax is Kafka's default socket.request.max.bytes.
+const frameMax = 100 << 20
+
+// New starts to watch a world's network.
+func New(w *sim.World) *Tap {
+	t := &Tap{world: w, conns: map[uint64]*connection{}}
+	w.Net.Watch(t.sent)
+	return t
+}
+
+// OnRequest calls fn when the last byte of a request is sent.
+func (t *Tap) OnRequest(fn func(*Exchange)) { t.onRequest = append(t.onRequest, fn) }
+
+// OnResponse calls fn when the last byte of a response is sent.
+func (t *Tap) OnResponse(fn func(*Exchange)) { t.onResponse = append(t.onResponse, fn) }
+
+func (t *Tap) sent(w simnet.Write) {
+	c := t.conns[w.Conn]
+	if c == nil {
+		c = new(connection)
+		t.conns[w.Conn] = c
+	}
+	s := &c.requests
+	if w.Response {
+		s = &c.responses
+	}
+	for rest := w.Head; len(rest) > 0 && !s.broken; {
+		if len(s.buf) == 0 {
+			s.began, s.beganAt = t.world.Trace.Count(), t.world.Now()
+		}
+		var frame []byte
+		switch frame, rest = s.fill(rest); {
+		case frame == nil:
+		case w.Response:
+			t.response(c, frame)
+		default:
+			t.request(c, w, frame)
+		}
+	}
+}
+
+// fill takes bytes up to the end of the current frame, and returns its contents if it is complete.
+func (s *stream) fill(b []byte) (frame, rest []byte) {
+	take := func(size int) bool {
+		n := max(0, min(size-len(s.buf), len(b)))
+		s.buf, b = append(s.buf, b[:n]...), b[n:]
+		return len(s.buf) >= size
+	}
+	if !take(4) {
+		return nil, nil
+	}
+	size := binary.BigEndian.Uint32(s.buf)
+	if s.broken = size > frameMax; s.broken || !take(4+int(size)) {
+		return nil, nil
+	}
+	frame, s.buf = s.buf[4:], nil
+	return frame, b
+}
+
+func (t *Tap) request(c *connection, w simnet.Write, frame []byte) {
+	r := kbin.Reader{Src: frame}
+	req, version := kmsg.RequestForKey(r.Int16()), r.Int16()
+	x := &Exchange{
+		Conn: w.Conn, Client: w.From, Server: w.To, Listener: w.Listener, correlation: r.Int32(),
+		Asked: c.requests.began, Due: t.world.Now(), Previous: c.previous,
+	}
+	if id := r.NullableString(); id != nil {
+		x.ClientID = *id
+	}
+	if req != nil && version >= 0 && version <= req.MaxVersion() {
+		if req.SetVersion(version); req.IsFlexible() {
+			kmsg.SkipTags(&r)
+		}
+		if r.Ok() && req.ReadFrom(r.Src) == nil {
+			x.Request = req
+		}
+	}
+	if produce, ok := x.Request.(*kmsg.ProduceRequest); !ok || produce.Acks != 0 {
+		c.pending = append(c.pending, x)
+	}
+	if x.Request != nil {
+		for _, fn := range t.onRequest {
+			fn(x)
+		}
+	}
+}
+
+func (t *Tap) response(c *connection, frame []byte) {
+	r := kbin.Reader{Src: frame}
+	correlation := r.Int32()
+	i := slices.IndexFunc(c.pending, func(x *Exchange) bool { return x.correlation == correlation })
+	if i < 0 {
+		return
+	}
+	x := c.pending[i]
+	c.pending, c.previous = slices.Delete(c.pending, 0, i+1), nil
+	if x.Request != nil {
+		resp := x.Request.ResponseKind()
+		if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
+			kmsg.SkipTags(&r)
+		}
+		if resp.ReadFrom(r.Src) == nil {
+			x.Response, x.Answered, c.previous = resp, c.responses.beganAt, resp
+		}
+	}
+	if len(c.pending) > 0 {
+		c.pending[0].Due, c.pending[0].Previous = t.world.Now(), c.previous
+	}
+	if x.Response != nil {
+		for _, fn := range t.onResponse {
+			fn(x)
+		}
+	}
+}

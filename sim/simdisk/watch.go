@@ -1,0 +1,61 @@
+package simdisk
+
+// ChangeKind says what a call did.
+type ChangeKind uint8
+
+// The kinds of changes.
+const (
+	Wrote ChangeKind = iota
+	Synced
+	SyncedDir
+	Renamed
+)
+
+// Change is the effect of a call, reported before the caller learns of it.
+type Change struct {
+	Kind ChangeKind
+	// File was written or synced.
+	File File
+	// Path is the name that the file was opened with, the directory, or the new name.
+	Path string
+	// From and To bound the bytes that were written.
+	From, To int64
+}
+
+// Watch registers a function that sees every change. It must not wait.
+func (d *Disk) Watch(fn func(Change)) { d.watch = fn }
+
+func (d *Disk) changed(c Change) {
+	if d.watch != nil {
+		d.watch(c)
+	}
+}
+
+// File identifies a file under all its names. It may be used as a map key.
+type File struct {
+	d *Disk
+	n *inode
+}
+
+// Path returns the current name of the file, or "" if it has none. It tries likely first.
+func (f File) Path(likely string) (path string) {
+	if f.d.resolve(likely) == f.n {
+		return likely
+	}
+	f.d.eachFile(f.d.root, "", func(p string, n *inode) {
+		if n == f.n {
+			path = p
+		}
+	})
+	return path
+}
+
+// Size returns the current size.
+func (f File) Size() int64 { return f.n.size }
+
+// Read returns a copy of the bytes in [from, to), without their flaws.
+func (f File) Read(from, to int64) []byte {
+	b := make([]byte, to-from)
+	f.n.peek(b, from)
+	return b
+}
