@@ -65,6 +65,9 @@ func Find(name string) (Scenario, error) {
 // Execute runs one scenario under one seed.
 func Execute(o Options) (*Result, error) {
 	s, err := Find(o.Scenario)
+	if err == nil {
+		err = checkBranches(o)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,14 @@ type (
 	PartKind = harness.PartKind
 	// Usage is what a part did in a run.
 	Usage = harness.Usage
+	// Branch is a point after which a random run has new randomness.
+	Branch = harness.Branch
+	// Branches lists the branches of a run.
+	Branches = harness.Branches
+	// Locator tells code outside a run where the run is.
+	Locator = harness.Locator
+	// Position is where a run is at some moment.
+	Position = harness.Position
 )
 
 // The kinds of parts.
@@ -34,6 +42,9 @@ type Replay struct {
 	Scenario string `json:"scenario"`
 	Seed     uint64 `json:"seed"`
 	Ops      int    `json:"ops,omitempty"`
+	// Branches and Schedule are those of Options.
+	Branches Branches `json:"branches,omitempty"`
+	Schedule uint64   `json:"schedule,omitempty"`
 	// Mutant names the patch of testdata/mutants that the run needs, if any.
 	Mutant string `json:"mutant,omitempty"`
 	// Verdict and Trace are the result of the run when the file was written.
@@ -44,7 +55,7 @@ type Replay struct {
 
 // Options returns the options that repeat the run.
 func (r Replay) Options() Options {
-	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.Ops, Reduction: r.Reduction}
+	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.Ops, Reduction: r.Reduction, Branches: r.Branches, Schedule: r.Schedule}
 }
 
 // Drift returns a line of warning if a run's trace is not the recorded one, or else "".
@@ -64,7 +75,7 @@ func ReadReplay(path string) (r Replay, err error) {
 	d := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(b, []byte("\ufeff"))))
 	d.DisallowUnknownFields()
 	if err = d.Decode(&r); err == nil {
-		err = r.validate()
+		err = r.Validate()
 	}
 	if err != nil {
 		return r, fmt.Errorf("%s is not a valid replay file: %w", path, err)
@@ -72,13 +83,24 @@ func ReadReplay(path string) (r Replay, err error) {
 	return r, nil
 }
 
-func (r Replay) validate() error {
+// Validate reports why the run cannot be executed, or nil.
+func (r Replay) Validate() error {
 	switch red := r.Reduction; {
 	case r.Scenario == "":
 		return errors.New("it names no scenario")
 	case r.Ops < 0 || red != nil && (red.Length < 0 || red.Variant < 0):
 		return errors.New("ops, length_ns and variant must not be negative")
 	}
-	_, err := Find(r.Scenario)
+	if _, err := Find(r.Scenario); err != nil {
+		return err
+	}
+	return checkBranches(r.Options())
+}
+
+func checkBranches(o Options) error {
+	if (o.Branches != "" || o.Schedule != 0) && !IsRandom(o.Scenario) {
+		return fmt.Errorf("%s is a scripted scenario; only random ones have branches and schedules", o.Scenario)
+	}
+	_, err := o.Branches.List()
 	return err
 }

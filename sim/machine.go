@@ -50,7 +50,12 @@ type Incarnation struct {
 func (w *World) AddMachine(name string, dc simdisk.Config, cp sched.ClockParams) *Machine {
 	m := &Machine{Name: name, world: w, number: len(w.machines), clock: cp}
 	dc.Trace, dc.ID = w.Trace, uint64(m.number)
-	dc.Rand = func(stream string) *rand.Rand { return w.Sched.Stream(name + "/disk/" + stream) }
+	dc.Rand = func(stream string) *rand.Rand {
+		if stream == "disk/latency" || stream == "disk/order" {
+			return w.Sched.Noise(name + "/" + stream)
+		}
+		return w.Sched.Timed(name + "/" + stream)
+	}
 	m.Disk = simdisk.New(dc)
 	m.Disk.Watch(func(c simdisk.Change) {
 		if w.onDisk != nil {

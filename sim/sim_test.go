@@ -18,6 +18,8 @@ var (
 	scenario = flag.String("scenario", "", "scenario to run; the swarm, or with no seed all")
 	file     = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
 	ops      = flag.Int("ops", 0, "client operations of the run with -seed")
+	branches = flag.String("branches", "", "branches of the run with -seed, as a guided campaign prints them")
+	schedule = flag.Uint64("schedule", 0, "run the faults of -seed under another schedule")
 	events   = flag.String("events", "", "file to write every event of the run to")
 	seeds    = flag.Int("seeds", 150, "how many swarm seeds to run if no seed is given")
 	clusters = flag.Int("clusters", 60, "how many cluster seeds to run if no seed is given")
@@ -31,16 +33,16 @@ func TestSim(t *testing.T) {
 	switch _, err := scenarios.Find(*scenario); {
 	case err != nil:
 		t.Fatal(err)
-	case given["replay"] && (given["seed"] || given["scenario"] || given["ops"]):
-		t.Fatal("-replay excludes -seed, -scenario and -ops")
+	case given["replay"] && (given["seed"] || given["scenario"] || given["ops"] || given["branches"] || given["schedule"]):
+		t.Fatal("-replay excludes -seed, -scenario, -ops, -branches and -schedule")
 	case given["replay"]:
 		replayFile(t)
 		return
 	case given["seed"]:
-		replay(t, scenarios.Replay{Seed: *seed, Scenario: *scenario, Ops: *ops})
+		replay(t, scenarios.Replay{Seed: *seed, Scenario: *scenario, Ops: *ops, Branches: scenarios.Branches(*branches), Schedule: *schedule})
 		return
-	case given["events"] || given["ops"]:
-		t.Fatal("-events and -ops need -seed")
+	case given["events"] || given["ops"] || given["branches"] || given["schedule"]:
+		t.Fatal("-events, -ops, -branches and -schedule need -seed")
 	}
 	var todo []scenarios.Options
 	for _, s := range scenarios.All() {

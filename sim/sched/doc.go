@@ -20,6 +20,10 @@
 // resumed once more, a private panic unwinds it, and from that moment its wakes, spawns,
 // panics and unlocks have no effect.
 //
+// There is no common random stream. Each kind of task on each machine has its own, as has each
+// link, disk and client. [Scheduler.Timed] streams also start anew every [Window], so that removing
+// a fault from a run does not shift all later draws. A [Branch] reseeds every stream at an instant.
+//
 // What fails a run, with the names of the tasks: a panic, a Goexit, locking a held
 // task.Mutex, two lock classes taken in both orders, parking or ending with a Mutex held, a
 // deadlock, and many steps that lead nowhere.

@@ -22,10 +22,8 @@ func (s *Scheduler) pick(r uint64) int {
 			}
 		}
 	}
-	if s.gaps.change > 0 {
-		if s.gaps.change--; s.gaps.change == 0 {
-			s.changePoint(s.runnable[i], r)
-		}
+	if p := s.runnable[i]; s.cfg.Policy != Random && p.streams.disturbances.oneIn(s.cfg.ChangeEvery) {
+		s.changePoint(p, r)
 	}
 	return i
 }
@@ -42,15 +40,12 @@ func (s *Scheduler) highest() int {
 
 // changePoint demotes the task that runs now, or makes it the victim.
 func (s *Scheduler) changePoint(p *proc, r uint64) {
-	s.gaps.change = s.gap(s.cfg.ChangeEvery)
 	switch s.cfg.Policy {
 	case Priorities:
 		s.lowest--
 		p.priority = s.lowest
 	case Starve:
 		s.victim = p.id
-	default:
-		return
 	}
 	s.log.Add(trace.Policy, uint64(s.cfg.Policy), p.id, r)
 }
@@ -59,12 +54,9 @@ func (s *Scheduler) changePoint(p *proc, r uint64) {
 func (s *Scheduler) ready(p *proc, why reason) {
 	s.heap.remove(&p.ev)
 	p.reason = why
-	if s.gaps.hold > 0 {
-		if s.gaps.hold--; s.gaps.hold == 0 {
-			s.gaps.hold = s.gap(s.cfg.HoldEvery)
-			s.hold(p)
-			return
-		}
+	if p.streams.holds.oneIn(s.cfg.HoldEvery) {
+		s.hold(p)
+		return
 	}
 	s.enqueue(p)
 }
@@ -72,7 +64,7 @@ func (s *Scheduler) ready(p *proc, why reason) {
 // hold keeps p from running for a time of which four times as long is half as likely: five
 // microseconds or more, and seconds once in some hundred times.
 func (s *Scheduler) hold(p *proc) {
-	r := s.rng.Uint64()
+	r := p.streams.holds.Uint64()
 	scale := int64(5_000) << (2 * min(bits.TrailingZeros32(uint32(r)), 10))
 	ns := min(scale+int64(r>>40)*(3*scale>>24), s.cfg.HoldMaxNs)
 	p.state = held
@@ -92,12 +84,5 @@ func (s *Scheduler) enqueue(p *proc) {
 
 // exploreNow reports whether the running task is to yield at this point.
 func (s *Scheduler) exploreNow() bool {
-	if s.gaps.yield == 0 || s.cur == nil || len(s.cur.locks) > 0 {
-		return false
-	}
-	if s.gaps.yield--; s.gaps.yield > 0 {
-		return false
-	}
-	s.gaps.yield = s.gap(s.cfg.YieldEvery)
-	return true
+	return s.cur != nil && len(s.cur.locks) == 0 && s.cur.streams.disturbances.oneIn(s.cfg.YieldEvery)
 }

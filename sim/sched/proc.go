@@ -42,6 +42,7 @@ type proc struct {
 	onTime   reason // what it returns if its event comes first
 	ev       event  // its deadline, spurious wake or end of hold
 	priority int64
+	streams  *taskStreams
 	locks    []*task.Mutex // held, in the order of locking
 	lockBuf  [4]*task.Mutex
 	returned bool

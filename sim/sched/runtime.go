@@ -116,7 +116,8 @@ func (rt *Runtime) Start(t *task.T, fn func(t *task.T)) {
 	}
 	s.nextProc++
 	p.id = s.nextProc
-	p.priority = int64(s.rng.Uint64() >> 2)
+	p.streams = s.streamsOf(rt.machine, t.Name())
+	p.priority = int64(p.streams.picks.Uint64() >> 2)
 	p.prev = rt.last
 	if rt.last == nil {
 		rt.first = p
@@ -169,12 +170,9 @@ func (rt *Runtime) Yield(t *task.T) {
 // park leaves p waiting until the simulated instant, or until a spurious wake before it.
 func (s *Scheduler) park(p *proc, at clock.Instant) {
 	p.state, p.onTime = parked, task.TimedOut
-	if s.gaps.spurious > 0 {
-		if s.gaps.spurious--; s.gaps.spurious == 0 {
-			s.gaps.spurious = s.gap(s.cfg.SpuriousEvery)
-			if early := s.now + 1 + clock.Instant(s.rng.Uint64()%2e6); early < at {
-				at, p.onTime = early, task.Woken
-			}
+	if r := p.streams.disturbances; r.oneIn(s.cfg.SpuriousEvery) {
+		if early := s.now + 1 + clock.Instant(r.Uint64()%2e6); early < at {
+			at, p.onTime = early, task.Woken
 		}
 	}
 	if at != clock.Never {

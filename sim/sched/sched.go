@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
+	"slices"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -29,8 +30,10 @@ type Scheduler struct {
 	streams  uint64
 	boots    map[string]int
 
-	rng    *rand.PCG
-	gaps   gaps
+	keying keying
+	byName map[string]*rand.Rand
+	byTask map[[2]string]*taskStreams
+
 	victim uint64
 	lowest int64
 	order  lockOrder
@@ -46,17 +49,15 @@ type Scheduler struct {
 	failure *Failure
 }
 
-// gaps count down to the next disturbance of each kind; zero is never.
-type gaps struct {
-	hold, spurious, yield, change int
-}
-
 // New returns a scheduler at simulated time zero. log may be nil.
 func New(seed uint64, cfg Config, log *trace.Log) *Scheduler {
 	if log == nil {
 		log = new(trace.Log)
 	}
-	s := &Scheduler{seed: seed, log: log, boots: map[string]int{}, rng: rand.NewPCG(split(seed, "scheduler"))}
+	s := &Scheduler{
+		seed: seed, log: log, boots: map[string]int{},
+		byName: map[string]*rand.Rand{}, byTask: map[[2]string]*taskStreams{},
+	}
 	log.Add(trace.Seed, seed, 0, 0)
 	s.SetConfig(cfg)
 	s.world = s.NewRuntime("world", ClockParams{})
@@ -72,16 +73,7 @@ func (s *Scheduler) SetConfig(cfg Config) {
 		cfg.EpochMs = s.cfg.EpochMs
 	}
 	s.cfg = cfg
-	s.gaps = gaps{s.gap(cfg.HoldEvery), s.gap(cfg.SpuriousEvery), s.gap(cfg.YieldEvery), s.gap(cfg.ChangeEvery)}
 	s.log.Add(trace.Policy, uint64(cfg.Policy), 0, 0)
-}
-
-// gap draws the distance to the next of something that happens one time in n.
-func (s *Scheduler) gap(n int) int {
-	if n <= 0 {
-		return 0
-	}
-	return 1 + int(s.rng.Uint64()%uint64(2*n-1))
 }
 
 // Seed is the run's seed.
@@ -105,6 +97,15 @@ func (s *Scheduler) Current() *task.T {
 		return nil
 	}
 	return s.cur.t
+}
+
+// CurrentMachine is the machine of the running task. It is "" in a callback, and while a killed
+// task is unwound.
+func (s *Scheduler) CurrentMachine() string {
+	if s.cur == nil || s.muted() {
+		return ""
+	}
+	return s.cur.rt.machine
 }
 
 // Progress tells the livelock detector that something useful happened: an operation of a
@@ -278,7 +279,9 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 }
 
 func (s *Scheduler) advance(to clock.Instant) {
-	s.now = to
+	if s.now = to; to >= s.keying.next && s.keying.window > 0 {
+		s.keying.advance(to)
+	}
 	s.log.SetNow(int64(to))
 }
 
@@ -289,6 +292,10 @@ func (s *Scheduler) anyAlive() bool {
 		}
 	}
 	return false
+}
+
+func (s *Scheduler) anyHeld() bool {
+	return slices.ContainsFunc(s.heap.slots, func(x slot) bool { return x.e.p != nil && x.e.p.state == held })
 }
 
 // fire makes the event at the top of the heap happen.
@@ -319,10 +326,10 @@ func (s *Scheduler) step() {
 	if s.countStep(); s.failure != nil {
 		return
 	}
-	r := s.rng.Uint64()
+	last := len(s.runnable) - 1
+	r := s.runnable[last].streams.picks.Uint64()
 	i := s.pick(r)
 	p := s.runnable[i]
-	last := len(s.runnable) - 1
 	s.runnable[i], s.runnable[last] = s.runnable[last], nil
 	s.runnable = s.runnable[:last]
 
@@ -355,6 +362,8 @@ func (s *Scheduler) countStep() {
 	s.sinceProgress++
 	switch limit := s.cfg.LivelockSteps; {
 	case limit <= 0:
+	case s.sinceCall > limit && s.anyHeld():
+		s.sinceCall = 0 // the busy tasks may be waiting for the one that is held back
 	case s.sinceCall > limit:
 		s.fail(Livelock, fmt.Sprintf("%d steps without a callback", s.sinceCall), "")
 	case s.marked && s.sinceProgress > 4*limit:

@@ -587,14 +587,17 @@ func TestDisturbancesHappenAtTheirRates(t *testing.T) {
 			}
 		}
 	})
-	spawn(rt, "two", func(t *task.T) {
-		for range 200_000 {
-			if inside {
-				preempted++
+	// Several tasks watch, because each of them is held back most of the time.
+	for range 20 {
+		spawn(rt, "watcher", func(t *task.T) {
+			for range 10_000 {
+				if inside {
+					preempted++
+				}
+				t.Park(t.Now() + 1e5)
 			}
-			t.Park(t.Now() + 1e5)
-		}
-	})
+		})
+	}
 	s.Run(nil, clock.Never)
 	if s.Failure() != nil {
 		t.Fatal(s.Failure())

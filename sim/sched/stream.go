@@ -1,8 +1,11 @@
 package sched
 
 import (
+	"cmp"
+	"math"
 	"math/bits"
 	"math/rand/v2"
+	"strings"
 
 	"seedlog/sim/trace"
 )
@@ -21,33 +24,131 @@ func split(seed uint64, name string) (uint64, uint64) {
 // independent: what one of them draws shifts nothing in another.
 func Stream(seed uint64, name string) *rand.Rand { return rand.New(rand.NewPCG(split(seed, name))) }
 
-// source is a stream whose draws are events of the trace.
+// streamKind says when a stream starts anew. All kinds do at a branch.
+type streamKind uint8
+
+const (
+	sequential streamKind = iota
+	timed                 // in each window
+	noise                 // in each window, and differently under each schedule
+)
+
+// source is a named stream of a run.
 type source struct {
-	pcg *rand.PCG
-	log *trace.Log
-	id  uint64
+	s    *Scheduler
+	kind streamKind
+	name [2]uint64
+	// successor, unless it is zero, replaces name after the first window.
+	successor [2]uint64
+	step      uint64
+	id        uint64 // in the trace; 0 if draws are not traced
+
+	pcg        rand.PCG
+	epoch, key uint64 // with which pcg was seeded
 }
 
-func (s *source) Uint64() uint64 {
-	v := s.pcg.Uint64()
-	s.log.Add(trace.Draw, s.id, v, 0)
+func (s *Scheduler) newSource(kind streamKind, name string) *source {
+	src := &source{s: s, kind: kind, epoch: s.keying.epoch}
+	src.name[0], src.name[1] = split(s.seed, name)
+	src.restart()
+	return src
+}
+
+func (src *source) currentKey() uint64 {
+	k := &src.s.keying
+	switch src.kind {
+	case timed:
+		return mix(k.salt, k.window)
+	case noise:
+		return mix(mix(k.salt, k.window), k.schedule)
+	}
+	return mix(k.salt, src.step)
+}
+
+func (src *source) restart() {
+	src.key = src.currentKey()
+	src.pcg.Seed(src.name[0]^src.key, src.name[1]^mix(src.key, 0))
+}
+
+func (src *source) Uint64() uint64 {
+	if epoch := src.s.keying.epoch; src.epoch != epoch {
+		if src.epoch = epoch; src.key != src.currentKey() {
+			src.name = cmp.Or(src.successor, src.name)
+			src.restart()
+		}
+	}
+	v := src.pcg.Uint64()
+	if src.id != 0 {
+		src.s.log.Add(trace.Draw, src.id, v, 0)
+	}
 	return v
+}
+
+// oneIn draws true one time in n, and never for 0.
+func (src *source) oneIn(n int) bool { return n > 0 && src.Uint64() <= math.MaxUint64/uint64(n) }
+
+// traced returns a new stream whose draws are events of the trace.
+func (s *Scheduler) traced(kind streamKind, name string) *source {
+	s.streams++
+	s.log.AddString(trace.Stream, s.streams, name)
+	src := s.newSource(kind, name)
+	src.id = s.streams
+	return src
 }
 
 // Stream is the stream of the name under the run's seed; its draws go to the trace. Asking
 // for a name again begins the same stream anew.
-func (s *Scheduler) Stream(name string) *rand.Rand {
-	s.streams++
-	s.log.AddString(trace.Stream, s.streams, name)
-	return rand.New(&source{pcg: rand.NewPCG(split(s.seed, name)), log: s.log, id: s.streams})
+func (s *Scheduler) Stream(name string) *rand.Rand { return rand.New(s.traced(sequential, name)) }
+
+// Stepped is Stream for an actor that works in steps. After each call of next, the draws depend on
+// the number of the step and not on how many draws earlier steps made.
+func (s *Scheduler) Stepped(name string) (r *rand.Rand, next func()) {
+	src := s.traced(sequential, name)
+	return rand.New(src), func() {
+		src.step++
+		src.restart()
+	}
 }
 
-// Rand is the stream of the name of this incarnation.
-func (rt *Runtime) Rand(name string) *rand.Rand { return rt.s.Stream(rt.name + "/" + name) }
+// Timed is a stream for choices that are made all the time, such as which messages are lost. After
+// StartWindows it starts anew in each [Window], so one draw more or less changes only the rest of
+// that window. Asking for a name again returns the same stream.
+func (s *Scheduler) Timed(name string) *rand.Rand { return s.shared(timed, name) }
+
+// Noise is Timed for small differences in timing. Only these streams depend on the schedule.
+func (s *Scheduler) Noise(name string) *rand.Rand { return s.shared(noise, name) }
+
+func (s *Scheduler) shared(kind streamKind, name string) *rand.Rand {
+	if s.byName[name] == nil {
+		s.byName[name] = rand.New(s.traced(kind, name))
+	}
+	return s.byName[name]
+}
+
+// Rand is the stream of the name of this incarnation. It is timed. After the window in which it was
+// created, its draws do not depend on how often the machine has restarted.
+func (rt *Runtime) Rand(name string) *rand.Rand {
+	src := rt.s.traced(timed, rt.name+"/"+name)
+	src.successor[0], src.successor[1] = split(rt.s.seed, rt.machine+"/"+name)
+	return rand.New(src)
+}
+
+// taskStreams are the scheduler's draws for the tasks of one machine whose names differ only in
+// numbers. Numbers count connections and the like, so they shift when a run loses a part.
+type taskStreams struct{ picks, disturbances, holds *source }
+
+func (s *Scheduler) streamsOf(machine, task string) *taskStreams {
+	key := [2]string{machine, strings.TrimRight(task, "0123456789")}
+	if s.byTask[key] == nil {
+		name := machine + "/" + key[1]
+		s.byTask[key] = &taskStreams{s.newSource(noise, "picks/"+name), s.newSource(noise, "disturbances/"+name), s.newSource(timed, "holds/"+name)}
+	}
+	return s.byTask[key]
+}
 
 // Entropy is the source of identifiers of this incarnation.
 func (rt *Runtime) Entropy(name string) func([]byte) {
-	r := rt.Rand(name)
+	r := rt.s.Stream(rt.name + "/" + name)
 	return func(p []byte) {
 		for len(p) > 0 {
 			v := r.Uint64()

@@ -1,6 +1,7 @@
 package simdisk
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -85,7 +86,6 @@ type faultState struct {
 	fired, effective int64
 	rng              *rand.Rand
 	every            int64 // mean number of calls between two faults; 0: off
-	left             int64
 	match            func(path string) bool
 	armed            []*Injection
 }
@@ -105,10 +105,7 @@ type Injection struct {
 // match chooses (nil: any).
 func (d *Disk) SetRate(f Fault, every int64, match func(path string) bool) {
 	s := &d.faults[f]
-	s.every, s.match, s.left = every, match, 0
-	if every > 0 {
-		s.left = s.gap()
-	}
+	s.every, s.match = every, match
 }
 
 // OnReuse registers what is called when an incarnation writes a file again of which a write
@@ -146,8 +143,11 @@ func (d *Disk) CalmDown() {
 	d.readOnly, d.noDescriptors, d.held = false, false, hold{}
 }
 
-// gap draws the number of calls to the next fault; uniform, so that no float decides.
-func (s *faultState) gap() int64 { return 1 + s.rng.Int64N(2*s.every) }
+// due draws whether the rate hits a call, with odds of 1 in every+1/2. Each call makes its own draw,
+// so a fault that is left out does not move the next one.
+func (s *faultState) due() bool {
+	return s.every > 0 && s.rng.Uint64() < math.MaxUint64/uint64(2*s.every+1)*2
+}
 
 // fires decides whether the fault happens to this call.
 func (d *Disk) fires(f Fault, path string) bool {
@@ -165,10 +165,8 @@ func (d *Disk) fires(f Fault, path string) bool {
 		s.armed = append(s.armed[:i], s.armed[i+1:]...)
 		break
 	}
-	if s.every > 0 && (s.match == nil || s.match(path)) {
-		if s.left--; s.left <= 0 {
-			s.left, hit = s.gap(), true
-		}
+	if s.due() && (s.match == nil || s.match(path)) {
+		hit = true
 	}
 	if hit {
 		s.fired++

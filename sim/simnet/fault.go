@@ -1,6 +1,7 @@
 package simnet
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"seedlog/sim/trace"
@@ -133,14 +134,24 @@ func (n *Net) prune() {
 	n.pruneAt = 2*len(kept) + 64
 }
 
-// pick draws an established connection, and one of its ends.
+// pick draws an established connection, and one of its ends. Each connection draws a rank by its link
+// and its place there, so the choice stays the same when connections on other links come and go.
 func (n *Net) pick() *end {
 	n.prune()
 	if len(n.open) == 0 {
 		return nil
 	}
 	r := n.faults.Uint64()
-	e := n.open[(r>>1)%uint64(len(n.open))]
+	var e *end
+	var best uint64
+	places := make(map[*link]uint64)
+	for _, c := range n.open {
+		l := c.out.l
+		places[l]++
+		if rank := rand.NewPCG(r^l.key, places[l]).Uint64(); rank >= best {
+			e, best = c, rank
+		}
+	}
 	if r&1 == 1 {
 		e = e.peer
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"seedlog/clock"
+	"seedlog/sim/sched"
 	"seedlog/sim/trace"
 )
 
@@ -21,8 +22,9 @@ type link struct {
 
 	refusesUntil clock.Instant // new connections
 
+	key               uint64 // a hash of the names of the machines
 	latency, loss     *rand.Rand
-	tail, lost, reset countdown
+	tail, lost, reset *rand.Rand
 	split, rebind     countdown
 }
 
@@ -40,12 +42,29 @@ func (n *Net) link(from, to string) *link {
 		name := "net/" + from + ">" + to
 		l = &link{
 			n: n, from: from, to: to, id: uint64(len(n.linkList) + 1),
-			latency: n.s.Stream(name + "/latency"), loss: n.s.Stream(name + "/loss"),
+			key: sched.Stream(0, name).Uint64(), latency: n.s.Noise(name + "/latency"), loss: n.s.Noise(name + "/pieces"),
+			tail: n.s.Timed(name + "/tail"), lost: n.s.Timed(name + "/loss"), reset: n.s.Timed(name + "/reset"),
 		}
 		n.links[[2]string{from, to}] = l
 		n.linkList = append(n.linkList, l)
 	}
 	return l
+}
+
+// Permit makes fn decide whether a drawn Tail, Loss or Reset on a link happens. A refusal shifts
+// no other draw.
+func (n *Net) Permit(fn func(f Fault, from, to string) bool) { n.permit = fn }
+
+// strikes draws whether a fault hits one piece in every. If so, it returns a stream for its size.
+func (l *link) strikes(f Fault, every int, r *rand.Rand) *rand.Rand {
+	if every <= 0 {
+		return nil
+	}
+	v := r.Uint64()
+	if v%uint64(every) != 0 || l.n.permit != nil && !l.n.permit(f, l.from, l.to) {
+		return nil
+	}
+	return rand.New(rand.NewPCG(v, l.key))
 }
 
 // delay draws how long one message takes.
@@ -55,8 +74,8 @@ func (l *link) delay() int64 {
 	if span := c.LatencyMaxNs - c.LatencyMinNs; span > 0 {
 		d += int64(l.latency.Uint64() % uint64(span))
 	}
-	if l.tail.hit(c.TailEvery, l.loss) {
-		d += logUniform(l.loss, int64(time.Millisecond), max(c.TailMaxNs, int64(2*time.Millisecond)))
+	if size := l.strikes(Tail, c.TailEvery, l.tail); size != nil {
+		d += logUniform(size, int64(time.Millisecond), max(c.TailMaxNs, int64(2*time.Millisecond)))
 		l.n.count(Tail, true)
 	}
 	return d
@@ -70,8 +89,8 @@ func (l *link) arrival(size int) clock.Instant {
 		at = l.free
 	}
 	at += clock.Instant(l.delay())
-	if l.lost.hit(l.n.cfg.LossEvery, l.loss) {
-		at += clock.Instant(int64(200*time.Millisecond) << l.loss.IntN(6))
+	if size := l.strikes(Loss, l.n.cfg.LossEvery, l.lost); size != nil {
+		at += clock.Instant(int64(200*time.Millisecond) << size.IntN(6))
 		l.n.count(Loss, true)
 	}
 	return at

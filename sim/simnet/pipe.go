@@ -63,7 +63,7 @@ func (p *pipe) grow(n int) []byte {
 
 // send puts a piece on its way. Its bytes, if it has any, are in the queue.
 func (p *pipe) send(pc piece) {
-	if p.l.reset.hit(p.l.n.cfg.ResetEvery, p.l.loss) && pc.kind == data {
+	if pc.kind == data && p.l.strikes(Reset, p.l.n.cfg.ResetEvery, p.l.reset) != nil {
 		pc.kind = broken
 	}
 	pc.at = max(p.l.arrival(pc.n), p.last)

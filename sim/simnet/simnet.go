@@ -48,6 +48,7 @@ type Net struct {
 	lastConn uint64
 	faults   *rand.Rand // which connection a fault hits
 	counts   [numFaults]Count
+	permit   func(f Fault, from, to string) bool
 	tap      func(Write) Fate
 	watch    func(Write)
 }
@@ -57,7 +58,7 @@ func New(s *sched.Scheduler, cfg Config) *Net {
 	return &Net{
 		s: s, log: s.Log(), cfg: cfg,
 		machines: map[string]*machine{}, links: map[[2]string]*link{},
-		faults: s.Stream("net/faults"),
+		faults: s.Timed("net/faults"),
 	}
 }
 

@@ -125,12 +125,11 @@ func (p *Plan) After(d time.Duration, fn func()) {
 
 // supervise is the operator: it restarts a process that ended or lost a directory.
 func (p *Plan) supervise() {
-	rng := p.Run.Rand("operator")
 	var look func()
 	look = func() {
 		p.thinOut()
 		for _, s := range p.Run.Servers {
-			p.look(s, rng)
+			p.look(s, p.Run.World.Sched.Timed("operator/"+s.Name))
 		}
 		p.After(500*time.Millisecond, look)
 	}
@@ -173,7 +172,7 @@ func (p *Plan) Has(name string) bool {
 // Crash ends the process and schedules its return.
 func (p *Plan) Crash(s *harness.Server, power bool) {
 	s.Crash(power)
-	p.BootIn(s, harness.LogUniform(p.Run.Rand(s.Where(fmt.Sprintf("boot%d", s.Boots))), time.Millisecond, 3*time.Second))
+	p.BootIn(s, harness.LogUniform(p.Run.World.Sched.Timed("boot/"+s.Name), time.Millisecond, 3*time.Second))
 }
 
 // BootIn starts a stopped server after a delay.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/sched"
 )
 
 // stallLocks makes the tasks of one node stop now and then before they take locks of a few classes.
@@ -12,7 +13,7 @@ import (
 func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
 	s, hooks := p.PickServer(rng), p.Run.World.Sched.Hooks()
 	until, longest := p.Run.World.Now().Add(3*time.Second), harness.LogUniform(rng, time.Millisecond, time.Second)
-	chosen := make(map[string]bool)
+	seed, streams := rng.Uint64(), make(map[string]*rand.Rand) // nil for a class that does not stall
 	p.Run.Prompt = false
 	p.Run.NoteFault(s.Name, "tasks stall at locks for up to %v", longest)
 	hooks.Stall = func(machine, class string) time.Duration {
@@ -22,13 +23,17 @@ func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
 		if machine != s.Name {
 			return 0
 		}
-		if _, drawn := chosen[class]; !drawn {
-			chosen[class] = rng.IntN(6) == 0
+		stalls, drawn := streams[class]
+		if !drawn {
+			if sched.Stream(seed, class).IntN(6) == 0 {
+				stalls = p.Run.World.Sched.Timed("stall/" + machine + "/" + class)
+			}
+			streams[class] = stalls
 		}
-		if !chosen[class] || rng.IntN(16) > 0 {
+		if stalls == nil || stalls.IntN(16) > 0 {
 			return 0
 		}
-		return harness.LogUniform(rng, longest/16, longest)
+		return harness.LogUniform(stalls, longest/16, longest)
 	}
 	return true, s.Up()
 }

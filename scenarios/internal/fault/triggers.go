@@ -3,6 +3,7 @@ package fault
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 )
 
@@ -117,8 +119,18 @@ func (p *Plan) on(match func(signal) bool, fire func(signal)) {
 
 // onRare is on for a random signal among those that match. The n-th signal of a kind is taken with
 // a probability of 1/(4n), so a kind that happens once competes with one that happens all the time.
+// Each kind of signal on each machine has its own stream, so other signals do not shift the choice.
 func (p *Plan) onRare(rng *rand.Rand, match func(signal) bool, fire func(signal)) {
-	p.on(func(s signal) bool { return match(s) && rng.IntN(4*p.triggers.seen[s.signalKind]) == 0 }, fire)
+	seed, streams := rng.Uint64(), make(map[signal]*rand.Rand)
+	p.on(func(s signal) bool {
+		if !match(s) {
+			return false
+		}
+		if streams[s] == nil {
+			streams[s] = sched.Stream(seed, fmt.Sprint(s.signalKind, s.op, s.machine, s.peer, s.partition))
+		}
+		return streams[s].Uint64() <= math.MaxUint64/uint64(4*p.triggers.seen[s.signalKind])
+	}, fire)
 }
 
 // chain strikes right after a signal, up to three times in a row. Later steps prefer signals from

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -37,6 +38,9 @@ type Part struct {
 // Reduction restricts a random run to some of its parts.
 type Reduction struct {
 	Parts []Part `json:"parts"`
+	// Windows restricts repeating faults, by name, to some windows of time. Window 1 is the first
+	// sched.Window of the safety phase, and window 0 is the time before it.
+	Windows map[string][]int `json:"windows,omitempty"`
 	// Length is the simulated duration of the safety phase.
 	Length time.Duration `json:"length_ns"`
 	// Variant, unless it is 0, selects another task schedule and other choices of the clients.
@@ -62,6 +66,12 @@ type Gate struct {
 	removed bool
 	count   func() int
 	client  int
+	// permitted lists the windows in which the part may act; nil is all.
+	permitted []int
+	// acted has the window of each action of a fault.
+	acted []int
+	// window is when the gate was last open.
+	window int
 }
 
 // Gate returns the gate of a part. The name must not depend on which other parts exist.
@@ -73,7 +83,7 @@ func (r *Run) Gate(kind PartKind, name string) *Gate {
 	if red := r.Options.Reduction; red != nil {
 		i := slices.IndexFunc(red.Parts, func(p Part) bool { return p.Name == name })
 		if g.removed = i < 0; !g.removed {
-			g.usage.Part = red.Parts[i]
+			g.usage.Part, g.permitted = red.Parts[i], red.Windows[name]
 		}
 	}
 	if r.gateByName == nil {
@@ -91,14 +101,15 @@ func (g *Gate) CountWith(count func() int) *Gate {
 
 // Open reports whether the part may act now.
 func (g *Gate) Open() bool {
-	u, now := &g.usage, g.r.sinceSafetyStart()
-	if g.count != nil {
-		u.Count = g.count()
+	g.refresh()
+	u, now, window := &g.usage, g.r.sinceSafetyStart(), 0
+	if g.r.safetyStart != 0 {
+		window = 1 + int(now/sched.Window)
 	}
-	if g.removed || now < u.From || u.Limit > 0 && u.Count >= u.Limit {
+	if g.removed || now < u.From || u.Limit > 0 && u.Count >= u.Limit || g.permitted != nil && !slices.Contains(g.permitted, window) {
 		return false
 	}
-	u.Last = now
+	u.Last, g.window = now, window
 	return true
 }
 
@@ -109,6 +120,16 @@ func (g *Gate) Pass() bool {
 	}
 	g.usage.Count++
 	return true
+}
+
+// refresh accounts for what the part has done since its gate was last open.
+func (g *Gate) refresh() {
+	if g.count != nil {
+		g.usage.Count = g.count()
+	}
+	for g.usage.Kind == FaultPart && len(g.acted) < g.usage.Count {
+		g.acted = append(g.acted, g.window)
+	}
 }
 
 // Partitions returns how many of a topic's drawn partitions the run keeps. 0 removes the topic.
@@ -132,9 +153,12 @@ func (r *Run) StartClient(name string, start func()) bool {
 	return true
 }
 
-// enough returns a client's Env.Enough. Each call is a step of a workload's client.
-func (r *Run) enough(name string, id int) func() bool {
-	return func() bool {
+// clientStream returns a client's Env.Rand and Env.Enough. Each call of enough is a step of the
+// client, which draws the same whatever retries the steps before it needed.
+func (r *Run) clientStream(name string, id int) (rng *rand.Rand, enough func() bool) {
+	rng, nextStep := r.World.Sched.Stepped(r.variant(name))
+	return rng, func() bool {
+		nextStep()
 		g := r.gateByName[name]
 		if g != nil {
 			g.client = id
@@ -163,6 +187,7 @@ func (r *Run) variant(stream string) string {
 func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	r.World.Phase("safety")
 	r.safetyStart = r.World.Now()
+	extended := r.startWindows()
 	start()
 	// A cluster that is mostly down or retrying does little that is new, so simulated time and the
 	// number of events end the phase, too.
@@ -170,14 +195,17 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	red, limit := r.Options.Reduction, max(20*time.Second, time.Duration(r.Ops)*40*time.Millisecond)
 	if red != nil {
 		limit = red.Length
+	} else if branches := r.Branches(); len(branches) > 0 {
+		limit = max(limit, branches[len(branches)-1].At+branchLength)
 	}
 	r.World.Run(func() bool {
 		if red != nil {
-			r.World.Net.SetConfig(r.network())
+			// With fewer faults the clients get more done. That must not end the phase before the faults that remain.
+			return r.sinceSafetyStart() >= limit || r.Rec.Ops() >= 8*max(r.Ops, defaultOps) || r.Aborted()
 		}
-		return r.Rec.Ops() >= r.Ops || red == nil && (clientsDone() || r.World.Trace.Count() > lastEvent) || r.Aborted()
+		return !extended() && (r.Rec.Ops() >= r.Ops || clientsDone() || r.World.Trace.Count() > lastEvent) || r.Aborted()
 	}, limit)
-	r.safetyLength = r.sinceSafetyStart()
+	r.safetyLength, r.safetyAborted = r.sinceSafetyStart(), r.Aborted()
 }
 
 func (r *Run) sinceSafetyStart() time.Duration {
@@ -198,37 +226,31 @@ func (r *Run) reduceNoise(sc sched.Config, drawn simnet.Config) (sched.Config, s
 	if red := r.Options.Reduction; red != nil {
 		sc.StepMaxNs += int64(red.Variant)
 	}
-	rate := func(f simnet.Fault, every int) func() int {
-		g := r.Gate(FaultPart, f.String()).CountWith(func() int {
-			if every == 0 || r.World == nil {
-				return 0
-			}
-			return int(r.World.Net.Count(f).Fired)
-		})
-		return func() int {
-			if !g.Open() {
-				return 0
-			}
-			return every
+	return sc, drawn
+}
+
+// permitOnLink is the gate of the network's repeating faults. Each link has its own part.
+func (r *Run) permitOnLink(f simnet.Fault, from, to string) bool {
+	return r.Gate(FaultPart, fmt.Sprintf("%v@%s>%s", f, from, to)).Pass()
+}
+
+// activity lists the window of each action of each fault.
+func (r *Run) activity() map[string][]int {
+	windows := make(map[string][]int)
+	for _, g := range r.gates {
+		if g.refresh(); len(g.acted) > 0 {
+			windows[g.usage.Name] = g.acted
 		}
 	}
-	tail, loss, reset := rate(simnet.Tail, drawn.TailEvery), rate(simnet.Loss, drawn.LossEvery), rate(simnet.Reset, drawn.ResetEvery)
-	r.network = func() simnet.Config {
-		nc := drawn
-		nc.TailEvery, nc.LossEvery, nc.ResetEvery = tail(), loss(), reset()
-		return nc
-	}
-	return sc, r.network()
+	return windows
 }
 
 // usage lists the parts that took part in the run.
 func (r *Run) usage() (parts []Usage) {
 	ops := r.Rec.OpsByClient()
 	for _, g := range r.gates {
+		g.refresh()
 		u := g.usage
-		if g.count != nil {
-			u.Count = g.count()
-		}
 		if u.Kind == ClientPart {
 			if u.Ops += ops[g.client]; u.Ops == 0 {
 				u.Ops = u.Count

@@ -23,6 +23,13 @@ type Options struct {
 	Log *trace.Log
 	// Reduction, unless it is nil, restricts a random scenario to some of its parts.
 	Reduction *Reduction
+	// Branches give a random scenario new randomness at some points.
+	Branches Branches
+	// Schedule, unless it is 0, runs the same faults and clients of a random scenario with other task
+	// orders and latencies.
+	Schedule uint64
+	// Locator, unless it is nil, follows the run while it executes.
+	Locator *Locator
 }
 
 // defaultOps is the default of Options.Ops.
@@ -36,6 +43,12 @@ func (o Options) Command() string {
 	}
 	if o.Ops != 0 && o.Ops != defaultOps {
 		s += fmt.Sprintf(" -ops=%d", o.Ops)
+	}
+	if o.Branches != "" {
+		s += " -branches=" + string(o.Branches)
+	}
+	if o.Schedule != 0 {
+		s += fmt.Sprintf(" -schedule=%d", o.Schedule)
 	}
 	return s + " -v"
 }
@@ -67,6 +80,10 @@ type Result struct {
 	// Parts and SafetyLength are what a Reduction can remove or shorten.
 	Parts        []Usage
 	SafetyLength time.Duration
+	// SafetyAborted is set if a violation ended the safety phase.
+	SafetyAborted bool
+	// Activity has, for each fault part, the window of each of its actions. See Reduction.Windows.
+	Activity map[string][]int
 
 	options  Options
 	timeline func() *timeline.Timeline
@@ -143,7 +160,7 @@ func (r *Result) Line() string {
 
 // Replay is the command that runs it again.
 func (r *Result) Replay() string {
-	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.options.Ops}.Command()
+	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.options.Ops, Branches: r.options.Branches, Schedule: r.options.Schedule}.Command()
 }
 
 // Report is the run's line. For a failure it adds the invariant in words, the violations, a short

@@ -79,12 +79,12 @@ type Run struct {
 	observers []func(s *Server, e event.Event)
 	checks    []Check
 
-	gates        []*Gate
-	gateByName   map[string]*Gate
-	network      func() simnet.Config // the configuration that the gates permit now
-	safetyStart  clock.Instant
-	safetyLength time.Duration
-	recording    *recording // nil unless the timeline is recorded
+	gates         []*Gate
+	gateByName    map[string]*Gate
+	safetyStart   clock.Instant
+	safetyLength  time.Duration
+	safetyAborted bool
+	recording     *recording // nil unless the timeline is recorded
 }
 
 // Check verifies a property of a random run and reports violations with Failf.
@@ -109,7 +109,7 @@ func (r *Run) Observe(fn func(s *Server, e event.Event)) { r.observers = append(
 func Execute(s Scenario, o Options, random bool) *Result {
 	res, _ := execute(s, o, random, false)
 	res.timeline = sync.OnceValue(func() *timeline.Timeline {
-		o.Log = new(trace.Log)
+		o.Log, o.Locator = new(trace.Log), nil
 		if again, t := execute(s, o, random, true); again.Trace == res.Trace {
 			return t
 		}
@@ -139,6 +139,11 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 	sc, nc = r.reduceNoise(sc, nc)
 	r.World = sim.New(o.Seed, sc, nc, o.Log)
 	defer r.World.Close()
+	r.World.Net.Permit(r.permitOnLink)
+	if o.Locator != nil {
+		o.Locator.r = r
+		defer func() { o.Locator.r = nil }()
+	}
 	r.Description = fmt.Sprintf("%v; %v", sc, nc)
 	r.Prompt = sc.HoldEvery == 0 || sc.HoldMaxNs <= int64(100*time.Millisecond)
 	r.World.OnEvent(r.saw)
@@ -160,7 +165,7 @@ func (r *Run) result(name string, began time.Time) *Result {
 		Seed: r.Options.Seed, Scenario: name, Draw: r.Description, Events: r.World.Trace.Count(), Sim: time.Duration(r.World.Now()),
 		Ops: r.Rec.Ops(), Trace: r.World.Trace.Hash(), Faults: r.faultCounts(), Probes: r.World.Probes(),
 		Verdict: r.Verdict, Failure: r.World.Failure(), Wall: time.Since(began),
-		Parts: r.usage(), SafetyLength: r.safetyLength, options: r.Options,
+		Parts: r.usage(), Activity: r.activity(), SafetyLength: r.safetyLength, SafetyAborted: r.safetyAborted, options: r.Options,
 	}
 	res.Verdict.Add(r.Rec.Tally())
 	if !res.OK() {
@@ -220,10 +225,11 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	r.ClientCount++
 	name := fmt.Sprintf("client%d", r.ClientCount)
 	group, iface := r.World.Client(name)
+	rng, enough := r.clientStream(name, r.ClientCount)
 	e := client.Env{
-		Net: iface, Addr: r.Servers[0].Addr(), Rand: r.Rand(r.variant(name)), Rec: r.Rec, ID: r.ClientCount, Name: name, RequestTimeout: timeout,
+		Net: iface, Addr: r.Servers[0].Addr(), Rand: rng, Rec: r.Rec, ID: r.ClientCount, Name: name, RequestTimeout: timeout,
 		GiveUp:    func(p int) bool { return r.Dead[p] },
-		Enough:    r.enough(name, r.ClientCount),
+		Enough:    enough,
 		OnRequest: func(req client.Request) { r.noteRequest(name, req) },
 		Prompt:    func() bool { return r.Prompt },
 	}

@@ -34,8 +34,8 @@ func instrument(r *harness.Run) {
 		rng, drawn := points[name]
 		odds := r.BuggifyOdds[name]
 		if !drawn {
-			if rng = r.Rand("buggify/" + name); rng.IntN(4) > 0 && odds == 0 {
-				rng = nil
+			if r.Rand("buggify/"+name).IntN(4) == 0 || odds > 0 {
+				rng = r.World.Sched.Timed("buggify calls/" + name)
 			}
 			points[name] = rng
 		}
@@ -50,7 +50,7 @@ func instrument(r *harness.Run) {
 }
 
 func scheduleAudits(r *harness.Run) {
-	rng := r.Rand("audits")
+	rng := r.World.Sched.Timed("audits")
 	refused, busyUntil := map[*harness.Server]simdisk.Counter{}, map[*harness.Server]clock.Instant{}
 	var audit func()
 	audit = func() {

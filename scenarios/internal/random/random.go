@@ -36,6 +36,7 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 	r.Description = fmt.Sprintf("%s; %s; %s; %s; %s", r.Description, knobText(r), strings.Join(r.TopicText, ", "), clients, p)
 	r.RunSafetyPhase(func() {
 		p.Start()
+		p.InjectAtBranches()
 		clients.StartWith(r.StartClient)
 	}, clients.Done)
 	r.Settle(clients.Done, func() {

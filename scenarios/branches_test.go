@@ -1,0 +1,64 @@
+package scenarios_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/scenarios"
+	"seedlog/sim/timeline"
+)
+
+func execute(t *testing.T, o scenarios.Options) *scenarios.Result {
+	t.Helper()
+	r, err := scenarios.Execute(o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
+// changes lists the node events of a run up to a time.
+func changes(r *scenarios.Result, until time.Duration) []timeline.Entry {
+	return slices.DeleteFunc(slices.Clone(r.Timeline().Entries), func(e timeline.Entry) bool { return e.Kind != timeline.Change || e.At > until })
+}
+
+func TestABranchKeepsTheRunUpToItsPoint(t *testing.T) {
+	o := scenarios.Options{Scenario: scenarios.ClusterOfThree, Seed: 2, Ops: 100}
+	parent := execute(t, o)
+	o.Branches = o.Branches.Add(scenarios.Branch{At: parent.SafetyLength / 2, Salt: 7, Node: "b1"})
+	child := execute(t, o)
+	point := parent.Timeline().Healed - parent.SafetyLength/2 - time.Millisecond
+	if before := changes(parent, point); len(before) == 0 || !slices.Equal(before, changes(child, point)) {
+		t.Errorf("the runs differ before the branch at %v", point)
+	}
+	if end := parent.Timeline().End; slices.Equal(changes(parent, end), changes(child, end)) {
+		t.Error("the runs are equal after the branch")
+	}
+	if again := execute(t, o); again.Trace != child.Trace {
+		t.Error("the branch does not replay")
+	}
+}
+
+func TestInvalidBranchesAreRefused(t *testing.T) {
+	for _, text := range []scenarios.Branches{"1s", "x/1/b1", "2s/1/,1s/1/", "-1s/1/", "1s/-1/", "1s/1/,", "2562047h/1/"} {
+		if _, err := scenarios.Execute(scenarios.Options{Branches: text}); err == nil {
+			t.Errorf("%q was accepted", text)
+		}
+	}
+}
+
+// Shrinking starts from this: a reduction that keeps every part is the run itself.
+func TestAReductionWithAllPartsRepeatsTheRun(t *testing.T) {
+	for seed := range uint64(4) {
+		o := scenarios.Options{Scenario: scenarios.ClusterOfThree, Seed: seed, Ops: 100}
+		whole := execute(t, o)
+		o.Reduction = &scenarios.Reduction{Length: whole.SafetyLength, Windows: whole.Activity}
+		for _, u := range whole.Parts {
+			o.Reduction.Parts = append(o.Reduction.Parts, u.Part)
+		}
+		if healed := whole.Timeline().Healed; !slices.Equal(changes(whole, healed), changes(execute(t, o), healed)) {
+			t.Errorf("seed %d differs from its reduction", seed)
+		}
+	}
+}

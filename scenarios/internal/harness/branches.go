@@ -1,0 +1,110 @@
+package harness
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"seedlog/sim/sched"
+)
+
+// Branch is a point after which a random run has new randomness.
+type Branch struct {
+	// At counts from the start of the safety phase.
+	At   time.Duration
+	Salt uint64
+	// Node names the machine on which something rare happened at that point. It may be empty.
+	Node string
+}
+
+// Branches lists the branches of a run in time order, as in "1.25s/7/b2,3s/41/b1". Each is
+// TIME/SALT/NODE. The empty list is the plain seed.
+type Branches string
+
+// Add returns the list with one more branch.
+func (b Branches) Add(next Branch) Branches {
+	if b != "" {
+		b += ","
+	}
+	return b + Branches(fmt.Sprintf("%d.%09ds/%d/%s", next.At/time.Second, next.At%time.Second, next.Salt, next.Node))
+}
+
+// List parses the branches.
+func (b Branches) List() (list []Branch, err error) {
+	if b == "" {
+		return nil, nil
+	}
+	earliest := time.Duration(0)
+	for text := range strings.SplitSeq(string(b), ",") {
+		at, rest, _ := strings.Cut(text, "/")
+		salt, node, _ := strings.Cut(rest, "/")
+		next := Branch{Node: node}
+		if next.At, err = time.ParseDuration(at); err == nil {
+			next.Salt, err = strconv.ParseUint(salt, 10, 64)
+		}
+		if err != nil || next.At < earliest || next.At > latestBranch {
+			return nil, fmt.Errorf("invalid branch %q: write TIME/SALT/NODE, in time order and with times from 0s to %v", text, latestBranch)
+		}
+		list, earliest = append(list, next), next.At
+	}
+	return list, nil
+}
+
+const (
+	latestBranch = 24 * time.Hour
+	// The safety phase goes on after its last branch until one of these limits is reached.
+	branchLength = 4 * time.Second
+	branchEvents = 100_000
+)
+
+// Branches returns the run's branches.
+func (r *Run) Branches() []Branch {
+	list, _ := r.Options.Branches.List() // scenarios.Execute has rejected an invalid list
+	return list
+}
+
+// startWindows hands the schedule and the branches to the scheduler. The function that it returns
+// reports whether the safety phase must go on because the last branch is recent or still to come.
+func (r *Run) startWindows() (extended func() bool) {
+	var points []sched.Branch
+	for _, b := range r.Branches() {
+		points = append(points, sched.Branch{At: b.At, Salt: b.Salt})
+	}
+	r.World.Sched.StartWindows(r.Options.Schedule, points)
+	if len(points) == 0 {
+		return func() bool { return false }
+	}
+	last, eventsAtLast := points[len(points)-1].At, r.World.Trace.Count()
+	return func() bool {
+		now, events := r.sinceSafetyStart(), r.World.Trace.Count()
+		if now <= last {
+			eventsAtLast = events
+		}
+		return now < last+branchLength && events < eventsAtLast+branchEvents
+	}
+}
+
+// Position is where a run is at some moment.
+type Position struct {
+	// Node is the machine whose task runs.
+	Node string
+	// At counts from the start of the safety phase. It is 0 before that, and stays at the phase's
+	// length after it.
+	At time.Duration
+}
+
+// Locator tells code outside a run, such as branch counters, where the run is.
+type Locator struct{ r *Run }
+
+// Locate returns the position, or false if no task of a node is running.
+func (l *Locator) Locate() (Position, bool) {
+	if l.r == nil || l.r.World == nil {
+		return Position{}, false
+	}
+	p := Position{Node: l.r.World.Sched.CurrentMachine(), At: l.r.safetyLength}
+	if p.At == 0 {
+		p.At = l.r.sinceSafetyStart()
+	}
+	return p, l.r.ServerNamed(p.Node) != nil
+}

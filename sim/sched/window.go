@@ -1,0 +1,58 @@
+package sched
+
+import (
+	"time"
+
+	"seedlog/clock"
+)
+
+// Window is the simulated time after which timed streams start anew. See [Scheduler.Timed].
+const Window = 50 * time.Millisecond
+
+// Branch is a point after which a run has new randomness.
+type Branch struct {
+	// At counts from the call of StartWindows. Everything up to that instant is unchanged.
+	At   time.Duration
+	Salt uint64
+}
+
+// keying is what the streams' seeds depend on besides the run's seed and their names.
+type keying struct {
+	origin   clock.Instant
+	window   uint64 // counts from 1; 0 before StartWindows
+	schedule uint64
+	salt     uint64   // of the branches so far
+	branches []Branch // still to come
+	// next is the first instant with another window or salt, and epoch counts those changes.
+	next  clock.Instant
+	epoch uint64
+}
+
+// StartWindows divides the time from now on into windows. A schedule other than 0 changes the
+// noise streams only. The branches, which must be in time order, change every stream.
+func (s *Scheduler) StartWindows(schedule uint64, branches []Branch) {
+	k := &s.keying
+	k.origin, k.schedule, k.branches = s.now, schedule, branches
+	k.advance(s.now)
+}
+
+func (k *keying) advance(now clock.Instant) {
+	elapsed := now.Sub(k.origin)
+	for len(k.branches) > 0 && k.branches[0].At < elapsed {
+		k.salt, k.branches = mix(k.salt+1, k.branches[0].Salt), k.branches[1:]
+	}
+	k.epoch++
+	k.window = 1 + uint64(elapsed/Window)
+	k.next = k.origin.Add(time.Duration(k.window) * Window)
+	if len(k.branches) > 0 {
+		k.next = min(k.next, k.origin.Add(k.branches[0].At+1))
+	}
+}
+
+// mix hashes two words with the finalizer of SplitMix64. mix(0, 0) is 0.
+func mix(a, b uint64) uint64 {
+	z := a*0x9e3779b97f4a7c15 + b
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	return z ^ z>>31
+}
