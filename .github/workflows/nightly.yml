@@ -25,12 +25,25 @@ jobs:
         with:
           go-version-file: go.mod
       - run: go build -o bin/ ./cmd/campaign
-      - name: Run fresh seeds
+      - uses: actions/cache/restore@v4
+        with:
+          path: corpus.json
+          key: corpus-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: corpus-${{ matrix.shard }}-
+      - name: Run fresh seeds and branches
         timeout-minutes: 345
         env:
           DURATION: ${{ inputs.duration || '5h' }}
           SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
-        run: bin/campaign run -duration "$DURATION" -shard "$SHARD" -seeds "${GITHUB_RUN_NUMBER}00000000-" -out results
+        run: bin/campaign run -duration "$DURATION" -shard "$SHARD" -seeds "${GITHUB_RUN_NUMBER}00000000-" -out results -corpus corpus.json
+      - name: List the guards that were never tripped
+        if: ${{ !cancelled() && hashFiles('corpus.json') != '' }}
+        run: bin/campaign coverage -corpus corpus.json > "results/guards-${{ matrix.shard }}.txt"
+      - uses: actions/cache/save@v4
+        if: ${{ !cancelled() && hashFiles('corpus.json') != '' }}
+        with:
+          path: corpus.json
+          key: corpus-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
       - uses: actions/upload-artifact@v5
         if: always()
         with:

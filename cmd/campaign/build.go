@@ -2,42 +2,139 @@ package main
 
 import (
 	"crypto/sha256"
+	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
+	"strings"
+
+	"seedlog/cmd/internal/instrument"
+	"seedlog/cmd/internal/mutant"
+	"seedlog/cmd/internal/overlay"
+	"seedlog/internal/guard"
+	"seedlog/internal/mutantswitch"
 )
 
-// build is the executable that workers run: this one, or a copy compiled with a mutant.
+// mutantDir holds the patches, from the repository's root.
+const mutantDir = "testdata/mutants"
+
+// build is the executables that workers run. It compiles only what this executable lacks.
 type build struct {
-	self, binary string
-	mutant       *mutant
-	tmp          string
+	self string
+	// shared runs without a mutant and with those in switched.
+	shared   string
+	switched map[string]bool
+	// own has the executables of other mutants.
+	own map[string]string
+	// counters is set if all of these count branches.
+	counters bool
+	tmp      string
 }
 
-func newBuild(mutantName string) (*build, error) {
-	self, err := os.Executable()
-	b := &build{self: self, binary: self}
-	if err != nil || mutantName == "" {
-		return b, err
+// newBuild prepares the shared executable. It then needs a call of include for each mutant.
+func newBuild(counters bool, mutants ...*mutant.Mutant) (b *build, err error) {
+	b = &build{counters: counters, own: make(map[string]string), switched: make(map[string]bool)}
+	if b.self, err = os.Executable(); err != nil {
+		return nil, err
 	}
-	root, err := os.Getwd()
+	b.shared = b.self
+	files := make(overlay.Files)
+	if slices.ContainsFunc(mutants, func(m *mutant.Mutant) bool { return !mutantswitch.Includes(m.Name) }) || b.lacksCounters() {
+		if files, b.switched, err = mutant.Switched(".", mutants); err != nil {
+			return nil, err
+		}
+	}
+	needed := b.lacksCounters()
+	for _, m := range mutants {
+		needed = needed || b.switched[m.Name] && !mutantswitch.Includes(m.Name)
+	}
+	if !needed {
+		for _, m := range mutants {
+			b.switched[m.Name] = mutantswitch.Includes(m.Name)
+		}
+		return b, nil
+	}
+	fmt.Fprintf(os.Stderr, "compiling the simulator: mutants=%d counters=%v\n", len(b.switched), counters)
+	if b.shared, err = b.compile("campaign", files); err == nil {
+		return b, nil
+	}
+	if b.remove(); len(b.switched) == 0 {
+		return nil, err
+	}
+	fmt.Fprintf(os.Stderr, "note: each mutant gets its own executable, because of %v\n", err)
+	return newBuild(counters)
+}
+
+// buildWith is the build for the named mutant, or for none.
+func buildWith(counters bool, name string) (*build, *mutant.Mutant, error) {
+	if name == "" {
+		b, err := newBuild(counters)
+		return b, nil, err
+	}
+	m, err := mutant.Read(filepath.Join(mutantDir, name+".patch"))
 	if err != nil {
-		return nil, err
+		return nil, nil, fmt.Errorf("cannot load the mutant; run this in the repository's root: %w", err)
 	}
-	if b.mutant, err = readMutant(filepath.Join("testdata", "mutants", mutantName+".patch")); err != nil {
-		return nil, fmt.Errorf("cannot load the mutant; run this in the repository's root: %w", err)
+	b, err := newBuild(counters, m)
+	if err != nil {
+		return nil, nil, err
 	}
-	if b.tmp, err = os.MkdirTemp("", "seedlog-mutant"); err != nil {
-		return nil, err
-	}
-	fmt.Fprintf(os.Stderr, "compiling with the mutant %s\n", mutantName)
-	b.binary = filepath.Join(b.tmp, "campaign")
-	if out, err := compile(root, b.tmp, b.mutant.Name, []*mutant{b.mutant}, "-o", b.binary, "./cmd/campaign"); err != nil {
+	if err := b.include(m); err != nil {
 		b.remove()
-		return nil, fmt.Errorf("%s does not compile: %w\n%s", mutantName, err, out)
+		return nil, nil, err
 	}
-	return b, nil
+	return b, m, nil
+}
+
+func (b *build) lacksCounters() bool { return b.counters && len(guard.Sites()) == 0 }
+
+// include compiles a mutant that the shared executable cannot switch on.
+func (b *build) include(m *mutant.Mutant) error {
+	if b.switched[m.Name] {
+		return nil
+	}
+	files, err := m.Apply(".")
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(os.Stderr, "compiling with the mutant %s\n", m.Name)
+	if b.own[m.Name], err = b.compile(m.Name, files); err != nil {
+		return fmt.Errorf("%s does not compile: %w", m.Name, err)
+	}
+	return nil
+}
+
+// exclude frees the disk space that include took.
+func (b *build) exclude(m *mutant.Mutant) {
+	if binary := b.own[m.Name]; binary != "" {
+		os.Remove(binary)
+		delete(b.own, m.Name)
+	}
+}
+
+func (b *build) compile(name string, files overlay.Files) (binary string, err error) {
+	if b.tmp == "" {
+		if b.tmp, err = os.MkdirTemp("", "seedlog-campaign"); err != nil {
+			return "", err
+		}
+	}
+	binary = filepath.Join(b.tmp, name)
+	return binary, compileSimulator(binary, files, b.counters)
+}
+
+func compileSimulator(binary string, files overlay.Files, counters bool) error {
+	if _, err := os.Stat("cmd/campaign/main.go"); err != nil {
+		return errors.New("compiling the simulator needs the repository's root as the working directory")
+	}
+	if counters {
+		if err := instrument.Tree(".", files, "node", "storage"); err != nil {
+			return err
+		}
+	}
+	return files.Build(".", "-o", binary, "./cmd/campaign")
 }
 
 func (b *build) remove() {
@@ -46,12 +143,50 @@ func (b *build) remove() {
 	}
 }
 
-func (b *build) worker() *worker { return workerOf(b.binary, "") }
+// worker returns a worker with the named mutant, or without any for "".
+func (b *build) worker(mutantName string) *worker {
+	if binary := b.own[mutantName]; binary != "" {
+		return workerOf(binary)
+	}
+	w := workerOf(b.shared)
+	w.env = append(w.env, mutantswitch.Variable+"="+mutantName)
+	return w
+}
 
-// id is a hash of this executable.
-func (b *build) id() (string, error) {
-	content, err := os.ReadFile(b.self)
+// fileHash identifies an executable.
+func fileHash(path string) (string, error) {
+	content, err := os.ReadFile(path)
 	return fmt.Sprintf("%.6x", sha256.Sum256(content)), err
+}
+
+// buildCommand writes an executable that needs no compiler for guided campaigns or for most mutants.
+func buildCommand(args []string) error {
+	f := flag.NewFlagSet("build", flag.ExitOnError)
+	out := f.String("o", "bin/campaign", "executable to write")
+	names := f.String("mutants", "", "mutants to compile in, separated by commas, or all")
+	counters := f.Bool("guided", true, "add the branch counters that guided search needs")
+	if err := parseFlags(f, args); err != nil {
+		return err
+	}
+	var list []*mutant.Mutant
+	var err error
+	if *names == "all" {
+		list, err = mutant.ReadAll(mutantDir, nil)
+	} else if *names != "" {
+		list, err = mutant.ReadAll(mutantDir, strings.Split(*names, ","))
+	}
+	if err != nil {
+		return err
+	}
+	files, included, err := mutant.Switched(".", list)
+	if err != nil {
+		return err
+	}
+	if err := compileSimulator(*out, files, *counters); err != nil {
+		return err
+	}
+	fmt.Printf("wrote %s with %d of %d mutants\n", *out, len(included), len(list))
+	return nil
 }
 
 // revision is the commit that this executable was built from, or "".

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/runpage"
 	"seedlog/scenarios"
 )
 
@@ -34,6 +35,7 @@ type campaign struct {
 
 	mu    sync.Mutex
 	shard *results.Shard
+	guide *guide // nil unless the search is guided
 	// repeat lists the runs that an earlier start did not finish.
 	repeat []uint64
 	// offered counts the groups that were considered for shrinking.
@@ -44,7 +46,7 @@ type campaign struct {
 func (c *campaign) run(plan results.Plan, workers int) (err error) {
 	c.shard = &results.Shard{Plan: plan}
 	if c.dir != "" {
-		if plan.Build, err = c.build.id(); err != nil {
+		if plan.Build, err = fileHash(c.build.self); err != nil {
 			return err
 		}
 		if c.store, c.shard, err = results.Open(c.dir, plan); err != nil {
@@ -71,17 +73,17 @@ func (c *campaign) run(plan results.Plan, workers int) (err error) {
 	}
 	wg.Wait()
 	s.Finished = ctx.Err() == nil
-	return errors.Join(append(errs, c.save())...)
+	return errors.Join(append(errs, c.save(), c.guide.save(true))...)
 }
 
 func (c *campaign) work(ctx context.Context) (err error) {
-	w := c.build.worker()
+	w := c.build.worker(c.shard.Plan.Mutant)
 	defer w.close()
 	for err == nil && ctx.Err() == nil {
 		if g, example := c.nextGroup(); g != nil {
 			err = c.shrink(ctx, w, g, example)
-		} else if n, ok := c.nextRun(); ok {
-			err = c.runSeed(ctx, w, n)
+		} else if j, ok := c.nextJob(); ok {
+			err = c.runJob(ctx, w, j)
 		} else {
 			break
 		}
@@ -89,19 +91,33 @@ func (c *campaign) work(ctx context.Context) (err error) {
 	return err
 }
 
-func (c *campaign) nextRun() (n uint64, ok bool) {
+// job is the plan's nth run, or else one that the corpus proposed. A kill may lose the latter.
+type job struct {
+	run     scenarios.Replay
+	planned bool
+	n       uint64
+}
+
+func (c *campaign) nextJob() (job, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	plan, n := c.shard.Plan, c.shard.Next
 	if len(c.repeat) > 0 {
 		n, c.repeat = c.repeat[0], c.repeat[1:]
-		return n, true
+		run, _ := plan.Run(n)
+		return job{run, true, n}, true
 	}
-	n = c.shard.Next
-	if _, ok := c.shard.Plan.Run(n); !ok || n > 0 && c.duration > 0 && time.Since(c.origin) >= c.duration {
-		return 0, false
+	run, ok := plan.Run(n)
+	if !ok || n > 0 && c.duration > 0 && time.Since(c.origin) >= c.duration {
+		return job{}, false
+	}
+	if c.guide != nil {
+		if branched, ok := c.guide.Next(run.Seed, plan.Includes); ok {
+			return job{run: branched}, true
+		}
 	}
 	c.shard.Next, c.shard.Pending = n+1, append(c.shard.Pending, n)
-	return n, true
+	return job{run, true, n}, true
 }
 
 // nextGroup returns a group that needs shrinking and its first run, or nil.
@@ -117,39 +133,49 @@ func (c *campaign) nextGroup() (*results.Group, scenarios.Replay) {
 	return nil, scenarios.Replay{}
 }
 
-func (c *campaign) runSeed(ctx context.Context, w *worker, n uint64) error {
-	run, _ := c.shard.Plan.Run(n)
-	o, err := w.ask(request{Run: run, Report: true})
+func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
+	run := j.run
+	o, err := w.ask(request{Run: run, Report: true, Guards: c.guide != nil})
 	if err != nil || o.Kind == "crash" && ctx.Err() != nil {
 		return err // the signal may have ended the worker, so the run stays pending
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.shard.Pending = slices.DeleteFunc(c.shard.Pending, func(p uint64) bool { return p == n })
+	c.shard.Pending = slices.DeleteFunc(c.shard.Pending, func(p uint64) bool { return j.planned && p == j.n })
 	c.shard.Totals.Add(o.totals())
+	if run.Branches != "" {
+		c.shard.Totals.Branched++
+	}
+	if c.guide != nil {
+		c.guide.Add(run, o.Hits, o.OK)
+	}
 	if !o.OK {
 		isNew := c.shard.AddGroup(results.Group{Signature: o.Signature, Count: 1, Examples: []scenarios.Replay{run}, Report: o.Report})
 		if isNew || c.store == nil {
 			fmt.Println(o.Report)
 		}
+		if isNew && c.store != nil && run.Branches != "" {
+			run.Verdict, run.Trace = o.Found, o.Trace
+			err = writeReplay(filepath.Join(c.dir, results.BaseName(run)+".whole.json"), run)
+		}
 	} else if time.Since(c.saved) < saveEvery {
 		return nil
 	}
-	err = c.save()
+	err = errors.Join(err, c.save(), c.guide.save(false))
 	c.showProgress()
 	return err
 }
 
 // shrink reduces a group's first run, and writes its replay file and its page.
 func (c *campaign) shrink(ctx context.Context, w *worker, g *results.Group, run scenarios.Replay) error {
-	base := filepath.Join(c.dir, fmt.Sprintf("%s-%d", run.Scenario, run.Seed))
+	base := filepath.Join(c.dir, results.BaseName(run))
 	fmt.Fprintf(os.Stderr, "shrinking seed %d of %s\n", run.Seed, run.Scenario)
 	shrunk, err := shrinkRun(ctx, w, run, c.shrinkBudget)
 	if ctx.Err() != nil {
 		return nil // the next start shrinks it
 	}
 	if err == nil {
-		if err := errors.Join(writeReplay(base+".json", shrunk.Replay), writePage(base+".html", w, shrunk.Replay)); err != nil {
+		if err := errors.Join(writeReplay(base+".json", shrunk.Replay), writePage(base+".html", w, shrunk.Replay, runpage.Zoom{})); err != nil {
 			return err
 		}
 	}

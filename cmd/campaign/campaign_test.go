@@ -63,7 +63,7 @@ func TestKilledShardResumesAndMerges(t *testing.T) {
 	}
 	// Shard 0 was killed after seed 4 had failed, while seed 2 was running.
 	plan := must(parsePlan("1-8", "0/2", ""))
-	plan.Ops, plan.Build = 20, must(must(newBuild("")).id())
+	plan.Ops, plan.Build = 20, must(fileHash(must(os.Executable())))
 	store, shard, err := results.Open(dir, plan)
 	if err != nil {
 		t.Fatal(err)

@@ -2,6 +2,8 @@ package main
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"go/ast"
@@ -19,22 +21,81 @@ import (
 
 	"golang.org/x/tools/cover"
 
+	"seedlog/cmd/internal/corpus"
+	"seedlog/cmd/internal/results"
 	"seedlog/scenarios"
 )
 
-// coverageCommand lists the code in node and storage that the random scenarios do not reach.
+// coverageCommand lists the lines and guards in node and storage that the random scenarios do not reach.
 func coverageCommand(args []string) error {
 	f := flag.NewFlagSet("coverage", flag.ExitOnError)
 	seeds := f.String("seeds", "1-300", "seeds, A-B; each runs on a single broker and on a cluster")
 	workers := f.Int("workers", runtime.NumCPU(), "worker processes")
 	profile := f.String("o", "", "file to keep the profile in, for go tool cover")
+	lines := f.Bool("lines", true, "list lines as well as guards, which runs each seed twice")
+	corpusFile := f.String("corpus", "", "run nothing, and list the guards of this corpus of campaign run")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
-	lo, hi, err := parseSeeds(*seeds)
+	if *corpusFile != "" {
+		if f.NFlag() > 1 {
+			return errors.New("-corpus excludes the other flags")
+		}
+		c, err := corpus.Read(*corpusFile)
+		if err == nil {
+			c.WriteGuards(os.Stdout)
+		}
+		return err
+	}
+	plan, err := parsePlan(*seeds, "0/1", scenarios.Swarm+","+scenarios.Cluster)
 	if err != nil {
 		return err
 	}
+	ctx, stop := interruptible()
+	defer stop()
+	if *lines || *profile != "" {
+		if err := coverLines(ctx, plan, *workers, *profile); err != nil || ctx.Err() != nil {
+			return err
+		}
+	}
+	return coverGuards(ctx, plan, *workers)
+}
+
+// runPlan makes all runs of a plan, or fewer if it is interrupted.
+func runPlan(ctx context.Context, plan results.Plan, workers int, start func() *worker, handle func(scenarios.Replay, *outcome)) error {
+	n := uint64(0)
+	next := func() (request, bool) {
+		run, ok := plan.Run(n)
+		n++
+		return request{Run: run, Guards: true}, ok && ctx.Err() == nil
+	}
+	return drive(workers, start, next, func(run scenarios.Replay, o *outcome) error {
+		if handle(run, o); !o.OK {
+			fmt.Fprintln(os.Stderr, o.Line)
+		}
+		return nil
+	})
+}
+
+func coverGuards(ctx context.Context, plan results.Plan, workers int) error {
+	b, err := newBuild(true)
+	if err != nil {
+		return err
+	}
+	defer b.remove()
+	sites, err := b.sites("")
+	if err != nil {
+		return err
+	}
+	c := corpus.New("", sites)
+	err = runPlan(ctx, plan, workers, func() *worker { return b.worker("") }, func(run scenarios.Replay, o *outcome) { c.Add(run, o.Hits, o.OK) })
+	if err == nil {
+		c.WriteGuards(os.Stdout)
+	}
+	return err
+}
+
+func coverLines(ctx context.Context, plan results.Plan, workers int, profile string) error {
 	tmp, err := os.MkdirTemp("", "seedlog-coverage")
 	if err != nil {
 		return err
@@ -45,22 +106,15 @@ func coverageCommand(args []string) error {
 	if out, err := exec.Command("go", "build", "-coverpkg=./node/...,./storage/...,./cmd/campaign", "-o", binary, "./cmd/campaign").CombinedOutput(); err != nil {
 		return fmt.Errorf("building with coverage, which needs the repository's root as the working directory: %w\n%s", err, out)
 	}
-	for _, scenario := range []string{scenarios.Swarm, scenarios.Cluster} {
-		start := func() *worker {
-			w := workerOf(binary, scenario)
-			w.env = append(w.env, "GOCOVERDIR="+tmp)
-			return w
-		}
-		if err := each(*workers, start, count(lo, hi), func(o *outcome) bool {
-			if !o.OK {
-				fmt.Fprintln(os.Stderr, o.Line)
-			}
-			return true
-		}); err != nil {
-			return err
-		}
+	start := func() *worker {
+		w := workerOf(binary)
+		w.env = append(w.env, "GOCOVERDIR="+tmp)
+		return w
 	}
-	file := cmp.Or(*profile, filepath.Join(tmp, "profile"))
+	if err := runPlan(ctx, plan, workers, start, func(scenarios.Replay, *outcome) {}); err != nil {
+		return err
+	}
+	file := cmp.Or(profile, filepath.Join(tmp, "profile"))
 	if out, err := exec.Command("go", "tool", "covdata", "textfmt", "-i", tmp, "-o", file).CombinedOutput(); err != nil {
 		return fmt.Errorf("merging coverage: %w\n%s", err, out)
 	}

@@ -32,10 +32,18 @@ func replayCommand(args []string) error {
 func explainCommand(args []string) error {
 	f := flag.NewFlagSet("explain", flag.ExitOnError)
 	out := f.String("o", "run.html", "page to write")
-	return withSelection(f, args, func(_ context.Context, s *selection) error { return writePage(*out, s.worker, s.run) })
+	var zoom runpage.Zoom
+	f.DurationVar(&zoom.Length, "zoom", runpage.DefaultZoom, "simulated time that the close-up covers")
+	f.DurationVar(&zoom.End, "at", 0, "simulated time at which the close-up ends (default: the violation)")
+	return withSelection(f, args, func(_ context.Context, s *selection) error {
+		if zoom.Length <= 0 || zoom.End < 0 {
+			return errors.New("-zoom must be positive, and -at must not be negative")
+		}
+		return writePage(*out, s.worker, s.run, zoom)
+	})
 }
 
-func writePage(path string, w *worker, run scenarios.Replay) error {
+func writePage(path string, w *worker, run scenarios.Replay, zoom runpage.Zoom) error {
 	o, err := w.ask(request{Run: run, Report: true, Timeline: true})
 	if err != nil {
 		return err
@@ -48,10 +56,13 @@ func writePage(path string, w *worker, run scenarios.Replay) error {
 	if run.Mutant != "" {
 		title += " with " + run.Mutant
 	}
+	if run.Branches != "" {
+		title += ", branched"
+	}
 	if run.Reduction != nil {
 		title += ", shrunk"
 	}
-	return writeHTML(path, runpage.Page{Title: title, Report: o.Report, Timeline: o.Timeline}.Write)
+	return writeHTML(path, runpage.Page{Title: title, Report: o.Report, Timeline: o.Timeline, Zoom: zoom}.Write)
 }
 
 func reportCommand(args []string) error {

@@ -84,3 +84,23 @@ func TestPageEmbedsPorcupineAndEscapesText(t *testing.T) {
 		t.Errorf("%v: %.3000s", err, s)
 	}
 }
+
+func TestPageZoomsInOnTheViolation(t *testing.T) {
+	run := &timeline.Timeline{Violation: "I4", End: time.Minute, Entries: []timeline.Entry{
+		{At: 10 * time.Second, Kind: timeline.Fault, Text: "early"},
+		{At: 59 * time.Second, Kind: timeline.Fault, Text: "recent"},
+	}}
+	for zoom, want := range map[runpage.Zoom][3]string{
+		{}: {"The 2s before the violation", "recent", "early"},
+		{Length: time.Second, End: 10500 * time.Millisecond}: {"The 1s before 10.500 s", "early", "recent"},
+	} {
+		var page strings.Builder
+		if err := (runpage.Page{Timeline: run, Zoom: zoom}).Write(&page); err != nil {
+			t.Fatal(err)
+		}
+		_, section, _ := strings.Cut(page.String(), want[0])
+		if section, _, _ = strings.Cut(section, "<h2>"); !strings.Contains(section, want[1]) || strings.Contains(section, want[2]) {
+			t.Errorf("%+v shows %s", zoom, section)
+		}
+	}
+}

@@ -8,7 +8,8 @@
 //	campaign replay  -seed N                                    print the report of a run
 //	campaign verify  -seeds A-B                                 run twice, and compare hashes
 //	campaign mutants [-only NAMES]                              put bugs back, and see them caught
-//	campaign coverage -seeds A-B                                list code that random runs miss
+//	campaign coverage -seeds A-B                                list guards and lines that random runs miss
+//	campaign build   -o FILE                                    compile branch counters and mutants in
 //	campaign real    -seed N -duration D [-nodes N]             the same against real processes
 //	campaign real    -failover K                                how long failovers take
 //	campaign scenarios                                          list the named scenarios
@@ -51,6 +52,8 @@ func main() {
 		err = mutantsCommand(os.Args[2:])
 	case "coverage":
 		err = coverageCommand(os.Args[2:])
+	case "build":
+		err = buildCommand(os.Args[2:])
 	case "real":
 		err = realrun.Command(os.Args[2:])
 	case "worker":
@@ -74,14 +77,16 @@ func main() {
 func usage() {
 	fmt.Fprintln(os.Stderr, `usage:
   campaign run       -seeds A-B [-workers W] [-scenario NAME] [-ops N]
-  campaign run       -duration D [-shard I/N] [-out DIR] [-seeds A-] [-shrink D] [-mutant NAME]
+  campaign run       -duration D [-shard I/N] [-out DIR] [-seeds A-] [-shrink D] [-mutant NAME] [-guided=false | -corpus FILE]
   campaign report    [-o FILE] DIR...
   campaign shrink    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-budget D]
-  campaign explain   (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE]
+  campaign explain   (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-zoom D] [-at D]
   campaign replay    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE)
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
-  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-state DIR] [-compile] [-dir PATH]
-  campaign coverage  [-seeds A-B] [-workers W] [-o PROFILE]
+  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-guided=false] [-shrink D] [-state DIR] [-compile] [-dir PATH]
+  campaign coverage  [-seeds A-B] [-workers W] [-o PROFILE] [-lines=false]
+  campaign coverage  -corpus FILE
+  campaign build     [-o FILE] [-mutants NAMES|all] [-guided=false]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-binary PATH] [-dir PATH] [-v]
   campaign real      -failover K [-nodes N] [-binary PATH]
   campaign scenarios`)
@@ -102,6 +107,12 @@ func parseFlags(f *flag.FlagSet, args []string) error {
 		return fmt.Errorf("%s takes no %q", f.Name(), f.Arg(0))
 	}
 	return nil
+}
+
+// isSet reports whether a flag was given.
+func isSet(f *flag.FlagSet, name string) (set bool) {
+	f.Visit(func(given *flag.Flag) { set = set || given.Name == name })
+	return set
 }
 
 // parseSeeds reads "A-B", both included, or "A".

@@ -1,10 +1,10 @@
 package main
 
 import (
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/mutant"
 	"seedlog/scenarios"
 )
 
@@ -19,6 +19,9 @@ func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 		{mutantsCommand, "-compile -only no-such-bug", "no-such-bug"},
 		{runCommand, "-seeds 1-1 -workers 0", "-workers"},
 		{runCommand, "-seeds 1-1 -scenario no-such-story", "no-such-story"},
+		{runCommand, "-seeds 1-1 -guided=false -corpus file", "-corpus"},
+		{replayCommand, "-seed 1 -branches soon", "invalid branch"},
+		{coverageCommand, "-corpus no-such-file", "no-such-file"},
 		{verifyCommand, "-seeds 1-1 -scenario no-such-story", "no-such-story"},
 		{verifyCommand, "-seeds 1-1 1-1000", "1-1000"},
 	} {
@@ -29,17 +32,8 @@ func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 }
 
 func TestAllMutantsApply(t *testing.T) {
-	paths, err := filepath.Glob("../../testdata/mutants/*.patch")
-	if err != nil || len(paths) == 0 {
-		t.Fatalf("no mutants: %v", err)
-	}
-	for _, path := range paths {
-		m, err := readMutant(path)
-		if err != nil {
-			t.Error(err)
-			continue
-		}
-		if _, err := m.apply("../.."); err != nil {
+	for _, m := range must(mutant.ReadAll("../../testdata/mutants", nil)) {
+		if _, err := m.Apply("../.."); err != nil {
 			t.Error(err)
 		}
 		for _, name := range append(m.Scenarios, m.Swarm) {

@@ -2,14 +2,12 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"hash/fnv"
+	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -17,54 +15,36 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"seedlog/scenarios"
+	"seedlog/cmd/internal/mutant"
+	"seedlog/cmd/internal/results"
 )
 
-// mutantsCommand puts each bug of testdata/mutants back by overlay, and runs seeds until an
-// invariant that is named for it reports it. A crash of the mutant itself does not count.
+// mutantsCommand puts each bug of testdata/mutants back by overlay, and runs seeds until a failure
+// follows from it.
 func mutantsCommand(args []string) error {
 	f := flag.NewFlagSet("mutants", flag.ExitOnError)
-	dir := f.String("dir", "testdata/mutants", "directory of the patches")
+	g := new(hunter)
+	dir := f.String("dir", mutantDir, "directory of the patches")
 	only := f.String("only", "", "names, separated by commas")
 	pick := f.Int("pick", 0, "run only this many, chosen by -salt; all are still compiled")
 	salt := f.String("salt", "", "what chooses the picked ones")
 	budget := f.Float64("budget", 60, "core-seconds a mutant")
-	workers := f.Int("workers", runtime.NumCPU(), "worker processes")
 	compileOnly := f.Bool("compile", false, "only apply and compile")
-	randomOnly := f.Bool("random-only", false, "run no scripted scenario, and count any failure that the mutant causes")
-	state := f.String("state", "", "directory that keeps each mutant's result, so that a run can resume")
+	f.IntVar(&g.workers, "workers", runtime.NumCPU(), "worker processes")
+	f.BoolVar(&g.randomOnly, "random-only", false, "run no scripted scenario, and count any failure that the mutant causes")
+	f.BoolVar(&g.guided, "guided", true, "branch the runs that reach rare code")
+	f.DurationVar(&g.shrinkBudget, "shrink", 0, "CPU time for shrinking the failure that catches each mutant")
+	f.StringVar(&g.state, "state", "", "directory that keeps each mutant's result, so that a run can resume")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
-	paths, err := filepath.Glob(filepath.Join(*dir, "*.patch"))
-	if err != nil || len(paths) == 0 {
-		return fmt.Errorf("no patches in %s: %v", *dir, err)
-	}
-	var list []*mutant
-	for _, p := range paths {
-		m, err := readMutant(p)
-		if err != nil {
-			return err
-		}
-		if *only == "" || slices.Contains(strings.Split(*only, ","), m.Name) {
-			list = append(list, m)
-		}
-	}
-	if want := strings.Split(*only, ","); *only != "" && len(list) < len(want) {
-		return fmt.Errorf("-only %s: there are %d of these %d in %s", *only, len(list), len(want), *dir)
-	}
-	root, err := os.Getwd()
+	list, err := mutant.ReadAll(*dir, strings.FieldsFunc(*only, func(r rune) bool { return r == ',' }))
 	if err != nil {
 		return err
 	}
-	tmp, err := os.MkdirTemp("", "seedlog-mutants")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(tmp)
-	if *compileOnly || !*randomOnly {
+	if *compileOnly || !g.randomOnly {
 		began := time.Now()
-		if err := compileAll(root, tmp, list); err != nil {
+		if err := mutant.CompileAll(".", list); err != nil {
 			return err
 		}
 		fmt.Printf("%d mutants apply and compile (%.0f s)\n", len(list), time.Since(began).Seconds())
@@ -72,18 +52,20 @@ func mutantsCommand(args []string) error {
 	if *compileOnly {
 		return nil
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
 	ctx, stop := interruptible()
 	defer stop()
-	g := &ground{ctx: ctx, root: root, tmp: tmp, sound: self, workers: *workers, budget: time.Duration(*budget * float64(time.Second)), randomOnly: *randomOnly}
-	chosen := choose(list, *pick, *salt)
+	g.ctx, g.budget, g.mutants = ctx, time.Duration(*budget*float64(time.Second)), mutant.Pick(list, *pick, *salt)
+	defer func() {
+		if g.build != nil {
+			g.build.remove()
+		}
+	}()
 	var hunts []*hunt
-	for _, m := range chosen {
-		h, err := g.resume(m, *state)
-		if err != nil {
+	for _, m := range g.mutants {
+		h, err := g.resume(m)
+		if ctx.Err() != nil {
+			return errInterrupted
+		} else if err != nil {
 			return err
 		}
 		fmt.Println(h.line())
@@ -92,315 +74,94 @@ func mutantsCommand(args []string) error {
 	return printHunts(os.Stdout, hunts)
 }
 
-// choose picks n mutants by a hash of their name and the salt; all of them for n = 0.
-func choose(list []*mutant, n int, salt string) []*mutant {
-	if n == 0 || n >= len(list) {
-		return list
+// resume hunts a mutant and shrinks its failure, except for what the state directory already holds.
+func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
+	h := &hunt{m: m}
+	if content, err := os.ReadFile(g.statePath(m) + ".json"); g.state == "" || err != nil || json.Unmarshal(content, h) != nil {
+		h = &hunt{m: m}
 	}
-	rank := func(m *mutant) uint64 {
-		h := fnv.New64a()
-		h.Write([]byte(salt + "/" + m.Name))
-		return h.Sum64()
+	if h.Runs > 0 && !g.needsShrinking(h) {
+		return h, nil
 	}
-	out := slices.Clone(list)
-	slices.SortFunc(out, func(a, b *mutant) int {
-		if rank(a) < rank(b) {
-			return -1
-		}
-		return 1
-	})
-	return out[:n]
-}
-
-// compileAll applies every mutant and compiles the packages it touches. Mutants of different
-// files share one go build; where that fails, each is tried by itself, to name it.
-func compileAll(root, tmp string, list []*mutant) error {
-	var batches [][]*mutant
-	for _, m := range list {
-		if _, err := m.apply(root); err != nil {
-			return err
-		}
-		i := slices.IndexFunc(batches, func(b []*mutant) bool { return !slices.ContainsFunc(b, m.overlaps) })
-		if i < 0 {
-			i = len(batches)
-			batches = append(batches, nil)
-		}
-		batches[i] = append(batches[i], m)
-	}
-	var failures []error
-	for i, b := range batches {
-		out, err := compile(root, tmp, fmt.Sprintf("batch%d", i), b, packages(b)...)
-		if err == nil {
-			continue
-		}
-		for _, m := range b {
-			if len(b) > 1 {
-				out, err = compile(root, tmp, m.Name, []*mutant{m}, packages([]*mutant{m})...)
-			}
-			if err != nil {
-				failures = append(failures, fmt.Errorf("%s does not compile: %s", m.Name, out))
-			}
-		}
-	}
-	return errors.Join(failures...)
-}
-
-// overlaps reports whether two mutants change the same file.
-func (m *mutant) overlaps(o *mutant) bool {
-	return slices.ContainsFunc(m.files, func(f filePatch) bool {
-		return slices.ContainsFunc(o.files, func(g filePatch) bool { return f.path == g.path })
-	})
-}
-
-// packages are the directories that the mutants change, as the go command names them.
-func packages(list []*mutant) (dirs []string) {
-	for _, m := range list {
-		for _, f := range m.files {
-			if dir := "./" + filepath.Dir(f.path); !slices.Contains(dirs, dir) {
-				dirs = append(dirs, dir)
-			}
-		}
-	}
-	return dirs
-}
-
-// compile runs go build with the mutants in place.
-func compile(root, tmp, name string, list []*mutant, args ...string) (output []byte, err error) {
-	overlay := struct{ Replace map[string]string }{map[string]string{}}
-	for _, m := range list {
-		files, err := m.apply(root)
-		if err != nil {
+	if g.build == nil {
+		var err error
+		if g.build, err = newBuild(g.guided, g.mutants...); err != nil {
 			return nil, err
 		}
-		for path, b := range files {
-			patched := filepath.Join(tmp, name+"-"+strings.ReplaceAll(path, "/", "-"))
-			if err := os.WriteFile(patched, b, 0o644); err != nil {
-				return nil, err
-			}
-			overlay.Replace[filepath.Join(root, path)] = patched
-		}
 	}
-	b, err := json.Marshal(overlay)
-	if err != nil {
+	if err := g.build.include(m); err != nil {
 		return nil, err
 	}
-	file := filepath.Join(tmp, name+".json")
-	if err := os.WriteFile(file, b, 0o644); err != nil {
-		return nil, err
-	}
-	cmd := exec.Command("go", append([]string{"build", "-overlay", file}, args...)...)
-	cmd.Dir = root
-	return cmd.CombinedOutput()
-}
-
-// ground is where mutants are hunted.
-type ground struct {
-	ctx       context.Context
-	root, tmp string
-	// sound is the worker without a mutant.
-	sound   string
-	workers int
-	budget  time.Duration // of processor time, for each
-	// randomOnly measures the search alone: it uses neither the scripts nor the invariants that
-	// a patch names.
-	randomOnly bool
-}
-
-// hunt is what came of one mutant.
-type hunt struct {
-	m      *mutant
-	Caught *outcome
-	By     string
-	Seeds  int
-	Spent  time.Duration
-	Other  map[string]int // what else was found, with how many seeds
-}
-
-// hunt builds this command with the mutant in place and runs seeds until it is caught or the
-// budget is spent.
-func (g *ground) hunt(m *mutant) (h *hunt, err error) {
-	defer func() {
-		if g.ctx.Err() != nil { // an unfinished hunt must not count as a survivor
-			h, err = nil, errInterrupted
-		}
-	}()
-	binary := filepath.Join(g.tmp, m.Name)
-	if out, err := compile(g.root, g.tmp, m.Name, []*mutant{m}, "-o", binary, "./cmd/campaign"); err != nil {
-		return nil, fmt.Errorf("%s does not compile: %s", m.Name, out)
-	}
-	defer os.Remove(binary)
-	h = &hunt{m: m, Other: make(map[string]int)}
-	if g.randomOnly {
-		return h, g.search(h, binary)
-	}
-	// Named scenarios have little to draw: a dozen seeds of each, then the swarm.
-	for _, scenario := range m.Scenarios {
-		if err := g.seedsOf(h, binary, scenario, 1, 12); err != nil {
+	defer g.build.exclude(m)
+	if h.Runs == 0 {
+		if err := g.keep(h, g.hunt(h)); err != nil {
 			return nil, err
 		}
 	}
-	for lo := uint64(1); !g.over(h); lo += 50 {
-		if err := g.seedsOf(h, binary, m.Swarm, lo, lo+49); err != nil {
-			return nil, err
-		}
+	if g.needsShrinking(h) {
+		return h, g.keep(h, g.shrink(h))
 	}
 	return h, nil
 }
 
-// search gives a single broker and clusters equal processor time, unless the patch says which
-// of them runs the code that it changes.
-func (g *ground) search(h *hunt, binary string) error {
-	type share struct {
-		scenario string
-		seeds    uint64
-		spent    time.Duration
-	}
-	shares := []*share{{scenario: scenarios.Swarm}, {scenario: scenarios.Cluster}}
-	if h.m.Swarm != "" {
-		shares = []*share{{scenario: h.m.Swarm}}
-	}
-	const block = 20
-	for !g.over(h) {
-		s := slices.MinFunc(shares, func(a, b *share) int { return cmp.Compare(a.spent, b.spent) })
-		before := h.Spent
-		if err := g.seedsOf(h, binary, s.scenario, s.seeds+1, s.seeds+block); err != nil {
-			return err
-		}
-		s.seeds, s.spent = s.seeds+block, s.spent+h.Spent-before
-	}
-	return nil
+func (g *hunter) statePath(m *mutant.Mutant) string {
+	return filepath.Join(g.state, fmt.Sprintf("%s-%v-random=%v-guided=%v", m.Name, g.budget, g.randomOnly, g.guided))
 }
 
-// finding returns what an outcome catches the mutant with, or "".
-func (g *ground) finding(m *mutant, o *outcome) string {
-	if g.randomOnly {
-		return cmp.Or(m.name(o), o.Found)
-	}
-	return m.name(o)
-}
-
-// resume returns the result that dir holds for a mutant, or hunts the mutant and stores it.
-func (g *ground) resume(m *mutant, dir string) (*hunt, error) {
-	if dir == "" {
-		return g.hunt(m)
-	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	path := filepath.Join(dir, fmt.Sprintf("%s-%v-random=%v.json", m.Name, g.budget, g.randomOnly))
-	h := &hunt{m: m}
-	if b, err := os.ReadFile(path); err == nil && json.Unmarshal(b, h) == nil {
-		return h, nil
-	}
-	h, err := g.hunt(m)
-	if err != nil {
-		return nil, err
-	}
-	b, err := json.Marshal(h)
-	if err != nil {
-		return nil, err
-	}
-	return h, os.WriteFile(path, b, 0o644)
-}
-
-func (g *ground) over(h *hunt) bool {
-	return h.Caught != nil || h.Spent >= g.budget || g.ctx.Err() != nil
-}
-
-func (g *ground) seedsOf(h *hunt, binary, scenario string, lo, hi uint64) error {
-	for next := lo; next <= hi && !g.over(h); {
-		var suspect *outcome
-		first := next
-		err := each(g.workers, func() *worker { return workerOf(binary, scenario) }, count(first, hi), func(o *outcome) bool {
-			h.Seeds++
-			h.Spent += o.CPU
-			next = max(next, o.Seed+1)
-			if g.finding(h.m, o) != "" {
-				suspect = o
-			} else if !o.OK {
-				h.Other[o.Found]++
-			}
-			return suspect == nil && h.Spent < g.budget
-		})
-		if err != nil || suspect == nil {
-			return err
-		}
-		if err := g.confirm(h, scenario, suspect); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// confirm runs the seed that caught a mutant without it: what is found there as well, the
-// mutant did not do.
-func (g *ground) confirm(h *hunt, scenario string, o *outcome) error {
-	w := workerOf(g.sound, scenario)
-	defer w.close()
-	sound, err := w.run(o.Seed, "")
-	if err != nil {
+// keep stores a hunt unless its last step failed or was interrupted. An unfinished hunt must not
+// count as a survivor.
+func (g *hunter) keep(h *hunt, stepErr error) error {
+	if err := cmp.Or(stepErr, g.ctx.Err()); err != nil || g.state == "" {
 		return err
 	}
-	if g.finding(h.m, sound) != "" {
-		h.Other[o.Found+" without the mutant as well"]++
-		return nil
+	err := results.WriteJSON(g.statePath(h.m)+".json", h)
+	if h.Shrunk != nil {
+		err = errors.Join(err, writeReplay(g.statePath(h.m)+".replay.json", h.Shrunk.Replay))
 	}
-	h.Caught, h.By = o, g.finding(h.m, o)
-	return nil
-}
-
-func workerOf(binary, scenario string) *worker {
-	return &worker{binary: binary, args: []string{"-scenario", scenario}, env: []string{"GOMAXPROCS=1"}}
+	return err
 }
 
 func (h *hunt) line() string {
-	if h.Caught != nil {
-		return fmt.Sprintf("%s: caught by %s after %d seeds, %.1f core-seconds: %s", h.m.Name, h.By, h.Seeds, h.Spent.Seconds(), h.Caught.Line)
+	if c := h.Caught; c != nil {
+		return fmt.Sprintf("%s: caught by %s after %d seeds, %.1f core-seconds (%s): %s", h.m.Name, c.By, h.Runs, h.Spent.Seconds(), c.Verdict, c.Line)
 	}
-	return fmt.Sprintf("%s: SURVIVED %d seeds, %.1f core-seconds, expected %v, other findings %v", h.m.Name, h.Seeds, h.Spent.Seconds(), h.m.Expect, h.Other)
+	return fmt.Sprintf("%s: SURVIVED %d seeds, %.1f core-seconds, expected %v, other findings %d, runs that never called the patched code %d",
+		h.m.Name, h.Runs, h.Spent.Seconds(), h.m.Expect, len(h.Findings), h.Idle)
 }
 
-// printHunts ends a campaign of mutants with a table.
-func printHunts(out *os.File, hunts []*hunt) error {
-	survived, expected := 0, 0
-	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-	fmt.Fprintf(w, "mutant\tcaught by\tscenario\tseed\tseeds run\tcore-seconds\n")
+// printHunts ends a campaign of mutants with the findings and a table.
+func printHunts(out io.Writer, hunts []*hunt) error {
 	for _, h := range hunts {
-		if h.Caught == nil {
+		for _, f := range h.Findings {
+			fmt.Fprintf(out, "FINDING while hunting %s: %s (%s)\n  replay: %s\n", h.m.Name, f.Signature, f.Verdict, replayCommandLine(f.Run))
+		}
+	}
+	survived, expected, branched := 0, 0, 0
+	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+	fmt.Fprintf(w, "mutant\tcaught by\tscenario\tseed\tseeds run\tcore-seconds\tbranches\tfaults\n")
+	for _, h := range hunts {
+		c := h.Caught
+		if c == nil {
 			survived++
-			fmt.Fprintf(w, "%s\tSURVIVED\t\t\t%d\t%.1f\n", h.m.Name, h.Seeds, h.Spent.Seconds())
+			fmt.Fprintf(w, "%s\tSURVIVED\t\t\t%d\t%.1f\t\t\n", h.m.Name, h.Runs, h.Spent.Seconds())
 			continue
 		}
-		if slices.Contains(h.m.Expect, h.By) {
+		if slices.Contains(h.m.Expect, c.By) {
 			expected++
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1f\n", h.m.Name, h.By, h.Caught.scenario(), h.Caught.Seed, h.Seeds, h.Spent.Seconds())
+		if c.Run.Branches != "" {
+			branched++
+		}
+		faults := h.NotShrunk
+		if s := h.Shrunk; s != nil {
+			faults = fmt.Sprintf("%d -> %d", s.Before.Faults, s.After.Faults)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1f\t%s\t%s\n", h.m.Name, c.By, c.Run.Scenario, c.Run.Seed, h.Runs, h.Spent.Seconds(), c.Run.Branches, faults)
 	}
 	w.Flush()
-	fmt.Fprintf(out, "caught %d of %d, %d of them by an invariant that the patch names\n", len(hunts)-survived, len(hunts), expected)
+	fmt.Fprintf(out, "caught %d of %d, %d of them by an invariant that the patch names, %d in a branched run\n", len(hunts)-survived, len(hunts), expected, branched)
 	if survived > 0 {
 		return fmt.Errorf("%d of %d mutants survived", survived, len(hunts))
 	}
 	return nil
-}
-
-// scenario is the name in the outcome's line.
-func (o *outcome) scenario() string {
-	_, after, _ := strings.Cut(o.Line, "scenario=")
-	name, _, _ := strings.Cut(after, " ")
-	return name
-}
-
-// name is the expected invariant that the outcome reports, or "". What a run says that ended
-// by a panic or a deadlock does not count.
-func (m *mutant) name(o *outcome) string {
-	if o.Kind != "" {
-		return ""
-	}
-	for _, v := range o.All {
-		if slices.Contains(m.Expect, v) {
-			return v
-		}
-	}
-	return ""
 }

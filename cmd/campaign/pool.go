@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"seedlog/scenarios"
 )
 
 // worker is one worker process.
@@ -25,6 +28,10 @@ type worker struct {
 	in   io.WriteCloser
 	out  *bufio.Reader
 	err  *tail
+}
+
+func workerOf(binary string) *worker {
+	return &worker{binary: binary, env: []string{"GOMAXPROCS=1"}}
 }
 
 // tail keeps the end of what a process writes to its standard error.
@@ -122,42 +129,36 @@ func (w *worker) close() {
 	}
 }
 
-// each runs the seeds on n workers and hands the outcomes to fn, one at a time, in the order
-// they come. fn returns false to stop.
-func each(n int, make func() *worker, seeds <-chan uint64, fn func(*outcome) bool) error {
+// drive runs requests on n workers until next reports false. It calls next and handle one at a time.
+func drive(n int, start func() *worker, next func() (request, bool), handle func(scenarios.Replay, *outcome) error) error {
 	if n < 1 {
 		return fmt.Errorf("-workers %d: nothing would be run", n)
 	}
 	var mu sync.Mutex
-	var first error
-	stop := false
+	var failed error
 	var wg sync.WaitGroup
 	for range n {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
-			w := make()
+		wg.Go(func() {
+			w := start()
 			defer w.close()
-			for seed := range seeds {
-				mu.Lock()
-				done := stop || first != nil
-				mu.Unlock()
-				if done {
-					continue
-				}
-				o, err := w.run(seed, "")
-				mu.Lock()
-				if err != nil && first == nil {
-					first = err
-				} else if err == nil && !stop && !fn(o) {
-					stop = true
+			mu.Lock()
+			defer mu.Unlock()
+			for failed == nil {
+				req, ok := next()
+				if !ok {
+					return
 				}
 				mu.Unlock()
+				o, err := w.ask(req)
+				if mu.Lock(); err == nil {
+					err = handle(req.Run, o)
+				}
+				failed = errors.Join(failed, err)
 			}
-		}()
+		})
 	}
 	wg.Wait()
-	return first
+	return failed
 }
 
 // count hands out the seeds from lo to hi, until it is interrupted: a long campaign that is

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -25,6 +27,8 @@ func runCommand(args []string) error {
 	ops := f.Int("ops", 0, "client operations a seed")
 	shard := f.String("shard", "0/1", "I/N runs the seeds that equal I modulo N")
 	mutant := f.String("mutant", "", "patch of testdata/mutants to apply")
+	guided := f.Bool("guided", false, "also branch the runs that reach rare code (default true with -duration or -corpus)")
+	corpusFile := f.String("corpus", "", "file that keeps the rare runs between campaigns (default: in the -out directory)")
 	f.DurationVar(&c.duration, "duration", 0, "stop after this wall time, including that of earlier starts")
 	f.StringVar(&c.dir, "out", "", "directory for results; the same command resumes from it")
 	f.DurationVar(&c.shrinkBudget, "shrink", time.Minute, "CPU time for shrinking each kind of failure, with -out")
@@ -43,15 +47,32 @@ func runCommand(args []string) error {
 	if err != nil {
 		return err
 	}
-	if c.build, err = newBuild(*mutant); err != nil {
+	plan.Ops, plan.Mutant = *ops, *mutant
+	asked := *corpusFile != "" || *guided
+	if !isSet(f, "guided") {
+		*guided = *corpusFile != "" || c.duration > 0
+	}
+	if *corpusFile != "" && !*guided {
+		return errors.New("-corpus needs guided search")
+	}
+	if *corpusFile == "" && c.dir != "" {
+		*corpusFile = filepath.Join(c.dir, fmt.Sprintf("corpus-%d-of-%d.json", plan.Index, plan.Count))
+	}
+	if err = c.prepare(plan, *guided, *corpusFile); err != nil && *guided && !asked {
+		fmt.Fprintf(os.Stderr, "note: running without guided search: %v\n", err)
+		err = c.prepare(plan, false, "")
+	}
+	if err != nil {
 		return err
 	}
 	defer c.build.remove()
-	plan.Ops, plan.Mutant = *ops, *mutant
 	if err := c.run(plan, *workers); err != nil {
 		return err
 	}
 	printSummary(os.Stdout, c.shard)
+	if c.guide != nil {
+		fmt.Printf("branched runs: %d; %s\n", c.shard.Totals.Branched, c.guide.Summary())
+	}
 	if c.dir != "" && !c.shard.Finished {
 		return errInterrupted
 	}
@@ -62,6 +83,20 @@ func runCommand(args []string) error {
 		return fmt.Errorf("checks that judged nothing in %d runs: %v", c.shard.Totals.Runs, idle)
 	}
 	return nil
+}
+
+// prepare compiles what the workers need, and loads the corpus of a guided campaign.
+func (c *campaign) prepare(plan results.Plan, guided bool, corpusFile string) (err error) {
+	if i := slices.IndexFunc(plan.Scenarios, func(name string) bool { return !scenarios.IsRandom(name) }); guided && i >= 0 {
+		return fmt.Errorf("%s is a scripted scenario; only random ones can be guided", plan.Scenarios[i])
+	}
+	if c.build, _, err = buildWith(guided, plan.Mutant); err != nil || !guided {
+		return err
+	}
+	if c.guide, err = openGuide(c.build, plan, corpusFile); err != nil {
+		c.build.remove()
+	}
+	return err
 }
 
 // errInterrupted has its own exit code, so that a job runner can tell it from a failing seed.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"seedlog/cmd/internal/mutant"
 	"seedlog/scenarios"
 )
 
@@ -25,36 +26,42 @@ func withSelection(f *flag.FlagSet, args []string, fn func(context.Context, *sel
 	f.Uint64Var(&s.run.Seed, "seed", 0, "seed; with -mutant, the default is the first that fails")
 	f.StringVar(&s.run.Scenario, "scenario", "", "scenario (default swarm, or the random scenario that the mutant names)")
 	f.IntVar(&s.run.Ops, "ops", 0, "client operations")
+	f.StringVar((*string)(&s.run.Branches), "branches", "", "branches of the seed, as a guided campaign prints them")
+	f.Uint64Var(&s.run.Schedule, "schedule", 0, "run the same faults under another schedule")
 	f.StringVar(&s.run.Mutant, "mutant", "", "patch of testdata/mutants to apply")
-	file := f.String("replay", "", "replay file, instead of -seed, -scenario, -ops and -mutant")
+	file := f.String("replay", "", "replay file, instead of the other flags that select a run")
 	searchBudget := f.Duration("search", 5*time.Minute, "CPU time for finding a seed that fails with -mutant")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
-	hasSeed := false
-	f.Visit(func(given *flag.Flag) { hasSeed = hasSeed || given.Name == "seed" })
+	hasSeed := isSet(f, "seed")
 	switch {
 	case *file != "" && (hasSeed || s.run != scenarios.Replay{}):
-		return errors.New("-replay excludes -seed, -scenario, -ops and -mutant")
+		return errors.New("-replay excludes -seed, -scenario, -ops, -branches, -schedule and -mutant")
 	case *file != "":
 		s.run, err = scenarios.ReadReplay(*file)
 	case !hasSeed && s.run.Mutant == "":
 		return fmt.Errorf("%s needs -seed, -replay or -mutant", f.Name())
+	case !hasSeed && s.run.Branches != "":
+		return errors.New("-branches needs -seed")
 	default:
-		_, err = scenarios.Find(s.run.Scenario)
+		run := s.run
+		run.Scenario = cmp.Or(run.Scenario, scenarios.Swarm)
+		err = run.Validate()
 	}
 	if err != nil {
 		return err
 	}
 	ctx, stop := interruptible()
 	defer stop()
-	if s.build, err = newBuild(s.run.Mutant); err != nil {
+	var m *mutant.Mutant
+	if s.build, m, err = buildWith(false, s.run.Mutant); err != nil {
 		return err
 	}
 	defer s.build.remove()
-	s.worker = s.build.worker()
+	s.worker = s.build.worker(s.run.Mutant)
 	defer s.worker.close()
-	if m := s.build.mutant; m != nil {
+	if m != nil {
 		s.run.Scenario = cmp.Or(s.run.Scenario, m.Swarm)
 	}
 	s.run.Scenario = cmp.Or(s.run.Scenario, scenarios.Swarm)
@@ -86,7 +93,7 @@ func (s *selection) findSeed(ctx context.Context, budget time.Duration) error {
 }
 
 func (s *selection) passesWithoutMutant(run scenarios.Replay) (bool, error) {
-	w := workerOf(s.build.self, "")
+	w := s.build.worker("")
 	defer w.close()
 	o, err := w.ask(request{Run: run})
 	return err == nil && o.OK, err

@@ -23,7 +23,7 @@ func shrinkCommand(args []string) error {
 			return err
 		}
 		fmt.Printf("%s\nshrunk from %v to %v\n", shrunk.Report, shrunk.Before, shrunk.After)
-		path := cmp.Or(*out, fmt.Sprintf("%s-%d.json", s.run.Scenario, s.run.Seed))
+		path := cmp.Or(*out, results.BaseName(s.run)+".json")
 		if err := writeReplay(path, shrunk.Replay); err != nil {
 			return err
 		}
@@ -53,16 +53,16 @@ func shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, budget time
 	case first.Events == 0:
 		return nil, fmt.Errorf("seed %d of %s ends its process (%s), so its parts are unknown", run.Seed, run.Scenario, first.Found)
 	}
-	whole := shrink.Run{Reduction: run.Reduction, Parts: first.Parts, Length: first.Length}
+	whole := first.shrinkable()
+	whole.Replay = run
 	spent, runs, shown := first.CPU, 1, time.Now()
-	try := func(candidate *scenarios.Reduction) (shrink.Run, bool) {
-		run.Reduction = candidate
+	try := func(candidate scenarios.Replay) (shrink.Run, bool) {
 		var o *outcome
-		if o, err = w.ask(request{Run: run}); err != nil {
+		if o, err = w.ask(request{Run: candidate}); err != nil {
 			return shrink.Run{}, false
 		}
 		spent, runs = spent+o.CPU, runs+1
-		result, fails := shrink.Run{Parts: o.Parts, Length: o.Length}, first.sameFailure(o)
+		result, fails := o.shrinkable(), first.sameFailure(o)
 		if fails && time.Since(shown) > 5*time.Second {
 			shown = time.Now()
 			fmt.Fprintf(os.Stderr, "seed %d still fails with %v\n", run.Seed, result.Size())
@@ -74,7 +74,7 @@ func shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, budget time
 		return nil, err
 	}
 	fmt.Fprintf(os.Stderr, "seed %d: tried %d runs in %.1f core-seconds\n", run.Seed, runs, spent.Seconds())
-	run.Reduction = best.Reduction
+	run = best.Replay
 	last, err := w.ask(request{Run: run, Report: true})
 	if err != nil {
 		return nil, err
@@ -84,6 +84,10 @@ func shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, budget time
 	}
 	run.Verdict, run.Trace = last.Found, last.Trace
 	return &results.Shrunk{Before: whole.Size(), After: best.Size(), Replay: run, Report: last.Report}, nil
+}
+
+func (o *outcome) shrinkable() shrink.Run {
+	return shrink.Run{Parts: o.Parts, Activity: o.Activity, Length: o.Length, Aborted: o.Aborted}
 }
 
 // sameFailure reports whether two runs violate the same invariant. Verdicts that cover unrelated

@@ -78,15 +78,22 @@ func printGroups(out io.Writer, groups []*results.Group) {
 			fmt.Fprintf(out, "  replay: %s\n", replayCommandLine(run))
 		}
 		if s := g.Shrunk; s != nil {
-			fmt.Fprintf(out, "  shrunk to %v in %s-%d.json\n", s.After, s.Replay.Scenario, s.Replay.Seed)
+			fmt.Fprintf(out, "  shrunk to %v in %s.json\n", s.After, results.BaseName(s.Replay))
 		}
 	}
 }
 
-// replayCommandLine is the command that repeats a whole seed.
+// replayCommandLine is the command that repeats a run without a reduction.
 func replayCommandLine(run scenarios.Replay) string {
 	if run.Mutant == "" {
 		return run.Options().Command()
 	}
-	return fmt.Sprintf("go run ./cmd/campaign replay -mutant %s -scenario %s -seed %d -ops %d", run.Mutant, run.Scenario, run.Seed, run.Ops)
+	line := fmt.Sprintf("go run ./cmd/campaign replay -mutant %s -scenario %s -seed %d -ops %d", run.Mutant, run.Scenario, run.Seed, run.Ops)
+	if run.Branches != "" {
+		line += " -branches " + string(run.Branches)
+	}
+	if run.Schedule != 0 {
+		line += fmt.Sprint(" -schedule ", run.Schedule)
+	}
+	return line
 }

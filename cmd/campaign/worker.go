@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"seedlog/checker"
+	"seedlog/internal/guard"
+	"seedlog/internal/mutantswitch"
 	"seedlog/scenarios"
 	"seedlog/sim/timeline"
 	"seedlog/sim/trace"
@@ -37,10 +39,18 @@ type outcome struct {
 	Probes map[string]int64
 	Counts checker.Counts
 
-	// Signature, Parts and Length describe a failure.
+	// PatchIdle is set if the run's mutant can be switched and none of its functions was called.
+	PatchIdle bool
+	// Hits and Sites answer the requests for Guards and Sites.
+	Hits  guard.Hits
+	Sites []guard.Site
+
+	// Signature, Parts, Activity, Length and Aborted describe a failure.
 	Signature string
 	Parts     []scenarios.Usage
+	Activity  map[string][]int
 	Length    time.Duration
+	Aborted   bool
 	Timeline  *timeline.Timeline
 }
 
@@ -48,7 +58,9 @@ type outcome struct {
 type request struct {
 	Run              scenarios.Replay
 	Report, Timeline bool
-	traceFile        string
+	// Guards asks which way the branches in the code went. Sites asks for their list instead of a run.
+	Guards, Sites bool
+	traceFile     string
 }
 
 // maxRequestBytes is enough for a reduction with 100,000 parts.
@@ -99,6 +111,9 @@ func workerCommand(args []string) error {
 }
 
 func (req request) execute() (_ *outcome, err error) {
+	if req.Sites {
+		return &outcome{Sites: guard.Sites()}, nil
+	}
 	o := req.Run.Options()
 	if req.traceFile != "" {
 		var file *os.File
@@ -110,13 +125,15 @@ func (req request) execute() (_ *outcome, err error) {
 		defer func() { err = errors.Join(err, o.Log.Flush(), file.Close()) }()
 	}
 	cpu := cpuTime()
-	r, err := scenarios.Execute(o)
+	mutantswitch.Ran() // forget the runs before
+	r, hits, err := executeCounting(o, req.Guards)
 	if err != nil {
 		return nil, err
 	}
 	w := &outcome{
 		Seed: r.Seed, OK: r.OK(), Found: r.Found(), Line: r.Line(), Events: r.Events, Sim: r.Sim, CPU: cpuTime() - cpu,
 		Ops: r.Ops, Trace: r.Trace, Faults: r.Faults, Probes: r.Probes, Counts: r.Verdict.Counts(),
+		Hits: hits, PatchIdle: mutantswitch.Includes(req.Run.Mutant) && !mutantswitch.Ran() && !patchRanAtStart,
 	}
 	if r.Failure != nil {
 		w.Kind = r.Failure.Kind
@@ -125,7 +142,7 @@ func (req request) execute() (_ *outcome, err error) {
 		w.All = append(w.All, v.Invariant)
 	}
 	if !w.OK {
-		w.Signature, w.Parts, w.Length = r.Signature(), r.Parts, r.SafetyLength
+		w.Signature, w.Parts, w.Activity, w.Length, w.Aborted = r.Signature(), r.Parts, r.Activity, r.SafetyLength, r.SafetyAborted
 	}
 	if req.Report {
 		w.Report = strings.Replace(r.Report(), r.Replay(), replayCommandLine(req.Run), 1)
@@ -134,6 +151,23 @@ func (req request) execute() (_ *outcome, err error) {
 		w.Timeline = r.Timeline()
 	}
 	return w, nil
+}
+
+// patchRanAtStart is set if a patched function took part in initializing a package.
+var patchRanAtStart = mutantswitch.Ran()
+
+// executeCounting is scenarios.Execute. If counting is set, it also returns the branches that nodes took.
+func executeCounting(o scenarios.Options, counting bool) (r *scenarios.Result, hits guard.Hits, err error) {
+	if !counting {
+		r, err = scenarios.Execute(o)
+		return r, hits, err
+	}
+	o.Locator = new(scenarios.Locator)
+	hits = guard.Record(func() (time.Duration, string, bool) {
+		p, ok := o.Locator.Locate()
+		return p.At, p.Node, ok
+	}, func() { r, err = scenarios.Execute(o) })
+	return r, hits, err
 }
 
 // cpuTime is the processor time of this process.

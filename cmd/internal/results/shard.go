@@ -3,6 +3,7 @@ package results
 
 import (
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"time"
 
@@ -33,6 +34,19 @@ func (p Plan) Run(n uint64) (scenarios.Replay, bool) {
 	kinds := uint64(len(p.Scenarios))
 	offset := (p.Index+p.Count-p.First%p.Count)%p.Count + n/kinds*p.Count
 	return scenarios.Replay{Scenario: p.Scenarios[n%kinds], Seed: p.First + offset, Ops: p.Ops, Mutant: p.Mutant}, offset <= p.Last-p.First
+}
+
+// Includes reports whether a run has one of the plan's scenarios, and its other settings.
+func (p Plan) Includes(run scenarios.Replay) bool {
+	return slices.Contains(p.Scenarios, run.Scenario) && run.Ops == p.Ops && run.Mutant == p.Mutant
+}
+
+// BaseName is the name of a run's files, without an extension.
+func BaseName(run scenarios.Replay) string {
+	if run.Branches == "" {
+		return fmt.Sprintf("%s-%d", run.Scenario, run.Seed)
+	}
+	return fmt.Sprintf("%s-%d-%08x", run.Scenario, run.Seed, crc32.ChecksumIEEE([]byte(run.Branches)))
 }
 
 // Shard is the state of one shard.
@@ -98,8 +112,10 @@ func (f *Findings) AddGroup(g Group) bool {
 
 // Totals are sums over runs.
 type Totals struct {
-	Runs     int           `json:"runs"`
-	Failures int           `json:"failures"`
+	Runs     int `json:"runs"`
+	Failures int `json:"failures"`
+	// Branched counts the runs with branches.
+	Branched int           `json:"branched"`
 	Events   uint64        `json:"events"`
 	Ops      int           `json:"operations"`
 	CPU      time.Duration `json:"cpu_ns"`
@@ -124,6 +140,7 @@ type FaultTotal struct {
 func (t *Totals) Add(o Totals) {
 	t.Runs += o.Runs
 	t.Failures += o.Failures
+	t.Branched += o.Branched
 	t.Events += o.Events
 	t.Ops += o.Ops
 	t.CPU += o.CPU

@@ -68,6 +68,19 @@ func JSON(v any) (string, error) {
 	return string(b) + "\n", err
 }
 
+// WriteJSON replaces a file by a value, and creates its directory if needed. A kill leaves the old or
+// the new content.
+func WriteJSON(path string, v any) error {
+	content, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	return replaceFile(path, content)
+}
+
 func replaceFile(path string, content []byte) error {
 	f, err := os.Create(path + ".tmp")
 	if err != nil {

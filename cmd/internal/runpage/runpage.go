@@ -23,6 +23,7 @@ type Page struct {
 	// Report is the run's report as text.
 	Report string
 	*timeline.Timeline
+	Zoom Zoom
 }
 
 // Write writes the page.
@@ -36,6 +37,7 @@ func (p Page) Write(w io.Writer) error {
 		Headline     string
 		Main, Others []*chart
 		Short, All   []timeline.Entry
+		CloseUp      *closeUp
 	}{Page: p, All: p.About(p.Subject())}
 	view.Headline, _, _ = strings.Cut(p.Violation, "\n")
 	view.Short, _ = p.Excerpt()
@@ -46,6 +48,7 @@ func (p Page) Write(w io.Writer) error {
 		margin := (to - from) / 8
 		view.Main = append(view.Main, draw(p.Timeline, partitions[0], view.All, max(0, from-margin), min(p.End, to+margin)))
 	}
+	view.CloseUp = p.closeUp(partitions[0], view.All)
 	for _, name := range partitions[1:] {
 		view.Others = append(view.Others, draw(p.Timeline, name, p.About(name), start, p.End))
 	}

@@ -1,11 +1,14 @@
 // Package shrink reduces a failing run to few faults, clients and operations.
 //
-// Any removal changes the timing of everything after it, so a candidate may pass by chance. When no
-// candidate fails any more, the search therefore repeats them under other task schedules.
+// A removal leaves the random choices of the other parts alone, but it can still change the timing
+// of what follows. A candidate may therefore pass although it has every cause. The search treats a
+// pass as evidence, not as proof, and tries the same faults again under other schedules.
 package shrink
 
 import (
+	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -14,11 +17,14 @@ import (
 
 // Run is a failing run.
 type Run struct {
-	// Reduction is nil for the whole seed.
-	Reduction *scenarios.Reduction
-	Parts     []scenarios.Usage
-	// Length is how long the safety phase lasted.
-	Length time.Duration
+	// Replay has no reduction for the whole seed.
+	Replay scenarios.Replay
+	Parts  []scenarios.Usage
+	// Activity has the window of each action of each fault.
+	Activity map[string][]int
+	// Length is how long the safety phase lasted. Aborted is set if the violation ended it.
+	Length  time.Duration
+	Aborted bool
 }
 
 // Size measures a run.
@@ -32,8 +38,10 @@ func (s Size) String() string {
 	return fmt.Sprintf("faults=%d clients=%d operations=%d", s.Faults, s.Clients, s.Ops)
 }
 
-// weight orders sizes. A fault is as hard to follow as several operations.
-func (s Size) weight() int { return 6*s.Faults + 2*s.Clients + s.Ops }
+// compare orders sizes by faults first.
+func (s Size) compare(o Size) int {
+	return cmp.Or(cmp.Compare(s.Faults, o.Faults), cmp.Compare(2*s.Clients+s.Ops, 2*o.Clients+o.Ops))
+}
 
 // Size returns the size of the run.
 func (r Run) Size() (s Size) {
@@ -49,26 +57,34 @@ func (r Run) Size() (s Size) {
 	return s
 }
 
+// fewFaults is the number of faults below which the clients' work is worth narrowing.
+const fewFaults = 10
+
 // Minimize returns the smallest failing run that it finds. try runs a candidate and reports whether
 // it fails in the same way. The search ends early once exhausted reports true.
-func Minimize(failing Run, try func(*scenarios.Reduction) (Run, bool), exhausted func() bool) Run {
-	s := &search{current: failing, best: failing, run: try, exhausted: exhausted}
-	for idle := 0; idle < s.patience() && !exhausted(); idle++ {
-		before := s.best.Size().weight()
-		s.vary = idle > 0
-		for _, kind := range []scenarios.PartKind{scenarios.TimingPart, scenarios.FaultPart, scenarios.ClientPart, scenarios.TopicPart} {
-			s.remove(kind)
+func Minimize(failing Run, try func(scenarios.Replay) (Run, bool), exhausted func() bool) Run {
+	s := &search{
+		current: failing, best: failing, run: try, exhausted: exhausted, rng: rand.New(rand.NewPCG(failing.Replay.Seed, 0)),
+		passed: make(map[string]bool), evidence: make(map[unitID]float64),
+	}
+	s.removeAll(func(u unit) bool { return u.kind == scenarios.FaultPart })
+	s.shorten()
+	s.removeAll(func(u unit) bool { return u.repeats })
+	for idle := 0; idle < 2 && !exhausted(); {
+		before, settled := s.best.Size(), false
+		for i := 0; i < 30 && !settled && !exhausted(); i++ {
+			settled = !s.removeLikely()
 		}
-		s.shorten()
-		for _, factor := range []int{8, 6, 4, 3, 2} {
-			s.compress(factor)
+		if settled || s.current.Size().Faults < before.Faults {
+			s.shorten()
 		}
-		for _, p := range s.current.Parts {
-			for s.narrow(p.Name) {
-			}
+		if size := s.current.Size(); settled || size.Faults <= fewFaults && size.Clients <= 4 {
+			s.reduceWork()
 		}
-		if s.best.Size().weight() < before {
-			idle = -1
+		if s.best.Size().compare(before) < 0 {
+			idle = 0
+		} else if settled {
+			idle++
 		}
 	}
 	return s.best
@@ -77,76 +93,84 @@ func Minimize(failing Run, try func(*scenarios.Reduction) (Run, bool), exhausted
 type search struct {
 	// current has the fewest parts and the tightest limits. It can still do more than best.
 	current, best Run
-	run           func(*scenarios.Reduction) (Run, bool)
+	run           func(scenarios.Replay) (Run, bool)
 	exhausted     func() bool
-	// vary gives each candidate a new variant.
-	vary     bool
-	variants int
+	rng           *rand.Rand
+	// passed holds the candidates that did not fail.
+	passed map[string]bool
+
+	// evidence is the factor by which passes have raised the odds that a unit is needed.
+	evidence map[unitID]float64
+	// expected is how many removals should have failed if timing did not matter, and failed how many did.
+	expected, failed float64
 }
 
-// patience is how many rounds without progress end the search. A large run is worth many more.
-func (s *search) patience() int {
-	weight := s.best.Size().weight()
-	return 2 + weight*weight/200
-}
-
-// try runs the current reduction with a change, and keeps the change if the run still fails.
+// try runs the current reduction with a change, and keeps the change if the run still fails. A
+// candidate that has passed before gets another schedule, and sometimes other choices of the clients.
 func (s *search) try(change func(*scenarios.Reduction)) bool {
 	if s.exhausted() {
 		return false
 	}
-	// The margin lets the same failure happen a little later.
-	c := &scenarios.Reduction{Length: s.current.Length + time.Second}
-	if old := s.current.Reduction; old != nil {
+	c := s.current.Replay
+	c.Reduction = s.current.reduction()
+	change(c.Reduction)
+	key := fmt.Sprint(*c.Reduction, c.Schedule)
+	if s.passed[key] {
+		if c.Schedule = 1 + s.rng.Uint64N(1_000_000); s.rng.IntN(4) == 0 {
+			c.Reduction.Variant = 1 + s.rng.IntN(1000)
+		}
+	}
+	r, fails := s.run(c)
+	if !fails {
+		s.passed[key] = true
+		return false
+	}
+	r.Replay = c
+	if s.current = r; r.Size().compare(s.best.Size()) <= 0 {
+		s.best = r
+	}
+	return true
+}
+
+// reduction returns a new reduction that repeats the run.
+func (r Run) reduction() *scenarios.Reduction {
+	c := &scenarios.Reduction{Length: r.Length, Windows: make(map[string][]int)}
+	if r.Aborted {
+		c.Length += time.Second // the same failure may happen a little later
+	}
+	old := r.Replay.Reduction
+	for _, p := range r.Parts {
+		if c.Parts = append(c.Parts, p.Part); old != nil && old.Windows[p.Name] != nil {
+			c.Windows[p.Name] = old.Windows[p.Name]
+		}
+	}
+	if old != nil {
 		c.Length, c.Variant, c.Speedup = min(c.Length, old.Length), old.Variant, old.Speedup
 	}
-	if s.vary {
-		s.variants++
-		c.Variant = s.variants
-	}
-	for _, p := range s.current.Parts {
-		c.Parts = append(c.Parts, p.Part)
-	}
-	change(c)
-	r, fails := s.run(c)
-	if fails {
-		r.Reduction = c
-		s.current = r
-		if r.Size().weight() <= s.best.Size().weight() {
-			s.best = r
-		}
-	}
-	return fails
+	return c
 }
 
-func (s *search) names(kind scenarios.PartKind) (names []string) {
-	for _, p := range s.current.Parts {
-		if p.Kind == kind {
-			names = append(names, p.Name)
-		}
-	}
-	return names
-}
-
-// remove tries to drop the parts of a kind in ever smaller chunks, as delta debugging does.
-func (s *search) remove(kind scenarios.PartKind) {
-	for size := len(s.names(kind)); size > 0; size = min(size-1, (min(size, len(s.names(kind)))+1)/2) {
-		for chunk := range slices.Chunk(s.names(kind), size) {
-			present := s.names(kind)
-			left := slices.DeleteFunc(slices.Clone(present), func(name string) bool { return slices.Contains(chunk, name) })
-			if len(left) == len(present) || len(left) == 0 && kind == scenarios.TopicPart {
-				continue
-			}
-			s.try(func(c *scenarios.Reduction) {
-				c.Parts = slices.DeleteFunc(c.Parts, func(p scenarios.Part) bool { return slices.Contains(chunk, p.Name) })
-			})
-		}
-	}
-}
-
-// shorten tries to end the safety phase earlier.
+// shorten bisects the length of the safety phase. That changes nothing before the new end.
 func (s *search) shorten() {
-	for s.current.Length > 500*time.Millisecond && s.try(func(c *scenarios.Reduction) { c.Length = s.current.Length / 2 }) {
+	if s.current.Aborted {
+		return
+	}
+	for tooShort, i := time.Duration(0), 0; i < 4 && s.current.Length-tooShort > 200*time.Millisecond; i++ {
+		middle := (tooShort + s.current.Length) / 2
+		if !s.try(func(c *scenarios.Reduction) { c.Length = middle }) {
+			tooShort = middle
+		}
+	}
+}
+
+// reduceWork makes the clients do less and the topics smaller.
+func (s *search) reduceWork() {
+	for _, factor := range []int{8, 4, 2} {
+		s.compress(factor)
+	}
+	for _, p := range s.current.Parts {
+		for p.Kind != scenarios.FaultPart && s.narrow(p.Name) {
+		}
 	}
 }
 
@@ -160,6 +184,7 @@ func (s *search) compress(factor int) {
 		return
 	}
 	s.try(func(c *scenarios.Reduction) {
+		clear(c.Windows)
 		c.Speedup = min(max(1, c.Speedup)*int64(factor), maxSpeedup)
 		for i, p := range s.current.Parts {
 			c.Parts[i].From /= time.Duration(factor)

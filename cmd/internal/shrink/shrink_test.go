@@ -3,59 +3,79 @@ package shrink
 import (
 	"cmp"
 	"fmt"
+	"hash/crc32"
+	"slices"
 	"testing"
 	"time"
 
 	"seedlog/scenarios"
 )
 
-// simulate fails if kill#7 and kill#31 happen and client3 takes a step at second 63. A client takes
-// one step a second, up to that one.
-func simulate(c *scenarios.Reduction) (Run, bool) {
-	r, causes := Run{Length: c.Length}, 0
+// simulate fails if kill#7 and kill#31 happen, a packet is lost in window 77, and client3 takes a step
+// at second 63. A client takes one step a second, up to that one. A packet is lost in each of 200 windows.
+func simulate(run scenarios.Replay) (Run, bool) {
+	c := run.Reduction
+	r, causes := Run{Length: c.Length, Activity: make(map[string][]int)}, 0
 	for _, p := range c.Parts {
 		u := scenarios.Usage{Part: p, Count: 1}
-		if p.Kind == scenarios.ClientPart {
+		switch {
+		case p.Kind == scenarios.ClientPart:
 			first := int((p.From + time.Second - 1) / time.Second)
 			u.Count = min(cmp.Or(p.Limit, 64), 64-first)
 			u.Ops, u.Last = u.Count, time.Duration(first+u.Count-1)*time.Second
+		case p.Name == "net-loss@a>b":
+			for w := range 200 {
+				if (c.Windows[p.Name] == nil || slices.Contains(c.Windows[p.Name], w)) && (p.Limit == 0 || len(r.Activity[p.Name]) < p.Limit) {
+					r.Activity[p.Name] = append(r.Activity[p.Name], w)
+				}
+			}
+			u.Count = len(r.Activity[p.Name])
+		default:
+			r.Activity[p.Name] = []int{1}
 		}
-		if p.Name == "kill#7" || p.Name == "kill#31" || p.Name == "client3" && u.Last == 63*time.Second {
+		if p.Name == "kill#7" || p.Name == "kill#31" || slices.Contains(r.Activity[p.Name], 77) || p.Name == "client3" && u.Last == 63*time.Second {
 			causes++
 		}
 		r.Parts = append(r.Parts, u)
 	}
-	return r, causes == 3
+	return r, causes == 4
 }
 
 func wholeRun() Run {
-	c := &scenarios.Reduction{Length: time.Minute}
+	c := &scenarios.Reduction{Length: time.Minute, Parts: []scenarios.Part{{Kind: scenarios.FaultPart, Name: "net-loss@a>b"}}}
 	for i := range 40 {
 		c.Parts = append(c.Parts, scenarios.Part{Kind: scenarios.FaultPart, Name: fmt.Sprint("kill#", i)}, scenarios.Part{Kind: scenarios.ClientPart, Name: fmt.Sprint("client", i)})
 	}
-	r, _ := simulate(c)
+	r, _ := simulate(scenarios.Replay{Reduction: c})
 	return r
 }
 
 func TestMinimizeKeepsOnlyTheCauses(t *testing.T) {
-	for _, needsVariant := range []bool{false, true} {
-		best := Minimize(wholeRun(), func(c *scenarios.Reduction) (Run, bool) {
-			r, fails := simulate(c)
-			return r, fails && (!needsVariant || c.Variant > 0)
-		}, func() bool { return false })
-		if _, fails := simulate(best.Reduction); !fails || best.Size() != (Size{Faults: 2, Clients: 1, Ops: 1}) {
-			t.Errorf("needsVariant=%v: fails=%v with %+v", needsVariant, fails, best.Parts)
-		}
+	best := Minimize(wholeRun(), simulate, func() bool { return false })
+	if _, fails := simulate(best.Replay); !fails || best.Size() != (Size{Faults: 3, Clients: 1, Ops: 1}) {
+		t.Errorf("fails=%v with %+v", fails, best.Parts)
+	}
+}
+
+func TestMinimizeCopesWithCandidatesThatPassByChance(t *testing.T) {
+	runs := 0
+	try := func(c scenarios.Replay) (Run, bool) {
+		r, fails := simulate(c)
+		return r, fails && crc32.ChecksumIEEE(fmt.Append(nil, *c.Reduction, c.Schedule))%4 == 0
+	}
+	best := Minimize(wholeRun(), func(c scenarios.Replay) (Run, bool) { runs++; return try(c) }, func() bool { return runs >= 400 })
+	if _, fails := try(best.Replay); !fails || best.Size().Faults > 10 {
+		t.Errorf("fails=%v with %v after %d runs", fails, best.Size(), runs)
 	}
 }
 
 func TestMinimizeStopsWhenTheBudgetIsSpent(t *testing.T) {
 	runs := 0
-	best := Minimize(wholeRun(), func(*scenarios.Reduction) (Run, bool) {
+	best := Minimize(wholeRun(), func(scenarios.Replay) (Run, bool) {
 		runs++
 		return Run{}, false
 	}, func() bool { return runs >= 5 })
-	if runs != 5 || best.Reduction != nil {
-		t.Errorf("%d runs gave %+v, want 5 runs and the whole seed", runs, best.Reduction)
+	if runs != 5 || best.Replay.Reduction != nil {
+		t.Errorf("%d runs gave %+v, want 5 runs and the whole seed", runs, best.Replay.Reduction)
 	}
 }

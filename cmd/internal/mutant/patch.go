@@ -1,18 +1,24 @@
-package main
+// Package mutant reads the patches of testdata/mutants and turns them into overlays.
+package mutant
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"hash/fnv"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"seedlog/cmd/internal/overlay"
 )
 
-// mutant is one patch of testdata/mutants: a header of "# key: value" lines, then a unified
+// Mutant is one patch of testdata/mutants: a header of "# key: value" lines, then a unified
 // diff. Line numbers are ignored: a hunk applies where its old lines stand, which must be one
 // place.
-type mutant struct {
+type Mutant struct {
 	Name   string
 	Expect []string // invariants, any of which catches it
 	// Scenarios are tried first, in turn; then Swarm, which is the lone broker's if it is empty.
@@ -27,19 +33,56 @@ type filePatch struct {
 	hunks [][2]string // old, new
 }
 
-func readMutant(path string) (*mutant, error) {
+// Read reads a patch.
+func Read(path string) (*Mutant, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
 	}
-	m := &mutant{Name: strings.TrimSuffix(filepath.Base(path), ".patch")}
+	m := &Mutant{Name: strings.TrimSuffix(filepath.Base(path), ".patch")}
 	if err := m.parse(string(b)); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return m, nil
 }
 
-func (m *mutant) parse(text string) error {
+// ReadAll reads the named patches of a directory, or all of them if there are no names.
+func ReadAll(dir string, names []string) (list []*Mutant, err error) {
+	paths, err := filepath.Glob(filepath.Join(dir, "*.patch"))
+	if err != nil || len(paths) == 0 {
+		return nil, errors.Join(fmt.Errorf("no patches in %s", dir), err)
+	}
+	for _, path := range paths {
+		m, err := Read(path)
+		if err != nil {
+			return nil, err
+		}
+		if len(names) == 0 || slices.Contains(names, m.Name) {
+			list = append(list, m)
+		}
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(list, func(m *Mutant) bool { return m.Name == name }) {
+			return nil, fmt.Errorf("there is no mutant %s in %s", name, dir)
+		}
+	}
+	return list, nil
+}
+
+// Pick chooses n mutants by a hash of the salt and their names, or all of them for n = 0.
+func Pick(list []*Mutant, n int, salt string) []*Mutant {
+	if n <= 0 || n >= len(list) {
+		return list
+	}
+	rank := func(m *Mutant) uint64 {
+		h := fnv.New64a()
+		h.Write([]byte(salt + "/" + m.Name))
+		return h.Sum64()
+	}
+	return slices.SortedFunc(slices.Values(list), func(a, b *Mutant) int { return cmp.Compare(rank(a), rank(b)) })[:n]
+}
+
+func (m *Mutant) parse(text string) error {
 	var old, new strings.Builder
 	inHunk := false
 	flush := func() {
@@ -82,7 +125,7 @@ func (m *mutant) parse(text string) error {
 	return nil
 }
 
-func (m *mutant) header(line string) {
+func (m *Mutant) header(line string) {
 	key, value, _ := strings.Cut(line, ":")
 	switch strings.TrimSpace(key) {
 	case "expect":
@@ -96,11 +139,11 @@ func (m *mutant) header(line string) {
 	}
 }
 
-// apply returns the patched contents by path.
-func (m *mutant) apply(root string) (map[string][]byte, error) {
-	out := make(map[string][]byte)
+// Apply returns the patched files.
+func (m *Mutant) Apply(root string) (overlay.Files, error) {
+	out := make(overlay.Files)
 	for _, f := range m.files {
-		b, err := os.ReadFile(filepath.Join(root, f.path))
+		b, err := out.Read(root, f.path)
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/cmd/internal/corpus"
+	"seedlog/cmd/internal/results"
+	"seedlog/internal/guard"
+	"seedlog/scenarios"
+)
+
+// saveCorpusEvery is longer than saveEvery because the file is large, and losing some of it is harmless.
+const saveCorpusEvery = time.Minute
+
+// guide is the corpus of a campaign, with its file.
+type guide struct {
+	*corpus.Corpus
+	path  string // "" if it is not kept
+	saved time.Time
+}
+
+// openGuide checks that the build with counters is this executable's code, and loads its corpus.
+func openGuide(b *build, plan results.Plan, path string) (*guide, error) {
+	probe, _ := plan.Run(0)
+	if err := b.checkSameTrace(probe); err != nil {
+		return nil, err
+	}
+	sites, err := b.sites(plan.Mutant)
+	if err != nil {
+		return nil, err
+	}
+	id, err := fileHash(b.worker(plan.Mutant).binary)
+	if err != nil {
+		return nil, err
+	}
+	g := &guide{Corpus: corpus.New(id+plan.Mutant, sites), path: path}
+	if path != "" {
+		if g.Corpus, err = corpus.Open(path, id+plan.Mutant, sites); err != nil {
+			return nil, err
+		}
+	}
+	return g, nil
+}
+
+// save writes the file if that is due, or at the end.
+func (g *guide) save(atEnd bool) error {
+	if g == nil || g.path == "" || !atEnd && time.Since(g.saved) < saveCorpusEvery {
+		return nil
+	}
+	g.saved = time.Now()
+	return results.WriteJSON(g.path, g.Corpus)
+}
+
+// checkSameTrace makes one run in this executable and in the shared one.
+func (b *build) checkSameTrace(run scenarios.Replay) error {
+	if b.shared == b.self {
+		return nil
+	}
+	run.Mutant = ""
+	plain, counting := workerOf(b.self), b.worker("")
+	defer plain.close()
+	defer counting.close()
+	want, err := plain.ask(request{Run: run})
+	if err != nil {
+		return err
+	}
+	got, err := counting.ask(request{Run: run, Guards: true})
+	if err == nil && got.Trace != want.Trace {
+		err = fmt.Errorf("seed %d of %s has another trace when it is compiled from the source tree; build this command again", run.Seed, run.Scenario)
+	}
+	return err
+}
+
+// sites lists the branches that the workers of a mutant count.
+func (b *build) sites(mutantName string) ([]guard.Site, error) {
+	w := b.worker(mutantName)
+	defer w.close()
+	o, err := w.ask(request{Sites: true})
+	if err != nil {
+		return nil, err
+	}
+	if len(o.Sites) == 0 {
+		return nil, errors.New("the worker has no branch counters\n" + o.Report)
+	}
+	return o.Sites, nil
+}

@@ -1,0 +1,204 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"seedlog/cmd/internal/corpus"
+	"seedlog/cmd/internal/mutant"
+	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/score"
+	"seedlog/scenarios"
+)
+
+// scriptSeeds is how many seeds of a scripted scenario are tried. Scripts draw little.
+const scriptSeeds = 12
+
+// hunter searches for failures under mutants.
+type hunter struct {
+	ctx     context.Context
+	mutants []*mutant.Mutant
+	build   *build // nil until a mutant needs it
+	workers int
+	// budget and shrinkBudget are processor time for each mutant. Judging a failure is not counted.
+	budget, shrinkBudget time.Duration
+	// randomOnly measures the search alone: it uses no scripts, and accepts any invariant.
+	randomOnly bool
+	guided     bool
+	state      string
+}
+
+// hunt is what came of one mutant.
+type hunt struct {
+	m *mutant.Mutant
+	// Idle counts the Runs that called no patched function.
+	Runs, Idle int
+	Spent      time.Duration
+	Caught     *finding
+	// Findings are the failures that do not count, one for each signature and verdict.
+	Findings  []finding
+	Shrunk    *results.Shrunk
+	NotShrunk string
+}
+
+// finding is a failing run.
+type finding struct {
+	Run                 scenarios.Replay
+	By, Signature, Line string
+	Verdict             score.Verdict
+}
+
+// The verdicts that need no judge.
+const (
+	notNamed   score.Verdict = "the patch names another invariant"
+	unmodified score.Verdict = "found without the patch"
+)
+
+// share is one scenario's part of a hunt.
+type share struct {
+	scenario string
+	seeds    uint64
+	spent    time.Duration
+}
+
+// hunt runs the scripts that the patch names, and then random scenarios, until the mutant is caught
+// or the budget is spent.
+func (g *hunter) hunt(h *hunt) error {
+	search, err := g.newSearch(h.m)
+	if err != nil {
+		return err
+	}
+	workers := map[string]*worker{"": g.build.worker(""), h.m.Name: g.build.worker(h.m.Name)}
+	defer workers[""].close()
+	defer workers[h.m.Name].close()
+	judge := &score.Judge{Expect: h.m.Expect, Execute: func(run scenarios.Replay) (score.Result, error) {
+		o, err := workers[run.Mutant].ask(request{Run: run})
+		if err != nil {
+			return score.Result{}, err
+		}
+		if !o.OK && run.Mutant == "" {
+			h.addFinding(finding{run, o.Found, o.Signature, o.Line, unmodified})
+		}
+		return o.result(), nil
+	}}
+	next := func() (request, bool) {
+		return request{Run: search.next(), Guards: g.guided}, h.Caught == nil && h.Spent < g.budget && g.ctx.Err() == nil
+	}
+	return drive(g.workers, func() *worker { return g.build.worker(h.m.Name) }, next, func(run scenarios.Replay, o *outcome) error {
+		if h.Caught != nil {
+			return nil
+		}
+		search.add(run, o)
+		if h.Runs, h.Spent = h.Runs+1, h.Spent+o.CPU; o.PatchIdle {
+			h.Idle++
+		}
+		if o.OK {
+			return nil
+		}
+		return g.score(h, judge, run, o)
+	})
+}
+
+// score records a failure as the catch or as a finding.
+func (g *hunter) score(h *hunt, judge *score.Judge, run scenarios.Replay, o *outcome) (err error) {
+	f := finding{run, o.Found, o.Signature, o.Line, notNamed}
+	// What a run reports that ended by a panic or a deadlock is not a named invariant.
+	i := slices.IndexFunc(o.All, func(name string) bool { return o.Kind == "" && slices.Contains(h.m.Expect, name) })
+	if i >= 0 {
+		f.By = o.All[i]
+	}
+	if i >= 0 || g.randomOnly {
+		if f.Verdict, err = judge.Decide(run, o.result(), f.By); err != nil {
+			return err
+		}
+	}
+	if f.Verdict.Counts() {
+		h.Caught = &f
+	} else {
+		h.addFinding(f)
+	}
+	return nil
+}
+
+func (h *hunt) addFinding(f finding) {
+	if !slices.ContainsFunc(h.Findings, func(old finding) bool { return old.Signature == f.Signature && old.Verdict == f.Verdict }) {
+		h.Findings = append(h.Findings, f)
+	}
+}
+
+func (o *outcome) result() score.Result {
+	if o.OK {
+		return score.Result{PatchIdle: o.PatchIdle}
+	}
+	return score.Result{Failures: append([]string{o.Found}, o.All...), PatchIdle: o.PatchIdle}
+}
+
+func (g *hunter) needsShrinking(h *hunt) bool {
+	return g.shrinkBudget > 0 && h.Caught != nil && h.Shrunk == nil && h.NotShrunk == ""
+}
+
+func (g *hunter) shrink(h *hunt) (err error) {
+	w := g.build.worker(h.m.Name)
+	defer w.close()
+	if h.Shrunk, err = shrinkRun(g.ctx, w, h.Caught.Run, g.shrinkBudget); err != nil {
+		h.NotShrunk = err.Error()
+	}
+	return nil
+}
+
+// search chooses the runs of a hunt.
+type search struct {
+	mutant  string
+	scripts []scenarios.Replay
+	shares  []*share
+	corpus  *corpus.Corpus // nil unless the search is guided
+}
+
+// newSearch gives a single broker and clusters equal processor time in a random-only hunt, unless the
+// patch says which of them runs the code that it changes.
+func (g *hunter) newSearch(m *mutant.Mutant) (*search, error) {
+	s := &search{mutant: m.Name, shares: []*share{{scenario: cmp.Or(m.Swarm, scenarios.Swarm)}}}
+	if g.randomOnly && m.Swarm == "" {
+		s.shares = append(s.shares, &share{scenario: scenarios.Cluster})
+	}
+	for _, name := range m.Scenarios {
+		for seed := uint64(1); seed <= scriptSeeds && !g.randomOnly; seed++ {
+			s.scripts = append(s.scripts, scenarios.Replay{Scenario: name, Seed: seed, Mutant: m.Name})
+		}
+	}
+	if g.guided {
+		sites, err := g.build.sites(m.Name)
+		if err != nil {
+			return nil, err
+		}
+		s.corpus = corpus.New("", sites)
+	}
+	return s, nil
+}
+
+func (s *search) next() (run scenarios.Replay) {
+	if len(s.scripts) > 0 {
+		run, s.scripts = s.scripts[0], s.scripts[1:]
+		return run
+	}
+	behind := slices.MinFunc(s.shares, func(a, b *share) int { return cmp.Compare(a.spent, b.spent) })
+	if s.corpus != nil {
+		if run, ok := s.corpus.Next(0, func(kept scenarios.Replay) bool { return kept.Scenario == behind.scenario }); ok {
+			return run
+		}
+	}
+	behind.seeds++
+	return scenarios.Replay{Scenario: behind.scenario, Seed: behind.seeds, Mutant: s.mutant}
+}
+
+func (s *search) add(run scenarios.Replay, o *outcome) {
+	i := slices.IndexFunc(s.shares, func(sh *share) bool { return sh.scenario == run.Scenario })
+	if i < 0 {
+		return
+	}
+	if s.shares[i].spent += o.CPU; s.corpus != nil && scenarios.IsRandom(run.Scenario) {
+		s.corpus.Add(run, o.Hits, o.OK)
+	}
+}

@@ -1,0 +1,142 @@
+// Package corpus guides a search: it counts the runs that reach each outcome of each branch in the
+// broker, keeps a run for each outcome, and proposes branches of the runs that reached rare ones.
+package corpus
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"seedlog/internal/guard"
+	"seedlog/scenarios"
+)
+
+const (
+	// An outcome is rare if at most one run in rareOdds reaches it.
+	rareOdds = 20
+	// guardWeight is how much more a guard attracts the search than another branch.
+	guardWeight = 4
+	// One run in branchOdds is a branch. The others are fresh seeds, which alone bring new settings.
+	branchOdds  = 3
+	maxBranches = 8
+	// Outcomes of one run that are less than samePoint apart count as one point to branch from.
+	samePoint = 100 * time.Millisecond
+)
+
+// Corpus is the state of a guided search. It is not safe for concurrent use.
+type Corpus struct {
+	Format int `json:"format"`
+	// Build identifies the code that Sites and Outcomes belong to.
+	Build    string       `json:"build"`
+	Sites    []guard.Site `json:"sites"`
+	Outcomes []Outcome    `json:"outcomes"` // by guard.Outcome
+	// Runs counts the runs that were added, and Turns the calls of Next.
+	Runs  int    `json:"runs"`
+	Turns uint64 `json:"turns"`
+	// Inherited are runs that were rare in another build. Each is tried once.
+	Inherited []scenarios.Replay `json:"inherited,omitempty"`
+}
+
+// Outcome is what is known about one way of one branch in the code.
+type Outcome struct {
+	// Runs counts the runs that reached it. A branched run counts only after its last branch.
+	Runs int `json:"runs,omitempty"`
+	// Tries counts the branches that were made there.
+	Tries int    `json:"tries,omitempty"`
+	Point *Point `json:"point,omitempty"`
+}
+
+// Point is a moment in a run that passed.
+type Point struct {
+	Run  scenarios.Replay `json:"run"`
+	At   time.Duration    `json:"at_ns"`
+	Node string           `json:"node"`
+}
+
+// New returns an empty corpus.
+func New(build string, sites []guard.Site) *Corpus {
+	return &Corpus{Format: format, Build: build, Sites: sites, Outcomes: make([]Outcome, 2*len(sites))}
+}
+
+// Add counts a run. Only runs that passed are kept, since the branches of a failure would repeat it.
+func (c *Corpus) Add(run scenarios.Replay, hits guard.Hits, passed bool) {
+	c.Runs++
+	rng := rand.New(rand.NewPCG(run.Seed, uint64(c.Runs)))
+	depth, last := lastBranch(run)
+	for i, id := range hits.Outcomes {
+		o := &c.Outcomes[id]
+		if depth > 0 && hits.At[i] <= last && o.Runs > 0 {
+			continue // the parent has counted it
+		}
+		// Each run that reaches an outcome is equally likely to be the one that is kept.
+		if o.Runs++; passed && depth < maxBranches && (o.Point == nil || rng.IntN(o.Runs) == 0) {
+			o.Point = &Point{run, hits.At[i], hits.Nodes[i]}
+		}
+	}
+}
+
+// Next returns a run to make instead of a fresh seed, or false. It considers only the kept runs that
+// wanted accepts. Searches with different salts branch differently.
+func (c *Corpus) Next(salt uint64, wanted func(scenarios.Replay) bool) (scenarios.Replay, bool) {
+	if c.Turns++; c.Turns%branchOdds != 0 {
+		return scenarios.Replay{}, false
+	}
+	for len(c.Inherited) > 0 {
+		run := c.Inherited[0]
+		if c.Inherited = c.Inherited[1:]; wanted(run) {
+			return run, true
+		}
+	}
+	rng := rand.New(rand.NewPCG(salt, c.Turns))
+	p := c.choose(rng, wanted)
+	if p == nil {
+		return scenarios.Replay{}, false
+	}
+	for i, o := range c.Outcomes {
+		if o.Point != nil && o.Point.Run == p.Run && (o.Point.At-p.At).Abs() < samePoint {
+			c.Outcomes[i].Tries++
+		}
+	}
+	return p.branch(rng), true
+}
+
+// choose draws a rare outcome's point. One that few runs have reached or branched from is likelier.
+func (c *Corpus) choose(rng *rand.Rand, wanted func(scenarios.Replay) bool) (chosen *Point) {
+	total := 0.0
+	for id, o := range c.Outcomes {
+		if !c.isRare(o) || !wanted(o.Point.Run) {
+			continue
+		}
+		n := float64(o.Runs + o.Tries)
+		weight := 1 / (n * n)
+		if c.Sites[guard.Outcome(id).Site()].Kind != guard.Plain {
+			weight *= guardWeight
+		}
+		if total += weight; rng.Float64()*total <= weight {
+			chosen = o.Point
+		}
+	}
+	return chosen
+}
+
+func (c *Corpus) isRare(o Outcome) bool { return o.Point != nil && o.Runs*rareOdds <= c.Runs }
+
+// branch continues the run from the point, or sometimes from up to a second before it.
+func (p *Point) branch(rng *rand.Rand) scenarios.Replay {
+	at := p.At
+	if rng.IntN(3) == 0 {
+		at -= time.Millisecond << rng.IntN(11)
+	}
+	run := p.Run
+	_, last := lastBranch(run)
+	run.Branches = run.Branches.Add(scenarios.Branch{At: max(at, last), Salt: uint64(rng.Uint32()), Node: p.Node})
+	return run
+}
+
+// lastBranch returns the number of a run's branches and the time of the last.
+func lastBranch(run scenarios.Replay) (n int, at time.Duration) {
+	list, _ := run.Branches.List()
+	if len(list) == 0 {
+		return 0, 0
+	}
+	return len(list), list[len(list)-1].At
+}

@@ -1,0 +1,43 @@
+package corpus
+
+import (
+	"fmt"
+	"io"
+
+	"seedlog/internal/guard"
+)
+
+// WriteGuards lists the guards that no run tripped and those that no run passed, then the totals.
+func (c *Corpus) WriteGuards(w io.Writer) {
+	for i, s := range c.Sites {
+		var finding string
+		switch passed, tripped := c.Outcomes[2*i].Runs, c.Outcomes[2*i+1].Runs; {
+		case s.Kind == guard.Plain || passed > 0 && tripped > 0:
+			continue
+		case tripped > 0:
+			finding = fmt.Sprintf("never passed, tripped in %d runs", tripped)
+		case passed > 0:
+			finding = fmt.Sprintf("never tripped, passed in %d runs", passed)
+		default:
+			finding = "never tripped, never reached"
+		}
+		fmt.Fprintf(w, "%s:%d: %s: %s %s: %s\n", s.File, s.Line, s.Func, s.Kind, finding, s.Text)
+	}
+	fmt.Fprintln(w, c.Summary())
+}
+
+// Summary is a line with the share of the guards that were tripped.
+func (c *Corpus) Summary() string {
+	all, tripped := make(map[guard.Kind]int), make(map[guard.Kind]int)
+	for i, s := range c.Sites {
+		all[s.Kind]++
+		tripped[s.Kind] += min(1, c.Outcomes[2*i+1].Runs)
+	}
+	var kinds string
+	var sum, total int
+	for _, kind := range []guard.Kind{guard.Error, guard.Fence, guard.Rejection} {
+		kinds += fmt.Sprintf(" %s=%d/%d", kind, tripped[kind], all[kind])
+		sum, total = sum+tripped[kind], total+all[kind]
+	}
+	return fmt.Sprintf("guards tripped in %d runs: %d of %d (%.1f%%);%s", c.Runs, sum, total, 100*float64(sum)/float64(max(1, total)), kinds)
+}

@@ -1,0 +1,137 @@
+package shrink
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"seedlog/scenarios"
+)
+
+// Removal follows probabilistic delta debugging (Wang et al., 2021). Each unit has a probability of
+// being needed. A candidate removes the units that promise the largest expected gain, and if it
+// passes, their probabilities rise. Unlike there, a pass may be chance, so they never reach 1.
+
+// unitID names a part, or what a repeating fault did in one window.
+type unitID struct {
+	name   string
+	window int
+}
+
+// unit is the smallest thing that can be removed.
+type unit struct {
+	unitID
+	kind    scenarios.PartKind
+	repeats bool
+	// class groups the units whose number determines their prior probability.
+	class string
+	// gain is the worth of removing it, in faults.
+	gain   float64
+	needed float64
+}
+
+// certain is the probability above which a unit is kept without further tries.
+const certain = 0.9
+
+// causes is how many units of a class a failure typically needs. Any other class is one kind of
+// repeating fault, which most failures do without.
+var causes = map[string]float64{"injection": 2.5, string(scenarios.ClientPart): 2, string(scenarios.TopicPart): 1, string(scenarios.TimingPart): 0.7}
+
+const causesOfRepeatingFault = 0.25
+
+// units lists what the current run consists of.
+func (s *search) units() (units []unit) {
+	for _, p := range s.current.Parts {
+		switch {
+		case p.Kind != scenarios.FaultPart:
+			units = append(units, unit{unitID: unitID{name: p.Name}, kind: p.Kind, class: string(p.Kind), gain: 0.25})
+		case strings.Contains(p.Name, "#"):
+			units = append(units, unit{unitID: unitID{name: p.Name}, kind: p.Kind, class: "injection", gain: 1})
+		default:
+			class, _, _ := strings.Cut(p.Name, "@")
+			for _, window := range s.current.Activity[p.Name] {
+				if id := (unitID{p.Name, window}); len(units) == 0 || units[len(units)-1].unitID != id {
+					units = append(units, unit{unitID: id, kind: p.Kind, repeats: true, class: class})
+				}
+				units[len(units)-1].gain++
+			}
+		}
+	}
+	sizes := make(map[string]float64)
+	for _, u := range units {
+		sizes[u.class]++
+	}
+	for i, u := range units {
+		prior := min(0.4, cmp.Or(causes[u.class], causesOfRepeatingFault)/sizes[u.class])
+		odds := prior / (1 - prior) * cmp.Or(s.evidence[u.unitID], 1)
+		units[i].needed = odds / (1 + odds)
+	}
+	// The standard clients need a topic.
+	return slices.DeleteFunc(units, func(u unit) bool { return u.kind == scenarios.TopicPart && sizes[u.class] == 1 })
+}
+
+// removeAll tries to do without all units that match.
+func (s *search) removeAll(match func(unit) bool) {
+	if units := slices.DeleteFunc(s.units(), func(u unit) bool { return !match(u) }); len(units) > 0 {
+		s.remove(units)
+	}
+}
+
+// removeLikely tries one promising removal. It reports false if all units seem to be needed.
+func (s *search) removeLikely() bool {
+	units := slices.DeleteFunc(s.units(), func(u unit) bool { return u.needed > certain })
+	if len(units) == 0 {
+		return false
+	}
+	// The jitter makes each candidate another mix.
+	risk := make(map[unitID]float64)
+	for _, u := range units {
+		risk[u.unitID] = u.needed / (1 - u.needed) / u.gain * (0.5 + s.rng.Float64())
+	}
+	slices.SortStableFunc(units, func(a, b unit) int { return cmp.Compare(risk[a.unitID], risk[b.unitID]) })
+	n, best, gain, harmless := 0, 0.0, 0.0, 1.0
+	for i, u := range units {
+		if gain, harmless = gain+u.gain, harmless*(1-u.needed); gain*harmless > best {
+			n, best = i+1, gain*harmless
+		}
+	}
+	s.remove(units[:n])
+	return true
+}
+
+// remove tries to do without the units, and learns from the result.
+func (s *search) remove(units []unit) {
+	harmless, removed := 1.0, make(map[unitID]bool)
+	for _, u := range units {
+		harmless, removed[u.unitID] = harmless*(1-u.needed), true
+	}
+	// repeatable estimates how often a candidate that has all causes does fail.
+	repeatable := min(max((s.failed+1)/(s.expected+2), 0.15), 0.8)
+	s.expected += harmless
+	if s.try(func(c *scenarios.Reduction) { s.drop(c, units, removed) }) {
+		s.failed++
+		return
+	}
+	for _, u := range units {
+		// A pass is certain if u is needed. Otherwise another unit is, or it was chance.
+		s.evidence[u.unitID] = cmp.Or(s.evidence[u.unitID], 1) / (1 - repeatable*harmless/(1-u.needed))
+	}
+}
+
+func (s *search) drop(c *scenarios.Reduction, units []unit, removed map[unitID]bool) {
+	gone, done := make(map[string]bool), make(map[string]bool)
+	for _, u := range units {
+		if done[u.name] {
+			continue
+		}
+		var left []int
+		if done[u.name] = true; u.repeats {
+			left = slices.DeleteFunc(slices.Clone(s.current.Activity[u.name]), func(window int) bool { return removed[unitID{u.name, window}] })
+		}
+		if c.Windows[u.name] = slices.Compact(left); len(left) == 0 {
+			gone[u.name] = true
+			delete(c.Windows, u.name)
+		}
+	}
+	c.Parts = slices.DeleteFunc(c.Parts, func(p scenarios.Part) bool { return gone[p.Name] })
+}

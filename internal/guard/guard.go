@@ -1,0 +1,120 @@
+// Package guard records which way the branches of the broker's code went in a simulated run.
+//
+// No file of the broker imports it. Package cmd/internal/instrument adds the calls when it builds
+// the simulator, so the production binary has none. The state is global: a process records one
+// run at a time.
+package guard
+
+import "time"
+
+// Kind classifies a site.
+type Kind string
+
+// The kinds of sites. All but Plain are guards.
+const (
+	Plain Kind = ""
+	// Error handles an error or an error code.
+	Error Kind = "error"
+	// Fence stops work because of an epoch, a generation or the like.
+	Fence Kind = "fence"
+	// Rejection makes a new error.
+	Rejection Kind = "rejection"
+)
+
+// Site is a condition or a clause of a switch.
+type Site struct {
+	File string `json:"file"`
+	Line int    `json:"line"`
+	Func string `json:"func"`
+	Text string `json:"text"`
+	Kind Kind   `json:"kind,omitempty"`
+}
+
+// Outcome identifies one of the two ways of a site: twice the site's index in [Sites], plus one
+// if its branch was taken. A guard whose branch is taken is tripped.
+type Outcome int32
+
+// Site is the index of the outcome's site.
+func (o Outcome) Site() int { return int(o / 2) }
+
+// Taken reports whether the branch was taken.
+func (o Outcome) Taken() bool { return o%2 == 1 }
+
+// Hits lists the outcomes of one run, each with the time and the node of its first occurrence.
+type Hits struct {
+	Outcomes []Outcome
+	At       []time.Duration
+	Nodes    []string
+}
+
+// Counter belongs to one site.
+type Counter struct {
+	site          int32
+	taken, passed bool
+}
+
+var (
+	sites    []Site
+	counters [][]Counter
+	hits     Hits
+	locate   func() (at time.Duration, node string, ok bool)
+)
+
+// Register adds the sites of one file and their counters.
+func Register(c []Counter, s []Site) {
+	for i := range c {
+		c[i].site = int32(len(sites) + i)
+	}
+	sites, counters = append(sites, s...), append(counters, c)
+}
+
+// Sites lists all sites. It is empty unless the executable is instrumented.
+func Sites() []Site { return sites }
+
+// Record returns the outcomes that occur during run. An outcome counts only if where reports ok,
+// because clients and checkers call some of the broker's packages, too.
+func Record(where func() (at time.Duration, node string, ok bool), run func()) Hits {
+	for _, file := range counters {
+		for i := range file {
+			file[i].taken, file[i].passed = false, false
+		}
+	}
+	hits, locate = Hits{}, where
+	defer func() { locate = nil }()
+	run()
+	return hits
+}
+
+// If records whether the site's branch is taken, and returns that.
+func (c *Counter) If(taken bool) bool {
+	if taken && !c.taken || !taken && !c.passed {
+		c.first(taken)
+	}
+	return taken
+}
+
+// Case records that a switch took one of its clauses, and so passed the others.
+func Case(clauses []Counter, taken int) {
+	if !clauses[taken].taken {
+		for i := range clauses {
+			clauses[i].If(i == taken)
+		}
+	}
+}
+
+func (c *Counter) first(taken bool) {
+	if locate == nil {
+		return
+	}
+	at, node, ok := locate()
+	if !ok {
+		return
+	}
+	o := Outcome(2 * c.site)
+	if taken {
+		c.taken, o = true, o+1
+	} else {
+		c.passed = true
+	}
+	hits.Outcomes, hits.At, hits.Nodes = append(hits.Outcomes, o), append(hits.At, at), append(hits.Nodes, node)
+}

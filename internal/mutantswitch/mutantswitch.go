@@ -1,0 +1,41 @@
+// Package mutantswitch selects one of the mutants that are compiled into a simulator.
+//
+// No file of the broker imports it. Package cmd/internal/mutant adds the calls at build time.
+package mutantswitch
+
+import (
+	"os"
+	"slices"
+)
+
+// Variable is the environment variable that names the active mutant. It is read before the
+// broker's packages are initialized, because patched functions may compute their tables.
+const Variable = "SEEDLOG_MUTANT"
+
+var (
+	active   = os.Getenv(Variable)
+	included []string
+	ran      bool
+)
+
+// Register declares that a mutant is compiled in.
+func Register(name string) { included = append(included, name) }
+
+// Includes reports whether a mutant is compiled in.
+func Includes(name string) bool { return slices.Contains(included, name) }
+
+// On reports whether a function must run its version with a mutant's patch.
+func On(name string) bool {
+	if name != active {
+		return false
+	}
+	ran = true
+	return true
+}
+
+// Ran reports whether a patched function has run since the last call.
+func Ran() bool {
+	result := ran
+	ran = false
+	return result
+}
