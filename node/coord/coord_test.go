@@ -197,7 +197,7 @@ func TestReadersWaitForTheCommitToo(t *testing.T) {
 		w.until("both wait", func() bool { s := w.c.shard(0); return s != nil && s.inFlight() == 2 })
 		w.log.lose()
 		w.until("the shard has ended", func() bool { return !w.c.Loaded(0) })
-		w.want("why", w.sink.has("group-shard-ended"), true)
+		w.until("the end is reported", func() bool { return w.sink.has("group-shard-ended") })
 		w.close()
 	})
 }
