@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
+	"seedlog/node/internal/stall"
 )
 
 const (
@@ -31,6 +32,8 @@ const (
 	// aliveBytes in each stallTime keep a frame of any size from being stalled. That is half the rate
 	// at which a gracePiece meets its deadline, so a client that is only slow is not taken for silent.
 	aliveBytes = 16 << 10
+	// pollTime is how often the reading task of a frame wakes. It is less than one stall of the node counts.
+	pollTime = stallTime / 5
 )
 
 // passage is how long so many bytes may take on their way.
@@ -48,10 +51,17 @@ type arrival struct {
 	trusted bool
 	largest int64 // the largest buffer that a complete frame has had
 
+	// The reading task judges the client's progress itself, on a clock that stops while the task does
+	// not run. An overloaded or paused node therefore does not take unread bytes for missing ones.
+	clock            stall.Clock
 	alive, keepsPace progress
-	deadline         clock.Instant // of the whole frame
-	pieceDeadline    clock.Instant
-	pieceEnd         int
+	noted            clock.Instant // when the task last looked
+	received         task.Int64    // the clock.Instant at which alive last advanced
+
+	began         clock.Instant
+	deadline      clock.Instant // of the whole frame
+	pieceDeadline clock.Instant
+	pieceEnd      int
 
 	// Under the Budget's mu.
 	charge charge
@@ -61,23 +71,38 @@ type arrival struct {
 // progress records when a frame last advanced by a step.
 type progress struct {
 	step, next int
-	at         task.Int64 // a clock.Instant
+	at         clock.Instant // of the arrival's clock
+	overdue    bool
+	stalledAt  task.Int64 // the real clock.Instant from which others may close the connection
 }
 
-func (p *progress) restart(step, read int, now clock.Instant) {
-	p.step, p.next = step, read+step
-	p.at.Store(int64(now))
+func (p *progress) restart(step, read int, at clock.Instant) {
+	p.step, p.next, p.at, p.overdue = step, read+step, at, false
+	p.publish()
 }
 
-func (p *progress) note(t *task.T, read int) {
+// note reports whether the frame has advanced by a step.
+func (p *progress) note(read int, at clock.Instant) bool {
 	if read >= p.next {
-		p.restart(p.step, read, t.Now())
+		p.restart(p.step, read, at)
+		return true
+	}
+	if !p.overdue && at.Sub(p.at) >= stallTime {
+		p.overdue = true
+		p.publish()
+	}
+	return false
+}
+
+func (p *progress) publish() {
+	if p.overdue {
+		p.stalledAt.Store(0)
+	} else {
+		p.stalledAt.Store(int64(clock.Never))
 	}
 }
 
-func (p *progress) stalled(now clock.Instant) bool {
-	return clock.Instant(p.at.Load()) <= now.Add(-stallTime)
-}
+func (p *progress) stalled(now clock.Instant) bool { return clock.Instant(p.stalledAt.Load()) <= now }
 
 // lags reports whether the frame is slow enough to give way to a waiting one of the given size. That one
 // must be at most half as large, or slow clients with similar requests would close each other for ever.
@@ -85,11 +110,27 @@ func (a *arrival) lags(now clock.Instant, waiting int) bool {
 	return waiting <= a.size/2 && a.keepsPace.stalled(now)
 }
 
-// watch starts to measure progress in a buffer of so many bytes. clock.Never suspends it.
+// watch starts to measure progress in a buffer of so many bytes.
 func (a *arrival) watch(bytes int, now clock.Instant) {
+	a.clock, a.noted = stall.NewClock(now, stallTime), now
 	a.keepsPace.restart(bytes/paceParts, a.read, now)
 	a.alive.restart(min(bytes/paceParts, aliveBytes), a.read, now)
+	a.received.Store(int64(now))
 }
+
+// note judges the progress after a read.
+func (a *arrival) note(now clock.Instant) {
+	at := a.clock.Progress(now)
+	a.noted = now
+	a.keepsPace.note(a.read, at)
+	if a.alive.note(a.read, at) {
+		a.received.Store(int64(now))
+	}
+}
+
+// mayWrite precedes a write of held responses, during which the reading task cannot judge the client.
+// alive.publish ends it.
+func (a *arrival) mayWrite(now clock.Instant) { a.alive.stalledAt.Store(int64(now.Add(stallTime))) }
 
 // nextCharge is for the buffer after the present one, which is full. Sizes are counted back from the
 // last buffer, so that all copies together are at most a third of it.
@@ -112,9 +153,9 @@ func (c *Conn) largeBody(t *task.T, size int, budget *Budget) (frame, error) {
 	buf := in.small[in.r+4 : in.w]
 	in.r = in.w
 	a.conn, a.owner, a.size, a.read, a.trusted = c, c.owner, size, len(buf), bufferSize(size) <= a.largest
-	a.deadline, a.pieceEnd = clock.Never, 0
+	a.began, a.deadline, a.pieceEnd = t.Now(), clock.Never, 0
 	if size > graceBytes {
-		a.deadline = t.Now().Add(c.grace(size))
+		a.deadline = a.began.Add(c.grace(size))
 	}
 	var err error
 	for a.read < size && err == nil {
@@ -147,7 +188,7 @@ func (c *Conn) grace(bytes int) time.Duration {
 func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
 	charged := a.charge.bytes > 0
-	a.watch(0, clock.Never)
+	a.watch(0, a.began) // a full buffer is progress
 	next := budget.tryGrow(a)
 	if next == nil && a.read < firstBytes {
 		next = make([]byte, firstBytes)
@@ -169,11 +210,14 @@ func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 // awaitBuffer writes the held responses and waits for memory. The wait does not count against the client.
 func (c *Conn) awaitBuffer(t *task.T, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
-	a.watch(a.read, t.Now())
-	if err := c.release(t); err != nil {
-		return nil, err
+	if c.held.responses > 0 {
+		a.mayWrite(t.Now())
+		if err := c.release(t); err != nil {
+			return nil, err
+		}
+		a.alive.publish()
 	}
-	a.watch(0, clock.Never)
+	a.received.Store(int64(clock.Never))
 	began := t.Now()
 	next := budget.grow(t, a)
 	if next == nil {
@@ -185,29 +229,51 @@ func (c *Conn) awaitBuffer(t *task.T, budget *Budget) ([]byte, error) {
 	return next, nil
 }
 
-// readPiece reads more of the frame into buf. A frame over graceBytes has a deadline, and so has each
-// gracePiece of it.
+// readPiece reads more of the frame into buf, or nothing for pollTime. A frame over graceBytes has a
+// deadline, and so has each gracePiece of it.
 func (c *Conn) readPiece(t *task.T, buf []byte) error {
 	a := &c.in.arrival
-	var n int
-	var err error
+	p := buf[a.read:]
 	if a.deadline == clock.Never {
-		n, err = c.read(t, buf[a.read:min(len(buf)+readAheadBytes, cap(buf))])
-	} else {
-		if a.read >= a.pieceEnd {
-			piece := min(a.size-a.read, gracePiece)
-			a.pieceEnd, a.pieceDeadline = a.read+piece, min(a.deadline, t.Now().Add(c.grace(piece)))
-		}
-		if n, err = c.nc.Read(t, buf[a.read:], a.pieceDeadline); errors.Is(err, net.ErrTimeout) {
-			return refuse("frame of %d bytes took too long, %d arrived", a.size, a.read)
-		}
+		p, a.pieceDeadline = buf[a.read:min(len(buf)+readAheadBytes, cap(buf))], clock.Never
+	} else if a.read >= a.pieceEnd {
+		piece := min(a.size-a.read, gracePiece)
+		a.pieceEnd, a.pieceDeadline = a.read+piece, min(a.deadline, t.Now().Add(c.grace(piece)))
 	}
-	if err == io.EOF {
+	n, err := c.poll(t, p)
+	switch {
+	case errors.Is(err, net.ErrTimeout) && a.deadline != clock.Never:
+		return refuse("frame of %d bytes took too long, %d arrived", a.size, a.read)
+	case err == io.EOF:
 		return refuse("connection ended within a frame of %d bytes, after %d", a.size, a.read)
 	}
 	if a.read += n; a.read < a.size {
-		a.alive.note(t, a.read)
-		a.keepsPace.note(t, a.read)
+		a.note(t.Now())
 	}
 	return err
+}
+
+// poll reads until the piece's deadline. It returns 0 after pollTime, unless the frame is known to be stalled.
+func (c *Conn) poll(t *task.T, p []byte) (int, error) {
+	in, a := &c.in, &c.in.arrival
+	if c.held.responses > 0 {
+		a.mayWrite(t.Now())
+		defer a.alive.publish()
+		return c.readArrived(t, p)
+	}
+	if a.alive.overdue && a.deadline == clock.Never {
+		return c.read(t, p)
+	}
+	if a.alive.overdue || a.pieceDeadline <= a.noted.Add(pollTime) {
+		return c.nc.Read(t, p, a.pieceDeadline)
+	}
+	// A busy connection keeps one deadline for many reads. Conn.read moves it on if it ends between frames.
+	if next := a.noted.Add(pollTime); in.until <= a.noted || in.until > next {
+		in.until = next
+	}
+	n, err := c.nc.Read(t, p, in.until)
+	if errors.Is(err, net.ErrTimeout) && t.Now() >= in.until {
+		return 0, nil
+	}
+	return n, err
 }

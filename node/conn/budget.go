@@ -21,6 +21,8 @@ const (
 	// refusalsMax bounds the cost of a long queue: a search of it ends after so many frames that do
 	// not fit. Those behind them move up, or try for themselves after patience.
 	refusalsMax = 16
+	// purgeSweeps lasts long enough for the frames that replace stalled ones to stall too.
+	purgeSweeps = int(2 * stallTime / (patience / 2))
 )
 
 // Budget is the memory that the large frames of many connections share.
@@ -28,7 +30,8 @@ const (
 // A frame's buffer grows as its bytes arrive, and [shares] bounds what each owner holds. A frame that
 // finds no room waits, the smallest first. Partly read frames cannot deadlock, because the oldest one
 // gets the overflow: a buffer for one whole frame outside the limit. While a frame waits, the
-// connections of stalled frames are closed.
+// connections of stalled frames are closed. The queue may then be full of more such frames, so the
+// overflow goes to the newest frame instead.
 //
 // Unread responses and SASL messages have their own limits in it: see [holders].
 type Budget struct {
@@ -38,8 +41,11 @@ type Budget struct {
 	overflow int64      // bytes of the overflow buffer; 0 if it is free
 	arriving []*arrival // the frames that hold memory and are not complete
 	queue    []*claim   // in the order of compareClaims
+	byAge    claim      // heads a ring of the same claims, oldest first
 	sweepAt  clock.Instant
-	waitedN  int64
+	// purging is positive for purgeSweeps searches for stalled frames after one that found any.
+	purging int
+	waitedN int64
 
 	unread, handshakes holders
 }
@@ -58,6 +64,8 @@ type claim struct {
 	since   clock.Instant
 	number  int64 // counts claims from 1
 	granted bool
+
+	older, newer *claim
 }
 
 // compareClaims puts smaller frames first, then those that are nearer to their end, then older claims.
@@ -68,6 +76,7 @@ func compareClaims(x, y *claim) int {
 // NewBudget returns a budget of limit bytes. One frame at a time may exceed it.
 func NewBudget(rt task.Runtime, limit int64) *Budget {
 	b := &Budget{shares: newShares(limit), free: freeList{limit: min(limit, retainMax)}}
+	b.byAge.older, b.byAge.newer = &b.byAge, &b.byAge
 	b.mu.Init(rt, "conn.Budget")
 	b.unread.init(rt, "an unread response", unreadMax)
 	b.handshakes.init(rt, "an incomplete SASL message", handshakesMax)
@@ -94,8 +103,7 @@ func (b *Budget) grow(t *task.T, a *arrival) []byte {
 	}
 	b.waitedN++
 	c.number = b.waitedN
-	at, _ := slices.BinarySearchFunc(b.queue, c, compareClaims)
-	b.queue = slices.Insert(b.queue, at, c)
+	b.enqueue(c)
 	for !c.granted {
 		b.mu.Unlock()
 		reason := t.Park(t.Now().Add(patience))
@@ -137,6 +145,9 @@ func (b *Budget) admit(a *arrival) bool {
 	}
 	// Waiting frames cannot be closed as stalled, and may hold all the room for growing buffers.
 	ordinary := whole.bytes <= b.shares.limit/ordinaryParts
+	if ordinary && len(b.queue) > 0 && b.purging == 0 && b.exchange(a, whole) {
+		return true // each further buffer would cost a wait and a copy
+	}
 	return b.exchange(a, a.nextCharge()) || ordinary && b.exchange(a, whole) || b.admitOverflow(a)
 }
 
@@ -174,17 +185,35 @@ func (b *Budget) grant(c *claim) bool {
 	return c.granted
 }
 
+func (b *Budget) enqueue(c *claim) {
+	at, _ := slices.BinarySearchFunc(b.queue, c, compareClaims)
+	b.queue = slices.Insert(b.queue, at, c)
+	c.older, c.newer = b.byAge.older, &b.byAge
+	c.older.newer, c.newer.older = c, c
+}
+
 func (b *Budget) dequeue(c *claim) {
+	c.older.newer, c.newer.older = c.newer, c.older
 	at, _ := slices.BinarySearchFunc(b.queue, c, compareClaims)
 	b.queue = slices.Delete(b.queue, at, at+1)
+}
+
+// nextForOverflow chooses among the claims, of which there is one at least; mu is held.
+func (b *Budget) nextForOverflow() *claim {
+	if b.purging == 0 {
+		return b.byAge.newer
+	}
+	return slices.MaxFunc(b.queue, func(x, y *claim) int { return cmp.Compare(x.a.began, y.a.began) })
 }
 
 // grantAndUnlock admits and wakes the waiting frames that there is room for.
 func (b *Budget) grantAndUnlock() {
 	var wake []*task.T
 	if len(b.queue) > 0 && b.overflow == 0 {
-		if oldest := slices.MinFunc(b.queue, func(x, y *claim) int { return cmp.Compare(x.number, y.number) }); b.grant(oldest) {
-			wake = append(wake, oldest.t)
+		if c := b.nextForOverflow(); b.admitOverflow(c.a) {
+			c.granted = true
+			b.dequeue(c)
+			wake = append(wake, c.t)
 		}
 	}
 	for refused := 0; refused < min(len(b.queue), refusalsMax); {
@@ -277,7 +306,10 @@ func (b *Budget) closeStalled(now clock.Instant) {
 	b.mu.Lock()
 	if now >= b.sweepAt {
 		b.sweepAt = now.Add(patience / 2)
-		stalled = b.stalledConns(now)
+		b.purging = max(b.purging-1, 0)
+		if stalled = b.stalledConns(now); len(stalled) > 0 {
+			b.purging = purgeSweeps
+		}
 	}
 	b.mu.Unlock()
 	for _, c := range stalled {

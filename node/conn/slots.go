@@ -181,7 +181,7 @@ func (s *server) transfer(from, to *Conn) {
 // idleFor reports whether the connection has had no request in progress for d. A request that has
 // stopped arriving does not count.
 func (c *Conn) idleFor(now clock.Instant, d time.Duration) bool {
-	received := clock.Instant(c.in.arrival.alive.at.Load())
+	received := clock.Instant(c.in.arrival.received.Load())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.queue) == 0 && !c.writing && max(c.active, received) <= now.Add(-d)

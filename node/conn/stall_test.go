@@ -84,6 +84,39 @@ func TestStalledFramesDoNotHoldUpOthers(t *testing.T) {
 	}
 }
 
+func TestANewRequestPassesAQueueOfSilentOnes(t *testing.T) {
+	onSim(t, 2, calm, acknowledge, func(e *env, t *task.T) error {
+		e.budget.shares.limit = 256 << 10
+		for range 40 {
+			if _, err := e.sendPart(t, 100_000, 70_000, 0); err != nil {
+				return err
+			}
+		}
+		t.Sleep(t.Now().Add(time.Second))
+		return errors.Join(e.servedWithin(t, 3*time.Second, 0, 100_000), e.servedWithin(t, 3*time.Second, 0, 100_000))
+	})
+}
+
+func TestTheNodesOwnStallsDoNotCountAgainstAFrame(t *testing.T) {
+	var a arrival
+	now := clock.Instant(0).Add(time.Hour)
+	a.watch(1<<20, now)
+	if now = now.Add(time.Minute); a.alive.stalled(now) || a.keepsPace.stalled(now) {
+		t.Error("a frame is stalled although its task has not run")
+	}
+	a.read++
+	if a.note(now); a.alive.stalled(now) || a.keepsPace.stalled(now) {
+		t.Error("a frame is stalled after its task's first read")
+	}
+	for range stallTime / pollTime {
+		now = now.Add(pollTime)
+		a.note(now)
+	}
+	if !a.alive.stalled(now) {
+		t.Error("a frame is not stalled although its task waited for it")
+	}
+}
+
 func TestSlowClientsOfSimilarSizesDoNotCloseEachOther(t *testing.T) {
 	for _, rate := range []int{20_000, 50_000} {
 		onSim(t, 2, calm, acknowledge, func(e *env, t *task.T) error {
