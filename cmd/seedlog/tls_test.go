@@ -111,19 +111,21 @@ func TestRunningListenersChangeOnlyTheirStores(t *testing.T) {
 	eventually(t, "the file is refused too", func() bool { return n.logged("security-reload-failed listener=BROKER") })
 }
 
-// Kafka 4.4 accepts such a change, and its running listener keeps the old users.
-func TestDynamicUsersApplyAtTheNextRestart(t *testing.T) {
+// Kafka 4.4 accepts such a change too, but applies it only when it restarts.
+func TestDynamicUsersApplyAtOnce(t *testing.T) {
 	t.Parallel()
 	const jaas = "listener.name.client.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required "
 	n := formatMutual(t, "listener.security.protocol.map=ADMIN:PLAINTEXT,CLIENT:SASL_PLAINTEXT,BROKER:SSL,CONTROLLER:SSL",
 		"sasl.enabled.mechanisms=PLAIN", jaas+`user_old="a";`).start()
 	added := n.file("added.properties", "bootstrap.servers="+n.addr(1), "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN",
 		`sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="added" password="b";`)
-	if _, errs, code := ran(t, "", "config", "alter", "-b", n.addr(0), "--broker", "1", "-c", jaas+`user_added="b";`); code != 0 || !strings.Contains(errs, "restarts") {
+	if _, errs, code := ran(t, "", "config", "alter", "-b", n.addr(0), "--broker", "1", "-c", jaas+`user_added="b";`); code != 0 || errs != "" {
 		t.Fatalf("exit code %d: %s", code, errs)
 	}
-	eventually(t, "the node warns", func() bool { return n.logged("takes effect at the next restart") })
-	n.expect(added, "cluster info", "", 1, "SASL_AUTHENTICATION_FAILED")
+	eventually(t, "the new user logs in", func() bool {
+		_, _, code := ran(t, "", "cluster", "info", "--command-config", added)
+		return code == 0
+	})
 	if err := n.Stop(); err != nil {
 		t.Fatal(err)
 	}

@@ -8,25 +8,27 @@ import (
 
 const listenerPrefix = "listener.name."
 
-// IsStore reports whether a name, with or without a listener prefix, is a setting of a key store or
-// a trust store. They are the only TLS and SASL settings that a running listener can change.
-func IsStore(name string) bool {
+// RestrictsTLS reports whether a name, with or without a listener prefix, is a setting that a running
+// listener can only make stricter.
+func RestrictsTLS(name string) bool {
 	if rest, ok := strings.CutPrefix(name, listenerPrefix); ok {
 		_, name, _ = strings.Cut(rest, ".")
 	}
-	return name == "ssl.key.password" || strings.HasPrefix(name, "ssl.keystore.") || strings.HasPrefix(name, "ssl.truststore.")
+	return slices.Contains([]string{"ssl.client.auth", "ssl.enabled.protocols", "ssl.cipher.suites", "ssl.endpoint.identification.algorithm"}, name)
 }
 
-// NeedsRestart reports whether a name is a TLS or SASL setting that a running listener cannot change.
-func NeedsRestart(name string) bool { return IsSecurity(name) && !IsStore(name) }
+// StaticListenerSecurity is ListenerSecurity without the dynamic settings.
+func (c *Config) StaticListenerSecurity(listener string) Security {
+	return (&Config{static: c.static, protocols: c.protocols}).ListenerSecurity(listener)
+}
 
 // CheckClientAuth refuses dynamic settings that would make a listener's ssl.client.auth weaker than
 // the static settings do. Otherwise ALTER_CONFIGS alone could open it to anonymous clients.
 func (c *Config) CheckClientAuth(next *Config) error {
 	const name = "ssl.client.auth"
-	levels, static := []string{"none", "requested", "required"}, c.WithDynamic(nil, nil)
+	levels := []string{"none", "requested", "required"}
 	for _, l := range c.Listeners {
-		from, to, least := c.ListenerSecurity(l.Name)[name], next.ListenerSecurity(l.Name)[name], static.ListenerSecurity(l.Name)[name]
+		from, to, least := c.ListenerSecurity(l.Name)[name], next.ListenerSecurity(l.Name)[name], c.StaticListenerSecurity(l.Name)[name]
 		if c.Protocol(l.Name).UsesTLS() && to != from && slices.Index(levels, to) < slices.Index(levels, least) {
 			return fmt.Errorf("listener %s: %s cannot be weakened dynamically from %s to %s: set it in the properties file and restart the node",
 				l.Name, name, least, to)

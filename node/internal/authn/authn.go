@@ -1,6 +1,6 @@
 // Package authn turns a node's settings into the TLS and SASL configuration of its listeners and
-// of its connections to other nodes. It reloads the key stores and trust stores when their settings
-// or files change. As in Kafka, the other settings are fixed once the node has started.
+// of its connections to other nodes. It reloads that when settings or key store files change, except
+// that a running listener never allows more in TLS than it did when it started.
 //
 // node/conn and node/peer run the exchanges, and node/sasl implements the mechanisms.
 package authn

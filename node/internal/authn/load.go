@@ -19,8 +19,7 @@ var errNoProvider = errors.New("TLS and OAUTHBEARER need node.Host.Security")
 
 // state is what new connections of a listener use. It is never changed.
 type state struct {
-	// fixed has the settings other than those of the stores once the node has started, and is nil before.
-	fixed    *config.Config
+	started  config.Security // in effect when the node began to serve; nil before
 	cfg      *config.Config  // that the SASL mechanisms were loaded from
 	settings config.Security // in effect
 	server   conn.Security
@@ -36,10 +35,7 @@ type login struct {
 // load returns the state that follows old. It keeps the parts whose settings have not changed,
 // with the keys and tokens that they have cached.
 func (m *Manager) load(t *task.T, l *listener, cfg *config.Config, old *state) (*state, error) {
-	protocol, settings := cfg.Protocol(l.name), cfg.ListenerSecurity(l.name)
-	if old.fixed != nil {
-		cfg, settings = old.fixed, withStores(old.fixed.ListenerSecurity(l.name), settings)
-	}
+	protocol, settings := cfg.Protocol(l.name), limitTLS(allowedSettings(l.name, cfg), old.started)
 	next := *old
 	next.cfg, next.settings = cfg, settings
 	next.server.MessageMaxBytes = int32(settings.Int("sasl.server.max.receive.size"))
@@ -62,6 +58,9 @@ func (m *Manager) loadTLS(t *task.T, l *listener, old, next *state) (err error) 
 	if l.served && settings["ssl.keystore.location"] == "" && settings["ssl.keystore.key"] == "" {
 		return errors.New("TLS needs ssl.keystore.location, or ssl.keystore.key with ssl.keystore.certificate.chain")
 	}
+	if old.started != nil && !hasTrustStore(old.settings) && hasTrustStore(settings) {
+		return errors.New("a trust store cannot be added to a running listener: set it in the properties file and restart the node")
+	}
 	if old.server.User == nil || old.settings[mappingRules] != settings[mappingRules] {
 		rules, err := parsePrincipalRules(settings[mappingRules])
 		if err != nil {
@@ -76,17 +75,6 @@ func (m *Manager) loadTLS(t *task.T, l *listener, old, next *state) (err error) 
 		return err
 	}
 	return l.role.checkReplacement(previous, next.server.TLS)
-}
-
-// withStores returns base with the key store and trust store settings of other.
-func withStores(base, other config.Security) config.Security {
-	s := maps.Clone(base)
-	for _, name := range slices.Sorted(maps.Keys(other)) {
-		if config.IsStore(name) {
-			s[name] = other[name]
-		}
-	}
-	return s
 }
 
 // sameSASL reports whether a listener's SASL settings are unchanged. old may be nil.

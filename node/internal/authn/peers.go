@@ -87,9 +87,6 @@ func (l *listener) checkRequest(old, next *state) error {
 	if old.server.TLS == next.server.TLS {
 		return nil
 	}
-	if !hasTrustStore(old.settings) && hasTrustStore(next.settings) {
-		return errors.New("a trust store cannot be added to a running listener: set it in the properties file and restart the node")
-	}
 	from, to := old.server.TLS, next.server.TLS
 	if !l.role.connects || !l.served || connect(from, from, "") != nil {
 		return nil // an expired certificate must be replaceable
@@ -112,6 +109,9 @@ func hasTrustStore(s config.Security) bool {
 // connect to each other, which Kafka refuses too.
 func (m *Manager) CheckStart(t *task.T, cfg *config.Config) (obstacles []error, err error) {
 	for _, l := range m.listeners {
+		if err := checkClientAuth(l.name, cfg); err != nil {
+			obstacles = append(obstacles, err)
+		}
 		s := l.state.Load()
 		if next, err := m.load(t, l, cfg, s); err != nil {
 			obstacles = append(obstacles, fmt.Errorf("the dynamic settings of listener %s: %w", l.name, err))

@@ -2,7 +2,6 @@ package authn
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -22,7 +21,7 @@ func (m *Manager) Check(t *task.T, cfg *config.Config) error {
 		if err == nil {
 			err = l.checkRequest(old, next)
 		}
-		if err == nil && old.fixed != nil && !sameExceptStores(l.name, old.fixed, cfg) {
+		if err == nil && l.awaitsRestart(cfg) {
 			err = m.checkRestart(t, l, cfg)
 		}
 		if err != nil {
@@ -41,8 +40,8 @@ func (m *Manager) checkRestart(t *task.T, l *listener, cfg *config.Config) error
 	return l.role.checkReplacement(l.TLS(), next.server.TLS)
 }
 
-// Started fixes all settings except those of the stores. Until then, Reconfigure applies the
-// dynamic settings that the metadata already had.
+// Started makes the present TLS settings the weakest that the listeners will use. Until then,
+// Reconfigure applies the dynamic settings that the metadata already had.
 func (m *Manager) Started(t *task.T) {
 	if !m.Secures() {
 		return
@@ -51,7 +50,7 @@ func (m *Manager) Started(t *task.T) {
 	defer m.reloading.Leave(t)
 	for _, l := range m.listeners {
 		s := *l.state.Load()
-		s.fixed = m.cfg
+		s.started = s.settings
 		l.state.Store(&s)
 	}
 }
@@ -65,18 +64,8 @@ func (m *Manager) Reconfigure(t *task.T, cfg *config.Config) {
 	}
 	m.reloading.Enter(t)
 	defer m.reloading.Leave(t)
-	for _, l := range m.listeners {
-		if fixed := l.state.Load().fixed; fixed != nil && !sameExceptStores(l.name, m.cfg, cfg) && !sameExceptStores(l.name, fixed, cfg) {
-			m.warn(fmt.Sprintf("listener %s: a changed TLS or SASL setting takes effect at the next restart", l.name))
-		}
-	}
 	m.cfg = cfg
 	m.reload(t)
-}
-
-func sameExceptStores(listener string, old, next *config.Config) bool {
-	a, b := old.ListenerSecurity(listener), next.ListenerSecurity(listener)
-	return maps.Equal(withStores(a, b), b) && sameSASL(listener, old, next)
 }
 
 // Watch starts a task in g that reloads stores when their files change.
@@ -117,6 +106,14 @@ func (m *Manager) warn(problem string) { m.env.Events.Emit(warning{problem}) }
 
 func (m *Manager) warnOfSettings(cfg *config.Config) {
 	problems := cfg.ListenerWarnings()
+	for _, l := range m.listeners {
+		if err := checkClientAuth(l.name, cfg); err != nil {
+			problems = append(problems, err.Error())
+		}
+		if l.awaitsRestart(cfg) {
+			problems = append(problems, "listener "+l.name+": a TLS setting that allows more takes effect at the next restart")
+		}
+	}
 	for _, problem := range problems {
 		if !slices.Contains(m.warned, problem) {
 			m.warn(problem)

@@ -6,36 +6,89 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/net"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/sasl"
 )
 
 type eventNames []string
 
 func (n *eventNames) Emit(e event.Event) { *n = append(*n, e.Name()) }
 
-// Kafka's controller accepts such settings, and its brokers apply them when they start.
-func TestDynamicMechanismsApplyOnlyAtStartup(t *testing.T) {
-	static, _, err := config.Parse(map[string]string{"listeners": "SASL_PLAINTEXT://:1", "sasl.enabled.mechanisms": "SCRAM-SHA-256"})
+// settingsTLS is a net.TLS that only remembers its settings.
+type settingsTLS struct {
+	net.TLS
+	settings config.Security
+}
+
+type settingsProvider struct{ Provider }
+
+func (settingsProvider) LoadTLS(_ *task.T, s config.Security, _ net.TLS) (net.TLS, error) {
+	return &settingsTLS{settings: s}, nil
+}
+
+func (settingsProvider) LoginModules(...string) ([]sasl.LoginModule, error) { return nil, nil }
+
+// withManager runs a test on a node with the client listener SASL_SSL. change sets dynamic settings
+// of that listener without the broker's check, as a controller does.
+func withManager(t *testing.T, test func(tt *task.T, m *Manager, change func(name, value string), events *eventNames)) {
+	const prefix = "listener.name.sasl_ssl."
+	static, _, err := config.Parse(map[string]string{
+		"listeners": "PLAINTEXT://:1,SASL_SSL://:2", "sasl.enabled.mechanisms": "SCRAM-SHA-256", "ssl.keystore.location": "keys",
+		prefix + clientAuth: "requested", "ssl.enabled.protocols": "TLSv1.3", "ssl.cipher.suites": "A,B",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	live.Main(live.New(live.Options{}), func(tt *task.T) {
 		var events eventNames
-		m, err := New(tt, Env{Events: &events}, static)
+		m, err := New(tt, Env{Events: &events, Provider: settingsProvider{}}, static)
 		if err != nil {
 			t.Error(err)
 			return
 		}
-		for _, mechanism := range []string{"SCRAM-SHA-512", "SCRAM-SHA-256"} {
-			m.Reconfigure(tt, static.WithDynamic(map[string]string{"listener.name.sasl_plaintext.sasl.enabled.mechanisms": mechanism}, nil))
-			if got := m.Listener("SASL_PLAINTEXT")().Mechanisms[0].Name; got != "SCRAM-SHA-512" {
-				t.Errorf("after a change to %s the listener has %s", mechanism, got)
-			}
-			m.Started(tt)
-		}
-		if !slices.Equal(events, []string{"listener-warning"}) {
-			t.Errorf("got the events %v, want one warning about the restart", events)
+		test(tt, m, func(name, value string) {
+			m.Reconfigure(tt, static.WithDynamic(map[string]string{prefix + name: value}, nil))
+		}, &events)
+	})
+}
+
+func TestMechanismsChangeOnARunningListener(t *testing.T) {
+	withManager(t, func(tt *task.T, m *Manager, change func(name, value string), _ *eventNames) {
+		m.Started(tt)
+		change("sasl.enabled.mechanisms", "SCRAM-SHA-512")
+		if got := m.Listener("SASL_SSL")().Mechanisms[0].Name; got != "SCRAM-SHA-512" {
+			t.Errorf("the listener has %s", got)
 		}
 	})
+}
+
+func TestDynamicSettingsDoNotWeakenAListener(t *testing.T) {
+	for _, c := range []struct{ name, value, running, restarted string }{
+		{clientAuth, "required", "required", "required"},
+		{clientAuth, "none", "requested", "requested"},
+		{"ssl.enabled.protocols", "TLSv1.2,TLSv1.3", "TLSv1.3", "TLSv1.2,TLSv1.3"},
+		{"ssl.cipher.suites", "B", "B", "B"},
+		{"ssl.cipher.suites", "B,C", "A,B", "B,C"},
+		{"ssl.cipher.suites", "", "A,B", ""},
+		{identification, "", "https", ""},
+		{"ssl.truststore.location", "added", "", "added"},
+	} {
+		for _, running := range []bool{true, false} {
+			withManager(t, func(tt *task.T, m *Manager, change func(name, value string), events *eventNames) {
+				want := c.restarted
+				if running {
+					want = c.running
+					m.Started(tt)
+				}
+				change(c.name, c.value)
+				got := m.Listener("SASL_SSL")().TLS.(*settingsTLS).settings[c.name]
+				warned := slices.Contains(*events, "listener-warning") || slices.Contains(*events, "security-reload-failed")
+				if got != want || warned != (want != c.value) {
+					t.Errorf("%s=%s, running %v: got %q and the events %v, want %q", c.name, c.value, running, got, *events, want)
+				}
+			})
+		}
+	}
 }

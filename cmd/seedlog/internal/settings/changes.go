@@ -118,8 +118,8 @@ func (ch Changes) WarnNoEffect(w io.Writer, kind kmsg.ConfigResourceType) {
 	for _, name := range cli.SortedKeys(ch) {
 		if d := definition(kind, name); ch[name] != nil && d != nil && d.Status != config.Supported {
 			fmt.Fprintf(w, "Warning: %s has no effect in Seedlog: %s.\n", name, d.Reason)
-		} else if kind == kmsg.ConfigResourceTypeBroker && config.NeedsRestart(name) {
-			fmt.Fprintf(w, "Warning: the change to %s takes effect when the broker restarts.\n", name)
+		} else if kind == kmsg.ConfigResourceTypeBroker && config.RestrictsTLS(name) {
+			fmt.Fprintf(w, "Warning: if %s now allows more, that takes effect when the broker restarts.\n", name)
 		}
 	}
 }
