@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"seedlog/cmd/internal/security/algorithms"
 	"seedlog/node/config"
 	"seedlog/node/sasl"
 )
@@ -34,6 +35,7 @@ var acceptedTLS = strings.Fields(`
 	jdk.tls.acknowledgeCloseNotify jdk.tls.ephemeralDHKeySize jdk.tls.rejectClientInitiatedRenegotiation
 	jdk.tls.client.enableSessionTicketExtension jdk.tls.server.enableSessionTicketExtension jdk.tls.server.sessionTicketTimeout
 	jdk.tls.client.protocols jdk.tls.server.protocols jdk.tls.client.enableCAExtension jdk.tls.client.useCompatibilityMode
+	jdk.tls.disabledAlgorithms jdk.tls.namedGroups
 	jdk.tls.maxHandshakeMessageSize jsse.enableCBCProtection jsse.enableFFDHE jsse.enableMFLNExtension jsse.enableSNIExtension
 	jsse.SSLEngine.acceptLargeFragments sun.security.ssl.allowLegacyHelloMessages sun.security.ssl.allowUnsafeRenegotiation`)
 
@@ -63,6 +65,9 @@ func (o *Options) Check(props map[string]string, protocols ...config.Protocol) e
 		if usesTLS && refusedForTLS(name, o.properties[name]) || usesHTTPS && restrictsHTTPS(name, o.properties[name]) {
 			return fmt.Errorf("%s: %s", o.describe(name), remedy(name))
 		}
+		if _, err := algorithms.Parse(map[string]string{name: o.properties[name]}); usesTLS && err != nil {
+			return fmt.Errorf("%s: %w", o.describe(name), err)
+		}
 	}
 	return o.checkSecurityFile(usesTLS)
 }
@@ -89,29 +94,45 @@ func remedy(property string) string {
 	switch {
 	case about("revocation", "crl", "ocsp", "stapling", "statusrequest"):
 		return "certificate revocation is not checked: remove the option, and deny revoked principals with ACLs or replace their certificate authority"
-	case about("protocols", "ciphersuites", "tls.disabledalgorithms"):
+	case about("protocols", "ciphersuites"):
 		return "this JVM security option is not supported: remove it, and use ssl.enabled.protocols and ssl.cipher.suites"
 	}
 	return "this JVM security option is not supported: remove it to run without it"
 }
 
-// checkSecurityFile checks the file that overrides the JDK's java.security.
-func (o *Options) checkSecurityFile(usesTLS bool) error {
+// readSecurityFile reads the file that overrides the JDK's java.security, if there is one.
+func (o *Options) readSecurityFile() (map[string]string, error) {
 	if o.sources[securityFile] == "" {
-		return nil
+		return nil, nil
 	}
 	file, text, err := o.readFileOf(securityFile)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	entries, err := config.ScanProperties(text)
 	if err != nil {
-		return fmt.Errorf("%s: %w", file, err)
+		return nil, fmt.Errorf("%s: %w", file, err)
 	}
+	properties := map[string]string{}
 	for _, p := range entries {
-		if usesTLS && refusedForTLS(p.Name, strings.TrimSpace(p.Value)) || hasPrefix(p.Name, "login.", "policy.", "security.provider.", "include") {
-			return fmt.Errorf("%s: %s sets %s: %s", o.describe(securityFile), file, p.Name, remedy(p.Name))
+		properties[p.Name] = strings.TrimSpace(p.Value)
+	}
+	return properties, nil
+}
+
+func (o *Options) checkSecurityFile(usesTLS bool) error {
+	file, err := o.securityProperties()
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(file)) {
+		// The JVM reads its named groups only from an option.
+		if usesTLS && (refusedForTLS(name, file[name]) || name == algorithms.NamedGroups) || hasPrefix(name, "login.", "policy.", "security.provider.", "include") {
+			return fmt.Errorf("%s: the file sets %s: %s", o.describe(securityFile), name, remedy(name))
 		}
+	}
+	if _, err := algorithms.Parse(file); usesTLS && err != nil {
+		return fmt.Errorf("%s: %w", o.describe(securityFile), err)
 	}
 	return nil
 }

@@ -1,7 +1,6 @@
 package jvm
 
 import (
-	"maps"
 	"strings"
 
 	"seedlog/node/config"
@@ -9,7 +8,7 @@ import (
 )
 
 // ClientProperties returns a Kafka client's properties with what this process's JVM options add:
-// the default trust store, and the JAAS file's KafkaClient section as sasl.jaas.config.
+// those of ForTLS, and the JAAS file's KafkaClient section as sasl.jaas.config.
 func ClientProperties(props map[string]string) (map[string]string, error) {
 	protocol, _ := config.ParseProtocol(props["security.protocol"])
 	if protocol == config.Plaintext {
@@ -22,7 +21,7 @@ func ClientProperties(props map[string]string) (map[string]string, error) {
 	if err := o.Check(props, protocol); err != nil {
 		return nil, err
 	}
-	props = maps.Clone(o.WithTrustStore(props))
+	props = o.ForTLS(props)
 	if mechanism := strings.ToUpper(strings.TrimSpace(props["sasl.mechanism"])); protocol.UsesSASL() && sasl.CheckMechanism(mechanism) == nil {
 		props["sasl.jaas.config"], err = o.clientModule(mechanism, strings.TrimSpace(props["sasl.jaas.config"]))
 	}

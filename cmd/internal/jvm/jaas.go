@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"seedlog/node/config"
 	"seedlog/node/sasl"
@@ -39,7 +40,7 @@ func (o *Options) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
 			return nil, err
 		}
 	}
-	file, err := sasl.ExpandJAASFile(text, o.properties)
+	file, err := o.jaas.parse(text, o.properties)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -49,6 +50,26 @@ func (o *Options) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
 		}
 	}
 	return nil, nil
+}
+
+// parsedJAAS keeps the last JAAS file, which every listener and mechanism asks for.
+type parsedJAAS struct {
+	mu       sync.Mutex
+	text     string
+	sections map[string][]sasl.LoginModule // shared, and never changed
+}
+
+func (p *parsedJAAS) parse(text string, properties map[string]string) (map[string][]sasl.LoginModule, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if text != p.text {
+		sections, err := sasl.ExpandJAASFile(text, properties)
+		if err != nil {
+			return nil, err
+		}
+		p.text, p.sections = text, sections
+	}
+	return p.sections, nil
 }
 
 // readFileOf reads the file that a property names with a path or a file: URL. A second equals sign

@@ -47,6 +47,7 @@ func TestTheLastValueOfAPropertyWins(t *testing.T) {
 }
 
 func TestSecurityOptionsAreAppliedOrRefused(t *testing.T) {
+	const jdkDefault = "SSLv3, TLSv1, TLSv1.1, DTLSv1.0, RC4, DES, MD5withRSA, DH keySize < 1024, EC keySize < 224, 3DES_EDE_CBC, anon, NULL, ECDH"
 	const url = "https://idp.invalid/keys"
 	oauth := map[string]string{"listener.name.a.oauthbearer.sasl.oauthbearer.jwks.endpoint.url": url}
 	plain := map[string]string{"sasl.jaas.config": sasl.ModuleClass(sasl.Plain) + " required;"}
@@ -65,6 +66,10 @@ func TestSecurityOptionsAreAppliedOrRefused(t *testing.T) {
 		{"-Djdk.tls.client.protocols=TLSv1.2 -Dhttps.protocols=TLSv1.2,TLSv1.3", config.SASLSSL, oauth, "<nil>"},
 		{"-Dhttps.protocols=TLSv1.3", config.SASLSSL, oauth, "ssl.enabled.protocols"},
 		{"-Djsse.enableSNIExtension=false -Djdk.tls.maxHandshakeMessageSize=65536 -Dssl.key.password=hunter2", config.SSL, nil, "<nil>"},
+		{"-Djdk.tls.namedGroups=secp384r1,ffdhe2048 -Djdk.tls.disabledAlgorithms=SSLv3,TLSv1,TLSv1.1,RC4,MD5withRSA", config.SSL, nil, "<nil>"},
+		{"-Djdk.tls.disabledAlgorithms=RC4,hunter2", config.SSL, nil, "entry 2"},
+		{"-Djava.security.properties=" + write(t, "s", "jdk.tls.disabledAlgorithms="+jdkDefault), config.SSL, nil, "<nil>"},
+		{"-Djava.security.properties=" + write(t, "s", "jdk.tls.disabledAlgorithms=RSASSA-PSS"), config.SSL, nil, "entry 1"},
 		{"-Djdk.tls.namedGroups=hunter2", config.SSL, nil, "jdk.tls.namedGroups"},
 		{"-Djava.security.properties==" + write(t, "s", "jdk.certpath.disabledAlgorithms=RSA"), config.SSL, nil, "jdk.certpath"},
 		{"-Djava.security.properties=" + write(t, "s", "login.config.url.1=file:/a"), config.SASLPlaintext, nil, "login.config"},
@@ -151,4 +156,27 @@ func FuzzOptions(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestRestrictionsOfAlgorithmsReachClients(t *testing.T) {
+	t.Setenv("KAFKA_OPTS", `-Djdk.tls.namedGroups=x25519 -Djdk.tls.disabledAlgorithms="CBC" -D`+securityFile+"="+write(t, "s", "jdk.tls.disabledAlgorithms=TLSv1.2"))
+	props, err := ClientProperties(map[string]string{"security.protocol": "SSL"})
+	if err != nil || props["jdk.tls.namedGroups"] != "x25519" || props["jdk.tls.disabledAlgorithms"] != "CBC,TLSv1.2" {
+		t.Errorf("got %v, %v", props, err)
+	}
+}
+
+func TestTheJAASFileIsParsedAgainOnlyWhenItChanges(t *testing.T) {
+	file := write(t, "jaas", `KafkaServer { M required p="1"; };`)
+	o, _ := environment{"KAFKA_OPTS": "-D" + JAASProperty + "=" + file}.parse()
+	first, _ := o.LoginModules("KafkaServer")
+	if again, _ := o.LoginModules("a.KafkaServer", "KafkaServer"); &again[0] != &first[0] {
+		t.Error("the file was parsed twice")
+	}
+	if err := os.WriteFile(file, []byte(`KafkaServer { M required p="2"; };`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if changed, err := o.LoginModules("KafkaServer"); err != nil || changed[0].Options["p"] != "2" {
+		t.Errorf("after a change: %v, %v", changed, err)
+	}
 }

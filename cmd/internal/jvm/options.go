@@ -1,6 +1,7 @@
 // Package jvm reads the JVM options that Kafka's scripts and the JVM take from the environment, and
-// applies those that concern security: the JAAS file with its placeholders, the default trust store
-// and Kafka's allow lists. It refuses the security options that Seedlog cannot apply.
+// applies those that concern security: the JAAS file with its placeholders, the default trust store,
+// restrictions of TLS algorithms and Kafka's allow lists.
+// It refuses the security options that Seedlog cannot apply.
 //
 // A system property can hold a password, so errors name properties and never quote their values.
 package jvm
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 )
 
 // variables holds options in the order in which the JVM receives them from kafka-server-start.sh.
@@ -46,6 +48,9 @@ func IsVariable(name string) bool {
 type Options struct {
 	properties map[string]string
 	sources    map[string]string // the variable that sets each property
+
+	securityProperties func() (map[string]string, error) // readSecurityFile, once
+	jaas               parsedJAAS
 }
 
 // FromEnvironment reads the options of this process's environment.
@@ -54,6 +59,7 @@ func FromEnvironment() (*Options, error) { return Parse(os.Getenv) }
 // Parse reads the options of an environment.
 func Parse(getenv func(name string) string) (*Options, error) {
 	o := &Options{sources: map[string]string{}, properties: map[string]string{"file.separator": "/", "path.separator": ":"}}
+	o.securityProperties = sync.OnceValues(o.readSecurityFile)
 	dir, _ := os.Getwd()
 	for name, value := range map[string]string{"user.home": getenv("HOME"), "user.name": getenv("USER"), "user.dir": dir} {
 		if value != "" {

@@ -30,7 +30,7 @@ func ClientOptions(props map[string]string) ([]kgo.Opt, error) {
 	if !ok {
 		return nil, fmt.Errorf("security.protocol is %q: use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", props["security.protocol"])
 	}
-	settings, err := config.ClientSecurity(props)
+	settings, err := tlsconfig.ClientSettings(props)
 	if err != nil {
 		return nil, err
 	}

@@ -20,12 +20,13 @@ import (
 type Provider struct {
 	log     *slog.Logger
 	options func() (*jvm.Options, error)
+	stores  *tlsconfig.Loader
 }
 
 // NewProvider returns a provider that reads the JVM options in the environment when it first needs
 // them. Failures that the node survives go to log.
 func NewProvider(log *slog.Logger) Provider {
-	return Provider{log, sync.OnceValues(jvm.FromEnvironment)}
+	return Provider{log, sync.OnceValues(jvm.FromEnvironment), new(tlsconfig.Loader)}
 }
 
 // LoginModules implements node.SecurityProvider.
@@ -44,7 +45,7 @@ func (p Provider) LoadTLS(_ *task.T, s config.Security, previous net.TLS) (net.T
 		return nil, err
 	}
 	old, _ := previous.(*tlsconfig.Config)
-	c, err := tlsconfig.Load(options.WithTrustStore(s), old)
+	c, err := p.stores.Load(options.ForTLS(s), old)
 	if err != nil {
 		return nil, err
 	}

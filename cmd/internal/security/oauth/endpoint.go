@@ -44,7 +44,7 @@ func newEndpoint(s config.Security, setting string, module sasl.LoginModule) (*e
 	if u.Scheme == "file" {
 		return e, nil
 	}
-	ssl, err := config.ClientSecurity(module.Options)
+	ssl, err := tlsconfig.ClientSettings(module.Options)
 	if err != nil {
 		return nil, err
 	}

@@ -32,14 +32,14 @@ func (c *Config) selectProtocols() error {
 			c.warnf("ssl.enabled.protocols: %s is never used", name)
 		}
 		for _, suite := range suites {
-			if slices.Contains(suite.SupportedVersions, version) {
+			if slices.Contains(suite.SupportedVersions, version) && c.policy.AllowsVersion(name) && c.policy.AllowsSuite(suite.Name) {
 				c.tls.CipherSuites = append(c.tls.CipherSuites, suite.ID)
 				versions = append(versions, version)
 			}
 		}
 	}
 	if len(versions) == 0 {
-		return errors.New("ssl.enabled.protocols and ssl.cipher.suites allow neither TLSv1.3 nor TLSv1.2 with a supported ECDHE cipher suite")
+		return errors.New("ssl.enabled.protocols, ssl.cipher.suites and jdk.tls.disabledAlgorithms allow neither TLSv1.3 nor TLSv1.2 with a supported ECDHE cipher suite")
 	}
 	c.tls.MinVersion, c.tls.MaxVersion = slices.Min(versions), slices.Max(versions)
 	if c.tls.MaxVersion == tls.VersionTLS13 && slices.ContainsFunc(tls13Suites, c.forbids) {

@@ -13,6 +13,7 @@ import (
 	"os"
 	"strings"
 
+	"seedlog/cmd/internal/security/algorithms"
 	"seedlog/cmd/internal/security/keystore"
 	"seedlog/net"
 	"seedlog/net/tcp"
@@ -28,6 +29,7 @@ type Config struct {
 	settings    config.Security
 	keys, trust store
 	pairs       []keystore.KeyPair
+	policy      algorithms.Policy
 	tls         *tls.Config
 
 	certificates []net.Certificate
@@ -40,9 +42,23 @@ type store struct {
 	data   []byte
 }
 
+// ClientSettings is config.ClientSecurity with the JVM's restrictions of algorithms among props.
+func ClientSettings(props map[string]string) (config.Security, error) {
+	s, err := config.ClientSecurity(props)
+	for _, name := range algorithms.Properties {
+		if err == nil && props[name] != "" {
+			s[name] = props[name]
+		}
+	}
+	return s, err
+}
+
+// Load is Loader.Load for stores that are used once.
+func Load(s config.Security, previous *Config) (*Config, error) { return new(Loader).Load(s, previous) }
+
 // Load reads the stores that the settings name. previous is the version in use, or nil. Load
 // returns it if nothing has changed, and fails if the new version cannot safely replace it.
-func Load(s config.Security, previous *Config) (*Config, error) {
+func (l *Loader) Load(s config.Security, previous *Config) (*Config, error) {
 	c := &Config{settings: s}
 	var err error
 	if c.keys, err = readStore(s, "ssl.keystore.location", "ssl.keystore.key", "ssl.keystore.certificate.chain"); err != nil {
@@ -54,7 +70,7 @@ func Load(s config.Security, previous *Config) (*Config, error) {
 	if previous != nil && maps.Equal(s, previous.settings) && bytes.Equal(c.keys.data, previous.keys.data) && bytes.Equal(c.trust.data, previous.trust.data) {
 		return previous, nil
 	}
-	if err = c.decode(); err == nil && previous != nil {
+	if err = c.decode(l); err == nil && previous != nil {
 		err = c.checkReplaces(previous)
 	}
 	if err != nil {
@@ -97,16 +113,19 @@ func readFile(path string) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(f, maxStoreBytes))
 }
 
-func (c *Config) decode() error {
+func (c *Config) decode(l *Loader) (err error) {
 	if err := checkNoPlugins(c.settings); err != nil {
 		return err
 	}
+	if c.policy, err = algorithms.Parse(c.settings); err != nil {
+		return err
+	}
 	// Clients need whole responses, so small records would only cost CPU.
-	c.tls = &tls.Config{DynamicRecordSizingDisabled: true, VerifyConnection: c.verifyClient}
-	if err := c.decodeKeys(); err != nil {
+	c.tls = &tls.Config{DynamicRecordSizingDisabled: true, VerifyConnection: c.verifyClient, CurvePreferences: c.policy.Groups}
+	if err := c.decodeKeys(l); err != nil {
 		return fmt.Errorf("%s: %w", c.keys.source, err)
 	}
-	if err := c.decodeTrust(); err != nil {
+	if err := c.decodeTrust(l); err != nil {
 		return fmt.Errorf("%s: %w", c.trust.source, err)
 	}
 	switch c.settings["ssl.client.auth"] {
@@ -118,11 +137,11 @@ func (c *Config) decode() error {
 	return c.selectProtocols()
 }
 
-func (c *Config) decodeKeys() (err error) {
+func (c *Config) decodeKeys(l *Loader) (err error) {
 	if c.keys.source == "" {
 		return nil
 	}
-	c.pairs, err = keystore.Keys(c.keys.data, c.settings["ssl.keystore.password"], c.settings["ssl.key.password"])
+	c.pairs, err = l.keys(c.keys.data, c.settings["ssl.keystore.password"], c.settings["ssl.key.password"])
 	for _, pair := range c.pairs {
 		c.tls.Certificates = append(c.tls.Certificates, pair.Certificate)
 		c.record(c.keys, pair.Chain, false)
@@ -130,11 +149,11 @@ func (c *Config) decodeKeys() (err error) {
 	return err
 }
 
-func (c *Config) decodeTrust() error {
+func (c *Config) decodeTrust(l *Loader) error {
 	if c.trust.source == "" {
 		return nil
 	}
-	certs, skipped, err := keystore.Trusted(c.trust.data, c.settings["ssl.truststore.password"])
+	certs, skipped, err := l.trusted(c.trust.data, c.settings["ssl.truststore.password"])
 	for _, why := range skipped {
 		c.warnf("%s: %v", c.trust.source, why)
 	}
@@ -192,6 +211,9 @@ func (c *Config) client(host string, verifiesHost bool) *tls.Config {
 	// The built-in verification can neither skip the host name nor match a common name.
 	cfg.InsecureSkipVerify = true
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
+		if !c.policy.AllowsSuite(tls.CipherSuiteName(state.CipherSuite)) { // a TLS 1.3 client offers all
+			return fmt.Errorf("%s does not allow %s", algorithms.Disabled, tls.CipherSuiteName(state.CipherSuite))
+		}
 		err := c.verifyServerChain(state.PeerCertificates)
 		if err == nil && verifiesHost {
 			err = verifyHost(state.PeerCertificates[0], host)

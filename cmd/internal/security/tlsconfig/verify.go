@@ -19,7 +19,20 @@ func newPool(certs []*x509.Certificate) *x509.CertPool {
 
 // verifyServerChain checks a chain against the trust store, or the system's roots if there is none.
 func (c *Config) verifyServerChain(chain []*x509.Certificate) error {
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: c.tls.ClientCAs, Intermediates: newPool(chain[1:])})
+	verified, err := chain[0].Verify(x509.VerifyOptions{Roots: c.tls.ClientCAs, Intermediates: newPool(chain[1:])})
+	if err != nil {
+		return err
+	}
+	return c.checkKeys(verified)
+}
+
+// checkKeys returns nil if there is no chain, or the policy allows the keys of one.
+func (c *Config) checkKeys(chains [][]*x509.Certificate) (err error) {
+	for _, chain := range chains {
+		if err = c.policy.CheckChain(chain); err == nil {
+			break
+		}
+	}
 	return err
 }
 
@@ -37,6 +50,9 @@ func verifyHost(cert *x509.Certificate, host string) error {
 func (c *Config) verifyClient(state tls.ConnectionState) error {
 	if c.forbids(state.CipherSuite) {
 		return fmt.Errorf("ssl.cipher.suites does not allow %s", tls.CipherSuiteName(state.CipherSuite))
+	}
+	if err := c.checkKeys(state.VerifiedChains); err != nil {
+		return err
 	}
 	// Java does not check the uses of a certificate that is itself in the trust store.
 	if len(state.VerifiedChains) == 0 || len(state.VerifiedChains[0]) == 1 {

@@ -101,7 +101,7 @@ func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.commandConfig, err)
 	}
-	for _, name := range SortedKeys(props) {
+	for _, name := range SortedKeys(file.Values) {
 		family, _, _ := strings.Cut(name, ".")
 		switch {
 		case name == "client.id":

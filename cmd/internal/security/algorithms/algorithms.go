@@ -1,0 +1,169 @@
+// Package algorithms applies the JVM's restrictions of TLS versions, cipher suites, key exchange
+// groups and key sizes to crypto/tls.
+package algorithms
+
+import (
+	"crypto/ecdsa"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// The JVM's properties that Parse reads.
+const (
+	Disabled    = "jdk.tls.disabledAlgorithms"
+	NamedGroups = "jdk.tls.namedGroups"
+)
+
+// Properties lists them.
+var Properties = []string{Disabled, NamedGroups}
+
+// neverUsed has patterns for the names of what crypto/tls neither offers nor accepts here.
+var neverUsed = strings.Fields(`
+	sslv* tlsv1 tlsv1.1 dtls* rc2* rc4* des des_* des40* desede 3des* idea* null *anon *export* krb5* md2* md4* md5* hmacmd5
+	dsa dss *withdsa dsa_* dh dh_* dhe dhe_* diffiehellman ecdh ecdh_* sha1with* rsa_md5 *_sha1 sha224with* *_sha224
+	ffdhe* x448 ed448 sect* secp1* secp224k1 secp256k1 brainpool* x9.62`)
+
+// suiteParts maps the parts that the JVM finds in a cipher suite to patterns for the suite's name.
+var suiteParts = map[string]string{
+	"cbc": "*_cbc_*", "aes_128_cbc": "*_aes_128_cbc_*", "aes_256_cbc": "*_aes_256_cbc_*",
+	"gcm": "*_gcm_*", "aes_128_gcm": "*_aes_128_gcm_*", "aes_256_gcm": "*_aes_256_gcm_*",
+	"chacha20-poly1305": "*_chacha20_*", "ecdhe_rsa": "tls_ecdhe_rsa_*", "ecdhe_ecdsa": "tls_ecdhe_ecdsa_*",
+	"sha1": "*_sha", "sha-1": "*_sha", "hmacsha1": "*_sha",
+}
+
+// group is a key exchange group. curve is its name in certificates, if it has one.
+type group struct {
+	name  string
+	id    tls.CurveID
+	curve string
+	bits  int
+}
+
+var groups = []group{
+	{"x25519mlkem768", tls.X25519MLKEM768, "", 0},
+	{"secp256r1mlkem768", tls.SecP256r1MLKEM768, "", 0},
+	{"secp384r1mlkem1024", tls.SecP384r1MLKEM1024, "", 0},
+	{"x25519", tls.X25519, "", 0},
+	{"secp256r1", tls.CurveP256, "P-256", 256},
+	{"secp384r1", tls.CurveP384, "P-384", 384},
+	{"secp521r1", tls.CurveP521, "P-521", 521},
+}
+
+// Policy says what TLS may use. The zero value allows everything.
+type Policy struct {
+	// Groups is the value of tls.Config.CurvePreferences.
+	Groups []tls.CurveID
+
+	names           []string // of disabled versions and groups
+	suites          []string // patterns of disabled cipher suites
+	rsaBits, ecBits int      // the least sizes of keys
+}
+
+// Parse reads the Properties among settings. Its errors do not quote a value.
+func Parse(settings map[string]string) (p Policy, err error) {
+	for i, entry := range split(settings[Disabled]) {
+		if !p.disable(strings.Fields(strings.ReplaceAll(entry, "<", " < "))) {
+			return p, fmt.Errorf("entry %d of %s cannot be applied: remove it, and use ssl.enabled.protocols and ssl.cipher.suites", i+1, Disabled)
+		}
+	}
+	named := split(settings[NamedGroups])
+	for _, g := range groups {
+		if (len(named) == 0 || slices.Contains(named, g.name)) && p.allowsGroup(g) {
+			p.Groups = append(p.Groups, g.id)
+		}
+	}
+	switch len(p.Groups) {
+	case 0:
+		return p, errors.New("no key exchange group is left: allow x25519, secp256r1, secp384r1 or secp521r1")
+	case len(groups):
+		p.Groups = nil
+	}
+	return p, nil
+}
+
+func split(list string) (entries []string) {
+	for entry := range strings.SplitSeq(strings.ToLower(strings.Trim(list, `"' `)), ",") {
+		if entry = strings.TrimSpace(entry); entry != "" {
+			entries = append(entries, entry)
+		}
+	}
+	return entries
+}
+
+func matches(name string, patterns []string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		ok, _ := path.Match(pattern, name)
+		return ok
+	})
+}
+
+// disable adds the words of one entry, and reports whether it can be applied.
+func (p *Policy) disable(words []string) bool {
+	name := words[0]
+	switch {
+	case matches(name, neverUsed), strings.Join(words, " ") == "include jdk.disabled.namedcurves":
+	case len(words) == 4 && words[1] == "keysize" && words[2] == "<":
+		return p.requireBits(name, words[3])
+	case len(words) > 1:
+		return false
+	case strings.HasPrefix(name, "tls_"), strings.HasPrefix(name, "ssl_"):
+		p.suites = append(p.suites, name)
+	case suiteParts[name] != "":
+		p.suites = append(p.suites, suiteParts[name])
+	case name == "tlsv1.2", name == "tlsv1.3", slices.ContainsFunc(groups, func(g group) bool { return g.name == name }):
+		p.names = append(p.names, name)
+	default:
+		return false
+	}
+	return true
+}
+
+func (p *Policy) requireBits(algorithm, size string) bool {
+	bits, err := strconv.Atoi(size)
+	switch algorithm {
+	case "rsa":
+		p.rsaBits = max(p.rsaBits, bits)
+	case "ec":
+		p.ecBits = max(p.ecBits, bits)
+	default:
+		return false
+	}
+	return err == nil
+}
+
+func (p Policy) allowsGroup(g group) bool {
+	return !slices.Contains(p.names, g.name) && (g.curve == "" || g.bits >= p.ecBits)
+}
+
+// AllowsVersion takes a name such as TLSv1.2.
+func (p Policy) AllowsVersion(name string) bool {
+	return !slices.Contains(p.names, strings.ToLower(name))
+}
+
+// AllowsSuite takes a cipher suite's standard name.
+func (p Policy) AllowsSuite(name string) bool { return !matches(strings.ToLower(name), p.suites) }
+
+// CheckChain refuses a certificate whose key is too small or on a disabled curve.
+func (p Policy) CheckChain(chain []*x509.Certificate) error {
+	for _, cert := range chain {
+		allowed := true
+		switch key := cert.PublicKey.(type) {
+		case *rsa.PublicKey:
+			allowed = key.N.BitLen() >= p.rsaBits
+		case *ecdsa.PublicKey:
+			curve := key.Params()
+			allowed = curve.BitSize >= p.ecBits && !slices.ContainsFunc(groups, func(g group) bool { return g.curve == curve.Name && !p.allowsGroup(g) })
+		}
+		if !allowed {
+			return fmt.Errorf("%s does not allow the key of certificate %q", Disabled, cert.Subject)
+		}
+	}
+	return nil
+}
