@@ -32,6 +32,45 @@ const (
 	Markers
 	ProducerIDs
 
+	// Histories, files and replicas.
+	Polls
+	Watermarks
+	Removals
+	Rejections
+	TopicOrder
+	OffsetOrder
+	LogOrder
+	EpochEnds
+	Sequences
+	Snapshots
+	RestoredLogs
+	Recoveries
+	DurableFiles
+	Retention
+	Expiries
+	Views
+	Transactions
+	CommittedPolls
+	TxnOffsets
+	Tables
+	TxnStates
+	Generations
+	Ownership
+	GroupOffsets
+	Sessions
+	Commits
+	Electable
+	SyncedReplicas
+	Leaderships
+	MetadataCommits
+	ModelGroups
+	Authorization
+	Authentication
+	Quotas
+	FetchSessions
+	DamagedBytes
+	ForeignFiles
+
 	numChecks
 )
 
@@ -74,6 +113,43 @@ var checks = [numChecks]struct {
 	TransactionSteps:     {"transaction-steps", AllRuns, "stored changes and batches"},
 	Markers:              {"markers", AllRuns, "transaction markers"},
 	ProducerIDs:          {"producer-ids", AllRuns, "issued ids"},
+	Polls:                {"polls", AllRuns, "polled records"},
+	Watermarks:           {"high-watermarks", AllRuns, "polls of a leader"},
+	Removals:             {"record-deletions", AllRuns, "acknowledged DeleteRecords"},
+	Rejections:           {"out-of-order-errors", AllRuns, "sends of idempotent producers"},
+	TopicOrder:           {"topic-linearizability", AllRuns, "answered topic requests"},
+	OffsetOrder:          {"offset-linearizability", AllRuns, "answered commits and fetches"},
+	LogOrder:             {"log-linearizability", SingleRuns, "acknowledged records and polls"},
+	EpochEnds:            {"epoch-ends", SingleRuns, "OffsetForLeaderEpoch responses"},
+	Sequences:            {"sequences", AllRuns, "stored batches of producers"},
+	Snapshots:            {"producer-snapshots", AllRuns, "producers in snapshots"},
+	RestoredLogs:         {"restored-state", AllRuns, "loaded or truncated logs"},
+	Recoveries:           {"recoveries", AllRuns, "logs at a start"},
+	DurableFiles:         {"durable-files", AllRuns, "checkpoints and sealed logs at a start or stop"},
+	Retention:            {"retention", AllRuns, "moves of a log start"},
+	Expiries:             {"tombstone-expiry", ClusterRuns, "expired tombstones and markers, for each other replica"},
+	Views:                {"reader-views", ClusterRuns, "keys of compacted partitions"},
+	Transactions:         {"transactions", AllRuns, "transactions with an acknowledged write"},
+	CommittedPolls:       {"read-committed", AllRuns, "polls"},
+	TxnOffsets:           {"transactional-offsets", AllRuns, "offsets read by transactions"},
+	Tables:               {"transactional-tables", AllRuns, "keys"},
+	TxnStates:            {"transaction-states", AllRuns, "stored transitions"},
+	Generations:          {"generations", AllRuns, "joins, assignments and commits of classic members"},
+	Ownership:            {"ownership", AllRuns, "commits, epochs and assignments seen by members"},
+	GroupOffsets:         {"group-offsets", AllRuns, "operations on one offset"},
+	Sessions:             {"sessions", AllRuns, "heartbeats"},
+	Commits:              {"commits", ClusterRuns, "rises of a high watermark"},
+	Electable:            {"electable-replicas", ClusterRuns, "looks at an ISR or ELR member"},
+	SyncedReplicas:       {"synced-replicas", ClusterRuns, "ISR members at a synced commit"},
+	Leaderships:          {"leaderships", ClusterRuns, "new leaders"},
+	MetadataCommits:      {"metadata-commits", ClusterRuns, "commits, votes, voter changes and starts"},
+	ModelGroups:          {"model-groups", AllRuns, "group responses"},
+	Authorization:        {"authorization", AllRuns, "requests of a restricted user"},
+	Authentication:       {"authentication", AllRuns, "logins"},
+	Quotas:               {"quotas", AllRuns, "metered responses"},
+	FetchSessions:        {"fetch-sessions", AllRuns, "sessions at the end"},
+	DamagedBytes:         {"damaged-bytes", AllRuns, "damaged ranges"},
+	ForeignFiles:         {"foreign-files", AllRuns, "files"},
 }
 
 // Checks lists all checks.

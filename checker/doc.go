@@ -6,6 +6,9 @@
 //	history   what clients sent and saw: I4, I5, I6, I18, I29, I30 and the anomalies of
 //	          the Jepsen project's Kafka workload
 //
+// [Check] lists the checks and [Exemption] all that they excuse. A [Ledger] says what a permitted
+// loss took.
+//
 // They are pure, and they import nothing of the broker: a bug in its reader of batches must
 // not blind the check.
 package checker

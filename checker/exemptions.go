@@ -12,6 +12,33 @@ const (
 	DeposedController
 	TruncatedIntoHole
 	LoadingCoordinator
+	LostRecords
+	LossWindow
+	LeaderOnlyAck
+	DamagedLog
+	DroppedWrites
+	MissingIndexes
+	RestartedLog
+	ForgottenBatch
+	CompactedBatch
+	DeletedPrefix
+	StaleLogStart
+	NewLeaderLag
+	ReplacedLeader
+	PendingChange
+	CrashedReplica
+	OfflineReplica
+	UncleanElection
+	TooManyCrashes
+	LostFolder
+	LostMetadata
+	MissedExpiry
+	ExpiredOffset
+	HangingTransaction
+	RestartedGroup
+	UncertainSession
+	ReadOnlyDisk
+	LongHistory
 
 	numExemptions
 )
@@ -43,6 +70,60 @@ var exemptions = [numExemptions]struct {
 		"A follower that is truncated to an offset that compaction removed ends at its last batch before that offset."},
 	LoadingCoordinator: {"loading-coordinator", TimeWindow,
 		"As in Kafka, a group coordinator accepts every Heartbeat while it loads."},
+	LostRecords: {"lost-records", OneRange,
+		"A permitted loss ended the log at an offset. Records from there on that were written before it may be gone."},
+	LossWindow: {"loss-window", TimeWindow,
+		"A coordinator or a transaction acted on records that a permitted loss then took from one partition."},
+	LeaderOnlyAck: {"leader-only-ack", OneRange,
+		"A record acknowledged with acks=1 may be lost with its leader."},
+	DamagedLog: {"damaged-log", OneKey,
+		"A fault damaged the only copy of this partition."},
+	DroppedWrites: {"dropped-writes", OneKey,
+		"A failed fsync dropped writes to this file or folder, or a fault changed its bytes."},
+	MissingIndexes: {"missing-indexes", TimeWindow,
+		"A fault removed derived files of this log, and the log has not been loaded since."},
+	RestartedLog: {"restarted-log", OneRange,
+		"A replica that had to start again at its leader's log start knows no producer below that offset (KIP-360)."},
+	ForgottenBatch: {"forgotten-batch", OneKey,
+		"A broker that has loaded a log, or no longer leads it, may not recognize the retry of this batch."},
+	CompactedBatch: {"compacted-batch", OneKey,
+		"A follower may have copied the log after compaction changed this producer's last batch."},
+	DeletedPrefix: {"deleted-prefix", OneRange,
+		"Below its log start, a replica may keep records that the others never had."},
+	StaleLogStart: {"stale-log-start", OneKey,
+		"A leader from outside the ISR, or with a new disk, may not have heard of a deletion in this partition."},
+	NewLeaderLag: {"new-leader-lag", TimeWindow,
+		"A new leader's high watermark and log start may trail those of the previous one, which may also still answer."},
+	ReplacedLeader: {"replaced-leader", TimeWindow,
+		"A replica that has not heard of a permitted loss goes on with the old log."},
+	PendingChange: {"pending-change", TimeWindow,
+		"The metadata of this partition is changing. Its replicas are compared afterwards."},
+	CrashedReplica: {"crashed-replica", TimeWindow,
+		"A crash may have taken records from this replica, and it has not rejoined the ISR."},
+	OfflineReplica: {"offline-replica", TimeWindow,
+		"The replica's directory has failed, and its broker has not been restarted."},
+	UncleanElection: {"unclean-election", OneRange,
+		"The topic allows a leader from outside the ISR, which lacks the end of the committed log."},
+	TooManyCrashes: {"too-many-crashes", OneRange,
+		"As many replicas as min.insync.replicas lost the end of the committed log in crashes."},
+	LostFolder: {"lost-folder", OneKey,
+		"A broker cannot tell that an out-of-sync replica without an assigned directory lost its folder, so an unclean election may choose it."},
+	LostMetadata: {"lost-metadata", OneRange,
+		"The quorum may count metadata that a voter had synced before its disk was replaced or dropped writes."},
+	MissedExpiry: {"missed-expiry", OneKey,
+		"This tombstone or marker expired on a node that saw every replica in the ISR, or before a replica copied the log again."},
+	ExpiredOffset: {"expired-offset", OneKey,
+		"A committed offset may be gone after offsets.retention.minutes."},
+	HangingTransaction: {"hanging-transaction", OneKey,
+		"A permitted loss took the marker or the state of an open transaction, which then blocks this partition or offset."},
+	RestartedGroup: {"restarted-group", TimeWindow,
+		"A group that became empty or lost records may use a generation again."},
+	UncertainSession: {"uncertain-session", TimeWindow,
+		"A member's session may have expired, or the coordinator was reloaded, so the model cannot predict this response."},
+	ReadOnlyDisk: {"read-only-disk", TimeWindow,
+		"A process that has found its disk read-only may have been unable to release ballast."},
+	LongHistory: {"long-history", OneKey,
+		"The history of this partition is too long for the search. The other checks still judge it."},
 }
 
 // Exemptions lists all exemptions.

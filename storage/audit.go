@@ -28,7 +28,8 @@ type StateRestored struct {
 	Producers []producer.Entry
 }
 
-// ProducersExpired is reported to the simulator when a log has expired idle producers.
+// ProducersExpired is reported to the simulator when a log has expired idle producers. LogEnd
+// includes the batches that wait for a shared write.
 type ProducersExpired struct {
 	Path   string
 	LogEnd int64
@@ -40,6 +41,18 @@ type ProducersDropped struct {
 	Offset int64
 	// Epoch is the leader epoch of the record below Offset, or -1 if the log does not have it.
 	Epoch int32
+}
+
+// RetentionDecided is reported to the simulator when retention has decided to delete up to Offset.
+type RetentionDecided struct {
+	Path   string
+	Offset int64
+}
+
+func (l *Log) reportRetention(offset int64) {
+	if task.Checked(l.env.RT) {
+		task.Report(l.env.RT, RetentionDecided{l.path, offset})
+	}
 }
 
 // reportDropped is called before the log is emptied. Under the Gate.

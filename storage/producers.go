@@ -95,7 +95,7 @@ func (l *Log) ExpireProducers(nowMs int64) int {
 	defer l.mu.Unlock()
 	n := l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
 	if n > 0 && task.Checked(l.env.RT) {
-		task.Report(l.env.RT, ProducersExpired{l.path, l.leo.offset})
+		task.Report(l.env.RT, ProducersExpired{l.path, max(l.leo.offset, l.producers.End())})
 	}
 	return n
 }

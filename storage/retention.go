@@ -110,6 +110,7 @@ func (l *Log) planRetention(t *task.T) (*StartMove, error) {
 	if l.uncut(v.cuts) != nil || l.moved(v.generation) || l.Config() != v.cfg {
 		return nil, ErrInterrupted
 	}
+	l.reportRetention(to)
 	// The active segment is rolled now, or appends would keep it alive. If one was faster, the
 	// segment is no longer the one that was judged.
 	if !v.rollsAt(to) {

@@ -1,6 +1,10 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+
+	"seedlog/checker"
+)
 
 // Loss is what a new leader does not have.
 type Loss struct {
@@ -127,7 +131,8 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 		lawful = p.lostRecords() >= r.State.lossNeeds(m)
 	}
 	p.leads = max(p.leads, b.epoch)
-	r.checkReplaced(p, m, b)
+	r.v.Count(checker.Leaderships, 1)
+	r.checkReplaced(p, m, b, unclean)
 	offset := min(b.offset, p.agrees(b.node))
 	if unclean { // who led before may still be told of, and tell, more
 		// The leader may have records of its own where others committed: what was told there is gone, too.
@@ -138,7 +143,11 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 	}
 	offset = min(offset, p.log(b.node).end())
 	switch {
-	case unclean, lawful: // of what is gone some may have been told to nobody yet
+	case (unclean || lawful) && offset >= b.told: // of what is gone some may have been told to nobody yet
+	case unclean:
+		r.v.Excuse(checker.Leaderships, checker.UncleanElection)
+	case lawful:
+		r.v.Excuse(checker.Leaderships, checker.TooManyCrashes)
 	default:
 		r.v.Failf("I4", p.name, "node %d leads in epoch %d from %d on, and %d was told to be committed; min.insync.replicas %d, kept by %d, crashed: %s",
 			b.node, b.epoch, offset, b.told, r.State.MinISR(m), m.kept, p.crashes())
@@ -166,13 +175,16 @@ func (p *replicated) lostRecords() (n int) {
 
 // checkReplaced is I4 for a leader whose disk was replaced and that has fetched nothing since. No
 // other replica may hold records that were committed by then, whatever the topic's settings.
-func (r *Replicas) checkReplaced(p *replicated, m *Partition, b beginning) {
+func (r *Replicas) checkReplaced(p *replicated, m *Partition, b beginning, unclean bool) {
 	if b.offset > 0 || p.log(b.node).misses == 0 {
 		return
 	}
 	for _, id := range m.Replicas {
 		l := p.log(id)
 		if id != b.node && len(l.entries) > 0 && l.entries[0].Base < min(p.log(b.node).misses, p.told, p.agrees(id)) {
+			if unclean && p.log(b.node).unnoticed && r.v.Excuse(checker.Leaderships, checker.LostFolder) {
+				return
+			}
 			r.v.Failf("I4", p.name, "node %d leads in epoch %d with the empty log of a replaced disk, and node %d has committed records", b.node, b.epoch, id)
 		}
 	}

@@ -24,5 +24,5 @@
 // When: each look is asked for by the run, on elections, crashes and now and then. What happens
 // between two looks and is undone again is not seen. A partition whose metadata has an
 // uncommitted change is passed over. It deliberately does not look at high watermarks inside a
-// broker, only at those that were told to somebody, and not at compacted logs.
+// broker, only at those that were told to somebody, and it sees compacted logs as they were appended.
 package cluster

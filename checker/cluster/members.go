@@ -89,6 +89,12 @@ func (p *Partition) lost(b *Broker) bool {
 	return len(b.dirs) > 0 && !slices.Contains(b.dirs, dir)
 }
 
+// assigned reports whether the metadata names the directory of a broker's replica.
+func (p *Partition) assigned(id int32) bool {
+	at := slices.Index(p.Replicas, id)
+	return at >= 0 && at < len(p.dirs) && (p.dirs[at] != ID{15: p.dirs[at][15]} || p.dirs[at][15] >= 100)
+}
+
 // staysLast reports whether a broker is the last member of the ISR that it would have been all
 // along without eligible leader replicas: nobody else was in it, nobody leads, and it was the
 // one that could be elected.

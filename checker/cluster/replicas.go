@@ -53,6 +53,8 @@ type replica struct {
 	floor   int64 // what lies below is deleted
 	anew    int64 // where it began with nothing: of producers below it knows none
 	misses  int64 // what was committed when its disk was replaced, until it has records again
+	// unnoticed is set if only the folder was lost, and nothing tells the broker that it had one.
+	unnoticed bool
 }
 
 // crash is an unclean end of a replica.
@@ -208,9 +210,10 @@ func (r *Replicas) erase(node int32, erased func(name string) bool, wholeDisk bo
 			continue
 		}
 		*p.log(node) = replica{misses: p.told}
-		// A broker cannot tell a missing folder from one that it never had, unless it was in sync.
-		if m := r.State.Find(p.id, index(p.name)); !wholeDisk && m != nil && !m.Member(node) {
-			p.log(node).misses = 0
+		// A broker cannot tell a missing folder from one that it never had, unless the replica was in
+		// sync or the metadata names its directory.
+		if m := r.State.Find(p.id, index(p.name)); !wholeDisk && m != nil && !m.Member(node) && !m.assigned(node) {
+			p.log(node).unnoticed = true
 		}
 		for i := range p.lossy {
 			p.lossy[i].wiped = p.lossy[i].wiped || p.lossy[i].node == node
@@ -244,16 +247,27 @@ func (r *Replicas) Affords(node int32) bool {
 func (r *Replicas) Check(pending func(topic ID, index int32) bool, usable func(node int32) bool) {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
-		if m == nil || pending(p.id, m.Index) {
+		if m == nil {
 			continue
 		}
-		if m.stranger > p.leads || len(p.unjudged) > 0 {
-			continue // what it lost is seen where it, or who leads after it, begins
+		// What a new leader lost is seen where it, or who leads after it, begins.
+		if pending(p.id, m.Index) || m.stranger > p.leads || len(p.unjudged) > 0 {
+			r.v.Count(checker.Electable, 1)
+			r.v.Excuse(checker.Electable, checker.PendingChange)
+			continue
 		}
 		p.heal(r.State, m)
 		p.extend(m)
 		for node := int32(1); int(node) <= len(p.logs); node++ {
-			if m.Member(node) && !p.crashed(node) && usable(node) {
+			if !m.Member(node) {
+				continue
+			}
+			switch r.v.Count(checker.Electable, 1); {
+			case p.crashed(node):
+				r.v.Excuse(checker.Electable, checker.CrashedReplica)
+			case !usable(node):
+				r.v.Excuse(checker.Electable, checker.OfflineReplica)
+			default:
 				p.hold(r.v, node, "I3")
 			}
 		}
@@ -434,11 +448,17 @@ func (l *replica) above(offset int64) []Entry { return l.entries[position(l.entr
 // lost, is still to be judged.
 func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, index int32) bool, durable func(node int32) bool) {
 	p := r.parts[m.Name()]
-	if p == nil || p.id != m.ID || pending(m.ID, m.Index) || m.stranger > p.leads || len(p.unjudged) > 0 || below > p.told {
+	if p == nil || p.id != m.ID || below > p.told {
 		return
 	}
+	changing := pending(m.ID, m.Index) || m.stranger > p.leads || len(p.unjudged) > 0
 	for _, id := range m.ISR {
-		if !slices.ContainsFunc(p.lossy, func(c crash) bool { return c.node == id }) && !durable(id) {
+		switch r.v.Count(checker.SyncedReplicas, 1); {
+		case changing:
+			r.v.Excuse(checker.SyncedReplicas, checker.PendingChange)
+		case slices.ContainsFunc(p.lossy, func(c crash) bool { return c.node == id }):
+			r.v.Excuse(checker.SyncedReplicas, checker.CrashedReplica)
+		case !durable(id):
 			r.v.Failf("I4", m.Name(), "everything below %d was acknowledged as synced, and a power loss of node %d, of the ISR %v, would take it", below, id, m.ISR)
 			return
 		}

@@ -171,6 +171,21 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			isr(r, 2)
 			begins(r, 2, 2, 0) // although the others have the records
 		}, "I4"},
+		{"an unclean election takes a replica that lost its folder unnoticed", 1, func(r *Replicas) {
+			allow(r)
+			isr(r, 1, 3)
+			r.Erased(2, yes)
+			away(r, 2)
+			begins(r, 2, 2, 0)
+		}, ""},
+		{"the same where the metadata names its directory", 1, func(r *Replicas) {
+			allow(r)
+			isr(r, 1, 3)
+			r.State.apply([][]byte{homesRec(id, 101, 102, 103)}, 52)
+			r.Erased(2, yes)
+			away(r, 2)
+			begins(r, 2, 2, 0)
+		}, "I4"},
 		{"the last member was killed and lost something", 0, func(r *Replicas) {
 			alone(r, 2)
 			r.Crashed(2, no)

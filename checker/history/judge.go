@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"seedlog/checker"
@@ -33,7 +34,7 @@ func newJudge(h *History, v *checker.Verdict) *judge {
 		j.offsets[p] = make(map[uint64]int64, len(h.Logs[p].Records))
 		for _, r := range h.Logs[p].Records {
 			if at, twice := j.offsets[p][r.Digest]; twice {
-				if !j.resent[r.Digest] || !h.ProducersExpire && !(j.removed(p, at) && j.unknown(p, at, r.Offset)) {
+				if !j.resent[r.Digest] || !j.forgot(p, at, r.Offset) {
 					v.Failf("duplicate", j.where(p), "value %016x is stored at %d and at %d", r.Digest, at, r.Offset)
 				}
 				continue
@@ -99,10 +100,15 @@ func (j *judge) unknown(p int, was, written int64) bool {
 	return false
 }
 
-// expired reports whether a late copy of an idempotent send may have been stored at an offset
-// because its producer had been idle for producer.id.expiration.ms.
-func (j *judge) expired(s *Send, at int64) bool {
-	return s.Idempotent && j.h.ProducersExpire && j.h.Expired != nil && j.h.Expired(s.Partition, s.Offset, at)
+// expired reports whether a replica may have expired producers between two appends.
+func (j *judge) expired(p int, first, second int64) bool {
+	return j.h.ProducersExpire && (j.h.Expired == nil || j.h.Expired(p, first, second))
+}
+
+// forgot excuses a second copy of a record if the leader that stored it had forgotten the first.
+func (j *judge) forgot(p int, first, second int64) bool {
+	return j.removed(p, first) && j.unknown(p, first, second) && j.v.Excuse(checker.Sends, checker.RestartedLog) ||
+		j.expired(p, first, second) && j.v.Excuse(checker.Sends, checker.ExpiredProducer)
 }
 
 // sends is I4 and G1a: an acknowledged value stands at its offset until it is lawfully gone;
@@ -115,7 +121,13 @@ func (j *judge) sends() {
 	acked := make(map[slot]*Send)
 	for i := range j.h.Sends {
 		s := &j.h.Sends[i]
+		if s.Outcome == OK && s.Offset >= 0 {
+			j.v.Count(checker.Sends, 1)
+		}
 		if j.h.Deleted[s.Partition] {
+			if s.Outcome == OK && s.Offset >= 0 {
+				j.v.Excuse(checker.Sends, checker.DamagedLog)
+			}
 			continue
 		}
 		at, stored := j.offsets[s.Partition][s.Digest]
@@ -128,7 +140,6 @@ func (j *judge) sends() {
 			if s.Offset < 0 {
 				continue // acks=0: nothing was promised
 			}
-			j.v.Count(checker.Sends, 1)
 			if r, ok := j.h.Logs[s.Partition].At(s.Offset); ok && r.Digest == s.Digest {
 				at = s.Offset // maybe not the first place
 			}
@@ -152,12 +163,21 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 	case stored:
 		// It may stand elsewhere only if the acknowledged place was lost, or deleted and forgotten, and a
 		// retry wrote it again.
-		if !j.lost(s.Partition, s.Offset, s.Invoke, s.LeaderEpoch) && !(j.removed(s.Partition, s.Offset) && (j.unknown(s.Partition, s.Offset, at) || j.expired(s, at))) {
+		switch p := s.Partition; {
+		case j.lost(p, s.Offset, s.Invoke, s.LeaderEpoch):
+			j.v.Excuse(checker.Sends, checker.LostRecords)
+		case j.removed(p, s.Offset) && j.unknown(p, s.Offset, at):
+			j.v.Excuse(checker.Sends, checker.RestartedLog)
+		case j.removed(p, s.Offset) && s.Idempotent && j.h.Expired != nil && j.expired(p, s.Offset, at):
+			j.v.Excuse(checker.Sends, checker.ExpiredProducer)
+		default:
 			j.v.Failf("I4", where, "value %016x was acknowledged at %d and is stored at %d", s.Digest, s.Offset, at)
 		}
 	case j.removed(s.Partition, s.Offset):
 	case s.Alone:
+		j.v.Excuse(checker.Sends, checker.LeaderOnlyAck)
 	case j.lost(s.Partition, s.Offset, s.Invoke, s.LeaderEpoch):
+		j.v.Excuse(checker.Sends, checker.LostRecords)
 		if s.Synced && !j.lostSynced(s.Partition, s.Offset, s.Invoke, s.LeaderEpoch) {
 			j.v.Failf("I4", where, "value %016x was acknowledged as synced at %d, and a power loss took it", s.Digest, s.Offset)
 		}
@@ -178,7 +198,14 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 func (j *judge) disowned() {
 	for i := range j.h.Sends {
 		s := &j.h.Sends[i]
-		if !s.Disowned || s.Bereft || s.Deposed || j.h.Deleted[s.Partition] || j.h.ProducersExpire || s.BatchOrdinal > 0 || j.overtaken(s) {
+		if !s.Idempotent && !s.Disowned || s.BatchOrdinal > 0 {
+			continue
+		}
+		if j.v.Count(checker.Rejections, 1); !s.Disowned {
+			continue
+		}
+		if why, ok := j.mayDisown(s); ok {
+			j.v.Excuse(checker.Rejections, why)
 			continue
 		}
 		_, stored := j.offsets[s.Partition][s.Digest]
@@ -190,19 +217,36 @@ func (j *judge) disowned() {
 		case s.Held != Has && !stored && !gone && !j.h.Retention:
 			j.v.Failf("I17", j.where(s.Partition), "value %016x of client %d (events %d-%d) was called out of order, with all before it acknowledged, and it is not stored",
 				s.Digest, s.Client, s.Invoke, s.Return)
+		default:
+			j.v.Excuse(checker.Rejections, checker.ForgottenBatch)
 		}
 	}
 }
 
-// overtaken reports whether a leader that had forgotten the producer accepted a later batch than s.
-// Any sequence may come first there (KIP-360), and s is then out of order.
-func (j *judge) overtaken(s *Send) bool {
+// mayDisown returns the reason why the broker may have lacked what a batch follows.
+func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
 	last := int64(-1) // of the producer's records before s
 	for i := range j.h.Sends {
 		if o := &j.h.Sends[i]; o.Client == s.Client && o.Partition == s.Partition && o.Invoke < s.Invoke && o.Outcome == OK {
 			last = max(last, o.Offset)
 		}
 	}
+	switch {
+	case j.h.Deleted[s.Partition]:
+		return checker.DamagedLog, true
+	case s.Bereft:
+		return checker.LostRecords, true
+	case s.Deposed:
+		return checker.ForgottenBatch, true
+	case j.expired(s.Partition, last, math.MaxInt64):
+		return checker.ExpiredProducer, true
+	}
+	return checker.RestartedLog, j.overtaken(s, last)
+}
+
+// overtaken reports whether a leader that had forgotten the producer's record at last accepted a later
+// batch than s. Any sequence may come first there (KIP-360), and s is then out of order.
+func (j *judge) overtaken(s *Send, last int64) bool {
 	return last >= 0 && slices.ContainsFunc(j.h.Sends, func(o Send) bool {
 		if o.Client != s.Client || o.Partition != s.Partition || o.Invoke <= s.Invoke {
 			return false

@@ -3,6 +3,8 @@ package history
 import (
 	"cmp"
 	"slices"
+
+	"seedlog/checker"
 )
 
 // polls is I5 and I29: what was read is what is stored there, unless it is lawfully gone; a
@@ -22,7 +24,10 @@ func (j *judge) polls() {
 	for i := range j.h.Polls {
 		q := &j.h.Polls[i]
 		p := q.Partition
-		if j.h.Deleted[p] {
+		if j.v.Count(checker.Polls, len(q.Records)); j.h.Deleted[p] {
+			for range q.Records {
+				j.v.Excuse(checker.Polls, checker.DamagedLog)
+			}
 			continue
 		}
 		where := j.where(p)
@@ -79,6 +84,7 @@ func (j *judge) read(q *Poll, r Seen) {
 	if final, ok := j.h.Logs[p].At(r.Offset); ok && final.Digest == r.Digest {
 		return
 	} else if j.lost(p, r.Offset, q.since(), q.ledIn()) {
+		j.v.Excuse(checker.Polls, checker.LostRecords)
 		if q.Synced && !j.lostSynced(p, r.Offset, q.since(), q.ledIn()) {
 			j.v.Failf("I5", j.where(p), "client %d read %016x at %d of a log that shows only what is synced, and a power loss took it", q.Client, r.Digest, r.Offset)
 		}
@@ -99,8 +105,10 @@ func (j *judge) watermarks() {
 	for p := range j.h.Partitions {
 		var polls []*Poll
 		for i := range j.h.Polls {
-			if q := &j.h.Polls[i]; q.Partition == p && q.HighWatermark >= 0 && !q.Follower && !q.Bygone {
-				polls = append(polls, q)
+			if q := &j.h.Polls[i]; q.Partition == p && q.HighWatermark >= 0 && !q.Follower {
+				if j.v.Count(checker.Watermarks, 1); !(q.Bygone && j.v.Excuse(checker.Watermarks, checker.ReplacedLeader)) {
+					polls = append(polls, q)
+				}
 			}
 		}
 		byReturn := slices.Clone(polls)
@@ -119,11 +127,11 @@ func (j *judge) watermarks() {
 				}
 				next++
 			}
-			if high != nil && b.HighWatermark < high.HighWatermark && !j.cutBetween(p, high, b) && !j.mayLag(p, high, b) {
+			if high != nil && b.HighWatermark < high.HighWatermark && !j.mayRegress(j.cutBetween(p, high, b), j.mayLag(p, high, b)) {
 				j.v.Failf("I6", j.where(p), "the high watermark %d (event %d, %s in epoch %d) was %d before (event %d, %s in epoch %d)",
 					b.HighWatermark, b.Return, b.Node, b.LeaderEpoch, high.HighWatermark, high.Return, high.Node, high.LeaderEpoch)
 			}
-			if start != nil && b.LogStart >= 0 && b.LogStart < start.LogStart && !j.cutBetween(p, start, b) && !j.lagsBehind(p, start, b) {
+			if start != nil && b.LogStart >= 0 && b.LogStart < start.LogStart && !j.mayRegress(j.cutBetween(p, start, b), j.lagsBehind(p, start, b)) {
 				j.v.Failf("I24", j.where(p), "the log start %d (event %d) was %d before (event %d)", b.LogStart, b.Return, start.LogStart, start.Return)
 			}
 			if b.LogStart > b.HighWatermark {
@@ -131,6 +139,11 @@ func (j *judge) watermarks() {
 			}
 		}
 	}
+}
+
+// mayRegress excuses a poll that shows less than an earlier one, for a loss or a change of leader.
+func (j *judge) mayRegress(lost, lags bool) bool {
+	return lost && j.v.Excuse(checker.Watermarks, checker.LostRecords) || lags && j.v.Excuse(checker.Watermarks, checker.NewLeaderLag)
 }
 
 // mayLag reports whether the high watermark of an answer may lie below that of an earlier one:
@@ -197,7 +210,17 @@ func (j *judge) unseen() {
 // removals is I24: what was deleted and acknowledged stays deleted, whatever crashed since.
 func (j *judge) removals() {
 	for _, r := range j.h.Removals {
-		if start := j.h.Logs[r.Partition].Start; r.Acked && j.h.StartsKept[r.Partition] && !j.h.Deleted[r.Partition] && start < r.Before {
+		if !r.Acked {
+			continue
+		}
+		j.v.Count(checker.Removals, 1)
+		switch start := j.h.Logs[r.Partition].Start; {
+		case j.h.Deleted[r.Partition]:
+			j.v.Excuse(checker.Removals, checker.DamagedLog)
+		case start >= r.Before:
+		case !j.h.StartsKept[r.Partition]:
+			j.v.Excuse(checker.Removals, checker.StaleLogStart)
+		default:
 			j.v.Failf("I24", j.where(r.Partition), "records below %d were deleted (event %d), and in the end the log begins at %d", r.Before, r.Invoke, start)
 		}
 	}

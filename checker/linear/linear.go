@@ -9,6 +9,7 @@ package linear
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -107,7 +108,15 @@ func stepTopic(s topicState, op TopicOp) (bool, any) {
 }
 
 // CheckTopics judges a history of topic operations.
-func CheckTopics(ops []TopicOp) checker.Verdict { return topicsProblem(ops).check() }
+func CheckTopics(ops []TopicOp) checker.Verdict {
+	v := topicsProblem(ops).check()
+	for _, o := range ops {
+		if !o.Unknown {
+			v.Count(checker.TopicOrder, 1)
+		}
+	}
+	return v
+}
 
 func topicsProblem(ops []TopicOp) problem {
 	var h []porcupine.Operation
@@ -127,25 +136,50 @@ type OffsetOp struct {
 	Commit         bool
 	Unknown        bool
 	Offset         int64 // committed, or read; -1 for none
+
+	// fallback makes this a permitted loss, after which the offset has one of these values.
+	fallback *[]int64
+	excused  bool
+}
+
+func (o OffsetOp) key() string { return fmt.Sprintf("%s/%s/%d", o.Group, o.Topic, o.Partition) }
+
+// String describes the operation in a violation.
+func (o OffsetOp) String() string {
+	return fmt.Sprintf("%s by client %d: %s, outcome unknown: %v", o.key(), o.Client, label(o, nil), o.Unknown)
 }
 
 // CheckOffsets judges a history of committed offsets: each (group, topic, partition) is a
 // register. Refused commits are not part of the history: they had no effect.
-func CheckOffsets(ops []OffsetOp) checker.Verdict { return offsetsProblem(ops).check() }
+func CheckOffsets(ops []OffsetOp) checker.Verdict {
+	v := offsetsProblem(ops).check()
+	for _, o := range ops {
+		if !o.Unknown && o.fallback == nil {
+			v.Count(checker.OffsetOrder, 1)
+		}
+		if o.excused || o.fallback != nil { // a loss weakens the next read
+			v.Excuse(checker.OffsetOrder, checker.LossWindow)
+		}
+	}
+	return v
+}
 
 func offsetsProblem(ops []OffsetOp) problem {
 	model := porcupine.Model{
 		Partition: func(h []porcupine.Operation) [][]porcupine.Operation {
-			return split(h, func(o porcupine.Operation) string {
-				k := o.Input.(OffsetOp)
-				return fmt.Sprintf("%s/%s/%d", k.Group, k.Topic, k.Partition)
-			})
+			return split(h, func(o porcupine.Operation) string { return o.Input.(OffsetOp).key() })
 		},
+		// The state is the offset, or the fallback of a loss until it is read or written.
 		Init: func() any { return int64(-1) },
 		Step: func(state, in, _ any) (bool, any) {
 			op := in.(OffsetOp)
-			if op.Commit {
+			switch values, lost := state.(*[]int64); {
+			case op.fallback != nil:
+				return true, op.fallback
+			case op.Commit:
 				return true, op.Offset
+			case lost:
+				return slices.Contains(*values, op.Offset), op.Offset
 			}
 			return state.(int64) == op.Offset, state
 		},
@@ -153,7 +187,7 @@ func offsetsProblem(ops []OffsetOp) problem {
 	}
 	var h []porcupine.Operation
 	for _, o := range ops {
-		if o.Unknown && !o.Commit {
+		if o.Unknown && !o.Commit || o.excused {
 			continue
 		}
 		h = append(h, operation(o.Client, o, o.Invoke, o.Return, o.Unknown))
@@ -248,9 +282,9 @@ func story(model porcupine.Model, h []porcupine.Operation) string {
 }
 
 // split groups operations by key in the order of first appearance.
-func split(h []porcupine.Operation, key func(porcupine.Operation) string) [][]porcupine.Operation {
+func split[Op any](h []Op, key func(Op) string) [][]Op {
 	at := make(map[string]int)
-	var out [][]porcupine.Operation
+	var out [][]Op
 	for _, o := range h {
 		k := key(o)
 		i, ok := at[k]

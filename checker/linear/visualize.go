@@ -43,6 +43,9 @@ func numberLanes(h []porcupine.Operation) {
 func label(in, _ any) string {
 	switch o := in.(type) {
 	case OffsetOp:
+		if o.fallback != nil {
+			return fmt.Sprintf("loss, leaving one of %v", *o.fallback)
+		}
 		if o.Commit {
 			return fmt.Sprintf("commit %d", o.Offset)
 		}

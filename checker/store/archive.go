@@ -15,6 +15,8 @@ type Archive struct {
 	removed map[int64]bool // offsets of records
 	decoded map[batchID][]logfile.Record
 	end     int64
+	// expired lists the tombstones and markers that the last checked swap removed for their age.
+	expired []int64
 	// OnEmptied, if set, is called when a batch is accepted because a repair emptied it.
 	OnEmptied func()
 }
@@ -39,6 +41,7 @@ type archived struct {
 	original logfile.Batch
 	versions []batchID // the original and what compaction made of it
 	dropped  bool      // some replica removed the whole batch
+	emptied  bool      // some replica removed all its records
 }
 
 // Removed reports whether compaction removed the record at an offset from any replica.
@@ -50,6 +53,17 @@ func (a *Archive) End() int64 {
 		return 0
 	}
 	return a.end
+}
+
+// Expired returns the offsets of the tombstones and markers that the last checked swap removed for
+// their age.
+func (a *Archive) Expired() []int64 { return a.expired }
+
+// mayLack reports whether a replica may have copied the log without a batch. A batch that still
+// has records keeps its producer and sequence.
+func (a *Archive) mayLack(b *logfile.Batch) bool {
+	e := a.find(b)
+	return e != nil && (e.dropped || e.emptied)
 }
 
 func (a *Archive) find(b *logfile.Batch) *archived {
@@ -90,7 +104,7 @@ func (a *Archive) add(was, now *logfile.Batch) {
 	if now == nil {
 		e.dropped = true
 	} else {
-		e.versions = append(e.versions, idOf(now))
+		e.versions, e.emptied = append(e.versions, idOf(now)), e.emptied || now.Count == 0
 	}
 }
 

@@ -20,11 +20,14 @@ type Swap struct {
 	Durable int64
 	// ProducersExpire says that the broker may have forgotten producers.
 	ProducersExpire bool
+	// Expired, if set, narrows that to the producers that last wrote at lastMs.
+	Expired func(lastMs int64) bool
 }
 
 // CheckSwap is I23, and I17 for compaction. It compares the new segment with the stored log p, and
 // archives what changes. The caller must verify that all offsets below reliesOn are committed.
 func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Verdict) {
+	a.expired = nil
 	after, _, why := logfile.Scan(s.Log)
 	if why != "" || len(after) == 0 {
 		v.Failf("I23", p.Name, "compacted segment %d has %d batches: %s", s.Base, len(after), why)
@@ -87,6 +90,7 @@ type swapCheck struct {
 	stable  int64              // first offset of an open transaction
 	writes  map[string][]int64 // offsets of the records that were not aborted, by key
 	last    map[int64]int64    // base offset of the last data batch in a producer's last epoch
+	lastMs  map[int64]int64    // the oldest timestamp of that batch and the markers after it
 
 	// Of the log after the swap, up to the current batch.
 	kept map[string]bool // keys
@@ -97,10 +101,12 @@ func (c *swapCheck) failf(format string, args ...any) { c.v.Failf("I23", c.name,
 
 func (c *swapCheck) survey(p *Partition) {
 	c.aborted, c.writes, c.last, c.stable = map[int64]bool{}, map[string][]int64{}, map[int64]int64{}, math.MaxInt64
+	c.lastMs = map[int64]int64{}
 	pending, epochs := map[int64][]int64{}, map[int64]int16{}
 	p.Batches(func(b *logfile.Batch) {
 		id := b.ProducerID
 		if m, ok := b.Marker(); ok {
+			c.lastMs[id] = min(c.lastMs[id], b.MaxTs)
 			for _, base := range pending[id] {
 				c.aborted[base] = !m.Commit
 			}
@@ -108,7 +114,7 @@ func (c *swapCheck) survey(p *Partition) {
 				delete(c.last, id)
 			}
 		} else if id >= 0 {
-			if c.last[id], epochs[id] = b.Base, b.ProducerEpoch; b.IsTransactional() {
+			if c.last[id], c.lastMs[id], epochs[id] = b.Base, b.MaxTs, b.ProducerEpoch; b.IsTransactional() {
 				pending[id] = append(pending[id], b.Base)
 			}
 		}
@@ -160,7 +166,7 @@ func (c *swapCheck) compare(was, now *logfile.Batch) {
 		c.compareHeaders(was, now, left)
 		defer c.stays(now)
 	}
-	if base, ok := c.last[was.ProducerID]; ok && base == was.Base && !c.ProducersExpire && (now == nil || now.ProducerID < 0) {
+	if base, ok := c.last[was.ProducerID]; ok && base == was.Base && (now == nil || now.ProducerID < 0) && !c.expired(was.ProducerID) {
 		c.v.Failf("I17", c.name, "compaction dropped batch %d-%d, the last of producer %d", was.Base, was.Last, was.ProducerID)
 	}
 	for _, r := range c.a.records(was) {
@@ -174,6 +180,11 @@ func (c *swapCheck) compare(was, now *logfile.Batch) {
 	if len(left) > 0 {
 		c.failf("the record at offset %d differs from the one in the log", left[0].Offset)
 	}
+}
+
+// expired excuses the removal of a producer's last batch if the broker may have forgotten the producer.
+func (c *swapCheck) expired(id int64) bool {
+	return c.ProducersExpire && (c.Expired == nil || c.Expired(c.lastMs[id])) && c.v.Excuse(checker.Swaps, checker.ExpiredProducer)
 }
 
 func (c *swapCheck) compareHeaders(was, now *logfile.Batch, records []logfile.Record) {
@@ -204,11 +215,15 @@ func (c *swapCheck) checkRemoval(b *logfile.Batch, r logfile.Record) {
 	case c.Policy.MinCompactionLagMs > 0 && r.Timestamp > c.LatestMs-c.Policy.MinCompactionLagMs:
 		c.failf("offset %d was removed at the age of %d ms, within min.compaction.lag.ms", r.Offset, c.LatestMs-r.Timestamp)
 	case b.IsControl():
+		c.a.expired = append(c.a.expired, r.Offset)
 		if !expired || c.open[b.ProducerID] {
 			c.failf("the marker at offset %d was removed; past its horizon: %v, batches of its transaction left: %v", r.Offset, expired, c.open[b.ProducerID])
 		}
 	case r.Key == nil, c.aborted[b.Base]:
 	case r.Value == nil && expired && !c.kept[string(r.Key)]:
+		if newer == len(writes) || writes[newer] >= c.stable {
+			c.a.expired = append(c.a.expired, r.Offset)
+		}
 	case newer < len(writes):
 		c.reliesOn = max(c.reliesOn, writes[newer]+1)
 	default:

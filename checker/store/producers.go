@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"slices"
 	"strings"
 
@@ -63,10 +64,16 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 	return s, nil
 }
 
-// forgot reports whether the leader that took a batch may have known nothing of one before.
-func (o *Options) forgot(last, b *logfile.Batch) bool {
-	return o.ProducersExpire || last.Last < o.Anew[b.Epoch] ||
-		slices.ContainsFunc(o.Forgot, func(off int64) bool { return last.Base < off && off <= b.Base })
+// forgot excuses a batch if the leader that took it may have forgotten the producer's last one.
+// lastMs is the producer's timestamp then.
+func (o *Options) forgot(v *checker.Verdict, last, b *logfile.Batch, lastMs int64) bool {
+	restarted := last.Last < o.Anew[b.Epoch] || slices.ContainsFunc(o.Forgot, func(off int64) bool { return last.Base < off && off <= b.Base })
+	return restarted && v.Excuse(checker.Sequences, checker.RestartedLog) ||
+		o.expired(lastMs, last.Last, b.Base) && v.Excuse(checker.Sequences, checker.ExpiredProducer)
+}
+
+func (o *Options) expired(lastMs, after, upTo int64) bool {
+	return o.ProducersExpire && (o.Expired == nil || o.Expired(lastMs, after, upTo))
 }
 
 // checkSequences is I18: per producer and epoch sequences are contiguous, modulo their wrap,
@@ -74,32 +81,40 @@ func (o *Options) forgot(last, b *logfile.Batch) bool {
 // expired, or a leader knew of none, any first sequence is accepted again.
 func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 	type state struct {
-		id    int64
-		epoch int16
-		next  int32
-		last  logfile.Batch
+		id     int64
+		epoch  int16
+		next   int32
+		last   logfile.Batch
+		lastMs int64 // the oldest timestamp of that batch and the markers after it
 	}
 	if strings.HasPrefix(p.Name, "__consumer_offsets-") {
 		return // the coordinator gives every transactional batch sequence 0
 	}
 	var states []state
 	p.Batches(func(b *logfile.Batch) {
-		if b.ProducerID < 0 || b.IsControl() || b.BaseSequence < 0 || b.Last < o.Shared {
+		i := slices.IndexFunc(states, func(s state) bool { return s.id == b.ProducerID })
+		if i >= 0 && b.IsControl() {
+			states[i].lastMs = min(states[i].lastMs, b.MaxTs)
+		}
+		if b.ProducerID < 0 || b.IsControl() || b.BaseSequence < 0 {
 			return
 		}
-		i := slices.IndexFunc(states, func(s state) bool { return s.id == b.ProducerID })
+		if v.Count(checker.Sequences, 1); b.Last < o.Shared {
+			v.Excuse(checker.Sequences, checker.DeletedPrefix)
+			return
+		}
 		if i < 0 {
 			states = append(states, state{id: b.ProducerID})
 			i = len(states) - 1
 		} else if s := states[i]; b.ProducerEpoch < s.epoch {
 			v.Failf("I10", p.Name, "producer %d: epoch %d at offset %d follows epoch %d", b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
-		} else if b.ProducerEpoch == s.epoch && b.BaseSequence != s.next && !o.forgot(&s.last, b) {
+		} else if b.ProducerEpoch == s.epoch && b.BaseSequence != s.next && !o.forgot(v, &s.last, b, s.lastMs) {
 			v.Failf("I18", p.Name, "producer %d epoch %d: sequence %d at offset %d, %d was next (after batch %d-%d)",
 				b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base, s.next, s.last.Base, s.last.Last)
-		} else if b.ProducerEpoch > s.epoch && b.BaseSequence != 0 && !o.forgot(&s.last, b) {
+		} else if b.ProducerEpoch > s.epoch && b.BaseSequence != 0 && !o.forgot(v, &s.last, b, s.lastMs) {
 			v.Failf("I18", p.Name, "producer %d: epoch %d begins with sequence %d at offset %d", b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
 		}
-		states[i] = state{b.ProducerID, b.ProducerEpoch, logfile.Add(b.LastSequence(), 1), *b}
+		states[i] = state{b.ProducerID, b.ProducerEpoch, logfile.Add(b.LastSequence(), 1), *b, b.MaxTs}
 	})
 }
 
@@ -131,27 +146,34 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 			}
 		})
 		for _, w := range want {
-			if p.archive.find(&w) != nil {
-				continue // a follower may have copied the log without this batch
-			}
+			v.Count(checker.Snapshots, 1)
 			i := slices.IndexFunc(s.Entries, func(e ProducerEntry) bool { return e.ID == w.ProducerID })
-			if i < 0 {
-				if !o.ProducersExpire {
-					v.Failf("I17", where, "lacks producer %d, which wrote %d-%d", w.ProducerID, w.Base, w.Last)
-				}
-				continue
+			problem := fmt.Sprintf("lacks producer %d, which wrote %d-%d", w.ProducerID, w.Base, w.Last)
+			if i >= 0 {
+				problem = s.Entries[i].differs(&w)
 			}
-			e := s.Entries[i]
-			if open := w.IsTransactional() && !w.IsControl(); open != (e.TxnFirstOffset >= 0) || e.TxnFirstOffset > w.Base {
-				v.Failf("I17", where, "producer %d: open transaction from offset %d; after offset %d of the log one is open: %v", e.ID, e.TxnFirstOffset, w.Last, open)
-			}
-			if w.IsControl() && e.Epoch == w.ProducerEpoch {
-				continue
-			}
-			if e.Epoch != w.ProducerEpoch || e.LastSequence != w.LastSequence() || e.LastOffset != w.Last || int64(e.OffsetDelta) != w.Last-w.Base {
-				v.Failf("I17", where, "producer %d: epoch %d, sequence %d at offset %d; the log has epoch %d, sequence %d at offset %d",
-					e.ID, e.Epoch, e.LastSequence, e.LastOffset, w.ProducerEpoch, w.LastSequence(), w.Last)
+			switch {
+			case problem == "":
+			case i < 0 && o.expired(w.MaxTs, w.Last, math.MaxInt64):
+				v.Excuse(checker.Snapshots, checker.ExpiredProducer)
+			case (i < 0 || s.Entries[i].LastOffset < w.Last) && p.archive.mayLack(&w):
+				v.Excuse(checker.Snapshots, checker.CompactedBatch)
+			default:
+				v.Failf("I17", where, "%s", problem)
 			}
 		}
 	}
+}
+
+// differs says how the entry disagrees with its producer's last batch, or returns "".
+func (e ProducerEntry) differs(w *logfile.Batch) string {
+	switch open := w.IsTransactional() && !w.IsControl(); {
+	case open != (e.TxnFirstOffset >= 0) || e.TxnFirstOffset > w.Base:
+		return fmt.Sprintf("producer %d: open transaction from offset %d; after offset %d of the log one is open: %v", e.ID, e.TxnFirstOffset, w.Last, open)
+	case w.IsControl() && e.Epoch == w.ProducerEpoch:
+	case e.Epoch != w.ProducerEpoch || e.LastSequence != w.LastSequence() || e.LastOffset != w.Last || int64(e.OffsetDelta) != w.Last-w.Base:
+		return fmt.Sprintf("producer %d: epoch %d, sequence %d at offset %d; the log has epoch %d, sequence %d at offset %d",
+			e.ID, e.Epoch, e.LastSequence, e.LastOffset, w.ProducerEpoch, w.LastSequence(), w.Last)
+	}
+	return ""
 }

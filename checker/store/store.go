@@ -9,7 +9,7 @@
 // write may be in progress.
 //
 // Each step of compaction (I23) and retention (I24) is checked as it happens. An [Archive] then
-// restores compacted logs for the other checks.
+// restores compacted logs for the other checks, and [CompareViews] compares what is really stored.
 package store
 
 import (
@@ -180,6 +180,9 @@ type Options struct {
 	Closed bool
 	// ProducersExpire says that producer state may be missing.
 	ProducersExpire bool
+	// Expired, if set, narrows that to one producer: it reports whether a replica expired producers
+	// that last wrote at lastMs, while its log ended above after and at most at upTo.
+	Expired func(lastMs, after, upTo int64) bool
 	// Forgot are offsets where a leader began with an empty log: of producers of before it knew
 	// nothing, though another replica has what lies below its log start.
 	Forgot []int64

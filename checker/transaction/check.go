@@ -14,11 +14,15 @@ type judge struct {
 	checker.Verdict
 	visible   map[string][]Record // the committed records of each log that is not compacted
 	committed map[*Txn]bool       // at least one of its records is
+	excused   map[*Txn]bool       // see History.Excused
 }
 
 // Check judges the history by the logs that are not compacted and those of __transaction_state.
 func (h *History) Check(data, state []Log) checker.Verdict {
-	j := &judge{History: h, visible: map[string][]Record{}, committed: map[*Txn]bool{}}
+	j := &judge{History: h, visible: map[string][]Record{}, committed: map[*Txn]bool{}, excused: map[*Txn]bool{}}
+	for _, x := range h.txns {
+		j.excused[x] = h.spoiled(x)
+	}
 	for _, log := range data {
 		j.replay(log)
 	}
@@ -54,10 +58,10 @@ func (j *judge) replay(log Log) {
 		}
 		for _, r := range records {
 			value := string(r.Value)
-			if stored[value] {
+			if stored[value] && !j.lost(value) {
 				j.Failf("I18", log.Name, "record %s is stored again at offset %d", value, r.Offset)
 			}
-			if len(pending) > 0 && j.writers[pending[0].Value] != j.writers[value] {
+			if len(pending) > 0 && j.writers[pending[len(pending)-1].Value] != j.writers[value] && !j.lost(pending[len(pending)-1].Value) && !j.lost(value) {
 				j.Failf("I19", log.Name, "%v, open since offset %d, has no marker before %v writes at offset %d",
 					j.writers[pending[0].Value], pending[0].Offset, j.writers[value], r.Offset)
 			}
@@ -66,7 +70,9 @@ func (j *judge) replay(log Log) {
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(open)) {
-		j.Failf("I21", log.Name, "%v (producer %d) is still open from offset %d", j.writers[open[id][0].Value], id, open[id][0].Offset)
+		if i := slices.IndexFunc(open[id], func(r Record) bool { return !j.lost(r.Value) }); i >= 0 {
+			j.Failf("I21", log.Name, "%v (producer %d) is still open from offset %d", j.writers[open[id][i].Value], id, open[id][i].Offset)
+		}
 	}
 	slices.SortFunc(visible, func(a, b Record) int { return cmp.Compare(a.Offset, b.Offset) })
 	for _, r := range visible {
@@ -74,6 +80,9 @@ func (j *judge) replay(log Log) {
 	}
 	j.visible[log.Name] = visible
 }
+
+// lost reports whether a value is that of an excused transaction.
+func (j *judge) lost(value string) bool { return j.excused[j.writers[value]] }
 
 // between returns the records of [from, next).
 func between(records []Record, from, next int64) []Record {
@@ -85,7 +94,13 @@ func between(records []Record, from, next int64) []Record {
 }
 
 func (j *judge) checkAtomic(x *Txn) {
+	if x.wrote > 0 {
+		if j.Count(checker.Transactions, 1); j.excused[x] {
+			j.Excuse(checker.Transactions, checker.LossWindow)
+		}
+	}
 	switch {
+	case j.excused[x]:
 	case j.committed[x] && x.Outcome == Aborted:
 		j.Failf("I19", x.String(), "is committed, though its producer never asked for that")
 	case !j.committed[x] && x.Outcome == Committed:
@@ -100,8 +115,12 @@ func (j *judge) checkAtomic(x *Txn) {
 }
 
 func (j *judge) checkPoll(p Poll) {
+	j.Count(checker.CommittedPolls, 1)
+	partly := false // something was left out
 	for _, r := range p.Records {
-		if x := j.writers[r.Value]; !j.committed[x] {
+		if x := j.writers[r.Value]; j.excused[x] {
+			partly = partly || j.visible[p.Log] == nil
+		} else if !j.committed[x] {
 			j.Failf("G1a", p.Log, "offset %d was read, but %v is aborted", r.Offset, x)
 		} else if j.early[r.Value] {
 			j.Failf("I20", p.Log, "offset %d was read while %v was open", r.Offset, x)
@@ -111,9 +130,19 @@ func (j *judge) checkPoll(p Poll) {
 		j.Failf("I20", p.Log, "a poll reached offset %d with last stable offset %d and high watermark %d", p.Next, p.LastStable, p.HighWatermark)
 	}
 	if visible, ok := j.visible[p.Log]; ok {
-		if want := between(visible, p.From, p.Next); !slices.Equal(p.Records, want) {
-			j.Failf("I20", p.Log, "a poll of [%d, %d) returned %v; committed are %v", p.From, p.Next, p.Records, want)
+		got, want := p.Records, between(visible, p.From, p.Next)
+		if end, old := j.keptEnd(p); old {
+			all := len(got) + len(want)
+			gone := func(r Record) bool { return r.Offset >= end || j.lost(r.Value) }
+			got, want = slices.DeleteFunc(slices.Clone(got), gone), slices.DeleteFunc(slices.Clone(want), gone)
+			partly = len(got)+len(want) < all
 		}
+		if !slices.Equal(got, want) {
+			j.Failf("I20", p.Log, "a poll of [%d, %d) returned %v; committed are %v", p.From, p.Next, got, want)
+		}
+	}
+	if partly {
+		j.Excuse(checker.CommittedPolls, checker.LossWindow)
 	}
 }
 
@@ -123,7 +152,7 @@ func (j *judge) checkCycles() {
 	done := map[*Txn]bool{nil: true}
 	var visit func(path []*Txn, x *Txn)
 	visit = func(path []*Txn, x *Txn) {
-		if done[x] {
+		if done[x] || j.excused[x] {
 			return
 		}
 		if i := slices.Index(path, x); i >= 0 {
@@ -143,23 +172,36 @@ func (j *judge) checkCycles() {
 // checkOffsets follows each group's offset. Committed transactions of one id cannot overlap, so they
 // began in the order in which they committed.
 func (j *judge) checkOffsets() {
-	last := map[string]int64{}
+	// possible holds the offset of the last committed transaction, and those of excused ones since.
+	possible := map[string][]int64{}
+	for _, x := range j.txns {
+		possible[x.ID] = []int64{-1}
+	}
 	expect := func(id, reader string, got int64) {
-		want, ok := last[id]
+		want, ok := possible[id]
 		if !ok {
-			want = -1
+			want = []int64{-1}
 		}
-		if got != want && !(got < 0 && j.OffsetsExpire) {
+		if !slices.Contains(want, got) && !(got < 0 && j.OffsetsExpire && j.Excuse(checker.TxnOffsets, checker.ExpiredOffset)) {
 			j.Failf("I28", id, "%s found offset %d; the last committed transaction stored %d", reader, got, want)
 		}
 	}
 	for _, x := range j.txns {
-		if x.Consumes && j.committed[x] {
+		if !x.Consumes {
+			continue
+		}
+		if j.offsetSpoiled(x) {
+			j.Count(checker.TxnOffsets, 1)
+			j.Excuse(checker.TxnOffsets, checker.LossWindow)
+			possible[x.ID] = append(possible[x.ID], x.To)
+		} else if j.committed[x] {
+			j.Count(checker.TxnOffsets, 1)
 			expect(x.ID, x.String(), x.From)
-			last[x.ID] = x.To
+			possible[x.ID] = []int64{x.To}
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(j.Offsets)) {
+		j.Count(checker.TxnOffsets, 1)
 		expect(id, "the final reader", j.Offsets[id])
 	}
 }
@@ -170,13 +212,25 @@ func (j *judge) checkTables() {
 		for _, r := range j.Tables[log] {
 			got[r.Key] = r
 		}
+		var uncertain []*Write
 		for _, x := range j.txns {
 			for _, w := range x.Writes {
-				if j.committed[x] && w.Log == log && w.Offset >= want[w.Key].Offset {
+				if w.Log == log && j.excused[x] {
+					uncertain = append(uncertain, w)
+				} else if w.Log == log && j.committed[x] && w.Offset >= want[w.Key].Offset {
 					want[w.Key] = w.Record
 				}
 			}
 		}
+		gone := map[string]bool{}
+		for _, w := range uncertain {
+			if !gone[w.Key] && (w.Offset >= want[w.Key].Offset || w.Value == got[w.Key].Value) {
+				gone[w.Key] = j.Excuse(checker.Tables, checker.LossWindow)
+				delete(got, w.Key)
+				delete(want, w.Key)
+			}
+		}
+		j.Count(checker.Tables, len(want)+len(gone))
 		if !maps.Equal(got, want) {
 			j.Failf("I23", log, "the newest records by key are %v; committed are %v", got, want)
 		}

@@ -12,12 +12,14 @@
 //	G1c               transactions do not read each other's records in a cycle
 //	torn-transaction  a transaction is not committed in part
 //
-// The checks assume that no acknowledged write was lost.
+// A permitted loss excuses only the transactions that were in progress while the lost records were
+// committed; see [History.Excused].
 package transaction
 
 import (
 	"fmt"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 )
 
@@ -56,7 +58,14 @@ type Txn struct {
 	Consumes bool
 	From, To int64
 
+	// Producer is the client that ran it, with ProducerID and Epoch.
+	Producer   string
+	ProducerID int64
+	Epoch      int16
+
 	number int
+	// began and wrote are the event numbers of its start and of its first acknowledged write, or 0.
+	began, wrote int64
 }
 
 func (x *Txn) String() string { return fmt.Sprintf("transaction %d of %s", x.number, x.ID) }
@@ -67,6 +76,9 @@ type Poll struct {
 	From, Next                int64
 	LastStable, HighWatermark int64
 	Records                   []Record // without those that the aborted list names
+	// Invoke is the event number of the request, and LeaderEpoch that of the last batch.
+	Invoke      int64
+	LeaderEpoch int32
 }
 
 // History is what the clients of a run did. The zero value is empty.
@@ -78,6 +90,12 @@ type History struct {
 	Tables  map[string][]Record
 	// OffsetsExpire tells that committed offsets may have expired.
 	OffsetsExpire bool
+	// Clock, if set, returns a new event number.
+	Clock func() int64
+	// LogLosses, if set, returns the permitted losses of a log. CoordinatorLosses returns those of
+	// the partitions of __transaction_state and __consumer_offsets that hold a transactional id.
+	LogLosses         func(log string) checker.Losses
+	CoordinatorLosses func(id string) (state, offsets checker.Losses)
 
 	txns    []*Txn
 	polls   []Poll
@@ -93,7 +111,7 @@ type Log struct {
 
 // Begin records a new transaction.
 func (h *History) Begin(id string) *Txn {
-	x := &Txn{ID: id, number: len(h.txns)}
+	x := &Txn{ID: id, number: len(h.txns), began: h.Now()}
 	h.txns = append(h.txns, x)
 	return x
 }
@@ -107,6 +125,21 @@ func (h *History) Write(x *Txn, log, key string) *Write {
 	}
 	h.writers[w.Value] = x
 	return w
+}
+
+// Now returns a new event number, or 0 without a Clock.
+func (h *History) Now() int64 {
+	if h.Clock == nil {
+		return 0
+	}
+	return h.Clock()
+}
+
+// Wrote records that a write of the transaction was acknowledged.
+func (h *History) Wrote(x *Txn) {
+	if x.wrote == 0 {
+		x.wrote = h.Now()
+	}
 }
 
 // Polled records a poll as soon as its response has arrived.

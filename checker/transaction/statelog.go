@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
 )
 
 // State is the coordinator's state of a transactional id. An unknown id has the zero State.
@@ -55,6 +57,7 @@ func (j *judge) replayStates(log Log, final map[string]State) {
 				clear(sinceGap)
 			}
 			next = r.Offset + 1
+			j.Count(checker.TxnStates, 1)
 			id, now, err := parseState(r.Key, r.Value)
 			before, known := sinceGap[id]
 			switch step := int(now.Epoch) - int(before.Epoch); {

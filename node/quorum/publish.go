@@ -10,6 +10,19 @@ import (
 	"seedlog/storage/record"
 )
 
+// Publishing is reported to the simulator (task.Report) before the listeners get an image, and again
+// when all of them have it.
+type Publishing struct {
+	Image *meta.Image
+	Done  bool
+}
+
+func (h *Host) report(t *task.T, d *meta.Delta, done bool) {
+	if task.Checked(t.Runtime()) {
+		task.Report(t.Runtime(), Publishing{d.To, done})
+	}
+}
+
 // publish hands the deltas to the listeners, in order, until t's group stops.
 func (h *Host) publish(t *task.T) {
 	for !t.Stopping() {
@@ -27,12 +40,14 @@ func (h *Host) publish(t *task.T) {
 		if task.Buggify(t.Runtime(), "slow-metadata-listener") {
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
 		}
+		h.report(t, d, false)
 		for _, l := range h.listeners {
 			if t.Stopping() {
 				return
 			}
 			l.MetadataChanged(t, d)
 		}
+		h.report(t, d, true)
 		h.published.Store(d.To.Offset)
 		h.mu.Lock()
 		h.deltas[0], h.deltas = nil, h.deltas[1:]

@@ -388,14 +388,16 @@ func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32
 // outOfRange asks whether the refusal was right: the position must lie outside the bounds
 // unless these moved meanwhile.
 func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
-	losses := c.Rec.Losses(p.log)
+	asked, from := c.invoked, p.inFrom
 	start, end, err := Bounds(t, &c.Env, src.conn, p.topic, p.index)
 	if err != nil || start < 0 {
 		return err
 	}
-	if p.inFrom >= start && p.inFrom <= end && losses == 0 {
-		c.Rec.Failf("I29", PartitionName(history.Partition{Topic: p.topic.Name, Index: p.index}),
-			"client %d: OFFSET_OUT_OF_RANGE for %d, and the log is [%d, %d]", c.ID, p.inFrom, start, end)
+	if p.inFrom >= start && p.inFrom <= end {
+		// A loss may have ended the log below the position, or lowered its start since the fetch.
+		now := c.Rec.Stamp()
+		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
+		c.Rec.unlessCut(p.log, excuses, "I29", "client %d: OFFSET_OUT_OF_RANGE for %d, and the log is [%d, %d]", c.ID, p.inFrom, start, end)
 	}
 	return nil
 }

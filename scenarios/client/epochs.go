@@ -1,9 +1,13 @@
 package client
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
+	"seedlog/checker/history"
 	"seedlog/checker/store"
 	"seedlog/clock/task"
 )
@@ -59,26 +63,53 @@ func (c *Consumer) askEpochs(t *task.T, src *source, p *position, losses int, co
 	return nil
 }
 
-// EpochEnd adds an answer to OffsetForLeaderEpoch that was asked for after so many power
-// losses. What was told before one may have been about another log.
+// epochAnswer is an answer to OffsetForLeaderEpoch. cuts is the number of the history's cuts before
+// it, or -1 if a power loss came while it was asked for.
+type epochAnswer struct {
+	store.EpochEnd
+	cuts int
+}
+
+// EpochEnd adds an answer to OffsetForLeaderEpoch that was asked for after so many power losses.
 func (r *Recorder) EpochEnd(partition, losses int, e store.EpochEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	a := epochAnswer{e, len(r.h.Cuts)}
 	if losses != r.powerLosses {
-		return
+		a.cuts = -1
 	}
-	if r.epochs == nil || r.epochsLosses != r.powerLosses {
-		r.epochs, r.epochsLosses = make(map[int][]store.EpochEnd), r.powerLosses
+	if r.epochs == nil {
+		r.epochs = make(map[int][]epochAnswer)
 	}
-	r.epochs[partition] = append(r.epochs[partition], e)
+	r.epochs[partition] = append(r.epochs[partition], a)
 }
 
-// EpochEnds are the answers since the last power loss about a partition.
-func (r *Recorder) EpochEnds(partition int) []store.EpochEnd {
+// EpochEnds are the answers about a partition, without those that a power loss may have made wrong.
+func (r *Recorder) EpochEnds(partition int) (ends []store.EpochEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.epochsLosses != r.powerLosses {
-		return nil
+	for _, a := range r.epochs[partition] {
+		if !r.outdated(partition, a) {
+			ends = append(ends, a.EpochEnd)
+		}
 	}
-	return r.epochs[partition]
+	return ends
+}
+
+// outdated reports whether a later loss took the batch with which the epoch ended, or might have.
+func (r *Recorder) outdated(partition int, a epochAnswer) bool {
+	return a.cuts < 0 || slices.ContainsFunc(r.h.Cuts[a.cuts:], func(c history.Cut) bool {
+		return c.Partition == partition && (c.Offset < a.End || c.Offset == a.End && a.Closed)
+	})
+}
+
+func (r *Recorder) tallyEpochEnds(t *checker.Tally) {
+	for partition, answers := range r.epochs { //order: sums
+		t.Count(checker.EpochEnds, len(answers))
+		for _, a := range answers {
+			if r.outdated(partition, a) {
+				t.Excuse(checker.EpochEnds, checker.LostRecords)
+			}
+		}
+	}
 }

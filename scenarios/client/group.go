@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
+	"seedlog/checker/history"
 	"seedlog/checker/linear"
 	"seedlog/clock/task"
 )
@@ -29,10 +31,16 @@ type Member struct {
 	conn       *Conn
 	memberID   string
 	generation int32
-	highest    int32 // generation seen
-	moved      bool  // the coordinator is another broker
-	era        era   // when it joined
+	highest    joined // generation seen
+	moved      bool   // the coordinator is another broker
+	era        era    // when it joined
 	owned      []owned
+}
+
+// joined is a generation that a member was told, and when it had asked to join.
+type joined struct {
+	generation int32
+	asked      history.Stamp
 }
 
 type owned struct {
@@ -126,7 +134,7 @@ func (m *Member) life(t *task.T) error {
 func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	m.generation = -1
 	if m.memberID == "" {
-		m.highest = 0 // an empty group may have been removed, and begins anew
+		m.highest = joined{} // an empty group may have been removed, and begins anew
 	}
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version = int16(5 + m.Rand.IntN(5))
@@ -141,6 +149,7 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	p.Name, p.Metadata = "turns", []byte(m.Name)
 	req.Protocols = append(req.Protocols, p)
 	m.era = m.Rec.currentEra(m.Group)
+	asked := m.Rec.Now()
 	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
 	if err != nil {
 		return nil, err
@@ -156,11 +165,11 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 		return nil, nil
 	}
 	m.memberID, m.generation = r.MemberID, r.Generation
-	if m.generation < m.highest && !m.Rec.mayLose() {
-		m.Rec.Failf("I26", m.Group, "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest)
+	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation {
+		m.Rec.unlessGroupLost(m.Group, m.highest.asked, "I26", "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
 	}
-	m.highest = max(m.highest, m.generation)
-	m.Rec.generation(m.Group, m.generation)
+	m.highest = joined{m.generation, asked}
+	m.Rec.generation(m.Group, m.highest)
 	if r.LeaderID == r.MemberID {
 		return r.Members, nil
 	}
@@ -276,6 +285,9 @@ func (r *Recorder) handed(m *Member, share []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key, ok := r.generationKey(m, m.memberID)
+	if r.tally.Count(checker.Generations, 1); !ok {
+		r.tally.Excuse(checker.Generations, checker.RestartedGroup)
+	}
 	want, known := r.shares[key]
 	if !ok || !known || bytes.Equal(want, share) {
 		return true
@@ -303,17 +315,17 @@ func (r *Recorder) own(m *Member, o owned) {
 }
 
 // generation notes that a member was told of a generation.
-func (r *Recorder) generation(group string, g int32) {
+func (r *Recorder) generation(group string, g joined) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.joined == nil {
-		r.joined = make(map[string]int32)
+		r.joined = make(map[string]joined)
 	}
 	r.joined[group] = g // not the largest: an empty group may be removed and begin anew
 }
 
 // newestGeneration is the last one that any member was told of.
-func (r *Recorder) newestGeneration(group string) int32 {
+func (r *Recorder) newestGeneration(group string) joined {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.joined[group]
@@ -427,8 +439,9 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		m.refused(t, refused)
 		return false, nil
 	}
-	if newest > m.generation && !m.Rec.mayLose() {
-		m.Rec.Failf("I28", m.Group, "a commit of member %s in generation %d was taken, after generation %d had been joined", m.Name, m.generation, newest)
+	if m.Rec.Count(checker.Generations, 1); newest.generation > m.generation {
+		m.Rec.unlessGroupLost(m.Group, newest.asked, "I28", "a commit of member %s in generation %d was taken, after generation %d had been joined",
+			m.Name, m.generation, newest.generation)
 	}
 	return true, nil
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/checker/logfile"
 	"seedlog/clock/task"
@@ -412,6 +413,8 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 		if p.Rec.Losses(o.to.log) == o.to.losses {
 			p.Rec.Failf("I17", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
 				"client %d: %s for sequence %d of producer %d", p.ID, name(code), o.sequence(), p.pid)
+		} else {
+			p.Rec.Excuse(checker.Rejections, checker.LostRecords)
 		}
 		p.renew(t, l)
 	case code == kerr.MessageTooLarge.Code || code == kerr.InvalidTimestamp.Code || code == kerr.InvalidRecord.Code || code == kerr.CorruptMessage.Code:

@@ -8,7 +8,6 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/checker/linear"
-	"seedlog/checker/store"
 )
 
 // Recorder writes down what all clients of a run did. It may be used from many tasks; in the
@@ -25,14 +24,12 @@ type Recorder struct {
 	ops     int
 	owners  map[string]string // who owns what in a generation
 	shares  map[string][]byte // what leaders handed out, by member
-	joined  map[string]int32  // the newest generation of each group that a member was told of
+	joined  map[string]joined // the newest generation of each group that a member was told of
 	emptied map[string]int    // how often each group has lost its last member
 	given   map[int64]int     // who was given a producer id
 	notes   map[int]string    // what each client was told last
-	// epochs are the answers to OffsetForLeaderEpoch, by partition, since so many power losses.
-	epochs       map[int][]store.EpochEnd
-	epochsLosses int
-	// excusable are reports of what only a lawful loss of the same log may excuse.
+	// epochs are the answers to OffsetForLeaderEpoch, by partition.
+	epochs    map[int][]epochAnswer
 	excusable []excusable
 	configs   map[string]map[string]string
 	// powerLosses counts so far; a client may not blame a broker for forgetting after one.
@@ -46,6 +43,8 @@ type Recorder struct {
 	// OffsetsSynced says that committed offsets and generations are acknowledged only when
 	// they are synced (log.flush.interval.messages=1): a power loss takes none. Set at the start.
 	OffsetsSynced bool
+	// GroupLosses, if it is set, returns the permitted losses of a group's log. It must not call the recorder.
+	GroupLosses func(group string) checker.Losses
 	// OnTold, if it is set, hears what clients are told is committed, and says who told it. It may
 	// ask the recorder.
 	OnTold func(Told) Teller
@@ -335,6 +334,12 @@ func (r *Recorder) Tally() *checker.Tally {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	t := r.tally
+	for _, e := range r.excusable {
+		if e.excused() {
+			t.Excuse(e.check, e.exemption)
+		}
+	}
+	r.tallyEpochEnds(&t)
 	return &t
 }
 
@@ -358,30 +363,11 @@ func (r *Recorder) Take() (*history.History, []linear.TopicOp, []linear.OffsetOp
 	defer r.mu.Unlock()
 	seen := r.verdict
 	for _, e := range r.excusable {
-		if !slices.ContainsFunc(r.h.Cuts, func(c history.Cut) bool { return c.Partition == e.log && c.Offset < e.below }) {
-			seen.Merge(e.verdict)
+		if !e.excused() {
+			seen.Violations = append(slices.Clip(seen.Violations), e.violation)
 		}
 	}
 	return &r.h, r.topics, r.offsets, seen
-}
-
-// excusable is a report that does not count if something of the log below an offset was
-// lost lawfully.
-type excusable struct {
-	log     int
-	below   int64
-	verdict checker.Verdict
-}
-
-// Unless notes something that no broker may do unless something of the log below an offset was
-// lost lawfully. That is known in the end: the client may hear of a loss before who watches the
-// disks does.
-func (r *Recorder) Unless(log int, below int64, invariant, format string, args ...any) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	e := excusable{log: log, below: below}
-	e.verdict.Failf(invariant, PartitionName(r.h.Partitions[log]), format, args...)
-	r.excusable = append(r.excusable, e)
 }
 
 // Log is the number of a partition's log.
@@ -439,13 +425,6 @@ func (r *Recorder) producerID(client int, id int64) {
 		r.verdict.Failf("I31", "producer ids", "producer id %d was given to client %d and to client %d", id, first, client)
 	}
 	r.given[id] = client
-}
-
-// mayLose reports whether a power loss may have taken what the coordinator acknowledged.
-func (r *Recorder) mayLose() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.powerLosses > 0 && !r.OffsetsSynced
 }
 
 // Notes is what each client was told last.

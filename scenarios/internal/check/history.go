@@ -20,7 +20,7 @@ func (storedHistory) Verify(r *harness.Run) {
 	}
 	j := r.Recovery.Judge
 	j.Reader, j.Final = r.FinalReader, true
-	j.ProducersExpire, j.StartsKept = r.ProducersMayExpire(), !r.Servers[0].LostLogStarts()
+	j.ProducersExpire, j.StartsKept = r.ProducersMayExpire(), true
 	r.Verdict.Merge(j.Verdict())
 }
 
@@ -28,7 +28,7 @@ func (storedHistory) Verify(r *harness.Run) {
 func judgeCluster(r *harness.Run) checker.Verdict {
 	j := oracle.ClusterJudge{
 		Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, Reader: r.FinalReader,
-		StartsKept:      !slices.ContainsFunc(r.Servers, func(s *harness.Server) bool { return s.Replaced || s.LostLogStarts() }),
+		StartsKept:      true,
 		Unclean:         make(map[string]bool),
 		Anew:            make(map[string]map[int32]int64),
 		ProducersExpire: r.ProducersMayExpire(),
@@ -38,7 +38,9 @@ func judgeCluster(r *harness.Run) checker.Verdict {
 	}
 	for _, p := range r.Monitor.Quorum.State.Partitions {
 		j.Anew[p.Name()] = r.Monitor.Replicas.LedAnew(p.Name())
-		j.Unclean[p.Name()] = p.Strange()
+		// A leader that lost its disk or folder begins with a permitted loss.
+		log := r.Rec.Index(p.Name())
+		j.Unclean[p.Name()] = p.Strange() || log >= 0 && r.Rec.Losses(log) > 0 && slices.ContainsFunc(r.Servers, func(s *harness.Server) bool { return s.Replaced })
 	}
 	return j.Verdict()
 }

@@ -2,9 +2,8 @@ package check
 
 import (
 	"fmt"
-	"slices"
+	"math"
 
-	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage"
@@ -14,43 +13,40 @@ import (
 type forgottenProducers struct{}
 
 func (forgottenProducers) Start(r *harness.Run) {
-	expiries := map[string][]int64{} // the log end offsets, by partition
 	r.OnFact(func(s *harness.Server, fact any) {
-		switch f := fact.(type) {
-		case storage.ProducersExpired:
-			expiries[oracle.Base(f.Path)] = append(expiries[oracle.Base(f.Path)], f.LogEnd)
-		case storage.StateRestored: // loading leaves expired producers out
-			expiries[oracle.Base(f.Path)] = append(expiries[oracle.Base(f.Path)], f.Offsets.LogEnd)
-		case storage.ProducersDropped:
-			if r.Cluster != nil {
-				if err := checkDropped(r, s, f); err != nil {
-					r.Rec.Failf("I17", s.Where(f.Path), "%v", err)
-				}
+		if f, ok := fact.(storage.ProducersDropped); ok && r.Cluster != nil && oracle.Base(f.Path) != oracle.MetadataDir {
+			if err := checkDropped(r, s, f); err != nil {
+				r.Rec.Failf("I17", s.Where(f.Path), "%v", err)
 			}
 		}
 	})
 	h, _, _, _ := r.Rec.Take()
+	// A history has no timestamps. The check of stored sequences looks at those.
 	h.Expired = func(log int, first, second int64) bool {
-		expired := slices.ContainsFunc(expiries[r.Rec.Name(log)], func(end int64) bool { return first < end && end <= second })
-		if expired {
-			r.Excuse(checker.Sends, checker.ExpiredProducer)
-		}
-		return expired
+		return r.ProducerExpired(r.Rec.Name(log), math.MinInt64, first, second)
 	}
 }
 
 func (forgottenProducers) Verify(*harness.Run) {}
 
-// checkDropped reports a follower that empties its log although its leader can confirm the records
-// below the new start. It would store the retry of a committed batch again.
+// checkDropped reports a follower that empties its log without need. It would store the retry of a
+// committed batch again. It may start again only where records were deleted, and only if its leader
+// cannot confirm what it has below that.
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)
+	if start, ok := r.Monitor.HighestStart(name); ok && f.Offset > start {
+		return fmt.Errorf("it starts again at offset %d, and no replica has deleted the records from %d on", f.Offset, start)
+	}
+	// The epoch cache also has the record just below the log start.
+	if own := s.Recovery.ParseEpochs(f.Path); f.Epoch < 0 && len(own) > 0 && own[0].Start == f.Offset-1 && s.Recovery.ParseLogs(f.Path).LogEndOffset() >= f.Offset {
+		f.Epoch = own[0].Epoch
+	}
 	leader := r.Monitor.Followed(s.Node, name)
 	if leader == nil || f.Epoch < 0 {
 		return nil
 	}
 	for _, dir := range leader.Recovery.LogDirs {
-		epochs := leader.Recovery.ParseLogs(dir + "/" + name).Epochs
+		epochs := leader.Recovery.ParseEpochs(dir + "/" + name)
 		if len(epochs) > 0 && epochs[0].Start == f.Offset-1 && epochs[0].Epoch == f.Epoch {
 			return fmt.Errorf("it forgets the producers below offset %d, where its log has epoch %d like that of its leader, node %d", f.Offset, f.Epoch, leader.ID)
 		}

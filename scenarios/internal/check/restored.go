@@ -2,10 +2,13 @@ package check
 
 import (
 	"fmt"
+	"math"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage"
 	"seedlog/storage/producer"
 )
@@ -16,8 +19,11 @@ type restoredState struct{}
 
 func (restoredState) Start(r *harness.Run) {
 	r.OnFact(func(s *harness.Server, fact any) {
-		if state, ok := fact.(storage.StateRestored); ok && !s.DiskLostData() {
-			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path).Stored(), r.ProducersMayExpire()); err != nil {
+		if state, ok := fact.(storage.StateRestored); ok && s.Intact(checker.RestoredLogs, state.Path) {
+			expired := func(lastMs int64) bool {
+				return r.ProducerExpired(oracle.Base(state.Path), lastMs, -1, math.MaxInt64) && r.Excuse(checker.RestoredLogs, checker.ExpiredProducer)
+			}
+			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path).Stored(), expired); err != nil {
 				r.Rec.Failf(invariant, s.Where(state.Path), "after a restart or truncation: %v", err)
 			}
 		}
@@ -26,7 +32,7 @@ func (restoredState) Start(r *harness.Run) {
 
 func (restoredState) Verify(*harness.Run) {}
 
-func compareRestored(state storage.StateRestored, log *store.Partition, mayExpire bool) (invariant string, err error) {
+func compareRestored(state storage.StateRestored, log *store.Partition, expired func(lastMs int64) bool) (invariant string, err error) {
 	end := state.Offsets.LogEnd
 	for _, e := range state.Epochs.Entries() {
 		if e.Start > end {
@@ -40,15 +46,23 @@ func compareRestored(state storage.StateRestored, log *store.Partition, mayExpir
 			return "I17", fmt.Errorf("producer %d has records beyond the log end %d", p.ProducerID, end)
 		}
 	}
+	// A producer expires by the timestamp of its last batch or of a marker after it.
+	last, lastMs := make(map[int64]int64), make(map[int64]int64)
+	log.Batches(func(b *logfile.Batch) {
+		if !b.IsControl() {
+			last[b.ProducerID], lastMs[b.ProducerID] = b.Base, b.MaxTs
+		}
+		lastMs[b.ProducerID] = min(lastMs[b.ProducerID], b.MaxTs)
+	})
 	log.Batches(func(b *logfile.Batch) {
 		p, known := producers[b.ProducerID]
-		last, _ := p.LastBatch()
+		stored, _ := p.LastBatch()
 		switch epoch := state.Epochs.EpochFor(b.Last); {
 		case err != nil || b.Base < state.Offsets.LogStart:
 		case epoch != b.Epoch:
 			invariant, err = "I12", fmt.Errorf("offset %d has epoch %d, and the cache says %d", b.Last, b.Epoch, epoch)
-		case b.ProducerID < 0 || b.IsControl() || mayExpire:
-		case !known || p.Epoch == b.ProducerEpoch && last.LastOffset < b.Last:
+		case b.ProducerID < 0 || b.IsControl() || b.Base != last[b.ProducerID]:
+		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(lastMs[b.ProducerID]):
 			invariant, err = "I17", fmt.Errorf("the batch of producer %d at offset %d is forgotten", b.ProducerID, b.Base)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/node/coord"
 	"seedlog/node/event"
@@ -70,6 +71,7 @@ func (c *groupSessions) answered(s *harness.Server, a coord.Answered) {
 }
 
 func (c *groupSessions) heartbeat(k memberKey, a coord.Answered, code int16, timeout time.Duration) {
+	c.r.Count(checker.Sessions, 1)
 	switch was := c.members[k]; {
 	case code == 0:
 		c.members[k] = session{lastsUntil: a.Began.Add(timeout)}

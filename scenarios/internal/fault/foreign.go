@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simdisk"
@@ -64,7 +65,7 @@ func (f *foreignFiles) Verify(r *harness.Run) {
 				intact = intact || string(b) == file.content
 			}
 		})
-		if !intact {
+		if r.Count(checker.ForeignFiles, 1); !intact {
 			r.Failf("foreign-file-lost", file.server.Where(file.path), "was changed, moved or deleted")
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/groups"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -24,8 +25,6 @@ type Group struct {
 	Interval time.Duration
 	// ClassicPercent is how many of the members' lives use the classic protocol.
 	ClassicPercent int
-	// Durable reports that no acknowledged write can have been lost so far. Nothing is recorded otherwise.
-	Durable func() bool
 
 	History groups.Membership
 	// Stuck says why the group did not converge, or is empty.
@@ -33,6 +32,10 @@ type Group struct {
 
 	members  []*member // the current life of each client
 	finished bool
+	// created is when the group got its first offset.
+	created int64
+	// observations are added to History at the end, when the permitted losses are known.
+	observations []observation
 }
 
 // Create raises group.version, which is 0 in a cluster of an old release, and commits an offset.
@@ -49,6 +52,33 @@ func (g *Group) Create(t *task.T, e *client.Env) {
 			l.sleep(t, time.Second)
 		}
 	}
+	g.created = int64(e.Rec.Stamp())
+}
+
+// observation is something that a member saw at an event of the life that began at born.
+type observation struct {
+	born, at int64
+	add      func()
+	// regressed is set for an epoch below the member's.
+	regressed bool
+}
+
+// Check judges what the members saw. After a loss of the group's log, a member that is older than the
+// loss may know more than the coordinator.
+func (g *Group) Check(losses checker.Losses) (v checker.Verdict) {
+	v.Count(checker.Ownership, len(g.observations))
+	for _, o := range g.observations {
+		switch {
+		case losses.Between(o.born, o.at):
+			v.Excuse(checker.Ownership, checker.LossWindow)
+		case o.regressed && losses.Overlap(g.created, g.created): // without its offset, an empty group is deleted
+			v.Excuse(checker.Ownership, checker.RestartedGroup)
+		default:
+			o.add()
+		}
+	}
+	v.Merge(g.History.Check())
+	return v
 }
 
 // Supervise adds partitions during the faults. After them it waits until the group has converged,
@@ -62,7 +92,7 @@ func (g *Group) Supervise(t *task.T, e *client.Env) {
 			g.addPartition(t, &l)
 		}
 	}
-	for until := t.Now().Add(convergeWithin); g.Durable() && g.pending() != "" && !t.Stopping(); l.sleep(t, 200*time.Millisecond) {
+	for until := t.Now().Add(convergeWithin); g.pending() != "" && !t.Stopping(); l.sleep(t, 200*time.Millisecond) {
 		if t.Now() > until {
 			g.Stuck = g.pending()
 			break

@@ -26,6 +26,7 @@ type member struct {
 	inDoubt bool
 	// steps is how many more heartbeats the member lives for.
 	steps int
+	born  int64 // event number
 }
 
 // RunMember runs one consumer, which restarts again and again with either protocol.
@@ -44,6 +45,7 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 			continue
 		}
 		m.id, m.leases, m.inDoubt, m.steps = "", map[partition]*groups.Lease{}, false, 1+m.Rand.IntN(stamina)
+		m.born = int64(m.Rec.Stamp())
 		if m.Rand.IntN(100) < g.ClassicPercent {
 			m.runClassic(t)
 		} else {
@@ -64,7 +66,8 @@ func (m *member) step(t *task.T) bool {
 		m.sleep(t, 2*m.g.Session)
 	}
 	m.steps--
-	return m.running(t) && (m.steps >= 0 || m.Enough())
+	// Once the faults have ended, only a member that has lived through a loss restarts.
+	return m.running(t) && (m.steps >= 0 || m.Enough() && !m.Rec.LossesOfGroup(m.key).Between(m.born, int64(m.Rec.Now())))
 }
 
 // rarely is oneIn until the faults end.
@@ -119,8 +122,8 @@ func (m *member) commit(t *task.T) int16 {
 	req.Version, req.MemberID, req.InstanceID, req.Generation = m.version(9, 10), m.id, m.instance, m.epoch
 	_, code := m.send(t, req)
 	for _, p := range m.owned {
-		if lease := m.leases[p]; lease != nil && code == 0 && m.g.Durable() {
-			lease.Until = sent
+		if lease := m.leases[p]; lease != nil && code == 0 {
+			m.observe(false, func() { lease.Until = sent })
 		}
 	}
 	return code
@@ -128,9 +131,8 @@ func (m *member) commit(t *task.T) int16 {
 
 // sawEpoch records an epoch that must not be below the member's.
 func (m *member) sawEpoch(later int32) {
-	if m.g.Durable() {
-		m.g.History.Epochs = append(m.g.History.Epochs, groups.EpochRead{Member: m.id, Told: m.epoch, Later: later})
-	}
+	read := groups.EpochRead{Member: m.id, Told: m.epoch, Later: later}
+	m.observe(later < m.epoch, func() { m.g.History.Epochs = append(m.g.History.Epochs, read) })
 }
 
 // sawAssignment records what the coordinator believes the member to hold.
@@ -146,7 +148,9 @@ func (m *member) sawAssignment(a kmsg.Assignment) {
 			read.Owned = append(read.Owned, p.String())
 		}
 	}
-	if m.g.Durable() {
-		m.g.History.Assignments = append(m.g.History.Assignments, read)
-	}
+	m.observe(false, func() { m.g.History.Assignments = append(m.g.History.Assignments, read) })
+}
+
+func (m *member) observe(regressed bool, add func()) {
+	m.g.observations = append(m.g.observations, observation{m.born, int64(m.Rec.Stamp()), add, regressed})
 }

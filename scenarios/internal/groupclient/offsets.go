@@ -2,11 +2,13 @@ package groupclient
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/groups"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -20,18 +22,42 @@ type Committer struct {
 	Topic *client.Topic
 	// Pause is the scale of the waits between operations, and of short retentions.
 	Pause time.Duration
-	// Durable is as in Group.
-	Durable func() bool
 
-	Histories []*groups.Offsets
-	complete  []*groups.Offsets
+	histories, complete []*offsetHistory
+}
+
+// offsetHistory is the history of one group, with the events between which each operation ran.
+type offsetHistory struct {
+	groups.Offsets
+	spans [][2]int64
+}
+
+// Check judges each group up to the first permitted loss that may have taken what one of its operations
+// wrote or saw. lossesOf returns those of a group's offsets and of its transactional id.
+func (c *Committer) Check(lossesOf func(group string) checker.Losses) (v checker.Verdict) {
+	for _, h := range c.histories {
+		judged := len(h.Ops)
+		for _, loss := range lossesOf(h.Group) {
+			touched := slices.ContainsFunc(h.spans, func(s [2]int64) bool { return checker.Losses{loss}.Overlap(s[0], s[1]) })
+			if i := slices.IndexFunc(h.spans, func(s [2]int64) bool { return s[1] >= loss.At }); touched && i >= 0 {
+				judged = min(judged, i)
+			}
+		}
+		v.Count(checker.GroupOffsets, len(h.Ops))
+		for range h.Ops[judged:] {
+			v.Excuse(checker.GroupOffsets, checker.LossWindow)
+		}
+		v.Merge((&groups.Offsets{Group: h.Group, Ops: h.Ops[:judged]}).Check())
+	}
+	return v
 }
 
 // session is the work on one group. Its operations report whether their outcome is known.
 type session struct {
 	link
 	c       *Committer
-	history *groups.Offsets
+	history *offsetHistory
+	since   int64 // the event after which the current operation began
 	next    int64 // the last offset written
 
 	member  string // empty while the group has none
@@ -46,8 +72,8 @@ type session struct {
 // Run works until the faults end.
 func (c *Committer) Run(t *task.T, e *client.Env) {
 	for n := 0; n < 30 && !e.Enough() && !t.Stopping(); n++ {
-		s := c.open(e, &groups.Offsets{Group: fmt.Sprintf("%s-%d%s", e.Name, n, idSuffix)})
-		c.Histories = append(c.Histories, s.history)
+		s := c.open(e, &offsetHistory{Offsets: groups.Offsets{Group: fmt.Sprintf("%s-%d%s", e.Name, n, idSuffix)}})
+		c.histories = append(c.histories, s.history)
 		if s.run(t) {
 			c.complete = append(c.complete, s.history)
 		}
@@ -66,11 +92,11 @@ func (c *Committer) ReadAll(t *task.T, e *client.Env) {
 	}
 }
 
-func (c *Committer) open(e *client.Env, h *groups.Offsets) *session {
-	return &session{link: link{Env: e, key: h.Group}, txn: link{Env: e, kind: 1, key: h.Group}, c: c, history: h}
+func (c *Committer) open(e *client.Env, h *offsetHistory) *session {
+	return &session{link: link{Env: e, key: h.Group}, txn: link{Env: e, kind: 1, key: h.Group}, c: c, history: h, since: int64(e.Rec.Now())}
 }
 
-func (c *Committer) reread(t *task.T, e *client.Env, h *groups.Offsets) {
+func (c *Committer) reread(t *task.T, e *client.Env, h *offsetHistory) {
 	s := c.open(e, h)
 	s.observe(t)
 	s.close()
@@ -102,9 +128,9 @@ func (s *session) run(t *task.T) bool {
 }
 
 func (s *session) record(kind groups.Kind, offset int64) bool {
-	if s.c.Durable() {
-		s.history.Ops = append(s.history.Ops, groups.Op{Kind: kind, Offset: offset})
-	}
+	now := int64(s.Rec.Stamp())
+	s.history.Ops = append(s.history.Ops, groups.Op{Kind: kind, Offset: offset})
+	s.history.spans, s.since = append(s.history.spans, [2]int64{s.since, now}), now
 	return true
 }
 

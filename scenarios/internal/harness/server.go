@@ -34,6 +34,11 @@ func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *S
 	dc.Capacity = DiskBytes
 	s := &Server{Node: r.AddNode(r.World.AddMachine(name, dc, cp)), r: r, Settings: make(map[string]string)}
 	s.RestoreSpace()
+	r.OnFact(func(from *Server, fact any) {
+		if from == s {
+			s.HandleFact(fact)
+		}
+	})
 	r.Servers = append(r.Servers, s)
 	r.Brokers = append(r.Brokers, s.Machine)
 	return s

@@ -293,9 +293,7 @@ func (r *Run) StopCleanly() bool {
 		}
 	}
 	for _, s := range r.Servers {
-		if !s.DiskLostData() {
-			s.Recovery.CheckHighWatermarks()
-		}
+		s.Recovery.CheckHighWatermarks()
 	}
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -71,6 +72,11 @@ func (g *group) known() bool {
 
 // must reports a violation unless ok, and returns whether the group can go on.
 func (g *group) must(ok bool, invariant, format string, args ...any) bool {
+	if !g.lost {
+		if g.Rec.Count(checker.ModelGroups, 1); !g.known() {
+			g.Rec.Excuse(checker.ModelGroups, checker.UncertainSession)
+		}
+	}
 	if g.known() && !ok {
 		g.Rec.Failf(invariant, g.name, "generation %d: %s", g.generation, fmt.Sprintf(format, args...))
 		g.lost = true

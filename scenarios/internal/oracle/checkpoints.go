@@ -8,27 +8,22 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/store"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
-	"seedlog/sim/simdisk"
 )
 
 // claims judges what a crash left behind, before the next start mends it: every checkpoint
 // is the old one or the new one, whole, and what lies below a recovery point is durable with
-// all that is derived from it (I16). A disk that was damaged, or forgot what it was told to
-// sync, keeps no promise.
+// all that is derived from it (I16).
 func (g *Recovery) claims() {
-	d := g.s.Disk
-	if d.Count(simdisk.SyncForgets).Fired > 0 || len(d.Damages()) > 0 {
-		return
-	}
 	for _, dir := range g.LogDirs {
 		for _, name := range []string{"recovery-point-offset-checkpoint", "log-start-offset-checkpoint", "replication-offset-checkpoint"} {
 			g.whole(dir+"/"+name, wholeList)
 		}
 		for _, info := range g.Files.List(dir) {
-			if info.Dir && info.Name == MetadataDir {
+			if info.Dir && info.Name == MetadataDir && g.s.Intact(checker.DurableFiles, dir+"/"+info.Name) {
 				g.claimsOfMetadata(dir + "/" + info.Name)
 			}
 		}
@@ -37,7 +32,7 @@ func (g *Recovery) claims() {
 	for _, path := range g.Dirs() {
 		g.whole(path+"/leader-epoch-checkpoint", wholeList)
 		g.whole(path+"/partition.metadata", func(b string) bool { return strings.HasPrefix(b, "version: 0\ntopic_id: ") })
-		if g.rebuilding[path] {
+		if !g.s.Intact(checker.DurableFiles, path) || g.rebuilding[path] && g.r.Excuse(checker.DurableFiles, checker.MissingIndexes) {
 			continue
 		}
 		p := g.ParseSealed(path)
@@ -57,7 +52,7 @@ func (g *Recovery) CheckHighWatermarks() {
 		starts, marks := g.ReadCheckpoint(dir+"/log-start-offset-checkpoint"), g.ReadCheckpoint(dir+"/replication-offset-checkpoint")
 		for _, path := range g.Dirs() {
 			mark, ok := marks[Base(path)]
-			if !ok || Parent(path) != dir {
+			if !ok || Parent(path) != dir || !g.s.Intact(checker.DurableFiles, path) {
 				continue
 			}
 			if start, end := starts[Base(path)], g.Recovered(path).LogEndOffset; mark < start || mark > end {
@@ -80,7 +75,7 @@ func (g *Recovery) claimsOfMetadata(path string) {
 
 // whole is I16 for a file that is only ever replaced.
 func (g *Recovery) whole(path string, sound func(content string) bool) {
-	if b, ok := g.Files.ReadFile(path); ok && !sound(string(b)) {
+	if b, ok := g.Files.ReadFile(path); ok && g.s.Intact(checker.DurableFiles, path) && !sound(string(b)) {
 		g.r.Failf("I16", path, "a crash left neither the old file nor the new one, but %d bytes: %.60q", len(b), b)
 	}
 }
@@ -119,7 +114,7 @@ func (g *Recovery) corrupt(e event.Storage) {
 		delete(g.expected, path) // it is recovered after its repair
 		return
 	}
-	if g.expected[path].Corrupt == "" && !g.damaged(path) && len(g.s.Disk.Forgotten()) == 0 {
+	if g.expected[path].Corrupt == "" && g.s.Intact(checker.Recoveries, path) {
 		g.Rec.Failf("I16", Base(path), "the recovery calls it corrupt from %d on, and nothing damaged it: %v", e.From, e.Err)
 	}
 }

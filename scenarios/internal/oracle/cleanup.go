@@ -3,6 +3,7 @@ package oracle
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,20 +12,28 @@ import (
 	"seedlog/checker/history"
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
+	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
 	"seedlog/scenarios/client"
+	"seedlog/storage"
 )
 
 // Cleanup checks each step of retention (I24) and compaction (I23) against the disk, at the rename
 // that commits it.
 type Cleanup struct {
 	r *Oracle
-	// Policies are, by topic, all settings that were ever requested: a broker that is cut off may
-	// still act on any of them. Topics with retention or a changing cleanup.policy need an entry.
+	// Policies are, by topic, the settings that were requested. Topics with retention need an entry.
+	// Each step is judged by the settings in the node's own metadata at that moment.
 	Policies map[string][]store.Policy
 
 	starts map[string]int64 // the highest permitted log start offset, by partition
-	passes map[replicaName]passStart
+	passes map[replicaName]*pass
+	// decisions holds what retention has decided on each replica and has not stored yet.
+	decisions map[replicaName][]decision
+	// expired holds the tombstones and markers that were permitted to expire, by partition.
+	expired map[string][]expiredRecord
 }
 
 type replicaName struct {
@@ -32,15 +41,25 @@ type replicaName struct {
 	log  string
 }
 
-// passStart is a machine's clock when a compaction began.
-type passStart struct {
-	boots           int
+// pass is a compaction in progress.
+type pass struct {
+	task *task.T
+	// nowMs and jumpedMs are the machine's clock when it began.
 	nowMs, jumpedMs int64
+	// images are all that the node has acted on since.
+	images []*meta.Image
 }
 
-// WatchCleanup starts the checks on all nodes. The caller passes their events to HandleEvent.
+// decision is retention's decision to delete up to an offset, with the node's settings then.
+type decision struct {
+	offset   int64
+	policies []store.Policy
+}
+
+// WatchCleanup starts the checks on all nodes. The caller passes on their events and facts.
 func (r *Oracle) WatchCleanup() *Cleanup {
-	c := &Cleanup{r: r, Policies: map[string][]store.Policy{}, starts: map[string]int64{}, passes: map[replicaName]passStart{}}
+	c := &Cleanup{r: r, Policies: map[string][]store.Policy{}, starts: map[string]int64{}, passes: map[replicaName]*pass{}}
+	c.decisions, c.expired = map[replicaName][]decision{}, map[string][]expiredRecord{}
 	h, _, _, _ := r.Rec.Take()
 	h.Compacted = func(log int, offset int64) bool { return r.archives[r.Rec.Name(log)].Removed(offset) }
 	for _, s := range r.nodes {
@@ -65,20 +84,59 @@ func (c *Cleanup) HandleEvent(s *Node, e event.Event) {
 	}
 	switch e.Name() {
 	case "compaction-started":
-		c.passes[name()] = passStart{s.Boots, s.UnixMilli(), s.JumpedMs()}
+		c.passes[name()] = &pass{c.r.World.Sched.Current(), s.UnixMilli(), s.JumpedMs(), slices.Clone(s.images)}
 	case "log-compacted", "compaction-interrupted", "compaction-failed":
 		delete(c.passes, name())
+	case "log-created", "log-truncated", "log-cut":
+		if e, ok := e.(event.Storage); ok {
+			c.copiesAgain(s, fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
+		}
 	}
 }
 
-// intact reports that no fault has changed the stored bytes of a log.
-func intact(s *Node, dir string) bool { return !s.Recovery.damaged(dir) && !s.Recovery.forgot(dir) }
+// HandleFact notes the settings with which a node compacts and deletes.
+func (c *Cleanup) HandleFact(s *Node, fact any) {
+	switch f := fact.(type) {
+	case quorum.Publishing:
+		for name, p := range c.passes { //order: each by itself
+			if name.node == s.ID && !f.Done {
+				p.images = append(p.images, f.Image)
+			}
+		}
+	case storage.RetentionDecided:
+		name := replicaName{s.ID, Base(f.Path)}
+		c.decisions[name] = append(c.decisions[name], decision{f.Offset, s.policies(topicOf(name.log), s.images)})
+	}
+}
+
+// policies returns a topic's settings in each of the images.
+func (s *Node) policies(topic string, images []*meta.Image) (list []store.Policy) {
+	var last meta.Config
+	for i, image := range images {
+		set := image.Config(meta.TopicResource, topic)
+		if i > 0 && slices.Equal(set, last) {
+			continue
+		}
+		t := s.Config.Topic(set.Map())
+		last, list = set, append(list, store.Policy{
+			Compact: t.CleanupCompact, Delete: t.CleanupDelete, Exact: t.ExactRetention, RetentionMs: t.RetentionMs, RetentionBytes: t.RetentionBytes,
+			DeleteRetentionMs: t.DeleteRetentionMs, MinCompactionLagMs: t.MinCompactionLagMs,
+		})
+	}
+	return list
+}
+
+// intact counts a look at a log, and excuses it if a fault has changed what this process wrote or found there.
+func intact(s *Node, c checker.Check, dir string) bool {
+	s.r.Count(c, 1)
+	return !((s.Recovery.damaged(dir) || s.Recovery.forgot(dir)) && s.r.Excuse(c, checker.DroppedWrites))
+}
 
 func (c *Cleanup) swapped(s *Node, path string) {
 	dir := Parent(path)
 	name := Base(dir)
 	pass := c.passes[replicaName{s.ID, name}]
-	if pass.boots != s.Boots || c.r.World.Sched.Current().Name() != "compactor" {
+	if pass == nil || pass.task != c.r.World.Sched.Current() {
 		return // a repair or a recovery swaps segments too, also during a compaction
 	}
 	p := s.Recovery.ParseLogs(dir).Stored()
@@ -87,22 +145,19 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	swap.Log, _ = s.Disk.ReadFile(path)
 	created := s.Config.Topic(c.r.Rec.TopicConfigs(topicOf(name)))
 	swap.Policy = store.Policy{DeleteRetentionMs: created.DeleteRetentionMs, MinCompactionLagMs: created.MinCompactionLagMs}
-	swap.Policy.Compact = created.CleanupCompact || strings.HasPrefix(name, "__") ||
-		slices.ContainsFunc(c.Policies[topicOf(name)], func(x store.Policy) bool { return x.Compact })
-	p.Batches(func(b *logfile.Batch) {
-		swap.ProducersExpire = swap.ProducersExpire || swap.LatestMs-b.MaxTs >= s.Config.ProducerIDExpirationMs
-	})
+	swap.Policy.Compact = slices.ContainsFunc(s.policies(topicOf(name), pass.images), func(x store.Policy) bool { return x.Compact })
+	swap.ProducersExpire, swap.Expired = true, func(lastMs int64) bool { return c.r.ProducerExpired(name, lastMs, -1, math.MaxInt64) }
 	if c.r.archives[name] == nil {
 		c.r.archives[name] = store.NewArchive()
 		c.r.archives[name].OnEmptied = func() { c.r.Excuse(checker.Swaps, checker.EmptiedByRepair) }
 	}
-	c.r.Count(checker.Swaps, 1)
 	reliesOn, v := c.r.archives[name].CheckSwap(p, swap)
-	if intact(s, dir) {
+	if intact(s, checker.Swaps, dir) {
 		c.r.Verdict.Merge(v)
 		c.r.Found = c.r.Found || !v.OK()
 		c.committed(s, name, reliesOn)
 	}
+	c.checkExpired(s, name, pass)
 }
 
 // durableEnd is the offset below which a power loss takes nothing of a log.
@@ -129,8 +184,8 @@ func (c *Cleanup) committed(s *Node, name string, below int64) {
 func (c *Cleanup) startsStored(s *Node, path string) {
 	stored := s.Recovery.ReadCheckpoint(path)
 	for _, name := range slices.Sorted(maps.Keys(stored)) {
-		policies, log, from, to := c.Policies[topicOf(name)], c.r.Rec.Index(name), c.starts[name], stored[name]
-		if policies == nil || log < 0 || to <= from {
+		log, from, to := c.r.Rec.Index(name), c.starts[name], stored[name]
+		if c.Policies[topicOf(name)] == nil || log < 0 || to <= from {
 			continue
 		}
 		c.starts[name] = to
@@ -144,8 +199,8 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 			continue
 		}
 		h.Removals = append(h.Removals, history.Removal{Invoke: c.r.Rec.Stamp(), Partition: log, Before: to})
-		if dir := Parent(path) + "/" + name; intact(s, dir) {
-			v := s.Recovery.ParseLogs(dir).CheckRetention(from, to, policies, s.LatestUnixMilli())
+		if dir := Parent(path) + "/" + name; intact(s, checker.Retention, dir) {
+			v := s.Recovery.ParseLogs(dir).CheckRetention(from, to, c.decidedWith(replicaName{s.ID, name}, from), s.LatestUnixMilli())
 			c.r.Verdict.Merge(v)
 			c.r.Found = c.r.Found || !v.OK()
 			c.committed(s, name, to)
@@ -153,14 +208,24 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 	}
 }
 
+// decidedWith returns the settings with which a replica decided to delete beyond an offset.
+func (c *Cleanup) decidedWith(name replicaName, offset int64) (policies []store.Policy) {
+	c.decisions[name] = slices.DeleteFunc(c.decisions[name], func(d decision) bool { return d.offset <= offset })
+	for _, d := range c.decisions[name] {
+		policies = append(policies, d.policies...)
+	}
+	return policies
+}
+
 // Verify checks the disks of stopped nodes. idleSinceMs is, by node id, a time on its clock after
 // which nothing was appended and retention was checked.
 func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
+	replicas := map[string][]store.Replica{}
 	for _, s := range c.r.nodes {
 		for _, dir := range s.Recovery.Dirs() {
 			name := Base(dir)
 			policies := c.Policies[topicOf(name)]
-			if s.Gone || !intact(s, dir) || policies == nil && c.r.archives[name] == nil {
+			if s.Gone || policies == nil && c.r.archives[name] == nil || !intact(s, checker.Swaps, dir) {
 				continue
 			}
 			p := s.Recovery.ParseLogs(dir)
@@ -168,6 +233,13 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 			if len(policies) == 1 && !policies[0].Compact {
 				c.r.Verdict.Merge(p.CheckRetained(policies[0], idleSinceMs[s.ID]))
 			}
+			if c.r.archives[name] != nil {
+				start := s.Recovery.ReadCheckpoint(Parent(dir) + "/log-start-offset-checkpoint")[name]
+				replicas[name] = append(replicas[name], store.Replica{Node: s.ID, Log: p, Start: start, Missed: c.missed(s, dir)})
+			}
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(replicas)) {
+		c.r.Verdict.Merge(store.CompareViews(replicas[name], c.r.LossesOf(name)))
 	}
 }

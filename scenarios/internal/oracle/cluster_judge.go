@@ -27,7 +27,7 @@ type ClusterJudge struct {
 	ProducersExpire bool
 	// StartsKept says that no disk lost what it was told to sync of the log starts.
 	StartsKept bool
-	// Unclean are the partitions of which somebody was elected who was no member.
+	// Unclean are the partitions that had a leader which may not have heard of a deletion.
 	Unclean map[string]bool
 	// Anew is, by partition, that of [store.Options].
 	Anew map[string]map[int32]int64
@@ -72,9 +72,7 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 	h.Final, h.FinalClient, h.ProducersExpire = true, j.Reader, j.ProducersExpire
 	v.Merge(h.Check())
 	v.Merge(linear.CheckTopics(topics))
-	if j.Rec.PowerLosses() == 0 {
-		v.Merge(linear.CheckOffsets(offsets))
-	}
+	v.Merge(linear.CheckOffsets(linear.WithLosses(offsets, j.Rec.LossesOfGroup)))
 	return v
 }
 
@@ -104,10 +102,10 @@ func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, forgot []i
 			longest = c.log
 		}
 	}
-	for _, c := range copies {
+	for i, c := range copies {
 		v.Merge(c.log.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot,
-			Anew: j.Anew[name], Shared: shared,
+			Anew: j.Anew[name], Shared: shared, Expired: dirs[i].n.expiredIn(name),
 		}))
 	}
 	longest.Batches(func(b *logfile.Batch) {

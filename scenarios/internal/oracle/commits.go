@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"seedlog/checker"
 	"seedlog/storage"
 )
 
@@ -41,7 +42,7 @@ func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 
 // metadataCommitted checks I35: a majority of the voters has synced what a node calls committed.
 func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
-	if e.Offset <= g.Quorum.Committed() {
+	if g.r.Count(checker.MetadataCommits, 1); e.Offset <= g.Quorum.Committed() {
 		return
 	}
 	g.refreshMetadata()
@@ -49,8 +50,8 @@ func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
 	if leads && e.Offset > g.Quorum.Committed() {
 		g.Quorum.AdvanceBelowChange(s.ID, e.Offset)
 	}
-	lost := slices.ContainsFunc(g.r.nodes, func(o *Node) bool { return o.Replaced || o.forgetsMetadata() })
-	if e.Offset > g.Quorum.Committed() && leads && !lost {
+	lost := slices.ContainsFunc(g.r.nodes, func(o *Node) bool { return e.Offset <= o.lostMetadata && (o.Replaced || o.forgetsMetadata()) })
+	if e.Offset > g.Quorum.Committed() && leads && !(lost && g.r.Excuse(checker.MetadataCommits, checker.LostMetadata)) {
 		g.verdict.Failf("I35", s.Name, "commits the metadata up to %d; a majority of %v has synced up to %d", e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
 	}
 	g.hand()

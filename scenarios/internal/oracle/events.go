@@ -3,6 +3,7 @@ package oracle
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"seedlog/node/event"
 	"seedlog/node/quorum"
@@ -80,6 +81,7 @@ func (s *Node) HandleEvent(e event.Event) {
 		// is replayed on it. That is all that a start remembers, too (I17).
 		if e, ok := e.(event.Storage); ok && e.Topic != quorum.ClusterMetadata {
 			s.r.Rec.Reload(s.Addr(), fmt.Sprintf("%s-%d", e.Topic, e.Partition))
+			s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
 			s.emptied(e)
 		}
 	case "log-recovered", "log-created":
@@ -87,21 +89,32 @@ func (s *Node) HandleEvent(e event.Event) {
 			if name := fmt.Sprintf("%s-%d", e.Topic, e.Partition); s.serves && s.Disk.HadFlaws(e.Dir+"/"+name) {
 				s.r.Rec.Reload(s.Addr(), name) // after a repair
 			}
+			s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
 			s.emptied(e)
 		}
 	case "log-start-moved":
 		if e, ok := e.(event.Storage); ok {
 			s.Recovery.startMoved(e)
-			if s.r.Monitor != nil {
-				s.r.Monitor.Replicas.Starts(s.ID, fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
+			if g, name := s.r.Monitor, fmt.Sprintf("%s-%d", e.Topic, e.Partition); g != nil {
+				g.Replicas.Starts(s.ID, name, e.Offset)
+				g.starts[name] = max(g.starts[name], e.Offset)
 			}
 		}
 	}
 }
 
-// emptied tells the monitor of a log that was loaded or cut, if nothing is left of it.
+// emptied tells the monitor of a log that was loaded or cut, if it may know no producer any more: a
+// start found no snapshot for it, or it was emptied on purpose, for a reason that is checked when it
+// is. A log that loses its producers in any other way is not excused.
 func (s *Node) emptied(e event.Storage) {
-	if s.r.Monitor != nil {
-		s.r.Monitor.anew(s, e.Dir, fmt.Sprintf("%s-%d", e.Topic, e.Partition))
+	name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
+	permitted := !slices.Contains(s.Recovery.snapshots[name], e.Offset)
+	if e.Kind == "log-truncated" {
+		at, ok := s.dropping[name]
+		permitted = ok && at == e.Offset
+		delete(s.dropping, name)
+	}
+	if s.r.Monitor != nil && permitted {
+		s.r.Monitor.anew(s, e.Dir, name)
 	}
 }

@@ -35,6 +35,8 @@ type Judge struct {
 	Segment map[string]int64
 	// ProducersExpire says that producer state may be gone.
 	ProducersExpire bool
+	// Expired, if set, narrows that like [store.Options.Expired], for a partition.
+	Expired func(partition string, lastMs, after, upTo int64) bool
 	// StartsKept says that no disk forgot what it was told to sync of the log starts.
 	StartsKept bool
 	// Reader is the client that read everything at the end, if Final.
@@ -93,6 +95,12 @@ func (j *Judge) Parse(path string) (*store.Partition, checker.Verdict) {
 func (j *Judge) ParseLogs(path string) *store.Partition {
 	p, _ := j.parse(path, func(name string) bool { return strings.HasSuffix(name, ".log") })
 	return p
+}
+
+// ParseEpochs reads the leader epoch checkpoint of a partition directory.
+func (j *Judge) ParseEpochs(path string) []store.Epoch {
+	p, _ := j.parse(path, func(name string) bool { return name == "leader-epoch-checkpoint" })
+	return p.Epochs
 }
 
 // ParseSealed is Parse without the indexes of the last segment: they are in use, may be large,
@@ -167,6 +175,7 @@ func (j *Judge) Verdict() checker.Verdict {
 		v.Merge(pv)
 		v.Merge(p.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(p.Name)], SegmentBytes: j.Segment[topicOf(p.Name)], LogStartOffset: starts[p.Name], Closed: true, ProducersExpire: j.ProducersExpire,
+			Expired: j.expiredIn(p.Name),
 		}))
 	}
 	for i, hp := range h.Partitions {
@@ -182,15 +191,17 @@ func (j *Judge) Verdict() checker.Verdict {
 	h.Final, h.FinalClient, h.ProducersExpire = j.Final, j.Reader, j.ProducersExpire
 	v.Merge(h.Check())
 	v.Merge(linear.CheckTopics(topics))
-	if j.Rec.PowerLosses() == 0 || j.Rec.OffsetsSynced {
-		v.Merge(linear.CheckOffsets(offsets))
-	}
-	if j.Rec.PowerLosses() == 0 {
-		if ops := secondOpinion(h); len(ops) < maxSearched {
-			v.Merge(linear.CheckLogs(ops))
-		}
-	}
+	v.Merge(linear.CheckOffsets(linear.WithLosses(offsets, j.Rec.LossesOfGroup)))
+	ops := secondOpinion(h, &v)
+	v.Merge(linear.CheckLogs(ops))
 	return v
+}
+
+func (j *Judge) expiredIn(partition string) func(lastMs, after, upTo int64) bool {
+	if j.Expired == nil {
+		return nil
+	}
+	return func(lastMs, after, upTo int64) bool { return j.Expired(partition, lastMs, after, upTo) }
 }
 
 func topicOf(partition string) string { return partition[:strings.LastIndexByte(partition, '-')] }
@@ -219,33 +230,62 @@ func resolve(p *store.Partition, start int64) history.Log {
 }
 
 // secondOpinion turns a resolved history into appends and reads for the search. What is
-// stored and was never acknowledged was appended by an operation without an end.
-func secondOpinion(h *history.History) []linear.LogOp {
-	var ops []linear.LogOp
-	acked := make([]map[int64]bool, len(h.Logs))
-	for p := range acked {
-		acked[p] = make(map[int64]bool)
+// stored and was never acknowledged was appended by an operation without an end. Of what came
+// before a power loss, only the part below the loss is in the final log.
+func secondOpinion(h *history.History, v *checker.Verdict) (all []linear.LogOp) {
+	for p := range h.Logs {
+		ops, answered := logOps(h, p, v)
+		v.Count(checker.LogOrder, answered)
+		if !h.Deleted[p] && len(all)+len(ops) < maxSearched {
+			all = append(all, ops...)
+			continue
+		}
+		why := checker.LongHistory
+		if h.Deleted[p] {
+			why = checker.DamagedLog
+		}
+		for range answered {
+			v.Excuse(checker.LogOrder, why)
+		}
+	}
+	return all
+}
+
+// logOps returns the operations on one partition, and how many of them a client had an answer to.
+func logOps(h *history.History, p int, v *checker.Verdict) (ops []linear.LogOp, answered int) {
+	name, acked := logName(h, p), make(map[int64]bool)
+	kept := func(end int64, asked history.Stamp) int64 {
+		for _, c := range h.Cuts {
+			if c.Partition == p && c.At > asked {
+				end = min(end, c.Offset)
+			}
+		}
+		return end
 	}
 	for i := range h.Sends {
 		s := &h.Sends[i]
-		if s.Outcome == history.OK && s.Offset >= 0 && !h.Deleted[s.Partition] {
-			acked[s.Partition][s.Offset] = true
-			ops = append(ops, linear.LogOp{Client: s.Client, Log: logName(h, s.Partition), Invoke: int64(s.Invoke), Return: int64(s.Return), Append: true, Offset: s.Offset, Count: 1})
+		if s.Partition != p || s.Outcome != history.OK || s.Offset < 0 {
+			continue
 		}
+		if answered++; kept(s.Offset+1, s.Invoke) <= s.Offset {
+			v.Excuse(checker.LogOrder, checker.LostRecords)
+			continue
+		}
+		acked[s.Offset] = true
+		ops = append(ops, linear.LogOp{Client: s.Client, Log: name, Invoke: int64(s.Invoke), Return: int64(s.Return), Append: true, Offset: s.Offset, Count: 1})
 	}
-	for p := range h.Logs {
-		for off := int64(0); off < h.Logs[p].End && !h.Deleted[p]; off++ {
-			if !acked[p][off] {
-				ops = append(ops, linear.LogOp{Client: -1, Log: logName(h, p), Append: true, Unknown: true, Offset: off, Count: 1})
-			}
+	for off := int64(0); off < h.Logs[p].End && len(ops) < maxSearched; off++ {
+		if !acked[off] {
+			ops = append(ops, linear.LogOp{Client: -1, Log: name, Append: true, Unknown: true, Offset: off, Count: 1})
 		}
 	}
 	for _, q := range h.Polls {
-		if !h.Deleted[q.Partition] && q.HighWatermark >= 0 {
-			ops = append(ops, linear.LogOp{Client: q.Client, Log: logName(h, q.Partition), Invoke: int64(q.Invoke), Return: int64(q.Return), Offset: q.HighWatermark})
+		if q.Partition == p && q.HighWatermark >= 0 {
+			answered++
+			ops = append(ops, linear.LogOp{Client: q.Client, Log: name, Invoke: int64(q.Invoke), Return: int64(q.Return), Offset: kept(q.HighWatermark, q.Invoke)})
 		}
 	}
-	return ops
+	return ops, answered
 }
 
 func logName(h *history.History, p int) string { return client.PartitionName(h.Partitions[p]) }

@@ -85,7 +85,7 @@ func snapshotEnd(name string) (int64, bool) {
 
 // startMoved is I35 while the broker runs: the log start is raised, and the power may fail.
 func (g *Recovery) startMoved(e event.Storage) {
-	if e.Topic == metadataTopic && len(g.s.Disk.Damages()) == 0 {
+	if e.Topic == metadataTopic && !g.damaged(e.Dir+"/"+MetadataDir) {
 		g.snapshotThere(fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition), e.Offset, g.s.Disk.ReadDurable)
 	}
 }

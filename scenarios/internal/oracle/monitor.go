@@ -24,13 +24,14 @@ type Monitor struct {
 	floors   map[string]floor      // by partition
 	heard    map[processLog][]reportedMark
 	copies   map[processLog]copied
-	lossy    []string // topics with a permitted loss
+	starts   map[string]int64 // the highest log start offset, by partition
 	rises    int
 }
 
 // NewMonitor returns the monitor of a cluster with these initial voters.
 func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 	g := &Monitor{r: r, cuts: make(map[int]cut), floors: make(map[string]floor), heard: make(map[processLog][]reportedMark), copies: make(map[processLog]copied)}
+	g.starts = make(map[string]int64)
 	g.Quorum = cluster.NewQuorum(len(r.nodes), voters, &g.verdict)
 	g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)
 	for range r.nodes {
@@ -139,6 +140,14 @@ func (g *Monitor) lookAtMetadata(i int, s *Node) {
 	}
 }
 
+// metadataEnd is where a server's metadata log ends now.
+func (g *Monitor) metadataEnd(s *Node) (end int64) {
+	for _, dir := range s.Recovery.LogDirs {
+		end = max(end, s.Recovery.ParseLogs(dir+"/"+MetadataDir).LogEndOffset())
+	}
+	return end
+}
+
 // left notes that a directory of a partition is no more: the replica is gone, or in another
 // directory of the machine (KIP-113).
 func (g *Monitor) left(s *Node, seen map[string]*watched, path string, id cluster.ID) {
@@ -235,6 +244,12 @@ func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
 	g.Refresh()
 	if id, ok := g.Replicas.ID(name); ok && !g.has(s, name, id) {
 		return
+	}
+	for _, dir := range s.Recovery.LogDirs { // it may have stored a start that it crashed before applying
+		g.starts[name] = max(g.starts[name], s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
+		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil {
+			g.starts[name] = max(g.starts[name], w.start())
+		}
 	}
 	g.Replicas.Began(s.ID, name, epoch, offset, uint64(g.r.Rec.Stamp()))
 	g.Check()

@@ -156,7 +156,7 @@ func TestADirectoryOfTheSameNameIsAnotherTopics(t *testing.T) {
 // lookingAt is the checks of one server that never ran, with these directories.
 func lookingAt(s *Node, dirs ...string) *Monitor {
 	s.ID, s.Recovery = 1, &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: dirs}}
-	g := &Monitor{logs: []map[string]*watched{{}}}
+	g := &Monitor{r: s.r, logs: []map[string]*watched{{}}}
 	g.Quorum = cluster.NewQuorum(1, nil, &g.verdict)
 	g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)
 	return g
@@ -347,10 +347,9 @@ func TestACleanStopIsNoCrash(t *testing.T) {
 	}
 }
 
-// What a disk forgot of a partition excuses no vote that is not durable; what it forgot of the quorum
-// does.
-func TestAForgottenPartitionExcusesNoVote(t *testing.T) {
-	for path, excused := range map[string]bool{segmentPath(0): false, "/data/" + MetadataDir + "/quorum-state": true} {
+// A voter whose sync failed must not grant the vote, so dropped writes excuse none.
+func TestDroppedWritesExcuseNoVote(t *testing.T) {
+	for _, path := range []string{segmentPath(0), "/data/" + MetadataDir + "/quorum-state"} {
 		w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 		t.Cleanup(w.Close)
 		s := &Node{r: &Oracle{}, Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
@@ -359,8 +358,8 @@ func TestAForgottenPartitionExcusesNoVote(t *testing.T) {
 		s.Disk.WriteFile(path, nil)
 		failSync(t, w, s.Disk, path, ledBytes(0, 20), func() bool { return len(s.Disk.Forgotten()) > 0 })
 		g.granted(s, raft.Note{Epoch: 3, Replica: raft.ReplicaKey{ID: 2}})
-		if g.r.Verdict.OK() != excused {
-			t.Errorf("%s was forgotten: %v", path, g.r.Verdict)
+		if g.r.Verdict.OK() {
+			t.Errorf("%s was forgotten, and a vote that is not durable is accepted", path)
 		}
 	}
 }
@@ -410,7 +409,7 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	} {
 		s := onDisk(t)
 		s.ID, s.Recovery = 1, &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: []string{"/data"}}, s: s}
-		g := &Monitor{logs: []map[string]*watched{{}}}
+		g := &Monitor{r: s.r, logs: []map[string]*watched{{}}}
 		g.Quorum = cluster.NewQuorum(1, []cluster.Voter{{ID: 1}}, &g.verdict)
 		look := func() {
 			g.metadata(s, g.logs[0], dir)

@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/checker/history"
 	"seedlog/disk"
 	"seedlog/node/config"
+	"seedlog/node/meta"
 	"seedlog/sim"
 	"seedlog/sim/simdisk"
 )
@@ -39,11 +41,17 @@ type Node struct {
 	serves bool
 	// bootedAt is the end of the committed metadata when the process started.
 	bootedAt int64
+	// images holds the metadata that the process acts on: one image, or two while it applies the second.
+	images []*meta.Image
+	// dropping holds the offsets at which logs are about to be emptied, by partition.
+	dropping map[string]int64
+	// lostMetadata is where its metadata log ended when it last lost some of that.
+	lostMetadata int64
 }
 
 // AddNode starts to watch a machine. Node ids count from 1.
 func (r *Oracle) AddNode(m *sim.Machine) *Node {
-	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1)}
+	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), dropping: make(map[string]int64)}
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
 	s.Disk.OnReuse(func(path, what string) {
@@ -54,6 +62,7 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s.Disk.OnForget(func() {
 		if c := r.Monitor; c != nil {
 			c.lookAt(int(s.ID-1), s) // who is told of what goes now may not have heard yet
+			s.lostMetadata = max(s.lostMetadata, c.metadataEnd(s))
 		}
 	})
 	return s
@@ -62,7 +71,8 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 // BeforeBoot records what the process that is about to start must recover.
 func (s *Node) BeforeBoot(cfg *config.Config) {
 	s.Config, s.Recovery.LogDirs = cfg, cfg.LogDirs
-	s.inQuorum, s.serves = false, false
+	s.inQuorum, s.serves, s.images = false, false, nil
+	clear(s.dropping)
 	s.Offline, s.born, s.forgets = false, s.r.Rec.Stamp(), s.Disk.Count(simdisk.SyncForgets).Fired
 	if c := s.r.Monitor; c != nil {
 		c.Refresh()
@@ -128,14 +138,21 @@ func (s *Node) DiskLostData() bool {
 	return s.Disk.Count(simdisk.SyncForgets).Fired > 0 || len(s.Disk.Damages()) > 0
 }
 
-// forgetsMetadata says so of the quorum's files. What a failed sync forgot of a partition took
-// nothing of theirs.
-func (s *Node) forgetsMetadata() bool {
-	of := func(path string) bool { return strings.Contains(path, MetadataDir) }
+// Spoiled reports whether a failed sync dropped writes to a file or to the files of a folder, or a
+// fault changed their bytes. A partition's folder may have been renamed or moved since.
+func (s *Node) Spoiled(path string) bool {
+	of := func(file string) bool {
+		folder := Base(Parent(file))
+		return strings.HasPrefix(file, path+"/") || file == path || folder == Base(path) || strings.HasPrefix(folder, Base(path)+".")
+	}
 	return slices.ContainsFunc(s.Disk.Forgotten(), of) || slices.ContainsFunc(s.Disk.Damages(), func(d simdisk.Damage) bool { return of(d.Path) })
 }
 
-// LostLogStarts says so of where its logs start.
-func (s *Node) LostLogStarts() bool {
-	return slices.ContainsFunc(s.Disk.Forgotten(), func(path string) bool { return strings.Contains(path, "log-start-offset-checkpoint") })
+// Intact counts a look of a check at a file or folder, and excuses it if it is spoiled.
+func (s *Node) Intact(c checker.Check, path string) bool {
+	s.r.Count(c, 1)
+	return !(s.Spoiled(path) && s.r.Excuse(c, checker.DroppedWrites))
 }
+
+// forgetsMetadata reports whether the quorum's files are spoiled.
+func (s *Node) forgetsMetadata() bool { return s.Spoiled("/" + MetadataDir) }

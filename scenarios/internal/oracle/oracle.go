@@ -23,6 +23,11 @@ type Oracle struct {
 	IndexInterval, SegmentBytes map[string]int64
 
 	nodes []*Node
+	// ledger has the permitted losses, and expiries the moments at which producers expired, by partition.
+	ledger   checker.Ledger
+	expiries map[string][]expiry
+	// partitions has the partition counts of the coordinators' topics.
+	partitions map[string]int32
 	// archives hold what compaction changed, by partition.
 	archives map[string]*store.Archive
 	// topics lists the topics that are never deleted.
@@ -33,7 +38,8 @@ type Oracle struct {
 func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Oracle {
 	r := &Oracle{World: w, Rec: rec, topics: topics, Dead: make(map[int]bool), IndexInterval: make(map[string]int64), SegmentBytes: make(map[string]int64)}
 	r.archives = make(map[string]*store.Archive)
-	rec.Holds = r.holds
+	r.expiries, r.partitions = make(map[string][]expiry), make(map[string]int32)
+	rec.Holds, rec.GroupLosses = r.holds, r.GroupLosses
 	return r
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/checker/logfile"
 	"seedlog/node/raft"
@@ -11,9 +12,7 @@ import (
 
 // granted is I9 for a vote that was given: by then a power loss does not take it.
 func (g *Monitor) granted(s *Node, n raft.Note) {
-	if s.forgetsMetadata() {
-		return
-	}
+	g.r.Count(checker.MetadataCommits, 1)
 	for _, dir := range s.Recovery.LogDirs {
 		b, ok := s.Disk.ReadDurable(dir + "/" + MetadataDir + "/quorum-state")
 		if !ok {
@@ -38,12 +37,13 @@ func (g *Monitor) VoterChanged(id int32, directory [16]byte, votes bool) {
 
 // voters is I35 for a change of the voters that a leader has just appended.
 func (g *Monitor) voters(s *Node, n raft.Note) {
+	g.Refresh()
+	g.r.Count(checker.MetadataCommits, 1)
 	for _, o := range g.r.nodes {
-		if o.forgetsMetadata() {
+		if o.forgetsMetadata() && o.lostMetadata >= g.Quorum.Committed() && g.r.Excuse(checker.MetadataCommits, checker.LostMetadata) {
 			return
 		}
 	}
-	g.Refresh()
 	g.Quorum.Changed(s.ID, n.Offset)
 	if n.Kind == raft.VersionRaised {
 		g.Quorum.Raised(s.ID, n.Offset)
@@ -54,13 +54,10 @@ func (g *Monitor) voters(s *Node, n raft.Note) {
 // entersQuorum is I35 for a start: the first Fetch of a voter says that what it has is durable,
 // and what a process before left in the page cache is not.
 func (g *Monitor) entersQuorum(s *Node) {
-	if s.forgetsMetadata() || s.dropped() {
-		return
-	}
 	dir := s.Config.LogDirs[0] + "/" + MetadataDir
 	for _, info := range s.Disk.List(dir) {
 		path := dir + "/" + info.Name
-		if !strings.HasSuffix(info.Name, ".log") {
+		if !strings.HasSuffix(info.Name, ".log") || !s.Intact(checker.MetadataCommits, path) {
 			continue
 		}
 		b, _ := s.Disk.ReadFile(path)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/checker/store"
 	"seedlog/scenarios/client"
@@ -30,6 +31,8 @@ type Recovery struct {
 	topicIDs map[string]string
 	// rebuilding are the folders from which a fault took derived files, until their logs are loaded.
 	rebuilding map[string]bool
+	// snapshots are the offsets of the producer snapshots before the boot, by partition.
+	snapshots map[string][]int64
 }
 
 // LostDerivedFiles excuses the indexes in a folder from the checks before a boot, until Rebuilt.
@@ -55,7 +58,7 @@ func (g *Recovery) LostCleanMarker() {
 
 func newRecovery(s *Node) *Recovery {
 	r := s.r
-	return &Recovery{s: s, r: r, Judge: &Judge{Files: s.Disk, Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, archives: r.archives}}
+	return &Recovery{s: s, r: r, Judge: &Judge{Files: s.Disk, Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, archives: r.archives, Expired: r.ProducerExpired}}
 }
 
 // beforeBoot works out what the coming recovery must find.
@@ -67,6 +70,7 @@ func (g *Recovery) beforeBoot() {
 	for _, dir := range g.LogDirs {
 		g.before[dir] = g.sizes(dir)
 	}
+	g.snapshots = make(map[string][]int64)
 	g.claims()
 	g.leaders()
 	for _, path := range g.Dirs() {
@@ -80,6 +84,13 @@ func (g *Recovery) beforeBoot() {
 			}
 		}
 		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)
+		g.r.Count(checker.Recoveries, 1)
+		if g.r.Monitor != nil {
+			p, _ := g.parse(path, func(name string) bool { return strings.HasSuffix(name, ".snapshot") })
+			for _, snapshot := range p.Snapshots {
+				g.snapshots[p.Name] = append(g.snapshots[p.Name], snapshot.Offset)
+			}
+		}
 	}
 }
 
@@ -131,13 +142,15 @@ func (g *Recovery) forgot(path string) bool {
 func (g *Recovery) afterLoad(dir string) {
 	for _, path := range g.Dirs() {
 		rec, ok := g.expected[path]
-		if !ok || Parent(path) != dir || g.forgot(path) {
+		if !ok || Parent(path) != dir || g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.DroppedWrites) {
 			continue
 		}
 		after := g.ParseLogs(path)
 		if rec.Corrupt != "" {
 			g.r.Verdict.Merge(rec.CheckUntouched(after))
-		} else if !g.s.Offline {
+		} else if g.s.Offline {
+			g.r.Excuse(checker.Recoveries, checker.OfflineReplica)
+		} else {
 			g.r.Verdict.Merge(rec.CheckTail(after))
 			g.r.Verdict.Merge(rec.CheckRecovered(after, g.s.Offline))
 		}
@@ -156,7 +169,7 @@ func (g *Recovery) AfterBoot() {
 	g.kept()
 	g.leaders()
 	for _, path := range g.Dirs() {
-		if rec, ok := g.expected[path]; ok && !g.forgot(path) {
+		if rec, ok := g.expected[path]; ok && !(g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.DroppedWrites)) {
 			g.r.Verdict.Merge(rec.CheckRecovered(g.ParseLogs(path), g.s.Offline))
 		}
 	}
@@ -184,5 +197,11 @@ func (g *Recovery) crashed(power, stopped bool) {
 	h, _, _, _ := g.Rec.Take()
 	for i, p := range h.Partitions {
 		g.Rec.Cut(history.Cut{At: at, Partition: i, Offset: ends[client.PartitionName(p)]})
+	}
+	for _, name := range g.r.ledger.Logs() {
+		// A log that commits only what is synced may lose nothing.
+		if synced := g.Rec.OffsetsSynced && g.Rec.TopicConfigs(topicOf(name))["flush.messages"] == ""; !synced {
+			g.r.ledger.Lost(name, ends[name], int64(at), 0)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/node/event"
 	"seedlog/node/meta"
@@ -33,7 +34,9 @@ func (g *Monitor) synced(name string, below int64) {
 	}
 	g.Replicas.Synced(p, below, g.Quorum.Unsettled(), func(node int32) bool {
 		s := g.r.nodes[node-1]
-		return s.Offline || s.Gone || s.DiskLostData() || g.durable(s, name, below)
+		return g.durable(s, name, below) ||
+			(s.Offline || s.Gone) && g.r.Excuse(checker.SyncedReplicas, checker.OfflineReplica) ||
+			s.Spoiled("/"+name) && g.r.Excuse(checker.SyncedReplicas, checker.DroppedWrites)
 	})
 }
 

@@ -97,7 +97,7 @@ func (g *Monitor) losses() {
 		if strings.HasPrefix(loss.Name, OffsetsTopic+"-") {
 			g.r.Rec.PowerLoss() // the coordinators may have forgotten
 		}
-		g.lossy = append(g.lossy, topicOf(loss.Name))
+		g.r.ledger.Lost(loss.Name, loss.Offset, int64(loss.At), loss.Epoch)
 		g.forgets(loss.Name)
 		at := history.Stamp(loss.At)
 		if i := g.r.Rec.Index(loss.Name); i >= 0 {
@@ -108,6 +108,3 @@ func (g *Monitor) losses() {
 		}
 	}
 }
-
-// MayHaveLost reports whether faults beyond the budget may have taken committed records of a topic.
-func (g *Monitor) MayHaveLost(topic string) bool { return slices.Contains(g.lossy, topic) }

@@ -1,13 +1,16 @@
 package oracle
 
-import "seedlog/checker/linear"
+import (
+	"seedlog/checker"
+	"seedlog/checker/linear"
+)
 
 // Linearization returns porcupine's HTML view of the first linearizability violation, or "".
 func (r *Oracle) Linearization() (string, error) {
 	for _, v := range r.Verdict.Violations {
 		if v.Invariant == "linearizable" {
 			h, topics, offsets, _ := r.Rec.Take()
-			return linear.Visualize(v.Where, topics, offsets, secondOpinion(h))
+			return linear.Visualize(v.Where, topics, linear.WithLosses(offsets, r.GroupLosses), secondOpinion(h, new(checker.Verdict)))
 		}
 	}
 	return "", nil

@@ -12,6 +12,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
+// Keys is the number of keys that transactions write.
+const Keys = 6
+
 // Producer runs a consume-transform-produce loop. Producers with the same TxnID fence each other.
 //
 // Version 1 of the protocol cannot tell a delayed request from one of the next transaction
@@ -58,12 +61,20 @@ func (p *Producer) CommitOne(t *task.T, c *Client) bool {
 	p.Client, p.Timeout, p.DuplicateOdds, p.CancelOdds = c, 10*time.Second, 0, 0
 	for range 5 {
 		p.id, p.epoch = -1, -1
-		x := p.History.Begin(p.TxnID)
-		if p.init(t) && p.write(t, x, p.Input) && p.end(t, x, true, p.Input) {
+		if !p.init(t) {
+			continue
+		}
+		if x := p.begin(); p.write(t, x, p.Input) && p.end(t, x, true, p.Input) {
 			return true
 		}
 	}
 	return false
+}
+
+func (p *Producer) begin() *transaction.Txn {
+	x := p.History.Begin(p.TxnID)
+	x.Producer, x.ProducerID, x.Epoch = p.Name, p.id, p.epoch
+	return x
 }
 
 // init gets a new epoch, as the same instance or as a new one.
@@ -94,7 +105,7 @@ func (p *Producer) succeeded(code int16) bool {
 
 // transact runs one transaction and reports whether the producer can go on without init.
 func (p *Producer) transact(t *task.T) bool {
-	x := p.History.Begin(p.TxnID)
+	x := p.begin()
 	first := pick(p.Client, p.Logs)
 	ok := p.write(t, x, first)
 	for steps := p.Rand.IntN(4); ok && steps > 0; steps-- {
@@ -154,7 +165,7 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	}
 	records, first := make([]client.Record, 1+p.Rand.IntN(3)), len(x.Writes)
 	for i := range records {
-		w := p.History.Write(x, to.String(), strconv.Itoa(p.Rand.IntN(6)))
+		w := p.History.Write(x, to.String(), strconv.Itoa(p.Rand.IntN(Keys)))
 		records[i] = client.Record{Timestamp: t.UnixMilli(), Key: []byte(w.Key), Value: []byte(w.Value)}
 	}
 	const transactional = 0x10
@@ -167,6 +178,7 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	}
 	resp, ok := p.send(t, to, req)
 	if ok {
+		p.History.Wrote(x)
 		p.sequences[to] += int32(len(records))
 		for i, w := range x.Writes[first:] {
 			w.Offset = resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].BaseOffset + int64(i)

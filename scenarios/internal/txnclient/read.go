@@ -35,6 +35,7 @@ func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (p
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = c.between(4, 18), 1, 1, int32(wait.Milliseconds())
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic.Name, TopicID: p.Topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	poll = transaction.Poll{Log: p.String(), From: from, Next: from, Invoke: c.History.Now()}
 	var resp kmsg.Response
 	code := kerr.NetworkException.Code
 	if c.oneIn(4) {
@@ -43,7 +44,6 @@ func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (p
 	if code != 0 {
 		resp, code = c.call(t, p, req)
 	}
-	poll = transaction.Poll{Log: p.String(), From: from, Next: from}
 	if code != 0 {
 		return poll, false
 	}
@@ -63,7 +63,7 @@ func (c *Client) readCommitted(poll *transaction.Poll, r *kmsg.FetchResponseTopi
 			aborting[a.ProducerID] = aborting[a.ProducerID] || begun
 			return begun
 		})
-		poll.Next = b.Last + 1
+		poll.Next, poll.LeaderEpoch = b.Last+1, b.Epoch
 		if m, ok := b.Marker(); ok && !m.Commit {
 			delete(aborting, b.ProducerID)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 )
@@ -56,6 +57,7 @@ func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 		// The controller authorizes these. It may be unreachable, or have lost its metadata disk.
 		expected = append(expected, kerr.RequestTimedOut, kerr.NotController, kerr.KafkaStorageError)
 	}
+	w.r.Count(checker.Authorization, 1)
 	if err := kerr.ErrorForCode(firstErrorCode(reflect.ValueOf(resp).Elem())); !slices.Contains(expected, err) {
 		w.r.Failf("authorization", addr, "the tenant's %s v%d returned the error %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}

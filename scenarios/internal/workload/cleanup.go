@@ -149,7 +149,7 @@ func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 	return topic
 }
 
-// nextPolicy draws the changeable part of a policy, permits it, and returns its settings.
+// nextPolicy draws the changeable part of a policy, notes it, and returns its settings.
 func (w *cleanup) nextPolicy(topic *client.Topic, x store.Policy) [][2]string {
 	name := []string{"compact", "compact", "compact,delete", "delete"}[w.rng.IntN(4)]
 	x.Compact, x.Delete, x.Exact = strings.Contains(name, "compact"), strings.Contains(name, "delete"), w.rng.IntN(2) == 0
@@ -194,6 +194,7 @@ func (w *cleanup) Check(r *harness.Run) {
 func (w *cleanup) Start(r *harness.Run) {
 	w.watch = r.WatchCleanup()
 	r.Observe(func(s *harness.Server, e event.Event) { w.watch.HandleEvent(s.Node, e) })
+	r.OnFact(func(s *harness.Server, fact any) { w.watch.HandleFact(s.Node, fact) })
 }
 
 // Verify implements harness.Check.

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/peer"
 	"seedlog/node/sasl"
@@ -134,9 +135,10 @@ func (w *credentials) tryLogin(t *task.T, e *client.Env, addr string) {
 func (w *credentials) login(t *task.T, e *client.Env, conn *client.Conn, addr string, index int) error {
 	change := w.changes[index]
 	lifetimeMs, err := conn.Login(t, w.mechanism, change.login(), t.Now().Add(e.RequestTimeout))
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	switch w.r.Count(checker.Authentication, 1); {
 	case change.deletion:
 		w.r.Failf("authentication", addr, "accepted a password that was never set")
 	case change.acknowledged && index < w.newest[addr]:

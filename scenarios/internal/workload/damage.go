@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
 	"seedlog/clock"
@@ -134,6 +135,7 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	}
 	site.Flaw = s.Disk.AddFlaw(path, at, content)
 	d.sites = append(d.sites, site)
+	d.r.Count(checker.DamagedBytes, 1)
 }
 
 // ascendingBatches returns the valid batches of a segment, and where they end. A crash can leave a

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -57,6 +58,7 @@ func (w *fetchSessions) Check(r *harness.Run) {
 			for until := t.Now().Add(sessionAgreesWithin); s.poll(t, e); t.Sleep(t.Now().Add(time.Second)) {
 				difference := s.compare(t, e)
 				if difference == "" {
+					e.Rec.Count(checker.FetchSessions, 1)
 					return
 				}
 				if t.Now() >= until {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/coord"
 	"seedlog/node/event"
@@ -58,8 +59,7 @@ func (w *mixedGroups) Setup(r *harness.Run, c *Clients) {
 	}
 	r.AddCheck(w)
 	w.group.ClassicPercent = []int{0, 30, 60, 85}[w.rng.IntN(4)]
-	w.group.Durable = func() bool { return r.Rec.PowerLosses() == 0 || r.Cluster == nil && r.Rec.OffsetsSynced }
-	w.committer.Topic, w.committer.Durable = w.group.Topics[0], w.group.Durable
+	w.committer.Topic = w.group.Topics[0]
 	add := func(text string, run func(*task.T, *client.Env)) {
 		e, tasks := r.Env(w.group.Session + 3*time.Second) // longer than a rebalance
 		c.Add(tasks, text, func(t *task.T) { run(t, &e) })
@@ -104,14 +104,9 @@ func (w *mixedGroups) Start(r *harness.Run) {
 }
 
 func (w *mixedGroups) Verify(r *harness.Run) {
-	if r.Cluster != nil && !w.group.Durable() {
-		return // a cluster's permitted loss may be noticed after clients have seen it
-	}
 	if w.group.Stuck != "" {
 		r.Failf("liveness", w.group.History.Group, "the group does not converge: %s", w.group.Stuck)
 	}
-	r.Verdict.Merge(w.group.History.Check())
-	for _, h := range w.committer.Histories {
-		r.Verdict.Merge(h.Check())
-	}
+	r.Verdict.Merge(w.group.Check(r.GroupLosses(w.group.History.Group)))
+	r.Verdict.Merge(w.committer.Check(func(group string) checker.Losses { return append(r.GroupLosses(group), r.TxnLosses(group)...) }))
 }

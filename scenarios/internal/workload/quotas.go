@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -80,7 +81,7 @@ func (w *quotas) exceed(t *task.T, e *client.Env, addr string) {
 		if err != nil {
 			return
 		}
-		if t.Now() < mutedUntil {
+		if w.r.Count(checker.Quotas, 1); t.Now() < mutedUntil {
 			w.r.Failf("quota", addr, "responded %v before the end of the throttle time", mutedUntil.Sub(t.Now()))
 		}
 		if throttledSince < sent {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 	"seedlog/node/coord"
@@ -30,6 +31,8 @@ type transactions struct {
 	stuck bool
 	// pending is what the final reader was still waiting for when its time ran out.
 	pending string
+	// blocked lists the checks that a hanging transaction kept the final reader from, once for each key.
+	blocked []checker.Check
 }
 
 func (w *transactions) Configure(r *harness.Run) {
@@ -146,6 +149,8 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 
 // Start implements harness.Check.
 func (w *transactions) Start(r *harness.Run) {
+	w.history.Clock, w.history.LogLosses = func() int64 { return int64(r.Rec.Stamp()) }, r.LossesOf
+	w.history.CoordinatorLosses = func(id string) (state, offsets checker.Losses) { return r.TxnLosses(id), r.GroupLosses(id) }
 	r.Observe(func(_ *harness.Server, e event.Event) {
 		if lost, ok := e.(peer.Lost); ok && lost.Client == "transaction markers" || isShardLoad(e) {
 			w.lostMarkers++

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
-	"seedlog/node/coord"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
@@ -32,7 +32,7 @@ func (w *transactions) Check(r *harness.Run) {
 		last.TxnID = "last" // a new id, so that it hides nothing that the others left open
 		w.stuck, w.pipelines = !last.CommitOne(t, c), append(w.pipelines, &last)
 		until := t.Now().Add(txnsEndWithin)
-		for w.pending = w.readFinal(t, r, c); w.pending != "" && t.Now() < until && !w.lostWrites(r); w.pending = w.readFinal(t, r, c) {
+		for w.pending = w.readFinal(t, r, c); w.pending != "" && t.Now() < until; w.pending = w.readFinal(t, r, c) {
 			t.Sleep(t.Now().Add(time.Second))
 		}
 	})
@@ -42,22 +42,34 @@ func (w *transactions) Check(r *harness.Run) {
 func (w *transactions) readFinal(t *task.T, r *harness.Run, c *txnclient.Client) (pending string) {
 	h := &w.history
 	h.States, h.Offsets, h.Tables = map[string]transaction.State{}, map[string]int64{}, map[string][]transaction.Record{}
+	w.blocked = nil
 	for _, p := range w.pipelines {
 		s, ok := c.Describe(t, p.TxnID)
 		if !ok || s.Name == "Ongoing" || strings.HasPrefix(s.Name, "Prepare") {
 			return fmt.Sprintf("%s is in state %q", p.TxnID, s.Name)
 		}
-		offset, ok := c.StableOffset(t, p.TxnID, p.Input, w.tables[0])
-		if !ok {
+		h.States[p.TxnID] = s
+		if offset, ok := c.StableOffset(t, p.TxnID, p.Input, w.tables[0]); ok {
+			h.Offsets[p.TxnID] = offset
+		} else if h.OffsetMayHang(p.TxnID) {
+			w.blocked = append(w.blocked, checker.TxnOffsets)
+		} else {
 			return p.TxnID + " has no stable offset"
 		}
-		h.States[p.TxnID], h.Offsets[p.TxnID] = s, offset
 	}
+partitions:
 	for _, p := range slices.Concat(w.logs, w.tables) {
 		var records []transaction.Record
 		for next, end := int64(0), longestReplica(r, p).LogEndOffset(); next < end; {
 			poll, _ := c.Poll(t, p, next, time.Second)
 			if poll.Next == next && poll.LastStable < end {
+				if w.hangs(r, p, poll.LastStable) {
+					w.blocked = append(w.blocked, checker.CommittedPolls)
+					if slices.Contains(w.tables, p) {
+						w.blocked = append(w.blocked, slices.Repeat([]checker.Check{checker.Tables}, txnclient.Keys)...)
+					}
+					continue partitions
+				}
 				return fmt.Sprintf("%v ends at %d and has last stable offset %d", p, end, poll.LastStable)
 			}
 			records, next = append(records, poll.Records...), max(poll.Next, next+1)
@@ -69,19 +81,21 @@ func (w *transactions) readFinal(t *task.T, r *harness.Run, c *txnclient.Client)
 	return ""
 }
 
-// lostWrites reports whether faults may have taken acknowledged writes of the logs that transactions
-// rest on. Nothing is promised then.
-func (w *transactions) lostWrites(r *harness.Run) bool {
-	if r.Cluster == nil {
-		return r.Rec.PowerLosses() > 0 && !r.Rec.OffsetsSynced || len(r.Servers[0].Disk.Damages()) > 0
-	}
-	return slices.ContainsFunc([]string{w.logs[0].Topic.Name, w.tables[0].Topic.Name, coord.Topic, coord.TxnTopic}, r.Monitor.MayHaveLost)
+// hangs reports whether the record at an offset belongs to a transaction that a loss may have left open.
+func (w *transactions) hangs(r *harness.Run, p txnclient.Partition, offset int64) (hangs bool) {
+	longestReplica(r, p).Batches(func(b *logfile.Batch) {
+		if records, _ := b.Records(); b.Base == offset && len(records) > 0 {
+			hangs = w.history.Excused(string(records[0].Value))
+		}
+	})
+	return hangs
 }
 
 // Verify implements harness.Check.
 func (w *transactions) Verify(r *harness.Run) {
-	if w.lostWrites(r) {
-		return
+	for _, c := range w.blocked {
+		r.Count(c, 1)
+		r.Excuse(c, checker.HangingTransaction)
 	}
 	r.World.Probe("txn-history-checked")
 	if w.stuck {

@@ -1,0 +1,113 @@
+package checker
+
+import (
+	"maps"
+	"slices"
+)
+
+// Loss is a permitted loss that took committed records from one log. Its times are event numbers.
+type Loss struct {
+	// Offset is where the log ended afterwards.
+	Offset int64
+	// First is when the first lost record was committed. All that was committed earlier is kept.
+	First int64
+	// At is when the loss could first be seen, and Last when the last lost record was committed, or
+	// At if that is later. A replaced leader may go on committing for a while.
+	At, Last int64
+	// Epoch is the first leader epoch after the loss, or 0 on a single broker.
+	Epoch int32
+}
+
+// Losses are the losses of one log, or of several.
+type Losses []Loss
+
+// Overlap reports whether something that lasted from one event to another may have written or read
+// lost records.
+func (ls Losses) Overlap(from, to int64) bool {
+	return slices.ContainsFunc(ls, func(l Loss) bool { return from <= l.Last && to >= l.First })
+}
+
+// Between reports whether what was known at one event may have been lost at a later one.
+func (ls Losses) Between(from, to int64) bool {
+	return slices.ContainsFunc(ls, func(l Loss) bool { return from <= l.Last && to >= l.At })
+}
+
+// Ledger works out what each permitted loss took, from the high watermarks that the replicas set.
+// A loss that took nothing committed excuses nothing. The zero value is empty.
+type Ledger struct{ logs map[string]*logLedger }
+
+type logLedger struct {
+	commits []commit
+	cuts    []cut
+}
+
+// commit is a rise of the high watermark, as far as no loss has taken it back.
+type commit struct {
+	offset, at int64
+	epoch      int32
+}
+
+// cut is a permitted loss. It took the committed records from Offset up to end, which may be none.
+type cut struct {
+	Loss
+	end int64
+}
+
+func (g *Ledger) log(name string) *logLedger {
+	if g.logs == nil {
+		g.logs = map[string]*logLedger{}
+	}
+	if g.logs[name] == nil {
+		g.logs[name] = new(logLedger)
+	}
+	return g.logs[name]
+}
+
+// Committed notes that a replica whose log has this latest leader epoch set its high watermark.
+func (g *Ledger) Committed(log string, epoch int32, highWatermark, at int64) {
+	l, c := g.log(log), commit{highWatermark, at, epoch}
+	for i := range l.cuts {
+		if epoch < l.cuts[i].Epoch {
+			l.cuts[i].take(&c)
+		}
+	}
+	if n := len(l.commits); n == 0 || c.offset > l.commits[n-1].offset || epoch > l.commits[n-1].epoch {
+		l.commits = append(l.commits, c)
+	}
+}
+
+// Lost notes that a log was permitted to end at an offset, at an event and before a leader epoch.
+func (g *Ledger) Lost(log string, offset, at int64, epoch int32) {
+	l, x := g.log(log), cut{Loss{Offset: offset, At: at, Last: at, Epoch: epoch}, offset}
+	for i := range l.commits {
+		if c := &l.commits[i]; c.at < at || c.epoch < epoch {
+			x.take(c)
+		}
+	}
+	l.cuts = append(l.cuts, x)
+}
+
+func (x *cut) take(c *commit) {
+	if c.offset > x.end {
+		if x.end == x.Offset {
+			x.First, x.At = c.at, max(x.At, c.at)
+		}
+		x.end, x.Last = c.offset, max(x.Last, c.at)
+	}
+	c.offset = min(c.offset, x.Offset)
+}
+
+// Logs lists the logs that have had a commit or a loss.
+func (g *Ledger) Logs() []string { return slices.Sorted(maps.Keys(g.logs)) }
+
+// Of returns the losses that took committed records from a log.
+func (g *Ledger) Of(log string) (losses Losses) {
+	if l := g.logs[log]; l != nil {
+		for _, x := range l.cuts {
+			if x.end > x.Offset {
+				losses = append(losses, x.Loss)
+			}
+		}
+	}
+	return losses
+}

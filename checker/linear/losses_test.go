@@ -1,0 +1,38 @@
+package linear
+
+import (
+	"testing"
+
+	"seedlog/checker"
+)
+
+func TestOffsetsAreJudgedAroundALoss(t *testing.T) {
+	commit := func(at, offset int64) OffsetOp {
+		return OffsetOp{Group: "g", Invoke: at, Return: at + 1, Commit: true, Offset: offset}
+	}
+	read := func(at, offset int64) OffsetOp {
+		return OffsetOp{Group: "g", Invoke: at, Return: at + 1, Offset: offset}
+	}
+	// Commits 1 and 2 are safe. Commit 3 is in the first window, and the second begins at 200.
+	losses := checker.Losses{{First: 25, At: 100, Last: 100}, {First: 200, At: 300, Last: 300}}
+	for name, c := range map[string]struct {
+		then []OffsetOp
+		ok   bool
+	}{
+		"kept":                        {[]OffsetOp{read(110, 3)}, true},
+		"lost":                        {[]OffsetOp{read(110, 2)}, true},
+		"too much lost":               {[]OffsetOp{read(110, 1)}, false},
+		"all lost":                    {[]OffsetOp{read(110, -1)}, false},
+		"lost before the loss":        {[]OffsetOp{read(50, 2)}, false},
+		"lost and back":               {[]OffsetOp{read(110, 2), read(120, 3)}, false},
+		"later commit lost":           {[]OffsetOp{commit(110, 4), read(120, 3)}, false},
+		"lost twice":                  {[]OffsetOp{commit(210, 4), read(310, 2)}, true},
+		"outside the second window":   {[]OffsetOp{commit(110, 4), read(310, 3)}, false},
+		"back to before a safe value": {[]OffsetOp{commit(110, 4), commit(210, 5), read(310, 2)}, false},
+	} {
+		ops := append([]OffsetOp{commit(10, 1), commit(20, 2), commit(30, 3)}, c.then...)
+		if v := CheckOffsets(WithLosses(ops, func(string) checker.Losses { return losses })); v.OK() != c.ok {
+			t.Errorf("%s: violations %v", name, v.Violations)
+		}
+	}
+}

@@ -1,0 +1,171 @@
+package store
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+)
+
+// Replica is one node's copy of a compacted partition, restored with its archive.
+type Replica struct {
+	Node int32
+	Log  *Partition
+	// Start is its log start offset.
+	Start int64
+	// Missed lists the tombstones and markers that were permitted to expire without reaching it.
+	Missed []int64
+}
+
+// view is what a read_committed consumer makes of a replica: the offset of each key's value, and the
+// producers whose transaction it would wait for.
+type view struct {
+	values map[string]int64
+	open   map[int64][]logfile.Record
+}
+
+// CompareViews is I1 for readers: however far each replica was compacted, all have the same value for
+// each key and the same open transactions. The checks of restored logs cannot see that, because they
+// put back what any replica has removed. losses are those of the partition.
+func CompareViews(replicas []Replica, losses checker.Losses) (v checker.Verdict) {
+	if len(replicas) < 2 {
+		return v
+	}
+	first, from, below := replicas[0], int64(0), commonEnd(replicas)
+	for _, r := range replicas {
+		from = max(from, r.Start)
+	}
+	views, keys, producers := make([]view, len(replicas)), map[string]bool{}, map[int64]bool{}
+	for i, r := range replicas {
+		views[i] = r.view(from, below)
+		for key := range views[i].values { //order: into a map
+			keys[key] = true
+		}
+		for id := range views[i].open { //order: into a map
+			producers[id] = true
+		}
+	}
+	x := findViewExcuses(replicas, below, losses)
+	v.Count(checker.Views, len(keys))
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
+		i := slices.IndexFunc(views, func(o view) bool { return o.offset(key) != views[0].offset(key) })
+		if why, ok := x.keys[key]; i >= 0 && !(ok && v.Excuse(checker.Views, why)) {
+			v.Failf("I1", first.Log.Name, "a reader finds key %q at offset %d on node %d and at offset %d on node %d (-1: deleted)",
+				key, views[0].offset(key), first.Node, views[i].offset(key), replicas[i].Node)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(producers)) {
+		i := slices.IndexFunc(views, func(o view) bool { return (o.open[id] == nil) != (views[0].open[id] == nil) })
+		if why, ok := x.producers[id]; i >= 0 && !(ok && v.Excuse(checker.Views, why)) {
+			v.Failf("I1", first.Log.Name, "the transaction of producer %d is open on only one of nodes %d and %d", id, first.Node, replicas[i].Node)
+		}
+	}
+	return v
+}
+
+func (w view) offset(key string) int64 {
+	if offset, ok := w.values[key]; ok {
+		return offset
+	}
+	return -1
+}
+
+// commonEnd is the offset below which all replicas had the same batches appended. What coordinators
+// write while their nodes stop may reach only some.
+func commonEnd(replicas []Replica) int64 {
+	end, epochs := int64(math.MaxInt64), map[int64]int32{}
+	for _, r := range replicas {
+		end = min(end, r.Log.LogEndOffset())
+		r.Log.Batches(func(b *logfile.Batch) {
+			if b.Last < r.Start {
+				return
+			}
+			if epoch, ok := epochs[b.Base]; ok && epoch != b.Epoch {
+				end = min(end, b.Base)
+			}
+			epochs[b.Base] = b.Epoch
+		})
+	}
+	return end
+}
+
+// view reads the stored records in [from, below).
+func (r Replica) view(from, below int64) view {
+	w, latest := view{map[string]int64{}, map[int64][]logfile.Record{}}, map[string]logfile.Record{}
+	apply := func(records []logfile.Record) {
+		for _, x := range records {
+			if x.Key != nil && x.Offset >= latest[string(x.Key)].Offset {
+				latest[string(x.Key)] = x
+			}
+		}
+	}
+	r.Log.Stored().Batches(func(b *logfile.Batch) {
+		records, _ := b.Records()
+		records = slices.DeleteFunc(records, func(x logfile.Record) bool { return x.Offset < from || x.Offset >= below })
+		switch m, marker := b.Marker(); {
+		case len(records) == 0:
+		case marker:
+			if m.Commit {
+				apply(w.open[b.ProducerID])
+			}
+			delete(w.open, b.ProducerID)
+		case b.IsTransactional():
+			w.open[b.ProducerID] = append(w.open[b.ProducerID], records...)
+		default:
+			apply(records)
+		}
+	})
+	for key, x := range latest { //order: into a map
+		if x.Value != nil {
+			w.values[key] = x.Offset
+		}
+	}
+	return w
+}
+
+// viewExcuses says why replicas may differ in a key or in a producer's transaction.
+type viewExcuses struct {
+	keys      map[string]checker.Exemption
+	producers map[int64]checker.Exemption
+}
+
+func findViewExcuses(replicas []Replica, below int64, losses checker.Losses) viewExcuses {
+	x := viewExcuses{map[string]checker.Exemption{}, map[int64]checker.Exemption{}}
+	for _, r := range replicas {
+		pending := map[int64][]logfile.Record{} // by producer, since its last marker
+		r.Log.Batches(func(b *logfile.Batch) {
+			records, _ := b.Records()
+			for _, record := range records {
+				affected := []logfile.Record{record}
+				if b.IsControl() {
+					affected = pending[b.ProducerID]
+				}
+				switch {
+				case slices.Contains(r.Missed, record.Offset):
+					x.add(b, affected, checker.MissedExpiry)
+				case record.Offset >= below:
+					x.add(b, affected, checker.ReplacedLeader)
+				case r.Log.archive.Removed(record.Offset) && slices.ContainsFunc(losses, func(l checker.Loss) bool { return l.Offset > record.Offset }):
+					x.add(b, affected, checker.LostRecords) // what replaced it may have been lost
+				}
+			}
+			if b.IsControl() {
+				delete(pending, b.ProducerID)
+			} else if b.IsTransactional() {
+				pending[b.ProducerID] = append(pending[b.ProducerID], records...)
+			}
+		})
+	}
+	return x
+}
+
+func (x viewExcuses) add(b *logfile.Batch, records []logfile.Record, why checker.Exemption) {
+	for _, r := range records {
+		x.keys[string(r.Key)] = why
+	}
+	if b.IsTransactional() {
+		x.producers[b.ProducerID] = why
+	}
+}

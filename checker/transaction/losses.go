@@ -1,0 +1,88 @@
+package transaction
+
+import (
+	"math"
+	"slices"
+
+	"seedlog/checker"
+)
+
+// Excused reports whether a permitted loss may have changed the outcome of the transaction that wrote
+// a value. That is so if the loss took records of its coordinator or of a partition that it wrote
+// to, and they were committed before the next transaction of its id had written anything. It is also
+// so while a coordinator that lost records hands out producer epochs for the second time.
+func (h *History) Excused(value string) bool { return h.spoiled(h.writers[value]) }
+
+// OffsetMayHang reports whether a permitted loss may have left an offset of a transactional id pending.
+func (h *History) OffsetMayHang(id string) bool {
+	return slices.ContainsFunc(h.txns, func(x *Txn) bool { return x.ID == id && h.offsetSpoiled(x) })
+}
+
+// offsetSpoiled reports whether the offset that x sent may or may not be committed, whatever its outcome.
+func (h *History) offsetSpoiled(x *Txn) bool {
+	_, offsets := h.coordinatorLosses(x.ID)
+	return x.Consumes && (h.spoiled(x) || h.overlaps(x, offsets))
+}
+
+func (h *History) spoiled(x *Txn) bool {
+	if x == nil {
+		return false
+	}
+	state, _ := h.coordinatorLosses(x.ID)
+	losses := slices.Clone(state)
+	for _, w := range x.Writes {
+		losses = append(losses, h.logLosses(w.Log)...)
+	}
+	return h.overlaps(x, losses) || slices.ContainsFunc(state, func(l checker.Loss) bool { return h.reusesEpoch(x, l) })
+}
+
+// overlaps reports whether records that were written for x may be among the lost ones. Its markers
+// may follow its last request, but precede the writes of the next transaction.
+func (h *History) overlaps(x *Txn, losses checker.Losses) bool {
+	if len(losses) == 0 {
+		return false
+	}
+	over := int64(math.MaxInt64)
+	for _, next := range h.txns[x.number+1:] {
+		if next.ID == x.ID && next.wrote > 0 {
+			over = min(over, next.wrote)
+		}
+	}
+	return losses.Overlap(x.began, over)
+}
+
+// reusesEpoch reports whether x began after a loss with an epoch that does not fence what came
+// before: an earlier transaction or its marker had it, or another producer has it too.
+func (h *History) reusesEpoch(x *Txn, loss checker.Loss) bool {
+	return x.began > loss.Last && slices.ContainsFunc(h.txns, func(o *Txn) bool {
+		return o.ID == x.ID && o.ProducerID == x.ProducerID &&
+			(o.began <= loss.Last && int(x.Epoch) <= int(o.Epoch)+1 || o.Epoch == x.Epoch && o.Producer != x.Producer)
+	})
+}
+
+func (h *History) logLosses(log string) checker.Losses {
+	if h.LogLosses == nil {
+		return nil
+	}
+	return h.LogLosses(log)
+}
+
+func (h *History) coordinatorLosses(id string) (state, offsets checker.Losses) {
+	if h.CoordinatorLosses == nil {
+		return nil, nil
+	}
+	return h.CoordinatorLosses(id)
+}
+
+// keptEnd returns the offset up to which the log that a poll read is still the final one. ok is false
+// if the poll cannot have seen a log that later lost records.
+func (h *History) keptEnd(p Poll) (end int64, ok bool) {
+	end = p.Next
+	for _, l := range h.logLosses(p.Log) {
+		// A follower may serve the old log until it hears of the new leader.
+		if p.Invoke <= l.Last || p.LeaderEpoch < l.Epoch {
+			end, ok = min(end, max(p.From, l.Offset)), true
+		}
+	}
+	return end, ok
+}

@@ -1,0 +1,82 @@
+package transaction
+
+import (
+	"testing"
+
+	"seedlog/checker"
+)
+
+func TestALossExcusesOnlyTheTransactionsInItsWindow(t *testing.T) {
+	// Six transactions of one id begin at events 10, 20, ... 60, with epochs 0 to 5. All are
+	// acknowledged. The lost records were committed from event 25 on, and lost at 35.
+	loss := checker.Losses{{Offset: 100, First: 25, At: 35, Last: 35}}
+	for name, c := range map[string]struct {
+		data, state, other checker.Losses
+		excused            [6]bool
+	}{
+		"no loss":           {},
+		"another partition": {other: loss},
+		"its partition":     {data: loss, excused: [6]bool{1: true, 2: true}},
+		"its coordinator":   {state: loss, excused: [6]bool{1: true, 2: true, 3: true}},
+	} {
+		for aborted, excused := range c.excused {
+			r, now := &run{data: Log{Name: "data"}}, int64(0)
+			r.Clock = func() int64 { return now }
+			r.LogLosses = func(log string) checker.Losses {
+				return map[string]checker.Losses{"data": c.data, "other": c.other}[log]
+			}
+			r.CoordinatorLosses = func(string) (state, offsets checker.Losses) { return c.state, nil }
+			for i := range c.excused {
+				now += 10
+				x := r.Begin("a")
+				x.Epoch = int16(i)
+				r.write(x)
+				r.Wrote(x)
+				if i == aborted {
+					r.end(x, 0, Committed)
+				} else {
+					r.end(x, 1, Committed)
+				}
+			}
+			if v := r.Check([]Log{r.data}, nil); v.OK() != excused {
+				t.Errorf("%s: transaction %d is aborted after its commit: violations %v", name, aborted, v.Violations)
+			}
+		}
+	}
+}
+
+func TestPollsAreJudgedBelowALossAndAfterIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		invoke int64
+		read   []int // of the kept record, the lost one and the one that took its offset
+		ok     bool
+	}{
+		"before":                  {25, []int{0, 1}, true},
+		"before, without a kept":  {25, []int{1}, false},
+		"after":                   {50, []int{0, 2}, true},
+		"after, with a lost one":  {50, []int{0, 1}, false},
+		"after, without a stored": {50, []int{0}, false},
+	} {
+		r, now := &run{data: Log{Name: "data"}}, int64(0)
+		r.Clock = func() int64 { return now }
+		r.LogLosses = func(string) checker.Losses { return checker.Losses{{Offset: 2, First: 22, At: 30, Last: 30}} }
+		var records []Record
+		for _, now = range []int64{10, 20, 40} {
+			if now == 40 {
+				r.data.Batches = r.data.Batches[:2]
+			}
+			x := r.Begin("a")
+			records = append(records, r.write(x))
+			r.Wrote(x)
+			r.end(x, 1, Committed)
+		}
+		p := Poll{Log: "data", Next: 4, LastStable: 4, HighWatermark: 4, Invoke: c.invoke}
+		for _, i := range c.read {
+			p.Records = append(p.Records, records[i])
+		}
+		r.Polled(p)
+		if v := r.Check([]Log{r.data}, nil); v.OK() != c.ok {
+			t.Errorf("%s: violations %v", name, v.Violations)
+		}
+	}
+}

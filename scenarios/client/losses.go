@@ -1,0 +1,74 @@
+package client
+
+import (
+	"math"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/checker/history"
+)
+
+// Now returns the latest event number.
+func (r *Recorder) Now() history.Stamp {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stamp
+}
+
+// LossesOfGroup returns the permitted losses of a group's log. Without GroupLosses, a power loss may
+// have taken anything that was not synced.
+func (r *Recorder) LossesOfGroup(group string) checker.Losses {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.lossesOfGroup(group)
+}
+
+func (r *Recorder) lossesOfGroup(group string) checker.Losses {
+	switch {
+	case r.GroupLosses != nil:
+		return r.GroupLosses(group)
+	case r.powerLosses > 0 && !r.OffsetsSynced:
+		return checker.Losses{{Last: math.MaxInt64 / 2}}
+	}
+	return nil
+}
+
+// excusable is a violation that a permitted loss may excuse. That is known only at the end: a client
+// may see the loss before the monitor does. excused is called with the recorder locked.
+type excusable struct {
+	violation checker.Violation
+	check     checker.Check
+	exemption checker.Exemption
+	excused   func() bool
+}
+
+func (r *Recorder) failUnless(e excusable, invariant, where, format string, args ...any) {
+	var v checker.Verdict
+	v.Failf(invariant, where, format, args...)
+	e.violation = v.Violations[0]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.excusable = append(r.excusable, e)
+}
+
+// Unless notes something that no broker may do unless a permitted loss ended the log below an offset.
+func (r *Recorder) Unless(log int, below int64, invariant, format string, args ...any) {
+	r.unlessCut(log, func(c history.Cut) bool { return c.Offset < below }, invariant, format, args...)
+}
+
+func (r *Recorder) unlessCut(log int, excuses func(history.Cut) bool, invariant, format string, args ...any) {
+	excused := func() bool {
+		return slices.ContainsFunc(r.h.Cuts, func(c history.Cut) bool { return c.Partition == log && excuses(c) })
+	}
+	r.mu.Lock()
+	name := r.Name(log)
+	r.mu.Unlock()
+	r.failUnless(excusable{check: checker.Polls, exemption: checker.LostRecords, excused: excused}, invariant, name, format, args...)
+}
+
+// unlessGroupLost notes something that no coordinator may do unless it has lost records since an event.
+func (r *Recorder) unlessGroupLost(group string, since history.Stamp, invariant, format string, args ...any) {
+	now := r.Stamp()
+	excused := func() bool { return r.lossesOfGroup(group).Between(int64(since), int64(now)) }
+	r.failUnless(excusable{check: checker.Generations, exemption: checker.LossWindow, excused: excused}, invariant, group, format, args...)
+}
