@@ -78,7 +78,7 @@ func (o *Options) expired(lastMs, after, upTo int64) bool {
 
 // checkSequences is I18: per producer and epoch sequences are contiguous, modulo their wrap,
 // and none repeats; the epoch of a producer never goes back. Where producer state may have
-// expired, or a leader knew of none, any first sequence is accepted again.
+// expired, or a leader knew of none, any epoch and first sequence are accepted again.
 func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 	type state struct {
 		id     int64
@@ -106,7 +106,7 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 		if i < 0 {
 			states = append(states, state{id: b.ProducerID})
 			i = len(states) - 1
-		} else if s := states[i]; b.ProducerEpoch < s.epoch {
+		} else if s := states[i]; b.ProducerEpoch < s.epoch && !o.forgot(v, &s.last, b, s.lastMs) {
 			v.Failf("I10", p.Name, "producer %d: epoch %d at offset %d follows epoch %d", b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
 		} else if b.ProducerEpoch == s.epoch && b.BaseSequence != s.next && !o.forgot(v, &s.last, b, s.lastMs) {
 			v.Failf("I18", p.Name, "producer %d epoch %d: sequence %d at offset %d, %d was next (after batch %d-%d)",
