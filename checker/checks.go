@@ -71,6 +71,14 @@ const (
 	DamagedBytes
 	ForeignFiles
 
+	// Times that the documentation promises.
+	ResponseTimes
+	GroupTimes
+	TransactionTimes
+	LogTimes
+	ClusterTimes
+	EarlyTimeouts
+
 	numChecks
 )
 
@@ -150,6 +158,13 @@ var checks = [numChecks]struct {
 	FetchSessions:        {"fetch-sessions", AllRuns, "sessions at the end"},
 	DamagedBytes:         {"damaged-bytes", AllRuns, "damaged ranges"},
 	ForeignFiles:         {"foreign-files", AllRuns, "files"},
+
+	ResponseTimes:    {"response-times", AllRuns, "waiting requests and idle connections"},
+	GroupTimes:       {"group-times", AllRuns, "timers"},
+	TransactionTimes: {"transaction-times", AllRuns, "timers"},
+	LogTimes:         {"log-times", AllRuns, "timers"},
+	ClusterTimes:     {"cluster-times", ClusterRuns, "failovers and elections"},
+	EarlyTimeouts:    {"early-timeouts", AllRuns, "timeouts"},
 }
 
 // Checks lists all checks.

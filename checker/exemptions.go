@@ -12,6 +12,7 @@ const (
 	DeposedController
 	TruncatedIntoHole
 	LoadingCoordinator
+	ClosingReplica
 	LostRecords
 	LossWindow
 	LeaderOnlyAck
@@ -68,6 +69,8 @@ var exemptions = [numExemptions]struct {
 		"Until it learns of its successor, a controller answers requests that change nothing from its last committed metadata."},
 	TruncatedIntoHole: {"truncated-into-hole", OneRange,
 		"A follower that is truncated to an offset that compaction removed ends at its last batch before that offset."},
+	ClosingReplica: {"closing-replica", TimeWindow,
+		"A stopping broker writes its staged batches when it closes a log, even if it has read of a later epoch since it closed the replica."},
 	LoadingCoordinator: {"loading-coordinator", TimeWindow,
 		"As in Kafka, a group coordinator accepts every Heartbeat while it loads."},
 	LostRecords: {"lost-records", OneRange,

@@ -68,6 +68,8 @@ var statements = map[string]string{
 	"unexpected-record":     "Every stored record was sent to that partition with that content.",
 	"unseen":                "Every stored record can be consumed.",
 	"liveness":              "The cluster makes progress once all faults are healed.",
+	"late":                  "In a calm period, a node acts within the time that the documentation gives.",
+	"early":                 "No timeout ends before its time.",
 	"clean-stop":            "A clean shutdown succeeds and leaks no task, file or memory.",
 	"codes":                 "A response has the error code that Kafka returns.",
 	"linearizable":          "Each operation takes effect at one instant between its request and its response.",

@@ -37,6 +37,15 @@ type File struct {
 	n *inode
 }
 
+// File returns the file that has a name now, and false if there is none.
+func (d *Disk) File(name string) (File, bool) {
+	n := d.resolve(name)
+	return File{d, n}, n != nil && !n.isDir
+}
+
+// Unsynced reports whether the file has changed since it was last synced.
+func (f File) Unsynced() bool { return f.n.unsynced() }
+
 // Path returns the current name of the file, or "" if it has none. It tries likely first.
 func (f File) Path(likely string) (path string) {
 	if f.d.resolve(likely) == f.n {

@@ -1,17 +1,23 @@
 package check
 
 import (
+	"seedlog/scenarios/internal/deadline"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/ledger"
 	"seedlog/scenarios/internal/promise"
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// promises checks acknowledgements and state transitions at the moment they are made.
+// promises checks acknowledgements and state transitions at the moment they are made, and the
+// times that the documentation promises.
 type promises struct{}
 
 func (promises) Start(r *harness.Run) {
-	promise.Watch(r, ledger.New(r), wiretap.New(r.World))
+	l, tap := ledger.New(r), wiretap.New(r.World)
+	promise.Watch(r, l, tap)
+	deadline.Watch(r, l, tap)
 }
+
+func (promises) Drill(r *harness.Run) { deadline.Drill(r) }
 
 func (promises) Verify(*harness.Run) {}

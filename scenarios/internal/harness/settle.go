@@ -37,6 +37,9 @@ func (r *Run) WatchReady() {
 	}
 }
 
+// Driller is a Check that acts on the nodes after the workloads' checks, while they still serve.
+type Driller interface{ Drill(r *Run) }
+
 // Settle ends a run: it heals all faults, requires progress, stops the nodes and verifies the
 // checks. done reports whether the clients have finished. After that, online is called while the
 // nodes still serve.
@@ -52,6 +55,11 @@ func (r *Run) Settle(done func() bool, online func()) {
 		return
 	}
 	online()
+	for _, c := range r.checks {
+		if c, ok := c.(Driller); ok {
+			c.Drill(r)
+		}
+	}
 	var ok bool
 	if r.FinalReader, ok = r.readAll(); !ok {
 		return

@@ -26,6 +26,8 @@ type Log struct {
 	Start int64
 	// Deleted is set once the topic's deletion is committed.
 	Deleted bool
+	// FlushMs and FileDeleteDelayMs are the largest values that these settings have had.
+	FlushMs, FileDeleteDelayMs int64
 
 	rules    []Rule
 	byEnd    map[int64][]*Batch
@@ -122,6 +124,14 @@ func (l *Log) Tips(node int32, since uint64) []Tip {
 	return tips[max(0, n-1):]
 }
 
+// Tip returns the end of a node's log when it last led.
+func (l *Log) Tip(node int32) Tip {
+	if tips := l.replica(node).tips; len(tips) > 0 {
+		return tips[len(tips)-1]
+	}
+	return Tip{}
+}
+
 // EndingAt returns the batches whose last offset is end-1.
 func (l *Log) EndingAt(end int64) []*Batch { return l.byEnd[end] }
 
@@ -201,7 +211,7 @@ func (b *Batch) DurableOn(node int32) bool {
 	unknown := func(x *Batch) bool { return x != nil && !x.durable.has(node) && x.Last >= x.Log.Start }
 	for x := b; unknown(x); x = x.Prev {
 		// An earlier batch may have been lost, and then compacted away before the node fetched again.
-		if x.written.has(node) && !x.synced.has(node) && (x == b || b.Log.replica(node).files[x].holds(x)) {
+		if x == b && x.written.has(node) && !x.synced.has(node) || x.Unsynced(node) {
 			return false
 		}
 	}
@@ -209,6 +219,11 @@ func (b *Batch) DurableOn(node int32) bool {
 		x.durable.add(node)
 	}
 	return true
+}
+
+// Unsynced reports whether a node's files have the batch, and the node has never synced it.
+func (b *Batch) Unsynced(node int32) bool {
+	return b.written.has(node) && !b.synced.has(node) && b.Log.replica(node).files[b].holds(b)
 }
 
 // SyncedOn reports whether a node has synced the batch itself.

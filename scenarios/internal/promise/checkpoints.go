@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"seedlog/checker"
+	"seedlog/checker/cluster"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/ledger"
@@ -15,6 +16,13 @@ import (
 // watchCheckpoints checks the promises that a process makes to the next one on its machine.
 func (w *watcher) watchCheckpoints() {
 	w.l.OnRename(func(s *harness.Server, path string) {
+		if f, ok := s.Disk.File(path); ok && !strings.Contains(oracle.Base(path), ".deleted") {
+			w.judge(checker.Checkpoints, "I16", s, path, unless(!f.Unsynced(), "the file gets its name before it is synced"))
+		}
+		if end, _, ok := cluster.SnapshotID(oracle.Base(path)); ok {
+			w.judge(checker.Checkpoints, "I35", s, path, w.metadataCommitted("the end of the snapshot", end))
+			w.snapshots[s] = max(w.snapshots[s], end)
+		}
 		switch oracle.Base(path) {
 		case "recovery-point-offset-checkpoint":
 			w.eachEntry(s, path, "I15", func(log *ledger.Log, offset int64) error { return syncedTo(s, log, offset) })
@@ -22,6 +30,7 @@ func (w *watcher) watchCheckpoints() {
 			w.eachEntry(s, path, "I7", (*ledger.Log).CommittedTo)
 		case ".kafka_cleanshutdown":
 			w.judge(checker.Checkpoints, "I15", s, path, allDurable(s, oracle.Parent(path)))
+			w.noteCleanShutdown(s, path)
 		}
 	})
 	w.l.OnStart(func(s *harness.Server, log *ledger.Log, folder string, offset int64) {
@@ -95,12 +104,17 @@ func allDurable(s *harness.Server, dir string) error {
 			continue
 		}
 		for _, f := range s.Disk.List(folder) {
-			if path := folder + "/" + f.Name; strings.HasSuffix(f.Name, ".log") && s.Disk.DurableEnd(path) < f.Size {
+			if path := folder + "/" + f.Name; isSegmentFile(f.Name) && s.Disk.DurableEnd(path) < f.Size {
 				return fmt.Errorf("only %d of the %d bytes of %s are durable", s.Disk.DurableEnd(path), f.Size, path)
 			}
 		}
 	}
 	return nil
+}
+
+// isSegmentFile reports whether a file is a segment or one of its indexes.
+func isSegmentFile(name string) bool {
+	return strings.HasSuffix(name, ".log") || strings.HasSuffix(name, "index")
 }
 
 // epochStored checks that a leader epoch is durable before its first batch is written.

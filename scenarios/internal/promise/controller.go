@@ -20,6 +20,8 @@ type controllerState struct {
 	// attempts holds when the current request of each line was first sent. A repetition gets the
 	// response to the first attempt.
 	attempts map[string]attempt
+	// clean holds the broker epochs that a clean-shutdown marker has named.
+	clean map[int64]bool
 }
 
 type attempt struct {
@@ -28,7 +30,8 @@ type attempt struct {
 }
 
 func (w *watcher) watchController(tap *wiretap.Tap) {
-	w.controller.attempts = map[string]attempt{}
+	w.controller = controllerState{attempts: map[string]attempt{}, clean: map[int64]bool{}}
+	w.l.OnMetadata(w.checkBrokers)
 	tap.OnRequest(func(x *wiretap.Exchange) {
 		a, ok := control.ParseAttempt(x.ClientID)
 		if first, known := w.controller.attempts[a.Line]; known && first.number == a.Number {

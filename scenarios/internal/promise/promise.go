@@ -27,11 +27,13 @@ type watcher struct {
 	controller   controllerState
 	groups       groupState
 	transactions transactionState
+	// snapshots holds the end of the newest metadata snapshot that each node has had.
+	snapshots map[*harness.Server]int64
 }
 
 // Watch starts all checks in a run that has no nodes yet.
 func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
-	w := &watcher{r: r, l: l}
+	w := &watcher{r: r, l: l, snapshots: map[*harness.Server]int64{}}
 	w.watchReplicas()
 	w.watchCheckpoints()
 	w.watchQuorum()

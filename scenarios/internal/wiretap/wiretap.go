@@ -22,11 +22,13 @@ type Exchange struct {
 	ClientID                 string
 	Request                  kmsg.Request
 	Response                 kmsg.Response
+	// Size is that of the request, in bytes.
+	Size int
 	// Asked is the number of trace events when the request began to be sent.
 	Asked uint64
-	// Due is when the request was complete and all earlier responses were sent. Answered is when its
-	// own response began.
-	Due, Answered clock.Instant
+	// Sent is when the request was complete, and Due when all earlier responses were sent too. Answered
+	// is when its own response began.
+	Sent, Due, Answered clock.Instant
 	// Previous is the last response on the connection before Due, or nil.
 	Previous kmsg.Response
 
@@ -118,8 +120,8 @@ func (t *Tap) request(c *connection, w simnet.Write, frame []byte) {
 	r := kbin.Reader{Src: frame}
 	req, version := kmsg.RequestForKey(r.Int16()), r.Int16()
 	x := &Exchange{
-		Conn: w.Conn, Client: w.From, Server: w.To, Listener: w.Listener, correlation: r.Int32(),
-		Asked: c.requests.began, Due: t.world.Now(), Previous: c.previous,
+		Conn: w.Conn, Client: w.From, Server: w.To, Listener: w.Listener, correlation: r.Int32(), Size: len(frame),
+		Asked: c.requests.began, Sent: t.world.Now(), Due: t.world.Now(), Previous: c.previous,
 	}
 	if id := r.NullableString(); id != nil {
 		x.ClientID = *id

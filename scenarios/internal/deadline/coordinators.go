@@ -1,0 +1,256 @@
+package deadline
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/coordinator"
+	"seedlog/node/coord"
+	"seedlog/node/event"
+	"seedlog/node/group"
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/wiretap"
+)
+
+// coordinatorState is what the bounds of the coordinators remember.
+type coordinatorState struct {
+	shards []*shard
+	// contacts holds what each member has sent. The member "" counts the joins and migrations of its group.
+	contacts map[member]*contact
+	// joins holds the longest timeouts in any JoinGroup of a group.
+	joins map[string]timeouts
+	// initialized holds the transactional ids that a producer has been given.
+	initialized map[string]bool
+}
+
+// shard is a loaded partition of a coordinator.
+type shard struct {
+	server *harness.Server
+	boots  int
+	log    *ledger.Log
+	epoch  int32
+	// removed holds the classic members that are gone and may still be in the group's record.
+	removed map[member]bool
+}
+
+func (s *shard) String() string { return s.log.String() }
+
+type member struct{ group, id string }
+
+type contact struct{ requests, responses, migrations int }
+
+type timeouts struct{ sessionMs, rebalanceMs int32 }
+
+func (w *watcher) watchCoordinators(tap *wiretap.Tap) {
+	c := &w.coordinators
+	*c = coordinatorState{contacts: map[member]*contact{}, joins: map[string]timeouts{}, initialized: map[string]bool{}}
+	w.r.Observe(w.observeShards)
+	tap.OnRequest(func(x *wiretap.Exchange) {
+		if req, ok := x.Request.(*kmsg.JoinGroupRequest); ok {
+			old := c.joins[req.Group]
+			c.joins[req.Group] = timeouts{max(old.sessionMs, req.SessionTimeoutMillis), max(old.rebalanceMs, req.RebalanceTimeoutMillis, req.SessionTimeoutMillis)}
+			c.contact(member{req.Group, ""}).requests++
+		}
+		if m, ok := senderOf(x.Request); ok {
+			c.contact(m).requests++
+		}
+	})
+	tap.OnResponse(func(x *wiretap.Exchange) {
+		if m, ok := senderOf(x.Request); ok {
+			c.contact(m).responses++
+		}
+		if req, ok := x.Request.(*kmsg.InitProducerIDRequest); ok && req.TransactionalID != nil && x.Response.(*kmsg.InitProducerIDResponse).ErrorCode == 0 {
+			c.initialized[*req.TransactionalID] = true
+		}
+	})
+}
+
+func (c *coordinatorState) contact(m member) *contact {
+	if c.contacts[m] == nil {
+		c.contacts[m] = new(contact)
+	}
+	return c.contacts[m]
+}
+
+// senderOf returns the member whose session a request may renew.
+func senderOf(req kmsg.Request) (m member, ok bool) {
+	switch req := req.(type) {
+	case *kmsg.JoinGroupRequest:
+		m = member{req.Group, req.MemberID}
+	case *kmsg.SyncGroupRequest:
+		m = member{req.Group, req.MemberID}
+	case *kmsg.HeartbeatRequest:
+		m = member{req.Group, req.MemberID}
+	case *kmsg.OffsetCommitRequest:
+		m = member{req.Group, req.MemberID}
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		m = member{req.Group, req.MemberID}
+	}
+	return m, m.id != ""
+}
+
+func (w *watcher) observeShards(s *harness.Server, e event.Event) {
+	c, topic := &w.coordinators, coord.Topic
+	if wrapped, ok := e.(coord.TxnShardEvent); ok {
+		e, topic = wrapped.Event, coord.TxnTopic
+	}
+	switch e := e.(type) {
+	case coord.ShardLoaded:
+		if log, _ := w.l.On(s, topic, e.Partition); log != nil {
+			c.shards = append(c.shards, &shard{s, s.Boots, log, e.Epoch, map[member]bool{}})
+		}
+	case coord.ShardEnded:
+		c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool {
+			return x.server == s && x.log.Topic == topic && x.log.Index == e.Partition && x.epoch == e.Epoch
+		})
+	case group.MemberRemoved:
+		c.markRemoved(s, member{e.Group, e.Member})
+	case group.Migrated: // as in Kafka, all sessions start again
+		c.contact(member{e.Group, ""}).migrations++
+	case group.MemberFenced:
+		c.markRemoved(s, member{e.Group, e.Old})
+	}
+}
+
+func (c *coordinatorState) markRemoved(s *harness.Server, m member) {
+	for _, x := range c.shards {
+		if x.server == s {
+			x.removed[m] = true
+		}
+	}
+}
+
+func (w *watcher) pollCoordinators() {
+	c := &w.coordinators
+	c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool { return x.boots != x.server.Boots })
+	for _, x := range c.shards {
+		p := x.log.Terms[len(x.log.Terms)-1]
+		if p.LeaderEpoch != x.epoch || len(p.ISR) < len(p.Replicas) {
+			continue // its records may have to wait for a replica
+		}
+		stored := x.log.Tip(x.server.ID).Stored()
+		for _, id := range slices.Sorted(maps.Keys(stored.Transactions)) {
+			w.pollTransaction(x, id, stored.Transactions[id])
+		}
+		for _, id := range slices.Sorted(maps.Keys(stored.Groups)) {
+			w.pollMembers(x, id, stored.Groups[id])
+			w.pollOffsets(x, id, stored.Groups[id])
+		}
+	}
+}
+
+// about is the subject of a coordinator's duty.
+type about struct {
+	*shard
+	id    string
+	state any
+}
+
+func (a about) String() string { return fmt.Sprintf("%s on %v, %+v", a.id, a.shard, a.state) }
+
+func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transaction) {
+	d := duty{check: checker.TransactionTimes, server: x.server, subject: about{x, id, t}}
+	switch {
+	case t.Ongoing():
+		d.what, d.subject = "the abort of an open transaction", about{x, id, [2]int64{int64(t.ProducerEpoch), t.StartTimestamp}}
+		w.owes(d, "I21", millis(t.TimeoutMillis))
+	case t.Prepared() && !slices.ContainsFunc(t.Partitions, w.degraded):
+		d.what = "the completion of a decided transaction"
+		w.owes(d, "I21", time.Second)
+	case !t.Prepared() && w.coordinators.initialized[id]:
+		d.what = "the expiry of a transactional id"
+		w.owes(d, "late", millis(x.server.Config.TxnIDExpirationMs))
+	}
+}
+
+// degraded reports whether a partition may be unable to commit.
+func (w *watcher) degraded(name coordinator.Partition) bool {
+	p := w.l.Metadata.Latest().Topic(name.Topic).Partition(name.Index)
+	return p != nil && (p.Leader < 0 || len(p.ISR) < len(p.Replicas))
+}
+
+func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
+	c := &w.coordinators
+	joins := c.joins[id]
+	silent := func(memberID string, session time.Duration) {
+		m := member{id, memberID}
+		seen := *c.contact(m)
+		if seen.migrations = c.contact(member{id, ""}).migrations; seen.responses < seen.requests || seen.requests == 0 {
+			session += 2 * millis(joins.rebalanceMs) // a session does not run while a request waits for a rebalance
+		}
+		if !x.removed[m] {
+			w.owes(duty{checker.GroupTimes, x.server, "the removal of a silent member", about{x, memberID, seen}}, "late", session)
+		}
+	}
+	for i := 0; g.Classic != nil && i < len(g.Classic.Members); i++ {
+		silent(g.Classic.Members[i].MemberID, millis(joins.sessionMs))
+	}
+	if len(g.Members) == 0 || len(w.l.Metadata.Latest().Config(meta.GroupResource, id)) > 0 {
+		return
+	}
+	for _, memberID := range slices.Sorted(maps.Keys(g.Members)) {
+		silent(memberID, millis(max(joins.sessionMs, x.server.Config.ConsumerGroups.SessionTimeoutMs)))
+		if m := g.Members[memberID]; len(m.Revoking) > 0 && !x.removed[member{id, memberID}] {
+			d := duty{checker.GroupTimes, x.server, "the removal of a member that does not revoke", about{x, memberID, fmt.Sprint(m.Epoch, m.Revoking)}}
+			w.owes(d, "late", millis(m.RebalanceTimeoutMs))
+		}
+	}
+}
+
+// pollOffsets watches the offsets with an expiry time of their own. No run lasts for the usual retention.
+func (w *watcher) pollOffsets(x *shard, id string, g coordinator.Group) {
+	if g.Size() > 0 {
+		return
+	}
+	oldest := int64(-1)
+	for p, o := range g.Offsets { //order: a minimum
+		if o.Version == 1 && o.ExpireTimestamp >= 0 && o.ExpireTimestamp < x.server.UnixMilli() && !g.IsPending(p) && (oldest < 0 || o.Record < oldest) {
+			oldest = o.Record
+		}
+	}
+	if c := &w.coordinators; oldest >= 0 {
+		state := [3]int64{oldest, x.server.JumpedMs(), int64(c.contact(member{id, ""}).requests)}
+		joining := millis(c.joins[id].rebalanceMs) // members that no record has yet keep the offsets
+		w.owes(duty{checker.GroupTimes, x.server, "the expiry of an offset", about{x, id, state}}, "late", millis(x.server.Config.OffsetsRetentionCheckMs)+joining)
+	}
+}
+
+// ownBufferBytes is the size up to which a request never waits for memory.
+const ownBufferBytes = 4 << 10
+
+// responded bounds the requests that wait on purpose. Before the faults end, a node may also wait for
+// a quota or a slow client.
+func (w *watcher) responded(x *wiretap.Exchange) {
+	s := w.r.ServerNamed(x.Server)
+	if !w.r.Stopping || x.Due < w.calmSince || x.Previous == nil || x.Size > ownBufferBytes || s == nil {
+		return
+	}
+	var limit time.Duration
+	switch req := x.Request.(type) {
+	case *kmsg.FetchRequest:
+		limit = millis(max(0, req.MaxWaitMillis))
+	case *kmsg.JoinGroupRequest:
+		limit = 2*millis(w.coordinators.joins[req.Group].rebalanceMs) + millis(s.Config.GroupInitialRebalanceDelayMs)
+	default:
+		return
+	}
+	w.r.Verdict.Count(checker.ResponseTimes, 1)
+	if took := x.Answered.Sub(x.Due); took-slack > limit+throttle(x.Previous)+throttle(x.Response) && quiet(w.r) {
+		w.r.Rec.Failf("I30", s.Name, "%s of %s takes %v in a calm period, and may wait for %v", kmsg.NameForKey(x.Request.Key()), x.Client, took, limit)
+	}
+}
+
+func throttle(resp kmsg.Response) time.Duration {
+	if t, ok := resp.(kmsg.ThrottleResponse); ok {
+		ms, _ := t.Throttle()
+		return millis(ms)
+	}
+	return 0
+}

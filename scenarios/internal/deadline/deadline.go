@@ -1,0 +1,134 @@
+// Package deadline checks the times that the documentation promises. docs/promises.md lists them.
+//
+// Faults may delay anything, so upper bounds apply only in calm periods. No fault makes a timer fire
+// early, so lower bounds always apply.
+package deadline
+
+import (
+	"slices"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/clock"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/wiretap"
+	"seedlog/sim/simdisk"
+)
+
+const (
+	pollEvery = 200 * time.Millisecond
+	// slack is added to every upper bound, for disk calls, round trips and short back-offs.
+	slack = 1500 * time.Millisecond
+)
+
+// watcher looks at what the nodes owe, and fails the run if something stays owed for too long.
+type watcher struct {
+	r *harness.Run
+	l *ledger.Ledger
+
+	// calmSince is when the current calm period began, or clock.Never.
+	calmSince clock.Instant
+	// heldUntil is when the tasks that the scheduler holds back will all have run.
+	heldUntil  clock.Instant
+	diskFaults int64
+	duties     map[duty]*owed
+	round      int
+
+	coordinators coordinatorState
+	logs         logState
+}
+
+// duty is something that a node must do in time. A change of any field makes it a new duty.
+type duty struct {
+	check   checker.Check
+	server  *harness.Server
+	what    string
+	subject any
+}
+
+type owed struct {
+	since clock.Instant
+	round int // in which it was last seen
+}
+
+func newWatcher(r *harness.Run, l *ledger.Ledger) *watcher {
+	return &watcher{r: r, l: l, calmSince: clock.Never, duties: map[duty]*owed{}}
+}
+
+// Watch starts all checks in a run that has no nodes yet.
+func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
+	w := newWatcher(r, l)
+	w.watchCoordinators(tap)
+	w.watchLogs()
+	w.watchEarly(tap)
+	tap.OnResponse(w.responded)
+	var poll func()
+	poll = func() {
+		w.poll()
+		r.World.Sched.At(r.World.Now().Add(pollEvery), poll)
+	}
+	poll()
+}
+
+func (w *watcher) poll() {
+	if !w.calm() {
+		w.calmSince = clock.Never
+		clear(w.duties)
+		return
+	}
+	w.calmSince = min(w.calmSince, w.r.World.Now())
+	w.round++
+	w.pollCoordinators()
+	w.pollLogs()
+	w.pollController()
+	for d, o := range w.duties { //order: each is counted or not
+		if o.round < w.round {
+			w.r.Verdict.Count(d.check, 1)
+			delete(w.duties, d)
+		}
+	}
+}
+
+// calm reports whether nothing is delaying the nodes. Under faults, only a single broker is ever calm.
+func (w *watcher) calm() bool {
+	r, now := w.r, w.r.World.Now()
+	if c := r.World.Sched.Config(); !r.Stopping && (r.Cluster != nil || !r.Prompt) {
+		w.heldUntil = now.Add(pollEvery + max(time.Second, time.Duration(c.HoldMaxNs)))
+		return false
+	}
+	before := w.diskFaults
+	w.diskFaults = 0
+	for _, s := range r.Servers {
+		for _, f := range simdisk.AllFaults() {
+			w.diskFaults += s.Disk.Count(f).Fired
+		}
+	}
+	return now >= w.heldUntil && w.diskFaults == before && quiet(r)
+}
+
+// quiet reports whether all nodes serve and no fault is affecting them or the network.
+func quiet(r *harness.Run) bool {
+	troubled := func(s *harness.Server) bool {
+		return !s.Gone && (!s.Ready() || s.Stopping() || s.Paused() || s.Offline || s.SpaceLimited || s.Disk.Delayed())
+	}
+	return len(r.Servers) > 0 && !slices.ContainsFunc(r.Servers, troubled) && r.World.Net.Quiet(pollEvery/2)
+}
+
+// owes notes that a duty is still open, and fails the run if it has been for longer than limit.
+func (w *watcher) owes(d duty, invariant string, limit time.Duration) {
+	o, now := w.duties[d], w.r.World.Now()
+	if o == nil {
+		o = &owed{since: now}
+		w.duties[d] = o
+	}
+	o.round = w.round
+	if waited := now.Sub(o.since); waited-slack > limit && !w.r.Rec.Failed() {
+		w.r.Rec.Failf(invariant, d.server.Name, "%s is overdue: %v have passed in a calm period, and the limit is %v: %v", d.what, waited, limit, d.subject)
+	}
+}
+
+// millis converts a setting. Values that no run reaches become a year.
+func millis[N int32 | int64](ms N) time.Duration {
+	return time.Duration(min(int64(ms), 365*24*3600*1000)) * time.Millisecond
+}

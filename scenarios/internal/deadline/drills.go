@@ -1,0 +1,222 @@
+package deadline
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/cluster"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+const (
+	// settleTime outlasts held tasks and the longest pause of a controller that dials a broker.
+	settleTime = 6 * time.Second
+	// detectionSlack is added to the time in which a failure must be noticed.
+	detectionSlack = 300 * time.Millisecond
+)
+
+// Drill causes one failure among nodes that are otherwise calm, and bounds their reaction. It takes
+// part in some runs, after the faults have ended. It leaves the nodes serving and in sync.
+func Drill(r *harness.Run) {
+	d := drill{r, r.Rand("drill")}
+	switch {
+	case r.Aborted():
+	case r.Cluster == nil:
+		if d.drawn(3) && d.settle() {
+			d.idleConnection()
+		}
+	case len(r.Servers) < 3:
+	case d.drawn(8):
+		d.failover()
+	case d.drawn(16) && d.settle():
+		d.laggingFollower()
+	}
+}
+
+type drill struct {
+	*harness.Run
+	rng *rand.Rand
+}
+
+// drawn is true in one of so many runs, unless the run was shrunk to do without the drill.
+func (d drill) drawn(odds int) bool {
+	return d.rng.IntN(odds) == 0 && d.Gate(harness.FaultPart, "drill").Pass()
+}
+
+// settle lets time pass, and reports whether all is calm and in sync then.
+func (d drill) settle() bool {
+	d.World.Run(d.Aborted, settleTime)
+	return !d.Aborted() && quiet(d.Run) && (d.Cluster == nil || len(d.Cluster.UnderReplicated()) == 0)
+}
+
+// within requires that done becomes true in time.
+func (d drill) within(check checker.Check, invariant, what string, limit time.Duration, done func() bool) bool {
+	next := d.World.Now()
+	met := d.World.Run(func() bool {
+		if d.World.Now() < next {
+			return false
+		}
+		next = d.World.Now().Add(20 * time.Millisecond)
+		return d.Aborted() || done()
+	}, limit) || done()
+	d.Verdict.Count(check, 1)
+	if !met && !d.Aborted() {
+		d.Rec.Failf(invariant, what, "not within %v in a calm period", limit)
+	}
+	return !d.Aborted()
+}
+
+func (d drill) metadata() *cluster.State {
+	d.Monitor.Refresh()
+	return d.Monitor.Quorum.State
+}
+
+func (d drill) recover() bool {
+	return d.Require("every node serves after a drill", harness.ReadyWithin, d.BringUp) &&
+		d.RequireNonePending("every ISR is full after a drill", harness.InSyncWithin, d.Cluster.UnderReplicated)
+}
+
+// idleConnection checks connections.max.idle.ms.
+func (d drill) idleConnection() {
+	s, idle := d.Servers[0], millis(d.Config.ConnectionsMaxIdleMs)
+	if idle <= 0 || idle > 30*time.Second || s.Connections() > 0 {
+		return
+	}
+	var conn *client.Plain
+	var err error
+	asked := d.World.Now()
+	if !d.Do("idle connection", time.Minute, func(t *task.T, e *client.Env) {
+		conn = client.Open(t, e)
+		_, err = conn.Call(t, &kmsg.ApiVersionsRequest{})
+	}) {
+		return
+	}
+	defer conn.Close()
+	closed := func() bool { return s.Connections() == 0 }
+	if err == nil && d.within(checker.ResponseTimes, "late", "an idle connection is closed", idle+slack, closed) {
+		notBefore(d.Run, s, "the end of an idle connection", d.World.Now().Sub(asked), idle)
+	}
+}
+
+// spare reports whether the quorum has a majority without a node.
+func (d drill) spare(s *harness.Server) bool {
+	q, others := d.Monitor.Quorum, 0
+	for _, v := range q.Voters() {
+		if v.ID != s.ID && q.Live(v) && !d.Servers[v.ID-1].Gone {
+			others++
+		}
+	}
+	return others > len(q.Voters())/2
+}
+
+// failover restarts a node cleanly, and then kills or pauses it or the controller.
+func (d drill) failover() {
+	s := d.Servers[d.rng.IntN(len(d.Servers))]
+	inc := s.Incarnation()
+	if !quiet(d.Run) || s.Gone {
+		return
+	}
+	s.Stop()
+	stopped := func() bool { ended, _ := inc.Ended(); return ended }
+	if !d.within(checker.ClusterTimes, "R10", s.Name+" stops", time.Minute+settleTime, stopped) || !d.recover() || !d.settle() {
+		return
+	}
+	// A process that was once suspected wrongly is not fenced early again, so only a new one must be.
+	controller, restarted := d.Cluster.Controller(), s
+	if d.rng.IntN(2) == 0 {
+		s = controller
+	}
+	if s == nil || !d.spare(s) {
+		return
+	}
+	dies := d.rng.IntN(2) == 0
+	if d.NoteFault(s.Name, "drill: dies=%v", dies); dies {
+		s.Crash(false)
+	} else {
+		s.Pause()
+	}
+	fast := dies && d.Config.FastFailover
+	if s != controller || d.controllerReplaced(s, fast) {
+		d.fenced(s, fast && s == restarted)
+	}
+	s.Resume()
+	if !d.Aborted() {
+		d.recover()
+	}
+}
+
+func (d drill) controllerReplaced(old *harness.Server, fast bool) bool {
+	c, noticed := d.Config, false
+	d.Observe(func(_ *harness.Server, e event.Event) { noticed = noticed || e.Name() == "quorum-prospective" })
+	detection := millis(c.ControllerFetchTimeoutMs)
+	if fast {
+		detection = 100 * time.Millisecond
+	}
+	election := 2*millis(c.ControllerElectionTimeoutMs) + millis(c.ControllerElectionBackoffMs)
+	return d.within(checker.ClusterTimes, "R12", "a voter notices the loss of "+old.Name, detection+detectionSlack, func() bool { return noticed }) &&
+		d.within(checker.ClusterTimes, "R12", "the quorum replaces "+old.Name, millis(c.ControllerFetchTimeoutMs)+5*election, func() bool { return d.Cluster.Controller() != old })
+}
+
+func (d drill) fenced(s *harness.Server, fast bool) {
+	limit := millis(d.Config.BrokerSessionTimeoutMs)
+	if fast {
+		limit = 0
+	}
+	d.within(checker.ClusterTimes, "late", s.Name+" is fenced", limit+2*detectionSlack, func() bool {
+		b := d.metadata().Broker(s.ID)
+		return b == nil || b.Fenced
+	})
+}
+
+// laggingFollower cuts a follower off from its leader, while both still reach the controller (R3).
+func (d drill) laggingFollower() {
+	topic := &client.Topic{Name: "lag-drill", Partitions: 3, Replication: 3}
+	var err error
+	if !d.Do("create "+topic.Name, time.Minute, func(t *task.T, e *client.Env) { err = client.Create(t, e, topic, nil) }) || err != nil {
+		return
+	}
+	d.World.Run(d.Aborted, time.Second)
+	controller := d.Cluster.Controller()
+	for index := range topic.Partitions {
+		p := d.metadata().Find(topic.ID, index)
+		if p == nil || p.Leader < 0 || controller == nil || p.Leader == controller.ID {
+			continue
+		}
+		if i := slices.IndexFunc(p.ISR, func(id int32) bool { return id != p.Leader && id != controller.ID }); i >= 0 {
+			d.lag(topic, index, d.Servers[p.Leader-1], d.Servers[p.ISR[i]-1])
+			return
+		}
+	}
+}
+
+func (d drill) lag(topic *client.Topic, index int32, leader, follower *harness.Server) {
+	d.NoteFault(follower.Name, "drill: cut off from %s", leader.Name)
+	d.World.Net.Partition(follower.Name, leader.Name)
+	written := false
+	d.Do("produce "+topic.Name, time.Minute, func(t *task.T, e *client.Env) {
+		conn := client.OpenAt(t, e, leader.Addr())
+		defer conn.Close()
+		batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: leader.UnixMilli()}})
+		result, err := conn.Produce(t, topic, index, 9, 1, batch)
+		written = err == nil && result.Code == 0
+	})
+	epoch := d.metadata().Find(topic.ID, index).LeaderEpoch
+	if lag := millis(d.Config.ReplicaLagTimeMaxMs); written {
+		// Like Kafka's, a leader looks every half of that time.
+		d.within(checker.ClusterTimes, "R3", follower.Name+" leaves the ISR", lag+lag/2+slack, func() bool {
+			p := d.metadata().Find(topic.ID, index)
+			return p.LeaderEpoch != epoch || !slices.Contains(p.ISR, follower.ID)
+		})
+	}
+	d.World.Net.Heal(follower.Name, leader.Name)
+	if !d.Aborted() {
+		d.recover()
+	}
+}

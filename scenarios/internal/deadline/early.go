@@ -1,0 +1,114 @@
+package deadline
+
+import (
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/clock"
+	"seedlog/node/coord"
+	"seedlog/node/event"
+	"seedlog/node/txn"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/wiretap"
+)
+
+// watchEarly checks that no timeout ends before its time.
+func (w *watcher) watchEarly(tap *wiretap.Tap) {
+	w.watchSessions(tap)
+	w.r.Observe(func(s *harness.Server, e event.Event) {
+		if e, ok := e.(txn.TimedOut); ok {
+			w.timedOut(s, e.ID)
+		}
+	})
+	w.l.OnWrite(func(s *harness.Server, b, _ *ledger.Batch) {
+		if b.Writer != s.ID || b.Log.Topic != coord.TxnTopic {
+			return
+		}
+		for _, id := range b.Stored.Touched {
+			if last := lastRecord(b.Prev, id); last != nil && b.Stored.Transactions[id] == nil && last.Stored.Transactions[id] != nil {
+				age := w.age(s, last, last.Stored.Transactions[id].LastUpdateTimestamp)
+				notBefore(w.r, s, "the expiry of the transactional id "+id, age, millis(s.Config.TxnIDExpirationMs))
+			}
+		}
+	})
+}
+
+// lastRecord returns the last batch up to b that has a record of an id, or nil.
+func lastRecord(b *ledger.Batch, id string) *ledger.Batch {
+	for b != nil && (len(b.Stored.Touched) == 0 || b.Stored.Touched[0] != id) {
+		b = b.Prev
+	}
+	return b
+}
+
+// age is the most time that a node may count since a record with a wall time was written.
+func (w *watcher) age(s *harness.Server, b *ledger.Batch, wallMs int64) time.Duration {
+	return max(w.r.World.Now().Sub(b.Time), millis(s.UnixMilli()+s.JumpedMs()-wallMs))
+}
+
+func (w *watcher) timedOut(s *harness.Server, id string) {
+	var opened *ledger.Batch
+	b := lastRecord(w.l.TransactionLog(id).Tip(s.ID).Batch, id)
+	if b != nil && b.Stored.Transactions[id].Prepared() { // the abort, unless it is staged
+		b = lastRecord(b.Prev, id)
+	}
+	for ; b != nil && b.Stored.Transactions[id].Ongoing(); b = lastRecord(b.Prev, id) {
+		opened = b
+	}
+	if opened != nil {
+		t := opened.Stored.Transactions[id]
+		notBefore(w.r, s, "the timeout of a transaction of "+id, w.age(s, opened, t.StartTimestamp), millis(t.TimeoutMillis))
+	}
+}
+
+func notBefore(r *harness.Run, s *harness.Server, what string, after, least time.Duration) {
+	r.Verdict.Count(checker.EarlyTimeouts, 1)
+	if after < least-least/500-2*time.Millisecond { // clocks drift, and wall times are rounded
+		r.Rec.Failf("early", s.Name, "%s comes after %v instead of %v", what, after, least)
+	}
+}
+
+// watchSessions checks that a broker's session lasts after each heartbeat that was accepted. Fast
+// failover, a shutdown and a failed directory may end it sooner.
+func (w *watcher) watchSessions(tap *wiretap.Tap) {
+	type session struct {
+		broker int32
+		epoch  int64
+	}
+	type heartbeat struct {
+		controller string
+		sent       clock.Instant
+	}
+	last, ending := map[session]heartbeat{}, map[session]bool{}
+	tap.OnRequest(func(x *wiretap.Exchange) {
+		if req, ok := x.Request.(*kmsg.BrokerHeartbeatRequest); ok && (req.WantFence || req.WantShutdown || len(req.OfflineLogDirs) > 0) {
+			ending[session{req.BrokerID, req.BrokerEpoch}] = true
+		}
+	})
+	tap.OnResponse(func(x *wiretap.Exchange) {
+		req, ok := x.Request.(*kmsg.BrokerHeartbeatRequest)
+		if !ok || !strings.HasSuffix(x.Listener, ":9093") {
+			return
+		}
+		key := session{req.BrokerID, req.BrokerEpoch}
+		if resp := x.Response.(*kmsg.BrokerHeartbeatResponse); resp.ErrorCode == 0 && !resp.IsFenced {
+			last[key] = heartbeat{x.Server, x.Sent}
+		}
+	})
+	w.l.OnMetadata(func(v *ledger.Version) {
+		s := w.r.Servers[v.Batch.Writer-1]
+		for _, id := range v.Delta.Brokers {
+			was, now := v.Delta.From.Broker(id), v.Broker(id)
+			if was == nil || now == nil || was.Fenced || !now.Fenced || was.Epoch != now.Epoch || s.Config.FastFailover {
+				continue
+			}
+			if key := (session{id, now.Epoch}); last[key].controller == s.Name && !ending[key] && last[key].sent < v.Batch.Time {
+				notBefore(w.r, s, "the fencing of "+w.r.Servers[id-1].Name, v.Batch.Time.Sub(last[key].sent), millis(s.Config.BrokerSessionTimeoutMs))
+			}
+		}
+	})
+}

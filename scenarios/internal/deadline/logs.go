@@ -1,0 +1,127 @@
+package deadline
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/clock"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/storage"
+)
+
+// logState is what the bounds of logs and their directories remember.
+type logState struct {
+	// chores are the duties that an event has started.
+	chores []chore
+	// checkpoints counts the times that each file has been replaced.
+	checkpoints map[file]int
+	// stale holds the checkpoint files that lack a later change.
+	stale map[file]bool
+	// flushing holds the batch of each replica that is watched for flush.ms.
+	flushing map[file]*ledger.Batch
+}
+
+type file struct {
+	server *harness.Server
+	path   string
+}
+
+// chore is a duty of one process, which lasts while open reports true.
+type chore struct {
+	duty
+	boots     int
+	invariant string
+	limit     time.Duration
+	open      func() bool
+}
+
+const (
+	highWatermarks = "/replication-offset-checkpoint"
+	recoveryPoints = "/recovery-point-offset-checkpoint"
+)
+
+func (w *watcher) watchLogs() {
+	w.logs = logState{checkpoints: map[file]int{}, stale: map[file]bool{}, flushing: map[file]*ledger.Batch{}}
+	w.l.OnRename(w.renamed)
+	w.l.OnWrite(w.wrote)
+	writable := map[file]int{}
+	w.r.Observe(func(s *harness.Server, e event.Event) {
+		switch e, _ := e.(event.Storage); e.Kind {
+		case "dir-full":
+			before := writable[file{s, e.Dir}]
+			w.start(s, "dir-writable for "+e.Dir, "S11", time.Second, func() bool { return writable[file{s, e.Dir}] == before })
+		case "dir-writable":
+			writable[file{s, e.Dir}]++
+		case "log-flushed":
+			if e.Topic != "__cluster_metadata" {
+				w.outdate(file{s, e.Dir + recoveryPoints}, s.Config.RecoveryPointCheckpointMs)
+			}
+		}
+	})
+	w.r.OnFact(func(s *harness.Server, fact any) {
+		if e, ok := fact.(storage.HighWatermarkRaised); ok && e.TopicID != (meta.UUID{}) && len(s.Config.LogDirs) == 1 && w.l.Log(e.TopicID, e.Partition) != nil {
+			w.outdate(file{s, s.Config.LogDirs[0] + highWatermarks}, s.Config.HighWatermarkCheckpointMs)
+		}
+	})
+}
+
+// wrote watches one unsynced batch of each replica that has flush.ms.
+func (w *watcher) wrote(s *harness.Server, b, _ *ledger.Batch) {
+	limit := millis(b.Log.FlushMs)
+	if limit == 0 || limit > time.Minute || w.calmSince == clock.Never {
+		return
+	}
+	key := file{s, b.Log.String()}
+	if last := w.logs.flushing[key]; last == nil || !last.Unsynced(s.ID) {
+		w.logs.flushing[key] = b
+		w.start(s, fmt.Sprintf("the sync of %v of %v for flush.ms", b, b.Log), "S5", limit, func() bool {
+			p := w.l.Metadata.Latest().Partition(b.Log.TopicID, b.Log.Index)
+			return p != nil && slices.Contains(p.Replicas, s.ID) && b.Unsynced(s.ID)
+		})
+	}
+}
+
+func (w *watcher) start(s *harness.Server, what, invariant string, limit time.Duration, open func() bool) {
+	d := duty{checker.LogTimes, s, what, fmt.Sprint("due since event ", w.r.World.Trace.Count())}
+	w.logs.chores = append(w.logs.chores, chore{d, s.Boots, invariant, limit, open})
+}
+
+// outdate expects a periodic checkpoint to be written.
+func (w *watcher) outdate(f file, intervalMs int64) {
+	if w.logs.stale[f] || intervalMs == 0 {
+		return
+	}
+	w.logs.stale[f] = true
+	written := w.logs.checkpoints[f]
+	w.start(f.server, "the next "+f.path, "late", millis(intervalMs), func() bool { return w.logs.checkpoints[f] == written })
+}
+
+func (w *watcher) renamed(s *harness.Server, path string) {
+	switch f := (file{s, path}); {
+	case strings.HasSuffix(path, highWatermarks), strings.HasSuffix(path, recoveryPoints):
+		w.logs.checkpoints[f]++
+		w.logs.stale[f] = false
+	case strings.HasSuffix(path, ".log.deleted"):
+		if log := w.l.In(s, oracle.Parent(path)); log != nil && log != w.l.Metadata.Log {
+			deleted, _ := s.Disk.File(path)
+			w.start(s, "the unlinking of "+path, "I24", millis(log.FileDeleteDelayMs), func() bool {
+				now, _ := s.Disk.File(path)
+				return now == deleted
+			})
+		}
+	}
+}
+
+func (w *watcher) pollLogs() {
+	w.logs.chores = slices.DeleteFunc(w.logs.chores, func(c chore) bool { return c.boots != c.server.Boots || !c.open() })
+	for _, c := range w.logs.chores {
+		w.owes(c.duty, c.invariant, c.limit)
+	}
+}

@@ -1,0 +1,59 @@
+package promise
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+)
+
+func (w *watcher) noteCleanShutdown(s *harness.Server, path string) {
+	var marker struct{ BrokerEpoch int64 }
+	if file, _ := s.Disk.ReadFile(path); json.Unmarshal(file, &marker) == nil {
+		w.controller.clean[marker.BrokerEpoch] = true
+	}
+}
+
+// checkBrokers checks the committed changes of brokers' registrations.
+func (w *watcher) checkBrokers(v *ledger.Version) {
+	for _, id := range v.Delta.Brokers {
+		was, now := v.Delta.From.Broker(id), v.Broker(id)
+		if was == nil || now == nil || int(id) > len(w.r.Servers) {
+			continue
+		}
+		switch s := w.server(id); {
+		case was.IncarnationID != now.IncarnationID:
+			w.judge(checker.Roles, "I3", s, brokerID(id), replaced(v, now, w.controller.clean[was.Epoch]))
+		case was.Fenced && !now.Fenced:
+			w.judge(checker.Roles, "I31", s, brokerID(id), unless(w.hasRecord(s, now.Epoch), "it is unfenced before it has its registration at offset %d", now.Epoch))
+		}
+	}
+}
+
+// replaced checks that a new process inherits no leadership, and that it stays eligible only if its
+// predecessor shut down cleanly (KIP-966).
+func replaced(v *ledger.Version, b *meta.Broker, clean bool) error {
+	distrusted := !clean && v.Feature(meta.ELRVersionFeature) > 0
+	for t := range v.Topics() {
+		for index, p := range t.Partitions {
+			if p.Leader == b.ID || distrusted && (slices.Contains(p.ISR, b.ID) || slices.Contains(p.ELR, b.ID)) {
+				return fmt.Errorf("a new process registers (clean shutdown: %v), and %s-%d keeps leader %d, ISR %v and ELR %v", clean, t.Name, index, p.Leader, p.ISR, p.ELR)
+			}
+		}
+	}
+	return unless(b.Fenced, "a new process registers unfenced")
+}
+
+// hasRecord reports whether a node has received the committed metadata record at an offset.
+func (w *watcher) hasRecord(s *harness.Server, offset int64) bool {
+	for b := range w.l.Metadata.Log.Containing(offset) {
+		if b.HeldBy(s.ID) {
+			return true
+		}
+	}
+	return w.snapshots[s] > offset
+}
