@@ -49,7 +49,7 @@ func (s *Service) describeGroup(t *task.T, c *caller, id string, req *kmsg.Descr
 	d := msg.(group.DescribeReply)
 	g := d.Group
 	if !d.Found && req.Version >= describeGroupsNotFound {
-		g.ErrorCode, g.ErrorMessage = kerr.GroupIDNotFound.Code, ptr(fmt.Sprintf("Group %s not found.", id))
+		g.ErrorCode, g.ErrorMessage = kerr.GroupIDNotFound.Code, textOrNil(fmt.Sprintf("Group %s not found.", id))
 	}
 	if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 		g.AuthorizedOperations = c.groupOperations(id)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -136,10 +137,14 @@ func clientID(r *conn.Request) string {
 
 func ptr[V any](v V) *V { return &v }
 
-// textOrNil is nil for an empty text.
+// textOrNil is nil for an empty text. It cuts one that no response can hold, as may be the case if
+// it quotes the request.
 func textOrNil(s string) *string {
 	if s == "" {
 		return nil
+	}
+	if len(s) > textMax {
+		s = strings.ToValidUTF8(s[:textMax], "")
 	}
 	return &s
 }

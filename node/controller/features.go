@@ -64,8 +64,8 @@ func Refused(r *kmsg.UpdateFeaturesRequest, code int16, why string) kmsg.Respons
 
 func failedFeatures(r *kmsg.UpdateFeaturesRequest, err *apiError) kmsg.Response {
 	resp := r.ResponseKind().(*kmsg.UpdateFeaturesResponse)
-	text := "The update failed for all features since the following feature had an error: " + err.text
-	resp.ErrorCode, resp.ErrorMessage = err.code, &text
+	all := apiError{err.code, "The update failed for all features since the following feature had an error: " + err.text}
+	resp.ErrorCode, resp.ErrorMessage = all.code, all.message()
 	return resp
 }
 

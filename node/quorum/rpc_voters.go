@@ -115,7 +115,7 @@ func (h *Host) reachable(endpoints []raft.Endpoint) bool {
 }
 
 func (h *Host) foreignError(id string) (int16, *string) {
-	return kerr.InconsistentClusterID.Code, text(fmt.Sprintf("The given id %q doesn't match the cluster id %q", id, h.ClusterID()))
+	return kerr.InconsistentClusterID.Code, text(fmt.Sprintf("The given id %.200q doesn't match the cluster id %q", id, h.ClusterID()))
 }
 
 // answered is the error of an administrator's request.
