@@ -192,8 +192,7 @@ func (d *Dir) releaseInodes(t *task.T, n int) bool {
 // ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory
 // offline; a host may do it earlier. The next start creates it again if there is space.
 func (d *Dir) ReleaseBallast(t *task.T) error {
-	d.space.gate.Enter(t)
-	defer d.space.gate.Leave(t)
+	defer d.holdSpace(t)()
 	d.releaseInodes(t, ballastInodes)
 	size, err := d.ballastSize(t)
 	if err != nil || size == 0 {

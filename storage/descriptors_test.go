@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +58,27 @@ func TestRollWaitsForDescriptors(t *testing.T) {
 		ensure(len(l.Segments()) > 2 && m.events.count(DescriptorsExhausted) > 0, "no roll met the fault")
 		check(d.CloseClean(tk, 1))
 	})
+}
+
+func TestBallastWaitsForADescriptorWhileAClosedFileLacksSpace(t *testing.T) {
+	for _, synced := range []bool{true, false} {
+		m := newMachine(t, 3)
+		m.boot(func(tk *task.T, env Env) {
+			d := openWithReserve(tk, env)
+			l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{SegmentBytes: 500}))
+			for range 20 {
+				must(l.Append(tk, 0, plainBatch(), Client))
+			}
+			if synced {
+				check(l.Flush(tk))
+			}
+			m.d.Arm(&simdisk.Injection{Fault: simdisk.TooManyFiles})
+			closed := m.d.Arm(&simdisk.Injection{Fault: simdisk.CloseFull, Match: func(path string) bool { return strings.HasSuffix(path, logSuffix) }})
+			d.shrinkBallast(tk, blockBytes, false)
+			ensure(closed.Fired, "no idle segment was closed")
+			ensure((d.Err() == nil) == synced, "synced: %v, and the directory has the error %v", synced, d.Err())
+		})
+	}
 }
 
 func TestOnlyPartitionsInUseKeepTheirFileOpen(t *testing.T) {

@@ -145,14 +145,23 @@ func (d *Dir) markFull(t *task.T, n int64, cause error) {
 	d.owe(nil, false, t.Now())
 }
 
+// holdSpace enters space.gate, unless t holds it. That is so when a change of the ballast has to wait
+// for a descriptor, and one of the idle files that it closes reports a lack of space.
+func (d *Dir) holdSpace(t *task.T) (leave func()) {
+	if d.space.gate.Held(t) {
+		return func() {}
+	}
+	d.space.gate.Enter(t)
+	return func() { d.space.gate.Leave(t) }
+}
+
 // outOfSpace records that a call that needed n bytes failed with err, and reports whether the directory
 // can stay online.
 func (d *Dir) outOfSpace(t *task.T, n int64, err error) bool {
 	if d.cfg.ReserveBytes <= 0 || !errors.Is(err, disk.ErrNoSpace) {
 		return false
 	}
-	d.space.gate.Enter(t)
-	defer d.space.gate.Leave(t)
+	defer d.holdSpace(t)()
 	lacked := int64(noBlocks)
 	if isNameError(err) {
 		lacked = noInodes
