@@ -49,13 +49,15 @@ const (
 	// SyncFull is SyncError of a file, and CloseFull is CloseError, with disk.ErrNoSpace.
 	SyncFull
 	CloseFull
+	// NameError fails one call on names or sizes with disk.ErrIO, without effect.
+	NameError
 	numFaults
 )
 
 var faultNames = [numFaults]string{
 	"read-error", "write-error", "sync-error", "sync-forgets", "close-error", "write-full",
 	"misdirected", "bit-rot", "slow", "stalled", "read-only", "no-space", "wiped", "power-loss",
-	"too-many-files", "no-inodes", "name-full", "sync-full", "close-full",
+	"too-many-files", "no-inodes", "name-full", "sync-full", "close-full", "name-error",
 }
 
 func (f Fault) String() string { return faultNames[f] }
@@ -140,7 +142,7 @@ func (d *Disk) CalmDown() {
 	for _, m := range d.mounts {
 		m.stallUntil = 0
 	}
-	d.readOnly, d.noDescriptors, d.held = false, false, hold{}
+	d.readOnly, d.noDescriptors, d.held, d.chooser = false, false, hold{}, chooser{}
 }
 
 // due draws whether the rate hits a call, with odds of 1 in every+1/2. Each call makes its own draw,
@@ -168,7 +170,7 @@ func (d *Disk) fires(f Fault, path string) bool {
 	if s.due() && (s.match == nil || s.match(path)) {
 		hit = true
 	}
-	if hit {
+	if hit = hit || d.chooser.strikes(f, path); hit {
 		s.fired++
 		d.noteName(trace.DiskFault, uint64(f), path)
 	}

@@ -202,6 +202,9 @@ func (f *file) mayTruncate(size int64) error {
 	if size > f.n.size && !within(size, f.m.d.limits.fileBytes) {
 		return disk.ErrFileTooLarge
 	}
+	if err := f.m.d.nameError(f.path); err != nil {
+		return err
+	}
 	return f.m.d.lacksSpace(NameFull, f.path)
 }
 
@@ -286,6 +289,9 @@ func (f *file) Size(t *task.T) (int64, error) {
 	c, err := f.begin(t, OpMeta, "stat", 0)
 	if err != nil {
 		return 0, err
+	}
+	if err := f.m.d.nameError(f.path); err != nil {
+		return 0, f.finish(t, c, "stat", err)
 	}
 	size := f.n.size
 	return size, f.finish(t, c, "stat", nil)

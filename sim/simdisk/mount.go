@@ -152,7 +152,9 @@ func (m *Mount) meta(t *task.T, op, path string, effect func() error) error {
 	if err != nil {
 		return err
 	}
-	err = effect()
+	if err = m.d.nameError(path); err == nil {
+		err = effect()
+	}
 	if gone := m.leave(t, c, path); gone != nil {
 		return gone
 	}

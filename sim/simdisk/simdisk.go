@@ -19,9 +19,9 @@
 // parts of it. So every call is a place to crash on either side. After the incarnation has
 // ended its handles refuse.
 //
-// Faults (see [Fault]) are drawn, armed for one call, or done at once; each has a stream of
-// random numbers of its own, so that turning one off shifts nothing else. Each counts that
-// it fired and that it had an effect.
+// Faults (see [Fault]) are drawn, armed for one call, chosen by call site or done at once; each
+// has a stream of random numbers of its own, so that turning one off shifts nothing else. Each
+// counts that it fired and that it had an effect.
 //
 // A Disk belongs to one World and is used by one task at a time, without a lock. It knows
 // nothing of what the files mean. Nothing in it depends on the order of a map.
@@ -80,9 +80,10 @@ type Disk struct {
 
 	mounts []*Mount // alive
 
-	faults [numFaults]faultState
-	held   hold
-	damage []*Damage
+	faults  [numFaults]faultState
+	chooser chooser
+	held    hold
+	damage  []*Damage
 	// forgotten are the files whose data failed syncs forgot.
 	forgotten []string
 	fates     [numFates]Counter

@@ -26,6 +26,7 @@ type Plan struct {
 	rolling  bool
 	wire     *wire
 	triggers triggers
+	sites    *siteFaults // nil unless faults are chosen by call site
 }
 
 // class is a kind of fault that is enabled in a run, with its mean interval.
@@ -65,6 +66,7 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	if rng.IntN(sparse) < 4 {
 		p.drawDiskRates(rng)
 	}
+	p.sites = drawSiteFaults(p)
 	r.Prompt = r.Prompt && !p.Has("pause") && !p.Has("no-descriptors")
 	return p
 }
@@ -77,6 +79,9 @@ func (p *Plan) String() string {
 	for _, c := range p.classes {
 		s = append(s, fmt.Sprintf("%s/%v", c.name, c.mean.Round(100*time.Millisecond)))
 	}
+	if p.sites != nil {
+		s = append(s, p.sites.String())
+	}
 	return "faults " + strings.Join(s, " ")
 }
 
@@ -87,6 +92,9 @@ func (p *Plan) Start() {
 	}
 	for _, c := range p.classes {
 		p.schedule(c)
+	}
+	if p.sites != nil {
+		p.sites.start()
 	}
 	p.supervise()
 }

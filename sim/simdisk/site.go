@@ -1,0 +1,88 @@
+package simdisk
+
+import (
+	"runtime"
+	"slices"
+	"strings"
+
+	"seedlog/disk"
+)
+
+// siteDepth is how many functions name a call site.
+const siteDepth = 9
+
+// Call is a call that a fault could strike.
+type Call struct {
+	Fault Fault
+	Path  string
+	// Site names the functions that led to the call, the innermost first. It has no packages,
+	// receivers, closures or line numbers, so it is the same in every build and after code has moved.
+	Site string
+}
+
+// stack holds more frames than siteDepth, because closures and the disk's own are left out.
+type stack [3 * siteDepth]uintptr
+
+// chooser decides about faults by call site.
+type chooser struct {
+	faults []Fault
+	choose func(Call) bool
+	names  map[stack]string
+}
+
+// SetChooser lets choose decide, for every call that one of the faults could strike, whether it does.
+// choose must not wait. [Disk.CalmDown] ends this.
+func (d *Disk) SetChooser(faults []Fault, choose func(Call) bool) {
+	d.chooser = chooser{faults, choose, make(map[stack]string)}
+}
+
+func (c *chooser) strikes(f Fault, path string) bool {
+	if !slices.Contains(c.faults, f) {
+		return false
+	}
+	var pcs stack
+	n := runtime.Callers(3, pcs[:])
+	site, ok := c.names[pcs]
+	if !ok {
+		site = siteName(slices.Clone(pcs[:n]))
+		c.names[pcs] = site
+	}
+	return c.choose(Call{f, path, site})
+}
+
+func siteName(pcs []uintptr) string {
+	var names []string
+	for frames, more := runtime.CallersFrames(pcs), true; more && len(names) < siteDepth; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if name := functionName(frame.Function); name != "" {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, "<")
+}
+
+// functionName returns the last part of a function's full name. It returns "" for closures and
+// wrappers, whose names depend on inlining, and for the runtime, the scheduler and the disk's helpers.
+func functionName(full string) string {
+	full = strings.TrimSuffix(full, "[...]")
+	name := full[strings.LastIndexByte(full, '.')+1:]
+	switch stem := strings.TrimRight(name, "0123456789"); {
+	case stem == "", stem != name && slices.Contains([]string{"func", "gowrap", "deferwrap"}, stem), strings.Contains(name, "-"):
+		return ""
+	case strings.HasPrefix(full, "runtime."), strings.HasPrefix(full, "iter."), strings.HasPrefix(full, "seedlog/sim/sched."):
+		return ""
+	case strings.HasPrefix(full, "seedlog/sim/simdisk.(") && name[0] >= 'a':
+		return ""
+	}
+	return name
+}
+
+// nameError returns disk.ErrIO if NameError strikes the call.
+func (d *Disk) nameError(path string) error {
+	if !d.fires(NameError, path) {
+		return nil
+	}
+	d.effective(NameError)
+	return disk.ErrIO
+}
