@@ -42,7 +42,7 @@ func (p *loading) rescan(t *task.T, i int) error {
 		}
 	}
 	shadow.noteTime(true)
-	indexes, err := s.completeIndexes(t, shadow)
+	indexes, err := p.completeIndexes(t, s, shadow)
 	if err != nil {
 		return err
 	}
@@ -61,7 +61,7 @@ func (p *loading) rescan(t *task.T, i int) error {
 
 // completeIndexes loads the offset and time index of a sealed segment, or replaces them by the
 // shadow's if they lack something. It reports whether it replaced them.
-func (s *segment) completeIndexes(t *task.T, shadow *segment) (replaced bool, err error) {
+func (p *loading) completeIndexes(t *task.T, s, shadow *segment) (replaced bool, err error) {
 	offsets, times, err := s.readTables(t)
 	if err != nil && !errors.Is(err, index.ErrDamaged) && !errors.Is(err, disk.ErrNotExist) {
 		return false, err
@@ -76,6 +76,9 @@ func (s *segment) completeIndexes(t *task.T, shadow *segment) (replaced bool, er
 	s.mu.Unlock()
 	if !replaced {
 		return false, nil
+	}
+	if err := p.distrustIndexes(t, s); err != nil {
+		return false, err
 	}
 	if err := s.offsets.save(t, s.files, &s.mu); err != nil {
 		return true, err

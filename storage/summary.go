@@ -277,6 +277,26 @@ func (p *loading) indexesIntact(t *task.T, i int) (bool, error) {
 	return true, nil
 }
 
+// distrustIndexes replaces a segment's stored summary by one that fits no index files, before they are
+// rewritten. If this start ended before it synced them, the next would take their sizes for proof
+// that they are durable.
+func (p *loading) distrustIndexes(t *task.T, s *segment) error {
+	m, stored := p.summaries[s.base]
+	if !stored {
+		return nil
+	}
+	m.indexSizes = indexSizes{-1, -1, -1}
+	p.l.summarizing.Enter(t)
+	defer p.l.summarizing.Leave(t)
+	owed := p.l.summariesOwed
+	err := p.l.writeSummaries(t, func(d disk.Disk, path string) error {
+		_, err := appendSummaries(t, d, path, appendSummary(nil, m))
+		return err
+	})
+	p.l.summariesOwed = p.l.summariesOwed || owed
+	return err
+}
+
 // sizeOf is the size that a file had when loading began.
 func (p *loading) sizeOf(h *fileHandle) (size int64, exists bool) {
 	size, exists = p.sizes[h.path[len(p.l.path)+1:]]
