@@ -143,8 +143,10 @@ func heartbeatAccepted(m *message, req *kmsg.HeartbeatRequest, resp *kmsg.Heartb
 	if resp.ErrorCode != 0 {
 		return
 	}
-	role := m.replicas.roles[replicaKey{m.sender.ID, m.l.GroupLog(req.Group)}]
-	if (role.leads || role.since >= m.Asked) && m.groups.unserved[memberKey{req.Group, req.MemberID}] >= m.Asked {
+	log := m.l.GroupLog(req.Group)
+	role := m.replicas.roles[replicaKey{m.sender.ID, log}]
+	elected := log != nil && log.Terms[len(log.Terms)-1].Leader == m.sender.ID // its log may be waiting for a repair
+	if (elected || role.leads || role.since >= m.Asked) && m.groups.unserved[memberKey{req.Group, req.MemberID}] >= m.Asked {
 		m.r.Verdict.Count(checker.GroupResponses, 1)
 		m.r.Verdict.Excuse(checker.GroupResponses, checker.LoadingCoordinator)
 		return

@@ -130,7 +130,11 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 			continue // it needs no marker
 		}
 		err := w.marked(writeKey{t.ProducerID, t.ProducerEpoch, p}, t.Commits(), prepare.Event)
-		if err != nil {
+		// A coordinator that lost the producer's newest epoch gives it to a marker, which the partition refuses.
+		reused := w.transactions.newest[writeKey{producer: t.ProducerID, Partition: p}] == t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0
+		if err != nil && reused && w.r.Excuse(checker.Markers, checker.LostRecords) {
+			err = nil
+		} else if err != nil {
 			err = fmt.Errorf("it completes after %v: %w", t, err)
 		}
 		w.judge(checker.Markers, "I19", s, id, err)
