@@ -79,6 +79,13 @@ const (
 	ClusterTimes
 	EarlyTimeouts
 
+	// Adversaries.
+	StaleRequests
+	HangingTransactions
+	OfflineRepairs
+	ExtremeRecords
+	IdlePeriods
+
 	numChecks
 )
 
@@ -159,12 +166,17 @@ var checks = [numChecks]struct {
 	DamagedBytes:         {"damaged-bytes", AllRuns, "damaged ranges"},
 	ForeignFiles:         {"foreign-files", AllRuns, "files"},
 
-	ResponseTimes:    {"response-times", AllRuns, "waiting requests and idle connections"},
-	GroupTimes:       {"group-times", AllRuns, "timers"},
-	TransactionTimes: {"transaction-times", AllRuns, "timers"},
-	LogTimes:         {"log-times", AllRuns, "timers"},
-	ClusterTimes:     {"cluster-times", ClusterRuns, "failovers and elections"},
-	EarlyTimeouts:    {"early-timeouts", AllRuns, "timeouts"},
+	ResponseTimes:       {"response-times", AllRuns, "waiting requests and idle connections"},
+	GroupTimes:          {"group-times", AllRuns, "timers"},
+	TransactionTimes:    {"transaction-times", AllRuns, "timers"},
+	LogTimes:            {"log-times", AllRuns, "timers"},
+	ClusterTimes:        {"cluster-times", ClusterRuns, "failovers and elections"},
+	EarlyTimeouts:       {"early-timeouts", AllRuns, "timeouts"},
+	StaleRequests:       {"stale-requests", AllRuns, "responses"},
+	HangingTransactions: {"hanging-transactions", AllRuns, "batches"},
+	OfflineRepairs:      {"offline-repair", AllRuns, "runs of the tool"},
+	ExtremeRecords:      {"extreme-records", AllRuns, "records"},
+	IdlePeriods:         {"long-idle", AllRuns, "idle periods"},
 }
 
 // Checks lists all checks.

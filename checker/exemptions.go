@@ -40,6 +40,8 @@ const (
 	UncertainSession
 	ReadOnlyDisk
 	LongHistory
+	ForgottenFence
+	RepairedIndex
 
 	numExemptions
 )
@@ -127,6 +129,10 @@ var exemptions = [numExemptions]struct {
 		"A process that has found its disk read-only may have been unable to release ballast."},
 	LongHistory: {"long-history", OneKey,
 		"The history of this partition is too long for the search. The other checks still judge it."},
+	ForgottenFence: {"forgotten-fence", OneKey,
+		"A node accepts an old epoch if it reloads, truncates or expires the newer one while the request is on its way."},
+	RepairedIndex: {"repaired-index", OneKey,
+		"An offline repair does not know the topic's index.interval.bytes. Its index must be valid, and may have other entries."},
 }
 
 // Exemptions lists all exemptions.

@@ -228,7 +228,9 @@ func (p *Partition) checkOffsets(v *checker.Verdict) {
 			if b.Base != next {
 				v.Failf("I11", where, "batch %d-%d at %d where %d was next", b.Base, b.Last, b.Pos, next)
 			}
-			next = b.Last + 1
+			if next = b.Last + 1; isGap(b) {
+				continue
+			}
 			if int64(b.Count) != b.Last-b.Base+1 {
 				v.Failf("I11", where, "batch %d-%d counts %d records", b.Base, b.Last, b.Count)
 			}

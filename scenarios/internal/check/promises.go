@@ -5,7 +5,6 @@ import (
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/ledger"
 	"seedlog/scenarios/internal/promise"
-	"seedlog/scenarios/internal/wiretap"
 )
 
 // promises checks acknowledgements and state transitions at the moment they are made, and the
@@ -13,7 +12,7 @@ import (
 type promises struct{}
 
 func (promises) Start(r *harness.Run) {
-	l, tap := ledger.New(r), wiretap.New(r.World)
+	l, tap := ledger.New(r), r.Wire()
 	promise.Watch(r, l, tap)
 	deadline.Watch(r, l, tap)
 }

@@ -15,6 +15,17 @@ func (r *Run) OnFact(fn func(s *Server, fact any)) {
 	}
 }
 
+// SegmentPlaced is the fact that PlaceSegment reports.
+type SegmentPlaced struct{ Path string }
+
+// PlaceSegment gives a stopped node a segment, as if its log had had it before the run.
+func (s *Server) PlaceSegment(path string, content []byte) {
+	s.Disk.WriteFile(path, content)
+	if report := s.r.World.Sched.Hooks().Report; report != nil {
+		report(s.Name, SegmentPlaced{path})
+	}
+}
+
 // ServerNamed returns the server on a machine, or nil for a client's machine.
 func (r *Run) ServerNamed(machine string) *Server {
 	for _, s := range r.Servers {

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/wiretap"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
@@ -78,6 +79,7 @@ type Run struct {
 
 	observers []func(s *Server, e event.Event)
 	checks    []Check
+	wire      *wiretap.Tap
 
 	gates         []*Gate
 	gateByName    map[string]*Gate
@@ -103,6 +105,14 @@ func (r *Run) AddCheck(c Check) {
 
 // Observe calls fn for every node event. fn runs inside the node's task and must not wait.
 func (r *Run) Observe(fn func(s *Server, e event.Event)) { r.observers = append(r.observers, fn) }
+
+// Wire returns the requests and responses on the network, from the first call on.
+func (r *Run) Wire() *wiretap.Tap {
+	if r.wire == nil {
+		r.wire = wiretap.New(r.World)
+	}
+	return r.wire
+}
 
 // Execute runs a scenario under one seed. If random is set, the seed also chooses how the
 // scheduler and the network misbehave.

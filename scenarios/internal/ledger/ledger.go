@@ -81,6 +81,11 @@ func New(r *harness.Run) *Ledger {
 	l.Metadata = newMetadata(l)
 	r.World.OnDiskChange(l.changed)
 	r.Observe(l.observe)
+	r.OnFact(func(s *harness.Server, fact any) {
+		if f, ok := fact.(harness.SegmentPlaced); ok {
+			l.adopt(s, f.Path)
+		}
+	})
 	return l
 }
 
@@ -141,11 +146,14 @@ func logName(topic string, index int32) string { return topic + "-" + strconv.It
 func (l *Ledger) observe(s *harness.Server, e event.Event) {
 	switch e := e.(type) {
 	case event.Storage:
-		if e.Kind != "log-start-moved" {
+		if e.Kind != "log-start-moved" && e.Kind != "log-recovered" {
 			return
 		}
 		folder := e.Dir + "/" + logName(e.Topic, e.Partition)
-		if log := l.In(s, folder); log != nil {
+		if log := l.In(s, folder); log != nil && e.Kind == "log-recovered" {
+			// The last process may have ended after it stored a start, and before it reported that.
+			log.Start = max(log.Start, s.Recovery.ReadCheckpoint(e.Dir + "/log-start-offset-checkpoint")[oracle.Base(folder)])
+		} else if log != nil {
 			for _, fn := range l.onStart {
 				fn(s, log, folder, e.Offset)
 			}
@@ -225,6 +233,22 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 		for _, fn := range l.onWrite {
 			fn(s, b, after)
 		}
+	}
+}
+
+// adopt takes the batches of a segment that a log had before the run, as committed.
+func (l *Ledger) adopt(s *harness.Server, path string) {
+	log := l.In(s, oracle.Parent(path))
+	content, _ := s.Disk.ReadFile(path)
+	batches, _, _ := logfile.Scan(content)
+	for i := range batches {
+		b, _ := log.wrote(s.ID, &batches[i], l.r.World)
+		if n := slices.Index(log.Batches, b); n > 0 {
+			b.Prev = log.Batches[n-1]
+			b.Base = b.Prev.Last + 1 // it stands for the gap before it, too
+		}
+		b.synced.add(s.ID)
+		b.committed = true
 	}
 }
 

@@ -133,6 +133,9 @@ func (v *logView) offsetForEpoch(epoch, current int32) kmsg.OffsetForLeaderEpoch
 
 func (v *logView) byTime() {
 	at := pick(v.Rand, v.records...).Timestamp - v.Rand.Int64N(2)
+	if at < 0 {
+		return // negative times have other meanings
+	}
 	want := v.records[slices.IndexFunc(v.records, func(r logfile.Record) bool { return r.Timestamp >= at })]
 	if got := v.listOffset(at, v.epoch); got.ErrorCode == 0 && (got.Offset != want.Offset || got.Timestamp != want.Timestamp) {
 		v.failf("I13", "the first record at or after time %d is listed as offset %d at %d, and is offset %d at %d", at, got.Offset, got.Timestamp, want.Offset, want.Timestamp)
@@ -150,7 +153,7 @@ func (v *logView) largestTime() {
 // afterAllTimes checks that a lookup by time finds only committed records.
 func (v *logView) afterAllTimes() {
 	at := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) }).Timestamp + 1
-	if got, latest := v.listOffset(at, v.epoch), v.listOffset(-1, v.epoch); got.ErrorCode == 0 && latest.ErrorCode == 0 && got.Offset >= latest.Offset {
+	if got, latest := v.listOffset(at, v.epoch), v.listOffset(-1, v.epoch); at >= 0 && got.ErrorCode == 0 && latest.ErrorCode == 0 && got.Offset >= latest.Offset {
 		v.failf("I5", "time %d is listed at offset %d, and the high watermark is then %d", at, got.Offset, latest.Offset)
 	}
 }

@@ -9,6 +9,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/controller"
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/harness"
 )
 
 // topicModel is a topic that only one client changes. A broker may lag behind and a request may take
@@ -20,6 +24,8 @@ type topicModel struct {
 	partitions int32               // the most
 	values     map[string][]string // by setting
 	listed     int                 // entries appended to listSetting
+	// reassigned is set once an operator has moved a partition, which has more replicas meanwhile.
+	reassigned bool
 }
 
 const listSetting = "follower.replication.throttled.replicas"
@@ -28,6 +34,10 @@ const listSetting = "follower.replication.throttled.replicas"
 // nothing that was not requested, or that was only validated.
 func (c *Client) CheckTopicChanges(name string) {
 	m := &topicModel{name: name, replicas: 1 + c.Rand.IntN(min(3, len(c.Run.Servers))), partitions: 1, values: map[string][]string{}}
+	c.Run.Observe(func(_ *harness.Server, e event.Event) {
+		move, _ := e.(controller.Reassignment)
+		m.reassigned = m.reassigned || move.Topic == name
+	})
 	// Few settings, so that the topic often has none left.
 	settings := []setting{pick(c.Rand, topicSettings[:4]...), pick(c.Rand, topicSettings[:4]...)}
 	for created := false; c.rest(500 * time.Millisecond); m.close() {
@@ -96,7 +106,7 @@ func (m *topicModel) checkPartitions() {
 		if p.Partition >= m.partitions {
 			m.Rec.Failf("I31", m.name, "has partition %d, and at most %d partitions were requested", p.Partition, m.partitions)
 		}
-		if len(p.Replicas) != m.replicas {
+		if len(p.Replicas) < m.replicas || len(p.Replicas) > m.replicas && !m.reassigned {
 			m.Rec.Failf("R8", m.name, "partition %d has the replicas %v, and the replication factor is %d", p.Partition, p.Replicas, m.replicas)
 		}
 	}

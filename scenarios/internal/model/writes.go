@@ -161,7 +161,6 @@ func (w *writer) nextEpoch() {
 }
 
 func (w *writer) invalid() {
-	anonymous := client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 	batch, flaw := w.batch(anonymous, 2), pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp")
 	switch flaw {
 	case "checksum":

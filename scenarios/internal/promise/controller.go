@@ -17,27 +17,27 @@ import (
 
 // controllerState is what the checks of the controller's responses remember.
 type controllerState struct {
-	// attempts holds when the current request of each line was first sent. A repetition gets the
+	// attempts holds when each numbered request was first sent. A repetition gets the
 	// response to the first attempt.
-	attempts map[string]attempt
+	attempts map[attempt]uint64
 	// clean holds the broker epochs that a clean-shutdown marker has named.
 	clean map[int64]bool
 }
 
 type attempt struct {
+	line   string
 	number uint64
-	asked  uint64
 }
 
 func (w *watcher) watchController(tap *wiretap.Tap) {
-	w.controller = controllerState{attempts: map[string]attempt{}, clean: map[int64]bool{}}
+	w.controller = controllerState{attempts: map[attempt]uint64{}, clean: map[int64]bool{}}
 	w.l.OnMetadata(w.checkBrokers)
 	tap.OnRequest(func(x *wiretap.Exchange) {
 		a, ok := control.ParseAttempt(x.ClientID)
-		if first, known := w.controller.attempts[a.Line]; known && first.number == a.Number {
-			x.Asked = first.asked
+		if first, known := w.controller.attempts[attempt{a.Line, a.Number}]; known {
+			x.Asked = first
 		} else if ok {
-			w.controller.attempts[a.Line] = attempt{a.Number, x.Asked}
+			w.controller.attempts[attempt{a.Line, a.Number}] = x.Asked
 		}
 	})
 }

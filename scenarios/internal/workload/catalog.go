@@ -17,9 +17,10 @@ type Workload interface {
 
 // All returns new instances of all workloads.
 func All() []Workload {
-	txns := new(transactions)
+	damages, txns := new(damage), new(transactions)
+	groups := &mixedGroups{transactions: txns}
 	return []Workload{
-		new(damage),  // first: the checks of the others need repaired logs
+		damages,      // first: the checks of the others need repaired logs
 		new(cleanup), // before the others, so that they use its topic
 		new(credentials),
 		setupOnly(drawStandard),
@@ -31,7 +32,11 @@ func All() []Workload {
 		new(quotas),
 		new(slowClients),
 		txns,
-		&mixedGroups{transactions: txns},
+		groups,
+		new(repetitions),
+		setupOnly(drawExtremes),
+		&procedures{damage: damages, transactions: txns, groups: groups},
+		new(longIdle), // last: the checks of the others need what it lets expire
 	}
 }
 

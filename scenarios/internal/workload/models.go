@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -18,9 +19,13 @@ func addModel(r *harness.Run, c *Clients, name string, run func(*model.Client)) 
 	if r.Rand(name).IntN(3) > 0 {
 		return false
 	}
-	e, group := r.Env(5 * time.Second)
-	c.Add(group, name, func(t *task.T) { run(&model.Client{Env: e, Run: r, T: t}) })
+	addModelClient(r, c, name, run)
 	return true
+}
+
+func addModelClient(r *harness.Run, c *Clients, text string, run func(*model.Client)) {
+	e, group := r.Env(5 * time.Second)
+	c.Add(group, text, func(t *task.T) { run(&model.Client{Env: e, Run: r, T: t}) })
 }
 
 func drawModels(r *harness.Run, c *Clients) {
@@ -51,15 +56,26 @@ func createAged(r *harness.Run, topic *client.Topic) {
 		{"index.interval.bytes", strconv.Itoa(1 << rng.IntN(10))},
 		{"segment.index.bytes", strconv.Itoa(36 << rng.IntN(4))},
 	}
-	r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) {
-		if err := client.Create(t, e, topic, configs); err != nil {
-			r.Failf("scenario", topic.Name, "%v", err)
-		}
-	})
-	if rng.IntN(2) == 0 || !r.Gate(harness.TimingPart, "aged-log").Pass() {
+	if !createPrivate(r, topic, configs) || rng.IntN(2) == 0 || !r.Gate(harness.TimingPart, "aged-log").Pass() {
 		return
 	}
 	start := int64(1)<<[]int{31, 32, 53}[rng.IntN(3)] - 1 - rng.Int64N(20)
+	replaceLog(r, topic, "aged-log", func() map[int64][]byte { return map[int64][]byte{start: nil} })
+}
+
+// createPrivate creates a topic that the standard clients do not use.
+func createPrivate(r *harness.Run, topic *client.Topic, configs [][2]string) bool {
+	var err error
+	done := r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) { err = client.Create(t, e, topic, configs) })
+	if err != nil {
+		r.Failf("scenario", topic.Name, "%v", err)
+	}
+	return done && err == nil
+}
+
+// replaceLog gives all replicas of a new topic's partition 0 other segments, by base offset, and
+// counts the probe.
+func replaceLog(r *harness.Run, topic *client.Topic, probe string, build func() map[int64][]byte) {
 	type replica struct {
 		server *harness.Server
 		dir    string
@@ -78,13 +94,18 @@ func createAged(r *harness.Run, topic *client.Topic) {
 	}
 	for _, x := range replicas {
 		x.server.Crash(false)
+	}
+	segments := build()
+	for _, x := range replicas {
 		for _, f := range x.server.Disk.List(x.dir) {
 			if f.Name != "partition.metadata" {
 				x.server.Disk.RemoveFile(x.dir + "/" + f.Name)
 			}
 		}
-		x.server.Disk.WriteFile(fmt.Sprintf("%s/%020d.log", x.dir, start), nil)
+		for _, base := range slices.Sorted(maps.Keys(segments)) {
+			x.server.PlaceSegment(fmt.Sprintf("%s/%020d.log", x.dir, base), segments[base])
+		}
 	}
-	r.World.Probe("aged-log")
+	r.World.Probe(probe)
 	r.World.Run(r.BringUp, harness.ReadyWithin)
 }

@@ -1,0 +1,21 @@
+package store
+
+import (
+	"encoding/binary"
+
+	"seedlog/checker/logfile"
+)
+
+// Drop notes a batch that an operator has given up. A log may or may not have it afterwards.
+func (a *Archive) Drop(b logfile.Batch) { a.add(&b, nil) }
+
+// AddGap notes that the offsets [from, to) were compacted away before the run began. A restored log
+// has one batch without records in their place.
+func (a *Archive) AddGap(from, to int64, epoch int32) {
+	raw := make([]byte, 61)
+	binary.BigEndian.PutUint64(raw, uint64(from))
+	a.Drop(logfile.Batch{Base: from, Last: to - 1, Epoch: epoch, BaseTs: -1, MaxTs: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Raw: raw})
+}
+
+// isGap reports whether a restored batch stands for a gap. No stored batch has magic 0.
+func isGap(b *logfile.Batch) bool { return b.Raw[16] == 0 }

@@ -1,0 +1,171 @@
+package model
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+var anonymous = client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
+
+// extremeWriter writes valid batches of extreme shapes to partition 0 of a topic of its own.
+type extremeWriter struct {
+	*Client
+	topic *client.Topic
+	// compacted says that records need keys, and may be gone.
+	compacted bool
+	budget    int // bytes
+	acked     []extremeBatch
+	losses    int64
+}
+
+type extremeBatch struct {
+	offset  int64
+	records []client.Record
+}
+
+// CheckExtremes writes empty, largest and very many records with any timestamp. They must be accepted
+// and read back unchanged. The topic must accept any timestamp and keep its records, and its
+// max.message.bytes must be its MaxBatchBytes.
+func (c *Client) CheckExtremes(topic *client.Topic, compacted bool) {
+	w := &extremeWriter{Client: c, topic: topic, compacted: compacted, budget: 100<<10 + topic.MaxBatchBytes}
+	for c.rest(time.Second) {
+		if losses := c.Run.Losses(); losses != w.losses {
+			w.acked, w.losses = nil, losses
+		}
+		if w.budget > 0 {
+			w.write()
+		}
+		if len(w.acked) > 0 {
+			w.readBack(pick(c.Rand, w.acked...))
+		}
+		switch c.Rand.IntN(8) {
+		case 0:
+			w.commitLongest()
+		case 1:
+			if !compacted {
+				c.checkPartition(topic, 0)
+			}
+		}
+	}
+}
+
+func (w *extremeWriter) size(most int) int {
+	return int(harness.LogUniform(w.Rand, 1, int64(max(most, 1))))
+}
+
+// content draws null, nothing, or up to most bytes.
+func (w *extremeWriter) content(most int) []byte {
+	return pick(w.Rand, nil, []byte{}, bytes.Repeat([]byte{byte(w.Rand.Uint32())}, w.size(most)))
+}
+
+func (w *extremeWriter) timestamp() int64 {
+	now := w.T.UnixMilli()
+	return pick(w.Rand, -1, 0, 1, math.MaxInt32, 1<<32, now, now, now+1<<35, 1<<62, math.MaxInt64)
+}
+
+func (w *extremeWriter) records() []client.Record {
+	room := w.topic.MaxBatchBytes - 200
+	r := client.Record{Timestamp: w.timestamp(), Key: w.content(8), Value: w.content(8)}
+	count := 1
+	switch w.Rand.IntN(5) {
+	case 0:
+		count = w.size(min(room/50, 2000))
+	case 1:
+		r.Key = w.content(room / 2)
+	case 2:
+		r.Value = w.content(room / 2)
+	case 3:
+		r.Headers = slices.Repeat([]logfile.Header{{Key: pick(w.Rand, "", "h"), Value: w.content(2)}}, w.size(min(room/10, 2000)))
+	}
+	if w.compacted && r.Key == nil {
+		r.Key = []byte{}
+	}
+	records := slices.Repeat([]client.Record{r}, count)
+	for i := range min(count-1, 3) {
+		records[count-1-i].Timestamp = w.timestamp()
+	}
+	return records
+}
+
+// largest returns a record whose uncompressed batch has exactly max.message.bytes, or at most two less.
+func (w *extremeWriter) largest() []client.Record {
+	records := []client.Record{{Timestamp: w.timestamp(), Key: []byte("largest"), Value: make([]byte, w.topic.MaxBatchBytes)}}
+	for excess := 1; excess > 0; {
+		excess = len(client.Encode(anonymous, records)) - w.topic.MaxBatchBytes
+		records[0].Value = records[0].Value[max(excess, 0):]
+	}
+	return records
+}
+
+func (w *extremeWriter) write() {
+	spec, records := anonymous, w.records()
+	if spec.Codec = client.Codec(w.Rand.IntN(5)); w.Rand.IntN(8) == 0 {
+		spec.Codec, records = client.Uncompressed, w.largest()
+	}
+	leader, batch := w.dialLeader(w.topic, 0), client.Encode(spec, records)
+	defer leader.close()
+	w.budget -= len(client.Encode(anonymous, records))
+	req := client.ProduceRequest(w.topic, 0, w.version(7, 13), -1, batch)
+	req.TimeoutMillis = 2000
+	resp, ok := leader.call(req).(*kmsg.ProduceResponse)
+	if !ok {
+		return
+	}
+	switch p := resp.Topics[0].Partitions[0]; {
+	case p.ErrorCode == 0:
+		w.acked = append(w.acked, extremeBatch{p.BaseOffset, records})
+	case is(p.ErrorCode, kerr.CorruptMessage) || !kerr.IsRetriable(kerr.ErrorForCode(p.ErrorCode)):
+		w.Rec.Failf("codes", w.topic.Name+"-0", "a valid batch of %d bytes with %d records, codec %d and the first timestamp %d is refused with %s",
+			len(batch), len(records), spec.Codec, records[0].Timestamp, client.CodeName(p.ErrorCode))
+	}
+}
+
+func (w *extremeWriter) readBack(sent extremeBatch) {
+	v := &logView{conn: w.dialLeader(w.topic, 0), topic: w.topic, epoch: -1}
+	defer v.close()
+	req := v.fetchRequest(sent.offset + w.Rand.Int64N(int64(len(sent.records))))
+	req.Topics[0].Partitions[0].PartitionMaxBytes = pick[int32](w.Rand, 0, 1, 1000)
+	batches, _, _ := logfile.Scan(v.fetch(req).RecordBatches)
+	if len(batches) == 0 || w.compacted && batches[0].Base != sent.offset {
+		return
+	}
+	stored, err := batches[0].Records()
+	changed := func(r logfile.Record) bool {
+		i := r.Offset - sent.offset
+		return i < 0 || i >= int64(len(sent.records)) || r.Timestamp != sent.records[i].Timestamp ||
+			client.Digest(r.Key, r.Value, r.Headers) != client.Digest(sent.records[i].Key, sent.records[i].Value, sent.records[i].Headers)
+	}
+	if w.losses == w.Run.Losses() {
+		w.Run.Count(checker.ExtremeRecords, len(stored))
+		if err != nil || slices.ContainsFunc(stored, changed) || !w.compacted && len(stored) != len(sent.records) {
+			w.Rec.Failf("I4", w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d reads as another one (error: %v)", len(sent.records), sent.offset, err)
+		}
+	}
+}
+
+// commitLongest commits an extreme offset with the longest metadata, for a group with a long id. One
+// byte more must be refused.
+func (w *extremeWriter) commitLongest() {
+	const metadataMax = 4096 // offset.metadata.max.bytes
+	group := strings.Repeat("e", pick(w.Rand, 1, 255, 256, 1000))
+	conn := w.dialCoordinator(group)
+	defer conn.close()
+	sent := kmsg.OffsetCommitRequestTopicPartition{
+		Offset: pick[int64](w.Rand, 0, 1<<32, math.MaxInt64), LeaderEpoch: -1, Metadata: new(strings.Repeat("m", pick(w.Rand, 0, metadataMax, metadataMax+1))),
+	}
+	code := conn.commit(group, w.topic, sent)
+	if code == 0 && len(*sent.Metadata) > metadataMax || is(code, kerr.OffsetMetadataTooLarge) && len(*sent.Metadata) <= metadataMax {
+		w.Rec.Failf("codes", group, "a commit with %d bytes of metadata is answered with %s", len(*sent.Metadata), client.CodeName(code))
+	}
+}

@@ -1,0 +1,81 @@
+package model
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/scenarios/client"
+)
+
+// dialCoordinator connects to the coordinator of a group, or to any broker.
+func (c *Client) dialCoordinator(group string) *conn {
+	first := c.dialAny()
+	resp, ok := first.call(&kmsg.FindCoordinatorRequest{Version: c.version(0, 3), CoordinatorKey: group}).(*kmsg.FindCoordinatorResponse)
+	if !ok || resp.ErrorCode != 0 {
+		return first
+	}
+	first.close()
+	return c.dial(fmt.Sprintf("%s:%d", resp.Host, resp.Port))
+}
+
+// commit commits an offset of partition 0 in the name of no member.
+func (c *conn) commit(group string, topic *client.Topic, p kmsg.OffsetCommitRequestTopicPartition) int16 {
+	resp, ok := c.call(&kmsg.OffsetCommitRequest{Version: c.version(5, 10), Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}},
+	}}).(*kmsg.OffsetCommitResponse)
+	if !ok {
+		return noResponse
+	}
+	return resp.Topics[0].Partitions[0].ErrorCode
+}
+
+// Remains says what is left of one record and one committed offset.
+type Remains struct{ Record, Producer, Offset bool }
+
+// LeaveRemains writes a record as an idempotent producer to an empty topic, and commits an offset for a
+// group of the topic's name. It may be repeated until it reports success.
+func (c *Client) LeaveRemains(topic *client.Topic) bool {
+	leader := c.dialLeader(topic, 0)
+	defer leader.close()
+	id, ok := leader.call(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse)
+	if !ok || id.ErrorCode != 0 {
+		return false
+	}
+	batch := client.Encode(client.BatchSpec{ProducerID: id.ProducerID}, []client.Record{{Timestamp: c.T.UnixMilli()}})
+	resp, ok := leader.call(client.ProduceRequest(topic, 0, 9, -1, batch)).(*kmsg.ProduceResponse)
+	coordinator := c.dialCoordinator(topic.Name)
+	defer coordinator.close()
+	return ok && resp.Topics[0].Partitions[0].ErrorCode == 0 && coordinator.commit(topic.Name, topic, kmsg.OffsetCommitRequestTopicPartition{Offset: 1}) == 0
+}
+
+// FindRemains reports false if a broker could not tell.
+func (c *Client) FindRemains(topic *client.Topic) (r Remains, ok bool) {
+	v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
+	defer v.close()
+	coordinator := c.dialCoordinator(topic.Name)
+	defer coordinator.close()
+	start, end := v.listOffset(-2, -1), v.listOffset(-1, -1)
+	producers, _ := v.call(&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic.Name, Partitions: []int32{0}}}}).(*kmsg.DescribeProducersResponse)
+	offsets, _ := coordinator.call(&kmsg.OffsetFetchRequest{Version: c.version(2, 7), Group: topic.Name}).(*kmsg.OffsetFetchResponse)
+	if start.ErrorCode != 0 || end.ErrorCode != 0 || producers == nil || offsets == nil ||
+		producers.Topics[0].Partitions[0].ErrorCode != 0 || offsets.ErrorCode != 0 && !is(offsets.ErrorCode, kerr.GroupIDNotFound) {
+		return r, false
+	}
+	if end.Offset < 1 {
+		c.Rec.Failf("I6", topic.Name+"-0", "ends at %d after a record was committed", end.Offset)
+	}
+	return Remains{start.Offset < end.Offset, len(producers.Topics[0].Partitions[0].ActiveProducers) > 0, len(offsets.Topics) > 0}, true
+}
+
+// Retry repeats a step for up to a minute, until it succeeds.
+func (c *Client) Retry(step func() bool) bool {
+	for until := c.T.Now().Add(time.Minute); !step(); {
+		if c.T.Now() > until || !c.T.Sleep(c.T.Now().Add(300*time.Millisecond)) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,118 @@
+package procedure
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/cluster"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// replaceBroker follows "Move partitions", "Remove a broker" and "Add a broker" of cluster.md. The
+// machine returns with an empty disk if the quorum can do without the old one.
+func (o *Operator) replaceBroker() bool {
+	s := o.anyServer()
+	if o.Rand.IntN(2) == 0 {
+		rate := strconv.FormatInt(harness.LogUniform[int64](o.Rand, 20_000, 1<<20), 10)
+		o.throttle(&rate)
+		defer o.throttle(nil)
+	}
+	if !o.retry(func() bool { return o.drain(s) }) {
+		return false
+	}
+	return o.whileStopped(s, func() bool {
+		unregistered := o.retry(func() bool {
+			resp, ok := o.call(&kmsg.UnregisterBrokerRequest{BrokerID: s.ID}).(*kmsg.UnregisterBrokerResponse)
+			if ok && resp.ErrorCode == 0 && o.metadata().Broker(s.ID) != nil {
+				o.Rec.Failf("I31", s.Name, "is still registered after UnregisterBroker succeeded")
+			}
+			return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.BrokerIDNotRegistered.Code)
+		})
+		if unregistered && !s.Voter && o.Run.Cluster.Voting != harness.ChangingVoters && len(o.hosted(s)) == 0 {
+			o.onMachine(func() {
+				s.Disk.Wipe()
+				o.Run.Monitor.Wiped(s.Node)
+			})
+			o.format(s, s.Disk.Wipe)
+		}
+		return unregistered
+	})
+}
+
+func (o *Operator) hosted(s *harness.Server) []*cluster.Partition {
+	return slices.DeleteFunc(slices.Clone(o.metadata().Partitions), func(p *cluster.Partition) bool { return !slices.Contains(p.Replicas, s.ID) })
+}
+
+// drain moves replicas to other brokers, and reports whether none is left.
+func (o *Operator) drain(s *harness.Server) bool {
+	hosted := o.hosted(s)
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Version, req.TimeoutMillis = int16(o.Rand.IntN(2)), 1000
+	for _, p := range hosted {
+		if slices.Contains(p.Removing, s.ID) {
+			continue
+		}
+		target := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Removing, id) })
+		spare := slices.DeleteFunc(slices.Clone(o.Run.Servers), func(x *harness.Server) bool { return slices.Contains(target, x.ID) })
+		if len(spare) == 0 {
+			continue
+		}
+		target[slices.Index(target, s.ID)] = spare[o.Rand.IntN(len(spare))].ID
+		if log := o.Rec.Index(p.Name()); log >= 0 {
+			o.Rec.Replicate(log, true)
+		}
+		i := slices.IndexFunc(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == p.Topic })
+		if i < 0 {
+			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: p.Topic})
+		}
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p.Index, Replicas: target})
+	}
+	if len(req.Topics) > 0 {
+		o.call(req)
+	}
+	return len(hosted) == 0
+}
+
+// throttle limits the replication of the standard topics, or removes the limit if rate is nil.
+func (o *Operator) throttle(rate *string) {
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1}
+	add := func(kind kmsg.ConfigResourceType, name, setting string, value *string) {
+		resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+		for _, role := range []string{"leader", "follower"} {
+			config := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: role + setting, Value: value}
+			if rate == nil {
+				config.Op, config.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+			}
+			resource.Configs = append(resource.Configs, config)
+		}
+		req.Resources = append(req.Resources, resource)
+	}
+	for _, topic := range o.Run.Topics {
+		add(kmsg.ConfigResourceTypeTopic, topic.Name, ".replication.throttled.replicas", new("*"))
+	}
+	add(kmsg.ConfigResourceTypeBroker, "", ".replication.throttled.rate", rate)
+	o.call(req)
+}
+
+func isUnclean(t *client.Topic) bool { return t.Unclean }
+
+// electUncleanly follows "Partitions without a leader" of cluster.md, for topics that may lose records.
+func (o *Operator) electUncleanly() bool {
+	return o.retry(func() bool {
+		req := &kmsg.ElectLeadersRequest{Version: int16(1 + o.Rand.IntN(2)), ElectionType: 1, TimeoutMillis: 1000}
+		for _, p := range o.Run.Monitor.Quorum.State.Partitions {
+			if p.Leader < 0 && slices.ContainsFunc(o.Run.Topics, func(t *client.Topic) bool { return t.ID == p.ID && t.Unclean }) {
+				req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Index}}}
+			}
+		}
+		if req.Topics == nil {
+			return false
+		}
+		resp, ok := o.call(req).(*kmsg.ElectLeadersResponse)
+		return ok && resp.ErrorCode == 0
+	})
+}

@@ -1,0 +1,157 @@
+package procedure
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/disk"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+)
+
+// diskFailed reports whether a fault of the disk explains an error.
+func diskFailed(err error) bool {
+	return slices.ContainsFunc([]error{disk.ErrIO, disk.ErrNoSpace, disk.ErrReadOnly, disk.ErrTooManyFiles}, func(e error) bool { return errors.Is(err, e) })
+}
+
+// format formats the node's new directories. After a failure it calls empty and tries again.
+func (o *Operator) format(s *harness.Server, empty func()) {
+	for {
+		spec, err := o.Run.Cluster.FormatSpec(s)
+		if spec.IgnoreFormatted = true; err == nil {
+			ended := false
+			o.onMachine(func() { s.StartFormat(spec, func(e error) { ended, err = true, e }) })
+			o.await(func() bool { return ended })
+		}
+		if !diskFailed(err) || !o.T.Sleep(o.T.Now().Add(500*time.Millisecond)) {
+			if err != nil {
+				o.Rec.Failf("scenario", s.Name, "format: %v", err)
+			}
+			return
+		}
+		o.onMachine(empty)
+	}
+}
+
+// hasForeignFiles reports whether somebody else's files, which must survive, are in a folder.
+func hasForeignFiles(s *harness.Server, folder string) (found bool) {
+	s.Disk.Walk(func(path string, _ int64) {
+		found = found || strings.HasPrefix(path, folder+"/") && strings.Contains(path, oracle.ForeignPrefix)
+	})
+	return found
+}
+
+// replaceDataDisk follows "Replace a disk" of disks.md for the log directory without the metadata log.
+func (o *Operator) replaceDataDisk() bool {
+	s := o.anyServer()
+	dir := s.Recovery.LogDirs[1]
+	empty := func() {
+		for _, in := range s.Disk.List(dir) {
+			if in.Dir {
+				s.Disk.RemoveFolder(dir + "/" + in.Name)
+			} else {
+				s.Disk.RemoveFile(dir + "/" + in.Name)
+			}
+		}
+	}
+	return o.Run.CanLoseData(s) && o.whileStopped(s, func() (replaced bool) {
+		o.onMachine(func() {
+			if replaced = o.Run.CanLoseData(s) && !hasForeignFiles(s, dir); !replaced {
+				return
+			}
+			for _, path := range s.Recovery.Dirs() {
+				if oracle.Parent(path) == dir {
+					o.Run.Monitor.FolderRemoved(s.Node, path)
+				}
+			}
+			s.Recovery.LostCleanMarker()
+			empty()
+		})
+		if replaced {
+			o.format(s, empty)
+		}
+		return replaced
+	})
+}
+
+// moveFolder moves a partition's folder to the node's other log directory, as lost-files.md permits.
+func (o *Operator) moveFolder() bool {
+	s := o.anyServer()
+	return o.whileStopped(s, func() (moved bool) {
+		o.onMachine(func() {
+			folders := s.Recovery.Dirs()
+			if len(folders) == 0 {
+				return
+			}
+			from := folders[o.Rand.IntN(len(folders))]
+			to := otherDir(s, from) + "/" + oracle.Base(from)
+			if moved = mayMove(s, from); !moved {
+				return
+			}
+			o.Run.NoteFault(s.Name, "an operator moves %s to %s", from, to)
+			for _, in := range s.Disk.List(from) {
+				content, _ := s.Disk.ReadFile(from + "/" + in.Name)
+				s.Disk.WriteFile(to+"/"+in.Name, content)
+			}
+			s.Disk.RemoveFolder(from)
+		})
+		return moved
+	})
+}
+
+func otherDir(s *harness.Server, folder string) string {
+	dirs := s.Recovery.LogDirs
+	return dirs[1-slices.Index(dirs, oracle.Parent(folder))]
+}
+
+// mayMove reports whether a folder is the node's only one of its partition, and needs nothing from the
+// checkpoints that it leaves behind.
+func mayMove(s *harness.Server, folder string) bool {
+	name, log := oracle.Base(folder), s.Recovery.ParseLogs(folder)
+	for _, in := range slices.Concat(s.Disk.List(oracle.Parent(folder)), s.Disk.List(otherDir(s, folder))) {
+		if strings.HasPrefix(in.Name, name+".") && strings.HasSuffix(in.Name, "-future") {
+			return false
+		}
+	}
+	start := s.Recovery.ReadCheckpoint(oracle.Parent(folder) + "/log-start-offset-checkpoint")[name]
+	return len(log.Segments) > 0 && start <= log.Segments[0].Base && s.Disk.List(otherDir(s, folder)+"/"+name) == nil &&
+		!s.DiskLostData() && !s.Disk.HadFlaws(folder) && !hasForeignFiles(s, folder) && !s.SpaceLimited && !s.Recovery.Rebuilding(folder)
+}
+
+// abandonMove starts a throttled move between log directories, and gives it up as disks.md says: it
+// deletes the future replica of the stopped broker.
+func (o *Operator) abandonMove() bool {
+	s := o.anyServer()
+	folders := s.Recovery.Dirs()
+	if len(o.Run.Topics) == 0 {
+		return false
+	}
+	topic := o.Run.Topics[o.Rand.IntN(len(o.Run.Topics))].Name
+	i := slices.IndexFunc(folders, func(path string) bool { return oracle.Base(path) == topic+"-0" })
+	if i < 0 {
+		return false
+	}
+	limit := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Value: new("2000")}
+	o.call(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{limit}},
+	}})
+	target := otherDir(s, folders[i])
+	o.callAt(s, &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
+		{Dir: target, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
+	}})
+	return o.sleep(harness.LogUniform(o.Rand, time.Millisecond, time.Second)) && o.whileStopped(s, func() (deleted bool) {
+		o.onMachine(func() {
+			for _, in := range s.Disk.List(target) {
+				if strings.HasPrefix(in.Name, topic+"-0.") && strings.HasSuffix(in.Name, "-future") && s.Disk.List(folders[i]) != nil {
+					s.Disk.RemoveFolder(target + "/" + in.Name)
+					deleted = true
+				}
+			}
+		})
+		return deleted
+	})
+}

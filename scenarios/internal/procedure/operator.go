@@ -1,0 +1,153 @@
+// Package procedure holds an operator who follows the procedures of the manual, step by step, while
+// faults go on. A step that does not succeed is tried again for a while, and then the procedure is
+// given up. The run's checks judge the outcome: none of the procedures may lose a record.
+package procedure
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/cluster"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// Procedure is one of the manual's procedures.
+type Procedure struct {
+	Name string
+	// Applies reports whether the run's nodes permit it.
+	Applies func(r *harness.Run) bool
+	// Follow reports whether it got to the end.
+	Follow func(o *Operator) bool
+}
+
+// Operator is a client that can also stop and start nodes and work on their disks.
+type Operator struct {
+	client.Env
+	Run *harness.Run
+	T   *task.T
+}
+
+// Work follows the procedure again and again until the faults end.
+func (o *Operator) Work(p Procedure) {
+	for o.sleep(harness.LogUniform(o.Rand, 100*time.Millisecond, 4*time.Second)) {
+		if p.Follow(o) {
+			o.Run.CountFault(p.Name, true)
+		}
+	}
+}
+
+// sleep reports whether the operator should go on.
+func (o *Operator) sleep(d time.Duration) bool { return o.T.Sleep(o.T.Now().Add(d)) && !o.Enough() }
+
+// patience is how long a step may take.
+const patience = 15 * time.Second
+
+// retry repeats a step until it succeeds.
+func (o *Operator) retry(step func() bool) bool {
+	for until := o.T.Now().Add(patience); !step(); {
+		if o.T.Now() > until || !o.sleep(200*time.Millisecond) {
+			return false
+		}
+	}
+	return true
+}
+
+func (o *Operator) anyServer() *harness.Server { return o.Run.Servers[o.Rand.IntN(len(o.Run.Servers))] }
+
+// callAt returns a broker's response, or nil.
+func (o *Operator) callAt(s *harness.Server, req kmsg.Request) kmsg.Response {
+	until := o.T.Now().Add(o.RequestTimeout)
+	conn, err := client.Dial(o.T, o.Net, s.Addr(), o.Name, until)
+	if err != nil {
+		return nil
+	}
+	defer conn.Close()
+	resp, err := conn.Call(o.T, req, until)
+	if err != nil {
+		return nil
+	}
+	return resp
+}
+
+func (o *Operator) call(req kmsg.Request) kmsg.Response { return o.callAt(o.anyServer(), req) }
+
+// metadata returns the committed metadata of a cluster.
+func (o *Operator) metadata() *cluster.State {
+	o.Run.Monitor.Refresh()
+	return o.Run.Monitor.Quorum.State
+}
+
+// leader returns the leader of a topic's partition 0, or any server.
+func (o *Operator) leader(topic *client.Topic) *harness.Server {
+	if o.Run.Cluster != nil {
+		if p := o.Run.Monitor.Quorum.State.Find(topic.ID, 0); p != nil && p.Leader > 0 {
+			return o.Run.Servers[p.Leader-1]
+		}
+	}
+	return o.anyServer()
+}
+
+// onMachine runs fn outside all tasks, as the faults do, and waits for it.
+func (o *Operator) onMachine(fn func()) {
+	done := false
+	o.Run.World.Sched.At(o.Run.World.Now(), func() {
+		fn()
+		done = true
+	})
+	o.await(func() bool { return done })
+}
+
+// await waits for work on a machine, which also ends when the faults do.
+func (o *Operator) await(done func() bool) {
+	for !done() && o.T.Sleep(o.T.Now().Add(5*time.Millisecond)) {
+	}
+}
+
+// whileStopped stops a node cleanly, calls work, and starts the node again. Nothing else starts it
+// meanwhile. It reports false if work does, or if the node did not stop cleanly.
+func (o *Operator) whileStopped(s *harness.Server, work func() bool) bool {
+	inc, held := s.Incarnation(), false
+	if !s.Ready() || s.Stopping() || o.Run.Stopping {
+		return false
+	}
+	o.Run.NoteFault(s.Name, "an operator stops the node")
+	s.Stop()
+	o.await(func() bool { return s.Incarnation() != inc || !s.Up() })
+	o.onMachine(func() {
+		ended, err := inc.Ended()
+		if held = ended && err == nil && !s.Offline && !s.Formatting && (s.Incarnation() == inc || s.Incarnation() == nil); held {
+			s.Crash(false)
+			s.Formatting = true
+		}
+	})
+	if !held {
+		return false
+	}
+	defer o.onMachine(func() {
+		s.Formatting = false
+		s.Start()
+		s.WatchReady()
+	})
+	return work()
+}
+
+// isCluster reports whether the run has several nodes.
+func isCluster(r *harness.Run) bool { return len(r.Servers) > 1 }
+
+func hasTwoDirs(r *harness.Run) bool { return len(r.Servers[0].Recovery.LogDirs) > 1 }
+
+// All lists the procedures that need no topic of their own.
+func All() []Procedure {
+	return []Procedure{
+		{"broker-replacement", func(r *harness.Run) bool { return len(r.Servers) > 3 }, (*Operator).replaceBroker},
+		{"controller-replacement", func(r *harness.Run) bool { return isCluster(r) && r.Cluster.Voting != harness.ReplacedVoters }, (*Operator).replaceController},
+		{"unclean-election", func(r *harness.Run) bool { return isCluster(r) && slices.ContainsFunc(r.Topics, isUnclean) }, (*Operator).electUncleanly},
+		{"data-disk-replacement", func(r *harness.Run) bool { return isCluster(r) && hasTwoDirs(r) }, (*Operator).replaceDataDisk},
+		{"folder-move", hasTwoDirs, (*Operator).moveFolder},
+		{"abandoned-move", hasTwoDirs, (*Operator).abandonMove},
+	}
+}

@@ -1,0 +1,116 @@
+package procedure
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/client"
+)
+
+// AbortOngoing follows "When consumers are stuck" of transactions.md for a transaction that its
+// coordinator knows.
+func AbortOngoing() Procedure {
+	return Procedure{Name: "transaction-abort", Follow: func(o *Operator) bool { return o.retry(o.abortOngoing) }}
+}
+
+func (o *Operator) abortOngoing() bool {
+	s := o.anyServer()
+	listed, ok := o.callAt(s, &kmsg.ListTransactionsRequest{Version: int16(o.Rand.IntN(3)), StateFilters: []string{"Ongoing"}, DurationFilterMillis: -1}).(*kmsg.ListTransactionsResponse)
+	if !ok || len(listed.TransactionStates) == 0 {
+		return false
+	}
+	txn := listed.TransactionStates[o.Rand.IntN(len(listed.TransactionStates))]
+	if txn.TransactionState != "Ongoing" {
+		o.Rec.Failf("codes", s.Name, "ListTransactions for the state Ongoing lists %s, which is %s", txn.TransactionalID, txn.TransactionState)
+	}
+	described, ok := o.callAt(s, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{txn.TransactionalID}}).(*kmsg.DescribeTransactionsResponse)
+	if !ok || described.TransactionStates[0].State != "Ongoing" {
+		return false
+	}
+	resp, ok := o.callAt(s, &kmsg.InitProducerIDRequest{
+		Version: 4, TransactionalID: &txn.TransactionalID, TransactionTimeoutMillis: described.TransactionStates[0].TimeoutMillis, ProducerID: -1, ProducerEpoch: -1,
+	}).(*kmsg.InitProducerIDResponse)
+	return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.ConcurrentTransactions.Code)
+}
+
+// AbortHanging leaves transactions on a topic that no coordinator knows, and aborts them as
+// transactions.md says. It needs transaction.partition.verification.enable=false.
+func AbortHanging(topic *client.Topic) Procedure {
+	return Procedure{Name: "hanging-transaction-abort", Follow: func(o *Operator) bool {
+		for range 1 + o.Rand.IntN(3) {
+			o.hang(topic)
+		}
+		aborted := false
+		for _, p := range o.openTransactions(topic) {
+			aborted = o.abortHanging(topic, p) || aborted
+		}
+		o.checkNothingCommitted(topic)
+		return aborted
+	}}
+}
+
+func (o *Operator) hang(topic *client.Topic) {
+	const transactional = 0x10
+	id, ok := o.call(&kmsg.InitProducerIDRequest{}).(*kmsg.InitProducerIDResponse)
+	if !ok || id.ErrorCode != 0 {
+		return
+	}
+	batch := client.Encode(client.BatchSpec{ProducerID: id.ProducerID, Attributes: transactional}, []client.Record{{Timestamp: o.T.UnixMilli(), Value: make([]byte, 200)}})
+	req := client.ProduceRequest(topic, 0, int16(3+o.Rand.IntN(9)), -1, batch)
+	req.TransactionID, req.TimeoutMillis = new("hanging"), 1000
+	o.callAt(o.leader(topic), req)
+}
+
+type producerState = kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+
+func (o *Operator) openTransactions(topic *client.Topic) []producerState {
+	resp, ok := o.callAt(o.leader(topic), &kmsg.DescribeProducersRequest{
+		Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic.Name, Partitions: []int32{0}}},
+	}).(*kmsg.DescribeProducersResponse)
+	if !ok {
+		return nil
+	}
+	return slices.DeleteFunc(resp.Topics[0].Partitions[0].ActiveProducers, func(p producerState) bool { return p.CurrentTxnStartOffset < 0 })
+}
+
+func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
+	s, losses := o.leader(topic), o.Run.Losses()
+	resp, ok := o.callAt(s, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+		ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), CoordinatorEpoch: max(p.CoordinatorEpoch, 0),
+		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic.Name, Partitions: []int32{0}}},
+	}}}).(*kmsg.WriteTxnMarkersResponse)
+	if !ok || resp.Markers[0].Topics[0].Partitions[0].ErrorCode != 0 {
+		return false
+	}
+	boots := s.Boots
+	if o.leader(topic) == s && slices.ContainsFunc(o.openTransactions(topic), func(x producerState) bool { return x.ProducerID == p.ProducerID }) &&
+		s.Boots == boots && o.leader(topic) == s && losses == o.Run.Losses() {
+		o.Rec.Failf("I21", topic.Name+"-0", "the transaction at offset %d is open after its abort was acknowledged", p.CurrentTxnStartOffset)
+	}
+	return true
+}
+
+// checkNothingCommitted requires that a read_committed consumer is told to skip every batch.
+func (o *Operator) checkNothingCommitted(topic *client.Topic) {
+	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.Version, req.IsolationLevel, part.PartitionMaxBytes = int16(4+o.Rand.IntN(7)), 1, 1<<20
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Name, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	resp, ok := o.callAt(o.leader(topic), req).(*kmsg.FetchResponse)
+	if !ok || resp.ErrorCode != 0 {
+		return
+	}
+	got := resp.Topics[0].Partitions[0]
+	batches, _, _ := logfile.Scan(got.RecordBatches)
+	o.Run.Count(checker.HangingTransactions, len(batches))
+	for _, b := range batches {
+		if !b.IsControl() && !slices.ContainsFunc(got.AbortedTransactions, func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+			return a.ProducerID == b.ProducerID && a.FirstOffset <= b.Base
+		}) {
+			o.Rec.Failf("I20", topic.Name+"-0", "offset %d is served as committed, and its transaction is hanging or aborted", b.Base)
+		}
+	}
+}

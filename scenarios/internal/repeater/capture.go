@@ -1,0 +1,230 @@
+package repeater
+
+import (
+	"errors"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/coord"
+	"seedlog/node/event"
+	"seedlog/node/group"
+	"seedlog/node/txn"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/wiretap"
+	"seedlog/sim/simdisk"
+)
+
+// kind is a class of requests. Each is repeated equally often, however rare it is.
+type kind struct {
+	key                    int16
+	fromNode, toController bool
+}
+
+// original is a request that a node has answered.
+type original struct {
+	kind
+	version  int16
+	body     []byte
+	clientID string
+	server   *harness.Server
+	listener string
+	accepted bool
+	// sentAt is the number of trace events when it was sent, and losses is Run.Losses at its response.
+	sentAt uint64
+	losses int64
+}
+
+// request returns a copy of the request.
+func (o *original) request() kmsg.Request {
+	req := kmsg.RequestForKey(o.key)
+	req.SetVersion(o.version)
+	if err := req.ReadFrom(slices.Clone(o.body)); err != nil {
+		panic(err) // kmsg encoded it
+	}
+	return req
+}
+
+// samples are originals of one kind. Slot i is replaced by every 8^i-th, so their ages differ widely.
+type samples struct {
+	kind
+	seen  int
+	slots [4]*original
+}
+
+// Capture keeps samples of the requests on the network, and notes when a node may have forgotten
+// what they established.
+type Capture struct {
+	r     *harness.Run
+	kinds []*samples
+	// repeaters are the machines that repeat requests. They share the sandbox.
+	repeaters  []string
+	sandbox    sandbox
+	topicIDs   map[string][16]byte
+	topicNames map[[16]byte]string
+	// forgotten holds the number of trace events at the last time that a node may have lost state.
+	forgotten map[state]uint64
+	trimmed   map[string]bool // topics
+	// tooLargeAt is the last time that a coordinator could not store records for their size.
+	tooLargeAt uint64
+}
+
+// state names a topic's logs on a node, or its coordinators if topic is empty.
+type state struct {
+	server *harness.Server
+	topic  string
+}
+
+// NewCapture starts to capture. It may be called before the nodes exist.
+func NewCapture(r *harness.Run) *Capture {
+	c := &Capture{r: r, topicIDs: map[string][16]byte{}, topicNames: map[[16]byte]string{}, forgotten: map[state]uint64{}, trimmed: map[string]bool{}}
+	c.sandbox.granted = map[string]reflect.Value{}
+	r.Wire().OnResponse(c.answered)
+	r.Observe(c.observe)
+	return c
+}
+
+func (c *Capture) answered(x *wiretap.Exchange) {
+	server, key := c.r.ServerNamed(x.Server), kmsg.Key(x.Request.Key())
+	if server == nil || slices.Contains(c.repeaters, x.Client) || key == kmsg.SASLHandshake || key == kmsg.SASLAuthenticate {
+		return
+	}
+	if key == kmsg.DeleteGroups {
+		c.forget(server, "")
+	}
+	k := kind{key.Int16(), c.r.ServerNamed(x.Client) != nil, strings.HasSuffix(x.Listener, ":9093")}
+	i := slices.IndexFunc(c.kinds, func(s *samples) bool { return s.kind == k })
+	if i < 0 {
+		i, c.kinds = len(c.kinds), append(c.kinds, &samples{kind: k})
+	}
+	s := c.kinds[i]
+	n := s.seen
+	if s.seen++; n > 64 && n%4 != 0 {
+		return // it is common, and encoding all of them would slow the run
+	}
+	o := &original{
+		kind: k, version: x.Request.GetVersion(), body: x.Request.AppendTo(nil), clientID: x.ClientID,
+		server: server, listener: x.Listener, accepted: succeeded(x.Response), sentAt: x.Asked, losses: c.r.Losses(),
+	}
+	if key == kmsg.Metadata || key == kmsg.CreateTopics {
+		c.learnTopics(x.Response)
+	}
+	for slot := range s.slots {
+		if n%(1<<(3*slot)) == 0 {
+			s.slots[slot] = o
+		}
+	}
+}
+
+// pick draws a kind and then one of its originals, or returns nil.
+func (c *Capture) pick(rng *rand.Rand) *original {
+	if len(c.kinds) == 0 {
+		return nil
+	}
+	return oneOf(rng, c.kinds...).slots[oneOf(rng, 0, 0, 0, 1, 2, 3)]
+}
+
+// topicFields returns the name and id of each struct that has both.
+func topicFields(message any) (pairs [][2]reflect.Value) {
+	for _, id := range fields(message, "TopicID") {
+		if name := id.owner.FieldByName("Topic"); name.IsValid() {
+			pairs = append(pairs, [2]reflect.Value{name, id.Value})
+		}
+	}
+	return pairs
+}
+
+func (c *Capture) learnTopics(resp kmsg.Response) {
+	for _, pair := range topicFields(resp) {
+		if name, _ := text(pair[0]); name != "" && !pair[1].IsZero() {
+			id := pair[1].Interface().([16]byte)
+			c.topicIDs[name], c.topicNames[id] = id, name
+		}
+	}
+}
+
+// completeTopics adds the id to each topic name and the name to each id, so that the request has
+// the same meaning in another version.
+func (c *Capture) completeTopics(req kmsg.Request) {
+	for _, pair := range topicFields(req) {
+		switch name, id := pair[0], pair[1]; {
+		case name.Kind() != reflect.String: // a nullable name is an alternative to the id
+		case id.IsZero():
+			id.Set(reflect.ValueOf(c.topicIDs[name.String()]))
+		default:
+			name.SetString(c.topicName(id.Interface().([16]byte)))
+		}
+	}
+}
+
+func (c *Capture) topicName(id [16]byte) string {
+	if m := c.r.Monitor; m != nil && c.topicNames[id] == "" {
+		if p := m.Quorum.State.Find(id, 0); p != nil {
+			c.topicIDs[p.Topic], c.topicNames[id] = id, p.Topic
+		}
+	}
+	return c.topicNames[id]
+}
+
+func (c *Capture) forget(s *harness.Server, topic string) {
+	c.forgotten[state{s, topic}] = c.r.World.Trace.Count()
+}
+
+func (c *Capture) observe(s *harness.Server, e event.Event) {
+	switch e := e.(type) {
+	case event.Storage:
+		// A log that is loaded again knows the producers of deleted records only from snapshots.
+		c.trimmed[e.Topic] = c.trimmed[e.Topic] || e.Kind == "log-start-moved"
+		if e.Kind == "log-created" || e.Kind == "log-truncated" || e.Kind == "log-recovered" && c.trimmed[e.Topic] {
+			c.forget(s, e.Topic)
+			c.forget(s, anyTopic)
+		}
+	case coord.ShardLoaded: // a generation is stored only when its assignment is
+		c.forget(s, "")
+	case coord.AppendRefused:
+		if errors.Is(e.Err, coord.ErrTooLarge) {
+			c.tooLargeAt = c.r.World.Trace.Count()
+		}
+	case coord.TxnShardEvent:
+		if refused, ok := e.Event.(coord.AppendRefused); ok {
+			c.observe(s, refused)
+		}
+	case txn.IDExpired:
+		c.forget(s, "")
+	case group.OffsetsExpired:
+		if e.Groups > 0 {
+			c.forget(s, "")
+		}
+	}
+}
+
+// anyTopic stands for a topic whose name is not known.
+const anyTopic = "*"
+
+// remembers reports whether the node that accepted the original must still have the state that a
+// fence needs.
+func (c *Capture) remembers(o *original, f *fence) bool {
+	s := o.server
+	if s.Disk.Count(simdisk.Wiped).Fired > 0 && o.toController || f.needs != noMemory && o.losses != c.r.Losses() {
+		return false
+	}
+	switch f.needs {
+	case coordinatorMemory:
+		return c.forgotten[state{s, ""}] < o.sentAt && (o.key != kmsg.TxnOffsetCommit.Int16() || !c.r.ProducersMayExpire())
+	case logMemory:
+		req := o.request()
+		c.completeTopics(req)
+		lost := func(topic field) bool {
+			name, _ := text(topic.Value)
+			if name == "" {
+				name = anyTopic
+			}
+			return c.forgotten[state{s, name}] >= o.sentAt
+		}
+		return !slices.ContainsFunc(fields(req, "Topic"), lost) && (f.fields[0] == "CurrentLeaderEpoch" || !c.r.ProducersMayExpire())
+	}
+	return true
+}

@@ -1,0 +1,224 @@
+package repeater
+
+import (
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/scenarios/client"
+)
+
+// fence is a way to make a request stale, with the errors that Kafka refuses it with.
+type fence struct {
+	name   string
+	fields []string
+	// only and except restrict the APIs. Without them, every API that has the field takes part.
+	only, except []kmsg.Key
+	// spoil makes one field wrong, or reports that it cannot.
+	spoil func(f field, rng *rand.Rand) bool
+	// prepare, if set, rules out the cases in which Kafka tolerates the wrong value.
+	prepare func(req kmsg.Request) bool
+	needs   memory
+	errors  []*kerr.Error
+}
+
+// memory is state of the node that a fence relies on, and that it may lose legally.
+type memory int
+
+const (
+	noMemory memory = iota
+	// logMemory is the leader epoch and the producers of the partitions in the request.
+	logMemory
+	// coordinatorMemory is the groups and transactional ids.
+	coordinatorMemory
+)
+
+// temporary are errors that a node may give before it looks at a fence.
+var temporary = []*kerr.Error{
+	kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.ReplicaNotAvailable, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID,
+	kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.ConcurrentTransactions,
+	kerr.NotController, kerr.BrokerNotAvailable, kerr.RequestTimedOut, kerr.NetworkException, kerr.KafkaStorageError, kerr.NotEnoughReplicas,
+}
+
+// ofOtherVersion are errors for a request that has lost or gained fields with its version.
+var ofOtherVersion = []*kerr.Error{kerr.InvalidRequest, kerr.UnsupportedVersion, kerr.UnsupportedCompressionType, kerr.InconsistentGroupProtocol}
+
+var (
+	memberErrors   = []*kerr.Error{kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.GroupIDNotFound}
+	epochErrors    = append([]*kerr.Error{kerr.IllegalGeneration, kerr.StaleMemberEpoch, kerr.FencedMemberEpoch}, memberErrors...)
+	producerErrors = []*kerr.Error{kerr.InvalidProducerEpoch, kerr.ProducerFenced, kerr.InvalidProducerIDMapping}
+	// coordinated are the requests whose producer only the transaction coordinator checks.
+	coordinated = []kmsg.Key{kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn}
+	ofQuorum    = []kmsg.Key{kmsg.Vote, kmsg.BeginQuorumEpoch, kmsg.EndQuorumEpoch}
+)
+
+var fences = []fence{
+	{name: "an unknown topic id", fields: []string{"TopicID"}, except: []kmsg.Key{kmsg.ConsumerGroupHeartbeat}, spoil: otherID,
+		prepare: notOfMetadataLog, errors: append([]*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}, epochErrors...)},
+	{name: "an old leader epoch", fields: []string{"CurrentLeaderEpoch"}, spoil: lower(1, 0), needs: logMemory,
+		prepare: notAboveCurrentEpoch, errors: []*kerr.Error{kerr.FencedLeaderEpoch}},
+	{name: "a future leader epoch", fields: []string{"CurrentLeaderEpoch"}, spoil: raise, errors: []*kerr.Error{kerr.UnknownLeaderEpoch}},
+	{name: "an old quorum epoch", fields: []string{"LeaderEpoch", "CandidateEpoch"}, only: ofQuorum, spoil: lower(1, 1),
+		prepare: notAboveCurrentEpoch, errors: []*kerr.Error{kerr.FencedLeaderEpoch}},
+	{name: "an old epoch of the partition", fields: []string{"LeaderEpoch", "PartitionEpoch"}, only: []kmsg.Key{kmsg.AlterPartition}, spoil: lower(1, 0),
+		errors: []*kerr.Error{kerr.FencedLeaderEpoch, kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
+	{name: "an old partition epoch", fields: []string{"PartitionEpoch"}, spoil: lower(1, 0),
+		errors: []*kerr.Error{kerr.InvalidUpdateVersion, kerr.FencedLeaderEpoch, kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
+	{name: "an old broker epoch", fields: []string{"BrokerEpoch"}, spoil: lower(1, -1), errors: []*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
+	{name: "a future broker epoch", fields: []string{"BrokerEpoch"}, spoil: raise, errors: []*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
+	{name: "another cluster id", fields: []string{"ClusterID"}, except: []kmsg.Key{kmsg.ApiVersions}, spoil: otherText, errors: []*kerr.Error{kerr.InconsistentClusterID}},
+	{name: "another voter's directory", fields: []string{"VoterDirectoryID"}, only: ofQuorum, spoil: otherID,
+		errors: []*kerr.Error{kerr.InvalidVoterKey, kerr.FencedLeaderEpoch}},
+	{name: "a directory that does not vote", fields: []string{"VoterDirectoryID"}, only: []kmsg.Key{kmsg.RemoveRaftVoter}, spoil: otherID, errors: []*kerr.Error{kerr.VoterNotFound}},
+	{name: "a used session epoch", fields: []string{"SessionEpoch"}, spoil: lower(0, 1), errors: []*kerr.Error{kerr.InvalidFetchSessionEpoch, kerr.FetchSessionIDNotFound}},
+	{name: "an old generation", fields: []string{"Generation", "MemberEpoch"}, spoil: lower(1, 1), needs: coordinatorMemory, prepare: notOwned, errors: epochErrors},
+	{name: "a future generation", fields: []string{"Generation", "MemberEpoch"}, spoil: raise, prepare: ofMember, errors: epochErrors},
+	{name: "an unknown member id", fields: []string{"MemberID"}, except: []kmsg.Key{kmsg.JoinGroup}, spoil: otherText, prepare: ofMember,
+		errors: append([]*kerr.Error{kerr.IllegalGeneration}, memberErrors...)},
+	// The epoch before the current one may mark a retry.
+	{name: "an old producer epoch", fields: []string{"ProducerEpoch"}, except: []kmsg.Key{kmsg.WriteTxnMarkers}, spoil: lower(2, 0), needs: coordinatorMemory,
+		prepare: transactional, errors: producerErrors},
+	{name: "a future producer epoch", fields: []string{"ProducerEpoch"}, only: coordinated, spoil: raise, needs: coordinatorMemory, prepare: transactional, errors: producerErrors},
+	{name: "another producer id", fields: []string{"ProducerID"}, only: coordinated, spoil: raise, needs: coordinatorMemory, prepare: transactional, errors: producerErrors},
+	{name: "a marker's old producer epoch", fields: []string{"ProducerEpoch"}, only: []kmsg.Key{kmsg.WriteTxnMarkers}, spoil: lower(1, 0), needs: logMemory,
+		errors: []*kerr.Error{kerr.InvalidProducerEpoch}},
+	{name: "an old coordinator epoch", fields: []string{"CoordinatorEpoch"}, spoil: lower(1, 0), needs: logMemory,
+		errors: []*kerr.Error{kerr.TransactionCoordinatorFenced, kerr.InvalidProducerEpoch}},
+	{name: "a batch's old producer epoch", fields: []string{"Records"}, only: []kmsg.Key{kmsg.Produce}, spoil: lowerBatchEpoch, needs: logMemory,
+		errors: append([]*kerr.Error{kerr.InvalidTxnState, kerr.MessageTooLarge}, producerErrors...)},
+}
+
+// apply makes the request stale, or reports that the fence does not fit it.
+func (f *fence) apply(req kmsg.Request, rng *rand.Rand) bool {
+	key := kmsg.Key(req.Key())
+	if f.only != nil && !slices.Contains(f.only, key) || slices.Contains(f.except, key) {
+		return false
+	}
+	if fetch, ok := req.(*kmsg.FetchRequest); ok && f.fields[0] != "SessionEpoch" {
+		leaveSession(fetch)
+	}
+	found := encodedFields(req, f.fields...)
+	if len(found) == 0 || slices.ContainsFunc(found, func(x field) bool { return !f.spoil(x, rng) }) {
+		return false
+	}
+	poison(req)
+	return f.prepare == nil || f.prepare(req)
+}
+
+// refuses reports whether Kafka may answer the stale request with the code.
+func (f *fence) refuses(code int16, otherVersion bool) bool {
+	is := func(e *kerr.Error) bool { return e.Code == code }
+	return slices.ContainsFunc(f.errors, is) || slices.ContainsFunc(temporary, is) || otherVersion && slices.ContainsFunc(ofOtherVersion, is)
+}
+
+// poison changes what a request asks for, so that any effect of it breaks another check.
+func poison(req kmsg.Request) {
+	for _, f := range fields(req, "Offset", "Commit", "Committed", "WantShutdown") {
+		if f.CanInt() {
+			f.SetInt(f.Int() + 1<<40)
+		} else {
+			f.SetBool(!f.Bool())
+		}
+	}
+}
+
+func leaveSession(req *kmsg.FetchRequest) {
+	req.SessionID, req.SessionEpoch, req.ForgottenTopics = 0, -1, nil
+}
+
+// repairEpoch is no epoch: it marks the Fetch of a repair.
+const repairEpoch = 0x7fff5eed
+
+// lower subtracts at least by, and stays at or above least. A field that may be -1 stays so.
+func lower(by, least int64) func(field, *rand.Rand) bool {
+	return func(f field, rng *rand.Rand) bool {
+		if least < 0 && f.Int() == least {
+			return true
+		}
+		most := f.Int() - by
+		if most < max(least, 0) || f.Int() == repairEpoch {
+			return false
+		}
+		if rng.IntN(3) == 0 {
+			most -= rng.Int64N(most - max(least, 0) + 1)
+		}
+		f.SetInt(most)
+		return true
+	}
+}
+
+// raise moves a field that is in use further than a run does.
+func raise(f field, _ *rand.Rand) bool {
+	future := f.Int() + 1<<(f.Type().Bits()*3/4)
+	if f.Int() < 0 || f.OverflowInt(future) {
+		return false
+	}
+	f.SetInt(future)
+	return true
+}
+
+func otherID(f field, _ *rand.Rand) bool {
+	if f.IsZero() {
+		return false
+	}
+	f.Index(9).SetUint(f.Index(9).Uint() ^ 0x55)
+	return true
+}
+
+func otherText(f field, _ *rand.Rand) bool {
+	s, _ := text(f.Value)
+	setText(f.Value, "other-"+s)
+	return s != ""
+}
+
+func lowerBatchEpoch(f field, _ *rand.Rand) bool {
+	const epochAt = 51
+	batch := f.Bytes()
+	epoch := int16(binary.BigEndian.Uint16(batch[epochAt:]))
+	binary.BigEndian.PutUint16(batch[epochAt:], uint16(epoch-1))
+	client.Seal(batch)
+	return epoch > 0
+}
+
+// notOfMetadataLog leaves out the quorum's Fetch, where a wrong topic is INVALID_REQUEST.
+func notOfMetadataLog(req kmsg.Request) bool {
+	fetch, ok := req.(*kmsg.FetchRequest)
+	return !ok || fetch.ClusterID == nil
+}
+
+// notAboveCurrentEpoch keeps the epoch of the sender's last record below the lowered one. The
+// request would be invalid otherwise.
+func notAboveCurrentEpoch(req kmsg.Request) bool {
+	for _, f := range fields(req, "LastFetchedEpoch", "LastOffsetEpoch") {
+		f.SetInt(min(f.Int(), 0))
+	}
+	return true
+}
+
+// ofMember leaves out requests that join a group or are sent in the name of no member.
+func ofMember(req kmsg.Request) bool {
+	epochs := encodedFields(req, "Generation", "MemberEpoch")
+	joins := func(f field) bool { return f.Int() <= 0 }
+	return req.Key() == int16(kmsg.LeaveGroup) || len(epochs) > 0 && !slices.ContainsFunc(epochs, joins)
+}
+
+// notOwned makes a request about partitions that the member does not own. Kafka accepts an earlier
+// member epoch for those that it does (KIP-848, KIP-1251).
+func notOwned(req kmsg.Request) bool {
+	if heartbeat, ok := req.(*kmsg.ConsumerGroupHeartbeatRequest); ok {
+		heartbeat.Topics = nil
+	}
+	for _, f := range fields(req, "Topic") {
+		setText(f.Value, Topic)
+	}
+	return len(encodedFields(req, "TopicID")) == 0
+}
+
+// transactional leaves out InitProducerId without a transactional id, which ignores the old producer.
+func transactional(req kmsg.Request) bool {
+	init, ok := req.(*kmsg.InitProducerIDRequest)
+	return !ok || init.TransactionalID != nil
+}

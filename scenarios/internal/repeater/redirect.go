@@ -1,0 +1,141 @@
+package repeater
+
+import (
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Topic is the topic of redirected requests. Their group and transactional id have the same name.
+const Topic = "repeated"
+
+// readOnly reports whether a request changes nothing that another client relies on.
+func readOnly(req kmsg.Request) bool {
+	switch key := kmsg.Key(req.Key()); key {
+	case kmsg.Fetch, kmsg.OffsetFetch, kmsg.OffsetForLeaderEpoch, kmsg.FindCoordinator, kmsg.ApiVersions:
+		return true
+	case kmsg.Metadata:
+		return req.GetVersion() >= 4 && !req.(*kmsg.MetadataRequest).AllowAutoTopicCreation
+	default:
+		return strings.Contains(key.Name(), "Describe") || strings.HasPrefix(key.Name(), "List")
+	}
+}
+
+// sandbox is the state of the topic, group and transactional id that redirected requests go to.
+type sandbox struct {
+	topicID [16]byte
+	// granted holds what responses have given out, by field name. Later requests use it, and so get
+	// further than the first check.
+	granted map[string]reflect.Value
+}
+
+var grantedFields = []string{"ProducerID", "ProducerEpoch", "MemberID", "Generation", "MemberEpoch"}
+
+// learn takes the ids and epochs from the successful response to a redirected request.
+func (s *sandbox) learn(resp kmsg.Response) {
+	for _, name := range grantedFields {
+		if v := reflect.ValueOf(resp).Elem().FieldByName(name); v.IsValid() && !v.IsZero() {
+			s.granted[name] = reflect.Indirect(v)
+		}
+	}
+}
+
+// adopt gives a request the sandbox's ids and epochs.
+func (s *sandbox) adopt(req kmsg.Request) {
+	for _, f := range fields(req, grantedFields...) {
+		if v, ok := s.granted[f.name]; ok && v.Type() == f.Type() {
+			f.Set(v)
+		}
+	}
+}
+
+// redirect makes a request name only the sandbox, or only validate. It reports false if it can do neither.
+func (s *sandbox) redirect(req kmsg.Request, rng *rand.Rand) bool {
+	name := Topic
+	if rng.IntN(16) == 0 {
+		name = oneOf(rng, "", "..", "re/peated", strings.Repeat("r", 249), strings.Repeat("r", 250), strings.Repeat("r", math.MaxInt16))
+	}
+	moved, stays := false, false
+	for _, f := range fields(req, "Topic", "TopicNames", "TopicID", "Group", "Groups", "TransactionalID", "TransactionID", "ResourceName") {
+		_, isText := text(f.Value)
+		switch {
+		case f.name == "ResourceName" && !isTopicOrGroup(f.owner.FieldByName("ResourceType")):
+			stays = true
+		case f.name == "TopicID" && !f.IsZero():
+			f.Set(reflect.ValueOf(s.topicID))
+		case f.Type() == reflect.TypeFor[[]string]() && f.Len() > 0:
+			f.Set(reflect.ValueOf([]string{name}))
+		case isText:
+			setText(f.Value, name)
+		default:
+			continue
+		}
+		moved = true
+	}
+	for _, f := range encodedFields(req, "ValidateOnly") {
+		f.SetBool(!moved || stays || rng.IntN(4) == 0)
+		return true
+	}
+	return moved && !stays
+}
+
+func isTopicOrGroup(kind reflect.Value) bool {
+	t, ok := kind.Interface().(kmsg.ConfigResourceType)
+	return ok && (t == kmsg.ConfigResourceTypeTopic || t == kmsg.ConfigResourceTypeGroupConfig)
+}
+
+// exaggerate sets one field of a request to an extreme value.
+func exaggerate(req kmsg.Request, rng *rand.Rand) {
+	all := fields(req)
+	if len(all) == 0 {
+		return
+	}
+	switch f := oneOf(rng, all...); {
+	case f.Kind() == reflect.Bool:
+		f.SetBool(!f.Bool())
+	case f.CanInt():
+		most := int64(1)<<(f.Type().Bits()-1) - 1
+		f.SetInt(oneOf(rng, -most-1, -3, -2, -1, 0, 1, 2, f.Int()-1, f.Int()+1, most))
+	case rng.IntN(2) == 0:
+		f.SetZero()
+	case f.Kind() == reflect.String, f.Type() == reflect.TypeFor[*string]():
+		setText(f.Value, oneOf(rng, "", "*", "\x00\xff", "-1", strings.Repeat("x", math.MaxInt16)))
+	case f.Kind() == reflect.Slice && f.Len() == 0:
+		f.Set(reflect.MakeSlice(f.Type(), rng.IntN(2), 1))
+	case f.Kind() == reflect.Slice:
+		f.Set(reflect.AppendSlice(f.Value, f.Value))
+	}
+}
+
+// longestWaitMs bounds the timeouts of requests, so that none outlives the run.
+const longestWaitMs = 1500
+
+// shortenWaits bounds how long a node holds the request, or a member or transaction that it starts.
+func shortenWaits(req kmsg.Request) {
+	for _, f := range fields(req) {
+		if f.CanInt() && (strings.HasSuffix(f.name, "TimeoutMillis") || f.name == "MaxWaitMillis") {
+			f.SetInt(min(f.Int(), longestWaitMs))
+		}
+	}
+}
+
+// asConsumer keeps a Fetch from speaking for a replica or for another client's session.
+func asConsumer(req kmsg.Request) {
+	if fetch, ok := req.(*kmsg.FetchRequest); ok {
+		leaveSession(fetch)
+		fetch.ReplicaID, fetch.ReplicaState.ID, fetch.MaxWaitMillis = -1, -1, min(fetch.MaxWaitMillis, 50)
+	}
+}
+
+// mayDuplicate reports whether the protocol bears a late copy of a node's request. A marker of
+// version 1 would end the producer's next transaction (KAFKA-17754).
+func mayDuplicate(req kmsg.Request) bool {
+	markers, ok := req.(*kmsg.WriteTxnMarkersRequest)
+	return !ok || !slices.ContainsFunc(markers.Markers, func(m kmsg.WriteTxnMarkersRequestMarker) bool { return m.TransactionVersion < 2 })
+}
+
+func oneOf[V any](rng *rand.Rand, from ...V) V { return from[rng.IntN(len(from))] }

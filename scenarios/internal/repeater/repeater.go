@@ -1,0 +1,254 @@
+package repeater
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// Repeater is the client. One task uses it.
+type Repeater struct {
+	client.Env
+	run     *harness.Run
+	capture *Capture
+	sandbox *sandbox
+	conns   map[string]*client.Conn // by listener
+	offered map[string][]kmsg.ApiVersionsResponseApiKey
+}
+
+// New returns a client that repeats what c captures. It rests for about e.Pace between requests.
+func New(c *Capture, e client.Env) *Repeater {
+	c.repeaters = append(c.repeaters, e.Name)
+	return &Repeater{
+		Env: e, run: c.r, capture: c, sandbox: &c.sandbox,
+		conns: map[string]*client.Conn{}, offered: map[string][]kmsg.ApiVersionsResponseApiKey{},
+	}
+}
+
+// Run repeats requests until the faults end.
+func (r *Repeater) Run(t *task.T) {
+	for n := 0; !r.Enough() && t.Sleep(t.Now().Add(harness.LogUniform(r.Rand, r.Pace/8, 3*r.Pace))); n++ {
+		if n%64 == 0 {
+			r.createTopic(t)
+		}
+		if o := r.capture.pick(r.Rand); o != nil && r.connect(t, o.listener) {
+			r.repeat(t, o)
+		}
+	}
+	for _, listener := range slices.Sorted(maps.Keys(r.conns)) {
+		r.conns[listener].Close()
+	}
+}
+
+// createTopic creates the sandbox's topic, which a redirected request may have deleted.
+func (r *Repeater) createTopic(t *task.T) {
+	resp, _ := r.send(t, oneOf(r.Rand, r.run.Servers...).Addr(), r.Name, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: longestWaitMs,
+		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: Topic, NumPartitions: 1, ReplicationFactor: int16(min(2, len(r.run.Servers)))}},
+	}).(*kmsg.CreateTopicsResponse)
+	if resp != nil && resp.Topics[0].ErrorCode == 0 {
+		r.sandbox.topicID = resp.Topics[0].TopicID
+	}
+}
+
+func (r *Repeater) repeat(t *task.T, o *original) {
+	switch {
+	case o.accepted && r.Rand.IntN(3) > 0 && r.sendStale(t, o):
+	case !o.fromNode:
+		r.sendHarmless(t, o)
+	case mayDuplicate(o.request()):
+		// The client id numbers a node's request, so the controller can tell that it has seen it.
+		if r.send(t, o.listener, o.clientID, o.request()) != nil {
+			r.run.World.Probe("repeated-duplicate")
+		}
+	}
+}
+
+// sendStale reports false if no fence fits the request.
+func (r *Repeater) sendStale(t *task.T, o *original) bool {
+	version := r.drawVersion(o)
+	if subject(r.inVersion(o, version)) != subject(o.request()) {
+		version = o.version
+	}
+	for _, i := range r.Rand.Perm(len(fences)) {
+		f, req := &fences[i], r.inVersion(o, version)
+		if !f.apply(req, r.Rand) || !r.capture.remembers(o, f) {
+			continue
+		}
+		shortenWaits(req)
+		sentAt := r.run.World.Trace.Count()
+		if resp := r.send(t, o.listener, r.Name, req); resp != nil && !r.answeredWhileLoading(t, o, req, resp, sentAt) {
+			r.judge(o, f, req, resp)
+		}
+		return true
+	}
+	return false
+}
+
+// subject returns the groups and transactional ids of a request. A version that batches them has
+// other fields for them.
+func subject(req kmsg.Request) (names string) {
+	for _, f := range encodedFields(req, "Group", "TransactionalID") {
+		name, _ := text(f.Value)
+		names += name
+	}
+	return names
+}
+
+// answeredWhileLoading reports whether a Heartbeat may have succeeded because its coordinator was
+// loading. Kafka accepts every one then.
+func (r *Repeater) answeredWhileLoading(t *task.T, o *original, req kmsg.Request, resp kmsg.Response, sentAt uint64) bool {
+	heartbeat, ok := req.(*kmsg.HeartbeatRequest)
+	if !ok || !succeeded(resp) {
+		return false
+	}
+	probe := r.send(t, o.listener, r.Name, &kmsg.DescribeGroupsRequest{Groups: []string{heartbeat.Group}})
+	return probe == nil || !succeeded(probe) || r.capture.forgotten[state{o.server, ""}] >= sentAt
+}
+
+func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Response) {
+	r.run.Count(checker.StaleRequests, 1)
+	codes := outcomes(resp)
+	i := slices.IndexFunc(codes, func(code int16) bool { return !f.refuses(code, req.GetVersion() != o.version) })
+	if i < 0 {
+		return
+	}
+	if m := r.run.Monitor; m != nil {
+		m.Check() // it may not have noticed a permitted loss yet
+	}
+	if !r.capture.remembers(o, f) && r.run.Excuse(checker.StaleRequests, checker.ForgottenFence) {
+		return
+	}
+	r.Rec.Failf("fencing", o.listener, "%s with %s is answered with %s, want %s", describe(req), f.name, client.CodeName(codes[i]), f.errors[0].Message)
+}
+
+// sendHarmless sends a client's request as a read, or redirected.
+func (r *Repeater) sendHarmless(t *task.T, o *original) {
+	req, listener := r.inVersion(o, r.drawVersion(o)), o.listener
+	if r.Rand.IntN(4) == 0 {
+		listener = fmt.Sprintf("%s:%d", oneOf(r.Rand, r.run.Servers...).Name, oneOf(r.Rand, 9092, 9092, 9093))
+	}
+	if !readOnly(req) && r.Rand.IntN(4) > 0 {
+		r.sandbox.adopt(req)
+	}
+	if r.Rand.IntN(2) == 0 {
+		exaggerate(req, r.Rand)
+	}
+	shortenWaits(req)
+	asConsumer(req)
+	probe := "repeated-read"
+	if !readOnly(req) || r.Rand.IntN(4) == 0 {
+		if probe = "repeated-redirected"; !r.sandbox.redirect(req, r.Rand) && !readOnly(req) {
+			return
+		}
+	}
+	if resp := r.send(t, listener, r.Name, req); resp != nil {
+		r.run.World.Probe(probe)
+		if !readOnly(req) && (succeeded(resp) || outcomes(resp)[0] == kerr.MemberIDRequired.Code) {
+			r.sandbox.learn(resp)
+		}
+	}
+}
+
+// drawVersion draws the original's version, or any that its listener offers.
+func (r *Repeater) drawVersion(o *original) int16 {
+	offered := r.offered[o.listener]
+	i := slices.IndexFunc(offered, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == o.key })
+	if i < 0 || r.Rand.IntN(3) == 0 {
+		return o.version
+	}
+	oldest, newest := offered[i].MinVersion, min(offered[i].MaxVersion, kmsg.RequestForKey(o.key).MaxVersion())
+	return oldest + int16(r.Rand.IntN(int(newest-oldest)+1))
+}
+
+func (r *Repeater) inVersion(o *original, version int16) kmsg.Request {
+	req := o.request()
+	r.capture.completeTopics(req)
+	if fetch, ok := req.(*kmsg.FetchRequest); ok {
+		fetch.ReplicaID = max(fetch.ReplicaID, fetch.ReplicaState.ID)
+		fetch.ReplicaState.ID = fetch.ReplicaID
+	}
+	req.SetVersion(version)
+	return req
+}
+
+// connect reports whether there is a connection to the listener.
+func (r *Repeater) connect(t *task.T, listener string) bool {
+	if r.conns[listener] != nil {
+		return true
+	}
+	conn, err := client.Dial(t, r.Net, listener, r.Name, t.Now().Add(r.RequestTimeout))
+	if err != nil {
+		return false
+	}
+	r.conns[listener] = conn
+	if r.offered[listener] == nil {
+		if resp, ok := r.send(t, listener, r.Name, &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse); ok {
+			r.offered[listener] = resp.ApiKeys
+		}
+	}
+	return r.conns[listener] != nil
+}
+
+// send returns the response to a request, or nil.
+func (r *Repeater) send(t *task.T, listener, clientID string, req kmsg.Request) kmsg.Response {
+	if !r.connect(t, listener) {
+		return nil
+	}
+	sentAt := r.run.World.Trace.Count()
+	resp, err := exchange(t, r.conns[listener], clientID, req, r.RequestTimeout)
+	if errors.Is(err, client.ErrProtocol) {
+		r.Rec.Failf("I30", listener, "%s: %v", describe(req), err)
+	}
+	if err != nil {
+		r.conns[listener].Close()
+		delete(r.conns, listener)
+		return nil
+	}
+	codes := append(outcomes(resp), 0)
+	r.OnRequest(client.Request{Key: kmsg.Key(req.Key()), Code: codes[0]})
+	// Kafka's coordinators have no better code for records that their log refuses as too large.
+	if slices.Contains(codes, kerr.UnknownServerError.Code) && r.capture.tooLargeAt < sentAt {
+		r.Rec.Failf("codes", listener, "%s is answered with UNKNOWN_SERVER_ERROR", describe(req))
+	}
+	for _, f := range fields(resp, "ErrorMessage") {
+		if message, _ := text(f.Value); len(message) > math.MaxInt16 {
+			r.Rec.Failf("I30", listener, "%s is answered with a message of %d bytes", describe(req), len(message))
+		}
+	}
+	return resp
+}
+
+func exchange(t *task.T, conn *client.Conn, clientID string, req kmsg.Request, timeout time.Duration) (kmsg.Response, error) {
+	until := t.Now().Add(timeout)
+	if err := conn.Raw(t, kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, 1), until); err != nil {
+		return nil, err
+	}
+	frame, err := conn.Frame(t, until)
+	if err != nil {
+		return nil, err
+	}
+	return client.Decode(req, frame[4:])
+}
+
+// describe prints a request's API, version and the fields that are not empty.
+func describe(req kmsg.Request) string {
+	s := fmt.Sprintf("%s v%d {", kmsg.NameForKey(req.Key()), req.GetVersion())
+	for _, f := range fields(req) {
+		if !f.IsZero() && len(structs(f.Value)) == 0 {
+			s += fmt.Sprintf(" %s=%.40s", f.name, fmt.Sprint(reflect.Indirect(f.Value)))
+		}
+	}
+	return fmt.Sprintf("%.600s }", s)
+}

@@ -1,0 +1,99 @@
+package workload
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/model"
+)
+
+const day = 24 * time.Hour
+
+// longIdle lets days and years pass after the faults, in an eighth of the runs. A new record, its
+// producer and a committed offset must outlast most of their default periods, and must expire after
+// them. Topics without retention must lose nothing, which the final reader checks.
+type longIdle struct{ rng *rand.Rand }
+
+// idleCheckInterval is the longest time between two checks for anything that has expired.
+const idleCheckInterval = 2 * time.Second
+
+func (w *longIdle) Configure(r *harness.Run) {
+	rng := r.Rand("long idle")
+	if rng.IntN(8) > 0 {
+		return
+	}
+	w.rng = rng
+	r.Set("log.retention.ms", "-1")
+	for _, name := range []string{"log.retention.check.interval.ms", "offsets.retention.check.interval.ms"} {
+		if r.Settings[name] == "" {
+			r.Set(name, "2000")
+		}
+	}
+	r.Set("producer.id.expiration.check.interval.ms", "2000")
+}
+
+func (*longIdle) Setup(*harness.Run, *Clients) {}
+
+func (w *longIdle) Check(r *harness.Run) {
+	if w.rng == nil || !r.Gate(harness.TimingPart, "long-idle").Pass() {
+		return
+	}
+	topic := &client.Topic{Name: "idle", Partitions: 1, Replication: int16(min(3, len(r.Servers)))}
+	if !createPrivate(r, topic, [][2]string{{"retention.ms", "604800000"}, {"message.timestamp.type", "LogAppendTime"}}) ||
+		!w.ask(r, "a record and an offset are stored", func(m *model.Client) bool { return m.LeaveRemains(topic) }) {
+		return
+	}
+	apart := time.Duration(0) // the clocks of two nodes
+	for _, s := range r.Servers {
+		apart += time.Duration(s.JumpedMs()) * time.Millisecond
+	}
+	if apart < day/2 {
+		w.pass(r, 6*day)
+		w.expect(r, topic, "6 days", model.Remains{Record: true, Offset: true})
+	}
+	w.pass(r, apart+harness.LogUniform(w.rng, 8*day, 20*365*day))
+	w.expect(r, topic, "more than a week", model.Remains{})
+}
+
+// pass moves all clocks on, while the nodes run or while they are down.
+func (w *longIdle) pass(r *harness.Run, d time.Duration) {
+	r.NoteFault("", "%v pass", d)
+	if r.Cluster == nil && w.rng.IntN(4) == 0 { // a lone broker is cheap to run for minutes, which its timers count
+		r.World.Run(r.Aborted, harness.LogUniform(w.rng, 20*time.Second, 5*time.Minute))
+	}
+	for _, s := range r.Servers {
+		if w.rng.IntN(2*len(r.Servers)) == 0 {
+			s.Crash(false)
+		}
+		s.Jump(d.Milliseconds())
+	}
+	r.Require("every node serves", harness.ReadyWithin, r.BringUp)
+	r.World.Run(r.Aborted, max(idleCheckInterval, time.Duration(r.Config.RetentionCheckMs)*time.Millisecond))
+}
+
+func (w *longIdle) expect(r *harness.Run, topic *client.Topic, after string, want model.Remains) {
+	var got model.Remains
+	found := func(m *model.Client) (ok bool) {
+		got, ok = m.FindRemains(topic)
+		return ok && got == want
+	}
+	if r.Count(checker.IdlePeriods, 1); !r.Aborted() && !w.ask(r, "", found) {
+		r.Failf("expiry", topic.Name, "after %s there is %+v, want %+v", after, got, want)
+	}
+}
+
+// ask repeats a step until it succeeds. Unless what is empty, the run fails if it never does.
+func (w *longIdle) ask(r *harness.Run, what string, step func(*model.Client) bool) (ok bool) {
+	r.Do("idle", 5*time.Minute, func(t *task.T, e *client.Env) {
+		m := &model.Client{Env: *e, Run: r, T: t}
+		ok = m.Retry(func() bool { return step(m) })
+	})
+	if !ok && what != "" {
+		r.Failf("liveness", what, "not within a minute after healing")
+	}
+	return ok
+}

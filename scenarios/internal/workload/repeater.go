@@ -1,0 +1,30 @@
+package workload
+
+import (
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/repeater"
+)
+
+// repetitions sends earlier requests again in a third of the runs. See package repeater.
+type repetitions struct{ capture *repeater.Capture }
+
+func (w *repetitions) Configure(r *harness.Run) {
+	if r.Rand("repeater").IntN(3) == 0 {
+		w.capture = repeater.NewCapture(r)
+	}
+}
+
+func (w *repetitions) Setup(r *harness.Run, c *Clients) {
+	if w.capture == nil {
+		return
+	}
+	for _, timeout := range []time.Duration{200 * time.Millisecond, 500 * time.Millisecond, 2 * time.Second} {
+		e, group := r.Env(timeout)
+		e.Pace = timeout / 16
+		c.Add(group, "repeater", repeater.New(w.capture, e).Run)
+	}
+}
+
+func (*repetitions) Check(*harness.Run) {}
