@@ -59,6 +59,18 @@ func (a *Archive) End() int64 {
 // their age.
 func (a *Archive) Expired() []int64 { return a.expired }
 
+// ExpiryMs is the lowest timestamp by which a replica may expire the producer of a restored batch. One
+// that replays a compacted batch finds only the timestamps of the remaining records.
+func (p *Partition) ExpiryMs(b *logfile.Batch) int64 {
+	ms := b.MaxTs
+	if p.archive.find(b) != nil {
+		for _, r := range p.archive.records(b) {
+			ms = min(ms, r.Timestamp)
+		}
+	}
+	return ms
+}
+
 // mayLack reports whether a replica may have copied the log without a batch. A batch that still
 // has records keeps its producer and sequence.
 func (a *Archive) mayLack(b *logfile.Batch) bool {

@@ -114,7 +114,7 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 		} else if b.ProducerEpoch > s.epoch && b.BaseSequence != 0 && !o.forgot(v, &s.last, b, s.lastMs) {
 			v.Failf("I18", p.Name, "producer %d: epoch %d begins with sequence %d at offset %d", b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
 		}
-		states[i] = state{b.ProducerID, b.ProducerEpoch, logfile.Add(b.LastSequence(), 1), *b, b.MaxTs}
+		states[i] = state{b.ProducerID, b.ProducerEpoch, logfile.Add(b.LastSequence(), 1), *b, p.ExpiryMs(b)}
 	})
 }
 
@@ -154,7 +154,7 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 			}
 			switch {
 			case problem == "":
-			case i < 0 && o.expired(w.MaxTs, w.Last, math.MaxInt64):
+			case i < 0 && o.expired(p.ExpiryMs(&w), w.Last, math.MaxInt64):
 				v.Excuse(checker.Snapshots, checker.ExpiredProducer)
 			case (i < 0 || s.Entries[i].LastOffset < w.Last) && p.archive.mayLack(&w):
 				v.Excuse(checker.Snapshots, checker.CompactedBatch)

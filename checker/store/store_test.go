@@ -140,6 +140,26 @@ func TestALeaderThatForgotTakesAnySequence(t *testing.T) {
 
 // A leader whose log had begun anew takes any sequence of a producer that wrote below only, and
 // that of no other.
+func TestExpiryExcusesOnlyTheProducersAndOffsetsThatItCovers(t *testing.T) {
+	// The batches have timestamp 1000. The second skips a sequence.
+	files := []File{{logName(0, "log"), join(batch(0, 2, 0, 7, 0), batch(2, 1, 0, 7, 3), batch(3, 1, 0, 7, 4))}}
+	for name, c := range map[string]struct {
+		logEnd, idleMs int64
+		ok             bool
+	}{
+		"between the batches":  {2, 1000, true},
+		"after both":           {3, 1000, false},
+		"only older producers": {2, 999, false},
+	} {
+		expired := func(lastMs, after, upTo int64) bool {
+			return lastMs <= c.idleMs && after < c.logEnd && c.logEnd <= upTo
+		}
+		if v := verdict(t, files, Options{ProducersExpire: true, Expired: expired}); v.OK() != c.ok {
+			t.Errorf("%s: violations %v", name, v.Violations)
+		}
+	}
+}
+
 func TestALeaderWhoseLogBeganAnewTakesAnySequence(t *testing.T) {
 	p, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 5, 0, 7, 0), batch(5, 1, 3, 7, 32), batch(6, 1, 3, 7, 33))}})
 	gap, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 5, 0, 7, 0), batch(5, 1, 3, 7, 32), batch(6, 1, 3, 7, 40))}})

@@ -23,7 +23,7 @@ func (restoredState) Start(r *harness.Run) {
 			expired := func(lastMs int64) bool {
 				return r.ProducerExpired(oracle.Base(state.Path), lastMs, -1, math.MaxInt64) && r.Excuse(checker.RestoredLogs, checker.ExpiredProducer)
 			}
-			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path).Stored(), expired); err != nil {
+			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path), expired); err != nil {
 				r.Rec.Failf(invariant, s.Where(state.Path), "after a restart or truncation: %v", err)
 			}
 		}
@@ -46,15 +46,21 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 			return "I17", fmt.Errorf("producer %d has records beyond the log end %d", p.ProducerID, end)
 		}
 	}
-	// A producer expires by the timestamp of its last batch or of a marker after it.
+	// A producer expires by the timestamp of its last batch or of a marker after it, even if compaction
+	// has removed that since.
 	last, lastMs := make(map[int64]int64), make(map[int64]int64)
 	log.Batches(func(b *logfile.Batch) {
 		if !b.IsControl() {
-			last[b.ProducerID], lastMs[b.ProducerID] = b.Base, b.MaxTs
+			lastMs[b.ProducerID] = log.ExpiryMs(b)
 		}
 		lastMs[b.ProducerID] = min(lastMs[b.ProducerID], b.MaxTs)
 	})
-	log.Batches(func(b *logfile.Batch) {
+	log.Stored().Batches(func(b *logfile.Batch) {
+		if !b.IsControl() {
+			last[b.ProducerID] = b.Base
+		}
+	})
+	log.Stored().Batches(func(b *logfile.Batch) {
 		p, known := producers[b.ProducerID]
 		stored, _ := p.LastBatch()
 		switch epoch := state.Epochs.EpochFor(b.Last); {
@@ -62,7 +68,7 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 		case epoch != b.Epoch:
 			invariant, err = "I12", fmt.Errorf("offset %d has epoch %d, and the cache says %d", b.Last, b.Epoch, epoch)
 		case b.ProducerID < 0 || b.IsControl() || b.Base != last[b.ProducerID]:
-		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(lastMs[b.ProducerID]):
+		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(min(b.MaxTs, lastMs[b.ProducerID])):
 			invariant, err = "I17", fmt.Errorf("the batch of producer %d at offset %d is forgotten", b.ProducerID, b.Base)
 		}
 	})
