@@ -107,8 +107,8 @@ func (j *Judge) ParseEpochs(path string) []store.Epoch {
 // and say nothing after a crash.
 func (j *Judge) ParseSealed(path string) *store.Partition {
 	last := ""
-	for _, info := range j.Files.List(path) {
-		if base, ok := strings.CutSuffix(info.Name, ".log"); ok {
+	for _, info := range liveFiles(j.Files, path) {
+		if base, ok := strings.CutSuffix(liveName(info), ".log"); ok {
 			last = max(last, base)
 		}
 	}
