@@ -4,9 +4,11 @@ package authn
 // sent to a controller reaches the metadata without the broker's check.
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"seedlog/node/config"
 )
@@ -56,16 +58,38 @@ func limitTLS(next, started config.Security) config.Security {
 		s[identification] = started[identification]
 	}
 	for _, name := range []string{"ssl.enabled.protocols", "ssl.cipher.suites"} {
-		if allowsMore(config.SplitList(next[name]), config.SplitList(started[name])) {
+		s[name] = limitList(next[name], started[name])
+	}
+	if !hasTrustStore(started) && hasTrustStore(next) {
+		for _, name := range []string{"ssl.truststore.location", "ssl.truststore.certificates", "ssl.truststore.password", "ssl.truststore.type"} {
 			s[name] = started[name]
 		}
 	}
 	return s
 }
 
-// allowsMore compares two allow lists, of which an empty one allows everything.
-func allowsMore(a, b []string) bool {
-	return len(b) > 0 && (len(a) == 0 || slices.ContainsFunc(a, func(name string) bool { return !slices.Contains(b, name) }))
+// limitList returns the entries of the allow list next that started has too, or started if there are
+// none. An empty list allows everything.
+func limitList(next, started string) string {
+	wanted, allowed := config.SplitList(next), config.SplitList(started)
+	both := slices.DeleteFunc(slices.Clone(wanted), func(name string) bool { return !slices.Contains(allowed, name) })
+	switch {
+	case len(allowed) == 0, len(wanted) > 0 && len(both) == len(wanted):
+		return next
+	case len(both) == 0:
+		return started
+	}
+	return strings.Join(both, ",")
+}
+
+// checkTrustStore refuses a request that adds a trust store to a running listener, as Kafka does. One
+// that the metadata already has waits for a restart, and must not block other changes until then.
+func (l *listener) checkTrustStore(old *state, cfg *config.Config) error {
+	if old.started == nil || old.server.TLS == nil || hasTrustStore(old.started) ||
+		hasTrustStore(old.cfg.ListenerSecurity(l.name)) || !hasTrustStore(cfg.ListenerSecurity(l.name)) {
+		return nil
+	}
+	return errors.New("a trust store cannot be added to a running listener: set it in the properties file and restart the node")
 }
 
 // awaitsRestart reports whether limitTLS holds back a setting of cfg.

@@ -58,9 +58,6 @@ func (m *Manager) loadTLS(t *task.T, l *listener, old, next *state) (err error) 
 	if l.served && settings["ssl.keystore.location"] == "" && settings["ssl.keystore.key"] == "" {
 		return errors.New("TLS needs ssl.keystore.location, or ssl.keystore.key with ssl.keystore.certificate.chain")
 	}
-	if old.started != nil && !hasTrustStore(old.settings) && hasTrustStore(settings) {
-		return errors.New("a trust store cannot be added to a running listener: set it in the properties file and restart the node")
-	}
 	if old.server.User == nil || old.settings[mappingRules] != settings[mappingRules] {
 		rules, err := parsePrincipalRules(settings[mappingRules])
 		if err != nil {

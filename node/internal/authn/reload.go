@@ -16,19 +16,26 @@ const watchInterval = 2 * time.Second
 // Check says why a request for these settings must be refused. It changes nothing.
 func (m *Manager) Check(t *task.T, cfg *config.Config) error {
 	for _, l := range m.listeners {
-		old := l.state.Load()
-		next, err := m.load(t, l, cfg, old)
-		if err == nil {
-			err = l.checkRequest(old, next)
-		}
-		if err == nil && l.awaitsRestart(cfg) {
-			err = m.checkRestart(t, l, cfg)
-		}
-		if err != nil {
+		if err := m.checkListener(t, l, cfg); err != nil {
 			return fmt.Errorf("listener %s: %w", l.name, err)
 		}
 	}
 	return nil
+}
+
+func (m *Manager) checkListener(t *task.T, l *listener, cfg *config.Config) error {
+	old := l.state.Load()
+	if err := l.checkTrustStore(old, cfg); err != nil {
+		return err
+	}
+	next, err := m.load(t, l, cfg, old)
+	if err == nil {
+		err = l.checkRequest(old, next)
+	}
+	if err == nil && l.awaitsRestart(cfg) {
+		err = m.checkRestart(t, l, cfg)
+	}
+	return err
 }
 
 // checkRestart refuses settings that would fail when the next restart applies them.
@@ -111,7 +118,7 @@ func (m *Manager) warnOfSettings(cfg *config.Config) {
 			problems = append(problems, err.Error())
 		}
 		if l.awaitsRestart(cfg) {
-			problems = append(problems, "listener "+l.name+": a TLS setting that allows more takes effect at the next restart")
+			problems = append(problems, "listener "+l.name+": a new trust store, or a TLS setting that allows more, takes effect at the next restart")
 		}
 	}
 	for _, problem := range problems {

@@ -70,7 +70,8 @@ func TestDynamicSettingsDoNotWeakenAListener(t *testing.T) {
 		{clientAuth, "none", "requested", "requested"},
 		{"ssl.enabled.protocols", "TLSv1.2,TLSv1.3", "TLSv1.3", "TLSv1.2,TLSv1.3"},
 		{"ssl.cipher.suites", "B", "B", "B"},
-		{"ssl.cipher.suites", "B,C", "A,B", "B,C"},
+		{"ssl.cipher.suites", "B,C", "B", "B,C"},
+		{"ssl.cipher.suites", "C", "A,B", "C"},
 		{"ssl.cipher.suites", "", "A,B", ""},
 		{identification, "", "https", ""},
 		{"ssl.truststore.location", "added", "", "added"},
@@ -91,4 +92,27 @@ func TestDynamicSettingsDoNotWeakenAListener(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAStoredTrustStoreDoesNotBlockANewKeyStore(t *testing.T) {
+	withManager(t, func(tt *task.T, m *Manager, _ func(name, value string), _ *eventNames) {
+		static := m.cfg
+		m.Started(tt)
+		added := static.WithDynamic(map[string]string{"listener.name.sasl_ssl.ssl.truststore.location": "added"}, nil)
+		if m.Check(tt, added) == nil {
+			t.Error("a request may add a trust store")
+		}
+		m.Reconfigure(tt, added) // a controller has stored it
+		renewed := static.WithDynamic(map[string]string{
+			"listener.name.sasl_ssl.ssl.truststore.location": "added", "listener.name.sasl_ssl.ssl.keystore.location": "renewed",
+		}, nil)
+		if err := m.Check(tt, renewed); err != nil {
+			t.Errorf("a new key store is refused: %v", err)
+		}
+		m.Reconfigure(tt, renewed)
+		s := m.Listener("SASL_SSL")().TLS.(*settingsTLS).settings
+		if keys, trust := s["ssl.keystore.location"], s["ssl.truststore.location"]; keys != "renewed" || trust != "" {
+			t.Errorf("the listener has the key store %q and the trust store %q", keys, trust)
+		}
+	})
 }
