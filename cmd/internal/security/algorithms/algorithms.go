@@ -7,7 +7,6 @@ import (
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -48,8 +47,8 @@ type group struct {
 
 var groups = []group{
 	{"x25519mlkem768", tls.X25519MLKEM768, "", 0},
-	{"secp256r1mlkem768", tls.SecP256r1MLKEM768, "", 0},
-	{"secp384r1mlkem1024", tls.SecP384r1MLKEM1024, "", 0},
+	{"secp256r1mlkem768", tls.SecP256r1MLKEM768, "", 256},
+	{"secp384r1mlkem1024", tls.SecP384r1MLKEM1024, "", 384},
 	{"x25519", tls.X25519, "", 0},
 	{"secp256r1", tls.CurveP256, "P-256", 256},
 	{"secp384r1", tls.CurveP384, "P-384", 384},
@@ -68,8 +67,9 @@ type Policy struct {
 
 // Parse reads the Properties among settings. Its errors do not quote a value.
 func Parse(settings map[string]string) (p Policy, err error) {
+	spaced := strings.NewReplacer("<=", " <= ", "<", " < ")
 	for i, entry := range split(settings[Disabled]) {
-		if !p.disable(strings.Fields(strings.ReplaceAll(entry, "<", " < "))) {
+		if !p.disable(strings.Fields(spaced.Replace(entry))) {
 			return p, fmt.Errorf("entry %d of %s cannot be applied: remove it, and use ssl.enabled.protocols and ssl.cipher.suites", i+1, Disabled)
 		}
 	}
@@ -81,7 +81,7 @@ func Parse(settings map[string]string) (p Policy, err error) {
 	}
 	switch len(p.Groups) {
 	case 0:
-		return p, errors.New("no key exchange group is left: allow x25519, secp256r1, secp384r1 or secp521r1")
+		return p, fmt.Errorf("%s and %s leave no key exchange group: allow x25519, secp256r1, secp384r1 or secp521r1", NamedGroups, Disabled)
 	case len(groups):
 		p.Groups = nil
 	}
@@ -109,8 +109,8 @@ func (p *Policy) disable(words []string) bool {
 	name := words[0]
 	switch {
 	case matches(name, neverUsed), strings.Join(words, " ") == "include jdk.disabled.namedcurves":
-	case len(words) == 4 && words[1] == "keysize" && words[2] == "<":
-		return p.requireBits(name, words[3])
+	case len(words) == 4 && words[1] == "keysize" && (words[2] == "<" || words[2] == "<="):
+		return p.requireBits(name, words[2], words[3])
 	case len(words) > 1:
 		return false
 	case strings.HasPrefix(name, "tls_"), strings.HasPrefix(name, "ssl_"):
@@ -125,8 +125,11 @@ func (p *Policy) disable(words []string) bool {
 	return true
 }
 
-func (p *Policy) requireBits(algorithm, size string) bool {
+func (p *Policy) requireBits(algorithm, operator, size string) bool {
 	bits, err := strconv.Atoi(size)
+	if operator == "<=" {
+		bits++
+	}
 	switch algorithm {
 	case "rsa":
 		p.rsaBits = max(p.rsaBits, bits)
@@ -139,7 +142,8 @@ func (p *Policy) requireBits(algorithm, size string) bool {
 }
 
 func (p Policy) allowsGroup(g group) bool {
-	return !slices.Contains(p.names, g.name) && (g.curve == "" || g.bits >= p.ecBits)
+	curve, _, _ := strings.Cut(g.name, "mlkem") // a hybrid is disabled with its curve
+	return !slices.Contains(p.names, g.name) && !slices.Contains(p.names, curve) && (g.bits == 0 || g.bits >= p.ecBits)
 }
 
 // AllowsVersion takes a name such as TLSv1.2.

@@ -1,6 +1,9 @@
 package tlsconfig
 
 import (
+	"crypto/rsa"
+	"crypto/x509"
+	"math/big"
 	"testing"
 
 	"seedlog/cmd/internal/security/algorithms"
@@ -37,7 +40,10 @@ func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
 		{"TLSv1.2", "", "TLSv1.3", "", true},
 		{"ECDHE_ECDSA", "", "TLSv1.2", "", false},
 		{"EC keySize < 384", "", "TLSv1.3", "", false},
+		{"EC keySize <= 256", "", "TLSv1.3", "", false},
+		{"EC keySize <= 255", "", "TLSv1.3", "", true},
 		{"x25519", "", "TLSv1.3", "x25519", false},
+		{"x25519", "", "TLSv1.3", "X25519MLKEM768", false},
 		{"", "secp384r1, ffdhe2048", "TLSv1.3", "x25519", false},
 		{"", `"SECP384R1,x25519"`, "TLSv1.3", "secp384r1", true},
 	} {
@@ -61,6 +67,26 @@ func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
 			if err := client.CheckServer(sides[1-i], ""); (err == nil) != c.connects {
 				t.Errorf("%+v, side %d connects: %v", c, i, err)
 			}
+		}
+	}
+}
+
+// OpenJDK 17 accepts such chains, and its java.security says so.
+func TestTrustAnchorsAreExemptFromKeySizes(t *testing.T) {
+	policy, err := algorithms.Parse(map[string]string{algorithms.Disabled: "RSA keySize < 3072"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		bits    []uint // from the leaf to the trust anchor
+		allowed bool
+	}{{[]uint{3072, 2048}, true}, {[]uint{2048}, true}, {[]uint{2048, 4096}, false}, {[]uint{3072, 2048, 4096}, false}} {
+		var chain []*x509.Certificate
+		for _, bits := range c.bits {
+			chain = append(chain, &x509.Certificate{PublicKey: &rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), bits-1)}})
+		}
+		if err := (&Config{policy: policy}).checkKeys([][]*x509.Certificate{chain}); (err == nil) != c.allowed {
+			t.Errorf("keys of %v bits: %v", c.bits, err)
 		}
 	}
 }

@@ -212,7 +212,8 @@ func (c *Config) client(host string, verifiesHost bool) *tls.Config {
 	cfg.InsecureSkipVerify = true
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
 		if !c.policy.AllowsSuite(tls.CipherSuiteName(state.CipherSuite)) { // a TLS 1.3 client offers all
-			return fmt.Errorf("%s does not allow %s", algorithms.Disabled, tls.CipherSuiteName(state.CipherSuite))
+			return fmt.Errorf("the server chose %s, which %s does not allow: disable it on the server too, or set ssl.enabled.protocols=TLSv1.2",
+				tls.CipherSuiteName(state.CipherSuite), algorithms.Disabled)
 		}
 		err := c.verifyServerChain(state.PeerCertificates)
 		if err == nil && verifiesHost {
