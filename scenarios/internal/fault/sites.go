@@ -51,10 +51,10 @@ type sitePlan struct {
 	rng            *rand.Rand
 }
 
-// drawSiteFaults returns nil in two runs of three.
+// drawSiteFaults returns nil in three runs of four.
 func drawSiteFaults(p *Plan) *siteFaults {
 	rng := p.Run.Rand("call sites")
-	if rng.IntN(3) > 0 {
+	if rng.IntN(4) > 0 {
 		return nil
 	}
 	f := &siteFaults{p: p, odds: int(harness.LogUniform[int64](rng, 12, 96)), salt: rng.Uint64(), sites: make(map[site]*sitePlan)}

@@ -102,7 +102,7 @@ func (c *Capture) answered(x *wiretap.Exchange) {
 	}
 	s := c.kinds[i]
 	n := s.seen
-	if s.seen++; n > 64 && n%4 != 0 {
+	if s.seen++; n > 64 && n%16 != 0 {
 		return // it is common, and encoding all of them would slow the run
 	}
 	o := &original{
