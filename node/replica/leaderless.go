@@ -16,7 +16,8 @@ import (
 // may elect it for its records. It gets a log once the metadata says that the replica was lost.
 var errMissing = errors.New("the partition's folder or its last segments are missing")
 
-// replicaMissing says that a partition's folder or last segments are missing. They are copied from the other replicas.
+// replicaMissing says that a partition's folder or last segments are missing. They are copied from
+// the other replicas, if there are any.
 type replicaMissing struct {
 	topic     string
 	partition int32
@@ -31,8 +32,11 @@ func (e replicaMissing) Fields(f *event.Fields) {
 
 // checkMissing returns errMissing if an empty log could be mistaken for the replica that this
 // broker had before it started. That includes an out-of-sync replica with an assigned directory,
-// which an unclean election could choose.
+// which an unclean election could choose. A sole replica goes on with a warning.
 func (m *Manager) checkMissing(a assignment, state *meta.Partition) error {
+	if a.atStart && len(state.Replicas) == 1 {
+		m.emit(replicaMissing{a.topic.Name, a.index})
+	}
 	m.mu.Lock()
 	missing := a.atStart || errors.Is(m.failed[Key{a.topic.ID, a.index}], errMissing)
 	m.mu.Unlock()

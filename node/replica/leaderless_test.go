@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"seedlog/node/event"
 	"seedlog/node/meta"
 )
 
@@ -88,4 +90,38 @@ func TestAShortenedLogIsDeletedWithItsTopic(t *testing.T) {
 			t.Errorf("folders: %q", names)
 		}
 	})
+}
+
+// missingCounter counts the replica-missing events.
+type missingCounter struct{ atomic.Int64 }
+
+func (c *missingCounter) Emit(e event.Event) {
+	if e == (replicaMissing{"a", 0}) {
+		c.Add(1)
+	}
+}
+
+func TestASoleReplicaWarnsOfLostRecords(t *testing.T) {
+	for name, c := range map[string]struct {
+		damage        func(segment string) error
+		end, warnings int64
+	}{
+		"intact":              {func(string) error { return nil }, 3, 0},
+		"without its segment": {os.Remove, 0, 1},
+		"without its folder":  {func(segment string) error { return os.RemoveAll(filepath.Dir(segment)) }, 0, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			paths := [2]string{t.TempDir(), t.TempDir()}
+			stopWithShortenedLog(t, paths, c.damage)
+			image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+			withDirs(t, paths, "", meta.Empty(), func(h *host) {
+				var missing missingCounter
+				h.m.events = &missing
+				h.m.MetadataChanged(h.tk, image.Full())
+				if end := h.partition(7).log.LogEndOffset(); end != c.end || missing.Load() != c.warnings {
+					t.Errorf("the log ends at %d after %d warnings, want %d and %d", end, missing.Load(), c.end, c.warnings)
+				}
+			})
+		})
+	}
 }
