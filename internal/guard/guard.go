@@ -28,6 +28,8 @@ type Site struct {
 	Func string `json:"func"`
 	Text string `json:"text"`
 	Kind Kind   `json:"kind,omitempty"`
+	// Patched is set in a mutant's copy of a function.
+	Patched bool `json:"patched,omitempty"`
 }
 
 // Outcome identifies one of the two ways of a site: twice the site's index in [Sites], plus one

@@ -12,7 +12,7 @@ func (c *Corpus) WriteGuards(w io.Writer) {
 	for i, s := range c.Sites {
 		var finding string
 		switch passed, tripped := c.Outcomes[2*i].Runs, c.Outcomes[2*i+1].Runs; {
-		case s.Kind == guard.Plain || passed > 0 && tripped > 0:
+		case s.Kind == guard.Plain || s.Patched || passed > 0 && tripped > 0:
 			continue
 		case tripped > 0:
 			finding = fmt.Sprintf("never passed, tripped in %d runs", tripped)
@@ -30,8 +30,10 @@ func (c *Corpus) WriteGuards(w io.Writer) {
 func (c *Corpus) Summary() string {
 	all, tripped := make(map[guard.Kind]int), make(map[guard.Kind]int)
 	for i, s := range c.Sites {
-		all[s.Kind]++
-		tripped[s.Kind] += min(1, c.Outcomes[2*i+1].Runs)
+		if !s.Patched {
+			all[s.Kind]++
+			tripped[s.Kind] += min(1, c.Outcomes[2*i+1].Runs)
+		}
 	}
 	var kinds string
 	var sum, total int

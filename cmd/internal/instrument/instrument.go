@@ -65,7 +65,7 @@ func File(path string, source []byte) ([]byte, error) {
 	out := overlay.Insert(source, f.insertions)
 	out = fmt.Appendf(out, "\nvar %s [%d]_guard.Counter\n\nfunc init() {\n_guard.Register(%[1]s[:], []_guard.Site{\n", f.array, len(f.sites))
 	for _, s := range f.sites {
-		out = fmt.Appendf(out, "{File: %q, Line: %d, Func: %q, Text: %q, Kind: %q},\n", s.File, s.Line, s.Func, s.Text, s.Kind)
+		out = fmt.Appendf(out, "{File: %q, Line: %d, Func: %q, Text: %q, Kind: %q, Patched: %v},\n", s.File, s.Line, s.Func, s.Text, s.Kind, s.Patched)
 	}
 	return append(out, "})\n}\n"...), nil
 }
@@ -77,7 +77,9 @@ type file struct {
 	// array names the variable with the file's counters.
 	array string
 	// function is the one being visited.
-	function   string
+	function string
+	// patchEnd is the end of the last copy of a function that package mutant has added.
+	patchEnd   token.Pos
 	sites      []guard.Site
 	insertions []overlay.Insertion
 }
@@ -100,6 +102,7 @@ func (f *file) visit(n ast.Node) bool {
 
 func (f *file) ifStatement(n *ast.IfStmt) {
 	if strings.HasPrefix(f.text(n.Cond), "_mutant.") {
+		f.patchEnd = n.End()
 		return // a search must not learn where a mutant's patch is
 	}
 	var otherwise []ast.Stmt
@@ -172,7 +175,9 @@ func (f *file) valueSwitch(tag ast.Node, body *ast.BlockStmt) {
 }
 
 func (f *file) add(n ast.Node, text string, kind guard.Kind) (site int) {
-	f.sites = append(f.sites, guard.Site{File: f.path, Line: f.lines.Line(n.Pos()), Func: f.function, Text: fmt.Sprintf("%.100s", text), Kind: kind})
+	f.sites = append(f.sites, guard.Site{
+		File: f.path, Line: f.lines.Line(n.Pos()), Func: f.function, Text: fmt.Sprintf("%.100s", text), Kind: kind, Patched: n.Pos() < f.patchEnd,
+	})
 	return len(f.sites) - 1
 }
 

@@ -120,8 +120,10 @@ func (s *search) try(change func(*scenarios.Reduction)) bool {
 			c.Reduction.Variant = 1 + s.rng.IntN(1000)
 		}
 	}
+	// What was found during the faults will be found there again, so the later phases are left out.
+	c.Reduction.SafetyOnly = s.current.Aborted
 	r, fails := s.run(c)
-	if !fails {
+	if c.Reduction.SafetyOnly = false; !fails {
 		s.passed[key] = true
 		return false
 	}

@@ -43,6 +43,8 @@ type Reduction struct {
 	Windows map[string][]int `json:"windows,omitempty"`
 	// Length is the simulated duration of the safety phase.
 	Length time.Duration `json:"length_ns"`
+	// SafetyOnly ends the run with the safety phase, so nothing is judged that needs a later one.
+	SafetyOnly bool `json:"safety_only,omitempty"`
 	// Variant, unless it is 0, selects another task schedule and other choices of the clients.
 	Variant int `json:"variant,omitempty"`
 	// Speedup, if it is above 1, makes injections and disk faults come that many times sooner.

@@ -39,6 +39,10 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 		p.InjectAtBranches()
 		clients.StartWith(r.StartClient)
 	}, clients.Done)
+	if red := r.Options.Reduction; red != nil && red.SafetyOnly {
+		r.CollectClientFailures()
+		return
+	}
 	r.Settle(clients.Done, func() {
 		for _, w := range workloads {
 			w.Check(r)
