@@ -62,7 +62,7 @@ var exemptions = [numExemptions]struct {
 	reason string
 }{
 	ExpiredProducer: {"expired-producer", OneKey,
-		"A log forgets a producer after producer.id.expiration.ms, and then accepts any sequence from it."},
+		"A log forgets a producer after producer.id.expiration.ms, and then accepts any epoch and sequence from it."},
 	EmptiedByRepair: {"emptied-by-repair", OneRange,
 		"A repair writes an empty batch for an aborted one that compaction had dropped and the other replica still has."},
 	DeletedBeforeCopied: {"deleted-before-copied", OneRange,

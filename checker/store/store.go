@@ -277,8 +277,13 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if len(p.Epochs) > 0 && o.Closed && p.Epochs[0].Start < o.LogStartOffset-1 {
 		v.Failf("I12", p.Name, "the cache begins with epoch %d from %d, the log at %d", p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
 	}
-	last, first := int32(-1), true
+	last, first, next := int32(-1), true, int64(0)
 	p.Batches(func(b *logfile.Batch) {
+		from := b.Base
+		if b.Count == 0 && b.ProducerID < 0 { // a repair's empty batch stands for the gap before it
+			from = next
+		}
+		next = b.Last + 1
 		if b.Epoch < last {
 			v.Failf("I12", p.Name, "batch %d-%d of epoch %d follows epoch %d", b.Base, b.Last, b.Epoch, last)
 		}
@@ -290,7 +295,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		switch {
 		case i < 0:
 			v.Failf("I12", p.Name, "batch %d-%d has epoch %d, which the cache lacks: %v", b.Base, b.Last, b.Epoch, p.Epochs)
-		case p.Epochs[i].Start != b.Base && !(first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1)):
+		case (p.Epochs[i].Start < from || p.Epochs[i].Start > b.Base) && !(first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1)):
 			v.Failf("I12", p.Name, "epoch %d begins with batch %d, the cache says %d", b.Epoch, b.Base, p.Epochs[i].Start)
 		}
 		first = false

@@ -93,6 +93,7 @@ func (m *Mount) enter(t *task.T, op Op, path string, bytes int) (call, error) {
 	took := m.slowness(path, d.latency.Draw(op, bytes, d.waitRng), op == OpWrite || op == OpSync)
 	if h := &d.held; h.op == op && h.least > took && h.match(path) {
 		took = h.least
+		m.delayedUntil = max(m.delayedUntil, m.rt.Now().Add(took))
 	}
 	if took <= 0 {
 		return call{}, nil
