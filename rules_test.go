@@ -22,7 +22,7 @@ var waiting = []string{
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
 	"node/internal/authn", "node/internal/envelope", "node/internal/throttle",
-	"node/internal/txnrpc",
+	"node/internal/txnrpc", "node/internal/dirmove", "node/internal/repairer", "node/internal/scrubber",
 }
 
 // contracts, adapters and simulation are not walked, but what they import is checked.

@@ -29,7 +29,7 @@ func (m *Manager) cleanables(yield func(cleaner.Replica) bool) {
 func (p cleanable) FullyReplicated() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.reg.ISR) == len(p.reg.Replicas) && p.move == nil
+	return len(p.reg.ISR) == len(p.reg.Replicas) && !p.moves.MovingLocked()
 }
 
 // LogStartMoved implements cleaner.Replica.

@@ -8,6 +8,9 @@
 //	isrKeeper    asks the controller for the in-sync sets that this broker's leaders want
 //	Purgatory    delayed operations: what a partition's change may complete
 //
+// Directory moves, cleanup, scrubbing and repair run in the packages dirmove, cleaner, scrubber and
+// repairer under node/internal. Each sees a partition through a small interface.
+//
 // A partition's role gate orders what a fetcher does to its log with the changes of role, so
 // that nothing fetched in one leader epoch lands in another; leaders' appends of an epoch that
 // is over are refused by the log (storage.Log.Fence).

@@ -61,7 +61,8 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 	m.list.Store(&list)
 	m.mu.Unlock()
 	if future != nil {
-		m.resumeMove(t, p, future, state)
+		m.takeFuture(k)
+		p.moves.Resume(t, future, state)
 	}
 	return p, nil
 }
@@ -226,8 +227,8 @@ func (m *Manager) remove(t *task.T, k Key) {
 		return
 	}
 	m.refetch(p, partition.Registration{Leader: meta.NoLeader})
-	if x := p.close(); x != nil {
-		x.remove(t)
+	if cancelMove := p.close(); cancelMove != nil {
+		cancelMove(t)
 	}
 	if err := p.log.Dir().Delete(t, p.log); err != nil {
 		m.emit(event.PartitionFailed{Topic: p.topic, Partition: k.Partition, Err: err})

@@ -8,6 +8,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/internal/cleaner"
+	"seedlog/node/internal/dirmove"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -68,14 +69,13 @@ type Manager struct {
 	image             task.Published[meta.Image] // the newest
 	isr               isrKeeper
 	sent, received    throttle // of throttled replicas, to followers and from leaders
-	moved             throttle // between directories
+	mover             *dirmove.Manager
 	placed            func(Key)
 	created           func(*task.T, Key)
 	moves             task.Int64 // and wishes: how many there were since the start
 	cleaner           *cleaner.Cleaner
 	settingsCurrent   task.Int64 // 1 once the logs have settings from after this start
 
-	repairer  repairer
 	assigning task.Gate // orders metadata changes, deferred creations and reloads
 
 	unreported []Key // of the heartbeat task; see LogReports
@@ -90,7 +90,6 @@ type Manager struct {
 	names      map[name][]*storage.Log // of unclaimed
 	futures    map[Key]*storage.Log    // loaded copies of replicas that were moving between directories
 	wishes     map[name]*storage.Dir   // where replicas are to be that are not here
-	movers     map[*storage.Dir]*mover // by the directory that they move to
 	hosts      map[*storage.Dir]int    // how many partitions each directory has
 	fetchers   map[source]*fetcher
 	sources    []*fetcher                   // of fetchers, in the order of creation
@@ -120,7 +119,6 @@ func NewManager(env Env) *Manager {
 		names:      map[name][]*storage.Log{},
 		futures:    map[Key]*storage.Log{},
 		wishes:     map[name]*storage.Dir{},
-		movers:     map[*storage.Dir]*mover{},
 		hosts:      map[*storage.Dir]int{},
 		fetchers:   map[source]*fetcher{},
 
@@ -136,7 +134,7 @@ func NewManager(env Env) *Manager {
 	m.assigning.Init(env.RT, "replica.Manager.assigning")
 	m.sent.init(env.RT)
 	m.received.init(env.RT)
-	m.moved.init(env.RT)
+	m.mover = m.newMover()
 	m.mu.Init(env.RT, "replica.Manager")
 	m.list.Init(env.RT, new([]*Partition))
 	return m
@@ -164,7 +162,7 @@ func (m *Manager) Adopt(skip ...string) {
 // Start begins the periodic work. Close ends it.
 func (m *Manager) Start() {
 	cfg := m.config()
-	m.repairer.start(m)
+	m.startRepairs()
 	m.group.Go("deferred logs", m.createDeferred)
 	m.startAudit()
 	m.group.Go("purgatory", m.purgatory.Run)

@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/internal/dirmove"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"
@@ -19,7 +20,7 @@ var (
 	// ErrUnknownDir: the broker has no such log directory.
 	ErrUnknownDir = errors.New("unknown log directory")
 	// ErrNoReplica: the partition has no replica here, yet; the wish is remembered.
-	ErrNoReplica = errors.New("no replica here")
+	ErrNoReplica = dirmove.ErrNoReplica
 	// ErrNameTooLong: the directory of a copy could not have its name.
 	ErrNameTooLong = errors.New("the topic's name is too long")
 
@@ -52,7 +53,7 @@ func (m *Manager) MoveTo(t *task.T, topic string, index int32, path string) erro
 	if err != nil {
 		return err
 	}
-	return p.moveTo(t, dir)
+	return p.moves.MoveTo(t, dirmove.Dir(dir))
 }
 
 func trimSlash(path string) string { return strings.TrimRight(path, "/") }
@@ -92,75 +93,12 @@ func (m *Manager) forgetWishes(topic *meta.Topic) {
 	}
 }
 
-// moveTo makes the move to the directory the replica's, in place of whatever other there is.
-func (p *Partition) moveTo(t *task.T, dir Dir) error {
-	p.moves.Enter(t)
-	defer p.moves.Leave(t)
-	if x := p.moving(); x != nil {
-		if x.target == dir && !x.ending {
-			return nil
-		}
-		x.then = nil
-		if p.log.Dir() != dir.Dir {
-			x.then = &dir
-		}
-		x.end(t)
-		return nil
-	}
-	return p.beginMove(t, dir)
-}
-
-// beginMove begins a move. While a directory is offline there is none: a copy of the replica may
-// be in it. Under moves.
-func (p *Partition) beginMove(t *task.T, dir Dir) error {
-	if p.isGone() {
-		return fmt.Errorf("%s: %w", p, ErrNoReplica)
-	}
-	if p.log.Dir() == dir.Dir {
-		return nil
-	}
-	if err := p.log.Err(); err != nil {
-		return err
-	}
-	for _, d := range p.m.dirs {
-		if err := d.Dir.Err(); err != nil {
-			return err
-		}
-	}
-	future, err := dir.Dir.CreateFuture(t, p.topic, p.key.Topic, p.key.Partition, p.log.Config())
-	if err != nil {
-		return err
-	}
-	p.m.emit(ReplicaMove{Topic: p.topic, Partition: p.key.Partition, To: dir.Dir.Path(), Stage: MoveBegan, Offset: p.log.LogEndOffset()})
-	if !p.m.startMove(&move{p: p, target: dir, future: future}) {
-		p.m.deleteCopy(t, future)
-		return fmt.Errorf("%s: %w", p, ErrNoReplica)
-	}
-	return nil
-}
-
-func (p *Partition) isGone() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.gone
-}
-
-// moving is the move that is under way, or nil.
-func (p *Partition) moving() *move {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.move
-}
-
 // FutureOf is the copy of the partition that is being made in another directory, or nil.
 func (m *Manager) FutureOf(p *Partition) *storage.Log {
 	if m.moves.Load() == 0 {
 		return nil
 	}
-	if x := p.moving(); x != nil {
-		return x.future
-	}
-	return nil
+	return p.moves.Future()
 }
 
 // PlaceOf is the directory that the controller is to have the partition's replica in: the one
@@ -179,8 +117,8 @@ func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) {
 	if m.moves.Load() > 0 {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.move != nil && p.announced {
-			return p.move.target.ID, true
+		if id, ok := p.moves.AnnouncedLocked(); ok {
+			return id, true
 		}
 	}
 	for _, d := range m.dirs {
@@ -202,25 +140,8 @@ func (m *Manager) PlaceTold(k Key, id meta.UUID) {
 	if p == nil {
 		return
 	}
-	p.mu.Lock()
-	p.placeTold = true
-	p.mu.Unlock()
+	p.moves.PlaceTold()
 	m.wakeMovers()
-}
-
-// setAnnounced changes what the controller is to know, and forgets that it does.
-func (p *Partition) setAnnounced(is bool) {
-	p.mu.Lock()
-	if p.announced != is {
-		p.announced, p.placeTold = is, false
-	}
-	p.mu.Unlock()
-}
-
-func (p *Partition) placeIsTold() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.placeTold
 }
 
 // tellPlace has the controller told where the replica is, if it does not know.
@@ -228,13 +149,6 @@ func (m *Manager) tellPlace(k Key) {
 	if m.placed != nil {
 		m.placed(k)
 	}
-}
-
-// assignedTo reports whether the metadata has this broker's replica in the directory; known is
-// false where it knows of no directories.
-func assignedTo(p *meta.Partition, self int32, dir meta.UUID) (is, known bool) {
-	in, known := p.Dir(self)
-	return known && in == dir, known
 }
 
 // takeFuture takes the copy of a partition's log that the directories were loaded with.
@@ -246,25 +160,6 @@ func (m *Manager) takeFuture(k Key) *storage.Log {
 	return f
 }
 
-// resumeMove goes on with a copy that was being made before the start. If the controller has
-// the replica there already, it was told so, and hears no other.
-func (m *Manager) resumeMove(t *task.T, p *Partition, f *storage.Log, state *meta.Partition) {
-	m.takeFuture(p.key)
-	f.SetConfig(p.log.Config())
-	for _, d := range m.dirs {
-		if d.Dir == f.Dir() {
-			x := &move{p: p, target: d, future: f}
-			if is, _ := assignedTo(state, m.self, d.ID); is {
-				x.state = partition.Resumed()
-			}
-			m.emit(ReplicaMove{Topic: p.topic, Partition: p.key.Partition, To: d.Dir.Path(), Stage: MoveResumed, Offset: f.LogEndOffset()})
-			if !m.startMove(x) {
-				m.deleteCopy(t, f)
-			}
-		}
-	}
-}
-
 // unfinished is the error for a replica of which there is only a copy, if the controller has it
 // in the copy's directory: then it was about to be there, and what it has is elsewhere, and an
 // empty log, or what was copied, would pass for it. Otherwise the copy is of no use, and goes.
@@ -273,7 +168,7 @@ func (m *Manager) unfinished(t *task.T, f *storage.Log, state *meta.Partition) e
 		return nil
 	}
 	for _, d := range m.dirs {
-		if is, known := assignedTo(state, m.self, d.ID); d.Dir == f.Dir() && (is || !known) {
+		if is, known := dirmove.AssignedTo(state, m.self, d.ID); d.Dir == f.Dir() && (is || !known) {
 			return fmt.Errorf("%w: %s: %w", storage.ErrOffline, f.Path(), errCopyOnly)
 		}
 	}
@@ -341,7 +236,7 @@ func (m *Manager) held(l *storage.Log, state *meta.Partition) partition.Held {
 	h := partition.Held{LatestEpoch: o.LatestEpoch, LogEnd: o.LogEnd, LogStart: o.LogStart, Damaged: l.Err() != nil}
 	for _, d := range m.dirs {
 		if d.Dir == l.Dir() {
-			h.Assigned, _ = assignedTo(state, m.self, d.ID)
+			h.Assigned, _ = dirmove.AssignedTo(state, m.self, d.ID)
 		}
 	}
 	return h

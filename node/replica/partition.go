@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/internal/dirmove"
 	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/producer"
@@ -57,13 +58,10 @@ type Partition struct {
 	fetchedBy *fetcher   // under Manager.mu
 	isrAsked  bool       // under isrKeeper.mu
 
-	scrubbed  scrubState
-	repairs   repairState
 	reloading task.Int64 // 1 while a repaired log returns to service
 	replaced  task.Int64 // 1 while the log replaces a lost one; see replacesLost
 
-	// moves orders what is done about the replica's move to another directory.
-	moves task.Gate
+	moves dirmove.Replica // between directories; it shares mu
 
 	mu       task.Mutex
 	leader   *partition.Leader      // nil while another broker leads, or none
@@ -77,10 +75,6 @@ type Partition struct {
 	enough   int                    // so many end the syncer's wait for more; 0: it does not wait
 	syncer   *task.T                // who waits
 
-	move      *move // to another directory, or nil
-	announced bool  // the controller is to have the replica in the move's directory
-	placeTold bool  // and knows it
-
 	unsettled    bool          // the pending proposal is to be made again
 	proposeAfter clock.Instant // after a refusal
 
@@ -92,7 +86,7 @@ func newPartition(m *Manager, key Key, log *storage.Log, settings config.Topic) 
 	p := &Partition{key: key, topic: log.Topic(), m: m, log: log}
 	p.reg = partition.Registration{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}
 	p.role.Init(m.rt, "replica.Partition.role")
-	p.moves.Init(m.rt, "replica.Partition.moves")
+	p.moves.Init(m.mover, movable{p}, log, &p.mu)
 	p.mu.Init(m.rt, "replica.Partition")
 	p.Appended.Init(m.rt)
 	p.Committed.Init(m.rt)
@@ -501,14 +495,20 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	}
 }
 
-// close ends the replica; whoever waits gets an error. It returns the move that is under way.
-func (p *Partition) close() *move {
+// close ends the replica; whoever waits gets an error. cancelMove is nil unless a move is under way.
+func (p *Partition) close() (cancelMove func(*task.T)) {
 	p.mu.Lock()
 	p.gone, p.leader = true, nil
-	x := p.move
+	cancelMove = p.moves.CloseLocked()
 	p.mu.Unlock()
 	p.check()
-	return x
+	return cancelMove
+}
+
+func (p *Partition) isGone() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.gone
 }
 
 // ByName orders partitions by topic name and index.

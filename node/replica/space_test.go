@@ -5,6 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/internal/dirmove"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -48,11 +52,22 @@ func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
 		c.produce(1, k, 20)
 		p := must(c.brokers[1].m.Partition(k))
 		target := must(storage.OpenDir(c.tk, storage.Env{RT: c.tk.Runtime(), Disk: c.disk}, "/data/target", storage.DirConfig{ReserveBytes: reserveBytes}))
-		x := &move{p: p, target: Dir{Dir: target}, future: must(target.CreateFuture(c.tk, p.topic, k.Topic, 0, p.log.Config()))}
+		// The throttle lets each step copy one batch at most, so the copy never catches up.
+		cfg, throttled := *p.m.config(), true
+		cfg.ReplicaFetchMaxBytes, cfg.ReplicaFetchBackoffMs = 1, 100
+		group := task.NewGroup(c.tk.Runtime(), "moves")
+		var moves dirmove.Replica
+		moves.Init(dirmove.New(c.tk.Runtime(), dirmove.Env{
+			Group: group, Config: func() *config.Config { return &cfg }, Image: meta.Empty,
+			Throttled: func(clock.Instant) bool { return throttled }, Copied: func(int64, clock.Instant) { throttled = true },
+		}), movable{p}, p.log, &p.mu)
 		step := func() int64 {
-			x.step(c.tk)
-			return x.future.Size()
+			throttled = false
+			c.pass(time.Second)
+			throttled = true
+			return moves.Future().Size()
 		}
+		check(moves.MoveTo(c.tk, dirmove.Dir{Dir: target}))
 		c.leaveFree(reserveBytes * 3 / 2)
 		if step() != 0 {
 			panic("the copy took the producers' space")
@@ -61,12 +76,12 @@ func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
 		if step() == 0 {
 			panic("the copy does not go on when there is space")
 		}
-		c.produce(1, k, 1)
-		x.state.Abandon() // it has not caught up
 		c.leaveFree(reserveBytes / 2)
 		if step() != 0 {
 			panic("the copy keeps its space while producers are refused")
 		}
+		group.Stop()
+		group.Wait(c.tk)
 		check(target.Close(c.tk))
 	})
 }

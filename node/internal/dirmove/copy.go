@@ -1,0 +1,128 @@
+package dirmove
+
+// Filling the copy of a log.
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/node/partition"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+// completeChunks bounds how much is copied while appends wait.
+const completeChunks = 8
+
+// copyEpochs is a copy's partition.EpochCache.
+type copyEpochs struct{ log *storage.Log }
+
+func (e copyEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
+	return e.log.ReplicaEpochEnd(epoch)
+}
+
+// admit returns storage.ErrFull unless the rest of the log fits into the new directory. If producers
+// are refused there, an unfinished copy gives its space back.
+func (x *move) admit(t *task.T, look storage.Standing) error {
+	d, copied := x.target.Dir, x.future.Size()
+	err := d.AdmitCopy(t, max(x.r.log.Size()-copied, 0))
+	if err != nil && d.Full() && copied > 0 && !x.state.Announced() {
+		return errors.Join(err, x.correct(t, look, partition.MoveDecision{Step: partition.MoveRestart, Offset: look.LogStart}))
+	}
+	return err
+}
+
+// look reads the copy's numbers, and then the log's at one instant.
+func (x *move) look() (storage.Standing, partition.Copied) {
+	o := x.future.Offsets()
+	return x.r.log.Standing(o.LatestEpoch), partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}
+}
+
+func original(s storage.Standing) partition.Original {
+	return partition.Original{LogStart: s.LogStart, LogEnd: s.LogEnd, Epoch: s.Epoch, EpochEnd: s.EpochEnd}
+}
+
+// correct makes the copy a prefix of the log.
+func (x *move) correct(t *task.T, look storage.Standing, d partition.MoveDecision) error {
+	f := x.future
+	from := f.LogEndOffset()
+	var err error
+	switch d.Step {
+	case partition.MoveTruncate:
+		err = f.TruncateTo(t, d.Offset)
+	case partition.MoveRestart:
+		err = x.r.log.RestartCopy(t, f, d.Offset, look)
+	case partition.MoveRaise:
+		return f.MoveLogStart(t, d.Offset)
+	}
+	if err == nil && from > 0 {
+		x.r.host.Diverged(from, f.LogEndOffset(), d.Step)
+	}
+	return err
+}
+
+// copy copies a chunk. What was read counts only if nothing was cut off the log since the look.
+func (x *move) copy(t *task.T, look storage.Standing) error {
+	log, f := x.r.log, x.future
+	at := f.LogEndOffset()
+	b, err := log.ReadInto(t, at, x.r.m.env.Config().ReplicaFetchMaxBytes, storage.ToLogEnd, true, x.buf)
+	if cap(b) <= 2*int(x.r.m.env.Config().ReplicaFetchMaxBytes) {
+		x.buf = b[:0]
+	}
+	switch {
+	case !log.Stands(look), errors.Is(err, storage.ErrOffsetOutOfRange):
+		return nil
+	case err != nil:
+		return err
+	}
+	info, err := f.AppendFollower(t, b)
+	if errors.Is(err, storage.ErrUnexpectedOffset) {
+		info, err = x.appendMisfit(t, look, b, err)
+	}
+	if err != nil {
+		return err
+	}
+	if info.Batches == 0 {
+		return errNothingCopied
+	}
+	x.r.m.env.Copied(int64(len(b)), t.Now())
+	f.SetHighWatermark(look.HighWatermark)
+	return nil
+}
+
+var errNothingCopied = errors.New("the log has no whole batch where its copy ends")
+
+// appendMisfit begins the copy where the batch does that the log begins in the middle of.
+func (x *move) appendMisfit(t *task.T, look storage.Standing, b []byte, why error) (storage.AppendInfo, error) {
+	h, err := record.ParseHeader(b)
+	if err != nil {
+		return storage.AppendInfo{}, why
+	}
+	o := x.future.Offsets()
+	d := partition.AfterMisfit(partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd}, look.LogStart, h.BaseOffset, h.LastOffset())
+	if d.Step != partition.RestartAt {
+		return storage.AppendInfo{}, why
+	}
+	if err := x.r.log.RestartCopy(t, x.future, d.Offset, look); err != nil {
+		return storage.AppendInfo{}, err
+	}
+	return x.future.AppendFollower(t, b)
+}
+
+// complete copies what the log has got since the last look; nothing comes meanwhile.
+func (x *move) complete(t *task.T) (bool, error) {
+	for range task.Knob(t.Runtime(), "move-chunks", 1, completeChunks) {
+		look, copied := x.look()
+		switch d := partition.Reconcile(original(look), copied, copyEpochs{x.future}); d.Step {
+		case partition.MoveSwap:
+			return true, nil
+		case partition.MoveCopy:
+			if err := x.copy(t, look); err != nil {
+				return false, err
+			}
+		default:
+			return false, nil
+		}
+	}
+	return false, nil
+}

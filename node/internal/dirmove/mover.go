@@ -1,0 +1,125 @@
+// Package dirmove moves replicas between the log directories of a broker (KIP-113). One task for each
+// target directory fills the copies there, and takes one step for each move in turn:
+//
+//	look at log and copy --> copy a chunk, truncate, restart, raise the start
+//	                    \--> caught up: announce --> assigned: Exchange
+//
+// partition.Move decides each step. A move that fails waits by itself, and one of which a log is
+// offline waits for the next start. The package knows nothing of leaders and followers.
+package dirmove
+
+import (
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+// Dir is a log directory with its id.
+type Dir struct {
+	ID  meta.UUID
+	Dir *storage.Dir
+}
+
+// Env is what a Manager depends on.
+type Env struct {
+	Self  int32
+	Dirs  []Dir
+	Group *task.Group // runs the tasks
+	// Config and Image return the newest settings and metadata.
+	Config func() *config.Config
+	Image  func() *meta.Image
+	// Throttled reports whether the bytes given to Copied exceed the allowed rate.
+	Throttled func(now clock.Instant) bool
+	Copied    func(bytes int64, now clock.Instant)
+}
+
+// Manager runs the moves of one broker.
+type Manager struct {
+	rt  task.Runtime
+	env Env
+
+	mu     task.Mutex
+	movers map[*storage.Dir]*mover // by the directory that they move to
+}
+
+// New returns a Manager. It starts a directory's task with the first move there.
+func New(rt task.Runtime, env Env) *Manager {
+	m := &Manager{rt: rt, env: env, movers: map[*storage.Dir]*mover{}}
+	m.mu.Init(rt, "replica.Manager")
+	return m
+}
+
+// add hands a move to its directory's task.
+func (m *Manager) add(x *move) {
+	m.mu.Lock()
+	v := m.movers[x.target.Dir]
+	if v == nil {
+		v = new(mover)
+		v.mu.Init(m.rt, "replica.mover")
+		v.changed.Init(m.rt, "replica.mover.changed")
+		m.movers[x.target.Dir] = v
+		m.env.Group.Go("moves to "+x.target.Dir.Path(), v.run)
+	}
+	m.mu.Unlock()
+	v.mu.Lock()
+	v.list = append(slices.Clone(v.list), x)
+	v.mu.Unlock()
+	v.changed.Raise()
+}
+
+// Wake lets the moves look at the metadata and the directories again.
+func (m *Manager) Wake() {
+	for _, d := range m.env.Dirs {
+		m.mu.Lock()
+		v := m.movers[d.Dir]
+		m.mu.Unlock()
+		if v != nil {
+			v.changed.Raise()
+		}
+	}
+}
+
+// mover is the task that fills the copies in one directory.
+type mover struct {
+	changed task.Signal
+
+	mu   task.Mutex
+	list []*move // copied on write
+}
+
+func (v *mover) moves() []*move {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.list
+}
+
+// run moves until t's group stops.
+func (v *mover) run(t *task.T) {
+	for !t.Stopping() {
+		seen := v.changed.Generation()
+		next := clock.Never
+		for _, x := range v.moves() {
+			if t.Stopping() {
+				return
+			}
+			at, over := x.step(t)
+			if over {
+				v.drop(x)
+			}
+			next = min(next, at)
+		}
+		if next > t.Now() {
+			v.changed.Wait(t, seen, next)
+		}
+	}
+}
+
+func (v *mover) drop(x *move) {
+	v.mu.Lock()
+	v.list = slices.DeleteFunc(slices.Clone(v.list), func(o *move) bool { return o == x })
+	v.mu.Unlock()
+}

@@ -1,0 +1,231 @@
+package dirmove
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+	"seedlog/storage"
+)
+
+// ErrNoReplica means that the broker does not host the partition.
+var ErrNoReplica = errors.New("no replica here")
+
+// Stage is a point in the life of a move.
+type Stage uint8
+
+// The stages. Began and Resumed are reported before the move can take a step.
+const (
+	Began Stage = iota
+	Resumed
+	Done
+	Cancelled
+)
+
+// Host is the owner of one replica.
+type Host interface {
+	// TellPlace has the controller told where the replica is, or is about to be. It must not wait.
+	TellPlace()
+	// Swapped says that the log is now in another directory, and synced.
+	Swapped(from, to *storage.Dir)
+	// Delete deletes a copy of the log.
+	Delete(t *task.T, future *storage.Log)
+
+	// Report, Diverged and Failed are for the operator. offset is the end of the log, or of a resumed copy.
+	Report(stage Stage, to *storage.Dir, offset int64)
+	Diverged(from, to int64, step partition.MoveStep)
+	Failed(err error)
+}
+
+// Replica is the state of one replica's moves, of which at most one is under way.
+type Replica struct {
+	m    *Manager
+	host Host
+	log  *storage.Log
+
+	// steps orders what is done about the move. It comes before all of the host's locks.
+	steps task.Gate
+
+	mu        *task.Mutex // the host's
+	closed    bool
+	move      *move // or nil
+	announced bool  // the controller is to have the replica in the move's directory
+	told      bool  // the controller knows where it is to have the replica
+}
+
+// Init prepares a replica. mu is the lock of the host's own state, so that no move can start once
+// the host is closed. A method takes it unless its name ends in Locked.
+func (r *Replica) Init(m *Manager, host Host, log *storage.Log, mu *task.Mutex) {
+	r.m, r.host, r.log, r.mu = m, host, log, mu
+	r.steps.Init(m.rt, "replica.Partition.moves")
+}
+
+// MoveTo makes the move to the directory the replica's, in place of whatever other there is.
+func (r *Replica) MoveTo(t *task.T, dir Dir) error {
+	r.steps.Enter(t)
+	defer r.steps.Leave(t)
+	if x := r.moving(); x != nil {
+		if x.target == dir && !x.ending {
+			return nil
+		}
+		x.then = nil
+		if r.log.Dir() != dir.Dir {
+			x.then = &dir
+		}
+		x.end(t)
+		return nil
+	}
+	return r.begin(t, dir)
+}
+
+// begin begins a move. While a directory is offline there is none: a copy of the replica may
+// be in it. Under steps.
+func (r *Replica) begin(t *task.T, dir Dir) error {
+	if r.isClosed() {
+		return r.errClosed()
+	}
+	if r.log.Dir() == dir.Dir {
+		return nil
+	}
+	if err := r.log.Err(); err != nil {
+		return err
+	}
+	for _, d := range r.m.env.Dirs {
+		if err := d.Dir.Err(); err != nil {
+			return err
+		}
+	}
+	future, err := dir.Dir.CreateFuture(t, r.log.Topic(), r.log.TopicID(), r.log.Partition(), r.log.Config())
+	if err != nil {
+		return err
+	}
+	r.host.Report(Began, dir.Dir, r.log.LogEndOffset())
+	if !r.start(t, &move{r: r, target: dir, future: future}) {
+		return r.errClosed()
+	}
+	return nil
+}
+
+// Resume goes on with a copy that was being made before the start. If the controller has the replica
+// there already, it was told so, and hears no other.
+func (r *Replica) Resume(t *task.T, future *storage.Log, state *meta.Partition) {
+	future.SetConfig(r.log.Config())
+	for _, d := range r.m.env.Dirs {
+		if d.Dir == future.Dir() {
+			x := &move{r: r, target: d, future: future}
+			if is, _ := AssignedTo(state, r.m.env.Self, d.ID); is {
+				x.state = partition.Resumed()
+			}
+			r.host.Report(Resumed, d.Dir, future.LogEndOffset())
+			r.start(t, x)
+		}
+	}
+}
+
+// start starts a move. If the replica is closed, it deletes the copy and returns false.
+func (r *Replica) start(t *task.T, x *move) bool {
+	r.mu.Lock()
+	if r.closed {
+		r.mu.Unlock()
+		r.host.Delete(t, x.future)
+		return false
+	}
+	r.move, r.announced, r.told = x, x.state.Announced(), false
+	r.mu.Unlock()
+	r.m.add(x)
+	return true
+}
+
+// CloseLocked refuses further moves. If one is under way, it returns a function that cancels it and
+// deletes the copy. Otherwise the copy stays for the next start.
+func (r *Replica) CloseLocked() (cancel func(*task.T)) {
+	r.closed = true
+	if r.move == nil {
+		return nil
+	}
+	return r.move.remove
+}
+
+// remove ends the move of a replica that is removed.
+func (x *move) remove(t *task.T) {
+	r := x.r
+	r.steps.Enter(t)
+	defer r.steps.Leave(t)
+	if x.over {
+		return
+	}
+	x.finish()
+	r.host.Delete(t, x.future)
+	r.host.Report(Cancelled, x.target.Dir, r.log.LogEndOffset())
+}
+
+func (r *Replica) isClosed() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.closed
+}
+
+func (r *Replica) errClosed() error {
+	return fmt.Errorf("%s-%d: %w", r.log.Topic(), r.log.Partition(), ErrNoReplica)
+}
+
+func (r *Replica) moving() *move {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.move
+}
+
+// MovingLocked reports whether a move is under way.
+func (r *Replica) MovingLocked() bool { return r.move != nil }
+
+// Future returns the copy that is being made, or nil.
+func (r *Replica) Future() *storage.Log {
+	if x := r.moving(); x != nil {
+		return x.future
+	}
+	return nil
+}
+
+// AnnouncedLocked returns the directory that the replica is about to be in, once the controller is to know.
+func (r *Replica) AnnouncedLocked() (dir meta.UUID, ok bool) {
+	if r.move == nil || !r.announced {
+		return dir, false
+	}
+	return r.move.target.ID, true
+}
+
+// PlaceTold notes that the controller knows where it is to have the replica.
+func (r *Replica) PlaceTold() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.told = true
+}
+
+func (r *Replica) isTold() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.told
+}
+
+// setAnnounced changes what the controller is to know, and forgets that it does.
+func (r *Replica) setAnnounced(is bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.announced != is {
+		r.announced, r.told = is, false
+	}
+}
+
+// metadata returns the partition in the newest image, or nil.
+func (r *Replica) metadata() *meta.Partition {
+	return r.m.env.Image().Partition(r.log.TopicID(), r.log.Partition())
+}
+
+// AssignedTo reports whether the metadata has a broker's replica in the directory. known is false
+// if it names no directories.
+func AssignedTo(p *meta.Partition, broker int32, dir meta.UUID) (is, known bool) {
+	in, known := p.Dir(broker)
+	return known && in == dir, known
+}

@@ -1,0 +1,114 @@
+package repairer
+
+// Reading from the other replicas of a damaged log.
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/partition"
+	"seedlog/storage"
+)
+
+const (
+	requestTimeout = 5 * time.Second
+	fetchBytes     = 1 << 20
+	// fetchVersion has topic ids and the replica's state.
+	fetchVersion = 17
+)
+
+// ask sends a request to a broker. It returns nil if there is no response.
+func (r *Repairer) ask(t *task.T, broker int32, req kmsg.Request) kmsg.Response {
+	addr, ok := r.env.Address(broker)
+	if !ok || r.env.Dial == nil || t.Stopping() {
+		return nil
+	}
+	if r.remote == nil {
+		r.remote = r.env.Dial()
+	}
+	resp, err := r.remote.Do(t, addr, req, t.Now().Add(requestTimeout))
+	if err != nil {
+		return nil
+	}
+	return resp
+}
+
+// peer reads from the partition's replica on a broker, until that fails to respond.
+func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
+	reachable := true
+	return func(t *task.T, offset int64) (data storage.PeerData) {
+		if !reachable {
+			return data
+		}
+		part := kmsg.NewFetchRequestTopicPartition()
+		part.Partition, part.CurrentLeaderEpoch = p.Log().Partition(), partition.RepairEpoch
+		part.FetchOffset, part.PartitionMaxBytes = offset, fetchBytes
+		req := kmsg.NewPtrFetchRequest()
+		req.Version, req.ReplicaState.ID, req.ReplicaState.Epoch = fetchVersion, r.env.Self, r.env.BrokerEpoch()
+		req.Topics = []kmsg.FetchRequestTopic{{TopicID: p.Log().TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+		resp, _ := r.ask(t, broker, req).(*kmsg.FetchResponse)
+		if reachable = resp != nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1; !reachable {
+			return data
+		}
+		got := &resp.Topics[0].Partitions[0]
+		data.Batches = got.RecordBatches
+		for _, a := range got.AbortedTransactions {
+			data.Aborted = append(data.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
+		}
+		if broker == p.Registration().Leader { // only the leader says what is deleted
+			data.LogStart = got.LogStartOffset
+		}
+		return data
+	}
+}
+
+// dropDiverged truncates a follower at its first damage if the leader's log has diverged there, and
+// reports whether it did. Damaged records below the divergence may be committed, so it repairs those
+// and leaves the rest to the next attempt.
+func (r *Repairer) dropDiverged(t *task.T, p Replica, peers []storage.Peer) bool {
+	reg, damage := p.Registration(), p.Log().Damage()
+	if len(damage) == 0 || reg.Leader == r.env.Self {
+		return false
+	}
+	first := damage[0]
+	common, ok := r.commonEnd(t, p, reg, first)
+	if !ok || common == first.To {
+		return false
+	}
+	if common > first.From {
+		// What a peer has in another form is fetched again, once the replica has left the ISR.
+		if repaired, err := p.Log().RepairBelow(t, common, peers); repaired || err != nil || slices.Contains(reg.ISR, r.env.Self) {
+			return false
+		}
+	}
+	return p.DropDamaged(t, reg.LeaderEpoch, first.To-1)
+}
+
+// commonEnd asks the leader up to which offset of the damage both logs have the same history.
+func (r *Repairer) commonEnd(t *task.T, p Replica, reg partition.Registration, d storage.Damage) (end int64, ok bool) {
+	for end = d.To; end > d.From; {
+		epoch := p.Log().EpochAt(end - 1)
+		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
+		req.Version, req.ReplicaID = 4, r.env.Self
+		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: p.Log().Topic(), Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{
+			{Partition: p.Log().Partition(), CurrentLeaderEpoch: reg.LeaderEpoch, LeaderEpoch: epoch},
+		}}}
+		resp, _ := r.ask(t, reg.Leader, req).(*kmsg.OffsetForLeaderEpochResponse)
+		if resp == nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+			return 0, false
+		}
+		got := resp.Topics[0].Partitions[0]
+		if got.ErrorCode != 0 || got.EndOffset < 0 {
+			return 0, false
+		}
+		if got.LeaderEpoch >= epoch {
+			return min(end, got.EndOffset), true
+		}
+		_, own := p.Log().EndOffsetForEpoch(got.LeaderEpoch)
+		end = min(end-1, own, got.EndOffset)
+	}
+	return end, true
+}

@@ -1,0 +1,155 @@
+// Package repairer repairs the damaged logs of a broker from their other replicas, one at a time. It
+// decides when to try and whom to ask. Package storage finds the damage and writes the repair.
+package repairer
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/partition"
+	"seedlog/storage"
+)
+
+const (
+	// The pause after a failed repair doubles from pauseMin to pauseMax.
+	pauseMin = 100 * time.Millisecond
+	pauseMax = 10 * time.Second
+	// warnInterval is the least time between two reports of a replica's failed repair.
+	warnInterval = 10 * time.Minute
+)
+
+// Replica is a hosted replica.
+type Replica interface {
+	Log() *storage.Log
+	// Registration returns the partition as the newest metadata has it.
+	Registration() partition.Registration
+	// HandOver asks for another leader, if this replica leads.
+	HandOver(t *task.T)
+	// DropDamaged cuts the log at the damage that holds an offset, and reports whether it did. It does
+	// nothing unless the replica follows in the leader epoch.
+	DropDamaged(t *task.T, leaderEpoch int32, offset int64) bool
+	// Reload puts a repaired log that was unloaded into service.
+	Reload(t *task.T) error
+	// Repaired and Failed report the outcome of attempts. Failures that may soon pass are left out.
+	Repaired()
+	Failed(err error)
+}
+
+// Remote is a connection to one broker at a time.
+type Remote interface {
+	Do(t *task.T, addr string, req kmsg.Request, until clock.Instant) (kmsg.Response, error)
+	Close()
+}
+
+// Env is what a Repairer depends on.
+type Env struct {
+	Self        int32
+	BrokerEpoch func() int64
+	Replicas    iter.Seq[Replica]
+	// Address returns where another broker is reached.
+	Address func(broker int32) (addr string, ok bool)
+	// Dial is nil on a broker that reaches no other.
+	Dial func() Remote
+}
+
+// Repairer is the task that repairs.
+type Repairer struct {
+	env    Env
+	due    task.Signal
+	remote Remote // nil between attempts
+}
+
+// retry is the schedule of one log's repair.
+type retry struct {
+	pause        time.Duration
+	at, warnFrom clock.Instant
+}
+
+// New returns a Repairer that does nothing until Run.
+func New(rt task.Runtime, env Env) *Repairer {
+	r := &Repairer{env: env}
+	r.due.Init(rt, "replica.repairer")
+	return r
+}
+
+// Wake says that a log may be damaged. It does not wait.
+func (r *Repairer) Wake() { r.due.Raise() }
+
+// Run repairs until t's group stops.
+func (r *Repairer) Run(t *task.T) {
+	var retries map[*storage.Log]retry
+	for !t.Stopping() {
+		seen, next := r.due.Generation(), t.Now().Add(time.Second) // unloaded logs come without a signal
+		hosted := map[*storage.Log]retry{}
+		for p := range r.env.Replicas {
+			s := retries[p.Log()]
+			if p.Log().NeedsRepair() && !t.Stopping() {
+				if t.Now() >= s.at {
+					r.attempt(t, p, &s)
+				}
+				next = min(next, s.at)
+			}
+			if s != (retry{}) {
+				hosted[p.Log()] = s
+			}
+		}
+		retries = hosted
+		r.due.Wait(t, seen, next)
+	}
+}
+
+// attempt tries one repair and schedules the next.
+func (r *Repairer) attempt(t *task.T, p Replica, s *retry) {
+	began := t.Now()
+	err := r.repair(t, p)
+	if r.remote != nil {
+		r.remote.Close()
+		r.remote = nil
+	}
+	now := t.Now()
+	if err == nil {
+		*s = retry{at: now.Add(pauseMin)}
+		p.Repaired()
+		return
+	}
+	s.pause = min(max(2*s.pause, pauseMin), pauseMax)
+	s.at = now.Add(s.pause + now.Sub(began))
+	alone := len(p.Registration().Replicas) < 2
+	if (alone || s.pause == pauseMax) && now >= s.warnFrom && !errors.Is(err, storage.ErrInterrupted) {
+		s.warnFrom = now.Add(warnInterval)
+		if errors.Is(err, storage.ErrNoCopy) {
+			err = fmt.Errorf("%w; to give them up, stop the node and run: seedlog log repair %s", err, p.Log().Path())
+		}
+		p.Failed(err)
+	}
+}
+
+func (r *Repairer) repair(t *task.T, p Replica) error {
+	log := p.Log()
+	if err := log.Survey(t); err != nil {
+		return err
+	}
+	if len(log.Damage()) > 0 {
+		p.HandOver(t)
+	}
+	var peers []storage.Peer
+	for _, id := range p.Registration().Replicas {
+		if id != r.env.Self {
+			peers = append(peers, r.peer(p, id))
+		}
+	}
+	err := log.Repair(t, peers)
+	if errors.Is(err, storage.ErrNoCopy) && r.dropDiverged(t, p, peers) {
+		err = nil
+	}
+	if err != nil || !log.Unloaded() {
+		return err
+	}
+	return p.Reload(t)
+}

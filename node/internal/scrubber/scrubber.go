@@ -1,0 +1,114 @@
+// Package scrubber reads all logs of a broker again and again at a limited rate, so that damage is found
+// while other replicas can still repair it. A log records its own damage, and package repairer acts on it.
+package scrubber
+
+import (
+	"iter"
+	"maps"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/storage"
+)
+
+const (
+	// chunk is how much of a log is verified in one turn. Logs take turns, so that a large one
+	// does not delay the small ones.
+	chunk = 1 << 20
+	// minCharge is what a turn costs at least, for its seek.
+	minCharge = 32 << 10
+	// pollMax is how soon the scrubber notices new partitions and settings.
+	pollMax = 5 * time.Second
+)
+
+// Env is what the scrubber depends on.
+type Env struct {
+	// Config returns the broker's newest settings.
+	Config func() *config.Config
+	Logs   iter.Seq[*storage.Log]
+	// Scrubbed is called after a pass over a log that is not empty.
+	Scrubbed func(log *storage.Log, bytes int64)
+}
+
+type scrubber struct {
+	Env
+	logs   map[*storage.Log]*entry
+	rounds int64
+	buf    []byte
+}
+
+type entry struct {
+	position
+	round int64 // the last one that listed the log
+}
+
+// position is the scrubber's place in one log.
+type position struct {
+	next, end int64 // the offsets that are left of this pass
+	bytes     int64
+	finished  clock.Instant // the last pass, or 0
+}
+
+// Run scrubs until t's group stops.
+func Run(t *task.T, env Env) {
+	s := &scrubber{Env: env, logs: map[*storage.Log]*entry{}}
+	for t.Sleep(t.Now().Add(min(interval(s.Config()), pollMax))) {
+		for busy := true; busy && !t.Stopping(); {
+			busy = s.round(t)
+		}
+	}
+}
+
+func interval(cfg *config.Config) time.Duration {
+	return time.Duration(cfg.ScrubIntervalMs) * time.Millisecond
+}
+
+// round gives each log a turn, and forgets the logs that are gone.
+func (s *scrubber) round(t *task.T) (worked bool) {
+	s.rounds++
+	listed := 0
+	for log := range s.Logs {
+		e := s.logs[log]
+		if e == nil {
+			e = new(entry)
+			s.logs[log] = e
+		}
+		e.round, listed = s.rounds, listed+1
+		worked = s.turn(t, log, &e.position) || worked
+	}
+	if len(s.logs) > listed {
+		maps.DeleteFunc(s.logs, func(_ *storage.Log, e *entry) bool { return e.round != s.rounds }) //order: filters a map
+	}
+	return worked
+}
+
+// turn verifies the next chunk of the log if a pass is due, and waits as the rate demands.
+func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool) {
+	cfg := s.Config()
+	resting := at.finished != 0 && t.Now().Sub(at.finished) < interval(cfg)
+	if resting || cfg.ScrubBytesPerSecond == 0 || t.Stopping() {
+		return false
+	}
+	o := log.Offsets()
+	if at.end == 0 {
+		at.next, at.end = o.LogStart, o.LogEnd
+	}
+	if at.next >= min(at.end, o.LogEnd) {
+		if at.bytes > 0 {
+			s.Scrubbed(log, at.bytes)
+		}
+		*at = position{finished: t.Now()}
+		return false
+	}
+	next, bytes := log.Scrub(t, at.next, chunk, &s.buf)
+	at.next, at.bytes = next, at.bytes+bytes
+	for began := t.Now(); ; { // the rate may change meanwhile
+		rate := s.Config().ScrubBytesPerSecond
+		until := began.Add(time.Duration(max(bytes, minCharge) * int64(time.Second) / max(rate, 1)))
+		if t.Now() >= until || !t.Sleep(min(until, t.Now().Add(pollMax))) {
+			return true
+		}
+	}
+}
