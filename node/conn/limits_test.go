@@ -349,7 +349,8 @@ func TestRangesOfRepliesAreSentAndReleased(t *testing.T) {
 		r := f.Range(2, 5)
 		reply := e.svc.take(0)
 		b := append(reply.Buffer(), "<>"...)
-		reply.SendParts(b, append(reply.Parts(), net.Part{Bytes: b[:1]}, net.Part{File: r}, net.Part{Bytes: b[1:]}))
+		reply.Keep(b)
+		reply.Send(append(reply.Parts(), net.Part{Bytes: b[:1]}, net.Part{File: r}, net.Part{Bytes: b[1:]}))
 		if err := c.expect(t, 1, []byte("\x00<23456>")); err != nil {
 			return err
 		}

@@ -86,6 +86,8 @@ func (r *Reply) Close(reason string) {
 }
 
 // SendParts is Send of parts whose bytes are in b, and keeps b for the next Buffer.
+//
+// Deprecated: Use [Reply.Keep] and [Reply.Send].
 func (r *Reply) SendParts(b []byte, parts []net.Part) {
 	r.buf = b
 	r.Send(parts)

@@ -35,6 +35,8 @@ func (m LoginModule) JAAS() string {
 }
 
 // ParseJAASFile is [ExpandJAASFile] without any system property.
+//
+// Deprecated: Use [ExpandJAASFile].
 func ParseJAASFile(text string) (map[string][]LoginModule, error) { return ExpandJAASFile(text, nil) }
 
 // ExpandJAASFile reads a file as java.security.auth.login.config names it, and returns the

@@ -143,8 +143,8 @@ func TestParseJAAS(t *testing.T) {
 }
 
 func TestJAASFileHasAModulePerMechanism(t *testing.T) {
-	file, err := ParseJAASFile("KafkaServer {\r\n" + scramModule + " required username=s;\r\n" + plainModule + " required username=p;\r\n};\r\n" +
-		"KafkaClient { com.sun.security.auth.module.Krb5LoginModule required; };")
+	file, err := ExpandJAASFile("KafkaServer {\r\n" + scramModule + " required username=s;\r\n" + plainModule + " required username=p;\r\n};\r\n" +
+		"KafkaClient { com.sun.security.auth.module.Krb5LoginModule required; };", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

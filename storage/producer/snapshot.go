@@ -120,6 +120,8 @@ func (s *State) Reset(offset int64) { *s = *NewState(offset) }
 // [logStart, logEnd): which are out of range and to be removed, and which to try to load, the
 // best first. If reload is false the state reaches just logEnd and stays as it is; else, when no
 // snapshot can be loaded, it begins empty at logStart. What follows it up to logEnd is replayed.
+//
+// Deprecated: storage.Log chooses its snapshots itself when it is recovered or truncated.
 func ReloadPlan(snapshots []int64, logStart, logEnd, stateEnd int64) (remove, load []int64, reload bool) {
 	for _, o := range slices.Sorted(slices.Values(snapshots)) {
 		if o > logEnd || o <= logStart {

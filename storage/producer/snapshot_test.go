@@ -121,25 +121,6 @@ func TestASealedLieIsNoticed(t *testing.T) {
 	}
 }
 
-func TestReloadPlan(t *testing.T) {
-	for _, c := range []struct {
-		snapshots            []int64
-		start, end, stateEnd int64
-		remove, load         []int64
-		reload               bool
-	}{
-		{[]int64{30, 10, 20}, 0, 25, 35, []int64{30}, []int64{20, 10}, true},
-		{[]int64{30, 10, 20}, 10, 30, 35, []int64{10}, []int64{30, 20}, true},
-		{[]int64{30, 10, 20}, 15, 30, 30, []int64{10}, nil, false},
-		{nil, 5, 9, 12, nil, nil, true},
-	} {
-		remove, load, reload := producer.ReloadPlan(c.snapshots, c.start, c.end, c.stateEnd)
-		if !cmp.Equal(remove, c.remove) || len(load)+len(c.load) > 0 && !cmp.Equal(load, c.load) || reload != c.reload {
-			t.Errorf("%+v: remove %v, load %v, reload %v", c, remove, load, reload)
-		}
-	}
-}
-
 func TestStraySnapshotsKeepsTheOneOfACleanStop(t *testing.T) {
 	for _, c := range []struct{ snapshots, segments, want []int64 }{
 		{[]int64{5, 10, 20, 35}, []int64{0, 10, 20}, []int64{5}},

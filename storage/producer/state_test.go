@@ -158,8 +158,8 @@ func TestLastStableOffsetWaitsForTheMarkerToBeReplicated(t *testing.T) {
 	unstable(0) // the marker at 16 is not below 16
 	l.s.OnHighWatermark(17)
 	unstable(5)
-	if ms, ok := l.s.OldestTxnTimestamp(); !ok || ms != 1005 {
-		t.Errorf("oldest transaction wrote at %d", ms)
+	if open := l.s.Ongoing(); len(open) == 0 || open[0].FirstOffset != 5 {
+		t.Errorf("the open transactions are %v", open)
 	}
 	done, ok, _ = l.mark(2, 0, 7, false) // 17
 	if !ok || done.LastStableOffset != 18 || done.Aborted {

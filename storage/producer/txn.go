@@ -10,6 +10,8 @@ func (s *State) Ongoing() []Txn { return slices.Clone(s.ongoing) }
 
 // Unreplicated returns the completed transactions whose marker is not known to be below the high
 // watermark, ascending by first offset.
+//
+// Deprecated: Use [State.FirstUnstable].
 func (s *State) Unreplicated() []Txn { return slices.Clone(s.unreplicated) }
 
 // FirstUnstable is the first offset of a transaction that is open, or whose marker is not below
@@ -33,6 +35,8 @@ func (s *State) FirstUndecided() (offset int64, ok bool) {
 
 // OldestTxnTimestamp is when the producer of the oldest open transaction last wrote (ms), by
 // which a hanging one is found.
+//
+// Deprecated: Use [State.Ongoing] and the LastTimestamp of the producer's entry.
 func (s *State) OldestTxnTimestamp() (ms int64, ok bool) {
 	if len(s.ongoing) == 0 {
 		return 0, false

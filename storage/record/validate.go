@@ -76,6 +76,8 @@ func ValidateProduce(batch []byte, lim Limits, d *Decompressor) (Info, error) {
 // largest timestamp is corrected, and with message.timestamp.type=LogAppendTime all records get
 // lim.NowMs. The CRC is computed anew only where something changed. The returned Info describes
 // the batch as it is then.
+//
+// Deprecated: Use [ValidateProduce], and then [SetMaxTimestamp] or [SetLogAppendTime], as the broker does.
 func Admit(batch []byte, lim Limits, d *Decompressor) (Info, error) {
 	info, err := ValidateProduce(batch, lim, d)
 	if err != nil {

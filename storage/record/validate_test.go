@@ -154,25 +154,21 @@ func TestDeltasMustBeConsecutive(t *testing.T) {
 	}
 }
 
-func TestAdmitCorrectsTheLargestTimestamp(t *testing.T) {
+func TestAValidatedBatchGetsItsLargestTimestamp(t *testing.T) {
 	for _, codec := range codecs {
 		batch := golden(t, "batch-"+codec.String())
 		record.SetMaxTimestamp(batch, 12345)
-		info, err := record.Admit(batch, anyLimits(), nil)
-		if err != nil || info.Header.MaxTimestamp != 1_700_000_000_007 || info.MaxTimestamp != info.Header.MaxTimestamp {
-			t.Fatalf("%v: %+v %v", codec, info, err)
-		}
-		if err := record.CheckCRC(batch); err != nil {
+		info, err := record.ValidateProduce(batch, anyLimits(), nil)
+		if err != nil {
 			t.Fatalf("%v: %v", codec, err)
 		}
-		lim := anyLimits()
-		lim.TimestampType = record.LogAppendTime
-		info, err = record.Admit(batch, lim, nil)
-		if err != nil || info.MaxTimestamp != lim.NowMs || info.Header.TimestampType() != record.LogAppendTime {
-			t.Fatalf("%v: %+v %v", codec, info, err)
+		record.SetMaxTimestamp(batch, info.MaxTimestamp)
+		if h, _ := record.ParseHeader(batch); h.MaxTimestamp != 1_700_000_000_007 || record.CheckCRC(batch) != nil {
+			t.Errorf("%v: %+v", codec, h)
 		}
-		if err := record.CheckCRC(batch); err != nil {
-			t.Fatalf("%v: %v", codec, err)
+		record.SetLogAppendTime(batch, 99)
+		if h, _ := record.ParseHeader(batch); h.MaxTimestamp != 99 || h.TimestampType() != record.LogAppendTime || record.CheckCRC(batch) != nil {
+			t.Errorf("%v: %+v", codec, h)
 		}
 	}
 }
@@ -182,7 +178,7 @@ func TestTheWalkAllocatesNothing(t *testing.T) {
 	batch, _ := recordtest.Batch(record.NewOptions(0), recordtest.Records(r, 500))
 	lim := anyLimits()
 	n := testing.AllocsPerRun(50, func() {
-		if _, err := record.Admit(batch, lim, nil); err != nil {
+		if _, err := record.ValidateProduce(batch, lim, nil); err != nil {
 			t.Fatal(err)
 		}
 	})

@@ -1,0 +1,29 @@
+package storage
+
+import (
+	"fmt"
+	"testing"
+
+	"seedlog/clock/task"
+)
+
+// Each segment ends with a snapshot. A cut loads the newest one at or below it and replays the rest.
+func TestACutReloadsTheProducers(t *testing.T) {
+	newMachine(t, 3).boot(func(tk *task.T, env Env) {
+		d := openDir(tk, env, "/data/logs")
+		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
+		for i := range int32(8) {
+			if i > 0 && i%2 == 0 {
+				check(l.Roll(tk))
+			}
+			must(l.Append(tk, 0, batchOf(1, 10, 1_700_000_000_000, idempotent(5, 0, i)), Client))
+		}
+		for _, end := range []int32{8, 7, 4, 3, 1} {
+			check(l.TruncateTo(tk, int64(end)))
+			if p := l.Producers(); len(p) != 1 || p[0].LastSeq() != end-1 {
+				panic(fmt.Sprintf("after a cut at %d: %+v", end, p))
+			}
+		}
+		check(d.Close(tk))
+	})
+}
