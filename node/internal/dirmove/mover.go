@@ -49,7 +49,7 @@ type Manager struct {
 // New returns a Manager. It starts a directory's task with the first move there.
 func New(rt task.Runtime, env Env) *Manager {
 	m := &Manager{rt: rt, env: env, movers: map[*storage.Dir]*mover{}}
-	m.mu.Init(rt, "replica.Manager")
+	m.mu.Init(rt, "dirmove.Manager")
 	return m
 }
 
@@ -59,8 +59,8 @@ func (m *Manager) add(x *move) {
 	v := m.movers[x.target.Dir]
 	if v == nil {
 		v = new(mover)
-		v.mu.Init(m.rt, "replica.mover")
-		v.changed.Init(m.rt, "replica.mover.changed")
+		v.mu.Init(m.rt, "dirmove.mover")
+		v.changed.Init(m.rt, "dirmove.mover.changed")
 		m.movers[x.target.Dir] = v
 		m.env.Group.Go("moves to "+x.target.Dir.Path(), v.run)
 	}

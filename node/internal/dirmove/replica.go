@@ -59,7 +59,7 @@ type Replica struct {
 // the host is closed. A method takes it unless its name ends in Locked.
 func (r *Replica) Init(m *Manager, host Host, log *storage.Log, mu *task.Mutex) {
 	r.m, r.host, r.log, r.mu = m, host, log, mu
-	r.steps.Init(m.rt, "replica.Partition.moves")
+	r.steps.Init(m.rt, "dirmove.Replica.steps")
 }
 
 // MoveTo makes the move to the directory the replica's, in place of whatever other there is.

@@ -74,7 +74,7 @@ type retry struct {
 // New returns a Repairer that does nothing until Run.
 func New(rt task.Runtime, env Env) *Repairer {
 	r := &Repairer{env: env}
-	r.due.Init(rt, "replica.repairer")
+	r.due.Init(rt, "repairer.due")
 	return r
 }
 
