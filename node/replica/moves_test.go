@@ -70,7 +70,10 @@ func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 		if dirNames(t, paths[1]) != "a-0" || !strings.HasSuffix(dirNames(t, paths[0]), "-delete") {
 			t.Errorf("directories: %q and %q", dirNames(t, paths[0]), dirNames(t, paths[1]))
 		}
-		// There, a move there is nothing.
+		// There, a move there is nothing. The first call waits for the last step, which tells the controller.
+		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
+			t.Error(err)
+		}
 		told := h.tells()
 		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil || h.m.FutureOf(p) != nil || h.tells() != told {
 			t.Errorf("a move to where it is: %v", err)
