@@ -4,7 +4,6 @@ package scrubber
 
 import (
 	"iter"
-	"maps"
 	"time"
 
 	"seedlog/clock"
@@ -79,7 +78,11 @@ func (s *scrubber) round(t *task.T) (worked bool) {
 		worked = s.turn(t, log, &e.position) || worked
 	}
 	if len(s.logs) > listed {
-		maps.DeleteFunc(s.logs, func(_ *storage.Log, e *entry) bool { return e.round != s.rounds }) //order: filters a map
+		for log, e := range s.logs { //order: filters a map
+			if e.round != s.rounds {
+				delete(s.logs, log)
+			}
+		}
 	}
 	return worked
 }
