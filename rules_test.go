@@ -11,7 +11,7 @@ import "strings"
 // pure packages decide: input in, decision out.
 var pure = []string{
 	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/stall",
-	"wheel", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup",
+	"wheel", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
 	"node/event", "node/config", "node/sasl", "node/internal/assignor", "node/internal/consumer", "checker", "checker/...",
 }
@@ -19,6 +19,8 @@ var pure = []string{
 // waiting packages are tasks.
 var waiting = []string{
 	"node/internal/failover",
+	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
+	"storage/internal/read", "storage/internal/recovery", "storage/internal/repair", "storage/internal/segment", "storage/internal/space",
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
 	"node/internal/authn", "node/internal/envelope", "node/internal/throttle",

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -20,8 +21,8 @@ func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin
 }
 
 func (l *Log) append(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
-	l.gate.Enter(t)
-	info, err := l.appendLeader(t, leaderEpoch, batches, origin, stage)
+	w := l.enterStaged(t)
+	info, err := w.appendLeader(t, leaderEpoch, batches, origin, stage)
 	generation := l.checkedGeneration()
 	l.gate.Leave(t)
 	if err == nil && !info.Duplicate {
@@ -32,19 +33,19 @@ func (l *Log) append(t *task.T, leaderEpoch int32, batches []byte, origin Origin
 	return info, err
 }
 
-func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
-	if err := l.Err(); err != nil {
+func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
+	if err := w.Err(); err != nil {
 		return AppendInfo{}, err
 	}
-	l.mu.Lock()
-	next, latest, cfg := l.nextOffset(), max(l.epochs.Latest(), l.fence), l.cfg
-	l.mu.Unlock()
-	l.Dir().limitSegments(&cfg)
+	w.mu.Lock()
+	next, latest, cfg := w.nextOffset(), max(w.epochs.Latest(), w.fence), w.cfg
+	w.mu.Unlock()
+	cfg.SegmentBytes = w.Dir().space.LimitSegment(cfg.SegmentBytes)
 	if leaderEpoch < latest {
-		return AppendInfo{}, fmt.Errorf("%w: %s: append in epoch %d, log is at %d", ErrEpoch, l.Name(), leaderEpoch, latest)
+		return AppendInfo{}, fmt.Errorf("%w: %s: append in epoch %d, log is at %d", ErrEpoch, w.Name(), leaderEpoch, latest)
 	}
 	if int64(len(batches)) > int64(cfg.SegmentBytes) {
-		return AppendInfo{}, fmt.Errorf("%w: %s: %d bytes, segments have %d", ErrBatchTooLarge, l.Name(), len(batches), cfg.SegmentBytes)
+		return AppendInfo{}, fmt.Errorf("%w: %s: %d bytes, segments have %d", ErrBatchTooLarge, w.Name(), len(batches), cfg.SegmentBytes)
 	}
 	info := AppendInfo{BaseOffset: next, LogAppendTimeMs: record.NoTimestamp}
 	nowMs := t.UnixMilli()
@@ -54,17 +55,17 @@ func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin 
 	}
 	var firstMaxTs int64
 	for rest := batches; len(rest) > 0; info.Batches++ {
-		b, one, err := cutBatch(rest)
+		b, one, err := segment.CutBatch(rest)
 		if err != nil {
 			return info, err
 		}
 		rest = rest[len(one):]
-		dup, isDup, err := l.checkProducer(&b.Header, one, next, origin)
+		dup, isDup, err := w.checkProducer(&b.Header, one, next, origin)
 		if err != nil {
 			return info, err
 		}
 		if isDup {
-			return l.duplicate(&dup, info), nil
+			return w.duplicate(&dup, info), nil
 		}
 		record.Stamp(one, next, leaderEpoch)
 		if stamp {
@@ -78,71 +79,59 @@ func (l *Log) appendLeader(t *task.T, leaderEpoch int32, batches []byte, origin 
 		next = info.LastOffset + 1
 	}
 	if info.Batches == 0 {
-		return info, fmt.Errorf("storage: %s: append of nothing", l.Name())
+		return info, fmt.Errorf("storage: %s: append of nothing", w.Name())
 	}
-	if err := l.admitInOrder(t, batches, origin); err != nil {
+	if err := w.admitInOrder(t, batches, origin); err != nil {
 		return info, err
 	}
-	l.finish(&info, &cfg)
+	w.finish(&info, &cfg)
 	if stage && info.MustSync && info.Batches == 1 {
-		if staged, err := l.tryStage(t, batches, &cfg); staged || err != nil {
+		if staged, err := w.tryStage(t, batches, &cfg); staged || err != nil {
 			return info, err
 		}
 	}
-	return info, l.writeLeader(t, leaderEpoch, batches, &info, firstMaxTs, &cfg)
+	return info, w.writeLeader(t, leaderEpoch, batches, &info, firstMaxTs, &cfg)
 }
 
 // writeLeader writes stamped batches behind those that are staged, in a new segment or epoch if
-// one is due. Under the Gate.
-func (l *Log) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info *AppendInfo, firstMaxTs int64, cfg *Config) error {
-	if err := l.writeStaged(t); err != nil {
+// one is due.
+func (w *writer) writeLeader(t *task.T, leaderEpoch int32, batches []byte, info *AppendInfo, firstMaxTs int64, cfg *Config) error {
+	if err := w.writeStaged(t); err != nil {
 		return err
 	}
-	if err := l.rollIfDue(t, info.BaseOffset, info.LastOffset, firstMaxTs, int64(len(batches)), cfg); err != nil {
+	if err := w.rollIfDue(t, info.BaseOffset, info.LastOffset, firstMaxTs, int64(len(batches)), cfg); err != nil {
 		return err
 	}
-	if leaderEpoch != l.LatestEpoch() {
-		if err := l.assignEpoch(t, leaderEpoch, info.BaseOffset); err != nil {
+	if leaderEpoch != w.LatestEpoch() {
+		if err := w.assignEpoch(t, leaderEpoch, info.BaseOffset); err != nil {
 			return err
 		}
 	}
-	return l.write(t, batches, cfg)
-}
-
-// cutBatch splits the first batch off.
-func cutBatch(rest []byte) (batch, []byte, error) {
-	h, err := record.ParseHeader(rest)
-	if err != nil {
-		return batch{}, nil, err
-	}
-	if h.Size() > len(rest) {
-		return batch{}, nil, fmt.Errorf("%w: %d bytes of a batch of %d", record.ErrShort, len(rest), h.Size())
-	}
-	return batch{Header: h, size: int64(h.Size())}, rest[:h.Size()], nil
+	return w.write(t, batches, cfg)
 }
 
 // duplicate answers a repeated append with what the first one got.
-func (l *Log) duplicate(first *producer.Batch, info AppendInfo) AppendInfo {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (w *writer) duplicate(first *producer.Batch, info AppendInfo) AppendInfo {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	info.Duplicate = true
 	info.BaseOffset, info.LastOffset = first.FirstOffset(), first.LastOffset
 	if info.LogAppendTimeMs != record.NoTimestamp {
 		info.LogAppendTimeMs = first.Timestamp
 	}
-	info.LogStartOffset = l.start
-	info.MustSync = l.cfg.FlushMessages == 1 && first.LastOffset >= l.synced
-	if l.staged != nil && first.LastOffset >= l.leo.offset {
+	info.LogStartOffset = w.start
+	info.MustSync = w.cfg.FlushMessages == 1 && first.LastOffset >= w.synced
+	if w.staged != nil && first.LastOffset >= w.leo.offset {
 		info.MustSync = true // staged before flush.messages changed
 	}
 	return info
 }
 
 // finish fills in what does not depend on the batches.
-func (l *Log) finish(info *AppendInfo, cfg *Config) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	info.LogStartOffset = l.start
+func (w *writer) finish(info *AppendInfo, cfg *Config) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	info.LogStartOffset = w.start
 	info.MustSync = cfg.FlushMessages == 1
 }
 
@@ -167,8 +156,8 @@ func (l *Log) AppendFollower(t *task.T, batches []byte) (AppendInfo, error) {
 // first batch of a later epoch: the leader lost its leadership while it read, and where that
 // batch lies in the next leader's log nobody has asked (KAFKA-18723).
 func (l *Log) AppendFetched(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
-	l.enter(t)
-	info, err := l.appendFetched(t, leaderEpoch, batches)
+	w := l.enter(t)
+	info, err := w.appendFetched(t, leaderEpoch, batches)
 	l.gate.Leave(t)
 	if err == nil && info.Batches > 0 {
 		err = l.flushIfDue(t, &info)
@@ -176,32 +165,32 @@ func (l *Log) AppendFetched(t *task.T, leaderEpoch int32, batches []byte) (Appen
 	return info, err
 }
 
-func (l *Log) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
+func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
 	info := AppendInfo{BaseOffset: -1, LastOffset: -1, LogAppendTimeMs: record.NoTimestamp}
-	if err := l.Err(); err != nil {
+	if err := w.Err(); err != nil {
 		return info, err
 	}
-	l.mu.Lock()
-	next, latest, cfg := l.leo.offset, l.epochs.Latest(), l.cfg
-	l.mu.Unlock()
-	l.Dir().limitSegments(&cfg)
-	n, err := l.checkFetched(batches, next, latest, leaderEpoch)
+	w.mu.Lock()
+	next, latest, cfg := w.leo.offset, w.epochs.Latest(), w.cfg
+	w.mu.Unlock()
+	cfg.SegmentBytes = w.Dir().space.LimitSegment(cfg.SegmentBytes)
+	n, err := w.checkFetched(batches, next, latest, leaderEpoch)
 	if err == nil {
-		err = l.admit(t, n, true)
+		err = w.admit(t, n, true)
 	}
 	if err != nil {
 		return info, err
 	}
 	for rest := batches[:n]; len(rest) > 0; {
-		run, first, last, count, maxTs := l.takeRun(rest, &cfg)
-		if err := l.rollIfDue(t, first, last, maxTs, int64(len(run)), &cfg); err != nil {
+		run, first, last, count, maxTs := w.takeRun(rest, &cfg)
+		if err := w.rollIfDue(t, first, last, maxTs, int64(len(run)), &cfg); err != nil {
 			return info, err
 		}
-		if err := l.assignEpochs(t, run); err != nil {
+		if err := w.assignEpochs(t, run); err != nil {
 			return info, err
 		}
-		if err := l.write(t, run, &cfg); errors.Is(err, ErrFull) {
-			return info, cmp.Or(l.dropEmptyEpochs(t, l.LogEndOffset()), err)
+		if err := w.write(t, run, &cfg); errors.Is(err, ErrFull) {
+			return info, cmp.Or(w.dropEmptyEpochs(t, w.LogEndOffset()), err)
 		} else if err != nil {
 			return info, err
 		}
@@ -212,13 +201,13 @@ func (l *Log) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Appen
 		info.Batches += count
 		rest = rest[len(run):]
 	}
-	l.finish(&info, &cfg)
+	w.finish(&info, &cfg)
 	return info, nil
 }
 
 // checkFetched returns how many bytes of whole batches there are up to the epoch, all of them
 // right.
-func (l *Log) checkFetched(batches []byte, next int64, latest, upTo int32) (int, error) {
+func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (int, error) {
 	n := 0
 	for n < len(batches) {
 		rest := batches[n:]
@@ -227,19 +216,19 @@ func (l *Log) checkFetched(batches []byte, next int64, latest, upTo int32) (int,
 		}
 		h, err := record.ParseHeader(rest)
 		if err != nil {
-			return 0, fmt.Errorf("%s: fetched batch at offset %d: %w", l.Name(), next, err)
+			return 0, fmt.Errorf("%s: fetched batch at offset %d: %w", w.Name(), next, err)
 		}
 		if h.Size() > len(rest) || h.LeaderEpoch > upTo {
 			break
 		}
 		if err := record.CheckCRC(rest[:h.Size()]); err != nil {
-			return 0, fmt.Errorf("%s: fetched batch at offset %d: %w", l.Name(), next, err)
+			return 0, fmt.Errorf("%s: fetched batch at offset %d: %w", w.Name(), next, err)
 		}
 		if h.BaseOffset < next || h.LastOffsetDelta < 0 {
-			return 0, fmt.Errorf("%w: %s: batch [%d, %d], log end %d", ErrUnexpectedOffset, l.Name(), h.BaseOffset, h.LastOffset(), next)
+			return 0, fmt.Errorf("%w: %s: batch [%d, %d], log end %d", ErrUnexpectedOffset, w.Name(), h.BaseOffset, h.LastOffset(), next)
 		}
 		if h.LeaderEpoch < latest {
-			return 0, fmt.Errorf("%w: %s: batch at %d of epoch %d, log is at %d", ErrEpoch, l.Name(), h.BaseOffset, h.LeaderEpoch, latest)
+			return 0, fmt.Errorf("%w: %s: batch at %d of epoch %d, log is at %d", ErrEpoch, w.Name(), h.BaseOffset, h.LeaderEpoch, latest)
 		}
 		next, latest = h.NextOffset(), h.LeaderEpoch
 		n += h.Size()
@@ -249,19 +238,19 @@ func (l *Log) checkFetched(batches []byte, next int64, latest, upTo int32) (int,
 
 // takeRun splits off as many checked batches as one segment takes, and its indexes, at least
 // one: where they would be appended one by one another segment would begin there, too.
-func (l *Log) takeRun(rest []byte, cfg *Config) (run []byte, first, last int64, count int, maxTs int64) {
-	s := l.active()
-	room, fill := int64(cfg.SegmentBytes)-s.size.Load(), s.fill()
-	if h, _ := record.ParseHeader(rest); int64(h.Size()) > room || s.full() {
-		room, fill = int64(cfg.SegmentBytes), newFill() // a new segment
+func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int64, count int, maxTs int64) {
+	s := w.active()
+	room, fill := int64(cfg.SegmentBytes)-s.Size(), s.Fill()
+	if h, _ := record.ParseHeader(rest); int64(h.Size()) > room || s.Full() {
+		room, fill = int64(cfg.SegmentBytes), segment.NewFill() // a new segment
 	}
 	n := 0
 	for n < len(rest) {
 		h, _ := record.ParseHeader(rest[n:])
-		if count > 0 && (int64(n+h.Size()) > room || s.fullAt(&fill)) {
+		if count > 0 && (int64(n+h.Size()) > room || s.FullAt(&fill)) {
 			break
 		}
-		fill.note(int64(h.Size()), h.MaxTimestamp, cfg.IndexIntervalBytes)
+		fill.Note(int64(h.Size()), h.MaxTimestamp, cfg.IndexIntervalBytes)
 		if count == 0 {
 			first, maxTs = h.BaseOffset, h.MaxTimestamp
 		}
@@ -273,20 +262,20 @@ func (l *Log) takeRun(rest []byte, cfg *Config) (run []byte, first, last int64, 
 }
 
 // assignEpochs records the epochs that begin in fetched batches.
-func (l *Log) assignEpochs(t *task.T, run []byte) error {
-	l.mu.Lock()
-	latest := l.epochs.Latest()
-	l.mu.Unlock()
+func (w *writer) assignEpochs(t *task.T, run []byte) error {
+	w.mu.Lock()
+	latest := w.epochs.Latest()
+	w.mu.Unlock()
 	for len(run) > 0 {
 		h, _ := record.ParseHeader(run)
 		if h.LeaderEpoch > latest {
 			start := h.BaseOffset
-			if o := l.Offsets(); latest < 0 && o.LogStart > 0 && o.LogStart == o.LogEnd {
+			if o := w.Offsets(); latest < 0 && o.LogStart > 0 && o.LogStart == o.LogEnd {
 				// The leader's log may begin with a compacted gap. It must not count as part of an
 				// older epoch, or a diverged replica would later keep its own records there.
 				start = o.LogStart
 			}
-			if err := l.assignEpoch(t, h.LeaderEpoch, start); err != nil {
+			if err := w.assignEpoch(t, h.LeaderEpoch, start); err != nil {
 				return err
 			}
 			latest = h.LeaderEpoch
@@ -297,47 +286,47 @@ func (l *Log) assignEpochs(t *task.T, run []byte) error {
 }
 
 // write puts stamped batches at the end of the active segment with one write, and makes
-// them visible. Under the Gate.
-func (l *Log) write(t *task.T, batches []byte, cfg *Config) error {
-	s := l.active()
-	at := s.size.Load()
-	if err := l.writeBatches(t, s, batches, at); err != nil {
+// them visible.
+func (w *writer) write(t *task.T, batches []byte, cfg *Config) error {
+	s := w.active()
+	at := s.Size()
+	if err := w.writeBatches(t, s, batches, at); err != nil {
 		return err
 	}
 	// Whatever failed in this directory while the write was under way: nothing is added.
-	if err := l.Err(); err != nil {
+	if err := w.Err(); err != nil {
 		return err
 	}
 	pos := at
 	for rest := batches; len(rest) > 0; {
-		b, one, err := cutBatch(rest)
+		b, one, err := segment.CutBatch(rest)
 		if err != nil {
-			panic(fmt.Sprintf("storage: %s: batch checked before: %v", l.Name(), err))
+			panic(fmt.Sprintf("storage: %s: batch checked before: %v", w.Name(), err))
 		}
-		b.pos = pos
-		s.note(&b, cfg.IndexIntervalBytes)
-		if l.staged == nil { // else these are the staged ones, which the producers know
-			if err := l.applyProducer(t, s, &b.Header, one); err != nil {
+		b.Pos = pos
+		s.Note(&b, cfg.IndexIntervalBytes)
+		if w.staged == nil { // else these are the staged ones, which the producers know
+			if err := w.applyProducer(t, s, &b.Header, one); err != nil {
 				return err
 			}
 		}
-		l.publish(s, &b)
-		pos += b.size
+		w.publish(s, &b)
+		pos += b.Bytes
 		rest = rest[len(one):]
 	}
-	if err := s.writeIndexes(t, false); err != nil {
-		return l.failed(t, err)
+	if err := s.WriteIndexes(t, false); err != nil {
+		return w.failed(t, err)
 	}
-	l.oweIndexWrite(t, s)
+	w.oweIndexWrite(t, s)
 	return nil
 }
 
 // publish lets readers see a batch.
-func (l *Log) publish(s *segment, b *batch) {
-	l.mu.Lock()
-	l.recent.add(position{b.BaseOffset, s.base, b.pos}, b.LastOffset(), b.size)
-	l.leo = position{b.NextOffset(), s.base, b.end()}
-	s.size.Store(b.end())
-	s.nonEmpty.noteAppend(b)
-	l.mu.Unlock()
+func (w *writer) publish(s *segment.Segment, b *segment.Batch) {
+	w.mu.Lock()
+	w.recent.add(position{b.BaseOffset, s.Base, b.Pos}, b.LastOffset(), b.Bytes)
+	w.leo = position{b.NextOffset(), s.Base, b.End()}
+	s.SetSize(b.End())
+	s.NonEmpty.NoteAppend(b)
+	w.mu.Unlock()
 }

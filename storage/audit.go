@@ -49,22 +49,22 @@ type RetentionDecided struct {
 	Offset int64
 }
 
-func (l *Log) reportRetention(offset int64) {
-	if task.Checked(l.env.RT) {
-		task.Report(l.env.RT, RetentionDecided{l.path, offset})
+func (w *writer) reportRetention(offset int64) {
+	if task.Checked(w.env.RT) {
+		task.Report(w.env.RT, RetentionDecided{w.folder.HeldPath(), offset})
 	}
 }
 
-// reportDropped is called before the log is emptied. Under the Gate.
-func (l *Log) reportDropped(offset int64) {
-	if !task.Checked(l.env.RT) || l.future {
+// reportDropped is called before the log is emptied.
+func (w *writer) reportDropped(offset int64) {
+	if !task.Checked(w.env.RT) || w.future {
 		return
 	}
-	fact := ProducersDropped{l.path, offset, epoch.None}
-	if o := l.Offsets(); o.LogStart < offset && offset <= o.LogEnd {
-		fact.Epoch = l.EpochAt(offset - 1)
+	fact := ProducersDropped{w.folder.HeldPath(), offset, epoch.None}
+	if o := w.Offsets(); o.LogStart < offset && offset <= o.LogEnd {
+		fact.Epoch = w.EpochAt(offset - 1)
 	}
-	task.Report(l.env.RT, fact)
+	task.Report(w.env.RT, fact)
 }
 
 // reportHighWatermark is called before the high watermark is set to hw. Under mu.
@@ -113,14 +113,14 @@ func (l *Log) Audit(settings Config) {
 		fail("I14", "the offsets are out of order")
 	case o.SyncedEnd > o.LogEnd:
 		fail("I15", "more is marked as synced than the log holds")
-	case l.leo.base != active.base || l.leo.pos != active.size.Load():
-		fail("I11", "the log ends at %+v, not at the end of segment %d", l.leo, active.base)
+	case l.leo.base != active.Base || l.leo.pos != active.Size():
+		fail("I11", "the log ends at %+v, not at the end of segment %d", l.leo, active.Base)
 	case l.recent.n > 0 && l.recent.ring[(l.recent.n-1)%recentBatches].last >= o.LogEnd:
 		fail("I29", "the position of a truncated batch is still cached")
 	case l.cfg != settings.withDefaults():
 		fail("I31", "the log uses the settings %+v instead of %+v", l.cfg, settings)
 	case l.audited <= l.truncations && o.Next == o.LogEnd:
 		l.audited = l.truncations + 1
-		task.Report(l.env.RT, StateRestored{l.path, o, l.epochs.Clone(), l.producers.Entries()})
+		task.Report(l.env.RT, StateRestored{l.folder.HeldPath(), o, l.epochs.Clone(), l.producers.Entries()})
 	}
 }

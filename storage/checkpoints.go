@@ -8,14 +8,11 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
-	"seedlog/storage/epoch"
+	"seedlog/storage/internal/layout"
 )
 
-// lockFile is Kafka's, so that the JVM's broker and this one exclude each other.
-const lockFile = ".lock"
-
 // readOffsets reads a checkpoint file into a map by log name. A missing file is an empty
-// one, and so is a damaged one: recovery infers a lost recovery point (see lostpoint.go), and without a
+// one, and so is a damaged one: recovery infers a lost recovery point (see package recovery), and without a
 // log start the first segment's base is it.
 func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 	list, err := checkpoint.ReadOffsets(t, d.env.Disk, d.path+"/"+file)
@@ -24,7 +21,7 @@ func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 	}
 	out := make(map[string]int64, len(list))
 	for _, o := range list {
-		name := logName(o.Topic, o.Partition)
+		name := layout.LogName(o.Topic, o.Partition)
 		out[name] = o.Offset
 		d.markStale(name)
 	}
@@ -51,7 +48,7 @@ func (l *Log) recoveryPoint() int64 {
 		at--
 	}
 	for _, s := range l.unsealed {
-		at = min(at, s.base)
+		at = min(at, s.Base)
 	}
 	return max(at, 0)
 }
@@ -75,7 +72,7 @@ func (d *Dir) CheckpointCleanerOffsets(t *task.T) error {
 	if !needed {
 		return nil
 	}
-	return d.writeOffsets(t, checkpoint.CleanerOffsetFile, d.cleaned, func(l *Log) int64 { return l.cleanerOffset })
+	return d.writeOffsets(t, checkpoint.CleanerOffsetFile, d.cleaned, func(l *Log) int64 { return l.progress.CleanerOffset })
 }
 
 // writeOffsets replaces a checkpoint file. Logs that are not loaded yet keep their line.
@@ -91,7 +88,7 @@ func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of f
 	d.mu.Lock()
 	logs := d.sortedLogs()
 	for name, offset := range stored { //order: WriteOffsets sorts
-		if topic, partition, ok := parseLogDir(name); ok && d.logs[name] == nil {
+		if topic, partition, ok := layout.ParseLogDir(name); ok && d.logs[name] == nil {
 			list = append(list, checkpoint.Offset{Topic: topic, Partition: partition, Offset: offset})
 		}
 	}
@@ -124,10 +121,10 @@ type storedPoint struct {
 }
 
 // pointStoredBelow reports whether the recovery point on disk has been replaced by one below the offset.
-func (l *Log) pointStoredBelow(offset int64) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.storedPoint.dir == l.Dir() && l.storedPoint.offset < offset
+func (w *writer) pointStoredBelow(offset int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.storedPoint.dir == w.Dir() && w.storedPoint.offset < offset
 }
 
 // markStale notes that the checkpoint files may have lines for a name. Under mu.
@@ -208,45 +205,4 @@ func takeCleanMarker(t *task.T, dk disk.Disk, dir string) (clean bool, brokerEpo
 
 func writeCleanMarker(t *task.T, dk disk.Disk, dir string, brokerEpoch int64) error {
 	return checkpoint.WriteCleanShutdown(t, dk, dir+"/"+checkpoint.CleanShutdownFile, brokerEpoch)
-}
-
-// readMetadata is the topic id in partition.metadata; zero if there is none, or none that can
-// be read.
-func readMetadata(t *task.T, dk disk.Disk, dir string) ([16]byte, error) {
-	id, err := checkpoint.ReadPartitionMetadata(t, dk, dir+"/"+checkpoint.PartitionMetadataFile)
-	if errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged) {
-		return [16]byte{}, nil
-	}
-	return id, err
-}
-
-// writeMetadata writes partition.metadata, unless the id is not known.
-func writeMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error {
-	if id == ([16]byte{}) {
-		return nil
-	}
-	return checkpoint.WritePartitionMetadata(t, dk, dir+"/"+checkpoint.PartitionMetadataFile, id)
-}
-
-// readEpochs reads the leader-epoch checkpoint in a log's directory.
-func readEpochs(t *task.T, dk disk.Disk, dir string) (epoch.Cache, error) {
-	list, err := checkpoint.ReadEpochs(t, dk, dir+"/"+checkpoint.LeaderEpochFile)
-	if err != nil {
-		return epoch.Cache{}, err
-	}
-	entries := make([]epoch.Entry, len(list))
-	for i, e := range list {
-		entries[i] = epoch.Entry{Epoch: e.Epoch, Start: e.StartOffset}
-	}
-	return epoch.FromEntries(entries)
-}
-
-// writeEpochs replaces the leader-epoch checkpoint in a log's directory.
-func writeEpochs(t *task.T, dk disk.Disk, dir string, c *epoch.Cache) error {
-	entries := c.Entries()
-	list := make([]checkpoint.Epoch, len(entries))
-	for i, e := range entries {
-		list[i] = checkpoint.Epoch{Epoch: e.Epoch, StartOffset: e.Start}
-	}
-	return checkpoint.WriteEpochs(t, dk, dir+"/"+checkpoint.LeaderEpochFile, list)
 }

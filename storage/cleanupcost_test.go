@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/layout"
 )
 
 // listingDisk counts each listed name as a call, since each costs a stat.
@@ -38,10 +39,10 @@ func cleanupCalls(t *testing.T, n int, work func(t *task.T, l *Log)) (calls int)
 		check(l.syncUntil(tk, func() bool { return len(l.unsealed) == 0 }))
 		calls = 0
 		work(tk, l)
-		d.unlinkDue(tk, clock.Never)
+		d.trash.UnlinkDue(tk, clock.Never)
 		snapshots := 0
 		for _, in := range m.d.List(l.Path()) {
-			if strings.Contains(in.Name, snapshotSuffix) {
+			if strings.Contains(in.Name, layout.SnapshotSuffix) {
 				snapshots++
 			}
 		}

@@ -6,7 +6,9 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/files"
 )
 
 // errStep tells which step of a life failed.
@@ -122,16 +124,17 @@ func TestLastUserClosesTheFile(t *testing.T) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
 		must(l.Append(tk, 0, plainBatch(), Client))
-		s := l.active()
-		must(d.files.acquire(tk, &s.log))
+		h := l.active().Handles()[0]
+		other := files.NewHandle(h.Path(), disk.Read)
+		must(d.files.Acquire(tk, h))
 		check(d.CloseClean(tk, 1))
 		if open := env.Disk.(*simdisk.Mount).OpenFiles(); len(open) != 1 {
 			panic(fmt.Sprint("in use: ", open))
 		}
-		if _, err := d.files.acquire(tk, &fileHandle{path: s.log.path}); !errors.Is(err, ErrClosed) {
+		if _, err := d.files.Acquire(tk, &other); !errors.Is(err, ErrClosed) {
 			panic("opened after the end: " + errText(err))
 		}
-		d.files.release(tk, &s.log)
+		d.files.Release(tk, h)
 		if open := env.Disk.(*simdisk.Mount).OpenFiles(); len(open) != 0 {
 			panic(fmt.Sprint("stay open: ", open))
 		}

@@ -12,6 +12,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/record"
 )
 
@@ -128,7 +129,10 @@ func TestChangesInterruptACompaction(t *testing.T) {
 	} {
 		inLog(t, Config{Compact: true}, func(tk *task.T, m *machine, _ *Dir, l *Log) {
 			sealKeyed(tk, l, "a=1", "a=2", "b=1")
-			staged := func() bool { _, ok := m.d.Size(segmentName(l.Path(), 0, logSuffix+cleanedSuffix)); return ok }
+			staged := func() bool {
+				_, ok := m.d.Size(layout.SegmentName(l.Path(), 0, layout.LogSuffix+layout.CleanedSuffix))
+				return ok
+			}
 			_, err := (&Compactor{MapBytes: 1000, MapLoadPPM: 900_000, Throttle: func(tk *task.T, _ int64) {
 				if staged() {
 					change(tk, l)
@@ -144,7 +148,7 @@ func TestChangesInterruptACompaction(t *testing.T) {
 func TestFailedCompactionLeavesTheLogOnline(t *testing.T) {
 	inLog(t, Config{Compact: true}, func(tk *task.T, m *machine, _ *Dir, l *Log) {
 		sealKeyed(tk, l, "a=1", "a=2")
-		path := segmentName(l.Path(), 0, logSuffix)
+		path := layout.SegmentName(l.Path(), 0, layout.LogSuffix)
 		for _, at := range []int64{7, l.Size() - 2} { // an offset, which the CRC does not cover, and a value
 			m.d.FlipBits(path, at, 1)
 			_, err := new(Compactor).Compact(tk, l, false)
@@ -182,7 +186,7 @@ func TestLogThatKafkaCompacted(t *testing.T) {
 		return keyedBatch(1, func(o *record.Options) { o.BaseOffset = offset }, pair)
 	}
 	for base, content := range [][]byte{nil, slices.Concat(message(1, 11, 1, "keyless"), at(12, "a=1")), at(25, "a=2"), at(30, "b=1")} {
-		m.d.WriteFile(segmentName("/data/logs/a-0", int64(10*base), logSuffix), content)
+		m.d.WriteFile(layout.SegmentName("/data/logs/a-0", int64(10*base), layout.LogSuffix), content)
 	}
 	m.d.WriteFile("/data/logs/cleaner-offset-checkpoint", []byte("0\n1\na 0 25\n"))
 	m.boot(func(tk *task.T, env Env) {

@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/internal/folder"
 )
 
 // Env is the world a Dir and its logs live in.
@@ -103,4 +104,15 @@ type DirConfig struct {
 	DescriptorLimit int
 	// ColdReadPercent is log.cold.read.max.percent; 0 is no limit.
 	ColdReadPercent int
+}
+
+// settings is the part that the internal packages need.
+func (c *Config) settings() folder.Settings {
+	return folder.Settings{
+		SegmentBytes: c.SegmentBytes, IndexIntervalBytes: c.IndexIntervalBytes, SegmentIndexBytes: c.SegmentIndexBytes,
+		SegmentMs: c.SegmentMs, FileDeleteDelayMs: c.FileDeleteDelayMs, ProducerExpirationMs: c.ProducerExpirationMs,
+		Compact: c.Compact, Delete: c.Delete, ExactRetention: c.ExactRetention,
+		RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, DeleteRetentionMs: c.DeleteRetentionMs,
+		MinCompactionLagMs: c.MinCompactionLagMs, MaxCompactionLagMs: c.MaxCompactionLagMs, MinDirtyPPM: c.MinDirtyPPM,
+	}
 }

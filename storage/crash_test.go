@@ -195,7 +195,7 @@ func (c *crashLog) compare(t *task.T, l *Log, effective *bool) {
 	segs := *l.segs.Load()
 	for i, s := range segs {
 		verifyIndexes(t, l, s, i)
-		if i > 0 && s.base < segs[i-1].base {
+		if i > 0 && s.Base < segs[i-1].Base {
 			panic("segments out of order")
 		}
 	}
@@ -212,7 +212,7 @@ func (c *crashLog) compareDerived(t *task.T, l *Log, bytes []byte) {
 	_, aborted := m.stable(m.batches)
 	var got []index.Txn
 	for _, s := range *l.segs.Load() {
-		got = append(got, must(s.loadTxns(t))...)
+		got = append(got, must(s.LoadTxns(t))...)
 	}
 	for _, a := range aborted {
 		found := false

@@ -7,6 +7,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/space"
 )
 
 func TestMorePartitionsThanDescriptors(t *testing.T) {
@@ -73,8 +75,8 @@ func TestBallastWaitsForADescriptorWhileAClosedFileLacksSpace(t *testing.T) {
 				check(l.Flush(tk))
 			}
 			m.d.Arm(&simdisk.Injection{Fault: simdisk.TooManyFiles})
-			closed := m.d.Arm(&simdisk.Injection{Fault: simdisk.CloseFull, Match: func(path string) bool { return strings.HasSuffix(path, logSuffix) }})
-			d.shrinkBallast(tk, blockBytes, false)
+			closed := m.d.Arm(&simdisk.Injection{Fault: simdisk.CloseFull, Match: func(path string) bool { return strings.HasSuffix(path, layout.LogSuffix) }})
+			d.space.ShrinkBallast(tk, space.BlockBytes, false)
 			ensure(closed.Fired, "no idle segment was closed")
 			ensure((d.Err() == nil) == synced, "synced: %v, and the directory has the error %v", synced, d.Err())
 		})
@@ -95,7 +97,7 @@ func TestOnlyPartitionsInUseKeepTheirFileOpen(t *testing.T) {
 				}
 				d.Housekeep(tk)
 			}
-			ensure(len(logs) <= d.files.open && d.files.open <= len(logs)+2, "%d files are open for %d busy logs", d.files.open, len(logs))
+			ensure(len(logs) <= d.files.OpenCount() && d.files.OpenCount() <= len(logs)+2, "%d files are open for %d busy logs", d.files.OpenCount(), len(logs))
 		}
 		appendFor(time.Second, nil)
 		appendFor(time.Second, logs)

@@ -5,13 +5,19 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/read"
+	"seedlog/storage/internal/recovery"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/internal/space"
 )
 
 // MetadataTopic is the topic of the metadata quorum. Load leaves it to whoever hosts the
@@ -25,16 +31,14 @@ type Dir struct {
 	env   Env
 	path  string
 	cfg   DirConfig
-	files fileCache
+	files files.Cache
 	group *task.Group // short tasks: syncs after a roll, recovery
 	lock  disk.Closer // nil for a LostDir
 
-	rawDisk          disk.Disk // env.Disk without retries
-	catalog          Catalog   // may be nil
-	space            space
-	cold             coldReads
-	onSuspect        task.Published[func()]
-	nextFilesWarning task.Int64 // the clock.Instant from which DescriptorsExhausted is reported again
+	catalog   Catalog // may be nil
+	space     space.Guard
+	reader    read.Reader
+	onSuspect task.Published[func()]
 
 	// Read when the directory was opened.
 	clean      bool
@@ -59,14 +63,12 @@ type Dir struct {
 	owing      []*Log
 	pinning    []*Log // whose active segments may be pinned open
 	sweepAt    clock.Instant
-	trash      []trash
-	trashed    map[string]bool // the paths in trash
+	trash      folder.Trash
 	runner     *task.T
 	wakeAt     clock.Instant
 
-	stages       int // made so far
-	spareBuffers [][]byte
-	spareStages  []*stage
+	stages      int // made so far
+	spareStages []*stage
 }
 
 // SetRecoveryThreads says how many logs Load recovers at once, where that is known only after
@@ -85,7 +87,7 @@ func OpenDir(t *task.T, env Env, path string, cfg DirConfig) (*Dir, error) {
 	if err := env.Disk.SyncDir(t, parent(path)); err != nil && !errors.Is(err, disk.ErrNotExist) {
 		return nil, err
 	}
-	lock, err := env.Disk.Lock(t, path+"/"+lockFile)
+	lock, err := env.Disk.Lock(t, path+"/"+layout.LockFile)
 	if err != nil {
 		return nil, err
 	}
@@ -105,21 +107,20 @@ func LostDir(env Env, path string, err error) *Dir {
 }
 
 func newDir(env Env, path string, cfg DirConfig) *Dir {
-	d := &Dir{env: env, path: path, cfg: cfg, prevEpoch: -1, logs: map[string]*Log{}, stale: map[string]int64{}, trashed: map[string]bool{}, rand: env.Rand}
+	d := &Dir{env: env, path: path, cfg: cfg, prevEpoch: -1, logs: map[string]*Log{}, stale: map[string]int64{}, rand: env.Rand}
 	if d.cfg.MaxOpenFiles <= 0 {
 		d.cfg.MaxOpenFiles = task.Knob(env.RT, "open-files", 2, 1024)
 	}
 	if cfg.DescriptorLimit > 0 {
 		d.cfg.MaxOpenFiles = min(d.cfg.MaxOpenFiles, cfg.DescriptorLimit/4)
 	}
-	d.rawDisk, d.env.Disk = env.Disk, retryDisk{env.Disk, d}
-	d.cold.turn.Init(env.RT, "storage.Dir.cold")
-	d.space.gate.Init(env.RT, "storage.Dir.space")
+	d.env.Disk = d.space.Init(env.RT, env.Disk, path, space.Limits{BallastBytes: cfg.BallastBytes, ReserveBytes: cfg.ReserveBytes}, guardedDir{d})
+	d.reader.Init(env.RT, &d.mu, cfg.ColdReadPercent)
 	d.SetRecoveryThreads(cfg.RecoveryThreads)
 	d.mu.Init(env.RT, "storage.Dir")
 	d.checkpoints.Init(env.RT, "storage.Dir.checkpoints")
-	d.files.init(env.RT, d.env.Disk, d.cfg.MaxOpenFiles)
-	d.files.total = cfg.DescriptorLimit
+	d.files.Init(env.RT, d.env.Disk, d.cfg.MaxOpenFiles, cfg.DescriptorLimit)
+	d.trash.Init(d.env.Disk, &d.files, &d.mu, d.wakeFor, d.warnForeign)
 	d.group = task.NewGroup(env.RT, "dir "+path)
 	d.wakeAt = clock.Never
 	return d
@@ -142,11 +143,7 @@ func (d *Dir) open(t *task.T) (err error) {
 	if d.clean, d.prevEpoch, err = takeCleanMarker(t, d.env.Disk, d.path); err != nil {
 		return err
 	}
-	if err := d.inflateBallast(t); err != nil {
-		return err
-	}
-	_ = d.admit(t, 0, false) // finds out whether the directory is full
-	return nil
+	return d.space.Open(t, len(d.points) > 0)
 }
 
 func parent(path string) string {
@@ -259,29 +256,17 @@ func (d *Dir) random(n int64) int64 {
 
 // newLog describes a log; nothing is read.
 func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Log {
-	l := &Log{env: &d.env, topic: topic, id: id, partition: partition, cfg: cfg.withDefaults()}
+	l := &Log{env: &d.env, topic: topic, id: id, partition: partition}
+	l.cfg = cfg.withDefaults()
 	l.dir.Store(d)
-	l.path = d.path + "/" + logName(topic, partition)
+	l.folder.Init(d.env.RT, d.env.Disk, d.path+"/"+layout.LogName(topic, partition), &l.mu, folderLog{l})
+	l.writer.Log = l
 	l.gate.Init(d.env.RT, "storage.Log.gate")
 	l.replacing.Init(d.env.RT, "storage.Log.replacing")
-	l.summarizing.Init(d.env.RT, "storage.Log.summarizing")
 	l.mu.Init(d.env.RT, "storage.Log")
-	l.segs.Init(d.env.RT, new([]*segment))
+	l.segs.Init(d.env.RT, new([]*segment.Segment))
 	l.reset()
 	return l
-}
-
-// parseLogDir splits "<topic>-<partition>".
-func parseLogDir(name string) (topic string, partition int32, ok bool) {
-	i := strings.LastIndexByte(name, '-')
-	if i <= 0 {
-		return "", 0, false
-	}
-	p, err := strconv.ParseInt(name[i+1:], 10, 32)
-	if err != nil || p < 0 || strconv.FormatInt(p, 10) != name[i+1:] {
-		return "", 0, false
-	}
-	return name[:i], int32(p), true
 }
 
 // Create makes the log's directory, durably, with an empty segment.
@@ -305,7 +290,7 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 	if err := d.claimName(t, path); err != nil {
 		return nil, err
 	}
-	if err := d.admitLog(t, l.topic); err != nil {
+	if err := d.space.AdmitLog(t, strings.HasPrefix(l.topic, "__"), l.topic == MetadataTopic); err != nil {
 		return nil, err
 	}
 	if stale {
@@ -314,8 +299,10 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 			return nil, d.fault(t, err)
 		}
 	}
-	if err := d.claimFolder(t, l); err != nil {
-		return nil, err
+	if l.topic != MetadataTopic {
+		if err := d.space.ClaimFolder(t, l.folder.HeldPath()); err != nil {
+			return nil, err
+		}
 	}
 	if err := d.makeLog(t, l); err != nil {
 		return nil, d.fault(t, err)
@@ -325,19 +312,18 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 
 // makeLog makes the directory of a new log and its first segment.
 func (d *Dir) makeLog(t *task.T, l *Log) error {
-	if err := d.env.Disk.MkdirAll(t, l.path); err != nil {
+	if err := d.env.Disk.MkdirAll(t, l.folder.HeldPath()); err != nil {
 		return err
 	}
-	if err := writeMetadata(t, d.env.Disk, l.path, l.id); err != nil {
+	if err := folder.WriteMetadata(t, d.env.Disk, l.folder.HeldPath(), l.id); err != nil {
 		return err
 	}
-	p := loading{l: l} // not clean: load syncs the names in the directory
-	err := p.load(t)
-	if err == nil {
-		err = d.env.Disk.SyncDir(t, d.path)
-	}
+	created, err := l.load(t, recovery.Stored{}, nil) // not clean: it syncs the names in the folder
 	if err != nil {
-		return errors.Join(err, p.close(t))
+		return err
+	}
+	if err := d.env.Disk.SyncDir(t, d.path); err != nil {
+		return errors.Join(err, created.Segments[0].Close(t))
 	}
 	l.mu.Lock()
 	l.unclean, l.namesDirty = false, false
@@ -376,18 +362,18 @@ func (d *Dir) Open(t *task.T, topic string, id [16]byte, partition int32, cfg Co
 	if err := d.Err(); err != nil {
 		return nil, err
 	}
-	path := d.path + "/" + logName(topic, partition)
+	path := d.path + "/" + layout.LogName(topic, partition)
 	if _, err := d.env.Disk.Stat(t, path); errors.Is(err, disk.ErrNotExist) {
 		return d.Create(t, topic, id, partition, cfg)
 	} else if err != nil {
 		return nil, d.fault(t, err)
 	}
 	l := d.newLog(topic, id, partition, cfg)
-	if stored, err := readMetadata(t, d.env.Disk, path); err != nil {
+	if stored, err := folder.ReadMetadata(t, d.env.Disk, path); err != nil {
 		return nil, d.fault(t, err)
 	} else if stored != ([16]byte{}) {
 		l.id = stored
-	} else if err := writeMetadata(t, d.env.Disk, path, id); err != nil {
+	} else if err := folder.WriteMetadata(t, d.env.Disk, path, id); err != nil {
 		return nil, d.fault(t, err)
 	}
 	err := d.loadLog(t, l, nil)

@@ -5,12 +5,14 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 )
 
 // reset makes the log an empty one that nobody has loaded.
 func (l *Log) reset() {
-	l.segs.Store(new([]*segment))
+	l.segs.Store(new([]*segment.Segment))
 	l.producers = producer.NewState(0)
 	l.lso = unresolved(-1)
 	l.hw = unresolved(0)
@@ -22,11 +24,11 @@ func (l *Log) reset() {
 // unlinked after file.delete.delay.ms. It works on a directory that is offline, too, for it
 // may be what makes room.
 func (d *Dir) Delete(t *task.T, l *Log) error {
-	to, err := d.remove(t, l, deleteDirSuffix)
+	to, err := d.remove(t, l, layout.DeleteDirSuffix)
 	if err != nil {
 		return err
 	}
-	l.Dir().oweUnlink(trash{path: to, dir: true, at: l.deleteDue(t)})
+	l.Dir().trash.AddFolder(to, l.folder.DeleteDue(t))
 	l.observe(Event{Kind: LogDeleted})
 	return nil
 }
@@ -34,7 +36,7 @@ func (d *Dir) Delete(t *task.T, l *Log) error {
 // Stray takes a log out of service and keeps its directory, renamed to -stray, for an
 // operator to look at.
 func (d *Dir) Stray(t *task.T, l *Log) error {
-	_, err := d.remove(t, l, strayDirSuffix)
+	_, err := d.remove(t, l, layout.StrayDirSuffix)
 	return err
 }
 
@@ -43,12 +45,12 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.enter(t)
 	defer l.gate.Leave(t)
 	d = l.Dir() // it may just have moved
-	to = fmt.Sprintf("%s/%s.%016x%016x%s", d.path, trimmed(l.Name()), d.random(1<<62), d.random(1<<62), suffix)
+	to = fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), suffix)
 	if err := d.env.Disk.Rename(t, l.Path(), to); err != nil {
 		return "", d.fault(t, err)
 	}
 	l.mu.Lock()
-	l.path = to
+	l.folder.Renamed(to)
 	l.mu.Unlock()
 	d.mu.Lock()
 	delete(d.logs, l.Name())
@@ -61,9 +63,6 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	return to, nil
 }
 
-// trimmed leaves room for an id and a suffix in a name of 255 bytes.
-func trimmed(name string) string { return name[:min(len(name), 255-1-32-len(deleteDirSuffix))] }
-
 // markClosed refuses what begins from here on, and lets go who waits.
 func (l *Log) markClosed() {
 	l.mu.Lock()
@@ -75,7 +74,7 @@ func (l *Log) markClosed() {
 func (l *Log) closeSegments(t *task.T) error {
 	var first error
 	for _, s := range *l.segs.Load() {
-		if err := s.close(t); err != nil && first == nil {
+		if err := s.Close(t); err != nil && first == nil {
 			first = err
 		}
 	}
@@ -130,7 +129,7 @@ func (d *Dir) release(t *task.T) error {
 			first = err
 		}
 	}
-	first = errors.Join(first, d.files.close(t))
+	first = errors.Join(first, d.files.Close(t))
 	if d.lock == nil {
 		return first
 	}
@@ -146,18 +145,18 @@ func (l *Log) errAlone() error {
 
 // closeClean makes everything of the log durable and ends its service.
 func (l *Log) closeClean(t *task.T) error {
-	l.enter(t)
+	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return err // the producers may know of staged batches that were not written
 	}
 	s := l.active()
-	if err := s.seal(t); err != nil {
+	if err := s.Seal(t); err != nil {
 		return l.failed(t, err)
 	}
 	// The snapshot only shortens the next start, which needs the ballast more.
-	if end := l.LogEndOffset(); end > 0 && l.Dir().space.exhausted.Load() == 0 {
-		if err := l.replaceSnapshot(t, end, l.encodeProducers()); err != nil {
+	if end := l.LogEndOffset(); end > 0 && !l.Dir().space.Exhausted() {
+		if err := l.folder.ReplaceSnapshot(t, end, w.encodeProducers()); err != nil {
 			return l.failed(t, err)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/recovery"
 )
 
 // Load recovers the logs in the directory, num.recovery.threads.per.data.dir at a time, and
@@ -19,7 +21,7 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	if err != nil {
 		return nil, d.fault(t, err)
 	}
-	r := recovery{d: d, logs: logs, report: progress}
+	r := dirLoad{d: d, logs: logs, report: progress}
 	r.mu.Init(d.env.RT, "storage.recovery")
 	r.progress = Progress{LogsTotal: len(logs), SegmentsTotal: segments}
 	group := task.NewGroup(d.env.RT, "recover "+d.path)
@@ -71,7 +73,7 @@ func (d *Dir) discover(t *task.T, cfgOf func(topic string, id [16]byte) Config) 
 	}
 	seen := make(map[string]bool, len(infos)) // by log name
 	for _, in := range infos {
-		if _, _, future, ok := parseAnyDir(in.Name); ok && !future && in.Dir {
+		if _, _, future, ok := layout.ParseAnyDir(in.Name); ok && !future && in.Dir {
 			seen[in.Name] = true
 		}
 	}
@@ -79,21 +81,21 @@ func (d *Dir) discover(t *task.T, cfgOf func(topic string, id [16]byte) Config) 
 		if !in.Dir {
 			continue
 		}
-		if isRetiredLogDir(in.Name, deleteDirSuffix) {
-			d.oweUnlink(trash{path: d.path + "/" + in.Name, dir: true, at: t.Now()})
+		if layout.IsRetiredLogDir(in.Name, layout.DeleteDirSuffix) {
+			d.trash.AddFolder(d.path+"/"+in.Name, t.Now())
 			continue
 		}
-		topic, partition, future, ok := parseAnyDir(in.Name)
-		if !ok && !IsSystemFile(in.Name) && !isRetiredLogDir(in.Name, strayDirSuffix) {
+		topic, partition, future, ok := layout.ParseAnyDir(in.Name)
+		if !ok && !IsSystemFile(in.Name) && !layout.IsRetiredLogDir(in.Name, layout.StrayDirSuffix) {
 			d.warnForeign(d.path+"/"+in.Name, "its name is not that of a partition")
 		}
 		if !ok || topic == MetadataTopic {
 			continue
 		}
-		name := logName(topic, partition)
+		name := layout.LogName(topic, partition)
 		if future {
 			if seen[name] { // what a copy would be made into is there, or another copy
-				d.oweUnlink(trash{path: d.path + "/" + in.Name, dir: true, at: t.Now()})
+				d.trash.AddFolder(d.path+"/"+in.Name, t.Now())
 				continue
 			}
 			seen[name] = true
@@ -105,24 +107,25 @@ func (d *Dir) discover(t *task.T, cfgOf func(topic string, id [16]byte) Config) 
 			continue
 		}
 		path := d.path + "/" + in.Name
-		folder, err := d.examine(t, path, topic, partition)
+		found, err := d.examine(t, path, topic, partition)
 		if err != nil {
 			return nil, 0, err
 		}
-		if folder.foreign != "" {
-			d.warnForeign(path, folder.foreign)
+		if found.foreign != "" {
+			d.warnForeign(path, found.foreign)
 			continue
 		}
-		segments += folder.segments
-		l := d.newLog(topic, folder.id, partition, cfgOf(topic, folder.id))
-		l.path, l.future = path, future
+		segments += found.segments
+		l := d.newLog(topic, found.id, partition, cfgOf(topic, found.id))
+		l.folder.Renamed(path)
+		l.future = future
 		logs = append(logs, l)
 	}
 	return logs, segments, nil
 }
 
-// recovery is the work of Load, shared by its tasks.
-type recovery struct {
+// dirLoad is the work of Load, shared by its tasks.
+type dirLoad struct {
 	d      *Dir
 	logs   []*Log
 	report func(Progress)
@@ -133,7 +136,7 @@ type recovery struct {
 	err      error
 }
 
-func (r *recovery) run(t *task.T) {
+func (r *dirLoad) run(t *task.T) {
 	for {
 		r.mu.Lock()
 		if r.next == len(r.logs) || r.err != nil {
@@ -156,7 +159,7 @@ func (r *recovery) run(t *task.T) {
 	}
 }
 
-func (r *recovery) done(logs, segments int) {
+func (r *dirLoad) done(logs, segments int) {
 	r.mu.Lock()
 	r.progress.LogsDone += logs
 	r.progress.SegmentsDone += segments
@@ -172,36 +175,64 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	name := l.Name()
 	d.mu.Lock()
 	point, known := d.points[name]
-	p := loading{
-		l: l, clean: d.clean && known, checkpoint: point,
-		start: d.starts[name], hw: d.marks[name], cleaned: d.cleaned[name], onSegment: onSegment,
+	s := recovery.Stored{
+		Clean: d.clean && known, RecoveryPoint: point, LogStart: d.starts[name], HighWatermark: d.marks[name], Cleaned: d.cleaned[name],
+		Listed: known, StoppedCleanly: d.clean && d.pointsLost, NoCleaner: !d.compacted,
 	}
-	p.listed, p.stoppedCleanly, p.noCleaner = known, d.clean && d.pointsLost, !d.compacted
 	d.mu.Unlock()
-	p.clean = p.clean && !l.Unloaded()
-	err := p.load(t)
-	l.pointInferred = p.storePoint
-	if errors.Is(err, errBadBatch) && !errors.Is(err, ErrCorrupt) {
-		err = p.corrupt(p.start, err)
+	s.Clean = s.Clean && !l.Unloaded()
+	got, err := l.load(t, s, onSegment)
+	if l.pointInferred = got.StorePoint; !errors.Is(err, ErrCorrupt) {
+		return err
 	}
-	if err == nil {
-		return nil
+	l.observe(Event{Kind: LogCorrupt, From: min(got.End, got.Point), Offset: got.Point, Err: err})
+	if got.StorePoint {
+		d.mu.Lock()
+		d.points[name] = got.Point // for Reload
+		d.mu.Unlock()
 	}
-	err = errors.Join(err, p.close(t))
-	if errors.Is(err, ErrCorrupt) {
-		l.observe(Event{Kind: LogCorrupt, From: min(p.end, p.checkpoint), Offset: p.checkpoint, Err: err})
-		if p.storePoint {
-			d.mu.Lock()
-			d.points[name] = p.checkpoint // for Reload
-			d.mu.Unlock()
-		}
+	l.mu.Lock()
+	l.start, l.synced, l.progress.CleanerOffset = got.Start, got.Point, s.Cleaned
+	l.unloaded = true
+	l.everSuspected.Store(1)
+	l.mu.Unlock()
+	l.fail(err)
+	return l.Err()
+}
+
+// load fills the log in from its folder. Nobody else uses the log yet, or the caller holds its Gate.
+func (l *Log) load(t *task.T, s recovery.Stored, onSegment func()) (recovery.Loaded, error) {
+	log := recovery.Log{
+		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), EpochsFrom: l.epochsFrom, OnSegment: onSegment,
+		OnCut: func(offset, bytes int64, why error) {
+			l.observe(Event{Kind: LogCut, Offset: offset, Bytes: bytes, Err: why})
+		},
+	}
+	got, err := recovery.Load(t, log, s, func(got recovery.Loaded) {
+		segs, last := got.Segments, got.Segments[len(got.Segments)-1]
 		l.mu.Lock()
-		l.start, l.synced, l.cleanerOffset = p.start, p.checkpoint, p.cleaned
-		l.unloaded = true
-		l.everSuspected.Store(1)
-		l.mu.Unlock()
-		l.fail(err)
-		return l.Err()
+		defer l.mu.Unlock()
+		l.segs.Store(&segs)
+		l.writer.loadedPoint = got.Point
+		l.lostTail = s.Listed && got.End < got.Point
+		l.progress.CleanerOffset = s.Cleaned
+		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
+		l.epochs, l.producers = got.Epochs, got.Producers
+		l.unclean, l.marked = !s.Clean, got.Marked
+		l.hw = unresolved(-1)
+		l.setHW(s.HighWatermark)
+	})
+	if err == nil {
+		l.drawJitter()
+		l.observe(Event{Kind: LogRecovered, From: got.Point, Offset: got.End, Bytes: got.Checked, Clean: s.Clean})
 	}
-	return err
+	return got, err
+}
+
+// LostTail reports whether the log was loaded without records that had been durable, because its
+// last segments were removed or shortened while the node was stopped.
+func (l *Log) LostTail() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lostTail
 }

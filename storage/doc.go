@@ -11,7 +11,17 @@
 //	                              leader-epoch-checkpoint partition.metadata
 //	                              segment-summaries recovery-point-pending
 //
-// Writers of one log are ordered by its Gate, which is held across their disk calls.
+// This package owns a log's state and its locks, and decides the order of the steps that change it.
+// The packages under internal do the rest, and none of them can reach that state:
+//
+//	cleanup, repair   retention and compaction; surveys and patches. Both see a log as a logview.Log.
+//	recovery, read    from files to a log; finding batches by offset and time
+//	folder            the files of one partition: segments, snapshots, summaries, deletion
+//	segment           one segment, its indexes and scans
+//	files, space      the descriptors and the free space of one log directory
+//	layout            names
+//
+// Writers of one log are ordered by its Gate, which is held across their disk calls: see type writer.
 // Offsets, the high watermark and the segment list are guarded by its Mutex, held for a few
 // statements; readers never take the Gate, so a write that stalls does not stop them. The
 // segment list is copied on write and published. With flush.messages=1 small appends share

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/read"
 	"seedlog/storage/record"
 )
 
@@ -80,12 +81,12 @@ func TestReadCommittedReachesTheLastStableOffsetThroughEmptyBatches(t *testing.T
 
 func TestEmptyBatchesDoNotShortenARead(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
-		for i := range 4 * rangesMax {
+		for i := range 4 * read.RangesMax {
 			replicateBatch(tk, l, (i+1)%2*10)
 		}
 		l.SetHighWatermark(l.LogEndOffset())
-		expect("batches in one read", len(fetchOffsets(tk, l, 0, 1<<20, ToHighWatermark)), rangesMax)
-		expect("batches in all, with the last empty one", len(consumeOffsets(tk, l, 0, 1<<20, ToHighWatermark)), 2*rangesMax+1)
+		expect("batches in one read", len(fetchOffsets(tk, l, 0, 1<<20, ToHighWatermark)), read.RangesMax)
+		expect("batches in all, with the last empty one", len(consumeOffsets(tk, l, 0, 1<<20, ToHighWatermark)), 2*read.RangesMax+1)
 	})
 }
 

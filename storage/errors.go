@@ -1,6 +1,12 @@
 package storage
 
-import "errors"
+import (
+	"errors"
+
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/internal/space"
+)
 
 // What a Log or a Dir refuses with. The text of the returned error adds the partition and
 // the offsets.
@@ -11,15 +17,15 @@ var (
 	// a failed sync or damage found; it wraps the cause.
 	ErrOffline = errors.New("log is offline")
 	// ErrFull means that a write was refused for lack of space. The log stays online.
-	ErrFull = errors.New("log directory is full")
+	ErrFull = space.ErrFull
 	// ErrClosed: the log was closed or deleted.
-	ErrClosed = errors.New("log is closed")
+	ErrClosed = files.ErrClosed
 	// ErrUnexpectedOffset: a follower's append does not continue the log.
 	ErrUnexpectedOffset = errors.New("append does not continue the log")
 	// ErrBatchTooLarge: the append does not fit into a segment.
 	ErrBatchTooLarge = errors.New("append is larger than a segment")
 	// ErrCorrupt: bytes that were durable are damaged.
-	ErrCorrupt = errors.New("log is corrupt")
+	ErrCorrupt = segment.ErrCorrupt
 	// ErrExists: the directory already has a log of that name.
 	ErrExists = errors.New("log already exists")
 	// ErrEpoch: a batch carries an epoch below the log's latest one.

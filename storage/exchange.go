@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
 )
 
 // errNotEqual: a copy that its maker says is complete is not.
@@ -29,7 +31,7 @@ var errNotEqual = errors.New("storage: the copy is not the log")
 // log stays where it was. That the old files cannot be removed takes the old directory offline,
 // which concerns the log no more.
 func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, error)) (bool, error) {
-	l.enter(t)
+	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return false, err
@@ -41,18 +43,18 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	if err := l.syncUntil(t, func() bool { return l.synced >= l.leo.offset && len(l.unsealed) == 0 && !l.syncing }); err != nil {
 		return false, err
 	}
-	future.gate.Enter(t)
+	copied := future.enterStaged(t)
 	defer future.gate.Leave(t)
-	if err := future.settleCopy(t, l); err != nil {
+	if err := copied.settleCopy(t, w); err != nil {
 		return false, err
 	}
-	to, err := future.takeName(t)
+	to, err := copied.takeName(t)
 	if err != nil {
 		return false, err
 	}
 	from, old := l.Dir(), l.Path()
 	end := l.LogEndOffset()
-	gone := l.takeSegments(future, to)
+	gone := w.takeSegments(copied, to)
 	l.wakeSyncWaiters()
 	future.Dir().rehome(t, l, future)
 	from.retire(t, l, old, gone)
@@ -62,97 +64,89 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 
 // settleCopy makes all of the copy durable, its derived files and the log's own epochs and
 // producers with it: those that have no record are nowhere else. Under both gates.
-func (f *Log) settleCopy(t *task.T, l *Log) error {
-	if err := f.Err(); err != nil {
+func (w *writer) settleCopy(t *task.T, l *writer) error {
+	if err := w.Err(); err != nil {
 		return err
 	}
-	mine, its := f.Offsets(), l.Offsets()
+	mine, its := w.Offsets(), l.Offsets()
 	if mine.LogStart != its.LogStart || mine.LogEnd != its.LogEnd {
 		return fmt.Errorf("%w: %s has [%d, %d), its copy [%d, %d)", errNotEqual, l.Name(), its.LogStart, its.LogEnd, mine.LogStart, mine.LogEnd)
 	}
 	l.mu.Lock()
 	epochs := l.epochs.Clone()
 	l.mu.Unlock()
-	if err := f.storeEpochs(t, epochs); err != nil {
+	if err := w.storeEpochs(t, epochs); err != nil {
 		return err
 	}
-	if err := f.active().writeIndexes(t, true); err != nil {
-		return f.failed(t, err)
+	if err := w.active().WriteIndexes(t, true); err != nil {
+		return w.failed(t, err)
 	}
-	f.mu.Lock()
-	f.namesDirty = true
-	f.mu.Unlock()
+	w.mu.Lock()
+	w.namesDirty = true
+	w.mu.Unlock()
 	if mine.LogEnd > 0 {
-		if err := f.replaceSnapshot(t, mine.LogEnd, l.encodeProducers()); err != nil {
-			return f.failed(t, err)
+		if err := w.folder.ReplaceSnapshot(t, mine.LogEnd, l.encodeProducers()); err != nil {
+			return w.failed(t, err)
 		}
 	}
-	return f.syncUntil(t, func() bool {
-		return f.synced >= f.leo.offset && len(f.unsealed) == 0 && !f.namesDirty && !f.syncing
+	return w.syncUntil(t, func() bool {
+		return w.synced >= w.leo.offset && len(w.unsealed) == 0 && !w.namesDirty && !w.syncing
 	})
 }
 
 // takeName renames the copy's directory to the log's name, durably. Under both gates.
-func (f *Log) takeName(t *task.T) (to string, err error) {
-	d := f.Dir()
-	from := f.Path()
-	to = d.path + "/" + f.Name()
+func (w *writer) takeName(t *task.T) (to string, err error) {
+	d := w.Dir()
+	from := w.Path()
+	to = d.path + "/" + w.Name()
 	if err := d.env.Disk.Rename(t, from, to); err != nil {
 		return "", d.fault(t, err)
 	}
 	if err := d.env.Disk.SyncDir(t, d.path); err != nil {
 		return "", d.fault(t, err)
 	}
-	c := &d.files
-	c.mu.Lock()
-	for _, s := range *f.segs.Load() {
-		for _, h := range s.handles() {
-			h.path = to + strings.TrimPrefix(h.path, from)
+	d.files.FolderRenamed(from, to, func() (handles []*files.Handle) {
+		for _, s := range *w.segs.Load() {
+			handles = append(handles, s.Handles()...)
 		}
-	}
-	c.mu.Unlock()
-	d.mu.Lock()
-	for i, x := range d.trash {
-		if rest, ok := strings.CutPrefix(x.path, from+"/"); ok {
-			d.trash[i].path, d.trashed[to+"/"+rest] = to+"/"+rest, true
-			delete(d.trashed, x.path)
-		}
-	}
-	d.mu.Unlock()
+		return handles
+	})
+	d.trash.FolderRenamed(from, to)
 	return to, d.Err()
 }
 
 // takeSegments lets the log be the copy, and returns the segments that it had. What is known of
 // producers, epochs and the high watermark is the same in both, and stays. Under both gates.
-func (l *Log) takeSegments(f *Log, path string) (gone []*segment) {
+func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) {
 	f.mu.Lock()
 	segs, leo, synced, marked := *f.segs.Load(), f.leo, f.synced, f.marked
-	f.segs.Store(new([]*segment))
+	f.segs.Store(new([]*segment.Segment))
 	f.closed = true
 	f.pointMax = leo.offset - 1 // a checkpoint that has f on its list speaks of the log, which goes on
 	f.mu.Unlock()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	gone = *l.segs.Load()
-	l.dir.Store(f.Dir())
-	l.path, l.marked = path, marked
-	l.cleanupState = cleanupState{cuts: l.cuts + 1} // the copy may be less compacted
-	l.segs.Store(&segs)
-	l.truncations++
-	l.recent.reset()
-	hw := l.hw.offset
-	l.leo, l.lso, l.hw = leo, unresolved(-1), unresolved(hw)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	gone = *w.segs.Load()
+	w.dir.Store(f.Dir())
+	w.folder.Replaced(path)
+	w.marked = marked
+	w.cleanupState = cleanupState{cuts: w.cuts + 1} // the copy may be less compacted
+	w.segs.Store(&segs)
+	w.truncations++
+	w.recent.reset()
+	hw := w.hw.offset
+	w.leo, w.lso, w.hw = leo, unresolved(-1), unresolved(hw)
 	if hw == leo.offset {
-		l.hw = leo
+		w.hw = leo
 	}
-	l.synced, l.loadedPoint, l.namesDirty = synced, f.loadedPoint, false
-	l.dueAt.index, l.dueAt.listed = 0, false
+	w.synced, w.loadedPoint, w.namesDirty = synced, f.loadedPoint, false
+	w.dueAt.index, w.dueAt.listed = 0, false
 	return gone
 }
 
 // rehome lists the log in place of its copy.
 func (d *Dir) rehome(t *task.T, l, f *Log) {
-	l.sweptBy = d // the copy has pinned its active segment
+	l.writer.sweptBy = d // the copy has pinned its active segment
 	d.sweepLater(t, l)
 	d.mu.Lock()
 	d.logs[l.Name()] = l
@@ -170,8 +164,8 @@ func (d *Dir) rehome(t *task.T, l, f *Log) {
 
 // retire deletes the files that the log had in this directory. It is where it is: what fails
 // here is this directory alone.
-func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment) {
-	to := fmt.Sprintf("%s/%s.%016x%016x%s", d.path, trimmed(l.Name()), d.random(1<<62), d.random(1<<62), deleteDirSuffix)
+func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment.Segment) {
+	to := fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), layout.DeleteDirSuffix)
 	err := d.env.Disk.Rename(t, path, to)
 	if err == nil {
 		err = d.env.Disk.SyncDir(t, d.path)
@@ -182,11 +176,11 @@ func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment) {
 	d.owesNothing(l)
 	d.mu.Unlock()
 	for _, s := range slices.Backward(gone) {
-		err = errors.Join(err, s.close(t))
+		err = errors.Join(err, s.Close(t))
 	}
 	if err != nil && d.Err() == nil {
 		d.failed(t, err)
 		return
 	}
-	d.oweUnlink(trash{path: to, dir: true, at: l.deleteDue(t)})
+	d.trash.AddFolder(to, l.folder.DeleteDue(t))
 }

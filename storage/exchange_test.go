@@ -15,6 +15,7 @@ import (
 	"seedlog/disk"
 	"seedlog/disk/osfs"
 	"seedlog/node/partition"
+	"seedlog/storage/internal/segment"
 )
 
 // copyStep makes the copy a little more like the log, as a mover does, and reports whether it
@@ -54,7 +55,7 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 }
 
 func cutFirst(b []byte) (int64, error) {
-	h, _, err := cutBatch(b)
+	h, _, err := segment.CutBatch(b)
 	return h.BaseOffset, err
 }
 
@@ -136,15 +137,15 @@ func TestALogMovesUnderItsUsers(t *testing.T) {
 			verifyIndexes(tk, l, s, i)
 		}
 		for _, d := range dirs {
-			d.unlinkDue(tk, clock.Never)
+			d.trash.UnlinkDue(tk, clock.Never)
 			for _, in := range must(env.Disk.ReadDir(tk, d.path)) {
 				if in.Dir && (d == dirs[0] || in.Name != "a-0") {
 					panic("left behind: " + in.Name)
 				}
 			}
 			check(d.CloseClean(tk, 1))
-			if d.files.open != 0 {
-				panic(fmt.Sprint(d.files.open, " descriptors are open in ", d.path))
+			if d.files.OpenCount() != 0 {
+				panic(fmt.Sprint(d.files.OpenCount(), " descriptors are open in ", d.path))
 			}
 		}
 		d := must(OpenDir(tk, env, root+"/d1", DirConfig{}))
@@ -256,7 +257,7 @@ func moveCrashRun(t *testing.T, seed uint64, seen map[string]int) {
 			panic("a clean stop left a copy, or was not clean")
 		}
 		for _, d := range dirs {
-			d.unlinkDue(t, clock.Never)
+			d.trash.UnlinkDue(t, clock.Never)
 			for _, in := range must(env.Disk.ReadDir(t, d.path)) {
 				if strings.Contains(in.Name, "-future") || strings.Contains(in.Name, "-delete") {
 					panic("left behind: " + in.Name)

@@ -11,9 +11,10 @@ import (
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/layout"
 )
 
-func isLog(path string) bool { return strings.HasSuffix(path, logSuffix) }
+func isLog(path string) bool { return strings.HasSuffix(path, layout.LogSuffix) }
 
 // plainBatch is a batch of one record without a producer.
 func plainBatch() []byte { return batchOf(1, 100, 1_700_000_000_000, nil) }
@@ -158,7 +159,7 @@ func TestDamageBelowTheRecoveryPoint(t *testing.T) {
 
 func damageBelowTheRecoveryPoint(t *testing.T, at int64, bits byte) {
 	m := newMachine(t, 3)
-	name := segmentName("/data/logs/a-7", 0, logSuffix)
+	name := layout.SegmentName("/data/logs/a-7", 0, layout.LogSuffix)
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		for _, topic := range []string{"a", "b"} {
@@ -205,7 +206,7 @@ func TestDamageAboveTheRecoveryPointIsCut(t *testing.T) {
 			must(l.Append(tk, 0, plainBatch(), Client))
 		}
 	})
-	m.d.FlipBits(segmentName("/data/logs/a-0", 5, logSuffix), 300, 0x10)
+	m.d.FlipBits(layout.SegmentName("/data/logs/a-0", 5, layout.LogSuffix), 300, 0x10)
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Load(tk, func(string, [16]byte) Config { return Config{SegmentBytes: 1000} }, nil))[0]
@@ -304,17 +305,17 @@ func TestDerivedFilesAreRebuilt(t *testing.T) {
 	dir := "/data/logs/a-0"
 	bases := []int64{}
 	for _, in := range m.d.List(dir) {
-		if o, ok := offsetName(in.Name, logSuffix); ok {
+		if o, ok := layout.OffsetName(in.Name, layout.LogSuffix); ok {
 			bases = append(bases, o)
 		}
 	}
-	m.d.WriteFile(segmentName(dir, bases[0], offsetsSuffix), []byte("garbage!garbage!"))
-	m.d.WriteFile(segmentName(dir, bases[1], timesSuffix), []byte("odd"))
+	m.d.WriteFile(layout.SegmentName(dir, bases[0], layout.OffsetsSuffix), []byte("garbage!garbage!"))
+	m.d.WriteFile(layout.SegmentName(dir, bases[1], layout.TimesSuffix), []byte("odd"))
 	m.d.WriteFile(dir+"/leader-epoch-checkpoint", []byte("0\n7\n"))
-	m.d.WriteFile(segmentName(dir, 60, snapshotSuffix), []byte("not a snapshot"))
+	m.d.WriteFile(layout.SegmentName(dir, 60, layout.SnapshotSuffix), []byte("not a snapshot"))
 	m.boot(func(tk *task.T, env Env) {
-		check(env.Disk.Remove(tk, segmentName(dir, bases[2], offsetsSuffix)))
-		check(env.Disk.Remove(tk, segmentName(dir, bases[len(bases)-1], timesSuffix)))
+		check(env.Disk.Remove(tk, layout.SegmentName(dir, bases[2], layout.OffsetsSuffix)))
+		check(env.Disk.Remove(tk, layout.SegmentName(dir, bases[len(bases)-1], layout.TimesSuffix)))
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Load(tk, func(string, [16]byte) Config { return cfg }, nil))[0]
 		if l.WasUnclean() || !bytes.Equal(readAll(tk, l, ToLogEnd), want) {
@@ -365,7 +366,7 @@ func TestRecreatedTopicForgetsItsPredecessor(t *testing.T) {
 		}
 		d.Housekeep(tk)
 		for _, in := range m.d.List("/data/logs") {
-			if strings.HasSuffix(in.Name, deleteDirSuffix) {
+			if strings.HasSuffix(in.Name, layout.DeleteDirSuffix) {
 				panic("the deleted directory is still there")
 			}
 		}
@@ -384,11 +385,11 @@ func TestInterruptedSwaps(t *testing.T) {
 		}
 		check(d.CloseClean(tk, 1))
 	})
-	first, _ := m.d.ReadFile(segmentName(dir, 0, logSuffix))
-	m.d.WriteFile(segmentName(dir, 0, logSuffix+swapSuffix), first[:len(first)/5*2]) // two of five batches are left
-	m.d.WriteFile(segmentName(dir, 15, logSuffix+cleanedSuffix), []byte("half"))
-	m.d.WriteFile(segmentName(dir, 15, logSuffix+swapSuffix), []byte("half"))
-	m.d.WriteFile(segmentName(dir, 10, logSuffix+deletedSuffix), []byte("gone"))
+	first, _ := m.d.ReadFile(layout.SegmentName(dir, 0, layout.LogSuffix))
+	m.d.WriteFile(layout.SegmentName(dir, 0, layout.LogSuffix+layout.SwapSuffix), first[:len(first)/5*2]) // two of five batches are left
+	m.d.WriteFile(layout.SegmentName(dir, 15, layout.LogSuffix+layout.CleanedSuffix), []byte("half"))
+	m.d.WriteFile(layout.SegmentName(dir, 15, layout.LogSuffix+layout.SwapSuffix), []byte("half"))
+	m.d.WriteFile(layout.SegmentName(dir, 10, layout.LogSuffix+layout.DeletedSuffix), []byte("gone"))
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Load(tk, func(string, [16]byte) Config { return Config{SegmentBytes: 1000} }, nil))[0]
@@ -396,7 +397,7 @@ func TestInterruptedSwaps(t *testing.T) {
 			panic("the swap was not completed")
 		}
 		for _, in := range m.d.List(dir) {
-			if strings.HasSuffix(in.Name, swapSuffix) || strings.HasSuffix(in.Name, cleanedSuffix) || strings.HasSuffix(in.Name, deletedSuffix) {
+			if strings.HasSuffix(in.Name, layout.SwapSuffix) || strings.HasSuffix(in.Name, layout.CleanedSuffix) || strings.HasSuffix(in.Name, layout.DeletedSuffix) {
 				panic("left over: " + in.Name)
 			}
 		}

@@ -100,9 +100,11 @@ func TestFetchedBatchesFillNoIndexBeyondItsEnd(t *testing.T) {
 			expect("segments", len(many), len(one))
 			expect("more than one", len(one) > 3, true)
 			for i := range one {
-				expect("base", many[i].base, one[i].base)
-				expect("index entries", many[i].offsets.Len(), one[i].offsets.Len())
-				expect("time entries", many[i].times.Len(), one[i].times.Len())
+				expect("base", many[i].Base, one[i].Base)
+				offsets, times := must2(many[i].IndexEntries(tk))
+				wantOffsets, wantTimes := must2(one[i].IndexEntries(tk))
+				expect("index entries", len(offsets), len(wantOffsets))
+				expect("time entries", len(times), len(wantTimes))
 			}
 		})
 	}

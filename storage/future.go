@@ -4,7 +4,8 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
-	"seedlog/storage/producer"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/space"
 )
 
 // A log moves to another directory by a copy there that a move task fills: the future log. It
@@ -18,7 +19,7 @@ import (
 
 // FutureNameMax is the length of the longest log name that leaves room for a copy's suffix in
 // a file name of 255 bytes.
-const FutureNameMax = 255 - 1 - 32 - len(futureDirSuffix)
+const FutureNameMax = 255 - 1 - 32 - len(layout.FutureDirSuffix)
 
 // Future reports whether the log is a copy that is being made.
 func (l *Log) Future() bool { return l.future }
@@ -29,24 +30,13 @@ func (d *Dir) CreateFuture(t *task.T, topic string, id [16]byte, partition int32
 	if err := d.Err(); err != nil {
 		return nil, err
 	}
-	if err := d.AdmitCopy(t, logOverheadBytes); err != nil {
+	if err := d.AdmitCopy(t, space.LogOverheadBytes); err != nil {
 		return nil, err
 	}
 	l := d.newLog(topic, id, partition, cfg)
-	l.path = fmt.Sprintf("%s/%s.%016x%016x%s", d.path, l.Name(), d.random(1<<62), d.random(1<<62), futureDirSuffix)
+	l.folder.Renamed(fmt.Sprintf("%s/%s.%016x%016x%s", d.path, l.Name(), d.random(1<<62), d.random(1<<62), layout.FutureDirSuffix))
 	l.future = true
 	return d.create(t, l)
-}
-
-// parseAnyDir splits the name of a log's directory, or of a copy's. What is -stray waits for an
-// operator: it is neither.
-func parseAnyDir(name string) (topic string, partition int32, future, ok bool) {
-	if stem, is := cutUniqueSuffix(name, futureDirSuffix); is {
-		topic, partition, ok = parseLogDir(stem)
-		return topic, partition, true, ok
-	}
-	topic, partition, ok = parseLogDir(name)
-	return topic, partition, false, ok
 }
 
 // Standing is a log at one instant, as a copy of it has to know it.
@@ -77,47 +67,29 @@ func (l *Log) Stands(s Standing) bool { return !l.moved(s.generation) }
 // of producers there: they outlive their batches. look is from before; if the log was cut since,
 // nothing is done.
 func (l *Log) RestartCopy(t *task.T, f *Log, at int64, look Standing) error {
-	state, err := l.producersAt(t, at)
+	state, err := l.folder.ProducersAt(t, at)
 	if !l.Stands(look) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	f.gate.Enter(t)
+	w := f.enterStaged(t)
 	defer f.gate.Leave(t)
 	if err := f.Err(); err != nil {
 		return err
 	}
-	if err := f.truncateFully(t, at); err != nil {
+	if err := w.truncateFully(t, at); err != nil {
 		return err
 	}
 	f.mu.Lock()
 	f.producers = state
 	f.mu.Unlock()
-	if err := f.replaceSnapshot(t, at, f.encodeProducers()); err != nil {
+	if err := f.folder.ReplaceSnapshot(t, at, w.encodeProducers()); err != nil {
 		return f.failed(t, err)
 	}
-	if err := f.env.Disk.SyncDir(t, f.path); err != nil {
+	if err := f.env.Disk.SyncDir(t, f.folder.HeldPath()); err != nil {
 		return f.failed(t, err)
 	}
 	return nil
-}
-
-// producersAt is the producers' state at an offset, from the files that are there. They may go
-// meanwhile.
-func (l *Log) producersAt(t *task.T, at int64) (*producer.State, error) {
-	segs := *l.segs.Load()
-	for _, s := range segs {
-		if s.base < at {
-			if err := l.loadSegment(t, s); err != nil {
-				return nil, err
-			}
-		}
-	}
-	state, err := l.producersBefore(t, at, segs[0].base)
-	if err != nil {
-		return nil, err
-	}
-	return state, replayProducers(t, segs, state, state.End(), at, nil)
 }

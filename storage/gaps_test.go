@@ -13,6 +13,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/record"
 )
 
@@ -42,11 +43,11 @@ func writeSegments(t *task.T, env Env, dir string, cfg Config) *Log {
 
 func (m *machine) removeSegment(base int64, suffixes ...string) {
 	for _, suffix := range suffixes {
-		m.d.RemoveFile(segmentName(lossFolder, base, suffix))
+		m.d.RemoveFile(layout.SegmentName(lossFolder, base, suffix))
 	}
 }
 
-var segmentSuffixes = []string{logSuffix, offsetsSuffix, timesSuffix, txnsSuffix, snapshotSuffix}
+var segmentSuffixes = []string{layout.LogSuffix, layout.OffsetsSuffix, layout.TimesSuffix, layout.TxnsSuffix, layout.SnapshotSuffix}
 
 func TestAMissingSegmentIsDamage(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -73,7 +74,7 @@ func TestAMissingSegmentIsDamage(t *testing.T) {
 			m.removeSegment(base, segmentSuffixes[:files]...)
 		}
 		if stop != "killed" && (files == 1 || !cfg.Compact) && rapid.Bool().Draw(t, "no summaries") {
-			m.d.RemoveFile(lossFolder + "/" + summariesFile)
+			m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
 		}
 		segments, salvage := m.segmentBytes(), rapid.Bool().Draw(t, "salvage")
 		for range 2 {
@@ -109,7 +110,7 @@ func TestAMissingSegmentIsDamage(t *testing.T) {
 func TestADivergedFollowerDropsAMissingSegmentWithTheRest(t *testing.T) {
 	m := newMachine(t, 1)
 	cfg := writePlain(m, true)
-	m.removeSegment(10, logSuffix)
+	m.removeSegment(10, layout.LogSuffix)
 	m.load(cfg, func(t *task.T, l *Log) {
 		check(errors.Join(l.Survey(t), l.DropDamaged(t, 12), l.Reload(t)))
 		expect("log end", l.LogEndOffset(), int64(10))
@@ -123,7 +124,7 @@ func TestAnInterruptedTruncationLeavesNoMissingSegment(t *testing.T) {
 		m.load(cfg, func(t *task.T, l *Log) {
 			renames := 1 + seed%15
 			m.d.OnRename(func(to string) {
-				if strings.HasSuffix(to, deletedSuffix) {
+				if strings.HasSuffix(to, layout.DeletedSuffix) {
 					if renames--; renames == 0 {
 						m.s.At(m.s.Now(), func() { m.rt.Kill(); m.d.PowerLoss() })
 					}
@@ -137,14 +138,14 @@ func TestAnInterruptedTruncationLeavesNoMissingSegment(t *testing.T) {
 
 // keepBatches rewrites a segment of writePlain with some of its batches, as Kafka's cleaner would.
 func (m *machine) keepBatches(base int64, batches ...int) {
-	path, size := segmentName(lossFolder, base, logSuffix), len(plainBatch())
+	path, size := layout.SegmentName(lossFolder, base, layout.LogSuffix), len(plainBatch())
 	all, _ := m.d.ReadFile(path)
 	var kept []byte
 	for _, i := range batches {
 		kept = append(kept, all[i*size:][:size]...)
 	}
 	m.d.WriteFile(path, kept)
-	m.removeSegment(base, offsetsSuffix, timesSuffix)
+	m.removeSegment(base, layout.OffsetsSuffix, layout.TimesSuffix)
 }
 
 func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
@@ -156,7 +157,7 @@ func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
 			if m.removeSegment(10, segmentSuffixes...); thinned {
 				m.keepBatches(15, 1, 4)
 			}
-			m.d.RemoveFile(lossFolder + "/" + summariesFile)
+			m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
 			if m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile); point >= 0 {
 				m.d.WriteFile(lossDir+"/"+checkpoint.RecoveryPointFile, fmt.Appendf(nil, "0\n1\na 0 %d\n", point))
 			}
@@ -171,7 +172,7 @@ func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
 					expect("records", countRecords(readAll(t, l, ToLogEnd)), 21)
 				})
 				expect("the segments are unchanged", maps.Equal(m.segmentBytes(), segments), true)
-				m.d.WriteFile(lossFolder+"/"+summariesFile, nil)
+				m.d.WriteFile(lossFolder+"/"+layout.SummariesFile, nil)
 			}
 		}
 	}

@@ -2,11 +2,11 @@ package storage
 
 import (
 	"slices"
-	"strconv"
 	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/storage/internal/segment"
 )
 
 const (
@@ -31,14 +31,6 @@ func (d *dueTimes) next() clock.Instant {
 		at = min(at, d.flush)
 	}
 	return at
-}
-
-// trash is a file or directory to be unlinked later.
-type trash struct {
-	path   string
-	handle *fileHandle // closed first, if there is one
-	dir    bool
-	at     clock.Instant
 }
 
 // Run is the directory's housekeeping: index tails written within a second, flush.ms,
@@ -76,20 +68,17 @@ func (d *Dir) Housekeep(t *task.T) clock.Instant {
 		l.settle(t, d, now)
 	}
 	d.sweep(t, now)
-	d.unlinkDue(t, now)
+	d.trash.UnlinkDue(t, now)
 	d.reclaim(t)
 	return d.nextDue()
 }
 
 // nextDue is when the next thing is due.
 func (d *Dir) nextDue() clock.Instant {
-	at := d.spaceDue()
+	at := d.space.Due()
 	d.mu.Lock()
 	owing := slices.Clone(d.owing)
-	at = min(at, d.sweepDue())
-	if len(d.trash) > 0 {
-		at = min(at, d.trash[0].at)
-	}
+	at = min(at, d.sweepDue(), d.trash.NextDue())
 	d.mu.Unlock()
 	for _, l := range owing {
 		l.mu.Lock()
@@ -105,33 +94,38 @@ func (d *Dir) owe(l *Log, list bool, at clock.Instant) {
 	if list {
 		d.owing = append(d.owing, l)
 	}
-	var wake *task.T
-	if at < d.wakeAt {
-		wake, d.wakeAt = d.runner, at
-	}
+	wake := d.wakeFor(at)
 	d.mu.Unlock()
 	if wake != nil {
 		wake.Wake()
 	}
 }
 
-// oweIndexWrite sees to it that index entries reach the file within a second. Under the
-// Gate.
-func (l *Log) oweIndexWrite(t *task.T, s *segment) {
-	if !s.offsets.Dirty() && !s.times.Dirty() {
+// wakeFor returns the housekeeping's task if it must be woken to run by then, or nil. Under mu.
+func (d *Dir) wakeFor(at clock.Instant) *task.T {
+	if at >= d.wakeAt {
+		return nil
+	}
+	d.wakeAt = at
+	return d.runner
+}
+
+// oweIndexWrite sees to it that index entries reach the file within a second.
+func (w *writer) oweIndexWrite(t *task.T, s *segment.Segment) {
+	if !s.IndexesDirty() {
 		return
 	}
-	l.mu.Lock()
-	if l.dueAt.index != 0 {
-		l.mu.Unlock()
+	w.mu.Lock()
+	if w.dueAt.index != 0 {
+		w.mu.Unlock()
 		return
 	}
 	at := t.Now().Add(indexDelay) / indexTick * indexTick
-	l.dueAt.index = at
-	list := !l.dueAt.listed
-	l.dueAt.listed = true
-	l.mu.Unlock()
-	l.Dir().owe(l, list, at)
+	w.dueAt.index = at
+	list := !w.dueAt.listed
+	w.dueAt.listed = true
+	w.mu.Unlock()
+	w.Dir().owe(w.Log, list, at)
 }
 
 // oweFlush sees to it that what was appended is durable within flush.ms.
@@ -197,69 +191,7 @@ func (l *Log) writeOwedIndexes(t *task.T) {
 	if l.Err() != nil {
 		return
 	}
-	if err := l.active().writeIndexes(t, true); err != nil {
+	if err := l.active().WriteIndexes(t, true); err != nil {
 		_ = l.failed(t, err)
 	}
-}
-
-// trashName is what a file is renamed to before it is unlinked: a name that no other file
-// that waits for that has.
-func (d *Dir) trashName(from string) string {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	name := from + deletedSuffix
-	for n := 1; d.trashed[name]; n++ {
-		name = from + "." + strconv.Itoa(n) + deletedSuffix
-	}
-	return name
-}
-
-// trashDue is how many entries of the trash, which is sorted by time, are due at now. Under mu.
-func (d *Dir) trashDue(now clock.Instant) int {
-	n, _ := slices.BinarySearchFunc(d.trash, now, func(x trash, now clock.Instant) int {
-		if x.at <= now {
-			return -1
-		}
-		return 1
-	})
-	return n
-}
-
-// oweUnlink puts a file or directory that has its last name on the list.
-func (d *Dir) oweUnlink(x trash) {
-	d.mu.Lock()
-	d.trash, d.trashed[x.path] = slices.Insert(d.trash, d.trashDue(x.at), x), true
-	var wake *task.T
-	if x.at < d.wakeAt {
-		wake, d.wakeAt = d.runner, x.at
-	}
-	d.mu.Unlock()
-	if wake != nil {
-		wake.Wake()
-	}
-}
-
-// unlinkDue unlinks what is due and reports whether anything was. What cannot be unlinked is
-// left to the next start.
-func (d *Dir) unlinkDue(t *task.T, now clock.Instant) bool {
-	d.mu.Lock()
-	n := d.trashDue(now)
-	due := slices.Clone(d.trash[:n])
-	clear(d.trash[:n])
-	d.trash = d.trash[n:]
-	for _, x := range due {
-		delete(d.trashed, x.path)
-	}
-	d.mu.Unlock()
-	for _, x := range due {
-		if x.handle != nil {
-			_ = d.files.drop(t, x.handle)
-		}
-		if x.dir {
-			_ = d.removeLogDir(t, x.path)
-		} else {
-			_ = d.env.Disk.Remove(t, x.path)
-		}
-	}
-	return len(due) > 0
 }

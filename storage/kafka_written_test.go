@@ -94,7 +94,7 @@ func verifyKafkaLog(tk *task.T, l *Log) {
 	aborted := 0
 	var f Fetched
 	for _, s := range segments {
-		check(l.Read(tk, s.base, 1<<20, ToLastStable, true, &f))
+		check(l.Read(tk, s.Base, 1<<20, ToLastStable, true, &f))
 		aborted += len(f.Aborted)
 	}
 	f.Release()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/layout"
 )
 
 // message is a message of magic 0 or 1 without a key.
@@ -34,7 +35,7 @@ func TestOldFormatsAreRead(t *testing.T) {
 	dir := "/data/logs/a-0"
 	m.d.MakeDir("/data/logs")
 	m.d.MakeDir(dir)
-	m.d.WriteFile(segmentName(dir, 0, logSuffix), append(old, message(1, 40, 1040, "torn")[:30]...))
+	m.d.WriteFile(layout.SegmentName(dir, 0, layout.LogSuffix), append(old, message(1, 40, 1040, "torn")[:30]...))
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Load(tk, func(string, [16]byte) Config { return Config{IndexIntervalBytes: 100} }, nil))[0]

@@ -3,13 +3,13 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/epoch"
-	"seedlog/storage/producer"
-	"seedlog/storage/record"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
 )
 
 // Log is one partition's batches in order. It is made by its Dir.
@@ -17,83 +17,34 @@ import (
 // Offsets, always: LogStartOffset ≤ LastStableOffset ≤ HighWatermark ≤ LogEndOffset, and
 // SyncedEnd ≤ LogEndOffset ≤ NextOffset.
 type Log struct {
+	// These do not change once the Dir lists the log.
 	env       *Env
-	dir       task.Published[Dir] // changes with an Exchange, under the gate; without an exploration point of its own
 	topic     string
 	id        [16]byte
 	partition int32
-	path      string
 	future    bool // a copy that is being made, beside the log itself in another directory
 
-	// gate orders everything that changes files. It is held across disk calls. See enter.
-	gate        task.Gate
-	loadedPoint int64       // the recovery point on disk when the log was loaded, or -1. Gate
-	storedPoint storedPoint // mu
-	staged      *stage      // nil while nothing is staged. Gate
-	sweptBy     *Dir        // the directory that will unpin the active segment, or nil. Gate
-
-	refusals map[int64]refusal // by producer id. Gate
+	dir    task.Published[Dir] // changes with an Exchange, under the gate; without an exploration point of its own
+	folder folder.Folder
+	// segs is in the order of offsets, the last is active. Copied on write, under gate and mu.
+	segs          task.Published[[]*segment.Segment]
+	everSuspected task.Int64 // 1 once there was a sign of damage
+	pointInferred bool       // loading has set its recovery point; set before the Dir lists it, or under the Gate
 
 	// replacing is held for the life of a replacement, and entered before gate.
 	replacing task.Gate
-	// summarizing orders the writes of the summaries. No other gate of the log is entered under it.
-	summarizing   task.Gate
-	summariesOwed bool // their file is missing or incomplete for lack of space. summarizing
 
-	pointInferred bool // loading has set its recovery point; set before the Dir lists it, or under the Gate
-	lostTail      bool // see LostTail. mu
+	// gate orders everything that changes files, and guards writer. It is held across disk calls.
+	gate   task.Gate
+	writer writer
 
-	everSuspected task.Int64 // 1 once there was a sign of damage
-
-	// segs is in the order of offsets, the last is active. Copied on write, under mu.
-	segs task.Published[[]*segment]
-
-	mu          task.Mutex // guards what follows, for a few statements
-	cfg         Config
-	start       int64
-	nextStart   int64 // what start is about to be, once that is durable
-	leo         position
-	stagedEnd   int64 // the offset behind what is staged, or 0
-	hw          position
-	lso         position // of the last stable offset, if resolved
-	synced      int64    // everything below is durable
-	pointMax    int64    // bounds the recovery point while a truncation is under way
-	truncations int64    // generation: readers and syncs that straddle one start over
-	audited     int64    // Audit has reported the generations below this one
-	recent      recent
-	epochs      epoch.Cache
-	fence       int32 // leaders' appends of earlier epochs are refused
-	producers   *producer.State
-	decoders    record.Decoders
-	err         error
-	closed      bool
-	syncing     bool
-	syncWaiters []*task.T
-	unsealed    []*segment // sealed, their derived files not yet durable
-	namesDirty  bool       // the directory has names that are not durable
-	onSynced    func(int64)
-	lastFlushMs int64
-	dueAt       dueTimes // what housekeeping owes the log
-	jitterMs    int64    // of the active segment's roll
-	unclean     bool
-	flushing    bool // a task that syncs rolled segments runs
-	unloaded    bool // see Unloaded
-	marked      bool // the folder has the marker of a new log
+	mu task.Mutex // guards what follows, for a few statements
+	offsetState
+	historyState
+	syncState
+	serviceState
 	cleanupState
 }
-
-// position is an offset and where it is: in the segment that begins at base, pos bytes in.
-// A negative base means that the place is not known.
-type position struct {
-	offset int64
-	base   int64
-	pos    int64
-}
-
-// noPointMax bounds nothing.
-const noPointMax = 1<<63 - 1
-
-func unresolved(offset int64) position { return position{offset, -1, -1} }
 
 // Topic, Partition and TopicID name the log.
 func (l *Log) Topic() string     { return l.topic }
@@ -104,16 +55,10 @@ func (l *Log) TopicID() [16]byte { return l.id }
 func (l *Log) Dir() *Dir { return l.dir.Load() }
 
 // Name is "<topic>-<partition>".
-func (l *Log) Name() string { return logName(l.topic, l.partition) }
-
-func logName(topic string, partition int32) string { return fmt.Sprintf("%s-%d", topic, partition) }
+func (l *Log) Name() string { return layout.LogName(l.topic, l.partition) }
 
 // Path is the log's directory.
-func (l *Log) Path() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.path
-}
+func (l *Log) Path() string { return l.folder.Path() }
 
 // dirErr is why the log's directory is offline, or nil. A disk that is merely full does not
 // take the metadata log with it: the deletions that would make room are written there, into
@@ -156,7 +101,10 @@ func (l *Log) Config() Config {
 // SetConfig replaces the settings. Index sizes apply from the next segment on.
 func (l *Log) SetConfig(c Config) {
 	l.mu.Lock()
-	l.cfg = c.withDefaults()
+	if c = c.withDefaults(); c != l.cfg {
+		l.cfg = c
+		l.cfgVersion++
+	}
 	l.mu.Unlock()
 	l.drawJitter()
 }
@@ -243,20 +191,6 @@ func (l *Log) lastStable() int64 {
 	return l.hw.offset
 }
 
-// locate finds an offset's place among what is in memory. Under mu.
-func (l *Log) locate(offset int64) position {
-	if offset == l.leo.offset {
-		return l.leo
-	}
-	if offset == l.hw.offset && l.hw.base >= 0 {
-		return l.hw
-	}
-	if p, ok := l.recent.find(offset); ok && p.offset == offset {
-		return p
-	}
-	return unresolved(offset)
-}
-
 // OnSynced registers what is called when the synced end moved on: without locks held, by
 // the task that synced. It must not wait.
 func (l *Log) OnSynced(fn func(syncedEnd int64)) {
@@ -294,7 +228,7 @@ func (l *Log) Epochs() []epoch.Entry {
 // that. A new leader does so before its first append; appends of an earlier epoch that are under
 // way come before it, those that come later are refused.
 func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
-	l.enter(t)
+	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
 		return -1, err
@@ -303,28 +237,28 @@ func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
 		return -1, fmt.Errorf("%w: %s: epoch %d begins, log is at %d", ErrEpoch, l.Name(), e, latest)
 	}
 	start = l.LogEndOffset()
-	return start, l.assignEpoch(t, e, start)
+	return start, w.assignEpoch(t, e, start)
 }
 
-// assignEpoch changes the cache and its file. Under the Gate.
-func (l *Log) assignEpoch(t *task.T, e int32, offset int64) error {
-	l.mu.Lock()
-	next := l.epochs.Clone()
-	l.mu.Unlock()
+// assignEpoch changes the cache and its file.
+func (w *writer) assignEpoch(t *task.T, e int32, offset int64) error {
+	w.mu.Lock()
+	next := w.epochs.Clone()
+	w.mu.Unlock()
 	if !next.Assign(e, offset) {
 		return nil
 	}
-	return l.storeEpochs(t, next)
+	return w.storeEpochs(t, next)
 }
 
-// storeEpochs writes the cache's file and then publishes the cache. Under the Gate.
-func (l *Log) storeEpochs(t *task.T, next epoch.Cache) error {
-	if err := writeEpochs(t, l.env.Disk, l.path, &next); err != nil {
-		return l.failed(t, err)
+// storeEpochs writes the cache's file and then publishes the cache.
+func (w *writer) storeEpochs(t *task.T, next epoch.Cache) error {
+	if err := folder.WriteEpochs(t, w.env.Disk, w.folder.HeldPath(), &next); err != nil {
+		return w.failed(t, err)
 	}
-	l.mu.Lock()
-	l.epochs = next
-	l.mu.Unlock()
+	w.mu.Lock()
+	w.epochs = next
+	w.mu.Unlock()
 	return nil
 }
 
@@ -332,7 +266,7 @@ func (l *Log) storeEpochs(t *task.T, next epoch.Cache) error {
 func (l *Log) Size() int64 {
 	var n int64
 	for _, s := range *l.segs.Load() {
-		n += s.size.Load()
+		n += s.Size()
 	}
 	return n
 }
@@ -342,34 +276,15 @@ func (l *Log) Segments() []SegmentInfo {
 	segs := *l.segs.Load()
 	out := make([]SegmentInfo, len(segs))
 	for i, s := range segs {
-		s.mu.Lock()
-		out[i] = SegmentInfo{BaseOffset: s.base, Size: s.size.Load(), MaxTimestamp: s.maxTs, Active: i == len(segs)-1}
-		s.mu.Unlock()
+		out[i] = SegmentInfo{MaxTimestamp: s.MaxTimestamp(), BaseOffset: s.Base, Size: s.Size(), Active: i == len(segs)-1}
 	}
 	return out
 }
 
 // active is the last segment.
-func (l *Log) active() *segment {
+func (l *Log) active() *segment.Segment {
 	segs := *l.segs.Load()
 	return segs[len(segs)-1]
-}
-
-// floorSegment is the index of the segment that offset falls into, or -1.
-func floorSegment(segs []*segment, offset int64) int {
-	i, exact := slices.BinarySearchFunc(segs, offset, func(s *segment, o int64) int {
-		switch {
-		case s.base < o:
-			return -1
-		case s.base > o:
-			return 1
-		}
-		return 0
-	})
-	if exact {
-		return i
-	}
-	return i - 1
 }
 
 // failed takes the log and its directory offline because of err, before anything else can

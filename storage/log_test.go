@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -132,7 +133,7 @@ func TestHighWatermarkAtARoll(t *testing.T) {
 			expect(fmt.Sprint("bytes at ", at), f.Size, int64(0))
 		}
 		check(l.Read(tk, 2, 1<<20, ToHighWatermark, true, &f))
-		expect("bytes at 2", f.Size, (*l.segs.Load())[0].size.Load())
+		expect("bytes at 2", f.Size, (*l.segs.Load())[0].Size())
 		f.Release()
 		expectErr("beyond the end", l.Read(tk, 7, 1, ToHighWatermark, true, &f), ErrOffsetOutOfRange)
 	})
@@ -205,7 +206,7 @@ func TestLateUnlinkingSparesTheSuccessor(t *testing.T) {
 		}
 		infos := must(l.env.Disk.ReadDir(tk, l.Path()))
 		for _, in := range infos {
-			if bytes.HasSuffix([]byte(in.Name), []byte(deletedSuffix)) {
+			if bytes.HasSuffix([]byte(in.Name), []byte(layout.DeletedSuffix)) {
 				panic("not unlinked: " + in.Name)
 			}
 		}
@@ -236,9 +237,9 @@ func TestHousekeeping(t *testing.T) {
 			must(l.Append(tk, 0, plainBatch(), Client))
 		}
 		s := l.active()
-		expect("an entry is in memory", s.offsets.Dirty(), true)
+		expect("an entry is in memory", s.IndexesDirty(), true)
 		tk.Sleep(tk.Now().Add(1500 * time.Millisecond))
-		for s.offsets.Dirty() { // the scheduler may hold the task back
+		for s.IndexesDirty() { // the scheduler may hold the task back
 			tk.Sleep(tk.Now().Add(100 * time.Millisecond))
 		}
 		expect("synced", l.SyncedEnd(), int64(0))
@@ -315,8 +316,8 @@ func TestDescriptorsAreBounded(t *testing.T) {
 			must(l.OffsetForTime(tk, at))
 			held = append(held, f)
 		}
-		if d.files.open > 4+1+len(held) { // and the active segment's, and those that are being sent
-			panic(fmt.Sprintf("%d descriptors are open", d.files.open))
+		if d.files.OpenCount() > 4+1+len(held) { // and the active segment's, and those that are being sent
+			panic(fmt.Sprintf("%d descriptors are open", d.files.OpenCount()))
 		}
 		for i := range held {
 			var b []byte = make([]byte, 0, held[i].Size)
@@ -325,8 +326,8 @@ func TestDescriptorsAreBounded(t *testing.T) {
 		}
 		must(l.OffsetForTime(tk, 0))
 		must(l.OffsetForTime(tk, 50))
-		if d.files.open > 4+1 {
-			panic(fmt.Sprintf("%d descriptors are open, and nothing is being sent", d.files.open))
+		if d.files.OpenCount() > 4+1 {
+			panic(fmt.Sprintf("%d descriptors are open, and nothing is being sent", d.files.OpenCount()))
 		}
 		check(d.CloseClean(tk, 1))
 	})
@@ -348,8 +349,8 @@ func TestATruncationCutsWhatWasReadLongAgo(t *testing.T) {
 			check(l.Read(tk, at, 1000, ToLogEnd, true, &f))
 			f.Release()
 		}
-		if d.files.open > 4+1+1 { // the active segment's, and what is being sent
-			panic(fmt.Sprintf("%d descriptors are open", d.files.open))
+		if d.files.OpenCount() > 4+1+1 { // the active segment's, and what is being sent
+			panic(fmt.Sprintf("%d descriptors are open", d.files.OpenCount()))
 		}
 		check(l.TruncateTo(tk, 1))
 		must(l.Append(tk, 1, plainBatch(), Client))

@@ -12,41 +12,41 @@ import (
 // PlanDeleteRecords plans what [Log.DeleteRecords] does. It returns the log start offset that will
 // result, and no move if the log starts there already.
 func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, error) {
-	l.enter(t)
+	w := l.enter(t)
 	defer l.gate.Leave(t)
-	to, err := l.startAfterDeletion(before)
+	to, err := w.startAfterDeletion(before)
 	if err != nil || to == l.LogStartOffset() {
 		return to, nil, err
 	}
-	return to, l.planStart(to), nil
+	return to, l.startMove(w.planStart(to)), nil
 }
 
-// startAfterDeletion is the log start that DeleteRecords leads to. Under the Gate.
-func (l *Log) startAfterDeletion(before int64) (int64, error) {
-	if err := l.Err(); err != nil {
+// startAfterDeletion is the log start that DeleteRecords leads to.
+func (w *writer) startAfterDeletion(before int64) (int64, error) {
+	if err := w.Err(); err != nil {
 		return -1, err
 	}
-	l.mu.Lock()
-	start, hw := l.start, l.hw.offset
-	l.mu.Unlock()
+	w.mu.Lock()
+	start, hw := w.start, w.hw.offset
+	w.mu.Unlock()
 	if before == -1 {
 		before = hw
 	}
 	if before < 0 || before > hw {
-		return -1, fmt.Errorf("%w: %s: deleting below %d, high watermark %d", ErrOffsetOutOfRange, l.Name(), before, hw)
+		return -1, fmt.Errorf("%w: %s: deleting below %d, high watermark %d", ErrOffsetOutOfRange, w.Name(), before, hw)
 	}
 	return max(before, start), nil
 }
 
 // PlanLeaderStart plans what [Log.MoveLogStart] does. It returns nil if that changes nothing.
 func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
-	l.enter(t)
+	w := l.enter(t)
 	defer l.gate.Leave(t)
 	o := l.Offsets()
 	if to = min(to, o.LogEnd); to <= o.LogStart {
 		return nil
 	}
-	return l.planStart(to)
+	return l.startMove(w.planStart(to))
 }
 
 // StoredStart is a planned move after [StoreLogStarts].

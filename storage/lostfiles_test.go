@@ -19,6 +19,8 @@ import (
 	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
 
@@ -26,7 +28,7 @@ const lossDir, lossFolder = "/data/logs", "/data/logs/a-0"
 
 // isDerived reports whether a file of a log directory holds nothing but what follows from the batches.
 func isDerived(name string) bool {
-	return !isLog(name) && name != checkpoint.PartitionMetadataFile && name != lockFile && !strings.HasSuffix(name, deletedSuffix)
+	return !isLog(name) && name != checkpoint.PartitionMetadataFile && name != layout.LockFile && !strings.HasSuffix(name, layout.DeletedSuffix)
 }
 
 // segmentBytes returns the contents of the .log files by name.
@@ -56,7 +58,7 @@ func (m *machine) lose(r *rand.Rand) {
 			if r.IntN(odds[kind]) > 0 {
 				continue
 			}
-			unit := max(map[string]int{offsetsSuffix: 8, timesSuffix: 12, txnsSuffix: index.TxnEntrySize, summariesFile: summarySize}[kind]*r.IntN(2), 1)
+			unit := max(map[string]int{layout.OffsetsSuffix: 8, layout.TimesSuffix: 12, layout.TxnsSuffix: index.TxnEntrySize, layout.SummariesFile: segment.SummarySize}[kind]*r.IntN(2), 1)
 			if b, _ := m.d.ReadFile(path); r.IntN(2) == 0 || len(b) == 0 || kind == checkpoint.CleanShutdownFile {
 				m.d.RemoveFile(path)
 			} else {
@@ -83,8 +85,8 @@ func (m *machine) compactAsKafka(below int64) {
 	segments := m.segmentBytes()
 	names := slices.Sorted(maps.Keys(segments))
 	hasData := map[int64]bool{}
-	names = slices.DeleteFunc(names, func(name string) bool { return must1(offsetName(name, logSuffix)) > below })
-	end := must1(offsetName(names[len(names)-1], logSuffix))
+	names = slices.DeleteFunc(names, func(name string) bool { return must1(layout.OffsetName(name, layout.LogSuffix)) > below })
+	end := must1(layout.OffsetName(names[len(names)-1], layout.LogSuffix))
 	for _, name := range names[:len(names)-1] {
 		var kept []byte
 		for it := record.NewBatches([]byte(segments[name])); it.Next(); {
@@ -94,11 +96,11 @@ func (m *machine) compactAsKafka(below int64) {
 			}
 		}
 		m.d.WriteFile(lossFolder+"/"+name, kept)
-		for _, suffix := range []string{offsetsSuffix, timesSuffix} {
-			m.d.RemoveFile(lossFolder + "/" + strings.TrimSuffix(name, logSuffix) + suffix)
+		for _, suffix := range []string{layout.OffsetsSuffix, layout.TimesSuffix} {
+			m.d.RemoveFile(lossFolder + "/" + strings.TrimSuffix(name, layout.LogSuffix) + suffix)
 		}
 	}
-	m.d.RemoveFile(lossFolder + "/" + summariesFile)
+	m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
 }
 
 // lossRound is one run of the process, and what happens to the files after it.
@@ -289,7 +291,7 @@ func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
 		if batch == 31 && at <= 16 {
 			at = 17 // a last batch with a wrong length or magic is an unfinished write
 		}
-		m.d.FlipBits(segmentName(lossFolder, batch/5*5, logSuffix), batch%5*int64(len(plainBatch()))+at, 1<<rapid.IntRange(0, 7).Draw(t, "bit"))
+		m.d.FlipBits(layout.SegmentName(lossFolder, batch/5*5, layout.LogSuffix), batch%5*int64(len(plainBatch()))+at, 1<<rapid.IntRange(0, 7).Draw(t, "bit"))
 		m.lose(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "loss"), 0)))
 		if m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile); rapid.Bool().Draw(t, "copied") {
 			m.loseAll()
@@ -308,7 +310,7 @@ func TestADamagedEpochDoesNotEnterARebuiltCache(t *testing.T) {
 	for _, batch := range []int64{7, 9, 30} {
 		m := newMachine(t, 1)
 		cfg := writePlain(m, false)
-		m.d.FlipBits(segmentName(lossFolder, batch/5*5, logSuffix), batch%5*int64(len(plainBatch()))+14, 8)
+		m.d.FlipBits(layout.SegmentName(lossFolder, batch/5*5, layout.LogSuffix), batch%5*int64(len(plainBatch()))+14, 8)
 		m.loseAll()
 		m.load(cfg, func(t *task.T, l *Log) {
 			l.Scrub(t, batch/5*5, 1<<20, new([]byte))
@@ -322,7 +324,7 @@ func TestADamagedEpochDoesNotEnterARebuiltCache(t *testing.T) {
 func TestSalvageFollowsAStartWithoutARecoveryPoint(t *testing.T) {
 	m := newMachine(t, 1)
 	cfg := writePlain(m, true)
-	m.d.FlipBits(segmentName(lossFolder, 5, logSuffix), 80, 1)
+	m.d.FlipBits(layout.SegmentName(lossFolder, 5, layout.LogSuffix), 80, 1)
 	m.loseAll()
 	m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
 	m.boot(func(t *task.T, env Env) {
@@ -335,7 +337,7 @@ func TestOnlyAnUnfinishedWriteIsCutWithoutARecoveryPoint(t *testing.T) {
 	for _, clean := range []bool{false, true} {
 		m := newMachine(t, 1)
 		cfg := writePlain(m, clean)
-		last := segmentName(lossFolder, 30, logSuffix)
+		last := layout.SegmentName(lossFolder, 30, layout.LogSuffix)
 		b, _ := m.d.ReadFile(last)
 		m.d.WriteFile(last, b[:len(b)-20])
 		m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile)
@@ -353,11 +355,11 @@ func TestOnlyAnUnfinishedWriteIsCutWithoutARecoveryPoint(t *testing.T) {
 func TestASegmentThatLostItsTailIsNotTakenForCompacted(t *testing.T) {
 	m := newMachine(t, 1)
 	cfg := writePlain(m, false)
-	torn := segmentName(lossFolder, 25, logSuffix)
+	torn := layout.SegmentName(lossFolder, 25, layout.LogSuffix)
 	b, _ := m.d.ReadFile(torn)
 	m.d.WriteFile(torn, b[:len(plainBatch())])
-	b, _ = m.d.ReadFile(lossFolder + "/" + summariesFile)
-	m.d.WriteFile(lossFolder+"/"+summariesFile, b[:5*summarySize]) // it was never synced
+	b, _ = m.d.ReadFile(lossFolder + "/" + layout.SummariesFile)
+	m.d.WriteFile(lossFolder+"/"+layout.SummariesFile, b[:5*segment.SummarySize]) // it was never synced
 	m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile)
 	for range 2 {
 		m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
@@ -388,7 +390,7 @@ func TestAStartReadsOnlyTheSegmentsThatLostFiles(t *testing.T) {
 			must(l.ReadInto(t, 0, 100, ToLastStable, true, nil))
 			var got []int64
 			for _, name := range slices.Sorted(maps.Keys(opened)) {
-				got = append(got, must1(offsetName(name, logSuffix)))
+				got = append(got, must1(layout.OffsetName(name, layout.LogSuffix)))
 			}
 			expect("segments opened", fmt.Sprint(got), fmt.Sprint(want))
 			if clean {
@@ -398,10 +400,10 @@ func TestAStartReadsOnlyTheSegmentsThatLostFiles(t *testing.T) {
 	}
 	start(false, 0, 30)
 	start(true, 0, 30)
-	m.d.RemoveFile(segmentName(lossFolder, 10, timesSuffix))
+	m.d.RemoveFile(layout.SegmentName(lossFolder, 10, layout.TimesSuffix))
 	start(false, 0, 10, 30)
 	start(true, 0, 30)
-	m.d.RemoveFile(lossFolder + "/" + summariesFile)
+	m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
 	start(false, 0, 5, 10, 15, 20, 25, 30)
 	start(true, 0, 30)
 }
@@ -416,7 +418,7 @@ func TestEachLostFileOfKafkasLogIsRebuilt(t *testing.T) {
 			check(os.Remove(filepath.Join(root, "txn-0", in.Name())))
 			d := openDir(tk, env, root)
 			verifyKafkaLog(tk, must(d.Open(tk, "txn", [16]byte{}, 0, Config{IndexIntervalBytes: 256})))
-			if strings.HasSuffix(in.Name(), txnsSuffix) {
+			if strings.HasSuffix(in.Name(), layout.TxnsSuffix) {
 				kafkas := must(os.ReadFile(filepath.Join(kafkaWritten, "txn-0", in.Name())))
 				expect("the index is Kafka's", bytes.Equal(must(os.ReadFile(filepath.Join(root, "txn-0", in.Name()))), kafkas), true)
 			}

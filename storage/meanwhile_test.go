@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/record"
 )
 
@@ -16,17 +18,19 @@ func TestOpenDuringARename(t *testing.T) {
 		m.boot(func(tk *task.T, env Env) {
 			d := openDir(tk, env, "/data/logs")
 			l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
-			h := &l.active().offsetsFile
+			h := l.active().Handles()[1]
+			from, mode := h.Path(), disk.Write
 			g := task.NewGroup(env.RT, "open")
 			done := false
 			g.Go("open", func(t *task.T) {
 				for !done {
-					must(d.files.acquire(t, h))
-					d.files.release(t, h)
-					check(d.files.setMode(t, h, 1-h.mode)) // closes it
+					must(d.files.Acquire(t, h))
+					d.files.Release(t, h)
+					mode = 1 - mode
+					check(d.files.SetMode(t, h, mode)) // closes it
 				}
 			})
-			check(d.files.rename(tk, h, h.path+deletedSuffix))
+			check(d.files.Rename(tk, h, from+layout.DeletedSuffix))
 			done = true
 			g.Wait(tk)
 		})

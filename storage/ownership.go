@@ -3,12 +3,13 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/space"
 )
 
 // A log directory may hold files and folders of others. The rules here decide what is ours.
@@ -26,47 +27,6 @@ type Catalog interface {
 // copy of one. Without a catalog, Load goes by names and contents alone.
 func (d *Dir) SetCatalog(c Catalog) { d.catalog = c }
 
-// cutUniqueSuffix returns the stem of "<stem>.<32 hex digits><suffix>".
-func cutUniqueSuffix(name, suffix string) (stem string, ok bool) {
-	rest, ok := strings.CutSuffix(name, suffix)
-	i := len(rest) - 33
-	if !ok || i <= 0 || rest[i] != '.' || strings.Trim(rest[i+1:], "0123456789abcdef") != "" {
-		return "", false
-	}
-	return rest[:i], true
-}
-
-// isRetiredLogDir reports whether name is that of a log that was renamed with the suffix.
-func isRetiredLogDir(name, suffix string) bool {
-	stem, ok := cutUniqueSuffix(name, suffix)
-	_, _, isLog := parseLogDir(stem)
-	return ok && (isLog || stem == trimmed(name)) // a long name loses its partition number
-}
-
-// isLogFile reports whether Seedlog or Kafka gives a file in a partition's folder this name.
-func isLogFile(in disk.Info) bool {
-	if in.Dir {
-		return false
-	}
-	name, deleted := strings.CutSuffix(in.Name, deletedSuffix)
-	if deleted { // see trashName
-		name = strings.TrimSuffix(strings.TrimRight(name, "0123456789"), ".")
-	}
-	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == summariesFile || name == newLogMarker {
-		return true
-	}
-	name = strings.TrimSuffix(strings.TrimSuffix(name, swapSuffix), cleanedSuffix)
-	return slices.ContainsFunc([]string{logSuffix, offsetsSuffix, timesSuffix, txnsSuffix, snapshotSuffix}, func(suffix string) bool {
-		_, ok := offsetName(name, suffix)
-		return ok
-	})
-}
-
-// logFiles removes the files of others from a listing.
-func logFiles(list []disk.Info) []disk.Info {
-	return slices.DeleteFunc(list, func(in disk.Info) bool { return !isLogFile(in) })
-}
-
 // logFolder is what a folder with the name of a partition contains.
 type logFolder struct {
 	id       [16]byte
@@ -80,7 +40,7 @@ func (d *Dir) examine(t *task.T, path, topic string, partition int32) (f logFold
 	unknown := d.catalog != nil && !known
 	files, err := d.env.Disk.ReadDir(t, path)
 	if err == nil {
-		f.id, err = readMetadata(t, d.env.Disk, path)
+		f.id, err = folder.ReadMetadata(t, d.env.Disk, path)
 	}
 	if err != nil {
 		if unknown && !errors.Is(err, disk.ErrIO) {
@@ -89,9 +49,9 @@ func (d *Dir) examine(t *task.T, path, topic string, partition int32) (f logFold
 		return f, err
 	}
 	all, bytes := len(files), int64(0)
-	files = logFiles(files)
+	files = layout.LogFiles(files)
 	for _, in := range files {
-		if strings.HasSuffix(in.Name, logSuffix) {
+		if strings.HasSuffix(in.Name, layout.LogSuffix) {
 			f.segments++
 			bytes += in.Size
 		}
@@ -127,33 +87,12 @@ func (d *Dir) warnForeign(path, why string) {
 	d.env.observe(Event{Kind: ForeignFile, Dir: d.path, Err: fmt.Errorf("%s is left untouched: %s", path, why)})
 }
 
-// removeLogDir removes the files of a deleted log, and its folder unless other files are in it.
-func (d *Dir) removeLogDir(t *task.T, path string) error {
-	list, err := d.env.Disk.ReadDir(t, path)
-	if err != nil {
-		return err
-	}
-	empty := true
-	for _, in := range list {
-		if !isLogFile(in) {
-			d.warnForeign(path+"/"+in.Name, "it is not a file of the deleted log")
-			empty = false
-		} else if err := d.env.Disk.Remove(t, path+"/"+in.Name); err != nil && !errors.Is(err, disk.ErrNotExist) {
-			return err
-		}
-	}
-	if !empty {
-		return nil
-	}
-	return d.env.Disk.Remove(t, path)
-}
-
 // IsSystemFile reports whether an otherwise empty log directory may contain the name: it is the
 // lock, the ballast, or something that file systems and deployment tools create.
 func IsSystemFile(name string) bool {
 	switch name {
-	case lockFile, "lost+found", ".snapshot", ".snapshots", ".zfs", ".keep", ".gitkeep", ".gitignore", ".DS_Store":
+	case layout.LockFile, "lost+found", ".snapshot", ".snapshots", ".zfs", ".keep", ".gitkeep", ".gitignore", ".DS_Store":
 		return true
 	}
-	return isBallast(name)
+	return space.IsBallast(name)
 }

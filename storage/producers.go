@@ -4,14 +4,14 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
-	"seedlog/storage/index"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
 
 // checkProducer asks whether a batch that will get the base offset may be appended. A repeat
 // comes back with the batch that was appended first.
-func (l *Log) checkProducer(h *record.Header, one []byte, base int64, origin Origin) (producer.Batch, bool, error) {
+func (w *writer) checkProducer(h *record.Header, one []byte, base int64, origin Origin) (producer.Batch, bool, error) {
 	if !h.HasProducerID() {
 		return producer.Batch{}, false, nil
 	}
@@ -25,47 +25,45 @@ func (l *Log) checkProducer(h *record.Header, one []byte, base int64, origin Ori
 			return producer.Batch{}, false, err
 		}
 		m.Offset = base
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		return producer.Batch{}, false, l.producers.CheckMarker(&m)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		return producer.Batch{}, false, w.producers.CheckMarker(&m)
 	}
 	a := producer.FromHeader(h, base, from)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.producers.Check(&a)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.producers.Check(&a)
 }
 
-// applyProducer notes a batch that is in the file or staged; h and one bear its offsets. Under the Gate.
-func (l *Log) applyProducer(t *task.T, s *segment, h *record.Header, one []byte) error {
-	l.mu.Lock()
-	done, ok, err := l.producers.Replay(h, one)
-	l.mu.Unlock()
+// applyProducer notes a batch that is in the file or staged; h and one bear its offsets.
+func (w *writer) applyProducer(t *task.T, s *segment.Segment, h *record.Header, one []byte) error {
+	w.mu.Lock()
+	done, ok, err := w.producers.Replay(h, one)
+	w.mu.Unlock()
 	if err != nil {
-		return l.failed(t, fmt.Errorf("producer state at offset %d: %w", h.BaseOffset, err))
+		return w.failed(t, fmt.Errorf("producer state at offset %d: %w", h.BaseOffset, err))
 	}
 	if !ok || !done.Aborted {
 		return nil
 	}
-	if err := l.addAborted(t, s, done); err != nil {
-		return l.failed(t, err)
+	if err := w.addAborted(t, s, done); err != nil {
+		return w.failed(t, err)
 	}
 	return nil
 }
 
 // addAborted writes an aborted transaction into the segment's transaction index.
-func (l *Log) addAborted(t *task.T, s *segment, done producer.Completed) error {
-	if _, err := s.loadTxns(t); err != nil {
+func (w *writer) addAborted(t *task.T, s *segment.Segment, done producer.Completed) error {
+	list, err := s.LoadTxns(t)
+	if err != nil {
 		return err
 	}
-	if len(s.txns.list) == 0 { // the file may be new
-		l.mu.Lock()
-		l.namesDirty = true
-		l.mu.Unlock()
+	if len(list) == 0 { // the file may be new
+		w.mu.Lock()
+		w.namesDirty = true
+		w.mu.Unlock()
 	}
-	return s.txns.add(t, s.files, &s.mu, index.Txn{
-		ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,
-		LastOffset: done.LastOffset, LastStableOffset: done.LastStableOffset,
-	})
+	return s.AddTxn(t, segment.TxnEntry(done))
 }
 
 // ProducerCount is how many producers the log remembers.
@@ -95,7 +93,7 @@ func (l *Log) ExpireProducers(nowMs int64) int {
 	defer l.mu.Unlock()
 	n := l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
 	if n > 0 && task.Checked(l.env.RT) {
-		task.Report(l.env.RT, ProducersExpired{l.path, max(l.leo.offset, l.producers.End())})
+		task.Report(l.env.RT, ProducersExpired{l.folder.HeldPath(), max(l.leo.offset, l.producers.End())})
 	}
 	return n
 }

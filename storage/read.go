@@ -3,16 +3,20 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/read"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
 
 // snapshot is what a read needs of the log at one instant.
 type snapshot struct {
-	segs       []*segment
+	segs       []*segment.Segment
 	bound      position
 	generation int64
 	start      int64
@@ -66,7 +70,7 @@ func (l *Log) view(offset int64, bound Bound, f *Fetched) (snapshot, error) {
 	f.HighWatermark, f.LogStartOffset, f.LogEndOffset, f.SyncedEnd = l.hw.offset, l.start, l.leo.offset, l.synced
 	f.LastStableOffset, f.NextOffset = l.lastStable(), l.nextOffset()
 	if offset < l.start || offset > l.leo.offset {
-		return snapshot{}, fmt.Errorf("%w: %s has [%d, %d], asked for %d", ErrOffsetOutOfRange, logName(l.topic, l.partition), l.start, l.leo.offset, offset)
+		return snapshot{}, fmt.Errorf("%w: %s has [%d, %d], asked for %d", ErrOffsetOutOfRange, layout.LogName(l.topic, l.partition), l.start, l.leo.offset, offset)
 	}
 	v := snapshot{segs: *l.segs.Load(), generation: l.truncations, start: l.start}
 	switch bound {
@@ -102,11 +106,11 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 		return err
 	}
 	consumer := !f.copied && bound <= ToLastStable
-	for i := floorSegment(v.segs, offset); i >= 0 && i < len(v.segs) && offset < v.bound.offset; {
+	for i := segment.Floor(v.segs, offset); i >= 0 && i < len(v.segs) && offset < v.bound.offset; {
 		s := v.segs[i]
 		limit := v.limit(s)
 		// Kafka's cleaner leaves empty segments below the bound. A bound inside a hole lies at its start.
-		if limit <= 0 && s.base >= v.bound.base && len(s.knownHoles()) == 0 {
+		if limit <= 0 && s.Base >= v.bound.base && len(s.Holes()) == 0 {
 			return nil
 		}
 		wanted := max
@@ -117,14 +121,14 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 		if err != nil {
 			return err
 		}
-		pos, size, limit := at.pos, at.size, at.limit
+		pos, size, limit := at.Pos, at.Size, at.Limit
 		if size == 0 {
 			i++ // a gap at the segment's end: the next one has the first batch
 			continue
 		}
 		if consumer && size == record.HeaderSize && wanted > 0 {
 			asked := offset
-			if offset, err = l.skipHidden(t, s, at, offset, wanted, v.bound.offset); err != nil {
+			if offset, err = read.SkipHidden(t, &l.folder, s, at, offset, wanted, v.bound.offset); err != nil {
 				return err
 			} else if offset > asked {
 				continue
@@ -137,7 +141,7 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 				n = size
 			}
 		}
-		if n <= 0 || !f.copied && !s.files.maySend(t, &s.log) {
+		if n <= 0 || !f.copied && !s.MaySend(t) {
 			return nil
 		}
 		if consumer {
@@ -154,11 +158,11 @@ func (l *Log) readView(t *task.T, v *snapshot, offset, max int64, bound Bound, m
 }
 
 // limit is the position in s that the bound allows to read to.
-func (v *snapshot) limit(s *segment) int64 {
+func (v *snapshot) limit(s *segment.Segment) int64 {
 	switch {
-	case v.bound.base > s.base:
-		return s.size.Load()
-	case v.bound.base == s.base:
+	case v.bound.base > s.Base:
+		return s.Size()
+	case v.bound.base == s.Base:
 		return v.bound.pos
 	}
 	return 0
@@ -193,41 +197,30 @@ var errMoved = errors.New("the log was truncated meanwhile")
 
 // locateOnDisk finds where the first batch that reaches offset begins: everything before
 // lies below offset, as long as offset is a batch's first one.
-func (l *Log) locateOnDisk(t *task.T, segs []*segment, offset int64, buf *[]byte) (position, error) {
-	i := floorSegment(segs, offset)
+func (l *Log) locateOnDisk(t *task.T, segs []*segment.Segment, offset int64, buf *[]byte) (position, error) {
+	i := segment.Floor(segs, offset)
 	if i < 0 {
-		return position{offset, segs[0].base, 0}, nil
+		return position{offset, segs[0].Base, 0}, nil
 	}
-	pos, err := l.positionOf(t, segs[i], offset, buf)
-	return position{offset, segs[i].base, pos}, err
-}
-
-// loadSegment brings a segment's indexes into memory.
-func (l *Log) loadSegment(t *task.T, s *segment) error {
-	rebuilt, err := s.load(t, l.Config().IndexIntervalBytes)
-	if rebuilt {
-		l.observe(Event{Kind: IndexRebuilt, Offset: s.base})
-	}
-	return l.suspect(s, s.base, err)
+	pos, err := l.Dir().reader.PositionOf(t, &l.folder, segs[i], offset, buf)
+	return position{offset, segs[i].Base, pos}, err
 }
 
 // pin makes the range, unless a truncation came between: it cuts the ranges there are and
 // could not cut this one.
-func (l *Log) pin(t *task.T, v *snapshot, s *segment, pos, n int64, f *Fetched) error {
-	file, err := s.files.acquire(t, &s.log)
+func (l *Log) pin(t *task.T, v *snapshot, s *segment.Segment, pos, n int64, f *Fetched) error {
+	var r *disk.Range
+	err := s.WithLog(t, func(file disk.File) error {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.truncations != v.generation {
+			return errMoved
+		}
+		r = file.Range(pos, n)
+		return nil
+	})
 	if err != nil {
 		return err
-	}
-	l.mu.Lock()
-	same := l.truncations == v.generation
-	var r *disk.Range
-	if same {
-		r = file.Range(pos, n)
-	}
-	l.mu.Unlock()
-	s.files.release(t, &s.log)
-	if !same {
-		return errMoved
 	}
 	f.Ranges = append(f.Ranges, r)
 	f.Size += n
@@ -239,15 +232,15 @@ func (l *Log) pin(t *task.T, v *snapshot, s *segment, pos, n int64, f *Fetched) 
 func (l *Log) collectAborted(t *task.T, v *snapshot, i int, offset, end int64, f *Fetched) error {
 	upper := v.bound.offset
 	if i+1 < len(v.segs) {
-		upper = min(upper, v.segs[i+1].base)
+		upper = min(upper, v.segs[i+1].Base)
 	}
-	above, err := v.segs[i].above(t, end, upper, &f.scratch)
+	above, err := v.segs[i].Above(t, end, upper, &f.scratch)
 	if err != nil {
 		return err
 	}
 	upper = min(upper, above)
 	for _, s := range v.segs[i:] {
-		list, err := s.loadTxns(t)
+		list, err := s.LoadTxns(t)
 		if err != nil {
 			return err
 		}
@@ -308,6 +301,68 @@ func (f *Fetched) copyTo(t *task.T, dst *[]byte) error {
 			*dst = (*dst)[:at]
 			return err
 		}
+	}
+	return nil
+}
+
+// locateRead finds a read of n bytes from the offset on, and verifies it where that is due.
+func (l *Log) locateRead(t *task.T, v *snapshot, s *segment.Segment, offset, n int64, bound Bound, f *Fetched) (at read.Span, err error) {
+	at.Limit = v.limit(s)
+	l.mu.Lock()
+	p, size, tail := l.recent.findSized(offset)
+	tail = tail && l.truncations == v.generation && p.base == s.Base && p.pos+size <= at.Limit
+	reach := max(n, size) + int64(l.cfg.IndexIntervalBytes)
+	l.mu.Unlock()
+	if !tail {
+		if p.pos, err = l.folder.IndexedPosition(t, s, offset, &f.scratch); err != nil && !s.Doubtful() {
+			return at, err
+		}
+	}
+	if n > 0 && l.topic != MetadataTopic {
+		now, cold := t.Now(), s.IsCold(t, p.pos, reach, tail)
+		switch {
+		case cold && !segment.NearTail(v.segs, s, p.pos):
+			return l.Dir().reader.Cold(t, &l.folder, s, offset, n, at.Limit, !f.copied && bound <= ToLastStable)
+		case cold || s.Distrusts(offset, now):
+			return l.Dir().reader.Verify(t, &l.folder, s, offset, n, at.Limit)
+		case tail:
+			l.Dir().reader.NoteTail(now)
+		}
+	}
+	if tail {
+		return read.Span{Pos: p.pos, Size: size, Limit: at.Limit}, nil
+	}
+	b, _, err := s.FindFrom(t, p.pos, offset, at.Limit, &f.scratch)
+	return read.Span{Pos: b.Pos, Size: b.Bytes, Limit: at.Limit}, l.folder.Suspect(s, offset, err)
+}
+
+// ColdReads returns the bytes of all cold reads so far, and how long they yielded to the tail.
+func (d *Dir) ColdReads() (bytes int64, delay time.Duration) {
+	return d.reader.ColdTotals()
+}
+
+// pinVisible pins a consumer's read of n bytes without its hidden batches. The first batch is not
+// one. Damage after the first batch shortens the read.
+func (l *Log) pinVisible(t *task.T, v *snapshot, s *segment.Segment, at read.Span, offset, n int64, f *Fetched) error {
+	end := at.Pos + n
+	l.mu.Lock()
+	known := s.NonEmpty.Covers(at.Pos, end)
+	l.mu.Unlock()
+	if known || n <= at.Size {
+		return l.pin(t, v, s, at.Pos, n, f)
+	}
+	visible, err := l.Dir().reader.ScanVisible(t, s, at, end, v.bound.offset)
+	_ = l.folder.Suspect(s, offset, err)
+	for _, part := range visible {
+		if err := l.pin(t, v, s, part.From, min(part.To, end)-part.From, f); err != nil {
+			return err
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.truncations == v.generation && len(visible) == 1 {
+		// Its last batch may be the empty one at the bound.
+		s.NonEmpty.NoteScan(at.Pos, visible[0].To-visible[0].EmptyTail)
 	}
 	return nil
 }

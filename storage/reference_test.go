@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/layout"
 )
 
 // The reference experiment: 20,000 records of 200 bytes of one idempotent producer, in
@@ -32,7 +33,7 @@ func TestReferenceExperiment(t *testing.T) {
 			t.Fatalf("segments: %+v", segs)
 		}
 		size := func(base int64, suffix string) int64 {
-			return fileSize(t2, env.Disk, segmentName(l.Path(), base, suffix))
+			return fileSize(t2, env.Disk, layout.SegmentName(l.Path(), base, suffix))
 		}
 		expect := func(what string, got, want int64) {
 			t.Helper()
@@ -46,14 +47,14 @@ func TestReferenceExperiment(t *testing.T) {
 			log, offsets, snapshot := int64(1047696), int64(1864), int64(56)
 			if i == 4 {
 				log, offsets = 294216, 10485760
-				expect("active timeindex", size(base, timesSuffix), 10485756)
+				expect("active timeindex", size(base, layout.TimesSuffix), 10485756)
 			}
 			if i == 0 {
 				snapshot = -1
 			}
-			expect(fmt.Sprint("log ", base), size(base, logSuffix), log)
-			expect(fmt.Sprint("index ", base), size(base, offsetsSuffix), offsets)
-			expect(fmt.Sprint("snapshot ", base), size(base, snapshotSuffix), snapshot)
+			expect(fmt.Sprint("log ", base), size(base, layout.LogSuffix), log)
+			expect(fmt.Sprint("index ", base), size(base, layout.OffsetsSuffix), offsets)
+			expect(fmt.Sprint("snapshot ", base), size(base, layout.SnapshotSuffix), snapshot)
 			total += log
 		}
 		expect("log in all", total, 4485000)
@@ -61,7 +62,7 @@ func TestReferenceExperiment(t *testing.T) {
 		expect("leader-epoch-checkpoint", fileSize(t2, env.Disk, l.Path()+"/leader-epoch-checkpoint"), 8)
 		expect("partition.metadata", fileSize(t2, env.Disk, l.Path()+"/partition.metadata"), 43)
 
-		f := must(env.Disk.Open(t2, segmentName(l.Path(), 0, offsetsSuffix), disk.Read))
+		f := must(env.Disk.Open(t2, layout.SegmentName(l.Path(), 0, layout.OffsetsSuffix), disk.Read))
 		b := make([]byte, 1864)
 		must(f.ReadAt(t2, b, 0))
 		check(f.Close(t2))
@@ -72,9 +73,9 @@ func TestReferenceExperiment(t *testing.T) {
 		}
 		// Offset 4730: segment 4672, entry 4715→8970, batch 4728–4731 at 12558.
 		s := (*l.segs.Load())[1]
-		check(l.loadSegment(t2, s))
+		check(l.folder.Load(t2, s))
 		var buf []byte
-		expect("floor of 4730", must(s.floor(t2, 4730, &buf)), 8970)
+		expect("floor of 4730", must(s.Floor(t2, 4730, &buf)), 8970)
 		l.SetHighWatermark(20000)
 		var got Fetched
 		check(l.Read(t2, 4730, 1<<20, ToHighWatermark, true, &got))
@@ -82,7 +83,7 @@ func TestReferenceExperiment(t *testing.T) {
 		expect("fetch of 4730 has", got.Size, 1047696-12558)
 		got.Release()
 		check(d.CloseClean(t2, 7))
-		expect("snapshot of the stop", size(20000, snapshotSuffix), 56)
-		expect("closed index", size(18688, offsetsSuffix), 8*(294216/4485))
+		expect("snapshot of the stop", size(20000, layout.SnapshotSuffix), 56)
+		expect("closed index", size(18688, layout.OffsetsSuffix), 8*(294216/4485))
 	})
 }

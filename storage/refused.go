@@ -20,34 +20,34 @@ type refusal struct {
 	producerEpoch         int16
 }
 
-// admitInOrder is admit for a leader's stamped batches. Under the Gate.
-func (l *Log) admitInOrder(t *task.T, batches []byte, origin Origin) error {
-	err := l.admit(t, len(batches), origin != Client)
-	if len(l.refusals) > 0 {
+// admitInOrder is admit for a leader's stamped batches.
+func (w *writer) admitInOrder(t *task.T, batches []byte, origin Origin) error {
+	err := w.admit(t, len(batches), origin != Client)
+	if len(w.refusals) > 0 {
 		h, _ := record.ParseHeader(batches)
-		r, ok := l.refusals[h.ProducerID]
+		r, ok := w.refusals[h.ProducerID]
 		if ok && r.leaderEpoch == h.LeaderEpoch && r.producerEpoch == h.ProducerEpoch && r.sequence < h.BaseSequence {
 			if err != nil {
 				return err
 			}
 			return fmt.Errorf("%w: producer %d: sequence %d before the refused %d", producer.ErrOutOfOrder, h.ProducerID, h.BaseSequence, r.sequence)
 		}
-		delete(l.refusals, h.ProducerID)
+		delete(w.refusals, h.ProducerID)
 	}
 	if err != nil {
-		l.noteRefusal(batches)
+		w.noteRefusal(batches)
 	}
 	return err
 }
 
-// noteRefusal remembers that the batches got ErrFull. Under the Gate.
-func (l *Log) noteRefusal(batches []byte) {
+// noteRefusal remembers that the batches got ErrFull.
+func (w *writer) noteRefusal(batches []byte) {
 	h, _ := record.ParseHeader(batches)
 	if !h.HasProducerID() || h.BaseSequence < 0 {
 		return
 	}
-	if l.refusals == nil || len(l.refusals) >= refusalsMax {
-		l.refusals = map[int64]refusal{}
+	if w.refusals == nil || len(w.refusals) >= refusalsMax {
+		w.refusals = map[int64]refusal{}
 	}
-	l.refusals[h.ProducerID] = refusal{h.LeaderEpoch, h.BaseSequence, h.ProducerEpoch}
+	w.refusals[h.ProducerID] = refusal{h.LeaderEpoch, h.BaseSequence, h.ProducerEpoch}
 }

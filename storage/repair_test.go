@@ -12,6 +12,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
 
@@ -60,7 +63,7 @@ func peersOf(logs ...*Log) (peers []Peer) {
 
 // rot flips bits of a byte of the n-th batch in the log's first segment.
 func (m *machine) rot(l *Log, n, at int, bits byte) *simdisk.Flaw {
-	path := segmentName(l.Path(), 0, logSuffix)
+	path := layout.SegmentName(l.Path(), 0, layout.LogSuffix)
 	data, _ := m.d.ReadFile(path)
 	at += n * len(numberedBatch(0))
 	return m.d.AddFlaw(path, int64(at), []byte{data[at] ^ bits})
@@ -124,7 +127,7 @@ func TestForeignBatchAfterAHoleIsReplaced(t *testing.T) {
 		must(l.Append(tk, 3, large, Client))
 		must(good.Append(tk, 3, large, Client))
 		record.Stamp(foreign, 22, 3)
-		m.d.AddFlaw(segmentName(l.Path(), 0, logSuffix), int64(20*len(foreign)), append(make([]byte, len(large)-len(foreign)), foreign...))
+		m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(20*len(foreign)), append(make([]byte, len(large)-len(foreign)), foreign...))
 		ensure(slices.Equal(findDamage(tk, l), []Damage{{20, 22}}), "damage %v", l.Damage())
 		check(l.Repair(tk, peersOf(good)))
 		ensure(bytes.Equal(readAll(tk, l, ToLogEnd), readAll(tk, good, ToLogEnd)), "the replicas differ")
@@ -135,7 +138,7 @@ func TestRepeatedFetchIsVerified(t *testing.T) {
 	m := newMachine(t, 2)
 	m.boot(func(tk *task.T, env Env) {
 		l := newReplica(tk, env, 1)
-		m.d.FlipBits(segmentName(l.Path(), 0, logSuffix), 70, 1) // in the page cache too
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 70, 1) // in the page cache too
 		must(l.ReadInto(tk, 0, 1000, ToHighWatermark, true, nil))
 		tk.Sleep(tk.Now().Add(time.Second))
 		_, err := l.ReadInto(tk, 0, 1000, ToHighWatermark, true, nil)
@@ -181,7 +184,7 @@ func TestRepairBetweenDifferentlyCompactedReplicas(t *testing.T) {
 			} else {
 				compact(peer)
 			}
-			m.d.AddFlaw(segmentName(l.Path(), 0, logSuffix), 100, make([]byte, 300))
+			m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 100, make([]byte, 300))
 			ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Damage())
 			check(l.Repair(tk, peersOf(peer)))
 			compact(l)
@@ -201,12 +204,12 @@ func TestUnreadableBlockAndWrongIndexAreRepaired(t *testing.T) {
 		ensure(bytes.Equal(readAll(tk, l, ToLogEnd), readAll(tk, good, ToLogEnd)), "the replicas differ")
 		check(l.Dir().CloseClean(tk, 1))
 
-		m.d.FlipBits(segmentName(l.Path(), 0, offsetsSuffix), 7, 8) // the position of offset 3
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.OffsetsSuffix), 7, 8) // the position of offset 3
 		l = loadReplica(tk, env, 1)
 		_, err := l.ReadInto(tk, 3, 1, ToLogEnd, true, nil)
 		ensure(errors.Is(err, ErrCorrupt), "read through the wrong entry: %v", err)
 		check(l.Survey(tk))
-		ensure(baseOffsetOf(must(l.ReadInto(tk, 3, 1, ToLogEnd, true, nil))) == 3, "the index was not rebuilt")
+		ensure(segment.BaseOffsetOf(must(l.ReadInto(tk, 3, 1, ToLogEnd, true, nil))) == 3, "the index was not rebuilt")
 	})
 }
 
@@ -232,7 +235,7 @@ func TestDamageBelowTheDivergenceIsRepaired(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		l, leader, size := newReplica(tk, env, 1), newReplica(tk, env, 2), len(numberedBatch(0))
 		check(leader.TruncateTo(tk, 12))
-		m.d.AddFlaw(segmentName(l.Path(), 0, logSuffix), int64(8*size), make([]byte, 7*size))
+		m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(8*size), make([]byte, 7*size))
 		ensure(slices.Equal(findDamage(tk, l), []Damage{{8, 15}}), "damage %v", l.Damage())
 		_, err := l.RepairBelow(tk, 12, nil)
 		ensure(errors.Is(err, ErrNoCopy), "without a peer: %v", err)
@@ -246,30 +249,30 @@ func TestDamageBelowTheDivergenceIsRepaired(t *testing.T) {
 func TestInterruptedOfflineRepairKeepsTheIndexes(t *testing.T) {
 	for seed, done := uint64(0), false; !done; seed++ {
 		m := newMachine(t, seed)
-		var folder string
+		var path string
 		m.boot(func(tk *task.T, env Env) {
 			l := newReplica(tk, env, 1)
 			check(l.Roll(tk))
 			check(l.Dir().CloseClean(tk, 1))
-			folder = l.Path()
-			m.d.FlipBits(segmentName(folder, 0, logSuffix), 70, 1)
+			path = l.Path()
+			m.d.FlipBits(layout.SegmentName(path, 0, layout.LogSuffix), 70, 1)
 			m.s.At(m.s.Now().Add(time.Duration(seed)*100*time.Microsecond), func() {
 				if !done {
 					m.rt.Kill()
 					m.d.PowerLoss()
 				}
 			})
-			must(Salvage(tk, env, folder, false))
+			must(Salvage(tk, env, path, false))
 			done = true
 		})
 		m.boot(func(tk *task.T, env Env) {
-			must(finishSwaps(tk, env.Disk, folder, logFiles(must(env.Disk.ReadDir(tk, folder)))))
-			for _, suffix := range []string{logSuffix, offsetsSuffix, timesSuffix} {
-				_, there := m.d.ReadFile(segmentName(folder, 0, suffix))
+			must(folder.FinishSwaps(tk, env.Disk, path, layout.LogFiles(must(env.Disk.ReadDir(tk, path)))))
+			for _, suffix := range []string{layout.LogSuffix, layout.OffsetsSuffix, layout.TimesSuffix} {
+				_, there := m.d.ReadFile(layout.SegmentName(path, 0, suffix))
 				ensure(there, "seed %d: no %s file", seed, suffix)
 			}
 			got := must(loadReplica(tk, env, 1).ReadInto(tk, 15, 1, ToLogEnd, true, nil))
-			ensure(baseOffsetOf(got) == 15, "seed %d: read offset %d", seed, baseOffsetOf(got))
+			ensure(segment.BaseOffsetOf(got) == 15, "seed %d: read offset %d", seed, segment.BaseOffsetOf(got))
 		})
 	}
 }
@@ -279,7 +282,7 @@ func TestSalvageLosesOnlyDamagedBatches(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		l := newReplica(tk, env, 1)
 		check(l.Dir().CloseClean(tk, 1))
-		path, size := segmentName(l.Path(), 0, logSuffix), int64(len(numberedBatch(0)))
+		path, size := layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(len(numberedBatch(0)))
 		for _, at := range []int64{3*size + 70, 8*size + 7, 19*size + 10} { // a value, an offset, the last length
 			m.d.FlipBits(path, at, 2)
 		}
@@ -308,7 +311,7 @@ func TestSalvageKeepsIntactBatchesBetweenDamage(t *testing.T) {
 		m.boot(func(tk *task.T, env Env) {
 			l := newReplica(tk, env, 1)
 			check(l.Dir().CloseClean(tk, 1))
-			path := segmentName(l.Path(), 0, logSuffix)
+			path := layout.SegmentName(l.Path(), 0, layout.LogSuffix)
 			good, _ := m.d.ReadFile(path)
 			good, bad := slices.Clone(good), slices.Clone(good)
 			for _, h := range harms {
@@ -341,7 +344,7 @@ func TestSalvageTakesNoValueForABatch(t *testing.T) {
 		at := l.Size()
 		must(l.Append(tk, 3, slices.Concat(outer, numberedBatch(2)), Client))
 		check(l.Dir().CloseClean(tk, 1))
-		m.d.FlipBits(segmentName(l.Path(), 0, logSuffix), at+9, 1)
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), at+9, 1)
 		expect("given up", must(Salvage(tk, env, l.Path(), false))[0].Damage, Damage{20, 23})
 	})
 }

@@ -10,6 +10,9 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/internal/space"
 )
 
 // sealRecords seals one segment of 10 kB records with the keys [from, to), after an older value of the first.
@@ -99,7 +102,7 @@ func TestEveryLackOfRoomIsFull(t *testing.T) {
 			var stored int
 			m.boot(func(tk *task.T, env Env) {
 				d := openWithReserve(tk, env)
-				for i := range int32(2 * ballastInodes) {
+				for i := range int32(2 * space.BallastInodes) {
 					l := must(d.Create(tk, "a", [16]byte{1}, i, cfg("", [16]byte{})))
 					must(l.Append(tk, 0, batchOf(1, 10_000, 0, nil), Client))
 				}
@@ -110,7 +113,7 @@ func TestEveryLackOfRoomIsFull(t *testing.T) {
 				expectErr("create", err, ErrFull)
 				check(d.CloseClean(tk, 1))
 			})
-			for i := range 2 * ballastInodes {
+			for i := range 2 * space.BallastInodes {
 				m.boot(func(tk *task.T, env Env) {
 					d := openWithReserve(tk, env)
 					logs := must(d.Load(tk, cfg, nil))
@@ -162,17 +165,17 @@ func TestCheckpointSurvivesALackOfSpaceInAnyCall(t *testing.T) {
 }
 
 func TestReleasingBallastSurvivesALackOfSpace(t *testing.T) {
-	for failures := 1; failures < 2*releaseAttempts; failures++ {
+	for failures := 1; failures < 2*space.ReleaseAttempts; failures++ {
 		onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, _ *Log) {
 			m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteFull})
 			var last *simdisk.Injection
 			for range failures {
-				last = m.d.Arm(&simdisk.Injection{Fault: simdisk.NameFull, Match: func(path string) bool { return strings.HasSuffix(path, ballastFile) }})
+				last = m.d.Arm(&simdisk.Injection{Fault: simdisk.NameFull, Match: func(path string) bool { return strings.HasSuffix(path, space.BallastFile) }})
 			}
 			check(d.CheckpointHighWatermarks(tk))
 			ensure(last.Fired && d.Err() == nil, "%d failures: fired %v, directory: %v", failures, last.Fired, d.Err())
-			_, kept := m.d.Size(d.path + "/" + ballastFile)
-			expect("the rest of the ballast is kept", kept, failures < releaseAttempts)
+			_, kept := m.d.Size(d.path + "/" + space.BallastFile)
+			expect("the rest of the ballast is kept", kept, failures < space.ReleaseAttempts)
 		})
 	}
 }
@@ -183,9 +186,11 @@ func TestReleasingTheLastInodeSurvivesALackOfSpace(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		d := openWithReserve(tk, env)
 		must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
-		d.releaseInodes(tk, ballastInodes-1)
-		in := m.d.Arm(&simdisk.Injection{Fault: simdisk.NameFull, Match: func(path string) bool { return path == d.inodeBallast(0) }})
-		ensure(d.releaseInodes(tk, 1) && in.Fired, "the last inode was kept, or the fault did not fire")
+		last := d.path + "/" + space.BallastFile + "-00"
+		in := m.d.Arm(&simdisk.Injection{Fault: simdisk.NameFull, Match: func(path string) bool { return path == last }})
+		check(d.ReleaseBallast(tk))
+		_, kept := m.d.Size(last)
+		ensure(!kept && in.Fired, "the last inode was kept, or the fault did not fire")
 	})
 }
 
@@ -194,7 +199,7 @@ func TestRetentionDeletesWithoutFreeInodes(t *testing.T) {
 	m.d.SetInodes(10_000)
 	m.boot(func(tk *task.T, env Env) {
 		d := openWithReserve(tk, env)
-		for i := range int32(ballastInodes) {
+		for i := range int32(space.BallastInodes) {
 			l := must(d.Create(tk, "a", [16]byte{1}, i, Config{Delete: true, RetentionMs: 1, RetentionBytes: -1}))
 			must(l.Append(tk, 0, batchOf(1, 100, 1, nil), Client))
 			l.SetHighWatermark(1)
@@ -223,7 +228,7 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 		"quota of inodes": func(d *simdisk.Disk) { d.SetQuota(0, d.UsedInodes()+5) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			const logs = 2 * ballastInodes
+			const logs = 2 * space.BallastInodes
 			m := newMachine(t, 1)
 			m.boot(func(tk *task.T, env Env) { // as a release without summaries and without a ballast of inodes
 				d := must(OpenDir(tk, env, lossDir, DirConfig{BallastBytes: 8 << 10}))
@@ -236,7 +241,7 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 				}
 				check(d.CloseClean(tk, 1))
 			})
-			summaries := func(i int) string { return fmt.Sprintf("%s/a-%d/%s", lossDir, i, summariesFile) }
+			summaries := func(i int) string { return fmt.Sprintf("%s/a-%d/%s", lossDir, i, layout.SummariesFile) }
 			for i := range logs {
 				m.d.RemoveFile(summaries(i))
 			}
@@ -258,7 +263,7 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 			m.d.SetQuota(0, 0)
 			start()
 			size, _ := m.d.Size(summaries(logs - 1))
-			expect("summaries once there is room", size, int64(3*summarySize))
+			expect("summaries once there is room", size, int64(3*segment.SummarySize))
 		})
 	}
 }
@@ -266,14 +271,14 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 func TestSummariesThatDoNotFitAreWrittenLater(t *testing.T) {
 	for _, fault := range []simdisk.Fault{simdisk.WriteFull, simdisk.SyncFull} {
 		onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {
-			in := m.d.Arm(&simdisk.Injection{Fault: fault, Match: func(path string) bool { return strings.HasSuffix(path, summariesFile) }})
+			in := m.d.Arm(&simdisk.Injection{Fault: fault, Match: func(path string) bool { return strings.HasSuffix(path, layout.SummariesFile) }})
 			for i := range 2 {
 				tk.Sleep(tk.Now().Add(time.Second))
 				sealRecords(tk, l, i, i+1)
 				check(l.syncUntil(tk, func() bool { return len(l.unsealed) == 0 }))
 			}
-			stored, _ := m.d.ReadDurable(l.Path() + "/" + summariesFile)
-			ensure(in.Fired && d.Err() == nil && len(parseSummaries(stored)) == 2, "%v: fired %v, %d bytes, directory: %v", fault, in.Fired, len(stored), d.Err())
+			stored, _ := m.d.ReadDurable(l.Path() + "/" + layout.SummariesFile)
+			ensure(in.Fired && d.Err() == nil && len(segment.ParseSummaries(stored)) == 2, "%v: fired %v, %d bytes, directory: %v", fault, in.Fired, len(stored), d.Err())
 		})
 	}
 }

@@ -5,6 +5,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
 
@@ -17,8 +19,8 @@ func ScanLog(t *task.T, d disk.Disk, path string, from int64, visit func(h *reco
 		return err
 	}
 	var files []disk.Info
-	for _, in := range logFiles(list) {
-		if base, ok := offsetName(in.Name, logSuffix); ok {
+	for _, in := range layout.LogFiles(list) {
+		if base, ok := layout.OffsetName(in.Name, layout.LogSuffix); ok {
 			if base <= from {
 				files = files[:0]
 			}
@@ -30,9 +32,9 @@ func ScanLog(t *task.T, d disk.Disk, path string, from int64, visit func(h *reco
 		if err != nil {
 			return err
 		}
-		more, err := scanFile(t, &scanner{file: f, limit: in.Size, chunk: replayChunk}, from, visit)
+		more, err := segment.ScanFile(t, f, in.Size, from, visit)
 		_ = f.Close(t) // nothing was written
-		if errors.Is(err, errBadBatch) {
+		if errors.Is(err, segment.ErrBadBatch) {
 			return nil
 		}
 		if err != nil || !more {
@@ -40,23 +42,4 @@ func ScanLog(t *task.T, d disk.Disk, path string, from int64, visit func(h *reco
 		}
 	}
 	return nil
-}
-
-func scanFile(t *task.T, sc *scanner, from int64, visit func(*record.Header, []byte) bool) (more bool, err error) {
-	for {
-		b, ok, err := sc.next(t)
-		if err != nil || !ok {
-			return true, err
-		}
-		if b.LastOffset() < from {
-			continue
-		}
-		if err := sc.check(t, &b); err != nil {
-			return false, err
-		}
-		whole, err := sc.bytes(t, &b)
-		if err != nil || !visit(&b.Header, whole) {
-			return false, err
-		}
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/record"
 )
 
@@ -39,12 +40,12 @@ func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 			if len(*l.segs.Load()) != 2 {
 				panic("no roll")
 			}
-			if points := must(d.readOffsets(tk, checkpoint.RecoveryPointFile)); points["a-0"] >= l.active().base {
-				panic(fmt.Sprintf("recovery point %d, and the segment before %d is not synced", points["a-0"], l.active().base))
+			if points := must(d.readOffsets(tk, checkpoint.RecoveryPointFile)); points["a-0"] >= l.active().Base {
+				panic(fmt.Sprintf("recovery point %d, and the segment before %d is not synced", points["a-0"], l.active().Base))
 			}
 		})
 		m.d.PowerLoss()
-		if size, _ := m.d.Size(segmentName("/data/logs/a-0", 0, offsetsSuffix)); size == int64(cfg.SegmentIndexBytes) {
+		if size, _ := m.d.Size(layout.SegmentName("/data/logs/a-0", 0, layout.OffsetsSuffix)); size == int64(cfg.SegmentIndexBytes) {
 			damaged++
 		}
 		m.boot(func(tk *task.T, env Env) {
@@ -55,8 +56,8 @@ func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 			d = openDir(tk, env, "/data/logs")
 			l = must(d.Load(tk, cfgOf, nil))[0]
 			for _, s := range *l.segs.Load() {
-				if _, _, err := s.readTables(tk); err != nil && s != l.active() {
-					t.Errorf("seed %d: %v", seed, err)
+				if rebuilt, err := s.Load(tk, DefaultIndexIntervalBytes); err != nil || rebuilt {
+					t.Errorf("seed %d: the indexes of segment %d were damaged: %v", seed, s.Base, err)
 				}
 			}
 			check(d.Close(tk))
@@ -82,7 +83,7 @@ func TestAnEmptySegmentIsReplacedBehindAnUnsyncedOne(t *testing.T) {
 		l.wakeSyncWaiters()
 		check(l.Flush(tk))
 		l.SetHighWatermark(l.LogEndOffset())
-		m.expectDurable(segmentName(l.path, l.active().base, snapshotSuffix))
+		m.expectDurable(layout.SegmentName(l.folder.HeldPath(), l.active().Base, layout.SnapshotSuffix))
 	})
 	m.d.PowerLoss()
 	m.boot(func(tk *task.T, env Env) {
@@ -137,7 +138,7 @@ func TestACopysLastRecoveryPointIsOfALogThatGoesOn(t *testing.T) {
 		check(moveTo(tk, l, to, copied))
 		copied.mu.Lock()
 		defer copied.mu.Unlock()
-		if p := copied.recoveryPoint(); p >= l.active().base+1 {
+		if p := copied.recoveryPoint(); p >= l.active().Base+1 {
 			panic(fmt.Sprintf("recovery point %d of a log that may begin a segment there", p))
 		}
 	})
@@ -211,9 +212,9 @@ func TestALogThatBeginsAnewHasNoEpochs(t *testing.T) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
 		must(l.Append(tk, 5, plainBatch(), Client))
-		check(l.lowerRecoveryPoint(tk, 200, 0))
-		check(l.discard(tk, l.active(), true))
-		must(l.newActive(tk, 200))
+		check(l.writer.lowerRecoveryPoint(tk, 200, 0))
+		check(l.folder.Discard(tk, l.active(), true))
+		must(l.folder.NewActive(tk, 200))
 	})
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")

@@ -10,17 +10,18 @@ import (
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/producer"
 )
 
 // verifySnapshots compares every producer snapshot that the log has with its batches, of which
 // m has those from the log start on.
 func (m *model) verifySnapshots(t *task.T, l *Log) {
-	for _, o := range must(l.snapshots(t)) {
+	for _, o := range must(l.folder.Snapshots(t)) {
 		if o > m.end {
 			panic(fmt.Sprintf("%s: snapshot %d above the end %d", l.Name(), o, m.end))
 		}
-		for _, e := range must(l.readSnapshot(t, o)) {
+		for _, e := range must(l.folder.ReadSnapshot(t, o)) {
 			for _, b := range slices.Backward(m.batches) {
 				if b.ProducerID != e.ProducerID || b.IsControl() || b.BaseOffset >= o {
 					continue
@@ -70,7 +71,7 @@ func (m *machine) expectDurable(path string) {
 // and what is left is made durable, for nobody looks at it again once the recovery point passed.
 func TestRecoverySettlesSnapshots(t *testing.T) {
 	m := newMachine(t, 3)
-	name := func(o int64) string { return segmentName("/data/logs/a-0", o, snapshotSuffix) }
+	name := func(o int64) string { return layout.SegmentName("/data/logs/a-0", o, layout.SnapshotSuffix) }
 	m.boot(func(tk *task.T, env Env) {
 		snapshotted(tk, openDir(tk, env, "/data/logs"))
 		overwrite(tk, env.Disk, name(2), make([]byte, 56))
@@ -79,7 +80,7 @@ func TestRecoverySettlesSnapshots(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
-		if got := must(l.snapshots(tk)); l.Err() != nil || !slices.Equal(got, []int64{6}) {
+		if got := must(l.folder.Snapshots(tk)); l.Err() != nil || !slices.Equal(got, []int64{6}) {
 			panic(fmt.Sprint("after the recovery: ", l.Err(), got))
 		}
 		m.expectDurable(name(6))
@@ -103,15 +104,15 @@ func TestACutLeavesNoSnapshotAbove(t *testing.T) {
 		l.mu.Unlock()
 		l.wakeSyncWaiters()
 		check(l.Flush(tk))
-		check(env.Disk.SyncDir(tk, l.path))
+		check(env.Disk.SyncDir(tk, l.folder.HeldPath()))
 		for _, o := range []int64{2, 4, 6} {
-			m.expectDurable(segmentName(l.path, o, snapshotSuffix))
+			m.expectDurable(layout.SegmentName(l.folder.HeldPath(), o, layout.SnapshotSuffix))
 		}
 		check(l.TruncateTo(tk, 5))
-		if got := must(l.snapshots(tk)); !slices.Equal(got, []int64{2, 4}) {
+		if got := must(l.folder.Snapshots(tk)); !slices.Equal(got, []int64{2, 4}) {
 			panic(fmt.Sprint("after the cut: ", got))
 		}
-		if _, there := m.d.ReadDurable(segmentName(l.path, 6, snapshotSuffix)); there {
+		if _, there := m.d.ReadDurable(layout.SegmentName(l.folder.HeldPath(), 6, layout.SnapshotSuffix)); there {
 			panic("a snapshot above the cut outlives a power loss")
 		}
 		check(d.Close(tk))
@@ -131,7 +132,7 @@ func TestTrimKeepsADurableSnapshot(t *testing.T) {
 		l.mu.Unlock()
 		l.wakeSyncWaiters()
 		check(l.Flush(tk))
-		m.expectDurable(segmentName(l.path, 6, snapshotSuffix))
+		m.expectDurable(layout.SegmentName(l.folder.HeldPath(), 6, layout.SnapshotSuffix))
 		check(d.Close(tk))
 	})
 }
@@ -145,7 +146,7 @@ func TestSyncDuringARollLeavesTheSnapshotToTheNext(t *testing.T) {
 			d := openDir(tk, env, "/data/logs")
 			l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
 			must(l.Append(tk, 0, batchOf(1, 10, 1_700_000_000_000, idempotent(5, 0, 0)), Client))
-			m.d.Arm(&simdisk.Injection{Fault: simdisk.Slow, Match: func(p string) bool { return strings.HasSuffix(p, snapshotSuffix) }})
+			m.d.Arm(&simdisk.Injection{Fault: simdisk.Slow, Match: func(p string) bool { return strings.HasSuffix(p, layout.SnapshotSuffix) }})
 			g := task.NewGroup(env.RT, "flush")
 			g.Go("flush", func(t *task.T) {
 				for len(*l.segs.Load()) == 1 {
@@ -158,7 +159,7 @@ func TestSyncDuringARollLeavesTheSnapshotToTheNext(t *testing.T) {
 			check(l.Roll(tk))
 			g.Wait(tk)
 			check(l.syncUntil(tk, func() bool { return len(l.unsealed) == 0 }))
-			m.expectDurable(segmentName(l.path, 1, snapshotSuffix))
+			m.expectDurable(layout.SegmentName(l.folder.HeldPath(), 1, layout.SnapshotSuffix))
 			check(d.Close(tk))
 		})
 	}
@@ -184,16 +185,16 @@ func TestWhatIsDurableIsNotWrittenInPlace(t *testing.T) {
 	})
 	in := m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(p string) bool {
 		base, _, ok := strings.Cut(strings.TrimPrefix(p, "/data/logs/a-0/"), ".")
-		return ok && len(base) == 20 && (base < "00000000000000000008" || strings.HasSuffix(p, "8"+snapshotSuffix))
+		return ok && len(base) == 20 && (base < "00000000000000000008" || strings.HasSuffix(p, "8"+layout.SnapshotSuffix))
 	}})
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
-		if got := must(l.snapshots(tk)); l.Err() != nil || !slices.Equal(got, []int64{2, 4, 6, 8}) {
+		if got := must(l.folder.Snapshots(tk)); l.Err() != nil || !slices.Equal(got, []int64{2, 4, 6, 8}) {
 			panic(fmt.Sprint("after the recovery: ", l.Err(), got))
 		}
 		check(d.CloseClean(tk, 1))
-		m.expectDurable(segmentName(l.path, 8, snapshotSuffix))
+		m.expectDurable(layout.SegmentName(l.folder.HeldPath(), 8, layout.SnapshotSuffix))
 	})
 	if in.Fired {
 		t.Error("a durable file was written to")

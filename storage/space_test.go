@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/layout"
 	"seedlog/storage/producer"
 )
 
@@ -80,7 +81,7 @@ func TestDiskFilledByAnotherProcess(t *testing.T) {
 		m.d.SetCapacity(m.d.Used() + 1024)
 		_, err := l.Append(tk, 0, batchOf(1, 5000, 0, idempotent(7, 0, 1)), Client)
 		ensure(errors.Is(err, ErrFull), "append: %v", err)
-		ensure(fileSize(tk, env.Disk, segmentName(l.Path(), 0, logSuffix)) == l.Size(), "a part of the refused batch is left")
+		ensure(fileSize(tk, env.Disk, layout.SegmentName(l.Path(), 0, layout.LogSuffix)) == l.Size(), "a part of the refused batch is left")
 	})
 	for range 10 {
 		m.d.SetCapacity(m.d.Used()) // it takes whatever was released

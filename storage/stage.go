@@ -2,6 +2,7 @@ package storage
 
 import (
 	"seedlog/clock/task"
+	"seedlog/storage/internal/segment"
 )
 
 // Where nothing is acknowledged or read before it is synced (flush.messages=1), a small batch
@@ -24,7 +25,7 @@ const (
 // stage holds the staged batches of one log. Under its Gate.
 type stage struct {
 	batches []byte
-	fill    fill // of the active segment's indexes, once the batches are written
+	fill    segment.Fill // of the active segment's indexes, once the batches are written
 }
 
 // Stage is Append of a client's batches for a caller who sees to it that SyncTo follows wherever
@@ -41,67 +42,71 @@ func (l *Log) NextOffset() int64 {
 	return l.nextOffset()
 }
 
-// nextOffset is NextOffset under mu.
-func (l *Log) nextOffset() int64 { return max(l.leo.offset, l.stagedEnd) }
-
-// tryStage stages one stamped batch, unless it has to be written at once. Under the Gate.
-func (l *Log) tryStage(t *task.T, one []byte, cfg *Config) (staged bool, err error) {
-	b, _, err := cutBatch(one)
-	if err != nil || !l.mayStage(&b, t.UnixMilli(), cfg) {
+// tryStage stages one stamped batch, unless it has to be written at once.
+func (w *writer) tryStage(t *task.T, one []byte, cfg *Config) (staged bool, err error) {
+	b, _, err := segment.CutBatch(one)
+	if err != nil || !w.mayStage(&b, t.UnixMilli(), cfg) {
 		return false, err
 	}
-	if l.staged == nil {
-		if l.staged = l.Dir().takeStage(); l.staged == nil {
+	if w.staged == nil {
+		if w.staged = w.Dir().takeStage(); w.staged == nil {
 			return false, nil
 		}
-		l.staged.fill = l.active().fill()
+		w.staged.fill = w.active().Fill()
 	}
-	l.staged.batches = append(l.staged.batches, one...)
-	l.staged.fill.note(b.size, b.MaxTimestamp, cfg.IndexIntervalBytes)
-	l.mu.Lock()
-	l.stagedEnd = b.NextOffset()
-	l.mu.Unlock()
-	return true, l.applyProducer(t, l.active(), &b.Header, one)
+	w.staged.batches = append(w.staged.batches, one...)
+	w.staged.fill.Note(b.Bytes, b.MaxTimestamp, cfg.IndexIntervalBytes)
+	w.mu.Lock()
+	w.stagedEnd = b.NextOffset()
+	w.mu.Unlock()
+	return true, w.applyProducer(t, w.active(), &b.Header, one)
 }
 
 // mayStage reports that a batch is small and would change no file but the active .log and its
-// indexes: it begins neither a segment nor an epoch, and ends no transaction. Under the Gate.
-func (l *Log) mayStage(b *batch, nowMs int64, cfg *Config) bool {
-	batchMax := task.Knob[int64](l.env.RT, "stage-batch-bytes", 64, stageBatchMax)
-	heldMax := task.Knob[int64](l.env.RT, "stage-bytes", 256, stageBytes)
-	s := l.active()
-	written, held, fill := s.size.Load(), b.size, s.fill()
-	if l.staged != nil {
-		held, fill = held+int64(len(l.staged.batches)), l.staged.fill
+// indexes: it begins neither a segment nor an epoch, and ends no transaction.
+func (w *writer) mayStage(b *segment.Batch, nowMs int64, cfg *Config) bool {
+	batchMax := task.Knob[int64](w.env.RT, "stage-batch-bytes", 64, stageBatchMax)
+	heldMax := task.Knob[int64](w.env.RT, "stage-bytes", 256, stageBytes)
+	s := w.active()
+	written, held, fill := s.Size(), b.Bytes, s.Fill()
+	if w.staged != nil {
+		held, fill = held+int64(len(w.staged.batches)), w.staged.fill
 	}
-	small := b.size <= batchMax && held <= heldMax
-	sameSegment := written > 0 && s.fits(b.LastOffset()) && !l.outgrown(s, written+held, &fill, b.MaxTimestamp, nowMs, cfg)
-	return small && sameSegment && b.LeaderEpoch == l.LatestEpoch() && !b.IsControl()
+	small := b.Bytes <= batchMax && held <= heldMax
+	sameSegment := written > 0 && s.Fits(b.LastOffset()) && !w.outgrown(s, written+held, &fill, b.MaxTimestamp, nowMs, cfg)
+	return small && sameSegment && b.LeaderEpoch == w.LatestEpoch() && !b.IsControl()
 }
 
-// writeStaged writes what is staged, or drops it if the log does not serve. Under the Gate.
-func (l *Log) writeStaged(t *task.T) error {
-	if l.staged == nil {
+// writeStaged writes what is staged, or drops it if the log does not serve.
+func (w *writer) writeStaged(t *task.T) error {
+	if w.staged == nil {
 		return nil
 	}
-	err := l.Err()
+	err := w.Err()
 	if err == nil {
-		cfg := l.Config()
-		err = l.write(t, l.staged.batches, &cfg)
+		cfg := w.Config()
+		err = w.write(t, w.staged.batches, &cfg)
 	}
-	l.Dir().giveStage(l.staged)
-	l.staged = nil
-	l.mu.Lock()
-	l.stagedEnd = 0
-	l.mu.Unlock()
+	w.Dir().giveStage(w.staged)
+	w.staged = nil
+	w.mu.Lock()
+	w.stagedEnd = 0
+	w.mu.Unlock()
 	return err
 }
 
 // enter takes the Gate for anything but a leader's append. Nothing is staged then: it is in the
 // file, or Err tells why not.
-func (l *Log) enter(t *task.T) {
+func (l *Log) enter(t *task.T) *writer {
+	w := l.enterStaged(t)
+	_ = w.writeStaged(t)
+	return w
+}
+
+// enterStaged takes the Gate and leaves what is staged in memory.
+func (l *Log) enterStaged(t *task.T) *writer {
 	l.gate.Enter(t)
-	_ = l.writeStaged(t)
+	return &l.writer
 }
 
 // takeStage lends an empty stage, or nil if all are in use.

@@ -13,6 +13,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/layout"
 )
 
 // begun makes a log with flush.messages=1 and one record: the first of a segment is never staged.
@@ -96,7 +97,7 @@ func lifeOfALog(tb testTB, seed uint64, steps int, stage bool) (told []string) {
 		}
 		check(d.CloseClean(t, 1))
 		for _, in := range must(env.Disk.ReadDir(t, l.Path())) {
-			if !strings.HasSuffix(in.Name, deletedSuffix) {
+			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) {
 				b := make([]byte, in.Size)
 				must(must(env.Disk.Open(t, l.Path()+"/"+in.Name, disk.Read)).ReadAt(t, b, 0))
 				tell(in.Name, b)

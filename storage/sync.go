@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/internal/segment"
 )
 
 // SyncTo waits until everything below offset is durable. Of all who wait, the first syncs,
@@ -82,19 +83,19 @@ func (l *Log) syncOnce(t *task.T) error {
 	l.namesDirty = false
 	sealed := slices.Clone(l.unsealed)
 	segs := *l.segs.Load()
-	path := l.path
+	path := l.folder.HeldPath()
 	l.mu.Unlock()
 
-	summaries := l.summarizeSealed(segs, sealed, to) // first, so that they describe nothing unsynced
-	err := l.syncFiles(t, segs, sealed, from, path)
+	summaries := l.folder.SummarizeSealed(segs, sealed, to) // first, so that they describe nothing unsynced
+	err := l.folder.SyncFiles(t, segs, sealed, from, path)
 	if err == nil && names {
 		err = l.env.Disk.SyncDir(t, path)
 	}
 	if err == nil {
-		err = l.storeSummaries(t, summaries)
+		err = l.folder.StoreSummaries(t, summaries)
 	}
 	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] { // a clean stop
-		err = l.pruneSummaries(t)
+		err = l.folder.PruneSummaries(t)
 	}
 	l.mu.Lock()
 	removed := generation != l.truncations || l.closed
@@ -119,7 +120,7 @@ func (l *Log) syncOnce(t *task.T) error {
 		return nil
 	}
 	l.synced = to
-	l.unsealed = slices.DeleteFunc(l.unsealed, func(s *segment) bool { return slices.Contains(sealed, s) })
+	l.unsealed = slices.DeleteFunc(l.unsealed, func(s *segment.Segment) bool { return slices.Contains(sealed, s) })
 	l.lastFlushMs = nowMs
 	fn := l.onSynced
 	l.mu.Unlock()
@@ -131,64 +132,6 @@ func (l *Log) syncOnce(t *task.T) error {
 		fn(to)
 	}
 	return nil
-}
-
-// syncFiles syncs the logs of the segments that reach above from, and all files of those
-// that were sealed.
-func (l *Log) syncFiles(t *task.T, segs, sealed []*segment, from int64, path string) error {
-	for i, s := range segs {
-		last := i == len(segs)-1
-		if !last && segs[i+1].base <= from && !slices.Contains(sealed, s) {
-			continue
-		}
-		if err := l.syncHandle(t, &s.log); err != nil {
-			return err
-		}
-	}
-	for _, s := range sealed {
-		for _, h := range []*fileHandle{&s.offsetsFile, &s.timesFile} {
-			if err := l.syncHandle(t, h); err != nil {
-				return err
-			}
-		}
-		s.mu.Lock()
-		txns := len(s.txns.list) > 0
-		s.mu.Unlock()
-		if txns {
-			if err := l.syncHandle(t, &s.txns.h); err != nil {
-				return err
-			}
-		}
-	}
-	if len(sealed) == 0 {
-		return nil
-	}
-	// The snapshot that a segment ends with bears the name of the next one.
-	for i, s := range segs[:len(segs)-1] {
-		if slices.Contains(sealed, s) {
-			if err := syncPath(t, l.env.Disk, segmentName(path, segs[i+1].base, snapshotSuffix)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (l *Log) syncHandle(t *task.T, h *fileHandle) error {
-	return l.Dir().files.with(t, h, func(f disk.File) error { return f.Sync(t) })
-}
-
-// syncPath makes a file durable that is not open.
-func syncPath(t *task.T, d disk.Disk, path string) error {
-	f, err := d.Open(t, path, disk.Write)
-	if err != nil {
-		return err
-	}
-	err = f.Sync(t)
-	if cerr := f.Close(t); err == nil {
-		err = cerr
-	}
-	return err
 }
 
 // flushIfDue does what flush.messages above 1 asks for after an append; for 1 the caller

@@ -26,9 +26,9 @@ func (l *Log) AppendTxn(t *task.T, leaderEpoch int32, batch []byte, origin Origi
 	if err != nil {
 		return info, err
 	}
-	l.gate.Enter(t)
-	if err = l.admitTxn(leaderEpoch, &h, check); err == nil {
-		info, err = l.appendLeader(t, leaderEpoch, batch, origin, origin == Client)
+	w := l.enterStaged(t)
+	if err = w.admitTxn(leaderEpoch, &h, check); err == nil {
+		info, err = w.appendLeader(t, leaderEpoch, batch, origin, origin == Client)
 	}
 	l.gate.Leave(t)
 	if err == nil && !info.Duplicate {
@@ -37,12 +37,11 @@ func (l *Log) AppendTxn(t *task.T, leaderEpoch int32, batch []byte, origin Origi
 	return info, err
 }
 
-// admitTxn runs under the Gate.
-func (l *Log) admitTxn(leaderEpoch int32, h *record.Header, check producer.TxnCheck) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if leaderEpoch < max(l.epochs.Latest(), l.fence) {
+func (w *writer) admitTxn(leaderEpoch int32, h *record.Header, check producer.TxnCheck) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if leaderEpoch < max(w.epochs.Latest(), w.fence) {
 		return nil // appendLeader refuses it, with an error that clients retry
 	}
-	return l.producers.AdmitTxn(h, check)
+	return w.producers.AdmitTxn(h, check)
 }

@@ -8,6 +8,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -130,7 +131,7 @@ func controlType(b []byte) record.ControlType {
 // verifyTime compares look-ups by time with a walk.
 func (m *model) verifyTime(t *task.T, l *Log) {
 	ts := m.ts - int64(m.r.IntN(20000)) + 2000
-	want, wantMax := noTime(), noTime()
+	want, wantMax := TimeOffset{-1, -1, -1}, TimeOffset{-1, -1, -1}
 	for _, b := range m.live() {
 		it := record.NewRecords(b.bytes, nil, 0)
 		for it.Next() {
@@ -207,44 +208,30 @@ func must2[A, B any](a A, b B, err error) (A, B) {
 
 // verifyIndexes checks that every entry points at the batch that it names, and that the
 // offset index is what a rebuild makes.
-func verifyIndexes(t *task.T, l *Log, s *segment, i int) {
-	check(l.loadSegment(t, s))
-	shadow := must(s.rebuild(t, l.Config().IndexIntervalBytes))
-	got, want := allEntries(t, s, &s.offsets), allEntries(t, s, &shadow.offsets)
+func verifyIndexes(t *task.T, l *Log, s *segment.Segment, i int) {
+	check(l.folder.Load(t, s))
+	shadow := must(s.Rebuild(t, l.Config().IndexIntervalBytes))
+	got, times := must2(s.IndexEntries(t))
+	want, _ := shadow.IndexContents()
 	if !bytes.Equal(got, want) {
-		panic(fmt.Sprintf("segment %d: index %x, rebuilt %x", s.base, got, want))
+		panic(fmt.Sprintf("segment %d: index %x, rebuilt %x", s.Base, got, want))
 	}
-	times := allEntries(t, s, &s.times)
 	if _, err := index.CheckTime(times, index.Time{Timestamp: -1}); err != nil {
 		panic(err)
 	}
 	ends := map[int32]int64{}
 	maxTs := int64(-1)
-	check(s.walk(t, 0, s.size.Load(), 4096, func(_ *scanner, b *batch) (bool, error) {
+	check(s.Walk(t, 0, s.Size(), 4096, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
 		maxTs = max(maxTs, b.MaxTimestamp)
-		ends[int32(b.LastOffset()-s.base)] = maxTs
+		ends[int32(b.LastOffset()-s.Base)] = maxTs
 		return true, nil
 	}))
 	for k := range len(times) / index.TimeEntrySize {
 		if e := index.TimeAt(times, k); ends[e.Rel] != e.Timestamp {
-			panic(fmt.Sprintf("segment %d: time entry %+v, largest by then is %d", s.base, e, ends[e.Rel]))
+			panic(fmt.Sprintf("segment %d: time entry %+v, largest by then is %d", s.Base, e, ends[e.Rel]))
 		}
 	}
-	if s.maxTs != maxTs {
-		panic(fmt.Sprintf("segment %d: largest timestamp %d, is %d", s.base, s.maxTs, maxTs))
+	if s.MaxTimestamp() != maxTs {
+		panic(fmt.Sprintf("segment %d: largest timestamp %d, is %d", s.Base, s.MaxTimestamp(), maxTs))
 	}
-}
-
-// allEntries is the whole content of an index, from memory and from the file.
-func allEntries(t *task.T, s *segment, x *indexFile) []byte {
-	var out []byte
-	for p := 0; p*x.PerPage() < x.Len(); p++ {
-		if b, ok := x.Page(p); ok {
-			out = append(out, b...)
-			continue
-		}
-		off, n := x.Where(p)
-		out = append(out, must(x.read(t, s.files, off, n, nil))...)
-	}
-	return out
 }

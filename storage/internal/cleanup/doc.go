@@ -1,21 +1,3 @@
-// Package cleanup decides what retention and compaction remove from a log. It does no I/O:
-// package storage describes the segments, feeds it their batches and writes the result.
-//
-//	| clean            | dirty              | uncleanable                  |
-//	first segment      cleaner offset       first segment that is active,
-//	                                        reaches the last stable offset,
-//	                                        or is within min.compaction.lag.ms
-//
-// A compaction pass reads the dirty part into an [OffsetMap], then filters the clean and the
-// dirty part from the oldest batch on.
-//
-// A batch that loses all its records stays as an empty batch in three cases:
-//
-//   - It is a recent batch of a known producer. Replicas rebuild sequences from it.
-//   - It is the first of its leader epoch. Followers learn from it where the epoch starts, which
-//     later decides where a diverged replica truncates.
-//   - It is the last of its segment. Segments then have no gaps between them, so recovery can
-//     still detect a lost tail, and a .swap file shows which segments it replaces.
-//
-// Package storage leaves these batches out of what consumers read.
+// Package cleanup applies retention and compaction to a log, which it sees as a [logview.Log]. It reads the
+// segments and writes their replacements. Package policy decides what is removed.
 package cleanup

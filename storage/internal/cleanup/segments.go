@@ -1,83 +1,38 @@
 package cleanup
 
 import (
-	"math"
-	"math/bits"
+	"seedlog/clock/task"
+	"seedlog/storage/internal/cleanup/policy"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logview"
 )
 
-// Segment describes one segment of a log.
-type Segment struct {
-	Base, End int64 // it covers the offsets [Base, End)
-	Size      int64 // bytes
-	// NewestMs is its largest timestamp, or its file's modification time if it has none.
-	NewestMs int64
-}
-
-// Retention is a log's retention.ms and retention.bytes. A negative value is no limit.
-type Retention struct {
-	Ms, Bytes int64
-}
-
-// Expired reports whether a timestamp is more than retention.ms old.
-func (r Retention) Expired(timestampMs, nowMs int64) bool {
-	return r.Ms >= 0 && timestampMs < nowMs-r.Ms
-}
-
-// Deletes reports whether s, the oldest segment of a log of logBytes, is to be deleted: it is
-// committed, and it has expired or the log still has retention.bytes without it.
-func (r Retention) Deletes(s Segment, logBytes, highWatermark, nowMs int64) bool {
-	if s.End > highWatermark {
-		return false
+// describe describes segment i of the view. Only with timed does it set NewestMs, which reads
+// the segment's indexes the first time.
+func describe(t *task.T, v *logview.Snapshot, i int, timed bool) (d policy.Segment, err error) {
+	s := v.Segments[i]
+	d = policy.Segment{Base: s.Base, End: v.LogEnd, Size: s.Size()}
+	if i+1 < len(v.Segments) {
+		d.End = v.Segments[i+1].Base
 	}
-	return r.Bytes >= 0 && logBytes-s.Size >= r.Bytes || r.Expired(s.NewestMs, nowMs)
-}
-
-// Backlog is the work that compaction has in a log.
-type Backlog struct {
-	CleanBytes, DirtyBytes int64
-	// End is the first uncleanable offset, which is a segment's base. It is 0 if nothing is cleanable.
-	End int64
-}
-
-// Measure splits the sealed segments of a log into clean, dirty and uncleanable ones. It uses
-// NewestMs of dirty segments only, and only if minLagMs is positive.
-func Measure(sealed []Segment, cleanerOffset, lastStable, minLagMs, nowMs int64) (b Backlog) {
-	for _, s := range sealed {
-		switch {
-		case s.End > lastStable:
-			return b
-		case s.End <= cleanerOffset:
-			b.CleanBytes += s.Size
-		case minLagMs > 0 && s.NewestMs > nowMs-minLagMs:
-			return b
-		default:
-			b.DirtyBytes += s.Size
-		}
-		b.End = s.End
+	if !timed || d.Size == 0 {
+		return d, nil
 	}
-	return b
+	if err := v.Folder.Load(t, s); err != nil {
+		return d, err
+	}
+	if d.NewestMs = s.MaxTimestamp(); d.NewestMs >= 0 {
+		return d, nil
+	}
+	in, err := v.Folder.Disk().Stat(t, layout.SegmentName(v.Folder.Path(), s.Base, layout.LogSuffix))
+	d.NewestMs = in.ModMillis
+	return d, err
 }
 
-// DirtyPPM is the dirty ratio in parts per million, rounded up.
-func (b Backlog) DirtyPPM() int64 {
-	if b.DirtyBytes == 0 {
-		return 0
+// cleanupError returns ErrInterrupted for an error that a change of the log since the view explains.
+func cleanupError(l logview.Log, v *logview.Snapshot, err error) error {
+	if err != nil && logview.ChangedSince(l, v) {
+		return logview.ErrInterrupted
 	}
-	hi, lo := bits.Mul64(uint64(b.CleanBytes), Million)
-	clean, _ := bits.Div64(hi, lo, uint64(b.CleanBytes+b.DirtyBytes))
-	return Million - int64(clean)
-}
-
-// Merge returns how many of the segments, from the first on, are compacted into one of at most
-// maxBytes. With a positive windowMs, only segments of the same time window are merged: a segment
-// that kept gaining recent records would never expire.
-func Merge(segs []Segment, maxBytes, windowMs int64) int {
-	first, size := segs[0], segs[0].Size
-	for n, s := range segs[1:] {
-		size += s.Size
-		if size > maxBytes || s.End-1-first.Base > math.MaxInt32 || windowMs > 0 && s.NewestMs/windowMs != first.NewestMs/windowMs {
-			return n + 1
-		}
-	}
-	return len(segs)
+	return err
 }

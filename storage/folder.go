@@ -1,0 +1,52 @@
+package storage
+
+import (
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+)
+
+// folderLog is a Log as its folder sees it.
+type folderLog struct{ l *Log }
+
+func (f folderLog) Settings() folder.Settings {
+	f.l.mu.Lock()
+	defer f.l.mu.Unlock()
+	return f.l.cfg.settings()
+}
+
+func (f folderLog) Directory() folder.Directory {
+	d := f.l.Dir()
+	return folder.Directory{Files: &d.files, Space: &d.space, Trash: &d.trash}
+}
+
+func (f folderLog) Segments() []*segment.Segment { return *f.l.segs.Load() }
+func (f folderLog) EpochAt(offset int64) int32   { return f.l.EpochAt(offset) }
+func (f folderLog) IndexRebuilt(base int64)      { f.l.observe(Event{Kind: IndexRebuilt, Offset: base}) }
+func (f folderLog) SegmentDeleted(base int64)    { f.l.observe(Event{Kind: SegmentDeleted, Offset: base}) }
+
+func (f folderLog) Suspected(first bool) {
+	f.l.everSuspected.Store(1)
+	if fn := f.l.Dir().onSuspect.Load(); first && fn != nil {
+		(*fn)()
+	}
+}
+
+// Extent returns errMoved if the segment has left the log.
+func (f folderLog) Extent(s *segment.Segment) (segment.Extent, error) {
+	l, holes := f.l, s.Holes()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	segs := *l.segs.Load()
+	i := segment.Floor(segs, s.Base)
+	if i < 0 || segs[i] != s {
+		return segment.Extent{}, errMoved
+	}
+	x := segment.ExtentOf(segs, i)
+	x.Epochs, x.Holes = l.epochs, holes
+	if l.unloaded {
+		x.Point = l.synced
+	} else {
+		x.End = min(x.End, l.leo.offset)
+	}
+	return x, nil
+}

@@ -1,0 +1,342 @@
+package cleanup
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/cleanup/policy"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/read"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// Job describes one compaction pass.
+type Job struct {
+	Log  logview.Log
+	Name string           // of the log, for errors
+	View logview.Snapshot // from before the pass, while no truncation was half done
+	// KeepExpired keeps tombstones and markers after their delete horizon.
+	KeepExpired bool
+	// Throttle, if set, is told of the bytes that were read and written, and may wait.
+	Throttle func(t *task.T, bytes int64)
+
+	// Map is memory to reuse, of at most MapBytes, and filled up to MapLoadPPM. Seed draws its hash seed.
+	Map                  *policy.OffsetMap
+	MapBytes, MapLoadPPM int64
+	Seed                 func() uint64
+
+	// Producers returns the producer state at the log end.
+	Producers func() []producer.Entry
+	// Advance is given the new cleaner offset and delete horizon after a complete pass.
+	Advance func(offset, horizonMs int64)
+}
+
+// Result is what one pass did. See storage.Compacted.
+type Result struct {
+	From, To                    int64
+	MapFull                     bool
+	Keys                        int64
+	RecordsRead, RecordsRemoved int64
+	BytesRead, BytesWritten     int64
+}
+
+// compaction is one pass over one log.
+type compaction struct {
+	Job
+	folder  *folder.Folder
+	pass    *policy.Pass
+	result  Result
+	charged int64 // bytes that Throttle was told of
+	held    int64 // bytes of the replacement that is being written
+}
+
+// Compact runs one pass. Errors include logview.ErrInterrupted, also when t is stopping, space.ErrFull and
+// segment.ErrCorrupt.
+func Compact(t *task.T, job Job) (Result, error) {
+	x := compaction{Job: job, folder: job.View.Folder}
+	if err := x.check(t); err != nil {
+		return Result{}, err
+	}
+	err := cleanupError(x.Log, &x.View, x.run(t))
+	if errors.Is(err, segment.ErrBadBatch) {
+		err = fmt.Errorf("%w: %s: %w", segment.ErrCorrupt, x.Name, err)
+	}
+	return x.result, err
+}
+
+func (x *compaction) run(t *task.T) error {
+	v, nowMs := &x.View, t.UnixMilli()
+	b, err := backlog(t, v, nowMs)
+	if err != nil || b.End == 0 {
+		return err
+	}
+	// A record replaces an older one only once it is durable, and so is the marker that committed it.
+	if err := x.Log.Sync(t, v.HighWatermark); err != nil {
+		return err
+	}
+	o := policy.Options{
+		From: min(max(v.CleanerOffset, v.Segments[0].Base), b.End), To: b.End, NowMs: nowMs,
+		DeleteRetentionMs: v.Settings.DeleteRetentionMs, KeepExpired: x.KeepExpired, InflatedMaxBytes: read.InflatedMaxBytes,
+	}
+	for _, s := range v.Segments {
+		list, err := s.LoadTxns(t)
+		if err != nil {
+			return err
+		}
+		o.Aborted = append(o.Aborted, list...)
+	}
+	x.Map.Reset(o.To-o.From, x.MapBytes, x.MapLoadPPM, x.Seed())
+	x.pass = policy.NewPass(o, x.Map)
+	if err := x.index(t, o.From); err != nil {
+		return err
+	}
+	if err := x.keepProducers(t, o.To); err != nil {
+		return err
+	}
+	if err := x.rewrite(t); err != nil {
+		return err
+	}
+	r := &x.result
+	r.From, r.To, r.MapFull = o.From, x.pass.End, x.pass.End < o.To
+	r.Keys, r.RecordsRead, r.RecordsRemoved = int64(x.Map.Len()), x.pass.Read, x.pass.Removed
+	x.Advance(x.pass.End, x.pass.NextHorizonMs)
+	return nil
+}
+
+// check returns ErrInterrupted if the pass must not go on.
+func (x *compaction) check(t *task.T) error {
+	if t.Stopping() || !x.allowed() {
+		return logview.ErrInterrupted
+	}
+	return logview.Uncut(x.Log, x.View.Cuts)
+}
+
+// allowed reports whether the current settings still permit what the pass removes.
+func (x *compaction) allowed() bool {
+	now, was := x.Log.Snapshot().Settings, &x.View.Settings
+	return now.Compact && now.MinCompactionLagMs <= was.MinCompactionLagMs && now.DeleteRetentionMs <= was.DeleteRetentionMs
+}
+
+// pace applies the throttle to the bytes since the last call.
+func (x *compaction) pace(t *task.T) error {
+	total := x.result.BytesRead + x.result.BytesWritten
+	if x.Throttle != nil {
+		x.Throttle(t, total-x.charged)
+	}
+	x.charged = total
+	if x.held > 0 { // producers may need the space by now
+		if err := x.folder.AdmitTemporary(t, x.held, 0); err != nil {
+			return err
+		}
+	}
+	return x.check(t)
+}
+
+// scan calls fn for the batches of s in the positions [from, limit), until it returns false. It
+// verifies them first, since a new CRC would hide damage. end is the next segment's base.
+func (x *compaction) scan(t *task.T, s *segment.Segment, from, limit, end int64, fn func(b *segment.Batch, whole []byte) (bool, error)) error {
+	extent, err := x.folder.Extent(s)
+	if err != nil {
+		return logview.ErrInterrupted
+	}
+	extent.End = min(extent.End, end)
+	v := extent.Verifier(s.Base)
+	err = s.Walk(t, from, limit, files.ChunkBytes, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		if err := v.VerifyHeader(t, sc, b); err != nil {
+			return false, err
+		}
+		whole, err := sc.Verified(t, b)
+		if err != nil {
+			return false, err
+		}
+		if x.result.BytesRead += b.Bytes; x.result.BytesRead+x.result.BytesWritten-x.charged >= segment.ReplayChunk {
+			if err := x.pace(t); err != nil {
+				return false, err
+			}
+		}
+		return fn(b, whole)
+	})
+	if err != nil {
+		_ = x.folder.Suspect(s, s.Base, err)
+		return fmt.Errorf("segment %d: %w", s.Base, err)
+	}
+	return x.pace(t)
+}
+
+// index fills the offset map from an offset on.
+func (x *compaction) index(t *task.T, from int64) error {
+	segs := x.View.Segments
+	for i := segment.Floor(segs, from); segs[i].Base < x.pass.End; i++ {
+		s := segs[i]
+		if err := x.folder.Load(t, s); err != nil {
+			return err
+		}
+		pos, err := s.Floor(t, from, new([]byte))
+		if err != nil {
+			return err
+		}
+		err = x.scan(t, s, pos, s.Size(), segs[i+1].Base, func(_ *segment.Batch, whole []byte) (bool, error) {
+			return x.pass.Index(whole)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepProducers protects the producers' state at the log end, and also at the first uncleanable
+// offset: the batches above it may yet be truncated.
+func (x *compaction) keepProducers(t *task.T, uncleanable int64) error {
+	x.pass.KeepProducers(x.Producers())
+	for { // appends go on meanwhile, and retention may delete what is being read
+		v := x.Log.Snapshot()
+		if err := x.check(t); err != nil {
+			return err
+		}
+		state, err := x.folder.ProducersBefore(t, uncleanable, v.Segments[0].Base)
+		if err == nil {
+			err = folder.ReplayProducers(t, v.Segments, state, state.End(), uncleanable, nil)
+		}
+		if x.Log.Snapshot().Generation != v.Generation {
+			continue
+		}
+		if err == nil {
+			x.pass.KeepProducers(state.Entries())
+		}
+		return err
+	}
+}
+
+// rewrite filters the segments in groups, oldest first. Each group is durable before the next one
+// begins, so no crash leaves a value without its tombstone, or a transaction without its marker.
+func (x *compaction) rewrite(t *task.T) error {
+	v := &x.View
+	windowMs := int64(0)
+	if ms := retentionOf(v).Ms; ms >= 0 {
+		windowMs = max(min(ms, v.Settings.SegmentMs), 1)
+	}
+	v.Settings.SegmentBytes = x.folder.Space().LimitSegment(v.Settings.SegmentBytes)
+	// A merged segment must not need more index entries than its files can hold.
+	entries := index.MaxEntries(v.Settings.SegmentIndexBytes, index.TimeEntrySize)
+	maxBytes := min(int64(v.Settings.SegmentBytes), int64(entries-1)*int64(max(v.Settings.IndexIntervalBytes, record.HeaderSize)))
+	var described []policy.Segment
+	for i := 0; v.Segments[i].Base < x.pass.End; i++ {
+		d, err := describe(t, v, i, windowMs > 0)
+		if err != nil {
+			return err
+		}
+		described = append(described, d)
+	}
+	for i, n := 0, 1; i < len(described); i += n {
+		now := x.Log.Snapshot()
+		if v.Generation, n = now.Generation, 1; described[i].Base < now.Segments[0].Base {
+			continue // retention deleted it
+		}
+		// Where the merged segment might not fit on the disk, a smaller one may.
+		for limit := maxBytes; ; limit /= 2 {
+			n = policy.Merge(described[i:], limit, windowMs)
+			if size := totalSize(described[i : i+n]); n == 1 || x.folder.AdmitTemporary(t, 0, size) == nil {
+				break
+			}
+		}
+		if err := x.rewriteGroup(t, v.Segments[i:i+n], described[i:i+n]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func totalSize(segs []policy.Segment) (bytes int64) {
+	for _, s := range segs {
+		bytes += s.Size
+	}
+	return bytes
+}
+
+// rewriteGroup replaces segments by one with what is left of them.
+func (x *compaction) rewriteGroup(t *task.T, group []*segment.Segment, described []policy.Segment) error {
+	entries, err := x.folder.ReadSnapshot(t, group[0].Base)
+	if err != nil && !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, producer.ErrSnapshot) {
+		return err
+	}
+	x.pass.AtSnapshot(entries)
+	w := groupWriter{x: x, group: group, end: described[len(described)-1].End}
+	defer w.close(t)
+	if len(group) > 1 {
+		if err := w.begin(t, 0); err != nil {
+			return err
+		}
+	}
+	left := totalSize(described)
+	for i, s := range group {
+		err := x.scan(t, s, 0, described[i].Size, described[i].End, func(b *segment.Batch, whole []byte) (bool, error) {
+			left -= b.Bytes
+			f, err := x.pass.Filter(whole, left == 0)
+			if err != nil {
+				return false, err
+			}
+			return true, w.write(t, b, whole, f)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if w.out == nil {
+		return nil
+	}
+	return w.out.Commit(t, w.aborted, x.allowed)
+}
+
+// groupWriter writes the filtered batches of a group. For a single segment it waits for the first
+// change, so a segment that loses nothing is not copied.
+type groupWriter struct {
+	x       *compaction
+	group   []*segment.Segment
+	end     int64
+	out     logview.Replacement
+	aborted []index.Txn
+}
+
+// begin starts the replacement with the first bytes of the group, which are unchanged.
+func (w *groupWriter) begin(t *task.T, unchanged int64) (err error) {
+	if w.out, err = w.x.Log.Replace(t, w.group, w.x.View.Cuts); err != nil {
+		return err
+	}
+	return w.x.scan(t, w.group[0], 0, unchanged, w.end, func(b *segment.Batch, whole []byte) (bool, error) {
+		return true, w.write(t, b, whole, policy.Filtered{})
+	})
+}
+
+func (w *groupWriter) write(t *task.T, b *segment.Batch, whole []byte, f policy.Filtered) error {
+	if f.Aborted != nil {
+		w.aborted = append(w.aborted, *f.Aborted)
+	}
+	if f.Changed {
+		if whole = f.Batch; w.out == nil {
+			if err := w.begin(t, b.Pos); err != nil {
+				return err
+			}
+		}
+	}
+	if w.out == nil || len(whole) == 0 {
+		return nil
+	}
+	w.x.result.BytesWritten += int64(len(whole))
+	err := w.out.Add(t, whole)
+	w.x.held = w.out.Written()
+	return err
+}
+
+func (w *groupWriter) close(t *task.T) {
+	if w.x.held = 0; w.out != nil {
+		w.out.Close(t)
+	}
+}

@@ -1,0 +1,66 @@
+package cleanup
+
+import (
+	"seedlog/clock/task"
+	"seedlog/storage/internal/cleanup/policy"
+	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/segment"
+)
+
+// Need says how much a log needs to be compacted. See storage.CompactionNeed.
+type Need struct {
+	Due, Expired                  bool
+	DirtyBytes, DirtyPPM, DelayMs int64
+}
+
+// CheckCompaction measures the log's need for compaction. It rolls an active segment that is older
+// than max.compaction.lag.ms.
+func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
+	v, nowMs := l.Snapshot(), t.UnixMilli()
+	if !v.Settings.Compact || l.Err() != nil {
+		return need, nil
+	}
+	delay, err := compactionDelay(t, &v, len(v.Segments)-1, nowMs)
+	if err == nil && delay > 0 && v.Folder.HasRoom(t) {
+		err = l.Roll(t)
+		v = l.Snapshot()
+	}
+	if err != nil {
+		return need, cleanupError(l, &v, err)
+	}
+	b, err := backlog(t, &v, nowMs)
+	if b.DirtyBytes > 0 {
+		for i := max(segment.Floor(v.Segments, v.CleanerOffset), 0); err == nil && v.Segments[i].Base < b.End; i++ {
+			delay, err = compactionDelay(t, &v, i, nowMs)
+			need.DelayMs = max(need.DelayMs, delay)
+		}
+	}
+	need.DirtyBytes, need.DirtyPPM = b.DirtyBytes, b.DirtyPPM()
+	need.Due = need.DirtyPPM > v.Settings.MinDirtyPPM || need.DelayMs > 0
+	need.Expired = b.End > 0 && v.HorizonMs != 0 && v.HorizonMs <= nowMs
+	return need, cleanupError(l, &v, err)
+}
+
+// compactionDelay is how many milliseconds segment i is older than max.compaction.lag.ms, or 0.
+func compactionDelay(t *task.T, v *logview.Snapshot, i int, nowMs int64) (int64, error) {
+	lag := v.Settings.MaxCompactionLagMs
+	if lag <= 0 || lag >= nowMs || v.Segments[i].Size() == 0 {
+		return 0, nil
+	}
+	ts, err := v.Segments[i].FirstTimestamp(t)
+	if ts < 0 {
+		return 0, err
+	}
+	return max(nowMs-lag-ts, 0), err
+}
+
+func backlog(t *task.T, v *logview.Snapshot, nowMs int64) (b policy.Backlog, err error) {
+	sealed := make([]policy.Segment, len(v.Segments)-1)
+	for i := range sealed {
+		timed := v.Settings.MinCompactionLagMs > 0 && v.Segments[i+1].Base > v.CleanerOffset
+		if sealed[i], err = describe(t, v, i, timed); err != nil {
+			return b, err
+		}
+	}
+	return policy.Measure(sealed, v.CleanerOffset, v.LastStable, v.Settings.MinCompactionLagMs, nowMs), nil
+}

@@ -1,0 +1,263 @@
+package policy
+
+import (
+	"math"
+
+	"seedlog/storage/index"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// Options describes one compaction pass.
+type Options struct {
+	// From and To bound the dirty offsets, [From, To). All transactions below To are decided.
+	From, To int64
+	// Aborted are the aborted transactions of the log.
+	Aborted           []index.Txn
+	NowMs             int64
+	DeleteRetentionMs int64
+	// KeepExpired keeps tombstones and markers even after their delete horizon.
+	KeepExpired bool
+	// InflatedMaxBytes bounds the uncompressed size of a batch.
+	InflatedMaxBytes int64
+}
+
+// Pass is one compaction of one log. Give the dirty batches to Index, then all batches from the
+// start of the log to Filter. Both take them in offset order, with their CRCs checked.
+type Pass struct {
+	// End is the offset below which the pass leaves the log clean.
+	End int64
+	// NextHorizonMs is the earliest delete horizon of the tombstones and markers that were kept,
+	// or 0 if there are none.
+	NextHorizonMs int64
+	// Read and Removed count the records given to Filter.
+	Read, Removed int64
+
+	producers
+	opts   Options
+	latest *OffsetMap
+	epoch  int32 // of the previous batch; no replica can diverge before epoch 0
+
+	records  record.Records
+	inflater record.Decompressor
+	builder  *record.Builder
+	group    []lookup
+	keep     []bool // by record of the current batch
+	out      []byte
+}
+
+// NewPass begins a pass with an empty offset map.
+func NewPass(o Options, m *OffsetMap) *Pass {
+	return &Pass{
+		End: o.To, producers: newProducers(o.Aborted), opts: o, latest: m,
+		builder: record.NewBuilder(record.Options{}, nil),
+	}
+}
+
+// Index adds the keys of a dirty batch to the offset map. It returns false once the map is full;
+// End is then the first offset that is not in it.
+func (p *Pass) Index(batch []byte) (more bool, err error) {
+	batch, h, err := p.parse(batch)
+	if err != nil {
+		return false, err
+	}
+	if h.IsControl() || p.abortedTxn(&h) != nil {
+		return true, nil
+	}
+	it := p.iterate(batch)
+	defer it.Close()
+	for more = true; more; {
+		more = p.nextGroup(it)
+		for _, r := range p.group {
+			if r.keyed && r.offset >= p.opts.From && !p.latest.put(r.key, r.offset) {
+				p.End = r.offset
+				return false, nil
+			}
+		}
+	}
+	return true, it.Err()
+}
+
+// nextGroup reads the next records into p.group, and reports whether more may follow.
+func (p *Pass) nextGroup(it *record.Records) bool {
+	for p.group = p.group[:0]; len(p.group) < lookupGroup && it.Next(); {
+		r := it.Record()
+		p.group = append(p.group, lookup{digestOf(r.Key), r.Offset, r.Key != nil, r.Value == nil})
+	}
+	p.latest.prefetch(p.group)
+	return len(p.group) == lookupGroup
+}
+
+// Filtered is what becomes of a batch.
+type Filtered struct {
+	// Changed is false if the batch stays as it is.
+	Changed bool
+	// Batch replaces a changed batch, and is empty if nothing does. The next call overwrites it.
+	Batch []byte
+	// Aborted is the transaction index entry that goes with the batch, or nil.
+	Aborted *index.Txn
+}
+
+// Filter decides what stays of a batch. last says that it ends the segment being written.
+func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
+	batch, h, err := p.parse(batch)
+	if err != nil {
+		return Filtered{}, err
+	}
+	boundary := last || h.LeaderEpoch > p.epoch
+	p.epoch = max(p.epoch, h.LeaderEpoch)
+	p.Read += int64(h.Count)
+	if h.IsControl() {
+		return p.filterControl(&h, batch, boundary)
+	}
+	kept, tombstones, err := p.selectRecords(&h, batch)
+	if err != nil {
+		return Filtered{}, err
+	}
+	p.Removed += int64(h.Count - kept)
+	if kept == 0 && !p.recent[h.LastOffset()] {
+		return p.drop(&h, boundary), nil
+	}
+	if h.IsTransactional() {
+		p.open[h.ProducerID] = true
+	}
+	if kept == 0 {
+		p.out = record.AppendEmptyBatch(p.out[:0], h)
+		return Filtered{Changed: h.Count > 0, Batch: p.out}, nil
+	}
+	// A tombstone's time starts when the values that it deletes are gone.
+	return p.rewrite(&h, batch, kept, tombstones && h.LastOffset() < p.End)
+}
+
+// selectRecords fills p.keep, and reports how many records stay and whether one is a tombstone.
+func (p *Pass) selectRecords(h *record.Header, batch []byte) (kept int32, tombstones bool, err error) {
+	if p.abortedTxn(h) != nil {
+		return 0, false, nil
+	}
+	p.keep = p.keep[:0]
+	expired := p.expired(h)
+	it := p.iterate(batch)
+	for more := true; more; {
+		more = p.nextGroup(it)
+		for _, r := range p.group {
+			keep := r.offset >= p.End || r.keyed && !(r.tombstone && expired) && r.offset >= p.latest.get(r.key)
+			if keep {
+				kept++
+				tombstones = tombstones || r.tombstone
+			}
+			p.keep = append(p.keep, keep)
+		}
+	}
+	return kept, tombstones, it.Err()
+}
+
+// filterControl keeps a marker while anything of its transaction is left, and then for
+// delete.retention.ms, like a tombstone.
+func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Filtered, error) {
+	if h.Count == 0 {
+		return p.drop(h, boundary), nil
+	}
+	if _, isMarker, err := producer.ReadMarker(h, batch, producer.Replication); err != nil || !isMarker || h.Count > 1 {
+		return Filtered{}, err
+	}
+	needed := p.open[h.ProducerID]
+	delete(p.open, h.ProducerID)
+	switch {
+	case needed:
+		return Filtered{Aborted: p.abortedTxn(h)}, nil
+	case p.fenced[producerEpoch{h.ProducerID, h.ProducerEpoch}]:
+		return Filtered{}, nil
+	case p.expired(h):
+		p.Removed++
+		return p.drop(h, boundary), nil
+	}
+	p.keep = append(p.keep[:0], true)
+	return p.rewrite(h, batch, 1, true)
+}
+
+func (p *Pass) expired(h *record.Header) bool {
+	horizon, ok := h.DeleteHorizonMs()
+	return ok && horizon <= p.opts.NowMs && !p.opts.KeepExpired
+}
+
+// drop removes a batch. At the boundary of a segment or an epoch it leaves an empty one without a
+// producer, which keeps no marker alive.
+func (p *Pass) drop(h *record.Header, boundary bool) Filtered {
+	if !boundary {
+		return Filtered{Changed: true}
+	}
+	p.out = record.AppendEmptyBatch(p.out[:0], record.Header{
+		BaseOffset: h.BaseOffset, LastOffsetDelta: h.LastOffsetDelta, LeaderEpoch: h.LeaderEpoch, MaxTimestamp: h.MaxTimestamp,
+		ProducerID: record.NoProducerID, ProducerEpoch: record.NoProducerEpoch, BaseSequence: record.NoSequence,
+	})
+	return Filtered{Changed: h.Count > 0 || h.HasProducerID(), Batch: p.out}
+}
+
+// rewrite builds a batch of the records that p.keep selects. With expires it gets a delete horizon
+// (KIP-534), unless it has one.
+func (p *Pass) rewrite(h *record.Header, batch []byte, kept int32, expires bool) (f Filtered, err error) {
+	horizon, had := h.DeleteHorizonMs()
+	if expires && !had {
+		horizon = p.opts.NowMs + min(p.opts.DeleteRetentionMs, math.MaxInt64-p.opts.NowMs)
+	}
+	if expires && (p.NextHorizonMs == 0 || horizon < p.NextHorizonMs) {
+		p.NextHorizonMs = horizon
+	}
+	if kept == h.Count && (had || !expires) {
+		return Filtered{}, nil
+	}
+	p.builder.Reset(record.Options{
+		BaseOffset: h.BaseOffset, LeaderEpoch: h.LeaderEpoch, Codec: h.Codec(),
+		TimestampType: h.TimestampType(), LogAppendTimeMs: h.MaxTimestamp,
+		ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, BaseSequence: h.BaseSequence,
+		Transactional: h.IsTransactional(), Control: h.IsControl(), DeleteHorizonMs: horizon,
+	})
+	it := p.iterate(batch)
+	for i := 0; it.Next(); i++ {
+		if p.keep[i] {
+			p.builder.AppendAt(*it.Record())
+		}
+	}
+	if err := it.Err(); err != nil {
+		return Filtered{}, err
+	}
+	p.builder.KeepLastOffset(h.LastOffset())
+	p.out, err = p.builder.Build(p.out[:0])
+	return Filtered{Changed: true, Batch: p.out}, err
+}
+
+func (p *Pass) iterate(batch []byte) *record.Records {
+	p.records.Reset(batch, &p.inflater, p.opts.InflatedMaxBytes)
+	return &p.records
+}
+
+// parse returns a batch with its header. A message of magic 0 or 1 is converted to a batch.
+func (p *Pass) parse(batch []byte) ([]byte, record.Header, error) {
+	_, _, magic, err := record.Peek(batch)
+	if err == nil && magic < record.MagicV2 {
+		batch, err = p.convert(batch)
+	}
+	if err != nil {
+		return nil, record.Header{}, err
+	}
+	h, err := record.ParseHeader(batch)
+	return batch, h, err
+}
+
+func (p *Pass) convert(message []byte) ([]byte, error) {
+	m, err := record.ParseMessage(message)
+	if err != nil {
+		return nil, err
+	}
+	records, err := m.Records(&p.inflater, p.opts.InflatedMaxBytes)
+	if err != nil {
+		return nil, err
+	}
+	o := record.NewOptions(records[0].Offset)
+	o.Codec, o.TimestampType, o.LogAppendTimeMs = m.Codec, m.Type, m.Timestamp
+	p.builder.Reset(o)
+	for _, r := range records {
+		p.builder.AppendAt(r)
+	}
+	return p.builder.Build(nil)
+}

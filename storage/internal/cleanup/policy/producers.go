@@ -1,0 +1,69 @@
+package policy
+
+import (
+	"cmp"
+	"slices"
+
+	"seedlog/storage/index"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// producers is what a pass knows of producers and their transactions.
+type producers struct {
+	aborted []index.Txn            // ascending by producer and marker offset
+	recent  map[int64]bool         // last offsets of the batches that hold a producer's sequences
+	fenced  map[producerEpoch]bool // current epochs that only a marker records
+	open    map[int64]bool         // producers whose current transaction needs its marker
+}
+
+type producerEpoch struct {
+	id    int64
+	epoch int16
+}
+
+func compareTxns(a, b index.Txn) int {
+	return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), cmp.Compare(a.LastOffset, b.LastOffset))
+}
+
+func newProducers(aborted []index.Txn) producers {
+	return producers{
+		aborted: slices.SortedFunc(slices.Values(aborted), compareTxns),
+		recent:  map[int64]bool{}, fenced: map[producerEpoch]bool{}, open: map[int64]bool{},
+	}
+}
+
+// abortedTxn returns the aborted transaction that a data batch or marker belongs to, or nil.
+func (p *producers) abortedTxn(h *record.Header) *index.Txn {
+	if !h.IsTransactional() {
+		return nil
+	}
+	i, _ := slices.BinarySearchFunc(p.aborted, index.Txn{ProducerID: h.ProducerID, LastOffset: h.BaseOffset}, compareTxns)
+	if i < len(p.aborted) && p.aborted[i].ProducerID == h.ProducerID && p.aborted[i].FirstOffset <= h.LastOffset() {
+		return &p.aborted[i]
+	}
+	return nil
+}
+
+// KeepProducers makes the pass keep what a replay needs to rebuild the state of these producers.
+func (p *Pass) KeepProducers(entries []producer.Entry) {
+	for i := range entries {
+		e := &entries[i]
+		for _, b := range e.Batches() {
+			p.recent[b.LastOffset] = true
+		}
+		if len(e.Batches()) == 0 {
+			p.fenced[producerEpoch{e.ProducerID, e.Epoch}] = true
+		}
+	}
+}
+
+// AtSnapshot tells the pass that a producer snapshot stays in front of the next batch. The
+// transactions that are open in it keep their markers, or a replay from it would never end them.
+func (p *Pass) AtSnapshot(entries []producer.Entry) {
+	for i := range entries {
+		if entries[i].TxnFirstOffset != producer.None {
+			p.open[entries[i].ProducerID] = true
+		}
+	}
+}

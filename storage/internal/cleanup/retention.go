@@ -1,0 +1,101 @@
+package cleanup
+
+import (
+	"seedlog/clock/task"
+	"seedlog/storage/internal/cleanup/policy"
+	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/read"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// PlanRetention plans to delete what retention no longer keeps, and segments below the log start offset.
+// It returns nil if there is nothing to delete. After a read error it also returns the move for the
+// segments before the error. remember is given the log's next Progress.Oldest.
+func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)) (*logview.Move, error) {
+	v := l.Snapshot()
+	to, err := retainedFrom(t, &v, t.UnixMilli(), remember)
+	err = cleanupError(l, &v, err)
+	if to == v.LogStart && segment.Floor(v.Segments, to) <= 0 && !v.RollsAt(to) {
+		return nil, err
+	}
+	m, refused := l.RaiseStart(t, v, to)
+	if refused != nil {
+		return nil, refused
+	}
+	return m, err
+}
+
+func retentionOf(v *logview.Snapshot) policy.Retention {
+	if !v.Settings.Delete {
+		return policy.Retention{Ms: -1, Bytes: -1}
+	}
+	return policy.Retention{Ms: v.Settings.RetentionMs, Bytes: v.Settings.RetentionBytes}
+}
+
+// retainedFrom is the first offset that retention keeps.
+func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(logview.OldestRecord)) (int64, error) {
+	limits, start, size := retentionOf(v), v.LogStart, int64(0)
+	if limits.Bytes >= 0 {
+		for _, s := range v.Segments {
+			size += s.Size()
+		}
+	}
+	for i, s := range v.Segments {
+		d, err := describe(t, v, i, limits.Ms >= 0)
+		if err != nil {
+			d.NewestMs = nowMs // retention.bytes still applies
+		}
+		if d.End <= start || limits.Deletes(d, size, v.HighWatermark, nowMs) {
+			start, size = max(start, d.End), size-d.Size
+			continue
+		}
+		if err != nil || !v.Exact() || start == v.HighWatermark {
+			return start, err
+		}
+		// If the segment's recent records lie below the log start, the next segment decides.
+		if start, err = firstUnexpired(t, v, s, start, nowMs, remember); err != nil || start < d.End {
+			return start, err
+		}
+		size -= d.Size
+	}
+	return start, nil
+}
+
+// firstUnexpired is the offset after the expired records of s that follow start. It stops at the
+// first record that has not expired, and at the high watermark.
+func firstUnexpired(t *task.T, v *logview.Snapshot, s *segment.Segment, start, nowMs int64, remember func(logview.OldestRecord)) (int64, error) {
+	cutoff := nowMs - v.Settings.RetentionMs
+	if o := v.Oldest; cutoff <= 0 || o.Start == start && o.Generation == v.Generation && o.TimestampMs >= cutoff {
+		return start, nil
+	}
+	if s.MaxTimestamp() < 0 {
+		return start, nil
+	}
+	indexed, err := s.FloorTime(t, cutoff-1)
+	if err != nil {
+		return start, err
+	}
+	to, kept := start, read.NoTime()
+	err = v.Folder.WalkVerified(t, s, max(indexed, start), new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		// Records without timestamps expire with a later record, or with their segment.
+		if b.LastOffset() < start || b.MaxTimestamp == record.NoTimestamp {
+			return true, nil
+		}
+		whole, err := sc.Bytes(t, b)
+		if err == nil && b.MaxTimestamp >= cutoff {
+			kept, err = read.SearchRecords(v.Folder, b, whole, start, cutoff)
+		}
+		if kept.Offset < 0 {
+			to = b.NextOffset()
+		} else if kept.Offset > b.BaseOffset {
+			to = kept.Offset
+		}
+		return kept.Offset < 0 && to < v.HighWatermark, err
+	})
+	if err != nil {
+		return start, err
+	}
+	remember(logview.OldestRecord{Start: to, Generation: v.Generation, TimestampMs: kept.Timestamp})
+	return min(to, v.HighWatermark), nil
+}

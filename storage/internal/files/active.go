@@ -1,0 +1,76 @@
+package files
+
+import (
+	"seedlog/clock/task"
+	"seedlog/disk"
+)
+
+// Active is the .log of an active segment. It is pinned open while it is being appended to,
+// as long as pinned files use less than half of the cache's total. Otherwise it is cached
+// like any other file, so idle partitions hold no descriptor. Guarded by the log's Gate.
+type Active struct {
+	cache   *Cache
+	handle  *Handle
+	pinned  disk.File // nil if it is not kept open
+	written bool      // since the last sweep
+}
+
+// Activate opens the .log of a segment that becomes active, which may create it.
+func (c *Cache) Activate(t *task.T, h *Handle) (*Active, error) {
+	return &Active{cache: c, handle: h}, c.With(t, h, func(disk.File) error { return nil })
+}
+
+// pin keeps the file open if the limit allows. A failure to open it is left to the write.
+func (a *Active) pin(t *task.T) {
+	c := a.cache
+	if pinned := c.pinned.Add(1); c.total <= 0 || pinned <= int64(c.total/2) {
+		a.pinned, _ = c.Acquire(t, a.handle)
+	}
+	if a.pinned == nil {
+		c.pinned.Add(-1)
+	}
+}
+
+// KeepOpen notes a write, and reports whether it has pinned the file for it.
+func (a *Active) KeepOpen(t *task.T) bool {
+	if a.written = true; a.pinned != nil {
+		return false
+	}
+	a.pin(t)
+	return a.pinned != nil
+}
+
+// UnpinIfIdle unpins the file unless it was written since the previous call, which it reports.
+func (a *Active) UnpinIfIdle(t *task.T) (busy bool) {
+	if busy, a.written = a.written, false; !busy {
+		a.Unpin(t)
+	}
+	return busy
+}
+
+// Unpin leaves the descriptor to the cache.
+func (a *Active) Unpin(t *task.T) {
+	if a.pinned != nil {
+		a.pinned = nil
+		a.cache.pinned.Add(-1)
+		a.cache.Release(t, a.handle)
+	}
+}
+
+// With calls fn with the file open.
+func (a *Active) With(t *task.T, fn func(f disk.File) error) error {
+	if a.pinned != nil {
+		return fn(a.pinned)
+	}
+	return a.cache.With(t, a.handle, fn)
+}
+
+// Truncate is disk.File.Truncate.
+func (a *Active) Truncate(t *task.T, size int64) error {
+	return a.With(t, func(f disk.File) error { return f.Truncate(t, size) })
+}
+
+// Sync is disk.File.Sync.
+func (a *Active) Sync(t *task.T) error {
+	return a.With(t, func(f disk.File) error { return f.Sync(t) })
+}

@@ -1,0 +1,121 @@
+package files
+
+import (
+	"errors"
+	"io"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+)
+
+// Read reads a small file whole.
+func Read(t *task.T, d disk.Disk, path string) ([]byte, error) {
+	f, err := d.Open(t, path, disk.Read)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close(t)
+	n, err := f.Size(t)
+	if err != nil {
+		return nil, err
+	}
+	b := make([]byte, n)
+	got, err := f.ReadAt(t, b, 0)
+	if got == len(b) || errors.Is(err, io.EOF) {
+		return b[:got], nil
+	}
+	return nil, err
+}
+
+// Put replaces the content of a small file, in place.
+func Put(t *task.T, d disk.Disk, path string, b []byte) error {
+	f, err := d.Open(t, path, disk.Create)
+	if err != nil {
+		return err
+	}
+	defer f.Close(t)
+	if err := f.Truncate(t, 0); err != nil {
+		return err
+	}
+	_, err = f.WriteAt(t, b, 0)
+	return err
+}
+
+// PutEmpty creates a file or empties it.
+func PutEmpty(t *task.T, d disk.Disk, path string) error {
+	f, err := d.Open(t, path, disk.Create)
+	if err != nil {
+		return err
+	}
+	defer f.Close(t)
+	return f.Truncate(t, 0)
+}
+
+// Sync makes a file durable that is not open.
+func Sync(t *task.T, d disk.Disk, path string) error {
+	f, err := d.Open(t, path, disk.Write)
+	if err != nil {
+		return err
+	}
+	err = f.Sync(t)
+	if cerr := f.Close(t); err == nil {
+		err = cerr
+	}
+	return err
+}
+
+// WriteNew writes and syncs what fill emits. After an error the file is removed.
+func WriteNew(t *task.T, dk disk.Disk, path string, fill func(emit func([]byte) error) error) error {
+	f, err := dk.Open(t, path, disk.Create)
+	if err != nil {
+		return err
+	}
+	var w Chunk
+	var size int64
+	err = fill(func(b []byte) error {
+		w.At, w.Buf = size-int64(len(w.Buf)), append(w.Buf, b...)
+		if size += int64(len(b)); len(w.Buf) < ChunkBytes {
+			return nil
+		}
+		return w.Flush(t, f)
+	})
+	if err == nil {
+		err = errors.Join(w.Flush(t, f), f.Truncate(t, size), f.Sync(t))
+	}
+	if err = errors.Join(err, f.Close(t)); err != nil {
+		_ = dk.Remove(t, path)
+	}
+	return err
+}
+
+// ChunkBytes is how much of a large file is written at a time.
+const ChunkBytes = 512 << 10
+
+// Chunk collects consecutive bytes for one write.
+type Chunk struct {
+	Buf []byte
+	At  int64 // where buf belongs
+}
+
+// Flush writes the bytes and empties buf.
+func (w *Chunk) Flush(t *task.T, f disk.File) error {
+	if len(w.Buf) == 0 {
+		return nil
+	}
+	_, err := f.WriteAt(t, w.Buf, w.At)
+	w.Buf = w.Buf[:0]
+	return err
+}
+
+// WriteOnce is WriteAt, but does not retry on a full disk, and so takes nothing from the ballast.
+func WriteOnce(t *task.T, f disk.File, p []byte, off int64) (int, error) {
+	if o, ok := f.(onceWriter); ok {
+		return o.WriteOnce(t, p, off)
+	}
+	return f.WriteAt(t, p, off)
+}
+
+// onceWriter is a file whose WriteAt retries.
+type onceWriter interface {
+	WriteOnce(t *task.T, p []byte, off int64) (int, error)
+}

@@ -1,0 +1,51 @@
+package folder
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/epoch"
+)
+
+// ReadMetadata is the topic id in partition.metadata; zero if there is none, or none that can
+// be read.
+func ReadMetadata(t *task.T, dk disk.Disk, dir string) ([16]byte, error) {
+	id, err := checkpoint.ReadPartitionMetadata(t, dk, dir+"/"+checkpoint.PartitionMetadataFile)
+	if errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged) {
+		return [16]byte{}, nil
+	}
+	return id, err
+}
+
+// WriteMetadata writes partition.metadata, unless the id is not known.
+func WriteMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error {
+	if id == ([16]byte{}) {
+		return nil
+	}
+	return checkpoint.WritePartitionMetadata(t, dk, dir+"/"+checkpoint.PartitionMetadataFile, id)
+}
+
+// ReadEpochs reads the leader-epoch checkpoint in a log's directory.
+func ReadEpochs(t *task.T, dk disk.Disk, dir string) (epoch.Cache, error) {
+	list, err := checkpoint.ReadEpochs(t, dk, dir+"/"+checkpoint.LeaderEpochFile)
+	if err != nil {
+		return epoch.Cache{}, err
+	}
+	entries := make([]epoch.Entry, len(list))
+	for i, e := range list {
+		entries[i] = epoch.Entry{Epoch: e.Epoch, Start: e.StartOffset}
+	}
+	return epoch.FromEntries(entries)
+}
+
+// WriteEpochs replaces the leader-epoch checkpoint in a log's directory.
+func WriteEpochs(t *task.T, dk disk.Disk, dir string, c *epoch.Cache) error {
+	entries := c.Entries()
+	list := make([]checkpoint.Epoch, len(entries))
+	for i, e := range entries {
+		list[i] = checkpoint.Epoch{Epoch: e.Epoch, StartOffset: e.Start}
+	}
+	return checkpoint.WriteEpochs(t, dk, dir+"/"+checkpoint.LeaderEpochFile, list)
+}

@@ -1,0 +1,116 @@
+// Package folder is the files in one partition's folder. It creates, loads and discards segments, and
+// owns the producer snapshots, the segment summaries and the small checkpoints.
+//
+// Which segments make up the log is its [Owner]'s business. Methods that change files need the log's
+// Gate, unless they say otherwise. Readers may call the others at any time.
+package folder
+
+import (
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/internal/space"
+	"seedlog/storage/record"
+)
+
+// Settings are the topic's settings that matter to its files and to their cleanup.
+type Settings struct {
+	SegmentBytes, IndexIntervalBytes, SegmentIndexBytes int32
+	SegmentMs, FileDeleteDelayMs, ProducerExpirationMs  int64
+
+	Compact, Delete, ExactRetention                bool
+	RetentionMs, RetentionBytes, DeleteRetentionMs int64
+	MinCompactionLagMs, MaxCompactionLagMs         int64
+	MinDirtyPPM                                    int64
+}
+
+// Directory is what the folders of one log directory share.
+type Directory struct {
+	Files *files.Cache
+	Space *space.Guard
+	Trash *Trash
+}
+
+// Owner is the log that lives in a folder. No method waits.
+type Owner interface {
+	Settings() Settings
+	// Directory is the log directory that holds the folder now.
+	Directory() Directory
+	Segments() []*segment.Segment
+	// Extent describes a segment. It fails if the segment has left the log.
+	Extent(s *segment.Segment) (segment.Extent, error)
+	EpochAt(offset int64) int32
+
+	// The others report what has happened to a segment. first says that it was not suspected before.
+	Suspected(first bool)
+	IndexRebuilt(base int64)
+	SegmentDeleted(base int64)
+}
+
+// Folder is the files of one log.
+type Folder struct {
+	rt    task.Runtime
+	disk  disk.Disk
+	owner Owner
+
+	mu           *task.Mutex   // the log's; guards what follows
+	path         string        // changed under the Gate too
+	snapshotList *snapshotList // nil until the folder is listed
+	decoders     record.Decoders
+
+	// summarizing orders the writes of the summaries. No other gate of the log is entered under it.
+	summarizing   task.Gate
+	summariesOwed bool // their file is missing or incomplete for lack of space. summarizing
+}
+
+// Init describes the folder at the path. mu is the log's mutex, so that the path can change together
+// with the log's segments.
+func (f *Folder) Init(rt task.Runtime, d disk.Disk, path string, mu *task.Mutex, owner Owner) {
+	f.rt, f.disk, f.path, f.mu, f.owner = rt, d, path, mu, owner
+	f.summarizing.Init(rt, "storage.Log.summarizing")
+}
+
+// Disk is the disk that holds the folder.
+func (f *Folder) Disk() disk.Disk { return f.disk }
+
+// Space is the guard of the folder's log directory.
+func (f *Folder) Space() *space.Guard { return f.owner.Directory().Space }
+
+// Segments is the log's current list. The caller must not change it.
+func (f *Folder) Segments() []*segment.Segment { return f.owner.Segments() }
+
+// Path is where the folder is now.
+func (f *Folder) Path() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.path
+}
+
+// HeldPath is Path for a caller that holds the log's Gate or mutex, or that loads the log.
+func (f *Folder) HeldPath() string { return f.path }
+
+// Renamed notes the folder's new path. Under the Gate and the mutex.
+func (f *Folder) Renamed(path string) { f.path = path }
+
+// Replaced notes that another folder holds the log from now on. Under the Gate and the mutex.
+func (f *Folder) Replaced(path string) { f.path, f.snapshotList = path, nil }
+
+// AdmitTemporary is [space.Guard.AdmitTemporary] for the folder's log directory.
+func (f *Folder) AdmitTemporary(t *task.T, held, n int64) error {
+	return f.Space().AdmitTemporary(t, held, n)
+}
+
+// HasRoom reports whether background work may create a segment.
+func (f *Folder) HasRoom(t *task.T) bool { return f.AdmitTemporary(t, 0, 0) == nil }
+
+// WithDecompressor lends fn one of the log's decompressors.
+func (f *Folder) WithDecompressor(fn func(d *record.Decompressor)) {
+	f.mu.Lock()
+	d := f.decoders.Get()
+	f.mu.Unlock()
+	fn(d)
+	f.mu.Lock()
+	f.decoders.Put(d)
+	f.mu.Unlock()
+}

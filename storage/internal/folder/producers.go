@@ -1,0 +1,234 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// LoadProducers makes the producers' state at end: the newest good snapshot, and a replay of
+// what follows it. Snapshots above the high watermark are not used if transactions ended there:
+// they have forgotten which, and those hold the last stable offset back. What lies below the
+// log start counts as long as it is there, for producers outlive their batches (KIP-360).
+func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64) (*producer.State, error) {
+	offsets, err := f.Snapshots(t)
+	if err != nil {
+		return nil, err
+	}
+	bases := make([]int64, len(segs))
+	for i, s := range segs {
+		bases[i] = s.Base
+	}
+	remove := producer.StraySnapshots(offsets, bases)
+	if slices.ContainsFunc(offsets, func(o int64) bool { return o > hw && o <= end }) {
+		decided, err := noMarkers(t, segs, hw, end)
+		if err != nil {
+			return nil, err
+		}
+		if decided {
+			hw = end
+		}
+	}
+	state := producer.NewState(bases[0])
+	for _, o := range slices.Backward(offsets) {
+		if o > end {
+			remove = append(remove, o)
+			continue
+		}
+		if o > hw || slices.Contains(remove, o) {
+			continue
+		}
+		err := f.loadSnapshot(t, segs, o, state)
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, producer.ErrSnapshot) {
+			return nil, err
+		}
+		remove = append(remove, o)
+	}
+	if err := f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(remove, o) }); err != nil {
+		return nil, err
+	}
+	return state, ReplayProducers(t, segs, state, state.End(), end, nil)
+}
+
+// noMarkers reports whether no transaction ended in [from, end).
+func noMarkers(t *task.T, segs []*segment.Segment, from, end int64) (bool, error) {
+	none := true
+	err := walkFrom(t, segs, from, end, func(_ *segment.Segment, _ *segment.Scanner, b *segment.Batch) error {
+		none = none && !b.IsControl()
+		return nil
+	})
+	return none, err
+}
+
+// ReplayProducers applies the batches in [from, end) to the state. onDone is told of each
+// transaction that ended.
+func ReplayProducers(t *task.T, segs []*segment.Segment, state *producer.State, from, end int64, onDone func(s *segment.Segment, done producer.Completed) error) error {
+	err := walkFrom(t, segs, from, end, func(s *segment.Segment, sc *segment.Scanner, b *segment.Batch) error {
+		return ReplayBatch(t, sc, b, s, state, onDone)
+	})
+	if err == nil {
+		state.SetEnd(end)
+	}
+	return err
+}
+
+// walkFrom calls fn for the batches that reach from or lie behind it and begin below end.
+func walkFrom(t *task.T, segs []*segment.Segment, from, end int64, fn func(s *segment.Segment, sc *segment.Scanner, b *segment.Batch) error) error {
+	for i := max(segment.Floor(segs, from), 0); i < len(segs) && from < end; i++ {
+		s := segs[i]
+		var buf []byte
+		pos, err := s.Floor(t, from-1, &buf)
+		if err != nil {
+			return err
+		}
+		err = segment.ExtentOf(segs, i).WalkTrusting(t, pos, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+			if b.LastOffset() < from {
+				return true, nil
+			}
+			if b.BaseOffset >= end {
+				return false, nil
+			}
+			return true, fn(s, sc, b)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ReplayBatch applies one batch of s to the state.
+func ReplayBatch(t *task.T, sc *segment.Scanner, b *segment.Batch, s *segment.Segment, state *producer.State, onDone func(s *segment.Segment, done producer.Completed) error) error {
+	if b.Magic < record.MagicV2 || !b.HasProducerID() {
+		return nil
+	}
+	var whole []byte
+	if b.IsControl() {
+		var err error
+		if whole, err = sc.Bytes(t, b); err != nil {
+			return err
+		}
+	}
+	done, ok, err := state.Replay(&b.Header, whole)
+	if err != nil {
+		return fmt.Errorf("%w at position %d: %w", segment.ErrBadBatch, b.Pos, err)
+	}
+	if !ok || onDone == nil {
+		return nil
+	}
+	return onDone(s, done)
+}
+
+// ProducersBefore is the state of the newest good snapshot at or below offset.
+func (f *Folder) ProducersBefore(t *task.T, offset, start int64) (*producer.State, error) {
+	list, err := f.Snapshots(t)
+	if err != nil {
+		return nil, err
+	}
+	state := producer.NewState(start)
+	for _, o := range slices.Backward(list) {
+		if o > offset {
+			continue
+		}
+		entries, err := f.ReadSnapshot(t, o)
+		if errors.Is(err, producer.ErrSnapshot) {
+			continue
+		}
+		if err == nil {
+			state.Load(o, entries, t.UnixMilli(), f.owner.Settings().ProducerExpirationMs)
+		}
+		return state, err
+	}
+	return state, nil
+}
+
+// ProducersAt is the producers' state at an offset, from the files that are there. They may go
+// meanwhile.
+func (f *Folder) ProducersAt(t *task.T, at int64) (*producer.State, error) {
+	segs := f.owner.Segments()
+	for _, s := range segs {
+		if s.Base < at {
+			if err := f.Load(t, s); err != nil {
+				return nil, err
+			}
+		}
+	}
+	state, err := f.ProducersBefore(t, at, segs[0].Base)
+	if err != nil {
+		return nil, err
+	}
+	return state, ReplayProducers(t, segs, state, state.End(), at, nil)
+}
+
+// NewestProducers is the state of the last good one of the snapshots, or an empty one.
+func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots []int64) (*producer.State, error) {
+	state := producer.NewState(segs[0].Base)
+	for _, o := range slices.Backward(snapshots) {
+		if err := f.loadSnapshot(t, segs, o, state); !errors.Is(err, producer.ErrSnapshot) {
+			return state, err
+		}
+	}
+	return state, nil
+}
+
+// loadSnapshot replaces the state by the snapshot at the offset. Since an older snapshot was written,
+// Kafka's cleaner may have removed one of its open transactions with the marker. No replay would end
+// that transaction, so it is ended here.
+func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, state *producer.State) error {
+	entries, err := f.ReadSnapshot(t, offset)
+	if err != nil {
+		return err
+	}
+	for i := range entries {
+		e := &entries[i]
+		if offset >= segs[len(segs)-1].Base || e.TxnFirstOffset == producer.None {
+			continue
+		}
+		b, dense, err := f.nextBatchOf(t, segs, e.ProducerID, e.TxnFirstOffset)
+		switch {
+		case errors.Is(err, segment.ErrBadBatch): // the snapshot knows more than a damaged log
+		case err != nil:
+			return err
+		case dense: // nothing was compacted, although the first batches may be deleted
+		case b == nil || !b.IsControl() && b.BaseOffset >= offset:
+			e.TxnFirstOffset = producer.None
+		}
+	}
+	state.Load(offset, entries, t.UnixMilli(), f.owner.Settings().ProducerExpirationMs)
+	return nil
+}
+
+// nextBatchOf returns the producer's first batch that reaches the offset, or nil. An emptied marker does
+// not count. dense says that compaction has removed no batch or marker before it.
+func (f *Folder) nextBatchOf(t *task.T, segs []*segment.Segment, id, offset int64) (found *segment.Batch, dense bool, err error) {
+	dense, next := true, max(offset, segs[0].Base)
+	for _, s := range segs[max(segment.Floor(segs, offset), 0):] {
+		dense = dense && s.Base <= next
+		if _, err := s.Load(t, f.owner.Settings().IndexIntervalBytes); err != nil {
+			return nil, false, err
+		}
+		pos, err := s.Floor(t, offset-1, new([]byte))
+		if err != nil {
+			return nil, false, err
+		}
+		err = s.Walk(t, pos, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
+			dense, next = dense && b.BaseOffset <= next && b.Count > 0, max(next, b.NextOffset())
+			if b.ProducerID == id && b.LastOffset() >= offset && (b.Count > 0 || !b.IsControl()) {
+				found = b
+			}
+			return found == nil, nil
+		})
+		if found != nil || err != nil {
+			return found, dense, err
+		}
+	}
+	return nil, dense, nil
+}

@@ -1,0 +1,145 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// Describe returns the segment of a base offset without touching a file.
+func (f *Folder) Describe(base int64, indexBytes int32) *segment.Segment {
+	return segment.New(f.rt, f.owner.Directory().Files, f.path, base, indexBytes)
+}
+
+// NewActive makes the files of a segment to be appended to.
+func (f *Folder) NewActive(t *task.T, base int64) (*segment.Segment, error) {
+	s := f.Describe(base, f.owner.Settings().SegmentIndexBytes)
+	f.Space().ChargeRoll()
+	if err := s.Activate(t, true); err != nil {
+		return nil, errors.Join(err, s.Close(t)) // nobody else knows it
+	}
+	return s, nil
+}
+
+// Load brings a segment's indexes into memory.
+func (f *Folder) Load(t *task.T, s *segment.Segment) error {
+	rebuilt, err := s.Load(t, f.owner.Settings().IndexIntervalBytes)
+	if rebuilt {
+		f.ReportRebuilt(s)
+	}
+	return f.Suspect(s, s.Base, err)
+}
+
+// IndexedPosition is a position at or before the batch with the offset.
+func (f *Folder) IndexedPosition(t *task.T, s *segment.Segment, offset int64, buf *[]byte) (pos int64, err error) {
+	if err = f.Load(t, s); err == nil {
+		pos, err = s.Floor(t, offset, buf)
+	}
+	return pos, f.Suspect(s, offset, err)
+}
+
+// Suspect marks the segment for a survey if the error of a read at the offset points to damage, and
+// then adds ErrCorrupt to it.
+func (f *Folder) Suspect(s *segment.Segment, offset int64, err error) error {
+	if err == nil || !segment.IsDamage(err) || errors.Is(err, segment.ErrCorrupt) {
+		return err
+	}
+	f.owner.Suspected(s.Suspect(offset))
+	return fmt.Errorf("%w: segment %d: %w", segment.ErrCorrupt, s.Base, err)
+}
+
+// WalkVerified is Extent.Walk for a segment of the log. It reports damage for repair, and returns
+// ErrCorrupt for it.
+func (f *Folder) WalkVerified(t *task.T, s *segment.Segment, offset int64, buf *[]byte, visit segment.Visitor) error {
+	x, err := f.owner.Extent(s)
+	if err != nil {
+		return err
+	}
+	return f.Suspect(s, offset, x.Walk(t, offset, buf, visit))
+}
+
+// SyncFiles syncs the logs of the segments that reach above from, and all files of those
+// that were sealed.
+func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int64, path string) error {
+	for i, s := range segs {
+		last := i == len(segs)-1
+		if !last && segs[i+1].Base <= from && !slices.Contains(sealed, s) {
+			continue
+		}
+		if err := s.SyncLog(t); err != nil {
+			return err
+		}
+	}
+	for _, s := range sealed {
+		if err := s.SyncIndexes(t); err != nil {
+			return err
+		}
+		if err := s.SyncTxns(t); err != nil {
+			return err
+		}
+	}
+	if len(sealed) == 0 {
+		return nil
+	}
+	// The snapshot that a segment ends with bears the name of the next one.
+	for i, s := range segs[:len(segs)-1] {
+		if slices.Contains(sealed, s) {
+			if err := files.Sync(t, f.disk, layout.SegmentName(path, segs[i+1].Base, layout.SnapshotSuffix)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Discard renames a segment's files to .deleted, at once, so that a new file of the same
+// name is another file, and leaves the unlinking to housekeeping. With cut the .log is
+// emptied first, which ends the connections that are sending it.
+func (f *Folder) Discard(t *task.T, s *segment.Segment, cut bool) error {
+	s.Unpin(t)
+	if cut {
+		if err := s.WithLog(t, func(log disk.File) error { return log.Truncate(t, 0) }); err != nil {
+			return err
+		}
+	}
+	for _, h := range s.Handles() {
+		if err := f.discardHandle(t, h); err != nil {
+			return err
+		}
+	}
+	f.owner.SegmentDeleted(s.Base)
+	return nil
+}
+
+func (f *Folder) discardHandle(t *task.T, h *files.Handle) error {
+	dir := f.owner.Directory()
+	to := dir.Trash.name(dir.Files.Retire(h))
+	err := dir.Files.Rename(t, h, to)
+	if errors.Is(err, disk.ErrNotExist) {
+		return nil // an index that was never made
+	}
+	if err != nil {
+		return err
+	}
+	dir.Trash.add(entry{path: to, handle: h, at: f.DeleteDue(t)})
+	return nil
+}
+
+// DeleteDue is when what is deleted now may be unlinked.
+func (f *Folder) DeleteDue(t *task.T) clock.Instant {
+	return t.Now().Add(time.Duration(max(f.owner.Settings().FileDeleteDelayMs, 0)) * time.Millisecond)
+}
+
+// ReportRebuilt tells the log that the indexes of a segment were lost or damaged.
+func (f *Folder) ReportRebuilt(s *segment.Segment) { f.owner.IndexRebuilt(s.Base) }
+
+// Extent describes a segment with what the log knows. It fails if the segment has left the log.
+func (f *Folder) Extent(s *segment.Segment) (segment.Extent, error) { return f.owner.Extent(s) }

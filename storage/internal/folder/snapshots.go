@@ -1,0 +1,173 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/producer"
+)
+
+// snapshotList is the offsets of a log's producer snapshots, ascending. With it, deleting or merging
+// segments does not list the folder. It is changed under the Gate.
+type snapshotList struct{ offsets []int64 }
+
+// knownSnapshots returns the list, or nil if the folder has not been listed yet.
+func (f *Folder) knownSnapshots() *snapshotList {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.snapshotList
+}
+
+// ListedSnapshots returns the offsets of the snapshots, after a call that has listed the folder.
+func (f *Folder) ListedSnapshots() []int64 { return slices.Clone(f.knownSnapshots().offsets) }
+
+// listSnapshots makes the list anew from the folder.
+func (f *Folder) listSnapshots(t *task.T) (*snapshotList, error) {
+	offsets, err := f.Snapshots(t)
+	if err != nil {
+		return nil, err
+	}
+	list := &snapshotList{offsets}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.snapshotList = list
+	return list, nil
+}
+
+// noteSnapshot adds a snapshot that is about to be written.
+func (f *Folder) noteSnapshot(offset int64) {
+	if list := f.knownSnapshots(); list != nil {
+		if i, found := slices.BinarySearch(list.offsets, offset); !found {
+			list.offsets = slices.Insert(list.offsets, i, offset)
+		}
+	}
+}
+
+// Snapshots lists the producer snapshots in the log's directory, ascending.
+func (f *Folder) Snapshots(t *task.T) ([]int64, error) {
+	infos, err := f.disk.ReadDir(t, f.Path())
+	if err != nil {
+		return nil, err
+	}
+	var list []int64
+	for _, in := range infos {
+		if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
+			list = append(list, o)
+		}
+	}
+	return list, nil
+}
+
+// RemoveSnapshots lists the folder and removes the snapshots whose offset satisfies which.
+func (f *Folder) RemoveSnapshots(t *task.T, which func(offset int64) bool) error {
+	list, err := f.listSnapshots(t)
+	if err != nil {
+		return err
+	}
+	for _, o := range list.offsets {
+		if !which(o) {
+			continue
+		}
+		if err := f.discardSnapshot(t, o); err != nil {
+			return err
+		}
+	}
+	list.offsets = slices.DeleteFunc(list.offsets, which)
+	return nil
+}
+
+// RemoveSnapshotsIn removes the snapshots with offsets in [from, to).
+func (f *Folder) RemoveSnapshotsIn(t *task.T, from, to int64) (err error) {
+	list := f.knownSnapshots()
+	if list == nil {
+		if list, err = f.listSnapshots(t); err != nil {
+			return err
+		}
+	}
+	i, _ := slices.BinarySearch(list.offsets, from)
+	j, _ := slices.BinarySearch(list.offsets, max(to, from))
+	for _, o := range list.offsets[i:j] {
+		if err := f.discardSnapshot(t, o); err != nil && !errors.Is(err, disk.ErrNotExist) {
+			return err
+		}
+	}
+	list.offsets = slices.Delete(list.offsets, i, j)
+	return nil
+}
+
+// discardSnapshot renames a snapshot to .deleted and leaves the unlinking to housekeeping.
+func (f *Folder) discardSnapshot(t *task.T, offset int64) error {
+	path := layout.SegmentName(f.path, offset, layout.SnapshotSuffix)
+	to := f.owner.Directory().Trash.name(path)
+	if err := f.disk.Rename(t, path, to); err != nil {
+		return err
+	}
+	f.owner.Directory().Trash.add(entry{path: to, at: f.DeleteDue(t)})
+	return nil
+}
+
+// ReadSnapshot decodes the snapshot at the offset.
+func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error) {
+	b, err := files.Read(t, f.disk, layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
+	if err != nil {
+		return nil, err
+	}
+	return producer.DecodeSnapshot(b)
+}
+
+// RenewSnapshot writes a snapshot anew and syncs it, unless it is durable, or reports that it is
+// damaged.
+func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable bool) (ok bool, err error) {
+	path := layout.SegmentName(f.path, offset, layout.SnapshotSuffix)
+	b, err := files.Read(t, f.disk, path)
+	if err != nil {
+		return false, err
+	}
+	if _, err := producer.DecodeSnapshot(b); err != nil {
+		return false, nil
+	}
+	if durable {
+		return true, nil
+	}
+	if err := files.Put(t, f.disk, path, b); err != nil {
+		return false, err
+	}
+	return true, files.Sync(t, f.disk, path)
+}
+
+// PutSnapshot writes <offset>.snapshot in place. It is synced with the segment that it ends.
+func (f *Folder) PutSnapshot(t *task.T, offset int64, b []byte) error {
+	return f.writeSnapshotAs(t, offset, layout.SnapshotSuffix, b)
+}
+
+// SyncSnapshot makes the snapshot at the offset durable.
+func (f *Folder) SyncSnapshot(t *task.T, offset int64) error {
+	return files.Sync(t, f.disk, layout.SegmentName(f.path, offset, layout.SnapshotSuffix))
+}
+
+func (f *Folder) writeSnapshotAs(t *task.T, offset int64, suffix string, b []byte) error {
+	f.noteSnapshot(offset)
+	if err := files.Put(t, f.disk, layout.SegmentName(f.path, offset, suffix), b); err != nil {
+		return fmt.Errorf("producer snapshot: %w", err)
+	}
+	return nil
+}
+
+// ReplaceSnapshot makes b the snapshot at the offset, durable and all at once: there may be one of
+// that name already, below a recovery point that says it is durable. The caller syncs the directory.
+func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, b []byte) error {
+	const suffix = layout.SnapshotSuffix + layout.CleanedSuffix // a start removes what is left of it, Kafka's too
+	if err := f.writeSnapshotAs(t, offset, suffix, b); err != nil {
+		return err
+	}
+	temp := layout.SegmentName(f.path, offset, suffix)
+	if err := files.Sync(t, f.disk, temp); err != nil {
+		return err
+	}
+	return f.disk.Rename(t, temp, layout.SegmentName(f.path, offset, layout.SnapshotSuffix))
+}

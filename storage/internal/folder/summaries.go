@@ -1,0 +1,174 @@
+package folder
+
+import (
+	"bytes"
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// spareSummaries is how many records the file may have beyond two for each segment.
+const spareSummaries = 32
+
+// Summarized is a segment with a summary that may not be stored yet.
+type Summarized struct {
+	seg     *segment.Segment
+	summary segment.Summary
+}
+
+func (f *Folder) summarize(s *segment.Segment, end int64) Summarized {
+	return Summarized{s, s.Summarize(end, f.owner.EpochAt(end-1))}
+}
+
+// SummarizeSealed describes some segments of a log that ends at the offset.
+func (f *Folder) SummarizeSealed(segs, sealed []*segment.Segment, end int64) (list []Summarized) {
+	for _, s := range sealed {
+		switch i := segment.Floor(segs, s.Base); {
+		case i < 0 || segs[i] != s:
+		case i+1 < len(segs):
+			list = append(list, f.summarize(s, segs[i+1].Base))
+		case end > s.Base: // a clean stop seals the active segment
+			list = append(list, f.summarize(s, end))
+		}
+	}
+	return list
+}
+
+// StoreSummaries makes the summaries of durable segments durable, unless they are stored already.
+// It does not need the Gate.
+func (f *Folder) StoreSummaries(t *task.T, list []Summarized) error {
+	if len(list) == 0 {
+		return nil
+	}
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	var b []byte
+	for _, m := range list {
+		if m.seg.UpdateSummary(m.summary) {
+			b = segment.AppendSummary(b, m.summary)
+		}
+	}
+	if len(b) == 0 {
+		return nil
+	}
+	if !f.summariesOwed {
+		var size int64
+		err := f.writeSummaries(t, func(d disk.Disk, path string) (err error) {
+			size, err = appendSummaries(t, d, path, b)
+			return err
+		})
+		if err != nil || size/segment.SummarySize <= int64(2*len(f.owner.Segments())+task.Knob(f.rt, "spare-summaries", 1, spareSummaries)) {
+			return err
+		}
+	}
+	return f.replaceSummaries(t)
+}
+
+// writeSummaries changes the file without taking from the ballast. A lack of space is not an error: the
+// log works without summaries, and the next write replaces the whole file. Under summarizing.
+func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) error) (err error) {
+	g, path := f.Space(), f.Path()+"/"+layout.SummariesFile
+	f.summariesOwed, err = g.WriteOptional(t, func(d disk.Disk) error { return write(d, path) })
+	return err
+}
+
+// CreateSummaries is StoreSummaries for a folder without the file. It writes the file all at once, since
+// recovery goes by whether there is one.
+func (f *Folder) CreateSummaries(t *task.T, list []Summarized) error {
+	for _, m := range list {
+		m.seg.UpdateSummary(m.summary)
+	}
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	f.summariesOwed = true
+	return f.replaceSummaries(t)
+}
+
+// replaceSummaries writes the file anew, unless the directory is full. Under summarizing.
+func (f *Folder) replaceSummaries(t *task.T) error {
+	if f.Space().Full() {
+		return nil
+	}
+	return f.writeSummaries(t, func(d disk.Disk, path string) error { return checkpoint.Replace(t, d, path, f.liveSummaries()) })
+}
+
+// WithdrawSummaries removes the summaries of segments before a truncation removes them. A power loss may
+// undo only some of the removals, and the others must not pass for missing segments. Under the Gate.
+func (f *Folder) WithdrawSummaries(t *task.T, gone []*segment.Segment) error {
+	if len(gone) < 2 {
+		return nil
+	}
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	stored := false
+	for _, s := range gone {
+		stored = s.WithdrawSummary() || stored
+	}
+	if !stored {
+		return nil
+	}
+	return checkpoint.Replace(t, f.disk, f.path+"/"+layout.SummariesFile, f.liveSummaries())
+}
+
+// liveSummaries encodes the stored summaries of the segments that the log has now.
+func (f *Folder) liveSummaries() (b []byte) {
+	segs := f.owner.Segments()
+	for i, s := range segs {
+		if m, ok := s.StoredSummary(); ok && (i+1 < len(segs) || s.Size() > 0) {
+			b = segment.AppendSummary(b, m)
+		}
+	}
+	return b
+}
+
+// PruneSummaries leaves one record for each segment in the file.
+func (f *Folder) PruneSummaries(t *task.T) error {
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	stored, err := files.Read(t, f.disk, f.Path()+"/"+layout.SummariesFile)
+	if err != nil && !errors.Is(err, disk.ErrNotExist) || err == nil && !f.summariesOwed && bytes.Equal(stored, f.liveSummaries()) {
+		return err
+	}
+	return f.replaceSummaries(t)
+}
+
+// appendSummaries writes records after the last whole one of a file, or over it if the first of them
+// supersedes it. It syncs the file and returns its new size.
+func appendSummaries(t *task.T, d disk.Disk, path string, b []byte) (size int64, err error) {
+	f, err := d.Open(t, path, disk.Create)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close(t)
+	if size, err = f.Size(t); err != nil {
+		return 0, err
+	}
+	if size -= size % segment.SummarySize; size > 0 {
+		var base [8]byte
+		if n, _ := f.ReadAt(t, base[:], size-segment.SummarySize); n == len(base) && base == [8]byte(b) {
+			size -= segment.SummarySize
+		}
+	}
+	if _, err := f.WriteAt(t, b, size); err != nil {
+		return 0, err
+	}
+	return size + int64(len(b)), f.Sync(t)
+}
+
+// DistrustSummary stores a summary with index sizes that no files have.
+func (f *Folder) DistrustSummary(t *task.T, m segment.Summary) error {
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	owed := f.summariesOwed
+	err := f.writeSummaries(t, func(d disk.Disk, path string) error {
+		_, err := appendSummaries(t, d, path, segment.AppendSummary(nil, m.WithoutIndexes()))
+		return err
+	})
+	f.summariesOwed = f.summariesOwed || owed
+	return err
+}

@@ -1,0 +1,120 @@
+package folder
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// FinishSwaps completes or undoes the replacements that a crash interrupted, ours or Kafka's, and
+// removes deleted files. A .swap file is complete unless a .cleaned file lies at or below it.
+//
+// A power loss keeps any subset of the unsynced changes of names. So where there are swaps, the
+// directory is synced before each step. The caller syncs it after the last one.
+func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed bool, err error) {
+	minCleaned := int64(math.MaxInt64)
+	for _, in := range infos {
+		if base := layout.SegmentFileBase(in.Name, layout.CleanedSuffix); base >= 0 {
+			minCleaned = min(minCleaned, base)
+		}
+	}
+	var incomplete, obsolete, logs, indexes []string
+	for _, in := range infos {
+		switch base := layout.SegmentFileBase(in.Name, layout.SwapSuffix); {
+		case strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, ".checkpoint"+layout.DeletedSuffix),
+			strings.HasSuffix(in.Name, layout.CleanedSuffix):
+			obsolete = append(obsolete, in.Name)
+		case base < 0:
+		case base >= minCleaned:
+			incomplete = append(incomplete, in.Name)
+		case !strings.HasSuffix(in.Name, layout.LogSuffix+layout.SwapSuffix):
+			indexes = append(indexes, in.Name)
+		default:
+			end, err := segment.EndOf(t, d, dir+"/"+in.Name, base)
+			if err != nil {
+				return false, err
+			}
+			logs = append(logs, in.Name)
+			obsolete = append(obsolete, segmentFiles(infos, base, max(end, base+1))...)
+		}
+	}
+	slices.Sort(obsolete)
+	remove := func(path string) error { return d.Remove(t, path) }
+	rename := func(path string) error { return d.Rename(t, path, strings.TrimSuffix(path, layout.SwapSuffix)) }
+	swaps := len(incomplete)+len(logs)+len(indexes) > 0
+	for _, step := range []struct {
+		names []string
+		do    func(path string) error
+	}{{incomplete, remove}, {slices.Compact(obsolete), remove}, {logs, rename}, {indexes, rename}} {
+		if swaps && len(step.names) > 0 {
+			if err := d.SyncDir(t, dir); err != nil {
+				return true, err
+			}
+		}
+		for _, name := range step.names {
+			if err := step.do(dir + "/" + name); err != nil {
+				return true, err
+			}
+		}
+	}
+	return swaps || len(obsolete) > 0, nil
+}
+
+// segmentFiles lists the files of the segments whose base offsets lie in [from, to).
+func segmentFiles(infos []disk.Info, from, to int64) (names []string) {
+	for _, in := range infos {
+		if base := layout.SegmentFileBase(in.Name, ""); base >= from && base < to {
+			names = append(names, in.Name)
+		}
+	}
+	return names
+}
+
+// Settle finishes or undoes the deletions and replacements that were under way, and lists the log's
+// files. swapped says that there was a .swap file.
+func (f *Folder) Settle(t *task.T) (infos []disk.Info, swapped bool, err error) {
+	if infos, err = f.disk.ReadDir(t, f.path); err != nil {
+		return nil, false, err
+	}
+	infos = layout.LogFiles(infos)
+	swapped = slices.ContainsFunc(infos, func(in disk.Info) bool { return layout.SegmentFileBase(in.Name, layout.SwapSuffix) >= 0 })
+	changed, err := FinishSwaps(t, f.disk, f.path, infos)
+	if err != nil || !changed {
+		return infos, swapped, err
+	}
+	if err := f.disk.SyncDir(t, f.path); err != nil {
+		return nil, swapped, err
+	}
+	infos, err = f.disk.ReadDir(t, f.path)
+	return infos, swapped, err
+}
+
+// SwapCleaned commits the .cleaned files of these paths, and completes the swap as recovery would.
+func (f *Folder) SwapCleaned(t *task.T, paths []string) error {
+	dk := f.disk
+	list, err := dk.ReadDir(t, f.path)
+	if err != nil {
+		return err
+	}
+	for _, in := range layout.LogFiles(list) { // a leftover would undo the swap
+		if path, ok := strings.CutSuffix(f.path+"/"+in.Name, layout.CleanedSuffix); ok && !slices.Contains(paths, path) {
+			err = errors.Join(err, dk.Remove(t, path+layout.CleanedSuffix))
+		}
+	}
+	if err := errors.Join(err, dk.SyncDir(t, f.path)); err != nil {
+		return err
+	}
+	for _, path := range paths {
+		if err := dk.Rename(t, path+layout.CleanedSuffix, path+layout.SwapSuffix); err != nil {
+			return err
+		}
+	}
+	_, _, err = f.Settle(t)
+	return err
+}

@@ -1,0 +1,145 @@
+package folder
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+)
+
+// Trash is the files and folders of a log directory that wait to be unlinked.
+type Trash struct {
+	disk    disk.Disk
+	files   *files.Cache
+	due     func(at clock.Instant) *task.T
+	foreign func(path, why string)
+
+	mu      *task.Mutex     // the directory's; guards what follows
+	entries []entry         // sorted by time
+	trashed map[string]bool // the paths in entries
+}
+
+// Init prepares an empty list. due is called under mu with the time of each new entry, and returns a
+// task to wake, or nil. foreign is told of files that are left in a deleted folder.
+func (r *Trash) Init(dk disk.Disk, c *files.Cache, mu *task.Mutex, due func(at clock.Instant) *task.T, foreign func(path, why string)) {
+	*r = Trash{disk: dk, files: c, due: due, foreign: foreign, mu: mu, trashed: map[string]bool{}}
+}
+
+// NextDue is the time of the first entry, or clock.Never. Under the mutex.
+func (r *Trash) NextDue() clock.Instant {
+	if len(r.entries) == 0 {
+		return clock.Never
+	}
+	return r.entries[0].at
+}
+
+// AddFolder lists the folder of a deleted log.
+func (r *Trash) AddFolder(path string, at clock.Instant) {
+	r.add(entry{path: path, dir: true, at: at})
+}
+
+// FolderRenamed notes the new paths of the entries in a folder.
+func (r *Trash) FolderRenamed(from, to string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, x := range r.entries {
+		if rest, ok := strings.CutPrefix(x.path, from+"/"); ok {
+			r.entries[i].path, r.trashed[to+"/"+rest] = to+"/"+rest, true
+			delete(r.trashed, x.path)
+		}
+	}
+}
+
+// entry is a file or directory to be unlinked later.
+type entry struct {
+	path   string
+	handle *files.Handle // closed first, if there is one
+	dir    bool
+	at     clock.Instant
+}
+
+// name is what a file is renamed to before it is unlinked: a name that no other file
+// that waits for that has.
+func (r *Trash) name(from string) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	name := from + layout.DeletedSuffix
+	for n := 1; r.trashed[name]; n++ {
+		name = from + "." + strconv.Itoa(n) + layout.DeletedSuffix
+	}
+	return name
+}
+
+// trashDue is how many entries of the trash, which is sorted by time, are due at now. Under mu.
+func (r *Trash) trashDue(now clock.Instant) int {
+	n, _ := slices.BinarySearchFunc(r.entries, now, func(x entry, now clock.Instant) int {
+		if x.at <= now {
+			return -1
+		}
+		return 1
+	})
+	return n
+}
+
+// add puts a file or directory that has its last name on the list.
+func (r *Trash) add(x entry) {
+	r.mu.Lock()
+	r.entries, r.trashed[x.path] = slices.Insert(r.entries, r.trashDue(x.at), x), true
+	wake := r.due(x.at)
+	r.mu.Unlock()
+	if wake != nil {
+		wake.Wake()
+	}
+}
+
+// UnlinkDue unlinks what is due and reports whether anything was. What cannot be unlinked is
+// left to the next start.
+func (r *Trash) UnlinkDue(t *task.T, now clock.Instant) bool {
+	r.mu.Lock()
+	n := r.trashDue(now)
+	due := slices.Clone(r.entries[:n])
+	clear(r.entries[:n])
+	r.entries = r.entries[n:]
+	for _, x := range due {
+		delete(r.trashed, x.path)
+	}
+	r.mu.Unlock()
+	for _, x := range due {
+		if x.handle != nil {
+			_ = r.files.Drop(t, x.handle)
+		}
+		if x.dir {
+			_ = r.removeLogDir(t, x.path)
+		} else {
+			_ = r.disk.Remove(t, x.path)
+		}
+	}
+	return len(due) > 0
+}
+
+// removeLogDir removes the files of a deleted log, and its folder unless other files are in it.
+func (r *Trash) removeLogDir(t *task.T, path string) error {
+	list, err := r.disk.ReadDir(t, path)
+	if err != nil {
+		return err
+	}
+	empty := true
+	for _, in := range list {
+		if !layout.IsLogFile(in) {
+			r.foreign(path+"/"+in.Name, "it is not a file of the deleted log")
+			empty = false
+		} else if err := r.disk.Remove(t, path+"/"+in.Name); err != nil && !errors.Is(err, disk.ErrNotExist) {
+			return err
+		}
+	}
+	if !empty {
+		return nil
+	}
+	return r.disk.Remove(t, path)
+}

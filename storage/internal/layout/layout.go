@@ -1,0 +1,146 @@
+// Package layout names the files and folders of a log directory, and tells them from those of others.
+// It does no I/O.
+package layout
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+)
+
+// Suffixes of a segment's files.
+const (
+	LogSuffix      = ".log"
+	OffsetsSuffix  = ".index"
+	TimesSuffix    = ".timeindex"
+	TxnsSuffix     = ".txnindex"
+	SnapshotSuffix = ".snapshot"
+)
+
+// Suffixes of files that are being deleted or replaced.
+const (
+	DeletedSuffix = ".deleted"
+	CleanedSuffix = ".cleaned"
+	SwapSuffix    = ".swap"
+)
+
+// Suffixes of the folders that are not a partition's log.
+const (
+	DeleteDirSuffix = "-delete"
+	FutureDirSuffix = "-future"
+	StrayDirSuffix  = "-stray"
+)
+
+// LockFile is Kafka's, so that the JVM's broker and this one exclude each other.
+const LockFile = ".lock"
+
+// SummariesFile, in a partition's folder, holds the summaries of its segments. Records are appended,
+// and the last one of a base offset counts. Losing any of them costs a rescan and nothing else.
+const SummariesFile = "segment-summaries"
+
+// NewLogMarker is an empty file in the folder of a log that no recovery point checkpoint has listed yet.
+const NewLogMarker = "recovery-point-pending"
+
+// SegmentName is "<dir>/<base in 20 digits><suffix>".
+func SegmentName(dir string, base int64, suffix string) string {
+	return fmt.Sprintf("%s/%020d%s", dir, base, suffix)
+}
+
+// OffsetName parses "<20 digits><suffix>".
+func OffsetName(name, suffix string) (int64, bool) {
+	digits, ok := strings.CutSuffix(name, suffix)
+	if !ok || len(digits) != 20 {
+		return 0, false
+	}
+	o, err := strconv.ParseInt(digits, 10, 64)
+	return o, err == nil && o >= 0
+}
+
+// SegmentFileBase is the base offset of a segment's file that has the extra suffix, or -1.
+func SegmentFileBase(name, extra string) int64 {
+	name, ok := strings.CutSuffix(name, extra)
+	if !ok {
+		return -1
+	}
+	for _, suffix := range [...]string{LogSuffix, OffsetsSuffix, TimesSuffix, TxnsSuffix} {
+		if o, ok := OffsetName(name, suffix); ok {
+			return o
+		}
+	}
+	return -1
+}
+
+// IsLogFile reports whether Seedlog or Kafka gives a file in a partition's folder this name.
+func IsLogFile(in disk.Info) bool {
+	if in.Dir {
+		return false
+	}
+	name, deleted := strings.CutSuffix(in.Name, DeletedSuffix)
+	if deleted { // it may have a number before that
+		name = strings.TrimSuffix(strings.TrimRight(name, "0123456789"), ".")
+	}
+	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == SummariesFile || name == NewLogMarker {
+		return true
+	}
+	name = strings.TrimSuffix(strings.TrimSuffix(name, SwapSuffix), CleanedSuffix)
+	return slices.ContainsFunc([]string{LogSuffix, OffsetsSuffix, TimesSuffix, TxnsSuffix, SnapshotSuffix}, func(suffix string) bool {
+		_, ok := OffsetName(name, suffix)
+		return ok
+	})
+}
+
+// LogFiles removes the files of others from a listing.
+func LogFiles(list []disk.Info) []disk.Info {
+	return slices.DeleteFunc(list, func(in disk.Info) bool { return !IsLogFile(in) })
+}
+
+// LogName is "<topic>-<partition>".
+func LogName(topic string, partition int32) string { return fmt.Sprintf("%s-%d", topic, partition) }
+
+// ParseLogDir splits "<topic>-<partition>".
+func ParseLogDir(name string) (topic string, partition int32, ok bool) {
+	i := strings.LastIndexByte(name, '-')
+	if i <= 0 {
+		return "", 0, false
+	}
+	p, err := strconv.ParseInt(name[i+1:], 10, 32)
+	if err != nil || p < 0 || strconv.FormatInt(p, 10) != name[i+1:] {
+		return "", 0, false
+	}
+	return name[:i], int32(p), true
+}
+
+// ParseAnyDir splits the name of a log's directory, or of a copy's. What is -stray waits for an
+// operator: it is neither.
+func ParseAnyDir(name string) (topic string, partition int32, future, ok bool) {
+	if stem, is := cutUniqueSuffix(name, FutureDirSuffix); is {
+		topic, partition, ok = ParseLogDir(stem)
+		return topic, partition, true, ok
+	}
+	topic, partition, ok = ParseLogDir(name)
+	return topic, partition, false, ok
+}
+
+// cutUniqueSuffix returns the stem of "<stem>.<32 hex digits><suffix>".
+func cutUniqueSuffix(name, suffix string) (stem string, ok bool) {
+	rest, ok := strings.CutSuffix(name, suffix)
+	i := len(rest) - 33
+	if !ok || i <= 0 || rest[i] != '.' || strings.Trim(rest[i+1:], "0123456789abcdef") != "" {
+		return "", false
+	}
+	return rest[:i], true
+}
+
+// IsRetiredLogDir reports whether name is that of a log that was renamed with the suffix.
+func IsRetiredLogDir(name, suffix string) bool {
+	stem, ok := cutUniqueSuffix(name, suffix)
+	_, _, isLog := ParseLogDir(stem)
+	return ok && (isLog || stem == Trimmed(name)) // a long name loses its partition number
+}
+
+// Trimmed leaves room for an id and a suffix in a name of 255 bytes.
+func Trimmed(name string) string { return name[:min(len(name), 255-1-32-len(DeleteDirSuffix))] }

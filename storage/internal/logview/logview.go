@@ -1,0 +1,117 @@
+// Package logview is the interface through which background work changes a log: take a [Snapshot], read
+// its segments without holding anything up, then replace some or raise the log start offset. The log
+// refuses with [ErrInterrupted] if it has changed in a way that the work has not seen.
+package logview
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+)
+
+// ErrInterrupted reports that the log was truncated, moved, closed or reconfigured since a snapshot.
+var ErrInterrupted = errors.New("the log changed meanwhile")
+
+// Log is a log as background work sees it. Appends and reads go on during that work.
+type Log interface {
+	// Snapshot describes the log now. It does not wait.
+	Snapshot() Snapshot
+	// Err is nil while the log is open to this work.
+	Err() error
+	// Exclusive calls fn while nothing else changes the log. fn may call only Snapshot and Err.
+	Exclusive(t *task.T, fn func() error) error
+	// Sync makes the records below the offset durable.
+	Sync(t *task.T, offset int64) error
+	// Roll seals the active segment, unless it is empty.
+	Roll(t *task.T) error
+
+	// Replace begins a segment that takes the place of consecutive sealed ones. cuts is from a snapshot
+	// before they were read. A log has one replacement at a time: the caller must close it.
+	Replace(t *task.T, old []*segment.Segment, cuts int64) (Replacement, error)
+	// RaiseStart plans to delete the records below the offset, unless the segments or the settings have
+	// changed since the snapshot. The log's owner carries the plan out, together with those of other logs.
+	RaiseStart(t *task.T, since Snapshot, offset int64) (*Move, error)
+}
+
+// Replacement is a segment that is being written. It must end at the same offset as the old ones.
+type Replacement interface {
+	// Add appends one whole batch.
+	Add(t *task.T, batch []byte) error
+	// Written is the bytes that it takes on the disk.
+	Written() int64
+	// Commit makes it durable, with its transaction index, and swaps it in. allowed may be nil; otherwise it
+	// is the last check. A failure during the swap takes the log offline; an earlier one changes nothing.
+	Commit(t *task.T, aborted []index.Txn, allowed func() bool) error
+	// Close removes its files unless it was committed.
+	Close(t *task.T)
+}
+
+// Move is a planned move of the log start offset.
+type Move struct {
+	From, To, Cuts int64
+	DeletedBytes   int64 // of segments that a full disk has deleted at once
+}
+
+// Snapshot is a log at one instant.
+type Snapshot struct {
+	// Folder reads the segments.
+	Folder   *folder.Folder
+	Segments []*segment.Segment // by offset; the last is active
+	Settings folder.Settings
+
+	LogStart, LastStable, HighWatermark, SyncedEnd, LogEnd, Next int64
+	// Unloaded says that the log is offline because its recovery met damage. SyncedEnd is its recovery point.
+	Unloaded bool
+
+	// Generation changes when segments leave the log or their batches move.
+	Generation int64
+	// Cuts changes when the log's content does, other than by appends and cleanup.
+	Cuts int64
+	// SettingsVersion changes with the topic's settings.
+	SettingsVersion int64
+	Progress
+}
+
+// Progress is what a log remembers for retention and compaction.
+type Progress struct {
+	// CleanerOffset is the offset below which no key occurs twice.
+	CleanerOffset int64
+	// HorizonMs is when the next tombstone or marker can be removed, or 0 if none is known.
+	HorizonMs int64
+	Oldest    OldestRecord
+}
+
+// Exact reports whether retention.ms applies to records instead of whole segments.
+func (v *Snapshot) Exact() bool {
+	return v.Settings.ExactRetention && v.Settings.Delete && v.Settings.RetentionMs >= 0
+}
+
+// Uncut returns ErrInterrupted if the log is out of service, or was cut since a snapshot had these cuts.
+func Uncut(l Log, cuts int64) error {
+	if err := l.Err(); err != nil {
+		return errors.Join(ErrInterrupted, err)
+	}
+	if l.Snapshot().Cuts != cuts {
+		return ErrInterrupted
+	}
+	return nil
+}
+
+// ChangedSince reports whether the log is out of service, or has lost or replaced segments since the snapshot.
+func ChangedSince(l Log, v *Snapshot) bool {
+	return Uncut(l, v.Cuts) != nil || l.Snapshot().Generation != v.Generation
+}
+
+// OldestRecord remembers the timestamp of the record that holds exact retention at a log start offset.
+type OldestRecord struct {
+	Start, Generation, TimestampMs int64
+}
+
+// RollsAt reports whether the active segment is rolled when the log starts at the offset, so that
+// it can be deleted: at once if all of it lies below, or later under exact retention.
+func (v *Snapshot) RollsAt(start int64) bool {
+	return start > v.Segments[len(v.Segments)-1].Base && (start == v.LogEnd || v.Exact())
+}

@@ -1,0 +1,147 @@
+// Package read finds batches in a log's segments: by offset, by time, and without the empty ones.
+//
+// A read is cold if its bytes are not in the page cache. Cold reads are verified, since the device
+// may have damaged them. They also read ahead, drop the pages behind them, and yield to readers at
+// the tail. Other reads go to sendfile unseen, unless a client repeats them.
+package read
+
+import (
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+)
+
+const (
+	// tailActiveFor is how long cold reads yield after a read at the tail.
+	tailActiveFor = time.Second
+	// coldPauseMax bounds the pause after one cold read.
+	coldPauseMax = 100 * time.Millisecond
+	// spareBuffersMax is how many buffers for verified reads a directory keeps.
+	spareBuffersMax = 8
+)
+
+// Reader serves the reads of one log directory that look at the batches. It paces the cold ones.
+type Reader struct {
+	coldPercent time.Duration
+
+	turn      task.Gate
+	notBefore clock.Instant // under turn
+	tailUntil task.Int64    // a clock.Instant
+
+	bytes, delayNanos task.Int64
+
+	mu           *task.Mutex // the directory's; guards what follows
+	spareBuffers [][]byte
+}
+
+// Init prepares a reader whose cold reads take at most coldPercent of the time. 0 is no limit.
+func (r *Reader) Init(rt task.Runtime, mu *task.Mutex, coldPercent int) {
+	r.mu, r.coldPercent = mu, time.Duration(coldPercent)
+	r.turn.Init(rt, "storage.Dir.cold")
+}
+
+// ColdTotals returns the bytes of all cold reads so far, and how long they yielded to the tail.
+func (r *Reader) ColdTotals() (bytes int64, delay time.Duration) {
+	return r.bytes.Load(), time.Duration(r.delayNanos.Load())
+}
+
+// NoteTail makes cold reads yield for a while.
+func (r *Reader) NoteTail(now clock.Instant) { r.tailUntil.Store(int64(now.Add(tailActiveFor))) }
+
+// Span is where a read lies in a segment.
+type Span struct {
+	Pos, Size int64 // of its first batch; size is 0 if there is none
+	Limit     int64 // the position that it must not pass
+}
+
+// Verify verifies the batches that a read touches. Damage after the first one shortens the read.
+func (r *Reader) Verify(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64) (at Span, err error) {
+	buf := r.takeBuffer()
+	defer func() { r.giveBuffer(buf) }()
+	err = f.WalkVerified(t, s, offset, &buf, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
+		if b.End() > limit {
+			return false, nil
+		}
+		if at.Size == 0 {
+			at.Pos, at.Size = b.Pos, b.Bytes
+		}
+		at.Limit = b.End()
+		return at.Limit < min(at.Pos+n, limit), nil
+	})
+	if at.Size > 0 {
+		return at, nil
+	}
+	return at, err
+}
+
+// Cold brings a read into the page cache. While there are readers at the tail, consumers take
+// turns and leave the disk idle for a share of the time. Replicas and coordinators do not wait.
+func (r *Reader) Cold(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64, consumer bool) (Span, error) {
+	percent := r.coldPercent
+	arrived := t.Now()
+	paced := consumer && percent > 0 && percent < 100 && int64(arrived) < r.tailUntil.Load()
+	if paced {
+		r.turn.Enter(t)
+		defer r.turn.Leave(t)
+		t.Sleep(r.notBefore)
+		began := t.Now()
+		r.delayNanos.Add(int64(began.Sub(arrived)))
+		defer func() { r.notBefore = t.Now().Add(min(t.Now().Sub(began)*(100-percent)/percent, coldPauseMax)) }()
+	}
+	at, err := r.Verify(t, f, s, offset, n, limit)
+	if read := at.Limit - at.Pos; read > 0 {
+		r.bytes.Add(read)
+		if !paced { // more than the kernel's own read-ahead would keep the disk busy during the pause
+			s.Advise(t, disk.WillNeed, at.Limit, min(read, segment.ReadAheadBytes, limit-at.Limit))
+		}
+		s.DropBehind(t, at.Pos, read)
+	}
+	return at, err
+}
+
+// PositionOf is where the first batch that reaches the offset begins, or the hole that holds it.
+func (r *Reader) PositionOf(t *task.T, f *folder.Folder, s *segment.Segment, offset int64, buf *[]byte) (int64, error) {
+	for _, h := range s.Holes() {
+		if h.From <= offset && offset < h.To {
+			return h.Pos, nil
+		}
+	}
+	size := s.Size()
+	pos, err := f.IndexedPosition(t, s, offset, buf)
+	if err != nil {
+		return 0, err
+	}
+	var at Span
+	if s.Doubtful() || !s.Cached(t, pos, segment.LookupChunk) {
+		at, err = r.Verify(t, f, s, offset, 1, size)
+	} else {
+		var b segment.Batch
+		b, _, err = s.FindFrom(t, pos, offset, size, buf)
+		at.Pos, at.Size = b.Pos, b.Bytes
+	}
+	if at.Size == 0 {
+		at.Pos = size
+	}
+	return at.Pos, f.Suspect(s, offset, err)
+}
+
+func (r *Reader) takeBuffer() (buf []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if n := len(r.spareBuffers); n > 0 {
+		buf, r.spareBuffers = r.spareBuffers[n-1], r.spareBuffers[:n-1]
+	}
+	return buf
+}
+
+func (r *Reader) giveBuffer(buf []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.spareBuffers) < spareBuffersMax {
+		r.spareBuffers = append(r.spareBuffers, buf)
+	}
+}

@@ -1,0 +1,95 @@
+package read
+
+import (
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// Compaction and repair leave empty batches that replicas and recovery need (see package cleanup/policy).
+// kafka-go and KafkaJS cannot get past a response that holds nothing else, so consumers are not
+// sent them. The exception is one that ends at the read's bound: the high watermark, or the last
+// stable offset for read_committed. Kafka keeps that batch too (KAFKA-17076): without it a consumer's
+// position would never reach the end offset.
+
+const (
+	// RangesMax bounds the pieces that empty batches split one read into.
+	RangesMax = 256
+	// hopBytes is the batch size from which reading single headers is cheaper than reading chunks.
+	hopBytes = 8 << 10
+)
+
+// hidden reports whether consumers are not sent the batch. Damage must not pass for an empty batch.
+func hidden(t *task.T, sc *segment.Scanner, b *segment.Batch, bound int64) (bool, error) {
+	if !b.IsEmpty() || b.NextOffset() >= bound {
+		return false, nil
+	}
+	return true, sc.Check(t, b)
+}
+
+// SkipHidden returns the offset after the hidden batches that a read of n bytes begins with.
+func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset, n, bound int64) (int64, error) {
+	next := offset
+	err := s.Walk(t, at.Pos, at.Limit, segment.LookupChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		hide, err := hidden(t, sc, b, bound)
+		if !hide || err != nil {
+			return false, err
+		}
+		next = max(next, b.NextOffset())
+		return b.End() < at.Pos+n, nil
+	})
+	if next > offset {
+		return next, nil // the read from there meets the error again
+	}
+	return offset, f.Suspect(s, offset, err)
+}
+
+// VisibleSpan is consecutive batches that consumers are sent.
+type VisibleSpan struct {
+	From, To  int64 // positions
+	EmptyTail int64 // the size of its last batch if that is empty
+}
+
+// ScanVisible reads the headers of the batches that begin below end.
+func (r *Reader) ScanVisible(t *task.T, s *segment.Segment, at Span, end, bound int64) (visible []VisibleSpan, err error) {
+	visible = []VisibleSpan{{From: at.Pos, To: at.Pos + at.Size}}
+	err = s.WithLog(t, func(file disk.File) error {
+		sc := segment.NewScanner(file, at.Pos+at.Size, at.Limit, segment.ReplayChunk, r.takeBuffer())
+		defer func() { r.giveBuffer(sc.Buffer()) }()
+		visible, err = appendVisible(t, visible, &sc, at.Size, end, bound)
+		return err
+	})
+	return visible, err
+}
+
+// appendVisible continues the spans after a batch of the size.
+func appendVisible(t *task.T, visible []VisibleSpan, sc *segment.Scanner, size, end, bound int64) ([]VisibleSpan, error) {
+	for sc.Position() < end {
+		if sc.SetChunk(int(min(segment.ReplayChunk, end-sc.Position()+record.HeaderSize))); size >= hopBytes {
+			sc.SetChunk(record.HeaderSize)
+		}
+		b, ok, err := sc.Next(t)
+		if err != nil || !ok {
+			return visible, err
+		}
+		size = b.Bytes
+		if hide, err := hidden(t, sc, &b, bound); err != nil {
+			return visible, err
+		} else if hide {
+			continue
+		}
+		if visible[len(visible)-1].To != b.Pos {
+			if len(visible) == RangesMax {
+				break
+			}
+			visible = append(visible, VisibleSpan{From: b.Pos})
+		}
+		last := &visible[len(visible)-1]
+		if last.To = b.End(); b.IsEmpty() {
+			last.EmptyTail = b.Bytes
+		}
+	}
+	return visible, nil
+}

@@ -1,0 +1,169 @@
+package read
+
+import (
+	"seedlog/clock/task"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// InflatedMaxBytes bounds the work that one batch may cost a look-up by time.
+const InflatedMaxBytes = 1 << 30
+
+// TimeOffset is a record found by time. Each field is -1 if it is unknown.
+type TimeOffset struct {
+	Timestamp, Offset int64
+	LeaderEpoch       int32
+}
+
+// FirstAtTime finds the first record from the offset start on with a timestamp at or above ts.
+func FirstAtTime(t *task.T, f *folder.Folder, segs []*segment.Segment, start, ts int64) (TimeOffset, error) {
+	for i, s := range segs {
+		if i+1 < len(segs) && segs[i+1].Base <= start {
+			continue
+		}
+		if err := f.Load(t, s); err != nil {
+			return NoTime(), err
+		}
+		if s.MaxTimestamp() < ts {
+			continue
+		}
+		found, err := searchTime(t, f, s, max(start, s.Base), ts)
+		if err != nil || found.Offset >= 0 {
+			return found, err
+		}
+	}
+	return NoTime(), nil
+}
+
+// Newest finds the first record from the offset start on with the largest timestamp.
+func Newest(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (TimeOffset, error) {
+	var best *segment.Segment
+	var bestTs int64 = record.NoTimestamp
+	for _, s := range segs {
+		if err := f.Load(t, s); err != nil {
+			return NoTime(), err
+		}
+		if ts := s.MaxTimestamp(); ts > bestTs {
+			best, bestTs = s, ts
+		}
+	}
+	if best == nil {
+		return NoTime(), nil
+	}
+	found, err := searchTime(t, f, best, max(start, best.Base), bestTs)
+	if err == nil && found.Offset < 0 {
+		// The segment's largest lies below the log start, or was compacted away: look at what is left.
+		return scanMax(t, f, segs, start)
+	}
+	return found, err
+}
+
+// NoTime is "nothing found".
+func NoTime() TimeOffset { return TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1} }
+
+// searchTime finds the first record at or above offset from with a timestamp at or above ts.
+func searchTime(t *task.T, f *folder.Folder, s *segment.Segment, from, ts int64) (TimeOffset, error) {
+	indexed, err := s.FloorTime(t, ts)
+	if err != nil {
+		return NoTime(), err
+	}
+	out := NoTime()
+	err = f.WalkVerified(t, s, max(indexed, from), new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		if b.MaxTimestamp < ts || b.LastOffset() < from {
+			return true, nil
+		}
+		whole, err := sc.Bytes(t, b)
+		if err != nil {
+			return false, err
+		}
+		out, err = SearchRecords(f, b, whole, from, ts)
+		return out.Offset < 0, err
+	})
+	return out, err
+}
+
+// SearchRecords finds the first record of a batch that reaches the offset from and the timestamp ts.
+func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts int64) (out TimeOffset, err error) {
+	if b.Magic < record.MagicV2 {
+		return searchLegacy(whole, from, ts)
+	}
+	out = NoTime()
+	f.WithDecompressor(func(d *record.Decompressor) {
+		it := record.NewRecords(whole, d, InflatedMaxBytes)
+		defer it.Close()
+		for it.Next() {
+			if r := it.Record(); r.Offset >= from && r.Timestamp >= ts {
+				out = TimeOffset{r.Timestamp, r.Offset, b.LeaderEpoch}
+				break
+			}
+		}
+		err = it.Err()
+	})
+	return out, err
+}
+
+// searchLegacy looks into a message of magic 0 or 1 and what it wraps.
+func searchLegacy(whole []byte, from, ts int64) (TimeOffset, error) {
+	m, err := record.ParseMessage(whole)
+	if err != nil {
+		return NoTime(), err
+	}
+	list, err := m.Records(new(record.Decompressor), InflatedMaxBytes)
+	if err != nil {
+		return NoTime(), err
+	}
+	for _, r := range list {
+		if r.Offset >= from && r.Timestamp >= ts {
+			return TimeOffset{r.Timestamp, r.Offset, record.NoLeaderEpoch}, nil
+		}
+	}
+	return NoTime(), nil
+}
+
+// scanMax walks all batches from start on for the largest timestamp. The batch that the start
+// cuts through is looked into, for its largest may lie below.
+func scanMax(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (TimeOffset, error) {
+	best, bestTs := -1, int64(record.NoTimestamp)
+	for i, s := range segs {
+		err := f.WalkVerified(t, s, s.Base, new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+			if b.LastOffset() < start || b.Count == 0 {
+				return true, nil
+			}
+			ts := b.MaxTimestamp
+			if b.BaseOffset < start {
+				whole, err := sc.Bytes(t, b)
+				if err != nil {
+					return false, err
+				}
+				if ts, err = maxFrom(f, b, whole, start, ts); err != nil {
+					return false, err
+				}
+			}
+			if ts > bestTs {
+				best, bestTs = i, ts
+			}
+			return true, nil
+		})
+		if err != nil {
+			return NoTime(), err
+		}
+	}
+	if best < 0 {
+		return NoTime(), nil
+	}
+	return searchTime(t, f, segs[best], start, bestTs)
+}
+
+// maxFrom is the largest timestamp of the batch's records from an offset on, at most limit.
+func maxFrom(f *folder.Folder, b *segment.Batch, whole []byte, from, limit int64) (int64, error) {
+	best := int64(record.NoTimestamp)
+	for best < limit {
+		found, err := SearchRecords(f, b, whole, from, best+1)
+		if err != nil || found.Offset < 0 {
+			return best, err
+		}
+		best = found.Timestamp
+	}
+	return best, nil
+}

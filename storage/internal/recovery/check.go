@@ -1,0 +1,134 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// check reads segment i batch by batch: size within the file, CRC right, offsets ascending
+// without leaving the segment's range. It rebuilds the indexes and confirms the epochs. The
+// first bad batch at or above the recovery point is where the log ends, whatever follows:
+// what was never synced may have holes anywhere. What it keeps from there on it writes anew.
+func (p *loading) check(t *task.T, i int) error {
+	s := p.Segments[i]
+	if i > 0 && s.Base != p.End {
+		if ok, err := p.continues(t, i); err != nil {
+			return err
+		} else if !ok {
+			return p.cutFrom(t, i)
+		}
+	}
+	p.End = max(p.End, s.Base)
+	s.BeginIndexing()
+	s.SetTxns(nil)
+	good := int64(0)
+	epoch := int32(record.NoLeaderEpoch)
+	if i > 0 {
+		epoch = p.Epochs.EpochFor(s.Base - 1)
+	}
+	var w rewriter
+	durable := p.extent(i).Verifier(p.End)
+	sure := p.End      // where damage may begin: a batch after a gap may be the one whose offset is wrong
+	compacted := false // the cleaner wrote the segment, so all of it was synced
+	bad := s.Walk(t, 0, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		if err := sc.Check(t, b); err != nil {
+			return false, err
+		}
+		if b.BaseOffset < p.End || !s.Fits(b.LastOffset()) {
+			return false, fmt.Errorf("%w at position %d: offsets [%d, %d], expected %d or above in segment %d",
+				segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LastOffset(), p.End, s.Base)
+		}
+		// The CRC covers neither the offset nor the epoch: a header that was torn there is sound. An
+		// offset that grew would lift all behind it over the recovery point, to be cut as if nobody
+		// had synced it. The point is at the end of a batch or one below, unless the cleaner has removed
+		// that batch. The current cleanup.policy says nothing about earlier compactions.
+		compacted = compacted || b.BaseOffset > p.End && p.End < p.Point && b.LastOffset() > p.Point
+		if compacted && (i+1 == len(p.Segments) || b.NextOffset() > p.Segments[i+1].Base) {
+			return false, fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, p.End)
+		}
+		if b.Magic >= record.MagicV2 && b.LeaderEpoch < epoch {
+			return false, fmt.Errorf("%w at position %d: offset %d has epoch %d, the one before it %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, epoch)
+		}
+		if p.End < p.Point {
+			if err := durable.VerifyHeader(t, sc, b); err != nil {
+				return false, err
+			}
+		}
+		epoch = max(epoch, b.LeaderEpoch)
+		if b.NextOffset() > p.Point {
+			if err := w.add(t, sc, b); err != nil {
+				return false, err
+			}
+		}
+		s.Note(b, p.Settings.IndexIntervalBytes)
+		p.Epochs.Confirm(b.LeaderEpoch, b.BaseOffset)
+		if sure = p.End; b.BaseOffset == p.End {
+			sure = b.NextOffset()
+		}
+		p.End, good = b.NextOffset(), b.End()
+		return true, nil
+	})
+	if err := s.WithLog(t, func(f disk.File) error { return w.Flush(t, f) }); err != nil {
+		return err
+	}
+	p.Checked += good
+	if bad != nil && !errors.Is(bad, segment.ErrBadBatch) {
+		return bad
+	}
+	if bad != nil && (p.End < p.Point || compacted) {
+		p.End = sure
+		return p.corrupt(p.End, bad)
+	}
+	if bad != nil {
+		if err := p.cutTail(t, i, good, bad); err != nil {
+			return err
+		}
+	}
+	return p.reindexed(t, i)
+}
+
+// cutTail removes the damaged end of segment i and the segments behind it.
+func (p *loading) cutTail(t *task.T, i int, good int64, why error) error {
+	s := p.Segments[i]
+	size := s.Size()
+	if err := s.WithLog(t, func(f disk.File) error { return f.Truncate(t, good) }); err != nil {
+		return err
+	}
+	s.SetSize(good)
+	p.cut = true
+	p.OnCut(p.End, size-good, why)
+	if i+1 < len(p.Segments) {
+		return p.cutFrom(t, i+1)
+	}
+	return nil
+}
+
+// cutFrom removes the segments from the i-th on, the last one first.
+func (p *loading) cutFrom(t *task.T, i int) error {
+	var bytes int64
+	for _, s := range slices.Backward(p.Segments[i:]) {
+		bytes += s.Size()
+		if err := p.Folder.Discard(t, s, false); err != nil {
+			return err
+		}
+	}
+	p.Segments = p.Segments[:i]
+	p.cut = true
+	p.OnCut(p.End, bytes, nil)
+	return nil
+}
+
+// reindexed writes the rebuilt indexes of a checked segment. The transaction index follows
+// when the producers are replayed.
+func (p *loading) reindexed(t *task.T, i int) error {
+	s := p.Segments[i]
+	p.txnsLost = append(p.txnsLost, s)
+	p.unsummarized = append(p.unsummarized, s)
+	return s.FinishIndexing(t)
+}

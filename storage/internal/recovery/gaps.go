@@ -1,0 +1,171 @@
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// A segment may end below the base of the next one for three reasons:
+//
+//	Kafka's cleaner removed the batches     accepted; Seedlog's cleaner leaves no such gap
+//	a crash lost an unsynced tail           the log is cut there
+//	a .log file was removed or shortened    damage: the log stays unloaded until it is repaired
+
+// errSegmentMissing is the cause of damage for which there are no bytes at all.
+var errSegmentMissing = errors.New("a segment is missing or has lost its end")
+
+// gapEvidence is what the folder of a log says about its gaps, beyond the summaries.
+type gapEvidence struct {
+	orphans            []int64 // base offsets with indexes but no .log, ascending
+	searched, thinning bool    // see showsCompaction
+}
+
+// checkGap returns ErrCorrupt if durable batches are missing after segment i, which ends at p.end.
+func (p *loading) checkGap(t *task.T, i int) error {
+	bases, _, err := p.missingAfter(t, i, p.End)
+	if len(bases) == 0 {
+		return err
+	}
+	return p.missing(bases[0], p.Segments[i+1].Base)
+}
+
+// missing is the error for the offsets [from, to). It puts the recovery point above them, so that
+// they are repaired and nothing after them is cut.
+func (p *loading) missing(from, to int64) error {
+	if p.End = from; p.Point < to {
+		p.Point, p.StorePoint = to, true
+	}
+	return p.corrupt(from, fmt.Errorf("%w: the next segment begins at %d", errSegmentMissing, to))
+}
+
+// continues reports whether segment i, which does not begin at p.end, is part of the log. If not, a
+// crash has lost the tail before it. The segment before it reaches above the recovery point.
+func (p *loading) continues(t *task.T, i int) (bool, error) {
+	prev, base := p.Segments[i-1], p.Segments[i].Base
+	_, durable := p.summaryOf(i - 1)
+	if tooWide(prev.Base, base) || p.End < base && durable {
+		return true, nil
+	}
+	// Without Seedlog's files and the cleaner offsets, nothing says where Kafka's cleaner has been.
+	unknown := p.adopted() && p.NoCleaner
+	_, synced := p.summarizedAfter(i-1, p.End)
+	if p.End < base && (prev.Base < p.Cleaned || unknown || synced) {
+		p.StorePoint = true // the next start may have even less to go by
+		return true, p.checkGap(t, i-1)
+	}
+	if p.End < p.Point {
+		return false, p.corrupt(p.End, fmt.Errorf("the next segment begins at %d", base))
+	}
+	return false, nil
+}
+
+// tooWide reports whether one segment cannot name all offsets in [base, next).
+func tooWide(base, next int64) bool { return next-1-base > math.MaxInt32 }
+
+// adopted reports that the folder has none of Seedlog's own files: Kafka or an earlier release wrote it.
+func (p *loading) adopted() bool {
+	_, summarized := p.sizes[layout.SummariesFile]
+	return !summarized && !p.Marked
+}
+
+// missingAfter returns the base offsets of the segments that are missing after segment i, whose batches
+// end at end. dense says that the log was never compacted, in which case any gap counts.
+func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dense bool, err error) {
+	s, next := p.Segments[i], p.Segments[i+1].Base
+	if m, ok := p.summaryOfSize(s); end >= next || tooWide(s.Base, next) || ok && m.End == next {
+		return nil, false, nil
+	}
+	if dense = s.Base >= p.Cleaned && !p.Settings.Compact; dense {
+		compacted, err := p.showsCompaction(t)
+		if dense = !compacted; err != nil {
+			return nil, false, err
+		}
+	}
+	if dense {
+		bases = append(bases, end)
+	}
+	for _, base := range p.orphans {
+		if end <= base && base < next {
+			bases = append(bases, base)
+		}
+	}
+	if summarized, _ := p.summarizedAfter(i, end); len(bases) > 0 || !p.summariesOutdated() {
+		bases = append(bases, summarized...)
+	}
+	slices.Sort(bases)
+	return slices.Compact(bases), dense, nil
+}
+
+// summaryOfSize returns the stored summary of a segment, and whether the .log still has its size.
+func (p *loading) summaryOfSize(s *segment.Segment) (segment.Summary, bool) {
+	m, ok := p.summaries[s.Base]
+	return m, ok && m.Bytes == s.Size()
+}
+
+// summarizedAfter returns the base offsets of the segments that the summaries place between segment i,
+// whose batches end at end, and the next one. all says that they fill the gap, with the log's epochs.
+func (p *loading) summarizedAfter(i int, end int64) (bases []int64, all bool) {
+	next := p.Segments[i+1].Base
+	m, ok := p.summaryOfSize(p.Segments[i])
+	for ok = ok && m.End >= end; ok && m.End < next; {
+		if m, ok = p.summaries[m.End]; m.End <= m.Base || m.End > next {
+			return bases, false
+		}
+		if m.Bytes > 0 {
+			bases = append(bases, m.Base)
+		}
+	}
+	return bases, ok && len(bases) > 0 && m.Epoch == p.Epochs.EpochFor(next-1)
+}
+
+// summariesOutdated reports whether a durable segment differs from its summary or has none. Kafka may
+// have run on the log then, and its cleaner may have removed segments that the summaries still list.
+func (p *loading) summariesOutdated() bool {
+	for i, s := range p.Segments[:len(p.Segments)-1] {
+		if _, ok := p.summaryOfSize(s); !ok && p.durable(i) && s.Size() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// showsCompaction reports whether a cleaner left a .swap file, or records are missing within any segment.
+// The topic's current cleanup.policy says nothing about earlier compactions.
+func (p *loading) showsCompaction(t *task.T) (bool, error) {
+	for i := 0; i < len(p.Segments) && !p.searched && !p.thinning; i++ {
+		s := p.Segments[i]
+		p.thinning = i+1 < len(p.Segments) && s.Size() == 0 && p.summaries[s.Base].Bytes == 0
+		next := s.Base
+		err := s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
+			_, expires := b.DeleteHorizonMs()
+			p.thinning, next = b.BaseOffset > next || b.Count <= b.LastOffsetDelta || expires, b.NextOffset()
+			return !p.thinning, nil
+		})
+		if err != nil && !errors.Is(err, segment.ErrBadBatch) {
+			return false, err
+		}
+	}
+	p.searched = true
+	return p.thinning, nil
+}
+
+// removeOrphans removes the indexes that have no .log, once it is known that none is missing.
+func (p *loading) removeOrphans(t *task.T) error {
+	for _, base := range p.orphans {
+		for _, suffix := range [...]string{layout.OffsetsSuffix, layout.TimesSuffix, layout.TxnsSuffix} {
+			if _, has := p.sizeOf(base, suffix); !has {
+				continue
+			}
+			if err := p.Folder.Disk().Remove(t, layout.SegmentName(p.Folder.HeldPath(), base, suffix)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

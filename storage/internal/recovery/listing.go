@@ -1,0 +1,46 @@
+package recovery
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/epoch"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// Listing describes the files of a log that could not be loaded. It changes none of them.
+type Listing struct{ p *loading }
+
+// Inspect reads the epochs and the summaries among the files in a log's folder. It leaves out the
+// segments below the log start.
+func Inspect(t *task.T, f *folder.Folder, cfg folder.Settings, s Stored, infos []disk.Info) (Listing, error) {
+	p := newLoading(Log{Folder: f, Settings: cfg}, s)
+	p.list(layout.LogFiles(infos))
+	p.Segments = p.Segments[max(segment.Floor(p.Segments, p.Start), 0):]
+	return Listing{p}, errors.Join(p.readEpochs(t), p.readSummaries(t))
+}
+
+// Segments lists the segments that have a .log.
+func (l Listing) Segments() []*segment.Segment { return l.p.Segments }
+
+// Epochs is the stored leader epoch cache.
+func (l Listing) Epochs() epoch.Cache { return l.p.Epochs }
+
+// Close closes the segments.
+func (l Listing) Close(t *task.T) error { return l.p.close(t) }
+
+// MissingAfter returns a hole for each segment that is missing after segment i, whose batches end at end.
+func (l Listing) MissingAfter(t *task.T, i int, end int64) (holes []segment.Hole, err error) {
+	bases, dense, err := l.p.missingAfter(t, i, end)
+	for k, base := range bases {
+		h := segment.Hole{End: l.p.summaries[base].Bytes, Missing: true, Dense: dense, Cause: errSegmentMissing}
+		if h.From, h.To = base, l.p.Segments[i+1].Base; k+1 < len(bases) {
+			h.To = bases[k+1]
+		}
+		holes = append(holes, h)
+	}
+	return holes, err
+}

@@ -1,0 +1,432 @@
+// Package recovery turns the files in a partition's folder into a log. It finds the end, cuts what a crash
+// left unfinished, and rebuilds what is derived from the batches. It cuts nothing that was durable:
+// damage there is segment.ErrCorrupt, and the segments stay as they are.
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/epoch"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+)
+
+// Stored is what the log directory knows about a log. The zero value is that of a new log.
+type Stored struct {
+	Clean         bool  // the directory was cleanly stopped
+	RecoveryPoint int64 // everything below was durable
+	LogStart      int64
+	HighWatermark int64
+	Cleaned       int64 // the cleaner offset
+
+	Listed         bool // the recovery point checkpoint has a line for the log
+	StoppedCleanly bool // the directory has lost that checkpoint after a clean stop
+	NoCleaner      bool // the directory has no cleaner offsets
+}
+
+// Log is the log that is loaded.
+type Log struct {
+	Name     string
+	Folder   *folder.Folder
+	Settings folder.Settings
+	// EpochsFrom is the lowest offset whose epoch the log keeps, given its start.
+	EpochsFrom func(start int64) int64
+	// OnSegment may be nil. OnCut is told of each removal of bytes from an offset on.
+	OnSegment func()
+	OnCut     func(offset, bytes int64, why error)
+}
+
+// Loaded is the state of a log after loading. After ErrCorrupt, the offsets [End, Point) are damaged.
+type Loaded struct {
+	Segments   []*segment.Segment
+	Epochs     epoch.Cache
+	Producers  *producer.State
+	Start, End int64
+	Point      int64 // the recovery point, as stored or inferred
+	StorePoint bool  // the recovery point must be stored before the log is used
+	Marked     bool  // the folder has the marker of a new log
+	Checked    int64 // bytes that were read
+}
+
+// loading is one log on its way from files to service.
+type loading struct {
+	Log
+	Stored
+	Loaded
+
+	sizes    map[string]int64   // of the files in the directory, by name
+	noEpochs bool               // the epochs are to be rebuilt from all segments
+	cut      bool               // a tail was removed
+	fresh    bool               // there was no segment: the one there is now is new, and empty
+	txnsLost []*segment.Segment // their transaction indexes are to be rebuilt
+
+	inferred     bool // the recovery point was lost
+	snapshots    []int64
+	summaries    map[int64]segment.Summary // as stored, by base offset
+	unsummarized []*segment.Segment        // read in full, so that they need a new summary
+	rescanned    bool
+	replayed     *producer.State // see findAborted
+	gapEvidence
+}
+
+func newLoading(log Log, s Stored) *loading {
+	return &loading{Log: log, Stored: s, Loaded: Loaded{Start: s.LogStart, Point: s.RecoveryPoint}}
+}
+
+// Load recovers a log and passes it to publish. After an error its segments are closed.
+func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
+	p := newLoading(log, s)
+	err := p.load(t)
+	if err == nil {
+		publish(p.Loaded)
+		err = p.storeSummaries(t)
+	}
+	if errors.Is(err, segment.ErrBadBatch) && !errors.Is(err, segment.ErrCorrupt) {
+		err = p.corrupt(p.Start, err)
+	}
+	if err != nil {
+		err = errors.Join(err, p.close(t))
+	}
+	return p.Loaded, err
+}
+
+// load reads the log's directory, checks what may be damaged, and rebuilds what is derived.
+// Damage below the recovery point is ErrCorrupt, and nothing was cut.
+func (p *loading) load(t *task.T) error {
+	names, swapped, err := p.Folder.Settle(t)
+	if err != nil {
+		return err
+	}
+	p.thinning = swapped
+	p.list(names)
+	if err := p.dropBelowStart(t); err != nil {
+		return err
+	}
+	if err := p.readEpochs(t); err != nil {
+		return err
+	}
+	if err := p.readSummaries(t); err != nil {
+		return err
+	}
+	if !p.Listed && !p.Marked && len(p.Segments) > 0 {
+		if err := p.inferRecoveryPoint(t); err != nil {
+			return err
+		}
+	}
+	if p.noEpochs {
+		if err := p.rebuildEpochs(t); err != nil {
+			return err
+		}
+	}
+	if err := p.verify(t); err != nil {
+		return err
+	}
+	if err := p.removeOrphans(t); err != nil {
+		return err
+	}
+	if p.End < p.Start || len(p.Segments) == 0 {
+		if err := p.restart(t, max(p.Start, p.End)); err != nil {
+			return err
+		}
+	}
+	p.Start = max(p.Start, p.Segments[0].Base)
+	if err := p.finishEpochs(t); err != nil {
+		return err
+	}
+	if err := p.activate(t); err != nil {
+		return err
+	}
+	return p.restoreProducers(t)
+}
+
+// close gives the descriptors of a log back that could not be loaded.
+func (p *loading) close(t *task.T) error {
+	var err error
+	for _, s := range p.Segments {
+		err = errors.Join(err, s.Close(t))
+	}
+	return err
+}
+
+// list describes the files of the log.
+func (p *loading) list(infos []disk.Info) {
+	p.sizes = map[string]int64{}
+	for _, in := range infos {
+		p.sizes[in.Name] = in.Size
+		if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
+			p.snapshots = append(p.snapshots, o)
+		}
+	}
+	slices.Sort(p.snapshots)
+	_, p.Marked = p.sizes[layout.NewLogMarker]
+	p.listSegments(infos)
+	for _, in := range infos {
+		if base := layout.SegmentFileBase(in.Name, ""); base >= 0 && !slices.Contains(p.orphans, base) {
+			if _, has := p.sizeOf(base, layout.LogSuffix); !has {
+				p.orphans = append(p.orphans, base)
+			}
+		}
+	}
+}
+
+// listSegments describes the segments among the files.
+func (p *loading) listSegments(infos []disk.Info) {
+	for _, in := range infos {
+		if base, ok := layout.OffsetName(in.Name, layout.LogSuffix); ok {
+			s := p.Folder.Describe(base, p.Settings.SegmentIndexBytes)
+			s.Found(in)
+			p.Segments = append(p.Segments, s)
+		}
+	}
+	slices.SortFunc(p.Segments, func(a, b *segment.Segment) int { return int(min(max(a.Base-b.Base, -1), 1)) })
+}
+
+// dropBelowStart removes segments below the log start. Their removal may have been undone by
+// a power loss, for some and not for others: what is left of them proves nothing.
+func (p *loading) dropBelowStart(t *task.T) error {
+	for len(p.Segments) > 1 && p.Segments[1].Base <= p.Start {
+		if err := p.Folder.Discard(t, p.Segments[0], false); err != nil {
+			return err
+		}
+		p.Segments = p.Segments[1:]
+	}
+	return nil
+}
+
+// readEpochs reads the leader-epoch checkpoint. A lost, empty or damaged one is rebuilt from the
+// batches, which knows less than the file did.
+func (p *loading) readEpochs(t *task.T) error {
+	c, err := folder.ReadEpochs(t, p.Folder.Disk(), p.Folder.HeldPath())
+	switch {
+	case errors.Is(err, disk.ErrNotExist), errors.Is(err, epoch.ErrDamaged), errors.Is(err, checkpoint.ErrDamaged):
+		p.noEpochs = true
+		err = nil
+	case err != nil:
+		return err
+	}
+	if size, ok := p.sizes[checkpoint.LeaderEpochFile]; ok && size == 0 {
+		p.noEpochs = true
+	}
+	p.Epochs = c
+	return nil
+}
+
+// verify finds the end of the log. What was cleanly closed is believed; of the rest,
+// everything from the segment with the recovery point on is read, and cut at the first bad
+// batch at or above the recovery point.
+func (p *loading) verify(t *task.T) error {
+	for i := 0; i < len(p.Segments); i++ {
+		last := i == len(p.Segments)-1
+		sealed := !last && p.durable(i)
+		var err error
+		switch {
+		case p.Clean || sealed:
+			err = p.trust(t, i)
+		default:
+			err = p.check(t, i)
+		}
+		if err != nil {
+			return err
+		}
+		if p.OnSegment != nil {
+			p.OnSegment()
+		}
+	}
+	if !p.Clean && p.End < p.Point && len(p.Segments) > 0 && p.Point > p.Start {
+		return p.corrupt(p.End, fmt.Errorf("the log ends at %d", p.End))
+	}
+	return nil
+}
+
+// durable reports that segment i, which is not the last, was synced with its derived files. It
+// must not be written to: a crash in the recovery could damage it.
+func (p *loading) durable(i int) bool { return p.Segments[i+1].Base <= p.Point }
+
+// corrupt is the error for durable bytes that are damaged.
+func (p *loading) corrupt(from int64, why error) error {
+	if p.inferred {
+		why = fmt.Errorf("%w (the log has no recovery point, so nothing is cut)", why)
+	}
+	return fmt.Errorf("%w: %s: offsets [%d, %d) were durable and are damaged: %w", segment.ErrCorrupt, p.Name, from, p.Point, why)
+}
+
+// trust takes the batches of a segment as they are. It reads them only if derived files are lost or
+// in doubt.
+func (p *loading) trust(t *task.T, i int) error {
+	s := p.Segments[i]
+	last := i == len(p.Segments)-1
+	if err := p.restoreIndexes(t, i); err != nil {
+		return err
+	}
+	if !last {
+		p.End = p.Segments[i+1].Base
+		return nil
+	}
+	entry := s.LastIndexed()
+	var buf []byte
+	pos, err := s.Floor(t, entry, &buf)
+	if err != nil {
+		return err
+	}
+	p.End = s.Base
+	err = s.Walk(t, pos, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
+		p.End = b.NextOffset()
+		return true, nil
+	})
+	if err != nil || p.End != p.Point { // a clean stop left the recovery point at the end
+		x := p.extent(i)
+		p.End = s.Base
+		err = x.Walk(t, entry, &buf, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
+			p.End = b.NextOffset()
+			return true, nil
+		})
+	}
+	if err != nil {
+		return p.badTrusted(s, err)
+	}
+	return s.Resume(t)
+}
+
+// extent describes segment i with the stored epochs and recovery point.
+func (p *loading) extent(i int) *segment.Extent {
+	x := segment.ExtentOf(p.Segments, i)
+	if x.Point = p.Point; !p.noEpochs {
+		x.Epochs = p.Epochs.Clone()
+	}
+	return &x
+}
+
+// badTrusted is the error for damage in a segment that was durable.
+func (p *loading) badTrusted(s *segment.Segment, err error) error {
+	if errors.Is(err, segment.ErrBadBatch) {
+		p.Point = max(p.Point, p.End)
+		return p.corrupt(max(s.Base, p.End), err)
+	}
+	return err
+}
+
+// restoreIndexes makes sure that the index files of segment i are complete. The last segment's offset
+// and time index are read, the others' at their first look-up.
+func (p *loading) restoreIndexes(t *task.T, i int) error {
+	s := p.Segments[i]
+	switch intact, err := p.indexesIntact(t, i); {
+	case err != nil:
+		return err
+	case !intact:
+		return p.rescan(t, i)
+	case i+1 < len(p.Segments) && s.Size() == 0:
+		p.End = s.Base
+		return p.checkGap(t, i)
+	case i+1 < len(p.Segments):
+		return nil
+	}
+	rebuilt, err := s.Load(t, p.Settings.IndexIntervalBytes)
+	if err != nil {
+		return p.badTrusted(s, err)
+	}
+	if !rebuilt {
+		return nil
+	}
+	p.Folder.ReportRebuilt(s)
+	return s.StoreRebuilt(t)
+}
+
+// finishEpochs trims the epochs to the log and writes them if they changed. The end comes last: a
+// log that a crash left empty has no epoch, though the one before its start was in force there.
+func (p *loading) finishEpochs(t *task.T) error {
+	before := p.Epochs.Entries()
+	if first, _ := p.Epochs.Earliest(); first.Start != p.EpochsFrom(p.Start) {
+		p.Epochs.TruncateFromStart(p.Start) // the entry below the start may be from before a truncation
+	}
+	p.Epochs.TruncateFromEnd(p.End)
+	if p.noEpochs && p.Epochs.Len() == 0 {
+		return nil // a log without epochs needs no file
+	}
+	if !p.noEpochs && !p.cut && slices.Equal(before, p.Epochs.Entries()) && p.Clean {
+		return nil
+	}
+	if err := folder.WriteEpochs(t, p.Folder.Disk(), p.Folder.HeldPath(), &p.Epochs); err != nil {
+		return err
+	}
+	return nil
+}
+
+// restart begins an empty log at the offset: what is there lies below the log start, or
+// nothing is there.
+func (p *loading) restart(t *task.T, at int64) error {
+	p.fresh = len(p.Segments) == 0
+	for _, s := range slices.Backward(p.Segments) {
+		if err := p.Folder.Discard(t, s, false); err != nil {
+			return err
+		}
+	}
+	s, err := p.Folder.NewActive(t, at)
+	if err != nil {
+		return err
+	}
+	p.Segments = []*segment.Segment{s}
+	p.End = at
+	p.Epochs.Clear()
+	p.cut = true
+	if p.fresh {
+		return p.markNew(t)
+	}
+	return nil
+}
+
+// activate opens the last segment for appending, and syncs what the check could not know to
+// be durable.
+func (p *loading) activate(t *task.T) error {
+	s := p.Segments[len(p.Segments)-1]
+	if s.Appender() == nil {
+		if err := s.Activate(t, false); err != nil {
+			return err
+		}
+	}
+	if err := s.WriteIndexes(t, true); err != nil {
+		return err
+	}
+	if p.Clean && !p.cut && !p.rescanned {
+		return nil
+	}
+	if err := p.settleSnapshots(t); err != nil {
+		return err
+	}
+	for i, s := range p.Segments {
+		if p.fresh || i+1 < len(p.Segments) && p.durable(i) {
+			continue // nothing is in it, or it is durable
+		}
+		if err := s.SyncLog(t); err != nil {
+			return err
+		}
+		if err := s.SyncIndexes(t); err != nil {
+			return err
+		}
+	}
+	return p.Folder.Disk().SyncDir(t, p.Folder.HeldPath())
+}
+
+// restoreProducers rebuilds the transaction indexes and the producer state.
+func (p *loading) restoreProducers(t *task.T) error {
+	for _, s := range p.txnsLost {
+		if err := p.rebuildTxns(t, s); err != nil {
+			return err
+		}
+	}
+	state, err := p.Folder.LoadProducers(t, p.Segments, p.End, max(p.HighWatermark, p.Start))
+	if err != nil {
+		return err
+	}
+	if err := p.restoreSnapshots(t); err != nil {
+		return err
+	}
+	p.Producers = state
+	return nil
+}

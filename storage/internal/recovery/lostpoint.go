@@ -1,0 +1,41 @@
+package recovery
+
+import (
+	"seedlog/clock/task"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+)
+
+// markNew creates the files that tell a new log from an adopted one. The caller syncs the directory.
+func (p *loading) markNew(t *task.T) error {
+	p.Marked = true
+	for _, name := range [...]string{layout.NewLogMarker, layout.SummariesFile} {
+		if err := files.PutEmpty(t, p.Folder.Disk(), p.Folder.HeldPath()+"/"+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// inferRecoveryPoint puts the recovery point after the last intact batch, so that damage before that
+// batch is corruption. So are bad bytes after it, unless they look like an unfinished write and no other
+// file says that the log reached further.
+func (p *loading) inferRecoveryPoint(t *task.T) error {
+	s := p.Segments[len(p.Segments)-1]
+	tail, err := s.FindTail(t)
+	if err != nil {
+		return err
+	}
+	p.Point, p.inferred, p.StorePoint = tail.Offset, true, true
+	if tail.Pos == s.Size() {
+		return nil
+	}
+	reached := max(p.HighWatermark, p.summaries[s.Base].End)
+	if n := len(p.snapshots); n > 0 {
+		reached = max(reached, p.snapshots[n-1])
+	}
+	if reached > tail.Offset || tail.WholeBatch || p.StoppedCleanly {
+		p.Point = max(reached, tail.Offset+1)
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+)
+
+// rescan reads a segment that must be whole, but whose indexes no summary vouches for. It rewrites the
+// indexes that lack something, and syncs all files.
+func (p *loading) rescan(t *task.T, i int) error {
+	s := p.Segments[i]
+	shadow, x := s.Shadow(t), segment.ExtentOf(p.Segments, i)
+	v := x.Verifier(s.Base)
+	stored, err := p.readStoredTxns(t, i)
+	if err != nil {
+		return err
+	}
+	aborted, err := p.findAborted(t, i, func(sc *segment.Scanner, b *segment.Batch) error {
+		if err := v.Verify(t, sc, b); err != nil {
+			return err
+		}
+		shadow.Note(b, p.Settings.IndexIntervalBytes)
+		if b.IsControl() && b.Count > 0 && stored.has(b.ProducerID, b.BaseOffset) {
+			stored.markers++
+		}
+		p.Checked += b.Bytes
+		return nil
+	})
+	if p.End = v.Next; err != nil {
+		return p.badTrusted(s, err)
+	}
+	if i+1 < len(p.Segments) {
+		if err := p.checkGap(t, i); err != nil {
+			return err
+		}
+	}
+	indexes, err := s.CompleteIndexes(t, shadow, func() error { return p.distrustIndexes(t, s) })
+	if err != nil {
+		return err
+	}
+	txns := !stored.covers(aborted)
+	if s.SetTxns(stored.list); txns {
+		if err := p.writeTxns(t, s, aborted); err != nil {
+			return err
+		}
+	}
+	if indexes || txns {
+		p.Folder.ReportRebuilt(s)
+	}
+	p.unsummarized, p.rescanned = append(p.unsummarized, s), true
+	return p.Folder.SyncFiles(t, []*segment.Segment{s}, []*segment.Segment{s}, s.Base, p.Folder.HeldPath())
+}
+
+// storedTxns is a transaction index that is being compared with its segment.
+type storedTxns struct {
+	list    []index.Txn
+	damaged bool
+	markers int // of the entries, found in the segment
+}
+
+func (p *loading) readStoredTxns(t *task.T, i int) (storedTxns, error) {
+	list, err := p.Segments[i].ReadTxns(t)
+	if errors.Is(err, index.ErrDamaged) {
+		return storedTxns{damaged: true}, nil
+	}
+	m, known := p.summaryOf(i)
+	return storedTxns{list: list, damaged: known && m.TxnsCRC != segment.TxnsCRC(list)}, err
+}
+
+func (x *storedTxns) has(producerID, marker int64) bool {
+	i, ok := slices.BinarySearchFunc(x.list, marker, func(e index.Txn, o int64) int { return cmp.Compare(e.LastOffset, o) })
+	return ok && x.list[i].ProducerID == producerID
+}
+
+// covers reports whether the index has every transaction that was found, and a marker for each entry.
+// It is then better than a rebuilt one: it may know first offsets that the remaining batches do not show.
+func (x *storedTxns) covers(found []index.Txn) bool {
+	return !x.damaged && x.markers == len(x.list) && !slices.ContainsFunc(found, func(e index.Txn) bool { return !x.has(e.ProducerID, e.LastOffset) })
+}
+
+// rebuildTxns makes the transaction index of a checked segment anew.
+func (p *loading) rebuildTxns(t *task.T, s *segment.Segment) error {
+	i := segment.Floor(p.Segments, s.Base)
+	if i < 0 || p.Segments[i] != s {
+		return nil // cut away meanwhile
+	}
+	aborted, err := p.findAborted(t, i, func(*segment.Scanner, *segment.Batch) error { return nil })
+	if err != nil {
+		return err
+	}
+	return p.writeTxns(t, s, aborted)
+}
+
+// writeTxns makes the list the segment's transaction index, and syncs the file.
+func (p *loading) writeTxns(t *task.T, s *segment.Segment, list []index.Txn) error {
+	s.SetTxns(list)
+	if _, exists := p.sizeOf(s.Base, layout.TxnsSuffix); !exists && len(list) == 0 {
+		return nil
+	}
+	return s.StoreTxns(t)
+}
+
+// findAborted replays segment i, and returns the transactions that were aborted in it. It passes each
+// batch to visit first. Calls for ascending segments read no segment twice.
+func (p *loading) findAborted(t *task.T, i int, visit func(sc *segment.Scanner, b *segment.Batch) error) (aborted []index.Txn, err error) {
+	s := p.Segments[i]
+	state, err := p.transactionsBefore(t, i)
+	if err != nil {
+		return nil, err
+	}
+	err = s.Walk(t, 0, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		if err := visit(sc, b); err != nil {
+			return false, err
+		}
+		return true, folder.ReplayBatch(t, sc, b, s, state, func(_ *segment.Segment, done producer.Completed) error {
+			if done.Aborted {
+				aborted = append(aborted, segment.TxnEntry(done))
+			}
+			state.OnHighWatermark(math.MaxInt64)
+			return nil
+		})
+	})
+	state.Expire(math.MaxInt64/2, 0) // keeps the producers with an open transaction
+	p.replayed = state
+	return aborted, err
+}
+
+// transactionsBefore returns a state with the transactions that are open where segment i begins. It
+// replays from the nearest snapshot, or from where findAborted last stopped.
+func (p *loading) transactionsBefore(t *task.T, i int) (*producer.State, error) {
+	base, state := p.Segments[i].Base, p.replayed
+	if state == nil || state.End() > base {
+		state = producer.NewState(p.Segments[0].Base)
+	}
+	n, _ := slices.BinarySearch(p.snapshots, base+1)
+	for ; n > 0 && p.snapshots[n-1] >= state.End(); n-- {
+		entries, err := p.Folder.ReadSnapshot(t, p.snapshots[n-1])
+		if err == nil {
+			state.Load(p.snapshots[n-1], entries, 0, math.MaxInt64)
+			break
+		}
+		if !errors.Is(err, producer.ErrSnapshot) && !errors.Is(err, disk.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return state, folder.ReplayProducers(t, p.Segments[:i], state, state.End(), base, nil)
+}

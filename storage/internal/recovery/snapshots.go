@@ -1,0 +1,74 @@
+package recovery
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+)
+
+// settleSnapshots leaves no producer snapshot that must not be believed, and makes durable
+// what is left: the recovery point is about to pass it. Those above the end speak of another
+// history. The others from the recovery point on are removed if they are damaged, and those above
+// it are written anew: they may be good in the page cache only, where a sync failed before. The
+// caller syncs the directory: what came back would not be looked at again.
+func (p *loading) settleSnapshots(t *task.T) error {
+	list, err := p.Folder.Snapshots(t)
+	if err != nil {
+		return err
+	}
+	var bad []int64
+	for _, o := range list {
+		switch {
+		case o > p.End:
+			bad = append(bad, o)
+		case o >= p.Point:
+			ok, err := p.Folder.RenewSnapshot(t, o, o == p.Point)
+			if err != nil {
+				return err
+			}
+			if !ok {
+				bad = append(bad, o)
+			}
+		}
+	}
+	return p.Folder.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(bad, o) })
+}
+
+// restoreSnapshots writes the producer snapshots that are missing between segments. Without them, the
+// log would forget producers once their batches are deleted. It gives up at damage, which is for repair.
+func (p *loading) restoreSnapshots(t *task.T) error {
+	have := p.Folder.ListedSnapshots() // LoadProducers has listed them
+	var state *producer.State
+	for i, s := range p.Segments {
+		n, exists := slices.BinarySearch(have, s.Base)
+		_, listed := slices.BinarySearch(p.snapshots, s.Base)
+		if torn := listed && s.Base > p.Point; i == 0 || exists || torn { // see settleSnapshots
+			continue
+		}
+		var err error
+		if state == nil || n > 0 && have[n-1] > state.End() {
+			state, err = p.Folder.NewestProducers(t, p.Segments, have[:n])
+		}
+		if err == nil {
+			err = folder.ReplayProducers(t, p.Segments[:i], state, state.End(), s.Base, nil)
+		}
+		if errors.Is(err, segment.ErrBadBatch) {
+			break
+		} else if err != nil {
+			return err
+		}
+		state.OnHighWatermark(s.Base)
+		state.Expire(t.UnixMilli(), p.Settings.ProducerExpirationMs)
+		if err := p.Folder.ReplaceSnapshot(t, s.Base, state.Snapshot()); err != nil {
+			return err
+		}
+	}
+	if state == nil {
+		return nil
+	}
+	return p.Folder.Disk().SyncDir(t, p.Folder.HeldPath())
+}

@@ -1,0 +1,76 @@
+package recovery
+
+import (
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// readSummaries reads the summaries of the log that is being loaded.
+func (p *loading) readSummaries(t *task.T) error {
+	if p.sizes[layout.SummariesFile] == 0 {
+		return nil
+	}
+	b, err := files.Read(t, p.Folder.Disk(), p.Folder.HeldPath()+"/"+layout.SummariesFile)
+	p.summaries = segment.ParseSummaries(b)
+	return err
+}
+
+// summaryOf returns the stored summary of segment i, and whether it describes the batches that the
+// segment has now.
+func (p *loading) summaryOf(i int) (segment.Summary, bool) {
+	s, end := p.Segments[i], p.Point // a clean stop left the recovery point at the end
+	if i+1 < len(p.Segments) {
+		end = p.Segments[i+1].Base
+	}
+	m, ok := p.summaries[s.Base]
+	return m, ok && m.End == end && m.Bytes == s.Size() && m.Epoch == p.Epochs.EpochFor(end-1)
+}
+
+// indexesIntact reports whether the index files of segment i agree with its summary. If so, it has
+// loaded the aborted transactions.
+func (p *loading) indexesIntact(t *task.T, i int) (bool, error) {
+	s := p.Segments[i]
+	m, ok := p.summaryOf(i)
+	if !ok {
+		if m = (segment.Summary{}); s.Size() > 0 {
+			return false, nil
+		}
+	}
+	offsets, hasOffsets := p.sizeOf(s.Base, layout.OffsetsSuffix)
+	times, hasTimes := p.sizeOf(s.Base, layout.TimesSuffix)
+	txns, _ := p.sizeOf(s.Base, layout.TxnsSuffix)
+	if !hasOffsets || !hasTimes {
+		return false, nil
+	}
+	return s.TrustSummary(t, m, offsets, times, txns)
+}
+
+// sizeOf is the size that a segment's file had when loading began.
+func (p *loading) sizeOf(base int64, suffix string) (size int64, exists bool) {
+	size, exists = p.sizes[fmt.Sprintf("%020d%s", base, suffix)]
+	return size, exists
+}
+
+// storeSummaries stores the summaries of the sealed segments that loading has read and synced.
+func (p *loading) storeSummaries(t *task.T) error {
+	list := p.Folder.SummarizeSealed(p.Segments, p.unsummarized, -1)
+	if _, exists := p.sizes[layout.SummariesFile]; exists || p.fresh {
+		return p.Folder.StoreSummaries(t, list)
+	}
+	return p.Folder.CreateSummaries(t, list)
+}
+
+// distrustIndexes replaces a segment's stored summary by one that fits no index files, before they are
+// rewritten. If this start ended before it synced them, the next would take their sizes for proof
+// that they are durable.
+func (p *loading) distrustIndexes(t *task.T, s *segment.Segment) error {
+	m, stored := p.summaries[s.Base]
+	if !stored {
+		return nil
+	}
+	return p.Folder.DistrustSummary(t, m)
+}

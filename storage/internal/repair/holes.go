@@ -1,0 +1,134 @@
+package repair
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// badBlockBytes is the unit in which a disk fails to read.
+const badBlockBytes = 4 << 10
+
+// holesRemain reports whether each hole still begins with a bad batch. A read error may pass.
+func holesRemain(t *task.T, x *segment.Extent) bool {
+	return !slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
+		v := x.Verifier(h.From)
+		return h.Pos < x.Size && x.Segment.Walk(t, h.Pos, x.Size, segment.LookupChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+			return false, v.Verify(t, sc, b)
+		}) == nil
+	})
+}
+
+// findHoles reads the whole extent. It passes the intact batches to note, if that is not nil.
+func findHoles(t *task.T, x segment.Extent, note func(b *segment.Batch)) (holes []segment.Hole, err error) {
+	x.Holes = nil
+	err = x.Segment.WithLog(t, func(f disk.File) error {
+		sc := segment.NewScanner(f, 0, x.Size, segment.ReplayChunk, nil)
+		holes, err = scanHoles(t, &x, &sc, note)
+		return err
+	})
+	return holes, err
+}
+
+func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *segment.Batch)) (holes []segment.Hole, err error) {
+	v := x.Verifier(x.Segment.Base)
+	for epoch := int32(0); sc.Position() < x.Size && v.Next < x.Point; {
+		if t.Stopping() {
+			return nil, logview.ErrInterrupted
+		}
+		pos := sc.Position()
+		b, err := v.Step(t, sc)
+		if err == nil {
+			if epoch = max(epoch, b.LeaderEpoch); note != nil {
+				note(&b)
+			}
+			continue
+		}
+		if !segment.IsDamage(err) {
+			return nil, err
+		}
+		h := segment.Hole{Range: segment.Range{From: v.Next}, Pos: pos, Epoch: epoch, Cause: err}
+		if h.End, h.To = holeEnd(t, x, sc, &h, &b); h.To > x.Point {
+			h.End, h.To, h.Open = x.Size, x.Point, true
+		}
+		holes = append(holes, h)
+		sc.MoveTo(h.End)
+		v.Next = h.To
+	}
+	if to := min(x.End, x.Point); x.End > x.Point && v.Next < to {
+		cause := fmt.Errorf("%w at position %d: the file ends", segment.ErrBadBatch, x.Size)
+		holes = append(holes, segment.Hole{Range: segment.Range{From: v.Next, To: to}, Pos: x.Size, End: x.Size, Open: true, Cause: cause})
+	}
+	return holes, nil
+}
+
+// holeEnd finds the position and the offset of the first intact batch after the bad one.
+func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole, bad *segment.Batch) (pos, offset int64) {
+	s := holeSearch{Extent: x, sc: sc, after: h.From}
+	// Mostly one field is wrong, so that the bad batch still tells where the next one is.
+	if pos = h.Pos + bad.Bytes; bad.Bytes > 0 && pos < x.Size {
+		s.expectedAt, s.expected = pos, h.From+int64(bad.LastOffsetDelta)+1
+		offset, ok := s.intactFrom(t, pos, 1)
+		if ok && (bad.BaseOffset == h.From || offset == h.From+int64(bad.LastOffsetDelta)+1) {
+			return pos, offset
+		}
+	}
+	for pos = h.Pos + 1; pos+record.HeaderSize <= x.Size; pos++ {
+		head, err := sc.Peek(t, pos, record.HeaderSize)
+		if err != nil {
+			pos |= badBlockBytes - 1 // skips an unreadable block
+		} else if x.Segment.Fits(segment.BaseOffsetOf(head)) && segment.BaseOffsetOf(head) > h.From {
+			// A record's value or a misdirected write may hold valid batches, so one proves nothing.
+			if offset, ok := s.intactFrom(t, pos, segment.ReplayChunk); ok {
+				return pos, offset
+			}
+		}
+	}
+	return x.Size, x.End
+}
+
+// holeSearch looks for the end of a hole.
+type holeSearch struct {
+	*segment.Extent
+	sc    *segment.Scanner
+	after int64 // where the hole begins
+	// The batch that ends at position expectedAt says that offset expected or a higher one is next.
+	expectedAt, expected int64
+}
+
+// intactFrom reports whether intact batches with offsets above after begin at pos, and go on for so
+// many bytes or to the end of the extent. It returns their first offset.
+func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok bool) {
+	sc := s.sc
+	head, err := sc.Peek(t, pos, record.LogOverhead)
+	if err != nil || segment.BaseOffsetOf(head) <= s.after {
+		return 0, false
+	}
+	offset = segment.BaseOffsetOf(head)
+	v := s.Verifier(offset)
+	overlaps := pos == s.expectedAt && offset < s.expected
+	sc.MoveTo(pos)
+	for n := 0; sc.Position() < s.Size; n++ {
+		// The first batch is confirmed by its successor's offset.
+		at := sc.Position()
+		head, err = sc.Peek(t, at, record.LogOverhead)
+		if err == nil && n == 1 && overlaps && segment.BaseOffsetOf(head) != v.Next {
+			return 0, false // it fits neither neighbor, so its offset is damaged
+		}
+		if err == nil && at-pos >= bytes {
+			return offset, segment.BaseOffsetOf(head) >= v.Next && s.Segment.Fits(segment.BaseOffsetOf(head)) || v.Next >= s.Point
+		}
+		if _, err := v.Step(t, sc); err != nil {
+			if n > 0 {
+				s.expectedAt, s.expected = at, v.Next
+			}
+			return 0, false
+		}
+	}
+	return offset, v.Next == s.End || s.End > s.Point
+}

@@ -1,0 +1,176 @@
+package repair
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/epoch"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// Peer reads from another replica. The result is empty if that fails, and valid until the next call of any peer.
+type Peer func(t *task.T, offset int64) PeerData
+
+// PeerData is verified batches, the aborted transactions among them, and the leader's log start offset.
+type PeerData struct {
+	Batches  []byte
+	Aborted  []AbortedTxn
+	LogStart int64
+}
+
+// AbortedTxn is a producer's transaction from an offset on, up to its abort marker.
+type AbortedTxn struct{ ProducerID, FirstOffset int64 }
+
+// patch produces the contents of a hole. It holds no batches, so a hole may be of any size.
+//
+// Two replicas that have the same leader epoch at an offset have the same history up to there. So a
+// peer's batch is accepted if the local epoch cache agrees with it, whatever the peer's role.
+type patch struct {
+	segment.Hole
+	epochs epoch.Cache
+	peers  []Peer
+	// deletedBelow is the offset below which nothing is needed.
+	deletedBelow int64
+	// compacted says that the peers have more than the hole had.
+	compacted bool
+	// markers is the segment's transaction index. Consumers need a marker for each entry.
+	markers []index.Txn
+	// anchor is an offset that no gap may span: the recovery point of an unloaded log.
+	anchor int64
+
+	// Set by copy.
+	next      int64 // the offset after what was emitted
+	bytes     int64
+	identical bool // the batches are uncompacted and fill the hole exactly
+	spansEnd  bool // see errSpansHoleEnd
+}
+
+func newPatch(x *segment.Extent, h segment.Hole, deletedBelow int64, peers []Peer) *patch {
+	return &patch{Hole: h, epochs: x.Epochs, peers: peers, deletedBelow: deletedBelow, anchor: x.Point}
+}
+
+// planPatch tries each peer as the first choice, and returns the patch closest in size to the hole.
+func planPatch(t *task.T, x *segment.Extent, h segment.Hole, logStart int64, peers []Peer) (best *patch, err error) {
+	distance := func(p *patch) int64 { return max(p.bytes-(h.End-h.Pos), h.End-h.Pos-p.bytes) }
+	for i := range max(len(peers), 1) {
+		p := newPatch(x, h, logStart, slices.Concat(peers[i:], peers[:i]))
+		if err := p.copy(t, func([]byte) error { return nil }); err != nil {
+			return nil, err
+		}
+		if p.identical {
+			return p, nil
+		}
+		if best == nil || distance(p) < distance(best) {
+			best = p
+		}
+	}
+	best.compacted = !h.Open && !h.Dense && best.bytes > h.End-h.Pos
+	return best, nil
+}
+
+// copy emits the batches of the hole. Where one peer cannot go on, the next one does.
+func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
+	p.next, p.bytes, p.identical = p.From, 0, true
+	for at := p.From; at < p.To; {
+		from, deleted := at, p.deletedBelow
+		for i := 0; i < len(p.peers) && at == from; i++ {
+			data := p.peers[i](t, from)
+			deleted = max(deleted, data.LogStart)
+			var err error
+			if at, err = p.take(data, from, emit); err != nil {
+				return err
+			}
+		}
+		if at == from {
+			if at = deleted; at <= from {
+				err := fmt.Errorf("%w of offsets %d to %d", ErrNoCopy, from, p.To-1)
+				if p.spansEnd {
+					err = fmt.Errorf("%w: %w", err, errSpansHoleEnd)
+				}
+				return err
+			}
+		}
+	}
+	if err := p.skipTo(p.To, emit); err != nil {
+		return err
+	}
+	p.identical = p.identical && (p.Open || p.bytes == p.End-p.Pos)
+	return nil
+}
+
+// take emits the usable batches of one answer, and returns the offset to ask for next.
+func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, error) {
+	for rest := data.Batches; at < p.To; {
+		b, err := segment.ParseBatch(rest)
+		if err != nil || b.Bytes > int64(len(rest)) || b.LastOffset() < at {
+			break
+		}
+		one := rest[:b.Bytes]
+		if rest = rest[b.Bytes:]; b.Magic == record.MagicV2 && record.CheckCRC(one) != nil {
+			break
+		}
+		if b.BaseOffset >= p.To && b.LeaderEpoch >= p.epochs.EpochFor(p.To-1) {
+			return p.To, nil // compaction has removed the rest
+		}
+		if !p.accepts(&b) {
+			p.spansEnd = p.spansEnd || b.BaseOffset < p.To && b.NextOffset() > p.To
+			break
+		}
+		if err := p.skipTo(b.BaseOffset, emit); err != nil {
+			return at, err
+		}
+		aborted := func(a AbortedTxn) bool { return a.ProducerID == b.ProducerID && a.FirstOffset <= b.LastOffset() }
+		if b.IsControl() {
+			data.Aborted = slices.DeleteFunc(data.Aborted, aborted)
+		} else if p.compacted && b.IsTransactional() && slices.ContainsFunc(data.Aborted, aborted) {
+			one = record.AppendEmptyBatch(nil, b.Header) // the local transaction index no longer hides it
+		}
+		p.next, p.bytes, at = b.NextOffset(), p.bytes+int64(len(one)), b.NextOffset()
+		p.identical = p.identical && b.Count == b.LastOffsetDelta+1 && (p.Open || p.bytes <= p.End-p.Pos)
+		if err := emit(one); err != nil {
+			return at, err
+		}
+	}
+	return at, nil
+}
+
+// accepts reports whether a peer's batch belongs into the hole.
+func (p *patch) accepts(b *segment.Batch) bool {
+	listed := p.epochs.EpochFor(b.LastOffset())
+	sameHistory := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || b.LastOffset() < p.deletedBelow && b.LeaderEpoch >= p.Epoch
+	return sameHistory && b.BaseOffset >= p.next && (b.NextOffset() <= p.To || p.Open)
+}
+
+// skipTo leaves the offsets up to end out. It emits only the abort markers among them, and empty
+// batches at the anchor and at the end of the hole.
+func (p *patch) skipTo(end int64, emit func([]byte) error) error {
+	if p.next >= end {
+		return nil
+	}
+	p.identical = false
+	offsets := []int64{p.anchor, p.To - 1}
+	for _, m := range p.markers {
+		offsets = append(offsets, m.LastOffset)
+	}
+	slices.Sort(offsets)
+	for _, offset := range offsets {
+		if offset < p.next || offset >= end {
+			continue
+		}
+		one := record.AppendEmptyBatch(nil, record.Header{
+			MaxTimestamp: record.NoTimestamp, ProducerID: record.NoProducerID, ProducerEpoch: record.NoProducerEpoch, BaseSequence: record.NoSequence,
+		})
+		if i := slices.IndexFunc(p.markers, func(m index.Txn) bool { return m.LastOffset == offset }); i >= 0 {
+			one = record.AppendEndTxnBatch(nil, p.markers[i].ProducerID, 0, record.EndTxnMarker{Type: record.Abort}, 0)
+		}
+		record.Stamp(one, offset, max(p.epochs.EpochFor(offset), p.Epoch))
+		if err := emit(one); err != nil {
+			return err
+		}
+		p.next = offset + 1
+	}
+	return nil
+}

@@ -1,0 +1,224 @@
+package repair
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/segment"
+)
+
+// ErrNoCopy means that no replica could supply the damaged offsets.
+var ErrNoCopy = errors.New("no replica has an intact copy")
+
+// errSpansHoleEnd comes with ErrNoCopy if a peer's batch begins in a hole and ends after it.
+var errSpansHoleEnd = errors.New("another replica's batch reaches beyond them")
+
+// Repair fills the holes that Survey found with batches from the peers. It repairs what it can, and
+// returns ErrNoCopy for the rest.
+func (r Repairer) Repair(t *task.T, peers []Peer) error {
+	var failed error
+	for _, s := range r.folder.Segments() {
+		if len(s.Holes()) > 0 {
+			failed = errors.Join(failed, r.repairSegment(t, s, peers))
+		}
+	}
+	return failed
+}
+
+// repairSegment overwrites each hole for which a peer has the very bytes. Otherwise the replicas
+// were compacted differently or the blocks are unreadable, and it writes a new segment.
+func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) error {
+	x, cuts, err := r.stableExtent(t, s)
+	if err != nil {
+		return err
+	}
+	var patches []*patch
+	var failed error
+	for _, h := range x.Holes {
+		p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers)
+		switch {
+		case errors.Is(err, errSpansHoleEnd) && x.End <= x.Point && !h.Missing:
+			// What follows the hole only looks intact: a misdirected write left another log's batches.
+			h.End, h.To = x.Size, x.End
+			if p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers); err == nil && p.identical {
+				return errors.Join(failed, r.overwrite(t, s, cuts, p))
+			}
+		case err != nil:
+		case p.identical && h.Writable():
+			err = r.overwrite(t, s, cuts, p)
+		default:
+			patches = append(patches, p)
+		}
+		failed = errors.Join(failed, err)
+	}
+	if failed != nil || len(patches) == 0 {
+		return failed
+	}
+	if r.log.Snapshot().Unloaded {
+		err = r.whileUnchanged(t, s, cuts, func() error { return r.replaceUnloaded(t, s, patches) })
+	} else {
+		err = r.replaceSegment(t, s, patches)
+	}
+	if err != nil {
+		return err
+	}
+	for _, p := range patches {
+		r.host.Repaired(p.Range, p.bytes)
+	}
+	return nil
+}
+
+// overwrite repairs a hole in place. It changes damaged bytes only, so a crash can lose nothing.
+func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch) error {
+	online := !r.log.Snapshot().Unloaded
+	if online {
+		_ = r.flush(t) // most of the flush below, before appends have to wait for it
+	}
+	w := files.Chunk{At: p.Pos}
+	flush := func() error {
+		// A concurrent sync could miss an error that this one is told of.
+		if online {
+			if err := r.host.SyncIdle(t); err != nil {
+				return err
+			}
+		}
+		end := w.At + int64(len(w.Buf))
+		err := s.WithLog(t, func(f disk.File) error { return w.Flush(t, f) })
+		if w.At = end; err == nil {
+			err = s.SyncLog(t)
+		}
+		if err != nil {
+			return r.host.Fail(t, err)
+		}
+		return nil
+	}
+	err := p.copy(t, func(one []byte) error {
+		if !p.identical {
+			return logview.ErrInterrupted // the peer has compacted meanwhile
+		}
+		if w.Buf = append(w.Buf, one...); len(w.Buf) < files.ChunkBytes {
+			return nil
+		}
+		return r.whileUnchanged(t, s, cuts, flush)
+	})
+	if err == nil && !p.identical {
+		err = logview.ErrInterrupted
+	}
+	if err != nil {
+		return err
+	}
+	return r.whileUnchanged(t, s, cuts, func() error {
+		if err := flush(); err != nil {
+			return err
+		}
+		s.Filled(p.Pos)
+		r.host.ForgetPositions()
+		r.host.Repaired(p.Range, p.bytes)
+		return nil
+	})
+}
+
+// replaceSegment swaps a segment for a copy with the patches in place of its holes, and new indexes.
+func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch) error {
+	if segs := r.folder.Segments(); segs[len(segs)-1] == s {
+		if err := r.log.Roll(t); err != nil {
+			return err
+		}
+	}
+	// The patches may bring back records that compaction has removed here.
+	if err := r.host.Uncompact(t, s.Base); err != nil {
+		return err
+	}
+	x, cuts, err := r.stableExtent(t, s)
+	if err != nil {
+		return err
+	}
+	if len(x.Holes) != len(patches) {
+		return logview.ErrInterrupted // it was truncated
+	}
+	out, err := r.log.Replace(t, []*segment.Segment{s}, cuts)
+	if err != nil {
+		return err
+	}
+	defer out.Close(t)
+	aborted, err := s.LoadTxns(t)
+	if err != nil {
+		return err
+	}
+	if err := patched(t, &x, patches, aborted, func(one []byte) error { return out.Add(t, one) }); err != nil {
+		return err
+	}
+	return out.Commit(t, aborted, nil)
+}
+
+// patched emits the batches of the extent with the patches in place of its holes. aborted is the
+// segment's transaction index.
+func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn, emit func(one []byte) error) error {
+	v, pos := x.Verifier(x.Segment.Base), int64(0)
+	copyTo := func(limit int64) error {
+		if pos >= limit {
+			return nil
+		}
+		err := x.Segment.Walk(t, pos, limit, files.ChunkBytes, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+			if err := v.Verify(t, sc, b); err != nil {
+				return false, err
+			}
+			one, err := sc.Verified(t, b)
+			if err != nil {
+				return false, err
+			}
+			return true, emit(one)
+		})
+		if !errors.Is(err, segment.ErrBadBatch) {
+			return err
+		}
+		if v.Next >= x.Point {
+			return nil // a torn tail, which recovery would cut
+		}
+		x.Segment.ForgetHoles()
+		return fmt.Errorf("%w: more damage since the survey: %w", logview.ErrInterrupted, err)
+	}
+	for _, p := range patches {
+		if err := copyTo(p.Pos); err != nil {
+			return err
+		}
+		p.markers = aborted
+		if err := p.copy(t, emit); err != nil {
+			return err
+		}
+		pos, v.Next = p.End, p.To
+	}
+	return copyTo(x.Size)
+}
+
+// RepairBelow repairs the part of a hole that lies below the offset at which the log has diverged
+// from the peers. The next Survey finds the rest. It reports false without an error if the peers
+// have that part, but it cannot be written in place.
+func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired bool, err error) {
+	s, h := segment.HoleOf(r.folder.Segments(), offset)
+	if s == nil {
+		return false, logview.ErrInterrupted
+	}
+	x, cuts, err := r.stableExtent(t, s)
+	if err != nil {
+		return false, err
+	}
+	if !slices.ContainsFunc(x.Holes, func(o segment.Hole) bool { return o.Range == h.Range }) {
+		return false, logview.ErrInterrupted // it was truncated
+	}
+	part := h
+	part.To, part.Open = offset, true // its size is unknown
+	p, err := planPatch(t, &x, part, r.log.Snapshot().LogStart, peers)
+	if err != nil || !p.identical || !h.Open && p.Pos+p.bytes > h.End || !h.Writable() {
+		return false, err
+	}
+	p.End, p.Open = p.Pos+p.bytes, false
+	err = r.overwrite(t, s, cuts, p)
+	return err == nil, err
+}

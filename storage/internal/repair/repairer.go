@@ -1,0 +1,75 @@
+// Package repair finds damage in a log and fills it with batches from other replicas. Damage goes through
+// three steps, while the rest of the log keeps serving:
+//
+//	suspect   a read or Scrub meets a bad batch, and marks the segment
+//	Survey    reads the whole segment and records its holes
+//	Repair    fills each hole with batches from other replicas
+//
+// A log whose recovery needs the damaged batches is unloaded. It is surveyed and repaired in the same
+// way, and then loaded again. Salvage gives up what no replica has.
+package repair
+
+import (
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/segment"
+)
+
+// InPlace is what a repair needs of a log beyond [logview.Log], because it also changes segments in place.
+type InPlace interface {
+	// SyncIdle waits until all is durable and no sync runs. It is called within Exclusive.
+	SyncIdle(t *task.T) error
+	// ForgetPositions drops the cached positions of offsets, which may have been rounded to a hole.
+	ForgetPositions()
+	// StoreRecoveryPoint checkpoints the log's synced end.
+	StoreRecoveryPoint(t *task.T) error
+	// Uncompact interrupts the log's cleanup and takes its cleaner offset back to from.
+	Uncompact(t *task.T, from int64) error
+	// Fail takes the log offline, and returns what callers are told.
+	Fail(t *task.T, err error) error
+
+	// Damaged and Repaired report offsets and their bytes. They must not wait.
+	Damaged(r segment.Range, bytes int64, cause error)
+	Repaired(r segment.Range, bytes int64)
+}
+
+// Repairer surveys and repairs one log.
+type Repairer struct {
+	log    logview.Log
+	host   InPlace
+	folder *folder.Folder
+}
+
+// New returns the repairer of a log. The log's Err must be nil while it is unloaded.
+func New(log logview.Log, host InPlace, f *folder.Folder) Repairer {
+	return Repairer{log, host, f}
+}
+
+// flush makes everything durable that was appended before.
+func (r Repairer) flush(t *task.T) error { return r.log.Sync(t, r.log.Snapshot().Next) }
+
+// stableExtent describes a segment while no truncation is half done, and returns the log's cuts.
+func (r Repairer) stableExtent(t *task.T, s *segment.Segment) (x segment.Extent, cuts int64, err error) {
+	err = r.log.Exclusive(t, func() error {
+		if err := r.log.Err(); err != nil {
+			return err
+		}
+		x, err = r.folder.Extent(s)
+		cuts = r.log.Snapshot().Cuts
+		return err
+	})
+	return x, cuts, err
+}
+
+// whileUnchanged calls fn within Exclusive, unless the segment was cut or left the log.
+func (r Repairer) whileUnchanged(t *task.T, s *segment.Segment, cuts int64, fn func() error) error {
+	return r.log.Exclusive(t, func() error {
+		if v := r.log.Snapshot(); r.log.Err() != nil || v.Cuts != cuts || !slices.Contains(v.Segments, s) {
+			return logview.ErrInterrupted
+		}
+		return fn()
+	})
+}

@@ -1,0 +1,102 @@
+package repair
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// Salvaged describes one damaged part of a segment. See storage.Salvaged.
+type Salvaged struct {
+	segment.Range
+	Segment, Backup string
+	Bytes           int64
+	Restored        bool
+	Cause           error
+}
+
+// Salvage removes the damaged batches from a surveyed segment of an unloaded log, after a backup.
+func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dryRun bool) (done []Salvaged, err error) {
+	x, err := r.folder.Extent(s)
+	if err != nil || len(x.Holes) == 0 {
+		return nil, err
+	}
+	file, backup := layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix), ""
+	if !dryRun && x.Size > 0 {
+		backup = fmt.Sprintf("%s.%d.damaged", file, t.UnixMilli())
+	}
+	var holes []segment.Hole
+	for _, h := range x.Holes {
+		parts, err := splitHole(t, &x, h)
+		if err != nil {
+			return nil, err
+		}
+		holes = append(holes, parts...)
+	}
+	var patches []*patch
+	for _, h := range holes {
+		restored := restamp(t, &x, h)
+		p := newPatch(&x, h, h.To, []Peer{func(*task.T, int64) PeerData { return PeerData{Batches: restored} }})
+		p.anchor = recoveryPoint
+		patches = append(patches, p)
+		done = append(done, Salvaged{h.Range, file, backup, h.End - h.Pos, restored != nil, h.Cause})
+	}
+	if dryRun {
+		return done, nil
+	}
+	if backup != "" {
+		if err := r.backUp(t, s, backup); err != nil {
+			return nil, fmt.Errorf("backing up %s: %w", file, err)
+		}
+	}
+	return done, r.replaceUnloaded(t, s, patches)
+}
+
+// restamp returns the batches of a hole with corrected offsets and leader epochs, if their CRCs are
+// right and they fill its offsets exactly. Otherwise it returns nil.
+func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte) {
+	next := h.From
+	err := x.Segment.Walk(t, h.Pos, h.End, segment.ReplayChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+		one, err := sc.Verified(t, b)
+		if err != nil || b.Magic != record.MagicV2 {
+			return false, err
+		}
+		last := next + int64(b.LastOffsetDelta)
+		record.Stamp(one, next, max(x.Epochs.EpochFor(last), h.Epoch))
+		batches, next = append(batches, one...), last+1
+		return true, nil
+	})
+	if err != nil || next < h.To || next > h.To && !h.Open {
+		return nil
+	}
+	return batches
+}
+
+// backUp copies a segment's .log, with zeros for unreadable blocks.
+func (r Repairer) backUp(t *task.T, s *segment.Segment, to string) error {
+	return s.WithLog(t, func(f disk.File) error {
+		return files.WriteNew(t, r.folder.Disk(), to, func(emit func([]byte) error) error {
+			sc := segment.NewScanner(f, 0, s.Size(), files.ChunkBytes, nil)
+			for pos := int64(0); pos < s.Size(); pos += badBlockBytes {
+				n := int(min(badBlockBytes, s.Size()-pos))
+				block, err := sc.Peek(t, pos, n)
+				if errors.Is(err, disk.ErrIO) {
+					block, err = make([]byte, n), nil
+				}
+				if err == nil {
+					err = emit(block)
+				}
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}

@@ -1,0 +1,102 @@
+package repair
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/segment"
+)
+
+// Scrub verifies about maxBytes from the offset on, and returns where to continue and how much it
+// read. What it finds is for Survey.
+func Scrub(t *task.T, log logview.Log, offset, maxBytes int64, buf *[]byte) (next, bytes int64) {
+	v := log.Snapshot()
+	if log.Err() != nil {
+		return v.LogEnd, 0
+	}
+	i := max(segment.Floor(v.Segments, offset), 0)
+	s := v.Segments[i]
+	next = min(segment.ExtentOf(v.Segments, i).End, v.LogEnd)
+	for _, h := range slices.Backward(s.Holes()) {
+		if h.To > offset {
+			next = h.To // the walk stops at the hole
+		}
+	}
+	pos, err := v.Folder.IndexedPosition(t, s, offset, buf)
+	if err != nil {
+		return next, 0
+	}
+	cold := s.IsCold(t, pos, maxBytes, false)
+	_ = v.Folder.WalkVerified(t, s, offset, buf, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
+		if bytes += b.Bytes; bytes >= maxBytes {
+			next = b.NextOffset()
+		}
+		return bytes < maxBytes, nil
+	})
+	if cold && !segment.NearTail(v.Segments, s, pos) {
+		s.DropBehind(t, pos+bytes, bytes)
+	}
+	return next, bytes
+}
+
+// Survey finds the exact damage in the suspected segments.
+func (r Repairer) Survey(t *task.T) error {
+	for _, s := range r.folder.Segments() {
+		if !s.Doubtful() {
+			continue
+		}
+		if err := r.surveySegment(t, s); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r Repairer) surveySegment(t *task.T, s *segment.Segment) error {
+	x, cuts, err := r.stableExtent(t, s)
+	suspected := s.Suspected()
+	if err != nil || !suspected && holesRemain(t, &x) {
+		return err
+	}
+	holes, err := findHoles(t, x, nil)
+	if err != nil {
+		return err
+	}
+	var failedAt int64
+	err = r.whileUnchanged(t, s, cuts, func() error {
+		failedAt = s.Surveyed(holes)
+		if len(x.Holes) > 0 {
+			r.host.ForgetPositions()
+		}
+		if !slices.EqualFunc(holes, x.Holes, func(a, b segment.Hole) bool { return a.Range == b.Range }) {
+			r.reportHoles(holes)
+		}
+		return nil
+	})
+	if err == nil && len(holes) > 0 {
+		// After a crash, damage above the recovery point would be cut with all that follows it.
+		return errors.Join(r.flush(t), r.host.StoreRecoveryPoint(t))
+	}
+	if err != nil || len(x.Holes) > 0 {
+		return err
+	}
+	// The batches are intact. If the read still fails, its index entry is wrong.
+	first := func(*segment.Scanner, *segment.Batch) (bool, error) { return false, nil }
+	if err := errors.Join(x.Walk(t, failedAt, new([]byte), first), x.Walk(t, failedAt+1, new([]byte), first)); !segment.IsDamage(err) || errors.Is(err, disk.ErrIO) {
+		return nil
+	}
+	if err := r.replaceSegment(t, s, nil); err != nil {
+		return err
+	}
+	r.folder.ReportRebuilt(s)
+	return nil
+}
+
+func (r Repairer) reportHoles(holes []segment.Hole) {
+	for _, h := range holes {
+		r.host.Damaged(h.Range, h.End-h.Pos, h.Cause)
+	}
+}

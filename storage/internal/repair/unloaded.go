@@ -1,0 +1,153 @@
+package repair
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/epoch"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logview"
+	"seedlog/storage/internal/recovery"
+	"seedlog/storage/internal/segment"
+)
+
+// StillDamaged reports whether the holes that a survey of an unloaded log found are still there. Within Exclusive.
+func (r Repairer) StillDamaged(t *task.T) bool {
+	return slices.ContainsFunc(r.folder.Segments(), func(s *segment.Segment) bool {
+		x, err := r.folder.Extent(s)
+		return err == nil && len(x.Holes) > 0 && holesRemain(t, &x)
+	})
+}
+
+// SurveyFiles lists the segments and epochs of an unloaded log. It finds the holes in all segments, or in the
+// newest one that has any. A missing segment is listed with one hole. It writes nothing. Within Exclusive.
+func (r Repairer) SurveyFiles(t *task.T, all bool) (segs []*segment.Segment, epochs epoch.Cache, err error) {
+	infos, err := r.folder.Disk().ReadDir(t, r.folder.HeldPath())
+	if err != nil {
+		return nil, epochs, err
+	}
+	v := r.log.Snapshot()
+	list, err := recovery.Inspect(t, r.folder, v.Settings, recovery.Stored{RecoveryPoint: v.SyncedEnd, LogStart: v.LogStart, Cleaned: v.CleanerOffset}, infos)
+	if err != nil {
+		return nil, epochs, err
+	}
+	for i, s := range slices.Backward(list.Segments()) {
+		missing, damaged, err := r.surveyFile(t, &v, list, i, s)
+		if err != nil {
+			return nil, epochs, errors.Join(err, list.Close(t))
+		}
+		if segs = append(segs, missing...); damaged && !all {
+			break
+		}
+	}
+	segs = append(segs, list.Segments()...)
+	slices.SortFunc(segs, func(a, b *segment.Segment) int { return cmp.Compare(a.Base, b.Base) })
+	return segs, list.Epochs(), nil
+}
+
+// surveyFile indexes segment i and finds its holes. It returns the segments that are missing after it.
+func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int, s *segment.Segment) (missing []*segment.Segment, damaged bool, err error) {
+	x, end := segment.ExtentOf(list.Segments(), i), s.Base
+	x.Epochs, x.Point = list.Epochs(), v.SyncedEnd
+	s.BeginIndexing()
+	holes, err := findHoles(t, x, func(b *segment.Batch) {
+		s.Note(b, v.Settings.IndexIntervalBytes)
+		end = b.NextOffset()
+	})
+	s.SetHoles(holes)
+	if r.reportHoles(holes); err != nil || x.End > x.Point {
+		return nil, len(holes) > 0, err
+	}
+	if n := len(holes); n > 0 {
+		end = max(end, holes[n-1].To)
+	}
+	gaps, err := list.MissingAfter(t, i, end)
+	for _, h := range gaps {
+		holder := s // if it is empty
+		if h.From != s.Base {
+			holder = r.folder.Describe(h.From, v.Settings.SegmentIndexBytes)
+			holder.BeginIndexing()
+			missing = append(missing, holder)
+		}
+		holder.SetHoles([]segment.Hole{h})
+	}
+	r.reportHoles(gaps)
+	return missing, len(holes)+len(gaps) > 0, err
+}
+
+// replaceUnloaded replaces a segment by a patched copy, in the steps of a replacement. Within Exclusive.
+func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
+	written, err := r.writePatched(t, s, patches)
+	if err != nil {
+		for _, path := range written {
+			_ = r.folder.Disk().Remove(t, path+layout.CleanedSuffix) // or else recovery does
+		}
+		return err
+	}
+	_ = s.Close(t) // its positions are those of the old file
+	if err := r.folder.SwapCleaned(t, written); err != nil {
+		return r.host.Fail(t, err)
+	}
+	return nil
+}
+
+// writePatched writes the .cleaned files of a patched segment, and returns their final paths.
+func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) (written []string, err error) {
+	x, err := r.folder.Extent(s)
+	if err != nil {
+		return nil, err
+	}
+	dk, cfg := r.folder.Disk(), r.log.Snapshot().Settings
+	txns, err := files.Read(t, dk, layout.SegmentName(r.folder.HeldPath(), s.Base, layout.TxnsSuffix))
+	if err != nil && !errors.Is(err, disk.ErrNotExist) {
+		return nil, err
+	}
+	aborted, _ := s.LoadTxns(t) // a damaged one is copied too, so that recovery rebuilds it
+	seg, log := r.folder.Describe(s.Base, cfg.SegmentIndexBytes), layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
+	err = files.WriteNew(t, dk, log+layout.CleanedSuffix, func(emit func([]byte) error) error {
+		return patched(t, &x, patches, aborted, func(one []byte) error {
+			if err := errors.Join(r.folder.AdmitTemporary(t, seg.Size(), int64(len(one))), seg.Extend(one, cfg.IndexIntervalBytes)); err != nil {
+				return err
+			}
+			return emit(one)
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	written = append(written, log)
+	write := func(suffix string, content []byte) error {
+		path := layout.SegmentName(r.folder.HeldPath(), s.Base, suffix)
+		written = append(written, path)
+		return files.WriteNew(t, dk, path+layout.CleanedSuffix, func(emit func([]byte) error) error { return emit(content) })
+	}
+	offsets, times := seg.IndexContents()
+	err = errors.Join(write(layout.OffsetsSuffix, offsets), write(layout.TimesSuffix, times))
+	if err == nil && len(txns) > 0 {
+		err = write(layout.TxnsSuffix, txns)
+	}
+	return written, err
+}
+
+// CutUnloaded removes everything of an unloaded log from a hole on. The later segments go first, so that
+// a crash leaves the hole to be found again. Within Exclusive.
+func (r Repairer) CutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
+	segs := r.folder.Segments()
+	n := slices.Index(segs, s) + 1
+	if n == 0 {
+		return nil // a survey came between
+	}
+	for _, later := range slices.Backward(segs[n:]) {
+		if err := r.folder.Discard(t, later, false); err != nil {
+			return err
+		}
+	}
+	if err := r.folder.Disk().SyncDir(t, r.folder.HeldPath()); err != nil || h.Missing {
+		return err
+	}
+	return s.WithLog(t, func(f disk.File) error { return errors.Join(f.Truncate(t, h.Pos), f.Sync(t)) })
+}

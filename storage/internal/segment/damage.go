@@ -1,0 +1,105 @@
+package segment
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/disk"
+)
+
+// ErrCorrupt says that bytes that were durable are damaged.
+var ErrCorrupt = errors.New("log is corrupt")
+
+// Range is the offsets [From, To).
+type Range struct{ From, To int64 }
+
+// Hole is damage with its place in a segment.
+type Hole struct {
+	Range
+	Pos, End int64
+	Epoch    int32 // of the batch before it, or 0
+	// Open says that the hole reaches the recovery point of an unloaded log, so its size is unknown.
+	Open bool
+	// Missing says that the segment has no bytes, and perhaps no file. end is the size that it had, or 0.
+	Missing bool
+	Dense   bool // the log is known never to have been compacted
+	Cause   error
+}
+
+// integrity is what is known about damage in a segment. Guarded by its mu.
+type integrity struct {
+	holes     []Hole // in order; copied on write
+	suspected bool
+	suspectAt int64 // the offset of the read that failed
+}
+
+// Holes lists the damage that was found. The caller must not change the list.
+func (s *Segment) Holes() []Hole {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.holes
+}
+
+// Doubtful reports whether the segment has or may have damage.
+func (s *Segment) Doubtful() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.suspected || len(s.holes) > 0
+}
+
+// Writable reports whether the hole's bytes can be overwritten in place.
+func (h *Hole) Writable() bool { return !h.Missing && !errors.Is(h.Cause, disk.ErrIO) }
+
+// Suspect notes that a read of the offset met damage, and reports whether that is news.
+func (s *Segment) Suspect(offset int64) (first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	first = !s.suspected
+	s.suspected, s.suspectAt = true, offset
+	return first
+}
+
+// Suspected reports whether the segment may have more damage than its known holes.
+func (s *Segment) Suspected() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.suspected
+}
+
+// Surveyed replaces a suspicion by the holes that were found. It returns the offset that raised it.
+func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	failedAt, s.integrity = s.suspectAt, integrity{holes: holes}
+	return failedAt
+}
+
+// SetHoles sets the known holes. Before it is shared.
+func (s *Segment) SetHoles(holes []Hole) { s.holes = holes }
+
+// Filled forgets the hole at the position. The segment stays suspected until a survey confirms that.
+func (s *Segment) Filled(pos int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.holes = slices.DeleteFunc(slices.Clone(s.holes), func(h Hole) bool { return h.Pos == pos })
+	s.suspected = true
+}
+
+// ForgetHoles asks for a new survey.
+func (s *Segment) ForgetHoles() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.integrity = integrity{suspected: true}
+}
+
+// HoleOf returns the known hole that holds the offset, and its segment or nil.
+func HoleOf(segs []*Segment, offset int64) (*Segment, Hole) {
+	for _, s := range segs {
+		for _, h := range s.Holes() {
+			if h.From <= offset && offset < h.To {
+				return s, h
+			}
+		}
+	}
+	return nil, Hole{}
+}

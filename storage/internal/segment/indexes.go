@@ -1,0 +1,206 @@
+package segment
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+	"seedlog/storage/record"
+)
+
+// Load brings the tables of a sealed segment into memory; lost or damaged ones are rebuilt
+// from the log, in memory only, for a reader may be doing it. rebuilt tells that.
+func (s *Segment) Load(t *task.T, intervalBytes int32) (rebuilt bool, err error) {
+	s.mu.Lock()
+	loaded, stored := s.offsets.loaded && s.times.loaded, s.summary
+	s.mu.Unlock()
+	if loaded {
+		return false, nil
+	}
+	offsets, times, err := s.readTables(t)
+	if last, _ := lastTime(&times); err == nil && stored.Bytes > 0 && last.Timestamp != stored.maxTs {
+		err = index.ErrDamaged // retention would go by a wrong time
+	}
+	if errors.Is(err, index.ErrDamaged) || errors.Is(err, disk.ErrNotExist) {
+		shadow, err := s.Rebuild(t, intervalBytes)
+		if err != nil {
+			return false, err
+		}
+		offsets, times, rebuilt = shadow.offsets.Table, shadow.times.Table, true
+	} else if err != nil {
+		return false, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.offsets.loaded && s.times.loaded {
+		return false, nil
+	}
+	s.setTables(offsets, times)
+	return rebuilt, nil
+}
+
+// setTables gives a sealed segment its indexes. Under s.mu.
+func (s *Segment) setTables(offsets, times index.Table) {
+	s.offsets.Table, s.times.Table = offsets, times
+	s.offsets.loaded, s.times.loaded = true, true
+	if !s.maxKnown {
+		if e, ok := lastTime(&times); ok {
+			s.maxTs, s.maxTsOffset = e.Timestamp, s.Base+int64(e.Rel)
+		}
+		s.maxKnown = true
+	}
+}
+
+// lastTime is the last entry of a time index.
+func lastTime(times *index.Table) (index.Time, bool) {
+	n := times.Len()
+	if n == 0 {
+		return index.Time{Timestamp: record.NoTimestamp}, false
+	}
+	b, _ := times.Page((n - 1) / times.PerPage())
+	return index.TimeAt(b, (n-1)%times.PerPage()), true
+}
+
+// lastOffsetEntry is the last entry of the offset index. Under s.mu.
+func (s *Segment) lastOffsetEntry() (index.Offset, bool) {
+	n := s.offsets.Len()
+	if n == 0 {
+		return index.Offset{}, false
+	}
+	p := (n - 1) / s.offsets.PerPage()
+	b, _ := s.offsets.Page(p)
+	return index.OffsetAt(b, (n-1)%s.offsets.PerPage()), true
+}
+
+// readTables reads both index files and checks them.
+func (s *Segment) readTables(t *task.T) (offsets, times index.Table, err error) {
+	prevO := index.Offset{Rel: -1, Position: -1}
+	offsets, err = loadTable(t, s.files, &s.offsetsFile, index.OffsetEntrySize, func(b []byte) (err error) {
+		prevO, err = index.CheckOffset(b, prevO, s.Size())
+		return err
+	}, func(b []byte) int64 { return offsetKey(index.OffsetAt(b, 0)) })
+	if err != nil {
+		return offsets, times, err
+	}
+	prevT := index.Time{Timestamp: record.NoTimestamp}
+	times, err = loadTable(t, s.files, &s.timesFile, index.TimeEntrySize, func(b []byte) (err error) {
+		prevT, err = index.CheckTime(b, prevT)
+		return err
+	}, func(b []byte) int64 { return index.TimeAt(b, 0).Timestamp })
+	return offsets, times, err
+}
+
+// Shadow returns a segment that only has empty tables, in which those of s can be made anew.
+func (s *Segment) Shadow(t *task.T) *Segment {
+	shadow := &Segment{Base: s.Base, maxTs: record.NoTimestamp, rollTs: record.NoTimestamp, lastIndexTs: record.NoTimestamp}
+	shadow.mu.Init(t.Runtime(), "storage.segment.rebuild")
+	shadow.offsets.Table.Init(index.OffsetEntrySize)
+	shadow.times.Table.Init(index.TimeEntrySize)
+	shadow.offsets.entry, shadow.offsets.maxSize = s.offsets.entry, s.offsets.maxSize
+	shadow.times.entry, shadow.times.maxSize = s.times.entry, s.times.maxSize
+	return shadow
+}
+
+// Rebuild fills a shadow by walking the batches' headers.
+func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
+	shadow := s.Shadow(t)
+	err := ExtentOf([]*Segment{s}, 0).WalkTrusting(t, 0, func(_ *Scanner, b *Batch) (bool, error) {
+		shadow.Note(b, intervalBytes)
+		return true, nil
+	})
+	shadow.noteTime(true)
+	return shadow, err
+}
+
+// CompleteIndexes loads the offset and time index of a sealed segment, or replaces them by the
+// shadow's if they lack something. It calls before first, and reports whether it replaced them.
+func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() error) (replaced bool, err error) {
+	shadow.noteTime(true)
+	offsets, times, err := s.readTables(t)
+	if err != nil && !errors.Is(err, index.ErrDamaged) && !errors.Is(err, disk.ErrNotExist) {
+		return false, err
+	}
+	last, _ := lastTime(&times)
+	replaced = err != nil || offsets.Len() < shadow.offsets.Len() || times.Len() < shadow.times.Len() || last.Timestamp != shadow.maxTs
+	if replaced {
+		offsets, times = shadow.offsets.Table, shadow.times.Table
+	}
+	s.mu.Lock()
+	s.setTables(offsets, times)
+	s.mu.Unlock()
+	if !replaced {
+		return false, nil
+	}
+	if err := before(); err != nil {
+		return false, err
+	}
+	return true, s.saveTables(t)
+}
+
+func (s *Segment) saveTables(t *task.T) error {
+	if err := s.offsets.save(t, s.files, &s.mu); err != nil {
+		return err
+	}
+	return s.times.save(t, s.files, &s.mu)
+}
+
+// BeginIndexing ignores the index files: the caller notes every batch. Before it is shared.
+func (s *Segment) BeginIndexing() {
+	s.offsets.loaded, s.times.loaded, s.maxKnown, s.sinceIndex = true, true, true, 0
+}
+
+// FinishIndexing writes the offset and the time index of the batches that were noted.
+func (s *Segment) FinishIndexing(t *task.T) error {
+	s.mu.Lock()
+	s.noteTime(true) // as a stop would have, and Kafka does
+	s.mu.Unlock()
+	return s.saveTables(t)
+}
+
+// StoreRebuilt writes and syncs the indexes that Load has rebuilt. Before it is shared.
+func (s *Segment) StoreRebuilt(t *task.T) error {
+	for _, x := range []*indexFile{&s.offsets, &s.times} {
+		if err := x.save(t, s.files, &s.mu); err != nil {
+			return err
+		}
+		if err := s.files.SyncUncached(t, x.h); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// LastIndexed is the last offset in the offset index, or the base offset.
+func (s *Segment) LastIndexed() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	e, _ := s.lastOffsetEntry()
+	return s.Base + int64(e.Rel)
+}
+
+// Resume sets up what appending to a trusted last segment continues from.
+func (s *Segment) Resume(t *task.T) error {
+	s.mu.Lock()
+	e, ok := s.lastOffsetEntry()
+	te, _ := lastTime(&s.times.Table)
+	s.mu.Unlock()
+	s.lastIndexTs = te.Timestamp
+	s.sinceIndex = s.Size()
+	if ok {
+		s.sinceIndex -= int64(e.Position)
+	}
+	return s.Walk(t, 0, s.Size(), LookupChunk, func(_ *Scanner, b *Batch) (bool, error) {
+		s.rollTs = b.MaxTimestamp
+		return false, nil
+	})
+}
+
+// IndexEntries returns the offset and the time index as look-ups see them, from memory and from the files.
+// It is for checks. Under the Gate.
+func (s *Segment) IndexEntries(t *task.T) (offsets, times []byte, err error) {
+	if offsets, err = s.offsets.entries(t, s.files); err == nil {
+		times, err = s.times.entries(t, s.files)
+	}
+	return offsets, times, err
+}

@@ -1,0 +1,105 @@
+package segment
+
+import (
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+)
+
+const (
+	// ReadAheadBytes bounds how far a cold read, or the kernel for it, reads ahead.
+	ReadAheadBytes = 8 << 20
+	// coldFor is how long a part of a segment counts as cold after a cache miss.
+	coldFor = 10 * time.Second
+	// folioBytes is the largest unit of the page cache. Only whole ones can be dropped.
+	folioBytes = 2 << 20
+
+	// A read of the same offset is a repetition from repeatAfter on. Earlier ones are other consumers.
+	repeatAfter = 200 * time.Millisecond
+	// repeatSampleFor is how long an offset is watched before another may take its slot.
+	repeatSampleFor = 3 * time.Second
+)
+
+// readHistory is what a segment remembers of its readers. Guarded by its mu.
+type readHistory struct {
+	coldBelow int64 // a position
+	coldUntil clock.Instant
+	samples   [3]struct {
+		offset int64
+		at     clock.Instant
+	}
+}
+
+// Cached reports whether a part of the .log is in the page cache, or that cannot be known.
+func (s *Segment) Cached(t *task.T, pos, n int64) bool {
+	cached := true
+	if n = min(n, s.Size()-pos); n > 0 {
+		_ = s.files.With(t, &s.log, func(f disk.File) error { // the read that follows reports an error
+			p, ok := f.(disk.CacheProber)
+			cached = !ok || p.Cached(pos, n)
+			return nil
+		})
+	}
+	return cached
+}
+
+// IsCold reports whether a read is cold. So is one that an earlier cold read has read ahead for,
+// unless it is at the tail.
+func (s *Segment) IsCold(t *task.T, pos, n int64, tail bool) bool {
+	cached := s.Cached(t, pos, n)
+	if tail {
+		return !cached
+	}
+	now := t.Now()
+	s.mu.Lock()
+	known := now < s.coldUntil && pos < s.coldBelow
+	s.mu.Unlock()
+	if cached && (!known || s.Cached(t, pos+n, ReadAheadBytes)) {
+		return known
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if now >= s.coldUntil {
+		s.coldBelow = 0
+	}
+	s.coldBelow, s.coldUntil = max(s.coldBelow, pos+n+ReadAheadBytes), now.Add(coldFor)
+	return true
+}
+
+// Distrusts reports whether a read must be verified although it is cached: the segment is
+// doubtful, or a client asks for the offset again, as it does after a wrong CRC.
+func (s *Segment) Distrusts(offset int64, now clock.Instant) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sample := &s.samples[offset%int64(len(s.samples))]
+	age := now.Sub(sample.at)
+	repeated := sample.at != 0 && sample.offset == offset && age >= repeatAfter
+	if repeated || sample.at == 0 || age >= repeatSampleFor {
+		sample.offset, sample.at = offset, now
+	}
+	return repeated || s.suspected || len(s.holes) > 0
+}
+
+// NearTail reports whether real-time readers may soon need the position.
+func NearTail(segs []*Segment, s *Segment, pos int64) bool {
+	behind := s.Size() - pos
+	for i := len(segs) - 1; segs[i] != s && behind <= ReadAheadBytes; i-- {
+		behind += segs[i].Size()
+	}
+	return behind <= ReadAheadBytes
+}
+
+// Advise tells the kernel how a part of the .log will be used.
+func (s *Segment) Advise(t *task.T, a disk.Advice, pos, n int64) {
+	if n > 0 {
+		_ = s.files.With(t, &s.log, func(f disk.File) error { f.Advise(t, a, pos, n); return nil }) // only a hint
+	}
+}
+
+// DropBehind drops the pages before pos, for a reader that advances by n bytes.
+func (s *Segment) DropBehind(t *task.T, pos, n int64) {
+	from := max(pos-2*n-folioBytes, 0) / folioBytes * folioBytes
+	s.Advise(t, disk.DontNeed, from, pos/folioBytes*folioBytes-from)
+}

@@ -1,0 +1,94 @@
+package segment
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/record"
+)
+
+// ScanFile visits the batches of a .log file that reach the offset from, until visit returns false.
+func ScanFile(t *task.T, f disk.File, size, from int64, visit func(*record.Header, []byte) bool) (more bool, err error) {
+	sc := NewScanner(f, 0, size, ReplayChunk, nil)
+	for {
+		b, ok, err := sc.Next(t)
+		if err != nil || !ok {
+			return true, err
+		}
+		if b.LastOffset() < from {
+			continue
+		}
+		if err := sc.Check(t, &b); err != nil {
+			return false, err
+		}
+		whole, err := sc.Bytes(t, &b)
+		if err != nil || !visit(&b.Header, whole) {
+			return false, err
+		}
+	}
+}
+
+// EndOf is the offset after the last batch of a .log file.
+func EndOf(t *task.T, d disk.Disk, path string, base int64) (int64, error) {
+	f, err := d.Open(t, path, disk.Read)
+	if err != nil {
+		return base, err
+	}
+	defer f.Close(t)
+	size, err := f.Size(t)
+	if err != nil {
+		return base, err
+	}
+	end := base
+	sc := Scanner{file: f, limit: size, chunk: ReplayChunk}
+	for {
+		b, ok, err := sc.Next(t)
+		if errors.Is(err, ErrBadBatch) {
+			return end, nil
+		}
+		if err != nil || !ok {
+			return end, err
+		}
+		end = b.NextOffset()
+	}
+}
+
+// Tail is what follows the last intact batch of a segment.
+type Tail struct {
+	Offset, Pos int64
+	WholeBatch  bool // it begins with a batch that has all its bytes, but wrong ones
+}
+
+// FindTail finds the last intact batch. After a bad one it tries every position.
+func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
+	tail.Offset = s.Base
+	err = s.files.With(t, &s.log, func(f disk.File) error {
+		sc := Scanner{file: f, limit: s.Size(), chunk: ReplayChunk * 4}
+		for pos := int64(0); pos+record.LogOverhead < sc.limit; pos++ {
+			head, err := sc.Peek(t, pos, record.LogOverhead)
+			if err != nil {
+				return err
+			}
+			follows := BaseOffsetOf(head) >= tail.Offset && s.Fits(BaseOffsetOf(head))
+			if pos > tail.Pos && (!follows || [4]byte(head[8:]) == [4]byte{}) {
+				continue
+			}
+			sc.pos = pos
+			b, whole, err := sc.Next(t)
+			if whole {
+				err = sc.Check(t, &b)
+			}
+			switch {
+			case err == nil && follows:
+				tail, pos = Tail{Offset: b.NextOffset(), Pos: b.End()}, b.End()-1
+			case err != nil && !errors.Is(err, ErrBadBatch):
+				return err
+			case pos == tail.Pos:
+				tail.WholeBatch = whole
+			}
+		}
+		return nil
+	})
+	return tail, err
+}

@@ -1,0 +1,327 @@
+package segment
+
+import (
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/record"
+)
+
+// Segment is a run of batches in one .log file and its derived files. All but the last of a
+// log are sealed: nothing is appended to them.
+type Segment struct {
+	Base  int64
+	files *files.Cache
+
+	log  files.Handle
+	size task.Int64    // of the whole batches that readers may see
+	file *files.Active // nil unless active. Gate
+
+	mu          task.Mutex // guards what follows
+	offsetsFile files.Handle
+	timesFile   files.Handle
+	offsets     indexFile
+	times       indexFile
+	txns        txnFile
+	maxTs       int64 // largest timestamp, -1 if there is none; known once loaded
+	maxTsOffset int64 // last offset of the first batch that has it
+	maxKnown    bool
+	firstTs     int64   // see FirstTimestamp; 0 until it is read
+	summary     Summary // the one that is stored, if any
+	withdrawn   bool    // see WithdrawSummary
+	integrity
+	readHistory
+
+	// NonEmpty is guarded by the mutex of the log.
+	NonEmpty NonEmptySpans
+
+	// Owned by whoever holds the log's Gate.
+	rollTs      int64 // largest timestamp of the first batch, -1 if unknown
+	createdMs   int64
+	sinceIndex  int64 // bytes appended since the last index entry's batch began
+	lastIndexTs int64 // timestamp of the last time entry
+}
+
+// New describes the segment of the base offset; no file is touched.
+func New(rt task.Runtime, c *files.Cache, dir string, base int64, indexBytes int32) *Segment {
+	s := &Segment{Base: base, files: c, maxTs: record.NoTimestamp, rollTs: record.NoTimestamp, lastIndexTs: record.NoTimestamp}
+	s.mu.Init(rt, "storage.segment")
+	s.log = files.NewHandle(layout.SegmentName(dir, base, layout.LogSuffix), disk.Write)
+	s.offsetsFile = files.NewHandle(layout.SegmentName(dir, base, layout.OffsetsSuffix), disk.Write)
+	s.timesFile = files.NewHandle(layout.SegmentName(dir, base, layout.TimesSuffix), disk.Write)
+	s.txns.h = files.NewHandle(layout.SegmentName(dir, base, layout.TxnsSuffix), disk.Create)
+	s.offsets.init(&s.offsetsFile, index.OffsetEntrySize, indexBytes)
+	s.times.init(&s.timesFile, index.TimeEntrySize, indexBytes)
+	return s
+}
+
+// Found sets the size and the modification time of an existing .log. Before it is shared.
+func (s *Segment) Found(in disk.Info) {
+	s.SetSize(in.Size)
+	s.createdMs = in.ModMillis
+}
+
+// Size is the bytes of the whole batches that readers may see.
+func (s *Segment) Size() int64 { return s.size.Load() }
+
+// SetSize changes what readers may see. Under the Gate.
+func (s *Segment) SetSize(n int64) { s.size.Store(n) }
+
+// Appender is the .log of an active segment, or nil. Under the Gate.
+func (s *Segment) Appender() *files.Active { return s.file }
+
+// WithLog calls fn with the .log open.
+func (s *Segment) WithLog(t *task.T, fn func(f disk.File) error) error {
+	return s.files.With(t, &s.log, fn)
+}
+
+// MaySend reports whether the .log may stay open for a fetch response.
+func (s *Segment) MaySend(t *task.T) bool { return s.files.MaySend(t, &s.log) }
+
+// AgeMs compares a batch's timestamp with the segment's first one, or, where there is none, the clock
+// with the time when the segment was begun. Under the Gate.
+func (s *Segment) AgeMs(timestamp, nowMs int64) int64 {
+	if s.rollTs >= 0 && timestamp >= 0 {
+		return timestamp - s.rollTs
+	}
+	return nowMs - s.createdMs
+}
+
+// MaxTimestamp is the largest timestamp of a segment whose indexes are loaded, or -1.
+func (s *Segment) MaxTimestamp() int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.maxTs
+}
+
+// IndexesDirty reports whether the index files lack entries. Under the Gate.
+func (s *Segment) IndexesDirty() bool { return s.offsets.Dirty() || s.times.Dirty() }
+
+// SyncLog makes the batches durable.
+func (s *Segment) SyncLog(t *task.T) error { return s.files.Sync(t, &s.log) }
+
+// SyncIndexes makes the offset and the time index durable.
+func (s *Segment) SyncIndexes(t *task.T) error {
+	if err := s.files.Sync(t, &s.offsetsFile); err != nil {
+		return err
+	}
+	return s.files.Sync(t, &s.timesFile)
+}
+
+// Activate opens the segment's files for appending. With create the .log is made anew.
+func (s *Segment) Activate(t *task.T, create bool) error {
+	if create {
+		s.createdMs = t.UnixMilli()
+		if err := s.files.SetMode(t, &s.log, disk.Create); err != nil {
+			return err
+		}
+	}
+	if s.file == nil {
+		f, err := s.files.Activate(t, &s.log)
+		if err != nil {
+			return err
+		}
+		s.file = f
+	}
+	if create {
+		if err := s.files.SetMode(t, &s.log, disk.Write); err != nil {
+			return err
+		}
+		if err := s.file.Truncate(t, 0); err != nil {
+			return err
+		}
+		s.maxKnown = true
+		s.txns.loaded = true
+	}
+	if err := s.offsets.activate(t, s.files); err != nil {
+		return err
+	}
+	return s.times.activate(t, s.files)
+}
+
+// Note records a batch that was written, or found while rebuilding. Under the Gate.
+func (s *Segment) Note(b *Batch, intervalBytes int32) {
+	last := b.LastOffset()
+	s.mu.Lock()
+	if b.Pos == 0 {
+		s.rollTs = b.MaxTimestamp
+	}
+	if b.MaxTimestamp > s.maxTs {
+		s.maxTs, s.maxTsOffset = b.MaxTimestamp, last
+	}
+	if s.sinceIndex > int64(intervalBytes) && s.offsets.Len() < s.offsets.maxEntries() {
+		var e [index.OffsetEntrySize]byte
+		o := index.Offset{Rel: int32(last - s.Base), Position: int32(b.Pos)}
+		s.offsets.Append(index.AppendOffset(e[:0], o), offsetKey(o))
+		s.noteTime(false)
+		s.sinceIndex = 0
+	}
+	s.sinceIndex += b.Bytes
+	s.mu.Unlock()
+}
+
+// noteTime adds a time entry if the largest timestamp grew. A full index takes one more
+// entry when the segment is sealed. Under the Gate and s.mu.
+func (s *Segment) noteTime(sealing bool) {
+	if s.maxTs <= s.lastIndexTs || !sealing && s.times.Len() >= s.times.maxEntries()-1 {
+		return
+	}
+	var e [index.TimeEntrySize]byte
+	s.times.Append(index.AppendTime(e[:0], index.Time{Timestamp: s.maxTs, Rel: int32(s.maxTsOffset - s.Base)}), s.maxTs)
+	s.lastIndexTs = s.maxTs
+}
+
+// offsetKey orders entries by offset and, as both columns grow together, by position.
+func offsetKey(e index.Offset) int64 { return int64(e.Rel)<<32 | int64(e.Position) }
+
+// Full reports that an index has no room for the next entry.
+func (s *Segment) Full() bool {
+	f := s.Fill()
+	return s.FullAt(&f)
+}
+
+// FullAt is full for indexes of that fill.
+func (s *Segment) FullAt(f *Fill) bool {
+	return f.offsets >= s.offsets.maxEntries() || f.times >= s.times.maxEntries()-1
+}
+
+// Fill is how many entries a segment's indexes have, and what decides on the next one. It
+// foretells what [Segment.Note] makes of batches that are not written yet.
+type Fill struct {
+	offsets, times     int
+	sinceIndex         int64
+	maxTs, lastIndexTs int64
+}
+
+// Fill is that of what was noted. Under the Gate, which all who note hold.
+func (s *Segment) Fill() Fill {
+	return Fill{s.offsets.Len(), s.times.Len(), s.sinceIndex, s.maxTs, s.lastIndexTs}
+}
+
+// NewFill is an empty segment's.
+func NewFill() Fill { return Fill{maxTs: -1, lastIndexTs: -1} }
+
+// Note counts a batch.
+func (f *Fill) Note(size, maxTs int64, intervalBytes int32) {
+	f.maxTs = max(f.maxTs, maxTs)
+	if f.sinceIndex > int64(intervalBytes) {
+		f.offsets++
+		if f.maxTs > f.lastIndexTs {
+			f.times++
+			f.lastIndexTs = f.maxTs
+		}
+		f.sinceIndex = 0
+	}
+	f.sinceIndex += size
+}
+
+// Fits reports whether an offset can be written relative to the base.
+func (s *Segment) Fits(offset int64) bool {
+	return offset >= s.Base && offset-s.Base <= math.MaxInt32
+}
+
+// WriteIndexes writes full pages of both indexes, or all that is missing. Under the Gate.
+func (s *Segment) WriteIndexes(t *task.T, all bool) error {
+	if err := s.offsets.write(t, s.files, &s.mu, all); err != nil {
+		return err
+	}
+	return s.times.write(t, s.files, &s.mu, all)
+}
+
+// Seal ends appending: the last time entry, index tails written, files trimmed. Under the
+// Gate.
+func (s *Segment) Seal(t *task.T) error {
+	s.mu.Lock()
+	s.noteTime(true)
+	s.mu.Unlock()
+	if err := s.offsets.seal(t, s.files, &s.mu); err != nil {
+		return err
+	}
+	return s.times.seal(t, s.files, &s.mu)
+}
+
+// Unpin lets go of the .log's descriptor.
+func (s *Segment) Unpin(t *task.T) {
+	if s.file != nil {
+		f := s.file
+		s.file = nil
+		f.Unpin(t)
+	}
+}
+
+// Handles lists the files that exist under the segment's name.
+func (s *Segment) Handles() []*files.Handle {
+	return []*files.Handle{&s.log, &s.offsetsFile, &s.timesFile, &s.txns.h}
+}
+
+// Close gives all descriptors back.
+func (s *Segment) Close(t *task.T) error {
+	s.Unpin(t)
+	var first error
+	for _, h := range s.Handles() {
+		if err := s.files.Drop(t, h); err != nil && first == nil {
+			first = err
+		}
+	}
+	return first
+}
+
+// Walk calls fn for each batch from the position on, below limit, until it returns false.
+func (s *Segment) Walk(t *task.T, from, limit int64, chunk int, fn func(sc *Scanner, b *Batch) (bool, error)) error {
+	f, err := s.files.Acquire(t, &s.log)
+	if err != nil {
+		return err
+	}
+	defer s.files.Release(t, &s.log)
+	sc := Scanner{file: f, pos: from, limit: limit, chunk: chunk}
+	for {
+		b, ok, err := sc.Next(t)
+		if err != nil || !ok {
+			return err
+		}
+		if more, err := fn(&sc, &b); err != nil || !more {
+			return err
+		}
+	}
+}
+
+// FirstTimestamp is the largest timestamp of the segment's first batch, or -1.
+func (s *Segment) FirstTimestamp(t *task.T) (int64, error) {
+	s.mu.Lock()
+	ts := s.firstTs
+	s.mu.Unlock()
+	if ts != 0 {
+		return ts, nil
+	}
+	ts = record.NoTimestamp
+	err := s.Walk(t, 0, s.Size(), record.HeaderSize, func(_ *Scanner, b *Batch) (bool, error) {
+		ts = b.MaxTimestamp
+		s.mu.Lock()
+		s.firstTs = ts
+		s.mu.Unlock()
+		return false, nil
+	})
+	return ts, err
+}
+
+// Floor is the index of the segment that offset falls into, or -1.
+func Floor(segs []*Segment, offset int64) int {
+	i, exact := slices.BinarySearchFunc(segs, offset, func(s *Segment, o int64) int {
+		switch {
+		case s.Base < o:
+			return -1
+		case s.Base > o:
+			return 1
+		}
+		return 0
+	})
+	if exact {
+		return i
+	}
+	return i - 1
+}

@@ -1,0 +1,124 @@
+package segment
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+
+	"seedlog/clock/task"
+	"seedlog/storage/index"
+)
+
+// Summary describes a segment and its indexes once they are durable. Kafka's files cannot tell a lost
+// .txnindex from a segment without aborts, or a truncated index from a whole one. With a summary, a
+// start can tell them apart without reading the segment.
+type Summary struct {
+	ID
+	indexSizes
+	TxnsCRC uint32
+	maxTs   int64
+}
+
+// ID tells the batches of a segment from others that had its name before a truncation or a
+// compaction.
+type ID struct {
+	Base, End int64
+	Bytes     int64
+	Epoch     int32 // of the offset before end
+}
+
+// indexSizes are the bytes of the index files.
+type indexSizes struct{ offsets, times, txns int64 }
+
+// SummarySize is the bytes of an encoded summary.
+const SummarySize = 68
+
+// AppendSummary encodes a summary.
+func AppendSummary(b []byte, m Summary) []byte {
+	be, at := binary.BigEndian, len(b)
+	for _, v := range [...]int64{m.Base, m.End, m.Bytes, m.offsets, m.times, m.txns, m.maxTs} {
+		b = be.AppendUint64(b, uint64(v))
+	}
+	b = be.AppendUint32(be.AppendUint32(b, uint32(m.Epoch)), m.TxnsCRC)
+	return be.AppendUint32(b, crc32.Checksum(b[at:], castagnoli))
+}
+
+// ParseSummaries returns the last intact record of each base offset.
+func ParseSummaries(b []byte) map[int64]Summary {
+	be, out := binary.BigEndian, map[int64]Summary{}
+	for ; len(b) >= SummarySize; b = b[SummarySize:] {
+		if be.Uint32(b[SummarySize-4:]) != crc32.Checksum(b[:SummarySize-4], castagnoli) {
+			continue
+		}
+		at := func(i int) int64 { return int64(be.Uint64(b[8*i:])) }
+		out[at(0)] = Summary{
+			ID{at(0), at(1), at(2), int32(be.Uint32(b[56:]))}, indexSizes{at(3), at(4), at(5)}, be.Uint32(b[60:]), at(6),
+		}
+	}
+	return out
+}
+
+// Summarize describes a segment that ends at the offset, in the epoch. Its indexes must be in memory.
+func (s *Segment) Summarize(end int64, epoch int32) Summary {
+	m := Summary{ID: ID{s.Base, end, s.Size(), epoch}}
+	s.mu.Lock()
+	aborted := s.txns.list
+	m.indexSizes, m.maxTs = indexSizes{s.offsets.bytes(), s.times.bytes(), int64(len(aborted) * index.TxnEntrySize)}, s.maxTs
+	s.mu.Unlock()
+	m.TxnsCRC = TxnsCRC(aborted)
+	return m
+}
+
+// StoredSummary returns the summary that is stored for the segment, if there is one.
+func (s *Segment) StoredSummary() (Summary, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.summary, s.summary != (Summary{})
+}
+
+// UpdateSummary notes a summary that is about to be stored. It returns false if that is unnecessary.
+func (s *Segment) UpdateSummary(m Summary) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.summary == m || s.withdrawn {
+		return false
+	}
+	s.summary = m
+	return true
+}
+
+// WithdrawSummary forgets the summary for good, and reports whether there was one.
+func (s *Segment) WithdrawSummary() (had bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	had = s.summary != (Summary{})
+	s.summary, s.withdrawn = Summary{}, true
+	return had
+}
+
+// TrustSummary reports whether index files of these sizes agree with a summary. If so, it has loaded
+// the aborted transactions. Before it is shared.
+func (s *Segment) TrustSummary(t *task.T, m Summary, offsets, times, txns int64) (bool, error) {
+	if m.indexSizes != (indexSizes{offsets, times, txns}) {
+		return false, nil
+	}
+	var aborted []index.Txn
+	if txns > 0 {
+		var err error
+		if aborted, err = s.ReadTxns(t); err != nil && !errors.Is(err, index.ErrDamaged) {
+			return false, err
+		}
+		if len(aborted) == 0 || TxnsCRC(aborted) != m.TxnsCRC {
+			return false, nil
+		}
+	}
+	s.SetTxns(aborted)
+	s.summary = m
+	return true, nil
+}
+
+// WithoutIndexes returns the summary with index sizes that no files have.
+func (m Summary) WithoutIndexes() Summary {
+	m.indexSizes = indexSizes{-1, -1, -1}
+	return m
+}

@@ -1,0 +1,128 @@
+package segment
+
+import (
+	"errors"
+	"hash/crc32"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/producer"
+)
+
+// txnFile is the aborted transactions of a segment. Most segments have none, and no file.
+type txnFile struct {
+	h      files.Handle
+	list   []index.Txn // guarded by the segment's Mutex; append only
+	loaded bool
+}
+
+// add appends e to the file and then to the list. Under the Gate.
+func (x *txnFile) add(t *task.T, c *files.Cache, mu *task.Mutex, e index.Txn) error {
+	err := c.With(t, &x.h, func(f disk.File) error {
+		var b [index.TxnEntrySize]byte
+		_, err := f.WriteAt(t, index.AppendTxn(b[:0], e), int64(len(x.list)*index.TxnEntrySize))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	mu.Lock()
+	x.list = append(x.list, e)
+	mu.Unlock()
+	return nil
+}
+
+// reset removes everything from the n-th entry on. Under the Gate.
+func (x *txnFile) reset(t *task.T, c *files.Cache, mu *task.Mutex, n int) error {
+	mu.Lock()
+	had := len(x.list)
+	x.list = slices.Clip(x.list[:min(n, had)]) // readers may have the rest
+	x.loaded = true
+	mu.Unlock()
+	return c.With(t, &x.h, func(f disk.File) error { return f.Truncate(t, int64(n*index.TxnEntrySize)) })
+}
+
+// LoadTxns returns the aborted transactions of the segment, reading the file at first use.
+func (s *Segment) LoadTxns(t *task.T) ([]index.Txn, error) {
+	s.mu.Lock()
+	list, loaded := s.txns.list, s.txns.loaded
+	s.mu.Unlock()
+	if loaded {
+		return list, nil
+	}
+	list, err := s.ReadTxns(t)
+	if err != nil {
+		return nil, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.txns.loaded {
+		s.txns.list, s.txns.loaded = list, true
+	}
+	return s.txns.list, nil
+}
+
+// ReadTxns reads the transaction index from its file.
+func (s *Segment) ReadTxns(t *task.T) ([]index.Txn, error) {
+	b, err := s.files.ReadWhole(t, &s.txns.h)
+	if errors.Is(err, disk.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return index.ParseTxn(b, s.Base)
+}
+
+func encodeTxns(list []index.Txn) (b []byte) {
+	for _, e := range list {
+		b = index.AppendTxn(b, e)
+	}
+	return b
+}
+
+// TxnsCRC is the CRC-32C of a transaction index.
+func TxnsCRC(list []index.Txn) uint32 { return crc32.Checksum(encodeTxns(list), castagnoli) }
+
+// TxnEntry is the index entry of an aborted transaction.
+func TxnEntry(done producer.Completed) index.Txn {
+	return index.Txn{
+		ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,
+		LastOffset: done.LastOffset, LastStableOffset: done.LastStableOffset,
+	}
+}
+
+// AddTxn appends to a transaction index that is loaded. Under the Gate.
+func (s *Segment) AddTxn(t *task.T, e index.Txn) error { return s.txns.add(t, s.files, &s.mu, e) }
+
+// SetTxns sets the aborted transactions in memory. Before it is shared.
+func (s *Segment) SetTxns(list []index.Txn) { s.txns.list, s.txns.loaded = list, true }
+
+// StoreTxns writes and syncs the whole transaction index. Before it is shared.
+func (s *Segment) StoreTxns(t *task.T) error {
+	return s.files.With(t, &s.txns.h, func(f disk.File) error {
+		if err := f.Truncate(t, 0); err != nil {
+			return err
+		}
+		if len(s.txns.list) > 0 {
+			if _, err := f.WriteAt(t, encodeTxns(s.txns.list), 0); err != nil {
+				return err
+			}
+		}
+		return f.Sync(t)
+	})
+}
+
+// SyncTxns makes the transaction index durable, if it has entries.
+func (s *Segment) SyncTxns(t *task.T) error {
+	s.mu.Lock()
+	empty := len(s.txns.list) == 0
+	s.mu.Unlock()
+	if empty {
+		return nil
+	}
+	return s.files.Sync(t, &s.txns.h)
+}

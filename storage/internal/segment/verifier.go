@@ -1,0 +1,187 @@
+package segment
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/epoch"
+	"seedlog/storage/index"
+	"seedlog/storage/record"
+)
+
+// Extent is a segment at one instant, with what its batches must agree with. A batch's CRC covers
+// neither its offset, its length nor its leader epoch.
+type Extent struct {
+	Segment *Segment
+	Size    int64
+	End     int64 // all offsets are below it
+	Point   int64 // from this offset on, a bad batch may be a crash's torn tail
+	Epochs  epoch.Cache
+	Holes   []Hole
+}
+
+// ExtentOf describes segs[i] without the state of its log.
+func ExtentOf(segs []*Segment, i int) Extent {
+	x := Extent{Segment: segs[i], Size: segs[i].Size(), End: math.MaxInt64, Point: math.MaxInt64}
+	if i+1 < len(segs) {
+		x.End = segs[i+1].Base
+	}
+	return x
+}
+
+// errKnownDamage is the error of a read that reaches a hole.
+var errKnownDamage = fmt.Errorf("%w: the offsets await repair", ErrCorrupt)
+
+// IsDamage reports whether an error of a read points to damaged or unreadable bytes.
+func IsDamage(err error) bool {
+	return errors.Is(err, ErrBadBatch) || errors.Is(err, disk.ErrIO) || errors.Is(err, index.ErrDamaged)
+}
+
+// verifier checks the batches of an extent in order.
+type verifier struct {
+	*Extent
+	Next int64 // the offset after the previous batch
+	// unlisted is an epoch that consecutive batches have against the epoch cache, or -1. The cache
+	// is wrong then, not the batches.
+	unlisted int32
+}
+
+// Verifier checks batches from the offset next on.
+func (x *Extent) Verifier(next int64) verifier { return verifier{x, next, epoch.None} }
+
+// Verify checks a batch that sc has just found.
+func (v *verifier) Verify(t *task.T, sc *Scanner, b *Batch) error {
+	if err := v.checkOffsets(b); err != nil { // first, since it costs no read
+		return err
+	}
+	if err := sc.Check(t, b); err != nil {
+		return err
+	}
+	return v.VerifyHeader(t, sc, b)
+}
+
+func (v *verifier) checkOffsets(b *Batch) error {
+	// Only compaction leaves gaps, and not across the recovery point of the active segment.
+	leaps := v.End == math.MaxInt64 && b.Magic == record.MagicV2 && b.BaseOffset > v.Next && v.Next < v.Point && b.LastOffset() > v.Point
+	if b.BaseOffset < v.Next || !v.Segment.Fits(b.LastOffset()) || b.LastOffset() >= v.End || leaps {
+		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
+	}
+	return nil
+}
+
+// VerifyHeader checks the fields that the CRC does not cover.
+func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
+	if err := v.checkOffsets(b); err != nil {
+		return err
+	}
+	listed := v.Epochs.EpochFor(b.LastOffset())
+	otherEpoch := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None && b.LeaderEpoch != v.unlisted
+	gap := b.BaseOffset > v.Next && v.Next < v.Point
+	if (gap || otherEpoch) && b.End()+record.LogOverhead+4 <= sc.limit && !v.holeAt(b.End()) {
+		// The following batch decides. An offset that grew overlaps it, and a true gap does not.
+		head, err := sc.Peek(t, b.End(), record.LogOverhead+4)
+		if err != nil {
+			return err
+		}
+		offset, e := BaseOffsetOf(head), int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
+		overlaps := v.Next < offset && offset < b.NextOffset()
+		follows := offset >= b.NextOffset() && offset < v.End && v.Segment.Fits(offset)
+		if gap && (overlaps || !follows && b.NextOffset() < v.Point) { // above the point it may be torn
+			return fmt.Errorf("%w at position %d: offset %d is followed by %d", ErrBadBatch, b.Pos, b.LastOffset(), offset)
+		}
+		if otherEpoch && e == b.LeaderEpoch && e != v.Epochs.EpochFor(offset) {
+			v.unlisted, otherEpoch = e, false
+		}
+	}
+	if otherEpoch {
+		return fmt.Errorf("%w at position %d: offset %d has leader epoch %d, expected %d", ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, listed)
+	}
+	v.Next = b.NextOffset()
+	return nil
+}
+
+func (x *Extent) holeAt(pos int64) bool {
+	return slices.ContainsFunc(x.Holes, func(h Hole) bool { return h.Pos == pos })
+}
+
+// Visitor is called for a batch, and returns whether to go on.
+type Visitor func(sc *Scanner, b *Batch) (bool, error)
+
+// Walk verifies and visits the batches that reach the offset. buf is memory to reuse.
+func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error {
+	pos, err := x.Segment.Floor(t, offset-1, buf)
+	if err != nil {
+		return err
+	}
+	v := x.Verifier(x.Segment.Base)
+	indexed := pos > 0 // the index says that the first batch lies below the offset
+	for _, h := range x.Holes {
+		if h.To <= offset && h.End > pos {
+			pos, v.Next, indexed = h.End, h.To, false
+		} else if h.From <= offset && offset < h.To {
+			return errKnownDamage
+		}
+	}
+	return x.Segment.files.With(t, &x.Segment.log, func(f disk.File) error {
+		sc := Scanner{file: f, pos: pos, limit: x.Size, chunk: ReplayChunk, buf: (*buf)[:0]}
+		defer func() { *buf = sc.buf }()
+		var b Batch
+		for more := true; more; indexed = false {
+			if x.holeAt(sc.pos) {
+				return errKnownDamage
+			}
+			if b, more, err = sc.Next(t); !more {
+				return err
+			}
+			if indexed && b.LastOffset() < offset && b.End() < x.Size {
+				v.Next = b.NextOffset()
+				if b.LeaderEpoch != x.Epochs.EpochFor(b.LastOffset()) {
+					v.unlisted = b.LeaderEpoch
+				}
+				if b.Bytes > ReplayChunk { // too large to read for nothing
+					continue
+				}
+				err = sc.Check(t, &b)
+			} else if err = v.Verify(t, &sc, &b); err == nil && b.LastOffset() >= offset {
+				more, err = visit(&sc, &b)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// WalkTrusting is segment.walk, but verifies the batches unless they are in the page cache.
+func (x Extent) WalkTrusting(t *task.T, pos int64, visit Visitor) error {
+	cached, v := x.Segment.Cached(t, pos, x.Size-pos), x.Verifier(x.Segment.Base)
+	return x.Segment.Walk(t, pos, x.Size, ReplayChunk, func(sc *Scanner, b *Batch) (bool, error) {
+		if !cached {
+			if err := v.Verify(t, sc, b); err != nil {
+				return false, err
+			}
+		}
+		return visit(sc, b)
+	})
+}
+
+// Step reads and verifies the next batch. It repeats a read that fails.
+func (v *verifier) Step(t *task.T, sc *Scanner) (b Batch, err error) {
+	pos := sc.pos
+	for range 3 {
+		sc.pos = pos
+		if b, _, err = sc.Next(t); err == nil {
+			err = v.Verify(t, sc, &b)
+		}
+		if !errors.Is(err, disk.ErrIO) {
+			break
+		}
+	}
+	return b, err
+}

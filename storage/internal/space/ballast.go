@@ -1,0 +1,218 @@
+package space
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+)
+
+// The ballast holds space that other processes cannot take. Deletions and restarts on a full disk
+// need some.
+const (
+	// BallastFile holds blocks. The empty files .ballast-00 and so on hold inodes.
+	BallastFile   = ".ballast"
+	BallastInodes = 32
+	// probeFile exists while the directory finds out whether it can write.
+	probeFile = BallastFile + "-probe"
+	// ReleaseAttempts bounds how often one call that releases space is made.
+	ReleaseAttempts = 4
+)
+
+// IsBallast reports whether the name is that of a ballast file.
+func IsBallast(name string) bool {
+	n, numbered := strings.CutPrefix(name, BallastFile+"-")
+	return name == BallastFile || name == probeFile || numbered && len(n) == 2 && strings.Trim(n, "0123456789") == ""
+}
+
+func (g *Guard) inodeBallast(i int) string { return fmt.Sprintf("%s/%s-%02d", g.path, BallastFile, i) }
+
+// ballastSize is the size of the ballast file, or 0 if there is none.
+func (g *Guard) ballastSize(t *task.T) (int64, error) {
+	in, err := g.rawDisk.Stat(t, g.path+"/"+BallastFile)
+	if errors.Is(err, disk.ErrNotExist) {
+		return 0, nil
+	}
+	return in.Size, err
+}
+
+// changeBallast opens a ballast file, whose own writes are not retried on a full disk.
+func (g *Guard) changeBallast(t *task.T, path string, change func(f disk.File) error) error {
+	return g.retryOpen(t, func() error {
+		f, err := g.rawDisk.Open(t, path, disk.Create)
+		if err != nil {
+			return err
+		}
+		defer f.Close(t) // its contents do not matter
+		return change(f)
+	})
+}
+
+// retryRelease repeats a truncation or removal that fails for lack of space. A copy-on-write file
+// system needs space for those too, and Guard.retry cannot help, since it depends on them.
+func retryRelease(call func() error) (err error) {
+	for range ReleaseAttempts {
+		if err = call(); !errors.Is(err, disk.ErrNoSpace) {
+			break
+		}
+	}
+	return err
+}
+
+// removeBallast removes one of the ballast's files.
+func (g *Guard) removeBallast(t *task.T, path string) error {
+	return retryRelease(func() error { return g.rawDisk.Remove(t, path) })
+}
+
+// fillBallast makes a file longer, from one size to another.
+func (g *Guard) fillBallast(t *task.T, path string, from, to int64) error {
+	return g.changeBallast(t, path, func(f disk.File) (err error) {
+		block := bytes.Repeat([]byte{0xb5}, int(min(to-from, 1<<20))) // zeros may be stored as a hole
+		for at := from; at < to && err == nil; at += int64(len(block)) {
+			_, err = f.WriteAt(t, block[:min(int64(len(block)), to-at)], at)
+		}
+		return err
+	})
+}
+
+// withProbe calls fn while a new file of n bytes exists, or returns why there is no room for one.
+func (g *Guard) withProbe(t *task.T, n int64, fn func() error) error {
+	path := g.path + "/" + probeFile
+	defer g.removeBallast(t, path) // or else the next probe does
+	if err := g.fillBallast(t, path, 0, min(n, g.fileSizeLimit())); err != nil {
+		return err
+	}
+	return fn()
+}
+
+// BeginUse creates the inode ballast before the first write to a log. A directory that the node
+// refuses to start on is left without these files.
+func (g *Guard) BeginUse(t *task.T) {
+	if g.inUse.Load() != 0 || g.cfg.BallastBytes <= 0 {
+		return
+	}
+	g.gate.Enter(t)
+	defer g.gate.Leave(t)
+	g.inUse.Store(1)
+	_ = g.restoreInodeBallast(t) // the directory works without it
+}
+
+// restoreBallast brings the ballast to its full size. It takes at most half of the free bytes.
+func (g *Guard) restoreBallast(t *task.T) error {
+	if g.cfg.BallastBytes <= 0 {
+		return nil
+	}
+	usage, err := g.rawDisk.Usage(t, g.path)
+	if err != nil {
+		return err
+	}
+	want := min(g.cfg.BallastBytes, max(usage.Total/1024, 1<<20), usage.Total/32, g.fileSizeLimit()) // a small disk spares less
+	size, err := g.ballastSize(t)
+	if err == nil && size < want && usage.Free >= 2*(want-size) {
+		err = g.fillBallast(t, g.path+"/"+BallastFile, size, want)
+	}
+	if err != nil && !errors.Is(err, disk.ErrNoSpace) {
+		return err
+	}
+	return errors.Join(err, g.restoreInodeBallast(t))
+}
+
+// restoreInodeBallast creates the empty files in ascending order. They are released from the top.
+func (g *Guard) restoreInodeBallast(t *task.T) error {
+	if g.inUse.Load() == 0 {
+		return nil
+	}
+	if inodes, err := g.inodes(t); err != nil || inodes.Total <= 0 {
+		return err
+	}
+	if _, err := g.rawDisk.Stat(t, g.inodeBallast(BallastInodes-1)); !errors.Is(err, disk.ErrNotExist) {
+		return err
+	}
+	for i := range BallastInodes {
+		if err := g.fillBallast(t, g.inodeBallast(i), 0, 0); err != nil {
+			return &nameError{err}
+		}
+	}
+	return nil
+}
+
+// ShrinkBallast releases up to n bytes, and with inode also one of those. It reports whether it
+// released anything. The rest is kept, because the process that filled the disk would take it.
+// If there is no space to truncate the file, all of it is released.
+func (g *Guard) ShrinkBallast(t *task.T, n int64, inode bool) bool {
+	g.gate.Enter(t)
+	defer g.gate.Leave(t)
+	released := inode && g.releaseInodes(t, 1)
+	size, err := g.ballastSize(t)
+	n = min(n, size)
+	path := g.path + "/" + BallastFile
+	if err != nil || n == 0 {
+		return released || inode && err == nil && g.removeBallast(t, path) == nil // its last inode
+	}
+	err = retryRelease(func() error {
+		return g.changeBallast(t, path, func(f disk.File) error { return f.Truncate(t, size-n) })
+	})
+	if errors.Is(err, disk.ErrNoSpace) {
+		n, err = size, g.removeBallast(t, path)
+	}
+	if err != nil {
+		return released
+	}
+	g.owner.BallastReleased(n)
+	return true
+}
+
+// releaseInodes removes up to n of the empty files, and reports whether it removed any.
+func (g *Guard) releaseInodes(t *task.T, n int) bool {
+	left := n
+	for i := BallastInodes - 1; i >= 0 && left > 0; i-- {
+		if g.removeBallast(t, g.inodeBallast(i)) == nil {
+			left--
+		}
+	}
+	return left < n
+}
+
+// ReleaseBallast removes the whole ballast. That happens when a full disk takes the directory
+// offline; a host may do it earlier. The next start creates it again if there is space.
+func (g *Guard) ReleaseBallast(t *task.T) error {
+	defer g.holdSpace(t)()
+	g.releaseInodes(t, BallastInodes)
+	size, err := g.ballastSize(t)
+	if err != nil || size == 0 {
+		return err
+	}
+	if err := g.removeBallast(t, g.path+"/"+BallastFile); err != nil {
+		return err
+	}
+	g.owner.BallastReleased(size)
+	return nil
+}
+
+// A stop or a recovery writes small files for every log, so the ballast grows with the logs.
+
+// ballastStep is the number of logs by which the ballast grows at a time.
+const ballastStep = 32
+
+// growBallast extends the ballast to cover the logs, if that leaves ample room after a write of n
+// bytes. It returns the bytes that it took. Under gate.
+func (g *Guard) growBallast(t *task.T, r room, n int64) int64 {
+	steps := g.owner.LogCount() / ballastStep
+	if steps == 0 || g.cfg.BallastBytes <= 0 || g.Full() || !r.ample(n) {
+		return 0
+	}
+	want := min((steps+1)*ballastStep*LogOverheadBytes, g.fileSizeLimit())
+	size, err := g.ballastSize(t)
+	if err != nil || size >= want {
+		return 0
+	}
+	usage, err := g.rawDisk.Usage(t, g.path)
+	if want = min(want, usage.Total/32); err != nil || size >= want || !r.ample(n+want-size) {
+		return 0
+	}
+	_ = g.fillBallast(t, g.path+"/"+BallastFile, size, want) // the directory works without it
+	return want - size
+}

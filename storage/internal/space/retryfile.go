@@ -1,0 +1,78 @@
+package space
+
+import (
+	"errors"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/layout"
+)
+
+// retryFile is a file of a retryDisk. A write is repeated whole, so a partial one leaves no trace.
+//
+// Some file systems, such as NFS, report a lack of space only from a sync or a close. What was
+// written is in doubt then. A checkpoint is written again, but a log's files take the directory
+// offline, and the next start verifies them.
+type retryFile struct {
+	disk.File
+	guard    *Guard
+	unsynced task.Int64 // 1 after a write, until the next sync
+	content  []byte     // of a checkpoint's .tmp file, which is written in one piece
+}
+
+// WriteOnce writes without taking space from the ballast.
+func (f *retryFile) WriteOnce(t *task.T, p []byte, off int64) (int, error) {
+	defer f.unsynced.Store(1)
+	return f.File.WriteAt(t, p, off)
+}
+
+func (f *retryFile) isCheckpoint() bool { return strings.HasSuffix(f.Path(), ".tmp") }
+
+func (f *retryFile) WriteAt(t *task.T, p []byte, off int64) (n int, err error) {
+	if f.isCheckpoint() {
+		if f.content = p; off > 0 {
+			f.content = nil
+		}
+	}
+	err = f.guard.retry(t, int64(len(p)), func() error { n, err = f.WriteOnce(t, p, off); return err })
+	return n, err
+}
+
+func (f *retryFile) Truncate(t *task.T, size int64) error {
+	return f.guard.retry(t, 0, func() error { return f.File.Truncate(t, size) })
+}
+
+func (f *retryFile) Sync(t *task.T) error {
+	f.unsynced.Store(0)
+	if f.content == nil {
+		return f.File.Sync(t)
+	}
+	again := false
+	return f.guard.retry(t, int64(len(f.content)), func() error {
+		if again {
+			if _, err := f.File.WriteAt(t, f.content, 0); err != nil {
+				return err
+			}
+		}
+		again = true
+		return f.File.Sync(t)
+	})
+}
+
+func (f *retryFile) Close(t *task.T) error {
+	err := f.File.Close(t)
+	switch {
+	case !errors.Is(err, disk.ErrNoSpace):
+	case f.unsynced.Load() == 0 && f.guard.OutOfSpace(t, 0, err):
+		return nil
+	case !f.isCheckpoint() && !strings.HasSuffix(f.Path(), layout.CleanedSuffix):
+		f.guard.owner.Fail(t, err) // a later sync would not report the loss again
+	}
+	return err
+}
+
+func (f *retryFile) Cached(off, n int64) bool {
+	p, ok := f.File.(disk.CacheProber)
+	return !ok || p.Cached(off, n)
+}

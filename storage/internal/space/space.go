@@ -1,0 +1,280 @@
+// Package space keeps a log directory online when its disk runs out of blocks, inodes or descriptors.
+//
+// With a reserve, writes are refused with ErrFull in the order of their importance:
+//
+//	free blocks or inodes below   refused
+//	twice the reserve             background work, as far as it would crowd out producers
+//	the reserve                   producers' appends
+//	half the reserve              replication, coordinators' appends, new logs
+//	zero                          nothing more: checkpoints and the metadata log use the ballast
+//
+// A quota does not show in the free space. So a call that fails for lack of room counts as zero,
+// until the ballast and a probe file fit again.
+package space
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+)
+
+const (
+	// spaceCheckInterval is how long a measurement of the free space is used.
+	spaceCheckInterval = 500 * time.Millisecond
+	// BlockBytes is what a write may occupy beyond its length.
+	BlockBytes = 4 << 10
+	// LogOverheadBytes covers the small files of one log, which a creation or a clean stop writes.
+	LogOverheadBytes = 4 * BlockBytes
+	// probeBytes is how much must fit before a directory is written to again.
+	probeBytes = 1 << 20
+)
+
+// ErrFull means that a write was refused for lack of space.
+var ErrFull = errors.New("log directory is full")
+
+// Owner is the log directory that a Guard protects.
+type Owner interface {
+	LogCount() int64
+	// UnlinkDeleted frees deleted data without waiting, and reports whether there was any.
+	UnlinkDeleted(t *task.T) bool
+	CloseIdleFiles(t *task.T)
+	// Fail takes the directory offline.
+	Fail(t *task.T, err error)
+
+	// The others report what has happened. They must not wait.
+	BecameFull(t *task.T, cause error)
+	BecameWritable(freeBytes int64)
+	BallastReleased(bytes int64)
+	DescriptorsExhausted(cause error)
+}
+
+// Limits are the sizes of the ballast and of the reserve. With 0 there is none.
+type Limits struct{ BallastBytes, ReserveBytes int64 }
+
+// Guard admits the writes to one log directory, and owns its ballast.
+type Guard struct {
+	owner   Owner
+	path    string
+	cfg     Limits
+	rawDisk disk.Disk // without retries
+
+	nextFilesWarning task.Int64 // the clock.Instant from which DescriptorsExhausted is reported again
+
+	gate    task.Gate  // orders measurements and changes of the ballast
+	expires task.Int64 // the clock.Instant of the next measurement
+	// What may be used before the next measurement.
+	budget, background task.Int64 // bytes, by appends and by background work
+	files              task.Int64
+
+	wanted    task.Int64 // while full, the size of the write that was refused first; otherwise 0
+	exhausted task.Int64 // what failed calls lacked: noBlocks and noInodes
+	inUse     task.Int64 // 1 once the directory has logs: see BeginUse
+	fileMax   task.Int64 // the limit of a file's size, or 0 before the first measurement
+	renames   task.Int64 // counts them: see retryCreate
+}
+
+const (
+	noBlocks = 1 << iota
+	noInodes
+)
+
+// Init prepares the guard of the directory at the path. It returns the disk to use there, whose calls wait
+// for a free descriptor, and take space from the ballast when the disk is full.
+func (g *Guard) Init(rt task.Runtime, raw disk.Disk, path string, cfg Limits, owner Owner) disk.Disk {
+	g.owner, g.path, g.cfg, g.rawDisk = owner, path, cfg, raw
+	g.gate.Init(rt, "storage.Dir.space")
+	return retryDisk{raw, g}
+}
+
+// Open restores the ballast and finds out whether the directory is full.
+func (g *Guard) Open(t *task.T, hasLogs bool) error {
+	if hasLogs {
+		g.inUse.Store(1)
+	}
+	if err := g.restoreBallast(t); errors.Is(err, disk.ErrNoSpace) {
+		g.OutOfSpace(t, 0, err)
+	} else if err != nil {
+		return err
+	}
+	_ = g.Admit(t, 0, false)
+	return nil
+}
+
+// Full reports whether producers' appends are refused.
+func (g *Guard) Full() bool { return g.wanted.Load() > 0 }
+
+// Exhausted reports whether calls have failed for lack of room, and none has returned since.
+func (g *Guard) Exhausted() bool { return g.exhausted.Load() != 0 }
+
+// Admit returns ErrFull unless n more bytes may be written. Writes with priority may use half of
+// the reserve.
+func (g *Guard) Admit(t *task.T, n int64, priority bool) error {
+	if g.cfg.ReserveBytes <= 0 {
+		return nil
+	}
+	n += BlockBytes
+	if int64(t.Now()) < g.expires.Load() {
+		if full := g.Full(); full && (!priority || g.exhausted.Load() != 0) {
+			return g.FullError()
+		} else if !full && g.budget.Add(-n) >= 0 {
+			return nil
+		}
+	}
+	r, err := g.measure(t, n)
+	if err != nil || !g.Full() || priority && g.exhausted.Load() == 0 && r.fitsPriority(n) {
+		return nil // if the disk cannot be measured, the write itself shows what is wrong
+	}
+	return g.FullError()
+}
+
+// FullError is ErrFull with the path.
+func (g *Guard) FullError() error { return fmt.Errorf("%w: %s", ErrFull, g.path) }
+
+// ChargeRoll counts the files of a new segment toward the next measurement.
+func (g *Guard) ChargeRoll() { g.chargeFiles(filesPerRoll) }
+
+// chargeFiles counts files that are about to be created toward the next measurement.
+func (g *Guard) chargeFiles(n int64) {
+	if g.files.Add(-n) < 0 && !g.Full() {
+		g.expires.Store(0)
+	}
+}
+
+// measure reads the free space and decides whether the directory is full for a write of n bytes.
+// When space gets short, it first unlinks deleted data without waiting for file.delete.delay.ms.
+func (g *Guard) measure(t *task.T, n int64) (room, error) {
+	g.gate.Enter(t)
+	defer g.gate.Leave(t)
+	r, err := g.readRoom(t)
+	if err == nil && !r.ample(n) {
+		g.gate.Leave(t) // unlinking may need the ballast
+		unlinked := g.owner.UnlinkDeleted(t)
+		g.gate.Enter(t)
+		if unlinked {
+			r, err = g.readRoom(t)
+		}
+	}
+	g.expires.Store(int64(t.Now().Add(spaceCheckInterval)))
+	if err != nil {
+		return r, err
+	}
+	r.bytes.free -= g.growBallast(t, r, n)
+	spare := r.bytes.spare() - n
+	// Other directories and processes may share the disk, so only a part is handed out.
+	g.budget.Store(spare / 8)
+	g.files.Store((r.files.spare() - r.files.reserve) / 8)
+	if r.ample(n) {
+		g.background.Store((spare - r.bytes.reserve) / 8)
+	} else {
+		g.background.Store(-1)
+	}
+	if g.exhausted.Load() != 0 && r.fitsPriority(0) {
+		err := g.withProbe(t, min(probeBytes, r.bytes.reserve/4), func() error { return g.restoreBallast(t) })
+		if !errors.Is(err, disk.ErrNoSpace) {
+			g.exhausted.Store(0)
+		}
+	}
+	switch {
+	case spare < 0 || r.files.spare() < 0:
+		g.markFull(t, n, r.shortage())
+	case g.Full() && g.exhausted.Load() == 0 && spare >= max(g.wanted.Load(), r.bytes.reserve/8) && r.files.spare() >= r.files.reserve/8:
+		_ = g.restoreBallast(t) // the directory works without it
+		g.budget.Store(0)
+		g.wanted.Store(0)
+		g.owner.BecameWritable(r.bytes.free)
+	}
+	return r, nil
+}
+
+// markFull starts to refuse producers after a write of n bytes did not fit. Under gate.
+func (g *Guard) markFull(t *task.T, n int64, cause error) {
+	if g.Full() {
+		return
+	}
+	g.wanted.Store(max(n, 1))
+	g.expires.Store(int64(t.Now().Add(spaceCheckInterval)))
+	g.owner.BecameFull(t, cause)
+}
+
+// holdSpace enters space.gate, unless t holds it. That is so when a change of the ballast has to wait
+// for a descriptor, and one of the idle files that it closes reports a lack of space.
+func (g *Guard) holdSpace(t *task.T) (leave func()) {
+	if g.gate.Held(t) {
+		return func() {}
+	}
+	g.gate.Enter(t)
+	return func() { g.gate.Leave(t) }
+}
+
+// OutOfSpace records that a call that needed n bytes failed with err, and reports whether the directory
+// can stay online.
+func (g *Guard) OutOfSpace(t *task.T, n int64, err error) bool {
+	if g.cfg.ReserveBytes <= 0 || !errors.Is(err, disk.ErrNoSpace) {
+		return false
+	}
+	defer g.holdSpace(t)()
+	lacked := int64(noBlocks)
+	if isNameError(err) {
+		lacked = noInodes
+	}
+	g.exhausted.Store(g.exhausted.Load() | lacked)
+	g.markFull(t, n, err)
+	return true
+}
+
+// Recheck measures the free space, so that a full directory can resume.
+func (g *Guard) Recheck(t *task.T) { _, _ = g.measure(t, 0) } // tried again when that is due
+
+// Due is when housekeeping looks at the free space again.
+func (g *Guard) Due() clock.Instant {
+	if !g.Full() {
+		return clock.Never
+	}
+	return clock.Instant(g.expires.Load())
+}
+
+// AdmitLog returns ErrFull unless a log may be created. Consumer groups cannot read
+// without the internal topics, so those are refused only when there are no inodes for them.
+func (g *Guard) AdmitLog(t *task.T, internal, metadata bool) error {
+	g.BeginUse(t)
+	g.chargeFiles(filesPerLog)
+	if logs := g.owner.LogCount(); logs > 0 && logs%ballastStep == 0 {
+		g.expires.Store(0) // the measurement grows the ballast
+	}
+	if !internal {
+		return g.Admit(t, LogOverheadBytes, true)
+	}
+	if metadata || g.cfg.ReserveBytes <= 0 || int64(t.Now()) < g.expires.Load() && !g.Full() {
+		return nil
+	}
+	if r, err := g.measure(t, 0); err == nil && r.files.free < filesPerLog || g.exhausted.Load()&noInodes != 0 {
+		return g.FullError()
+	}
+	return nil
+}
+
+// ClaimFolder creates the folder of a new log without the ballast, which is of no help to a file
+// system that limits the folders in a directory. It returns ErrFull or nil.
+func (g *Guard) ClaimFolder(t *task.T, path string) error {
+	if g.cfg.ReserveBytes <= 0 {
+		return nil
+	}
+	if err := g.rawDisk.MkdirAll(t, path); errors.Is(err, disk.ErrNoSpace) {
+		return fmt.Errorf("%w: %w", ErrFull, err)
+	}
+	return nil
+}
+
+// WriteOptional runs a write that the directory can do without, so it takes nothing from the ballast. It
+// reports whether there was no room for it.
+func (g *Guard) WriteOptional(t *task.T, write func(disk.Disk) error) (noRoom bool, err error) {
+	if err = g.retryOpen(t, func() error { return write(g.rawDisk) }); !errors.Is(err, disk.ErrNoSpace) {
+		return false, err
+	}
+	g.OutOfSpace(t, 0, err)
+	return true, nil
+}

@@ -1,0 +1,71 @@
+package storage
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/logview"
+)
+
+// invalidateCleanup must be called before the log's content changes from an offset on, other than by
+// appends and cleanup. It interrupts compactions and start moves, and takes back what they
+// checkpointed.
+func (w *writer) invalidateCleanup(t *task.T, from int64) error {
+	w.mu.Lock()
+	cleaned, planned := w.progress.CleanerOffset > from, w.plannedStart > w.start
+	w.cuts++
+	w.progress.CleanerOffset, w.plannedStart = min(w.progress.CleanerOffset, from), 0
+	w.mu.Unlock()
+	var err error
+	if cleaned {
+		err = w.Dir().CheckpointCleanerOffsets(t)
+	}
+	if planned {
+		err = errors.Join(err, w.Dir().CheckpointLogStarts(t))
+	}
+	if err != nil {
+		return w.failed(t, err)
+	}
+	return nil
+}
+
+// checkCleanerOffsets resets the cleaner offsets that reach into the active segment of a loaded
+// log, before new records there can pass for compacted.
+func (d *Dir) checkCleanerOffsets(t *task.T, logs []*Log) error {
+	reset := false
+	for _, l := range logs {
+		l.mu.Lock()
+		if l.err == nil && l.progress.CleanerOffset > l.leo.base {
+			l.progress.CleanerOffset, reset = 0, true
+		}
+		l.mu.Unlock()
+	}
+	if !reset {
+		return nil
+	}
+	return d.CheckpointCleanerOffsets(t)
+}
+
+// logView is a Log as background work sees it.
+type logView struct{ l *Log }
+
+func (v logView) Snapshot() logview.Snapshot {
+	l := v.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return logview.Snapshot{
+		Folder: &l.folder, Segments: *l.segs.Load(), Settings: l.cfg.settings(), Unloaded: l.unloaded && !l.closed,
+		LogStart: l.start, LastStable: l.lastStable(), HighWatermark: l.hw.offset, SyncedEnd: l.synced, LogEnd: l.leo.offset, Next: l.nextOffset(),
+		Generation: l.truncations, Cuts: l.cuts, SettingsVersion: l.cfgVersion, Progress: l.progress,
+	}
+}
+
+func (v logView) Err() error                         { return v.l.Err() }
+func (v logView) Sync(t *task.T, offset int64) error { return v.l.SyncTo(t, offset) }
+func (v logView) Roll(t *task.T) error               { return v.l.Roll(t) }
+
+func (v logView) Exclusive(t *task.T, fn func() error) error {
+	v.l.enter(t)
+	defer v.l.gate.Leave(t)
+	return fn()
+}
