@@ -63,6 +63,9 @@ const (
 	SyncedReplicas
 	Leaderships
 	MetadataCommits
+	ModelWrites
+	ModelReads
+	OfflineDirs
 	ModelGroups
 	Authorization
 	Authentication
@@ -158,6 +161,9 @@ var checks = [numChecks]struct {
 	SyncedReplicas:       {"synced-replicas", ClusterRuns, "ISR members at a synced commit"},
 	Leaderships:          {"leaderships", ClusterRuns, "new leaders"},
 	MetadataCommits:      {"metadata-commits", ClusterRuns, "commits, votes, voter changes and starts"},
+	ModelWrites:          {"model-writes", AllRuns, "produce responses"},
+	ModelReads:           {"model-reads", AllRuns, "views of a log"},
+	OfflineDirs:          {"offline-directories", AllRuns, "directories that went offline"},
 	ModelGroups:          {"model-groups", AllRuns, "group responses"},
 	Authorization:        {"authorization", AllRuns, "requests of a restricted user"},
 	Authentication:       {"authentication", AllRuns, "logins"},

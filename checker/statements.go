@@ -5,7 +5,7 @@ package checker
 func Statement(invariant string) string { return statements[invariant] }
 
 var statements = map[string]string{
-	"I1":                    "Two replicas hold byte-identical batches below both high watermarks. At the end of a run, their whole logs match.",
+	"I1":                    "Two replicas hold byte-identical batches below both high watermarks. At the end of a run, their whole logs match, and a reader finds the same keys on each.",
 	"I2":                    "An (offset, leader epoch) pair identifies one batch, on all replicas and at all times.",
 	"I3":                    "Every electable replica holds all records reported to a client as committed.",
 	"I4":                    "An acknowledged record stays at its offset, unless its deletion or loss is permitted.",
@@ -27,8 +27,8 @@ var statements = map[string]string{
 	"I20":                   "A read_committed consumer sees exactly the records of committed transactions.",
 	"I21":                   "Every open transaction is known to its coordinator and eventually ends.",
 	"I22":                   "The transaction log holds only legal transitions, and the coordinator's state equals its replay.",
-	"I23":                   "Compaction keeps the latest record of every key at its offset.",
-	"I24":                   "The log start offset never decreases. A deletion is acknowledged only when no live replica has the records.",
+	"I23":                   "Compaction keeps the latest record of every key at its offset, and tombstones and markers while a replica lacks them.",
+	"I24":                   "The log start offset never decreases. Retention follows the broker's current settings. A deletion is acknowledged only when no live replica has the records.",
 	"I25":                   "A partition has one owner per group generation. Each member gets the assignment that the group leader made for it.",
 	"I26":                   "Group generations increase.",
 	"I27":                   "A coordinator's state equals a replay of its log. A response implies that its record is committed.",

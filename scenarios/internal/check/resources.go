@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/disk"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
@@ -15,12 +16,20 @@ import (
 type resources struct{}
 
 func (resources) Start(r *harness.Run) {
+	// refused is how many calls a read-only disk had refused when each node's process began.
+	boots, refused := map[int32]int{}, map[int32]int64{}
 	r.Observe(func(s *harness.Server, e event.Event) {
+		if boots[s.ID] != s.Boots {
+			boots[s.ID], refused[s.ID] = s.Boots, s.Disk.Count(simdisk.ReadOnly).Effective
+		}
 		offline, ok := e.(event.Storage)
 		if !ok || offline.Kind != "dir-offline" {
 			return
 		}
-		if errors.Is(offline.Err, disk.ErrTooManyFiles) || errors.Is(offline.Err, disk.ErrNoSpace) && couldMakeRoom(s, offline) {
+		r.Count(checker.OfflineDirs, 1)
+		readOnly := s.Disk.Count(simdisk.ReadOnly).Effective > refused[s.ID]
+		if errors.Is(offline.Err, disk.ErrTooManyFiles) ||
+			errors.Is(offline.Err, disk.ErrNoSpace) && couldMakeRoom(s, offline) && !(readOnly && r.Excuse(checker.OfflineDirs, checker.ReadOnlyDisk)) {
 			r.Failf("needlessly-offline", s.Where(offline.Dir), "%v", offline.Err)
 		}
 	})
@@ -29,7 +38,7 @@ func (resources) Start(r *harness.Run) {
 func couldMakeRoom(s *harness.Server, offline event.Storage) bool {
 	cause := offline.Err.Error()
 	inDoubt := (strings.Contains(cause, "sync ") || strings.Contains(cause, "close ")) && !strings.Contains(cause, ".tmp")
-	if inDoubt || s.Disk.Count(simdisk.ReadOnly).Effective > 0 {
+	if inDoubt {
 		return false
 	}
 	ballast, _ := s.Disk.Size(offline.Dir + "/.ballast")

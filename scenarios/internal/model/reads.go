@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -61,7 +62,13 @@ func (v *logView) read() bool {
 	if v.start = earliest.Offset; latest.ErrorCode != 0 || earliest.ErrorCode != 0 {
 		return false
 	}
-	if latest.Offset < committed && losses == 0 && v.Run.Losses() == 0 && v.Run.Monitor.Quorum.State.Find(v.topic.ID, v.index).LeaderEpoch == v.epoch {
+	switch v.Rec.Count(checker.ModelReads, 1); {
+	case latest.Offset >= committed:
+	case losses != v.Run.Losses():
+		v.Rec.Excuse(checker.ModelReads, checker.LostRecords)
+	case v.Run.Monitor.Quorum.State.Find(v.topic.ID, v.index).LeaderEpoch != v.epoch:
+		v.Rec.Excuse(checker.ModelReads, checker.NewLeaderLag)
+	default:
 		v.failf("I6", "ListOffsets returns %d as the latest offset after %d was committed", latest.Offset, committed)
 	}
 	for next, fetches := v.start, 0; next < v.highWatermark && fetches < 20; fetches++ {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/scenarios/client"
 )
@@ -18,8 +19,10 @@ import (
 // writer is an idempotent producer on partition 0 of a topic that nobody else writes to.
 type writer struct {
 	*Client
-	topic  *client.Topic
-	leader *conn
+	// oldestMs is the lowest timestamp that the current producer can have written.
+	oldestMs int64
+	topic    *client.Topic
+	leader   *conn
 	// spec holds the producer's id, epoch and next sequence.
 	spec client.BatchSpec
 	// acked are the batches of this producer epoch, the oldest first.
@@ -27,6 +30,9 @@ type writer struct {
 	// losses is Run.Losses when the producer got its id. A later loss may have taken its batches.
 	losses int64
 }
+
+// timestampSpreadMs is how far the timestamps of new records lie in the past.
+const timestampSpreadMs = 1000
 
 // written is an acknowledged batch.
 type written struct {
@@ -53,6 +59,7 @@ func (w *writer) begin() {
 	conn, req := w.dialAny(), kmsg.NewPtrInitProducerIDRequest()
 	defer conn.close()
 	req.Version, w.acked, w.losses = w.version(0, 5), nil, w.Run.Losses()
+	w.oldestMs = w.T.UnixMilli() - timestampSpreadMs
 	if resp, ok := conn.call(req).(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
 		w.spec = client.BatchSpec{ProducerID: resp.ProducerID, ProducerEpoch: pick[int16](w.Rand, 0, math.MaxInt16-3), BaseSequence: math.MaxInt32 - w.Rand.Int32N(8)}
 		w.next()
@@ -61,7 +68,12 @@ func (w *writer) begin() {
 
 // failf reports a violation unless the producer's state may have been lost or have expired.
 func (w *writer) failf(invariant, format string, args ...any) {
-	if w.losses == w.Run.Losses() && !w.Run.ProducersMayExpire() {
+	switch {
+	case w.losses != w.Run.Losses():
+		w.Rec.Excuse(checker.ModelWrites, checker.LostRecords)
+	case w.Run.ProducerExpired(w.topic.Name+"-0", w.oldestMs, -1, math.MaxInt64):
+		w.Rec.Excuse(checker.ModelWrites, checker.ExpiredProducer)
+	default:
 		w.Rec.Failf(invariant, w.topic.Name+"-0", "producer %d in epoch %d, next sequence %d: %s", w.spec.ProducerID, w.spec.ProducerEpoch, w.spec.BaseSequence, fmt.Sprintf(format, args...))
 	}
 	w.acked = nil
@@ -71,7 +83,7 @@ func (w *writer) failf(invariant, format string, args ...any) {
 func (w *writer) batch(spec client.BatchSpec, n int32) []byte {
 	records := make([]client.Record, n)
 	for i := range records {
-		records[i] = client.Record{Timestamp: w.T.UnixMilli() - w.Rand.Int64N(1000), Value: make([]byte, w.Rand.IntN(100))}
+		records[i] = client.Record{Timestamp: w.T.UnixMilli() - w.Rand.Int64N(timestampSpreadMs), Value: make([]byte, w.Rand.IntN(100))}
 	}
 	spec.Codec = pick(w.Rand, client.Uncompressed, client.Snappy)
 	return client.Encode(spec, records)
@@ -91,6 +103,7 @@ func (w *writer) produce(batch []byte) (code int16, offset int64) {
 		req.TimeoutMillis = 1000
 		if resp, ok := w.connect().call(req).(*kmsg.ProduceResponse); ok {
 			if p := resp.Topics[0].Partitions[0]; !kerr.IsRetriable(kerr.ErrorForCode(p.ErrorCode)) || is(p.ErrorCode, kerr.CorruptMessage) {
+				w.Rec.Count(checker.ModelWrites, 1)
 				return p.ErrorCode, p.BaseOffset
 			}
 		}
