@@ -147,6 +147,9 @@ func (r *Repeater) sendHarmless(t *task.T, o *original) {
 	}
 	shortenWaits(req)
 	asConsumer(req)
+	if elect, ok := req.(*kmsg.ElectLeadersRequest); ok && elect.ElectionType == 1 {
+		elect.ElectionType = 0 // the checks allow an unclean election only where the topic's settings do
+	}
 	probe := "repeated-read"
 	if !readOnly(req) || r.Rand.IntN(4) == 0 {
 		if probe = "repeated-redirected"; !r.sandbox.redirect(req, r.Rand) && !readOnly(req) {
