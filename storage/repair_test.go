@@ -301,6 +301,19 @@ func TestSalvageLosesOnlyDamagedBatches(t *testing.T) {
 	})
 }
 
+func TestSalvageRestoresANegativeOffset(t *testing.T) {
+	m := newMachine(t, 7)
+	m.boot(func(tk *task.T, env Env) {
+		l := newReplica(tk, env, 1)
+		check(l.Dir().CloseClean(tk, 1))
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(8*len(numberedBatch(0))), 0x80)
+		done := must(Salvage(tk, env, l.Path(), false))
+		ensure(len(done) == 1 && done[0].Restored, "%+v", done)
+		got := storedOffsets(tk, loadReplica(tk, env, 1))
+		ensure(len(got) == 20, "offsets %v", got)
+	})
+}
+
 func TestSalvageKeepsIntactBatchesBetweenDamage(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m, size := newMachine(t, 1), len(numberedBatch(0))

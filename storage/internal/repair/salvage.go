@@ -62,20 +62,39 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 // right and they fill its offsets exactly. Otherwise it returns nil.
 func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte) {
 	next := h.From
-	err := x.Segment.Walk(t, h.Pos, h.End, segment.ReplayChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
-		one, err := sc.Verified(t, b)
-		if err != nil || b.Magic != record.MagicV2 {
-			return false, err
+	err := x.Segment.WithLog(t, func(f disk.File) error {
+		sc := segment.NewScanner(f, h.Pos, h.End, segment.ReplayChunk, nil)
+		for pos := h.Pos; pos < h.End; {
+			b, one, err := readUnstamped(t, &sc, pos, h.End)
+			if err != nil {
+				return err
+			}
+			last := next + int64(b.LastOffsetDelta)
+			record.Stamp(one, next, max(x.Epochs.EpochFor(last), h.Epoch))
+			batches, next, pos = append(batches, one...), last+1, b.End()
 		}
-		last := next + int64(b.LastOffsetDelta)
-		record.Stamp(one, next, max(x.Epochs.EpochFor(last), h.Epoch))
-		batches, next = append(batches, one...), last+1
-		return true, nil
+		return nil
 	})
 	if err != nil || next < h.To || next > h.To && !h.Open {
 		return nil
 	}
 	return batches
+}
+
+// readUnstamped reads the batch at a position and checks its CRC. Its offset may be anything, even negative.
+func readUnstamped(t *task.T, sc *segment.Scanner, pos, end int64) (b segment.Batch, whole []byte, err error) {
+	head, err := sc.Peek(t, pos, record.HeaderSize)
+	if err != nil {
+		return b, nil, err
+	}
+	if b.Header, err = record.ParseHeader(head); err != nil {
+		return b, nil, err
+	}
+	if b.Pos, b.Bytes = pos, int64(b.Size()); b.Magic != record.MagicV2 || b.LastOffsetDelta < 0 || b.End() > end {
+		return b, nil, segment.ErrBadBatch
+	}
+	whole, err = sc.Verified(t, &b)
+	return b, whole, err
 }
 
 // backUp copies a segment's .log, with zeros for unreadable blocks.
