@@ -34,6 +34,8 @@ type fetcher struct {
 	parts  map[Key]*followed
 	dirty  []Key  // added, dropped or changed since the last request
 	remote Remote // nil while there is nothing to copy
+	// dialed is the broker epoch of the source when remote was made.
+	dialed int64
 	closed bool
 
 	// Of the task alone.
@@ -122,8 +124,22 @@ func (f *fetcher) due() []Key {
 	return slices.Compact(keys)
 }
 
-// awaken lets the task look at the metadata again.
-func (f *fetcher) awaken() { f.changed.Raise() }
+// awaken lets the task look at the metadata again. If the source has registered anew, it ends the
+// request under way: after a power loss nothing resets that connection, and all partitions would wait
+// for replica.socket.timeout.ms.
+func (f *fetcher) awaken() {
+	var stale Remote
+	source := f.m.image.Load().Broker(f.source.broker)
+	f.mu.Lock()
+	if source != nil && source.Epoch > f.dialed {
+		stale, f.remote = f.remote, nil
+	}
+	f.mu.Unlock()
+	if stale != nil {
+		stale.Close()
+	}
+	f.changed.Raise()
+}
 
 // close wakes the task from a request; its group is stopping.
 func (f *fetcher) close() {
@@ -282,13 +298,14 @@ func (f *fetcher) fetch(t *task.T) {
 
 // do asks the leader at the address that the metadata has for it now.
 func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
-	addr, ok := brokerAddr(f.m.image.Load(), f.source.broker, f.m.listener)
+	image := f.m.image.Load()
+	addr, ok := brokerAddr(image, f.source.broker, f.m.listener)
 	if !ok {
 		return nil, errNoAddress
 	}
 	f.mu.Lock()
 	if f.remote == nil && !f.closed {
-		f.remote = f.m.dial(f.source.String())
+		f.remote, f.dialed = f.m.dial(f.source.String()), image.Broker(f.source.broker).Epoch
 	}
 	remote := f.remote
 	f.mu.Unlock()

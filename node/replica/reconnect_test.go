@@ -1,0 +1,44 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+)
+
+// deadWire is a connection to a machine that has lost power.
+type deadWire struct{ closed task.Event }
+
+func (w *deadWire) Close() { w.closed.Set() }
+
+func (w *deadWire) Do(t *task.T, _ string, _ kmsg.Request, until clock.Instant) (kmsg.Response, error) {
+	w.closed.Wait(t, until)
+	return nil, errors.New("no response")
+}
+
+func TestAFetcherDropsItsConnectionToARestartedLeader(t *testing.T) {
+	inCluster(t, 2, nil, func(c *cluster) {
+		follower, dead := c.brokers[2].m, new(deadWire)
+		dead.closed.Init(c.tk.Runtime(), "dead wire")
+		dial := follower.dial
+		follower.dial = func(string) Remote {
+			follower.dial = dial
+			return dead
+		}
+		k := c.create(7, 1, 2)
+		c.hear()
+		c.produce(1, k, 3)
+		c.pass(time.Second)
+		expect("the follower's end behind the dead connection", c.part(2, k).Log().LogEndOffset(), int64(0))
+		c.decide(&meta.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 11, Endpoints: []meta.Endpoint{{Name: "PLAINTEXT", Host: "h", Port: 1}}})
+		c.hear(2)
+		c.pass(2 * time.Second)
+		expect("the follower's end after the leader has registered", c.part(2, k).Log().LogEndOffset(), int64(3))
+	})
+}
