@@ -143,7 +143,7 @@ func TestParseJAAS(t *testing.T) {
 }
 
 func TestJAASFileHasAModulePerMechanism(t *testing.T) {
-	file, err := ExpandJAASFile("KafkaServer {\r\n" + scramModule + " required username=s;\r\n" + plainModule + " required username=p;\r\n};\r\n" +
+	file, err := ExpandJAASFile("KafkaServer {\r\n"+scramModule+" required username=s;\r\n"+plainModule+" required username=p;\r\n};\r\n"+
 		"KafkaClient { com.sun.security.auth.module.Krb5LoginModule required; };", nil)
 	if err != nil {
 		t.Fatal(err)
