@@ -42,7 +42,7 @@ func (s site) String() string {
 // spared reports whether a fault here is beyond what a node must bear: a voter that forgets, or an
 // error of the ballast that it needs to get through a lack of space.
 func (s site) spared() bool {
-	return s.metadata && s.fault == simdisk.SyncForgets || s.fault == simdisk.NameError && strings.Contains(s.functions, "shrinkBallast")
+	return s.metadata && s.fault == simdisk.SyncForgets || s.fault == simdisk.NameError && strings.Contains(s.functions, "ShrinkBallast")
 }
 
 // sitePlan says how many calls of a chosen site go well, and how many fail after those.

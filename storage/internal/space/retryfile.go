@@ -33,6 +33,8 @@ func (f *retryFile) WriteAt(t *task.T, p []byte, off int64) (n int, err error) {
 	if f.isCheckpoint() {
 		if f.content = p; off > 0 {
 			f.content = nil
+		} else if p == nil {
+			f.content = []byte{} // an empty file can be synced again, too
 		}
 	}
 	err = f.guard.retry(t, int64(len(p)), func() error { n, err = f.WriteOnce(t, p, off); return err })
