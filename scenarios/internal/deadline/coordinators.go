@@ -28,6 +28,15 @@ type coordinatorState struct {
 	joins map[string]timeouts
 	// initialized holds the transactional ids that a producer has been given.
 	initialized map[string]bool
+	// failed holds the replicas that are offline.
+	failed []failedReplica
+}
+
+// failedReplica is a replica that one process of a node could not open or serve.
+type failedReplica struct {
+	node  int32
+	boots int
+	coordinator.Partition
 }
 
 // shard is a loaded partition of a coordinator.
@@ -110,6 +119,11 @@ func (w *watcher) observeShards(s *harness.Server, e event.Event) {
 		c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool {
 			return x.server == s && x.log.Topic == topic && x.log.Index == e.Partition && x.epoch == e.Epoch
 		})
+	case event.PartitionFailed:
+		c.failed = append(c.failed, failedReplica{s.ID, s.Boots, coordinator.Partition{Topic: e.Topic, Index: e.Partition}})
+	case event.LeaderBegan:
+		served := failedReplica{s.ID, s.Boots, coordinator.Partition{Topic: e.Topic, Index: e.Partition}}
+		c.failed = slices.DeleteFunc(c.failed, func(f failedReplica) bool { return f == served })
 	case group.MemberRemoved:
 		c.markRemoved(s, member{e.Group, e.Member})
 	case group.Migrated: // as in Kafka, all sessions start again
@@ -173,7 +187,8 @@ func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transactio
 // degraded reports whether a partition may be unable to commit.
 func (w *watcher) degraded(name coordinator.Partition) bool {
 	p := w.l.Metadata.Latest().Topic(name.Topic).Partition(name.Index)
-	return p != nil && (p.Leader < 0 || len(p.ISR) < len(p.Replicas))
+	return p != nil && (p.Leader < 0 || len(p.ISR) < len(p.Replicas) ||
+		slices.Contains(w.coordinators.failed, failedReplica{p.Leader, w.r.Servers[p.Leader-1].Boots, name}))
 }
 
 func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {

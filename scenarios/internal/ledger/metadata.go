@@ -295,6 +295,10 @@ func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 	settings, ok := l.settings[topic.ID]
 	if !ok {
 		settings = Settings(l.r.Servers[0], v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
+		for _, s := range l.r.Servers[1:] { // a broker can have its own default
+			own := Settings(s, v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
+			settings.FlushMs, settings.FileDeleteDelayMs = max(settings.FlushMs, own.FlushMs), max(settings.FileDeleteDelayMs, own.FileDeleteDelayMs)
+		}
 		l.settings[topic.ID] = settings
 	}
 	for index, p := range topic.Partitions {
