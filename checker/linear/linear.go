@@ -185,9 +185,22 @@ func offsetsProblem(ops []OffsetOp) problem {
 		},
 		DescribeOperation: func(in, _ any) string { return fmt.Sprintf("%+v", in) },
 	}
+	type value struct {
+		key    string
+		offset int64
+	}
+	read := map[value]bool{}
+	for _, o := range ops {
+		if !o.Commit && !o.Unknown {
+			read[value{o.key(), o.Offset}] = true
+		}
+	}
 	var h []porcupine.Operation
 	for _, o := range ops {
-		if o.Unknown && !o.Commit || o.excused {
+		// A commit with an unknown outcome that nobody read fits at the end of any order. Each one
+		// would double the search.
+		unread := o.Commit && o.fallback == nil && !read[value{o.key(), o.Offset}]
+		if o.Unknown && (!o.Commit || unread) || o.excused {
 			continue
 		}
 		h = append(h, operation(o.Client, o, o.Invoke, o.Return, o.Unknown))
