@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"bufio"
 	"flag"
 	"fmt"
 	"os"
@@ -21,6 +22,7 @@ var (
 	branches = flag.String("branches", "", "branches of the run with -seed, as a guided campaign prints them")
 	schedule = flag.Uint64("schedule", 0, "run the faults of -seed under another schedule")
 	events   = flag.String("events", "", "file to write every event of the run to")
+	told     = flag.String("transcript", "", "file to write the faults, requests, responses and node events of the run to")
 	seeds    = flag.Int("seeds", 150, "how many swarm seeds to run if no seed is given")
 	clusters = flag.Int("clusters", 60, "how many cluster seeds to run if no seed is given")
 )
@@ -41,8 +43,8 @@ func TestSim(t *testing.T) {
 	case given["seed"]:
 		replay(t, scenarios.Replay{Seed: *seed, Scenario: *scenario, Ops: *ops, Branches: scenarios.Branches(*branches), Schedule: *schedule})
 		return
-	case given["events"] || given["ops"] || given["branches"] || given["schedule"]:
-		t.Fatal("-events, -ops, -branches and -schedule need -seed")
+	case given["events"] || given["transcript"] || given["ops"] || given["branches"] || given["schedule"]:
+		t.Fatal("-events, -transcript, -ops, -branches and -schedule need -seed")
 	}
 	var todo []scenarios.Options
 	for _, s := range scenarios.All() {
@@ -79,8 +81,8 @@ func replayFile(t *testing.T) {
 		replay(t, run)
 		return
 	}
-	if *events != "" {
-		t.Fatal("-events does not work with a mutant")
+	if *events != "" || *told != "" {
+		t.Fatal("-events and -transcript do not work with a mutant")
 	}
 	// The mutant has to be compiled in.
 	cmd := exec.Command("go", "run", "./cmd/campaign", "replay", "-replay", *file)
@@ -102,6 +104,16 @@ func replay(t *testing.T, run scenarios.Replay) {
 		o.Log = new(trace.Log)
 		o.Log.Write(f)
 		defer o.Log.Flush()
+	}
+	if *told != "" {
+		f, err := os.Create(*told)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		w := bufio.NewWriter(f)
+		defer w.Flush()
+		o.Transcript = w
 	}
 	r, err := scenarios.Execute(o)
 	if err != nil {

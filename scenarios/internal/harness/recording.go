@@ -38,6 +38,9 @@ func (r *Run) record() {
 
 // NoteFault adds a fault to the run's timeline. machine may be empty.
 func (r *Run) NoteFault(machine, format string, args ...any) {
+	if r.Options.Transcript != nil {
+		r.say(cmp.Or(machine, "-"), "fault", fmt.Sprintf(format, args...))
+	}
 	if r.recording != nil {
 		r.recording.add(timeline.Entry{Kind: timeline.Fault, Actor: machine, Text: fmt.Sprintf(format, args...)})
 	}
@@ -161,7 +164,10 @@ func sampleReplicas(n *timeline.Node, s *Server, at time.Duration) {
 			}
 			_, epoch := p.Leader()
 			open[name] = true
-			n.Replicas[name].Set(at, timeline.Replica{Open: true, Leader: p.Leads(epoch), LeaderEpoch: epoch, LogEnd: offsets.LogEnd, HighWatermark: offsets.HighWatermark})
+			state := timeline.Replica{Open: true, Leader: p.Leads(epoch), LeaderEpoch: epoch, LogEnd: offsets.LogEnd, HighWatermark: offsets.HighWatermark}
+			if n.Replicas[name].Set(at, state) && s.r.Options.Transcript != nil {
+				s.r.say(s.Name, "replica", fmt.Sprintf("%s leader=%t epoch=%d %+v", name, state.Leader, epoch, offsets))
+			}
 		}
 	}
 	for name, series := range n.Replicas { //order: each has its own series

@@ -2,6 +2,7 @@ package harness
 
 import (
 	"fmt"
+	"io"
 	"regexp"
 	"strings"
 	"time"
@@ -30,6 +31,8 @@ type Options struct {
 	Schedule uint64
 	// Locator, unless it is nil, follows the run while it executes.
 	Locator *Locator
+	// Transcript, unless it is nil, gets a line for each fault, request, response, node event and fact.
+	Transcript io.Writer
 }
 
 // defaultOps is the default of Options.Ops.

@@ -119,7 +119,7 @@ func (r *Run) Wire() *wiretap.Tap {
 func Execute(s Scenario, o Options, random bool) *Result {
 	res, _ := execute(s, o, random, false)
 	res.timeline = sync.OnceValue(func() *timeline.Timeline {
-		o.Log, o.Locator = new(trace.Log), nil
+		o.Log, o.Locator, o.Transcript = new(trace.Log), nil, nil
 		if again, t := execute(s, o, random, true); again.Trace == res.Trace {
 			return t
 		}
@@ -159,8 +159,11 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 	r.World.OnEvent(r.saw)
 	r.World.Sched.Hooks().Violated = r.assertionFailed
 	r.Oracle = oracle.New(r.World, r.Rec, func() []*client.Topic { return r.Topics })
-	if record {
+	if record || o.Transcript != nil {
 		r.record()
+	}
+	if o.Transcript != nil {
+		r.transcribe()
 	}
 	s.Run(r)
 	res := r.result(s.Name, began)

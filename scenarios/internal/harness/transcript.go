@@ -1,0 +1,100 @@
+package harness
+
+import (
+	"fmt"
+	"io"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/wiretap"
+	"seedlog/sim"
+)
+
+// transcribe writes every request, response, node event and fact of the run to Options.Transcript.
+// It only reads, so the run has the same trace without it.
+func (r *Run) transcribe() {
+	r.World.OnEvent(func(m *sim.Machine, e event.Event) {
+		var fields event.Fields
+		e.Fields(&fields)
+		text := e.Name()
+		for _, f := range fields.List {
+			if f.IsNum {
+				f.Text = fmt.Sprint(f.Num)
+			}
+			text += " " + f.Key + "=" + f.Text
+		}
+		r.say(m.Name, "event", text)
+	})
+	r.OnFact(func(s *Server, fact any) { r.say(s.Name, "fact", fmt.Sprintf("%T%s", fact, compact(fact))) })
+	tap := r.Wire()
+	tap.OnRequest(func(x *wiretap.Exchange) {
+		r.say(x.Client, "request", fmt.Sprintf("to %s conn=%d %s v%d %s", x.Server, x.Conn, kmsg.NameForKey(x.Request.Key()), x.Request.GetVersion(), compact(x.Request)))
+	})
+	tap.OnResponse(func(x *wiretap.Exchange) {
+		r.say(x.Server, "response", fmt.Sprintf("to %s conn=%d %s %s", x.Client, x.Conn, kmsg.NameForKey(x.Request.Key()), compact(x.Response)))
+	})
+}
+
+func (r *Run) say(actor, kind, text string) {
+	if w := r.Options.Transcript; w != nil {
+		fmt.Fprintf(w, "%.6f %s %s %s\n", time.Duration(r.World.Now()).Seconds(), actor, kind, strings.ReplaceAll(text, "\n", `\n`))
+	}
+}
+
+// compact prints a value without its zero fields. Long strings and bytes are cut.
+func compact(v any) string {
+	var s strings.Builder
+	printValue(&s, reflect.ValueOf(v), 10)
+	return s.String()
+}
+
+func printValue(w io.Writer, v reflect.Value, depth int) {
+	const longest = 80
+	switch v.Kind() {
+	case reflect.Invalid, reflect.Func, reflect.Chan, reflect.Map:
+	case reflect.Pointer, reflect.Interface:
+		if depth > 0 {
+			printValue(w, v.Elem(), depth-1)
+		}
+	case reflect.String:
+		fmt.Fprintf(w, "%.*q", longest, v.String())
+	case reflect.Struct:
+		separator := ""
+		fmt.Fprint(w, "{")
+		for i := range v.NumField() {
+			if field := v.Type().Field(i); field.IsExported() && field.Name != "Version" && !v.Field(i).IsZero() {
+				fmt.Fprint(w, separator, field.Name, ":")
+				printValue(w, v.Field(i), depth-1)
+				separator = " "
+			}
+		}
+		fmt.Fprint(w, "}")
+	case reflect.Slice, reflect.Array:
+		printList(w, v, depth)
+	default:
+		fmt.Fprint(w, v)
+	}
+}
+
+// printList prints bytes as their length and the first eight, which hold a batch's base offset.
+func printList(w io.Writer, v reflect.Value, depth int) {
+	if v.Type().Elem().Kind() == reflect.Uint8 {
+		fmt.Fprintf(w, "%dB:", v.Len())
+		for i := range min(v.Len(), 8) {
+			fmt.Fprintf(w, "%02x", v.Index(i).Uint())
+		}
+		return
+	}
+	fmt.Fprint(w, "[")
+	for i := range v.Len() {
+		if i > 0 {
+			fmt.Fprint(w, " ")
+		}
+		printValue(w, v.Index(i), depth)
+	}
+	fmt.Fprint(w, "]")
+}
