@@ -83,9 +83,8 @@ func (a *Archive) find(b *logfile.Batch) *archived {
 		return nil
 	}
 	// A repair from a replica that has dropped a batch marks its last offset with an empty one.
-	placeholder := b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last
 	for _, e := range a.byLast[b.Last] {
-		if slices.Contains(e.versions, idOf(b)) || placeholder && e.dropped && e.original.Epoch == b.Epoch {
+		if slices.Contains(e.versions, idOf(b)) || placeholder(b) && e.dropped && e.original.Epoch == b.Epoch {
 			return e
 		}
 		if e.dropped && emptied(&e.original, b) {
@@ -97,6 +96,25 @@ func (a *Archive) find(b *logfile.Batch) *archived {
 		}
 	}
 	return nil
+}
+
+func placeholder(b *logfile.Batch) bool { return b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last }
+
+// insideDropped reports whether b marks an offset in the middle of a dropped batch. A repair ends a
+// hole there if the next batch is the placeholder of an earlier repair.
+func (a *Archive) insideDropped(b *logfile.Batch) bool {
+	if !placeholder(b) {
+		return false
+	}
+	for _, list := range a.byLast { //order: any match
+		if slices.ContainsFunc(list, func(e *archived) bool { return e.dropped && e.original.Base <= b.Base && b.Base < e.original.Last }) {
+			if a.OnEmptied != nil {
+				a.OnEmptied()
+			}
+			return true
+		}
+	}
+	return false
 }
 
 // emptied reports whether b is a transactional batch without its records. A repair writes that for
@@ -143,6 +161,8 @@ func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []lo
 			pos := b.Pos
 			b = e.original
 			b.Pos = pos
+		} else if a.insideDropped(&b) {
+			continue
 		}
 		out = append(out, a.gap(next, epoch, &b)...)
 		out, next, epoch = append(out, b), b.Last+1, b.Epoch

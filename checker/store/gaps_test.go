@@ -16,3 +16,27 @@ func TestOnlyTheKnownGapIsAccepted(t *testing.T) {
 		}
 	}
 }
+
+func TestPlaceholderMustLieInADroppedBatch(t *testing.T) {
+	parse := func(batches ...[]byte) *Partition {
+		p, _ := Parse("t-0", []File{
+			{Name: logName(0, "log"), Data: join(batches...)},
+			{Name: "leader-epoch-checkpoint", Data: []byte("0\n1\n0 0\n")},
+		})
+		return p
+	}
+	written := parse(batch(0, 3, 0, -1, -1), batch(3, 3, 0, -1, -1)).Segments[0].Batches
+	for dropped, want := range map[int]bool{2: true, 1: false} {
+		a := NewArchive()
+		for _, b := range written[:dropped] {
+			a.Drop(b)
+		}
+		p := parse(batch(4, 1, 0, -1, -1), batch(5, 1, 0, -1, -1))
+		for i := range p.Segments[0].Batches {
+			p.Segments[0].Batches[i].Count = 0
+		}
+		if got := p.Restored(a).Recover(0, 0, true); (got.LogEndOffset == 6) != want {
+			t.Errorf("with %d dropped batches: the log ends at %d", dropped, got.LogEndOffset)
+		}
+	}
+}
