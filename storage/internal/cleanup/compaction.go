@@ -92,7 +92,8 @@ func (x *compaction) run(t *task.T) error {
 		}
 		o.Aborted = append(o.Aborted, list...)
 	}
-	x.Map.Reset(o.To-o.From, x.MapBytes, x.MapLoadPPM, x.Seed())
+	// Offsets can have wide gaps. A map that is too small only ends the pass early.
+	x.Map.Reset(min(o.To-o.From, b.DirtyBytes), x.MapBytes, x.MapLoadPPM, x.Seed())
 	x.pass = policy.NewPass(o, x.Map)
 	if err := x.index(t, o.From); err != nil {
 		return err
