@@ -58,6 +58,11 @@ func (c *groupSessions) answered(s *harness.Server, a coord.Answered) {
 	case group.Join:
 		asked := time.Duration(cmd.Req.SessionTimeoutMillis) * time.Millisecond
 		c.timeouts[cmd.Req.Group] = min(asked, cmp.Or(c.timeouts[cmd.Req.Group], asked))
+		// A member that joins again may shorten its session.
+		k := memberKey{s, s.Boots, cmd.Req.Group, cmd.Req.MemberID}
+		if was, ok := c.members[k]; ok {
+			c.members[k] = session{min(was.lastsUntil, a.Began.Add(asked)), was.timedOut}
+		}
 	case group.Heartbeat:
 		if r, ok := a.Reply.(*kmsg.HeartbeatResponse); ok {
 			c.heartbeat(memberKey{s, s.Boots, cmd.Req.Group, cmd.Req.MemberID}, a, r.ErrorCode, c.timeouts[cmd.Req.Group])

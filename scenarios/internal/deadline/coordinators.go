@@ -22,7 +22,7 @@ import (
 // coordinatorState is what the bounds of the coordinators remember.
 type coordinatorState struct {
 	shards []*shard
-	// contacts holds what each member has sent. The member "" counts the joins and migrations of its group.
+	// contacts holds what each member has sent. The member "" counts the joins, migrations and generations of its group.
 	contacts map[member]*contact
 	// joins holds the longest timeouts in any JoinGroup of a group.
 	joins map[string]timeouts
@@ -30,6 +30,8 @@ type coordinatorState struct {
 	initialized map[string]bool
 	// failed holds the replicas that are offline.
 	failed []failedReplica
+	// damaged holds the replicas of the offsets topic in which a node has found damage.
+	damaged []failedReplica
 }
 
 // failedReplica is a replica that one process of a node could not open or serve.
@@ -53,7 +55,7 @@ func (s *shard) String() string { return s.log.String() }
 
 type member struct{ group, id string }
 
-type contact struct{ requests, responses, migrations int }
+type contact struct{ requests, responses, migrations, generations int }
 
 type timeouts struct{ sessionMs, rebalanceMs int32 }
 
@@ -128,6 +130,12 @@ func (w *watcher) observeShards(s *harness.Server, e event.Event) {
 		c.markRemoved(s, member{e.Group, e.Member})
 	case group.Migrated: // as in Kafka, all sessions start again
 		c.contact(member{e.Group, ""}).migrations++
+	case group.Rebalanced: // as in Kafka, the sessions of a classic group start again
+		c.contact(member{e.Group, ""}).generations++
+	case event.Storage:
+		if e.Kind == "log-damaged" && e.Topic == coord.Topic {
+			c.damaged = append(c.damaged, failedReplica{s.ID, s.Boots, coordinator.Partition{Topic: e.Topic, Index: e.Partition}})
+		}
 	case group.MemberFenced:
 		c.markRemoved(s, member{e.Group, e.Old})
 	}
@@ -187,8 +195,14 @@ func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transactio
 // degraded reports whether a partition may be unable to commit.
 func (w *watcher) degraded(name coordinator.Partition) bool {
 	p := w.l.Metadata.Latest().Topic(name.Topic).Partition(name.Index)
-	return p != nil && (p.Leader < 0 || len(p.ISR) < len(p.Replicas) ||
-		slices.Contains(w.coordinators.failed, failedReplica{p.Leader, w.r.Servers[p.Leader-1].Boots, name}))
+	if p == nil || p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
+		return p != nil
+	}
+	c, s := &w.coordinators, w.r.Servers[p.Leader-1]
+	leader := failedReplica{p.Leader, s.Boots, name}
+	loaded := func(x *shard) bool { return x.server == s && x.log.Topic == name.Topic && x.log.Index == name.Index }
+	// A group coordinator that cannot load its partition writes no marker to it.
+	return slices.Contains(c.failed, leader) || slices.Contains(c.damaged, leader) && !slices.ContainsFunc(c.shards, loaded)
 }
 
 func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
@@ -199,6 +213,9 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 		seen := *c.contact(m)
 		if seen.migrations = c.contact(member{id, ""}).migrations; seen.responses < seen.requests || seen.requests == 0 {
 			session += 2 * millis(joins.rebalanceMs) // a session does not run while a request waits for a rebalance
+		}
+		if g.Classic != nil {
+			seen.generations = c.contact(member{id, ""}).generations
 		}
 		if !x.removed[m] {
 			w.owes(duty{checker.GroupTimes, x.server, "the removal of a silent member", about{x, memberID, seen}}, "late", session)
