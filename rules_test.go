@@ -29,7 +29,7 @@ var waiting = []string{
 
 // contracts, adapters and simulation are not walked, but what they import is checked.
 var (
-	contracts  = []string{"clock", "disk", "net"}
+	contracts  = []string{"clock", "disk", "disk/objstore", "net"}
 	adapters   = []string{"clock/live", "disk/osfs", "net/tcp"}
 	simulation = []string{"sim", "sim/...", "scenarios", "scenarios/..."}
 )

@@ -17,6 +17,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/disk/objstore"
 	"seedlog/net"
 	"seedlog/node/config"
 	"seedlog/node/conn"
@@ -47,6 +48,8 @@ type Host struct {
 	Security SecurityProvider
 	// Meter returns what measures the requests of a listener; it may be nil.
 	Meter func(listener string) conn.Meter
+	// Objects is the object store of tiered storage, with the cluster's prefix applied. Nil means none.
+	Objects objstore.Store
 }
 
 // Node is one node, for one life: it runs once.

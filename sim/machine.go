@@ -92,7 +92,7 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 	inc.group = task.NewGroup(rt, m.Name)
 	inc.Node = node.New(node.Host{
 		RT: rt, Disk: inc.mount, Net: inc.iface, Rand: rt.Rand, Entropy: rt.Entropy("ids"),
-		Events: sink{m, rt.Dead}, Format: true,
+		Events: sink{m, rt.Dead}, Format: true, Objects: w.Store.Attach(rt),
 	}, *cfg)
 	inc.group.Go("node", func(t *task.T) {
 		err := inc.Node.Run(t)

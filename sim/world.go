@@ -9,6 +9,7 @@ import (
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
+	"seedlog/sim/simstore"
 	"seedlog/sim/trace"
 )
 
@@ -18,6 +19,8 @@ type World struct {
 	Sched *sched.Scheduler
 	Net   *simnet.Net
 	Trace *trace.Log
+	// Store is the object store of all machines.
+	Store *simstore.Store
 
 	machines []*Machine
 	clients  int
@@ -34,7 +37,7 @@ func New(seed uint64, sc sched.Config, nc simnet.Config, log *trace.Log) *World 
 		log = new(trace.Log)
 	}
 	s := sched.New(seed, sc, log)
-	return &World{Seed: seed, Sched: s, Net: simnet.New(s, nc), Trace: log, probes: make(map[string]int64)}
+	return &World{Seed: seed, Sched: s, Net: simnet.New(s, nc), Store: simstore.New(s), Trace: log, probes: make(map[string]int64)}
 }
 
 // Close ends the world; nothing of it is left running.

@@ -66,6 +66,14 @@ const (
 	PhaseStart                  // text: the phase
 )
 
+// The object store's. The text is a key.
+const (
+	StoreRequest Kind = iota + 128 // a: the kind of request
+	StoreWrite                     // a: the CRC of the object
+	StoreDelete
+	StoreFault // a: the fault
+)
+
 var names = [...]string{
 	Note: "note", Seed: "seed", Start: "start", Pick: "pick", End: "end", Call: "call",
 	Kill: "kill", Pause: "pause", Resume: "resume", Jump: "jump", Boot: "boot", Draw: "draw",
@@ -80,6 +88,7 @@ var names = [...]string{
 	DiskClose: "disk-close", DiskCrash: "disk-crash", DiskFault: "disk-fault",
 	Fault: "fault", NodeEvent: "node-event", NodeField: "node-field", OpStart: "op-start",
 	OpEnd: "op-end", Check: "check", PhaseStart: "phase",
+	StoreRequest: "store-request", StoreWrite: "store-write", StoreDelete: "store-delete", StoreFault: "store-fault",
 }
 
 // String is the kind's name, or its number if it has none.

@@ -1,0 +1,110 @@
+package simstore
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"seedlog/sim/trace"
+)
+
+// Fault is a way in which a request goes wrong.
+type Fault uint8
+
+const (
+	// Outage fails a request with ErrUnavailable before it reaches the store.
+	Outage Fault = iota
+	// Hang drops a request, so that the caller waits until its deadline.
+	Hang
+	// Throttle responds with ErrThrottled, as to S3's SlowDown.
+	Throttle
+	// ExpiredCredentials responds with ErrDenied.
+	ExpiredCredentials
+	// Conflict responds to a conditional Put with ErrConflict.
+	Conflict
+	// Slow delays a request or its response by up to Config.MaxDelay.
+	Slow
+	// LostResponse applies a request. The caller gets ErrUnavailable or waits until its deadline.
+	LostResponse
+	// LateWrite applies a Put or Delete up to Config.MaxDelay after its caller has got ErrUnavailable or
+	// reached its deadline. A condition is evaluated then.
+	LateWrite
+	// ShortRead breaks a Get off with ErrUnavailable, after part of its bytes.
+	ShortRead
+	// CorruptRead flips one bit in the result of a Get.
+	CorruptRead
+	// MissingObject responds to a Get with ErrNotExist although the object exists. [Store.Remove] loses
+	// an object for good.
+	MissingObject
+	// EmptyPage returns a page without objects that is not the last.
+	EmptyPage
+	// ShortPage returns fewer objects than fit in a page.
+	ShortPage
+	// UnorderedPage shuffles a page.
+	UnorderedPage
+
+	numFaults
+)
+
+var faultNames = [numFaults]string{
+	"outage", "hang", "throttle", "expired-credentials", "conflict", "slow", "lost-response", "late-write",
+	"short-read", "corrupt-read", "missing-object", "empty-page", "short-page", "unordered-page",
+}
+
+func (f Fault) String() string { return faultNames[f] }
+
+// Faults lists all faults.
+func Faults() []Fault {
+	all := make([]Fault, numFaults)
+	for i := range all {
+		all[i] = Fault(i)
+	}
+	return all
+}
+
+// All stands for every machine.
+const All = ""
+
+// SetFault makes a fault hit one in oneIn of the requests that it applies to, for one machine or for
+// [All]. 1 hits every request, and 0 switches the fault off. A machine's own rate takes precedence
+// unless it is 0. Faults outlive a machine's restarts.
+func (s *Store) SetFault(machine string, f Fault, oneIn int) {
+	if s.rates[machine] == nil {
+		s.rates[machine] = new([numFaults]int)
+	}
+	s.rates[machine][f] = oneIn
+}
+
+// CalmDown switches all faults off and applies the late writes that are still on their way. Callers
+// whose request or response was dropped still wait until their deadlines.
+func (s *Store) CalmDown() {
+	clear(s.rates)
+	for _, r := range slices.Clone(s.inFlight) {
+		if r.late && r.timer.Cancel() {
+			s.arrive(r)
+		}
+	}
+}
+
+// Effects is the number of requests that a fault has hit.
+func (s *Store) Effects(f Fault) int64 { return s.effects[f] }
+
+// hits draws whether a fault hits a request. If so, it returns the stream for the fault's details.
+// Each fault of each machine has its own stream.
+func (c *Client) hits(f Fault, key string) *rand.Rand {
+	s, oneIn := c.store, 0
+	for _, machine := range [...]string{All, c.machine} {
+		if rates := s.rates[machine]; rates != nil && rates[f] > 0 {
+			oneIn = rates[f]
+		}
+	}
+	if oneIn == 0 {
+		return nil
+	}
+	rng := s.sched.Timed(c.machine + "/store/" + f.String())
+	if rng.IntN(oneIn) != 0 {
+		return nil
+	}
+	s.effects[f]++
+	s.sched.Log().AddString(trace.StoreFault, uint64(f), key)
+	return rng
+}

@@ -1,0 +1,91 @@
+package simstore
+
+import "slices"
+
+// Op is a kind of request.
+type Op uint8
+
+// The kinds of request.
+const (
+	OpPut Op = iota
+	OpGet
+	OpDelete
+	OpList
+)
+
+func (op Op) String() string { return [...]string{"put", "get", "delete", "list"}[op] }
+
+// Counts are the requests that were sent, whatever became of them.
+type Counts struct {
+	Puts, Gets, Deletes, Lists int64
+	// PutBytes and GetBytes are what the requests carried and asked for.
+	PutBytes, GetBytes int64
+}
+
+// Requests is the number of requests of all kinds.
+func (c Counts) Requests() int64 { return c.Puts + c.Gets + c.Deletes + c.Lists }
+
+func (c *Counts) add(op Op, bytes int) {
+	switch op {
+	case OpPut:
+		c.Puts++
+		c.PutBytes += int64(bytes)
+	case OpGet:
+		c.Gets++
+		c.GetBytes += int64(bytes)
+	case OpDelete:
+		c.Deletes++
+	case OpList:
+		c.Lists++
+	}
+}
+
+// Counts returns the requests of a machine, or of [All].
+func (s *Store) Counts(machine string) Counts { return *s.countsOf(machine) }
+
+func (s *Store) countsOf(machine string) *Counts {
+	if s.counts[machine] == nil {
+		s.counts[machine] = new(Counts)
+	}
+	return s.counts[machine]
+}
+
+// Change is a write or a deletion that took effect. Its bytes must not be modified.
+type Change struct {
+	// Machine sent the request. It is empty for Set and Remove.
+	Machine          string
+	Key              string
+	Old, New         []byte
+	Created, Deleted bool
+}
+
+// Watch calls fn right after every change, outside any task. fn must not wait.
+func (s *Store) Watch(fn func(Change)) { s.watchers = append(s.watchers, fn) }
+
+func (s *Store) changed(c Change) {
+	for _, fn := range s.watchers {
+		fn(c)
+	}
+}
+
+// OnCall calls fn when a request has been sent, in the sender's task. key is the prefix of a listing.
+// fn must not wait.
+func (s *Store) OnCall(fn func(machine string, op Op, key string)) { s.onCall = append(s.onCall, fn) }
+
+// Keys returns the sorted keys that begin with prefix.
+func (s *Store) Keys(prefix string) []string { return slices.Clone(s.keysAfter(prefix, "")) }
+
+// Object returns an object's bytes, which must not be modified.
+func (s *Store) Object(key string) (data []byte, ok bool) {
+	o, ok := s.objects[key]
+	return o.data, ok
+}
+
+// Set writes an object at once, as another program would.
+func (s *Store) Set(key string, data []byte) { s.write("", key, slices.Clone(data)) }
+
+// Remove deletes an object at once, as another program would.
+func (s *Store) Remove(key string) { s.remove("", key) }
+
+// InFlight is the number of requests that have yet to take effect.
+func (s *Store) InFlight() int { return len(s.inFlight) }

@@ -1,0 +1,145 @@
+package simstore
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/sim/sched"
+	"seedlog/sim/trace"
+)
+
+// request is one attempt.
+type request struct {
+	op          Op
+	key         string
+	bytes       int
+	conditional bool
+	// effect runs when the request reaches the store.
+	effect func() error
+
+	caller    *task.T // nil once it has stopped waiting
+	timer     sched.Timer
+	late      bool
+	responded bool
+	err       error
+	// afterEffect sends the response, if there is one.
+	afterEffect func(err error)
+}
+
+// do sends a request and waits for its response.
+func (c *Client) do(t *task.T, r *request, until clock.Instant) error {
+	err := objstore.ErrTimeout
+	if !c.rt.Dead() && !t.Stopping() && t.Now() < until {
+		s := c.store
+		s.countsOf(All).add(r.op, r.bytes)
+		s.countsOf(c.machine).add(r.op, r.bytes)
+		s.sched.Log().AddString(trace.StoreRequest, uint64(r.op), r.key)
+		r.caller = t
+		c.send(r, until)
+		for _, fn := range s.onCall {
+			fn(c.machine, r.op, r.key)
+		}
+		for !r.responded && t.Park(until) == task.Woken {
+		}
+		if r.caller = nil; r.responded {
+			err = r.err
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("%s %s: %w", r.op, r.key, err)
+	}
+	return nil
+}
+
+// send draws what becomes of a request, and schedules it.
+func (c *Client) send(r *request, until clock.Instant) {
+	s := c.store
+	there, back := c.latency(r.op == OpPut, r.bytes), c.latency(r.op == OpGet, r.bytes)
+	if rng := c.hits(Slow, r.key); rng != nil {
+		if d := upTo(rng, s.Config.MaxDelay>>rng.IntN(8)); rng.IntN(2) == 0 {
+			there += d
+		} else {
+			back += d
+		}
+	}
+	if err := c.refusal(r); err != nil {
+		c.respond(r, there+back, err)
+		return
+	}
+	if c.hits(Hang, r.key) != nil {
+		return
+	}
+	arrival := s.sched.Now().Add(there)
+	r.afterEffect = func(err error) { c.respond(r, back, err) }
+	if rng := c.hitsWrite(LateWrite, r); rng != nil {
+		if until == clock.Never || rng.IntN(2) == 0 {
+			c.respond(r, there, objstore.ErrUnavailable)
+		} else {
+			arrival = c.rt.SimTime(until)
+		}
+		arrival = arrival.Add(1 + upTo(rng, s.Config.MaxDelay>>rng.IntN(8)))
+		r.late, r.afterEffect = true, func(error) {}
+	} else if rng := c.hits(LostResponse, r.key); rng != nil {
+		r.afterEffect = func(error) {}
+		if rng.IntN(2) == 0 {
+			r.afterEffect = func(error) { c.respond(r, back, objstore.ErrUnavailable) }
+		}
+	}
+	s.inFlight = append(s.inFlight, r)
+	r.timer = s.sched.At(arrival, func() { s.arrive(r) })
+}
+
+// refusal draws the faults that fail a request without an effect.
+func (c *Client) refusal(r *request) error {
+	switch {
+	case c.hits(Outage, r.key) != nil:
+		return objstore.ErrUnavailable
+	case c.hits(ExpiredCredentials, r.key) != nil:
+		return objstore.ErrDenied
+	case c.hits(Throttle, r.key) != nil:
+		return objstore.ErrThrottled
+	case r.conditional && c.hits(Conflict, r.key) != nil:
+		return objstore.ErrConflict
+	}
+	return nil
+}
+
+func (c *Client) hitsWrite(f Fault, r *request) *rand.Rand {
+	if r.op != OpPut && r.op != OpDelete {
+		return nil
+	}
+	return c.hits(f, r.key)
+}
+
+func (s *Store) arrive(r *request) {
+	s.inFlight = slices.DeleteFunc(s.inFlight, func(o *request) bool { return o == r })
+	r.afterEffect(r.effect())
+}
+
+func (c *Client) respond(r *request, after time.Duration, err error) {
+	c.rt.At(c.store.sched.Now().Add(after), func() {
+		r.responded, r.err = true, err
+		if r.caller != nil {
+			r.caller.Wake()
+		}
+	})
+}
+
+// latency draws the time of one way, which may carry the request's bytes.
+func (c *Client) latency(carries bool, bytes int) time.Duration {
+	cfg := &c.store.Config
+	d := cfg.MinLatency + upTo(c.store.sched.Noise(c.machine+"/store/latency"), cfg.MaxLatency-cfg.MinLatency)
+	if carries && cfg.BytesPerSecond > 0 {
+		d += time.Duration(int64(bytes) * int64(time.Second) / cfg.BytesPerSecond)
+	}
+	return d
+}
+
+func upTo(rng *rand.Rand, most time.Duration) time.Duration {
+	return time.Duration(rng.Int64N(int64(max(most, 0)) + 1))
+}
