@@ -14,8 +14,8 @@ import (
 	"seedlog/cmd/internal/instrument"
 	"seedlog/cmd/internal/mutant"
 	"seedlog/cmd/internal/overlay"
-	"seedlog/internal/guard"
-	"seedlog/internal/mutantswitch"
+	"seedlog/sim/guard"
+	"seedlog/sim/mutantswitch"
 )
 
 // mutantDir holds the patches, from the repository's root.

@@ -7,8 +7,8 @@ import (
 
 	"seedlog/cmd/internal/corpus"
 	"seedlog/cmd/internal/results"
-	"seedlog/internal/guard"
 	"seedlog/scenarios"
+	"seedlog/sim/guard"
 )
 
 // saveCorpusEvery is longer than saveEvery because the file is large, and losing some of it is harmless.

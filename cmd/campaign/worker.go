@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/internal/guard"
-	"seedlog/internal/mutantswitch"
 	"seedlog/scenarios"
+	"seedlog/sim/guard"
+	"seedlog/sim/mutantswitch"
 	"seedlog/sim/timeline"
 	"seedlog/sim/trace"
 )

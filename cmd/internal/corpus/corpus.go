@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"seedlog/internal/guard"
 	"seedlog/scenarios"
+	"seedlog/sim/guard"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/results"
-	"seedlog/internal/guard"
 	"seedlog/scenarios"
+	"seedlog/sim/guard"
 )
 
 var sites = []guard.Site{

@@ -8,8 +8,8 @@ import (
 	"os"
 	"slices"
 
-	"seedlog/internal/guard"
 	"seedlog/scenarios"
+	"seedlog/sim/guard"
 )
 
 // format is the version of the file. A file of another version is ignored and replaced.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"seedlog/internal/guard"
+	"seedlog/sim/guard"
 )
 
 // WriteGuards lists the guards that no run tripped and those that no run passed, then the totals.

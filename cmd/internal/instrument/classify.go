@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"slices"
 
-	"seedlog/internal/guard"
+	"seedlog/sim/guard"
 )
 
 // Guards are told from other branches by the names that they use. A wrong guess only changes a

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"seedlog/cmd/internal/overlay"
-	"seedlog/internal/guard"
+	"seedlog/sim/guard"
 )
 
 // Tree instruments the packages in and below the directories, on top of what files already holds.
@@ -61,7 +61,7 @@ func File(path string, source []byte) ([]byte, error) {
 	if len(f.sites) == 0 {
 		return source, nil
 	}
-	f.insert(syntax.Name.End(), `; import _guard "seedlog/internal/guard"`)
+	f.insert(syntax.Name.End(), `; import _guard "seedlog/sim/guard"`)
 	out := overlay.Insert(source, f.insertions)
 	out = fmt.Appendf(out, "\nvar %s [%d]_guard.Counter\n\nfunc init() {\n_guard.Register(%[1]s[:], []_guard.Site{\n", f.array, len(f.sites))
 	for _, s := range f.sites {

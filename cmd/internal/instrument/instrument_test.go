@@ -47,7 +47,7 @@ import (
 	"slices"
 	"time"
 
-	"seedlog/internal/guard"
+	"seedlog/sim/guard"
 )
 
 func main() {

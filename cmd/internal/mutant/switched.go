@@ -48,7 +48,7 @@ func Switched(root string, list []*Mutant) (files overlay.Files, included map[st
 	}
 	for name, v := range merged {
 		slices.Sort(v.imports)
-		for _, spec := range append(slices.Compact(v.imports), `_mutant "seedlog/internal/mutantswitch"`) {
+		for _, spec := range append(slices.Compact(v.imports), `_mutant "seedlog/sim/mutantswitch"`) {
 			v.insert(v.original.syntax.Name.End(), "; import "+spec)
 		}
 		files[name] = overlay.Insert(v.original.content, v.insertions)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/internal/mutantswitch"
+	"seedlog/sim/mutantswitch"
 )
 
 func TestOneExecutableSwitchesBetweenMutants(t *testing.T) {

@@ -4,7 +4,7 @@ package main
 import (
 	"fmt"
 
-	"seedlog/internal/mutantswitch"
+	"seedlog/sim/mutantswitch"
 )
 
 const limit = 3
