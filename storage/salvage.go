@@ -11,6 +11,7 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/repair"
 )
 
 // Salvaged describes one damaged part of a segment.
@@ -49,6 +50,8 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	} else if !has(layout.LogSuffix) {
 		return nil, fmt.Errorf("%s has no segments", folder)
 	}
+	reader := &repair.Rereader{Disk: env.Disk}
+	env.Disk = reader
 	d := newDir(env, parent(folder), DirConfig{})
 	if d.lock, err = env.Disk.Lock(t, d.path+"/"+layout.LockFile); err != nil {
 		return nil, err
@@ -72,7 +75,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		return nil, err
 	}
 	for _, s := range *l.segs.Load() {
-		more, err := l.repairer().Salvage(t, s, stored[1], dryRun)
+		more, err := l.repairer().Salvage(t, s, stored[1], dryRun, reader)
 		if err != nil {
 			return done, err
 		}

@@ -21,8 +21,9 @@ type Salvaged struct {
 	Cause           error
 }
 
-// Salvage removes the damaged batches from a surveyed segment of an unloaded log, after a backup.
-func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dryRun bool) (done []Salvaged, err error) {
+// Salvage removes the damaged batches from a surveyed segment of an unloaded log, after a backup. The
+// log must use reader as its disk.
+func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dryRun bool, reader *Rereader) (done []Salvaged, err error) {
 	x, err := r.folder.Extent(s)
 	if err != nil || len(x.Holes) == 0 {
 		return nil, err
@@ -41,33 +42,42 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 	}
 	var patches []*patch
 	for _, h := range holes {
-		restored := restamp(t, &x, h)
+		restored, err := restamp(t, &x, h)
+		if err != nil {
+			return nil, err
+		}
 		p := newPatch(&x, h, h.To, []Peer{func(*task.T, int64) PeerData { return PeerData{Batches: restored} }})
 		p.anchor = recoveryPoint
 		patches = append(patches, p)
 		done = append(done, Salvaged{h.Range, file, backup, h.End - h.Pos, restored != nil, h.Cause})
-	}
-	if dryRun {
-		return done, nil
 	}
 	if backup != "" {
 		if err := r.backUp(t, s, backup); err != nil {
 			return nil, fmt.Errorf("backing up %s: %w", file, err)
 		}
 	}
-	return done, r.replaceUnloaded(t, s, patches)
+	if err := reader.Confirm(t); err != nil {
+		return nil, err
+	}
+	if dryRun {
+		return done, nil
+	}
+	err = r.replaceUnloaded(t, s, patches)
+	reader.failed = nil // those were reads of the old file
+	return done, err
 }
 
 // restamp returns the batches of a hole with corrected offsets and leader epochs, if their CRCs are
 // right and they fill its offsets exactly. Otherwise it returns nil.
-func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte) {
+func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err error) {
 	next := h.From
-	err := x.Segment.WithLog(t, func(f disk.File) error {
+	err = x.Segment.WithLog(t, func(f disk.File) error {
 		sc := segment.NewScanner(f, h.Pos, h.End, segment.ReplayChunk, nil)
 		for pos := h.Pos; pos < h.End; {
 			b, one, err := readUnstamped(t, &sc, pos, h.End)
 			if err != nil {
-				return err
+				batches = nil
+				break
 			}
 			last := next + int64(b.LastOffsetDelta)
 			record.Stamp(one, next, max(x.Epochs.EpochFor(last), h.Epoch))
@@ -76,9 +86,9 @@ func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte) {
 		return nil
 	})
 	if err != nil || next < h.To || next > h.To && !h.Open {
-		return nil
+		return nil, err
 	}
-	return batches
+	return batches, nil
 }
 
 // readUnstamped reads the batch at a position and checks its CRC. Its offset may be anything, even negative.

@@ -1,0 +1,81 @@
+package repair
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+)
+
+// rereads is how often a range must fail again before it counts as unreadable.
+const rereads = 5
+
+// Rereader is a disk that remembers its failed reads, so that an error that passes costs no records.
+// It serves one task.
+type Rereader struct {
+	disk.Disk
+	failed  []failedRead
+	openErr error
+}
+
+type failedRead struct {
+	path   string
+	offset int64
+	length int
+}
+
+// Open implements disk.Disk.
+func (d *Rereader) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
+	f, err := d.Disk.Open(t, path, mode)
+	if err != nil {
+		if errors.Is(err, disk.ErrIO) {
+			d.openErr = err
+		}
+		return nil, err
+	}
+	return &rereadFile{f, d, path}, nil
+}
+
+// Confirm repeats the reads that have failed since the last call. It returns an error if one succeeds.
+func (d *Rereader) Confirm(t *task.T) error {
+	if d.openErr != nil {
+		return d.openErr
+	}
+	for _, r := range d.failed {
+		if err := d.confirm(t, r); err != nil {
+			return err
+		}
+	}
+	d.failed = nil
+	return nil
+}
+
+func (d *Rereader) confirm(t *task.T, r failedRead) error {
+	f, err := d.Disk.Open(t, r.path, disk.Read)
+	if err != nil {
+		return err
+	}
+	defer f.Close(t)
+	buf := make([]byte, r.length)
+	for range rereads {
+		if _, err := f.ReadAt(t, buf, r.offset); !errors.Is(err, disk.ErrIO) {
+			return fmt.Errorf("%w: a read of %s at position %d failed and then succeeded; check the disk and run the repair again", disk.ErrIO, r.path, r.offset)
+		}
+	}
+	return nil
+}
+
+type rereadFile struct {
+	disk.File
+	disk *Rereader
+	path string
+}
+
+func (f *rereadFile) ReadAt(t *task.T, p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(t, p, off)
+	if errors.Is(err, disk.ErrIO) {
+		f.disk.failed = append(f.disk.failed, failedRead{f.path, off, len(p)})
+	}
+	return n, err
+}

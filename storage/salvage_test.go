@@ -1,0 +1,57 @@
+package storage
+
+import (
+	"errors"
+	"testing"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/layout"
+)
+
+// flakyDisk fails one read of a .log file.
+type flakyDisk struct {
+	disk.Disk
+	readsLeft *int
+}
+
+func (d flakyDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
+	f, err := d.Disk.Open(t, path, mode)
+	if err == nil && isLog(path) {
+		f = flakyFile{f, d.readsLeft}
+	}
+	return f, err
+}
+
+type flakyFile struct {
+	disk.File
+	readsLeft *int
+}
+
+func (f flakyFile) ReadAt(t *task.T, p []byte, off int64) (int, error) {
+	if *f.readsLeft--; *f.readsLeft == -1 {
+		return 0, disk.ErrIO
+	}
+	return f.File.ReadAt(t, p, off)
+}
+
+func TestAReadErrorThatPassesCostsSalvageNoRecord(t *testing.T) {
+	for n, failed := 0, true; failed; n++ {
+		m := newMachine(t, 7)
+		m.boot(func(tk *task.T, env Env) {
+			l := newReplica(tk, env, 1)
+			check(l.Dir().CloseClean(tk, 1))
+			m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(8*len(numberedBatch(0))+7), 2)
+			left, flaky := n, env
+			flaky.Disk = flakyDisk{env.Disk, &left}
+			if _, err := Salvage(tk, flaky, l.Path(), false); err != nil {
+				ensure(errors.Is(err, disk.ErrIO), "read %d: %v", n, err)
+				must(Salvage(tk, env, l.Path(), false))
+			}
+			failed = left < 0
+			ensure(failed || n > 0, "no read failed")
+			got := storedOffsets(tk, loadReplica(tk, env, 1))
+			ensure(len(got) == 20, "after read %d failed: offsets %v", n, got)
+		})
+	}
+}
