@@ -10,6 +10,7 @@ import "strings"
 
 // pure packages decide: input in, decision out.
 var pure = []string{
+	"node/internal/remotelog", "node/internal/tiering/plan",
 	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/stall",
 	"wheel", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
@@ -18,7 +19,7 @@ var pure = []string{
 
 // waiting packages are tasks.
 var waiting = []string{
-	"node/internal/failover",
+	"node/internal/failover", "node/internal/tiering", "node/internal/tiering/cache",
 	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
 	"storage/internal/read", "storage/internal/recovery", "storage/internal/repair", "storage/internal/segment", "storage/internal/space",
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",

@@ -1,0 +1,109 @@
+// Package remotelog is the format of a partition in the object store: its keys, its manifest and the
+// index of each remote segment. It does no I/O. docs/formats/remote-log.md gives the bytes.
+//
+//	manifest ──> pages ──> entries ──> .log    the batches, as on disk
+//	    └─────> newest entries ──┘ └─> .index  chunks, aborted transactions, producers
+//
+// Only the manifest is ever replaced, and that write commits the objects that it lists.
+package remotelog
+
+import (
+	"encoding/hex"
+	"fmt"
+	"hash/crc32"
+	"strconv"
+	"strings"
+)
+
+// Root is the prefix of all keys of this package.
+const Root = "topics/"
+
+// Location is where a partition's objects are.
+type Location struct {
+	Topic [16]byte
+	// Generation counts how often tiering was disabled for the topic.
+	Generation int64
+	Partition  int32
+}
+
+// TopicPrefix is the prefix of all objects of a topic.
+func TopicPrefix(topic [16]byte) string { return Root + hex.EncodeToString(topic[:]) + "/" }
+
+// Prefix is the prefix of the partition's objects.
+func (l Location) Prefix() string {
+	return fmt.Sprintf("%s%d/%d/", TopicPrefix(l.Topic), l.Generation, l.Partition)
+}
+
+// ManifestKey is the key of the partition's manifest.
+func (l Location) ManifestKey() string { return l.Prefix() + string(ManifestObject) }
+
+// Key is the key of a segment, an index or a page whose first offset is base.
+func (l Location) Key(kind Kind, base int64, id ID) string {
+	return fmt.Sprintf("%s%020d-%d-%d-%08x-%016x.%s", l.Prefix(), base, id.Sequence, id.MetadataOffset, id.Cluster, id.Attempt, kind)
+}
+
+// Kind is the type of an object, as its key ends.
+type Kind string
+
+// The kinds of objects.
+const (
+	ManifestObject Kind = "manifest"
+	SegmentObject  Kind = "log"
+	IndexObject    Kind = "index"
+	PageObject     Kind = "page"
+)
+
+// ID identifies one attempt to change a manifest, and the objects that were written for it.
+type ID struct {
+	// Sequence is that of the manifest that commits the attempt. If another attempt gets that
+	// sequence, no manifest can ever list this one's objects.
+	Sequence int64
+	// MetadataOffset is an offset of Cluster's metadata log at which the topic existed.
+	MetadataOffset int64
+	// Cluster is the ClusterTag of the writer.
+	Cluster uint32
+	// Attempt is random.
+	Attempt uint64
+}
+
+// ClusterTag abbreviates a cluster ID.
+func ClusterTag(clusterID string) uint32 { return crc32.Checksum([]byte(clusterID), castagnoli) }
+
+// Object is a parsed key. A manifest's key has no Base and no ID.
+type Object struct {
+	Location
+	Kind Kind
+	Base int64
+	ID   ID
+}
+
+// Key is the key that was parsed.
+func (o Object) Key() string {
+	if o.Kind == ManifestObject {
+		return o.ManifestKey()
+	}
+	return o.Location.Key(o.Kind, o.Base, o.ID)
+}
+
+// ParseKey reports false for every key that this package would not have written.
+func ParseKey(key string) (o Object, ok bool) {
+	parts := strings.Split(key, "/")
+	if len(parts) != 5 {
+		return Object{}, false
+	}
+	// A field that does not parse is zero or clipped, so the key no longer matches at the end.
+	number := func(s string) int64 { n, _ := strconv.ParseUint(s, 10, 63); return int64(n) }
+	topic, _ := hex.DecodeString(parts[1])
+	copy(o.Topic[:], topic)
+	o.Generation, o.Partition, o.Kind = number(parts[2]), max(int32(number(parts[3])), 0), ManifestObject
+	name, kind, _ := strings.Cut(parts[4], ".")
+	if k, f := Kind(kind), strings.Split(name, "-"); len(f) == 5 && (k == SegmentObject || k == IndexObject || k == PageObject) {
+		cluster, _ := strconv.ParseUint(f[3], 16, 32)
+		attempt, _ := strconv.ParseUint(f[4], 16, 64)
+		o.Kind, o.Base, o.ID = k, number(f[0]), ID{number(f[1]), number(f[2]), uint32(cluster), attempt}
+	}
+	if o.Key() != key {
+		return Object{}, false
+	}
+	return o, true
+}

@@ -1,0 +1,184 @@
+package remotelog
+
+import (
+	"fmt"
+	"slices"
+	"sort"
+
+	"seedlog/storage/epoch"
+)
+
+// PageEntries is how many entries a manifest moves to a page at once.
+const PageEntries = 512
+
+// Entry is a remote segment. It has every batch with offsets in [Base, End).
+type Entry struct {
+	ID                ID
+	Base, End         int64
+	Bytes, IndexBytes int64 // of its two objects
+	MaxTimestamp      int64 // -1 if no record has one
+	UploadedMs        int64
+}
+
+// NewestMs is the time that retention.ms goes by.
+func (e Entry) NewestMs() int64 {
+	if e.MaxTimestamp < 0 {
+		return e.UploadedMs
+	}
+	return e.MaxTimestamp
+}
+
+// Page refers to an object that holds the entries of the offsets [Base, End).
+type Page struct {
+	ID        ID
+	Base, End int64
+}
+
+// Manifest lists the remote segments of a partition. Values share their slices, which are never changed.
+// The zero Manifest stands for one that was not written yet.
+type Manifest struct {
+	// ID is that of the write. Its Sequence begins at 1 and grows by one.
+	ID          ID
+	Location    Location
+	TopicName   string
+	LeaderEpoch int32 // of the writer
+	// Start is the log start offset, and End the first offset that is not uploaded. Neither decreases.
+	Start, End int64
+	// Epochs are the leader epochs of the offsets [Start-1, End), as far as they are known.
+	Epochs []epoch.Entry
+	Pages  []Page
+	// Entries are contiguous and end at End. The first one contains Start. After DecodeManifest, those
+	// of Pages are missing until AddPages.
+	Entries []Entry
+}
+
+// Exists reports whether the manifest was written.
+func (m *Manifest) Exists() bool { return m.ID.Sequence > 0 }
+
+// Empty reports whether no offset is in the store.
+func (m *Manifest) Empty() bool { return m.Start == m.End }
+
+// Bytes is the size of all remote segments.
+func (m *Manifest) Bytes() (n int64) {
+	for i := range m.Entries {
+		n += m.Entries[i].Bytes
+	}
+	return n
+}
+
+// From returns the entries that end above the offset.
+func (m *Manifest) From(offset int64) []Entry {
+	return m.Entries[sort.Search(len(m.Entries), func(i int) bool { return m.Entries[i].End > offset }):]
+}
+
+// EpochAt is the leader epoch of the record at an offset, or -1 if the manifest does not know it.
+func (m *Manifest) EpochAt(offset int64) int32 {
+	i := sort.Search(len(m.Epochs), func(i int) bool { return m.Epochs[i].Start > offset })
+	if i == 0 || offset >= m.End {
+		return epoch.None
+	}
+	return m.Epochs[i-1].Epoch
+}
+
+// EpochsBelow returns the epochs that begin below the offset.
+func (m *Manifest) EpochsBelow(offset int64) []epoch.Entry {
+	return slices.Clip(m.Epochs[:sort.Search(len(m.Epochs), func(i int) bool { return m.Epochs[i].Start >= offset })])
+}
+
+// Obsolete reports whether an object of the partition is listed neither by m nor by any later manifest.
+func (m *Manifest) Obsolete(o Object) bool {
+	switch {
+	case o.Location != m.Location || o.Kind == ManifestObject || o.ID.Sequence > m.ID.Sequence:
+		return false
+	case o.Kind == PageObject:
+		return !slices.ContainsFunc(m.Pages, func(p Page) bool { return p.ID == o.ID })
+	}
+	entries := m.From(o.Base)
+	return len(entries) == 0 || entries[0].ID != o.ID
+}
+
+// RaiseStart drops what lies below a log start offset. It returns the keys of the objects that m no longer lists.
+func (m *Manifest) RaiseStart(start int64) (unlisted []string) {
+	if start <= m.Start {
+		return nil
+	}
+	kept := m.From(start)
+	for _, e := range m.Entries[:len(m.Entries)-len(kept)] {
+		unlisted = append(unlisted, m.Location.Key(SegmentObject, e.Base, e.ID), m.Location.Key(IndexObject, e.Base, e.ID))
+	}
+	for ; len(m.Pages) > 0 && m.Pages[0].End <= start; m.Pages = m.Pages[1:] {
+		unlisted = append(unlisted, m.Location.Key(PageObject, m.Pages[0].Base, m.Pages[0].ID))
+	}
+	if below := len(m.EpochsBelow(start)); start > m.End {
+		m.Epochs = nil
+	} else if below > 0 {
+		m.Epochs = slices.Clone(m.Epochs[below-1:])
+		m.Epochs[0].Start = start - 1
+	}
+	m.Start, m.End, m.Entries = start, max(m.End, start), kept
+	return unlisted
+}
+
+// Append adds an entry that begins at End. epochs are those of the log that it was copied from.
+func (m *Manifest) Append(e Entry, epochs []epoch.Entry) {
+	if e.Base != m.End || e.End <= e.Base {
+		panic(fmt.Sprintf("remotelog: entry [%d, %d) does not continue a manifest that ends at %d", e.Base, e.End, m.End))
+	}
+	from, list := e.Base, slices.Clone(m.Epochs)
+	if m.Empty() {
+		from, list = max(e.Base-1, 0), nil
+	}
+	for i, x := range epochs {
+		over := i+1 < len(epochs) && epochs[i+1].Start <= from
+		if !over && x.Start < e.End && (len(list) == 0 || x.Epoch > list[len(list)-1].Epoch) {
+			list = append(list, epoch.Entry{Epoch: x.Epoch, Start: max(x.Start, from)})
+		}
+	}
+	m.End, m.Epochs, m.Entries = e.End, list, slices.Concat(m.Entries, []Entry{e})
+}
+
+// unpaged returns the entries that the manifest object itself holds.
+func (m *Manifest) unpaged() []Entry {
+	if len(m.Pages) == 0 {
+		return m.Entries
+	}
+	return m.From(m.Pages[len(m.Pages)-1].End)
+}
+
+// CutPage moves entries to a new page if at least size of them are in none. The caller must write the
+// returned object before the manifest.
+func (m *Manifest) CutPage(size int) (key string, body []byte) {
+	entries := m.unpaged()
+	if len(entries) < size {
+		return "", nil
+	}
+	p := Page{m.ID, entries[0].Base, m.End}
+	m.Pages = slices.Concat(m.Pages, []Page{p})
+	return m.Location.Key(PageObject, p.Base, p.ID), encodePage(p, entries)
+}
+
+// AddPages completes a decoded manifest. It takes what it can from known, an earlier complete manifest of
+// the partition, and reads the other pages.
+func (m *Manifest) AddPages(known *Manifest, read func(key string) ([]byte, error)) error {
+	var entries []Entry
+	for _, p := range m.Pages {
+		if known.Start <= m.Start && known.ID.Sequence <= m.ID.Sequence && p.End <= known.End {
+			from := known.From(p.Base)
+			entries = append(entries, from[:len(from)-len(known.From(p.End))]...)
+			continue
+		}
+		key := m.Location.Key(PageObject, p.Base, p.ID)
+		b, err := read(key)
+		if err != nil {
+			return err
+		}
+		page, err := decodePage(b, p)
+		if err != nil {
+			return fmt.Errorf("%s: %w", key, err)
+		}
+		entries = append(entries, page...)
+	}
+	m.Entries = append(entries, m.Entries...)
+	m.Entries = m.From(m.Start)
+	return nil
+}
