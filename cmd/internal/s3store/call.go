@@ -1,0 +1,126 @@
+package s3store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+)
+
+// request is the part of a call that talks to the server.
+type request func(ctx context.Context, c *minio.Core) error
+
+// call runs a request in a goroutine and waits for its end. If step is not nil, the task runs it whenever
+// it is woken, and an error from it cancels the request.
+func (s *Store) call(t *task.T, until clock.Instant, step func() error, do request) error {
+	if err := expired(t, until); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	done := make(chan error, 1)
+	go func() {
+		done <- s.attempt(ctx, do)
+		t.Wake()
+	}()
+	for {
+		err := expired(t, until)
+		if err == nil && step != nil {
+			err = step()
+		}
+		select {
+		case result := <-done:
+			return result
+		default:
+		}
+		if err != nil {
+			cancel()
+			<-done // the request may be using the caller's buffer
+			return err
+		}
+		t.Park(until)
+	}
+}
+
+func expired(t *task.T, until clock.Instant) error {
+	if t.Stopping() || t.Now() >= until {
+		return objstore.ErrTimeout
+	}
+	return nil
+}
+
+// attempt makes a client for one request, because minio-go's listing takes no context, and its
+// clients wait for credentials without one. All clients share the connections.
+func (s *Store) attempt(ctx context.Context, do request) error {
+	keys, err := s.credentials.get(ctx)
+	if err != nil {
+		return fmt.Errorf("%w: %v", objstore.ErrDenied, err)
+	}
+	transport := &boundTransport{ctx: ctx, next: s.transport}
+	c, err := minio.NewCore(s.endpoint.Host, &minio.Options{
+		Creds:  credentials.NewStaticV4(keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken),
+		Secure: s.endpoint.Scheme == "https", Transport: transport, Region: s.region, MaxRetries: 1,
+	})
+	if err == nil {
+		err = do(ctx, c)
+	}
+	if err != nil {
+		return s.classify(err, transport.xml)
+	}
+	return nil
+}
+
+// boundTransport sends the requests of one call under its context.
+type boundTransport struct {
+	ctx  context.Context
+	next http.RoundTripper
+	xml  bool // the last response was XML
+}
+
+func (b *boundTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := b.next.RoundTrip(req.WithContext(b.ctx))
+	b.xml = err == nil && strings.Contains(resp.Header.Get("Content-Type"), "xml")
+	return resp, err
+}
+
+// classify turns an error of minio-go into one of the contract. xml tells S3's errors from a proxy's.
+func (s *Store) classify(err error, xml bool) error {
+	var r minio.ErrorResponse
+	if !errors.As(err, &r) {
+		return fmt.Errorf("%w: %v", objstore.ErrUnavailable, err)
+	}
+	kind, detail := objstore.ErrUnavailable, fmt.Sprintf("HTTP %d %s: %.200q", r.StatusCode, r.Code, r.Message)
+	switch {
+	case r.StatusCode == http.StatusNotFound && !xml:
+		detail = "HTTP 404 without an S3 error: check the endpoint"
+	case r.Code == "NoSuchKey":
+		return objstore.ErrNotExist
+	case r.StatusCode == http.StatusPreconditionFailed:
+		return objstore.ErrPrecondition
+	case r.Code == "NoSuchBucket", r.Code == "InvalidBucketName":
+		kind, detail = objstore.ErrNoBucket, fmt.Sprintf("%s at %s", s.bucket, s.endpoint)
+	case r.StatusCode/100 == 3, r.Code == "AuthorizationHeaderMalformed", r.Code == "InvalidRegion":
+		kind, detail = objstore.ErrNoBucket, fmt.Sprintf("%s is not in region %s at %s: %s", s.bucket, s.region, s.endpoint, detail)
+		if r.Region != "" {
+			detail += fmt.Sprintf("; the server names region %.50q", r.Region)
+		}
+	case r.StatusCode == http.StatusUnauthorized, r.StatusCode == http.StatusForbidden,
+		r.Code == "ExpiredToken", r.Code == "InvalidToken", r.Code == "TokenRefreshRequired":
+		kind = objstore.ErrDenied
+	case r.StatusCode == http.StatusConflict:
+		kind = objstore.ErrConflict
+	case r.StatusCode == http.StatusTooManyRequests, r.Code == "SlowDown":
+		kind = objstore.ErrThrottled
+	case r.StatusCode == http.StatusNotImplemented:
+		kind = objstore.ErrUnsupported
+	}
+	return fmt.Errorf("%w: %s", kind, detail)
+}

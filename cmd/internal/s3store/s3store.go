@@ -1,0 +1,185 @@
+// Package s3store is an object store on S3 or a compatible server, through minio-go.
+//
+// A request runs in a goroutine while its task is parked, so that a deadline or a stop cancels it.
+package s3store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+)
+
+// Config names a bucket.
+type Config struct {
+	Bucket string
+	// Endpoint is an http or https URL without a path. Empty means Amazon S3.
+	Endpoint string
+	// Region defaults to AWS_REGION, AWS_DEFAULT_REGION, the region in an Amazon endpoint, and us-east-1.
+	Region string
+	// InstanceMetadata allows credentials from the EC2 instance metadata service.
+	InstanceMetadata bool
+}
+
+// Store is a bucket.
+type Store struct {
+	bucket, region string
+	endpoint       *url.URL
+	transport      *http.Transport
+	credentials    *credentialCache
+}
+
+var _ objstore.Store = (*Store)(nil)
+
+// idleConnections is above the number of uploads and downloads that a broker runs at once.
+const idleConnections = 128
+
+// New checks cfg. It sends no request and reads no credentials.
+func New(cfg Config) (*Store, error) {
+	if err := s3utils.CheckValidBucketName(cfg.Bucket); err != nil {
+		return nil, fmt.Errorf("bucket %q: %w", cfg.Bucket, err)
+	}
+	endpoint, err := url.Parse(cmp.Or(cfg.Endpoint, "https://s3.amazonaws.com"))
+	if err != nil {
+		return nil, fmt.Errorf("endpoint: %w", errors.Unwrap(err))
+	}
+	transport, err := minio.DefaultTransport(endpoint.Scheme == "https")
+	if err != nil {
+		return nil, err
+	}
+	transport.MaxIdleConnsPerHost = idleConnections
+	transport.ResponseHeaderTimeout = 0 // each call has its own deadline
+	region := cmp.Or(cfg.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), s3utils.GetRegionFromURL(*endpoint), "us-east-1")
+	s := &Store{cfg.Bucket, region, endpoint, transport, &credentialCache{region: region, instanceMetadata: cfg.InstanceMetadata}}
+	if _, err := minio.NewCore(endpoint.Host, &minio.Options{Transport: transport}); err != nil {
+		return nil, fmt.Errorf("endpoint: %w", err)
+	}
+	return s, nil
+}
+
+// Close closes the idle connections.
+func (s *Store) Close() { s.transport.CloseIdleConnections() }
+
+// Get implements objstore.Store.
+func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (n int, info objstore.Info, err error) {
+	defer wrap(&err, "get", key)
+	if err := objstore.CheckGet(key, off); err != nil {
+		return 0, info, err
+	}
+	err = s.call(t, until, nil, func(ctx context.Context, c *minio.Core) (err error) {
+		var o minio.ObjectInfo
+		if n, o, err = s.get(ctx, c, key, off, p); err == nil {
+			info = infoOf(o)
+			err = checkVersion(info.Version)
+		}
+		return err
+	})
+	return n, info, err
+}
+
+func (s *Store) get(ctx context.Context, c *minio.Core, key string, off int64, p []byte) (int, minio.ObjectInfo, error) {
+	var opts minio.GetObjectOptions
+	if err := opts.SetRange(off, off+int64(max(len(p), 1))-1); err != nil {
+		return 0, minio.ObjectInfo{}, err
+	}
+	body, o, header, err := c.GetObject(ctx, s.bucket, key, opts)
+	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		if o, err = c.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{}); err == nil && o.Size > off {
+			err = errors.New("the object changed during the request")
+		}
+		return 0, o, err
+	} else if err != nil {
+		return 0, o, err
+	}
+	defer body.Close()
+	first := int64(0) // a server may ignore the range
+	if r := header.Get("Content-Range"); r != "" {
+		var last int64
+		if _, err := fmt.Sscanf(r, "bytes %d-%d/%d", &first, &last, &o.Size); err != nil || first < 0 || first > off {
+			return 0, o, errors.New("unexpected Content-Range " + strconv.Quote(r))
+		}
+	}
+	if o.Size < 0 {
+		return 0, o, errors.New("the response does not state the object's size")
+	}
+	if off >= o.Size {
+		return 0, o, nil
+	}
+	if _, err := io.CopyN(io.Discard, body, off-first); err != nil {
+		return 0, o, err
+	}
+	n, err := io.ReadFull(body, p[:min(int64(len(p)), o.Size-off)])
+	return n, o, err
+}
+
+// Delete implements objstore.Store.
+func (s *Store) Delete(t *task.T, key string, until clock.Instant) (err error) {
+	defer wrap(&err, "delete", key)
+	if err := objstore.CheckKey(key); err != nil {
+		return err
+	}
+	err = s.call(t, until, nil, func(ctx context.Context, c *minio.Core) error {
+		return c.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{})
+	})
+	if errors.Is(err, objstore.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// List implements objstore.Store. It leaves out names that are not valid keys, such as folder markers.
+func (s *Store) List(t *task.T, prefix, token string, until clock.Instant) (page []objstore.Info, next string, err error) {
+	defer wrap(&err, "list", prefix)
+	if err := objstore.CheckPrefix(prefix); err != nil {
+		return nil, "", err
+	}
+	var result minio.ListBucketV2Result
+	err = s.call(t, until, nil, func(_ context.Context, c *minio.Core) (err error) {
+		if result, err = c.ListObjectsV2(s.bucket, prefix, "", token, "", objstore.MaxPage); err == nil && result.Name == "" {
+			return errors.New("the response is not a listing")
+		}
+		return err
+	})
+	if err != nil {
+		return nil, "", err
+	}
+	for _, o := range result.Contents {
+		if strings.HasPrefix(o.Key, prefix) && objstore.CheckKey(o.Key) == nil {
+			page = append(page, infoOf(o))
+		}
+	}
+	if result.IsTruncated {
+		next = result.NextContinuationToken
+	}
+	return page, next, nil
+}
+
+func infoOf(o minio.ObjectInfo) objstore.Info {
+	return objstore.Info{Key: o.Key, Size: o.Size, Version: objstore.Version(strings.Trim(o.ETag, `"`)), ModMillis: o.LastModified.UnixMilli()}
+}
+
+func checkVersion(v objstore.Version) error {
+	if v == "" {
+		return errors.New("the response has no ETag")
+	}
+	return nil
+}
+
+func wrap(err *error, op, key string) {
+	if *err != nil {
+		*err = fmt.Errorf("%s %s: %w", op, key, *err)
+	}
+}

@@ -1,0 +1,200 @@
+package s3store
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/disk/objstore/storetest"
+)
+
+var serverFlag = flag.String("s3", "", "URL of a test server for the conformance suite, with a bucket \"bucket\" and the keys testkey and testsecret")
+
+func run(main func(t *task.T)) { live.Main(live.New(live.Options{}), main) }
+
+// setEnvironment hides the user's AWS variables and files, and sets the given names and values.
+func setEnvironment(tb testing.TB, pairs ...string) {
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
+			tb.Setenv(name, "")
+		}
+	}
+	tb.Setenv("HOME", tb.TempDir())
+	tb.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	for i := 0; i < len(pairs); i += 2 {
+		tb.Setenv(pairs[i], pairs[i+1])
+	}
+}
+
+func serve(tb testing.TB, h http.HandlerFunc) string {
+	server := httptest.NewServer(h)
+	tb.Cleanup(server.Close)
+	return server.URL
+}
+
+func open(tb testing.TB, endpoint string) *Store {
+	setEnvironment(tb, "AWS_ACCESS_KEY_ID", "testkey", "AWS_SECRET_ACCESS_KEY", "testsecret")
+	s, err := New(Config{Bucket: "bucket", Endpoint: endpoint})
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(s.Close)
+	return s
+}
+
+func TestConformance(t *testing.T) {
+	storetest.Run(t, func(tb testing.TB) storetest.Host {
+		if *serverFlag != "" {
+			return storetest.Host{Store: objstore.WithPrefix(open(tb, *serverFlag), rand.Text()), Run: run}
+		}
+		fake := &fakeS3{objects: make(map[string][]byte)}
+		return storetest.Host{Store: open(tb, serve(tb, fake.ServeHTTP)), Run: run}
+	})
+}
+
+// everyCall returns the errors of a Put, a Get, a Delete and a List.
+func everyCall(t *task.T, s *Store, timeout time.Duration) []error {
+	_, putErr := s.Put(t, "k", objstore.Bytes("x"), objstore.IfAbsent(), t.Now().Add(timeout))
+	_, _, getErr := s.Get(t, "k", 0, make([]byte, 10), t.Now().Add(timeout))
+	_, _, listErr := s.List(t, "", "", t.Now().Add(timeout))
+	return []error{putErr, getErr, listErr, s.Delete(t, "k", t.Now().Add(timeout))}
+}
+
+func TestErrorsAreClassifiedAndNotRetried(t *testing.T) {
+	for _, c := range []struct {
+		status int
+		code   string
+		want   error
+	}{
+		{404, "NoSuchBucket", objstore.ErrNoBucket},
+		{301, "PermanentRedirect", objstore.ErrNoBucket},
+		{400, "AuthorizationHeaderMalformed", objstore.ErrNoBucket},
+		{403, "SignatureDoesNotMatch", objstore.ErrDenied},
+		{400, "ExpiredToken", objstore.ErrDenied},
+		{409, "ConditionalRequestConflict", objstore.ErrConflict},
+		{503, "SlowDown", objstore.ErrThrottled},
+		{501, "NotImplemented", objstore.ErrUnsupported},
+		{503, "ServiceUnavailable", objstore.ErrUnavailable},
+		{404, "", objstore.ErrUnavailable}, // a proxy's page must not mean that the object is gone
+		{200, "", objstore.ErrUnavailable},
+	} {
+		var requests atomic.Int64
+		s := open(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			if requests.Add(1); c.code != "" {
+				s3Error(w, c.status, c.code)
+				return
+			}
+			w.WriteHeader(c.status)
+			fmt.Fprint(w, "<html>not S3</html>")
+		}))
+		run(func(tk *task.T) {
+			for i, err := range everyCall(tk, s, time.Minute) {
+				if deleted := c.status == 200 && i == 3; !deleted && !errors.Is(err, c.want) {
+					t.Errorf("%d %s, call %d: %v, want %v", c.status, c.code, i, err, c.want)
+				}
+			}
+		})
+		if n := requests.Load(); n != 4 {
+			t.Errorf("%d %s: 4 calls sent %d requests", c.status, c.code, n)
+		}
+	}
+}
+
+func TestAServerThatHangsCostsOnlyTheDeadline(t *testing.T) {
+	s := open(t, serve(t, func(_ http.ResponseWriter, r *http.Request) {
+		io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	}))
+	run(func(tk *task.T) {
+		for i, err := range everyCall(tk, s, 20*time.Millisecond) {
+			if !errors.Is(err, objstore.ErrTimeout) {
+				t.Errorf("call %d: %v", i, err)
+			}
+		}
+	})
+}
+
+func TestOddResponsesToARangeRequest(t *testing.T) {
+	for _, c := range []struct{ contentRange, length, body, want string }{
+		{"", "10", "0123456789", "3456"}, // the range is ignored
+		{"bytes 3-6/10", "4", "34", ""},
+		{"bytes 3-4/10", "2", "34", ""},
+		{"bytes 4-7/10", "4", "4567", ""},
+		{"bytes 3-6/*", "4", "3456", ""},
+	} {
+		s := open(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("ETag", `"v"`)
+			w.Header().Set("Last-Modified", fakeTime.Format(http.TimeFormat))
+			w.Header().Set("Content-Range", c.contentRange)
+			w.Header().Set("Content-Length", c.length)
+			fmt.Fprint(w, c.body)
+		}))
+		run(func(tk *task.T) {
+			p := make([]byte, 4)
+			n, _, err := s.Get(tk, "k", 3, p, clock.Never)
+			if c.want == "" && !errors.Is(err, objstore.ErrUnavailable) || c.want != "" && (err != nil || string(p[:n]) != c.want) {
+				t.Errorf("%+v: %q, %v", c, p[:n], err)
+			}
+		})
+	}
+}
+
+func TestCredentialSources(t *testing.T) {
+	file := func(text string) string {
+		path := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	expiry := time.Now().Add(time.Hour).UTC().Format(time.RFC3339)
+	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/container" {
+			fmt.Fprintf(w, `{"AccessKeyId": "container", "SecretAccessKey": "s", "Expiration": %q}`, expiry)
+		} else if r.FormValue("WebIdentityToken") == "token" {
+			fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleWithWebIdentityResult>
+				<Credentials><AccessKeyId>web</AccessKeyId><SecretAccessKey>s</SecretAccessKey><Expiration>%s</Expiration></Credentials>
+				</AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`, expiry)
+		}
+	})
+	named := "[named]\naws_access_key_id=named\naws_secret_access_key=s\n"
+	profiles := file(named + "[default]\naws_access_key_id=default\naws_secret_access_key=s\n")
+	for _, c := range []struct {
+		env           []string
+		want, wantErr string
+	}{
+		{nil, "", "no AWS credentials"},
+		{[]string{"HOME", ""}, "", "no AWS credentials"},
+		{[]string{"AWS_ACCESS_KEY_ID", "env", "AWS_SECRET_ACCESS_KEY", "s", "AWS_SHARED_CREDENTIALS_FILE", profiles}, "env", ""},
+		{[]string{"AWS_ACCESS_KEY_ID", "env", "AWS_SHARED_CREDENTIALS_FILE", profiles}, "", "secret key is missing"},
+		{[]string{"AWS_SHARED_CREDENTIALS_FILE", profiles}, "default", ""},
+		{[]string{"AWS_SHARED_CREDENTIALS_FILE", profiles, "AWS_PROFILE", "named"}, "named", ""},
+		{[]string{"AWS_SHARED_CREDENTIALS_FILE", profiles, "AWS_PROFILE", "misspelt"}, "", "misspelt"},
+		{[]string{"AWS_SHARED_CREDENTIALS_FILE", file("[default]\naws_secret_access_key hunter2\n")}, "", "shared files"},
+		{[]string{"AWS_WEB_IDENTITY_TOKEN_FILE", file("token"), "AWS_ROLE_ARN", "role", "AWS_ENDPOINT_URL_STS", server}, "web", ""},
+		{[]string{"AWS_SHARED_CREDENTIALS_FILE", file(named), "AWS_CONTAINER_CREDENTIALS_FULL_URI", server + "/container"}, "container", ""},
+	} {
+		t.Run("", func(t *testing.T) {
+			setEnvironment(t, c.env...)
+			value, err := new(credentialCache).get(context.Background())
+			if text := fmt.Sprint(err); value.AccessKeyID != c.want || !strings.Contains(text, c.wantErr) || strings.Contains(text, "hunter2") {
+				t.Errorf("%q: key %q, error %v", c.env, value.AccessKeyID, err)
+			}
+		})
+	}
+}
