@@ -471,12 +471,13 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 }
 
 // follow gives the leadership up: another broker leads, or none. Whoever waits is answered at
-// once; appends under way end before anything is fetched.
+// once; appends under way end before anything is fetched. A closed replica enters no new epoch: its
+// log has not been fenced, and still writes its staged batches when it closes.
 func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
 	p.mu.Lock()
-	if reg.LeaderEpoch < p.reg.LeaderEpoch {
+	if p.gone || reg.LeaderEpoch < p.reg.LeaderEpoch {
 		p.mu.Unlock()
 		return
 	}
