@@ -1,9 +1,19 @@
 package checker
 
+import "slices"
+
 // Tally counts the work of the checks in one run. It is a plain value, and the zero value is empty.
 type Tally struct {
-	operations, excused [numChecks]int64
-	exemptions          [numExemptions]int64
+	operations [numChecks]int64
+	// uses is replaced instead of changed, because copies of the Tally share it.
+	uses []use
+}
+
+// use counts the operations of one check that one exemption excused.
+type use struct {
+	check     Check
+	exemption Exemption
+	n         int64
 }
 
 // Count notes n operations that a check applies to, whether or not an exemption then excuses them.
@@ -12,35 +22,43 @@ func (t *Tally) Count(c Check, n int) { t.operations[c] += int64(n) }
 // Excuse notes that an exemption kept a check from judging one counted operation. It returns true,
 // so that it can end a condition:
 //
-//	if !stored && !(lost(offset) && v.Excuse(checker.Sends, checker.LostRange)) {
+//	if !stored && !(lost(offset) && v.Excuse(checker.Sends, checker.LostRecords)) {
 func (t *Tally) Excuse(c Check, e Exemption) bool {
-	t.excused[c]++
-	t.exemptions[e]++
+	t.addUse(use{c, e, 1})
 	return true
+}
+
+func (t *Tally) addUse(u use) {
+	t.uses = slices.Clone(t.uses)
+	if i := slices.IndexFunc(t.uses, func(o use) bool { return o.check == u.check && o.exemption == u.exemption }); i >= 0 {
+		t.uses[i].n += u.n
+	} else {
+		t.uses = append(t.uses, u)
+	}
 }
 
 // Add adds another tally.
 func (t *Tally) Add(o *Tally) {
 	for c := range t.operations {
 		t.operations[c] += o.operations[c]
-		t.excused[c] += o.excused[c]
 	}
-	for e := range t.exemptions {
-		t.exemptions[e] += o.exemptions[e]
+	for _, u := range o.uses {
+		t.addUse(u)
 	}
 }
 
 // Counts returns what is not zero, by name.
 func (t *Tally) Counts() Counts {
-	n := Counts{Checks: map[string]Share{}, Exemptions: map[string]int64{}}
-	for c := range numChecks {
-		if all, excused := t.operations[c], t.excused[c]; all+excused > 0 {
-			n.Checks[c.String()] = Share{Judged: max(0, all-excused), Excused: excused}
-		}
+	n := Counts{Checks: map[string]Share{}, Exemptions: map[string]int64{}, Uses: map[string]int64{}}
+	var excusedOf [numChecks]int64
+	for _, u := range t.uses {
+		excusedOf[u.check] += u.n
+		n.Exemptions[u.exemption.String()] += u.n
+		n.Uses[useName(u.check, u.exemption)] = u.n
 	}
-	for e := range numExemptions {
-		if used := t.exemptions[e]; used > 0 {
-			n.Exemptions[e.String()] = used
+	for c := range numChecks {
+		if all, excused := t.operations[c], excusedOf[c]; all+excused > 0 {
+			n.Checks[c.String()] = Share{Judged: max(0, all-excused), Excused: excused}
 		}
 	}
 	return n
@@ -50,7 +68,14 @@ func (t *Tally) Counts() Counts {
 type Counts struct {
 	Checks     map[string]Share `json:"checks"`
 	Exemptions map[string]int64 `json:"exemptions"`
+	// Uses divides Exemptions by check. Its keys have the form "check/exemption".
+	Uses map[string]int64 `json:"uses,omitempty"`
 }
+
+func useName(c Check, e Exemption) string { return c.String() + "/" + e.String() }
+
+// Used returns how many operations of a check an exemption excused.
+func (n *Counts) Used(c Check, e Exemption) int64 { return n.Uses[useName(c, e)] }
 
 // Share divides the operations that a check applies to.
 type Share struct {
@@ -71,6 +96,12 @@ func (n *Counts) Add(o Counts) {
 	}
 	for name, used := range o.Exemptions { //order: into a map
 		n.Exemptions[name] += used
+	}
+	if n.Uses == nil {
+		n.Uses = map[string]int64{}
+	}
+	for name, used := range o.Uses { //order: into a map
+		n.Uses[name] += used
 	}
 }
 

@@ -34,6 +34,13 @@ func TestExcusedOperationsAreNotJudged(t *testing.T) {
 	if got := sum.Checks["sends"]; got != (Share{Judged: 4, Excused: 2}) || got.Percent() != 66.66 || sum.Exemptions["expired-producer"] != 2 {
 		t.Errorf("two runs sum to %+v", sum)
 	}
+	if sum.Used(Sends, ExpiredProducer) != 2 || sum.Used(Swaps, ExpiredProducer) != 0 {
+		t.Errorf("the uses by check are %v", sum.Uses)
+	}
+	earlier := run
+	if run.Excuse(Sends, ExpiredProducer); earlier.Counts().Exemptions["expired-producer"] != 1 {
+		t.Error("a copy of a tally changes with the original")
+	}
 	if idle := sum.Idle(AllRuns); slices.Contains(idle, Sends) || !slices.Contains(idle, Swaps) || !slices.Contains(idle, Directories) {
 		t.Errorf("idle checks: %v", idle)
 	}

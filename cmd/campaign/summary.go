@@ -59,9 +59,9 @@ func printSummary(out io.Writer, s *results.Shard) {
 // printChecks prints what each check judged, and how often each exemption was used.
 func printChecks(out io.Writer, t results.Totals) {
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-	fmt.Fprintf(w, "check\tjudged\texcused\tshare judged\tof\n")
+	fmt.Fprintf(w, "check\tjudged\texcused\tshare judged\tof\texcused by\n")
 	for _, c := range t.CheckRows() {
-		fmt.Fprintf(w, "%v\t%d\t%d\t%.2f%%\t%s\n", c.Check, c.Judged, c.Excused, c.Percent(), c.Unit())
+		fmt.Fprintf(w, "%v\t%d\t%d\t%.2f%%\t%s\t%s\n", c.Check, c.Judged, c.Excused, c.Percent(), c.Unit(), c.ExcusedBy)
 	}
 	w.Flush()
 	var uses []string

@@ -2,7 +2,9 @@ package results
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"strings"
 
 	"seedlog/checker"
 	"seedlog/scenarios"
@@ -33,17 +35,29 @@ func (s *Shard) IdleChecks() []checker.Check {
 type CheckRow struct {
 	checker.Check
 	checker.Share
+	// ExcusedBy lists the exemptions that the check used, with their counts, the most used first.
+	ExcusedBy string
 }
 
 // CheckRows lists the checks that applied to something, the smallest judged share first.
 func (t Totals) CheckRows() (rows []CheckRow) {
 	for _, c := range checker.Checks() {
 		if share, ok := t.Counts.Checks[c.String()]; ok {
-			rows = append(rows, CheckRow{c, share})
+			rows = append(rows, CheckRow{c, share, t.excusedBy(c)})
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b CheckRow) int { return cmp.Compare(a.Percent(), b.Percent()) })
 	return rows
+}
+
+func (t Totals) excusedBy(c checker.Check) string {
+	used := slices.DeleteFunc(checker.Exemptions(), func(e checker.Exemption) bool { return t.Counts.Used(c, e) == 0 })
+	slices.SortStableFunc(used, func(a, b checker.Exemption) int { return cmp.Compare(t.Counts.Used(c, b), t.Counts.Used(c, a)) })
+	var list []string
+	for _, e := range used {
+		list = append(list, fmt.Sprintf("%v %d", e, t.Counts.Used(c, e)))
+	}
+	return strings.Join(list, ", ")
 }
 
 // ExemptionRow is an exemption with the number of its uses.
