@@ -179,9 +179,9 @@ var checks = [numChecks]struct {
 	ClusterTimes:        {"cluster-times", ClusterRuns, "failovers and elections"},
 	EarlyTimeouts:       {"early-timeouts", AllRuns, "timeouts"},
 	StaleRequests:       {"stale-requests", AllRuns, "responses"},
-	HangingTransactions: {"hanging-transactions", AllRuns, "batches"},
+	HangingTransactions: {"hanging-transactions", AllRuns, "aborts and batches"},
 	OfflineRepairs:      {"offline-repair", AllRuns, "runs of the tool"},
-	ExtremeRecords:      {"extreme-records", AllRuns, "records"},
+	ExtremeRecords:      {"extreme-records", AllRuns, "batches read back"},
 	IdlePeriods:         {"long-idle", AllRuns, "idle periods"},
 }
 

@@ -12,7 +12,6 @@ const (
 	DeposedController
 	TruncatedIntoHole
 	LoadingCoordinator
-	ClosingReplica
 	LostRecords
 	LossWindow
 	LeaderOnlyAck
@@ -42,6 +41,10 @@ const (
 	LongHistory
 	ForgottenFence
 	RepairedIndex
+	RepairedGap
+	FencedMarker
+	DeletedTopic
+	DisturbedTimer
 
 	numExemptions
 )
@@ -71,8 +74,6 @@ var exemptions = [numExemptions]struct {
 		"Until it learns of its successor, a controller answers requests that change nothing from its last committed metadata."},
 	TruncatedIntoHole: {"truncated-into-hole", OneRange,
 		"A follower that is truncated to an offset that compaction removed ends at its last batch before that offset."},
-	ClosingReplica: {"closing-replica", TimeWindow,
-		"A stopping broker writes its staged batches when it closes a log, even if it has read of a later epoch since it closed the replica."},
 	LoadingCoordinator: {"loading-coordinator", TimeWindow,
 		"As in Kafka, a group coordinator accepts every Heartbeat while it loads."},
 	LostRecords: {"lost-records", OneRange,
@@ -80,13 +81,13 @@ var exemptions = [numExemptions]struct {
 	LossWindow: {"loss-window", TimeWindow,
 		"A coordinator or a transaction acted on records that a permitted loss then took from one partition."},
 	LeaderOnlyAck: {"leader-only-ack", OneRange,
-		"A record acknowledged with acks=1 may be lost with its leader."},
+		"A record acknowledged with acks=1 may be lost when the leader changes."},
 	DamagedLog: {"damaged-log", OneKey,
 		"A fault damaged the only copy of this partition."},
 	DroppedWrites: {"dropped-writes", OneKey,
 		"A failed fsync dropped writes to this file or folder, or a fault changed its bytes."},
 	MissingIndexes: {"missing-indexes", TimeWindow,
-		"A fault removed derived files of this log, and the log has not been loaded since."},
+		"A fault removed or truncated an index of this segment, and the log has not been loaded since."},
 	RestartedLog: {"restarted-log", OneRange,
 		"A replica that had to start again at its leader's log start knows no producer below that offset (KIP-360)."},
 	ForgottenBatch: {"forgotten-batch", OneKey,
@@ -132,7 +133,15 @@ var exemptions = [numExemptions]struct {
 	ForgottenFence: {"forgotten-fence", OneKey,
 		"A node accepts an old epoch if it reloads, truncates or expires the newer one while the request is on its way."},
 	RepairedIndex: {"repaired-index", OneKey,
-		"An offline repair does not know the topic's index.interval.bytes. Its index must be valid, and may have other entries."},
+		"An offline repair does not know the topic's index.interval.bytes. The index of that segment must be valid, and may have other entries."},
+	RepairedGap: {"repaired-gap", OneRange,
+		"A repair restores no records that were deleted or compacted away. It ends their gap with an empty batch that no leader appended."},
+	FencedMarker: {"fenced-marker", OneKey,
+		"A partition that has a newer epoch of the producer refuses the marker, and the transaction completes without it."},
+	DeletedTopic: {"deleted-topic", OneKey,
+		"A topic of this name was deleted, which removes its offsets and leaves no partition for a marker."},
+	DisturbedTimer: {"disturbed-timer", TimeWindow,
+		"The timer ended while a fault delayed the nodes, or while a partition that it writes to could not commit."},
 }
 
 // Exemptions lists all exemptions.

@@ -33,6 +33,27 @@ type StateRestored struct {
 type ProducersExpired struct {
 	Path   string
 	LogEnd int64
+	// IDs are those of the expired producers.
+	IDs []int64
+}
+
+// expireAndReport is producer.State.Expire for the simulator. Under mu.
+func (l *Log) expireAndReport(nowMs int64) int {
+	before := l.producers.Entries()
+	n := l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
+	if n == 0 {
+		return 0
+	}
+	fact, left := ProducersExpired{Path: l.folder.HeldPath(), LogEnd: max(l.leo.offset, l.producers.End())}, l.producers.Entries()
+	for _, e := range before { // both are sorted by id
+		if len(left) > 0 && left[0].ProducerID == e.ProducerID {
+			left = left[1:]
+		} else {
+			fact.IDs = append(fact.IDs, e.ProducerID)
+		}
+	}
+	task.Report(l.env.RT, fact)
+	return n
 }
 
 // ProducersDropped is reported to the simulator before a log is emptied to start again at Offset.

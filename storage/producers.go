@@ -91,9 +91,8 @@ func (l *Log) OngoingTxns() []producer.Txn {
 func (l *Log) ExpireProducers(nowMs int64) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
-	if n > 0 && task.Checked(l.env.RT) {
-		task.Report(l.env.RT, ProducersExpired{l.folder.HeldPath(), max(l.leo.offset, l.producers.End())})
+	if task.Checked(l.env.RT) {
+		return l.expireAndReport(nowMs)
 	}
-	return n
+	return l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
 }

@@ -152,7 +152,8 @@ func TestWhatIsAcknowledgedAsSyncedIsDurable(t *testing.T) {
 		{"not on who is no member", only(1, 3), func(r *Replicas) {
 			r.State.apply([][]byte{changeRec(topicID(9), []int32{1, 3}, nil, nil, nil, nil, -2)}, 50)
 		}, ""},
-		{"not on who crashed", only(1, 3), func(r *Replicas) { r.Crashed(2, func(string) bool { return false }) }, ""},
+		{"not on who lost records in a crash", only(1, 3), func(r *Replicas) { r.Crashed(2, func(string) bool { return true }) }, ""},
+		{"not on who crashed and lost nothing", only(1, 3), func(r *Replicas) { r.Crashed(2, func(string) bool { return false }) }, "I4"},
 		{"a new leader's loss is to be judged", only(1, 3), func(r *Replicas) { r.Began(3, "t-0", 9, 10, 0) }, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -2,10 +2,10 @@ package cluster
 
 import "slices"
 
-// Unclean reports whether a topic allows to elect who is no member.
+// Unclean reports whether a topic allows to elect who is no member, or an operator has asked for that.
 func (s *State) Unclean(topic string) bool {
 	v, ok := s.Config(topic, "unclean.leader.election.enable")
-	return v == "true" || !ok && s.DefaultUnclean
+	return v == "true" || !ok && s.DefaultUnclean || slices.Contains(s.AskedUnclean, topic)
 }
 
 // elected is I3 for elections: who is elected was in the ISR or eligible, unless there was

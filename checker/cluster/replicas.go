@@ -245,6 +245,11 @@ func (r *Replicas) Affords(node int32) bool {
 // Check compares, for partitions without a pending change, each member of ISR and ELR that
 // no crash has touched: its log reaches what was told to be committed, and holds it (I3, I1).
 func (r *Replicas) Check(pending func(topic ID, index int32) bool, usable func(node int32) bool) {
+	r.CheckReplicas(pending, func(node int32, _ string) bool { return usable(node) })
+}
+
+// CheckReplicas is Check where only some of a node's replicas may be unusable.
+func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usable func(node int32, partition string) bool) {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
 		if m == nil {
@@ -265,13 +270,19 @@ func (r *Replicas) Check(pending func(topic ID, index int32) bool, usable func(n
 			switch r.v.Count(checker.Electable, 1); {
 			case p.crashed(node):
 				r.v.Excuse(checker.Electable, checker.CrashedReplica)
-			case !usable(node):
+			case !usable(node, p.name):
 				r.v.Excuse(checker.Electable, checker.OfflineReplica)
 			default:
 				p.hold(r.v, node, "I3")
 			}
 		}
 	}
+}
+
+// HasCrashed reports whether a replica has crashed and has not come back to the ISR.
+func (r *Replicas) HasCrashed(node int32, name string) bool {
+	p := r.parts[name]
+	return p != nil && slices.ContainsFunc(p.lossy, func(c crash) bool { return c.node == node })
 }
 
 // crashed reports whether a crash of the replica may have taken some of its log.
@@ -443,8 +454,8 @@ func (l *replica) begins() int64 {
 func (l *replica) above(offset int64) []Entry { return l.entries[position(l.entries, offset):] }
 
 // Synced is I4 for a topic that acknowledges only what is synced: everything below an offset
-// was told to be committed, so every member of the ISR has it durably, but for who crashed and
-// was not taken back yet. Nothing is said while a change of the partition, or what a new leader
+// was told to be committed, so every member of the ISR has it durably, unless a crash took
+// records from it and it was not taken back yet. Nothing is said while a change of the partition, or what a new leader
 // lost, is still to be judged.
 func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, index int32) bool, durable func(node int32) bool) {
 	p := r.parts[m.Name()]
@@ -456,7 +467,7 @@ func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, inde
 		switch r.v.Count(checker.SyncedReplicas, 1); {
 		case changing:
 			r.v.Excuse(checker.SyncedReplicas, checker.PendingChange)
-		case slices.ContainsFunc(p.lossy, func(c crash) bool { return c.node == id }):
+		case p.crashed(id):
 			r.v.Excuse(checker.SyncedReplicas, checker.CrashedReplica)
 		case !durable(id):
 			r.v.Failf("I4", m.Name(), "everything below %d was acknowledged as synced, and a power loss of node %d, of the ISR %v, would take it", below, id, m.ISR)

@@ -93,6 +93,8 @@ type State struct {
 	DefaultMinISR int
 	// DefaultUnclean is their static unclean.leader.election.enable.
 	DefaultUnclean bool
+	// AskedUnclean lists the topics for which an operator has requested an unclean election.
+	AskedUnclean []string
 
 	Partitions []*Partition // in the order of their creation, without the deleted
 	Brokers    []*Broker
@@ -129,6 +131,7 @@ func NewState(v *checker.Verdict) *State {
 func (s *State) load() {
 	fresh := NewState(s.v)
 	fresh.DefaultMinISR, fresh.DefaultUnclean, fresh.loading, fresh.skipped = s.DefaultMinISR, s.DefaultUnclean, true, s.parts
+	fresh.AskedUnclean = s.AskedUnclean
 	fresh.deleted = s.deleted
 	*s = *fresh
 }

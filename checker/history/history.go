@@ -147,6 +147,14 @@ type Cut struct {
 	Wiped bool
 	// Empty: who was elected had nothing, and knew of no producer.
 	Empty bool
+	// Before, if set, is what the loss took. Operations that had ended by then are judged by it.
+	Before *Witness
+}
+
+// Witness is the end of a log as it was right before a fault that could lose records.
+type Witness struct {
+	At Stamp
+	Log
 }
 
 // Removal is an accepted lawful removal of a prefix (DeleteRecords).

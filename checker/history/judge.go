@@ -61,6 +61,46 @@ func (j *judge) lost(p int, off int64, since Stamp, epoch int32) bool {
 	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
 }
 
+// witness returns the log as it was before the first loss that took an offset, provided that the
+// operation had returned by then. Otherwise it returns nil.
+func (j *judge) witness(p int, off int64, since, returned Stamp, epoch int32) *Witness {
+	i := slices.IndexFunc(j.cuts[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
+	if i < 0 {
+		return nil
+	}
+	if w := j.cuts[p][i].Before; w != nil && returned < w.At && off >= w.Start {
+		return w
+	}
+	return nil
+}
+
+// holds reports whether the log has a value at an offset.
+func (l *Log) holds(off int64, digest uint64) bool {
+	r, ok := l.At(off)
+	return ok && r.Digest == digest
+}
+
+// lostSend requires that a lost record stayed at its offset until the loss. It excuses the record if
+// that cannot be known.
+func (j *judge) lostSend(s *Send) {
+	if w := j.witness(s.Partition, s.Offset, s.Invoke, s.Return, s.LeaderEpoch); w == nil {
+		j.v.Excuse(checker.Sends, checker.LostRecords)
+	} else if !w.holds(s.Offset, s.Digest) {
+		j.v.Failf("I4", j.where(s.Partition), "value %016x of client %d was acknowledged at %d (event %d), and was gone before the fault at event %d",
+			s.Digest, s.Client, s.Offset, s.Return, w.At)
+	}
+}
+
+// keptLeader reports whether the final log has the send's offset in the leader epoch that acknowledged it.
+func (j *judge) keptLeader(s *Send) bool {
+	for _, e := range slices.Backward(j.h.Epochs[s.Partition]) {
+		if e.Start <= s.Offset {
+			return e.Epoch == s.LeaderEpoch && s.Offset < j.h.Logs[s.Partition].End
+		}
+	}
+	return false
+}
+
 // lostSynced reports whether one did that takes what was synced.
 func (j *judge) lostSynced(p int, off int64, since Stamp, epoch int32) bool {
 	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return (c.Unclean || c.Wiped) && c.excuses(off, since, epoch) })
@@ -68,8 +108,7 @@ func (j *judge) lostSynced(p int, off int64, since Stamp, epoch int32) bool {
 
 // kept reports whether a send that was acknowledged stands where it was.
 func (j *judge) kept(s *Send) bool {
-	r, ok := j.h.Logs[s.Partition].At(s.Offset)
-	return ok && r.Digest == s.Digest
+	return j.h.Logs[s.Partition].holds(s.Offset, s.Digest)
 }
 
 // removed reports whether the offset lies below the log's start, lawfully.
@@ -165,7 +204,7 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 		// retry wrote it again.
 		switch p := s.Partition; {
 		case j.lost(p, s.Offset, s.Invoke, s.LeaderEpoch):
-			j.v.Excuse(checker.Sends, checker.LostRecords)
+			j.lostSend(s)
 		case j.removed(p, s.Offset) && j.unknown(p, s.Offset, at):
 			j.v.Excuse(checker.Sends, checker.RestartedLog)
 		case j.removed(p, s.Offset) && s.Idempotent && j.h.Expired != nil && j.expired(p, s.Offset, at):
@@ -174,10 +213,10 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 			j.v.Failf("I4", where, "value %016x was acknowledged at %d and is stored at %d", s.Digest, s.Offset, at)
 		}
 	case j.removed(s.Partition, s.Offset):
-	case s.Alone:
+	case s.Alone && !j.keptLeader(s):
 		j.v.Excuse(checker.Sends, checker.LeaderOnlyAck)
 	case j.lost(s.Partition, s.Offset, s.Invoke, s.LeaderEpoch):
-		j.v.Excuse(checker.Sends, checker.LostRecords)
+		j.lostSend(s)
 		if s.Synced && !j.lostSynced(s.Partition, s.Offset, s.Invoke, s.LeaderEpoch) {
 			j.v.Failf("I4", where, "value %016x was acknowledged as synced at %d, and a power loss took it", s.Digest, s.Offset)
 		}

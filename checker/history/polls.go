@@ -84,7 +84,11 @@ func (j *judge) read(q *Poll, r Seen) {
 	if final, ok := j.h.Logs[p].At(r.Offset); ok && final.Digest == r.Digest {
 		return
 	} else if j.lost(p, r.Offset, q.since(), q.ledIn()) {
-		j.v.Excuse(checker.Polls, checker.LostRecords)
+		if w := j.witness(p, r.Offset, q.since(), q.Return, q.ledIn()); w == nil {
+			j.v.Excuse(checker.Polls, checker.LostRecords)
+		} else if !w.holds(r.Offset, r.Digest) {
+			j.v.Failf("I5", j.where(p), "client %d read %016x at %d (event %d), which was gone before the fault at event %d", q.Client, r.Digest, r.Offset, q.Return, w.At)
+		}
 		if q.Synced && !j.lostSynced(p, r.Offset, q.since(), q.ledIn()) {
 			j.v.Failf("I5", j.where(p), "client %d read %016x at %d of a log that shows only what is synced, and a power loss took it", q.Client, r.Digest, r.Offset)
 		}

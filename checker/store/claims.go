@@ -15,14 +15,22 @@ import (
 // and a power loss undid that for the others.
 func (p *Partition) CheckSealed(recoveryPoint int64, o Options) checker.Verdict {
 	var found, v checker.Verdict
+	unindexed := false
 	for i := 0; i+1 < len(p.Segments) && p.Segments[i+1].Base <= recoveryPoint; i++ {
-		if p.Segments[i+1].Base > o.LogStartOffset {
+		switch {
+		case p.Segments[i+1].Base <= o.LogStartOffset:
+		case slices.Contains(o.Unindexed, p.Stored().Segments[i].Base):
+			unindexed = true
+		default:
 			p.Stored().checkIndex(&found, i, o)
 			p.Stored().checkTimeIndex(&found, i)
 		}
 		if s := p.Segments[i+1].Base; slices.Contains(p.BadSnapshots, s) {
 			found.Failf("I16", fmt.Sprintf("%s/%020d.snapshot", p.Name, s), "is damaged")
 		}
+	}
+	if v.Add(&found.Tally); unindexed {
+		v.Excuse(checker.DurableFiles, checker.MissingIndexes)
 	}
 	for _, x := range found.Violations {
 		v.Failf("I16", x.Where, "a crash damaged what lies below the recovery point %d: %s", recoveryPoint, x.Text)

@@ -76,6 +76,22 @@ func (o *Options) expired(lastMs, after, upTo int64) bool {
 	return o.ProducersExpire && (o.Expired == nil || o.Expired(lastMs, after, upTo))
 }
 
+// Forgetting says how a replica may have come to expire a producer that was idle for long enough.
+type Forgetting struct {
+	// RemovedAt is where the log ended when a periodic expiry removed the producer, or math.MaxInt64.
+	RemovedAt int64
+	// Loaded is set if the replica has loaded its producers since. A load does not tell whom it leaves out.
+	Loaded bool
+}
+
+// forgetting is for the producer of a batch, whose timestamp for the expiry is lastMs.
+func (o *Options) forgetting(last *logfile.Batch, lastMs int64) Forgetting {
+	if o.ProducersExpire && o.Forgotten != nil {
+		return o.Forgotten(last.ProducerID, lastMs, last.Last)
+	}
+	return Forgetting{RemovedAt: math.MaxInt64, Loaded: o.expired(lastMs, last.Last, math.MaxInt64)}
+}
+
 // checkSequences is I18: per producer and epoch sequences are contiguous, modulo their wrap,
 // and none repeats; the epoch of a producer never goes back. Where producer state may have
 // expired, or a leader knew of none, any epoch and first sequence are accepted again.
@@ -152,9 +168,13 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 			if i >= 0 {
 				problem = s.Entries[i].differs(&w)
 			}
+			f := Forgetting{RemovedAt: math.MaxInt64}
+			if open := w.IsTransactional() && !w.IsControl(); i < 0 && !open {
+				f = o.forgetting(&w, p.ExpiryMs(&w))
+			}
 			switch {
-			case problem == "":
-			case i < 0 && o.expired(p.ExpiryMs(&w), w.Last, math.MaxInt64):
+			case problem == "", f.RemovedAt <= s.Offset:
+			case f.Loaded:
 				v.Excuse(checker.Snapshots, checker.ExpiredProducer)
 			case (i < 0 || s.Entries[i].LastOffset < w.Last) && p.archive.mayLack(&w):
 				v.Excuse(checker.Snapshots, checker.CompactedBatch)

@@ -15,7 +15,9 @@ type Recovered struct {
 	// Corrupt is set when bytes below the recovery point are damaged: nothing is cut then,
 	// and the only copy goes offline.
 	Corrupt string
-	before  *Partition
+	// GapBelowStart is set if offsets are missing below the log start, where a repair restores nothing.
+	GapBelowStart bool
+	before        *Partition
 	// kept are the batches below the end.
 	kept []stored
 }
@@ -54,6 +56,7 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 				r.LogEndOffset = next
 				return r.damaged(recoveryPoint, clean, fmt.Sprintf("batch %d-%d has epoch %d after %d", s.Batches[j].Base, s.Batches[j].Last, s.Batches[j].Epoch, epoch))
 			}
+			r.GapBelowStart = r.GapBelowStart || s.Batches[j].Base > next
 			next, epoch = s.Batches[j].Last+1, s.Batches[j].Epoch
 			r.kept = append(r.kept, stored{s.Batches[j].Base, s.Batches[j].Last, s.Batches[j].Raw})
 		}

@@ -183,6 +183,12 @@ type Options struct {
 	// Expired, if set, narrows that to one producer: it reports whether a replica expired producers
 	// that last wrote at lastMs, while its log ended above after and at most at upTo.
 	Expired func(lastMs, after, upTo int64) bool
+	// Forgotten, if set, replaces Expired for the snapshots of this replica. It says how the replica may
+	// have expired a producer that last wrote at lastMs, after its log had passed an offset.
+	Forgotten func(producer, lastMs, after int64) Forgetting
+	// Unindexed has the base offsets of the segments from which a fault took an index. Repaired has those
+	// that an offline repair has indexed, with an interval of its own.
+	Unindexed, Repaired []int64
 	// Forgot are offsets where a leader began with an empty log: of producers of before it knew
 	// nothing, though another replica has what lies below its log start.
 	Forgot []int64
@@ -280,7 +286,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	last, first, next := int32(-1), true, int64(0)
 	p.Batches(func(b *logfile.Batch) {
 		from := b.Base
-		if b.Count == 0 && b.ProducerID < 0 { // a repair's empty batch stands for the gap before it
+		if b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last { // a repair's empty batch stands for the gap before it
 			from = next
 		}
 		next = b.Last + 1
@@ -295,7 +301,11 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		switch {
 		case i < 0:
 			v.Failf("I12", p.Name, "batch %d-%d has epoch %d, which the cache lacks: %v", b.Base, b.Last, b.Epoch, p.Epochs)
-		case (p.Epochs[i].Start < from || p.Epochs[i].Start > b.Base) && !(first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1)):
+		case p.Epochs[i].Start == b.Base:
+		case first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1):
+		case from <= p.Epochs[i].Start && p.Epochs[i].Start < b.Base:
+			excuseOne(v, checker.DurableFiles, checker.RepairedGap)
+		default:
 			v.Failf("I12", p.Name, "epoch %d begins with batch %d, the cache says %d", b.Epoch, b.Base, p.Epochs[i].Start)
 		}
 		first = false
@@ -345,11 +355,17 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 		}
 		since += b.Size()
 	}
-	if !slices.Equal(got, want) {
+	if !slices.Equal(got, want) && !(slices.Contains(o.Repaired, s.Base) && excuseOne(v, checker.DurableFiles, checker.RepairedIndex)) {
 		i := differ(got, want)
 		v.Failf("I13", where, "has %d entries, one rebuilt with an interval of %d has %d; they differ from entry %d on: %v, %v",
 			len(got), o.IndexIntervalBytes, len(want), i, got[i:min(i+2, len(got))], want[i:min(i+2, len(want))])
 	}
+}
+
+// excuseOne counts an operation and excuses it. It returns true.
+func excuseOne(v *checker.Verdict, c checker.Check, e checker.Exemption) bool {
+	v.Count(c, 1)
+	return v.Excuse(c, e)
 }
 
 func differ[E comparable](a, b []E) int {

@@ -19,24 +19,39 @@ type judge struct {
 
 // Check judges the history by the logs that are not compacted and those of __transaction_state.
 func (h *History) Check(data, state []Log) checker.Verdict {
-	j := &judge{History: h, visible: map[string][]Record{}, committed: map[*Txn]bool{}, excused: map[*Txn]bool{}}
-	for _, x := range h.txns {
-		j.excused[x] = h.spoiled(x)
-	}
+	j := h.newJudge(h.spoiled)
 	for _, log := range data {
 		j.replay(log)
 	}
 	for _, x := range h.txns {
+		if x.wrote > 0 {
+			j.count(checker.Transactions, x.judged || !j.excused[x])
+		}
 		j.checkAtomic(x)
 	}
-	for _, p := range h.polls {
-		j.checkPoll(p)
+	for i, p := range h.polls {
+		j.count(checker.CommittedPolls, j.checkPoll(p) || h.judgedPolls[i])
 	}
 	j.checkCycles()
-	j.checkOffsets()
+	j.checkOffsets(j.Offsets)
 	j.checkTables()
 	j.checkStateLogs(state)
 	return j.Verdict
+}
+
+func (h *History) newJudge(excused func(*Txn) bool) *judge {
+	j := &judge{History: h, visible: map[string][]Record{}, committed: map[*Txn]bool{}, excused: map[*Txn]bool{}}
+	for _, x := range h.txns {
+		j.excused[x] = excused(x)
+	}
+	return j
+}
+
+// count counts an operation, and excuses it unless it was judged.
+func (j *judge) count(c checker.Check, judged bool) {
+	if j.Count(c, 1); !judged {
+		j.Excuse(c, checker.LossWindow)
+	}
 }
 
 // replay applies the markers of a log to its records.
@@ -94,11 +109,6 @@ func between(records []Record, from, next int64) []Record {
 }
 
 func (j *judge) checkAtomic(x *Txn) {
-	if x.wrote > 0 {
-		if j.Count(checker.Transactions, 1); j.excused[x] {
-			j.Excuse(checker.Transactions, checker.LossWindow)
-		}
-	}
 	switch {
 	case j.excused[x]:
 	case j.committed[x] && x.Outcome == Aborted:
@@ -114,8 +124,8 @@ func (j *judge) checkAtomic(x *Txn) {
 	}
 }
 
-func (j *judge) checkPoll(p Poll) {
-	j.Count(checker.CommittedPolls, 1)
+// checkPoll reports whether it has judged all records of the poll.
+func (j *judge) checkPoll(p Poll) bool {
 	partly := false // something was left out
 	for _, r := range p.Records {
 		if x := j.writers[r.Value]; j.excused[x] {
@@ -141,9 +151,7 @@ func (j *judge) checkPoll(p Poll) {
 			j.Failf("I20", p.Log, "a poll of [%d, %d) returned %v; committed are %v", p.From, p.Next, got, want)
 		}
 	}
-	if partly {
-		j.Excuse(checker.CommittedPolls, checker.LossWindow)
-	}
+	return !partly
 }
 
 // checkCycles searches the write-read edges. Kafka lets the writes of transactions interleave, so
@@ -170,8 +178,9 @@ func (j *judge) checkCycles() {
 }
 
 // checkOffsets follows each group's offset. Committed transactions of one id cannot overlap, so they
-// began in the order in which they committed.
-func (j *judge) checkOffsets() {
+// began in the order in which they committed. final has the offsets after all of them. It returns the
+// transactions that it has judged.
+func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 	// possible holds the offset of the last committed transaction, and those of excused ones since.
 	possible := map[string][]int64{}
 	for _, x := range j.txns {
@@ -190,20 +199,22 @@ func (j *judge) checkOffsets() {
 		if !x.Consumes {
 			continue
 		}
-		if j.offsetSpoiled(x) {
-			j.Count(checker.TxnOffsets, 1)
-			j.Excuse(checker.TxnOffsets, checker.LossWindow)
+		if j.excused[x] || j.offsetSpoiled(x) {
+			if x.Outcome != Aborted || j.committed[x] { // the check does not apply to the others
+				j.count(checker.TxnOffsets, x.offsetJudged)
+			}
 			possible[x.ID] = append(possible[x.ID], x.To)
 		} else if j.committed[x] {
 			j.Count(checker.TxnOffsets, 1)
 			expect(x.ID, x.String(), x.From)
-			possible[x.ID] = []int64{x.To}
+			possible[x.ID], judged = []int64{x.To}, append(judged, x)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(j.Offsets)) {
+	for _, id := range slices.Sorted(maps.Keys(final)) {
 		j.Count(checker.TxnOffsets, 1)
-		expect(id, "the final reader", j.Offsets[id])
+		expect(id, "the final reader", final[id])
 	}
+	return judged
 }
 
 func (j *judge) checkTables() {
@@ -222,6 +233,14 @@ func (j *judge) checkTables() {
 				}
 			}
 		}
+		if stored, ok := j.committedIn(log); ok {
+			uncertain = nil // the markers say what the losses have left of them
+			for _, r := range stored {
+				if j.lost(r.Value) && r.Offset >= want[r.Key].Offset {
+					want[r.Key] = r
+				}
+			}
+		}
 		gone := map[string]bool{}
 		for _, w := range uncertain {
 			if !gone[w.Key] && (w.Offset >= want[w.Key].Offset || w.Value == got[w.Key].Value) {
@@ -235,4 +254,16 @@ func (j *judge) checkTables() {
 			j.Failf("I23", log, "the newest records by key are %v; committed are %v", got, want)
 		}
 	}
+}
+
+// committedIn returns the committed records that were appended to a compacted log. ok is false if they
+// are not known, or if a replica may have compacted the log by records that a new leader then lacked.
+func (j *judge) committedIn(name string) (records []Record, ok bool) {
+	i := slices.IndexFunc(j.TableLogs, func(log Log) bool { return log.Name == name })
+	if i < 0 || slices.ContainsFunc(j.logLosses(name), func(l checker.Loss) bool { return l.Epoch > 0 }) {
+		return nil, false
+	}
+	table := j.newJudge(func(*Txn) bool { return true })
+	table.replay(j.TableLogs[i])
+	return table.visible[name], true
 }

@@ -13,7 +13,7 @@
 //	torn-transaction  a transaction is not committed in part
 //
 // A permitted loss excuses only the transactions that were in progress while the lost records were
-// committed; see [History.Excused].
+// committed; see [History.Excused]. [History.CheckBeforeLoss] judges those that had ended by then.
 package transaction
 
 import (
@@ -66,6 +66,8 @@ type Txn struct {
 	number int
 	// began and wrote are the event numbers of its start and of its first acknowledged write, or 0.
 	began, wrote int64
+	// judged and offsetJudged are set once CheckBeforeLoss has judged its outcome and the offset that it found.
+	judged, offsetJudged bool
 }
 
 func (x *Txn) String() string { return fmt.Sprintf("transaction %d of %s", x.number, x.ID) }
@@ -88,6 +90,8 @@ type History struct {
 	Offsets map[string]int64
 	States  map[string]State
 	Tables  map[string][]Record
+	// TableLogs, if set, has the compacted logs with all batches that were appended to them.
+	TableLogs []Log
 	// OffsetsExpire tells that committed offsets may have expired.
 	OffsetsExpire bool
 	// Clock, if set, returns a new event number.
@@ -101,6 +105,8 @@ type History struct {
 	polls   []Poll
 	writers map[string]*Txn // by value
 	early   map[string]bool // values that were read before their producer asked to commit
+	// judgedPolls has the indexes of the polls that CheckBeforeLoss has judged in full.
+	judgedPolls map[int]bool
 }
 
 // Log is the final content of a partition.

@@ -13,6 +13,65 @@ import (
 // so while a coordinator that lost records hands out producer epochs for the second time.
 func (h *History) Excused(value string) bool { return h.spoiled(h.writers[value]) }
 
+// CheckBeforeLoss judges what has ended so far by the logs as they are right before a fault that may
+// lose records. A log that cannot be read is left out. The counts of [History.Check] take these
+// operations as judged, even if the loss then excuses them.
+func (h *History) CheckBeforeLoss(data, tables []Log) []checker.Violation {
+	markers := lastMarkers(slices.Concat(data, tables))
+	j := h.newJudge(func(x *Txn) bool {
+		return x.wrote == 0 || h.spoiled(x) || slices.ContainsFunc(x.Writes, func(w *Write) bool {
+			return w.Offset < 0 && x == h.latest(x) || w.Offset >= markers[producerIn{w.Log, x.ProducerID}]
+		})
+	})
+	for _, log := range data {
+		j.replay(log)
+	}
+	for _, x := range h.txns {
+		j.checkAtomic(x)
+		x.judged = x.judged || !j.excused[x]
+	}
+	if h.judgedPolls == nil {
+		h.judgedPolls = map[int]bool{}
+	}
+	for i, p := range h.polls {
+		if !h.judgedPolls[i] && slices.ContainsFunc(slices.Concat(data, tables), func(log Log) bool { return log.Name == p.Log }) {
+			h.judgedPolls[i] = j.checkPoll(p)
+		}
+	}
+	for _, x := range j.checkOffsets(nil) {
+		x.offsetJudged = true
+	}
+	return j.Violations
+}
+
+// latest returns the last transaction that the client of x has begun.
+func (h *History) latest(x *Txn) *Txn {
+	for _, o := range h.txns[x.number:] {
+		if o.Producer == x.Producer {
+			x = o
+		}
+	}
+	return x
+}
+
+type producerIn struct {
+	log      string
+	producer int64
+}
+
+// lastMarkers returns the offset of each producer's last marker in each log.
+func lastMarkers(logs []Log) map[producerIn]int64 {
+	offsets := map[producerIn]int64{}
+	for _, log := range logs {
+		for _, b := range log.Batches {
+			if b.IsControl() {
+				offsets[producerIn{log.Name, b.ProducerID}] = b.Base
+			}
+		}
+	}
+	return offsets
+}
+
 // OffsetMayHang reports whether a permitted loss may have left an offset of a transactional id pending.
 func (h *History) OffsetMayHang(id string) bool {
 	return slices.ContainsFunc(h.txns, func(x *Txn) bool { return x.ID == id && h.offsetSpoiled(x) })

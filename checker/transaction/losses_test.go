@@ -80,3 +80,52 @@ func TestPollsAreJudgedBelowALossAndAfterIt(t *testing.T) {
 		}
 	}
 }
+
+func TestEndedTransactionsAreJudgedBeforeALoss(t *testing.T) {
+	const abort, commit, none = 0, 1, 2
+	for name, c := range map[string]struct {
+		marker     byte
+		violations int
+		excused    int64
+	}{
+		"committed":                {commit, 0, 0},
+		"aborted after its commit": {abort, 1, 0},
+		"without its marker yet":   {none, 0, 1},
+	} {
+		r, now := &run{data: Log{Name: "data"}}, int64(10)
+		r.Clock = func() int64 { return now }
+		x := r.Begin("a")
+		r.write(x)
+		r.Wrote(x)
+		if x.Outcome = Committed; c.marker != none {
+			r.end(x, c.marker, Committed)
+		}
+		found := r.CheckBeforeLoss([]Log{r.data}, nil)
+		r.LogLosses = func(string) checker.Losses { return checker.Losses{{First: 10, At: 20, Last: 20}} }
+		v := r.Check([]Log{{Name: "data"}}, nil)
+		if excused := v.Counts().Checks["transactions"].Excused; len(found) != c.violations || !v.OK() || excused != c.excused {
+			t.Errorf("%s: found %v before the loss and %v after it, with %d excused", name, found, v.Violations, excused)
+		}
+	}
+}
+
+func TestATableIsJudgedByTheMarkersThatALossHasLeft(t *testing.T) {
+	for _, marker := range []byte{0, 1} {
+		for read := range 2 {
+			r, now := &run{data: Log{Name: "table"}}, int64(10)
+			r.Clock = func() int64 { return now }
+			r.LogLosses = func(string) checker.Losses { return checker.Losses{{Offset: 4, First: 5, At: 20, Last: 20}} }
+			var records []Record
+			for _, m := range []byte{1, marker} {
+				x := r.Begin("a")
+				records = append(records, r.write(x))
+				r.Wrote(x)
+				r.end(x, m, InDoubt)
+			}
+			r.Tables, r.TableLogs = map[string][]Record{"table": {records[read]}}, []Log{r.data}
+			if v := r.Check(nil, nil); v.OK() != (read == int(marker)) {
+				t.Errorf("the second marker is %d, and record %d is read: violations %v", marker, read, v.Violations)
+			}
+		}
+	}
+}

@@ -68,13 +68,15 @@ func (c *Consumer) askEpochs(t *task.T, src *source, p *position, losses int, co
 type epochAnswer struct {
 	store.EpochEnd
 	cuts int
+	// judged is set once TakeEpochEnds has returned it.
+	judged bool
 }
 
 // EpochEnd adds an answer to OffsetForLeaderEpoch that was asked for after so many power losses.
 func (r *Recorder) EpochEnd(partition, losses int, e store.EpochEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a := epochAnswer{e, len(r.h.Cuts)}
+	a := epochAnswer{EpochEnd: e, cuts: len(r.h.Cuts)}
 	if losses != r.powerLosses {
 		a.cuts = -1
 	}
@@ -96,6 +98,19 @@ func (r *Recorder) EpochEnds(partition int) (ends []store.EpochEnd) {
 	return ends
 }
 
+// TakeEpochEnds is EpochEnds for the answers that it has not returned before. The caller judges them
+// before a loss, so that they need no exemption after it.
+func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.epochs[partition] {
+		if a := &r.epochs[partition][i]; !a.judged && !r.outdated(partition, *a) {
+			a.judged, ends = true, append(ends, a.EpochEnd)
+		}
+	}
+	return ends
+}
+
 // outdated reports whether a later loss took the batch with which the epoch ended, or might have.
 func (r *Recorder) outdated(partition int, a epochAnswer) bool {
 	return a.cuts < 0 || slices.ContainsFunc(r.h.Cuts[a.cuts:], func(c history.Cut) bool {
@@ -107,7 +122,7 @@ func (r *Recorder) tallyEpochEnds(t *checker.Tally) {
 	for partition, answers := range r.epochs { //order: sums
 		t.Count(checker.EpochEnds, len(answers))
 		for _, a := range answers {
-			if r.outdated(partition, a) {
+			if !a.judged && r.outdated(partition, a) {
 				t.Excuse(checker.EpochEnds, checker.LostRecords)
 			}
 		}

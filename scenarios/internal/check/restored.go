@@ -2,7 +2,6 @@ package check
 
 import (
 	"fmt"
-	"math"
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
@@ -20,8 +19,14 @@ type restoredState struct{}
 func (restoredState) Start(r *harness.Run) {
 	r.OnFact(func(s *harness.Server, fact any) {
 		if state, ok := fact.(storage.StateRestored); ok && s.Intact(checker.RestoredLogs, state.Path) {
-			expired := func(lastMs int64) bool {
-				return r.ProducerExpired(oracle.Base(state.Path), lastMs, -1, math.MaxInt64) && r.Excuse(checker.RestoredLogs, checker.ExpiredProducer)
+			excused := false
+			expired := func(last *logfile.Batch, lastMs int64) bool {
+				f := s.Forgotten(oracle.Base(state.Path), last.ProducerID, lastMs, last.Last)
+				if f.RemovedAt <= state.Offsets.LogEnd {
+					return true
+				}
+				excused = excused || f.Loaded && r.Excuse(checker.RestoredLogs, checker.ExpiredProducer)
+				return f.Loaded
 			}
 			if invariant, err := compareRestored(state, s.Recovery.ParseLogs(state.Path), expired); err != nil {
 				r.Rec.Failf(invariant, s.Where(state.Path), "after a restart or truncation: %v", err)
@@ -32,7 +37,7 @@ func (restoredState) Start(r *harness.Run) {
 
 func (restoredState) Verify(*harness.Run) {}
 
-func compareRestored(state storage.StateRestored, log *store.Partition, expired func(lastMs int64) bool) (invariant string, err error) {
+func compareRestored(state storage.StateRestored, log *store.Partition, expired func(last *logfile.Batch, lastMs int64) bool) (invariant string, err error) {
 	end := state.Offsets.LogEnd
 	for _, e := range state.Epochs.Entries() {
 		if e.Start > end {
@@ -68,7 +73,7 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 		case epoch != b.Epoch:
 			invariant, err = "I12", fmt.Errorf("offset %d has epoch %d, and the cache says %d", b.Last, b.Epoch, epoch)
 		case b.ProducerID < 0 || b.IsControl() || b.Base != last[b.ProducerID]:
-		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(min(b.MaxTs, lastMs[b.ProducerID])):
+		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(b, min(b.MaxTs, lastMs[b.ProducerID])):
 			invariant, err = "I17", fmt.Errorf("the batch of producer %d at offset %d is forgotten", b.ProducerID, b.Base)
 		}
 	})

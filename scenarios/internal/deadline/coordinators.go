@@ -154,8 +154,9 @@ func (w *watcher) pollCoordinators() {
 	c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool { return x.boots != x.server.Boots })
 	for _, x := range c.shards {
 		p := x.log.Terms[len(x.log.Terms)-1]
-		if p.LeaderEpoch != x.epoch || len(p.ISR) < len(p.Replicas) {
-			continue // its records may have to wait for a replica
+		if p.LeaderEpoch != x.epoch || w.belowMinISR(x.log.Topic, p.Partition) {
+			w.postponeAll(x) // its records have to wait for a replica
+			continue
 		}
 		stored := x.log.Tip(x.server.ID).Stored()
 		for _, id := range slices.Sorted(maps.Keys(stored.Transactions)) {
@@ -183,19 +184,41 @@ func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transactio
 	case t.Ongoing():
 		d.what, d.subject = "the abort of an open transaction", about{x, id, [2]int64{int64(t.ProducerEpoch), t.StartTimestamp}}
 		w.owes(d, "I21", millis(t.TimeoutMillis))
-	case t.Prepared() && !slices.ContainsFunc(t.Partitions, w.degraded):
-		d.what = "the completion of a decided transaction"
-		w.owes(d, "I21", time.Second)
-	case !t.Prepared() && w.coordinators.initialized[id]:
+	case t.Prepared():
+		if d.what = "the completion of a decided transaction"; slices.ContainsFunc(t.Partitions, w.degraded) {
+			w.postpone(d)
+		} else {
+			w.owes(d, "I21", time.Second)
+		}
+	case w.coordinators.initialized[id]:
 		d.what = "the expiry of a transactional id"
 		w.owes(d, "late", millis(x.server.Config.TxnIDExpirationMs))
 	}
 }
 
+// postponeAll postpones the open duties of a shard.
+func (w *watcher) postponeAll(x *shard) {
+	for d := range w.duties { //order: each by itself
+		if a, ok := d.subject.(about); ok && a.shard == x {
+			w.postpone(d)
+		}
+	}
+}
+
+// belowMinISR reports whether a partition has no leader, or fewer in-sync replicas than its leader requires.
+func (w *watcher) belowMinISR(topic string, p *meta.Partition) bool {
+	if len(p.ISR) == len(p.Replicas) || p.Leader < 0 {
+		return p.Leader < 0
+	}
+	image := w.l.Metadata.Latest().Image
+	settings := ledger.Settings(w.r.Servers[p.Leader-1], image).Topic(image.Config(meta.TopicResource, topic).Map())
+	return len(p.ISR) < int(settings.MinInsyncReplicas)
+}
+
 // degraded reports whether a partition may be unable to commit.
 func (w *watcher) degraded(name coordinator.Partition) bool {
 	p := w.l.Metadata.Latest().Topic(name.Topic).Partition(name.Index)
-	if p == nil || p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
+	if p == nil || w.belowMinISR(name.Topic, p) {
 		return p != nil
 	}
 	c, s := &w.coordinators, w.r.Servers[p.Leader-1]

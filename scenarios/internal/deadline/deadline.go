@@ -50,6 +50,9 @@ type duty struct {
 type owed struct {
 	since clock.Instant
 	round int // in which it was last seen
+	boots int // of the server
+	// disturbed is set while a fault or an unavailable partition stops its time.
+	disturbed bool
 }
 
 func newWatcher(r *harness.Run, l *ledger.Ledger) *watcher {
@@ -74,7 +77,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 func (w *watcher) poll() {
 	if !w.calm() {
 		w.calmSince = clock.Never
-		clear(w.duties)
+		w.interrupt()
 		return
 	}
 	w.calmSince = min(w.calmSince, w.r.World.Now())
@@ -84,9 +87,23 @@ func (w *watcher) poll() {
 	w.pollController()
 	for d, o := range w.duties { //order: each is counted or not
 		if o.round < w.round {
+			if w.r.Verdict.Count(d.check, 1); o.disturbed {
+				w.r.Verdict.Excuse(d.check, checker.DisturbedTimer)
+			}
+			delete(w.duties, d)
+		}
+	}
+}
+
+// interrupt stops the time of all duties. Those of a process that ended with the calm period were
+// watched for all their life.
+func (w *watcher) interrupt() {
+	for d, o := range w.duties { //order: each by itself
+		if !o.disturbed && (!d.server.Up() || d.server.Stopping() || d.server.Boots != o.boots) {
 			w.r.Verdict.Count(d.check, 1)
 			delete(w.duties, d)
 		}
+		o.disturbed = true
 	}
 }
 
@@ -118,8 +135,8 @@ func quiet(r *harness.Run) bool {
 // owes notes that a duty is still open, and fails the run if it has been for longer than limit.
 func (w *watcher) owes(d duty, invariant string, limit time.Duration) {
 	o, now := w.duties[d], w.r.World.Now()
-	if o == nil {
-		o = &owed{since: now}
+	if o == nil || o.disturbed {
+		o = &owed{since: now, boots: d.server.Boots}
 		w.duties[d] = o
 	}
 	o.round = w.round
@@ -127,6 +144,9 @@ func (w *watcher) owes(d duty, invariant string, limit time.Duration) {
 		w.r.Rec.Failf(invariant, d.server.Name, "%s is overdue: %v have passed in a calm period, and the limit is %v: %v", d.what, waited, limit, d.subject)
 	}
 }
+
+// postpone notes that a duty is open, and that its node cannot do it now.
+func (w *watcher) postpone(d duty) { w.duties[d] = &owed{round: w.round, disturbed: true} }
 
 // millis converts a setting. Values that no run reaches become a year.
 func millis[N int32 | int64](ms N) time.Duration {

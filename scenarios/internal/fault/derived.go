@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -155,8 +156,9 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 			first = s.Base
 		}
 	}
-	x.s.Recovery.LostDerivedFiles(path)
+	var unindexed []int64
 	for _, in := range x.s.Disk.List(path) {
+		before := x.files
 		switch file := path + "/" + in.Name; strings.TrimLeft(in.Name, "0123456789") {
 		case ".index":
 			x.removeOrTruncate(file, 8)
@@ -179,5 +181,10 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 				x.remove(file)
 			}
 		}
+		if digits, kind, _ := strings.Cut(in.Name, "."); x.files > before && strings.HasSuffix(kind, "index") {
+			base, _ := strconv.ParseInt(digits, 10, 64)
+			unindexed = append(unindexed, base)
+		}
 	}
+	x.s.Recovery.LostDerivedFiles(path, unindexed)
 }

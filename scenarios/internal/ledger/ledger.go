@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/node/event"
@@ -218,8 +219,10 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 	seg.batches, seg.synced, seg.flushed = seg.batches[:n], min(seg.synced, n), min(seg.flushed, n)
 	batches, _, _ := logfile.Scan(seg.file.Read(at, to))
 	for i := range batches {
-		if b := &batches[i]; b.Count == 0 && b.ProducerID < 0 && seg.log.Find(b.Epoch, b.Last) == nil {
-			continue // a repair ends a gap with an empty batch, which nobody appended
+		if seg.log.endsRepairedGap(&batches[i]) {
+			l.r.Count(checker.Appends, 1)
+			l.r.Excuse(checker.Appends, checker.RepairedGap)
+			continue
 		}
 		var after *Batch
 		if n := len(seg.batches); n > 0 {

@@ -175,6 +175,15 @@ func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, 
 	return b, first
 }
 
+// endsRepairedGap reports whether b is the empty batch with which a repair ends a gap. No leader has
+// appended it, but one has appended its offset.
+func (l *Log) endsRepairedGap(b *logfile.Batch) bool {
+	if b.Count != 0 || b.ProducerID >= 0 || b.Base != b.Last || l.Find(b.Epoch, b.Last) != nil {
+		return false
+	}
+	return slices.ContainsFunc(l.Batches, func(x *Batch) bool { return x.Last >= b.Last })
+}
+
 // Term returns a leader epoch of the committed metadata, or nil.
 func (l *Log) Term(epoch int32) *Term {
 	for i := len(l.Terms) - 1; i >= 0; i-- {

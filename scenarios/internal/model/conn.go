@@ -103,3 +103,11 @@ func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))]
 func is(code int16, errs ...*kerr.Error) bool {
 	return slices.ContainsFunc(errs, func(e *kerr.Error) bool { return e.Code == code })
 }
+
+// now returns the number of trace events so far.
+func (c *Client) now() uint64 { return c.Run.World.Trace.Count() }
+
+// lostSince reports whether a topic has had a permitted loss since a number of trace events.
+func (c *Client) lostSince(topic *client.Topic, events uint64) bool {
+	return c.Run.LostSince(topic.Name, events)
+}

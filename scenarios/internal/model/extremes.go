@@ -2,6 +2,7 @@ package model
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -26,12 +27,12 @@ type extremeWriter struct {
 	compacted bool
 	budget    int // bytes
 	acked     []extremeBatch
-	losses    int64
 }
 
 type extremeBatch struct {
 	offset  int64
 	records []client.Record
+	sentAt  uint64 // the number of trace events
 }
 
 // CheckExtremes writes empty, largest and very many records with any timestamp. They must be accepted
@@ -40,9 +41,7 @@ type extremeBatch struct {
 func (c *Client) CheckExtremes(topic *client.Topic, compacted bool) {
 	w := &extremeWriter{Client: c, topic: topic, compacted: compacted, budget: 100<<10 + topic.MaxBatchBytes}
 	for c.rest(time.Second) {
-		if losses := c.Run.Losses(); losses != w.losses {
-			w.acked, w.losses = nil, losses
-		}
+		w.acked = slices.DeleteFunc(w.acked, func(b extremeBatch) bool { return c.lostSince(topic, b.sentAt) })
 		if w.budget > 0 {
 			w.write()
 		}
@@ -118,13 +117,14 @@ func (w *extremeWriter) write() {
 	w.budget -= len(client.Encode(anonymous, records))
 	req := client.ProduceRequest(w.topic, 0, w.version(7, 13), -1, batch)
 	req.TimeoutMillis = 2000
+	sentAt := w.now()
 	resp, ok := leader.call(req).(*kmsg.ProduceResponse)
 	if !ok {
 		return
 	}
 	switch p := resp.Topics[0].Partitions[0]; {
 	case p.ErrorCode == 0:
-		w.acked = append(w.acked, extremeBatch{p.BaseOffset, records})
+		w.acked = append(w.acked, extremeBatch{p.BaseOffset, records, sentAt})
 	case is(p.ErrorCode, kerr.CorruptMessage) || !kerr.IsRetriable(kerr.ErrorForCode(p.ErrorCode)):
 		w.Rec.Failf("codes", w.topic.Name+"-0", "a valid batch of %d bytes with %d records, codec %d and the first timestamp %d is refused with %s",
 			len(batch), len(records), spec.Codec, records[0].Timestamp, client.CodeName(p.ErrorCode))
@@ -136,21 +136,27 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	defer v.close()
 	req := v.fetchRequest(sent.offset + w.Rand.Int64N(int64(len(sent.records))))
 	req.Topics[0].Partitions[0].PartitionMaxBytes = pick[int32](w.Rand, 0, 1, 1000)
-	batches, _, _ := logfile.Scan(v.fetch(req).RecordBatches)
-	if len(batches) == 0 || w.compacted && batches[0].Base != sent.offset {
+	got := v.fetch(req)
+	batches, _, _ := logfile.Scan(got.RecordBatches)
+	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // a new leader's may lag
+	if unread || w.compacted && (len(batches) == 0 || batches[0].Base != sent.offset) {
 		return
 	}
-	stored, err := batches[0].Records()
+	var stored []logfile.Record
+	err := errors.New("the response has no batch")
+	if len(batches) > 0 {
+		stored, err = batches[0].Records()
+	}
 	changed := func(r logfile.Record) bool {
 		i := r.Offset - sent.offset
 		return i < 0 || i >= int64(len(sent.records)) || r.Timestamp != sent.records[i].Timestamp ||
 			client.Digest(r.Key, r.Value, r.Headers) != client.Digest(sent.records[i].Key, sent.records[i].Value, sent.records[i].Headers)
 	}
-	if w.losses == w.Run.Losses() {
-		w.Run.Count(checker.ExtremeRecords, len(stored))
-		if err != nil || slices.ContainsFunc(stored, changed) || !w.compacted && len(stored) != len(sent.records) {
-			w.Rec.Failf("I4", w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d reads as another one (error: %v)", len(sent.records), sent.offset, err)
-		}
+	switch w.Run.Count(checker.ExtremeRecords, 1); {
+	case w.lostSince(w.topic, sent.sentAt):
+		w.Run.Excuse(checker.ExtremeRecords, checker.LostRecords)
+	case err != nil || slices.ContainsFunc(stored, changed) || !w.compacted && len(stored) != len(sent.records):
+		w.Rec.Failf("I4", w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d reads as another one (error: %v)", len(sent.records), sent.offset, err)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"seedlog/clock"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // group drives all members of one classic consumer group, so it knows the group's state.
@@ -25,8 +26,9 @@ type group struct {
 	leader            string
 	offset            int64 // committed last, or -1
 	topic             string
-	// losses and loads are Run.Losses and the coordinator loads when the state was last known.
-	losses, loads int64
+	// began is the number of trace events at the start, and loads the coordinator loads when the state was last known.
+	began uint64
+	loads int64
 	// lost is set once the state is unknown.
 	lost   bool
 	serial int
@@ -44,7 +46,7 @@ type member struct {
 // CheckGroups takes groups through joins, leaves, restarts and timeouts, and checks every response.
 func (c *Client) CheckGroups(topic string) {
 	for n := 0; c.rest(time.Second); n++ {
-		g := &group{Client: c, name: fmt.Sprintf("%s-group%d", c.Name, n), topic: topic, offset: -1, losses: c.Run.Losses()}
+		g := &group{Client: c, name: fmt.Sprintf("%s-group%d", c.Name, n), topic: topic, offset: -1, began: c.now()}
 		g.session = harness.LogUniform(c.Rand, 500*time.Millisecond, 3*time.Second).Truncate(time.Millisecond)
 		if g.findCoordinator() {
 			for g.add(); !g.lost && !c.Enough(); {
@@ -66,7 +68,7 @@ func (g *group) coordinatorLoads() int64 {
 func (g *group) known() bool {
 	expired := func(m *member) bool { return g.T.Now().Sub(m.renewed) > g.session-g.session/100 }
 	reloaded := g.loads >= 0 && g.loads != g.coordinatorLoads()
-	g.lost = g.lost || g.losses != g.Run.Losses() || reloaded || slices.ContainsFunc(g.members, expired)
+	g.lost = g.lost || g.Run.LostSince(oracle.OffsetsTopic, g.began) || reloaded || slices.ContainsFunc(g.members, expired)
 	return !g.lost
 }
 

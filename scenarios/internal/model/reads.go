@@ -52,7 +52,7 @@ func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 }
 
 func (v *logView) read() bool {
-	committed, losses := int64(0), v.Run.Losses()
+	committed, began := int64(0), v.now()
 	if m := v.Run.Monitor; m != nil {
 		committed = m.Replicas.HighWatermark(v.name())
 	}
@@ -64,7 +64,7 @@ func (v *logView) read() bool {
 	}
 	switch v.Rec.Count(checker.ModelReads, 1); {
 	case latest.Offset >= committed:
-	case losses != v.Run.Losses():
+	case v.lostSince(v.topic, began):
 		v.Rec.Excuse(checker.ModelReads, checker.LostRecords)
 	case v.Run.Monitor.Quorum.State.Find(v.topic.ID, v.index).LeaderEpoch != v.epoch:
 		v.Rec.Excuse(checker.ModelReads, checker.NewLeaderLag)

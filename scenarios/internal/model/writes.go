@@ -28,7 +28,8 @@ type writer struct {
 	// acked are the batches of this producer epoch, the oldest first.
 	acked []written
 	// losses is Run.Losses when the producer got its id. A later loss may have taken its batches.
-	losses int64
+	// began is the number of trace events when the producer was created.
+	began uint64
 }
 
 // timestampSpreadMs is how far the timestamps of new records lie in the past.
@@ -47,7 +48,7 @@ func (c *Client) CheckWrites(topic *client.Topic) {
 	w := &writer{Client: c, topic: topic}
 	defer func() { w.leader.close() }()
 	for c.rest(300 * time.Millisecond) {
-		if len(w.acked) == 0 || w.losses != c.Run.Losses() {
+		if len(w.acked) == 0 || c.lostSince(topic, w.began) {
 			w.begin()
 			continue
 		}
@@ -58,7 +59,7 @@ func (c *Client) CheckWrites(topic *client.Topic) {
 func (w *writer) begin() {
 	conn, req := w.dialAny(), kmsg.NewPtrInitProducerIDRequest()
 	defer conn.close()
-	req.Version, w.acked, w.losses = w.version(0, 5), nil, w.Run.Losses()
+	req.Version, w.acked, w.began = w.version(0, 5), nil, w.now()
 	w.oldestMs = w.T.UnixMilli() - timestampSpreadMs
 	if resp, ok := conn.call(req).(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
 		w.spec = client.BatchSpec{ProducerID: resp.ProducerID, ProducerEpoch: pick[int16](w.Rand, 0, math.MaxInt16-3), BaseSequence: math.MaxInt32 - w.Rand.Int32N(8)}
@@ -69,7 +70,7 @@ func (w *writer) begin() {
 // failf reports a violation unless the producer's state may have been lost or have expired.
 func (w *writer) failf(invariant, format string, args ...any) {
 	switch {
-	case w.losses != w.Run.Losses():
+	case w.lostSince(w.topic, w.began):
 		w.Rec.Excuse(checker.ModelWrites, checker.LostRecords)
 	case w.Run.ProducerExpired(w.topic.Name+"-0", w.oldestMs, -1, math.MaxInt64):
 		w.Rec.Excuse(checker.ModelWrites, checker.ExpiredProducer)

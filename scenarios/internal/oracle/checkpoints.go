@@ -32,13 +32,15 @@ func (g *Recovery) claims() {
 	for _, path := range g.Dirs() {
 		g.whole(path+"/leader-epoch-checkpoint", wholeList)
 		g.whole(path+"/partition.metadata", func(b string) bool { return strings.HasPrefix(b, "version: 0\ntopic_id: ") })
-		if !g.s.Intact(checker.DurableFiles, path) || g.rebuilding[path] && g.r.Excuse(checker.DurableFiles, checker.MissingIndexes) {
+		if !g.s.Intact(checker.DurableFiles, path) {
 			continue
 		}
 		p := g.ParseSealed(path)
 		point := g.ReadCheckpoint(Parent(path) + "/recovery-point-offset-checkpoint")[Base(path)]
 		start := g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[Base(path)]
-		g.r.Verdict.Merge(p.CheckSealed(point, store.Options{IndexIntervalBytes: g.Interval[topicOf(Base(path))], LogStartOffset: start}))
+		g.r.Verdict.Merge(p.CheckSealed(point, store.Options{
+			IndexIntervalBytes: g.Interval[topicOf(Base(path))], LogStartOffset: start, Unindexed: g.rebuilding[path], Repaired: g.repaired[Base(path)],
+		}))
 	}
 }
 

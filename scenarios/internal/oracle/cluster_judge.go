@@ -105,7 +105,7 @@ func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, forgot []i
 	for i, c := range copies {
 		v.Merge(c.log.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot,
-			Anew: j.Anew[name], Shared: shared, Expired: dirs[i].n.expiredIn(name),
+			Anew: j.Anew[name], Shared: shared, Expired: dirs[i].n.expiredIn(name), Forgotten: dirs[i].n.forgottenIn(name), Repaired: dirs[i].n.repaired[name],
 		}))
 	}
 	longest.Batches(func(b *logfile.Batch) {

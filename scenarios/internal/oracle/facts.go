@@ -2,9 +2,12 @@ package oracle
 
 import (
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 
 	"seedlog/checker"
+	"seedlog/checker/store"
 	"seedlog/node/coord"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
@@ -24,7 +27,7 @@ func (s *Node) HandleFact(fact any) {
 		}
 		s.images = append(s.images, f.Image)
 	case storage.ProducersExpired:
-		s.mayExpireProducers(Base(f.Path), f.LogEnd)
+		s.noteExpiry(partitionOfFolder(Base(f.Path)), f.LogEnd, f.IDs)
 	case storage.ProducersDropped:
 		s.dropping[Base(f.Path)] = f.Offset
 	}
@@ -32,6 +35,15 @@ func (s *Node) HandleFact(fact any) {
 
 // LossesOf returns the permitted losses that took committed records from a partition.
 func (r *Oracle) LossesOf(partition string) checker.Losses { return r.ledger.Of(partition) }
+
+// noteLoss notes a permitted loss that clients of a partition may notice.
+func (r *Oracle) noteLoss(partition string) { r.lostAt[topicOf(partition)] = r.World.Trace.Count() }
+
+// LostSince reports whether a topic has had a permitted loss since a number of trace events.
+func (r *Oracle) LostSince(topic string, events uint64) bool {
+	at, lost := r.lostAt[topic]
+	return lost && at >= events
+}
 
 // GroupLosses returns the losses of the partition of __consumer_offsets that holds a group.
 func (r *Oracle) GroupLosses(group string) checker.Losses { return r.keyLosses(coord.Topic, group) }
@@ -52,11 +64,47 @@ func (r *Oracle) keyLosses(topic, key string) checker.Losses {
 }
 
 // expiry is a moment at which a log may have forgotten the producers that last wrote at or before idleMs.
-type expiry struct{ logEnd, idleMs int64 }
+type expiry struct {
+	node           int32
+	logEnd, idleMs int64
+	// removed lists the producers of a periodic expiry. It is nil for a load.
+	removed []int64
+}
 
-// mayExpireProducers notes a periodic expiry, or a load of producer state, which leaves out the expired.
+// mayExpireProducers notes a load of producer state, which leaves out the expired.
 func (s *Node) mayExpireProducers(partition string, logEnd int64) {
-	s.r.expiries[partition] = append(s.r.expiries[partition], expiry{logEnd, s.LatestUnixMilli() - s.Config.ProducerIDExpirationMs})
+	s.noteExpiry(partition, logEnd, nil)
+}
+
+func (s *Node) noteExpiry(partition string, logEnd int64, removed []int64) {
+	s.r.expiries[partition] = append(s.r.expiries[partition], expiry{s.ID, logEnd, s.LatestUnixMilli() - s.Config.ProducerIDExpirationMs, removed})
+}
+
+// partitionOfFolder returns the partition of a folder, which may be the copy of a move.
+func partitionOfFolder(name string) string {
+	if strings.HasSuffix(name, "-future") {
+		return name[:max(0, strings.LastIndexByte(name, '.'))]
+	}
+	return name
+}
+
+// TopicOfFolder returns the topic of a partition's folder, which may be the copy of a move.
+func TopicOfFolder(path string) string { return topicOf(partitionOfFolder(Base(path))) }
+
+// Forgotten says how this node's replica may have expired a producer that last wrote at lastMs, after
+// its log had passed an offset.
+func (s *Node) Forgotten(partition string, producer, lastMs, after int64) store.Forgetting {
+	f := store.Forgetting{RemovedAt: math.MaxInt64}
+	for _, e := range s.r.expiries[partition] {
+		switch {
+		case e.node != s.ID || e.logEnd <= after || lastMs > e.idleMs:
+		case e.removed == nil:
+			f.Loaded = true
+		case slices.Contains(e.removed, producer):
+			f.RemovedAt = min(f.RemovedAt, e.logEnd)
+		}
+	}
+	return f
 }
 
 // ProducerExpired reports whether a replica expired producers that last wrote at lastMs, while its

@@ -44,11 +44,11 @@ type Judge struct {
 	Final  bool
 
 	archives map[string]*store.Archive
+	// node is nil outside the simulator.
+	node *Node
+	// repaired has the base offsets of the segments that were repaired offline, by partition.
+	repaired map[string][]int64
 }
-
-// maxSearched bounds the second opinion, whose search is quadratic; runs of the simulator
-// stay far below.
-const maxSearched = 20_000
 
 const MetadataDir = "__cluster_metadata-0"
 
@@ -175,7 +175,7 @@ func (j *Judge) Verdict() checker.Verdict {
 		v.Merge(pv)
 		v.Merge(p.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(p.Name)], SegmentBytes: j.Segment[topicOf(p.Name)], LogStartOffset: starts[p.Name], Closed: true, ProducersExpire: j.ProducersExpire,
-			Expired: j.expiredIn(p.Name),
+			Expired: j.expiredIn(p.Name), Forgotten: j.forgottenIn(p.Name), Repaired: j.repaired[p.Name],
 		}))
 	}
 	for i, hp := range h.Partitions {
@@ -204,6 +204,15 @@ func (j *Judge) expiredIn(partition string) func(lastMs, after, upTo int64) bool
 	return func(lastMs, after, upTo int64) bool { return j.Expired(partition, lastMs, after, upTo) }
 }
 
+func (j *Judge) forgottenIn(partition string) func(producer, lastMs, after int64) store.Forgetting {
+	if j.node == nil {
+		return nil
+	}
+	return func(producer, lastMs, after int64) store.Forgetting {
+		return j.node.Forgotten(partition, producer, lastMs, after)
+	}
+}
+
 func topicOf(partition string) string { return partition[:strings.LastIndexByte(partition, '-')] }
 
 // resolve is a log's final content by offset.
@@ -216,8 +225,11 @@ func resolve(p *store.Partition, start int64) history.Log {
 		log.Start = max(log.Start, p.Segments[0].Base)
 	}
 	p.Batches(func(b *logfile.Batch) {
+		if b.IsControl() || b.Last < log.Start {
+			return
+		}
 		records, err := b.Records()
-		if err != nil || b.IsControl() {
+		if err != nil {
 			return
 		}
 		for _, rec := range records {
@@ -228,64 +240,3 @@ func resolve(p *store.Partition, start int64) history.Log {
 	})
 	return log
 }
-
-// secondOpinion turns a resolved history into appends and reads for the search. What is
-// stored and was never acknowledged was appended by an operation without an end. Of what came
-// before a power loss, only the part below the loss is in the final log.
-func secondOpinion(h *history.History, v *checker.Verdict) (all []linear.LogOp) {
-	for p := range h.Logs {
-		ops, answered := logOps(h, p, v)
-		v.Count(checker.LogOrder, answered)
-		if !h.Deleted[p] && len(all)+len(ops) < maxSearched {
-			all = append(all, ops...)
-			continue
-		}
-		why := checker.LongHistory
-		if h.Deleted[p] {
-			why = checker.DamagedLog
-		}
-		for range answered {
-			v.Excuse(checker.LogOrder, why)
-		}
-	}
-	return all
-}
-
-// logOps returns the operations on one partition, and how many of them a client had an answer to.
-func logOps(h *history.History, p int, v *checker.Verdict) (ops []linear.LogOp, answered int) {
-	name, acked := logName(h, p), make(map[int64]bool)
-	kept := func(end int64, asked history.Stamp) int64 {
-		for _, c := range h.Cuts {
-			if c.Partition == p && c.At > asked {
-				end = min(end, c.Offset)
-			}
-		}
-		return end
-	}
-	for i := range h.Sends {
-		s := &h.Sends[i]
-		if s.Partition != p || s.Outcome != history.OK || s.Offset < 0 {
-			continue
-		}
-		if answered++; kept(s.Offset+1, s.Invoke) <= s.Offset {
-			v.Excuse(checker.LogOrder, checker.LostRecords)
-			continue
-		}
-		acked[s.Offset] = true
-		ops = append(ops, linear.LogOp{Client: s.Client, Log: name, Invoke: int64(s.Invoke), Return: int64(s.Return), Append: true, Offset: s.Offset, Count: 1})
-	}
-	for off := int64(0); off < h.Logs[p].End && len(ops) < maxSearched; off++ {
-		if !acked[off] {
-			ops = append(ops, linear.LogOp{Client: -1, Log: name, Append: true, Unknown: true, Offset: off, Count: 1})
-		}
-	}
-	for _, q := range h.Polls {
-		if q.Partition == p && q.HighWatermark >= 0 {
-			answered++
-			ops = append(ops, linear.LogOp{Client: q.Client, Log: name, Invoke: int64(q.Invoke), Return: int64(q.Return), Offset: kept(q.HighWatermark, q.Invoke)})
-		}
-	}
-	return ops, answered
-}
-
-func logName(h *history.History, p int) string { return client.PartitionName(h.Partitions[p]) }

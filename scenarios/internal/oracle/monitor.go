@@ -85,11 +85,19 @@ func (g *Monitor) Check() {
 	g.Refresh()
 	g.losses()
 	pending := g.Quorum.Unsettled()
-	g.Replicas.Check(pending, func(node int32) bool {
-		s := g.r.nodes[node-1]
-		return !s.Offline && !s.Gone && !s.dropped()
-	})
+	g.Replicas.CheckReplicas(pending, g.usable)
 	g.hand()
+}
+
+// usable reports whether a replica's files must still have what it has fetched. A node that has lost a
+// directory answers for the folders in which no write was dropped.
+func (g *Monitor) usable(node int32, name string) bool {
+	s := g.r.nodes[node-1]
+	if s.Gone || !s.Offline && !s.dropped() {
+		return !s.Gone
+	}
+	there := slices.ContainsFunc(s.Recovery.LogDirs, func(dir string) bool { return g.logs[node-1][dir+"/"+name] != nil })
+	return there && !s.Spoiled("/"+name)
 }
 
 // hand gives what was found to the run.

@@ -339,10 +339,8 @@ func TestACleanStopIsNoCrash(t *testing.T) {
 		g.Quorum.State.Partitions = append(g.Quorum.State.Partitions, p)
 		g.Replicas.See(1, "t-0", p.ID, 0, nil, 0)
 		s.Recovery.crashed(false, c.stopped)
-		// Only of who crashed and is not back nobody asks what is durable.
-		g.Replicas.Synced(p, 0, func(cluster.ID, int32) bool { return false }, func(int32) bool { return false })
-		if asked := !g.verdict.OK(); asked != c.clean {
-			t.Errorf("%s: clean %v", c.name, asked)
+		if clean := !g.Replicas.HasCrashed(1, "t-0"); clean != c.clean {
+			t.Errorf("%s: clean %v", c.name, clean)
 		}
 	}
 }

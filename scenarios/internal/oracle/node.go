@@ -25,6 +25,8 @@ type Node struct {
 	Config   *config.Config
 	// forgets is how many failed syncs had dropped data when the process started.
 	forgets int64
+	// recoveredFrom has, by folder, how many failed syncs preceded the last process that recovered its log.
+	recoveredFrom map[string]int
 	// inQuorum is set once the process has taken part in the quorum.
 	inQuorum bool
 	// born is when the process started. An earlier process answered older requests.
@@ -51,7 +53,7 @@ type Node struct {
 
 // AddNode starts to watch a machine. Node ids count from 1.
 func (r *Oracle) AddNode(m *sim.Machine) *Node {
-	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), dropping: make(map[string]int64)}
+	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), dropping: make(map[string]int64), recoveredFrom: make(map[string]int)}
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
 	s.Disk.OnReuse(func(path, what string) {
@@ -60,6 +62,7 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 		}
 	})
 	s.Disk.OnForget(func() {
+		s.Recovery.witnessLogs()
 		if c := r.Monitor; c != nil {
 			c.lookAt(int(s.ID-1), s) // who is told of what goes now may not have heard yet
 			s.lostMetadata = max(s.lostMetadata, c.metadataEnd(s))
@@ -95,6 +98,9 @@ func (s *Node) Crash(power bool) {
 		c.Refresh()
 	}
 	s.Recovery.BeforeCrash(power)
+	if power || s.DiskLostData() {
+		s.Recovery.witnessLogs()
+	}
 	s.serves = false
 	stopped := false
 	if inc := s.Incarnation(); inc != nil {
@@ -140,18 +146,22 @@ func (s *Node) DiskLostData() bool {
 
 // Spoiled reports whether a failed sync dropped writes to a file or to the files of a folder, or a
 // fault changed their bytes. A partition's folder may have been renamed or moved since.
-func (s *Node) Spoiled(path string) bool {
+func (s *Node) Spoiled(path string) bool { return s.spoiledSince(path, 0) }
+
+// spoiledSince is Spoiled without the first so many failed syncs.
+func (s *Node) spoiledSince(path string, syncs int) bool {
 	of := func(file string) bool {
 		folder := Base(Parent(file))
 		return strings.HasPrefix(file, path+"/") || file == path || folder == Base(path) || strings.HasPrefix(folder, Base(path)+".")
 	}
-	return slices.ContainsFunc(s.Disk.Forgotten(), of) || slices.ContainsFunc(s.Disk.Damages(), func(d simdisk.Damage) bool { return of(d.Path) })
+	return slices.ContainsFunc(s.Disk.Forgotten()[syncs:], of) || slices.ContainsFunc(s.Disk.Damages(), func(d simdisk.Damage) bool { return of(d.Path) })
 }
 
-// Intact counts a look of a check at a file or folder, and excuses it if it is spoiled.
+// Intact counts a look of a check at a file or folder, and excuses it if it is spoiled. Dropped
+// writes excuse a partition's folder only until a later process has recovered its log.
 func (s *Node) Intact(c checker.Check, path string) bool {
 	s.r.Count(c, 1)
-	return !(s.Spoiled(path) && s.r.Excuse(c, checker.DroppedWrites))
+	return !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.DroppedWrites))
 }
 
 // forgetsMetadata reports whether the quorum's files are spoiled.

@@ -26,18 +26,21 @@ type Oracle struct {
 	// ledger has the permitted losses, and expiries the moments at which producers expired, by partition.
 	ledger   checker.Ledger
 	expiries map[string][]expiry
+	// lostAt has the number of trace events at the last permitted loss of each topic.
+	lostAt map[string]uint64
 	// partitions has the partition counts of the coordinators' topics.
 	partitions map[string]int32
 	// archives hold what compaction changed, by partition.
 	archives map[string]*store.Archive
 	// topics lists the topics that are never deleted.
-	topics func() []*client.Topic
+	topics     func() []*client.Topic
+	beforeLoss []func(logs map[string]*store.Partition)
 }
 
 // New returns the oracle of a run. topics lists the topics that are never deleted.
 func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Oracle {
 	r := &Oracle{World: w, Rec: rec, topics: topics, Dead: make(map[int]bool), IndexInterval: make(map[string]int64), SegmentBytes: make(map[string]int64)}
-	r.archives = make(map[string]*store.Archive)
+	r.archives, r.lostAt = make(map[string]*store.Archive), make(map[string]uint64)
 	r.expiries, r.partitions = make(map[string][]expiry), make(map[string]int32)
 	rec.Holds, rec.GroupLosses = r.holds, r.GroupLosses
 	return r

@@ -29,22 +29,31 @@ type Recovery struct {
 	led    led
 	// topicIDs are those of the folders before the boot. A folder whose creation was cut short has none.
 	topicIDs map[string]string
-	// rebuilding are the folders from which a fault took derived files, until their logs are loaded.
-	rebuilding map[string]bool
+	// rebuilding are the folders from which a fault may have taken derived files, until their logs are
+	// loaded. Each has the base offsets of the segments that lost an index.
+	rebuilding map[string][]int64
+	// witnesses hold the logs as they were before the faults that the next crash will show, by partition.
+	witnesses map[string]witness
 	// snapshots are the offsets of the producer snapshots before the boot, by partition.
 	snapshots map[string][]int64
 }
 
-// LostDerivedFiles excuses the indexes in a folder from the checks before a boot, until Rebuilt.
-func (g *Recovery) LostDerivedFiles(path string) {
-	if g.rebuilding == nil {
-		g.rebuilding = make(map[string]bool)
-	}
-	g.rebuilding[path] = true
+// LostDerivedFiles notes that a folder has lost derived files. It excuses the indexes of the segments
+// with these base offsets from the checks before a boot, until Rebuilt.
+func (g *Recovery) LostDerivedFiles(path string, segments []int64) {
+	g.rebuilding[path] = append(g.rebuilding[path], segments...)
+}
+
+// RepairedOffline notes that the offline repair may write the indexes of a segment.
+func (g *Recovery) RepairedOffline(partition string, segment int64) {
+	g.repaired[partition] = append(g.repaired[partition], segment)
 }
 
 // Rebuilding reports whether the folder has lost derived files and has not been loaded since.
-func (g *Recovery) Rebuilding(path string) bool { return g.rebuilding[path] }
+func (g *Recovery) Rebuilding(path string) bool {
+	_, ok := g.rebuilding[path]
+	return ok
+}
 
 // Rebuilt notes that the log in the folder was loaded.
 func (g *Recovery) Rebuilt(path string) { delete(g.rebuilding, path) }
@@ -58,7 +67,11 @@ func (g *Recovery) LostCleanMarker() {
 
 func newRecovery(s *Node) *Recovery {
 	r := s.r
-	return &Recovery{s: s, r: r, Judge: &Judge{Files: s.Disk, Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, archives: r.archives, Expired: r.ProducerExpired}}
+	j := &Judge{
+		Files: s.Disk, Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, Expired: r.ProducerExpired,
+		archives: r.archives, node: s, repaired: map[string][]int64{},
+	}
+	return &Recovery{Judge: j, s: s, r: r, rebuilding: map[string][]int64{}, witnesses: map[string]witness{}}
 }
 
 // beforeBoot works out what the coming recovery must find.
@@ -84,7 +97,9 @@ func (g *Recovery) beforeBoot() {
 			}
 		}
 		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)
-		g.r.Count(checker.Recoveries, 1)
+		if g.r.Count(checker.Recoveries, 1); rec.GapBelowStart {
+			g.r.Excuse(checker.Recoveries, checker.RepairedGap)
+		}
 		if g.r.Monitor != nil {
 			p, _ := g.parse(path, func(name string) bool { return strings.HasSuffix(name, ".snapshot") })
 			for _, snapshot := range p.Snapshots {
@@ -196,12 +211,17 @@ func (g *Recovery) crashed(power, stopped bool) {
 	}
 	h, _, _, _ := g.Rec.Take()
 	for i, p := range h.Partitions {
-		g.Rec.Cut(history.Cut{At: at, Partition: i, Offset: ends[client.PartitionName(p)]})
+		name := client.PartitionName(p)
+		g.Rec.Cut(history.Cut{At: at, Partition: i, Offset: ends[name], Before: g.took(name, ends[name])})
 	}
+	clear(g.witnesses)
 	for _, name := range g.r.ledger.Logs() {
 		// A log that commits only what is synced may lose nothing.
 		if synced := g.Rec.OffsetsSynced && g.Rec.TopicConfigs(topicOf(name))["flush.messages"] == ""; !synced {
-			g.r.ledger.Lost(name, ends[name], int64(at), 0)
+			before := len(g.r.LossesOf(name))
+			if g.r.ledger.Lost(name, ends[name], int64(at), 0); len(g.r.LossesOf(name)) > before {
+				g.r.noteLoss(name)
+			}
 		}
 	}
 }

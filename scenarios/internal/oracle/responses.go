@@ -98,6 +98,7 @@ func (g *Monitor) losses() {
 			g.r.Rec.PowerLoss() // the coordinators may have forgotten
 		}
 		g.r.ledger.Lost(loss.Name, loss.Offset, int64(loss.At), loss.Epoch)
+		g.r.noteLoss(loss.Name)
 		g.forgets(loss.Name)
 		at := history.Stamp(loss.At)
 		if i := g.r.Rec.Index(loss.Name); i >= 0 {

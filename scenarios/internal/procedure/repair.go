@@ -43,6 +43,7 @@ func RepairOffline(topic *client.Topic) Procedure {
 type damage struct {
 	server  *harness.Server
 	segment string
+	base    int64 // of the segment
 	batch   logfile.Batch
 	at      int64 // within the batch; -1 for no damage
 	loses   bool
@@ -69,7 +70,7 @@ func (o *Operator) chooseDamage(s *harness.Server, own *client.Topic) *damage {
 		return nil
 	}
 	i := o.Rand.IntN(len(segment.Batches))
-	x := &damage{s, fmt.Sprintf("%s/%020d.log", folder, segment.Base), segment.Batches[i], -1, loses, slices.Delete(slices.Clone(segment.Batches), i, i+1)}
+	x := &damage{s, fmt.Sprintf("%s/%020d.log", folder, segment.Base), segment.Base, segment.Batches[i], -1, loses, slices.Delete(slices.Clone(segment.Batches), i, i+1)}
 	// The format shows a changed offset only between neighbors that leave it no room.
 	dense := i > 0 && i+1 < len(segment.Batches) && segment.Batches[i-1].Last+1 == x.batch.Base && segment.Batches[i+1].Base == x.batch.Last+1
 	const epochEnd, crcFrom = 16, 17
@@ -99,10 +100,8 @@ func (o *Operator) repair(x *damage) bool {
 	if x.loses {
 		o.Run.Archive(oracle.Base(folder)).Drop(x.batch)
 	}
-	if name := oracle.Base(folder); x.at >= 0 {
-		o.Run.Count(checker.DurableFiles, 1)
-		o.Run.Excuse(checker.DurableFiles, checker.RepairedIndex)
-		delete(o.Run.IndexInterval, name[:strings.LastIndexByte(name, '-')])
+	if x.at >= 0 {
+		s.Recovery.RepairedOffline(oracle.Base(folder), x.base)
 	}
 	for _, dryRun := range []bool{true, false} {
 		found, ok := o.salvage(s, folder, dryRun)

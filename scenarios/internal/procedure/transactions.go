@@ -78,7 +78,7 @@ func (o *Operator) openTransactions(topic *client.Topic) []producerState {
 }
 
 func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
-	s, losses := o.leader(topic), o.Run.Losses()
+	s, sentAt := o.leader(topic), o.Run.World.Trace.Count()
 	resp, ok := o.callAt(s, &kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
 		ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), CoordinatorEpoch: max(p.CoordinatorEpoch, 0),
 		Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: topic.Name, Partitions: []int32{0}}},
@@ -86,9 +86,15 @@ func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
 	if !ok || resp.Markers[0].Topics[0].Partitions[0].ErrorCode != 0 {
 		return false
 	}
-	boots := s.Boots
-	if o.leader(topic) == s && slices.ContainsFunc(o.openTransactions(topic), func(x producerState) bool { return x.ProducerID == p.ProducerID }) &&
-		s.Boots == boots && o.leader(topic) == s && losses == o.Run.Losses() {
+	boots, led := s.Boots, o.leader(topic) == s
+	open := slices.ContainsFunc(o.openTransactions(topic), func(x producerState) bool { return x.ProducerID == p.ProducerID })
+	switch o.Run.Count(checker.HangingTransactions, 1); {
+	case !open:
+	case o.Run.LostSince(topic.Name, sentAt):
+		o.Run.Excuse(checker.HangingTransactions, checker.LostRecords)
+	case !led || s.Boots != boots || o.leader(topic) != s:
+		o.Run.Excuse(checker.HangingTransactions, checker.NewLeaderLag)
+	default:
 		o.Rec.Failf("I21", topic.Name+"-0", "the transaction at offset %d is open after its abort was acknowledged", p.CurrentTxnStartOffset)
 	}
 	return true

@@ -14,12 +14,13 @@ import (
 )
 
 func metadataListed(m *message, _ *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
-	if resp.Version < 7 { // no leader epochs
-		return
-	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			m.requireOfLog(checker.Reads, "I31", m.logs(text(t.Topic), t.TopicID, p.Partition), func(log *ledger.Log) error {
+				if resp.Version < 7 { // no leader epochs
+					led := slices.ContainsFunc(log.Terms, func(term ledger.Term) bool { return term.Leader == p.Leader })
+					return unless(p.Leader < 0 || led, "leader %d is not in the committed metadata", p.Leader)
+				}
 				if term := log.Term(p.LeaderEpoch); term == nil || p.Leader >= 0 && p.Leader != term.Leader {
 					return fmt.Errorf("leader %d of epoch %d is not in the committed metadata", p.Leader, p.LeaderEpoch)
 				}
@@ -145,8 +146,31 @@ func configsAltered(m *message, req *kmsg.IncrementalAlterConfigsRequest, resp *
 				want[c.Name] = nil
 			}
 		}
-		m.requireConfigs(asked.ResourceType, asked.ResourceName, want, func(meta.Config) bool { return true })
+		m.requireConfigs(asked.ResourceType, asked.ResourceName, want, func(have meta.Config) bool {
+			return !slices.ContainsFunc(asked.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool { return !listEdited(have, c) })
+		})
 	}
+}
+
+// listEdited reports whether a list has all elements of an APPEND, or none of a SUBTRACT. It is true
+// for other operations.
+func listEdited(have meta.Config, c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+	appends := c.Op == kmsg.IncrementalAlterConfigOpAppend
+	if !appends && c.Op != kmsg.IncrementalAlterConfigOpSubtract {
+		return true
+	}
+	value, set := have.Get(c.Name)
+	stored := elements(value)
+	return set && !slices.ContainsFunc(elements(text(c.Value)), func(e string) bool { return slices.Contains(stored, e) != appends })
+}
+
+func elements(list string) (all []string) {
+	for e := range strings.SplitSeq(list, ",") {
+		if e = strings.TrimSpace(e); e != "" {
+			all = append(all, e)
+		}
+	}
+	return all
 }
 
 // requirePartition requires that test has held for a partition.

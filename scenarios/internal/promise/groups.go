@@ -23,8 +23,8 @@ import (
 type groupState struct {
 	// recorded holds the trace event at which each classic member first appeared in a record.
 	recorded map[memberKey]uint64
-	// deleting holds the groups for which a client has asked to delete offsets.
-	deleting map[string]bool
+	// deleting counts the requests to delete an offset that have not succeeded yet.
+	deleting map[offsetKey]int
 	// unserved holds the trace event at which a member's Heartbeat last got no reply from a shard.
 	unserved map[memberKey]uint64
 }
@@ -32,7 +32,7 @@ type groupState struct {
 type memberKey struct{ group, member string }
 
 func (w *watcher) watchGroups(tap *wiretap.Tap) {
-	w.groups = groupState{recorded: map[memberKey]uint64{}, deleting: map[string]bool{}, unserved: map[memberKey]uint64{}}
+	w.groups = groupState{recorded: map[memberKey]uint64{}, deleting: map[offsetKey]int{}, unserved: map[memberKey]uint64{}}
 	w.r.OnFact(func(s *harness.Server, fact any) {
 		if a, ok := fact.(coord.Answered); ok && a.Reply == nil {
 			if c, ok := a.Command.(group.Heartbeat); ok {
@@ -40,16 +40,7 @@ func (w *watcher) watchGroups(tap *wiretap.Tap) {
 			}
 		}
 	})
-	tap.OnRequest(func(x *wiretap.Exchange) {
-		switch req := x.Request.(type) {
-		case *kmsg.OffsetDeleteRequest:
-			w.groups.deleting[req.Group] = true
-		case *kmsg.DeleteGroupsRequest:
-			for _, id := range req.Groups {
-				w.groups.deleting[id] = true
-			}
-		}
-	})
+	w.watchOffsetDeletions(tap)
 	w.l.OnWrite(func(s *harness.Server, b, _ *ledger.Batch) {
 		if b.Writer == s.ID && b.Log.Topic == coord.Topic {
 			for _, id := range b.Stored.Touched {

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/wiretap"
 )
 
 // partitionOf names a partition that a message gives by name or by topic id.
@@ -191,31 +192,89 @@ func offsetsDeleted(m *message, req *kmsg.OffsetDeleteRequest, resp *kmsg.Offset
 	}
 }
 
+// offsetKey names a committed offset, or with the zero Partition all those of a group.
+type offsetKey struct {
+	group string
+	coordinator.Partition
+}
+
+// watchOffsetDeletions notes which offsets clients are deleting. A request that got an error or no
+// response may still take effect.
+func (w *watcher) watchOffsetDeletions(tap *wiretap.Tap) {
+	deleting := w.groups.deleting
+	tap.OnRequest(func(x *wiretap.Exchange) {
+		switch req := x.Request.(type) {
+		case *kmsg.OffsetDeleteRequest:
+			for _, t := range req.Topics {
+				for _, p := range t.Partitions {
+					deleting[offsetKey{req.Group, coordinator.Partition{Topic: t.Topic, Index: p.Partition}}]++
+				}
+			}
+		case *kmsg.DeleteGroupsRequest:
+			for _, id := range req.Groups {
+				deleting[offsetKey{group: id}]++
+			}
+		}
+	})
+	tap.OnResponse(func(x *wiretap.Exchange) {
+		switch resp := x.Response.(type) {
+		case *kmsg.OffsetDeleteResponse:
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					if resp.ErrorCode == 0 && p.ErrorCode == 0 {
+						deleting[offsetKey{x.Request.(*kmsg.OffsetDeleteRequest).Group, coordinator.Partition{Topic: t.Topic, Index: p.Partition}}]--
+					}
+				}
+			}
+		case *kmsg.DeleteGroupsResponse:
+			for _, g := range resp.Groups {
+				if g.ErrorCode == 0 {
+					deleting[offsetKey{group: g.Group}]--
+				}
+			}
+		}
+	})
+}
+
 // checkRemovedOffsets requires a reason for each offset that a batch removes: the deletion of its
 // topic or, while no member subscribes to the topic, a client's request or its expiry.
 func (w *watcher) checkRemovedOffsets(s *harness.Server, id string, before, after coordinator.Group) error {
 	var removed []coordinator.Partition
 	for p := range before.Offsets { //order: sorted below
-		if _, stays := after.Offsets[p]; !stays && !w.everDeleted(p.Topic) {
+		if _, stays := after.Offsets[p]; !stays {
 			removed = append(removed, p)
 		}
 	}
 	slices.SortFunc(removed, func(a, b coordinator.Partition) int { return int(before.Offsets[a].Record - before.Offsets[b].Record) })
 	for _, p := range removed {
-		o := before.Offsets[p]
-		expires := o.CommitTimestamp + s.Config.OffsetsRetentionMs
-		if o.Version == 1 && o.ExpireTimestamp >= 0 {
-			expires = o.ExpireTimestamp
+		// An offset without a topic id may belong to any topic that has had the name.
+		own := w.l.Log(before.Offsets[p].TopicID, 0)
+		if own != nil && own.Deleted {
+			continue
 		}
-		switch {
-		case before.Subscribes(p.Topic):
-			return fmt.Errorf("the offset of %v is removed while a member subscribes to its topic", p)
-		case w.groups.deleting[id]:
-		case before.IsPending(p):
-			return fmt.Errorf("the offset of %v expires while a transaction has a new value for it", p)
-		case s.LatestUnixMilli() < expires:
-			return fmt.Errorf("the offset of %v expires %d ms early", p, expires-s.LatestUnixMilli())
+		err := w.mayRemove(s, id, before, p)
+		if err != nil && !(w.everDeleted(p.Topic) && w.r.Excuse(checker.GroupSteps, checker.DeletedTopic)) {
+			return err
 		}
+	}
+	return nil
+}
+
+// mayRemove checks the removal of an offset whose topic exists.
+func (w *watcher) mayRemove(s *harness.Server, id string, g coordinator.Group, p coordinator.Partition) error {
+	o := g.Offsets[p]
+	expires := o.CommitTimestamp + s.Config.OffsetsRetentionMs
+	if o.Version == 1 && o.ExpireTimestamp >= 0 {
+		expires = o.ExpireTimestamp
+	}
+	switch {
+	case g.Subscribes(p.Topic):
+		return fmt.Errorf("the offset of %v is removed while a member subscribes to its topic", p)
+	case w.groups.deleting[offsetKey{id, p}] > 0 || w.groups.deleting[offsetKey{group: id}] > 0:
+	case g.IsPending(p):
+		return fmt.Errorf("the offset of %v expires while a transaction has a new value for it", p)
+	case s.LatestUnixMilli() < expires:
+		return fmt.Errorf("the offset of %v expires %d ms early", p, expires-s.LatestUnixMilli())
 	}
 	return nil
 }

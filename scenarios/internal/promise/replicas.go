@@ -25,8 +25,6 @@ type replicaState struct {
 	starts map[replicaKey]int64
 	// swapped holds the trace event at which a segment was last replaced.
 	swapped map[replicaKey]uint64
-	// leaving holds the last process of each node that got through its controlled shutdown.
-	leaving map[*harness.Server]int
 }
 
 type replicaKey struct {
@@ -45,8 +43,6 @@ type role struct {
 	epoch int32
 	boots int
 	since uint64
-	// closing is set if the process had begun to close its replicas.
-	closing bool
 }
 
 func (w *watcher) server(node int32) *harness.Server { return w.r.Servers[node-1] }
@@ -54,7 +50,6 @@ func (w *watcher) server(node int32) *harness.Server { return w.r.Servers[node-1
 func (w *watcher) watchReplicas() {
 	w.replicas = replicaState{
 		roles: map[replicaKey]role{}, required: map[termKey]*ledger.Batch{}, starts: map[replicaKey]int64{}, swapped: map[replicaKey]uint64{},
-		leaving: map[*harness.Server]int{},
 	}
 	w.l.OnRename(func(s *harness.Server, path string) {
 		if strings.HasSuffix(path, ".log.swap") {
@@ -70,10 +65,6 @@ func (w *watcher) watchReplicas() {
 	w.l.OnMetadata(w.checkJoins)
 	w.r.Observe(func(s *harness.Server, e event.Event) {
 		switch e := e.(type) {
-		case event.NodeState:
-			if strings.HasPrefix(e.Stage, "leadership") {
-				w.replicas.leaving[s] = s.Boots
-			}
 		case event.LeaderBegan:
 			w.began(s, e.Topic, e.Partition, role{leads: true, epoch: e.LeaderEpoch}, s.ID)
 		case replica.FollowerBegan:
@@ -104,7 +95,7 @@ func (w *watcher) leads(s *harness.Server, b *ledger.Batch) error {
 	switch t, now := b.Log.Term(b.Epoch), w.replicas.roles[replicaKey{s.ID, b.Log}]; {
 	case t == nil || t.Leader != s.ID:
 		return fmt.Errorf("the node appends %v, in which it does not lead", b)
-	case now.epoch > b.Epoch && !(now.closing && w.r.Verdict.Excuse(checker.Appends, checker.ClosingReplica)):
+	case now.epoch > b.Epoch:
 		return fmt.Errorf("the node appends %v after it has entered epoch %d", b, now.epoch)
 	case b.Prev == nil && b.Base > max(b.Log.Start, b.Log.Batches[0].Base):
 		return fmt.Errorf("the node appends %v without the batch before it", b)
@@ -120,7 +111,7 @@ func (w *watcher) began(s *harness.Server, topic string, index int32, now role, 
 	}
 	key := replicaKey{s.ID, log}
 	was, t := w.replicas.roles[key], log.Term(now.epoch)
-	now.boots, now.since, now.closing = s.Boots, w.r.World.Trace.Count(), s.Offline || w.replicas.leaving[s] == s.Boots
+	now.boots, now.since = s.Boots, w.r.World.Trace.Count()
 	w.replicas.roles[key] = now
 	w.judge(checker.Roles, "I9", s, log, cmp.Or(
 		unless(t != nil && t.Leader == leader, "the replica takes node %d for the leader of epoch %d, which the committed metadata does not", leader, now.epoch),

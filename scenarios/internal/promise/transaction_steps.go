@@ -125,16 +125,16 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 		prepare = prepare.Prev
 	}
 	for _, p := range t.Partitions {
-		fenced := w.transactions.newest[writeKey{producer: t.ProducerID, Partition: p}] > t.ProducerEpoch
-		if fenced || w.everDeleted(p.Topic) {
-			continue // it needs no marker
-		}
 		err := w.marked(writeKey{t.ProducerID, t.ProducerEpoch, p}, t.Commits(), prepare.Event)
 		// A coordinator that lost the producer's newest epoch gives it to a marker, which the partition refuses.
-		reused := w.transactions.newest[writeKey{producer: t.ProducerID, Partition: p}] == t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0
-		if err != nil && reused && w.r.Excuse(checker.Markers, checker.LostRecords) {
+		newest := w.transactions.newest[writeKey{producer: t.ProducerID, Partition: p}]
+		switch {
+		case err == nil:
+		case newest == t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0 && w.r.Excuse(checker.Markers, checker.LostRecords),
+			newest > t.ProducerEpoch && w.r.Excuse(checker.Markers, checker.FencedMarker),
+			w.everDeleted(p.Topic) && w.r.Excuse(checker.Markers, checker.DeletedTopic):
 			err = nil
-		} else if err != nil {
+		default:
 			err = fmt.Errorf("it completes after %v: %w", t, err)
 		}
 		w.judge(checker.Markers, "I19", s, id, err)

@@ -14,8 +14,10 @@ import (
 	"seedlog/node/group"
 	"seedlog/node/txn"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/wiretap"
 	"seedlog/sim/simdisk"
+	"seedlog/storage"
 )
 
 // kind is a class of requests. Each is repeated equally often, however rare it is.
@@ -33,9 +35,8 @@ type original struct {
 	server   *harness.Server
 	listener string
 	accepted bool
-	// sentAt is the number of trace events when it was sent, and losses is Run.Losses at its response.
+	// sentAt is the number of trace events when it was sent.
 	sentAt uint64
-	losses int64
 }
 
 // request returns a copy of the request.
@@ -67,7 +68,9 @@ type Capture struct {
 	topicNames map[[16]byte]string
 	// forgotten holds the number of trace events at the last time that a node may have lost state.
 	forgotten map[state]uint64
-	trimmed   map[string]bool // topics
+	// expired is the same for the producers that a log may have expired.
+	expired map[state]uint64
+	trimmed map[string]bool // topics
 	// tooLargeAt is the last time that a coordinator could not store records for their size.
 	tooLargeAt uint64
 }
@@ -84,6 +87,12 @@ func NewCapture(r *harness.Run) *Capture {
 	c.sandbox.granted = map[string]reflect.Value{}
 	r.Wire().OnResponse(c.answered)
 	r.Observe(c.observe)
+	c.expired = map[state]uint64{}
+	r.OnFact(func(s *harness.Server, fact any) {
+		if f, ok := fact.(storage.ProducersExpired); ok {
+			c.mayExpire(s, oracle.TopicOfFolder(f.Path))
+		}
+	})
 	return c
 }
 
@@ -107,7 +116,7 @@ func (c *Capture) answered(x *wiretap.Exchange) {
 	}
 	o := &original{
 		kind: k, version: x.Request.GetVersion(), body: x.Request.AppendTo(nil), clientID: x.ClientID,
-		server: server, listener: x.Listener, accepted: succeeded(x.Response), sentAt: x.Asked, losses: c.r.Losses(),
+		server: server, listener: x.Listener, accepted: succeeded(x.Response), sentAt: x.Asked,
 	}
 	if key == kmsg.Metadata || key == kmsg.CreateTopics {
 		c.learnTopics(x.Response)
@@ -173,6 +182,11 @@ func (c *Capture) forget(s *harness.Server, topic string) {
 	c.forgotten[state{s, topic}] = c.r.World.Trace.Count()
 }
 
+func (c *Capture) mayExpire(s *harness.Server, topic string) {
+	now := c.r.World.Trace.Count()
+	c.expired[state{s, topic}], c.expired[state{s, anyTopic}] = now, now
+}
+
 func (c *Capture) observe(s *harness.Server, e event.Event) {
 	switch e := e.(type) {
 	case event.Storage:
@@ -181,6 +195,9 @@ func (c *Capture) observe(s *harness.Server, e event.Event) {
 		if e.Kind == "log-created" || e.Kind == "log-truncated" || e.Kind == "log-recovered" && c.trimmed[e.Topic] {
 			c.forget(s, e.Topic)
 			c.forget(s, anyTopic)
+		}
+		if (e.Kind == "log-recovered" || e.Kind == "log-truncated") && c.r.ProducersMayExpire() {
+			c.mayExpire(s, e.Topic) // a load leaves out the expired
 		}
 	case coord.ShardLoaded: // a generation is stored only when its assignment is
 		c.forget(s, "")
@@ -208,23 +225,25 @@ const anyTopic = "*"
 // fence needs.
 func (c *Capture) remembers(o *original, f *fence) bool {
 	s := o.server
-	if s.Disk.Count(simdisk.Wiped).Fired > 0 && o.toController || f.needs != noMemory && o.losses != c.r.Losses() {
+	if s.Disk.Count(simdisk.Wiped).Fired > 0 && o.toController {
 		return false
 	}
+	expired := func(topic string) bool { return c.expired[state{s, topic}] >= o.sentAt }
 	switch f.needs {
 	case coordinatorMemory:
-		return c.forgotten[state{s, ""}] < o.sentAt && (o.key != kmsg.TxnOffsetCommit.Int16() || !c.r.ProducersMayExpire())
+		lost := c.r.LostSince(coord.Topic, o.sentAt) || c.r.LostSince(coord.TxnTopic, o.sentAt)
+		return !lost && c.forgotten[state{s, ""}] < o.sentAt && !(o.key == kmsg.TxnOffsetCommit.Int16() && expired(coord.Topic))
 	case logMemory:
 		req := o.request()
 		c.completeTopics(req)
-		lost := func(topic field) bool {
+		return !slices.ContainsFunc(fields(req, "Topic"), func(topic field) bool {
 			name, _ := text(topic.Value)
+			lost := c.r.LostSince(name, o.sentAt)
 			if name == "" {
-				name = anyTopic
+				name, lost = anyTopic, c.r.Losses() > 0
 			}
-			return c.forgotten[state{s, name}] >= o.sentAt
-		}
-		return !slices.ContainsFunc(fields(req, "Topic"), lost) && (f.fields[0] == "CurrentLeaderEpoch" || !c.r.ProducersMayExpire())
+			return lost || c.forgotten[state{s, name}] >= o.sentAt || f.fields[0] != "CurrentLeaderEpoch" && expired(name)
+		})
 	}
 	return true
 }

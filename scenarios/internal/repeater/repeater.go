@@ -114,7 +114,11 @@ func (r *Repeater) answeredWhileLoading(t *task.T, o *original, req kmsg.Request
 		return false
 	}
 	probe := r.send(t, o.listener, r.Name, &kmsg.DescribeGroupsRequest{Groups: []string{heartbeat.Group}})
-	return probe == nil || !succeeded(probe) || r.capture.forgotten[state{o.server, ""}] >= sentAt
+	if probe != nil && succeeded(probe) && r.capture.forgotten[state{o.server, ""}] < sentAt {
+		return false
+	}
+	r.run.Count(checker.StaleRequests, 1)
+	return r.run.Excuse(checker.StaleRequests, checker.LoadingCoordinator)
 }
 
 func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Response) {
@@ -147,19 +151,31 @@ func (r *Repeater) sendHarmless(t *task.T, o *original) {
 	}
 	shortenWaits(req)
 	asConsumer(req)
-	if elect, ok := req.(*kmsg.ElectLeadersRequest); ok && elect.ElectionType == 1 {
-		elect.ElectionType = 0 // the checks allow an unclean election only where the topic's settings do
-	}
 	probe := "repeated-read"
 	if !readOnly(req) || r.Rand.IntN(4) == 0 {
 		if probe = "repeated-redirected"; !r.sandbox.redirect(req, r.Rand) && !readOnly(req) {
 			return
 		}
 	}
+	r.allowUnclean(req)
 	if resp := r.send(t, listener, r.Name, req); resp != nil {
 		r.run.World.Probe(probe)
 		if !readOnly(req) && (succeeded(resp) || outcomes(resp)[0] == kerr.MemberIDRequired.Code) {
 			r.sandbox.learn(resp)
+		}
+	}
+}
+
+// allowUnclean tells the checks of the sandbox topic for which a request asks for an unclean election.
+func (r *Repeater) allowUnclean(req kmsg.Request) {
+	const unclean = 1
+	elect, ok := req.(*kmsg.ElectLeadersRequest)
+	if !ok || elect.ElectionType != unclean || r.run.Monitor == nil {
+		return
+	}
+	for _, t := range elect.Topics {
+		if s := r.run.Monitor.Quorum.State; !slices.Contains(s.AskedUnclean, t.Topic) {
+			s.AskedUnclean = append(s.AskedUnclean, t.Topic)
 		}
 	}
 }

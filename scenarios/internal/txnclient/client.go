@@ -171,6 +171,8 @@ func errorCode(resp kmsg.Response) int16 {
 		return r.Topics[0].Partitions[0].ErrorCode
 	case *kmsg.DescribeProducersResponse:
 		return r.Topics[0].Partitions[0].ErrorCode
+	case *kmsg.WriteTxnMarkersResponse:
+		return r.Markers[0].Topics[0].Partitions[0].ErrorCode
 	case *kmsg.DescribeTransactionsResponse:
 		return r.TransactionStates[0].ErrorCode
 	case *kmsg.OffsetFetchResponse:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seedlog/checker"
+	"seedlog/checker/store"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 	"seedlog/node/coord"
@@ -151,6 +152,12 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 func (w *transactions) Start(r *harness.Run) {
 	w.history.Clock, w.history.LogLosses = func() int64 { return int64(r.Rec.Stamp()) }, r.LossesOf
 	w.history.CoordinatorLosses = func(id string) (state, offsets checker.Losses) { return r.TxnLosses(id), r.GroupLosses(id) }
+	// Clocks jump by hours.
+	w.history.OffsetsExpire = r.Config.OffsetsRetentionMs < (72 * time.Hour).Milliseconds()
+	r.BeforeLoss(func(logs map[string]*store.Partition) {
+		found := w.history.CheckBeforeLoss(logsAmong(logs, w.logs), logsAmong(logs, w.tables))
+		r.Verdict.Merge(checker.Verdict{Violations: found})
+	})
 	r.Observe(func(_ *harness.Server, e event.Event) {
 		if lost, ok := e.(peer.Lost); ok && lost.Client == "transaction markers" || isShardLoad(e) {
 			w.lostMarkers++

@@ -63,7 +63,7 @@ partitions:
 		for next, end := int64(0), longestReplica(r, p).LogEndOffset(); next < end; {
 			poll, _ := c.Poll(t, p, next, time.Second)
 			if poll.Next == next && poll.LastStable < end {
-				if w.hangs(r, p, poll.LastStable) {
+				if w.hangs(r, p, poll.LastStable) && !c.AbortHanging(t, p, poll.LastStable) {
 					w.blocked = append(w.blocked, checker.CommittedPolls)
 					if slices.Contains(w.tables, p) {
 						w.blocked = append(w.blocked, slices.Repeat([]checker.Check{checker.Tables}, txnclient.Keys)...)
@@ -104,18 +104,31 @@ func (w *transactions) Verify(r *harness.Run) {
 	if w.pending != "" {
 		r.Failf("I21", "transactions", "%v after the last client left, %s", txnsEndWithin, w.pending)
 	}
-	// Clocks jump by hours.
-	w.history.OffsetsExpire = r.Config.OffsetsRetentionMs < (72 * time.Hour).Milliseconds()
+	w.history.TableLogs = storedLogs(r, w.tables)
 	r.Verdict.Merge(w.history.Check(storedLogs(r, w.logs), storedLogs(r, w.states)))
 }
 
 func storedLogs(r *harness.Run, partitions []txnclient.Partition) (logs []transaction.Log) {
 	for _, p := range partitions {
-		log := transaction.Log{Name: p.String()}
-		longestReplica(r, p).Batches(func(b *logfile.Batch) { log.Batches = append(log.Batches, *b) })
-		logs = append(logs, log)
+		logs = append(logs, logOf(p, longestReplica(r, p)))
 	}
 	return logs
+}
+
+// logsAmong returns the logs of those partitions that are among the parsed ones.
+func logsAmong(parsed map[string]*store.Partition, partitions []txnclient.Partition) (logs []transaction.Log) {
+	for _, p := range partitions {
+		if stored := parsed[p.String()]; stored != nil {
+			logs = append(logs, logOf(p, stored))
+		}
+	}
+	return logs
+}
+
+func logOf(p txnclient.Partition, stored *store.Partition) transaction.Log {
+	log := transaction.Log{Name: p.String()}
+	stored.Batches(func(b *logfile.Batch) { log.Batches = append(log.Batches, *b) })
+	return log
 }
 
 // longestReplica reads a partition from the disks.

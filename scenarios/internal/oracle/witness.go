@@ -1,0 +1,57 @@
+package oracle
+
+import (
+	"seedlog/checker/history"
+	"seedlog/checker/store"
+	"seedlog/scenarios/client"
+)
+
+// witness is a log of a single broker as it was right before a fault that could lose records.
+type witness struct {
+	at    history.Stamp
+	log   *store.Partition
+	start int64
+}
+
+// BeforeLoss calls fn right before each fault that may lose records of a single broker, so that it can
+// judge them while they exist. logs has the partitions that no earlier fault has spoiled, by name.
+func (r *Oracle) BeforeLoss(fn func(logs map[string]*store.Partition)) {
+	r.beforeLoss = append(r.beforeLoss, fn)
+}
+
+// witnessLogs reads the logs before a fault that may lose records.
+func (g *Recovery) witnessLogs() {
+	if g.r.Monitor != nil {
+		return
+	}
+	at, logs := g.Rec.Stamp(), map[string]*store.Partition{}
+	for _, path := range g.Dirs() {
+		if g.s.Spoiled(path) {
+			continue
+		}
+		name, log := Base(path), g.ParseLogs(path)
+		if other := logs[name]; len(log.Segments) > 0 && (other == nil || other.LogEndOffset() < log.LogEndOffset()) { // one that moved may be there twice
+			start := max(log.Segments[0].Base, g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[name])
+			logs[name], g.witnesses[name] = log, witness{at, log, start}
+		}
+	}
+	h, _, _, _ := g.Rec.Take()
+	for i, p := range h.Partitions {
+		if name := client.PartitionName(p); logs[name] != nil {
+			g.r.Verdict.Merge(logs[name].CheckEpochEnds(g.Rec.TakeEpochEnds(i), g.witnesses[name].start))
+		}
+	}
+	for _, fn := range g.r.beforeLoss {
+		fn(logs)
+	}
+}
+
+// took returns what a log had from an offset on before the fault that ended it there, or nil if that
+// is not known.
+func (g *Recovery) took(name string, from int64) *history.Witness {
+	w, ok := g.witnesses[name]
+	if !ok {
+		return nil
+	}
+	return &history.Witness{At: w.at, Log: resolve(w.log, max(w.start, from))}
+}
