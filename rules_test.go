@@ -26,12 +26,13 @@ var waiting = []string{
 	"node/replica", "node/internal/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
 	"node/internal/authn", "node/internal/envelope", "node/internal/throttle",
 	"node/internal/txnrpc", "node/internal/dirmove", "node/internal/repairer", "node/internal/scrubber",
+	"node/internal/bucket", "node/internal/backup", "node/restore",
 }
 
 // contracts, adapters and simulation are not walked, but what they import is checked.
 var (
 	contracts  = []string{"clock", "disk", "disk/objstore", "net"}
-	adapters   = []string{"clock/live", "disk/osfs", "net/tcp"}
+	adapters   = []string{"clock/live", "disk/osfs", "net/tcp", "cmd/internal/dirstore", "cmd/internal/s3store"}
 	simulation = []string{"sim", "sim/...", "scenarios", "scenarios/..."}
 )
 

@@ -57,6 +57,7 @@ type life struct {
 	txns      *txnrpc.Broker
 	broker    *broker
 	assigner  *assigner
+	objects   *objectStore // nil without tiered storage
 	shards    *hosted.Listener
 	brokering *task.Group // coordinators, reports to the controller
 	serving   *task.Group // connections of the other listeners
@@ -71,7 +72,7 @@ func (l *life) start(t *task.T) error {
 	l.settings.Init(l.h.RT, l.cfg)
 	steps := []func(*task.T) error{l.budgetDescriptors, l.loadSecurity, l.loadQuotas, l.listen, l.check, l.open, l.identify, l.openMetadata, l.loadCredentials, l.decide, l.govern}
 	if l.cfg.IsBroker {
-		steps = append(steps, l.register, l.loaded, l.unfence, l.serve)
+		steps = append(steps, l.register, l.loaded, l.unfence, l.useObjects, l.serve)
 	} else {
 		steps = append(steps, l.loaded)
 	}
@@ -142,6 +143,7 @@ func (l *life) hostPartitions() {
 		}
 	}
 	l.broker = newBroker(l)
+	l.guardObjects()
 	l.replicas = replica.NewManager(replica.Env{
 		RT: l.h.RT, Self: l.cfg.NodeID, Config: l.settings.Load, Dirs: data, Events: l.h.Events,
 		Dial:                func(name string) replica.Remote { return l.peer(name) },

@@ -52,7 +52,7 @@ func (l *life) govern(t *task.T) error {
 // serve accepts connections of clients and brokers.
 func (l *life) serve(t *task.T) error {
 	d := l.deps("fetch sessions")
-	d.Control = l.routes.forwarding
+	d.Control, d.StoreProblem = l.routes.forwarding, l.objects.problem
 	d.Replicas, d.Groups, d.BrokerEpoch = l.replicas, l.groups, l.broker.epoch.Load
 	d.Txns = l.txns
 	d.CheckSecurity = l.authn.Check

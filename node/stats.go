@@ -41,6 +41,8 @@ type Stats struct {
 	Purgatory        int // requests that wait for data or for replication
 	// Certificates are those of the key stores and trust stores in use, by listener.
 	Certificates map[string][]net.Certificate
+	// ObjectStore is nil unless the node is a broker with tiered storage.
+	ObjectStore *ObjectStoreStats
 }
 
 // Stats returns the node's state without waiting. ok is false while the node starts or stops.
@@ -49,7 +51,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 		return s, false
 	}
 	l := n.life
-	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads(), Certificates: l.authn.Certificates()}
+	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads(), Certificates: l.authn.Certificates(), ObjectStore: l.objects.stats()}
 	for _, d := range l.dirs {
 		s.Dirs = append(s.Dirs, d.Dir)
 	}

@@ -82,10 +82,17 @@ func (n *Node) launch() {
 		return
 	}
 	rt := live.New(live.Options{})
-	r := &incarnation{node: node.New(livenode.Host(rt, n.log), *n.cfg), ready: make(chan struct{}), ended: make(chan struct{})}
+	host := livenode.Host(rt, n.log)
+	objects, release, err := livenode.NodeObjectStore(n.cfg, n.log)
+	if err != nil {
+		n.tb.Fatalf("seedlogtest: node %d: %v", n.cfg.NodeID, err)
+	}
+	host.Objects = objects
+	r := &incarnation{node: node.New(host, *n.cfg), ready: make(chan struct{}), ended: make(chan struct{})}
 	n.running = r
 	go func() {
 		defer close(r.ended)
+		defer release()
 		live.Main(rt, func(t *task.T) {
 			g := t.Group().Sub("ready")
 			g.Go("ready", func(t *task.T) {

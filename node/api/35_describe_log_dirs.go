@@ -20,6 +20,11 @@ import (
 
 func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.DescribeLogDirsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	if s.StoreProblem != nil {
+		if err := s.StoreProblem(); err != nil {
+			resp.UnknownTags.Set(partition.StoreTag, []byte(err.Error()))
+		}
+	}
 	asked := askedLogs(req)
 	for _, d := range s.Replicas.Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()

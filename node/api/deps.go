@@ -49,6 +49,8 @@ type Deps struct {
 	Txns *txnrpc.Broker
 	// CheckSecurity reports whether the TLS and SASL settings of cfg can be loaded; it may be nil.
 	CheckSecurity func(t *task.T, cfg *config.Config) error
+	// StoreProblem returns a lasting problem with the object store, or nil. It may be nil itself.
+	StoreProblem func() error
 	// Usage is shared by the services of a node. If it is nil, the service has its own.
 	Usage *throttle.Usage
 	// Rand draws fetch session ids.

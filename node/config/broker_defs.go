@@ -23,6 +23,7 @@ var brokerDefs = slices.Concat(
 	streamsGroupDefs(),
 	shareGroupDefs(),
 	tieringDefs(),
+	objectStoreDefs(),
 )
 
 var brokerByName = index(brokerDefs)

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -250,14 +251,19 @@ func (h *Host) serve(t *task.T) error {
 	}
 }
 
+const bootstrapBatchRecords = 1000
+
 // lead decides until the term ends.
 func (h *Host) lead(t *task.T, term quorum.Term) error {
 	h.state = controller.New(h.q.ClusterID(), h.cfg, term.Image)
 	h.state.FirstEpoch = math.MaxInt32 - task.Knob[int32](t.Runtime(), "epochs-left", 1<<16, math.MaxInt32)
 	h.term, h.next = term, term.NextOffset
 	h.clock = stall.NewClock(t.Now(), time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond)
-	if err := h.append(t, h.state.Activate(h.now(t), h.q.Bootstrap())); err != nil {
-		return err
+	// A restored cluster's bootstrap records may not fit in one batch. They are one metadata transaction.
+	for records := range slices.Chunk(h.state.Activate(h.now(t), h.q.Bootstrap()), bootstrapBatchRecords) {
+		if err := h.append(t, records); err != nil {
+			return err
+		}
 	}
 	h.activate()
 	for {

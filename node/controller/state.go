@@ -102,7 +102,7 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	case *kmsg.BrokerRegistrationRequest:
 		return s.keepGroupHash(s.registerBroker(r, in))
 	case *kmsg.BrokerHeartbeatRequest:
-		return s.heartbeat(r, in)
+		return s.withInstanceID(s.heartbeat(r, in), in)
 	case *kmsg.UnregisterBrokerRequest:
 		return s.keepGroupHash(s.unregisterBroker(r))
 	case *kmsg.AllocateProducerIDsRequest:

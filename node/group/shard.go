@@ -86,6 +86,8 @@ func (s *Shard) Handle(c Command, now Now) Effects {
 		s.deleteGroup(c)
 	case DeleteOffsets:
 		s.deleteOffsets(c)
+	case Export:
+		s.export(c)
 	case Expired:
 		s.expired(c.Key)
 	case TopicsDeleted:

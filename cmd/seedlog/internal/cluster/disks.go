@@ -31,6 +31,7 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client) {
 	ctx, cancel := context.WithTimeout(ctx, logDirsTimeout)
 	defer cancel()
 	h.Damaged, h.FullDirs, h.UncheckedBrokers = []DamagedReplica{}, []string{}, []int32{}
+	h.StuckUploads, h.StoreProblems = []StuckUpload{}, []StoreProblem{}
 	h.online = map[replicaID]bool{}
 	shards := cl.RequestSharded(ctx, kmsg.NewPtrDescribeLogDirsRequest())
 	slices.SortFunc(shards, func(a, b kgo.ResponseShard) int { return cmp.Compare(a.Meta.NodeID, b.Meta.NodeID) })
@@ -40,6 +41,7 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client) {
 			h.UncheckedBrokers = append(h.UncheckedBrokers, shard.Meta.NodeID)
 			continue
 		}
+		h.addTiering(shard.Meta.NodeID, resp)
 		for i := range resp.Dirs {
 			h.addDir(shard.Meta.NodeID, &resp.Dirs[i])
 		}

@@ -30,6 +30,9 @@ type Health struct {
 	FullDirs         []string         `json:"fullLogDirs"`      // broker:path
 	UncheckedBrokers []int32          `json:"uncheckedBrokers"` // did not describe their log directories
 
+	StuckUploads  []StuckUpload  `json:"stuckUploads"`
+	StoreProblems []StoreProblem `json:"objectStoreProblems"`
+
 	Elections []PendingElection `json:"pendingElections"`
 
 	online map[replicaID]bool // the replicas that their brokers describe as undamaged
@@ -47,9 +50,10 @@ func clusterHealth() *cobra.Command {
 		Long: `Say whether anything is offline or short of replicas.
 
 The exit code is 1 if the cluster is not healthy: no controller, a fenced broker, a silent voter, a full
-log directory, a damaged replica, or a partition that is offline, below min.insync.replicas or short of
-replicas. A partition that is at min.insync.replicas is listed, and healthy. For an offline partition it
-names the brokers that the election waits for.`,
+log directory, a damaged replica, an unusable object store, an upload that has failed for a minute, or a
+partition that is offline, below min.insync.replicas or short of replicas. A partition that is at
+min.insync.replicas is listed, and healthy. For an offline partition it names the brokers that the election
+waits for.`,
 		Example: "  seedlog cluster health --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -108,7 +112,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	}
 	h.readDisks(ctx, cl)
 	h.readElections(ctx, cl, leaderless)
-	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs) == 0 &&
+	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems) == 0 &&
 		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters) == 0
 	return h, nil
 }
@@ -176,6 +180,7 @@ func (h *Health) print(w io.Writer) error {
 	for _, d := range h.Damaged {
 		fmt.Fprintf(w, "Damaged replica: %s-%d on broker %d, offsets %d to %d\n", d.Topic, d.Partition, d.Broker, d.FirstOffset, d.LastOffset)
 	}
+	h.printTiering(w)
 	line("Full log directories", h.FullDirs)
 	line("Offline partitions", h.Offline)
 	printElections(w, h.Elections)

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/internal/jvm"
+	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 )
@@ -101,7 +102,7 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 			warnOfUTF8(log, name)
 		}
 	}
-	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress)); err != nil {
+	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress), livenode.CheckObjectStore(cfg)); err != nil {
 		return nil, err
 	}
 	return cfg, nil

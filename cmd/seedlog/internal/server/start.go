@@ -106,6 +106,12 @@ func (f *startFlags) serve(log *slog.Logger) error {
 	host := livenode.Host(rt, log)
 	// An unmounted disk must not become an empty voter: only a node without a file formats.
 	host.Format = f.file == "" && f.base == nil
+	objects, release, err := livenode.NodeObjectStore(cfg, log)
+	if err != nil {
+		return err
+	}
+	defer release()
+	host.Objects = objects
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	var metrics *monitor.Metrics

@@ -38,7 +38,7 @@ type formatFlags struct {
 
 // StorageCommand returns `seedlog storage`.
 func StorageCommand() *cobra.Command {
-	return cli.Family("storage", "Format and check data directories", formatCommand(), checkCommand(), &cobra.Command{
+	return cli.Family("storage", "Format, check and restore data directories", formatCommand(), checkCommand(), restoreCommand(), &cobra.Command{
 		Use: "random-uuid", Short: "Print a new id, for a cluster or a directory", Example: "  seedlog storage random-uuid", Args: cobra.NoArgs,
 		Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), livenode.RandomID()) },
 	})

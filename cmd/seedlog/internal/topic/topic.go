@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
@@ -151,6 +152,8 @@ type describedPart struct {
 	ISR       []int32 `json:"isr"`
 	Start     int64   `json:"logStartOffset"`
 	End       int64   `json:"highWatermark"`
+	// Sizes is nil unless the topic is tiered.
+	Sizes *tierSizes `json:"sizes,omitempty"`
 }
 
 func topicDescribe() *cobra.Command {
@@ -165,11 +168,12 @@ func topicDescribe() *cobra.Command {
 			if topic != "" {
 				args = append(args, topic)
 			}
-			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
-				all, err := describeTopics(ctx, a, args)
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				all, err := describeTopics(ctx, kadm.NewClient(cl), args)
 				if err != nil {
 					return err
 				}
+				addSizes(ctx, cl, all)
 				if asJSON, err := f.JSON(); err != nil || asJSON {
 					return errors.Join(err, cli.PrintJSON(c.OutOrStdout(), all))
 				}
@@ -223,7 +227,7 @@ func describeTopics(ctx context.Context, a *kadm.Client, names []string) ([]desc
 		for _, p := range t.Partitions.Sorted() {
 			s, _ := start.Lookup(t.Topic, p.Partition)
 			e, _ := end.Lookup(t.Topic, p.Partition)
-			d.Partitions = append(d.Partitions, describedPart{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, s.Offset, e.Offset})
+			d.Partitions = append(d.Partitions, describedPart{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, s.Offset, e.Offset, nil})
 		}
 		out = append(out, d)
 	}
@@ -240,7 +244,7 @@ func printTopics(w io.Writer, all []described) error {
 		slices.Sort(settings)
 		fmt.Fprintf(tw, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tConfigs: %s\n", d.Topic, d.TopicID, len(d.Partitions), strings.Join(settings, ","))
 		for _, p := range d.Partitions {
-			fmt.Fprintf(tw, "\tPartition: %d\tLeader: %d\tEpoch: %d\tReplicas: %v\tIsr: %v\tStart: %d\tEnd: %d\n", p.Partition, p.Leader, p.Epoch, p.Replicas, p.ISR, p.Start, p.End)
+			fmt.Fprintf(tw, "\tPartition: %d\tLeader: %d\tEpoch: %d\tReplicas: %v\tIsr: %v\tStart: %d\tEnd: %d%s\n", p.Partition, p.Leader, p.Epoch, p.Replicas, p.ISR, p.Start, p.End, p.Sizes.columns())
 		}
 	}
 	return tw.Flush()

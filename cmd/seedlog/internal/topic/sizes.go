@@ -1,0 +1,87 @@
+package topic
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/partition"
+)
+
+// tierSizes are the bytes of a tiered partition on its leader's disk and in the object store. A segment may
+// be in both. -1 is unknown.
+type tierSizes struct {
+	Local  int64 `json:"localBytes"`
+	Remote int64 `json:"remoteBytes"`
+}
+
+func (s *tierSizes) columns() string {
+	if s == nil {
+		return ""
+	}
+	text := func(n int64) string {
+		if n < 0 {
+			return "unknown"
+		}
+		return strconv.FormatInt(n, 10)
+	}
+	return "\tLocalBytes: " + text(s.Local) + "\tRemoteBytes: " + text(s.Remote)
+}
+
+// sizesTimeout bounds the wait for a broker that is down and not fenced yet.
+const sizesTimeout = 3 * time.Second
+
+// addSizes asks the leaders of tiered partitions for their sizes. Those stay unknown if a leader does not
+// respond, or the user may not describe the cluster.
+func addSizes(ctx context.Context, cl *kgo.Client, all []described) {
+	type replica struct {
+		topic             string
+		partition, broker int32
+	}
+	wanted, req := map[replica]*tierSizes{}, kmsg.NewPtrDescribeLogDirsRequest()
+	for _, d := range all {
+		if !strings.EqualFold(d.Configs["remote.storage.enable"], "true") {
+			continue
+		}
+		asked := kmsg.DescribeLogDirsRequestTopic{Topic: d.Topic}
+		for i := range d.Partitions {
+			p := &d.Partitions[i]
+			p.Sizes = &tierSizes{-1, -1}
+			wanted[replica{d.Topic, p.Partition, p.Leader}] = p.Sizes
+			asked.Partitions = append(asked.Partitions, p.Partition)
+		}
+		req.Topics = append(req.Topics, asked)
+	}
+	if len(wanted) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, sizesTimeout)
+	defer cancel()
+	for _, shard := range cl.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			continue
+		}
+		for _, dir := range shard.Resp.(*kmsg.DescribeLogDirsResponse).Dirs {
+			for _, topic := range dir.Topics {
+				for _, p := range topic.Partitions {
+					if sizes := wanted[replica{topic.Topic, p.Partition, shard.Meta.NodeID}]; sizes != nil && !p.IsFuture {
+						sizes.read(p)
+					}
+				}
+			}
+		}
+	}
+}
+
+func (s *tierSizes) read(p kmsg.DescribeLogDirsResponseDirTopicPartition) {
+	s.Local = p.Size
+	p.UnknownTags.Each(func(tag uint32, value []byte) {
+		if remote, ok := partition.ParseRemote(value); tag == partition.RemoteTag && ok {
+			s.Remote = remote.Bytes
+		}
+	})
+}

@@ -1,0 +1,77 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// ObjectStore is the settings of tiered storage's object store. Kafka leaves them to plugins.
+type ObjectStore struct {
+	// Enabled is remote.log.storage.system.enable.
+	Enabled bool
+	// At most one of Dir and Bucket is set.
+	Dir, Bucket string
+	// Endpoint is empty, or an http or https URL without a path.
+	Endpoint, Region string
+	// Prefix has no slash at either end.
+	Prefix           string
+	InstanceMetadata bool
+	BackupIntervalMs int64
+}
+
+func objectStoreDefs() []*Def {
+	return []*Def{
+		def("remote.storage.backup.interval.ms", Long, "60000", "How often changed topics, ACLs and group offsets are stored in the object store, in milliseconds.").atLeast(100).dynamic(ClusterWide),
+		def("remote.storage.dir", String, "", "A directory that takes the place of a bucket. All brokers must run on its machine."),
+		def("remote.storage.s3.bucket", String, "", "The S3 bucket of tiered storage."),
+		def("remote.storage.s3.endpoint", String, "", "The URL of an S3-compatible server. Empty means Amazon S3."),
+		def("remote.storage.s3.instance.metadata.enable", Boolean, "false", "Whether credentials may come from the EC2 instance metadata service."),
+		def("remote.storage.s3.prefix", String, "", "The prefix of all keys. Each cluster needs its own."),
+		def("remote.storage.s3.region", String, "", "The bucket's region. Empty means AWS_REGION, or else us-east-1."),
+	}
+}
+
+// ObjectStore returns the settings of the object store. See [ObjectStore.Check].
+func (c *Config) ObjectStore() ObjectStore {
+	return ObjectStore{
+		Enabled:          c.flag("remote.log.storage.system.enable"),
+		Dir:              c.text("remote.storage.dir"),
+		Bucket:           c.text("remote.storage.s3.bucket"),
+		Endpoint:         strings.TrimSuffix(c.text("remote.storage.s3.endpoint"), "/"),
+		Region:           c.text("remote.storage.s3.region"),
+		Prefix:           strings.Trim(c.text("remote.storage.s3.prefix"), "/"),
+		InstanceMetadata: c.flag("remote.storage.s3.instance.metadata.enable"),
+		BackupIntervalMs: c.millis("remote.storage.backup.interval.ms"),
+	}
+}
+
+// Named reports whether the settings name a store.
+func (o ObjectStore) Named() bool { return o.Dir != "" || o.Bucket != "" }
+
+// prefixMaxBytes leaves room for the longest key within S3's 1,024 bytes.
+const prefixMaxBytes = 512
+
+// Check reports settings that are malformed or contradict each other.
+func (o ObjectStore) Check() error {
+	matches := func(pattern, value string) bool { return value == "" || regexp.MustCompile(pattern).MatchString(value) }
+	switch {
+	case o.Dir != "" && o.Bucket != "":
+		return errors.New("remote.storage.dir and remote.storage.s3.bucket are both set: remove one")
+	case o.Bucket == "" && (o.Endpoint != "" || o.Region != "" || o.Prefix != "" || o.InstanceMetadata):
+		return errors.New("the settings remote.storage.s3.* need remote.storage.s3.bucket")
+	case !matches(`^https?://[^/@?#\s]+$`, o.Endpoint): // not quoted, because it may hold a password
+		return errors.New("remote.storage.s3.endpoint must be http://host[:port] or https://host[:port], without a user, a bucket or a path")
+	case !matches(`^[\w.-]+$`, o.Bucket):
+		return &ValueError{Name: "remote.storage.s3.bucket", Value: o.Bucket, Why: "Expected only the bucket's name; a path belongs in remote.storage.s3.prefix"}
+	case !matches(`^[\w-]+$`, o.Region):
+		return &ValueError{Name: "remote.storage.s3.region", Value: o.Region, Why: "Expected a name such as eu-west-1"}
+	case len(o.Prefix) > prefixMaxBytes:
+		return fmt.Errorf("remote.storage.s3.prefix has %d bytes, and the limit is %d", len(o.Prefix), prefixMaxBytes)
+	case !matches(`^[\w=-][\w.=-]{0,254}(/[\w=-][\w.=-]{0,254})*$`, o.Prefix):
+		return &ValueError{Name: "remote.storage.s3.prefix", Value: o.Prefix,
+			Why: `Expected names separated by single slashes; a name has up to 255 letters, digits and characters of "-_.=", and does not begin with a dot`}
+	}
+	return nil
+}

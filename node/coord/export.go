@@ -1,0 +1,15 @@
+package coord
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/group"
+)
+
+// Export returns the sorted offsets of one partition of __consumer_offsets, once they are committed.
+// A code other than 0 is as for [Coordinator.Do].
+func (c *Coordinator) Export(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16) {
+	msg, code := c.do(partition, &op[group.Command]{t: t, build: func(k ticket) group.Command { return group.Export{Ticket: group.Ticket(k)} }})
+	offsets, _ = msg.([]group.CommittedOffset)
+	group.SortOffsets(offsets)
+	return offsets, code
+}

@@ -1,0 +1,38 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Export asks for all committed offsets of the shard. It is answered with a []CommittedOffset in no
+// particular order, so that the shard need not sort it.
+type Export struct{ Ticket Ticket }
+
+func (Export) isCommand() {}
+
+// CommittedOffset is an offset with its key.
+type CommittedOffset struct {
+	Key    OffsetKey
+	Offset Offset
+}
+
+// Record is the record of __consumer_offsets that commits the offset.
+func (c CommittedOffset) Record() Record { return offsetRecord(c.Key, c.Offset) }
+
+// SortOffsets sorts by group, topic and partition.
+func SortOffsets(offsets []CommittedOffset) {
+	slices.SortFunc(offsets, func(a, b CommittedOffset) int {
+		return cmp.Or(cmp.Compare(a.Key.Group, b.Key.Group), cmp.Compare(a.Key.Topic, b.Key.Topic), cmp.Compare(a.Key.Partition, b.Key.Partition))
+	})
+}
+
+func (s *Shard) export(c Export) {
+	var offsets []CommittedOffset
+	for id, g := range s.groups { //order: the receiver sorts
+		for tp, o := range g.offsets { //order: the receiver sorts
+			offsets = append(offsets, CommittedOffset{OffsetKey{id, tp.topic, tp.partition}, o.Offset})
+		}
+	}
+	s.reply(c.Ticket, offsets)
+}

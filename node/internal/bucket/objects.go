@@ -1,0 +1,148 @@
+// Package bucket decides whether a cluster may use its object store, and defines the objects that belong
+// to the whole cluster. docs/formats/cluster-objects.md gives the bytes.
+//
+//	owner                  which cluster may write below the prefix
+//	probe/INSTANCE-NODE    written once per start, to test the store
+//	cluster/metadata       topics, settings, ACLs and quotas
+//	cluster/offsets/N      the group offsets of one partition of __consumer_offsets
+//	cluster/restore        the state that the last restore gave the new cluster
+package bucket
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"strconv"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+)
+
+// The keys, and the prefixes of keys.
+const (
+	OwnerKey      = "owner"
+	ClusterPrefix = "cluster/"
+	MetadataKey   = ClusterPrefix + "metadata"
+	OffsetsPrefix = ClusterPrefix + "offsets/"
+	RestoreKey    = ClusterPrefix + "restore"
+	ProbePrefix   = "probe/"
+)
+
+// OffsetsKey is the key of the offsets of one partition of __consumer_offsets.
+func OffsetsKey(partition int32) string { return OffsetsPrefix + strconv.Itoa(int(partition)) }
+
+// Owner names the cluster that may write below a prefix.
+type Owner struct {
+	ClusterID string `json:"clusterId"`
+	// InstanceID is empty between a restore and the first start of the restored cluster.
+	InstanceID string `json:"instanceId"`
+	// RestoreID is empty unless a restore created the cluster.
+	RestoreID string `json:"restoreId"`
+}
+
+// Stamp says who wrote a backup, and of which state.
+type Stamp struct {
+	Owner
+	// MetadataOffset is the last offset of the writer's metadata.
+	MetadataOffset int64 `json:"metadataOffset"`
+	WrittenMs      int64 `json:"writtenMs"`
+}
+
+// Backup is the object at MetadataKey or an OffsetsKey.
+type Backup struct {
+	Stamp
+	Records []Record `json:"records"`
+}
+
+// Record is a record of the metadata log, which has no key, or of __consumer_offsets.
+type Record struct {
+	Key   []byte `json:"k,omitempty"`
+	Value []byte `json:"v"`
+}
+
+// Errors of Decode.
+var (
+	ErrDamaged = errors.New("damaged object")
+	ErrNewer   = errors.New("written in a newer format")
+)
+
+const (
+	formatVersion = 1
+	headerFormat  = "seedlog %d %08x"
+	// maxObjectBytes is room for about five million partitions or offsets.
+	maxObjectBytes = 512 << 20
+	// minBytesPerSecond is the slowest transfer that does not time out.
+	minBytesPerSecond = 1 << 20
+)
+
+// RequestTimeout bounds a request for a small object.
+const RequestTimeout = 10 * time.Second
+
+func checksum(body []byte) uint32 { return crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)) }
+
+// Encode returns a header line with the version and a checksum, and then v as JSON.
+func Encode(v any) []byte {
+	body, err := json.Marshal(v)
+	if err != nil {
+		panic("bucket: " + err.Error())
+	}
+	body = append(body, '\n')
+	return append(fmt.Appendf(nil, headerFormat+"\n", formatVersion, checksum(body)), body...)
+}
+
+// Decode is the inverse of Encode.
+func Decode(data []byte, v any) error {
+	header, body, _ := bytes.Cut(data, []byte{'\n'})
+	var version, sum uint32
+	if _, err := fmt.Sscanf(string(header[:min(len(header), 64)]), headerFormat, &version, &sum); err != nil || version == 0 {
+		return fmt.Errorf("%w: it has no Seedlog header", ErrDamaged)
+	}
+	if version > formatVersion {
+		return fmt.Errorf("%w: version %d, and this release reads %d", ErrNewer, version, formatVersion)
+	}
+	if sum != checksum(body) {
+		return fmt.Errorf("%w: wrong checksum", ErrDamaged)
+	}
+	if err := json.Unmarshal(body, v); err != nil {
+		return fmt.Errorf("%w: %v", ErrDamaged, err)
+	}
+	return nil
+}
+
+// Read reads and decodes an object. With an error of Decode it still returns the version.
+func Read(t *task.T, s objstore.Store, key string, v any) (objstore.Version, error) {
+	for size := int64(64 << 10); ; {
+		data := make([]byte, size)
+		n, info, err := s.Get(t, key, 0, data, t.Now().Add(timeoutFor(size)))
+		switch {
+		case err != nil:
+			return "", err
+		case info.Size > maxObjectBytes:
+			return info.Version, fmt.Errorf("%s: %w: it has %d bytes", key, ErrDamaged, info.Size)
+		case info.Size > size:
+			size = info.Size
+			continue
+		}
+		if err := Decode(data[:n], v); err != nil {
+			return info.Version, fmt.Errorf("%s: %w", key, err)
+		}
+		return info.Version, nil
+	}
+}
+
+// Write replaces the object of a version with v. An empty version creates it.
+func Write(t *task.T, s objstore.Store, key string, v any, version objstore.Version) error {
+	data := objstore.Bytes(Encode(v))
+	if data.Size() > maxObjectBytes {
+		return fmt.Errorf("%s: %w: it would have %d bytes, and the limit is %d", key, objstore.ErrInvalid, data.Size(), maxObjectBytes)
+	}
+	_, err := s.Put(t, key, data, objstore.IfVersion(version), t.Now().Add(timeoutFor(data.Size())))
+	return err
+}
+
+func timeoutFor(size int64) time.Duration {
+	return RequestTimeout + time.Duration(size/minBytesPerSecond)*time.Second
+}

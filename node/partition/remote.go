@@ -1,0 +1,42 @@
+package partition
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+)
+
+// Seedlog's tagged fields in DescribeLogDirs for tiered storage. Other clients ignore them.
+const (
+	// RemoteTag is on a tiered partition that the broker leads. It holds a [Remote].
+	RemoteTag = 10001
+	// StoreTag is on the response. It holds the text of a lasting problem with the object store.
+	StoreTag = 10001
+)
+
+// StuckAfter is how long uploads or backups must have failed to count as stuck.
+const StuckAfter = time.Minute
+
+// Remote is a leader's view of its partition's remote tier.
+type Remote struct {
+	// Bytes is the size of the remote segments, or -1 if the leader has not read the manifest.
+	Bytes int64
+	// LagBytes is the size of the segments that wait for their upload.
+	LagBytes int64
+	// Failing is for how long uploads have failed, and Error says why.
+	Failing time.Duration
+	Error   string
+}
+
+// Encode returns the value of a RemoteTag.
+func (r Remote) Encode() []byte {
+	b := kbin.AppendInt64(kbin.AppendInt64(nil, r.Bytes), r.LagBytes)
+	return kbin.AppendCompactString(kbin.AppendInt64(b, r.Failing.Milliseconds()), r.Error)
+}
+
+// ParseRemote reads the value of a RemoteTag. It ignores fields that a later version appends.
+func ParseRemote(value []byte) (r Remote, ok bool) {
+	b := kbin.Reader{Src: value}
+	r = Remote{b.Int64(), b.Int64(), time.Duration(b.Int64()) * time.Millisecond, b.CompactString()}
+	return r, b.Ok()
+}

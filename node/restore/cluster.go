@@ -1,0 +1,321 @@
+package restore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/node/config"
+	"seedlog/node/controller"
+	"seedlog/node/coord"
+	"seedlog/node/group"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/remotelog"
+	"seedlog/node/meta"
+)
+
+// The old cluster may have gone on after its last backup, and its clients may still run. The new one
+// begins this far above the leader epochs and producer IDs that are known.
+const (
+	leaderEpochGap = 1000
+	producerIDGap  = 1 << 32
+)
+
+const (
+	enableSetting     = "remote.storage.enable"
+	generationSetting = "internal.remote.storage.generation"
+)
+
+// cluster works out the new cluster from the old one's backup and manifests. It does no I/O.
+type cluster struct {
+	stamp  bucket.Stamp
+	image  *meta.Image
+	topics map[string]*topic
+	byID   map[meta.UUID]*topic
+	report Report
+}
+
+type topic struct {
+	name       string
+	id         meta.UUID
+	settings   map[string]string
+	partitions []*partition
+	// factor is the replication factor of partitions that the backup lacks.
+	factor int
+	// newerAt is a metadata offset at which the topic existed, if the backup lacks it. Otherwise it is -1.
+	newerAt int64
+}
+
+type partition struct {
+	topic    *topic
+	index    int32
+	replicas []int32
+	epoch    int32
+	manifest remotelog.Manifest
+	missing  []remotelog.Entry
+}
+
+func (t *topic) tiered() bool {
+	return strings.EqualFold(strings.TrimSpace(t.settings[enableSetting]), "true")
+}
+
+func (t *topic) generation() int64 {
+	n, _ := strconv.ParseInt(t.settings[generationSetting], 10, 64) // absent is 0
+	return n
+}
+
+func (t *topic) grow(partitions int) {
+	for i := len(t.partitions); i < partitions; i++ {
+		t.partitions = append(t.partitions, &partition{topic: t, index: int32(i)})
+	}
+}
+
+func (p *partition) location() remotelog.Location {
+	return remotelog.Location{Topic: p.topic.id, Generation: p.topic.generation(), Partition: p.index}
+}
+
+func newCluster(stored bucket.Backup) (*cluster, error) {
+	_, image, err := parseMetadata(stored.Records)
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{stamp: stored.Stamp, image: image, topics: make(map[string]*topic), byID: make(map[meta.UUID]*topic)}
+	for old := range image.Topics() {
+		if old.Name == coord.TxnTopic {
+			continue // it is created again on first use
+		}
+		t := c.add(old.Name, old.ID, -1)
+		maps.Copy(t.settings, image.Config(meta.TopicResource, old.Name).Map())
+		t.grow(len(old.Partitions))
+		for i, p := range old.Partitions {
+			if p != nil {
+				t.partitions[i].replicas, t.partitions[i].epoch, t.factor = p.Replicas, p.LeaderEpoch, len(p.Replicas)
+			}
+		}
+	}
+	return c, nil
+}
+
+// add replaces any topic of the same name.
+func (c *cluster) add(name string, id meta.UUID, newerAt int64) *topic {
+	if old := c.topics[name]; old != nil {
+		delete(c.byID, old.id)
+	}
+	t := &topic{name: name, id: id, settings: make(map[string]string), newerAt: newerAt}
+	c.topics[name], c.byID[id] = t, t
+	return t
+}
+
+func (c *cluster) sorted() []*topic {
+	var list []*topic
+	for _, name := range slices.Sorted(maps.Keys(c.topics)) {
+		list = append(list, c.topics[name])
+	}
+	return list
+}
+
+func (c *cluster) warnf(format string, args ...any) {
+	c.report.Warnings = append(c.report.Warnings, fmt.Sprintf(format, args...))
+}
+
+// addManifests gives the partitions their manifests. Manifests are newer than the backup, so they may show
+// topics, partitions and generations that it lacks.
+func (c *cluster) addManifests(manifests []remotelog.Manifest) {
+	for i := range manifests {
+		m := &manifests[i]
+		newer := m.ID.Cluster == remotelog.ClusterTag(c.stamp.ClusterID) && m.ID.MetadataOffset > c.stamp.MetadataOffset
+		if namesake := c.topics[m.TopicName]; newer && c.byID[m.Location.Topic] == nil && (namesake == nil || namesake.newerAt < m.ID.MetadataOffset) {
+			c.add(m.TopicName, m.Location.Topic, m.ID.MetadataOffset).settings["retention.ms"] = "-1"
+		}
+		if t := c.byID[m.Location.Topic]; t != nil && m.Location.Generation >= t.generation() {
+			if !t.tiered() {
+				t.settings[enableSetting], t.settings["cleanup.policy"] = "true", "delete"
+			}
+			if m.Location.Generation > 0 {
+				t.settings[generationSetting] = strconv.FormatInt(m.Location.Generation, 10)
+			}
+		}
+	}
+	unused := make(map[meta.UUID]bool)
+	for _, m := range manifests {
+		at := m.Location
+		switch t := c.byID[at.Topic]; {
+		case t == nil && !unused[at.Topic]:
+			unused[at.Topic] = true
+			c.warnf("%s holds objects of the deleted topic %q. They are not restored, and you may remove them.", remotelog.TopicPrefix(at.Topic), m.TopicName)
+		case t != nil && at.Generation == t.generation() && at.Partition < meta.MaxPartitions:
+			t.grow(int(at.Partition) + 1)
+			t.partitions[at.Partition].manifest = m
+		}
+	}
+}
+
+// needOffsetsTopic adds __consumer_offsets if it was created after the backup of the metadata.
+func (c *cluster) needOffsetsTopic(cfg *config.Config) {
+	if c.topics[meta.OffsetsTopic] != nil {
+		return
+	}
+	t := c.add(meta.OffsetsTopic, meta.UUID{}, -1)
+	t.factor = int(cfg.OffsetsTopicReplication)
+	t.settings["cleanup.policy"], t.settings["compression.type"] = "compact", "producer"
+	t.settings["segment.bytes"] = strconv.Itoa(int(cfg.OffsetsTopicSegmentBytes))
+	t.grow(int(cfg.OffsetsTopicPartitions))
+}
+
+func (c *cluster) tieredPartitions() (list []*partition) {
+	for _, t := range c.sorted() {
+		if t.tiered() {
+			list = append(list, t.partitions...)
+		}
+	}
+	return list
+}
+
+// brokers returns the sorted IDs of the brokers with replicas.
+func (c *cluster) brokers() []int32 {
+	ids := make(map[int32]bool)
+	for _, t := range c.sorted() {
+		for _, p := range t.partitions {
+			for _, id := range p.replicas {
+				ids[id] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(ids))
+}
+
+// place gives replicas to the partitions that have none, or one on a broker that the new cluster lacks.
+func (c *cluster) place(spec *Spec) error {
+	ids := slices.Compact(slices.Sorted(slices.Values(spec.Brokers)))
+	if ids == nil {
+		ids = c.brokers()
+	}
+	var brokers []*meta.Broker
+	for _, id := range ids {
+		brokers = append(brokers, &meta.Broker{ID: id})
+	}
+	for _, t := range c.sorted() {
+		if t.id == (meta.UUID{}) {
+			for i := range t.id {
+				t.id[i] = byte(spec.Rand.Uint32())
+			}
+			t.id[0] &= 0x7f // so that its text does not begin with a dash
+		}
+		if len(brokers) == 0 {
+			return errors.New("the backup names no brokers: pass --brokers")
+		}
+		factor := cmp.Or(t.factor, int(spec.Config.DefaultReplicationFactor))
+		placed := controller.Place(brokers, nil, 0, len(t.partitions), min(factor, len(brokers)), spec.Rand)
+		for i, p := range t.partitions {
+			if len(p.replicas) == 0 || slices.ContainsFunc(p.replicas, func(id int32) bool { return !slices.Contains(ids, id) }) {
+				p.replicas = placed[i]
+			}
+		}
+		if factor > len(brokers) {
+			c.warnf("The replication factor of %s falls from %d to %d.", t.name, factor, len(brokers))
+		}
+	}
+	return nil
+}
+
+// keepOffsets returns the offsets of restored partitions. One beyond the end moves back to it, or its group
+// would skip the records that are written there next.
+func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.CommittedOffset) {
+	for _, o := range offsets {
+		t := c.topics[o.Key.Topic]
+		if t == nil || o.Key.Partition < 0 || int(o.Key.Partition) >= len(t.partitions) {
+			continue
+		}
+		if id := o.Offset.TopicID; id != t.id && (id != meta.UUID{} || t.newerAt >= 0 && c.image.Topic(t.name) != nil) {
+			continue // it is, or may be, of an earlier topic with this name
+		}
+		if end := t.partitions[o.Key.Partition].manifest.End; o.Offset.Offset > end {
+			c.report.Rewound = append(c.report.Rewound, Rewound{o.Key.Group, t.name, o.Key.Partition, o.Offset.Offset, end})
+			o.Offset.Offset = end
+		}
+		if len(kept) == 0 || kept[len(kept)-1].Key.Group != o.Key.Group {
+			c.report.Groups++
+		}
+		kept = append(kept, o)
+	}
+	if c.report.Offsets = len(kept); len(kept) < len(offsets) {
+		c.warnf("%d group offsets are of topics or partitions that are not restored.", len(offsets)-len(kept))
+	}
+	return kept
+}
+
+// records are the new cluster's first metadata.
+func (c *cluster) records() (out []meta.Record) {
+	for r := range c.image.Records() {
+		switch b := r.Body.(type) {
+		case *meta.TopicRecord, *meta.PartitionRecord, *meta.ProducerIdsRecord:
+			continue
+		case *meta.ConfigRecord:
+			if b.ResourceType == meta.TopicResource {
+				continue
+			}
+		case *meta.AccessControlEntryRecord:
+			c.report.ACLs++
+		}
+		out = append(out, r)
+	}
+	for _, t := range c.sorted() {
+		out = append(out, meta.Record{Body: &meta.TopicRecord{Name: t.name, TopicID: t.id}})
+		for _, p := range t.partitions {
+			out = append(out, meta.Record{Version: meta.PartitionVersion(c.image.MetadataVersion()), Body: c.partitionRecord(p)})
+		}
+		for _, name := range slices.Sorted(maps.Keys(t.settings)) {
+			value := t.settings[name]
+			out = append(out, meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: t.name, Name: name, Value: &value}})
+		}
+	}
+	return append(out, meta.Record{Body: &meta.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: c.image.NextProducerID() + producerIDGap}})
+}
+
+// partitionRecord has no replica in sync, so the controller compares their logs and elects a leader that
+// recovers. Such a leader of a tiered partition begins at the end of its manifest.
+func (c *cluster) partitionRecord(p *partition) *meta.PartitionRecord {
+	known := max(p.epoch, p.manifest.LeaderEpoch)
+	r := &meta.PartitionRecord{
+		TopicID: p.topic.id, PartitionID: p.index, Replicas: p.replicas, Leader: meta.NoLeader, LeaderRecoveryState: 1,
+		LeaderEpoch: known + min(leaderEpochGap, (math.MaxInt32-known)/2),
+		Directories: slices.Repeat([]meta.UUID{meta.DirUnassigned}, len(p.replicas)),
+	}
+	if len(p.replicas) == 1 {
+		if c.image.Feature(meta.ELRVersionFeature) > 0 {
+			r.LastKnownELR = p.replicas
+		} else {
+			r.ISR = p.replicas
+		}
+	}
+	return r
+}
+
+func (c *cluster) finishReport() Report {
+	c.report.MetadataMs, c.report.Brokers = c.stamp.WrittenMs, c.brokers()
+	for _, t := range c.sorted() {
+		if t.name == meta.OffsetsTopic {
+			continue
+		}
+		if t.newerAt >= 0 {
+			c.warnf("Topic %s is newer than the backup of the metadata. It has retention.ms=-1 and may lack partitions: check its settings.", t.name)
+		}
+		for _, p := range t.partitions {
+			m, newest := &p.manifest, int64(-1)
+			if len(m.Entries) > 0 {
+				newest = m.Entries[len(m.Entries)-1].MaxTimestamp
+			}
+			c.report.Partitions = append(c.report.Partitions, Partition{t.name, p.index, t.tiered(), m.Start, m.End, m.Bytes(), newest})
+			if n := len(p.missing); n > 0 {
+				c.warnf("%s-%d lacks the objects of %d segments between offsets %d and %d. Consumers cannot read past them.",
+					t.name, p.index, n, p.missing[0].Base, p.missing[n-1].End-1)
+			}
+		}
+	}
+	return c.report
+}

@@ -1,0 +1,233 @@
+package restore
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/coord"
+	"seedlog/node/group"
+	"seedlog/node/internal/backup"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/remotelog"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+)
+
+// plan is the object at bucket.RestoreKey: the state in which the new cluster begins.
+type plan struct {
+	bucket.Stamp
+	Metadata []bucket.Record `json:"metadata"`
+	Offsets  []bucket.Record `json:"offsets"`
+	Report   Report          `json:"report"`
+}
+
+// newPlan reads the store. With fence, it also rewrites the manifests of the restored partitions.
+func newPlan(t *task.T, spec *Spec, store objstore.Store, fence bool) (*plan, error) {
+	var stored bucket.Backup
+	if err := retry(t, func() (err error) {
+		stored, err = readMetadata(t, store)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	c, err := newCluster(stored)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", bucket.MetadataKey, err)
+	}
+	offsets, err := readOffsets(t, store)
+	if err != nil {
+		return nil, err
+	}
+	logs := &remoteLogs{store: store}
+	if logs.keys, err = list(t, store, remotelog.Root); err != nil {
+		return nil, err
+	}
+	locations := logs.locations()
+	manifests := make([]remotelog.Manifest, len(locations))
+	if err := each(t, len(locations), func(t *task.T, i int) (err error) {
+		manifests[i], _, err = logs.read(t, locations[i])
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	c.addManifests(manifests)
+	if len(offsets) > 0 {
+		c.needOffsetsTopic(spec.Config)
+	}
+	tiered, attempt := c.tieredPartitions(), spec.Rand.Uint64()
+	if err := each(t, len(tiered), func(t *task.T, i int) (err error) {
+		p := tiered[i]
+		if fence {
+			if p.manifest, err = logs.fence(t, p.location(), p.topic.name, attempt); err != nil {
+				return err
+			}
+		}
+		p.missing, err = logs.missing(t, &p.manifest)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	if err := c.place(spec); err != nil {
+		return nil, err
+	}
+	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}}
+	p.Offsets = backup.OffsetRecords(c.keepOffsets(offsets))
+	for _, r := range c.records() {
+		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
+	}
+	p.Report = c.finishReport()
+	return p, nil
+}
+
+func readMetadata(t *task.T, s objstore.Store) (b bucket.Backup, err error) {
+	if _, err = bucket.Read(t, s, bucket.MetadataKey, &b); !errors.Is(err, objstore.ErrNotExist) {
+		return b, err
+	}
+	keys, err := list(t, s, bucket.MetadataKey)
+	switch {
+	case err != nil:
+		return b, final{err}
+	case slices.Contains(keys, bucket.MetadataKey):
+		return b, fmt.Errorf("%s: %w", bucket.MetadataKey, errVanished)
+	}
+	return b, fmt.Errorf("there is nothing to restore, because the object store has no %s: check the bucket and the prefix", bucket.MetadataKey)
+}
+
+// readOffsets returns all stored offsets, sorted. Of several with one key, it takes the one stored last.
+func readOffsets(t *task.T, s objstore.Store) ([]group.CommittedOffset, error) {
+	keys, err := offsetsKeys(t, s)
+	if err != nil {
+		return nil, err
+	}
+	backups := make([]bucket.Backup, len(keys))
+	if err := each(t, len(keys), func(t *task.T, i int) error {
+		_, err := bucket.Read(t, s, keys[i], &backups[i])
+		if errors.Is(err, objstore.ErrNotExist) {
+			return fmt.Errorf("%s: %w", keys[i], errVanished)
+		}
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	slices.SortStableFunc(backups, func(a, b bucket.Backup) int { return int(min(max(b.WrittenMs-a.WrittenMs, -1), 1)) })
+	var all []group.CommittedOffset
+	seen := make(map[group.OffsetKey]bool)
+	for _, b := range backups {
+		offsets, err := parseOffsets(b.Records)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", bucket.OffsetsPrefix, err)
+		}
+		for _, o := range offsets {
+			if !seen[o.Key] {
+				seen[o.Key], all = true, append(all, o)
+			}
+		}
+	}
+	group.SortOffsets(all)
+	return all, nil
+}
+
+// offsetsKeys leaves out the keys that no broker would write.
+func offsetsKeys(t *task.T, s objstore.Store) ([]string, error) {
+	keys, err := list(t, s, bucket.OffsetsPrefix)
+	return slices.DeleteFunc(keys, func(key string) bool { return strings.Trim(key[len(bucket.OffsetsPrefix):], "0123456789") != "" }), err
+}
+
+func parseOffsets(records []bucket.Record) ([]group.CommittedOffset, error) {
+	offsets := make([]group.CommittedOffset, len(records))
+	for i, r := range records {
+		key, _, err := group.ParseKey(r.Key)
+		if err != nil || key == nil {
+			return nil, errors.Join(fmt.Errorf("record %d is not an offset", i), err)
+		}
+		offsets[i].Key = *key
+		if offsets[i].Offset, err = group.ParseOffset(r.Value); err != nil {
+			return nil, err
+		}
+	}
+	return offsets, nil
+}
+
+func parseMetadata(stored []bucket.Record) (records []meta.Record, image *meta.Image, err error) {
+	records = make([]meta.Record, len(stored))
+	for i, r := range stored {
+		if records[i], err = meta.ParseRecord(r.Value); err != nil {
+			return nil, nil, err
+		}
+	}
+	image, _, err = meta.Empty().Apply(records, 0, 0)
+	return records, image, err
+}
+
+// check returns the new cluster's first metadata, or why this node could not start with it.
+func (p *plan) check(spec *Spec) (*meta.Image, error) {
+	_, image, err := parseMetadata(p.Metadata)
+	if err != nil {
+		return nil, err
+	}
+	problems := []error{image.CheckFeatures(spec.Config.Features)}
+	if !spec.Config.Authorizer.Enabled {
+		problems = append(problems, image.CheckNoACLs())
+	}
+	if spec.Format.Voters != quorum.NoVoters && image.MetadataVersion() < meta.MetadataVersion39IV0 {
+		problems = append(problems, errors.New("the old cluster's metadata.version is too low for a dynamic quorum: set controller.quorum.voters"))
+	}
+	for _, id := range p.Report.Brokers {
+		if spec.Brokers != nil && !slices.Contains(spec.Brokers, id) {
+			problems = append(problems, fmt.Errorf("the restore of another node has placed replicas on broker %d: use the same --brokers on every node", id))
+		}
+	}
+	if spec.Config.Alone() && slices.ContainsFunc(p.Report.Brokers, func(id int32) bool { return id != spec.Config.NodeID }) {
+		problems = append(problems, fmt.Errorf("the replicas are on brokers %v, but this node is alone: pass --brokers %d", p.Report.Brokers, spec.Config.NodeID))
+	}
+	return image, errors.Join(problems...)
+}
+
+// offsetsByPartition divides the plan's offsets among the partitions of __consumer_offsets.
+func (p *plan) offsetsByPartition(image *meta.Image) ([][]group.CommittedOffset, error) {
+	offsets, err := parseOffsets(p.Offsets)
+	topic := image.Topic(meta.OffsetsTopic)
+	if err != nil || topic == nil {
+		return nil, err
+	}
+	out := make([][]group.CommittedOffset, len(topic.Partitions))
+	for _, o := range offsets {
+		i := coord.GroupPartition(image, o.Key.Group)
+		out[i] = append(out[i], o)
+	}
+	return out, nil
+}
+
+// replaceBackups stores the plan as the new cluster's backup. That fences the old cluster's writes, and lets
+// a further restore begin from this one if the new cluster is lost before its own first backup.
+func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image) error {
+	offsets, err := p.offsetsByPartition(image)
+	if err != nil {
+		return err
+	}
+	keys, err := offsetsKeys(t, store)
+	if err != nil {
+		return err
+	}
+	records := map[string][]bucket.Record{bucket.MetadataKey: backup.MetadataRecords(image)}
+	keys = append(keys, bucket.MetadataKey)
+	for i, list := range offsets {
+		if key := bucket.OffsetsKey(int32(i)); len(list) > 0 {
+			records[key], keys = backup.OffsetRecords(list), append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	return each(t, len(keys), func(t *task.T, i int) error {
+		var old bucket.Backup
+		version, err := bucket.Read(t, store, keys[i], &old)
+		if err != nil && !errors.Is(err, objstore.ErrNotExist) || old.RestoreID == p.RestoreID {
+			return err
+		}
+		return bucket.Write(t, store, keys[i], bucket.Backup{Stamp: p.Stamp, Records: records[keys[i]]}, version)
+	})
+}

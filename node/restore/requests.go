@@ -1,0 +1,84 @@
+package restore
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/remotelog"
+)
+
+const (
+	attempts     = 8
+	firstBackoff = 50 * time.Millisecond
+	// parallelism is how many objects are read or written at once.
+	parallelism = 16
+)
+
+// final is an error that has had its retries.
+type final struct{ error }
+
+func (f final) Unwrap() error { return f.error }
+
+// errVanished is the result of reading an object that a listing had.
+var errVanished = errors.New("the object is listed, but cannot be found")
+
+// retry repeats fn while its error may pass.
+func retry(t *task.T, fn func() error) error {
+	passing := []error{
+		objstore.ErrTimeout, objstore.ErrUnavailable, objstore.ErrThrottled, objstore.ErrConflict, objstore.ErrPrecondition,
+		objstore.ErrNotReady, bucket.ErrDamaged, remotelog.ErrDamaged, errVanished,
+	}
+	for attempt := 1; ; attempt++ {
+		err := fn()
+		again := !errors.As(err, new(final)) && slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })
+		if !again || attempt == attempts || !t.Sleep(t.Now().Add(firstBackoff<<(attempt-1))) {
+			return err
+		}
+	}
+}
+
+// list returns the keys that begin with prefix, sorted.
+func list(t *task.T, s objstore.Store, prefix string) (keys []string, err error) {
+	for token, more := "", true; more; more = token != "" {
+		err := retry(t, func() error {
+			page, next, err := s.List(t, prefix, token, t.Now().Add(bucket.RequestTimeout))
+			if err != nil {
+				return err
+			}
+			for _, info := range page {
+				keys = append(keys, info.Key)
+			}
+			token = next
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	slices.Sort(keys)
+	return keys, nil
+}
+
+// each calls fn with retries for the numbers below n, several at once. It stops at the first failure.
+func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
+	var next, failed task.Int64
+	errs := make([]error, min(n, parallelism))
+	workers := t.Group().Sub("restore")
+	for w := range errs {
+		workers.Go("restore", func(t *task.T) {
+			for i := int(next.Add(1) - 1); i < n && failed.Load() == 0; i = int(next.Add(1) - 1) {
+				if errs[w] = retry(t, func() error { return fn(t, i) }); errs[w] != nil {
+					failed.Store(1)
+				}
+			}
+		})
+	}
+	workers.Wait(t)
+	workers.Stop()
+	return cmp.Or(errs...)
+}
