@@ -1,0 +1,59 @@
+package checker
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// invariantsOf lists what the checks that exemptions name can report.
+var invariantsOf = map[Check][]string{
+	CommittedPolls:      {"I20", "G1a"},
+	ControllerResponses: {"I31"},
+	DurableFiles:        {"I12", "I13", "I14", "I16"},
+	Electable:           {"I1", "I3"},
+	Expiries:            {"I23"},
+	Generations:         {"I25", "I26"},
+	GroupResponses:      {"I25", "I26", "I27"},
+	Leaderships:         {"I4"},
+	Markers:             {"I19"},
+	MetadataCommits:     {"I35"},
+	ModelGroups:         {"I25", "I26", "I28", "I30"},
+	ModelReads:          {"I6", "I12", "I29"},
+	OfflineDirs:         {"needlessly-offline"},
+	ProduceAcks:         {"I4"},
+	Rejections:          {"I17"},
+	Removals:            {"I24"},
+	RestoredLogs:        {"I12", "I17"},
+	Sends:               {"I4", "G1a", "duplicate", "inconsistent-offsets"},
+	Sequences:           {"I10", "I18"},
+	Snapshots:           {"I17"},
+	StaleRequests:       {"fencing"},
+	Swaps:               {"I23"},
+	Transactions:        {"I19", "torn-transaction"},
+	TransactionTimes:    {"I21", "late"},
+	Truncations:         {"R5"},
+	TxnOffsets:          {"I28"},
+	Watermarks:          {"I6", "I14", "I24"},
+}
+
+func TestEveryExemptionNamesAMutantOfItsCheck(t *testing.T) {
+	header := regexp.MustCompile(`(?m)^# expect:(.*)$`)
+	for _, e := range Exemptions() {
+		name, c := e.Mutant()
+		patch, err := os.ReadFile("../testdata/mutants/" + name + ".patch")
+		if err != nil {
+			t.Errorf("%v: %v", e, err)
+			continue
+		}
+		var expected []string
+		if m := header.FindSubmatch(patch); m != nil {
+			expected = strings.Fields(strings.ReplaceAll(string(m[1]), ",", " "))
+		}
+		if !slices.ContainsFunc(expected, func(invariant string) bool { return slices.Contains(invariantsOf[c], invariant) }) {
+			t.Errorf("%v: the mutant %s expects %v, and the check %v reports %v", e, name, expected, c, invariantsOf[c])
+		}
+	}
+}
