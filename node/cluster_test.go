@@ -19,6 +19,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/disk/objstore"
 	"seedlog/disk/osfs"
 	"seedlog/net/tcp"
 	"seedlog/node"
@@ -35,6 +36,7 @@ type cluster struct {
 	members []*member
 	events  *memberEvents
 	moved   map[string]string // see redirectingNetwork
+	objects objstore.Store
 }
 
 // member is one node of a cluster, running or not.
@@ -214,6 +216,7 @@ func (m *member) run() {
 		},
 		Entropy: func(b []byte) { _, _ = rand.Read(b) },
 		Events:  sink{m.id, m.c.events},
+		Objects: m.c.objects,
 	}, *cfg)
 	n, done := m.n, m.done
 	go live.Main(rt, func(tk *task.T) { done <- n.Run(tk) })

@@ -143,7 +143,6 @@ func (l *life) hostPartitions() {
 		}
 	}
 	l.broker = newBroker(l)
-	l.guardObjects()
 	l.replicas = replica.NewManager(replica.Env{
 		RT: l.h.RT, Self: l.cfg.NodeID, Config: l.settings.Load, Dirs: data, Events: l.h.Events,
 		Dial:                func(name string) replica.Remote { return l.peer(name) },
@@ -153,6 +152,7 @@ func (l *life) hostPartitions() {
 		Incarnation:         l.broker.incarnation,
 		Placed:              func(k replica.Key) { l.assigner.tell(k) },
 		Created:             func(t *task.T, k replica.Key) { l.shards.LogCreated(t, k) },
+		Tiering:             replica.TieringEnv{Objects: l.guardObjects(), Disk: l.h.Disk, ClusterID: l.identity.ClusterID, Rand: l.h.Rand("tiering")},
 	})
 	l.n.mu.Lock()
 	l.n.replicas = l.replicas

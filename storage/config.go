@@ -56,6 +56,11 @@ type Config struct {
 	MinCompactionLagMs int64 // min.compaction.lag.ms
 	MaxCompactionLagMs int64 // max.compaction.lag.ms; 0 is no limit
 	MinDirtyPPM        int64 // min.cleanable.dirty.ratio in parts per million; 0 is any dirty segment
+
+	// Tiered lets the log begin below its first segment. If it is switched off or TierGeneration
+	// changes, the log start rises to the local start.
+	Tiered         bool
+	TierGeneration int64
 }
 
 // Kafka's defaults.
@@ -114,5 +119,6 @@ func (c *Config) settings() folder.Settings {
 		Compact: c.Compact, Delete: c.Delete, ExactRetention: c.ExactRetention,
 		RetentionMs: c.RetentionMs, RetentionBytes: c.RetentionBytes, DeleteRetentionMs: c.DeleteRetentionMs,
 		MinCompactionLagMs: c.MinCompactionLagMs, MaxCompactionLagMs: c.MaxCompactionLagMs, MinDirtyPPM: c.MinDirtyPPM,
+		Tiered: c.Tiered, TierGeneration: c.TierGeneration,
 	}
 }

@@ -86,7 +86,7 @@ func (d *Dir) discover(t *task.T, cfgOf func(topic string, id [16]byte) Config) 
 			continue
 		}
 		topic, partition, future, ok := layout.ParseAnyDir(in.Name)
-		if !ok && !IsSystemFile(in.Name) && !layout.IsRetiredLogDir(in.Name, layout.StrayDirSuffix) {
+		if !ok && !IsSystemFile(in.Name) && in.Name != layout.RemoteCacheDir && !layout.IsRetiredLogDir(in.Name, layout.StrayDirSuffix) {
 			d.warnForeign(d.path+"/"+in.Name, "its name is not that of a partition")
 		}
 		if !ok || topic == MetadataTopic {
@@ -218,9 +218,9 @@ func (l *Log) load(t *task.T, s recovery.Stored, onSegment func()) (recovery.Loa
 		l.progress.CleanerOffset = s.Cleaned
 		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
 		l.epochs, l.producers = got.Epochs, got.Producers
-		l.unclean, l.marked = !s.Clean, got.Marked
+		l.unclean, l.marked, l.evicted = !s.Clean, got.Marked, got.Eviction
 		l.hw = unresolved(-1)
-		l.setHW(s.HighWatermark)
+		l.setHW(max(s.HighWatermark, segs[0].Base))
 	})
 	if err == nil {
 		l.drawJitter()

@@ -13,6 +13,8 @@ import (
 var (
 	// ErrOffsetOutOfRange: the offset is below the log start or above the bound.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
+	// ErrNotLocal means that an offset of a tiered log is below its local start.
+	ErrNotLocal = errors.New("offset is in tiered storage")
 	// ErrOffline: the log, or its whole directory, stopped serving after a failed write,
 	// a failed sync or damage found; it wraps the cause.
 	ErrOffline = errors.New("log is offline")

@@ -129,7 +129,7 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	gone = *w.segs.Load()
 	w.dir.Store(f.Dir())
 	w.folder.Replaced(path)
-	w.marked = marked
+	w.marked, w.evicted = marked, f.evicted
 	w.cleanupState = cleanupState{cuts: w.cuts + 1} // the copy may be less compacted
 	w.segs.Store(&segs)
 	w.truncations++

@@ -46,6 +46,8 @@ type Standing struct {
 	// ended; (-1, -1) for none.
 	Epoch    int32
 	EpochEnd int64
+	// LocalStart is LocalStartOffset.
+	LocalStart int64
 
 	generation int64
 }
@@ -54,7 +56,7 @@ type Standing struct {
 func (l *Log) Standing(e int32) Standing {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s := Standing{Offsets: l.offsets(), generation: l.truncations}
+	s := Standing{Offsets: l.offsets(), LocalStart: l.localStart(), generation: l.truncations}
 	s.Epoch, s.EpochEnd = l.epochs.EndOffsetFor(e, l.leo.offset)
 	return s
 }
@@ -65,8 +67,11 @@ func (l *Log) Stands(s Standing) bool { return !l.moved(s.generation) }
 
 // RestartCopy empties a copy of the log and lets it begin at the offset, with what the log knew
 // of producers there: they outlive their batches. look is from before; if the log was cut since,
-// nothing is done.
+// nothing is done. The copy of a tiered log begins at the local start instead, and has the log's start.
 func (l *Log) RestartCopy(t *task.T, f *Log, at int64, look Standing) error {
+	if look.LogStart < look.LocalStart {
+		return l.restartTieredCopy(t, f, look)
+	}
 	state, err := l.folder.ProducersAt(t, at)
 	if !l.Stands(look) {
 		return nil

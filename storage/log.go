@@ -102,6 +102,9 @@ func (l *Log) Config() Config {
 func (l *Log) SetConfig(c Config) {
 	l.mu.Lock()
 	if c = c.withDefaults(); c != l.cfg {
+		if l.cfg.Tiered && (!c.Tiered || c.TierGeneration != l.cfg.TierGeneration) {
+			l.forgetRemote()
+		}
 		l.cfg = c
 		l.cfgVersion++
 	}
@@ -218,7 +221,7 @@ func (l *Log) Epochs() []epoch.Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	visible := l.epochs.Clone()
-	if first, _ := visible.Earliest(); first.Start == l.epochsFrom(l.start) {
+	if first, _ := visible.Earliest(); first.Start <= l.epochsFrom(l.start) {
 		visible.TruncateFromStart(l.start)
 	}
 	return visible.Entries()

@@ -27,7 +27,8 @@ type snapshot struct {
 // larger than max. An offset at the bound is an empty answer; one below the log start or
 // above the log end (for ToHighWatermark and below: above the high watermark is empty, too)
 // is ErrOffsetOutOfRange. ToHighWatermark and ToLastStable leave out empty batches, except one
-// that ends at the bound.
+// that ends at the bound. Between the log start and the local start the error is ErrNotLocal, and f
+// has the log's offsets.
 func (l *Log) Read(t *task.T, offset int64, max int32, bound Bound, minOne bool, f *Fetched) error {
 	f.Release()
 	f.FirstBatchIncomplete = false
@@ -73,6 +74,9 @@ func (l *Log) view(offset int64, bound Bound, f *Fetched) (snapshot, error) {
 		return snapshot{}, fmt.Errorf("%w: %s has [%d, %d], asked for %d", ErrOffsetOutOfRange, layout.LogName(l.topic, l.partition), l.start, l.leo.offset, offset)
 	}
 	v := snapshot{segs: *l.segs.Load(), generation: l.truncations, start: l.start}
+	if offset < v.segs[0].Base {
+		return snapshot{}, ErrNotLocal
+	}
 	switch bound {
 	case ToLogEnd:
 		v.bound = l.leo

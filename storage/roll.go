@@ -140,7 +140,7 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 	w.segs.Store(&list)
 	w.truncations++
 	w.leo = position{max(w.leo.offset, base), base, 0}
-	if len(list) == 1 {
+	if len(list) == 1 && w.start >= gone.Base {
 		w.start = max(w.start, base)
 	}
 	w.mu.Unlock()

@@ -3,6 +3,7 @@ package storage
 import (
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
+	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/logview"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
@@ -25,10 +26,12 @@ type writer struct {
 // offsetState is where a log begins and ends.
 //
 //   - start ≤ hw.offset ≤ leo.offset, and leo lies at the end of the active segment.
+//   - start lies below the first segment only in a tiered log, and hw never does.
 //   - The positions in hw, lso and recent are of the current generation, or unresolved.
 type offsetState struct {
 	start       int64
-	nextStart   int64 // what start is about to be, once that is durable
+	nextStart   int64           // what start is about to be, once that is durable
+	evicted     folder.Eviction // as stored; changed under the Gate too
 	leo         position
 	stagedEnd   int64 // the offset behind what is staged, or 0
 	hw          position

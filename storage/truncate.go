@@ -29,7 +29,7 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	}
 	segs := *l.segs.Load()
 	if offset < segs[0].Base {
-		return w.truncateFully(t, offset)
+		return w.truncateFully(t, l.emptyAt(offset))
 	}
 	if err := w.checkBeforeCut(t, segs, offset); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 		return l.failed(t, err)
 	}
 	if cut.offset < l.LogStartOffset() {
-		return w.truncateFully(t, offset)
+		return w.truncateFully(t, l.emptyAt(offset))
 	}
 	if err := w.invalidateCleanup(t, cut.base); err != nil {
 		return err
@@ -223,6 +223,9 @@ func (w *writer) truncateFully(t *task.T, offset int64) error {
 	if offset < 0 {
 		panic(fmt.Sprintf("storage: %s: truncating to offset %d", w.Name(), offset))
 	}
+	if err := w.withdrawEviction(t); err != nil {
+		return err
+	}
 	w.reportDropped(offset)
 	if err := w.invalidateCleanup(t, 0); err != nil {
 		return err
@@ -269,8 +272,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) error {
 		return w.failed(t, err)
 	}
 	// A log start above what is there would empty the log at the next start. A higher one needs no
-	// checkpoint, because the first segment begins there. Partitions restart by the thousand and skip it.
-	if lowersStart || w.topic == MetadataTopic {
+	// checkpoint, unless the log is tiered: the first segment begins there. Partitions restart by the thousand and skip it.
+	if lowersStart || w.topic == MetadataTopic || w.Config().Tiered {
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
 		}

@@ -45,6 +45,8 @@ type fetchOp struct {
 	caller       *caller
 	falseReplica bool // it has a replica id without the permission of a broker
 	overQuota    bool // it gets no records
+	remote       bool // the last read found records in tiered storage
+	loading      bool // it found no records at all, and waits for a download
 
 	// While it waits.
 	rackKept []byte // what rack is then
@@ -74,6 +76,9 @@ type lastRead struct {
 	end    int64 // of what may be read
 	hidden bool  // more was appended than may be read: bytes counts it already
 	muted  bool  // throttled: what is appended is no reason to answer
+
+	loading bool  // it waits for a download
+	loads   int64 // those that had ended before
 }
 
 func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
@@ -100,11 +105,11 @@ func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
 	}
 	op.selectRequested()
 	deadline := r.Received.Add(millis(min(int64(max(op.maxWaitMs, 0)), op.waitMaxMs())))
-	for !op.read(t) && t.Now() < deadline {
+	for !op.read(t) && t.Now() < op.until(r.Received, deadline) {
 		op.release()
 		op.leaveFrame(r, reply)
 		r.Conn.Flush(t)
-		if !op.wait(t, deadline) {
+		if !op.wait(t, op.until(r.Received, deadline)) {
 			op.closeSession()
 			reply.Close("stopping")
 			return // op is still in the purgatory: it is not used again
@@ -209,6 +214,7 @@ func (op *fetchOp) read(t *task.T) bool {
 	}
 	left := int64(max(min(op.maxBytes, op.s.Config().FetchMaxBytes), 0))
 	got, failed := int64(0), false
+	op.remote, op.loading = false, false
 	for i := range op.targets {
 		target, result := &op.targets[i], &op.results[i]
 		result.reset()
@@ -224,12 +230,15 @@ func (op *fetchOp) read(t *task.T) bool {
 		left = max(left-result.data.Size, 0)
 	}
 	op.need = int64(min(op.minBytes, op.maxBytes, op.s.Config().FetchMaxBytes)) - got
-	return failed || op.need <= 0 || empty
+	if op.loading = op.loading && got == 0; op.loading {
+		op.need = max(op.need, 1)
+	}
+	return failed || op.need <= 0 || empty || op.remote
 }
 
 // resolve finds the topic and the replica.
 func (op *fetchOp) resolve(target *fetchTarget, result *fetchResult) int16 {
-	target.part = nil
+	target.part, target.loading = nil, false
 	result.index = target.asked.index
 	var topic *meta.Topic
 	if op.version >= 13 {
@@ -317,6 +326,8 @@ func (op *fetchOp) readOne(t *task.T, target *fetchTarget, result *fetchResult, 
 		err = op.look(target, result)
 	} else if err = target.part.Log().Read(t, target.asked.offset, limit, bound, minOne, &result.data); errors.Is(err, storage.ErrOffsetOutOfRange) {
 		err = op.outside(target, result, err)
+	} else if err == storage.ErrNotLocal {
+		err = op.readRemote(t, target, result, limit, minOne)
 	}
 	if err == nil && !known {
 		err = errUnknownEpoch

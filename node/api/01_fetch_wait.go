@@ -72,7 +72,7 @@ func (r *lastRead) gained() (bytes int64, now bool) {
 	switch {
 	case r.part == nil:
 		return 0, false
-	case !r.part.ServesStill(r.epoch, r.leads):
+	case !r.part.ServesStill(r.epoch, r.leads), r.loading && r.part.RemoteLoads() != r.loads:
 		return 0, true
 	case r.readable() <= r.end, r.muted:
 		return 0, false

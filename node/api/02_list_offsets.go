@@ -8,12 +8,14 @@ package api
 //	8  -4 is the start of the local log  9  -5 is the end of the tiered log
 //	10 timeout        11 -6 is the start of what is not tiered yet
 //
-// Nothing is tiered here: -5 and -6 find nothing, as in Kafka without remote storage.
+// Look-ups in tiered partitions may wait for the object store, side by side, until the timeout. In other
+// partitions -5 and -6 find nothing.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/internal/acl"
@@ -52,6 +54,7 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 		partition int32
 	}
 	count := map[asked]int{}
+	var remote []offsetQuery
 	for _, topic := range req.Topics {
 		for _, p := range topic.Partitions {
 			count[asked{topic.Topic, p.Partition}]++
@@ -71,6 +74,9 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 			} else if n > 1 {
 				out.Partitions = append(out.Partitions, q.failed(kerr.InvalidRequest.Code))
 				delete(count, key)
+			} else if n == 1 && q.mayWait() {
+				q.topicAt, q.partitionAt = len(resp.Topics), len(out.Partitions)
+				remote, out.Partitions = append(remote, q), append(out.Partitions, q.failed(0))
 			} else if n == 1 {
 				out.Partitions = append(out.Partitions, q.answer(t))
 			}
@@ -79,7 +85,34 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 			resp.Topics = append(resp.Topics, out)
 		}
 	}
+	if len(remote) > 0 {
+		timeoutMs := s.Config().Tiering.ListOffsetsTimeoutMs
+		if req.Version >= 10 && req.TimeoutMillis > 0 {
+			timeoutMs = min(int64(req.TimeoutMillis), proposeMaxMs)
+		}
+		answerTogether(t, remote, r.Received.Add(millis(timeoutMs)), resp)
+	}
 	return resp
+}
+
+// remoteLookUps is how many look-ups of one request wait for the object store at once.
+const remoteLookUps = 16
+
+// answerTogether puts the answers of queries into their places in the response.
+func answerTogether(t *task.T, queries []offsetQuery, until clock.Instant, resp *kmsg.ListOffsetsResponse) {
+	g := t.Group().Sub("list offsets")
+	defer g.Stop()
+	var taken task.Int64
+	for range min(len(queries), remoteLookUps) {
+		g.Go("list offsets", func(t *task.T) {
+			for i := taken.Add(1) - 1; i < int64(len(queries)); i = taken.Add(1) - 1 {
+				q := &queries[i]
+				q.until = until
+				resp.Topics[q.topicAt].Partitions[q.partitionAt] = q.answer(t)
+			}
+		})
+	}
+	g.Wait(t)
 }
 
 // offsetQuery is one partition of a ListOffsets request.
@@ -89,6 +122,19 @@ type offsetQuery struct {
 	topic string
 	req   *kmsg.ListOffsetsRequest
 	p     *kmsg.ListOffsetsRequestTopicPartition
+
+	// Of a query that may wait: its deadline, and its place in the response.
+	until                clock.Instant
+	topicAt, partitionAt int
+}
+
+// mayWait reports whether the answer may need the object store.
+func (q *offsetQuery) mayWait() bool {
+	if at := q.p.Timestamp; !q.s.Config().Tiering.Enabled || at == timeLatest || at == timeEarliest || at == timeEarliestLocal {
+		return false
+	}
+	part, code := q.s.byName(q.image, q.topic, q.p.Partition)
+	return code == 0 && part.Settings().Tiering.Enabled
 }
 
 func (q *offsetQuery) failed(code int16) kmsg.ListOffsetsResponseTopicPartition {
@@ -126,22 +172,45 @@ func (q *offsetQuery) answer(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 			return q.failed(q.notAvailable())
 		}
 		return q.found(storage.TimeOffset{Timestamp: -1, Offset: q.lastFetchable(part), LeaderEpoch: epoch})
-	case timeEarliest, timeEarliestLocal:
-		start := part.Log().LogStartOffset()
-		return q.found(storage.TimeOffset{Timestamp: -1, Offset: start, LeaderEpoch: part.Log().EpochAt(start)})
+	case timeEarliest:
+		return q.at(part, part.Log().LogStartOffset())
+	case timeEarliestLocal:
+		return q.at(part, part.Log().LocalStartOffset())
 	case timeLatestTiered, timeFirstUntiered:
+		return q.uploaded(t, part)
+	}
+	found := q.byTime(t, part)
+	if q.until != 0 && found.ErrorCode == 0 && !part.Leads(epoch) {
+		return q.failed(kerr.NotLeaderForPartition.Code)
+	}
+	return found
+}
+
+func (q *offsetQuery) at(part *replica.Partition, offset int64) kmsg.ListOffsetsResponseTopicPartition {
+	return q.found(storage.TimeOffset{Timestamp: -1, Offset: offset, LeaderEpoch: part.Log().EpochAt(offset)})
+}
+
+// uploaded answers with the last uploaded offset (KIP-1005), or with the first that is still to be uploaded (KIP-1023).
+func (q *offsetQuery) uploaded(t *task.T, part *replica.Partition) kmsg.ListOffsetsResponseTopicPartition {
+	end, err := part.UploadedEnd(t, q.until)
+	switch {
+	case err != nil, !part.Settings().Tiering.Enabled:
+		return q.failed(errorCode(err))
+	case q.p.Timestamp == timeFirstUntiered:
+		return q.at(part, max(end, part.Log().LogStartOffset()))
+	case end < 0:
 		return q.failed(0)
 	}
-	return q.byTime(t, part)
+	return q.at(part, end-1)
 }
 
 func (q *offsetQuery) byTime(t *task.T, part *replica.Partition) kmsg.ListOffsetsResponseTopicPartition {
 	var o storage.TimeOffset
 	var err error
 	if q.p.Timestamp == timeMax {
-		o, err = part.Log().MaxTimestamp(t)
+		o, err = part.MaxTimestamp(t, q.until)
 	} else {
-		o, err = part.Log().OffsetForTime(t, q.p.Timestamp)
+		o, err = part.OffsetForTime(t, q.p.Timestamp, q.until)
 	}
 	if err != nil {
 		return q.failed(errorCode(err))

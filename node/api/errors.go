@@ -44,6 +44,8 @@ var codes = []struct {
 	{errOffsetNotAvailable, kerr.OffsetNotAvailable.Code},
 	{errStaleReplica, kerr.NotLeaderForPartition.Code},
 	{storage.ErrOffsetOutOfRange, kerr.OffsetOutOfRange.Code},
+	{storage.ErrNotLocal, kerr.OffsetMovedToTieredStorage.Code},
+	{replica.ErrRemotePending, kerr.RequestTimedOut.Code},
 	{storage.ErrBatchTooLarge, kerr.RecordListTooLarge.Code},
 	{storage.ErrEpoch, kerr.NotLeaderForPartition.Code},
 	{storage.ErrClosed, kerr.NotLeaderForPartition.Code},

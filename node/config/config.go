@@ -31,6 +31,7 @@ type Config struct {
 	Monitoring
 
 	Authorizer Authorizer
+	Tiering    Tiering
 	Quotas     Quotas
 
 	Listeners  []Listener
@@ -204,7 +205,7 @@ func (c *Config) numOr(name string, unlimited int64) int64 {
 func (c *Config) flag(name string) bool { return strings.EqualFold(c.text(name), "true") }
 
 func (c *Config) resolve() error {
-	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.resolveMonitoring, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas} {
+	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.resolveMonitoring, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas, c.resolveTiering} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -248,6 +249,9 @@ func (c *Config) resolveFeatures() {
 	c.Features = meta.SupportedFeatures()
 	for _, f := range []string{meta.MetadataVersionFeature, meta.ELRVersionFeature, meta.KRaftVersionFeature} {
 		c.Features = c.Features.UpTo(f, int16(c.num("internal."+f+".max")))
+	}
+	if c.Tiering.Enabled {
+		c.Features = c.Features.WithTiering()
 	}
 }
 

@@ -129,7 +129,6 @@ func TestSettingsWithoutEffectAreReported(t *testing.T) {
 func TestUnsafeSettingsAreRefused(t *testing.T) {
 	for name, value := range map[string]string{
 		"create.topic.policy.class.name":                           "com.example.Policy",
-		"remote.log.storage.system.enable":                         "true",
 		"delegation.token.secret.key":                              "hunter2",
 		"listener.name.a.plain.sasl.server.callback.handler.class": "com.example.Handler",
 		"log.retention.hours":                                      "0",

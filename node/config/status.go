@@ -23,7 +23,8 @@ const (
 	noPlugins       = "Java classes cannot be loaded"
 	noJMX           = "there is no JMX and there are no metrics reporters; http.address serves metrics"
 	noTokens        = "delegation tokens are not supported"
-	noTiering       = "tiered storage is not supported"
+	builtInTiering  = "Seedlog has its own remote storage and metadata, and loads no plugin"
+	remoteQuota     = "the quota allows a burst of one second"
 	noShareGroups   = "share groups are not supported"
 	noStreamsGroups = "the streams group protocol is not supported"
 )

@@ -44,6 +44,8 @@ type Topic struct {
 	// Which replicas the broker's throttled rates are for.
 	LeaderThrottled   ThrottledReplicas
 	FollowerThrottled ThrottledReplicas
+
+	Tiering TopicTiering
 }
 
 // Topic resolves a topic's settings from its overrides, which may be nil. Overrides that do
@@ -91,6 +93,9 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 	}
 	if v, _ := strconv.ParseInt(r.text("internal.segment.bytes"), 10, 32); v > 0 {
 		t.SegmentBytes = int32(v)
+	}
+	if t.Tiering = r.tiering(); t.Tiering.Enabled {
+		t.CleanupCompact = false // only a changed broker default can ask for both
 	}
 	if t.FlushMs == 0 {
 		t.FlushMessages = 1 // no record may stay unsynced

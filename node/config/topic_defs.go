@@ -1,9 +1,6 @@
 package config
 
-import (
-	"strconv"
-	"strings"
-)
+import "strconv"
 
 const (
 	maxLong = "9223372036854775807"
@@ -27,10 +24,11 @@ var topicDefs = []*Def{
 	def("flush.ms", Long, maxLong, "How long a record may stay unsynced, in milliseconds; 0 acknowledges only what is synced.").atLeast(0).from("log.flush.interval.ms", "log.flush.scheduler.interval.ms"),
 	def("follower.replication.throttled.replicas", List, "", "The replicas whose replication is throttled on the follower's side: [partition]:[broker],... or *.").checkedBy(checkThrottled),
 	def("index.interval.bytes", Int, "4096", "How many bytes of batches lie between two index entries.").atLeast(0).from("log.index.interval.bytes"),
+	def(TieringGeneration, Long, "0", "How often tiering was disabled. The controller maintains it.").between(0, 1<<62).internal(),
 	unset("internal.segment.bytes", Int, "The segment size without its lower bound, for tests.").between(14, 2147483647).internal(),
 	def("leader.replication.throttled.replicas", List, "", "The replicas whose replication is throttled on the leader's side: [partition]:[broker],... or *.").checkedBy(checkThrottled),
-	def("local.retention.bytes", Long, "-2", "How much of a tiered partition stays on local disk, in bytes; -2 follows retention.bytes.").atLeast(-2).from("log.local.retention.bytes").noEffect(noTiering),
-	def("local.retention.ms", Long, "-2", "How long tiered segments stay on local disk, in milliseconds; -2 follows retention.ms.").atLeast(-2).from("log.local.retention.ms").noEffect(noTiering),
+	def("local.retention.bytes", Long, "-2", "How much of a tiered partition stays on local disk, in bytes; -2 follows retention.bytes.").atLeast(-2).from("log.local.retention.bytes"),
+	def("local.retention.ms", Long, "-2", "How long tiered segments stay on local disk, in milliseconds; -2 follows retention.ms.").atLeast(-2).from("log.local.retention.ms"),
 	def("max.compaction.lag.ms", Long, maxLong, "The longest that a record may stay uncompacted, in milliseconds.").atLeast(1).from("log.cleaner.max.compaction.lag.ms"),
 	def("max.decompressed.message.bytes", Int, "2147483639", "").between(1, 2147483639).from("max.decompressed.message.bytes").refused(notImplemented),
 	def("max.message.bytes", Int, "1048588", "The largest batch that is accepted, in bytes.").atLeast(0).from("message.max.bytes"),
@@ -41,11 +39,11 @@ var topicDefs = []*Def{
 	def("min.compaction.lag.ms", Long, "0", "The shortest that a record stays uncompacted, in milliseconds.").atLeast(0).from("log.cleaner.min.compaction.lag.ms"),
 	def("min.insync.replicas", Int, "1", "How many replicas must be in sync for acks=all to be accepted.").atLeast(1).from("min.insync.replicas"),
 	def("preallocate", Boolean, "false", "Whether a segment's file is preallocated when it is created.").from("log.preallocate").noEffect("segment files are not preallocated"),
-	def("remote.copy.lag.bytes", Long, "-1", "").atLeast(-1).from("log.remote.copy.lag.bytes").noEffect(noTiering),
-	def("remote.copy.lag.ms", Long, "0", "").atLeast(-1).from("log.remote.copy.lag.ms").noEffect(noTiering),
-	def("remote.log.copy.disable", Boolean, "false", "").noEffect(noTiering),
-	def("remote.log.delete.on.disable", Boolean, "false", "").noEffect(noTiering),
-	def("remote.storage.enable", Boolean, "false", "").refused(noTiering),
+	def("remote.copy.lag.bytes", Long, "-1", "A sealed segment is uploaded once this many bytes follow it, or after remote.copy.lag.ms; -1 follows local.retention.bytes, and 0 uploads at once.").atLeast(-1).from("log.remote.copy.lag.bytes"),
+	def("remote.copy.lag.ms", Long, "0", "A sealed segment is uploaded once it is this old, in milliseconds, or after remote.copy.lag.bytes; -1 follows local.retention.ms, and 0 uploads at once.").atLeast(-1).from("log.remote.copy.lag.ms"),
+	def("remote.log.copy.disable", Boolean, "false", "Whether uploads stop while the remote segments stay readable."),
+	def("remote.log.delete.on.disable", Boolean, "false", "Whether remote.storage.enable may be switched off, which deletes the remote segments."),
+	def("remote.storage.enable", Boolean, "false", "Whether sealed segments are uploaded to the object store."),
 	def("retention.bytes", Long, "-1", "How large a partition may grow before its oldest segments are deleted, in bytes; -1 is unlimited.").from("log.retention.bytes"),
 	def("retention.exact.enable", Boolean, "false", "Whether retention.ms applies to records instead of whole segments. Kafka does not have this setting.").internal(),
 	def("retention.ms", Long, "604800000", "How long segments are kept, by their largest timestamp, in milliseconds; -1 is for ever.").atLeast(-1).from("log.retention.ms").fromScaled("log.retention.minutes", 60_000).fromScaled("log.retention.hours", 3_600_000),
@@ -75,9 +73,6 @@ func CheckTopic(name, value string) error {
 	if d == nil {
 		return &UnknownError{What: "topic", Name: name}
 	}
-	if name == "remote.storage.enable" && strings.EqualFold(value, "true") {
-		return &ValueError{Name: name, Value: value, Why: "Tiered storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."}
-	}
 	return d.Check(value)
 }
 
@@ -89,5 +84,5 @@ func (c *Config) CheckTopicSet(overrides map[string]string) error {
 		return &ValueError{Name: "min.compaction.lag.ms", Value: strconv.FormatInt(t.MinCompactionLagMs, 10),
 			Why: "conflict topic config setting min.compaction.lag.ms (" + strconv.FormatInt(t.MinCompactionLagMs, 10) + ") > max.compaction.lag.ms (" + strconv.FormatInt(t.MaxCompactionLagMs, 10) + ")"}
 	}
-	return nil
+	return topicResolver{c, overrides}.checkTiering()
 }

@@ -74,7 +74,9 @@ func (s *State) Activate(now clock.Instant, bootstrap []meta.Record) []meta.Reco
 		out = append(out, meta.Record{Body: &meta.BeginTransactionRecord{Name: &name}})
 		out = append(out, bootstrap...)
 		if finalizesELR(bootstrap) {
-			out = append(out, s.elrBegins()...)
+			first := *s // the bootstrap records may set min.insync.replicas
+			first.image = mustApply(meta.Empty(), bootstrap)
+			out = append(out, first.elrBegins()...)
 		}
 		out = append(out, meta.Record{Body: &meta.EndTransactionRecord{}})
 	}
@@ -129,7 +131,7 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 	for _, f := range r.Features {
 		record.Features = append(record.Features, meta.FeatureRange{Name: f.Name, Min: f.MinSupportedVersion, Max: f.MaxSupportedVersion})
 	}
-	if s.lacksGroupHash(record.Features) {
+	if s.lacksGroupHash(record.Features) || s.lacksTiering(record.Features) {
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 		return Decision{Response: resp}
 	}

@@ -213,6 +213,9 @@ func (s *State) alter(records []meta.Record, a *alteration) []meta.Record {
 	if a.err = cmp.Or(s.checkConfig(*a, next), s.checkConnectionLimits(a.resource, next)); a.err != nil {
 		return records
 	}
+	if a.err = s.keepTieringGeneration(a, next); a.err != nil {
+		return records
+	}
 	broker := a.resource.Type == meta.BrokerResource
 	record := func(name string, value *string) {
 		records = append(records, meta.Record{Body: &meta.ConfigRecord{
@@ -244,7 +247,7 @@ func (s *State) checkConfig(a alteration, next map[string]string) *apiError {
 		if s.image.Topic(name) == nil {
 			return failf(kerr.UnknownTopicOrPartition, "")
 		}
-		return s.checkTopicConfig(next)
+		return cmp.Or(s.checkTopicConfig(next), s.checkTiering(name, next))
 	case meta.BrokerResource:
 		return s.checkBrokerConfig(a)
 	case meta.ClientMetricsResource, meta.GroupResource:

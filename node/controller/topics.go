@@ -204,7 +204,10 @@ func (s *State) creationConfigs(req *kmsg.CreateTopicsRequestTopic) (map[string]
 		}
 		overrides[c.Name] = *c.Value
 	}
-	return overrides, s.checkTopicConfig(overrides)
+	if err := s.checkTopicConfig(overrides); err != nil {
+		return nil, err
+	}
+	return overrides, s.checkTiering(req.Topic, overrides)
 }
 
 // assignments are the replicas of each partition, drawn or as the request says.

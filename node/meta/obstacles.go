@@ -1,10 +1,5 @@
 package meta
 
-import (
-	"fmt"
-	"strings"
-)
-
 // Obstacles lists everything in the image that a node with the given levels cannot serve. Feature
 // levels come first.
 func (i *Image) Obstacles(served Levels) (list []error) {
@@ -13,12 +8,7 @@ func (i *Image) Obstacles(served Levels) (list []error) {
 			list = append(list, err)
 		}
 	}
-	for r, c := range i.configs.all() {
-		if v, _ := c.Get("remote.storage.enable"); r.Type == TopicResource && strings.EqualFold(strings.TrimSpace(v), "true") {
-			list = append(list, fmt.Errorf("topic %s has remote.storage.enable=true, which this version does not serve: copy its records to a topic without tiered storage, and delete it", r.Name))
-		}
-	}
-	return list
+	return append(list, i.tieringObstacles(served)...)
 }
 
 // NumDelegationTokens is the number of delegation tokens, which Seedlog keeps but does not accept.

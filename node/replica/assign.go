@@ -52,6 +52,9 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	if m.registered(d.To) {
 		m.settingsCurrent.Store(1)
 	}
+	if m.tiers != nil {
+		m.tiers.MetadataChanged(d)
+	}
 }
 
 // brokersChanged lets those look again who wait for another broker: to be reached, or to be
@@ -166,6 +169,9 @@ func (p *Partition) become(t *task.T, state *meta.Partition, registered bool) er
 	p.mu.Unlock()
 	if p.replaced.Load() == 1 && !p.replacesLost(state) {
 		p.replaced.Store(0)
+	}
+	if p.remote != nil && p.awaitsRemote(t, registration(state), state.Leader == p.m.self && registered) {
+		return nil
 	}
 	reg := registration(state)
 	if state.Leader != p.m.self || !registered {

@@ -35,6 +35,8 @@ func logConfig(c *config.Config, t *config.Topic) storage.Config {
 		MinCompactionLagMs:   t.MinCompactionLagMs,
 		MaxCompactionLagMs:   t.MaxCompactionLagMs,
 		MinDirtyPPM:          t.MinDirtyPPM,
+		Tiered:               t.Tiering.Enabled,
+		TierGeneration:       t.Tiering.Generation,
 	}
 	if t.LogAppendTime {
 		lc.TimestampType = storage.LogAppendTime

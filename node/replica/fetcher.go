@@ -276,7 +276,7 @@ func (f *fetcher) fetch(t *task.T) {
 	}
 	f.failures, f.notUntil = 0, 0
 	f.moveLogStarts(t, r)
-	var outside []*followed
+	var outside, moved []*followed
 	for i := range r.Topics {
 		topic := &r.Topics[i]
 		for j := range topic.Partitions {
@@ -288,11 +288,16 @@ func (f *fetcher) fetch(t *task.T) {
 			f.revisit = append(f.revisit, x.p.key)
 			if f.take(t, x, p) == partition.AskOffsets {
 				outside = append(outside, x)
+			} else if x.movedToRemote(p.ErrorCode) {
+				moved = append(moved, x)
 			}
 		}
 	}
 	if len(outside) > 0 {
 		f.resolve(t, outside)
+	}
+	if len(moved) > 0 {
+		f.restartFromRemote(t, moved)
 	}
 }
 
@@ -444,6 +449,9 @@ func (f *fetcher) resolve(t *task.T, outside []*followed) {
 func (f *fetcher) offsets(t *task.T, of []*followed, timestamp int64) (map[Key]int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 7, f.m.self
+	if timestamp == earliestLocalTimestamp {
+		req.Version = 8
+	}
 	asked := map[string][]*followed{}
 	for _, x := range of {
 		if asked[x.p.topic] == nil {

@@ -9,6 +9,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/internal/cleaner"
 	"seedlog/node/internal/dirmove"
+	"seedlog/node/internal/tiering"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -42,6 +43,8 @@ type Env struct {
 	Placed func(Key)
 	// Created, if set, is called when a log exists whose creation had to be retried.
 	Created func(*task.T, Key)
+
+	Tiering TieringEnv
 }
 
 // Dir is a log directory with its id from meta.properties.
@@ -74,7 +77,8 @@ type Manager struct {
 	created           func(*task.T, Key)
 	moves             task.Int64 // and wishes: how many there were since the start
 	cleaner           *cleaner.Cleaner
-	settingsCurrent   task.Int64 // 1 once the logs have settings from after this start
+	tiers             *tiering.Manager // nil without tiered storage
+	settingsCurrent   task.Int64       // 1 once the logs have settings from after this start
 
 	assigning task.Gate // orders metadata changes, deferred creations and reloads
 
@@ -134,7 +138,7 @@ func NewManager(env Env) *Manager {
 	m.assigning.Init(env.RT, "replica.Manager.assigning")
 	m.sent.init(env.RT)
 	m.received.init(env.RT)
-	m.mover = m.newMover()
+	m.mover, m.tiers = m.newMover(), m.newTiers(env.Tiering)
 	m.mu.Init(env.RT, "replica.Manager")
 	m.list.Init(env.RT, new([]*Partition))
 	return m
@@ -170,6 +174,9 @@ func (m *Manager) Start() {
 		m.group.Go("in-sync sets", m.isr.run)
 	}
 	m.cleaner.Start(m.group)
+	if m.tiers != nil {
+		m.tiers.Start()
+	}
 	m.every("high watermark checkpoint", cfg.HighWatermarkCheckpointMs, (*storage.Dir).CheckpointHighWatermarks)
 	m.every("recovery point checkpoint", cfg.RecoveryPointCheckpointMs, (*storage.Dir).CheckpointRecoveryPoints)
 	m.every("log start checkpoint", cfg.LogStartCheckpointMs, (*storage.Dir).CheckpointLogStarts)
@@ -276,6 +283,9 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 		p.syncRest(t)
 		p.advance()
 		p.check()
+		if p.remote != nil {
+			p.resumeElection(t)
+		}
 	})
 }
 

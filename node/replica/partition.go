@@ -12,6 +12,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/internal/dirmove"
+	"seedlog/node/internal/tiering"
 	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/producer"
@@ -44,6 +45,8 @@ type Partition struct {
 	topic string
 	m     *Manager
 	log   *storage.Log
+	// remote is nil on a broker without tiered storage.
+	remote *tiering.Partition
 
 	// Appended waits for data, Committed for the high watermark or the synced end. Both are
 	// checked after every change of what they wait for.
@@ -80,6 +83,8 @@ type Partition struct {
 
 	handingOver   *partition.Leader // the leadership that is to be handed over
 	handOverAfter clock.Instant
+
+	recovery remoteRecovery
 }
 
 func newPartition(m *Manager, key Key, log *storage.Log, settings config.Topic) *Partition {
@@ -91,6 +96,9 @@ func newPartition(m *Manager, key Key, log *storage.Log, settings config.Topic) 
 	p.Appended.Init(m.rt)
 	p.Committed.Init(m.rt)
 	p.settings.Init(m.rt, &settings)
+	if m.tiers != nil {
+		p.remote = m.tiers.NewPartition(tierable{p})
+	}
 	return p
 }
 

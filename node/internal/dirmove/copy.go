@@ -34,8 +34,12 @@ func (x *move) admit(t *task.T, look storage.Standing) error {
 
 // look reads the copy's numbers, and then the log's at one instant.
 func (x *move) look() (storage.Standing, partition.Copied) {
-	o := x.future.Offsets()
-	return x.r.log.Standing(o.LatestEpoch), partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}
+	o, local := x.future.Offsets(), x.future.LocalStartOffset()
+	s := x.r.log.Standing(o.LatestEpoch)
+	if o.LogEnd < s.LocalStart || local > s.LocalStart {
+		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // it has to begin again
+	}
+	return s, partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}
 }
 
 func original(s storage.Standing) partition.Original {
@@ -70,7 +74,7 @@ func (x *move) copy(t *task.T, look storage.Standing) error {
 		x.buf = b[:0]
 	}
 	switch {
-	case !log.Stands(look), errors.Is(err, storage.ErrOffsetOutOfRange):
+	case !log.Stands(look), errors.Is(err, storage.ErrOffsetOutOfRange), errors.Is(err, storage.ErrNotLocal):
 		return nil
 	case err != nil:
 		return err

@@ -7,6 +7,11 @@ import (
 	"seedlog/storage/internal/logview"
 )
 
+// Describe describes segment i of the view, with its time.
+func Describe(t *task.T, v *logview.Snapshot, i int) (policy.Segment, error) {
+	return describe(t, v, i, true)
+}
+
 // describe describes segment i of the view. Only with timed does it set NewestMs, which reads
 // the segment's indexes the first time.
 func describe(t *task.T, v *logview.Snapshot, i int, timed bool) (d policy.Segment, err error) {

@@ -23,6 +23,9 @@ type Settings struct {
 	RetentionMs, RetentionBytes, DeleteRetentionMs int64
 	MinCompactionLagMs, MaxCompactionLagMs         int64
 	MinDirtyPPM                                    int64
+
+	Tiered         bool
+	TierGeneration int64
 }
 
 // Directory is what the folders of one log directory share.

@@ -45,6 +45,12 @@ const SummariesFile = "segment-summaries"
 // NewLogMarker is an empty file in the folder of a log that no recovery point checkpoint has listed yet.
 const NewLogMarker = "recovery-point-pending"
 
+// RemoteLogFile is in the folder of a log that has left segments to the object store.
+const RemoteLogFile = "remote-log-checkpoint"
+
+// RemoteCacheDir, in a log directory, holds downloaded parts of remote segments. Kafka skips the name too.
+const RemoteCacheDir = "remote-log-index-cache"
+
 // SegmentName is "<dir>/<base in 20 digits><suffix>".
 func SegmentName(dir string, base int64, suffix string) string {
 	return fmt.Sprintf("%s/%020d%s", dir, base, suffix)
@@ -83,7 +89,7 @@ func IsLogFile(in disk.Info) bool {
 	if deleted { // it may have a number before that
 		name = strings.TrimSuffix(strings.TrimRight(name, "0123456789"), ".")
 	}
-	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == SummariesFile || name == NewLogMarker {
+	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == SummariesFile || n == RemoteLogFile || name == NewLogMarker {
 		return true
 	}
 	name = strings.TrimSuffix(strings.TrimSuffix(name, SwapSuffix), CleanedSuffix)

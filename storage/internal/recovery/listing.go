@@ -19,8 +19,9 @@ type Listing struct{ p *loading }
 func Inspect(t *task.T, f *folder.Folder, cfg folder.Settings, s Stored, infos []disk.Info) (Listing, error) {
 	p := newLoading(Log{Folder: f, Settings: cfg}, s)
 	p.list(layout.LogFiles(infos))
-	p.Segments = p.Segments[max(segment.Floor(p.Segments, p.Start), 0):]
-	return Listing{p}, errors.Join(p.readEpochs(t), p.readSummaries(t))
+	err := p.readEviction(t)
+	p.Segments = p.Segments[max(segment.Floor(p.Segments, max(p.Start, p.Eviction.Below)), 0):]
+	return Listing{p}, errors.Join(err, p.readEpochs(t), p.readSummaries(t))
 }
 
 // Segments lists the segments that have a .log.

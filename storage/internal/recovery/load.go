@@ -53,6 +53,7 @@ type Loaded struct {
 	StorePoint bool  // the recovery point must be stored before the log is used
 	Marked     bool  // the folder has the marker of a new log
 	Checked    int64 // bytes that were read
+	Eviction   folder.Eviction
 }
 
 // loading is one log on its way from files to service.
@@ -106,6 +107,9 @@ func (p *loading) load(t *task.T) error {
 	}
 	p.thinning = swapped
 	p.list(names)
+	if err := p.dropEvicted(t); err != nil {
+		return err
+	}
 	if err := p.dropBelowStart(t); err != nil {
 		return err
 	}
@@ -136,7 +140,9 @@ func (p *loading) load(t *task.T) error {
 			return err
 		}
 	}
-	p.Start = max(p.Start, p.Segments[0].Base)
+	if !p.Eviction.Holds(p.Settings) {
+		p.Start = max(p.Start, p.Segments[0].Base)
+	}
 	if err := p.finishEpochs(t); err != nil {
 		return err
 	}
@@ -367,6 +373,9 @@ func (p *loading) restart(t *task.T, at int64) error {
 			return err
 		}
 	}
+	if err := p.withdrawEviction(t); err != nil {
+		return err
+	}
 	s, err := p.Folder.NewActive(t, at)
 	if err != nil {
 		return err
@@ -420,7 +429,7 @@ func (p *loading) restoreProducers(t *task.T) error {
 			return err
 		}
 	}
-	state, err := p.Folder.LoadProducers(t, p.Segments, p.End, max(p.HighWatermark, p.Start))
+	state, err := p.Folder.LoadProducers(t, p.Segments, p.End, max(p.HighWatermark, p.Start, p.Segments[0].Base))
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,49 @@
+package controller
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/node/config"
+	"seedlog/node/meta"
+)
+
+// checkTiering refuses to tier a topic that some node could not read. Coordinators read only local segments.
+func (s *State) checkTiering(topic string, overrides map[string]string) *apiError {
+	if !s.static.Tiering.Enabled || !s.brokerConfig().Topic(overrides).Tiering.Enabled {
+		return nil
+	}
+	if topic == meta.OffsetsTopic || topic == "__transaction_state" {
+		return failf(kerr.InvalidConfig, "Internal topics cannot be configured with remote log storage.")
+	}
+	if id, found := s.image.NodeWithoutTiering(); found {
+		return failf(kerr.InvalidConfig, "Node %d does not support tiered storage. Upgrade it and set remote.log.storage.system.enable=true, or unregister it.", id)
+	}
+	return nil
+}
+
+// keepTieringGeneration replaces whatever an alteration of a topic says of the generation. next are the
+// overrides that would result.
+func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *apiError {
+	if a.resource.Type != meta.TopicResource {
+		return nil
+	}
+	current := s.image.Config(a.resource.Type, a.resource.Name).Map()
+	generation, err := s.brokerConfig().NextTieringGeneration(current, next)
+	if err != nil {
+		return failf(kerr.InvalidConfig, "%s", err)
+	}
+	a.removals = slices.DeleteFunc(a.removals, func(name string) bool { return name == config.TieringGeneration })
+	a.changes = slices.DeleteFunc(a.changes, func(e meta.ConfigEntry) bool { return e.Name == config.TieringGeneration })
+	if generation > 0 {
+		a.changes = append(a.changes, meta.ConfigEntry{Name: config.TieringGeneration, Value: strconv.FormatInt(generation, 10)})
+	}
+	return nil
+}
+
+// lacksTiering reports whether a node with these features would misread the logs of some topic.
+func (s *State) lacksTiering(features meta.Levels) bool {
+	return s.static.Tiering.Enabled && !features.ServesTiering() && len(s.image.TieredTopics()) > 0
+}

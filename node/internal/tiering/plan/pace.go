@@ -1,0 +1,51 @@
+package plan
+
+import (
+	"math"
+	"math/bits"
+	"time"
+
+	"seedlog/clock"
+)
+
+// Quota limits a rate in bytes per second. A transfer may begin while less than one second's worth is owed.
+type Quota struct {
+	owed int64
+	at   clock.Instant
+}
+
+// Delay returns how long the next transfer has to wait, at most a second, since the rate may change.
+func (q *Quota) Delay(rate int64, now clock.Instant) time.Duration {
+	paid := mulDiv(rate, int64(max(now.Sub(q.at), 0)), int64(time.Second))
+	if q.owed <= paid {
+		q.owed, q.at = 0, now
+	} else if paid > 0 {
+		q.owed, q.at = q.owed-paid, q.at.Add(time.Duration(mulDiv(paid, int64(time.Second), rate)))
+	}
+	if q.owed < rate {
+		return 0
+	}
+	return min(time.Duration(mulDiv(min(q.owed-rate, rate), int64(time.Second), rate))+time.Millisecond, time.Second)
+}
+
+// Add counts a transfer.
+func (q *Quota) Add(bytes int64) { q.owed += bytes }
+
+// mulDiv is a*b/c for positive numbers, at most math.MaxInt64.
+func mulDiv(a, b, c int64) int64 {
+	hi, lo := bits.Mul64(uint64(a), uint64(b))
+	if hi >= uint64(c) {
+		return math.MaxInt64
+	}
+	n, _ := bits.Div64(hi, lo, uint64(c))
+	return int64(min(n, math.MaxInt64))
+}
+
+// Backoff is the pause after failures in a row: it doubles from first to most, less a random share of up to jitterPPM.
+func Backoff(first, most time.Duration, failures int, jitterPPM int64, random uint64) time.Duration {
+	pause := min(first, most)
+	for ; failures > 1 && pause < most; failures-- {
+		pause += min(pause, most-pause)
+	}
+	return pause - time.Duration(mulDiv(int64(pause), int64(random%uint64(jitterPPM+1)), 1_000_000)/2)
+}

@@ -1,0 +1,116 @@
+package node_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+)
+
+// memStore is an object store in memory for nodes on the real clock.
+type memStore struct {
+	down    atomic.Bool
+	latency atomic.Int64 // a time.Duration
+
+	mu       sync.Mutex
+	objects  map[string]memObject
+	requests map[string]int // for partitions, by method
+}
+
+type memObject struct {
+	data    []byte
+	version objstore.Version
+}
+
+func newMemStore() *memStore {
+	return &memStore{objects: map[string]memObject{}, requests: map[string]int{}}
+}
+
+// do carries a request out under the lock.
+func (s *memStore) do(t *task.T, method, key string, fn func() error) error {
+	if !t.Sleep(t.Now().Add(time.Duration(s.latency.Load()))) || s.down.Load() {
+		return objstore.ErrUnavailable
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if strings.HasPrefix(key, "topics/") {
+		s.requests[method]++
+	}
+	return fn()
+}
+
+func (s *memStore) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, _ clock.Instant) (objstore.Version, error) {
+	o := memObject{data: make([]byte, body.Size())}
+	if err := objstore.ReadFull(t, body, o.data, 0); err != nil {
+		return "", err
+	}
+	o.version = objstore.Version(fmt.Sprintf("%x", sha256.Sum256(o.data)))
+	return o.version, s.do(t, "put", key, func() error {
+		if !cond.Holds(s.objects[key].version) {
+			return objstore.ErrPrecondition
+		}
+		s.objects[key] = o
+		return nil
+	})
+}
+
+func (s *memStore) Get(t *task.T, key string, off int64, p []byte, _ clock.Instant) (int, objstore.Info, error) {
+	var o memObject
+	err := s.do(t, "get", key, func() error {
+		if o = s.objects[key]; o.version == "" {
+			return objstore.ErrNotExist
+		}
+		return nil
+	})
+	size := int64(len(o.data))
+	return copy(p, o.data[min(off, size):]), objstore.Info{Key: key, Size: size, Version: o.version}, err
+}
+
+func (s *memStore) Delete(t *task.T, key string, _ clock.Instant) error {
+	return s.do(t, "delete", key, func() error { delete(s.objects, key); return nil })
+}
+
+func (s *memStore) List(t *task.T, prefix, _ string, _ clock.Instant) (page []objstore.Info, _ string, err error) {
+	err = s.do(t, "list", prefix, func() error {
+		for key, o := range s.objects {
+			if strings.HasPrefix(key, prefix) {
+				page = append(page, objstore.Info{Key: key, Size: int64(len(o.data))})
+			}
+		}
+		return nil
+	})
+	return page, "", err
+}
+
+// keys lists the partitions' objects that end with the suffix.
+func (s *memStore) keys(suffix string) (keys []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for key := range s.objects {
+		if strings.HasPrefix(key, "topics/") && strings.HasSuffix(key, suffix) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+func (s *memStore) count(method string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.requests[method]
+}
+
+// set writes an object as another program would.
+func (s *memStore) set(key string, data []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.objects[key] = memObject{data, "foreign"}
+}

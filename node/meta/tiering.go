@@ -1,0 +1,62 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// TieringFeature is listed by the nodes that run with remote.log.storage.system.enable=true. It need not
+// be finalized: the controller admits only such nodes while a topic is tiered.
+const TieringFeature = "seedlog.tiering.version"
+
+// WithTiering is the same levels with TieringFeature.
+func (l Levels) WithTiering() Levels {
+	out := append(slices.Clone(l), FeatureRange{TieringFeature, 0, 1})
+	slices.SortFunc(out, func(a, b FeatureRange) int { return strings.Compare(a.Name, b.Name) })
+	return out
+}
+
+// ServesTiering reports whether a node with these levels can read tiered logs.
+func (l Levels) ServesTiering() bool { return l.Newest(TieringFeature) > 0 }
+
+// TieredTopics lists the topics that have remote.storage.enable=true.
+func (i *Image) TieredTopics() (names []string) {
+	for r, c := range i.configs.all() {
+		if v, _ := c.Get("remote.storage.enable"); r.Type == TopicResource && strings.EqualFold(strings.TrimSpace(v), "true") {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+// NodeWithoutTiering returns a registered node that cannot read tiered logs, if there is one.
+func (i *Image) NodeWithoutTiering() (id int32, found bool) {
+	for b := range i.Brokers() {
+		if !Levels(b.Features).ServesTiering() {
+			return b.ID, true
+		}
+	}
+	for c := range i.Controllers() {
+		if !Levels(c.Features).ServesTiering() {
+			return c.ControllerID, true
+		}
+	}
+	return -1, false
+}
+
+// tieringObstacles lists the tiered topics that a node cannot serve. While a node without tiering is
+// registered, only Kafka can have tiered a topic, and its remote segments have another format.
+func (i *Image) tieringObstacles(served Levels) (list []error) {
+	why := ", which this version does not serve: copy its records to a topic without tiered storage, and delete it"
+	if _, foreign := i.NodeWithoutTiering(); !foreign {
+		if served.ServesTiering() {
+			return nil
+		}
+		why = ": set remote.log.storage.system.enable=true, or delete the topic first"
+	}
+	for _, name := range i.TieredTopics() {
+		list = append(list, fmt.Errorf("topic %s has remote.storage.enable=true%s", name, why))
+	}
+	return list
+}

@@ -1,0 +1,247 @@
+package replica
+
+import (
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/tiering"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+	"seedlog/storage"
+)
+
+// ErrRemotePending means that a read needs the object store, which has not answered yet or is unavailable.
+var ErrRemotePending = tiering.ErrPending
+
+// TieringEnv is what tiered storage works with. Without Objects no partition is tiered.
+type TieringEnv struct {
+	Objects   objstore.Store
+	Disk      disk.Disk
+	ClusterID string
+	Rand      *rand.Rand
+}
+
+// TieringStats is the state of a replica's tiered storage. It is zero unless the topic is tiered.
+type TieringStats struct {
+	Tiered bool
+	// Known says that the manifest has been read. A follower reads it only when it needs it.
+	Known      bool
+	LocalStart int64
+	// RemoteEnd is the first offset that is not uploaded.
+	RemoteEnd, RemoteBytes, RemoteSegments int64
+	// LagBytes and LagSegments are a leader's sealed segments that are not known to be uploaded.
+	LagBytes, LagSegments int64
+	// Failing is how long the background work has been failing, most recently with Err.
+	Failing time.Duration
+	Err     error
+}
+
+// TieringTotals are a broker's counters of tiered storage since its start, and the size of its cache.
+type TieringTotals struct {
+	Uploads, UploadBytes, DeletedObjects, DownloadBytes, FetchBytes int64
+	// TaskErrors counts failed background work, and ReadErrors failed downloads.
+	TaskErrors, ReadErrors             int64
+	CacheHits, CacheMisses, CacheBytes int64
+}
+
+// Tiering returns the state of the replica's tiered storage, without a request to the store.
+func (p *Partition) Tiering() TieringStats {
+	if p.remote == nil {
+		return TieringStats{}
+	}
+	return TieringStats(p.remote.Stats())
+}
+
+// TieringTotals returns the broker's counters.
+func (m *Manager) TieringTotals() TieringTotals {
+	if m.tiers == nil {
+		return TieringTotals{}
+	}
+	return TieringTotals(m.tiers.Totals())
+}
+
+func (m *Manager) newTiers(env TieringEnv) *tiering.Manager {
+	if env.Objects == nil {
+		return nil
+	}
+	dirs := make([]*storage.Dir, len(m.dirs))
+	for i, d := range m.dirs {
+		dirs[i] = d.Dir
+	}
+	return tiering.New(m.group, tiering.Env{
+		Self: m.self, ClusterID: env.ClusterID, Objects: env.Objects, Disk: env.Disk, Dirs: dirs, Rand: env.Rand,
+		Config: m.config, Image: m.image.Load, Emit: m.emit, Partitions: m.tieredPartitions,
+	})
+}
+
+func (m *Manager) tieredPartitions(yield func(*tiering.Partition) bool) {
+	if m.settingsCurrent.Load() == 0 {
+		return
+	}
+	for _, p := range m.Partitions() {
+		if p.tiered() && !yield(p.remote) {
+			return
+		}
+	}
+}
+
+func (p *Partition) tiered() bool { return p.remote != nil && p.Settings().Tiering.Enabled }
+
+// tierable implements tiering.Replica.
+type tierable struct{ *Partition }
+
+func (p tierable) Changed() { p.check() }
+
+func (p tierable) Role() tiering.Role {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return tiering.Role{LeaderEpoch: p.reg.LeaderEpoch, Leads: p.leader != nil, Recovers: p.recovery.waiting, Gone: p.gone}
+}
+
+func (p tierable) WhileNotLeading(t *task.T, leaderEpoch int32, change func() error) error {
+	p.role.Enter(t)
+	defer p.role.Leave(t)
+	if !p.follows(leaderEpoch) {
+		return storage.ErrInterrupted
+	}
+	defer p.check()
+	return change()
+}
+
+func (p tierable) Recovered(t *task.T, leaderEpoch int32, generation int64) {
+	p.m.assigning.Enter(t)
+	defer p.m.assigning.Leave(t)
+	p.mu.Lock()
+	p.recovery.done, p.recovery.leaderEpoch, p.recovery.generation = true, leaderEpoch, generation
+	p.mu.Unlock()
+	p.resumeElection(t)
+}
+
+// remoteRecovery is what an elected replica of a tiered topic needs from the store before it leads.
+type remoteRecovery struct {
+	waiting bool
+	// done says that the log continues the remote log of the generation in the leader epoch.
+	done        bool
+	leaderEpoch int32
+	generation  int64
+}
+
+// awaitsRemote reports whether the replica may not lead yet although it is elected. If so, it starts the
+// recovery. The caller holds Manager.assigning.
+func (p *Partition) awaitsRemote(t *task.T, reg partition.Registration, elected bool) bool {
+	waits := elected && p.mayLackTiered(reg)
+	if waits {
+		p.follow(t, reg)
+	}
+	p.mu.Lock()
+	p.recovery.waiting = waits
+	p.mu.Unlock()
+	if waits {
+		p.remote.Recover()
+	}
+	return waits
+}
+
+// mayLackTiered reports whether an elected replica's log may lack records that were uploaded. After a clean
+// election it has them all. So has a sole replica with its files intact, since only synced records are uploaded.
+func (p *Partition) mayLackTiered(reg partition.Registration) bool {
+	p.mu.Lock()
+	r, leads := p.recovery, p.leader != nil && p.reg.LeaderEpoch == reg.LeaderEpoch
+	p.mu.Unlock()
+	if leads || reg.LeaderEpoch == 0 || p.log.Err() != nil {
+		return false
+	}
+	suspect := reg.Recovering
+	if len(reg.Replicas) == 1 {
+		open := p.log.OngoingTxns()
+		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // a crash ended the last recovery
+		suspect = p.log.LatestEpoch() < 0 || p.log.LostTail() && !r.done || unfinished || r.waiting
+	}
+	if !suspect {
+		return false
+	}
+	// The partition's own settings may not have caught up with this metadata yet.
+	topic := p.m.config().Topic(p.m.image.Load().Config(meta.TopicResource, p.topic).Map()).Tiering
+	return topic.Enabled && !(r.done && r.leaderEpoch == reg.LeaderEpoch && r.generation == topic.Generation)
+}
+
+// resumeElection lets a replica that waits for the store look at the metadata again. The caller holds
+// Manager.assigning.
+func (p *Partition) resumeElection(t *task.T) {
+	if role := (tierable{p}).Role(); role.Recovers && !role.Gone {
+		image := p.m.image.Load()
+		p.m.assign(t, image, assignment{topic: image.TopicByID(p.key.Topic), index: p.key.Partition})
+	}
+}
+
+// ReadRemote continues a consumer's read that the log has refused with storage.ErrNotLocal. It does not
+// wait for the store. After ErrRemotePending, RemoteLoads changes and Appended is checked when the read is
+// worth repeating.
+func (p *Partition) ReadRemote(t *task.T, offset int64, maxBytes int32, bound storage.Bound, minOne bool, f *storage.Fetched) error {
+	if p.remote == nil {
+		return storage.ErrNotLocal
+	}
+	return p.remote.Read(t, offset, maxBytes, bound, minOne, f)
+}
+
+// RemoteLoads counts the downloads that reads of the partition have waited for.
+func (p *Partition) RemoteLoads() int64 {
+	if p.remote == nil {
+		return 0
+	}
+	return p.remote.Loads()
+}
+
+// OffsetForTime is storage.Log.OffsetForTime over both tiers. At the deadline it returns ErrRemotePending.
+func (p *Partition) OffsetForTime(t *task.T, timestamp int64, until clock.Instant) (storage.TimeOffset, error) {
+	if !p.tiered() {
+		return p.log.OffsetForTime(t, timestamp)
+	}
+	return p.remote.OffsetForTime(t, timestamp, until)
+}
+
+// MaxTimestamp is storage.Log.MaxTimestamp over both tiers. At the deadline it returns ErrRemotePending.
+func (p *Partition) MaxTimestamp(t *task.T, until clock.Instant) (storage.TimeOffset, error) {
+	if !p.tiered() {
+		return p.log.MaxTimestamp(t)
+	}
+	return p.remote.MaxTimestamp(t, until)
+}
+
+// UploadedEnd is the first offset that is not uploaded, or -1 if the store has no record of the partition.
+// At the deadline it returns ErrRemotePending.
+func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (int64, error) {
+	if !p.tiered() {
+		return -1, nil
+	}
+	return p.remote.UploadedEnd(t, until)
+}
+
+// earliestLocalTimestamp asks ListOffsets for the local start.
+const earliestLocalTimestamp = -4
+
+// restartFromRemote has the followers whose logs end below their leader's local start begin again from
+// the store. They pause meanwhile, as after any refusal.
+func (f *fetcher) restartFromRemote(t *task.T, behind []*followed) {
+	starts, err := f.offsets(t, behind, earliestLocalTimestamp)
+	if err != nil && !errors.Is(err, errMoved) {
+		f.failed(t, err)
+	}
+	for _, x := range behind {
+		if start, ok := starts[x.p.key]; ok && start > x.asked {
+			x.p.remote.Restart(x.epoch, x.asked, start)
+		}
+	}
+}
+
+// movedToRemote reports whether a leader's error code sends a follower to the store.
+func (x *followed) movedToRemote(code int16) bool {
+	return code == kerr.OffsetMovedToTieredStorage.Code && x.p.tiered()
+}

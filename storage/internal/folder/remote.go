@@ -1,0 +1,48 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"seedlog/clock/task"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+)
+
+// Eviction says that a log has left its first segments to the object store.
+type Eviction struct {
+	Happened bool
+	// Generation is that of the remote log that has them.
+	Generation int64
+	// Below is the offset below which segments are to be removed.
+	Below int64
+}
+
+// Holds reports whether the offsets below the first segment may be in the remote log of these settings.
+func (e Eviction) Holds(s Settings) bool {
+	return s.Tiered && (!e.Happened || e.Generation == s.TierGeneration)
+}
+
+const evictionFormat = "0\n%d %d\n"
+
+func (e Eviction) encode() []byte {
+	b := fmt.Appendf(nil, evictionFormat, e.Generation, e.Below)
+	return fmt.Appendf(b, "%08x\n", crc32.ChecksumIEEE(b))
+}
+
+// ReadEviction reads the remote log checkpoint. A damaged one says nothing, which keeps all data.
+func (f *Folder) ReadEviction(t *task.T) (Eviction, error) {
+	b, err := files.Read(t, f.disk, f.path+"/"+layout.RemoteLogFile)
+	e := Eviction{Happened: true}
+	if _, bad := fmt.Sscanf(string(b), evictionFormat, &e.Generation, &e.Below); errors.Join(err, bad) != nil || string(b) != string(e.encode()) {
+		return Eviction{}, err
+	}
+	return e, nil
+}
+
+// WriteEviction replaces the remote log checkpoint, durably.
+func (f *Folder) WriteEviction(t *task.T, e Eviction) error {
+	return checkpoint.Replace(t, f.disk, f.path+"/"+layout.RemoteLogFile, e.encode())
+}
