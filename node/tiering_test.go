@@ -357,3 +357,27 @@ func TestATieredLogMovesBetweenDirectories(t *testing.T) {
 	c.produce(10)
 	c.readBack()
 }
+
+func TestLostFilesOfATieredLogComeBackFromTheStore(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	m := c.members[0]
+	c.produce(30)
+	c.awaitEvicted(1)
+	c.set("local.retention.bytes=-2")
+	c.restart(m, func() {}) // a new leader epoch
+	c.produce(30)
+	c.await("uploads", func() bool { return c.replica(1).Tiering().RemoteEnd == 56 })
+	epochs, middle := c.replica(1).Log().Epochs(), c.replica(1).Log().Segments()[2].BaseOffset
+	for _, name := range []string{fmt.Sprintf("%020d.log", middle), "leader-epoch-checkpoint"} {
+		c.restart(m, func() {
+			if err := os.Remove(filepath.Join(m.dir, "t-0", name)); err != nil {
+				t.Fatal(err)
+			}
+		})
+		c.readBack()
+	}
+	c.await("the epochs of the remote log", func() bool { return c.replica(1).Log().Epochs()[0] == epochs[0] })
+	if got := c.replica(1).Log().Epochs(); !slices.Equal(got[:len(epochs)], epochs) {
+		t.Errorf("epochs %v, before %v", got, epochs)
+	}
+}

@@ -150,6 +150,33 @@ func (l *Log) emptyAt(offset int64) int64 {
 	return offset
 }
 
+// RestoreEpochs adds the leader epochs of the remote log to a log that has lost its epoch checkpoint, and
+// could rebuild it only from its segments.
+func (l *Log) RestoreEpochs(t *task.T, remote []epoch.Entry) error {
+	w := l.enter(t)
+	defer l.gate.Leave(t)
+	if err := l.Err(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	own, start, local := l.epochs.Entries(), l.start, l.localStart()
+	l.mu.Unlock()
+	if len(own) == 0 || own[0].Start < local {
+		return nil
+	}
+	var merged epoch.Cache
+	for _, e := range remote {
+		if e.Start < local && e.Epoch <= own[0].Epoch {
+			merged.Assign(e.Epoch, e.Start)
+		}
+	}
+	for _, e := range own {
+		merged.Assign(e.Epoch, e.Start)
+	}
+	merged.TruncateFromStart(l.epochsFrom(start))
+	return w.storeEpochs(t, merged)
+}
+
 // RemotePrefix describes the offsets [LogStart, End) of a remote log.
 type RemotePrefix struct {
 	Generation    int64

@@ -18,6 +18,9 @@ func (m *Manager) startRepairs() {
 	if m.dial != nil {
 		env.Dial = func() repairer.Remote { return m.dial("repair") }
 	}
+	if m.tiers != nil {
+		env.Store = func(r repairer.Replica) storage.Peer { return r.(repairable).remote.RepairPeer() }
+	}
 	r := repairer.New(m.rt, env)
 	for _, d := range m.dirs {
 		d.Dir.OnSuspect(r.Wake)

@@ -56,6 +56,8 @@ type Env struct {
 	Address func(broker int32) (addr string, ok bool)
 	// Dial is nil on a broker that reaches no other.
 	Dial func() Remote
+	// Store may be nil. It returns a tiered replica's remote log as a last peer, and otherwise nil.
+	Store func(Replica) storage.Peer
 }
 
 // Repairer is the task that repairs.
@@ -142,6 +144,11 @@ func (r *Repairer) repair(t *task.T, p Replica) error {
 	for _, id := range p.Registration().Replicas {
 		if id != r.env.Self {
 			peers = append(peers, r.peer(p, id))
+		}
+	}
+	if r.env.Store != nil {
+		if remote := r.env.Store(p); remote != nil {
+			peers = append(peers, remote)
 		}
 	}
 	err := log.Repair(t, peers)

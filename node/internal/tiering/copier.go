@@ -109,6 +109,11 @@ func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, erro
 	case l.Start < s.End && !plan.Continues(&s.Manifest, l):
 		return l, fmt.Errorf("%w: it ends at offset %d", errDiverged, s.End)
 	}
+	if last := l.LocalStart - 1; l.Start <= last && l.EpochAt(last) < 0 && s.EpochAt(last) >= 0 {
+		if err := p.replica.Log().RestoreEpochs(t, s.Epochs); err != nil {
+			return l, err
+		}
+	}
 	if topic := p.replica.Settings(); topic.CleanupDelete {
 		retention = plan.Limits{Ms: topic.RetentionMs, Bytes: topic.RetentionBytes}
 	}

@@ -47,5 +47,5 @@ func Backoff(first, most time.Duration, failures int, jitterPPM int64, random ui
 	for ; failures > 1 && pause < most; failures-- {
 		pause += min(pause, most-pause)
 	}
-	return pause - time.Duration(mulDiv(int64(pause), int64(random%uint64(jitterPPM+1)), 1_000_000)/2)
+	return pause - time.Duration(mulDiv(int64(pause), int64(random%uint64(jitterPPM+1)), 1_000_000))
 }

@@ -1,0 +1,73 @@
+package controller
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/config"
+	"seedlog/node/meta"
+)
+
+// registerTiering registers a broker that runs with remote.log.storage.system.enable=true.
+func (w *world) registerTiering(id int32) {
+	req := registration(id, 1, -1, "")
+	req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: meta.TieringFeature, MaxSupportedVersion: 1})
+	if code := w.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode; code != 0 {
+		w.t.Fatal("registration: ", code)
+	}
+}
+
+func tieringWorld(t *testing.T) *world {
+	w := newWorld(t, map[string]string{"remote.log.storage.system.enable": "true"})
+	w.start(1)
+	w.create("t", 1)
+	w.registerTiering(1) // the same incarnation amends its registration
+	return w
+}
+
+func TestTieredTopicsAndNodesWithoutTieringExcludeEachOther(t *testing.T) {
+	w := tieringWorld(t)
+	w.register(2, 1, -1, "")
+	if got := w.alterOps(meta.TopicResource, "t", "set remote.storage.enable=true"); got.ErrorCode != kerr.InvalidConfig.Code || !strings.HasPrefix(*got.ErrorMessage, "Node 2 ") {
+		t.Errorf("altering a topic: %+v", got)
+	}
+	if got := w.do(createRequest("u", 1, 1, "remote.storage.enable", "true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != kerr.InvalidConfig.Code {
+		t.Errorf("creating a topic: %+v", got)
+	}
+	w.registerTiering(2)
+	if got := w.alterOps(meta.TopicResource, "t", "set remote.storage.enable=true"); got.ErrorCode != 0 {
+		t.Fatalf("after the upgrade: %+v", got)
+	}
+	broker, controller := w.tryRegister(3, 1, -1, ""), w.do(&kmsg.ControllerRegistrationRequest{ControllerID: 4}).(*kmsg.ControllerRegistrationResponse)
+	if broker.ErrorCode != kerr.UnsupportedVersion.Code || controller.ErrorCode != kerr.UnsupportedVersion.Code {
+		t.Errorf("nodes without tiering register with %d and %d", broker.ErrorCode, controller.ErrorCode)
+	}
+	if image := w.state.image; image.CheckServed(meta.SupportedFeatures()) == nil || image.CheckServed(meta.SupportedFeatures().WithTiering()) != nil {
+		t.Error("only a node with tiering may start")
+	}
+}
+
+func TestEachDisablingOfTieringBeginsAGeneration(t *testing.T) {
+	w := tieringWorld(t)
+	for _, step := range []struct {
+		op, generation string
+		code           int16
+	}{
+		{"set remote.storage.enable=true", "", 0},
+		{"set " + config.TieringGeneration + "=5", "", 0},
+		{"delete remote.storage.enable", "", kerr.InvalidConfig.Code},
+		{"set remote.log.delete.on.disable=true", "", 0},
+		{"delete remote.storage.enable", "1", 0},
+		{"delete " + config.TieringGeneration, "1", 0},
+		{"set remote.storage.enable=true", "1", 0},
+		{"set remote.storage.enable=false", "2", 0},
+	} {
+		code := w.alterOps(meta.TopicResource, "t", step.op).ErrorCode
+		if got, _ := w.state.image.Config(meta.TopicResource, "t").Get(config.TieringGeneration); got != step.generation || code != step.code {
+			t.Errorf("%s: generation %q, error %d", step.op, got, code)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/storage/epoch"
+	"seedlog/storage/index"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+var tieredConfig = Config{SegmentBytes: 1000, Tiered: true, Delete: true, RetentionMs: -1, RetentionBytes: -1}
+
+// tieredLog creates a durable log with a batch at each offset below 40, by producer 7 in the leader epoch offset/10.
+func tieredLog(t *task.T, env Env) *Log {
+	d := openDir(t, env, "/data/logs")
+	l := must(d.Create(t, "t", [16]byte{1}, 0, tieredConfig))
+	for i := range int32(40) {
+		must(l.Append(t, i/10, batchOf(1, 150, t.UnixMilli(), idempotent(7, 0, i)), Client))
+	}
+	l.SetHighWatermark(40)
+	check(errors.Join(l.Flush(t), d.CheckpointRecoveryPoints(t), d.CheckpointHighWatermarks(t)))
+	return l
+}
+
+func loadTiered(t *task.T, env Env, cfg Config) *Log {
+	l := must(openDir(t, env, "/data/logs").Load(t, func(string, [16]byte) Config { return cfg }, nil))[0]
+	check(l.Err())
+	return l
+}
+
+func expectThat(ok bool, l *Log) {
+	if !ok {
+		panic(fmt.Sprintf("%+v, local start %d, epochs %v, producers %v", l.Offsets(), l.LocalStartOffset(), l.Epochs(), l.Producers()))
+	}
+}
+
+// interrupt runs a change, and cuts the power at a drawn moment during it or soon after. It reports
+// whether the change had returned.
+func interrupt(m *machine, seed uint64, change func(t *task.T, l *Log)) (done bool) {
+	m.boot(func(t *task.T, env Env) {
+		l := tieredLog(t, env)
+		after := time.Duration(rand.New(rand.NewPCG(seed, 1)).Int64N(int64(time.Millisecond << (seed % 7))))
+		m.s.At(m.s.Now().Add(after), func() { m.rt.Kill(); m.d.PowerLoss() })
+		change(t, l)
+		for done = true; t.Park(clock.Never) == task.Woken; {
+		}
+	})
+	return done
+}
+
+func TestEvictionSurvivesAPowerLossAndKeepsTheLogStart(t *testing.T) {
+	outcomes := map[int64]int{}
+	for seed := range uint64(150) {
+		m := newMachine(t, seed)
+		done := interrupt(m, seed, func(t *task.T, l *Log) { must(l.Evict(t, 0, 24, 2)) })
+		m.boot(func(t *task.T, env Env) {
+			l := loadTiered(t, env, tieredConfig)
+			local := l.LocalStartOffset()
+			outcomes[local]++
+			expectThat(l.LogStartOffset() == 0 && l.LogEndOffset() == 40 && (local == 24 || local == 0 && !done), l)
+			expectThat(len(l.Epochs()) == 4 && l.EpochAt(5) == 0 && l.Producers()[0].LastSeq() == 39, l)
+			expectThat(errors.Is(l.Read(t, 23, 1000, ToHighWatermark, true, new(Fetched)), ErrNotLocal) == (local == 24), l)
+		})
+	}
+	if len(outcomes) != 2 {
+		t.Errorf("local starts after the crashes: %v", outcomes)
+	}
+}
+
+func TestARestartFromTheStoreIsWholeOrAbsentAfterAPowerLoss(t *testing.T) {
+	state := producer.NewState(0)
+	state.Apply(&producer.Append{ProducerID: 9, FirstOffset: 90, LastOffset: 90, Transactional: true})
+	prefix := RemotePrefix{LogStart: 5, End: 100, Epochs: []epoch.Entry{{Epoch: 0, Start: 4}, {Epoch: 8, Start: 60}}, Producers: state.Snapshot()}
+	outcomes := map[string]int{}
+	for seed := range uint64(300) {
+		m := newMachine(t, seed)
+		done := interrupt(m, seed, func(t *task.T, l *Log) { check(l.RestartAfter(t, prefix)) })
+		m.boot(func(t *task.T, env Env) {
+			l := loadTiered(t, env, tieredConfig)
+			o := l.Offsets()
+			expectThat(o.LogStart == 5 || o.LogStart == 0 && !done, l)
+			switch {
+			case o.LogEnd == 100:
+				outcomes["restarted"]++
+				expectThat(l.EpochAt(59) == 0 && l.EpochAt(99) == 8 && o.HighWatermark == 100 && o.LastStable == 90 && len(l.Producers()) == 1, l)
+			case o.LogEnd == 0:
+				outcomes["empty"]++
+				expectThat(!done && o.LatestEpoch < 0 && len(l.Producers()) == 0, l)
+			default:
+				outcomes["old"]++
+				expectThat(!done && o.LogEnd <= 40 && l.EpochAt(o.LogEnd-1) == int32(o.LogEnd-1)/10 && len(l.OngoingTxns()) == 0, l)
+			}
+		})
+	}
+	if len(outcomes) != 3 {
+		t.Errorf("outcomes of the crashes: %v", outcomes)
+	}
+}
+
+func TestALogForgetsTheRemoteLogOfAnotherGeneration(t *testing.T) {
+	disabled, enabledAgain := tieredConfig, tieredConfig
+	disabled.Tiered, disabled.TierGeneration, enabledAgain.TierGeneration = false, 1, 1
+	for _, next := range []Config{disabled, enabledAgain} {
+		for _, running := range []bool{false, true} {
+			m := newMachine(t, 1)
+			m.boot(func(t *task.T, env Env) {
+				l := tieredLog(t, env)
+				must(l.Evict(t, 0, 24, 2))
+				if running {
+					l.SetConfig(next)
+					expectThat(l.LogStartOffset() == 24 && l.Epochs()[0] == epoch.Entry{Epoch: 2, Start: 24} && !l.HasEvicted(), l)
+				}
+			})
+			m.boot(func(t *task.T, env Env) {
+				l := loadTiered(t, env, next)
+				l.SetConfig(enabledAgain)
+				_, err := l.Evict(t, 0, 32, 3)
+				expectThat(l.LogStartOffset() == 24 && errors.Is(err, ErrInterrupted), l)
+				must(l.Evict(t, 1, 32, 3))
+			})
+			m.boot(func(t *task.T, env Env) {
+				l := loadTiered(t, env, enabledAgain)
+				expectThat(l.LogStartOffset() == 24 && l.LocalStartOffset() == 32, l)
+			})
+		}
+	}
+}
+
+func TestOnlyDeletionRaisesTheStartOfATieredLog(t *testing.T) {
+	newMachine(t, 1).boot(func(t *task.T, env Env) {
+		l := tieredLog(t, env)
+		_, err := l.Evict(t, 0, 24, 1)
+		expectThat(errors.Is(err, ErrInterrupted), l) // the remote log has another history
+		must(l.Evict(t, 0, 24, 2))
+		tight := tieredConfig
+		tight.RetentionBytes = 1
+		l.SetConfig(tight)
+		expectThat(must(l.PlanRetention(t)) == nil, l)
+		must(l.DeleteRecords(t, 3))
+		expectThat(l.LogStartOffset() == 3 && l.LocalStartOffset() == 24, l)
+		check(l.TruncateTo(t, 20))
+		expectThat(l.LogStartOffset() == 3 && l.LogEndOffset() == 3, l)
+	})
+}
+
+func TestAnExportHasTheOutcomeOfItsOpenTransactions(t *testing.T) {
+	newMachine(t, 1).boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, "/data/logs").Create(t, "t", [16]byte{1}, 0, tieredConfig))
+		for i := range int32(10) { // four in a segment
+			must(l.Append(t, 0, batchOf(1, 150, t.UnixMilli(), func(o *record.Options) { idempotent(7, 0, i)(o); o.Transactional = true }), Client))
+		}
+		l.SetHighWatermark(10)
+		var shown []int64
+		visit := func(h *record.Header, _ []byte) { shown = append(shown, h.BaseOffset) }
+		_, err := l.Export(t, 1, visit)
+		expectThat(errors.Is(err, ErrInterrupted), l)
+		must(l.Append(t, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Abort}, t.UnixMilli()), Coordinator))
+		l.SetHighWatermark(11)
+		x := must(l.Export(t, 1, visit))
+		defer x.Batches.Release()
+		expectThat(x.End == 4 && slices.Equal(shown, []int64{1, 2, 3}) && x.Batches.Len == 3*x.Batches.Off && l.SyncedEnd() == 11, l)
+		expectThat(slices.Equal(x.Aborted, []index.Txn{{ProducerID: 7, LastOffset: 10, LastStableOffset: 11}}), l)
+		expectThat(must(producer.DecodeSnapshot(x.Producers))[0].TxnFirstOffset == 0, l)
+	})
+}
