@@ -70,6 +70,9 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 // restamp returns the batches of a hole with corrected offsets and leader epochs, if their CRCs are
 // right and they fill its offsets exactly. Otherwise it returns nil.
 func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err error) {
+	if h.Missing {
+		return nil, nil
+	}
 	next := h.From
 	err = x.Segment.WithLog(t, func(f disk.File) error {
 		sc := segment.NewScanner(f, h.Pos, h.End, segment.ReplayChunk, nil)
