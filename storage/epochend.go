@@ -13,6 +13,15 @@ func (l *Log) epochsFrom(start int64) int64 {
 	return max(start-1, 0)
 }
 
+// knowsEpochBelowStart reports whether the log has the epoch that epochsFrom asks for. A crash may
+// have lost it.
+func (l *Log) knowsEpochBelowStart() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	first, _ := l.epochs.Earliest()
+	return first.Start <= l.epochsFrom(l.start)
+}
+
 // EndOffsetForEpoch is the largest known epoch at or below e, and where it ended: what
 // OffsetForLeaderEpoch answers. An epoch whose records are all deleted ends at the log start.
 // Unknown is (-1, -1).

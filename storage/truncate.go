@@ -41,6 +41,10 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	if cut.offset < l.LogStartOffset() {
 		return w.truncateFully(t, l.emptyAt(offset))
 	}
+	if cut.offset == l.LogStartOffset() && !l.knowsEpochBelowStart() {
+		// No leader can confirm the deleted records, or the producers that they left behind.
+		return w.truncateFully(t, cut.offset)
+	}
 	if err := w.invalidateCleanup(t, cut.base); err != nil {
 		return err
 	}

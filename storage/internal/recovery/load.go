@@ -62,11 +62,13 @@ type loading struct {
 	Stored
 	Loaded
 
-	sizes    map[string]int64   // of the files in the directory, by name
-	noEpochs bool               // the epochs are to be rebuilt from all segments
-	cut      bool               // a tail was removed
-	fresh    bool               // there was no segment: the one there is now is new, and empty
-	txnsLost []*segment.Segment // their transaction indexes are to be rebuilt
+	sizes    map[string]int64 // of the files in the directory, by name
+	noEpochs bool             // the epochs are to be rebuilt from all segments
+	// startConfirmed is set once a batch has shown the epoch of the record below the log start.
+	startConfirmed bool
+	cut            bool               // a tail was removed
+	fresh          bool               // there was no segment: the one there is now is new, and empty
+	txnsLost       []*segment.Segment // their transaction indexes are to be rebuilt
 
 	inferred     bool // the recovery point was lost
 	snapshots    []int64
@@ -348,7 +350,9 @@ func (p *loading) restoreIndexes(t *task.T, i int) error {
 // log that a crash left empty has no epoch, though the one before its start was in force there.
 func (p *loading) finishEpochs(t *task.T) error {
 	before := p.Epochs.Entries()
-	if first, _ := p.Epochs.Earliest(); first.Start != p.EpochsFrom(p.Start) {
+	if p.startConfirmed {
+		p.Epochs.TruncateFromStart(p.EpochsFrom(p.Start))
+	} else if first, _ := p.Epochs.Earliest(); first.Start != p.EpochsFrom(p.Start) {
 		p.Epochs.TruncateFromStart(p.Start) // the entry below the start may be from before a truncation
 	}
 	p.Epochs.TruncateFromEnd(p.End)
