@@ -45,6 +45,7 @@ const (
 	FencedMarker
 	DeletedTopic
 	DisturbedTimer
+	EmptyFolder
 
 	numExemptions
 )
@@ -145,6 +146,8 @@ var exemptions = [numExemptions]struct {
 		"A topic of this name was deleted, which removes its offsets and leaves no partition for a marker."},
 	DisturbedTimer: {"disturbed-timer", TimeWindow, TransactionTimes, "B60-prepared-not-finished-on-load",
 		"The timer ended while a fault delayed the nodes, or while a partition that it writes to could not commit."},
+	EmptyFolder: {"empty-folder", OneKey, Directories, "deleted-topic-keeps-directory",
+		"A fault ended the creation of this log before its first file. The broker cannot tell that the empty folder is its own, and leaves it."},
 }
 
 // Exemptions lists all exemptions.

@@ -209,10 +209,15 @@ func (r *Replicas) erase(node int32, erased func(name string) bool, wholeDisk bo
 		if !erased(p.name) {
 			continue
 		}
+		m := r.State.Find(p.id, index(p.name))
+		if m != nil && !slices.Contains(m.Replicas, node) {
+			*p.log(node) = replica{} // if it is added later, it is like any other new replica
+			continue
+		}
 		*p.log(node) = replica{misses: p.told}
 		// A broker cannot tell a missing folder from one that it never had, unless the replica was in
 		// sync or the metadata names its directory.
-		if m := r.State.Find(p.id, index(p.name)); !wholeDisk && m != nil && !m.Member(node) && !m.assigned(node) {
+		if !wholeDisk && m != nil && !m.Member(node) && !m.assigned(node) {
 			p.log(node).unnoticed = true
 		}
 		for i := range p.lossy {

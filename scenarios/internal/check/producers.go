@@ -34,7 +34,7 @@ func (forgottenProducers) Verify(*harness.Run) {}
 // cannot confirm what it has below that.
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)
-	if start, ok := r.Monitor.HighestStart(name); ok && f.Offset > start {
+	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {
 		return fmt.Errorf("it starts again at offset %d, and no replica has deleted the records from %d on", f.Offset, start)
 	}
 	// The epoch cache also has the record just below the log start.

@@ -3,6 +3,8 @@ package oracle
 import (
 	"encoding/base64"
 	"fmt"
+
+	"seedlog/checker"
 )
 
 // Catalog is what the metadata says there is, by the name of the partition's directory.
@@ -17,6 +19,7 @@ func (g *Recovery) CheckDirectories(c Catalog) {
 		found[name] = true
 		id, stored := g.TopicID(path)
 		switch want, live := c[name]; {
+		case !live && g.EmptyFolder(path):
 		case !live:
 			g.r.Failf("I32", path, "is the directory of a partition that the metadata does not have")
 		case stored && id != want:
@@ -30,6 +33,11 @@ func (g *Recovery) CheckDirectories(c Catalog) {
 			}
 		}
 	}
+}
+
+// EmptyFolder reports whether a folder has no files, and excuses it if so.
+func (g *Recovery) EmptyFolder(path string) bool {
+	return len(g.Files.List(path)) == 0 && g.r.Excuse(checker.Directories, checker.EmptyFolder)
 }
 
 // TopicID reads the id in a directory's partition.metadata.

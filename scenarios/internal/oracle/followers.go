@@ -1,8 +1,20 @@
 package oracle
 
-// HighestStart returns the highest log start offset that a node has had for a partition. ok is false
-// for a partition that no client of the history uses, whose files a workload may have set up.
-func (g *Monitor) HighestStart(name string) (start int64, ok bool) {
+// readStart notes a log start that a node has stored. It may have crashed before it announced it.
+func (g *Monitor) readStart(s *Node, name string) {
+	for _, dir := range s.Recovery.LogDirs {
+		g.starts[name] = max(g.starts[name], s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
+		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil {
+			g.starts[name] = max(g.starts[name], w.start())
+		}
+	}
+}
+
+// HighestStart returns the highest log start offset that a node has had for a partition, which includes
+// the one that s has stored. ok is false for a partition that no client of the history uses, whose
+// files a workload may have set up.
+func (g *Monitor) HighestStart(s *Node, name string) (start int64, ok bool) {
+	g.readStart(s, name)
 	return g.starts[name], g.r.Rec.Index(name) >= 0
 }
 

@@ -253,12 +253,7 @@ func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
 	if id, ok := g.Replicas.ID(name); ok && !g.has(s, name, id) {
 		return
 	}
-	for _, dir := range s.Recovery.LogDirs { // it may have stored a start that it crashed before applying
-		g.starts[name] = max(g.starts[name], s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
-		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil {
-			g.starts[name] = max(g.starts[name], w.start())
-		}
-	}
+	g.readStart(s, name)
 	g.Replicas.Began(s.ID, name, epoch, offset, uint64(g.r.Rec.Stamp()))
 	g.Check()
 }

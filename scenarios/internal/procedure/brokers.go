@@ -26,8 +26,13 @@ func (o *Operator) replaceBroker() bool {
 	}
 	return o.whileStopped(s, func() bool {
 		unregistered := o.retry(func() bool {
+			epoch := int64(-1)
+			if b := o.metadata().Broker(s.ID); b != nil {
+				epoch = b.Epoch
+			}
 			resp, ok := o.call(&kmsg.UnregisterBrokerRequest{BrokerID: s.ID}).(*kmsg.UnregisterBrokerResponse)
-			if ok && resp.ErrorCode == 0 && o.metadata().Broker(s.ID) != nil {
+			// A delayed request of the stopped process may register it again, in a new epoch.
+			if now := o.metadata().Broker(s.ID); ok && resp.ErrorCode == 0 && now != nil && now.Epoch == epoch {
 				o.Rec.Failf("I31", s.Name, "is still registered after UnregisterBroker succeeded")
 			}
 			return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.BrokerIDNotRegistered.Code)

@@ -199,13 +199,16 @@ func directoriesAssigned(m *message, req *kmsg.AssignReplicasToDirsRequest, resp
 				if p.ErrorCode != 0 || resp.ErrorCode != 0 {
 					continue
 				}
+				leaving := false // as in Kafka, the change may complete a reassignment that removes the replica
 				m.requireState(checker.ControllerResponses, m.l.Log(t.TopicID, p.Partition), func(v *ledger.Version) bool {
 					now := v.Partition(t.TopicID, p.Partition)
 					if now == nil {
 						return false
 					}
 					dir, _ := now.Dir(req.BrokerID)
-					return dir == d.ID
+					left := leaving && !slices.Contains(now.Replicas, req.BrokerID)
+					leaving = slices.Contains(now.RemovingReplicas, req.BrokerID)
+					return dir == d.ID || left
 				})
 			}
 		}
