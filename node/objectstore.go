@@ -65,26 +65,27 @@ type ObjectStoreStats struct {
 	// BackupFailing is for how long storing metadata or group offsets has failed, and BackupErr says why.
 	BackupFailing time.Duration
 	BackupErr     error
+	Totals        replica.TieringTotals
 }
 
-// stats returns nil if tiered storage is off.
-func (o *objectStore) stats() *ObjectStoreStats {
-	if o == nil {
+// objectStoreStats returns nil if tiered storage is off.
+func (l *life) objectStoreStats() *ObjectStoreStats {
+	if l.objects == nil {
 		return nil
 	}
-	s := &ObjectStoreStats{Unusable: o.guard.Err()}
-	s.BackupFailing, s.BackupErr = o.backup.Failing()
+	s := &ObjectStoreStats{Unusable: l.objects.guard.Err(), Totals: l.replicas.TieringTotals()}
+	s.BackupFailing, s.BackupErr = l.objects.backup.Failing()
 	return s
 }
 
 // problem is what `cluster health` reports of the store, or nil.
 func (o *objectStore) problem() error {
-	s := o.stats()
-	if s == nil {
+	if o == nil {
 		return nil
 	}
-	if s.BackupFailing < partition.StuckAfter {
-		s.BackupErr = nil
+	failing, err := o.backup.Failing()
+	if failing < partition.StuckAfter {
+		err = nil
 	}
-	return cmp.Or(s.Unusable, s.BackupErr)
+	return cmp.Or(o.guard.Err(), err)
 }

@@ -51,7 +51,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 		return s, false
 	}
 	l := n.life
-	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads(), Certificates: l.authn.Certificates(), ObjectStore: l.objects.stats()}
+	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads(), Certificates: l.authn.Certificates(), ObjectStore: l.objectStoreStats()}
 	for _, d := range l.dirs {
 		s.Dirs = append(s.Dirs, d.Dir)
 	}

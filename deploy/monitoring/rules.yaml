@@ -119,6 +119,59 @@ groups:
         annotations:
           summary: "{{ $value }} logs on {{ $labels.instance }} cannot be compacted."
 
+      - alert: SeedlogObjectStoreUnusable
+        expr: seedlog_remote_store_usable == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} may not use the object store. `seedlog cluster health` says why."
+
+      - alert: SeedlogUploadsStuck
+        expr: seedlog_remote_upload_failing_seconds > 300
+        labels: {severity: critical}
+        annotations:
+          summary: "Uploads of {{ $labels.instance }} have failed for {{ $value | humanizeDuration }}, so its disks fill."
+
+      # Raise the threshold if remote.copy.lag.ms or remote.copy.lag.bytes delay uploads on purpose.
+      - alert: SeedlogUploadLag
+        expr: seedlog_remote_upload_lag_bytes > 10 * 2^30
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize1024 }}B on {{ $labels.instance }} wait for their upload."
+
+      - alert: SeedlogObjectStoreErrors
+        expr: rate(seedlog_remote_errors_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests of {{ $labels.instance }} to the object store keep failing ({{ $labels.kind }})."
+
+      - alert: SeedlogBackupFailing
+        expr: seedlog_remote_backup_failing_seconds > 600
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot store metadata or group offsets, so a restore would get old ones."
+
+      - alert: SeedlogRemoteCacheMisses
+        expr: |
+          rate(seedlog_remote_cache_lookups_total{result="miss"}[10m]) > 1
+          and ignoring (result)
+          rate(seedlog_remote_cache_lookups_total{result="miss"}[10m])
+          > ignoring (result) rate(seedlog_remote_cache_lookups_total{result="hit"}[10m])
+          and ignoring (result)
+          rate(seedlog_remote_download_bytes_total[10m]) > 2 * rate(seedlog_remote_fetch_bytes_total[10m])
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} downloads over twice what consumers read. Raise remote.log.index.file.cache.total.size.bytes."
+
+      - alert: SeedlogRemoteLogGap
+        expr: increase(seedlog_events_total{event="remote-log-gap"}[1h]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lost local records before their upload."
+
       - alert: SeedlogSecurityReloadFailed
         expr: increase(seedlog_events_total{event="security-reload-failed"}[10m]) > 0
         labels: {severity: warning}

@@ -66,6 +66,23 @@ func askedLogs(req *kmsg.DescribeLogDirsRequest) map[namedLog]bool {
 	return asked
 }
 
+// remoteOf reports false unless the partition is tiered and this broker is its leader.
+func (s *Service) remoteOf(p *replica.Partition) (r partition.Remote, ok bool) {
+	stats := p.Tiering()
+	if !stats.Tiered {
+		return r, false
+	}
+	r = partition.Remote{Bytes: -1, LagBytes: stats.LagBytes, Failing: stats.Failing}
+	if stats.Known {
+		r.Bytes = stats.RemoteBytes
+	}
+	if stats.Err != nil {
+		r.Error = stats.Err.Error()
+	}
+	leader, _ := p.Leader()
+	return r, leader == s.NodeID
+}
+
 // logsOf lists the directory's partitions by name, those that are asked for.
 func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.DescribeLogDirsResponseDirTopic {
 	var topics []kmsg.DescribeLogDirsResponseDirTopic
@@ -92,6 +109,9 @@ func (s *Service) logsOf(d replica.Dir, asked map[namedLog]bool) []kmsg.Describe
 		}
 		if damage != nil {
 			out.UnknownTags.Set(partition.DamageTag, damage)
+		}
+		if remote, ok := s.remoteOf(p); ok && !h.future {
+			out.UnknownTags.Set(partition.RemoteTag, remote.Encode())
 		}
 		topic := &topics[len(topics)-1]
 		topic.Partitions = append(topic.Partitions, out)

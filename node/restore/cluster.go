@@ -28,7 +28,7 @@ const (
 
 const (
 	enableSetting     = "remote.storage.enable"
-	generationSetting = "internal.remote.storage.generation"
+	generationSetting = config.TieringGeneration
 )
 
 // cluster works out the new cluster from the old one's backup and manifests. It does no I/O.

@@ -87,12 +87,8 @@ func readMetadata(t *task.T, s objstore.Store) (b bucket.Backup, err error) {
 	if _, err = bucket.Read(t, s, bucket.MetadataKey, &b); !errors.Is(err, objstore.ErrNotExist) {
 		return b, err
 	}
-	keys, err := list(t, s, bucket.MetadataKey)
-	switch {
-	case err != nil:
-		return b, final{err}
-	case slices.Contains(keys, bucket.MetadataKey):
-		return b, fmt.Errorf("%s: %w", bucket.MetadataKey, errVanished)
+	if err := confirmAbsent(t, s, bucket.MetadataKey); err != nil {
+		return b, err
 	}
 	return b, fmt.Errorf("there is nothing to restore, because the object store has no %s: check the bucket and the prefix", bucket.MetadataKey)
 }

@@ -3,6 +3,7 @@ package restore
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -62,6 +63,18 @@ func list(t *task.T, s objstore.Store, prefix string) (keys []string, err error)
 	}
 	slices.Sort(keys)
 	return keys, nil
+}
+
+// confirmAbsent returns errVanished if a listing has a key that a read did not find.
+func confirmAbsent(t *task.T, s objstore.Store, key string) error {
+	keys, err := list(t, s, key)
+	if err != nil {
+		return final{err}
+	}
+	if slices.Contains(keys, key) {
+		return fmt.Errorf("%s: %w", key, errVanished)
+	}
+	return nil
 }
 
 // each calls fn with retries for the numbers below n, several at once. It stops at the first failure.

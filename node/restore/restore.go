@@ -131,11 +131,14 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 // currentOwner falls back on the writer of the metadata if the owner object was lost.
 func currentOwner(t *task.T, s objstore.Store) (owner bucket.Owner, version objstore.Version, err error) {
 	err = retry(t, func() (err error) {
-		if owner, version, err = bucket.ReadOwner(t, s, clock.Never); errors.Is(err, objstore.ErrNotExist) {
-			var b bucket.Backup
-			b, err = readMetadata(t, s)
-			owner = b.Owner
+		if owner, version, err = bucket.ReadOwner(t, s, clock.Never); !errors.Is(err, objstore.ErrNotExist) {
+			return err
 		}
+		if err := confirmAbsent(t, s, bucket.OwnerKey); err != nil {
+			return err
+		}
+		b, err := readMetadata(t, s)
+		owner = b.Owner
 		return err
 	})
 	return owner, version, err

@@ -30,7 +30,7 @@ var fieldMetrics = []struct {
 // watchedEvents start at 0, because rate() misses the first increase of a new series.
 var watchedEvents = []string{
 	"authentication-failed", "authorization-denied", "security-reload-failed", "quota-exceeded",
-	"log-damaged", "log-repaired", "group-rebalanced", "txn-timed-out",
+	"log-damaged", "log-repaired", "group-rebalanced", "txn-timed-out", "remote-log-gap",
 }
 
 // eventCounter counts events and passes them on. Only constants become labels.

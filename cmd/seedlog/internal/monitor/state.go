@@ -47,6 +47,7 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.certificates(stats.Certificates)
 	s.dirs(stats.Dirs, replicas)
 	s.replicas(replicas, c.maxSeries)
+	s.tiering(stats.ObjectStore, replicas, c.maxSeries)
 	s.groups(c.offsets.recent(), replicas, c.maxSeries)
 }
 

@@ -1,0 +1,51 @@
+package monitor
+
+import (
+	"strconv"
+
+	"seedlog/node"
+	"seedlog/node/replica"
+)
+
+var (
+	remoteSize   = describe("partition_remote_size_bytes", "Size of a partition's remote segments, on the leader.", "topic", "partition")
+	remoteErrors = describe("remote_errors_total", "Failed background work and failed downloads of tiered storage.", "kind")
+	remoteCache  = describe("remote_cache_lookups_total", "Lookups in the cache of remote chunks.", "result")
+)
+
+// tiering reports nothing on a node without tiered storage.
+func (s scrape) tiering(store *node.ObjectStoreStats, replicas []*replica.Partition, maxSeries int) {
+	if store == nil {
+		return
+	}
+	var lagBytes, lagSegments, failing float64
+	for i, p := range replicas {
+		stats := p.Tiering()
+		if !stats.Tiered || !p.Stats().Leads {
+			continue
+		}
+		lagBytes, lagSegments = lagBytes+float64(stats.LagBytes), lagSegments+float64(stats.LagSegments)
+		failing = max(failing, stats.Failing.Seconds())
+		if stats.Known && i < maxSeries {
+			s.gauge(remoteSize, float64(stats.RemoteBytes), labelValue(p.Topic()), strconv.Itoa(int(p.Key().Partition)))
+		}
+	}
+	s.single("remote_store_usable", "1 if the object store has passed its check and the cluster owns the prefix.", oneIf(store.Unusable == nil))
+	s.single("remote_upload_lag_bytes", "Size of the led segments that wait for their upload.", lagBytes)
+	s.single("remote_upload_lag_segments", "Led segments that wait for their upload.", lagSegments)
+	s.single("remote_upload_failing_seconds", "The longest time for which a led partition's uploads have failed.", failing)
+	s.single("remote_backup_failing_seconds", "The time for which storing metadata or group offsets has failed.", store.BackupFailing.Seconds())
+
+	totals := store.Totals
+	count := func(name, help string, n int64) { s.counter(describe(name, help), float64(n)) }
+	count("remote_uploads_total", "Uploaded segments.", totals.Uploads)
+	count("remote_upload_bytes_total", "Bytes of uploaded segments.", totals.UploadBytes)
+	count("remote_deleted_objects_total", "Objects deleted from the store.", totals.DeletedObjects)
+	count("remote_download_bytes_total", "Bytes downloaded from the store.", totals.DownloadBytes)
+	count("remote_fetch_bytes_total", "Bytes of remote records sent to consumers.", totals.FetchBytes)
+	s.counter(remoteErrors, float64(totals.TaskErrors), "task")
+	s.counter(remoteErrors, float64(totals.ReadErrors), "read")
+	s.counter(remoteCache, float64(totals.CacheHits), "hit")
+	s.counter(remoteCache, float64(totals.CacheMisses), "miss")
+	s.single("remote_cache_size_bytes", "Size of the cached remote chunks.", float64(totals.CacheBytes))
+}

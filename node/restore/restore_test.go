@@ -1,0 +1,240 @@
+package restore_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/remotelog"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+	"seedlog/node/restore"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/sim/simstore"
+)
+
+func TestWhatComesBack(t *testing.T) {
+	w := newWorld(t, 1)
+	report := w.mustRestore(1)
+	if got, want := fmt.Sprint(report.Partitions, report.Rewound, report.ACLs, report.Groups),
+		"[{orders 0 true 20 120 1000 1234} {orders 1 true 0 0 0 -1} {plain 0 false 0 0 0 -1}] [{a plain 0 9 0} {b orders 0 130 120}] 1 2"; got != want {
+		t.Errorf("report: %s\nwant:   %s", got, want)
+	}
+	image, offsets := w.read(1)
+	if !slices.Equal(offsets, wantOffsets) {
+		t.Errorf("offsets %q, want %q", offsets, wantOffsets)
+	}
+	p := image.Partition(orders, 0)
+	_, quota := image.Quotas().Get("producer_byte_rate", meta.QuotaEntity{Type: "user"})
+	for what, holds := range map[string]bool{
+		"the replicas are the old ones":           slices.Equal(p.Replicas, []int32{1, 2, 3}),
+		"leader epochs are raised":                p.LeaderEpoch == 1007 && image.Partition(plain, 0).LeaderEpoch == 1004,
+		"producer IDs are raised":                 image.NextProducerID() == 5000+1<<32,
+		"topic settings are kept":                 fmt.Sprint(image.Config(meta.TopicResource, "orders")) == "[{remote.storage.enable true}]",
+		"cluster settings are kept, less secrets": fmt.Sprint(image.Config(meta.BrokerResource, "")) == "[{log.retention.ms -1}]",
+		"a broker's own settings are dropped":     len(image.Config(meta.BrokerResource, "1")) == 0,
+		"ACLs and quotas are kept":                image.ACLs() != nil && quota,
+		"credentials are dropped":                 image.ScramCredential(1, "alice") == nil,
+		"transactions begin anew":                 image.Topic("__transaction_state") == nil,
+		"it is another instance":                  image.InstanceID() == "" && image.RestoreID() != "",
+	} {
+		if !holds {
+			t.Errorf("not so: %s", what)
+		}
+	}
+}
+
+func TestManifestsShowWhatIsNewerThanTheBackup(t *testing.T) {
+	w := newWorld(t, 1)
+	created, deleted, recreated := meta.UUID{5, 5}, meta.UUID{6, 6}, meta.UUID{7, 7}
+	w.upload(remotelog.Location{Topic: created, Partition: 1}, "created", backupOffset+1)
+	w.upload(remotelog.Location{Topic: deleted}, "deleted", backupOffset-1)
+	w.upload(remotelog.Location{Topic: recreated}, "plain", backupOffset+2)
+	w.store.Remove(w.upload(remotelog.Location{Topic: orders, Generation: 1, Partition: 2}, "orders", backupOffset+3))
+	report := w.mustRestore(1)
+	var got []string
+	for _, p := range report.Partitions {
+		got = append(got, fmt.Sprintf("%s-%d %d", p.Topic, p.Partition, p.End))
+	}
+	if want := []string{"created-0 0", "created-1 120", "orders-0 0", "orders-1 0", "orders-2 120", "plain-0 120"}; !slices.Equal(got, want) {
+		t.Errorf("restored %q, want %q", got, want)
+	}
+	for _, text := range []string{`deleted topic "deleted"`, "Topic created is newer", "orders-2 lacks the objects of 1 segments between offsets 20 and 119"} {
+		if !warns(report, text) {
+			t.Errorf("no warning %q in %q", text, report.Warnings)
+		}
+	}
+	image, offsets := w.read(1)
+	if retention, _ := image.Config(meta.TopicResource, "created").Get("retention.ms"); retention != "-1" || image.Topic("plain").ID != recreated {
+		t.Errorf("retention.ms=%s, plain has ID %v", retention, image.Topic("plain").ID)
+	}
+	if want := []string{"0: b orders-0 0", "1: a orders-0 0"}; !slices.Equal(offsets, want) {
+		t.Errorf("offsets %q, want %q", offsets, want)
+	}
+}
+
+func TestFewerBrokers(t *testing.T) {
+	w := newWorld(t, 1)
+	report := w.mustRestore(2, func(s *restore.Spec) { s.Brokers = []int32{2} })
+	if _, offsets := w.read(2); !slices.Equal(report.Brokers, []int32{2}) || !warns(report, "orders falls from 3 to 1") || !slices.Equal(offsets, wantOffsets) {
+		t.Errorf("report %+v, offsets %q", report, offsets)
+	}
+}
+
+func TestAMistakeChangesNothing(t *testing.T) {
+	file := func(name string) func(*world, *task.T, *restore.Spec) {
+		return func(w *world, t *task.T, s *restore.Spec) {
+			err := s.Disk.MkdirAll(t, "/b")
+			if _, openErr := s.Disk.Open(t, name, disk.CreateNew); errors.Join(err, openErr) != nil {
+				w.Error(err, openErr)
+			}
+		}
+	}
+	for want, mistake := range map[string]func(*world, *task.T, *restore.Spec){
+		`belongs to cluster "old", not "other"`: func(_ *world, _ *task.T, s *restore.Spec) { s.From = "other" },
+		"needs a new cluster ID":                func(_ *world, _ *task.T, s *restore.Spec) { s.Format.ClusterID = "old" },
+		"is the ID of the old cluster":          func(_ *world, _ *task.T, s *restore.Spec) { s.From, s.Format.ClusterID = "x", "old" },
+		"no restored cluster":                   func(_ *world, _ *task.T, s *restore.Spec) { s.Join = true },
+		"authorizer":                            func(_ *world, _ *task.T, s *restore.Spec) { s.Config.Authorizer.Enabled = false },
+		"nothing to restore":                    func(_ *world, _ *task.T, s *restore.Spec) { s.Objects = objstore.WithPrefix(s.Objects, "typo") },
+		`/b contains "photo"`:                   file("/b/photo"),
+		"already formatted": func(w *world, t *task.T, s *restore.Spec) {
+			if _, err := quorum.Format(t, s.Disk, s.Format); err != nil {
+				w.Error(err)
+			}
+		},
+		"manifest: remote object is damaged": func(w *world, _ *task.T, _ *restore.Spec) {
+			w.store.Set(remotelog.Location{Topic: orders}.ManifestKey(), []byte("x"))
+		},
+		"cluster/offsets/0: damaged": func(w *world, _ *task.T, _ *restore.Spec) { w.store.Set(bucket.OffsetsKey(0), nil) },
+	} {
+		w := newWorld(t, 1)
+		w.start(1, func(tk *task.T, spec restore.Spec) {
+			mistake(w, tk, &spec)
+			w.disk(1).Watch(func(c simdisk.Change) { t.Errorf("%s: %s was changed", want, c.Path) })
+			if _, err := restore.Run(tk, spec); !strings.Contains(fmt.Sprint(err), want) || w.store.Counts(simstore.All).Puts > 0 {
+				t.Errorf("got %v after %d writes, want %q", err, w.store.Counts(simstore.All).Puts, want)
+			}
+		})
+		w.finish()
+	}
+}
+
+func TestAPreviewWritesNothing(t *testing.T) {
+	w := newWorld(t, 1)
+	w.start(1, func(tk *task.T, spec restore.Spec) {
+		report, err := restore.Preview(tk, restore.Spec{Objects: spec.Objects, Rand: spec.Rand, Config: spec.Config})
+		if counts := w.store.Counts(simstore.All); err != nil || report.From != "old" || report.Partitions[0].End != 120 || counts.Puts+counts.Deletes > 0 {
+			t.Errorf("%+v, %v, %+v", report, err, counts)
+		}
+	})
+	w.finish()
+}
+
+func TestNodesAgreeUnderFaults(t *testing.T) {
+	for seed := range uint64(30) {
+		w := newWorld(t, seed)
+		for _, f := range simstore.Faults() {
+			w.store.SetFault(simstore.All, f, 60)
+		}
+		for node := int32(1); node <= 3; node++ {
+			w.start(node, func(tk *task.T, spec restore.Spec) {
+				_, err := restore.Run(tk, spec)
+				for errors.Is(err, objstore.ErrDenied) { // the operator renews the credentials
+					_, err = restore.Run(tk, spec)
+				}
+				if err != nil {
+					t.Errorf("seed %d, node %d: %v", seed, node, err)
+				}
+			})
+		}
+		w.finish()
+		first, _ := w.read(1)
+		for node := int32(1); node <= 3; node++ {
+			if image, offsets := w.read(node); !image.Equal(first) || image.Partition(orders, 0).LeaderEpoch != 1007 || !slices.Equal(offsets, wantOffsets) {
+				t.Errorf("seed %d: node %d differs, offsets %q", seed, node, offsets)
+			}
+		}
+	}
+}
+
+func TestAnInterruptedRestoreContinues(t *testing.T) {
+	for calls := 1; ; calls++ {
+		w, left, finished := newWorld(t, uint64(calls)), calls, false
+		var rt *sched.Runtime
+		count := func() {
+			if left--; left == 0 {
+				w.disk(1).PowerLoss()
+				rt.Kill()
+			}
+		}
+		w.store.OnCall(func(string, simstore.Op, string) { count() })
+		w.disk(1).OnCall(func(simdisk.Op, string) { count() })
+		rt = w.start(1, func(tk *task.T, spec restore.Spec) {
+			_, err := restore.Run(tk, spec)
+			if finished = left > 0; finished && err != nil {
+				t.Error(err)
+			}
+		})
+		if w.finish(); finished {
+			t.Logf("interrupted at each of %d calls", calls-1)
+			return
+		}
+		// The last calls come after the restore is complete.
+		if _, err := w.restore(1); err != nil && !errors.Is(err, quorum.ErrFormatted) {
+			t.Fatalf("after call %d: %v", calls, err)
+		}
+		if image, offsets := w.read(1); image.Partition(orders, 0).LeaderEpoch != 1007 || !slices.Equal(offsets, wantOffsets) {
+			t.Fatalf("after call %d: offsets %q", calls, offsets)
+		}
+	}
+}
+
+func TestLateWritesOfTheOldClusterFail(t *testing.T) {
+	w := newWorld(t, 1)
+	keys := []string{bucket.MetadataKey, bucket.OffsetsKey(1), remotelog.Location{Topic: orders}.ManifestKey(), remotelog.Location{Topic: orders, Partition: 1}.ManifestKey()}
+	w.start(1, func(tk *task.T, spec restore.Spec) {
+		var versions []objstore.Version
+		for _, key := range keys {
+			_, info, _ := spec.Objects.Get(tk, key, 0, nil, clock.Never) // the last does not exist
+			versions = append(versions, info.Version)
+		}
+		if _, err := restore.Run(tk, spec); err != nil {
+			t.Error(err)
+		}
+		for i, key := range keys {
+			if _, err := spec.Objects.Put(tk, key, objstore.Bytes("late"), objstore.IfVersion(versions[i]), clock.Never); !errors.Is(err, objstore.ErrPrecondition) {
+				t.Errorf("%s: %v", key, err)
+			}
+		}
+	})
+	w.finish()
+}
+
+func TestAfterTheRestoredClusterHasStarted(t *testing.T) {
+	w := newWorld(t, 1)
+	w.mustRestore(1)
+	first, _ := w.read(1)
+	w.store.Set(bucket.OwnerKey, bucket.Encode(bucket.Owner{ClusterID: "new", InstanceID: "started", RestoreID: first.RestoreID()}))
+	if _, err := w.restore(2); !strings.Contains(fmt.Sprint(err), "--join") {
+		t.Errorf("a late node: %v", err)
+	}
+	puts := w.store.Counts(simstore.All).Puts
+	w.mustRestore(2, func(s *restore.Spec) { s.Join = true })
+	if image, offsets := w.read(2); !image.Equal(first) || !slices.Equal(offsets, wantOffsets) || w.store.Counts(simstore.All).Puts != puts {
+		t.Errorf("the node that joins differs or has written; offsets %q", offsets)
+	}
+	// It is lost before its first backup.
+	w.mustRestore(3, func(s *restore.Spec) { s.From, s.Format.ClusterID = "new", "newer" })
+	if image, offsets := w.read(3); image.NextProducerID() != 5000+2<<32 || image.Partition(orders, 0).LeaderEpoch != 2007 || !slices.Equal(offsets, wantOffsets) {
+		t.Errorf("the second restore: producer ID %d, offsets %q", image.NextProducerID(), offsets)
+	}
+}
