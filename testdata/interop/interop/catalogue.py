@@ -14,6 +14,7 @@ import groups
 import migration
 import monitoring
 import security
+import tiering
 import tools
 import transactions
 from harness import Case
@@ -40,6 +41,7 @@ CASES = [
     Case("monitoring", monitoring.case, ["prometheus"]),
     Case("cluster-kills", cluster.kills_case, ["java", "go/franz", "kcat"]),
     Case("cluster-static-quorum", configured.case, ["kafka"]),
+    Case("tiering", tiering.case, ["seaweedfs", "go/sparse"]),
     Case("migration", migration.kafka_case, ["java"]),
     Case("migration-refusals", migration.refusal_case, ["java"]),
     Case("rolling-upgrade", migration.release_case, ["java", *(f"release/{commit}" for commit in migration.RELEASES)]),
