@@ -22,6 +22,8 @@ var (
 	fenceName = regexp.MustCompile(`(?i)epoch|generation|fenc|incarnation|stale|topicid`)
 	// assertion matches what reports a bug. Such a branch must never be taken, so it is no guard.
 	assertion = regexp.MustCompile(`^panic$|\.Violated$`)
+	// assertionFile matches the files whose functions only look for bugs.
+	assertionFile = regexp.MustCompile(`/(assert|audit)\.go$`)
 )
 
 func classify(cond ast.Expr, body []ast.Stmt) guard.Kind {

@@ -175,6 +175,9 @@ func (f *file) valueSwitch(tag ast.Node, body *ast.BlockStmt) {
 }
 
 func (f *file) add(n ast.Node, text string, kind guard.Kind) (site int) {
+	if assertionFile.MatchString(f.path) {
+		kind = guard.Plain
+	}
 	f.sites = append(f.sites, guard.Site{
 		File: f.path, Line: f.lines.Line(n.Pos()), Func: f.function, Text: fmt.Sprintf("%.100s", text), Kind: kind, Patched: n.Pos() < f.patchEnd,
 	})
