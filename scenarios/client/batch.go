@@ -68,6 +68,21 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode builds one batch of magic 2.
 func Encode(s BatchSpec, records []Record) []byte {
+	return encode(s, records, func(body []byte) []byte { return compress(s.Codec, body) })
+}
+
+// EncodeDamaged is Encode with a right CRC over records that damage has changed, before or after
+// their compression.
+func EncodeDamaged(s BatchSpec, records []Record, compressed bool, damage func([]byte) []byte) []byte {
+	return encode(s, records, func(body []byte) []byte {
+		if compressed {
+			return damage(compress(s.Codec, body))
+		}
+		return compress(s.Codec, damage(body))
+	})
+}
+
+func encode(s BatchSpec, records []Record, pack func([]byte) []byte) []byte {
 	base, top := records[0].Timestamp, records[0].Timestamp
 	for _, r := range records {
 		top = max(top, r.Timestamp)
@@ -76,7 +91,7 @@ func Encode(s BatchSpec, records []Record) []byte {
 	for i, r := range records {
 		body = appendRecord(body, int64(i), r.Timestamp-base, r)
 	}
-	body = compress(s.Codec, body)
+	body = pack(body)
 	be := binary.BigEndian
 	b := make([]byte, 61, 61+len(body))
 	be.PutUint32(b[8:], uint32(49+len(body)))

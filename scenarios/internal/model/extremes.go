@@ -55,6 +55,8 @@ func (c *Client) CheckExtremes(topic *client.Topic, compacted bool) {
 			if !compacted {
 				c.checkPartition(topic, 0)
 			}
+		case 2, 3, 4:
+			w.writeMangled()
 		}
 	}
 }

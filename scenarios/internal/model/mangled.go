@@ -1,0 +1,72 @@
+package model
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/client"
+)
+
+// writeMangled sends a batch with a right CRC and damaged records. It may be accepted only if a
+// consumer can read it.
+func (w *extremeWriter) writeMangled() {
+	spec := anonymous
+	spec.Codec = client.Codec(w.Rand.IntN(5))
+	r := client.Record{Timestamp: w.T.UnixMilli(), Key: []byte("k"), Value: w.content(40), Headers: []logfile.Header{{Key: "h", Value: w.content(2)}}}
+	records := slices.Repeat([]client.Record{r}, 1+w.Rand.IntN(3))
+	batch := client.EncodeDamaged(spec, records, w.Rand.IntN(3) == 0, w.mangle)
+	leader := w.dialLeader(w.topic, 0)
+	defer leader.close()
+	req := client.ProduceRequest(w.topic, 0, w.version(7, 13), 1, batch)
+	resp, ok := leader.call(req).(*kmsg.ProduceResponse)
+	if !ok {
+		return
+	}
+	w.Run.Count(checker.ExtremeRecords, 1)
+	switch code := resp.Topics[0].Partitions[0].ErrorCode; {
+	case code == 0:
+		if err := readable(batch); err != nil {
+			w.Rec.Failf("codes", w.topic.Name+"-0", "a batch with codec %d is accepted, and no consumer can read it: %v: %x", spec.Codec, err, batch)
+		}
+	case is(code, kerr.UnknownServerError):
+		w.Rec.Failf("codes", w.topic.Name+"-0", "a damaged batch is refused with %s: %x", client.CodeName(code), batch)
+	}
+}
+
+// mangle changes, removes or adds a few bytes.
+func (w *extremeWriter) mangle(b []byte) []byte {
+	b, at := slices.Clone(b), w.Rand.IntN(len(b))
+	switch w.Rand.IntN(6) {
+	case 0:
+		return b[:at]
+	case 1:
+		return slices.Delete(b, at, at+1)
+	case 2:
+		return slices.Insert(b, at, bytes.Repeat([]byte{0xff}, w.size(11))...)
+	case 3:
+		b[at] = pick[byte](w.Rand, 0, 1, 2, 3, 0x7f, 0x80, 0xff)
+	default:
+		b[at] ^= 1 << w.Rand.IntN(8)
+	}
+	return b
+}
+
+func readable(batch []byte) error {
+	batches, _, why := logfile.Scan(batch)
+	if why != "" {
+		return errors.New(why)
+	}
+	records, err := batches[0].Records()
+	for i, r := range records {
+		if r.Offset != int64(i) {
+			return errors.New("its offsets are not consecutive")
+		}
+	}
+	return err
+}
