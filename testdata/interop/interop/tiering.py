@@ -125,6 +125,7 @@ def write_through_kills(store: SeaweedFS, nodes: list[Node], ends: dict[str, int
             ends[topics[i]] = int(writer.result())
             victim.start()
             survivor.await_health()
+            until("uploads that catch up", partial(only_remote, survivor, ends))
 
 
 def sizes(node: Node, topic: str) -> dict[str, Any]:
