@@ -32,6 +32,7 @@ type offsetState struct {
 	start       int64
 	nextStart   int64           // what start is about to be, once that is durable
 	evicted     folder.Eviction // as stored; changed under the Gate too
+	forgot      bool            // forgetRemote has raised start, and epochs and producers have yet to follow
 	leo         position
 	stagedEnd   int64 // the offset behind what is staged, or 0
 	hw          position

@@ -43,9 +43,37 @@ func (l *Log) HasEvicted() bool {
 // forgetRemote raises the log start to the local start. It needs no checkpoint: recovery concludes the
 // same from the settings. Under mu.
 func (l *Log) forgetRemote() {
-	if !l.unloaded {
-		l.start = l.localStart()
+	if local := l.localStart(); !l.unloaded && l.start < local {
+		l.start, l.forgot = local, true
 	}
+}
+
+// FinishDisabling follows a SetConfig that has given up the remote log. It reports the new log start, and drops the
+// leader epochs and the producers' batches below it.
+func (l *Log) FinishDisabling(t *task.T) error {
+	l.mu.Lock()
+	due := l.forgot
+	l.mu.Unlock()
+	if !due {
+		return nil
+	}
+	w := l.enter(t)
+	defer l.gate.Leave(t)
+	if err := l.Err(); err != nil {
+		return err
+	}
+	return w.applyForgotten(t)
+}
+
+func (w *writer) applyForgotten(t *task.T) error {
+	w.mu.Lock()
+	due, start := w.forgot, w.start
+	w.forgot = false
+	w.mu.Unlock()
+	if !due {
+		return nil
+	}
+	return w.applyStart(t, start)
 }
 
 // SegmentSpan describes a segment for retention.
@@ -101,8 +129,11 @@ func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes
 	for _, s := range segs[:n] {
 		bytes += s.Size()
 	}
-	defer w.checkGeneration()
-	return bytes, w.removeFront(t, segs, n)
+	err = w.removeFront(t, segs, n)
+	if w.checkGeneration(); err != nil {
+		return bytes, err
+	}
+	return bytes, w.applyForgotten(t)
 }
 
 // storeEviction makes durable that the segments below an offset go. A power loss may bring back any of them.
@@ -209,7 +240,7 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	}
 	state := producer.NewState(p.End)
 	state.Load(p.End, entries, t.UnixMilli(), cfg.ProducerExpirationMs)
-	if err := w.restartAt(t, p.Generation, epochs, state); err != nil || p.LogStart <= start {
+	if err := w.restartAt(t, p.Generation, epochs, state); err != nil || p.LogStart <= l.LogStartOffset() {
 		return err
 	}
 	return w.moveStart(t, p.LogStart)
@@ -252,7 +283,10 @@ func (w *writer) restartAt(t *task.T, generation int64, epochs epoch.Cache, stat
 		return w.failed(t, err)
 	}
 	w.observe(Event{Kind: LogTruncated, From: end, Offset: offset})
-	return w.lowerMark(t, committed)
+	if err := w.lowerMark(t, committed); err != nil {
+		return err
+	}
+	return w.applyForgotten(t)
 }
 
 // replaceHistory durably removes all segments and snapshots, and then writes the epochs and the producers.

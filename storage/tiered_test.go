@@ -134,6 +134,33 @@ func TestALogForgetsTheRemoteLogOfAnotherGeneration(t *testing.T) {
 	}
 }
 
+func TestDisablingTieringDropsTheEpochsOfTheRemoteLog(t *testing.T) {
+	newMachine(t, 1).boot(func(t *task.T, env Env) {
+		l := tieredLog(t, env)
+		must(l.Evict(t, 0, 24, 2))
+		l.SetConfig(Config{TierGeneration: 1})
+		check(l.FinishDisabling(t))
+		expectThat(l.LogStartOffset() == 24 && l.EpochAt(5) == epoch.None && l.EpochAt(23) == 2, l)
+	})
+}
+
+func TestADeletionDoesNotLowerAStartThatDisablingHasRaised(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := tieredLog(t, env)
+		must(l.Evict(t, 0, 24, 2))
+		g := t.Group().Sub("disable")
+		defer g.Stop()
+		g.Go("disable", func(t *task.T) {
+			t.Sleep(t.Now().Add(time.Microsecond)) // the deletion is writing its checkpoint
+			l.SetConfig(Config{TierGeneration: 1})
+		})
+		check(l.MoveLogStart(t, 5))
+		g.Wait(t)
+		expectThat(l.LogStartOffset() == 24, l)
+	})
+}
+
 func TestOnlyDeletionRaisesTheStartOfATieredLog(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
 		l := tieredLog(t, env)

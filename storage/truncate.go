@@ -342,7 +342,7 @@ func (w *writer) applyStart(t *task.T, to int64) error {
 		n++
 	}
 	w.mu.Lock()
-	w.start, w.nextStart = to, 0
+	w.start, w.nextStart = max(w.start, to), 0 // disabling the tiering may have raised it meanwhile
 	if w.hw.offset < to {
 		w.hw = w.locate(to)
 		w.producers.OnHighWatermark(to)

@@ -284,6 +284,7 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 		p.advance()
 		p.check()
 		if p.remote != nil {
+			_ = p.log.FinishDisabling(t) // a failure takes the log offline
 			p.resumeElection(t)
 		}
 	})
