@@ -159,12 +159,12 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 // for a replica whose directory does not come back.
 func (s *State) stopped(r *kmsg.BrokerRegistrationRequest, cleanly bool) []meta.Record {
 	id := r.BrokerID
-	if !s.elrEnabled() {
-		return s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, inISR(id))
-	}
 	intact := func(p *meta.Partition) bool {
 		dir, _ := p.Dir(id)
 		return cleanly && meta.HasDir(r.LogDirs, dir)
+	}
+	if !s.elrEnabled() {
+		return append(s.doubtLastMember(id, intact), s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, inISR(id))...)
 	}
 	records := s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, func(p *meta.Partition) bool {
 		return intact(p) && slices.Contains(p.ISR, id)

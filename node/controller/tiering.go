@@ -47,3 +47,22 @@ func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *ap
 func (s *State) lacksTiering(features meta.Levels) bool {
 	return s.static.Tiering.Enabled && !features.ServesTiering() && len(s.image.TieredTopics()) > 0
 }
+
+// doubtLastMember marks the tiered partitions as recovering whose ISR is only a broker that may have lost records.
+// Without eligible leader replicas it leads again, and it may lack what another replica has uploaded.
+func (s *State) doubtLastMember(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
+	if !s.static.Tiering.Enabled {
+		return nil
+	}
+	for _, name := range s.image.TieredTopics() {
+		t := s.image.Topic(name)
+		for id, p := range t.Partitions {
+			if len(p.Replicas) > 1 && slices.Equal(p.ISR, []int32{broker}) && p.LeaderRecoveryState == 0 && !intact(p) {
+				r := meta.NewPartitionChange(t.ID, int32(id))
+				r.LeaderRecoveryState = 1
+				records = append(records, s.partitionRecord(r))
+			}
+		}
+	}
+	return records
+}

@@ -1,8 +1,10 @@
 package controller
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -69,5 +71,31 @@ func TestEachDisablingOfTieringBeginsAGeneration(t *testing.T) {
 		if got, _ := w.state.image.Config(meta.TopicResource, "t").Get(config.TieringGeneration); got != step.generation || code != step.code {
 			t.Errorf("%s: generation %q, error %d", step.op, got, code)
 		}
+	}
+}
+
+func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing.T) {
+	for _, crashed := range []bool{false, true} {
+		w := newWorld(t, map[string]string{"remote.log.storage.system.enable": "true"})
+		w.start(2)
+		w.finalize(2, false, meta.ELRVersionFeature, 0)
+		w.registerTiering(1)
+		w.registerTiering(2)
+		w.create("t", 1, 2)
+		w.create("local", 1, 2)
+		w.configure("t", "remote.storage.enable", "true")
+		w.silence(2)
+		w.silence(1)
+
+		req, want := registration(1, 2, w.state.image.Broker(1).Epoch, ""), 0
+		if crashed {
+			req.PreviousBrokerEpoch, want = -1, 1
+		}
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: meta.TieringFeature, MaxSupportedVersion: 1})
+		w.now = w.now.Add(time.Hour)
+		w.do(req)
+		w.heartbeat(1, nil)
+		w.want("t", fmt.Sprint("leader=1 isr=[1] elr=[] last=[] recovering=", want))
+		w.want("local", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 	}
 }
