@@ -89,6 +89,16 @@ const (
 	ExtremeRecords
 	IdlePeriods
 
+	// Tiered storage.
+	Manifests
+	Uploads
+	Evictions
+	RemoteStarts
+	RemoteReads
+	TierBorders
+	StoreOutages
+	SettledTiers
+
 	numChecks
 )
 
@@ -183,6 +193,15 @@ var checks = [numChecks]struct {
 	OfflineRepairs:      {"offline-repair", AllRuns, "runs of the tool"},
 	ExtremeRecords:      {"extreme-records", AllRuns, "batches read back"},
 	IdlePeriods:         {"long-idle", AllRuns, "idle periods"},
+
+	Manifests:    {"manifests", AllRuns, "written manifests"},
+	Uploads:      {"uploads", AllRuns, "looks at a committed remote segment"},
+	Evictions:    {"evictions", AllRuns, "evicted segments"},
+	RemoteStarts: {"remote-starts", ClusterRuns, "logs that began again from the object store"},
+	RemoteReads:  {"remote-reads", AllRuns, "responses for offsets that the broker has evicted"},
+	TierBorders:  {"tier-borders", AllRuns, "lookups of the local start and the uploaded end"},
+	StoreOutages: {"store-outages", AllRuns, "writes and reads during an outage"},
+	SettledTiers: {"settled-tiers", AllRuns, "looks at a healed cluster"},
 }
 
 // Checks lists all checks.

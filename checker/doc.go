@@ -3,6 +3,7 @@
 //
 //	logfile   the checker's own reader of segment bytes
 //	store     one partition directory: I11, I12, I13, I16, I17, I18
+//	remote    the objects of tiered partitions: I36, I37
 //	history   what clients sent and saw: I4, I5, I6, I18, I29, I30 and the anomalies of
 //	          the Jepsen project's Kafka workload
 //

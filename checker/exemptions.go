@@ -46,6 +46,7 @@ const (
 	DeletedTopic
 	DisturbedTimer
 	EmptyFolder
+	PendingDownload
 
 	numExemptions
 )
@@ -146,6 +147,8 @@ var exemptions = [numExemptions]struct {
 		"A topic of this name was deleted, which removes its offsets and leaves no partition for a marker."},
 	DisturbedTimer: {"disturbed-timer", TimeWindow, TransactionTimes, "B60-prepared-not-finished-on-load",
 		"The timer ended while a fault delayed the nodes, or while a partition that it writes to could not commit."},
+	PendingDownload: {"pending-download", OneRange, RemoteReads, "download-wakes-no-fetch",
+		"A response has no records for an offset that the broker has evicted while it downloads them, or while the object store is down."},
 	EmptyFolder: {"empty-folder", OneKey, Directories, "deleted-topic-keeps-directory",
 		"A fault ended the creation of this log before its first file. The broker cannot tell that the empty folder is its own, and leaves it."},
 }

@@ -26,6 +26,7 @@ var invariantsOf = map[Check][]string{
 	OfflineDirs:         {"needlessly-offline"},
 	ProduceAcks:         {"I4"},
 	Rejections:          {"I17"},
+	RemoteReads:         {"I29", "I30"},
 	Removals:            {"I24"},
 	RestoredLogs:        {"I12", "I17"},
 	Sends:               {"I4", "G1a", "duplicate", "inconsistent-offsets"},

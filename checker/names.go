@@ -37,6 +37,11 @@ var invariantNames = map[string]string{
 	"I33": "reassignment-completed-early",
 	"I34": "write-after-disk-failure",
 	"I35": "metadata-not-on-majority",
+	"I36": "tiered-record-missing",
+	"I37": "invalid-manifest",
+	"I38": "wrong-state-from-store",
+	"I39": "store-failure-spreads",
+	"I40": "tiering-does-not-settle",
 }
 
 // Label returns an invariant's number with its name, such as "I4 acknowledged-record-lost".

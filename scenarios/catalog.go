@@ -24,6 +24,8 @@ const (
 	ClusterOfThree = "cluster-of-three"
 	// ClusterOfOne runs one node that is configured as a cluster.
 	ClusterOfOne = "cluster-of-one"
+
+	tieredSuffix = "-tiered"
 )
 
 var randomScenarios = []Scenario{
@@ -31,6 +33,8 @@ var randomScenarios = []Scenario{
 	{Name: Cluster, Doc: "the same on three to seven nodes", Run: random.Cluster},
 	{Name: ClusterOfThree, Doc: "the same on three nodes", Run: random.ClusterOfThree},
 	{Name: ClusterOfOne, Doc: "the same on a cluster of one node", Run: random.ClusterOfOne},
+	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},
+	{Name: Cluster + tieredSuffix, Doc: "a cluster that always has tiered storage", Run: random.Tiered(random.Cluster)},
 }
 
 // All lists the scenarios, the random ones first.

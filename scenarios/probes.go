@@ -31,6 +31,9 @@ var Probes = []string{
 	"txn-committed", "txn-timed-out", "txn-producer-fenced", "txn-id-expired", "txn-epoch-exhausted", "txn-append-refused",
 	"txn-late-request", "txn-history-checked", "txn-failover-at-Empty", "txn-failover-at-Ongoing", "txn-failover-at-PrepareCommit",
 	"txn-failover-at-PrepareAbort", "txn-failover-at-CompleteCommit", "txn-failover-at-CompleteAbort",
+	// Tiered storage.
+	"segment-uploaded", "local-segments-evicted", "remote-log-expired", "remote-objects-swept", "tiering-failed", "remote-read-failed",
+	"tiering-disabled", "uploads-disabled", "tiering-enabled-again",
 	// The run's own.
 	"crash-in-recovery", "restart-after-offline",
 }
@@ -50,7 +53,7 @@ var ClusterProbes = []string{
 	"power-loss-in-recovery", "voter-wiped",
 	// Partitions.
 	"isr-shrunk", "isr-shrunk-to-one", "isr-expanded", "isr-proposal-failed", "leader-recovered", "log-diverged", "follower-began",
-	"fetcher-failed", "fetch-refused", "lawful-loss", "log-stray",
+	"fetcher-failed", "fetch-refused", "lawful-loss", "log-stray", "log-restarted-from-remote",
 	"leader-online", "leader-preferred", "leader-elr", "leader-last-known", "leader-unclean", "leader-none", "leader-re-elected",
 	"reassignment-begun", "reassignment-completed", "reassignment-cancelled", "reassignment-replaced", "reassignment-cancelled-after-failover",
 }

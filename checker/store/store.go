@@ -56,6 +56,7 @@ type Partition struct {
 
 	stored  *Partition // what is on the disk, if this one is restored
 	archive *Archive
+	local   *Partition // what is on the disk, if this one begins with remote segments
 }
 
 // Epoch is a line of leader-epoch-checkpoint.
@@ -204,11 +205,12 @@ type Options struct {
 func (p *Partition) Check(o Options) checker.Verdict {
 	var v checker.Verdict
 	p.checkOffsets(&v)
-	p.Stored().checkSizes(&v, o)
+	files := p.Local().Stored()
+	files.checkSizes(&v, o)
 	p.Stored().checkEpochs(&v, o)
-	for i := range p.Segments {
-		p.Stored().checkIndex(&v, i, o)
-		p.Stored().checkTimeIndex(&v, i)
+	for i := range files.Segments {
+		files.checkIndex(&v, i, o)
+		files.checkTimeIndex(&v, i)
 	}
 	p.checkSequences(&v, o)
 	p.checkSnapshots(&v, o)

@@ -276,7 +276,7 @@ func (c *Consumer) nothing(src *source, resp *kmsg.FetchResponse) {
 		c.Rec.Failf("I29", c.Name, "client %d got %d bytes, and not one whole batch", c.ID, bytes)
 	}
 	for _, p := range src.mine(c) {
-		if bytes == 0 && p.inAsk && p.told > p.inFrom {
+		if bytes == 0 && p.inAsk && p.told > p.inFrom && !c.Rec.ExcuseDownload(c.Rec.Name(p.log), src.addr, p.inFrom) {
 			c.dry(p)
 		}
 	}
@@ -344,6 +344,7 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 	p.seek = false
 	if next > p.inFrom {
 		p.next, p.lastEpoch = next, epoch
+		c.Rec.countRemoteRead(where, src.addr, p.inFrom)
 	}
 	if next > p.inFrom && p.next > r.HighWatermark && r.HighWatermark >= 0 {
 		c.Rec.Failf("I5", where, "client %d read up to %d, above the high watermark %d of the same answer", c.ID, p.next, r.HighWatermark)

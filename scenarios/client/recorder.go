@@ -52,6 +52,9 @@ type Recorder struct {
 	OnPoll func(p history.Poll)
 	// Holds, if it is set, looks into the log of the broker at an address for a record.
 	Holds func(log int, digest uint64, addr string) history.Held
+	// OnlyRemote, if it is set, reports whether the broker at an address has left an offset of a partition
+	// to the object store.
+	OnlyRemote func(partition, addr string, offset int64) bool
 	// Leads, if it is set, reports whether the broker at an address began the newest leader epoch of
 	// a log.
 	Leads func(log int, addr string) bool

@@ -121,6 +121,9 @@ func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, erro
 	if start == l.Start {
 		return l, nil
 	}
+	if rt := t.Runtime(); task.Checked(rt) {
+		task.Report(rt, storage.RetentionDecided{Path: p.replica.Log().Name(), Offset: start})
+	}
 	if err := p.replica.Log().MoveLogStart(t, start); err != nil {
 		return l, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/disk"
+	"seedlog/disk/objstore"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/simdisk"
@@ -13,6 +14,7 @@ import (
 
 // resources checks that no directory goes offline for lack of descriptors, or for lack of space
 // while it can release ballast. Only a failed sync or close of a log's own files may do that.
+// No failure of the object store does.
 type resources struct{}
 
 func (resources) Start(r *harness.Run) {
@@ -27,6 +29,9 @@ func (resources) Start(r *harness.Run) {
 			return
 		}
 		r.Count(checker.OfflineDirs, 1)
+		if errors.Is(offline.Err, objstore.ErrUnavailable) || errors.Is(offline.Err, objstore.ErrTimeout) || objstore.Rejected(offline.Err) {
+			r.Failf("I39", s.Where(offline.Dir), "goes offline: %v", offline.Err)
+		}
 		readOnly := s.Disk.Count(simdisk.ReadOnly).Effective > refused[s.ID]
 		if errors.Is(offline.Err, disk.ErrTooManyFiles) ||
 			errors.Is(offline.Err, disk.ErrNoSpace) && couldMakeRoom(s, offline) && !(readOnly && r.Excuse(checker.OfflineDirs, checker.ReadOnlyDisk)) {

@@ -69,6 +69,8 @@ func catalog() []kind {
 		{name: "outage-with-new-disk", fault: when{replaceableDisk, (*Plan).outageWithNewDisk}},
 		{name: "lost-replica", fault: when{severalNodes, (*Plan).loseReplica}},
 		{name: "txn-coordinator-failover", fault: new(txnFailover)},
+		{name: "store-errors", fault: when{tieredRun, (*Plan).disturbStore}, always: true},
+		{name: "store-outage", fault: when{tieredRun, (*Plan).storeOutage}, often: true},
 		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},
 		{name: "older-build", fault: when{mixedBuilds, (*Plan).downgrade}, always: true},
 	}

@@ -16,7 +16,8 @@ import (
 
 // lostDerivedFiles stops a node in one of three ways, and removes or truncates some of its indexes,
 // snapshots and checkpoints. It spares what the batches cannot replace: a log start offset inside a
-// segment, the producers of deleted segments, and the recovery point of a log that may be torn.
+// segment or of a tiered log, the producers of deleted segments, the epochs of evicted ones, and the recovery
+// point of a log that may be torn.
 type lostDerivedFiles struct{ observing bool }
 
 func (*lostDerivedFiles) Applies(*harness.Run) bool { return true }
@@ -36,7 +37,7 @@ func (f *lostDerivedFiles) Inject(p *Plan, rng *rand.Rand) (fired, effective boo
 	}
 	strike := func(power, synced bool) {
 		p.Crash(s, power)
-		loss := fileLoss{s: s, rng: rng, odds: map[string]int{}, namesSynced: synced}
+		loss := fileLoss{s: s, rng: rng, tiered: p.Run.IsTiered, odds: map[string]int{}, namesSynced: synced}
 		for _, dir := range s.Recovery.LogDirs {
 			loss.inDirectory(dir)
 		}
@@ -65,8 +66,9 @@ func (f *lostDerivedFiles) Inject(p *Plan, rng *rand.Rand) (fired, effective boo
 
 // fileLoss is one loss of files on a stopped node.
 type fileLoss struct {
-	s   *harness.Server
-	rng *rand.Rand
+	s      *harness.Server
+	rng    *rand.Rand
+	tiered func(topic string) bool
 	// odds are drawn for each kind of file, so that all, some or none of a kind are lost.
 	odds map[string]int
 	// namesSynced says that no power loss can bring deleted segments back.
@@ -123,7 +125,7 @@ func (x *fileLoss) inDirectory(dir string) {
 			startsAtSegments = false
 			continue
 		}
-		startsAtSegments = startsAtSegments && starts[in.Name] <= log.Segments[0].Base
+		startsAtSegments = startsAtSegments && starts[in.Name] <= log.Segments[0].Base && (starts[in.Name] == 0 || !x.tiered(oracle.TopicOfFolder(path)))
 		x.inFolder(path, log, starts[in.Name])
 	}
 	if whole {
@@ -173,7 +175,7 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 				x.s.Disk.WriteFile(file, b[:x.rng.IntN(len(b))])
 			}
 		case "leader-epoch-checkpoint":
-			if !x.s.Disk.HadFlaws(path) { // a repair accepts no copy without it
+			if _, evicted := x.s.Recovery.Eviction(path); !evicted && !x.s.Disk.HadFlaws(path) { // a repair accepts no copy without it
 				x.remove(file)
 			}
 		case ".snapshot":

@@ -12,10 +12,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker/remote"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
+	"seedlog/sim/simstore"
 )
 
 // source is where a signal comes from.
@@ -25,6 +27,7 @@ const (
 	fromNode source = iota
 	fromNetwork
 	fromDisk
+	fromStore
 )
 
 // signalKind groups signals, so that rare kinds can be told from common ones.
@@ -36,10 +39,10 @@ type signalKind struct {
 }
 
 func (k signalKind) String() string {
-	return [...]string{fromNode: k.name, fromNetwork: k.message.String(), fromDisk: "a disk call on " + k.name}[k.source]
+	return [...]string{fromNode: k.name, fromNetwork: k.message.String(), fromDisk: "a disk call on " + k.name, fromStore: "a request to " + k.name}[k.source]
 }
 
-// signal is something that can trigger a fault: a node event, a message or a disk call.
+// signal is something that can trigger a fault: a node event, a message, a disk call or a request to the object store.
 type signal struct {
 	signalKind
 	// machine is where it happened, and peer the receiver of a message.
@@ -69,6 +72,11 @@ func (p *Plan) watch() {
 	p.Run.World.Net.Tap(p.wire.tap)
 	p.Run.Observe(func(s *harness.Server, e event.Event) {
 		p.triggers.saw(signal{signalKind: signalKind{source: fromNode, name: e.Name()}, machine: s.Name, partition: partitionOf(e)})
+	})
+	p.Run.World.Store.OnCall(func(machine string, op simstore.Op, key string) {
+		if _, kind, ours := remote.ParseKey(key); ours && !p.Run.Stopping {
+			p.triggers.saw(signal{signalKind: signalKind{source: fromStore, name: op.String() + " a remote " + kind}, machine: machine})
+		}
 	})
 	for _, s := range p.Run.Servers {
 		s.Disk.OnCall(func(op simdisk.Op, file string) {
@@ -142,6 +150,9 @@ func (p *Plan) chain(rng *rand.Rand) (fired, effective bool) {
 
 func (p *Plan) chainStep(rng *rand.Rand, steps int, previous signal) {
 	from := []source{fromNode, fromNode, fromNode, fromNetwork, fromDisk}[rng.IntN(5)]
+	if tieredRun(p.Run) && rng.IntN(3) == 0 {
+		from = fromStore
+	}
 	anywhere := previous.machine == "" || rng.IntN(3) == 0
 	match := func(s signal) bool {
 		return s.source == from && (anywhere || s.machine == previous.machine || s.partition != "" && s.partition == previous.partition)

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
+	"seedlog/sim/simstore"
 )
 
 // CountFault adds to a fault's count.
@@ -67,6 +68,10 @@ func (r *Run) faultCounts() []FaultCount {
 		} else if f != simnet.Rebind {
 			add("net:"+strings.TrimPrefix(f.String(), "net-"), c.Fired, c.Effective)
 		}
+	}
+	for _, f := range simstore.Faults() {
+		n := r.World.Store.Effects(f)
+		add("store:"+f.String(), n, n)
 	}
 	return out
 }

@@ -58,6 +58,7 @@ type Run struct {
 	Cluster     *Cluster         // nil for a single broker
 	Recovery    *oracle.Recovery // of the first server
 	SASL        *SASL            // nil unless EnableSASL was called
+	Tiers       *Tiers           // nil without tiered storage
 	faults      []FaultCount
 	// ClientCount is the number of clients so far.
 	ClientCount int

@@ -112,6 +112,7 @@ func (r *Run) Heal() {
 	r.World.Net.HealAll()
 	r.World.Net.SetConfig(simnet.Calm())
 	r.World.Sched.SetConfig(sched.Calm())
+	r.World.Store.CalmDown()
 	for _, s := range r.Servers {
 		s.Disk.CalmDown()
 		s.RestoreSpace()

@@ -96,16 +96,20 @@ func describeConfigs(topic string) *kmsg.DescribeConfigsRequest {
 
 // CheckRecreation creates a topic, uses it and deletes it while it is in use, again and again. Each
 // record holds the id of the topic that it was sent to, and must never show up in another (I32).
-func (c *Client) CheckRecreation(name string) {
+// The topic has the given settings and a random one.
+func (c *Client) CheckRecreation(name string, settings ...[2]string) {
 	for c.rest(500 * time.Millisecond) {
 		conn, s := c.dialAny(), pick(c.Rand, topicSettings...)
+		configs := []kmsg.CreateTopicsRequestTopicConfig{{Name: s.name, Value: &s.values[0]}}
+		for _, kv := range settings {
+			configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: kv[0], Value: &kv[1]})
+		}
 		resp, ok := conn.call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic: name, NumPartitions: 1, ReplicationFactor: int16(min(3, len(c.Run.Servers))),
-			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: s.name, Value: &s.values[0]}},
+			Topic: name, NumPartitions: 1, ReplicationFactor: int16(min(3, len(c.Run.Servers))), Configs: configs,
 		}}}).(*kmsg.CreateTopicsResponse)
 		if ok && resp.Topics[0].ErrorCode == 0 {
 			topic := &client.Topic{Name: name, ID: resp.Topics[0].TopicID}
-			conn.checkOverrides(topic)
+			conn.checkOverrides(topic, len(configs))
 			c.use(topic, conn)
 		}
 		if !c.Enough() {
@@ -119,8 +123,8 @@ func (c *conn) deleteTopic(name string) {
 	c.call(&kmsg.DeleteTopicsRequest{Version: c.version(1, 6), TimeoutMillis: 1000, TopicNames: []string{name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}})
 }
 
-// checkOverrides checks that a topic that was created with one setting has inherited no other.
-func (c *conn) checkOverrides(topic *client.Topic) {
+// checkOverrides checks that a topic that was created with so many settings has inherited no other.
+func (c *conn) checkOverrides(topic *client.Topic, settings int) {
 	resp, ok := c.call(describeConfigs(topic.Name)).(*kmsg.DescribeConfigsResponse)
 	if !ok || resp.Resources[0].ErrorCode != 0 {
 		return
@@ -131,8 +135,8 @@ func (c *conn) checkOverrides(topic *client.Topic) {
 			set = append(set, config.Name)
 		}
 	}
-	if len(set) != 1 {
-		c.Rec.Failf("I32", topic.Name, "was created with one setting and has %v", set)
+	if len(set) != settings {
+		c.Rec.Failf("I32", topic.Name, "was created with %d settings and has %v", settings, set)
 	}
 }
 

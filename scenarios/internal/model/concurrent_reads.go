@@ -40,7 +40,7 @@ func (v *logView) pipelined() {
 	var wrong []int64
 	for _, want := range wanted {
 		if resp, ok := v.receive().(*kmsg.FetchResponse); ok && resp.ErrorCode == 0 {
-			if got := resp.Topics[0].Partitions[0]; got.ErrorCode == 0 && !bytes.HasPrefix(got.RecordBatches, want.Raw) {
+			if got := resp.Topics[0].Partitions[0]; got.ErrorCode == 0 && !v.downloading(want.Last, &got) && !bytes.HasPrefix(got.RecordBatches, want.Raw) {
 				wrong = append(wrong, want.Last)
 			}
 		}

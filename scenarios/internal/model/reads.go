@@ -103,8 +103,13 @@ func (v *logView) failf(invariant, format string, args ...any) {
 
 func (v *logView) listOffset(timestamp int64, epoch int32) kmsg.ListOffsetsResponseTopicPartition {
 	req := kmsg.NewPtrListOffsetsRequest()
-	if req.Version = v.version(4, 10); timestamp == -3 {
+	switch req.Version = v.version(4, 10); timestamp {
+	case -3:
 		req.Version = v.version(7, 10)
+	case earliestLocal, latestTiered:
+		req.Version = v.version(9, 11)
+	case earliestPending:
+		req.Version = 11
 	}
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: v.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: epoch, Timestamp: timestamp}}}}
 	if resp, ok := v.call(req).(*kmsg.ListOffsetsResponse); ok {
@@ -209,7 +214,7 @@ func (v *logView) byOffset() {
 	req := v.fetchRequest(offset)
 	*pick(v.Rand, &req.MaxBytes, &req.Topics[0].Partitions[0].PartitionMaxBytes) = limit
 	switch got := v.fetch(req); {
-	case got.ErrorCode != 0 && !is(got.ErrorCode, kerr.OffsetOutOfRange):
+	case got.ErrorCode != 0 && !is(got.ErrorCode, kerr.OffsetOutOfRange), v.downloading(offset, &got):
 	case !bytes.HasPrefix(got.RecordBatches, want.Raw):
 		v.failf("I29", "a fetch at %d does not start with the batch %d-%d", offset, want.Base, want.Last)
 	case len(got.RecordBatches) > max(int(limit), len(want.Raw)):

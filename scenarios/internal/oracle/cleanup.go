@@ -200,7 +200,7 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 		}
 		h.Removals = append(h.Removals, history.Removal{Invoke: c.r.Rec.Stamp(), Partition: log, Before: to})
 		if dir := Parent(path) + "/" + name; intact(s, checker.Retention, dir) {
-			v := s.Recovery.ParseLogs(dir).CheckRetention(from, to, c.decidedWith(replicaName{s.ID, name}, from), s.LatestUnixMilli())
+			v := s.Recovery.retained(dir, from).CheckRetention(from, to, c.decidedWith(replicaName{s.ID, name}, from), s.LatestUnixMilli())
 			c.r.Verdict.Merge(v)
 			c.r.Found = c.r.Found || !v.OK()
 			c.committed(s, name, to)

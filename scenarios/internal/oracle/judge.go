@@ -85,13 +85,14 @@ func Base(path string) string { return path[strings.LastIndexByte(path, '/')+1:]
 // Parent returns the directory of a path.
 func Parent(path string) string { return path[:strings.LastIndexByte(path, '/')] }
 
-// Parse parses a partition directory as it is on the disk now, and restores what compaction was
-// seen to remove.
+// Parse parses a partition directory as it is on the disk now, with its remote records, and restores
+// what compaction was seen to remove.
 func (j *Judge) Parse(path string) (*store.Partition, checker.Verdict) {
-	return j.parse(path, func(string) bool { return true })
+	p, v := j.parse(path, func(string) bool { return true })
+	return j.bothTiers(path, p), v
 }
 
-// ParseLogs is Parse without the derived files, of which an index in use may be large.
+// ParseLogs is Parse without remote records and without the derived files, of which an index in use may be large.
 func (j *Judge) ParseLogs(path string) *store.Partition {
 	p, _ := j.parse(path, func(name string) bool { return strings.HasSuffix(name, ".log") })
 	return p

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"seedlog/checker"
+	"seedlog/checker/remote"
 	"seedlog/checker/store"
 	"seedlog/scenarios/client"
 	"seedlog/sim"
@@ -13,6 +14,8 @@ type Oracle struct {
 	Rec   *client.Recorder
 	// Monitor follows the logs of a cluster. It is nil for a single broker.
 	Monitor *Monitor
+	// Bucket has what the object store has held. It is empty unless the run checks its promises.
+	Bucket  *remote.Bucket
 	Verdict checker.Verdict
 	// Found is set when a check has failed and the run should end.
 	Found bool
@@ -32,6 +35,8 @@ type Oracle struct {
 	partitions map[string]int32
 	// archives hold what compaction changed, by partition.
 	archives map[string]*store.Archive
+	// localStarts has the highest offset below which each replica has left its records to the object store.
+	localStarts map[replicaName]int64
 	// topics lists the topics that are never deleted.
 	topics     func() []*client.Topic
 	beforeLoss []func(logs map[string]*store.Partition)
@@ -42,7 +47,8 @@ func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Ora
 	r := &Oracle{World: w, Rec: rec, topics: topics, Dead: make(map[int]bool), IndexInterval: make(map[string]int64), SegmentBytes: make(map[string]int64)}
 	r.archives, r.lostAt = make(map[string]*store.Archive), make(map[string]uint64)
 	r.expiries, r.partitions = make(map[string][]expiry), make(map[string]int32)
-	rec.Holds, rec.GroupLosses = r.holds, r.GroupLosses
+	r.Bucket, r.localStarts = remote.NewBucket(), make(map[replicaName]int64)
+	rec.Holds, rec.GroupLosses, rec.OnlyRemote = r.holds, r.GroupLosses, r.onlyRemote
 	return r
 }
 

@@ -22,7 +22,7 @@ func (j *Judge) holds(name string, digest uint64) history.Held {
 		if Base(path) != name {
 			continue
 		}
-		records := resolve(j.ParseLogs(path), 0).Records
+		records := resolve(j.ParseBothTiers(path), 0).Records
 		if slices.ContainsFunc(records, func(s history.Seen) bool { return s.Digest == digest }) {
 			return history.Has
 		}

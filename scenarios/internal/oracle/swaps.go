@@ -12,7 +12,7 @@ import (
 // liveFiles lists the files of a log directory that a recovery keeps. A segment swap is committed
 // once no .cleaned file of it is left. Its .swap files then stand for the files that they replace.
 func liveFiles(files Files, dir string) []disk.Info {
-	list := files.List(dir)
+	list := withoutEvicted(files, dir, files.List(dir))
 	isSwap := func(in disk.Info) bool { return strings.HasSuffix(in.Name, ".swap") }
 	if !slices.ContainsFunc(list, isSwap) {
 		return list

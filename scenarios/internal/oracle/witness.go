@@ -29,7 +29,7 @@ func (g *Recovery) witnessLogs() {
 		if g.s.Spoiled(path) {
 			continue
 		}
-		name, log := Base(path), g.ParseLogs(path)
+		name, log := Base(path), g.ParseBothTiers(path)
 		if other := logs[name]; len(log.Segments) > 0 && (other == nil || other.LogEndOffset() < log.LogEndOffset()) { // one that moved may be there twice
 			start := max(log.Segments[0].Base, g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[name])
 			logs[name], g.witnesses[name] = log, witness{at, log, start}

@@ -89,7 +89,7 @@ func (o *Operator) moveFolder() bool {
 			}
 			from := folders[o.Rand.IntN(len(folders))]
 			to := otherDir(s, from) + "/" + oracle.Base(from)
-			if moved = mayMove(s, from); !moved {
+			if moved = mayMove(o.Run, s, from); !moved {
 				return
 			}
 			o.Run.NoteFault(s.Name, "an operator moves %s to %s", from, to)
@@ -110,7 +110,7 @@ func otherDir(s *harness.Server, folder string) string {
 
 // mayMove reports whether a folder is the node's only one of its partition, and needs nothing from the
 // checkpoints that it leaves behind.
-func mayMove(s *harness.Server, folder string) bool {
+func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
 	name, log := oracle.Base(folder), s.Recovery.ParseLogs(folder)
 	for _, in := range slices.Concat(s.Disk.List(oracle.Parent(folder)), s.Disk.List(otherDir(s, folder))) {
 		if strings.HasPrefix(in.Name, name+".") && strings.HasSuffix(in.Name, "-future") {
@@ -118,6 +118,9 @@ func mayMove(s *harness.Server, folder string) bool {
 		}
 	}
 	start := s.Recovery.ReadCheckpoint(oracle.Parent(folder) + "/log-start-offset-checkpoint")[name]
+	if start > 0 && r.IsTiered(oracle.TopicOfFolder(folder)) {
+		return false // its first segment does not tell where it starts
+	}
 	return len(log.Segments) > 0 && start <= log.Segments[0].Base && s.Disk.List(otherDir(s, folder)+"/"+name) == nil &&
 		!s.DiskLostData() && !s.Disk.HadFlaws(folder) && !hasForeignFiles(s, folder) && !s.SpaceLimited && !s.Recovery.Rebuilding(folder)
 }

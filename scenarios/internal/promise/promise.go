@@ -37,6 +37,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchReplicas()
 	w.watchCheckpoints()
 	w.watchQuorum()
+	w.watchTiers()
 	w.watchController(tap)
 	w.watchGroups(tap)
 	w.watchTransactions(tap)

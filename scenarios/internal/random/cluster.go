@@ -143,6 +143,7 @@ func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool 
 		if rng.IntN(6) == 0 {
 			configs = append(configs, [2]string{"message.timestamp.type", "LogAppendTime"})
 		}
+		configs = append(configs, r.TieredSettings()...)
 		text := fmt.Sprintf("%s*%d*%d", topic.Name, topic.Partitions, topic.Replication)
 		for _, kv := range configs {
 			text += " " + kv[0] + "=" + kv[1]

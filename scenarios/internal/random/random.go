@@ -15,6 +15,7 @@ import (
 func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 	r.Choices = rng
 	instrument(r)
+	drawTiers(r)
 	for _, c := range check.All() {
 		r.AddCheck(c)
 	}

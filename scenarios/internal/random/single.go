@@ -103,6 +103,7 @@ func createTopics(r *harness.Run, rng *rand.Rand) bool {
 		if rng.IntN(5) == 0 {
 			configs = append(configs, [2]string{"compression.type", []string{"gzip", "snappy", "lz4", "zstd", "uncompressed"}[rng.IntN(5)]})
 		}
+		configs = append(configs, r.TieredSettings()...)
 		// Clocks jump by hours; timestamps are not what this topic is about.
 		set("message.timestamp.after.max.ms", 1<<62)
 		text := fmt.Sprintf("%s*%d", topic.Name, topic.Partitions)

@@ -18,10 +18,12 @@ type Workload interface {
 // All returns new instances of all workloads.
 func All() []Workload {
 	damages, txns := new(damage), new(transactions)
-	groups := &mixedGroups{transactions: txns}
+	groups, cleanups := &mixedGroups{transactions: txns}, new(cleanup)
+	tiered := &tiers{cleanup: cleanups}
 	return []Workload{
-		damages,      // first: the checks of the others need repaired logs
-		new(cleanup), // before the others, so that they use its topic
+		damages,  // first: the checks of the others need repaired logs
+		cleanups, // before the others, so that they use its topic
+		tiered,   // the same
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
@@ -36,9 +38,19 @@ func All() []Workload {
 		new(repetitions),
 		setupOnly(drawExtremes),
 		&procedures{damage: damages, transactions: txns, groups: groups},
-		new(longIdle), // last: the checks of the others need what it lets expire
+		new(longIdle), // late: the checks of the others need what it lets expire
+		checkOnly(tiered.settle),
 	}
 }
+
+// checkOnly is a Workload that is only a check.
+type checkOnly func(r *harness.Run)
+
+func (checkOnly) Configure(*harness.Run) {}
+
+func (checkOnly) Setup(*harness.Run, *Clients) {}
+
+func (f checkOnly) Check(r *harness.Run) { f(r) }
 
 // setupOnly is a Workload that needs no settings and no check of its own.
 type setupOnly func(r *harness.Run, c *Clients)

@@ -51,7 +51,7 @@ func (w *cleanup) Configure(r *harness.Run) {
 	maybe(2, "log.cleaner.io.max.bytes.per.second", 500, 20_000)
 	// A replica that loses its tail while the others still see it in the ISR must be noticed within
 	// delete.retention.ms, or its coordinator would miss tombstones. Only a single broker has a short one.
-	if cmp.Or(r.Options.Scenario, harness.Swarm) == harness.Swarm {
+	if strings.HasPrefix(cmp.Or(r.Options.Scenario, harness.Swarm), harness.Swarm) {
 		maybe(1, "log.cleaner.delete.retention.ms", 2_000, 20_000)
 	}
 }
@@ -131,22 +131,29 @@ func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 	set("segment.index.bytes", 4096)
 	set("file.delete.delay.ms", w.draw(1, 10_000)-1)
 	set("message.timestamp.after.max.ms", int64(1<<62))
+	if !createShared(r, rng, topic, configs) {
+		return nil
+	}
+	return topic
+}
+
+// createShared draws how a topic is replicated, and creates it for the standard clients to use.
+func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [][2]string) bool {
 	if r.Cluster != nil {
 		topic.Replication, topic.MinInsync = int16(min(3, len(r.Servers))), 2
 		if r.Settings["min.insync.replicas"] != "2" { // the run may lose data
 			topic.MinInsync, topic.Unclean = min(1+rng.IntN(2), len(r.Servers)), rng.IntN(2) == 0
 		}
-		set("min.insync.replicas", topic.MinInsync)
-		set("unclean.leader.election.enable", topic.Unclean)
+		configs = append(configs, [2]string{"min.insync.replicas", fmt.Sprint(topic.MinInsync)}, [2]string{"unclean.leader.election.enable", fmt.Sprint(topic.Unclean)})
 	}
 	r.TopicText = append(r.TopicText, fmt.Sprintf("%s*%d keys=%d %v", topic.Name, topic.Partitions, topic.Keys, configs))
 	if !r.CreateTopic(topic, configs) {
-		return nil
+		return false
 	}
 	for i := range topic.Partitions {
 		r.Rec.Replicate(r.Rec.Log(topic.Name, topic.ID, i), topic.Replicated())
 	}
-	return topic
+	return true
 }
 
 // nextPolicy draws the changeable part of a policy, notes it, and returns its settings.

@@ -119,6 +119,9 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 	if r.Cluster == nil { // a replica must not be away for longer than markers are kept
 		configs = append(configs, [2]string{"delete.retention.ms", w.draw(100, 100_000)})
 	}
+	if policy == "delete" {
+		configs = append(configs, r.TieredSettings()...)
+	}
 	r.Do("create "+name, 5*time.Minute, func(t *task.T, e *client.Env) {
 		if err := client.Create(t, e, topic, configs); err != nil {
 			r.Failf("scenario", name, "%v", err)

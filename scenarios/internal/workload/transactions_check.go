@@ -139,7 +139,7 @@ func longestReplica(r *harness.Run, p txnclient.Partition) *store.Partition {
 			if oracle.Base(path) != p.String() {
 				continue
 			}
-			if log := s.Recovery.ParseLogs(path); log.LogEndOffset() > longest.LogEndOffset() {
+			if log := s.Recovery.ParseBothTiers(path); log.LogEndOffset() > longest.LogEndOffset() {
 				longest = log
 			}
 		}

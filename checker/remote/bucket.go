@@ -1,0 +1,218 @@
+// Package remote judges the objects of tiered partitions, with its own reader of docs/formats/remote-log.md.
+//
+// A [Bucket] is told of each write and deletion when it takes effect. It compares each manifest with the
+// one before it and with the objects that it lists (I37). It keeps every segment that was ever committed,
+// so that evictions can be compared with them (I36). Whether those records are the partition's committed
+// ones is for the caller to check, which knows the replicas.
+package remote
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+)
+
+// Segment is a committed remote segment.
+type Segment struct {
+	Entry
+	Batches []logfile.Batch
+	Aborted []Aborted
+	// Producers is the producer snapshot at End.
+	Producers []byte
+}
+
+// Log is the history of one location.
+type Log struct {
+	// Manifest is the last one that was written.
+	*Manifest
+	// Segments are all that were ever listed, in order.
+	Segments []*Segment
+}
+
+// Listed returns the segments that the manifest lists.
+func (l *Log) Listed() []*Segment { return l.Segments[len(l.Segments)-len(l.Entries):] }
+
+// BatchAt returns the uploaded batch that has an offset, or nil.
+func (l *Log) BatchAt(offset int64) *logfile.Batch {
+	for _, s := range slices.Backward(l.Segments) {
+		if i := slices.IndexFunc(s.Batches, func(b logfile.Batch) bool { return b.Base <= offset && offset <= b.Last }); i >= 0 {
+			return &s.Batches[i]
+		}
+	}
+	return nil
+}
+
+// Bucket follows an object store.
+type Bucket struct {
+	// Live reports whether the committed metadata has a location's topic in that generation. The objects of
+	// any other may be deleted at any time.
+	Live func(Location) bool
+
+	objects map[string][]byte
+	logs    map[Location]*Log
+}
+
+// NewBucket returns an empty bucket in which every location is live.
+func NewBucket() *Bucket {
+	return &Bucket{Live: func(Location) bool { return true }, objects: map[string][]byte{}, logs: map[Location]*Log{}}
+}
+
+// Log returns the history of a location. It is empty if no manifest was written.
+func (b *Bucket) Log(at Location) *Log {
+	return cmp.Or(b.logs[at], &Log{Manifest: &Manifest{Location: at}})
+}
+
+// Put takes a write. For a valid manifest it returns the location's log, and the segments that are new.
+func (b *Bucket) Put(key string, object []byte, v *checker.Verdict) (log *Log, added []*Segment) {
+	at, kind, ours := ParseKey(key)
+	if !ours {
+		return nil, nil
+	}
+	old, existed := b.objects[key]
+	if b.objects[key] = object; kind != ManifestKind {
+		if existed && !bytes.Equal(old, object) {
+			v.Failf("I37", key, "is overwritten")
+		}
+		return nil, nil
+	}
+	log, added, err := b.commit(at, object)
+	if b.Live(at) {
+		if v.Count(checker.Manifests, 1); err != nil {
+			v.Failf("I37", key, "%v", err)
+		}
+	}
+	return log, added
+}
+
+// Delete takes a deletion.
+func (b *Bucket) Delete(key string, v *checker.Verdict) {
+	delete(b.objects, key)
+	if b.Needs(key) {
+		v.Failf("I37", key, "is deleted while its partition needs it")
+	}
+}
+
+// Needs reports whether an object is the manifest of a live location, or is listed by one.
+func (b *Bucket) Needs(key string) bool {
+	at, kind, ours := ParseKey(key)
+	return ours && b.Live(at) && (kind == ManifestKind || slices.Contains(b.Log(at).Keys(), key))
+}
+
+func (b *Bucket) commit(at Location, object []byte) (*Log, []*Segment, error) {
+	m, err := parseManifest(object, func(key string) []byte { return b.objects[key] })
+	if err != nil {
+		return nil, nil, err
+	}
+	log := b.Log(at)
+	if err := cmp.Or(m.contiguous(), m.follows(log.Manifest)); err != nil {
+		return nil, nil, err
+	}
+	var added []*Segment
+	for _, e := range m.Entries {
+		if e.End <= log.End {
+			continue
+		}
+		s, err := readSegment(e, b.objects[e.key(at, SegmentKind)], b.objects[e.key(at, IndexKind)])
+		if err != nil {
+			return nil, nil, fmt.Errorf("the segment [%d, %d): %w", e.Base, e.End, err)
+		}
+		added = append(added, s)
+	}
+	log.Manifest, log.Segments, b.logs[at] = m, append(log.Segments, added...), log
+	return log, added, log.epochsAgree()
+}
+
+// contiguous checks that the entries cover [Start, End) without gaps or overlaps.
+func (m *Manifest) contiguous() error {
+	next := m.Start
+	for i, e := range m.Entries {
+		if e.Base > next || i > 0 && e.Base < next || e.End <= e.Base {
+			return fmt.Errorf("the entry [%d, %d) comes where offset %d is next", e.Base, e.End, next)
+		}
+		next = e.End
+	}
+	if next != m.End {
+		return fmt.Errorf("its entries end at %d, and it ends at %d", next, m.End)
+	}
+	return nil
+}
+
+// follows checks a manifest against the one that it replaces.
+func (m *Manifest) follows(old *Manifest) error {
+	if m.Location != old.Location || m.ID.Sequence != old.ID.Sequence+1 || m.LeaderEpoch < old.LeaderEpoch || m.Start < old.Start || m.End < old.End {
+		return fmt.Errorf("number %d of leader epoch %d with the offsets [%d, %d) replaces number %d of epoch %d with [%d, %d)",
+			m.ID.Sequence, m.LeaderEpoch, m.Start, m.End, old.ID.Sequence, old.LeaderEpoch, old.Start, old.End)
+	}
+	for _, e := range old.Entries {
+		if e.End > m.Start && !slices.Contains(m.Entries, e) {
+			return fmt.Errorf("it starts at %d and drops or changes the entry [%d, %d)", m.Start, e.Base, e.End)
+		}
+	}
+	return nil
+}
+
+func (l *Log) epochsAgree() error {
+	for _, s := range l.Listed() {
+		for _, b := range s.Batches {
+			if first := max(b.Base, l.Start); b.Last >= l.Start && (l.EpochAt(first) != b.Epoch || l.EpochAt(b.Last) != b.Epoch) {
+				return fmt.Errorf("batch %d-%d has epoch %d, and the manifest has the epochs %v", b.Base, b.Last, b.Epoch, l.Epochs)
+			}
+		}
+	}
+	return nil
+}
+
+// readSegment compares the two objects of a segment with each other and with their entry.
+func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
+	if int64(len(batches)) != e.Bytes || int64(len(indexObject)) != e.IndexBytes {
+		return nil, fmt.Errorf("its objects have %d and %d bytes, and are listed with %d and %d", len(batches), len(indexObject), e.Bytes, e.IndexBytes)
+	}
+	x, err := parseIndex(indexObject)
+	if err != nil {
+		return nil, fmt.Errorf("its index: %w", err)
+	}
+	s := &Segment{Entry: e, Aborted: x.aborted, Producers: x.producers}
+	next, newest := e.Base, int64(-1)
+	for _, c := range x.chunks {
+		if c.bytes < 0 || c.bytes > int64(len(batches)) || crc32.Checksum(batches[:c.bytes], castagnoli) != c.crc {
+			return nil, fmt.Errorf("the chunk at offset %d has a wrong size or CRC", next)
+		}
+		inChunk, _, why := logfile.Scan(batches[:c.bytes])
+		if batches = batches[c.bytes:]; why != "" {
+			return nil, errors.New(why)
+		}
+		newestInChunk := int64(-1)
+		for _, b := range inChunk {
+			if b.Base > next || b.Base < next && len(s.Batches) > 0 {
+				return nil, fmt.Errorf("batch %d-%d comes where offset %d is next", b.Base, b.Last, next)
+			}
+			s.Batches, next, newestInChunk = append(s.Batches, b), b.Last+1, max(newestInChunk, b.MaxTs)
+		}
+		if newest = max(newest, newestInChunk); c.end != next || c.maxTimestamp != newestInChunk {
+			return nil, fmt.Errorf("a chunk ends at %d with the largest timestamp %d, and is listed with %d and %d", next, newestInChunk, c.end, c.maxTimestamp)
+		}
+	}
+	if len(batches) > 0 || next != e.End || newest != e.MaxTimestamp {
+		return nil, fmt.Errorf("its chunks end at %d with the largest timestamp %d, not %d, and leave %d bytes", next, newest, e.MaxTimestamp, len(batches))
+	}
+	return s, nil
+}
+
+// CheckEvicted is I36 for a batch that a replica removes without moving its log start.
+func (l *Log) CheckEvicted(b *logfile.Batch) error {
+	switch uploaded := l.BatchAt(b.Last); {
+	case b.Last < l.Start:
+	case uploaded == nil:
+		return fmt.Errorf("batch %d-%d is evicted, and the remote log has the offsets [%d, %d)", b.Base, b.Last, l.Start, l.End)
+	case !bytes.Equal(uploaded.Raw, b.Raw):
+		return fmt.Errorf("batch %d-%d of epoch %d is evicted, and the remote log has batch %d-%d of epoch %d in its place",
+			b.Base, b.Last, b.Epoch, uploaded.Base, uploaded.Last, uploaded.Epoch)
+	}
+	return nil
+}

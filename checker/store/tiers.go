@@ -1,0 +1,62 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/checker"
+)
+
+// After returns the log with remote segments before its own. Checks of files still see only the local ones.
+func (p *Partition) After(remote []Segment) *Partition {
+	if len(remote) == 0 {
+		return p
+	}
+	whole := *p
+	whole.Segments, whole.stored, whole.local = slices.Concat(remote, p.Segments), nil, p
+	return &whole
+}
+
+// Local undoes After.
+func (p *Partition) Local() *Partition {
+	if p.local != nil {
+		return p.local
+	}
+	return p
+}
+
+// CheckSnapshot is I17 for a producer snapshot that is not in the directory, at the log's end.
+func (p *Partition) CheckSnapshot(snapshot []byte, o Options) (v checker.Verdict) {
+	s, err := parseSnapshot(p.LogEndOffset(), snapshot)
+	if err != nil {
+		v.Failf("I17", p.Name, "the producer snapshot at offset %d: %v", s.Offset, err)
+		return v
+	}
+	with := *p
+	with.Snapshots = []Snapshot{s}
+	with.checkSnapshots(&v, o)
+	return v
+}
+
+// CheckEpochs is I12 for a leader epoch cache that is not in the directory.
+func (p *Partition) CheckEpochs(epochs []Epoch, logStart int64) (v checker.Verdict) {
+	with := *p
+	with.Epochs, with.HasEpochs = epochs, true
+	with.checkEpochs(&v, Options{LogStartOffset: logStart})
+	return v
+}
+
+// Eviction is the file remote-log-checkpoint: the segments below an offset are left to the remote log of a generation.
+type Eviction struct{ Generation, Below int64 }
+
+// EvictionFile is its name.
+const EvictionFile = "remote-log-checkpoint"
+
+// ParseEviction reports false if the file is missing or malformed.
+func ParseEviction(file []byte) (e Eviction, ok bool) {
+	if len(file) == 0 {
+		return e, false
+	}
+	_, err := fmt.Sscanf(string(file), "0\n%d %d\n", &e.Generation, &e.Below)
+	return e, err == nil
+}

@@ -1,0 +1,17 @@
+package client
+
+import "seedlog/checker"
+
+// ExcuseDownload reports whether a broker may return no records at an offset, because it has to download them.
+func (r *Recorder) ExcuseDownload(partition, addr string, offset int64) bool {
+	return r.countRemoteRead(partition, addr, offset) && r.Excuse(checker.RemoteReads, checker.PendingDownload)
+}
+
+// countRemoteRead counts a response for an offset, and reports true, if the broker has left that to the object store.
+func (r *Recorder) countRemoteRead(partition, addr string, offset int64) bool {
+	remote := r.OnlyRemote != nil && r.OnlyRemote(partition, addr, offset)
+	if remote {
+		r.Count(checker.RemoteReads, 1)
+	}
+	return remote
+}

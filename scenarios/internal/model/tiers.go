@@ -1,0 +1,87 @@
+package model
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/checker/remote"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// The timestamps with which ListOffsets asks for the borders of the tiers.
+const (
+	earliestLocal   = -4
+	latestTiered    = -5
+	earliestPending = -6
+)
+
+// downloading excuses a response without records for an offset that the broker has to download.
+func (v *logView) downloading(offset int64, got *kmsg.FetchResponseTopicPartition) bool {
+	return got.ErrorCode == 0 && len(got.RecordBatches) == 0 && v.Rec.ExcuseDownload(v.name(), v.addr, offset)
+}
+
+func (v *logView) server() *harness.Server {
+	return v.Run.Servers[slices.IndexFunc(v.Run.Servers, func(s *harness.Server) bool { return s.Addr() == v.addr })]
+}
+
+// tierBorders compares ListOffsets -4, -5 and -6 with each other and with the manifest (KIP-1005, KIP-1023).
+func (v *logView) tierBorders() {
+	before, stable := v.server().TieringInForce(v.topic.Name)
+	local, last, pending := v.listOffset(earliestLocal, v.epoch), v.listOffset(latestTiered, v.epoch), v.listOffset(earliestPending, v.epoch)
+	if after, ok := v.server().TieringInForce(v.topic.Name); !stable || !ok || after != before || local.ErrorCode != 0 || last.ErrorCode != 0 || pending.ErrorCode != 0 {
+		return
+	}
+	log := v.Run.Bucket.Log(remote.Location{Topic: v.topic.ID, Generation: before.Generation, Partition: v.index})
+	if !v.Run.Bucket.Live(log.Location) {
+		return
+	}
+	uploadedTo := func(end int64) bool {
+		return slices.ContainsFunc(log.Segments, func(s *remote.Segment) bool { return s.End == end })
+	}
+	switch v.Rec.Count(checker.TierBorders, 1); {
+	case local.Offset < v.start:
+		v.failf("I36", "the local start is listed as %d", local.Offset)
+	case last.Offset >= 0 && !uploadedTo(last.Offset+1), pending.Offset > max(v.start, log.Start) && !uploadedTo(pending.Offset):
+		v.failf("I36", "the last uploaded offset is listed as %d and the next as %d; the manifest has [%d, %d)", last.Offset, pending.Offset, log.Start, log.End)
+	case local.Offset > max(v.start, log.Start, last.Offset+1), before.Enabled && pending.Offset <= last.Offset:
+		v.failf("I36", "the local start is listed as %d, then the last uploaded offset as %d, and then the next as %d", local.Offset, last.Offset, pending.Offset)
+	}
+	for _, got := range []kmsg.ListOffsetsResponseTopicPartition{local, last, pending} {
+		if i := slices.IndexFunc(v.batches, func(b logfile.Batch) bool { return b.Base <= got.Offset && got.Offset <= b.Last }); i >= 0 && got.Offset >= v.start && v.batches[i].Epoch != got.LeaderEpoch {
+			v.failf("I12", "offset %d is listed with epoch %d; its batch has %d", got.Offset, got.LeaderEpoch, v.batches[i].Epoch)
+		}
+	}
+}
+
+// CheckTiers reads the partitions of tiered topics as CheckReads does, and looks at the borders of their tiers.
+func (c *Client) CheckTiers(topics []*client.Topic) {
+	for c.rest(time.Second) {
+		topic := pick(c.Rand, topics...)
+		index := c.Rand.Int32N(topic.Partitions)
+		v := &logView{conn: c.dialLeader(topic, index), topic: topic, index: index, epoch: -1}
+		for i, ok := 0, v.read(); ok && i < 4; i++ {
+			pick(c.Rand, v.tierBorders, v.tierBorders, v.byTime, v.largestTime, v.byOffset, v.epochEnd, v.allPartitions)()
+		}
+		v.close()
+	}
+}
+
+// AppendAndRead appends a record to partition 0 with acks=all, and fetches from its log start. It returns how
+// long the Produce took and the code of the Fetch. It reports false if the leader has changed.
+func (c *Client) AppendAndRead(topic *client.Topic) (took time.Duration, code int16, ok bool) {
+	v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
+	defer v.close()
+	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: c.T.UnixMilli(), Value: make([]byte, 400)}})
+	start, began := v.listOffset(-2, -1), c.T.Now()
+	resp, answered := v.call(client.ProduceRequest(topic, 0, 9, -1, batch)).(*kmsg.ProduceResponse)
+	if start.ErrorCode != 0 || answered && resp.Topics[0].Partitions[0].ErrorCode != 0 {
+		return 0, 0, false
+	}
+	took = c.T.Now().Sub(began)
+	return took, v.fetch(v.fetchRequest(start.Offset)).ErrorCode, true
+}

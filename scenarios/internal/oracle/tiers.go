@@ -1,0 +1,167 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/checker/history"
+	"seedlog/checker/logfile"
+	"seedlog/checker/remote"
+	"seedlog/checker/store"
+	"seedlog/disk"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+)
+
+// Eviction reads a folder's remote log checkpoint.
+func (j *Judge) Eviction(folder string) (store.Eviction, bool) { return eviction(j.Files, folder) }
+
+func eviction(files Files, folder string) (store.Eviction, bool) {
+	b, _ := files.ReadFile(folder + "/" + store.EvictionFile)
+	return store.ParseEviction(b)
+}
+
+// withoutEvicted leaves out the segments that the remote log checkpoint has given up. A crash may leave any of them.
+func withoutEvicted(files Files, folder string, list []disk.Info) []disk.Info {
+	if !slices.ContainsFunc(list, func(in disk.Info) bool { return in.Name == store.EvictionFile }) {
+		return list
+	}
+	e, _ := eviction(files, folder)
+	first := "" // the base offset of the first segment that stays
+	for _, in := range list {
+		if base, ok := strings.CutSuffix(in.Name, ".log"); ok && base <= fmt.Sprintf("%020d", e.Below) {
+			first = max(first, base)
+		}
+	}
+	return slices.DeleteFunc(list, func(in disk.Info) bool { return strings.HasSuffix(in.Name, ".log") && in.Name < first })
+}
+
+// RemoteLog returns the remote log to which a folder has left segments, or nil.
+func (g *Recovery) RemoteLog(folder string) *remote.Log {
+	e, evicted := g.Eviction(folder)
+	id, named := g.TopicID(folder)
+	if !evicted || !named {
+		return nil
+	}
+	return g.r.Bucket.Log(remote.Location{Topic: id, Generation: e.Generation, Partition: PartitionOfFolder(folder)})
+}
+
+// PartitionOfFolder returns the index of a partition's folder, which may be the copy of a move.
+func PartitionOfFolder(path string) int32 {
+	name := partitionOfFolder(Base(path))
+	index, _ := strconv.ParseInt(name[len(topicOf(name))+1:], 10, 32)
+	return int32(index)
+}
+
+// retained returns what retention measures when it moves a log start up from an offset: all remote segments
+// that were listed then, and the local records after them.
+func (g *Recovery) retained(folder string, from int64) *store.Partition {
+	local, log := g.ParseLogs(folder), g.RemoteLog(folder)
+	if log == nil || len(local.Segments) == 0 || from >= local.Segments[0].Base {
+		return local
+	}
+	whole := local.After(RemoteSegments(log.Segments, from, local.Segments[0].Base))
+	for _, s := range log.Segments { // replicas roll at different offsets
+		whole.Segments = append(whole.Segments, store.Segment{Base: s.End})
+	}
+	return whole
+}
+
+// RemoteSegments returns the batches of remote segments that reach the offset from and lie below to. It returns
+// nil unless they reach to.
+func RemoteSegments(uploaded []*remote.Segment, from, to int64) (segments []store.Segment) {
+	next := int64(-1)
+	for _, s := range uploaded {
+		batches := slices.DeleteFunc(slices.Clone(s.Batches), func(b logfile.Batch) bool { return b.Last < from || b.Last >= to })
+		if n := len(batches); n > 0 {
+			segments, next = append(segments, store.Segment{Base: batches[0].Base, Batches: batches}), batches[n-1].Last+1
+		}
+	}
+	if next != to {
+		return nil
+	}
+	return segments
+}
+
+// bothTiers puts the listed remote records from the log start on before the parsed files of a folder.
+func (j *Judge) bothTiers(folder string, local *store.Partition) *store.Partition {
+	if j.node == nil {
+		return local
+	}
+	log := j.node.Recovery.RemoteLog(folder)
+	if log == nil || len(local.Segments) == 0 || !j.node.r.Bucket.Live(log.Location) {
+		return local
+	}
+	start := max(log.Start, j.ReadCheckpoint(Parent(folder) + "/log-start-offset-checkpoint")[local.Name])
+	return local.After(RemoteSegments(log.Listed(), start, local.Segments[0].Base))
+}
+
+// ParseBothTiers is ParseLogs with the remote records.
+func (j *Judge) ParseBothTiers(folder string) *store.Partition {
+	return j.bothTiers(folder, j.ParseLogs(folder))
+}
+
+// ProducerOptions says which producers this node's replica of a partition may have expired.
+func (s *Node) ProducerOptions(partition string) store.Options {
+	return store.Options{ProducersExpire: true, Forgotten: s.Recovery.forgottenIn(partition)}
+}
+
+// RestartsFromRemote notes that a replica takes over the producers that the uploaders knew at an offset.
+func (s *Node) RestartsFromRemote(partition string, end int64) {
+	s.mayExpireProducers(partition, end)
+	for _, e := range s.r.expiries[partition] {
+		if e.node = s.ID; !slices.ContainsFunc(s.r.expiries[partition], e.equal) {
+			s.r.expiries[partition] = append(s.r.expiries[partition], e)
+		}
+	}
+}
+
+func (e expiry) equal(o expiry) bool {
+	return e.node == o.node && e.logEnd == o.logEnd && e.idleMs == o.idleMs && slices.Equal(e.removed, o.removed)
+}
+
+// LeftToRemote notes that the node no longer keeps a partition's records below an offset.
+func (s *Node) LeftToRemote(partition string, below int64) {
+	key := replicaName{s.ID, partition}
+	s.r.localStarts[key] = max(s.r.localStarts[key], below)
+}
+
+// onlyRemote reports whether the broker at an address has left an offset to the object store.
+func (r *Oracle) onlyRemote(partition, addr string, offset int64) bool {
+	return slices.ContainsFunc(r.nodes, func(s *Node) bool { return s.Addr() == addr && offset < r.localStarts[replicaName{s.ID, partition}] })
+}
+
+// RemoteLogAbandoned permits the deletion of a partition's records below an offset, because tiering was disabled.
+func (r *Oracle) RemoteLogAbandoned(partition string, below int64) {
+	if log := r.Rec.Index(partition); log >= 0 {
+		r.Rec.Removal(history.Removal{Invoke: r.Rec.Stamp(), Partition: log, Before: below})
+	}
+	if r.Monitor != nil {
+		r.Monitor.starts[partition] = max(r.Monitor.starts[partition], below)
+	}
+}
+
+// Tiering returns a topic's settings of tiered storage in an image.
+func (s *Node) Tiering(image *meta.Image, topic string) config.TopicTiering {
+	return s.Config.Topic(image.Config(meta.TopicResource, topic).Map()).Tiering
+}
+
+// TieringInForce returns a topic's settings in the metadata that the process acts on. It reports false
+// while they change.
+func (s *Node) TieringInForce(topic string) (t config.TopicTiering, ok bool) {
+	if len(s.images) == 0 {
+		return t, false
+	}
+	t = s.Tiering(s.images[0], topic)
+	return t, t == s.Tiering(s.images[len(s.images)-1], topic)
+}
+
+// Image returns the newest metadata that the process acts on, or nil.
+func (s *Node) Image() *meta.Image {
+	if len(s.images) == 0 {
+		return nil
+	}
+	return s.images[len(s.images)-1]
+}

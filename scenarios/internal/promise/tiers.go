@@ -1,0 +1,200 @@
+package promise
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/checker/remote"
+	"seedlog/checker/store"
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim/simstore"
+)
+
+// watchTiers checks each change of the object store, and each time that a replica relies on it.
+func (w *watcher) watchTiers() {
+	var written []remote.Location
+	w.r.Bucket.Live = w.live
+	w.r.World.Store.Watch(func(c simstore.Change) {
+		var v checker.Verdict
+		if c.Deleted {
+			w.r.Bucket.Delete(c.Key, &v)
+		} else if log, added := w.r.Bucket.Put(c.Key, c.New, &v); log != nil {
+			written = append(written, log.Location)
+			w.manifestWritten(w.r.ServerNamed(c.Machine), log, added, &v)
+		}
+		w.merge(v)
+	})
+	w.l.OnMetadata(func(*ledger.Version) { written = slices.DeleteFunc(written, w.noteIfDisabled) })
+	w.l.OnRename(func(s *harness.Server, path string) {
+		if oracle.Base(path) == store.EvictionFile {
+			w.evictionStored(s, oracle.Parent(path))
+		}
+	})
+}
+
+func (w *watcher) merge(v checker.Verdict) {
+	w.r.Verdict.Merge(v)
+	w.r.Found = w.r.Found || !v.OK()
+}
+
+// generation is that of a topic in the committed metadata, or -1 if it is deleted.
+func (w *watcher) generation(id meta.UUID) int64 {
+	image := w.l.Metadata.Latest().Image
+	if topic := image.TopicByID(id); topic != nil {
+		return w.r.Servers[0].Tiering(image, topic.Name).Generation
+	}
+	return -1
+}
+
+func (w *watcher) live(at remote.Location) bool { return w.generation(at.Topic) == at.Generation }
+
+// noteIfDisabled reports whether tiering was disabled at a location. Its records are deleted then.
+func (w *watcher) noteIfDisabled(at remote.Location) bool {
+	if w.generation(at.Topic) <= at.Generation {
+		return false
+	}
+	log, end := w.l.Log(at.Topic, at.Partition), w.r.Bucket.Log(at).End
+	log.Start = max(log.Start, end)
+	w.r.RemoteLogAbandoned(log.String(), end)
+	return true
+}
+
+func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*remote.Segment, v *checker.Verdict) {
+	log := w.l.Log(m.Location.Topic, m.Location.Partition)
+	if log == nil {
+		v.Failf("I37", m.Location.Prefix(), "%v", errNoPartition)
+		return
+	}
+	term := log.Term(m.LeaderEpoch)
+	if term == nil || term.Leader != s.ID {
+		v.Failf("I37", log.String(), "node %d writes the manifest in epoch %d, in which it does not lead", s.ID, m.LeaderEpoch)
+	}
+	if m.Start > log.Start {
+		v.Failf("I24", log.String(), "the manifest starts at %d, and no replica has stored a log start above %d", m.Start, log.Start)
+	}
+	for _, segment := range added {
+		w.judge(checker.Uploads, "I36", s, log, uploadedFrom(s, log, m, segment))
+		w.judge(checker.Uploads, "I20", s, log, outcomesListed(s, log, segment))
+		v.Merge(replayOf(log, m, segment.End).CheckSnapshot(segment.Producers, s.ProducerOptions(log.String())))
+	}
+	w.noteIfDisabled(m.Location)
+}
+
+// uploadedFrom checks that a segment has committed batches that the node has synced, and that they continue the remote log.
+func uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log, segment *remote.Segment) error {
+	var last *ledger.Batch
+	if before := m.BatchAt(segment.Base - 1); before != nil && segment.Base > max(m.Start, log.Start) {
+		last = log.Find(before.Epoch, before.Last)
+	}
+	for _, uploaded := range segment.Batches {
+		b := log.Find(uploaded.Epoch, uploaded.Last)
+		switch {
+		case b == nil || !bytes.Equal(b.Raw, uploaded.Raw):
+			return fmt.Errorf("no leader has written the uploaded batch %d-%d of epoch %d", uploaded.Base, uploaded.Last, uploaded.Epoch)
+		case last != nil && b.Prev != last && last.Last >= log.Start:
+			return fmt.Errorf("%v is uploaded after %v, where its leader has %v", b, last, b.Prev)
+		}
+		last = b
+	}
+	return cmp.Or(last.Committed(), unless(last.DurableOn(s.ID), "%v is uploaded before it is synced", last))
+}
+
+// outcomesListed checks that all transactions of a segment have ended, and that it lists those that were aborted.
+func outcomesListed(s *harness.Server, log *ledger.Log, segment *remote.Segment) error {
+	for _, uploaded := range segment.Batches {
+		b := log.Find(uploaded.Epoch, uploaded.Last)
+		if b == nil || !b.IsTransactional() || b.IsControl() || b.Last < log.Start {
+			continue
+		}
+		listed := slices.ContainsFunc(segment.Aborted, func(a remote.Aborted) bool {
+			return a.ProducerID == b.ProducerID && a.First <= b.Base && b.Last < a.Marker
+		})
+		markers := slices.DeleteFunc(slices.Clone(log.Batches), func(x *ledger.Batch) bool { return !x.EndsTransactionOf(b) || !x.HeldBy(s.ID) })
+		err := anyOf(markers, fmt.Errorf("%v is uploaded while its transaction is open", b), func(x *ledger.Batch) error {
+			marker, _ := x.Marker()
+			return cmp.Or(x.Committed(), unless(marker.Commit != listed, "the transaction of %v is listed as aborted: %v; its marker is %+v", b, listed, marker))
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// replayOf returns the remote records from the log start up to an offset.
+func replayOf(log *ledger.Log, m *remote.Log, end int64) *store.Partition {
+	local := &store.Partition{Name: log.String(), Segments: []store.Segment{{Base: end}}}
+	return local.After(oracle.RemoteSegments(m.Segments, max(m.Start, log.Start), end))
+}
+
+// evictionStored judges a folder whose remote log checkpoint was just replaced.
+func (w *watcher) evictionStored(s *harness.Server, folder string) {
+	log, m := w.l.In(s, folder), s.Recovery.RemoteLog(folder)
+	if log == nil || m == nil {
+		return
+	}
+	e, _ := s.Recovery.Eviction(folder)
+	s.LeftToRemote(log.String(), e.Below)
+	segments, snapshot := 0, ""
+	for _, f := range s.Disk.List(folder) {
+		if strings.HasSuffix(f.Name, ".snapshot") {
+			snapshot = f.Name
+		}
+		if base, ok := strings.CutSuffix(f.Name, ".log"); ok {
+			if segments++; number(base) < e.Below {
+				w.evicted(s, log, m, folder+"/"+f.Name)
+			}
+		}
+	}
+	if segments == 0 && snapshot != "" {
+		w.restarted(s, log, m, folder, snapshot)
+	}
+}
+
+// evicted is I36 for a segment that a replica leaves to the remote log.
+func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, path string) {
+	content, _ := s.Disk.ReadFile(path)
+	batches, _, _ := logfile.Scan(content)
+	var err error
+	for i := range batches {
+		if batches[i].Last >= log.Start {
+			err = cmp.Or(err, m.CheckEvicted(&batches[i]))
+		}
+	}
+	if w.live(m.Location) {
+		w.judge(checker.Evictions, "I36", s, log, err)
+	}
+}
+
+// restarted is I38 for a folder that has its epochs and one snapshot, and is about to get its first segment.
+func (w *watcher) restarted(s *harness.Server, log *ledger.Log, m *remote.Log, folder, snapshot string) {
+	end := number(strings.TrimSuffix(snapshot, ".snapshot"))
+	s.LeftToRemote(log.String(), end)
+	s.RestartsFromRemote(log.String(), end)
+	last := m.BatchAt(end - 1)
+	if last != nil {
+		log.Find(last.Epoch, last.Last).Inherit(s.ID)
+	}
+	if end <= log.Start || !w.live(m.Location) {
+		return
+	}
+	err := unless(last != nil && last.Last == end-1, "the log starts again at offset %d, where no remote batch ends", end)
+	if err == nil {
+		replay := replayOf(log, m, end)
+		producers, _ := s.Disk.ReadFile(folder + "/" + snapshot)
+		v := replay.CheckSnapshot(producers, s.ProducerOptions(log.String()))
+		v.Merge(replay.CheckEpochs(s.Recovery.ParseEpochs(folder), max(m.Start, log.Start)))
+		if w.r.Verdict.Add(&v.Tally); !v.OK() {
+			err = fmt.Errorf("the log starts again at offset %d: %s", end, v.Violations[0].Text)
+		}
+	}
+	w.judge(checker.RemoteStarts, "I38", s, log, err)
+}

@@ -1,0 +1,18 @@
+package random
+
+import "seedlog/scenarios/internal/harness"
+
+// drawTiers enables tiered storage in a quarter of the runs.
+func drawTiers(r *harness.Run) {
+	if rng := r.Rand("tiering"); rng.IntN(4) == 0 || r.Tiers != nil {
+		r.Tiers = &harness.Tiers{Rand: rng}
+	}
+}
+
+// Tiered is a random scenario with tiered storage under every seed.
+func Tiered(scenario func(*harness.Run)) func(*harness.Run) {
+	return func(r *harness.Run) {
+		r.Tiers = new(harness.Tiers)
+		scenario(r)
+	}
+}

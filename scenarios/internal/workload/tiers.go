@@ -1,0 +1,165 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/remote"
+	"seedlog/checker/store"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/model"
+	"seedlog/scenarios/internal/oracle"
+)
+
+// tiers takes part in the runs with tiered storage, in which the other workloads' topics are tiered and keep
+// everything. It adds a topic whose records expire and whose tiering is switched off and on, for the standard
+// clients to use, and one that is deleted and created again.
+type tiers struct {
+	cleanup *cleanup
+	r       *harness.Run
+	// foreign are objects of another program.
+	foreign []string
+}
+
+const expiringTopic = "expiring"
+
+func (w *tiers) draw(lo, hi int64) int64 { return harness.LogUniform(w.r.Tiers.Rand, lo, hi) }
+
+func (w *tiers) Configure(r *harness.Run) {
+	if w.r = r; r.Tiers == nil {
+		return
+	}
+	rng := r.Tiers.Rand
+	maybe := func(odds int, name string, lo, hi int64) {
+		if v := w.draw(lo, hi); rng.IntN(odds) == 0 {
+			r.Set(name, fmt.Sprint(v))
+		}
+	}
+	r.Set("remote.log.storage.system.enable", "true")
+	r.Set("follower.fetch.last.tiered.offset.enable", fmt.Sprint(rng.IntN(2) == 0))
+	maybe(1, "log.retention.check.interval.ms", 200, 1_500)
+	maybe(1, "remote.log.manager.task.interval.ms", 100, 1_500)
+	maybe(1, "remote.log.manager.task.retry.backoff.ms", 20, 500)
+	maybe(1, "remote.log.manager.task.retry.backoff.max.ms", 500, 3_000)
+	maybe(1, "remote.log.sweep.interval.ms", 2_000, 6_000)
+	maybe(1, "remote.storage.backup.interval.ms", 2_000, 20_000)
+	maybe(2, "remote.fetch.max.wait.ms", 10, 500)
+	maybe(2, "remote.list.offsets.request.timeout.ms", 100, 5_000)
+	maybe(3, "remote.log.index.file.cache.total.size.bytes", 1<<10, 64<<10)
+	maybe(3, "remote.log.manager.copier.thread.pool.size", 1, 3)
+	maybe(3, "remote.log.reader.threads", 1, 3)
+	maybe(4, "remote.log.reader.max.pending.tasks", 1, 4)
+	maybe(6, "remote.log.manager.copy.max.bytes.per.second", 20_000, 200_000)
+	maybe(6, "remote.log.manager.fetch.max.bytes.per.second", 50_000, 500_000)
+	if rng.IntN(2) == 0 {
+		r.World.Store.Config.PageSize = int(w.draw(4, 64))
+	}
+	r.World.Store.Config.MaxLatency = time.Duration(w.draw(2, 50)) * time.Millisecond
+}
+
+func (w *tiers) Setup(r *harness.Run, c *Clients) {
+	if r.Tiers == nil {
+		return
+	}
+	rng := r.Tiers.Rand
+	if rng.IntN(3) > 0 {
+		w.addExpiring(c)
+	}
+	topics := slices.DeleteFunc(slices.Clone(r.Topics), func(t *client.Topic) bool { return !r.IsTiered(t.Name) })
+	if len(topics) == 0 {
+		return
+	}
+	addModelClient(r, c, "tier-model", func(m *model.Client) { m.CheckTiers(topics) })
+	if rng.IntN(3) == 0 {
+		settings := [][2]string{{"remote.storage.enable", "true"}, {"local.retention.bytes", "0"}}
+		addModelClient(r, c, "tiered-recreator", func(m *model.Client) { m.CheckRecreation("recreated-tiered", settings...) })
+	}
+	r.Observe(w.addForeign)
+}
+
+// addForeign puts another program's objects beside those of a partition, once the cluster owns the prefix.
+func (w *tiers) addForeign(_ *harness.Server, e event.Event) {
+	if w.foreign != nil || e.Name() != "segment-uploaded" {
+		return
+	}
+	if keys := w.r.World.Store.Keys(remote.Root); len(keys) > 0 {
+		folder := oracle.Parent(keys[0])
+		w.foreign = []string{remote.Root + "notes", folder + "/notes.log", folder + "/manifest.bak"}
+	}
+	for _, key := range w.foreign {
+		w.r.World.Store.Set(key, []byte(key))
+	}
+}
+
+// addExpiring adds the topic with a total retention, a producer, and sometimes a client that switches its tiering.
+func (w *tiers) addExpiring(c *Clients) {
+	r, rng := w.r, w.r.Tiers.Rand
+	topic := &client.Topic{Name: expiringTopic, Partitions: 1 + rng.Int32N(2), MaxBatchBytes: int(w.draw(1<<10, 4<<10)), Synced: r.Rec.OffsetsSynced}
+	policy := store.Policy{Delete: true, RetentionMs: -1, RetentionBytes: -1}
+	localMs, localBytes := w.draw(50, 2_000), w.draw(256, 2<<10)-256
+	by := rng.IntN(4)
+	if by&1 != 0 {
+		policy.RetentionMs = localMs + w.draw(500, 10_000)
+	}
+	if by&2 != 0 {
+		policy.RetentionBytes = localBytes + w.draw(1<<10, 16<<10)
+	}
+	w.cleanup.watch.Policies[topic.Name] = []store.Policy{policy}
+	enable := [][2]string{
+		{"remote.storage.enable", "true"}, {"remote.log.copy.disable", "false"}, {"local.retention.ms", fmt.Sprint(localMs)}, {"local.retention.bytes", fmt.Sprint(localBytes)},
+	}
+	configs := slices.Clone(enable)
+	set := func(name string, v any) { configs = append(configs, [2]string{name, fmt.Sprint(v)}) }
+	set("retention.ms", policy.RetentionMs)
+	set("retention.bytes", policy.RetentionBytes)
+	set("internal.segment.bytes", topic.MaxBatchBytes)
+	set("segment.index.bytes", 4096)
+	set("message.timestamp.after.max.ms", int64(1<<62))
+	if !createShared(r, rng, topic, configs) {
+		return
+	}
+	r.Ops += r.Ops / 2 // so that the extra producer does not shorten the run
+	e, group := r.Env(2 * time.Second)
+	e.Pace = harness.LogUniform(rng, 20*time.Millisecond, 300*time.Millisecond)
+	p := &client.Producer{Env: e, Topics: []*client.Topic{topic}, Version: 9, Acks: -1, Idempotent: true, Budget: 1 << 30, MaxRecords: 3, MaxValue: 400, Depth: 3}
+	c.Add(group, "expiring-producer", p.Run)
+	if rng.IntN(2) == 0 {
+		e, group := r.Env(2 * time.Second)
+		c.Add(group, "tiering-switcher", func(t *task.T) { switchTiering(t, r, &e, enable) })
+	}
+}
+
+// switchTiering disables the tiering or only the uploads of the expiring topic, and enables them again (KIP-950).
+func switchTiering(t *task.T, r *harness.Run, e *client.Env, enable [][2]string) {
+	ways := []struct {
+		probe    string
+		settings [][2]string
+	}{
+		{"tiering-disabled", [][2]string{{"remote.storage.enable", "false"}, {"remote.log.delete.on.disable", "true"}}},
+		{"uploads-disabled", [][2]string{{"remote.log.copy.disable", "true"}, {"local.retention.ms", "-2"}, {"local.retention.bytes", "-2"}}},
+	}
+	alter := func(after time.Duration, probe string, settings [][2]string) bool {
+		if !t.Sleep(t.Now().Add(after)) || e.Enough() {
+			return false
+		}
+		p := client.Open(t, e)
+		defer p.Close()
+		if code, err := p.AlterConfigs(t, kmsg.ConfigResourceTypeTopic, expiringTopic, settings); err == nil && code == 0 {
+			r.World.Probe(probe)
+		}
+		return true
+	}
+	for {
+		way := ways[e.Rand.IntN(3)/2]
+		if !alter(harness.LogUniform(e.Rand, time.Second, 6*time.Second), way.probe, way.settings) ||
+			!alter(harness.LogUniform(e.Rand, time.Millisecond, 2*time.Second), "tiering-enabled-again", enable) {
+			return
+		}
+	}
+}

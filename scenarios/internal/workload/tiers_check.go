@@ -1,0 +1,232 @@
+package workload
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/checker/remote"
+	"seedlog/checker/store"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/model"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim/simstore"
+)
+
+const (
+	// tiersSettleWithin is how long healed nodes have to upload, evict and sweep.
+	tiersSettleWithin = 2 * time.Minute
+	// promptWithin bounds a request to healed nodes that needs no more than a few round trips.
+	promptWithin = 3 * time.Second
+)
+
+func (w *tiers) Check(r *harness.Run) {
+	if r.Tiers != nil && r.Tiers.Rand.IntN(4) == 0 {
+		w.checkOutage()
+	}
+}
+
+// settle must come after the checks of all workloads, which may write.
+func (w *tiers) settle(r *harness.Run) {
+	if r.Tiers == nil {
+		return
+	}
+	if w.awaitSettled() && r.Tiers.Rand.IntN(2) == 0 {
+		w.checkIdle()
+	}
+	for _, key := range w.foreign {
+		if _, ok := r.World.Store.Object(key); !ok {
+			r.Failf("I37", key, "is another program's object, and was deleted")
+		}
+	}
+}
+
+// awaitSettled is I40: uploads, both retentions and sweeps come to an end.
+func (w *tiers) awaitSettled() bool {
+	r, pending := w.r, ""
+	for until := r.World.Now().Add(tiersSettleWithin); r.World.Now() < until; r.World.Run(r.Aborted, 500*time.Millisecond) {
+		if r.Aborted() {
+			return false
+		}
+		if !r.BringUp() {
+			pending = "a node does not serve"
+		} else if pending = w.unsettled(); pending == "" {
+			r.Count(checker.SettledTiers, 1)
+			return true
+		}
+	}
+	r.Failf("I40", "tiering", "%v after healing, %s", tiersSettleWithin, pending)
+	return false
+}
+
+// unsettled describes some work that is left, or returns "".
+func (w *tiers) unsettled() string {
+	r := w.r
+	for _, key := range r.World.Store.Keys(remote.Root) {
+		if _, _, ours := remote.ParseKey(key); ours && !r.Bucket.Needs(key) {
+			return "no manifest lists the object " + key
+		}
+	}
+	for _, s := range r.Servers {
+		for _, folder := range s.Recovery.Dirs() {
+			if why := w.unsettledIn(s, folder); !s.Gone && why != "" {
+				return s.Where(folder) + " " + why
+			}
+		}
+	}
+	return ""
+}
+
+func (w *tiers) unsettledIn(s *harness.Server, folder string) string {
+	r, name := w.r, oracle.TopicOfFolder(folder)
+	image := s.Image()
+	if s.Gone || image == nil || image.Topic(name) == nil {
+		return ""
+	}
+	topic := s.Config.Topic(image.Config(meta.TopicResource, name).Map())
+	if !topic.Tiering.Enabled {
+		return ""
+	}
+	at := remote.Location{Topic: image.Topic(name).ID, Generation: topic.Tiering.Generation, Partition: oracle.PartitionOfFolder(folder)}
+	log, uploaded, partition := s.Recovery.ParseLogs(folder), r.Bucket.Log(at), image.Topic(name).Partition(at.Partition)
+	if len(log.Segments) == 0 || partition == nil {
+		return ""
+	}
+	start := s.Recovery.ReadCheckpoint(oracle.Parent(folder) + "/log-start-offset-checkpoint")[log.Name]
+	x := tieredReplica{topic, log, uploaded, start, s.UnixMilli()}
+	if why := x.keepsTooMuch(); why != "" || partition.Leader != s.ID {
+		return why
+	}
+	return x.leaderOwes()
+}
+
+// tieredReplica is a replica's files with its remote log.
+type tieredReplica struct {
+	topic  config.Topic
+	log    *store.Partition
+	remote *remote.Log
+	start  int64
+	nowMs  int64
+}
+
+// first returns the end and the age of the first local segment, and the size of the others.
+func (x *tieredReplica) first() (end, ageMs, rest int64) {
+	newest := int64(-1)
+	for _, b := range x.log.Segments[0].Batches {
+		end, newest = b.Last+1, max(newest, b.MaxTs)
+	}
+	for _, s := range x.log.Segments[1:] {
+		rest += int64(len(s.Log))
+	}
+	return end, x.nowMs - newest, rest
+}
+
+func exceeds(ageMs, rest, limitMs, limitBytes int64) bool {
+	return limitMs >= 0 && ageMs > limitMs || limitBytes >= 0 && rest >= limitBytes
+}
+
+// keepsTooMuch describes an uploaded segment that is beyond the local retention.
+func (x *tieredReplica) keepsTooMuch() string {
+	t := x.topic.Tiering
+	if end, ageMs, rest := x.first(); end > max(x.start, x.remote.Start) && end <= x.remote.End && !t.CopyDisabled && exceeds(ageMs, rest, t.LocalRetentionMs, t.LocalRetentionBytes) {
+		return fmt.Sprintf("keeps the uploaded records below %d, which are %d ms old and followed by %d bytes", end, ageMs, rest)
+	}
+	return ""
+}
+
+// leaderOwes describes a segment that the leader has to upload or to expire.
+func (x *tieredReplica) leaderOwes() string {
+	t, m := x.topic.Tiering, x.remote
+	end, ageMs, rest := x.first()
+	if !t.CopyDisabled && end > max(x.start, m.End) && end <= x.lastStable() &&
+		(exceeds(ageMs, rest, t.LocalRetentionMs, t.LocalRetentionBytes) || t.CopyLagMs == 0 && len(x.log.Segments) > 1) {
+		return fmt.Sprintf("has not uploaded the records below %d; the manifest ends at %d", end, m.End)
+	}
+	if len(m.Entries) == 0 {
+		return ""
+	}
+	if m.Start < x.start {
+		return fmt.Sprintf("starts at %d, and its manifest at %d", x.start, m.Start)
+	}
+	rest = 0
+	for _, e := range m.Entries[1:] {
+		rest += e.Bytes
+	}
+	if oldest := m.Entries[0]; exceeds(x.nowMs-oldest.MaxTimestamp, rest, x.topic.RetentionMs, x.topic.RetentionBytes) {
+		return fmt.Sprintf("keeps the remote segment [%d, %d), which is %d ms old and followed by %d bytes", oldest.Base, oldest.End, x.nowMs-oldest.MaxTimestamp, rest)
+	}
+	return ""
+}
+
+// lastStable is where the first open transaction begins. A permitted loss may leave one hanging.
+func (x *tieredReplica) lastStable() int64 {
+	var open []*logfile.Batch
+	x.log.Batches(func(b *logfile.Batch) {
+		if b.IsControl() {
+			open = slices.DeleteFunc(open, func(o *logfile.Batch) bool { return o.ProducerID == b.ProducerID })
+		} else if b.IsTransactional() {
+			open = append(open, b)
+		}
+	})
+	if len(open) > 0 {
+		return open[0].Base
+	}
+	return x.log.LogEndOffset()
+}
+
+// checkIdle is I40 for partitions without work: only a leader asks for a manifest, once for each sweep.
+func (w *tiers) checkIdle() {
+	r := w.r
+	sweepEvery := time.Duration(r.Config.Tiering.SweepIntervalMs) * time.Millisecond
+	reads, busy, watching := map[string]int{}, map[remote.Location]bool{}, true
+	r.World.Store.OnCall(func(machine string, op simstore.Op, key string) {
+		if at, _, ours := remote.ParseKey(key); ours && watching && op == simstore.OpGet {
+			reads[machine+" "+key]++
+			if n := reads[machine+" "+key]; n > maxIdleReads && !busy[at] && strings.HasSuffix(key, remote.ManifestKind) {
+				r.Failf("I40", key, "is read %d times by %s in %v, while it does not change", n, machine, sweepEvery)
+			}
+		} else if ours {
+			busy[at] = true
+		}
+	})
+	r.World.Run(r.Aborted, sweepEvery)
+	watching = false
+	r.Count(checker.SettledTiers, 1)
+}
+
+// maxIdleReads allows for a change of leader, and for a follower that reads ever more seldom while it waits for an upload.
+const maxIdleReads = 7
+
+// checkOutage is I39: while the store answers no request, a partition takes records at once and refuses no offset.
+func (w *tiers) checkOutage() {
+	r := w.r
+	topic := &client.Topic{Name: "outage", Partitions: 1, Replication: int16(min(3, len(r.Servers)))}
+	if !createPrivate(r, topic, [][2]string{{"remote.storage.enable", "true"}, {"local.retention.bytes", "0"}, {"internal.segment.bytes", "1024"}}) {
+		return
+	}
+	r.Do("outage", 5*time.Minute, func(t *task.T, e *client.Env) {
+		m := &model.Client{Env: *e, Run: r, T: t}
+		m.Retry(func() bool { _, _, ok := m.AppendAndRead(topic); return ok })
+		t.Sleep(t.Now().Add(4 * time.Duration(r.Config.RetentionCheckMs) * time.Millisecond)) // the record is evicted
+		r.World.Store.SetFault(simstore.All, simstore.Hang, 1)
+		for i := 0; i < 4 && t.Sleep(t.Now().Add(time.Second)); i++ {
+			took, code, ok := m.AppendAndRead(topic)
+			if !ok {
+				continue
+			}
+			if r.Count(checker.StoreOutages, 1); took > promptWithin || code == kerr.OffsetOutOfRange.Code || code == kerr.KafkaStorageError.Code {
+				r.Failf("I39", topic.Name, "while the store hangs, Produce takes %v and Fetch returns code %d", took, code)
+			}
+		}
+	})
+	r.World.Store.CalmDown()
+}
