@@ -1,0 +1,110 @@
+package seedlogtest_test
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"seedlog/cmd/seedlogtest"
+)
+
+// fakeS3 is a bucket that costs benchmarks little CPU. It checks neither signatures nor checksums, and lists nothing.
+type fakeS3 struct {
+	url string
+	// Each GET takes latency, and then the time for its bytes unless bytesPerSecond is 0.
+	latency, bytesPerSecond atomic.Int64
+
+	mu      sync.Mutex
+	objects map[string]fakeObject
+	writes  int
+}
+
+type fakeObject struct {
+	data []byte
+	etag string
+}
+
+// startS3 returns a bucket on the loopback interface, and the options of a cluster that uses it.
+func startS3(tb testing.TB) (*fakeS3, []seedlogtest.Option) {
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
+			tb.Setenv(name, "")
+		}
+	}
+	tb.Setenv("AWS_ACCESS_KEY_ID", "testkey")
+	tb.Setenv("AWS_SECRET_ACCESS_KEY", "testsecret")
+	tb.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	s := &fakeS3{objects: map[string]fakeObject{}}
+	server := httptest.NewServer(s)
+	tb.Cleanup(server.Close)
+	s.url = server.URL
+	return s, []seedlogtest.Option{seedlogtest.Setting("remote.storage.s3.bucket", "bucket"), seedlogtest.Setting("remote.storage.s3.endpoint", s.url)}
+}
+
+func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body := make([]byte, r.ContentLength)
+	if _, err := io.ReadFull(r.Body, body); err != nil {
+		return
+	}
+	fail := func(status int, code string) {
+		w.Header().Set("Content-Type", "application/xml")
+		w.WriteHeader(status)
+		fmt.Fprintf(w, "<Error><Code>%s</Code><Message>refused</Message></Error>", code)
+	}
+	s.mu.Lock()
+	o, exists := s.objects[r.URL.Path]
+	if r.Method == http.MethodGet && exists {
+		s.mu.Unlock()
+		s.get(w, r, o)
+		return
+	}
+	defer s.mu.Unlock()
+	switch match := r.Header.Get("If-Match"); {
+	case r.URL.Query().Has("list-type"):
+		fmt.Fprint(w, "<ListBucketResult><Name>bucket</Name></ListBucketResult>")
+	case r.Method == http.MethodDelete:
+		delete(s.objects, r.URL.Path)
+		w.WriteHeader(http.StatusNoContent)
+	case r.Method != http.MethodPut:
+		fail(http.StatusNotFound, "NoSuchKey")
+	case exists && r.Header.Get("If-None-Match") == "*", match != "" && match != o.etag:
+		fail(http.StatusPreconditionFailed, "PreconditionFailed")
+	default:
+		s.writes++
+		s.objects[r.URL.Path] = fakeObject{body, fmt.Sprintf(`"%d"`, s.writes)}
+		w.Header().Set("ETag", s.objects[r.URL.Path].etag)
+	}
+}
+
+func (s *fakeS3) get(w http.ResponseWriter, r *http.Request, o fakeObject) {
+	delay, first, last := time.Duration(s.latency.Load()), 0, len(o.data)
+	_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last) // otherwise it is the whole object
+	if rate := s.bytesPerSecond.Load(); rate > 0 {
+		delay += time.Duration(min(last, len(o.data))-first) * time.Second / time.Duration(rate)
+	}
+	time.Sleep(delay)
+	w.Header().Set("ETag", o.etag)
+	w.Header().Set("Content-Type", "application/octet-stream")
+	http.ServeContent(w, r, "", time.Unix(1e9, 0), bytes.NewReader(o.data))
+}
+
+// segments returns the sizes of the remote segments by path.
+func (s *fakeS3) segments() (sizes map[string]int, total int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sizes = map[string]int{}
+	for path, o := range s.objects {
+		if strings.HasSuffix(path, ".log") {
+			sizes[path], total = len(o.data), total+len(o.data)
+		}
+	}
+	return sizes, total
+}
