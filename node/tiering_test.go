@@ -187,7 +187,7 @@ func (c *tiered) restart(m *member, meanwhile func()) {
 func TestATieredLogIsReadAndSearchedAcrossBothTiers(t *testing.T) {
 	c := newTiered(t, 1, nil, 1)
 	c.expectOffset(1, -5, -1)
-	c.expectOffset(1, -6, 0)
+	c.expectOffset(1, -6, -1)
 	c.produce(20)
 	c.transact(kgo.TryAbort)
 	c.transact(kgo.TryCommit)

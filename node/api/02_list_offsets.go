@@ -197,11 +197,19 @@ func (q *offsetQuery) uploaded(t *task.T, part *replica.Partition) kmsg.ListOffs
 	case err != nil, !part.Settings().Tiering.Enabled:
 		return q.failed(errorCode(err))
 	case q.p.Timestamp == timeFirstUntiered:
-		return q.at(part, max(end, part.Log().LogStartOffset()))
+		end = max(end, part.Log().LogStartOffset())
 	case end < 0:
 		return q.failed(0)
+	default:
+		end--
 	}
-	return q.at(part, end-1)
+	switch {
+	case end < q.lastFetchable(part):
+		return q.at(part, end)
+	case q.lagging(part):
+		return q.failed(q.notAvailable())
+	}
+	return q.failed(0)
 }
 
 func (q *offsetQuery) byTime(t *task.T, part *replica.Partition) kmsg.ListOffsetsResponseTopicPartition {

@@ -7,11 +7,13 @@ from functools import partial
 from harness import Run
 from world import (
     CLUSTER_ID,
+    KAFKA_LIBS,
     SEEDLOG,
     WORK,
     Broker,
     Failure,
     Kafka,
+    Refused,
     run,
     tail,
     write_properties,
@@ -29,6 +31,9 @@ def case(r: Run) -> None:
     for name in r.select(list(suites)):
         by_settings.setdefault(suites[name], []).append(name)
     for settings, names in by_settings.items():
+        if "LocalTieredStorage" in settings and not any(KAFKA_LIBS.glob("kafka-storage-*-test-fixtures.jar")):
+            r.check(names[0], lacks_fixtures)
+            continue
         seedlog = Broker(r.directory / names[0] / "seedlog")
         seedlog.properties = write_properties(seedlog, settings.splitlines())
         run([SEEDLOG, "storage", "format", "--config", seedlog.properties, "--cluster-id", CLUSTER_ID])
@@ -36,6 +41,10 @@ def case(r: Run) -> None:
             print(f"-- Seedlog at {seedlog.address}, Kafka at {kafka.address}", flush=True)
             for name in names:
                 r.check(name, partial(compare, name, seedlog, kafka, r.verbose))
+
+
+def lacks_fixtures() -> None:
+    raise Refused(f"{KAFKA_LIBS} lacks the test-fixtures jar of kafka-storage")
 
 
 def compare(suite: str, seedlog: Broker, kafka: Kafka, verbose: bool) -> None:

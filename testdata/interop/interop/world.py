@@ -186,7 +186,7 @@ class ProductionKafka(Kafka):
 
 
 def write_properties(server: Server, settings: Iterable[str]) -> Path:
-    """Writes a server.properties for Seedlog or Kafka. Settings override it, and may use $address and $controller."""
+    """Writes a server.properties for Seedlog or Kafka. Settings override it, and may use $address, $controller and $directory."""
     lines = [
         "process.roles=broker,controller",
         "node.id=1",
@@ -202,7 +202,7 @@ def write_properties(server: Server, settings: Iterable[str]) -> Path:
     ]
     text = "\n".join({line.split("=")[0]: line for line in map(str.strip, lines)}.values()) + "\n"
     path = server.directory / "server.properties"
-    path.write_text(Template(text).safe_substitute(address=server.address, controller=server.controller))
+    path.write_text(Template(text).safe_substitute(address=server.address, controller=server.controller, directory=server.directory))
     return path
 
 

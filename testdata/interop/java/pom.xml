@@ -40,6 +40,13 @@
       <artifactId>connect-json</artifactId>
       <version>${kafka.version}</version>
     </dependency>
+    <dependency>
+      <!-- LocalTieredStorage -->
+      <groupId>org.apache.kafka</groupId>
+      <artifactId>kafka-storage</artifactId>
+      <version>${kafka.version}</version>
+      <classifier>test-fixtures</classifier>
+    </dependency>
   </dependencies>
   <build>
     <plugins>

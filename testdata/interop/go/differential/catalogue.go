@@ -4,7 +4,7 @@ package main
 type suite struct {
 	Name string
 	// Settings are lines added to the server.properties of both brokers. $address and $controller
-	// stand for the two listener addresses. Suites with equal settings share a pair of brokers.
+	// stand for the two listener addresses, and $directory for a broker's own. Suites with equal settings share a pair of brokers.
 	Settings string
 	// admin prepares the brokers, and sends the requests unless the suite calls pair.as.
 	admin   login
@@ -25,6 +25,7 @@ var catalogue = []suite{
 	{Name: "acls", Settings: authorizerSettings, admin: user("admin"), run: acls, allowed: aclsAllowed},
 	{Name: "quotas", Settings: authorizerSettings, admin: user("admin"), run: quotas},
 	{Name: "acls-open", Settings: authorizerSettings + "\nallow.everyone.if.no.acl.found=true", admin: user("admin"), run: acls, allowed: aclsAllowed},
+	{Name: "tiering", Settings: tieringSettings, run: tiering, allowed: tieringAllowed},
 	{Name: "timeouts", run: timeouts},
 	{Name: "duplicates", run: duplicates, allowed: duplicatesAllowed},
 	{Name: "empty", run: emptyRequests, allowed: emptyAllowed},
