@@ -34,6 +34,7 @@ func (l *life) guardObjects() objstore.Store {
 		Interval: func() time.Duration {
 			return time.Duration(l.settings.Load().ObjectStore().BackupIntervalMs) * time.Millisecond
 		},
+		Retention: func() *bucket.Retention { return bucket.DefaultRetention(l.settings.Load()) },
 		HighWatermark: func(topic meta.UUID, partition int32) int64 {
 			p, err := l.replicas.Partition(replica.Key{Topic: topic, Partition: partition})
 			if err != nil {

@@ -23,6 +23,8 @@ type plan struct {
 	Metadata []bucket.Record `json:"metadata"`
 	Offsets  []bucket.Record `json:"offsets"`
 	Report   Report          `json:"report"`
+	// Retention is the old cluster's, for a restore that follows before the new one has stored its own.
+	Retention *bucket.Retention `json:"retention,omitempty"`
 }
 
 // newPlan reads the store. With fence, it also rewrites the manifests of the restored partitions.
@@ -55,6 +57,8 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, fence bool) (*plan, er
 		return nil, err
 	}
 	c.addManifests(manifests)
+	c.keepRetention(stored.Retention, spec.Config)
+	c.suspendExpiry(spec.Config, t.UnixMilli())
 	if len(offsets) > 0 {
 		c.needOffsetsTopic(spec.Config)
 	}
@@ -74,7 +78,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, fence bool) (*plan, er
 	if err := c.place(spec); err != nil {
 		return nil, err
 	}
-	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}}
+	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: stored.Retention}
 	p.Offsets = backup.OffsetRecords(c.keepOffsets(offsets))
 	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
@@ -179,6 +183,8 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	}
 	if spec.Config.Alone() && slices.ContainsFunc(p.Report.Brokers, func(id int32) bool { return id != spec.Config.NodeID }) {
 		problems = append(problems, fmt.Errorf("the replicas are on brokers %v, but this node is alone: pass --brokers %d", p.Report.Brokers, spec.Config.NodeID))
+	} else if self := spec.Config.NodeID; spec.Config.IsBroker && spec.Brokers == nil && !spec.Join && len(p.Report.Brokers) > 0 && !slices.Contains(p.Report.Brokers, self) {
+		problems = append(problems, fmt.Errorf("the replicas are on brokers %v, and this is broker %d: name all new brokers with --brokers", p.Report.Brokers, self))
 	}
 	return image, errors.Join(problems...)
 }
@@ -224,6 +230,10 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 		if err != nil && !errors.Is(err, objstore.ErrNotExist) || old.RestoreID == p.RestoreID {
 			return err
 		}
-		return bucket.Write(t, store, keys[i], bucket.Backup{Stamp: p.Stamp, Records: records[keys[i]]}, version)
+		next := bucket.Backup{Stamp: p.Stamp, Records: records[keys[i]]}
+		if keys[i] == bucket.MetadataKey {
+			next.Retention = p.Retention
+		}
+		return bucket.Write(t, store, keys[i], next, version)
 	})
 }

@@ -3,6 +3,7 @@ package restore_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -81,6 +82,33 @@ func TestManifestsShowWhatIsNewerThanTheBackup(t *testing.T) {
 	}
 }
 
+func TestTieredTopicsKeepTheRetentionThatTheyInherited(t *testing.T) {
+	w := newWorld(t, 1, &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: "log.retention.ms"})
+	var old bucket.Backup
+	if data, _ := w.store.Object(bucket.MetadataKey); bucket.Decode(data, &old) != nil {
+		t.Fatal("no backup")
+	}
+	preview := func() (report *restore.Report) {
+		w.start(1, func(tk *task.T, spec restore.Spec) { report, _ = restore.Preview(tk, spec) })
+		w.finish()
+		return report
+	}
+	if !warns(preview(), "older than retention.ms=604800000") {
+		t.Errorf("no warning of records from 1970: %q", preview().Warnings)
+	}
+	old.Retention = &bucket.Retention{Ms: -1, Bytes: -1, Deletes: true}
+	w.store.Set(bucket.MetadataKey, bucket.Encode(old))
+	report := w.mustRestore(1)
+	image, _ := w.read(1)
+	want := map[string]string{"remote.storage.enable": "true", "retention.ms": "-1"}
+	if got := image.Config(meta.TopicResource, "orders").Map(); !maps.Equal(got, want) || len(image.Config(meta.TopicResource, "plain")) > 0 {
+		t.Errorf("orders has %v, want %v", got, want)
+	}
+	if !warns(report, "override retention.ms=-1") || warns(report, "older than") {
+		t.Errorf("warnings: %q", report.Warnings)
+	}
+}
+
 func TestFewerBrokers(t *testing.T) {
 	w := newWorld(t, 1)
 	report := w.mustRestore(2, func(s *restore.Spec) { s.Brokers = []int32{2} })
@@ -104,6 +132,7 @@ func TestAMistakeChangesNothing(t *testing.T) {
 		"is the ID of the old cluster":          func(_ *world, _ *task.T, s *restore.Spec) { s.From, s.Format.ClusterID = "x", "old" },
 		"no restored cluster":                   func(_ *world, _ *task.T, s *restore.Spec) { s.Join = true },
 		"authorizer":                            func(_ *world, _ *task.T, s *restore.Spec) { s.Config.Authorizer.Enabled = false },
+		"this is broker 7":                      func(_ *world, _ *task.T, s *restore.Spec) { s.Config.NodeID, s.Format.NodeID = 7, 7 },
 		"nothing to restore":                    func(_ *world, _ *task.T, s *restore.Spec) { s.Objects = objstore.WithPrefix(s.Objects, "typo") },
 		`/b contains "photo"`:                   file("/b/photo"),
 		"already formatted": func(w *world, t *task.T, s *restore.Spec) {

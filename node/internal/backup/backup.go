@@ -32,6 +32,8 @@ type Env struct {
 	Self     int32
 	Image    func() *meta.Image
 	Interval func() time.Duration
+	// Retention returns the broker's current default retention.
+	Retention func() *bucket.Retention
 	// HighWatermark is that of this broker's replica of a partition, or -1.
 	HighWatermark func(topic meta.UUID, partition int32) int64
 	// Offsets returns the sorted offsets of a partition of __consumer_offsets, or an error code.
@@ -120,20 +122,20 @@ func (w *Writer) pass(t *task.T, self bucket.Owner) (err error) {
 	image := w.env.Image()
 	stamp := bucket.Stamp{Owner: self, MetadataOffset: image.Offset}
 	if bucket.Writer(image) == w.env.Self && !image.InTransaction() {
-		err = w.update(t, bucket.MetadataKey, position{offset: image.Offset}, stamp, func() ([]bucket.Record, error) {
-			return MetadataRecords(image), nil
+		err = w.update(t, bucket.MetadataKey, position{offset: image.Offset}, stamp, func() (bucket.Backup, error) {
+			return bucket.Backup{Records: MetadataRecords(image), Writer: bucket.RegistrationOf(image, w.env.Self), Retention: w.env.Retention()}, nil
 		})
 	}
 	topic := image.Topic(meta.OffsetsTopic)
 	for i := int32(0); topic.Partition(i) != nil && !errors.Is(err, objstore.ErrNotReady); i++ {
 		if p := topic.Partition(i); p.Leader == w.env.Self {
 			at := position{topic.ID, p.LeaderEpoch, w.env.HighWatermark(topic.ID, i)}
-			err = cmp.Or(err, w.update(t, bucket.OffsetsKey(i), at, stamp, func() ([]bucket.Record, error) {
+			err = cmp.Or(err, w.update(t, bucket.OffsetsKey(i), at, stamp, func() (bucket.Backup, error) {
 				offsets, code := w.env.Offsets(t, i)
 				if code != 0 {
-					return nil, fmt.Errorf("%w: partition %d: %v", errCoordinator, i, kerr.ErrorForCode(code))
+					return bucket.Backup{}, fmt.Errorf("%w: partition %d: %v", errCoordinator, i, kerr.ErrorForCode(code))
 				}
-				return OffsetRecords(offsets), nil
+				return bucket.Backup{Records: OffsetRecords(offsets)}, nil
 			}))
 		}
 	}
@@ -141,7 +143,7 @@ func (w *Writer) pass(t *task.T, self bucket.Owner) (err error) {
 }
 
 // update brings one object up to date, unless its log is still at the same position.
-func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, current func() ([]bucket.Record, error)) error {
+func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, current func() (bucket.Backup, error)) error {
 	if last, ok := w.stored[key]; ok && last == at {
 		return nil
 	}
@@ -158,20 +160,25 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 	if !damaged && old.Owner == stamp.Owner && old.MetadataOffset > stamp.MetadataOffset {
 		return nil // another broker has taken over, or this one will catch up
 	}
-	records, err := current()
+	next, err := current()
 	if err != nil {
 		return err
 	}
-	same := slices.EqualFunc(records, old.Records, func(a, b bucket.Record) bool { return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) })
-	if damaged || !same || version != "" && old.Owner != stamp.Owner {
-		stamp.WrittenMs = t.UnixMilli()
-		if err := bucket.Write(t, w.store, key, bucket.Backup{Stamp: stamp, Records: records}, version); err != nil {
+	if damaged || !sameContents(&old, &next) || version != "" && old.Owner != stamp.Owner {
+		next.Stamp = stamp
+		next.WrittenMs = t.UnixMilli()
+		if err := bucket.Write(t, w.store, key, next, version); err != nil {
 			return err
 		}
-		w.env.Events.Emit(backupStored{key, len(records)})
+		w.env.Events.Emit(backupStored{key, len(next.Records)})
 	}
 	w.stored[key] = at
 	return nil
+}
+
+func sameContents(a, b *bucket.Backup) bool {
+	sameRecord := func(a, b bucket.Record) bool { return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) }
+	return slices.EqualFunc(a.Records, b.Records, sameRecord) && (b.Retention == nil || a.Retention != nil && *a.Retention == *b.Retention)
 }
 
 type backupStored struct {

@@ -42,6 +42,7 @@ func withBroker(t *testing.T, seed uint64, fn func(b *broker)) {
 		})
 		b.writer = backup.New(backup.Env{
 			RT: rt, Guard: guard, Events: b, Self: 1, Image: image, Interval: func() time.Duration { return time.Minute },
+			Retention:     func() *bucket.Retention { return &bucket.Retention{} },
 			HighWatermark: func(meta.UUID, int32) int64 { return b.highWatermark },
 			Offsets: func(*task.T, int32) ([]group.CommittedOffset, int16) {
 				return []group.CommittedOffset{{Key: group.OffsetKey{Group: "g", Topic: "t"}, Offset: b.committed}}, 0

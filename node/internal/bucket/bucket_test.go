@@ -225,3 +225,19 @@ func TestTheFormatOfAnObject(t *testing.T) {
 		}
 	}
 }
+
+func TestAStoreThatIsNewerThanTheDisksIsRefused(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		store := func(writer *bucket.Registration) {
+			w.store.Set(bucket.OwnerKey, bucket.Encode(first))
+			w.store.Set(bucket.MetadataKey, bucket.Encode(bucket.Backup{Stamp: bucket.Stamp{Owner: first, MetadataOffset: 50}, Writer: writer}))
+		}
+		store(&bucket.Registration{Broker: 1, Incarnation: "forgotten"})
+		if err := w.start(first, 2).Err(); err != nil {
+			w.Errorf("a broker that may only lag: %v", err)
+		}
+		w.refuses(w.start(first, 1), "newer than this cluster")
+		store(nil) // as when the metadata has grown past the backup
+		w.refuses(w.start(first, 1), "newer than this cluster")
+	})
+}

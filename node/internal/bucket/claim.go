@@ -65,6 +65,9 @@ func (g *Guard) check(t *task.T) (self Owner, err error) {
 	case owner != self && owner != Owner{ClusterID: self.ClusterID, RestoreID: self.RestoreID}:
 		return self, foreignError(owner, self)
 	}
+	if err := g.checkRollback(t, self); err != nil {
+		return self, err
+	}
 	if !g.probed {
 		if err := Probe(t, g.env.Objects, fmt.Sprintf("%s-%d", self.InstanceID, g.env.Self), g.env.Entropy); err != nil {
 			return self, err

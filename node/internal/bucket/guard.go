@@ -197,7 +197,11 @@ func remedyFor(err error) string {
 	case errors.Is(err, ErrForeign):
 		return "give each cluster its own remote.storage.s3.prefix; to recover a lost cluster, run seedlog storage restore"
 	case errors.Is(err, errEmpty):
-		return "correct the bucket, prefix or directory; to give up the tiered data, remove " + MarkerFile + " on each broker and restart it"
+		return "correct the bucket, prefix or directory; to give up the tiered data, remove " + MarkerFile + " on each broker, restart it, " +
+			"and then disable and enable remote.storage.enable on each tiered topic"
+	case errors.Is(err, errRolledBack):
+		return "run seedlog storage restore into empty directories; to give up what is newer, remove " + MetadataKey +
+			" from the store and " + rollbackFile + " on each broker"
 	case errors.Is(err, errWaiting):
 		return "give all brokers the same remote.storage.* settings, and set remote.log.storage.system.enable on the controllers"
 	}

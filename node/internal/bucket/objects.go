@@ -19,6 +19,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/config"
 )
 
 // The keys, and the prefixes of keys.
@@ -55,6 +56,24 @@ type Stamp struct {
 type Backup struct {
 	Stamp
 	Records []Record `json:"records"`
+	// Writer and Retention are set only at MetadataKey.
+	Writer    *Registration `json:"writer,omitempty"`
+	Retention *Retention    `json:"retention,omitempty"`
+}
+
+// Retention is what applies to a topic without overrides. It may come from a broker's own settings,
+// which are lost with the broker.
+type Retention struct {
+	Ms    int64 `json:"ms"`
+	Bytes int64 `json:"bytes"`
+	// Deletes says that cleanup.policy includes delete.
+	Deletes bool `json:"deletes"`
+}
+
+// DefaultRetention returns a broker's Retention.
+func DefaultRetention(c *config.Config) *Retention {
+	t := c.Topic(nil)
+	return &Retention{t.RetentionMs, t.RetentionBytes, t.CleanupDelete}
 }
 
 // Record is a record of the metadata log, which has no key, or of __consumer_offsets.

@@ -1,0 +1,66 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/disk/objstore"
+	"seedlog/node/meta"
+	"seedlog/storage/checkpoint"
+)
+
+var errRolledBack = errors.New("the object store is newer than this cluster's metadata, as after putting back a copy of the disks")
+
+// rollbackFile keeps errRolledBack in force after a restart, when the metadata no longer shows it.
+const rollbackFile = "remote-storage-newer"
+
+// Registration identifies one process of a broker.
+type Registration struct {
+	Broker      int32  `json:"broker"`
+	Incarnation string `json:"incarnation"`
+}
+
+// RegistrationOf returns a broker's registration in an image, or nil.
+func RegistrationOf(image *meta.Image, broker int32) *Registration {
+	b := image.Broker(broker)
+	if b == nil {
+		return nil
+	}
+	return &Registration{broker, meta.UUIDString(b.IncarnationID)}
+}
+
+// contradicts reports whether a backup is of another history than the image: at the backup's offset,
+// another process of its writer was registered. No later one of self can be, because self is running.
+func (b *Backup) contradicts(image *meta.Image, self int32) bool {
+	if b.Writer == nil {
+		return false
+	}
+	now := RegistrationOf(image, b.Writer.Broker)
+	return now != nil && *now != *b.Writer && image.Broker(now.Broker).Epoch <= b.MetadataOffset &&
+		(now.Broker == self || image.Offset >= b.MetadataOffset)
+}
+
+// checkRollback refuses a store that holds what this cluster has forgotten. The cluster would take those
+// objects for garbage, and use their offsets again.
+func (g *Guard) checkRollback(t *task.T, self Owner) error {
+	marker := path.Join(g.env.Dir, rollbackFile)
+	rolledBack := fmt.Errorf("%w (%s)", errRolledBack, marker)
+	if _, err := g.env.Disk.Stat(t, marker); err == nil {
+		return rolledBack
+	} else if !errors.Is(err, disk.ErrNotExist) {
+		return err
+	}
+	var backup Backup
+	switch _, err := Read(t, g.env.Objects, MetadataKey, &backup); {
+	case errors.Is(err, objstore.ErrNotExist), errors.Is(err, ErrDamaged):
+		return nil
+	case err != nil:
+		return err
+	case backup.Owner != self || !backup.contradicts(g.env.Image(), g.env.Self):
+		return nil
+	}
+	return errors.Join(rolledBack, checkpoint.Replace(t, g.env.Disk, marker, nil))
+}

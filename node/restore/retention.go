@@ -1,0 +1,63 @@
+package restore
+
+import (
+	"strconv"
+
+	"seedlog/node/config"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/meta"
+)
+
+// settingsOn returns a new node's settings under the restored cluster-wide ones.
+func (c *cluster) settingsOn(node *config.Config) *config.Config {
+	return node.WithDynamic(nil, c.image.Config(meta.BrokerResource, "").Map())
+}
+
+// keepRetention gives tiered topics the retention that they inherited in the old cluster, where the new
+// node's differs. Otherwise a forgotten line of server.properties would delete the only copy of their records.
+func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
+	if old == nil {
+		return
+	}
+	now, policy := bucket.DefaultRetention(c.settingsOn(node)), ""
+	if old.Deletes {
+		policy = "delete"
+	}
+	for _, s := range []struct {
+		name, value string
+		differs     bool
+	}{
+		{"retention.ms", strconv.FormatInt(old.Ms, 10), old.Ms != now.Ms},
+		{"retention.bytes", strconv.FormatInt(old.Bytes, 10), old.Bytes != now.Bytes},
+		{"cleanup.policy", policy, old.Deletes != now.Deletes},
+	} {
+		changed := 0
+		for _, t := range c.sorted() {
+			if _, overridden := t.settings[s.name]; s.differs && t.tiered() && !overridden {
+				t.settings[s.name] = s.value
+				changed++
+			}
+		}
+		if changed > 0 {
+			c.warnf("This node's default differs from the old cluster's, so %d tiered topics get the override %s=%s.", changed, s.name, s.value)
+		}
+	}
+}
+
+// suspendExpiry keeps the topics in which the new cluster would at once empty a partition, as after a late restore.
+func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
+	settings := c.settingsOn(node)
+	for _, t := range c.sorted() {
+		s, expired := settings.Topic(t.settings), 0
+		for _, p := range t.partitions {
+			if n := len(p.manifest.Entries); n > 0 && s.CleanupDelete && s.RetentionMs >= 0 && p.manifest.Entries[n-1].MaxTimestamp < nowMs-s.RetentionMs {
+				expired++
+			}
+		}
+		if expired > 0 {
+			t.settings["retention.ms"] = "-1"
+			c.warnf("All records of %d partitions of %s are older than retention.ms=%d. It now has retention.ms=-1: set that back when they may go.",
+				expired, t.name, s.RetentionMs)
+		}
+	}
+}
