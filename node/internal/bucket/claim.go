@@ -38,6 +38,8 @@ func Writer(image *meta.Image) int32 {
 
 func foreignError(owner, self Owner) error {
 	switch {
+	case owner.ClusterID == self.ClusterID && owner.RestoreID != "" && self.RestoreID == "":
+		return fmt.Errorf("%w: a controller was formatted instead of restored; empty the new directories and restore every node", ErrForeign)
 	case owner.ClusterID == self.ClusterID:
 		return fmt.Errorf("%w with the same cluster ID %q but other metadata, as after formatting all nodes anew", ErrForeign, owner.ClusterID)
 	case owner.RestoreID != "":
