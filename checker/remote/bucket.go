@@ -189,7 +189,7 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 		}
 		newestInChunk := int64(-1)
 		for _, b := range inChunk {
-			if b.Base > next || b.Base < next && len(s.Batches) > 0 {
+			if b.Last < next || b.Base < next && len(s.Batches) > 0 { // earlier compaction may have left gaps
 				return nil, fmt.Errorf("batch %d-%d comes where offset %d is next", b.Base, b.Last, next)
 			}
 			s.Batches, next, newestInChunk = append(s.Batches, b), b.Last+1, max(newestInChunk, b.MaxTs)

@@ -12,9 +12,9 @@ func (p *Partition) After(remote []Segment) *Partition {
 	if len(remote) == 0 {
 		return p
 	}
-	whole := *p
-	whole.Segments, whole.stored, whole.local = slices.Concat(remote, p.Segments), nil, p
-	return &whole
+	whole := *p.Stored()
+	whole.Segments, whole.local = slices.Concat(remote, whole.Segments), p
+	return whole.Restored(p.archive)
 }
 
 // Local undoes After.

@@ -37,6 +37,8 @@ type watcher struct {
 
 	coordinators coordinatorState
 	logs         logState
+	// awaitStore holds the elected replicas that do not lead yet, with the boot of their process.
+	awaitStore map[file]int
 }
 
 // duty is something that a node must do in time. A change of any field makes it a new duty.
@@ -64,6 +66,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w := newWatcher(r, l)
 	w.watchCoordinators(tap)
 	w.watchLogs()
+	w.watchStore()
 	w.watchEarly(tap)
 	tap.OnResponse(w.responded)
 	var poll func()
@@ -121,7 +124,7 @@ func (w *watcher) calm() bool {
 			w.diskFaults += s.Disk.Count(f).Fired
 		}
 	}
-	return now >= w.heldUntil && w.diskFaults == before && quiet(r)
+	return now >= w.heldUntil && w.diskFaults == before && quiet(r) && !w.heldUpByStore()
 }
 
 // quiet reports whether all nodes serve and no fault is affecting them or the network.

@@ -71,6 +71,7 @@ func catalog() []kind {
 		{name: "txn-coordinator-failover", fault: new(txnFailover)},
 		{name: "store-errors", fault: when{tieredRun, (*Plan).disturbStore}, always: true},
 		{name: "store-outage", fault: when{tieredRun, (*Plan).storeOutage}, often: true},
+		{name: "stale-successor", fault: new(staleSuccessor), often: true},
 		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},
 		{name: "older-build", fault: when{mixedBuilds, (*Plan).downgrade}, always: true},
 	}

@@ -2,9 +2,15 @@ package fault
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/cluster"
+	"seedlog/clock"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simnet"
 	"seedlog/sim/simstore"
 )
 
@@ -40,4 +46,42 @@ func (p *Plan) setStoreFault(rng *rand.Rand, f simstore.Fault, oneIn int) {
 	p.Run.NoteFault(machine, "the object store has the fault %v in one of %d requests for %v", f, oneIn, length)
 	store.SetFault(machine, f, oneIn)
 	p.After(length, func() { store.SetFault(machine, f, 0) })
+}
+
+// staleSuccessor keeps a follower of a tiered partition behind until the leader has uploaded what it lacks. The
+// controller then hears from no other replica, although they go on running, and may elect it uncleanly.
+type staleSuccessor struct{ until clock.Instant }
+
+func (*staleSuccessor) Applies(r *harness.Run) bool { return tieredRun(r) && severalNodes(r) }
+
+func (f *staleSuccessor) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
+	r, state := p.Run, p.Run.Monitor.Quorum.State
+	all := slices.DeleteFunc(slices.Clone(state.Partitions), func(m *cluster.Partition) bool { return !r.IsTiered(m.Topic) || len(m.ISR) < 2 })
+	if unclean := slices.DeleteFunc(slices.Clone(all), func(m *cluster.Partition) bool { return !state.Unclean(m.Topic) }); len(unclean) > 0 {
+		all = unclean
+	}
+	if len(all) == 0 || r.World.Now() < f.until {
+		return false, false
+	}
+	m := all[rng.IntN(len(all))]
+	followers := slices.DeleteFunc(slices.Clone(m.ISR), func(id int32) bool { return id == m.Leader })
+	stale := r.Servers[followers[rng.IntN(len(followers))]-1]
+	session := time.Duration(r.Config.BrokerSessionTimeoutMs) * time.Millisecond
+	silence := func(s *harness.Server, d time.Duration) {
+		p.disturb(messageKind{key: kmsg.BrokerHeartbeat, controller: true}, s.Name, "", simnet.Fate{Delay: d}, d)
+	}
+	lag := 2*session + harness.LogUniform(rng, 2*time.Second, 6*time.Second)
+	f.until = r.World.Now().Add(lag)
+	p.disturb(messageKind{key: kmsg.Fetch, response: true}, "", stale.Name, simnet.Fate{Delay: lag}, lag)
+	silence(stale, session+session/2)
+	p.on(func(s signal) bool {
+		return s.name == "segment-uploaded" && s.partition == m.Name() && !m.Member(stale.ID) && state.Unclean(m.Topic)
+	}, func(signal) {
+		for _, id := range m.Replicas {
+			if id != stale.ID {
+				silence(r.Servers[id-1], session+harness.LogUniform(rng, time.Second, 3*time.Second))
+			}
+		}
+	})
+	return true, true
 }

@@ -141,7 +141,7 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	got := v.fetch(req)
 	batches, _, _ := logfile.Scan(got.RecordBatches)
 	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // a new leader's may lag
-	if unread || w.compacted && (len(batches) == 0 || batches[0].Base != sent.offset) {
+	if unread || v.downloading(req.Topics[0].Partitions[0].FetchOffset, &got) || w.compacted && (len(batches) == 0 || batches[0].Base != sent.offset) {
 		return
 	}
 	var stored []logfile.Record

@@ -48,7 +48,9 @@ func (v *logView) tierBorders() {
 		v.failf("I36", "the local start is listed as %d", local.Offset)
 	case last.Offset >= 0 && !uploadedTo(last.Offset+1), pending.Offset > max(v.start, log.Start) && !uploadedTo(pending.Offset):
 		v.failf("I36", "the last uploaded offset is listed as %d and the next as %d; the manifest has [%d, %d)", last.Offset, pending.Offset, log.Start, log.End)
-	case local.Offset > max(v.start, log.Start, last.Offset+1), before.Enabled && pending.Offset <= last.Offset:
+	case pending.Offset < 0 && before.Enabled && max(v.start, log.End) < v.highWatermark:
+		v.failf("I36", "no offset is listed as still to be uploaded; the manifest ends at %d and the high watermark is %d", log.End, v.highWatermark)
+	case local.Offset > max(v.start, log.Start, last.Offset+1), pending.Offset >= 0 && pending.Offset <= last.Offset:
 		v.failf("I36", "the local start is listed as %d, then the last uploaded offset as %d, and then the next as %d", local.Offset, last.Offset, pending.Offset)
 	}
 	for _, got := range []kmsg.ListOffsetsResponseTopicPartition{local, last, pending} {

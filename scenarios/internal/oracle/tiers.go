@@ -76,7 +76,8 @@ func RemoteSegments(uploaded []*remote.Segment, from, to int64) (segments []stor
 	for _, s := range uploaded {
 		batches := slices.DeleteFunc(slices.Clone(s.Batches), func(b logfile.Batch) bool { return b.Last < from || b.Last >= to })
 		if n := len(batches); n > 0 {
-			segments, next = append(segments, store.Segment{Base: batches[0].Base, Batches: batches}), batches[n-1].Last+1
+			base := min(max(s.Base, from), batches[0].Base)
+			segments, next = append(segments, store.Segment{Base: base, Batches: batches}), batches[n-1].Last+1
 		}
 	}
 	if next != to {

@@ -157,6 +157,9 @@ func (w *watcher) readStart(s *harness.Server, log *ledger.Log) {
 				raise(number(f[len(f)-1]))
 			}
 		})
+		if m := s.Recovery.RemoteLog(folder); m != nil && w.live(m.Location) {
+			continue // its first segment does not tell where it starts
+		}
 		for _, f := range s.Disk.List(folder) {
 			if base, ok := strings.CutSuffix(f.Name, ".log"); ok {
 				raise(number(base))

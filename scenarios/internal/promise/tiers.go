@@ -93,6 +93,8 @@ func uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log, segment *re
 	var last *ledger.Batch
 	if before := m.BatchAt(segment.Base - 1); before != nil && segment.Base > max(m.Start, log.Start) {
 		last = log.Find(before.Epoch, before.Last)
+	} else if first := segment.Batches[0]; first.Base > max(segment.Base, log.Start) {
+		return fmt.Errorf("the uploaded segment [%d, %d) begins with offset %d", segment.Base, segment.End, first.Base)
 	}
 	for _, uploaded := range segment.Batches {
 		b := log.Find(uploaded.Epoch, uploaded.Last)

@@ -13,7 +13,7 @@ import (
 )
 
 // drawExtremes adds the client that writes extreme records. Its topic may have the longest name, and
-// a compacted one may begin with gaps of billions of offsets.
+// a compacted or tiered one may begin with gaps of billions of offsets.
 func drawExtremes(r *harness.Run, c *Clients) {
 	rng := r.Rand("extremes")
 	if rng.IntN(4) > 0 {
@@ -34,10 +34,13 @@ func drawExtremes(r *harness.Run, c *Clients) {
 		{"index.interval.bytes", fmt.Sprint(oneOf(rng, 0, 1, 4096, math.MaxInt32))}, {"segment.index.bytes", fmt.Sprint(oneOf(rng, 24, 100, 10_000))},
 		{"segment.ms", fmt.Sprint(oneOf[int64](rng, 1, 604_800_000, math.MaxInt64))},
 	}
+	if policy == "delete" {
+		configs = append(configs, r.TieredSettings()...)
+	}
 	if !createPrivate(r, topic, configs) {
 		return
 	}
-	if policy == "compact" && r.Gate(harness.TimingPart, "offset-gaps").Pass() {
+	if (policy == "compact" || r.Tiers != nil) && r.Gate(harness.TimingPart, "offset-gaps").Pass() {
 		replaceLog(r, topic, "offset-gaps", func() map[int64][]byte { return gappedSegments(r, rng, topic.Name+"-0") })
 	}
 	addModelClient(r, c, "extremes "+policy, func(m *model.Client) { m.CheckExtremes(topic, policy == "compact") })

@@ -56,7 +56,11 @@ func createAged(r *harness.Run, topic *client.Topic) {
 		{"index.interval.bytes", strconv.Itoa(1 << rng.IntN(10))},
 		{"segment.index.bytes", strconv.Itoa(36 << rng.IntN(4))},
 	}
-	if !createPrivate(r, topic, configs) || rng.IntN(2) == 0 || !r.Gate(harness.TimingPart, "aged-log").Pass() {
+	young := rng.IntN(2) == 0
+	if young {
+		configs = append(configs, r.TieredSettings()...)
+	}
+	if !createPrivate(r, topic, configs) || young || !r.Gate(harness.TimingPart, "aged-log").Pass() {
 		return
 	}
 	start := int64(1)<<[]int{31, 32, 53}[rng.IntN(3)] - 1 - rng.Int64N(20)

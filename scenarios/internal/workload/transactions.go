@@ -119,8 +119,11 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 	if r.Cluster == nil { // a replica must not be away for longer than markers are kept
 		configs = append(configs, [2]string{"delete.retention.ms", w.draw(100, 100_000)})
 	}
-	if policy == "delete" {
+	if policy == "delete" && r.Tiers != nil {
 		configs = append(configs, r.TieredSettings()...)
+		if r.Cluster != nil && r.Settings["min.insync.replicas"] != "2" { // the run may lose data
+			configs = append(configs, [2]string{"unclean.leader.election.enable", "true"})
+		}
 	}
 	r.Do("create "+name, 5*time.Minute, func(t *task.T, e *client.Env) {
 		if err := client.Create(t, e, topic, configs); err != nil {

@@ -1,0 +1,35 @@
+package deadline
+
+import (
+	"fmt"
+
+	"seedlog/node/event"
+	"seedlog/node/replica"
+	"seedlog/scenarios/internal/harness"
+)
+
+// watchStore notes the replicas that are elected and must read their manifest before they lead.
+func (w *watcher) watchStore() {
+	w.awaitStore = map[file]int{}
+	w.r.Observe(func(s *harness.Server, e event.Event) {
+		key := func(topic string, index int32) file { return file{s, fmt.Sprintf("%s-%d", topic, index)} }
+		switch e := e.(type) {
+		case replica.FollowerBegan:
+			if delete(w.awaitStore, key(e.Topic, e.Partition)); e.Leader == s.ID && w.r.IsTiered(e.Topic) {
+				w.awaitStore[key(e.Topic, e.Partition)] = s.Boots
+			}
+		case event.LeaderBegan:
+			delete(w.awaitStore, key(e.Topic, e.Partition))
+		}
+	})
+}
+
+// heldUpByStore reports whether a partition has no leader until the object store answers.
+func (w *watcher) heldUpByStore() bool {
+	for f, boots := range w.awaitStore { //order: any of them
+		if f.server.Boots == boots {
+			return true
+		}
+	}
+	return false
+}
