@@ -114,3 +114,9 @@ func (s *memStore) set(key string, data []byte) {
 	defer s.mu.Unlock()
 	s.objects[key] = memObject{data, "foreign"}
 }
+
+func (s *memStore) remove(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.objects, key)
+}

@@ -381,3 +381,43 @@ func TestLostFilesOfATieredLogComeBackFromTheStore(t *testing.T) {
 		t.Errorf("epochs %v, before %v", got, epochs)
 	}
 }
+
+func TestAnIdleSegmentIsUploadedAfterSegmentMs(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	c.began = time.Now().Add(-time.Hour)
+	c.set("local.retention.bytes=-2", "segment.ms=60000")
+	c.produce(1)
+	c.await("the upload", func() bool { return c.replica(1).Tiering().RemoteEnd == 1 })
+}
+
+func TestALostObjectIsReportedUntilItsRecordsAreDeleted(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	c.produce(30)
+	c.awaitEvicted(1)
+	c.store.remove(c.store.keys(".log")[0])
+	c.await("the report", func() bool {
+		c.listOffset(1, 0, 30)
+		err := c.replica(1).Tiering().Err
+		return err != nil && strings.Contains(err.Error(), "delete the records below offset 7")
+	})
+	c.deleteRecords(7)
+	if stats := c.replica(1).Tiering(); stats.Err != nil || c.events.said("remote-object-lost") != 1 {
+		t.Errorf("%+v after %d events", stats, c.events.said("remote-object-lost"))
+	}
+	c.readBack()
+}
+
+func TestALostIndexDoesNotKeepAPartitionWithoutALeader(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	c.produce(30)
+	c.awaitEvicted(1)
+	c.restart(c.members[0], func() {
+		c.store.remove(c.store.keys(".index")[3])
+		if err := os.RemoveAll(filepath.Join(c.members[0].dir, "t-0")); err != nil {
+			t.Fatal(err)
+		}
+	})
+	c.await("a leader", func() bool { return c.replica(1).Stats().Leads })
+	c.expectOffset(1, -1, 28)
+	c.expectOffset(1, 0, 0)
+}

@@ -28,6 +28,19 @@ type Export struct {
 	Producers []byte
 }
 
+// RollIfExpired rolls the active segment if a batch with the present time would, because of segment.ms.
+func (l *Log) RollIfExpired(t *task.T) error {
+	w := l.enter(t)
+	defer l.gate.Leave(t)
+	if err := l.Err(); err != nil {
+		return err
+	}
+	if s, cfg, nowMs := l.active(), l.Config(), t.UnixMilli(); s.Size() == 0 || !w.segmentExpired(s, nowMs, nowMs, &cfg) {
+		return nil
+	}
+	return w.roll(t, l.LogEndOffset())
+}
+
 // Export makes durable and verifies the batches from an offset to the end of its segment, and shows
 // each to visit. The error is ErrInterrupted unless that segment is sealed, below the last stable
 // offset, and stays in the log.

@@ -301,6 +301,9 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if err := config.CheckDynamicBroker(c.Name, c.Value); err != nil {
 			return failf(kerr.InvalidRequest, "%s", err)
 		}
+		if err := s.checkInheritedCompaction(c); err != nil {
+			return err
+		}
 	}
 	for _, name := range a.removals {
 		if err := s.checkBrokerChange(a, name); err != nil {

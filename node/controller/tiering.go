@@ -66,3 +66,16 @@ func (s *State) doubtLastMember(broker int32, intact func(*meta.Partition) bool)
 	}
 	return records
 }
+
+// checkInheritedCompaction refuses a default of brokers that would make a tiered topic a compacted one.
+func (s *State) checkInheritedCompaction(c meta.ConfigEntry) *apiError {
+	if c.Name != "log.cleanup.policy" || !slices.Contains(config.SplitList(c.Value), "compact") {
+		return nil
+	}
+	for _, name := range s.image.TieredTopics() {
+		if _, own := s.image.Config(meta.TopicResource, name).Get("cleanup.policy"); !own {
+			return failf(kerr.InvalidConfig, "Topic %s uses remote log storage and cannot be compacted. Set its cleanup.policy first.", name)
+		}
+	}
+	return nil
+}

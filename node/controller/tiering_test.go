@@ -99,3 +99,16 @@ func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing
 		w.want("local", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 	}
 }
+
+func TestATieredTopicDoesNotInheritCompaction(t *testing.T) {
+	w := tieringWorld(t)
+	for _, step := range []struct {
+		topic string
+		code  int16
+	}{{"set remote.storage.enable=true", kerr.InvalidConfig.Code}, {"set cleanup.policy=delete", 0}} {
+		w.alterOps(meta.TopicResource, "t", step.topic)
+		if got := w.alterOps(meta.BrokerResource, "", "set log.cleanup.policy=compact"); got.ErrorCode != step.code {
+			t.Errorf("after %s: %+v", step.topic, got)
+		}
+	}
+}

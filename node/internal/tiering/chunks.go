@@ -27,7 +27,7 @@ const (
 	diskPause = time.Minute
 )
 
-// chunkKey names a chunk, or without a position an index.
+// chunkKey names a chunk, or with the position -1 an index.
 type chunkKey struct {
 	at  remotelog.Location
 	id  remotelog.ID

@@ -29,6 +29,9 @@ type copierState struct {
 	littered bool    // the store may have obsolete objects
 	sweepAt  clock.Instant
 	evictAt  clock.Instant
+	// A leader's log end, and when a pass first saw it.
+	lastEnd    int64
+	appendedAt clock.Instant
 	// A follower whose log stays at idleEnd reads the manifest ever more seldom.
 	idleEnd   int64
 	idlePause time.Duration
@@ -57,6 +60,7 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 	again, err := clock.Never, error(nil)
 	if v.Leads {
 		again, err = p.lead(t, v)
+		err = cmp.Or(err, p.rollIdle(t))
 		p.m.sweeper.checkAbandoned(v.at)
 	}
 	if t.Now() >= c.evictAt {
@@ -66,6 +70,18 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 		return retryAt
 	}
 	return again
+}
+
+// rollIdle applies segment.ms to a log without appends, whose last records would otherwise never be uploaded.
+func (p *Partition) rollIdle(t *task.T) error {
+	c, log := &p.copier, p.replica.Log()
+	if end := log.LogEndOffset(); end != c.lastEnd {
+		c.lastEnd, c.appendedAt = end, t.Now()
+	}
+	if t.Now().Sub(c.appendedAt) < millis(p.m.config().TaskIntervalMs)/2 || p.replica.Settings().Tiering.CopyDisabled || log.Dir().Full() {
+		return nil
+	}
+	return log.RollIfExpired(t)
 }
 
 // lead does a leader's work, and returns when there is more.
@@ -252,12 +268,22 @@ func (p *Partition) evict(t *task.T, v view) error {
 	if len(unwanted) == 0 {
 		return nil
 	}
-	if len(unwanted) == len(l.Segments) && !topic.Tiering.CopyDisabled && !log.Dir().Full() {
-		if err := log.Roll(t); err != nil {
-			return err
-		}
+	if err := p.evictSegments(t, v, l, unwanted); err != nil {
+		return err
 	}
-	s, err := p.known(v.at), error(nil)
+	// While uploads are behind, a roll would only add a small segment at each check.
+	if len(unwanted) == len(l.Segments) && log.LocalStartOffset() >= unwanted[len(unwanted)-1].Base && !topic.Tiering.CopyDisabled && !log.Dir().Full() {
+		return log.Roll(t)
+	}
+	return nil
+}
+
+// evictSegments removes those of the unwanted segments that are in the store.
+func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan.Segment) (err error) {
+	if unwanted = unwanted[:min(len(unwanted), len(l.Segments)-1)]; len(unwanted) == 0 {
+		return nil
+	}
+	c, log, s := &p.copier, p.replica.Log(), p.known(v.at)
 	if behind := s == nil || s.End < unwanted[len(unwanted)-1].End; behind && !v.Leads && (l.End != c.idleEnd || t.Now() >= c.rereadAt) {
 		if s, err = p.refresh(t, v); err != nil {
 			c.evictAt = 0
@@ -267,7 +293,7 @@ func (p *Partition) evict(t *task.T, v view) error {
 			c.idleEnd, c.idlePause = l.End, 0
 		}
 		c.rereadAt = t.Now().Add(c.idlePause)
-		c.idlePause = min(max(2*c.idlePause, checkEvery), millis(p.m.config().SweepIntervalMs))
+		c.idlePause = min(max(2*c.idlePause, millis(p.m.env.Config().RetentionCheckMs)), millis(p.m.config().SweepIntervalMs))
 	}
 	if s == nil {
 		return nil

@@ -76,6 +76,20 @@ func (Gap) Name() string             { return "remote-log-gap" }
 func (Gap) Level() event.Level       { return event.Error }
 func (e Gap) Fields(f *event.Fields) { e.offsets(f, e.From, e.To) }
 
+// ObjectLost reports that an object with the offsets [From, To) stays missing or damaged.
+type ObjectLost struct {
+	LogID
+	From, To int64
+	Err      error
+}
+
+func (ObjectLost) Name() string       { return "remote-object-lost" }
+func (ObjectLost) Level() event.Level { return event.Error }
+func (e ObjectLost) Fields(f *event.Fields) {
+	e.offsets(f, e.From, e.To)
+	f.Err(e.Err)
+}
+
 // Failed reports that a partition's background work has failed so many times in a row. It is tried again.
 type Failed struct {
 	LogID

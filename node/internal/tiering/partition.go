@@ -44,8 +44,11 @@ type Partition struct {
 	loads   task.Int64  // counts the calls of Loaded
 	loaded  task.Signal // raised by them
 
-	copier          copierState // of the task in Manager.copiers
-	catchUpFailures int         // of the task in Manager.followers
+	copier copierState // of the task in Manager.copiers
+	// Of the task in Manager.followers.
+	catchUpFailures int
+	lostIndex       remotelog.ID
+	lostIndexReads  int // in a row
 
 	mu           task.Mutex // guards what follows
 	stored       *stored    // the newest that was read or written; nil before
@@ -55,6 +58,7 @@ type Partition struct {
 	restart      *restartRequest
 	failure      error // of the last pass
 	failingSince clock.Instant
+	suspect      *suspect
 }
 
 // stored is a manifest as the store had it. It is never changed.
@@ -181,7 +185,7 @@ type Stats struct {
 	RemoteEnd, RemoteBytes, RemoteSegments int64
 	// LagBytes and LagSegments are a leader's sealed segments that are not known to be uploaded.
 	LagBytes, LagSegments int64
-	// Failing is how long the background work has been failing, most recently with Err.
+	// Failing is how long the background work has been failing, or an object has been lost, most recently with Err.
 	Failing time.Duration
 	Err     error
 }
@@ -209,6 +213,8 @@ func (p *Partition) Stats() Stats {
 	defer p.mu.Unlock()
 	if p.failure != nil {
 		out.Failing, out.Err = max(now.Sub(p.failingSince), 1), p.failure
+	} else if x := p.suspect; x != nil && x.lost != nil && x.to > l.Start && x.key.at == v.at {
+		out.Failing, out.Err = max(now.Sub(x.first), 1), x.lost
 	}
 	return out
 }

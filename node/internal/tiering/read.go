@@ -170,7 +170,7 @@ func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, o
 		if indexes <= 0 || e.Base >= local {
 			return
 		}
-		index, loaded := p.m.indexes.Prefetch(now, chunkKey{at: s.Location, id: e.ID}, p.indexSource(s.Location, e))
+		index, loaded := p.m.indexes.Prefetch(now, indexKey(s.Location, e), p.indexSource(s.Location, e))
 		if !loaded {
 			window, indexes = window-1, indexes-1
 			continue
@@ -205,9 +205,11 @@ type reader struct {
 	inOrder          bool
 }
 
+func indexKey(at remotelog.Location, e remotelog.Entry) chunkKey { return chunkKey{at, e.ID, -1} }
+
 // index returns the index of a remote segment without its producers, or ErrPending.
 func (p *Partition) index(now clock.Instant, at remotelog.Location, e remotelog.Entry) (*remotelog.Index, error) {
-	return p.m.indexes.Get(now, chunkKey{at: at, id: e.ID}, p.indexSource(at, e), p)
+	return p.m.indexes.Get(now, indexKey(at, e), p.indexSource(at, e), p)
 }
 
 func (p *Partition) indexSource(at remotelog.Location, e remotelog.Entry) cache.Source[*remotelog.Index] {
@@ -215,6 +217,7 @@ func (p *Partition) indexSource(at remotelog.Location, e remotelog.Entry) cache.
 	return cache.Source[*remotelog.Index]{Bytes: 2*e.IndexBytes + overheadBytes, Load: func(t *task.T) (*remotelog.Index, error) {
 		index, err := ReadIndex(t, p.m.env.Objects, at, e)
 		index.Producers = nil
+		p.noteDownload(t.Now(), indexKey(at, e), e.Base, e.End, err)
 		return &index, p.downloaded(t, e, e.IndexBytes, err)
 	}}
 }
@@ -228,6 +231,11 @@ func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry
 			err = fmt.Errorf("%s: %w", key, err)
 		}
 	}
+	lostFrom, lostTo := c.Base, c.End
+	if errors.Is(err, objstore.ErrNotExist) {
+		lostFrom, lostTo = e.Base, e.End
+	}
+	p.noteDownload(t.Now(), chunkKey{at, e.ID, c.Pos}, lostFrom, lostTo, err)
 	return b, p.downloaded(t, e, c.Bytes, err)
 }
 
@@ -241,7 +249,7 @@ func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, err er
 	if t.Stopping() || e.End <= p.replica.Log().LogStartOffset() {
 		return err
 	}
-	if errors.Is(err, objstore.ErrNotExist) { // it may have expired
+	if isLoss(err) { // it may have expired
 		p.requestReload(now)
 	}
 	m.mu.Lock()

@@ -85,7 +85,11 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 	if !ok {
 		return fmt.Errorf("the remote log [%d, %d) does not reach the leader's local start, %d", s.Start, s.End, r.leaderLocalStart)
 	}
-	index, err := ReadIndex(t, p.m.env.Objects, v.at, e)
+	index, err := p.readProducers(t, v, e)
+	if errors.Is(err, errIndexLost) { // any later entry will do
+		e = s.Entries[len(s.Entries)-1]
+		index, err = ReadIndex(t, p.m.env.Objects, v.at, e)
+	}
 	if err != nil {
 		return err
 	}
@@ -95,6 +99,24 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 		}
 		return p.restartAfter(t, s, e.End, index.Producers)
 	})
+}
+
+// errIndexLost means that an index is not worth waiting for.
+var errIndexLost = errors.New("an index stays missing or damaged")
+
+// indexLostAfter is how many attempts in a row must find an index missing or damaged. By default they take a minute.
+const indexLostAfter = 30
+
+// readProducers reads the index of an entry that a fresh manifest lists.
+func (p *Partition) readProducers(t *task.T, v view, e remotelog.Entry) (remotelog.Index, error) {
+	index, err := ReadIndex(t, p.m.env.Objects, v.at, e)
+	if !isLoss(err) || p.lostIndex != e.ID {
+		p.lostIndex, p.lostIndexReads = e.ID, 0
+	}
+	if p.lostIndexReads++; isLoss(err) && p.lostIndexReads >= indexLostAfter {
+		err = fmt.Errorf("%w: %w", errIndexLost, err)
+	}
+	return index, err
 }
 
 func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []byte) error {
@@ -114,13 +136,20 @@ func (p *Partition) recover(t *task.T, v view) error {
 	if err != nil {
 		return err
 	}
-	var last remotelog.Index
-	if !s.Empty() {
-		if last, err = ReadIndex(t, p.m.env.Objects, v.at, s.Entries[len(s.Entries)-1]); err != nil {
+	var last *remotelog.Index
+	l, open := p.offsets(), p.replica.Log().OngoingTxns()
+	if !s.Empty() && l.Start < s.End && (!plan.Continues(&s.Manifest, l) || len(open) > 0 && open[0].FirstOffset < s.End) {
+		e := s.Entries[len(s.Entries)-1]
+		switch index, err := p.readProducers(t, v, e); {
+		case errors.Is(err, errIndexLost): // otherwise the partition would never have a leader again
+			p.m.env.Emit(ObjectLost{p.id(), e.Base, e.End, fmt.Errorf("the leader goes on without the producers and the outcomes of transactions: %w", err)})
+		case err != nil:
 			return err
+		default:
+			last = &index
 		}
 	}
-	if err := p.replica.WhileNotLeading(t, v.LeaderEpoch, func() error { return p.adopt(t, v, s, &last) }); err != nil {
+	if err := p.replica.WhileNotLeading(t, v.LeaderEpoch, func() error { return p.adopt(t, v, s, last) }); err != nil {
 		return err
 	}
 	p.replica.Recovered(t, v.LeaderEpoch, v.at.Generation)
@@ -144,15 +173,19 @@ func (p *Partition) fence(t *task.T, v view) (*stored, error) {
 	return s, err
 }
 
-// adopt makes the log continue a manifest whose last entry has the index.
+// adopt makes the log continue a manifest. last is the index of its last entry, or nil if that is lost or not needed.
 func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index) error {
 	log := p.replica.Log()
 	if l := p.offsets(); l.Start < s.End && !plan.Continues(&s.Manifest, l) {
-		if err := p.restartAfter(t, s, s.End, last.Producers); err != nil {
+		var producers []byte
+		if last != nil {
+			producers = last.Producers
+		}
+		if err := p.restartAfter(t, s, s.End, producers); err != nil {
 			return err
 		}
 	}
-	if err := log.MoveLogStart(t, s.Start); err != nil || log.LogStartOffset() >= s.End {
+	if err := log.MoveLogStart(t, s.Start); err != nil || last == nil || log.LogStartOffset() >= s.End {
 		return err
 	}
 	for _, e := range log.Producers() {
