@@ -120,3 +120,9 @@ func (s *memStore) remove(key string) {
 	defer s.mu.Unlock()
 	delete(s.objects, key)
 }
+
+func (s *memStore) data(key string) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.objects[key].data
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/disk/objstore"
 	"seedlog/node/replica"
 )
 
@@ -234,11 +235,18 @@ func TestRetentionAndDeletionRemoveOnlyOurObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.await("the topic's objects to be deleted", func() bool { return slices.Equal(c.store.keys(""), []string{foreign}) })
+	c.await("its cached records to be deleted", func() bool {
+		files, err := os.ReadDir(filepath.Join(c.members[0].dir, "remote-log-index-cache"))
+		return err == nil && len(files) == 0
+	})
 }
 
 func TestAnOutageDelaysOnlyRemoteReads(t *testing.T) {
 	c := newTiered(t, 1, nil, 1)
+	c.store.down.Store(true)
+	c.restart(c.members[0], func() {}) // an empty log needs nothing from the store
 	c.produce(30)
+	c.store.down.Store(false)
 	c.awaitEvicted(1)
 	c.store.down.Store(true)
 	c.restart(c.members[0], func() {})
@@ -420,4 +428,53 @@ func TestALostIndexDoesNotKeepAPartitionWithoutALeader(t *testing.T) {
 	c.await("a leader", func() bool { return c.replica(1).Stats().Leads })
 	c.expectOffset(1, -1, 28)
 	c.expectOffset(1, 0, 0)
+}
+
+func TestAnOutOfDateStoreIsRefused(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	c.produce(30)
+	c.awaitEvicted(1)
+	key := c.store.keys("/manifest")[0]
+	old := c.store.data(key)
+	c.produce(30)
+	c.awaitEvicted(1)
+	current := c.store.data(key)
+	c.restart(c.members[0], func() { c.store.set(key, old) })
+	c.produce(10)
+	c.await("the refusal", func() bool { return c.replica(1).Tiering().Err != nil })
+	if got := c.listOffset(1, c.visible[40].Timestamp.UnixMilli(), 50); got.ErrorCode != kerr.RequestTimedOut.Code || !slices.Equal(c.store.data(key), old) {
+		t.Errorf("the old manifest is in use: %+v", got)
+	}
+	c.store.set(key, current)
+	c.readBack()
+}
+
+func TestADiskFromABackupEvictsNothingByANewerRemoteLog(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	m, backup := c.members[0], filepath.Join(t.TempDir(), "backup")
+	c.produce(30)
+	c.awaitEvicted(1)
+	c.restart(m, func() {
+		if err := os.CopyFS(backup, os.DirFS(m.dir)); err != nil {
+			t.Fatal(err)
+		}
+	})
+	c.produce(30)
+	c.awaitEvicted(1)
+	c.restart(m, func() {
+		if err := errors.Join(os.RemoveAll(m.dir), os.Rename(backup, m.dir)); err != nil {
+			t.Fatal(err)
+		}
+		c.store.down.Store(true) // until the log has passed the remote end
+	})
+	c.visible = c.visible[:30]
+	c.produce(40)
+	c.store.down.Store(false)
+	c.await("the refusal", func() bool {
+		err := c.replica(1).Tiering().Err
+		return err != nil && !errors.Is(err, objstore.ErrUnavailable) && !errors.Is(err, objstore.ErrTimeout)
+	})
+	if local := c.replica(1).Log().LocalStartOffset(); local != 28 {
+		t.Errorf("the local start is %d", local)
+	}
 }

@@ -33,11 +33,22 @@ func (l *Log) localStart() int64 {
 	return l.start
 }
 
-// HasEvicted reports whether the log has left segments to the remote log of its current generation.
+// HasEvicted reports whether the log has left segments to the remote log of its current generation, or may
+// have: it was tiered when it was created or found without any.
 func (l *Log) HasEvicted() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.evicted.Happened && l.evicted.Holds(l.cfg.settings())
+}
+
+// EvictedBelow is an offset that the remote log of the current generation is known to have reached, or 0.
+func (l *Log) EvictedBelow() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.evicted.Holds(l.cfg.settings()) {
+		return 0
+	}
+	return l.evicted.Below
 }
 
 // forgetRemote raises the log start to the local start. It needs no checkpoint: recovery concludes the
@@ -240,7 +251,7 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	}
 	state := producer.NewState(p.End)
 	state.Load(p.End, entries, t.UnixMilli(), cfg.ProducerExpirationMs)
-	if err := w.restartAt(t, p.Generation, epochs, state); err != nil || p.LogStart <= l.LogStartOffset() {
+	if err := w.restartAt(t, p.Generation, p.End, epochs, state); err != nil || p.LogStart <= l.LogStartOffset() {
 		return err
 	}
 	return w.moveStart(t, p.LogStart)
@@ -248,7 +259,7 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 
 // restartAt replaces all segments by an empty one at the end of the state, and keeps the log start.
 // The segment comes last: without one, recovery discards the epochs and the snapshot.
-func (w *writer) restartAt(t *task.T, generation int64, epochs epoch.Cache, state *producer.State) error {
+func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.Cache, state *producer.State) error {
 	offset := state.End()
 	epochs.TruncateFromEnd(offset)
 	epochs.TruncateFromStart(w.epochsFrom(w.LogStartOffset()))
@@ -263,7 +274,7 @@ func (w *writer) restartAt(t *task.T, generation int64, epochs epoch.Cache, stat
 	if err := w.replaceHistory(t, &epochs, state); err != nil {
 		return w.failed(t, err)
 	}
-	if err := w.storeEviction(t, generation, 0); err != nil { // it syncs the folder
+	if err := w.storeEviction(t, generation, uploaded); err != nil { // it syncs the folder
 		return err
 	}
 	s, err := w.folder.NewActive(t, offset)
@@ -332,5 +343,5 @@ func (l *Log) restartTieredCopy(t *task.T, f *Log, look Standing) error {
 	if err := w.truncateFully(t, look.LogStart); err != nil {
 		return err
 	}
-	return w.restartAt(t, generation, epochs, state)
+	return w.restartAt(t, generation, min(l.EvictedBelow(), look.LocalStart), epochs, state)
 }

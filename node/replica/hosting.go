@@ -40,8 +40,11 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 			return nil, err
 		}
 		var err error
-		if log, err = m.create(t, topic, k, state, at, logConfig(cfg, &settings)); err != nil {
+		if log, err = m.create(t, topic, k, state, at, firstLogConfig(cfg, &settings, a.fresh)); err != nil {
 			return nil, err
+		}
+		if settings.Tiering.Enabled {
+			log.SetConfig(logConfig(cfg, &settings))
 		}
 	} else {
 		log.SetConfig(logConfig(cfg, &settings))

@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/disk/objstore"
+	"seedlog/node/config"
 	"seedlog/node/internal/tiering"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
@@ -94,6 +95,14 @@ func (m *Manager) tieredPartitions(yield func(*tiering.Partition) bool) {
 
 func (p *Partition) tiered() bool { return p.remote != nil && p.Settings().Tiering.Enabled }
 
+// firstLogConfig is what a log is created with. That of a new replica is not tiered yet, or it would count
+// as replacing one whose records may be in the store.
+func firstLogConfig(c *config.Config, t *config.Topic, fresh bool) storage.Config {
+	lc := logConfig(c, t)
+	lc.Tiered = lc.Tiered && !fresh
+	return lc
+}
+
 // tierable implements tiering.Replica.
 type tierable struct{ *Partition }
 
@@ -162,7 +171,7 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	if len(reg.Replicas) == 1 {
 		open := p.log.OngoingTxns()
 		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // a crash ended the last recovery
-		suspect = p.log.LatestEpoch() < 0 || p.log.LostTail() && !r.done || unfinished || r.waiting
+		suspect = p.log.LatestEpoch() < 0 && p.log.HasEvicted() || p.log.LostTail() && !r.done || unfinished || r.waiting
 	}
 	if !suspect {
 		return false

@@ -27,11 +27,11 @@ const (
 	diskPause = time.Minute
 )
 
-// chunkKey names a chunk, or with the position -1 an index.
+// chunkKey names a chunk by the offset that it ends at, or with -1 an index.
 type chunkKey struct {
 	at  remotelog.Location
 	id  remotelog.ID
-	pos int64
+	end int64
 }
 
 // chunk is the verified batches of a remotelog.Chunk that consumers are sent, in a file or in memory.
@@ -93,8 +93,18 @@ func (c *chunkCache) removeLeftovers(t *task.T) {
 	}
 }
 
-// trim gives back the memory that is no longer needed, and all files if a directory is full.
+// trim gives back deleted records, the memory that is no longer needed, and all files if a directory is full.
 func (c *chunkCache) trim(t *task.T) {
+	if bytes, _, _ := c.stats(); bytes > 0 {
+		starts := map[remotelog.Location]int64{}
+		for p := range c.m.env.Partitions {
+			v, _ := p.view()
+			starts[v.at] = p.replica.Log().LogStartOffset()
+		}
+		deleted := func(key chunkKey) bool { start, hosted := starts[key.at]; return !hosted || key.end <= start }
+		c.files.ForgetIf(t, deleted)
+		c.memory.ForgetIf(t, deleted)
+	}
 	keep := c.capacity()
 	for _, d := range c.m.env.Dirs {
 		if d.Full() {
@@ -137,7 +147,7 @@ func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], a
 		}
 		return x, nil
 	}
-	return chunkKey{at, e.ID, want.Pos}, cache.Source[*chunk]{Bytes: max(want.Bytes, 1), Load: load}
+	return chunkKey{at, e.ID, want.End}, cache.Source[*chunk]{Bytes: max(want.Bytes, 1), Load: load}
 }
 
 // write stores b in one of the directories, and returns the file's path or "".

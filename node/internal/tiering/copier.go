@@ -25,10 +25,13 @@ var (
 type copierState struct {
 	view     view // of the last pass
 	failures int
-	pending  *change // its commit has an unknown outcome, or may be repeated
-	littered bool    // the store may have obsolete objects
-	sweepAt  clock.Instant
-	evictAt  clock.Instant
+	// divergedAt is the end of a remote log with another history. Once the log has passed it, their leader
+	// epochs may not show that, since disks that were put back from a backup use epochs again.
+	divergedAt int64
+	pending    *change // its commit has an unknown outcome, or may be repeated
+	littered   bool    // the store may have obsolete objects
+	sweepAt    clock.Instant
+	evictAt    clock.Instant
 	// A leader's log end, and when a pass first saw it.
 	lastEnd    int64
 	appendedAt clock.Instant
@@ -63,7 +66,7 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 		err = cmp.Or(err, p.rollIdle(t))
 		p.m.sweeper.checkAbandoned(v.at)
 	}
-	if t.Now() >= c.evictAt {
+	if t.Now() >= c.evictAt && !errors.Is(err, errFenced) && c.divergedAt == 0 {
 		err = cmp.Or(err, p.evict(t, v))
 	}
 	if retryAt := p.finish(t, v, err, &c.failures); err != nil {
@@ -122,9 +125,11 @@ func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, erro
 		return l, storage.ErrInterrupted
 	case s.LeaderEpoch > v.LeaderEpoch:
 		return l, fmt.Errorf("%w: %d, and this leader has %d", errFenced, s.LeaderEpoch, v.LeaderEpoch)
-	case l.Start < s.End && !plan.Continues(&s.Manifest, l):
+	case l.Start < s.End && (p.copier.divergedAt > 0 || !plan.Continues(&s.Manifest, l) || p.sharesEpoch(v, s)):
+		p.copier.divergedAt = s.End
 		return l, fmt.Errorf("%w: it ends at offset %d", errDiverged, s.End)
 	}
+	p.copier.divergedAt = 0
 	if last := l.LocalStart - 1; l.Start <= last && l.EpochAt(last) < 0 && s.EpochAt(last) >= 0 {
 		if err := p.replica.Log().RestoreEpochs(t, s.Epochs); err != nil {
 			return l, err
@@ -148,8 +153,18 @@ func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, erro
 	return p.describe(t), nil
 }
 
+// sharesEpoch reports whether another process has uploaded in this leader's epoch.
+func (p *Partition) sharesEpoch(v view, s *stored) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !s.Empty() && s.LeaderEpoch == v.LeaderEpoch && p.wroteIn != v.LeaderEpoch
+}
+
 // newChange begins the manifest that follows s.
 func (p *Partition) newChange(v view, s *stored) *change {
+	p.mu.Lock()
+	p.wroteIn = v.LeaderEpoch
+	p.mu.Unlock()
 	x := &change{base: s, next: s.Manifest}
 	x.next.ID = remotelog.ID{
 		Sequence: s.ID.Sequence + 1, MetadataOffset: p.m.env.Image().Offset, Cluster: remotelog.ClusterTag(p.m.env.ClusterID), Attempt: p.m.random(),

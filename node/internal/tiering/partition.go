@@ -56,6 +56,7 @@ type Partition struct {
 	reloadAt     clock.Instant
 	readers      [4]reader // the most recent first
 	restart      *restartRequest
+	wroteIn      int32 // the last leader epoch in which this process has begun a change, or -1
 	failure      error // of the last pass
 	failingSince clock.Instant
 	suspect      *suspect
@@ -72,7 +73,7 @@ type stored struct {
 
 // NewPartition returns the tiered storage of a replica, which does nothing while its topic is not tiered.
 func (m *Manager) NewPartition(r Replica) *Partition {
-	p := &Partition{m: m, replica: r}
+	p := &Partition{m: m, replica: r, wroteIn: -1}
 	p.mu.Init(m.tasks.Runtime(), "tiering.Partition")
 	p.loaded.Init(m.tasks.Runtime(), "tiering.Partition.loaded")
 	return p
@@ -109,7 +110,7 @@ func (p *Partition) known(at remotelog.Location) *stored {
 }
 
 // errManifestLost is an error because an unknown remote log is not an empty one.
-var errManifestLost = errors.New("the manifest is missing or older than before; check the bucket and its prefix")
+var errManifestLost = errors.New("the manifest is missing, or older than one that this replica has relied on; check the bucket and its prefix")
 
 // refresh reads the manifest.
 func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
@@ -119,12 +120,13 @@ func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
 	}
 	log := p.replica.Log()
 	expected := log.HasEvicted() && log.LogStartOffset() < log.LocalStartOffset()
+	evicted := log.EvictedBelow()
 	s := stored{readInEpoch: v.LeaderEpoch, readAtLocalStart: log.LocalStartOffset()}
 	var err error
 	if s.Manifest, s.version, err = readManifest(t, p.m.env.Objects, before); err != nil {
 		return nil, err
 	}
-	if s.ID.Sequence < before.ID.Sequence || expected && !s.Exists() {
+	if s.ID.Sequence < before.ID.Sequence || expected && !s.Exists() || max(s.End, log.LogStartOffset()) < evicted {
 		return nil, fmt.Errorf("%s: %w", v.at.ManifestKey(), errManifestLost)
 	}
 	return p.publish(s), nil

@@ -235,7 +235,7 @@ func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry
 	if errors.Is(err, objstore.ErrNotExist) {
 		lostFrom, lostTo = e.Base, e.End
 	}
-	p.noteDownload(t.Now(), chunkKey{at, e.ID, c.Pos}, lostFrom, lostTo, err)
+	p.noteDownload(t.Now(), chunkKey{at, e.ID, c.End}, lostFrom, lostTo, err)
 	return b, p.downloaded(t, e, c.Bytes, err)
 }
 
@@ -246,7 +246,7 @@ func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, err er
 		m.count(&m.totals.DownloadBytes, bytes)
 		return nil
 	}
-	if t.Stopping() || e.End <= p.replica.Log().LogStartOffset() {
+	if _, tiered := p.view(); !tiered || t.Stopping() || e.End <= p.replica.Log().LogStartOffset() {
 		return err
 	}
 	if isLoss(err) { // it may have expired

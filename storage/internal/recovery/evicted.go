@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"seedlog/clock/task"
+	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 )
 
@@ -23,10 +24,15 @@ func (p *loading) dropEvicted(t *task.T) error {
 }
 
 // withdrawEviction is called before the log begins again, maybe below the offset that it had evicted up to.
+// A tiered log gets the checkpoint in any case, because the store may have the segments that it lacks.
 func (p *loading) withdrawEviction(t *task.T) error {
-	if p.Eviction.Below == 0 {
+	next := folder.Eviction{Happened: p.Eviction.Happened, Generation: p.Eviction.Generation}
+	if p.Settings.Tiered {
+		next = folder.Eviction{Happened: true, Generation: p.Settings.TierGeneration}
+	}
+	if next == p.Eviction {
 		return nil
 	}
-	p.Eviction.Below = 0
+	p.Eviction = next
 	return p.Folder.WriteEviction(t, p.Eviction)
 }

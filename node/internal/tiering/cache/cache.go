@@ -151,6 +151,20 @@ func (c *Cache[K, V]) Forget(t *task.T, key K) {
 	c.dropAll(t, gone)
 }
 
+// ForgetIf evicts the values whose keys are no longer needed. unneeded must not call the cache.
+func (c *Cache[K, V]) ForgetIf(t *task.T, unneeded func(K) bool) {
+	var gone []V
+	c.mu.Lock()
+	for e := c.recent.Front(); e != nil; {
+		x := e.Value.(*item[K, V])
+		if e = e.Next(); unneeded(x.key) {
+			gone = c.remove(x, gone)
+		}
+	}
+	c.mu.Unlock()
+	c.dropAll(t, gone)
+}
+
 // Shrink evicts values until at most so many bytes are left, if it can.
 func (c *Cache[K, V]) Shrink(t *task.T, bytes int64) {
 	now := t.Now()
