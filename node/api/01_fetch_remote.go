@@ -6,12 +6,17 @@ package api
 
 import (
 	"errors"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/replica"
 	"seedlog/storage"
 )
+
+// remoteRetry is how soon a pending read is repeated. Nothing signals the end of a quota's delay, of a
+// full download queue or of the pause after a failure.
+const remoteRetry = 100 * time.Millisecond
 
 // readRemote continues a read that the log has refused with storage.ErrNotLocal.
 func (op *fetchOp) readRemote(t *task.T, target *fetchTarget, result *fetchResult, limit int32, minOne bool) error {

@@ -37,6 +37,9 @@ func (op *fetchOp) leaveFrame(r *conn.Request, reply *conn.Reply) {
 // wait parks until there may be enough to read, or the deadline. It reports false if the
 // node stops.
 func (op *fetchOp) wait(t *task.T, deadline clock.Instant) bool {
+	if op.loading {
+		deadline = min(deadline, t.Now().Add(remoteRetry))
+	}
 	if s := op.session; s != nil {
 		seen := s.woken.Generation()
 		return s.expect(op.targets, op.need) || op.s.Replicas.Purgatory().Park(t, &s.woken, seen, deadline) != task.Stopping
