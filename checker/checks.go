@@ -98,6 +98,7 @@ const (
 	TierBorders
 	StoreOutages
 	SettledTiers
+	Restores
 
 	numChecks
 )
@@ -202,6 +203,7 @@ var checks = [numChecks]struct {
 	TierBorders:  {"tier-borders", AllRuns, "lookups of the local start and the uploaded end"},
 	StoreOutages: {"store-outages", AllRuns, "writes and reads during an outage"},
 	SettledTiers: {"settled-tiers", AllRuns, "looks at a healed cluster"},
+	Restores:     {"restores", AllRuns, "batches read from a restored node"},
 }
 
 // Checks lists all checks.

@@ -42,6 +42,7 @@ var invariantNames = map[string]string{
 	"I38": "wrong-state-from-store",
 	"I39": "store-failure-spreads",
 	"I40": "tiering-does-not-settle",
+	"I41": "restore-differs",
 }
 
 // Label returns an invariant's number with its name, such as "I4 acknowledged-record-lost".

@@ -45,6 +45,7 @@ var statements = map[string]string{
 	"I38":                   "A replica that starts from the object store has the leader epochs and producers of a full replay.",
 	"I39":                   "A failure of the object store refuses no offset, takes no directory offline and delays no Produce.",
 	"I40":                   "Once faults stop, uploads catch up, retention holds, no unlisted object remains, and idle partitions make no requests between sweeps.",
+	"I41":                   "A cluster that is restored from the bucket serves every uploaded record at its old offset.",
 	"R1":                    "The high watermark is the smallest log end offset in the ISR.",
 	"R2":                    "Fetch requests carry a follower's log end offset to the leader, and responses carry the high watermark back.",
 	"R3":                    "A follower leaves the ISR after lagging for replica.lag.time.max.ms, and rejoins when it has caught up.",

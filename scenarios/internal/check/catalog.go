@@ -13,5 +13,6 @@ func All() []harness.Check {
 		resources{},
 		new(groupSessions),
 		promises{},
+		restores{}, // last: it needs a run that has passed
 	}
 }

@@ -1,0 +1,205 @@
+package check
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/checker/remote"
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/node/peer"
+	"seedlog/node/quorum"
+	"seedlog/node/restore"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/sim/simnet"
+)
+
+// restores checks I41 after half of the tiered runs. It restores a single node from a copy of the bucket,
+// in a world of its own, and reads every remote record from it.
+type restores struct{}
+
+func (restores) Start(*harness.Run) {}
+
+func (restores) Verify(r *harness.Run) {
+	if r.Tiers == nil || r.Rand("restore").IntN(2) == 0 || r.Aborted() || !r.Verdict.OK() {
+		return
+	}
+	logs := liveRemoteLogs(r)
+	if _, backedUp := r.World.Store.Object("cluster/metadata"); len(logs) == 0 || !backedUp {
+		return
+	}
+	w := sim.New(r.Options.Seed, sched.Calm(), simnet.Calm(), nil)
+	defer w.Close()
+	for _, key := range r.World.Store.Keys("") {
+		object, _ := r.World.Store.Object(key)
+		w.Store.Set(key, object)
+	}
+	x := restoredNode{r: r, world: w, machine: w.AddMachine("restored", simdisk.Config{}, sched.ClockParams{})}
+	if err := x.restoreAndRead(logs); err != nil {
+		r.Failf("I41", "restore", "%v", err)
+	}
+}
+
+// liveRemoteLogs returns the remote logs that have records, of the topics that exist at the end.
+func liveRemoteLogs(r *harness.Run) (logs []*remote.Log) {
+	for _, key := range r.World.Store.Keys(remote.Root) {
+		if at, kind, ok := remote.ParseKey(key); ok && kind == remote.ManifestKind {
+			if log := r.Bucket.Log(at); len(log.Entries) > 0 && r.FinalCatalog[partitionOf(log)] == at.Topic {
+				logs = append(logs, log)
+			}
+		}
+	}
+	return logs
+}
+
+func partitionOf(log *remote.Log) string {
+	return fmt.Sprintf("%s-%d", log.TopicName, log.Location.Partition)
+}
+
+type restoredNode struct {
+	r       *harness.Run
+	world   *sim.World
+	machine *sim.Machine
+	config  *config.Config
+	conn    *peer.Client
+}
+
+// run runs fn as a task until it returns.
+func (x *restoredNode) run(g *task.Group, fn func(t *task.T) error) error {
+	done, err := false, errors.New("it does not finish")
+	g.Go("restore", func(t *task.T) { err, done = fn(t), true })
+	if x.world.Run(func() bool { return done }, 10*time.Minute); x.world.Failure() != nil {
+		return fmt.Errorf("%v", x.world.Failure())
+	}
+	return err
+}
+
+func (x *restoredNode) restoreAndRead(logs []*remote.Log) (err error) {
+	if x.config, _, err = config.Parse(map[string]string{
+		"node.id": "1", "log.dirs": "/data", "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
+		"listeners": "PLAINTEXT://restored:9092,CONTROLLER://restored:9093", "controller.quorum.voters": "1@restored:9093",
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:ANONYMOUS",
+		"remote.log.storage.system.enable": "true",
+	}); err != nil {
+		return err
+	}
+	tool := x.world.Sched.NewRuntime(x.machine.Name, sched.ClockParams{})
+	if err := x.run(task.NewGroup(tool, "tool"), func(t *task.T) error { return x.restore(t, tool, logs) }); err != nil {
+		return err
+	}
+	x.machine.Disk.Kill()
+	x.machine.Boot(x.config)
+	if !x.world.Run(x.machine.Ready, time.Minute) {
+		_, err := x.machine.Incarnation().Ended()
+		return fmt.Errorf("the restored node does not start: %v", err)
+	}
+	group, network := x.world.Client("consumer")
+	return x.run(group, func(t *task.T) error {
+		x.conn = peer.NewClient(peer.Env{RT: t.Runtime(), Net: network, ClientID: "consumer"}, "consumer")
+		defer x.conn.Close()
+		for _, log := range logs {
+			if err := x.read(t, log); err != nil {
+				return fmt.Errorf("%s: %w", partitionOf(log), err)
+			}
+		}
+		return nil
+	})
+}
+
+func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log) error {
+	spec := restore.Spec{
+		Objects: x.world.Store.Attach(rt), Disk: x.machine.Disk.Mount(rt), Rand: rt.Rand("restore"), Config: x.config, Brokers: []int32{1},
+		Format: quorum.FormatSpec{
+			LogDirs: x.config.LogDirs, MetadataLogDir: x.config.MetadataLogDir, NodeID: 1, ClusterID: "restored", Voters: quorum.NoVoters, Entropy: rt.Entropy("ids"),
+		},
+	}
+	for _, log := range logs { // nothing may expire while it is read
+		for _, name := range []string{"retention.ms", "retention.bytes"} {
+			unlimited := &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: log.TopicName, Name: name, Value: new("-1")}
+			spec.Format.Records = append(spec.Format.Records, meta.Record{Body: unlimited})
+		}
+	}
+	report, err := restore.Preview(t, spec)
+	if err == nil {
+		spec.From = report.From
+		report, err = restore.Run(t, spec)
+	}
+	if err != nil {
+		return err
+	}
+	bounds := map[string][2]int64{}
+	for _, p := range report.Partitions {
+		bounds[fmt.Sprintf("%s-%d", p.Topic, p.Partition)] = [2]int64{p.Start, p.End}
+	}
+	for _, log := range logs {
+		if got := bounds[partitionOf(log)]; got != [2]int64{log.Start, log.End} {
+			return fmt.Errorf("%s is reported as %v, and its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
+		}
+	}
+	return nil
+}
+
+// read compares what a consumer gets with the listed batches.
+func (x *restoredNode) read(t *task.T, log *remote.Log) error {
+	var fetched []logfile.Batch
+	for _, segment := range log.Listed() {
+		for _, want := range segment.Batches {
+			if want.Last < log.Start || want.Count == 0 {
+				continue
+			}
+			for len(fetched) > 0 && fetched[0].Last < want.Base {
+				fetched = fetched[1:]
+			}
+			x.r.Count(checker.Restores, 1)
+			if len(fetched) == 0 {
+				got, err := x.fetch(t, log, max(want.Base, log.Start))
+				if err != nil {
+					return fmt.Errorf("offset %d: %w", want.Base, err)
+				}
+				fetched = got
+			}
+			if !bytes.Equal(fetched[0].Raw, want.Raw) {
+				return fmt.Errorf("batch %d-%d reads as another one, %d-%d", want.Base, want.Last, fetched[0].Base, fetched[0].Last)
+			}
+		}
+	}
+	return nil
+}
+
+// fetch repeats a request until it returns a batch.
+func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) ([]logfile.Batch, error) {
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = log.Location.Partition, offset, 1<<20
+	req.Version, req.ReplicaID, req.MinBytes, req.MaxWaitMillis = 13, -1, 1, 500
+	req.Topics = []kmsg.FetchRequestTopic{{TopicID: log.Location.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	err := errors.New("no record arrives")
+	for until := t.Now().Add(time.Minute); t.Now() < until; t.Sleep(t.Now().Add(100 * time.Millisecond)) {
+		resp, callErr := x.conn.Do(t, x.machine.Addr(), req, clock.Never)
+		if callErr != nil {
+			return nil, callErr
+		}
+		for _, topic := range resp.(*kmsg.FetchResponse).Topics {
+			if batches, _, _ := logfile.Scan(bytes.Clone(topic.Partitions[0].RecordBatches)); len(batches) > 0 {
+				return batches, nil
+			}
+			if code := kerr.ErrorForCode(topic.Partitions[0].ErrorCode); code != nil {
+				if err = code; !kerr.IsRetriable(code) {
+					return nil, err
+				}
+			}
+		}
+	}
+	return nil, err
+}
