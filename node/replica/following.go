@@ -194,7 +194,9 @@ func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, le
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.leader == nil && !p.gone && anyReplica {
+	// An elected replica that waits for the object store is the leader to its clients, who would reset
+	// their offsets if its log refused them.
+	if p.leader == nil && !p.gone && anyReplica && p.reg.Leader != p.m.self {
 		if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
 			return -1, false, fmt.Errorf("%s: %w", p, err)
 		}
