@@ -46,6 +46,7 @@ const (
 	DeletedTopic
 	DisturbedTimer
 	EmptyFolder
+	CutCompactedLog
 	PendingDownload
 
 	numExemptions
@@ -151,6 +152,8 @@ var exemptions = [numExemptions]struct {
 		"A response has no records for an offset that the broker has evicted while it downloads them, or while the object store is down."},
 	EmptyFolder: {"empty-folder", OneKey, Directories, "deleted-topic-keeps-directory",
 		"A fault ended the creation of this log before its first file. The broker cannot tell that the empty folder is its own, and leaves it."},
+	CutCompactedLog: {"cut-compacted-log", OneKey, GroupResponses, "B63-coordinator-answers-before-commit",
+		"A permitted loss took the newer records of this group or transactional id, after compaction had removed the older ones."},
 }
 
 // Exemptions lists all exemptions.

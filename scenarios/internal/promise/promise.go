@@ -29,6 +29,7 @@ type watcher struct {
 	transactions transactionState
 	// snapshots holds the end of the newest metadata snapshot that each node has had.
 	snapshots map[*harness.Server]int64
+	cuts      map[*ledger.Log][]cut
 }
 
 // Watch starts all checks in a run that has no nodes yet.
@@ -38,6 +39,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchCheckpoints()
 	w.watchQuorum()
 	w.watchTiers()
+	w.watchCuts()
 	w.watchController(tap)
 	w.watchGroups(tap)
 	w.watchTransactions(tap)

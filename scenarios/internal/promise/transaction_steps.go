@@ -98,7 +98,8 @@ func (w *watcher) notePlanted(req *kmsg.ProduceRequest) {
 func (w *watcher) transactionChanged(s *harness.Server, b *ledger.Batch, id string) {
 	before, after := b.Before().Transactions[id], b.Stored.Transactions[id]
 	w.judge(checker.TransactionSteps, "I22", s, id, cmp.Or(
-		coordinator.CheckTransactionStep(before, after), unless(w.l.TransactionLog(id) == b.Log, "the id does not belong to %v", b.Log),
+		w.unlessCut(checker.TransactionSteps, b.Log, id, coordinator.CheckTransactionStep(before, after)),
+		unless(w.l.TransactionLog(id) == b.Log, "the id does not belong to %v", b.Log),
 	))
 	if after == nil {
 		return

@@ -1,0 +1,54 @@
+package promise
+
+import (
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+)
+
+// cut is a leader that began below the end of what had been written to a coordinator's log.
+type cut struct {
+	offset int64
+	// written are the batches at that time.
+	written []*ledger.Batch
+}
+
+func (w *watcher) watchCuts() {
+	w.cuts = map[*ledger.Log][]cut{}
+	w.r.Observe(func(s *harness.Server, e event.Event) {
+		if e, ok := e.(event.LeaderBegan); ok {
+			if log, _ := w.l.On(s, e.Topic, e.Partition); log != nil {
+				w.cuts[log] = append(w.cuts[log], cut{e.Offset, log.Batches})
+			}
+		}
+	})
+}
+
+// unlessCut excuses an error about a group or transactional id whose older records were compacted away
+// in favor of committed ones that a later leader lacks. Its coordinator then loads neither.
+func (w *watcher) unlessCut(check checker.Check, log *ledger.Log, id string, err error) error {
+	if err == nil {
+		return nil
+	}
+	removed := func(b *ledger.Batch) bool {
+		for offset := b.Base; offset <= b.Last; offset++ {
+			if w.r.Archive(log.String()).Removed(offset) {
+				return true
+			}
+		}
+		return false
+	}
+	for _, c := range w.cuts[log] {
+		touched := slices.DeleteFunc(slices.Clone(c.written), func(b *ledger.Batch) bool { return !slices.Contains(b.Stored.Touched, id) })
+		lost := slices.ContainsFunc(touched, func(b *ledger.Batch) bool {
+			return b.Base >= c.offset && b.Last < w.r.Archive(log.String()).End() && b.Committed() == nil
+		})
+		if lost && slices.ContainsFunc(touched, func(b *ledger.Batch) bool { return b.Last < c.offset && removed(b) }) && w.r.Verdict.Excuse(check, checker.CutCompactedLog) {
+			return nil
+		}
+	}
+	return err
+}
