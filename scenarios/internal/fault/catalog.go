@@ -69,7 +69,7 @@ func catalog() []kind {
 		{name: "outage-with-new-disk", fault: when{replaceableDisk, (*Plan).outageWithNewDisk}},
 		{name: "lost-replica", fault: when{severalNodes, (*Plan).loseReplica}},
 		{name: "txn-coordinator-failover", fault: new(txnFailover)},
-		{name: "store-errors", fault: when{tieredRun, (*Plan).disturbStore}, always: true},
+		{name: "store-errors", fault: new(storeErrors), always: true},
 		{name: "store-outage", fault: when{tieredRun, (*Plan).storeOutage}, often: true},
 		{name: "stale-successor", fault: new(staleSuccessor), often: true},
 		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},

@@ -16,15 +16,25 @@ import (
 
 func tieredRun(r *harness.Run) bool { return r.Tiers != nil }
 
-// disturbStore makes some of the requests to the object store go wrong in up to three ways.
-func (p *Plan) disturbStore(rng *rand.Rand) (fired, effective bool) {
-	faults := simstore.Faults()
-	for range 1 + rng.IntN(3) {
-		f, oneIn := faults[rng.IntN(len(faults))], int(harness.LogUniform[int64](rng, 1, 16))
-		if f == simstore.Hang || f == simstore.LateWrite || f == simstore.LostResponse {
+// storeErrors makes some of the requests to the object store go wrong. A run keeps to a few kinds of fault, so
+// that each is active for much of it.
+type storeErrors struct{ kinds []simstore.Fault }
+
+func (*storeErrors) Applies(r *harness.Run) bool { return tieredRun(r) }
+
+func (x *storeErrors) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
+	if x.kinds == nil {
+		choice := p.Run.Rand("store faults")
+		x.kinds = simstore.Faults()
+		choice.Shuffle(len(x.kinds), func(i, j int) { x.kinds[i], x.kinds[j] = x.kinds[j], x.kinds[i] })
+		x.kinds = x.kinds[:2+choice.IntN(5)]
+	}
+	for _, f := range x.kinds {
+		oneIn := int(harness.LogUniform[int64](rng, 2, 16))
+		if f == simstore.Hang || f == simstore.LostResponse {
 			oneIn *= 3 // each may hold a partition up for ten seconds
 		}
-		p.setStoreFault(rng, f, oneIn)
+		p.setStoreFault(rng, f, oneIn, harness.LogUniform(rng, 500*time.Millisecond, 10*time.Second))
 	}
 	return true, true
 }
@@ -32,17 +42,16 @@ func (p *Plan) disturbStore(rng *rand.Rand) (fired, effective bool) {
 // storeOutage makes all requests fail.
 func (p *Plan) storeOutage(rng *rand.Rand) (fired, effective bool) {
 	kinds := []simstore.Fault{simstore.Outage, simstore.Outage, simstore.Throttle, simstore.ExpiredCredentials, simstore.Hang}
-	p.setStoreFault(rng, kinds[rng.IntN(len(kinds))], 1)
+	p.setStoreFault(rng, kinds[rng.IntN(len(kinds))], 1, harness.LogUniform(rng, 100*time.Millisecond, 5*time.Second))
 	return true, true
 }
 
 // setStoreFault switches a fault on for a while, for one node or for all.
-func (p *Plan) setStoreFault(rng *rand.Rand, f simstore.Fault, oneIn int) {
+func (p *Plan) setStoreFault(rng *rand.Rand, f simstore.Fault, oneIn int, length time.Duration) {
 	machine, store := simstore.All, p.Run.World.Store
 	if rng.IntN(2) == 0 {
 		machine = p.PickServer(rng).Name
 	}
-	length := harness.LogUniform(rng, 100*time.Millisecond, 5*time.Second)
 	p.Run.NoteFault(machine, "the object store has the fault %v in one of %d requests for %v", f, oneIn, length)
 	store.SetFault(machine, f, oneIn)
 	p.After(length, func() { store.SetFault(machine, f, 0) })

@@ -135,31 +135,30 @@ func (w *tiers) addExpiring(c *Clients) {
 	}
 }
 
-// switchTiering disables the tiering or only the uploads of the expiring topic, and enables them again (KIP-950).
+// switchTiering takes the expiring topic through the states of KIP-950 in any order, and enables it in the end.
 func switchTiering(t *task.T, r *harness.Run, e *client.Env, enable [][2]string) {
-	ways := []struct {
-		probe    string
-		settings [][2]string
-	}{
-		{"tiering-disabled", [][2]string{{"remote.storage.enable", "false"}, {"remote.log.delete.on.disable", "true"}}},
-		{"uploads-disabled", [][2]string{{"remote.log.copy.disable", "true"}, {"local.retention.ms", "-2"}, {"local.retention.bytes", "-2"}}},
-	}
-	alter := func(after time.Duration, probe string, settings [][2]string) bool {
-		if !t.Sleep(t.Now().Add(after)) || e.Enough() {
-			return false
-		}
+	keepLocal := [][2]string{{"local.retention.ms", "-2"}, {"local.retention.bytes", "-2"}}
+	alter := func(probe string, settings [][2]string) {
 		p := client.Open(t, e)
 		defer p.Close()
 		if code, err := p.AlterConfigs(t, kmsg.ConfigResourceTypeTopic, expiringTopic, settings); err == nil && code == 0 {
 			r.World.Probe(probe)
 		}
-		return true
 	}
-	for {
-		way := ways[e.Rand.IntN(3)/2]
-		if !alter(harness.LogUniform(e.Rand, time.Second, 6*time.Second), way.probe, way.settings) ||
-			!alter(harness.LogUniform(e.Rand, time.Millisecond, 2*time.Second), "tiering-enabled-again", enable) {
-			return
+	pause := func(least, most time.Duration) bool {
+		return t.Sleep(t.Now().Add(harness.LogUniform(e.Rand, least, most))) && !e.Enough()
+	}
+	for pause(time.Second, 4*time.Second) {
+		if e.Rand.IntN(2) == 0 { // so that some segments are in both tiers
+			alter("local-retention-lifted", keepLocal)
+			pause(500*time.Millisecond, 3*time.Second)
 		}
+		if e.Rand.IntN(4) == 0 {
+			alter("uploads-disabled", append(slices.Clone(keepLocal), [2]string{"remote.log.copy.disable", "true"}))
+		} else {
+			alter("tiering-disabled", [][2]string{{"remote.storage.enable", "false"}, {"remote.log.delete.on.disable", "true"}})
+		}
+		pause(time.Millisecond, 2*time.Second)
+		alter("tiering-enabled-again", enable)
 	}
 }
