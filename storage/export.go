@@ -43,7 +43,7 @@ func (l *Log) RollIfExpired(t *task.T) error {
 
 // Export makes durable and verifies the batches from an offset to the end of its segment, and shows
 // each to visit. The error is ErrInterrupted unless that segment is sealed, below the last stable
-// offset, and stays in the log.
+// offset, and stays in the log from that offset on: a later log start takes batches and leader epochs away.
 func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch []byte)) (Export, error) {
 	v := logView{l}.Snapshot()
 	i := max(segment.Floor(v.Segments, from), 0)
@@ -51,7 +51,7 @@ func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch [
 		return Export{}, ErrInterrupted
 	}
 	x, err := l.export(t, &v, i, from, visit)
-	if _, gone := l.folder.Extent(v.Segments[i]); gone != nil || logview.Uncut(logView{l}, v.Cuts) != nil {
+	if _, gone := l.folder.Extent(v.Segments[i]); gone != nil || logview.Uncut(logView{l}, v.Cuts) != nil || l.LogStartOffset() > from {
 		if err == nil {
 			x.Batches.Release()
 		}

@@ -198,3 +198,14 @@ func TestAnExportHasTheOutcomeOfItsOpenTransactions(t *testing.T) {
 		expectThat(must(producer.DecodeSnapshot(x.Producers))[0].TxnFirstOffset == 0, l)
 	})
 }
+
+func TestAnExportEndsWhenTheLogStartPassesItsOffset(t *testing.T) {
+	newMachine(t, 1).boot(func(t *task.T, env Env) {
+		l := tieredLog(t, env)
+		check(l.MoveLogStart(t, 12))
+		_, err := l.Export(t, 8, func(*record.Header, []byte) {})
+		expectThat(errors.Is(err, ErrInterrupted), l)
+		_, err = l.Export(t, 12, func(*record.Header, []byte) { check(l.MoveLogStart(t, 14)) })
+		expectThat(errors.Is(err, ErrInterrupted), l)
+	})
+}
