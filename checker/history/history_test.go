@@ -211,6 +211,13 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 		{"", func(h *History) {
 			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Bereft: true})
 		}},
+		{"", func(h *History) {
+			// The producer expired, and its first batch was stored again. The third does not follow that.
+			writtenAgain(h)
+			h.Sends[0].Offset, h.Sends[0].Return = 2, 7
+			h.ProducersExpire, h.Expired = true, func(_ int, after, _ int64) bool { return after < 2 }
+			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 5, Return: 8, Offset: -1, Idempotent: true, Disowned: true})
+		}},
 		{"G1a", func(h *History) { h.Sends[0].Outcome = Failed }},
 		{"inconsistent-offsets", func(h *History) { h.Sends[0].Offset = 1 }},
 		{"nonmonotonic-send", func(h *History) {

@@ -264,10 +264,12 @@ func (j *judge) disowned() {
 
 // mayDisown returns the reason why the broker may have lacked what a batch follows.
 func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
-	last := int64(-1) // of the producer's records before s
+	// Of the producer's records before s, last is the highest and previous the one that s follows. They differ
+	// if an older one was stored again after an expiry.
+	last, previous := int64(-1), int64(-1)
 	for i := range j.h.Sends {
 		if o := &j.h.Sends[i]; o.Client == s.Client && o.Partition == s.Partition && o.Invoke < s.Invoke && o.Outcome == OK {
-			last = max(last, o.Offset)
+			last, previous = max(last, o.Offset), o.Offset
 		}
 	}
 	switch {
@@ -277,7 +279,7 @@ func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
 		return checker.LostRecords, true
 	case s.Deposed:
 		return checker.ForgottenBatch, true
-	case j.expired(s.Partition, last, math.MaxInt64):
+	case j.expired(s.Partition, previous, math.MaxInt64):
 		return checker.ExpiredProducer, true
 	}
 	return checker.RestartedLog, j.overtaken(s, last)
