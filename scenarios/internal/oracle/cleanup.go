@@ -235,6 +235,9 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 			}
 			if c.r.archives[name] != nil {
 				start := s.Recovery.ReadCheckpoint(Parent(dir) + "/log-start-offset-checkpoint")[name]
+				if e, evicted := s.Recovery.Eviction(dir); evicted {
+					start = max(start, e.Below) // all replicas read the same objects below it
+				}
 				replicas[name] = append(replicas[name], store.Replica{Node: s.ID, Log: p, Start: start, Missed: c.missed(s, dir)})
 			}
 		}
