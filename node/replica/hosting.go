@@ -140,12 +140,13 @@ func (m *Manager) clearName(t *task.T, topic string, k Key) error {
 
 // mayBeOffline is the error for a partition without a log here whose log may lie in a
 // directory that is offline: an empty one in its place would pass for all that was stored.
-// Only one that is assigned to a directory that is online is known not to be elsewhere.
+// A replica that is assigned to an online directory is created again and fetched. A sole one is not,
+// because an operator may have moved its folder.
 func (m *Manager) mayBeOffline(state *meta.Partition, at int) error {
 	var offline error
 	for _, d := range m.dirs {
 		err := d.Dir.Err()
-		if err == nil && at < len(state.Directories) && state.Directories[at] == d.ID {
+		if err == nil && len(state.Replicas) > 1 && at < len(state.Directories) && state.Directories[at] == d.ID {
 			return nil
 		}
 		if err != nil && offline == nil {

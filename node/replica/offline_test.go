@@ -2,9 +2,11 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"seedlog/clock/live"
@@ -93,16 +95,22 @@ func TestAPartitionOfAnOfflineDirectoryIsNotMadeElsewhere(t *testing.T) {
 	})
 }
 
-// A partition that is assigned to a directory that is online is not in the offline one: its
-// creation may be made up for.
-func TestAPartitionAssignedToAnOnlineDirectoryIsMadeThere(t *testing.T) {
+// A replica that its online directory lacks is reported as missing, so that it is fetched again. The only
+// copy of a partition is not created, because its folder may have been moved to the offline directory.
+func TestASoleReplicaIsNotCreatedWhileADirectoryIsOffline(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	bodies := topicOf("a", 7, 0)
-	bodies[1].(*meta.PartitionRecord).Directories = []meta.UUID{{2}}
-	image, _ := withRecords(t, meta.Empty(), bodies...)
+	replicated := bodies[1].(*meta.PartitionRecord)
+	replicated.Replicas, replicated.ISR, replicated.Leader, replicated.Directories = []int32{self, 2}, []int32{2}, 2, []meta.UUID{{2}, {9}}
+	sole := topicOf("b", 8, 0)
+	sole[1].(*meta.PartitionRecord).Directories = []meta.UUID{{2}}
+	image, _ := withRecords(t, meta.Empty(), append(bodies, sole...)...)
 	withDirs(t, paths, paths[0], image, func(h *host) {
-		if path := h.partition(7).Log().Dir().Path(); path != paths[1] {
-			t.Errorf("made in %s", path)
+		if _, err := h.m.Partition(Key{Topic: meta.UUID{8}}); !errors.Is(err, storage.ErrOffline) {
+			t.Errorf("the sole replica: %v", err)
+		}
+		if _, err := h.m.Partition(Key{Topic: meta.UUID{7}}); !strings.Contains(fmt.Sprint(err), "are missing") {
+			t.Errorf("the replicated partition: %v", err)
 		}
 	})
 }
