@@ -99,6 +99,11 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 	if err != nil {
 		return 0, err
 	}
+	// Another replica may have uploaded what this one has not synced. After a reassignment it may be
+	// the sole one, which does not ask the store after a crash.
+	if err := p.replica.Log().SyncTo(t, s.End); err != nil {
+		return 0, err
+	}
 	again = clock.Never
 	if c.pending == nil {
 		again, err = p.prepare(t, v, s, l)
