@@ -219,7 +219,7 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 	seg.batches, seg.synced, seg.flushed = seg.batches[:n], min(seg.synced, n), min(seg.flushed, n)
 	batches, _, _ := logfile.Scan(seg.file.Read(at, to))
 	for i := range batches {
-		if seg.log.endsRepairedGap(&batches[i]) {
+		if seg.log.EndsRepairedGap(&batches[i]) {
 			l.r.Count(checker.Appends, 1)
 			l.r.Excuse(checker.Appends, checker.RepairedGap)
 			continue

@@ -175,9 +175,9 @@ func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, 
 	return b, first
 }
 
-// endsRepairedGap reports whether b is the empty batch with which a repair ends a gap. No leader has
+// EndsRepairedGap reports whether b is the empty batch with which a repair ends a gap. No leader has
 // appended it, but one has appended its offset.
-func (l *Log) endsRepairedGap(b *logfile.Batch) bool {
+func (l *Log) EndsRepairedGap(b *logfile.Batch) bool {
 	if b.Count != 0 || b.ProducerID >= 0 || b.Base != b.Last || l.Find(b.Epoch, b.Last) != nil {
 		return false
 	}

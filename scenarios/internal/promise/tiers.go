@@ -81,7 +81,7 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 		v.Failf("I24", log.String(), "the manifest starts at %d, and no replica has stored a log start above %d", m.Start, log.Start)
 	}
 	for _, segment := range added {
-		w.judge(checker.Uploads, "I36", s, log, uploadedFrom(s, log, m, segment))
+		w.judge(checker.Uploads, "I36", s, log, w.uploadedFrom(s, log, m, segment))
 		w.judge(checker.Uploads, "I20", s, log, outcomesListed(s, log, segment))
 		v.Merge(replayOf(log, m, segment.End).CheckSnapshot(segment.Producers, s.ProducerOptions(log.String())))
 	}
@@ -89,7 +89,7 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 }
 
 // uploadedFrom checks that a segment has committed batches that the node has synced, and that they continue the remote log.
-func uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log, segment *remote.Segment) error {
+func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log, segment *remote.Segment) error {
 	var last *ledger.Batch
 	if before := m.BatchAt(segment.Base - 1); before != nil && segment.Base > max(m.Start, log.Start) {
 		last = log.Find(before.Epoch, before.Last)
@@ -99,12 +99,17 @@ func uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log, segment *re
 	for _, uploaded := range segment.Batches {
 		b := log.Find(uploaded.Epoch, uploaded.Last)
 		switch {
+		case log.EndsRepairedGap(&uploaded) && w.r.Verdict.Excuse(checker.Uploads, checker.RepairedGap):
+			continue
 		case b == nil || !bytes.Equal(b.Raw, uploaded.Raw):
 			return fmt.Errorf("no leader has written the uploaded batch %d-%d of epoch %d", uploaded.Base, uploaded.Last, uploaded.Epoch)
 		case last != nil && b.Prev != last && last.Last >= log.Start:
 			return fmt.Errorf("%v is uploaded after %v, where its leader has %v", b, last, b.Prev)
 		}
 		last = b
+	}
+	if last == nil {
+		return nil // it has only the empty batch of a repair
 	}
 	return cmp.Or(last.Committed(), unless(last.DurableOn(s.ID), "%v is uploaded before it is synced", last))
 }
