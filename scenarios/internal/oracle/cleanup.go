@@ -230,13 +230,19 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 			}
 			p := s.Recovery.ParseLogs(dir)
 			c.r.Verdict.Merge(p.CheckCleanerOffset(s.Recovery.ReadCheckpoint(Parent(dir) + "/cleaner-offset-checkpoint")[name]))
-			if len(policies) == 1 && !policies[0].Compact {
-				c.r.Verdict.Merge(p.CheckRetained(policies[0], idleSinceMs[s.ID]))
+			// Evicted segments expire first, and I40 judges those.
+			eviction, evicted := s.Recovery.Eviction(dir)
+			if len(policies) == 1 && !policies[0].Compact && !evicted {
+				nowMs := idleSinceMs[s.ID]
+				if c.r.Rec.TopicConfigs(topicOf(name))["remote.storage.enable"] != "" { // the leader's clock decides
+					nowMs = slices.Min(slices.Collect(maps.Values(idleSinceMs)))
+				}
+				c.r.Verdict.Merge(p.CheckRetained(policies[0], nowMs))
 			}
 			if c.r.archives[name] != nil {
 				start := s.Recovery.ReadCheckpoint(Parent(dir) + "/log-start-offset-checkpoint")[name]
-				if e, evicted := s.Recovery.Eviction(dir); evicted {
-					start = max(start, e.Below) // all replicas read the same objects below it
+				if evicted {
+					start = max(start, eviction.Below) // all replicas read the same objects below it
 				}
 				replicas[name] = append(replicas[name], store.Replica{Node: s.ID, Log: p, Start: start, Missed: c.missed(s, dir)})
 			}
