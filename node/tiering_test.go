@@ -390,6 +390,38 @@ func TestLostFilesOfATieredLogComeBackFromTheStore(t *testing.T) {
 	}
 }
 
+func TestSegmentsThatAreLostWithTheEpochsComeBackFromTheStore(t *testing.T) {
+	// A segment has 7 records. The leader epoch changes at offset 38, and the store ends at 56.
+	for _, lost := range [][]int64{{35}, {49}, {35, 42}} {
+		t.Run(fmt.Sprint(lost), func(t *testing.T) {
+			c := newTiered(t, 1, nil, 1)
+			m := c.members[0]
+			c.produce(30)
+			c.awaitEvicted(1)
+			c.set("local.retention.bytes=-2")
+			c.produce(8)
+			c.restart(m, func() {})
+			c.produce(22)
+			c.await("uploads", func() bool { return c.replica(1).Tiering().RemoteEnd == 56 })
+			epochs := c.replica(1).Log().Epochs()
+			c.restart(m, func() {
+				err := os.Remove(filepath.Join(m.dir, "t-0", "leader-epoch-checkpoint"))
+				for _, base := range lost {
+					err = errors.Join(err, os.Remove(filepath.Join(m.dir, "t-0", fmt.Sprintf("%020d.log", base))))
+				}
+				if err != nil {
+					t.Fatal(err)
+				}
+			})
+			c.readBack()
+			c.await("the epochs", func() bool {
+				got := c.replica(1).Log().Epochs()
+				return slices.Equal(got[:min(len(got), len(epochs))], epochs)
+			})
+		})
+	}
+}
+
 func TestAnIdleSegmentIsUploadedAfterSegmentMs(t *testing.T) {
 	c := newTiered(t, 1, nil, 1)
 	c.began = time.Now().Add(-time.Hour)

@@ -19,6 +19,8 @@ type PeerData struct {
 	Batches  []byte
 	Aborted  []AbortedTxn
 	LogStart int64
+	// sameHistory says that the batches need no comparison with the leader epoch cache.
+	sameHistory bool
 }
 
 // AbortedTxn is a producer's transaction from an offset on, up to its abort marker.
@@ -115,7 +117,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		if b.BaseOffset >= p.To && b.LeaderEpoch >= p.epochs.EpochFor(p.To-1) {
 			return p.To, nil // compaction has removed the rest
 		}
-		if !p.accepts(&b) {
+		if !p.accepts(&b, data.sameHistory) {
 			p.spansEnd = p.spansEnd || b.BaseOffset < p.To && b.NextOffset() > p.To
 			break
 		}
@@ -138,9 +140,9 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 }
 
 // accepts reports whether a peer's batch belongs into the hole.
-func (p *patch) accepts(b *segment.Batch) bool {
+func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	listed := p.epochs.EpochFor(b.LastOffset())
-	sameHistory := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || b.LastOffset() < p.deletedBelow && b.LeaderEpoch >= p.Epoch
+	sameHistory = sameHistory || b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || b.LastOffset() < p.deletedBelow && b.LeaderEpoch >= p.Epoch
 	return sameHistory && b.BaseOffset >= p.next && (b.NextOffset() <= p.To || p.Open)
 }
 

@@ -42,6 +42,11 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 	var failed error
 	for _, h := range x.Holes {
 		p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers)
+		if errors.Is(err, ErrNoCopy) && x.Epochs.Len() == 0 && h.Missing && h.Dense {
+			if p, err = planPatch(t, &x, h, r.log.Snapshot().LogStart, r.peersByNextBatch(t, h, peers)); errors.Is(err, ErrNoCopy) {
+				err = fmt.Errorf("%w: %w", err, errEpochsLost)
+			}
+		}
 		switch {
 		case errors.Is(err, errSpansHoleEnd) && x.End <= x.Point && !h.Missing:
 			// What follows the hole only looks intact: a misdirected write left another log's batches.
