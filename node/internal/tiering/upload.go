@@ -73,7 +73,6 @@ type checkedBatches struct {
 func (b *checkedBatches) Size() int64 { return b.file.Len }
 
 func (b *checkedBatches) ReadAt(t *task.T, p []byte, off int64) (n int, err error) {
-	t.Yield() // to clients, since the store's client computes checksums of what it reads
 	for n < len(p) {
 		pos := off + int64(n)
 		if pos < b.at || pos >= b.at+int64(len(b.buf)) {
