@@ -27,6 +27,8 @@ const (
 	diskPause = time.Minute
 )
 
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // chunkKey names a chunk by the offset that it ends at, or with -1 an index.
 type chunkKey struct {
 	at  remotelog.Location
@@ -47,6 +49,7 @@ type chunk struct {
 type chunkCache struct {
 	m             *Manager
 	files, memory *cache.Cache[chunkKey, *chunk]
+	buffers       buffers
 	cleaned       task.Event // the files of the last run are gone
 	written       task.Int64 // numbers the files
 	noDiskUntil   task.Int64 // a clock.Instant
@@ -54,6 +57,7 @@ type chunkCache struct {
 
 func newChunkCache(m *Manager) *chunkCache {
 	c := &chunkCache{m: m}
+	c.buffers.mu.Init(m.tasks.Runtime(), "tiering.buffers")
 	c.cleaned.Init(m.tasks.Runtime(), "tiering.chunkCache.cleaned")
 	c.files = cache.New[chunkKey](m.tasks, func() cache.Limits { return m.cacheLimits(c.capacity()) }, func(t *task.T, x *chunk) {
 		_ = m.env.Disk.Remove(t, x.path) // the next start tries again
@@ -95,6 +99,7 @@ func (c *chunkCache) removeLeftovers(t *task.T) {
 
 // trim gives back deleted records, the memory that is no longer needed, and all files if a directory is full.
 func (c *chunkCache) trim(t *task.T) {
+	c.buffers.release()
 	if bytes, _, _ := c.stats(); bytes > 0 {
 		starts := map[remotelog.Location]int64{}
 		for p := range c.m.env.Partitions {
@@ -131,7 +136,14 @@ var errNoDisk = fmt.Errorf("%w: no log directory takes the cache's files", ErrPe
 // source is how a chunk gets into a cache.
 func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (chunkKey, cache.Source[*chunk]) {
 	load := func(t *task.T) (*chunk, error) {
-		b, err := p.download(t, at, e, want)
+		var b []byte
+		if into == c.memory {
+			b = make([]byte, want.Bytes)
+		} else {
+			b = c.buffers.get(want.Bytes)
+			defer c.buffers.put(b)
+		}
+		err := p.download(t, at, e, want, b)
 		if err != nil {
 			return nil, err
 		}
@@ -140,7 +152,9 @@ func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], a
 			x.memory = b
 			return x, err
 		}
-		x.crc = crc32.ChecksumIEEE(b)
+		if x.crc = want.CRC; x.size != want.Bytes {
+			x.crc = crc32.Checksum(b, castagnoli)
+		}
 		if x.path = c.write(t, b); x.path == "" {
 			c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
 			return nil, errNoDisk
@@ -225,7 +239,7 @@ func (x *chunk) verify(t *task.T, f disk.File) error {
 		return nil
 	}
 	b := make([]byte, x.size)
-	if n, err := f.ReadAt(t, b, 0); n < len(b) || crc32.ChecksumIEEE(b) != x.crc {
+	if n, err := f.ReadAt(t, b, 0); n < len(b) || crc32.Checksum(b, castagnoli) != x.crc {
 		return errors.Join(disk.ErrIO, err)
 	}
 	return nil

@@ -222,9 +222,9 @@ func (p *Partition) indexSource(at remotelog.Location, e remotelog.Entry) cache.
 	}}
 }
 
-// download reads and verifies a chunk.
-func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry, c remotelog.Chunk) ([]byte, error) {
-	key, b := at.Key(remotelog.SegmentObject, e.Base, e.ID), make([]byte, c.Bytes)
+// download reads and verifies a chunk. b has its size.
+func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry, c remotelog.Chunk, b []byte) error {
+	key := at.Key(remotelog.SegmentObject, e.Base, e.ID)
 	n, _, err := p.m.env.Objects.Get(t, key, c.Pos, b, deadline(t, c.Bytes))
 	if err == nil {
 		if err = c.Check(b[:n]); err != nil {
@@ -236,7 +236,7 @@ func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry
 		lostFrom, lostTo = e.Base, e.End
 	}
 	p.noteDownload(t.Now(), chunkKey{at, e.ID, c.End}, lostFrom, lostTo, err)
-	return b, p.downloaded(t, e, c.Bytes, err)
+	return p.downloaded(t, e, c.Bytes, err)
 }
 
 // downloaded counts a download and returns its error.

@@ -61,6 +61,6 @@ func (r *repairSource) load(t *task.T, offset int64) (err error) {
 		return err
 	}
 	r.chunk = r.index.From(offset)[0]
-	r.batches, err = r.p.download(t, r.view.at, entries[0], r.chunk)
-	return err
+	r.batches = make([]byte, r.chunk.Bytes)
+	return r.p.download(t, r.view.at, entries[0], r.chunk, r.batches)
 }
