@@ -21,6 +21,9 @@ type fakeS3 struct {
 	url string
 	// Each GET takes latency, and then the time for its bytes unless bytesPerSecond is 0.
 	latency, bytesPerSecond atomic.Int64
+	// With dropSegments the bytes of segments are only counted, so that they do not burden the broker's heap.
+	dropSegments atomic.Bool
+	dropped      atomic.Int64
 
 	mu      sync.Mutex
 	objects map[string]fakeObject
@@ -50,8 +53,8 @@ func startS3(tb testing.TB) (*fakeS3, []seedlogtest.Option) {
 }
 
 func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body := make([]byte, r.ContentLength)
-	if _, err := io.ReadFull(r.Body, body); err != nil {
+	body, err := s.readBody(r)
+	if err != nil {
 		return
 	}
 	fail := func(status int, code string) {
@@ -84,6 +87,17 @@ func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+func (s *fakeS3) readBody(r *http.Request) ([]byte, error) {
+	if s.dropSegments.Load() && strings.HasSuffix(r.URL.Path, ".log") {
+		n, err := io.CopyBuffer(struct{ io.Writer }{io.Discard}, r.Body, make([]byte, 256<<10))
+		s.dropped.Add(n)
+		return nil, err
+	}
+	body := make([]byte, r.ContentLength)
+	_, err := io.ReadFull(r.Body, body)
+	return body, err
+}
+
 func (s *fakeS3) get(w http.ResponseWriter, r *http.Request, o fakeObject) {
 	delay, first, last := time.Duration(s.latency.Load()), 0, len(o.data)
 	_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last) // otherwise it is the whole object
@@ -97,14 +111,14 @@ func (s *fakeS3) get(w http.ResponseWriter, r *http.Request, o fakeObject) {
 }
 
 // segments returns the sizes of the remote segments by path.
-func (s *fakeS3) segments() (sizes map[string]int, total int) {
+func (s *fakeS3) segments() map[string]int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sizes = map[string]int{}
+	sizes := map[string]int{}
 	for path, o := range s.objects {
 		if strings.HasSuffix(path, ".log") {
-			sizes[path], total = len(o.data), total+len(o.data)
+			sizes[path] = len(o.data)
 		}
 	}
-	return sizes, total
+	return sizes
 }

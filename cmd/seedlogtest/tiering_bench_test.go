@@ -1,9 +1,12 @@
 package seedlogtest_test
 
 import (
+	"encoding/binary"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -15,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlogtest"
 )
@@ -98,27 +102,35 @@ func (x *tieredBench) poll(done func() bool) {
 	}
 }
 
-// BenchmarkColdRead compares one consumer of remote segments, on an empty cache, with a download of the
-// same objects in 8 parallel ranges of 4 MiB that discards the bytes.
+// BenchmarkColdRead compares one reader of remote segments, on an empty cache, with a download of the
+// same objects in 8 parallel ranges of 4 MiB that discards the bytes. Local segments show the reader's own limit.
 func BenchmarkColdRead(b *testing.B) {
 	s3, opts := startS3(b)
 	x := newTieredBench(b, opts, "local.retention.bytes=0")
 	x.poll(func() bool { return x.localBytes(1) == 0 })
+	compare := func(name string, x *tieredBench, prepare func()) {
+		for i, read := range []func(*testing.B) time.Duration{x.consume, x.fetch} {
+			b.Run(name+[]string{",consumer", ",fetches"}[i], func(b *testing.B) {
+				var plain, reader time.Duration
+				for range b.N {
+					prepare()
+					plain, reader = plain+download(b, s3), reader+read(b)
+				}
+				b.ReportMetric(plain.Seconds()/reader.Seconds(), "of-plain")
+				b.ReportMetric(float64(b.N**tieredMiB)/reader.Seconds(), "MiB/s")
+			})
+		}
+	}
+	compare("local", newTieredBench(b, []seedlogtest.Option{seedlogtest.Setting("remote.storage.dir", b.TempDir())}, "remote.log.copy.disable=true"), func() {})
 	for _, c := range []struct {
 		latency        time.Duration
 		bytesPerSecond int64
 	}{{0, 0}, {30 * time.Millisecond, 0}, {30 * time.Millisecond, 80e6}} {
-		b.Run(fmt.Sprintf("%v,%dMBps", c.latency, c.bytesPerSecond/1e6), func(b *testing.B) {
-			var plain, consumer time.Duration
-			for range b.N {
-				s3.latency.Store(0)
-				x.cluster.Restart()
-				s3.latency.Store(int64(c.latency))
-				s3.bytesPerSecond.Store(c.bytesPerSecond)
-				plain, consumer = plain+download(b, s3), consumer+x.consume(b)
-			}
-			b.ReportMetric(plain.Seconds()/consumer.Seconds(), "of-plain")
-			b.ReportMetric(float64(b.N**tieredMiB)/consumer.Seconds(), "MiB/s")
+		compare(fmt.Sprintf("%v,%dMBps", c.latency, c.bytesPerSecond/1e6), x, func() {
+			s3.latency.Store(0)
+			x.cluster.Restart()
+			s3.latency.Store(int64(c.latency))
+			s3.bytesPerSecond.Store(c.bytesPerSecond)
 		})
 	}
 }
@@ -127,7 +139,7 @@ func download(b *testing.B, s3 *fakeS3) time.Duration {
 	const parallel, rangeBytes = 8, 4 << 20
 	client := http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: parallel}}
 	defer client.CloseIdleConnections()
-	sizes, _ := s3.segments()
+	sizes := s3.segments()
 	var wg sync.WaitGroup
 	began, slots := time.Now(), make(chan struct{}, parallel)
 	for path, size := range sizes {
@@ -165,10 +177,42 @@ func (x *tieredBench) consume(b *testing.B) time.Duration {
 	return time.Since(began)
 }
 
+// fetch reads the partition as consume does, in fetches of 1 MiB, but into one buffer and without decoding records.
+func (x *tieredBench) fetch(b *testing.B) time.Duration {
+	conn, err := net.Dial("tcp", x.cluster.Brokers()[0])
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer conn.Close()
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	req.Version, req.MinBytes, req.MaxWaitMillis, p.PartitionMaxBytes = 11, 1, 500, 1<<20
+	began, buf := time.Now(), make([]byte, 2<<20)
+	for p.FetchOffset < int64(*tieredMiB<<20/tieredRecordBytes) {
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: "cold", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		resp := kmsg.FetchResponse{Version: req.Version}
+		if _, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)); err == nil {
+			_, err = io.ReadFull(conn, buf[:4])
+		}
+		if err != nil {
+			b.Fatal(err)
+		}
+		frame := buf[:binary.BigEndian.Uint32(buf)]
+		if _, err = io.ReadFull(conn, frame); errors.Join(err, resp.ReadFrom(frame[4:])) != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			b.Fatal("the fetch failed at offset ", p.FetchOffset)
+		}
+		var batch kmsg.RecordBatch
+		for rest := resp.Topics[0].Partitions[0].RecordBatches; batch.ReadFrom(rest) == nil; rest = rest[12+batch.Length:] {
+			p.FetchOffset = batch.FirstOffset + int64(batch.LastOffsetDelta) + 1
+		}
+	}
+	return time.Since(began)
+}
+
 // BenchmarkProduceDuringUploads compares the 99th percentile of Produce, at 500 requests a second to the
 // same partition, in periods with and without uploads at 50 MB/s.
 func BenchmarkProduceDuringUploads(b *testing.B) {
 	s3, opts := startS3(b)
+	s3.dropSegments.Store(true)
 	x := newTieredBench(b, append(opts, seedlogtest.Setting("remote.log.manager.copy.max.bytes.per.second", "50000000")), "remote.log.copy.disable=true")
 	cl := x.client(kgo.ProducerLinger(0))
 	latencies := map[bool][]time.Duration{}
@@ -182,8 +226,7 @@ func BenchmarkProduceDuringUploads(b *testing.B) {
 				latencies[uploads] = append(latencies[uploads], time.Since(began))
 			}
 		}
-		_, uploaded := s3.segments()
-		return uploaded >= *tieredMiB<<20-2*tieredSegmentBytes
+		return s3.dropped.Load() >= int64(*tieredMiB)<<20-2*tieredSegmentBytes
 	})
 	p99 := func(list []time.Duration) float64 { slices.Sort(list); return list[len(list)*99/100].Seconds() }
 	b.ReportMetric(p99(latencies[true])/p99(latencies[false]), "p99-ratio")
