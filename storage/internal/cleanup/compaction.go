@@ -63,6 +63,8 @@ func Compact(t *task.T, job Job) (Result, error) {
 	x := compaction{Job: job, folder: job.View.Folder}
 	if err := x.check(t); err != nil {
 		return Result{}, err
+	} else if len(job.View.Segments) == 0 {
+		return Result{}, logview.ErrInterrupted
 	}
 	err := cleanupError(x.Log, &x.View, x.run(t))
 	if errors.Is(err, segment.ErrBadBatch) {
@@ -238,6 +240,9 @@ func (x *compaction) rewrite(t *task.T) error {
 	}
 	for i, n := 0, 1; i < len(described); i += n {
 		now := x.Log.Snapshot()
+		if len(now.Segments) == 0 {
+			return logview.ErrInterrupted
+		}
 		if v.Generation, n = now.Generation, 1; described[i].Base < now.Segments[0].Base {
 			continue // retention deleted it
 		}

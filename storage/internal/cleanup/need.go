@@ -17,7 +17,7 @@ type Need struct {
 // than max.compaction.lag.ms.
 func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
 	v, nowMs := l.Snapshot(), t.UnixMilli()
-	if !v.Settings.Compact || l.Err() != nil {
+	if !v.Settings.Compact || len(v.Segments) == 0 || l.Err() != nil { // a repair may have loaded it since the snapshot
 		return need, nil
 	}
 	delay, err := compactionDelay(t, &v, len(v.Segments)-1, nowMs)
@@ -25,7 +25,7 @@ func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
 		err = l.Roll(t)
 		v = l.Snapshot()
 	}
-	if err != nil {
+	if err != nil || len(v.Segments) == 0 {
 		return need, cleanupError(l, &v, err)
 	}
 	b, err := backlog(t, &v, nowMs)

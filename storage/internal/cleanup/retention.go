@@ -14,6 +14,9 @@ import (
 // segments before the error. remember is given the log's next Progress.Oldest.
 func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)) (*logview.Move, error) {
 	v := l.Snapshot()
+	if len(v.Segments) == 0 {
+		return nil, logview.ErrInterrupted // it is closed, or waits for a repair
+	}
 	if v.LogStart < v.Segments[0].Base {
 		return nil, nil // retention begins with the remote segments, which the leader sees to
 	}
