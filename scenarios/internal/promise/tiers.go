@@ -172,7 +172,7 @@ func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, pat
 	batches, _, _ := logfile.Scan(content)
 	var err error
 	for i := range batches {
-		if batches[i].Last >= log.Start {
+		if batches[i].Last >= log.Start && !(log.EndsRepairedGap(&batches[i]) && w.r.Verdict.Excuse(checker.Evictions, checker.RepairedGap)) {
 			err = cmp.Or(err, m.CheckEvicted(&batches[i]))
 		}
 	}

@@ -29,7 +29,7 @@ type fence struct {
 type memory int
 
 const (
-	noMemory memory = iota
+	_ memory = iota // none
 	// logMemory is the leader epoch and the producers of the partitions in the request.
 	logMemory
 	// coordinatorMemory is the groups and transactional ids.
