@@ -2,7 +2,6 @@ package config
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strconv"
 )
@@ -102,13 +101,18 @@ func (r topicResolver) checkTiering() error {
 	case !r.flag("remote.storage.enable"):
 		return nil
 	case !r.c.Tiering.Enabled:
-		return errors.New(tieringDisabled)
+		return kafkaError(tieringDisabled)
 	case contains(policies, "compact"):
-		return errors.New(tieringCompacted)
+		return kafkaError(tieringCompacted)
 	}
 	return cmp.Or(r.checkLocalRetention("bytes"), r.checkLocalRetention("ms"), r.checkCopyLag("bytes"), r.checkCopyLag("ms"),
 		r.checkCopyDisabled("bytes"), r.checkCopyDisabled("ms"))
 }
+
+// kafkaError is an error in Kafka's own sentences.
+type kafkaError string
+
+func (e kafkaError) Error() string { return string(e) }
 
 // Kafka's messages.
 const (
@@ -146,7 +150,7 @@ func (r topicResolver) checkCopyLag(unit string) error {
 
 func (r topicResolver) checkCopyDisabled(unit string) error {
 	if r.flag("remote.log.copy.disable") && r.localRetention(unit) != r.num("retention."+unit) {
-		return fmt.Errorf(tieringNotCopied, unit)
+		return kafkaError(fmt.Sprintf(tieringNotCopied, unit))
 	}
 	return nil
 }
@@ -159,7 +163,7 @@ func (c *Config) NextTieringGeneration(before, after map[string]string) (int64, 
 	case !was.Enabled || next.flag("remote.storage.enable"):
 		return was.Generation, nil
 	case !next.flag("remote.log.delete.on.disable"):
-		return 0, errors.New(tieringKeepsData)
+		return 0, kafkaError(tieringKeepsData)
 	}
 	return was.Generation + 1, nil
 }
