@@ -27,6 +27,9 @@ func (p *loading) settleSnapshots(t *task.T) error {
 			bad = append(bad, o)
 		case o >= p.Point:
 			ok, err := p.Folder.RenewSnapshot(t, o, o == p.Point)
+			if ok && o == p.Point && !p.Listed { // an inferred point says nothing about its snapshot
+				err = p.Folder.SyncSnapshot(t, o)
+			}
 			if err != nil {
 				return err
 			}
