@@ -67,8 +67,8 @@ func (m *machine) expectDurable(path string) {
 	must(producer.DecodeSnapshot(b))
 }
 
-// I17: what a power loss made of snapshots that were never synced is removed, wherever they lie,
-// and what is left is made durable, for nobody looks at it again once the recovery point passed.
+// I17: what a power loss made of snapshots that were never synced is written again, because they
+// outlive the segments before them. All are made durable: nobody checks them once the recovery point has passed.
 func TestRecoverySettlesSnapshots(t *testing.T) {
 	m := newMachine(t, 3)
 	name := func(o int64) string { return layout.SegmentName("/data/logs/a-0", o, layout.SnapshotSuffix) }
@@ -80,10 +80,12 @@ func TestRecoverySettlesSnapshots(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
-		if got := must(l.folder.Snapshots(tk)); l.Err() != nil || !slices.Equal(got, []int64{6}) {
+		if got := must(l.folder.Snapshots(tk)); l.Err() != nil || !slices.Equal(got, []int64{2, 4, 6}) {
 			panic(fmt.Sprint("after the recovery: ", l.Err(), got))
 		}
-		m.expectDurable(name(6))
+		for _, offset := range []int64{2, 4, 6} {
+			m.expectDurable(name(offset))
+		}
 		if p := l.Producers(); len(p) != 1 || p[0].LastSeq() != 7 {
 			panic(fmt.Sprintf("the producer is forgotten: %+v", p))
 		}

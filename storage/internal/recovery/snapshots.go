@@ -41,15 +41,14 @@ func (p *loading) settleSnapshots(t *task.T) error {
 	return p.Folder.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(bad, o) })
 }
 
-// restoreSnapshots writes the producer snapshots that are missing between segments. Without them, the
+// restoreSnapshots writes the producer snapshots that are missing or were torn between segments. Without them, the
 // log would forget producers once their batches are deleted. It gives up at damage, which is for repair.
 func (p *loading) restoreSnapshots(t *task.T) error {
 	have := p.Folder.ListedSnapshots() // LoadProducers has listed them
 	var state *producer.State
 	for i, s := range p.Segments {
 		n, exists := slices.BinarySearch(have, s.Base)
-		_, listed := slices.BinarySearch(p.snapshots, s.Base)
-		if torn := listed && s.Base > p.Point; i == 0 || exists || torn { // see settleSnapshots
+		if i == 0 || exists {
 			continue
 		}
 		var err error
