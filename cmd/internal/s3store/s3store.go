@@ -81,7 +81,10 @@ func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Inst
 	}
 	err = s.call(t, until, nil, func(ctx context.Context, c *minio.Core) (err error) {
 		var o minio.ObjectInfo
-		if n, o, err = s.get(ctx, c, key, off, p); err == nil {
+		if n, o, err = s.get(ctx, c, key, off, p); errors.Is(err, errChanged) {
+			n, o, err = s.get(ctx, c, key, off, p)
+		}
+		if err == nil {
 			info = infoOf(o)
 			err = checkVersion(info.Version)
 		}
@@ -89,6 +92,9 @@ func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Inst
 	})
 	return n, info, err
 }
+
+// errChanged means that an object grew between the refusal of a range and the request for its size.
+var errChanged = errors.New("the object changed during the request")
 
 func (s *Store) get(ctx context.Context, c *minio.Core, key string, off int64, p []byte) (int, minio.ObjectInfo, error) {
 	var opts minio.GetObjectOptions
@@ -98,7 +104,7 @@ func (s *Store) get(ctx context.Context, c *minio.Core, key string, off int64, p
 	body, o, header, err := c.GetObject(ctx, s.bucket, key, opts)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		if o, err = c.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{}); err == nil && o.Size > off {
-			err = errors.New("the object changed during the request")
+			err = errChanged
 		}
 		return 0, o, err
 	} else if err != nil {
