@@ -39,20 +39,11 @@ type ProducersExpired struct {
 
 // expireAndReport is producer.State.Expire for the simulator. Under mu.
 func (l *Log) expireAndReport(nowMs int64) int {
-	before := l.producers.Entries()
+	ids := l.producers.Expiring(nowMs, l.cfg.ProducerExpirationMs)
 	n := l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
-	if n == 0 {
-		return 0
+	if n > 0 {
+		task.Report(l.env.RT, ProducersExpired{l.folder.HeldPath(), max(l.leo.offset, l.producers.End()), ids})
 	}
-	fact, left := ProducersExpired{Path: l.folder.HeldPath(), LogEnd: max(l.leo.offset, l.producers.End())}, l.producers.Entries()
-	for _, e := range before { // both are sorted by id
-		if len(left) > 0 && left[0].ProducerID == e.ProducerID {
-			left = left[1:]
-		} else {
-			fact.IDs = append(fact.IDs, e.ProducerID)
-		}
-	}
-	task.Report(l.env.RT, fact)
 	return n
 }
 

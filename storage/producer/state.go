@@ -284,6 +284,17 @@ func (s *State) entry(id int64) *Entry {
 	return e
 }
 
+// Expiring returns the sorted IDs of the producers that Expire would forget.
+func (s *State) Expiring(nowMs, expirationMs int64) (ids []int64) {
+	for id, e := range s.entries { //order: sorted below
+		if e.expired(nowMs, expirationMs) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // Expire forgets the producers that have been idle for producer.id.expiration.ms and have no
 // transaction open, and returns how many.
 func (s *State) Expire(nowMs, expirationMs int64) int {
