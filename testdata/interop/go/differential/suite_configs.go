@@ -15,6 +15,7 @@ var configsAllowed = []allowance{
 	{"*names of a broker", "group.coordinator.memory.max.bytes: seedlog=listed kafka=", "Only Seedlog limits the memory of groups."},
 	{"*names of a broker", "http.*: seedlog=listed kafka=", "Only Seedlog serves metrics over HTTP."},
 	{"*names of a broker", "fast.failover.enable: seedlog=listed kafka=", "Kafka detects failures by timeouts alone."},
+	{"*names of a broker", "remote.storage.*: seedlog=listed kafka=", "Seedlog has a built-in object store. Kafka leaves these settings to a plugin."},
 	{"*defaults of a broker", "listener* read-only: seedlog=true kafka=false", "Seedlog needs a restart to change its listeners."},
 	{"*defaults of a broker", "config.providers read-only: seedlog=true kafka=false", "Seedlog resolves config providers only at startup."},
 	{"*defaults of a broker", "log.dir default: seedlog=seedlog-data *", "Seedlog does not store data in /tmp by default."},
