@@ -35,6 +35,7 @@ type Conn struct {
 	session       session
 	muted         time.Duration // see Mute
 	held          held
+	closing       error // see CloseAfterReply
 
 	mu       task.Mutex
 	queue    []*Reply // not yet given, or given and not yet taken to be written; oldest first
@@ -79,6 +80,10 @@ func (c *Conn) run(t *task.T) {
 
 // one reads and serves one request.
 func (c *Conn) one(t *task.T) error {
+	if c.closing != nil {
+		_ = c.await(t, 0, 0) // the connection ends either way
+		return c.closing
+	}
 	if err := c.pause(t); err != nil {
 		return err
 	}

@@ -78,6 +78,8 @@ type Config struct {
 	Events event.Sink
 	// Meter may be nil.
 	Meter Meter
+	// Disconnect, if set, closes all open connections each time that it is raised.
+	Disconnect *task.Signal
 }
 
 func (c Config) withDefaults() Config {

@@ -51,6 +51,9 @@ func Serve(t *task.T, cfg Config, ln net.Listener, svc Service) {
 	s.mu.Init(t.Runtime(), "conn.server")
 	task.Audit(s.rt, s.audit)
 	s.group.Go("accept-"+cfg.Name, s.accept)
+	if cfg.Disconnect != nil {
+		s.group.Go("disconnect-"+cfg.Name, s.disconnectOnSignal)
+	}
 	for s.accepting() && t.Park(clock.Never) != task.Stopping {
 	}
 	s.stop()

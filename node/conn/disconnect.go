@@ -1,0 +1,28 @@
+package conn
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+)
+
+var errDisconnected = errors.New("the node disconnects its clients")
+
+// CloseAfterReply closes the connection once the current request's reply is written. Only the task that runs
+// Serve may call it.
+func (c *Conn) CloseAfterReply(why error) { c.closing = why }
+
+// disconnectOnSignal closes all connections each time that Config.Disconnect is raised.
+func (s *server) disconnectOnSignal(t *task.T) {
+	for seen := s.cfg.Disconnect.Generation(); s.cfg.Disconnect.Wait(t, seen, clock.Never) != task.Stopping; {
+		seen = s.cfg.Disconnect.Generation()
+		s.mu.Lock()
+		conns := slices.Clone(s.conns)
+		s.mu.Unlock()
+		for _, c := range conns {
+			c.shut(errDisconnected)
+		}
+	}
+}
