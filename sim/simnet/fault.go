@@ -78,6 +78,7 @@ func (n *Net) Heal(from, to string) { n.link(from, to).flow() }
 
 // HealAll lets every link flow again, and ends every stall.
 func (n *Net) HealAll() {
+	n.filtered = nil
 	for _, l := range n.linkList {
 		l.flow()
 		l.refusesUntil = 0

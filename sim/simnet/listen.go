@@ -144,7 +144,7 @@ func (d *dialing) arrive() {
 	}
 	l := d.m.listeners[d.addr]
 	switch {
-	case n.link(d.ifc.m.name, d.m.name).blocked(), !d.m.up, l != nil && len(l.backlog) >= backlogMax:
+	case n.link(d.ifc.m.name, d.m.name).blocked(), n.filters(d.ifc.m.name, d.addr), !d.m.up, l != nil && len(l.backlog) >= backlogMax:
 		n.s.At(n.s.Now().Add(redial), d.arrive)
 		return
 	case l == nil, n.s.Now() < n.link(d.ifc.m.name, d.m.name).refusesUntil:

@@ -1,0 +1,31 @@
+package simnet
+
+import "slices"
+
+// filter drops the packets between one machine and one listener.
+type filter struct{ from, addr string }
+
+// Filter drops what a machine exchanges with the listener at addr, as a firewall does, until Unfilter or
+// HealAll. Its other connections to that machine flow.
+func (n *Net) Filter(from, addr string) {
+	n.counts[Partition].Fired++
+	n.filtered = append(n.filtered, filter{from, addr})
+	for _, e := range n.open {
+		if e.out.l.from == from && e.remote == addr {
+			e.out.stalled, e.in.stalled = true, true
+		}
+	}
+}
+
+// Unfilter ends Filter.
+func (n *Net) Unfilter(from, addr string) {
+	n.filtered = slices.DeleteFunc(n.filtered, func(f filter) bool { return f == filter{from, addr} })
+	for _, e := range n.open {
+		if e.out.l.from == from && e.remote == addr {
+			e.out.unstall()
+			e.in.unstall()
+		}
+	}
+}
+
+func (n *Net) filters(from, addr string) bool { return slices.Contains(n.filtered, filter{from, addr}) }
