@@ -19,7 +19,7 @@ var pure = []string{
 
 // waiting packages are tasks.
 var waiting = []string{
-	"node/internal/failover", "node/internal/tiering", "node/internal/tiering/cache",
+	"node/internal/failover", "node/internal/watchdog", "node/internal/tiering", "node/internal/tiering/cache",
 	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
 	"storage/internal/read", "storage/internal/recovery", "storage/internal/repair", "storage/internal/segment", "storage/internal/space",
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",

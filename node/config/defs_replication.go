@@ -14,6 +14,7 @@ func replicationDefs() []*Def {
 		def("min.insync.replicas", Int, "1", "The default of the topic setting.").atLeast(1).dynamic(ClusterWide),
 		unset("num.replica.alter.log.dirs.threads", Int, "").noEffect(jvmTuning),
 		def("num.replica.fetchers", Int, "1", "How many fetchers copy from each broker.").atLeast(1).dynamic(ClusterWide),
+		def("partial.failure.timeout.ms", Long, "5000", "How long a disk call may hang, or a leader be unreachable for a follower, before partitions do without it, in milliseconds. 0 turns the detection off.").atLeast(0),
 		def("replica.alter.log.dirs.io.max.bytes.per.second", Long, maxLong, "How fast replicas are moved between directories, in bytes a second.").atLeast(0).dynamic(PerBroker),
 		def("replica.fetch.backoff.ms", Int, "1000", "How long a follower pauses after a failed fetch of a partition, in milliseconds.").atLeast(0),
 		def("replica.fetch.max.bytes", Int, "1048576", "How much of one partition a follower asks for at once, in bytes.").atLeast(0),

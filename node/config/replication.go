@@ -29,6 +29,8 @@ type Replication struct {
 	LeaderImbalancePercentage    int32
 	UncleanElectionIntervalMs    int64
 	FastFailover                 bool
+	PartialFailureTimeoutMs      int64 // 0: partial failures are not detected
+	LogDirFailureTimeoutMs       int64
 	ControlledShutdown           bool
 	InitialRegistrationTimeoutMs int64
 	RequestTimeoutMs             int32
@@ -55,6 +57,8 @@ func (c *Config) resolveReplication() error {
 	c.LeaderImbalancePercentage = int32(c.num("leader.imbalance.per.broker.percentage"))
 	c.UncleanElectionIntervalMs = c.millis("unclean.leader.election.interval.ms")
 	c.FastFailover = c.flag("fast.failover.enable")
+	c.PartialFailureTimeoutMs = c.millis("partial.failure.timeout.ms")
+	c.LogDirFailureTimeoutMs = c.millis("log.dir.failure.timeout.ms")
 	c.ControlledShutdown = c.flag("controlled.shutdown.enable")
 	c.InitialRegistrationTimeoutMs = c.num("initial.broker.registration.timeout.ms")
 	c.RequestTimeoutMs = int32(c.num("request.timeout.ms"))

@@ -14,10 +14,11 @@ const electionsAtOnce = 1000
 type timers struct {
 	balanceAt clock.Instant // leaders that are not the preferred ones
 	rescueAt  clock.Instant // partitions without a leader that may have an unclean one
+	bypassAt  clock.Instant // partitions that partial failures hold up
 }
 
 func (s *State) startTimers(now clock.Instant) {
-	s.timers = timers{balanceAt: now.Add(s.balanceInterval()), rescueAt: now.Add(s.rescueInterval())}
+	s.timers = timers{balanceAt: now.Add(s.balanceInterval()), rescueAt: now.Add(s.rescueInterval()), bypassAt: clock.Never}
 	if !s.brokerConfig().AutoLeaderRebalance {
 		s.timers.balanceAt = clock.Never
 	}
@@ -40,13 +41,16 @@ func (s *State) elections(now clock.Instant) (records []meta.Record, next clock.
 			x.rescueAt = now
 		}
 	}
+	if len(records) == 0 && now >= x.bypassAt {
+		records, x.bypassAt = s.bypassImpaired(now)
+	}
 	if len(records) == 0 && now >= x.balanceAt {
 		records, x.balanceAt = s.balance(), now.Add(s.balanceInterval())
 		if len(records) >= electionsAtOnce {
 			x.balanceAt = now
 		}
 	}
-	return records, min(x.balanceAt, x.rescueAt)
+	return records, min(x.balanceAt, x.rescueAt, x.bypassAt)
 }
 
 // rescue looks for a leader where there is none and an unclean election is allowed. What
@@ -75,7 +79,7 @@ func (s *State) balance() (records []meta.Record) {
 			if p.Leader == preferred || !moved[preferred] || len(records) >= electionsAtOnce {
 				continue
 			}
-			if c := s.begin(t, int32(id)); c.mayBeElected(preferred) {
+			if c := s.begin(t, int32(id)); c.mayBeElected(preferred) && !s.impairedLeader(p, preferred) {
 				c.election = electPreferred
 				records = s.appendChange(records, c)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/meta"
+	"seedlog/node/partition"
 )
 
 // session is what the active controller knows of a broker beside its registration. It is
@@ -34,6 +35,9 @@ type session struct {
 	// sends none.
 	logs      map[logKey]reportedLog
 	noReports bool
+	// impairment is the partial failures in its last heartbeat, which came at heartbeatAt.
+	impairment                       partition.Impairment
+	heartbeatAt, impairmentChangedAt clock.Instant
 }
 
 func newSession(epoch int64) *session {

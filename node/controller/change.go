@@ -13,8 +13,8 @@ import (
 //	who is eligible beside the ISR?    elr.go
 //	who leads?                         election.go, recovery.go
 //
-// and says only what differs from now. The leader epoch grows when the leader changes, and
-// when a replica leaves: it must not be taken for one any more.
+// and says only what differs from now. The leader epoch grows when the leader changes, when a
+// replica leaves (it must not be taken for one any more), and when an impaired one leaves the ISR.
 type change struct {
 	partition *meta.Partition
 	topic     meta.UUID
@@ -36,6 +36,8 @@ type change struct {
 	sendsNoReports func(broker int32) bool
 	// givesUp says that an unclean election gave up what the other replicas may hold.
 	givesUp bool
+	// newEpoch starts a new leader epoch even if the leader stays.
+	newEpoch bool
 
 	// What is wanted; begin fills in the present state.
 	isr, targetELR             []int32
@@ -73,7 +75,7 @@ func (c *change) record() *meta.PartitionChangeRecord {
 	c.keepLastMember()
 
 	p, r := c.partition, meta.NewPartitionChange(c.topic, c.id)
-	if leader != p.Leader || len(without(p.Replicas, c.replicas...)) > 0 {
+	if leader != p.Leader || c.newEpoch || len(without(p.Replicas, c.replicas...)) > 0 {
 		r.Leader = leader
 	}
 	r.ISR = changed(p.ISR, c.isr)

@@ -44,6 +44,7 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	}
 	b := s.image.Broker(r.BrokerID)
 	x := s.touch(b, r, in.Now)
+	s.noteImpairment(x, r, in.Now)
 	reports, supported := logreport.Read(r)
 	if !supported && !x.noReports { // unclean elections may have waited for its reports
 		s.timers.rescueAt = in.Now
@@ -88,7 +89,7 @@ func (s *State) judge(b *meta.Broker, x *session, r *kmsg.BrokerHeartbeatRequest
 	switch {
 	case b.Fenced && r.WantShutdown:
 		return mayStop
-	case b.Fenced && !wantsFence && x.caughtUp(b, r.CurrentMetadataOffset):
+	case b.Fenced && !wantsFence && !x.impairment.DiskStalled && x.caughtUp(b, r.CurrentMetadataOffset):
 		return becomesUnfenced
 	case b.Fenced:
 		return staysFenced

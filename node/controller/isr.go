@@ -48,7 +48,7 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 		return out, nil, s
 	}
 	isr, epochs := wantedISR(x)
-	if err := cmp.Or(checkEpochs(r.BrokerID, p, x), checkISR(p, isr, x.LeaderRecoveryState), s.checkEligible(p, isr, epochs)); err != nil {
+	if err := cmp.Or(checkEpochs(r.BrokerID, p, x), checkISR(p, isr, x.LeaderRecoveryState), s.checkEligible(p, isr, epochs), s.checkRejoin(t, p, isr)); err != nil {
 		out.ErrorCode = err.code
 		return out, nil, s
 	}

@@ -317,7 +317,10 @@ func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
 	if remote == nil {
 		return nil, errMoved
 	}
-	return remote.Do(t, addr, req, t.Now().Add(millis(int64(f.m.config().ReplicaSocketTimeoutMs))))
+	f.m.watchdog.RequestBegan(f.source.broker)
+	resp, err := remote.Do(t, addr, req, t.Now().Add(millis(int64(f.m.config().ReplicaSocketTimeoutMs))))
+	f.m.watchdog.RequestEnded(f.source.broker, err)
+	return resp, err
 }
 
 var (

@@ -36,7 +36,7 @@ func (p *Partition) position(t *task.T, epoch int32) (position, error) {
 	}
 	o := p.log.Offsets()
 	if p.everySync() && o.SyncedEnd < o.LogEnd {
-		if err := p.log.SyncTo(t, o.LogEnd); err != nil {
+		if err := p.syncTo(t, o.LogEnd); err != nil {
 			return position{}, err
 		}
 		o = p.log.Offsets()
@@ -68,6 +68,7 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked int64, a partition.
 		return 0, err
 	}
 	defer p.m.purgatory.Check(&p.Appended) // consumers that read here
+	defer p.m.diskCalls.Begin().End()
 	a.LeaderEpoch = epoch
 	d := partition.AfterAnswer(mine, a, replicaEpochs{p.log})
 	switch d.Step {

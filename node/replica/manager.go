@@ -10,6 +10,7 @@ import (
 	"seedlog/node/internal/cleaner"
 	"seedlog/node/internal/dirmove"
 	"seedlog/node/internal/tiering"
+	"seedlog/node/internal/watchdog"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -45,6 +46,10 @@ type Env struct {
 	Created func(*task.T, Key)
 
 	Tiering TieringEnv
+
+	// Watchdog is told of fetches, and DiskCalls of the calls that replication waits for. Both may be nil.
+	Watchdog  *watchdog.Watchdog
+	DiskCalls *watchdog.DiskCalls
 }
 
 // Dir is a log directory with its id from meta.properties.
@@ -77,6 +82,8 @@ type Manager struct {
 	created           func(*task.T, Key)
 	moves             task.Int64 // and wishes: how many there were since the start
 	cleaner           *cleaner.Cleaner
+	watchdog          *watchdog.Watchdog
+	diskCalls         *watchdog.DiskCalls
 	tiers             *tiering.Manager // nil without tiered storage
 	settingsCurrent   task.Int64       // 1 once the logs have settings from after this start
 
@@ -128,6 +135,7 @@ func NewManager(env Env) *Manager {
 
 		dial: env.Dial, listener: env.InterBrokerListener, controller: env.Controller, brokerEpoch: env.BrokerEpoch,
 		fetchersPerBroker: env.Config().NumReplicaFetchers, incarnation: env.Incarnation, placed: env.Placed, created: env.Created,
+		watchdog: env.Watchdog, diskCalls: env.DiskCalls,
 	}
 	if m.brokerEpoch == nil {
 		m.brokerEpoch = func() int64 { return -1 }

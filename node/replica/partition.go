@@ -212,6 +212,7 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 }
 
 func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin storage.Origin, check *producer.TxnCheck) (info storage.AppendInfo, err error) {
+	defer p.m.diskCalls.Begin().End()
 	if check != nil {
 		info, err = p.log.AppendTxn(t, epoch, batches, origin, *check)
 	} else if origin == storage.Client {
@@ -345,7 +346,7 @@ func (p *Partition) sync(t *task.T) {
 		}
 		p.mu.Unlock()
 		began := t.Now()
-		if err := p.log.SyncTo(t, want); err != nil {
+		if err := p.syncTo(t, want); err != nil {
 			p.mu.Lock()
 			p.syncing = false
 			p.mu.Unlock()
@@ -363,6 +364,12 @@ func (p *Partition) sync(t *task.T) {
 		producers, patience := group(served, waiting, took, back)
 		p.gather(t, producers, min(patience, gatherMax))
 	}
+}
+
+// syncTo syncs the log for writes that wait for it.
+func (p *Partition) syncTo(t *task.T, offset int64) error {
+	defer p.m.diskCalls.Begin().End()
+	return p.log.SyncTo(t, offset)
 }
 
 // synced tells who waits that more is durable.
@@ -459,7 +466,9 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	if reg.LeaderEpoch < old.LeaderEpoch {
 		return nil
 	}
+	call := p.m.diskCalls.Begin()
 	start, err := p.log.AssignEpochStart(t, reg.LeaderEpoch)
+	call.End()
 	if err != nil {
 		return err
 	}

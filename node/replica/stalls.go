@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/internal/watchdog"
 )
 
 // allFollowers stands for every follower in a leaderStall.
@@ -31,6 +32,7 @@ type leaderStalls struct {
 type FollowerRead struct {
 	keeper *isrKeeper
 	read   leaderStall
+	call   watchdog.DiskCall
 }
 
 // BeginFollowerRead notes that a follower's fetch waits for this broker's disks until End is called.
@@ -39,11 +41,12 @@ func (m *Manager) BeginFollowerRead(t *task.T, follower int32) FollowerRead {
 	s.mu.Lock()
 	s.reading = append(s.reading, read)
 	s.mu.Unlock()
-	return FollowerRead{&m.isr, read}
+	return FollowerRead{&m.isr, read, m.diskCalls.Begin()}
 }
 
 // End notes that the read is over.
 func (r FollowerRead) End(t *task.T) {
+	r.call.End()
 	s, lagMax, now := &r.keeper.stalls, r.keeper.lagMax(), t.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()

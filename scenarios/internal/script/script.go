@@ -108,7 +108,8 @@ func Cluster(r *harness.Run, sh harness.Shape, fn func(s *Script)) {
 	for name, value := range map[string]string{ //order: into a map
 		"broker.heartbeat.interval.ms": "200", "broker.session.timeout.ms": "1500", "controller.quorum.election.timeout.ms": "300",
 		"controller.quorum.fetch.timeout.ms": "1000", "auto.leader.rebalance.enable": "false",
-		"fast.failover.enable": "false", // scripts act between a kill and the end of its session
+		"fast.failover.enable":       "false", // scripts act between a kill and the end of its session
+		"partial.failure.timeout.ms": "0",     // and they cut links to keep followers behind
 	} {
 		if _, ok := r.Settings[name]; !ok {
 			r.Set(name, value)

@@ -14,6 +14,7 @@ var configsAllowed = []allowance{
 	{"*names of a broker", "leader.imbalance.per.broker.percentage: seedlog=listed kafka=", "Kafka 4 removed this setting. Seedlog still supports it."},
 	{"*names of a broker", "group.coordinator.memory.max.bytes: seedlog=listed kafka=", "Only Seedlog limits the memory of groups."},
 	{"*names of a broker", "http.*: seedlog=listed kafka=", "Only Seedlog serves metrics over HTTP."},
+	{"*names of a broker", "partial.failure.timeout.ms: seedlog=listed kafka=", "Kafka does not detect partial failures."},
 	{"*names of a broker", "fast.failover.enable: seedlog=listed kafka=", "Kafka detects failures by timeouts alone."},
 	{"*names of a broker", "remote.storage.*: seedlog=listed kafka=", "Seedlog has a built-in object store. Kafka leaves these settings to a plugin."},
 	{"*defaults of a broker", "listener* read-only: seedlog=true kafka=false", "Seedlog needs a restart to change its listeners."},

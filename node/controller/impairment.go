@@ -1,0 +1,175 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+)
+
+// Brokers report partial failures in their heartbeats: a stalled disk, and the leaders that they cannot
+// fetch from. The controller then keeps the largest part of each ISR that can still replicate. It elects
+// only in-sync replicas, in a new leader epoch, so a wrong report costs no committed record.
+
+func (s *State) partialFailureTimeout() time.Duration {
+	return time.Duration(s.static.PartialFailureTimeoutMs) * time.Millisecond
+}
+
+// noteImpairment takes over what a heartbeat reports.
+func (s *State) noteImpairment(x *session, r *kmsg.BrokerHeartbeatRequest, now clock.Instant) {
+	x.heartbeatAt = now
+	i := partition.ReadImpairment(&r.UnknownTags)
+	if s.partialFailureTimeout() == 0 {
+		return
+	}
+	if i.DiskStalled != x.impairment.DiskStalled || !slices.Equal(i.Unreachable, x.impairment.Unreachable) {
+		x.impairmentChangedAt = now
+	}
+	if x.impairment = i; i.Any() && s.timers.bypassAt == clock.Never {
+		s.timers.bypassAt = now
+	}
+}
+
+func (s *State) diskStalled(broker int32) bool {
+	x := s.sessions[broker]
+	return x != nil && x.impairment.DiskStalled
+}
+
+// cannotReach reports whether one broker says that it cannot fetch from the other's current process.
+func (s *State) cannotReach(from, to int32) bool {
+	x, b := s.sessions[from], s.image.Broker(to)
+	return x != nil && b != nil && slices.Contains(x.impairment.Unreachable, partition.Member{ID: to, BrokerEpoch: b.Epoch})
+}
+
+// cannotFollow reports whether a replica is known to be unable to replicate under a leader.
+func (s *State) cannotFollow(replica, leader int32) bool {
+	return s.diskStalled(replica) || s.diskStalled(leader) || s.cannotReach(replica, leader)
+}
+
+// impairedLeader reports whether a broker would lose an in-sync replica as the partition's leader.
+func (s *State) impairedLeader(p *meta.Partition, leader int32) bool {
+	return s.diskStalled(leader) || slices.ContainsFunc(p.ISR, func(b int32) bool { return s.cannotReach(b, leader) })
+}
+
+// checkRejoin keeps an impaired replica out of an ISR that it would have to leave again.
+func (s *State) checkRejoin(t *meta.Topic, p *meta.Partition, isr []int32) *apiError {
+	for _, b := range isr {
+		impaired := s.diskStalled(b) || s.cannotReach(b, p.Leader)
+		if impaired && !slices.Contains(p.ISR, b) && len(p.ISR) >= s.minISR(t.Name) {
+			return failf(kerr.IneligibleReplica, "")
+		}
+	}
+	return nil
+}
+
+// bypassImpaired changes the partitions that partial failures hold up. next is when to look again.
+func (s *State) bypassImpaired(now clock.Instant) (records []meta.Record, next clock.Instant) {
+	var reporters []int32
+	for b := range s.image.Brokers() {
+		if x := s.sessions[b.ID]; x != nil && b.Active() && x.impairment.Any() {
+			reporters = append(reporters, b.ID)
+		}
+	}
+	if len(reporters) == 0 {
+		return nil, clock.Never
+	}
+	for t := range s.image.Topics() {
+		for id, p := range t.Partitions {
+			if len(records) >= electionsAtOnce {
+				return records, now
+			}
+			if s.heldUp(p, reporters) && s.reportsSettled(p.ISR, now) {
+				records = s.appendBypass(records, s.begin(t, int32(id)))
+			}
+		}
+	}
+	return records, now.Add(max(s.partialFailureTimeout()/10, time.Millisecond))
+}
+
+// heldUp reports whether a partition waits for an in-sync replica that cannot replicate.
+func (s *State) heldUp(p *meta.Partition, reporters []int32) bool {
+	return p.Leader >= 0 && len(p.ISR) > 1 && slices.ContainsFunc(p.ISR, func(b int32) bool {
+		return slices.Contains(reporters, b) && s.cannotFollow(b, p.Leader)
+	})
+}
+
+// reportsSettled reports whether all members have had the time to notice the latest failure or recovery, and
+// have sent a heartbeat since. A dead broker sends none, so it is never elected; its session ends instead.
+func (s *State) reportsSettled(members []int32, now clock.Instant) bool {
+	changed, heard := clock.Instant(0), clock.Never
+	for _, b := range members {
+		x := s.sessions[b]
+		if x == nil {
+			return false
+		}
+		changed, heard = max(changed, x.impairmentChangedAt), min(heard, x.heartbeatAt)
+	}
+	return heard >= changed && now.Sub(changed) >= s.partialFailureTimeout()/5
+}
+
+// appendBypass changes a partition that is held up, if that helps.
+func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
+	leader, followers := s.bypass(c)
+	switch {
+	case len(followers) >= c.effectiveMinISR():
+		// A leader's high watermark waits for a recent follower outside the ISR, until its epoch ends.
+		c.isr, c.newEpoch = within(c.isr, followers), true
+	case !s.diskStalled(c.partition.Leader):
+		return to // no change would let writes resume
+	}
+	if leader != c.partition.Leader {
+		c.acceptable = func(b int32) bool { return b == leader }
+	}
+	return s.appendChange(to, c)
+}
+
+// bypass chooses a leader and the replicas that can follow it, itself included. A leader stays if a majority of
+// the ISR follows it. Replicas outside the ISR count only if the leader has too few even with them.
+func (s *State) bypass(c *change) (leader int32, followers []int32) {
+	leader, least := c.partition.Leader, c.effectiveMinISR()
+	if followers = s.followers(leader, c.isr); 2*len(followers) > len(c.isr) && len(followers) >= least {
+		return leader, followers
+	}
+	active := slices.DeleteFunc(slices.Clone(c.replicas), func(b int32) bool { return !c.acceptable(b) })
+	if best, followers := s.bestLeader(c, c.isr); len(followers) >= least || len(s.followers(leader, active)) >= least {
+		return best, followers
+	}
+	return s.bestLeader(c, active)
+}
+
+// followers returns those of the members that can replicate under a leader.
+func (s *State) followers(leader int32, members []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(members), func(b int32) bool { return s.cannotFollow(b, leader) })
+}
+
+// bestLeader returns the in-sync replica that the most members can follow, with those members. Among equals it
+// prefers the one that the fewest brokers cannot reach, and then the current leader.
+func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32) {
+	best, most = c.partition.Leader, s.followers(c.partition.Leader, members)
+	for _, candidate := range c.replicas {
+		if !c.mayBeElected(candidate) || slices.Contains(c.removing, candidate) {
+			continue
+		}
+		// Nobody fetches from a candidate yet, so a link that fails one way is assumed to fail both ways.
+		followers := slices.DeleteFunc(s.followers(candidate, members), func(b int32) bool { return s.cannotReach(candidate, b) })
+		if len(followers) > len(most) || len(followers) == len(most) && len(most) > 0 && s.complaints(candidate) < s.complaints(best) {
+			best, most = candidate, followers
+		}
+	}
+	return best, most
+}
+
+// complaints counts the active brokers that cannot reach a broker.
+func (s *State) complaints(about int32) (n int) {
+	for b := range s.image.Brokers() {
+		if b.Active() && s.cannotReach(b.ID, about) {
+			n++
+		}
+	}
+	return n
+}

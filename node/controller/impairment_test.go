@@ -1,0 +1,121 @@
+package controller
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/partition"
+)
+
+// failures is what brokers 1 to 5 report, and which of them send no heartbeats.
+type failures struct {
+	unreachable   map[int32][]int32
+	stalled, dead []int32
+}
+
+// live lets so many seconds pass, with a heartbeat of each living broker in every second.
+func (w *world) live(f failures, seconds int) {
+	w.t.Helper()
+	for range seconds {
+		for _, id := range without([]int32{1, 2, 3, 4, 5}, f.dead...) {
+			i := partition.Impairment{DiskStalled: slices.Contains(f.stalled, id)}
+			for _, other := range f.unreachable[id] {
+				i.Unreachable = append(i.Unreachable, partition.Member{ID: other, BrokerEpoch: w.state.image.Broker(other).Epoch})
+			}
+			w.heartbeat(id, func(r *kmsg.BrokerHeartbeatRequest) { i.Attach(&r.UnknownTags) })
+		}
+		w.now = w.now.Add(time.Second)
+		records, _ := w.state.Expire(w.now)
+		w.append(records)
+	}
+}
+
+func impairedWorld(t *testing.T, minISR string, replicas ...int32) *world {
+	w := newWorld(t, map[string]string{"leader.imbalance.check.interval.seconds": "2"})
+	w.start(5)
+	w.create("t", replicas...)
+	w.configure("t", minISRName, minISR)
+	return w
+}
+
+func TestPartialFailuresAreBypassed(t *testing.T) {
+	type cut = map[int32][]int32
+	three := []int32{1, 2, 3}
+	for _, c := range []struct {
+		name     string
+		minISR   string
+		replicas []int32
+		failures
+		leader int32
+		isr    []int32
+		epoch  int32
+	}{
+		{"no follower reaches the leader", "2", three, failures{unreachable: cut{2: {1}, 3: {1}}}, 2, []int32{2, 3}, 1},
+		{"the leader alone would be enough", "1", three, failures{unreachable: cut{2: {1}, 3: {1}}}, 2, []int32{2, 3}, 1},
+		{"the only follower does not reach it", "1", []int32{1, 2}, failures{unreachable: cut{2: {1}}}, 2, []int32{2}, 1},
+		{"one follower does not reach it", "2", three, failures{unreachable: cut{2: {1}}}, 1, []int32{1, 3}, 1},
+		{"only the middle of a bridge keeps all", "3", three, failures{unreachable: cut{2: {1}}}, 3, three, 1},
+		{"two of five are with the leader", "2", []int32{1, 2, 3, 4, 5}, failures{unreachable: cut{3: {1, 2}, 4: {1, 2}, 5: {1, 2}}}, 3, []int32{3, 4, 5}, 1},
+		{"nobody reaches anybody", "2", three, failures{unreachable: cut{1: {2, 3}, 2: {1, 3}, 3: {1, 2}}}, 1, three, 0},
+		{"a broker without a replica does not reach it", "2", three, failures{unreachable: cut{4: {1}}}, 1, three, 0},
+		{"the leader's disk hangs", "2", three, failures{stalled: []int32{1}}, 2, []int32{2, 3}, 1},
+		{"and all replicas are required", "3", three, failures{stalled: []int32{1}}, 2, three, 1},
+		{"a follower's disk hangs", "2", three, failures{stalled: []int32{2}}, 1, []int32{1, 3}, 1},
+		{"both followers' disks hang", "2", three, failures{stalled: []int32{2, 3}}, 1, three, 0},
+		{"all disks hang", "1", three, failures{stalled: three}, 1, three, 0},
+		{"the followers are dead", "1", three, failures{stalled: []int32{1}, dead: []int32{2, 3}}, 1, three, 0},
+		{"the leader is dead", "2", three, failures{unreachable: cut{2: {1}, 3: {1}}, dead: []int32{1}}, 1, three, 0},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			w := impairedWorld(t, c.minISR, c.replicas...)
+			w.now = w.now.Add(time.Millisecond)
+			w.live(c.failures, 8) // less than a session, and four checks of the preferred leader
+			if p := w.partition("t"); p.Leader != c.leader || !slices.Equal(p.ISR, c.isr) || p.LeaderEpoch != c.epoch {
+				t.Errorf("leader %d in epoch %d with the ISR %v, want %d in %d with %v", p.Leader, p.LeaderEpoch, p.ISR, c.leader, c.epoch, c.isr)
+			}
+		})
+	}
+}
+
+func TestLinksThatFailOneAfterTheOther(t *testing.T) {
+	w := impairedWorld(t, "2", 1, 2, 3)
+	w.live(failures{unreachable: map[int32][]int32{3: {1}}}, 3)
+	w.want("t", "leader=1 isr=[1 2] elr=[] last=[] recovering=0")
+	w.live(failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}, 3)
+	w.want("t", "leader=2 isr=[2] elr=[1] last=[] recovering=0")
+	w.propose(2, 3)
+	w.want("t", "leader=2 isr=[2 3] elr=[] last=[] recovering=0")
+}
+
+func TestAnUnreachableBrokerLeadsAgainOnlyOnceItIsReached(t *testing.T) {
+	w := impairedWorld(t, "2", 1, 2, 3)
+	f := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}
+	w.live(f, 3)
+	w.propose(1, 2, 3) // it can still fetch
+	w.live(f, 10)
+	w.want("t", "leader=2 isr=[1 2 3] elr=[] last=[] recovering=0")
+	w.live(failures{}, 3)
+	if p := w.partition("t"); p.Leader != 1 || p.LeaderEpoch != 2 {
+		t.Errorf("leader %d in epoch %d, want 1 in 2", p.Leader, p.LeaderEpoch)
+	}
+}
+
+func TestAStalledBrokerNeitherRejoinsNorIsUnfenced(t *testing.T) {
+	w := impairedWorld(t, "2", 1, 2, 3)
+	stalled := failures{stalled: []int32{3}}
+	w.live(stalled, 3)
+	if code := w.propose(1, 2, 3).ErrorCode; code != kerr.IneligibleReplica.Code {
+		t.Errorf("rejoining: %v", kerr.ErrorForCode(code))
+	}
+	w.live(failures{dead: []int32{3}}, 10)
+	if w.live(stalled, 2); !w.state.image.Broker(3).Fenced {
+		t.Error("it is unfenced while its disk hangs")
+	}
+	if w.live(failures{}, 1); w.propose(1, 2, 3).ErrorCode != 0 {
+		t.Error("it cannot rejoin after the stall")
+	}
+}

@@ -1,0 +1,42 @@
+package watchdog
+
+import "seedlog/clock/task"
+
+// DiskCalls counts the disk calls that writes or replication wait for. Background work is not counted: the
+// sync of a whole segment may take long on a healthy disk.
+//
+// It reads no clock. Calls are counted by generation, and a new generation starts once the one before the
+// current has drained. The zero value is ready, and a nil DiskCalls counts nothing.
+type DiskCalls struct {
+	generation task.Int64
+	running    [2]task.Int64
+}
+
+// DiskCall is a call in progress.
+type DiskCall struct{ running *task.Int64 }
+
+// Begin counts a call until its End.
+func (c *DiskCalls) Begin() DiskCall {
+	if c == nil {
+		return DiskCall{}
+	}
+	running := &c.running[c.generation.Load()&1]
+	running.Add(1)
+	return DiskCall{running}
+}
+
+// End notes that the call has returned.
+func (c DiskCall) End() {
+	if c.running != nil {
+		c.running.Add(-1)
+	}
+}
+
+// advance starts a new generation. It reports false if a call from before the last one still runs.
+func (c *DiskCalls) advance() bool {
+	if c.running[(c.generation.Load()+1)&1].Load() > 0 {
+		return false
+	}
+	c.generation.Add(1)
+	return true
+}

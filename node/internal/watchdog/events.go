@@ -1,0 +1,48 @@
+package watchdog
+
+import (
+	"slices"
+
+	"seedlog/node/event"
+)
+
+// change is the beginning or the end of a partial failure.
+type change struct {
+	begins, ends string // the names of the events
+	impaired     bool
+	broker       int32 // the other broker, or -1
+}
+
+func (c change) Name() string {
+	if c.impaired {
+		return c.begins
+	}
+	return c.ends
+}
+
+func (c change) Level() event.Level {
+	if c.impaired {
+		return event.Warn
+	}
+	return event.Info
+}
+
+func (c change) Fields(f *event.Fields) {
+	if c.broker >= 0 {
+		f.Int("broker", int64(c.broker))
+	}
+}
+
+func (w *Watchdog) emitChanges(before, after Status) {
+	if before.Isolated != after.Isolated {
+		w.env.Events.Emit(change{"broker-isolated", "broker-isolation-ended", after.Isolated, -1})
+	}
+	if before.DiskStalled != after.DiskStalled {
+		w.env.Events.Emit(change{"disk-stalled", "disk-stall-ended", after.DiskStalled, -1})
+	}
+	for _, p := range slices.Concat(before.Unreachable, after.Unreachable) {
+		if is := slices.Contains(after.Unreachable, p); is != slices.Contains(before.Unreachable, p) {
+			w.env.Events.Emit(change{"peer-unreachable", "peer-unreachable-ended", is, p.ID})
+		}
+	}
+}

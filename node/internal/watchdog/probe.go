@@ -1,0 +1,52 @@
+package watchdog
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/peer"
+)
+
+// probeWhileNeeded probes a broker at every other tick.
+func (w *Watchdog) probeWhileNeeded(t *task.T, client *peer.Client, broker int32) {
+	defer client.Close()
+	for needed := true; needed; {
+		w.RequestBegan(broker)
+		w.ended(broker, w.probe(t, client, broker))
+		running := t.Sleep(t.Now().Add(2 * w.tick))
+		w.mu.Lock()
+		if needed = running && w.view.needsProbe(broker); !needed {
+			delete(w.probing, broker)
+		}
+		w.mu.Unlock()
+	}
+}
+
+// probe asks a broker for its metadata offset. If that is ahead, it also asks whether this broker is fenced.
+func (w *Watchdog) probe(t *task.T, client *peer.Client, broker int32) outcome {
+	image, until := w.env.Image(), t.Now().Add(w.env.Timeout)
+	b := image.Broker(broker)
+	if b == nil {
+		return failed
+	}
+	endpoint, ok := b.Endpoint(w.env.Listener)
+	if !ok {
+		return failed
+	}
+	versions := kmsg.NewPtrApiVersionsRequest()
+	versions.Version, versions.ClientSoftwareName, versions.ClientSoftwareVersion = 3, "seedlog", "probe"
+	resp, err := client.Do(t, endpoint.Addr(), versions, until)
+	if err != nil || resp.(*kmsg.ApiVersionsResponse).FinalizedFeaturesEpoch <= image.Offset {
+		return outcomeOf(err)
+	}
+	if resp, err = client.Do(t, endpoint.Addr(), kmsg.NewPtrDescribeClusterRequest(), until); err != nil {
+		return answered
+	}
+	cluster := resp.(*kmsg.DescribeClusterResponse) // it lists the unfenced brokers
+	if cluster.ErrorCode != 0 || slices.ContainsFunc(cluster.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == w.env.Self }) {
+		return answered
+	}
+	return answeredFenced
+}

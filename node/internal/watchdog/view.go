@@ -1,0 +1,143 @@
+package watchdog
+
+import (
+	"slices"
+
+	"seedlog/node/partition"
+)
+
+// Times are counted in ticks, so a pause of this process counts against nobody.
+const (
+	// timeoutTicks make up partial.failure.timeout.ms.
+	timeoutTicks = 10
+	// suspectTicks is how long a broker may leave a request unanswered before it is probed.
+	suspectTicks = timeoutTicks / 2
+)
+
+// Status is what a broker knows of its partial failures.
+type Status struct {
+	partition.Impairment
+	// Withdrawn says that clients are better served by other brokers.
+	Withdrawn bool
+}
+
+func (s Status) equal(o Status) bool {
+	return s.Isolated == o.Isolated && s.DiskStalled == o.DiskStalled && s.Withdrawn == o.Withdrawn && slices.Equal(s.Unreachable, o.Unreachable)
+}
+
+// outcome is how a request to another broker ended.
+type outcome uint8
+
+const (
+	answered outcome = iota
+	// answeredFenced is an answer from newer metadata, in which this broker is fenced.
+	answeredFenced
+	// refused means that the port is closed: the network works, and the process is down.
+	refused
+	failed
+)
+
+// link is what is known of the way to one other broker.
+type link struct {
+	epoch   int64 // of its registration
+	waiting int   // requests in progress
+	last    outcome
+	silent  int // ticks for which an answer has been due
+}
+
+// view turns observations into a Status. It does no I/O.
+type view struct {
+	sessionTicks     int // broker.session.timeout.ms
+	controllerSilent int
+	fenced           bool // as another broker has said since the controller last answered
+
+	diskBusy int // ticks for which one call has run
+	diskHold int // ticks for which a stall is still reported
+
+	links map[int32]*link
+	peers []partition.Member // the other unfenced brokers
+}
+
+func (v *view) link(broker int32) *link {
+	if v.links[broker] == nil {
+		v.links[broker] = &link{epoch: -1}
+	}
+	return v.links[broker]
+}
+
+func (v *view) began(broker int32) { v.link(broker).waiting++ }
+
+func (v *view) ended(broker int32, o outcome) {
+	l := v.link(broker)
+	l.waiting--
+	if l.last = o; o < refused {
+		l.silent = 0
+	}
+	v.fenced = v.fenced || o == answeredFenced
+}
+
+// controllerAnswered notes an accepted heartbeat. After an outage, all links get time to return as well.
+func (v *view) controllerAnswered() {
+	if v.missesController() {
+		for _, p := range v.peers {
+			l := v.link(p.ID)
+			l.silent = min(l.silent, suspectTicks)
+		}
+	}
+	v.controllerSilent, v.fenced = 0, false
+}
+
+func (v *view) missesController() bool { return v.controllerSilent > v.sessionTicks/2 }
+
+// tick lets one tick pass.
+func (v *view) tick(peers []partition.Member, diskProgress bool) {
+	v.controllerSilent++
+	v.diskBusy++
+	if diskProgress {
+		v.diskBusy = 0
+	}
+	v.diskHold = max(v.diskHold-1, 0)
+	if v.diskBusy >= timeoutTicks {
+		v.diskHold = timeoutTicks
+	}
+	for _, p := range v.peers {
+		if !slices.Contains(peers, p) {
+			v.link(p.ID).epoch = -1
+		}
+	}
+	v.peers = peers
+	for _, p := range peers {
+		l := v.link(p.ID)
+		if l.epoch != p.BrokerEpoch {
+			*l = link{epoch: p.BrokerEpoch, waiting: l.waiting}
+		}
+		if l.waiting > 0 || l.last >= refused {
+			l.silent++
+		}
+	}
+}
+
+// needsProbe reports whether a broker is to be asked on a connection of its own. That tells a broken link from
+// a slow fetch, and shows when a link that nobody fetches over any more has returned.
+func (v *view) needsProbe(broker int32) bool {
+	l := v.link(broker)
+	return l.epoch >= 0 && (l.silent >= suspectTicks || v.missesController())
+}
+
+func (v *view) status() (s Status) {
+	cutOff := false
+	for _, p := range v.peers {
+		if l := v.link(p.ID); l.silent > timeoutTicks {
+			s.Unreachable = append(s.Unreachable, p)
+			cutOff = cutOff || l.last != refused
+		}
+	}
+	alone := cutOff && len(s.Unreachable) == len(v.peers)
+	s.Isolated = v.controllerSilent > v.sessionTicks && (alone || v.fenced)
+	s.DiskStalled = v.diskHold > 0
+	s.Withdrawn = s.Isolated || v.diskBusy >= timeoutTicks && len(v.peers) > 0
+	if v.missesController() { // the next heartbeat that arrives comes over a network that has just healed
+		s.Unreachable = nil
+	}
+	return s
+}

@@ -1,0 +1,102 @@
+package watchdog
+
+import (
+	"testing"
+
+	"seedlog/node/partition"
+)
+
+var others = []partition.Member{{ID: 2, BrokerEpoch: 20}, {ID: 3, BrokerEpoch: 30}}
+
+func newView() *view { return &view{sessionTicks: 18, links: map[int32]*link{}} }
+
+// pass lets ticks pass. The probes of brokers 2 and 3 end with the two outcomes.
+func (v *view) pass(ticks int, controller bool, outcomes ...outcome) Status {
+	for range ticks {
+		if controller {
+			v.controllerAnswered()
+		}
+		v.tick(others, true)
+		for i, p := range others {
+			if v.needsProbe(p.ID) {
+				v.began(p.ID)
+				v.ended(p.ID, outcomes[i])
+			}
+		}
+	}
+	return v.status()
+}
+
+func TestIsolation(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		outcomes []outcome
+		want     bool
+	}{
+		{"nobody answers", []outcome{failed, failed}, true},
+		{"one is down and the other cut off", []outcome{refused, failed}, true},
+		{"the others know that it is fenced", []outcome{answeredFenced, answered}, true},
+		{"only the quorum is down", []outcome{answered, answered}, false},
+		{"one broker is left", []outcome{failed, answered}, false},
+		{"all other processes are down", []outcome{refused, refused}, false},
+	} {
+		v := newView()
+		if v.pass(v.sessionTicks, false, c.outcomes...).Isolated {
+			t.Errorf("%s: isolated within the session", c.name)
+		}
+		if s := v.pass(3, false, c.outcomes...); s.Isolated != c.want || s.Withdrawn != c.want {
+			t.Errorf("%s: %+v", c.name, s)
+		}
+		if s := v.pass(1, true, answered, answered); s.Any() || s.Withdrawn {
+			t.Errorf("%s: after the outage: %+v", c.name, s)
+		}
+	}
+}
+
+func TestASlowFetchIsNoBrokenLink(t *testing.T) {
+	v := newView()
+	v.began(2)
+	if s := v.pass(100, true, answered, answered); s.Any() {
+		t.Errorf("while probes succeed: %+v", s)
+	}
+	if s := v.pass(timeoutTicks+1, true, failed, failed); len(s.Unreachable) != 1 || s.Unreachable[0] != others[0] || s.Withdrawn {
+		t.Errorf("once they fail: %+v", s)
+	}
+	v.ended(2, failed)
+	if s := v.pass(100, true, failed, failed); len(s.Unreachable) != 1 {
+		t.Errorf("after the last fetch: %+v", s)
+	}
+	if s := v.pass(1, true, answered, answered); s.Any() || v.needsProbe(2) {
+		t.Errorf("after a probe has succeeded: %+v", s)
+	}
+}
+
+func TestOnlyOneLongCallIsAStall(t *testing.T) {
+	v, calls := newView(), new(DiskCalls)
+	pass := func(ticks int) Status {
+		for range ticks {
+			v.controllerAnswered()
+			v.tick(others, calls.advance())
+		}
+		return v.status()
+	}
+	call := calls.Begin()
+	for range 20 { // the disk is never idle
+		next := calls.Begin()
+		if s := pass(timeoutTicks / 2); s.Any() {
+			t.Fatalf("overlapping calls: %+v", s)
+		}
+		call.End()
+		call = next
+	}
+	if s := pass(timeoutTicks + 1); !s.DiskStalled || !s.Withdrawn {
+		t.Errorf("a call that hangs: %+v", s)
+	}
+	call.End()
+	if s := pass(1); !s.DiskStalled || s.Withdrawn {
+		t.Errorf("right after it: %+v", s)
+	}
+	if s := pass(timeoutTicks); s.Any() {
+		t.Errorf("later: %+v", s)
+	}
+}

@@ -1,0 +1,160 @@
+// Package watchdog lets a broker notice partial failures: a leader that it cannot fetch from, a disk that
+// hangs, and its own isolation from the cluster.
+//
+//	fetches, heartbeats, disk calls ---> view ---> Status ---> heartbeats, clients, /readyz
+//	probes of silent brokers ------------^
+//
+// It sends nothing while requests are answered. It only reports: the controller decides who leads.
+package watchdog
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/net"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+	"seedlog/node/peer"
+)
+
+// Env is what a Watchdog works with.
+type Env struct {
+	Self int32
+	// Timeout is partial.failure.timeout.ms, and SessionTimeout broker.session.timeout.ms.
+	Timeout, SessionTimeout time.Duration
+	// Listener is the inter-broker listener.
+	Listener  string
+	Image     func() *meta.Image
+	Dial      func(name string) *peer.Client
+	DiskCalls *DiskCalls
+	Events    event.Sink
+	// Changed is called with each new status. It must not wait.
+	Changed func(before, after Status)
+}
+
+// Watchdog watches one broker. A nil Watchdog notices nothing.
+type Watchdog struct {
+	env    Env
+	tick   time.Duration
+	status task.Published[Status]
+
+	mu      task.Mutex
+	view    view
+	probing map[int32]*peer.Client
+}
+
+// New returns a Watchdog, whose Run must be started once the broker serves.
+func New(rt task.Runtime, env Env) *Watchdog {
+	w := &Watchdog{env: env, tick: max(env.Timeout/timeoutTicks, time.Millisecond), probing: map[int32]*peer.Client{}}
+	w.view = view{sessionTicks: int(env.SessionTimeout / w.tick), links: map[int32]*link{}}
+	w.status.Init(rt, new(Status))
+	w.mu.Init(rt, "watchdog.Watchdog")
+	return w
+}
+
+// Status returns the status as of the last tick.
+func (w *Watchdog) Status() Status {
+	if w == nil {
+		return Status{}
+	}
+	return *w.status.Load()
+}
+
+// RequestBegan notes a request to another broker. RequestEnded must follow.
+func (w *Watchdog) RequestBegan(broker int32) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.view.began(broker)
+}
+
+// RequestEnded notes the response to a request, or the error that took its place.
+func (w *Watchdog) RequestEnded(broker int32, err error) {
+	if w != nil {
+		w.ended(broker, outcomeOf(err))
+	}
+}
+
+func (w *Watchdog) ended(broker int32, o outcome) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.view.ended(broker, o)
+}
+
+func outcomeOf(err error) outcome {
+	switch {
+	case err == nil:
+		return answered
+	case errors.Is(err, net.ErrRefused):
+		return refused
+	}
+	return failed
+}
+
+// ControllerAnswered notes that the controller has accepted a heartbeat.
+func (w *Watchdog) ControllerAnswered() {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.view.controllerAnswered()
+}
+
+// Run watches until t's group stops.
+func (w *Watchdog) Run(t *task.T) {
+	for t.Sleep(t.Now().Add(w.tick)) {
+		peers, diskProgress := w.peers(), w.env.DiskCalls.advance()
+		w.mu.Lock()
+		w.view.tick(peers, diskProgress)
+		status := w.view.status()
+		due := slices.DeleteFunc(slices.Clone(peers), func(p partition.Member) bool {
+			return w.probing[p.ID] != nil || !w.view.needsProbe(p.ID)
+		})
+		w.mu.Unlock()
+		for _, p := range due {
+			w.startProbes(t, p.ID)
+		}
+		w.publish(status)
+	}
+	w.mu.Lock()
+	probing := maps.Clone(w.probing)
+	w.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(probing)) {
+		probing[id].Close()
+	}
+}
+
+// peers lists the other unfenced brokers.
+func (w *Watchdog) peers() (peers []partition.Member) {
+	for b := range w.env.Image().Brokers() {
+		if b.ID != w.env.Self && !b.Fenced {
+			peers = append(peers, partition.Member{ID: b.ID, BrokerEpoch: b.Epoch})
+		}
+	}
+	return peers
+}
+
+func (w *Watchdog) startProbes(t *task.T, broker int32) {
+	name := fmt.Sprintf("probe of broker %d", broker)
+	client := w.env.Dial(name)
+	w.mu.Lock()
+	w.probing[broker] = client
+	w.mu.Unlock()
+	t.Go(name, func(t *task.T) { w.probeWhileNeeded(t, client, broker) })
+}
+
+func (w *Watchdog) publish(after Status) {
+	if before := w.Status(); !before.equal(after) {
+		w.status.Store(&after)
+		w.emitChanges(before, after)
+		w.env.Changed(before, after)
+	}
+}

@@ -1,0 +1,57 @@
+package partition
+
+import (
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// ImpairmentTag is a tagged field of a BrokerHeartbeat request and of a DescribeLogDirs response. It is
+// Seedlog's own, and absent while nothing is wrong. Its value is:
+//
+//	isolated (1) | disk stalled (1) | count (varint) | for each unreachable broker: ID (4), epoch (8)
+const ImpairmentTag = 10002
+
+// Impairment is the partial failures that a broker has noticed.
+type Impairment struct {
+	// Isolated says that the broker is cut off from the controller, and the cluster goes on without it.
+	Isolated bool
+	// DiskStalled says that a disk call hangs, or did a moment ago.
+	DiskStalled bool
+	// Unreachable lists the brokers that it cannot fetch from, by ascending ID.
+	Unreachable []Member
+}
+
+// Any reports whether anything is wrong.
+func (i Impairment) Any() bool { return i.Isolated || i.DiskStalled || len(i.Unreachable) > 0 }
+
+// Attach adds the impairment to a message's tagged fields, if there is any.
+func (i Impairment) Attach(tags *kmsg.Tags) {
+	if !i.Any() {
+		return
+	}
+	b := kbin.AppendBool(kbin.AppendBool(nil, i.Isolated), i.DiskStalled)
+	b = kbin.AppendCompactArrayLen(b, len(i.Unreachable))
+	for _, m := range i.Unreachable {
+		b = kbin.AppendInt64(kbin.AppendInt32(b, m.ID), m.BrokerEpoch)
+	}
+	tags.Set(ImpairmentTag, b)
+}
+
+// ReadImpairment returns the impairment in a message's tagged fields. It ignores a malformed value, and
+// fields that a later version appends.
+func ReadImpairment(tags *kmsg.Tags) (found Impairment) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag != ImpairmentTag {
+			return
+		}
+		b := kbin.Reader{Src: value}
+		i := Impairment{Isolated: b.Bool(), DiskStalled: b.Bool()}
+		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
+			i.Unreachable = append(i.Unreachable, Member{b.Int32(), b.Int64()})
+		}
+		if b.Ok() {
+			found = i
+		}
+	})
+	return found
+}
