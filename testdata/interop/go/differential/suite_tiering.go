@@ -67,12 +67,14 @@ func tiering(p *pair) {
 	p.offsets("tiered", nowMs, nowMs+3000_000, nowMs+3005_010, nowMs+3005_021)
 	p.remoteFetches()
 
+	// Retention comes first: until Kafka has removed the segments below a new log start offset, it counts
+	// them toward retention.bytes and deletes too much.
+	p.setTopic("local.retention.bytes=-2 retention.bytes=4600000")
+	p.awaitOffset(-2, 6)
+	p.offsets("after retention")
 	p.send("in a remote batch", kmsg.DeleteRecords, 2, `TimeoutMillis:30000 Topics:[{Topic:~x Partitions:[{Offset:7}]}]`)
 	p.offsets("after DeleteRecords", nowMs, nowMs+3000_215, nowMs+3000_400, nowMs+3000_700)
 	p.fetch("deleted", 12, "", "x", "FetchOffset:6")
-	p.setTopic("local.retention.bytes=-2 retention.bytes=3000000")
-	p.awaitOffset(-2, 18)
-	p.offsets("after retention")
 
 	p.setTopic("remote.storage.enable=false")
 	p.setTopic("remote.log.copy.disable=true")
