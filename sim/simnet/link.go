@@ -140,6 +140,7 @@ func (l *link) flow() {
 		if was == cut {
 			wait += int64(l.loss.Uint64() % uint64(backoff))
 		}
-		p.schedule(l.n.after(wait))
+		p.resends = l.n.after(wait)
+		p.schedule(p.resends)
 	}
 }

@@ -18,6 +18,7 @@ type pipe struct {
 	pieces  []piece // what is on its way; pieces[first:]
 	first   int
 	last    clock.Instant // when the last piece is due
+	resends clock.Instant // when the sender tries again after a cut
 	due     bool          // a delivery is scheduled
 	waiting bool          // in l.held
 	stalled bool

@@ -15,7 +15,7 @@ func (n *Net) Quiet(within time.Duration) bool {
 		if e.over() {
 			continue
 		}
-		if e.vanished || e.peer.vanished || e.in.stalled || e.out.stalled || max(e.in.last, e.out.last) > now.Add(within) {
+		if e.vanished || e.peer.vanished || e.in.stalled || e.out.stalled || max(e.in.last, e.out.last, e.in.resends, e.out.resends) > now.Add(within) {
 			return false
 		}
 	}
