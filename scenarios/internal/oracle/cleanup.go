@@ -143,9 +143,10 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	swap := store.Swap{EarliestMs: pass.nowMs - (s.JumpedMs() - pass.jumpedMs), LatestMs: s.LatestUnixMilli(), Durable: durableEnd(s, dir, p)}
 	swap.Base, _ = strconv.ParseInt(Base(path)[:20], 10, 64)
 	swap.Log, _ = s.Disk.ReadFile(path)
-	created := s.Config.Topic(c.r.Rec.TopicConfigs(topicOf(name)))
-	swap.Policy = store.Policy{DeleteRetentionMs: created.DeleteRetentionMs, MinCompactionLagMs: created.MinCompactionLagMs}
-	swap.Policy.Compact = slices.ContainsFunc(s.policies(topicOf(name), pass.images), func(x store.Policy) bool { return x.Compact })
+	inForce := s.policies(topicOf(name), pass.images)
+	if i := slices.IndexFunc(inForce, func(x store.Policy) bool { return x.Compact }); i >= 0 {
+		swap.Policy = inForce[i]
+	}
 	swap.ProducersExpire, swap.Expired = true, func(lastMs int64) bool { return c.r.ProducerExpired(name, lastMs, -1, math.MaxInt64) }
 	if c.r.archives[name] == nil {
 		c.r.archives[name] = store.NewArchive()
