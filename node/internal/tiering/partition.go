@@ -55,6 +55,7 @@ type Partition struct {
 	reload       bool       // a reader wants it read again
 	reloadAt     clock.Instant
 	readers      [4]reader // the most recent first
+	gaps         []gap     // the most recent last
 	restart      *restartRequest
 	wroteIn      int32 // the last leader epoch in which this process has begun a change, or -1
 	failure      error // of the last pass

@@ -54,6 +54,7 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 			return fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset)
 		case r.offset >= s.End:
 			r.offset = local
+		case p.skipGap(s.Location, &r):
 		default:
 			if done, err := p.readChunk(t, s, &r); done || err != nil {
 				return readError(err)
@@ -134,6 +135,9 @@ func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err er
 		limit -= record.HeaderSize
 	}
 	if err != nil || pos >= limit {
+		if err == nil && c.End < r.end {
+			p.noteGap(gap{s.Location, r.offset, c.End})
+		}
 		r.offset = c.End
 		return false, err
 	}
