@@ -48,6 +48,7 @@ const (
 	EmptyFolder
 	CutCompactedLog
 	PendingDownload
+	CompactedUpload
 
 	numExemptions
 )
@@ -150,6 +151,8 @@ var exemptions = [numExemptions]struct {
 		"The timer ended while a fault delayed the nodes, or while a partition that it writes to could not commit."},
 	PendingDownload: {"pending-download", OneRange, RemoteReads, "download-wakes-no-fetch",
 		"A response has no records for an offset that the broker has evicted while it downloads them, or while the object store is down."},
+	CompactedUpload: {"compacted-upload", OneRange, Uploads, "uploads-overlap",
+		"Compaction removed or emptied these batches before the topic was tiered. The upload is compared with the files when they are evicted."},
 	EmptyFolder: {"empty-folder", OneKey, Directories, "deleted-topic-keeps-directory",
 		"A fault ended the creation of this log before its first file. The broker cannot tell that the empty folder is its own, and leaves it."},
 	CutCompactedLog: {"cut-compacted-log", OneKey, GroupResponses, "B63-coordinator-answers-before-commit",

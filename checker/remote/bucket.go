@@ -95,6 +95,8 @@ func (b *Bucket) Delete(key string, v *checker.Verdict) {
 	delete(b.objects, key)
 	if b.Needs(key) {
 		v.Failf("I37", key, "is deleted while its partition needs it")
+	} else if at, _, ours := ParseKey(key); ours && b.Live(at) && sequenceOf(key) > b.Log(at).ID.Sequence {
+		v.Failf("I37", key, "is deleted while the manifest, number %d, may still be replaced by one that lists it", b.Log(at).ID.Sequence)
 	}
 }
 
@@ -192,7 +194,9 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 			if b.Last < next || b.Base < next && len(s.Batches) > 0 { // earlier compaction may have left gaps
 				return nil, fmt.Errorf("batch %d-%d comes where offset %d is next", b.Base, b.Last, next)
 			}
-			s.Batches, next, newestInChunk = append(s.Batches, b), b.Last+1, max(newestInChunk, b.MaxTs)
+			if s.Batches, next = append(s.Batches, b), b.Last+1; b.Count > 0 {
+				newestInChunk = max(newestInChunk, b.MaxTs)
+			}
 		}
 		if newest = max(newest, newestInChunk); c.end != next || c.maxTimestamp != newestInChunk {
 			return nil, fmt.Errorf("a chunk ends at %d with the largest timestamp %d, and is listed with %d and %d", next, newestInChunk, c.end, c.maxTimestamp)

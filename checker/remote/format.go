@@ -53,6 +53,12 @@ func ParseKey(key string) (at Location, kind string, ok bool) {
 	return at, kind, strings.Count(name, "-") == 4 && (kind == SegmentKind || kind == IndexKind || kind == PageKind)
 }
 
+// sequenceOf returns the number of the manifest for which a segment, index or page was written.
+func sequenceOf(key string) int64 {
+	n, _ := strconv.ParseInt(strings.Split(key, "-")[1], 10, 64)
+	return n
+}
+
 // ID identifies one attempt to change a manifest.
 type ID struct {
 	Sequence, MetadataOffset int64

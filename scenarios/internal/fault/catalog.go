@@ -71,7 +71,8 @@ func catalog() []kind {
 		{name: "txn-coordinator-failover", fault: new(txnFailover)},
 		{name: "store-errors", fault: new(storeErrors), always: true},
 		{name: "store-outage", fault: when{tieredRun, (*Plan).storeOutage}, often: true},
-		{name: "stale-successor", fault: new(staleSuccessor), often: true},
+		{name: "store-errors-at-start", fault: when{tieredRun, (*Plan).storeErrorsAtStart}, often: true},
+		{name: "stale-successor", fault: new(badSuccessor), often: true},
 		{name: "newer-build", fault: when{mixedBuilds, (*Plan).upgrade}, always: true},
 		{name: "older-build", fault: when{mixedBuilds, (*Plan).downgrade}, always: true},
 	}

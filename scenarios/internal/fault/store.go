@@ -2,15 +2,9 @@ package fault
 
 import (
 	"math/rand/v2"
-	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"seedlog/checker/cluster"
-	"seedlog/clock"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/sim/simnet"
 	"seedlog/sim/simstore"
 )
 
@@ -48,49 +42,36 @@ func (p *Plan) storeOutage(rng *rand.Rand) (fired, effective bool) {
 
 // setStoreFault switches a fault on for a while, for one node or for all.
 func (p *Plan) setStoreFault(rng *rand.Rand, f simstore.Fault, oneIn int, length time.Duration) {
-	machine, store := simstore.All, p.Run.World.Store
+	machine := simstore.All
 	if rng.IntN(2) == 0 {
 		machine = p.PickServer(rng).Name
 	}
+	p.setStoreFaultOf(machine, f, oneIn, length)
+}
+
+func (p *Plan) setStoreFaultOf(machine string, f simstore.Fault, oneIn int, length time.Duration) {
+	store := p.Run.World.Store
 	p.Run.NoteFault(machine, "the object store has the fault %v in one of %d requests for %v", f, oneIn, length)
 	store.SetFault(machine, f, oneIn)
 	p.After(length, func() { store.SetFault(machine, f, 0) })
 }
 
-// staleSuccessor keeps a follower of a tiered partition behind until the leader has uploaded what it lacks. The
-// controller then hears from no other replica, although they go on running, and may elect it uncleanly.
-type staleSuccessor struct{ until clock.Instant }
-
-func (*staleSuccessor) Applies(r *harness.Run) bool { return tieredRun(r) && severalNodes(r) }
-
-func (f *staleSuccessor) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
-	r, state := p.Run, p.Run.Monitor.Quorum.State
-	all := slices.DeleteFunc(slices.Clone(state.Partitions), func(m *cluster.Partition) bool { return !r.IsTiered(m.Topic) || len(m.ISR) < 2 })
-	if unclean := slices.DeleteFunc(slices.Clone(all), func(m *cluster.Partition) bool { return !state.Unclean(m.Topic) }); len(unclean) > 0 {
-		all = unclean
-	}
-	if len(all) == 0 || r.World.Now() < f.until {
-		return false, false
-	}
-	m := all[rng.IntN(len(all))]
-	followers := slices.DeleteFunc(slices.Clone(m.ISR), func(id int32) bool { return id == m.Leader })
-	stale := r.Servers[followers[rng.IntN(len(followers))]-1]
-	session := time.Duration(r.Config.BrokerSessionTimeoutMs) * time.Millisecond
-	silence := func(s *harness.Server, d time.Duration) {
-		p.disturb(messageKind{key: kmsg.BrokerHeartbeat, controller: true}, s.Name, "", simnet.Fate{Delay: d}, d)
-	}
-	lag := 2*session + harness.LogUniform(rng, 2*time.Second, 6*time.Second)
-	f.until = r.World.Now().Add(lag)
-	p.disturb(messageKind{key: kmsg.Fetch, response: true}, "", stale.Name, simnet.Fate{Delay: lag}, lag)
-	silence(stale, session+session/2)
-	p.on(func(s signal) bool {
-		return s.name == "segment-uploaded" && s.partition == m.Name() && !m.Member(stale.ID) && state.Unclean(m.Topic)
-	}, func(signal) {
-		for _, id := range m.Replicas {
-			if id != stale.ID {
-				silence(r.Servers[id-1], session+harness.LogUniform(rng, time.Second, 3*time.Second))
+// storeErrorsAtStart kills a node that has just evicted segments. The new process knows no manifest, and one fault
+// hits all its first requests to the store.
+func (p *Plan) storeErrorsAtStart(rng *rand.Rand) (fired, effective bool) {
+	kinds := []simstore.Fault{simstore.MissingObject, simstore.MissingObject, simstore.CorruptRead, simstore.ShortRead, simstore.Slow, simstore.Outage}
+	p.on(func(s signal) bool { return s.name == "local-segments-evicted" }, func(evicted signal) {
+		p.After(0, func() {
+			s := p.Run.ServerNamed(evicted.machine)
+			if !s.Up() {
+				return
 			}
-		}
+			p.Crash(s, false)
+			p.Run.CountFault("store-errors-at-start", true)
+			p.on(func(call signal) bool { return call.source == fromStore && call.machine == s.Name }, func(signal) {
+				p.setStoreFaultOf(s.Name, kinds[rng.IntN(len(kinds))], 1, harness.LogUniform(rng, 200*time.Millisecond, 4*time.Second))
+			})
+		})
 	})
-	return true, true
+	return false, false
 }

@@ -91,9 +91,12 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 // uploadedFrom checks that a segment has committed batches that the node has synced, and that they continue the remote log.
 func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log, segment *remote.Segment) error {
 	var last *ledger.Batch
+	compacted := func() bool {
+		return w.r.Rec.TopicConfigs(log.Topic)["cleanup.policy"] == "compact" && w.r.Verdict.Excuse(checker.Uploads, checker.CompactedUpload)
+	}
 	if before := m.BatchAt(segment.Base - 1); before != nil && segment.Base > max(m.Start, log.Start) {
 		last = log.Find(before.Epoch, before.Last)
-	} else if first := segment.Batches[0]; first.Base > max(segment.Base, log.Start) {
+	} else if first := segment.Batches[0]; first.Base > max(segment.Base, log.Start) && !compacted() {
 		return fmt.Errorf("the uploaded segment [%d, %d) begins with offset %d", segment.Base, segment.End, first.Base)
 	}
 	for _, uploaded := range segment.Batches {
@@ -101,9 +104,9 @@ func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log
 		switch {
 		case log.EndsRepairedGap(&uploaded) && w.r.Verdict.Excuse(checker.Uploads, checker.RepairedGap):
 			continue
-		case b == nil || !bytes.Equal(b.Raw, uploaded.Raw):
+		case b == nil || !bytes.Equal(b.Raw, uploaded.Raw) && (uploaded.Count > 0 || !compacted()):
 			return fmt.Errorf("no leader has written the uploaded batch %d-%d of epoch %d", uploaded.Base, uploaded.Last, uploaded.Epoch)
-		case last != nil && b.Prev != last && last.Last >= log.Start:
+		case last != nil && b.Prev != last && last.Last >= log.Start && (uploaded.Base <= last.Last || !compacted()):
 			return fmt.Errorf("%v is uploaded after %v, where its leader has %v", b, last, b.Prev)
 		}
 		last = b

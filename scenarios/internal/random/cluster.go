@@ -122,7 +122,8 @@ func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool 
 		if sh.Strict {
 			topic.MinInsync = max(topic.MinInsync, 2)
 		}
-		topic.Unclean = !sh.Strict && rng.IntN(5) == 0
+		odds := rng.IntN(5)
+		topic.Unclean = !sh.Strict && (odds == 0 || odds < 3 && r.Tiers != nil)
 		segment := harness.LogUniform[int64](rng, 1<<10, 64<<10)
 		topic.MaxBatchBytes = int(segment)
 		var configs [][2]string

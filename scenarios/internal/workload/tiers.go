@@ -68,6 +68,9 @@ func (w *tiers) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	rng := r.Tiers.Rand
+	if rng.IntN(3) == 0 && r.Cluster != nil {
+		r.Focus = "stale-successor"
+	}
 	if rng.IntN(3) > 0 {
 		w.addExpiring(c)
 	}

@@ -33,6 +33,19 @@ func (w *tiers) Check(r *harness.Run) {
 	if r.Tiers != nil && r.Tiers.Rand.IntN(4) == 0 {
 		w.checkOutage()
 	}
+	if r.Tiers != nil && r.Cluster == nil && r.Tiers.Rand.IntN(4) == 0 {
+		w.checkOnceCompacted()
+	}
+}
+
+// checkOnceCompacted tiers a topic in which compaction has left gaps.
+func (w *tiers) checkOnceCompacted() {
+	r := w.r
+	topic := &client.Topic{Name: "once-compacted", Partitions: 1, Replication: 1}
+	configs := [][2]string{{"cleanup.policy", "compact"}, {"min.cleanable.dirty.ratio", "0"}, {"internal.segment.bytes", "1024"}, {"segment.index.bytes", "4096"}}
+	if createPrivate(r, topic, configs) {
+		r.Do(topic.Name, 10*time.Minute, func(t *task.T, e *client.Env) { (&model.Client{Env: *e, Run: r, T: t}).CheckOnceCompacted(topic) })
+	}
 }
 
 // settle must come after the checks of all workloads, which may write.
@@ -161,8 +174,12 @@ func (x *tieredReplica) leaderOwes() string {
 	for _, e := range m.Entries[1:] {
 		rest += e.Bytes
 	}
-	if oldest := m.Entries[0]; exceeds(x.nowMs-oldest.MaxTimestamp, rest, x.topic.RetentionMs, x.topic.RetentionBytes) {
-		return fmt.Sprintf("keeps the remote segment [%d, %d), which is %d ms old and followed by %d bytes", oldest.Base, oldest.End, x.nowMs-oldest.MaxTimestamp, rest)
+	oldest := m.Entries[0]
+	if ageMs = x.nowMs - oldest.MaxTimestamp; oldest.MaxTimestamp < 0 {
+		ageMs = x.nowMs - oldest.UploadedMs
+	}
+	if exceeds(ageMs, rest, x.topic.RetentionMs, x.topic.RetentionBytes) {
+		return fmt.Sprintf("keeps the remote segment [%d, %d), which is %d ms old and followed by %d bytes", oldest.Base, oldest.End, ageMs, rest)
 	}
 	return ""
 }

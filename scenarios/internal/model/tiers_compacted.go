@@ -1,0 +1,85 @@
+package model
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/client"
+)
+
+// CheckOnceCompacted fills partition 0 of a compacted topic on a healed broker, and tiers it after a compaction.
+// A fetch at any evicted offset must then reach the next record that is the latest of its key.
+func (c *Client) CheckOnceCompacted(topic *client.Topic) {
+	latest := c.writeKeys(topic)
+	if latest == nil {
+		return
+	}
+	v := &logView{topic: topic, epoch: -1}
+	retry := func(step func() bool) bool {
+		return c.Retry(func() bool {
+			v.conn = c.dialLeader(topic, 0)
+			defer v.close()
+			return step()
+		})
+	}
+	compacted := func() bool {
+		batches, _, _ := logfile.Scan(v.fetch(v.fetchRequest(0)).RecordBatches)
+		return len(batches) > 0 && (batches[0].Base > 0 || batches[0].Count == 0)
+	}
+	tiered := func() bool {
+		admin := client.Open(c.T, &c.Env)
+		defer admin.Close()
+		code, err := admin.AlterConfigs(c.T, kmsg.ConfigResourceTypeTopic, topic.Name,
+			[][2]string{{"cleanup.policy", "delete"}, {"remote.storage.enable", "true"}, {"local.retention.bytes", "0"}})
+		return err == nil && code == 0
+	}
+	last := latest[len(latest)-1]
+	if !retry(compacted) || !retry(tiered) || !retry(func() bool { return v.listOffset(earliestLocal, -1).Offset > last }) {
+		return
+	}
+	for range 12 {
+		from := c.Rand.Int64N(last + 1)
+		i, _ := slices.BinarySearch(latest, from)
+		next, want := from, latest[i]
+		reached := retry(func() bool {
+			batches, _, _ := logfile.Scan(v.fetch(v.fetchRequest(next)).RecordBatches)
+			for _, b := range batches {
+				if next = b.Last + 1; b.Last >= want {
+					if b.Base != want || b.Count != 1 {
+						c.Rec.Failf("I29", v.name(), "a consumer that starts at %d does not get the record at %d", from, want)
+					}
+					return true
+				}
+			}
+			return false
+		})
+		if c.Rec.Count(checker.RemoteReads, 1); !reached {
+			c.Rec.Failf("I29", v.name(), "a consumer that starts at %d stays at %d, before the record at %d", from, next, want)
+			return
+		}
+	}
+}
+
+// writeKeys writes batches of one record, most of which later ones replace, also the first. It returns the
+// offsets of the latest records of all keys in order, or nil if a write failed.
+func (c *Client) writeKeys(topic *client.Topic) (latest []int64) {
+	leader, offsets := c.dialLeader(topic, 0), map[byte]int64{}
+	defer leader.close()
+	for i := range 10 + c.Rand.IntN(30) {
+		key := byte(0)
+		if i > 1 {
+			key = pick(c.Rand, 0, 1, 2, byte(i))
+		}
+		batch := client.Encode(anonymous, []client.Record{{Timestamp: c.T.UnixMilli(), Key: []byte{key}, Value: make([]byte, 100+c.Rand.IntN(300))}})
+		resp, ok := leader.call(client.ProduceRequest(topic, 0, 9, -1, batch)).(*kmsg.ProduceResponse)
+		if !ok || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			return nil
+		}
+		offsets[key] = resp.Topics[0].Partitions[0].BaseOffset
+	}
+	return slices.Sorted(maps.Values(offsets))
+}
