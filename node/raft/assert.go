@@ -18,6 +18,8 @@ type Assertions struct {
 	since   clock.Instant
 	voters  int64
 	fetched map[int32]clock.Instant
+	// confirmed are the replicas that have fetched since the present change of the voters was requested.
+	confirmed []ReplicaKey
 }
 
 // After checks a step before its effects are carried out. It returns the violated invariant and
@@ -43,7 +45,33 @@ func (a *Assertions) After(c *Core, e Event, out *Effects, now clock.Instant) (i
 	if v, ok := r.Body.(Vote); ok && slices.ContainsFunc(out.Answers, func(x Answer) bool { return x.ID == r.ID && x.Reply.Granted }) {
 		return "I9", assertVote(c, v, was)
 	}
-	return "I35", a.assertMajority(c, r.Body, out.Begin != nil, now)
+	return "I35", cmp.Or(a.assertLiveVoters(c, r, out.Change), a.assertMajority(c, r.Body, out.Begin != nil, now))
+}
+
+// assertLiveVoters checks that a voter is added or removed only if a majority of the new voters has
+// fetched since the request.
+func (a *Assertions) assertLiveVoters(c *Core, r Request, next *Change) error {
+	if c.lead == nil || c.lead.change == nil {
+		return nil
+	}
+	switch m := r.Body.(type) {
+	case AddVoter, RemoveVoter:
+		if r.ID == c.lead.change.id {
+			a.confirmed = []ReplicaKey{c.cfg.Self}
+		}
+	case Fetch:
+		if !slices.Contains(a.confirmed, m.Replica) {
+			a.confirmed = append(a.confirmed, m.Replica)
+		}
+	}
+	if next == nil || len(next.Voters) == 0 || len(next.Voters) == len(c.Voters()) {
+		return nil
+	}
+	silent := slices.DeleteFunc(slices.Clone(next.Voters), func(v Voter) bool { return slices.ContainsFunc(a.confirmed, v.Key.Matches) })
+	if 2*len(silent) >= len(next.Voters) {
+		return fmt.Errorf("the leader appends %d voters, of which %d have not fetched since the request", len(next.Voters), len(silent))
+	}
+	return nil
 }
 
 // assertVote checks a vote that was granted.

@@ -12,8 +12,9 @@ import (
 
 // change is the one change of the voters that is under way (KIP-853).
 //
-//	AddVoter --> ApiVersions to the joiner --> is it caught up? --> Effects.Change --> VotersChanged --> committed
-//	RemoveVoter, UpdateVoter, RaiseVersion ------------------------^
+//	AddVoter --> ApiVersions to the joiner --> is it caught up? --> a majority fetches --> Effects.Change --> VotersChanged --> committed
+//	RemoveVoter ----------------------------------------------------^                      ^
+//	UpdateVoter, RaiseVersion -------------------------------------------------------------+
 type change struct {
 	id    uint64 // of the Request
 	kind  NoteKind
@@ -22,6 +23,10 @@ type change struct {
 	early bool          // the answer does not wait for the commit
 	// seq is of the ApiVersions under way, 0 if none is.
 	seq uint64
+	// proposed are the voters after an addition or a removal, and alive those of them that have
+	// fetched since.
+	proposed []Voter
+	alive    []int32
 	// asked: the host appends it; offset is where it is in the log then, else -1.
 	asked  bool
 	offset int64
@@ -110,7 +115,7 @@ func (c *Core) joinerAnswered(r Reply, s *step) {
 		c.dropChange(kerr.RequestTimedOut.Code, fmt.Sprintf("node %d has not caught up with the log", ch.voter.Key.ID), s)
 	default:
 		ch.voter.MinKRaftVersion, ch.voter.MaxKRaftVersion = r.MinKRaftVersion, r.MaxKRaftVersion
-		c.appendChange(c.withVoter(ch.voter), s)
+		c.proposeVoters(c.withVoter(ch.voter), s)
 	}
 }
 
@@ -139,7 +144,7 @@ func (c *Core) onRemoveVoter(id uint64, m RemoveVoter, s *step) {
 		c.refuseText(id, kerr.InvalidRequest.Code, "the last voter cannot be removed", s)
 	default:
 		c.lead.change = ch
-		c.appendChange(voters, s)
+		c.proposeVoters(voters, s)
 	}
 }
 
@@ -213,12 +218,15 @@ func (c *Core) expireChange(s *step) {
 	if ch == nil || ch.until > s.now {
 		return
 	}
-	if !ch.asked {
+	switch {
+	case ch.asked:
+		c.refuseChange(ch, kerr.RequestTimedOut.Code, "the change is not committed yet", s)
+		ch.until = clock.Never
+	case ch.proposed != nil:
+		c.dropChange(kerr.InvalidRequest.Code, ch.noMajority(), s)
+	default:
 		c.dropChange(kerr.RequestTimedOut.Code, "the joiner did not answer in time", s)
-		return
 	}
-	c.refuseChange(ch, kerr.RequestTimedOut.Code, "the change is not committed yet", s)
-	ch.until = clock.Never
 }
 
 func (c *Core) dropChange(code int16, text string, s *step) {

@@ -68,6 +68,7 @@ func (c *Core) replicaFetched(m Fetch, from [16]byte, s *step) {
 	}
 	r.directory, r.end, r.lastFetch, r.leaderEnd = from, m.Offset, s.now, end
 	c.heardFrom(m.Replica, s)
+	c.confirmVoter(m.Replica, s)
 	if c.voter(m.Replica) != nil {
 		c.advance(s)
 	}

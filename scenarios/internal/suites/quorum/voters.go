@@ -63,10 +63,7 @@ func voterChanges(r *harness.Run) {
 				first, second = second, id
 			}
 		}
-		s.World.Net.Partition(s.Node(first).Name, leader.Name)
-		s.World.Net.Partition(leader.Name, s.Node(first).Name)
-		s.World.Net.Partition(s.Node(second).Name, leader.Name)
-		s.World.Net.Partition(leader.Name, s.Node(second).Name)
+		cutOffAtRemoval(s, leader.ID, first, second)
 		removeVoter(s, leader, first, 200*time.Millisecond)
 		removeVoter(s, leader, second, 200*time.Millisecond)
 		s.AwaitController(func(c *harness.Server) bool { return c != leader })
@@ -184,7 +181,7 @@ func removesItself(s *script.Script) {
 		return
 	}
 	others := otherServers(s, c)
-	s.Disconnect(others[0], c.ID, others[1])
+	cutOffAtRemoval(s, others[0], c.ID, others[1])
 	removeVoter(s, c, c.ID, 300*time.Millisecond)
 	s.Reconnect()
 	s.AwaitController(func(now *harness.Server) bool { return now != c })
@@ -247,6 +244,18 @@ func removeVoter(s *script.Script, leader *harness.Server, id int32, within time
 	s.World.Run(func() bool { return done || s.Aborted() }, 2*within)
 }
 
+// cutOffAtRemoval separates a node from others when a leader next appends the removal of a voter. An
+// earlier cut would make the leader refuse the removal.
+func cutOffAtRemoval(s *script.Script, id int32, from ...int32) {
+	s.On("quorum-voter-removed", func(*harness.Server) {
+		for _, other := range from {
+			s.World.Net.Partition(s.Node(id).Name, s.Node(other).Name)
+			s.World.Net.Partition(s.Node(other).Name, s.Node(id).Name)
+		}
+		from = nil
+	})
+}
+
 // movedVoters is KIP-853 for voters that come back at other addresses, one after the other: the voter
 // set names these, and without the leader the others find each other by them.
 func movedVoters(r *harness.Run) {
@@ -288,10 +297,7 @@ func neededByItsRemoval(r *harness.Run) {
 			return
 		}
 		out, stays := otherServers(s, c)[0], otherServers(s, c)[1]
-		for _, id := range []int32{stays, 4} {
-			s.World.Net.Partition(c.Name, s.Node(id).Name)
-			s.World.Net.Partition(s.Node(id).Name, c.Name)
-		}
+		cutOffAtRemoval(s, c.ID, stays, 4)
 		removeVoter(s, c, out, 200*time.Millisecond)
 		s.Kill(c.ID)
 		s.AwaitController(func(now *harness.Server) bool { return now != c })

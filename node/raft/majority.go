@@ -1,0 +1,49 @@
+package raft
+
+// New voters count as soon as they are in the log. If a majority of them is not alive, the change is
+// never committed and nobody can be elected to take it back. A leader therefore appends an addition or
+// a removal only after a majority of the new voters has fetched since the request.
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// proposeVoters starts to wait for a majority of the voters that the change leads to.
+func (c *Core) proposeVoters(voters []Voter, s *step) {
+	ch := c.lead.change
+	ch.proposed = voters
+	for _, v := range voters {
+		c.unpark(v.Key, s) // a live replica fetches again at once
+	}
+	c.confirmVoter(c.cfg.Self, s)
+}
+
+// confirmVoter counts a replica as alive, and appends the proposed voters once a majority is.
+func (c *Core) confirmVoter(k ReplicaKey, s *step) {
+	ch := c.lead.change
+	if ch == nil || ch.proposed == nil || ch.asked {
+		return
+	}
+	if isIn(ch.proposed, k) && !slices.Contains(ch.alive, k.ID) {
+		ch.alive = append(ch.alive, k.ID)
+	}
+	if len(ch.alive) > len(ch.proposed)/2 {
+		c.appendChange(ch.proposed, s)
+	}
+}
+
+// noMajority says why the proposed voters are refused.
+func (ch *change) noMajority() string {
+	var all, silent []string
+	for _, v := range ch.proposed {
+		id := strconv.Itoa(int(v.Key.ID))
+		if all = append(all, id); !slices.Contains(ch.alive, v.Key.ID) {
+			silent = append(silent, id)
+		}
+	}
+	return fmt.Sprintf("the change would leave the quorum without a live majority: the voters would be %s, and the leader got no fetch from %s; start or remove the voters that are down first",
+		strings.Join(all, ","), strings.Join(silent, ","))
+}
