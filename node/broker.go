@@ -55,6 +55,7 @@ type broker struct {
 	ready    bool          // the partitions are loaded
 	leaving  bool          // it wants to stop
 	answered clock.Instant // when the controller answered last
+	failure  error         // of the last registration or heartbeat
 }
 
 func newBroker(l *life) *broker {
@@ -162,6 +163,7 @@ func (b *broker) run(t *task.T) {
 	for {
 		seen := b.due.Generation()
 		pause, err := b.report(t)
+		b.noteOutcome(err)
 		switch {
 		case err == nil:
 			failures = 0
@@ -199,6 +201,7 @@ func (b *broker) register(t *task.T) error {
 	patience := t.Now().Add(time.Duration(b.l.cfg.InitialRegistrationTimeoutMs) * time.Millisecond)
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
 		err := b.tryRegister(t, b.previousEpoch())
+		b.noteOutcome(err)
 		switch {
 		case err == nil:
 			return nil

@@ -118,6 +118,7 @@ func (l *life) decide(t *task.T) error {
 	l.authn.Watch(l.controlled)
 	l.watchBrokers()
 	l.run("quorum", l.quorum.Run)
+	l.controlled.Go("waits", l.reportWaits)
 	if l.control != nil {
 		l.run("controller", l.control.Run)
 		l.controlled.Go("controller registration", newRegistrar(l).run)

@@ -41,6 +41,8 @@ type Host struct {
 	Entropy func([]byte)
 	// Events hears what happens; it may be nil.
 	Events event.Sink
+	// Loggers are the log levels that clients may change. Nil means that there are none.
+	Loggers event.Loggers
 	// Format allows to format log directories when none is: the start of a new node that is
 	// alone.
 	Format bool

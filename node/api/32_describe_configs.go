@@ -5,7 +5,7 @@ package api
 //	1  source and synonyms     3  type and documentation     4  flexible
 //
 // Topics, groups, this broker, and the defaults of all brokers have tables of settings. Of client
-// metrics what is set on them is shown; loggers there are none. A resource that
+// metrics what is set on them is shown, and of loggers their levels. A resource that
 // is named again is answered once: six bytes of a request would become thirty thousand.
 
 import (
@@ -88,8 +88,7 @@ func (s *Service) configsOf(image *meta.Image, asked *kmsg.DescribeConfigsReques
 		}
 		return cfg.DescribeBroker(), 0, ""
 	case meta.BrokerLoggerResource:
-		code, message := s.notMe(name)
-		return nil, code, message
+		return s.describeLoggers(name)
 	case meta.ClientMetricsResource, meta.GroupResource:
 		if name == "" {
 			return nil, kerr.InvalidRequest.Code, "The resource name must not be empty"

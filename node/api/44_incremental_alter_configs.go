@@ -12,15 +12,19 @@ import (
 )
 
 func (s *Service) incrementalAlterConfigs(t *task.T, r *conn.Request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
-	refused := s.screenIncrementalConfigs(t, callerOf(r), req)
+	local := s.alterLoggers(callerOf(r), req)
+	if len(local) > 0 && len(req.Resources) == 0 { // log levels must change without a controller too
+		return &kmsg.IncrementalAlterConfigsResponse{Resources: local}
+	}
+	local = append(local, s.screenIncrementalConfigs(t, callerOf(r), req)...)
 	resp, err := s.propose(t, r, req, alterConfigsMaxMs)
 	if err == nil {
 		out := resp.(*kmsg.IncrementalAlterConfigsResponse)
-		out.Resources = append(out.Resources, refused...)
+		out.Resources = append(out.Resources, local...)
 		return out
 	}
 	out := kmsg.NewPtrIncrementalAlterConfigsResponse()
-	out.Resources = refused
+	out.Resources = local
 	for _, res := range req.Resources {
 		failed := kmsg.NewIncrementalAlterConfigsResponseResource()
 		failed.ResourceType, failed.ResourceName = res.ResourceType, res.ResourceName

@@ -11,6 +11,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
 )
 
 // describeMaxMs is how long DescribeQuorum waits for a leader. That there is none is what the one
@@ -25,6 +26,9 @@ func (s *Service) describeQuorum(t *task.T, r *conn.Request, req *kmsg.DescribeQ
 	}, func(code int16) kmsg.Response {
 		resp := kmsg.NewPtrDescribeQuorumResponse()
 		resp.ErrorCode = code
+		if callerOf(r).Can(acl.Describe, acl.Cluster()) {
+			resp.ErrorMessage = textOrNil(s.Quorum.WithoutLeader(t.Now()))
+		}
 		return resp
 	})
 }

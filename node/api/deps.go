@@ -45,6 +45,8 @@ type Deps struct {
 	Replicas *replica.Manager
 	Groups   *coord.Coordinator
 	Events   event.Sink
+	// Loggers may be nil; then the node has none.
+	Loggers event.Loggers
 	// Txns may be nil; then transactions are not served.
 	Txns *txnrpc.Broker
 	// CheckSecurity reports whether the TLS and SASL settings of cfg can be loaded; it may be nil.

@@ -168,6 +168,7 @@ type Host struct {
 	err         error
 	over        bool // Run has returned: nobody answers any more
 	misfit      misfit
+	contact     contact
 	deltas      []*meta.Delta // those that some listener has not seen
 	snapshot    *dueSnapshot
 	stored      []snapshotID // what there is, oldest first

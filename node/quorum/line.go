@@ -183,11 +183,14 @@ func (l *line) exchange(t *task.T, s *raft.Send) inbound {
 		var records []byte
 		if reply, records, err = h.decode(resp); err == nil {
 			h.suspectTwin(t, &reply)
+			_, fetch := s.Body.(raft.Fetch)
+			h.reached(t, addr, fetch && reply.Code == 0)
 			return inbound{event: raft.Response{Seq: s.Seq, Reply: reply}, records: records}
 		}
 		h.suspectCluster(addr, err)
 		l.complain(addr, err)
 	}
+	h.notReached(addr, err)
 	if h.cfg.FastFailover && errors.Is(err, net.ErrRefused) {
 		return inbound{event: raft.ConnectionRefused{Seq: s.Seq}}
 	}

@@ -17,6 +17,7 @@ import (
 
 // Host returns this machine as a node's host. Events go to log.
 func Host(rt *live.Runtime, log *slog.Logger) node.Host {
+	loggers := loggersOf(log)
 	return node.Host{
 		RT:   rt,
 		Disk: osfs.New(osfs.Options{}),
@@ -25,7 +26,8 @@ func Host(rt *live.Runtime, log *slog.Logger) node.Host {
 			return mathrand.New(mathrand.NewPCG(mathrand.Uint64(), mathrand.Uint64()))
 		},
 		Entropy:  Entropy,
-		Events:   logSink{log},
+		Events:   logSink{loggers},
+		Loggers:  loggers,
 		Security: security.NewProvider(log),
 	}
 }

@@ -1,14 +1,13 @@
 package livenode
 
 import (
-	"context"
 	"log/slog"
 
 	"seedlog/node/event"
 )
 
 // logSink turns a node's events into structured log lines.
-type logSink struct{ log *slog.Logger }
+type logSink struct{ loggers *loggers }
 
 // Emit implements event.Sink.
 func (s logSink) Emit(e event.Event) {
@@ -16,7 +15,7 @@ func (s logSink) Emit(e event.Event) {
 	if l, ok := e.(event.Leveled); ok {
 		level = [...]slog.Level{event.Debug: slog.LevelDebug, event.Info: slog.LevelInfo, event.Warn: slog.LevelWarn, event.Error: slog.LevelError}[l.Level()]
 	}
-	if !s.log.Enabled(context.Background(), level) {
+	if !s.loggers.enabled(e, level) {
 		return
 	}
 	var f event.Fields
@@ -29,5 +28,5 @@ func (s logSink) Emit(e event.Event) {
 			attrs[i] = slog.String(x.Key, x.Text)
 		}
 	}
-	s.log.LogAttrs(context.Background(), level, e.Name(), attrs...)
+	s.loggers.write(level, e.Name(), attrs...)
 }

@@ -84,9 +84,9 @@ func newLogger(format string, verbose bool) (*slog.Logger, error) {
 	}
 	switch format {
 	case "text":
-		return slog.New(slog.NewTextHandler(os.Stderr, options)), nil
+		return livenode.NewLogger(slog.NewTextHandler(os.Stderr, options)), nil
 	case "json":
-		return slog.New(slog.NewJSONHandler(os.Stderr, options)), nil
+		return livenode.NewLogger(slog.NewJSONHandler(os.Stderr, options)), nil
 	}
 	return nil, cli.Usagef("--log-format %q: want text or json", format)
 }

@@ -1,0 +1,150 @@
+package livenode
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"path"
+	"reflect"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"seedlog/node/coord"
+	"seedlog/node/event"
+)
+
+// loggerByPackage names the logger of the events that a package declares. The others belong to the root.
+var loggerByPackage = map[string]string{
+	"controller": "controller",
+	"quorum":     "quorum",
+	"replica":    "replica",
+	"cleaner":    "cleaner",
+	"conn":       "security", "authn": "security", "acl": "security",
+	"peer": "network", "throttle": "network",
+	"group": "group", "coord": "group",
+	"txn": "transaction", "txnrpc": "transaction",
+	"tiering": "tiering", "bucket": "tiering", "backup": "tiering",
+}
+
+// storageLogger has only events of package event.
+const storageLogger = "storage"
+
+func loggerOf(e event.Event) string {
+	switch e.(type) {
+	case event.Storage, event.Loading, event.CheckpointFailed, event.LogStray:
+		return storageLogger
+	case event.ConnectionClosed, event.AcceptFailed, event.RequestMalformed:
+		return "network"
+	case event.LeaderBegan, event.PartitionFailed:
+		return "replica"
+	case coord.TxnShardEvent:
+		return "transaction"
+	}
+	return loggerByPackage[path.Base(reflect.TypeOf(e).PkgPath())]
+}
+
+// levelByName has Kafka's levels. No event is below DEBUG or above ERROR.
+var levelByName = map[string]slog.Level{
+	"TRACE": slog.LevelDebug, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn, "ERROR": slog.LevelError, "FATAL": slog.LevelError + 1,
+}
+
+// loggers filters a log by levels that change at run time. Where none is set, the handler's own
+// level applies. It implements event.Loggers.
+type loggers struct {
+	handler slog.Handler
+	mu      sync.Mutex                        // serializes changes
+	set     atomic.Pointer[map[string]string] // levels by logger; nil until the first change
+}
+
+// NewLogger returns a logger that follows the root level of the node whose [Host] it is given to. With
+// another logger, only the node's events do.
+func NewLogger(h slog.Handler) *slog.Logger {
+	return slog.New(rootHandler{h, &loggers{handler: h}})
+}
+
+func loggersOf(log *slog.Logger) *loggers {
+	if h, ok := log.Handler().(rootHandler); ok {
+		return h.loggers
+	}
+	return &loggers{handler: log.Handler()}
+}
+
+// levelOf returns the level that is set for a logger or else for the root, or "".
+func (l *loggers) levelOf(logger string) string {
+	set := l.set.Load()
+	if set == nil {
+		return ""
+	}
+	return cmp.Or((*set)[logger], (*set)[event.RootLogger])
+}
+
+func (l *loggers) passes(logger string, level slog.Level) bool {
+	if name := l.levelOf(logger); name != "" {
+		return level >= levelByName[name]
+	}
+	return l.handler.Enabled(context.Background(), level)
+}
+
+func (l *loggers) enabled(e event.Event, level slog.Level) bool {
+	if l.set.Load() == nil {
+		return l.passes(event.RootLogger, level)
+	}
+	return l.passes(loggerOf(e), level)
+}
+
+// write logs a line whatever the levels are.
+func (l *loggers) write(level slog.Level, message string, attrs ...slog.Attr) {
+	r := slog.NewRecord(time.Now(), level, message, 0)
+	r.AddAttrs(attrs...)
+	_ = l.handler.Handle(context.Background(), r) // there is nowhere to report a failure of the log
+}
+
+// Levels implements event.Loggers.
+func (l *loggers) Levels() map[string]string {
+	initial := "FATAL"
+	for _, name := range []string{"ERROR", "WARN", "INFO", "DEBUG"} {
+		if l.handler.Enabled(context.Background(), levelByName[name]) {
+			initial = name
+		}
+	}
+	levels := map[string]string{}
+	for _, logger := range slices.AppendSeq([]string{event.RootLogger, storageLogger}, maps.Values(loggerByPackage)) {
+		levels[logger] = cmp.Or(l.levelOf(logger), initial)
+	}
+	return levels
+}
+
+// SetLevel implements event.Loggers. The change is always logged, because it explains the lines that
+// are missing after it.
+func (l *loggers) SetLevel(logger, level string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	next := map[string]string{}
+	if old := l.set.Load(); old != nil {
+		maps.Copy(next, *old)
+	}
+	next[logger] = level
+	l.set.Store(&next)
+	l.write(slog.LevelWarn, "log-level-changed", slog.String("logger", logger), slog.String("to", l.Levels()[logger]))
+}
+
+// rootHandler applies the root level to the lines that are not events.
+type rootHandler struct {
+	slog.Handler
+	loggers *loggers
+}
+
+func (h rootHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return h.loggers.passes(event.RootLogger, level)
+}
+
+func (h rootHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return rootHandler{h.Handler.WithAttrs(attrs), h.loggers}
+}
+
+func (h rootHandler) WithGroup(name string) slog.Handler {
+	return rootHandler{h.Handler.WithGroup(name), h.loggers}
+}
