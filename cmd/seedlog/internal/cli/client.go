@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/node/config"
@@ -85,6 +86,9 @@ func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl 
 	defer cl.Close()
 	ctx, stop := SignalContext(c.Context())
 	defer stop()
+	if err := dropSilentSeeds(ctx, cl, addresses(f.Brokers)); err != nil {
+		return err
+	}
 	return Explain(fn(ctx, cl), f.Brokers)
 }
 
@@ -93,12 +97,28 @@ func Explain(err error, brokers []string) error {
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 		return fmt.Errorf("the broker closed the connection; if its listener uses TLS or SASL, set security.protocol with --command-config: %w", err)
-	case err == nil || !strings.Contains(err.Error(), "connection refused"):
+	case isAny(err, kerr.RequestTimedOut, kerr.NotController, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable):
+		return fmt.Errorf("%w (`seedlog cluster health` shows whether a controller or a leader is missing)", err)
+	case err == nil:
+		return nil
+	}
+	op, _ := errors.AsType[*net.OpError](err)
+	refused := strings.Contains(err.Error(), "connection refused") // sharded errors keep only the text
+	switch {
+	case op != nil && op.Op == "read" && op.Timeout():
+		return fmt.Errorf("a node accepted the connection and did not respond; one that is starting serves no clients, and logs what it waits for as node-waiting: %w", err)
+	case !refused && (op == nil || op.Op != "dial"):
 		return err
 	case slices.ContainsFunc(addresses(brokers), answers):
-		return fmt.Errorf("a broker of this cluster is down or restarting; others take over in seconds, try again: %w", err)
+		return fmt.Errorf("a broker of this cluster is down or restarting, or its advertised.listeners is wrong for this machine; try again, or run `seedlog cluster health`: %w", err)
+	case !refused:
+		return err
 	}
 	return fmt.Errorf("no broker answers at %s: start one with `seedlog start`, or name yours with -b", strings.Join(brokers, ","))
+}
+
+func isAny(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
 // answers reports whether something accepts connections at an address.

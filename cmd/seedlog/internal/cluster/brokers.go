@@ -4,49 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
 )
-
-func clusterUnregister() *cobra.Command {
-	var f cli.ClientFlags
-	req := kmsg.NewPtrUnregisterBrokerRequest()
-	c := &cobra.Command{
-		Use:     "unregister",
-		Short:   "Remove the registration of a broker that was stopped for good",
-		Example: "  seedlog cluster unregister --id 4",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				var s State
-				if err := s.readBrokers(ctx, cl); err != nil {
-					return err
-				}
-				if slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == req.BrokerID && !b.Fenced }) {
-					return fmt.Errorf("broker %d is active: stop it, and wait until `seedlog cluster info` shows it as fenced", req.BrokerID)
-				}
-				resp, err := req.RequestWith(ctx, cl)
-				if err == nil {
-					err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
-				}
-				if err != nil {
-					return err
-				}
-				return f.Print(c, map[string]any{"id": req.BrokerID}, "Unregistered broker %d.\n", req.BrokerID)
-			})
-		},
-	}
-	f.Register(c)
-	c.Flags().Int32VarP(&req.BrokerID, "id", "i", 0, "the broker's id")
-	cli.Require(c, "id")
-	return c
-}
 
 // logDir is what `cluster log-dirs` prints of a directory.
 type logDir struct {
@@ -73,6 +36,8 @@ func clusterLogDirs() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
+				ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+				defer cancel()
 				described, err := a.DescribeAllLogDirs(ctx, nil)
 				if len(described) == 0 && err != nil {
 					return err

@@ -21,7 +21,7 @@ import (
 
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
-	return cli.Family("cluster", "Inspect a cluster, and unregister nodes", clusterInfo(), clusterHealth(), clusterLogDirs(), clusterUnregister(), clusterUnregisterController())
+	return cli.Family("cluster", "Inspect a cluster, and unregister nodes", clusterInfo(), clusterHealth(), clusterSafeToStop(), clusterLogDirs(), clusterUnregister(), clusterUnregisterController())
 }
 
 // State is what `cluster info` prints.
@@ -31,8 +31,9 @@ type State struct {
 	Brokers    []Broker         `json:"brokers"`
 	Features   map[string]int16 `json:"features"`
 
-	topics kadm.TopicDetails
-	quorum *quorumState // nil without a leader
+	topics   kadm.TopicDetails
+	quorum   *quorumState // nil without a leader
+	noQuorum error        // why there is none
 }
 
 type Broker struct {
@@ -70,6 +71,9 @@ func clusterInfo() *cobra.Command {
 
 func (s *State) print(w io.Writer) error {
 	fmt.Fprintf(w, "Cluster %s, controller %d\n", s.ClusterID, s.Controller)
+	if s.noQuorum != nil {
+		fmt.Fprintf(w, "The states may be out of date, because %v\n", s.noQuorum)
+	}
 	tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(tw, "BROKER\tADDRESS\tRACK\tSTATE\tLEADERS\tREPLICAS")
 	for _, b := range s.Brokers {
@@ -105,7 +109,7 @@ func readCluster(ctx context.Context, cl *kgo.Client) (*State, error) {
 func (s *State) readBrokers(ctx context.Context, cl *kgo.Client) error {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, cl)
+	resp, err := req.RequestWith(ctx, cli.Bootstrap(cl))
 	if err != nil {
 		return err
 	}
@@ -125,7 +129,7 @@ func (s *State) readController(ctx context.Context, cl *kgo.Client) error {
 	q, err := readQuorum(ctx, cl)
 	switch {
 	case errors.Is(err, errNoLeader):
-		s.Controller = -1
+		s.Controller, s.noQuorum = -1, err
 		return nil
 	case err != nil:
 		return err
@@ -145,7 +149,7 @@ func (s *State) readFeatures(ctx context.Context, cl *kgo.Client) error {
 }
 
 func (s *State) readTopics(ctx context.Context, cl *kgo.Client) error {
-	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx)
+	topics, err := cli.Topics(ctx, cl)
 	if err != nil {
 		return err
 	}

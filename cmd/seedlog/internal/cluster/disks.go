@@ -1,16 +1,15 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"time"
+	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/partition"
 )
 
@@ -23,29 +22,37 @@ type DamagedReplica struct {
 	LastOffset  int64  `json:"lastOffset"`
 }
 
-// logDirsTimeout bounds the wait for a broker that is down and not fenced yet.
-const logDirsTimeout = 3 * time.Second
-
-// readDisks asks every broker for its replicas, their damage and its full directories.
-func (h *Health) readDisks(ctx context.Context, cl *kgo.Client) {
-	ctx, cancel := context.WithTimeout(ctx, logDirsTimeout)
+// readDisks asks the brokers for their replicas, their damage and their full directories.
+func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32) {
+	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()
 	h.Damaged, h.FullDirs, h.UncheckedBrokers = []DamagedReplica{}, []string{}, []int32{}
 	h.StuckUploads, h.StoreProblems = []StuckUpload{}, []StoreProblem{}
 	h.online = map[replicaID]bool{}
-	shards := cl.RequestSharded(ctx, kmsg.NewPtrDescribeLogDirsRequest())
-	slices.SortFunc(shards, func(a, b kgo.ResponseShard) int { return cmp.Compare(a.Meta.NodeID, b.Meta.NodeID) })
-	for _, shard := range shards {
-		resp, _ := shard.Resp.(*kmsg.DescribeLogDirsResponse)
-		if shard.Err != nil || kerr.ErrorForCode(resp.ErrorCode) != nil {
-			h.UncheckedBrokers = append(h.UncheckedBrokers, shard.Meta.NodeID)
+	for _, u := range h.Unreachable {
+		h.UncheckedBrokers = append(h.UncheckedBrokers, u.Broker)
+	}
+	responses := make([]*kmsg.DescribeLogDirsResponse, len(brokers)) // nil after an error
+	var requests sync.WaitGroup
+	for i, id := range brokers {
+		requests.Go(func() {
+			if resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, cl.Broker(int(id))); err == nil && resp.ErrorCode == 0 {
+				responses[i] = resp
+			}
+		})
+	}
+	requests.Wait()
+	for i, resp := range responses {
+		if resp == nil {
+			h.UncheckedBrokers = append(h.UncheckedBrokers, brokers[i])
 			continue
 		}
-		h.addTiering(shard.Meta.NodeID, resp)
-		for i := range resp.Dirs {
-			h.addDir(shard.Meta.NodeID, &resp.Dirs[i])
+		h.addTiering(brokers[i], resp)
+		for j := range resp.Dirs {
+			h.addDir(brokers[i], &resp.Dirs[j])
 		}
 	}
+	slices.Sort(h.UncheckedBrokers)
 }
 
 func (h *Health) addDir(broker int32, dir *kmsg.DescribeLogDirsResponseDir) {

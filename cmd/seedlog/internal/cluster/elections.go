@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -34,31 +33,15 @@ type replicaID struct {
 // them leaves them unexplained; they are still listed as offline.
 func (h *Health) readElections(ctx context.Context, cl *kgo.Client, topics []string) {
 	h.Elections = []PendingElection{}
-	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
-	for _, name := range topics {
-		req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
-	}
-	for more := len(topics) > 0; more; {
-		resp, err := req.RequestWith(ctx, cl)
-		if err != nil {
-			return
+	_ = cli.EachPartitionState(ctx, cl, topics, func(topic string, p *cli.PartitionState) {
+		if e, ok := h.pendingElection(topic, p); ok {
+			h.Elections = append(h.Elections, e)
 		}
-		for _, t := range resp.Topics {
-			for i := range t.Partitions {
-				if e, ok := h.pendingElection(cli.Text(t.Topic), &t.Partitions[i]); ok {
-					h.Elections = append(h.Elections, e)
-				}
-			}
-		}
-		if more = resp.NextCursor != nil; more {
-			req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
-			req.Topics = slices.DeleteFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic < req.Cursor.Topic })
-		}
-	}
+	})
 }
 
 // pendingElection follows the controller's rules for a partition without a leader.
-func (h *Health) pendingElection(topic string, p *kmsg.DescribeTopicPartitionsResponseTopicPartition) (e PendingElection, waits bool) {
+func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e PendingElection, waits bool) {
 	online := func(b int32) bool { return h.online[replicaID{topic, p.Partition, b}] }
 	// The metadata lists an empty replacement as offline until it has fetched from a leader.
 	replaced := func(b int32) bool { return online(b) && slices.Contains(p.OfflineReplicas, b) }
@@ -78,9 +61,6 @@ func (h *Health) pendingElection(topic string, p *kmsg.DescribeTopicPartitionsRe
 	return e, p.LeaderID < 0 && len(e.WaitsFor) > 0
 }
 
-// namesShown is how many partitions are named for each reason.
-const namesShown = 20
-
 // printElections prints one line for each reason to wait.
 func printElections(w io.Writer, elections []PendingElection) {
 	var reasons []string
@@ -93,11 +73,7 @@ func printElections(w io.Writer, elections []PendingElection) {
 		partitions[reason] = append(partitions[reason], fmt.Sprintf("%s-%d", e.Topic, e.Partition))
 	}
 	for _, reason := range reasons {
-		names, more := partitions[reason], ""
-		if len(names) > namesShown {
-			names, more = names[:namesShown], " and more; --format json lists all"
-		}
-		fmt.Fprintf(w, "  Waiting for %s (%d): %v%s\n", reason, len(partitions[reason]), names, more)
+		fmt.Fprintf(w, "  Waiting for %s (%d): %s\n", reason, len(partitions[reason]), cli.SomeNames(partitions[reason]))
 	}
 	if i := slices.IndexFunc(elections, func(e PendingElection) bool { return e.CanForce }); i >= 0 {
 		fmt.Fprintf(w, "  To elect the longest available log now, and lose the records that it lacks, run for each partition:\n"+

@@ -7,10 +7,12 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -25,6 +27,12 @@ type Health struct {
 	UnderReplicated []string `json:"underReplicatedPartitions"`
 	AtMinISR        []string `json:"atMinIsrPartitions"`
 	SilentVoters    []int32  `json:"silentVoters"`
+
+	Unreachable []UnreachableBroker `json:"unreachableBrokers"`
+	// QuorumError says why there is no controller, as far as the bootstrap server knows.
+	QuorumError string `json:"quorumError,omitempty"`
+	// Warnings do not make the cluster unhealthy.
+	Warnings []string `json:"warnings"`
 
 	Damaged          []DamagedReplica `json:"damagedReplicas"`
 	FullDirs         []string         `json:"fullLogDirs"`      // broker:path
@@ -49,11 +57,12 @@ func clusterHealth() *cobra.Command {
 		Short: "Say whether anything is offline or short of replicas",
 		Long: `Say whether anything is offline or short of replicas.
 
-The exit code is 1 if the cluster is not healthy: no controller, a fenced broker, a silent voter, a full
-log directory, a damaged replica, an unusable object store, an upload that has failed for a minute, or a
-partition that is offline, below min.insync.replicas or short of replicas. A partition that is at
-min.insync.replicas is listed, and healthy. For an offline partition it names the brokers that the election
-waits for.`,
+The exit code is 1 if the cluster is not healthy: no controller, a broker that is fenced or cannot be
+reached at its advertised address, a silent voter, a full log directory, a damaged replica, an unusable
+object store, an upload that has failed for a minute, or a partition that is offline, below
+min.insync.replicas or short of replicas. A replica that a reassignment is still adding does not count.
+For an offline partition it names the brokers that the election waits for. Warnings do not change the
+exit code.`,
 		Example: "  seedlog cluster health --format json",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -93,32 +102,45 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 			h.FencedBrokers = append(h.FencedBrokers, b.ID)
 		}
 	}
-	minISR, err := readMinISR(ctx, kadm.NewClient(cl), s.topics.Names())
+	if s.noQuorum != nil {
+		h.QuorumError = strings.TrimPrefix(strings.TrimPrefix(s.noQuorum.Error(), errNoLeader.Error()), ": ")
+	} else {
+		h.SilentVoters = append(h.SilentVoters, s.quorum.silent(voterSilentMaxMs)...)
+	}
+	leaderless, err := h.readPartitions(ctx, cl, s)
 	if err != nil {
 		return nil, err
 	}
-	var leaderless []string
+	h.Unreachable, h.Warnings = s.unreachable(ctx, cl), internalTopicWarnings(s.topics, len(s.Brokers))
+	h.readDisks(ctx, cl, s.usable(h.Unreachable))
+	h.readElections(ctx, cl, leaderless)
+	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable) == 0 &&
+		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters) == 0
+	return h, ctx.Err()
+}
+
+// readPartitions judges all partitions, and returns the topics that have offline ones.
+func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (leaderless []string, err error) {
+	adding := s.readAdding(ctx, cl)
+	minISR, err := readMinISR(ctx, cl, s.topics.Names())
+	if err != nil {
+		return nil, err
+	}
 	for _, topic := range s.topics.Sorted() {
 		offline := len(h.Offline)
 		for _, p := range topic.Partitions.Sorted() {
-			h.judge(p, minISR[topic.Topic])
+			h.judge(p, minISR[topic.Topic], adding[topic.Topic][p.Partition])
 		}
 		if len(h.Offline) > offline {
 			leaderless = append(leaderless, topic.Topic)
 		}
 	}
-	if s.quorum != nil {
-		h.SilentVoters = append(h.SilentVoters, s.quorum.silent(voterSilentMaxMs)...)
-	}
-	h.readDisks(ctx, cl)
-	h.readElections(ctx, cl, leaderless)
-	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems) == 0 &&
-		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters) == 0
-	return h, nil
+	return leaderless, nil
 }
 
-// judge notes what is wrong with a partition, the worst only.
-func (h *Health) judge(p kadm.PartitionDetail, minISR int) {
+// judge notes what is wrong with a partition, the worst only. As in Kafka, the replicas that a
+// reassignment is adding are not missed (KIP-352).
+func (h *Health) judge(p kadm.PartitionDetail, minISR, adding int) {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 	need := min(minISR, len(p.Replicas))
 	switch {
@@ -126,7 +148,7 @@ func (h *Health) judge(p kadm.PartitionDetail, minISR int) {
 		h.Offline = append(h.Offline, name)
 	case len(p.ISR) < need:
 		h.UnderMinISR = append(h.UnderMinISR, name)
-	case len(p.ISR) < len(p.Replicas):
+	case len(p.ISR) < len(p.Replicas)-adding:
 		h.UnderReplicated = append(h.UnderReplicated, name)
 		if len(p.ISR) == need {
 			h.AtMinISR = append(h.AtMinISR, name)
@@ -134,23 +156,59 @@ func (h *Health) judge(p kadm.PartitionDetail, minISR int) {
 	}
 }
 
-// readMinISR is min.insync.replicas of each topic.
-func readMinISR(ctx context.Context, a *kadm.Client, topics []string) (map[string]int, error) {
-	out := make(map[string]int)
-	if len(topics) == 0 {
-		return out, nil
+// readAdding counts the replicas that reassignments add, by topic and partition. Only the controller
+// knows them. If it does not tell, they count as missing.
+func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32]int {
+	short := false
+	s.topics.EachPartition(func(p kadm.PartitionDetail) { short = short || len(p.ISR) < len(p.Replicas) })
+	if !short || s.quorum == nil {
+		return nil
 	}
-	configs, err := a.DescribeTopicConfigs(ctx, topics...)
+	req := kmsg.NewPtrListPartitionReassignmentsRequest()
+	req.TimeoutMillis = int32(cli.BrokerTimeout.Milliseconds())
+	resp, err := req.RequestWith(ctx, cli.Bootstrap(cl))
+	if err != nil {
+		return nil
+	}
+	adding := map[string]map[int32]int{}
+	for _, t := range resp.Topics {
+		adding[t.Topic] = map[int32]int{}
+		for _, p := range t.Partitions {
+			adding[t.Topic][p.Partition] = len(p.AddingReplicas)
+		}
+	}
+	return adding
+}
+
+// internalTopicWarnings names the internal topics with unreplicated partitions, which a cluster keeps
+// when it grows from one broker.
+func internalTopicWarnings(topics kadm.TopicDetails, brokers int) []string {
+	warnings := []string{}
+	for _, t := range topics.Sorted() {
+		if !t.IsInternal || brokers < 2 {
+			continue
+		}
+		single := slices.DeleteFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.Replicas) > 1 })
+		if len(single) > 0 {
+			warnings = append(warnings, fmt.Sprintf("%d of %d partitions of the internal topic %s have one replica, and stop with their broker. Run: seedlog topic alter %s --replication-factor %d",
+				len(single), len(t.Partitions), t.Topic, t.Topic, min(brokers, 3)))
+		}
+	}
+	return warnings
+}
+
+// readMinISR is min.insync.replicas of each topic.
+func readMinISR(ctx context.Context, cl *kgo.Client, topics []string) (map[string]int, error) {
+	configs, err := cli.TopicConfigs(ctx, cl, topics, "min.insync.replicas")
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range configs {
-		i := slices.IndexFunc(r.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
-		if i < 0 {
-			continue
-		}
-		if out[r.Name], err = strconv.Atoi(r.Configs[i].MaybeValue()); err != nil {
-			return nil, fmt.Errorf("min.insync.replicas of %s: %w", r.Name, err)
+	out := make(map[string]int)
+	for topic, entries := range configs {
+		for _, e := range entries {
+			if out[topic], err = strconv.Atoi(cli.Text(e.Value)); err != nil {
+				return nil, fmt.Errorf("min.insync.replicas of %s: %w", topic, err)
+			}
 		}
 	}
 	return out, nil
@@ -162,6 +220,12 @@ func (h *Health) print(w io.Writer) error {
 	}
 	if h.NoController {
 		fmt.Fprintln(w, "No controller: the metadata quorum has no leader")
+	}
+	if h.QuorumError != "" {
+		fmt.Fprintf(w, "  %s\n", cli.Cell(h.QuorumError))
+	}
+	for _, u := range h.Unreachable {
+		fmt.Fprintf(w, "Broker %d is down, or its advertised.listeners is wrong for this machine: %s: %s\n", u.Broker, cli.Cell(u.Address), cli.Cell(u.Error))
 	}
 	line := func(what string, names []string) {
 		if len(names) > 0 {
@@ -187,5 +251,8 @@ func (h *Health) print(w io.Writer) error {
 	line("Partitions below min.insync.replicas", h.UnderMinISR)
 	line("Under-replicated partitions", h.UnderReplicated)
 	line("Partitions at min.insync.replicas", h.AtMinISR)
+	for _, warning := range h.Warnings {
+		fmt.Fprintln(w, "Warning:", warning)
+	}
 	return nil
 }

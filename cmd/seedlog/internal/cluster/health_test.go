@@ -18,7 +18,7 @@ func TestHealthNamesTheWorst(t *testing.T) {
 		{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}},
 	} {
 		p.Topic, p.Partition = "t", int32(i)
-		h.judge(p, 2)
+		h.judge(p, 2, 0)
 	}
 	for what, lists := range map[string][2][]string{
 		"under-replicated": {h.UnderReplicated, {"t-1"}},

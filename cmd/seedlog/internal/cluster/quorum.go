@@ -88,7 +88,7 @@ func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
 	topic.Topic = quorum.ClusterMetadata
 	topic.Partitions = append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, topic)
-	resp, err := askAnybody(ctx, cl, req)
+	resp, err := req.RequestWith(ctx, cli.Bootstrap(cl)) // each broker passes it on to the leader
 	if err != nil {
 		return nil, err
 	}
@@ -107,21 +107,6 @@ func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
 	q.add(p.Observers, "observer")
 	q.measure()
 	return q, nil
-}
-
-// askAnybody has the first broker answer that does: each of them passes it on to the leader. The
-// client would ask the one that is called the controller, and without a leader nobody says that
-// this one is down.
-func askAnybody(ctx context.Context, cl *kgo.Client, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
-	var failed error
-	for _, b := range append(cl.SeedBrokers(), cl.DiscoveredBrokers()...) {
-		resp, err := b.Request(ctx, req)
-		if err == nil {
-			return resp.(*kmsg.DescribeQuorumResponse), nil
-		}
-		failed = err
-	}
-	return nil, failed
 }
 
 func (q *quorumState) add(states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState, status string) {
@@ -157,6 +142,26 @@ func (q *quorumState) silent(maxMs int64) (out []int32) {
 		}
 	}
 	return out
+}
+
+// voters lists the voters. A leader that is being removed is none.
+func (q *quorumState) voters() (ids []int32) {
+	for _, r := range q.Replicas {
+		if r.Status != "observer" {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
+}
+
+// caughtUpAfter lists the leader and the voters that have had all of its log after a time of its clock.
+func (q *quorumState) caughtUpAfter(ms int64) (ids []int32) {
+	for _, r := range q.Replicas {
+		if r.Status == "leader" || r.Status == "follower" && r.LastCaughtUpMs > ms {
+			ids = append(ids, r.ID)
+		}
+	}
+	return ids
 }
 
 func (q *quorumState) print(w io.Writer) error {

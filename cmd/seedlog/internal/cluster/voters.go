@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -41,7 +42,7 @@ func quorumAdd() *cobra.Command {
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				resp, err := req.RequestWith(ctx, cl)
 				if err == nil {
-					err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+					err = voterChangeError(resp.ErrorCode, resp.ErrorMessage)
 				}
 				if err != nil {
 					return err
@@ -107,7 +108,7 @@ func quorumRemove() *cobra.Command {
 				}
 				resp, err := req.RequestWith(ctx, cl)
 				if err == nil {
-					err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+					err = voterChangeError(resp.ErrorCode, resp.ErrorMessage)
 				}
 				if err != nil {
 					return err
@@ -134,6 +135,14 @@ func voterDirectory(ctx context.Context, cl *kgo.Client, id int32) (string, erro
 		}
 	}
 	return "", fmt.Errorf("node %d is not a voter", id)
+}
+
+// voterChangeError leaves out the standard text of INVALID_REQUEST, which blames the client library.
+func voterChangeError(code int16, message *string) error {
+	if code == kerr.InvalidRequest.Code && message != nil {
+		return fmt.Errorf("%s: %s", kerr.InvalidRequest.Message, *message)
+	}
+	return cli.ResponseError(code, message)
 }
 
 func printVoter(f *cli.ClientFlags, c *cobra.Command, verb string, id int32, directory [16]byte) error {

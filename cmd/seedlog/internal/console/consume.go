@@ -124,13 +124,17 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	defer admin.Close()
 	ctx, stop := streamContext(c)
 	defer stop()
-	if err := f.check(ctx, admin, topic); err != nil {
+	if err := f.check(ctx, admin, topic, c.ErrOrStderr()); err != nil {
 		return err
 	}
 	var left *remaining
+	var skipped error
 	if f.exitAtEnd {
-		if left, err = f.findEnds(ctx, admin, topic, c.ErrOrStderr()); err != nil || len(left.spans) == 0 {
+		if left, err = f.findEnds(ctx, admin, topic, c.ErrOrStderr()); err != nil {
 			return err
+		}
+		if skipped = left.skipped; len(left.spans) == 0 {
+			return skipped
 		}
 	}
 	cl, err := f.Client(f.options(topic, start, left)...)
@@ -141,7 +145,7 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	if err = f.read(ctx, cl, left, out, c); errors.Is(err, syscall.EPIPE) {
 		err = nil // the reader, such as head, has seen enough
 	}
-	return errors.Join(err, f.commit(cl))
+	return errors.Join(err, f.commit(cl), skipped)
 }
 
 func (f *consumeFlags) committedOnly() bool { return f.isolation == "read_committed" }
@@ -254,7 +258,7 @@ func (f *consumeFlags) commit(cl *kgo.Client) error {
 }
 
 // check finds out whether what is to be read is there: the client would wait for it without a word.
-func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, topic string) error {
+func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, topic string, notes io.Writer) error {
 	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, topic)
 	if err != nil {
 		return err
@@ -267,31 +271,33 @@ func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, topic string) 
 			return fmt.Errorf("there is no partition %s-%d", topic, p)
 		}
 	}
+	for _, p := range topics[topic].Partitions.Sorted() {
+		if p.Leader < 0 && f.wants(p.Partition) {
+			fmt.Fprintf(notes, "Waiting for a leader of %s-%d.\n", topic, p.Partition)
+		}
+	}
 	return nil
 }
 
-// leaderWaitMax is how long the command waits for partition leaders and the group's coordinator.
-const leaderWaitMax = 30 * time.Second
+func (f *consumeFlags) wants(partition int32) bool {
+	return len(f.partitions) == 0 || slices.Contains(f.partitions, partition)
+}
 
 // findEnds returns what --exit-at-end has to read.
 func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic string, notes io.Writer) (*remaining, error) {
 	left := &remaining{cl: cl, topic: topic, group: f.group, committedOnly: f.committedOnly(), spans: map[int32]*span{}}
-	starts, ends, committed, err := left.bounds(ctx)
-	for deadline := time.Now().Add(leaderWaitMax); kerr.IsRetriable(err) && time.Now().Before(deadline); {
-		time.Sleep(stallCheckEvery)
-		starts, ends, committed, err = left.bounds(ctx)
-	}
+	b, err := left.awaitBounds(ctx, f.wants)
 	if err != nil {
 		return nil, err
 	}
 	resumed := false
-	for p, end := range ends[topic] {
-		if len(f.partitions) > 0 && !slices.Contains(f.partitions, p) {
+	for p, end := range b.ends {
+		if end.Err != nil || b.starts[p].Err != nil {
 			continue
 		}
-		start := starts[topic][p].Offset
+		start := b.starts[p].Offset
 		from := f.begins(start, end.Offset)
-		if at, ok := committed.Lookup(topic, p); ok && at.At >= start { // below the start, the client resets to --offset
+		if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // below the start, the client resets to --offset
 			from, resumed = at.At, true
 		}
 		if from < end.Offset {

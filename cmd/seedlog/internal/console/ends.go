@@ -5,11 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // span is the offsets of a partition that remain to be read.
@@ -24,6 +28,7 @@ type remaining struct {
 	topic, group  string
 	committedOnly bool
 	spans         map[int32]*span
+	skipped       error // names the partitions that had no leader at the start
 }
 
 func isolation(committedOnly bool) kgo.IsolationLevel {
@@ -33,21 +38,59 @@ func isolation(committedOnly bool) kgo.IsolationLevel {
 	return kgo.ReadUncommitted()
 }
 
-// bounds returns the first and the end offsets of the topic, and the group's committed offsets.
-func (m *remaining) bounds(ctx context.Context) (start, end kadm.ListedOffsets, committed kadm.OffsetResponses, err error) {
+// bounds are the offsets of a topic and of its group. Those of a partition without a leader are -1.
+type bounds struct {
+	topic        kadm.TopicDetail
+	starts, ends map[int32]kadm.ListedOffset
+	committed    kadm.OffsetResponses
+}
+
+// readBounds reads the offsets of the wanted partitions.
+func (m *remaining) readBounds(ctx context.Context, wanted func(partition int32) bool) (b bounds, err error) {
 	a := kadm.NewClient(m.cl)
-	listEnds := a.ListEndOffsets
-	if m.committedOnly {
-		listEnds = a.ListCommittedOffsets
+	topics, err := a.ListTopicsWithInternal(ctx, m.topic)
+	if err = cmp.Or(err, topics.Error()); err != nil {
+		return b, fmt.Errorf("%s: %w", m.topic, err)
 	}
-	start, startErr := a.ListStartOffsets(ctx, m.topic)
-	end, endErr := listEnds(ctx, m.topic)
+	b.topic = topics[m.topic]
+	maps.DeleteFunc(b.topic.Partitions, func(p int32, _ kadm.PartitionDetail) bool { return !wanted(p) })
+	starts, ends := cli.LogBounds(ctx, m.cl, topics, m.committedOnly)
+	b.starts, b.ends = starts[m.topic], ends[m.topic]
 	if m.group != "" {
-		if committed, err = a.FetchOffsets(ctx, m.group); errors.Is(err, kerr.GroupIDNotFound) {
+		if b.committed, err = a.FetchOffsets(ctx, m.group); errors.Is(err, kerr.GroupIDNotFound) {
 			err = nil
 		}
 	}
-	return start, end, committed, cmp.Or(startErr, endErr, start.Error(), end.Error(), err)
+	return b, cmp.Or(err, ctx.Err())
+}
+
+// unavailable returns the partitions whose offsets are unknown, and the error of the first.
+func (b bounds) unavailable() (partitions []int32, first error) {
+	for _, p := range cli.SortedKeys(b.ends) {
+		if err := cmp.Or(b.starts[p].Err, b.ends[p].Err); err != nil {
+			partitions, first = append(partitions, p), cmp.Or(first, err)
+		}
+	}
+	return partitions, first
+}
+
+// leaderWaitMax is how long the command waits for partition leaders and the group's coordinator.
+const leaderWaitMax = 30 * time.Second
+
+// awaitBounds waits until all wanted partitions have a leader. It notes those that get none in m.skipped.
+func (m *remaining) awaitBounds(ctx context.Context, wanted func(partition int32) bool) (bounds, error) {
+	for deadline := time.Now().Add(leaderWaitMax); ; time.Sleep(stallCheckEvery) {
+		b, err := m.readBounds(ctx, wanted)
+		partitions, cause := b.unavailable()
+		_, refused := errors.AsType[*kerr.Error](cause)
+		switch late := time.Now().After(deadline); {
+		case err != nil && (late || !kerr.IsRetriable(err)), err == nil && cause == nil:
+			return b, err
+		case err == nil && (late || refused && !kerr.IsRetriable(cause)):
+			m.skipped = fmt.Errorf("partitions %s of %s were not read: %w", cli.IDList(partitions), m.topic, cause)
+			return b, nil
+		}
+	}
 }
 
 // admit records the progress of a partition, and reports whether the record is before its end.
@@ -67,21 +110,21 @@ func (m *remaining) admit(r *kgo.Record) bool {
 // retention removed them, they were aborted, or another member of the group has read them.
 // After a failed request, the next call tries again.
 func (m *remaining) skipGaps(ctx context.Context) error {
-	topics, _ := kadm.NewClient(m.cl).ListTopicsWithInternal(ctx, m.topic)
-	if err := topics.Error(); errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return fmt.Errorf("%s: %w", m.topic, err)
-	}
-	start, end, committed, err := m.bounds(ctx)
-	if err != nil {
+	b, err := m.readBounds(ctx, func(p int32) bool { return m.spans[p] != nil })
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return err
+	} else if err != nil {
 		return nil
 	}
 	for partition, s := range m.spans {
-		s.next = max(s.next, start[m.topic][partition].Offset, committed[m.topic][partition].At)
-		if now, ok := end.Lookup(m.topic, partition); ok && now.Offset >= 0 {
+		s.next = max(s.next, b.starts[partition].Offset, b.committed[m.topic][partition].At)
+		if now, ok := b.ends[partition]; ok && now.Err != nil {
+			continue
+		} else if ok {
 			s.end = min(s.end, now.Offset) // the log may have been truncated
 		}
 		for s.next < s.end {
-			next := m.nextRecord(ctx, topics[m.topic], partition, s)
+			next := m.nextRecord(ctx, b.topic, partition, s)
 			if next <= s.next {
 				break
 			}

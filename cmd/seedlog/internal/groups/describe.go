@@ -46,10 +46,9 @@ unread record, by its timestamp and this machine's clock.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				a := kadm.NewClient(cl)
-				d, err := describe(ctx, a, args[0])
+				d, err := describe(ctx, kadm.NewClient(cl), args[0])
 				if err == nil {
-					err = d.addOffsets(ctx, a)
+					err = d.addOffsets(ctx, cl)
 				}
 				if err == nil {
 					err = addTimeLag(ctx, &f, d.Partitions)

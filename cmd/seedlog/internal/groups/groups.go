@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -38,9 +39,11 @@ func listCommand() *cobra.Command {
 		Example: "  seedlog group list --state empty",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
-				listed, err := a.ListGroupsByType(ctx, types, states...)
-				if err != nil {
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				limited, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+				defer cancel()
+				listed, err := kadm.NewClient(cl).ListGroupsByType(limited, types, states...)
+				if err != nil && len(listed) == 0 {
 					return err
 				}
 				out, t := []summary{}, table{{"GROUP", "TYPE", "STATE", "COORDINATOR"}}
@@ -48,7 +51,8 @@ func listCommand() *cobra.Command {
 					out = append(out, summary{g.Group, g.GroupType, g.State, g.Coordinator})
 					t.add(g.Group, g.GroupType, g.State, g.Coordinator)
 				}
-				return f.Print(c, out, "%s", t)
+				cli.WarnOfOfflineCoordinators(ctx, cl, "__consumer_offsets", c.ErrOrStderr())
+				return errors.Join(f.Print(c, out, "%s", t), err) // what the other brokers sent is still useful
 			})
 		},
 	}

@@ -11,7 +11,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// leaderWait bounds each wait for partition leaders. What they have not told by then stays unknown.
+// leaderWait bounds the wait for unread records. What the leaders have not sent by then stays unknown.
 const leaderWait = 10 * time.Second
 
 // progress is a group's position in one partition. Nil is unknown.
@@ -31,8 +31,8 @@ type topicPartition struct {
 }
 
 // addOffsets lists the partitions that are assigned or have a committed offset.
-func (d *description) addOffsets(ctx context.Context, a *kadm.Client) error {
-	committed, err := a.FetchOffsets(ctx, d.Group)
+func (d *description) addOffsets(ctx context.Context, cl *kgo.Client) error {
+	committed, err := kadm.NewClient(cl).FetchOffsets(ctx, d.Group)
 	if err = cmp.Or(err, committed.Error()); err != nil {
 		return err
 	}
@@ -47,13 +47,8 @@ func (d *description) addOffsets(ctx context.Context, a *kadm.Client) error {
 		return nil
 	}
 	// An offline partition must not hide the others, so failures only leave its offsets unknown.
-	list := func(fn func(context.Context, ...string) (kadm.ListedOffsets, error)) kadm.ListedOffsets {
-		ctx, cancel := context.WithTimeout(ctx, leaderWait)
-		defer cancel()
-		offsets, _ := fn(ctx, all.Topics()...)
-		return offsets
-	}
-	starts, ends := list(a.ListStartOffsets), list(a.ListEndOffsets)
+	topics, _ := cli.Topics(ctx, cl, all.Topics()...)
+	starts, ends := cli.LogBounds(ctx, cl, topics, false)
 	for _, t := range all.Sorted() {
 		for _, index := range t.Partitions {
 			p := &progress{Topic: t.Topic, Partition: index, Member: owners[topicPartition{t.Topic, index}]}

@@ -95,7 +95,7 @@ func (f *DevFlags) run(c *cobra.Command) error {
 			}
 		})
 	}
-	if err := f.announce(ctx, c, nodes); err != nil && ctx.Err() == nil {
+	if err := f.announce(ctx, c, said, nodes); err != nil && ctx.Err() == nil {
 		stop()
 		failures = append(failures, err)
 	}
@@ -146,6 +146,9 @@ func (f *DevFlags) Prepare(self string) ([]*devNode, error) {
 	case 0:
 		return nodes, nil
 	case len(nodes):
+		if err := checkSuperUsers(nodes); err != nil {
+			return nil, err
+		}
 		return nodes, format(nodes)
 	}
 	return nil, fmt.Errorf("%s is not formatted and other nodes are: bring its directory back, or begin anew in another --data-dir", unformatted[0].Dir)
@@ -274,7 +277,7 @@ func (n *devNode) once(ctx context.Context, said *lines) error {
 
 // announce waits until every broker serves and knows of all others, and prints where the
 // cluster is.
-func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, nodes []*devNode) error {
+func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, said *lines, nodes []*devNode) error {
 	var brokers []string
 	for _, n := range nodes {
 		brokers = append(brokers, n.Broker)
@@ -285,6 +288,8 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, nodes []*devN
 		return err
 	}
 	defer cl.Close()
+	began, reports := time.Now(), time.NewTicker(devReportEvery)
+	defer reports.Stop()
 	for ctx.Err() == nil {
 		if allKnow(ctx, cl, len(nodes)) {
 			_, err = fmt.Fprintf(c.OutOrStdout(), "bootstrap.servers=%s\n", strings.Join(brokers, ","))
@@ -292,6 +297,8 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, nodes []*devN
 		}
 		select {
 		case <-ctx.Done():
+		case <-reports.C:
+			reportNotReady(said, nodes, time.Since(began))
 		case <-time.After(50 * time.Millisecond):
 		}
 	}

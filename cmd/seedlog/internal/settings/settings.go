@@ -22,7 +22,7 @@ func Command() *cobra.Command {
 	return cli.Family("config", "Describe and alter the settings of brokers, topics and groups", describeCommand(), alterCommand())
 }
 
-// Resource is a topic, a group or a broker. A broker without a name is the default of all brokers.
+// Resource is a topic, a group, a broker or its loggers. A broker without a name is the default of all brokers.
 type Resource struct {
 	Type kmsg.ConfigResourceType
 	Name string
@@ -41,13 +41,14 @@ func (f *resourceFlags) register(c *cobra.Command) {
 	fs.StringVarP(&f.name, "topic", "t", "", "a topic")
 	fs.StringVar(&f.name, "group", "", "a group")
 	fs.StringVar(&f.name, "broker", "", "a broker id")
+	fs.StringVar(&f.name, "broker-logger", "", "a broker id, for its log levels")
 	fs.BoolVar(&f.defaults, "broker-defaults", false, "the defaults of all brokers")
-	fs.StringVar(&f.entityType, "entity-type", "", "topics, brokers or groups")
+	fs.StringVar(&f.entityType, "entity-type", "", "topics, brokers, broker-loggers or groups")
 	fs.StringVar(&f.name, "entity-name", "", "with --entity-type: the name or id")
 	fs.BoolVar(&f.defaults, "entity-default", false, "with --entity-type brokers: the defaults of all brokers")
-	c.MarkFlagsOneRequired("topic", "group", "broker", "broker-defaults", "entity-type")
-	c.MarkFlagsMutuallyExclusive("topic", "group", "broker", "broker-defaults", "entity-type")
-	c.MarkFlagsMutuallyExclusive("topic", "group", "broker", "broker-defaults", "entity-name", "entity-default")
+	c.MarkFlagsOneRequired("topic", "group", "broker", "broker-logger", "broker-defaults", "entity-type")
+	c.MarkFlagsMutuallyExclusive("topic", "group", "broker", "broker-logger", "broker-defaults", "entity-type")
+	c.MarkFlagsMutuallyExclusive("topic", "group", "broker", "broker-logger", "broker-defaults", "entity-name", "entity-default")
 }
 
 func (f *resourceFlags) resource(c *cobra.Command) (Resource, error) {
@@ -58,6 +59,11 @@ func (f *resourceFlags) resource(c *cobra.Command) (Resource, error) {
 		r.Type = kmsg.ConfigResourceTypeTopic
 	case is("group"):
 		r.Type = kmsg.ConfigResourceTypeGroupConfig
+	case is("broker-logger"):
+		r.Type = kmsg.ConfigResourceTypeBrokerLogger
+		if _, err := strconv.ParseUint(f.name, 10, 31); err != nil {
+			return r, cli.Usagef("%q is not a broker id; log levels belong to one broker", f.name)
+		}
 	case is("broker"), c.Flags().Changed("broker-defaults"):
 		r.Type = kmsg.ConfigResourceTypeBroker
 		if _, err := strconv.ParseUint(f.name, 10, 31); err != nil && !f.defaults {
@@ -65,7 +71,7 @@ func (f *resourceFlags) resource(c *cobra.Command) (Resource, error) {
 		}
 		return r, nil
 	default:
-		return r, cli.Usagef("--entity-type is %q: use topics, brokers or groups", f.entityType)
+		return r, cli.Usagef("--entity-type is %q: use topics, brokers, broker-loggers or groups", f.entityType)
 	}
 	if f.name == "" {
 		return r, cli.Usagef("name the topic or group")
@@ -155,7 +161,7 @@ func alterCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "alter",
 		Short:   "Set or delete dynamic settings",
-		Example: "  seedlog config alter --broker-defaults -c min.insync.replicas=2\n  seedlog config alter --topic orders --delete-config retention.ms",
+		Example: "  seedlog config alter --broker-defaults -c min.insync.replicas=2\n  seedlog config alter --topic orders --delete-config retention.ms\n  seedlog config alter --broker-logger 1 -c root=DEBUG",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			r, err := f.resource(c)

@@ -5,15 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"slices"
-	"strings"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
@@ -133,119 +128,4 @@ func topicDelete() *cobra.Command {
 	cli.TopicFlag(c, &topic)
 	c.Flags().BoolVar(&ifExists, "if-exists", false, "succeed if there is no such topic")
 	return c
-}
-
-// described is what `topic describe` prints.
-type described struct {
-	Topic      string            `json:"topic"`
-	TopicID    string            `json:"topicId"`
-	Internal   bool              `json:"internal"`
-	Configs    map[string]string `json:"configs"`
-	Partitions []describedPart   `json:"partitions"`
-}
-
-type describedPart struct {
-	Partition int32   `json:"partition"`
-	Leader    int32   `json:"leader"`
-	Epoch     int32   `json:"leaderEpoch"`
-	Replicas  []int32 `json:"replicas"`
-	ISR       []int32 `json:"isr"`
-	Start     int64   `json:"logStartOffset"`
-	End       int64   `json:"highWatermark"`
-	// Sizes is nil unless the topic is tiered.
-	Sizes *tierSizes `json:"sizes,omitempty"`
-}
-
-func topicDescribe() *cobra.Command {
-	var f cli.ClientFlags
-	var topic string
-	c := &cobra.Command{
-		Use:     "describe [TOPIC]",
-		Short:   "Describe a topic, or all",
-		Example: "  seedlog topic describe orders --format json",
-		Args:    cobra.MaximumNArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			if topic != "" {
-				args = append(args, topic)
-			}
-			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				all, err := describeTopics(ctx, kadm.NewClient(cl), args)
-				if err != nil {
-					return err
-				}
-				addSizes(ctx, cl, all)
-				if asJSON, err := f.JSON(); err != nil || asJSON {
-					return errors.Join(err, cli.PrintJSON(c.OutOrStdout(), all))
-				}
-				return printTopics(c.OutOrStdout(), all)
-			})
-		},
-	}
-	f.Register(c)
-	cli.TopicFlag(c, &topic)
-	return c
-}
-
-func describeTopics(ctx context.Context, a *kadm.Client, names []string) ([]described, error) {
-	list := a.ListTopics
-	if len(names) > 0 {
-		list = a.ListTopicsWithInternal
-	}
-	topics, err := list(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	if err := topics.Error(); err != nil {
-		return nil, err
-	}
-	names = topics.Names()
-	start, err := a.ListStartOffsets(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	end, err := a.ListEndOffsets(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	configs, err := a.DescribeTopicConfigs(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	var out []described
-	for _, t := range topics.Sorted() {
-		d := described{Topic: t.Topic, TopicID: cli.FormatID(t.ID), Internal: t.IsInternal, Configs: map[string]string{}}
-		for _, r := range configs {
-			if r.Name != t.Topic {
-				continue
-			}
-			for _, e := range r.Configs {
-				if e.Source.String() == "DYNAMIC_TOPIC_CONFIG" && e.Value != nil {
-					d.Configs[e.Key] = *e.Value
-				}
-			}
-		}
-		for _, p := range t.Partitions.Sorted() {
-			s, _ := start.Lookup(t.Topic, p.Partition)
-			e, _ := end.Lookup(t.Topic, p.Partition)
-			d.Partitions = append(d.Partitions, describedPart{p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, s.Offset, e.Offset, nil})
-		}
-		out = append(out, d)
-	}
-	return out, nil
-}
-
-func printTopics(w io.Writer, all []described) error {
-	tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
-	for _, d := range all {
-		var settings []string
-		for k, v := range d.Configs {
-			settings = append(settings, k+"="+v)
-		}
-		slices.Sort(settings)
-		fmt.Fprintf(tw, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tConfigs: %s\n", d.Topic, d.TopicID, len(d.Partitions), strings.Join(settings, ","))
-		for _, p := range d.Partitions {
-			fmt.Fprintf(tw, "\tPartition: %d\tLeader: %d\tEpoch: %d\tReplicas: %v\tIsr: %v\tStart: %d\tEnd: %d%s\n", p.Partition, p.Leader, p.Epoch, p.Replicas, p.ISR, p.Start, p.End, p.Sizes.columns())
-		}
-	}
-	return tw.Flush()
 }

@@ -66,16 +66,17 @@ func listCommand() *cobra.Command {
 				}
 				states[i] = state.String()
 			}
-			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
-				txns, err := listTxns(ctx, a, nil, states)
-				if err != nil {
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				txns, err := listTxns(ctx, kadm.NewClient(cl), nil, states)
+				if err != nil && len(txns) == 0 {
 					return err
 				}
 				var rows []description
 				for _, t := range txns {
 					rows = append(rows, newDescription(t))
 				}
-				return printTable(c, &f, descriptionHeader, rows, description.line)
+				cli.WarnOfOfflineCoordinators(ctx, cl, stateTopic, c.ErrOrStderr())
+				return errors.Join(printTable(c, &f, descriptionHeader, rows, description.line), err)
 			})
 		},
 	}

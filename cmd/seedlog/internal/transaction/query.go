@@ -14,32 +14,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/storage/record"
 )
 
 // idsPerRequest keeps a DescribeTransactions request well below the broker's size limit.
 const idsPerRequest = 1000
 
-// listTxns describes the transactional ids that pass the filters, sorted.
-func listTxns(ctx context.Context, a *kadm.Client, producerIDs []int64, states []string) (txns []kadm.DescribedTransaction, err error) {
-	listed, err := a.ListTransactions(ctx, producerIDs, states)
-	if err != nil {
-		return nil, err
-	}
+const stateTopic = "__transaction_state"
+
+// listTxns describes the transactional ids that pass the filters, sorted. With an error it returns
+// those of the coordinators that responded.
+func listTxns(ctx context.Context, a *kadm.Client, producerIDs []int64, states []string) (txns []kadm.DescribedTransaction, failed error) {
+	limited, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
+	listed, failed := a.ListTransactions(limited, producerIDs, states)
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(listed)), idsPerRequest) {
 		described, err := a.DescribeTransactions(ctx, ids...)
-		if err != nil {
-			return nil, err
-		}
+		failed = cmp.Or(failed, err)
 		for _, t := range described.Sorted() {
 			if t.Err == nil {
 				txns = append(txns, t)
-			} else if !errors.Is(t.Err, kerr.TransactionalIDNotFound) { // it may have just expired
-				return nil, fmt.Errorf("transactional id %q: %w", t.TxnID, t.Err)
+			} else if failed == nil && !errors.Is(t.Err, kerr.TransactionalIDNotFound) { // it may have just expired
+				failed = fmt.Errorf("transactional id %q: %w", t.TxnID, t.Err)
 			}
 		}
 	}
-	return txns, nil
+	return txns, failed
 }
 
 func describeTxn(ctx context.Context, a *kadm.Client, id string) (kadm.DescribedTransaction, error) {
@@ -114,6 +115,8 @@ func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet
 	if len(partitions) == 0 {
 		return nil, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
 	described, err := a.DescribeProducers(ctx, partitions)
 	for _, part := range described.SortedPartitions() {
 		if part.Err != nil && err == nil {
@@ -137,7 +140,6 @@ func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet
 // findOwners returns the transactional ids by producer id. It fails while a coordinator is offline,
 // whose transactions would all seem to hang.
 func findOwners(ctx context.Context, a *kadm.Client, open []openTxn) (map[int64]kadm.DescribedTransaction, error) {
-	const stateTopic = "__transaction_state"
 	m, err := a.Metadata(ctx, stateTopic)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,73 @@
+package cli
+
+// The client sends most requests to a random broker of the metadata. Without a controller, nobody removes
+// dead brokers from that, and a wrong advertised address makes all of them useless. Commands that
+// inspect a cluster therefore ask the bootstrap servers.
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// BrokerTimeout bounds the wait for one broker among others, which may be down and not fenced yet.
+const BrokerTimeout = 5 * time.Second
+
+// ListTimeout is BrokerTimeout for responses that may be large.
+const ListTimeout = 10 * time.Second
+
+// Bootstrap returns a requestor that tries the bootstrap servers in order, and then the other brokers.
+// It suits the requests that every broker can answer.
+func Bootstrap(cl *kgo.Client) kmsg.Requestor { return bootstrap{cl} }
+
+type bootstrap struct{ cl *kgo.Client }
+
+func (b bootstrap) Request(ctx context.Context, req kmsg.Request) (resp kmsg.Response, failed error) {
+	for _, broker := range slices.Concat(b.cl.SeedBrokers(), b.cl.DiscoveredBrokers()) {
+		resp, err := broker.Request(ctx, req)
+		if err == nil || ctx.Err() != nil {
+			return resp, err
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return nil, failed
+}
+
+// slowSeedGrace is how much longer than the fastest bootstrap server the others may take.
+const slowSeedGrace = 500 * time.Millisecond
+
+// dropSilentSeeds removes the bootstrap servers that do not respond, if another does. Each would
+// cost a timeout whenever the client picks it.
+func dropSilentSeeds(ctx context.Context, cl *kgo.Client, servers []string) error {
+	if len(servers) < 2 {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	responded := make([]bool, len(servers))
+	var probes sync.WaitGroup
+	for i, seed := range cl.SeedBrokers() {
+		probes.Go(func() {
+			if _, err := seed.Request(ctx, kmsg.NewPtrApiVersionsRequest()); err == nil {
+				responded[i] = true
+				time.AfterFunc(slowSeedGrace, cancel)
+			}
+		})
+	}
+	probes.Wait()
+	var kept []string
+	for i, server := range servers {
+		if responded[i] {
+			kept = append(kept, server)
+		}
+	}
+	if len(kept) == 0 || len(kept) == len(servers) {
+		return nil // the command's own request reports the error
+	}
+	return cl.UpdateSeedBrokers(kept...)
+}

@@ -1,0 +1,127 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The timestamps of ListOffsets that stand for the ends of a log.
+const (
+	latestTimestamp   = -1
+	earliestTimestamp = -2
+)
+
+// LogBounds returns the start and end offset of every partition of the topics. With committedOnly, the
+// end is the last stable offset. A partition whose leader is missing or silent has offset -1 and an
+// error, and delays the others by at most BrokerTimeout.
+func LogBounds(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, committedOnly bool) (starts, ends kadm.ListedOffsets) {
+	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
+	defer cancel()
+	byLeader := map[int32][]kadm.PartitionDetail{}
+	for _, t := range topics.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			byLeader[p.Leader] = append(byLeader[p.Leader], p)
+		}
+	}
+	first := &offsetQuery{timestamp: earliestTimestamp, listed: kadm.ListedOffsets{}}
+	last := &offsetQuery{timestamp: latestTimestamp, listed: kadm.ListedOffsets{}}
+	if committedOnly {
+		last.isolation = 1
+	}
+	var leaders sync.WaitGroup
+	for leader, partitions := range byLeader {
+		leaders.Go(func() {
+			first.ask(ctx, cl, leader, partitions)
+			last.ask(ctx, cl, leader, partitions)
+		})
+	}
+	leaders.Wait()
+	return first.listed, last.listed
+}
+
+// offsetQuery collects one kind of offset from several leaders.
+type offsetQuery struct {
+	timestamp int64
+	isolation int8
+
+	mu     sync.Mutex
+	listed kadm.ListedOffsets
+}
+
+// A new leader needs a moment before it answers.
+const (
+	listAttempts = 10
+	listPause    = 200 * time.Millisecond
+)
+
+func (q *offsetQuery) ask(ctx context.Context, cl *kgo.Client, leader int32, partitions []kadm.PartitionDetail) {
+	q.fail(partitions, kerr.LeaderNotAvailable)
+	for attempt := 0; attempt < listAttempts && leader >= 0 && len(partitions) > 0; attempt++ {
+		if attempt > 0 {
+			time.Sleep(listPause)
+		}
+		resp, err := q.request(partitions).RequestWith(ctx, cl.Broker(int(leader)))
+		if err != nil {
+			q.fail(partitions, err)
+			return
+		}
+		partitions = q.take(resp, partitions)
+	}
+}
+
+func (q *offsetQuery) request(partitions []kadm.PartitionDetail) *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel, req.TimeoutMillis = q.isolation, int32(BrokerTimeout.Milliseconds())
+	for _, p := range partitions {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic})
+		}
+		asked, topic := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
+		asked.Partition, asked.Timestamp = p.Partition, q.timestamp
+		topic.Partitions = append(topic.Partitions, asked)
+	}
+	return req
+}
+
+// take stores a response, and returns the partitions that are worth asking for again.
+func (q *offsetQuery) take(resp *kmsg.ListOffsetsResponse, asked []kadm.PartitionDetail) []kadm.PartitionDetail {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			q.put(t.Topic, p.Partition, p.Offset, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(asked), func(p kadm.PartitionDetail) bool { return !kerr.IsRetriable(q.listed[p.Topic][p.Partition].Err) })
+}
+
+func (q *offsetQuery) fail(partitions []kadm.PartitionDetail, err error) {
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errNoResponse
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, p := range partitions {
+		q.put(p.Topic, p.Partition, -1, err)
+	}
+}
+
+var errNoResponse = errors.New("its leader does not respond")
+
+func (q *offsetQuery) put(topic string, partition int32, offset int64, err error) {
+	if err != nil {
+		offset = -1
+	}
+	if q.listed[topic] == nil {
+		q.listed[topic] = map[int32]kadm.ListedOffset{}
+	}
+	q.listed[topic][partition] = kadm.ListedOffset{Topic: topic, Partition: partition, Offset: offset, Timestamp: -1, LeaderEpoch: -1, Err: err}
+}

@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// topicsPerRequest keeps requests and responses well below the broker's size limits.
+const topicsPerRequest = 500
+
+// Topics returns a bootstrap server's metadata of the named topics, or else of all, internal ones included.
+func Topics(ctx context.Context, cl *kgo.Client, names ...string) (kadm.TopicDetails, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, Bootstrap(cl))
+	if err != nil {
+		return nil, err
+	}
+	topics := kadm.TopicDetails{}
+	for _, t := range resp.Topics {
+		d := kadm.TopicDetail{Topic: Text(t.Topic), ID: t.TopicID, IsInternal: t.IsInternal, Partitions: kadm.PartitionDetails{}, Err: kerr.ErrorForCode(t.ErrorCode)}
+		for _, p := range t.Partitions {
+			d.Partitions[p.Partition] = kadm.PartitionDetail{
+				Topic: d.Topic, Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
+				Replicas: p.Replicas, ISR: p.ISR, OfflineReplicas: p.OfflineReplicas, Err: kerr.ErrorForCode(p.ErrorCode),
+			}
+		}
+		topics[d.Topic] = d
+	}
+	return topics, nil
+}
+
+// TopicConfigs returns the named settings of each topic, or else all. It skips topics that were deleted.
+func TopicConfigs(ctx context.Context, cl *kgo.Client, topics []string, names ...string) (map[string][]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	configs := map[string][]kmsg.DescribeConfigsResponseResourceConfig{}
+	for some := range slices.Chunk(topics, topicsPerRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, topic := range some {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
+		}
+		resp, err := req.RequestWith(ctx, Bootstrap(cl))
+		if err != nil {
+			return nil, err
+		}
+		for _, r := range resp.Resources {
+			if err := ResponseError(r.ErrorCode, r.ErrorMessage); err != nil && r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+				return nil, fmt.Errorf("the settings of topic %s: %w", r.ResourceName, err)
+			}
+			configs[r.ResourceName] = r.Configs
+		}
+	}
+	return configs, nil
+}
+
+// PartitionState is a partition with its eligible leader replicas.
+type PartitionState = kmsg.DescribeTopicPartitionsResponseTopicPartition
+
+// EachPartitionState calls fn for the partitions of the topics, whose names must be sorted.
+func EachPartitionState(ctx context.Context, cl *kgo.Client, topics []string, fn func(topic string, p *PartitionState)) error {
+	for some := range slices.Chunk(topics, topicsPerRequest) {
+		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+		for _, name := range some {
+			req.Topics = append(req.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: name})
+		}
+		for more := true; more; {
+			resp, err := req.RequestWith(ctx, Bootstrap(cl))
+			if err != nil {
+				return err
+			}
+			for _, t := range resp.Topics {
+				for i := range t.Partitions {
+					fn(Text(t.Topic), &t.Partitions[i])
+				}
+			}
+			if more = resp.NextCursor != nil; more {
+				req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
+			}
+		}
+	}
+	return nil
+}
+
+// WarnOfOfflineCoordinators warns if partitions of a coordinator's topic have no leader. No broker lists
+// their groups or transactions.
+func WarnOfOfflineCoordinators(ctx context.Context, cl *kgo.Client, topic string, w io.Writer) {
+	topics, _ := Topics(ctx, cl, topic) // the user need not be allowed to describe it
+	var offline []int32
+	for _, p := range topics[topic].Partitions.Sorted() {
+		if p.Leader < 0 {
+			offline = append(offline, p.Partition)
+		}
+	}
+	if len(offline) > 0 {
+		fmt.Fprintf(w, "Warning: the list may be incomplete: partitions %s of %s have no leader.\n", IDList(offline), topic)
+	}
+}
+
+// namesShown is how many names fit in a line.
+const namesShown = 20
+
+// SomeNames formats the first names of a list, and counts the rest.
+func SomeNames(names []string) string {
+	if len(names) > namesShown {
+		return fmt.Sprintf("%v and %d more", names[:namesShown], len(names)-namesShown)
+	}
+	return fmt.Sprint(names)
+}

@@ -1,0 +1,180 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// StopCheck is what `cluster safe-to-stop` prints.
+type StopCheck struct {
+	ID   int32 `json:"id"`
+	Safe bool  `json:"safe"`
+	// Risks are what stopping the node would break.
+	Risks []StopRisk `json:"risks"`
+}
+
+// StopRisk is one consequence of stopping a node.
+type StopRisk struct {
+	Kind       string   `json:"kind"` // quorum, offline or under-min-isr
+	Message    string   `json:"message"`
+	Partitions []string `json:"partitions,omitempty"`
+	// Unavoidable says that waiting does not help: there are too few voters or replicas to spare one.
+	Unavoidable bool `json:"unavoidable"`
+}
+
+func clusterSafeToStop() *cobra.Command {
+	var f cli.ClientFlags
+	var id int32
+	var allowUnavoidable bool
+	c := &cobra.Command{
+		Use:   "safe-to-stop",
+		Short: "Check that stopping a node keeps the quorum and min.insync.replicas",
+		Long: `Check that stopping a node keeps the quorum and min.insync.replicas.
+
+The exit code is 0 only if a majority of the voters, and min.insync.replicas replicas of each partition
+on the node, are running and in sync without it. The command changes nothing and reserves nothing, so
+check and stop one node at a time.`,
+		Example: "  until seedlog cluster safe-to-stop --id 2; do sleep 1; done",
+		Args:    cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				risks, err := readStopRisks(ctx, cl, id)
+				if err != nil {
+					return err
+				}
+				check := StopCheck{ID: id, Risks: risks}
+				check.Safe = !slices.ContainsFunc(risks, func(r StopRisk) bool { return !r.Unavoidable || !allowUnavoidable })
+				if err := f.Print(c, check, "%s", check); err != nil || check.Safe {
+					return err
+				}
+				return fmt.Errorf("node %d is not safe to stop", id)
+			})
+		},
+	}
+	f.Register(c)
+	c.Flags().Int32VarP(&id, "id", "i", 0, "the node's id")
+	c.Flags().BoolVar(&allowUnavoidable, "allow-unavoidable", false, "accept the outage of a partition or quorum that has too few members to spare one")
+	cli.Require(c, "id")
+	return c
+}
+
+func (check StopCheck) String() string {
+	var text strings.Builder
+	if check.Safe {
+		fmt.Fprintf(&text, "Node %d is safe to stop.\n", check.ID)
+	}
+	for _, r := range check.Risks {
+		text.WriteString(r.Message)
+		if len(r.Partitions) > 0 {
+			fmt.Fprintf(&text, " (%d): %s", len(r.Partitions), cli.SomeNames(r.Partitions))
+		}
+		text.WriteString("\n")
+	}
+	if !check.Safe && slices.ContainsFunc(check.Risks, func(r StopRisk) bool { return r.Unavoidable }) {
+		text.WriteString("Waiting does not help where there are too few replicas or voters. Add some, or accept the outage with --allow-unavoidable.\n")
+	}
+	return text.String()
+}
+
+func readStopRisks(ctx context.Context, cl *kgo.Client, id int32) ([]StopRisk, error) {
+	risks := []StopRisk{}
+	q, live, err := readLiveVoters(ctx, cl, id)
+	switch {
+	case errors.Is(err, errNoLeader):
+		return append(risks, StopRisk{Kind: "quorum", Message: "There is no active controller to move leadership away: " + err.Error()}), nil
+	case err != nil:
+		return nil, err
+	}
+	var s State
+	if err := s.readBrokers(ctx, cl); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id }) && !slices.ContainsFunc(q.Replicas, func(r quorumReplica) bool { return r.ID == id }) {
+		return nil, fmt.Errorf("node %d is neither a broker nor a controller of this cluster", id)
+	}
+	usable := s.usable(s.unreachable(ctx, cl))
+	if err := s.readTopics(ctx, cl); err != nil { // after the waits, so that the ISRs are fresh
+		return nil, err
+	}
+	minISR, err := readMinISR(ctx, cl, s.topics.Names())
+	if err != nil {
+		return nil, err
+	}
+	return append(append(risks, quorumRisk(id, q.voters(), live)...), partitionRisks(id, s.topics, minISR, usable)...), nil
+}
+
+// A live voter fetches twice a second.
+const (
+	liveVotersWait  = 3 * time.Second
+	liveVotersPause = 100 * time.Millisecond
+)
+
+// readLiveVoters returns the voters other than id that catch up with the leader while it watches. The time
+// of a voter's last fetch would count one that has just died. It returns as soon as they are a majority.
+func readLiveVoters(ctx context.Context, cl *kgo.Client, id int32) (q *quorumState, live []int32, err error) {
+	var first *quorumState
+	for deadline := time.Now().Add(liveVotersWait); ; time.Sleep(liveVotersPause) {
+		if q, err = readQuorum(ctx, cl); err != nil {
+			return nil, nil, err
+		}
+		if first == nil || first.LeaderEpoch != q.LeaderEpoch { // times are by the leader's clock
+			first = q
+		}
+		live = slices.DeleteFunc(q.caughtUpAfter(first.at), func(v int32) bool { return v == id })
+		voters := q.voters()
+		if len(live) > len(voters)/2 || len(live) == len(without(voters, id)) || time.Now().After(deadline) {
+			return q, live, nil
+		}
+	}
+}
+
+func without(ids []int32, id int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(other int32) bool { return other == id })
+}
+
+// quorumRisk reports if the live voters, which do not include the node, are no majority.
+func quorumRisk(id int32, voters, live []int32) []StopRisk {
+	need := len(voters)/2 + 1
+	if !slices.Contains(voters, id) || len(live) >= need {
+		return nil
+	}
+	r := StopRisk{Kind: "quorum", Message: fmt.Sprintf("The quorum would be lost: it needs %d of the voters %s", need, cli.IDList(voters))}
+	silent := slices.DeleteFunc(without(voters, id), func(v int32) bool { return slices.Contains(live, v) })
+	if r.Unavoidable = len(silent) == 0; !r.Unavoidable {
+		r.Message += ", and these are down or behind: " + cli.IDList(silent)
+	}
+	return []StopRisk{r}
+}
+
+// partitionRisks groups the node's partitions that would lack in-sync replicas on the usable brokers.
+func partitionRisks(id int32, topics kadm.TopicDetails, minISR map[string]int, usable []int32) []StopRisk {
+	risks := []StopRisk{
+		{Kind: "offline", Message: "Partitions that would be offline"},
+		{Kind: "offline", Message: "Partitions that would be offline, because this is their only replica", Unavoidable: true},
+		{Kind: "under-min-isr", Message: "Partitions that would be below min.insync.replicas"},
+		{Kind: "under-min-isr", Message: "Partitions that would be below min.insync.replicas, because it equals their replicas", Unavoidable: true},
+	}
+	for _, topic := range topics.Sorted() {
+		for _, p := range topic.Partitions.Sorted() {
+			left := len(slices.DeleteFunc(without(p.ISR, id), func(b int32) bool { return !slices.Contains(usable, b) }))
+			if !slices.Contains(p.Replicas, id) || left >= max(1, min(minISR[p.Topic], len(p.Replicas))) {
+				continue
+			}
+			r := &risks[slices.IndexFunc(risks, func(r StopRisk) bool {
+				return (r.Kind == "offline") == (left == 0) && r.Unavoidable == (left == len(p.Replicas)-1)
+			})]
+			r.Partitions = append(r.Partitions, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		}
+	}
+	return slices.DeleteFunc(risks, func(r StopRisk) bool { return len(r.Partitions) == 0 })
+}

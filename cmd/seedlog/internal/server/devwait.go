@@ -1,0 +1,82 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/config"
+)
+
+// anonymous is the principal of a connection without TLS or SASL.
+const anonymous = "User:ANONYMOUS"
+
+// checkSuperUsers refuses the settings of a new cluster whose nodes could never elect a leader: until a
+// controller has loaded the ACLs from the quorum, it serves only super users.
+func checkSuperUsers(nodes []*devNode) error {
+	cfg, err := (&NodeFlags{file: nodes[0].File}).Load(slog.New(slog.DiscardHandler))
+	if err != nil || len(nodes) == 1 || !cfg.Authorizer.Enabled || slices.Contains(cfg.Authorizer.SuperUsers, anonymous) {
+		return nil // formatting reports the error
+	}
+	if slices.ContainsFunc(cfg.ControllerListeners, func(name string) bool { return cfg.Protocol(name) != config.Plaintext }) {
+		return nil
+	}
+	return cli.Usagef("with an authorizer, the nodes must be super users to elect a controller, and they connect as %s: add --set super.users=%s", anonymous, anonymous)
+}
+
+// devReportEvery is how often dev says why the cluster is not ready.
+const devReportEvery = 10 * time.Second
+
+// reportNotReady repeats the last warning of each node, which the terminal does not show otherwise.
+func reportNotReady(said *lines, nodes []*devNode, waited time.Duration) {
+	said.printf("the cluster is not ready after %v\n", waited.Round(time.Second))
+	for _, n := range nodes {
+		for _, line := range lastWarnings(n.log()) {
+			said.printf("node %d: %s\n", n.id, line)
+		}
+	}
+}
+
+const (
+	logTailBytes  = 64 << 10
+	warningsShown = 2
+)
+
+// lastWarnings returns the last warning or error of each of the latest kinds in a log.
+func lastWarnings(path string) (warnings []string) {
+	tail, err := readTail(path)
+	if err != nil {
+		return []string{fmt.Sprint("cannot read its log: ", err)}
+	}
+	var kinds []string
+	for _, line := range slices.Backward(strings.Split(tail, "\n")) {
+		fields := strings.Fields(line) // time, level, msg
+		if len(fields) < 3 || fields[1] != "level=WARN" && fields[1] != "level=ERROR" || slices.Contains(kinds, fields[2]) {
+			continue
+		}
+		kinds, warnings = append(kinds, fields[2]), append(warnings, strings.TrimPrefix(line, fields[0]+" "))
+		if len(warnings) == warningsShown {
+			break
+		}
+	}
+	return warnings
+}
+
+func readTail(path string) (string, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return "", err
+	}
+	tail, err := io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-logTailBytes), logTailBytes))
+	return string(tail), err
+}

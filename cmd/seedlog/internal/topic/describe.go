@@ -1,0 +1,168 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// described is what `topic describe` prints.
+type described struct {
+	Topic      string            `json:"topic"`
+	TopicID    string            `json:"topicId"`
+	Internal   bool              `json:"internal"`
+	Configs    map[string]string `json:"configs"`
+	Partitions []describedPart   `json:"partitions"`
+}
+
+type describedPart struct {
+	Partition int32   `json:"partition"`
+	Leader    int32   `json:"leader"`
+	Epoch     int32   `json:"leaderEpoch"`
+	Replicas  []int32 `json:"replicas"`
+	ISR       []int32 `json:"isr"`
+	// Start and End are -1 if the leader did not tell them.
+	Start        int64   `json:"logStartOffset"`
+	End          int64   `json:"highWatermark"`
+	ELR          []int32 `json:"eligibleLeaderReplicas"`
+	LastKnownELR []int32 `json:"lastKnownElr"`
+	Offline      []int32 `json:"offlineReplicas"`
+	// Sizes is nil unless the topic is tiered.
+	Sizes *tierSizes `json:"sizes,omitempty"`
+}
+
+func (p describedPart) degraded() bool { return p.Leader < 0 || len(p.ISR) < len(p.Replicas) }
+
+func topicDescribe() *cobra.Command {
+	var f cli.ClientFlags
+	var topic string
+	c := &cobra.Command{
+		Use:   "describe [TOPIC]",
+		Short: "Describe a topic, or all",
+		Long: `Describe a topic, or all.
+
+A partition that lacks a leader or an in-sync replica also shows its eligible leader replicas (Elr), the
+last known ones, and its offline replicas. Offsets that no leader tells are -1.`,
+		Example: "  seedlog topic describe orders --format json",
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if topic != "" {
+				args = append(args, topic)
+			}
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				all, err := describeTopics(ctx, cl, args, c.ErrOrStderr())
+				if err != nil {
+					return err
+				}
+				addSizes(ctx, cl, all)
+				if asJSON, err := f.JSON(); err != nil || asJSON {
+					return errors.Join(err, cli.PrintJSON(c.OutOrStdout(), all))
+				}
+				return printTopics(c.OutOrStdout(), all)
+			})
+		},
+	}
+	f.Register(c)
+	cli.TopicFlag(c, &topic)
+	return c
+}
+
+func describeTopics(ctx context.Context, cl *kgo.Client, names []string, warnings io.Writer) (all []described, err error) {
+	topics, err := cli.Topics(ctx, cl, names...)
+	if err = errors.Join(err, topics.Error()); err != nil {
+		return nil, err
+	}
+	if len(names) == 0 {
+		topics.FilterInternal()
+	}
+	configs, err := cli.TopicConfigs(ctx, cl, topics.Names())
+	if err != nil {
+		return nil, err
+	}
+	starts, ends := cli.LogBounds(ctx, cl, topics, false)
+	warnOfUnknownOffsets(warnings, topics, ends)
+	for _, t := range topics.Sorted() {
+		d := described{Topic: t.Topic, TopicID: cli.FormatID(t.ID), Internal: t.IsInternal, Configs: map[string]string{}}
+		for _, e := range configs[t.Topic] {
+			if e.Source == kmsg.ConfigSourceDynamicTopicConfig && e.Value != nil {
+				d.Configs[e.Name] = *e.Value
+			}
+		}
+		for _, p := range t.Partitions.Sorted() {
+			d.Partitions = append(d.Partitions, describedPart{
+				Partition: p.Partition, Leader: p.Leader, Epoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: orEmpty(p.ISR),
+				Start: starts[t.Topic][p.Partition].Offset, End: ends[t.Topic][p.Partition].Offset,
+				ELR: []int32{}, LastKnownELR: []int32{}, Offline: orEmpty(p.OfflineReplicas),
+			})
+		}
+		all = append(all, d)
+	}
+	if err := addEligible(ctx, cl, all); err != nil {
+		fmt.Fprintln(warnings, "Warning: the eligible leader replicas are unknown:", err)
+	}
+	return all, ctx.Err()
+}
+
+// orEmpty makes a list that is [] in JSON, not null.
+func orEmpty(ids []int32) []int32 { return append([]int32{}, ids...) }
+
+// warnOfUnknownOffsets prints one line for each error.
+func warnOfUnknownOffsets(w io.Writer, topics kadm.TopicDetails, ends kadm.ListedOffsets) {
+	byError := map[string][]string{}
+	for _, t := range topics.Sorted() {
+		for _, p := range t.Partitions.Sorted() {
+			if err := ends[t.Topic][p.Partition].Err; err != nil {
+				byError[err.Error()] = append(byError[err.Error()], fmt.Sprintf("%s-%d", t.Topic, p.Partition))
+			}
+		}
+	}
+	for _, why := range cli.SortedKeys(byError) {
+		fmt.Fprintf(w, "Warning: the offsets of %s are unknown: %s\n", cli.SomeNames(byError[why]), why)
+	}
+}
+
+// addEligible reads the eligible leader replicas, which only a degraded partition can have.
+func addEligible(ctx context.Context, cl *kgo.Client, all []described) error {
+	degraded := map[string][]describedPart{}
+	for _, d := range all {
+		if slices.ContainsFunc(d.Partitions, describedPart.degraded) {
+			degraded[d.Topic] = d.Partitions
+		}
+	}
+	return cli.EachPartitionState(ctx, cl, cli.SortedKeys(degraded), func(topic string, p *cli.PartitionState) {
+		if parts := degraded[topic]; p.Partition >= 0 && int(p.Partition) < len(parts) {
+			parts[p.Partition].ELR, parts[p.Partition].LastKnownELR = orEmpty(p.EligibleLeaderReplicas), orEmpty(p.LastKnownELR)
+		}
+	})
+}
+
+func printTopics(w io.Writer, all []described) error {
+	tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
+	for _, d := range all {
+		var settings []string
+		for k, v := range d.Configs {
+			settings = append(settings, k+"="+v)
+		}
+		slices.Sort(settings)
+		fmt.Fprintf(tw, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tConfigs: %s\n", d.Topic, d.TopicID, len(d.Partitions), strings.Join(settings, ","))
+		for _, p := range d.Partitions {
+			fmt.Fprintf(tw, "\tPartition: %d\tLeader: %d\tEpoch: %d\tReplicas: %v\tIsr: %v\tStart: %d\tEnd: %d%s", p.Partition, p.Leader, p.Epoch, p.Replicas, p.ISR, p.Start, p.End, p.Sizes.columns())
+			if p.degraded() {
+				fmt.Fprintf(tw, "\tElr: %v\tLastKnownElr: %v\tOffline: %v", p.ELR, p.LastKnownELR, p.Offline)
+			}
+			fmt.Fprintln(tw)
+		}
+	}
+	return tw.Flush()
+}
