@@ -38,6 +38,7 @@ var invariantsOf = map[Check][]string{
 	TransactionTimes:    {"I21", "late"},
 	Truncations:         {"R5"},
 	TxnOffsets:          {"I28"},
+	Uploads:             {"I20", "I36"},
 	Watermarks:          {"I6", "I14", "I24"},
 }
 

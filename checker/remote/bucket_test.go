@@ -49,7 +49,7 @@ func newWorld() *world {
 }
 
 func (w *world) upload(base, end int64, batches []byte) Entry {
-	id := ID{Attempt: uint64(len(w.objects))}
+	id := ID{Sequence: w.Log(here).ID.Sequence + 1, Attempt: uint64(len(w.objects))}
 	index := frame("SLRI", id, int32(1), end, int64(len(batches)), int64(5), crc32.Checksum(batches, castagnoli), int32(0), int32(0))
 	e := Entry{Span: Span{id, base, end}, Bytes: int64(len(batches)), IndexBytes: int64(len(index)), MaxTimestamp: 5}
 	w.Put(e.key(here, SegmentKind), batches, &w.v)
