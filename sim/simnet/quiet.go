@@ -5,6 +5,9 @@ import "time"
 // Quiet reports whether no fault is affecting the network: every link delivers and accepts connections,
 // and no connection is half-open, stalled or has bytes that are due later than within.
 func (n *Net) Quiet(within time.Duration) bool {
+	if len(n.filtered) > 0 {
+		return false
+	}
 	now := n.s.Now()
 	for _, l := range n.linkList {
 		if l.block != flowing || l.refusesUntil > now {
