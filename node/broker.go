@@ -45,17 +45,19 @@ type broker struct {
 	incarnation meta.UUID
 	epoch       task.Int64  // of the registration; -1 before
 	due         task.Signal // a report is due now
+	dirFailed   task.Signal
 
 	// What became true; node.moved is raised after each.
 	registered task.Event
 	unfenced   task.Event // for the first time
 	released   task.Event // the controller lets the broker stop
 
-	mu       task.Mutex    // guards what follows
-	ready    bool          // the partitions are loaded
-	leaving  bool          // it wants to stop
-	answered clock.Instant // when the controller answered last
-	failure  error         // of the last registration or heartbeat
+	mu          task.Mutex    // guards what follows
+	ready       bool          // the partitions are loaded
+	leaving     bool          // it wants to stop
+	answered    clock.Instant // when the controller answered last
+	offlineDirs []meta.UUID   // those that the controller has acknowledged
+	failure     error         // of the last registration or heartbeat
 }
 
 func newBroker(l *life) *broker {
@@ -64,10 +66,12 @@ func newBroker(l *life) *broker {
 	b.epoch.Store(-1)
 	b.mu.Init(l.h.RT, "node.broker")
 	b.due.Init(l.h.RT, "node.broker.due")
+	b.dirFailed.Init(l.h.RT, "node.broker.dirFailed")
 	for _, e := range []*task.Event{&b.registered, &b.unfenced, &b.released} {
 		e.Init(l.h.RT, "node.broker.event")
 	}
 	for _, d := range l.dirs {
+		d.OnOffline(func(error) { b.dirFailed.Raise() })
 		// With the metadata's directory the node is about to end, or a full disk is being made
 		// room on: what the report makes the controller write waits for the next one.
 		if d.data && !d.metadata {
@@ -348,8 +352,9 @@ func (b *broker) report(t *task.T) (pause time.Duration, err error) {
 		return 0, err
 	}
 	b.mu.Lock()
-	b.answered = t.Now()
+	b.answered, b.offlineDirs = t.Now(), req.OfflineLogDirs
 	b.mu.Unlock()
+	b.l.watchdog.ControllerAnswered()
 	pause = time.Duration(b.l.cfg.BrokerHeartbeatMs) * time.Millisecond
 	switch {
 	case req.WantShutdown && r.ShouldShutdown:
@@ -360,7 +365,7 @@ func (b *broker) report(t *task.T) (pause time.Duration, err error) {
 		if !b.seeUnfenced(t, offset) {
 			pause = min(pause, soon)
 		}
-	case r.IsFenced && !req.WantFence, more:
+	case r.IsFenced && !req.WantFence && !b.l.watchdog.Status().DiskStalled, more:
 		pause = min(pause, soon)
 	}
 	return pause, nil
@@ -393,9 +398,10 @@ func (b *broker) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	req.WantFence, req.WantShutdown = !b.ready, b.leaving
 	b.mu.Unlock()
 	for _, d := range b.l.dirs {
-		if d.data && !d.lost && d.Err() != nil { // a lost one was never registered
+		if d.failedSinceStart() {
 			req.OfflineLogDirs = append(req.OfflineLogDirs, d.id)
 		}
 	}
+	b.l.watchdog.Status().Attach(&req.UnknownTags)
 	return req
 }

@@ -145,6 +145,7 @@ func (l *life) openMetadata(t *task.T) error {
 			RT: l.h.RT, Disk: d.Disk(), Net: l.h.Net, Rand: l.h.Rand("quorum"), Events: l.h.Events, LeaderMoved: l.leaderMoved,
 			Credentials: l.authn.ToControllers(),
 			DiskFull:    d.Full,
+			DiskCalls:   &l.diskCalls,
 			HeldBack:    func() bool { return l.cfg.IsBroker && !l.hosted.IsSet() },
 		}
 		l.quorum, err = quorum.Open(t, env, l.quorumConfig(), log, d.Path()+"/"+log.Name())

@@ -16,6 +16,7 @@ import (
 	"seedlog/node/internal/authn"
 	"seedlog/node/internal/throttle"
 	"seedlog/node/internal/txnrpc"
+	"seedlog/node/internal/watchdog"
 	"seedlog/node/meta"
 	"seedlog/node/peer"
 	"seedlog/node/quorum"
@@ -62,6 +63,11 @@ type life struct {
 	brokering *task.Group // coordinators, reports to the controller
 	serving   *task.Group // connections of the other listeners
 	hosted    task.Event  // the partitions of the first metadata are there
+
+	diskCalls watchdog.DiskCalls
+	watchdog  *watchdog.Watchdog // nil unless the node is a broker that detects partial failures
+	impaired  task.Signal        // its status has changed
+	withdrew  task.Signal        // clients are to be disconnected
 }
 
 // start brings everything up. After an error end must be called all the same.
@@ -143,7 +149,7 @@ func (l *life) hostPartitions() {
 			data = append(data, replica.Dir{ID: d.id, Dir: d.Dir})
 		}
 	}
-	l.broker = newBroker(l)
+	l.broker, l.watchdog = newBroker(l), l.newWatchdog()
 	l.replicas = replica.NewManager(replica.Env{
 		RT: l.h.RT, Self: l.cfg.NodeID, Config: l.settings.Load, Dirs: data, Events: l.h.Events,
 		Dial:                func(name string) replica.Remote { return l.peer(name) },
@@ -154,6 +160,8 @@ func (l *life) hostPartitions() {
 		Placed:              func(k replica.Key) { l.assigner.tell(k) },
 		Created:             func(t *task.T, k replica.Key) { l.shards.LogCreated(t, k) },
 		Tiering:             replica.TieringEnv{Objects: l.guardObjects(), Disk: l.h.Disk, ClusterID: l.identity.ClusterID, Rand: l.h.Rand("tiering")},
+		Watchdog:            l.watchdog,
+		DiskCalls:           &l.diskCalls,
 	})
 	l.n.mu.Lock()
 	l.n.replicas = l.replicas
@@ -248,6 +256,7 @@ func (l *life) leaderMoved() {
 // register makes the broker known to the controller.
 func (l *life) register(t *task.T) error {
 	l.brokering.Go("lifecycle", l.broker.run)
+	l.brokering.Go("failed directories", l.broker.enforceDirFailureTimeout)
 	return l.n.await(t, l.broker.registered.IsSet)
 }
 

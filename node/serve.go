@@ -54,10 +54,11 @@ func (l *life) serve(t *task.T) error {
 	d := l.deps("fetch sessions")
 	d.Control, d.StoreProblem = l.routes.forwarding, l.objects.problem
 	d.Replicas, d.Groups, d.BrokerEpoch = l.replicas, l.groups, l.broker.epoch.Load
-	d.Txns = l.txns
+	d.Txns, d.Watchdog = l.txns, l.watchdog
 	d.CheckSecurity = l.authn.Check
 	l.serving = task.NewGroup(l.h.RT, "serving")
 	l.accept(l.serving, false, api.New(d, api.Broker))
+	l.watchImpairments()
 	return nil
 }
 
@@ -88,6 +89,9 @@ func (l *life) accept(g *task.Group, controllers bool, svc *api.Service) {
 		cfg.SpareConnections = l.descriptors.spareConnections()
 		if controllers || cfg.Name == l.cfg.InterBrokerListener {
 			cfg.Origin, cfg.NodeBudget = svc.Origin, nodeBudget
+		}
+		if !controllers && l.watchdog != nil {
+			cfg.Disconnect = &l.withdrew
 		}
 		if l.h.Meter != nil {
 			cfg.Meter = l.h.Meter(cfg.Name)

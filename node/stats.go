@@ -10,11 +10,12 @@ import (
 	"seedlog/net"
 	"seedlog/node/group"
 	"seedlog/node/meta"
+	"seedlog/node/partition"
 	"seedlog/storage"
 )
 
 // CheckReady returns nil if the node serves, and otherwise why it does not. A broker stays ready
-// without a controller, because its partitions still work.
+// without a controller, because its partitions still work, unless it is isolated.
 func (n *Node) CheckReady() error {
 	switch {
 	case n.stop.IsSet():
@@ -24,6 +25,11 @@ func (n *Node) CheckReady() error {
 	case n.cfg.IsBroker:
 		if own := n.life.image.Load().Broker(n.cfg.NodeID); own == nil || own.Fenced {
 			return errors.New("fenced")
+		}
+		if s := n.life.watchdog.Status(); s.Isolated {
+			return errors.New("isolated")
+		} else if s.Withdrawn {
+			return errors.New("disk stalled")
 		}
 	default:
 		if leader, _ := n.life.quorum.Leader(); leader < 0 {
@@ -43,6 +49,8 @@ type Stats struct {
 	Certificates map[string][]net.Certificate
 	// ObjectStore is nil unless the node is a broker with tiered storage.
 	ObjectStore *ObjectStoreStats
+	// Impairment is the partial failures that a broker has noticed.
+	Impairment partition.Impairment
 }
 
 // Stats returns the node's state without waiting. ok is false while the node starts or stops.
@@ -52,6 +60,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 	}
 	l := n.life
 	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads(), Certificates: l.authn.Certificates(), ObjectStore: l.objectStoreStats()}
+	s.Impairment = l.watchdog.Status().Impairment
 	for _, d := range l.dirs {
 		s.Dirs = append(s.Dirs, d.Dir)
 	}

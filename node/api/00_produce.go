@@ -192,6 +192,8 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 		return nil, kerr.InvalidTopicException.Code
 	case len(p.records) == 0:
 		return nil, kerr.InvalidRecord.Code
+	case op.s.gaveUp(found.Partition(p.index)):
+		return nil, kerr.NotLeaderForPartition.Code
 	}
 	return op.s.hosted(op.image, replica.Key{Topic: found.ID, Partition: p.index})
 }
@@ -202,7 +204,7 @@ func (p *producePart) fail(code int16, message string) {
 }
 
 func (op *produceOp) hint(found *meta.Topic, p *producePart) {
-	if found != nil && op.version >= 10 && wantsHint(p.code) {
+	if found != nil && op.version >= 10 && op.s.givesHint(p.code) {
 		p.leader, p.leaderEpoch, p.tellLeader = op.hints.hint(op.image, replica.Key{Topic: found.ID, Partition: p.index}, op.listener)
 	}
 }

@@ -259,6 +259,9 @@ func (op *fetchOp) resolve(target *fetchTarget, result *fetchResult) int16 {
 	if topic.Partition(result.index) == nil {
 		return kerr.UnknownTopicOrPartition.Code
 	}
+	if !op.fromReplica() && op.s.gaveUp(topic.Partition(result.index)) {
+		return kerr.NotLeaderForPartition.Code
+	}
 	part, code := op.s.hosted(op.image, replica.Key{Topic: topic.ID, Partition: result.index})
 	if code != 0 {
 		return code
@@ -400,7 +403,7 @@ func (op *fetchOp) fail(target *fetchTarget, result *fetchResult, code int16) {
 	result.data.Release()
 	result.code = code
 	result.hw, result.lso, result.logStart = -1, -1, -1
-	if op.version < 16 || !wantsHint(code) {
+	if op.version < 16 || !op.s.givesHint(code) {
 		return
 	}
 	k := replica.Key{Topic: target.asked.id, Partition: result.index}

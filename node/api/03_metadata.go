@@ -36,6 +36,7 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	image := s.Image()
 	listener := r.Conn.Listener()
 	resp := kmsg.NewPtrMetadataResponse()
+	defer s.withdrawFrom(r, image, resp)
 	brokers := aliveBrokers(image, listener)
 	for _, b := range brokers {
 		mb := kmsg.NewMetadataResponseBroker()

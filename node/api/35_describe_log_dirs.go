@@ -25,6 +25,8 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 			resp.UnknownTags.Set(partition.StoreTag, []byte(err.Error()))
 		}
 	}
+	impairment := s.Watchdog.Status().Impairment
+	impairment.Attach(&resp.UnknownTags)
 	asked := askedLogs(req)
 	for _, d := range s.Replicas.Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()
@@ -38,8 +40,10 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 			dir.UnknownTags.Set(partition.FullTag, nil)
 		}
 		dir.Topics = s.logsOf(d, asked)
-		if usage, err := s.Disk.Usage(t, d.Dir.Path()); err == nil {
-			dir.TotalBytes, dir.UsableBytes = usage.Total, usage.Free
+		if !impairment.DiskStalled { // the call could hang as well
+			if usage, err := s.Disk.Usage(t, d.Dir.Path()); err == nil {
+				dir.TotalBytes, dir.UsableBytes = usage.Total, usage.Free
+			}
 		}
 		resp.Dirs = append(resp.Dirs, dir)
 	}

@@ -130,6 +130,9 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		reply.Close("the ACLs are not loaded yet, and " + c.Principal + " is not in super.users")
 		return
 	}
+	if s.turnsAway(r, reply) {
+		return
+	}
 	if c.limits[quota.RequestTime].Rate != 0 {
 		t.StartStopwatch()
 	}

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/internal/throttle"
 	"seedlog/node/internal/txnrpc"
+	"seedlog/node/internal/watchdog"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/replica"
@@ -53,6 +54,8 @@ type Deps struct {
 	CheckSecurity func(t *task.T, cfg *config.Config) error
 	// StoreProblem returns a lasting problem with the object store, or nil. It may be nil itself.
 	StoreProblem func() error
+	// Watchdog knows the broker's partial failures. It may be nil.
+	Watchdog *watchdog.Watchdog
 	// Usage is shared by the services of a node. If it is nil, the service has its own.
 	Usage *throttle.Usage
 	// Rand draws fetch session ids.

@@ -125,6 +125,9 @@ func (s *Service) byName(image *meta.Image, topic string, index int32) (*replica
 	if t.Partition(index) == nil {
 		return nil, kerr.UnknownTopicOrPartition.Code
 	}
+	if s.gaveUp(t.Partition(index)) {
+		return nil, kerr.NotLeaderForPartition.Code
+	}
 	return s.hosted(image, replica.Key{Topic: t.ID, Partition: index})
 }
 

@@ -13,6 +13,7 @@ import (
 	"seedlog/net"
 	"seedlog/node/event"
 	"seedlog/node/internal/stall"
+	"seedlog/node/internal/watchdog"
 	"seedlog/node/meta"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
@@ -58,6 +59,8 @@ type Env struct {
 	// HeldBack, if set, reports that a listener has not acted on any delta yet, although it may have
 	// received some. Until it has, deletions count as unseen and no snapshot is taken.
 	HeldBack func() bool
+	// DiskCalls, if set, counts the steps that may write to the metadata directory.
+	DiskCalls *watchdog.DiskCalls
 }
 
 // Config is what a Host has to know.

@@ -50,7 +50,9 @@ func (h *Host) turn(t *task.T) error {
 	if len(ops) > 0 {
 		// What came in may have ended the leadership that these belong to.
 		if ops[0].epoch == h.core.Epoch() && h.leads() {
-			if err := h.write(t, ops); err != nil {
+			call := h.env.DiskCalls.Begin()
+			err := h.write(t, ops)
+			if call.End(); err != nil {
 				return err
 			}
 		}
@@ -144,6 +146,7 @@ func (h *Host) settle(t *task.T) error {
 
 // carryOut does what the core asks for, in its order: nothing is said before it is durable.
 func (h *Host) carryOut(t *task.T, e *raft.Effects) error {
+	defer h.env.DiskCalls.Begin().End()
 	if e.Persist != nil {
 		if err := h.writeElection(t, *e.Persist); err != nil {
 			return err

@@ -1,0 +1,60 @@
+package api
+
+// A broker that is isolated, or whose disk hangs, withdraws: it sends its clients to other brokers. Its
+// metadata may be out of date, so it cannot name their new leaders and coordinators. It goes on serving
+// other nodes, administrative requests, and the partitions that no other broker can take over.
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/conn"
+	"seedlog/node/meta"
+)
+
+var errWithdrawn = errors.New("this broker is isolated or its disk hangs")
+
+// gaveUp reports whether this broker refuses the clients of a partition.
+func (s *Service) gaveUp(p *meta.Partition) bool {
+	status := s.Watchdog.Status()
+	return status.Withdrawn && p != nil && (len(p.ISR) > 1 || status.Isolated && len(p.Replicas) > 1)
+}
+
+// turnsAway closes the connection of a client that looks for a coordinator or talks to one.
+func (s *Service) turnsAway(r *conn.Request, reply *conn.Reply) bool {
+	switch kmsg.Key(r.Key) {
+	case kmsg.FindCoordinator, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,
+		kmsg.ConsumerGroupHeartbeat, kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit:
+	default:
+		return false
+	}
+	if !s.Watchdog.Status().Withdrawn || fromNode(r) {
+		return false
+	}
+	r.Conn.CloseAfterReply(errWithdrawn)
+	reply.None()
+	return true
+}
+
+// withdrawFrom hides the leaderships that this broker gave up. It then closes the connection, so that the
+// client asks another broker next.
+func (s *Service) withdrawFrom(r *conn.Request, image *meta.Image, resp *kmsg.MetadataResponse) {
+	if !s.Watchdog.Status().Withdrawn {
+		return
+	}
+	r.Conn.CloseAfterReply(errWithdrawn)
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			if p := &topic.Partitions[i]; p.Leader == s.NodeID && s.gaveUp(image.Partition(topic.TopicID, p.Partition)) {
+				p.Leader, p.ErrorCode = meta.NoLeader, kerr.LeaderNotAvailable.Code
+			}
+		}
+	}
+}
+
+// givesHint reports whether an error comes with the current leader. A withdrawn broker would name itself.
+func (s *Service) givesHint(code int16) bool {
+	return wantsHint(code) && !s.Watchdog.Status().Withdrawn
+}
