@@ -28,7 +28,7 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 	defer cancel()
 	h.Damaged, h.FullDirs, h.UncheckedBrokers = []DamagedReplica{}, []string{}, []int32{}
 	h.StuckUploads, h.StoreProblems = []StuckUpload{}, []StoreProblem{}
-	h.online = map[replicaID]bool{}
+	h.Impaired, h.online = []ImpairedBroker{}, map[replicaID]bool{}
 	for _, u := range h.Unreachable {
 		h.UncheckedBrokers = append(h.UncheckedBrokers, u.Broker)
 	}
@@ -48,6 +48,7 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 			continue
 		}
 		h.addTiering(brokers[i], resp)
+		h.addImpairment(brokers[i], resp)
 		for j := range resp.Dirs {
 			h.addDir(brokers[i], &resp.Dirs[j])
 		}

@@ -29,6 +29,7 @@ type Health struct {
 	SilentVoters    []int32  `json:"silentVoters"`
 
 	Unreachable []UnreachableBroker `json:"unreachableBrokers"`
+	Impaired    []ImpairedBroker    `json:"impairedBrokers"`
 	// QuorumError says why there is no controller, as far as the bootstrap server knows.
 	QuorumError string `json:"quorumError,omitempty"`
 	// Warnings do not make the cluster unhealthy.
@@ -61,6 +62,7 @@ The exit code is 1 if the cluster is not healthy: no controller, a broker that i
 reached at its advertised address, a silent voter, a full log directory, a damaged replica, an unusable
 object store, an upload that has failed for a minute, or a partition that is offline, below
 min.insync.replicas or short of replicas. A replica that a reassignment is still adding does not count.
+A broker that is isolated, whose disk hangs or that cannot reach another one is unhealthy too.
 For an offline partition it names the brokers that the election waits for. Warnings do not change the
 exit code.`,
 		Example: "  seedlog cluster health --format json",
@@ -114,7 +116,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	h.Unreachable, h.Warnings = s.unreachable(ctx, cl), internalTopicWarnings(s.topics, len(s.Brokers))
 	h.readDisks(ctx, cl, s.usable(h.Unreachable))
 	h.readElections(ctx, cl, leaderless)
-	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable) == 0 &&
+	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable)+len(h.Impaired) == 0 &&
 		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters) == 0
 	return h, ctx.Err()
 }
@@ -244,6 +246,7 @@ func (h *Health) print(w io.Writer) error {
 	for _, d := range h.Damaged {
 		fmt.Fprintf(w, "Damaged replica: %s-%d on broker %d, offsets %d to %d\n", d.Topic, d.Partition, d.Broker, d.FirstOffset, d.LastOffset)
 	}
+	h.printImpairments(w)
 	h.printTiering(w)
 	line("Full log directories", h.FullDirs)
 	line("Offline partitions", h.Offline)
