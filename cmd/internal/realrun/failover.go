@@ -38,30 +38,11 @@ func measureFailover(o realFlags) error {
 	}
 	defer network.Close()
 	r := newClusterRun(o.seed, 0, o.verbose)
-	if r.nodes, err = newNodes(o.binary, filepath.Join(o.dir, "failover"), network, o.nodes, false, nil, r.exits); err != nil {
-		return err
-	}
-	defer r.killAll()
-	for _, n := range r.nodes {
-		if err := n.start(); err != nil {
-			return err
-		}
-	}
-	if what := r.require(serveWithin, r.serving); what != "" {
-		return fmt.Errorf("the cluster does not come up: %s", what)
-	}
-	topic := &client.Topic{Name: "failover", Partitions: failoverPartitions, Replication: 3, MinInsync: 2}
-	r.topics = append(r.topics, topic)
-	env, group := r.env(5 * time.Second)
-	group.Go("create", func(t *task.T) { err = client.Create(t, &env, topic, [][2]string{{"min.insync.replicas", "2"}}) })
-	if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
-		return fmt.Errorf("creating the topic: %v", err)
-	}
 	m := &failover{clusterRun: r}
-	if err := m.preferred(); err != nil {
+	defer r.killAll()
+	if err := m.start(o, network); err != nil {
 		return err
 	}
-	m.probes()
 	defer m.stopProbes()
 	fmt.Printf("failover: %d nodes, %d partitions, default time-outs, load %s\n", o.nodes, failoverPartitions, loadAverage())
 	var failed error
@@ -115,6 +96,34 @@ type failover struct {
 	mu    sync.Mutex
 	acks  [failoverPartitions][]time.Time // when each partition acknowledged a record
 	sent  [failoverPartitions][]time.Time // when that record was sent
+}
+
+// start starts the nodes, creates the topic and starts the probes.
+func (m *failover) start(o realFlags, network links.Network) (err error) {
+	r := m.clusterRun
+	if r.nodes, err = newNodes(o.binary, filepath.Join(o.dir, "failover"), network, o.nodes, false, nil, r.exits); err != nil {
+		return err
+	}
+	for _, n := range r.nodes {
+		if err := n.start(); err != nil {
+			return err
+		}
+	}
+	if what := r.require(serveWithin, r.serving); what != "" {
+		return fmt.Errorf("the cluster does not come up: %s", what)
+	}
+	topic := &client.Topic{Name: "failover", Partitions: failoverPartitions, Replication: 3, MinInsync: 2}
+	r.topics = append(r.topics, topic)
+	env, group := r.env(5 * time.Second)
+	group.Go("create", func(t *task.T) { err = client.Create(t, &env, topic, [][2]string{{"min.insync.replicas", "2"}}) })
+	if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
+		return fmt.Errorf("creating the topic: %v", err)
+	}
+	if err := m.preferred(); err != nil {
+		return err
+	}
+	m.probes()
+	return nil
 }
 
 func (m *failover) probes() {
@@ -303,14 +312,7 @@ func (m *failover) shutDown(n *node) ([]time.Duration, error) {
 		return nil, err
 	}
 	end := time.Now()
-	if pending := m.require(time.Minute, func() string {
-		for _, p := range led {
-			if m.firstAfter(p, end) == 0 {
-				return fmt.Sprintf("partition %d takes nothing", p)
-			}
-		}
-		return ""
-	}); pending != "" {
+	if pending := m.require(time.Minute, func() string { return m.idleSince(end) }); pending != "" {
 		return nil, errors.New(pending)
 	}
 	var gaps []time.Duration
@@ -318,6 +320,16 @@ func (m *failover) shutDown(n *node) ([]time.Duration, error) {
 		gaps = append(gaps, m.longestGap(p, at, end))
 	}
 	return gaps, nil
+}
+
+// idleSince names a partition that has acknowledged no record sent after an instant, or returns "".
+func (m *failover) idleSince(at time.Time) string {
+	for p := range failoverPartitions {
+		if m.firstAfter(p, at) == 0 {
+			return fmt.Sprintf("partition %d takes nothing", p)
+		}
+	}
+	return ""
 }
 
 // longestGap is the longest time between two acknowledgements of a partition, of which the
@@ -334,18 +346,23 @@ func (m *failover) longestGap(p int, at, end time.Time) (gap time.Duration) {
 	return gap
 }
 
-// again starts the victim and forgets what was measured.
+// again starts the victim and restores the cluster.
 func (m *failover) again(n *node) error {
 	if err := n.start(); err != nil {
 		return err
 	}
+	return m.restore()
+}
+
+// restore waits until the cluster is whole, elects the preferred leaders and forgets what was measured.
+func (m *failover) restore() error {
 	if pending := m.require(wholeWithin, func() string {
 		if what := m.serving(); what != "" {
 			return what
 		}
 		return m.whole()
 	}); pending != "" {
-		return fmt.Errorf("node %d does not come back: %s", n.id, pending)
+		return fmt.Errorf("the cluster does not recover: %s", pending)
 	}
 	if err := m.preferred(); err != nil {
 		return err

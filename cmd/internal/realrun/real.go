@@ -28,11 +28,12 @@ import (
 
 // realFlags are those of campaign real.
 type realFlags struct {
-	seed             uint64
-	duration         time.Duration
-	binary, dir, net string
-	nodes, failover  int
-	verbose, secure  bool
+	seed              uint64
+	duration          time.Duration
+	binary, dir, net  string
+	nodes             int
+	failover, partial int
+	verbose, secure   bool
 }
 
 // Command runs the simulator's workload and checkers against real processes on a real
@@ -43,19 +44,20 @@ func Command(args []string) error {
 	f := flag.NewFlagSet("real", flag.ExitOnError)
 	f.Uint64Var(&o.seed, "seed", 1, "seed of workload and faults")
 	f.DurationVar(&o.duration, "duration", time.Minute, "how long faults go on")
-	f.StringVar(&o.binary, "binary", "", "the broker; built with -race if not given, and without for -failover")
+	f.StringVar(&o.binary, "binary", "", "the broker; built with -race if not given, and without for -failover and -partial")
 	f.StringVar(&o.dir, "dir", "", "data directory; a temporary one if not given")
 	f.StringVar(&o.net, "network", "auto", "between nodes: auto, namespaces or relay")
 	f.IntVar(&o.nodes, "nodes", 1, "how many nodes")
 	f.IntVar(&o.failover, "failover", 0, "measure so many failovers of each kind instead")
+	f.IntVar(&o.partial, "partial", 0, "measure so many partial network failures of each kind instead")
 	f.BoolVar(&o.verbose, "v", false, "say what is done")
 	f.BoolVar(&o.secure, "secure", false, "use mutual TLS, SCRAM and ACLs, and rotate the certificates")
 	_ = f.Parse(args) // exits on an error
 	if f.NArg() > 0 {
 		return fmt.Errorf("real takes no %q", f.Arg(0))
 	}
-	if o.secure && (o.nodes < 2 || o.failover > 0) {
-		return errors.New("-secure needs -nodes 2 or more, and no -failover")
+	if o.secure && (o.nodes < 2 || o.failover+o.partial > 0) {
+		return errors.New("-secure needs -nodes 2 or more, and no -failover or -partial")
 	}
 	tmp, err := os.MkdirTemp("", "seedlog-real")
 	if err != nil {
@@ -73,7 +75,7 @@ func Command(args []string) error {
 	if o.binary == "" {
 		o.binary = filepath.Join(tmp, "seedlog")
 		build := []string{"build", "-o", o.binary, "./cmd/seedlog"}
-		if o.failover == 0 {
+		if o.failover+o.partial == 0 {
 			build = []string{"build", "-race", "-o", o.binary, "./cmd/seedlog"}
 		}
 		if out, err := exec.Command("go", build...).CombinedOutput(); err != nil {
@@ -83,6 +85,8 @@ func Command(args []string) error {
 	switch {
 	case o.failover > 0:
 		return measureFailover(o)
+	case o.partial > 0:
+		return measurePartial(o)
 	case o.nodes > 1:
 		kept, err = realCluster(o)
 		return err

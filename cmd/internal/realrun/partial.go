@@ -1,0 +1,84 @@
+package realrun
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/cmd/campaign/links"
+)
+
+const (
+	// resumeMax is how long a partial failure may stop writes with default timeouts.
+	resumeMax = 15 * time.Second
+	// partialLasts is how long each failure lasts.
+	partialLasts = resumeMax + 2*time.Second
+)
+
+// measurePartial starts a cluster with the default timeouts behind relays. It measures how long partitions take
+// no records when a leader is cut off from all nodes, or from all but the active controller.
+func measurePartial(o realFlags) error {
+	o.nodes = max(o.nodes, 3)
+	rules := links.NewRules(o.nodes, stream(o.seed, "loss"))
+	network, err := links.NewRelays(rules, o.nodes)
+	if err != nil {
+		return err
+	}
+	defer network.Close()
+	m := &failover{clusterRun: newClusterRun(o.seed, 0, o.verbose)}
+	m.rules = rules
+	defer m.killAll()
+	if err := m.start(o, network); err != nil {
+		return err
+	}
+	defer m.stopProbes()
+	var failed error
+	for _, kind := range []struct {
+		what               string
+		controller, bridge bool
+	}{
+		{"a bridge with the controller in the middle", false, true},
+		{"an isolated leader", false, false},
+		{"an isolated leader that is the active controller", true, false},
+	} {
+		var all []time.Duration
+		for range o.partial {
+			gap, err := m.cutOff(kind.controller, kind.bridge)
+			if err != nil {
+				return fmt.Errorf("%s: %w", kind.what, err)
+			}
+			if all = append(all, gap); gap > resumeMax {
+				failed = errors.Join(failed, fmt.Errorf("%s stopped writes for %v", kind.what, gap))
+			}
+		}
+		fmt.Printf("%s: longest time without an acknowledged produce: %s\n", kind.what, distribution(all))
+	}
+	m.stopProbes()
+	return errors.Join(failed, m.stopAll())
+}
+
+// cutOff cuts a leader's links for a time, and returns the longest time that any partition took no records.
+func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err error) {
+	victim, err := m.victim(asController)
+	if err != nil {
+		return 0, err
+	}
+	time.Sleep(time.Second) // the probes find the preferred leaders
+	active, at := controller(m.nodes), time.Now()
+	for _, n := range m.nodes {
+		if n != victim && !(bridge && n == active) {
+			m.rules.Set(victim.id, n.id, links.Rule{Cut: true})
+			m.rules.Set(n.id, victim.id, links.Rule{Cut: true})
+		}
+	}
+	time.Sleep(partialLasts)
+	end := time.Now()
+	m.rules.Clear()
+	if pending := m.require(wholeWithin, func() string { return m.idleSince(end) }); pending != "" {
+		return 0, errors.New(pending)
+	}
+	for p := range failoverPartitions {
+		gap = max(gap, m.longestGap(p, at, end))
+	}
+	return gap, m.restore()
+}
