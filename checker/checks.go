@@ -100,6 +100,10 @@ const (
 	SettledTiers
 	Restores
 
+	// Partial failures.
+	Resumptions
+	ElectionCounts
+
 	numChecks
 )
 
@@ -204,6 +208,9 @@ var checks = [numChecks]struct {
 	StoreOutages: {"store-outages", AllRuns, "writes and reads during an outage"},
 	SettledTiers: {"settled-tiers", AllRuns, "looks at a healed cluster"},
 	Restores:     {"restores", AllRuns, "batches read from a restored node"},
+
+	Resumptions:    {"resumptions", ClusterRuns, "partial failures"},
+	ElectionCounts: {"election-counts", ClusterRuns, "partial failures"},
 }
 
 // Checks lists all checks.

@@ -37,6 +37,8 @@ func Drill(r *harness.Run) {
 		d.failover()
 	case d.drawn(16) && d.settle():
 		d.laggingFollower()
+	case d.drawn(8) && d.settle():
+		d.partialFailure()
 	}
 }
 
@@ -159,9 +161,14 @@ func (d drill) controllerReplaced(old *harness.Server, fast bool) bool {
 	if fast {
 		detection = 100 * time.Millisecond
 	}
-	election := 2*millis(c.ControllerElectionTimeoutMs) + millis(c.ControllerElectionBackoffMs)
 	return d.within(checker.ClusterTimes, "R12", "a voter notices the loss of "+old.Name, detection+detectionSlack, func() bool { return noticed }) &&
-		d.within(checker.ClusterTimes, "R12", "the quorum replaces "+old.Name, millis(c.ControllerFetchTimeoutMs)+5*election, func() bool { return d.Cluster.Controller() != old })
+		d.within(checker.ClusterTimes, "R12", "the quorum replaces "+old.Name, d.replacementTime(), func() bool { return d.Cluster.Controller() != old })
+}
+
+// replacementTime bounds the election of a new controller, with several split votes.
+func (d drill) replacementTime() time.Duration {
+	c := d.Config
+	return millis(c.ControllerFetchTimeoutMs) + 5*(2*millis(c.ControllerElectionTimeoutMs)+millis(c.ControllerElectionBackoffMs))
 }
 
 func (d drill) fenced(s *harness.Server, fast bool) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/partial"
 )
 
 // Fault is one way to disturb a random run. A seed enables some of the faults that
@@ -58,6 +59,9 @@ func catalog() []kind {
 		{name: "lagging-node", fault: when{severalNodes, (*Plan).lagOne}, often: true},
 		{name: "broker-partition", fault: when{severalNodes, (*Plan).cut}},
 		{name: "isolated-broker", fault: when{severalNodes, (*Plan).isolate}},
+		{name: "unreachable-broker", fault: partialFailure(partial.Unreachable)},
+		{name: "bridge", fault: partialFailure(partial.Bridge)},
+		{name: "hung-disk", fault: partialFailure(partial.HangDisk)},
 		{name: "false-suspicion", fault: when{severalNodes, (*Plan).falseSuspicion}},
 		{name: "broker-clog", fault: when{severalNodes, (*Plan).clogBrokers}},
 		{name: "controller-kill", fault: when{severalNodes, (*Plan).killController}},

@@ -30,6 +30,9 @@ func (s *Server) Install(b Build) {
 	s.Build = b
 	s.Settings["internal.metadata.version.max"] = strconv.Itoa(int(b.MetadataVersion))
 	s.Settings["internal.eligible.leader.replicas.version.max"] = strconv.Itoa(int(b.ELR))
+	if delete(s.Settings, "partial.failure.timeout.ms"); b != NewestBuild { // it neither sends reports nor reads them
+		s.Settings["partial.failure.timeout.ms"] = "0"
+	}
 }
 
 // UpgradeIfOutdated gives a machine the newest build if its process ended and could not have gone on: a

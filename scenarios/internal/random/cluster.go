@@ -79,6 +79,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	r.Set("broker.heartbeat.interval.ms", strconv.FormatInt(heartbeat, 10))
 	r.Set("fast.failover.enable", strconv.FormatBool(r.Rand("fast failover").IntN(3) > 0))
 	r.Set("broker.session.timeout.ms", strconv.FormatInt(heartbeat*(3+rng.Int64N(6)), 10))
+	drawFailureTimeouts(r)
 	set(1, "replica.lag.time.max.ms", 500, 10_000)
 	set(1, "replica.fetch.wait.max.ms", 50, 500)
 	set(2, "replica.fetch.backoff.ms", 10, 500)
@@ -99,6 +100,17 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	if rng.IntN(3) == 0 && known("replica.selector.class") {
 		r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	}
+}
+
+// drawFailureTimeouts draws how soon brokers react to partial failures and failed directories.
+func drawFailureTimeouts(r *harness.Run) {
+	rng := r.Rand("failure timeouts")
+	timeout := harness.LogUniform[int64](rng, 700, 5000)
+	if rng.IntN(8) == 0 {
+		timeout = 0
+	}
+	r.Set("partial.failure.timeout.ms", strconv.FormatInt(timeout, 10))
+	r.Set("log.dir.failure.timeout.ms", strconv.FormatInt(harness.LogUniform[int64](rng, 500, 30_000), 10))
 }
 
 // known reports whether the broker has a setting of the name.

@@ -1,7 +1,10 @@
 // Package replication holds the scripted scenarios for partition replication and broker membership.
 package replication
 
-import "seedlog/scenarios/internal/harness"
+import (
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/partial"
+)
 
 // Scenarios lists the suite.
 var Scenarios = []harness.Scenario{
@@ -78,4 +81,15 @@ var Scenarios = []harness.Scenario{
 	{Name: "settled-settings", Doc: "KIP-966: what a partition waits for a setting to allow is done when the setting comes", Run: settledSettings},
 	{Name: "kept-or-not", Doc: "KIP-966, invariant I8: eligible leaders are kept no more, and again, while nobody of a partition is there", Run: keptOrNot},
 	{Name: "led-reassignment", Doc: "invariant I33: an unclean election does not end a reassignment", Run: ledReassignment},
+	{Name: "unreachable-leader", Doc: "a leader that only the controller and clients reach hands over", Run: partialFailure{failure: partial.Unreachable, nodes: 3}.run},
+	{Name: "unreachable-controller", Doc: "the same for the broker on the active controller's node", Run: partialFailure{failure: partial.Unreachable, nodes: 3, controller: true}.run},
+	{Name: "bridged-leader", Doc: "a leader on the minority side of a bridge hands over", Run: partialFailure{failure: partial.Bridge, nodes: 5}.run},
+	{Name: "bridged-follower", Doc: "with a replica in the middle of a bridge, leaders stay and drop the far side", Run: partialFailure{failure: partial.Bridge, nodes: 3, keepsLead: true}.run},
+	{Name: "hung-leader", Doc: "a leader whose disk hangs hands over and sends its clients away", Run: partialFailure{failure: partial.HangDisk, nodes: 3, withdraws: true}.run},
+	{Name: "hung-controller", Doc: "the same for the active controller", Run: partialFailure{failure: partial.HangDisk, nodes: 3, controller: true, withdraws: true}.run},
+	{Name: "isolated-leader", Doc: "a leader that only clients reach sends them away", Run: partialFailure{failure: partial.Isolate, nodes: 3, withdraws: true}.run},
+	{Name: "isolated-active-controller", Doc: "the same for the active controller", Run: partialFailure{failure: partial.Isolate, nodes: 3, controller: true, withdraws: true}.run},
+	{Name: "cut-from-controllers", Doc: "a leader learns from other brokers that it is fenced", Run: cutFromControllers},
+	{Name: "serving-without-quorum", Doc: "brokers that reach each other go on serving without a quorum", Run: quorumDown},
+	{Name: "unreported-dir-failure", Doc: "a broker exits after log.dir.failure.timeout.ms if no controller knows of its failed directory", Run: unreportedDirFailure},
 }

@@ -1,0 +1,89 @@
+package deadline
+
+import (
+	"slices"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/partial"
+)
+
+// electionsMax is how many leader epochs one partial failure may cost a partition: a handover, and one more
+// if reports come late. A partition that was not led by its preferred replica may also return to it.
+const electionsMax = 2
+
+// partialDrill is a partial failure with what must follow from it.
+type partialDrill struct {
+	name    string
+	failure partial.Failure
+	// resumes bounds the time without writes. It is 0 if a leader may drop its followers for their lag first.
+	resumes time.Duration
+	// withdraws says that the victim must fail its readiness check.
+	withdraws bool
+}
+
+// partialFailure afflicts one broker under load. Writes must resume in time, after few elections (R13).
+func (d drill) partialFailure() {
+	var brokers [3]int32
+	for i, at := range d.rng.Perm(len(d.Servers))[:3] {
+		brokers[i] = d.Servers[at].ID
+	}
+	victim := d.Servers[brokers[0]-1]
+	unfit := func(s *harness.Server) bool { return s.Gone || s.Config.PartialFailureTimeoutMs == 0 }
+	if slices.ContainsFunc(d.Servers, unfit) || !d.spare(victim) {
+		return
+	}
+	x := d.drawPartial(victim)
+	d.NoteFault(victim.Name, "drill: %s", x.name)
+	lasts := max(x.resumes, d.bypassTime()) + min(millis(d.Config.LeaderImbalanceCheckMs), 5*time.Second)
+	if o, ok := (partial.Trial{Failure: x.failure, Brokers: brokers, Lasts: lasts}).Run(d.Run); ok {
+		d.judgePartial(x, victim, o)
+	}
+	if !d.Aborted() {
+		d.recover()
+	}
+}
+
+// bypassTime is how long it takes to detect a partial failure, to hear from all replicas, and to act.
+func (d drill) bypassTime() time.Duration {
+	timeout := millis(d.Config.PartialFailureTimeoutMs)
+	return timeout + timeout/5 + max(timeout/5, millis(d.Config.BrokerHeartbeatMs)) + slack
+}
+
+func (d drill) drawPartial(victim *harness.Server) partialDrill {
+	c, link, replacement := d.Config, d.bypassTime(), time.Duration(0)
+	if millis(c.ReplicaLagTimeMaxMs) < link-slack/2 {
+		link = 0
+	}
+	if victim == d.Cluster.Controller() {
+		replacement = d.replacementTime()
+	}
+	drills := []partialDrill{
+		{"unreachable", partial.Unreachable, link, false},
+		{"hung disk", partial.HangDisk, replacement + d.bypassTime(), true},
+		{"isolated", partial.Isolate, replacement + millis(c.BrokerSessionTimeoutMs) + d.bypassTime(), true},
+	}
+	if replacement == 0 {
+		drills = append(drills, partialDrill{"bridge", partial.Bridge, link, false})
+	}
+	return drills[d.rng.IntN(len(drills))]
+}
+
+func (d drill) judgePartial(x partialDrill, victim *harness.Server, o partial.Outcome) {
+	subject := victim.Name + " " + x.name
+	d.Verdict.Count(checker.ElectionCounts, 1)
+	if o.Elections > electionsMax || o.ElectionsElsewhere > electionsMax+1 {
+		d.Rec.Failf("R13", subject, "one failure caused %d elections in a written partition, and %d in another", o.Elections, o.ElectionsElsewhere)
+	}
+	if x.resumes == 0 {
+		return
+	}
+	d.Verdict.Count(checker.Resumptions, 1)
+	if o.Outage > x.resumes {
+		d.Rec.Failf("R13", subject, "a partition took no writes for %v, and the limit is %v", o.Outage, x.resumes)
+	}
+	if x.withdraws != slices.Contains(o.NotReady, victim.ID) || slices.ContainsFunc(o.NotReady, func(id int32) bool { return id != victim.ID }) {
+		d.Rec.Failf("R13", subject, "the nodes that are not ready are %v", o.NotReady)
+	}
+}

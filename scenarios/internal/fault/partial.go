@@ -1,0 +1,19 @@
+package fault
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/partial"
+)
+
+// partialFailure afflicts one broker, often for long enough to be detected.
+func partialFailure(failure partial.Failure) Fault {
+	return when{severalNodes, func(p *Plan, rng *rand.Rand) (fired, effective bool) {
+		s, d := p.PickServer(rng), harness.LogUniform(rng, 500*time.Millisecond, 12*time.Second)
+		p.Run.NoteFault(s.Name, "a partial failure for %v", d)
+		p.After(d, failure(p.Run, s, d))
+		return true, s.Up()
+	}}
+}

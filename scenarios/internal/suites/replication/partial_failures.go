@@ -1,0 +1,146 @@
+package replication
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/partial"
+	"seedlog/scenarios/internal/script"
+	"seedlog/sim/simdisk"
+)
+
+// resumeMax is how soon writes resume with default settings.
+const resumeMax = 15 * time.Second
+
+// withDefaultTimeouts undoes the short timeouts of scripts. Only the preferred leader is tried more often.
+func withDefaultTimeouts(r *harness.Run, sh harness.Shape, fn func(s *script.Script)) {
+	r.Set("fast.failover.enable", "true")
+	r.Set("partial.failure.timeout.ms", "5000")
+	r.Set("broker.heartbeat.interval.ms", "2000")
+	r.Set("broker.session.timeout.ms", "9000")
+	r.Set("controller.quorum.election.timeout.ms", "1000")
+	r.Set("controller.quorum.fetch.timeout.ms", "2000")
+	r.Set("auto.leader.rebalance.enable", "true")
+	r.Set("leader.imbalance.check.interval.seconds", "10")
+	script.Cluster(r, sh, fn)
+}
+
+// partialFailure is a scenario in which one of the brokers fails in part for a minute.
+type partialFailure struct {
+	failure partial.Failure
+	nodes   int
+	// controller says that the victim is the active controller.
+	controller bool
+	// keepsLead and withdraws are what is expected of the victim.
+	keepsLead, withdraws bool
+}
+
+func (x partialFailure) run(r *harness.Run) {
+	withDefaultTimeouts(r, harness.Shape{Nodes: x.nodes, Voters: 3, ELR: 1}, func(s *script.Script) {
+		active := s.AwaitController(func(*harness.Server) bool { return true })
+		if s.Failed {
+			return
+		}
+		ids := append(slices.DeleteFunc([]int32{1, 2, 3, 4, 5}[:x.nodes], func(id int32) bool { return id == active.ID }), active.ID)
+		if x.controller {
+			slices.Reverse(ids)
+		}
+		s.Wait(time.Duration(r.Rand("phase").Int64N(int64(2 * time.Second))))
+		o, ok := partial.Trial{Failure: x.failure, Brokers: [3]int32(ids), Lasts: time.Minute}.Run(r)
+		if !s.Must(ok, "scenario", "the trial did not take place") {
+			return
+		}
+		s.NoteFault("", "writes resumed after %v", o.Outage)
+		s.Must(o.Outage <= resumeMax, "R13", "a partition took no writes for %v", o.Outage)
+		s.Must(o.Elections == 1, "R13", "a partition had %d elections", o.Elections)
+		s.Must(o.VictimLeads == x.keepsLead, "R13", "node %d leads: %v", ids[0], o.VictimLeads)
+		s.Must(slices.Equal(o.NotReady, ids[:1]) && x.withdraws || len(o.NotReady) == 0 && !x.withdraws, "R13", "not ready are %v", o.NotReady)
+		s.Until("the preferred replicas lead again", 2*time.Minute, func() bool { return balanced(s) })
+	})
+}
+
+func balanced(s *script.Script) bool {
+	pending := len(s.Cluster.UnderReplicated())
+	for _, p := range s.Monitor.Quorum.State.Partitions {
+		if p.Leader != p.Replicas[0] {
+			pending++
+		}
+	}
+	return pending == 0
+}
+
+// quorumDown cuts the power of all voters. The other brokers still reach each other, and go on serving.
+func quorumDown(r *harness.Run) {
+	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("t", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 1, nil)
+		s.PowerOff(1, 2, 3)
+		s.Wait(time.Minute)
+		for _, id := range []int32{4, 5, 6} {
+			s.NoError(s.Node(id).Incarnation().Node.CheckReady(), "readiness without a quorum")
+		}
+		s.Produce(4, topic, -1, 1, nil)
+		s.AwaitHighWatermark(4, topic, 2)
+	})
+}
+
+// cutFromControllers cuts a leader off from the voters alone. It learns from the other brokers that it is fenced.
+func cutFromControllers(r *harness.Run) {
+	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
+		topic, node := s.ReplicatedTopic("t", []int32{4, 5, 6}), s.Node(4).Incarnation().Node
+		s.Produce(4, topic, -1, 1, nil)
+		s.Disconnect(4, 1, 2, 3)
+		s.Until("node 4 withdraws", resumeMax-time.Second, func() bool { return node.CheckReady() != nil })
+		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
+			got, err := p.Fetch(t, topic, 0, 11, 0, -1)
+			_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, kerr.NotLeaderForPartition, "a fetch from the old leader")
+		})
+		s.Reconnect()
+		s.Until("node 4 is ready again", time.Minute, func() bool { return node.CheckReady() == nil })
+	})
+}
+
+// unreportedDirFailure fails a log directory of two brokers. The one that reaches no controller exits after
+// log.dir.failure.timeout.ms.
+func unreportedDirFailure(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
+	r.Set("log.dir.failure.timeout.ms", "8000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		for _, id := range []int32{4, 5} {
+			topic := topicInSecondDir(s, id)
+			if s.Failed {
+				return
+			}
+			if id == 5 {
+				s.Disconnect(5, 1, 2, 3)
+			}
+			s.Node(id).Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: script.IsSegmentOf(topic)})
+			s.Produce(id, topic, 1, 1, kerr.KafkaStorageError)
+		}
+		s.Wait(7 * time.Second)
+		s.Must(s.Node(5).Up(), "early", "node 5 has exited before its timeout")
+		s.Wait(5 * time.Second)
+		ended, err := s.Node(5).Incarnation().Ended()
+		s.Must(ended && err != nil && strings.Contains(err.Error(), "log.dir.failure.timeout.ms"), "late", "node 5 has ended: %v, with %v", ended, err)
+		s.Must(s.Node(4).Up(), "liveness", "node 4 has exited although the controller knows of its directory")
+	})
+}
+
+// topicInSecondDir creates topics on a broker until one is not in the directory of the metadata log.
+func topicInSecondDir(s *script.Script, id int32) *client.Topic {
+	for i := range 3 {
+		topic := s.ReplicatedTopic(fmt.Sprintf("t%d-%d", id, i), []int32{id})
+		if dir, _, _ := script.LocateReplica(s.Node(id), topic.Name+"-0"); dir == script.TwoDirs[1] {
+			return topic
+		}
+	}
+	s.Must(false, "scenario", "all logs are in one directory")
+	return nil
+}
