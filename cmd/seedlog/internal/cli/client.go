@@ -94,6 +94,7 @@ func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl 
 
 // Explain adds what to do to an error that says only what failed.
 func Explain(err error, brokers []string) error {
+	err = nameFailedBrokers(err)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
 		return fmt.Errorf("the broker closed the connection; if its listener uses TLS or SASL, set security.protocol with --command-config: %w", err)
@@ -103,10 +104,11 @@ func Explain(err error, brokers []string) error {
 		return nil
 	}
 	op, _ := errors.AsType[*net.OpError](err)
-	refused := strings.Contains(err.Error(), "connection refused") // sharded errors keep only the text
+	// By text, because some errors of the client keep nothing else. A broker's own messages lack "dial tcp".
+	refused := strings.Contains(err.Error(), "dial tcp") && strings.Contains(err.Error(), "connection refused")
 	switch {
 	case op != nil && op.Op == "read" && op.Timeout():
-		return fmt.Errorf("a node accepted the connection and did not respond; one that is starting serves no clients, and logs what it waits for as node-waiting: %w", err)
+		return fmt.Errorf("a node accepted the connection and did not respond: it hangs, is starting or has no controller; look for node-waiting in its log: %w", err)
 	case !refused && (op == nil || op.Op != "dial"):
 		return err
 	case slices.ContainsFunc(addresses(brokers), answers):
@@ -115,6 +117,24 @@ func Explain(err error, brokers []string) error {
 		return err
 	}
 	return fmt.Errorf("no broker answers at %s: start one with `seedlog start`, or name yours with -b", strings.Join(brokers, ","))
+}
+
+// nameFailedBrokers adds the brokers that failed their part of a request.
+func nameFailedBrokers(err error) error {
+	shards, ok := errors.AsType[*kadm.ShardErrors](err)
+	if !ok {
+		return err
+	}
+	var ids []int32
+	for _, e := range shards.Errs {
+		if e.Broker.NodeID >= 0 {
+			ids = append(ids, e.Broker.NodeID)
+		}
+	}
+	if slices.Sort(ids); len(ids) == 0 {
+		return err
+	}
+	return fmt.Errorf("no result from broker %s: %w", IDList(slices.Compact(ids)), err)
 }
 
 func isAny(err error, targets ...error) bool {

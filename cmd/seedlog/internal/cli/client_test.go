@@ -1,10 +1,14 @@
 package cli
 
 import (
+	"errors"
 	"net"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // One broker that is down is not a cluster that is down.
@@ -24,6 +28,18 @@ func TestRefusedConnectionsAreExplained(t *testing.T) {
 	}
 	if got := Explain(net.ErrClosed, []string{addr}); got != net.ErrClosed {
 		t.Errorf("another error: %v", got)
+	}
+}
+
+func TestExplainBlamesOnlyTheClientsOwnConnections(t *testing.T) {
+	quoted := errors.New("no leader: cannot reach two:9093: dial two:9093: connection refused")
+	if got := Explain(quoted, nil); got != quoted {
+		t.Errorf("a broker's message: %v", got)
+	}
+	silent := &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded}
+	shards := &kadm.ShardErrors{Name: "ListGroups", Errs: []kadm.ShardError{{Err: silent, Broker: kadm.BrokerDetail{NodeID: 2}}}}
+	if got := Explain(shards, nil).Error(); !strings.Contains(got, "node-waiting") || !strings.Contains(got, "no result from broker 2") {
+		t.Errorf("a silent broker: %s", got)
 	}
 }
 

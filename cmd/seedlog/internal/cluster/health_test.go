@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,6 +30,30 @@ func TestHealthNamesTheWorst(t *testing.T) {
 		if !slices.Equal(lists[0], lists[1]) {
 			t.Errorf("%s: %v, want %v", what, lists[0], lists[1])
 		}
+	}
+}
+
+func TestHealthDoesNotMissReplicasThatAreBeingAdded(t *testing.T) {
+	var h Health
+	h.judge(kadm.PartitionDetail{Topic: "growing", Leader: 1, Replicas: []int32{1, 2, 3, 4}, ISR: []int32{1, 2, 3}}, 2, 1)
+	h.judge(kadm.PartitionDetail{Topic: "short", Leader: 1, Replicas: []int32{1, 2, 3, 4}, ISR: []int32{1, 2}}, 2, 1)
+	if !slices.Equal(h.UnderReplicated, []string{"short-0"}) {
+		t.Errorf("under-replicated: %v", h.UnderReplicated)
+	}
+}
+
+func TestHealthWarnsOfUnreplicatedInternalTopics(t *testing.T) {
+	one, two := kadm.PartitionDetail{Replicas: []int32{1}}, kadm.PartitionDetail{Replicas: []int32{1, 2}}
+	topics := kadm.TopicDetails{
+		"a": {Topic: "__consumer_offsets", IsInternal: true, Partitions: kadm.PartitionDetails{0: one, 1: two}},
+		"b": {Topic: "__transaction_state", IsInternal: true, Partitions: kadm.PartitionDetails{0: two}},
+		"c": {Topic: "orders", Partitions: kadm.PartitionDetails{0: one}},
+	}
+	if got := internalTopicWarnings(topics, 1); len(got) != 0 {
+		t.Errorf("on one broker: %q", got)
+	}
+	if got := internalTopicWarnings(topics, 5); len(got) != 1 || !strings.HasPrefix(got[0], "1 of 2") || !strings.HasSuffix(got[0], "__consumer_offsets --replication-factor 3") {
+		t.Errorf("on five brokers: %q", got)
 	}
 }
 

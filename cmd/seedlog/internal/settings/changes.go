@@ -88,7 +88,7 @@ func (ch Changes) Apply(ctx context.Context, cl *kgo.Client, r Resource) error {
 	req.Resources = append(req.Resources, resource)
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return err
+		return r.explain(err)
 	}
 	for _, result := range resp.Resources {
 		err = errors.Join(err, cli.ResponseError(result.ErrorCode, result.ErrorMessage))

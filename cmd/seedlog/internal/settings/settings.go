@@ -28,6 +28,14 @@ type Resource struct {
 	Name string
 }
 
+// explain rewords the client's error for a broker that is not in the metadata.
+func (r Resource) explain(err error) error {
+	if err.Error() == "unknown broker" { // the client does not export it
+		return fmt.Errorf("broker %s is fenced or not registered, and only it can answer for its settings", r.Name)
+	}
+	return err
+}
+
 // resourceFlags select a resource, with the flag names of kafka-configs.
 type resourceFlags struct {
 	cli.ClientFlags
@@ -138,7 +146,7 @@ func describe(ctx context.Context, cl *kgo.Client, r Resource, all bool) ([]desc
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: r.Type, ResourceName: r.Name}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return nil, err
+		return nil, r.explain(err)
 	}
 	out := []described{}
 	for _, resource := range resp.Resources {

@@ -1,0 +1,22 @@
+package node_test
+
+import "testing"
+
+// One of three voters starts. A broker that finds no leader through it waits too.
+func TestNodesWithoutAQuorumSayWhatTheyWaitFor(t *testing.T) {
+	c := newCluster(t, 3, false, nil)
+	broker := c.addBroker(4, freePorts(t, 1)[0])
+	c.members[0].run()
+	broker.run()
+	c.await("the voter names the others", func() bool {
+		return c.events.said("node-waiting", "node 1 ", "needs 2 of the voters", "cannot reach "+c.members[1].control, "cannot reach "+c.members[2].control) > 0
+	})
+	c.await("the broker names its bootstrap servers", func() bool {
+		return c.events.said("node-waiting", "node 4 ", "controller.quorum.bootstrap.servers="+c.controllers()) > 0
+	})
+	c.members[1].run()
+	c.members[2].run()
+	for _, m := range c.members {
+		m.ready()
+	}
+}
