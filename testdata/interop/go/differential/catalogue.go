@@ -18,6 +18,7 @@ var catalogue = []suite{
 	{Name: "classic-groups", run: classicGroups},
 	{Name: "consumer-groups", run: consumerGroups, allowed: consumerGroupsAllowed},
 	{Name: "configs", run: configs, allowed: configsAllowed},
+	{Name: "loggers", run: loggers},
 	{Name: "transactions", Settings: transactionsSettings, run: transactions, allowed: transactionsAllowed},
 	{Name: "cluster", run: cluster},
 	{Name: "scram", run: scramCredentials},
