@@ -37,7 +37,7 @@ func Drill(r *harness.Run) {
 		d.failover()
 	case d.drawn(16) && d.settle():
 		d.laggingFollower()
-	case d.drawn(8) && d.settle():
+	case d.drawn(4):
 		d.partialFailure()
 	}
 }

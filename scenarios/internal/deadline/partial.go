@@ -31,7 +31,7 @@ func (d drill) partialFailure() {
 	}
 	victim := d.Servers[brokers[0]-1]
 	unfit := func(s *harness.Server) bool { return s.Gone || s.Config.PartialFailureTimeoutMs == 0 }
-	if slices.ContainsFunc(d.Servers, unfit) || !d.spare(victim) {
+	if slices.ContainsFunc(d.Servers, unfit) || !d.settle() || !d.spare(victim) {
 		return
 	}
 	x := d.drawPartial(victim)
