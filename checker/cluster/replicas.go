@@ -361,8 +361,9 @@ func (p *replicated) hold(v *checker.Verdict, node int32, invariant string) {
 		if e.Last >= end(p.committed) {
 			return
 		}
-		j := position(p.committed, e.Base)
-		if c := p.committed[j]; c != e && c.Base <= e.Last && j >= 0 {
+		// After an unclean election, the log start may lie inside a batch whose deleted part overlaps another history.
+		j := position(p.committed, max(e.Base, l.floor))
+		if c := p.committed[j]; c != e && c.Base <= e.Last {
 			v.Failf("I1", p.name, "node %d has batch %d-%d of epoch %d where the committed log has %d-%d of epoch %d", node, e.Base, e.Last, e.Epoch, c.Base, c.Last, c.Epoch)
 			return
 		}

@@ -187,6 +187,8 @@ func (p *Partition) prepare(t *task.T, v view, s *stored, l plan.Log) (again clo
 	if due {
 		if d := p.m.delay(&p.m.copyQuota, p.m.config().CopyBytesPerSecond, plan.Backlog(&s.Manifest, l)[0].Size, t.Now()); d > 0 {
 			due, again = false, t.Now().Add(d)
+		} else if task.Buggify(t.Runtime(), "upload-postponed") { // as a quota would, so that a sweep comes first
+			due, again = false, t.Now().Add(p.m.backoff(1))
 		}
 	}
 	expired := !s.Empty() && s.Start < l.Start

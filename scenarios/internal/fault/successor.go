@@ -3,6 +3,7 @@ package fault
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,6 +11,7 @@ import (
 	"seedlog/checker/cluster"
 	"seedlog/clock"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simdisk"
 	"seedlog/sim/simnet"
 	"seedlog/sim/simstore"
 )
@@ -21,22 +23,23 @@ func (*badSuccessor) Applies(r *harness.Run) bool { return tieredRun(r) && sever
 
 func (f *badSuccessor) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	r, state := p.Run, p.Run.Monitor.Quorum.State
-	all := slices.DeleteFunc(slices.Clone(state.Partitions), func(m *cluster.Partition) bool { return !r.IsTiered(m.Topic) || len(m.ISR) < 2 })
-	unclean := slices.DeleteFunc(slices.Clone(all), func(m *cluster.Partition) bool { return !state.Unclean(m.Topic) })
-	if len(all) == 0 || r.World.Now() < f.until {
-		return false, false
-	}
-	step := succession.unsynced
-	if len(unclean) > 0 && rng.IntN(4) > 0 {
-		all, step = unclean, succession.stale
-	} else if rng.IntN(4) == 0 {
-		step = succession.stale
-	}
-	m := all[rng.IntN(len(all))]
-	followers := slices.DeleteFunc(slices.Clone(m.ISR), func(id int32) bool { return id == m.Leader })
-	session := time.Duration(r.Config.BrokerSessionTimeoutMs) * time.Millisecond
-	f.until = r.World.Now().Add(step(succession{p, rng, m, r.Servers[followers[rng.IntN(len(followers))]-1], session}))
-	return true, true
+	p.on(func(s signal) bool { return s.name == "segment-uploaded" }, func(s signal) {
+		p.After(0, func() {
+			m := state.Named(s.partition)
+			if m == nil || len(m.ISR) < 2 || r.World.Now() < f.until {
+				return
+			}
+			step := succession.unsynced
+			if state.Unclean(m.Topic) && rng.IntN(4) > 0 {
+				step = succession.stale
+			}
+			followers := slices.DeleteFunc(slices.Clone(m.ISR), func(id int32) bool { return id == m.Leader })
+			session := time.Duration(r.Config.BrokerSessionTimeoutMs) * time.Millisecond
+			f.until = r.World.Now().Add(step(succession{p, rng, m, r.Servers[followers[rng.IntN(len(followers))]-1], session}))
+			r.CountFault("stale-successor", true)
+		})
+	})
+	return false, false
 }
 
 // succession makes a follower the only replica of a partition that the controller hears from. The others go on running.
@@ -54,40 +57,52 @@ func (x succession) stale() time.Duration {
 	m, lag := x.partition, 2*x.session+harness.LogUniform(x.rng, time.Second, 4*time.Second)
 	x.holdRecords(x.successor, lag)
 	x.silence(x.successor, x.session+x.session/2)
-	x.on(func(s signal) bool {
-		return s.name == "segment-uploaded" && s.partition == m.Name() && !m.Member(x.successor.ID) && x.Run.Monitor.Quorum.State.Unclean(m.Topic)
-	}, func(signal) {
-		diverge := x.rng.IntN(3) > 0
+	x.then("segment-uploaded", func() bool { return !m.Member(x.successor.ID) }, func() {
+		d, diverge := x.session+harness.LogUniform(x.rng, time.Second, 3*time.Second), x.rng.IntN(3) > 0
 		for _, s := range x.others() {
-			d := x.session + harness.LogUniform(x.rng, time.Second, 3*time.Second)
 			if x.silence(s, d); diverge {
 				x.setStoreFaultOf(s.Name, simstore.Outage, 1, d)
-				x.on(func(led signal) bool { return led.name == "leader-began" && led.partition == m.Name() }, func(signal) {
-					x.holdRecords(s, harness.LogUniform(x.rng, 2*time.Second, 8*time.Second))
-				})
 			}
 		}
-	})
-	return lag
-}
-
-// unsynced lets the successor take over after an upload, and cuts its power before it has read the manifest.
-func (x succession) unsynced() time.Duration {
-	m, s, d := x.partition, x.successor, 2*x.session+harness.LogUniform(x.rng, time.Second, 3*time.Second)
-	x.on(func(up signal) bool { return up.name == "segment-uploaded" && up.partition == m.Name() }, func(signal) {
-		x.setStoreFaultOf(s.Name, simstore.Outage, 1, d)
-		for _, other := range x.others() {
-			x.silence(other, d)
-		}
-		x.on(func(signal) bool { return len(m.ISR) == 1 && m.ISR[0] == s.ID }, func(signal) {
-			x.After(0, func() {
-				if s.Up() && x.Run.CanLoseData(s) {
-					x.Crash(s, true)
-				}
-			})
+		x.then("", func() bool { return diverge && m.Leader == x.successor.ID }, func() {
+			x.Run.World.Probe("successor-left-others-behind")
+			for _, s := range x.others() {
+				x.holdRecords(s, harness.LogUniform(x.rng, 3*time.Second, 8*time.Second))
+			}
 		})
 	})
-	return d
+	return 2 * lag
+}
+
+// unsynced holds the successor's syncs up while the leader uploads. It then lets it take over, and cuts its power.
+func (x succession) unsynced() time.Duration {
+	m, s, d := x.partition, x.successor, 2*x.session+harness.LogUniform(x.rng, 2*time.Second, 5*time.Second)
+	until := x.Run.World.Now().Add(d)
+	x.Run.Prompt = false
+	x.Run.NoteFault(s.Name, "for %v, syncs of %s take that long", d, m.Name())
+	s.Disk.HoldFor(simdisk.OpSync, d, func(file string) bool {
+		return !x.Run.Stopping && x.Run.World.Now() < until && strings.Contains(file, "/"+m.Name()+"/") && strings.HasSuffix(file, ".log")
+	})
+	x.then("segment-uploaded", nil, func() {
+		for _, other := range x.others() {
+			x.silence(other, 2*x.session)
+		}
+		x.then("", func() bool { return slices.Equal(m.ISR, []int32{s.ID}) }, func() {
+			if s.Up() && x.Run.CanLoseData(s) {
+				x.Run.World.Probe("successor-lost-power")
+				x.Crash(s, true)
+			}
+		})
+	})
+	return 2 * d
+}
+
+// then calls step after the partition's next event of a name, or after any signal if that is empty, at which
+// the condition holds. It may be nil.
+func (x succession) then(event string, condition func() bool, step func()) {
+	x.on(func(s signal) bool {
+		return (event == "" || s.name == event && s.partition == x.partition.Name()) && (condition == nil || condition())
+	}, func(signal) { x.After(0, step) })
 }
 
 func (x succession) others() (servers []*harness.Server) {

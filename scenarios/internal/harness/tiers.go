@@ -9,6 +9,8 @@ import (
 type Tiers struct {
 	// Rand is the stream of all choices about it.
 	Rand *rand.Rand
+	// Alone leaves most other workloads out. The run then lasts long enough for faults of many steps.
+	Alone bool
 }
 
 // TieredSettings draws the settings that tier a topic whose total retention is unlimited. It returns nil in a

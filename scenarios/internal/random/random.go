@@ -20,6 +20,9 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 		r.AddCheck(c)
 	}
 	workloads, clients := workload.All(), new(workload.Clients)
+	if r.Tiers != nil && r.Tiers.Alone {
+		workloads = workload.Tiered()
+	}
 	for _, w := range workloads {
 		w.Configure(r)
 	}

@@ -143,6 +143,9 @@ func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [
 		topic.Replication, topic.MinInsync = int16(min(3, len(r.Servers))), 2
 		if r.Settings["min.insync.replicas"] != "2" { // the run may lose data
 			topic.MinInsync, topic.Unclean = min(1+rng.IntN(2), len(r.Servers)), rng.IntN(2) == 0
+			if r.Focus == successorFault { // so that a successor which is alone takes writes
+				topic.MinInsync, topic.Unclean = 1, rng.IntN(4) > 0
+			}
 		}
 		configs = append(configs, [2]string{"min.insync.replicas", fmt.Sprint(topic.MinInsync)}, [2]string{"unclean.leader.election.enable", fmt.Sprint(topic.Unclean)})
 	}

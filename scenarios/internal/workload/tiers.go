@@ -2,6 +2,7 @@ package workload
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -27,7 +28,17 @@ type tiers struct {
 	foreign []string
 }
 
-const expiringTopic = "expiring"
+const (
+	expiringTopic  = "expiring"
+	successorFault = "stale-successor"
+)
+
+// Tiered returns new instances of the workloads of a run that is about tiered storage alone.
+func Tiered() []Workload {
+	cleanups := new(cleanup)
+	tiered := &tiers{cleanup: cleanups}
+	return []Workload{cleanups, tiered, setupOnly(drawStandard), checkOnly(tiered.settle)}
+}
 
 func (w *tiers) draw(lo, hi int64) int64 { return harness.LogUniform(w.r.Tiers.Rand, lo, hi) }
 
@@ -57,6 +68,10 @@ func (w *tiers) Configure(r *harness.Run) {
 	maybe(4, "remote.log.reader.max.pending.tasks", 1, 4)
 	maybe(6, "remote.log.manager.copy.max.bytes.per.second", 20_000, 200_000)
 	maybe(6, "remote.log.manager.fetch.max.bytes.per.second", 50_000, 500_000)
+	if r.Tiers.Alone { // the faults wait for several sessions to expire
+		maybe(1, "broker.heartbeat.interval.ms", 100, 200)
+		maybe(1, "broker.session.timeout.ms", 600, 1_200)
+	}
 	if rng.IntN(2) == 0 {
 		r.World.Store.Config.PageSize = int(w.draw(4, 64))
 	}
@@ -68,10 +83,15 @@ func (w *tiers) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	rng := r.Tiers.Rand
-	if rng.IntN(3) == 0 && r.Cluster != nil {
-		r.Focus = "stale-successor"
+	if rng.IntN(3) == 0 {
+		odds := map[string]int{"upload-postponed": 2}
+		maps.Copy(odds, r.BuggifyOdds)
+		r.BuggifyOdds = odds
 	}
-	if rng.IntN(3) > 0 {
+	if r.Tiers.Alone && r.Cluster != nil {
+		r.Focus = successorFault
+	}
+	if rng.IntN(3) > 0 || r.Tiers.Alone {
 		w.addExpiring(c)
 	}
 	topics := slices.DeleteFunc(slices.Clone(r.Topics), func(t *client.Topic) bool { return !r.IsTiered(t.Name) })
@@ -128,11 +148,14 @@ func (w *tiers) addExpiring(c *Clients) {
 		return
 	}
 	r.Ops += r.Ops / 2 // so that the extra producer does not shorten the run
+	if r.Focus == successorFault {
+		r.Ops *= 2
+	}
 	e, group := r.Env(2 * time.Second)
 	e.Pace = harness.LogUniform(rng, 20*time.Millisecond, 300*time.Millisecond)
 	p := &client.Producer{Env: e, Topics: []*client.Topic{topic}, Version: 9, Acks: -1, Idempotent: true, Budget: 1 << 30, MaxRecords: 3, MaxValue: 400, Depth: 3}
 	c.Add(group, "expiring-producer", p.Run)
-	if rng.IntN(2) == 0 {
+	if rng.IntN(2) == 0 && r.Focus != successorFault {
 		e, group := r.Env(2 * time.Second)
 		c.Add(group, "tiering-switcher", func(t *task.T) { switchTiering(t, r, &e, enable) })
 	}
