@@ -30,7 +30,7 @@ func (f *badSuccessor) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 				return
 			}
 			step := succession.unsynced
-			if state.Unclean(m.Topic) && rng.IntN(4) > 0 {
+			if state.Unclean(m.Topic) && (state.ELR() || rng.IntN(3) == 0) {
 				step = succession.stale
 			}
 			followers := slices.DeleteFunc(slices.Clone(m.ISR), func(id int32) bool { return id == m.Leader })
