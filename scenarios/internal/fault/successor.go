@@ -84,13 +84,15 @@ func (x succession) unsynced() time.Duration {
 		return !x.Run.Stopping && x.Run.World.Now() < until && strings.Contains(file, "/"+m.Name()+"/") && strings.HasSuffix(file, ".log")
 	})
 	x.then("segment-uploaded", nil, func() {
+		absence := time.Duration(3+x.rng.IntN(4)) * x.session
 		for _, other := range x.others() {
-			x.silence(other, 2*x.session)
+			x.silence(other, absence)
 		}
 		x.then("", func() bool { return slices.Equal(m.ISR, []int32{s.ID}) }, func() {
 			if s.Up() && x.Run.CanLoseData(s) {
 				x.Run.World.Probe("successor-lost-power")
-				x.Crash(s, true)
+				s.Crash(true)
+				x.BootIn(s, harness.LogUniform(x.rng, time.Millisecond, x.session))
 			}
 		})
 	})
