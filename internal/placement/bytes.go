@@ -1,0 +1,138 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+)
+
+// Bytes are balanced by swapping a large replica of a heavy broker for a small one of a light broker,
+// which keeps the numbers of replicas. Free swaps only change which replicas the plan copies.
+const (
+	freeSwapPercent = 5  // of the heavy broker's bytes: a larger difference is worth a free swap
+	paidSwapPercent = 20 // a larger difference is worth more copies
+	swapRounds      = 32
+	failedPartners  = 4 // after which a broker gives up for the round
+)
+
+// swapper balances the bytes of a layout.
+type swapper struct {
+	*graph
+	sizes       []int64 // by partition
+	bytes       []int64 // by broker
+	mean, slack int64
+	budget      int // the copies that one swap may add
+}
+
+func (l *layout) balanceBytes(slack int64) {
+	s := &swapper{sizes: make([]int64, len(l.now)), bytes: make([]int64, len(l.brokers)), slack: slack}
+	for p, holders := range l.now {
+		s.sizes[p] = l.partitions[p].Bytes
+		for _, b := range holders {
+			s.bytes[b] += s.sizes[p]
+		}
+	}
+	for _, b := range l.open {
+		s.mean += s.bytes[b] / int64(len(l.open))
+	}
+	for ; s.mean > 0 && s.budget <= 2*l.maxCost; s.budget++ {
+		for range swapRounds {
+			if !s.round(l) {
+				break
+			}
+		}
+	}
+}
+
+// round pairs each broker, from the heaviest, with the lightest ones.
+func (s *swapper) round(l *layout) (swapped bool) {
+	order := slices.Clone(l.open)
+	slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(s.bytes[b], s.bytes[a]) })
+	if !s.uneven(order[0], order[len(order)-1]) {
+		return false
+	}
+	s.graph = newGraph(l)
+	for i, heavy := range order {
+		for j, failed := len(order)-1, 0; j > i && failed < failedPartners; j-- {
+			light := order[j]
+			switch {
+			case !s.uneven(heavy, light) || int(s.edges[heavy][light])+int(s.edges[light][heavy]) > s.budget:
+			case s.exchange(heavy, light):
+				swapped = true
+			default:
+				failed++
+			}
+		}
+	}
+	return swapped
+}
+
+func (s *swapper) uneven(heavy, light int32) bool {
+	gap := s.bytes[heavy] - s.bytes[light]
+	if s.budget == 0 {
+		return gap > s.bytes[heavy]/100*freeSwapPercent
+	}
+	return gap > max(s.slack, s.bytes[heavy]/100*paidSwapPercent)
+}
+
+// exchange swaps replicas of two brokers, the cheapest first, until they are even or one has reached
+// the mean.
+func (s *swapper) exchange(heavy, light int32) bool {
+	before := s.bytes[heavy]
+	goal := (before - s.bytes[light]) / 2
+	if toMean := min(before-s.mean, s.mean-s.bytes[light]); toMean > 0 {
+		goal = toMean
+	}
+	give, take := s.offers(heavy, light), s.offers(light, heavy)
+	for cost := -2; cost <= s.budget; cost++ {
+		for giving := max(-1, cost-1); giving <= min(1, cost+1); giving++ {
+			s.swap(heavy, light, give[giving+1], take[cost-giving+1], before-goal)
+		}
+	}
+	return s.bytes[heavy] < before
+}
+
+// offers returns the partitions that may move, by their cost plus one, from the smallest.
+func (s *swapper) offers(from, to int32) (byCost [3][]int) {
+	for _, p := range s.held[from] {
+		if cost := s.cost(p, from, to); cost != forbidden {
+			byCost[cost+1] = append(byCost[cost+1], p)
+		}
+	}
+	for _, list := range byCost {
+		slices.SortFunc(list, func(p, q int) int { return cmp.Or(cmp.Compare(s.size(p), s.size(q)), p-q) })
+	}
+	return byCost
+}
+
+func (s *swapper) size(p int) int64 { return s.sizes[p] }
+
+// swap trades the largest of give for the smallest of take that leaves the heavy broker the heavier
+// one, until that broker is down to floor.
+func (s *swapper) swap(heavy, light int32, give, take []int, floor int64) {
+	take = slices.DeleteFunc(slices.Clone(take), func(q int) bool { return !s.movable(q, light) })
+	for _, p := range slices.Backward(slices.Compact(slices.Clone(give))) {
+		if s.bytes[heavy] <= floor {
+			return
+		}
+		least := s.size(p) - (s.bytes[heavy]-s.bytes[light])/2
+		at := sort.Search(len(take), func(i int) bool { return s.size(take[i]) >= least })
+		if at == len(take) || !s.worthwhile(heavy, p, take[at]) || !s.movable(p, heavy) {
+			continue
+		}
+		q := take[at]
+		take = slices.DeleteFunc(take, func(x int) bool { return x == q })
+		s.shift(p, heavy, light)
+		s.shift(q, light, heavy)
+		s.bytes[heavy] -= s.size(p) - s.size(q)
+		s.bytes[light] += s.size(p) - s.size(q)
+	}
+}
+
+// worthwhile keeps a plan from copying two replicas for little gain.
+func (s *swapper) worthwhile(heavy int32, p, q int) bool {
+	if s.budget == 0 {
+		return s.size(q) < s.size(p)
+	}
+	return 2*s.size(q) < s.size(p) && 2*s.size(p) >= s.bytes[heavy]/int64(s.load[heavy])
+}

@@ -1,0 +1,129 @@
+package placement
+
+import "slices"
+
+// A layout is optimal if and only if its graph has no cycle of negative weight. A cycle of brokers
+// saves copies and changes no load. A cycle through the hub is a chain of moves that takes one holding
+// from its first broker and gives one to its last. The hub's edges weigh the change in the sum of the
+// squared loads, scaled so that balance outweighs the copies of any chain.
+
+// hub is the extra node of the graph.
+func (g *graph) hub() int32 { return int32(len(g.brokers)) }
+
+// weight returns the weight of an edge, or false if there is none.
+func (g *graph) weight(from, to int32) (int64, bool) {
+	scale := int64(len(g.brokers) + 1)
+	switch {
+	case from == to:
+		return 0, false
+	case from == g.hub():
+		return -scale * int64(2*g.load[to]-1), true
+	case to == g.hub():
+		return scale * int64(2*g.load[from]+1), true
+	}
+	return int64(g.edges[from][to]), g.edges[from][to] != forbidden
+}
+
+func (g *graph) isNegative(cycle []int32) bool {
+	var sum int64
+	for i, from := range cycle {
+		w, ok := g.weight(from, cycle[(i+1)%len(cycle)])
+		if !ok {
+			return false
+		}
+		sum += w
+	}
+	return sum < 0
+}
+
+// cancelCycles follows the negative cycles of a new graph, and reports whether there was one.
+func (l *layout) cancelCycles() (improved bool) {
+	g := newGraph(l)
+	for cycle := g.negativeCycle(); cycle != nil; cycle = g.negativeCycle() {
+		cycle = g.withoutChords(cycle)
+		for g.isNegative(cycle) && g.followCycle(cycle) {
+			improved = true
+		}
+	}
+	return improved
+}
+
+// negativeCycle runs Bellman-Ford until the parents form a cycle. It returns nil if there is none.
+func (g *graph) negativeCycle() []int32 {
+	nodes := append([]int32{g.hub()}, g.open...)
+	distance, parent := make([]int64, g.hub()+1), slices.Repeat([]int32{-1}, int(g.hub())+1)
+	for relaxed := true; relaxed; {
+		relaxed = false
+		for _, from := range nodes {
+			for _, to := range nodes {
+				if w, ok := g.weight(from, to); ok && distance[from]+w < distance[to] {
+					distance[to], parent[to], relaxed = distance[from]+w, from, true
+				}
+			}
+		}
+		if cycle := cycleOf(parent); cycle != nil {
+			return cycle
+		}
+	}
+	return nil
+}
+
+// cycleOf returns a cycle of parents in the direction of the edges, or nil.
+func cycleOf(parent []int32) []int32 {
+	walk := make([]int, len(parent)) // the walk that reached each node first, from 1
+	for start := range parent {
+		n := int32(start)
+		for ; n >= 0 && walk[n] == 0; n = parent[n] {
+			walk[n] = start + 1
+		}
+		if n < 0 || walk[n] != start+1 {
+			continue
+		}
+		cycle := []int32{n}
+		for m := parent[n]; m != n; m = parent[m] {
+			cycle = append(cycle, m)
+		}
+		slices.Reverse(cycle)
+		return cycle
+	}
+	return nil
+}
+
+// withoutChords returns a shortest section of the cycle that is a negative cycle itself. Two moves of
+// one partition can exclude each other only in a cycle that has a shorter one.
+func (g *graph) withoutChords(cycle []int32) []int32 {
+	twice := slices.Concat(cycle, cycle)
+	for n := 2; n < len(cycle); n++ {
+		for i := range cycle {
+			if g.isNegative(twice[i : i+n]) {
+				return g.withoutChords(twice[i : i+n])
+			}
+		}
+	}
+	return cycle
+}
+
+// followCycle makes all moves of a cycle. If an edge is stale, it makes none and removes that edge.
+func (g *graph) followCycle(cycle []int32) bool {
+	type step struct {
+		partition int
+		from, to  int32
+	}
+	var made []step
+	for i, from := range cycle {
+		to := cycle[(i+1)%len(cycle)]
+		if from == g.hub() || to == g.hub() {
+			continue
+		}
+		p := g.follow(from, to)
+		if p < 0 {
+			for _, s := range slices.Backward(made) {
+				g.move(s.partition, s.to, s.from)
+			}
+			g.edges[from][to] = forbidden
+			return false
+		}
+		made = append(made, step{p, from, to})
+	}
+	return true
+}

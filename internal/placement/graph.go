@@ -1,0 +1,94 @@
+package placement
+
+import "slices"
+
+// graph has a node for each broker, and an edge for the cheapest move between two brokers. Moves
+// make it stale, so whoever follows an edge checks the move again.
+type graph struct {
+	*layout
+	edges [][]int8 // the cost by source and destination
+	held  [][]int  // by broker; may list partitions that have moved on
+	next  []int    // by broker: where the search in held continues
+}
+
+// newGraph reads the partitions once and in order, which is several times faster than by broker.
+func newGraph(l *layout) *graph {
+	n := len(l.brokers)
+	g := &graph{layout: l, edges: make([][]int8, n), held: make([][]int, n), next: make([]int, n)}
+	// By the copies of the moving replica, and by its broker: the racks' brokers that no move has reached.
+	pending := [2][][][]int32{make([][][]int32, n), make([][][]int32, n)}
+	for _, from := range l.open {
+		g.edges[from], g.held[from] = slices.Repeat([]int8{forbidden}, n), make([]int, 0, l.load[from])
+		for copies := 1 - l.maxCost; copies <= 1 && l.among == nil; copies++ {
+			pending[copies][from] = l.racksWithout(from)
+		}
+	}
+	listed := l.among
+	if listed == nil {
+		listed = l.was
+	}
+	for p, holders := range l.now {
+		for _, from := range holders {
+			if !l.movable(p, from) {
+				continue
+			}
+			g.held[from] = append(g.held[from], p)
+			for _, to := range listed[p] {
+				g.addEdge(p, from, to)
+			}
+			racks := &pending[l.copies(p, from)][from]
+			*racks = g.addEdgesToRacks(p, from, *racks)
+		}
+	}
+	return g
+}
+
+func (t *topology) racksWithout(b int32) (racks [][]int32) {
+	for _, rack := range t.racks {
+		if others := without(rack, []int32{b}); len(others) > 0 {
+			racks = append(racks, others)
+		}
+	}
+	return racks
+}
+
+// addEdge reports whether the move is permitted.
+func (g *graph) addEdge(p int, from, to int32) bool {
+	cost := g.cost(p, from, to)
+	g.edges[from][to] = min(g.edges[from][to], int8(cost))
+	return cost != forbidden
+}
+
+// addEdgesToRacks returns the brokers that the replica cannot move to. One move per destination is
+// enough, and racks are ruled out as a whole, so the time does not grow with replicas times brokers.
+func (g *graph) addEdgesToRacks(p int, from int32, racks [][]int32) [][]int32 {
+	rest := racks[:0]
+	for _, rack := range racks {
+		if g.keepsSpread(g.now[p], from, rack[0]) {
+			rack = slices.DeleteFunc(rack, func(to int32) bool { return g.addEdge(p, from, to) })
+		}
+		if len(rack) > 0 {
+			rest = append(rest, rack)
+		}
+	}
+	return rest
+}
+
+// follow makes a move that costs no more than its edge, and returns the partition, or -1.
+func (g *graph) follow(from, to int32) int {
+	held := g.held[from]
+	for range held {
+		g.next[from] = (g.next[from] + 1) % len(held)
+		if p := held[g.next[from]]; g.cost(p, from, to) <= int(g.edges[from][to]) {
+			g.shift(p, from, to)
+			return p
+		}
+	}
+	return -1
+}
+
+// shift is move that keeps held complete.
+func (g *graph) shift(p int, from, to int32) {
+	g.move(p, from, to)
+	g.held[to] = append(g.held[to], p)
+}

@@ -1,0 +1,174 @@
+package placement
+
+import "slices"
+
+// topology numbers the brokers and racks from 0. Below, a broker or a partition is such an index.
+type topology struct {
+	brokers []Broker
+	rack    []int32   // by broker
+	open    []int32   // the open brokers
+	racks   [][]int32 // the open brokers of each rack
+	byID    map[int32]int32
+	byRack  map[string]int32
+}
+
+// add returns the index of a broker, which it adds if its ID is new.
+func (t *topology) add(b Broker) int32 {
+	index, known := t.byID[b.ID]
+	if known {
+		return index
+	}
+	rack, known := t.byRack[b.Rack]
+	if !known {
+		rack = int32(len(t.racks))
+		t.byRack[b.Rack], t.racks = rack, append(t.racks, nil)
+	}
+	index = int32(len(t.brokers))
+	t.byID[b.ID], t.brokers, t.rack = index, append(t.brokers, b), append(t.rack, rack)
+	if b.State == Open {
+		t.open, t.racks[rack] = append(t.open, index), append(t.racks[rack], index)
+	}
+	return index
+}
+
+func (t *topology) isOpen(b int32) bool { return t.brokers[b].State == Open }
+
+// inRack counts the holders that share a broker's rack.
+func (t *topology) inRack(holders []int32, b int32) (n int) {
+	for _, h := range holders {
+		if t.rack[h] == t.rack[b] {
+			n++
+		}
+	}
+	return n
+}
+
+// keepsSpread reports whether a move between two brokers leaves the racks at least as even.
+func (t *topology) keepsSpread(holders []int32, from, to int32) bool {
+	return t.rack[from] == t.rack[to] || t.inRack(holders, from) > t.inRack(holders, to)
+}
+
+// layout says which brokers hold something of each partition: its replicas, or its leadership.
+type layout struct {
+	*topology
+	partitions []Partition
+	fixed      []bool    // by partition: denser than partitions, for the inner loops
+	was, now   [][]int32 // the holders by partition, before and after the plan
+	// among limits the holders of each partition; nil allows every open broker.
+	among [][]int32
+	load  []int // by broker
+	// maxCost is the highest cost of a permitted move: 1, or 0 if no move may add a copy.
+	maxCost int
+}
+
+// forbidden is the cost of a move that is not permitted. It exceeds the sum of any two others.
+const forbidden = 100
+
+func replicaLayout(brokers []Broker, partitions []Partition, balance bool) *layout {
+	t := &topology{byID: map[int32]int32{}, byRack: map[string]int32{}}
+	for _, b := range brokers {
+		t.add(b)
+	}
+	l := &layout{topology: t, partitions: partitions, fixed: make([]bool, len(partitions)), was: make([][]int32, len(partitions))}
+	for p := range partitions {
+		l.fixed[p], l.was[p] = partitions[p].Fixed, make([]int32, len(partitions[p].Replicas))
+		for i, id := range partitions[p].Replicas {
+			l.was[p][i] = t.add(Broker{ID: id, State: Leaving})
+		}
+	}
+	if balance {
+		l.maxCost = 1
+	}
+	l.start(l.was)
+	return l
+}
+
+// leaderLayout makes the first of each partition's planned replicas its leader.
+func leaderLayout(replicas *layout) *layout {
+	n := len(replicas.partitions)
+	l := &layout{topology: replicas.topology, partitions: replicas.partitions, fixed: replicas.fixed, maxCost: replicas.maxCost}
+	l.was, l.among = make([][]int32, n), make([][]int32, n)
+	first := make([][]int32, n)
+	for p := range l.partitions {
+		l.among[p] = inOldOrder(replicas.was[p], replicas.now[p])
+		l.was[p], first[p] = replicas.was[p][:1], l.among[p][:1]
+		if at := slices.IndexFunc(l.among[p], l.isOpen); at > 0 && first[p][0] != l.was[p][0] {
+			first[p] = l.among[p][at : at+1]
+		}
+	}
+	l.start(first)
+	return l
+}
+
+// inOldOrder keeps the order of the replicas that stay. New ones take the positions of those that go.
+func inOldOrder(was, now []int32) []int32 {
+	if slices.Equal(was, now) {
+		return now
+	}
+	added, out := without(now, was), make([]int32, 0, len(now))
+	for _, b := range was {
+		if slices.Contains(now, b) {
+			out = append(out, b)
+		} else if len(added) > 0 {
+			out, added = append(out, added[0]), added[1:]
+		}
+	}
+	return append(out, added...)
+}
+
+// start sets the current holders to a copy of holders.
+func (l *layout) start(holders [][]int32) {
+	all := slices.Concat(holders...)
+	l.now, l.load = make([][]int32, len(holders)), make([]int, len(l.brokers))
+	for _, b := range all {
+		l.load[b]++
+	}
+	for p, h := range holders {
+		l.now[p], all = all[:len(h):len(h)], all[len(h):]
+	}
+}
+
+// copies is 1 if a broker would have to copy the partition, and otherwise 0.
+func (l *layout) copies(p int, b int32) int {
+	if slices.Contains(l.was[p], b) {
+		return 0
+	}
+	return 1
+}
+
+// movable reports whether a broker holds the partition and may give it up.
+func (l *layout) movable(p int, from int32) bool {
+	return !l.fixed[p] && l.isOpen(from) && slices.Contains(l.now[p], from)
+}
+
+// cost is how many copies a move adds to the plan: -1, 0, 1 or forbidden.
+func (l *layout) cost(p int, from, to int32) int {
+	if !l.isOpen(to) || slices.Contains(l.now[p], to) || !l.keepsSpread(l.now[p], from, to) || !l.movable(p, from) {
+		return forbidden
+	}
+	cost := l.copies(p, to) - l.copies(p, from)
+	if cost > l.maxCost || l.among != nil && !slices.Contains(l.among[p], to) {
+		return forbidden
+	}
+	return cost
+}
+
+// candidates returns the brokers to try for a move that costs at most maxCost. These are the
+// given ones, unless the partition has a shorter list.
+func (l *layout) candidates(p int, from int32, maxCost int, brokers []int32) []int32 {
+	switch {
+	case l.fixed[p]:
+		return nil
+	case l.among != nil:
+		return l.among[p]
+	case min(maxCost, l.maxCost) == 0 && l.copies(p, from) == 0:
+		return l.was[p]
+	}
+	return brokers
+}
+
+func (l *layout) move(p int, from, to int32) {
+	l.now[p][slices.Index(l.now[p], from)] = to
+	l.load[from]--
+	l.load[to]++
+}

@@ -1,0 +1,116 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+)
+
+// greedyPasses bounds each greedy step. Cancelling cycles finishes what they leave.
+const greedyPasses = 8
+
+// level makes the load of the open brokers as even as possible, at the lowest cost.
+func (l *layout) level() {
+	quota := l.quotas()
+	for _, step := range []greedyStep{{maxCost: 0}, {maxCost: 1, spreadsTopic: true}, {maxCost: 1}} {
+		for range greedyPasses {
+			if !l.approach(quota, step) {
+				break
+			}
+		}
+	}
+	for l.cancelCycles() {
+	}
+}
+
+// quotas estimates each broker's final load, by levelling a copy without regard to cost. The mean
+// would not do: racks of different sizes can force different loads.
+func (l *layout) quotas() []int {
+	trial := *l
+	trial.start(l.now)
+	for range greedyPasses {
+		if !trial.flatten() {
+			break
+		}
+	}
+	return trial.load
+}
+
+// flatten moves each holding to the least loaded broker, where that evens the load.
+func (l *layout) flatten() (moved bool) {
+	for p, holders := range l.now {
+		for _, from := range holders {
+			best, below := int32(-1), l.load[from]-1
+			for _, to := range l.candidates(p, from, 1, l.open) {
+				if l.load[to] < below && l.cost(p, from, to) != forbidden {
+					best, below = to, l.load[to]
+				}
+			}
+			if best >= 0 {
+				l.move(p, from, best)
+				moved = true
+			}
+		}
+	}
+	return moved
+}
+
+// greedyStep limits the moves of a pass.
+type greedyStep struct {
+	maxCost int
+	// spreadsTopic permits only moves that also make their topic more even.
+	spreadsTopic bool
+	// below are the brokers that were below their quotas when the pass began.
+	below []int32
+}
+
+// approach moves at most one holding of each partition from a broker above its quota to one below.
+func (l *layout) approach(quota []int, step greedyStep) (moved bool) {
+	ofTopic := make([]int, len(l.brokers))
+	step.below = slices.DeleteFunc(slices.Clone(l.open), func(b int32) bool { return l.load[b] >= quota[b] })
+	for p := range l.partitions {
+		if p == 0 || l.partitions[p].Topic != l.partitions[p-1].Topic {
+			l.countTopic(ofTopic, p)
+		}
+		if from, to := l.bestMove(p, quota, ofTopic, step); from >= 0 {
+			l.move(p, from, to)
+			ofTopic[from]--
+			ofTopic[to]++
+			moved = true
+		}
+	}
+	return moved
+}
+
+// countTopic counts each broker's holdings of the topic that begins at a partition.
+func (l *layout) countTopic(counts []int, first int) {
+	clear(counts)
+	for p := first; p < len(l.partitions) && l.partitions[p].Topic == l.partitions[first].Topic; p++ {
+		for _, b := range l.now[p] {
+			counts[b]++
+		}
+	}
+}
+
+// bestMove prefers the move that spreads the topic most, and then the brokers that are furthest from
+// their quotas. from is -1 if there is none.
+func (l *layout) bestMove(p int, quota, ofTopic []int, step greedyStep) (from, to int32) {
+	from, to = -1, -1
+	var bestSpread, bestGap int
+	for _, a := range l.now[p] {
+		surplus := l.load[a] - quota[a]
+		if surplus <= 0 {
+			continue
+		}
+		for _, b := range l.candidates(p, a, step.maxCost, step.below) {
+			deficit, spread := quota[b]-l.load[b], ofTopic[a]-ofTopic[b]
+			if deficit <= 0 || step.spreadsTopic && spread < 2 {
+				continue
+			}
+			better := from < 0 || cmp.Or(spread-bestSpread, surplus+deficit-bestGap) > 0
+			if better && l.cost(p, a, b) <= step.maxCost {
+				from, to, bestSpread, bestGap = a, b, spread, surplus+deficit
+			}
+		}
+	}
+	return from, to
+}

@@ -1,0 +1,125 @@
+// Package placement plans which brokers hold the replicas of existing partitions. The command line,
+// the controller and the simulator share it.
+//
+// A plan pursues these goals, and never gives up an earlier one for a later one:
+//
+//  1. Each partition has its replication factor, and no replica on a leaving broker.
+//  2. A partition's replicas are spread as evenly over racks as possible.
+//  3. The open brokers hold equally many replicas.
+//  4. They hold about equally many bytes.
+//  5. As few replicas as possible are copied.
+//  6. The open brokers are the preferred leaders of equally many partitions, with the fewest changes.
+//
+// Goals 3 and 5 are a minimum-cost flow, and so is goal 6. Greedy passes come close to the optimum
+// (level.go), and cancelling negative cycles reaches it (cycles.go). Goal 4 is a heuristic (bytes.go).
+//
+// The same input always gives the same plan.
+package placement
+
+import "slices"
+
+// State says what a plan may do with a broker.
+type State uint8
+
+const (
+	// Open brokers gain and lose replicas.
+	Open State = iota
+	// Closed brokers, such as cordoned or restarting ones, keep their replicas and gain none.
+	Closed
+	// Leaving brokers lose all their replicas. A broker that is not listed is leaving.
+	Leaving
+)
+
+// Broker is a possible location of replicas. Brokers without a rack count as one rack.
+type Broker struct {
+	ID    int32
+	Rack  string
+	State State
+}
+
+// Partition is the current assignment of a partition. Those of one topic should be adjacent, so that
+// the plan can spread each topic.
+type Partition struct {
+	Topic string
+	Index int32
+	// Replicas are distinct, and the preferred leader is the first. There is at least one.
+	Replicas []int32
+	// Lagging replicas are the first to go when the replication factor is lowered.
+	Lagging []int32
+	// Factor is the wanted number of replicas; 0 keeps the current number.
+	Factor int
+	// Bytes is the size of one replica, or 0 if it is unknown.
+	Bytes int64
+	// Fixed partitions count toward the load of their brokers, and do not change.
+	Fixed bool
+}
+
+// Options say how much a plan may copy.
+type Options struct {
+	// Balance permits copies that only serve racks and balance. Without it, a plan copies just the
+	// replicas that goal 1 requires, and pursues the other goals by where it puts them.
+	Balance bool
+	// SlackBytes is a difference between two brokers that is never worth another copy.
+	SlackBytes int64
+}
+
+// Move gives a partition new replicas, or the same ones in a new order.
+type Move struct {
+	Partition
+	Target []int32
+}
+
+// Added returns the brokers that must copy the partition.
+func (m Move) Added() []int32 { return without(m.Target, m.Replicas) }
+
+// Removed returns the brokers that lose their replica.
+func (m Move) Removed() []int32 { return without(m.Replicas, m.Target) }
+
+// Plan is the result of [Compute].
+type Plan struct {
+	// Moves are in the order of the partitions.
+	Moves []Move
+	// Short lists the partitions that have too few brokers for goal 1. They keep replicas on leaving
+	// brokers rather than lose them.
+	Short []Partition
+}
+
+// Copies returns how many replicas and bytes the plan copies.
+func (p Plan) Copies() (replicas int, bytes int64) {
+	for _, m := range p.Moves {
+		n := len(m.Added())
+		replicas, bytes = replicas+n, bytes+int64(n)*m.Bytes
+	}
+	return replicas, bytes
+}
+
+// Compute returns the plan for a cluster. It does not change its arguments.
+func Compute(brokers []Broker, partitions []Partition, o Options) Plan {
+	var plan Plan
+	replicas := replicaLayout(brokers, partitions, o.Balance)
+	plan.Short = replicas.resize()
+	if o.Balance {
+		replicas.spreadOverRacks()
+	}
+	replicas.level()
+	replicas.balanceBytes(o.SlackBytes)
+	leaders := leaderLayout(replicas)
+	leaders.level()
+	var target []int32
+	for p, partition := range partitions {
+		target = target[:0]
+		for _, b := range leaders.among[p] {
+			target = append(target, replicas.brokers[b].ID)
+		}
+		at := slices.Index(leaders.among[p], leaders.now[p][0])
+		target[0], target[at] = target[at], target[0]
+		if !slices.Equal(target, partition.Replicas) {
+			plan.Moves = append(plan.Moves, Move{partition, slices.Clone(target)})
+		}
+	}
+	return plan
+}
+
+func without(list, some []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(list), func(b int32) bool { return slices.Contains(some, b) })
+}

@@ -1,0 +1,130 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+)
+
+// resize takes the replicas off leaving brokers and gives each partition its replication factor, with
+// the fewest copies. It returns the partitions that have too few brokers.
+func (l *layout) resize() (short []Partition) {
+	for p := range l.partitions {
+		partition := &l.partitions[p]
+		if partition.Fixed {
+			continue
+		}
+		factor := cmp.Or(partition.Factor, len(partition.Replicas))
+		var leaving []int32
+		for _, b := range l.was[p] {
+			if l.brokers[b].State == Leaving {
+				leaving = append(leaving, b)
+				l.drop(p, b)
+			}
+		}
+		l.shrink(p, factor)
+		if l.grow(p, factor); len(l.now[p]) < factor {
+			short = append(short, *partition)
+			for _, b := range leaving[:min(len(leaving), factor-len(l.now[p]))] {
+				l.take(p, b)
+			}
+		}
+	}
+	return short
+}
+
+func (l *layout) shrink(p, factor int) {
+	lagging := func(b int32) bool { return slices.Contains(l.partitions[p].Lagging, l.brokers[b].ID) }
+	for len(l.now[p]) > factor {
+		b := slices.MaxFunc(l.now[p], func(a, b int32) int {
+			return cmp.Or(
+				compareBool(lagging(a), lagging(b)),
+				compareBool(!l.isOpen(a), !l.isOpen(b)),
+				cmp.Compare(l.inRack(l.now[p], a), l.inRack(l.now[p], b)),
+				compareBool(a != l.was[p][0], b != l.was[p][0]),
+				cmp.Compare(l.load[a], l.load[b]))
+		})
+		l.drop(p, b)
+		if lagging(b) { // it must not return as a free choice
+			l.was[p] = without(l.was[p], []int32{b})
+		}
+	}
+}
+
+func (l *layout) grow(p, factor int) {
+	for len(l.now[p]) < factor {
+		b := l.vacancy(p)
+		if b < 0 {
+			return
+		}
+		l.take(p, b)
+	}
+}
+
+// vacancy returns the least loaded open broker in the racks that have the fewest of the partition's
+// replicas, or -1 if every open broker has one.
+func (l *layout) vacancy(p int) int32 {
+	best, fewest := int32(-1), len(l.now[p])
+	for _, rack := range l.racks {
+		if len(rack) == 0 {
+			continue
+		}
+		n := l.inRack(l.now[p], rack[0])
+		for _, b := range rack {
+			if n > fewest {
+				break
+			}
+			if (best < 0 || n < fewest || l.load[b] < l.load[best]) && !slices.Contains(l.now[p], b) {
+				best, fewest = b, n
+			}
+		}
+	}
+	return best
+}
+
+// spreadOverRacks moves replicas out of racks that have two more of a partition than another rack.
+func (l *layout) spreadOverRacks() {
+	for p := range l.partitions {
+		for len(l.racks) > 1 && l.spreadOnce(p) {
+		}
+	}
+}
+
+func (l *layout) spreadOnce(p int) bool {
+	from, most := int32(-1), 1
+	for _, b := range l.now[p] {
+		n := l.inRack(l.now[p], b)
+		if (n > most || n == most && from >= 0 && l.load[b] > l.load[from]) && l.movable(p, b) {
+			from, most = b, n
+		}
+	}
+	if from < 0 {
+		return false
+	}
+	to := l.vacancy(p)
+	if to < 0 || l.inRack(l.now[p], to) >= most-1 {
+		return false
+	}
+	l.move(p, from, to)
+	return true
+}
+
+func (l *layout) take(p int, b int32) {
+	l.now[p] = append(l.now[p], b)
+	l.load[b]++
+}
+
+func (l *layout) drop(p int, b int32) {
+	l.now[p] = slices.DeleteFunc(l.now[p], func(x int32) bool { return x == b })
+	l.load[b]--
+}
+
+// compareBool orders false before true.
+func compareBool(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
