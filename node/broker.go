@@ -402,6 +402,7 @@ func (b *broker) heartbeat() *kmsg.BrokerHeartbeatRequest {
 			req.OfflineLogDirs = append(req.OfflineLogDirs, d.id)
 		}
 	}
+	b.reportCordons(req)
 	b.l.watchdog.Status().Attach(&req.UnknownTags)
 	return req
 }

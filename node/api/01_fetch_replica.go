@@ -92,7 +92,7 @@ func (op *fetchOp) count(t *task.T) {
 	}
 	for i := range op.targets {
 		if p := op.targets[i].part; p != nil {
-			p.SentToFollower(t, op.results[i].data.Size)
+			p.SentToReplica(t, op.replicaID, op.results[i].data.Size)
 		}
 	}
 }

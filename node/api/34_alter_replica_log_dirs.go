@@ -62,6 +62,8 @@ func moveCode(err error) int16 {
 	switch {
 	case errors.Is(err, replica.ErrUnknownDir):
 		return kerr.LogDirNotFound.Code
+	case errors.Is(err, replica.ErrCordoned):
+		return kerr.InvalidReplicaAssignment.Code
 	case errors.Is(err, replica.ErrNameTooLong):
 		return kerr.InvalidTopicException.Code
 	case errors.Is(err, replica.ErrNoReplica), errors.Is(err, storage.ErrClosed):

@@ -3,7 +3,7 @@ package api
 // DescribeLogDirs: what lies in each log directory, and how large it is.
 //
 //	1  throttle time     2  flexible     3  top-level error
-//	4  size of the file system           5  cordoned directories (there are none)
+//	4  size of the file system           5  cordoned directories (KIP-1066)
 
 import (
 	"slices"
@@ -39,6 +39,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 		if d.Dir.Full() {
 			dir.UnknownTags.Set(partition.FullTag, nil)
 		}
+		dir.IsCordoned = s.Config().Cordoned(d.Dir.Path())
 		dir.Topics = s.logsOf(d, asked)
 		if !impairment.DiskStalled { // the call could hang as well
 			if usage, err := s.Disk.Usage(t, d.Dir.Path()); err == nil {

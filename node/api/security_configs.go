@@ -2,6 +2,7 @@ package api
 
 // Only a broker can read its own key stores. It therefore checks changes to its TLS and SASL
 // settings itself, and removes the resources that fail before the controller sees the request.
+// The same goes for cordoned.log.dirs.
 
 import (
 	"maps"
@@ -22,18 +23,20 @@ func (s *Service) screenIncrementalConfigs(t *task.T, from *caller, req *kmsg.In
 			return false
 		}
 		var next map[string]string
+		security := false
 		for _, c := range res.Configs {
-			if config.IsSecurity(c.Name) {
+			if config.IsSecurity(c.Name) || c.Name == config.CordonedLogDirs {
 				if next == nil {
 					next = s.Image().Config(meta.BrokerResource, res.ResourceName).Map()
 				}
 				applyConfigOp(next, c)
+				security = security || config.IsSecurity(c.Name)
 			}
 		}
 		if next == nil {
 			return false
 		}
-		code, message := s.securityProblem(t, from, res.ResourceName, next)
+		code, message := s.brokerProblem(t, from, res.ResourceName, next, security)
 		if code != 0 {
 			refused = append(refused, kmsg.IncrementalAlterConfigsResponseResource{
 				ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: code, ErrorMessage: message,
@@ -55,7 +58,7 @@ func (s *Service) screenConfigs(t *task.T, from *caller, req *kmsg.AlterConfigsR
 				next[c.Name] = *c.Value
 			}
 		}
-		code, message := s.securityProblem(t, from, res.ResourceName, next)
+		code, message := s.brokerProblem(t, from, res.ResourceName, next, true)
 		if code != 0 {
 			refused = append(refused, kmsg.AlterConfigsResponseResource{
 				ResourceType: res.ResourceType, ResourceName: res.ResourceName, ErrorCode: code, ErrorMessage: message,
@@ -64,6 +67,14 @@ func (s *Service) screenConfigs(t *task.T, from *caller, req *kmsg.AlterConfigsR
 		return code != 0
 	})
 	return refused
+}
+
+// brokerProblem says why a broker cannot have the overrides, or returns 0.
+func (s *Service) brokerProblem(t *task.T, from *caller, broker string, overrides map[string]string, checkSecurity bool) (code int16, message *string) {
+	if code, message = s.cordonProblem(from, broker, overrides); code != 0 || !checkSecurity {
+		return code, message
+	}
+	return s.securityProblem(t, from, broker, overrides)
 }
 
 // securityProblem says why a broker cannot have the overrides, or returns 0. It reads the files and

@@ -10,6 +10,7 @@ var brokerDefs = slices.Concat(
 	networkDefs(),
 	logDefs(),
 	replicationDefs(),
+	rebalanceDefs(),
 	cleanerDefs(),
 	integrityDefs(),
 	clusterDefs(),

@@ -33,6 +33,7 @@ type Config struct {
 	Authorizer Authorizer
 	Tiering    Tiering
 	Quotas     Quotas
+	Rebalance  Rebalance
 
 	Listeners  []Listener
 	Advertised []Listener
@@ -81,6 +82,7 @@ type Config struct {
 	DescribePartitionsLimit int32
 
 	protocols  map[string]Protocol // by listener name
+	cordoned   []string            // the entries of cordoned.log.dirs
 	static     map[string]string
 	perBroker  map[string]string
 	allBrokers map[string]string
@@ -205,7 +207,7 @@ func (c *Config) numOr(name string, unlimited int64) int64 {
 func (c *Config) flag(name string) bool { return strings.EqualFold(c.text(name), "true") }
 
 func (c *Config) resolve() error {
-	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.resolveMonitoring, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas, c.resolveTiering} {
+	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveRebalance, c.resolveCordons, c.resolveConsumerGroups, c.resolveCleaner, c.resolveIntegrity, c.resolveMonitoring, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas, c.resolveTiering} {
 		if err := step(); err != nil {
 			return err
 		}

@@ -8,7 +8,7 @@ func logDefs() []*Def {
 		def("compression.lz4.level", Int, "9", "The default of the topic setting.").between(1, 17).dynamic(ClusterWide),
 		def("compression.type", String, "producer", "The default of the topic setting.").in("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer").dynamic(ClusterWide),
 		def("compression.zstd.level", Int, "3", "The default of the topic setting.").between(-131072, 22).dynamic(ClusterWide),
-		def("cordoned.log.dirs", List, "", "").dynamic(PerBroker).noEffect(notImplemented),
+		def("cordoned.log.dirs", List, "", "The log directories that take no new replicas, or * for all.").checkedBy(checkCordonAll).dynamic(PerBroker),
 		def("delete.topic.enable", Boolean, "true", "Whether topics can be deleted."),
 		def("log.dir", List, "seedlog-data", "The directory of the partitions, if log.dirs is unset."),
 		def("log.dir.failure.timeout.ms", Long, "30000", "How long a broker runs on while no controller acknowledges a failed log directory, in milliseconds.").atLeast(1),

@@ -95,7 +95,7 @@ func finalizesELR(records []meta.Record) bool {
 }
 
 // Expire is what time brings: it fences the brokers whose session ended, and holds the
-// elections that are due. next is when to look again.
+// elections and starts the moves that are due. next is when to look again.
 func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	next = clock.Never
 	for b := range s.image.Brokers() {
@@ -111,6 +111,9 @@ func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Ins
 		return s.fence(b), now // one at a time: the next decision sees the first
 	}
 	records, at := s.elections(now)
+	if next = min(next, at); len(records) == 0 {
+		records, at = s.rebalance(now)
+	}
 	return records, min(next, at)
 }
 

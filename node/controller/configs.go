@@ -295,7 +295,7 @@ func (s *State) checkBrokerConfig(a alteration) *apiError {
 		if err := s.checkBrokerChange(a, c.Name); err != nil {
 			return err
 		}
-		if err := checkSecurityScope(a.resource.Name, c.Name); err != nil {
+		if err := cmp.Or(checkSecurityScope(a.resource.Name, c.Name), checkCordonScope(a.resource.Name, c.Name)); err != nil {
 			return err
 		}
 		if err := config.CheckDynamicBroker(c.Name, c.Value); err != nil {

@@ -2,13 +2,15 @@ package controller
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/node/config"
 	"seedlog/node/meta"
 )
 
-// cordonDirs records the cordoned directories of a heartbeat (KIP-1066). Only Kafka brokers report them.
+// cordonDirs records the cordoned directories of a heartbeat (KIP-1066).
 func (s *State) cordonDirs(b *meta.Broker, dirs []meta.UUID) []meta.Record {
 	level := s.image.MetadataVersion()
 	if dirs == nil || level < meta.MetadataVersion43IV0 {
@@ -21,9 +23,21 @@ func (s *State) cordonDirs(b *meta.Broker, dirs []meta.UUID) []meta.Record {
 	return []meta.Record{{Version: meta.BrokerRegistrationChangeVersion(level), Body: change}}
 }
 
-// cordoned reports whether a broker has no directory for new replicas.
+// cordoned reports whether a broker has no directory for new replicas. Unlike in Kafka, a dynamic * needs
+// no heartbeat. It holds at once, at every metadata.version, and for a broker that is down.
 func (s *State) cordoned(b *meta.Broker) bool {
+	set, _ := s.image.Config(meta.BrokerResource, decimal(int64(b.ID))).Get(config.CordonedLogDirs)
+	if strings.TrimSpace(set) == config.CordonAll {
+		return true
+	}
 	return len(b.CordonedLogDirs) > 0 && s.image.MetadataVersion() >= meta.MetadataVersion43IV0 && containsDirs(b.CordonedLogDirs, b.LogDirs)
+}
+
+func checkCordonScope(broker, name string) *apiError {
+	if name == config.CordonedLogDirs && broker == "" {
+		return failf(kerr.InvalidRequest, "%s can be set only for one broker, not as the default of all.", name)
+	}
+	return nil
 }
 
 // checkUncordoned refuses a manual assignment to a registered broker that is cordoned.

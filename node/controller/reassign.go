@@ -93,7 +93,8 @@ func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor boo
 		if s.image.Broker(b) == nil {
 			return failf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes broker %d, but no such broker is registered.", b)
 		}
-		if err := s.checkUncordoned(b); err != nil {
+		// Unlike in Kafka, a cordoned broker may keep its replica. Otherwise no other one could move.
+		if err := s.checkUncordoned(b); err != nil && !slices.Contains(p.Replicas, b) {
 			return err
 		}
 		if i > 0 && ordered[i-1] == b {

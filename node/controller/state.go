@@ -42,8 +42,9 @@ type State struct {
 	dynamic   *config.Config
 	dynamicOf meta.Config
 	// defaults are what the settings of this process mean for a topic.
-	defaults config.Topic
-	timers   timers
+	defaults   config.Topic
+	timers     timers
+	rebalancer rebalancer
 	// minISRSetAt is the offset of the last record that may have raised a min.insync.replicas.
 	minISRSetAt int64
 }

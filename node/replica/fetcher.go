@@ -257,6 +257,9 @@ const throttlePause = 100 * time.Millisecond
 // throttled reports whether the replica must not be copied now: it is throttled, behind, and
 // this broker has copied as much as it may.
 func (f *fetcher) throttled(x *followed, now clock.Instant) bool {
+	if rate, limited := x.p.copyRate(f.m.self); limited && x.p.behind() && f.m.copiesReceived.exceeded(rate, now) {
+		return true
+	}
 	if !x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.m.self) || !x.p.behind() {
 		return false
 	}
@@ -369,6 +372,7 @@ func (f *fetcher) take(t *task.T, x *followed, p *kmsg.FetchResponseTopicPartiti
 	if p.DivergingEpoch.EndOffset >= 0 && p.DivergingEpoch.Epoch >= 0 {
 		a.Diverges, a.DivergeEpoch, a.DivergeEnd = true, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset
 	}
+	x.p.countCopied(t, &f.m.copiesReceived, f.m.self, int64(len(p.RecordBatches)))
 	if n := int64(len(p.RecordBatches)); n > 0 && x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.m.self) {
 		f.m.received.add(n, t.Now())
 	}

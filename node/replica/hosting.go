@@ -165,10 +165,14 @@ func (m *Manager) pick(n name, state *meta.Partition, at int) (*storage.Dir, err
 	var best *storage.Dir
 	fewest := 0
 	var failure error
+	cfg := m.config()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	wished := m.wishes[n] // a wish comes before what the metadata says, as in Kafka
 	delete(m.wishes, n)
+	if wished != nil && cfg.Cordoned(wished.Path()) {
+		wished = nil
+	}
 	for _, d := range m.dirs {
 		if err := d.Dir.Err(); err != nil {
 			failure = err
@@ -184,7 +188,10 @@ func (m *Manager) pick(n name, state *meta.Partition, at int) (*storage.Dir, err
 		}
 		n := m.hosts[d.Dir]
 		if d.Dir.Full() {
-			n += 1 << 30 // the last choice
+			n += 1 << 29
+		}
+		if cfg.Cordoned(d.Dir.Path()) {
+			n += 1 << 30 // the last choice: the controller has given this broker the replica
 		}
 		if best == nil || n < fewest {
 			best, fewest = d.Dir, n

@@ -110,6 +110,9 @@ func (p *Partition) NearestInRack(rack string, offset int64, listener string) in
 // Throttled reports whether the partition's data must not be sent to the follower now: it is
 // throttled, not in sync, and the leader has sent as much as it may.
 func (p *Partition) Throttled(t *task.T, follower int32) bool {
+	if p.copyThrottled(t, &p.m.copiesSent, follower) {
+		return true
+	}
 	if !p.Settings().LeaderThrottled.Has(p.key.Partition, p.m.self) {
 		return false
 	}

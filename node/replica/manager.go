@@ -68,24 +68,25 @@ type Manager struct {
 	purgatory *Purgatory
 	group     *task.Group
 
-	dial              func(name string) Remote
-	listener          string // between brokers
-	controller        Controller
-	brokerEpoch       func() int64
-	incarnation       meta.UUID
-	fetchersPerBroker int32                      // of the task that brings the metadata
-	image             task.Published[meta.Image] // the newest
-	isr               isrKeeper
-	sent, received    throttle // of throttled replicas, to followers and from leaders
-	mover             *dirmove.Manager
-	placed            func(Key)
-	created           func(*task.T, Key)
-	moves             task.Int64 // and wishes: how many there were since the start
-	cleaner           *cleaner.Cleaner
-	watchdog          *watchdog.Watchdog
-	diskCalls         *watchdog.DiskCalls
-	tiers             *tiering.Manager // nil without tiered storage
-	settingsCurrent   task.Int64       // 1 once the logs have settings from after this start
+	dial                       func(name string) Remote
+	listener                   string // between brokers
+	controller                 Controller
+	brokerEpoch                func() int64
+	incarnation                meta.UUID
+	fetchersPerBroker          int32                      // of the task that brings the metadata
+	image                      task.Published[meta.Image] // the newest
+	isr                        isrKeeper
+	sent, received             throttle // of throttled replicas, to followers and from leaders
+	copiesSent, copiesReceived throttle // of replicas that reassignments add
+	mover                      *dirmove.Manager
+	placed                     func(Key)
+	created                    func(*task.T, Key)
+	moves                      task.Int64 // and wishes: how many there were since the start
+	cleaner                    *cleaner.Cleaner
+	watchdog                   *watchdog.Watchdog
+	diskCalls                  *watchdog.DiskCalls
+	tiers                      *tiering.Manager // nil without tiered storage
+	settingsCurrent            task.Int64       // 1 once the logs have settings from after this start
 
 	assigning task.Gate // orders metadata changes, deferred creations and reloads
 
@@ -144,6 +145,8 @@ func NewManager(env Env) *Manager {
 	m.isr.init(m)
 	m.cleaner = cleaner.New(env.RT, cleaner.Env{Config: m.config, Replicas: m.cleanables, Emit: m.emit})
 	m.assigning.Init(env.RT, "replica.Manager.assigning")
+	m.copiesSent.init(env.RT)
+	m.copiesReceived.init(env.RT)
 	m.sent.init(env.RT)
 	m.received.init(env.RT)
 	m.mover, m.tiers = m.newMover(), m.newTiers(env.Tiering)

@@ -23,6 +23,8 @@ var (
 	ErrNoReplica = dirmove.ErrNoReplica
 	// ErrNameTooLong: the directory of a copy could not have its name.
 	ErrNameTooLong = errors.New("the topic's name is too long")
+	// ErrCordoned: the log directory takes no new replicas.
+	ErrCordoned = errors.New("the log directory is cordoned")
 
 	errCopyOnly = errors.New("the log is in none of the directories, only a copy that was not finished")
 )
@@ -47,6 +49,9 @@ func (m *Manager) MoveTo(t *task.T, topic string, index int32, path string) erro
 		return err
 	}
 	p, err := m.byName(topic, index)
+	if m.config().Cordoned(path) && (err != nil || p.log.Dir() != dir.Dir) {
+		return fmt.Errorf("%w: %s", ErrCordoned, path)
+	}
 	if errors.Is(err, ErrNoReplica) || errors.Is(err, ErrUnknownPartition) {
 		m.wish(name{topic, index}, dir.Dir)
 	}

@@ -1,0 +1,184 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/internal/placement"
+	"seedlog/node/meta"
+)
+
+// rebalancer is the state of auto.replica.rebalance.enable. At each interval it queues one of two plans:
+//
+//	repair    replaces the replicas of dead brokers
+//	balance   fills brokers that lack their share, if nothing needs repair
+//
+// It starts queued moves as earlier ones finish. None of this is replicated: a new controller takes
+// the moves in progress for an operator's, and plans again.
+type rebalancer struct {
+	running   bool
+	checkedAt clock.Instant
+	queue     []placement.Move
+	balancing bool               // the queue is a balance
+	brokers   []placement.Broker // for which it was planned
+	started   []placement.Move   // by this controller, and in progress when it last looked
+	// yielded says that an operator's reassignment was seen since the last check. More may follow.
+	yielded bool
+	// balancedAt is the offset of the last image that needed no balance.
+	balancedAt int64
+}
+
+// rebalance starts the moves that are due. next is when to look again.
+func (s *State) rebalance(now clock.Instant) (records []meta.Record, next clock.Instant) {
+	x, settings := &s.rebalancer, &s.brokerConfig().Rebalance
+	interval := time.Duration(settings.IntervalMs) * time.Millisecond
+	switch {
+	case !settings.Enabled:
+		*x = rebalancer{}
+		return nil, clock.Never
+	case !x.running:
+		*x = rebalancer{running: true, checkedAt: now}
+	case now >= x.checkedAt.Add(interval):
+		x.checkedAt = now
+		s.planMoves(now)
+		records = s.startMoves(now)
+	case len(x.queue) > 0 && slices.ContainsFunc(x.started, s.ended):
+		records = s.startMoves(now)
+	}
+	return records, x.checkedAt.Add(interval)
+}
+
+// planMoves fills the queue. A balance that is under way goes on.
+func (s *State) planMoves(now clock.Instant) {
+	x, brokers := &s.rebalancer, s.placementBrokers(now)
+	_, operator := s.movesInProgress()
+	mayBalance := !operator && !x.yielded && s.mayBalance(now)
+	resumes := x.balancing && len(x.queue) > 0 && slices.Equal(brokers, x.brokers)
+	x.brokers, x.yielded = brokers, operator
+	partitions, damaged := s.placementPartitions(brokers)
+	var repairs []placement.Move
+	if damaged {
+		repairs = placement.Compute(brokers, partitions, placement.Options{}).Moves
+	}
+	switch {
+	case len(repairs) > 0 || !mayBalance:
+		x.queue, x.balancing = repairs, false
+	case !resumes:
+		x.queue, x.balancing = s.planBalance(brokers, partitions), true
+	}
+}
+
+// mayBalance is false while a broker is restarting.
+func (s *State) mayBalance(now clock.Instant) bool {
+	for b := range s.image.Brokers() {
+		if !b.Active() && !s.dead(b, now) {
+			return false
+		}
+	}
+	return true
+}
+
+// planBalance returns no moves unless a broker lacks enough of its share.
+func (s *State) planBalance(brokers []placement.Broker, partitions []placement.Partition) []placement.Move {
+	if s.rebalancer.balancedAt == s.image.Offset {
+		return nil
+	}
+	moves := placement.Compute(brokers, partitions, placement.Options{Balance: true}).Moves
+	held, gain := map[int32]int{}, map[int32]int{}
+	for _, p := range partitions {
+		count(held, p.Replicas, 1)
+	}
+	for _, m := range moves {
+		count(gain, m.Added(), 1)
+		count(gain, m.Removed(), -1)
+	}
+	for _, b := range brokers {
+		if gain[b.ID]*100 > (held[b.ID]+gain[b.ID])*s.brokerConfig().Rebalance.ImbalancePercentage {
+			return moves
+		}
+	}
+	s.rebalancer.balancedAt = s.image.Offset
+	return nil
+}
+
+func count(counts map[int32]int, brokers []int32, by int) {
+	for _, b := range brokers {
+		counts[b] += by
+	}
+}
+
+// startMoves takes moves from the queue while there is room. It gives up a plan whose brokers have
+// changed, and a balance as soon as an operator reassigns anything.
+func (s *State) startMoves(now clock.Instant) (records []meta.Record) {
+	x := &s.rebalancer
+	moving, operator := s.movesInProgress()
+	x.started, x.yielded = slices.DeleteFunc(x.started, s.ended), x.yielded || operator
+	if x.balancing && (operator || !s.mayBalance(now)) || !slices.Equal(x.brokers, s.placementBrokers(now)) {
+		x.queue = nil
+	}
+	x.queue = slices.DeleteFunc(x.queue, func(m placement.Move) bool {
+		t, p := s.partitionOf(m)
+		// A new target for a reassignment needs no room. That one may be what fills the room.
+		full := moving >= s.brokerConfig().Rebalance.MaxMoves && (p == nil || !reassigning(p))
+		if full || len(records) >= electionsAtOnce {
+			return false
+		}
+		if c := s.beginMove(t, p, m); c != nil {
+			records, x.started = s.appendChange(records, c), append(x.started, m)
+			if !reassigning(p) && len(c.adding)+len(c.removing) > 0 {
+				moving++
+			}
+		}
+		return true
+	})
+	return records
+}
+
+// beginMove returns nil if the partition has changed since the plan, or cannot be moved safely now.
+func (s *State) beginMove(t *meta.Topic, p *meta.Partition, m placement.Move) *change {
+	if p == nil || p.Leader < 0 || s.excluded(m.Topic) || !slices.Equal(target(p), m.Replicas) {
+		return nil
+	}
+	if s.rebalancer.balancing && (reassigning(p) || len(p.ISR) < len(p.Replicas)) {
+		return nil
+	}
+	c := s.begin(t, m.Index)
+	if c.reassign(m.Target); c.losesData() {
+		return nil
+	}
+	return c
+}
+
+func (s *State) partitionOf(m placement.Move) (*meta.Topic, *meta.Partition) {
+	t := s.image.Topic(m.Topic)
+	if t == nil {
+		return nil, nil
+	}
+	return t, t.Partition(m.Index)
+}
+
+// ended reports whether a move has completed, or was cancelled or replaced.
+func (s *State) ended(m placement.Move) bool {
+	_, p := s.partitionOf(m)
+	return p == nil || !reassigning(p) || !slices.Equal(target(p), m.Target)
+}
+
+// movesInProgress counts the reassignments that have a leader to copy from, and reports whether any
+// reassignment is an operator's.
+func (s *State) movesInProgress() (moving int, operator bool) {
+	for t := range s.image.Topics() {
+		for id, p := range t.Partitions {
+			if !reassigning(p) {
+				continue
+			}
+			if p.Leader >= 0 {
+				moving++
+			}
+			operator = operator || !slices.ContainsFunc(s.rebalancer.started, func(m placement.Move) bool {
+				return m.Index == int32(id) && m.Topic == t.Name && !s.ended(m)
+			})
+		}
+	}
+	return moving, operator
+}
