@@ -16,6 +16,7 @@ type logDir struct {
 	Broker   int32           `json:"broker"`
 	Path     string          `json:"logDir"`
 	Error    string          `json:"error,omitempty"`
+	Cordoned bool            `json:"isCordoned,omitempty"`
 	Replicas []logDirReplica `json:"replicas"`
 }
 
@@ -57,6 +58,8 @@ func listLogDirs(described kadm.DescribedAllLogDirs) (dirs []logDir, rows []stri
 		dir, state := logDir{Broker: d.Broker, Path: d.Dir, Replicas: []logDirReplica{}}, "online"
 		if d.Err != nil {
 			dir.Error, state = d.Err.Error(), "offline"
+		} else if d.IsCordoned {
+			dir.Cordoned, state = true, "cordoned"
 		}
 		rows = append(rows, fmt.Sprintf("%d\t%s\t(all)\t%d\t-\t%s", d.Broker, d.Dir, d.Size(), state))
 		for _, p := range d.Topics.Sorted() {

@@ -17,11 +17,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/move"
 )
 
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
-	return cli.Family("cluster", "Inspect a cluster, and unregister nodes", clusterInfo(), clusterHealth(), clusterSafeToStop(), clusterLogDirs(), clusterUnregister(), clusterUnregisterController())
+	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterSafeToStop(), clusterLogDirs(),
+		move.RebalanceCommand(), move.DecommissionCommand(), clusterUnregister(), clusterUnregisterController())
 }
 
 // State is what `cluster info` prints.

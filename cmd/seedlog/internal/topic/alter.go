@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/move"
 	"seedlog/cmd/seedlog/internal/settings"
 )
 
@@ -19,15 +21,23 @@ func topicAlter() *cobra.Command {
 	var flags settings.ChangeFlags
 	var topic string
 	var partitions int32
+	var factor int
+	var moves move.Flags
 	c := &cobra.Command{
 		Use:     "alter TOPIC",
-		Short:   "Add partitions to a topic, or change its settings",
-		Example: "  seedlog topic alter orders -p 6 -c retention.ms=86400000",
+		Short:   "Add partitions to a topic, or change its settings or its replication factor",
+		Example: "  seedlog topic alter orders -p 6 -c retention.ms=86400000\n  seedlog topic alter orders --replication-factor 3",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := cli.TopicArg(args, topic)
 			if err != nil {
 				return err
+			}
+			if c.Flags().Changed("replication-factor") {
+				return moves.SetReplicationFactor(c, &f, name, factor)
+			}
+			if at := slices.IndexFunc(move.FlagNames(), c.Flags().Changed); at >= 0 {
+				return cli.Usagef("--%s needs --replication-factor", move.FlagNames()[at])
 			}
 			changes, err := flags.Parse()
 			if err != nil {
@@ -49,7 +59,13 @@ func topicAlter() *cobra.Command {
 	flags.Register(c)
 	cli.TopicFlag(c, &topic)
 	c.Flags().Int32VarP(&partitions, "partitions", "p", 0, "the new number of partitions; it can only grow")
-	c.MarkFlagsOneRequired("partitions", "config", "add-config", "delete-config")
+	c.Flags().IntVarP(&factor, "replication-factor", "r", 0, "the new number of replicas; waits until they are in sync")
+	moves.Register(c)
+	others := []string{"partitions", "config", "add-config", "delete-config"}
+	c.MarkFlagsOneRequired(append(others, "replication-factor")...)
+	for _, other := range others {
+		c.MarkFlagsMutuallyExclusive("replication-factor", other)
+	}
 	return c
 }
 

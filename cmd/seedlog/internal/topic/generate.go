@@ -5,19 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/node/controller"
-	"seedlog/node/meta"
+	"seedlog/internal/placement"
 )
 
-// runGenerate prints a plan: the topics' partitions, spread over the brokers as the
-// controller would place new ones.
+// runGenerate prints a plan that spreads the topics over the brokers with the fewest copies.
 func (f *reassignFlags) runGenerate(ctx context.Context, c *cobra.Command, a *kadm.Client) error {
 	if len(f.topics) == 0 || len(f.brokers) == 0 {
 		return cli.Usagef("--generate needs --topics and --broker-list")
@@ -33,24 +30,22 @@ func (f *reassignFlags) runGenerate(ctx context.Context, c *cobra.Command, a *ka
 	if err != nil {
 		return err
 	}
-	now, plan := &reassignment{Version: 1}, &reassignment{Version: 1}
-	for _, topic := range m.Topics.Sorted() {
-		more, err := placeTopic(topic, brokers, rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())))
-		if err != nil {
-			return err
-		}
-		plan.Partitions = append(plan.Partitions, more...)
-		for _, p := range topic.Partitions.Sorted() {
-			now.Partitions = append(now.Partitions, reassignPart{Topic: topic.Topic, Partition: p.Partition, Replicas: p.Replicas})
-		}
+	moving, err := listMoves(ctx, a, m.Topics.TopicsSet())
+	if err != nil {
+		c.PrintErrf("warning: the plan assumes that no reassignment is in progress: %v\n", err)
+	}
+	now := assignmentOf(m.Topics, moving)
+	plan, err := now.spreadOver(brokers)
+	if err != nil {
+		return err
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "The present assignment, to go back to:")
 	return errors.Join(json.NewEncoder(c.ErrOrStderr()).Encode(now), json.NewEncoder(c.OutOrStdout()).Encode(plan))
 }
 
 // chosen are the brokers of a list, with their racks.
-func chosen(all kadm.BrokerDetails, list []int32) ([]*meta.Broker, error) {
-	var out []*meta.Broker
+func chosen(all kadm.BrokerDetails, list []int32) ([]placement.Broker, error) {
+	var out []placement.Broker
 	for i, id := range list {
 		at := slices.IndexFunc(all, func(b kadm.BrokerDetail) bool { return b.NodeID == id })
 		switch {
@@ -59,22 +54,41 @@ func chosen(all kadm.BrokerDetails, list []int32) ([]*meta.Broker, error) {
 		case slices.Contains(list[:i], id):
 			return nil, cli.Usagef("--broker-list names broker %d twice", id)
 		}
-		out = append(out, &meta.Broker{ID: id, Rack: all[at].Rack})
+		out = append(out, placement.Broker{ID: id, Rack: cli.Text(all[at].Rack)})
 	}
 	return out, nil
 }
 
-// placeTopic places a topic's partitions anew, each with as many replicas as it has.
-func placeTopic(topic kadm.TopicDetail, brokers []*meta.Broker, rnd *rand.Rand) ([]reassignPart, error) {
-	parts := topic.Partitions.Sorted()
-	factor := len(parts[0].Replicas)
-	if factor > len(brokers) {
-		return nil, fmt.Errorf("topic %s has %d replicas: name as many brokers", topic.Topic, factor)
+// assignmentOf counts a partition that is being moved as being at its target.
+func assignmentOf(topics kadm.TopicDetails, moving kadm.ListPartitionReassignmentsResponses) *reassignment {
+	now := &reassignment{Version: 1}
+	for _, topic := range topics.Sorted() {
+		for _, p := range topic.Partitions.Sorted() {
+			replicas := p.Replicas
+			if m, ok := moving[p.Topic][p.Partition]; ok {
+				replicas = slices.DeleteFunc(m.Replicas, func(b int32) bool { return slices.Contains(m.RemovingReplicas, b) })
+			}
+			now.Partitions = append(now.Partitions, reassignPart{Topic: p.Topic, Partition: p.Partition, Replicas: replicas})
+		}
 	}
-	placed := controller.Place(brokers, nil, 0, len(parts), factor, rnd)
-	var out []reassignPart
-	for i, p := range parts {
-		out = append(out, reassignPart{Topic: topic.Topic, Partition: p.Partition, Replicas: placed[i]})
+	return now
+}
+
+// spreadOver returns a plan for all partitions. Each keeps its number of replicas.
+func (r *reassignment) spreadOver(brokers []placement.Broker) (*reassignment, error) {
+	var partitions []placement.Partition
+	for _, p := range r.Partitions {
+		partitions = append(partitions, placement.Partition{Topic: p.Topic, Index: p.Partition, Replicas: p.Replicas})
 	}
-	return out, nil
+	computed := placement.Compute(brokers, partitions, placement.Options{Balance: true})
+	if short := computed.Short; len(short) > 0 {
+		return nil, fmt.Errorf("topic %s has %d replicas: name as many brokers", short[0].Topic, len(short[0].Replicas))
+	}
+	plan, moves := &reassignment{Version: 1, Partitions: slices.Clone(r.Partitions)}, computed.Moves
+	for i, p := range plan.Partitions {
+		if len(moves) > 0 && moves[0].Topic == p.Topic && moves[0].Index == p.Partition {
+			plan.Partitions[i].Replicas, moves = moves[0].Target, moves[1:]
+		}
+	}
+	return plan, nil
 }

@@ -34,12 +34,12 @@ type reassignPart struct {
 
 type reassignFlags struct {
 	cli.ClientFlags
-	generate, execute, verify, cancel bool
-	file                              string
-	topics                            []string
-	brokers                           []int32
-	throttle, dirThrottle             int64
-	additional, keepThrottle          bool
+	generate, execute, verify, cancel, list bool
+	file                                    string
+	topics                                  []string
+	brokers                                 []int32
+	throttle, dirThrottle                   int64
+	additional, keepThrottle                bool
 
 	client *kgo.Client // set while a verb runs
 }
@@ -51,12 +51,13 @@ func topicReassign() *cobra.Command {
 		Short: "Move partitions between brokers and log directories",
 		Long: `Move partitions between brokers and log directories.
 
-  --generate  prints a plan for the topics over the brokers; the present assignment goes to
-              standard error, in the same form, to go back to
+  --generate  prints a plan that spreads the topics over the brokers with the fewest copies; the
+              present assignment goes to standard error, in the same form, to go back to
   --execute   begins the plan; the old replicas serve until the new ones are in sync
   --verify    says how far it is, and takes the throttle away when all is done: that of its
               topics, and, unless other moves are under way, that of the brokers
-  --cancel    ends what is under way and goes back`,
+  --cancel    ends what is under way and goes back
+  --list      lists the reassignments in progress`,
 		Example: `  seedlog topic reassign --generate --topics orders --broker-list 1,2,3 > plan.json
   seedlog topic reassign --execute --reassignment-json-file plan.json --throttle 50000000
   seedlog topic reassign --verify --reassignment-json-file plan.json`,
@@ -68,17 +69,18 @@ func topicReassign() *cobra.Command {
 	c.Flags().BoolVar(&f.execute, "execute", false, "begin a plan")
 	c.Flags().BoolVar(&f.verify, "verify", false, "say how far a plan is")
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "end a plan that is under way")
+	c.Flags().BoolVar(&f.list, "list", false, "list the reassignments in progress")
 	c.Flags().StringVar(&f.file, "reassignment-json-file", "", "the plan; - is standard input")
 	c.Flags().StringSliceVar(&f.topics, "topics", nil, "with --generate: the topics to move")
 	c.Flags().Int32SliceVar(&f.brokers, "broker-list", nil, "with --generate: the brokers to move them to")
 	c.Flags().Int64Var(&f.throttle, "throttle", -1, "with --execute: bytes a second that moving may take on each broker")
 	c.Flags().Int64Var(&f.dirThrottle, "replica-alter-log-dirs-throttle", -1, "with --execute: bytes a second for moves between the log directories of a broker")
-	c.Flags().BoolVar(&f.additional, "additional", false, "with --execute: allow it while other reassignments are under way")
+	c.Flags().BoolVar(&f.additional, "additional", false, "with --execute: do not warn of other reassignments in progress")
 	c.Flags().BoolVar(&f.keepThrottle, "preserve-throttles", false, "with --verify and --cancel: leave the throttle")
 	return c
 }
 
-// reassignVerb is one of the four things to do.
+// reassignVerb is one of the things to do.
 type reassignVerb func(context.Context, *cobra.Command, *kadm.Client) error
 
 func (f *reassignFlags) run(c *cobra.Command) error {
@@ -92,8 +94,9 @@ func (f *reassignFlags) run(c *cobra.Command) error {
 	add(f.execute, f.runExecute)
 	add(f.verify, f.runVerify)
 	add(f.cancel, f.runCancel)
+	add(f.list, f.runList)
 	if len(verbs) != 1 {
-		return cli.Usagef("name one of --generate, --execute, --verify and --cancel")
+		return cli.Usagef("name one of --generate, --execute, --verify, --cancel and --list")
 	}
 	if c.Flags().Changed("throttle") && f.throttle < 1 {
 		return cli.Usagef("--throttle %d: at that rate nothing would ever arrive", f.throttle)
@@ -166,12 +169,12 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	if err != nil {
 		return err
 	}
-	moving, err := a.ListPartitionReassignments(ctx, nil)
+	moving, err := listMoves(ctx, a, nil)
 	if err != nil {
 		return err
 	}
 	if len(moving) > 0 && !f.additional {
-		return errors.New("other reassignments are under way: wait for them, or add --additional")
+		c.PrintErrln("warning: other reassignments are in progress; `seedlog topic reassign --list` shows them")
 	}
 	now, err := present(ctx, a, plan)
 	if err != nil {
@@ -324,7 +327,7 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 
 // howFar compares the plan with the cluster.
 func howFar(ctx context.Context, a *kadm.Client, plan *reassignment) ([]progress, error) {
-	under, err := a.ListPartitionReassignments(ctx, plan.set())
+	under, err := listMoves(ctx, a, plan.set())
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package topic
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -11,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/server"
-	"seedlog/node/meta"
+	"seedlog/internal/placement"
 )
 
 // A plan that would do something else than it says is refused, and says why.
@@ -119,29 +118,37 @@ func TestAThrottleOfNobodyIsNotEverybodys(t *testing.T) {
 	}
 }
 
-// A generated plan keeps the number of replicas, puts no two on one broker, and uses the
-// racks.
-func TestGeneratedPlansSpread(t *testing.T) {
-	racks := []string{"a", "a", "b", "b"}
-	var brokers []*meta.Broker
-	for i := range racks {
-		brokers = append(brokers, &meta.Broker{ID: int32(i + 1), Rack: &racks[i]})
-	}
-	topic := kadm.TopicDetail{Topic: "t", Partitions: kadm.PartitionDetails{}}
-	for p := range int32(8) {
-		topic.Partitions[p] = kadm.PartitionDetail{Topic: "t", Partition: p, Replicas: []int32{1, 2}}
-	}
-	parts, err := placeTopic(topic, brokers, rand.New(rand.NewPCG(1, 2)))
-	if err != nil || len(parts) != 8 {
-		t.Fatalf("%d partitions, %v", len(parts), err)
-	}
-	for _, p := range parts {
-		if len(p.Replicas) != 2 || (p.Replicas[0] <= 2) == (p.Replicas[1] <= 2) {
-			t.Errorf("partition %d on %v: both replicas in one rack", p.Partition, p.Replicas)
+func TestGeneratedPlans(t *testing.T) {
+	brokers := []placement.Broker{{ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}, {ID: 3, Rack: "b"}, {ID: 4, Rack: "b"}}
+	for _, c := range []struct {
+		name    string
+		brokers []placement.Broker
+		now     [][]int32
+		want    string // the number of replicas and of copies, by partition
+	}{
+		{"an even topic stays", brokers, [][]int32{{1, 3}, {4, 2}, {2, 3}, {3, 1}, {1, 4}, {4, 2}}, "[2 2 2 2 2 2] [0 0 0 0 0 0]"},
+		{"each partition keeps its factor", brokers[:3], [][]int32{{1}, {1, 2, 3}, {2, 3, 1}}, "[1 3 3] [0 0 0]"},
+		{"both racks are used", brokers, [][]int32{{1, 2}, {1, 2}}, "[2 2] [1 1]"},
+		{"only the left out broker's replicas move", brokers[:3], [][]int32{{1, 4}, {2, 3}}, "[2 2] [1 0]"},
+		{"too few brokers", brokers[:1], [][]int32{{1}, {1, 2}}, "topic t has 2 replicas: name as many brokers"},
+	} {
+		now := &reassignment{}
+		for i, replicas := range c.now {
+			now.Partitions = append(now.Partitions, reassignPart{Topic: "t", Partition: int32(i), Replicas: replicas})
 		}
-	}
-	if _, err := placeTopic(topic, brokers[:1], rand.New(rand.NewPCG(1, 2))); err == nil {
-		t.Error("two replicas were placed on one broker")
+		plan, err := now.spreadOver(c.brokers)
+		got := fmt.Sprint(err)
+		if err == nil {
+			var factors, copies []int
+			for i, p := range plan.Partitions {
+				m := placement.Move{Partition: placement.Partition{Replicas: c.now[i]}, Target: p.Replicas}
+				factors, copies = append(factors, len(p.Replicas)), append(copies, len(m.Added()))
+			}
+			got = fmt.Sprint(factors, copies)
+		}
+		if got != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got, c.want)
+		}
 	}
 }
 

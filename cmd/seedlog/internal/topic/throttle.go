@@ -111,7 +111,7 @@ func (r *reassignment) unneeded(under kadm.ListPartitionReassignmentsResponses) 
 // clearThrottle takes the throttle of a move away: from the topics of the plan, and from all
 // brokers. What other moves that are under way need stays until the last of them is done.
 func clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) error {
-	under, err := a.ListPartitionReassignments(ctx, nil)
+	under, err := listMoves(ctx, a, nil)
 	if err != nil {
 		return err
 	}

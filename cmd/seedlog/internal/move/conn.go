@@ -1,0 +1,125 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+const (
+	requestTimeout = 20 * time.Second
+	// outageMax is how long requests may fail before a command gives up. It outlasts a failover.
+	outageMax = time.Minute
+)
+
+// conn sends all requests to one broker while that works, so that the metadata does not go back in time.
+type conn struct {
+	client *kgo.Client
+	live   []int32 // the first is in use
+}
+
+// connect asks any broker for the live ones.
+func (c *conn) connect(ctx context.Context) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{}
+	resp, err := req.RequestWith(ctx, cli.Bootstrap(c.client))
+	if err != nil {
+		return err
+	}
+	for _, b := range resp.Brokers {
+		c.live = append(c.live, b.NodeID)
+	}
+	if len(c.live) == 0 {
+		return kerr.BrokerNotAvailable
+	}
+	return nil
+}
+
+// Request implements kmsg.Requestor. After a failure, the next request goes to another broker.
+func (c *conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if len(c.live) == 0 {
+		if err := c.connect(ctx); err != nil {
+			return nil, err
+		}
+	}
+	resp, err := c.client.Broker(int(c.live[0])).Request(ctx, req)
+	if err != nil {
+		c.live = c.live[1:]
+	}
+	return resp, err
+}
+
+// persist repeats a step while it fails with an error that may pass.
+func (c *conn) persist(ctx context.Context, step func() error) error {
+	for began := time.Now(); ; {
+		err := step()
+		refusal, answered := errors.AsType[*kerr.Error](err)
+		if err == nil || answered && !refusal.Retriable || time.Since(began) > outageMax || !sleep(ctx, 500*time.Millisecond) {
+			return err
+		}
+		if answered && len(c.live) > 0 { // this broker may be cut off from the controller
+			c.live = c.live[1:]
+		}
+	}
+}
+
+// sleep reports false if the context ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}
+
+// setBrokerConfig sets, or for nil removes, a dynamic setting of one broker or, for "", of all.
+func (c *conn) setBrokerConfig(ctx context.Context, broker, name string, value *string) error {
+	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
+	if value == nil {
+		change.Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: broker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change},
+	}}
+	return c.persist(ctx, func() error {
+		resp, err := req.RequestWith(ctx, c)
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			err = errors.Join(err, cli.ResponseError(r.ErrorCode, r.ErrorMessage))
+		}
+		return err
+	})
+}
+
+// describeConfig returns one setting of a resource, or nil if the broker does not list it.
+func describeConfig(ctx context.Context, to kmsg.Requestor, kind kmsg.ConfigResourceType, resource, name string) (*kmsg.DescribeConfigsResponseResourceConfig, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: resource, ConfigNames: []string{name}}}
+	resp, err := req.RequestWith(ctx, to)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Resources {
+		if err := cli.ResponseError(r.ErrorCode, r.ErrorMessage); err != nil {
+			return nil, err
+		}
+		for i := range r.Configs {
+			if r.Configs[i].Name == name {
+				return &r.Configs[i], nil
+			}
+		}
+	}
+	return nil, nil
+}

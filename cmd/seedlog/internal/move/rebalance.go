@@ -1,0 +1,99 @@
+package move
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/placement"
+)
+
+// slackBytes is a difference between two brokers' disks that no operator would copy replicas for.
+const slackBytes = 256 << 20
+
+// RebalanceCommand returns `seedlog cluster rebalance`.
+func RebalanceCommand() *cobra.Command {
+	var client cli.ClientFlags
+	var f Flags
+	var j rebalance
+	c := &cobra.Command{
+		Use:   "rebalance",
+		Short: "Even out replicas, leaders and bytes over the brokers",
+		Long: `Even out replicas, leaders and bytes over the brokers, and spread each partition over the racks.
+
+The command copies as few replicas as it can and waits until they are in sync. Run it again to resume.`,
+		Example: "  seedlog cluster rebalance --dry-run\n  seedlog cluster rebalance --throttle 50000000",
+		Args:    cobra.NoArgs,
+		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c, &client, &j, true) },
+	}
+	client.Register(c)
+	f.Register(c)
+	c.Flags().StringSliceVar(&j.excluded, "exclude-topics", nil, "topics that stay where they are")
+	return c
+}
+
+type rebalance struct {
+	excluded []string
+	skipped  int // partitions that are not fully in sync
+}
+
+func (j *rebalance) plan(_ context.Context, _ *runner, v *view) (placement.Plan, error) {
+	for _, topic := range j.excluded {
+		if !slices.ContainsFunc(v.partitions, func(p *partition) bool { return p.Topic == topic }) {
+			return placement.Plan{}, fmt.Errorf("--exclude-topics: there is no topic %q", topic)
+		}
+	}
+	j.skipped = 0
+	return v.compute(nil, placement.Options{Balance: true, SlackBytes: slackBytes}, func(p *partition, want *placement.Partition) {
+		degraded := len(p.Lagging) > 0 || p.leader < 0
+		if want.Fixed = degraded || p.moving() || !j.awaits(p); degraded {
+			j.skipped++
+		}
+	}), nil
+}
+
+func (j *rebalance) awaits(p *partition) bool { return !slices.Contains(j.excluded, p.Topic) }
+
+func (*rebalance) begin(context.Context, *runner) error { return nil }
+
+// end elects the preferred leaders. Those that are not in sync are left to the controller.
+func (j *rebalance) end(ctx context.Context, r *runner, v *view) (string, error) {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.TimeoutMillis = int32(requestTimeout.Milliseconds() / 2)
+	for batch := range slices.Chunk(j.toElect(v, r.done), 1000) {
+		req.Topics = nil
+		for topic, partitions := range setOf(batch) {
+			req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: topic, Partitions: cli.SortedKeys(partitions)})
+		}
+		err := r.persist(ctx, func() error {
+			resp, err := req.RequestWith(ctx, r)
+			if err != nil {
+				return err
+			}
+			return kerr.ErrorForCode(resp.ErrorCode)
+		})
+		if err != nil {
+			return "", fmt.Errorf("electing the preferred leaders: %w", err)
+		}
+	}
+	if j.skipped > 0 {
+		return fmt.Sprintf("%d partitions were left alone, because not all of their replicas are in sync.", j.skipped), nil
+	}
+	return "The open brokers are balanced.", nil
+}
+
+// toElect returns the partitions that have moved, or were not led by their preferred replicas.
+func (j *rebalance) toElect(v *view, moved []placement.Move) []placement.Move {
+	all := slices.Clone(moved)
+	for _, p := range v.partitions {
+		if j.awaits(p) && p.leader != p.Replicas[0] {
+			all = append(all, placement.Move{Partition: p.Partition})
+		}
+	}
+	return all
+}

@@ -1,0 +1,84 @@
+package move
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// throttleSetting belongs to these commands, so they never change a throttle of the operator's, and a
+// later run knows what to remove.
+const throttleSetting = "reassignment.throttled.rate.override"
+
+// cleanUpMax bounds the removal of the throttle, which also follows Ctrl-C.
+const cleanUpMax = 10 * time.Second
+
+// checkThrottleSupport refuses --throttle if an open broker would ignore it.
+func (r *runner) checkThrottleSupport(ctx context.Context, v *view) error {
+	for _, b := range v.brokers {
+		if r.throttle == 0 || b.closed != "" {
+			continue
+		}
+		setting, err := describeConfig(ctx, r.client, kmsg.ConfigResourceTypeBroker, fmt.Sprint(b.ID), throttleSetting)
+		if err != nil {
+			return fmt.Errorf("settings of broker %d: %w", b.ID, err)
+		}
+		if setting == nil {
+			return fmt.Errorf("broker %d does not support --throttle: upgrade it, or use `seedlog topic reassign`", b.ID)
+		}
+	}
+	return nil
+}
+
+func (r *runner) setThrottle(ctx context.Context) error {
+	if r.throttle == 0 {
+		return nil
+	}
+	return r.setBrokerConfig(ctx, "", throttleSetting, new(strconv.FormatInt(r.throttle, 10)))
+}
+
+func (r *runner) throttled(ctx context.Context) (set bool, err error) {
+	err = r.persist(ctx, func() error {
+		setting, err := describeConfig(ctx, r, kmsg.ConfigResourceTypeBroker, "", throttleSetting)
+		set = setting != nil && setting.Value != nil
+		return err
+	})
+	return set, err
+}
+
+// keepThrottle sets the throttle again if another command has finished and removed it.
+func (r *runner) keepThrottle(ctx context.Context) error {
+	if r.throttle == 0 {
+		return nil
+	}
+	if set, err := r.throttled(ctx); err != nil || set {
+		return err
+	}
+	return r.setThrottle(ctx)
+}
+
+// removeThrottle leaves the throttle while reassignments are in progress, unless this run has set it
+// and has finished its own.
+func (r *runner) removeThrottle(ctx context.Context, finished bool) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpMax)
+	defer cancel()
+	if r.throttle == 0 {
+		// A user who may not read the brokers' settings has not set it in an earlier run either.
+		if set, _ := r.throttled(ctx); !set {
+			return nil
+		}
+	}
+	if r.throttle == 0 || !finished {
+		if moving, err := r.listReassignments(ctx); err != nil || len(moving) > 0 {
+			fmt.Fprintf(r.notes, "The throttle stays in %s. The next run that finishes removes it.\n", throttleSetting)
+			return nil
+		}
+	}
+	if err := r.setBrokerConfig(ctx, "", throttleSetting, nil); err != nil {
+		return fmt.Errorf("removing %s: %w", throttleSetting, err)
+	}
+	return nil
+}

@@ -1,0 +1,197 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// resizedCluster is a cluster that a test builds with the commands of docs/cluster.md.
+type resizedCluster struct {
+	shell
+	dir, id string
+	port    int
+	nodes   map[int]*devNodeProcess
+}
+
+func (c *resizedCluster) address(id, listener int) string {
+	return fmt.Sprintf("127.0.0.1:%d", c.port+2*(id-1)+listener)
+}
+
+func (c *resizedCluster) file(id int) string {
+	return filepath.Join(c.dir, fmt.Sprint(id, ".properties"))
+}
+
+// add formats and starts a node. Nodes 1 to 3 are also controllers.
+func (c *resizedCluster) add(id int, quorumFlag string) {
+	roles, listeners := "broker", "PLAINTEXT://"+c.address(id, 0)
+	if id <= 3 {
+		roles, listeners = "broker,controller", listeners+",CONTROLLER://"+c.address(id, 1)
+	}
+	write(c.t, c.file(id), strings.Join([]string{
+		"process.roles=" + roles, fmt.Sprint("node.id=", id), "listeners=" + listeners, "advertised.listeners=" + listeners,
+		"controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=" + c.address(1, 1),
+		"log.dirs=" + filepath.Join(c.dir, fmt.Sprint("data", id)), "offsets.topic.replication.factor=1",
+	}, "\n"))
+	if out, errs, code := ran(c.t, "", "storage", "format", "--config", c.file(id), "--cluster-id", c.id, quorumFlag); code != 0 {
+		c.t.Fatalf("format of node %d: %s%s", id, out, errs)
+	}
+	c.nodes[id] = startNode(c.t, c.file(id))
+	c.await("", "cluster log-dirs", filepath.Join(c.dir, fmt.Sprint("data", id)))
+}
+
+// step runs a command that must succeed.
+func (c *resizedCluster) step(command, want string) {
+	c.t.Helper()
+	c.t.Logf("%s: %s", command, c.expect(0, "", command, want))
+	if c.t.Failed() {
+		c.t.FailNow()
+	}
+}
+
+const resizedPartitions = 15
+
+// numberedLoad writes consecutive numbers to each partition, and reads them in a group.
+type numberedLoad struct {
+	t            *testing.T
+	client       *kgo.Client
+	acknowledged atomic.Int64
+	read         atomic.Int64
+}
+
+func (l *numberedLoad) produce(ctx context.Context) {
+	for n := 0; ctx.Err() == nil; n++ {
+		var records []*kgo.Record
+		for p := range int32(resizedPartitions) {
+			records = append(records, &kgo.Record{Topic: "orders", Partition: p, Key: []byte(strconv.Itoa(n)), Value: make([]byte, 1000)})
+		}
+		if err := l.client.ProduceSync(l.t.Context(), records...).FirstErr(); err != nil {
+			l.t.Errorf("round %d: %v", n, err)
+			return
+		}
+		l.acknowledged.Add(resizedPartitions)
+		time.Sleep(5 * time.Millisecond)
+	}
+}
+
+// consume requires each number at the offset of the same value: nothing is lost, repeated or reordered.
+func (l *numberedLoad) consume(ctx context.Context, client *kgo.Client) {
+	var next [resizedPartitions]int64
+	for ctx.Err() == nil {
+		for _, r := range client.PollFetches(ctx).Records() {
+			if string(r.Key) != fmt.Sprint(r.Offset) || r.Offset > next[r.Partition] {
+				l.t.Errorf("partition %d has %s at offset %d, and %d was next", r.Partition, r.Key, r.Offset, next[r.Partition])
+				return
+			}
+			if r.Offset == next[r.Partition] { // a group reads again after a rebalance
+				next[r.Partition]++
+				l.read.Add(1)
+			}
+		}
+	}
+}
+
+// readAll reads until it has every acknowledged record, once done is closed.
+func (l *numberedLoad) readAll(client *kgo.Client, done <-chan struct{}) {
+	ctx, stop := context.WithCancel(l.t.Context())
+	var reader sync.WaitGroup
+	l.read.Store(0)
+	reader.Go(func() { l.consume(ctx, client) })
+	<-done
+	for until := time.Now().Add(patience); l.read.Load() < l.acknowledged.Load() && time.Now().Before(until) && !l.t.Failed(); {
+		time.Sleep(50 * time.Millisecond)
+	}
+	stop()
+	reader.Wait()
+	if read, acknowledged := l.read.Load(), l.acknowledged.Load(); read != acknowledged || read == 0 {
+		l.t.Errorf("%d records were acknowledged, and %d read", acknowledged, read)
+	}
+}
+
+func (c *resizedCluster) client(opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.addr), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(cl.Close)
+	return cl
+}
+
+func TestAClusterGrowsToFiveAndShrinksToThreeUnderLoad(t *testing.T) {
+	if os.Getenv("SEEDLOG_LONG") == "" {
+		t.Skip("set SEEDLOG_LONG=1, as .ci/nightly does")
+	}
+	id, _, _ := ran(t, "", "storage", "random-uuid")
+	c := &resizedCluster{dir: t.TempDir(), id: strings.TrimSpace(id), port: portRow(t, 10), nodes: map[int]*devNodeProcess{}}
+	c.shell = shell{t, c.address(1, 0)}
+	c.add(1, "--standalone")
+	c.step(fmt.Sprint("topic create orders -r 1 -p ", resizedPartitions), "")
+
+	load := &numberedLoad{t: t, client: c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))}
+	group := c.client(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("readers"), kgo.AutoCommitInterval(200*time.Millisecond))
+	ctx, stop := context.WithCancel(t.Context())
+	produced := make(chan struct{})
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	clients.Go(func() {
+		defer close(produced)
+		load.produce(ctx)
+	})
+	clients.Go(func() { load.readAll(group, produced) })
+	eventually(t, "the group reads", func() bool { return load.read.Load() > 5000 })
+
+	c.grow()
+	c.shrink()
+	stop()
+	clients.Wait()
+	load.readAll(c.client(kgo.ConsumeTopics("orders")), produced)
+	c.step("group describe readers", "orders")
+	t.Logf("%d records were acknowledged and read twice", load.acknowledged.Load())
+}
+
+func (c *resizedCluster) grow() {
+	for id := 2; id <= 5; id++ {
+		c.add(id, "--no-initial-controllers")
+	}
+	c.step("quorum add-controller --config "+c.file(2), "")
+	c.step("quorum add-controller --config "+c.file(3), "")
+	c.step("topic alter orders --replication-factor 3 --throttle 20000000", "copying 30 replicas")
+	c.step("topic alter __consumer_offsets --replication-factor 3", "copying 100 replicas")
+	c.step("config alter --broker-defaults -c min.insync.replicas=2", "")
+	c.step("cluster rebalance --throttle 20000000", "copying 26 replicas")
+	c.awaitBrokers(5, "active 13 39")
+}
+
+func (c *resizedCluster) shrink() {
+	for _, id := range []int{5, 4} {
+		c.step(fmt.Sprint("cluster decommission --throttle 20000000 --id ", id), "has no replicas")
+		_ = c.nodes[id].cmd.Process.Signal(syscall.SIGTERM)
+		if code, line := c.nodes[id].ended(); code != 0 {
+			c.t.Fatalf("node %d ended with %d: %s", id, code, line)
+		}
+		c.await("", fmt.Sprint("cluster unregister --id ", id), "Unregistered")
+	}
+	c.step("cluster rebalance", "copying 0 replicas")
+	c.awaitBrokers(3, " 65")
+	c.await("", "cluster health", "Healthy")
+}
+
+// awaitBrokers waits until n rows of `cluster info` end with a text.
+func (c *resizedCluster) awaitBrokers(n int, end string) {
+	eventually(c.t, fmt.Sprintf("%d brokers with %q", n, end), func() bool {
+		rows := strings.Split(c.expect(0, "", "cluster info", ""), "\n")
+		return len(slices.DeleteFunc(rows, func(row string) bool { return !strings.HasSuffix(strings.Join(strings.Fields(row), " "), end) })) == n
+	})
+}
