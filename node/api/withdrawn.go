@@ -14,6 +14,10 @@ import (
 	"seedlog/node/meta"
 )
 
+// commandLineClient is the client ID of the seedlog command. It keeps its connection, so that an operator can
+// ask a withdrawn broker what is wrong.
+const commandLineClient = "seedlog"
+
 var errWithdrawn = errors.New("this broker is isolated or its disk hangs")
 
 // gaveUp reports whether this broker refuses the clients of a partition.
@@ -44,7 +48,9 @@ func (s *Service) withdrawFrom(r *conn.Request, image *meta.Image, resp *kmsg.Me
 	if !s.Watchdog.Status().Withdrawn {
 		return
 	}
-	r.Conn.CloseAfterReply(errWithdrawn)
+	if clientID(r) != commandLineClient {
+		r.Conn.CloseAfterReply(errWithdrawn)
+	}
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			if p := &topic.Partitions[i]; p.Leader == s.NodeID && s.gaveUp(image.Partition(topic.TopicID, p.Partition)) {

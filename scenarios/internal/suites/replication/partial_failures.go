@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -102,9 +103,27 @@ func cutFromControllers(r *harness.Run) {
 			got, err := p.Fetch(t, topic, 0, 11, 0, -1)
 			_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, kerr.NotLeaderForPartition, "a fetch from the old leader")
 		})
+		s.Must(asksTwice(s, 4, "seedlog") && !asksTwice(s, 4, "producer"), "R13", "only the command line keeps its connection after Metadata")
 		s.Reconnect()
 		s.Until("node 4 is ready again", time.Minute, func() bool { return node.CheckReady() == nil })
 	})
+}
+
+// asksTwice reports whether a node answers two Metadata requests on one connection.
+func asksTwice(s *script.Script, id int32, clientID string) (answered bool) {
+	s.Do("metadata", time.Minute, func(t *task.T, e *client.Env) {
+		until := t.Now().Add(10 * time.Second)
+		conn, err := client.Dial(t, e.Net, s.Node(id).Addr(), clientID, until)
+		if !s.NoError(err, "dial") {
+			return
+		}
+		defer conn.Close()
+		if _, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until); s.NoError(err, "metadata") {
+			_, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until)
+			answered = err == nil
+		}
+	})
+	return answered
 }
 
 // unreportedDirFailure fails a log directory of two brokers. The one that reaches no controller exits after
