@@ -92,6 +92,13 @@ groups:
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is full and refuses producers."
 
+      - alert: SeedlogPartialFailure
+        expr: seedlog_isolated + seedlog_disk_stalled + seedlog_unreachable_brokers > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is isolated, its disk hangs, or it cannot reach another broker."
+
       - alert: SeedlogDamagedReplicas
         expr: seedlog_damaged_replicas > 0
         for: 10m
