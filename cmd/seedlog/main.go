@@ -15,6 +15,7 @@ import (
 	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlog/internal/logs"
 	"seedlog/cmd/seedlog/internal/quota"
+	"seedlog/cmd/seedlog/internal/recovery"
 	"seedlog/cmd/seedlog/internal/server"
 	"seedlog/cmd/seedlog/internal/settings"
 	"seedlog/cmd/seedlog/internal/topic"
@@ -37,13 +38,15 @@ func main() {
   seedlog consume orders -o start -e          read it back`,
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
+	quorum := cluster.QuorumCommand()
+	quorum.AddCommand(recovery.Command())
 	root.AddCommand(
 		server.StartCommand(),
 		server.DevCommand(),
 		server.ContainerCommand(),
 		server.StorageCommand(),
 		cluster.Command(),
-		cluster.QuorumCommand(),
+		quorum,
 		cluster.FeatureCommand(),
 		settings.Command(),
 		topic.Command(),

@@ -36,6 +36,8 @@ type candidate struct {
 	reportedLog
 	broker int32
 	active bool
+	// lost says that a recovery of the quorum gave its broker up.
+	lost bool
 	// waitUntil is how long its broker is expected to report, if it has not.
 	waitUntil clock.Instant
 }
@@ -44,6 +46,9 @@ type candidate struct {
 type recovery struct {
 	now                  clock.Instant
 	reported, unreported []candidate
+	// first says that the partition has had no leader since the quorum was recovered. That election
+	// waits for every surviving replica, even if it may be unclean.
+	first bool
 }
 
 // takeReports stores a broker's reports and holds the elections that they make possible.
@@ -73,9 +78,11 @@ func (s *State) takeReports(x *session, reports []logreport.Report, now clock.In
 
 // recoveryOf collects the current reports for a partition.
 func (s *State) recoveryOf(c *change, now clock.Instant) *recovery {
-	r, newest := &recovery{now: now}, clock.Instant(0)
+	p := c.partition
+	first := len(p.ISR)+len(p.ELR)+len(p.LastKnownELR) == 0 && s.image.Recovery().ID != ""
+	r, newest := &recovery{now: now, first: first}, clock.Instant(0)
 	for _, b := range c.replicas {
-		one := candidate{broker: b, active: s.active(b)}
+		one := candidate{broker: b, active: s.active(b), lost: first && s.image.LostInRecovery(b)}
 		if x := s.sessions[b]; x != nil && s.checkEpoch(b, x.epoch) == nil {
 			log, ok := x.logs[logKey{c.topic, c.id}]
 			if ok && log.LeaderEpoch == c.partition.LeaderEpoch {
@@ -105,7 +112,8 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	if r == nil {
 		return leader, false // the next report decides
 	}
-	if c.election == electUnclean || c.election == electForced {
+	unclean := c.election == electUnclean && !r.first
+	if unclean || c.election == electForced {
 		leader, ok = c.longest(slices.DeleteFunc(slices.Clone(r.reported), func(x candidate) bool { return !x.active }))
 	} else {
 		leader, ok = c.longest(r.reported)
@@ -123,7 +131,7 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	if !ok || leader.Replaced && (len(r.unreported) > 0 || !overall.Replaced) {
 		return leader, false
 	}
-	if c.election == electUnclean {
+	if unclean {
 		return leader, !slices.ContainsFunc(r.unreported, func(x candidate) bool { return c.acceptable(x.broker) && r.now < x.waitUntil })
 	}
 	return leader, c.mayRecover()
@@ -141,7 +149,7 @@ func (c *change) mayRecover() bool {
 	}
 	needsAll := len(members) > 0 || len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced)
 	return !slices.ContainsFunc(r.unreported, func(x candidate) bool {
-		return needsAll || slices.Contains(lastKnown, x.broker) || r.now < x.waitUntil
+		return needsAll && !x.lost || slices.Contains(lastKnown, x.broker) || r.now < x.waitUntil
 	})
 }
 

@@ -9,6 +9,8 @@
 //	    00000000000000000000-0000000000.checkpoint the first voters (KIP-853)
 //	    <end offset>-<epoch>.checkpoint            a snapshot of all below end offset
 //	    <snapshot>.<number>.part                   a leader's snapshot being fetched
+//	    superseded                                 the quorum was recovered without this node
+//	<metadata.log.dir>/quorum-backup.<number>/     that folder before a recovery
 //
 // A snapshot is a file of record batches: a control batch with the snapshot header, the
 // kraft.version and the voters; batches of the records; a control batch with the footer.

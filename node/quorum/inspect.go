@@ -76,6 +76,10 @@ type inspector struct {
 	Inspection
 	hasVoters bool
 	unknown   error // of the first record that could not be decoded
+	// The last voters that were read, the end of what was read, and the time of its last record.
+	voters   []record.Voter
+	end      snapshotID
+	lastTime int64
 }
 
 func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
@@ -95,6 +99,7 @@ func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
 			break
 		}
 	}
+	in.end = newest
 	snapshot, next := in.Image, newest.end
 	if next == 0 { // it has at most bootstrap records, which matter only while the log is new
 		in.Image = meta.Empty()
@@ -105,7 +110,12 @@ func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
 		}
 		follows := h.BaseOffset == next
 		next = h.NextOffset()
-		return follows && in.apply(h, batch, snapshotID{next, h.LeaderEpoch}) == nil
+		at := snapshotID{next, h.LeaderEpoch}
+		if !follows || in.apply(h, batch, at) != nil {
+			return false
+		}
+		in.end, in.lastTime = at, h.MaxTimestamp
+		return true
 	})
 	if in.Image.MetadataVersion() == 0 && snapshot.MetadataVersion() != 0 {
 		in.Image = snapshot
@@ -138,7 +148,9 @@ func (in *inspector) apply(h *record.Header, batch []byte, at snapshotID) error 
 			case record.KRaftVersionValue:
 				in.KRaftVersion = v.KRaftVersion
 			case record.VotersValue:
-				in.hasVoters = true
+				in.hasVoters, in.voters = true, v.Voters
+			case record.SnapshotHeaderValue:
+				in.lastTime = v.LastContainedLogTimestamp
 			}
 			return nil
 		})

@@ -187,6 +187,7 @@ func (l *line) exchange(t *task.T, s *raft.Send) inbound {
 			h.reached(t, addr, fetch && reply.Code == 0)
 			return inbound{event: raft.Response{Seq: s.Seq, Reply: reply}, records: records}
 		}
+		h.suspectRecovery(t, err)
 		h.suspectCluster(addr, err)
 		l.complain(addr, err)
 	}

@@ -34,6 +34,9 @@ func (h *Host) load(t *task.T) (n named, err error) {
 	if err := h.loadDeletions(t); err != nil {
 		return n, err
 	}
+	if err := h.checkSuperseded(t); err != nil {
+		return n, err
+	}
 	if err := h.joinLog(t); err != nil {
 		return n, err
 	}
@@ -90,6 +93,7 @@ func (h *Host) adopt(id snapshotID, s *Snapshot, image *meta.Image) {
 	r := &h.replayed
 	r.image, r.next, r.lastTime, r.sinceBytes = image, id.end, s.LastContainedLogTimestamp, 0
 	r.voters, r.kraft = s.Voters, s.KRaftVersion
+	h.misfit.recovery.Store(new(image.Recovery()))
 }
 
 // image is what the snapshot contains.

@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/meta"
 	"seedlog/node/raft"
 )
 
@@ -22,6 +23,10 @@ type misfit struct {
 	// twin is where a leader with this node's id was said to be, since when.
 	twin  string
 	since clock.Instant
+	// superseded says that a later generation of the quorum has refused this node.
+	superseded bool
+	// recovery is that of the newest snapshot, or nil without one. It needs no lock.
+	recovery task.Published[meta.Recovery]
 }
 
 // twinFetches is for how many fetch time-outs another node may lead with this one's id. After
@@ -32,9 +37,10 @@ const twinFetches = 3
 // otherwise is the misfit.
 func (h *Host) welcome() bool { return h.image.Load().Offset >= 0 }
 
-// suspectCluster ends a node that is told to be of another cluster.
+// suspectCluster ends a node that is told to be of another cluster. An old voter says that to a
+// recovered node, too.
 func (h *Host) suspectCluster(addr string, err error) {
-	if h.welcome() || !errors.Is(err, kerr.InconsistentClusterID) {
+	if h.welcome() || h.recovery().ID != "" || !errors.Is(err, kerr.InconsistentClusterID) {
 		return
 	}
 	h.expel(fmt.Errorf("%w: INCONSISTENT_CLUSTER_ID: the directories of this node belong to cluster %s, and the controller at %s is of another",

@@ -18,7 +18,7 @@ func (h *Host) beginRequest(m raft.BeginQuorumEpoch) kmsg.Request {
 	topic := kmsg.NewBeginQuorumEpochRequestTopic()
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.BeginQuorumEpochRequestTopicPartition{p}
 	r := kmsg.NewPtrBeginQuorumEpochRequest()
-	r.Version, r.ClusterID, r.VoterID = beginVersion, &h.cfg.Identity.ClusterID, m.Voter.ID
+	r.Version, r.ClusterID, r.VoterID = beginVersion, h.wireID(), m.Voter.ID
 	r.Topics = append(r.Topics, topic)
 	r.LeaderEndpoints = listenersOf[kmsg.BeginQuorumEpochRequestLeaderEndpoint](m.Endpoints)
 	return r
@@ -42,7 +42,7 @@ func (h *Host) BeginQuorumEpoch(t *task.T, req *kmsg.BeginQuorumEpochRequest, li
 	p := oneTopic(req.Topics, func(t *kmsg.BeginQuorumEpochRequestTopic) (string, []kmsg.BeginQuorumEpochRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.BeginQuorumEpochRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil); resp.ErrorCode != 0 {
+	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.BeginQuorumEpoch{Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, Voter: raft.NoReplica()}
@@ -77,7 +77,7 @@ func (h *Host) endRequest(m raft.EndQuorumEpoch) kmsg.Request {
 	topic := kmsg.NewEndQuorumEpochRequestTopic()
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.EndQuorumEpochRequestTopicPartition{p}
 	r := kmsg.NewPtrEndQuorumEpochRequest()
-	r.Version, r.ClusterID = endVersion, &h.cfg.Identity.ClusterID
+	r.Version, r.ClusterID = endVersion, h.wireID()
 	r.Topics = append(r.Topics, topic)
 	r.LeaderEndpoints = listenersOf[kmsg.EndQuorumEpochRequestLeaderEndpoint](m.Endpoints)
 	return r
@@ -101,7 +101,7 @@ func (h *Host) EndQuorumEpoch(t *task.T, req *kmsg.EndQuorumEpochRequest, listen
 	p := oneTopic(req.Topics, func(t *kmsg.EndQuorumEpochRequestTopic) (string, []kmsg.EndQuorumEpochRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.EndQuorumEpochRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil); resp.ErrorCode != 0 {
+	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.EndQuorumEpoch{Epoch: p.LeaderEpoch, LeaderID: p.LeaderID}

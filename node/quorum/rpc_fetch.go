@@ -25,7 +25,7 @@ func (h *Host) fetchRequest(m raft.Fetch) kmsg.Request {
 	topic.Topic, topic.TopicID = ClusterMetadata, ClusterMetadataID()
 	topic.Partitions = append(topic.Partitions, p)
 	r := kmsg.NewPtrFetchRequest()
-	r.Version, r.ClusterID = fetchVersion, &h.cfg.Identity.ClusterID
+	r.Version, r.ClusterID = fetchVersion, h.wireID()
 	r.ReplicaState.ID = m.Replica.ID
 	r.MaxWaitMillis, r.MaxBytes, r.SessionEpoch = int32(m.MaxWait/time.Millisecond), fetchMaxBytes, -1
 	r.Topics = append(r.Topics, topic)
@@ -78,7 +78,11 @@ func (h *Host) Fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg.F
 		}
 		return name, t.Partitions
 	}, func(p *kmsg.FetchRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil); resp.ErrorCode != 0 {
+	clusterID := req.ClusterID
+	if p != nil && p.FetchOffset == 0 && !h.foreign(clusterID) {
+		clusterID = nil // an empty log is of no generation yet
+	}
+	if resp.ErrorCode = h.refusal(clusterID, p != nil, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.Fetch{

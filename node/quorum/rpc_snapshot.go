@@ -24,7 +24,7 @@ func (h *Host) fetchSnapshotRequest(order *raft.Install, at int64) kmsg.Request 
 	topic := kmsg.NewFetchSnapshotRequestTopic()
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.FetchSnapshotRequestTopicPartition{p}
 	r := kmsg.NewPtrFetchSnapshotRequest()
-	r.Version, r.ClusterID, r.ReplicaID, r.MaxBytes = fetchSnapshotVersion, &h.cfg.Identity.ClusterID, h.self.ID, pieceMaxBytes
+	r.Version, r.ClusterID, r.ReplicaID, r.MaxBytes = fetchSnapshotVersion, h.wireID(), h.self.ID, pieceMaxBytes
 	r.Topics = append(r.Topics, topic)
 	return r
 }

@@ -20,7 +20,7 @@ func (h *Host) voteRequest(m raft.Vote) kmsg.Request {
 	topic := kmsg.NewVoteRequestTopic()
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.VoteRequestTopicPartition{p}
 	r := kmsg.NewPtrVoteRequest()
-	r.Version, r.ClusterID, r.VoterID, r.Topics = voteVersion, &h.cfg.Identity.ClusterID, m.Voter.ID, []kmsg.VoteRequestTopic{topic}
+	r.Version, r.ClusterID, r.VoterID, r.Topics = voteVersion, h.wireID(), m.Voter.ID, []kmsg.VoteRequestTopic{topic}
 	return r
 }
 
@@ -44,7 +44,7 @@ func (h *Host) Vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.Vot
 		return t.Topic, t.Partitions
 	},
 		func(p *kmsg.VoteRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil); resp.ErrorCode != 0 {
+	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	voter := raft.NoReplica()
@@ -70,14 +70,11 @@ func (h *Host) Vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.Vot
 	return resp
 }
 
-// refusal is the error of a request as a whole: of another cluster, or not about the
-// metadata log.
-func (h *Host) refusal(clusterID *string, ours bool) int16 {
-	switch {
-	case h.foreign(clusterID):
-		return kerr.InconsistentClusterID.Code
-	case !ours:
-		return kerr.InvalidRequest.Code
+// refusal is the error of a request as a whole: of another cluster or generation, or not about
+// the metadata log. tags are the response's.
+func (h *Host) refusal(clusterID *string, ours bool, tags *kmsg.Tags) int16 {
+	if code := h.memberRefusal(clusterID, tags); code != 0 || ours {
+		return code
 	}
-	return 0
+	return kerr.InvalidRequest.Code
 }

@@ -58,7 +58,7 @@ func (h *Host) UpdateVoter(t *task.T, req *kmsg.UpdateRaftVoterRequest, listener
 		MinKRaftVersion: req.KRaftVersionFeature.MinSupportedVersion, MaxKRaftVersion: req.KRaftVersionFeature.MaxSupportedVersion,
 	}
 	switch {
-	case h.foreign(req.ClusterID):
+	case h.memberRefusal(req.ClusterID, &resp.UnknownTags) != 0:
 		resp.ErrorCode = kerr.InconsistentClusterID.Code
 		return resp
 	case v.Key.ID < 0 || v.Key.Directory == [16]byte{} || !h.reachable(v.Endpoints), v.MinKRaftVersion < 0 || v.MaxKRaftVersion < v.MinKRaftVersion:
@@ -80,7 +80,7 @@ func (h *Host) UpdateVoter(t *task.T, req *kmsg.UpdateRaftVoterRequest, listener
 
 func (h *Host) updateVoterRequest(m raft.UpdateVoter) kmsg.Request {
 	r := kmsg.NewPtrUpdateRaftVoterRequest()
-	r.Version, r.ClusterID, r.CurrentLeaderEpoch = updateVoterVersion, &h.cfg.Identity.ClusterID, m.Epoch
+	r.Version, r.ClusterID, r.CurrentLeaderEpoch = updateVoterVersion, h.wireID(), m.Epoch
 	r.VoterID, r.VoterDirectoryID = m.Voter.Key.ID, m.Voter.Key.Directory
 	r.KRaftVersionFeature.MinSupportedVersion, r.KRaftVersionFeature.MaxSupportedVersion = m.Voter.MinKRaftVersion, m.Voter.MaxKRaftVersion
 	r.Listeners = listenersOf[kmsg.UpdateRaftVoterRequestListener](m.Voter.Endpoints)

@@ -47,6 +47,9 @@ func (h *Host) encode(s *raft.Send) kmsg.Request {
 // decode is another member's answer as the core reads it, with the records of a Fetch, which
 // are the caller's.
 func (h *Host) decode(resp kmsg.Response) (raft.Reply, []byte, error) {
+	if err := refusedGeneration(resp); err != nil {
+		return raft.Reply{}, nil, err
+	}
 	switch r := resp.(type) {
 	case *kmsg.VoteResponse:
 		return h.voteReply(r)
@@ -78,7 +81,7 @@ func oneTopic[T, P any](topics []T, of func(*T) (name string, partitions []P), i
 
 // foreign reports whether a request is of another cluster. One that does not say is not.
 func (h *Host) foreign(clusterID *string) bool {
-	return clusterID != nil && *clusterID != h.cfg.Identity.ClusterID
+	return clusterID != nil && *clusterID != h.ClusterID() && *clusterID != *h.wireID()
 }
 
 // failure is the reply for an answer that has no partition, only an error.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -41,7 +42,7 @@ func foreignError(owner, self Owner) error {
 	case owner.ClusterID == self.ClusterID && owner.RestoreID != "" && self.RestoreID == "":
 		return fmt.Errorf("%w: a controller was formatted instead of restored; empty the new directories and restore every node", ErrForeign)
 	case owner.ClusterID == self.ClusterID:
-		return fmt.Errorf("%w with the same cluster ID %q but other metadata, as after formatting all nodes anew", ErrForeign, owner.ClusterID)
+		return fmt.Errorf("%w with the same cluster ID %q but other metadata, as after formatting all nodes anew or recovering the quorum without this node", ErrForeign, owner.ClusterID)
 	case owner.RestoreID != "":
 		return fmt.Errorf("%w: it was restored as cluster %q", ErrForeign, owner.ClusterID)
 	}
@@ -64,7 +65,7 @@ func (g *Guard) check(t *task.T) (self Owner, err error) {
 		if err := g.mayClaim(t, image, self); err != nil {
 			return self, err
 		}
-	case owner != self && owner != Owner{ClusterID: self.ClusterID, RestoreID: self.RestoreID}:
+	case owner != self && !precedes(owner, self, image):
 		return self, foreignError(owner, self)
 	}
 	if err := g.checkRollback(t, self); err != nil {
@@ -86,11 +87,18 @@ func (g *Guard) check(t *task.T) (self Owner, err error) {
 	return self, err
 }
 
+// precedes reports whether self takes the prefix over from owner: from the restore that created the
+// cluster, or from the same cluster before its quorum was recovered.
+func precedes(owner, self Owner, image *meta.Image) bool {
+	return owner.ClusterID == self.ClusterID && owner.RestoreID == self.RestoreID &&
+		(owner.InstanceID == "" || slices.Contains(image.FormerInstanceIDs(), owner.InstanceID))
+}
+
 // mayClaim decides about a prefix without an owner.
 func (g *Guard) mayClaim(t *task.T, image *meta.Image, self Owner) error {
 	var backup Backup
 	switch _, err := Read(t, g.env.Objects, MetadataKey, &backup); {
-	case err == nil && backup.Owner == self:
+	case err == nil && (backup.Owner == self || backup.InstanceID != "" && precedes(backup.Owner, self, image)):
 		return nil // only the owner object was lost
 	case err == nil:
 		return foreignError(backup.Owner, self)

@@ -149,6 +149,8 @@ func (s *sweeper) scan(t *task.T) error {
 			dead.below = generationIn(image, topic)
 		} else if id, err := s.writerOf(t, o); err != nil || id.Sequence == 0 || id.Cluster != cluster || id.MetadataOffset > image.Offset {
 			return err
+		} else if id.MetadataOffset < image.Recovery().Offset {
+			return nil // the topic's creation may be among the records that the recovery lost
 		}
 		if found[o.Topic] = o.Generation < dead.below; found[o.Topic] {
 			s.add(dead)

@@ -1,0 +1,39 @@
+package controller
+
+import (
+	"testing"
+
+	"seedlog/node/meta"
+)
+
+// newRecovered is an outage after a recovery of the quorum that gave some brokers up.
+func newRecovered(t *testing.T, unclean string, lost ...int32) outage {
+	o := newOutage(t, map[string]string{"unclean.leader.election.enable": unclean}, nil)
+	image := o.state.image
+	reset := meta.NewPartitionChange(image.Topic("t").ID, 0)
+	reset.ISR, reset.EligibleLeaderReplicas, reset.LastKnownELR, reset.LeaderRecoveryState = []int32{}, []int32{}, []int32{}, 1
+	o.append(append(image.RecoveryRecords(meta.Recovery{ID: "r", Generation: 1, Offset: image.Offset + 1}, lost), o.state.partitionRecord(reset)))
+	return o
+}
+
+func TestAfterAQuorumRecoveryAllSurvivorsAreCompared(t *testing.T) {
+	for _, unclean := range []string{"false", "true"} {
+		o := newRecovered(t, unclean, 3)
+		o.returns(1, 4, 100)
+		o.wait()
+		o.wantLeader(meta.NoLeader)
+		o.returns(2, 4, 200)
+		o.wait()
+		o.wantLeader(2)
+	}
+}
+
+func TestAfterAQuorumRecoveryANewDiskWaitsForLostReplicas(t *testing.T) {
+	o := newRecovered(t, "false", 1, 2, 3)
+	o.returnsWithNewDisk(1)
+	o.wait()
+	o.wantLeader(meta.NoLeader)
+	o.returns(2, 4, 200)
+	o.wait()
+	o.wantLeader(2)
+}

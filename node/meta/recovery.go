@@ -1,0 +1,70 @@
+package meta
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A quorum recovery is recorded in settings of broker -1, as the instance ID is.
+const (
+	recoveryIDSetting         = "seedlog.recovery.id"
+	recoveryGenerationSetting = "seedlog.recovery.generation"
+	recoveryOffsetSetting     = "seedlog.recovery.offset"
+	lostBrokersSetting        = "seedlog.recovery.lost.brokers"
+	formerInstancesSetting    = "seedlog.recovery.former.instance.ids"
+)
+
+// RecoveryEpochGap is how far a recovery raises an epoch, to get above those of the lost records: by
+// 100,000, or by half of the epochs that are left.
+func RecoveryEpochGap(epoch int32) int32 { return min(100_000, (math.MaxInt32-max(epoch, 0))/2) }
+
+// Recovery identifies the last recovery of the metadata quorum. It is zero if there was none.
+type Recovery struct {
+	ID string
+	// Generation counts the cluster's recoveries.
+	Generation int32
+	// Offset is where the recovered log begins. Every offset of an earlier generation is below it.
+	Offset int64
+}
+
+// Recovery returns the last recovery of the metadata quorum.
+func (i *Image) Recovery() Recovery {
+	id := i.hiddenSetting(recoveryIDSetting)
+	if id == "" {
+		return Recovery{}
+	}
+	generation, _ := strconv.ParseInt(i.hiddenSetting(recoveryGenerationSetting), 10, 32) // written with the ID
+	offset, _ := strconv.ParseInt(i.hiddenSetting(recoveryOffsetSetting), 10, 64)
+	return Recovery{id, int32(generation), offset}
+}
+
+// LostInRecovery reports whether the last recovery gave a broker up.
+func (i *Image) LostInRecovery(broker int32) bool {
+	return slices.Contains(i.hiddenList(lostBrokersSetting), strconv.Itoa(int(broker)))
+}
+
+// FormerInstanceIDs are the values that [Image.InstanceID] had before recoveries.
+func (i *Image) FormerInstanceIDs() []string { return i.hiddenList(formerInstancesSetting) }
+
+// RecoveryRecords record a recovery. A cluster with an instance ID gets the recovery's ID in its place.
+func (i *Image) RecoveryRecords(r Recovery, lostBrokers []int32) []Record {
+	var lost []string
+	for _, id := range lostBrokers {
+		lost = append(lost, strconv.Itoa(int(id)))
+	}
+	records := []Record{
+		hiddenRecord(recoveryIDSetting, r.ID),
+		hiddenRecord(recoveryGenerationSetting, strconv.Itoa(int(r.Generation))),
+		hiddenRecord(recoveryOffsetSetting, strconv.FormatInt(r.Offset, 10)),
+		hiddenRecord(lostBrokersSetting, strings.Join(lost, " ")),
+	}
+	if old := i.InstanceID(); old != "" {
+		former := strings.Join(append(i.FormerInstanceIDs(), old), " ")
+		records = append(records, hiddenRecord(formerInstancesSetting, former), InstanceIDRecord(r.ID))
+	}
+	return records
+}
+
+func (i *Image) hiddenList(name string) []string { return strings.Fields(i.hiddenSetting(name)) }
