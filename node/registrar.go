@@ -27,10 +27,13 @@ func newRegistrar(l *life) *registrar {
 // registerMax bounds one attempt.
 const registerMax = 5 * time.Second
 
-// run registers whenever the metadata does not show this incarnation.
+// run registers whenever the metadata does not show this incarnation. It also starts auto join.
 func (r *registrar) run(t *task.T) {
 	if len(r.l.cfg.ControllerListeners) == 0 {
 		return // a quorum of one without a controller listener is nobody's to find
+	}
+	if r.l.cfg.AutoJoin {
+		t.Go("quorum joiner", r.l.quorum.AutoJoin)
 	}
 	for pause := retryMin; !t.Stopping(); {
 		image := r.l.image.Load()

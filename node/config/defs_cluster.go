@@ -15,7 +15,7 @@ func clusterDefs() []*Def {
 		def("controller.performance.always.log.threshold.ms", Long, "2000", "").atLeast(0).internal().noEffect(jvmTuning),
 		def("controller.performance.sample.period.ms", Long, "60000", "").atLeast(100).internal().noEffect(jvmTuning),
 		def("controller.quorum.append.linger.ms", Int, "25", "").atLeast(0).noEffect(notImplemented),
-		def("controller.quorum.auto.join.enable", Boolean, "false", "").noEffect(notImplemented),
+		def("controller.quorum.auto.join.enable", Boolean, "false", "Whether a controller makes itself a voter of a dynamic quorum."),
 		def("controller.quorum.bootstrap.servers", List, "", "Where the quorum can be found: host:port,..."),
 		def("controller.quorum.election.backoff.max.ms", Int, "1000", "The longest pause before a candidate that lost stands again, in milliseconds.").atLeast(0),
 		def("controller.quorum.election.timeout.ms", Int, "1000", "How long a candidate waits for votes, in milliseconds.").atLeast(1),

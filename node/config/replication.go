@@ -29,6 +29,7 @@ type Replication struct {
 	LeaderImbalancePercentage    int32
 	UncleanElectionIntervalMs    int64
 	FastFailover                 bool
+	AutoJoin                     bool  // of a controller, to the quorum
 	PartialFailureTimeoutMs      int64 // 0: partial failures are not detected
 	LogDirFailureTimeoutMs       int64
 	ControlledShutdown           bool
@@ -59,6 +60,7 @@ func (c *Config) resolveReplication() error {
 	c.FastFailover = c.flag("fast.failover.enable")
 	c.PartialFailureTimeoutMs = c.millis("partial.failure.timeout.ms")
 	c.LogDirFailureTimeoutMs = c.millis("log.dir.failure.timeout.ms")
+	c.AutoJoin = c.flag("controller.quorum.auto.join.enable")
 	c.ControlledShutdown = c.flag("controlled.shutdown.enable")
 	c.InitialRegistrationTimeoutMs = c.num("initial.broker.registration.timeout.ms")
 	c.RequestTimeoutMs = int32(c.num("request.timeout.ms"))

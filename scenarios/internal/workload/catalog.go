@@ -38,6 +38,7 @@ func All() []Workload {
 		new(repetitions),
 		setupOnly(drawExtremes),
 		&procedures{damage: damages, transactions: txns, groups: groups},
+		new(autoJoin),
 		new(longIdle), // late: the checks of the others need what it lets expire
 		checkOnly(tiered.settle),
 	}

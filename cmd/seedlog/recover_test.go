@@ -1,0 +1,213 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"seedlog/cmd/seedlog/internal/cluster"
+)
+
+const recoveredClusterID = "MkU3OEVBNTcwNTJENDM2Qg"
+
+// manualCluster is three nodes that a test formats, starts and destroys as an operator does.
+type manualCluster struct {
+	*devCluster
+	running map[int]*devNodeProcess
+}
+
+// newManualCluster starts a static quorum, or one voter that the others join by themselves.
+func newManualCluster(t *testing.T, static bool) *manualCluster {
+	c := &manualCluster{&devCluster{t: t, dir: t.TempDir()}, map[int]*devNodeProcess{}}
+	t.Cleanup(func() {
+		for id, n := range c.running {
+			_ = n.cmd.Process.Kill()
+			if n.ended(); t.Failed() {
+				t.Logf("node %d:\n%s", id, &n.said)
+			}
+		}
+	})
+	c.newAddresses()
+	for id := 1; id <= 3; id++ {
+		c.configure(id, static)
+		switch {
+		case static:
+			c.format(id)
+		case id == 1:
+			c.format(id, "--standalone")
+		default:
+			c.format(id, "--no-initial-controllers")
+		}
+		c.start(id)
+	}
+	c.awaitVoters(3)
+	return c
+}
+
+func (c *manualCluster) newAddresses() {
+	c.port, c.brokers = portRow(c.t, 6), nil
+	for i := range 3 {
+		c.brokers = append(c.brokers, fmt.Sprintf("127.0.0.1:%d", c.port+2*i))
+	}
+}
+
+func (c *manualCluster) file(name string, id int) string {
+	return filepath.Join(c.dir, fmt.Sprintf("%s-%d", name, id))
+}
+
+func (c *manualCluster) configure(id int, static bool) {
+	controller := func(id int) string { return fmt.Sprintf("127.0.0.1:%d", c.port+2*id-1) }
+	quorum := fmt.Sprintf("controller.quorum.bootstrap.servers=%s,%s,%s", controller(1), controller(2), controller(3))
+	if static {
+		quorum = fmt.Sprintf("controller.quorum.voters=1@%s,2@%s,3@%s", controller(1), controller(2), controller(3))
+	}
+	write(c.t, c.file("properties", id), strings.Join([]string{
+		"process.roles=broker,controller", fmt.Sprint("node.id=", id), "log.dirs=" + c.node(id), "controller.listener.names=CONTROLLER",
+		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", c.brokers[id-1], controller(id)), quorum,
+		"controller.quorum.auto.join.enable=true", "controller.quorum.fetch.timeout.ms=1000", "broker.heartbeat.interval.ms=200",
+		"broker.session.timeout.ms=3000", "default.replication.factor=3", "min.insync.replicas=2",
+	}, "\n"))
+}
+
+// offline runs a command that needs no cluster, and returns what it prints.
+func (c *manualCluster) offline(args ...string) string {
+	c.t.Helper()
+	out, errs, code := ran(c.t, "", args...)
+	if code != 0 {
+		c.t.Fatalf("%v: exit code %d: %s%s", args, code, out, errs)
+	}
+	c.t.Logf("%s", out)
+	return out
+}
+
+func (c *manualCluster) format(id int, flags ...string) {
+	c.offline(append([]string{"storage", "format", "--config", c.file("properties", id), "--cluster-id", recoveredClusterID}, flags...)...)
+}
+
+func (c *manualCluster) start(id int) { c.running[id] = startNode(c.t, c.file("properties", id)) }
+
+// end sends a signal, unless it is 0, and returns the node's last line.
+func (c *manualCluster) end(id int, signal syscall.Signal) string {
+	n := c.running[id]
+	_ = n.cmd.Process.Signal(signal) // it may have ended
+	_, line := n.ended()
+	delete(c.running, id)
+	return line
+}
+
+func (c *manualCluster) awaitVoters(n int) {
+	c.t.Helper()
+	c.await(fmt.Sprint("healthy with ", n, " voters"), func(h cluster.Health) bool {
+		out, _ := c.run("", "quorum", "describe", "--format", "json")
+		return h.Healthy && len(c.state().Brokers) == 3 && strings.Count(out, `"follower"`) == n-1
+	})
+}
+
+func (c *manualCluster) export(id int) []string {
+	return []string{"quorum", "recover", "export", "--config", c.file("properties", id), "--output", c.file("export", id)}
+}
+
+func (c *manualCluster) plan(flags ...string) []string {
+	return append([]string{"quorum", "recover", "plan", "--output", c.file("plan", 1)}, flags...)
+}
+
+func (c *manualCluster) apply(id int, flags ...string) []string {
+	return append([]string{"quorum", "recover", "apply", "--config", c.file("properties", id), "--plan", c.file("plan", 1)}, flags...)
+}
+
+func (c *manualCluster) requireRecords(topic, want string) {
+	c.t.Helper()
+	if got := c.must("", "consume", topic, "-o", "start", "-e"); got != want {
+		c.t.Fatalf("%s has %d records, want %d", topic, strings.Count(got, "\n"), strings.Count(want, "\n"))
+	}
+}
+
+func requireText(t *testing.T, got string, want ...string) {
+	t.Helper()
+	for _, w := range want {
+		if !strings.Contains(got, w) {
+			t.Errorf("no %q in:\n%s", w, got)
+		}
+	}
+}
+
+// Node 3 is destroyed. Node 2 seems to be, and returns later with a topic that node 1 never heard of.
+func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
+	t.Parallel()
+	c := newManualCluster(t, false)
+	c.must("", "topic", "create", "orders", "-p", "1")
+	c.must(numbered(0, 2000), "produce", "orders")
+	c.awaitVoters(3) // node 1 is in sync
+	mistake(t, 1, c.export(1), "stop node 1 first")
+
+	c.end(1, syscall.SIGKILL)
+	c.offline(c.export(1)...)
+	mistake(t, 1, c.plan(c.file("export", 1)), "without an export are [2 3]")
+	mistake(t, 1, c.plan("--lost", "2,3", c.file("export", 1)), "accepts connections")
+	c.await("node 1 is fenced", func(cluster.Health) bool { return c.active(2) && !c.active(1) })
+	c.must("", "topic", "create", "late", "-p", "1", "-r", "2")
+	c.must("only on the lost nodes\n", "produce", "late")
+	c.end(2, syscall.SIGKILL)
+	c.end(3, syscall.SIGKILL)
+	if err := os.RemoveAll(c.node(3)); err != nil {
+		t.Fatal(err)
+	}
+
+	requireText(t, c.offline(c.plan("--lost", "2,3", c.file("export", 1))...), "The metadata of node 1 is the newest", "only the lost nodes have (2,3)")
+	mistake(t, 1, c.apply(3), "has no meta.properties")
+	mistake(t, 1, c.apply(1, "--set", "log.dirs="+c.node(2)), "has node.id 2")
+	requireText(t, c.offline(c.apply(1)...), filepath.Join(c.node(1), "quorum-backup.1"))
+	mistake(t, 1, c.apply(1), "already applied")
+	c.start(1)
+	c.await("orders has a leader", func(h cluster.Health) bool { return len(h.Offline) == 0 && len(h.UnderMinISR) == 1 })
+	c.must("", "topic", "alter", "orders", "--config", "min.insync.replicas=1")
+	c.must(numbered(2000, 2050), "produce", "orders")
+	c.requireRecords("orders", numbered(0, 2050))
+
+	c.start(2)
+	requireText(t, c.end(2, 0), "recovered without this node")
+	mistake(t, 1, c.apply(2), "does not cover this node")
+	requireText(t, c.offline(c.apply(2, "--force")...), filepath.Join(c.node(2), "late-0")+" is not one of its replicas")
+	c.start(2)
+	c.format(3, "--no-initial-controllers")
+	c.start(3)
+	c.awaitVoters(3)
+	c.must(numbered(2050, 2100), "produce", "orders")
+	c.requireRecords("orders", numbered(0, 2100))
+	if kept, _ := filepath.Glob(filepath.Join(c.node(2), "late-0.*-stray", "*.log")); len(kept) != 1 {
+		t.Errorf("the segments of the lost topic are %v", kept)
+	}
+}
+
+func TestRecoverAStaticQuorumAtNewAddresses(t *testing.T) {
+	t.Parallel()
+	c := newManualCluster(t, true)
+	c.must("", "topic", "create", "orders", "-p", "1")
+	c.must(numbered(0, 500), "produce", "orders")
+	exports := []string{c.file("export", 1), c.file("export", 2), c.file("export", 3)}
+	for id := 1; id <= 3; id++ {
+		c.end(id, syscall.SIGKILL)
+		c.offline(c.export(id)...)
+	}
+	mistake(t, 1, c.plan(exports...), "needs no recovery")
+	mistake(t, 1, c.export(1), "file exists")
+
+	c.newAddresses()
+	for id := 1; id <= 3; id++ {
+		c.configure(id, false)
+		if err := os.Remove(c.file("export", id)); err != nil {
+			t.Fatal(err)
+		}
+		c.offline(c.export(id)...)
+	}
+	c.offline(c.plan(exports...)...)
+	for id := 1; id <= 3; id++ {
+		c.offline(c.apply(id)...)
+		c.start(id)
+	}
+	c.awaitVoters(3)
+	c.requireRecords("orders", numbered(0, 500))
+}

@@ -1,0 +1,43 @@
+package workload
+
+import (
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+)
+
+// autoJoin sets controller.quorum.auto.join.enable in half of the runs. Once the faults have ended,
+// every node with the setting must be a voter of a dynamic quorum, with its present disk.
+type autoJoin struct{ joiners []*harness.Server }
+
+func (*autoJoin) Configure(*harness.Run) {}
+
+func (w *autoJoin) Setup(r *harness.Run, _ *Clients) {
+	rng := r.Rand("auto join")
+	if r.Cluster == nil || rng.IntN(2) == 0 {
+		return
+	}
+	for _, s := range r.Servers {
+		// The faults replace the disks of other nodes without counting votes.
+		if (s.Voter || r.Cluster.Voting == harness.ChangingVoters) && rng.IntN(4) > 0 {
+			s.Settings["controller.quorum.auto.join.enable"] = "true" // from its next start on
+			w.joiners = append(w.joiners, s)
+		}
+	}
+}
+
+func (w *autoJoin) Check(r *harness.Run) {
+	if len(w.joiners) == 0 {
+		return
+	}
+	r.RequireNonePending("nodes with auto join become voters", time.Minute, func() []string {
+		r.Monitor.Refresh()
+		pending := []string{}
+		for _, s := range w.joiners {
+			if s.Config.AutoJoin && !s.Gone && !r.Monitor.Quorum.Votes(s.ID) {
+				pending = append(pending, s.Name+" is no voter")
+			}
+		}
+		return pending
+	})
+}
