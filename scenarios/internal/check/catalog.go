@@ -1,6 +1,9 @@
 package check
 
-import "seedlog/scenarios/internal/harness"
+import (
+	"seedlog/scenarios/internal/disaster"
+	"seedlog/scenarios/internal/harness"
+)
 
 // All returns new instances of the checks of every random run.
 func All() []harness.Check {
@@ -13,6 +16,7 @@ func All() []harness.Check {
 		resources{},
 		new(groupSessions),
 		promises{},
-		restores{}, // last: it needs a run that has passed
+		restores{}, // last: these need a run that has passed
+		new(disaster.Check),
 	}
 }

@@ -1,0 +1,94 @@
+package disaster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/logfile"
+	"seedlog/clock/task"
+	"seedlog/net"
+	"seedlog/node/meta"
+	"seedlog/node/peer"
+	"seedlog/node/quorum"
+)
+
+// conn sends the drill's requests, one at a time.
+type conn struct{ *peer.Client }
+
+func newConn(t *task.T, network net.Network) *conn {
+	return &conn{peer.NewClient(peer.Env{RT: t.Runtime(), Net: network, ClientID: "drill"}, "drill")}
+}
+
+func call[R kmsg.Response](t *task.T, c *conn, addr string, req kmsg.Request) (resp R, err error) {
+	r, err := c.Do(t, addr, req, t.Now().Add(5*time.Second))
+	if err != nil {
+		return resp, err
+	}
+	return r.(R), nil
+}
+
+// retry repeats a step for up to a minute.
+func retry(t *task.T, step func() error) error {
+	for until := t.Now().Add(time.Minute); ; {
+		if err := step(); err == nil || t.Now() >= until || !t.Sleep(t.Now().Add(100*time.Millisecond)) {
+			return err
+		}
+	}
+}
+
+func (c *conn) requireVoters(t *task.T, addr string, want int) error {
+	resp, err := call[*kmsg.DescribeQuorumResponse](t, c, addr, &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
+		{Topic: quorum.ClusterMetadata, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
+	}})
+	if err != nil || len(resp.Topics) == 0 {
+		return fmt.Errorf("the quorum is not described: %v", err)
+	}
+	if got := len(resp.Topics[0].Partitions[0].CurrentVoters); got != want {
+		return fmt.Errorf("%d of %d controllers have joined the quorum", got, want)
+	}
+	return nil
+}
+
+func (c *conn) producerID(t *task.T, addr string) (int64, error) {
+	resp, err := call[*kmsg.InitProducerIDResponse](t, c, addr, &kmsg.InitProducerIDRequest{Version: 4, ProducerID: -1, ProducerEpoch: -1})
+	if err != nil {
+		return 0, err
+	}
+	return resp.ProducerID, kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// produce returns the offset of a batch that it writes with acks=1.
+func (c *conn) produce(t *task.T, addr, topic string, partition int32, batch []byte) (int64, error) {
+	resp, err := call[*kmsg.ProduceResponse](t, c, addr, &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}},
+	}})
+	if err != nil {
+		return 0, err
+	}
+	p := resp.Topics[0].Partitions[0]
+	return p.BaseOffset, kerr.ErrorForCode(p.ErrorCode)
+}
+
+var errNoBatch = errors.New("no batch is served")
+
+// fetch returns at least one batch, or an error.
+func (c *conn) fetch(t *task.T, addr string, topic meta.UUID, partition int32, offset int64) ([]logfile.Batch, error) {
+	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
+	req.Version, req.MinBytes, req.MaxWaitMillis = 13, 1, 200
+	req.Topics = []kmsg.FetchRequestTopic{{TopicID: topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	resp, err := call[*kmsg.FetchResponse](t, c, addr, req)
+	if err != nil || len(resp.Topics) == 0 {
+		return nil, errors.Join(errNoBatch, err)
+	}
+	got := resp.Topics[0].Partitions[0]
+	if batches, _, _ := logfile.Scan(bytes.Clone(got.RecordBatches)); len(batches) > 0 {
+		return batches, nil
+	}
+	return nil, errors.Join(errNoBatch, kerr.ErrorForCode(got.ErrorCode))
+}

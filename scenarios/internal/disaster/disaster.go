@@ -1,0 +1,135 @@
+// Package disaster follows "Recover the quorum" of docs/quorum-recovery.md after a third of the cluster
+// runs, and checks I42.
+//
+// While the faults go on, it picks a majority of the voters as lost, and copies the disks of the other
+// nodes, at once or one after the other. The run continues, so the lost nodes end up with a long suffix
+// that no survivor has. After the run, a world of its own gets those disks:
+//
+//	export, plan, apply with power losses --> the survivors serve --> the lost nodes return and are refused
+//	    --> each is wiped or gets the plan --> all replicas are in sync
+package disaster
+
+import (
+	"math/rand/v2"
+	"path"
+	"slices"
+
+	"seedlog/checker/remote"
+	"seedlog/node/event"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simdisk"
+	"seedlog/storage"
+)
+
+// Check is the [harness.Check] of one run.
+type Check struct {
+	r   *harness.Run
+	rng *rand.Rand // nil if the run has no disaster
+	// strikesAt is the number of client operations after which the survivors are chosen.
+	strikesAt int
+	survivors map[int32]*survivor
+	// moved says that all nodes get new addresses. newerBucket says that the object store is that of the run's end.
+	moved, newerBucket bool
+	bucket             bucket
+}
+
+type survivor struct {
+	copyAt int
+	files  files // nil until they are copied
+}
+
+// files are the contents of a disk, by path.
+type files map[string][]byte
+
+// bucket is a copy of the object store, with its remote logs.
+type bucket struct {
+	objects files
+	logs    []remote.Log
+}
+
+// Start implements harness.Check.
+func (c *Check) Start(r *harness.Run) {
+	rng := r.Rand("disaster")
+	if rng.IntN(3) > 0 {
+		return
+	}
+	c.r, c.rng, c.strikesAt, c.moved, c.newerBucket = r, rng, 1+rng.IntN(250), rng.IntN(3) == 0, rng.IntN(2) == 0
+	r.Observe(func(*harness.Server, event.Event) {
+		if len(r.Servers) > 1 && r.Rec.Ops() >= c.strikesAt {
+			c.copyDisks(r.Rec.Ops())
+		}
+	})
+}
+
+// copyDisks copies the disks of the survivors that are due after so many operations.
+func (c *Check) copyDisks(ops int) {
+	if c.survivors == nil {
+		c.chooseSurvivors()
+	}
+	for _, s := range c.r.Servers {
+		if x := c.survivors[s.ID]; x != nil && x.files == nil && ops >= x.copyAt && !s.Formatting {
+			x.files, c.bucket = copyOf(s.Disk), copyBucket(c.r)
+		}
+	}
+}
+
+func (c *Check) chooseSurvivors() {
+	voters := slices.Clone(c.r.Monitor.Quorum.Voters())
+	c.rng.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	lost := voters[:len(voters)/2+1]
+	if c.moved {
+		lost = lost[:c.rng.IntN(len(lost)+1)]
+	}
+	c.survivors = make(map[int32]*survivor)
+	spread := 1 + c.rng.IntN(2)*100
+	for _, s := range c.r.Servers {
+		c.survivors[s.ID] = &survivor{copyAt: c.strikesAt + c.rng.IntN(spread)}
+	}
+	for _, v := range lost {
+		delete(c.survivors, v.ID)
+	}
+}
+
+func copyOf(d *simdisk.Disk) files {
+	out := files{}
+	d.Walk(func(name string, _ int64) {
+		if !storage.IsSystemFile(path.Base(name)) {
+			out[name], _ = d.ReadFile(name)
+		}
+	})
+	return out
+}
+
+func copyBucket(r *harness.Run) bucket {
+	b := bucket{objects: files{}}
+	for _, key := range r.World.Store.Keys("") {
+		b.objects[key], _ = r.World.Store.Object(key)
+		if at, kind, ok := remote.ParseKey(key); ok && kind == remote.ManifestKind {
+			b.logs = append(b.logs, *r.Bucket.Log(at))
+		}
+	}
+	return b
+}
+
+// Verify implements harness.Check.
+func (c *Check) Verify(r *harness.Run) {
+	if c.survivors == nil || r.Aborted() || !r.Verdict.OK() || slices.ContainsFunc(r.Servers, hadDamage) {
+		return
+	}
+	c.copyDisks(1 << 30)
+	if c.newerBucket {
+		c.bucket = copyBucket(r)
+	}
+	d := newDrill(c)
+	defer d.world.Close()
+	r.EnableFault("quorum-recovery")
+	r.CountFault("quorum-recovery", true)
+	if err := d.run(); err != nil {
+		r.Failf("I42", "quorum recovery", "%v (moved: %v, plan: %s)", err, c.moved, d.planText())
+	}
+}
+
+// hadDamage reports whether a copy of the node's disk may have damaged files.
+func hadDamage(s *harness.Server) bool {
+	return len(s.Disk.Damages()) > 0 || slices.ContainsFunc(s.Recovery.LogDirs, s.Disk.HadFlaws)
+}

@@ -1,0 +1,136 @@
+package disaster
+
+// The checks of what the lost end of the metadata log has left behind.
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/remote"
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+	"seedlog/scenarios/internal/oracle"
+)
+
+// checkSource requires that no survivor has a newer metadata log than the recovered one.
+func (d *drill) checkSource() error {
+	source := d.plan.Survivors[0].Position
+	for _, m := range d.survived {
+		for _, f := range m.before.folders() {
+			if last := f.last(); path.Base(f.path) == oracle.MetadataDir && (last.Epoch > source.Epoch || last.Epoch == source.Epoch && last.Last >= source.EndOffset) {
+				return fmt.Errorf("the recovered log ends at %+v, and %s has offset %d of epoch %d", source, m.Name, last.Last, last.Epoch)
+			}
+		}
+	}
+	return nil
+}
+
+func (d *drill) recoveredImage() (*meta.Image, error) {
+	s, err := quorum.ParseSnapshot(d.plan.Snapshot)
+	if err != nil {
+		return nil, err
+	}
+	image, _, err := meta.Empty().Apply(s.Records, 0, 0)
+	return image, err
+}
+
+// checkNumbers requires that epochs and producer IDs are above those of the whole run.
+func (d *drill) checkNumbers() error {
+	image, old := d.image(), d.r.Monitor.Quorum.State
+	for _, p := range old.Partitions {
+		if now := image.Partition(p.ID, p.Index); now != nil && (now.LeaderEpoch <= p.LeaderEpoch || now.PartitionEpoch <= p.Epoch) {
+			return fmt.Errorf("%s has leader and partition epochs %d and %d, and had %d and %d", p.Name(), now.LeaderEpoch, now.PartitionEpoch, p.LeaderEpoch, p.Epoch)
+		}
+	}
+	if epoch, used := image.Broker(d.survived[0].server.ID).Epoch, d.r.Monitor.Quorum.Committed(); epoch < used {
+		return fmt.Errorf("broker epoch %d is below the old log's end, %d", epoch, used)
+	}
+	var id int64
+	if err := d.do(func(t *task.T, c *conn) error {
+		return retry(t, func() (err error) {
+			id, err = c.producerID(t, d.survived[0].Addr())
+			return err
+		})
+	}); err != nil {
+		return err
+	}
+	for _, m := range d.nodes {
+		for _, f := range m.before.folders() {
+			for _, b := range f.batches {
+				if b.ProducerID >= id && b.ProducerID < id+1000 && slices.ContainsFunc(d.logs, func(l *expectedLog) bool { return l.topic.ID == f.topic }) {
+					return fmt.Errorf("producer ID %d is handed out, and %s on %s has records of producer %d", id, f.path, m.Name, b.ProducerID)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// keptFolder is a folder of a topic that the recovered metadata lacks.
+type keptFolder struct {
+	on        *machine
+	folder    string
+	lastBatch []byte
+}
+
+// expectKept notes the folders on a disk whose topics are unknown.
+func (d *drill) expectKept(m *machine, disk files) {
+	image := d.image()
+	for _, f := range disk.folders() {
+		retired := strings.HasSuffix(f.path, "-delete") || strings.HasSuffix(f.path, "-future")
+		if retired || f.topic == (meta.UUID{}) || f.topic == quorum.ClusterMetadataID() || image.TopicByID(f.topic) != nil {
+			continue
+		}
+		if len(f.batches) > 0 {
+			d.kept = append(d.kept, keptFolder{m, f.path, f.last().Raw})
+		}
+	}
+}
+
+func (d *drill) checkKept() error {
+	d.world.Run(nil, 2*time.Second)
+	for _, k := range d.kept {
+		d.r.World.Probe("recovery-kept-folder")
+		d.r.Count(checker.Restores, 1)
+		if !slices.ContainsFunc(copyOf(k.on.Disk).folders(), func(f *folder) bool {
+			return !strings.HasSuffix(f.path, "-delete") && bytes.Equal(f.last().Raw, k.lastBatch)
+		}) {
+			return fmt.Errorf("%s on %s, whose topic the recovered metadata lacks, is gone", k.folder, k.on.Name)
+		}
+	}
+	return nil
+}
+
+// checkBucket requires that the brokers use the object store, that the old quorum does not own it, and
+// that the objects of unknown topics remain.
+func (d *drill) checkBucket() error {
+	if d.r.Tiers == nil {
+		return nil
+	}
+	for _, m := range d.nodes {
+		if err := d.await(func() error { return d.stats(m).ObjectStore.Unusable }); err != nil {
+			return fmt.Errorf("%s cannot use the object store: %w", m.Name, err)
+		}
+	}
+	if owner, _ := d.world.Store.Object("owner"); bytes.Equal(owner, d.bucket.objects["owner"]) {
+		return errors.New("the old quorum still owns the object store")
+	}
+	image := d.image()
+	for _, key := range slices.Sorted(maps.Keys(d.bucket.objects)) {
+		if at, _, ok := remote.ParseKey(key); ok && image.TopicByID(at.Topic) == nil {
+			d.r.World.Probe("recovery-kept-object")
+			if _, kept := d.world.Store.Object(key); !kept {
+				return fmt.Errorf("%s, whose topic the recovered metadata lacks, is gone", key)
+			}
+		}
+	}
+	return nil
+}

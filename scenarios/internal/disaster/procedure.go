@@ -1,0 +1,204 @@
+package disaster
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node"
+	"seedlog/node/quorum"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+)
+
+var errPowerLoss = errors.New("the power failed")
+
+// tool runs a command on a stopped machine. The power fails when it has ended, or after limit.
+func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
+	err, done := errPowerLoss, false
+	kill := m.StartTool("recover", func(t *task.T, fs disk.Disk) { err = command(t, fs, node.Stopped(m.config)) }, func() { done = true })
+	d.world.Run(func() bool { return done }, limit)
+	result := err
+	kill()
+	m.PowerLoss()
+	return result
+}
+
+func (d *drill) makePlan() error {
+	// The voters may have changed since the lost ones were chosen, so a majority may survive.
+	spec := quorum.RecoverySpec{Force: true, Entropy: func(b []byte) {
+		for i := range b {
+			b[i] = byte(d.rng.Uint32())
+		}
+	}}
+	for _, m := range d.survived {
+		if err := d.tool(m, patience, func(t *task.T, fs disk.Disk, n quorum.StoppedNode) error {
+			e, err := quorum.ExportNode(t, fs, n)
+			spec.Exports = append(spec.Exports, e)
+			return err
+		}); err != nil {
+			return fmt.Errorf("exporting %s: %w", m.Name, err)
+		}
+	}
+	d.rng.Shuffle(len(spec.Exports), func(i, j int) { spec.Exports[i], spec.Exports[j] = spec.Exports[j], spec.Exports[i] })
+	var lost *quorum.LostNodesError
+	_, err := quorum.PlanRecovery(spec)
+	if errors.As(err, &lost) {
+		spec.Lost = lost.Missing
+	}
+	if d.plan, err = quorum.PlanRecovery(spec); err != nil {
+		d.plan = nil
+		return err
+	}
+	return d.checkSource()
+}
+
+// apply applies the plan, with power losses, until it succeeds or says that it has.
+func (d *drill) apply(m *machine, force bool) error {
+	old := copyOf(m.Disk)
+	err := errPowerLoss
+	for tries := d.rng.IntN(4); errors.Is(err, errPowerLoss); tries-- {
+		limit := patience
+		if tries > 0 {
+			limit = harness.LogUniform(d.rng, 200*time.Microsecond, 50*time.Millisecond)
+		}
+		err = d.tool(m, limit, func(t *task.T, fs disk.Disk, n quorum.StoppedNode) error {
+			_, err := quorum.ApplyRecovery(t, fs, n, d.plan, quorum.ApplyOptions{Force: force})
+			return err
+		})
+	}
+	if err != nil && !errors.Is(err, quorum.ErrRecovered) {
+		return fmt.Errorf("applying the plan to %s: %w", m.Name, err)
+	}
+	dir := m.config.MetadataLogDir
+	for _, name := range slices.Sorted(maps.Keys(old)) {
+		if path.Dir(name) != dir+"/"+oracle.MetadataDir {
+			continue
+		}
+		if b, ok := m.Disk.ReadFile(dir + "/quorum-backup.1/" + path.Base(name)); !ok || !bytes.Equal(b, old[name]) {
+			return fmt.Errorf("the backup on %s lacks %s", m.Name, name)
+		}
+	}
+	return nil
+}
+
+// recoverSurvivors starts the survivors in any order. The lost nodes may run meanwhile, unless they
+// would change the object store.
+func (d *drill) recoverSurvivors() error {
+	for _, m := range d.survived {
+		if err := d.apply(m, false); err != nil {
+			return err
+		}
+	}
+	if !d.moved && d.r.Tiers == nil && d.rng.IntN(2) == 0 {
+		for _, m := range d.lost {
+			m.Boot(m.config)
+		}
+	}
+	for _, i := range d.rng.Perm(len(d.survived)) {
+		d.world.Run(nil, harness.LogUniform(d.rng, 10*time.Millisecond, 8*time.Second))
+		d.survived[i].Boot(d.survived[i].config)
+	}
+	return d.awaitReady(d.survived)
+}
+
+// refuseOldNodes starts the lost nodes as they are. If one of their voters has survived, they must all
+// stop. They must then refuse to start while no survivor responds.
+func (d *drill) refuseOldNodes() error {
+	told := slices.ContainsFunc(d.survived, func(m *machine) bool { return d.r.Monitor.Quorum.Votes(m.server.ID) })
+	if d.moved || !told {
+		return nil
+	}
+	if err := d.awaitSuperseded(); err != nil {
+		return err
+	}
+	for _, m := range d.survived {
+		m.Pause()
+		defer m.Resume()
+	}
+	return d.awaitSuperseded()
+}
+
+func (d *drill) awaitSuperseded() error {
+	for _, m := range d.lost {
+		if m.Incarnation() == nil {
+			m.Boot(m.config)
+		}
+	}
+	return d.await(func() error {
+		for _, m := range d.lost {
+			if _, err := m.Incarnation().Ended(); !errors.Is(err, quorum.ErrSuperseded) {
+				return fmt.Errorf("%s, of the old quorum, is not refused: %v", m.Name, err)
+			}
+		}
+		for _, m := range d.lost {
+			m.Reap()
+		}
+		return nil
+	})
+}
+
+// rejoin gives each lost node the plan or a new disk, and starts it.
+func (d *drill) rejoin() error {
+	for _, m := range d.lost {
+		m.PowerLoss()
+	}
+	for _, m := range d.lost {
+		err := d.configure(m, false)
+		// An old disk may have evicted records that an older copy of the bucket lacks.
+		if d.rng.IntN(3) == 0 || d.r.Tiers != nil && !d.newerBucket {
+			m.Disk.Wipe()
+			err = errors.Join(err, m.Format(quorum.FormatSpec{
+				LogDirs: m.config.LogDirs, MetadataLogDir: m.config.MetadataLogDir, NodeID: m.server.ID, ClusterID: harness.ClusterID, Voters: quorum.NoVoters,
+			}))
+		} else {
+			d.expectKept(m, copyOf(m.Disk))
+			err = errors.Join(err, d.apply(m, true))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, m := range d.lost {
+		m.Boot(m.config)
+	}
+	return d.awaitReady(d.nodes)
+}
+
+func (d *drill) stats(m *machine) node.Stats {
+	var s node.Stats
+	done := false
+	group, _ := d.world.Client("monitor")
+	group.Go("stats", func(*task.T) {
+		s, _ = m.Incarnation().Node.Stats()
+		done = true
+	})
+	d.world.Run(func() bool { return done }, patience)
+	return s
+}
+
+// awaitSync waits until every ISR is full and every controller has joined the quorum.
+func (d *drill) awaitSync() error {
+	if err := d.await(func() error {
+		for topic := range d.image().Topics() {
+			for i, p := range topic.Partitions {
+				if p.Leader < 0 || len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+					return fmt.Errorf("%s-%d is not in sync: %+v", topic.Name, i, *p)
+				}
+			}
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	controllers := slices.DeleteFunc(slices.Clone(d.nodes), func(m *machine) bool { return !m.isController() })
+	return d.do(func(t *task.T, c *conn) error {
+		return retry(t, func() error { return c.requireVoters(t, d.nodes[0].Addr(), len(controllers)) })
+	})
+}

@@ -1,0 +1,202 @@
+package disaster
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/checker/remote"
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/scenarios/client"
+)
+
+// expectedLog is what a partition must serve after the recovery.
+type expectedLog struct {
+	topic   *client.Topic
+	index   int32
+	start   int64
+	batches []logfile.Batch
+	// written is the offset of the record that the drill added, or -1.
+	written int64
+}
+
+func (l *expectedLog) name() string { return fmt.Sprintf("%s-%d", l.topic.Name, l.index) }
+
+// expectLogs takes the best surviving log of each partition that keeps all its records.
+func (d *drill) expectLogs() error {
+	folders := make(map[int32][]*folder)
+	for _, m := range d.survived {
+		folders[m.server.ID] = m.before.folders()
+		d.expectKept(m, m.before)
+	}
+	recovered, err := d.recoveredImage()
+	if err != nil {
+		return err
+	}
+	for _, topic := range d.r.Topics {
+		settings := d.r.Rec.TopicConfigs(topic.Name)
+		state := recovered.TopicByID(topic.ID)
+		if state == nil || settings["cleanup.policy"]+settings["retention.ms"]+settings["retention.bytes"] != "" {
+			continue
+		}
+		for i, p := range state.Partitions {
+			l := &expectedLog{topic: topic, index: int32(i), written: -1}
+			best := new(folder)
+			for _, id := range p.Replicas {
+				if f := find(folders[id], l.name(), topic.ID); f != nil {
+					l.start, best = max(l.start, f.start), slices.MaxFunc([]*folder{best, f}, compareFolders)
+				}
+			}
+			if l.batches = best.batches; len(l.batches) > 0 {
+				l.addRemote(d.bucket.logs)
+				d.logs = append(d.logs, l)
+			}
+		}
+	}
+	return nil
+}
+
+// addRemote puts the uploaded batches first. The local ones remain only if they continue those.
+func (l *expectedLog) addRemote(logs []remote.Log) {
+	i := slices.IndexFunc(logs, func(r remote.Log) bool { return r.Location.Topic == l.topic.ID && r.Location.Partition == l.index })
+	if i < 0 {
+		return
+	}
+	r := &logs[i]
+	if l.start = max(l.start, r.Start); len(r.Entries) == 0 {
+		return
+	}
+	var batches []logfile.Batch
+	for _, s := range r.Listed() {
+		batches = append(batches, s.Batches...)
+	}
+	next := slices.IndexFunc(l.batches, func(b logfile.Batch) bool { return b.Base >= r.End })
+	if next == 0 || next > 0 && bytes.Equal(l.batches[next-1].Raw, batches[len(batches)-1].Raw) {
+		batches = append(batches, l.batches[next:]...)
+	}
+	l.batches = batches
+}
+
+// atLeader repeats a request at the partition's leader.
+func (d *drill) atLeader(t *task.T, l *expectedLog, request func(addr string) error) error {
+	return retry(t, func() error {
+		stats, _ := d.survived[0].Incarnation().Node.Stats()
+		p := stats.Metadata.Partition(l.topic.ID, l.index)
+		if p.Leader == meta.NoLeader {
+			return fmt.Errorf("it has no leader: %+v", *p)
+		}
+		return request(d.nodes[p.Leader-1].Addr())
+	})
+}
+
+// readLogs compares what a consumer gets with the expected batches. It leaves out the partitions whose
+// high watermark may wait for min.insync.replicas.
+func (d *drill) readLogs() error {
+	if err := d.await(d.hasLeaders); err != nil {
+		return err
+	}
+	image := d.image()
+	return d.do(func(t *task.T, c *conn) error {
+		for _, l := range d.logs {
+			if p := image.Partition(l.topic.ID, l.index); len(p.ISR) < len(p.Replicas) {
+				continue
+			}
+			if err := d.read(t, c, l); err != nil {
+				return fmt.Errorf("%s: %w", l.name(), err)
+			}
+		}
+		return nil
+	})
+}
+
+func (d *drill) hasLeaders() error {
+	image := d.image()
+	for _, l := range d.logs {
+		if p := image.Partition(l.topic.ID, l.index); p.Leader == meta.NoLeader {
+			return fmt.Errorf("%s has a surviving replica and no leader: %+v", l.name(), *p)
+		}
+	}
+	return nil
+}
+
+func (d *drill) read(t *task.T, c *conn, l *expectedLog) error {
+	var fetched []logfile.Batch
+	next := func(offset int64) error {
+		for len(fetched) > 0 && fetched[0].Last < offset {
+			fetched = fetched[1:]
+		}
+		if len(fetched) > 0 {
+			return nil
+		}
+		return d.atLeader(t, l, func(addr string) (err error) {
+			fetched, err = c.fetch(t, addr, l.topic.ID, l.index, offset)
+			return err
+		})
+	}
+	for _, want := range l.batches {
+		if want.Last < l.start || want.Count == 0 {
+			continue
+		}
+		d.r.Count(checker.Restores, 1)
+		if err := next(max(want.Base, l.start)); err != nil {
+			return fmt.Errorf("offset %d: %w", want.Base, err)
+		}
+		if got := fetched[0]; !bytes.Equal(got.Raw, want.Raw) {
+			return fmt.Errorf("batch %d-%d of epoch %d reads as %d-%d of epoch %d", want.Base, want.Last, want.Epoch, got.Base, got.Last, got.Epoch)
+		}
+	}
+	if l.written < 0 {
+		return nil
+	}
+	if err := next(l.written); err != nil || !bytes.HasSuffix(fetched[0].Raw, []byte(afterRecovery+"\x00")) {
+		return fmt.Errorf("offset %d, which was written after the recovery, is not served: %v", l.written, err)
+	}
+	return nil
+}
+
+const afterRecovery = "after the recovery"
+
+// writeLogs adds a record to each partition, at an offset that the lost nodes may have used.
+func (d *drill) writeLogs() error {
+	return d.do(func(t *task.T, c *conn) error {
+		for _, l := range d.logs {
+			batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: t.UnixMilli(), Value: []byte(afterRecovery)}})
+			if err := d.atLeader(t, l, func(addr string) (err error) {
+				l.written, err = c.produce(t, addr, l.topic.Name, l.index, batch)
+				return err
+			}); err != nil {
+				return fmt.Errorf("writing to %s: %w", l.name(), err)
+			}
+		}
+		return nil
+	})
+}
+
+// compareReplicas requires the same batch at each offset that several replicas have.
+func (d *drill) compareReplicas() error {
+	image := d.image()
+	folders := make(map[int32][]*folder)
+	for _, m := range d.nodes {
+		folders[m.server.ID] = copyOf(m.Disk).folders()
+	}
+	for _, l := range d.logs {
+		seen := make(map[int64][]byte)
+		for _, id := range image.Partition(l.topic.ID, l.index).Replicas {
+			f := find(folders[id], l.name(), l.topic.ID)
+			if f == nil {
+				return fmt.Errorf("node %d has no folder for %s", id, l.name())
+			}
+			for _, b := range f.batches {
+				if other, ok := seen[b.Base]; b.Base >= max(f.start, l.start) && ok && !bytes.Equal(other, b.Raw) {
+					return fmt.Errorf("the replicas of %s differ at offset %d", l.name(), b.Base)
+				} else if b.Base >= f.start {
+					seen[b.Base] = b.Raw
+				}
+			}
+		}
+	}
+	return nil
+}
