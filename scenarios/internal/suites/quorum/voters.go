@@ -50,6 +50,7 @@ func voterChanges(r *harness.Run) {
 		removeVoter(s, leader, old.ID, 100*time.Millisecond)
 		s.Reconnect()
 		s.Until("somebody leads and is heard", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c.Up() })
+		s.Wait(time.Second) // a removal that was accepted is appended with the other voter's first fetch
 		s.Start(old.ID)
 		s.CreateAnyTopic("one", "two", "three", "four", "five", "six", "seven", "eight")
 		s.Wait(2 * time.Second)
