@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -36,10 +37,19 @@ func clusterLogDirs() *cobra.Command {
 		Example: "  seedlog cluster log-dirs",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
+				var s State
+				if err := s.readBrokers(ctx, cl); err != nil {
+					return err
+				}
+				for _, b := range s.Brokers {
+					if b.Fenced {
+						c.PrintErrf("Warning: broker %d is fenced, so its directories are not listed.\n", b.ID)
+					}
+				}
 				ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
 				defer cancel()
-				described, err := a.DescribeAllLogDirs(ctx, nil)
+				described, err := kadm.NewClient(cl).DescribeAllLogDirs(ctx, nil)
 				if len(described) == 0 && err != nil {
 					return err
 				}
