@@ -50,7 +50,9 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 		case err != nil:
 			return err
 		case r.offset < s.Start:
-			p.m.copiers.add(p) // a leader adopts that start
+			if p.m.copiers.add(p); p.replica.Role().Leads {
+				return ErrPending // until it has adopted that start, ListOffsets would send the consumer back here
+			}
 			return fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset)
 		case r.offset >= s.End:
 			r.offset = local
