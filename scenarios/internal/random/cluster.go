@@ -79,7 +79,6 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	r.Set("broker.heartbeat.interval.ms", strconv.FormatInt(heartbeat, 10))
 	r.Set("fast.failover.enable", strconv.FormatBool(r.Rand("fast failover").IntN(3) > 0))
 	r.Set("broker.session.timeout.ms", strconv.FormatInt(heartbeat*(3+rng.Int64N(6)), 10))
-	drawFailureTimeouts(r)
 	set(1, "replica.lag.time.max.ms", 500, 10_000)
 	set(1, "replica.fetch.wait.max.ms", 50, 500)
 	set(2, "replica.fetch.backoff.ms", 10, 500)
@@ -94,6 +93,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	set(2, "controller.quorum.request.timeout.ms", 300, 2000)
 	set(3, "leader.imbalance.check.interval.seconds", 1, 20)
 	set(2, "unclean.leader.election.interval.ms", 500, 10_000)
+	drawFailureTimeouts(r)
 	if sh.Strict {
 		r.Set("min.insync.replicas", "2")
 	}
@@ -111,6 +111,11 @@ func drawFailureTimeouts(r *harness.Run) {
 	}
 	r.Set("partial.failure.timeout.ms", strconv.FormatInt(timeout, 10))
 	r.Set("log.dir.failure.timeout.ms", strconv.FormatInt(harness.LogUniform[int64](rng, 500, 30_000), 10))
+	if timeout > 0 && rng.IntN(4) == 0 {
+		// As with the defaults, partial failures are detected long before followers lag. Preferred elections compete with handovers.
+		r.Set("replica.lag.time.max.ms", strconv.FormatInt(2*timeout+5000, 10))
+		r.Set("leader.imbalance.check.interval.seconds", "1")
+	}
 }
 
 // known reports whether the broker has a setting of the name.
