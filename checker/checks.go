@@ -31,6 +31,7 @@ const (
 	TransactionSteps
 	Markers
 	ProducerIDs
+	Placements
 
 	// Histories, files and replicas.
 	Polls
@@ -135,6 +136,7 @@ var checks = [numChecks]struct {
 	Roles:                {"roles", AllRuns, "role changes and ISR proposals"},
 	ISRJoins:             {"isr-joins", ClusterRuns, "replicas that joined"},
 	Truncations:          {"truncations", ClusterRuns, "truncations by followers"},
+	Placements:           {"placements", ClusterRuns, "new replicas and automatic moves"},
 	Elections:            {"elections", AllRuns, "quorum messages and batches"},
 	QuorumPositions:      {"quorum-positions", ClusterRuns, "metadata offsets"},
 	ControllerResponses:  {"controller-responses", ClusterRuns, "responses to nodes"},

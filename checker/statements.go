@@ -59,6 +59,8 @@ var statements = map[string]string{
 	"R11":                   "Consumers can read committed records from an in-sync replica in their rack.",
 	"R12":                   "The metadata quorum survives the loss of a minority, without needless elections or fencing, and reports lag correctly.",
 	"R13":                   "Writes resume soon after a partial failure, with few elections. An isolated or stalled broker sends its clients away.",
+	"R14":                   "A cordoned broker or log directory gets no new replica.",
+	"R15":                   "The controller moves replicas only as its settings allow, yields to operators, and in the end fills every broker.",
 	"S2":                    "A segment rolls at segment.bytes, at segment.ms or when an index is full.",
 	"S3":                    "A reference workload of 20,000 records produces the same file sizes and index entries as in Kafka.",
 	"S4":                    "A lookup by time returns the first record with that timestamp or a later one.",

@@ -286,15 +286,22 @@ func (h *Host) lead(t *task.T, term quorum.Term) error {
 		h.applyRefusals(now)
 		// After what waited by then, and as of then: a report that came while this task was held up
 		// counts.
+		before := h.state.Image()
 		records, expires := h.state.Expire(now)
 		if err := h.append(t, records); err != nil {
 			return err
+		}
+		if len(records) > 0 && task.Checked(t.Runtime()) {
+			task.Report(t.Runtime(), TimedDecision{before, h.state.Image()})
 		}
 		if len(queue) == 0 && len(records) == 0 {
 			h.arrived.Wait(t, seen, h.clock.Idle(t.Now(), expires))
 		}
 	}
 }
+
+// TimedDecision tells the simulator what the controller has appended without a request.
+type TimedDecision struct{ From, To *meta.Image }
 
 func (h *Host) now(t *task.T) clock.Instant { return h.clock.Progress(t.Now()) }
 

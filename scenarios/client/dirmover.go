@@ -19,6 +19,8 @@ type DirMover struct {
 	Dirs    []string // that every broker has
 	Ops     int
 	Pace    time.Duration
+	// Cordoned, if it is set, reports whether a broker may have cordoned directories.
+	Cordoned func(addr string) bool
 	// Did counts what was accepted.
 	Did func(what string, effective bool)
 }
@@ -27,12 +29,13 @@ type DirMover struct {
 func (m *DirMover) Run(t *task.T) {
 	for ; m.Ops > 0 && !m.Enough() && !t.Stopping(); m.Ops-- {
 		t.Sleep(t.Now().Add(time.Duration(m.Rand.Int64N(2 * int64(m.Pace)))))
-		conn, err := Dial(t, m.Net, m.Brokers[m.Rand.IntN(len(m.Brokers))], m.Name, m.deadline(t))
+		addr := m.Brokers[m.Rand.IntN(len(m.Brokers))]
+		conn, err := Dial(t, m.Net, addr, m.Name, m.deadline(t))
 		if err != nil {
 			continue
 		}
 		conn.broken = func(err error) { m.Rec.Failf("I30", m.Name, "%v", err) }
-		m.one(t, conn)
+		m.one(t, conn, m.Cordoned != nil && m.Cordoned(addr))
 		conn.Close()
 	}
 }
@@ -41,7 +44,7 @@ func (m *DirMover) Run(t *task.T) {
 // yet, or one of its directories failed.
 var refusals = []int16{0, kerr.ReplicaNotAvailable.Code, kerr.UnknownTopicOrPartition.Code, kerr.KafkaStorageError.Code}
 
-func (m *DirMover) one(t *task.T, conn *Conn) {
+func (m *DirMover) one(t *task.T, conn *Conn, cordoned bool) {
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 	req.Version = int16(1 + m.Rand.IntN(2))
 	topic := m.Topics[m.Rand.IntN(len(m.Topics))]
@@ -60,7 +63,7 @@ func (m *DirMover) one(t *task.T, conn *Conn) {
 		return
 	}
 	code := r.Topics[0].Partitions[0].ErrorCode
-	if !slices.Contains(refusals, code) {
+	if !slices.Contains(refusals, code) && !(cordoned && code == kerr.InvalidReplicaAssignment.Code) {
 		m.Rec.Failf("codes", m.Name, "AlterReplicaLogDirs is answered with %s", CodeName(code))
 	}
 	if m.Did != nil {

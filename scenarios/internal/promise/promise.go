@@ -41,6 +41,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchTiers()
 	w.watchCuts()
 	w.watchController(tap)
+	w.watchPlacements(tap)
 	w.watchGroups(tap)
 	w.watchTransactions(tap)
 	byKey := map[int16]api{}

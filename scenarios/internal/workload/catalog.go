@@ -20,10 +20,12 @@ func All() []Workload {
 	damages, txns := new(damage), new(transactions)
 	groups, cleanups := &mixedGroups{transactions: txns}, new(cleanup)
 	tiered := &tiers{cleanup: cleanups}
+	moved := new(moves)
 	return []Workload{
-		damages,  // first: the checks of the others need repaired logs
-		cleanups, // before the others, so that they use its topic
-		tiered,   // the same
+		checkOnly(moved.settle), // the checks of the others need replicas at rest
+		damages,                 // early: the checks of the others need repaired logs
+		cleanups,                // before the others, so that they use its topic
+		tiered,                  // the same
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
@@ -39,7 +41,8 @@ func All() []Workload {
 		setupOnly(drawExtremes),
 		&procedures{damage: damages, transactions: txns, groups: groups},
 		new(autoJoin),
-		new(longIdle), // late: the checks of the others need what it lets expire
+		new(longIdle),          // late: the checks of the others need what it lets expire
+		setupOnly(moved.setup), // last: no replica moves while the others prepare their topics
 		checkOnly(tiered.settle),
 	}
 }

@@ -15,6 +15,8 @@ type Clients struct {
 	names   []string
 	starts  []func()
 	running atomic.Int64
+	// cordoned is the address of the broker that an operator may cordon, or "".
+	cordoned string
 }
 
 // Surroundings makes those of a client, with the group of its tasks.

@@ -75,5 +75,6 @@ func drawDirMoves(r *harness.Run, w *Clients) {
 	for _, s := range r.Servers {
 		m.Brokers = append(m.Brokers, s.Addr())
 	}
+	m.Cordoned = func(addr string) bool { return addr == w.cordoned }
 	w.Add(group, "directory-mover", m.Run)
 }

@@ -1,0 +1,71 @@
+package procedure
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/node/config"
+	"seedlog/scenarios/internal/harness"
+)
+
+// CordonDirectory cordons one of a broker's two log directories for good. It then creates a few topics on
+// that broker, whose replicas must be in the other directory and must not be allowed to move (R14).
+func CordonDirectory(s *harness.Server, dir string) Procedure {
+	topics := 0
+	return Procedure{Name: "directory-cordon", Follow: func(o *Operator) bool {
+		if topics++; topics > 3 {
+			return false
+		}
+		topic, boots := fmt.Sprint("beside-cordon-", topics), s.Boots
+		cordoned := o.retry(func() bool {
+			dirs := o.describeDirs(s, topic)
+			if slices.ContainsFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return d.IsCordoned }) {
+				return true
+			}
+			o.setBrokerConfig(s, strconv.Itoa(int(s.ID)), config.CordonedLogDirs, &dir)
+			return false
+		})
+		return cordoned && o.retry(func() bool {
+			o.call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{
+				Topic: topic, NumPartitions: -1, ReplicationFactor: -1,
+				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{s.ID}}},
+			}}})
+			return o.checkCordon(s, dir, topic, boots)
+		})
+	}}
+}
+
+func (o *Operator) describeDirs(s *harness.Server, topic string) []kmsg.DescribeLogDirsResponseDir {
+	req := &kmsg.DescribeLogDirsRequest{Version: 5, Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: topic, Partitions: []int32{0}}}}
+	if resp, ok := o.callAt(s, req).(*kmsg.DescribeLogDirsResponse); ok {
+		return resp.Dirs
+	}
+	return nil
+}
+
+// checkCordon reports whether it could judge. A directory that is online has been so since the boot.
+func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots int) bool {
+	dirs := o.describeDirs(s, topic)
+	at := slices.IndexFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return len(d.Topics) > 0 })
+	if at < 0 || slices.ContainsFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return d.ErrorCode != 0 }) {
+		return false
+	}
+	resp, _ := o.callAt(s, &kmsg.AlterReplicaLogDirsRequest{Version: 2, Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
+		{Dir: cordoned, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
+	}}).(*kmsg.AlterReplicaLogDirsResponse)
+	if s.Boots != boots {
+		return true // its other directory may have been offline, or an operator may have moved the folder
+	}
+	o.Run.Count(checker.Placements, 1)
+	switch {
+	case dirs[at].Dir == cordoned:
+		o.Rec.Failf("R14", s.Where(cordoned), "is cordoned, and has the new replica %s-0", topic)
+	case resp != nil && resp.Topics[0].Partitions[0].ErrorCode == 0:
+		o.Rec.Failf("R14", s.Where(cordoned), "is cordoned, and %s-0 may move there", topic)
+	}
+	return true
+}

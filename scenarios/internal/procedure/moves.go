@@ -1,0 +1,146 @@
+package procedure
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/cluster"
+	"seedlog/internal/placement"
+	"seedlog/node/config"
+	"seedlog/scenarios/internal/harness"
+)
+
+// UnmovedTopic belongs to an operator who works on its files. No plan moves it.
+const UnmovedTopic = "operated"
+
+// Rebalance does what `seedlog cluster rebalance` does. It makes up the sizes, so that bytes are uneven.
+func Rebalance() Procedure {
+	return Procedure{Name: "rebalance", Follow: func(o *Operator) bool {
+		brokers, partitions := PlacementOf(o.Run)
+		for i := range partitions {
+			partitions[i].Bytes = harness.LogUniform[int64](o.Rand, 1, 1<<20)
+		}
+		moves := placement.Compute(brokers, partitions, placement.Options{Balance: true}).Moves
+		defer o.throttleMoves()()
+		return len(moves) > 0 && o.retry(func() bool { return o.startMoves(moves) }) && o.retry(o.nothingMoves)
+	}}
+}
+
+// Decommission does what `seedlog cluster decommission` does, and then takes the broker back. It is
+// always the same broker, because a delayed request may cordon it again.
+func Decommission(s *harness.Server) Procedure {
+	return Procedure{Name: "decommission", Follow: func(o *Operator) bool {
+		cordon := func(value *string) bool {
+			return o.retry(func() bool {
+				return o.setBrokerConfig(o.anyServer(), strconv.Itoa(int(s.ID)), config.CordonedLogDirs, value)
+			})
+		}
+		defer o.throttleMoves()()
+		return cordon(new(config.CordonAll)) && o.retry(func() bool {
+			brokers, partitions := PlacementOf(o.Run)
+			brokers = slices.DeleteFunc(brokers, func(b placement.Broker) bool { return b.ID == s.ID })
+			for i, p := range partitions {
+				partitions[i].Fixed = p.Topic == UnmovedTopic || !slices.Contains(p.Replicas, s.ID)
+			}
+			o.startMoves(placement.Compute(brokers, partitions, placement.Options{}).Moves)
+			return len(o.hosted(s)) == 0
+		}) && o.sleep(harness.LogUniform(o.Rand, patience/100, patience/3)) && cordon(nil)
+	}}
+}
+
+// Resize does what `seedlog topic alter --replication-factor` does: it gives a standard topic one more
+// replica than it was created with, and takes one away again.
+func Resize() Procedure {
+	return Procedure{Name: "replication-factor", Follow: func(o *Operator) bool {
+		topic := o.Run.Topics[o.Rand.IntN(len(o.Run.Topics))]
+		resize := func(factor int) bool {
+			return o.retry(func() bool {
+				brokers, partitions := PlacementOf(o.Run)
+				for i, p := range partitions {
+					partitions[i].Factor, partitions[i].Fixed = factor, p.Fixed || p.Topic != topic.Name
+				}
+				moves := placement.Compute(brokers, partitions, placement.Options{}).Moves
+				return o.startMoves(moves) && len(moves) == 0 && o.nothingMoves()
+			})
+		}
+		factor := int(max(topic.Replication, 1))
+		defer o.throttleMoves()()
+		return factor < len(o.Run.Servers) && resize(factor+1) && resize(factor)
+	}}
+}
+
+// PlacementOf returns the planner's input from the committed metadata. Partitions that are being moved or
+// have no leader are fixed.
+func PlacementOf(r *harness.Run) (brokers []placement.Broker, partitions []placement.Partition) {
+	r.Monitor.Refresh()
+	state := r.Monitor.Quorum.State
+	for _, s := range r.Servers {
+		broker := placement.Broker{ID: s.ID, Rack: s.Rack}
+		if b := state.Broker(s.ID); b == nil || b.Fenced {
+			broker.State = placement.Closed
+		}
+		brokers = append(brokers, broker)
+	}
+	for _, p := range state.Partitions {
+		partitions = append(partitions, placement.Partition{
+			Topic: p.Topic, Index: p.Index, Replicas: without(p.Replicas, p.Removing), Lagging: without(p.Replicas, p.ISR),
+			Fixed: p.Leader < 0 || moving(p) || p.Topic == UnmovedTopic,
+		})
+	}
+	return brokers, partitions
+}
+
+func without(list, some []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(some, id) })
+}
+
+func moving(p *cluster.Partition) bool { return len(p.Adding)+len(p.Removing) > 0 }
+
+func (o *Operator) nothingMoves() bool { return !slices.ContainsFunc(o.metadata().Partitions, moving) }
+
+// startMoves reports whether the controller has answered. It may have refused some of the moves.
+func (o *Operator) startMoves(moves []placement.Move) bool {
+	req := &kmsg.AlterPartitionAssignmentsRequest{Version: 1, TimeoutMillis: 1000}
+	for _, m := range moves {
+		req.AllowReplicationFactorChange = m.Factor > 0
+		i := slices.IndexFunc(req.Topics, func(t kmsg.AlterPartitionAssignmentsRequestTopic) bool { return t.Topic == m.Topic })
+		if i < 0 {
+			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.Topic})
+		}
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.Index, Replicas: m.Target})
+	}
+	if len(moves) == 0 {
+		return true
+	}
+	resp, ok := o.call(req).(*kmsg.AlterPartitionAssignmentsResponse)
+	return ok && resp.ErrorCode == 0
+}
+
+// throttleMoves sets the commands' throttle half of the time, and returns what removes it.
+func (o *Operator) throttleMoves() (remove func()) {
+	const name = "reassignment.throttled.rate.override"
+	if o.Rand.IntN(2) == 0 {
+		return func() {}
+	}
+	o.setBrokerConfig(o.anyServer(), "", name, new(strconv.FormatInt(harness.LogUniform[int64](o.Rand, 20_000, 1<<20), 10)))
+	return func() { o.setBrokerConfig(o.anyServer(), "", name, nil) }
+}
+
+// setBrokerConfig sets or removes a setting of a broker or, for "", of all, and reports whether that succeeded.
+func (o *Operator) setBrokerConfig(at *harness.Server, broker, name string, value *string) bool {
+	resp, ok := o.callAt(at, BrokerConfigRequest(broker, name, value)).(*kmsg.IncrementalAlterConfigsResponse)
+	return ok && resp.Resources[0].ErrorCode == 0
+}
+
+// BrokerConfigRequest sets a setting of a broker or, for "", of all. nil removes it.
+func BrokerConfigRequest(broker, name string, value *string) *kmsg.IncrementalAlterConfigsRequest {
+	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
+	if value == nil {
+		change.Op = kmsg.IncrementalAlterConfigOpDelete
+	}
+	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: broker, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{change}},
+	}}
+}

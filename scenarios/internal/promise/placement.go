@@ -1,0 +1,149 @@
+package promise
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/clock"
+	"seedlog/node/config"
+	"seedlog/node/control"
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/wiretap"
+)
+
+// placements checks that cordoned brokers get no replicas (R14), and each move that a controller starts
+// by itself (R15).
+type placements struct {
+	*watcher
+	// heard holds when the last heartbeat was sent that a controller has accepted from a broker.
+	heard map[[2]int32]clock.Instant
+	// automatic holds every target that a controller has chosen.
+	automatic map[string]bool
+}
+
+func (w *watcher) watchPlacements(tap *wiretap.Tap) {
+	p := &placements{w, map[[2]int32]clock.Instant{}, map[string]bool{}}
+	w.l.OnMetadata(p.checkCordons)
+	w.r.OnFact(func(s *harness.Server, fact any) {
+		if d, ok := fact.(control.TimedDecision); ok {
+			p.checkMoves(s, d.From, d.To)
+		}
+	})
+	tap.OnResponse(func(x *wiretap.Exchange) {
+		resp, ok := x.Response.(*kmsg.BrokerHeartbeatResponse)
+		if s := w.r.ServerNamed(x.Server); ok && resp.ErrorCode == 0 && s != nil {
+			key := [2]int32{s.ID, x.Request.(*kmsg.BrokerHeartbeatRequest).BrokerID}
+			p.heard[key] = max(p.heard[key], x.Sent)
+		}
+	})
+}
+
+func (p *placements) checkCordons(v *ledger.Version) {
+	for i := range v.Delta.Topics {
+		d := &v.Delta.Topics[i]
+		for _, index := range d.Changed() {
+			now, old := v.Partition(d.ID, index), v.Delta.From.Partition(d.ID, index)
+			if now == nil {
+				continue
+			}
+			for _, id := range now.Replicas {
+				if old == nil || !slices.Contains(old.Replicas, id) {
+					p.judge(checker.Placements, "R14", p.r.Servers[v.Batch.Writer-1], fmt.Sprintf("%s-%d", d.Name, index),
+						unless(!cordoned(v.Delta.From, id) || !cordoned(v.Image, id), "gets a replica on the cordoned broker %d", id))
+				}
+			}
+		}
+	}
+}
+
+func cordoned(image *meta.Image, id int32) bool {
+	set, _ := image.Config(meta.BrokerResource, strconv.Itoa(int(id))).Get(config.CordonedLogDirs)
+	b := image.Broker(id)
+	open := func(dir meta.UUID) bool { return !slices.Contains(b.CordonedLogDirs, dir) }
+	return set == "*" || b != nil && len(b.CordonedLogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
+}
+
+// automaticMove is a new target for one partition.
+type automaticMove struct {
+	controller *harness.Server
+	before     *meta.Image
+	old, now   *meta.Partition
+	settings   config.Rebalance
+}
+
+func (p *placements) checkMoves(s *harness.Server, from, to *meta.Image) {
+	operators, inProgress := p.movesIn(from)
+	for t := range to.Topics() {
+		for index, now := range t.Partitions {
+			m := automaticMove{s, from, from.Partition(t.ID, int32(index)), now, ledger.Settings(s, from).Rebalance}
+			if slices.Equal(targetOf(m.old), targetOf(now)) {
+				continue
+			}
+			p.automatic[fmt.Sprint(t.ID, index, targetOf(now))] = true
+			p.r.CountFault("automatic-move", true)
+			starts := !isMoving(m.old) && isMoving(now)
+			if starts {
+				inProgress++
+			}
+			p.judge(checker.Placements, "R15", s, fmt.Sprintf("%s-%d", t.Name, index), cmp.Or(
+				unless(m.settings.Enabled && !slices.Contains(m.settings.ExcludedTopics, t.Name), "is moved although the settings forbid it"),
+				unless(!starts || inProgress <= m.settings.MaxMoves, "is move %d of at most %d", inProgress, m.settings.MaxMoves),
+				p.checkMove(m, operators),
+			))
+		}
+	}
+}
+
+// checkMove permits a repair, which drops only dead brokers, and a balance, which disturbs nobody.
+func (p *placements) checkMove(m automaticMove, operators int) error {
+	old, now := targetOf(m.old), targetOf(m.now)
+	repair := true
+	for _, id := range except(old, now) {
+		b := m.before.Broker(id)
+		repair = repair && (b == nil || b.Fenced)
+		heard, known := p.heard[[2]int32{m.controller.ID, id}]
+		silent, timeout := p.r.World.Now().Sub(heard), time.Duration(m.settings.DeadBrokerTimeoutMs)*time.Millisecond
+		if b != nil && b.Fenced && known && silent < timeout-timeout/100 { // clocks drift
+			return fmt.Errorf("loses broker %d, which has been silent for %v of %v", id, silent, timeout)
+		}
+	}
+	inactive := func(id int32) bool { return m.before.Broker(id) == nil || !m.before.Broker(id).Active() }
+	repair = repair && len(except(old, now)) > 0
+	return cmp.Or(
+		unless(len(now) == len(old), "goes from the replicas %v to %v", old, now),
+		unless(!slices.ContainsFunc(except(now, old), inactive), "goes to %v, of which a new one is not active", now),
+		unless(repair || !isMoving(m.old), "was moving to %v, and is sent to %v", old, now),
+		unless(repair || operators == 0, "is balanced while %d reassignments of an operator are in progress", operators),
+	)
+}
+
+// movesIn counts the reassignments that no controller has chosen, and all that have a leader.
+func (p *placements) movesIn(image *meta.Image) (operators, inProgress int) {
+	for t := range image.Topics() {
+		for index, x := range t.Partitions {
+			if isMoving(x) && !p.automatic[fmt.Sprint(t.ID, index, targetOf(x))] {
+				operators++
+			}
+			if isMoving(x) && x.Leader >= 0 {
+				inProgress++
+			}
+		}
+	}
+	return operators, inProgress
+}
+
+func isMoving(p *meta.Partition) bool { return len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 }
+
+func targetOf(p *meta.Partition) []int32 { return except(p.Replicas, p.RemovingReplicas) }
+
+func except(list, some []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(some, id) })
+}

@@ -1,0 +1,141 @@
+package workload
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/clock/task"
+	"seedlog/internal/placement"
+	"seedlog/node/config"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/procedure"
+)
+
+// moves has replicas moved by plans in a third of the cluster runs: by the controller itself, by an
+// operator's command, or by both.
+type moves struct {
+	automatic bool
+	// balances is set if the controller must end up with nothing to balance.
+	balances bool
+	// operated is the broker that the operator may leave cordoned, or nil.
+	operated *harness.Server
+}
+
+func (w *moves) setup(r *harness.Run, c *Clients) {
+	rng := r.Rand("planned moves")
+	if len(r.Servers) < 2 || len(r.Topics) == 0 || rng.IntN(3) > 0 {
+		return
+	}
+	for _, topic := range r.Topics { // a single replica becomes two while it moves
+		for i := range topic.Partitions {
+			r.Rec.Replicate(r.Rec.Log(topic.Name, topic.ID, i), true)
+		}
+	}
+	kind := rng.IntN(3)
+	if w.automatic = kind > 0; w.automatic {
+		w.enable(r, rng)
+	}
+	if kind < 2 {
+		w.addOperator(r, rng, c)
+	}
+}
+
+func (w *moves) enable(r *harness.Run, rng *rand.Rand) {
+	w.balances = rng.IntN(3) > 0
+	percentage := 0
+	if !w.balances {
+		percentage = rng.IntN(101)
+	}
+	r.EnableFault("automatic-move")
+	setAutoRebalance(r, [][2]string{
+		{"interval.ms", fmt.Sprint(harness.LogUniform[int64](rng, 100, 2000))},
+		{"dead.broker.timeout.ms", fmt.Sprint(harness.LogUniform[int64](rng, 10, 5000))},
+		{"max.moves", fmt.Sprint(harness.LogUniform[int64](rng, 1, 8))},
+		{"imbalance.percentage", strconv.Itoa(percentage)},
+		{"exclude.topics", procedure.UnmovedTopic},
+		{"enable", "true"},
+	})
+}
+
+func setAutoRebalance(r *harness.Run, settings [][2]string) {
+	for _, s := range settings {
+		alterBroker(r, "", "auto.replica.rebalance."+s[0], &s[1])
+	}
+}
+
+func alterBroker(r *harness.Run, broker, name string, value *string) {
+	eventually(r, "I31", func(t *task.T, e *client.Env) error {
+		req := procedure.BrokerConfigRequest(broker, name, value)
+		resp, ok := callOnce(t, e, oneOf(e.Rand, r.Servers...).Addr(), req).(*kmsg.IncrementalAlterConfigsResponse)
+		if !ok || resp.Resources[0].ErrorCode != 0 {
+			return fmt.Errorf("%s cannot be changed: %+v", name, resp)
+		}
+		return nil
+	})
+}
+
+func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
+	s := oneOf(rng, r.Servers...)
+	possible := []procedure.Procedure{procedure.Rebalance(), procedure.Resize()}
+	cordoning := len(possible) // those from here on cordon s
+	if len(r.Servers) > 3 {
+		possible = append(possible, procedure.Decommission(s), procedure.Decommission(s))
+	}
+	if dirs := s.Recovery.LogDirs; len(dirs) == 2 {
+		possible = append(possible, procedure.CordonDirectory(s, dirs[0]), procedure.CordonDirectory(s, dirs[1]))
+	}
+	at := rng.IntN(len(possible))
+	p := possible[at]
+	if at >= cordoning {
+		w.operated, c.cordoned = s, s.Addr()
+	}
+	r.EnableFault(p.Name)
+	e, group := r.Env(3 * time.Second)
+	c.Add(group, p.Name, func(t *task.T) { (&procedure.Operator{Env: e, Run: r, T: t}).Work(p) })
+}
+
+// settle removes the cordon, waits for the controller to finish and then stops it, so that later checks
+// find open brokers and replicas at rest.
+func (w *moves) settle(r *harness.Run) {
+	if w.operated != nil {
+		alterBroker(r, strconv.Itoa(int(w.operated.ID)), config.CordonedLogDirs, nil)
+	}
+	if !w.automatic {
+		return
+	}
+	if w.balances {
+		r.Count(checker.Placements, 1)
+		r.RequireNonePending("the controller balances the replicas", harness.InSyncWithin, func() []string { return unfilledBrokers(r) })
+	}
+	setAutoRebalance(r, [][2]string{{"enable", "false"}})
+	r.RequireNonePending("the controller's moves end", harness.InSyncWithin, r.Cluster.UnderReplicated)
+}
+
+// unfilledBrokers lists the brokers that a balance would give more replicas.
+func unfilledBrokers(r *harness.Run) []string {
+	brokers, partitions := procedure.PlacementOf(r)
+	for i, p := range partitions {
+		partitions[i].Fixed = p.Topic == procedure.UnmovedTopic
+	}
+	gain, pending := map[int32]int{}, []string{}
+	for _, m := range placement.Compute(brokers, partitions, placement.Options{Balance: true}).Moves {
+		for _, id := range m.Target {
+			gain[id]++
+		}
+		for _, id := range m.Replicas {
+			gain[id]--
+		}
+	}
+	for _, b := range brokers {
+		if gain[b.ID] > 0 {
+			pending = append(pending, fmt.Sprintf("broker %d lacks %d replicas", b.ID, gain[b.ID]))
+		}
+	}
+	return pending
+}
