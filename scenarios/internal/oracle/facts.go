@@ -9,7 +9,6 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/store"
 	"seedlog/node/coord"
-	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/storage"
 )
@@ -22,6 +21,11 @@ func (s *Node) HandleFact(fact any) {
 			s.r.ledger.Committed(fmt.Sprintf("%s-%d", f.Topic, f.Partition), f.Epoch, f.Offset, int64(s.r.Rec.Now()))
 		}
 	case quorum.Publishing:
+		for _, name := range []string{coord.Topic, coord.TxnTopic} {
+			if t := f.Image.Topic(name); t != nil {
+				s.r.partitions[name] = int32(len(t.Partitions))
+			}
+		}
 		if f.Done {
 			s.images = nil
 		}
@@ -52,11 +56,6 @@ func (r *Oracle) GroupLosses(group string) checker.Losses { return r.keyLosses(c
 func (r *Oracle) TxnLosses(id string) checker.Losses { return r.keyLosses(coord.TxnTopic, id) }
 
 func (r *Oracle) keyLosses(topic, key string) checker.Losses {
-	for _, s := range r.nodes {
-		if i := slices.IndexFunc(s.images, func(m *meta.Image) bool { return m.Topic(topic) != nil }); i >= 0 {
-			r.partitions[topic] = int32(len(s.images[i].Topic(topic).Partitions))
-		}
-	}
 	if r.partitions[topic] == 0 {
 		return nil
 	}
