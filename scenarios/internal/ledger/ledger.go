@@ -64,10 +64,11 @@ type placed struct {
 	end int64
 }
 
-// holds reports whether the file still exists and has the batch.
+// holds reports whether the file still exists and has the batch. The folder of a removed replica does not
+// count: a later replica on the node is another log.
 func (seg *segment) holds(b *Batch) bool {
-	i := slices.IndexFunc(seg.batches, func(p placed) bool { return p.Batch == b })
-	if i < 0 || seg.file.Path(seg.path) == "" {
+	i, path := slices.IndexFunc(seg.batches, func(p placed) bool { return p.Batch == b }), seg.file.Path(seg.path)
+	if i < 0 || path == "" || strings.HasSuffix(oracle.Parent(path), "-delete") {
 		return false
 	}
 	return seg.batches[i].end <= seg.file.Size()
