@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -83,8 +84,8 @@ func (c *manualCluster) offline(args ...string) string {
 	return out
 }
 
-func (c *manualCluster) format(id int, flags ...string) {
-	c.offline(append([]string{"storage", "format", "--config", c.file("properties", id), "--cluster-id", recoveredClusterID}, flags...)...)
+func (c *manualCluster) format(id int, flags ...string) string {
+	return c.offline(append([]string{"storage", "format", "--config", c.file("properties", id), "--cluster-id", recoveredClusterID}, flags...)...)
 }
 
 func (c *manualCluster) start(id int) { c.running[id] = startNode(c.t, c.file("properties", id)) }
@@ -210,4 +211,28 @@ func TestRecoverAStaticQuorumAtNewAddresses(t *testing.T) {
 	}
 	c.awaitVoters(3)
 	c.requireRecords("orders", numbered(0, 500))
+}
+
+func TestAutoJoinReplacesTheVoterOfAnOldDisk(t *testing.T) {
+	t.Parallel()
+	c := newManualCluster(t, false)
+	c.end(3, syscall.SIGKILL)
+	if err := os.RemoveAll(c.node(3)); err != nil {
+		t.Fatal(err)
+	}
+	formatted := c.format(3, "--no-initial-controllers")
+	_, directory, _ := strings.Cut(strings.TrimSuffix(formatted, ".\n"), "directory.id=")
+	c.start(3)
+	voter := regexp.MustCompile(`(?m)^3 +` + regexp.QuoteMeta(directory) + ` +(follower|leader) `)
+	votes := func(cluster.Health) bool {
+		out, _ := c.run("", "quorum", "describe")
+		return voter.MatchString(out)
+	}
+	c.await("the new disk votes", votes)
+	c.awaitVoters(3)
+	c.await("it is removed", func(cluster.Health) bool {
+		_, code := c.run("", "quorum", "remove-controller", "--controller-id", "3", "--controller-directory-id", directory)
+		return code == 0
+	})
+	c.await("it has joined again", votes)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +16,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/peer"
 	"seedlog/node/quorum"
+	"seedlog/storage/checkpoint"
 )
 
 // conn sends the drill's requests, one at a time.
@@ -41,15 +43,19 @@ func retry(t *task.T, step func() error) error {
 	}
 }
 
-func (c *conn) requireVoters(t *task.T, addr string, want int) error {
+func (c *conn) requireVoters(t *task.T, addr string, want []checkpoint.MetaProperties) error {
 	resp, err := call[*kmsg.DescribeQuorumResponse](t, c, addr, &kmsg.DescribeQuorumRequest{Version: 2, Topics: []kmsg.DescribeQuorumRequestTopic{
 		{Topic: quorum.ClusterMetadata, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
 	}})
 	if err != nil || len(resp.Topics) == 0 {
 		return fmt.Errorf("the quorum is not described: %v", err)
 	}
-	if got := len(resp.Topics[0].Partitions[0].CurrentVoters); got != want {
-		return fmt.Errorf("%d of %d controllers have joined the quorum", got, want)
+	for _, node := range want {
+		if !slices.ContainsFunc(resp.Topics[0].Partitions[0].CurrentVoters, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
+			return v.ReplicaID == node.NodeID && v.ReplicaDirectoryID == node.DirectoryID
+		}) {
+			return fmt.Errorf("controller %d has not joined the quorum", node.NodeID)
+		}
 	}
 	return nil
 }

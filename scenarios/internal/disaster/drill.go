@@ -69,7 +69,7 @@ func newDrill(c *Check) *drill {
 func (d *drill) run() error {
 	for _, step := range []func() error{
 		d.configureAll, d.makePlan, d.recoverSurvivors, d.expectLogs, d.readLogs, d.checkNumbers, d.writeLogs,
-		d.refuseOldNodes, d.rejoin, d.awaitSync, d.readLogs, d.compareReplicas, d.checkKept, d.checkBucket,
+		d.refuseOldNodes, d.rejoin, d.awaitSync, d.readLogs, d.compareReplicas, d.checkKept, d.checkBucket, d.replaceVoter,
 	} {
 		if err := step(); err != nil {
 			return err

@@ -15,6 +15,7 @@ import (
 	"seedlog/node/quorum"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
+	"seedlog/storage/checkpoint"
 )
 
 var errPowerLoss = errors.New("the power failed")
@@ -153,10 +154,7 @@ func (d *drill) rejoin() error {
 		err := d.configure(m, false)
 		// An old disk may have evicted records that an older copy of the bucket lacks.
 		if d.rng.IntN(3) == 0 || d.r.Tiers != nil && !d.newerBucket {
-			m.Disk.Wipe()
-			err = errors.Join(err, m.Format(quorum.FormatSpec{
-				LogDirs: m.config.LogDirs, MetadataLogDir: m.config.MetadataLogDir, NodeID: m.server.ID, ClusterID: harness.ClusterID, Voters: quorum.NoVoters,
-			}))
+			err = errors.Join(err, m.replaceDisk())
 		} else {
 			d.expectKept(m, copyOf(m.Disk))
 			err = errors.Join(err, d.apply(m, true))
@@ -169,6 +167,27 @@ func (d *drill) rejoin() error {
 		m.Boot(m.config)
 	}
 	return d.awaitReady(d.nodes)
+}
+
+func (m *machine) replaceDisk() error {
+	m.Disk.Wipe()
+	return m.Format(quorum.FormatSpec{
+		LogDirs: m.config.LogDirs, MetadataLogDir: m.config.MetadataLogDir, NodeID: m.server.ID, ClusterID: harness.ClusterID, Voters: quorum.NoVoters,
+	})
+}
+
+// replaceVoter gives a voter a new disk, which must take the old one's place by auto join.
+func (d *drill) replaceVoter() error {
+	if len(d.lost) == 0 || d.rng.IntN(2) == 0 {
+		return nil
+	}
+	m := d.lost[0]
+	m.Kill()
+	if err := m.replaceDisk(); err != nil {
+		return err
+	}
+	m.Boot(m.config)
+	return d.awaitVoters()
 }
 
 func (d *drill) stats(m *machine) node.Stats {
@@ -197,8 +216,23 @@ func (d *drill) awaitSync() error {
 	}); err != nil {
 		return err
 	}
-	controllers := slices.DeleteFunc(slices.Clone(d.nodes), func(m *machine) bool { return !m.isController() })
+	return d.awaitVoters()
+}
+
+// awaitVoters waits until every controller is a voter with its present disk.
+func (d *drill) awaitVoters() error {
+	var want []checkpoint.MetaProperties
+	for _, m := range d.nodes {
+		if m.isController() {
+			b, _ := m.Disk.ReadFile(m.config.MetadataLogDir + "/meta.properties")
+			p, err := checkpoint.ParseMetaProperties(b)
+			if err != nil {
+				return err
+			}
+			want = append(want, p)
+		}
+	}
 	return d.do(func(t *task.T, c *conn) error {
-		return retry(t, func() error { return c.requireVoters(t, d.nodes[0].Addr(), len(controllers)) })
+		return retry(t, func() error { return c.requireVoters(t, d.survived[0].Addr(), want) })
 	})
 }
