@@ -104,6 +104,7 @@ const (
 	// Partial failures.
 	Resumptions
 	ElectionCounts
+	QuorumRecoveries
 
 	numChecks
 )
@@ -210,6 +211,8 @@ var checks = [numChecks]struct {
 	StoreOutages: {"store-outages", AllRuns, "writes and reads during an outage"},
 	SettledTiers: {"settled-tiers", AllRuns, "looks at a healed cluster"},
 	Restores:     {"restores", AllRuns, "batches read from a restored node"},
+
+	QuorumRecoveries: {"quorum-recoveries", ClusterRuns, "batches read and folders kept after a recovery of the quorum"},
 
 	Resumptions:    {"resumptions", ClusterRuns, "partial failures"},
 	ElectionCounts: {"election-counts", ClusterRuns, "partial failures"},

@@ -43,6 +43,7 @@ var invariantNames = map[string]string{
 	"I39": "store-failure-spreads",
 	"I40": "tiering-does-not-settle",
 	"I41": "restore-differs",
+	"I42": "quorum-recovery-differs",
 }
 
 // Label returns an invariant's number with its name, such as "I4 acknowledged-record-lost".

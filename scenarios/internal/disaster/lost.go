@@ -99,7 +99,7 @@ func (d *drill) checkKept() error {
 	d.world.Run(nil, 2*time.Second)
 	for _, k := range d.kept {
 		d.r.World.Probe("recovery-kept-folder")
-		d.r.Count(checker.Restores, 1)
+		d.r.Count(checker.QuorumRecoveries, 1)
 		if !slices.ContainsFunc(copyOf(k.on.Disk).folders(), func(f *folder) bool {
 			return !strings.HasSuffix(f.path, "-delete") && bytes.Equal(f.last().Raw, k.lastBatch)
 		}) {

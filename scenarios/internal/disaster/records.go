@@ -140,7 +140,7 @@ func (d *drill) read(t *task.T, c *conn, l *expectedLog) error {
 		if want.Last < l.start || want.Count == 0 {
 			continue
 		}
-		d.r.Count(checker.Restores, 1)
+		d.r.Count(checker.QuorumRecoveries, 1)
 		if err := next(max(want.Base, l.start)); err != nil {
 			return fmt.Errorf("offset %d: %w", want.Base, err)
 		}
