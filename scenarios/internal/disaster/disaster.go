@@ -13,6 +13,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 
 	"seedlog/checker/remote"
 	"seedlog/node/event"
@@ -92,8 +93,10 @@ func (c *Check) chooseSurvivors() {
 
 func copyOf(d *simdisk.Disk) files {
 	out := files{}
-	d.Walk(func(name string, _ int64) {
-		if !storage.IsSystemFile(path.Base(name)) {
+	d.Walk(func(name string, size int64) {
+		// The indexes of active segments are sparse files of megabytes, and recovery builds them again.
+		preallocated := strings.HasSuffix(name, "index") && size > 64<<10
+		if !preallocated && !storage.IsSystemFile(path.Base(name)) {
 			out[name], _ = d.ReadFile(name)
 		}
 	})
