@@ -147,13 +147,13 @@ func (h *Host) settle(t *task.T) error {
 // carryOut does what the core asks for, in its order: nothing is said before it is durable.
 func (h *Host) carryOut(t *task.T, e *raft.Effects) error {
 	defer h.env.DiskCalls.Begin().End()
+	if e.Resigned { // first, so that the controller does not go on answering while the disk is slow
+		h.resigned()
+	}
 	if e.Persist != nil {
 		if err := h.writeElection(t, *e.Persist); err != nil {
 			return err
 		}
-	}
-	if e.Resigned {
-		h.resigned()
 	}
 	if err := h.carryOutLog(t, e); err != nil {
 		return err

@@ -3,7 +3,7 @@ package raft
 // Effects are what the host does after a step, in the order of the fields, before the next
 // event. Should one fail, nothing below it is done.
 type Effects struct {
-	// Persist, if set, is made durable before anything below.
+	// Persist, if set, is made durable before anything below but Resigned.
 	Persist *ElectionState
 	// Resigned: the node stopped leading; nothing may be appended in its epoch any more, and
 	// what was is synced before the host goes on.
