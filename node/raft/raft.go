@@ -181,6 +181,10 @@ func (c *Core) synced(e Synced, s *step) {
 	}
 	if c.fetch.appending {
 		c.fetch.appending = false
+		// A truncation inside a batch removes all of it, which may be more than the core has asked for.
+		if end, _ := c.cfg.Log.End(); c.levels[len(c.levels)-1].Offset >= end {
+			c.truncateVoters(end, s)
+		}
 		c.commitFetched(s)
 	}
 }

@@ -128,3 +128,19 @@ func TestVotersAtAnOffset(t *testing.T) {
 		t.Errorf("levels %d and %d", a, b)
 	}
 }
+
+func TestALevelGoesWithTheWholeBatchThatATruncationCuts(t *testing.T) {
+	log := &store{entries: []entry{{epoch: 1}, {epoch: 1}, {epoch: 1}}}
+	static := []Voter{{Key: ReplicaKey{ID: 1}}, {Key: ReplicaKey{ID: 2}}}
+	c, err := New(Config{Self: keyOf(1), Log: log, Voters: []VoterSet{{-1, static}}, Levels: []Level{{1, 1}}, MaxKRaftVersion: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &step{}
+	c.truncate(EpochEnd{Epoch: 1, EndOffset: 2}, s)
+	log.entries = log.entries[:1] // offsets 1 and 2 were one batch
+	c.synced(Synced{1}, s)
+	if got := c.KRaftVersion(); got != 0 {
+		t.Errorf("kraft.version is %d without its record", got)
+	}
+}
