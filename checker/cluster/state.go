@@ -200,14 +200,17 @@ func (s *State) Config(topic, name string) (string, bool) {
 }
 
 // MinISR is the effective min.insync.replicas of a partition.
-func (s *State) MinISR(p *Partition) int {
+func (s *State) MinISR(p *Partition) int { return min(s.TopicMinISR(p.Topic), len(p.Replicas)) }
+
+// TopicMinISR is a topic's min.insync.replicas, however many replicas it has.
+func (s *State) TopicMinISR(topic string) int {
 	n := s.DefaultMinISR
-	if v, ok := s.Config(p.Topic, "min.insync.replicas"); ok {
+	if v, ok := s.Config(topic, "min.insync.replicas"); ok {
 		if k, err := strconv.Atoi(v); err == nil {
 			n = k
 		}
 	}
-	return min(n, len(p.Replicas))
+	return n
 }
 
 // lossNeeds is how many unclean ends it takes to lose something that is committed: as many as there

@@ -37,6 +37,22 @@ type Broker struct {
 	State State
 }
 
+// MissingRacks returns the open brokers without a rack, if another open broker has one. That is usually
+// an oversight, and a balance would copy a replica of most partitions to the smaller group.
+func MissingRacks(brokers []Broker) (ids []int32) {
+	someHaveOne := false
+	for _, b := range brokers {
+		if b.State == Open && b.Rack == "" {
+			ids = append(ids, b.ID)
+		}
+		someHaveOne = someHaveOne || b.State == Open && b.Rack != ""
+	}
+	if !someHaveOne {
+		return nil
+	}
+	return ids
+}
+
 // Partition is the current assignment of a partition. Those of one topic should be adjacent, so that
 // the plan can spread each topic.
 type Partition struct {
@@ -53,6 +69,10 @@ type Partition struct {
 	// Fixed partitions count toward the load of their brokers, and do not change.
 	Fixed bool
 }
+
+// PausesWhileCopied reports whether a new replica stops acks=all writes until it is in sync. A leader
+// limits min.insync.replicas to the number of replicas and, as in Kafka, counts those that are being added.
+func (p Partition) PausesWhileCopied(minISR int) bool { return len(p.Replicas) < minISR }
 
 // Options say how much a plan may copy.
 type Options struct {

@@ -79,9 +79,9 @@ func (s *State) mayBalance(now clock.Instant) bool {
 	return true
 }
 
-// planBalance returns no moves unless a broker lacks enough of its share.
+// planBalance returns no moves unless a broker lacks enough of its share, and all brokers or none have a rack.
 func (s *State) planBalance(brokers []placement.Broker, partitions []placement.Partition) []placement.Move {
-	if s.rebalancer.balancedAt == s.image.Offset {
+	if s.rebalancer.balancedAt == s.image.Offset || len(placement.MissingRacks(brokers)) > 0 {
 		return nil
 	}
 	moves := placement.Compute(brokers, partitions, placement.Options{Balance: true}).Moves

@@ -32,20 +32,21 @@ func (s *State) placementBrokers(now clock.Instant) (brokers []placement.Broker)
 }
 
 // placementPartitions returns where the partitions are or are going, and whether one that may move has
-// a replica on none of the brokers. A reassignment in progress may change only in that case.
+// a replica on none of the brokers. Only that changes a reassignment in progress, or justifies a pause of writes.
 func (s *State) placementPartitions(brokers []placement.Broker) (partitions []placement.Partition, damaged bool) {
 	alive := make(map[int32]bool, len(brokers))
 	for _, b := range brokers {
 		alive[b.ID] = true
 	}
 	for t := range s.image.Topics() {
-		excluded := s.excluded(t.Name)
+		excluded, minISR := s.excluded(t.Name), s.minISR(t.Name)
 		for id, p := range t.Partitions {
 			replicas := target(p)
 			lost := slices.ContainsFunc(replicas, func(b int32) bool { return !alive[b] })
-			fixed := excluded || p.Leader < 0 || reassigning(p) && !lost
-			partitions = append(partitions, placement.Partition{Topic: t.Name, Index: int32(id), Replicas: replicas, Fixed: fixed})
-			damaged = damaged || lost && !fixed
+			x := placement.Partition{Topic: t.Name, Index: int32(id), Replicas: replicas}
+			x.Fixed = excluded || p.Leader < 0 || !lost && (reassigning(p) || x.PausesWhileCopied(minISR))
+			partitions = append(partitions, x)
+			damaged = damaged || lost && !x.Fixed
 		}
 	}
 	return partitions, damaged

@@ -120,6 +120,11 @@ func TestWhatKeepsANewBrokerEmpty(t *testing.T) {
 		"the threshold":         {[]string{"imbalance.percentage", "100"}, func(*world) {}},
 		"a cordon":              {nil, func(w *world) { _ = w.setCordon("4", new("*")) }},
 		"a restarting broker":   {nil, func(w *world) { w.register(5, 1, -1, "") }},
+		"only one has a rack": {nil, func(w *world) {
+			w.register(5, 1, -1, "east")
+			w.heartbeat(5, nil)
+		}},
+		"writes would pause": {nil, func(w *world) { w.configure("t", minISRName, "3") }},
 		"an operator's move": {nil, func(w *world) {
 			w.move(false, 1, 2, 3)
 		}},
@@ -131,8 +136,8 @@ func TestWhatKeepsANewBrokerEmpty(t *testing.T) {
 			w.join(4)
 			c.before(w)
 			w.runFor(30, 1, 2, 3, 4)
-			if slices.ContainsFunc(w.state.image.Topic("t").Partitions, func(p *meta.Partition) bool { return slices.Contains(p.Replicas, 4) }) {
-				t.Error("broker 4 got a replica")
+			if slices.ContainsFunc(w.state.image.Topic("t").Partitions, func(p *meta.Partition) bool { return slices.Max(p.Replicas) > 3 }) {
+				t.Error("a new broker got a replica")
 			}
 		})
 	}
