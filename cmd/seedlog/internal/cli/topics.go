@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -59,6 +60,23 @@ func TopicConfigs(ctx context.Context, cl *kgo.Client, topics []string, names ..
 		}
 	}
 	return configs, nil
+}
+
+// MinISR returns min.insync.replicas of each topic.
+func MinISR(ctx context.Context, cl *kgo.Client, topics []string) (map[string]int, error) {
+	configs, err := TopicConfigs(ctx, cl, topics, "min.insync.replicas")
+	if err != nil {
+		return nil, err
+	}
+	out := make(map[string]int)
+	for topic, entries := range configs {
+		for _, e := range entries {
+			if out[topic], err = strconv.Atoi(Text(e.Value)); err != nil {
+				return nil, fmt.Errorf("min.insync.replicas of %s: %w", topic, err)
+			}
+		}
+	}
+	return out, nil
 }
 
 // PartitionState is a partition with its eligible leader replicas.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -124,7 +123,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 // readPartitions judges all partitions, and returns the topics that have offline ones.
 func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (leaderless []string, err error) {
 	adding := s.readAdding(ctx, cl)
-	minISR, err := readMinISR(ctx, cl, s.topics.Names())
+	minISR, err := cli.MinISR(ctx, cl, s.topics.Names())
 	if err != nil {
 		return nil, err
 	}
@@ -197,23 +196,6 @@ func internalTopicWarnings(topics kadm.TopicDetails, brokers int) []string {
 		}
 	}
 	return warnings
-}
-
-// readMinISR is min.insync.replicas of each topic.
-func readMinISR(ctx context.Context, cl *kgo.Client, topics []string) (map[string]int, error) {
-	configs, err := cli.TopicConfigs(ctx, cl, topics, "min.insync.replicas")
-	if err != nil {
-		return nil, err
-	}
-	out := make(map[string]int)
-	for topic, entries := range configs {
-		for _, e := range entries {
-			if out[topic], err = strconv.Atoi(cli.Text(e.Value)); err != nil {
-				return nil, fmt.Errorf("min.insync.replicas of %s: %w", topic, err)
-			}
-		}
-	}
-	return out, nil
 }
 
 func (h *Health) print(w io.Writer) error {

@@ -106,11 +106,26 @@ func readStopRisks(ctx context.Context, cl *kgo.Client, id int32) ([]StopRisk, e
 	if err := s.readTopics(ctx, cl); err != nil { // after the waits, so that the ISRs are fresh
 		return nil, err
 	}
-	minISR, err := readMinISR(ctx, cl, s.topics.Names())
+	if slices.Contains(usable, id) {
+		if err := s.checkNoneHidden(ctx, cl, id); err != nil {
+			return nil, err
+		}
+	}
+	minISR, err := cli.MinISR(ctx, cl, s.topics.Names())
 	if err != nil {
 		return nil, err
 	}
 	return append(append(risks, quorumRisk(id, q.voters(), live)...), partitionRisks(id, s.topics, minISR, usable)...), nil
+}
+
+func (s *State) checkNoneHidden(ctx context.Context, cl *kgo.Client, id int32) error {
+	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
+	dirs, err := kadm.NewClient(cl).DescribeBrokerLogDirs(ctx, id, nil)
+	if err != nil {
+		return fmt.Errorf("listing the replicas of broker %d: %w", id, err)
+	}
+	return cli.CheckNoneHidden(ctx, cl, id, dirs, s.topics.Has)
 }
 
 // A live voter fetches twice a second.

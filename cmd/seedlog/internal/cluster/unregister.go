@@ -31,6 +31,7 @@ replicas that are still assigned to the broker.`,
 				if err != nil {
 					return err
 				}
+				cli.WarnOfHiddenTopics(ctx, cl, req.BrokerID, c.ErrOrStderr())
 				resp, err := req.RequestWith(ctx, cl)
 				if err == nil {
 					err = cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)

@@ -3,6 +3,8 @@ package move
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,7 +23,8 @@ const (
 // conn sends all requests to one broker while that works, so that the metadata does not go back in time.
 type conn struct {
 	client *kgo.Client
-	live   []int32 // the first is in use
+	live   []int32   // the first is in use
+	notes  io.Writer // for the operator
 }
 
 // connect asks any broker for the live ones.
@@ -59,11 +62,14 @@ func (c *conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 
 // persist repeats a step while it fails with an error that may pass.
 func (c *conn) persist(ctx context.Context, step func() error) error {
-	for began := time.Now(); ; {
+	for began, first := time.Now(), true; ; first = false {
 		err := step()
 		refusal, answered := errors.AsType[*kerr.Error](err)
 		if err == nil || answered && !refusal.Retriable || time.Since(began) > outageMax || !sleep(ctx, 500*time.Millisecond) {
 			return err
+		}
+		if first {
+			fmt.Fprintf(c.notes, "Retrying for up to a minute: %v\n", err)
 		}
 		if answered && len(c.live) > 0 { // this broker may be cut off from the controller
 			c.live = c.live[1:]

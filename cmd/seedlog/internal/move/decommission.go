@@ -42,9 +42,12 @@ type decommission struct {
 	planned    bool
 }
 
-func (j *decommission) plan(_ context.Context, _ *runner, v *view) (placement.Plan, error) {
+func (j *decommission) plan(ctx context.Context, r *runner, v *view) (placement.Plan, error) {
 	if !j.planned {
 		if err := j.checkIDs(v); err != nil {
+			return placement.Plan{}, err
+		}
+		if err := j.checkNoneHidden(ctx, r, v); err != nil {
 			return placement.Plan{}, err
 		}
 	}
@@ -76,6 +79,23 @@ func (j *decommission) checkIDs(v *view) error {
 	}
 	if len(others) == 0 {
 		return errors.New("no broker would remain")
+	}
+	return nil
+}
+
+// checkNoneHidden keeps the command from calling a broker empty that has topics which the user cannot see.
+func (j *decommission) checkNoneHidden(ctx context.Context, r *runner, v *view) error {
+	listed := func(topic string) bool {
+		_, found := slices.BinarySearchFunc(v.partitions, topic, func(p *partition, t string) int { return strings.Compare(p.Topic, t) })
+		return found
+	}
+	for _, id := range j.ids {
+		at := slices.IndexFunc(v.brokers, func(b broker) bool { return b.ID == id })
+		if at < 0 || len(v.brokers[at].dirs) == 0 {
+			cli.WarnOfHiddenTopics(ctx, r.client, id, r.notes)
+		} else if err := cli.CheckNoneHidden(ctx, r.client, id, v.brokers[at].dirs, listed); err != nil {
+			return err
+		}
 	}
 	return nil
 }

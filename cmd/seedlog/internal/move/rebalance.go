@@ -1,9 +1,11 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,19 +42,34 @@ The command copies as few replicas as it can and waits until they are in sync. R
 type rebalance struct {
 	excluded []string
 	skipped  int // partitions that are not fully in sync
+	spared   int // partitions that would refuse writes while they are copied
 }
 
-func (j *rebalance) plan(_ context.Context, _ *runner, v *view) (placement.Plan, error) {
+func (j *rebalance) plan(ctx context.Context, r *runner, v *view) (placement.Plan, error) {
 	for _, topic := range j.excluded {
 		if !slices.ContainsFunc(v.partitions, func(p *partition) bool { return p.Topic == topic }) {
 			return placement.Plan{}, fmt.Errorf("--exclude-topics: there is no topic %q", topic)
 		}
 	}
-	j.skipped = 0
+	var minISR map[string]int
+	if !r.force {
+		err := v.checkRacks()
+		if err != nil {
+			return placement.Plan{}, fmt.Errorf("%w: set it, or use --force", err)
+		}
+		if minISR, err = r.readMinISR(ctx, v.topics()); err != nil {
+			return placement.Plan{}, err
+		}
+	}
+	j.skipped, j.spared = 0, 0
 	return v.compute(nil, placement.Options{Balance: true, SlackBytes: slackBytes}, func(p *partition, want *placement.Partition) {
 		degraded := len(p.Lagging) > 0 || p.leader < 0
 		if want.Fixed = degraded || p.moving() || !j.awaits(p); degraded {
 			j.skipped++
+		}
+		if !want.Fixed && p.PausesWhileCopied(minISR[p.Topic]) {
+			want.Fixed = true
+			j.spared++
 		}
 	}), nil
 }
@@ -81,10 +98,19 @@ func (j *rebalance) end(ctx context.Context, r *runner, v *view) (string, error)
 			return "", fmt.Errorf("electing the preferred leaders: %w", err)
 		}
 	}
+	return j.summary(), nil
+}
+
+func (j *rebalance) summary() string {
+	var lines []string
 	if j.skipped > 0 {
-		return fmt.Sprintf("%d partitions were left alone, because not all of their replicas are in sync.", j.skipped), nil
+		lines = append(lines, fmt.Sprintf("%d partitions were left alone, because not all of their replicas are in sync.", j.skipped))
 	}
-	return "The open brokers are balanced.", nil
+	if j.spared > 0 {
+		lines = append(lines, fmt.Sprintf("%d partitions were left alone, because they have fewer replicas than min.insync.replicas and "+
+			"would refuse writes while they are copied. Lower that setting, or use --force.", j.spared))
+	}
+	return cmp.Or(strings.Join(lines, "\n"), "The open brokers are balanced.")
 }
 
 // toElect returns the partitions that have moved, or were not led by their preferred replicas.

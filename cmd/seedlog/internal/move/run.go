@@ -9,7 +9,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -32,7 +31,7 @@ func FlagNames() []string { return []string{"dry-run", "force", "throttle", "max
 // Register adds the flags to a command.
 func (f *Flags) Register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the plan and change nothing")
-	c.Flags().BoolVar(&f.force, "force", false, "go on although disk space or min.insync.replicas speak against it")
+	c.Flags().BoolVar(&f.force, "force", false, "go on although disk space, racks or min.insync.replicas speak against it")
 	c.Flags().Int64Var(&f.throttle, "throttle", 0, "bytes a second that each broker may send, and fetch, for new replicas")
 	c.Flags().IntVar(&f.maxMoves, "max-moves", 100, "how many partitions move at once")
 }
@@ -67,9 +66,9 @@ type runner struct {
 	Flags
 	job job
 	// once stops after one plan. A second one might follow changing sizes forever.
-	once  bool
-	notes io.Writer
-	done  []placement.Move
+	once         bool
+	minISRHidden bool // the user may not read the topics' settings
+	done         []placement.Move
 }
 
 func (f *Flags) run(c *cobra.Command, client *cli.ClientFlags, j job, once bool) error {
@@ -77,9 +76,11 @@ func (f *Flags) run(c *cobra.Command, client *cli.ClientFlags, j job, once bool)
 		return err
 	}
 	return client.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-		r := &runner{conn: &conn{client: cl}, Flags: *f, job: j, once: once, notes: c.ErrOrStderr()}
+		r := &runner{conn: &conn{client: cl, notes: c.ErrOrStderr()}, Flags: *f, job: j, once: once}
 		v, plan, err := r.firstPlan(ctx)
 		switch {
+		case ctx.Err() != nil:
+			return fmt.Errorf("%w: nothing was changed", cli.ErrInterrupted)
 		case err != nil:
 			return err
 		case f.dryRun:
@@ -111,10 +112,16 @@ func (r *runner) firstPlan(ctx context.Context) (*view, placement.Plan, error) {
 			fmt.Fprintf(r.notes, "Broker %d is %s, and gets no new replicas.\n", b.ID, b.closed)
 		}
 	}
-	if err == nil {
-		err = r.checkThrottleSupport(ctx, v)
+	if err != nil {
+		return v, plan, err
 	}
-	return v, plan, err
+	if err := v.checkRacks(); err != nil {
+		fmt.Fprintf(r.notes, "Warning: %v.\n", err)
+	}
+	if err := r.warnOfPauses(ctx, plan); err != nil {
+		return v, plan, err
+	}
+	return v, plan, r.checkThrottleSupport(ctx, v)
 }
 
 func (r *runner) replan(ctx context.Context) (*view, placement.Plan, error) {

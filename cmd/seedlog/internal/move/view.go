@@ -24,7 +24,8 @@ type broker struct {
 	placement.Broker
 	closed    string // why it gets no new replicas
 	down      bool
-	freeBytes int64 // in its open directories; negative if unknown
+	freeBytes int64                 // in its open directories; negative if unknown
+	dirs      kadm.DescribedLogDirs // empty if it does not respond
 }
 
 // partition has the replicas that it will have once its reassignment, if any, is complete.
@@ -100,6 +101,7 @@ func (c *conn) readLogDirs(ctx context.Context, partitions kadm.TopicsSet) kadm.
 
 // takeDirs closes a broker that has no directory for new replicas.
 func (b *broker) takeDirs(dirs kadm.DescribedLogDirs) {
+	b.dirs = dirs
 	open := 0
 	for _, d := range dirs {
 		if d.Err == nil && !d.IsCordoned {

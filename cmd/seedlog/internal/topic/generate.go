@@ -30,6 +30,9 @@ func (f *reassignFlags) runGenerate(ctx context.Context, c *cobra.Command, a *ka
 	if err != nil {
 		return err
 	}
+	if ids := placement.MissingRacks(brokers); len(ids) > 0 {
+		c.PrintErrf("warning: brokers %s have no broker.rack while others do, so they count as one more rack\n", cli.IDList(ids))
+	}
 	moving, err := listMoves(ctx, a, m.Topics.TopicsSet())
 	if err != nil {
 		c.PrintErrf("warning: the plan assumes that no reassignment is in progress: %v\n", err)

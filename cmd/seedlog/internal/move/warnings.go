@@ -1,0 +1,67 @@
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/placement"
+)
+
+// readMinISR returns min.insync.replicas of the topics, or nothing if the user may not read it. It warns of that once.
+func (r *runner) readMinISR(ctx context.Context, topics []string) (minISR map[string]int, err error) {
+	if r.minISRHidden {
+		return nil, nil
+	}
+	err = r.persist(ctx, func() (err error) {
+		minISR, err = cli.MinISR(ctx, r.client, topics)
+		return err
+	})
+	if r.minISRHidden = errors.Is(err, kerr.TopicAuthorizationFailed); r.minISRHidden {
+		fmt.Fprintf(r.notes, "Warning: min.insync.replicas is not checked: %v\n", err)
+		return nil, nil
+	}
+	return minISR, err
+}
+
+// warnOfPauses names the topics that refuse writes while the plan copies them.
+func (r *runner) warnOfPauses(ctx context.Context, plan placement.Plan) error {
+	copying := slices.DeleteFunc(slices.Clone(plan.Moves), func(m placement.Move) bool { return len(m.Added()) == 0 })
+	minISR, err := r.readMinISR(ctx, setOf(copying).Topics())
+	var paused []placement.Partition
+	for _, m := range copying {
+		if m.PausesWhileCopied(minISR[m.Topic]) {
+			paused = append(paused, m.Partition)
+		}
+	}
+	if len(paused) > 0 {
+		fmt.Fprintf(r.notes, "Warning: %d partitions of %s have fewer replicas than min.insync.replicas, and refuse acks=all writes while they are copied. "+
+			"To avoid that: seedlog topic alter %s -c min.insync.replicas=%d\n",
+			len(paused), someOf(paused, func(p placement.Partition) string { return p.Topic }), paused[0].Topic, len(paused[0].Replicas))
+	}
+	return err
+}
+
+// checkRacks fails if only some of the open brokers have a rack.
+func (v *view) checkRacks() error {
+	var brokers []placement.Broker
+	for _, b := range v.brokers {
+		brokers = append(brokers, b.Broker)
+	}
+	if ids := placement.MissingRacks(brokers); len(ids) > 0 {
+		return fmt.Errorf("brokers %s have no broker.rack while others do, so they count as one more rack", cli.IDList(ids))
+	}
+	return nil
+}
+
+// topics returns the names of all topics.
+func (v *view) topics() (names []string) {
+	for _, p := range v.partitions {
+		names = append(names, p.Topic)
+	}
+	return slices.Compact(names)
+}

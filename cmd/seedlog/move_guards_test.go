@@ -1,0 +1,82 @@
+package main
+
+import (
+	"testing"
+
+	"seedlog/node/config"
+)
+
+const patientRegistration = "initial.broker.registration.timeout.ms=60000"
+
+func TestMovesThatWouldPauseWrites(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, 2, "1s", longSession)
+	s := shell{t, d.brokers[0]}
+	s.expect(0, "", "config alter --broker 2 -c cordoned.log.dirs=*", "")
+	s.expect(0, "", "topic create single -p 4 -r 1 -c min.insync.replicas=2", "")
+	s.expect(0, "", "config alter --broker 2 --delete-config cordoned.log.dirs", "")
+	d.awaitLoad("4/4 0/0")
+	const warning = "partitions of single have fewer replicas than min.insync.replicas, and refuse acks=all writes"
+	s.await("", "cluster rebalance --force --dry-run", "copying 2 replicas")
+	s.expect(0, "", "cluster rebalance --force --dry-run", "2 "+warning)
+	s.expect(0, "", "cluster decommission --id 1 --dry-run", "4 "+warning)
+	s.expect(0, "", "topic alter single -r 2 --dry-run", "4 "+warning)
+	s.expect(0, "", "cluster rebalance", "copying 0 replicas (0 B).\n4 partitions were left alone")
+	s.expect(0, "", "topic alter single -c min.insync.replicas=1", "")
+	s.await("", "cluster rebalance --dry-run", "copying 2 replicas")
+}
+
+func TestABrokerWithTheOnlyRackThatThenGoesDown(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, 1, "-1s")
+	s := shell{t, d.brokers[0]}
+	s.expect(0, "", "topic create t -p 2 -r 1", "")
+	file, _ := d.outsider(7, d.info().ClusterID, "broker.rack=east", patientRegistration)
+	joined := startNode(t, file)
+	const mixed = "brokers 1 have no broker.rack while others do"
+	s.awaitFailure("cluster rebalance --dry-run", mixed)
+	s.expect(0, "", "cluster rebalance --dry-run --force", mixed)
+	s.expect(0, "", "topic reassign --generate --topics t --broker-list 1,7", mixed)
+
+	_ = joined.cmd.Process.Kill()
+	joined.ended()
+	eventually(t, "broker 7 is fenced", func() bool { return !d.active(7) })
+	s.expect(0, "", "config alter --broker 7 -c cordoned.log.dirs=*", "Altered")
+	const plan = `{"partitions":[{"topic":"t","partition":0,"replicas":[1,7]}]}`
+	s.expect(1, plan, "topic reassign --reassignment-json-file - --execute", "cordoned")
+	s.expect(0, "", "config alter --broker 7 --delete-config cordoned.log.dirs", "")
+	s.expect(0, plan, "topic reassign --reassignment-json-file - --execute", "")
+	s.expect(1, "", "config alter --broker 8 -c cordoned.log.dirs=*", "No broker with id 8")
+}
+
+// The metadata leaves out a topic that the user may not describe. Its replicas still count.
+func TestGuardsNoticeHiddenTopics(t *testing.T) {
+	t.Parallel()
+	settings := []string{longSession, "authorizer.class.name=" + config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true", patientRegistration}
+	d := startDev(t, 1, "1s", settings...)
+	s := shell{t, d.brokers[0]}
+	file, _ := d.outsider(2, d.info().ClusterID, settings...)
+	startNode(t, file)
+	eventually(t, "broker 2 is active", func() bool { return d.active(2) })
+	s.expect(0, "", "topic create secret -p 2 -r 1", "")
+	s.await("", "cluster decommission --dry-run --id 2", "copying 1 replicas")
+	s.expect(0, "", "acl add --allow-principal User:owner --operation all --topic *", "")
+	const hidden = "broker 2 has replicas of topic secret, and the command needs DESCRIBE"
+	s.awaitFailure("cluster safe-to-stop --allow-unavoidable --id 2", hidden)
+	s.awaitFailure("cluster decommission --dry-run --id 2", hidden)
+	s.expect(1, "", "cluster unregister --id 9", "you lack DESCRIBE on all topics")
+}
+
+func TestAMoveWithoutAControllerSaysWhatItWaitsFor(t *testing.T) {
+	if testing.Short() {
+		t.Skip("NOT TESTED: a request without a controller takes seconds; leave -short out")
+	}
+	t.Parallel()
+	d := startDev(t, 2, "-1s", longSession)
+	leader := int(d.info().Controller)
+	d.kill(leader)
+	s := shell{t, d.brokers[2-leader]}
+	if code := s.interrupt("cluster rebalance", "Retrying for up to a minute", func() {}); code != 130 {
+		t.Errorf("Ctrl-C gives exit code %d", code)
+	}
+}
