@@ -106,6 +106,7 @@ func TestAnInterruptedMoveResumesAndRemovesOnlyItsThrottle(t *testing.T) {
 		t.Errorf("Ctrl-C gives exit code %d", code)
 	}
 	s.expect(0, "", "config describe --broker-defaults", "reassignment.throttled.rate.override=1024")
+	s.await("", "cluster health", "Warning: --throttle limits all reassignments to 1024 bytes")
 	s.expect(0, "", "topic create other -p 1 -r 2", "")
 	plan := s.expect(0, "", "topic reassign --generate --topics other --broker-list 1,2", "")
 	s.expect(0, plan, "topic reassign --execute --reassignment-json-file -", "other reassignments are in progress")

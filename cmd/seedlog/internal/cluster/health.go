@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/move"
 )
 
 // Health is what `cluster health` prints: lists of what is not as it should be.
@@ -113,6 +114,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 		return nil, err
 	}
 	h.Unreachable, h.Warnings = s.unreachable(ctx, cl), internalTopicWarnings(s.topics, len(s.Brokers))
+	h.Warnings = append(h.Warnings, move.ThrottleWarnings(ctx, cl)...)
 	h.readDisks(ctx, cl, s.usable(h.Unreachable))
 	h.readElections(ctx, cl, leaderless)
 	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable)+len(h.Impaired) == 0 &&

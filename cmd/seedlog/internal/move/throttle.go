@@ -6,7 +6,10 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // throttleSetting belongs to these commands, so they never change a throttle of the operator's, and a
@@ -47,6 +50,19 @@ func (r *runner) throttled(ctx context.Context) (set bool, err error) {
 		return err
 	})
 	return set, err
+}
+
+// ThrottleWarnings names the throttle of a command, which outlives an interrupted one and then slows
+// every reassignment. It returns nothing if the user may not read the brokers' settings.
+func ThrottleWarnings(ctx context.Context, cl *kgo.Client) []string {
+	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
+	defer cancel()
+	setting, _ := describeConfig(ctx, cli.Bootstrap(cl), kmsg.ConfigResourceTypeBroker, "", throttleSetting)
+	if setting == nil || setting.Value == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("--throttle limits all reassignments to %s bytes a second. If its command was interrupted, run it again, or: seedlog config alter --broker-defaults --delete-config %s",
+		*setting.Value, throttleSetting)}
 }
 
 // keepThrottle sets the throttle again if another command has finished and removed it.
