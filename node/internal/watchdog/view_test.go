@@ -2,6 +2,7 @@ package watchdog
 
 import (
 	"testing"
+	"time"
 
 	"seedlog/node/partition"
 )
@@ -68,6 +69,18 @@ func TestASlowFetchIsNoBrokenLink(t *testing.T) {
 	}
 	if s := v.pass(1, true, answered, answered); s.Any() || v.needsProbe(2) {
 		t.Errorf("after a probe has succeeded: %+v", s)
+	}
+}
+
+func TestATickMayBeLongerThanHalfASession(t *testing.T) {
+	v := newView()
+	v.sessionTicks = sessionTicks(9*time.Second, 6*time.Second)
+	if v.pass(3, true, answered, answered); v.needsProbe(2) {
+		t.Error("it probes although the controller answers")
+	}
+	v.began(2)
+	if s := v.pass(timeoutTicks+1, true, failed, answered); len(s.Unreachable) != 1 {
+		t.Errorf("broker 2 does not answer: %+v", s)
 	}
 }
 

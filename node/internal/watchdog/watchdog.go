@@ -51,11 +51,14 @@ type Watchdog struct {
 // New returns a Watchdog, whose Run must be started once the broker serves.
 func New(rt task.Runtime, env Env) *Watchdog {
 	w := &Watchdog{env: env, tick: max(env.Timeout/timeoutTicks, time.Millisecond), probing: map[int32]*peer.Client{}}
-	w.view = view{sessionTicks: int(env.SessionTimeout / w.tick), links: map[int32]*link{}}
+	w.view = view{sessionTicks: sessionTicks(env.SessionTimeout, w.tick), links: map[int32]*link{}}
 	w.status.Init(rt, new(Status))
 	w.mu.Init(rt, "watchdog.Watchdog")
 	return w
 }
+
+// sessionTicks is at least two, because the first tick after a heartbeat may come at once.
+func sessionTicks(session, tick time.Duration) int { return max(int(session/tick), 2) }
 
 // Status returns the status as of the last tick.
 func (w *Watchdog) Status() Status {
