@@ -14,6 +14,18 @@ import (
 // batches that reach the offset from, and stops when visit returns false or at the first damaged
 // batch. The bytes are valid during the call only.
 func ScanLog(t *task.T, d disk.Disk, path string, from int64, visit func(h *record.Header, batch []byte) bool) error {
+	err := ScanIntactLog(t, d, path, from, visit)
+	if errors.Is(err, ErrBadBatch) {
+		return nil
+	}
+	return err
+}
+
+// ErrBadBatch means that a log has bytes that are no valid batch, after a torn write or damage.
+var ErrBadBatch = segment.ErrBadBatch
+
+// ScanIntactLog is ScanLog, but returns ErrBadBatch at a damaged batch.
+func ScanIntactLog(t *task.T, d disk.Disk, path string, from int64, visit func(h *record.Header, batch []byte) bool) error {
 	list, err := d.ReadDir(t, path)
 	if err != nil {
 		return err
@@ -34,9 +46,6 @@ func ScanLog(t *task.T, d disk.Disk, path string, from int64, visit func(h *reco
 		}
 		more, err := segment.ScanFile(t, f, in.Size, from, visit)
 		_ = f.Close(t) // nothing was written
-		if errors.Is(err, segment.ErrBadBatch) {
-			return nil
-		}
 		if err != nil || !more {
 			return err
 		}

@@ -183,6 +183,32 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 	}
 }
 
+func TestRecoverWithADamagedLogAndAnOutdatedPlan(t *testing.T) {
+	t.Parallel()
+	c := newManualCluster(t, true)
+	for id := 1; id <= 3; id++ {
+		c.end(id, syscall.SIGKILL)
+	}
+	segment := filepath.Join(c.node(1), "__cluster_metadata-0", "00000000000000000000.log")
+	b, err := os.ReadFile(segment)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b[len(b)-1]++
+	write(t, segment, string(b))
+	c.offline(c.export(1)...)
+	requireText(t, c.offline(c.plan("--lost", "2,3", c.file("export", 1))...), "the metadata log of node 1 is damaged")
+	c.start(2)
+	c.start(3)
+	c.await("the lost nodes have a quorum", func(cluster.Health) bool { return c.active(2) && c.active(3) })
+	mistake(t, 1, c.apply(1), "accept connections at")
+
+	if err := os.RemoveAll(filepath.Join(c.node(1), "__cluster_metadata-0")); err != nil {
+		t.Fatal(err)
+	}
+	mistake(t, 1, c.apply(1, "--force"), "has lost its metadata log since the export")
+}
+
 func TestRecoverAStaticQuorumAtNewAddresses(t *testing.T) {
 	t.Parallel()
 	c := newManualCluster(t, true)

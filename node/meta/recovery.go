@@ -13,6 +13,7 @@ const (
 	recoveryGenerationSetting = "seedlog.recovery.generation"
 	recoveryOffsetSetting     = "seedlog.recovery.offset"
 	lostBrokersSetting        = "seedlog.recovery.lost.brokers"
+	formerRecoveriesSetting   = "seedlog.recovery.former.ids"
 	formerInstancesSetting    = "seedlog.recovery.former.instance.ids"
 )
 
@@ -40,6 +41,11 @@ func (i *Image) Recovery() Recovery {
 	return Recovery{id, int32(generation), offset}
 }
 
+// Continues reports whether this metadata descends from a recovery. All metadata descends from the empty ID.
+func (i *Image) Continues(recoveryID string) bool {
+	return recoveryID == "" || recoveryID == i.Recovery().ID || slices.Contains(i.hiddenList(formerRecoveriesSetting), recoveryID)
+}
+
 // LostInRecovery reports whether the last recovery gave a broker up.
 func (i *Image) LostInRecovery(broker int32) bool {
 	return slices.Contains(i.hiddenList(lostBrokersSetting), strconv.Itoa(int(broker)))
@@ -59,6 +65,9 @@ func (i *Image) RecoveryRecords(r Recovery, lostBrokers []int32) []Record {
 		hiddenRecord(recoveryGenerationSetting, strconv.Itoa(int(r.Generation))),
 		hiddenRecord(recoveryOffsetSetting, strconv.FormatInt(r.Offset, 10)),
 		hiddenRecord(lostBrokersSetting, strings.Join(lost, " ")),
+	}
+	if old := i.Recovery().ID; old != "" {
+		records = append(records, hiddenRecord(formerRecoveriesSetting, strings.Join(append(i.hiddenList(formerRecoveriesSetting), old), " ")))
 	}
 	if old := i.InstanceID(); old != "" {
 		former := strings.Join(append(i.FormerInstanceIDs(), old), " ")

@@ -80,6 +80,7 @@ type inspector struct {
 	voters   []record.Voter
 	end      snapshotID
 	lastTime int64
+	damage   error // of the batch after that end, if it is damaged
 }
 
 func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
@@ -104,7 +105,7 @@ func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
 	if next == 0 { // it has at most bootstrap records, which matter only while the log is new
 		in.Image = meta.Empty()
 	}
-	err = storage.ScanLog(t, d, path, next-1, func(h *record.Header, batch []byte) bool {
+	err = storage.ScanIntactLog(t, d, path, next-1, func(h *record.Header, batch []byte) bool {
 		if h.NextOffset() == newest.end {
 			return h.LeaderEpoch == newest.epoch // otherwise the snapshot replaces the log: see joinLog
 		}
@@ -117,6 +118,9 @@ func (in *inspector) read(t *task.T, d disk.Disk, path string) error {
 		in.end, in.lastTime = at, h.MaxTimestamp
 		return true
 	})
+	if errors.Is(err, storage.ErrBadBatch) {
+		in.damage, err = err, nil
+	}
 	if in.Image.MetadataVersion() == 0 && snapshot.MetadataVersion() != 0 {
 		in.Image = snapshot
 	}

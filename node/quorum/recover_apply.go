@@ -32,6 +32,8 @@ type ApplyOptions struct {
 	Force bool
 	// DryRun makes all checks but that one, and changes nothing.
 	DryRun bool
+	// Listening are those of the plan's FormerAddresses that accept connections now.
+	Listening []string
 }
 
 // Applied is the result of ApplyRecovery.
@@ -68,10 +70,10 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 	if in.Image.Recovery().ID == image.Recovery().ID { // the first run may have been killed before its last sync
 		return nil, cmp.Or(d.SyncDir(t, n.logPath()), fmt.Errorf("%w to node %d: start it", ErrRecovered, n.NodeID))
 	}
-	if err := p.checkReplaces(in, image.Recovery()); err != nil {
+	if err := cmp.Or(p.checkReplaces(in, image), p.checkKeptLog(id, in.position())); err != nil {
 		return nil, err
 	}
-	result := &Applied{Unplanned: p.checkCovers(id, in.position())}
+	result := &Applied{Unplanned: cmp.Or(p.checkCovers(id, in.position()), checkStillLost(o.Listening))}
 	if result.Unassigned, err = n.unassigned(t, d, image); err != nil || o.DryRun {
 		return result, err
 	}
@@ -107,15 +109,38 @@ func (p *RecoveryPlan) image() (*meta.Image, error) {
 	return image, err
 }
 
-// checkReplaces refuses a log that would count as newer than the plan's snapshot.
-func (p *RecoveryPlan) checkReplaces(in *inspector, r meta.Recovery) error {
-	if has := in.Image.Recovery(); has.Generation >= r.Generation {
-		return fmt.Errorf("this node has applied another plan, of generation %d, and this one is of generation %d: all nodes need the same plan", has.Generation, r.Generation)
+// checkReplaces refuses a log that the plan's snapshot does not follow.
+func (p *RecoveryPlan) checkReplaces(in *inspector, image *meta.Image) error {
+	has, r := in.Image.Recovery(), image.Recovery()
+	if has.Generation > r.Generation {
+		return fmt.Errorf("this node has applied a later plan, of generation %d, and this one is of generation %d", has.Generation, r.Generation)
+	}
+	if !image.Continues(has.ID) {
+		return errors.New("this node has applied another plan, and all nodes need the same: restore its backup if it has not started since, or else replace it with an empty node")
 	}
 	if in.end.end >= r.Offset || in.end.epoch >= p.Epoch {
 		return fmt.Errorf("this node's metadata log, at offset %d in epoch %d, is too far ahead of the plan", in.end.end, in.end.epoch)
 	}
 	return nil
+}
+
+// checkKeptLog refuses a new voter that has lost its log since the export. It may have started with the plan
+// before, and would then begin the same quorum a second time.
+func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
+	s := p.survivor(id.NodeID)
+	if !slices.Contains(p.Voters, id.NodeID) || s == nil || s.DirectoryID != meta.UUIDString(id.DirectoryID) || s.Position.EndOffset == 0 || at.EndOffset > 0 {
+		return nil
+	}
+	return fmt.Errorf("node %d has lost its metadata log since the export: if the recovered quorum runs, replace the node's disk, or else export and plan again", id.NodeID)
+}
+
+// checkStillLost returns ErrUnplanned if nodes have returned since the plan was made. They may have a quorum again.
+func checkStillLost(listening []string) error {
+	if len(listening) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w, because nodes that it gives up accept connections at %s: if the old quorum works again, start this node without the plan; if they are replacements, pass --force",
+		ErrUnplanned, strings.Join(listening, ", "))
 }
 
 // checkCovers returns ErrUnplanned unless the node is a survivor whose log is no newer than the recovered one.

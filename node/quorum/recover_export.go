@@ -56,6 +56,8 @@ type Survivor struct {
 	// Endpoints are empty unless the node is a controller.
 	Endpoints []record.VoterEndpoint `json:"endpoints"`
 	Position  LogPosition            `json:"position"`
+	// Damage says why the log could not be read beyond Position. It is empty if the log ends there.
+	Damage string `json:"damage,omitempty"`
 }
 
 // NodeExport is a node's metadata. It includes secrets, such as SCRAM credentials.
@@ -63,6 +65,8 @@ type NodeExport struct {
 	Format    string `json:"format"`
 	ClusterID string `json:"clusterId"`
 	Survivor
+	// RecoveryID is that of the last plan that the node has applied, if any.
+	RecoveryID string `json:"recoveryId,omitempty"`
 	// Snapshot holds all that is in the node's log, committed or not, and the voters. It is nil without metadata.
 	Snapshot []byte `json:"snapshot"`
 }
@@ -82,9 +86,12 @@ func ExportNode(t *task.T, d disk.Disk, n StoppedNode) (*NodeExport, error) {
 	if voters == nil {
 		voters = recordVoters(n.StaticVoters)
 	}
-	e := &NodeExport{Format: exportFormat, ClusterID: id.ClusterID, Survivor: Survivor{
+	e := &NodeExport{Format: exportFormat, ClusterID: id.ClusterID, RecoveryID: in.Image.Recovery().ID, Survivor: Survivor{
 		NodeID: n.NodeID, DirectoryID: meta.UUIDString(id.DirectoryID), Broker: n.Broker, Position: in.position(),
 	}}
+	if in.damage != nil {
+		e.Damage = in.damage.Error()
+	}
 	if e.Endpoints, err = n.endpoints(voters); err != nil || e.Position.EndOffset == 0 {
 		return e, err
 	}

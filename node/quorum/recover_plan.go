@@ -30,8 +30,8 @@ type RecoveryPlan struct {
 	Survivors []Survivor `json:"survivors"`
 	Voters    []int32    `json:"voters"`
 	Lost      []int32    `json:"lost"`
-	// LostVoterAddresses are where the lost voters listened.
-	LostVoterAddresses []string `json:"lostVoterAddresses"`
+	// FormerAddresses are where the lost nodes and the moved voters listened. Nothing should listen there now.
+	FormerAddresses []string `json:"formerAddresses"`
 	// Unavailable partitions have no surviving replica. OutOfSync ones have none that was in sync or eligible.
 	Unavailable []string `json:"unavailable"`
 	OutOfSync   []string `json:"outOfSync"`
@@ -59,6 +59,9 @@ func PlanRecovery(spec RecoverySpec) (*RecoveryPlan, error) {
 	}
 	p := &RecoveryPlan{Format: planFormat, ClusterID: source.ClusterID, Tiered: image.InstanceID() != ""}
 	for _, e := range exports {
+		if !image.Continues(e.RecoveryID) {
+			return nil, fmt.Errorf("nodes %d and %d were recovered with different plans, so their partitions may hold different records in the same leader epoch: keep the nodes of one plan, and replace the others with empty ones", source.NodeID, e.NodeID)
+		}
 		p.Survivors = append(p.Survivors, e.Survivor)
 	}
 	if err := p.findLost(image, old.Voters, spec.Lost); err != nil {
@@ -72,6 +75,7 @@ func PlanRecovery(spec RecoverySpec) (*RecoveryPlan, error) {
 		return nil, err
 	}
 	p.findLosses(image)
+	p.findFormerAddresses(image, old.Voters)
 	return p, p.writeSnapshot(image, voters, meta.UUIDString(drawID(spec.Entropy)))
 }
 
@@ -108,9 +112,6 @@ func (p *RecoveryPlan) findLost(image *meta.Image, voters []record.Voter, declar
 	for _, v := range voters {
 		if p.survivor(v.ID) == nil {
 			p.Lost = append(p.Lost, v.ID)
-			if len(v.Endpoints) > 0 {
-				p.LostVoterAddresses = append(p.LostVoterAddresses, meta.Endpoint{Host: v.Endpoints[0].Host, Port: v.Endpoints[0].Port}.Addr())
-			}
 		}
 	}
 	for b := range image.Brokers() {
@@ -123,6 +124,20 @@ func (p *RecoveryPlan) findLost(image *meta.Image, voters []record.Voter, declar
 		return &LostNodesError{p.Lost}
 	}
 	return nil
+}
+
+// findFormerAddresses lists one address of each lost broker, and those of the voters that no survivor has.
+func (p *RecoveryPlan) findFormerAddresses(image *meta.Image, voters []record.Voter) {
+	for _, v := range voters {
+		if len(v.Endpoints) > 0 && !slices.ContainsFunc(p.Survivors, func(s Survivor) bool { return slices.Contains(s.Endpoints, v.Endpoints[0]) }) {
+			p.FormerAddresses = append(p.FormerAddresses, meta.Endpoint{Host: v.Endpoints[0].Host, Port: v.Endpoints[0].Port}.Addr())
+		}
+	}
+	for b := range image.Brokers() {
+		if p.survivor(b.ID) == nil && len(b.Endpoints) > 0 {
+			p.FormerAddresses = append(p.FormerAddresses, b.Endpoints[0].Addr())
+		}
+	}
 }
 
 // LostNodesError means that RecoverySpec.Lost is not the list of nodes without an export.

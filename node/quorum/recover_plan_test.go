@@ -20,7 +20,9 @@ func exportAt(t *testing.T, id, epoch int32, end int64) *NodeExport {
 	topic := meta.UUID{0: 9}
 	records := append(meta.BootstrapRecords(), meta.Record{Body: &meta.TopicRecord{Name: "t", TopicID: topic}})
 	for broker := range int32(4) {
-		records = append(records, meta.Record{Body: &meta.RegisterBrokerRecord{BrokerID: broker + 1}})
+		records = append(records, meta.Record{Body: &meta.RegisterBrokerRecord{
+			BrokerID: broker + 1, Endpoints: []meta.Endpoint{{Name: "B", Host: "broker", Port: uint16(broker + 1)}},
+		}})
 	}
 	for i, p := range []struct{ replicas, isr []int32 }{{[]int32{1, 2}, []int32{1, 2}}, {[]int32{2, 3}, []int32{2}}, {[]int32{2, 4}, []int32{2}}} {
 		records = append(records, meta.Record{Body: &meta.PartitionRecord{TopicID: topic, PartitionID: int32(i), Replicas: p.replicas, ISR: p.isr, Leader: 2}})
@@ -54,10 +56,7 @@ func TestAPlanPrefersTheLaterEpochAndNamesTheLosses(t *testing.T) {
 	if !slices.Equal(p.Unavailable, []string{"t-1"}) || !slices.Equal(p.OutOfSync, []string{"t-2"}) {
 		t.Errorf("unavailable: %v, out of sync: %v", p.Unavailable, p.OutOfSync)
 	}
-	image, err := p.image()
-	if err != nil {
-		t.Fatal(err)
-	}
+	image := imageOfPlan(t, p)
 	if !image.LostInRecovery(2) || image.LostInRecovery(4) || !image.Broker(4).Fenced || image.Recovery().Generation != 1 {
 		t.Errorf("the recovery is %+v, and broker 4 %+v", image.Recovery(), image.Broker(4))
 	}
@@ -88,6 +87,62 @@ func TestAPlanRefusesMistakes(t *testing.T) {
 		if _, err := planOf(c.spec); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %q", err, c.want)
 		}
+	}
+}
+
+// recoveredAlone recovers a node by itself, and returns the plan and the node's next export.
+func recoveredAlone(t *testing.T, e *NodeExport) (*RecoveryPlan, *NodeExport) {
+	t.Helper()
+	lost := slices.DeleteFunc([]int32{1, 2, 3, 4}, func(id int32) bool { return id == e.NodeID })
+	p, err := planOf(RecoverySpec{Exports: []*NodeExport{e}, Lost: lost, Force: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	next, r := *e, imageOfPlan(t, p).Recovery()
+	next.Snapshot, next.RecoveryID, next.Position = p.Snapshot, r.ID, LogPosition{Generation: r.Generation, Epoch: p.Epoch, EndOffset: r.Offset}
+	return p, &next
+}
+
+func imageOfPlan(t *testing.T, p *RecoveryPlan) *meta.Image {
+	t.Helper()
+	image, err := p.image()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return image
+}
+
+func TestSeparateRecoveriesAreNotMerged(t *testing.T) {
+	planOne, one := recoveredAlone(t, exportAt(t, 1, 4, 900))
+	planTwo, two := recoveredAlone(t, exportAt(t, 2, 4, 900))
+	_, second := recoveredAlone(t, one)
+	third, _ := recoveredAlone(t, second)
+	for _, e := range []*NodeExport{one, second} {
+		_, err := planOf(RecoverySpec{Exports: []*NodeExport{e, two}, Lost: []int32{3, 4}, Force: true})
+		if err == nil || !strings.Contains(err.Error(), "recovered with different plans") {
+			t.Errorf("planning with generation %d: %v", e.Position.Generation, err)
+		}
+	}
+	replaces := func(applied *RecoveryPlan) error {
+		return third.checkReplaces(&inspector{Inspection: Inspection{Image: imageOfPlan(t, applied)}}, imageOfPlan(t, third))
+	}
+	if err := replaces(planTwo); err == nil || !strings.Contains(err.Error(), "another plan") {
+		t.Errorf("applying to the other side: %v", err)
+	}
+	if err := replaces(planOne); err != nil {
+		t.Errorf("applying to a node that has missed one recovery: %v", err)
+	}
+}
+
+func TestAPlanListsTheAddressesThatNoSurvivorHas(t *testing.T) {
+	moved := exportAt(t, 2, 4, 900)
+	moved.Endpoints[0].Host = "new"
+	p, err := planOf(RecoverySpec{Exports: []*NodeExport{exportAt(t, 1, 4, 900), moved}, Lost: []int32{3, 4}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := []string{"host:2", "host:3", "broker:3", "broker:4"}; !slices.Equal(p.FormerAddresses, want) {
+		t.Errorf("got %v, want %v", p.FormerAddresses, want)
 	}
 }
 

@@ -4,6 +4,9 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,7 +15,7 @@ import (
 	"seedlog/node/quorum"
 )
 
-// probeTimeout is how long a lost voter has to accept a connection.
+// probeTimeout is how long a former address has to accept a connection.
 const probeTimeout = 2 * time.Second
 
 func planCommand() *cobra.Command {
@@ -24,7 +27,7 @@ func planCommand() *cobra.Command {
 		Long: `Pick the newest metadata log, and say what may be lost. It changes no node.
 
 Pass the export of every surviving node, and name all other voters and brokers with --lost.
-It refuses if a majority of the voters survives, or if a lost voter's address accepts connections.
+It refuses if a majority of the voters survives, or if a lost or moved node's former address accepts connections.
 The plan holds secrets, such as SCRAM credentials.`,
 		Example: "  seedlog quorum recover plan --lost 2,3 --output plan.json node-1.json node-4.json",
 		Args:    cobra.MinimumNArgs(1),
@@ -37,8 +40,8 @@ The plan holds secrets, such as SCRAM credentials.`,
 				spec.Exports = append(spec.Exports, e)
 			}
 			plan, err := quorum.PlanRecovery(spec)
-			if err == nil && !spec.Force {
-				err = checkSilent(plan.LostVoterAddresses)
+			if err == nil {
+				err = checkSilent(plan, spec.Force)
 			}
 			if err == nil {
 				err = writeJSON(output, plan)
@@ -57,13 +60,28 @@ The plan holds secrets, such as SCRAM credentials.`,
 	return c
 }
 
-// checkSilent refuses to give up voters that run. The new quorum would stop them.
-func checkSilent(addresses []string) error {
-	for _, addr := range addresses {
-		if conn, err := net.DialTimeout("tcp", addr, probeTimeout); err == nil {
-			conn.Close()
-			return fmt.Errorf("a lost voter's address, %s, accepts connections: stop that node and export it, or pass --force", addr)
-		}
+// checkSilent refuses to give up nodes that run. With force, it tells apply not to mind them either.
+func checkSilent(p *quorum.RecoveryPlan, force bool) error {
+	found := listening(p.FormerAddresses)
+	if len(found) > 0 && !force {
+		return fmt.Errorf("the former address of a lost or moved node accepts connections (%s): stop that node, and export it if it survives, or pass --force", strings.Join(found, ", "))
 	}
+	p.FormerAddresses = slices.DeleteFunc(p.FormerAddresses, func(addr string) bool { return slices.Contains(found, addr) })
 	return nil
+}
+
+// listening returns the addresses that accept connections.
+func listening(addresses []string) []string {
+	found := make([]string, len(addresses))
+	var probes sync.WaitGroup
+	for i, addr := range addresses {
+		probes.Go(func() {
+			if conn, err := net.DialTimeout("tcp", addr, probeTimeout); err == nil {
+				conn.Close()
+				found[i] = addr
+			}
+		})
+	}
+	probes.Wait()
+	return slices.DeleteFunc(found, func(addr string) bool { return addr == "" })
 }

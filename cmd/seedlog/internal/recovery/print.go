@@ -25,6 +25,9 @@ func printPlan(w io.Writer, p *quorum.RecoveryPlan, file string) error {
 	if err := tw.Flush(); err != nil {
 		return err
 	}
+	for _, s := range p.Survivors {
+		printDamage(w, s)
+	}
 	source := p.Survivors[0]
 	fmt.Fprintf(w, "\nThe metadata of node %d is the newest, and is recovered.\n", source.NodeID)
 	fmt.Fprintf(w, "Changes to topics, settings, ACLs, quotas and users after %s are lost.\n", lastRecord(source.Position))
@@ -40,6 +43,12 @@ func printPlan(w io.Writer, p *quorum.RecoveryPlan, file string) error {
 	return err
 }
 
+func printDamage(w io.Writer, s quorum.Survivor) {
+	if s.Damage != "" {
+		fmt.Fprintf(w, "Warning: the metadata log of node %d is damaged at offset %d, and what follows is left out: %s\n", s.NodeID, s.Position.EndOffset, s.Damage)
+	}
+}
+
 func printPartitions(w io.Writer, what string, names []string) {
 	if len(names) > 0 {
 		fmt.Fprintf(w, "%s: %s\n", what, cli.SomeNames(names))
@@ -47,6 +56,9 @@ func printPartitions(w io.Writer, what string, names []string) {
 }
 
 func printApplied(w io.Writer, id int32, a *quorum.Applied, dryRun bool) error {
+	if a.Unplanned != nil && dryRun {
+		fmt.Fprintf(w, "It needs --force: %v.\n", a.Unplanned)
+	}
 	if a.Unplanned != nil {
 		fmt.Fprintf(w, "The plan does not cover node %d. When it starts, its replicas are truncated to their leaders' logs.\n", id)
 	}

@@ -65,6 +65,7 @@ It holds secrets, such as SCRAM credentials.`,
 					err = writeJSON(output, e)
 				}
 				if err == nil {
+					printDamage(c.ErrOrStderr(), e.Survivor)
 					_, err = fmt.Fprintf(c.OutOrStdout(), "Exported node %d to %s: %s.\n", e.NodeID, output, describe(e.Position))
 				}
 				return err
@@ -101,6 +102,7 @@ func applyCommand() *cobra.Command {
 		Long: `Give a stopped node the recovered metadata. Its old metadata log is first copied to a backup.
 
 No partition is changed. An interrupted command can be run again.
+It refuses if a lost or moved node's former address accepts connections.
 A node that was lost and has come back needs --force: what only it has is given up.`,
 		Example: "  seedlog quorum recover apply --config server.properties --plan plan.json",
 		Args:    cobra.NoArgs,
@@ -108,6 +110,9 @@ A node that was lost and has come back needs --force: what only it has is given 
 			var plan quorum.RecoveryPlan
 			if err := readJSON(file, &plan); err != nil {
 				return err
+			}
+			if !o.Force {
+				o.Listening = listening(plan.FormerAddresses)
 			}
 			return onNode(c, &f, func(t *task.T, d disk.Disk, n quorum.StoppedNode) error {
 				applied, err := quorum.ApplyRecovery(t, d, n, &plan, o)
