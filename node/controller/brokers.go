@@ -38,6 +38,8 @@ type session struct {
 	// impairment is the partial failures in its last heartbeat, which came at heartbeatAt.
 	impairment                       partition.Impairment
 	heartbeatAt, impairmentChangedAt clock.Instant
+	// resumedAt is when it ended a silence during which others reported it as unreachable.
+	resumedAt clock.Instant
 }
 
 func newSession(epoch int64) *session {

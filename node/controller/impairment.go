@@ -22,17 +22,30 @@ func (s *State) partialFailureTimeout() time.Duration {
 
 // noteImpairment takes over what a heartbeat reports.
 func (s *State) noteImpairment(x *session, r *kmsg.BrokerHeartbeatRequest, now clock.Instant) {
-	x.heartbeatAt = now
-	i := partition.ReadImpairment(&r.UnknownTags)
 	if s.partialFailureTimeout() == 0 {
 		return
 	}
+	if x.heartbeatAt > 0 && now.Sub(x.heartbeatAt) >= s.partialFailureTimeout() && s.reportedSince(r.BrokerID, x.heartbeatAt) {
+		x.resumedAt = now
+	}
+	x.heartbeatAt = now
+	i := partition.ReadImpairment(&r.UnknownTags)
 	if i.DiskStalled != x.impairment.DiskStalled || !slices.Equal(i.Unreachable, x.impairment.Unreachable) {
 		x.impairmentChangedAt = now
 	}
 	if x.impairment = i; i.Any() && s.timers.bypassAt == clock.Never {
 		s.timers.bypassAt = now
 	}
+}
+
+// reportedSince reports whether a broker is named as unreachable in a report that changed after an instant.
+func (s *State) reportedSince(broker int32, since clock.Instant) bool {
+	for b := range s.image.Brokers() {
+		if s.cannotReach(b.ID, broker) && s.sessions[b.ID].impairmentChangedAt > since {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *State) diskStalled(broker int32) bool {
@@ -100,16 +113,17 @@ func (s *State) heldUp(p *meta.Partition, reporters []int32) bool {
 
 // reportsSettled reports whether all members have had the time to notice the latest failure or recovery, and
 // have sent a heartbeat since. A dead broker sends none, so it is never elected; its session ends instead.
+// When a paused broker resumes, the others get the time to withdraw their reports.
 func (s *State) reportsSettled(members []int32, now clock.Instant) bool {
-	changed, heard := clock.Instant(0), clock.Never
+	changed, resumed, heard := clock.Instant(0), clock.Instant(0), clock.Never
 	for _, b := range members {
 		x := s.sessions[b]
 		if x == nil {
 			return false
 		}
-		changed, heard = max(changed, x.impairmentChangedAt), min(heard, x.heartbeatAt)
+		changed, resumed, heard = max(changed, x.impairmentChangedAt), max(resumed, x.resumedAt), min(heard, x.heartbeatAt)
 	}
-	return heard >= changed && now.Sub(changed) >= s.partialFailureTimeout()/5
+	return heard >= changed && now.Sub(max(changed, resumed)) >= s.partialFailureTimeout()/5
 }
 
 // appendBypass changes a partition that is held up, if that helps.

@@ -81,6 +81,28 @@ func TestPartialFailuresAreBypassed(t *testing.T) {
 	}
 }
 
+func TestAPausedLeaderGetsTimeToBeReachedAgain(t *testing.T) {
+	cut := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}
+	for _, c := range []struct {
+		after  failures
+		leader int32
+	}{{failures{}, 1}, {cut, 2}} {
+		w := impairedWorld(t, "2", 1, 2, 3)
+		w.now = w.now.Add(time.Millisecond)
+		w.live(failures{}, 1)
+		w.live(failures{dead: []int32{1}}, 4)
+		w.live(failures{dead: []int32{1}, unreachable: cut.unreachable}, 2)
+		w.heartbeat(1, func(*kmsg.BrokerHeartbeatRequest) {})
+		w.now = w.now.Add(500 * time.Millisecond) // the followers' next tick
+		records, _ := w.state.Expire(w.now)
+		w.append(records)
+		w.want("t", "leader=1 isr=[1 2 3] elr=[] last=[] recovering=0")
+		if w.live(c.after, 2); w.partition("t").Leader != c.leader {
+			t.Errorf("after %+v the leader is %d, want %d", c.after, w.partition("t").Leader, c.leader)
+		}
+	}
+}
+
 func TestLinksThatFailOneAfterTheOther(t *testing.T) {
 	w := impairedWorld(t, "2", 1, 2, 3)
 	w.live(failures{unreachable: map[int32][]int32{3: {1}}}, 3)
