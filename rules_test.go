@@ -10,7 +10,7 @@ import "strings"
 
 // pure packages decide: input in, decision out.
 var pure = []string{
-	"internal/placement", "node/internal/remotelog", "node/internal/tiering/plan",
+	"node/placement", "node/internal/remotelog", "node/internal/tiering/plan",
 	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/stall",
 	"wheel", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",

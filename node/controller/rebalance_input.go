@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"seedlog/clock"
-	"seedlog/internal/placement"
 	"seedlog/node/meta"
+	"seedlog/node/placement"
 )
 
 // dead reports whether a broker has been silent for its session and the dead broker timeout. One that

@@ -7,8 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker/cluster"
-	"seedlog/internal/placement"
 	"seedlog/node/config"
+	"seedlog/node/placement"
 	"seedlog/scenarios/internal/harness"
 )
 

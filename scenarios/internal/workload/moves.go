@@ -10,8 +10,8 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
-	"seedlog/internal/placement"
 	"seedlog/node/config"
+	"seedlog/node/placement"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/procedure"

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/placement"
 	"seedlog/node/config"
+	"seedlog/node/placement"
 )
 
 // DecommissionCommand returns `seedlog cluster decommission`.

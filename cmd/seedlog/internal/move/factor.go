@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/placement"
+	"seedlog/node/placement"
 )
 
 // SetReplicationFactor gives every partition of a topic a number of replicas.

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/placement"
+	"seedlog/node/placement"
 )
 
 // lineEvery is the pause between two lines of progress where there is no terminal.

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/placement"
+	"seedlog/node/placement"
 )
 
 // report is what --format json prints: the plan of a dry run, or the moves that were made.

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/placement"
+	"seedlog/node/placement"
 )
 
 // Flags are the flags that all commands of this package have.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/placement"
+	"seedlog/node/placement"
 )
 
 // view is what a plan is made from.

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/placement"
+	"seedlog/node/placement"
 )
 
 // readMinISR returns min.insync.replicas of the topics, or nothing if the user may not read it. It warns of that once.

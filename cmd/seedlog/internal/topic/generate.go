@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/placement"
+	"seedlog/node/placement"
 )
 
 // runGenerate prints a plan that spreads the topics over the brokers with the fewest copies.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/server"
-	"seedlog/internal/placement"
+	"seedlog/node/placement"
 )
 
 // A plan that would do something else than it says is refused, and says why.
