@@ -39,6 +39,8 @@ type watcher struct {
 	logs         logState
 	// awaitStore holds the elected replicas that do not lead yet, with the boot of their process.
 	awaitStore map[file]int
+	// reports counts the partial failures that each process still reports.
+	reports map[process]int
 }
 
 // duty is something that a node must do in time. A change of any field makes it a new duty.
@@ -58,7 +60,7 @@ type owed struct {
 }
 
 func newWatcher(r *harness.Run, l *ledger.Ledger) *watcher {
-	return &watcher{r: r, l: l, calmSince: clock.Never, duties: map[duty]*owed{}}
+	return &watcher{r: r, l: l, calmSince: clock.Never, duties: map[duty]*owed{}, reports: map[process]int{}}
 }
 
 // Watch starts all checks in a run that has no nodes yet.
@@ -67,6 +69,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchCoordinators(tap)
 	w.watchLogs()
 	w.watchStore()
+	w.watchReports()
 	w.watchEarly(tap)
 	tap.OnResponse(w.responded)
 	var poll func()
@@ -124,7 +127,7 @@ func (w *watcher) calm() bool {
 			w.diskFaults += s.Disk.Count(f).Fired
 		}
 	}
-	return now >= w.heldUntil && w.diskFaults == before && quiet(r) && !w.heldUpByStore()
+	return now >= w.heldUntil && w.diskFaults == before && quiet(r) && !w.heldUpByStore() && !w.impaired()
 }
 
 // quiet reports whether all nodes serve and no fault is affecting them or the network.

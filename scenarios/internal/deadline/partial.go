@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"seedlog/checker"
+	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/partial"
 )
@@ -12,6 +13,28 @@ import (
 // electionsMax is how many leader epochs one partial failure may cost a partition: a handover, and one more
 // if reports come late. A partition that was not led by its preferred replica may also return to it.
 const electionsMax = 2
+
+// process is one boot of a node.
+type process struct {
+	server *harness.Server
+	boots  int
+}
+
+func (w *watcher) watchReports() {
+	w.r.Observe(func(s *harness.Server, e event.Event) {
+		switch e.Name() {
+		case "disk-stalled", "peer-unreachable":
+			w.reports[process{s, s.Boots}]++
+		case "disk-stall-ended", "peer-unreachable-ended":
+			w.reports[process{s, s.Boots}]--
+		}
+	})
+}
+
+// impaired reports whether a node still reports a partial failure, as it does for a while after the fault.
+func (w *watcher) impaired() bool {
+	return slices.ContainsFunc(w.r.Servers, func(s *harness.Server) bool { return !s.Gone && w.reports[process{s, s.Boots}] > 0 })
+}
 
 // partialDrill is a partial failure with what must follow from it.
 type partialDrill struct {
@@ -66,6 +89,8 @@ func (d drill) drawPartial(victim *harness.Server) partialDrill {
 	}
 	if replacement == 0 {
 		drills = append(drills, partialDrill{"bridge", partial.Bridge, link, false})
+	} else if c.BrokerSessionTimeoutMs < c.ControllerFetchTimeoutMs {
+		drills = drills[:1] // the next controller would fence healthy brokers before they have found it
 	}
 	return drills[d.rng.IntN(len(drills))]
 }
