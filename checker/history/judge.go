@@ -265,7 +265,7 @@ func (j *judge) disowned() {
 // mayDisown returns the reason why the broker may have lacked what a batch follows.
 func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
 	// Of the producer's records before s, last is the highest and previous the one that s follows. They differ
-	// if an older one was stored again after an expiry.
+	// if an older one was stored again after an expiry, or by a leader whose log began anew between the two.
 	last, previous := int64(-1), int64(-1)
 	for i := range j.h.Sends {
 		if o := &j.h.Sends[i]; o.Client == s.Client && o.Partition == s.Partition && o.Invoke < s.Invoke && o.Outcome == OK {
@@ -281,6 +281,11 @@ func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
 		return checker.ForgottenBatch, true
 	case j.expired(s.Partition, previous, math.MaxInt64):
 		return checker.ExpiredProducer, true
+	}
+	for _, start := range j.h.Anew[s.Partition] { //order: any one is enough
+		if 0 <= previous && previous < start && start <= last {
+			return checker.RestartedLog, true
+		}
 	}
 	return checker.RestartedLog, j.overtaken(s, last)
 }
