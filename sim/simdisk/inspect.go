@@ -165,7 +165,7 @@ func (d *Disk) WriteFile(name string, content []byte) {
 		n.links++
 		dir.ents = set(dir.ents, base, n)
 	}
-	dir.dur = set(dir.dur, base, n)
+	d.setDurable(dir, base, n)
 	n.truncate(d, 0)
 	n.write(d, content, 0)
 	n.sync(d)
@@ -189,7 +189,7 @@ func (d *Disk) MakeDir(name string) *inode {
 			next.links++
 			n.ents = set(n.ents, part, next)
 		}
-		n.dur = set(n.dur, part, next)
+		d.setDurable(n, part, next)
 		n = next
 	}
 	return n
@@ -234,7 +234,7 @@ func (d *Disk) RemoveFolder(name string) {
 	}
 	if dir := d.resolve(path.Dir(name)); dir != nil {
 		dir.ents = unset(dir.ents, path.Base(name))
-		dir.dur = unset(dir.dur, path.Base(name))
+		d.setDurable(dir, path.Base(name), nil)
 	}
 }
 
@@ -246,7 +246,7 @@ func (d *Disk) RemoveFile(name string) {
 	}
 	if n := lookup(dir.ents, path.Base(name)); n != nil && !n.isDir {
 		dir.ents = unset(dir.ents, path.Base(name))
-		dir.dur = unset(dir.dur, path.Base(name))
+		d.setDurable(dir, path.Base(name), nil)
 		n.links--
 	}
 }

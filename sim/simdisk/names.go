@@ -198,6 +198,27 @@ func (d *Disk) syncDir(dir *inode) {
 	}
 }
 
+// setDurable makes a name durable, or its removal if n is nil. An earlier operation on that name
+// must not persist later and undo this, so the directory is synced first if there is one.
+func (d *Disk) setDurable(dir *inode, name string, n *inode) {
+	if slices.ContainsFunc(d.journal, func(op nameOp) bool { return op.undoes(dir, name, n) }) {
+		d.syncDir(dir)
+	}
+	if n == nil {
+		dir.dur = unset(dir.dur, name)
+	} else {
+		dir.dur = set(dir.dur, name, n)
+	}
+}
+
+// undoes reports whether the operation changes the name, other than by linking it to n.
+func (op *nameOp) undoes(dir *inode, name string, n *inode) bool {
+	if op.kind == opLink && op.node == n {
+		return false
+	}
+	return op.dir == dir && op.name == name || op.to == dir && op.new == name
+}
+
 // persist does the operation to the durable names.
 func (op *nameOp) persist() {
 	switch op.kind {
