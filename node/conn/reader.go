@@ -77,17 +77,22 @@ func (c *Conn) read(t *task.T, p []byte) (int, error) {
 		if now < c.in.until { // not ours: a handshake that timed out says so for ever
 			return n, err
 		}
-		c.mu.Lock()
-		idleAt := c.active.Add(c.idle)
-		if len(c.queue) > 0 || c.writing {
-			idleAt = now.Add(c.idle)
-		}
-		c.mu.Unlock()
+		idleAt := c.idleAt(now)
 		if now >= idleAt {
 			return 0, errIdle
 		}
 		c.in.until = idleAt
 	}
+}
+
+// idleAt returns the earliest time at which the connection can count as idle.
+func (c *Conn) idleAt(now clock.Instant) clock.Instant {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.queue) > 0 || c.writing {
+		return now.Add(c.idle)
+	}
+	return c.active.Add(c.idle)
 }
 
 // fill reads until n bytes are in the small buffer. n is at most smallMax.

@@ -25,13 +25,21 @@ type Limiter interface {
 // still leave (KIP-219). Only the task that runs Serve may call it.
 func (c *Conn) Mute(d time.Duration) { c.muted = d }
 
-// pause waits while the connection is muted. The client may be gone, so the idle timeout bounds it.
+// pause waits while the connection is muted. The client may be gone, so the idle timeout still
+// applies, and closes the connection as in Kafka.
 func (c *Conn) pause(t *task.T) error {
 	if c.muted <= 0 {
 		return nil
 	}
-	if !t.Sleep(t.Now().Add(min(c.muted, c.idle))) {
-		return errStopped
+	now := t.Now()
+	for until := now.Add(c.muted); now < until; now = t.Now() {
+		idleAt := c.idleAt(now)
+		if now >= idleAt {
+			return errIdle
+		}
+		if !t.Sleep(min(until, idleAt)) {
+			return errStopped
+		}
 	}
 	c.muted = 0
 	c.in.until = t.Now().Add(c.idle)
