@@ -146,7 +146,7 @@ var exemptions = [numExemptions]struct {
 	FencedMarker: {"fenced-marker", OneKey, Markers, "marker-not-retried",
 		"A partition that has a newer epoch of the producer refuses the marker, and the transaction completes without it."},
 	DeletedTopic: {"deleted-topic", OneKey, Markers, "marker-not-retried",
-		"A topic of this name was deleted, which removes its offsets and leaves no partition for a marker."},
+		"A topic of this name was deleted, which removes its offsets and its objects, and leaves no partition for a marker."},
 	DisturbedTimer: {"disturbed-timer", TimeWindow, TransactionTimes, "B60-prepared-not-finished-on-load",
 		"The timer ended while a fault delayed the nodes, or while a partition that it writes to could not commit."},
 	PendingDownload: {"pending-download", OneRange, RemoteReads, "download-wakes-no-fetch",

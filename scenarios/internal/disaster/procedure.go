@@ -9,9 +9,12 @@ import (
 	"slices"
 	"time"
 
+	"seedlog/checker"
+	"seedlog/checker/remote"
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/node"
+	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
@@ -202,12 +205,22 @@ func (d *drill) stats(m *machine) node.Stats {
 	return s
 }
 
+// remoteLogDeleted excuses a tiered partition whose objects the lost metadata had given up. It waits for an operator.
+func (d *drill) remoteLogDeleted(topic *meta.Topic, index int32) bool {
+	tiering := d.r.Servers[0].Tiering(d.image(), topic.Name)
+	at := remote.Location{Topic: topic.ID, Generation: tiering.Generation, Partition: index}
+	return tiering.Enabled && !d.r.Bucket.Live(at) && d.r.Excuse(checker.QuorumRecoveries, checker.DeletedTopic)
+}
+
 // awaitSync waits until every ISR is full and every controller has joined the quorum.
 func (d *drill) awaitSync() error {
 	if err := d.await(func() error {
 		for topic := range d.image().Topics() {
 			for i, p := range topic.Partitions {
 				if p.Leader < 0 || len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+					if p.LeaderRecoveryState != 0 && d.remoteLogDeleted(topic, int32(i)) {
+						continue
+					}
 					return fmt.Errorf("%s-%d is not in sync: %+v", topic.Name, i, *p)
 				}
 			}
