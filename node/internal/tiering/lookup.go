@@ -48,6 +48,9 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (end int64, err 
 			p.requestReload(t.Now())
 			return ErrPending
 		}
+		if s.LeaderEpoch > v.LeaderEpoch {
+			return ErrPending // this leader is replaced, and may not have the uploaded offsets
+		}
 		if end = s.End; s.Empty() {
 			end = -1
 		}
