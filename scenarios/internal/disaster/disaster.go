@@ -10,6 +10,7 @@
 package disaster
 
 import (
+	"errors"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -127,7 +128,9 @@ func (c *Check) Verify(r *harness.Run) {
 	defer d.world.Close()
 	r.EnableFault("quorum-recovery")
 	r.CountFault("quorum-recovery", true)
-	if err := d.run(); err != nil {
+	if err := d.run(); errors.Is(err, errNoSurvivor) {
+		r.World.Probe("recovery-without-survivor")
+	} else if err != nil {
 		r.Failf("I42", "quorum recovery", "%v (moved: %v, plan: %s)", err, c.moved, d.planText())
 	}
 }

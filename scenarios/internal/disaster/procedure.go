@@ -21,7 +21,10 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-var errPowerLoss = errors.New("the power failed")
+var (
+	errPowerLoss  = errors.New("the power failed")
+	errNoSurvivor = errors.New("all survivors have new disks")
+)
 
 // tool runs a command on a stopped machine. The power fails when it has ended, or after limit.
 func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
@@ -49,6 +52,9 @@ func (d *drill) makePlan() error {
 		}); err != nil {
 			return fmt.Errorf("exporting %s: %w", m.Name, err)
 		}
+	}
+	if !slices.ContainsFunc(spec.Exports, func(e *quorum.NodeExport) bool { return e.Position.EndOffset > 0 }) {
+		return errNoSurvivor
 	}
 	d.rng.Shuffle(len(spec.Exports), func(i, j int) { spec.Exports[i], spec.Exports[j] = spec.Exports[j], spec.Exports[i] })
 	var lost *quorum.LostNodesError

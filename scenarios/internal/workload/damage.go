@@ -81,16 +81,21 @@ func (d *damage) schedule(mean time.Duration) {
 		s := d.r.Servers[d.rng.IntN(len(d.r.Servers))]
 		path := d.pickSegment(s)
 		accesses := s.Disk.Accesses(path)
-		if path == "" || accesses < 0 || s.Paused() || s.Disk.Delayed() {
+		if path == "" || accesses < 0 || d.readsMayLinger(s) {
 			return
 		}
 		// Only a file that nobody reads for a while leaves the page cache.
 		d.after(200*time.Millisecond+time.Duration(d.r.World.Sched.Config().HoldMaxNs), func() {
-			if !d.r.Stopping && s.Disk.Accesses(path) == accesses && !s.Paused() && !s.Disk.Delayed() {
+			if !d.r.Stopping && s.Disk.Accesses(path) == accesses && !d.readsMayLinger(s) {
 				d.inflict(s, path)
 			}
 		})
 	})
+}
+
+// readsMayLinger reports whether a fault may hold a task up between verifying a batch and sending it.
+func (d *damage) readsMayLinger(s *harness.Server) bool {
+	return s.Paused() || s.Disk.Delayed() || d.r.World.Sched.Hooks().Stall != nil
 }
 
 func (d *damage) pickSegment(s *harness.Server) (path string) {
