@@ -202,3 +202,22 @@ func TestWhatIsDurableIsNotWrittenInPlace(t *testing.T) {
 		t.Error("a durable file was written to")
 	}
 }
+
+func TestAFailedRecoveryKeepsTheSnapshotBeforeTheFirstSegment(t *testing.T) {
+	m := newMachine(t, 3)
+	const folder = "/data/logs/a-0"
+	m.boot(func(tk *task.T, env Env) { snapshotted(tk, openDir(tk, env, "/data/logs")) })
+	for _, suffix := range []string{".log", layout.OffsetsSuffix, layout.TimesSuffix} {
+		m.d.RemoveFile(layout.SegmentName(folder, 0, suffix)) // as retention does
+	}
+	m.d.SetRate(simdisk.WriteError, 1, func(path string) bool { return strings.Contains(path, layout.SnapshotSuffix) })
+	m.boot(func(tk *task.T, env Env) {
+		if logs, err := openDir(tk, env, "/data/logs").Load(tk, func(string, [16]byte) Config { return Config{} }, nil); err == nil && logs[0].Err() == nil {
+			panic("the recovery wrote no snapshot")
+		}
+	})
+	b, _ := m.d.ReadFile(layout.SegmentName(folder, 2, layout.SnapshotSuffix))
+	if entries, err := producer.DecodeSnapshot(b); err != nil || len(entries) != 1 {
+		t.Errorf("the snapshot has %+v, %v", entries, err)
+	}
+}

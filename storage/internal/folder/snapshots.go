@@ -121,8 +121,8 @@ func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error)
 }
 
 // RenewSnapshot writes a snapshot anew and syncs it, unless it is durable, or reports that it is
-// damaged.
-func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable bool) (ok bool, err error) {
+// damaged. A failure leaves an irreplaceable one as it was: the batches before it are gone.
+func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable bool) (ok bool, err error) {
 	path := layout.SegmentName(f.path, offset, layout.SnapshotSuffix)
 	b, err := files.Read(t, f.disk, path)
 	if err != nil {
@@ -133,6 +133,9 @@ func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable bool) (ok bool, 
 	}
 	if durable {
 		return true, nil
+	}
+	if irreplaceable {
+		return true, f.ReplaceSnapshot(t, offset, b)
 	}
 	if err := files.Put(t, f.disk, path, b); err != nil {
 		return false, err

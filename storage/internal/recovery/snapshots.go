@@ -26,7 +26,7 @@ func (p *loading) settleSnapshots(t *task.T) error {
 		case o > p.End:
 			bad = append(bad, o)
 		case o >= p.Point:
-			ok, err := p.Folder.RenewSnapshot(t, o, o == p.Point)
+			ok, err := p.Folder.RenewSnapshot(t, o, o == p.Point, len(p.Segments) == 0 || o <= p.Segments[0].Base)
 			if ok && o == p.Point && !p.Listed { // an inferred point says nothing about its snapshot
 				err = p.Folder.SyncSnapshot(t, o)
 			}
