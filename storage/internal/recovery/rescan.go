@@ -58,7 +58,10 @@ func (p *loading) rescan(t *task.T, i int) error {
 		p.Folder.ReportRebuilt(s)
 	}
 	p.unsummarized, p.rescanned = append(p.unsummarized, s), true
-	return p.Folder.SyncFiles(t, []*segment.Segment{s}, []*segment.Segment{s}, s.Base, p.Folder.HeldPath())
+	if err = p.Folder.SyncFiles(t, []*segment.Segment{s}, []*segment.Segment{s}, s.Base, p.Folder.HeldPath()); err != nil && indexes {
+		s.EmptyIndexes(t)
+	}
+	return err
 }
 
 // storedTxns is a transaction index that is being compared with its segment.

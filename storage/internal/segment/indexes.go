@@ -145,6 +145,14 @@ func (s *Segment) saveTables(t *task.T) error {
 	return s.times.save(t, s.files, &s.mu)
 }
 
+// EmptyIndexes truncates the offset and time index, if it can, after their sync has failed. The next start would
+// otherwise find them complete in the page cache, and not write them again.
+func (s *Segment) EmptyIndexes(t *task.T) {
+	for _, x := range []*indexFile{&s.offsets, &s.times} {
+		_ = x.remake(t, s.files, func(f disk.File) error { return f.Truncate(t, 0) })
+	}
+}
+
 // BeginIndexing ignores the index files: the caller notes every batch. Before it is shared.
 func (s *Segment) BeginIndexing() {
 	s.offsets.loaded, s.times.loaded, s.maxKnown, s.sinceIndex = true, true, true, 0
