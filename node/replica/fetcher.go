@@ -52,7 +52,7 @@ type followed struct {
 	f        *fetcher
 	p        *Partition
 	epoch    int32
-	asked    int64         // the offset
+	asked    position      // in the last request
 	notUntil clock.Instant // it is asked for again
 	failures int           // in a row
 	given    bool          // up, until the metadata changes
@@ -204,7 +204,7 @@ func (f *fetcher) compose(t *task.T) (more clock.Instant) {
 		x := f.find(k)
 		at, retry, ok := f.fetchable(t, x)
 		if ok {
-			x.asked, f.asked[k] = at.offset, x
+			x.asked, f.asked[k] = at, x
 			f.session.include(req, k, toldPart{position: at, leaderEpoch: x.epoch, maxBytes: cfg.ReplicaFetchMaxBytes})
 			continue
 		}
@@ -444,7 +444,7 @@ func (f *fetcher) resolve(t *task.T, outside []*followed) {
 		step := partition.RetryLater
 		var failure error
 		if ok1 && ok2 {
-			if step, failure = x.p.takeOffsets(t, x.epoch, x.asked, start, end); failure == nil && step == partition.AskAgain && x.p.log.LogEndOffset() == x.asked {
+			if step, failure = x.p.takeOffsets(t, x.epoch, x.asked, start, end); failure == nil && step == partition.AskAgain && x.p.log.LogEndOffset() == x.asked.offset {
 				step = partition.RetryLater // nothing changed here: the leader is to change
 			}
 		}

@@ -57,10 +57,10 @@ func (p *Partition) follows(epoch int32) bool {
 	return !p.gone && p.leader == nil && p.reg.LeaderEpoch == epoch
 }
 
-// takeAnswer acts on a leader's answer to a fetch from offset asked. The role does not
+// takeAnswer acts on a leader's answer to a fetch from position asked. The role does not
 // change meanwhile: what was fetched in one epoch never lands in another. The error is
 // errMoved, or the log's own: then the log is offline.
-func (p *Partition) takeAnswer(t *task.T, epoch int32, asked int64, a partition.Answer, batches []byte) (partition.Step, error) {
+func (p *Partition) takeAnswer(t *task.T, epoch int32, asked position, a partition.Answer, batches []byte) (partition.Step, error) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
 	mine, err := p.mine(epoch, asked)
@@ -89,14 +89,15 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked int64, a partition.
 	return d.Step, nil
 }
 
-// mine is the replica's log, if it still follows in the epoch and ends where it was asked
-// from.
-func (p *Partition) mine(epoch int32, asked int64) (partition.Replica, error) {
+// mine is the replica's log, if it still follows in the epoch and ends as it did when the leader was
+// asked. The offset alone does not show that: after a change of num.replica.fetchers, another fetcher
+// may have truncated the log and filled it to the same length.
+func (p *Partition) mine(epoch int32, asked position) (partition.Replica, error) {
 	if !p.follows(epoch) {
 		return partition.Replica{}, errMoved
 	}
 	o := p.log.Offsets()
-	if o.LogEnd != asked {
+	if o.LogEnd != asked.offset || o.LatestEpoch != asked.lastEpoch {
 		return partition.Replica{}, errMoved
 	}
 	return partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd, HighWatermark: o.HighWatermark, LastEpoch: o.LatestEpoch}, nil
@@ -159,7 +160,7 @@ func (p *Partition) appendMisfit(t *task.T, epoch int32, mine partition.Replica,
 
 // takeOffsets acts on where the leader's log starts and ends, which was asked because the
 // replica's end lies outside.
-func (p *Partition) takeOffsets(t *task.T, epoch int32, asked, leaderStart, leaderEnd int64) (partition.Step, error) {
+func (p *Partition) takeOffsets(t *task.T, epoch int32, asked position, leaderStart, leaderEnd int64) (partition.Step, error) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
 	mine, err := p.mine(epoch, asked)
@@ -179,7 +180,7 @@ func (p *Partition) takeOffsets(t *task.T, epoch int32, asked, leaderStart, lead
 	if err != nil {
 		return 0, err
 	}
-	p.m.emit(LogRestarted{Topic: p.topic, Partition: p.key.Partition, From: asked, To: p.log.LogEndOffset(), Step: d.Step})
+	p.m.emit(LogRestarted{Topic: p.topic, Partition: p.key.Partition, From: asked.offset, To: p.log.LogEndOffset(), Step: d.Step})
 	return partition.AskAgain, nil
 }
 

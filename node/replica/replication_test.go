@@ -12,6 +12,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/meta"
+	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/record"
 )
@@ -49,6 +50,32 @@ func TestUnreplicatedRecordsAreCutWhenTheirLeaderComesBack(t *testing.T) {
 		expect("log end", c.part(1, k).Log().LogEndOffset(), int64(110))
 		expect("diverging truncations", c.happened("log-diverged"), 1)
 		c.until("1 is in the ISR again", func() bool { return len(c.image.Partition(k.Topic, 0).ISR) == 2 })
+	})
+}
+
+// A fetcher that has lost a partition to another one may still hold a response for it.
+func TestALateDivergenceCutsNothingFromALogThatWasFilledAgain(t *testing.T) {
+	inCluster(t, 2, nil, func(c *cluster) {
+		k := c.create(7, 1, 2)
+		c.hear()
+		c.produce(1, k, 10)
+		c.caughtUp(k, 1, 2)
+		c.cut[1] = true
+		c.produce(1, k, 5)
+		asked := position{offset: 15, lastEpoch: c.part(1, k).Log().Offsets().LatestEpoch}
+		c.stop(1)
+		c.elect(k, 2, 2)
+		c.hear()
+		c.produce(2, k, 5)
+		delete(c.cut, 1)
+		c.start(1)
+		c.until("1 has replaced its records", func() bool { return c.part(1, k).Log().HighWatermark() == 15 })
+
+		_, epoch := c.part(1, k).Leader()
+		late := partition.Answer{HighWatermark: 10, Diverges: true, DivergeEpoch: asked.lastEpoch, DivergeEnd: 10}
+		_, err := c.part(1, k).takeAnswer(c.tk, epoch, asked, late, nil)
+		expect("the response is dropped", errors.Is(err, errMoved), true)
+		expect("log end", c.part(1, k).Log().LogEndOffset(), int64(15))
 	})
 }
 

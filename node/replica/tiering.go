@@ -249,8 +249,8 @@ func (f *fetcher) restartFromRemote(t *task.T, behind []*followed) {
 		f.failed(t, err)
 	}
 	for _, x := range behind {
-		if start, ok := starts[x.p.key]; ok && start > x.asked {
-			x.p.remote.Restart(x.epoch, x.asked, start)
+		if start, ok := starts[x.p.key]; ok && start > x.asked.offset {
+			x.p.remote.Restart(x.epoch, x.asked.offset, start)
 		}
 	}
 }
