@@ -2,11 +2,13 @@ package storage
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/record"
 )
 
 // flakyDisk fails one read of a .log file.
@@ -54,4 +56,23 @@ func TestAReadErrorThatPassesCostsSalvageNoRecord(t *testing.T) {
 			ensure(len(got) == 20, "after read %d failed: offsets %v", n, got)
 		})
 	}
+}
+
+func TestSalvageKeepsTheBatchBetweenAGapAndADamagedOffset(t *testing.T) {
+	m := newMachine(t, 7)
+	m.boot(func(tk *task.T, env Env) {
+		l := must(openDir(tk, env, "/data/1").Create(tk, "a", [16]byte{1}, 0, replicaConfig))
+		want := []int64{0, 5, 6, 7, 8}
+		for _, offset := range want {
+			batch := numberedBatch(int(offset))
+			record.Stamp(batch, offset, 2)
+			must(l.AppendFetched(tk, 2, batch))
+		}
+		check(l.Dir().CloseClean(tk, 1))
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(2*len(numberedBatch(0))), 0x80)
+		found := must(Salvage(tk, env, l.Path(), false))
+		ensure(len(found) == 1 && found[0].Restored, "found %+v", found)
+		got := storedOffsets(tk, loadReplica(tk, env, 1))
+		ensure(slices.Equal(got, want), "offsets %v", got)
+	})
 }

@@ -73,25 +73,36 @@ func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err 
 	if h.Missing {
 		return nil, nil
 	}
-	next := h.From
 	err = x.Segment.WithLog(t, func(f disk.File) error {
 		sc := segment.NewScanner(f, h.Pos, h.End, segment.ReplayChunk, nil)
-		for pos := h.Pos; pos < h.End; {
-			b, one, err := readUnstamped(t, &sc, pos, h.End)
-			if err != nil {
-				batches = nil
-				break
-			}
-			last := next + int64(b.LastOffsetDelta)
-			record.Stamp(one, next, max(x.Epochs.EpochFor(last), h.Epoch))
-			batches, next, pos = append(batches, one...), last+1, b.End()
+		if batches = restampFrom(t, x, &sc, h, h.From); batches != nil {
+			return nil
+		}
+		// A batch after a compaction gap is part of the hole if the next one cannot confirm its offset.
+		if first, _, err := readUnstamped(t, &sc, h.Pos, h.End); err == nil && h.From < first.BaseOffset && first.BaseOffset < h.To && first.End() < h.End && !h.Open {
+			batches = restampFrom(t, x, &sc, h, first.BaseOffset)
 		}
 		return nil
 	})
-	if err != nil || next < h.To || next > h.To && !h.Open {
-		return nil, err
+	return batches, err
+}
+
+// restampFrom numbers the batches of a hole from an offset on. It returns nil unless they end with the hole.
+func restampFrom(t *task.T, x *segment.Extent, sc *segment.Scanner, h segment.Hole, next int64) (batches []byte) {
+	for pos := h.Pos; pos < h.End; {
+		b, one, err := readUnstamped(t, sc, pos, h.End)
+		if err != nil {
+			return nil
+		}
+		last, at := next+int64(b.LastOffsetDelta), len(batches)
+		batches = append(batches, one...)
+		record.Stamp(batches[at:], next, max(x.Epochs.EpochFor(last), h.Epoch))
+		next, pos = last+1, b.End()
 	}
-	return batches, nil
+	if next < h.To || next > h.To && !h.Open {
+		return nil
+	}
+	return batches
 }
 
 // readUnstamped reads the batch at a position and checks its CRC. Its offset may be anything, even negative.
