@@ -134,8 +134,8 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 	r.v.Count(checker.Leaderships, 1)
 	r.checkReplaced(p, m, b, unclean)
 	offset := min(b.offset, p.agrees(b.node))
-	if unclean { // who led before may still be told of, and tell, more
-		// The leader may have records of its own where others committed: what was told there is gone, too.
+	if unclean || recovered && lawful {
+		// A leader from outside the ISR may have other records at offsets that its predecessor committed.
 		offset = min(offset, b.leaves)
 	}
 	if offset >= b.told && !lawful && !unclean {

@@ -2,6 +2,7 @@ package promise
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -93,6 +94,10 @@ func syncedTo(s *harness.Server, log *ledger.Log, offset int64) error {
 		if b.DurableOn(s.ID) {
 			return nil
 		}
+	}
+	// The node may have lost that batch in a crash, and fetched again after compaction had removed it.
+	if slices.ContainsFunc(log.Batches, func(b *ledger.Batch) bool { return b.Base >= offset && b.DurableOn(s.ID) }) {
+		return nil
 	}
 	return fmt.Errorf("the node has not synced the log up to offset %d", offset)
 }

@@ -3,8 +3,10 @@ package promise
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"seedlog/checker"
+	"seedlog/node/coord"
 	"seedlog/scenarios/internal/ledger"
 )
 
@@ -23,7 +25,7 @@ func (m *message) requireStored(check checker.Check, invariant, id string, log *
 		if tip.Batch == nil {
 			return nil
 		}
-		uncommitted = m.acknowledged(check, tip.Batch)
+		uncommitted = m.acknowledged(check, basisOf(tip.Batch, id))
 		return uncommitted
 	})
 	if err != nil && uncommitted != nil {
@@ -32,6 +34,15 @@ func (m *message) requireStored(check checker.Check, invariant, id string, log *
 		err = m.unlessCut(check, log, id, err)
 	}
 	m.require(check, invariant, id, err)
+}
+
+// basisOf returns the batch that must be committed for the state of an id at the tip. An admin client
+// may have appended the record of another transactional id, which the coordinator has not read.
+func basisOf(tip *ledger.Batch, id string) *ledger.Batch {
+	if tip.Log.Topic == coord.TxnTopic && tip.Prev != nil && !slices.Contains(tip.Stored.Touched, id) {
+		return tip.Prev
+	}
+	return tip
 }
 
 // appendedSince reports whether the sender has appended the tip's batch since the request.
