@@ -232,7 +232,7 @@ func sample(key int16, epoch int32) kmsg.Request {
 	}
 	switch key {
 	case 1:
-		r := h.fetchRequest(raft.Fetch{Epoch: epoch, Replica: h.self, MaxWait: time.Millisecond}).(*kmsg.FetchRequest)
+		r := h.fetchRequest(raft.Fetch{Epoch: epoch, Replica: h.self, MaxWait: time.Millisecond}, fetchMaxBytes).(*kmsg.FetchRequest)
 		return strip(r, &r.ClusterID)
 	case 52:
 		r := h.voteRequest(raft.Vote{Epoch: epoch, Candidate: h.self, Voter: raft.ReplicaKey{ID: 1}}).(*kmsg.VoteRequest)
@@ -250,7 +250,7 @@ func sample(key int16, epoch int32) kmsg.Request {
 		r.Topics = append(r.Topics, topic)
 		return r
 	case 59:
-		r := h.fetchSnapshotRequest(&raft.Install{Epoch: epoch, ID: raft.SnapshotID{EndOffset: 3, Epoch: 1}}, 0).(*kmsg.FetchSnapshotRequest)
+		r := h.fetchSnapshotRequest(&raft.Install{Epoch: epoch, ID: raft.SnapshotID{EndOffset: 3, Epoch: 1}}, 0, pieceMaxBytes).(*kmsg.FetchSnapshotRequest)
 		return strip(r, &r.ClusterID)
 	case 80:
 		r := kmsg.NewPtrAddRaftVoterRequest()

@@ -179,6 +179,8 @@ type Host struct {
 	leading     bool // leader is this node, and not another one with its id
 	senders     map[raft.ReplicaKey]*line
 	fetcher     *line
+	fetchLimit  responseLimit
+	pieceLimit  responseLimit // of FetchSnapshot
 	wanted      *raft.Install
 	known       []raft.Voter // those that the end of the log names
 	asked       int          // which bootstrap server was asked last

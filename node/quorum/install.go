@@ -138,9 +138,11 @@ func (h *Host) fetchPieces(t *task.T, c *peer.Client, order *raft.Install, part 
 func (h *Host) piece(t *task.T, c *peer.Client, order *raft.Install, at int64) (p piece, err error) {
 	pause := 20 * time.Millisecond
 	for range pieceTries {
-		req := h.fetchSnapshotRequest(order, at)
-		resp, err2 := h.dial(t, c, h.address(order.Endpoints), req, t.Now().Add(h.cfg.RequestTimeout))
+		req := h.fetchSnapshotRequest(order, at, h.nextLimit(&h.pieceLimit, pieceMaxBytes))
+		sent := t.Now()
+		resp, err2 := h.dial(t, c, h.address(order.Endpoints), req, sent.Add(h.cfg.RequestTimeout))
 		if err = err2; err == nil {
+			h.noteResponse(&h.pieceLimit, t.Now().Sub(sent))
 			p, err = h.parsePiece(resp, order.ID, at)
 			h.post(inbound{event: raft.SnapshotPart{Reply: p.reply}})
 			return p, err

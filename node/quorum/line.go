@@ -174,16 +174,20 @@ func (l *line) exchange(t *task.T, s *raft.Send) inbound {
 		addr = h.anyAddress()
 	}
 	wait := h.cfg.RequestTimeout
-	if f, ok := s.Body.(raft.Fetch); ok {
+	f, fetch := s.Body.(raft.Fetch)
+	if fetch {
 		wait += f.MaxWait
 	}
-	resp, err := h.dial(t, l.client, addr, h.encode(s), t.Now().Add(wait))
+	sent := t.Now()
+	resp, err := h.dial(t, l.client, addr, h.encode(s), sent.Add(wait))
 	if err == nil {
+		if fetch {
+			h.noteResponse(&h.fetchLimit, t.Now().Sub(sent))
+		}
 		var reply raft.Reply
 		var records []byte
 		if reply, records, err = h.decode(resp); err == nil {
 			h.suspectTwin(t, &reply)
-			_, fetch := s.Body.(raft.Fetch)
 			h.reached(t, addr, fetch && reply.Code == 0)
 			return inbound{event: raft.Response{Seq: s.Seq, Reply: reply}, records: records}
 		}

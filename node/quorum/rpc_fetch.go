@@ -16,10 +16,10 @@ import (
 	"seedlog/node/raft"
 )
 
-func (h *Host) fetchRequest(m raft.Fetch) kmsg.Request {
+func (h *Host) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch = m.Epoch, m.Offset, m.LastEpoch
-	p.LogStartOffset, p.PartitionMaxBytes = -1, fetchMaxBytes
+	p.LogStartOffset, p.PartitionMaxBytes = -1, maxBytes
 	p.ReplicaDirectoryID, p.HighWatermark = m.Replica.Directory, m.HighWatermark
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.TopicID = ClusterMetadata, ClusterMetadataID()
@@ -27,7 +27,7 @@ func (h *Host) fetchRequest(m raft.Fetch) kmsg.Request {
 	r := kmsg.NewPtrFetchRequest()
 	r.Version, r.ClusterID = fetchVersion, h.wireID()
 	r.ReplicaState.ID = m.Replica.ID
-	r.MaxWaitMillis, r.MaxBytes, r.SessionEpoch = int32(m.MaxWait/time.Millisecond), fetchMaxBytes, -1
+	r.MaxWaitMillis, r.MaxBytes, r.SessionEpoch = int32(m.MaxWait/time.Millisecond), maxBytes, -1
 	r.Topics = append(r.Topics, topic)
 	return r
 }

@@ -17,14 +17,14 @@ import (
 	"seedlog/node/raft"
 )
 
-func (h *Host) fetchSnapshotRequest(order *raft.Install, at int64) kmsg.Request {
+func (h *Host) fetchSnapshotRequest(order *raft.Install, at int64, maxBytes int32) kmsg.Request {
 	p := kmsg.NewFetchSnapshotRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.Position, p.ReplicaDirectoryID = order.Epoch, at, h.self.Directory
 	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = order.ID.EndOffset, order.ID.Epoch
 	topic := kmsg.NewFetchSnapshotRequestTopic()
 	topic.Topic, topic.Partitions = ClusterMetadata, []kmsg.FetchSnapshotRequestTopicPartition{p}
 	r := kmsg.NewPtrFetchSnapshotRequest()
-	r.Version, r.ClusterID, r.ReplicaID, r.MaxBytes = fetchSnapshotVersion, h.wireID(), h.self.ID, pieceMaxBytes
+	r.Version, r.ClusterID, r.ReplicaID, r.MaxBytes = fetchSnapshotVersion, h.wireID(), h.self.ID, maxBytes
 	r.Topics = append(r.Topics, topic)
 	return r
 }

@@ -33,7 +33,7 @@ func (h *Host) encode(s *raft.Send) kmsg.Request {
 	case raft.EndQuorumEpoch:
 		return h.endRequest(m)
 	case raft.Fetch:
-		return h.fetchRequest(m)
+		return h.fetchRequest(m, h.nextLimit(&h.fetchLimit, fetchMaxBytes))
 	case raft.UpdateVoter:
 		return h.updateVoterRequest(m)
 	case raft.ApiVersions:
