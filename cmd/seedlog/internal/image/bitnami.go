@@ -126,7 +126,10 @@ func (r *reader) setBitnamiDefaults() error {
 		r.setDefault("log.dirs", r.path(bitnamiVolume+"/data"))
 	}
 	if r.hasBitnamiDefaults() {
-		for _, name := range []string{"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"} {
+		for _, name := range []string{
+			"offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr",
+			"share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.min.isr",
+		} {
 			r.setDefault(name, "1")
 		}
 	}
