@@ -30,6 +30,10 @@ func (w *Window) Next() (offset int64, ok bool) {
 	return offset, offset < w.end || w.room() > 0
 }
 
+// offsetsMax bounds how far a batch may take the window beyond the lock limit. Each offset can become a range of its own,
+// and the share coordinator stores at most 40,000.
+const offsetsMax = 32_000
+
 // room is how many new offsets the lock limit allows.
 func (w *Window) room() int64 { return w.Rules.MaxLocks - (w.end - w.start) }
 
@@ -142,6 +146,8 @@ func (a *acquisition) spanAt(first, last int64) (s span, ok bool) {
 		return s, false
 	} else if a.Exact {
 		last = min(last, first+w.room()-1)
+	} else {
+		last = min(last, w.start+max(offsetsMax, w.Rules.MaxLocks)-1)
 	}
 	s.First, s.Last = first, last
 	return s, true

@@ -44,6 +44,35 @@ func TestFirstDeliveriesAreSplitAtBatchSize(t *testing.T) {
 	}
 }
 
+func TestAHugeBatchIsDeliveredInPartsWhoseRangesCanBeStored(t *testing.T) {
+	w, huge := Load(defaults, 0, nil), Batch{First: 0, Last: 99_999}
+	got := fetch(w, 1, huge)
+	types := slices.Repeat([]int8{Accept}, int(got[0].size()))
+	types[0] = Release
+	for i := 1; i < len(types); i += 2 {
+		types[i] = Reject
+	}
+	if _, _, err := w.Acknowledge(1, []Ack{{0, got[0].Last, types}}, 0); err != nil {
+		t.Fatal(err)
+	}
+	if n := len(w.BeginWrite(nil).Ranges); n > 40_000 {
+		t.Errorf("the write has %d ranges", n)
+	}
+	w.EndWrite()
+	for got = fetch(w, 1, huge); len(got) > 0; got = fetch(w, 1, huge) {
+		var acks []Ack
+		for _, r := range got {
+			acks = append(acks, Ack{r.First, r.Last, []int8{Accept}})
+		}
+		if _, _, err := w.Acknowledge(1, acks, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if w.Start() != huge.Last+1 {
+		t.Errorf("the start offset is %d", w.Start())
+	}
+}
+
 func TestHugeGapIsOneRangeAndItsCountSaturates(t *testing.T) {
 	w := Load(defaults, 0, nil)
 	fetch(w, 1, Batch{First: 0, Last: 0}, Batch{First: 1 << 40, Last: 1 << 40})
