@@ -196,6 +196,34 @@ func TestInternalTopicsFollowTheirSources(t *testing.T) {
 	a.expect("4 [] [] status 2")
 }
 
+// The sizes are those of Kafka 4.4's RepartitionTopics, which visits 1, 2, 3, 4 and then 10.
+func TestRepartitionTopicsAreSizedInKafkasOrder(t *testing.T) {
+	h := streamsHost(t, 0)
+	h.createTopic("u", 3, 2)
+	h.createTopic("v", 4, 1)
+	sub := func(id string, sources, writes []string, reads ...string) subtopology {
+		s := subtopology{SubtopologyID: id, SourceTopics: sources, RepartitionSinkTopics: writes}
+		for _, name := range reads {
+			s.RepartitionSourceTopics = append(s.RepartitionSourceTopics, kmsg.TopicInfo{Topic: name})
+		}
+		return s
+	}
+	a := &streamThread{h: h, id: "a"}
+	a.expect("2 [] [] status 3", func(req *kmsg.StreamsGroupHeartbeatRequest) {
+		req.Topology.Subtopologies = []subtopology{
+			sub("1", nil, []string{"c"}, "b"), sub("10", []string{"u"}, []string{"b"}, "a"), sub("2", []string{"t"}, []string{"a"}),
+			sub("3", []string{"v"}, []string{"d"}, "c"), sub("4", nil, nil, "d"),
+		}
+	})
+	sizes := map[string]int32{}
+	for _, topic := range a.last.Missing {
+		sizes[topic.Topic] = topic.NumPartitions
+	}
+	if got, want := fmt.Sprint(sizes), "map[a:4 b:4 c:4 d:1]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestInvalidTopologiesAreRefused(t *testing.T) {
 	h := streamsHost(t, 0)
 	reads := func(id string, topics ...string) subtopology {

@@ -2,7 +2,9 @@ package streams
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -61,7 +63,7 @@ func (g *Group) layoutFor(image *meta.Image) *layout {
 	hash := membership.MetadataHash(membership.ExistingTopics(image, g.topology.requiredTopics()))
 	if g.layout == nil || g.layout.hash != hash {
 		g.layout, g.routes = &layout{hash: hash, partitions: map[string]int32{}, tasks: map[string]int32{}, routeByMember: map[string]route{}}, nil
-		planner{g.layout, &g.topology, g.readers, image}.plan()
+		planner{g.layout, &g.topology, kafkaOrder(&g.topology), g.readers, image}.plan()
 	}
 	g.layout.offset = image.Offset
 	return g.layout
@@ -71,6 +73,7 @@ func (g *Group) layoutFor(image *meta.Image) *layout {
 type planner struct {
 	*layout
 	topology *topology
+	order    []*subtopology
 	readers  map[string]*subtopology
 	image    *meta.Image
 }
@@ -108,30 +111,55 @@ func (p planner) findSources() {
 
 // sizeRepartitionTopics gives each repartition topic without a fixed size as many partitions as the
 // widest known input of its writer. Foreign-key joins form loops, so not all inputs can be known.
+// The result depends on the order, which is Kafka's: it makes passes over all subtopologies.
 func (p planner) sizeRepartitionTopics() {
-	var queue []*subtopology
-	for i, s := range p.topology.Subtopologies {
-		queue = append(queue, &p.topology.Subtopologies[i])
+	n := len(p.order)
+	turns := make([]int, n) // ascending; a turn is pass*n + place in the order
+	for place, s := range p.order {
+		turns[place] = place
 		for _, t := range s.RepartitionSourceTopics {
 			p.partitions[t.Name] = t.Partitions
 		}
 	}
-	waiting := map[string]bool{} // subtopologies without a known input
-	for ; len(queue) > 0; queue = queue[1:] {
-		s := queue[0]
+	waiting := map[*subtopology]int{} // the places of those without a known input
+	for len(turns) > 0 {
+		turn, s := turns[0], p.order[turns[0]%n]
+		turns = turns[1:]
 		widest := p.widestKnownInput(s)
-		waiting[s.SubtopologyID] = widest == 0
+		membership.Store(waiting, s, turn%n, widest == 0)
 		for _, sink := range s.RepartitionSinkTopics {
 			if widest == 0 || p.partitions[sink] > 0 {
 				continue
 			}
 			p.partitions[sink] = widest
-			if reader := p.readers[sink]; reader != nil && waiting[reader.SubtopologyID] {
-				queue, waiting[reader.SubtopologyID] = append(queue, reader), false
+			if place, waits := waiting[p.readers[sink]]; waits {
+				delete(waiting, p.readers[sink])
+				next := turn + (place-turn%n+n)%n
+				at, _ := slices.BinarySearch(turns, next)
+				turns = slices.Insert(turns, at, next)
 			}
 		}
 	}
 	p.requireSizes()
+}
+
+// kafkaOrder lists sorted subtopologies as a Java HashMap by their ids does. A group that moves between
+// Kafka and Seedlog must find the same sizes for its internal topics.
+func kafkaOrder(t *topology) (order []*subtopology) {
+	size := uint32(16)
+	for int(size/4*3) < len(t.Subtopologies) {
+		size *= 2
+	}
+	buckets := make([][]*subtopology, size)
+	for i, s := range t.Subtopologies {
+		var hash uint32
+		for _, unit := range utf16.Encode([]rune(s.SubtopologyID)) {
+			hash = 31*hash + uint32(unit)
+		}
+		bucket := &buckets[(hash^hash>>16)%size]
+		*bucket = append(*bucket, &t.Subtopologies[i])
+	}
+	return slices.Concat(buckets...)
 }
 
 func (p planner) widestKnownInput(s *subtopology) (widest int32) {
@@ -156,7 +184,7 @@ func (p planner) requireSizes() {
 }
 
 func (p planner) copartition() {
-	for _, s := range p.topology.Subtopologies {
+	for _, s := range p.order {
 		for _, g := range s.CopartitionGroups {
 			fixed := convert(g.SourceTopics, func(i int16) string { return s.SourceTopics[i] })
 			var flexible []string
