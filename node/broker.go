@@ -403,6 +403,9 @@ func (b *broker) heartbeat() *kmsg.BrokerHeartbeatRequest {
 		}
 	}
 	b.reportCordons(req)
+	if b.l.streamsServed.Load() != 0 && !b.l.image.Load().StreamsGroupsUsed() {
+		req.UnknownTags.Set(meta.StreamsUsedTag, nil)
+	}
 	b.l.watchdog.Status().Attach(&req.UnknownTags)
 	return req
 }

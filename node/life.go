@@ -74,6 +74,8 @@ type life struct {
 	service    task.Published[api.Service] // nil until the broker serves
 
 	shareFetches    *sharefetch.Manager
+	shareJobs       task.Int64 // counts them
+	streamsServed   task.Int64 // not 0 once a streams group has accepted a heartbeat
 	deadLetterPeers *peerpool.Pool
 
 	diskCalls watchdog.DiskCalls
@@ -125,7 +127,7 @@ func (l *life) decide(t *task.T) error {
 		}
 	}))
 	if l.cfg.IsBroker {
-		l.subscribeOnceRegistered(l.shards, l.assigner)
+		l.subscribeOnceRegistered(l.shards, l.assigner, l.shareFetches)
 	}
 	l.controlled = task.NewGroup(l.h.RT, "quorum")
 	for _, d := range l.dirs {

@@ -57,6 +57,7 @@ func (l *life) serve(t *task.T) error {
 	d.Replicas, d.Groups, d.BrokerEpoch = l.replicas, l.groups, l.broker.epoch.Load
 	d.Txns, d.ShareState, d.Watchdog = l.txns, l.shareState, l.watchdog
 	d.CheckSecurity, d.ShareFetches = l.authn.Check, l.shareFetches
+	d.StreamsServed = func() { l.streamsServed.Store(1) }
 	l.serving = task.NewGroup(l.h.RT, "serving")
 	l.service.Store(api.New(d, api.Broker))
 	l.accept(l.serving, false, l.service.Load())

@@ -427,3 +427,25 @@ func TestALeaderForgetsTheProgressOfADeletedGroup(t *testing.T) {
 		q.stop()
 	}
 }
+
+func TestAHigherLockLimitWakesAWaitingFetch(t *testing.T) {
+	q := newWorkQueue(t, t.TempDir(), nil)
+	defer q.stop()
+	q.configureGroup("share.partition.max.record.locks=100", "share.record.lock.duration.ms=60000")
+	q.initialize(1, 0)
+	q.write(101)
+	q.worker("a").expect("0-99:1")
+	b := q.worker("b")
+	b.fetch(b.request(200 * time.Millisecond))
+	raised := make(chan struct{})
+	go func() {
+		defer close(raised)
+		time.Sleep(100 * time.Millisecond)
+		q.configureGroup("share.partition.max.record.locks=200")
+	}()
+	began := time.Now()
+	if b.expect("100-100:1"); time.Since(began) >= patience/2 {
+		t.Error("the fetch has waited until its deadline")
+	}
+	<-raised
+}

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestShareGroupReplacesStateThatALateDeletionRemoved(t *testing.T) {
+func TestShareGroupReplacesStateThatWasLost(t *testing.T) {
 	q := newWorkQueue(t, t.TempDir(), map[string]string{"group.share.initialize.retry.interval.ms": "20"})
 	defer q.stop()
 	q.succeed(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: "workers"})

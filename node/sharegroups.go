@@ -1,12 +1,14 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/coord"
 	"seedlog/node/event"
 	"seedlog/node/group"
 	"seedlog/node/internal/peerpool"
@@ -25,35 +27,47 @@ func (l *life) newShareLag() *sharelag.Reader {
 	}
 }
 
-// runShareJob initializes or deletes share state for the group coordinator.
-func (l *life) runShareJob(t *task.T, job group.ShareJob) group.ShareJobDone {
-	until := t.Now().Add(shareStateTimeout)
-	if len(job.Checks) > 0 {
-		l.replaceLostShareState(t, job.Checks, until)
-		return group.ShareJobDone{Job: job}
+// runShareJob initializes or deletes share state for the group coordinator of a leader epoch.
+func (l *life) runShareJob(t *task.T, epoch int32, job group.ShareJob) []sharestate.Result {
+	until, replaced := t.Now().Add(shareStateTimeout), sharestate.Result{Code: coord.CodeNotCoordinator}
+	stamp, ok := l.stampShareJob(job.Group, epoch)
+	switch {
+	case !ok:
+		return slices.Repeat([]sharestate.Result{replaced}, len(job.Inits)+len(job.Deletes))
+	case len(job.Checks) > 0:
+		l.replaceLostShareState(t, job.Checks, stamp, until)
+		return nil
 	}
-	if len(job.Deletes) > 0 {
-		return group.ShareJobDone{Job: job, Results: l.shareState.Delete(t, job.Deletes, until)}
-	}
-	results := l.shareState.Initialize(t, job.Inits, until)
-	for i := range results {
-		if results[i].Code == kerr.FencedStateEpoch.Code {
+	results := append(l.shareState.Initialize(t, job.Inits, stamp, until), l.shareState.Delete(t, job.Deletes, stamp, until)...)
+	for i, r := range results {
+		switch {
+		case r.Code == kerr.FencedLeaderEpoch.Code:
+			results[i] = replaced
+		case r.Code == kerr.FencedStateEpoch.Code && i < len(job.Inits):
 			results[i].StateEpoch = l.shareState.Summarize(t, []sharestate.Key{job.Inits[i].Key}, until)[0].StateEpoch
 		}
 	}
-	return group.ShareJobDone{Job: job, Results: results}
+	return results
+}
+
+// stampShareJob returns a stamp above those of the group's earlier jobs, unless the epoch has ended.
+func (l *life) stampShareJob(id string, epoch int32) (stamp sharestate.Stamp, ok bool) {
+	image := l.image.Load()
+	p := image.Topic(coord.Topic).Partition(coord.GroupPartition(image, id))
+	stamp = sharestate.Stamp{MetadataOffset: image.Offset, Sequence: l.shareJobs.Add(1)}
+	return stamp, p != nil && p.Leader == l.cfg.NodeID && p.LeaderEpoch == epoch
 }
 
 // replaceLostShareState initializes the share-partitions that have no state. A summary may be stale, so it
 // uses the first state epoch, which leaves any existing state alone.
-func (l *life) replaceLostShareState(t *task.T, keys []sharestate.Key, until clock.Instant) {
+func (l *life) replaceLostShareState(t *task.T, keys []sharestate.Key, stamp sharestate.Stamp, until clock.Instant) {
 	var lost []sharestate.Init
 	for i, r := range l.shareState.Summarize(t, keys, until) {
 		if r.Code == 0 && r.StateEpoch == 0 && r.StartOffset == -1 {
 			lost = append(lost, sharestate.Init{Key: keys[i], StateEpoch: 1, StartOffset: -1})
 		}
 	}
-	for i, r := range l.shareState.Initialize(t, lost, until) {
+	for i, r := range l.shareState.Initialize(t, lost, stamp, until) {
 		if r.Code == 0 && l.h.Events != nil {
 			l.h.Events.Emit(shareStateLost{lost[i].Key})
 		}

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,9 +49,13 @@ func (s *Service) streamsGroupHeartbeat(t *task.T, r *conn.Request, req *kmsg.St
 		return streamsHeartbeatError(membership.Error{Code: code})
 	}
 	reply := msg.(group.StreamsReply)
+	if reply.Response.ErrorCode == 0 && s.StreamsServed != nil {
+		s.StreamsServed()
+	}
+	pause := 2 * millis(int64(reply.Response.HeartbeatIntervalMillis)) // as in Kafka
 	for i := range reply.Response.Status {
 		if status := &reply.Response.Status[i]; status.StatusCode == streams.StatusMissingInternalTopics {
-			status.StatusDetail += s.createStreamsTopics(t, r, reply.Missing)
+			status.StatusDetail += s.createStreamsTopics(t, r, reply.Missing, pause)
 		}
 	}
 	return reply.Response
@@ -91,8 +96,8 @@ func checkTopologyTopics(c *caller, topology *kmsg.StreamsGroupHeartbeatRequestT
 }
 
 // createStreamsTopics creates internal topics for the client of r. It returns what went wrong, to be added
-// to the status, or "". The member's next heartbeat tries again.
-func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.CreateTopicsRequestTopic) string {
+// to the status, or "". After a failure, heartbeats repeat its reason for the pause, and then try again.
+func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.CreateTopicsRequestTopic, pause time.Duration) string {
 	var problems []string
 	for _, topic := range topics {
 		if !callerOf(r).CanCreate(topic.Topic) {
@@ -102,6 +107,9 @@ func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.
 	if len(problems) > 0 {
 		return "; Unauthorized to CREATE on topics " + streams.Summarize(problems) + "."
 	}
+	if why, pausing := s.streamsFailures.find(topics[0].Topic, t.Now()); pausing {
+		return why
+	}
 	create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: autoCreateMaxMs, Topics: slices.Clone(topics[:min(len(topics), autoCreateMax)])}
 	for _, topic := range s.createTopics(t, r, create).(*kmsg.CreateTopicsResponse).Topics {
 		if code := topic.ErrorCode; code != 0 && code != kerr.TopicAlreadyExists.Code {
@@ -109,8 +117,10 @@ func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.
 			problems = append(problems, fmt.Sprintf("%s (%.500s)", topic.Topic, why))
 		}
 	}
-	if len(problems) > 0 {
-		return "; Creation failed: " + streams.Summarize(problems) + "."
+	if len(problems) == 0 {
+		return ""
 	}
-	return ""
+	why := "; Creation failed: " + streams.Summarize(problems) + "."
+	s.streamsFailures.add(topics[0].Topic, why, t.Now().Add(pause))
+	return why
 }

@@ -48,6 +48,8 @@ type Service struct {
 	fetches     free[fetchOp]
 	codecs      codecs
 	tooFewAgain task.Int64 // a clock.Instant: see tooFewBrokers
+
+	streamsFailures creationFailures
 }
 
 // New returns the service of the listeners of one role, which is one of the constants.
@@ -61,6 +63,7 @@ func New(d Deps, role Role) *Service {
 	s.sessions.init(d.RT, d.Rand, d.Config().FetchSessionSlots)
 	s.once.mu.Init(d.RT, "api.once")
 	s.denials.mu.Init(d.RT, "api.denials")
+	s.streamsFailures.mu.Init(d.RT, "api.streamsFailures")
 	if s.Usage == nil {
 		s.Usage = throttle.NewUsage(d.RT, d.Config().Quotas, d.Events)
 	}

@@ -59,6 +59,8 @@ type Deps struct {
 	ShareLag *sharelag.Reader
 	// ShareFetches may be nil; then share consumers are refused.
 	ShareFetches *sharefetch.Manager
+	// StreamsServed is called for each heartbeat that a streams group accepts. It may be nil.
+	StreamsServed func()
 	// CheckSecurity reports whether the TLS and SASL settings of cfg can be loaded; it may be nil.
 	CheckSecurity func(t *task.T, cfg *config.Config) error
 	// StoreProblem returns a lasting problem with the object store, or nil. It may be nil itself.

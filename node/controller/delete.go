@@ -55,6 +55,8 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 		if err == nil {
 			out.Topic, out.TopicID = &t.Name, t.ID
 			switch {
+			case t.Name == meta.ShareStateTopic && s.image.ShareGroupsEnabled(): // Kafka allows it
+				err = failf(kerr.InvalidRequest, "The topic %s has the progress of all share groups. To delete it, first lower share.version to 0.", t.Name)
 			case count[topicRef{id: t.ID}]+count[topicRef{name: t.Name, named: true}] == 1:
 				if err = in.charge(len(t.Partitions)); err == nil {
 					records = append(records, meta.Record{Body: &meta.RemoveTopicRecord{TopicID: t.ID}})

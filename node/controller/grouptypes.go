@@ -1,6 +1,10 @@
 package controller
 
-import "seedlog/node/meta"
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
+)
 
 // onlyListed names a broker that lists the next level of share.version or streams.version without serving it.
 func (s *State) onlyListed(feature string, now, next int16) string {
@@ -12,7 +16,18 @@ func (s *State) onlyListed(feature string, now, next int16) string {
 	return ""
 }
 
-// lacksGroupTypes reports whether a broker with these features would disable share groups that are in use.
+// lacksGroupTypes reports whether a broker with these features would disable share or streams groups that are in use.
 func (s *State) lacksGroupTypes(features meta.Levels) bool {
-	return !features.ServesGroupTypes() && s.image.ShareGroupsEnabled() && s.image.Topic(meta.ShareStateTopic) != nil
+	shares := s.image.ShareGroupsEnabled() && s.image.Topic(meta.ShareStateTopic) != nil
+	return !features.ServesGroupTypes() && (shares || s.image.StreamsGroupsEnabled() && s.image.StreamsGroupsUsed())
+}
+
+// withStreamsUse completes the decision about a heartbeat that first reports a streams group.
+func (s *State) withStreamsUse(d Decision, r *kmsg.BrokerHeartbeatRequest) Decision {
+	r.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag == meta.StreamsUsedTag && !s.image.StreamsGroupsUsed() {
+			d.Records = append(d.Records, meta.StreamsUsedRecord())
+		}
+	})
+	return d
 }

@@ -59,3 +59,30 @@ func TestShareAndStreamsGroupsWaitForBrokersThatOnlyListThem(t *testing.T) {
 		t.Errorf("an old broker joins a cluster that uses share groups: %v", err)
 	}
 }
+
+func TestAnOldBrokerCannotJoinOnceStreamsGroupsAreUsed(t *testing.T) {
+	w := newWorld(t, nil)
+	if err := w.registerWith(1, 1, meta.SupportedFeatures().WithGroupTypes()); err != nil {
+		t.Fatal(err)
+	}
+	w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) { r.UnknownTags.Set(meta.StreamsUsedTag, nil) })
+	if err := w.registerWith(2, 1, meta.SupportedFeatures()); err != kerr.UnsupportedVersion {
+		t.Errorf("at level 1: %v", err)
+	}
+	why := w.finalize(safeDowngrade, false, meta.StreamsVersionFeature, 0)
+	if err := w.registerWith(2, 1, meta.SupportedFeatures()); err != nil {
+		t.Errorf("at level 0: %v %s", err, why)
+	}
+}
+
+func TestTheShareStateTopicCanBeDeletedOnlyAtLevelZero(t *testing.T) {
+	w := newWorld(t, nil)
+	w.append([]meta.Record{{Body: &meta.TopicRecord{Name: meta.ShareStateTopic, TopicID: meta.UUID{1}}}})
+	for _, want := range []error{kerr.InvalidRequest, nil} {
+		resp := w.do(&kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{meta.ShareStateTopic}}).(*kmsg.DeleteTopicsResponse)
+		if err := kerr.ErrorForCode(resp.Topics[0].ErrorCode); err != want {
+			t.Errorf("got %v, want %v", err, want)
+		}
+		w.finalize(safeDowngrade, false, meta.ShareVersionFeature, 0)
+	}
+}

@@ -105,7 +105,7 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 	case *kmsg.BrokerRegistrationRequest:
 		return s.keepGroupHash(s.registerBroker(r, in))
 	case *kmsg.BrokerHeartbeatRequest:
-		return s.withInstanceID(s.heartbeat(r, in), in)
+		return s.withStreamsUse(s.withInstanceID(s.heartbeat(r, in), in), r)
 	case *kmsg.UnregisterBrokerRequest:
 		return s.keepGroupHash(s.unregisterBroker(r))
 	case *kmsg.AllocateProducerIDsRequest:

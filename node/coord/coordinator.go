@@ -35,8 +35,8 @@ type Env struct {
 	Rand func(name string) *rand.Rand
 	// Config returns the newest settings.
 	Config func() group.Config
-	// Act carries out an action of a shard. If ok, the shard handles done.
-	Act func(t *task.T, a group.Action) (done group.Command, ok bool)
+	// Act carries out an action of a shard, which leads in the epoch. If ok, the shard handles done.
+	Act func(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool)
 }
 
 // Coordinator is the group coordinator of one broker.
@@ -53,7 +53,7 @@ func New(env Env, partitions int32) *Coordinator {
 	c.newCore = func(name string, epoch int32) core[group.Command, group.TimerKey] {
 		// Each epoch has its own random stream, or it would repeat the member ids of the last.
 		cfg, random := env.Config(), env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))
-		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config, act: env.Act}
+		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config, epoch: epoch, act: env.Act}
 	}
 	return c
 }

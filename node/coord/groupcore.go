@@ -13,7 +13,8 @@ type groupCore struct {
 	*group.Shard
 	cfg    group.Config
 	config func() group.Config
-	act    func(*task.T, group.Action) (group.Command, bool)
+	epoch  int32
+	act    func(*task.T, int32, group.Action) (group.Command, bool)
 }
 
 func (g *groupCore) unserved() int64 { return g.Unserved }
@@ -57,7 +58,7 @@ func (g *groupCore) convert(fx group.Effects) groupEffects {
 		out.replies = append(out.replies, reply{ticket(r.Ticket), r.Msg})
 	}
 	for _, a := range fx.Actions {
-		out.actions = append(out.actions, func(t *task.T) (group.Command, bool) { return g.act(t, a) })
+		out.actions = append(out.actions, func(t *task.T) (group.Command, bool) { return g.act(t, g.epoch, a) })
 	}
 	return out
 }

@@ -28,6 +28,18 @@ func (i *Image) enabled(feature string, level int16) bool {
 	return !i.oldBroker && i.Feature(feature) >= level
 }
 
+// StreamsUsedTag is the tagged field of BrokerHeartbeat, without content, by which a broker reports that
+// it has served a streams group. Kafka and earlier releases skip it.
+const StreamsUsedTag = 10003
+
+const streamsUsedSetting = "seedlog.streams.groups.used"
+
+// StreamsGroupsUsed reports whether the cluster has ever had a member of a streams group.
+func (i *Image) StreamsGroupsUsed() bool { return i.hiddenSetting(streamsUsedSetting) != "" }
+
+// StreamsUsedRecord sets [Image.StreamsGroupsUsed].
+func StreamsUsedRecord() Record { return hiddenRecord(streamsUsedSetting, "true") }
+
 // BrokerWithoutGroupTypes returns a registered broker that keeps share and streams groups disabled.
 func (i *Image) BrokerWithoutGroupTypes() (id int32, found bool) {
 	for b := range i.Brokers() {

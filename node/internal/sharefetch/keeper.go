@@ -27,6 +27,7 @@ const (
 type keeper struct {
 	*partition
 	stateEpoch  int32
+	stamp       sharestate.Stamp
 	storedStart int64
 	storedEnd   int64 // after the last range that is stored
 	justRead    bool
@@ -145,7 +146,7 @@ func (k *keeper) write(t *task.T) {
 	k.mu.Lock()
 	u := k.window.BeginWrite(k.ranges[:0])
 	k.mu.Unlock()
-	state := sharestate.State{StateEpoch: k.stateEpoch, LeaderEpoch: k.epoch, StartOffset: u.Start, Completed: u.Finished}
+	state := sharestate.State{StateEpoch: k.stateEpoch, LeaderEpoch: k.epoch, StartOffset: u.Start, Completed: u.Finished, Stamp: k.stamp}
 	for _, r := range u.Ranges {
 		state.Batches = append(state.Batches, sharestate.Batch{First: r.First, Last: r.Last, State: int8(r.State), Count: r.Count})
 	}
@@ -211,7 +212,7 @@ func (k *keeper) failed(t *task.T, operation string, r sharestate.Result) {
 func (k *keeper) read(t *task.T) {
 	r := k.m.env.Store.Read(t, k.key, k.epoch, t.Now().Add(storeTimeout))
 	if r.Code == 0 && r.StartOffset < 0 {
-		r = k.storeInitialOffset(t, r.StateEpoch)
+		r = k.storeInitialOffset(t, r.State)
 	}
 	if r.Code != 0 {
 		k.failed(t, "read", r)
@@ -229,9 +230,9 @@ func (k *keeper) read(t *task.T) {
 }
 
 // replacedBy reports whether a state is not the one that the keeper has stored. A group that is deleted and created
-// again can repeat the state epoch and the start offset, but it has no ranges.
+// again can repeat the state epoch and the start offset, but it has no ranges. Only Seedlog gives it another stamp.
 func (k *keeper) replacedBy(s sharestate.State) bool {
-	return s.StateEpoch != k.stateEpoch || s.StartOffset != k.storedStart || k.storedEnd > max(s.StartOffset, endOf(s.Batches))
+	return s.Stamp != k.stamp || s.StateEpoch != k.stateEpoch || s.StartOffset != k.storedStart || k.storedEnd > max(s.StartOffset, endOf(s.Batches))
 }
 
 // endOf returns the offset after the ascending batches, or 0.
@@ -254,12 +255,12 @@ func (k *keeper) load(state sharestate.State) {
 		w.KeepLocks(k.window)
 	}
 	k.window, k.usable, k.stateEpoch, k.storedStart = w, true, state.StateEpoch, state.StartOffset
-	k.storedEnd = endOf(state.Batches)
+	k.stamp, k.storedEnd = state.Stamp, endOf(state.Batches)
 }
 
 // storeInitialOffset applies share.auto.offset.reset. The offset is stored before any delivery, or the next leader would
 // choose a later one and skip records.
-func (k *keeper) storeInitialOffset(t *task.T, stateEpoch int32) sharestate.Result {
+func (k *keeper) storeInitialOffset(t *task.T, read sharestate.State) sharestate.Result {
 	k.mu.Lock()
 	s := *k.configure()
 	k.mu.Unlock()
@@ -271,7 +272,7 @@ func (k *keeper) storeInitialOffset(t *task.T, stateEpoch int32) sharestate.Resu
 	if err != nil {
 		return sharestate.Result{Code: kerr.OffsetNotAvailable.Code, Message: err.Error()}
 	}
-	state := sharestate.State{StateEpoch: stateEpoch, LeaderEpoch: k.epoch, StartOffset: start}
+	state := sharestate.State{StateEpoch: read.StateEpoch, LeaderEpoch: k.epoch, StartOffset: start, Stamp: read.Stamp}
 	r := k.m.env.Store.Write(t, k.key, state, t.Now().Add(storeTimeout))
 	r.State = state
 	return r

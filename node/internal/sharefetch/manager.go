@@ -13,6 +13,7 @@ package sharefetch
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"seedlog/clock"
@@ -167,6 +168,31 @@ func (m *Manager) find(group string, k replica.Key) *partition {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.partitions[stateKey(group, k)]
+}
+
+// MetadataChanged implements quorum.Listener. New settings may make records available to waiting fetches.
+func (m *Manager) MetadataChanged(_ *task.T, d *meta.Delta) {
+	groups, all := map[string]bool{}, false
+	for _, r := range d.Configs {
+		if all = all || r.Type == meta.BrokerResource; r.Type == meta.GroupResource {
+			groups[r.Name] = true
+		}
+	}
+	if !all && len(groups) == 0 {
+		return
+	}
+	var changed []*partition
+	m.mu.Lock()
+	for key, p := range m.partitions { //order: sorted below
+		if all || groups[key.Group] {
+			changed = append(changed, p)
+		}
+	}
+	m.mu.Unlock()
+	slices.SortFunc(changed, func(a, b *partition) int { return a.key.Compare(b.key) })
+	for _, p := range changed {
+		p.Changed()
+	}
 }
 
 // Stats describes share delivery on a broker. The totals count from its start.

@@ -15,7 +15,7 @@
 //
 // A deleted topic leaves from any stage, because the share coordinator drops its state by itself.
 //
-// A Delete has no epoch, so one from a former coordinator can remove newer state. While a group has
+// The share coordinator's log can lose records, for example in an unclean election. While a group has
 // members it therefore checks now and then that its state exists.
 package sharegroup
 

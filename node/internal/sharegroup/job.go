@@ -67,7 +67,8 @@ func (g *Group) keys(topic meta.UUID, partitions []int32) (keys []sharestate.Key
 }
 
 // NextJob returns the recorded work, deletions first. The leader chooses the start offset of a new topic
-// by share.auto.offset.reset. Partitions that are added to a known topic start at 0.
+// by share.auto.offset.reset. Partitions that are added to a known topic start at 0. State that exists
+// already is kept: the group has lost its records, and a reset could skip records.
 func (g *Group) NextJob(image *meta.Image) Job {
 	var job Job
 	for _, id := range g.topics.ids() {
@@ -79,7 +80,7 @@ func (g *Group) NextJob(image *meta.Image) Job {
 			job.Deletes = append(job.Deletes, g.keys(id, allPartitions(topic))...)
 		}
 		for _, k := range g.keys(id, t.initializing) {
-			in := sharestate.Init{Key: k, StateEpoch: max(g.Epoch(), firstEpoch)}
+			in := sharestate.Init{Key: k, StateEpoch: max(g.Epoch(), firstEpoch), Keep: true}
 			if len(t.initialized) == 0 {
 				in.StartOffset = -1
 			}

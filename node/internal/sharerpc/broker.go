@@ -47,7 +47,8 @@ func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	b.peers = peerpool.New(peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}, "share state")
 	b.Coordinator = coord.NewShare(coord.ShareEnv{RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: func() sharestate.Config {
-		return sharestate.Config{ShareCoordinator: env.Config().ShareCoordinator(), Metadata: env.Image(), Memory: &b.memory}
+		image := env.Image()
+		return sharestate.Config{ShareCoordinator: env.Config().ShareCoordinator(), Metadata: image, MetadataOffset: image.Offset, Memory: &b.memory}
 	}})
 	return b
 }
@@ -65,21 +66,29 @@ func (b *Broker) Read(t *task.T, key sharestate.Key, leaderEpoch int32, until cl
 
 // Write merges a change into the state of a share-partition.
 func (b *Broker) Write(t *task.T, key sharestate.Key, change sharestate.State, until clock.Instant) sharestate.Result {
-	return b.do(t, []sharestate.Op{{Kind: sharestate.Write, Key: key, State: change}}, until)[0]
+	if task.Buggify(b.env.RT, "share-write-unsent") {
+		return sharestate.Result{Code: coord.CodeNotAvailable}
+	}
+	r := b.do(t, []sharestate.Op{{Kind: sharestate.Write, Key: key, State: change}}, until)[0]
+	if task.Buggify(b.env.RT, "share-write-unanswered") {
+		return outcome(coord.CodeNotAvailable)
+	}
+	return r
 }
 
 // Initialize creates or resets share-partitions.
-func (b *Broker) Initialize(t *task.T, inits []sharestate.Init, until clock.Instant) []sharestate.Result {
+func (b *Broker) Initialize(t *task.T, inits []sharestate.Init, stamp sharestate.Stamp, until clock.Instant) []sharestate.Result {
 	ops := make([]sharestate.Op, len(inits))
 	for i, in := range inits {
-		ops[i] = sharestate.Op{Kind: sharestate.Initialize, Key: in.Key, State: sharestate.State{StateEpoch: in.StateEpoch, StartOffset: in.StartOffset}}
+		state := sharestate.State{StateEpoch: in.StateEpoch, StartOffset: in.StartOffset, Stamp: stamp}
+		ops[i] = sharestate.Op{Kind: sharestate.Initialize, Key: in.Key, State: state, Keep: in.Keep}
 	}
 	return b.do(t, ops, until)
 }
 
 // Delete removes share-partitions. It succeeds for those that have no state or no topic.
-func (b *Broker) Delete(t *task.T, keys []sharestate.Key, until clock.Instant) []sharestate.Result {
-	results := b.do(t, opsOn(sharestate.Delete, keys), until)
+func (b *Broker) Delete(t *task.T, keys []sharestate.Key, stamp sharestate.Stamp, until clock.Instant) []sharestate.Result {
+	results := b.do(t, opsOn(sharestate.Delete, keys, stamp), until)
 	for i := range results {
 		if results[i].Code == unknownPartition {
 			results[i] = sharestate.Result{}
@@ -90,13 +99,13 @@ func (b *Broker) Delete(t *task.T, keys []sharestate.Key, until clock.Instant) [
 
 // Summarize returns the states without their batches. A share-partition without state has start offset -1.
 func (b *Broker) Summarize(t *task.T, keys []sharestate.Key, until clock.Instant) []sharestate.Result {
-	return b.do(t, opsOn(sharestate.Summarize, keys), until)
+	return b.do(t, opsOn(sharestate.Summarize, keys, sharestate.Stamp{}), until)
 }
 
-func opsOn(kind sharestate.Kind, keys []sharestate.Key) []sharestate.Op {
+func opsOn(kind sharestate.Kind, keys []sharestate.Key, stamp sharestate.Stamp) []sharestate.Op {
 	ops := make([]sharestate.Op, len(keys))
 	for i, k := range keys {
-		ops[i] = sharestate.Op{Kind: kind, Key: k}
+		ops[i] = sharestate.Op{Kind: kind, Key: k, State: sharestate.State{Stamp: stamp}}
 	}
 	return ops
 }

@@ -62,7 +62,9 @@ func encodeRequest(calls []call) kmsg.Request {
 }
 
 func initializePartition(c call) kmsg.InitializeShareGroupStateRequestTopicPartition {
-	return kmsg.InitializeShareGroupStateRequestTopicPartition{Partition: c.Partition, StateEpoch: c.StateEpoch, StartOffset: c.StartOffset}
+	return kmsg.InitializeShareGroupStateRequestTopicPartition{
+		Partition: c.Partition, StateEpoch: c.StateEpoch, StartOffset: c.StartOffset, UnknownTags: encodeTags(c.Stamp, c.Keep),
+	}
 }
 
 func readPartition(c call) kmsg.ReadShareGroupStateRequestTopicPartition {
@@ -72,6 +74,7 @@ func readPartition(c call) kmsg.ReadShareGroupStateRequestTopicPartition {
 func writePartition(c call) kmsg.WriteShareGroupStateRequestTopicPartition {
 	p := kmsg.WriteShareGroupStateRequestTopicPartition{
 		Partition: c.Partition, StateEpoch: c.StateEpoch, LeaderEpoch: c.LeaderEpoch, StartOffset: c.StartOffset, DeliveryCompleteCount: c.Completed,
+		UnknownTags: encodeTags(c.Stamp, false),
 	}
 	for _, b := range c.Batches {
 		p.StateBatches = append(p.StateBatches, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch(toWire(b)))
@@ -80,7 +83,7 @@ func writePartition(c call) kmsg.WriteShareGroupStateRequestTopicPartition {
 }
 
 func deletePartition(c call) kmsg.DeleteShareGroupStateRequestTopicPartition {
-	return kmsg.DeleteShareGroupStateRequestTopicPartition{Partition: c.Partition}
+	return kmsg.DeleteShareGroupStateRequestTopicPartition{Partition: c.Partition, UnknownTags: encodeTags(c.Stamp, false)}
 }
 
 func summaryPartition(c call) kmsg.ReadShareGroupStateSummaryRequestTopicPartition {
@@ -104,12 +107,14 @@ type opList struct {
 	incomplete bool
 }
 
-// addTopic adds an operation for each partition, which parse returns with its arguments.
-func addTopic[P any](l *opList, kind sharestate.Kind, group string, topic meta.UUID, partitions []P, parse func(P) (int32, sharestate.State)) {
+// addTopic adds an operation for each partition, which parse returns with its arguments and tags.
+func addTopic[P any](l *opList, kind sharestate.Kind, group string, topic meta.UUID, partitions []P, parse func(P) (int32, sharestate.State, kmsg.Tags)) {
 	l.incomplete = l.incomplete || group == "" || len(partitions) == 0
 	for _, p := range partitions {
-		index, state := parse(p)
-		l.ops = append(l.ops, sharestate.Op{Kind: kind, Key: sharestate.Key{Group: group, Topic: topic, Partition: index}, State: state})
+		index, state, tags := parse(p)
+		op := sharestate.Op{Kind: kind, Key: sharestate.Key{Group: group, Topic: topic, Partition: index}, State: state}
+		op.Stamp, op.Keep = decodeTags(tags)
+		l.ops = append(l.ops, op)
 	}
 }
 
@@ -142,26 +147,26 @@ func decodeRequest(request kmsg.Request) (ops []sharestate.Op, complete bool) {
 	return l.ops, !l.incomplete
 }
 
-func parseInitialize(p kmsg.InitializeShareGroupStateRequestTopicPartition) (int32, sharestate.State) {
-	return p.Partition, sharestate.State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}
+func parseInitialize(p kmsg.InitializeShareGroupStateRequestTopicPartition) (int32, sharestate.State, kmsg.Tags) {
+	return p.Partition, sharestate.State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}, p.UnknownTags
 }
 
-func parseRead(p kmsg.ReadShareGroupStateRequestTopicPartition) (int32, sharestate.State) {
-	return p.Partition, sharestate.State{LeaderEpoch: p.LeaderEpoch}
+func parseRead(p kmsg.ReadShareGroupStateRequestTopicPartition) (int32, sharestate.State, kmsg.Tags) {
+	return p.Partition, sharestate.State{LeaderEpoch: p.LeaderEpoch}, p.UnknownTags
 }
 
-func parseWrite(p kmsg.WriteShareGroupStateRequestTopicPartition) (int32, sharestate.State) {
+func parseWrite(p kmsg.WriteShareGroupStateRequestTopicPartition) (int32, sharestate.State, kmsg.Tags) {
 	s := sharestate.State{StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset, Completed: p.DeliveryCompleteCount}
 	for _, b := range p.StateBatches {
 		s.Batches = append(s.Batches, fromWire(wireBatch(b)))
 	}
-	return p.Partition, s
+	return p.Partition, s, p.UnknownTags
 }
 
-func parseDelete(p kmsg.DeleteShareGroupStateRequestTopicPartition) (int32, sharestate.State) {
-	return p.Partition, sharestate.State{}
+func parseDelete(p kmsg.DeleteShareGroupStateRequestTopicPartition) (int32, sharestate.State, kmsg.Tags) {
+	return p.Partition, sharestate.State{}, p.UnknownTags
 }
 
-func parseSummary(p kmsg.ReadShareGroupStateSummaryRequestTopicPartition) (int32, sharestate.State) {
-	return p.Partition, sharestate.State{}
+func parseSummary(p kmsg.ReadShareGroupStateSummaryRequestTopicPartition) (int32, sharestate.State, kmsg.Tags) {
+	return p.Partition, sharestate.State{}, p.UnknownTags
 }

@@ -63,6 +63,7 @@ func (c call) plainResult() plainResult {
 func (c call) readResult() readResult {
 	r := c.result
 	p := readResult{Partition: c.Partition, ErrorCode: r.Code, ErrorMessage: c.message(), StateEpoch: r.StateEpoch, StartOffset: r.StartOffset}
+	p.UnknownTags = encodeTags(r.Stamp, false)
 	for _, b := range r.Batches {
 		p.StateBatches = append(p.StateBatches, toWire(b))
 	}
@@ -106,6 +107,7 @@ func parsePlain[P plainResult | initializeResult | deleteResult](p P) (plainResu
 
 func parseReadResult(p readResult) (plainResult, sharestate.State) {
 	s := sharestate.State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}
+	s.Stamp, _ = decodeTags(p.UnknownTags)
 	for _, b := range p.StateBatches {
 		s.Batches = append(s.Batches, fromWire(b))
 	}

@@ -18,16 +18,18 @@ import (
 
 func TestOperationsAndResultsSurviveTheWire(t *testing.T) {
 	batches := []sharestate.Batch{{First: 5, Last: 6, State: sharestate.Archived, Count: 7}}
+	stamp := sharestate.Stamp{MetadataOffset: 8, Sequence: 9}
 	for kind, c := range map[sharestate.Kind]struct{ sent, returned sharestate.State }{
-		sharestate.Initialize: {sent: sharestate.State{StateEpoch: 1, StartOffset: 3}},
-		sharestate.Read:       {sharestate.State{LeaderEpoch: 2}, sharestate.State{StateEpoch: 1, StartOffset: 3, Batches: batches}},
-		sharestate.Write:      {sent: sharestate.State{StateEpoch: 1, LeaderEpoch: 2, StartOffset: 3, Completed: 4, Batches: batches}},
-		sharestate.Delete:     {},
+		sharestate.Initialize: {sent: sharestate.State{StateEpoch: 1, StartOffset: 3, Stamp: stamp}},
+		sharestate.Read:       {sharestate.State{LeaderEpoch: 2}, sharestate.State{StateEpoch: 1, StartOffset: 3, Batches: batches, Stamp: stamp}},
+		sharestate.Write:      {sent: sharestate.State{StateEpoch: 1, LeaderEpoch: 2, StartOffset: 3, Completed: 4, Batches: batches, Stamp: stamp}},
+		sharestate.Delete:     {sent: sharestate.State{Stamp: stamp}},
 		sharestate.Summarize:  {returned: sharestate.State{StateEpoch: 1, LeaderEpoch: 2, StartOffset: 3, Completed: 4}},
 	} {
 		var ops []sharestate.Op
 		for i, topic := range []byte{1, 1, 2, 1} {
 			ops = append(ops, sharestate.Op{Kind: kind, Key: sharestate.Key{Group: "g", Topic: meta.UUID{topic}, Partition: int32(i)}, State: c.sent})
+			ops[i].Keep = kind == sharestate.Initialize && i > 0
 		}
 		calls, _ := newCalls(ops)
 		sent := encodeRequest(calls)

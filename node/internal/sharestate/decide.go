@@ -22,6 +22,9 @@ func (s *Shard) decide(op *Op) (*Record, Result) {
 	if r := op.validate(); r.Code != 0 {
 		return nil, r
 	}
+	if (op.Kind == Initialize || op.Kind == Delete) && s.overtaken(op) {
+		return nil, Result{Code: kerr.FencedLeaderEpoch.Code, Message: "A later request of the group coordinator has been carried out."}
+	}
 	if r := e.fence(op); r.Code != 0 {
 		return nil, r
 	}
@@ -38,7 +41,7 @@ func (s *Shard) decide(op *Op) (*Record, Result) {
 	case Write:
 		return s.write(e, op)
 	case Delete:
-		return tombstone(op.Key), Result{}
+		return tombstone(op.Key, s.stampAfter(op)), Result{}
 	}
 	return nil, e.summary()
 }
@@ -71,10 +74,16 @@ func (e *entry) fence(op *Op) Result {
 	case e == nil:
 	case fromLeader && op.LeaderEpoch < e.LeaderEpoch:
 		return Result{Code: kerr.FencedLeaderEpoch.Code}
-	case (op.Kind == Write || op.Kind == Initialize) && op.StateEpoch < e.StateEpoch:
+	case op.Kind == Write && (op.StateEpoch < e.StateEpoch || op.Stamp.before(e.Stamp)), op.Kind == Initialize && e.needsHigherEpoch(op):
 		return Result{Code: kerr.FencedStateEpoch.Code}
 	}
 	return Result{}
+}
+
+// needsHigherEpoch reports whether an initialization cannot replace the state. A group that has lost
+// its records can repeat the epoch of the state in a new request.
+func (e *entry) needsHigherEpoch(op *Op) bool {
+	return !op.Keep && (op.StateEpoch < e.StateEpoch || op.StateEpoch == e.StateEpoch && e.advanced && e.Stamp.before(op.Stamp))
 }
 
 func (e *entry) summary() Result {
@@ -89,7 +98,7 @@ func (e *entry) summary() Result {
 // initialize replaces the state and keeps the leader's fence. Once a leader has advanced the state, a
 // request in the same state epoch is a delayed duplicate and must not move it back.
 func (s *Shard) initialize(e *entry, op *Op) (*Record, Result) {
-	next := State{StateEpoch: op.StateEpoch, StartOffset: op.StartOffset}
+	next := State{StateEpoch: op.StateEpoch, StartOffset: op.StartOffset, Stamp: s.stampAfter(op)}
 	if op.StartOffset == -1 {
 		next.Completed = -1
 	}
@@ -98,8 +107,10 @@ func (s *Shard) initialize(e *entry, op *Op) (*Record, Result) {
 		if r := s.checkMemory(op.Key, nil, next); r.Code != 0 {
 			return nil, r
 		}
-	case e.advanced && op.StateEpoch == e.StateEpoch && op.StartOffset <= e.StartOffset:
-		return s.nextSnapshot(op.Key, e, e.State), Result{}
+	case op.Keep, e.advanced && op.StateEpoch == e.StateEpoch && op.StartOffset <= e.StartOffset:
+		kept := e.State
+		kept.Stamp = next.Stamp
+		return s.nextSnapshot(op.Key, e, kept), Result{}
 	default:
 		next.LeaderEpoch = e.LeaderEpoch
 	}
@@ -151,4 +162,6 @@ func (s *Shard) nextSnapshot(k Key, e *entry, next State) *Record {
 	return r
 }
 
-func tombstone(k Key) *Record { return &Record{Type: SnapshotType, Key: k, Tombstone: true} }
+func tombstone(k Key, stamp Stamp) *Record {
+	return &Record{Type: SnapshotType, Key: k, Tombstone: true, State: State{Stamp: stamp}}
+}

@@ -4,7 +4,8 @@
 //
 //	group coordinator ── Initialize, Delete, Summarize ──> Shard <── Read, Write ── partition leader
 //
-// Two epochs fence a writer. Read stores the leader epoch, and Initialize the state epoch.
+// Two epochs fence a writer. Read stores the leader epoch, and Initialize the state epoch. A [Stamp]
+// fences the requests for an earlier group of the same name.
 //
 // The log is not compacted. A share-partition is a snapshot followed by updates, and the records below
 // the oldest current snapshot are pruned:

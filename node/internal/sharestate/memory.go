@@ -33,12 +33,26 @@ func (e *entry) bytes(k Key) int64 {
 }
 
 // set replaces an entry, or removes it if e is nil.
-func (s *Shard) set(k Key, e *entry) {
-	s.charge(e.bytes(k) - s.entries[k].bytes(k))
+func (s *Shard) set(k Key, e *entry) { s.store(s.entries, k, e) }
+
+// setDeleted does the same for the stamp of a deletion.
+func (s *Shard) setDeleted(k Key, e *entry) { s.store(s.deleted, k, e) }
+
+func (s *Shard) store(in map[Key]*entry, k Key, e *entry) {
+	s.charge(e.bytes(k) - in[k].bytes(k))
 	if e == nil {
-		delete(s.entries, k)
+		delete(in, k)
 	} else {
-		s.entries[k] = e
+		in[k] = e
+	}
+}
+
+// forgetDeletions drops the stamps of the deletions that match.
+func (s *Shard) forgetDeletions(match func(Key, *entry) bool) {
+	for k, e := range s.deleted { //order: each is independent
+		if match(k, e) {
+			s.setDeleted(k, nil)
+		}
 	}
 }
 
@@ -51,12 +65,16 @@ func (s *Shard) charge(bytes int64) {
 func (s *Shard) Unloaded() { s.charge(-s.memory.bytes) }
 
 // checkMemory refuses new share-partitions at the limit. Existing ones get a quarter more, so that
-// their consumers can go on. Loading is never refused.
+// their consumers can go on. Loading is never refused. The stamps of deletions give way first.
 func (s *Shard) checkMemory(k Key, old *entry, next State) Result {
 	growth := (&entry{State: next}).bytes(k) - old.bytes(k)
 	used, limit := s.cfg.Memory.Add(0), s.cfg.MemoryMaxBytes
 	if over := used + growth - limit; growth <= 0 || over <= 0 || old != nil && over <= limit/4 {
 		return Result{}
+	}
+	if len(s.deleted) > 0 {
+		s.forgetDeletions(func(Key, *entry) bool { return true })
+		return s.checkMemory(k, old, next)
 	}
 	if s.now.Mono >= s.memory.warnAt {
 		s.memory.warnAt = s.now.Mono.Add(warnEvery)

@@ -22,11 +22,13 @@ const (
 const (
 	completedTag = 0
 	// advancedTag is Seedlog's own and has no content. Kafka skips it.
-	advancedTag       = 10000
+	advancedTag = 10000
+	// stampTag is Seedlog's own too.
+	stampTag          = 10001
 	encodedBatchBytes = 20
 )
 
-// Record is Kafka's ShareSnapshot or ShareUpdate. An update has no StateEpoch and no times.
+// Record is Kafka's ShareSnapshot or ShareUpdate. An update has no StateEpoch, no Stamp and no times.
 type Record struct {
 	Type int16
 	Key
@@ -72,6 +74,10 @@ func (r *Record) appendTags(b []byte) []byte {
 	}
 	if r.Advanced {
 		b = append(kbin.AppendUvarint(b, advancedTag), 0)
+		b[count]++
+	}
+	if r.Type == SnapshotType && r.Stamp != (Stamp{}) {
+		b = r.Stamp.Append(append(kbin.AppendUvarint(b, stampTag), stampBytes))
 		b[count]++
 	}
 	return b
@@ -128,6 +134,8 @@ func (r *Record) readTags(v *kbin.Reader) {
 			r.Completed = field.Int32()
 		case tag == advancedTag:
 			r.Advanced = true
+		case tag == stampTag:
+			r.Stamp = ParseStamp(field.Src)
 		}
 	}
 }

@@ -18,6 +18,7 @@ type Config struct {
 	Metadata interface {
 		Partition(topic meta.UUID, index int32) *meta.Partition
 	}
+	MetadataOffset int64
 	// Memory is the number of bytes that all shards of the broker use. Add returns the new value.
 	Memory interface{ Add(bytes int64) int64 }
 }
@@ -48,8 +49,9 @@ type entry struct {
 	State
 	advanced       bool // see Record.Advanced
 	snapshotEpoch  int32
-	snapshotOffset int64 // the entry needs no record below it
-	updates        int   // since the snapshot
+	snapshotOffset int64         // the entry needs no record below it
+	updates        int           // since the snapshot
+	stampedAt      clock.Instant // when Stamp was stored, or 0 if it was loaded
 }
 
 // Shard holds the share-partitions of one partition of [Topic]. One task uses it.
@@ -57,11 +59,13 @@ type Shard struct {
 	// Unserved counts the replayed records of unknown types and versions.
 	Unserved int64
 
-	cfg     Config
-	entries map[Key]*entry
-	next    int64 // the offset after the last record
-	memory  memory
-	upkeep  upkeep
+	cfg      Config
+	entries  map[Key]*entry
+	deleted  map[Key]*entry // only the stamps of recent deletions
+	loadedAt clock.Instant
+	next     int64 // the offset after the last record
+	memory   memory
+	upkeep   upkeep
 
 	// The step in progress.
 	now       Now
@@ -72,7 +76,9 @@ type Shard struct {
 }
 
 // NewShard returns an empty shard.
-func NewShard(cfg Config) *Shard { return &Shard{cfg: cfg, entries: map[Key]*entry{}} }
+func NewShard(cfg Config) *Shard {
+	return &Shard{cfg: cfg, entries: map[Key]*entry{}, deleted: map[Key]*entry{}}
+}
 
 // SetConfig takes over new settings and metadata.
 func (s *Shard) SetConfig(cfg Config) { s.cfg = cfg }
@@ -91,14 +97,26 @@ func (s *Shard) Replay(offset int64, key, value []byte) error {
 	switch {
 	case r.Tombstone:
 		s.set(r.Key, nil)
+		if old != nil && old.Stamp != (Stamp{}) {
+			s.setDeleted(r.Key, &entry{State: State{Stamp: old.Stamp}, stampedAt: old.stampedAt, snapshotOffset: old.snapshotOffset})
+		}
 	case r.Type == SnapshotType || old == nil:
 		// An update without a snapshot is what pruning left before a later snapshot or tombstone.
-		r.Batches = sorted(r.Batches, r.StartOffset, higherCount)
-		s.set(r.Key, &entry{State: r.State, advanced: r.Advanced, snapshotEpoch: r.SnapshotEpoch, snapshotOffset: offset})
+		s.replace(r, offset)
 	default:
 		s.set(r.Key, old.updated(r.State))
 	}
 	return nil
+}
+
+func (s *Shard) replace(r Record, offset int64) {
+	r.Batches = sorted(r.Batches, r.StartOffset, higherCount)
+	e := &entry{State: r.State, advanced: r.Advanced, snapshotEpoch: r.SnapshotEpoch, snapshotOffset: offset, stampedAt: s.now.Mono}
+	if old := s.stamped(r.Key); old != nil && old.Stamp == r.Stamp {
+		e.stampedAt = old.stampedAt
+	}
+	s.setDeleted(r.Key, nil)
+	s.set(r.Key, e)
 }
 
 // advancedAt reports whether the state is advanced once a leader has changed it to next.
@@ -119,7 +137,7 @@ func (e entry) updated(u State) *entry {
 
 // Loaded is the first step after the log has been replayed.
 func (s *Shard) Loaded(now Now) Effects {
-	s.now = now
+	s.now, s.loadedAt = now, now.Mono
 	s.scheduleUpkeep()
 	return s.finish()
 }
@@ -173,11 +191,15 @@ func (s *Shard) proceed() Effects {
 	return s.finish()
 }
 
-// append adds a record to the step's batch and returns its size.
+// append adds a record to the step's batch and returns its size. A tombstone has no room for its stamp,
+// so an empty snapshot with the stamp precedes it.
 func (s *Shard) append(r *Record) (bytes int) {
+	if r.Tombstone && r.Stamp != (Stamp{}) {
+		bytes = s.append(s.snapshot(r.Key, nil, State{StartOffset: -1, Completed: -1, Stamp: r.Stamp}))
+	}
 	key, value := r.Encode()
 	s.appending = append(s.appending, Encoded{key, value})
-	return len(key) + len(value)
+	return bytes + len(key) + len(value)
 }
 
 func (s *Shard) finish() Effects {

@@ -35,6 +35,7 @@ type world struct {
 	deleted map[meta.UUID]bool
 	refuse  bool // the log takes nothing
 	due     map[Job]bool
+	now     Now
 }
 
 func newWorld(t failer, updatesPerSnapshot int) *world {
@@ -66,13 +67,13 @@ func (w *world) run(fx Effects) []Result {
 			fx = w.shard.Refused(kerr.CoordinatorNotAvailable.Code, Now{})
 		default:
 			w.log = append(w.log, fx.Records...)
-			fx = w.shard.Appended(base, Now{})
+			fx = w.shard.Appended(base, w.now)
 		}
 	}
 }
 
 func (w *world) do(kind Kind, k Key, s State) Result {
-	return w.run(w.shard.Handle([]Op{{kind, k, s}}, Now{}))[0]
+	return w.run(w.shard.Handle([]Op{{Kind: kind, Key: k, State: s}}, w.now))[0]
 }
 
 func (w *world) want(want *kerr.Error, kind Kind, k Key, s State) Result {
@@ -88,7 +89,7 @@ func (w *world) fire(jobs ...Job) {
 	for _, job := range jobs {
 		if w.due[job] {
 			w.due[job] = false
-			w.run(w.shard.Expired(job, Now{}))
+			w.run(w.shard.Expired(job, w.now))
 		}
 	}
 }
@@ -109,7 +110,7 @@ func (w *world) reload() {
 	w.shard.Unloaded()
 	w.shard = w.replayed(w.cfg.Memory.(*task.Int64))
 	clear(w.due)
-	w.run(w.shard.Loaded(Now{}))
+	w.run(w.shard.Loaded(w.now))
 }
 
 // model is a share-partition, offset by offset.
@@ -177,7 +178,7 @@ func drawState(t *rapid.T) State {
 	})
 	return State{
 		rapid.Int32Range(0, 2).Draw(t, "state epoch"), rapid.Int32Range(0, 2).Draw(t, "leader epoch"), rapid.Int64Range(-1, 12).Draw(t, "start"),
-		rapid.Int32Range(-1, 3).Draw(t, "completed"), rapid.SliceOfN(batch, 0, 4).Draw(t, "batches"),
+		rapid.Int32Range(-1, 3).Draw(t, "completed"), rapid.SliceOfN(batch, 0, 4).Draw(t, "batches"), Stamp{},
 	}
 }
 
@@ -315,8 +316,8 @@ func TestKeysParse(t *testing.T) {
 func TestRecordsHaveKafkasBytes(t *testing.T) {
 	k, batches := Key{"g", topicA, 7}, []Batch{{10, 12, Acknowledged, 3}}
 	for want, r := range map[string]Record{
-		"00000001670100000000000000000000000000000000000007 000000000001000000020000000300000000000000090000000000000004000000000000000502000000000000000a000000000000000c0200030001000400000003": {Type: SnapshotType, Key: k, SnapshotEpoch: 1, State: State{2, 3, 9, 3, batches}, CreateMs: 4, WriteMs: 5},
-		"00010001670100000000000000000000000000000000000007 00000000000100000003ffffffffffffffff02000000000000000a000000000000000c0200030000":                                                     {Type: UpdateType, Key: k, SnapshotEpoch: 1, State: State{0, 3, -1, -1, batches}},
+		"00000001670100000000000000000000000000000000000007 000000000001000000020000000300000000000000090000000000000004000000000000000502000000000000000a000000000000000c0200030001000400000003": {Type: SnapshotType, Key: k, SnapshotEpoch: 1, State: State{2, 3, 9, 3, batches, Stamp{}}, CreateMs: 4, WriteMs: 5},
+		"00010001670100000000000000000000000000000000000007 00000000000100000003ffffffffffffffff02000000000000000a000000000000000c0200030000":                                                     {Type: UpdateType, Key: k, SnapshotEpoch: 1, State: State{0, 3, -1, -1, batches, Stamp{}}},
 	} {
 		key, value := r.Encode()
 		if got := fmt.Sprint(hex.EncodeToString(key), " ", hex.EncodeToString(value)); got != want {

@@ -66,6 +66,8 @@ type State struct {
 	// Completed counts the finished offsets from StartOffset on (KIP-1226); -1 is unknown.
 	Completed int32
 	Batches   []Batch
+	// Stamp is that of the last initialization. A write has the one that its leader has read.
+	Stamp Stamp
 }
 
 // Init gives a share-partition a new state. StartOffset -1 leaves the choice to the leader.
@@ -73,6 +75,8 @@ type Init struct {
 	Key
 	StateEpoch  int32
 	StartOffset int64
+	// Keep leaves existing state as it is, whatever its epoch.
+	Keep bool
 }
 
 // Kind is what an operation does.
@@ -80,10 +84,10 @@ type Kind uint8
 
 // The kinds, with the fields of the operation's State that they use.
 const (
-	Initialize Kind = iota + 1 // StateEpoch, StartOffset
+	Initialize Kind = iota + 1 // StateEpoch, StartOffset, Stamp
 	Read                       // LeaderEpoch
 	Write                      // all
-	Delete
+	Delete                     // Stamp
 	Summarize
 )
 
@@ -92,6 +96,7 @@ type Op struct {
 	Kind Kind
 	Key
 	State
+	Keep bool // see Init
 }
 
 // Result is the outcome of an operation. Read returns the State, and Summarize the State without

@@ -70,18 +70,24 @@ func (s *Shard) firstNeeded() int64 {
 	for _, e := range s.entries { //order: a minimum
 		first = min(first, e.snapshotOffset)
 	}
+	for _, e := range s.deleted { //order: a minimum
+		first = min(first, e.snapshotOffset)
+	}
 	return first
 }
 
 // findCold queues the entries of deleted topics, and those without a snapshot since its last run. It
-// leaves the latter alone while the log has at most two records per entry: an idle shard writes nothing.
+// leaves the latter alone while the log has at most twice the records that they need: an idle shard writes nothing.
 func (s *Shard) findCold() {
 	u := &s.upkeep
-	long := s.next-s.firstNeeded() > 2*int64(len(s.entries))
+	s.forgetDeletions(func(k Key, e *entry) bool { return s.age(e) >= deletedFor || !s.exists(k) })
+	long := s.next-s.firstNeeded() > 2*int64(len(s.entries)+2*len(s.deleted))
 	u.queue = nil
-	for k, e := range s.entries { //order: sorted below
-		if long && e.snapshotOffset < u.coldBelow || !s.exists(k) {
-			u.queue = append(u.queue, k)
+	for _, entries := range []map[Key]*entry{s.entries, s.deleted} {
+		for k, e := range entries { //order: sorted below
+			if long && e.snapshotOffset < u.coldBelow || !s.exists(k) {
+				u.queue = append(u.queue, k)
+			}
 		}
 	}
 	slices.SortFunc(u.queue, Key.Compare)
@@ -95,11 +101,13 @@ func (s *Shard) rewrite() {
 	for bytes := 0; len(u.queue) > 0 && bytes < rewriteBytes; u.queue = u.queue[1:] {
 		k := u.queue[0]
 		switch e := s.entries[k]; {
+		case s.deleted[k] != nil:
+			bytes += s.append(tombstone(k, s.deleted[k].Stamp))
 		case e == nil:
 		case s.exists(k):
 			bytes += s.append(s.nextSnapshot(k, e, e.State))
 		default:
-			bytes += s.append(tombstone(k))
+			bytes += s.append(tombstone(k, Stamp{}))
 		}
 	}
 	if len(u.queue) > 0 {

@@ -87,11 +87,18 @@ func shareStateInitialized(m *message, req *kmsg.InitializeShareGroupStateReques
 		for _, p := range t.Partitions {
 			if asked := next(); p.ErrorCode == 0 {
 				m.requireShare(coordinator.ShareKey(req.GroupID, t.TopicID, p.Partition), true, func(s *coordinator.Share) bool {
-					return s != nil && s.StateEpoch == asked.StateEpoch && s.StartOffset >= asked.StartOffset
+					return s != nil && (keepsState(asked.UnknownTags) || s.StateEpoch == asked.StateEpoch && s.StartOffset >= asked.StartOffset)
 				})
 			}
 		}
 	}
+}
+
+// keepsState reports whether an initialization asks to leave existing state as it is.
+func keepsState(tags kmsg.Tags) (keeps bool) {
+	const keepTag = 10001
+	tags.Each(func(tag uint32, _ []byte) { keeps = keeps || tag == keepTag })
+	return keeps
 }
 
 func shareStateRead(m *message, req *kmsg.ReadShareGroupStateRequest, resp *kmsg.ReadShareGroupStateResponse) {

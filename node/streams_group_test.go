@@ -1,0 +1,48 @@
+package node_test
+
+import (
+	"bytes"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestStreamsTopicsAreNotCreatedAgainRightAfterAFailure(t *testing.T) {
+	dir := t.TempDir()
+	q := newWorkQueue(t, dir, map[string]string{"group.streams.max.heartbeat.interval.ms": "40000", "group.streams.heartbeat.interval.ms": "40000"})
+	defer q.stop()
+	// status is that of a new group whose changelog topic has so many replicas.
+	status := func(group string, replicas int16) (detail string) {
+		req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
+		req.Group, req.MemberID, req.RebalanceTimeoutMillis, req.ProcessID = group, "m", 1000, kmsg.StringPtr("p")
+		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
+			{SubtopologyID: "0", SourceTopics: []string{"orders"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "store", ReplicationFactor: replicas}}},
+		}}
+		q.succeed(&kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: group})
+		q.succeed(req)
+		for _, s := range q.admin.ask(req).(*kmsg.StreamsGroupHeartbeatResponse).Status {
+			detail += s.StatusDetail
+		}
+		return detail
+	}
+	for i, group := range []string{"too many replicas", "one replica"} {
+		if got := status(group, int16(2-i)); !strings.Contains(got, "Creation failed: store") {
+			t.Errorf("%s: %s", group, got)
+		}
+	}
+	q.await("record of the use of streams groups", func() (found bool) {
+		_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+			if strings.Contains(path, "__cluster_metadata-0") && strings.HasSuffix(path, ".log") {
+				content, _ := os.ReadFile(path)
+				found = found || bytes.Contains(content, []byte("seedlog.streams.groups.used"))
+			}
+			return nil
+		})
+		return found
+	})
+}
