@@ -51,6 +51,7 @@ const (
 	DeposedShareLeader
 	PendingDownload
 	CompactedUpload
+	LostShareState
 
 	numExemptions
 )
@@ -161,6 +162,8 @@ var exemptions = [numExemptions]struct {
 		"A permitted loss took the newer records of this group or transactional id, after compaction had removed the older ones."},
 	DeposedShareLeader: {"deposed-share-leader", OneRange, ShareDeliveries, "share-reload-forgets-acceptances",
 		"A leader delivered these offsets after a later leader had begun to deliver. Acquisitions are not stored, so no fence stops them."},
+	LostShareState: {"lost-share-state", TimeWindow, ShareDeliveries, "share-failed-write-confirms",
+		"A permitted loss took a write of this share-partition's log, or of its group's, from the time in which the request needed it."},
 	PrunedSnapshot: {"pruned-snapshot", OneKey, ShareState, "share-log-pruned-too-far",
 		"A permitted loss took the newer snapshot of this share-partition, after pruning had removed the older one."},
 }

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"bytes"
+	"math"
 	"slices"
 
 	"seedlog/checker"
@@ -58,12 +59,12 @@ func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 			continue
 		}
 		for _, offset := range e.Offsets {
-			twice := g.First <= offset && offset <= g.Last
+			twice := g.has(offset)
 			beyond := g.Session != 0 && g.LastBatch-offset >= j.MaxLocks
 			if !twice && !beyond || !j.holds(e, offset, g) {
 				continue
 			}
-			if j.StateLosses.Overlap(0, g.Event) && j.Excuse(checker.ShareLocks, checker.LossWindow) {
+			if j.mayHaveLostLocks(e, g) && j.Excuse(checker.ShareLocks, checker.LostShareState) {
 				return
 			}
 			j.Failf("I44", j.Name, "%s acquires offsets %d to %d while %s holds offset %d; the limit is %d locks", g.Member, g.First, g.Last, e.Member, offset, j.MaxLocks)
@@ -90,14 +91,60 @@ func (j *judge) checkReturns(g *Grant, deposed bool) {
 			continue
 		case deposed:
 			j.Excuse(checker.ShareDeliveries, checker.DeposedShareLeader)
-		case j.StateLosses.Overlap(0, g.Event):
-			j.Excuse(checker.ShareDeliveries, checker.LossWindow)
+		case j.mayHaveLost(a, g):
+			j.Excuse(checker.ShareDeliveries, checker.LostShareState)
 		default:
 			j.Failf("I45", j.Name, "%s acquires offset %d with count %d, after %s's acknowledgement of type %d for count %d was confirmed",
 				g.Member, a.Offset, g.Count, a.Member, a.Kind, a.Count)
 		}
 		return
 	}
+}
+
+// firstGranted is the event of an offset's first delivery, or 0.
+func (j *judge) firstGranted(offset int64) int64 {
+	if i := slices.IndexFunc(j.Grants, func(g *Grant) bool { return g.has(offset) }); i >= 0 {
+		return j.Grants[i].Event
+	}
+	return 0
+}
+
+func (g *Grant) has(offset int64) bool { return g.First <= offset && offset <= g.Last }
+
+// answers returns the grant that an acknowledgement is for, or nil.
+func (j *judge) answers(a *Ack) *Grant {
+	for _, g := range slices.Backward(j.Grants) {
+		if g.Session != 0 && g.Member == a.Member && g.Event < a.Sent.Event && g.has(a.Offset) {
+			return g
+		}
+	}
+	return nil
+}
+
+// mayHaveLost reports whether a permitted loss before a grant may have taken the write that an acknowledgement relies on,
+// or the fence against the leader that confirmed it.
+func (j *judge) mayHaveLost(a *Ack, later *Grant) bool {
+	if j.StateLosses.Overlap(j.firstGranted(a.Offset), a.Confirmed) {
+		return true
+	}
+	own := j.answers(a)
+	return own != nil && own.Epoch < later.Epoch && slices.ContainsFunc(j.Grants, func(g *Grant) bool {
+		return g.Epoch > own.Epoch && g.Event < a.Confirmed && j.StateLosses.Overlap(0, a.Confirmed)
+	})
+}
+
+// mayHaveLostLocks reports whether a leader may have read a state that a permitted loss had moved back, between two grants.
+// That ends with its first write after the loss, which stores its start offset again.
+func (j *judge) mayHaveLostLocks(held, later *Grant) bool {
+	return slices.ContainsFunc(j.StateLosses, func(l checker.Loss) bool {
+		return l.First <= later.Event && !slices.ContainsFunc(j.Acks, func(a *Ack) bool {
+			if a.Kind != Accept || a.Confirmed == 0 || a.Confirmed > held.Event || j.firstGranted(a.Offset) <= l.Last {
+				return false
+			}
+			own := j.answers(a)
+			return own != nil && own.Epoch == held.Epoch
+		})
+	})
 }
 
 // mayBeRewritten reports whether a permitted loss took an earlier record at the offset, or at that of its marker.
@@ -126,7 +173,7 @@ func (j *judge) checkFinished() {
 		d, dead := letters[r.Offset]
 		switch {
 		case dead && (!j.CopiesRecords || bytes.Equal(d.Value, r.Value)), !dead && j.sent(r.Offset, Accept):
-		case j.mayBeRewritten(r.Offset), !dead && len(j.LetterLosses) > 0:
+		case j.mayBeRewritten(r.Offset), !dead && j.LetterLosses.Overlap(j.firstGranted(r.Offset), math.MaxInt64):
 			j.Excuse(checker.ShareRecords, checker.LostRecords)
 		case dead:
 			j.Failf("I46", j.Name, "the dead letter of offset %d has another value than its record", r.Offset)

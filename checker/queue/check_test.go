@@ -26,20 +26,33 @@ func sound() (*History, *Partition) {
 	}, p
 }
 
+func acceptedWithLoss(first, last int64) func(*History, *Partition) {
+	return func(_ *History, p *Partition) {
+		p.Acks[1].Kind, p.StateLosses = Accept, checker.Losses{{First: first, At: last, Last: last}}
+	}
+}
+
 func TestEachRuleIsChecked(t *testing.T) {
 	for name, c := range map[string]struct {
 		want   string
 		change func(*History, *Partition)
 	}{
-		"sound":                  {"", func(*History, *Partition) {}},
-		"two holders":            {"I44", func(_ *History, p *Partition) { p.Acks[1].Kind = Renew }},
-		"after the lock expired": {"", func(_ *History, p *Partition) { p.Acks[1].Kind, p.Grants[1].Time = Renew, time.Second }},
-		"after a lost session":   {"", func(h *History, p *Partition) { p.Acks[1].Kind, h.Alive[1] = Renew, 20 }},
-		"beyond the lock limit":  {"I44", func(_ *History, p *Partition) { p.Acks[0].Sent.Event, p.Grants[1].LastBatch = 35, 100 }},
-		"accepted and returned":  {"I45", func(_ *History, p *Partition) { p.Acks[1].Kind = Accept }},
-		"by a deposed leader":    {"", func(_ *History, p *Partition) { p.Acks[1].Kind, p.Grants[1].Epoch = Accept, 0 }},
-		"after a loss of state": {"", func(h *History, p *Partition) {
-			p.Acks[1].Kind, h.StateLosses = Accept, checker.Losses{{First: 21, At: 25, Last: 25}}
+		"sound":                      {"", func(*History, *Partition) {}},
+		"two holders":                {"I44", func(_ *History, p *Partition) { p.Acks[1].Kind = Renew }},
+		"after the lock expired":     {"", func(_ *History, p *Partition) { p.Acks[1].Kind, p.Grants[1].Time = Renew, time.Second }},
+		"after a lost session":       {"", func(h *History, p *Partition) { p.Acks[1].Kind, h.Alive[1] = Renew, 20 }},
+		"beyond the lock limit":      {"I44", func(_ *History, p *Partition) { p.Acks[0].Sent.Event, p.Grants[1].LastBatch = 35, 100 }},
+		"accepted and returned":      {"I45", func(_ *History, p *Partition) { p.Acks[1].Kind = Accept }},
+		"by a deposed leader":        {"", func(_ *History, p *Partition) { p.Acks[1].Kind, p.Grants[1].Epoch = Accept, 0 }},
+		"after a loss of state":      {"", acceptedWithLoss(21, 25)},
+		"a loss before the delivery": {"I45", acceptedWithLoss(5, 8)},
+		"a loss of later writes":     {"I45", acceptedWithLoss(23, 25)},
+		"locks after a loss": {"", func(_ *History, p *Partition) {
+			p.Acks[1].Kind, p.StateLosses = Renew, checker.Losses{{First: 5, At: 8, Last: 8}}
+		}},
+		"locks after a write that follows a loss": {"I44", func(_ *History, p *Partition) {
+			p.Grants = append(p.Grants, &Grant{Moment: Moment{Event: 35}, Member: "a", Epoch: 1, First: 1, Last: 1, Count: 3, Session: 1})
+			p.StateLosses = checker.Losses{{First: 5, At: 8, Last: 8}}
 		}},
 		"count falls back":      {"I45", func(_ *History, p *Partition) { p.Grants[1].Count = 1 }},
 		"count above the limit": {"I45", func(_ *History, p *Partition) { p.Grants[1].Count = 4 }},

@@ -22,8 +22,8 @@ type History struct {
 	Partitions []*Partition
 	// Alive has, by session, the event at which its last successful request was sent.
 	Alive map[int]int64
-	// StateLosses are the permitted losses of the group's stored state, and LetterLosses those of its dead letters.
-	StateLosses, LetterLosses checker.Losses
+	// LetterLosses are the permitted losses of the group's dead letters.
+	LetterLosses checker.Losses
 }
 
 // Partition is the history of one of the group's partitions. Its lists are in the order of their events.
@@ -38,7 +38,8 @@ type Partition struct {
 	Records     []Record
 	Markers     map[int64]Marker
 	DeadLetters []DeadLetter
-	Losses      checker.Losses
+	// Losses are the permitted losses of its records, and StateLosses those of the log that stores its state.
+	Losses, StateLosses checker.Losses
 }
 
 // Moment is an event number with its time.

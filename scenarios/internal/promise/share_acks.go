@@ -70,15 +70,20 @@ func (m *message) requireFinished(group string, p ackedPartition, acks []ackBatc
 		return
 	}
 	err := fmt.Errorf("no committed state has the acknowledgement of the offsets %v", offsets)
+	losses, lost := m.r.LossesOf(log.String()), false
 	for _, b := range slices.Backward(log.Batches) {
 		s := b.Stored.Shares[key]
 		available := func(offset int64) bool { return offset >= s.StartOffset && s.At(offset).State < acknowledged }
-		if s != nil && !slices.ContainsFunc(offsets, available) && b.Committed() == nil {
+		if s == nil || slices.ContainsFunc(offsets, available) {
+			continue
+		}
+		if b.Committed() == nil {
 			err = nil
 			break
 		}
+		lost = lost || slices.ContainsFunc(losses, func(l checker.Loss) bool { return l.Offset <= b.Last && (l.Epoch == 0 || b.Epoch < l.Epoch) })
 	}
-	if err != nil && len(m.r.LossesOf(fmt.Sprintf("%s-%d", log.Topic, log.Index))) > 0 && m.r.Excuse(checker.ShareDeliveries, checker.LossWindow) {
+	if err != nil && lost && m.r.Excuse(checker.ShareDeliveries, checker.LostShareState) {
 		err = nil
 	}
 	m.require(checker.ShareDeliveries, "I45", key, err)

@@ -39,6 +39,8 @@ type adminGroup struct {
 	epochs      [3]int32
 	// starts has the last confirmed start offset of each partition, or noState.
 	starts []int64
+	// setAt has the event at which the last confirmed alteration of each partition began, or else the use of the group.
+	setAt []int64
 	// doubtful has the offsets of requests that failed, and may take effect at any time.
 	doubtful [][]int64
 }
@@ -53,6 +55,7 @@ const (
 func (a *Admin) Run(t *task.T) {
 	for len(a.groups) < adminGroups && !a.Enough() && !t.Stopping() {
 		g := &adminGroup{starts: slices.Repeat([]int64{noState}, int(a.Topic.Partitions)), doubtful: make([][]int64, a.Topic.Partitions)}
+		g.setAt = slices.Repeat([]int64{int64(a.Rec.Now())}, len(g.starts))
 		g.id, g.env, g.call = fmt.Sprintf("%s-%d", a.Name, len(a.groups)), &a.Env, a.Call
 		a.groups = append(a.groups, g)
 		a.use(t, g)
@@ -164,6 +167,7 @@ func (a *Admin) alter(t *task.T, g *adminGroup) {
 		asked.Partitions = append(asked.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(index), StartOffset: a.offset + 1000*a.Rand.Int64N(9)})
 	}
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: g.id, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{asked}}
+	began := int64(a.Rec.Now())
 	resp, ok := g.ask(t, req).(*kmsg.AlterShareGroupOffsetsResponse)
 	for i, p := range asked.Partitions {
 		code := kerr.NetworkException.Code
@@ -173,7 +177,9 @@ func (a *Admin) alter(t *task.T, g *adminGroup) {
 			}
 		}
 		a.Rec.Note(a.ID, "%s: alter partition %d to %d: %s", g.id, p.Partition, p.StartOffset, client.CodeName(code))
-		g.note(p.Partition, p.StartOffset, code)
+		if g.note(p.Partition, p.StartOffset, code); code == 0 {
+			g.setAt[p.Partition] = began
+		}
 	}
 }
 
@@ -234,8 +240,14 @@ type Result struct {
 	Group string
 	// Failure is empty if all is well.
 	Failure string
-	// Stored says that the failure concerns what is stored, which a permitted loss may explain.
-	Stored bool
+	// Wrong lists the partitions whose stored state is the failure, which a permitted loss may explain.
+	Wrong []Wrong
+}
+
+// Wrong is a partition with a wrong start offset. Nothing that was stored before the event Since bears on it.
+type Wrong struct {
+	Partition int32
+	Since     int64
 }
 
 // Settle checks each group after the faults: a member gets all partitions, they have the offsets that were
@@ -250,40 +262,40 @@ func (a *Admin) Settle(t *task.T, e client.Env, within time.Duration) (results [
 
 func (a *Admin) settle(t *task.T, g *adminGroup, within time.Duration) Result {
 	var starts []int64
+	var wrong []Wrong
+	all := func(right func(partition int, start int64) bool) bool {
+		starts, wrong = a.describe(t, g), nil
+		for i, start := range starts {
+			if !right(i, start) {
+				wrong = append(wrong, Wrong{int32(i), g.setAt[i]})
+			}
+		}
+		return starts != nil && wrong == nil
+	}
 	for _, step := range []struct {
 		failure string
-		stored  bool
 		done    func() bool
 	}{
-		{"a member does not get all partitions", false, func() bool {
+		{"a member does not get all partitions", func() bool {
 			if g.epochs[0] == 0 {
 				g.leave(t, true)
 			}
 			return a.heartbeat(t, g, 0) == len(g.starts)
 		}},
-		{"it lacks confirmed start offsets", true, func() bool {
-			starts = a.describe(t, g)
-			for i, start := range starts {
-				if !g.allows(i, start) {
-					return false
-				}
-			}
-			return starts != nil
-		}},
-		{"it cannot be deleted", false, func() bool {
+		{"it lacks confirmed start offsets", func() bool { return all(g.allows) }},
+		{"it cannot be deleted", func() bool {
 			g.leave(t, true)
 			code := a.delete(t, g, true)
 			return code == 0 || code == kerr.GroupIDNotFound.Code
 		}},
-		{"its deletion leaves state", true, func() bool {
-			starts = a.describe(t, g)
-			return starts != nil && slices.Max(starts) == noState
+		{"its deletion leaves state", func() bool {
+			return all(func(_ int, start int64) bool { return start == noState })
 		}},
 	} {
 		clear(g.epochs[:])
 		for until := t.Now().Add(within); !step.done(); {
 			if t.Now() >= until || !t.Sleep(t.Now().Add(time.Second)) {
-				return Result{g.id, fmt.Sprintf("%s: it has %v; confirmed %v, in doubt %v", step.failure, starts, g.starts, g.doubtful), step.stored}
+				return Result{g.id, fmt.Sprintf("%s: it has %v; confirmed %v, in doubt %v", step.failure, starts, g.starts, g.doubtful), wrong}
 			}
 		}
 	}

@@ -1,12 +1,12 @@
 package workload
 
 import (
+	"math"
 	"math/rand/v2"
 	"time"
 
 	"seedlog/checker"
 	"seedlog/clock/task"
-	"seedlog/node/meta"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/shareadmin"
@@ -16,6 +16,8 @@ import (
 type shareAdmins struct {
 	admins  []*shareadmin.Admin
 	results []shareadmin.Result
+	topic   *client.Topic
+	losses  shareLosses
 }
 
 // settleWithin is how long each step of a group's last check may take. It covers the longest pause between
@@ -24,6 +26,8 @@ const settleWithin = time.Minute
 
 func (w *shareAdmins) setup(r *harness.Run, c *Clients, rng *rand.Rand, topic *client.Topic) {
 	r.AddCheck(w)
+	w.topic = topic
+	w.losses.watch(r)
 	for range 2 {
 		e, tasks := r.Env(harness.LogUniform(rng, time.Second, 20*time.Second))
 		a := &shareadmin.Admin{Env: e, Topic: topic, Call: callOnce, Think: harness.LogUniform(rng, 100*time.Millisecond, 2*time.Second)}
@@ -45,17 +49,28 @@ func (*shareAdmins) Start(*harness.Run) {}
 
 // Verify implements harness.Check.
 func (w *shareAdmins) Verify(r *harness.Run) {
-	stateLosses := len(r.LossesOf(meta.ShareStateTopic+"-0")) + len(r.LossesOf(meta.ShareStateTopic+"-1"))
 	for _, result := range w.results {
 		r.Count(checker.ShareState, 1)
 		switch {
 		case result.Failure == "":
-		case !result.Stored:
+		case len(result.Wrong) == 0:
 			r.Failf("liveness", result.Group, "%s", result.Failure)
-		case stateLosses+len(r.GroupLosses(result.Group)) > 0:
-			r.Excuse(checker.ShareState, checker.LossWindow)
+		case w.explainedByLoss(r, result):
+			r.Excuse(checker.ShareState, checker.LostShareState)
 		default:
 			r.Failf("I43", result.Group, "%s", result.Failure)
 		}
 	}
+}
+
+// explainedByLoss reports whether each wrong partition may have lost a record since its offset was last set. A group that
+// loses its own records may forget a topic, or delete its state again.
+func (w *shareAdmins) explainedByLoss(r *harness.Run, result shareadmin.Result) bool {
+	for _, wrong := range result.Wrong {
+		losses := append(w.losses.of(r, result.Group, w.topic, wrong.Partition), r.GroupLosses(result.Group)...)
+		if !losses.Overlap(wrong.Since, math.MaxInt64) {
+			return false
+		}
+	}
+	return true
 }

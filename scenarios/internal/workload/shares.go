@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	shareStateTopic = meta.ShareStateTopic
-	deadLetterTopic = "dlq.queue"
+	shareStateTopic   = meta.ShareStateTopic
+	deadLetterTopic   = "dlq.queue"
+	deadLetterSetting = "errors.deadletterqueue.group.enable"
 	// drainWithin is how long one member has to finish all records after the faults.
 	drainWithin = 2 * time.Minute
 )
@@ -31,6 +32,10 @@ type shares struct {
 	rng          *rand.Rand // nil if the run has no share group
 	group        shareclient.Group
 	transactions *transactions
+	losses       shareLosses
+	// lateLetters means that the dead-letter topic takes nothing at first.
+	lateLetters bool
+	drainedFrom int64 // the event
 }
 
 func (w *shares) Configure(r *harness.Run) {
@@ -38,7 +43,7 @@ func (w *shares) Configure(r *harness.Run) {
 	if rng.IntN(5) > 0 {
 		return
 	}
-	w.rng = rng
+	w.rng, w.lateLetters = rng, r.Rand("dead letters").IntN(3) == 0
 	w.group = shareclient.Group{ID: "queue", History: queue.History{
 		DeliveryLimit: int16(2 + rng.IntN(5)), MaxLocks: 100, LockDuration: time.Duration(1+rng.IntN(8)) * time.Second,
 		ReadCommitted: rng.IntN(3) > 0, CopiesRecords: rng.IntN(2) == 0, Alive: map[int]int64{},
@@ -65,6 +70,18 @@ func (w *shares) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	r.AddCheck(w)
+	w.losses.watch(r)
+	if w.lateLetters {
+		e, tasks := r.Env(5 * time.Second)
+		after := harness.LogUniform(w.rng, time.Second, 10*time.Second)
+		c.Add(tasks, fmt.Sprint("enable dead letters after ", after), func(t *task.T) {
+			for until := t.Now().Add(after); !e.Enough() && t.Sleep(t.Now().Add(250*time.Millisecond)); {
+				if t.Now() >= until && enableDeadLetters(t, &e) == nil {
+					return
+				}
+			}
+		})
+	}
 	for range 2 + w.rng.IntN(3) {
 		e, tasks := r.Env(harness.LogUniform(w.rng, time.Second, 8*time.Second))
 		m := w.member(e)
@@ -103,7 +120,7 @@ func (w *shares) createTopics(r *harness.Run) bool {
 	with := func(more ...[2]string) [][2]string { return slices.Concat(configs, more) }
 	return createPrivate(r, &client.Topic{Name: shareStateTopic, Partitions: 1 + w.rng.Int32N(2), Replication: replicas}, with([2]string{"internal.segment.bytes", "16000"})) &&
 		createPrivate(r, &client.Topic{Name: deadLetterTopic, Partitions: 1, Replication: replicas}, with(
-			[2]string{"errors.deadletterqueue.group.enable", "true"}, [2]string{"internal.segment.bytes", "2097152"}, [2]string{"max.message.bytes", "2097152"},
+			[2]string{deadLetterSetting, strconv.FormatBool(!w.lateLetters)}, [2]string{"internal.segment.bytes", "2097152"}, [2]string{"max.message.bytes", "2097152"},
 			[2]string{"message.timestamp.type", "LogAppendTime"}))
 }
 
@@ -118,18 +135,26 @@ func (w *shares) configureGroup(r *harness.Run) bool {
 		settings = append(settings, [2]string{"share.isolation.level", "read_committed"})
 	}
 	eventually(r, "scenario", func(t *task.T, e *client.Env) error {
-		p := client.Open(t, e)
-		defer p.Close()
-		if code, err := p.AlterConfigs(t, kmsg.ConfigResourceTypeGroupConfig, w.group.ID, settings); err != nil || code != 0 {
-			return fmt.Errorf("configuring the share group: %s, %v", client.CodeName(code), err)
-		}
-		return nil
+		return configure(t, e, kmsg.ConfigResourceTypeGroupConfig, w.group.ID, settings)
 	})
 	return r.Require("every node knows the share group's settings", time.Minute, func() bool {
 		return !slices.ContainsFunc(r.Servers, func(s *harness.Server) bool {
 			return s.Image() == nil || len(s.Image().Config(meta.GroupResource, w.group.ID)) == 0
 		})
 	})
+}
+
+func configure(t *task.T, e *client.Env, kind kmsg.ConfigResourceType, name string, settings [][2]string) error {
+	p := client.Open(t, e)
+	defer p.Close()
+	if code, err := p.AlterConfigs(t, kind, name, settings); err != nil || code != 0 {
+		return fmt.Errorf("configuring %s: %s, %v", name, client.CodeName(code), err)
+	}
+	return nil
+}
+
+func enableDeadLetters(t *task.T, e *client.Env) error {
+	return configure(t, e, kmsg.ConfigResourceTypeTopic, deadLetterTopic, [][2]string{{deadLetterSetting, "true"}})
 }
 
 // Start implements harness.Check.
@@ -148,7 +173,12 @@ func (w *shares) Start(r *harness.Run) {
 }
 
 func (w *shares) Check(r *harness.Run) {
-	if w.rng != nil {
-		r.Do("final share member", 5*drainWithin, func(t *task.T, e *client.Env) { w.member(*e).Drain(t, drainWithin) })
+	if w.rng == nil {
+		return
 	}
+	if w.lateLetters {
+		eventually(r, "liveness", enableDeadLetters)
+	}
+	w.drainedFrom = int64(r.Rec.Now())
+	r.Do("final share member", 5*drainWithin, func(t *task.T, e *client.Env) { w.member(*e).Drain(t, drainWithin) })
 }

@@ -2,7 +2,7 @@ package workload
 
 import (
 	"fmt"
-	"slices"
+	"math"
 	"strconv"
 
 	"seedlog/checker"
@@ -17,12 +17,10 @@ import (
 // Verify implements harness.Check.
 func (w *shares) Verify(r *harness.Run) {
 	h := &w.group.History
-	// A group whose own records are lost initializes its partitions anew.
-	h.StateLosses = slices.Concat(r.LossesOf(shareStateTopic+"-0"), r.LossesOf(shareStateTopic+"-1"), r.GroupLosses(w.group.ID))
 	h.LetterLosses = r.LossesOf(deadLetterTopic + "-0")
 	w.readDeadLetters(r)
 	for _, p := range w.group.Partitions {
-		p.Losses = r.LossesOf(p.Name)
+		p.Losses, p.StateLosses = r.LossesOf(p.Name), w.losses.of(r, w.group.ID, p.Topic, p.Index)
 		readQueue(r, p)
 		if p.Pending == "" {
 			continue
@@ -31,8 +29,8 @@ func (w *shares) Verify(r *harness.Run) {
 		switch {
 		case r.Dead[r.Rec.Index(p.Name)]:
 			r.Excuse(checker.ShareRecords, checker.DamagedLog)
-		case len(h.StateLosses) > 0: // a leader sees a new state only at its next write, so the stored start offset may stay behind
-			r.Excuse(checker.ShareRecords, checker.LossWindow)
+		case p.StateLosses.Overlap(w.drainedFrom, math.MaxInt64): // a leader reads the state only for a new session
+			r.Excuse(checker.ShareRecords, checker.LostShareState)
 		default:
 			r.Failf("liveness", p.Name, "the share group does not finish: %s", p.Pending)
 		}

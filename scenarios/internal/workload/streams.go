@@ -53,6 +53,8 @@ func (w *streamsGroup) Setup(r *harness.Run, c *Clients) {
 	}
 	r.AddCheck(w)
 	addMembers(r, c, &w.group, "streams", 2+w.rng.IntN(3))
+	e, tasks := r.Env(5 * time.Second)
+	c.Add(tasks, "streams restarts", func(t *task.T) { w.group.RunRestarts(t, &e) })
 }
 
 func (*streamsGroup) Check(*harness.Run) {}
