@@ -50,8 +50,8 @@ def pair(directory: Path, size: int, rounds: int, warm_up: float) -> Iterator[Pa
         yield Pair(seedlog, kafka, rounds, warm_up)
 
 
-def row(workload: str, measure: str, results: tuple[list[T], list[T]], value: Callable[[T], float], target: float | None = None) -> Row:
-    return Row(workload, measure, [value(r) for r in results[0]], [value(r) for r in results[1]], target)
+def row(workload: str, measure: str, results: tuple[list[T], list[T]], value: Callable[[T], float]) -> Row:
+    return Row(workload, measure, [value(r) for r in results[0]], [value(r) for r in results[1]])
 
 
 def cpu_per_operation(r: Round) -> float:
@@ -70,14 +70,14 @@ def mb_per_second(r: Round) -> float:
     return r.bytes / r.seconds / 1e6
 
 
-def request_rows(name: str, results: tuple[list[Round], list[Round]], cpu: float | None = None, rate: float | None = None) -> list[Row]:
-    return [row(name, "CPU µs/request", results, cpu_per_operation, cpu), row(name, "requests/s", results, operations_per_second, rate)]
+def request_rows(name: str, results: tuple[list[Round], list[Round]]) -> list[Row]:
+    return [row(name, "CPU µs/request", results, cpu_per_operation), row(name, "requests/s", results, operations_per_second)]
 
 
-def byte_rows(name: str, results: tuple[list[Round], list[Round]], cpu: float | None = None, rate: float | None = None) -> list[Row]:
+def byte_rows(name: str, results: tuple[list[Round], list[Round]]) -> list[Row]:
     share = max(r.client_cpu / r.broker_cpu for r in results[0])
     print(f"-- {name}: the load generator used up to {share:.2f} times Seedlog's CPU", flush=True)
-    return [row(name, "CPU s/GB", results, cpu_per_gb, cpu), row(name, "MB/s", results, mb_per_second, rate)]
+    return [row(name, "CPU s/GB", results, cpu_per_gb), row(name, "MB/s", results, mb_per_second)]
 
 
 def produce(cluster: Cluster, partitions: int = 4, settings: tuple[str, ...] = (), **flags: object) -> Round:
@@ -115,20 +115,20 @@ def transactions(cluster: Cluster) -> float:
 
 def single(p: Pair) -> Iterator[Row]:
     yield memory(p, "Memory after start")
-    yield from request_rows("Produce, one record per request", p.alternate(partial(produce, connections=16)), 0.30)
+    yield from request_rows("Produce, one record per request", p.alternate(partial(produce, connections=16)))
     for name, size in (("16 KiB", 16384), ("1 MB", 1_000_000)):
-        yield from byte_rows(f"Produce, {name} batches", p.alternate(partial(produce, batch_bytes=size, max_bytes=2048 * MIB, connections=4, in_flight=5)), 0.45)
+        yield from byte_rows(f"Produce, {name} batches", p.alternate(partial(produce, batch_bytes=size, max_bytes=2048 * MIB, connections=4, in_flight=5)))
     for codec in ("zstd", "snappy", "lz4", "gzip"):
-        yield from byte_rows(f"Produce, {codec}", p.alternate(partial(produce, batch_bytes=65536, codec=codec, connections=4, in_flight=5)), 0.60)
+        yield from byte_rows(f"Produce, {codec}", p.alternate(partial(produce, batch_bytes=65536, codec=codec, connections=4, in_flight=5)))
     results = p.alternate(perf_test, warm_up=False)
     yield row("kafka-producer-perf-test", "CPU s/GB", results, lambda r: r[0])
     yield row("kafka-producer-perf-test", "MB/s", results, lambda r: r[1])
-    yield from byte_rows("Consume from the start", on_topic(p, "consume", 4, "consume", connections=4), 0.45)
+    yield from byte_rows("Consume from the start", on_topic(p, "consume", 4, "consume", connections=4))
     yield from request_rows("Offset commits", on_topic(p, "commit", 1, "commit", connections=16))
-    yield row("Transactions, 16 producers", "transactions/s", p.alternate(transactions), float, 1.5)
+    yield row("Transactions, 16 producers", "transactions/s", p.alternate(transactions), float)
     for partitions in (16, 1000):
         rounds = on_topic(p, f"tail{partitions}", partitions, "tail", rate=2000)
-        yield row(f"2,000 records/s tailed, {partitions:,} partitions", "CPU µs/record", rounds, cpu_per_operation, 0.35)
+        yield row(f"2,000 records/s tailed, {partitions:,} partitions", "CPU µs/record", rounds, cpu_per_operation)
     yield memory(p, "Memory after these workloads")
 
 
@@ -138,8 +138,8 @@ def shares(p: Pair) -> Iterator[Row]:
         cluster.load("produce", "queue", batch_bytes=16384, max_bytes=1024 * MIB, in_flight=5)
     for name, consumers in (("Share group, 1 consumer", 1), ("Share group, 64 consumers", 64)):
         results = p.alternate(partial(Cluster.load, workload="share", topic="queue", connections=consumers))
-        yield row(name, "CPU µs/record", results, cpu_per_operation, 0.5)
-        yield row(name, "records/s", results, operations_per_second, 2)
+        yield row(name, "CPU µs/record", results, cpu_per_operation)
+        yield row(name, "records/s", results, operations_per_second)
 
 
 def synced(p: Pair) -> Iterator[Row]:
@@ -150,11 +150,11 @@ def synced(p: Pair) -> Iterator[Row]:
 
 def replicated(p: Pair) -> Iterator[Row]:
     batches = partial(produce, partitions=6, connections=6, in_flight=5, batch_bytes=16384, max_bytes=768 * MIB)
-    yield from request_rows("3 nodes, one record per request", p.alternate(partial(produce, partitions=6, connections=18)), rate=2)
+    yield from request_rows("3 nodes, one record per request", p.alternate(partial(produce, partitions=6, connections=18)))
     results = p.alternate(batches)
-    yield from byte_rows("3 nodes, 16 KiB batches", results, rate=2)
+    yield from byte_rows("3 nodes, 16 KiB batches", results)
     half = median(map(operations_per_second, results[1])) / 2
-    yield row("3 nodes, half of Kafka's maximum", "p99 ms", p.alternate(partial(batches, rate=half), warm_up=False), lambda r: r.p99_ms, 0.5)
+    yield row("3 nodes, half of Kafka's maximum", "p99 ms", p.alternate(partial(batches, rate=half), warm_up=False), lambda r: r.p99_ms)
     for cluster in (p.seedlog, p.kafka):
         cluster.create("failover", 3)
     for name, controller in (("a leader", False), ("the active controller", True)):

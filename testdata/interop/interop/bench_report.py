@@ -8,7 +8,7 @@ from statistics import median
 from world import HERE
 
 DOCS = HERE.parent.parent / "docs"
-HEADER = ["| Workload | Measure | Seedlog | Kafka | Ratio | Target |", "|---|---|---|---|---|---|"]
+HEADER = ["| Workload | Measure | Seedlog | Kafka | Ratio |", "|---|---|---|---|---|"]
 
 
 @dataclass(frozen=True)
@@ -17,7 +17,6 @@ class Row:
     measure: str
     seedlog: list[float]  # one value per round
     kafka: list[float]
-    target: float | None = None
 
     @property
     def ratios(self) -> list[float]:
@@ -29,12 +28,9 @@ class Row:
         return self.measure.endswith("/s")
 
     def markdown(self) -> str:
-        ratio, target = median(self.ratios), ""
-        if self.target:
-            met = round(ratio, 2) >= self.target if self.is_rate else round(ratio, 2) <= self.target
-            target = f"{'≥' if self.is_rate else '≤'} {self.target:.2f}{'' if met else ', missed'}"
+        ratio = median(self.ratios)
         spread = f" ({min(self.ratios):.2f}–{max(self.ratios):.2f})" if len(self.ratios) > 1 else ""
-        return f"| {self.workload} | {self.measure} | {number(median(self.seedlog))} | {number(median(self.kafka))} | {ratio:.2f}{spread} | {target} |"
+        return f"| {self.workload} | {self.measure} | {number(median(self.seedlog))} | {number(median(self.kafka))} | {ratio:.2f}{spread} |"
 
 
 def number(value: float) -> str:
@@ -66,8 +62,7 @@ def chart(rows: list[Row]) -> str:
 
 def write_docs(rows: list[Row]) -> None:
     page = DOCS / "performance.md"
-    # The manual has no targets, which are the last column.
-    lines = [line.rsplit("|", 2)[0] + "|" for line in [*HEADER, *(r.markdown() for r in rows)]]
+    lines = [*HEADER, *(r.markdown() for r in rows)]
     text, found = re.subn(re.escape(lines[0]) + r"\n(\|.*\n)*", lambda _: "\n".join([*lines, ""]), page.read_text(), count=1)
     if not found:
         raise ValueError(f"{page} has no table with the header {lines[0]}")

@@ -96,7 +96,7 @@ func TestBenchClusterMeasuresEverything(t *testing.T) {
 	if err := c.ExecuteContext(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"| 1048473 |", "| 15556 |", "| 1094 |", "one node, acks=1", "cluster, acks=all", "≥ 0.20", "≥ 0.95"} {
+	for _, want := range []string{"| 1048473 |", "| 15556 |", "| 1094 |", "one node, acks=1", "cluster, acks=all", "cluster acks=all MB/s", "without it MB/s"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("no %q in\n%s", want, out.String())
 		}

@@ -71,12 +71,6 @@ type clusterBench struct {
 	nodes []*rig.Broker
 }
 
-// The ratios that the report prints as targets.
-const (
-	clusterShare  = 0.2
-	followerShare = 0.95
-)
-
 func (f *clusterBenchFlags) run(c *cobra.Command) error {
 	if f.format != "text" && f.format != "markdown" {
 		return cli.Usagef("--format is %q: use text or markdown", f.format)
@@ -137,7 +131,7 @@ func (r *clusterBench) start(dir string) error {
 		}
 		r.nodes = append(r.nodes, b)
 	}
-	return r.until("every node serves and knows of all others", func() (bool, error) {
+	return r.until("every node is ready and knows all others", func() (bool, error) {
 		for _, b := range r.nodes {
 			if m, err := r.metadata(b); err != nil || len(m.Brokers) != len(r.nodes) {
 				return false, nil // it starts
@@ -209,7 +203,7 @@ func (r *clusterBench) create(topic string, settings [][2]string, replicas ...in
 	if err := createPlaced(c, topic, replicas, slices.Concat([][2]string{{"min.insync.replicas", "2"}}, benchTopicSettings, settings)...); err != nil {
 		return err
 	}
-	return r.until(topic+" is whole", func() (bool, error) { return r.inSync(topic, replicas[0], replicas...) })
+	return r.until(topic+" has a full ISR", func() (bool, error) { return r.inSync(topic, replicas[0], replicas...) })
 }
 
 // inSync asks a partition's leader whether it leads with just these replicas in sync.

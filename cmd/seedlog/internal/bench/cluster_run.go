@@ -56,7 +56,7 @@ func (r *clusterBench) on(s side, topic string, fn func(c *rig.Conn) error) erro
 
 // throughput compares what one connection with eight requests in flight gets through.
 func (r *clusterBench) throughput() error {
-	head := []string{"request", "one node acks=1 MB/s", "cluster acks=all MB/s", "ratio", "target"}
+	head := []string{"request", "one node acks=1 MB/s", "cluster acks=all MB/s", "ratio"}
 	var lines [][]string
 	for _, size := range limitsSizes {
 		batch, records, err := rig.Batch(size.frame, r.recordSize)
@@ -82,7 +82,7 @@ func (r *clusterBench) throughput() error {
 				}
 			}
 		}
-		lines = append(lines, []string{fmt.Sprint(len(batch)), spread(rates[0], 0), spread(rates[1], 0), spread(rates[1].over(rates[0]), 2), fmt.Sprintf("≥ %.2f", clusterShare)})
+		lines = append(lines, []string{fmt.Sprint(len(batch)), spread(rates[0], 0), spread(rates[1], 0), spread(rates[1].over(rates[0]), 2)})
 	}
 	r.table("Throughput, 8 requests in flight on one connection", head, lines)
 	return nil
@@ -176,9 +176,9 @@ func (r *clusterBench) follower() error {
 	if err := load.end(); err != nil {
 		return err
 	}
-	r.table(fmt.Sprintf("Four other partitions while one partition's follower stands still, %v a look", r.window),
-		[]string{"with it MB/s", "without it MB/s", "ratio", "target"},
-		[][]string{{spread(with, 0), spread(without, 0), spread(without.over(with), 2), fmt.Sprintf("≥ %.2f", followerShare)}})
+	r.table(fmt.Sprintf("Four other partitions while one partition's follower is paused, %v per measurement", r.window),
+		[]string{"with it MB/s", "without it MB/s", "ratio"},
+		[][]string{{spread(with, 0), spread(without, 0), spread(without.over(with), 2)}})
 	return nil
 }
 

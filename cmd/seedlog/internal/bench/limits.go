@@ -70,7 +70,6 @@ type limitsRow struct {
 	request     int
 	raw, broker series // MB/s
 	cpu         series // broker's processor seconds per GB
-	target      float64
 }
 
 func (f *limitsFlags) run(c *cobra.Command) error {
@@ -100,10 +99,9 @@ const inFlight = 8
 
 // The sizes of requests, and how much of --bytes a round of each moves.
 var limitsSizes = []struct {
-	frame  int
-	share  int64
-	target float64 // the ratio that the report prints for produce and fetch
-}{{1 << 20, 1, 0.6}, {16 << 10, 4, 0}, {1, 64, 0}}
+	frame int
+	share int64
+}{{1 << 20, 1}, {16 << 10, 4}, {1, 64}}
 
 // with runs fn with a broker whose data is in root, and a connection to it.
 func (r *limitsRun) with(root string, fn func(b *rig.Broker, c *rig.Conn) error) error {
@@ -134,7 +132,7 @@ var benchTopicSettings = [][2]string{{"file.delete.delay.ms", "0"}}
 func (r *limitsRun) produce() error {
 	return r.with(r.memory, func(b *rig.Broker, c *rig.Conn) error {
 		for _, size := range limitsSizes {
-			if err := r.compareProduce(b, c, size.frame, size.share, size.target); err != nil {
+			if err := r.compareProduce(b, c, size.frame, size.share); err != nil {
 				return err
 			}
 		}
@@ -142,12 +140,12 @@ func (r *limitsRun) produce() error {
 	})
 }
 
-func (r *limitsRun) compareProduce(b *rig.Broker, c *rig.Conn, frame int, share int64, target float64) error {
+func (r *limitsRun) compareProduce(b *rig.Broker, c *rig.Conn, frame int, share int64) error {
 	batch, records, err := rig.Batch(frame, r.recordSize)
 	if err != nil {
 		return err
 	}
-	row := limitsRow{name: "produce", request: len(batch), target: target}
+	row := limitsRow{name: "produce", request: len(batch)}
 	n := int(r.bytes / share / int64(len(batch)))
 	for round := range r.rounds {
 		r.progress("produce", len(batch), round)
@@ -200,11 +198,7 @@ func timed(b *rig.Broker, bytes int, fn func() error) (rate, cpu float64, err er
 func (r *limitsRun) fetch() error {
 	return r.with(r.memory, func(b *rig.Broker, c *rig.Conn) error {
 		for _, size := range limitsSizes {
-			target := 0.0
-			if size.target > 0 {
-				target = 0.85
-			}
-			if err := r.compareFetch(b, c, size.frame, size.share, target); err != nil {
+			if err := r.compareFetch(b, c, size.frame, size.share); err != nil {
 				return err
 			}
 		}
@@ -212,12 +206,12 @@ func (r *limitsRun) fetch() error {
 	})
 }
 
-func (r *limitsRun) compareFetch(b *rig.Broker, c *rig.Conn, frame int, share int64, target float64) error {
+func (r *limitsRun) compareFetch(b *rig.Broker, c *rig.Conn, frame int, share int64) error {
 	batch, records, err := rig.Batch(frame, r.recordSize)
 	if err != nil {
 		return err
 	}
-	row := limitsRow{name: "fetch", request: len(batch), target: target}
+	row := limitsRow{name: "fetch", request: len(batch)}
 	n := int(r.bytes / share / int64(len(batch)))
 	topic := fmt.Sprintf("fetch-%d", frame)
 	if err := c.CreateTopic(topic, benchTopicSettings...); err != nil {

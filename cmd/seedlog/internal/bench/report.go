@@ -9,19 +9,15 @@ import (
 	"text/tabwriter"
 )
 
-// print writes what was found.
+// print writes the results.
 func (r *limitsRun) print(w io.Writer) {
 	fmt.Fprintf(w, "%s, %d cores, %d rounds, records of %d bytes, no codec, %d requests in flight (flush.messages=1: 64 producers)\n\n",
 		runtime.GOOS+"/"+runtime.GOARCH, runtime.NumCPU(), r.rounds, r.recordSize, inFlight)
-	head := []string{"path", "request", "raw MB/s", "broker MB/s", "ratio", "target", "broker CPU s/GB"}
+	head := []string{"path", "request", "raw MB/s", "broker MB/s", "ratio", "broker CPU s/GB"}
 	var lines [][]string
 	for _, row := range r.rows {
-		target := "reported"
-		if row.target > 0 {
-			target = fmt.Sprintf("≥ %.2f", row.target)
-		}
 		lines = append(lines, []string{
-			row.name, fmt.Sprint(row.request), spread(row.raw, 0), spread(row.broker, 0), spread(row.broker.over(row.raw), 2), target, spread(row.cpu, 2),
+			row.name, fmt.Sprint(row.request), spread(row.raw, 0), spread(row.broker, 0), spread(row.broker.over(row.raw), 2), spread(row.cpu, 2),
 		})
 	}
 	if r.format == "markdown" {

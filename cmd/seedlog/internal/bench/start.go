@@ -16,14 +16,6 @@ import (
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
-// startMaxMs is what the goals allow on tmpfs; on disk syncsAtStart fsyncs come on top.
-const (
-	startMaxMs    = 100
-	syncsAtStart  = 6
-	residentMaxKB = 40 << 10
-	allocsMax     = 8
-)
-
 // start measures starts of a new broker, in memory and on disk, and its idle memory.
 func (r *limitsRun) start() error {
 	memory, kb, err := r.starts20(r.memory)
@@ -43,11 +35,10 @@ func (r *limitsRun) start() error {
 		return err
 	}
 	fsync = append(fsync, again...)
-	allowed := startMaxMs + syncsAtStart*fsync.median()
-	r.say("exec to first acknowledged produce, %s: %s ms, at most %d", r.memory, memory, startMaxMs)
+	r.say("exec to first acknowledged produce, %s: %s ms", r.memory, memory)
 	r.say("one fsync of 4 KiB, %s: %s ms", r.dir, fsync)
-	r.say("exec to first acknowledged produce, %s: %s ms, at most %d + %d fsyncs = %.1f", r.dir, disk, startMaxMs, syncsAtStart, allowed)
-	r.say("resident memory, idle after the first produce: %.1f MB (%.1f to %.1f), under 40", kb.median()/1024, kb.min()/1024, kb.max()/1024)
+	r.say("exec to first acknowledged produce, %s: %s ms", r.dir, disk)
+	r.say("resident memory, idle after the first produce: %.1f MB (%.1f to %.1f)", kb.median()/1024, kb.min()/1024, kb.max()/1024)
 	return nil
 }
 

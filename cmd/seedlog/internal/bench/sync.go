@@ -71,14 +71,11 @@ func (r *limitsRun) compareServed() error {
 
 // compareSync has each producer of the group keep so many requests of a size in flight.
 func (r *limitsRun) compareSync(b *rig.Broker, c *rig.Conn, group *syncGroup, frame, each int) error {
-	batch, records, err := rig.Batch(frame, r.recordSize)
+	batch, _, err := rig.Batch(frame, r.recordSize)
 	if err != nil {
 		return err
 	}
-	row := limitsRow{name: fmt.Sprintf("flush.messages=1, %d each", each), request: len(batch), target: 0.6}
-	if records == 1 && each == 1 {
-		row.target = 0 // the round trip dominates, and the raw loop has no network
-	}
+	row := limitsRow{name: fmt.Sprintf("flush.messages=1, %d each", each), request: len(batch)}
 	n := r.syncRequests(len(batch))
 	for round := range r.rounds {
 		r.progress("sync", len(batch), round)
