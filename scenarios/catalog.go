@@ -30,9 +30,9 @@ const (
 
 var randomScenarios = []Scenario{
 	{Name: Swarm, Doc: "random settings, workloads and faults on a single broker", Run: random.Single},
-	{Name: Cluster, Doc: "the same on three to seven nodes", Run: random.Cluster},
-	{Name: ClusterOfThree, Doc: "the same on three nodes", Run: random.ClusterOfThree},
-	{Name: ClusterOfOne, Doc: "the same on a cluster of one node", Run: random.ClusterOfOne},
+	{Name: Cluster, Doc: "random settings, workloads and faults on three to seven nodes", Run: random.Cluster},
+	{Name: ClusterOfThree, Doc: "random settings, workloads and faults on three nodes", Run: random.ClusterOfThree},
+	{Name: ClusterOfOne, Doc: "random settings, workloads and faults on a cluster of one node", Run: random.ClusterOfOne},
 	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},
 	{Name: Cluster + tieredSuffix, Doc: "a cluster that always has tiered storage", Run: random.Tiered(random.Cluster)},
 }
@@ -63,7 +63,7 @@ func Find(name string) (Scenario, error) {
 		}
 		names = append(names, s.Name)
 	}
-	return Scenario{}, fmt.Errorf("no scenario %q: there are %v", name, names)
+	return Scenario{}, fmt.Errorf("unknown scenario %q; the scenarios are %v", name, names)
 }
 
 // Execute runs one scenario under one seed.

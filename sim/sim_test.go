@@ -16,7 +16,7 @@ import (
 
 var (
 	seed     = flag.Uint64("seed", 0, "run this seed only")
-	scenario = flag.String("scenario", "", "scenario to run; the swarm, or with no seed all")
+	scenario = flag.String("scenario", "", "scenario to run (default: swarm with -seed, otherwise all)")
 	file     = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
 	ops      = flag.Int("ops", 0, "client operations of the run with -seed")
 	branches = flag.String("branches", "", "branches of the run with -seed, as a guided campaign prints them")

@@ -94,7 +94,7 @@ type (
 	}
 )
 
-var errRecord = errors.New("a metadata record ends early")
+var errRecord = errors.New("a metadata record is truncated")
 
 type reader struct {
 	b   []byte

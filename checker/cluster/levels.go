@@ -26,17 +26,17 @@ func tooNew(b []byte, level int16) string {
 	r.uvarint() // the frame
 	key, version := r.uvarint(), r.uvarint()
 	if key == 29 && level < 33 {
-		return fmt.Sprintf("an UnregisterControllerRecord needs %s 33, at level %d", metadataVersion, level)
+		return fmt.Sprintf("an UnregisterControllerRecord needs %s 33, but the finalized level is %d", metadataVersion, level)
 	}
 	if level == 0 || version == 0 {
 		return ""
 	}
 	since := versions[key]
 	if version > uint64(len(since)) {
-		return fmt.Sprintf("a record of type %d has version %d, which there is not", key, version)
+		return fmt.Sprintf("a record of type %d has the unknown version %d", key, version)
 	}
 	if need := since[version-1]; need > level {
-		return fmt.Sprintf("a record of type %d has version %d, which %s %d brought, at level %d", key, version, metadataVersion, need, level)
+		return fmt.Sprintf("a record of type %d has version %d, which needs %s %d, but the finalized level is %d", key, version, metadataVersion, need, level)
 	}
 	return ""
 }
@@ -93,7 +93,7 @@ func (s *State) checkLevels(at int64) {
 	for name, level := range s.features { //order: each is judged alone
 		for _, b := range s.Brokers {
 			if !supports(b.features, name, level) {
-				s.v.Failf("levels", fmt.Sprintf("broker %d", b.ID), "supports %v, and %s is finalized at %d (metadata offset %d)", b.features, name, level, at)
+				s.v.Failf("levels", fmt.Sprintf("broker %d", b.ID), "supports %v, but %s is finalized at %d (metadata offset %d)", b.features, name, level, at)
 			}
 		}
 	}
@@ -103,7 +103,7 @@ func (s *State) checkLevels(at int64) {
 	for _, f := range s.finalized {
 		for id, spans := range s.controllers { //order: each is judged alone
 			if !supports(spans, f.name, f.level) {
-				s.v.Failf("levels", fmt.Sprintf("controller %d", id), "supports %v, and %s is finalized at %d (metadata offset %d)", spans, f.name, f.level, at)
+				s.v.Failf("levels", fmt.Sprintf("controller %d", id), "supports %v, but %s is finalized at %d (metadata offset %d)", spans, f.name, f.level, at)
 			}
 		}
 	}

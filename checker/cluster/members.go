@@ -12,7 +12,7 @@ func (s *State) checkPartition(p *Partition, at int64) {
 			fmt.Sprintf(format, args...), at, p.Replicas, p.ISR, p.ELR, p.Leader, p.LeaderEpoch, p.Epoch)
 	}
 	if leader, ok := p.leaders[p.LeaderEpoch]; ok && leader != p.Leader {
-		fail("I9", "broker %d led in this epoch before", leader)
+		fail("I9", "this leader epoch already had another leader, broker %d", leader)
 	}
 	p.leaders[p.LeaderEpoch] = p.Leader
 	for i, id := range p.Replicas {
@@ -22,27 +22,27 @@ func (s *State) checkPartition(p *Partition, at int64) {
 	}
 	for i, id := range p.ISR {
 		if !slices.Contains(p.Replicas, id) {
-			fail("I8", "%d of the ISR is no replica", id)
+			fail("I8", "ISR member %d is not a replica", id)
 		}
 		if slices.Contains(p.ISR[i+1:], id) || slices.Contains(p.ELR, id) {
-			fail("I8", "%d is in the ISR twice, or eligible as well", id)
+			fail("I8", "broker %d is in the ISR twice, or in both the ISR and the ELR", id)
 		}
 	}
 	for _, id := range p.ELR {
 		if slices.Contains(p.replaced, id) {
-			fail("I8", "broker %d stays eligible although its replica was replaced", id)
+			fail("I8", "broker %d stays in the ELR although its replica was replaced", id)
 		}
 		if !slices.Contains(p.Replicas, id) {
-			fail("I8", "eligible leader %d is no replica", id)
+			fail("I8", "ELR member %d is not a replica", id)
 		}
 	}
 	for _, id := range slices.Concat(p.wasISR, p.wasELR) {
 		if s.forgets(p, id) {
-			fail("I8", "broker %d was in the ISR %v or eligible %v, nothing happened to it, and it may not lead any more", id, p.wasISR, p.wasELR)
+			fail("I8", "broker %d was in the ISR %v or the ELR %v, and lost its eligibility without a cause", id, p.wasISR, p.wasELR)
 		}
 	}
 	if len(p.ISR) >= s.MinISR(p) && len(p.ELR) > 0 {
-		fail("I8", "there are eligible leaders beside an ISR of min.insync.replicas %d", s.MinISR(p))
+		fail("I8", "the ELR is not empty although the ISR has at least min.insync.replicas (%d) members", s.MinISR(p))
 	}
 	if p.Leader >= 0 && !slices.Contains(p.ISR, p.Leader) {
 		fail("I8", "the leader is not in the ISR")
@@ -52,13 +52,13 @@ func (s *State) checkPartition(p *Partition, at int64) {
 		switch joins := !s.loading && !slices.Contains(p.wasISR, id); {
 		case joins && s.elrEnds && p.staysLast(id):
 		case joins && (b == nil || b.Fenced || b.Shutting):
-			fail("I8", "broker %d joins the ISR, which was %v, fenced or shutting down: %+v", id, p.wasISR, b)
+			fail("I8", "broker %d joins the ISR %v while it is unregistered, fenced or shutting down: %+v", id, p.wasISR, b)
 		case joins && p.lost(b):
-			fail("I8", "broker %d joins the ISR, which was %v, and has lost the directory of its replica", id, p.wasISR)
+			fail("I8", "broker %d joins the ISR %v although it has lost its replica's log directory", id, p.wasISR)
 		case p.Leader == id && (b == nil || b.Fenced):
 			fail("I8", "the leader is fenced: %+v", b)
-		case b != nil && p.lost(b) && len(p.ISR) > 1: // the last member stays where nobody keeps eligible leaders
-			fail("I8", "broker %d is in the ISR, and its replica is in a directory that it has not", id)
+		case b != nil && p.lost(b) && len(p.ISR) > 1: // without ELR, the last member stays in the ISR
+			fail("I8", "broker %d is in the ISR although it has lost its replica's log directory", id)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (s *State) checkFenced(at int64) {
 	for _, p := range s.Partitions {
 		for _, id := range p.ISR {
 			if b := s.Broker(id); (b == nil || b.Fenced) && (len(p.ISR) > 1 || s.ELR()) {
-				s.v.Failf("I8", p.Name(), "broker %d is fenced or gone and in the ISR %v (metadata offset %d)", id, p.ISR, at)
+				s.v.Failf("I8", p.Name(), "broker %d is fenced or unregistered, but is in the ISR %v (metadata offset %d)", id, p.ISR, at)
 			}
 		}
 	}
@@ -120,7 +120,7 @@ func (s *State) checkReturned(at int64) {
 	for _, p := range s.Partitions {
 		for _, id := range p.ELR {
 			if b := s.Broker(id); b != nil && slices.Contains(s.anew, id) && p.lost(b) {
-				s.v.Failf("I8", p.Name(), "broker %d came back without the directory of its replica, and is eligible: the ISR is %v, the ELR %v (metadata offset %d)", id, p.ISR, p.ELR, at)
+				s.v.Failf("I8", p.Name(), "broker %d returned without its replica's log directory, but is still electable: ISR %v, ELR %v (metadata offset %d)", id, p.ISR, p.ELR, at)
 			}
 		}
 	}

@@ -106,7 +106,7 @@ func (r *Replicas) See(node int32, name string, id ID, start int64, entries []En
 	for _, e := range entries[kept:] {
 		key := [2]int64{e.Base, int64(e.Epoch)}
 		if crc, ok := p.named[key]; ok && crc != e.CRC {
-			r.v.Failf("I2", name, "offset %d in epoch %d names two batches; one of them is node %d's", e.Base, e.Epoch, node)
+			r.v.Failf("I2", name, "offset %d in epoch %d identifies two different batches; one of them is on node %d", e.Base, e.Epoch, node)
 		}
 		p.named[key] = e.CRC
 	}
@@ -351,7 +351,7 @@ func (p *replicated) hold(v *checker.Verdict, node int32, invariant string) {
 	l := p.log(node)
 	// Recovery restarts a log at its start offset if a power loss took deleted records below it.
 	if e := max(l.end(), l.floor); e < p.told {
-		v.Failf(invariant, p.name, "node %d may be elected and ends at %d; %d was told to be committed", node, e, p.told)
+		v.Failf(invariant, p.name, "node %d is electable, but its log ends at %d, below the offset %d that clients saw as committed", node, e, p.told)
 		p.told = e // once
 		p.committed = p.committed[:position(p.committed, e)]
 		return
@@ -396,7 +396,7 @@ const noOffset = int64(1) << 62
 func (p *replicated) crashes() string {
 	out := ""
 	for _, c := range p.lossy {
-		out += fmt.Sprintf(" node %d (lost some: %v)", c.node, c.lost)
+		out += fmt.Sprintf(" node %d (lost records: %v)", c.node, c.lost)
 	}
 	return "[" + out + " ]"
 }
@@ -442,7 +442,7 @@ func (r *Replicas) Differ(m *Partition) string {
 		}
 		from := max(first.begins(), l.begins())
 		if first.end() != l.end() || !slices.Equal(first.above(from), l.above(from)) {
-			return fmt.Sprintf("%s ends at %d on node %d and at %d on node %d, or differs below", m.Name(), first.end(), m.Replicas[0], l.end(), id)
+			return fmt.Sprintf("%s differs between replicas: it ends at %d on node %d and at %d on node %d", m.Name(), first.end(), m.Replicas[0], l.end(), id)
 		}
 	}
 	return ""
@@ -476,7 +476,7 @@ func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, inde
 		case p.crashed(id):
 			r.v.Excuse(checker.SyncedReplicas, checker.CrashedReplica)
 		case !durable(id):
-			r.v.Failf("I4", m.Name(), "everything below %d was acknowledged as synced, and a power loss of node %d, of the ISR %v, would take it", below, id, m.ISR)
+			r.v.Failf("I4", m.Name(), "the records below %d were acknowledged as synced, but are not durable on node %d of the ISR %v", below, id, m.ISR)
 			return
 		}
 	}

@@ -62,11 +62,11 @@ func (q *Quorum) compareSnapshots() {
 func (q *Quorum) compareSnapshot(s *snapshot) {
 	want, ok := q.at[s.end]
 	if !ok {
-		q.v.Failf("I31", s.where, "ends at %d, within a batch", s.end)
+		q.v.Failf("I31", s.where, "the snapshot ends at offset %d, inside a batch", s.end)
 		return
 	}
 	if i := find(q.committed, s.end); i > 0 && q.committed[i-1].Epoch != s.epoch {
-		q.v.Failf("I31", s.where, "is of epoch %d, and the batch before offset %d of epoch %d", s.epoch, s.end, q.committed[i-1].Epoch)
+		q.v.Failf("I31", s.where, "the snapshot has epoch %d, but the batch before its end offset %d has epoch %d", s.epoch, s.end, q.committed[i-1].Epoch)
 	}
 	got := newImage()
 	var voters []Voter
@@ -91,10 +91,10 @@ func (q *Quorum) compareSnapshot(s *snapshot) {
 	}
 	q.checkVersions(s.where, s.batches, got)
 	if dynamic := len(want.voters) > 0 && want.voters[0].Directory != (ID{}); dynamic && !slices.Equal(voters, want.voters) {
-		q.v.Failf("I31", s.where, "has the voters %v, and the log below %d has %v", voters, s.end, want.voters)
+		q.v.Failf("I31", s.where, "the snapshot has the voters %v, but the log below offset %d has %v", voters, s.end, want.voters)
 	}
 	if got.sum != want.sum {
-		q.v.Failf("I31", s.where, "is not what the log below %d comes to%s", s.end, q.unlike(got, s.end))
+		q.v.Failf("I31", s.where, "the snapshot differs from a replay of the log below offset %d%s", s.end, q.unlike(got, s.end))
 	}
 }
 
@@ -117,7 +117,7 @@ func (q *Quorum) unlike(got *image, end int64) (s string) {
 	n := 0
 	for _, key := range slices.Sorted(maps.Keys(want.entries)) {
 		if v, ok := got.entries[key]; n < 3 && (!ok || v != want.entries[key]) {
-			s += fmt.Sprintf("; %s is %q there, %q in the log", key, v, want.entries[key])
+			s += fmt.Sprintf("; %s is %q in the snapshot and %q in the log", key, v, want.entries[key])
 			n++
 		}
 	}

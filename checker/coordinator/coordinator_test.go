@@ -87,7 +87,7 @@ func TestGroupSteps(t *testing.T) {
 		{classic(1, "a"), Group{}, "deleted with 1 members"},
 		{classic(2, "a"), classic(1, "a"), "back to 1"},
 		{classic(1, "a"), classic(3, "a"), "jumps"},
-		{classic(1, "a"), classic(1, "a", "b"), "had the members"},
+		{classic(1, "a"), classic(1, "a", "b"), "the members of generation 1 change"},
 		{classic(1, "a"), classic(2, "b"), "a leader among"},
 		{classic(1, "a"), classic(2, "a", "a"), "twice"},
 		{consumer(3, owner, idle), classic(2, "a"), "back to generation 2"},

@@ -78,7 +78,7 @@ func checkClassicStep(before, after *kmsg.GroupMetadataValue) error {
 	case after.Generation != before.Generation:
 		return fmt.Errorf("its generation jumps from %d to %d", before.Generation, after.Generation)
 	case !slices.Equal(seats(before), seats(after)):
-		return fmt.Errorf("generation %d had the members %v and has %v", after.Generation, seats(before), seats(after))
+		return fmt.Errorf("the members of generation %d change from %v to %v", after.Generation, seats(before), seats(after))
 	case len(after.Members) > 0 && *before.Protocol != *after.Protocol:
 		return fmt.Errorf("generation %d changes its protocol from %s to %s", after.Generation, *before.Protocol, *after.Protocol)
 	}
@@ -96,11 +96,11 @@ func seats(g *kmsg.GroupMetadataValue) (list []string) {
 
 func checkEpochs(before, after Group) error {
 	if after.TargetEpoch > after.Epoch || after.TargetEpoch < before.TargetEpoch {
-		return fmt.Errorf("its assignment epoch goes from %d to %d, and its group epoch is %d", before.TargetEpoch, after.TargetEpoch, after.Epoch)
+		return fmt.Errorf("its assignment epoch goes from %d to %d, which is backwards or above the group epoch %d", before.TargetEpoch, after.TargetEpoch, after.Epoch)
 	}
 	bumped := !before.Consumer || after.Epoch > before.Epoch
 	if after.Size() < before.Size() && !bumped {
-		return fmt.Errorf("a member leaves and the group epoch stays at %d", after.Epoch)
+		return fmt.Errorf("a member leaves, but the group epoch stays at %d", after.Epoch)
 	}
 	for _, id := range slices.Sorted(maps.Keys(after.Members)) {
 		m := after.Members[id]
@@ -114,9 +114,9 @@ func checkEpochs(before, after Group) error {
 		case m.Epoch > was.Epoch && was.Epoch > 0 && stillRevokes(after, was, m):
 			return fmt.Errorf("member %s enters epoch %d before it has revoked its partitions", id, m.Epoch)
 		case !slices.Equal(m.Topics, was.Topics) && !bumped:
-			return fmt.Errorf("member %s changes its subscription and the group epoch stays at %d", id, after.Epoch)
+			return fmt.Errorf("member %s changes its subscription, but the group epoch stays at %d", id, after.Epoch)
 		case !slices.Equal(m.Target, was.Target) && after.TargetEpoch == before.TargetEpoch:
-			return fmt.Errorf("the target of member %s changes and the assignment epoch stays at %d", id, after.TargetEpoch)
+			return fmt.Errorf("the target assignment of member %s changes, but the assignment epoch stays at %d", id, after.TargetEpoch)
 		}
 	}
 	return nil
@@ -158,13 +158,13 @@ func checkOwners(before, after Group) error {
 			} else if i := slices.IndexFunc(ids, holds); i >= 0 {
 				return fmt.Errorf("member %s gets partition %d of topic %x, which %s still holds", id, p.Index, p.Topic, ids[i])
 			} else if !slices.Contains(m.Target, p) {
-				return fmt.Errorf("member %s gets partition %d of topic %x, which is not in its target", id, p.Index, p.Topic)
+				return fmt.Errorf("member %s gets partition %d of topic %x, which is not in its target assignment", id, p.Index, p.Topic)
 			}
 		}
 		for _, p := range m.Target {
 			shares := func(other string) bool { return other != id && slices.Contains(after.Members[other].Target, p) }
 			if !slices.Contains(was.Target, p) && slices.ContainsFunc(ids, shares) {
-				return fmt.Errorf("partition %d of topic %x is in the target of %s and of another member", p.Index, p.Topic, id)
+				return fmt.Errorf("partition %d of topic %x is in the target assignments of %s and of another member", p.Index, p.Topic, id)
 			}
 		}
 	}

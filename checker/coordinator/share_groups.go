@@ -139,7 +139,7 @@ func checkSharePartitions(was, is ShareGroup) error {
 		m := is.Membership.Members[id]
 		for _, p := range m.Assigned {
 			if !was.Membership.Members[id].Holds(p) && (!slices.Contains(is.Initialized, p) || !slices.Contains(m.Target, p)) {
-				return fmt.Errorf("member %s gets partition %d of topic %x, which is not initialized or not in its target", id, p.Index, p.Topic)
+				return fmt.Errorf("member %s gets partition %d of topic %x, which is not initialized or not in its target assignment", id, p.Index, p.Topic)
 			}
 		}
 	}

@@ -88,7 +88,7 @@ func (s Shares) Apply(b *logfile.Batch) (next Shares, touched []string, err erro
 		touched = append(touched, key)
 		switch {
 		case !k.Ok() || len(k.Src) > 0 || kind != 0 && kind != 1:
-			return s, nil, fmt.Errorf("record %d has the key %x", r.Offset, r.Key)
+			return s, nil, fmt.Errorf("record %d has the malformed key %x", r.Offset, r.Key)
 		case r.Value == nil:
 			delete(next, key)
 			continue
@@ -98,7 +98,7 @@ func (s Shares) Apply(b *logfile.Batch) (next Shares, touched []string, err erro
 			next[key] = next[key].afterUpdate(readShare(&v, false))
 		}
 		if !v.Ok() || len(v.Src) > 0 {
-			return s, nil, fmt.Errorf("record %d has the value %x", r.Offset, r.Value)
+			return s, nil, fmt.Errorf("record %d has the malformed value %x", r.Offset, r.Value)
 		}
 	}
 	return next, touched, nil
@@ -162,7 +162,7 @@ func CheckShareStep(before, after *Share) error {
 	switch {
 	case after == nil:
 	case after.SnapshotOffset < 0:
-		err = errors.New("an update has no snapshot")
+		err = errors.New("a ShareUpdate has no ShareSnapshot before it")
 	case before == nil:
 	case after.LeaderEpoch < before.LeaderEpoch || after.StateEpoch < before.StateEpoch:
 		err = errors.New("an epoch decreases")

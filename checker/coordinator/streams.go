@@ -152,7 +152,7 @@ func checkThreads(before, after Group) error {
 				return other != id && x.Process == m.Process && x.hasInAnyRole(task)
 			}
 			if i := slices.IndexFunc(ids, sibling); i >= 0 && !was.hasInAnyRole(task) {
-				return fmt.Errorf("member %s gets task %d of subtopology %x, which %s of its process still holds", id, task.Index, task.Topic, ids[i])
+				return fmt.Errorf("member %s gets task %d of subtopology %x, which member %s of the same process still holds", id, task.Index, task.Topic, ids[i])
 			}
 			if slices.Contains(m.Assigned, task) && slices.Contains(m.Replicas, task) {
 				return fmt.Errorf("member %s has task %d of subtopology %x in two roles", id, task.Index, task.Topic)
@@ -160,7 +160,7 @@ func checkThreads(before, after Group) error {
 		}
 		freed := func(task Assigned) bool { return !m.Holds(task) }
 		if m.Epoch == was.Epoch && slices.ContainsFunc(slices.Concat(was.Assigned, was.Revoking), freed) {
-			return fmt.Errorf("member %s frees an active task and stays in epoch %d", id, m.Epoch)
+			return fmt.Errorf("member %s releases an active task, but stays in epoch %d", id, m.Epoch)
 		}
 	}
 	return nil

@@ -90,7 +90,7 @@ func CheckTransactionStep(before, after *Transaction) error {
 func checkStep(before, after *Transaction) error {
 	switch {
 	case !follows(before, after):
-		return errors.New("there is no such transition")
+		return errors.New("this state transition is not allowed")
 	case before == nil || after == nil:
 		return nil
 	case (after.Ongoing() || after.Prepared()) && after.ProducerID != before.ProducerID:
@@ -101,7 +101,7 @@ func checkStep(before, after *Transaction) error {
 		}
 		return nil
 	case !before.Ongoing() && !before.Prepared() && !after.Ongoing() && len(after.Partitions) > 0:
-		return errors.New("it has partitions without a transaction")
+		return errors.New("it lists partitions although no transaction is open")
 	}
 	if before.Ongoing() {
 		lost := slices.ContainsFunc(before.Partitions, func(p Partition) bool { return !slices.Contains(after.Partitions, p) })

@@ -81,7 +81,7 @@ func one(b []byte) (Batch, string) {
 	be := binary.BigEndian
 	length := int64(int32(be.Uint32(b[8:])))
 	if length < headerSize-12 || length+12 > int64(len(b)) {
-		return Batch{}, fmt.Sprintf("a batch of length %d in %d bytes", length, len(b))
+		return Batch{}, fmt.Sprintf("a batch has length %d, but %d bytes are left", length, len(b))
 	}
 	if b[16] != 2 {
 		return Batch{}, fmt.Sprintf("magic %d", int8(b[16]))
@@ -175,7 +175,7 @@ func inflate(codec int16, b []byte) ([]byte, error) {
 func drain(r io.Reader) ([]byte, error) {
 	b, err := io.ReadAll(io.LimitReader(r, maxInflated+1))
 	if err == nil && len(b) > maxInflated {
-		err = fmt.Errorf("inflates to more than %d bytes", maxInflated)
+		err = fmt.Errorf("decompresses to more than %d bytes", maxInflated)
 	}
 	return b, err
 }
@@ -203,7 +203,7 @@ func unsnappy(b []byte) ([]byte, error) {
 			return nil, err
 		}
 		if out = append(out, block...); len(out) > maxInflated {
-			return nil, fmt.Errorf("inflates to more than %d bytes", maxInflated)
+			return nil, fmt.Errorf("decompresses to more than %d bytes", maxInflated)
 		}
 		b = b[4+n:]
 	}

@@ -162,7 +162,7 @@ func (j *judge) checkFinished() {
 	letters := map[int64]DeadLetter{}
 	for _, d := range j.DeadLetters {
 		if letters[d.Offset] = d; d.Count != j.DeliveryLimit && !j.sent(d.Offset, Reject) {
-			j.Failf("I46", j.Name, "offset %d has a dead letter after %d deliveries, and nobody rejected it", d.Offset, d.Count)
+			j.Failf("I46", j.Name, "offset %d has a dead letter after only %d deliveries, although no member rejected it", d.Offset, d.Count)
 		}
 	}
 	for _, r := range j.Records {
@@ -176,7 +176,7 @@ func (j *judge) checkFinished() {
 		case j.mayBeRewritten(r.Offset), !dead && j.LetterLosses.Overlap(j.firstGranted(r.Offset), math.MaxInt64):
 			j.Excuse(checker.ShareRecords, checker.LostRecords)
 		case dead:
-			j.Failf("I46", j.Name, "the dead letter of offset %d has another value than its record", r.Offset)
+			j.Failf("I46", j.Name, "the dead letter of offset %d differs from its record in value", r.Offset)
 		default:
 			j.Failf("I46", j.Name, "the start offset %d has passed offset %d, which was not accepted and has no dead letter", j.Finished, r.Offset)
 			return

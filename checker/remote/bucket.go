@@ -96,7 +96,7 @@ func (b *Bucket) Delete(key string, v *checker.Verdict) {
 	if b.Needs(key) {
 		v.Failf("I37", key, "is deleted while its partition needs it")
 	} else if at, _, ours := ParseKey(key); ours && b.Live(at) && sequenceOf(key) > b.Log(at).ID.Sequence {
-		v.Failf("I37", key, "is deleted while the manifest, number %d, may still be replaced by one that lists it", b.Log(at).ID.Sequence)
+		v.Failf("I37", key, "is deleted while manifest %d may still be replaced by one that lists it", b.Log(at).ID.Sequence)
 	}
 }
 
@@ -135,12 +135,12 @@ func (m *Manifest) contiguous() error {
 	next := m.Start
 	for i, e := range m.Entries {
 		if e.Base > next || i > 0 && e.Base < next || e.End <= e.Base {
-			return fmt.Errorf("the entry [%d, %d) comes where offset %d is next", e.Base, e.End, next)
+			return fmt.Errorf("the manifest lists the segment [%d, %d), want one that starts at offset %d", e.Base, e.End, next)
 		}
 		next = e.End
 	}
 	if next != m.End {
-		return fmt.Errorf("its entries end at %d, and it ends at %d", next, m.End)
+		return fmt.Errorf("the manifest's segments end at %d, but its end offset is %d", next, m.End)
 	}
 	return nil
 }
@@ -148,12 +148,12 @@ func (m *Manifest) contiguous() error {
 // follows checks a manifest against the one that it replaces.
 func (m *Manifest) follows(old *Manifest) error {
 	if m.Location != old.Location || m.ID.Sequence != old.ID.Sequence+1 || m.LeaderEpoch < old.LeaderEpoch || m.Start < old.Start || m.End < old.End {
-		return fmt.Errorf("number %d of leader epoch %d with the offsets [%d, %d) replaces number %d of epoch %d with [%d, %d)",
+		return fmt.Errorf("manifest %d (leader epoch %d, offsets [%d, %d)) is not a valid successor of manifest %d (leader epoch %d, offsets [%d, %d))",
 			m.ID.Sequence, m.LeaderEpoch, m.Start, m.End, old.ID.Sequence, old.LeaderEpoch, old.Start, old.End)
 	}
 	for _, e := range old.Entries {
 		if e.End > m.Start && !slices.Contains(m.Entries, e) {
-			return fmt.Errorf("it starts at %d and drops or changes the entry [%d, %d)", m.Start, e.Base, e.End)
+			return fmt.Errorf("the manifest starts at %d, but drops or changes the segment [%d, %d)", m.Start, e.Base, e.End)
 		}
 	}
 	return nil
@@ -163,7 +163,7 @@ func (l *Log) epochsAgree() error {
 	for _, s := range l.Listed() {
 		for _, b := range s.Batches {
 			if first := max(b.Base, l.Start); b.Last >= l.Start && (l.EpochAt(first) != b.Epoch || l.EpochAt(b.Last) != b.Epoch) {
-				return fmt.Errorf("batch %d-%d has epoch %d, and the manifest has the epochs %v", b.Base, b.Last, b.Epoch, l.Epochs)
+				return fmt.Errorf("batch %d-%d has epoch %d, but the manifest has the epochs %v", b.Base, b.Last, b.Epoch, l.Epochs)
 			}
 		}
 	}
@@ -173,7 +173,7 @@ func (l *Log) epochsAgree() error {
 // readSegment compares the two objects of a segment with each other and with their entry.
 func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 	if int64(len(batches)) != e.Bytes || int64(len(indexObject)) != e.IndexBytes {
-		return nil, fmt.Errorf("its objects have %d and %d bytes, and are listed with %d and %d", len(batches), len(indexObject), e.Bytes, e.IndexBytes)
+		return nil, fmt.Errorf("its data and index objects have %d and %d bytes, but the manifest lists %d and %d", len(batches), len(indexObject), e.Bytes, e.IndexBytes)
 	}
 	x, err := parseIndex(indexObject)
 	if err != nil {
@@ -192,18 +192,18 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 		newestInChunk := int64(-1)
 		for _, b := range inChunk {
 			if b.Last < next || b.Base < next && len(s.Batches) > 0 { // earlier compaction may have left gaps
-				return nil, fmt.Errorf("batch %d-%d comes where offset %d is next", b.Base, b.Last, next)
+				return nil, fmt.Errorf("found batch %d-%d, want one that starts at offset %d", b.Base, b.Last, next)
 			}
 			if s.Batches, next = append(s.Batches, b), b.Last+1; b.Count > 0 {
 				newestInChunk = max(newestInChunk, b.MaxTs)
 			}
 		}
 		if newest = max(newest, newestInChunk); c.end != next || c.maxTimestamp != newestInChunk {
-			return nil, fmt.Errorf("a chunk ends at %d with the largest timestamp %d, and is listed with %d and %d", next, newestInChunk, c.end, c.maxTimestamp)
+			return nil, fmt.Errorf("a chunk has end offset %d and largest timestamp %d, but the index lists %d and %d", next, newestInChunk, c.end, c.maxTimestamp)
 		}
 	}
 	if len(batches) > 0 || next != e.End || newest != e.MaxTimestamp {
-		return nil, fmt.Errorf("its chunks end at %d with the largest timestamp %d, not %d, and leave %d bytes", next, newest, e.MaxTimestamp, len(batches))
+		return nil, fmt.Errorf("its chunks disagree with the manifest: end offset %d, largest timestamp %d (listed: %d), %d bytes left over", next, newest, e.MaxTimestamp, len(batches))
 	}
 	return s, nil
 }
@@ -213,9 +213,9 @@ func (l *Log) CheckEvicted(b *logfile.Batch) error {
 	switch uploaded := l.BatchAt(b.Last); {
 	case b.Last < l.Start:
 	case uploaded == nil:
-		return fmt.Errorf("batch %d-%d is evicted, and the remote log has the offsets [%d, %d)", b.Base, b.Last, l.Start, l.End)
+		return fmt.Errorf("batch %d-%d is evicted, but the remote log has only the offsets [%d, %d)", b.Base, b.Last, l.Start, l.End)
 	case !bytes.Equal(uploaded.Raw, b.Raw):
-		return fmt.Errorf("batch %d-%d of epoch %d is evicted, and the remote log has batch %d-%d of epoch %d in its place",
+		return fmt.Errorf("batch %d-%d of epoch %d is evicted, but the remote log has batch %d-%d of epoch %d in its place",
 			b.Base, b.Last, b.Epoch, uploaded.Base, uploaded.Last, uploaded.Epoch)
 	}
 	return nil

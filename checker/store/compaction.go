@@ -44,7 +44,7 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 	c := swapCheck{Swap: s, a: a, name: p.Name, reliesOn: end, kept: map[string]bool{}, open: map[int64]bool{}}
 	c.survey(p)
 	if !s.Policy.Compact {
-		c.failf("it was compacted, and cleanup.policy never asked for that")
+		c.failf("it was compacted, although cleanup.policy never included compact")
 	}
 	epoch := int32(0)
 	if first := p.Segments[0]; first.Base > 0 && len(first.Batches) > 0 {
@@ -72,7 +72,7 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 		c.failf("batch %d-%d of the compacted segment is not in the log", after[0].Base, after[0].Last)
 	}
 	if c.reliesOn > min(c.stable, s.Durable) {
-		c.failf("compaction relies on offset %d; the log is stable below %d and durable below %d", c.reliesOn-1, c.stable, s.Durable)
+		c.failf("compaction relies on offset %d, but the log is stable only below %d and durable only below %d", c.reliesOn-1, c.stable, s.Durable)
 	}
 	a.end = max(a.end, end)
 	return c.reliesOn, c.v
@@ -202,7 +202,7 @@ func (c *swapCheck) compareHeaders(was, now *logfile.Batch, records []logfile.Re
 	case hasHorizon(was) && now.BaseTs != was.BaseTs:
 		c.failf("the delete horizon of batch %d moved from %d to %d", was.Base, was.BaseTs, now.BaseTs)
 	case !hasHorizon(was) && (from < c.EarliestMs || from > c.LatestMs):
-		c.failf("the delete horizon of batch %d counts from %d; the compaction ran from %d to %d", was.Base, from, c.EarliestMs, c.LatestMs)
+		c.failf("the delete horizon of batch %d counts from time %d, but the compaction ran from %d to %d", was.Base, from, c.EarliestMs, c.LatestMs)
 	}
 }
 
@@ -217,7 +217,7 @@ func (c *swapCheck) checkRemoval(b *logfile.Batch, r logfile.Record) {
 	case b.IsControl():
 		c.a.expired = append(c.a.expired, r.Offset)
 		if !expired || c.open[b.ProducerID] {
-			c.failf("the marker at offset %d was removed; past its horizon: %v, batches of its transaction left: %v", r.Offset, expired, c.open[b.ProducerID])
+			c.failf("the marker at offset %d was removed too early (past its delete horizon: %v, batches of its transaction remain: %v)", r.Offset, expired, c.open[b.ProducerID])
 		}
 	case r.Key == nil, c.aborted[b.Base]:
 	case r.Value == nil && expired && !c.kept[string(r.Key)]:
@@ -227,7 +227,7 @@ func (c *swapCheck) checkRemoval(b *logfile.Batch, r logfile.Record) {
 	case newer < len(writes):
 		c.reliesOn = max(c.reliesOn, writes[newer]+1)
 	default:
-		c.failf("offset %d, the latest of key %q, was removed; tombstone: %v, past its horizon: %v", r.Offset, r.Key, r.Value == nil, expired)
+		c.failf("offset %d, the latest record of key %q, was removed (tombstone: %v, past its delete horizon: %v)", r.Offset, r.Key, r.Value == nil, expired)
 	}
 }
 
@@ -250,7 +250,7 @@ func (p *Partition) CheckCleanerOffset(offset int64) (v checker.Verdict) {
 		records, _ := b.Records()
 		for _, r := range records {
 			if first, twice := seen[string(r.Key)]; twice && r.Offset < offset {
-				v.Failf("I23", p.Name, "key %q is at offsets %d and %d, and the log is said to be clean below %d", r.Key, first, r.Offset, offset)
+				v.Failf("I23", p.Name, "key %q is at offsets %d and %d, but the log is marked as clean below %d", r.Key, first, r.Offset, offset)
 			}
 			seen[string(r.Key)] = r.Offset
 		}

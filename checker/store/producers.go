@@ -123,12 +123,12 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 			states = append(states, state{id: b.ProducerID})
 			i = len(states) - 1
 		} else if s := states[i]; b.ProducerEpoch < s.epoch && !o.forgot(v, &s.last, b, s.lastMs) {
-			v.Failf("I10", p.Name, "producer %d: epoch %d at offset %d follows epoch %d", b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
+			v.Failf("I10", p.Name, "producer %d: epoch %d at offset %d follows the higher epoch %d", b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
 		} else if b.ProducerEpoch == s.epoch && b.BaseSequence != s.next && !o.forgot(v, &s.last, b, s.lastMs) {
-			v.Failf("I18", p.Name, "producer %d epoch %d: sequence %d at offset %d, %d was next (after batch %d-%d)",
+			v.Failf("I18", p.Name, "producer %d epoch %d: sequence %d at offset %d, want %d (after batch %d-%d)",
 				b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base, s.next, s.last.Base, s.last.Last)
 		} else if b.ProducerEpoch > s.epoch && b.BaseSequence != 0 && !o.forgot(v, &s.last, b, s.lastMs) {
-			v.Failf("I18", p.Name, "producer %d: epoch %d begins with sequence %d at offset %d", b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
+			v.Failf("I18", p.Name, "producer %d: epoch %d begins with sequence %d at offset %d, want sequence 0", b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
 		}
 		states[i] = state{b.ProducerID, b.ProducerEpoch, logfile.Add(b.LastSequence(), 1), *b, p.ExpiryMs(b)}
 	})
@@ -139,7 +139,7 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 // have none above are passed over.
 func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 	if end := p.LogEndOffset(); o.Closed && end > 0 && !slices.ContainsFunc(p.Snapshots, func(s Snapshot) bool { return s.Offset == end }) {
-		v.Failf("I17", p.Name, "the log was closed at its end %d, and has no producer snapshot there", end)
+		v.Failf("I17", p.Name, "the log was closed at end offset %d without a producer snapshot there", end)
 	}
 	for _, s := range p.Snapshots {
 		where := fmt.Sprintf("%s/%020d.snapshot", p.Name, s.Offset)
@@ -147,7 +147,7 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 			continue
 		}
 		if s.Offset > p.LogEndOffset() {
-			v.Failf("I17", where, "lies above the log's end %d", p.LogEndOffset())
+			v.Failf("I17", where, "the snapshot is beyond the log end offset %d", p.LogEndOffset())
 			continue
 		}
 		var want []logfile.Batch
@@ -164,7 +164,7 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 		for _, w := range want {
 			v.Count(checker.Snapshots, 1)
 			i := slices.IndexFunc(s.Entries, func(e ProducerEntry) bool { return e.ID == w.ProducerID })
-			problem := fmt.Sprintf("lacks producer %d, which wrote %d-%d", w.ProducerID, w.Base, w.Last)
+			problem := fmt.Sprintf("lacks producer %d, which wrote batch %d-%d", w.ProducerID, w.Base, w.Last)
 			if i >= 0 {
 				problem = s.Entries[i].differs(&w)
 			}
@@ -189,10 +189,10 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 func (e ProducerEntry) differs(w *logfile.Batch) string {
 	switch open := w.IsTransactional() && !w.IsControl(); {
 	case open != (e.TxnFirstOffset >= 0) || e.TxnFirstOffset > w.Base:
-		return fmt.Sprintf("producer %d: open transaction from offset %d; after offset %d of the log one is open: %v", e.ID, e.TxnFirstOffset, w.Last, open)
+		return fmt.Sprintf("producer %d: the snapshot's open transaction starts at offset %d, which disagrees with the log (open after offset %d: %v)", e.ID, e.TxnFirstOffset, w.Last, open)
 	case w.IsControl() && e.Epoch == w.ProducerEpoch:
 	case e.Epoch != w.ProducerEpoch || e.LastSequence != w.LastSequence() || e.LastOffset != w.Last || int64(e.OffsetDelta) != w.Last-w.Base:
-		return fmt.Sprintf("producer %d: epoch %d, sequence %d at offset %d; the log has epoch %d, sequence %d at offset %d",
+		return fmt.Sprintf("producer %d: the snapshot has epoch %d, sequence %d at offset %d; the log has epoch %d, sequence %d at offset %d",
 			e.ID, e.Epoch, e.LastSequence, e.LastOffset, w.ProducerEpoch, w.LastSequence(), w.Last)
 	}
 	return ""

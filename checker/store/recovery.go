@@ -44,17 +44,17 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 		s := &segments[i]
 		if s.Base != next {
 			r.LogEndOffset = next
-			return r.damaged(recoveryPoint, clean, fmt.Sprintf("segment %d begins where %d is next", s.Base, next))
+			return r.damaged(recoveryPoint, clean, fmt.Sprintf("a segment starts at offset %d, want %d", s.Base, next))
 		}
 		for j := range s.Batches {
 			// A repair does not restore deleted records, so it may leave a gap below the log start.
 			if base := s.Batches[j].Base; base < next || base > max(next, logStart) {
 				r.LogEndOffset = next
-				return r.damaged(recoveryPoint, clean, fmt.Sprintf("batch %d-%d where %d is next", s.Batches[j].Base, s.Batches[j].Last, next))
+				return r.damaged(recoveryPoint, clean, fmt.Sprintf("found batch %d-%d, want one that starts at offset %d", s.Batches[j].Base, s.Batches[j].Last, next))
 			}
 			if s.Batches[j].Epoch < epoch {
 				r.LogEndOffset = next
-				return r.damaged(recoveryPoint, clean, fmt.Sprintf("batch %d-%d has epoch %d after %d", s.Batches[j].Base, s.Batches[j].Last, s.Batches[j].Epoch, epoch))
+				return r.damaged(recoveryPoint, clean, fmt.Sprintf("batch %d-%d has epoch %d after the higher epoch %d", s.Batches[j].Base, s.Batches[j].Last, s.Batches[j].Epoch, epoch))
 			}
 			r.GapBelowStart = r.GapBelowStart || s.Batches[j].Base > next
 			next, epoch = s.Batches[j].Last+1, s.Batches[j].Epoch
@@ -96,15 +96,15 @@ func (r Recovered) CheckRecovered(after *Partition, failed bool) checker.Verdict
 		got, ok := find(stored, want.base)
 		switch {
 		case !ok:
-			v.Failf("I16", after.Name, "batch %d-%d was sound on disk below the recovered end %d and is gone", want.base, want.last, r.LogEndOffset)
+			v.Failf("I16", after.Name, "batch %d-%d was valid on disk below the expected end offset %d, but is missing after recovery", want.base, want.last, r.LogEndOffset)
 			return v
 		case !bytes.Equal(got.raw, want.raw):
-			v.Failf("I16", after.Name, "batch %d-%d changed in the recovery", want.base, want.last)
+			v.Failf("I16", after.Name, "recovery changed batch %d-%d", want.base, want.last)
 			return v
 		}
 	}
 	if end := after.LogEndOffset(); end < r.LogEndOffset {
-		v.Failf("I16", after.Name, "ends at %d after the recovery, its sound batches reached %d", end, r.LogEndOffset)
+		v.Failf("I16", after.Name, "the log ends at %d after recovery, but its valid batches reached %d", end, r.LogEndOffset)
 	}
 	return v
 }

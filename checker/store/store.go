@@ -151,11 +151,11 @@ func segmentName(name string) (base int64, ext string, ok bool) {
 func (p *Partition) parseEpochs(text string) error {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
 	if len(lines) < 2 || lines[0] != "0" {
-		return fmt.Errorf("no version 0 and count in %q", text)
+		return fmt.Errorf("the checkpoint %q does not begin with version 0 and an entry count", text)
 	}
 	n, err := strconv.Atoi(lines[1])
 	if err != nil || n != len(lines)-2 {
-		return fmt.Errorf("count %q and %d lines", lines[1], len(lines)-2)
+		return fmt.Errorf("the checkpoint's entry count is %q, but it has %d entries", lines[1], len(lines)-2)
 	}
 	for _, l := range lines[2:] {
 		var e Epoch
@@ -225,22 +225,22 @@ func (p *Partition) checkOffsets(v *checker.Verdict) {
 		s := &p.Segments[i]
 		where := fmt.Sprintf("%s/%020d.log", p.Name, s.Base)
 		if s.Why != "" {
-			v.Failf("I11", where, "bytes at %d are no batch: %s", s.End, s.Why)
+			v.Failf("I11", where, "the bytes at position %d are not a valid batch: %s", s.End, s.Why)
 		}
 		if next >= 0 && s.Base != next {
-			v.Failf("I11", where, "the segment before it ends at %d", next)
+			v.Failf("I11", where, "does not start where the previous segment ends, at offset %d", next)
 		}
 		next = s.Base
 		for j := range s.Batches {
 			b := &s.Batches[j]
 			if b.Base != next {
-				v.Failf("I11", where, "batch %d-%d at %d where %d was next", b.Base, b.Last, b.Pos, next)
+				v.Failf("I11", where, "found batch %d-%d at position %d, want one that starts at offset %d", b.Base, b.Last, b.Pos, next)
 			}
 			if next = b.Last + 1; isGap(b) {
 				continue
 			}
 			if int64(b.Count) != b.Last-b.Base+1 {
-				v.Failf("I11", where, "batch %d-%d counts %d records", b.Base, b.Last, b.Count)
+				v.Failf("I11", where, "batch %d-%d has the wrong record count %d", b.Base, b.Last, b.Count)
 			}
 			p.checkRecords(v, where, b)
 		}
@@ -262,7 +262,7 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 		maxTs = max(maxTs, r.Timestamp)
 	}
 	if len(records) > 0 && maxTs != b.MaxTs {
-		v.Failf("I13", where, "batch %d-%d names the largest timestamp %d, its records have %d", b.Base, b.Last, b.MaxTs, maxTs)
+		v.Failf("I13", where, "the header of batch %d-%d has the largest timestamp %d, but its records have %d", b.Base, b.Last, b.MaxTs, maxTs)
 	}
 }
 
@@ -279,11 +279,11 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	for i := 1; i < len(p.Epochs); i++ {
 		a, b := p.Epochs[i-1], p.Epochs[i]
 		if b.Epoch <= a.Epoch || b.Start <= a.Start {
-			v.Failf("I12", p.Name, "epoch %d from %d is followed by epoch %d from %d", a.Epoch, a.Start, b.Epoch, b.Start)
+			v.Failf("I12", p.Name, "the leader epoch cache does not increase: epoch %d at offset %d is followed by epoch %d at offset %d", a.Epoch, a.Start, b.Epoch, b.Start)
 		}
 	}
 	if len(p.Epochs) > 0 && o.Closed && p.Epochs[0].Start < o.LogStartOffset-1 {
-		v.Failf("I12", p.Name, "the cache begins with epoch %d from %d, the log at %d", p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
+		v.Failf("I12", p.Name, "the leader epoch cache begins with epoch %d at offset %d, below the log start offset %d", p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
 	}
 	last, first, next := int32(-1), true, int64(0)
 	p.Batches(func(b *logfile.Batch) {
@@ -293,7 +293,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		}
 		next = b.Last + 1
 		if b.Epoch < last {
-			v.Failf("I12", p.Name, "batch %d-%d of epoch %d follows epoch %d", b.Base, b.Last, b.Epoch, last)
+			v.Failf("I12", p.Name, "batch %d-%d of epoch %d follows the higher epoch %d", b.Base, b.Last, b.Epoch, last)
 		}
 		if b.Epoch == last || b.Last < o.LogStartOffset {
 			return
@@ -302,13 +302,13 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		i := slices.IndexFunc(p.Epochs, func(e Epoch) bool { return e.Epoch == b.Epoch })
 		switch {
 		case i < 0:
-			v.Failf("I12", p.Name, "batch %d-%d has epoch %d, which the cache lacks: %v", b.Base, b.Last, b.Epoch, p.Epochs)
+			v.Failf("I12", p.Name, "batch %d-%d has epoch %d, which the leader epoch cache lacks: %v", b.Base, b.Last, b.Epoch, p.Epochs)
 		case p.Epochs[i].Start == b.Base:
 		case first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1):
 		case from <= p.Epochs[i].Start && p.Epochs[i].Start < b.Base:
 			excuseOne(v, checker.DurableFiles, checker.RepairedGap)
 		default:
-			v.Failf("I12", p.Name, "epoch %d begins with batch %d, the cache says %d", b.Epoch, b.Base, p.Epochs[i].Start)
+			v.Failf("I12", p.Name, "epoch %d begins with batch %d, but the leader epoch cache has offset %d", b.Epoch, b.Base, p.Epochs[i].Start)
 		}
 		first = false
 	})
@@ -338,11 +338,11 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 		off := s.Base + int64(e.rel)
 		j, found := slices.BinarySearchFunc(s.Batches, int64(e.pos), func(b logfile.Batch, pos int64) int { return cmp.Compare(b.Pos, pos) })
 		if !found || s.Batches[j].Last != off {
-			v.Failf("I13", where, "entry %d says offset %d at %d, where no batch ends in it", k, off, e.pos)
+			v.Failf("I13", where, "entry %d maps offset %d to position %d, where no batch with that last offset starts", k, off, e.pos)
 			return
 		}
 		if k > 0 && (e.rel <= got[k-1].rel || e.pos <= got[k-1].pos) {
-			v.Failf("I13", where, "entry %d (%d, %d) does not follow (%d, %d)", k, e.rel, e.pos, got[k-1].rel, got[k-1].pos)
+			v.Failf("I13", where, "entry %d (%d, %d) is not above the previous entry (%d, %d)", k, e.rel, e.pos, got[k-1].rel, got[k-1].pos)
 		}
 	}
 	if !sealed || o.IndexIntervalBytes == 0 {
@@ -359,7 +359,7 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 	}
 	if !slices.Equal(got, want) && !(slices.Contains(o.Repaired, s.Base) && excuseOne(v, checker.DurableFiles, checker.RepairedIndex)) {
 		i := differ(got, want)
-		v.Failf("I13", where, "has %d entries, one rebuilt with an interval of %d has %d; they differ from entry %d on: %v, %v",
+		v.Failf("I13", where, "has %d entries, but an index rebuilt with an interval of %d has %d; they differ from entry %d on: %v, %v",
 			len(got), o.IndexIntervalBytes, len(want), i, got[i:min(i+2, len(got))], want[i:min(i+2, len(want))])
 	}
 }
@@ -391,7 +391,7 @@ func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 			break
 		}
 		if ts < lastTs || rel < lastOff {
-			v.Failf("I13", where, "entry (%d, %d) follows (%d, %d)", ts, rel, lastTs, lastOff)
+			v.Failf("I13", where, "entry (%d, %d) is below the previous entry (%d, %d)", ts, rel, lastTs, lastOff)
 			return
 		}
 		lastTs, lastOff = ts, rel
@@ -404,7 +404,7 @@ func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 			within = within || s.Batches[j].Last >= s.Base+rel
 		}
 		if !within || largest > ts || largest < ts {
-			v.Failf("I13", where, "entry says timestamp %d at offset %d; up to there the largest is %d (offset stored: %v)", ts, s.Base+rel, largest, within)
+			v.Failf("I13", where, "an entry has timestamp %d at offset %d, but the largest timestamp up to there is %d (offset in the segment: %v)", ts, s.Base+rel, largest, within)
 			return
 		}
 	}

@@ -112,7 +112,7 @@ func (j *judge) checkAtomic(x *Txn) {
 	switch {
 	case j.excused[x]:
 	case j.committed[x] && x.Outcome == Aborted:
-		j.Failf("I19", x.String(), "is committed, though its producer never asked for that")
+		j.Failf("I19", x.String(), "is committed, although its producer never requested a commit")
 	case !j.committed[x] && x.Outcome == Committed:
 		j.Failf("I19", x.String(), "is not committed, though the commit was acknowledged")
 	case j.committed[x]:
@@ -148,7 +148,7 @@ func (j *judge) checkPoll(p Poll) bool {
 			partly = len(got)+len(want) < all
 		}
 		if !slices.Equal(got, want) {
-			j.Failf("I20", p.Log, "a poll of [%d, %d) returned %v; committed are %v", p.From, p.Next, got, want)
+			j.Failf("I20", p.Log, "a poll of [%d, %d) returned %v, want the committed records %v", p.From, p.Next, got, want)
 		}
 	}
 	return !partly
@@ -164,7 +164,7 @@ func (j *judge) checkCycles() {
 			return
 		}
 		if i := slices.Index(path, x); i >= 0 {
-			j.Failf("G1c", x.String(), "each of %v read a record of the next, and the last of the first", path[i:])
+			j.Failf("G1c", x.String(), "the transactions %v form a cycle: each read a record of the next", path[i:])
 			return
 		}
 		for _, r := range x.Reads {
@@ -251,7 +251,7 @@ func (j *judge) checkTables() {
 		}
 		j.Count(checker.Tables, len(want)+len(gone))
 		if !maps.Equal(got, want) {
-			j.Failf("I23", log, "the newest records by key are %v; committed are %v", got, want)
+			j.Failf("I23", log, "the latest records by key are %v, want the committed records %v", got, want)
 		}
 	}
 }

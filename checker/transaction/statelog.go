@@ -39,7 +39,7 @@ func (j *judge) checkStateLogs(logs []Log) {
 	for _, id := range slices.Sorted(maps.Keys(j.States)) {
 		// The id may have expired after it was described.
 		if stored := final[id]; stored != j.States[id] && stored != (State{}) {
-			j.Failf("I22", id, "the coordinator described %v; its log ends with %v", j.States[id], stored)
+			j.Failf("I22", id, "DescribeTransactions returned %v, but the transaction log ends with %v", j.States[id], stored)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func (j *judge) replayStates(log Log, final map[string]State) {
 			case known && !follows(before.Name, now.Name):
 				j.Failf("I22", log.Name, "offset %d: %s goes from %v to %v", r.Offset, id, before, now)
 			case before.Name != "" && now.Name != "" && now.ProducerID == before.ProducerID && step != 0 && step != 1:
-				j.Failf("I10", log.Name, "offset %d: the epoch of %s goes from %d to %d", r.Offset, id, before.Epoch, now.Epoch)
+				j.Failf("I10", log.Name, "offset %d: the producer epoch of %s goes from %d to %d", r.Offset, id, before.Epoch, now.Epoch)
 			}
 			sinceGap[id], final[id] = now, now
 		}

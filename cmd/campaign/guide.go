@@ -76,7 +76,7 @@ func (b *build) checkSameTrace(run scenarios.Replay) error {
 	}
 	got, err := counting.ask(request{Run: run, Guards: true})
 	if err == nil && got.Trace != want.Trace {
-		err = fmt.Errorf("seed %d of %s has another trace when it is compiled from the source tree; build this command again", run.Seed, run.Scenario)
+		err = fmt.Errorf("seed %d of %s has a different trace when compiled from the source tree; rebuild this command", run.Seed, run.Scenario)
 	}
 	return err
 }

@@ -104,7 +104,7 @@ func interruptible() (context.Context, context.CancelFunc) {
 func parseFlags(f *flag.FlagSet, args []string) error {
 	_ = f.Parse(args)
 	if f.NArg() > 0 {
-		return fmt.Errorf("%s takes no %q", f.Name(), f.Arg(0))
+		return fmt.Errorf("%s: unexpected argument %q", f.Name(), f.Arg(0))
 	}
 	return nil
 }
@@ -119,13 +119,13 @@ func isSet(f *flag.FlagSet, name string) (set bool) {
 func parseSeeds(s string) (lo, hi uint64, err error) {
 	a, b, ok := strings.Cut(s, "-")
 	if lo, err = strconv.ParseUint(a, 10, 64); err != nil {
-		return 0, 0, fmt.Errorf("-seeds %q: write A-B", s)
+		return 0, 0, fmt.Errorf("-seeds %q: use the form A-B", s)
 	}
 	if !ok {
 		return lo, lo, nil
 	}
 	if hi, err = strconv.ParseUint(b, 10, 64); err != nil || hi < lo {
-		return 0, 0, fmt.Errorf("-seeds %q: write A-B with A not above B", s)
+		return 0, 0, fmt.Errorf("-seeds %q: use the form A-B, with A not above B", s)
 	}
 	return lo, hi, nil
 }

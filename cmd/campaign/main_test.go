@@ -27,7 +27,7 @@ func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 		{verifyCommand, "-seeds 1-1 -scenario no-such-story", "no-such-story"},
 		{verifyCommand, "-seeds 1-1 1-1000", "1-1000"},
 	} {
-		if err := c.run(strings.Fields(c.args)); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "found something") {
+		if err := c.run(strings.Fields(c.args)); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "seeds failed") {
 			t.Errorf("%s: %v, want %s", c.args, err, c.want)
 		}
 	}

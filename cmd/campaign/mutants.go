@@ -26,11 +26,11 @@ func mutantsCommand(args []string) error {
 	f := flag.NewFlagSet("mutants", flag.ExitOnError)
 	g := new(hunter)
 	dir := f.String("dir", mutantDir, "directory of the patches")
-	only := f.String("only", "", "names, separated by commas")
+	only := f.String("only", "", "mutants to run, separated by commas")
 	pick := f.Int("pick", 0, "run only this many, chosen by -salt; all are still compiled")
-	salt := f.String("salt", "", "what chooses the picked ones")
-	budget := f.Float64("budget", 60, "core-seconds a mutant")
-	compileOnly := f.Bool("compile", false, "only apply and compile")
+	salt := f.String("salt", "", "text that seeds the choice of -pick")
+	budget := f.Float64("budget", 60, "CPU budget for each mutant, in core-seconds")
+	compileOnly := f.Bool("compile", false, "only check that the patches apply and compile")
 	f.IntVar(&g.workers, "workers", runtime.NumCPU(), "worker processes")
 	f.BoolVar(&g.randomOnly, "random-only", false, "run no scripted scenario, and count any failure that the mutant causes")
 	f.BoolVar(&g.guided, "guided", true, "branch the runs that reach rare code")
@@ -129,7 +129,7 @@ func (g *hunter) load(m *mutant.Mutant) (*hunt, error) {
 	case g.state == "" || err != nil || json.Unmarshal(content, kept) != nil || kept.Runs == 0:
 		return fresh, nil
 	case kept.Code == "":
-		fmt.Fprintf(os.Stderr, "note: %s does not say which code it belongs to\n", path)
+		fmt.Fprintf(os.Stderr, "note: %s does not record which source tree it belongs to\n", path)
 	case kept.Code != fresh.Code && kept.Code != g.codes[1]+"/"+m.ID:
 		return fresh, fmt.Errorf("%s belongs to other code or another patch; remove it, or use a new -state directory", path)
 	}

@@ -122,7 +122,7 @@ func (w *worker) exchange(seed uint64, input string) (*outcome, error) {
 	}
 	o := new(outcome)
 	if err := json.Unmarshal(line, o); err != nil {
-		return nil, fmt.Errorf("a worker said %q: %w", strings.TrimSpace(string(line)), err)
+		return nil, fmt.Errorf("invalid output %q from a worker: %w", strings.TrimSpace(string(line)), err)
 	}
 	w.used += o.CPU
 	return o, nil
@@ -139,7 +139,7 @@ func (w *worker) close() {
 // drive runs requests on n workers until next reports false. It calls next and handle one at a time.
 func drive(n int, start func() *worker, next func() (request, bool), handle func(scenarios.Replay, *outcome) error) error {
 	if n < 1 {
-		return fmt.Errorf("-workers %d: nothing would be run", n)
+		return fmt.Errorf("-workers is %d; it must be at least 1", n)
 	}
 	var mu sync.Mutex
 	var failed error

@@ -24,20 +24,20 @@ func runCommand(args []string) error {
 	seeds := f.String("seeds", "", "seeds, A-B, or A- for no last seed (default 1-100, or 1- with -duration)")
 	workers := f.Int("workers", runtime.GOMAXPROCS(0), "worker processes")
 	scenario := f.String("scenario", "", "scenarios, separated by commas (default swarm, or cluster,swarm with -duration)")
-	ops := f.Int("ops", 0, "client operations a seed")
+	ops := f.Int("ops", 0, "client operations per seed")
 	shard := f.String("shard", "0/1", "I/N runs the seeds that equal I modulo N")
 	mutant := f.String("mutant", "", "patch of testdata/mutants to apply")
 	guided := f.Bool("guided", false, "also branch the runs that reach rare code (default true with -duration or -corpus)")
 	corpusFile := f.String("corpus", "", "file that keeps the rare runs between campaigns (default: in the -out directory)")
-	f.DurationVar(&c.duration, "duration", 0, "stop after this wall time, including that of earlier starts")
+	f.DurationVar(&c.duration, "duration", 0, "stop after this wall-clock time, including the time before a resume")
 	f.StringVar(&c.dir, "out", "", "directory for results; the same command resumes from it")
-	f.DurationVar(&c.shrinkBudget, "shrink", time.Minute, "CPU time for shrinking each kind of failure, with -out")
+	f.DurationVar(&c.shrinkBudget, "shrink", time.Minute, "CPU time for shrinking each kind of failure; needs -out")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
 	switch {
 	case *workers < 1:
-		return fmt.Errorf("-workers %d: nothing would be run", *workers)
+		return fmt.Errorf("-workers is %d; it must be at least 1", *workers)
 	case c.duration < 0 || c.shrinkBudget < 0 || *ops < 0:
 		return errors.New("-duration, -shrink and -ops must not be negative")
 	case c.duration > 0:
@@ -89,7 +89,7 @@ func runCommand(args []string) error {
 		return errResumable
 	}
 	if t := c.shard.Totals; t.Failures > 0 {
-		return fmt.Errorf("%d of %d seeds found something", t.Failures, t.Runs)
+		return fmt.Errorf("%d of %d seeds failed", t.Failures, t.Runs)
 	}
 	if idle := c.shard.IdleChecks(); len(idle) > 0 {
 		return fmt.Errorf("checks that judged nothing in %d runs: %v", c.shard.Totals.Runs, idle)
@@ -137,7 +137,7 @@ func parsePlan(seeds, shard, names string) (p results.Plan, err error) {
 	index, indexErr := strconv.ParseUint(i, 10, 32)
 	p.Count, err = strconv.ParseUint(n, 10, 32)
 	if indexErr != nil || err != nil || p.Count == 0 || index > p.Count {
-		return p, fmt.Errorf("-shard %q: write I/N, with I from 0 to N-1 or from 1 to N", shard)
+		return p, fmt.Errorf("-shard %q: use the form I/N, with I from 0 to N-1 or from 1 to N", shard)
 	}
 	p.Index = index % p.Count
 	if _, ok := p.Run(0); !ok {

@@ -87,7 +87,7 @@ func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, 
 	case first.OK:
 		return nil, fmt.Errorf("seed %d of %s passes, so there is nothing to shrink", run.Seed, run.Scenario)
 	case first.Events == 0:
-		return nil, fmt.Errorf("seed %d of %s ends its process (%s), so its parts are unknown", run.Seed, run.Scenario, first.Found)
+		return nil, fmt.Errorf("seed %d of %s crashes its process (%s), so its faults and operations cannot be listed", run.Seed, run.Scenario, first.Found)
 	}
 	whole := first.shrinkable()
 	whole.Replay = run

@@ -22,8 +22,8 @@ import (
 func verifyCommand(args []string) error {
 	f := flag.NewFlagSet("verify", flag.ExitOnError)
 	seeds := f.String("seeds", "1-100", "seeds, A-B")
-	scenario := f.String("scenario", "", "scenario; the swarm if not given")
-	ops := f.Int("ops", 0, "client operations a seed")
+	scenario := f.String("scenario", "", "scenario (default swarm)")
+	ops := f.Int("ops", 0, "client operations per seed")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func verifyCommand(args []string) error {
 		return errMismatch
 	}
 	if n := len(sides[0].found); n > 0 {
-		return fmt.Errorf("%d seeds found something", n)
+		return fmt.Errorf("%d seeds failed or were not deterministic", n)
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func explain(self string, common []string, sides *[2]side, seed uint64) error {
 		return err
 	}
 	if d == nil {
-		fmt.Printf("verify: seed=%d differed once and not again when it was traced\n", seed)
+		fmt.Printf("verify: seed=%d differed once, but not when it was repeated with tracing\n", seed)
 		return nil
 	}
 	fmt.Printf("verify: seed=%d differs first at %v\n", seed, d)

@@ -40,7 +40,7 @@ func create(t *task.T, e *Env, conn *Conn, topic *Topic, configs [][2]string) (d
 	}
 	r := resp.(*kmsg.CreateTopicsResponse).Topics
 	if len(r) != 1 {
-		return false, fmt.Errorf("%w: CreateTopics answered %d topics", ErrProtocol, len(r))
+		return false, fmt.Errorf("%w: the CreateTopics response has %d topics, want 1", ErrProtocol, len(r))
 	}
 	switch kerr.ErrorForCode(r[0].ErrorCode) {
 	case nil, kerr.TopicAlreadyExists:
@@ -289,7 +289,7 @@ func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before 
 		c.Rec.Removed(removal)
 	}
 	if r.ErrorCode == 0 && r.LowWatermark < before {
-		c.Rec.Unless(log, before, "I24", "DeleteRecords before %d left the low watermark at %d", before, r.LowWatermark)
+		c.Rec.Unless(log, before, "I24", "DeleteRecords below offset %d succeeded with the low watermark %d", before, r.LowWatermark)
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func (c *Conn) Receive(t *task.T, until clock.Instant) (kmsg.Request, kmsg.Respo
 	c.sent = c.sent[1:]
 	var resp kmsg.Response
 	if corr := int32(binary.BigEndian.Uint32(frame)); corr != next.corr {
-		err = fmt.Errorf("%w: correlation id %d where %d is next", ErrProtocol, corr, next.corr)
+		err = fmt.Errorf("%w: correlation id %d, want %d", ErrProtocol, corr, next.corr)
 	} else if resp, err = Decode(next.req, frame[4:]); err == nil {
 		err = checkEmptyBatches(next.req, resp)
 	}

@@ -273,7 +273,7 @@ func (c *Consumer) nothing(src *source, resp *kmsg.FetchResponse) {
 		}
 	}
 	if bytes > 0 && !whole {
-		c.Rec.Failf("I29", c.Name, "client %d got %d bytes, and not one whole batch", c.ID, bytes)
+		c.Rec.Failf("I29", c.Name, "client %d fetched %d bytes without one complete batch", c.ID, bytes)
 	}
 	for _, p := range src.mine(c) {
 		if bytes == 0 && p.inAsk && p.told > p.inFrom && !c.Rec.ExcuseDownload(c.Rec.Name(p.log), src.addr, p.inFrom) {
@@ -286,7 +286,7 @@ func (c *Consumer) nothing(src *source, resp *kmsg.FetchResponse) {
 // Where copies were lost lawfully and written anew, a high watermark of before may lie within a
 // batch of now: nothing of that is sent until it has moved on.
 func (c *Consumer) dry(p *position) {
-	const format = "client %d asked for %d, was told of a high watermark of %d, and got an answer without a byte"
+	const format = "client %d fetched from offset %d, below the high watermark %d, but the response has no records"
 	if c.Routes != nil {
 		c.Rec.Unless(p.log, p.told, "I29", format, c.ID, p.inFrom, p.told)
 		return
@@ -331,7 +331,7 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 	}
 	seen, next, epoch, why := seenFrom(r.RecordBatches, p.inFrom)
 	if why != "" {
-		c.Rec.Failf("I29", where, "client %d asked for %d and got bytes that are no batch: %s", c.ID, p.inFrom, why)
+		c.Rec.Failf("I29", where, "client %d fetched from offset %d and got an invalid batch: %s", c.ID, p.inFrom, why)
 	}
 	start := r.LogStartOffset
 	if c.Version < 5 {
@@ -347,10 +347,10 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 		c.Rec.countRemoteRead(where, src.addr, p.inFrom)
 	}
 	if next > p.inFrom && p.next > r.HighWatermark && r.HighWatermark >= 0 {
-		c.Rec.Failf("I5", where, "client %d read up to %d, above the high watermark %d of the same answer", c.ID, p.next, r.HighWatermark)
+		c.Rec.Failf("I5", where, "client %d read up to offset %d, above the high watermark %d of the same response", c.ID, p.next, r.HighWatermark)
 	}
 	if p.read, p.high = true, r.HighWatermark; c.ToEnd && !c.atEnd(p) {
-		c.Rec.Note(c.ID, "%s is read up to %d, its high watermark is %d and its end %d", where, p.next, r.HighWatermark, c.Ends[p.log])
+		c.Rec.Note(c.ID, "%s is read up to offset %d; its high watermark is %d and its end offset %d", where, p.next, r.HighWatermark, c.Ends[p.log])
 	}
 	return nil
 }
@@ -398,7 +398,7 @@ func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 		// A loss may have ended the log below the position, or lowered its start since the fetch.
 		now := c.Rec.Stamp()
 		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
-		c.Rec.unlessCut(p.log, excuses, "I29", "client %d: OFFSET_OUT_OF_RANGE for %d, and the log is [%d, %d]", c.ID, p.inFrom, start, end)
+		c.Rec.unlessCut(p.log, excuses, "I29", "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.inFrom, start, end)
 	}
 	return nil
 }
@@ -450,7 +450,7 @@ func listOffset(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when i
 	}
 	r := resp.(*kmsg.ListOffsetsResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		e.Rec.Failf("I30", topic.Name, "ListOffsets answered %d topics", len(r.Topics))
+		e.Rec.Failf("I30", topic.Name, "the ListOffsets response has %d topics, want one topic with one partition", len(r.Topics))
 		return -1, -1, nil
 	}
 	p := r.Topics[0].Partitions[0]

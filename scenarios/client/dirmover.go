@@ -59,12 +59,12 @@ func (m *DirMover) one(t *task.T, conn *Conn, cordoned bool) {
 	}
 	r := resp.(*kmsg.AlterReplicaLogDirsResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		m.Rec.Failf("codes", m.Name, "AlterReplicaLogDirs of one partition is answered with %+v", r)
+		m.Rec.Failf("codes", m.Name, "AlterReplicaLogDirs for one partition returned %+v", r)
 		return
 	}
 	code := r.Topics[0].Partitions[0].ErrorCode
 	if !slices.Contains(refusals, code) && !(cordoned && code == kerr.InvalidReplicaAssignment.Code) {
-		m.Rec.Failf("codes", m.Name, "AlterReplicaLogDirs is answered with %s", CodeName(code))
+		m.Rec.Failf("codes", m.Name, "AlterReplicaLogDirs returned the unexpected error %s", CodeName(code))
 	}
 	if m.Did != nil {
 		m.Did("directory-move", code == 0)

@@ -232,7 +232,7 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 	for b := r.MemberAssignment; len(b) >= 8; b = b[8:] {
 		v := binary.BigEndian.Uint64(b)
 		if v>>32 >= uint64(len(m.Topics)) {
-			m.Rec.Failf("I25", m.Group, "member %s got %x in generation %d, which nobody hands out", m.Name, b, m.generation)
+			m.Rec.Failf("I25", m.Group, "member %s got the assignment %x in generation %d, which no group leader makes", m.Name, b, m.generation)
 			return false, nil
 		}
 		o := owned{topic: m.Topics[v>>32], index: int32(uint32(v))}
@@ -292,7 +292,7 @@ func (r *Recorder) handed(m *Member, share []byte) bool {
 	if !ok || !known || bytes.Equal(want, share) {
 		return true
 	}
-	r.verdict.Failf("I25", m.Group, "member %s was handed %x in generation %d, and got %x", m.Name, want, m.generation, share)
+	r.verdict.Failf("I25", m.Group, "the group leader assigned member %s %x in generation %d, but it received %x", m.Name, want, m.generation, share)
 	return false
 }
 
@@ -440,7 +440,7 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		return false, nil
 	}
 	if m.Rec.Count(checker.Generations, 1); newest.generation > m.generation {
-		m.Rec.unlessGroupLost(m.Group, newest.asked, "I28", "a commit of member %s in generation %d was taken, after generation %d had been joined",
+		m.Rec.unlessGroupLost(m.Group, newest.asked, "I28", "an offset commit of member %s in generation %d was accepted after generation %d had begun",
 			m.Name, m.generation, newest.generation)
 	}
 	return true, nil
@@ -476,7 +476,7 @@ func (m *Member) committed(resp *kmsg.OffsetCommitResponse, op linear.OffsetOp) 
 			return p.ErrorCode
 		}
 	}
-	m.Rec.Failf("I30", m.Group, "member %s got a commit's answer without %s-%d", m.Name, op.Topic, op.Partition)
+	m.Rec.Failf("I30", m.Group, "the OffsetCommit response to member %s lacks %s-%d", m.Name, op.Topic, op.Partition)
 	return 0
 }
 

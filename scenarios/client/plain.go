@@ -72,7 +72,7 @@ func (p *Plain) Produce(t *task.T, topic *Topic, index int32, version, acks int1
 	}
 	r := resp.(*kmsg.ProduceResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return Produced{}, fmt.Errorf("%w: Produce answered %d topics", ErrProtocol, len(r.Topics))
+		return Produced{}, fmt.Errorf("%w: the Produce response has %d topics, want one topic with one partition", ErrProtocol, len(r.Topics))
 	}
 	a := r.Topics[0].Partitions[0]
 	out := Produced{Code: a.ErrorCode, Base: a.BaseOffset, LogAppendTime: a.LogAppendTime, Records: a.ErrorRecords}
@@ -173,7 +173,7 @@ func (p *Plain) fetched(t *task.T, req *kmsg.FetchRequest) (Fetched, error) {
 	}
 	r := resp.(*kmsg.FetchResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return Fetched{}, fmt.Errorf("%w: Fetch answered %d topics, code %d", ErrProtocol, len(r.Topics), r.ErrorCode)
+		return Fetched{}, fmt.Errorf("%w: the Fetch response has %d topics and error code %d, want one topic with one partition", ErrProtocol, len(r.Topics), r.ErrorCode)
 	}
 	a := r.Topics[0].Partitions[0]
 	out := Fetched{Code: a.ErrorCode, Preferred: a.PreferredReadReplica, HighWatermark: a.HighWatermark, LogStart: a.LogStartOffset,

@@ -358,7 +358,7 @@ func (p *Producer) answered(t *task.T, l *lane, request []*outgoing, resp *kmsg.
 	}
 	for _, o := range request {
 		if o != nil {
-			p.Rec.Failf("I30", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "client %d got a produce answer without its partition", p.ID)
+			p.Rec.Failf("I30", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "the Produce response to client %d lacks its partition", p.ID)
 			o.inAir = false
 			o.to.bounced = true
 		}
@@ -378,7 +378,7 @@ func (p *Producer) unheard(code int16) {
 		want = kerr.UnknownTopicID.Code
 	}
 	if code != want {
-		p.Rec.Failf("codes", "unheard-of", "client %d: produce to a topic that nobody knows is answered with %s", p.ID, name(code))
+		p.Rec.Failf("codes", "unheard-of", "client %d: Produce to an unknown topic returned the wrong error, %s", p.ID, name(code))
 	}
 }
 
@@ -400,7 +400,7 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 		// Stored, we are not told where. With five in flight at most, all are remembered.
 		if !p.Rec.Loaded(o.to.log, l.addr, o.loads) {
 			p.Rec.Failf("I17", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
-				"client %d: the repeat of sequence %d of producer %d, of the last five, did not get its offset", p.ID, o.sequence(), p.pid)
+				"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
 		}
 		o.to.remove(o)
 	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.bounced:
@@ -418,7 +418,7 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 		}
 		p.renew(t, l)
 	case code == kerr.MessageTooLarge.Code || code == kerr.InvalidTimestamp.Code || code == kerr.InvalidRecord.Code || code == kerr.CorruptMessage.Code:
-		p.Rec.Failf("codes", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "client %d: a sound batch was refused with %s", p.ID, name(code))
+		p.Rec.Failf("codes", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "client %d: a valid batch was refused with %s", p.ID, name(code))
 		o.to.remove(o)
 	default:
 		if first {
@@ -426,7 +426,7 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 		}
 		if code == kerr.RequestTimedOut.Code && p.Prompt != nil && p.Prompt() && p.RequestTimeout >= 2*time.Second {
 			p.Rec.Failf("I30", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
-				"client %d: sequence %d was not committed within %v, and nothing is slow", p.ID, o.sequence(), p.RequestTimeout/2)
+				"client %d: sequence %d was not committed within %v, although no fault delays it", p.ID, o.sequence(), p.RequestTimeout/2)
 		}
 		o.to.bounced = true
 		p.pause(t)

@@ -20,7 +20,7 @@ func TestGoingBackIsJudgedInTheEnd(t *testing.T) {
 	} {
 		r := NewRecorder()
 		log := r.Log("t", [16]byte{1}, 0)
-		r.Unless(log, 4, "I5", "client 3 read up to 4, and the log of the new leader goes with it up to 0 only")
+		r.Unless(log, 4, "I5", "client 3 read up to offset 4, but the new leader's log diverges at offset 0")
 		if r.Failed() {
 			t.Error("judged before the end")
 		}

@@ -142,7 +142,7 @@ func (s *Scheduler) deadlock() {
 			n++
 		}
 	}
-	s.fail(Deadlock, fmt.Sprintf("%d tasks wait and nothing will happen", n), "")
+	s.fail(Deadlock, fmt.Sprintf("%d tasks are blocked, and no event is pending", n), "")
 }
 
 // owner names who holds a Mutex.

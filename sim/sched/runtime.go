@@ -136,7 +136,7 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 		panic(unwind{})
 	}
 	if s.cur != p {
-		s.failHere(Misuse, "parks %s, which is not itself", p.name())
+		s.failHere(Misuse, "parks %s, which is another task", p.name())
 	}
 	if len(p.locks) > 0 {
 		s.failHere(Locked, "parks while it holds %s", p.locks[0].Class())

@@ -47,7 +47,7 @@ func (p Power) draw(r *rand.Rand) Fate {
 			return Fate(f)
 		}
 	}
-	panic("simdisk: power-loss weights sum to nothing")
+	panic("simdisk: the power-loss weights sum to zero")
 }
 
 // SetPower changes the weights.

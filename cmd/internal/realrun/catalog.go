@@ -36,9 +36,9 @@ func judgeCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
 			case !ok:
 				v.Failf("I32", where, "is the directory of a partition that the metadata does not have")
 			case id != base64.RawURLEncoding.EncodeToString(p.id[:]):
-				v.Failf("I32", where, "belongs to topic id %s, the metadata says %x", id, p.id)
+				v.Failf("I32", where, "has topic id %s, but the metadata has %x", id, p.id)
 			case !slices.Contains(p.replicas, int32(n.id)):
-				v.Failf("I32", where, "belongs to no replica: these are %v", p.replicas)
+				v.Failf("I32", where, "is on a broker that is not among the partition's replicas %v", p.replicas)
 			}
 		}
 		for name, p := range known { //order: each that is wrong is said

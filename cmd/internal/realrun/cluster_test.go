@@ -99,7 +99,7 @@ func TestACatalogOfDirectories(t *testing.T) {
 	}
 	put(n, "t-2", topic.TopicID)
 	put(n, "t-1", [16]byte{15: 9})
-	if found := judge(n); !strings.Contains(found, "t-2: is the directory of a partition that the metadata does not have") || !strings.Contains(found, "t-1: belongs to topic id") {
+	if found := judge(n); !strings.Contains(found, "t-2: is the directory of a partition that the metadata does not have") || !strings.Contains(found, "t-1: has topic id") {
 		t.Errorf("a stray directory and one of another topic: %q", found)
 	}
 	other := &node{id: 2, root: t.TempDir()}

@@ -164,7 +164,7 @@ func (n *node) ended(err error) error {
 	n.state, n.paused = nodeDown, false
 	switch {
 	case was == nodeUp:
-		return fmt.Errorf("node %d ended by itself: %v\n%s", n.id, err, n.lastWords())
+		return fmt.Errorf("node %d exited unexpectedly: %v\n%s", n.id, err, n.lastWords())
 	case was == nodeStopping && err != nil:
 		return fmt.Errorf("node %d was asked to stop and ended with: %v\n%s", n.id, err, n.lastWords())
 	}

@@ -247,12 +247,12 @@ func (r *realRun) run(duration time.Duration) (v checker.Verdict, err error) {
 	}
 	r.stopped.Store(true)
 	if !within(time.Minute, w.Done) {
-		v.Failf("liveness", "clients", "some client has no answer a minute after the last fault")
+		v.Failf("liveness", "clients", "a client has no response a minute after the last fault")
 		return v, nil
 	}
 	reader, ok := r.readAll(topics)
 	if !ok {
-		v.Failf("liveness", "reader", "not everything could be read within a minute")
+		v.Failf("liveness", "reader", "the final reader did not read all records within a minute")
 		return v, nil
 	}
 	if err := r.broker.stop(); err != nil {

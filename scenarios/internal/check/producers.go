@@ -35,7 +35,7 @@ func (forgottenProducers) Verify(*harness.Run) {}
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)
 	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {
-		return fmt.Errorf("it starts again at offset %d, and no replica has deleted the records from %d on", f.Offset, start)
+		return fmt.Errorf("the follower restarts its log at offset %d, but no replica has deleted the records from offset %d on", f.Offset, start)
 	}
 	// The epoch cache also has the record just below the log start.
 	if own := s.Recovery.ParseEpochs(f.Path); f.Epoch < 0 && len(own) > 0 && own[0].Start == f.Offset-1 && s.Recovery.ParseLogs(f.Path).LogEndOffset() >= f.Offset {
@@ -48,7 +48,7 @@ func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped)
 	for _, dir := range leader.Recovery.LogDirs {
 		epochs := leader.Recovery.ParseEpochs(dir + "/" + name)
 		if len(epochs) > 0 && epochs[0].Start == f.Offset-1 && epochs[0].Epoch == f.Epoch {
-			return fmt.Errorf("it forgets the producers below offset %d, where its log has epoch %d like that of its leader, node %d", f.Offset, f.Epoch, leader.ID)
+			return fmt.Errorf("the follower discards its producer state below offset %d, although its log matches its leader's there (epoch %d, leader %d)", f.Offset, f.Epoch, leader.ID)
 		}
 	}
 	return nil

@@ -78,7 +78,7 @@ type restoredNode struct {
 
 // run runs fn as a task until it returns.
 func (x *restoredNode) run(g *task.Group, fn func(t *task.T) error) error {
-	done, err := false, errors.New("it does not finish")
+	done, err := false, errors.New("the restore does not finish")
 	g.Go("restore", func(t *task.T) { err, done = fn(t), true })
 	if x.world.Run(func() bool { return done }, 10*time.Minute); x.world.Failure() != nil {
 		return fmt.Errorf("%v", x.world.Failure())
@@ -145,7 +145,7 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 	}
 	for _, log := range logs {
 		if got := bounds[partitionOf(log)]; got != [2]int64{log.Start, log.End} {
-			return fmt.Errorf("%s is reported as %v, and its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
+			return fmt.Errorf("%s is reported as %v, but its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ func (x *restoredNode) read(t *task.T, log *remote.Log) error {
 				fetched = got
 			}
 			if !bytes.Equal(fetched[0].Raw, want.Raw) {
-				return fmt.Errorf("batch %d-%d reads as another one, %d-%d", want.Base, want.Last, fetched[0].Base, fetched[0].Last)
+				return fmt.Errorf("batch %d-%d is read back as a different batch, %d-%d", want.Base, want.Last, fetched[0].Base, fetched[0].Last)
 			}
 		}
 	}
@@ -184,7 +184,7 @@ func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) ([]logfil
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = log.Location.Partition, offset, 1<<20
 	req.Version, req.ReplicaID, req.MinBytes, req.MaxWaitMillis = 13, -1, 1, 500
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: log.Location.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	err := errors.New("no record arrives")
+	err := errors.New("Fetch returns no records")
 	for until := t.Now().Add(time.Minute); t.Now() < until; t.Sleep(t.Now().Add(100 * time.Millisecond)) {
 		resp, callErr := x.conn.Do(t, x.machine.Addr(), req, clock.Never)
 		if callErr != nil {

@@ -71,10 +71,10 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 		switch epoch := state.Epochs.EpochFor(b.Last); {
 		case err != nil || b.Base < state.Offsets.LogStart:
 		case epoch != b.Epoch:
-			invariant, err = "I12", fmt.Errorf("offset %d has epoch %d, and the cache says %d", b.Last, b.Epoch, epoch)
+			invariant, err = "I12", fmt.Errorf("offset %d has epoch %d, but the leader epoch cache has %d", b.Last, b.Epoch, epoch)
 		case b.ProducerID < 0 || b.IsControl() || b.Base != last[b.ProducerID]:
 		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(b, min(b.MaxTs, lastMs[b.ProducerID])):
-			invariant, err = "I17", fmt.Errorf("the batch of producer %d at offset %d is forgotten", b.ProducerID, b.Base)
+			invariant, err = "I17", fmt.Errorf("the producer state lacks the batch of producer %d at offset %d", b.ProducerID, b.Base)
 		}
 	})
 	return invariant, err

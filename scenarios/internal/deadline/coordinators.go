@@ -303,7 +303,7 @@ func (w *watcher) responded(x *wiretap.Exchange) {
 	}
 	w.r.Verdict.Count(checker.ResponseTimes, 1)
 	if took := x.Answered.Sub(x.Due); took-slack > limit+throttle(x.Previous)+throttle(x.Response) && quiet(w.r) {
-		w.r.Rec.Failf("I30", s.Name, "%s of %s takes %v in a calm period, and may wait for %v", kmsg.NameForKey(x.Request.Key()), x.Client, took, limit)
+		w.r.Rec.Failf("I30", s.Name, "%s from %s takes %v in a calm period; the limit is %v", kmsg.NameForKey(x.Request.Key()), x.Client, took, limit)
 	}
 }
 

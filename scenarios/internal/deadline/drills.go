@@ -103,7 +103,7 @@ func (d drill) idleConnection() {
 	defer conn.Close()
 	closed := func() bool { return s.Connections() == 0 }
 	if err == nil && d.within(checker.ResponseTimes, "late", "an idle connection is closed", idle+slack, closed) {
-		notBefore(d.Run, s, "the end of an idle connection", d.World.Now().Sub(asked), idle)
+		notBefore(d.Run, s, "the closing of an idle connection", d.World.Now().Sub(asked), idle)
 	}
 }
 

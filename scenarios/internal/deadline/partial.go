@@ -111,6 +111,6 @@ func (d drill) judgePartial(x partialDrill, victim *harness.Server, o partial.Ou
 		d.Rec.Failf("R13", subject, "a partition took no writes for %v, and the limit is %v", o.Outage, x.resumes)
 	}
 	if x.withdraws != slices.Contains(o.NotReady, victim.ID) || slices.ContainsFunc(o.NotReady, func(id int32) bool { return id != victim.ID }) {
-		d.Rec.Failf("R13", subject, "the nodes that are not ready are %v", o.NotReady)
+		d.Rec.Failf("R13", subject, "wrong set of nodes that are not ready: %v", o.NotReady)
 	}
 }

@@ -48,7 +48,7 @@ func (c *conn) requireVoters(t *task.T, addr string, want []checkpoint.MetaPrope
 		{Topic: quorum.ClusterMetadata, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)},
 	}})
 	if err != nil || len(resp.Topics) == 0 {
-		return fmt.Errorf("the quorum is not described: %v", err)
+		return fmt.Errorf("DescribeQuorum fails: %v", err)
 	}
 	for _, node := range want {
 		if !slices.ContainsFunc(resp.Topics[0].Partitions[0].CurrentVoters, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {

@@ -131,7 +131,7 @@ func (d *drill) await(pending func() error) error {
 		for _, m := range d.survived {
 			if inc := m.Incarnation(); inc != nil && !m.Up() {
 				_, err := inc.Ended()
-				return fmt.Errorf("%s has ended: %v", m.Name, err)
+				return fmt.Errorf("%s has exited: %v", m.Name, err)
 			}
 		}
 		if err := pending(); err == nil || d.world.Now() >= until {
@@ -159,7 +159,7 @@ func (d *drill) awaitReady(nodes []*machine) error {
 		for _, m := range nodes {
 			if !m.Ready() {
 				_, err := m.Incarnation().Ended()
-				return fmt.Errorf("%s does not serve: %v", m.Name, err)
+				return fmt.Errorf("%s is not ready: %v", m.Name, err)
 			}
 		}
 		return nil

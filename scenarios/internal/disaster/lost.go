@@ -26,7 +26,7 @@ func (d *drill) checkSource() error {
 	for _, m := range d.survived {
 		for _, f := range m.before.folders() {
 			if last := f.last(); path.Base(f.path) == oracle.MetadataDir && (last.Epoch > source.Epoch || last.Epoch == source.Epoch && last.Last >= source.EndOffset) {
-				return fmt.Errorf("the recovered log ends at %+v, and %s has offset %d of epoch %d", source, m.Name, last.Last, last.Epoch)
+				return fmt.Errorf("the recovered log ends at %+v, but %s has offset %d of epoch %d", source, m.Name, last.Last, last.Epoch)
 			}
 		}
 	}
@@ -47,7 +47,7 @@ func (d *drill) checkNumbers() error {
 	image, old := d.image(), d.r.Monitor.Quorum.State
 	for _, p := range old.Partitions {
 		if now := image.Partition(p.ID, p.Index); now != nil && (now.LeaderEpoch <= p.LeaderEpoch || now.PartitionEpoch <= p.Epoch) {
-			return fmt.Errorf("%s has leader and partition epochs %d and %d, and had %d and %d", p.Name(), now.LeaderEpoch, now.PartitionEpoch, p.LeaderEpoch, p.Epoch)
+			return fmt.Errorf("%s reuses an epoch: its leader and partition epochs are %d and %d, and were %d and %d before the recovery", p.Name(), now.LeaderEpoch, now.PartitionEpoch, p.LeaderEpoch, p.Epoch)
 		}
 	}
 	if epoch, used := image.Broker(d.survived[0].server.ID).Epoch, d.r.Monitor.Quorum.Committed(); epoch < used {
@@ -66,7 +66,7 @@ func (d *drill) checkNumbers() error {
 		for _, f := range m.before.folders() {
 			for _, b := range f.batches {
 				if b.ProducerID >= id && b.ProducerID < id+1000 && slices.ContainsFunc(d.logs, func(l *expectedLog) bool { return l.topic.ID == f.topic }) {
-					return fmt.Errorf("producer ID %d is handed out, and %s on %s has records of producer %d", id, f.path, m.Name, b.ProducerID)
+					return fmt.Errorf("producer ID %d is allocated, but %s on %s has records of producer %d", id, f.path, m.Name, b.ProducerID)
 				}
 			}
 		}
@@ -103,7 +103,7 @@ func (d *drill) checkKept() error {
 		if !slices.ContainsFunc(copyOf(k.on.Disk).folders(), func(f *folder) bool {
 			return !strings.HasSuffix(f.path, "-delete") && bytes.Equal(f.last().Raw, k.lastBatch)
 		}) {
-			return fmt.Errorf("%s on %s, whose topic the recovered metadata lacks, is gone", k.folder, k.on.Name)
+			return fmt.Errorf("%s on %s was deleted, but must be kept: the recovered metadata lacks its topic", k.folder, k.on.Name)
 		}
 	}
 	return nil
@@ -128,7 +128,7 @@ func (d *drill) checkBucket() error {
 		if at, _, ok := remote.ParseKey(key); ok && image.TopicByID(at.Topic) == nil {
 			d.r.World.Probe("recovery-kept-object")
 			if _, kept := d.world.Store.Object(key); !kept {
-				return fmt.Errorf("%s, whose topic the recovered metadata lacks, is gone", key)
+				return fmt.Errorf("%s was deleted, but must be kept: the recovered metadata lacks its topic", key)
 			}
 		}
 	}

@@ -155,7 +155,7 @@ func (d *drill) read(t *task.T, c *conn, l *expectedLog) error {
 			return fmt.Errorf("offset %d: %w", want.Base, err)
 		}
 		if got := fetched[0]; !bytes.Equal(got.Raw, want.Raw) {
-			return fmt.Errorf("batch %d-%d of epoch %d reads as %d-%d of epoch %d", want.Base, want.Last, want.Epoch, got.Base, got.Last, got.Epoch)
+			return fmt.Errorf("batch %d-%d of epoch %d is read back as batch %d-%d of epoch %d", want.Base, want.Last, want.Epoch, got.Base, got.Last, got.Epoch)
 		}
 	}
 	if l.written < 0 {

@@ -72,7 +72,7 @@ func (w *wire) tap(m simnet.Write) simnet.Fate {
 // disturb applies a fate to the messages of a kind that are sent during d.
 func (p *Plan) disturb(kind messageKind, from, to string, fate simnet.Fate, d time.Duration) {
 	p.watch()
-	p.Run.NoteFault(to, "for %v, %v from %s to %s: %+v", d, kind, cmp.Or(from, "anywhere"), to, fate)
+	p.Run.NoteFault(to, "for %v, a message fault affects %v from %s to %s: %+v", d, kind, cmp.Or(from, "anywhere"), to, fate)
 	p.wire.rules = append(p.wire.rules, rule{kind, from, to, fate, p.Run.World.Now().Add(d)})
 }
 

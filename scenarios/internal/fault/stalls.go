@@ -32,7 +32,7 @@ func (p *Plan) stallLog(rng *rand.Rand) (fired, effective bool) {
 			return false
 		}
 		struck = true
-		p.Run.NoteFault(s.Name, "a call on %s takes %v", file, length)
+		p.Run.NoteFault(s.Name, "a disk call on %s takes %v", file, length)
 		p.Run.CountFault("stalled-log", true)
 		return true
 	})

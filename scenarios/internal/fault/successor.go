@@ -79,7 +79,7 @@ func (x succession) unsynced() time.Duration {
 	m, s, d := x.partition, x.successor, 2*x.session+harness.LogUniform(x.rng, 2*time.Second, 5*time.Second)
 	until := x.Run.World.Now().Add(d)
 	x.Run.Prompt = false
-	x.Run.NoteFault(s.Name, "for %v, syncs of %s take that long", d, m.Name())
+	x.Run.NoteFault(s.Name, "for %v, each sync of %s is delayed by that time", d, m.Name())
 	s.Disk.HoldFor(simdisk.OpSync, d, func(file string) bool {
 		return !x.Run.Stopping && x.Run.World.Now() < until && strings.Contains(file, "/"+m.Name()+"/") && strings.HasSuffix(file, ".log")
 	})

@@ -111,5 +111,5 @@ func (m *member) expect(code int16, allowed ...*kerr.Error) {
 			return
 		}
 	}
-	m.Rec.Failf("I30", m.key, "member %s got %v", m.id, kerr.ErrorForCode(code))
+	m.Rec.Failf("I30", m.key, "member %s got the unexpected error %v", m.id, kerr.ErrorForCode(code))
 }

@@ -44,7 +44,7 @@ func (b Branches) List() (list []Branch, err error) {
 			next.Salt, err = strconv.ParseUint(salt, 10, 64)
 		}
 		if err != nil || next.At < earliest || next.At > latestBranch {
-			return nil, fmt.Errorf("invalid branch %q: write TIME/SALT/NODE, in time order and with times from 0s to %v", text, latestBranch)
+			return nil, fmt.Errorf("invalid branch %q: use the form TIME/SALT/NODE, in time order and with times from 0s to %v", text, latestBranch)
 		}
 		list, earliest = append(list, next), next.At
 	}

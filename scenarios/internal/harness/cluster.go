@@ -207,7 +207,7 @@ func (r *Run) CanLoseData(s *Server) bool {
 func (c *Cluster) made(topic *client.Topic) {
 	c.r.Monitor.Refresh()
 	if !c.r.Monitor.Quorum.Made(topic.ID) {
-		c.r.Failf("I35", topic.Name, "was made, and no majority of the voters %v has it durably", c.r.Monitor.Quorum.Voters())
+		c.r.Failf("I35", topic.Name, "its creation was acknowledged, but is not durable on a majority of the voters %v", c.r.Monitor.Quorum.Voters())
 	}
 }
 

@@ -79,9 +79,9 @@ func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
 			case p == nil:
 				c.r.Failf("I32", s.Where(path), "is the directory of a partition that the metadata does not have")
 			case stored && id != p.ID:
-				c.r.Failf("I32", s.Where(path), "belongs to topic id %x, the metadata says %x", id, p.ID)
+				c.r.Failf("I32", s.Where(path), "has topic id %x, but the metadata has %x", id, p.ID)
 			case !slices.Contains(p.Replicas, s.ID):
-				c.r.Failf("I32", s.Where(path), "belongs to no replica: these are %v", p.Replicas)
+				c.r.Failf("I32", s.Where(path), "is on a broker that is not among the partition's replicas %v", p.Replicas)
 			}
 		}
 		for _, p := range state.Partitions {
@@ -92,7 +92,7 @@ func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
 	}
 	for name := range topics { //order: any that is wrong
 		if state.Named(name) == nil && !strings.HasPrefix(name, "__") {
-			c.r.Failf("I32", name, "is in an answer and not in the metadata log")
+			c.r.Failf("I32", name, "appears in a response, but not in the metadata log")
 		}
 	}
 }

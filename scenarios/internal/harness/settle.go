@@ -88,11 +88,11 @@ func (r *Run) quiesce(done func() bool) bool {
 	inSync := func(what string) bool {
 		return r.Cluster == nil || r.RequireNonePending(what, InSyncWithin, r.Cluster.UnderReplicated)
 	}
-	return r.Require("every node serves", ReadyWithin, r.BringUp) &&
+	return r.Require("every node is ready", ReadyWithin, r.BringUp) &&
 		inSync("every partition has a leader and a full ISR") &&
-		r.Require("every client gets its answers", finishWithin, r.mended(done)) &&
+		r.Require("every client gets its responses", finishWithin, r.mended(done)) &&
 		r.drain() &&
-		inSync("every partition has a leader and a full ISR, with nobody writing")
+		inSync("every partition has a leader and a full ISR after writes stop")
 }
 
 func (r *Run) checkReplicas() {
@@ -159,7 +159,7 @@ func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
 		if f := r.World.Failure(); f == nil {
 			for i := 1; i <= r.ClientCount; i++ {
 				if note, ok := r.Rec.Notes()[i]; ok {
-					r.Failf("liveness", fmt.Sprintf("client%d", i), "was told last: %s", note)
+					r.Failf("liveness", fmt.Sprintf("client%d", i), "last saw: %s", note)
 				}
 			}
 			r.ReportNodeStates()
@@ -179,11 +179,11 @@ func (r *Run) ReportNodeStates() {
 			r.Failf("liveness", s.Name, "is down")
 		case !s.Up():
 			_, err := inc.Ended()
-			r.Failf("liveness", s.Name, "ended with: %v", err)
+			r.Failf("liveness", s.Name, "exited with: %v", err)
 		case !s.Ready():
-			r.Failf("liveness", s.Name, "runs and does not serve")
+			r.Failf("liveness", s.Name, "is running but not ready")
 		case s.Offline:
-			r.Failf("liveness", s.Name, "has a directory offline")
+			r.Failf("liveness", s.Name, "has an offline log directory")
 		}
 	}
 }
@@ -196,7 +196,7 @@ func (r *Run) ReportNodeStates() {
 func (r *Run) drain() bool {
 	// A fetch that a damaged request lets wait for days waits as long as a connection may be idle.
 	idle := time.Duration(r.Config.ConnectionsMaxIdleMs) * time.Millisecond
-	if !r.Require("every connection ends", drainWithin+idle, r.mended(r.drained)) {
+	if !r.Require("every connection closes", drainWithin+idle, r.mended(r.drained)) {
 		return false
 	}
 	r.World.Run(r.Aborted, time.Second)
@@ -209,7 +209,7 @@ func (r *Run) drain() bool {
 func (r *Run) AwaitFramesFreed() bool {
 	held := int64(0)
 	if !r.World.Run(func() bool { held = r.Broker.FrameBytes(); return held == 0 || r.Aborted() }, framesWithin) {
-		r.Failf("clean-stop", "requests", "%d bytes of requests are held though nobody is connected", held)
+		r.Failf("clean-stop", "requests", "%d bytes of request memory are still held, although no client is connected", held)
 		r.CollectClientFailures()
 	}
 	return !r.Aborted() && held == 0

@@ -246,7 +246,7 @@ func (b *Batch) Committed() error {
 	}
 	rule, err := b.Log.Rule(b.Epoch), errors.New("its leader epoch is not committed")
 	if n := bits.OnesCount64(uint64(b.held)); n < rule.MinISR {
-		return fmt.Errorf("%v is on %d replicas, and min.insync.replicas is %d", b, n, rule.MinISR)
+		return fmt.Errorf("%v is on %d replicas, but min.insync.replicas is %d", b, n, rule.MinISR)
 	}
 	for _, t := range slices.Backward(b.Log.Terms) {
 		if t.LeaderEpoch < b.Epoch {

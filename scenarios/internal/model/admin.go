@@ -136,7 +136,7 @@ func (c *conn) checkOverrides(topic *client.Topic, settings int) {
 		}
 	}
 	if len(set) != settings {
-		c.Rec.Failf("I32", topic.Name, "was created with %d settings and has %v", settings, set)
+		c.Rec.Failf("I32", topic.Name, "was created with %d settings, but has %v", settings, set)
 	}
 }
 

@@ -72,6 +72,6 @@ func (v *logView) allPartitions() {
 		total += len(p.RecordBatches)
 	}
 	if total > limit {
-		v.failf("I29", "a fetch of at most %d bytes from all partitions returns %d", req.MaxBytes, total)
+		v.failf("I29", "a fetch of at most %d bytes from all partitions returns %d bytes", req.MaxBytes, total)
 	}
 }

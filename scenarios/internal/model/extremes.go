@@ -158,7 +158,7 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	case w.lostSince(w.topic, sent.sentAt):
 		w.Run.Excuse(checker.ExtremeRecords, checker.LostRecords)
 	case err != nil || slices.ContainsFunc(stored, changed) || !w.compacted && len(stored) != len(sent.records):
-		w.Rec.Failf("I4", w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d reads as another one (error: %v)", len(sent.records), sent.offset, err)
+		w.Rec.Failf("I4", w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d is read back changed (error: %v)", len(sent.records), sent.offset, err)
 	}
 }
 
@@ -174,6 +174,6 @@ func (w *extremeWriter) commitLongest() {
 	}
 	code := conn.commit(group, w.topic, sent)
 	if code == 0 && len(*sent.Metadata) > metadataMax || is(code, kerr.OffsetMetadataTooLarge) && len(*sent.Metadata) <= metadataMax {
-		w.Rec.Failf("codes", group, "a commit with %d bytes of metadata is answered with %s", len(*sent.Metadata), client.CodeName(code))
+		w.Rec.Failf("codes", group, "an offset commit with %d bytes of metadata returns the unexpected code %s", len(*sent.Metadata), client.CodeName(code))
 	}
 }

@@ -93,7 +93,7 @@ func unavailable(code int16) bool {
 // expect compares an error code with want, which is nil for success.
 func (g *group) expect(code int16, want *kerr.Error, what string) bool {
 	g.lost = g.lost || unavailable(code)
-	return g.must(kerr.TypedErrorForCode(code) == want, "I26", "%s returns %s, not %v", what, client.CodeName(code), want)
+	return g.must(kerr.TypedErrorForCode(code) == want, "I26", "%s returns %s, want %v", what, client.CodeName(code), want)
 }
 
 // retried repeats a request while the coordinator restarts: a stable group must survive that.
@@ -211,7 +211,7 @@ func (g *group) restartStatic() {
 		g.leader = m.id
 	}
 	g.expect(resp.ErrorCode, nil, "the JoinGroup of a restarted static member")
-	g.must(resp.Generation == g.generation, "I26", "a restarted static member joins generation %d", resp.Generation)
+	g.must(resp.Generation == g.generation, "I26", "a restarted static member joins another generation, %d", resp.Generation)
 	g.expect(g.syncAgain(m, g.generation), nil, "the SyncGroup of a restarted static member")
 	g.expect(pick(g.Rand, g.heartbeat, g.commit)(&old, g.generation), kerr.FencedInstanceID, "a request of a replaced static member")
 }
@@ -232,7 +232,7 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 		}
 		resp := m.joined()
 		g.expect(resp.ErrorCode, nil, "JoinGroup")
-		g.must(resp.Generation == g.generation+1, "I26", "a member joins generation %d", resp.Generation)
+		g.must(resp.Generation == g.generation+1, "I26", "a member joins the unexpected generation %d", resp.Generation)
 		m.id, g.leader, listed = resp.MemberID, resp.LeaderID, append(listed, resp.Members...)
 	}
 	g.generation++

@@ -65,7 +65,7 @@ func (c *Client) FindRemains(topic *client.Topic) (r Remains, ok bool) {
 		return r, false
 	}
 	if end.Offset < 1 {
-		c.Rec.Failf("I6", topic.Name+"-0", "ends at %d after a record was committed", end.Offset)
+		c.Rec.Failf("I6", topic.Name+"-0", "ends at offset %d, although a record was committed", end.Offset)
 	}
 	return Remains{start.Offset < end.Offset, len(producers.Topics[0].Partitions[0].ActiveProducers) > 0, len(offsets.Topics) > 0}, true
 }

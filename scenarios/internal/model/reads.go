@@ -87,7 +87,7 @@ func (v *logView) read() bool {
 		}
 	}
 	if len(v.records) > 0 && earliest.LeaderEpoch != v.batches[0].Epoch {
-		v.failf("I12", "the earliest offset is listed with epoch %d; its batch has %d", earliest.LeaderEpoch, v.batches[0].Epoch)
+		v.failf("I12", "ListOffsets returns epoch %d for the earliest offset, but its batch has epoch %d", earliest.LeaderEpoch, v.batches[0].Epoch)
 	}
 	return len(v.records) > 0
 }
@@ -150,7 +150,7 @@ func (v *logView) byTime() {
 	}
 	want := v.records[slices.IndexFunc(v.records, func(r logfile.Record) bool { return r.Timestamp >= at })]
 	if got := v.listOffset(at, v.epoch); got.ErrorCode == 0 && (got.Offset != want.Offset || got.Timestamp != want.Timestamp) {
-		v.failf("I13", "the first record at or after time %d is listed as offset %d at %d, and is offset %d at %d", at, got.Offset, got.Timestamp, want.Offset, want.Timestamp)
+		v.failf("I13", "ListOffsets for time %d returns offset %d with timestamp %d, want offset %d with timestamp %d", at, got.Offset, got.Timestamp, want.Offset, want.Timestamp)
 	}
 }
 
@@ -158,7 +158,7 @@ func (v *logView) largestTime() {
 	want := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
 	if got := v.listOffset(-3, v.epoch); got.ErrorCode == 0 && got.Offset >= 0 &&
 		(got.Timestamp < want.Timestamp || got.Timestamp == want.Timestamp && got.Offset > want.Offset) {
-		v.failf("I13", "the largest timestamp is listed as %d at offset %d, and offset %d has %d", got.Timestamp, got.Offset, want.Offset, want.Timestamp)
+		v.failf("I13", "ListOffsets returns the largest timestamp %d at offset %d, but offset %d has timestamp %d", got.Timestamp, got.Offset, want.Offset, want.Timestamp)
 	}
 }
 
@@ -166,7 +166,7 @@ func (v *logView) largestTime() {
 func (v *logView) afterAllTimes() {
 	at := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) }).Timestamp + 1
 	if got, latest := v.listOffset(at, v.epoch), v.listOffset(-1, v.epoch); at >= 0 && got.ErrorCode == 0 && latest.ErrorCode == 0 && got.Offset >= latest.Offset {
-		v.failf("I5", "time %d is listed at offset %d, and the high watermark is then %d", at, got.Offset, latest.Offset)
+		v.failf("I5", "ListOffsets for time %d returns offset %d, which is not below the high watermark %d", at, got.Offset, latest.Offset)
 	}
 }
 
@@ -188,7 +188,7 @@ func (v *logView) epochEnd() {
 		return
 	}
 	if got := v.offsetForEpoch(epoch, v.epoch); got.ErrorCode == 0 && (got.EndOffset != end || got.LeaderEpoch != last.Epoch) {
-		v.failf("I12", "epoch %d is said to end as epoch %d at %d; the batches say epoch %d at %d", epoch, got.LeaderEpoch, got.EndOffset, last.Epoch, end)
+		v.failf("I12", "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d", epoch, got.LeaderEpoch, got.EndOffset, last.Epoch, end)
 	}
 }
 
@@ -204,7 +204,7 @@ func (v *logView) divergence() {
 	}
 	req.Version, req.Topics[0].Partitions[0].LastFetchedEpoch = v.version(12, 18), epoch
 	if got := v.fetch(req); got.ErrorCode == 0 && (got.DivergingEpoch.EndOffset != end || got.DivergingEpoch.Epoch != last.Epoch) {
-		v.failf("I12", "a reader in epoch %d is told that it diverges at %+v; the batches say epoch %d at %d", epoch, got.DivergingEpoch, last.Epoch, end)
+		v.failf("I12", "a fetch with last fetched epoch %d returns the diverging epoch %+v, want epoch %d with end offset %d", epoch, got.DivergingEpoch, last.Epoch, end)
 	}
 }
 
@@ -216,9 +216,9 @@ func (v *logView) byOffset() {
 	switch got := v.fetch(req); {
 	case got.ErrorCode != 0 && !is(got.ErrorCode, kerr.OffsetOutOfRange), v.downloading(offset, &got):
 	case !bytes.HasPrefix(got.RecordBatches, want.Raw):
-		v.failf("I29", "a fetch at %d does not start with the batch %d-%d", offset, want.Base, want.Last)
+		v.failf("I29", "a fetch at offset %d does not start with batch %d-%d", offset, want.Base, want.Last)
 	case len(got.RecordBatches) > max(int(limit), len(want.Raw)):
-		v.failf("I29", "a fetch of at most %d bytes returns %d", limit, len(got.RecordBatches))
+		v.failf("I29", "a fetch of at most %d bytes returns %d bytes", limit, len(got.RecordBatches))
 	}
 }
 
@@ -236,7 +236,7 @@ func (v *logView) fencing() {
 	req := v.fetchRequest(v.start)
 	req.Topics[0].Partitions[0].CurrentLeaderEpoch = wrong
 	if codes := []int16{other.fetch(req).ErrorCode, v.listOffset(-1, wrong).ErrorCode, v.offsetForEpoch(v.epoch, wrong).ErrorCode}; slices.Contains(codes, 0) {
-		v.failf("codes", "Fetch, ListOffsets and OffsetForLeaderEpoch in epoch %d return the codes %v", wrong, codes)
+		v.failf("codes", "Fetch, ListOffsets and OffsetForLeaderEpoch with the wrong leader epoch %d return the unexpected codes %v", wrong, codes)
 	}
 }
 
@@ -247,6 +247,6 @@ func (v *logView) longPoll() {
 	got := v.fetch(req)
 	wait := time.Duration(req.MaxWaitMillis) * time.Millisecond
 	if took := v.T.Now().Sub(sent); got.ErrorCode == 0 && got.HighWatermark == v.highWatermark && took < wait-wait/1000 { // clocks drift
-		v.failf("I30", "a fetch that may wait %v returns nothing after %v", wait, took)
+		v.failf("I30", "a fetch with a maximum wait of %v returns empty after only %v", wait, took)
 	}
 }

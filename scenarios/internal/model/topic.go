@@ -104,10 +104,10 @@ func (m *topicModel) checkPartitions() {
 	}
 	for _, p := range resp.Topics[0].Partitions {
 		if p.Partition >= m.partitions {
-			m.Rec.Failf("I31", m.name, "has partition %d, and at most %d partitions were requested", p.Partition, m.partitions)
+			m.Rec.Failf("I31", m.name, "has partition %d, but at most %d partitions were requested", p.Partition, m.partitions)
 		}
 		if len(p.Replicas) < m.replicas || len(p.Replicas) > m.replicas && !m.reassigned {
-			m.Rec.Failf("R8", m.name, "partition %d has the replicas %v, and the replication factor is %d", p.Partition, p.Replicas, m.replicas)
+			m.Rec.Failf("R8", m.name, "partition %d has the replicas %v, but the replication factor is %d", p.Partition, p.Replicas, m.replicas)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func (m *topicModel) checkSettings() {
 		switch {
 		case config.Source != kmsg.ConfigSourceDynamicTopicConfig:
 		case config.Value == nil || len(*config.Value) > math.MaxInt16:
-			m.Rec.Failf("codes", m.name, "%s has no value that every version of DescribeConfigs can hold", config.Name)
+			m.Rec.Failf("codes", m.name, "the value of %s is null, or too long for older versions of DescribeConfigs", config.Name)
 		case config.Name != listSetting && !slices.Contains(m.values[config.Name], *config.Value):
 			m.Rec.Failf("I31", m.name, "has %s=%s, which was never set", config.Name, *config.Value)
 		}

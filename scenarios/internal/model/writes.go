@@ -146,7 +146,7 @@ func (w *writer) retry() {
 	old := w.acked[len(w.acked)-1-back]
 	code, offset := w.produce(old.bytes)
 	if code == 0 && offset != old.offset || code > 0 && back == 0 && w.knowsProducer() {
-		w.failf("I17", "the retry of the batch at %d returns %s and offset %d", old.offset, client.CodeName(code), offset)
+		w.failf("I17", "the retry of the batch at offset %d returns %s and offset %d", old.offset, client.CodeName(code), offset)
 	}
 }
 
@@ -154,7 +154,7 @@ func (w *writer) gap() {
 	spec := w.spec
 	spec.BaseSequence = logfile.Add(spec.BaseSequence, 1<<20)
 	if code, offset := w.produce(w.batch(spec, 1)); code == 0 {
-		w.failf("I18", "sequence %d is accepted at offset %d", spec.BaseSequence, offset)
+		w.failf("I18", "the out-of-order sequence %d is accepted at offset %d", spec.BaseSequence, offset)
 	}
 }
 
@@ -227,7 +227,7 @@ func (w *writer) readBack() {
 	for _, a := range w.acked {
 		i := slices.IndexFunc(v.batches, func(b logfile.Batch) bool { return b.Last >= a.offset })
 		if i >= 0 && a.offset >= v.start && !bytes.Equal(v.batches[i].Raw[producerAt:recordsAt], a.bytes[producerAt:recordsAt]) {
-			w.failf("I4", "offset %d holds another batch than the one that was acknowledged there", a.offset)
+			w.failf("I4", "the batch at offset %d differs from the one that was acknowledged there", a.offset)
 		}
 	}
 }

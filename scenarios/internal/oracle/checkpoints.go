@@ -58,7 +58,7 @@ func (g *Recovery) CheckHighWatermarks() {
 				continue
 			}
 			if start, end := starts[Base(path)], g.Recovered(path).LogEndOffset; mark < start || mark > end {
-				g.r.Failf("I14", g.s.Where(path), "the log is [%d, %d), and its high watermark was %d when it was stopped", start, end, mark)
+				g.r.Failf("I14", g.s.Where(path), "the log is [%d, %d), but a clean shutdown checkpointed the high watermark %d", start, end, mark)
 			}
 		}
 	}
@@ -117,7 +117,7 @@ func (g *Recovery) corrupt(e event.Storage) {
 		return
 	}
 	if g.expected[path].Corrupt == "" && g.s.Intact(checker.Recoveries, path) {
-		g.Rec.Failf("I16", Base(path), "the recovery calls it corrupt from %d on, and nothing damaged it: %v", e.From, e.Err)
+		g.Rec.Failf("I16", Base(path), "recovery reports corruption from offset %d, but no fault damaged the log: %v", e.From, e.Err)
 	}
 }
 
@@ -156,7 +156,7 @@ func (g *Recovery) BeforeCrash(power bool) {
 			_, marker = g.s.Disk.ReadDurable(path)
 		}
 		if now := g.sizes(dir); marker && now != g.before[dir] {
-			g.r.Failf("I15", g.s.Where(dir), "the logs went from %d to %d bytes under a clean-shutdown marker", g.before[dir], now)
+			g.r.Failf("I15", g.s.Where(dir), "the logs changed from %d to %d bytes while a clean-shutdown marker existed", g.before[dir], now)
 		}
 	}
 }

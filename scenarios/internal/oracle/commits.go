@@ -52,7 +52,7 @@ func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
 	}
 	lost := slices.ContainsFunc(g.r.nodes, func(o *Node) bool { return e.Offset <= o.lostMetadata && (o.Replaced || o.forgetsMetadata()) })
 	if e.Offset > g.Quorum.Committed() && leads && !(lost && g.r.Excuse(checker.MetadataCommits, checker.LostMetadata)) {
-		g.verdict.Failf("I35", s.Name, "commits the metadata up to %d; a majority of %v has synced up to %d", e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
+		g.verdict.Failf("I35", s.Name, "commits the metadata up to offset %d, but a majority of %v has synced only up to %d", e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
 	}
 	g.hand()
 }

@@ -23,7 +23,7 @@ func (g *Recovery) CheckDirectories(c Catalog) {
 		case !live:
 			g.r.Failf("I32", path, "is the directory of a partition that the metadata does not have")
 		case stored && id != want:
-			g.r.Failf("I32", path, "belongs to topic id %x, the metadata says %x", id, want)
+			g.r.Failf("I32", path, "has topic id %x, but the metadata has %x", id, want)
 		}
 	}
 	for _, t := range g.r.topics() {

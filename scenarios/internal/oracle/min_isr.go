@@ -45,7 +45,7 @@ func (g *Monitor) above(name string, told int64) {
 }
 
 func (g *Monitor) below(p *cluster.Partition, f floor, told int64) {
-	g.verdict.Failf("I7", p.Name(), "the high watermark went to %d, and since the leader's log ended at %d the ISR is %v, min.insync.replicas %d (partition epoch %d)",
+	g.verdict.Failf("I7", p.Name(), "the high watermark advanced to %d, but since log end offset %d the ISR has been %v, below min.insync.replicas %d (partition epoch %d)",
 		told, f.end, p.ISR, g.Quorum.State.MinISR(p), p.Epoch)
 	delete(g.floors, p.Name())
 }

@@ -93,7 +93,7 @@ func (g *Recovery) beforeBoot() {
 			if g.damaged(path) {
 				g.bury(Base(path))
 			} else {
-				g.r.Failf("I15", Base(path), "%s, and nothing damaged the disk", rec.Corrupt)
+				g.r.Failf("I15", Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)
 			}
 		}
 		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)

@@ -116,7 +116,7 @@ func (g *Monitor) heardOf(v processLog, highWatermark int64, asked, answered his
 			continue
 		}
 		if highWatermark < list[i].highWatermark {
-			g.verdict.Failf("I6", v.name, "node %d says %d, and said %d before it was asked", v.node, highWatermark, list[i].highWatermark)
+			g.verdict.Failf("I6", v.name, "node %d returns the high watermark %d, but had returned %d before this request was sent", v.node, highWatermark, list[i].highWatermark)
 			g.hand()
 		}
 		break
@@ -160,7 +160,7 @@ func (g *Monitor) diverged(s *Node, e replica.LogDiverged) {
 	v := processLog{node: s.ID, boots: s.Boots, name: name}
 	c, ok := g.copies[v]
 	if ok && c.epoch == e.LeaderEpoch && e.From > c.end {
-		g.verdict.Failf("I1", name, "node %d follows in epoch %d since its log ended at %d, and cuts %d to %d, which parts from its leader's: it copied from another",
+		g.verdict.Failf("I1", name, "node %d began to follow in epoch %d at log end offset %d, and now truncates offsets %d to %d: it has since appended records that its leader lacks",
 			s.ID, e.LeaderEpoch, c.end, e.To, e.From)
 		g.hand()
 	}
@@ -188,6 +188,6 @@ func (g *Monitor) stray(s *Node, e event.LogStray) {
 	if slices.Contains(p.Adding, s.ID) && !p.Member(s.ID) {
 		return
 	}
-	g.verdict.Failf("I32", s.Where(e.Log), "is put aside as a stray by its broker, a replica of it since metadata offset %d, which started at %d", p.Placed, s.bootedAt)
+	g.verdict.Failf("I32", s.Where(e.Log), "is marked as stray, but has been assigned to this broker since metadata offset %d (the broker started at metadata offset %d)", p.Placed, s.bootedAt)
 	g.hand()
 }

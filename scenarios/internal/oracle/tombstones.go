@@ -48,7 +48,7 @@ func (c *Cleanup) checkExpired(s *Node, name string, p *pass) {
 				continue
 			}
 			if !slices.ContainsFunc(p.images, func(image *meta.Image) bool { return !lags(image, name, id) }) {
-				c.r.Failf("I23", name, "node %d lets the tombstone or marker at offset %d expire; node %d ends at %d, and was outside the ISR all along",
+				c.r.Failf("I23", name, "node %d expires the tombstone or marker at offset %d, but node %d ends at %d and was outside the ISR throughout",
 					s.ID, offset, id, ends[id])
 				c.r.Found = true
 				return

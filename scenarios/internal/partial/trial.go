@@ -43,13 +43,13 @@ func (x Trial) Run(r *harness.Run) (o Outcome, ok bool) {
 		for _, w := range writers {
 			w.stopped = true
 		}
-		r.Require("the writers of a trial end", 2*requestTimeout, func() bool { return group.Len() == 0 })
+		r.Require("the producers of the trial finish", 2*requestTimeout, func() bool { return group.Len() == 0 })
 	}()
 	began := r.World.Now()
 	writing := func() bool {
 		return !slices.ContainsFunc(writers, func(w *writer) bool { return w.acknowledged <= began })
 	}
-	if !r.Require("a new topic takes writes", time.Minute, writing) {
+	if !r.Require("a new topic accepts writes", time.Minute, writing) {
 		return o, false
 	}
 	for _, w := range writers {

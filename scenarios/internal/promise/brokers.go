@@ -29,7 +29,7 @@ func (w *watcher) checkBrokers(v *ledger.Version) {
 		case was.IncarnationID != now.IncarnationID:
 			w.judge(checker.Roles, "I3", s, brokerID(id), replaced(v, now, w.controller.clean[was.Epoch]))
 		case was.Fenced && !now.Fenced:
-			w.judge(checker.Roles, "I31", s, brokerID(id), unless(w.hasRecord(s, now.Epoch), "it is unfenced before it has its registration at offset %d", now.Epoch))
+			w.judge(checker.Roles, "I31", s, brokerID(id), unless(w.hasRecord(s, now.Epoch), "the broker is unfenced before it has read its registration at offset %d", now.Epoch))
 		}
 	}
 }
@@ -41,7 +41,7 @@ func replaced(v *ledger.Version, b *meta.Broker, clean bool) error {
 	for t := range v.Topics() {
 		for index, p := range t.Partitions {
 			if p.Leader == b.ID || distrusted && (slices.Contains(p.ISR, b.ID) || slices.Contains(p.ELR, b.ID)) {
-				return fmt.Errorf("a new process registers (clean shutdown: %v), and %s-%d keeps leader %d, ISR %v and ELR %v", clean, t.Name, index, p.Leader, p.ISR, p.ELR)
+				return fmt.Errorf("a new process registers (clean shutdown: %v), but %s-%d keeps leader %d, ISR %v and ELR %v", clean, t.Name, index, p.Leader, p.ISR, p.ELR)
 			}
 		}
 	}

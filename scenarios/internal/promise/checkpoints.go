@@ -18,7 +18,7 @@ import (
 func (w *watcher) watchCheckpoints() {
 	w.l.OnRename(func(s *harness.Server, path string) {
 		if f, ok := s.Disk.File(path); ok && !strings.Contains(oracle.Base(path), ".deleted") {
-			w.judge(checker.Checkpoints, "I16", s, path, unless(!f.Unsynced(), "the file gets its name before it is synced"))
+			w.judge(checker.Checkpoints, "I16", s, path, unless(!f.Unsynced(), "the file is renamed before it is synced"))
 		}
 		if end, _, ok := cluster.SnapshotID(oracle.Base(path)); ok {
 			w.judge(checker.Checkpoints, "I35", s, path, w.metadataCommitted("the end of the snapshot", end))

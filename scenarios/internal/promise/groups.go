@@ -80,7 +80,7 @@ func inGeneration(g coordinator.Group, member string, generation int32) error {
 	case !ok:
 		return fmt.Errorf("%s is not a member", member)
 	case stored != generation:
-		return fmt.Errorf("%s is in generation %d, not %d", member, stored, generation)
+		return fmt.Errorf("%s is in generation %d, want %d", member, stored, generation)
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func synced(m *message, req *kmsg.SyncGroupRequest, resp *kmsg.SyncGroupResponse
 		if err := cmp.Or(inGeneration(g, req.MemberID, req.Generation), holdsInstance(g, req.MemberID, req.InstanceID)); err != nil || g.Classic == nil {
 			return err
 		}
-		return unless(bytes.Equal(g.ClassicMember(req.MemberID).Assignment, resp.MemberAssignment), "%s has another assignment", req.MemberID)
+		return unless(bytes.Equal(g.ClassicMember(req.MemberID).Assignment, resp.MemberAssignment), "%s has a different assignment in the group's log", req.MemberID)
 	})
 }
 
@@ -178,7 +178,7 @@ func consumerHeartbeatAccepted(m *message, req *kmsg.ConsumerGroupHeartbeatReque
 		for _, t := range resp.Assignment.Topics {
 			told = appendAssigned(told, t.TopicID, t.Partitions)
 		}
-		return unless(slices.Equal(coordinator.SortAssigned(told), g.Members[id].Assigned), "%s has another assignment", id)
+		return unless(slices.Equal(coordinator.SortAssigned(told), g.Members[id].Assigned), "%s has a different assignment in the group's log", id)
 	})
 }
 

@@ -85,7 +85,7 @@ func (m *message) requireCommit(c *commit) {
 	}
 	m.requireStored(checker.OffsetResponses, "I28", c.group, m.l.GroupLog(c.group), func(tip ledger.Tip) error {
 		if !m.appendedSince(tip) {
-			return errors.New("nothing was appended for the request")
+			return errors.New("no record was appended for the request")
 		}
 		g := tip.Stored().Groups[c.group]
 		for _, p := range c.accepted {

@@ -137,7 +137,7 @@ func (m *message) reaches(log *ledger.Log, offset int64, lastEpoch int32) error 
 			}
 		}
 	}
-	return cmp.Or(err, fmt.Errorf("the follower has not written offset %d in epoch %d or before", offset-1, lastEpoch))
+	return cmp.Or(err, fmt.Errorf("the follower has not written offset %d in epoch %d or an earlier one", offset-1, lastEpoch))
 }
 
 func fetched(m *message, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {

@@ -95,7 +95,7 @@ func (p *placements) checkMoves(s *harness.Server, from, to *meta.Image) {
 			}
 			p.judge(checker.Placements, "R15", s, fmt.Sprintf("%s-%d", t.Name, index), cmp.Or(
 				unless(m.settings.Enabled && !slices.Contains(m.settings.ExcludedTopics, t.Name), "is moved although the settings forbid it"),
-				unless(!starts || inProgress <= m.settings.MaxMoves, "is move %d of at most %d", inProgress, m.settings.MaxMoves),
+				unless(!starts || inProgress <= m.settings.MaxMoves, "is automatic move number %d, but the limit is %d", inProgress, m.settings.MaxMoves),
 				p.checkMove(m, operators),
 			))
 		}
@@ -112,15 +112,15 @@ func (p *placements) checkMove(m automaticMove, operators int) error {
 		heard, known := p.heard[[2]int32{m.controller.ID, id}]
 		silent, timeout := p.r.World.Now().Sub(heard), time.Duration(m.settings.DeadBrokerTimeoutMs)*time.Millisecond
 		if b != nil && b.Fenced && known && silent < timeout-timeout/100 { // clocks drift
-			return fmt.Errorf("loses broker %d, which has been silent for %v of %v", id, silent, timeout)
+			return fmt.Errorf("is moved off broker %d, which has been silent for only %v; the timeout is %v", id, silent, timeout)
 		}
 	}
 	inactive := func(id int32) bool { return m.before.Broker(id) == nil || !m.before.Broker(id).Active() }
 	repair = repair && len(except(old, now)) > 0
 	return cmp.Or(
-		unless(len(now) == len(old), "goes from the replicas %v to %v", old, now),
-		unless(!slices.ContainsFunc(except(now, old), inactive), "goes to %v, of which a new one is not active", now),
-		unless(repair || !isMoving(m.old), "was moving to %v, and is sent to %v", old, now),
+		unless(len(now) == len(old), "changes its replication factor: the replicas go from %v to %v", old, now),
+		unless(!slices.ContainsFunc(except(now, old), inactive), "is moved to %v, which includes a new replica on an inactive broker", now),
+		unless(repair || !isMoving(m.old), "was being reassigned to %v, but is redirected to %v", old, now),
 		unless(repair || operators == 0, "is balanced while %d reassignments of an operator are in progress", operators),
 	)
 }

@@ -21,9 +21,9 @@ func (w *watcher) watchQuorum() {
 			return
 		}
 		e := w.l.Metadata.Election(s)
-		err := unless(e.Epoch >= b.Epoch, "the node writes %v, and its durable epoch is %d", b, e.Epoch)
+		err := unless(e.Epoch >= b.Epoch, "the node writes %v, but its durable epoch is %d", b, e.Epoch)
 		if b.Writer == s.ID {
-			err = unless(e.Epoch == b.Epoch && e.Leader == s.ID, "the node appends %v, and its quorum-state names leader %d in epoch %d", b, e.Leader, e.Epoch)
+			err = unless(e.Epoch == b.Epoch && e.Leader == s.ID, "the node appends %v, but its quorum-state names leader %d in epoch %d", b, e.Leader, e.Epoch)
 		}
 		w.judge(checker.Elections, "I9", s, quorum, err)
 		if b.Writer == s.ID && (b.Prev == nil || b.Prev.Epoch != b.Epoch) {
@@ -43,15 +43,15 @@ func (w *watcher) elected(first *ledger.Batch) error {
 		}
 	}
 	if votes <= len(voters)/2 {
-		return fmt.Errorf("the node leads epoch %d with %d durable votes of %v", first.Epoch, votes, voters)
+		return fmt.Errorf("the node leads epoch %d with only %d durable votes of the voters %v", first.Epoch, votes, voters)
 	}
-	return unless(m.Latest().Epoch > first.Epoch || first.Base >= m.End(), "the node begins epoch %d at offset %d, and %d is committed", first.Epoch, first.Base, m.End())
+	return unless(m.Latest().Epoch > first.Epoch || first.Base >= m.End(), "the node begins epoch %d at offset %d, but the log is committed up to %d", first.Epoch, first.Base, m.End())
 }
 
 // inEpoch checks that the sender has durably reached an epoch, so that it never acts in an older one.
 func (m *message) inEpoch(epoch int32) error {
 	e := m.l.Metadata.Election(m.sender)
-	return unless(e.Epoch >= epoch, "it names epoch %d, and the node's durable epoch is %d", epoch, e.Epoch)
+	return unless(e.Epoch >= epoch, "the message has epoch %d, but the node's durable epoch is %d", epoch, e.Epoch)
 }
 
 // votedFor checks that the sender can never vote for another candidate in an epoch.
@@ -80,7 +80,7 @@ func snapshotEnd(s *harness.Server) (newest int64) {
 
 func (w *watcher) metadataCommitted(what string, end int64) error {
 	if committed := w.l.Metadata.End(); end > committed {
-		return fmt.Errorf("%s is %d, and a majority has synced up to %d", what, end, committed)
+		return fmt.Errorf("%s is %d, but a majority has synced only up to %d", what, end, committed)
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func voted(m *message, req *kmsg.VoteRequest, resp *kmsg.VoteResponse) {
 // led checks that the sender has durably become the leader of an epoch, or has moved on since.
 func (m *message) led(epoch int32) error {
 	e := m.l.Metadata.Election(m.sender)
-	return unless(e.Epoch > epoch || e.Epoch == epoch && e.Leader == m.sender.ID, "it names epoch %d, and quorum-state has leader %d in epoch %d", epoch, e.Leader, e.Epoch)
+	return unless(e.Epoch > epoch || e.Epoch == epoch && e.Leader == m.sender.ID, "the message has epoch %d, but quorum-state has leader %d in epoch %d", epoch, e.Leader, e.Epoch)
 }
 
 func beginning(m *message, req *kmsg.BeginQuorumEpochRequest) {

@@ -85,7 +85,7 @@ func continues(b, after *ledger.Batch) error {
 		before = before.Prev
 	}
 	if before != after || b.Epoch < after.Epoch {
-		return fmt.Errorf("%v is written after %v, where its leader has %v", b, after, before)
+		return fmt.Errorf("%v is written after %v, but the leader's log has %v before it", b, after, before)
 	}
 	return nil
 }
@@ -94,7 +94,7 @@ func continues(b, after *ledger.Batch) error {
 func (w *watcher) leads(s *harness.Server, b *ledger.Batch) error {
 	switch t, now := b.Log.Term(b.Epoch), w.replicas.roles[replicaKey{s.ID, b.Log}]; {
 	case t == nil || t.Leader != s.ID:
-		return fmt.Errorf("the node appends %v, in which it does not lead", b)
+		return fmt.Errorf("the node appends %v, but does not lead in that epoch", b)
 	case now.epoch > b.Epoch:
 		return fmt.Errorf("the node appends %v after it has entered epoch %d", b, now.epoch)
 	case b.Prev == nil && b.Base > max(b.Log.Start, b.Log.Batches[0].Base):
@@ -114,7 +114,7 @@ func (w *watcher) began(s *harness.Server, topic string, index int32, now role, 
 	now.boots, now.since = s.Boots, w.r.World.Trace.Count()
 	w.replicas.roles[key] = now
 	w.judge(checker.Roles, "I9", s, log, cmp.Or(
-		unless(t != nil && t.Leader == leader, "the replica takes node %d for the leader of epoch %d, which the committed metadata does not", leader, now.epoch),
+		unless(t != nil && t.Leader == leader, "the replica treats node %d as the leader of epoch %d, but the committed metadata does not", leader, now.epoch),
 		unless(was.boots != now.boots || was.epoch <= now.epoch, "the replica goes from epoch %d back to %d", was.epoch, now.epoch),
 	))
 	if now.leads {

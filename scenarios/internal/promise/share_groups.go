@@ -24,7 +24,7 @@ func shareHeartbeatAccepted(m *message, req *kmsg.ShareGroupHeartbeatRequest, re
 			return isGone(members, req.MemberID)
 		}
 		same := resp.Assignment == nil || slices.Equal(coordinator.SortAssigned(told), members.Members[req.MemberID].Assigned)
-		return cmp.Or(inGeneration(members, req.MemberID, resp.MemberEpoch), unless(same, "%s has another assignment", req.MemberID))
+		return cmp.Or(inGeneration(members, req.MemberID, resp.MemberEpoch), unless(same, "%s has a different assignment in the group's log", req.MemberID))
 	})
 }
 

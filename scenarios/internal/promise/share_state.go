@@ -59,7 +59,7 @@ func (m *message) requireShare(key string, appended bool, test func(*coordinator
 	log := m.l.ShareLog(key)
 	m.requireStored(checker.ShareState, "I43", key, log, func(tip ledger.Tip) error {
 		if appended && !(m.appendedSince(tip) && slices.Contains(tip.Stored().Touched, key)) {
-			return errors.New("the last batch is no new record of the share-partition")
+			return errors.New("the last batch is not a new record of the share-partition")
 		}
 		s := tip.Stored().Shares[key]
 		return unless(test(s) || m.lostSnapshot(log, s), "the share-partition has %v", s)

@@ -78,7 +78,7 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 		v.Failf("I37", log.String(), "node %d writes the manifest in epoch %d, in which it does not lead", s.ID, m.LeaderEpoch)
 	}
 	if m.Start > log.Start {
-		v.Failf("I24", log.String(), "the manifest starts at %d, and no replica has stored a log start above %d", m.Start, log.Start)
+		v.Failf("I24", log.String(), "the manifest starts at %d, but no replica has stored a log start offset above %d", m.Start, log.Start)
 	}
 	for _, segment := range added {
 		w.judge(checker.Uploads, "I36", s, log, w.uploadedFrom(s, log, m, segment))
@@ -107,7 +107,7 @@ func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log
 		case b == nil || !bytes.Equal(b.Raw, uploaded.Raw) && (uploaded.Count > 0 || !compacted()):
 			return fmt.Errorf("no leader has written the uploaded batch %d-%d of epoch %d", uploaded.Base, uploaded.Last, uploaded.Epoch)
 		case last != nil && b.Prev != last && last.Last >= log.Start && (uploaded.Base <= last.Last || !compacted()):
-			return fmt.Errorf("%v is uploaded after %v, where its leader has %v", b, last, b.Prev)
+			return fmt.Errorf("%v is uploaded after %v, but the leader's log has %v before it", b, last, b.Prev)
 		}
 		last = b
 	}
@@ -130,7 +130,7 @@ func outcomesListed(s *harness.Server, log *ledger.Log, segment *remote.Segment)
 		markers := slices.DeleteFunc(slices.Clone(log.Batches), func(x *ledger.Batch) bool { return !x.EndsTransactionOf(b) || !x.HeldBy(s.ID) })
 		err := anyOf(markers, fmt.Errorf("%v is uploaded while its transaction is open", b), func(x *ledger.Batch) error {
 			marker, _ := x.Marker()
-			return cmp.Or(x.Committed(), unless(marker.Commit != listed, "the transaction of %v is listed as aborted: %v; its marker is %+v", b, listed, marker))
+			return cmp.Or(x.Committed(), unless(marker.Commit != listed, "the aborted-transaction index disagrees with the marker of %v (listed as aborted: %v, marker: %+v)", b, listed, marker))
 		})
 		if err != nil {
 			return err
@@ -196,14 +196,14 @@ func (w *watcher) restarted(s *harness.Server, log *ledger.Log, m *remote.Log, f
 	if end <= log.Start || !w.live(m.Location) {
 		return
 	}
-	err := unless(last != nil && last.Last == end-1, "the log starts again at offset %d, where no remote batch ends", end)
+	err := unless(last != nil && last.Last == end-1, "the log restarts at offset %d, where no remote batch ends", end)
 	if err == nil {
 		replay := replayOf(log, m, end)
 		producers, _ := s.Disk.ReadFile(folder + "/" + snapshot)
 		v := replay.CheckSnapshot(producers, s.ProducerOptions(log.String()))
 		v.Merge(replay.CheckEpochs(s.Recovery.ParseEpochs(folder), max(m.Start, log.Start)))
 		if w.r.Verdict.Add(&v.Tally); !v.OK() {
-			err = fmt.Errorf("the log starts again at offset %d: %s", end, v.Violations[0].Text)
+			err = fmt.Errorf("the log restarts at offset %d: %s", end, v.Violations[0].Text)
 		}
 	}
 	w.judge(checker.RemoteStarts, "I38", s, log, err)

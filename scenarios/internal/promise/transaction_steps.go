@@ -99,7 +99,7 @@ func (w *watcher) transactionChanged(s *harness.Server, b *ledger.Batch, id stri
 	before, after := b.Before().Transactions[id], b.Stored.Transactions[id]
 	w.judge(checker.TransactionSteps, "I22", s, id, cmp.Or(
 		w.unlessCut(checker.TransactionSteps, b.Log, id, coordinator.CheckTransactionStep(before, after)),
-		unless(w.l.TransactionLog(id) == b.Log, "the id does not belong to %v", b.Log),
+		unless(w.l.TransactionLog(id) == b.Log, "the transactional id does not belong to %v", b.Log),
 	))
 	if after == nil {
 		return

@@ -17,7 +17,7 @@ import (
 func (m *message) requireTransaction(id string, test func(*coordinator.Transaction) bool) {
 	m.requireStored(checker.TransactionResponses, "I22", id, m.l.TransactionLog(id), func(tip ledger.Tip) error {
 		if t := tip.Stored().Transactions[id]; !test(t) {
-			return fmt.Errorf("the id has %v", t)
+			return fmt.Errorf("the stored state of the transactional id is %v", t)
 		}
 		return nil
 	})

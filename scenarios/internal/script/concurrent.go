@@ -40,7 +40,7 @@ func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *clie
 			began := t.Now()
 			err := fn(t, p, i)
 			took := t.Now().Sub(began)
-			if c.Failed || !c.Must(took < crowdPrompt, "I30", "%s %d took %v of the %v it may take, and nothing is slow", what, i, took, ResponseDeadline) || !c.NoError(err, what) {
+			if c.Failed || !c.Must(took < crowdPrompt, "I30", "%s %d took %v (its timeout is %v), although no fault delays it", what, i, took, ResponseDeadline) || !c.NoError(err, what) {
 				break
 			}
 		}
@@ -52,7 +52,7 @@ func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *clie
 // Join waits until all have asked.
 func (c *ConcurrentClients) Join() {
 	c.World.Run(func() bool { return c.left == 0 }, time.Minute)
-	c.Must(c.left == 0, "I30", "%d clients still wait", c.left)
+	c.Must(c.left == 0, "I30", "%d clients are still waiting for a response", c.left)
 }
 
 // FetchTogether is many who wait for one record, after which nothing comes that could wake those who were
@@ -65,7 +65,7 @@ func (c *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
 		})
 	}
 	c.Script.Wait(500 * time.Millisecond)
-	c.Spawn("produce for all", 1, func(t *task.T, p *client.Plain, _ int) error {
+	c.Spawn("produce for the waiting fetches", 1, func(t *task.T, p *client.Plain, _ int) error {
 		_, err := p.Produce(t, topic, 0, 9, -1, Batch(t.UnixMilli(), NoProducer, 1, 50, 0))
 		return err
 	})
@@ -75,7 +75,7 @@ func (c *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
 // FetchWhileDeleted is who waits for records of a topic that is deleted.
 func (c *ConcurrentClients) FetchWhileDeleted(topic *client.Topic, end int64) {
 	for range 3 {
-		c.Spawn("wait for what goes", 1, func(t *task.T, p *client.Plain, _ int) error {
+		c.Spawn("fetch from a topic that is being deleted", 1, func(t *task.T, p *client.Plain, _ int) error {
 			_, err := p.Await(t, topic, 0, end, ResponseDeadline)
 			return err
 		})

@@ -15,7 +15,7 @@ import (
 // the script has failed and the answer is nil.
 func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg.Response)) {
 	c := s.Cluster.Controller()
-	if s.Failed || !s.Must(c != nil, "scenario", "there is no controller") {
+	if s.Failed || !s.Must(c != nil, "scenario", "there is no active controller") {
 		return
 	}
 	ok := s.Do(what, time.Minute, func(t *task.T, e *client.Env) {
@@ -62,7 +62,7 @@ func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []in
 	c := s.Cluster.Controller()
 	p := s.Partition(topic)
 	if c == nil || p == nil || s.Failed {
-		s.Must(s.Failed, "scenario", "there is no controller, or no partition")
+		s.Must(s.Failed, "scenario", "there is no active controller, or the partition does not exist")
 		return 0
 	}
 	req := kmsg.NewPtrAlterPartitionRequest()
@@ -112,7 +112,7 @@ func (s *Script) BrokerEpochs(ids ...int32) (out []int64) {
 
 // AwaitController waits for a leader of the quorum that will do.
 func (s *Script) AwaitController(will func(c *harness.Server) bool) (c *harness.Server) {
-	s.Until("somebody leads the quorum", 30*time.Second, func() bool {
+	s.Until("the quorum has a leader", 30*time.Second, func() bool {
 		c = s.Cluster.Controller()
 		return c != nil && c.Up() && will(c)
 	})

@@ -51,7 +51,7 @@ func (s *Script) Start(ids ...int32) bool {
 			return false
 		}
 	}
-	return s.Until("the node serves again", harness.ReadyWithin, func() bool {
+	return s.Until("the node is ready again", harness.ReadyWithin, func() bool {
 		for _, id := range ids {
 			if !s.Node(id).Ready() {
 				return false
@@ -97,7 +97,7 @@ func (s *Script) StartBroker() bool {
 func (s *Script) ExitError() error {
 	if inc := s.Broker.Incarnation(); inc != nil {
 		if ended, err := inc.Ended(); ended {
-			return fmt.Errorf("it ended with %w", err)
+			return fmt.Errorf("it exited with %w", err)
 		}
 	}
 	return nil

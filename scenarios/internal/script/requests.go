@@ -84,7 +84,7 @@ func (s *Script) CreateAnyTopicAt(id int32, names ...string) {
 		}
 		s.Wait(time.Second)
 	}
-	s.Must(code == 0, "liveness", "no topic can be made: %s", client.CodeName(code))
+	s.Must(code == 0, "liveness", "the topic cannot be created: %s", client.CodeName(code))
 }
 
 // Fill appends n plain batches of two records to partition 0.
@@ -101,7 +101,7 @@ func (s *Script) Fill(topic *client.Topic, n int) {
 
 // EndOffset is a partition's high watermark as a client sees it.
 func (s *Script) EndOffset(topic *client.Topic) (hw int64) {
-	s.Client("end of "+topic.Name, func(t *task.T, p *client.Plain) {
+	s.Client("read the end offset of "+topic.Name, func(t *task.T, p *client.Plain) {
 		got, err := p.Fetch(t, topic, 0, 11, 0, -1)
 		if s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch") {
 			hw = got.HighWatermark

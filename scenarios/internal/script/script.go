@@ -120,7 +120,7 @@ func Cluster(r *harness.Run, sh harness.Shape, fn func(s *Script)) {
 	if !r.StartCluster(sh) {
 		return
 	}
-	if s.Until("every node serves", harness.ReadyWithin, func() bool { return allReady(r) }) {
+	if s.Until("every node is ready", harness.ReadyWithin, func() bool { return allReady(r) }) {
 		fn(s)
 	}
 	if s.Failed || r.Aborted() {

@@ -143,7 +143,7 @@ func (m *Member) Drain(t *task.T, within time.Duration) {
 				ends[p] = m.listOffset(t, p, -1)
 			}
 			if p.Pending = ""; !described || ends[p] < 0 || p.Finished < ends[p] {
-				p.Pending, pending = fmt.Sprintf("the start offset is %d, and the log ends at %d", p.Finished, ends[p]), true
+				p.Pending, pending = fmt.Sprintf("the start offset is %d, but the log ends at %d", p.Finished, ends[p]), true
 			}
 		}
 		if !pending {

@@ -179,7 +179,7 @@ func (w *acls) converged(t *task.T, e *client.Env) error {
 		}
 		list, ok := describeACLs(t, e, s.Addr())
 		if !ok || agreed != nil && !reflect.DeepEqual(list, *agreed) {
-			return fmt.Errorf("%s has the ACLs %v, and another broker has %v", s.Name, list, agreed)
+			return fmt.Errorf("%s has the ACLs %v, but another broker has %v", s.Name, list, agreed)
 		}
 		agreed = &list
 		for _, name := range append(w.acknowledged, forbiddenName) {

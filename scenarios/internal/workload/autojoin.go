@@ -35,7 +35,7 @@ func (w *autoJoin) Check(r *harness.Run) {
 		pending := []string{}
 		for _, s := range w.joiners {
 			if s.Config.AutoJoin && !s.Gone && !r.Monitor.Quorum.Votes(s.ID) {
-				pending = append(pending, s.Name+" is no voter")
+				pending = append(pending, s.Name+" is not a voter")
 			}
 		}
 		return pending

@@ -183,7 +183,7 @@ func (w *credentials) converged(t *task.T, e *client.Env) error {
 		case !w.mayRemain(index):
 			err = fmt.Errorf("has credential %d (0 is none), which an acknowledged change replaced", index)
 		case agreed >= 0 && index != agreed:
-			err = fmt.Errorf("has credential %d, and another broker has %d", index, agreed)
+			err = fmt.Errorf("has credential %d, but another broker has %d", index, agreed)
 		default:
 			err = w.acceptsOnly(t, e, s.Addr(), index)
 		}
@@ -241,7 +241,7 @@ func (w *credentials) acceptsOnly(t *task.T, e *client.Env, addr string, current
 		err = w.login(t, e, conn, addr, index)
 		conn.Close()
 		if (err == nil) != (index == current && current > 0) {
-			return fmt.Errorf("has credential %d, and a login with password %d returned %v", current, index, err)
+			return fmt.Errorf("has credential %d, but a login with password %d returned %v", current, index, err)
 		}
 	}
 	return nil

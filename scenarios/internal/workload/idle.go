@@ -71,7 +71,7 @@ func (w *longIdle) pass(r *harness.Run, d time.Duration) {
 		}
 		s.Jump(d.Milliseconds())
 	}
-	r.Require("every node serves", harness.ReadyWithin, r.BringUp)
+	r.Require("every node is ready", harness.ReadyWithin, r.BringUp)
 	r.World.Run(r.Aborted, max(idleCheckInterval, time.Duration(r.Config.RetentionCheckMs)*time.Millisecond))
 }
 

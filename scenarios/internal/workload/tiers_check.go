@@ -58,7 +58,7 @@ func (w *tiers) settle(r *harness.Run) {
 	}
 	for _, key := range w.foreign {
 		if _, ok := r.World.Store.Object(key); !ok {
-			r.Failf("I37", key, "is another program's object, and was deleted")
+			r.Failf("I37", key, "is another program's object, but was deleted")
 		}
 	}
 }
@@ -71,7 +71,7 @@ func (w *tiers) awaitSettled() bool {
 			return false
 		}
 		if !r.BringUp() {
-			pending = "a node does not serve"
+			pending = "a node is not ready"
 		} else if pending = w.unsettled(); pending == "" {
 			r.Count(checker.SettledTiers, 1)
 			return true
@@ -168,7 +168,7 @@ func (x *tieredReplica) leaderOwes() string {
 		return ""
 	}
 	if m.Start < x.start {
-		return fmt.Sprintf("starts at %d, and its manifest at %d", x.start, m.Start)
+		return fmt.Sprintf("starts at offset %d, but its manifest starts at %d", x.start, m.Start)
 	}
 	rest = 0
 	for _, e := range m.Entries[1:] {
@@ -209,7 +209,7 @@ func (w *tiers) checkIdle() {
 		if at, _, ours := remote.ParseKey(key); ours && watching && op == simstore.OpGet {
 			reads[machine+" "+key]++
 			if n := reads[machine+" "+key]; n > maxIdleReads && !busy[at] && strings.HasSuffix(key, remote.ManifestKind) {
-				r.Failf("I40", key, "is read %d times by %s in %v, while it does not change", n, machine, sweepEvery)
+				r.Failf("I40", key, "is read %d times by %s in %v, although it does not change", n, machine, sweepEvery)
 			}
 		} else if ours {
 			busy[at] = true

@@ -70,7 +70,7 @@ partitions:
 					}
 					continue partitions
 				}
-				return fmt.Sprintf("%v ends at %d and has last stable offset %d", p, end, poll.LastStable)
+				return fmt.Sprintf("%v ends at offset %d, but its last stable offset is %d", p, end, poll.LastStable)
 			}
 			records, next = append(records, poll.Records...), max(poll.Next, next+1)
 		}

@@ -31,7 +31,7 @@ func overtakenCoordinator(r *harness.Run) {
 			group.Go(what, func(t *task.T) {
 				p := client.OpenAt(t, &e, s.Node(4).Addr())
 				code := commitOf(s, t, p, 9, topic, partitions...)
-				s.Rec.Note(0, "%s is answered with %s", what, client.CodeName(code))
+				s.Rec.Note(0, "%s returns %s", what, client.CodeName(code))
 				*done = true
 				p.Close()
 			})
@@ -60,7 +60,7 @@ func overtakenCoordinator(r *harness.Run) {
 		s.Until("the deletion is written", 20*time.Second, func() bool { return s.LogEnds(offsets)[4] > had })
 		epoch := s.Partition(offsets).LeaderEpoch
 		s.ReassignAt(1, offsets, []int32{4, 5}, nil)
-		s.Until("the next epoch", 10*time.Second, func() bool {
+		s.Until("the next leader epoch begins", 10*time.Second, func() bool {
 			p := s.Partition(offsets)
 			return p.LeaderEpoch > epoch && p.Leader == 4 && slices.Equal(p.Replicas, []int32{4, 5})
 		})
@@ -68,14 +68,14 @@ func overtakenCoordinator(r *harness.Run) {
 		end := int64(0)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, "I27", "the offset is said to be %d (%s), and 5 was committed", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, "I27", "OffsetFetch returns offset %d (%s), want the committed offset 5", got, client.CodeName(code))
 			end = s.LogEnds(offsets)[4]
 		})
 		s.Must(!second, "scenario", "the second commit is answered before the next coordinator has loaded")
 		s.Until("the second commit is answered", 30*time.Second, func() bool { return second })
 		s.Wait(5 * time.Second)
 		ends := s.LogEnds(offsets)
-		s.Must(ends[4] == end, "I27", "a coordinator had loaded the log up to %d, and one of an earlier epoch has written up to %d", end, ends[4])
+		s.Must(ends[4] == end, "I27", "a coordinator loaded the log up to offset %d, but one from an earlier epoch then wrote up to %d", end, ends[4])
 		s.Node(4).Disk.HoldFor(simdisk.OpSync, 0, nil)
 	})
 }
@@ -96,7 +96,7 @@ func endedCoordinator(r *harness.Run) {
 			e.RequestTimeout = 50 * time.Second
 			group.Go(what, func(t *task.T) {
 				p := client.OpenAt(t, &e, s.Node(4).Addr())
-				s.Rec.Note(0, "%s is answered with %s", what, client.CodeName(fn(t, p)))
+				s.Rec.Note(0, "%s returns %s", what, client.CodeName(fn(t, p)))
 				answered++
 				p.Close()
 			})
@@ -104,7 +104,7 @@ func endedCoordinator(r *harness.Run) {
 		nextEpoch := func(replicas ...int32) {
 			epoch := s.Partition(offsets).LeaderEpoch
 			s.ReassignAt(1, offsets, replicas, nil)
-			s.Until("the next epoch", 10*time.Second, func() bool {
+			s.Until("the next leader epoch begins", 10*time.Second, func() bool {
 				p := s.Partition(offsets)
 				return p.LeaderEpoch > epoch && p.Leader == 4 && slices.Equal(p.Replicas, replicas)
 			})
@@ -114,7 +114,7 @@ func endedCoordinator(r *harness.Run) {
 				joinGroup(s, t, p, "", time.Minute)
 			}
 		})
-		ask("who joins, too,", func(t *task.T, p *client.Plain) int16 {
+		ask("a second JoinGroup", func(t *task.T, p *client.Plain) int16 {
 			resp, err := p.Call(t, joinRequest(time.Minute, time.Minute))
 			if !s.NoError(err, "join") {
 				return -1
@@ -122,9 +122,9 @@ func endedCoordinator(r *harness.Run) {
 			return resp.(*kmsg.JoinGroupResponse).ErrorCode
 		})
 		s.Wait(time.Second)
-		s.Must(answered == 0, "scenario", "nobody waits for the first member")
+		s.Must(answered == 0, "scenario", "the JoinGroup does not wait for the first member")
 		nextEpoch(4, 5)
-		s.Until("who waits for a member is answered", 5*time.Second, func() bool { return answered == 1 })
+		s.Until("the pending JoinGroup is answered", 5*time.Second, func() bool { return answered == 1 })
 		s.ClientAt(4, "wait for the coordinator", func(t *task.T, p *client.Plain) { readOffset(s, t, p) })
 		s.Node(4).Disk.HoldFor(simdisk.OpSync, 8*time.Second, ofOffsets)
 		commit := func(topic string, partitions ...int32) {
@@ -136,9 +136,9 @@ func endedCoordinator(r *harness.Run) {
 		commit("u", 0, 1, 2)
 		commit("t", 0)
 		commit("t", 0)
-		s.Must(answered == 1, "scenario", "no commit waits for the disk")
+		s.Must(answered == 1, "scenario", "the commit does not wait for the disk")
 		nextEpoch(4)
-		s.Until("who is queued is answered", 15*time.Second, func() bool { return answered == 4 })
+		s.Until("the queued requests are answered", 15*time.Second, func() bool { return answered == 4 })
 		s.Node(4).Disk.HoldFor(simdisk.OpSync, 0, nil)
 	})
 }
@@ -157,7 +157,7 @@ func coordinatorsDisk(r *harness.Run) {
 			}
 		})
 		dir, _, _ := script.LocateReplica(s.ServerOn(s.Broker), oracle.OffsetsTopic+"-0")
-		s.Must(dir == script.TwoDirs[1], "scenario", "the coordinator's log is in %q", dir)
+		s.Must(dir == script.TwoDirs[1], "scenario", "the coordinator's log is in the wrong directory, %q", dir)
 		s.Broker.Disk.HoldFor(simdisk.OpWrite, 4*time.Second, ofOffsets)
 		var codes []int16
 		commit := func(topic string, partitions ...int32) {
@@ -186,9 +186,9 @@ func coordinatorsDisk(r *harness.Run) {
 			}
 		})
 		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: ofOffsets, Skip: before})
-		s.Must(len(codes) == 0, "scenario", "no commit waits for the disk")
+		s.Must(len(codes) == 0, "scenario", "the commit does not wait for the disk")
 		s.Wait(8 * time.Second)
-		s.Must(in.Fired && len(codes) == 3, "liveness", "of three commits %d are answered when the disk has failed", len(codes))
+		s.Must(in.Fired && len(codes) == 3, "liveness", "%d of three commits are answered after the disk has failed", len(codes))
 		s.Broker.Disk.HoldFor(simdisk.OpWrite, 0, nil)
 		s.StopBroker()
 	})
@@ -203,11 +203,11 @@ func longTexts(r *harness.Run) {
 	const most = 1<<15 - 1
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 40)
-		s.Client("join a group whose id fits into no record", func(t *task.T, p *client.Plain) {
+		s.Client("join a group whose id is too long for a record", func(t *task.T, p *client.Plain) {
 			req := joinRequest(10*time.Second, 10*time.Second)
 			req.Version, req.Group = 6, strings.Repeat("g", most+1)
 			_, err := p.Call(t, req)
-			s.Must(err != nil, "codes", "a group id of %d bytes is taken", most+1)
+			s.Must(err != nil, "codes", "a group id of %d bytes is accepted", most+1)
 		})
 		s.Client("join as a client with a long name", func(t *task.T, p *client.Plain) {
 			if !s.FindCoordinator(t, p) {
@@ -228,7 +228,7 @@ func longTexts(r *harness.Run) {
 			}
 		})
 		id := strings.Repeat("g", most)
-		s.Client("commit much in a group with a long id", func(t *task.T, p *client.Plain) {
+		s.Client("commit many offsets in a group with a long id", func(t *task.T, p *client.Plain) {
 			for from := int32(0); from < 40; from += 20 {
 				var partitions []int32
 				for i := range int32(20) {
@@ -246,7 +246,7 @@ func longTexts(r *harness.Run) {
 					return
 				}
 				for _, got := range resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions {
-					s.Must(got.Offset == want, invariant, "the offset of partition %d is %d, not %d, %s", got.Partition, got.Offset, want, when)
+					s.Must(got.Offset == want, invariant, "the offset of partition %d is %d, want %d, %s", got.Partition, got.Offset, want, when)
 				}
 			})
 		}
@@ -317,7 +317,7 @@ func coordinatorDurability(r *harness.Run) {
 		}
 		s.Client("read the offset", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
-			s.Must(got == 9 || got == 5 && code != 0, "I27", "the second commit was answered with %s, and after a power loss the offset is %d", client.CodeName(code), got)
+			s.Must(got == 9 || got == 5 && code != 0, "I27", "the second commit returned %s, but after a power loss the offset is %d", client.CodeName(code), got)
 		})
 	})
 }
@@ -339,7 +339,7 @@ func countedPartitions(r *harness.Run) {
 		}
 		s.Client("read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, "I27", "the offset is %d (%s) under another setting, and 5 was committed", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, "I27", "the offset is %d (%s) after offsets.topic.num.partitions changed, want 5", got, client.CodeName(code))
 		})
 	})
 }

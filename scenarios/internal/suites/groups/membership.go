@@ -63,7 +63,7 @@ func silentMember(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("join, and say nothing", func(t *task.T, p *client.Plain) {
+		s.Client("join, and send no heartbeats", func(t *task.T, p *client.Plain) {
 			if !s.FindCoordinator(t, p) {
 				return
 			}
@@ -72,7 +72,7 @@ func silentMember(r *harness.Run) {
 			}
 			groupState(s, t, p, "Stable", "after the join")
 			t.Sleep(t.Now().Add(1500 * time.Millisecond))
-			groupState(s, t, p, "Empty", "half a session after the session of its only member")
+			groupState(s, t, p, "Empty", "1.5 session timeouts after its only member joined")
 		})
 	})
 }
@@ -83,7 +83,7 @@ func groupState(s *script.Script, t *task.T, p *client.Plain, want, when string)
 	resp, err := p.Call(t, req)
 	if s.NoError(err, "describe") {
 		got := resp.(*kmsg.DescribeGroupsResponse).Groups[0].State
-		s.Must(got == want, "liveness", "the group is %s %s, not %s", got, when, want)
+		s.Must(got == want, "liveness", "the group is %s %s, want %s", got, when, want)
 	}
 }
 
@@ -102,12 +102,12 @@ func staleMember(r *harness.Run) {
 			}
 			s.ExpectCode(s.CommitOffset(t, p, member, first, 5), nil, "commit in the first generation")
 			_, second, ok := joinGroup(s, t, p, member, 10*time.Second)
-			if !ok || !s.Must(second > first, "I26", "generation %d follows generation %d", second, first) {
+			if !ok || !s.Must(second > first, "I26", "generation %d is not above the previous generation %d", second, first) {
 				return
 			}
-			s.Must(s.CommitOffset(t, p, member, first, 6) == kerr.IllegalGeneration.Code, "I28", "a commit of generation %d was taken in generation %d", first, second)
-			s.Must(s.CommitOffset(t, p, "nobody", second, 7) == kerr.UnknownMemberID.Code, "I28", "a commit of a member that is none was taken")
-			s.Must(s.CommitOffset(t, p, "", -1, 8) != 0, "I28", "a commit from outside was taken by a group with members")
+			s.Must(s.CommitOffset(t, p, member, first, 6) == kerr.IllegalGeneration.Code, "I28", "a commit of generation %d did not get ILLEGAL_GENERATION in generation %d", first, second)
+			s.Must(s.CommitOffset(t, p, "nobody", second, 7) == kerr.UnknownMemberID.Code, "I28", "a commit of an unknown member did not get UNKNOWN_MEMBER_ID")
+			s.Must(s.CommitOffset(t, p, "", -1, 8) != 0, "I28", "a group with members accepted a commit without a member id")
 			s.ExpectCode(sendHeartbeat(s, t, p, member, nil, first), kerr.IllegalGeneration, "heartbeat of an older generation")
 			sync := kmsg.NewPtrSyncGroupRequest()
 			sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", member, first
@@ -117,7 +117,7 @@ func staleMember(r *harness.Run) {
 			s.Must(committedOffset(s, t, p) == 5, "I28", "refused commits changed the offset to %d", committedOffset(s, t, p))
 			leaveGroup(s, t, p, member)
 			if _, next, ok := joinGroup(s, t, p, "", 10*time.Second); ok {
-				s.Must(next == second+2, "I26", "generation %d follows generation %d and the one without members", next, second)
+				s.Must(next == second+2, "I26", "the generation is %d, want two above generation %d: the empty group uses one", next, second)
 			}
 		})
 	})
@@ -139,7 +139,7 @@ func livingMember(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("live by heartbeats, then by commits", func(t *task.T, p *client.Plain) {
+		s.Client("stay in the group by heartbeats, then by commits", func(t *task.T, p *client.Plain) {
 			if !s.FindCoordinator(t, p) {
 				return
 			}
@@ -152,16 +152,16 @@ func livingMember(r *harness.Run) {
 				} else {
 					code = s.CommitOffset(t, p, member, generation, int64(i))
 				}
-				ok = s.Must(code == 0, "liveness", "sign of life %d, 600 ms after the last with a session of 1 s: %s", i, client.CodeName(code))
+				ok = s.Must(code == 0, "liveness", "heartbeat or commit %d, sent 600 ms after the last with a session timeout of 1 s, returned %s", i, client.CodeName(code))
 			}
 		})
 		if s.Failed || !s.CrashAndRestart(false) {
 			return
 		}
-		s.Client("say nothing after the restart", func(t *task.T, p *client.Plain) {
+		s.Client("send no heartbeats after the restart", func(t *task.T, p *client.Plain) {
 			if s.FindCoordinator(t, p) && committedOffset(s, t, p) == 7 {
 				t.Sleep(t.Now().Add(1500 * time.Millisecond))
-				groupState(s, t, p, "Empty", "half a session after a session from the restart on")
+				groupState(s, t, p, "Empty", "1.5 session timeouts after the restart")
 			}
 		})
 	})
@@ -213,16 +213,16 @@ func staticMember(r *harness.Run) {
 			if !ok {
 				return
 			}
-			s.Must(share == "everything", "I25", "the static member was given %q", share)
+			s.Must(share == "everything", "I25", "the static member got the wrong assignment %q", share)
 			if old != "" {
-				s.Must(g == generation, "I26", "a static member that restarted found generation %d, not %d", g, generation)
-				s.Must(id != old, "I25", "two processes are one member")
-				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, g), kerr.FencedInstanceID, "heartbeat of the older self")
+				s.Must(g == generation, "I26", "a restarted static member joined generation %d, want %d", g, generation)
+				s.Must(id != old, "I25", "a restarted static member got its old member id")
+				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, g), kerr.FencedInstanceID, "heartbeat of the replaced instance")
 			}
-			s.ExpectCode(sendHeartbeat(s, t, p, id, &instance, g), nil, "heartbeat of the newer self")
+			s.ExpectCode(sendHeartbeat(s, t, p, id, &instance, g), nil, "heartbeat of the new instance")
 			old, generation = id, g
 		}
-		s.Client("start, and start again", func(t *task.T, p *client.Plain) {
+		s.Client("start and restart a static member", func(t *task.T, p *client.Plain) {
 			if s.FindCoordinator(t, p) {
 				takeOver(t, p)
 				takeOver(t, p)
@@ -232,12 +232,12 @@ func staticMember(r *harness.Run) {
 			return
 		}
 		s.Client("start after the broker's restart", takeOver)
-		s.Client("a rebalance without it", func(t *task.T, p *client.Plain) {
+		s.Client("rebalance without the static member", func(t *task.T, p *client.Plain) {
 			p.RequestTimeout = 20 * time.Second
 			_, next, ok := joinGroup(s, t, p, "", 6*time.Second)
-			if ok && s.Must(next > generation, "I26", "generation %d follows generation %d", next, generation) {
-				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, generation), kerr.IllegalGeneration, "heartbeat of a static member that slept through a rebalance, in its generation")
-				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, next), nil, "heartbeat of a static member that slept through a rebalance, in the next generation")
+			if ok && s.Must(next > generation, "I26", "generation %d is not above the previous generation %d", next, generation) {
+				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, generation), kerr.IllegalGeneration, "heartbeat of a static member that missed a rebalance, in its old generation")
+				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, next), nil, "heartbeat of a static member that missed a rebalance, in the new generation")
 			}
 		})
 	})

@@ -47,7 +47,7 @@ func deletedWhileLoading(r *harness.Run) {
 			resp, err := p.Call(t, offsetFetch(s))
 			if s.NoError(err, "OffsetFetch") {
 				got := resp.(*kmsg.OffsetFetchResponse).ErrorCode
-				s.Must(got == kerr.CoordinatorLoadInProgress.Code, "scenario", "the coordinator answers %s, and was to load still", client.CodeName(got))
+				s.Must(got == kerr.CoordinatorLoadInProgress.Code, "scenario", "the coordinator returns %s, want COORDINATOR_LOAD_IN_PROGRESS", client.CodeName(got))
 			}
 		})
 		s.Broker.Disk.HoldFor(simdisk.OpRead, 0, nil)
@@ -55,7 +55,7 @@ func deletedWhileLoading(r *harness.Run) {
 		s.Wait(10 * time.Second)
 		s.Client("read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == -1, "I28", "the offset is %d (%s) in a new topic of the same name", got, client.CodeName(code))
+			s.Must(code == 0 && got == -1, "I28", "the offset is %d (%s) in a new topic of the same name, want -1", got, client.CodeName(code))
 		})
 	})
 }
@@ -95,7 +95,7 @@ func lateTombstone(r *harness.Run) {
 		again := s.ReplicatedTopic("t", []int32{1})
 		s.ClientAt(4, "read by name", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, "scenario", "the offset is %d (%s), and its tombstone was not to be written yet", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, "scenario", "the offset is %d (%s), want 5: its tombstone should not be written yet", got, client.CodeName(code))
 		})
 		s.ClientAt(4, "read by id", func(t *task.T, p *client.Plain) {
 			req := kmsg.NewPtrOffsetFetchRequest()
@@ -112,7 +112,7 @@ func lateTombstone(r *harness.Run) {
 			got := resp.(*kmsg.OffsetFetchResponse).Groups[0]
 			if s.ExpectCode(got.ErrorCode, nil, "OffsetFetch") {
 				o := got.Topics[0].Partitions[0]
-				s.Must(o.ErrorCode == 0 && o.Offset == -1, "I28", "the offset is %d (%s) in a new topic of the same name", o.Offset, client.CodeName(o.ErrorCode))
+				s.Must(o.ErrorCode == 0 && o.Offset == -1, "I28", "the offset is %d (%s) in a new topic of the same name, want -1", o.Offset, client.CodeName(o.ErrorCode))
 			}
 		})
 		s.Start(5)
@@ -146,7 +146,7 @@ func offsetsRetention(r *harness.Run) {
 		stored := func(want int64, when string) {
 			s.Client("look", func(t *task.T, p *client.Plain) {
 				got := committedOffset(s, t, p)
-				s.Must(got == want, "I28", "the offset is %d, not %d, %s", got, want, when)
+				s.Must(got == want, "I28", "the offset is %d, want %d, %s", got, want, when)
 			})
 		}
 		stored(5, "90 s after the commit, in a group with a member and a retention of one minute")
@@ -155,8 +155,8 @@ func offsetsRetention(r *harness.Run) {
 		stored(5, "30 s after the group's last member left, with a retention of one minute")
 		s.Wait(40 * time.Second)
 		stored(-1, "70 s after the group's last member left, with a retention of one minute")
-		s.Client("commit from outside, and delete the topic", func(t *task.T, p *client.Plain) {
-			s.ExpectCode(s.CommitOffset(t, p, "", -1, 8), nil, "commit from outside")
+		s.Client("commit without a member id, and delete the topic", func(t *task.T, p *client.Plain) {
+			s.ExpectCode(s.CommitOffset(t, p, "", -1, 8), nil, "commit without a member id")
 			code, err := p.Delete(t, "t")
 			if s.NoError(err, "delete") {
 				s.ExpectCode(code, nil, "delete")
@@ -191,21 +191,21 @@ func uncommittedOffset(r *harness.Run) {
 		s.Wait(time.Second)
 		s.Disconnect(6, 4, 5)
 		had := s.LogEnds(offsets)[5]
-		s.Must(commit(9) != 0, "I27", "a commit is acknowledged, and the replicas end at %v", s.LogEnds(offsets))
-		s.Must(s.LogEnds(offsets)[5] > had && s.LogEnds(offsets)[6] == had, "scenario", "the replicas end at %v, and %d is committed", s.LogEnds(offsets), had)
+		s.Must(commit(9) != 0, "I27", "a commit is acknowledged before it is replicated; the log end offsets are %v", s.LogEnds(offsets))
+		s.Must(s.LogEnds(offsets)[5] > had && s.LogEnds(offsets)[6] == had, "scenario", "the log end offsets are %v, want only node 5 above the committed offset %d", s.LogEnds(offsets), had)
 		s.Kill(4)
 		s.AwaitLeader(offsets, 5)
 		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
 			ends := s.LogEnds(offsets)
-			s.Must(code != 0 || got == 5, "I27", "the offset is said to be %d (%s), and the replicas end at %v", got, client.CodeName(code), ends)
+			s.Must(code != 0 || got == 5, "I27", "OffsetFetch returns the uncommitted offset %d (%s); the log end offsets are %v", got, client.CodeName(code), ends)
 		})
 		s.Reconnect()
 		s.Start(4)
-		s.Until("all is committed", time.Minute, func() bool { return settledOn(s, offsets) })
+		s.Until("all records are committed", time.Minute, func() bool { return settledOn(s, offsets) })
 		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
-			s.Must(got == 9, "I27", "the offset is %d, and 9 was committed", got)
+			s.Must(got == 9, "I27", "the offset is %d, want the committed offset 9", got)
 		})
 	})
 }
@@ -252,13 +252,13 @@ func recreatedOffsets(r *harness.Run) {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				got, code = readOffset(s, t, p)
 			}
-			s.Must(code == 0, "liveness", "nobody coordinates by a topic that was made again: %s", client.CodeName(code))
-			s.Must(got == -1, "I32", "the offset is said to be %d, by a topic that was made again", got)
+			s.Must(code == 0, "liveness", "the group has no coordinator after __consumer_offsets was created again: %s", client.CodeName(code))
+			s.Must(got == -1, "I32", "the offset is %d after __consumer_offsets was created again, want -1", got)
 		})
 		commit(9)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
-			s.Must(got == 9, "I28", "the offset is %d, and 9 was committed", got)
+			s.Must(got == 9, "I28", "the offset is %d, want the committed offset 9", got)
 		})
 	})
 }
@@ -320,7 +320,7 @@ func committedAnew(r *harness.Run) {
 		stored := func(want int64, when string) {
 			s.Client("look", func(t *task.T, p *client.Plain) {
 				got := committedOffset(s, t, p)
-				s.Must(got == want, "I28", "the offset is %d, not %d, %s", got, want, when)
+				s.Must(got == want, "I28", "the offset is %d, want %d, %s", got, want, when)
 			})
 		}
 		stored(-1, "in a new topic of the same name")
@@ -329,6 +329,6 @@ func committedAnew(r *harness.Run) {
 		})
 		stored(7, "after a commit for the new topic")
 		s.Wait(45 * time.Second)
-		stored(7, "when the offsets of deleted topics were looked for twice more")
+		stored(7, "after two more checks for offsets of deleted topics")
 	})
 }

@@ -31,7 +31,7 @@ func rejoiningLeader(r *harness.Run) {
 				if ok {
 					_, generation, ok = joinGroup(s, t, p, id, 10*time.Second)
 				}
-				if !ok || !s.Must(generation > before, "I26", "the leader joins again, and generation %d follows %d", generation, before) {
+				if !ok || !s.Must(generation > before, "I26", "the leader rejoins, but generation %d is not above %d", generation, before) {
 					return
 				}
 			}
@@ -47,7 +47,7 @@ func refusedGeneration(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("join with too much", func(t *task.T, p *client.Plain) {
+		s.Client("join with oversized metadata", func(t *task.T, p *client.Plain) {
 			if !s.FindCoordinator(t, p) {
 				return
 			}
@@ -73,9 +73,9 @@ func refusedGeneration(r *harness.Run) {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				sendHeartbeat(s, t, p, id, nil, generation)
 			}
-			if s.Must(answered, "liveness", "a member that joins hears nothing in 4 s, with a rebalance time-out of 2 s") &&
+			if s.Must(answered, "liveness", "a JoinGroup gets no response in 4 s, with a rebalance timeout of 2 s") &&
 				s.ExpectCode(code, kerr.UnknownServerError, "a member that is too large for the log") {
-				s.ExpectCode(sendHeartbeat(s, t, p, id, nil, generation), nil, "the group is what it was, heartbeat")
+				s.ExpectCode(sendHeartbeat(s, t, p, id, nil, generation), nil, "heartbeat in the unchanged group")
 				s.ExpectCode(s.CommitOffset(t, p, id, generation, 5), nil, "commit")
 			}
 			if id, generation, ok = joinGroup(s, t, p, id, 2*time.Second); ok {
@@ -106,7 +106,7 @@ func awaitNotice(s *script.Script, t *task.T, p *client.Plain, member string, ge
 		}
 		t.Sleep(t.Now().Add(100 * time.Millisecond))
 	}
-	return s.Must(false, "liveness", "%s makes no rebalance that the other member hears of", why)
+	return s.Must(false, "liveness", "%s starts no rebalance that the other member learns of", why)
 }
 
 // rebalances: joining and leaving make one that the others hear of, and it does not wait
@@ -116,7 +116,7 @@ func rebalances(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("join, be joined, be left", func(t *task.T, p *client.Plain) {
+		s.Client("join, then let another member join and leave", func(t *task.T, p *client.Plain) {
 			if !s.FindCoordinator(t, p) {
 				return
 			}
@@ -142,10 +142,10 @@ func rebalances(r *harness.Run) {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				sendHeartbeat(s, t, p, first, nil, generation)
 			}
-			if !s.Must(joined, "liveness", "a rebalance with a time-out of %v goes on after 4 s", session) {
+			if !s.Must(joined, "liveness", "a rebalance with a timeout of %v has not ended after 4 s", session) {
 				return
 			}
-			s.Must(otherGeneration > generation, "I26", "generation %d follows generation %d", otherGeneration, generation)
+			s.Must(otherGeneration > generation, "I26", "generation %d is not above the previous generation %d", otherGeneration, generation)
 			var back string
 			var again bool
 			t.Go("the first member", func(t *task.T) {
@@ -162,7 +162,7 @@ func rebalances(r *harness.Run) {
 			for i := 0; i < 10 && !again && !s.Failed; i++ {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 			}
-			if s.Must(again, "liveness", "the second member did not get into its generation") {
+			if s.Must(again, "liveness", "the second member did not join the new generation") {
 				leaveGroup(s, t, p, back)
 				awaitNotice(s, t, p, other, otherGeneration, "the member that leaves")
 			}
@@ -223,7 +223,7 @@ func unassignedMember(r *harness.Run) {
 				}
 				t.Sleep(t.Now().Add(time.Second))
 			}
-			s.Must(code == kerr.UnknownMemberID.Code, "liveness", "a member that never asks for its share is in the group 8 s after a rebalance with a time-out of %v: %s", rebalance, client.CodeName(code))
+			s.Must(code == kerr.UnknownMemberID.Code, "liveness", "a member that sends no SyncGroup is not removed 8 s after a rebalance with a timeout of %v: %s", rebalance, client.CodeName(code))
 			groupState(s, t, p, "Empty", "without its only member")
 		})
 	})
@@ -235,10 +235,10 @@ func abandonedSync(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "500")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("make the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
+		s.Client("create the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
 		const patience = 30 * time.Second
 		members, answered := 0, false
-		s.Client("join in twos", func(t *task.T, p *client.Plain) {
+		s.Client("join with two members", func(t *task.T, p *client.Plain) {
 			for range 2 {
 				t.Go("member", func(t *task.T) {
 					q := client.Open(t, p.Env)
@@ -263,8 +263,8 @@ func abandonedSync(r *harness.Run) {
 				})
 			}
 			t.Sleep(t.Now().Add(3 * time.Second))
-			s.Must(members == 2, "scenario", "%d members have joined", members)
-			s.Must(answered, "I30", "who waits for its share waits 1.5 s after the leader has left")
+			s.Must(members == 2, "scenario", "%d members have joined, want 2", members)
+			s.Must(answered, "I30", "a SyncGroup is still pending 1.5 s after the group leader left")
 		})
 	})
 }
@@ -311,10 +311,10 @@ func shared(s *script.Script, t *task.T, p *client.Plain, protocol string, membe
 		for i := 0; i < 50 && m.told == nil && !s.Failed; i++ {
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
 		}
-		if !s.Must(m.told != nil, "liveness", "who reads %s is in no generation", m.reads) || !s.ExpectCode(m.told.ErrorCode, nil, "join of who reads "+m.reads) {
+		if !s.Must(m.told != nil, "liveness", "the member that subscribes to %s has not joined a generation", m.reads) || !s.ExpectCode(m.told.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads) {
 			return false
 		}
-		s.Must(m.id == "" || m.id == m.told.MemberID, "I25", "member %s joins again, and is %s", m.id, m.told.MemberID)
+		s.Must(m.id == "" || m.id == m.told.MemberID, "I25", "member %s rejoins, and gets the different member id %s", m.id, m.told.MemberID)
 		m.id = m.told.MemberID
 		says[m.id] = m.metadata(protocol)
 	}
@@ -322,11 +322,11 @@ func shared(s *script.Script, t *task.T, p *client.Plain, protocol string, membe
 	for _, m := range lead.Members {
 		heard[m.MemberID] = string(m.ProtocolMetadata)
 	}
-	s.Must(lead.LeaderID == lead.MemberID, "scenario", "the first member does not lead")
+	s.Must(lead.LeaderID == lead.MemberID, "scenario", "the first member is not the group leader")
 	if chosen := lead.Protocol; s.Must(chosen != nil, "I25", "no protocol is chosen") {
-		s.Must(*chosen == protocol, "I25", "%q is chosen, and most like %q best", *chosen, protocol)
+		s.Must(*chosen == protocol, "I25", "the chosen protocol is %q, but most members prefer %q", *chosen, protocol)
 	}
-	s.Must(maps.Equal(heard, says), "I25", "the leader hears %q, and the members say %q", heard, says)
+	s.Must(maps.Equal(heard, says), "I25", "the group leader gets the subscriptions %q, but the members sent %q", heard, says)
 	for _, m := range members {
 		sync := kmsg.NewPtrSyncGroupRequest()
 		sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", m.id, lead.Generation
@@ -343,7 +343,7 @@ func changedSubscription(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	r.Set("group.initial.rebalance.delay.ms", "500")
 	script.Single(r, func(s *script.Script) {
-		s.Client("subscribe, and subscribe to something else", func(t *task.T, p *client.Plain) {
+		s.Client("subscribe, then change the subscription", func(t *task.T, p *client.Plain) {
 			p.RequestTimeout = 20 * time.Second
 			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 { // it has loaded
 				return
@@ -362,7 +362,7 @@ func changedSubscription(r *harness.Run) {
 			subscribe(s, t, p, second)
 			subscribe(s, t, p, third)
 			for range 6 { // the first one has something to finish
-				if !s.ExpectCode(sendHeartbeat(s, t, p, first.id, nil, generation), kerr.RebalanceInProgress, "heartbeat, when another member has subscribed to something else") {
+				if !s.ExpectCode(sendHeartbeat(s, t, p, first.id, nil, generation), kerr.RebalanceInProgress, "heartbeat after another member changed its subscription") {
 					return
 				}
 				t.Sleep(t.Now().Add(500 * time.Millisecond))

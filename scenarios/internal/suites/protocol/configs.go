@@ -44,7 +44,7 @@ func missedSettings(r *harness.Run) {
 		}
 		installed = false
 		s.Reconnect()
-		s.Until("the leader's snapshot is there", time.Minute, func() bool { return installed })
+		s.Until("the leader's snapshot is installed", time.Minute, func() bool { return installed })
 		s.AwaitLeader(set, 6)
 		s.AwaitLeader(removed, 6)
 		s.Wait(5 * time.Second)
@@ -72,10 +72,10 @@ func manySettings(r *harness.Run) {
 			resp, err := p.Call(t, req)
 			if s.NoError(err, "describe") {
 				got := resp.(*kmsg.DescribeConfigsResponse).Resources[0].Configs
-				s.Must(len(got) == 1 && got[0].Value != nil && *got[0].Value == long, "codes", "the list that was set is another")
+				s.Must(len(got) == 1 && got[0].Value != nil && *got[0].Value == long, "codes", "DescribeConfigs does not return the list that was set")
 			}
 		})
-		s.Client("delete settings that there are not", func(t *task.T, p *client.Plain) {
+		s.Client("delete settings that do not exist", func(t *task.T, p *client.Plain) {
 			var names []string
 			for i := range 9000 {
 				names = append(names, strconv.Itoa(i))
@@ -134,7 +134,7 @@ func changedSettings(r *harness.Run) {
 		s.Fill(topic, 20)
 		s.Fill(plain, 1)
 		rolled := s.SegmentCount("/data/t-0")
-		s.Must(rolled > 2, "I31", "%d segments, after segment.bytes became 2000", rolled)
+		s.Must(rolled > 2, "I31", "the log has %d segments after segment.bytes became 2000, want more than 2", rolled)
 		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		if s.CrashAndRestart(true) {
 			s.Must(s.EndOffset(topic) == 46, "I4", "46 records were acknowledged, the last 40 under flush.messages=1; the log ends at %d", s.EndOffset(topic))
@@ -174,7 +174,7 @@ func topicSettings(r *harness.Run) {
 		}
 		for i := range 2 {
 			got := setting(s, "t", "retention.ms")
-			if !s.Must(got == "1234567", "I31", "retention.ms is %q after %d restarts", got, i) || !s.CrashAndRestart(false) {
+			if !s.Must(got == "1234567", "I31", "retention.ms is %q after %d restarts, want 1234567", got, i) || !s.CrashAndRestart(false) {
 				return
 			}
 		}
@@ -194,7 +194,7 @@ func topicSettings(r *harness.Run) {
 				snapshots = append(snapshots, info.Name)
 			}
 		}
-		// Two stay, and one that the last crash kept from being removed.
-		s.Must(len(snapshots) <= 3, "I31", "old snapshots of the metadata stay: %v", snapshots)
+		// Two snapshots are kept, and the last crash may have prevented the deletion of a third.
+		s.Must(len(snapshots) <= 3, "I31", "old metadata snapshots are not deleted: %v", snapshots)
 	})
 }

@@ -16,7 +16,7 @@ func idleConnection(r *harness.Run) {
 	r.Set("connections.max.idle.ms", "1000")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1)
-		s.Client("send without an answer", func(t *task.T, p *client.Plain) {
+		s.Client("produce with acks=0", func(t *task.T, p *client.Plain) {
 			for range 8 {
 				if err := p.Conn.Send(t, client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0)), t.Now().Add(time.Second)); err != nil {
 					break // the question below tells
@@ -24,9 +24,9 @@ func idleConnection(r *harness.Run) {
 				t.Sleep(t.Now().Add(600 * time.Millisecond))
 			}
 			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
-			s.Must(err == nil, "liveness", "a connection with a request without an answer every 600 ms is not served, with an idle time-out of 1 s: %v", err)
+			s.Must(err == nil, "liveness", "a connection that sends a request without a response every 600 ms is closed, with an idle timeout of 1 s: %v", err)
 		})
-		s.Client("ask, and fall silent", func(t *task.T, p *client.Plain) {
+		s.Client("send requests, then stay idle", func(t *task.T, p *client.Plain) {
 			ask := func() error {
 				req := kmsg.NewPtrApiVersionsRequest()
 				_, err := p.Call(t, req)
@@ -34,13 +34,13 @@ func idleConnection(r *harness.Run) {
 			}
 			for i := range 8 {
 				err := ask()
-				if !s.Must(err == nil, "liveness", "request %d, 600 ms after the last with an idle time-out of 1 s: %v", i, err) {
+				if !s.Must(err == nil, "liveness", "request %d fails 600 ms after the last, with an idle timeout of 1 s: %v", i, err) {
 					return
 				}
 				t.Sleep(t.Now().Add(600 * time.Millisecond))
 			}
 			t.Sleep(t.Now().Add(2 * time.Second))
-			s.Must(ask() != nil, "liveness", "a connection that was silent for 2.6 s is served, with an idle time-out of 1 s")
+			s.Must(ask() != nil, "liveness", "a connection that was idle for 2.6 s is still open, with an idle timeout of 1 s")
 		})
 	})
 }
@@ -55,9 +55,9 @@ func sharedMemory(r *harness.Run) {
 		quiet := s.Topic("quiet", 1)
 		produce := func(t *task.T, p *client.Plain, i int) bool {
 			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 10_000, 4*i))
-			return s.Must(err == nil, "liveness", "a request waits for memory that others have given back: %v", err) && s.ExpectCode(a.Code, nil, "produce")
+			return s.Must(err == nil, "liveness", "a request still waits for memory that other requests have released: %v", err) && s.ExpectCode(a.Code, nil, "produce")
 		}
-		s.Client("produce at once", func(t *task.T, p *client.Plain) {
+		s.Client("produce concurrently", func(t *task.T, p *client.Plain) {
 			left := 4
 			for range left {
 				t.Go("a producer", func(t *task.T) {
@@ -75,7 +75,7 @@ func sharedMemory(r *harness.Run) {
 				t.Sleep(t.Now().Add(10 * time.Millisecond))
 			}
 		})
-		s.Client("produce beside a fetch that waits", func(t *task.T, p *client.Plain) {
+		s.Client("produce during a delayed fetch", func(t *task.T, p *client.Plain) {
 			answered := false
 			for range 5 { // their frames together are more than the memory
 				t.Go("a consumer", func(t *task.T) {
@@ -88,13 +88,13 @@ func sharedMemory(r *harness.Run) {
 				})
 			}
 			for i := 0; !answered; i++ {
-				if began := t.Now(); !produce(t, p, i) || !s.Must(t.Now().Sub(began) < 5*time.Second, "liveness", "a fetch that waits keeps a producer waiting for %v", t.Now().Sub(began)) {
+				if began := t.Now(); !produce(t, p, i) || !s.Must(t.Now().Sub(began) < 5*time.Second, "liveness", "a delayed fetch blocks a producer for %v", t.Now().Sub(began)) {
 					return
 				}
 				t.Sleep(t.Now().Add(200 * time.Millisecond))
 			}
 		})
-		s.Client("produce beside an answer that nobody reads", func(t *task.T, deaf *client.Plain) {
+		s.Client("produce while another client does not read its response", func(t *task.T, deaf *client.Plain) {
 			all := deaf.Wide(topic, 2500, 0)
 			all.MaxBytes = 4 << 20 // more than the network holds
 			if !s.NoError(deaf.Conn.Send(t, all, t.Now().Add(deaf.RequestTimeout)), "fetch") {
@@ -120,7 +120,7 @@ func brokenFrames(r *harness.Run) {
 	rng := r.Rand("frames")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1)
-		s.Client("begin large requests, hang up, then send a whole one", func(t *task.T, p *client.Plain) {
+		s.Client("abandon large requests, then send a complete one", func(t *task.T, p *client.Plain) {
 			for range 30 {
 				q := client.Open(t, p.Env)
 				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second)) // it may be sent away before the end
@@ -128,13 +128,13 @@ func brokenFrames(r *harness.Run) {
 				q.Close()
 			}
 			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 30_000, 0))
-			if s.Must(err == nil, "I30", "a request gets no memory, which broken ones hold: %v", err) {
+			if s.Must(err == nil, "I30", "a request gets no memory, because incomplete requests still hold it: %v", err) {
 				s.ExpectCode(a.Code, nil, "produce")
 			}
 			t.Sleep(t.Now().Add(time.Second))
 			q := client.Open(t, p.Env)
 			_, err = q.Call(t, kmsg.NewPtrApiVersionsRequest())
-			s.Must(err == nil, "I30", "a new connection is not served, after 30 that ended: %v", err)
+			s.Must(err == nil, "I30", "a new connection is not served after 30 others have closed: %v", err)
 			q.Close()
 		})
 		s.World.Run(func() bool { return s.Broker.Connections() == 0 }, time.Minute)

@@ -32,7 +32,7 @@ func errorCodes(r *harness.Run) {
 			m.Version, m.AllowAutoTopicCreation, rt.Topic = 12, true, &name
 			m.Topics = append(m.Topics, rt)
 			if resp, err := p.Call(t, m); s.NoError(err, "Metadata") {
-				s.ExpectCode(resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode, kerr.UnknownTopicOrPartition, "a topic that nobody may create by asking")
+				s.ExpectCode(resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode, kerr.UnknownTopicOrPartition, "Metadata for a topic that may not be created automatically")
 			}
 		})
 		s.Client("a wrong CRC under acks=0", func(t *task.T, p *client.Plain) {
@@ -42,7 +42,7 @@ func errorCodes(r *harness.Run) {
 				return
 			}
 			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
-			s.Must(err != nil && !errors.Is(err, net.ErrTimeout), "codes", "the connection goes on after an error that has no answer: %v", err)
+			s.Must(err != nil && !errors.Is(err, net.ErrTimeout), "codes", "the connection stays open after an error under acks=0: %v", err)
 		})
 	})
 }
@@ -68,7 +68,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	b = fine()
 	b[60]++ // counts more records than there are
 	client.Seal(b)
-	send(topic, 9, -1, b, kerr.InvalidRecord, "a wrong count")
+	send(topic, 9, -1, b, kerr.InvalidRecord, "a wrong record count")
 	send(topic, 9, -1, append(fine(), fine()...), kerr.InvalidRecord, "two batches")
 	send(topic, 9, -1, client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Attributes: 0x20}, []client.Record{{Timestamp: now}}), kerr.InvalidRecord, "a control batch")
 	spec := script.NoProducer
@@ -79,7 +79,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 		b[60]++
 		client.Seal(b)
 		a, err := p.Produce(t, topic, 0, 9, -1, b)
-		if !s.Must(err == nil, "I30", "a compressed batch gets no memory, which refused ones hold: %v", err) || !s.ExpectCode(a.Code, kerr.InvalidRecord, "a wrong count, compressed") {
+		if !s.Must(err == nil, "I30", "a compressed batch gets no memory, because refused batches still hold it: %v", err) || !s.ExpectCode(a.Code, kerr.InvalidRecord, "a wrong record count in a compressed batch") {
 			return
 		}
 	}
@@ -102,7 +102,7 @@ func fetchCodes(s *script.Script, t *task.T, p *client.Plain, topic *client.Topi
 	get(topic, 11, end+1, -1, kerr.OffsetOutOfRange, "fetch above the end")
 	get(topic, 11, -5, -1, kerr.OffsetOutOfRange, "fetch below the start")
 	get(topic, 12, 0, 0, nil, "fetch in the current epoch")
-	get(topic, 12, 0, 7, kerr.UnknownLeaderEpoch, "fetch in an epoch to come")
+	get(topic, 12, 0, 7, kerr.UnknownLeaderEpoch, "fetch in a future epoch")
 	get(&client.Topic{ID: [16]byte{9}}, 13, 0, -1, kerr.UnknownTopicID, "fetch of an unknown topic id")
 	get(&client.Topic{Name: "nosuch"}, 11, 0, -1, kerr.UnknownTopicOrPartition, "fetch of an unknown topic")
 }
@@ -119,7 +119,7 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 		if code == 0 {
 			break
 		}
-		if !s.ExpectCode(code, kerr.CoordinatorNotAvailable, "a coordinator that is being made") {
+		if !s.ExpectCode(code, kerr.CoordinatorNotAvailable, "a coordinator whose topic is being created") {
 			return
 		}
 		t.Sleep(t.Now().Add(100 * time.Millisecond))
@@ -135,7 +135,7 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 		want    *kerr.Error
 		what    string
 	}{
-		{10, "", kerr.InvalidSessionTimeout, "a session below the minimum"},
+		{10, "", kerr.InvalidSessionTimeout, "a session timeout below the minimum"},
 		{10_000, "nobody", kerr.UnknownMemberID, "an unknown member"},
 		{10_000, "", kerr.MemberIDRequired, "a member without an id"},
 	} {

@@ -82,7 +82,7 @@ func fetchSessions(r *harness.Run) {
 			first := f.fetch(t, 0, map[int32]int64{0: 0, 1: 0, 2: 0})
 			has(first, all, []int32{0}, "max_bytes of 1")
 			f.id, f.maxBytes = first.SessionID, 1<<20
-			if !s.Must(f.id != 0, "I29", "no session is given") {
+			if !s.Must(f.id != 0, "I29", "the broker creates no fetch session") {
 				return
 			}
 			has(f.fetch(t, 1, nil), all, all, "the same offsets again")
@@ -91,28 +91,28 @@ func fetchSessions(r *harness.Run) {
 			if s.NoError(err, "produce") {
 				s.ExpectCode(a.Code, nil, "produce")
 			}
-			has(f.fetch(t, 3, nil), []int32{1}, []int32{1}, "new records in one")
+			has(f.fetch(t, 3, nil), []int32{1}, []int32{1}, "new records in one partition")
 			s.ExpectCode(s.DeleteRecords(t, p, topic, 1), nil, "delete records")
 			got := f.fetch(t, 4, map[int32]int64{1: 4})
-			has(got, []int32{0}, nil, "a new log start in one")
+			has(got, []int32{0}, nil, "a new log start offset in one partition")
 			if len(got.Topics) == 1 && len(got.Topics[0].Partitions) == 1 {
-				s.Must(got.Topics[0].Partitions[0].LogStartOffset == 1, "I24", "the log start is told as %d", got.Topics[0].Partitions[0].LogStartOffset)
+				s.Must(got.Topics[0].Partitions[0].LogStartOffset == 1, "I24", "the response has the log start offset %d, want 1", got.Topics[0].Partitions[0].LogStartOffset)
 			}
-			has(f.fetch(t, 5, map[int32]int64{1: 0, 2: 0}, 2), []int32{1}, []int32{1}, "one forgotten that the request names, too")
+			has(f.fetch(t, 5, map[int32]int64{1: 0, 2: 0}, 2), []int32{1}, []int32{1}, "a partition that is both forgotten and requested")
 			has(f.fetch(t, 6, map[int32]int64{1: 4}, 1), nil, nil, "another forgotten")
-			s.ExpectCode(f.fetch(t, 9, nil).ErrorCode, kerr.InvalidFetchSessionEpoch, "an epoch that does not come next")
-			s.ExpectCode(f.fetch(t, 6, nil).ErrorCode, kerr.InvalidFetchSessionEpoch, "an epoch that was")
+			s.ExpectCode(f.fetch(t, 9, nil).ErrorCode, kerr.InvalidFetchSessionEpoch, "a session epoch that skips ahead")
+			s.ExpectCode(f.fetch(t, 6, nil).ErrorCode, kerr.InvalidFetchSessionEpoch, "a used session epoch")
 			f.fetch(t, -1, nil)
-			s.ExpectCode(f.fetch(t, 7, nil).ErrorCode, kerr.FetchSessionIDNotFound, "a session that was ended")
+			s.ExpectCode(f.fetch(t, 7, nil).ErrorCode, kerr.FetchSessionIDNotFound, "a closed session")
 		})
 		few := s.Topic("few", 1)
 		s.Fill(few, 1)
-		s.Client("want more than there is", func(t *task.T, p *client.Plain) {
+		s.Client("fetch with min_bytes above the available bytes", func(t *task.T, p *client.Plain) {
 			req, began := p.Wide(few, 1, 2*time.Second), t.Now()
 			req.MinBytes = 1 << 10
 			_, err := p.Call(t, req)
 			s.NoError(err, "fetch")
-			s.Must(t.Now().Sub(began) >= 2*time.Second, "I29", "a fetch is answered with less than min_bytes after %v", t.Now().Sub(began))
+			s.Must(t.Now().Sub(began) >= 2*time.Second, "I29", "a fetch returns less than min_bytes after only %v", t.Now().Sub(began))
 		})
 		inTurn(s, topic)
 		ownSessions(s, topic)
@@ -127,7 +127,7 @@ func ownSessions(s *script.Script, topic *client.Topic) {
 			f := &fetchSession{s: s, p: p, topic: topic, maxBytes: 1 << 20}
 			f.id = f.fetch(t, 0, map[int32]int64{i % 3: 2}).SessionID
 			taken := slices.ContainsFunc(live, func(o *fetchSession) bool { return o.id == f.id })
-			if !s.Must(f.id != 0 && !taken, "I29", "session %d has the id %d, which is another's: %v", i, f.id, taken) {
+			if !s.Must(f.id != 0 && !taken, "I29", "session %d has the invalid id %d (used by another session: %v)", i, f.id, taken) {
 				return
 			}
 			if live = append(live, f); i%3 == 1 {
@@ -137,9 +137,9 @@ func ownSessions(s *script.Script, topic *client.Topic) {
 		}
 		for _, f := range live {
 			resp := f.fetch(t, 1, nil)
-			s.ExpectCode(resp.ErrorCode, nil, "a session that was not ended")
+			s.ExpectCode(resp.ErrorCode, nil, "an open session")
 			all, _ := answers(resp)
-			s.Must(len(all) <= 1, "I29", "a session of one partition is answered with %v", all)
+			s.Must(len(all) <= 1, "I29", "a session of one partition returns the partitions %v", all)
 		}
 	})
 }
@@ -159,7 +159,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 		}
 		first := f.fetch(t, 0, start)
 		_, full := answers(first)
-		if !s.Must(len(full) == 3, "I29", "with room for all only %v have records", full) {
+		if !s.Must(len(full) == 3, "I29", "max_bytes allows all three partitions, but only %v have records", full) {
 			return
 		}
 		size := bytesOf(first) / 3
@@ -167,7 +167,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 		for i, most := range []int{size, size + size/2, 2 * size} {
 			f.maxBytes = int32(most)
 			got := bytesOf(f.fetch(t, int32(i+1), nil))
-			s.Must(got == most, "I29", "an answer has %d bytes of records, and max_bytes is %d", got, most)
+			s.Must(got == most, "I29", "a response has %d bytes of records, want max_bytes (%d)", got, most)
 		}
 		f.maxBytes = 1
 		seen := make(map[int32]bool)
@@ -177,7 +177,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 				seen[id] = true
 			}
 		}
-		s.Must(len(seen) == 3, "I29", "three answers with one batch each are of the partitions %v alone", seen)
+		s.Must(len(seen) == 3, "I29", "three responses with one batch each cover only the partitions %v, want all three", seen)
 	})
 }
 

@@ -29,7 +29,7 @@ func sequences(r *harness.Run) {
 			at += 2
 			return a.LogAppendTime
 		}
-		s.Client("up to the largest sequence and on", func(t *task.T, p *client.Plain) {
+		s.Client("produce past the largest sequence", func(t *task.T, p *client.Plain) {
 			var err error
 			if id, _, err = p.ProducerID(t); !s.NoError(err, "producer id") {
 				return
@@ -40,20 +40,20 @@ func sequences(r *harness.Run) {
 			next(t, p, 0, 2, "the one after it")
 			t.Sleep(t.Now().Add(50 * time.Millisecond))
 			a := send(t, p, 0, math.MaxInt32-1)
-			s.Must(a.Code == 0 && a.Base == 2, "I17", "the repeat of the largest sequence got %s at %d", client.CodeName(a.Code), a.Base)
-			s.Must(a.LogAppendTime == stamp, "I17", "a repeat is answered with the time %d, the first one with %d", a.LogAppendTime, stamp)
+			s.Must(a.Code == 0 && a.Base == 2, "I17", "the retry of the largest sequence got %s at offset %d, want offset 2", client.CodeName(a.Code), a.Base)
+			s.Must(a.LogAppendTime == stamp, "I17", "a retry gets the log append time %d, but the original got %d", a.LogAppendTime, stamp)
 		})
 		s.Client("the next epoch", func(t *task.T, p *client.Plain) {
-			s.ExpectCode(send(t, p, 1, 4).Code, kerr.OutOfOrderSequenceNumber, "a new epoch that goes on with the old one's sequence")
+			s.ExpectCode(send(t, p, 1, 4).Code, kerr.OutOfOrderSequenceNumber, "a new epoch that continues the old epoch's sequence")
 			next(t, p, 1, 0, "a new epoch")
 			next(t, p, 1, 2, "its second batch")
-			next(t, p, 1, 4, "its third batch, with sequences that the old epoch had not")
+			next(t, p, 1, 4, "its third batch, with sequences that the old epoch did not use")
 			s.ExpectCode(send(t, p, 0, 4).Code, kerr.InvalidProducerEpoch, "the old epoch")
 		})
 		s.RestartBroker()
 		s.Client("after a restart", func(t *task.T, p *client.Plain) {
 			a := send(t, p, 1, 4)
-			s.Must(a.Code == 0 && a.Base == 12, "I17", "after a restart the repeat of the last sequence got %s at %d", client.CodeName(a.Code), a.Base)
+			s.Must(a.Code == 0 && a.Base == 12, "I17", "after a restart, the retry of the last sequence got %s at offset %d, want offset 12", client.CodeName(a.Code), a.Base)
 			next(t, p, 1, 6, "the next batch")
 		})
 		if s.StopBroker() {
@@ -82,14 +82,14 @@ func idleProducers(r *harness.Run) {
 				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, want, what)
 			}
 			send(idle, 0, nil, "a first batch")
-			send(idle, 7, kerr.OutOfOrderSequenceNumber, "a leap of who was just there")
+			send(idle, 7, kerr.OutOfOrderSequenceNumber, "a sequence gap of a recently active producer")
 			for seq := range int32(10) {
 				send(busy, seq, nil, "one of many batches")
 				t.Sleep(t.Now().Add(500 * time.Millisecond))
 			}
-			send(busy, 17, kerr.OutOfOrderSequenceNumber, "a leap of who writes all the time")
-			send(idle, 7, nil, "the first batch of who was forgotten")
-			send(idle, 9, kerr.OutOfOrderSequenceNumber, "a leap of who is known again")
+			send(busy, 17, kerr.OutOfOrderSequenceNumber, "a sequence gap of a continuously active producer")
+			send(idle, 7, nil, "the first batch of an expired producer")
+			send(idle, 9, kerr.OutOfOrderSequenceNumber, "a sequence gap of the expired producer after it wrote again")
 		})
 		s.Recovery.ProducersExpire = true
 		if s.StopBroker() {
@@ -101,7 +101,7 @@ func idleProducers(r *harness.Run) {
 // producerIDs: a broker asks for ids in blocks, and gives each of them once.
 func producerIDs(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
-		s.Client("more ids than two blocks have", func(t *task.T, p *client.Plain) {
+		s.Client("request more than two blocks of producer ids", func(t *task.T, p *client.Plain) {
 			given := make(map[int64]int)
 			for i := range 2100 {
 				id, _, err := p.ProducerID(t)
@@ -109,7 +109,7 @@ func producerIDs(r *harness.Run) {
 					return
 				}
 				before, again := given[id]
-				if !s.Must(!again, "I31", "producer %d gets the id %d, which producer %d has", i, id, before) {
+				if !s.Must(!again, "I31", "producer %d gets the id %d, which producer %d already has", i, id, before) {
 					return
 				}
 				given[id] = i
@@ -122,7 +122,7 @@ func producerIDs(r *harness.Run) {
 func producerOutlivesData(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "1200"})
-		s.Client("produce, delete everything, go on", func(t *task.T, p *client.Plain) {
+		s.Client("produce, delete all records, and produce again", func(t *task.T, p *client.Plain) {
 			id, epoch, err := p.ProducerID(t)
 			if !s.NoError(err, "producer id") {
 				return
@@ -137,11 +137,11 @@ func producerOutlivesData(r *harness.Run) {
 			}
 			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
 			a := send(epoch, 14)
-			s.Must(a.Code == 0 && a.Base == 14, "I17", "the repeat of a batch that was deleted got %s at %d", client.CodeName(a.Code), a.Base)
-			s.Must(send(epoch, 18).Code == kerr.OutOfOrderSequenceNumber.Code, "I17", "a gap is taken once the batch before it is deleted")
-			s.Must(send(epoch+1, 0).Code == 0, "I10", "a new epoch may begin")
+			s.Must(a.Code == 0 && a.Base == 14, "I17", "the retry of a deleted batch got %s at offset %d, want offset 14", client.CodeName(a.Code), a.Base)
+			s.Must(send(epoch, 18).Code == kerr.OutOfOrderSequenceNumber.Code, "I17", "a sequence gap does not get OUT_OF_ORDER_SEQUENCE_NUMBER after the previous batch was deleted")
+			s.Must(send(epoch+1, 0).Code == 0, "I10", "the first batch of a new producer epoch is refused")
 			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
-			s.Must(send(epoch, 16).Code == kerr.InvalidProducerEpoch.Code, "I10", "an old epoch is taken once the new one's batch is deleted")
+			s.Must(send(epoch, 16).Code == kerr.InvalidProducerEpoch.Code, "I10", "an old epoch does not get INVALID_PRODUCER_EPOCH after the new epoch's batch was deleted")
 		})
 	})
 }
@@ -162,15 +162,15 @@ func timestamps(r *harness.Run) {
 			}
 			send(topic, -8*24*hour, nil)
 			a := send(topic, 2*hour, kerr.InvalidTimestamp)
-			s.Must(len(a.Records) == 2 && a.Records[0].RelativeOffset == 0, "codes", "INVALID_TIMESTAMP names records %v", a.Records)
+			s.Must(len(a.Records) == 2 && a.Records[0].RelativeOffset == 0, "codes", "INVALID_TIMESTAMP lists the records %v, want both records of the batch", a.Records)
 			send(topic, hour/2, nil)
 			send(bounded, -2*60_000, kerr.InvalidTimestamp)
 			before := t.UnixMilli()
 			a = send(stamped, -8*24*hour, nil)
-			s.Must(a.LogAppendTime >= before && a.LogAppendTime <= t.UnixMilli(), "S8", "LogAppendTime %d, now %d", a.LogAppendTime, t.UnixMilli())
+			s.Must(a.LogAppendTime >= before && a.LogAppendTime <= t.UnixMilli(), "S8", "LogAppendTime is %d, want a time during the request, which ended at %d", a.LogAppendTime, t.UnixMilli())
 			got, err := p.Fetch(t, stamped, 0, 11, 0, -1)
 			if s.NoError(err, "fetch") && s.Must(len(got.Batches) == 1, "S8", "%d batches", len(got.Batches)) {
-				s.Must(got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime, "S8", "the stored batch says %d", got.Batches[0].MaxTs)
+				s.Must(got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime, "S8", "the stored batch lacks the response's LogAppendTime; its timestamp is %d", got.Batches[0].MaxTs)
 			}
 			send(stamped, 2*hour, nil) // what is replaced is not looked at
 		})
@@ -193,11 +193,11 @@ func idempotence(r *harness.Run) {
 			id, epoch, err = p.ProducerID(t)
 			s.NoError(err, "producer id")
 			for seq := int32(0); seq < 16; seq += 2 {
-				s.Must(send(t, p, seq).Base == int64(seq), "I17", "sequence %d is not at its offset", seq)
+				s.Must(send(t, p, seq).Base == int64(seq), "I17", "sequence %d did not get the offset of the same number", seq)
 			}
 			for seq := int32(6); seq < 16; seq += 2 {
 				a := send(t, p, seq)
-				s.Must(a.Code == 0 && a.Base == int64(seq), "I17", "the repeat of sequence %d got %s at %d", seq, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(seq), "I17", "the retry of sequence %d got %s at offset %d, want its original offset", seq, client.CodeName(a.Code), a.Base)
 			}
 			s.ExpectCode(send(t, p, 18).Code, kerr.OutOfOrderSequenceNumber, "a gap")
 		})
@@ -214,15 +214,15 @@ func idempotence(r *harness.Run) {
 					next = 18
 				}
 				a := send(t, p, next-2)
-				s.Must(a.Code == 0 && a.Base == int64(next-2), "I17", "after a crash the repeat of sequence %d got %s at %d", next-2, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(next-2), "I17", "after a crash, the retry of sequence %d got %s at offset %d, want its original offset", next-2, client.CodeName(a.Code), a.Base)
 				s.ExpectCode(send(t, p, next+2).Code, kerr.OutOfOrderSequenceNumber, "a gap after a crash")
 				a = send(t, p, next)
-				s.Must(a.Code == 0 && a.Base == int64(next), "I17", "after a crash sequence %d got %s at %d", next, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(next), "I17", "after a crash, the next sequence %d got %s at offset %d", next, client.CodeName(a.Code), a.Base)
 			})
 		}
 		s.Client("old epochs", func(t *task.T, p *client.Plain) {
 			epoch++
-			s.Must(send(t, p, 0).Code == 0, "I10", "a new epoch may begin at sequence 0")
+			s.Must(send(t, p, 0).Code == 0, "I10", "a new producer epoch is refused at sequence 0")
 			epoch--
 			s.ExpectCode(send(t, p, 20).Code, kerr.InvalidProducerEpoch, "an old epoch")
 		})

@@ -40,7 +40,7 @@ func promptAnswers(r *harness.Run) {
 			}
 			return err
 		})
-		c.Spawn("produce and ask", each/2, func(t *task.T, p *client.Plain, _ int) error {
+		c.Spawn("produce and fetch", each/2, func(t *task.T, p *client.Plain, _ int) error {
 			return produceAndAsk(t, p, topic)
 		})
 		c.Join()
@@ -75,7 +75,7 @@ func produceAndAsk(t *task.T, p *client.Plain, topic *client.Topic) error {
 			acknowledged = r.Topics[0].Partitions[0].BaseOffset + 1
 		case *kmsg.FetchResponse:
 			if hw := r.Topics[0].Partitions[0].HighWatermark; hw < acknowledged {
-				p.Rec.Failf("I30", topic.Name, "a fetch behind a produce of offset %d tells a high watermark of %d", acknowledged-1, hw)
+				p.Rec.Failf("I30", topic.Name, "a fetch that follows the Produce of offset %d returns the older high watermark %d", acknowledged-1, hw)
 			}
 		}
 	}
@@ -90,14 +90,14 @@ func promptGroups(r *harness.Run) {
 	rng := r.Rand("prompt")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Client("make the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
+		s.Client("create the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
 		if s.Failed {
 			return
 		}
 		c := s.Concurrently("jostle")
 		for range 1 + rng.IntN(2) { // one alone is woken by nobody else's request
 			c.Spawn("commit", 60, func(t *task.T, p *client.Plain, i int) error {
-				s.ExpectCode(s.CommitOffset(t, p, "", -1, int64(i)), nil, "commit from outside")
+				s.ExpectCode(s.CommitOffset(t, p, "", -1, int64(i)), nil, "commit without a member id")
 				return nil
 			})
 		}

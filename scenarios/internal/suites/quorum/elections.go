@@ -23,7 +23,7 @@ import (
 func isolatedController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+		if !s.Must(old != nil, "liveness", "the quorum has no leader") {
 			return
 		}
 		for id := int32(1); id <= 3; id++ {
@@ -38,18 +38,18 @@ func isolatedController(r *harness.Run) {
 			s.Monitor.Refresh()
 			return s.Monitor.Quorum.State.Named(name+"-0") != nil
 		}
-		s.Must(code != 0 || known("alone"), "I31", "a topic was made, and no majority has it")
-		// Nor is what rests on that.
+		s.Must(code != 0 || known("alone"), "I31", "a topic's creation was acknowledged, but is not committed")
+		// No error may depend on the uncommitted topic either.
 		code = s.TryCreateTopic(4, "alone", 300)
-		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), "I31", "a topic is said to exist, and no majority has it")
+		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), "I31", "CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
 		s.Wait(5 * time.Second)
 		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
 			if code = s.TryCreateTopic(4, "new", 2000); code == kerr.TopicAlreadyExists.Code {
 				code = 0 // an answer was lost
 			}
 		}
-		s.Must(code == 0, "liveness", "the metadata does not change 25 seconds after its leader was cut off: %s", client.CodeName(code))
-		s.Must(code != 0 || known("new") || known("alone"), "I31", "a topic was made, and no majority has it")
+		s.Must(code == 0, "liveness", "CreateTopics fails 25 seconds after the quorum leader was isolated: %s", client.CodeName(code))
+		s.Must(code != 0 || known("new") || known("alone"), "I31", "a topic's creation was acknowledged, but is not committed")
 		s.Reconnect()
 	})
 }
@@ -59,7 +59,7 @@ func isolatedController(r *harness.Run) {
 func minorityController(r *harness.Run) {
 	script.Cluster(r, harness.Shape{Nodes: 6, Voters: 5, ELR: 1}, func(s *script.Script) {
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+		if !s.Must(old != nil, "liveness", "the quorum has no leader") {
 			return
 		}
 		friend := old.ID%5 + 1
@@ -68,14 +68,14 @@ func minorityController(r *harness.Run) {
 				s.Disconnect(id, old.ID, friend)
 			}
 		}
-		s.Until("another leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
+		s.Until("another node leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
 		code := int16(-1)
 		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
 			if code = s.TryCreateTopic(6, "new", 2000); code == kerr.TopicAlreadyExists.Code {
 				code = 0 // an answer was lost
 			}
 		}
-		s.Must(code == 0, "liveness", "a broker that all voters reach changes nothing 20 seconds after its leader was left with one of five: %s", client.CodeName(code))
+		s.Must(code == 0, "liveness", "CreateTopics fails on a connected broker 20 seconds after the quorum leader lost all but one of its four followers: %s", client.CodeName(code))
 		s.Reconnect()
 	})
 }
@@ -99,10 +99,10 @@ func slowVoter(r *harness.Run) {
 			s.Wait(300 * time.Millisecond)
 			for _, at := range described(s, c) {
 				told = told || at.ReplicaID == slow.ID && behind(at)
-				s.Must(at.ReplicaID == slow.ID || !behind(at), "R12", "voter %d is said to be behind: %+v", at.ReplicaID, at)
+				s.Must(at.ReplicaID == slow.ID || !behind(at), "R12", "DescribeQuorum reports lag for voter %d, which is caught up: %+v", at.ReplicaID, at)
 			}
 		}
-		s.Must(told, "R12", "a voter that has never had everything for seconds is said to have had it at each fetch")
+		s.Must(told, "R12", "DescribeQuorum reports no lag for a voter that has been behind for seconds")
 		slow.Disk.HoldFor(simdisk.OpSync, 0, nil)
 	})
 }
@@ -167,10 +167,10 @@ func deafVoter(r *harness.Run) {
 		}
 		s.CreateAnyTopic("one")
 		s.Disconnect(otherServers(s, c)[0], c.ID)
-		steadily(s, 8*time.Second, "a voter was for another leader than that which it hears")
+		steadily(s, 8*time.Second, "a voter that hears from the leader supported another candidate")
 		s.CreateAnyTopic("two")
 		s.Reconnect()
-		steadily(s, 3*time.Second, "a voter came back that was cut off from the leader")
+		steadily(s, 3*time.Second, "a voter that was cut off from the leader caused an election on its return")
 	})
 }
 
@@ -194,11 +194,11 @@ func installingVoter(r *harness.Run) {
 		done := false
 		group := awaitSnapshotInstall(s, c, installs, &done)
 		s.Disconnect(installs, c.ID)
-		steadily(s, 6*time.Second, "the leader gave up, though a majority is there with it")
+		steadily(s, 6*time.Second, "the leader resigned, although a majority still reaches it")
 		s.Reconnect()
-		steadily(s, 2*time.Second, "the voter that installed a snapshot came back")
+		steadily(s, 2*time.Second, "the voter that installed a snapshot caused an election on its return")
 		done = true
-		s.Until("the fetching ends", 5*time.Second, func() bool { return group() == 0 })
+		s.Until("the snapshot fetches end", 5*time.Second, func() bool { return group() == 0 })
 		s.Start(away)
 		s.CreateAnyTopic("last")
 	})
@@ -222,8 +222,8 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 					return
 				}
 				got := resp.(*kmsg.FetchSnapshotResponse).Topics[0].Partitions[0]
-				if !s.Must(got.ErrorCode == 0, "R12", "who fetches a snapshot all the time is told %s", client.CodeName(got.ErrorCode)) ||
-					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), "I31", "%d bytes at %d of a snapshot are not those of the leader's file", len(got.Bytes), at) {
+				if !s.Must(got.ErrorCode == 0, "R12", "a voter that keeps fetching a snapshot gets %s", client.CodeName(got.ErrorCode)) ||
+					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), "I31", "%d bytes at position %d of a snapshot differ from the leader's file", len(got.Bytes), at) {
 					return
 				}
 				if at += len(got.Bytes); at == len(file) && at > len(got.Bytes) {
@@ -232,7 +232,7 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 				t.Sleep(t.Now().Add(200 * time.Millisecond))
 			}
 		}
-		s.Must(wholes > 0, "scenario", "no snapshot of several pieces was fetched to its end")
+		s.Must(wholes > 0, "scenario", "no snapshot of several chunks was fetched completely")
 	})
 	return group.Len
 }

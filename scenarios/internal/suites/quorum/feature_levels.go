@@ -38,7 +38,7 @@ func finalize(s *script.Script, level int16, want *kerr.Error, words string) boo
 			text = *r.ErrorMessage
 		}
 		s.ExpectCode(r.ErrorCode, want, "finalize")
-		s.Must(strings.Contains(text, words), "codes", "level %d: %q, without %q", level, text, words)
+		s.Must(strings.Contains(text, words), "codes", "level %d: the error message is %q, want it to contain %q", level, text, words)
 	})
 }
 
@@ -83,12 +83,12 @@ func expectRefused(s *script.Script, id int32, line string) bool {
 		return false
 	}
 	inc := n.Incarnation()
-	if !s.Until("the node ends", 30*time.Second, func() bool { ended, _ := inc.Ended(); return ended }) {
+	if !s.Until("the node exits", 30*time.Second, func() bool { ended, _ := inc.Ended(); return ended }) {
 		return false
 	}
 	_, err := inc.Ended()
 	n.Reap()
-	return s.Must(err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n"), "codes", "the node ends with %v", err)
+	return s.Must(err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n"), "codes", "the node exits with the wrong error: %v", err)
 }
 
 // raisedVersion is KIP-853 for configured voters: while the cluster works, kraft.version is
@@ -146,8 +146,8 @@ func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() in
 	})
 	return func() int64 {
 		over = true
-		s.Until("the last record of the traffic", 30*time.Second, func() bool { return done })
-		s.Must(n > 20, "liveness", "%d records were acknowledged", n)
+		s.Until("the background producer finishes", 30*time.Second, func() bool { return done })
+		s.Must(n > 20, "liveness", "only %d records were acknowledged, want more than 20", n)
 		return slices.Max(slices.Collect(maps.Values(s.LogEnds(topic)))) //order: the largest of them
 	}
 }
@@ -157,7 +157,7 @@ func raise(s *script.Script, dry bool, want *kerr.Error, words string) bool {
 	return s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
 		code, text, err := raiseOne(t, p, 1, 1, dry)
 		if s.NoError(err, "raise") && s.ExpectCode(code, want, "raise") {
-			s.Must(strings.Contains(text, words), "codes", "raising kraft.version: %q, without %q", text, words)
+			s.Must(strings.Contains(text, words), "codes", "raising kraft.version: the error message is %q, want it to contain %q", text, words)
 		}
 	})
 }
@@ -216,7 +216,7 @@ func shows(s *script.Script, want int16, ids ...int32) {
 			}
 			s.Wait(500 * time.Millisecond)
 		}
-		s.Must(level == want, "I31", "node %d shows kraft.version %d, not %d", id, level, want)
+		s.Must(level == want, "I31", "node %d reports kraft.version %d, want %d", id, level, want)
 	}
 }
 
@@ -259,7 +259,7 @@ func refusedLevel(r *harness.Run) {
 		})
 		s.Wait(5 * time.Second)
 		code := s.ProposeISR(topic, []int32{4, 5}, s.BrokerEpochs(4, 5))
-		s.Must(code == 0, "liveness", "the ISR of a leader that has read everything: error code %d", code)
+		s.Must(code == 0, "liveness", "AlterPartition from a leader with current metadata returns error code %d", code)
 		s.Start(3)
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
@@ -281,15 +281,15 @@ func raisedAlone(s *script.Script) {
 		}
 	}
 	a := asksToRaise(s, 4)
-	s.Until("the leader has it in its log", 10*time.Second, func() bool { return raised == c })
+	s.Until("the quorum leader appends the new kraft.version", 10*time.Second, func() bool { return raised == c })
 	shows(s, 0, c.ID) // which is not committed
 	s.AwaitController(func(now *harness.Server) bool { return now != c })
 	s.OnEvent = nil
 	s.PowerOff(c.ID)
 	s.Reconnect()
 	s.Start(c.ID)
-	s.Until("the client is answered", 60*time.Second, func() bool { return a.Done })
-	s.Must(a.Err != nil || a.Code != 0, "I31", "the client is told that kraft.version is raised")
+	s.Until("the client gets a response", 60*time.Second, func() bool { return a.Done })
+	s.Must(a.Err != nil || a.Code != 0, "I31", "the kraft.version upgrade is acknowledged, but was not committed")
 	s.Wait(2 * time.Second)
 	shows(s, 0, 1, 2, 3, 4, 5)
 	votesAre(s, cluster.Voter{ID: 1}, cluster.Voter{ID: 2}, cluster.Voter{ID: 3})
@@ -306,13 +306,13 @@ func raisedAndKilled(s *script.Script) {
 		}
 	})
 	a := asksToRaise(s, 4)
-	s.Until("the leader has it in its log, and is gone", 20*time.Second, func() bool { return raised != nil && !raised.Up() })
+	s.Until("the quorum leader appends the new kraft.version and is killed", 20*time.Second, func() bool { return raised != nil && !raised.Up() })
 	s.OnEvent = nil
 	if s.Failed {
 		return
 	}
 	s.AwaitController(func(now *harness.Server) bool { return now != raised })
-	s.Until("the client is answered", 60*time.Second, func() bool { return a.Done })
+	s.Until("the client gets a response", 60*time.Second, func() bool { return a.Done })
 	if a.Err == nil && a.Code == 0 {
 		shows(s, 1, otherServers(s, raised)...)
 	}
@@ -337,7 +337,7 @@ func lowered(s *script.Script) {
 		for kind := int8(1); kind <= 3; kind++ {
 			code, text, err := raiseOne(t, p, 0, kind, false)
 			if s.NoError(err, "lower") && s.ExpectCode(code, kerr.InvalidUpdateVersion, "lower") {
-				s.Must(strings.Contains(text, "Can't downgrade the version of this feature"), "codes", "lowering kraft.version: %q", text)
+				s.Must(strings.Contains(text, "Can't downgrade the version of this feature"), "codes", "lowering kraft.version returns the wrong message %q", text)
 			}
 		}
 	})
@@ -354,7 +354,7 @@ func votersGoAndCome(s *script.Script) {
 	}
 	out := voters[otherServers(s, c)[0]-1]
 	removes(s, out)
-	s.Until("it is no voter", 10*time.Second, func() bool { s.Monitor.Refresh(); return !s.Monitor.Quorum.Votes(out.ID) })
+	s.Until("the removed node is no longer a voter", 10*time.Second, func() bool { s.Monitor.Refresh(); return !s.Monitor.Quorum.Votes(out.ID) })
 	n := s.Node(6)
 	if !s.Stop(n.ID) {
 		return
@@ -441,5 +441,5 @@ func votesAre(s *script.Script, want ...cluster.Voter) {
 		got = s.Monitor.Quorum.Voters()
 		return slices.Equal(got, want)
 	})
-	s.Must(ok || s.Failed, "I35", "the voters are %v, and should be %v", got, want)
+	s.Must(ok || s.Failed, "I35", "the voters are %v, want %v", got, want)
 }

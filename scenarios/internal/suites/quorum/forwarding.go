@@ -34,18 +34,18 @@ func forwardedOnce(r *harness.Run) {
 func lateCreation(s *script.Script, name string) {
 	s.TryCreateTopic(4, "warm", 20_000) // the connection is there
 	first := s.Cluster.Controller()
-	if !s.Must(first != nil, "scenario", "there is no controller") {
+	if !s.Must(first != nil, "scenario", "there is no active controller") {
 		return
 	}
 	s.World.Net.StallAll(s.Node(4).Name, first.Name)
 	a := creates(s, 4, name)
 	s.Wait(200 * time.Millisecond)
 	s.MoveController(first, nil)
-	s.Until("the client is answered", 30*time.Second, func() bool { return a.Done })
+	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
 	s.NoError(a.Err, "create")
-	s.Must(a.Code == 0 || a.Code == kerr.RequestTimedOut.Code, "errors", "the client is told %s", client.CodeName(a.Code))
+	s.Must(a.Code == 0 || a.Code == kerr.RequestTimedOut.Code, "errors", "the client gets the unexpected error %s", client.CodeName(a.Code))
 	code := s.TryCreateTopic(5, name, 20_000)
-	s.Must(code == 0 || code == kerr.TopicAlreadyExists.Code, "errors", "another client is told %s", client.CodeName(code))
+	s.Must(code == 0 || code == kerr.TopicAlreadyExists.Code, "errors", "another client gets the unexpected error %s", client.CodeName(code))
 	s.DeleteTopic(5, name)
 	for range 20 {
 		if c := s.Cluster.Controller(); c != nil && c != first {
@@ -63,27 +63,27 @@ func lateCreation(s *script.Script, name string) {
 // hears it from the same controller. The next one could not know it.
 func lostAnswer(s *script.Script, name string, moves bool) {
 	c := s.Cluster.Controller()
-	if !s.Must(c != nil, "scenario", "there is no controller") {
+	if !s.Must(c != nil, "scenario", "there is no active controller") {
 		return
 	}
 	s.TryCreateTopic(4, "warm-"+name, 20_000)
 	s.World.Net.Clog(c.Name, s.Node(4).Name)
 	a := creates(s, 4, name)
 	s.Wait(500 * time.Millisecond)
-	s.Must(!a.Done, "scenario", "the answer is there")
+	s.Must(!a.Done, "scenario", "the client got a response while it should still be waiting")
 	s.DeleteTopic(5, name)
 	want := (*kerr.Error)(nil)
 	if moves {
 		want = kerr.RequestTimedOut
 		s.MoveController(c, nil)
-		s.Until("the broker hears of another controller", 30*time.Second, func() bool { return a.Done })
+		s.Until("the broker learns of the new controller", 30*time.Second, func() bool { return a.Done })
 	} else {
 		s.World.Net.ResetAll(s.Node(4).Name, c.Name)
 	}
 	s.World.Net.Heal(c.Name, s.Node(4).Name)
-	s.Until("the client is answered", 30*time.Second, func() bool { return a.Done })
-	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, want, "a creation whose answer was lost")
-	s.Must((s.Cluster.Controller() != c) == moves, "scenario", "the controller moved, or did not")
+	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
+	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, want, "a CreateTopics whose response was lost")
+	s.Must((s.Cluster.Controller() != c) == moves, "scenario", "the controller did not move or stay as the scenario requires")
 	s.Wait(2 * time.Second)
 	awaitDeleted(s, 5, name)
 }
@@ -92,20 +92,20 @@ func lostAnswer(s *script.Script, name string, moves bool) {
 // refusal then says nothing of what it did before: nobody knows, and the client is told so.
 func restarted(s *script.Script, name string) {
 	c := s.Cluster.Controller()
-	if !s.Must(c != nil, "scenario", "there is no controller") {
+	if !s.Must(c != nil, "scenario", "there is no active controller") {
 		return
 	}
 	s.TryCreateTopic(4, "warm-"+name, 20_000)
 	s.World.Net.Clog(c.Name, s.Node(4).Name)
 	a := creates(s, 4, name)
 	s.Wait(500 * time.Millisecond)
-	s.Must(!a.Done, "scenario", "the answer is there")
+	s.Must(!a.Done, "scenario", "the client got a response while it should still be waiting")
 	s.World.Net.ResetAll(s.Node(4).Name, c.Name) // or the answer would come when the clog ends
 	s.Kill(c.ID)
 	s.World.Net.Heal(c.Name, s.Node(4).Name)
 	s.Start(c.ID)
-	s.Until("the client is answered", 30*time.Second, func() bool { return a.Done })
-	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a creation whose controller was restarted")
+	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
+	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a CreateTopics whose controller was restarted")
 }
 
 // waitingForward: a broker passes on more requests at once than it has connections for, to a
@@ -115,7 +115,7 @@ func waitingForward(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		s.TryCreateTopic(4, "warm", 20_000)
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "scenario", "there is no controller") {
+		if !s.Must(old != nil, "scenario", "there is no active controller") {
 			return
 		}
 		old.Pause()
@@ -125,14 +125,14 @@ func waitingForward(r *harness.Run) {
 		}
 		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
 		waits := func(a *script.PendingProduce) bool { return !a.Done }
-		s.Until("all clients are answered", 10*time.Second, func() bool { return !slices.ContainsFunc(clients, waits) })
+		s.Until("all clients get a response", 10*time.Second, func() bool { return !slices.ContainsFunc(clients, waits) })
 		made := 0
 		for _, a := range clients {
 			if s.NoError(a.Err, "create") && a.Code == 0 {
 				made++
 			}
 		}
-		s.Must(made > 0, "liveness", "of %d topics the next controller made none", len(clients))
+		s.Must(made > 0, "liveness", "the next controller created none of the %d topics", len(clients))
 		old.Resume()
 	})
 }
@@ -164,6 +164,6 @@ func awaitDeleted(s *script.Script, id int32, name string) {
 			return
 		}
 		code := resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode
-		s.Must(code == kerr.UnknownTopicOrPartition.Code, "linearizable", "%s was deleted and nobody created it since: %s", name, client.CodeName(code))
+		s.Must(code == kerr.UnknownTopicOrPartition.Code, "linearizable", "%s was deleted and not created again, but Metadata returns %s", name, client.CodeName(code))
 	})
 }

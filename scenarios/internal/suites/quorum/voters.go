@@ -25,7 +25,7 @@ func voterChanges(r *harness.Run) {
 	sh.Dynamic = true
 	script.Cluster(r, sh, func(s *script.Script) {
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+		if !s.Must(old != nil, "liveness", "the quorum has no leader") {
 			return
 		}
 		s.Wait(time.Second)
@@ -49,13 +49,13 @@ func voterChanges(r *harness.Run) {
 		}
 		removeVoter(s, leader, old.ID, 100*time.Millisecond)
 		s.Reconnect()
-		s.Until("somebody leads and is heard", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c.Up() })
+		s.Until("the quorum has a running leader", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c.Up() })
 		s.Wait(time.Second) // a removal that was accepted is appended with the other voter's first fetch
 		s.Start(old.ID)
 		s.CreateAnyTopic("one", "two", "three", "four", "five", "six", "seven", "eight")
 		s.Wait(2 * time.Second)
 		// Two changes, of which the first cannot be committed.
-		if leader = s.Cluster.Controller(); s.Failed || !s.Must(leader != nil, "liveness", "nobody leads the quorum") {
+		if leader = s.Cluster.Controller(); s.Failed || !s.Must(leader != nil, "liveness", "the quorum has no leader") {
 			return
 		}
 		first, second := int32(0), int32(0)
@@ -101,7 +101,7 @@ func snapshotVoters(r *harness.Run) {
 		}
 		installed := s.World.Probes()["snapshot-installed-on-voter"]
 		s.Start(away.ID)
-		s.Until("it installs a snapshot", harness.ReadyWithin, func() bool { return s.World.Probes()["snapshot-installed-on-voter"] > installed })
+		s.Until("the node installs a snapshot", harness.ReadyWithin, func() bool { return s.World.Probes()["snapshot-installed-on-voter"] > installed })
 		s.Kill(first, c.ID)
 		leader := s.AwaitController(func(now *harness.Server) bool { return now.ID == 4 || now.ID == 5 })
 		if s.Failed {
@@ -135,7 +135,7 @@ func anotherDirectory(r *harness.Run) {
 		replaceDisk(s, wiped)
 		for i := range 3 {
 			code := s.TryCreateTopic(4, fmt.Sprintf("t%d", i), 2000)
-			s.Must(code != 0, "I35", "a topic is made, and of three voters %d alone is there: %d is away, and the disk of %d is new", c.ID, away, wiped)
+			s.Must(code != 0, "I35", "a topic is created with only voter %d of three: voter %d is down, and voter %d has a new disk", c.ID, away, wiped)
 		}
 		s.Start(away)
 		s.CreateAnyTopic("one", "two", "three")
@@ -186,7 +186,7 @@ func removesItself(s *script.Script) {
 	removeVoter(s, c, c.ID, 300*time.Millisecond)
 	s.Reconnect()
 	s.AwaitController(func(now *harness.Server) bool { return now != c })
-	s.Until("it is no voter", 20*time.Second, func() bool {
+	s.Until("the removed node is no longer a voter", 20*time.Second, func() bool {
 		s.Monitor.Refresh()
 		return !s.Monitor.Quorum.Votes(c.ID)
 	})
@@ -211,8 +211,8 @@ func joiningVoter(r *harness.Run) {
 			}
 		})
 		s.Monitor.Refresh()
-		s.Must(!s.Monitor.Quorum.Votes(4), "I35", "node 4 is a voter, and was seconds behind")
-		s.ExpectCode(code, kerr.RequestTimedOut, "a voter that is seconds behind")
+		s.Must(!s.Monitor.Quorum.Votes(4), "I35", "node 4 became a voter, although it was seconds behind")
+		s.ExpectCode(code, kerr.RequestTimedOut, "adding a voter that is seconds behind")
 		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 0, nil)
 		s.Wait(12 * time.Second)
 		adds(s, joiner)
@@ -277,7 +277,7 @@ func movedVoters(r *harness.Run) {
 			s.Start(id)
 			s.Wait(5 * time.Second)
 		}
-		s.Must(s.Cluster.Controller() == c, "scenario", "another leads the quorum before the leader is killed")
+		s.Must(s.Cluster.Controller() == c, "scenario", "another node leads the quorum before the leader is killed")
 		s.Kill(c.ID)
 		s.AwaitController(func(now *harness.Server) bool { return now != c })
 		s.CreateAnyTopic("one", "two", "three", "four")

@@ -23,10 +23,10 @@ func fencedReplica(r *harness.Run) {
 		s.Disconnect(6, 1, 2, 3) // it follows, and the controller does not hear of it
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 10, nil)
-		s.Until("who is fenced follows", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
+		s.Until("the fenced broker catches up", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
 		s.Wait(10 * time.Second)
 		p := s.Partition(topic)
-		s.Must(len(p.ISR) == 2 && !slices.Contains(p.ISR, 6), "I8", "node 6 is fenced, and the ISR is %v", p.ISR)
+		s.Must(len(p.ISR) == 2 && !slices.Contains(p.ISR, 6), "I8", "node 6 is fenced, but the ISR is %v", p.ISR)
 		ids := []int32{4, 5, 6}
 		s.ExpectCode(s.ProposeISR(topic, ids, s.BrokerEpochs(ids...)), kerr.IneligibleReplica, "an ISR with a fenced broker")
 		s.Reconnect()
@@ -34,14 +34,14 @@ func fencedReplica(r *harness.Run) {
 		// Node 5 shuts down, and follows until it ends.
 		inc := s.Node(5).Incarnation()
 		s.Node(5).Stop()
-		s.Until("it leaves the ISR", 20*time.Second, func() bool { return !slices.Contains(s.Partition(topic).ISR, 5) })
+		s.Until("node 5 leaves the ISR", 20*time.Second, func() bool { return !slices.Contains(s.Partition(topic).ISR, 5) })
 		if ended, _ := inc.Ended(); !ended {
 			code := s.ProposeISR(topic, ids, s.BrokerEpochs(ids...))
-			s.Must(code == kerr.IneligibleReplica.Code || code == kerr.InvalidUpdateVersion.Code, "I8", "an ISR with who shuts down: %s", client.CodeName(code))
+			s.Must(code == kerr.IneligibleReplica.Code || code == kerr.InvalidUpdateVersion.Code, "I8", "an ISR with a broker that is shutting down returns %s, want INELIGIBLE_REPLICA or INVALID_UPDATE_VERSION", client.CodeName(code))
 		}
 		s.Until("it stops", harness.StopWithin, func() bool { ended, _ := inc.Ended(); return ended })
 		p = s.Partition(topic)
-		s.Must(!slices.Contains(p.ISR, 5), "I8", "node 5 has shut down, and the ISR is %v", p.ISR)
+		s.Must(!slices.Contains(p.ISR, 5), "I8", "node 5 has shut down, but the ISR is %v", p.ISR)
 		s.Node(5).Reap()
 		s.Start(5)
 		s.AwaitEqualLogs(topic, 20)
@@ -63,19 +63,19 @@ func staleReplica(r *harness.Run) {
 		s.Start(6)
 		s.Wait(2 * time.Second)
 		now := s.BrokerEpochs(ids...)
-		s.Must(now[2] > old[2] && now[0] == old[0], "I10", "broker epochs were %v and are %v", old, now)
+		s.Must(now[2] > old[2] && now[0] == old[0], "I10", "the broker epochs went from %v to %v, want a higher epoch only for the restarted broker", old, now)
 		s.ExpectCode(s.ProposeISR(topic, ids, old), kerr.IneligibleReplica, "an ISR with the epoch of an earlier incarnation")
-		s.Must(len(s.Partition(topic).ISR) == 2, "I8", "the ISR is %v", s.Partition(topic).ISR)
-		// A fetch of the earlier incarnation that comes late counts for nothing.
+		s.Must(len(s.Partition(topic).ISR) == 2, "I8", "the ISR is %v, want 2 members", s.Partition(topic).ISR)
+		// The leader refuses a late fetch from the earlier incarnation.
 		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
 			got, err := p.FetchAs(t, topic, 0, 10, s.Partition(topic).LeaderEpoch, 6, old[2])
 			if s.NoError(err, "fetch") {
-				s.Must(got.Code != 0, "I3", "the leader answers who is gone")
+				s.Must(got.Code != 0, "I3", "the leader accepts a fetch with a stale broker epoch")
 			}
 		})
 		s.Wait(3 * time.Second)
-		s.Must(len(s.Partition(topic).ISR) == 2, "I3", "the ISR is %v, by a fetch of who is gone", s.Partition(topic).ISR)
-		s.ExpectCode(s.ProposeISR(topic, ids, now), nil, "an ISR with the epochs of now")
+		s.Must(len(s.Partition(topic).ISR) == 2, "I3", "a fetch with a stale broker epoch changed the ISR to %v", s.Partition(topic).ISR)
+		s.ExpectCode(s.ProposeISR(topic, ids, now), nil, "an ISR with the current broker epochs")
 		s.AwaitISR(topic, 3)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 10)
@@ -94,29 +94,29 @@ func refusedProposals(r *harness.Run) {
 		s.AwaitISR(topic, 3)
 		s.Wait(3 * time.Second)
 		p := s.Partition(topic)
-		s.Must(p.Leader == 5, "R7", "nobody asked for it, and node %d leads", p.Leader)
+		s.Must(p.Leader == 5, "R7", "the leader changed to node %d, although no election was requested", p.Leader)
 		leader, others := p.Leader, slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return id == p.Leader })
 		refused := func(isr []int32, want *kerr.Error, what string, spoil func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) {
 			before := *s.Partition(topic)
 			s.ExpectCode(s.ProposeAlteredISR(topic, isr, s.BrokerEpochs(isr...), spoil), want, what)
 			now := s.Partition(topic)
-			s.Must(now.Epoch == before.Epoch && slices.Equal(now.ISR, before.ISR), "I10", "%s: the partition was in epoch %d with the ISR %v, and is in %d with %v", what, before.Epoch, before.ISR, now.Epoch, now.ISR)
+			s.Must(now.Epoch == before.Epoch && slices.Equal(now.ISR, before.ISR), "I10", "%s: the refused request changed partition epoch %d with the ISR %v to epoch %d with %v", what, before.Epoch, before.ISR, now.Epoch, now.ISR)
 		}
 		two := []int32{leader, others[0]}
 		type request = kmsg.AlterPartitionRequest
 		type part = kmsg.AlterPartitionRequestTopicPartition
-		refused(two, kerr.NotController, "a leader epoch that is not yet", func(_ *request, x *part) { x.LeaderEpoch++ })
-		refused(two, kerr.NotController, "a partition epoch that is not yet", func(_ *request, x *part) { x.PartitionEpoch++ })
+		refused(two, kerr.NotController, "a future leader epoch", func(_ *request, x *part) { x.LeaderEpoch++ })
+		refused(two, kerr.NotController, "a future partition epoch", func(_ *request, x *part) { x.PartitionEpoch++ })
 		refused(two, kerr.FencedLeaderEpoch, "an older leader epoch", func(_ *request, x *part) { x.LeaderEpoch-- })
 		refused(two, kerr.InvalidUpdateVersion, "an older partition epoch", func(_ *request, x *part) { x.PartitionEpoch-- })
-		refused(two, kerr.InvalidRequest, "of who does not lead", func(q *request, _ *part) {
+		refused(two, kerr.InvalidRequest, "a request from a follower", func(q *request, _ *part) {
 			q.BrokerID, q.BrokerEpoch = others[0], s.BrokerEpochs(others[0])[0]
 		})
-		refused(two, kerr.StaleBrokerEpoch, "of an earlier incarnation of the leader", func(q *request, _ *part) { q.BrokerEpoch-- })
+		refused(two, kerr.StaleBrokerEpoch, "a request from an earlier incarnation of the leader", func(q *request, _ *part) { q.BrokerEpoch-- })
 		refused(others, kerr.InvalidRequest, "an ISR without the leader", nil)
-		refused([]int32{leader, 1}, kerr.InvalidRequest, "an ISR with who has no replica", nil)
-		refused([]int32{leader, others[0], others[0]}, kerr.InvalidRequest, "an ISR with somebody twice", nil)
-		refused([]int32{leader}, kerr.InvalidRequest, "a leader that recovers once more", func(_ *request, x *part) { x.LeaderRecoveryState = 1 })
+		refused([]int32{leader, 1}, kerr.InvalidRequest, "an ISR with a broker that is not a replica", nil)
+		refused([]int32{leader, others[0], others[0]}, kerr.InvalidRequest, "an ISR with a duplicate member", nil)
+		refused([]int32{leader}, kerr.InvalidRequest, "a recovered leader that returns to the recovering state", func(_ *request, x *part) { x.LeaderRecoveryState = 1 })
 		refused(two, kerr.IneligibleReplica, "an ISR with an earlier incarnation", func(_ *request, x *part) { x.NewEpochISR[1].BrokerEpoch-- })
 	})
 }
@@ -165,7 +165,7 @@ func lateProposal(r *harness.Run) {
 		s.AwaitISR(topic, 2)
 		s.World.Net.StallAll(s.Node(4).Name, s.Cluster.Controller().Name)
 		produceAgain(s, 6, 4)
-		s.Until("6 has it", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 11 })
+		s.Until("node 6 replicates the record", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 11 })
 		s.Wait(500 * time.Millisecond)
 		s.Disconnect(6, 1, 2, 3, 4) // it stays fenced
 		wantsFence(s, 6)
@@ -177,7 +177,7 @@ func lateProposal(r *harness.Run) {
 		s.Disconnect(6, 4)
 		s.Wait(5 * time.Second)
 		p := s.Partition(topic)
-		s.Must(!slices.Contains(p.ISR, 6), "I3", "the ISR is %v, and 6 ends at %d of 16", p.ISR, s.LogEnds(topic)[6])
+		s.Must(!slices.Contains(p.ISR, 6), "I3", "the ISR is %v, but node 6 ends at offset %d, below the epoch's start at 16", p.ISR, s.LogEnds(topic)[6])
 		s.Reconnect()
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 16)

@@ -68,15 +68,15 @@ func laggingBrokers(r *harness.Run) {
 		topic := s.ReplicatedTopic("lagging", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		late := register(s, 77)
-		s.Must(late.reports(-1), "I31", "a broker that has read nothing is unfenced")
-		s.Must(late.reports(late.epoch-1), "I31", "a broker that has read nothing of its registration is unfenced")
+		s.Must(late.reports(-1), "I31", "a broker that has read no metadata is unfenced")
+		s.Must(late.reports(late.epoch-1), "I31", "a broker that has not read its own registration is unfenced")
 		s.Must(!late.reports(late.epoch), "liveness", "a broker that has read its registration stays fenced")
 		inc := s.Node(4).Incarnation()
 		s.Node(4).Stop()
 		s.Until("leadership moves", 20*time.Second, func() bool { return s.Partition(topic).Leader != 4 })
 		s.Wait(2 * time.Second)
 		ended, _ := inc.Ended()
-		s.Must(!ended, "R10", "the node has stopped, and a broker has not read yet who leads instead")
+		s.Must(!ended, "R10", "the controlled shutdown ended before all brokers had learned of the new leaders")
 		late.reports(1 << 40)
 		s.AwaitStop(4, inc)
 		s.Produce(s.Partition(topic).Leader, topic, -1, 10, nil)
@@ -101,7 +101,7 @@ func shutdownOfTwoControllers(r *harness.Run) {
 		s.MoveController(old, nil)
 		s.Wait(4 * time.Second)
 		ended, _ := inc.Ended()
-		s.Must(!ended, "R10", "the node has stopped, and a broker has not read yet who leads instead")
+		s.Must(!ended, "R10", "the controlled shutdown ended before all brokers had learned of the new leaders")
 		late.reports(1 << 40)
 		s.AwaitStop(4, inc)
 		s.Start(4)
@@ -125,7 +125,7 @@ func registrations(r *harness.Run) {
 					s.ExpectCode(resp.ErrorCode, want, what)
 				}
 			}
-			registers(4, harness.ClusterID, kerr.DuplicateBrokerRegistration, "a second broker 4")
+			registers(4, harness.ClusterID, kerr.DuplicateBrokerRegistration, "a duplicate registration of broker 4")
 			registers(77, "another", kerr.InconsistentClusterID, "a broker of another cluster")
 			beats := func(id int32, epoch int64, want *kerr.Error, what string) {
 				req := kmsg.NewPtrBrokerHeartbeatRequest()
@@ -134,25 +134,25 @@ func registrations(r *harness.Run) {
 					s.ExpectCode(resp.ErrorCode, want, what)
 				}
 			}
-			beats(4, b.Epoch-1, kerr.StaleBrokerEpoch, "the heartbeat of an earlier broker 4")
-			beats(77, 0, kerr.BrokerIDNotRegistered, "the heartbeat of a stranger")
+			beats(4, b.Epoch-1, kerr.StaleBrokerEpoch, "a heartbeat of broker 4 with a stale broker epoch")
+			beats(77, 0, kerr.BrokerIDNotRegistered, "a heartbeat of an unregistered broker")
 			ids := kmsg.NewPtrAllocateProducerIDsRequest()
 			ids.BrokerID, ids.BrokerEpoch = 4, b.Epoch-1
 			if resp, ok := ask(ids).(*kmsg.AllocateProducerIDsResponse); ok {
-				s.ExpectCode(resp.ErrorCode, kerr.StaleBrokerEpoch, "producer ids for an earlier broker 4")
+				s.ExpectCode(resp.ErrorCode, kerr.StaleBrokerEpoch, "AllocateProducerIds for broker 4 with a stale broker epoch")
 			}
 		})
 		if s.Failed {
 			return
 		}
 		p := s.Partition(topic)
-		s.Must(p.Leader == 4 && p.LeaderEpoch == 0 && len(p.ISR) == 3, "I8", "what was refused changed the partition: %+v", p)
+		s.Must(p.Leader == 4 && p.LeaderEpoch == 0 && len(p.ISR) == 3, "I8", "a refused request changed the partition: %+v", p)
 		falls(s, register(s, 78))
 		s.Kill(6)
 		unregister(s, 6)
 		p = s.Partition(topic)
-		s.Must(s.Monitor.Quorum.State.Broker(6) == nil, "I8", "broker 6 was unregistered, and is registered")
-		s.Must(len(p.ISR) == 2, "I8", "broker 6 was unregistered, and the ISR is %v", p.ISR)
+		s.Must(s.Monitor.Quorum.State.Broker(6) == nil, "I8", "broker 6 is still registered after UnregisterBroker")
+		s.Must(len(p.ISR) == 2, "I8", "broker 6 was unregistered, but the ISR is %v", p.ISR)
 		s.Start(6)
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
@@ -167,7 +167,7 @@ func lateRegistration(r *harness.Run) {
 		topic := s.ReplicatedTopic("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})
 		s.Kill(4)
 		active := s.Cluster.Controller()
-		if !s.Must(active != nil, "scenario", "there is no controller") || !s.Node(4).Start() {
+		if !s.Must(active != nil, "scenario", "there is no active controller") || !s.Node(4).Start() {
 			return
 		}
 		s.Wait(500 * time.Millisecond) // it asks again and again, for its last life still has a session
@@ -218,8 +218,8 @@ func killedStopping(r *harness.Run) {
 		if s.Failed || !s.Node(5).Start() {
 			return
 		}
-		if !s.Until("it is there again", 15*time.Second, s.Node(5).Ready) {
-			s.Failf("liveness", "broker 5", "was killed over its controlled shutdown and waits for its own session")
+		if !s.Until("node 5 is ready again", 15*time.Second, s.Node(5).Ready) {
+			s.Failf("liveness", "broker 5", "was killed during its controlled shutdown, and cannot register until its old session expires")
 		}
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
@@ -228,15 +228,15 @@ func killedStopping(r *harness.Run) {
 
 // falls silent: a broker that reports once is unfenced for its session, 1.5 s, and no longer.
 func falls(s *script.Script, b *impostor) {
-	s.Must(!b.reports(1<<40), "liveness", "a broker that has read everything stays fenced")
+	s.Must(!b.reports(1<<40), "liveness", "a broker that has read all metadata stays fenced")
 	fenced := func() bool {
 		s.Monitor.Refresh()
 		known := s.Monitor.Quorum.State.Broker(b.id)
 		return known != nil && known.Fenced
 	}
 	s.Wait(1200 * time.Millisecond)
-	s.Must(!fenced(), "R10", "a broker is fenced 1.2 s after its last heartbeat, with a session of 1.5 s")
-	s.Until("it is fenced", time.Second, fenced)
+	s.Must(!fenced(), "R10", "a broker is fenced 1.2 s after its last heartbeat, with a session timeout of 1.5 s")
+	s.Until("the broker is fenced", time.Second, fenced)
 }
 
 // nextController checks controller failover for brokers: who leads the quorum changes, and they go on as they
@@ -247,19 +247,19 @@ func nextController(r *harness.Run) {
 		epoch := s.Partition(topic).LeaderEpoch
 		for range 3 {
 			old := s.Cluster.Controller()
-			if !s.Must(old != nil, "liveness", "nobody leads the quorum") {
+			if !s.Must(old != nil, "liveness", "the quorum has no leader") {
 				return
 			}
 			s.Kill(old.ID)
-			s.Until("another leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
+			s.Until("another node leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
 			for range 150 {
 				s.Wait(20 * time.Millisecond)
 				p := s.Partition(topic)
 				for _, id := range p.Replicas {
 					b := s.Monitor.Quorum.State.Broker(id)
-					s.Must(b != nil && !b.Fenced, "R12", "broker %d, which runs, is fenced: %+v", id, b)
+					s.Must(b != nil && !b.Fenced, "R12", "broker %d is running, but fenced: %+v", id, b)
 				}
-				s.Must(p.LeaderEpoch == epoch && len(p.ISR) == 3, "R12", "the partition is in leader epoch %d, not %d, with the ISR %v", p.LeaderEpoch, epoch, p.ISR)
+				s.Must(p.LeaderEpoch == epoch && len(p.ISR) == 3, "R12", "the controller failover changed the partition: leader epoch %d, want %d; ISR %v", p.LeaderEpoch, epoch, p.ISR)
 			}
 			s.Start(old.ID)
 		}

@@ -40,7 +40,7 @@ func unclean(r *harness.Run, allowed string) {
 		}
 		s.Wait(10 * time.Second)
 		p := s.Partition(topic)
-		s.Must(p.Leader == -1 && len(p.ISR) == 1, "R6", "the leader is %d, the ISR %v", p.Leader, p.ISR)
+		s.Must(p.Leader == -1 && len(p.ISR) == 1, "R6", "the leader is %d and the ISR %v, want no leader and one ISR member", p.Leader, p.ISR)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
 		s.AwaitEqualLogs(topic, 20)
@@ -63,7 +63,7 @@ func preferredLeader(r *harness.Run) {
 		elect(s, topic, 0, nil)
 		s.AwaitLeader(topic, 4)
 		bounce()
-		s.Until("the timer moves it back", 2*time.Minute, func() bool { return s.Partition(topic).Leader == 4 })
+		s.Until("automatic rebalancing restores the preferred leader", 2*time.Minute, func() bool { return s.Partition(topic).Leader == 4 })
 	})
 }
 
@@ -86,11 +86,11 @@ func controlledShutdown(r *harness.Run) {
 			return moved >= 0
 		})
 		ended, _ := inc.Ended()
-		s.Must(!ended, "R10", "the node was gone before its leadership moved")
-		s.Must(moved <= time.Second, "R10", "leadership moved after %v", moved)
+		s.Must(!ended, "R10", "the node exited before its leadership moved")
+		s.Must(moved <= time.Second, "R10", "leadership moved after %v, want at most 1s", moved)
 		s.AwaitStop(4, inc)
 		p := s.Partition(topic)
-		s.Must(len(p.ISR) == 2, "I8", "the ISR is %v after the shutdown of node 4", p.ISR)
+		s.Must(len(p.ISR) == 2, "I8", "the ISR is %v after the shutdown of node 4, want 2 members", p.ISR)
 		s.Produce(p.Leader, topic, -1, 10, nil)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 20)
@@ -120,7 +120,7 @@ func returnedLeader(r *harness.Run) {
 		s.Start(4)
 		s.AwaitLeader(topic, 5, 6)
 		n := s.World.Probes()["leader-began"] - began
-		s.Must(n == 1, "I9", "%d leaders began, and one was elected", n)
+		s.Must(n == 1, "I9", "%d leaderships began after one election", n)
 		s.AwaitEqualLogs(topic, 20)
 	})
 }
@@ -139,7 +139,7 @@ func electedByHand(r *harness.Run) {
 		s.Start(5)
 		s.Wait(time.Second)
 		p := s.Partition(topic)
-		s.Must(p.Leader == -1 && !slices.Contains(p.ISR, 5), "I3", "nobody asked for it, and node %d leads: the ISR is %v", p.Leader, p.ISR)
+		s.Must(p.Leader == -1 && !slices.Contains(p.ISR, 5), "I3", "node %d leads with the ISR %v, although no unclean election was requested", p.Leader, p.ISR)
 		elect(s, topic, 1, nil)
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, -1, 3, nil)

@@ -30,19 +30,19 @@ func closestReplica(r *harness.Run) {
 			return got
 		}
 		got := ask(4, 0)
-		s.Must(got.Preferred == 5 && len(got.Batches) == 0, "R11", "the leader sends to %d, with %d batches", got.Preferred, len(got.Batches))
+		s.Must(got.Preferred == 5 && len(got.Batches) == 0, "R11", "the leader returns the preferred read replica %d and %d batches, want replica 5 and none", got.Preferred, len(got.Batches))
 		got = ask(5, 0)
-		s.Must(got.HighWatermark == 10 && len(got.Batches) == 10, "R11", "the replica says %d, with %d batches", got.HighWatermark, len(got.Batches))
-		// Nobody is sent to a replica that does not have the offset, or is not in sync.
+		s.Must(got.HighWatermark == 10 && len(got.Batches) == 10, "R11", "the follower returns the high watermark %d and %d batches, want 10 and 10", got.HighWatermark, len(got.Batches))
+		// No consumer is redirected to a replica that lacks the offset or is out of sync.
 		s.Disconnect(5, 4)
 		s.Produce(4, topic, 1, 5, nil)
 		got = ask(4, 12)
-		s.Must(got.Preferred < 0, "R11", "who reads from offset 12 is sent to %d, which ends at %d", got.Preferred, s.LogEnds(topic)[5])
+		s.Must(got.Preferred < 0, "R11", "a fetch from offset 12 is redirected to replica %d, which ends at %d", got.Preferred, s.LogEnds(topic)[5])
 		s.AwaitISR(topic, 2)
 		got = ask(4, 0)
-		s.Must(got.Preferred < 0 && len(got.Batches) == 15, "R11", "the leader sends to %d, which is not in the ISR %v, with %d batches", got.Preferred, s.Partition(topic).ISR, len(got.Batches))
+		s.Must(got.Preferred < 0 && len(got.Batches) == 15, "R11", "the leader returns the preferred read replica %d with the ISR %v and %d batches, want no redirect and 15 batches", got.Preferred, s.Partition(topic).ISR, len(got.Batches))
 		session, preferred := follows(s, topic, 0, 0)
-		s.Must(session != 0 && preferred < 0, "R11", "session %d begins, and is sent to %d", session, preferred)
+		s.Must(session != 0 && preferred < 0, "R11", "the fetch returns session %d and the preferred read replica %d, want a session and no redirect", session, preferred)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 15)
 		for range 20 {
@@ -51,9 +51,9 @@ func closestReplica(r *harness.Run) {
 			}
 			s.Wait(500 * time.Millisecond)
 		}
-		s.Must(got.Preferred == 5, "R11", "the replica is in sync again, and the leader sends to %d", got.Preferred)
+		s.Must(got.Preferred == 5, "R11", "replica 5 is in sync again, but the preferred read replica is %d", got.Preferred)
 		_, preferred = follows(s, topic, session, 1)
-		s.Must(preferred == 5, "R11", "the replica is in sync again, and the leader sends the session to %d", preferred)
+		s.Must(preferred == 5, "R11", "replica 5 is in sync again, but the session's preferred read replica is %d", preferred)
 	})
 }
 
@@ -91,11 +91,11 @@ func uncommittedTail(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(6, 4)
 		s.Produce(4, topic, 1, 5, nil)
-		s.Until("node 5 has them", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 15 })
+		s.Until("node 5 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 15 })
 		s.Wait(time.Second)
 		for _, id := range []int32{4, 5} {
 			hw, n := s.HighWatermark(id, topic, 0)
-			s.Must(hw == 10 && n == 10, "I5", "node %d says %d, and %d records can be read; 10 are committed", id, hw, n)
+			s.Must(hw == 10 && n == 10, "I5", "node %d returns the high watermark %d and %d records, but 10 are committed", id, hw, n)
 		}
 		// Node 6 leads and commits more than the others' tails; a consumer waits at the old leader.
 		s.Disconnect(4, 1, 2, 3, 5)
@@ -140,7 +140,7 @@ func laggingLeader(r *harness.Run) {
 		s.World.Net.Partition(s.Node(7).Name, s.Node(4).Name)
 		s.Wait(time.Second)
 		a := startProduce(s, 4, topic)
-		s.Until("node 5 has it", 10*time.Second, func() bool { e := s.LogEnds(topic); return e[5] == 11 && e[6] == 11 })
+		s.Until("nodes 5 and 6 replicate the record", 10*time.Second, func() bool { e := s.LogEnds(topic); return e[5] == 11 && e[6] == 11 })
 		s.Wait(time.Second)
 		s.Disconnect(5, 4, 7)
 		produceAgain(s, 4, 7)

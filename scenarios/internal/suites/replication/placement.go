@@ -57,7 +57,7 @@ func moveBoth(s *script.Script, topic *client.Topic, target []int32) {
 			}
 		}
 	})
-	s.Until("both have moved", time.Minute, func() bool {
+	s.Until("both reassignments complete", time.Minute, func() bool {
 		s.Monitor.Refresh()
 		for i := range int32(2) {
 			if p := s.Monitor.Quorum.State.Find(topic.ID, i); p == nil || !slices.Equal(p.Replicas, target) {
@@ -82,7 +82,7 @@ func spreadReplicas(r *harness.Run) {
 		leads := make(map[int32]int)
 		for i := range topic.Partitions {
 			p := s.Monitor.Quorum.State.Find(topic.ID, i)
-			if !s.Must(p != nil && len(p.Replicas) == 3, "R8", "partition %d is %+v", i, p) {
+			if !s.Must(p != nil && len(p.Replicas) == 3, "R8", "partition %d is %+v, want three replicas", i, p) {
 				return
 			}
 			var racks []string
@@ -90,11 +90,11 @@ func spreadReplicas(r *harness.Run) {
 				racks = append(racks, s.Node(id).Rack)
 			}
 			slices.Sort(racks)
-			s.Must(len(slices.Compact(racks)) == 3, "R8", "partition %d is on %v, which are in the racks %v alone", i, p.Replicas, racks)
+			s.Must(len(slices.Compact(racks)) == 3, "R8", "partition %d is on %v, which cover only the racks %v", i, p.Replicas, racks)
 			leads[p.Replicas[0]]++
 		}
 		for id := int32(1); id <= 6; id++ {
-			s.Must(leads[id] == 2, "R8", "node %d is the first replica of %d partitions, of 12 on six nodes", id, leads[id])
+			s.Must(leads[id] == 2, "R8", "node %d is the first replica of %d partitions, want 2 of the 12", id, leads[id])
 		}
 		first := make(map[int32]bool)
 		for i := range 12 {
@@ -107,7 +107,7 @@ func spreadReplicas(r *harness.Run) {
 				first[p.Replicas[0]] = true
 			}
 		}
-		s.Must(len(first) > 1, "R8", "twelve topics of one partition all begin on one node")
+		s.Must(len(first) > 1, "R8", "twelve topics of one partition all have the same first replica")
 		passesFenced(s, 6)
 	})
 }
@@ -115,7 +115,7 @@ func spreadReplicas(r *harness.Run) {
 // passesFenced: who is fenced gets no replica while there are others enough.
 func passesFenced(s *script.Script, id int32) {
 	s.Kill(id)
-	s.Until("it is fenced", 20*time.Second, func() bool {
+	s.Until("the broker is fenced", 20*time.Second, func() bool {
 		s.Monitor.Refresh()
 		b := s.Monitor.Quorum.State.Broker(id)
 		return b != nil && b.Fenced
@@ -127,6 +127,6 @@ func passesFenced(s *script.Script, id int32) {
 	s.Monitor.Refresh()
 	for i := range topic.Partitions {
 		p := s.Monitor.Quorum.State.Find(topic.ID, i)
-		s.Must(p != nil && !slices.Contains(p.Replicas, id), "R8", "node %d is fenced, five others are not, and partition %d is %+v", id, i, p)
+		s.Must(p != nil && !slices.Contains(p.Replicas, id), "R8", "node %d is fenced and five others are not, but partition %d is %+v", id, i, p)
 	}
 }

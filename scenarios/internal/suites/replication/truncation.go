@@ -23,7 +23,7 @@ func cutAfterFailover(r *harness.Run) {
 		s.Disconnect(4, 5, 6)
 		s.Produce(4, topic, 1, 200, nil)
 		ends := s.LogEnds(topic)
-		s.Must(ends[4] == 300 && ends[5] == 100 && ends[6] == 100, "R5", "the replicas end at %v", ends)
+		s.Must(ends[4] == 300 && ends[5] == 100 && ends[6] == 100, "R5", "unexpected log end offsets %v", ends)
 		s.Kill(4)
 		s.Reconnect()
 		s.AwaitLeader(topic, 5, 6)
@@ -47,7 +47,7 @@ func shortenedReplica(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(5, 4, 6)
 		s.Produce(4, topic, 1, 2, nil)
-		s.Until("6 has what 5 has not", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 12 })
+		s.Until("node 6 replicates records that node 5 lacks", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 12 })
 		s.Kill(4, 6)
 		s.Reconnect()
 		s.AwaitLeader(topic, 5)
@@ -79,7 +79,7 @@ func twoFailovers(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(5, 4, 6)
 		s.Produce(4, topic, 1, 5, nil)
-		s.Until("node 6 has them", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 15 })
+		s.Until("node 6 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 15 })
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
 		begins(s, 5, topic, 10)
@@ -140,7 +140,7 @@ func readAfterACut(r *harness.Run) {
 		s.Wait(2 * time.Second)
 		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
 			got, err := p.Fetch(t, topic, 0, 11, 4, -1)
-			s.Must(err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3, "I29", "a fetch at 4 does not begin with the batch at 3: %v", err)
+			s.Must(err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3, "I29", "a fetch at offset 4 does not begin with the batch at offset 3: %v", err)
 		})
 	})
 }
@@ -156,7 +156,7 @@ func unknownEpoch(r *harness.Run) {
 		s.Stop(4)
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, 1, 10, nil)
-		s.Until("node 6 has them", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
+		s.Until("node 6 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
 		s.Disconnect(4, 5, 6)
 		s.Start(4)
 		s.Stop(6)
@@ -195,7 +195,7 @@ func begins(s *script.Script, id int32, topic *client.Topic, at int64) {
 			return got.ErrorCode
 		})
 		_ = s.ExpectCode(got.ErrorCode, nil, "OffsetForLeaderEpoch") &&
-			s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, "I12", "epoch %d is said to be %d and to end at %d, not %d", epoch, got.LeaderEpoch, got.EndOffset, at)
+			s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, "I12", "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want end offset %d", epoch, got.LeaderEpoch, got.EndOffset, at)
 	})
 }
 
@@ -247,7 +247,7 @@ func fastFailovers(r *harness.Run) {
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, 1, 3, nil)
 		ends := s.LogEnds(topic)
-		s.Must(ends[4] == 15 && ends[5] == 13 && ends[6] == 10, "I1", "the replicas end at %v", ends)
+		s.Must(ends[4] == 15 && ends[5] == 13 && ends[6] == 10, "I1", "unexpected log end offsets %v", ends)
 		s.Kill(5)
 		s.AwaitLeader(topic, 6)
 		s.Produce(6, topic, -1, 2, nil)
@@ -257,7 +257,7 @@ func fastFailovers(r *harness.Run) {
 		s.Start(5)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 12)
-		s.Must(s.World.Probes()["log-diverged"] >= 2, "I1", "the logs were cut %d times", s.World.Probes()["log-diverged"])
+		s.Must(s.World.Probes()["log-diverged"] >= 2, "I1", "diverging logs were truncated %d times, want at least 2", s.World.Probes()["log-diverged"])
 	})
 }
 
@@ -289,14 +289,14 @@ func fencedReaders(r *harness.Run) {
 		ask(4, 10, now, before, kerr.UnknownLeaderEpoch)
 		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // a follower knows it, too (KIP-392)
 		got := ask(leader, 10, now, before, nil)
-		s.Must(got.DivergingEpoch < 0 && len(got.Batches) == 3, "I5", "who read up to where the logs part gets %d batches, diverging in epoch %d", len(got.Batches), got.DivergingEpoch)
+		s.Must(got.DivergingEpoch < 0 && len(got.Batches) == 3, "I5", "a fetch at the divergence point gets %d batches and the diverging epoch %d, want 3 batches and no divergence", len(got.Batches), got.DivergingEpoch)
 		got = ask(leader, 12, now, before, nil)
 		s.Must(got.DivergingEpoch == before && got.DivergingEnd == 10 && len(got.Batches) == 0, "I5",
-			"who read what is gone is told epoch %d, which ends at %d, and gets %d batches", got.DivergingEpoch, got.DivergingEnd, len(got.Batches))
+			"a fetch beyond the divergence point gets the diverging epoch %d with end offset %d and %d batches, want the old epoch, 10 and none", got.DivergingEpoch, got.DivergingEnd, len(got.Batches))
 		s.ClientAt(leader, "epochs", func(t *task.T, p *client.Plain) {
 			epoch, end, code, err := client.EpochEnd(t, p.Env, p.Conn, topic, 0, before)
 			_ = s.NoError(err, "epochs") && s.ExpectCode(code, nil, "epochs")
-			s.Must(epoch == before && end == 10, "I12", "epoch %d ends at %d", epoch, end)
+			s.Must(epoch == before && end == 10, "I12", "OffsetForLeaderEpoch returns epoch %d with end offset %d, want the old epoch and 10", epoch, end)
 		})
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 13)

@@ -36,17 +36,17 @@ func unreadableDirectory(r *harness.Run) {
 		fault := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
 			return path == script.TwoDirs[1]+"/meta.properties"
 		}})
-		if !s.Must(s.Start(6), "S11", "6 does not serve without a directory: %v", s.ExitError()) {
+		if !s.Must(s.Start(6), "S11", "node 6 does not start with an unreadable log directory: %v", s.ExitError()) {
 			return
 		}
-		s.Must(fault.Fired, "scenario", "nothing of %s was read", script.TwoDirs[1])
+		s.Must(fault.Fired, "scenario", "the read fault in %s did not fire", script.TwoDirs[1])
 		s.AwaitISR(here, 3)
 		s.AwaitLeader(away, 4, 5)
 		leader := s.Partition(away).Leader
 		s.Produce(leader, away, -1, 3, nil)
 		s.Produce(s.Partition(here).Leader, here, -1, 3, nil)
 		s.Wait(5 * time.Second)
-		s.Must(len(s.Partition(away).ISR) == 2, "I8", "the ISR is %v, and 6 has lost the directory", s.Partition(away).ISR)
+		s.Must(len(s.Partition(away).ISR) == 2, "I8", "node 6 has lost the replica's directory, but the ISR is %v", s.Partition(away).ISR)
 		s.AwaitEqualLogs(here, 6)
 		s.Kill(6)
 		s.Start(6)
@@ -65,7 +65,7 @@ func fullBroker(r *harness.Run) {
 			return strings.HasPrefix(path, "/data/full-0/") && strings.HasSuffix(path, ".log")
 		}})
 		s.Produce(4, topic, -1, 1, kerr.KafkaStorageError)
-		s.Until("the other one leads", 5*time.Second, func() bool { return s.Partition(topic).Leader == 5 })
+		s.Until("node 5 becomes the leader", 5*time.Second, func() bool { return s.Partition(topic).Leader == 5 })
 		s.Must(s.Node(4).Up(), "S11", "a full disk ended the process")
 		s.Produce(5, topic, -1, 3, nil)
 		s.Kill(4)
@@ -81,7 +81,7 @@ func failedFsync(r *harness.Run) {
 		s.Fill(topic, 5)
 		isLog := func(path string) bool { return strings.HasSuffix(path, "/t-0/00000000000000000000.log") }
 		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: isLog})
-		s.Client("produce through a failed fsync", func(t *task.T, p *client.Plain) {
+		s.Client("produce while an fsync fails", func(t *task.T, p *client.Plain) {
 			for i := range 4 {
 				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, i))
 				if s.NoError(err, "produce") {
@@ -125,7 +125,7 @@ func writeError(r *harness.Run) {
 			})
 		}
 		s.Wait(100 * time.Millisecond)
-		s.Client("produce through a failed write", func(t *task.T, p *client.Plain) {
+		s.Client("produce while a write fails", func(t *task.T, p *client.Plain) {
 			bad, good := 0, 0
 			for round := range 2 {
 				bad, good = 0, 0
@@ -141,10 +141,10 @@ func writeError(r *harness.Run) {
 					}
 				}
 			}
-			s.Must(in.Fired && bad > 0 && good > 0, "I34", "after a failed write %d partitions refuse and %d take records", bad, good)
+			s.Must(in.Fired && bad > 0 && good > 0, "I34", "after a failed write, %d partitions refuse records and %d accept them, want some of each", bad, good)
 		})
 		c.Join()
-		s.Must(s.Broker.Up(), "I34", "the process ended: %v", s.ExitError())
+		s.Must(s.Broker.Up(), "I34", "the process exited: %v", s.ExitError())
 		if s.CrashAndRestart(false) {
 			s.FillAll(topic)
 		}
@@ -160,14 +160,14 @@ func failedCreation(r *harness.Run) {
 			return strings.HasPrefix(path, script.TwoDirs[1]+"/t-")
 		}})
 		topic := s.Topic("t", 4)
-		s.Must(in.Fired, "scenario", "nothing was begun in %s", script.TwoDirs[1])
+		s.Must(in.Fired, "scenario", "the fault in %s did not fire", script.TwoDirs[1])
 		s.FillAll(topic)
 		if s.CrashAndRestart(false) {
 			s.Client("produce with the directory back", func(t *task.T, p *client.Plain) {
 				for i := range topic.Partitions {
 					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
 					if s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce") {
-						s.Must(a.Base == 2, "I4", "partition %d takes offset %d, and two records were acknowledged", i, a.Base)
+						s.Must(a.Base == 2, "I4", "the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
 					}
 				}
 			})
@@ -200,7 +200,7 @@ func absentDirectory(r *harness.Run) {
 					if !s.NoError(err, what) || !s.ExpectCode(a.Code, want(i), fmt.Sprintf("%s, partition %d", what, i)) {
 						return
 					}
-					s.Must(a.Code != 0 || a.Base >= 2, "I4", "partition %d takes offset %d, and two records were acknowledged", i, a.Base)
+					s.Must(a.Code != 0 || a.Base >= 2, "I4", "the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
 				}
 			})
 		}
@@ -210,7 +210,7 @@ func absentDirectory(r *harness.Run) {
 			}
 			return nil
 		})
-		s.Must(in.Fired, "scenario", "nothing of /more was read")
+		s.Must(in.Fired, "scenario", "the read fault in /more did not fire")
 		if !s.Failed && s.CrashAndRestart(false) {
 			produce("with the directory", func(int32) *kerr.Error { return nil })
 		}
@@ -235,7 +235,7 @@ func diskFull(r *harness.Run) {
 			s.ExpectCode(s.DeleteRecords(t, p, short, -1), nil, "delete records")
 		})
 		s.Wait(5 * time.Second)
-		s.Must(d.Used() < used-400_000, "S11", "deleting half a megabyte of records brought the disk from %d to %d bytes", used, d.Used())
+		s.Must(d.Used() < used-400_000, "S11", "deleting half a megabyte of records freed too little: disk use went from %d to %d bytes", used, d.Used())
 		big := s.Topic("big", 1)
 		s.Client("fill", func(t *task.T, p *client.Plain) {
 			for i := range 20 {
@@ -261,7 +261,7 @@ func diskFull(r *harness.Run) {
 			}
 		})
 		s.Wait(5 * time.Second)
-		s.Must(d.Used() < used-900_000, "S11", "deleting a topic of a megabyte brought the disk from %d to %d bytes", used, d.Used())
+		s.Must(d.Used() < used-900_000, "S11", "deleting a topic of a megabyte freed too little: disk use went from %d to %d bytes", used, d.Used())
 		// With room again a restart brings everything back.
 		d.SetCapacity(harness.DiskBytes)
 		if s.CrashAndRestart(false) {
@@ -282,7 +282,7 @@ func metadataLost(r *harness.Run) {
 		group.Go("create", func(t *task.T) { _ = client.Create(t, &env, &client.Topic{Name: "u", Partitions: 1}, nil) })
 		s.World.Run(func() bool { ended, _ := inc.Ended(); return ended }, time.Minute)
 		ended, err := inc.Ended()
-		s.Must(ended && err != nil, "S11", "the metadata log failed and the process ended: %v, with: %v", ended, err)
+		s.Must(ended && err != nil, "S11", "the process should exit with an error when the metadata log fails (exited: %v, error: %v)", ended, err)
 		group.Stop()
 		s.Broker.Reap()
 		if s.StartBroker() {

@@ -71,7 +71,7 @@ func burst(t *task.T, p *client.Plain, topic *client.Topic, n int, end int64) er
 	for next := end - int64(n); next < end; {
 		got, err := p.Await(t, topic, 0, next, script.ResponseDeadline)
 		if err != nil || len(got.Batches) == 0 {
-			return errors.Join(err, fmt.Errorf("nothing to read at %d of %d: %s", next, end, client.CodeName(got.Code)))
+			return errors.Join(err, fmt.Errorf("a fetch at offset %d of %d returns no records: %s", next, end, client.CodeName(got.Code)))
 		}
 		next = got.Batches[len(got.Batches)-1].Last + 1
 	}
@@ -98,7 +98,7 @@ func duringASync(r *harness.Run) {
 			s.Broker.Disk.SetPower(script.LoseAll)
 			if !s.Failed && s.CrashAndRestart(true) {
 				end := s.EndOffset(topic)
-				s.Must(end == 2*round, "I4", "offset %d was acknowledged as synced, the log ends at %d", 2*round-1, end)
+				s.Must(end == 2*round, "I4", "offset %d was acknowledged as synced, but the log ends at %d", 2*round-1, end)
 			}
 		}
 	})
@@ -141,14 +141,14 @@ func (x *lives) stageAndStop(t *task.T, env storage.Env, writeFails bool) error 
 	err = errors.Join(leadAndStage(t, log, 0, 0, 3), leadAndStage(t, log, 1, 3, 4))
 	log.Fence(t, 2)
 	if end := log.LogEndOffset(); end != 4 {
-		x.Failf("I11", x.root, "a leader that gave out four offsets would follow from %d", end)
+		x.Failf("I11", x.root, "a leader that assigned four offsets has the log end offset %d when it becomes a follower", end)
 	}
 	err = errors.Join(err, log.Flush(t), leadAndStage(t, log, 3, 4, 5))
 	if writeFails {
 		x.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool { return strings.HasSuffix(path, ".log") }})
 	}
 	if stopped := dir.CloseClean(t, 1); (stopped != nil) != writeFails {
-		x.Failf("I15", x.root, "the write of what is staged fails: %v; the stop says: %v", writeFails, stopped)
+		x.Failf("I15", x.root, "a clean shutdown must fail exactly if the write of staged batches fails (write fails: %v, shutdown error: %v)", writeFails, stopped)
 	}
 	return err
 }
@@ -161,7 +161,7 @@ func (x *lives) sendAgain(t *task.T, env storage.Env) error {
 	}
 	err = leadAndStage(t, log, 4, 4, 5)
 	if end := log.LogEndOffset(); err == nil && end != 5 {
-		x.Failf("I17", x.root, "five records are acknowledged, the log ends at %d", end)
+		x.Failf("I17", x.root, "five records were acknowledged, but the log ends at %d", end)
 	}
 	return errors.Join(err, log.Dir().CloseClean(t, 1))
 }
@@ -180,21 +180,21 @@ func flushSettings(r *harness.Run) {
 		s.Fill(rolling, 1)
 		s.Fill(counted, 4)
 		rolled := s.SegmentCount("/data/rolling-0")
-		s.Must(s.Failed || rolled == 2, "S2", "%d segments, of two batches three seconds apart under segment.ms=1000", rolled)
+		s.Must(s.Failed || rolled == 2, "S2", "two batches three seconds apart under segment.ms=1000 are in %d segments, want 2", rolled)
 		steady := s.Topic("steady", 1, [2]string{"segment.ms", "1000"})
 		for range 6 {
 			s.Fill(steady, 1)
 			s.Wait(400 * time.Millisecond)
 		}
 		rolled = s.SegmentCount("/data/steady-0")
-		s.Must(s.Failed || rolled > 1, "S2", "%d segment, of six batches 400 ms apart under segment.ms=1000", rolled)
+		s.Must(s.Failed || rolled > 1, "S2", "six batches 400 ms apart under segment.ms=1000 are in %d segment, want several", rolled)
 		immediate := s.Topic("immediate", 1, [2]string{"flush.ms", "0"})
 		s.Fill(immediate, 1)
 		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		if !s.Failed && s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(immediate) == 2, "S5", "2 records under flush.ms=0; the log ends at %d", s.EndOffset(immediate))
-			s.Must(s.EndOffset(counted) == 8, "S5", "8 records under flush.messages=4; the log ends at %d", s.EndOffset(counted))
-			s.Must(s.EndOffset(timed) == 8, "S5", "8 records, the last 2 seconds after the others, all long ago, under flush.ms=500; the log ends at %d", s.EndOffset(timed))
+			s.Must(s.EndOffset(immediate) == 2, "S5", "2 records were written under flush.ms=0, but after a power loss the log ends at %d", s.EndOffset(immediate))
+			s.Must(s.EndOffset(counted) == 8, "S5", "8 records were written under flush.messages=4, but after a power loss the log ends at %d", s.EndOffset(counted))
+			s.Must(s.EndOffset(timed) == 8, "S5", "8 records were written under flush.ms=500 long before a power loss, but the log ends at %d", s.EndOffset(timed))
 		}
 	})
 }

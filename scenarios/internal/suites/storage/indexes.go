@@ -81,11 +81,11 @@ func epochsTold(s *script.Script, topic *client.Topic) {
 		return
 	}
 	latest := lines[len(lines)-1].epoch
-	s.Client("where epochs end", func(t *task.T, p *client.Plain) {
+	s.Client("look up the end offsets of epochs", func(t *task.T, p *client.Plain) {
 		for _, when := range []int64{-2, 0} {
 			first, epoch, err := client.OffsetAndEpoch(t, p.Env, p.Conn, topic, 0, when)
 			if !s.NoError(err, "ListOffsets") || !s.Must(first == lines[0].start && epoch == lines[0].epoch, "I12",
-				"ListOffsets of %d: told offset %d in epoch %d, the batches say %v", when, first, epoch, lines) {
+				"ListOffsets for time %d returns offset %d in epoch %d, but the batches have the epochs %v", when, first, epoch, lines) {
 				return
 			}
 		}
@@ -104,7 +104,7 @@ func epochsTold(s *script.Script, topic *client.Topic) {
 			case i == 0:
 				want = epochLine{e, lines[0].start}
 			}
-			if !s.Must(epoch == want.epoch && offset == want.start, "I12", "epoch %d: told that epoch %d ends at %d, the batches say epoch %d and %d (%v)", e, epoch, offset, want.epoch, want.start, lines) {
+			if !s.Must(epoch == want.epoch && offset == want.start, "I12", "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d (%v)", e, epoch, offset, want.epoch, want.start, lines) {
 				return
 			}
 		}
@@ -117,7 +117,7 @@ func smallIndex(r *harness.Run) {
 		topic := s.Topic("t", 1, [2]string{"segment.index.bytes", "256"}, [2]string{"index.interval.bytes", "100"})
 		s.Fill(topic, 120) // each with an entry, but for the first of a segment
 		n := s.SegmentCount("/data/t-0")
-		s.Must(s.Failed || n > 2, "S2", "%d segments, of 120 batches with an index of 32 entries", n)
+		s.Must(s.Failed || n > 2, "S2", "120 batches with an index of 32 entries are in %d segments, want more than 2", n)
 		if s.StopBroker() {
 			s.CheckLogs()
 		}
@@ -130,7 +130,7 @@ func longIndex(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"index.interval.bytes", "64"})
 		const records = 1200 // each a batch with an entry; a page of the index has 512
-		s.Client("catch up from everywhere", func(t *task.T, p *client.Plain) {
+		s.Client("fetch from many offsets", func(t *task.T, p *client.Plain) {
 			began := t.UnixMilli() - records
 			for i := range records {
 				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(began+int64(i), script.NoProducer, 1, 8, i))
@@ -140,20 +140,20 @@ func longIndex(r *harness.Run) {
 			}
 			for offset := int64(0); offset < records; offset += 7 {
 				got, err := p.Fetch(t, topic, 0, 11, offset, -1)
-				if !s.NoError(err, "fetch") || !s.Must(len(got.Batches) > 0, "I29", "nothing is read at %d of %d", offset, records) {
+				if !s.NoError(err, "fetch") || !s.Must(len(got.Batches) > 0, "I29", "a fetch at offset %d of %d returns no records", offset, records) {
 					return
 				}
-				if first := got.Batches[0].Base; !s.Must(first == offset, "I29", "a fetch at %d begins with record %d", offset, first) {
+				if first := got.Batches[0].Base; !s.Must(first == offset, "I29", "a fetch at offset %d begins with offset %d", offset, first) {
 					return
 				}
 				at, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, began+offset)
-				if !s.NoError(err, "ListOffsets") || !s.Must(at == offset, "S4", "the record of the time of %d is found at %d", offset, at) {
+				if !s.NoError(err, "ListOffsets") || !s.Must(at == offset, "S4", "ListOffsets for the timestamp of offset %d returns offset %d", offset, at) {
 					return
 				}
 			}
 		})
 		n := s.SegmentCount("/data/t-0")
-		s.Must(s.Failed || n == 1, "scenario", "%d segments, not one with a long index", n)
+		s.Must(s.Failed || n == 1, "scenario", "the log has %d segments, want one with a long index", n)
 	})
 }
 
@@ -209,14 +209,14 @@ func lookUp(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, s
 		ts := stamps[rng.IntN(len(stamps))] + rng.Int64N(3) - 1
 		want := int64(slices.IndexFunc(stamps, func(x int64) bool { return x >= ts }))
 		got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
-		if !s.NoError(err, "ListOffsets") || !s.Must(got == want, "S4", "the first record at or after %d is %d, ListOffsets says %d", ts, want, got) {
+		if !s.NoError(err, "ListOffsets") || !s.Must(got == want, "S4", "the first record at or after time %d is at offset %d, but ListOffsets returns %d", ts, want, got) {
 			return
 		}
 	}
 	newest := int64(slices.Index(stamps, slices.Max(stamps)))
 	got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, -3)
 	if s.NoError(err, "ListOffsets") {
-		s.Must(got == newest, "S4", "the largest timestamp is at %d, ListOffsets says %d", newest, got)
+		s.Must(got == newest, "S4", "the largest timestamp is at offset %d, but ListOffsets returns %d", newest, got)
 	}
 }
 
@@ -244,7 +244,7 @@ func lookUpBehindStart(s *script.Script, t *task.T, p *client.Plain, topic *clie
 				want = first(func(x int64) bool { return x == top })
 			}
 			got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
-			if !s.NoError(err, "ListOffsets") || !s.Must(got == want, "S4", "log start %d: ListOffsets of %d is %d, expected %d", start, ts, got, want) {
+			if !s.NoError(err, "ListOffsets") || !s.Must(got == want, "S4", "with log start offset %d, ListOffsets for time %d returns %d, want %d", start, ts, got, want) {
 				return
 			}
 		}

@@ -33,8 +33,8 @@ func referenceExperiment(r *harness.Run) {
 				}
 			}
 			got, err := p.Fetch(t, topic, 0, 11, 4730, -1)
-			if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, "S3", "nothing at 4730") {
-				s.Must(got.Batches[0].Base == 4728 && got.Batches[0].Last == 4731, "S3", "offset 4730 is answered with batch %d-%d", got.Batches[0].Base, got.Batches[0].Last)
+			if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, "S3", "a fetch at offset 4730 returns no records") {
+				s.Must(got.Batches[0].Base == 4728 && got.Batches[0].Last == 4731, "S3", "a fetch at offset 4730 returns batch %d-%d, want 4728-4731", got.Batches[0].Base, got.Batches[0].Last)
 			}
 		})
 		referenceFiles(s, false)
@@ -51,7 +51,7 @@ func referenceFiles(s *script.Script, stopped bool) {
 	const dir = "/data/order-demo-0/"
 	size := func(name string, want int64) {
 		got, ok := s.Broker.Disk.Size(dir + name)
-		s.Must(ok && got == want, "S3", "%s has %d bytes (there: %v), Kafka's has %d", name, got, ok, want)
+		s.Must(ok && got == want, "S3", "%s has %d bytes (exists: %v), but Kafka's has %d", name, got, ok, want)
 	}
 	total := int64(0)
 	for i, base := range referenceSegments {
@@ -75,15 +75,15 @@ func referenceFiles(s *script.Script, stopped bool) {
 			size(name+".snapshot", 56)
 		} else {
 			_, there := s.Broker.Disk.Size(dir + name + ".snapshot")
-			s.Must(!there, "S3", "there is a snapshot at 0")
+			s.Must(!there, "S3", "there is a producer snapshot at offset 0, where Kafka has none")
 		}
 	}
-	s.Must(total == 4_485_000, "S3", "the log has %d bytes", total)
+	s.Must(total == 4_485_000, "S3", "the log has %d bytes, want 4485000", total)
 	size("leader-epoch-checkpoint", 8)
 	size("partition.metadata", 43)
 	index, _ := s.Broker.Disk.ReadFile(dir + "00000000000000004672.index")
 	for i, want := range [][2]uint32{{23, 4485}, {43, 8970}, {63, 13455}} {
-		if !s.Must(len(index) >= 8*(i+1), "S3", "the index has %d bytes", len(index)) {
+		if !s.Must(len(index) >= 8*(i+1), "S3", "the index has only %d bytes", len(index)) {
 			return
 		}
 		rel, pos := binary.BigEndian.Uint32(index[8*i:]), binary.BigEndian.Uint32(index[8*i+4:])

@@ -31,7 +31,7 @@ func lostDirectory(r *harness.Run) {
 				busy = topic
 			}
 		}
-		if !s.Must(idle != nil && busy != nil, "scenario", "no two logs in one directory") {
+		if !s.Must(idle != nil && busy != nil, "scenario", "no directory holds two logs") {
 			return
 		}
 		s.Produce(4, idle, -1, 3, nil)
@@ -44,8 +44,8 @@ func lostDirectory(r *harness.Run) {
 		s.AwaitISR(idle, 2)
 		s.AwaitISR(busy, 2)
 		s.Wait(5 * time.Second)
-		s.Must(len(s.Partition(idle).ISR) == 2, "I8", "the ISR is %v, and 6 has lost the directory", s.Partition(idle).ISR)
-		s.Must(b.Up(), "I34", "the process ended: %v", s.ExitError())
+		s.Must(len(s.Partition(idle).ISR) == 2, "I8", "node 6 has lost the replica's directory, but the ISR is %v", s.Partition(idle).ISR)
+		s.Must(b.Up(), "I34", "the process exited: %v", s.ExitError())
 		s.Kill(6)
 		s.Start(6)
 		s.Produce(4, idle, -1, 3, nil)
@@ -116,17 +116,17 @@ func withoutDirectory(r *harness.Run) {
 			return
 		}
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.ELR, []int32{6}), "I8", "eligible are %v, the ISR is %v", p.ELR, p.ISR)
+		s.Must(slices.Equal(p.ELR, []int32{6}), "I8", "the ELR is %v and the ISR %v, want the ELR [6]", p.ELR, p.ISR)
 		s.Disconnect(6, 4)
 		b.Settings["log.dirs"] = script.TwoDirs[0]
 		s.Monitor.DirectoryRemoved(b.Node, script.TwoDirs[1])
 		s.Start(6)
 		p = s.Partition(topic)
-		s.Must(!slices.Contains(p.ELR, 6), "I8", "node 6 came back without its records, and eligible are %v", p.ELR)
+		s.Must(!slices.Contains(p.ELR, 6), "I8", "node 6 returned without its records, but the ELR is %v", p.ELR)
 		s.Stop(4)
 		s.Wait(3 * time.Second)
 		p = s.Partition(topic)
-		s.Must(p.Leader == -1, "I3", "node %d leads: the ISR is %v, eligible are %v, and node 6 has nothing", p.Leader, p.ISR, p.ELR)
+		s.Must(p.Leader == -1, "I3", "node %d leads, want no leader: ISR %v, ELR %v, and node 6 has no records", p.Leader, p.ISR, p.ELR)
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitLeader(topic, 4)

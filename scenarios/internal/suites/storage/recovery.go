@@ -32,7 +32,7 @@ func durableCheckpoints(r *harness.Run) {
 			s.Client("log start", func(t *task.T, p *client.Plain) {
 				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, -2)
 				if s.NoError(err, "ListOffsets") {
-					s.Must(got == start, "I24", "records below %d were deleted, and after a power loss the log begins at %d", start, got)
+					s.Must(got == start, "I24", "the records below %d were deleted, but after a power loss the log starts at %d", start, got)
 				}
 			})
 		}
@@ -78,7 +78,7 @@ func tornTail(r *harness.Run) {
 			if !s.CrashAndRestart(true) {
 				return
 			}
-			s.Must(s.EndOffset(synced) == before && before == int64(6*(round+1)), "I16", "a synced log of %d ends at %d after the power loss", before, s.EndOffset(synced))
+			s.Must(s.EndOffset(synced) == before && before == int64(6*(round+1)), "I16", "a synced log of %d records ends at %d after the power loss", before, s.EndOffset(synced))
 			s.EndOffset(loose)
 		}
 		s.RestartBroker()
@@ -103,11 +103,11 @@ func corruption(r *harness.Run) {
 		if rng.IntN(2) == 0 {
 			at = size/20*(10+rng.Int64N(5)) + rng.Int64N(16) // offset, size and epoch, of which it does not
 		}
-		s.Must(s.Broker.Disk.FlipBits(log, at, 0x10), "scenario", "nothing to damage in %d bytes", size)
+		s.Must(s.Broker.Disk.FlipBits(log, at, 0x10), "scenario", "the segment of %d bytes is too short to damage", size)
 		if !s.StartBroker() {
 			return
 		}
-		s.Client("read what is damaged", func(t *task.T, p *client.Plain) {
+		s.Client("read the damaged log", func(t *task.T, p *client.Plain) {
 			got, err := p.Fetch(t, topic, 0, 11, 0, -1)
 			if s.NoError(err, "fetch") {
 				s.ExpectCode(got.Code, kerr.KafkaStorageError, "fetch from the damaged log")
@@ -118,9 +118,9 @@ func corruption(r *harness.Run) {
 			}
 		})
 		after, _ := s.Broker.Disk.Size(log)
-		s.Must(after == size, "I16", "the damaged log of %d bytes was cut to %d", size, after)
-		s.Must(s.EndOffset(other) == 6, "I16", "the other log ends at %d", s.EndOffset(other))
-		// Nor does a clean stop make the damage good.
+		s.Must(after == size, "I16", "the damaged log of %d bytes was truncated to %d", size, after)
+		s.Must(s.EndOffset(other) == 6, "I16", "the undamaged log ends at %d, want 6", s.EndOffset(other))
+		// A clean shutdown must not hide the damage.
 		if !s.StopBroker() {
 			return
 		}
@@ -128,7 +128,7 @@ func corruption(r *harness.Run) {
 		s.Must(!marked, "I15", "the directory of a damaged log was marked as cleanly stopped")
 		if s.StartBroker() {
 			after, _ = s.Broker.Disk.Size(log)
-			s.Must(after == size, "I16", "the damaged log of %d bytes was cut to %d by the second start", size, after)
+			s.Must(after == size, "I16", "the damaged log of %d bytes was truncated to %d by the second start", size, after)
 		}
 	})
 }
@@ -154,7 +154,7 @@ func crashWhileRecovering(r *harness.Run) {
 				s.Recovery.Pending = false // it need not have recovered yet
 				s.CrashBroker(rng.IntN(3) == 0)
 				_, marker := s.Broker.Disk.ReadFile("/data/.kafka_cleanshutdown")
-				s.Must(clean || !marker, "I15", "a node that crashed while it recovered left a clean marker")
+				s.Must(clean || !marker, "I15", "a node that crashed during recovery left a clean-shutdown marker")
 			}
 			if !s.StartBroker() {
 				return
@@ -169,18 +169,18 @@ func firstEpoch(r *harness.Run) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
 		s.Fill(topic, 3)
 		epoch := lastEpoch(s, topic)
-		s.Must(epoch == 0, "I10", "the first leadership has epoch %d", epoch)
+		s.Must(epoch == 0, "I10", "the first leader epoch is %d, want 0", epoch)
 		for i := range 3 {
 			s.CrashBroker(true)
 			if i == 2 {
-				s.Must(s.Broker.Disk.FlipBits("/data/t-0/leader-epoch-checkpoint", 0, 0x40), "scenario", "no epochs to damage")
+				s.Must(s.Broker.Disk.FlipBits("/data/t-0/leader-epoch-checkpoint", 0, 0x40), "scenario", "there is no leader-epoch-checkpoint to damage")
 			}
 			if !s.StartBroker() {
 				return
 			}
 			s.Fill(topic, 2)
 			next := lastEpoch(s, topic)
-			s.Must(next > epoch, "I10", "a broker that came back leads in epoch %d, as before it was %d", next, epoch)
+			s.Must(next > epoch, "I10", "a restarted broker leads in epoch %d, want one above %d", next, epoch)
 			epoch = next
 		}
 		if s.StopBroker() {
@@ -203,7 +203,7 @@ func loadingLogs(r *harness.Run) {
 		s.Produce(6, topic, -1, 40, nil)
 		s.ClientAt(6, "delete records", func(t *task.T, p *client.Plain) { s.ExpectCode(s.DeleteRecords(t, p, topic, 7), nil, "delete records") })
 		s.Kill(6)
-		if s.Failed || !s.Must(starts(b)["t-0"] == 7, "I15", "the log start is %d, records below 7 were deleted", starts(b)["t-0"]) {
+		if s.Failed || !s.Must(starts(b)["t-0"] == 7, "I15", "the log start offset is %d, but the records below 7 were deleted", starts(b)["t-0"]) {
 			return
 		}
 		b.Disk.SetRate(simdisk.Slow, 1, func(path string) bool { return strings.HasPrefix(path, "/data/t-0/") })
@@ -216,11 +216,11 @@ func loadingLogs(r *harness.Run) {
 			s.ReplicatedTopic(fmt.Sprintf("more%d", i), []int32{4, 5})
 		}
 		s.Reconnect()
-		s.Until("it installs a snapshot", harness.ReadyWithin, func() bool { return starts(b)[oracle.MetadataDir] > was })
-		s.Must(!b.Ready(), "scenario", "it had loaded before")
+		s.Until("the node installs a snapshot", harness.ReadyWithin, func() bool { return starts(b)[oracle.MetadataDir] > was })
+		s.Must(!b.Ready(), "scenario", "the broker loaded its logs earlier than the scenario needs")
 		s.Kill(6)
 		b.Disk.SetRate(simdisk.Slow, 0, nil)
-		s.Must(starts(b)["t-0"] == 7, "I15", "the log start is %d after a kill, records below 7 were deleted", starts(b)["t-0"])
+		s.Must(starts(b)["t-0"] == 7, "I15", "the log start offset is %d after a kill, but the records below 7 were deleted", starts(b)["t-0"])
 		s.Start(6)
 		s.AwaitEqualLogs(topic, 40)
 	})
@@ -230,7 +230,7 @@ func loadingLogs(r *harness.Run) {
 func lastEpoch(s *script.Script, topic *client.Topic) (epoch int32) {
 	s.Client("epoch of "+topic.Name, func(t *task.T, p *client.Plain) {
 		got, err := p.Fetch(t, topic, 0, 11, 0, -1)
-		if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, "scenario", "nothing to read") {
+		if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, "scenario", "the fetch returns no records") {
 			epoch = got.Batches[len(got.Batches)-1].Epoch
 		}
 	})

@@ -125,7 +125,7 @@ func cleanerScheduling(r *harness.Run) {
 		const obstacle = "/data/bad-0/00000000000000000000.log.cleaned"
 		s.Broker.Disk.WriteFile(obstacle, nil)
 		s.Wait(2 * time.Minute)
-		s.Must(!compacted(good), "I23", "%d bytes were read twice within 2 minutes at 100 bytes a second", full)
+		s.Must(!compacted(good), "I23", "%d bytes were compacted within 2 minutes, faster than the throttle of 100 bytes a second allows", full)
 		s.AlterConfigs(kmsg.ConfigResourceTypeBroker, "", [2]string{"log.cleaner.io.max.bytes.per.second", "1e9"})
 		s.Until("the good log is compacted", 2*time.Second, func() bool { return compacted(good) })
 		s.Must(!compacted(bad) && s.World.Probes()["compaction-failed"] > 0, "scenario", "the compaction of the bad log did not fail")

@@ -33,7 +33,7 @@ func selfRepair(r *harness.Run) {
 			s.Must(flaws[i].Path() == "" && bytes.Equal(got, want), "liveness", "replica %d is not repaired after a minute", id)
 		}
 		p := s.Partition(topic)
-		s.Must(p.LeaderEpoch > 0, "liveness", "the damaged leader did not hand over")
+		s.Must(p.LeaderEpoch > 0, "liveness", "the leader with the damaged log did not give up its leadership")
 		_, read := s.HighWatermark(p.Leader, topic, 0)
 		s.Must(read == records, "I4", "%d of %d records are readable", read, records)
 	})
@@ -62,11 +62,11 @@ func divergedDamage(r *harness.Run) {
 		}
 		r.Observe(func(_ *harness.Server, e event.Event) {
 			if e, _ := e.(event.Storage); e.Topic == topic.Name && (e.Kind == "log-truncated" || e.Kind == "log-recovered") {
-				s.Must(e.Offset >= committed, "I3", "the log was cut to %d, and %d records are committed", e.Offset, committed)
+				s.Must(e.Offset >= committed, "I3", "the log was truncated to %d, but %d records are committed", e.Offset, committed)
 			}
 		})
 		s.Reconnect()
-		if s.Until("the damage is gone", time.Minute, func() bool { return flaw.Path() == "" }) && s.AwaitEqualLogs(topic, committed) {
+		if s.Until("the damage is repaired", time.Minute, func() bool { return flaw.Path() == "" }) && s.AwaitEqualLogs(topic, committed) {
 			s.AwaitISR(topic, 3)
 		}
 	})

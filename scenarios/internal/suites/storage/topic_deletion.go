@@ -34,10 +34,10 @@ func recreation(r *harness.Run) {
 	script.Cluster(r, harness.Shape{Nodes: 3, Voters: 3, ELR: 1}, func(s *script.Script) {
 		x := &recreating{Script: s, rng: rng, names: []string{"again", "anew", "once-more"}}
 		x.strike()
-		s.Failed = !s.Do("make topics and delete them", 30*time.Minute, x.cycles)
+		s.Failed = !s.Do("create and delete topics", 30*time.Minute, x.cycles)
 		r.Stopping = true
 		r.Heal()
-		if s.Failed || !r.Require("every node serves", harness.ReadyWithin, r.BringUp) || !r.RequireNonePending("every partition is whole", harness.InSyncWithin, r.Cluster.UnderReplicated) {
+		if s.Failed || !r.Require("every node is ready", harness.ReadyWithin, r.BringUp) || !r.RequireNonePending("every partition has a full ISR", harness.InSyncWithin, r.Cluster.UnderReplicated) {
 			s.Failed = true
 			return
 		}
@@ -146,7 +146,7 @@ func (x *recreating) clean() {
 		}
 		x.Wait(10 * time.Second)
 	}
-	if !x.Must(len(litter) == 0, "I32", "left behind are %d: %q", len(litter), litter) {
+	if !x.Must(len(litter) == 0, "I32", "deleted topics left %d files or directories behind: %q", len(litter), litter) {
 		return
 	}
 	topics, ok := x.ReadCatalog()
@@ -210,18 +210,18 @@ func unseenDeletion(r *harness.Run) {
 			return n
 		}
 		s.Failed = s.Failed || !s.CreateTopic(many, nil)
-		s.Until("the replicas are there", time.Minute, func() bool { return left() == 60 })
+		s.Until("all replicas are created", time.Minute, func() bool { return left() == 60 })
 		disk.SetRate(simdisk.Slow, 1, func(path string) bool { return path == "/data" })
 		s.DeleteTopic(4, "many")
-		s.Until("their deletion has begun", time.Minute, func() bool { return left() < 60 })
+		s.Until("the deletion of the replicas begins", time.Minute, func() bool { return left() < 60 })
 		s.Disconnect(6, 1, 2, 3)
 		for i := range 20 {
 			s.CreateAnyTopic(fmt.Sprint("more-", i))
 		}
 		installed = false
 		s.Reconnect()
-		s.Until("the leader's snapshot is there", time.Minute, func() bool { return installed })
-		if !s.Must(left() > 0, "scenario", "all is deleted before it matters") {
+		s.Until("the leader's snapshot is installed", time.Minute, func() bool { return installed })
+		if !s.Must(left() > 0, "scenario", "the replicas were deleted earlier than the scenario needs") {
 			return
 		}
 		s.Kill(6)
@@ -275,9 +275,9 @@ func returningDirectory(r *harness.Run) {
 			if !s.StartBroker() {
 				return
 			}
-			s.Must(s.EndOffset(topic) == 2, "I32", "the new topic has %d records once the old one's directory is back", s.EndOffset(topic))
+			s.Must(s.EndOffset(topic) == 2, "I32", "the new topic has %d records after the old one's directory returned, want 2", s.EndOffset(topic))
 			_, ghost := s.Broker.Disk.Size(away + "/t-0/partition.metadata")
-			s.Must(!ghost, "I32", "the old topic's directory is still in its place")
+			s.Must(!ghost, "I32", "the old topic's directory still exists")
 			if s.Failed || !s.StopBroker() {
 				return
 			}
@@ -301,8 +301,8 @@ func recreatedTopic(r *harness.Run) {
 		}
 		again := s.Topic("t", 2)
 		s.Must(again.ID != old.ID, "I32", "the new topic has the old one's id")
-		s.Must(s.EndOffset(again) == 0, "I32", "a new topic begins with %d records", s.EndOffset(again))
-		s.Client("by the old id", func(t *task.T, p *client.Plain) {
+		s.Must(s.EndOffset(again) == 0, "I32", "a new topic begins with %d records, want 0", s.EndOffset(again))
+		s.Client("use the old topic id", func(t *task.T, p *client.Plain) {
 			got, err := p.Fetch(t, old, 0, 13, 0, -1)
 			if s.NoError(err, "fetch") {
 				s.ExpectCode(got.Code, kerr.UnknownTopicID, "fetch by the old topic id")
@@ -314,7 +314,7 @@ func recreatedTopic(r *harness.Run) {
 		})
 		s.FillAll(again)
 		if s.RestartBroker() {
-			s.Must(s.EndOffset(again) == 2, "I32", "after a restart the new topic has %d records", s.EndOffset(again))
+			s.Must(s.EndOffset(again) == 2, "I32", "after a restart, the new topic has %d records, want 2", s.EndOffset(again))
 		}
 	})
 }
@@ -337,6 +337,6 @@ func strays(r *harness.Run) {
 			_, ghost := s.Broker.Disk.Size("/data/ghost-0/00000000000000000000.log")
 			s.Must(!ghost, "I32", "the stray directory is still served")
 		}
-		s.Must(s.EndOffset(topic) == 2, "I32", "a live replica has %d records", s.EndOffset(topic))
+		s.Must(s.EndOffset(topic) == 2, "I32", "a live replica has %d records, want 2", s.EndOffset(topic))
 	})
 }

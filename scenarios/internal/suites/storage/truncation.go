@@ -70,7 +70,7 @@ func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) 
 		s.AwaitLeader(topic, follower)
 		s.Start(leader)
 		hw, records := s.HighWatermark(leader, topic, left)
-		s.Must(hw <= left && records == 0, "I5", "node %d hands out %d records from %d on and says that %d are committed: nobody else has them", leader, records, left, hw)
+		s.Must(hw <= left && records == 0, "I5", "node %d serves %d records from offset %d with the high watermark %d, but no other replica has them", leader, records, left, hw)
 		s.Reconnect()
 		s.AwaitISR(topic, 2)
 	})
@@ -155,7 +155,7 @@ func cutAtThePoint(r *harness.Run) {
 		b, _ := disk.ReadFile(root + "/" + checkpoint.RecoveryPointFile)
 		points, err := checkpoint.ParseOffsets(b)
 		if err != nil || len(points) != 1 {
-			r.Failf("scenario", root, "recovery points %v: %v", points, err)
+			r.Failf("scenario", root, "the recovery points are %v, want one: %v", points, err)
 			return
 		}
 		p, _ := store.Parse("t-0", filesOf(disk, root+"/t-0"))
@@ -266,13 +266,13 @@ func (x *lives) load(t *task.T, env storage.Env) (*storage.Log, error) {
 	}
 	logs, err := dir.Load(t, func(string, [16]byte) storage.Config { return storage.Config{} }, nil)
 	if err != nil || len(logs) != 1 {
-		return nil, fmt.Errorf("%d logs: %w", len(logs), err)
+		return nil, fmt.Errorf("%d logs were loaded, want 1: %w", len(logs), err)
 	}
 	if err := logs[0].Err(); err != nil {
-		x.Failf("I16", x.root, "an unfinished truncation is called damage: %v", err)
+		x.Failf("I16", x.root, "an unfinished truncation is reported as damage: %v", err)
 	}
 	if o := logs[0].Offsets(); o.LogStart == o.LogEnd && o.LatestEpoch >= 0 {
-		x.Failf("I12", x.root, "an empty log has epoch %d at %d", o.LatestEpoch, o.LogEnd)
+		x.Failf("I12", x.root, "an empty log has epoch %d at offset %d", o.LatestEpoch, o.LogEnd)
 	}
 	return logs[0], nil
 }
