@@ -203,9 +203,14 @@ var errGone = errors.New("the controller no longer has this broker's registratio
 // good. That no controller can be found is not for good: the others may still start.
 func (b *broker) register(t *task.T) error {
 	patience := t.Now().Add(time.Duration(b.l.cfg.InitialRegistrationTimeoutMs) * time.Millisecond)
+	timeout := b.patience()
 	for pause := retryMin; ; pause = min(2*pause, retryMax) {
-		err := b.tryRegister(t, b.previousEpoch())
-		b.noteOutcome(err)
+		until := t.Now().Add(timeout)
+		err := b.tryRegister(t, b.previousEpoch(), until)
+		if b.noteOutcome(err); t.Now() >= until {
+			// The controller still handles the abandoned request. At a fixed rate, retries could keep it behind.
+			timeout = min(2*timeout, 8*b.patience())
+		}
 		switch {
 		case err == nil:
 			return nil
@@ -221,16 +226,16 @@ func (b *broker) register(t *task.T) error {
 
 // tryRegister registers once, in place of the registration of an epoch, or of the one that the
 // controller names instead.
-func (b *broker) tryRegister(t *task.T, predecessor int64) error {
+func (b *broker) tryRegister(t *task.T, predecessor int64, until clock.Instant) error {
 	req := b.registration()
 	controller.SetPredecessor(req, predecessor)
-	resp, _, err := b.l.routes.lifecycle.Propose(t, req, t.Now().Add(b.patience()))
+	resp, _, err := b.l.routes.lifecycle.Propose(t, req, until)
 	if err != nil {
 		return err
 	}
 	r := resp.(*kmsg.BrokerRegistrationResponse)
 	if r.ErrorCode == kerr.DuplicateBrokerRegistration.Code && r.BrokerEpoch >= 0 && r.BrokerEpoch != predecessor {
-		return b.tryRegister(t, r.BrokerEpoch)
+		return b.tryRegister(t, r.BrokerEpoch, until)
 	}
 	if err := kerr.ErrorForCode(r.ErrorCode); kerr.IsRetriable(err) {
 		return err
