@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
@@ -137,7 +138,7 @@ func (l *life) openMetadata(t *task.T) error {
 		if !d.metadata {
 			continue
 		}
-		log, err := d.Open(t, quorum.ClusterMetadata, quorum.ClusterMetadataID(), 0, metadataLogConfig())
+		log, err := d.Open(t, quorum.ClusterMetadata, quorum.ClusterMetadataID(), 0, metadataLogConfig(l.cfg.MetadataLog()))
 		if err != nil {
 			return fmt.Errorf("metadata log in %s: %w", d.Path(), err)
 		}
@@ -216,9 +217,9 @@ func (l *life) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 }
 
 // metadataLogConfig is what Kafka gives the metadata log.
-func metadataLogConfig() storage.Config {
+func metadataLogConfig(c config.MetadataLog) storage.Config {
 	return storage.Config{
-		SegmentBytes: 1 << 30, MaxMessageBytes: 8 << 20,
-		SegmentMs: 7 * 24 * 3600 * 1000, RetentionMs: -1, RetentionBytes: -1,
+		SegmentBytes: int32(c.SegmentBytes), MaxMessageBytes: 8 << 20,
+		SegmentMs: c.SegmentMs, RetentionMs: -1, RetentionBytes: -1,
 	}
 }

@@ -166,7 +166,7 @@ func (l *life) hostPartitions() {
 	l.broker, l.watchdog = newBroker(l), l.newWatchdog()
 	l.replicas = replica.NewManager(replica.Env{
 		RT: l.h.RT, Self: l.cfg.NodeID, Config: l.settings.Load, Dirs: data, Events: l.h.Events,
-		Dial:                func(name string) replica.Remote { return l.peer(name) },
+		Dial:                l.fetcherClient,
 		InterBrokerListener: l.cfg.InterBrokerListener,
 		Controller:          l.routes.partitions,
 		BrokerEpoch:         l.broker.epoch.Load,
@@ -184,6 +184,7 @@ func (l *life) hostPartitions() {
 	groupMemory := new(task.Int64)
 	l.groups = coord.New(coord.Env{
 		RT: l.h.RT, Tasks: l.brokering, Events: l.h.Events, Rand: l.h.Rand, Act: l.groupAction,
+		CommitTimeout: time.Duration(l.cfg.OffsetsCommitTimeoutMs) * time.Millisecond,
 		Config: func() group.Config {
 			cfg := coord.GroupConfig(l.settings.Load())
 			cfg.Metadata, cfg.Memory = l.image.Load(), groupMemory
@@ -249,9 +250,17 @@ func (l *life) router(name string, lines int) *control.Router {
 func (l *life) peer(name string) *peer.Client { return l.client(name, l.authn.ToBrokers()) }
 
 func (l *life) client(name string, credentials peer.Credentials) *peer.Client {
-	return peer.NewClient(peer.Env{
-		RT: l.h.RT, Net: l.h.Net, ClientID: fmt.Sprintf("node-%d", l.cfg.NodeID), Events: l.h.Events, Credentials: credentials,
-	}, name)
+	return peer.NewClient(l.peerEnv(credentials), name)
+}
+
+func (l *life) fetcherClient(name string) replica.Remote {
+	env := l.peerEnv(l.authn.ToBrokers())
+	env.Buffers = net.Buffers(l.cfg.FetcherBuffers())
+	return peer.NewClient(env, name)
+}
+
+func (l *life) peerEnv(credentials peer.Credentials) peer.Env {
+	return peer.Env{RT: l.h.RT, Net: l.h.Net, ClientID: fmt.Sprintf("node-%d", l.cfg.NodeID), Events: l.h.Events, Credentials: credentials}
 }
 
 // leader is who leads the quorum.

@@ -22,6 +22,11 @@ func (l *life) quorumConfig() quorum.Config {
 		FastFailover: l.cfg.FastFailover,
 		RetryBackoff: ms(l.cfg.ControllerRetryBackoffMs),
 	}
+	log := l.cfg.MetadataLog()
+	cfg.SnapshotInterval, cfg.FetchMaxBytes, cfg.FetchSnapshotMaxBytes = ms(log.SnapshotIntervalMs), log.FetchMaxBytes, log.FetchSnapshotMaxBytes
+	if log.RetentionSet {
+		cfg.Retention = &quorum.Retention{Bytes: log.RetentionBytes, Ms: log.RetentionMs}
+	}
 	if l.listeners != nil { // Check binds none
 		cfg.Endpoints = endpoints(l.advertised(l.cfg.AdvertisedControllers()))
 	}

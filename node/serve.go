@@ -85,7 +85,7 @@ func (l *life) accept(g *task.Group, controllers bool, svc *api.Service) {
 			continue
 		}
 		cfg := conn.Config{
-			Name: l.cfg.Listeners[i].Name, FrameMaxBytes: l.cfg.SocketRequestMaxBytes,
+			Name: l.cfg.Listeners[i].Name, FrameMaxBytes: l.cfg.SocketRequestMaxBytes, Buffers: net.Buffers(l.cfg.ListenerBuffers()),
 			IdleMaxMs: l.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.settings.Load().MaxConnections), controllers) },
 			Limiter: l.connections, Budget: budget, Events: l.h.Events, Security: l.authn.Listener(l.cfg.Listeners[i].Name),
 		}

@@ -62,6 +62,7 @@ type Config struct {
 	OffsetsTopicPartitions       int32
 	OffsetsTopicReplication      int16
 	OffsetsTopicSegmentBytes     int32
+	OffsetsCommitTimeoutMs       int64
 	OffsetsRetentionMs           int64
 	OffsetsRetentionCheckMs      int64
 	OffsetMetadataMaxBytes       int32
@@ -266,6 +267,7 @@ func (c *Config) resolveGroups() {
 	c.OffsetsTopicSegmentBytes = int32(c.num("offsets.topic.segment.bytes"))
 	c.OffsetsRetentionMs = c.num("offsets.retention.minutes") * 60_000
 	c.OffsetsRetentionCheckMs = c.millis("offsets.retention.check.interval.ms")
+	c.OffsetsCommitTimeoutMs = c.millis("offsets.commit.timeout.ms")
 	c.OffsetMetadataMaxBytes = int32(c.num("offset.metadata.max.bytes"))
 	c.GroupInitialRebalanceDelayMs = c.millis("group.initial.rebalance.delay.ms")
 	c.GroupMinSessionTimeoutMs = int32(c.num("group.min.session.timeout.ms"))

@@ -28,7 +28,7 @@ func groupDefs() []*Def {
 		def("group.max.size", Int, "2147483647", "How many members a group may have.").atLeast(1),
 		def("group.min.session.timeout.ms", Int, "6000", "The smallest session time-out that a member may ask for, in milliseconds."),
 		def("offset.metadata.max.bytes", Int, "4096", "How long the metadata of a committed offset may be, in bytes."),
-		def("offsets.commit.timeout.ms", Int, "5000", "").atLeast(1).noEffect(notImplemented),
+		def("offsets.commit.timeout.ms", Int, "5000", "How long the group coordinator waits for a write to be replicated, in milliseconds.").atLeast(1),
 		def("offsets.load.buffer.size", Int, "5242880", "").atLeast(1).noEffect(jvmTuning),
 		def("offsets.retention.check.interval.ms", Long, "600000", "How often offsets are checked for expiry, in milliseconds.").atLeast(1),
 		def("offsets.retention.minutes", Int, "10080", "How long the offsets of an unused group are kept, in minutes.").atLeast(1),

@@ -10,6 +10,7 @@ type ShareCoordinator struct {
 	UpdatesPerSnapshot int
 	ColdSnapshotMs     int64
 	PruneMs            int64
+	WriteTimeoutMs     int64
 	MemoryMaxBytes     int64
 }
 
@@ -29,7 +30,7 @@ func shareCoordinatorDefs() []*Def {
 		def("share.coordinator.state.topic.replication.factor", Short, "3", "The replication factor __share_group_state is created with.").atLeast(1),
 		def("share.coordinator.state.topic.segment.bytes", Int, "104857600", "The segment size of __share_group_state.").atLeast(1),
 		def("share.coordinator.threads", Int, "1", "").atLeast(1).noEffect(jvmTuning),
-		def("share.coordinator.write.timeout.ms", Int, "5000", "").atLeast(1).noEffect(notImplemented),
+		def("share.coordinator.write.timeout.ms", Int, "5000", "How long the share coordinator waits for a write to be replicated, in milliseconds.").atLeast(1),
 	}
 }
 
@@ -43,6 +44,7 @@ func (c *Config) ShareCoordinator() ShareCoordinator {
 		UpdatesPerSnapshot: int(c.num("share.coordinator.snapshot.update.records.per.snapshot")),
 		ColdSnapshotMs:     c.millis("share.coordinator.cold.partition.snapshot.interval.ms"),
 		PruneMs:            c.millis("share.coordinator.state.topic.prune.interval.ms"),
+		WriteTimeoutMs:     c.millis("share.coordinator.write.timeout.ms"),
 		MemoryMaxBytes:     c.num("share.coordinator.memory.max.bytes"),
 	}
 }

@@ -18,7 +18,6 @@ const (
 // Reasons for a status other than Supported.
 const (
 	jvmTuning      = "it tunes Kafka's JVM implementation"
-	kernelTuning   = "the kernel sizes socket buffers and queues"
 	notImplemented = "it is not implemented"
 	noPlugins      = "Java classes cannot be loaded"
 	noJMX          = "there is no JMX and there are no metrics reporters; http.address serves metrics"

@@ -3,6 +3,7 @@ package conn
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/net"
 	"seedlog/node/event"
 )
 
@@ -44,6 +45,8 @@ type Config struct {
 	Name string
 	// FrameMaxBytes is socket.request.max.bytes (100 MiB).
 	FrameMaxBytes int32
+	// Buffers are socket.send.buffer.bytes and socket.receive.buffer.bytes.
+	Buffers net.Buffers
 	// IdleMaxMs is connections.max.idle.ms (600,000): a connection without a complete frame or
 	// a reply for so long is closed, one on which a reply waits is not.
 	IdleMaxMs int64

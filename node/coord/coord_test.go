@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -40,13 +41,14 @@ func inBoth(t *testing.T, story func(w *world)) {
 
 // world is a coordinator with a log in memory.
 type world struct {
-	tb    testing.TB
-	t     *task.T
-	c     *Coordinator
-	log   *memLog
-	tasks *task.Group
-	cfg   group.Config
-	sink  *sink
+	commitTimeout time.Duration
+	tb            testing.TB
+	t             *task.T
+	c             *Coordinator
+	log           *memLog
+	tasks         *task.Group
+	cfg           group.Config
+	sink          *sink
 }
 
 type sink struct {
@@ -84,7 +86,7 @@ func (w *world) boot() {
 	rt := w.t.Runtime()
 	w.tasks = task.NewGroup(rt, "coord")
 	w.c = New(Env{
-		RT: rt, Tasks: w.tasks, Events: w.sink,
+		RT: rt, Tasks: w.tasks, Events: w.sink, CommitTimeout: w.commitTimeout,
 		Rand:   func(name string) *rand.Rand { return rand.New(rand.NewPCG(uint64(len(name)), 1)) },
 		Config: func() group.Config { return w.cfg },
 	}, 1)
@@ -206,11 +208,13 @@ func TestACommitThatTakesTooLongIsToldSo(t *testing.T) {
 	for seed := range uint64(5) {
 		err := sched.Main(seed, func(tk *task.T) {
 			w := newWorld(t, tk)
+			w.commitTimeout = time.Duration(seed) * 2 * time.Second
+			w.boot()
 			w.lead(1)
 			w.log.hold(true)
-			began := w.t.Now()
+			began, want := w.t.Now(), cmp.Or(w.commitTimeout, 5*time.Second)
 			w.want("commit", w.commit(5), CodeNotAvailable)
-			if took := w.t.Now().Sub(began); took < commitTimeoutMs*time.Millisecond {
+			if took := w.t.Now().Sub(began); took < want || took > want+time.Second {
 				t.Errorf("gave up after %v", took)
 			}
 			w.log.hold(false)

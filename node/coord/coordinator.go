@@ -1,8 +1,10 @@
 package coord
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -21,8 +23,7 @@ const (
 	CodeNotCoordinator     int16 = 16
 )
 
-// commitTimeoutMs is how long a reply waits for its records to be committed
-// (offsets.commit.timeout.ms).
+// commitTimeoutMs is how long a reply waits for its records to be committed, unless a setting says otherwise.
 const commitTimeoutMs = 5000
 
 // Env is what a Coordinator works with.
@@ -35,6 +36,8 @@ type Env struct {
 	Rand func(name string) *rand.Rand
 	// Config returns the newest settings.
 	Config func() group.Config
+	// CommitTimeout is offsets.commit.timeout.ms; 0 is its default.
+	CommitTimeout time.Duration
 	// Act carries out an action of a shard, which leads in the epoch. If ok, the shard handles done.
 	Act func(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool)
 }
@@ -50,6 +53,7 @@ type Coordinator struct {
 func New(env Env, partitions int32) *Coordinator {
 	c := &Coordinator{}
 	c.init(env.RT, "group", env.Tasks, env.Events, partitions)
+	c.commitTimeout = cmp.Or(env.CommitTimeout, c.commitTimeout)
 	c.newCore = func(name string, epoch int32) core[group.Command, group.TimerKey] {
 		// Each epoch has its own random stream, or it would repeat the member ids of the last.
 		cfg, random := env.Config(), env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))

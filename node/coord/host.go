@@ -1,6 +1,8 @@
 package coord
 
 import (
+	"time"
+
 	"seedlog/clock/task"
 	"seedlog/node/event"
 )
@@ -14,6 +16,8 @@ type host[C any, K comparable] struct {
 	label   func(event.Event) event.Event // wraps the host's own events; may be nil
 	newCore func(name string, epoch int32) core[C, K]
 
+	commitTimeout time.Duration
+
 	mu     task.Mutex
 	shards map[int32]*shard[C, K]
 	count  int32
@@ -22,6 +26,7 @@ type host[C any, K comparable] struct {
 func (c *host[C, K]) init(rt task.Runtime, kind string, tasks *task.Group, events event.Sink, partitions int32) {
 	c.rt, c.kind, c.tasks, c.events = rt, kind, tasks, events
 	c.shards, c.count = map[int32]*shard[C, K]{}, partitions
+	c.commitTimeout = commitTimeoutMs * time.Millisecond
 	c.mu.Init(rt, "coord.host")
 }
 

@@ -201,7 +201,7 @@ func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
 		s.actions = append(s.actions, pendingAction[C]{run, s.written})
 	}
 	s.prune(fx.pruneBelow)
-	until := t.Now().Add(commitTimeoutMs * time.Millisecond)
+	until := t.Now().Add(s.c.commitTimeout)
 	for _, r := range fx.replies {
 		o := s.waiting[r.ticket]
 		delete(s.waiting, r.ticket)

@@ -1,7 +1,9 @@
 package coord
 
 import (
+	"cmp"
 	"strings"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
@@ -24,6 +26,8 @@ type ShareEnv struct {
 	Events event.Sink
 	// Config returns the newest settings and metadata.
 	Config func() sharestate.Config
+	// WriteTimeout is share.coordinator.write.timeout.ms; 0 is its default.
+	WriteTimeout time.Duration
 }
 
 // ShareCoordinator is the share coordinator of one broker.
@@ -35,6 +39,7 @@ type ShareCoordinator struct {
 func NewShare(env ShareEnv) *ShareCoordinator {
 	c := &ShareCoordinator{}
 	c.init(env.RT, "share", env.Tasks, env.Events, 0)
+	c.commitTimeout = cmp.Or(env.WriteTimeout, c.commitTimeout)
 	c.label = func(e event.Event) event.Event { return ShareShardEvent{e} }
 	c.newCore = func(string, int32) core[[]sharestate.Op, sharestate.Job] {
 		return &shareCore{shard: sharestate.NewShard(env.Config()), config: env.Config}

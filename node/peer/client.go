@@ -46,6 +46,8 @@ type Env struct {
 	MaxBytes int32
 	// Credentials secure each connection; nil is PLAINTEXT.
 	Credentials Credentials
+	// Buffers are applied to each connection.
+	Buffers net.Buffers
 }
 
 // Client talks to one node at a time.
@@ -216,6 +218,7 @@ func (c *Client) connect(t *task.T, addr string, until clock.Instant) (net.Conn,
 	if err != nil {
 		return nil, err
 	}
+	c.env.Buffers.Apply(conn)
 	conn = c.encrypt(conn, addr)
 	c.mu.Lock()
 	closed := c.closed

@@ -127,6 +127,29 @@ func TestALaggingVoterInstallsASnapshot(t *testing.T) {
 	}
 }
 
+func TestAnOldChangeIsSnapshottedAndRetentionKeepsTheLog(t *testing.T) {
+	for _, retention := range []*quorum.Retention{nil, {Bytes: -1, Ms: time.Hour.Milliseconds()}} {
+		c := newCluster(t, 5, 1, sched.Calm())
+		c.configure = func(cfg *quorum.Config) { cfg.SnapshotInterval, cfg.Retention = 10*time.Second, retention }
+		c.members[0].silent = true
+		c.format(c.members[0], 1)
+		c.members[0].boot()
+		c.until("a leader", time.Second, func() bool { return c.leader() != nil })
+		for want := 1; want <= 4; want++ {
+			c.append(meta.Record{Body: &meta.NoOpRecord{}})
+			c.pass(8 * time.Second)
+			early := c.counts["metadata-snapshot"]
+			c.pass(time.Minute)
+			if got := c.counts["metadata-snapshot"]; early != want-1 || got != want {
+				t.Fatalf("after change %d: %d snapshots within the interval, and %d a minute later", want, early, got)
+			}
+		}
+		if start := c.leader().inc.log.LogStartOffset(); (start == 0) != (retention != nil) {
+			t.Errorf("with retention %v the log starts at %d", retention, start)
+		}
+	}
+}
+
 // A deletion that the listener has not seen is not forgotten with the log in whose place a
 // leader's snapshot comes: the next process on the machine tells of it.
 func TestAnUnseenDeletionOutlivesTheLog(t *testing.T) {

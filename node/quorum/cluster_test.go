@@ -30,6 +30,7 @@ const controllerPort = 9093
 // cluster is a simulated quorum: machines whose disks outlive their processes, and what the
 // world has seen of them.
 type cluster struct {
+	configure func(*quorum.Config) // may be nil
 	testing.TB
 	s       *sched.Scheduler
 	net     *simnet.Net
@@ -221,6 +222,9 @@ func (inc *incarnation) start(t *task.T) error {
 	cfg := quorum.Config{
 		NodeID: m.id, Identity: found.IDs["/data"], SnapshotBytes: c.snapshotBytes, ReplayMaxBytes: c.replayBytes, Observer: m.observer, Listener: "CONTROLLER",
 		Endpoints: []raft.Endpoint{{Name: "CONTROLLER", Host: m.name, Port: uint16(m.port)}},
+	}
+	if c.configure != nil {
+		c.configure(&cfg)
 	}
 	for _, o := range c.members[:min(3, len(c.members))] {
 		addr := fmt.Sprintf("%s:%d", o.name, controllerPort)

@@ -250,7 +250,7 @@ func sample(key int16, epoch int32) kmsg.Request {
 		r.Topics = append(r.Topics, topic)
 		return r
 	case 59:
-		r := h.fetchSnapshotRequest(&raft.Install{Epoch: epoch, ID: raft.SnapshotID{EndOffset: 3, Epoch: 1}}, 0, pieceMaxBytes).(*kmsg.FetchSnapshotRequest)
+		r := h.fetchSnapshotRequest(&raft.Install{Epoch: epoch, ID: raft.SnapshotID{EndOffset: 3, Epoch: 1}}, 0, fetchMaxBytes).(*kmsg.FetchSnapshotRequest)
 		return strip(r, &r.ClusterID)
 	case 80:
 		r := kmsg.NewPtrAddRaftVoterRequest()

@@ -68,6 +68,12 @@ type Config struct {
 	NodeID        int32
 	Identity      Identity // of the metadata log directory, from Load or Format
 	SnapshotBytes int64    // metadata.log.max.record.bytes.between.snapshots
+	// SnapshotInterval is metadata.log.max.snapshot.interval.ms; with 0, only SnapshotBytes counts.
+	SnapshotInterval time.Duration
+	// Retention keeps older snapshots and their log. With nil, the newest two stay.
+	Retention *Retention
+	// FetchMaxBytes and FetchSnapshotMaxBytes limit the responses that this node asks for; 0 is 1 MiB.
+	FetchMaxBytes, FetchSnapshotMaxBytes int32
 	// ReplayMaxBytes is how much of the log is replayed before others are heard again; 0 is
 	// 1 MiB.
 	ReplayMaxBytes int32

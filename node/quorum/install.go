@@ -17,8 +17,6 @@ import (
 
 const (
 	partSuffix = ".part"
-	// pieceMaxBytes is how much of a snapshot is asked for, and sent, at once.
-	pieceMaxBytes = 1 << 20
 	// pieceTries is how often a piece is asked for before the download is given up.
 	pieceTries = 3
 )
@@ -138,7 +136,7 @@ func (h *Host) fetchPieces(t *task.T, c *peer.Client, order *raft.Install, part 
 func (h *Host) piece(t *task.T, c *peer.Client, order *raft.Install, at int64) (p piece, err error) {
 	pause := 20 * time.Millisecond
 	for range pieceTries {
-		req := h.fetchSnapshotRequest(order, at, h.nextLimit(&h.pieceLimit, pieceMaxBytes))
+		req := h.fetchSnapshotRequest(order, at, h.nextLimit(&h.pieceLimit, h.cfg.FetchSnapshotMaxBytes))
 		sent := t.Now()
 		resp, err2 := h.dial(t, c, h.address(order.Endpoints), req, sent.Add(h.cfg.RequestTimeout))
 		if err = err2; err == nil {

@@ -64,12 +64,25 @@ type dueSnapshot struct {
 	voters       []record.Voter
 }
 
-// offerSnapshot asks for a snapshot once enough was replayed since the last one.
+// snapshotDue returns when the replayed image is to be written to a snapshot.
+func (h *Host) snapshotDue() clock.Instant {
+	switch r := &h.replayed; {
+	case !r.complete || r.sinceBytes == 0:
+		return clock.Never
+	case h.cfg.SnapshotBytes > 0 && r.sinceBytes >= h.snapshotBytes():
+		return r.changedAt
+	case h.cfg.SnapshotInterval > 0:
+		return r.changedAt.Add(h.cfg.SnapshotInterval)
+	}
+	return clock.Never
+}
+
+// offerSnapshot asks for a snapshot if one is due.
 func (h *Host) offerSnapshot() {
-	r := &h.replayed
-	if h.cfg.SnapshotBytes <= 0 || r.sinceBytes < h.snapshotBytes() || r.image.InTransaction() {
+	if h.snapshotDue() > h.now {
 		return
 	}
+	r := &h.replayed
 	r.sinceBytes = 0
 	h.mu.Lock()
 	h.snapshot = &dueSnapshot{r.image, r.lastTime, r.kraft, r.voters}
@@ -134,23 +147,4 @@ func (h *Host) writeSnapshot(t *task.T, id snapshotID, s *dueSnapshot) (bytes in
 		}
 	}
 	return len(b), checkpoint.Replace(t, h.env.Disk, h.path+"/"+id.name(), b)
-}
-
-// clean removes what the snapshot makes superfluous: first the log below the snapshot before
-// it, then the snapshots older than that one, so that at every moment the log begins at or
-// below the end of one, and a member that is a little behind needs none. A new segment
-// begins, so that a later snapshot can remove the present one.
-func (h *Host) clean(t *task.T, id snapshotID) error {
-	older := h.store(id)
-	if err := h.log.Roll(t); err != nil {
-		return err
-	}
-	if len(older) == 0 {
-		return nil
-	}
-	previous := older[len(older)-1]
-	if _, err := h.log.DeleteRecords(t, previous.end); err != nil {
-		return err
-	}
-	return h.removeSnapshots(t, older[:len(older)-1])
 }

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/node/raft"
@@ -11,12 +12,14 @@ import (
 // replay is how far the log was turned into an image. Only what is committed is.
 type replay struct {
 	image      *meta.Image
-	next       int64       // the offset after what image contains
-	to         int64       // the end of what is committed
-	shown      bool        // somebody has seen an image
-	deleted    []meta.UUID // topics whose deletion was replayed before that, or while Env.HeldBack
-	lastTime   int64       // timestamp of the last batch applied
-	sinceBytes int64       // replayed since the last snapshot
+	next       int64         // the offset after what image contains
+	to         int64         // the end of what is committed
+	shown      bool          // somebody has seen an image
+	deleted    []meta.UUID   // topics whose deletion was replayed before that, or while Env.HeldBack
+	lastTime   int64         // timestamp of the last batch applied
+	sinceBytes int64         // replayed since the last snapshot
+	changedAt  clock.Instant // when the first of those bytes was replayed
+	complete   bool          // a snapshot may be taken of image
 	voters     []record.Voter
 	kraft      int16
 }
@@ -37,6 +40,9 @@ func (h *Host) replayMore(t *task.T) error {
 	r := &h.replayed
 	var records []meta.Record
 	var last *record.Header
+	if r.complete = false; r.sinceBytes == 0 {
+		r.changedAt = h.now
+	}
 	_, err := h.readSome(t, r.next, r.to, storage.ToHighWatermark, func(head *record.Header, batch []byte) (err error) {
 		r.sinceBytes += int64(len(batch))
 		r.lastTime = head.MaxTimestamp
@@ -115,7 +121,7 @@ func (h *Host) show(delta *meta.Delta) error {
 		r.deleted = append(r.deleted, delta.Deleted...)
 		return nil
 	}
-	r.deleted = nil
+	r.deleted, r.complete = nil, !r.image.InTransaction()
 	h.offerSnapshot()
 	return nil
 }

@@ -1,9 +1,15 @@
 package quorum
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
-// responseMinBytes is the least that a follower asks for. A leader always sends one whole batch.
-const responseMinBytes = 512
+const (
+	// responseMinBytes is where the halving stops. A leader always sends one whole batch.
+	responseMinBytes     = 512
+	responseDefaultBytes = 1 << 20
+)
 
 // responseLimit is how many bytes a follower asks the leader for. A response that takes longer than
 // the fetch timeout is abandoned, so a fixed limit would keep a follower on a slow link from ever
@@ -32,7 +38,7 @@ func (l *responseLimit) answered(took, timeout time.Duration) {
 func (h *Host) nextLimit(l *responseLimit, most int32) int32 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return l.ask(most)
+	return l.ask(cmp.Or(most, responseDefaultBytes))
 }
 
 func (h *Host) noteResponse(l *responseLimit, took time.Duration) {

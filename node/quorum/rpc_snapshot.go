@@ -108,7 +108,7 @@ func (h *Host) FetchSnapshot(t *task.T, req *kmsg.FetchSnapshotRequest, listener
 // is in the log.
 func (h *Host) addPiece(t *task.T, out *kmsg.FetchSnapshotResponseTopicPartition, id raft.SnapshotID, at int64, maxBytes int32) {
 	out.SnapshotID.EndOffset, out.SnapshotID.Epoch, out.Position = id.EndOffset, id.Epoch, at
-	b, size, err := h.readPiece(t, idOf(id), at, min(int(max(maxBytes, 1)), task.Knob(t.Runtime(), "snapshot-piece-bytes", 256, pieceMaxBytes)))
+	b, size, err := h.readPiece(t, idOf(id), at, min(int(max(maxBytes, 1)), task.Knob(t.Runtime(), "snapshot-piece-bytes", 256, fetchMaxBytes)))
 	switch {
 	case errors.Is(err, disk.ErrNotExist):
 		out.ErrorCode = kerr.SnapshotNotFound.Code

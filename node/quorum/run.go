@@ -68,8 +68,8 @@ func (h *Host) turn(t *task.T) error {
 	if h.behind() {
 		return h.replayMore(t)
 	}
-	if len(in) == 0 && len(ops) == 0 {
-		h.work.Wait(t, seen, h.clock.Idle(t.Now(), h.core.NextDeadline()))
+	if h.offerSnapshot(); len(in) == 0 && len(ops) == 0 {
+		h.work.Wait(t, seen, h.clock.Idle(t.Now(), min(h.core.NextDeadline(), h.snapshotDue())))
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ const (
 	apiVersionsVersion   = 4
 )
 
-// fetchMaxBytes is how much of the log is sent with one Fetch, but for one batch.
+// fetchMaxBytes is the most that a leader sends in one response, except for a larger batch.
 const fetchMaxBytes = 8 << 20
 
 // encode is a message to another member as a request.
@@ -33,7 +33,7 @@ func (h *Host) encode(s *raft.Send) kmsg.Request {
 	case raft.EndQuorumEpoch:
 		return h.endRequest(m)
 	case raft.Fetch:
-		return h.fetchRequest(m, h.nextLimit(&h.fetchLimit, fetchMaxBytes))
+		return h.fetchRequest(m, h.nextLimit(&h.fetchLimit, h.cfg.FetchMaxBytes))
 	case raft.UpdateVoter:
 		return h.updateVoterRequest(m)
 	case raft.ApiVersions:

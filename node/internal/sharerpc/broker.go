@@ -6,6 +6,8 @@
 package sharerpc
 
 import (
+	"time"
+
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/config"
@@ -46,7 +48,8 @@ type Broker struct {
 func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	b.peers = peerpool.New(peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}, "share state")
-	b.Coordinator = coord.NewShare(coord.ShareEnv{RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: func() sharestate.Config {
+	timeout := time.Duration(env.Config().ShareCoordinator().WriteTimeoutMs) * time.Millisecond
+	b.Coordinator = coord.NewShare(coord.ShareEnv{RT: env.RT, Tasks: env.Tasks, Events: env.Events, WriteTimeout: timeout, Config: func() sharestate.Config {
 		image := env.Image()
 		return sharestate.Config{ShareCoordinator: env.Config().ShareCoordinator(), Metadata: image, MetadataOffset: image.Offset, Memory: &b.memory}
 	}})

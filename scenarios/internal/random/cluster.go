@@ -91,6 +91,8 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	set(2, "controller.quorum.election.backoff.max.ms", 20, 1000)
 	set(2, "controller.quorum.append.linger.ms", 1, 25)
 	set(2, "controller.quorum.request.timeout.ms", 300, 2000)
+	set(6, "controller.quorum.fetch.max.bytes", 1000, 1<<20)
+	set(6, "controller.quorum.fetch.snapshot.max.bytes", 1000, 1<<20)
 	set(3, "leader.imbalance.check.interval.seconds", 1, 20)
 	set(2, "unclean.leader.election.interval.ms", 500, 10_000)
 	drawFailureTimeouts(r)

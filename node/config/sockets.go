@@ -1,0 +1,29 @@
+package config
+
+import "strconv"
+
+const kernelSizes = " With -1 or the default, the kernel sizes it."
+
+// SocketBuffers are sizes in bytes. The kernel chooses those that are 0.
+type SocketBuffers struct {
+	Send, Receive int
+}
+
+// ListenerBuffers returns the socket buffers of accepted connections.
+func (c *Config) ListenerBuffers() SocketBuffers {
+	return SocketBuffers{Send: c.bufferBytes("socket.send.buffer.bytes"), Receive: c.bufferBytes("socket.receive.buffer.bytes")}
+}
+
+// FetcherBuffers returns the socket buffers of a follower's connections to its leaders.
+func (c *Config) FetcherBuffers() SocketBuffers {
+	return SocketBuffers{Receive: c.bufferBytes("replica.socket.receive.buffer.bytes")}
+}
+
+// bufferBytes leaves the default to the kernel. Kafka's sample configurations repeat that value, and
+// a fixed buffer of its size would limit a connection to about 1 MB/s per 100 ms of round trip.
+func (c *Config) bufferBytes(name string) int {
+	if n := c.num(name); n > 0 && strconv.FormatInt(n, 10) != BrokerDef(name).Default {
+		return int(n)
+	}
+	return 0
+}
