@@ -267,15 +267,17 @@ func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
 	// Of the producer's records before s, last is the highest and previous the one that s follows. They differ
 	// if an older one was stored again after an expiry, or by a leader whose log began anew between the two.
 	last, previous := int64(-1), int64(-1)
+	lost := false // the record that s follows; a superseded leader may answer before its loss is known
 	for i := range j.h.Sends {
 		if o := &j.h.Sends[i]; o.Client == s.Client && o.Partition == s.Partition && o.Invoke < s.Invoke && o.Outcome == OK {
 			last, previous = max(last, o.Offset), o.Offset
+			lost = !j.kept(o) && !j.removed(o.Partition, o.Offset) && j.lost(o.Partition, o.Offset, o.Invoke, o.LeaderEpoch)
 		}
 	}
 	switch {
 	case j.h.Deleted[s.Partition]:
 		return checker.DamagedLog, true
-	case s.Bereft:
+	case s.Bereft, lost:
 		return checker.LostRecords, true
 	case s.Deposed:
 		return checker.ForgottenBatch, true

@@ -147,8 +147,8 @@ func findViewExcuses(replicas []Replica, below int64, losses checker.Losses) vie
 					x.add(b, affected, checker.MissedExpiry)
 				case record.Offset >= below:
 					x.add(b, affected, checker.ReplacedLeader)
-				case r.Log.archive.Removed(record.Offset) && slices.ContainsFunc(losses, func(l checker.Loss) bool { return l.Offset > record.Offset }):
-					x.add(b, affected, checker.LostRecords) // what replaced it may have been lost
+				case r.Log.archive.Removed(record.Offset) && lostAfter(losses, b):
+					x.add(b, affected, checker.LostRecords)
 				}
 			}
 			if b.IsControl() {
@@ -159,6 +159,12 @@ func findViewExcuses(replicas []Replica, below int64, losses checker.Losses) vie
 		})
 	}
 	return x
+}
+
+// lostAfter reports whether a loss may have taken the records that replaced those of a batch. The batch
+// itself may be above the loss, if a later unclean election brought it back.
+func lostAfter(losses checker.Losses, b *logfile.Batch) bool {
+	return slices.ContainsFunc(losses, func(l checker.Loss) bool { return l.Offset > b.Base || l.Epoch > b.Epoch })
 }
 
 func (x viewExcuses) add(b *logfile.Batch, records []logfile.Record, why checker.Exemption) {

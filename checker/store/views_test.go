@@ -52,6 +52,7 @@ func TestReplicasAreComparedAsReadersSeeThem(t *testing.T) {
 		"expiry of another key":     {has: []int{1, 4}, missed: []int64{2}},
 		"below the log start":       {has: []int{0, 3, 4}, start: 1, ok: true},
 		"loss above the value":      {has: []int{0, 3, 4}, losses: checker.Losses{{Offset: 1}}, ok: true},
+		"value back after a loss":   {has: []int{1, 4}, losses: checker.Losses{{Offset: 1, Epoch: 9}}, ok: true},
 		"loss below the value":      {has: []int{1, 4}, losses: checker.Losses{{Offset: 1}}},
 	} {
 		other := replica(c.has...)
