@@ -30,6 +30,8 @@ type Share struct {
 	SnapshotOffset int64
 	// Advanced is set if a leader has certainly changed the state since it was initialized.
 	Advanced bool
+	// Stamp is the metadata offset and the sequence number of the last initialization, or zero.
+	Stamp [2]int64
 }
 
 // ShareRange is a state batch.
@@ -104,6 +106,8 @@ func (s Shares) Apply(b *logfile.Batch) (next Shares, touched []string, err erro
 	return next, touched, nil
 }
 
+const stampTag = 10001
+
 func readShare(v *kbin.Reader, snapshot bool) *Share {
 	s := &Share{Completed: -1, SnapshotOffset: -1}
 	v.Span(2 + 4) // version, snapshot epoch
@@ -122,6 +126,8 @@ func readShare(v *kbin.Reader, snapshot bool) *Share {
 		tag := v.Uvarint()
 		if field := (kbin.Reader{Src: v.Span(int(v.Uvarint()))}); tag == 0 {
 			s.Completed = field.Int32()
+		} else if tag == stampTag {
+			s.Stamp = [2]int64{field.Int64(), field.Int64()}
 		}
 	}
 	return s
@@ -137,7 +143,7 @@ func (s *Share) afterUpdate(u *Share) *Share {
 	if s == nil {
 		return u
 	}
-	u.StateEpoch, u.SnapshotOffset = s.StateEpoch, s.SnapshotOffset
+	u.StateEpoch, u.SnapshotOffset, u.Stamp = s.StateEpoch, s.SnapshotOffset, s.Stamp
 	if u.StartOffset == -1 {
 		u.StartOffset = s.StartOffset
 	}
@@ -166,6 +172,8 @@ func CheckShareStep(before, after *Share) error {
 	case before == nil:
 	case after.LeaderEpoch < before.LeaderEpoch || after.StateEpoch < before.StateEpoch:
 		err = errors.New("an epoch decreases")
+	case after.Stamp[0] == before.Stamp[0] && after.Stamp[1] < before.Stamp[1]: // a permitted loss can lower the offset
+		err = fmt.Errorf("the stamp %v replaces %v", after.Stamp, before.Stamp)
 	case !before.resetBy(after) && !after.Covers(before):
 		err = errors.New("the start offset, a delivery state or a delivery count decreases")
 	}

@@ -45,6 +45,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchGroups(tap)
 	w.watchTransactions(tap)
 	w.watchShareState()
+	r.AddCheck(overtakenLoads{l})
 	byKey := map[int16]api{}
 	for _, a := range apis() {
 		byKey[int16(a.key)] = a

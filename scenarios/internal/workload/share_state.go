@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -24,8 +25,8 @@ type shareState struct {
 	admins shareAdmins
 	// progress holds, for each of the two groups, about where its epochs and start offset are.
 	progress [2]struct {
-		stateEpoch, leaderEpoch int32
-		start                   int64
+		stateEpoch, leaderEpoch, stamp int32
+		start                          int64
 	}
 }
 
@@ -105,13 +106,22 @@ func nextEpoch(rng *rand.Rand, current *int32, mayRise bool) int32 {
 	return *current
 }
 
+// nextStamp returns no stamp, as Kafka sends, or one of metadata offset 0 that is sometimes late.
+func nextStamp(rng *rand.Rand, current *int32) (tags kmsg.Tags) {
+	const stampTag = 10000
+	if *current++; rng.IntN(4) > 0 {
+		tags.Set(stampTag, binary.BigEndian.AppendUint64(make([]byte, 8), uint64(max(1, *current-rng.Int32N(2)*4))))
+	}
+	return tags
+}
+
 func (w *shareState) request(rng *rand.Rand, group int, partition int32) kmsg.Request {
 	id, p := stateGroup(group), &w.progress[group]
 	switch n := rng.IntN(24); {
 	case n < 4:
 		return &kmsg.InitializeShareGroupStateRequest{GroupID: id, Topics: []kmsg.InitializeShareGroupStateRequestTopic{{
 			TopicID: w.topic.ID, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{
-				{Partition: partition, StateEpoch: nextEpoch(rng, &p.stateEpoch, true), StartOffset: rng.Int64N(p.start+2) - 1}},
+				{Partition: partition, StateEpoch: nextEpoch(rng, &p.stateEpoch, true), StartOffset: rng.Int64N(p.start+2) - 1, UnknownTags: nextStamp(rng, &p.stamp)}},
 		}}}
 	case n < 9:
 		return &kmsg.ReadShareGroupStateRequest{GroupID: id, Topics: []kmsg.ReadShareGroupStateRequestTopic{{
@@ -119,7 +129,7 @@ func (w *shareState) request(rng *rand.Rand, group int, partition int32) kmsg.Re
 		}}}
 	case n < 10:
 		return &kmsg.DeleteShareGroupStateRequest{GroupID: id, Topics: []kmsg.DeleteShareGroupStateRequestTopic{{
-			TopicID: w.topic.ID, Partitions: []kmsg.DeleteShareGroupStateRequestTopicPartition{{Partition: partition}},
+			TopicID: w.topic.ID, Partitions: []kmsg.DeleteShareGroupStateRequestTopicPartition{{Partition: partition, UnknownTags: nextStamp(rng, &p.stamp)}},
 		}}}
 	case n < 12:
 		return &kmsg.ReadShareGroupStateSummaryRequest{Version: int16(rng.IntN(2)), GroupID: id, Topics: []kmsg.ReadShareGroupStateSummaryRequestTopic{{

@@ -12,6 +12,7 @@ import (
 	"seedlog/checker/queue"
 	"seedlog/clock/task"
 	"seedlog/node"
+	"seedlog/node/event"
 	"seedlog/node/meta"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -33,7 +34,7 @@ type shares struct {
 	group        shareclient.Group
 	transactions *transactions
 	losses       shareLosses
-	// lateLetters means that the dead-letter topic takes nothing at first.
+	// lateLetters means that the dead-letter topic takes nothing until a write has failed.
 	lateLetters bool
 	drainedFrom int64 // the event
 }
@@ -43,7 +44,7 @@ func (w *shares) Configure(r *harness.Run) {
 	if rng.IntN(5) > 0 {
 		return
 	}
-	w.rng, w.lateLetters = rng, r.Rand("dead letters").IntN(3) == 0
+	w.rng, w.lateLetters = rng, r.Rand("dead letters").IntN(3) > 0
 	w.group = shareclient.Group{ID: "queue", History: queue.History{
 		DeliveryLimit: int16(2 + rng.IntN(5)), MaxLocks: 100, LockDuration: time.Duration(1+rng.IntN(8)) * time.Second,
 		ReadCommitted: rng.IntN(3) > 0, CopiesRecords: rng.IntN(2) == 0, Alive: map[int]int64{},
@@ -72,21 +73,29 @@ func (w *shares) Setup(r *harness.Run, c *Clients) {
 	r.AddCheck(w)
 	w.losses.watch(r)
 	if w.lateLetters {
-		e, tasks := r.Env(5 * time.Second)
-		after := harness.LogUniform(w.rng, time.Second, 10*time.Second)
-		c.Add(tasks, fmt.Sprint("enable dead letters after ", after), func(t *task.T) {
-			for until := t.Now().Add(after); !e.Enough() && t.Sleep(t.Now().Add(250*time.Millisecond)); {
-				if t.Now() >= until && enableDeadLetters(t, &e) == nil {
-					return
-				}
-			}
-		})
+		w.addOperator(r, c)
 	}
 	for range 2 + w.rng.IntN(3) {
 		e, tasks := r.Env(harness.LogUniform(w.rng, time.Second, 8*time.Second))
 		m := w.member(e)
 		c.Add(tasks, fmt.Sprintf("share-member trouble=1/%d", m.TroubleOdds), m.Run)
 	}
+}
+
+// addOperator enables the dead-letter topic a while after a broker has warned about it.
+func (w *shares) addOperator(r *harness.Run, c *Clients) {
+	warned := false
+	r.Observe(func(_ *harness.Server, e event.Event) { warned = warned || e.Name() == "dead-letter-failed" })
+	e, tasks := r.Env(5 * time.Second)
+	pause := harness.LogUniform(w.rng, 200*time.Millisecond, 3*time.Second)
+	c.Add(tasks, fmt.Sprint("dead-letter operator pause=", pause), func(t *task.T) {
+		for !e.Enough() {
+			acts := warned
+			if !t.Sleep(t.Now().Add(pause)) || acts && enableDeadLetters(t, &e) == nil {
+				return
+			}
+		}
+	})
 }
 
 func (w *shares) member(e client.Env) *shareclient.Member {

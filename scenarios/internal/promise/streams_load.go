@@ -1,0 +1,86 @@
+package promise
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"seedlog/checker"
+	"seedlog/checker/logfile"
+	"seedlog/node/coord"
+	"seedlog/node/group"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+)
+
+const (
+	// The record types of streams groups.
+	firstStreamsRecord, lastStreamsRecord = 17, 23
+	// streamsLoadRecords bounds the work of a load.
+	streamsLoadRecords = 400
+)
+
+// overtakenLoads loads the run's streams groups as a coordinator does that compaction keeps overtaking:
+// of each stretch of records it finds only the last for each key (KAFKA-19862). A run hardly ever has that
+// timing by itself.
+type overtakenLoads struct{ l *ledger.Ledger }
+
+// Start implements harness.Check.
+func (overtakenLoads) Start(*harness.Run) {}
+
+// Verify implements harness.Check.
+func (o overtakenLoads) Verify(r *harness.Run) {
+	for index := int32(0); len(o.l.Named(coord.Topic, index)) > 0; index++ {
+		log := o.l.Named(coord.Topic, index)[0]
+		records := streamsRecords(log)
+		if len(records) == 0 {
+			continue
+		}
+		want := loadOvertaken(records, 1)
+		for stretch := 4; stretch < 100; stretch += stretch / 2 {
+			r.Count(checker.GroupResponses, 1)
+			if got := loadOvertaken(records, stretch); got != want {
+				r.Failf("I27", log.String(), "a load that compaction overtakes every %d records gives %.500s, want %.500s", stretch, got, want)
+				return
+			}
+		}
+	}
+}
+
+// streamsRecords returns the first records of streams groups in the log's newest branch.
+func streamsRecords(log *ledger.Log) (records []logfile.Record) {
+	var branch []*ledger.Batch
+	if n := len(log.Batches); n > 0 {
+		for b := log.Batches[n-1]; b != nil; b = b.Prev {
+			branch = append(branch, b)
+		}
+	}
+	for _, b := range slices.Backward(branch) {
+		if b.IsTransactional() || len(records) >= streamsLoadRecords {
+			continue
+		}
+		all, _ := b.Records()
+		for _, r := range all {
+			if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) >= firstStreamsRecord && binary.BigEndian.Uint16(r.Key) <= lastStreamsRecord {
+				records = append(records, r)
+			}
+		}
+	}
+	return records
+}
+
+// loadOvertaken returns the loaded state, or the error, as text.
+func loadOvertaken(records []logfile.Record, stretch int) string {
+	shard := group.NewShard(group.DefaultConfig(), nil)
+	for i, r := range records {
+		rest := records[i+1 : min(len(records), (i/stretch+1)*stretch)]
+		if slices.ContainsFunc(rest, func(later logfile.Record) bool { return bytes.Equal(later.Key, r.Key) }) {
+			continue
+		}
+		if err := shard.Replay(r.Offset, -1, r.Key, r.Value); err != nil {
+			return fmt.Sprint("the error ", err)
+		}
+	}
+	return shard.Dump()
+}
