@@ -1,46 +1,43 @@
-// Package seedlogtest starts a real Seedlog broker or cluster inside a Go test.
+// Package seedlogtest starts a real Seedlog broker or cluster inside a Go test, and injects faults into it.
 //
 //	c := seedlogtest.Start(t, seedlogtest.Nodes(3))
 //	client, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()...))
 //
 // The nodes listen on free ports of 127.0.0.1, keep their data in the test's temporary directory and
-// stop when the test ends. Any error fails the test, so call this package from the test's goroutine.
+// stop when the test ends. With [InMemory] they need neither, and can run in virtual time.
+//
+// Inject single faults with [Node.Kill], [Node.Pause], [Cluster.Isolate], [Cluster.MoveLeader] and
+// [Cluster.DropResponses], or a seeded sequence with [Chaos]. [Cluster.Report] lists the mistakes of
+// clients that the brokers saw.
+//
+// Any error fails the test, so call this package from the test's goroutine. [Cluster.Dial],
+// [Cluster.Brokers] and the methods of a [Rule] may be called from any goroutine.
 package seedlogtest
 
 import (
-	"fmt"
+	"context"
+	"errors"
 	"log/slog"
-	"maps"
-	"strings"
+	"net"
+	"sync"
+	"sync/atomic"
 	"testing"
 
-	"seedlog/cmd/internal/livenode"
-	"seedlog/cmd/port"
-	"seedlog/node/config"
+	"seedlog/cmd/internal/chaos"
+	"seedlog/cmd/internal/testcluster"
 )
 
-// Option changes the cluster that [Start] creates.
-type Option func(*options)
-
-type options struct {
-	nodes    int
-	settings map[string]string
-	log      *slog.Logger
-}
-
-// Nodes sets the number of nodes. The default is 1. Each is a broker and a controller.
-func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
-
-// Setting sets a broker setting, by its name in Kafka, on every node.
-func Setting(name, value string) Option { return func(o *options) { o.settings[name] = value } }
-
-// Logger receives the nodes' logs. By default, errors go to the test's output.
-func Logger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
+var errClosed = errors.New("the cluster is closed, because the test that started it has ended")
 
 // Cluster is a set of nodes in this process.
 type Cluster struct {
-	tb    testing.TB
-	nodes []*Node
+	tb       testing.TB
+	inner    *testcluster.Cluster
+	nodes    []*Node
+	inMemory bool
+	chaos    *chaos.Runner // nil without the option
+	closed   atomic.Bool
+	returned sync.Map // the findings that Report has returned
 }
 
 // Start creates a cluster and returns when every node serves clients.
@@ -55,51 +52,67 @@ func Start(tb testing.TB, opts ...Option) *Cluster {
 	for _, opt := range opts {
 		opt(&o)
 	}
-	c := &Cluster{tb: tb}
-	if err := c.create(o); err != nil {
-		tb.Fatalf("seedlogtest: %v", err)
-	}
-	tb.Cleanup(c.Stop)
+	c := &Cluster{tb: tb, inMemory: o.inMemory}
+	c.must(c.create(o))
+	tb.Cleanup(c.close)
 	c.Start()
+	if o.chaos != nil {
+		c.chaos = chaos.Start(c.inner, *o.chaos, tb.Output())
+	}
 	return c
 }
 
-// create configures and formats the nodes.
-func (c *Cluster) create(o options) error {
-	if o.nodes < 1 {
-		return fmt.Errorf("a cluster needs at least one node, not %d", o.nodes)
+// close ends the faults, prints the report and stops the nodes.
+func (c *Cluster) close() {
+	c.tb.Helper()
+	if c.chaos != nil {
+		c.check(c.chaos.Stop())
 	}
-	first, err := port.Free(2 * o.nodes)
+	c.printReport()
+	c.closed.Store(true)
+	c.inner.Heal()
+	for _, n := range c.inner.Nodes() {
+		if c.inMemory && n.Running() { // nobody can read its disk, so a clean stop would only take time
+			c.check(n.Kill())
+		}
+	}
+	c.check(c.inner.Stop())
+}
+
+func (c *Cluster) must(err error) {
+	c.tb.Helper()
 	if err != nil {
-		return err
+		c.tb.Fatalf("seedlogtest: %v", err)
 	}
-	addr := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", first+i) }
-	var controllers, voters []string
-	for i := range o.nodes {
-		controllers = append(controllers, addr(o.nodes+i))
-		voters = append(voters, fmt.Sprintf("%d@%s:%s", i+1, controllers[i], livenode.RandomID()))
+}
+
+func (c *Cluster) check(err error) {
+	c.tb.Helper()
+	if err != nil {
+		c.tb.Errorf("seedlogtest: %v", err)
 	}
-	clusterID := livenode.RandomID()
-	for i := range o.nodes {
-		settings := livenode.LocalSettings(i+1, addr(i), controllers, c.tb.TempDir())
-		maps.Copy(settings, o.settings)
-		cfg, unknown, err := config.Parse(settings)
-		if len(unknown) > 0 {
-			return fmt.Errorf("unknown setting %s", strings.Join(unknown, ", "))
-		}
-		if err != nil {
-			return err
-		}
-		for _, d := range cfg.Ignored() {
-			c.tb.Logf("seedlogtest: setting %s has no effect: %s", d.Name, d.Reason)
-		}
-		n := &Node{tb: c.tb, cfg: cfg, addr: addr(i), log: o.log.With("node", i+1)}
-		if err := n.format(clusterID, strings.Join(voters, ",")); err != nil {
-			return err
-		}
-		c.nodes = append(c.nodes, n)
+}
+
+// do runs an operation between the faults of Chaos. An error ends the test.
+func (c *Cluster) do(op func() error) {
+	c.tb.Helper()
+	if c.closed.Load() {
+		c.must(errClosed)
 	}
-	return nil
+	if c.chaos != nil {
+		defer c.chaos.Suspend()()
+	}
+	c.must(op())
+}
+
+// stop is do for a clean stop, which is harmless after the test, and whose error does not end it.
+func (c *Cluster) stop(op func() error) {
+	c.tb.Helper()
+	if !c.closed.Load() {
+		var err error
+		c.do(func() error { err = op(); return nil })
+		c.check(err)
+	}
 }
 
 // Brokers returns the nodes' client addresses as host:port. They stay the same after a restart.
@@ -111,37 +124,33 @@ func (c *Cluster) Brokers() []string {
 	return addrs
 }
 
+// Dial connects to a node. Give it to the client as its dialer. That is required with [InMemory], and
+// harmless otherwise.
+func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if c.closed.Load() {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: errClosed}
+	}
+	return c.inner.Dial(ctx, network, address)
+}
+
 // Node returns the node with an ID, counted from 1.
 func (c *Cluster) Node(id int) *Node {
 	c.tb.Helper()
-	if id < 1 || id > len(c.nodes) {
-		c.tb.Fatalf("seedlogtest: there is no node %d; IDs are 1 to %d", id, len(c.nodes))
-	}
+	_, err := c.inner.Node(id)
+	c.must(err)
 	return c.nodes[id-1]
 }
 
-// Start starts every stopped node and waits until all serve.
+// Start starts every stopped or killed node and waits until all serve.
 func (c *Cluster) Start() {
 	c.tb.Helper()
-	for _, n := range c.nodes {
-		n.launch()
-	}
-	for _, n := range c.nodes {
-		n.Start()
-	}
+	c.do(func() error { return c.inner.Start(context.Background()) })
 }
 
 // Stop stops every node cleanly. The data is kept until the test ends.
 func (c *Cluster) Stop() {
 	c.tb.Helper()
-	for _, n := range c.nodes {
-		if n.running != nil {
-			n.running.node.Stop()
-		}
-	}
-	for _, n := range c.nodes {
-		n.Stop()
-	}
+	c.stop(c.inner.Stop)
 }
 
 // Restart stops all nodes and starts them again on the same data.

@@ -1,124 +1,73 @@
 package seedlogtest
 
 import (
-	"log/slog"
-	"testing"
-	"time"
+	"context"
+	"errors"
 
-	"seedlog/clock"
-	"seedlog/clock/live"
-	"seedlog/clock/task"
-	"seedlog/cmd/internal/livenode"
-	"seedlog/node"
-	"seedlog/node/config"
-	"seedlog/node/meta"
-	"seedlog/node/quorum"
+	"seedlog/cmd/internal/testcluster"
 )
-
-const startTimeout = time.Minute
 
 // Node is one node of a [Cluster].
 type Node struct {
-	tb      testing.TB
-	cfg     *config.Config
+	cluster *Cluster
+	inner   *testcluster.Node
 	addr    string
-	log     *slog.Logger
-	running *incarnation // nil while stopped
-}
-
-// incarnation is one run of a node.
-type incarnation struct {
-	node         *node.Node
-	ready, ended chan struct{}
-	err          error // set before ended is closed
 }
 
 // Addr returns the node's client address as host:port.
 func (n *Node) Addr() string { return n.addr }
 
-// Dir returns the node's log directory.
-func (n *Node) Dir() string { return n.cfg.LogDirs[0] }
-
-// Start starts the node if it is stopped, and waits until it serves. That needs a majority of the
-// nodes: use [Cluster.Start] to start several at once.
-func (n *Node) Start() {
-	n.tb.Helper()
-	n.launch()
-	select {
-	case <-n.running.ready:
-	case <-n.running.ended:
-		n.Stop() // reports the error
-		n.tb.FailNow()
-	case <-time.After(startTimeout):
-		n.tb.Fatalf("seedlogtest: node %d does not serve after %v; is a majority of the nodes running?", n.cfg.NodeID, startTimeout)
+// Dir returns the node's log directory. With [InMemory] there is none, and the test fails.
+func (n *Node) Dir() string {
+	if n.cluster.inMemory {
+		n.cluster.tb.Helper()
+		n.cluster.must(errors.New("a node in memory has no directory"))
 	}
+	return n.inner.Config().LogDirs[0]
+}
+
+// Start starts the node if it is stopped or was killed, and waits until it serves. That needs a majority
+// of the nodes: use [Cluster.Start] to start several at once.
+func (n *Node) Start() {
+	n.cluster.tb.Helper()
+	n.cluster.do(func() error { return n.inner.Start(context.Background()) })
 }
 
 // Stop moves the node's leaderships to other nodes and stops it, if it is running.
 func (n *Node) Stop() {
-	n.tb.Helper()
-	r := n.running
-	if r == nil {
-		return
-	}
-	n.running = nil
-	r.node.Stop()
-	<-r.ended
-	if r.err != nil {
-		n.tb.Errorf("seedlogtest: node %d: %v", n.cfg.NodeID, r.err)
-	}
+	n.cluster.tb.Helper()
+	n.cluster.stop(n.inner.Stop)
 }
 
 // Restart stops the node and starts it again on the same data and address.
 func (n *Node) Restart() {
-	n.tb.Helper()
+	n.cluster.tb.Helper()
 	n.Stop()
 	n.Start()
 }
 
-// launch starts a stopped node without waiting for it.
-func (n *Node) launch() {
-	if n.running != nil {
-		return
-	}
-	rt := live.New(live.Options{})
-	host := livenode.Host(rt, n.log)
-	objects, release, err := livenode.NodeObjectStore(n.cfg, n.log)
-	if err != nil {
-		n.tb.Fatalf("seedlogtest: node %d: %v", n.cfg.NodeID, err)
-	}
-	host.Objects = objects
-	r := &incarnation{node: node.New(host, *n.cfg), ready: make(chan struct{}), ended: make(chan struct{})}
-	n.running = r
-	go func() {
-		defer close(r.ended)
-		defer release()
-		live.Main(rt, func(t *task.T) {
-			g := t.Group().Sub("ready")
-			g.Go("ready", func(t *task.T) {
-				if r.node.Ready().Wait(t, clock.Never) == task.Woken {
-					close(r.ready)
-				}
-			})
-			r.err = r.node.Run(t)
-			g.Stop()
-			g.Wait(t)
-		})
-	}()
+// Kill ends the node as kill -9 does. Its connections close, it hands over no leadership, and its disk
+// keeps all that it wrote. It stays down until [Node.Start]. The node must be running.
+func (n *Node) Kill() {
+	n.cluster.tb.Helper()
+	n.cluster.do(n.inner.Kill)
 }
 
-func (n *Node) format(clusterID, voters string) (err error) {
-	spec := quorum.FormatSpec{
-		LogDirs: n.cfg.LogDirs, MetadataLogDir: n.cfg.MetadataLogDir, NodeID: n.cfg.NodeID, ClusterID: clusterID,
-		Voters: quorum.InitialVoters, Entropy: livenode.Entropy, UnixMilli: time.Now().UnixMilli(),
-	}
-	if spec.Initial, err = quorum.ParseInitialVoters(voters, "CONTROLLER"); err != nil {
-		return err
-	}
-	if spec.Records, err = meta.InitialRecords("", nil, true); err != nil {
-		return err
-	}
-	rt := live.New(live.Options{})
-	live.Main(rt, func(t *task.T) { _, err = quorum.Format(t, livenode.Host(rt, n.log).Disk, spec) })
-	return err
+// PowerOff is [Node.Kill], but the disk also loses all that the node had not synced. It needs [InMemory].
+func (n *Node) PowerOff() {
+	n.cluster.tb.Helper()
+	n.cluster.do(n.inner.PowerOff)
+}
+
+// Pause freezes the node as SIGSTOP or a long garbage collection does. Its connections stay open, and it
+// answers neither clients nor other nodes until [Node.Resume]. The node must be running and not paused.
+func (n *Node) Pause() {
+	n.cluster.tb.Helper()
+	n.cluster.do(n.inner.Pause)
+}
+
+// Resume lets a paused node continue. The node must be paused.
+func (n *Node) Resume() {
+	n.cluster.tb.Helper()
+	n.cluster.do(n.inner.Resume)
 }

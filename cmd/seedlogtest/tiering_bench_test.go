@@ -40,7 +40,7 @@ type tieredBench struct {
 func newTieredBench(b *testing.B, opts []seedlogtest.Option, settings ...string) *tieredBench {
 	opts = append(opts, seedlogtest.Setting("remote.log.storage.system.enable", "true"), seedlogtest.Setting("log.segment.delete.delay.ms", "0"),
 		seedlogtest.Setting("remote.log.manager.task.interval.ms", "100"), seedlogtest.Setting("log.retention.check.interval.ms", "100"))
-	x := &tieredBench{B: b, cluster: seedlogtest.Start(b, opts...)}
+	x := &tieredBench{B: b, cluster: seedlogtest.Start(b, append(opts, seedlogtest.NoFaults())...)}
 	x.admin = kadm.NewClient(x.client(kgo.MetadataMinAge(10 * time.Millisecond)))
 	_, err := x.admin.CreateTopic(b.Context(), 1, 1, nil, "cold")
 	x.check(err)

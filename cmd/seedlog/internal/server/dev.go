@@ -33,6 +33,7 @@ type DevFlags struct {
 	set     []string
 	restart time.Duration
 	http    string
+	chaos   chaosFlags
 }
 
 // DevCommand returns `seedlog dev`.
@@ -49,8 +50,12 @@ after these, and so on. The nodes are formatted on the first start. A node that 
 kill -9 or by itself, is started again after --restart; Ctrl-C stops all of them cleanly.
 
 The HTTP ports count up from --http. Without that flag, if --port is given or the default ports
-are taken, each node picks a free loopback port and logs it.`,
-		Example: "  seedlog dev --nodes 3\n  seedlog dev --nodes 5 --port 19092 --data-dir /tmp/five --set min.insync.replicas=2",
+are taken, each node picks a free loopback port and logs it.
+
+With --chaos, the nodes run inside this process, and suffer a sequence of faults that a correct
+application must survive. Each fault is printed. The seed fixes the faults, not the scheduling of
+your application. Ctrl-C prints a report of the mistakes of clients; the exit code is 1 if it has any.`,
+		Example: "  seedlog dev --nodes 3\n  seedlog dev --nodes 5 --port 19092 --data-dir /tmp/five --set min.insync.replicas=2\n  seedlog dev --chaos --seed 7",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
@@ -60,6 +65,7 @@ are taken, each node picks a free loopback port and logs it.`,
 	c.Flags().StringArrayVar(&f.set, "set", nil, "a setting of every node, name=value; may be repeated")
 	c.Flags().DurationVar(&f.restart, "restart", time.Second, "delay before a dead node is restarted; negative: never")
 	c.Flags().StringVar(&f.http, "http", devHTTPAddress, "host:port of node 1's metrics and health checks; empty: none")
+	f.chaos.register(c)
 	return c
 }
 
@@ -72,7 +78,12 @@ func (f *DevFlags) run(c *cobra.Command) error {
 			return err
 		}
 	}
-	if !c.Flags().Changed("http") && (c.Flags().Changed("port") || !f.httpPortsFree()) {
+	if err := f.chaos.check(c, f.Nodes); err != nil {
+		return err
+	}
+	if f.chaos.on {
+		f.http = ""
+	} else if !c.Flags().Changed("http") && (c.Flags().Changed("port") || !f.httpPortsFree()) {
 		f.http = anyLoopbackPort // several clusters can run side by side
 	}
 	self, err := os.Executable()
@@ -85,6 +96,10 @@ func (f *DevFlags) run(c *cobra.Command) error {
 	}
 	ctx, stop := cli.SignalContext(c.Context())
 	defer stop()
+	if f.chaos.on {
+		context.AfterFunc(ctx, stop) // a second signal ends the process
+		return f.runChaos(ctx, c, nodes)
+	}
 	var running sync.WaitGroup
 	said := &lines{w: c.ErrOrStderr()}
 	failures := make([]error, len(nodes))
@@ -243,9 +258,13 @@ func endedBy(err error) syscall.Signal {
 
 func (n *devNode) log() string { return filepath.Join(n.Dir, "log") }
 
+func (n *devNode) openLog() (*os.File, error) {
+	return os.OpenFile(n.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+}
+
 // once runs one process to its end; the end of ctx stops it cleanly.
 func (n *devNode) once(ctx context.Context, said *lines) error {
-	log, err := os.OpenFile(n.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	log, err := n.openLog()
 	if err != nil {
 		return err
 	}

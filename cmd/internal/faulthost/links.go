@@ -1,0 +1,52 @@
+package faulthost
+
+import (
+	"sync"
+)
+
+// Links knows the nodes' addresses, and which nodes are cut off from the others.
+type Links struct {
+	nodeAt map[string]int
+
+	mu       sync.Mutex
+	isolated map[int]bool
+	healed   chan struct{} // closed and replaced by Heal
+}
+
+// NewLinks returns intact links between the nodes that have these addresses.
+func NewLinks(nodeAt map[string]int) *Links {
+	return &Links{nodeAt: nodeAt, isolated: map[int]bool{}, healed: make(chan struct{})}
+}
+
+// Isolate holds back all traffic between a node and the other nodes until Heal.
+func (l *Links) Isolate(id int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.isolated[id] = true
+}
+
+// Isolated reports whether a node is isolated.
+func (l *Links) Isolated(id int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.isolated[id]
+}
+
+// Heal ends every isolation.
+func (l *Links) Heal() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.isolated)
+	close(l.healed)
+	l.healed = make(chan struct{})
+}
+
+// cut returns nil if two nodes reach each other, and otherwise a channel that Heal closes.
+func (l *Links) cut(from, to int) <-chan struct{} {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if from != to && (l.isolated[from] || l.isolated[to]) {
+		return l.healed
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+// Package faulthost wraps the runtime, disk and network of a node that runs in this process, so that the
+// node can be paused, killed and cut off from other nodes. The node's own code knows nothing of it.
+//
+// A goroutine cannot be killed. Instead, a killed node loses every effect on the world, and then shuts down.
+package faulthost
+
+import (
+	"maps"
+	"sync"
+	"sync/atomic"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/net"
+	"seedlog/node"
+	"seedlog/node/event"
+)
+
+// Process is one run of a node.
+type Process struct {
+	rt     task.Runtime
+	paused atomic.Pointer[chan struct{}] // closed by Resume
+	diedAt atomic.Pointer[clock.Instant]
+	died   chan struct{}
+
+	mu      sync.Mutex
+	sockets map[socket]struct{}
+	files   map[disk.Closer]struct{}
+}
+
+// socket is a listener or a connection.
+type socket interface{ Close() }
+
+// Wrap changes a host so that it obeys the returned Process and the links. Connections that do not
+// come from a node pass through client.
+func Wrap(h *node.Host, id int, links *Links, client func(net.Conn) ClientConn) *Process {
+	p := &Process{rt: h.RT, died: make(chan struct{}), sockets: map[socket]struct{}{}, files: map[disk.Closer]struct{}{}}
+	h.RT = runtime{h.RT, p}
+	h.Disk = guardedDisk{h.Disk, p}
+	h.Net = &network{inner: h.Net, p: p, id: id, links: links, client: client}
+	h.Events = events{h.Events, p}
+	return p
+}
+
+// Pause stops each task at its next wait, disk call or network call. It returns false if the process is paused already.
+func (p *Process) Pause() bool { return p.paused.CompareAndSwap(nil, new(make(chan struct{}))) }
+
+// Paused reports whether the process is paused.
+func (p *Process) Paused() bool { return p.paused.Load() != nil }
+
+// Resume ends a pause. It returns false if there is none.
+func (p *Process) Resume() bool {
+	resumed := p.paused.Swap(nil)
+	if resumed != nil {
+		close(*resumed)
+	}
+	return resumed != nil
+}
+
+// Kill closes the sockets and makes every later disk and network call fail. The caller then stops the node.
+func (p *Process) Kill() {
+	if !p.diedAt.CompareAndSwap(nil, new(p.rt.Now())) {
+		return
+	}
+	close(p.died)
+	for s := range snapshot(p, p.sockets) {
+		s.Close()
+	}
+	p.Resume()
+}
+
+// Dead reports whether the process was killed.
+func (p *Process) Dead() bool { return p.diedAt.Load() != nil }
+
+// CloseFiles closes what the node has left open, as the kernel does when a process ends.
+func (p *Process) CloseFiles(t *task.T) {
+	for f := range snapshot(p, p.files) {
+		_ = f.Close(t) // nobody is left to tell
+	}
+}
+
+// proceed waits while the process is paused, and reports whether it is alive.
+func (p *Process) proceed() bool {
+	if resumed := p.paused.Load(); resumed != nil {
+		<-*resumed
+	}
+	return !p.Dead()
+}
+
+func track[H comparable](p *Process, handles map[H]struct{}, h H) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	handles[h] = struct{}{}
+}
+
+func forget[H comparable](p *Process, handles map[H]struct{}, h H) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(handles, h)
+}
+
+func snapshot[H comparable](p *Process, handles map[H]struct{}) map[H]struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(handles)
+}
+
+// deadClockRate is how much faster the clock of a killed node runs. Its shutdown waits for seconds for
+// a controller that it can no longer reach.
+const deadClockRate = 1000
+
+type runtime struct {
+	task.Runtime
+	p *Process
+}
+
+func (r runtime) Now() clock.Instant {
+	died, now := r.p.diedAt.Load(), r.Runtime.Now()
+	if died != nil {
+		return died.Add(now.Sub(*died) * deadClockRate)
+	}
+	return now
+}
+
+func (r runtime) Park(t *task.T, until clock.Instant) task.Reason {
+	if died := r.p.diedAt.Load(); died != nil && until != clock.Never && until > *died {
+		until = died.Add(until.Sub(*died)/deadClockRate + 1)
+	}
+	reason := r.Runtime.Park(t, until)
+	r.p.proceed()
+	return reason
+}
+
+// events drops what a killed node reports about its failing disk and network.
+type events struct {
+	sink event.Sink
+	p    *Process
+}
+
+func (e events) Emit(x event.Event) {
+	if !e.p.Dead() {
+		e.sink.Emit(x)
+	}
+}

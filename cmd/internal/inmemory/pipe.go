@@ -1,0 +1,137 @@
+package inmemory
+
+import (
+	"bytes"
+	"io"
+	stdnet "net"
+	"os"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// windowBytes is how much unread data makes a writer wait.
+const windowBytes = 1 << 20
+
+// pipe is one direction of a connection.
+type pipe struct {
+	latency time.Duration
+
+	mu      sync.Mutex
+	changed sync.Cond
+	buf     bytes.Buffer
+	arrival time.Time // when buf may be read
+	reader  pipeEnd
+	writer  pipeEnd
+}
+
+type pipeEnd struct {
+	closed   bool
+	deadline time.Time
+	alarm    *time.Timer // broadcasts at alarmAt
+	alarmAt  time.Time
+}
+
+func newPipe(latency time.Duration) *pipe {
+	p := &pipe{latency: latency}
+	p.changed.L = &p.mu
+	return p
+}
+
+func (e *pipeEnd) expired(now time.Time) bool { return !e.deadline.IsZero() && !now.Before(e.deadline) }
+
+// read returns bytes that have arrived even after the deadline if late is set.
+func (p *pipe) read(b []byte, late bool) (int, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for {
+		now, waiting := time.Now(), p.buf.Len()
+		expired := p.reader.expired(now)
+		switch {
+		case p.reader.closed:
+			return 0, stdnet.ErrClosed
+		case waiting > 0 && !now.Before(p.arrival) && (late || !expired):
+			if waiting >= windowBytes {
+				p.changed.Broadcast()
+			}
+			return p.buf.Read(b)
+		case expired:
+			return 0, os.ErrDeadlineExceeded
+		case waiting > 0:
+			p.wakeAt(&p.reader, p.arrival)
+		case p.writer.closed:
+			return 0, io.EOF
+		}
+		p.wakeAt(&p.reader, p.reader.deadline)
+		p.changed.Wait()
+	}
+}
+
+// write adds all of b at once, so that concurrent writes do not mix.
+func (p *pipe) write(b []byte) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for {
+		now := time.Now()
+		switch {
+		case p.writer.closed:
+			return stdnet.ErrClosed
+		case p.reader.closed:
+			return syscall.EPIPE
+		case p.writer.expired(now):
+			return os.ErrDeadlineExceeded
+		case p.buf.Len() < windowBytes:
+			if p.buf.Len() == 0 {
+				p.arriveAfterLatency(now)
+			}
+			p.buf.Write(b)
+			return nil
+		}
+		p.wakeAt(&p.writer, p.writer.deadline)
+		p.changed.Wait()
+	}
+}
+
+func (p *pipe) arriveAfterLatency(now time.Time) {
+	if p.latency == 0 {
+		p.changed.Broadcast()
+		return
+	}
+	p.arrival = now.Add(p.latency)
+	p.wakeAt(&p.reader, p.arrival)
+}
+
+// wakeAt wakes the waiters at a time or earlier. The zero time means never.
+func (p *pipe) wakeAt(e *pipeEnd, at time.Time) {
+	if at.IsZero() || !e.alarmAt.IsZero() && !at.Before(e.alarmAt) {
+		return
+	}
+	e.alarmAt = at
+	if e.alarm != nil {
+		e.alarm.Reset(time.Until(at))
+		return
+	}
+	e.alarm = time.AfterFunc(time.Until(at), func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		e.alarmAt = time.Time{}
+		p.changed.Broadcast()
+	})
+}
+
+func (p *pipe) setDeadline(e *pipeEnd, deadline time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e.deadline = deadline
+	p.changed.Broadcast()
+}
+
+func (p *pipe) close(e *pipeEnd) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	e.closed = true
+	if e.alarm != nil {
+		e.alarm.Stop()
+	}
+	p.changed.Broadcast()
+}

@@ -1,0 +1,226 @@
+package intercept
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/net"
+)
+
+// writeTimeout bounds the write of a delayed response.
+const writeTimeout = time.Minute
+
+var errDropped = fmt.Errorf("%w: a response was dropped on purpose", net.ErrReset)
+
+// Conn is a client's connection as the broker uses it.
+type Conn struct {
+	net.Conn
+	owner *Interceptor
+	node  int
+	id    uint64
+
+	// Of the reading task.
+	in       []byte // the beginning of a request
+	unframed bool   // the client sent an impossible size
+	// Of the writing task.
+	out        []byte // the beginning of a response
+	mutedUntil clock.Instant
+
+	mu      sync.Mutex
+	closed  bool
+	pending []*Request // without a response yet
+	delayed []delivery
+	sender  *task.T // sends delayed; nil if that is empty
+}
+
+// delivery is a response with its fate.
+type delivery struct {
+	request *Request // nil if it is unknown
+	frame   []byte
+	due     clock.Instant
+	drop    bool
+	failed  bool
+}
+
+// Read implements net.Conn.
+func (c *Conn) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
+	n, err := c.Conn.Read(t, b, until)
+	c.Received(b[:n])
+	return n, err
+}
+
+// Received notes bytes that the broker is about to see.
+func (c *Conn) Received(b []byte) {
+	if c.unframed {
+		return
+	}
+	c.in = append(c.in, b...)
+	for size := frameSize(c.in); size > 0; size = frameSize(c.in) {
+		if size > requestMaxBytes {
+			c.in, c.unframed = nil, true
+		}
+		if size > len(c.in) {
+			return
+		}
+		if r := parseRequest(c.in[:size]); r != nil {
+			c.begin(r)
+		}
+		c.in = c.in[size:]
+	}
+}
+
+func (c *Conn) begin(r *Request) {
+	r.Node, r.Conn = c.node, c.id
+	r.watch = c.owner.observe(r)
+	c.mu.Lock()
+	waits := !c.closed && r.expectsResponse()
+	if waits {
+		c.pending = append(c.pending, r)
+	}
+	c.mu.Unlock()
+	if !waits {
+		r.finish(!r.expectsResponse())
+	}
+}
+
+// Write implements net.Conn. It does not wait for a delay, so that the broker notices a client that gives up.
+func (c *Conn) Write(t *task.T, parts []net.Part, until clock.Instant) error {
+	err := c.gather(t, parts)
+	for size := frameSize(c.out); err == nil && size > 0 && size <= len(c.out); size = frameSize(c.out) {
+		d := c.decide(t.Now(), c.out[:size])
+		if c.out = c.out[size:]; !c.postpone(t, d) {
+			err = c.send(t, d, until)
+		}
+	}
+	if err != nil {
+		c.Close()
+	}
+	return err
+}
+
+// gather copies the parts to c.out and releases their ranges.
+func (c *Conn) gather(t *task.T, parts []net.Part) (err error) {
+	for _, part := range parts {
+		r := part.File
+		if r == nil {
+			c.out = append(c.out, part.Bytes...)
+			continue
+		}
+		start := len(c.out)
+		c.out = slices.Grow(c.out, int(r.Len))[:start+int(r.Len)]
+		if n, _ := r.ReadAt(t, c.out[start:], 0); int64(n) < r.Len {
+			err = net.ErrCut
+		}
+		r.Release()
+	}
+	return err
+}
+
+// decide shows a response to the observer and applies the rules.
+func (c *Conn) decide(now clock.Instant, frame []byte) delivery {
+	d := delivery{request: c.takeRequest(frame), frame: frame, due: max(now, c.mutedUntil)}
+	if d.request == nil {
+		return d
+	}
+	resp := &response{request: d.request, frame: frame}
+	if responded := d.request.watch.Responded; responded != nil && resp.body() != nil {
+		responded(resp.body())
+	}
+	action := c.owner.apply(resp)
+	d.frame, d.due, d.drop, d.failed = resp.frame, d.due.Add(action.Delay), action.Drop, action.ErrorCode != 0
+	if action.Throttle > 0 {
+		c.mutedUntil = d.due.Add(action.Throttle)
+	}
+	return d
+}
+
+func (c *Conn) takeRequest(frame []byte) *Request {
+	if len(frame) < sizeBytes+correlationBytes {
+		return nil
+	}
+	correlation := binary.BigEndian.Uint32(frame[sizeBytes:])
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := slices.IndexFunc(c.pending, func(r *Request) bool { return r.correlation == correlation })
+	if i < 0 {
+		return nil
+	}
+	r := c.pending[i]
+	c.pending = slices.Delete(c.pending, i, i+1)
+	return r
+}
+
+// postpone queues a response if it is not due, or if earlier ones wait.
+func (c *Conn) postpone(t *task.T, d delivery) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sender == nil && d.due <= t.Now() {
+		return false
+	}
+	c.delayed = append(c.delayed, d)
+	if c.sender == nil {
+		c.sender = t.Go("delayed responses", c.sendDelayed)
+	}
+	return true
+}
+
+func (c *Conn) sendDelayed(t *task.T) {
+	for d, ok := c.nextDelayed(); ok; d, ok = c.nextDelayed() {
+		for t.Now() < d.due && !c.isClosed() {
+			if t.Park(d.due) == task.Stopping {
+				c.Close()
+			}
+		}
+		if c.send(t, d, t.Now().Add(writeTimeout)) != nil {
+			c.Close()
+		}
+	}
+}
+
+func (c *Conn) nextDelayed() (d delivery, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.delayed) == 0 {
+		c.sender, c.delayed = nil, nil
+		return d, false
+	}
+	d, c.delayed = c.delayed[0], c.delayed[1:]
+	return d, true
+}
+
+func (c *Conn) isClosed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.closed
+}
+
+func (c *Conn) send(t *task.T, d delivery, until clock.Instant) error {
+	err := errDropped
+	if !d.drop {
+		err = c.Conn.Write(t, []net.Part{{Bytes: d.frame}}, until)
+	}
+	if d.request != nil {
+		d.request.finish(err == nil && !d.failed)
+	}
+	return err
+}
+
+// Close implements net.Conn.
+func (c *Conn) Close() {
+	c.mu.Lock()
+	pending, sender := c.pending, c.sender
+	c.closed, c.pending = true, nil
+	c.mu.Unlock()
+	c.Conn.Close()
+	for _, r := range pending {
+		r.finish(false)
+	}
+	if sender != nil {
+		sender.Wake()
+	}
+}

@@ -1,0 +1,97 @@
+package intercept
+
+// These functions work on the messages of every API, by the names that kmsg gives their fields.
+
+import (
+	"bytes"
+	"reflect"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// levels returns the structs of a message by their depth in its arrays. The message itself comes first.
+func levels(message any) (all [][]reflect.Value) {
+	for level := []reflect.Value{reflect.ValueOf(message).Elem()}; len(level) > 0; {
+		all = append(all, level)
+		var next []reflect.Value
+		for _, s := range level {
+			for _, field := range s.Fields() {
+				for i := 0; isStructArray(field.Type()) && i < field.Len(); i++ {
+					next = append(next, field.Index(i))
+				}
+			}
+		}
+		level = next
+	}
+	return all
+}
+
+func isStructArray(t reflect.Type) bool {
+	return t.Kind() == reflect.Slice && t.Elem().Kind() == reflect.Struct
+}
+
+// namesTopics reports whether the requests or responses of an API can name a topic.
+func namesTopics(api kmsg.Key) bool {
+	return hasTopicField(reflect.TypeOf(api.Request()).Elem()) || hasTopicField(reflect.TypeOf(api.Response()).Elem())
+}
+
+func hasTopicField(t reflect.Type) bool {
+	for f := range t.Fields() {
+		if f.Name == "Topic" || f.Name == "TopicID" || isStructArray(f.Type) && hasTopicField(f.Type.Elem()) {
+			return true
+		}
+	}
+	return false
+}
+
+func mentionsTopic(message any, name string, id [16]byte) bool {
+	return slices.ContainsFunc(slices.Concat(levels(message)...), func(s reflect.Value) bool {
+		return fieldIs(s, "Topic", name) || id != [16]byte{} && fieldIs(s, "TopicID", id)
+	})
+}
+
+func fieldIs(s reflect.Value, name string, want any) bool {
+	f := reflect.Indirect(s.FieldByName(name))
+	return f.IsValid() && f.Type() == reflect.TypeOf(want) && f.Interface() == want
+}
+
+// setErrorCode sets the outermost error codes that the response's version has. It returns false if there are none.
+func setErrorCode(resp kmsg.Response, code int16) bool {
+	all := levels(resp)
+	switch kmsg.Key(resp.Key()) {
+	case kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.Metadata:
+		all = all[1:] // their own code is about the session or the connection
+	}
+	for _, level := range all {
+		setErrorCodes(level, ^code)
+		other := resp.AppendTo(nil)
+		if setErrorCodes(level, code); !bytes.Equal(other, resp.AppendTo(nil)) {
+			removeResults(level)
+			return true
+		}
+	}
+	return false
+}
+
+func setErrorCodes(structs []reflect.Value, code int16) {
+	for _, s := range structs {
+		if f := s.FieldByName("ErrorCode"); f.IsValid() {
+			f.SetInt(int64(code))
+		}
+	}
+}
+
+// removeResults removes the offsets and records that a broker does not send with an error.
+func removeResults(structs []reflect.Value) {
+	for _, s := range structs {
+		switch p := s.Addr().Interface().(type) {
+		case *kmsg.ProduceResponseTopicPartition:
+			p.BaseOffset = -1
+		case *kmsg.FetchResponseTopicPartition:
+			p.RecordBatches = []byte{}
+		case *kmsg.ShareFetchResponseTopicPartition:
+			p.Records, p.AcquiredRecords = []byte{}, nil
+		}
+	}
+}

@@ -1,0 +1,110 @@
+// Package intercept sits between a broker and its clients. It shows their requests and responses to an
+// observer, and applies rules that delay, fail or drop responses. Requests always reach the broker
+// unchanged, so a request whose response is lost has taken effect.
+package intercept
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/conn"
+)
+
+// Request is a request that a broker has received.
+type Request struct {
+	Node     int
+	Conn     uint64 // unique in the cluster
+	ClientID string
+	Body     kmsg.Request
+
+	correlation uint32
+	watch       Watch
+}
+
+// Watch follows one request. Its functions may be nil.
+type Watch struct {
+	// Responded gets the broker's response before any rule applies. It must not keep the response.
+	Responded func(kmsg.Response)
+	// Finished is called last. delivered is false if the client got no response, or an injected error.
+	Finished func(delivered bool)
+}
+
+func (r *Request) finish(delivered bool) {
+	if r.watch.Finished != nil {
+		r.watch.Finished(delivered)
+	}
+}
+
+// expectsResponse is false for a Produce with acks=0.
+func (r *Request) expectsResponse() bool {
+	produce, ok := r.Body.(*kmsg.ProduceRequest)
+	return !ok || produce.Acks != 0
+}
+
+// parseRequest decodes a frame. It returns nil for what kmsg does not know, which is left to the broker.
+func parseRequest(frame []byte) *Request {
+	b := kbin.Reader{Src: frame[sizeBytes:]}
+	body, version := kmsg.RequestForKey(b.Int16()), b.Int16()
+	r := &Request{Body: body, correlation: b.Uint32()}
+	if id := b.NullableString(); id != nil {
+		r.ClientID = *id
+	}
+	if !b.Ok() || body == nil || version < 0 || version > body.MaxVersion() {
+		return nil
+	}
+	rest, err := b.Src, error(nil)
+	if body.SetVersion(version); body.IsFlexible() {
+		rest, err = conn.SkipTags(rest)
+	}
+	if err != nil || body.ReadFrom(rest) != nil {
+		return nil
+	}
+	return r
+}
+
+// response is a frame that is decoded when it is first needed.
+type response struct {
+	request     *Request
+	frame       []byte
+	headerBytes int
+	decoded     kmsg.Response
+}
+
+// body returns nil if the frame does not decode.
+func (r *response) body() kmsg.Response {
+	if r.decoded != nil {
+		return r.decoded
+	}
+	body := r.request.Body.ResponseKind()
+	rest, err := r.frame[sizeBytes+correlationBytes:], error(nil)
+	if body.IsFlexible() && body.Key() != int16(kmsg.ApiVersions) {
+		rest, err = conn.SkipTags(rest)
+	}
+	if err == nil && body.ReadFrom(rest) == nil {
+		r.decoded, r.headerBytes = body, len(r.frame)-len(rest)
+	}
+	return r.decoded
+}
+
+// encode makes a new frame from the changed body.
+func (r *response) encode() {
+	r.frame = r.decoded.AppendTo(r.frame[:r.headerBytes:r.headerBytes])
+	binary.BigEndian.PutUint32(r.frame, uint32(len(r.frame)-sizeBytes))
+}
+
+const (
+	sizeBytes        = 4
+	correlationBytes = 4
+	// requestMaxBytes is the default of socket.request.max.bytes.
+	requestMaxBytes = 100 << 20
+)
+
+// frameSize returns the length of the frame that b begins with, or 0 if that is not known yet.
+func frameSize(b []byte) int {
+	if len(b) < sizeBytes {
+		return 0
+	}
+	return sizeBytes + int(binary.BigEndian.Uint32(b))
+}

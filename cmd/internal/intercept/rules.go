@@ -1,0 +1,159 @@
+package intercept
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/net"
+)
+
+// Interceptor holds the observer and the rules of a cluster.
+type Interceptor struct {
+	observe func(*Request) Watch
+	topicID func(name string) [16]byte
+	conns   atomic.Uint64
+
+	mu    sync.Mutex
+	rules []*Rule
+}
+
+// New returns an Interceptor without rules. topicID returns zero for an unknown topic.
+func New(observe func(*Request) Watch, topicID func(name string) [16]byte) *Interceptor {
+	return &Interceptor{observe: observe, topicID: topicID}
+}
+
+// Wrap intercepts a connection that a node has accepted.
+func (i *Interceptor) Wrap(node int, c net.Conn) *Conn {
+	return &Conn{Conn: c, owner: i, node: node, id: i.conns.Add(1)}
+}
+
+// Action is what happens to a response. One field is set.
+type Action struct {
+	// Drop closes the connection instead of sending the response.
+	Drop      bool
+	Delay     time.Duration
+	ErrorCode int16
+	// Throttle is reported as the throttle time. Later responses wait until it has passed (KIP-219).
+	Throttle time.Duration
+}
+
+// Rule applies an action to the responses of some requests. It must not change after Add.
+type Rule struct {
+	API kmsg.Key
+	// Topic and ClientID match everything if they are empty.
+	Topic, ClientID string
+	// Limit is the number of hits after which the rule is removed; 0 means none.
+	Limit  int
+	Action Action
+	// OnHit may be nil. It is called with the Interceptor locked.
+	OnHit func(*Request)
+
+	hits atomic.Int64
+}
+
+// Hits is the number of responses that the rule was applied to.
+func (r *Rule) Hits() int { return int(r.hits.Load()) }
+
+// Add adds a rule. Of the rules that match a response, the oldest applies.
+func (i *Interceptor) Add(r *Rule) error {
+	if r.Topic != "" && !namesTopics(r.API) {
+		return fmt.Errorf("%s requests name no topic, so topic %q would never match", r.API.Name(), r.Topic)
+	}
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.rules = append(i.rules, r)
+	return nil
+}
+
+// Remove removes a rule if it is still there.
+func (i *Interceptor) Remove(r *Rule) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	i.rules = slices.DeleteFunc(i.rules, func(other *Rule) bool { return other == r })
+}
+
+// apply changes the response as the first matching rule says, and returns that rule's action.
+func (i *Interceptor) apply(resp *response) Action {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	for at, r := range i.rules {
+		if !i.matches(r, resp) || !rewrite(resp, r.Action) {
+			continue
+		}
+		if int(r.hits.Add(1)) == r.Limit {
+			i.rules = slices.Delete(i.rules, at, at+1)
+		}
+		if r.OnHit != nil {
+			r.OnHit(resp.request)
+		}
+		return r.Action
+	}
+	return Action{}
+}
+
+func (i *Interceptor) matches(r *Rule, resp *response) bool {
+	req := resp.request
+	if int16(r.API) != req.Body.Key() || r.ClientID != "" && r.ClientID != req.ClientID {
+		return false
+	}
+	if r.Topic == "" {
+		return true
+	}
+	id := i.topicID(r.Topic)
+	// An incremental Fetch names a topic only in its response.
+	return mentionsTopic(req.Body, r.Topic, id) || resp.body() != nil && mentionsTopic(resp.body(), r.Topic, id)
+}
+
+// rewrite returns false if the response has no place for the action's error code or throttle time.
+func rewrite(resp *response, a Action) bool {
+	switch {
+	case a.Throttle > 0:
+		body, ok := resp.body().(kmsg.SetThrottleResponse)
+		if !ok {
+			return false
+		}
+		body.SetThrottle(int32(a.Throttle.Milliseconds()))
+	case a.ErrorCode == 0:
+		return true
+	case resp.body() == nil || !setErrorCode(resp.body(), a.ErrorCode):
+		return false
+	}
+	resp.encode()
+	return true
+}
+
+// ParseAPI returns the key of a request's name in Kafka's protocol, such as Produce.
+func ParseAPI(name string) (kmsg.Key, error) {
+	if name == "AlterPartitionReassignments" { // kmsg has another name
+		return kmsg.AlterPartitionAssignments, nil
+	}
+	for key := range kmsg.Key(kmsg.MaxKey + 1) {
+		if key.Request() != nil && strings.EqualFold(key.Name(), name) {
+			return key, nil
+		}
+	}
+	return 0, fmt.Errorf("unknown API %q: use a name of Kafka's protocol, such as Produce, Fetch or OffsetCommit", name)
+}
+
+// errorCodeMax is above all of Kafka's error codes.
+const errorCodeMax = 512
+
+// ParseErrorCode returns the code of an error's name in Kafka's protocol, such as REQUEST_TIMED_OUT.
+func ParseErrorCode(name string) (int16, error) {
+	if name == "NOT_LEADER_OR_FOLLOWER" { // kerr has its former name
+		return kerr.NotLeaderForPartition.Code, nil
+	}
+	for code := int16(-1); code < errorCodeMax; code++ {
+		if e := kerr.TypedErrorForCode(code); e != nil && strings.EqualFold(e.Message, name) {
+			return e.Code, nil
+		}
+	}
+	return 0, fmt.Errorf("unknown error %q: use a name of Kafka's protocol, such as REQUEST_TIMED_OUT", name)
+}

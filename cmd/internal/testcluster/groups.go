@@ -1,0 +1,71 @@
+package testcluster
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Group is a consumer group with members, of either protocol.
+type Group struct {
+	ID          string
+	classic     bool
+	coordinator *Node
+}
+
+// Member is a member of a Group.
+type Member struct{ ID, ClientID string }
+
+// Groups lists the stable consumer groups in the order of their IDs.
+func (c *Cluster) Groups(ctx context.Context) (groups []Group, err error) {
+	for _, n := range c.availableNodes() {
+		req := &kmsg.ListGroupsRequest{StatesFilter: []string{"Stable"}, TypesFilter: []string{"classic", "consumer"}}
+		resp, err := request[*kmsg.ListGroupsResponse](ctx, n, req, 5)
+		if err != nil {
+			return nil, err
+		}
+		for _, g := range resp.Groups {
+			groups = append(groups, Group{g.Group, g.GroupType == "classic", n})
+		}
+	}
+	slices.SortFunc(groups, func(a, b Group) int { return cmp.Compare(a.ID, b.ID) })
+	return groups, nil
+}
+
+// Members lists the members in the order of their client IDs.
+func (g Group) Members(ctx context.Context) (members []Member, err error) {
+	if g.classic {
+		resp, err := request[*kmsg.DescribeGroupsResponse](ctx, g.coordinator, &kmsg.DescribeGroupsRequest{Groups: []string{g.ID}}, 5)
+		if err != nil || len(resp.Groups) == 0 {
+			return nil, err
+		}
+		for _, m := range resp.Groups[0].Members {
+			members = append(members, Member{m.MemberID, m.ClientID})
+		}
+	} else {
+		resp, err := request[*kmsg.ConsumerGroupDescribeResponse](ctx, g.coordinator, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{g.ID}}, 0)
+		if err != nil || len(resp.Groups) == 0 {
+			return nil, err
+		}
+		for _, m := range resp.Groups[0].Members {
+			members = append(members, Member{m.MemberID, m.ClientID})
+		}
+	}
+	slices.SortFunc(members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.ID, b.ID)) })
+	return members, nil
+}
+
+// Remove removes a member as the end of its session does. It learns that from its next request.
+func (g Group) Remove(ctx context.Context, m Member) error {
+	req := &kmsg.LeaveGroupRequest{Group: g.ID, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.ID}}}
+	resp, err := request[*kmsg.LeaveGroupResponse](ctx, g.coordinator, req, 4)
+	if err != nil {
+		return err
+	}
+	if len(resp.Members) == 0 {
+		return firstError(resp.ErrorCode)
+	}
+	return firstError(resp.ErrorCode, resp.Members[0].ErrorCode)
+}

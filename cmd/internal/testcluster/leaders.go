@@ -1,0 +1,192 @@
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/coord"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+)
+
+// settleTimeout is well above the session after which a silent broker is replaced.
+const settleTimeout = time.Minute
+
+// pending is an obstacle that may pass.
+type pending struct{ error }
+
+// settle repeats step while it returns a pending error.
+func settle(ctx context.Context, step func() error) (last error) {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	err := poll(ctx, func() (bool, error) {
+		last = step()
+		_, waits := last.(pending)
+		return !waits, nil
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("after %v: %w", settleTimeout, last)
+	}
+	return last
+}
+
+// unlessRefused makes a request's error pending if the request may succeed later.
+func unlessRefused(err error) error {
+	if err == nil || refused(err) {
+		return err
+	}
+	return pending{err}
+}
+
+// Partition names a partition.
+type Partition struct {
+	Topic string
+	Index int32
+}
+
+func (p Partition) String() string { return fmt.Sprintf("partition %d of topic %q", p.Index, p.Topic) }
+
+func (p Partition) in(image *meta.Image) (replica.Key, *meta.Partition, error) {
+	topic := image.Topic(p.Topic)
+	if topic == nil {
+		return replica.Key{}, nil, fmt.Errorf("there is no topic %q", p.Topic)
+	}
+	if topic.Partition(p.Index) == nil {
+		return replica.Key{}, nil, fmt.Errorf("there is no %v; partitions are 0 to %d", p, len(topic.Partitions)-1)
+	}
+	return replica.Key{Topic: topic.ID, Partition: p.Index}, topic.Partition(p.Index), nil
+}
+
+// Leader returns the ID of a partition's leader. It waits for a failover that is under way.
+func (c *Cluster) Leader(ctx context.Context, p Partition) (id int, err error) {
+	err = settle(ctx, func() error {
+		key, state, err := p.in(c.Image())
+		if err != nil {
+			return err
+		}
+		if id = int(state.Leader); c.leads(id, key) {
+			return nil
+		}
+		if !slices.ContainsFunc(state.Replicas, func(id int32) bool { return c.checkAvailable(int(id)) == nil }) {
+			return fmt.Errorf("%v has no leader: none of its replicas %v is available", p, state.Replicas)
+		}
+		if err := c.checkQuorum(); err != nil {
+			return fmt.Errorf("%v has no leader: %w", p, err)
+		}
+		return pending{fmt.Errorf("%v has no leader", p)}
+	})
+	return id, err
+}
+
+// leads reports whether a node leads a partition, and every available node tells clients so.
+func (c *Cluster) leads(id int, key replica.Key) bool {
+	for _, n := range c.availableNodes() {
+		if image := n.image(); image != nil {
+			if state := image.Partition(key.Topic, key.Partition); state == nil || int(state.Leader) != id {
+				return false
+			}
+		}
+	}
+	leader := c.LeaderReplica(key)
+	return leader != nil && leader == c.Replica(id, key)
+}
+
+// MoveLeader makes a replica the preferred leader, elects it, and waits until it leads.
+func (c *Cluster) MoveLeader(ctx context.Context, p Partition, to int) error {
+	if err := c.checkAvailable(to); err != nil {
+		return err
+	}
+	return settle(ctx, func() error {
+		key, state, err := p.in(c.Image())
+		switch {
+		case err != nil:
+			return err
+		case !slices.Contains(state.Replicas, int32(to)):
+			return fmt.Errorf("node %d has no replica of %v; its replicas are %v", to, p, state.Replicas)
+		case c.leads(to, key):
+			return nil
+		case c.checkQuorum() != nil:
+			return c.checkQuorum()
+		case reassigning(state):
+			return fmt.Errorf("%v is being reassigned", p)
+		case state.Replicas[0] != int32(to):
+			err = c.nodes[to-1].prefer(ctx, p, state.Replicas)
+		case state.Leader != int32(to):
+			err = c.nodes[to-1].elect(ctx, p)
+		}
+		if err != nil {
+			return unlessRefused(err)
+		}
+		return pending{fmt.Errorf("node %d does not lead %v", to, p)}
+	})
+}
+
+// prefer puts the node first among the replicas.
+func (n *Node) prefer(ctx context.Context, p Partition, replicas []int32) error {
+	own := int32(n.id)
+	order := append([]int32{own}, slices.DeleteFunc(slices.Clone(replicas), func(id int32) bool { return id == own })...)
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: p.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: p.Index, Replicas: order}},
+	}}
+	resp, err := request[*kmsg.AlterPartitionAssignmentsResponse](ctx, n, req, 0)
+	if err != nil {
+		return err
+	}
+	if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return firstError(resp.ErrorCode)
+	}
+	return firstError(resp.ErrorCode, resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+// elect requests an election of the preferred leader. The metadata shows whether it succeeded.
+func (n *Node) elect(ctx context.Context, p Partition) error {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Index}}}
+	resp, err := request[*kmsg.ElectLeadersResponse](ctx, n, req, 2)
+	if err != nil {
+		return err
+	}
+	return firstError(resp.ErrorCode)
+}
+
+// CoordinatorType is the key type of FindCoordinator.
+type CoordinatorType int8
+
+// The coordinators that can be moved.
+const (
+	GroupCoordinator CoordinatorType = iota
+	TxnCoordinator
+)
+
+// CoordinatorPartition returns the partition whose leader coordinates a group or a transactional ID. It has
+// the internal topic created if no client has needed it yet.
+func (c *Cluster) CoordinatorPartition(ctx context.Context, typ CoordinatorType, key string) (Partition, error) {
+	p, indexOf := Partition{Topic: coord.Topic}, coord.GroupPartition
+	if typ == TxnCoordinator {
+		p.Topic, indexOf = coord.TxnTopic, coord.TxnPartition
+	}
+	err := settle(ctx, func() error {
+		if p.Index = indexOf(c.Image(), key); p.Index >= 0 {
+			return nil
+		}
+		if err := c.checkQuorum(); err != nil {
+			return fmt.Errorf("topic %q cannot be created: %w", p.Topic, err)
+		}
+		req := &kmsg.FindCoordinatorRequest{CoordinatorKey: key, CoordinatorType: int8(typ)}
+		resp, err := request[*kmsg.FindCoordinatorResponse](ctx, c.availableNodes()[0], req, 3)
+		if err == nil {
+			err = firstError(resp.ErrorCode)
+		}
+		if refused(err) {
+			return err
+		}
+		return pending{errors.Join(fmt.Errorf("topic %q was not created", p.Topic), err)}
+	})
+	return p, err
+}

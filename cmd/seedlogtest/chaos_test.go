@@ -1,0 +1,98 @@
+package seedlogtest_test
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlogtest"
+)
+
+// chaosOutput runs a test under chaos, and returns what the cluster printed.
+func chaosOutput(t *testing.T, test func(client), opts ...seedlogtest.Option) (output string) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &recorder{TB: t}
+		defer func() { output = r.end() }()
+		c := client{seedlogtest.Start(r, append(opts, seedlogtest.InMemory())...), t, "app", time.Minute}
+		c.createTopic(topic, -1)
+		test(c)
+	})
+	return output
+}
+
+func idle(client) { time.Sleep(time.Minute) }
+
+func TestASeedFixesTheFaults(t *testing.T) {
+	faults := func(seed int) []string {
+		output := chaosOutput(t, idle, three, seedlogtest.Chaos(seed, seedlogtest.Kills, seedlogtest.Throttling))
+		return regexp.MustCompile(`(isolate|throttle) .*`).FindAllString(output, -1)[:6]
+	}
+	if first, again, other := faults(1), faults(1), faults(2); !slices.Equal(first, again) || slices.Equal(first, other) {
+		t.Errorf("seed 1 gives %q and %q, and seed 2 %q", first, again, other)
+	}
+}
+
+func TestChaosKillsNoNodeThatWritesNeed(t *testing.T) {
+	kills := seedlogtest.Chaos(1, seedlogtest.Kills)
+	for want, opts := range map[string][]seedlogtest.Option{
+		"has 3 replicas and min.insync.replicas=3": {three, kills, seedlogtest.Setting("min.insync.replicas", "3")},
+		"has 2 replicas and min.insync.replicas=2": {three, kills, seedlogtest.Setting("default.replication.factor", "2")},
+		"the cluster has too few nodes":            {seedlogtest.Nodes(2), seedlogtest.Chaos(1)},
+	} {
+		output := chaosOutput(t, idle, append(opts, seedlogtest.Setting("num.partitions", "3"))...)
+		if !strings.Contains(output, want) || strings.Contains(output, "then kill") {
+			t.Errorf("want %q and no kill:\n%s", want, output)
+		}
+	}
+}
+
+func TestChaosSparesTheOnlyReplica(t *testing.T) {
+	output := chaosOutput(t, func(c client) {
+		leader := c.leader()
+		for range 300 {
+			c.must(c.within(time.Second).produceTo(leader, -1, "tea"))
+			time.Sleep(200 * time.Millisecond)
+		}
+	}, three, seedlogtest.Chaos(1, seedlogtest.Kills, seedlogtest.LeaderMoves), seedlogtest.Setting("default.replication.factor", "1"))
+	if !strings.Contains(output, "then kill") {
+		t.Errorf("the other nodes were not killed:\n%s", output)
+	}
+}
+
+func TestChaosWaitsWhileTheTestHasAFaultInPlace(t *testing.T) {
+	output := chaosOutput(t, func(c client) {
+		c.Node(2).Kill()
+		idle(c)
+		c.must(c.produce("tea"))
+	}, three, seedlogtest.Chaos(1))
+	if !strings.Contains(output, "the next fault waits, because node 2 is not running") || !strings.Contains(output, "ended after 0 faults") {
+		t.Error(output)
+	}
+}
+
+func TestThrottlingIsAnnouncedToClientsUntilStopChaos(t *testing.T) {
+	chaosOutput(t, func(c client) {
+		throttled := func() (responses int) {
+			for range 100 {
+				resp, err := send[*kmsg.FetchResponse](c, 1, 12, kmsg.NewPtrFetchRequest())
+				c.must(err)
+				c.must(kerr.ErrorForCode(resp.ErrorCode))
+				if time.Sleep(100 * time.Millisecond); resp.ThrottleMillis > 0 {
+					responses++
+				}
+			}
+			return responses
+		}
+		during := throttled()
+		c.StopChaos()
+		if after := throttled(); during == 0 || during == 100 || after > 0 {
+			c.t.Errorf("of 100 responses, %d were throttled during chaos and %d after it", during, after)
+		}
+	}, seedlogtest.Chaos(1, seedlogtest.Throttling))
+}

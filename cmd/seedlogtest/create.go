@@ -1,0 +1,159 @@
+package seedlogtest
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/chaos"
+	"seedlog/cmd/internal/inmemory"
+	"seedlog/cmd/internal/livenode"
+	"seedlog/cmd/internal/testcluster"
+	"seedlog/cmd/port"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+)
+
+// virtualLatency is the time that bytes take to arrive in virtual time.
+const virtualLatency = 500 * time.Microsecond
+
+// inVirtualTime reports whether the caller runs in testing/synctest, whose times have no monotonic reading.
+func inVirtualTime() bool {
+	now := time.Now()
+	return now == now.Round(0)
+}
+
+func (o *options) check() error {
+	switch {
+	case o.nodes < 1:
+		return fmt.Errorf("a cluster needs at least one node, not %d", o.nodes)
+	case inVirtualTime() && !o.inMemory:
+		return errors.New("real sockets would stop the clock of testing/synctest: add the option InMemory")
+	case o.chaosInterval != nil && o.chaos == nil:
+		return errors.New("the option ChaosInterval needs the option Chaos")
+	case o.chaosInterval != nil:
+		o.chaos.Interval = *o.chaosInterval
+	}
+	return nil
+}
+
+// addresses returns each node's addresses for clients and for the quorum.
+func (o *options) addresses() (brokers, controllers []string, err error) {
+	if o.inMemory {
+		for id := 1; id <= o.nodes; id++ {
+			// A client that bypasses Dial must not reach a real broker. Names in .invalid never resolve.
+			host := fmt.Sprintf("node-%d.use-cluster-dial.invalid", id)
+			brokers, controllers = append(brokers, host+":9092"), append(controllers, host+":9093")
+		}
+		return brokers, controllers, nil
+	}
+	first, err := port.Free(2 * o.nodes)
+	for i := range o.nodes {
+		brokers = append(brokers, fmt.Sprintf("127.0.0.1:%d", first+i))
+		controllers = append(controllers, fmt.Sprintf("127.0.0.1:%d", first+o.nodes+i))
+	}
+	return brokers, controllers, err
+}
+
+// create configures and formats the nodes.
+func (c *Cluster) create(o options) error {
+	if err := o.check(); err != nil {
+		return err
+	}
+	brokers, controllers, err := o.addresses()
+	if err != nil {
+		return err
+	}
+	var voters []string
+	for i, addr := range controllers {
+		voters = append(voters, fmt.Sprintf("%d@%s:%s", i+1, addr, livenode.RandomID()))
+	}
+	clusterID, spec := livenode.RandomID(), testcluster.Spec{NoFaults: o.noFaults}
+	for i, addr := range brokers {
+		n, err := c.configure(o, i+1, addr, controllers)
+		if err == nil {
+			err = format(n, clusterID, strings.Join(voters, ","))
+		}
+		if err != nil {
+			return err
+		}
+		spec.Nodes = append(spec.Nodes, n)
+	}
+	if inVirtualTime() {
+		spec.Network = inmemory.NewNetwork(virtualLatency)
+		virtualClusters.Add(1)
+		c.tb.Cleanup(func() { virtualClusters.Add(-1) })
+	} else if o.inMemory {
+		spec.Network = inmemory.NewNetwork(0)
+	}
+	c.inner = testcluster.New(spec)
+	for i, n := range c.inner.Nodes() {
+		c.nodes = append(c.nodes, &Node{cluster: c, inner: n, addr: brokers[i]})
+	}
+	if o.chaos != nil {
+		return chaos.Check(c.inner, *o.chaos)
+	}
+	return nil
+}
+
+func (c *Cluster) configure(o options, id int, addr string, controllers []string) (testcluster.NodeSpec, error) {
+	n, dir := testcluster.NodeSpec{Log: o.log.With("node", id)}, "/data"
+	if o.inMemory {
+		n.Disk = inmemory.NewDisk()
+	} else {
+		dir = c.tb.TempDir()
+	}
+	settings := livenode.LocalSettings(id, addr, controllers, dir)
+	maps.Copy(settings, o.settings)
+	cfg, unknown, err := config.Parse(settings)
+	if len(unknown) > 0 {
+		return n, fmt.Errorf("unknown setting %s", strings.Join(unknown, ", "))
+	}
+	if err != nil {
+		return n, err
+	}
+	for _, d := range cfg.Ignored() {
+		c.tb.Logf("seedlogtest: setting %s has no effect: %s", d.Name, d.Reason)
+	}
+	if n.Config = cfg; o.inMemory {
+		err = checkInMemory(cfg)
+	}
+	return n, err
+}
+
+func checkInMemory(cfg *config.Config) error {
+	for _, l := range cfg.Listeners {
+		if cfg.Protocol(l.Name).UsesTLS() {
+			return fmt.Errorf("the option InMemory does not work with TLS, which listener %s uses", l.Name)
+		}
+	}
+	if inVirtualTime() && cfg.ObjectStore().Bucket != "" {
+		return errors.New("connections to S3 would stop the clock of testing/synctest: set remote.storage.dir instead")
+	}
+	return nil
+}
+
+func format(n testcluster.NodeSpec, clusterID, voters string) (err error) {
+	spec := quorum.FormatSpec{
+		LogDirs: n.Config.LogDirs, MetadataLogDir: n.Config.MetadataLogDir, NodeID: n.Config.NodeID, ClusterID: clusterID,
+		Voters: quorum.InitialVoters, Entropy: livenode.Entropy, UnixMilli: time.Now().UnixMilli(),
+	}
+	if spec.Initial, err = quorum.ParseInitialVoters(voters, "CONTROLLER"); err != nil {
+		return err
+	}
+	if spec.Records, err = meta.InitialRecords("", nil, true); err != nil {
+		return err
+	}
+	rt := live.New(live.Options{})
+	disk := livenode.Host(rt, n.Log).Disk
+	if n.Disk != nil {
+		disk = n.Disk.Mount(rt)
+	}
+	live.Main(rt, func(t *task.T) { _, err = quorum.Format(t, disk, spec) })
+	return err
+}

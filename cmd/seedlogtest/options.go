@@ -1,0 +1,72 @@
+package seedlogtest
+
+import (
+	"log/slog"
+	"time"
+
+	"seedlog/cmd/internal/chaos"
+)
+
+// Option changes the cluster that [Start] creates.
+type Option func(*options)
+
+type options struct {
+	nodes         int
+	settings      map[string]string
+	log           *slog.Logger
+	inMemory      bool
+	chaos         *chaos.Config
+	chaosInterval *time.Duration
+	noFaults      bool // for this package's benchmarks of the broker
+}
+
+// Nodes sets the number of nodes. The default is 1. Each is a broker and a controller.
+func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
+
+// Setting sets a broker setting, by its name in Kafka, on every node.
+func Setting(name, value string) Option { return func(o *options) { o.settings[name] = value } }
+
+// Logger receives the nodes' logs. By default, errors go to the test's output.
+func Logger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
+
+// InMemory runs the nodes on an in-memory disk and network. Clients must connect through [Cluster.Dial].
+//
+// Such a cluster can be started inside [testing/synctest.Test], where timeouts and retention pass in
+// virtual time and a round trip takes 1 ms. That clock stops while a goroutine waits for a sync.Mutex, so
+// franz-go needs go test -tags synctests there, and Sarama works only outside.
+func InMemory() Option { return func(o *options) { o.inMemory = true } }
+
+// Chaos injects faults that a correct application must survive, from the start of the cluster until
+// [Cluster.StopChaos] or the end of the test. It prints each fault to the test's output. Without kinds
+// it uses all that the cluster tolerates; kills need three nodes, and moves two.
+//
+// The seed fixes the sequence of faults. It does not fix how goroutines are scheduled, so the same seed
+// can hit an application at another point, and a failure may take several runs to repeat.
+func Chaos(seed int, kinds ...Fault) Option {
+	cfg := chaos.Config{Seed: seed, Interval: chaos.DefaultInterval}
+	for _, k := range kinds {
+		cfg.Kinds = append(cfg.Kinds, chaos.Kind(k))
+	}
+	return func(o *options) { o.chaos = new(cfg) }
+}
+
+// ChaosInterval sets the mean pause between two faults of [Chaos]. The default is 2 s.
+func ChaosInterval(d time.Duration) Option { return func(o *options) { o.chaosInterval = &d } }
+
+// Fault is a kind of fault that [Chaos] injects.
+type Fault string
+
+const (
+	// Kills isolate a node for a moment, kill it, and start it again within 3 s.
+	Kills Fault = "kills"
+	// LeaderMoves make another replica the leader of a partition.
+	LeaderMoves Fault = "leader-moves"
+	// CoordinatorMoves move one node's groups and transactions to other nodes.
+	CoordinatorMoves Fault = "coordinator-moves"
+	// LostResponses close a connection after a produce, fetch or commit has taken effect.
+	LostResponses Fault = "lost-responses"
+	// Rebalances remove a member from its consumer group, as the end of its session does.
+	Rebalances Fault = "rebalances"
+	// Throttling slows producers and consumers down, as a quota does.
+	Throttling Fault = "throttling"
+)

@@ -1,0 +1,78 @@
+package seedlogtest
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"seedlog/cmd/internal/audit"
+)
+
+// failoverTimeout is how long Report waits for partitions to get a leader.
+const failoverTimeout = 30 * time.Second
+
+// FindingKind is the kind of a [Finding].
+type FindingKind string
+
+const (
+	// LostRecords were acknowledged, and the partition's leader does not have them.
+	LostRecords FindingKind = "lost-records"
+	// DuplicateRecords were stored again by the retry of a producer without idempotence.
+	DuplicateRecords FindingKind = "duplicate-records"
+	// SkippedRecords lie below an offset that a group committed without having fetched them.
+	SkippedRecords FindingKind = "skipped-records"
+	// OpenTransaction was neither committed nor aborted by its producer.
+	OpenTransaction FindingKind = "open-transaction"
+)
+
+// Finding is a mistake of a client that the brokers saw.
+type Finding struct {
+	Kind     FindingKind
+	ClientID string
+	// Problem says what happened, and Remedy what to change. Their wording is for people and may change.
+	Problem, Remedy string
+}
+
+// String returns the finding as a line of the report.
+func (f Finding) String() string {
+	return audit.Finding{Kind: audit.Kind(f.Kind), ClientID: f.ClientID, Problem: f.Problem, Remedy: f.Remedy}.String()
+}
+
+// Report returns the findings so far. It waits for a failover that is under way, and prints which topics
+// it could not check because a partition has no leader.
+//
+// When the test ends, findings that Report has not returned are printed. They do not fail the test.
+func (c *Cluster) Report() (findings []Finding) {
+	c.tb.Helper()
+	c.do(func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), failoverTimeout)
+		defer cancel()
+		found, unchecked := c.inner.Report(ctx, time.Now())
+		for _, f := range found {
+			findings = append(findings, Finding{FindingKind(f.Kind), f.ClientID, f.Problem, f.Remedy})
+			c.returned.Store(f, true)
+		}
+		c.printUnchecked(unchecked)
+		return c.inner.CheckFaults()
+	})
+	return findings
+}
+
+// printReport prints the findings that Report has not returned. It does not wait for leaders.
+func (c *Cluster) printReport() {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	findings, unchecked := c.inner.Report(ctx, time.Now())
+	for _, f := range findings {
+		if _, known := c.returned.Load(f); !known {
+			fmt.Fprintf(c.tb.Output(), "report: %v\n", f)
+		}
+	}
+	c.printUnchecked(unchecked)
+}
+
+func (c *Cluster) printUnchecked(unchecked []string) {
+	for _, what := range unchecked {
+		fmt.Fprintf(c.tb.Output(), "report: not checked: %s\n", what)
+	}
+}

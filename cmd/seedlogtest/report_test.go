@@ -1,0 +1,214 @@
+package seedlogtest_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlogtest"
+	"seedlog/storage/record"
+)
+
+func TestAcksOneLosesRecordsOfAnIsolatedLeader(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		leader := c.leader()
+		c.must(c.produceTo(leader, 1, "replicated"))
+		c.must(c.produce("committed"))
+		c.Isolate(leader)
+		c.must(c.produceTo(leader, 1, "lost", "lost too"))
+		c.must(c.produce("successor"))
+		c.Heal()
+		c.MoveLeader(topic, 0, leader)
+		c.expectStored("replicated", "committed", "successor")
+		c.expectReport(seedlogtest.LostRecords, `2 records of topic "orders"`, "offset 2", "acks=1", "set acks=all")
+	}, three)
+}
+
+func TestOnlyPowerOffLosesUnsyncedRecords(t *testing.T) {
+	crash := func(c client, fault func(*seedlogtest.Node)) {
+		c.must(c.produce("tea"))
+		for id := range c.Brokers() {
+			fault(c.Node(id + 1))
+		}
+		c.Start()
+		c.eventually(func() error { return c.produce("milk") })
+	}
+	for _, nodes := range []seedlogtest.Option{seedlogtest.Nodes(1), three} {
+		virtual(t, func(t *testing.T, c client) {
+			crash(c, (*seedlogtest.Node).PowerOff)
+			c.expectStored("milk")
+			c.expectReport(seedlogtest.LostRecords, "1 record of", "flush.messages=1")
+		}, nodes)
+		virtual(t, func(t *testing.T, c client) {
+			crash(c, (*seedlogtest.Node).PowerOff)
+			c.expectStored("tea", "milk")
+			c.expectNoFindings()
+		}, nodes, seedlogtest.Setting("log.flush.interval.messages", "1"))
+		virtual(t, func(t *testing.T, c client) {
+			crash(c, (*seedlogtest.Node).Kill)
+			c.expectStored("tea", "milk")
+			c.expectNoFindings()
+		}, nodes)
+	}
+}
+
+var nextProduce = seedlogtest.Requests{API: "Produce", Count: 1}
+
+func TestARetryWithoutIdempotenceIsReported(t *testing.T) {
+	for _, fault := range []func(client){
+		func(c client) { c.DropResponses(nextProduce) },
+		func(c client) { c.FailResponses(nextProduce, "REQUEST_TIMED_OUT") },
+		func(c client) { c.DelayResponses(nextProduce, 2*time.Second) },
+	} {
+		virtual(t, func(t *testing.T, c client) {
+			fault(c)
+			_ = c.within(time.Second).produce("tea", "milk")
+			gzip := record.NewOptions(0)
+			gzip.Codec = record.Gzip
+			c.must(c.produceBatch(1, -1, nil, c.batch(gzip, "tea", "milk", "bread"))) // another batch, with other timestamps
+			time.Sleep(time.Minute)
+			c.expectReport(seedlogtest.DuplicateRecords, "stored 2 records", "offset 2", "enable.idempotence=true")
+		})
+	}
+}
+
+func TestTheRetryOfARepeatedValueIsToldByItsTimestamp(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		c.must(c.produce("ping"))
+		c.DropResponses(nextProduce)
+		batch := c.batch(record.NewOptions(0), "ping")
+		c.eventually(func() error { return c.produceBatch(1, -1, nil, batch) })
+		c.must(c.produce("ping"))
+		c.expectReport(seedlogtest.DuplicateRecords, "stored 1 record of", "offset 2")
+	})
+}
+
+func TestEqualRecordsThatAreIntendedAreNotReported(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		same := c.batch(record.NewOptions(0), "same")
+		c.must(c.produceBatch(c.leader(), -1, nil, same))
+		c.must(c.produceBatch(c.leader(), -1, nil, same))
+
+		c.DropResponses(nextProduce)
+		for range 3 {
+			_ = c.produce("ping") // at most once
+		}
+		c.DropResponses(nextProduce)
+		_ = c.produce("pair", "pair")
+
+		if err := c.produceTo(c.leader()%3+1, -1, "rejected"); err != kerr.NotLeaderForPartition {
+			t.Fatal(err)
+		}
+		c.must(c.produce("rejected"))
+		c.expectNoFindings()
+	}, three)
+}
+
+func (c client) commit(offset int64) {
+	req := kmsg.NewPtrOffsetCommitRequest()
+	req.Group = "shipping"
+	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}}}
+	c.eventually(func() error {
+		resp, err := send[*kmsg.OffsetCommitResponse](c, c.GroupCoordinator(req.Group), 8, req)
+		c.must(err)
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+}
+
+func (c client) listLatest() {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1, CurrentLeaderEpoch: -1}}}}
+	_, err := send[*kmsg.ListOffsetsResponse](c, c.leader(), 6, req)
+	c.must(err)
+}
+
+func (c client) fetchOne(offset int64) {
+	_, err := c.fetch(offset, 1)
+	c.must(err)
+}
+
+func (c client) produceEach(values ...string) {
+	for _, v := range values {
+		c.must(c.produce(v))
+	}
+}
+
+func TestACommitPastUnfetchedRecordsIsReported(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		c.produceEach("0", "1", "2", "3")
+		c.expectStored("0", "1", "2", "3") // by a client outside the group
+		c.fetchOne(0)
+		c.commit(1)
+		c.expectNoFindings()
+		c.fetchOne(1)
+		c.commit(4)
+		c.expectReport(seedlogtest.SkippedRecords, `group "shipping" past 2 records`, "offset 2")
+	})
+}
+
+func TestStartingAtTheEndAndSeekingWithAToolAreNotReported(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		c.produceEach("0", "1")
+		c.listLatest()
+		c.produceEach("2")
+		c.fetchOne(2)
+		c.commit(3)
+
+		c.produceEach("3", "4", "5")
+		c.as("tool").listLatest()
+		c.as("tool").commit(5)
+		c.fetchOne(5)
+		c.commit(6)
+		c.expectNoFindings()
+	})
+}
+
+// transact writes a record in a new transaction, and returns the request that commits it.
+func (c client) transact() *kmsg.EndTxnRequest {
+	init := kmsg.NewPtrInitProducerIDRequest()
+	init.TransactionalID, init.TransactionTimeoutMillis = new("billing"), 60_000
+	opts := record.NewOptions(0)
+	c.eventually(func() error {
+		resp, err := send[*kmsg.InitProducerIDResponse](c, c.TransactionCoordinator("billing"), 5, init)
+		c.must(err)
+		opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence, opts.Transactional = resp.ProducerID, resp.ProducerEpoch, 0, true
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	c.must(c.produceBatch(c.leader(), -1, init.TransactionalID, c.batch(opts, "invoice")))
+	return &kmsg.EndTxnRequest{TransactionalID: "billing", ProducerID: opts.ProducerID, ProducerEpoch: opts.ProducerEpoch, Commit: true}
+}
+
+func TestAnOpenTransactionIsReportedUntilItEnds(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		end := c.transact()
+		c.fetchOne(0)
+		_, err := send[*kmsg.EndTxnResponse](c, c.TransactionCoordinator("billing")%3+1, 5, end) // NOT_COORDINATOR
+		c.must(err)
+		c.expectReport(seedlogtest.OpenTransaction, `transactional ID "billing"`, "transaction.timeout.ms")
+		_, err = send[*kmsg.EndTxnResponse](c, c.TransactionCoordinator("billing"), 5, end)
+		c.must(err)
+		time.Sleep(time.Second)
+		c.commit(2) // past the marker, which is no record
+		c.expectNoFindings()
+	}, three)
+}
+
+func TestFindingsArePrintedAtTheEndUnlessReportReturnedThem(t *testing.T) {
+	for _, asks := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := &recorder{TB: t}
+			c := client{seedlogtest.Start(r, seedlogtest.InMemory()), t, "app\n", time.Minute}
+			c.createTopic(topic, 1)
+			if c.transact(); asks {
+				c.Report()
+			}
+			if output := r.end(); strings.Contains(output, `report: open-transaction: client "app\n" left`) == asks {
+				t.Errorf("with Report called: %v, the output is %q", asks, output)
+			}
+		})
+	}
+}

@@ -1,0 +1,71 @@
+package seedlogtest
+
+import (
+	"fmt"
+	"time"
+
+	"seedlog/cmd/internal/intercept"
+)
+
+// Requests chooses the requests of clients that a [Rule] applies to. Requests between nodes never match.
+type Requests struct {
+	// API is the name in Kafka's protocol, such as "Produce", "Fetch" or "OffsetCommit". It is required.
+	API string
+	// Topic, if set, must be named by the request or its response. The rule applies to the whole response.
+	Topic string
+	// ClientID, if set, must equal the request's client ID.
+	ClientID string
+	// Count, if set, ends the rule after so many responses.
+	Count int
+}
+
+// Rule changes responses after their requests took effect. If several match, the oldest applies.
+type Rule struct {
+	owner *intercept.Interceptor
+	inner *intercept.Rule
+}
+
+// DropResponses closes the connection instead of sending a response.
+func (c *Cluster) DropResponses(to Requests) *Rule {
+	c.tb.Helper()
+	return c.addRule(to, intercept.Action{Drop: true})
+}
+
+// DelayResponses holds responses back, and with them the later responses of their connections.
+func (c *Cluster) DelayResponses(to Requests, delay time.Duration) *Rule {
+	c.tb.Helper()
+	if delay <= 0 {
+		c.must(fmt.Errorf("the delay must be positive, not %v", delay))
+	}
+	return c.addRule(to, intercept.Action{Delay: delay})
+}
+
+// FailResponses puts an error into responses. It has its name in Kafka's protocol, such as "REQUEST_TIMED_OUT".
+func (c *Cluster) FailResponses(to Requests, errorName string) *Rule {
+	c.tb.Helper()
+	code, err := intercept.ParseErrorCode(errorName)
+	c.must(err)
+	return c.addRule(to, intercept.Action{ErrorCode: code})
+}
+
+func (c *Cluster) addRule(to Requests, action intercept.Action) *Rule {
+	c.tb.Helper()
+	if c.closed.Load() {
+		c.must(errClosed)
+	}
+	if to.Count < 0 {
+		c.must(fmt.Errorf("the count must not be negative: %d", to.Count))
+	}
+	c.must(c.inner.CheckFaults())
+	api, err := intercept.ParseAPI(to.API)
+	c.must(err)
+	r := &Rule{c.inner.Rules(), &intercept.Rule{API: api, Topic: to.Topic, ClientID: to.ClientID, Limit: to.Count, Action: action}}
+	c.must(r.owner.Add(r.inner))
+	return r
+}
+
+// Hits returns how many responses the rule has changed. Check it to be sure that the fault happened.
+func (r *Rule) Hits() int { return r.inner.Hits() }
+
+// Remove ends the rule. Responses that it has delayed stay delayed.
+func (r *Rule) Remove() { r.owner.Remove(r.inner) }

@@ -1,0 +1,95 @@
+package seedlogtest
+
+// The clock of testing/synctest advances only when every goroutine waits in a way that it recognizes, and
+// a sync.Mutex is not such a way. A client that holds a mutex while it waits for a broker thus hangs the
+// test for good. This file turns that hang into a message.
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	stallCheckInterval = 3 * time.Second
+	stackDumpMaxBytes  = 64 << 20
+)
+
+// virtualClusters counts the clusters that run in virtual time.
+var virtualClusters atomic.Int32
+
+// A timer that is made inside a test would run on the clock that it must watch. This one has no goroutine between checks.
+func init() { checkForStallLater(stall{}, 0) }
+
+// stall is a goroutine that waits for a mutex while all others on its clock wait for that clock.
+type stall struct{ goroutine, function string }
+
+func checkForStallLater(previous stall, times int) {
+	time.AfterFunc(stallCheckInterval, func() {
+		var current stall
+		if virtualClusters.Load() > 0 {
+			current = findStall(allStacks())
+		}
+		if times++; current != previous {
+			times = 1
+		}
+		if current != (stall{}) && times == 2 {
+			current.report()
+		}
+		checkForStallLater(current, times)
+	})
+}
+
+// report ends the process only for the known clients. Another mutex may yet be released from outside the test.
+func (s stall) report() {
+	problem := fmt.Sprintf("seedlogtest: virtual time cannot advance, because %s waits for a sync.Mutex", s.function)
+	switch {
+	case strings.Contains(s.function, "/franz-go/"):
+		panic(problem + ". With franz-go, run go test -tags synctests.")
+	case strings.Contains(s.function, "/sarama."):
+		panic(problem + ". Sarama does not work in testing/synctest; use InMemory without it.")
+	}
+	fmt.Fprintln(os.Stderr, problem)
+}
+
+func allStacks() string {
+	for size := 1 << 20; ; size *= 4 {
+		buf := make([]byte, size)
+		if n := runtime.Stack(buf, true); n < size || size >= stackDumpMaxBytes {
+			return string(buf[:n])
+		}
+	}
+}
+
+var (
+	goroutineHeader = regexp.MustCompile(`^goroutine (\d+) \[([^,\]]+).*synctest bubble (\d+)`)
+	// libraryFrame matches the first function outside package sync.
+	libraryFrame = regexp.MustCompile(`(?m)^(?:(?:internal/)?sync\..*\n\t.*\n)+(.*)\(`)
+)
+
+// findStall returns the zero value if a dump of all stacks has no stall. Of several, it always picks the same.
+func findStall(dump string) (first stall) {
+	busy, stalls := map[string]bool{}, map[stall]string{}
+	for stack := range strings.SplitSeq(dump, "\n\n") {
+		header := goroutineHeader.FindStringSubmatch(stack)
+		if header == nil {
+			continue
+		}
+		id, state, bubble := header[1], header[2], header[3]
+		if frame := libraryFrame.FindStringSubmatch(stack); strings.Contains(state, "Mutex.") && frame != nil {
+			stalls[stall{id, frame[1]}] = bubble
+		} else if !strings.Contains(state, "(durable)") {
+			busy[bubble] = true
+		}
+	}
+	for s, bubble := range stalls {
+		if !busy[bubble] && (first == stall{} || s.goroutine < first.goroutine) {
+			first = s
+		}
+	}
+	return first
+}
