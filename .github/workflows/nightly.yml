@@ -78,7 +78,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, race, mutants, interop, packaging, fuzz]
+        part: [seeds, race, mutants, interop, examples, packaging, fuzz]
     steps:
       - uses: actions/checkout@v5
         with:

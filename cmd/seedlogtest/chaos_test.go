@@ -76,6 +76,20 @@ func TestChaosWaitsWhileTheTestHasAFaultInPlace(t *testing.T) {
 	}
 }
 
+func TestAClientThatBacksOffStillGetsResponses(t *testing.T) {
+	chaosOutput(t, func(c client) {
+		lost := 0
+		for range 30 {
+			if time.Sleep(10 * time.Second); c.produce("tea") != nil {
+				lost++
+			}
+		}
+		if lost < 3 || lost > 5 {
+			c.t.Errorf("%d of 30 responses were lost", lost)
+		}
+	}, seedlogtest.Chaos(1, seedlogtest.LostResponses))
+}
+
 func TestThrottlingIsAnnouncedToClientsUntilStopChaos(t *testing.T) {
 	chaosOutput(t, func(c client) {
 		throttled := func() (responses int) {

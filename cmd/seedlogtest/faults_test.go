@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -165,6 +166,15 @@ func TestARuleSparesReplicationAndLastsUntilItIsRemoved(t *testing.T) {
 			t.Errorf("the rule has %d hits", rule.Hits())
 		}
 	}, three)
+}
+
+func TestTheFirstStartSkipsTheElectionTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		if seedlogtest.Start(t, three, seedlogtest.InMemory()); time.Since(began) >= time.Second {
+			t.Errorf("the start took %v of virtual time", time.Since(began))
+		}
+	})
 }
 
 func BenchmarkStartThreeNodesInMemory(b *testing.B) {

@@ -169,8 +169,8 @@ func (a *Audit) committed(c commit, key replica.Key) {
 	readers := a.readersOf(g, key)
 	gaps := spans{{previousOffset(g, key, readers, offset, c.byMember), offset}}
 	a.setOffset(g, key, offset)
-	if own := a.readers[key][c.client]; !c.byMember && own != nil && len(own.fetched) == 0 {
-		return // a tool that looked up offsets in order to move the group
+	if a.isSeek(c, key) {
+		return
 	}
 	for _, r := range readers {
 		gaps = gaps.without(r.fetched)
@@ -178,6 +178,13 @@ func (a *Audit) committed(c commit, key replica.Key) {
 	for _, gap := range gaps.without(nil) {
 		a.addSpan(entry(a, a.skipped, skipKey{key, c.group, c.client}, len(c.group)+len(c.client)), gap)
 	}
+}
+
+// isSeek reports whether a commit comes from `seedlog group seek`, or from another tool that looked up
+// offsets and fetched nothing.
+func (a *Audit) isSeek(c commit, key replica.Key) bool {
+	own := a.readers[key][c.client]
+	return !c.byMember && (c.client == "seedlog" || own != nil && len(own.fetched) == 0)
 }
 
 // readersOf returns the group's clients. If none of them has fetched from the partition, the application

@@ -15,6 +15,9 @@ import (
 // shareStateTopic is led by the share coordinators.
 const shareStateTopic = "__share_group_state"
 
+// sparedMin is the least number of responses of an API between two that are dropped.
+const sparedMin = 5
+
 // inject returns a skip if the fault has no target or is not tolerated. Any other error ends the chaos.
 func (r *Runner) inject(ctx context.Context, s step) error {
 	switch s.kind {
@@ -25,7 +28,7 @@ func (r *Runner) inject(ctx context.Context, s step) error {
 	case CoordinatorMoves:
 		return r.moveCoordinators(ctx, s)
 	case LostResponses:
-		return r.loseResponses()
+		return r.loseResponses(s)
 	case Rebalances:
 		return r.rebalance(ctx, s)
 	}
@@ -116,14 +119,21 @@ func (r *Runner) moveCoordinators(ctx context.Context, s step) error {
 
 // loseResponses drops the next response of each API that stores or returns an application's data. A lost
 // JoinGroup response is left out, because it only stalls the group for a session.
-func (r *Runner) loseResponses() error {
+//
+// Several responses pass between two drops. Otherwise a client that backs off for longer than the pause
+// between two steps would never get one.
+func (r *Runner) loseResponses(s step) error {
 	for _, api := range []kmsg.Key{
 		kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.ShareAcknowledge,
 	} {
-		if armed := r.drops[api]; armed != nil && armed.Hits() == 0 {
-			continue
+		spare := 0
+		if previous := r.drops[api]; previous != nil {
+			if previous.Hits() == 0 {
+				continue
+			}
+			spare = sparedMin + int(s.first%sparedMin)
 		}
-		r.drops[api] = &intercept.Rule{API: api, Limit: 1, Action: intercept.Action{Drop: true}, OnHit: func(req *intercept.Request) {
+		r.drops[api] = &intercept.Rule{API: api, Spare: spare, Limit: 1, Action: intercept.Action{Drop: true}, OnHit: func(req *intercept.Request) {
 			r.announce("drop node %d's %s response to client %q, and close the connection", req.Node, api.Name(), req.ClientID)
 		}}
 		if err := r.cluster.Rules().Add(r.drops[api]); err != nil {

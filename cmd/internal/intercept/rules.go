@@ -49,13 +49,16 @@ type Rule struct {
 	API kmsg.Key
 	// Topic and ClientID match everything if they are empty.
 	Topic, ClientID string
+	// Spare is the number of matching responses that pass before the first hit.
+	Spare int
 	// Limit is the number of hits after which the rule is removed; 0 means none.
 	Limit  int
 	Action Action
 	// OnHit may be nil. It is called with the Interceptor locked.
 	OnHit func(*Request)
 
-	hits atomic.Int64
+	spared int
+	hits   atomic.Int64
 }
 
 // Hits is the number of responses that the rule was applied to.
@@ -84,7 +87,14 @@ func (i *Interceptor) apply(resp *response) Action {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for at, r := range i.rules {
-		if !i.matches(r, resp) || !rewrite(resp, r.Action) {
+		if !i.matches(r, resp) {
+			continue
+		}
+		if r.spared < r.Spare {
+			r.spared++
+			continue
+		}
+		if !rewrite(resp, r.Action) {
 			continue
 		}
 		if int(r.hits.Add(1)) == r.Limit {

@@ -64,6 +64,7 @@ type Cluster struct {
 	interceptor *intercept.Interceptor
 	audit       *audit.Audit
 	image       atomic.Pointer[meta.Image]
+	started     atomic.Bool
 	failed      chan struct{} // has a value once a node has ended by itself
 }
 
@@ -124,8 +125,9 @@ func (c *Cluster) Dial(ctx context.Context, network, address string) (stdnet.Con
 
 // Start starts every stopped node and waits until all serve.
 func (c *Cluster) Start(ctx context.Context) error {
-	for _, n := range c.nodes {
-		if err := n.launch(); err != nil {
+	first := !c.started.Swap(true)
+	for _, n := range slices.Backward(c.nodes) { // node 1 needs the others' votes
+		if err := n.launch(first && n.id == 1 && len(c.nodes) > 1); err != nil {
 			return err
 		}
 	}

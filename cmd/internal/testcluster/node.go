@@ -59,7 +59,7 @@ func (n *Node) Running() bool { return n.running.Load() != nil }
 
 // Start starts the node if it is stopped, and waits until it serves.
 func (n *Node) Start(ctx context.Context) error {
-	if err := n.launch(); err != nil {
+	if err := n.launch(false); err != nil {
 		return err
 	}
 	r := n.running.Load()
@@ -81,8 +81,8 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 }
 
-// launch starts a stopped node without waiting for it.
-func (n *Node) launch() error {
+// launch starts a stopped node without waiting for it. With headStart it begins an election at once.
+func (n *Node) launch(headStart bool) error {
 	n.launching.Lock()
 	defer n.launching.Unlock()
 	if n.Running() {
@@ -96,7 +96,7 @@ func (n *Node) launch() error {
 		return fmt.Errorf("node %d: %w", n.id, err)
 	}
 	rt := live.New(live.Options{})
-	host, process := n.host(rt)
+	host, process := n.host(rt, headStart)
 	host.Objects = objects
 	r := &incarnation{node: node.New(host, *n.spec.Config), process: process, ready: make(chan struct{}), ended: make(chan struct{})}
 	n.running.Store(r)
@@ -114,8 +114,11 @@ func (n *Node) launch() error {
 	return nil
 }
 
-func (n *Node) host(rt *live.Runtime) (node.Host, *faulthost.Process) {
+func (n *Node) host(rt *live.Runtime, headStart bool) (node.Host, *faulthost.Process) {
 	c, host := n.cluster, livenode.Host(rt, n.spec.Log)
+	if headStart {
+		host.RT = &headStartRuntime{Runtime: rt, left: 2 * time.Duration(n.spec.Config.ControllerElectionTimeoutMs) * time.Millisecond}
+	}
 	if n.spec.Disk != nil {
 		host.Disk = n.spec.Disk.Mount(rt)
 	}

@@ -1,0 +1,38 @@
+package testcluster
+
+import (
+	"sync/atomic"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+)
+
+// quorumTask is the name of the task that runs the election timer.
+const quorumTask = "quorum"
+
+// headStartRuntime saves a new cluster the second or two before its first election. Instead of letting the
+// quorum's task wait, it moves the node's monotonic clock ahead. No timeout changes, so later failovers take
+// as long as in production.
+type headStartRuntime struct {
+	task.Runtime
+	ahead atomic.Int64  // nanoseconds
+	left  time.Duration // of the head start; only the quorum's task uses it
+}
+
+func (r *headStartRuntime) Now() clock.Instant {
+	return r.Runtime.Now().Add(time.Duration(r.ahead.Load()))
+}
+
+func (r *headStartRuntime) Park(t *task.T, until clock.Instant) task.Reason {
+	if until == clock.Never {
+		return r.Runtime.Park(t, until)
+	}
+	if t.Name() == quorumTask && r.left > 0 {
+		wait := max(until, 0).Sub(r.Now())
+		if r.left -= max(wait, 0); wait > 0 && r.left >= 0 {
+			r.ahead.Add(int64(wait))
+		}
+	}
+	return r.Runtime.Park(t, until.Add(-time.Duration(r.ahead.Load())))
+}

@@ -1,0 +1,34 @@
+package expect_test
+
+import (
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// A block that defines a function, or is in Python, is a piece of an example that runs.
+func TestTheManualShowsTheExamples(t *testing.T) {
+	read := func(name string) string {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return string(text)
+	}
+	examples := read("../producer/producer_test.go") + read("../consumer/consumer_test.go") + read("../python/payments.py")
+	for page, want := range map[string]int{"README.md": 1, "docs/fault-testing.md": 3} {
+		found := 0
+		for _, block := range regexp.MustCompile("(?s)```(go|python)\n(.*?)```").FindAllStringSubmatch(read("../../../"+page), -1) {
+			if block[1] == "go" && !strings.Contains(block[2], "func ") {
+				continue
+			}
+			if found++; !strings.Contains(examples, block[2]) {
+				t.Errorf("%s shows code that is in no example:\n%s", page, block[2])
+			}
+		}
+		if found != want {
+			t.Errorf("%s shows %d examples, want %d", page, found, want)
+		}
+	}
+}
