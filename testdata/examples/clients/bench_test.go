@@ -39,7 +39,7 @@ func TestTenMinutesOfChaos(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		cluster.StopChaos()
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) // for the consumers to catch up
 		stop()
 		consumers.Wait()
 		for range consumed.Range {
