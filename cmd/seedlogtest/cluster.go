@@ -17,6 +17,7 @@ package seedlogtest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -27,14 +28,13 @@ import (
 	"seedlog/cmd/internal/testcluster"
 )
 
-var errClosed = errors.New("the cluster is closed, because the test that started it has ended")
-
 // Cluster is a set of nodes in this process.
 type Cluster struct {
 	tb       testing.TB
 	inner    *testcluster.Cluster
 	nodes    []*Node
 	inMemory bool
+	virtual  bool          // it was started inside testing/synctest
 	chaos    *chaos.Runner // nil without the option
 	closed   atomic.Bool
 	returned sync.Map // the findings that Report has returned
@@ -52,7 +52,7 @@ func Start(tb testing.TB, opts ...Option) *Cluster {
 	for _, opt := range opts {
 		opt(&o)
 	}
-	c := &Cluster{tb: tb, inMemory: o.inMemory}
+	c := &Cluster{tb: tb, inMemory: o.inMemory, virtual: inVirtualTime()}
 	c.must(c.create(o))
 	tb.Cleanup(c.close)
 	c.Start()
@@ -79,6 +79,16 @@ func (c *Cluster) close() {
 	c.check(c.inner.Stop())
 }
 
+func (c *Cluster) checkUsable() error {
+	switch {
+	case c.closed.Load():
+		return errors.New("the cluster is closed, because the test that started it has ended")
+	case c.inMemory && c.virtual != inVirtualTime():
+		return errors.New("start the cluster and its clients inside the same synctest.Test, or both outside")
+	}
+	return nil
+}
+
 func (c *Cluster) must(err error) {
 	c.tb.Helper()
 	if err != nil {
@@ -96,9 +106,7 @@ func (c *Cluster) check(err error) {
 // do runs an operation between the faults of Chaos. An error ends the test.
 func (c *Cluster) do(op func() error) {
 	c.tb.Helper()
-	if c.closed.Load() {
-		c.must(errClosed)
-	}
+	c.must(c.checkUsable())
 	if c.chaos != nil {
 		defer c.chaos.Suspend()()
 	}
@@ -127,8 +135,8 @@ func (c *Cluster) Brokers() []string {
 // Dial connects to a node. Give it to the client as its dialer. That is required with [InMemory], and
 // harmless otherwise.
 func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if c.closed.Load() {
-		return nil, &net.OpError{Op: "dial", Net: network, Err: errClosed}
+	if err := c.checkUsable(); err != nil {
+		return nil, fmt.Errorf("seedlogtest: %w", err)
 	}
 	return c.inner.Dial(ctx, network, address)
 }

@@ -84,7 +84,7 @@ func (c *Cluster) create(o options) error {
 		}
 		spec.Nodes = append(spec.Nodes, n)
 	}
-	if inVirtualTime() {
+	if c.virtual {
 		spec.Network = inmemory.NewNetwork(virtualLatency)
 		virtualClusters.Add(1)
 		c.tb.Cleanup(func() { virtualClusters.Add(-1) })

@@ -24,10 +24,8 @@ func (c *Cluster) Heal() {
 // before the test checks its results.
 func (c *Cluster) StopChaos() {
 	c.tb.Helper()
-	switch {
-	case c.closed.Load():
-		c.must(errClosed)
-	case c.chaos == nil:
+	c.must(c.checkUsable())
+	if c.chaos == nil {
 		c.must(errors.New("StopChaos needs the option Chaos"))
 	}
 	c.must(c.chaos.Stop())

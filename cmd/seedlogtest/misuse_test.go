@@ -112,6 +112,15 @@ func TestPowerOffNeedsMemory(t *testing.T) {
 	expectFailure(t, "start the cluster with InMemory", func(r *recorder) { seedlogtest.Start(r).Node(1).PowerOff() })
 }
 
+func TestAClusterInRealTimeRefusesClientsInVirtualTime(t *testing.T) {
+	c := seedlogtest.Start(t, seedlogtest.InMemory())
+	synctest.Test(t, func(t *testing.T) {
+		if _, err := c.Dial(t.Context(), "tcp", c.Brokers()[0]); err == nil || !strings.Contains(err.Error(), "the same synctest.Test") {
+			t.Errorf("Dial returns %v", err)
+		}
+	})
+}
+
 func TestAClusterRefusesUseAfterItsTest(t *testing.T) {
 	expectFailure(t, "the cluster is closed", func(r *recorder) {
 		c := seedlogtest.Start(r, seedlogtest.InMemory())

@@ -50,9 +50,7 @@ func (c *Cluster) FailResponses(to Requests, errorName string) *Rule {
 
 func (c *Cluster) addRule(to Requests, action intercept.Action) *Rule {
 	c.tb.Helper()
-	if c.closed.Load() {
-		c.must(errClosed)
-	}
+	c.must(c.checkUsable())
 	if to.Count < 0 {
 		c.must(fmt.Errorf("the count must not be negative: %d", to.Count))
 	}
