@@ -52,6 +52,7 @@ const (
 	PendingDownload
 	CompactedUpload
 	LostShareState
+	WatermarkInGap
 
 	numExemptions
 )
@@ -156,6 +157,8 @@ var exemptions = [numExemptions]struct {
 		"A response has no records for an offset that the broker has evicted while it downloads them, or while the object store is down."},
 	CompactedUpload: {"compacted-upload", OneRange, Uploads, "uploads-overlap",
 		"Compaction removed or emptied these batches before the topic was tiered. The upload is compared with the files when they are evicted."},
+	WatermarkInGap: {"watermark-in-gap", OneRange, Polls, "fetch-session-omits-data",
+		"A restarted broker's high watermark may lie in a range that compaction has emptied. It returns no records there until that advances."},
 	EmptyFolder: {"empty-folder", OneKey, Directories, "deleted-topic-keeps-directory",
 		"A fault ended the creation of this log before its first file. The broker cannot tell that the empty folder is its own, and leaves it."},
 	CutCompactedLog: {"cut-compacted-log", OneKey, GroupResponses, "B63-coordinator-answers-before-commit",

@@ -24,6 +24,7 @@ var invariantsOf = map[Check][]string{
 	ModelGroups:         {"I25", "I26", "I28", "I30"},
 	ModelReads:          {"I6", "I12", "I29"},
 	OfflineDirs:         {"needlessly-offline"},
+	Polls:               {"I5", "I29"},
 	ProduceAcks:         {"I4"},
 	Rejections:          {"I17"},
 	RemoteReads:         {"I29", "I30"},

@@ -47,6 +47,14 @@ type archived struct {
 // Removed reports whether compaction removed the record at an offset from any replica.
 func (a *Archive) Removed(offset int64) bool { return a != nil && a.removed[offset] }
 
+// RemovedWithin reports whether compaction removed all records in [from, to), and ended above them.
+func (a *Archive) RemovedWithin(from, to int64) bool {
+	for from < to && a.Removed(from) {
+		from++
+	}
+	return from == to && a.End() > to
+}
+
 // End is the offset below which some replica has replaced its segments.
 func (a *Archive) End() int64 {
 	if a == nil {

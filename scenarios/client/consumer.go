@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/checker/logfile"
 	"seedlog/clock"
@@ -282,11 +283,13 @@ func (c *Consumer) nothing(src *source, resp *kmsg.FetchResponse) {
 	}
 }
 
-// dry is an answer without a byte though the high watermark lies above what was asked for.
-// Where copies were lost lawfully and written anew, a high watermark of before may lie within a
-// batch of now: nothing of that is sent until it has moved on.
+// dry judges a response without records although the high watermark is above the fetch offset. After a
+// permitted loss, an old high watermark may lie inside a new batch, which is not sent until it advances.
 func (c *Consumer) dry(p *position) {
 	const format = "client %d fetched from offset %d, below the high watermark %d, but the response has no records"
+	if past := c.Rec.CompactedPast; past != nil && past(c.Rec.Name(p.log), p.inFrom, p.told) && c.Rec.Excuse(checker.Polls, checker.WatermarkInGap) {
+		return
+	}
 	if c.Routes != nil {
 		c.Rec.Unless(p.log, p.told, "I29", format, c.ID, p.inFrom, p.told)
 		return

@@ -55,6 +55,9 @@ type Recorder struct {
 	// OnlyRemote, if it is set, reports whether the broker at an address has left an offset of a partition
 	// to the object store.
 	OnlyRemote func(partition, addr string, offset int64) bool
+	// CompactedPast, if it is set, reports whether compaction has removed all records of a partition in
+	// [from, to), and has gone on beyond them.
+	CompactedPast func(partition string, from, to int64) bool
 	// Leads, if it is set, reports whether the broker at an address began the newest leader epoch of
 	// a log.
 	Leads func(log int, addr string) bool

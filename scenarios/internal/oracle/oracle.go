@@ -49,6 +49,7 @@ func New(w *sim.World, rec *client.Recorder, topics func() []*client.Topic) *Ora
 	r.expiries, r.partitions = make(map[string][]expiry), make(map[string]int32)
 	r.Bucket, r.localStarts = remote.NewBucket(), make(map[replicaName]int64)
 	rec.Holds, rec.GroupLosses, rec.OnlyRemote = r.holds, r.GroupLosses, r.onlyRemote
+	rec.CompactedPast = func(partition string, from, to int64) bool { return r.archives[partition].RemovedWithin(from, to) }
 	return r
 }
 
