@@ -133,7 +133,7 @@ def handover_case(r: Run) -> None:
             with seedlog:
                 r.check("Seedlog loads Kafka's groups", lambda: expect(members() == before, "the member ids changed"))
                 run([SEEDLOG, "group", "seek", "idle", "--share", "--topic", "rolling", "--to", "2", "-b", kafka.address])
-                run([SEEDLOG, "consume", "rolling", "--share-group", "deleted", "-n", 1, "-b", kafka.address])
+                run([SEEDLOG, "consume", "rolling", "--share-group", "deleted", "-n", 1, "-f", "%o\n", "-b", kafka.address])
                 run([SEEDLOG, "group", "delete", "deleted", "-b", kafka.address])
                 seedlog.stop()
             kafka.start()
