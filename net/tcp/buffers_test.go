@@ -24,12 +24,19 @@ func TestBuffersReachTheSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	net.Buffers{Send: 12_000, Receive: 28_000}.Apply(c)
-	for option, want := range map[int]int{unix.SO_SNDBUF: 12_000, unix.SO_RCVBUF: 28_000} {
+	for _, step := range []struct {
+		set          net.Buffers
+		option, want int
+	}{
+		{net.Buffers{Send: 12_000}, unix.SO_SNDBUF, 12_000},
+		{net.Buffers{Receive: 48_000}, unix.SO_RCVBUF, 48_000},
+		{net.Buffers{Receive: 8192}, unix.SO_RCVBUF, 32_768},
+	} {
+		step.set.Apply(c)
 		var got int
-		_ = c.raw.Control(func(fd uintptr) { got, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, option) })
-		if err != nil || got != want && got != 2*want { // Linux doubles the size for its bookkeeping
-			t.Errorf("option %d is %d (%v), want %d", option, got, err, want)
+		_ = c.raw.Control(func(fd uintptr) { got, err = unix.GetsockoptInt(int(fd), unix.SOL_SOCKET, step.option) })
+		if err != nil || got != step.want && got != 2*step.want { // Linux doubles the size for its bookkeeping
+			t.Errorf("%+v gives %d (%v), want %d", step.set, got, err, step.want)
 		}
 	}
 }

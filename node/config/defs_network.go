@@ -25,7 +25,7 @@ func networkDefs() []*Def {
 		def("socket.connection.setup.timeout.max.ms", Long, "30000", "").noEffect(notImplemented),
 		def("socket.connection.setup.timeout.ms", Long, "10000", "").noEffect(notImplemented),
 		def("socket.listen.backlog.size", Int, "50", "").atLeast(1).noEffect("the backlog is always the largest that the kernel permits"),
-		def("socket.receive.buffer.bytes", Int, "102400", "The receive buffer of accepted connections, in bytes."+kernelSizes),
+		def("socket.receive.buffer.bytes", Int, "102400", "The receive buffer of accepted connections, in bytes. Less than 32768 counts as that."+kernelSizes),
 		def("socket.request.max.bytes", Int, "104857600", "The largest request, in bytes.").atLeast(1),
 		def("socket.send.buffer.bytes", Int, "102400", "The send buffer of accepted connections, in bytes."+kernelSizes),
 	}

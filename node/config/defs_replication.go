@@ -24,7 +24,7 @@ func replicationDefs() []*Def {
 		def("replica.high.watermark.checkpoint.interval.ms", Long, "5000", "How often high watermarks are written, in milliseconds."),
 		def("replica.lag.time.max.ms", Long, "30000", "How long a follower may stay behind before it leaves the ISR, in milliseconds.").atLeast(1),
 		unset("replica.selector.class", String, "Which replica consumers read from: unset or LeaderSelector is the leader, RackAwareReplicaSelector one in the consumer's rack.").in(leaderSelector, RackAwareSelector),
-		def("replica.socket.receive.buffer.bytes", Int, "65536", "The receive buffer of a follower's connections to its leaders, in bytes."+kernelSizes),
+		def("replica.socket.receive.buffer.bytes", Int, "65536", "The receive buffer of a follower's connections to its leaders, in bytes. Less than 32768 counts as that."+kernelSizes),
 		def("replica.socket.timeout.ms", Int, "30000", "How long a follower waits for a fetch response, in milliseconds."),
 		def("request.timeout.ms", Int, "30000", "How long a broker waits for another node's response, in milliseconds.").atLeast(0),
 		def("unclean.leader.election.enable", Boolean, "false", "The default of the topic setting.").dynamic(ClusterWide),
