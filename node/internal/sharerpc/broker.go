@@ -38,10 +38,10 @@ type Env struct {
 type Broker struct {
 	Coordinator *coord.ShareCoordinator
 
-	env    Env
-	self   int32
-	peers  *peerpool.Pool
-	memory task.Int64
+	env                   Env
+	self                  int32
+	peers                 *peerpool.Pool
+	memory, deletedMemory task.Int64
 }
 
 // New returns a Broker whose coordinator has no shards yet.
@@ -51,7 +51,10 @@ func New(env Env) *Broker {
 	timeout := time.Duration(env.Config().ShareCoordinator().WriteTimeoutMs) * time.Millisecond
 	b.Coordinator = coord.NewShare(coord.ShareEnv{RT: env.RT, Tasks: env.Tasks, Events: env.Events, WriteTimeout: timeout, Config: func() sharestate.Config {
 		image := env.Image()
-		return sharestate.Config{ShareCoordinator: env.Config().ShareCoordinator(), Metadata: image, MetadataOffset: image.Offset, Memory: &b.memory}
+		return sharestate.Config{
+			ShareCoordinator: env.Config().ShareCoordinator(), Metadata: image, MetadataOffset: image.Offset,
+			Memory: &b.memory, DeletedMemory: &b.deletedMemory,
+		}
 	}})
 	return b
 }

@@ -21,8 +21,8 @@ const (
 
 // memory is a shard's part of the broker's memory for share state.
 type memory struct {
-	bytes  int64
-	warnAt clock.Instant
+	bytes, deletedBytes int64
+	warnAt              clock.Instant
 }
 
 func (e *entry) bytes(k Key) int64 {
@@ -33,18 +33,19 @@ func (e *entry) bytes(k Key) int64 {
 }
 
 // set replaces an entry, or removes it if e is nil.
-func (s *Shard) set(k Key, e *entry) { s.store(s.entries, k, e) }
+func (s *Shard) set(k Key, e *entry) { s.charge(store(s.entries, k, e), 0) }
 
 // setDeleted does the same for the stamp of a deletion.
-func (s *Shard) setDeleted(k Key, e *entry) { s.store(s.deleted, k, e) }
+func (s *Shard) setDeleted(k Key, e *entry) { s.charge(0, store(s.deleted, k, e)) }
 
-func (s *Shard) store(in map[Key]*entry, k Key, e *entry) {
-	s.charge(e.bytes(k) - in[k].bytes(k))
+func store(in map[Key]*entry, k Key, e *entry) (growth int64) {
+	growth = e.bytes(k) - in[k].bytes(k)
 	if e == nil {
 		delete(in, k)
 	} else {
 		in[k] = e
 	}
+	return growth
 }
 
 // forgetDeletions drops the stamps of the deletions that match.
@@ -56,25 +57,33 @@ func (s *Shard) forgetDeletions(match func(Key, *entry) bool) {
 	}
 }
 
-func (s *Shard) charge(bytes int64) {
+// limitDeletions drops this shard's stamps of deletions if the broker's take more than an eighth of the limit.
+// They do not count as share state, because a shard that needs room could not drop those of the others.
+func (s *Shard) limitDeletions() {
+	if len(s.deleted) > 0 && s.cfg.DeletedMemory.Add(0) > s.cfg.MemoryMaxBytes/8 {
+		s.forgetDeletions(func(Key, *entry) bool { return true })
+	}
+}
+
+func (s *Shard) charge(bytes, deletedBytes int64) {
 	s.memory.bytes += bytes
 	s.cfg.Memory.Add(bytes)
+	if deletedBytes != 0 {
+		s.memory.deletedBytes += deletedBytes
+		s.cfg.DeletedMemory.Add(deletedBytes)
+	}
 }
 
 // Unloaded returns the shard's memory to the broker.
-func (s *Shard) Unloaded() { s.charge(-s.memory.bytes) }
+func (s *Shard) Unloaded() { s.charge(-s.memory.bytes, -s.memory.deletedBytes) }
 
 // checkMemory refuses new share-partitions at the limit. Existing ones get a quarter more, so that
-// their consumers can go on. Loading is never refused. The stamps of deletions give way first.
+// their consumers can go on. Loading is never refused.
 func (s *Shard) checkMemory(k Key, old *entry, next State) Result {
 	growth := (&entry{State: next}).bytes(k) - old.bytes(k)
 	used, limit := s.cfg.Memory.Add(0), s.cfg.MemoryMaxBytes
 	if over := used + growth - limit; growth <= 0 || over <= 0 || old != nil && over <= limit/4 {
 		return Result{}
-	}
-	if len(s.deleted) > 0 {
-		s.forgetDeletions(func(Key, *entry) bool { return true })
-		return s.checkMemory(k, old, next)
 	}
 	if s.now.Mono >= s.memory.warnAt {
 		s.memory.warnAt = s.now.Mono.Add(warnEvery)

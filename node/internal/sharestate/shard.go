@@ -19,8 +19,9 @@ type Config struct {
 		Partition(topic meta.UUID, index int32) *meta.Partition
 	}
 	MetadataOffset int64
-	// Memory is the number of bytes that all shards of the broker use. Add returns the new value.
-	Memory interface{ Add(bytes int64) int64 }
+	// Memory is the number of bytes that all shards of the broker use for share state, and DeletedMemory
+	// for the stamps of deletions. Add returns the new value.
+	Memory, DeletedMemory interface{ Add(bytes int64) int64 }
 }
 
 // Now is the time of a step.
@@ -203,6 +204,7 @@ func (s *Shard) append(r *Record) (bytes int) {
 }
 
 func (s *Shard) finish() Effects {
+	s.limitDeletions()
 	fx := s.fx
 	fx.Records, s.fx = s.appending, Effects{}
 	return fx

@@ -41,7 +41,7 @@ type world struct {
 func newWorld(t failer, updatesPerSnapshot int) *world {
 	w := &world{t: t, deleted: map[meta.UUID]bool{}, due: map[Job]bool{}}
 	settings := config.ShareCoordinator{UpdatesPerSnapshot: updatesPerSnapshot, ColdSnapshotMs: 1, PruneMs: 1, MemoryMaxBytes: 1 << 30}
-	w.cfg = Config{ShareCoordinator: settings, Metadata: w, Memory: new(task.Int64)}
+	w.cfg = Config{ShareCoordinator: settings, Metadata: w, Memory: new(task.Int64), DeletedMemory: new(task.Int64)}
 	w.shard = NewShard(w.cfg)
 	return w
 }

@@ -61,18 +61,37 @@ func TestARequestWithoutAStampPassesAndKeepsTheFence(t *testing.T) {
 	}
 }
 
-func TestTheStampOfADeletionExpiresOrGivesWay(t *testing.T) {
+func TestTheStampOfADeletionExpires(t *testing.T) {
 	w, k := stampedWorld(t)
 	w.want(nil, Delete, k, State{Stamp: Stamp{10, 1}})
 	w.now.Mono = w.now.Mono.Add(deletedFor)
 	w.fire(findCold, rewrite, prune, prune)
-	if used := w.cfg.Memory.Add(0); used != 0 || w.start != int64(len(w.log)) {
+	if used := w.cfg.Memory.Add(0) + w.cfg.DeletedMemory.Add(0); used != 0 || w.start != int64(len(w.log)) {
 		t.Errorf("%d bytes are charged, and the log starts at %d of %d", used, w.start, len(w.log))
 	}
-	w.cfg.MemoryMaxBytes = 400
-	w.shard.SetConfig(w.cfg)
-	w.want(nil, Delete, k, State{Stamp: Stamp{10, 2}})
-	w.want(nil, Initialize, Key{"other", topicA, 0}, State{})
+}
+
+func TestADeletionMakesRoomInOtherShardsAndItsStampHasALimitOfItsOwn(t *testing.T) {
+	const capacity = 16
+	w, _ := stampedWorld(t)
+	key := func(i int) Key { return Key{string(rune('a' + i)), topicA, 0} }
+	w.cfg.MemoryMaxBytes = capacity * new(entry).bytes(key(0))
+	other := newWorld(t, 500)
+	w.shard, other.shard = NewShard(w.cfg), NewShard(w.cfg)
+	for i := range capacity {
+		w.want(nil, Initialize, key(i), State{Stamp: Stamp{10, 1}})
+	}
+	for i := range capacity {
+		other.want(kerr.PolicyViolation, Initialize, key(i), State{})
+		w.want(nil, Delete, key(i), State{Stamp: Stamp{10, 2}})
+		other.want(nil, Initialize, key(i), State{})
+		if used := w.cfg.DeletedMemory.Add(0); used > w.cfg.MemoryMaxBytes/8 || i == 0 && used == 0 {
+			t.Fatalf("the stamps of %d deletions take %d bytes", i+1, used)
+		}
+	}
+	if w.shard.Unloaded(); w.cfg.DeletedMemory.Add(0) != 0 {
+		t.Error("an unloaded shard is still charged for its stamps")
+	}
 }
 
 func TestAStampOfAnotherMetadataLogStopsFencing(t *testing.T) {
