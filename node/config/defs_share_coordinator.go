@@ -30,7 +30,7 @@ func shareCoordinatorDefs() []*Def {
 		def("share.coordinator.state.topic.replication.factor", Short, "3", "The replication factor __share_group_state is created with.").atLeast(1),
 		def("share.coordinator.state.topic.segment.bytes", Int, "104857600", "The segment size of __share_group_state.").atLeast(1),
 		def("share.coordinator.threads", Int, "1", "").atLeast(1).noEffect(jvmTuning),
-		def("share.coordinator.write.timeout.ms", Int, "5000", "How long the share coordinator waits for a write to be replicated, in milliseconds.").atLeast(1),
+		def("share.coordinator.write.timeout.ms", Int, "5000", "How long the share coordinator waits for a write to be replicated, in milliseconds. Other brokers wait at most 7 s for its response.").atLeast(1),
 	}
 }
 
