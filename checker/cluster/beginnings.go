@@ -47,7 +47,7 @@ func (r *Replicas) Began(node int32, name string, epoch int32, offset int64, at 
 	if other, ok := p.began[epoch]; ok && other.node != node {
 		r.v.Failf("I9", name, "nodes %d and %d both lead in epoch %d", other.node, node, epoch)
 	} else if !ok {
-		p.began[epoch] = term{node, at, p.log(node).anew}
+		p.began[epoch] = term{node, at, p.log(node).anew, offset}
 	}
 	m := r.State.Find(p.id, index(name))
 	switch {
@@ -130,6 +130,7 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 	if recovered {
 		lawful = p.lostRecords() >= r.State.lossNeeds(m)
 	}
+	own := p.ownFrom(b)
 	p.leads = max(p.leads, b.epoch)
 	r.v.Count(checker.Leaderships, 1)
 	r.checkReplaced(p, m, b, unclean)
@@ -137,6 +138,9 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 	if unclean || recovered && lawful {
 		// A leader from outside the ISR may have other records at offsets that its predecessor committed.
 		offset = min(offset, b.leaves)
+	}
+	if unclean || lawful {
+		offset = min(offset, own)
 	}
 	if offset >= b.told && !lawful && !unclean {
 		return loss, false
@@ -161,6 +165,18 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 	l := p.log(b.node)
 	empty := l.there && len(l.entries) == 0 && l.start == offset
 	return Loss{Name: p.name, Offset: offset, Epoch: b.epoch, Unclean: unclean, Wiped: wiped, Empty: empty, At: b.at}, true
+}
+
+// ownFrom returns the offset from which a new leader's log has only its own records. That is below its
+// log end if it has just led in a superseded epoch. Those records may be in the object store by now.
+func (p *replicated) ownFrom(b beginning) int64 {
+	from := b.offset
+	for epoch, t := range p.began { //order: the least
+		if t.node == b.node && p.leads < epoch && epoch < b.epoch {
+			from = min(from, t.offset)
+		}
+	}
+	return from
 }
 
 // lostRecords counts the replicas that a crash took records from.
@@ -215,9 +231,10 @@ func (r *Replicas) Leader(name string) int32 {
 
 // term is who leads in an epoch, and since when, as [Replicas.Began] was told.
 type term struct {
-	node int32
-	at   uint64
-	anew int64 // where its log had begun with nothing
+	node   int32
+	at     uint64
+	anew   int64 // where its log had begun with nothing
+	offset int64 // the first of the epoch
 }
 
 // Anew notes that a replica's log has nothing, and no producer, and goes on at an offset: a
