@@ -1,6 +1,7 @@
 package seedlogtest_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -54,6 +55,22 @@ func TestOnlyPowerOffLosesUnsyncedRecords(t *testing.T) {
 			c.expectNoFindings()
 		}, nodes)
 	}
+}
+
+func TestDeletedRecordsAreNotReportedAsLost(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		for range 3 {
+			c.produceEach("tea", "milk")
+			c.MoveLeader(topic, 0, c.leader()%3+1)
+		}
+		c.eventually(func() error {
+			if _, err := c.fetch(5, 1); err != kerr.OffsetOutOfRange {
+				return fmt.Errorf("retention has not deleted the last record: %v", err)
+			}
+			return nil
+		})
+		c.expectNoFindings()
+	}, three, seedlogtest.Setting("log.retention.ms", "2000"), seedlogtest.Setting("log.retention.check.interval.ms", "1000"))
 }
 
 var nextProduce = seedlogtest.Requests{API: "Produce", Count: 1}

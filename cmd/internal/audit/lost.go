@@ -5,7 +5,6 @@ package audit
 
 import (
 	"fmt"
-	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -133,7 +132,7 @@ func (r *report) findLost(key ackKey, acknowledged spans) {
 		return
 	}
 	held := epochSpan(log, key.epoch)
-	deleted := span{math.MinInt64, log.LogStartOffset()}
+	deleted := span{0, log.LogStartOffset()}
 	for _, lost := range acknowledged.without(spans{held}).without(spans{deleted}) {
 		cause, remedy := key.exposure.explain()
 		r.count(subject{Lost, key.client, key.partition.Topic, cause, remedy}, key.partition.Partition, lost.from, lost.size())

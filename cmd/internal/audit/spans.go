@@ -8,7 +8,7 @@ import (
 // span is the offsets from one up to, and without, another.
 type span struct{ from, to int64 }
 
-func (s span) size() int64 { return max(0, s.to-s.from) }
+func (s span) size() int64 { return max(s.from, s.to) - s.from }
 
 // spans is a set of offsets. Its spans are in order and do not touch.
 type spans []span
