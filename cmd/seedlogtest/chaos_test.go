@@ -110,3 +110,15 @@ func TestThrottlingIsAnnouncedToClientsUntilStopChaos(t *testing.T) {
 		}
 	}, seedlogtest.Chaos(1, seedlogtest.Throttling))
 }
+
+func TestARuleOfTheTestComesBeforeThoseOfChaos(t *testing.T) {
+	chaosOutput(t, func(c client) {
+		for range 20 {
+			time.Sleep(time.Second)
+			c.FailResponses(nextProduce, "POLICY_VIOLATION")
+			if err := c.produceTo(1, -1, "tea"); err != kerr.PolicyViolation {
+				c.t.Fatalf("the response has the error %v", err)
+			}
+		}
+	}, seedlogtest.Chaos(1, seedlogtest.Throttling, seedlogtest.LostResponses))
+}

@@ -20,6 +20,7 @@ type Requests struct {
 }
 
 // Rule changes responses after their requests took effect. If several match, the oldest applies.
+// [Chaos] changes only responses that no rule matches.
 type Rule struct {
 	owner *intercept.Interceptor
 	inner *intercept.Rule

@@ -133,7 +133,7 @@ func (r *Runner) loseResponses(s step) error {
 			}
 			spare = sparedMin + int(s.first%sparedMin)
 		}
-		r.drops[api] = &intercept.Rule{API: api, Spare: spare, Limit: 1, Action: intercept.Action{Drop: true}, OnHit: func(req *intercept.Request) {
+		r.drops[api] = &intercept.Rule{API: api, Spare: spare, Limit: 1, Yields: true, Action: intercept.Action{Drop: true}, OnHit: func(req *intercept.Request) {
 			r.announce("drop node %d's %s response to client %q, and close the connection", req.Node, api.Name(), req.ClientID)
 		}}
 		if err := r.cluster.Rules().Add(r.drops[api]); err != nil {
@@ -165,7 +165,7 @@ func (r *Runner) rebalance(ctx context.Context, s step) error {
 func (r *Runner) throttle(ctx context.Context, s step) error {
 	r.announce("throttle producers and consumers for %v, by %v a request", s.long, s.short)
 	for _, api := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch} {
-		rule := &intercept.Rule{API: api, Action: intercept.Action{Throttle: s.short}}
+		rule := &intercept.Rule{API: api, Yields: true, Action: intercept.Action{Throttle: s.short}}
 		if err := r.cluster.Rules().Add(rule); err != nil {
 			return err
 		}

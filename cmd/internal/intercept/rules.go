@@ -54,6 +54,8 @@ type Rule struct {
 	// Limit is the number of hits after which the rule is removed; 0 means none.
 	Limit  int
 	Action Action
+	// Yields puts the rule behind all rules without this flag, whatever their age.
+	Yields bool
 	// OnHit may be nil. It is called with the Interceptor locked.
 	OnHit func(*Request)
 
@@ -71,7 +73,11 @@ func (i *Interceptor) Add(r *Rule) error {
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.rules = append(i.rules, r)
+	at := len(i.rules)
+	for !r.Yields && at > 0 && i.rules[at-1].Yields {
+		at--
+	}
+	i.rules = slices.Insert(i.rules, at, r)
 	return nil
 }
 
