@@ -38,16 +38,18 @@ func (f Finding) String() string {
 	return audit.Finding{Kind: audit.Kind(f.Kind), ClientID: f.ClientID, Problem: f.Problem, Remedy: f.Remedy}.String()
 }
 
-// Report returns the findings so far. It waits for a failover that is under way, and prints which topics
-// it could not check because a partition has no leader.
+// Report returns the findings so far. It gives open transactions 10 s to end, and waits for a failover that
+// is under way. It prints which topics it could not check because a partition has no leader.
 //
 // When the test ends, findings that Report has not returned are printed. They do not fail the test.
 func (c *Cluster) Report() (findings []Finding) {
 	c.tb.Helper()
 	c.do(func() error {
+		now := time.Now()
+		c.inner.AwaitTransactions(now)
 		ctx, cancel := context.WithTimeout(context.Background(), failoverTimeout)
 		defer cancel()
-		found, unchecked := c.inner.Report(ctx, time.Now())
+		found, unchecked := c.inner.Report(ctx, now)
 		for _, f := range found {
 			findings = append(findings, Finding{FindingKind(f.Kind), f.ClientID, f.Problem, f.Remedy})
 			c.returned.Store(f, true)

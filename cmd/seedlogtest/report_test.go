@@ -214,6 +214,15 @@ func TestAnOpenTransactionIsReportedUntilItEnds(t *testing.T) {
 	}, three)
 }
 
+func TestATransactionThatIsUnderWayIsNotReported(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		end := c.transact()
+		time.AfterFunc(time.Second, func() { _, _ = send[*kmsg.EndTxnResponse](c, 1, 5, end) })
+		c.expectNoFindings()
+		time.Sleep(time.Second)
+	})
+}
+
 func TestFindingsArePrintedAtTheEndUnlessReportReturnedThem(t *testing.T) {
 	for _, asks := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

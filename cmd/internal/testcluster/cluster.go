@@ -180,8 +180,13 @@ func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (fi
 	return c.audit.Report(transactionsBegunBy)
 }
 
-// AwaitTransactions waits until the transactions that began by a time have ended, or until ctx ends.
-func (c *Cluster) AwaitTransactions(ctx context.Context, begunBy time.Time) {
+// transactionPatience is how long an application that still runs may take to end its transaction.
+const transactionPatience = 10 * time.Second
+
+// AwaitTransactions waits until the transactions that began by a time have ended, at most for transactionPatience.
+func (c *Cluster) AwaitTransactions(begunBy time.Time) {
+	ctx, cancel := context.WithTimeout(context.Background(), transactionPatience)
+	defer cancel()
 	_ = poll(ctx, func() (bool, error) { return len(c.audit.OpenTransactions(begunBy)) == 0, nil })
 }
 

@@ -19,7 +19,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// reportPatience is how long the report waits for transactions of applications that still run, and then for leaders.
+// reportPatience is how long the report waits for partitions to get a leader.
 const reportPatience = 10 * time.Second
 
 type chaosFlags struct {
@@ -121,10 +121,8 @@ func (f *chaosFlags) injectAndReport(ctx context.Context, c *cobra.Command, clus
 
 // printReport returns an error if there are findings.
 func printReport(out io.Writer, cluster *testcluster.Cluster, ended time.Time) error {
+	cluster.AwaitTransactions(ended)
 	ctx, cancel := context.WithTimeout(context.Background(), reportPatience)
-	defer cancel()
-	cluster.AwaitTransactions(ctx, ended)
-	ctx, cancel = context.WithTimeout(context.Background(), reportPatience)
 	defer cancel()
 	findings, unchecked := cluster.Report(ctx, ended)
 	for _, what := range unchecked {
