@@ -77,6 +77,7 @@ func TestMisuseFailsTheTestAtOnce(t *testing.T) {
 		`there is no topic "t"`:             func(c cluster) { c.Leader("t", 0) },
 		"partitions are 0 to 2":             func(c cluster) { c.GroupCoordinator("g"); c.Leader("__consumer_offsets", 3) },
 		"1 of 3 nodes are available":        func(c cluster) { c.Node(1).Kill(); c.Node(2).Pause(); c.GroupCoordinator("g") },
+		"the report cannot read the logs":   func(c cluster) { c.Node(1).Kill(); c.Node(2).Kill(); c.Node(3).Pause(); c.Report() },
 		"has no directory":                  func(c cluster) { c.Node(1).Dir() },
 		"StopChaos needs the option Chaos":  func(c cluster) { c.StopChaos() },
 		`unknown API ""`:                    func(c cluster) { c.DropResponses(seedlogtest.Requests{}) },

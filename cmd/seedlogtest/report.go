@@ -2,6 +2,7 @@ package seedlogtest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -39,12 +40,16 @@ func (f Finding) String() string {
 }
 
 // Report returns the findings so far. It gives open transactions 10 s to end, and waits for a failover that
-// is under way. It prints which topics it could not check because a partition has no leader.
+// is under way. It prints which topics it could not check because a partition has no leader. It reads
+// the nodes' logs, so call it before [Cluster.Stop].
 //
 // When the test ends, findings that Report has not returned are printed. They do not fail the test.
 func (c *Cluster) Report() (findings []Finding) {
 	c.tb.Helper()
 	c.do(func() error {
+		if c.inner.Available() == 0 {
+			return errors.New("no node is available, so the report cannot read the logs: call Start, Resume or Heal first")
+		}
 		now := time.Now()
 		c.inner.AwaitTransactions(now)
 		ctx, cancel := context.WithTimeout(context.Background(), failoverTimeout)

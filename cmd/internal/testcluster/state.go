@@ -71,8 +71,11 @@ func (c *Cluster) availableNodes() []*Node {
 	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *Node) bool { return c.checkAvailable(n.id) != nil })
 }
 
+// Available is the number of nodes that run, and are neither paused nor isolated.
+func (c *Cluster) Available() int { return len(c.availableNodes()) }
+
 func (c *Cluster) checkQuorum() error {
-	if available := len(c.availableNodes()); 2*available <= len(c.nodes) {
+	if available := c.Available(); 2*available <= len(c.nodes) {
 		return fmt.Errorf("the controller needs a majority, and %d of %d nodes are available", available, len(c.nodes))
 	}
 	return nil
