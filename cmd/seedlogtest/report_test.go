@@ -73,6 +73,27 @@ func TestDeletedRecordsAreNotReportedAsLost(t *testing.T) {
 	}, three, seedlogtest.Setting("log.retention.ms", "2000"), seedlogtest.Setting("log.retention.check.interval.ms", "1000"))
 }
 
+// A replica that copies a compacted log has no leader epoch for the offsets before its first record.
+func TestCompactedRecordsAreNotReportedAsLost(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		follower := c.leader()%3 + 1
+		c.Node(follower).Stop()
+		for _, value := range []string{"0", "1", "2", "3"} {
+			time.Sleep(2 * time.Second)
+			c.produceEach(value)
+		}
+		c.expectStored("2") // a fetch ends with its segment
+		c.Node(follower).Start()
+		c.MoveLeader(topic, 0, follower)
+		c.expectNoFindings()
+
+		c.Isolate(follower)
+		c.must(c.produceTo(follower, 1, "lost"))
+		c.expectReport(seedlogtest.LostRecords, "1 record of", "offset 4")
+	}, three, seedlogtest.Setting("log.cleanup.policy", "compact"), seedlogtest.Setting("log.roll.ms", "1000"),
+		seedlogtest.Setting("log.cleaner.min.cleanable.ratio", "0.01"), seedlogtest.Setting("log.cleaner.backoff.ms", "1000"))
+}
+
 var nextProduce = seedlogtest.Requests{API: "Produce", Count: 1}
 
 func TestARetryWithoutIdempotenceIsReported(t *testing.T) {

@@ -1,7 +1,7 @@
 package audit
 
 // An acknowledged record is identified by its offset and its leader epoch. It is lost if the current
-// leader's log has no such pair. Compaction does not change a log's epochs, so it causes no finding.
+// leader's log has no such pair. Compaction keeps the start of every epoch but the first, so it causes no finding.
 
 import (
 	"fmt"
@@ -132,11 +132,19 @@ func (r *report) findLost(key ackKey, acknowledged spans) {
 		return
 	}
 	held := epochSpan(log, key.epoch)
-	deleted := span{0, log.LogStartOffset()}
+	deleted := span{0, firstOffset(log)}
 	for _, lost := range acknowledged.without(spans{held}).without(spans{deleted}) {
 		cause, remedy := key.exposure.explain()
 		r.count(subject{Lost, key.client, key.partition.Topic, cause, remedy}, key.partition.Partition, lost.from, lost.size())
 	}
+}
+
+// firstOffset is the log start offset, or a later one if the replica copied a log whose start was compacted away.
+func firstOffset(log *storage.Log) int64 {
+	if entries := log.Epochs(); len(entries) > 0 {
+		return max(entries[0].Start, log.LogStartOffset())
+	}
+	return log.LogStartOffset()
 }
 
 // epochSpan returns the offsets that a log has in a leader epoch.
