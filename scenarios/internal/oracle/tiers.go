@@ -59,14 +59,18 @@ func PartitionOfFolder(path string) int32 {
 // that were listed then, and the local records after them.
 func (g *Recovery) retained(folder string, from int64) *store.Partition {
 	local, log := g.ParseLogs(folder), g.RemoteLog(folder)
-	if log == nil || len(local.Segments) == 0 || from >= local.Segments[0].Base {
+	if log == nil || len(local.Segments) == 0 {
 		return local
 	}
-	whole := local.After(RemoteSegments(log.Segments, from, local.Segments[0].Base))
+	whole := *local
+	if first := local.Segments[0].Base; from < first {
+		whole = *local.After(RemoteSegments(log.Segments, from, first))
+	}
+	whole.Segments = slices.Clip(whole.Segments)
 	for _, s := range log.Segments { // replicas roll at different offsets
 		whole.Segments = append(whole.Segments, store.Segment{Base: s.End})
 	}
-	return whole
+	return &whole
 }
 
 // RemoteSegments returns the batches of remote segments that reach the offset from and lie below to. It returns
