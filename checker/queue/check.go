@@ -152,6 +152,11 @@ func (j *judge) mayBeRewritten(offset int64) bool {
 	return slices.ContainsFunc(j.Losses, func(l checker.Loss) bool { return l.Offset <= max(offset, j.Markers[offset].Offset) })
 }
 
+// mayBeBack reports whether one leader had compacted a record away before a permitted loss took its successor.
+func (j *judge) mayBeBack(offset int64) bool {
+	return len(j.Losses) > 0 && j.Compacted != nil && j.Compacted(offset)
+}
+
 func (j *judge) sent(offset int64, kind Kind) bool {
 	return slices.ContainsFunc(j.acks[offset], func(a *Ack) bool { return a.Kind == kind })
 }
@@ -173,7 +178,7 @@ func (j *judge) checkFinished() {
 		d, dead := letters[r.Offset]
 		switch {
 		case dead && (!j.CopiesRecords || bytes.Equal(d.Value, r.Value)), !dead && j.sent(r.Offset, Accept):
-		case j.mayBeRewritten(r.Offset), !dead && j.LetterLosses.Overlap(j.firstGranted(r.Offset), math.MaxInt64):
+		case j.mayBeRewritten(r.Offset), !dead && j.mayBeBack(r.Offset), !dead && j.LetterLosses.Overlap(j.firstGranted(r.Offset), math.MaxInt64):
 			j.Excuse(checker.ShareRecords, checker.LostRecords)
 		case dead:
 			j.Failf("I46", j.Name, "the dead letter of offset %d differs from its record in value", r.Offset)

@@ -40,6 +40,8 @@ type Partition struct {
 	DeadLetters []DeadLetter
 	// Losses are the permitted losses of its records, and StateLosses those of the log that stores its state.
 	Losses, StateLosses checker.Losses
+	// Compacted reports whether compaction removed a record from any replica. It may be nil.
+	Compacted func(offset int64) bool
 }
 
 // Moment is an event number with its time.

@@ -184,7 +184,7 @@ func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) ([]logfil
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = log.Location.Partition, offset, 1<<20
 	req.Version, req.ReplicaID, req.MinBytes, req.MaxWaitMillis = 13, -1, 1, 500
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: log.Location.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	err := errors.New("Fetch returns no records")
+	err := errors.New("the fetch returns no records")
 	for until := t.Now().Add(time.Minute); t.Now() < until; t.Sleep(t.Now().Add(100 * time.Millisecond)) {
 		resp, callErr := x.conn.Do(t, x.machine.Addr(), req, clock.Never)
 		if callErr != nil {
