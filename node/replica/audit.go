@@ -69,10 +69,11 @@ func (a *auditor) partition(p *Partition) {
 		if p.log.LatestEpoch() != state.LeaderEpoch {
 			p.assert("I12", fmt.Errorf("the leader of epoch %d has not recorded its start", state.LeaderEpoch))
 		}
-		// The passing of time alone need not move the high watermark at once.
+		// The passing of time alone need not move the high watermark at once. Nor need a sync by
+		// another task, while the partition's own waits up to gatherMax for more producers.
 		trial, w := *p.leader, p.surroundings()
 		w.Now = want.before
-		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves {
+		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves && p.enough == 0 {
 			p.assert("I30", fmt.Errorf("the high watermark stays at %d though %d is replicated to the ISR %v", p.leader.HighWatermark(), hw, p.reg.ISR))
 		}
 	}
