@@ -17,7 +17,9 @@ type Recovered struct {
 	Corrupt string
 	// GapBelowStart is set if offsets are missing below the log start, where a repair restores nothing.
 	GapBelowStart bool
-	before        *Partition
+	// Restarted is set if the stored batches end below the log start. The log then forgets its producers.
+	Restarted bool
+	before    *Partition
 	// kept are the batches below the end.
 	kept []stored
 }
@@ -36,7 +38,7 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 		segments = segments[1:]
 	}
 	if len(segments) == 0 {
-		r.LogEndOffset = logStart
+		r.LogEndOffset, r.Restarted = logStart, logStart > 0
 		return r
 	}
 	next := segments[0].Base
@@ -65,7 +67,7 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 			return r.damaged(recoveryPoint, clean, s.Why)
 		}
 	}
-	r.LogEndOffset = max(next, logStart)
+	r.LogEndOffset, r.Restarted = max(next, logStart), next < logStart
 	return r.damaged(recoveryPoint, clean, "the log ends")
 }
 

@@ -207,7 +207,11 @@ func (g *Recovery) crashed(power, stopped bool) {
 	at := g.Rec.Stamp()
 	ends := make(map[string]int64)
 	for _, path := range g.Dirs() {
-		ends[Base(path)] = max(ends[Base(path)], g.Recovered(path).LogEndOffset) // one that moved may be there twice
+		recovered := g.Recovered(path)
+		ends[Base(path)] = max(ends[Base(path)], recovered.LogEndOffset) // one that moved may be there twice
+		if recovered.Restarted {
+			g.r.noteLoss(Base(path)) // of deleted records, but with the state of their producers
+		}
 	}
 	h, _, _, _ := g.Rec.Take()
 	for i, p := range h.Partitions {
