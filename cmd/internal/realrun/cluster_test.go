@@ -104,8 +104,8 @@ func TestACatalogOfDirectories(t *testing.T) {
 	}
 	other := &node{id: 2, root: t.TempDir()}
 	put(other, "t-0", topic.TopicID)
-	if found := judge(other); !strings.Contains(found, "belongs to no replica") {
-		t.Errorf("a directory of nobody's replica: %q", found)
+	if found := judge(other); !strings.Contains(found, "not among the partition's replicas") {
+		t.Errorf("a directory on a broker that is no replica: %q", found)
 	}
 }
 
