@@ -124,5 +124,11 @@ func (s *State) assignDir(broker int32, dir, topic meta.UUID, id int32) ([]meta.
 		}
 		return was(b)
 	}
-	return s.appendChange(nil, c), nil
+	records := s.appendChange(nil, c)
+	if !replaced || p.Leader >= 0 {
+		return records, nil
+	}
+	// The last known ELR may have changed. Brokers without log reports send nothing else that starts an election.
+	next := s.after(records)
+	return next.appendChange(records, next.begin(next.image.TopicByID(topic), id)), nil
 }
