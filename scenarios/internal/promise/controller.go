@@ -120,7 +120,7 @@ func brokerHeartbeatAccepted(m *message, req *kmsg.BrokerHeartbeatRequest, resp 
 		switch {
 		case b == nil || b.Fenced != resp.IsFenced || resp.IsCaughtUp && req.CurrentMetadataOffset < b.Epoch:
 			return false
-		case req.CordonedLogDirs != nil && (len(b.CordonedLogDirs) == 0) != (len(req.CordonedLogDirs) == 0):
+		case req.CordonedLogDirs != nil && v.MetadataVersion() >= meta.MetadataVersion43IV0 && (len(b.CordonedLogDirs) == 0) != (len(req.CordonedLogDirs) == 0):
 			return false
 		case slices.ContainsFunc(req.OfflineLogDirs, func(dir meta.UUID) bool { return slices.Contains(b.LogDirs, dir) }) && !b.Fenced:
 			return false
