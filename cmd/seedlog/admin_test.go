@@ -109,9 +109,12 @@ func TestChangeVotersAndUnregister(t *testing.T) {
 	}
 	unregister := fmt.Sprint("cluster unregister --id ", id)
 	s.expect(1, "", unregister, "is active")
-	if err := syscall.Kill(d.process(id), syscall.SIGTERM); err != nil {
+	pid := d.process(id)
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
+	// The cleanup signals every node that still runs, and a second signal aborts a clean stop.
+	eventually(t, "the node has exited", func() bool { return syscall.Kill(pid, 0) != nil })
 	s.await("", unregister, "Unregistered")
 	eventually(t, "two brokers are left", func() bool { return len(d.state().Brokers) == 2 })
 }
