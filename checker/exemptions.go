@@ -53,6 +53,8 @@ const (
 	CompactedUpload
 	LostShareState
 	WatermarkInGap
+	CompactedProducer
+	ForcedElection
 
 	numExemptions
 )
@@ -167,6 +169,10 @@ var exemptions = [numExemptions]struct {
 		"A leader delivered these offsets after a later leader had begun to deliver. Acquisitions are not stored, so no fence stops them."},
 	LostShareState: {"lost-share-state", TimeWindow, ShareDeliveries, "share-failed-write-confirms",
 		"A permitted loss took a write of this share-partition's log, or of its group's, from the time in which the request needed it."},
+	CompactedProducer: {"compacted-producer", OneKey, Sequences, "producers-not-replayed",
+		"A permitted loss took this producer's newer batches, after compaction had removed the last one that it left."},
+	ForcedElection: {"forced-election", OneKey, Leaderships, "replaced-disk-elected",
+		"An operator asked for an unclean election of this partition. As in Kafka, it takes a replica with a new disk if no other is active."},
 	PrunedSnapshot: {"pruned-snapshot", OneKey, ShareState, "share-log-pruned-too-far",
 		"A permitted loss took the newer snapshot of this share-partition, after pruning had removed the older one."},
 }

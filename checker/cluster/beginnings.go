@@ -201,8 +201,19 @@ func (r *Replicas) checkReplaced(p *replicated, m *Partition, b beginning, uncle
 			if unclean && p.log(b.node).unnoticed && r.v.Excuse(checker.Leaderships, checker.LostFolder) {
 				return
 			}
+			if p.forced > 0 && r.v.Excuse(checker.Leaderships, checker.ForcedElection) {
+				p.forced--
+				return
+			}
 			r.v.Failf("I4", p.name, "node %d leads in epoch %d with the empty log of a replaced disk, but node %d has committed records", b.node, b.epoch, id)
 		}
+	}
+}
+
+// Forced notes that an operator asks for an unclean election of a partition.
+func (r *Replicas) Forced(name string) {
+	if p := r.parts[name]; p != nil {
+		p.forced++
 	}
 }
 

@@ -43,6 +43,8 @@ type replicated struct {
 	superseded [][]origin
 	// Cuts counts lawful losses.
 	cuts int
+	// forced counts the requests for an unclean election that have not excused one yet.
+	forced int
 }
 
 type replica struct {

@@ -66,9 +66,12 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 
 // forgot excuses a batch if the leader that took it may have forgotten the producer's last one.
 // lastMs is the producer's timestamp then.
-func (o *Options) forgot(v *checker.Verdict, last, b *logfile.Batch, lastMs int64) bool {
-	restarted := last.Last < o.Anew[b.Epoch] || slices.ContainsFunc(o.Forgot, func(off int64) bool { return last.Base < off && off <= b.Base })
+func (p *Partition) forgot(v *checker.Verdict, o *Options, last, b *logfile.Batch, lastMs int64) bool {
+	between := func(off int64) bool { return last.Base < off && off <= b.Base }
+	restarted := last.Last < o.Anew[b.Epoch] || slices.ContainsFunc(o.Forgot, between)
+	compacted := slices.ContainsFunc(o.Lost, between) && p.archive.mayLack(last)
 	return restarted && v.Excuse(checker.Sequences, checker.RestartedLog) ||
+		compacted && v.Excuse(checker.Sequences, checker.CompactedProducer) ||
 		o.expired(lastMs, last.Last, b.Base) && v.Excuse(checker.Sequences, checker.ExpiredProducer)
 }
 
@@ -122,12 +125,12 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 		if i < 0 {
 			states = append(states, state{id: b.ProducerID})
 			i = len(states) - 1
-		} else if s := states[i]; b.ProducerEpoch < s.epoch && !o.forgot(v, &s.last, b, s.lastMs) {
+		} else if s := states[i]; b.ProducerEpoch < s.epoch && !p.forgot(v, &o, &s.last, b, s.lastMs) {
 			v.Failf("I10", p.Name, "producer %d: epoch %d at offset %d follows the higher epoch %d", b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
-		} else if b.ProducerEpoch == s.epoch && b.BaseSequence != s.next && !o.forgot(v, &s.last, b, s.lastMs) {
+		} else if b.ProducerEpoch == s.epoch && b.BaseSequence != s.next && !p.forgot(v, &o, &s.last, b, s.lastMs) {
 			v.Failf("I18", p.Name, "producer %d epoch %d: sequence %d at offset %d, want %d (after batch %d-%d)",
 				b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base, s.next, s.last.Base, s.last.Last)
-		} else if b.ProducerEpoch > s.epoch && b.BaseSequence != 0 && !o.forgot(v, &s.last, b, s.lastMs) {
+		} else if b.ProducerEpoch > s.epoch && b.BaseSequence != 0 && !p.forgot(v, &o, &s.last, b, s.lastMs) {
 			v.Failf("I18", p.Name, "producer %d: epoch %d begins with sequence %d at offset %d, want sequence 0", b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
 		}
 		states[i] = state{b.ProducerID, b.ProducerEpoch, logfile.Add(b.LastSequence(), 1), *b, p.ExpiryMs(b)}

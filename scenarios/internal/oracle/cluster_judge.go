@@ -58,13 +58,8 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 		h.StartsKept[i], h.Anew[i] = j.StartsKept && !j.Unclean[name], j.Anew[name]
 	}
 	for _, name := range slices.Sorted(maps.Keys(dirs)) {
-		var forgot []int64
-		for _, c := range h.Cuts {
-			if c.Empty && slices.Contains(logs[name], c.Partition) {
-				forgot = append(forgot, c.Offset)
-			}
-		}
-		p, epochs := j.copies(name, dirs[name], len(logs[name]) > 0, forgot, &v)
+		cuts := slices.DeleteFunc(slices.Clone(h.Cuts), func(c history.Cut) bool { return !slices.Contains(logs[name], c.Partition) })
+		p, epochs := j.copies(name, dirs[name], len(logs[name]) > 0, cuts, &v)
 		for _, i := range logs[name] {
 			h.Logs[i], h.Epochs[i] = resolve(p, starts[name]), epochs
 		}
@@ -84,8 +79,14 @@ type nodeDir struct {
 
 // copies judges each copy of a partition and compares them, byte for byte (I1), if clients used
 // it: what coordinators write as their nodes stop may have got to some only. It returns the copy
-// that begins first, and where the leader epochs begin. forgot is that of [store.Options].
-func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, forgot []int64, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
+// that begins first, and where the leader epochs begin. cuts are its permitted losses.
+func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, cuts []history.Cut, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
+	var lost, forgot []int64
+	for _, c := range cuts {
+		if lost = append(lost, c.Offset); c.Empty {
+			forgot = append(forgot, c.Offset)
+		}
+	}
 	var copies []*partitionCopy
 	shared := int64(0)
 	for _, d := range dirs {
@@ -104,7 +105,7 @@ func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, forgot []i
 	}
 	for i, c := range copies {
 		v.Merge(c.log.Check(store.Options{
-			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot,
+			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot, Lost: lost,
 			Anew: j.Anew[name], Shared: shared, Expired: dirs[i].n.expiredIn(name), Forgotten: dirs[i].n.forgottenIn(name), Repaired: dirs[i].n.repaired[name],
 		}))
 	}

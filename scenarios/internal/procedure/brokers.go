@@ -1,6 +1,7 @@
 package procedure
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -117,6 +118,7 @@ func (o *Operator) electUncleanly() bool {
 		if req.Topics == nil {
 			return false
 		}
+		o.Run.Monitor.Replicas.Forced(fmt.Sprint(req.Topics[0].Topic, "-", req.Topics[0].Partitions[0]))
 		resp, ok := o.call(req).(*kmsg.ElectLeadersResponse)
 		return ok && resp.ErrorCode == 0
 	})

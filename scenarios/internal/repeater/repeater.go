@@ -177,6 +177,9 @@ func (r *Repeater) allowUnclean(req kmsg.Request) {
 		if s := r.run.Monitor.Quorum.State; !slices.Contains(s.AskedUnclean, t.Topic) {
 			s.AskedUnclean = append(s.AskedUnclean, t.Topic)
 		}
+		for _, p := range t.Partitions {
+			r.run.Monitor.Replicas.Forced(fmt.Sprint(t.Topic, "-", p))
+		}
 	}
 }
 
