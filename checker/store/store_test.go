@@ -178,6 +178,23 @@ func TestALeaderWhoseLogBeganAnewTakesAnySequence(t *testing.T) {
 	}
 }
 
+func TestALossExcusesOnlyAProducerWhoseBatchWasCompacted(t *testing.T) {
+	for _, c := range []struct {
+		dropped bool
+		lost    []int64
+		ok      bool
+	}{{true, []int64{5}, true}, {true, nil, false}, {true, []int64{0, 6}, false}, {false, []int64{5}, false}} {
+		p, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 5, 0, 7, 0), batch(5, 1, 3, 7, 32))}})
+		first := &p.Segments[0].Batches[0]
+		p.archive = NewArchive()
+		p.archive.byLast[first.Last] = []*archived{{original: *first, versions: []batchID{idOf(first)}, dropped: c.dropped}}
+		var v checker.Verdict
+		if p.checkSequences(&v, Options{Lost: c.lost}); v.OK() != c.ok {
+			t.Errorf("dropped %v, lost at %v: %v", c.dropped, c.lost, v.Violations)
+		}
+	}
+}
+
 // A directory that failed while it was loaded leaves its logs recovered or as they were; what
 // a torn sector made of the last batch's offset then still shows.
 func TestALogThatWasNotRecoveredIsAsItWasFound(t *testing.T) {
