@@ -4,65 +4,135 @@ import argparse
 import signal
 import sys
 import tempfile
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import bench_kafka
 import bench_partitions
+import bench_recovery
 import bench_report
+from bench_report import Row
 from world import Failure, Refused, need
 
-# Each part has its workloads, its number of nodes, and whether its data is on disk.
+
+@dataclass(frozen=True)
+class Part:
+    """Workloads that run one after the other on the same brokers."""
+
+    nodes: int
+    on_disk: bool
+    workloads: dict[str, Callable[[bench_kafka.Pair], Iterable[Row]]]
+
+
 COMPARISONS = {
-    "single": (bench_kafka.single, 1, False),
-    "shares": (bench_kafka.shares, 1, False),
-    "synced": (bench_kafka.synced, 1, True),
-    "replicated": (bench_kafka.replicated, 3, False),
+    "single": Part(1, False, {
+        "first-memory": partial(bench_kafka.memory, when="Memory after start"),
+        "records": bench_kafka.single_records,
+        "16k": partial(bench_kafka.batches, name="16 KiB", size=16384),
+        "1m": partial(bench_kafka.batches, name="1 MB", size=1_000_000),
+        **{codec: partial(bench_kafka.compressed, codec=codec) for codec in ("zstd", "snappy", "lz4", "gzip")},
+        "perf-test": bench_kafka.perf_tests,
+        "consume": bench_kafka.consume,
+        "commits": bench_kafka.commits,
+        "transactions": bench_kafka.transactions,
+        "tail": bench_kafka.tail,
+        "last-memory": partial(bench_kafka.memory, when="Memory after these workloads"),
+    }),
+    "shares": Part(1, False, {"shares": bench_kafka.shares}),
+    "synced": Part(1, True, {"flush": bench_kafka.flush, "start-up": bench_kafka.start_up}),
+    "recovery": Part(1, True, {"recovery": bench_recovery.recovery}),
+    "replicated": Part(3, False, {
+        "replicated-records": bench_kafka.replicated_records,
+        "replicated-batches": bench_kafka.replicated_batches,
+        "catch-up": bench_recovery.catch_up,
+        "failover": bench_kafka.failover,
+    }),
 }
+WORKLOADS = [name for part in COMPARISONS.values() for name in part.workloads]
 PARTITIONS = {"partitions-replicated": (bench_partitions.replicated, 10_000), "partitions-single": (bench_partitions.single, 100_000)}
 
 
-def arguments() -> argparse.Namespace:
-    p = argparse.ArgumentParser(prog="bench", description=__doc__)
-    p.add_argument("parts", nargs="*", metavar="PART", help=f"{', '.join(COMPARISONS)} (the default); {', '.join(PARTITIONS)} (Seedlog only)")
+def parser() -> argparse.ArgumentParser:
+    names = [f"  {name}: {', '.join(part.workloads)}" for name, part in COMPARISONS.items()]
+    epilog = "\n".join(["parts and their workloads:", *names, f"  {', '.join(PARTITIONS)}: Seedlog only, and not by default"])
+    p = argparse.ArgumentParser(prog="bench", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("names", nargs="*", metavar="NAME", help="parts or workloads to run (default: the whole comparison)")
     p.add_argument("--rounds", type=int, default=3, help="measured rounds of each workload (default 3)")
     p.add_argument("--warm-up", type=float, default=90, metavar="SECONDS", help="longest warm-up of Kafka for each workload (default 90)")
+    p.add_argument("--recovery-gb", type=float, default=4.5, metavar="GB", help="data in active segments at kill -9 (default 4.5)")
+    p.add_argument("--catch-up-gb", type=float, default=1, metavar="GB", help="data that an empty follower copies (default 1)")
     p.add_argument("--partitions", type=int, help="idle partitions (default 10,000 on three nodes and 100,000 on one)")
     p.add_argument("--memory-dir", default="/dev/shm", help="tmpfs with 4 GiB free (default /dev/shm)")
-    p.add_argument("--dir", default="/var/tmp", help="directory on disk for the part synced (default /var/tmp)")
+    p.add_argument("--dir", default="/var/tmp", help="directory on disk with 6 GB free (default /var/tmp)")
+    p.add_argument("--json", type=Path, metavar="FILE", help="save each result in FILE, beside the other workloads that it has")
+    p.add_argument("--no-run", action="store_true", help="measure nothing, and print the table from the --json file")
     p.add_argument("--write-docs", action="store_true", help="rewrite the table and the chart of docs/performance.md")
-    args = p.parse_args()
-    if unknown := set(args.parts) - {*COMPARISONS, *PARTITIONS}:
-        p.error(f"unknown parts {sorted(unknown)}")
-    if args.rounds < 1:
-        p.error("--rounds must be at least 1")
-    if args.write_docs and args.parts:
-        p.error("--write-docs needs the whole comparison; name no parts")
-    return args
+    return p
+
+
+def selected(args: argparse.Namespace, part: str) -> list[str]:
+    everything = not args.names or part in args.names
+    return [name for name in COMPARISONS[part].workloads if not args.no_run and (everything or name in args.names)]
+
+
+def arguments() -> tuple[argparse.Namespace, dict[str, list[Row]]]:
+    """Also returns the results of earlier runs, by workload."""
+    p = parser()
+    args = p.parse_intermixed_args()
+    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS}:
+        p.error(f"unknown names {sorted(unknown)}; --help lists them")
+    if args.rounds < 1 or min(args.recovery_gb, args.catch_up_gb) <= 0:
+        p.error("--rounds, --recovery-gb and --catch-up-gb must be positive")
+    if args.no_run and (args.names or not args.json):
+        p.error("--no-run needs --json, and takes no names")
+    try:
+        results = bench_report.read_json(args.json) if args.json and (args.no_run or args.json.exists()) else {}
+    except (OSError, ValueError) as e:
+        p.error(f"--json {args.json}: {e}")
+    missing = set(WORKLOADS) - {*results, *(name for part in COMPARISONS for name in selected(args, part))}
+    if args.write_docs and missing:
+        p.error(f"--write-docs needs the whole comparison, from this run or from --json; it lacks {' '.join(sorted(missing))}")
+    return args, results
+
+
+def compare(args: argparse.Namespace, part: Part, names: list[str], results: dict[str, list[Row]]) -> None:
+    need("seedlog", "go/load", "kafka")
+    options = bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb)
+    with (
+        tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir if part.on_disk else args.memory_dir) as directory,
+        bench_kafka.pair(Path(directory), part.nodes, options) as pair,
+    ):
+        for name in names:
+            results[name] = list(part.workloads[name](pair))
+            print(*(row.markdown() for row in results[name]), sep="\n", file=sys.stderr)
+            if args.json:
+                bench_report.write_json(args.json, results)
+
+
+def idle_partitions(args: argparse.Namespace, name: str) -> None:
+    need("seedlog", "go/load")
+    measure, partitions = PARTITIONS[name]
+    with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
+        print(f"\n| {args.partitions or partitions:,} idle partitions | Result |\n|---|---|", flush=True)
+        for what, result in measure(Path(directory), args.partitions or partitions):
+            print(f"| {what} | {result} |", flush=True)
 
 
 def main() -> None:
-    args = arguments()
+    args, results = arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwind, so that brokers are stopped
-    need("seedlog", "go/load")
-    rows = []
-    for part in args.parts or COMPARISONS:
-        on_disk = part in COMPARISONS and COMPARISONS[part][2]
-        with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir if on_disk else args.memory_dir) as directory:
-            if part in PARTITIONS:
-                measure, partitions = PARTITIONS[part]
-                print(f"\n| {args.partitions or partitions:,} idle partitions | Result |\n|---|---|", flush=True)
-                for name, result in measure(Path(directory), args.partitions or partitions):
-                    print(f"| {name} | {result} |", flush=True)
-                continue
-            need("kafka")
-            workloads, nodes, _ = COMPARISONS[part]
-            print("", *bench_report.HEADER, sep="\n", flush=True)
-            with bench_kafka.pair(Path(directory), nodes, args.rounds, args.warm_up) as pair:
-                for row in workloads(pair):
-                    rows.append(row)
-                    print(row.markdown(), flush=True)
+    for name, part in COMPARISONS.items():
+        if names := selected(args, name):
+            compare(args, part, names, results)
+    if rows := [row for name in WORKLOADS for row in results.get(name, [])]:
+        print(bench_report.table(rows), end="", flush=True)
     if args.write_docs:
         bench_report.write_docs(rows)
+    for name in args.names:
+        if name in PARTITIONS:
+            idle_partitions(args, name)
 
 
 if __name__ == "__main__":

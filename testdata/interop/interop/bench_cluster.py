@@ -31,6 +31,20 @@ class Round:
     p99_ms: float
 
 
+@dataclass(frozen=True)
+class CPUTimes:
+    """CPU seconds by process id, and those of the JVMs' compiler threads by thread id."""
+
+    processes: dict[int, float]
+    compilers: dict[int, float]
+
+    def jit_share(self, before: "CPUTimes") -> float:
+        """The compilers' share of the CPU time since before. A process that has started since counts from its start."""
+        def since(now: dict[int, float], then: dict[int, float]) -> float:
+            return sum(seconds - then.get(key, 0) for key, seconds in now.items())
+        return since(self.compilers, before.compilers) / since(self.processes, before.processes)
+
+
 @dataclass
 class Cluster:
     nodes: list[Node]
@@ -42,14 +56,13 @@ class Cluster:
     def cpu_seconds(self) -> float:
         return sum(n.cpu_seconds() for n in self.nodes)
 
-    def jit_seconds(self) -> float:
-        """The CPU time of the JVMs' compiler threads."""
-        nanoseconds = 0
+    def cpu_times(self) -> CPUTimes:
+        compilers = {}
         for thread in (t for n in self.nodes for t in Path(f"/proc/{n.process.pid}/task").iterdir()):
             with suppress(OSError):  # the thread has ended
                 if "CompilerThre" in (thread / "comm").read_text():
-                    nanoseconds += int((thread / "schedstat").read_text().split()[0])
-        return nanoseconds / 1e9
+                    compilers[int(thread.name)] = int((thread / "schedstat").read_text().split()[0]) / 1e9
+        return CPUTimes({n.process.pid: n.cpu_seconds() for n in self.nodes}, compilers)
 
     def load(self, workload: str, topic: str, **flags: object) -> Round:
         pids = ",".join(str(n.process.pid) for n in self.nodes)

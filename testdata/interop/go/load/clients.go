@@ -77,10 +77,8 @@ func failover(o *options) result {
 		gen.Fatal(producer.ProduceSync(o.ctx, &kgo.Record{Partition: int32(o.partition), Value: make([]byte, o.recordBytes)}).FirstErr())
 	}
 	write()
-	return o.measure(func(time.Time) tally {
-		began := time.Now()
+	return o.once(func() {
 		gen.Fatal(syscall.Kill(o.victim, syscall.SIGKILL))
 		write()
-		return tally{latencies: []time.Duration{time.Since(began)}}
 	})
 }

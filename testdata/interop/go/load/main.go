@@ -6,6 +6,8 @@
 //	load share    [flags]   consumes partition 0 in a new share group, and accepts every record
 //	load tail     [flags]   sends -rate records a second from one franz-go client to another
 //	load failover [flags]   kills -victim and waits for the next acknowledgement on -partition
+//	load resume   [flags]   waits until each partition of a starting broker has acknowledged a record
+//	load reassign [flags]   moves the topic to -replicas and waits until they are in sync
 //
 // The first four do not encode or decode records during the round, so that the broker is the
 // bottleneck. The topic must exist.
@@ -30,7 +32,7 @@ import (
 type options struct {
 	ctx                     context.Context
 	brokers, topic, codec   string
-	pids                    string
+	pids, replicas          string
 	connections, inFlight   int
 	batchBytes, recordBytes int
 	maxBytes                int64
@@ -63,15 +65,19 @@ func must[V any](v V, err error) V {
 }
 
 func main() {
-	workloads := map[string]func(*options) result{"produce": produce, "consume": consume, "commit": commit, "share": share, "tail": tail, "failover": failover}
+	workloads := map[string]func(*options) result{
+		"produce": produce, "consume": consume, "commit": commit, "share": share, "tail": tail,
+		"failover": failover, "resume": resume, "reassign": reassign,
+	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover [flags]"))
+		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover|resume|reassign [flags]"))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
 	f.StringVar(&o.brokers, "brokers", "", "bootstrap servers")
 	f.StringVar(&o.topic, "topic", "", "topic")
 	f.StringVar(&o.pids, "pids", "", "broker processes whose CPU time is measured, separated by commas")
+	f.StringVar(&o.replicas, "replicas", "", "broker ids for reassign, separated by commas")
 	f.StringVar(&o.codec, "codec", "none", "compression of produced batches")
 	f.IntVar(&o.connections, "connections", 1, "connections, spread over the partitions")
 	f.IntVar(&o.inFlight, "in-flight", 1, "requests in flight on each connection, without -rate")

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog-interop/gen"
+)
+
+// once measures a single operation.
+func (o *options) once(operation func()) result {
+	return o.measure(func(time.Time) tally {
+		began := time.Now()
+		operation()
+		return tally{latencies: []time.Duration{time.Since(began)}}
+	})
+}
+
+// resume ends when every partition has acknowledged a record. The broker may still be starting.
+func resume(o *options) result {
+	producer := o.producer(kgo.DisableIdempotentWrite(), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
+	return o.once(func() {
+		retry(func() error {
+			records := make([]*kgo.Record, o.partitions)
+			for i := range records {
+				records[i] = &kgo.Record{Partition: int32(i), Value: make([]byte, o.recordBytes)}
+			}
+			return producer.ProduceSync(o.ctx, records...).FirstErr()
+		})
+	})
+}
+
+// reassign moves every partition to -replicas, and ends when they are its ISR.
+func reassign(o *options) result {
+	var replicas []int32
+	for id := range strings.SplitSeq(o.replicas, ",") {
+		replicas = append(replicas, int32(must(strconv.Atoi(id))))
+	}
+	var plan kadm.AlterPartitionAssignmentsReq
+	for p := range int32(o.partitions) {
+		plan.Assign(o.topic, p, replicas)
+	}
+	cl := o.client()
+	gen.Fatal(cl.Ping(o.ctx))
+	admin := kadm.NewClient(cl)
+	return o.once(func() {
+		gen.Fatal(must(admin.AlterPartitionAssignments(o.ctx, plan)).Error())
+		retry(func() error { return o.checkISR(admin, replicas) })
+	})
+}
+
+func (o *options) checkISR(admin *kadm.Client, want []int32) error {
+	m, err := admin.Metadata(o.ctx, o.topic)
+	if err != nil {
+		return err
+	}
+	partitions := m.Topics[o.topic].Partitions
+	if len(partitions) != o.partitions {
+		return errors.New("the metadata lacks partitions")
+	}
+	for _, p := range partitions {
+		if !slices.Equal(slices.Sorted(slices.Values(p.ISR)), slices.Sorted(slices.Values(want))) {
+			return fmt.Errorf("%s-%d has the ISR %v, not %v", o.topic, p.Partition, p.ISR, want)
+		}
+	}
+	return nil
+}
