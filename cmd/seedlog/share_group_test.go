@@ -60,3 +60,10 @@ func TestStreamsGroupCommands(t *testing.T) {
 	expect("group describe app", 0, "app streams Empty .* MEMBER t 1 0 0 0 0s -$")
 	expect("group delete app", 0, "Deleted group app")
 }
+
+func TestShareSeekNamesTheMemoryLimit(t *testing.T) {
+	b, _ := runningBroker(t, "offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1", "share.coordinator.memory.max.bytes=1")
+	expect := commandChecker(t, b.Addr)
+	expect("topic create t", 0, "Created")
+	expect("group seek g --share --to start --topic t", 1, "share.coordinator.memory.max.bytes")
+}

@@ -74,7 +74,7 @@ func seekCommand() *cobra.Command {
 				a := kadm.NewClient(cl)
 				moves, err := planSeek(ctx, a, args[0], share, topics, pos)
 				if err == nil && !dryRun {
-					err = commit(ctx, a, args[0], share, moves)
+					err = commit(ctx, cl, args[0], share, moves)
 				}
 				if err != nil {
 					return fmt.Errorf("group %s: %w", cell(args[0]), err)
@@ -139,16 +139,15 @@ func planSeek(ctx context.Context, a *kadm.Client, group string, share bool, top
 	return moves, nil
 }
 
-func commit(ctx context.Context, a *kadm.Client, group string, share bool, moves []move) (err error) {
+func commit(ctx context.Context, cl *kgo.Client, group string, share bool, moves []move) (err error) {
 	var offsets kadm.Offsets
 	for _, m := range moves {
 		offsets.AddOffset(m.Topic, m.Partition, m.To, -1)
 	}
 	if share {
-		altered, failed := a.AlterShareGroupOffsets(ctx, group, offsets)
-		err = cmp.Or(failed, altered.Error())
+		err = alterShareOffsets(ctx, cl, group, offsets)
 	} else {
-		err = a.CommitAllOffsets(ctx, group, offsets)
+		err = kadm.NewClient(cl).CommitAllOffsets(ctx, group, offsets)
 	}
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
 		return errors.New("it has members: stop its consumers first")

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlog/internal/cli"
 )
 
 const typeShare = "share"
@@ -50,6 +52,30 @@ func shareOffsets(ctx context.Context, a *kadm.Client, group string) (kadm.Offse
 		starts.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
 	})
 	return starts, lags, cmp.Or(err, described[group].Err)
+}
+
+// alterShareOffsets sets start offsets. Unlike kadm, it keeps the broker's error message.
+func alterShareOffsets(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) error {
+	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
+	for topic, partitions := range offsets {
+		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: topic}
+		for index, o := range partitions {
+			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: index, StartOffset: o.At})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if err := cli.ResponseError(p.ErrorCode, p.ErrorMessage); err != nil {
+				return fmt.Errorf("%s-%d: %w", cell(t.Topic), p.Partition, err)
+			}
+		}
+	}
+	return cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // deleteShareOffsets deletes the state of whole topics, which is all that the protocol offers.
