@@ -12,6 +12,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "flaky-link", Doc: "a link that keeps resetting and refusing connections causes no election storm", Run: flakyLink},
 	{Name: "joining-voter", Doc: "KIP-853: a controller that has not caught up cannot become a voter", Run: joiningVoter},
 	{Name: "slow-voter", Doc: "KIP-836: DescribeQuorum reports which voter lags, and since when", Run: slowVoter},
+	{Name: "slow-registration", Doc: "brokers register although each commit takes more than half a session timeout", Run: slowRegistration},
 	{Name: "snapshot-voters", Doc: "KIP-853, KIP-630: a snapshot holds the voter set", Run: snapshotVoters},
 	{Name: "moved-voters", Doc: "KIP-853: voters that come back at other addresses find each other without the leader", Run: movedVoters},
 	{Name: "needed-by-its-removal", Doc: "KIP-853: a voter whose removal is only in its own log leads until that is committed", Run: neededByItsRemoval},
