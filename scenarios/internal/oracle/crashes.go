@@ -12,9 +12,22 @@ import (
 // crashed tells the checks of an unclean end, after the history's guard has seen it.
 func (g *Monitor) crashed(s *Node, power bool) {
 	g.Replicas.Crashed(s.ID, g.lost(s, power))
+	g.storedStarts(s)
 	g.Check()
 	for _, w := range g.logs[s.ID-1] { //order: each by itself
 		w.had = 0
+	}
+}
+
+// storedStarts tells the checks of log start offsets that a process stored but did not live to report.
+func (g *Monitor) storedStarts(s *Node) {
+	for _, dir := range s.Recovery.LogDirs {
+		for name, start := range s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint") { //order: each by itself
+			w := g.logs[s.ID-1][dir+"/"+name]
+			if id, ok := g.Replicas.ID(name); ok && w != nil && w.id == id {
+				g.Replicas.Starts(s.ID, name, start)
+			}
+		}
 	}
 }
 
