@@ -67,6 +67,7 @@ type Decompressor struct {
 	gzip   *gzip.Reader
 	zstd   *zstd.Decoder
 	lz4    *lz4.Reader
+	blocks lz4Blocks // used instead of lz4 while it has a source
 	snappy snappyBlocks
 
 	codec  Codec
@@ -125,9 +126,6 @@ func (d *Decompressor) open(codec Codec, magic int8, src []byte, max int64) erro
 		d.max = math.MaxInt64
 	}
 	d.src.Reset(src)
-	if d.buf == nil && codec != Snappy {
-		d.buf = make([]byte, inflateWindowBytes)
-	}
 	var err error
 	switch codec {
 	case Gzip:
@@ -170,6 +168,9 @@ func (d *Decompressor) openGzip() error {
 }
 
 func (d *Decompressor) openLz4(src []byte, magic int8) error {
+	if d.blocks.reset(src) {
+		return nil
+	}
 	if err := d.head.reset(src, magic, &d.src); err != nil {
 		return err
 	}
@@ -213,7 +214,7 @@ func (d *Decompressor) openZstd(src []byte) error {
 func (d *Decompressor) close() {
 	d.window, d.reader = nil, nil
 	d.src.Reset(nil)
-	d.snappy.src = nil
+	d.snappy.src, d.blocks.src = nil, nil
 	if d.zstd != nil && d.codec == Zstd {
 		_ = d.zstd.Reset(nil) // never fails for nil
 		if d.large {
@@ -239,23 +240,37 @@ func (d *Decompressor) failed(err error) error {
 
 // more replaces an empty window by the next bytes. io.EOF at the proper end.
 func (d *Decompressor) more() error {
-	if d.codec == Snappy {
-		block, err := d.snappy.next(d.max - d.total)
-		if err != nil {
-			return d.ended(err)
-		}
-		return d.count(block)
+	var window []byte
+	var err error
+	switch {
+	case d.codec == Snappy:
+		window, err = d.snappy.next(d.max - d.total)
+	case d.blocks.src != nil:
+		window, err = d.blocks.next()
+	default:
+		window, err = d.read()
+	}
+	if err != nil {
+		return d.ended(err)
+	}
+	return d.count(window)
+}
+
+// read returns the next bytes of a streaming decoder.
+func (d *Decompressor) read() ([]byte, error) {
+	if d.buf == nil {
+		d.buf = make([]byte, inflateWindowBytes)
 	}
 	for range 100 {
 		n, err := d.reader.Read(d.buf)
 		if n > 0 {
-			return d.count(d.buf[:n]) // an error comes back with the next read
+			return d.buf[:n], nil // an error comes back with the next read
 		}
 		if err != nil {
-			return d.ended(err)
+			return nil, err
 		}
 	}
-	return d.failed(io.ErrNoProgress)
+	return nil, io.ErrNoProgress
 }
 
 func (d *Decompressor) count(window []byte) error {

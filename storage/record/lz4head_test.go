@@ -2,7 +2,6 @@ package record
 
 import (
 	"errors"
-	"io"
 	"strings"
 	"testing"
 )
@@ -18,8 +17,8 @@ func TestDependentLz4BlocksAreRefused(t *testing.T) {
 	if err := d.open(Lz4, 2, good, 0); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := io.Copy(io.Discard, d.reader); n != 9000 || err != nil {
-		t.Fatalf("%d bytes, %v", n, err)
+	if b, err := d.inflate(nil); len(b) != 9000 || err != nil {
+		t.Fatalf("%d bytes, %v", len(b), err)
 	}
 	good[4] &^= lz4FlagAlone
 	good[6] = lz4HeadChecksum(good[4:6])

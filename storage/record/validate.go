@@ -50,17 +50,22 @@ func ValidateProduce(batch []byte, lim Limits, d *Decompressor) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
+	w := makeWalk(&h, &lim)
+	records, err := w.checkCRC(batch)
+	if err != nil {
+		return Info{}, err
+	}
 	if err := checkHeader(&h); err != nil {
 		return Info{}, err
 	}
-	w := makeWalk(&h, &lim)
 	if h.Codec() == None {
-		err = w.inPlace(batch[HeaderSize:])
+		w.info.InflatedBytes = int64(len(batch) - HeaderSize)
+		err = w.inPlace(records)
 	} else {
 		if d == nil {
 			d = new(Decompressor)
 		}
-		err = w.inflating(batch[HeaderSize:], d)
+		err = w.inflating(records, d)
 		d.close()
 	}
 	if err == nil {
@@ -115,9 +120,6 @@ func checkEnvelope(batch []byte, lim *Limits) (Header, error) {
 	}
 	if lim.MaxBytes > 0 && len(batch) > int(lim.MaxBytes) {
 		return h, fmt.Errorf("%w: %d bytes, max.message.bytes is %d", ErrTooLarge, len(batch), lim.MaxBytes)
-	}
-	if sum := checksum(batch); sum != h.CRC {
-		return h, fmt.Errorf("%w: CRC %08x stored, %08x computed", ErrCorrupt, h.CRC, sum)
 	}
 	return h, nil
 }
@@ -174,9 +176,22 @@ func makeWalk(h *Header, lim *Limits) walk {
 	return w
 }
 
+// checkCRC returns the records that are left to walk.
+func (w *walk) checkCRC(batch []byte) (records []byte, err error) {
+	var sum uint32
+	if w.info.Header.Codec() == None {
+		sum, records = w.checksumAndSkim(batch)
+	} else {
+		sum, records = checksum(batch), batch[HeaderSize:]
+	}
+	if stored := w.info.Header.CRC; sum != stored {
+		return nil, fmt.Errorf("%w: CRC %08x stored, %08x computed", ErrCorrupt, stored, sum)
+	}
+	return records, nil
+}
+
 // inPlace walks records that are not compressed.
 func (w *walk) inPlace(b []byte) error {
-	w.info.InflatedBytes = int64(len(b))
 	for len(b) > 0 {
 		size, n := varint(b)
 		if n == 0 || size <= 0 || int(size) > len(b)-n {
@@ -190,6 +205,7 @@ func (w *walk) inPlace(b []byte) error {
 			return err
 		}
 		b = b[n+int(size):]
+		b = b[w.skim(b):]
 	}
 	return nil
 }
@@ -200,6 +216,7 @@ func (w *walk) inflating(b []byte, d *Decompressor) error {
 		return err
 	}
 	for {
+		d.window = d.window[w.skim(d.window):]
 		r, bad, err := d.next()
 		if err == io.EOF {
 			w.info.InflatedBytes = d.total

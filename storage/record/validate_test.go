@@ -199,7 +199,7 @@ func TestACompressedWalkReusesItsCodecs(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		if n > 8 { // lz4 makes a block and its hash state anew
+		if n > 8 {
 			t.Errorf("%v: %v allocations in a warm walk", codec, n)
 		}
 	}
@@ -218,39 +218,6 @@ func TestDecodersKeepsAFew(t *testing.T) {
 		t.Error("more were kept than asked for, or the bound is lost")
 	}
 }
-
-func benchmarkWalk(b *testing.B, codec record.Codec, size int) {
-	r := rand.New(rand.NewPCG(11, 12))
-	records := make([]record.Record, 100_000/size)
-	for i := range records {
-		records[i] = record.Record{Timestamp: recordtest.NowMs, Value: make([]byte, size)}
-		for j := range records[i].Value {
-			records[i].Value[j] = byte(r.IntN(16))
-		}
-	}
-	o := record.NewOptions(0)
-	o.Codec = codec
-	batch, _ := recordtest.Batch(o, records)
-	lim, d := anyLimits(), new(record.Decompressor)
-	info, err := record.ValidateProduce(batch, lim, d)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.SetBytes(info.InflatedBytes)
-	b.ReportAllocs()
-	for b.Loop() {
-		if _, err := record.ValidateProduce(batch, lim, d); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-func BenchmarkValidatePlain100(b *testing.B)  { benchmarkWalk(b, record.None, 100) }
-func BenchmarkValidatePlain1000(b *testing.B) { benchmarkWalk(b, record.None, 1000) }
-func BenchmarkValidateGzip(b *testing.B)      { benchmarkWalk(b, record.Gzip, 200) }
-func BenchmarkValidateSnappy(b *testing.B)    { benchmarkWalk(b, record.Snappy, 200) }
-func BenchmarkValidateLz4(b *testing.B)       { benchmarkWalk(b, record.Lz4, 200) }
-func BenchmarkValidateZstd(b *testing.B)      { benchmarkWalk(b, record.Zstd, 200) }
 
 func BenchmarkCRC(b *testing.B) {
 	batch := make([]byte, 100_000)

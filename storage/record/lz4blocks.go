@@ -1,0 +1,78 @@
+package record
+
+import (
+	"encoding/binary"
+	"io"
+
+	"github.com/pierrec/lz4/v4"
+)
+
+// Clients write one LZ4 frame of independent blocks without block checksums. Such a frame is
+// decoded straight from the batch, which saves lz4.Reader's two copies. Any other goes to lz4.Reader.
+//
+// As in Kafka, its content checksum is not verified. The batch's CRC covers the same data.
+
+const (
+	lz4Version             = 1 << 6
+	lz4FlagContentChecksum = 1 << 2
+	lz4Stored              = 1 << 31 // in a block's length: it is not compressed
+	lz4WordBytes           = 4       // of a length, the end mark and a checksum
+)
+
+// lz4Blocks yields the inflated blocks of one frame, in a buffer that it reuses.
+type lz4Blocks struct {
+	src   []byte // from the next block to the end of the frame
+	block []byte
+	max   int // the frame's block size
+}
+
+// reset reports whether src is exactly one complete frame of the usual kind.
+func (l *lz4Blocks) reset(src []byte) bool {
+	if len(src) < lz4MinHeadBytes || binary.LittleEndian.Uint32(src) != lz4Magic {
+		return false
+	}
+	flags, sizes := src[4], src[5]
+	if flags&^lz4FlagContentChecksum != lz4Version|lz4FlagAlone || sizes&^0x30 != 0x40 || src[6] != lz4HeadChecksum(src[4:6]) {
+		return false
+	}
+	blockMax, trailer := 1<<(8+2*(sizes>>4)), 0
+	if flags&lz4FlagContentChecksum != 0 {
+		trailer = lz4WordBytes
+	}
+	for rest := src[lz4MinHeadBytes:]; len(rest) >= lz4WordBytes; {
+		word := binary.LittleEndian.Uint32(rest)
+		n := int(word &^ lz4Stored)
+		if rest = rest[lz4WordBytes:]; word == 0 && len(rest) == trailer {
+			l.src, l.max = src[lz4MinHeadBytes:], blockMax
+			return true
+		}
+		if n == 0 || n > min(blockMax, len(rest)) {
+			break
+		}
+		rest = rest[n:]
+	}
+	return false
+}
+
+// next inflates the next block. io.EOF at the end.
+func (l *lz4Blocks) next() ([]byte, error) {
+	word := binary.LittleEndian.Uint32(l.src)
+	if word == 0 {
+		return nil, io.EOF
+	}
+	end := lz4WordBytes + int(word&^lz4Stored)
+	chunk := l.src[lz4WordBytes:end:end]
+	if l.src = l.src[end:]; word&lz4Stored != 0 {
+		return chunk, nil
+	}
+	// A block does not say how large it is, and some clients declare 4 MiB for any. The buffer grows on demand.
+	for size := max(len(l.block), inflateWindowBytes); ; size *= 4 {
+		if size = min(size, l.max); size > len(l.block) {
+			l.block = make([]byte, size)
+		}
+		n, err := lz4.UncompressBlock(chunk, l.block[:size])
+		if err == nil || size == l.max {
+			return l.block[:n], err
+		}
+	}
+}

@@ -1,0 +1,101 @@
+package record
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/pierrec/lz4/v4"
+)
+
+func lz4Frame(t *testing.T, content []byte, options ...lz4.Option) []byte {
+	var out bytes.Buffer
+	w := lz4.NewWriter(&out)
+	err := w.Apply(options...)
+	_, writeErr := w.Write(content)
+	if err := errors.Join(err, writeErr, w.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return out.Bytes()
+}
+
+func inflateLz4(d *Decompressor, frame []byte) ([]byte, error) {
+	defer d.close()
+	if err := d.open(Lz4, MagicV2, frame, 0); err != nil {
+		return nil, err
+	}
+	return d.inflate(nil)
+}
+
+// lz4Content ends with bytes that do not compress.
+func lz4Content(r *rand.Rand, size int) []byte {
+	b := bytes.Repeat([]byte("a record "), size/9)
+	for range size {
+		b = append(b, byte(r.Uint32()))
+	}
+	return b
+}
+
+func TestEveryKindOfLz4FrameIsRead(t *testing.T) {
+	content := lz4Content(rand.New(rand.NewPCG(1, 2)), 200_000)
+	small := lz4.BlockSizeOption(lz4.Block64Kb)
+	for name, c := range map[string]struct {
+		frame  []byte
+		direct bool
+	}{
+		"small blocks":    {lz4Frame(t, content, small, lz4.ChecksumOption(false)), true},
+		"one large block": {lz4Frame(t, content), true},
+		"block checksums": {lz4Frame(t, content, small, lz4.BlockChecksumOption(true)), false},
+		"content size":    {lz4Frame(t, content, small, lz4.SizeOption(uint64(len(content)))), false},
+		"two frames":      {append(lz4Frame(t, content[:9], small), lz4Frame(t, content[9:], small)...), false},
+	} {
+		d := new(Decompressor)
+		got, err := inflateLz4(d, c.frame)
+		if direct := d.lz4 == nil; err != nil || !bytes.Equal(got, content) || direct != c.direct {
+			t.Errorf("%s: %d of %d bytes, without lz4.Reader: %v, error %v", name, len(got), len(content), direct, err)
+		}
+		if len(d.blocks.block) > 1<<20 {
+			t.Errorf("%s: a buffer of %d bytes", name, len(d.blocks.block))
+		}
+	}
+}
+
+func TestDamagedLz4FramesFareAsInTheLibrary(t *testing.T) {
+	r, d := rand.New(rand.NewPCG(3, 4)), new(Decompressor)
+	good := lz4Frame(t, lz4Content(r, 40), lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false))
+	for at := range good {
+		frames := [][]byte{good[:max(at, 1)], slices.Delete(slices.Clone(good), at, at+1)}
+		for bit := range 8 {
+			frame := slices.Clone(good)
+			frame[at] ^= 1 << bit
+			frames = append(frames, frame)
+		}
+		for _, frame := range frames {
+			want, wantErr := io.ReadAll(lz4.NewReader(bytes.NewReader(frame)))
+			if got, err := inflateLz4(d, frame); (err == nil) != (wantErr == nil) || err == nil && !bytes.Equal(got, want) {
+				t.Errorf("%x: got %q, %v; want %q, %v", frame, got, err, want, wantErr)
+			}
+		}
+	}
+}
+
+// Kafka's Lz4BlockInputStream reads the content checksum without comparing it, and compares block checksums.
+func TestLz4ChecksumsCountAsInKafka(t *testing.T) {
+	content := []byte("a record")
+	frame := lz4Frame(t, content)
+	frame[len(frame)-1] ^= 1
+	if got, err := inflateLz4(new(Decompressor), frame); err != nil || !bytes.Equal(got, content) {
+		t.Errorf("a wrong content checksum: %q, %v", got, err)
+	}
+	if _, err := inflateLz4(new(Decompressor), frame[:len(frame)-1]); !errors.Is(err, ErrInvalid) {
+		t.Errorf("a content checksum that is cut off: %v", err)
+	}
+	frame = lz4Frame(t, content, lz4.ChecksumOption(false), lz4.BlockChecksumOption(true))
+	frame[len(frame)-5] ^= 1
+	if _, err := inflateLz4(new(Decompressor), frame); !errors.Is(err, ErrInvalid) {
+		t.Errorf("a wrong block checksum: %v", err)
+	}
+}

@@ -1,0 +1,97 @@
+package record
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+)
+
+// The fast path of a walk. It passes over ordinary, valid records and stops at any other, for which
+// walkRecord and walk.record decide. It never rejects a record itself.
+
+const (
+	// shortMax bounds the varints of up to three bytes, before their zigzag is undone.
+	shortMax = 1 << 21
+	// skimSlack bytes must follow the start and the end of a record, so that its varints can be
+	// loaded as words.
+	skimSlack = 20
+	// crcPieceBytes fit the first-level cache, and are a whole number of hash/crc32's strides.
+	crcPieceBytes = 6 * 3 * 1344
+)
+
+// shortVarint reads the varint at b[p:], which has four bytes. u is at least shortMax if it is longer than three.
+func shortVarint(b []byte, p int) (u, next int) {
+	x := int(binary.LittleEndian.Uint32(b[p:]))
+	if x&0x80 == 0 {
+		return x & 0x7f, p + 1
+	}
+	if x&0x8000 == 0 {
+		return x&0x7f | x>>1&0x3f80, p + 2
+	}
+	return x&0x7f | x>>1&0x3f80 | x>>2&0x3fc000, p + 3
+}
+
+// isLength reports whether a result of shortVarint is complete and not negative.
+func isLength(u int) bool { return u&(shortMax|1) == 0 }
+
+// zigzagNull is the length -1.
+const zigzagNull = 1
+
+// skim walks records from the start of b, and returns how many bytes they have.
+func (w *walk) skim(b []byte) (n int) {
+	if w.badType {
+		return 0
+	}
+	for limit := len(b) - skimSlack; n <= limit && w.info.Count < w.want; {
+		size, p := shortVarint(b, n)
+		end := p + size>>1
+		delta, p := shortVarint(b, p+1) // after the attributes
+		offset, p := shortVarint(b, p)
+		key, p := shortVarint(b, p)
+		if !isLength(size) || end > limit || delta >= shortMax || !isLength(offset) || offset>>1 != int(w.info.Count) {
+			break
+		}
+		if p += key >> 1; p >= end || !isLength(key) && (key != zigzagNull || w.needKey) {
+			break
+		}
+		value, p := shortVarint(b, p)
+		if p += value >> 1; p >= end || !isLength(value) && value != zigzagNull {
+			break
+		}
+		if (b[p] != 0 || p+1 != end) && !onlyHeaders(b[p:end]) {
+			break
+		}
+		ts := w.base + unzigzag64(uint64(delta))
+		if ts < w.lo || ts > w.hi {
+			break
+		}
+		if ts > w.info.MaxTimestamp {
+			w.info.MaxTimestamp, w.info.OffsetOfMaxTimestamp = ts, w.info.Count
+		}
+		w.info.Count++
+		n = end
+	}
+	return n
+}
+
+// onlyHeaders reports whether b is a count and exactly so many headers.
+func onlyHeaders(b []byte) bool {
+	count, n := varint(b)
+	if n == 0 {
+		return false
+	}
+	end, bad := walkHeaders(b, n, count)
+	return bad == "" && end == len(b)
+}
+
+// checksumAndSkim computes the CRC of an uncompressed batch piece by piece, and skims each piece while
+// it is in the cache. It returns the records that are left to walk.
+func (w *walk) checksumAndSkim(batch []byte) (sum uint32, rest []byte) {
+	walked := HeaderSize
+	for at := attributesAt; at < len(batch); {
+		end := min(at+crcPieceBytes, len(batch))
+		sum = crc32.Update(sum, castagnoli, batch[at:end])
+		walked += w.skim(batch[walked:end])
+		at = end
+	}
+	return sum, batch[walked:]
+}
