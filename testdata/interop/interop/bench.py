@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
+import bench_disk
 import bench_kafka
 import bench_partitions
 import bench_recovery
@@ -42,6 +43,7 @@ COMPARISONS = {
     }),
     "shares": Part(1, False, {"shares": bench_kafka.shares}),
     "synced": Part(1, True, {"flush": bench_kafka.flush, "start-up": bench_kafka.start_up}),
+    "sustained": Part(1, True, {"sustained": bench_disk.sustained}),
     "recovery": Part(1, True, {"recovery": bench_recovery.recovery}),
     "replicated": Part(3, False, {
         "replicated-records": bench_kafka.replicated_records,

@@ -29,6 +29,7 @@ class Round:
     client_cpu: float
     p50_ms: float
     p99_ms: float
+    p999_ms: float
 
 
 @dataclass(frozen=True)

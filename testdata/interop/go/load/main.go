@@ -5,6 +5,8 @@
 //	load commit   [flags]   commits offsets, one group per connection
 //	load share    [flags]   consumes partition 0 in a new share group, and accepts every record
 //	load tail     [flags]   sends -rate records a second from one franz-go client to another
+//	load sustain  [flags]   sends -rate records a second with franz-go
+//	load append   [flags]   writes the same bytes to files in -dir, without a broker
 //	load failover [flags]   kills -victim and waits for the next acknowledgement on -partition
 //	load resume   [flags]   waits until each partition of a starting broker has acknowledged a record
 //	load reassign [flags]   moves the topic to -replicas and waits until they are in sync
@@ -32,7 +34,7 @@ import (
 type options struct {
 	ctx                     context.Context
 	brokers, topic, codec   string
-	pids, replicas          string
+	pids, replicas, dir     string
 	connections, inFlight   int
 	batchBytes, recordBytes int
 	maxBytes                int64
@@ -42,7 +44,7 @@ type options struct {
 	partition, victim       int
 }
 
-// result is one round. An operation is a request, or a record for share and tail.
+// result is one round. An operation is a request, or a record for share, tail, sustain and append.
 type result struct {
 	Operations       int64   `json:"operations"`
 	Bytes            int64   `json:"bytes"`
@@ -51,6 +53,7 @@ type result struct {
 	ClientCPUSeconds float64 `json:"client_cpu"`
 	P50Ms            float64 `json:"p50_ms"`
 	P99Ms            float64 `json:"p99_ms"`
+	P999Ms           float64 `json:"p999_ms"`
 }
 
 // tally is what one connection did.
@@ -67,10 +70,10 @@ func must[V any](v V, err error) V {
 func main() {
 	workloads := map[string]func(*options) result{
 		"produce": produce, "consume": consume, "commit": commit, "share": share, "tail": tail,
-		"failover": failover, "resume": resume, "reassign": reassign,
+		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles,
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover|resume|reassign [flags]"))
+		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover|resume|reassign|sustain|append [flags]"))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -78,6 +81,7 @@ func main() {
 	f.StringVar(&o.topic, "topic", "", "topic")
 	f.StringVar(&o.pids, "pids", "", "broker processes whose CPU time is measured, separated by commas")
 	f.StringVar(&o.replicas, "replicas", "", "broker ids for reassign, separated by commas")
+	f.StringVar(&o.dir, "dir", "", "directory that append writes to")
 	f.StringVar(&o.codec, "codec", "none", "compression of produced batches")
 	f.IntVar(&o.connections, "connections", 1, "connections, spread over the partitions")
 	f.IntVar(&o.inFlight, "in-flight", 1, "requests in flight on each connection, without -rate")
@@ -116,6 +120,7 @@ func (o *options) measure(workers ...func(end time.Time) tally) result {
 	slices.Sort(latencies)
 	r.Operations = int64(len(latencies))
 	r.P50Ms, r.P99Ms = latencies[len(latencies)/2].Seconds()*1000, latencies[len(latencies)*99/100].Seconds()*1000
+	r.P999Ms = latencies[len(latencies)*999/1000].Seconds() * 1000
 	return r
 }
 

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"math/rand/v2"
+	"os"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog-interop/gen"
+)
+
+// sustain produces -rate records a second with franz-go, to the partitions in turn. Latency ends with the
+// acknowledgement.
+func sustain(o *options) result {
+	producer := o.producer(kgo.MaxBufferedRecords(1 << 20))
+	defer producer.Close()
+	value := event(rand.New(rand.NewPCG(1, 1)), o.recordBytes)
+	for p := range o.partitions {
+		gen.Fatal(producer.ProduceSync(o.ctx, &kgo.Record{Partition: int32(p), Value: value}).FirstErr())
+	}
+	return o.measure(func(end time.Time) tally {
+		t, sent := o.pacedTally(), 0
+		pace(o.rate, end, func(start time.Time) {
+			producer.Produce(o.ctx, &kgo.Record{Partition: int32(sent % o.partitions), Value: value}, func(_ *kgo.Record, err error) {
+				gen.Fatal(err)
+				t.bytes, t.latencies = t.bytes+int64(len(value)), append(t.latencies, time.Since(start)) // one callback at a time
+			})
+			sent++
+		})
+		gen.Fatal(producer.Flush(o.ctx))
+		return t
+	})
+}
+
+// appendFiles is the baseline of sustain. It appends the same bytes to one file for each partition, in -dir,
+// and leaves their writeback to the kernel.
+func appendFiles(o *options) result {
+	files := make([]*os.File, o.partitions)
+	for i := range files {
+		files[i] = must(os.CreateTemp(o.dir, "load"))
+		defer os.Remove(files[i].Name())
+		defer files[i].Close()
+	}
+	value := event(rand.New(rand.NewPCG(1, 1)), o.recordBytes)
+	return o.measure(func(end time.Time) tally {
+		t := o.pacedTally()
+		pace(o.rate, end, func(start time.Time) {
+			t.bytes += int64(must(files[len(t.latencies)%len(files)].Write(value)))
+			t.latencies = append(t.latencies, time.Since(start))
+		})
+		return t
+	})
+}
+
+// pacedTally has room for all operations of a round, since copying them would show as latency.
+func (o *options) pacedTally() tally {
+	return tally{latencies: make([]time.Duration, 0, int(o.rate*(o.duration.Seconds()+1)))}
+}
