@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 
 	"seedlog/clock/task"
@@ -60,7 +61,36 @@ func (d *Dir) CheckpointLogStarts(t *task.T) error {
 
 // CheckpointHighWatermarks writes the high watermarks of all logs.
 func (d *Dir) CheckpointHighWatermarks(t *task.T) error {
-	return d.writeOffsets(t, checkpoint.HighWatermarkFile, d.marks, func(l *Log) int64 { return max(l.hw.offset, 0) })
+	return d.writeOffsets(t, checkpoint.HighWatermarkFile, d.marks, (*Log).mark)
+}
+
+// mark is the high watermark to store. Under mu.
+func (l *Log) mark() int64 { return max(l.hw.offset, 0) }
+
+// writtenOffsets is the last lines that were written to a checkpoint file for loaded logs.
+type writtenOffsets struct {
+	logs    []*Log
+	offsets []int64
+}
+
+// RefreshHighWatermarks is CheckpointHighWatermarks, unless that would write the same file again.
+func (d *Dir) RefreshHighWatermarks(t *task.T) error {
+	d.checkpoints.Enter(t)
+	stored := d.storedMarks
+	d.checkpoints.Leave(t)
+	d.mu.Lock()
+	current := slices.Equal(stored.logs, d.sortedLogs())
+	d.mu.Unlock()
+	for i := 0; current && i < len(stored.logs); i++ {
+		l := stored.logs[i]
+		l.mu.Lock()
+		current = l.mark() == stored.offsets[i]
+		l.mu.Unlock()
+	}
+	if current && len(stored.logs) > 0 {
+		return d.Err()
+	}
+	return d.CheckpointHighWatermarks(t)
 }
 
 // CheckpointCleanerOffsets writes up to where each log is compacted. It writes nothing in a
@@ -84,9 +114,9 @@ func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of f
 	if err := d.Err(); err != nil {
 		return err
 	}
-	var list []checkpoint.Offset
 	d.mu.Lock()
 	logs := d.sortedLogs()
+	list, offsets := make([]checkpoint.Offset, 0, len(logs)), make([]int64, 0, len(logs))
 	for name, offset := range stored { //order: WriteOffsets sorts
 		if topic, partition, ok := layout.ParseLogDir(name); ok && d.logs[name] == nil {
 			list = append(list, checkpoint.Offset{Topic: topic, Partition: partition, Offset: offset})
@@ -97,6 +127,7 @@ func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of f
 		l.mu.Lock()
 		offset := of(l)
 		l.mu.Unlock()
+		offsets = append(offsets, offset)
 		if offset > 0 || file != checkpoint.LogStartOffsetFile && file != checkpoint.CleanerOffsetFile {
 			list = append(list, checkpoint.Offset{Topic: l.topic, Partition: l.partition, Offset: offset})
 		}
@@ -104,10 +135,13 @@ func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of f
 	if err := checkpoint.WriteOffsets(t, d.env.Disk, d.path+"/"+file, list); err != nil {
 		return d.fault(t, err)
 	}
+	if file == checkpoint.HighWatermarkFile {
+		d.storedMarks = writtenOffsets{logs, offsets}
+	}
 	if file == checkpoint.RecoveryPointFile {
 		for i, l := range logs {
 			l.mu.Lock()
-			l.storedPoint = storedPoint{d, list[len(list)-len(logs)+i].Offset}
+			l.storedPoint = storedPoint{d, offsets[i]}
 			l.mu.Unlock()
 		}
 	}
@@ -174,6 +208,17 @@ func (d *Dir) dropNumbers(name string) {
 	delete(d.starts, name)
 	delete(d.marks, name)
 	delete(d.cleaned, name)
+}
+
+// dropLoaded forgets what was read of the logs that serve. An unloaded log needs it for Reload.
+func (d *Dir) dropLoaded(logs []*Log) {
+	for _, l := range logs {
+		if !l.Unloaded() {
+			d.mu.Lock()
+			d.dropNumbers(l.Name())
+			d.mu.Unlock()
+		}
+	}
 }
 
 // prune forgets the numbers of logs that have no directory any more. The metadata log is

@@ -54,3 +54,12 @@ func (l *Log) Survey(t *task.T) error {
 	}
 	return l.repairer().Survey(t)
 }
+
+// noteSuspicion records a sign of damage.
+func (l *Log) noteSuspicion() {
+	l.Dir().everSuspected.Store(1)
+	l.everSuspected.Store(1)
+}
+
+// EverSuspected reports whether a log has shown a sign of damage while it was in the directory.
+func (d *Dir) EverSuspected() bool { return d.everSuspected.Load() != 0 }

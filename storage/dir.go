@@ -40,6 +40,8 @@ type Dir struct {
 	reader    read.Reader
 	onSuspect task.Published[func()]
 
+	everSuspected task.Int64 // see EverSuspected
+
 	// Read when the directory was opened.
 	clean      bool
 	prevEpoch  int64
@@ -47,11 +49,13 @@ type Dir struct {
 
 	// checkpoints orders the writing of checkpoint files.
 	checkpoints task.Gate
+	storedMarks writtenOffsets // under checkpoints
 
 	mu         task.Mutex // guards what follows
 	err        error
 	onOffline  []func(error)
-	logs       map[string]*Log
+	logs       map[string]*Log  // changed by setLog
+	sorted     []*Log           // nil after a change of logs; never changed itself
 	points     map[string]int64 // what the checkpoint files said, by log name
 	starts     map[string]int64
 	marks      map[string]int64
@@ -224,10 +228,23 @@ func (l *Log) wakeSyncWaiters() {
 func (d *Dir) Logs() []*Log {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.sortedLogs()
+	return slices.Clone(d.sortedLogs())
 }
 
+// setLog lists a log under a name, or none if it is nil. Under mu.
+func (d *Dir) setLog(name string, l *Log) {
+	if d.sorted = nil; l == nil {
+		delete(d.logs, name)
+	} else {
+		d.logs[name] = l
+	}
+}
+
+// sortedLogs is Logs for a caller that holds mu and does not change the list.
 func (d *Dir) sortedLogs() []*Log {
+	if d.sorted != nil {
+		return d.sorted
+	}
 	out := make([]*Log, 0, len(d.logs))
 	for _, l := range d.logs { //order: sorted below
 		out = append(out, l)
@@ -238,6 +255,7 @@ func (d *Dir) sortedLogs() []*Log {
 		}
 		return int(a.partition) - int(b.partition)
 	})
+	d.sorted = out
 	return out
 }
 
@@ -315,10 +333,10 @@ func (d *Dir) makeLog(t *task.T, l *Log) error {
 	if err := d.env.Disk.MkdirAll(t, l.folder.HeldPath()); err != nil {
 		return err
 	}
-	if err := folder.WriteMetadata(t, d.env.Disk, l.folder.HeldPath(), l.id); err != nil {
+	if err := folder.WriteFirstMetadata(t, d.env.Disk, l.folder.HeldPath(), l.id); err != nil {
 		return err
 	}
-	created, err := l.load(t, recovery.Stored{}, nil) // not clean: it syncs the names in the folder
+	created, err := l.load(t, recovery.Stored{}, []disk.Info{}, nil) // not clean: it syncs the names in the folder
 	if err != nil {
 		return err
 	}
@@ -346,7 +364,7 @@ func (d *Dir) add(t *task.T, l *Log) error {
 	d.mu.Lock()
 	_, exists := d.logs[l.Name()]
 	if !exists {
-		d.logs[l.Name()] = l
+		d.setLog(l.Name(), l)
 		d.markStale(l.Name())
 	}
 	d.mu.Unlock()
@@ -376,7 +394,7 @@ func (d *Dir) Open(t *task.T, topic string, id [16]byte, partition int32, cfg Co
 	} else if err := folder.WriteMetadata(t, d.env.Disk, path, id); err != nil {
 		return nil, d.fault(t, err)
 	}
-	err := d.loadLog(t, l, nil)
+	err := d.loadLog(t, l, nil, nil)
 	if aerr := d.add(t, l); aerr != nil {
 		return nil, aerr
 	}

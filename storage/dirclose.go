@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/layout"
@@ -53,7 +54,7 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.folder.Renamed(to)
 	l.mu.Unlock()
 	d.mu.Lock()
-	delete(d.logs, l.Name())
+	d.setLog(l.Name(), nil)
 	d.dropNumbers(l.Name())
 	d.mu.Unlock()
 	err = errors.Join(l.closeSegments(t), d.env.Disk.SyncDir(t, d.path))
@@ -81,20 +82,19 @@ func (l *Log) closeSegments(t *task.T) error {
 	return first
 }
 
+// closeTasks is how many logs a clean stop syncs at once.
+const closeTasks = 8
+
 // CloseClean flushes and closes every log, writes the checkpoints and, if nothing of that
 // failed, the clean-shutdown marker with the broker's epoch; then it gives the lock back.
 func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 	d.stop(t)
 	err := d.Err()
-	corrupt := false
-	for _, l := range d.Logs() {
-		if lerr := l.errAlone(); lerr != nil {
-			corrupt = true
-			continue
-		}
-		if err == nil {
-			err = l.closeClean(t)
-		}
+	all := d.Logs()
+	logs := slices.DeleteFunc(all, func(l *Log) bool { return l.errAlone() != nil })
+	corrupt := len(logs) < len(all)
+	if err == nil {
+		err = d.each(t, "close", closeTasks, len(logs), func(t *task.T, i int) error { return logs[i].closeClean(t) })
 	}
 	if err == nil {
 		err = errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t))
@@ -150,6 +150,10 @@ func (l *Log) closeClean(t *task.T) error {
 	if err := l.Err(); err != nil {
 		return err // the producers may know of staged batches that were not written
 	}
+	if w.untouched() {
+		l.markClosed()
+		return nil
+	}
 	s := l.active()
 	if err := s.Seal(t); err != nil {
 		return l.failed(t, err)
@@ -167,4 +171,12 @@ func (l *Log) closeClean(t *task.T) error {
 	err := l.syncUntil(t, func() bool { return l.synced >= l.leo.offset && len(l.unsealed) == 0 })
 	l.markClosed()
 	return err
+}
+
+// untouched reports whether the log's files are already as a clean stop leaves them.
+func (w *writer) untouched() bool {
+	w.mu.Lock()
+	end, settled := w.leo.offset, w.truncations == 0 && !w.namesDirty && len(w.unsealed) == 0
+	w.mu.Unlock()
+	return settled && w.active().Untouched() && (end == 0 || w.folder.HasSnapshot(end))
 }

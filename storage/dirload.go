@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery"
 )
@@ -17,23 +18,17 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	if err := d.Err(); err != nil {
 		return nil, err
 	}
-	logs, segments, err := d.discover(t, cfgOf)
+	found, err := d.discover(t)
 	if err != nil {
 		return nil, d.fault(t, err)
 	}
-	r := dirLoad{d: d, logs: logs, report: progress}
-	r.mu.Init(d.env.RT, "storage.recovery")
-	r.progress = Progress{LogsTotal: len(logs), SegmentsTotal: segments}
-	group := task.NewGroup(d.env.RT, "recover "+d.path)
-	for range min(d.cfg.RecoveryThreads, len(logs)) {
-		group.Go("recover "+d.path, r.run)
-	}
-	group.Wait(t)
-	if r.err != nil {
+	r := d.newLoad(found, cfgOf, progress)
+	logs := r.logs
+	if err := d.each(t, "recover", d.cfg.RecoveryThreads, len(logs), r.load); err != nil {
 		for _, l := range logs {
-			r.err = errors.Join(r.err, l.closeSegments(t)) // those that were loaded before the failure
+			err = errors.Join(err, l.closeSegments(t)) // those that were loaded before the failure
 		}
-		return nil, d.fault(t, r.err)
+		return nil, d.fault(t, err)
 	}
 	for _, l := range logs {
 		if err := d.add(t, l); err != nil {
@@ -52,6 +47,7 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	if err := d.checkCleanerOffsets(t, logs); err != nil {
 		return nil, err
 	}
+	d.dropLoaded(logs)
 	return d.Logs(), d.Err()
 }
 
@@ -65,11 +61,11 @@ func (d *Dir) markAbove(l *Log) bool {
 	return l.Err() == nil && mark > l.LogEndOffset()
 }
 
-// discover lists the log directories that are to be loaded, and clears what deletions left.
-func (d *Dir) discover(t *task.T, cfgOf func(topic string, id [16]byte) Config) (logs []*Log, segments int, err error) {
+// discover reads the folders that have the name of a partition, and clears what deletions left.
+func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 	infos, err := d.env.Disk.ReadDir(t, d.path)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	seen := make(map[string]bool, len(infos)) // by log name
 	for _, in := range infos {
@@ -106,57 +102,54 @@ func (d *Dir) discover(t *task.T, cfgOf func(topic string, id [16]byte) Config) 
 		if open {
 			continue
 		}
-		path := d.path + "/" + in.Name
-		found, err := d.examine(t, path, topic, partition)
-		if err != nil {
-			return nil, 0, err
-		}
-		if found.foreign != "" {
-			d.warnForeign(path, found.foreign)
-			continue
-		}
-		segments += found.segments
-		l := d.newLog(topic, found.id, partition, cfgOf(topic, found.id))
-		l.folder.Renamed(path)
-		l.future = future
-		logs = append(logs, l)
+		found = append(found, logFolder{path: d.path + "/" + in.Name, topic: topic, partition: partition, future: future})
 	}
-	return logs, segments, nil
+	return found, d.each(t, "examine", d.cfg.RecoveryThreads, len(found), func(t *task.T, i int) error { return d.examine(t, &found[i]) })
 }
 
 // dirLoad is the work of Load, shared by its tasks.
 type dirLoad struct {
-	d      *Dir
 	logs   []*Log
+	files  [][]disk.Info // of each log, until it is loaded
 	report func(Progress)
 
 	mu       task.Mutex
-	next     int
 	progress Progress
-	err      error
 }
 
-func (r *dirLoad) run(t *task.T) {
-	for {
-		r.mu.Lock()
-		if r.next == len(r.logs) || r.err != nil {
-			r.mu.Unlock()
-			return
+// newLoad describes the logs among the folders.
+func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) Config, report func(Progress)) *dirLoad {
+	r := &dirLoad{report: report}
+	r.mu.Init(d.env.RT, "storage.recovery")
+	var last *Log
+	for _, f := range found {
+		if f.foreign != "" {
+			d.warnForeign(f.path, f.foreign)
+			continue
 		}
-		l := r.logs[r.next]
-		r.next++
-		r.mu.Unlock()
-		err := r.d.loadLog(t, l, func() { r.done(0, 1) })
-		if err != nil && !errors.Is(err, ErrCorrupt) {
-			r.mu.Lock()
-			if r.err == nil {
-				r.err = err
-			}
-			r.mu.Unlock()
-			return
+		if last != nil && last.topic == f.topic && last.id == f.id {
+			last = d.newLog(last.topic, f.id, f.partition, last.cfg)
+		} else {
+			last = d.newLog(f.topic, f.id, f.partition, cfgOf(f.topic, f.id))
 		}
-		r.done(1, 0)
+		last.folder.Renamed(f.path)
+		last.future = f.future
+		r.logs, r.files = append(r.logs, last), append(r.files, f.files)
+		r.progress.SegmentsTotal += f.segments
 	}
+	r.progress.LogsTotal = len(r.logs)
+	return r
+}
+
+// load loads log i. A corrupt log is no error.
+func (r *dirLoad) load(t *task.T, i int) error {
+	l, files := r.logs[i], r.files[i]
+	r.files[i] = nil
+	if err := l.Dir().loadLog(t, l, files, func() { r.done(0, 1) }); err != nil && !errors.Is(err, ErrCorrupt) {
+		return err
+	}
+	r.done(1, 0)
+	return nil
 }
 
 func (r *dirLoad) done(logs, segments int) {
@@ -170,8 +163,9 @@ func (r *dirLoad) done(logs, segments int) {
 	}
 }
 
-// loadLog loads one log. A corrupt one is offline by itself; the directory is not.
-func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
+// loadLog loads one log. A corrupt one is offline by itself; the directory is not. files is the
+// listing of its folder, or nil.
+func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) error {
 	name := l.Name()
 	d.mu.Lock()
 	point, known := d.points[name]
@@ -181,7 +175,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	}
 	d.mu.Unlock()
 	s.Clean = s.Clean && !l.Unloaded()
-	got, err := l.load(t, s, onSegment)
+	got, err := l.load(t, s, files, onSegment)
 	if l.pointInferred = got.StorePoint; !errors.Is(err, ErrCorrupt) {
 		return err
 	}
@@ -194,16 +188,16 @@ func (d *Dir) loadLog(t *task.T, l *Log, onSegment func()) error {
 	l.mu.Lock()
 	l.start, l.synced, l.progress.CleanerOffset = got.Start, got.Point, s.Cleaned
 	l.unloaded = true
-	l.everSuspected.Store(1)
+	l.noteSuspicion()
 	l.mu.Unlock()
 	l.fail(err)
 	return l.Err()
 }
 
 // load fills the log in from its folder. Nobody else uses the log yet, or the caller holds its Gate.
-func (l *Log) load(t *task.T, s recovery.Stored, onSegment func()) (recovery.Loaded, error) {
+func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment func()) (recovery.Loaded, error) {
 	log := recovery.Log{
-		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), EpochsFrom: l.epochsFrom, OnSegment: onSegment,
+		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), Files: files, EpochsFrom: l.epochsFrom, OnSegment: onSegment,
 		OnCut: func(offset, bytes int64, why error) {
 			l.observe(Event{Kind: LogCut, Offset: offset, Bytes: bytes, Err: why})
 		},

@@ -149,7 +149,7 @@ func (d *Dir) rehome(t *task.T, l, f *Log) {
 	l.writer.sweptBy = d // the copy has pinned its active segment
 	d.sweepLater(t, l)
 	d.mu.Lock()
-	d.logs[l.Name()] = l
+	d.setLog(l.Name(), l)
 	d.owesNothing(f)
 	d.mu.Unlock()
 	l.mu.Lock()
@@ -171,7 +171,7 @@ func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment.Segment) {
 		err = d.env.Disk.SyncDir(t, d.path)
 	}
 	d.mu.Lock()
-	delete(d.logs, l.Name())
+	d.setLog(l.Name(), nil)
 	d.dropNumbers(l.Name())
 	d.owesNothing(l)
 	d.mu.Unlock()

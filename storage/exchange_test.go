@@ -416,7 +416,7 @@ func moveFaultRun(t *testing.T, failing, call int) (fired bool) {
 		if (err == nil) != moved || failing == 1 && fired && moved && dirs[1].Err() == nil || !fired && !moved {
 			panic(fmt.Sprintf("moved %v, fired %v: %v", moved, fired, err))
 		}
-		f.left = -1
+		f.left, f.failed = -1, ""
 		if l.Err() == nil && !bytes.Equal(want, readAll(t, l, ToLogEnd)) {
 			panic("the log is another one")
 		}
@@ -452,6 +452,7 @@ type failingDisk struct {
 	prefix string
 	left   int // calls until then; below zero: no more
 	crash  func()
+	failed string // the file whose open failed; a write tries it twice
 }
 
 func (f *failingDisk) hit(path string) error {
@@ -490,7 +491,12 @@ func (f *failingDisk) MkdirAll(t *task.T, path string) error {
 }
 
 func (f *failingDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
+	if path == f.failed {
+		f.failed = ""
+		return nil, fmt.Errorf("%w: %s", disk.ErrIO, path)
+	}
 	if err := f.hit(path); err != nil {
+		f.failed = path
 		return nil, err
 	}
 	file, err := f.Disk.Open(t, path, mode)

@@ -25,7 +25,7 @@ func (f folderLog) IndexRebuilt(base int64)      { f.l.observe(Event{Kind: Index
 func (f folderLog) SegmentDeleted(base int64)    { f.l.observe(Event{Kind: SegmentDeleted, Offset: base}) }
 
 func (f folderLog) Suspected(first bool) {
-	f.l.everSuspected.Store(1)
+	f.l.noteSuspicion()
 	if fn := f.l.Dir().onSuspect.Load(); first && fn != nil {
 		(*fn)()
 	}

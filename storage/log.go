@@ -37,6 +37,8 @@ type Log struct {
 	// gate orders everything that changes files, and guards writer. It is held across disk calls.
 	gate   task.Gate
 	writer writer
+	// epochOwed says that the leader epoch checkpoint may lack the latest epoch, which has no batch. Under gate.
+	epochOwed bool
 
 	mu task.Mutex // guards what follows, for a few statements
 	offsetState
@@ -231,6 +233,16 @@ func (l *Log) Epochs() []epoch.Entry {
 // that. A new leader does so before its first append; appends of an earlier epoch that are under
 // way come before it, those that come later are refused.
 func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
+	return l.beginEpoch(t, e, false)
+}
+
+// BeginEpoch is AssignEpochStart, except that a log without appends since it was loaded stores the epoch
+// only before its first batch. Recovery drops an epoch without batches in any case.
+func (l *Log) BeginEpoch(t *task.T, e int32) (start int64, err error) {
+	return l.beginEpoch(t, e, true)
+}
+
+func (l *Log) beginEpoch(t *task.T, e int32, mayDefer bool) (start int64, err error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
@@ -240,7 +252,36 @@ func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
 		return -1, fmt.Errorf("%w: %s: epoch %d begins, log is at %d", ErrEpoch, l.Name(), e, latest)
 	}
 	start = l.LogEndOffset()
+	if mayDefer && w.deferEpoch(e, start) {
+		return start, nil
+	}
 	return start, w.assignEpoch(t, e, start)
+}
+
+// deferEpoch changes only the cache if the log is idle, and reports whether it is. A busy log stores
+// its epoch at once, so that its producers do not wait for that.
+func (w *writer) deferEpoch(e int32, offset int64) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.recent.n > 0 {
+		return false
+	}
+	next := w.epochs.Clone()
+	if next.Assign(e, offset) {
+		w.epochs, w.epochOwed = next, true
+	}
+	return true
+}
+
+// storeOwedEpoch stores what deferEpoch has not. It comes before every write of batches.
+func (w *writer) storeOwedEpoch(t *task.T) error {
+	if !w.epochOwed {
+		return nil
+	}
+	w.mu.Lock()
+	next := w.epochs.Clone()
+	w.mu.Unlock()
+	return w.storeEpochs(t, next)
 }
 
 // assignEpoch changes the cache and its file.
@@ -259,6 +300,7 @@ func (w *writer) storeEpochs(t *task.T, next epoch.Cache) error {
 	if err := folder.WriteEpochs(t, w.env.Disk, w.folder.HeldPath(), &next); err != nil {
 		return w.failed(t, err)
 	}
+	w.epochOwed = false
 	w.mu.Lock()
 	w.epochs = next
 	w.mu.Unlock()

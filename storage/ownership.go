@@ -27,29 +27,37 @@ type Catalog interface {
 // copy of one. Without a catalog, Load goes by names and contents alone.
 func (d *Dir) SetCatalog(c Catalog) { d.catalog = c }
 
-// logFolder is what a folder with the name of a partition contains.
+// logFolder is a folder with the name of a partition.
 type logFolder struct {
+	path, topic string
+	partition   int32
+	future      bool
+
+	// What examine has found in it.
 	id       [16]byte
+	files    []disk.Info // those of a log
 	segments int
 	foreign  string // why it is not ours, or empty
 }
 
 // examine reads a folder that has the name of a partition.
-func (d *Dir) examine(t *task.T, path, topic string, partition int32) (f logFolder, err error) {
-	known := d.catalog != nil && d.catalog.HasName(topic, partition)
+func (d *Dir) examine(t *task.T, f *logFolder) error {
+	known := d.catalog != nil && d.catalog.HasName(f.topic, f.partition)
 	unknown := d.catalog != nil && !known
-	files, err := d.env.Disk.ReadDir(t, path)
+	files, err := d.env.Disk.ReadDir(t, f.path)
 	if err == nil {
-		f.id, err = folder.ReadMetadata(t, d.env.Disk, path)
+		f.id, err = folder.ReadMetadata(t, d.env.Disk, f.path)
 	}
 	if err != nil {
 		if unknown && !errors.Is(err, disk.ErrIO) {
-			return logFolder{foreign: err.Error()}, nil // such as a folder of another user
+			f.foreign = err.Error() // such as a folder of another user
+			return nil
 		}
-		return f, err
+		return err
 	}
 	all, bytes := len(files), int64(0)
 	files = layout.LogFiles(files)
+	f.files = files
 	for _, in := range files {
 		if strings.HasSuffix(in.Name, layout.LogSuffix) {
 			f.segments++
@@ -58,7 +66,7 @@ func (d *Dir) examine(t *task.T, path, topic string, partition int32) (f logFold
 	}
 	switch {
 	case f.id != [16]byte{}:
-		if d.catalog != nil && d.catalog.Contradicts(f.id, topic, partition) {
+		if d.catalog != nil && d.catalog.Contradicts(f.id, f.topic, f.partition) {
 			f.foreign = "its topic id belongs to a partition of another name"
 		}
 	case len(files) < all && f.segments == 0:
@@ -66,7 +74,7 @@ func (d *Dir) examine(t *task.T, path, topic string, partition int32) (f logFold
 	case unknown && (bytes > 0 || all == 0 || len(files) < all):
 		f.foreign = "it has no topic id, and the metadata has no such partition"
 	}
-	return f, nil
+	return nil
 }
 
 // claimName returns ErrExists if something other than an empty folder is at the path of a new log.

@@ -14,10 +14,9 @@ import (
 )
 
 // A clean stop's recovery point is the log's end. If the next life's first append begins a new
-// segment there, the old one's indexes were opened for appending and trimmed again, and nobody
-// has synced that: the point is lowered first, or they would be taken for durable.
+// segment there, the old one is sealed again, and nobody has synced that: the point is lowered
+// first, or its files would be taken for durable.
 func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
-	damaged := 0
 	for seed := range uint64(40) {
 		m := newMachine(t, seed)
 		cfg := Config{SegmentBytes: 1000, IndexIntervalBytes: 1, SegmentIndexBytes: 400}
@@ -46,7 +45,7 @@ func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 		})
 		m.d.PowerLoss()
 		if size, _ := m.d.Size(layout.SegmentName("/data/logs/a-0", 0, layout.OffsetsSuffix)); size == int64(cfg.SegmentIndexBytes) {
-			damaged++
+			t.Errorf("seed %d: the start has padded the index", seed)
 		}
 		m.boot(func(tk *task.T, env Env) {
 			d := openDir(tk, env, "/data/logs")
@@ -62,9 +61,6 @@ func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 			}
 			check(d.Close(tk))
 		})
-	}
-	if damaged == 0 {
-		t.Error("no power loss left an index at its full size")
 	}
 }
 

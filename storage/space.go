@@ -72,6 +72,9 @@ func (w *writer) admit(t *task.T, n int, priority bool) error {
 // undoes the write and returns ErrFull. Staged batches already have their offsets, so they take
 // space from the ballast, as the metadata log does.
 func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at int64) error {
+	if err := w.storeOwedEpoch(t); err != nil {
+		return err
+	}
 	undoable := w.staged == nil && w.topic != MetadataTopic
 	w.keepOpen(t, s.Appender())
 	err := s.Appender().With(t, func(f disk.File) error {

@@ -73,7 +73,7 @@ func (l *Log) Reload(t *task.T) error {
 	}
 	d := l.Dir()
 	w.resetSegments(t, nil)
-	if err := d.loadLog(t, l, nil); err != nil {
+	if err := d.loadLog(t, l, nil, nil); err != nil {
 		return d.fault(t, err)
 	}
 	l.mu.Lock()

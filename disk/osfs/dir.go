@@ -17,6 +17,8 @@ import (
 // direntBuffer holds a few hundred names per system call.
 const direntBuffer = 32 << 10
 
+var direntBuffers = sync.Pool{New: func() any { return new([direntBuffer]byte) }}
+
 // ReadDir lists a directory by name. A name that vanishes while it is listed is left out.
 func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 	adm := d.admission(name)
@@ -50,10 +52,11 @@ func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 }
 
 func readNames(fd int) ([]string, error) {
-	buf := make([]byte, direntBuffer)
-	var names []string
+	buf := direntBuffers.Get().(*[direntBuffer]byte)
+	defer direntBuffers.Put(buf)
+	names := make([]string, 0, 8)
 	for {
-		n, err := unix.ReadDirent(fd, buf)
+		n, err := unix.ReadDirent(fd, buf[:])
 		if err == unix.EINTR {
 			continue
 		}

@@ -74,3 +74,6 @@ func (a *Active) Truncate(t *task.T, size int64) error {
 func (a *Active) Sync(t *task.T) error {
 	return a.With(t, func(f disk.File) error { return f.Sync(t) })
 }
+
+// Resume is Activate for a file that exists. It is opened by the first write.
+func (c *Cache) Resume(h *Handle) *Active { return &Active{cache: c, handle: h} }

@@ -51,6 +51,15 @@ func PutEmpty(t *task.T, d disk.Disk, path string) error {
 	return f.Truncate(t, 0)
 }
 
+// Touch creates a file unless it exists.
+func Touch(t *task.T, d disk.Disk, path string) error {
+	f, err := d.Open(t, path, disk.Create)
+	if err != nil {
+		return err
+	}
+	return f.Close(t)
+}
+
 // Sync makes a file durable that is not open.
 func Sync(t *task.T, d disk.Disk, path string) error {
 	f, err := d.Open(t, path, disk.Write)

@@ -7,6 +7,7 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/epoch"
+	"seedlog/storage/internal/files"
 )
 
 // ReadMetadata is the topic id in partition.metadata; zero if there is none, or none that can
@@ -25,6 +26,19 @@ func WriteMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error {
 		return nil
 	}
 	return checkpoint.WritePartitionMetadata(t, dk, dir+"/"+checkpoint.PartitionMetadataFile, id)
+}
+
+// WriteFirstMetadata is WriteMetadata for a new folder, which the caller syncs.
+func WriteFirstMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error {
+	if id == ([16]byte{}) {
+		return nil
+	}
+	path := dir + "/" + checkpoint.PartitionMetadataFile
+	err := files.WriteNew(t, dk, path+".tmp", func(emit func([]byte) error) error { return emit(checkpoint.EncodePartitionMetadata(id)) })
+	if err != nil {
+		return err
+	}
+	return dk.Rename(t, path+".tmp", path)
 }
 
 // ReadEpochs reads the leader-epoch checkpoint in a log's directory.

@@ -60,6 +60,7 @@ type Folder struct {
 	mu           *task.Mutex   // the log's; guards what follows
 	path         string        // changed under the Gate too
 	snapshotList *snapshotList // nil until the folder is listed
+	loader       *task.T       // see BeginLoading
 	decoders     record.Decoders
 
 	// summarizing orders the writes of the summaries. No other gate of the log is entered under it.

@@ -48,8 +48,35 @@ func (f *Folder) noteSnapshot(offset int64) {
 	}
 }
 
+// BeginLoading takes the offsets of the snapshots from a listing that t has just made. Until EndLoading,
+// only t changes the folder, and its calls do not list it again.
+func (f *Folder) BeginLoading(t *task.T, snapshots []int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.loader, f.snapshotList = t, &snapshotList{slices.Clone(snapshots)}
+}
+
+// EndLoading ends what BeginLoading began.
+func (f *Folder) EndLoading() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.loader = nil
+}
+
+// HasSnapshot reports whether the folder is known to have a snapshot at the offset.
+func (f *Folder) HasSnapshot(offset int64) bool {
+	list := f.knownSnapshots()
+	return list != nil && slices.Contains(list.offsets, offset)
+}
+
 // Snapshots lists the producer snapshots in the log's directory, ascending.
 func (f *Folder) Snapshots(t *task.T) ([]int64, error) {
+	f.mu.Lock()
+	loading := f.loader == t
+	f.mu.Unlock()
+	if loading {
+		return f.ListedSnapshots(), nil
+	}
 	infos, err := f.disk.ReadDir(t, f.Path())
 	if err != nil {
 		return nil, err

@@ -82,7 +82,11 @@ func (f *Folder) Settle(t *task.T) (infos []disk.Info, swapped bool, err error) 
 	if infos, err = f.disk.ReadDir(t, f.path); err != nil {
 		return nil, false, err
 	}
-	infos = layout.LogFiles(infos)
+	return f.SettleListed(t, layout.LogFiles(infos))
+}
+
+// SettleListed is Settle for a caller that has listed the log's files.
+func (f *Folder) SettleListed(t *task.T, infos []disk.Info) (settled []disk.Info, swapped bool, err error) {
 	swapped = slices.ContainsFunc(infos, func(in disk.Info) bool { return layout.SegmentFileBase(in.Name, layout.SwapSuffix) >= 0 })
 	changed, err := FinishSwaps(t, f.disk, f.path, infos)
 	if err != nil || !changed {

@@ -3,7 +3,6 @@
 package layout
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,7 +52,14 @@ const RemoteCacheDir = "remote-log-index-cache"
 
 // SegmentName is "<dir>/<base in 20 digits><suffix>".
 func SegmentName(dir string, base int64, suffix string) string {
-	return fmt.Sprintf("%s/%020d%s", dir, base, suffix)
+	return dir + "/" + FileName(base, suffix)
+}
+
+// FileName is "<offset in 20 digits><suffix>".
+func FileName(offset int64, suffix string) string {
+	const zeros = "00000000000000000000"
+	digits := strconv.FormatInt(offset, 10)
+	return zeros[len(digits):] + digits + suffix
 }
 
 // OffsetName parses "<20 digits><suffix>".
@@ -105,7 +111,9 @@ func LogFiles(list []disk.Info) []disk.Info {
 }
 
 // LogName is "<topic>-<partition>".
-func LogName(topic string, partition int32) string { return fmt.Sprintf("%s-%d", topic, partition) }
+func LogName(topic string, partition int32) string {
+	return topic + "-" + strconv.Itoa(int(partition))
+}
 
 // ParseLogDir splits "<topic>-<partition>".
 func ParseLogDir(name string) (topic string, partition int32, ok bool) {

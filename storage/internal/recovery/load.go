@@ -36,6 +36,8 @@ type Log struct {
 	Name     string
 	Folder   *folder.Folder
 	Settings folder.Settings
+	// Files is the log's files, if the caller has listed them. Otherwise it is nil.
+	Files []disk.Info
 	// EpochsFrom is the lowest offset whose epoch the log keeps, given its start.
 	EpochsFrom func(start int64) int64
 	// OnSegment may be nil. OnCut is told of each removal of bytes from an offset on.
@@ -87,6 +89,7 @@ func newLoading(log Log, s Stored) *loading {
 func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	p := newLoading(log, s)
 	err := p.load(t)
+	p.Folder.EndLoading()
 	if err == nil {
 		publish(p.Loaded)
 		err = p.storeSummaries(t)
@@ -103,12 +106,9 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 // load reads the log's directory, checks what may be damaged, and rebuilds what is derived.
 // Damage below the recovery point is ErrCorrupt, and nothing was cut.
 func (p *loading) load(t *task.T) error {
-	names, swapped, err := p.Folder.Settle(t)
-	if err != nil {
+	if err := p.settle(t); err != nil {
 		return err
 	}
-	p.thinning = swapped
-	p.list(names)
 	if err := p.dropEvicted(t); err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (p *loading) load(t *task.T) error {
 			return err
 		}
 	}
-	if p.noEpochs {
+	if p.noEpochs && !p.blank() {
 		if err := p.rebuildEpochs(t); err != nil {
 			return err
 		}
@@ -211,6 +211,10 @@ func (p *loading) dropBelowStart(t *task.T) error {
 // readEpochs reads the leader-epoch checkpoint. A lost, empty or damaged one is rebuilt from the
 // batches, which knows less than the file did.
 func (p *loading) readEpochs(t *task.T) error {
+	if p.sizes[checkpoint.LeaderEpochFile] == 0 {
+		p.noEpochs = true
+		return nil
+	}
 	c, err := folder.ReadEpochs(t, p.Folder.Disk(), p.Folder.HeldPath())
 	switch {
 	case errors.Is(err, disk.ErrNotExist), errors.Is(err, epoch.ErrDamaged), errors.Is(err, checkpoint.ErrDamaged):
@@ -218,9 +222,6 @@ func (p *loading) readEpochs(t *task.T) error {
 		err = nil
 	case err != nil:
 		return err
-	}
-	if size, ok := p.sizes[checkpoint.LeaderEpochFile]; ok && size == 0 {
-		p.noEpochs = true
 	}
 	p.Epochs = c
 	return nil
@@ -270,6 +271,11 @@ func (p *loading) corrupt(from int64, why error) error {
 func (p *loading) trust(t *task.T, i int) error {
 	s := p.Segments[i]
 	last := i == len(p.Segments)-1
+	if last && p.empty(s) {
+		s.LoadEmpty()
+		p.End = s.Base
+		return nil
+	}
 	if err := p.restoreIndexes(t, i); err != nil {
 		return err
 	}
@@ -380,7 +386,11 @@ func (p *loading) restart(t *task.T, at int64) error {
 	if err := p.withdrawEviction(t); err != nil {
 		return err
 	}
-	s, err := p.Folder.NewActive(t, at)
+	create := p.Folder.NewActive
+	if p.fresh {
+		create = p.Folder.NewFirst
+	}
+	s, err := create(t, at)
 	if err != nil {
 		return err
 	}
@@ -398,6 +408,10 @@ func (p *loading) restart(t *task.T, at int64) error {
 // be durable.
 func (p *loading) activate(t *task.T) error {
 	s := p.Segments[len(p.Segments)-1]
+	if p.Clean && !p.cut && !p.rescanned {
+		s.ActivateUntouched()
+		return nil
+	}
 	if s.Appender() == nil {
 		if err := s.Activate(t, false); err != nil {
 			return err
@@ -405,9 +419,6 @@ func (p *loading) activate(t *task.T) error {
 	}
 	if err := s.WriteIndexes(t, true); err != nil {
 		return err
-	}
-	if p.Clean && !p.cut && !p.rescanned {
-		return nil
 	}
 	if err := p.settleSnapshots(t); err != nil {
 		return err

@@ -1,8 +1,6 @@
 package recovery
 
 import (
-	"fmt"
-
 	"seedlog/clock/task"
 	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/layout"
@@ -51,7 +49,7 @@ func (p *loading) indexesIntact(t *task.T, i int) (bool, error) {
 
 // sizeOf is the size that a segment's file had when loading began.
 func (p *loading) sizeOf(base int64, suffix string) (size int64, exists bool) {
-	size, exists = p.sizes[fmt.Sprintf("%020d%s", base, suffix)]
+	size, exists = p.sizes[layout.FileName(base, suffix)]
 	return size, exists
 }
 

@@ -45,6 +45,7 @@ type Segment struct {
 	createdMs   int64
 	sinceIndex  int64 // bytes appended since the last index entry's batch began
 	lastIndexTs int64 // timestamp of the last time entry
+	untouched   bool  // see Untouched
 }
 
 // New describes the segment of the base offset; no file is touched.
@@ -115,6 +116,7 @@ func (s *Segment) SyncIndexes(t *task.T) error {
 
 // Activate opens the segment's files for appending. With create the .log is made anew.
 func (s *Segment) Activate(t *task.T, create bool) error {
+	s.untouched = false
 	if create {
 		s.createdMs = t.UnixMilli()
 		if err := s.files.SetMode(t, &s.log, disk.Create); err != nil {
@@ -147,6 +149,7 @@ func (s *Segment) Activate(t *task.T, create bool) error {
 // Note records a batch that was written, or found while rebuilding. Under the Gate.
 func (s *Segment) Note(b *Batch, intervalBytes int32) {
 	last := b.LastOffset()
+	s.untouched = false
 	s.mu.Lock()
 	if b.Pos == 0 {
 		s.rollTs = b.MaxTimestamp

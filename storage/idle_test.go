@@ -1,0 +1,81 @@
+package storage
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/sim/simdisk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/epoch"
+)
+
+// callCounts counts the calls of a simulated disk.
+type callCounts map[simdisk.Op]int
+
+func (c callCounts) Draw(op simdisk.Op, _ int, _ *rand.Rand) time.Duration {
+	c[op]++
+	return 0
+}
+
+// idleLife counts the calls of a start, an election and a clean stop with logs of so many batches.
+func idleLife(t *testing.T, logs, batches int, clean bool) callCounts {
+	m, calls := newMachine(t, 1), callCounts{}
+	m.d = simdisk.New(simdisk.Config{Rand: m.s.Stream, ID: 1, Latency: calls})
+	m.d.MakeDir("/data")
+	m.boot(func(tk *task.T, env Env) {
+		d := openDir(tk, env, "/data/logs")
+		for i := range int32(logs) {
+			l := must(d.Create(tk, "a", [16]byte{1}, i, Config{}))
+			must(l.BeginEpoch(tk, 0))
+			for range batches {
+				l.SetHighWatermark(must(l.Append(tk, 0, plainBatch(), Client)).LastOffset + 1)
+			}
+		}
+		if check(d.CheckpointRecoveryPoints(tk)); clean {
+			check(d.CloseClean(tk, 1))
+		}
+	})
+	clear(calls)
+	m.boot(func(tk *task.T, env Env) {
+		d := openDir(tk, env, "/data/logs")
+		for _, l := range must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil)) {
+			must(l.BeginEpoch(tk, 1))
+		}
+		check(d.CloseClean(tk, 2))
+	})
+	return calls
+}
+
+func TestARestartWritesNothingOfIdleLogs(t *testing.T) {
+	for _, c := range []struct {
+		batches     int
+		clean       bool
+		meta, reads int
+	}{{0, true, 4, 1}, {0, false, 4, 1}, {3, true, 21, 7}} {
+		one, eleven := idleLife(t, 1, c.batches, c.clean), idleLife(t, 11, c.batches, c.clean)
+		for op, most := range map[simdisk.Op]int{simdisk.OpWrite: 0, simdisk.OpSync: 0, simdisk.OpMeta: c.meta, simdisk.OpRead: c.reads} {
+			if got := (eleven[op] - one[op] + 9) / 10; got > most {
+				t.Errorf("%+v: each log makes %d calls of kind %v, want at most %d", c, got, op, most)
+			}
+		}
+	}
+}
+
+func TestADeferredEpochIsStoredBeforeItsFirstBatch(t *testing.T) {
+	newMachine(t, 1).boot(func(tk *task.T, env Env) {
+		l := must(openDir(tk, env, "/data/logs").Create(tk, "a", [16]byte{1}, 0, Config{}))
+		must(l.BeginEpoch(tk, 3))
+		if got := l.Epochs(); !slices.Equal(got, []epoch.Entry{{Epoch: 3}}) {
+			t.Errorf("epochs in memory: %v", got)
+		}
+		end := must(l.Append(tk, 3, plainBatch(), Client)).LastOffset + 1
+		must(l.BeginEpoch(tk, 4)) // the log is busy now
+		got := must(checkpoint.ReadEpochs(tk, env.Disk, l.Path()+"/"+checkpoint.LeaderEpochFile))
+		if want := []checkpoint.Epoch{{Epoch: 3}, {Epoch: 4, StartOffset: end}}; !slices.Equal(got, want) {
+			t.Errorf("stored epochs: %v, want %v", got, want)
+		}
+	})
+}
