@@ -171,6 +171,7 @@ func (l *life) recoverLogs(t *task.T, d *meta.Delta) {
 		}
 	}
 	group.Wait(t)
+	l.storedTopics = nil
 	if err := l.lostDirs(failures); err != nil {
 		l.n.fail(err)
 		return
@@ -203,6 +204,7 @@ func (l *life) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 	cfg := l.settings.Load()
 	d.SetRecoveryThreads(cfg.NumRecoveryThreads)
 	d.SetCatalog(newCatalog(l.storedTopics, image))
+	defer d.SetCatalog(nil) // it holds old metadata
 	logs, err := d.Load(t, func(topic string, _ [16]byte) storage.Config {
 		settings := cfg.Topic(image.Config(meta.TopicResource, topic).Map())
 		return replica.LogConfig(cfg, &settings)

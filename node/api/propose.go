@@ -35,7 +35,30 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	} else {
 		s.awaitEffect(t, func(image *meta.Image) bool { return visible(image, req, resp) }, until)
 	}
+	s.awaitLogs(t, resp, until)
 	return resp, nil
+}
+
+// awaitLogs waits for this broker's logs of the partitions that the response says were created.
+func (s *Service) awaitLogs(t *task.T, resp kmsg.Response, until clock.Instant) {
+	await := func(name string, code int16) {
+		if code != 0 || s.Replicas == nil {
+			return
+		}
+		if topic := s.Image().Topic(name); topic != nil {
+			s.Replicas.AwaitLogs(t, topic.ID, until)
+		}
+	}
+	switch r := resp.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for i := range r.Topics {
+			await(r.Topics[i].Topic, r.Topics[i].ErrorCode)
+		}
+	case *kmsg.CreatePartitionsResponse:
+		for i := range r.Topics {
+			await(r.Topics[i].Topic, r.Topics[i].ErrorCode)
+		}
+	}
 }
 
 // forClient attaches a client to a request, for the controller to authorize.

@@ -36,7 +36,7 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 		}
 	}
 	m.minISRRaised(d)
-	m.assignAll(t, d.To, append(work, m.begun(d)...))
+	m.assignAll(t, d.To, append(m.postpone(work), m.begun(d)...))
 	if d.From.Offset < 0 {
 		m.strayUnclaimed(t)
 		m.dropFutures(t)

@@ -23,7 +23,7 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 	}
 	log := m.choose(t, logs, state)
 	cfg := m.config()
-	settings := cfg.Topic(image.Config(meta.TopicResource, topic.Name).Map())
+	settings := m.topicSettings(cfg, image, topic.Name)
 	if log == nil {
 		if !a.fresh {
 			if err := m.mayBeOffline(state, at); err != nil {
@@ -40,14 +40,14 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 			return nil, err
 		}
 		var err error
-		if log, err = m.create(t, topic, k, state, at, firstLogConfig(cfg, &settings, a.fresh)); err != nil {
+		if log, err = m.create(t, topic, k, state, at, firstLogConfig(cfg, settings, a.fresh)); err != nil {
 			return nil, err
 		}
 		if settings.Tiering.Enabled {
-			log.SetConfig(logConfig(cfg, &settings))
+			log.SetConfig(logConfig(cfg, settings))
 		}
 	} else {
-		log.SetConfig(logConfig(cfg, &settings))
+		log.SetConfig(logConfig(cfg, settings))
 		if err := m.checkShortened(a, state, log); err != nil {
 			return nil, err
 		}
@@ -228,6 +228,7 @@ func (m *Manager) remove(t *task.T, k Key) {
 	delete(m.partitions, k)
 	delete(m.failed, k)
 	delete(m.leaderless, k)
+	delete(m.backlog.waiting, k)
 	if p != nil {
 		m.hosts[p.log.Dir()]--
 	}
@@ -262,7 +263,7 @@ func (m *Manager) strayUnclaimed(t *task.T) {
 		}
 	}
 	m.mu.Lock()
-	m.deleted = nil
+	m.deleted, m.unclaimed, m.names = nil, map[Key][]*storage.Log{}, map[name][]*storage.Log{}
 	m.mu.Unlock()
 }
 

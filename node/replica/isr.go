@@ -78,7 +78,7 @@ func (k *isrKeeper) run(t *task.T) {
 		batch := union(again, k.take())
 		again = nil
 		if now := t.Now(); now >= lookAt || task.Buggify(k.m.rt, "early-isr-check") {
-			batch, lookAt = k.m.Partitions(), now.Add(k.lookEvery())
+			batch, lookAt = k.m.ledWithISR(), now.Add(k.lookEvery())
 			for _, p := range batch {
 				p.advance() // who stopped to keep up is awaited no longer
 			}
@@ -93,6 +93,18 @@ func (k *isrKeeper) run(t *task.T) {
 			t.Sleep(t.Now().Add(unsettledPause))
 		}
 	}
+}
+
+// ledWithISR lists the partitions that this broker leads, except sole replicas with nothing to propose.
+func (m *Manager) ledWithISR() (led []*Partition) {
+	for _, p := range m.Partitions() {
+		p.mu.Lock()
+		if p.leader != nil && (len(p.reg.Replicas) > 1 || p.reg.Recovering || p.unsettled || p.handingOver != nil) {
+			led = append(led, p)
+		}
+		p.mu.Unlock()
+	}
+	return led
 }
 
 func (k *isrKeeper) lagMax() time.Duration { return millis(k.m.config().ReplicaLagTimeMaxMs) }

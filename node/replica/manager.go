@@ -88,7 +88,9 @@ type Manager struct {
 	tiers                      *tiering.Manager // nil without tiered storage
 	settingsCurrent            task.Int64       // 1 once the logs have settings from after this start
 
-	assigning task.Gate // orders metadata changes, deferred creations and reloads
+	assigning    task.Gate // orders metadata changes, later creations and reloads
+	backlog      backlog
+	lastSettings task.Published[derivedSettings]
 
 	unreported []Key // of the heartbeat task; see LogReports
 
@@ -142,6 +144,8 @@ func NewManager(env Env) *Manager {
 		m.brokerEpoch = func() int64 { return -1 }
 	}
 	m.image.Init(env.RT, meta.Empty())
+	m.lastSettings.Init(env.RT, new(derivedSettings))
+	m.backlog.init(env.RT)
 	m.isr.init(m)
 	m.cleaner = cleaner.New(env.RT, cleaner.Env{Config: m.config, Replicas: m.cleanables, Emit: m.emit})
 	m.assigning.Init(env.RT, "replica.Manager.assigning")
@@ -179,6 +183,7 @@ func (m *Manager) Start() {
 	cfg := m.config()
 	m.startRepairs()
 	m.group.Go("deferred logs", m.createDeferred)
+	m.group.Go("new logs", m.createBacklog)
 	m.startAudit()
 	m.group.Go("purgatory", m.purgatory.Run)
 	if m.controller != nil {
@@ -188,7 +193,7 @@ func (m *Manager) Start() {
 	if m.tiers != nil {
 		m.tiers.Start()
 	}
-	m.every("high watermark checkpoint", cfg.HighWatermarkCheckpointMs, (*storage.Dir).CheckpointHighWatermarks)
+	m.every("high watermark checkpoint", cfg.HighWatermarkCheckpointMs, (*storage.Dir).RefreshHighWatermarks)
 	m.every("recovery point checkpoint", cfg.RecoveryPointCheckpointMs, (*storage.Dir).CheckpointRecoveryPoints)
 	m.every("log start checkpoint", cfg.LogStartCheckpointMs, (*storage.Dir).CheckpointLogStarts)
 	m.group.Go("idle producers", m.forgetProducers)
@@ -270,7 +275,7 @@ func (m *Manager) Partition(k Key) (*Partition, error) {
 // it may rest that an ISR is smaller now, and that who left it may still lead. A lower one comes after
 // them, with the other settings (configsChanged).
 func (m *Manager) minISRRaised(d *meta.Delta) {
-	m.configured(d, func(p *Partition, next config.Topic) {
+	m.configured(d, func(p *Partition, next *config.Topic) {
 		if now := *p.Settings(); now.MinInsyncReplicas < next.MinInsyncReplicas {
 			now.MinInsyncReplicas = next.MinInsyncReplicas
 			p.settings.Store(&now)
@@ -285,11 +290,11 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 	}
 	cfg := m.config()
 	m.spread(cfg.NumReplicaFetchers)
-	m.configured(d, func(p *Partition, settings config.Topic) {
-		p.settings.Store(&settings)
-		p.log.SetConfig(logConfig(cfg, &settings))
+	m.configured(d, func(p *Partition, settings *config.Topic) {
+		p.settings.Store(settings)
+		p.log.SetConfig(logConfig(cfg, settings))
 		if f := m.FutureOf(p); f != nil {
-			f.SetConfig(logConfig(cfg, &settings))
+			f.SetConfig(logConfig(cfg, settings))
 		}
 		p.syncRest(t)
 		p.advance()
@@ -303,7 +308,7 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 
 // configured calls fn for each partition whose settings may be others now: those of its topic
 // changed, or those of the broker, which all topics inherit from.
-func (m *Manager) configured(d *meta.Delta, fn func(*Partition, config.Topic)) {
+func (m *Manager) configured(d *meta.Delta, fn func(*Partition, *config.Topic)) {
 	if len(d.Configs) == 0 {
 		return
 	}
@@ -315,7 +320,7 @@ func (m *Manager) configured(d *meta.Delta, fn func(*Partition, config.Topic)) {
 	}
 	for _, p := range m.Partitions() {
 		if broker || changed(p.topic) {
-			fn(p, cfg.Topic(d.To.Config(meta.TopicResource, p.topic).Map()))
+			fn(p, m.topicSettings(cfg, d.To, p.topic))
 		}
 	}
 }
@@ -323,6 +328,7 @@ func (m *Manager) configured(d *meta.Delta, fn func(*Partition, config.Topic)) {
 // Close stops the periodic work and fails whoever still waits. The directories stay open:
 // they are their opener's to close.
 func (m *Manager) Close(t *task.T) {
+	m.finishBacklog(t)
 	for _, p := range m.Partitions() {
 		p.close()
 	}

@@ -87,7 +87,7 @@ type Partition struct {
 	recovery remoteRecovery
 }
 
-func newPartition(m *Manager, key Key, log *storage.Log, settings config.Topic) *Partition {
+func newPartition(m *Manager, key Key, log *storage.Log, settings *config.Topic) *Partition {
 	p := &Partition{key: key, topic: log.Topic(), m: m, log: log}
 	p.reg = partition.Registration{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}
 	p.role.Init(m.rt, "replica.Partition.role")
@@ -95,7 +95,7 @@ func newPartition(m *Manager, key Key, log *storage.Log, settings config.Topic) 
 	p.mu.Init(m.rt, "replica.Partition")
 	p.Appended.Init(m.rt)
 	p.Committed.Init(m.rt)
-	p.settings.Init(m.rt, &settings)
+	p.settings.Init(m.rt, settings)
 	if m.tiers != nil {
 		p.remote = m.tiers.NewPartition(tierable{p})
 	}
@@ -111,7 +111,7 @@ func (p *Partition) Topic() string { return p.topic }
 // Log is the replica's log.
 func (p *Partition) Log() *storage.Log { return p.log }
 
-// Settings are the topic's settings.
+// Settings are the topic's settings. Partitions share them, so the caller must not change them.
 func (p *Partition) Settings() *config.Topic { return p.settings.Load() }
 
 // BytesAppended is a counter of appended bytes, for who waits for a certain number.
@@ -467,7 +467,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 		return nil
 	}
 	call := p.m.diskCalls.Begin()
-	start, err := p.log.AssignEpochStart(t, reg.LeaderEpoch)
+	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
 	call.End()
 	if err != nil {
 		return err

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/internal/repairer"
@@ -32,7 +34,11 @@ func (m *Manager) startRepairs() {
 // repairable implements repairer.Replica.
 type repairable struct{ *Partition }
 
+// repairables yields the replicas that may be damaged.
 func (m *Manager) repairables(yield func(repairer.Replica) bool) {
+	if !slices.ContainsFunc(m.dirs, func(d Dir) bool { return d.Dir.EverSuspected() }) {
+		return
+	}
 	for _, p := range m.Partitions() {
 		if !yield(repairable{p}) {
 			return

@@ -20,6 +20,8 @@ const (
 	minCharge = 32 << 10
 	// pollMax is how soon the scrubber notices new partitions and settings.
 	pollMax = 5 * time.Second
+	// pollPerLog delays that on a broker with many logs, because each poll looks at all of them.
+	pollPerLog = time.Millisecond
 )
 
 // Env is what the scrubber depends on.
@@ -53,7 +55,7 @@ type position struct {
 // Run scrubs until t's group stops.
 func Run(t *task.T, env Env) {
 	s := &scrubber{Env: env, logs: map[*storage.Log]*entry{}}
-	for t.Sleep(t.Now().Add(min(interval(s.Config()), pollMax))) {
+	for t.Sleep(t.Now().Add(min(interval(s.Config()), max(pollMax, time.Duration(len(s.logs))*pollPerLog)))) {
 		for busy := true; busy && !t.Stopping(); {
 			busy = s.round(t)
 		}
