@@ -47,6 +47,9 @@ func InflateNeeds(batch []byte) (bytes int64, windowMaxBytes int) {
 	case Snappy:
 		return slack + min(DefaultBlockMaxBytes, 22*int64(len(batch))), 0
 	case Lz4:
+		if l := (lz4Blocks{}); l.reset(batch[HeaderSize:]) {
+			return slack + int64(l.max)*5/4, 0 // with the smaller buffers that it outgrows
+		}
 		return slack + 2*(4<<20), 0 // the largest block, and the one before
 	case Zstd:
 		window, _ := zstdWindow(batch[HeaderSize:])

@@ -7,16 +7,13 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// Clients write one LZ4 frame of independent blocks without block checksums. Such a frame is
-// decoded straight from the batch, which saves lz4.Reader's two copies. Any other goes to lz4.Reader.
-//
-// As in Kafka, its content checksum is not verified. The batch's CRC covers the same data.
+// Java clients and librdkafka write one LZ4 frame of independent blocks without checksums. Such a frame is
+// decoded straight from the batch, which saves a copy. Any other goes to lz4.Reader.
 
 const (
-	lz4Version             = 1 << 6
-	lz4FlagContentChecksum = 1 << 2
-	lz4Stored              = 1 << 31 // in a block's length: it is not compressed
-	lz4WordBytes           = 4       // of a length, the end mark and a checksum
+	lz4Version   = 1 << 6
+	lz4Stored    = 1 << 31 // in a block's length: it is not compressed
+	lz4WordBytes = 4       // of a length and the end mark
 )
 
 // lz4Blocks yields the inflated blocks of one frame, in a buffer that it reuses.
@@ -32,17 +29,14 @@ func (l *lz4Blocks) reset(src []byte) bool {
 		return false
 	}
 	flags, sizes := src[4], src[5]
-	if flags&^lz4FlagContentChecksum != lz4Version|lz4FlagAlone || sizes&^0x30 != 0x40 || src[6] != lz4HeadChecksum(src[4:6]) {
+	if flags != lz4Version|lz4FlagAlone || sizes&^0x30 != 0x40 || src[6] != lz4HeadChecksum(src[4:6]) {
 		return false
 	}
-	blockMax, trailer := 1<<(8+2*(sizes>>4)), 0
-	if flags&lz4FlagContentChecksum != 0 {
-		trailer = lz4WordBytes
-	}
+	blockMax := 1 << (8 + 2*(sizes>>4))
 	for rest := src[lz4MinHeadBytes:]; len(rest) >= lz4WordBytes; {
 		word := binary.LittleEndian.Uint32(rest)
 		n := int(word &^ lz4Stored)
-		if rest = rest[lz4WordBytes:]; word == 0 && len(rest) == trailer {
+		if rest = rest[lz4WordBytes:]; word == 0 && len(rest) == 0 {
 			l.src, l.max = src[lz4MinHeadBytes:], blockMax
 			return true
 		}

@@ -46,11 +46,12 @@ func TestEveryKindOfLz4FrameIsRead(t *testing.T) {
 		frame  []byte
 		direct bool
 	}{
-		"small blocks":    {lz4Frame(t, content, small, lz4.ChecksumOption(false)), true},
-		"one large block": {lz4Frame(t, content), true},
-		"block checksums": {lz4Frame(t, content, small, lz4.BlockChecksumOption(true)), false},
-		"content size":    {lz4Frame(t, content, small, lz4.SizeOption(uint64(len(content)))), false},
-		"two frames":      {append(lz4Frame(t, content[:9], small), lz4Frame(t, content[9:], small)...), false},
+		"small blocks":     {lz4Frame(t, content, small, lz4.ChecksumOption(false)), true},
+		"one large block":  {lz4Frame(t, content, lz4.ChecksumOption(false)), true},
+		"content checksum": {lz4Frame(t, content), false},
+		"block checksums":  {lz4Frame(t, content, small, lz4.BlockChecksumOption(true)), false},
+		"content size":     {lz4Frame(t, content, small, lz4.SizeOption(uint64(len(content)))), false},
+		"two frames":       {append(lz4Frame(t, content[:9], small), lz4Frame(t, content[9:], small)...), false},
 	} {
 		d := new(Decompressor)
 		got, err := inflateLz4(d, c.frame)
@@ -82,16 +83,13 @@ func TestDamagedLz4FramesFareAsInTheLibrary(t *testing.T) {
 	}
 }
 
-// Kafka's Lz4BlockInputStream reads the content checksum without comparing it, and compares block checksums.
-func TestLz4ChecksumsCountAsInKafka(t *testing.T) {
+// Kafka does not compare the content checksum, but consumers in Go and C do.
+func TestLz4ChecksumsAreVerified(t *testing.T) {
 	content := []byte("a record")
 	frame := lz4Frame(t, content)
 	frame[len(frame)-1] ^= 1
-	if got, err := inflateLz4(new(Decompressor), frame); err != nil || !bytes.Equal(got, content) {
-		t.Errorf("a wrong content checksum: %q, %v", got, err)
-	}
-	if _, err := inflateLz4(new(Decompressor), frame[:len(frame)-1]); !errors.Is(err, ErrInvalid) {
-		t.Errorf("a content checksum that is cut off: %v", err)
+	if _, err := inflateLz4(new(Decompressor), frame); !errors.Is(err, ErrInvalid) {
+		t.Errorf("a wrong content checksum: %v", err)
 	}
 	frame = lz4Frame(t, content, lz4.ChecksumOption(false), lz4.BlockChecksumOption(true))
 	frame[len(frame)-5] ^= 1
