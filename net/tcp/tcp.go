@@ -142,7 +142,8 @@ func deadline(t *task.T, until clock.Instant) time.Time {
 	if until == clock.Never {
 		return time.Time{}
 	}
-	return time.Now().Add(until.Sub(t.Now()))
+	left := until.Sub(t.Now()) // first, so that a pause between the two clocks cannot make the deadline early
+	return time.Now().Add(left)
 }
 
 // mapErr says err in the contract's words.

@@ -139,5 +139,6 @@ func deadline(t *task.T, until clock.Instant) time.Time {
 	if until == clock.Never {
 		return time.Time{}
 	}
-	return time.Now().Add(max(0, max(until, 0).Sub(t.Now())))
+	left := max(0, max(until, 0).Sub(t.Now())) // first, or a pause would make the deadline early
+	return time.Now().Add(left)
 }

@@ -1,0 +1,30 @@
+package tcp
+
+import (
+	"testing"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+)
+
+// preempted is a runtime whose tasks lose the processor just before they read the clock.
+type preempted struct{ *live.Runtime }
+
+func (r preempted) Now() clock.Instant {
+	time.Sleep(5 * time.Millisecond)
+	return r.Runtime.Now()
+}
+
+// A reader that gets a timeout before its deadline closes the connection.
+func TestDeadlineIsNotEarlyAfterPreemption(t *testing.T) {
+	rt := live.New(live.Options{})
+	earliest := time.Now().Add(time.Second)
+	until := rt.Now().Add(time.Second)
+	got := make(chan time.Time)
+	task.NewGroup(preempted{rt}, "test").Go("reader", func(t *task.T) { got <- deadline(t, until) })
+	if at := <-got; at.Before(earliest) {
+		t.Errorf("the deadline is %v early", earliest.Sub(at))
+	}
+}
