@@ -50,6 +50,9 @@ func (rt *Runtime) UnixMilli() int64 { return time.Now().UnixMilli() + rt.offset
 // Policy is nil unless Options.Chaos was set.
 func (rt *Runtime) Policy() task.Policy { return rt.policy }
 
+// Cores implements task.Parallel.
+func (rt *Runtime) Cores() int { return runtime.GOMAXPROCS(0) }
+
 // parker is the runtime's part of a task. Only the task itself touches the timer.
 type parker struct {
 	token chan struct{}

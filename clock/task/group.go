@@ -12,6 +12,7 @@ type Group struct {
 	live     *T // the tasks that have not ended, in start order
 	liveTail *T
 	n        int
+	started  uint32
 	children []*Group
 	waiters  waiters
 }
@@ -60,6 +61,8 @@ func (g *Group) Go(name string, fn func(t *T)) *T {
 	}
 	g.liveTail = t
 	g.n++
+	g.started++
+	t.number = g.started
 	g.rt.Start(t, run)
 	g.mu.Unlock()
 	return t

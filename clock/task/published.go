@@ -44,3 +44,6 @@ func (i *Int64) Store(v int64) { i.v.Store(v) }
 
 // Add adds d and returns the sum.
 func (i *Int64) Add(d int64) int64 { return i.v.Add(d) }
+
+// CompareAndSwap publishes next if the value is old, and reports whether it did.
+func (i *Int64) CompareAndSwap(old, next int64) bool { return i.v.CompareAndSwap(old, next) }

@@ -73,6 +73,8 @@ type T struct {
 	name  string
 	fn    func(t *T)
 
+	number uint32
+
 	// Where it waits, guarded by the owner of the list.
 	in         *waiters
 	next, prev *T
@@ -87,6 +89,9 @@ type T struct {
 
 // Name is what traces and dumps call the task.
 func (t *T) Name() string { return t.name }
+
+// Number counts the tasks of t's group in the order of their start. It is a key for [Shards].
+func (t *T) Number() uint32 { return t.number }
 
 // Group is the group the task belongs to.
 func (t *T) Group() *Group { return t.group }
