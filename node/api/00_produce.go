@@ -50,6 +50,7 @@ const adminClient = "__admin_client"
 type produceOp struct {
 	produceRequest
 	s        *Service
+	home     *free[produceOp]
 	reply    *conn.Reply
 	image    *meta.Image
 	listener string
@@ -63,8 +64,9 @@ type produceOp struct {
 }
 
 func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
-	op := s.produces.get()
-	op.s, op.reply, op.owner = s, reply, callerOf(r).owner
+	home := s.produces.Of(t.Number())
+	op := home.get()
+	op.s, op.home, op.reply, op.owner = s, home, reply, callerOf(r).owner
 	if err := op.decodeHeld(t, r.Body, r.Version); err != nil {
 		op.recycle()
 		s.malformed(r, reply, err)
@@ -315,6 +317,6 @@ func (op *produceOp) recycle() {
 	op.told = 0
 	op.held.end()
 	if max(cap(op.parts), cap(op.topics)) <= keepParts {
-		op.s.produces.put(op)
+		op.home.put(op)
 	}
 }

@@ -31,6 +31,7 @@ import (
 type fetchOp struct {
 	fetchRequest
 	s        *Service
+	home     *free[fetchOp]
 	image    *meta.Image
 	listener string
 	hints    leaderHints
@@ -82,8 +83,9 @@ type lastRead struct {
 }
 
 func (s *Service) fetchRequest(t *task.T, r *conn.Request, reply *conn.Reply) {
-	op := s.fetches.get()
-	op.s = s
+	home := s.fetches.Of(t.Number())
+	op := home.get()
+	op.s, op.home = s, home
 	if !op.ready {
 		op.woken.Init(s.RT, "api.fetchOp")
 		op.ready = true
@@ -471,6 +473,6 @@ func (op *fetchOp) recycle() {
 	op.image, op.hints.endpoints, op.out.endpoints = nil, op.hints.endpoints[:0], nil
 	op.held.end()
 	if max(cap(op.parts), cap(op.forgotten), cap(op.results)) <= keepParts {
-		op.s.fetches.put(op)
+		op.home.put(op)
 	}
 }

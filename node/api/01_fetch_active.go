@@ -191,7 +191,7 @@ func (s *fetchSession) expect(targets []fetchTarget, need int64) bool {
 		targets[i].memo.last = targets[i].lastRead
 	}
 	s.need = need
-	return s.ending || slices.ContainsFunc(s.marked, s.count)
+	return s.evicted || slices.ContainsFunc(s.marked, s.count)
 }
 
 // finish ends a request: its idle targets leave the active list.

@@ -44,8 +44,8 @@ type Service struct {
 	once        once
 	denials     denialLog
 	producerIDs producerIDs
-	produces    free[produceOp]
-	fetches     free[fetchOp]
+	produces    task.Shards[free[produceOp]]
+	fetches     task.Shards[free[fetchOp]]
 	codecs      codecs
 	tooFewAgain task.Int64 // a clock.Instant: see tooFewBrokers
 
@@ -68,8 +68,8 @@ func New(d Deps, role Role) *Service {
 		s.Usage = throttle.NewUsage(d.RT, d.Config().Quotas, d.Events)
 	}
 	s.producerIDs.init(d.RT)
-	s.produces.init(d.RT, "api.produces")
-	s.fetches.init(d.RT, "api.fetches")
+	initFree(&s.produces, d.RT, "api.produces")
+	initFree(&s.fetches, d.RT, "api.fetches")
 	s.codecs.init(d.RT)
 	for _, e := range table() {
 		if e.at&role == 0 || e.txn && d.Txns == nil {

@@ -68,7 +68,6 @@ func (b *budget) reserve(t *task.T, owner string, n int64) error {
 		return fmt.Errorf("%w: %d of %d bytes", errOverBudget, n, b.total)
 	}
 	for queued := int64(0); ; queued = n {
-		seen := b.freed.Generation()
 		b.mu.Lock()
 		own := b.owners[owner]
 		if b.fits(own, n) {
@@ -81,6 +80,7 @@ func (b *budget) reserve(t *task.T, owner string, n int64) error {
 			return errBusy
 		}
 		b.add(owner, 0, n-queued)
+		seen := b.freed.Generation()
 		b.mu.Unlock()
 		if b.freed.Wait(t, seen, clock.Never) == task.Stopping {
 			return errStopping
@@ -98,8 +98,11 @@ func (b *budget) wanted() bool {
 func (b *budget) release(owner string, n int64) {
 	b.mu.Lock()
 	b.add(owner, -n, 0)
+	wanted := b.all.wanted > 0
 	b.mu.Unlock()
-	b.freed.Raise()
+	if wanted {
+		b.freed.Raise()
+	}
 }
 
 // hold is what a request has reserved of a budget.

@@ -10,6 +10,7 @@ import (
 	"seedlog/node/internal/acl"
 	"seedlog/node/internal/quota"
 	"seedlog/node/internal/sharefetch"
+	"seedlog/node/internal/throttle"
 	"seedlog/node/meta"
 )
 
@@ -30,8 +31,9 @@ type caller struct {
 
 	clientID string
 	quotas   *meta.Quotas
-	limits   quota.Limits // of clientID under quotas
-	exempt   bool         // the current request does not count against request_percentage
+	limits   quota.Limits                       // of clientID under quotas
+	buckets  [len(quota.Limits{})]throttle.Memo // of limits
+	exempt   bool                               // the current request does not count against request_percentage
 }
 
 func callerOf(r *conn.Request) *caller { return r.Caller.(*caller) }

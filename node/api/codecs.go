@@ -20,6 +20,7 @@ type codecs struct {
 func (c *codecs) init(rt task.Runtime) {
 	c.mu.Init(rt, "api.codecs")
 	c.decoders.WindowMaxBytes = record.SmallWindowBytes
+	c.decoders.Keep = max(4, 2*task.Cores(rt)) // with fewer, busy cores would keep making new ones
 }
 
 // decoder returns a decompressor with at least the window.
@@ -56,7 +57,7 @@ func (c *codecs) encoder() *record.Compressor {
 func (c *codecs) putEncoder(e *record.Compressor) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.encoders) < 4 {
+	if len(c.encoders) < c.decoders.Keep {
 		c.encoders = append(c.encoders, e)
 	}
 }

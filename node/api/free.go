@@ -4,8 +4,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// freeMax bounds how many unused objects a list keeps.
-const freeMax = 64
+// freeMax bounds how many unused objects a list keeps. There are two lists for each core.
+const freeMax = 16
 
 // keepParts is the most partitions that a request may have had whose memory is kept.
 const keepParts = 1024
@@ -16,7 +16,9 @@ type free[V any] struct {
 	list []*V
 }
 
-func (f *free[V]) init(rt task.Runtime, class string) { f.mu.Init(rt, class) }
+func initFree[V any](lists *task.Shards[free[V]], rt task.Runtime, class string) {
+	lists.Init(rt, func(f *free[V]) { f.mu.Init(rt, class) })
+}
 
 func (f *free[V]) get() *V {
 	f.mu.Lock()

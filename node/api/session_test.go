@@ -262,3 +262,16 @@ func TestAnOwnerKeepsOnlyHalfOfAContendedCache(t *testing.T) {
 		t.Errorf("the second owner got %d of 10 sessions, or the first took one back", got)
 	}
 }
+
+func TestARefusalDelaysOnlySimilarNewcomersBriefly(t *testing.T) {
+	c, stale := newCache(1), clock.Instant(millis(sessionIdleMs))
+	begun(t, c, 1, 0)
+	if c.begin(1, false, "a", stale) != nil || c.begin(1, false, "a", stale+1) != nil {
+		t.Error("the cache was searched again at once")
+	}
+	next := begun(t, c, 1, stale.Add(sessionSearchPause))
+	now := next.created
+	if c.begin(1, false, "a", now) != nil || c.begin(1, true, "a", now) == nil {
+		t.Error("a follower was refused because a consumer was")
+	}
+}

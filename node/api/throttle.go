@@ -22,7 +22,7 @@ func (s *Service) throttle(t *task.T, r *conn.Request, delay time.Duration) int3
 	c := callerOf(r)
 	if limit := &c.limits[quota.RequestTime]; limit.Rate != 0 && !c.exempt {
 		used := t.StopStopwatch() + requestOverhead
-		delay = max(delay, s.Usage.Charge(*limit, used.Nanoseconds(), t.Now()))
+		delay = max(delay, s.Usage.ChargeAgain(&c.buckets[quota.RequestTime], *limit, used.Nanoseconds(), t.Now()))
 	}
 	r.Conn.Mute(delay.Truncate(time.Millisecond))
 	return int32(delay.Milliseconds())
@@ -33,7 +33,7 @@ func (s *Service) chargeBytes(t *task.T, c *caller, kind quota.Kind, bytes int64
 	if c.limits[kind].Rate == 0 {
 		return 0
 	}
-	return s.Usage.Charge(c.limits[kind], bytes, t.Now())
+	return s.Usage.ChargeAgain(&c.buckets[kind], c.limits[kind], bytes, t.Now())
 }
 
 // respond sends a response. The controller may have put a throttle time into it.
