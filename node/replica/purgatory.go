@@ -17,14 +17,15 @@ type Operation interface {
 	Complete(expired bool)
 }
 
-// Delayed is an operation's place in a Purgatory. It may be reused once the operation is
+// Delayed is an operation's place in a Purgatory. It may be reused there once the operation is
 // complete. The zero value is ready for use.
 type Delayed struct {
 	timer wheel.Entry[*Delayed]
 	op    Operation
-	state delayedState // under the purgatory's mu
-	life  uint64       // counts uses; under the purgatory's mu
-	poked bool         // a Check came while registering; under the purgatory's mu
+	shard *purgatoryShard // set at its first use, for good: a late Check may still look at it
+	state delayedState    // under the shard's mu
+	life  uint64          // counts uses; under the shard's mu
+	poked bool            // a Check came while registering; under the shard's mu
 	nodes []watchNode
 }
 
@@ -64,9 +65,14 @@ func (w *Watchers) Init(rt task.Runtime) { w.mu.Init(rt, "replica.Watchers") }
 // called after it. Watch puts the operation on the lists first and asks Ready after that.
 // So whichever comes second sees the other.
 //
-// Lock order: Watchers, then Purgatory; and Watchers, then whatever Ready locks.
+// Lock order: Watchers, then a shard; and Watchers, then whatever Ready locks.
 type Purgatory struct {
-	rt      task.Runtime
+	shards   task.Shards[purgatoryShard]
+	assigned task.Int64 // counts the Delayed that were given a shard
+}
+
+// purgatoryShard has the states and deadlines of some operations, and a task that expires them.
+type purgatoryShard struct {
 	mu      task.Mutex
 	wheel   *wheel.Wheel[*Delayed]
 	runner  *task.T
@@ -77,20 +83,33 @@ type Purgatory struct {
 
 // NewPurgatory returns an empty one. Its Run must be started.
 func NewPurgatory(rt task.Runtime) *Purgatory {
-	p := &Purgatory{rt: rt, wheel: wheel.New[*Delayed](int64(rt.Now()))}
-	p.mu.Init(rt, "replica.Purgatory")
+	p := new(Purgatory)
+	p.shards.Init(rt, func(s *purgatoryShard) {
+		s.mu.Init(rt, "replica.Purgatory")
+		s.wheel = wheel.New[*Delayed](int64(rt.Now()))
+	})
 	return p
 }
 
 // Len is the number of operations that wait.
-func (p *Purgatory) Len() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.waiting + int(p.parked.Load())
+func (p *Purgatory) Len() (n int) {
+	for s := range p.shards.All() {
+		s.mu.Lock()
+		n += s.waiting + int(s.parked.Load())
+		s.mu.Unlock()
+	}
+	return n
 }
 
 // Watch lets op wait on the lists until the deadline. It may complete before Watch returns.
 func (p *Purgatory) Watch(d *Delayed, op Operation, until clock.Instant, lists ...*Watchers) {
+	if d.shard == nil {
+		d.shard = p.shards.Of(uint32(p.assigned.Add(1)))
+	}
+	d.shard.watch(d, op, until, lists)
+}
+
+func (p *purgatoryShard) watch(d *Delayed, op Operation, until clock.Instant, lists []*Watchers) {
 	p.mu.Lock()
 	d.op, d.state, d.poked = op, delayedRegistering, false
 	d.life++
@@ -128,7 +147,7 @@ func (d *Delayed) register(lists []*Watchers) {
 }
 
 // settle lets d wait, unless a Check has passed it by since it was put on its lists.
-func (p *Purgatory) settle(d *Delayed, until clock.Instant) bool {
+func (p *purgatoryShard) settle(d *Delayed, until clock.Instant) bool {
 	p.mu.Lock()
 	if d.poked {
 		d.poked = false
@@ -153,9 +172,10 @@ func (p *Purgatory) settle(d *Delayed, until clock.Instant) bool {
 
 // Park waits for a signal that a [Subscriber] raises, and counts as a waiting operation meanwhile.
 func (p *Purgatory) Park(t *task.T, s *task.Signal, seen uint64, until clock.Instant) task.Reason {
-	p.parked.Add(1)
+	shard := p.shards.Of(t.Number())
+	shard.parked.Add(1)
 	reason := s.Wait(t, seen, until)
-	p.parked.Add(-1)
+	shard.parked.Add(-1)
 	return reason
 }
 
@@ -173,7 +193,7 @@ func (p *Purgatory) Check(w *Watchers) {
 		var lives [8]uint64
 		n, more := p.collect(w, ready[:], lives[:])
 		for i := range n {
-			p.complete(ready[i], lives[i], false)
+			ready[i].shard.complete(ready[i], lives[i], false)
 		}
 		if !more {
 			return
@@ -189,7 +209,7 @@ func (p *Purgatory) collect(w *Watchers, ready []*Delayed, lives []uint64) (n in
 		if n == len(ready) {
 			return n, true
 		}
-		life, ok := p.waits(node.d)
+		life, ok := node.d.shard.waits(node.d)
 		if ok && node.d.op.Ready() {
 			ready[n], lives[n] = node.d, life
 			n++
@@ -200,7 +220,7 @@ func (p *Purgatory) collect(w *Watchers, ready []*Delayed, lives []uint64) (n in
 
 // waits tells whether d can be completed. One that is just being registered is told to look
 // again.
-func (p *Purgatory) waits(d *Delayed) (life uint64, ok bool) {
+func (p *purgatoryShard) waits(d *Delayed) (life uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	d.poked = d.state == delayedRegistering
@@ -208,7 +228,7 @@ func (p *Purgatory) waits(d *Delayed) (life uint64, ok bool) {
 }
 
 // complete takes d out and completes it, unless somebody else did.
-func (p *Purgatory) complete(d *Delayed, life uint64, expired bool) {
+func (p *purgatoryShard) complete(d *Delayed, life uint64, expired bool) {
 	p.mu.Lock()
 	if d.life != life || d.state != delayedWaiting {
 		p.mu.Unlock()
@@ -222,7 +242,7 @@ func (p *Purgatory) complete(d *Delayed, life uint64, expired bool) {
 }
 
 // finish takes d off its lists and runs the operation's end. The caller has claimed d.
-func (p *Purgatory) finish(d *Delayed, expired bool) {
+func (p *purgatoryShard) finish(d *Delayed, expired bool) {
 	for i := range d.nodes {
 		d.nodes[i].unlink()
 	}
@@ -244,8 +264,14 @@ func (n *watchNode) unlink() {
 	n.list = nil
 }
 
-// Run expires operations until t's group stops.
+// Run starts the tasks in t's group that expire operations until it stops.
 func (p *Purgatory) Run(t *task.T) {
+	for s := range p.shards.All() {
+		t.Go("purgatory", s.run)
+	}
+}
+
+func (p *purgatoryShard) run(t *task.T) {
 	for {
 		if d := p.expire(t); d != nil {
 			p.finish(d, true)
@@ -258,7 +284,7 @@ func (p *Purgatory) Run(t *task.T) {
 }
 
 // expire claims one operation whose time is up.
-func (p *Purgatory) expire(t *task.T) *Delayed {
+func (p *purgatoryShard) expire(t *task.T) *Delayed {
 	now := t.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -277,7 +303,7 @@ func (p *Purgatory) expire(t *task.T) *Delayed {
 	return e.Value
 }
 
-func (p *Purgatory) sleeping() clock.Instant {
+func (p *purgatoryShard) sleeping() clock.Instant {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.sleeps
