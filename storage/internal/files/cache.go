@@ -36,8 +36,8 @@ type Handle struct {
 	to   string // where it may lie already, while it is being renamed
 	mode disk.Mode
 	file disk.File
-	refs int
-	dead bool // close when the last user is done, and never open again
+	refs task.Int64 // its users; it leaves and reaches 0 only under the lock, and file is fixed in between
+	dead bool       // close when the last user is done, and never open again
 
 	prev, next *Handle // in the idle ring, or nil
 }
@@ -48,6 +48,17 @@ func NewHandle(path string, mode disk.Mode) Handle { return Handle{path: path, m
 // Path is where the file is. The caller must exclude renames.
 func (h *Handle) Path() string { return h.path }
 
+// addRefs changes the number of users if there are at least so many. Readers of a pinned active
+// segment therefore do not take the cache's lock.
+func (h *Handle) addRefs(delta, least int64) bool {
+	for n := h.refs.Load(); n >= least; n = h.refs.Load() {
+		if h.refs.CompareAndSwap(n, n+delta) {
+			return true
+		}
+	}
+	return false
+}
+
 // Init prepares the cache for limit idle descriptors, and total in all.
 func (c *Cache) Init(rt task.Runtime, d disk.Disk, limit, total int) {
 	c.disk, c.limit, c.total = d, limit, total
@@ -57,10 +68,13 @@ func (c *Cache) Init(rt task.Runtime, d disk.Disk, limit, total int) {
 
 // Acquire opens the file, or finds it open, and keeps it so until release.
 func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
+	if h.addRefs(1, 1) {
+		return h.file, nil
+	}
 	for missed := ""; ; {
 		c.mu.Lock()
 		if h.file != nil {
-			h.refs++
+			h.refs.Add(1)
 			c.unlink(h)
 			f := h.file
 			c.mu.Unlock()
@@ -94,7 +108,7 @@ func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
 			continue
 		}
 		h.file = f
-		h.refs = 1
+		h.refs.Store(1)
 		c.open++
 		evicted := c.evict()
 		c.mu.Unlock()
@@ -106,13 +120,16 @@ func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
 
 // Release ends the use that acquire began.
 func (c *Cache) Release(t *task.T, h *Handle) {
+	if h.addRefs(-1, 2) {
+		return
+	}
 	c.mu.Lock()
-	h.refs--
-	if h.refs < 0 {
+	refs := h.refs.Add(-1)
+	if refs < 0 {
 		panic("storage: released more often than acquired: " + h.path)
 	}
 	var closing []disk.File
-	if h.refs == 0 && h.file != nil {
+	if refs == 0 && h.file != nil {
 		if h.dead || c.closed {
 			closing = append(closing, h.file)
 			h.file = nil
@@ -196,7 +213,7 @@ func (c *Cache) Drop(t *task.T, h *Handle) error {
 	c.mu.Lock()
 	h.dead = true
 	var closing []disk.File
-	if h.refs == 0 && h.file != nil {
+	if h.refs.Load() == 0 && h.file != nil {
 		c.unlink(h)
 		closing = append(closing, h.file)
 		h.file = nil
@@ -229,7 +246,7 @@ func (c *Cache) SetMode(t *task.T, h *Handle, mode disk.Mode) error {
 	var closing []disk.File
 	if h.mode != mode {
 		h.mode = mode
-		if h.file != nil && h.refs == 0 {
+		if h.file != nil && h.refs.Load() == 0 {
 			c.unlink(h)
 			closing = append(closing, h.file)
 			h.file = nil
@@ -317,9 +334,9 @@ func (c *Cache) MaySend(t *task.T, h *Handle) bool {
 	fits := func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		return c.open < c.total || h.refs > 0
+		return c.open < c.total || h.refs.Load() > 0
 	}
-	if c.total <= 0 || fits() {
+	if c.total <= 0 || h.refs.Load() > 0 || fits() {
 		return true
 	}
 	c.CloseIdle(t)

@@ -49,8 +49,12 @@ func (r *Reader) ColdTotals() (bytes int64, delay time.Duration) {
 	return r.bytes.Load(), time.Duration(r.delayNanos.Load())
 }
 
-// NoteTail makes cold reads yield for a while.
-func (r *Reader) NoteTail(now clock.Instant) { r.tailUntil.Store(int64(now.Add(tailActiveFor))) }
+// NoteTail makes cold reads yield for a while. It seldom writes, because all cores share the value.
+func (r *Reader) NoteTail(now clock.Instant) {
+	if until := now.Add(tailActiveFor); until.Sub(clock.Instant(r.tailUntil.Load())) >= time.Millisecond {
+		r.tailUntil.Store(int64(until))
+	}
+}
 
 // Span is where a read lies in a segment.
 type Span struct {

@@ -67,8 +67,10 @@ type Guard struct {
 	gate    task.Gate  // orders measurements and changes of the ballast
 	expires task.Int64 // the clock.Instant of the next measurement
 	// What may be used before the next measurement.
-	budget, background task.Int64 // bytes, by appends and by background work
+	_                  task.Padding // every append changes budget, and only reads the other fields
+	budget, background task.Int64   // bytes, by appends and by background work
 	files              task.Int64
+	_                  task.Padding
 
 	wanted    task.Int64 // while full, the size of the write that was refused first; otherwise 0
 	exhausted task.Int64 // what failed calls lacked: noBlocks and noInodes
