@@ -4,16 +4,19 @@ package osfs
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"seedlog/clock/task"
 )
 
-// admission bounds the calls that are in the kernel for one directory tree, first come,
-// first served. The uncontended path is a short lock; only a waiter costs memory.
+// admission bounds the calls that are in the kernel for one directory tree. Waiters are served in
+// order. Below the bound it takes no lock; only a waiter costs memory.
 type admission struct {
-	mu    sync.Mutex
-	free  int
-	queue []*waiter
+	free atomic.Int64 // places, less the callers that wait for one
+
+	mu     sync.Mutex
+	queue  []*waiter
+	handed int // places for callers that have found none and are not in the queue yet
 }
 
 type waiter struct {
@@ -21,15 +24,22 @@ type waiter struct {
 	granted bool
 }
 
-func newAdmission(n int) *admission { return &admission{free: n} }
+func newAdmission(n int) *admission {
+	a := new(admission)
+	a.free.Store(int64(n))
+	return a
+}
 
 // enter waits for a place. It is not interrupted by stopping: places come back soon, or the
 // disk is stalled and the caller could not go on either.
 func (a *admission) enter(t *task.T) {
+	if a.free.Add(-1) >= 0 {
+		return
+	}
 	a.mu.Lock()
-	if a.free > 0 {
-		a.free--
-		a.mu.Unlock()
+	defer a.mu.Unlock()
+	if a.handed > 0 {
+		a.handed--
 		return
 	}
 	w := &waiter{t: t}
@@ -39,14 +49,16 @@ func (a *admission) enter(t *task.T) {
 		t.ParkHard()
 		a.mu.Lock()
 	}
-	a.mu.Unlock()
 }
 
 // leave gives the place to the longest waiter, or back.
 func (a *admission) leave() {
+	if a.free.Add(1) > 0 {
+		return
+	}
 	a.mu.Lock()
 	if len(a.queue) == 0 {
-		a.free++
+		a.handed++
 		a.mu.Unlock()
 		return
 	}

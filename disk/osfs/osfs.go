@@ -20,6 +20,7 @@ package osfs
 
 import (
 	"path"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -38,7 +39,7 @@ const DefaultBlockingPerDir = 32
 // Options configure a Disk.
 type Options struct {
 	// BlockingPerDir is how many calls of one directory tree may be in the kernel at a time;
-	// 0 is DefaultBlockingPerDir.
+	// 0 is DefaultBlockingPerDir, or two for each core if that is more.
 	BlockingPerDir int
 	// Syncs may be nil.
 	Syncs SyncMeter
@@ -69,7 +70,7 @@ var _ disk.Disk = (*Disk)(nil)
 // New returns the file system.
 func New(o Options) *Disk {
 	if o.BlockingPerDir <= 0 {
-		o.BlockingPerDir = DefaultBlockingPerDir
+		o.BlockingPerDir = max(DefaultBlockingPerDir, 2*runtime.GOMAXPROCS(0))
 	}
 	d := &Disk{perDir: o.BlockingPerDir, syncs: o.Syncs, other: newAdmission(o.BlockingPerDir)}
 	d.trees.Store(new([]tree))

@@ -1,0 +1,48 @@
+//go:build linux || darwin
+
+package osfs
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+)
+
+func TestAdmissionKeepsItsBoundAndLosesNoPlace(t *testing.T) {
+	const places = 3
+	a := newAdmission(places)
+	var inside atomic.Int64
+	live.Main(live.New(live.Options{}), func(main *task.T) {
+		callers := main.Group().Sub("callers")
+		for range 16 {
+			callers.Go("caller", func(caller *task.T) {
+				for range 2000 {
+					a.enter(caller)
+					if n := inside.Add(1); n > places {
+						t.Errorf("%d calls at once", n)
+					}
+					caller.Yield()
+					inside.Add(-1)
+					a.leave()
+				}
+			})
+		}
+		callers.Wait(main)
+	})
+	if a.free.Load() != places || a.handed != 0 || len(a.queue) != 0 {
+		t.Errorf("%d places are free, %d are handed over and %d callers wait", a.free.Load(), a.handed, len(a.queue))
+	}
+}
+
+// BenchmarkSerialDiskCall is what all calls in a log directory share.
+func BenchmarkSerialDiskCall(b *testing.B) {
+	a := newAdmission(1 << 20) // nobody waits, so no task is needed
+	b.RunParallel(func(pb *testing.PB) {
+		for pb.Next() {
+			a.enter(nil)
+			a.leave()
+		}
+	})
+}
