@@ -28,7 +28,7 @@ const (
 // sender does the system calls of one write at a time. Its callbacks are made once, so that
 // a write makes none.
 type sender struct {
-	counters *Counters
+	tally tally
 
 	// A vector of bytes: iov[first:n] is what is left of it.
 	iov      [maxVec]unix.Iovec
@@ -47,8 +47,8 @@ type sender struct {
 	err error
 }
 
-func (s *sender) init(c *Counters) {
-	s.counters = c
+func (s *sender) init(t tally) {
+	s.tally = t
 	s.sendIov = s.iovStep
 	s.sendFile = s.fileStep
 }
@@ -95,8 +95,8 @@ func (s *sender) iovStep(fd uintptr) bool {
 			s.err = errno
 			return true
 		}
-		s.counters.WriteCalls.Add(1)
-		s.counters.WriteBytes.Add(int64(n))
+		s.tally.counters().WriteCalls.Add(1)
+		s.tally.counters().WriteBytes.Add(int64(n))
 		s.advance(uint64(n))
 	}
 	return true
@@ -152,8 +152,8 @@ func (s *sender) fileStep(fd uintptr) bool {
 			s.err = cutErr(s.r.File().Path(), s.off, s.end-s.off)
 			return true
 		}
-		s.counters.SendfileCalls.Add(1)
-		s.counters.SendfileBytes.Add(int64(n))
+		s.tally.counters().SendfileCalls.Add(1)
+		s.tally.counters().SendfileBytes.Add(int64(n))
 		s.off += int64(n)
 	}
 	return true
@@ -193,7 +193,7 @@ func (c *conn) readPiece(t *task.T, r *disk.Range, p []byte, off int64) (int, er
 		}
 		return 0, err
 	}
-	c.n.counters.CopiedBytes.Add(int64(n))
+	c.out.tally.counters().CopiedBytes.Add(int64(n))
 	return n, nil
 }
 

@@ -24,7 +24,6 @@ import (
 	"io"
 	stdnet "net"
 	"os"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -44,29 +43,18 @@ type Config struct {
 	ClientTLS *tls.Config
 }
 
-// Counters tell how bytes left. They only grow.
-type Counters struct {
-	SendfileCalls atomic.Int64
-	SendfileBytes atomic.Int64
-	// WriteCalls and WriteBytes count byte parts on plaintext sockets.
-	WriteCalls atomic.Int64
-	WriteBytes atomic.Int64
-	// CopiedBytes are bytes of file ranges that were read and written: on TLS, or from a
-	// file without a descriptor.
-	CopiedBytes atomic.Int64
-}
-
 // Network is the machine's network.
 type Network struct {
 	cfg      Config
-	counters Counters
+	counters counters
 }
 
 // New returns the machine's network.
 func New(cfg Config) *Network { return &Network{cfg: cfg} }
 
-// Counters are the network's.
-func (n *Network) Counters() *Counters { return &n.counters }
+// Counters are the network's. From the first call on, every write updates them, which slows down
+// a machine with many cores.
+func (n *Network) Counters() *Counters { return n.counters.watch() }
 
 // Listen implements net.Network.
 func (n *Network) Listen(_ *task.T, addr string) (net.Listener, error) {

@@ -1,0 +1,61 @@
+package tcp
+
+import (
+	"sync/atomic"
+
+	"seedlog/clock/task"
+)
+
+// Counters tell how bytes left. They only grow.
+type Counters struct {
+	SendfileCalls atomic.Int64
+	SendfileBytes atomic.Int64
+	// WriteCalls and WriteBytes count byte parts on plaintext sockets.
+	WriteCalls atomic.Int64
+	WriteBytes atomic.Int64
+	// CopiedBytes are bytes of file ranges that were read and written: on TLS, or from a
+	// file without a descriptor.
+	CopiedBytes atomic.Int64
+}
+
+// counters spreads connections over shards until the total is asked for.
+type counters struct {
+	watched atomic.Bool
+	conns   atomic.Uint32
+	total   Counters
+	shards  [64]struct {
+		_ task.Padding
+		Counters
+	}
+}
+
+// watch moves the shards' counts to the total, which later writes update directly.
+func (c *counters) watch() *Counters {
+	c.watched.Store(true)
+	for i := range c.shards {
+		s := &c.shards[i]
+		c.total.SendfileCalls.Add(s.SendfileCalls.Swap(0))
+		c.total.SendfileBytes.Add(s.SendfileBytes.Swap(0))
+		c.total.WriteCalls.Add(s.WriteCalls.Swap(0))
+		c.total.WriteBytes.Add(s.WriteBytes.Swap(0))
+		c.total.CopiedBytes.Add(s.CopiedBytes.Swap(0))
+	}
+	return &c.total
+}
+
+// tally is where one connection counts.
+type tally struct {
+	all   *counters
+	shard *Counters
+}
+
+func (c *counters) newTally() tally {
+	return tally{c, &c.shards[c.conns.Add(1)%uint32(len(c.shards))].Counters}
+}
+
+func (t tally) counters() *Counters {
+	if t.all.watched.Load() {
+		return &t.all.total
+	}
+	return t.shard
+}
