@@ -39,6 +39,7 @@ type Dir struct {
 	space     space.Guard
 	reader    read.Reader
 	onSuspect task.Published[func()]
+	offline   task.Int64 // 1 once err is set; every request reads it
 
 	everSuspected task.Int64 // see EverSuspected
 
@@ -172,6 +173,9 @@ func (d *Dir) PreviousBrokerEpoch() int64 { return d.prevEpoch }
 
 // Err is nil while the directory is online; it wraps ErrOffline and the cause.
 func (d *Dir) Err() error {
+	if d.offline.Load() == 0 {
+		return nil
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.err
@@ -193,6 +197,7 @@ func (d *Dir) Fail(err error) {
 		return
 	}
 	d.err = fmt.Errorf("%w: directory %s: %w", ErrOffline, d.path, err)
+	d.offline.Store(1)
 	out, told := d.err, slices.Clone(d.onOffline)
 	logs := d.sortedLogs()
 	d.mu.Unlock()

@@ -50,7 +50,7 @@ func (h *Host) turn(t *task.T) error {
 	if len(ops) > 0 {
 		// What came in may have ended the leadership that these belong to.
 		if ops[0].epoch == h.core.Epoch() && h.leads() {
-			call := h.env.DiskCalls.Begin()
+			call := h.env.DiskCalls.Begin(t)
 			err := h.write(t, ops)
 			if call.End(); err != nil {
 				return err
@@ -146,7 +146,7 @@ func (h *Host) settle(t *task.T) error {
 
 // carryOut does what the core asks for, in its order: nothing is said before it is durable.
 func (h *Host) carryOut(t *task.T, e *raft.Effects) error {
-	defer h.env.DiskCalls.Begin().End()
+	defer h.env.DiskCalls.Begin(t).End()
 	if e.Resigned { // first, so that the controller does not go on answering while the disk is slow
 		h.resigned()
 	}

@@ -146,7 +146,7 @@ func (m *Manager) assign(t *task.T, image *meta.Image, a assignment) {
 	if err != nil && !errors.Is(err, storage.ErrClosed) {
 		m.mu.Lock()
 		reported := isDeferred(err) && isDeferred(m.failed[k]) || errors.Is(m.failed[k], errMissing) && errors.Is(err, errMissing)
-		if m.partitions[k] == nil {
+		if m.partitions.Get(k) == nil {
 			m.failed[k] = err
 		}
 		m.mu.Unlock()

@@ -68,7 +68,7 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked position, a partiti
 		return 0, err
 	}
 	defer p.m.purgatory.Check(&p.Appended) // consumers that read here
-	defer p.m.diskCalls.Begin().End()
+	defer p.m.diskCalls.Begin(t).End()
 	a.LeaderEpoch = epoch
 	d := partition.AfterAnswer(mine, a, replicaEpochs{p.log})
 	switch d.Step {

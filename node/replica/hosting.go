@@ -16,7 +16,7 @@ import (
 func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.Partition, at int) (*Partition, error) {
 	topic, k := a.topic, Key{a.topic.ID, a.index}
 	m.mu.Lock()
-	p, logs, future := m.partitions[k], m.claim(k), m.futures[k]
+	p, logs, future := m.partitions.Get(k), m.claim(k), m.futures[k]
 	m.mu.Unlock()
 	if p != nil {
 		return p, nil
@@ -58,7 +58,7 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 		p.replaced.Store(1)
 	}
 	m.mu.Lock()
-	m.partitions[k] = p
+	m.partitions.Set(k, p)
 	delete(m.failed, k)
 	list := append(*m.list.Load(), p) // readers of the old list do not see past its length
 	m.list.Store(&list)
@@ -215,8 +215,8 @@ func (m *Manager) deleteTopic(t *task.T, topic *meta.Topic) {
 func (m *Manager) unlistRemoved() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if list := *m.list.Load(); len(list) > len(m.partitions) {
-		list = slices.DeleteFunc(slices.Clone(list), func(p *Partition) bool { return m.partitions[p.key] != p })
+	if list := *m.list.Load(); len(list) > m.partitions.Len() {
+		list = slices.DeleteFunc(slices.Clone(list), func(p *Partition) bool { return m.partitions.Get(p.key) != p })
 		m.list.Store(&list)
 	}
 }
@@ -224,8 +224,8 @@ func (m *Manager) unlistRemoved() {
 // remove ends a replica and deletes its log. It stays listed until unlistRemoved.
 func (m *Manager) remove(t *task.T, k Key) {
 	m.mu.Lock()
-	p := m.partitions[k]
-	delete(m.partitions, k)
+	p := m.partitions.Get(k)
+	m.partitions.Delete(k)
 	delete(m.failed, k)
 	delete(m.leaderless, k)
 	delete(m.backlog.waiting, k)

@@ -95,16 +95,16 @@ type Manager struct {
 	unreported []Key // of the heartbeat task; see LogReports
 
 	mu         task.Mutex
-	leaderless map[Key]bool // hosted partitions with other replicas and no leader
-	partitions map[Key]*Partition
-	failed     map[Key]error           // assigned here, and no directory could take them
-	unclaimed  map[Key][]*storage.Log  // loaded, and not yet seen in the metadata; several where a topic id is missing
-	shortened  map[Key]*storage.Log    // claimed, and out of service; see checkShortened
-	deleted    []meta.UUID             // topics that the first metadata says were deleted
-	names      map[name][]*storage.Log // of unclaimed
-	futures    map[Key]*storage.Log    // loaded copies of replicas that were moving between directories
-	wishes     map[name]*storage.Dir   // where replicas are to be that are not here
-	hosts      map[*storage.Dir]int    // how many partitions each directory has
+	leaderless map[Key]bool              // hosted partitions with other replicas and no leader
+	partitions task.Map[Key, *Partition] // requests read it without mu
+	failed     map[Key]error             // assigned here, and no directory could take them
+	unclaimed  map[Key][]*storage.Log    // loaded, and not yet seen in the metadata; several where a topic id is missing
+	shortened  map[Key]*storage.Log      // claimed, and out of service; see checkShortened
+	deleted    []meta.UUID               // topics that the first metadata says were deleted
+	names      map[name][]*storage.Log   // of unclaimed
+	futures    map[Key]*storage.Log      // loaded copies of replicas that were moving between directories
+	wishes     map[name]*storage.Dir     // where replicas are to be that are not here
+	hosts      map[*storage.Dir]int      // how many partitions each directory has
 	fetchers   map[source]*fetcher
 	sources    []*fetcher                   // of fetchers, in the order of creation
 	list       task.Published[[]*Partition] // in the order of creation; copied on write
@@ -125,7 +125,6 @@ func NewManager(env Env) *Manager {
 		rt: env.RT, self: env.Self, config: env.Config, dirs: env.Dirs, events: env.Events,
 		purgatory:  NewPurgatory(env.RT),
 		group:      task.NewGroup(env.RT, "replica"),
-		partitions: map[Key]*Partition{},
 		leaderless: map[Key]bool{},
 		failed:     map[Key]error{},
 		unclaimed:  map[Key][]*storage.Log{},
@@ -155,6 +154,7 @@ func NewManager(env Env) *Manager {
 	m.received.init(env.RT)
 	m.mover, m.tiers = m.newMover(), m.newTiers(env.Tiering)
 	m.mu.Init(env.RT, "replica.Manager")
+	m.partitions.Init(env.RT, "replica.Manager.partitions", Key.hash)
 	m.list.Init(env.RT, new([]*Partition))
 	return m
 }
@@ -259,8 +259,11 @@ func (m *Manager) Dirs() []Dir { return m.dirs }
 // Partition returns a hosted partition. The errors are ErrUnknownPartition and
 // storage.ErrOffline.
 func (m *Manager) Partition(k Key) (*Partition, error) {
+	if p := m.partitions.Get(k); p != nil {
+		return p, nil
+	}
 	m.mu.Lock()
-	p, err := m.partitions[k], m.failed[k]
+	p, err := m.partitions.Get(k), m.failed[k]
 	m.mu.Unlock()
 	if p != nil {
 		return p, nil

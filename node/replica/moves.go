@@ -111,7 +111,7 @@ func (m *Manager) FutureOf(p *Partition) *storage.Log {
 // only an unfinished copy, is in none.
 func (m *Manager) PlaceOf(k Key) (id meta.UUID, ok bool) {
 	m.mu.Lock()
-	p, lost := m.partitions[k], m.failed[k] != nil && m.futures[k] != nil || errors.Is(m.failed[k], errMissing)
+	p, lost := m.partitions.Get(k), m.failed[k] != nil && m.futures[k] != nil || errors.Is(m.failed[k], errMissing)
 	m.mu.Unlock()
 	if p == nil {
 		return meta.DirLost, lost
@@ -140,7 +140,7 @@ func (m *Manager) PlaceTold(k Key, id meta.UUID) {
 		return // it has to hear something else
 	}
 	m.mu.Lock()
-	p := m.partitions[k]
+	p := m.partitions.Get(k)
 	m.mu.Unlock()
 	if p == nil {
 		return

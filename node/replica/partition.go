@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
@@ -36,6 +37,9 @@ type Key struct {
 func (k Key) Compare(o Key) int {
 	return cmp.Or(bytes.Compare(k.Topic[:], o.Topic[:]), cmp.Compare(k.Partition, o.Partition))
 }
+
+// hash relies on topic ids being random.
+func (k Key) hash() uint32 { return binary.BigEndian.Uint32(k.Topic[12:]) + uint32(k.Partition) }
 
 // Partition is this broker's replica of one partition.
 //
@@ -212,7 +216,7 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 }
 
 func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin storage.Origin, check *producer.TxnCheck) (info storage.AppendInfo, err error) {
-	defer p.m.diskCalls.Begin().End()
+	defer p.m.diskCalls.Begin(t).End()
 	if check != nil {
 		info, err = p.log.AppendTxn(t, epoch, batches, origin, *check)
 	} else if origin == storage.Client {
@@ -368,7 +372,7 @@ func (p *Partition) sync(t *task.T) {
 
 // syncTo syncs the log for writes that wait for it.
 func (p *Partition) syncTo(t *task.T, offset int64) error {
-	defer p.m.diskCalls.Begin().End()
+	defer p.m.diskCalls.Begin(t).End()
 	return p.log.SyncTo(t, offset)
 }
 
@@ -466,7 +470,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	if reg.LeaderEpoch < old.LeaderEpoch {
 		return nil
 	}
-	call := p.m.diskCalls.Begin()
+	call := p.m.diskCalls.Begin(t)
 	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
 	call.End()
 	if err != nil {

@@ -41,7 +41,7 @@ func (m *Manager) BeginFollowerRead(t *task.T, follower int32) FollowerRead {
 	s.mu.Lock()
 	s.reading = append(s.reading, read)
 	s.mu.Unlock()
-	return FollowerRead{&m.isr, read, m.diskCalls.Begin()}
+	return FollowerRead{&m.isr, read, m.diskCalls.Begin(t)}
 }
 
 // End notes that the read is over.

@@ -9,18 +9,21 @@ import "seedlog/clock/task"
 // current has drained. The zero value is ready, and a nil DiskCalls counts nothing.
 type DiskCalls struct {
 	generation task.Int64
-	running    [2]task.Int64
+	shards     [32]struct { // by task, so that cores do not share a counter
+		_       task.Padding
+		running [2]task.Int64
+	}
 }
 
 // DiskCall is a call in progress.
 type DiskCall struct{ running *task.Int64 }
 
 // Begin counts a call until its End.
-func (c *DiskCalls) Begin() DiskCall {
+func (c *DiskCalls) Begin(t *task.T) DiskCall {
 	if c == nil {
 		return DiskCall{}
 	}
-	running := &c.running[c.generation.Load()&1]
+	running := &c.shards[t.Number()%uint32(len(c.shards))].running[c.generation.Load()&1]
 	running.Add(1)
 	return DiskCall{running}
 }
@@ -34,8 +37,11 @@ func (c DiskCall) End() {
 
 // advance starts a new generation. It reports false if a call from before the last one still runs.
 func (c *DiskCalls) advance() bool {
-	if c.running[(c.generation.Load()+1)&1].Load() > 0 {
-		return false
+	before := (c.generation.Load() + 1) & 1
+	for i := range c.shards {
+		if c.shards[i].running[before].Load() > 0 {
+			return false
+		}
 	}
 	c.generation.Add(1)
 	return true

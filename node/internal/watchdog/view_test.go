@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/clock/task"
 	"seedlog/node/partition"
 )
 
@@ -108,9 +109,9 @@ func TestOnlyOneLongCallIsAStall(t *testing.T) {
 		}
 		return v.status()
 	}
-	call := calls.Begin()
+	call := calls.Begin(new(task.T))
 	for range 20 { // the disk is never idle
-		next := calls.Begin()
+		next := calls.Begin(new(task.T))
 		if s := pass(timeoutTicks / 2); s.Any() {
 			t.Fatalf("overlapping calls: %+v", s)
 		}
