@@ -1,0 +1,189 @@
+package seedlogtest_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/seedlogtest"
+	"seedlog/storage/record"
+)
+
+const streamTopic = "streams"
+
+// BenchmarkManyConnections is for mutex and block profiles. It has 1,000 partitions, each with a
+// producer and a consumer on their own connections. An operation is one batch, written and read.
+func BenchmarkManyConnections(b *testing.B) {
+	for _, nodes := range []int{1, 3} {
+		b.Run(fmt.Sprint("nodes=", nodes), func(b *testing.B) {
+			c := seedlogtest.Start(b, seedlogtest.Nodes(nodes), seedlogtest.NoFaults(), seedlogtest.Setting("max.incremental.fetch.session.cache.slots", "2000"))
+			streams := openStreams(b, c.Brokers()[0], 1000, nodes)
+			for _, kind := range []struct {
+				name    string
+				records int
+				codec   record.Codec
+			}{{"record", 1, record.None}, {"16KiB", 80, record.None}, {"zstd", 80, record.Zstd}} {
+				b.Run(kind.name, func(b *testing.B) {
+					b.ReportAllocs()
+					runStreams(b, streams, batchOf(b, kind.records, kind.codec), (b.N+len(streams)-1)/len(streams))
+				})
+			}
+		})
+	}
+}
+
+func batchOf(tb testing.TB, records int, codec record.Codec) []byte {
+	options := record.NewOptions(0)
+	options.Codec = codec
+	builder := record.NewBuilder(options, new(record.Compressor))
+	for range records {
+		builder.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: make([]byte, 190)})
+	}
+	batch, err := builder.Build(nil)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	return batch
+}
+
+// stream is a partition with a producer, and a consumer that has a fetch session.
+type stream struct {
+	partition          int32
+	producer, consumer *wireConn
+	offset             int64
+	session, epoch     int32
+}
+
+// openStreams creates the topic, and returns when every partition has served a batch.
+func openStreams(tb testing.TB, broker string, partitions, replicas int) []*stream {
+	leaders, err := createStreamTopic(broker, partitions, replicas)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	streams := make([]*stream, partitions)
+	for i, addr := range leaders {
+		streams[i] = &stream{partition: int32(i), producer: dialWire(tb, addr), consumer: dialWire(tb, addr)}
+	}
+	runStreams(tb, streams, batchOf(tb, 1, record.None), 1)
+	return streams
+}
+
+// createStreamTopic returns the address of each partition's leader, once that has the partition.
+func createStreamTopic(broker string, partitions, replicas int) ([]string, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.MetadataMinAge(10*time.Millisecond))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	if _, err := admin.CreateTopic(ctx, int32(partitions), int16(replicas), nil, streamTopic); err != nil {
+		return nil, err
+	}
+	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+		if ends, err := admin.ListEndOffsets(ctx, streamTopic); err == nil && ends.Error() == nil && len(ends[streamTopic]) == partitions {
+			break
+		}
+	}
+	m, err := admin.Metadata(ctx, streamTopic)
+	leaders := make([]string, partitions)
+	for _, b := range m.Brokers {
+		for _, p := range m.Topics[streamTopic].Partitions {
+			if p.Leader == b.NodeID {
+				leaders[p.Partition] = net.JoinHostPort(b.Host, fmt.Sprint(b.Port))
+			}
+		}
+	}
+	return leaders, err
+}
+
+// runStreams passes the batch through all streams at once, so many times each.
+func runStreams(tb testing.TB, streams []*stream, batch []byte, times int) {
+	var running sync.WaitGroup
+	errs := make([]error, len(streams))
+	for i, s := range streams {
+		running.Go(func() {
+			for n := 0; n < times && errs[i] == nil; n++ {
+				errs[i] = s.pass(batch)
+			}
+		})
+	}
+	running.Wait()
+	if err := errors.Join(errs...); err != nil {
+		tb.Fatal(err)
+	}
+}
+
+// pass starts a long poll, and ends it by producing the batch.
+func (s *stream) pass(batch []byte) error {
+	wanted := kmsg.NewFetchRequestTopicPartition()
+	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = s.partition, s.offset, 1<<20
+	fetch := kmsg.NewPtrFetchRequest()
+	fetch.Version, fetch.MinBytes, fetch.MaxWaitMillis, fetch.SessionID, fetch.SessionEpoch = 12, 1, 60_000, s.session, s.epoch
+	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: streamTopic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
+	produce := &kmsg.ProduceRequest{Version: 12, Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: streamTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: s.partition, Records: batch}}},
+	}}
+	produced, fetched := kmsg.ProduceResponse{Version: produce.Version}, kmsg.FetchResponse{Version: fetch.Version}
+	if err := errors.Join(s.consumer.send(fetch), s.producer.send(produce), s.producer.receive(&produced)); err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(produced.Topics[0].Partitions[0].ErrorCode); err != nil {
+		return err
+	}
+	if err := s.consumer.receive(&fetched); err != nil {
+		return err
+	}
+	if len(fetched.Topics) != 1 || fetched.SessionID == 0 || len(fetched.Topics[0].Partitions[0].RecordBatches) != len(batch) {
+		return fmt.Errorf("partition %d: the response at offset %d lacks the batch or a session", s.partition, s.offset)
+	}
+	s.offset, s.session, s.epoch = fetched.Topics[0].Partitions[0].HighWatermark, fetched.SessionID, s.epoch+1
+	return nil
+}
+
+// wireConn exchanges requests of flexible versions.
+type wireConn struct {
+	net.Conn
+	in  *bufio.Reader
+	buf []byte
+}
+
+func dialWire(tb testing.TB, addr string) *wireConn {
+	c, err := net.Dial("tcp", addr)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() { c.Close() })
+	return &wireConn{Conn: c, in: bufio.NewReader(c)}
+}
+
+func (c *wireConn) send(req kmsg.Request) error {
+	c.buf = new(kmsg.RequestFormatter).AppendRequest(c.buf[:0], req, 0)
+	_, err := c.Write(c.buf)
+	return err
+}
+
+func (c *wireConn) receive(resp kmsg.Response) error {
+	var head [9]byte // size, correlation id, tags
+	if _, err := io.ReadFull(c.in, head[:]); err != nil {
+		return err
+	}
+	c.buf = append(c.buf[:0], make([]byte, binary.BigEndian.Uint32(head[:])-5)...)
+	if _, err := io.ReadFull(c.in, c.buf); err != nil {
+		return err
+	}
+	return resp.ReadFrom(c.buf)
+}
