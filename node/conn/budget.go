@@ -267,6 +267,8 @@ func (buf buffer) release() {
 	} else {
 		b.shares.remove(buf.charge)
 	}
+	// Frames that were granted memory take their buffers only when they run. Under load these can be many.
+	b.free.setLimit(max(min(b.shares.limit, retainMax), b.shares.used.total))
 	b.free.put(buf.bytes)
 	b.grantAndUnlock()
 }

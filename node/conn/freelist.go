@@ -2,7 +2,7 @@ package conn
 
 import "math/bits"
 
-// retainMax is how many bytes of free buffers are kept for reuse, whatever the limit.
+// retainMax is how many bytes of free buffers are kept for reuse, whatever the limit, once little is in use.
 const retainMax = 32 << 20
 
 // freeList keeps buffers for reuse.
@@ -40,7 +40,7 @@ func (f *freeList) take(n int) []byte {
 // traffic that may be over.
 func (f *freeList) put(buf []byte) {
 	size := int64(cap(buf))
-	if size == 0 || size > f.limit {
+	if size == 0 || size > min(f.limit, retainMax) {
 		return
 	}
 	own := class(cap(buf))
@@ -52,5 +52,15 @@ func (f *freeList) put(buf []byte) {
 	if f.kept+size <= f.limit {
 		f.classes[own] = append(f.classes[own], buf)
 		f.kept += size
+	}
+}
+
+// setLimit drops the largest buffers until the others fit.
+func (f *freeList) setLimit(limit int64) {
+	f.limit = limit
+	for c := class(retainMax); c >= 0 && f.kept > limit; {
+		if f.take(1<<c) == nil {
+			c--
+		}
 	}
 }

@@ -11,6 +11,9 @@ const (
 	batchBytes = 1 << 20
 	// bufferKept is the largest encoding buffer that a connection keeps.
 	bufferKept = 16 << 10
+	// A connection keeps spareMin replies for reuse, and up to spareMax if they have one part of at most
+	// spareBytes, as those of a producer that pipelines.
+	spareMin, spareMax, spareBytes = 4, 16, 256
 )
 
 // flush writes all replies that are ready, in order, unless another task does. It returns an
@@ -119,7 +122,7 @@ func (c *Conn) retire(r *Reply) {
 	}
 	c.mu.Lock()
 	c.queued -= r.cost
-	if len(c.spare) < 4 {
+	if len(c.spare) < spareMin || len(c.spare) < spareMax && cap(r.buf) <= spareBytes && cap(r.parts) <= 1 {
 		c.spare = append(c.spare, r)
 	}
 	c.mu.Unlock()
