@@ -155,7 +155,7 @@ func (op *produceOp) append(t *task.T, topic *produceTopic, found *meta.Topic, p
 	if settings.LogAppendTime {
 		limits.TimestampType = record.LogAppendTime
 	}
-	batch, info, err := op.s.admit(t, op.owner, p.records, limits, settings)
+	batch, info, err := op.admit(t, found, p.records, limits, settings)
 	if err == nil && info.Header.IsTransactional() {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)

@@ -7,6 +7,7 @@ func logDefs() []*Def {
 		def("compression.gzip.level", Int, "-1", "The default of the topic setting.").checkedBy(checkGzipLevel).dynamic(ClusterWide),
 		def("compression.lz4.level", Int, "9", "The default of the topic setting.").between(1, 17).dynamic(ClusterWide),
 		def("compression.type", String, "producer", "The default of the topic setting.").in("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer").dynamic(ClusterWide),
+		def("compression.validation", String, "records", "The default of the topic setting.").in("records", "header").dynamic(ClusterWide).internal(),
 		def("compression.zstd.level", Int, "3", "The default of the topic setting.").between(-131072, 22).dynamic(ClusterWide),
 		def("cordoned.log.dirs", List, "", "The log directories that take no new replicas, or * for all.").checkedBy(checkCordonAll).dynamic(PerBroker),
 		def("delete.topic.enable", Boolean, "true", "Whether topics can be deleted."),

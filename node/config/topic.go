@@ -32,6 +32,8 @@ type Topic struct {
 
 	CompressionType  string
 	CompressionLevel int
+	// ValidateHeaderOnly is compression.validation=header.
+	ValidateHeaderOnly bool
 
 	MaxMessageBytes      int32
 	LogAppendTime        bool
@@ -81,7 +83,8 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 		MaxCompactionLagMs: r.num("max.compaction.lag.ms"),
 		MinDirtyPPM:        fixedPoint(r.text("min.cleanable.dirty.ratio"), million),
 
-		CompressionType: r.text("compression.type"),
+		CompressionType:    r.text("compression.type"),
+		ValidateHeaderOnly: r.text("compression.validation") == "header",
 
 		MaxMessageBytes:      int32(r.num("max.message.bytes")),
 		LogAppendTime:        r.text("message.timestamp.type") == "LogAppendTime",

@@ -16,6 +16,7 @@ var topicDefs = []*Def{
 	def("compression.gzip.level", Int, "-1", "The gzip level used when compression.type is gzip; -1 is the codec's default.").checkedBy(checkGzipLevel).from("compression.gzip.level"),
 	def("compression.lz4.level", Int, "9", "The lz4 level used when compression.type is lz4.").between(1, 17).from("compression.lz4.level"),
 	def("compression.type", String, "producer", "The codec of the stored batches; producer keeps the one that the producer chose.").in("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer").from("compression.type"),
+	def("compression.validation", String, "records", "What is checked of a compressed batch: all its records, or only its header and CRC. header has no effect with compaction, recompression or message.timestamp.before.max.ms. Kafka does not have this setting.").in("records", "header").from("compression.validation").internal(),
 	def("compression.zstd.level", Int, "3", "The zstd level used when compression.type is zstd.").between(-131072, 22).from("compression.zstd.level"),
 	def("delete.retention.ms", Long, "86400000", "How long tombstones stay in a compacted topic, in milliseconds.").atLeast(0).from("log.cleaner.delete.retention.ms"),
 	def("errors.deadletterqueue.group.enable", Boolean, "false", "Whether the topic takes the dead letters of share groups."),

@@ -100,7 +100,7 @@ type source struct {
 	bytes   int
 }
 
-// copyRecord returns nothing for a record that has been deleted or compacted.
+// copyRecord returns nothing for a record that has been deleted or compacted, or cannot be decompressed.
 func (w *Writer) copyRecord(t *task.T, s *source, offset int64) (key, value []byte, err error) {
 	if offset >= s.end {
 		w.copying.Enter(t)
@@ -133,6 +133,10 @@ func (s *source) load(t *task.T, offset int64) error {
 	defer records.Close()
 	for s.bytes < batchBytesMax && records.Next() {
 		s.keep(records.Record(), offset)
+	}
+	if h := records.Header(); records.Err() != nil && h.Codec() != record.None { // see record.ValidateHeader
+		s.end = h.NextOffset()
+		return nil
 	}
 	return records.Err()
 }

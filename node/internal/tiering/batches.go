@@ -128,7 +128,10 @@ func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leade
 			for since >= 0 && it.Next() {
 				each(it.Record())
 			}
-			err = it.Err()
+			if err = it.Err(); err != nil && h.Codec() != record.None { // see record.ValidateHeader
+				each(new(record.StandIn(&h, from)))
+				err = nil
+			}
 			it.Close()
 		}
 		if err != nil {

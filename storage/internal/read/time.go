@@ -84,6 +84,7 @@ func searchTime(t *task.T, f *folder.Folder, s *segment.Segment, from, ts int64)
 }
 
 // SearchRecords finds the first record of a batch that reaches the offset from and the timestamp ts.
+// The batch must have been verified.
 func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts int64) (out TimeOffset, err error) {
 	if b.Magic < record.MagicV2 {
 		return searchLegacy(whole, from, ts)
@@ -98,7 +99,12 @@ func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts in
 				break
 			}
 		}
-		err = it.Err()
+		if err = it.Err(); err != nil && b.Codec() != record.None { // see record.ValidateHeader
+			if r := record.StandIn(&b.Header, from); r.Offset <= b.LastOffset() && r.Timestamp >= ts {
+				out = TimeOffset{r.Timestamp, r.Offset, b.LeaderEpoch}
+			}
+			err = nil
+		}
 	})
 	return out, err
 }

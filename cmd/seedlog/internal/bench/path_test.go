@@ -4,6 +4,7 @@ package bench
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,6 +18,8 @@ import (
 	"seedlog/cmd/seedlog/internal/server"
 	"seedlog/disk"
 	"seedlog/node"
+	"seedlog/storage/record"
+	"seedlog/storage/record/recordtest"
 )
 
 // benchPath runs the raw client against a node in this process, for profiles:
@@ -25,51 +28,61 @@ import (
 func benchPath(b *testing.B, run func(b *testing.B, c *rig.Conn, topic string, batch []byte, records int)) {
 	for _, size := range []int{1, 16 << 10, 1 << 20} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
-			root := "/dev/shm"
-			if _, err := os.Stat(root); err != nil {
-				root = b.TempDir()
-			}
-			dir, err := os.MkdirTemp(root, "seedlog-bench-*")
-			if err != nil {
-				b.Fatal(err)
-			}
-			defer os.RemoveAll(dir)
 			batch, records, err := rig.Batch(size, 1024)
 			if err != nil {
 				b.Fatal(err)
 			}
-			err = server.RunInProcess(filepath.Join(dir, "data"), func(addr string) error {
-				nc, err := net.Dial("tcp", addr)
-				if err != nil {
-					return err
-				}
-				c := rig.NewConn(nc.(*net.TCPConn))
-				defer c.Close()
-				if err := c.CreateTopic("path", benchTopicSettings...); err != nil {
-					return err
-				}
+			withTopic(b, nil, func(c *rig.Conn, topic string) {
 				b.SetBytes(int64(len(batch)))
-				b.ReportAllocs()
-				run(b, c, "path", batch, records)
-				return nil
+				run(b, c, topic, batch, records)
 			})
-			if err != nil {
-				b.Fatal(err)
-			}
 		})
 	}
 }
 
-func BenchmarkPath(b *testing.B) {
-	b.Run("produce", func(b *testing.B) {
-		benchPath(b, func(b *testing.B, c *rig.Conn, topic string, batch []byte, records int) {
-			frame := c.ProduceFrame(topic, -1, batch)
-			b.ResetTimer()
-			if err := c.Produce(topic, frame, b.N, records, inFlight); err != nil {
-				b.Error(err)
-			}
-		})
+// withTopic starts a node with one topic, in memory if possible, and connects to it.
+func withTopic(b *testing.B, settings [][2]string, run func(c *rig.Conn, topic string)) {
+	root := "/dev/shm"
+	if _, err := os.Stat(root); err != nil {
+		root = b.TempDir()
+	}
+	dir, err := os.MkdirTemp(root, "seedlog-bench-*")
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	err = server.RunInProcess(filepath.Join(dir, "data"), func(addr string) error {
+		nc, err := net.Dial("tcp", addr)
+		if err != nil {
+			return err
+		}
+		c := rig.NewConn(nc.(*net.TCPConn))
+		defer c.Close()
+		if err := c.CreateTopic("path", append(settings, benchTopicSettings...)...); err != nil {
+			return err
+		}
+		b.ReportAllocs()
+		run(c, "path")
+		b.StopTimer()
+		return nil
 	})
+	if err != nil {
+		b.Fatal(err)
+	}
+}
+
+// benchProduce also reports the processor time of the node and the client together.
+func benchProduce(b *testing.B, c *rig.Conn, topic string, batch []byte, records int) {
+	frame, before := c.ProduceFrame(topic, -1, batch), processorTime(b)
+	b.ResetTimer()
+	if err := c.Produce(topic, frame, b.N, records, inFlight); err != nil {
+		b.Error(err)
+	}
+	b.ReportMetric(float64(processorTime(b)-before)/float64(b.N), "cpu-ns/op")
+}
+
+func BenchmarkPath(b *testing.B) {
+	b.Run("produce", func(b *testing.B) { benchPath(b, benchProduce) })
 	b.Run("fetch", func(b *testing.B) {
 		benchPath(b, func(b *testing.B, c *rig.Conn, topic string, batch []byte, records int) {
 			const pieces = 100
@@ -83,6 +96,50 @@ func BenchmarkPath(b *testing.B) {
 				}
 			}
 		})
+	})
+}
+
+// BenchmarkCompressed produces batches of 64 KiB of JSON records, with each compression.validation.
+func BenchmarkCompressed(b *testing.B) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	records := make([]record.Record, 310)
+	for i := range records {
+		records[i] = record.Record{Timestamp: time.Now().UnixMilli(), Value: recordtest.Event(rng, 200)}
+	}
+	for _, codec := range []record.Codec{record.Gzip, record.Snappy, record.Lz4, record.Zstd} {
+		o := record.NewOptions(0)
+		o.Codec = codec
+		batch, _ := recordtest.Batch(o, records)
+		for _, validation := range []string{"records", "header"} {
+			b.Run(codec.String()+"/"+validation, func(b *testing.B) {
+				withTopic(b, [][2]string{{"compression.validation", validation}}, func(c *rig.Conn, topic string) {
+					b.SetBytes(int64(len(batch)))
+					benchProduce(b, c, topic, batch, len(records))
+				})
+			})
+		}
+	}
+}
+
+// BenchmarkManyProducers has more requests of 1 MB in flight than queued.max.request.bytes holds.
+// Run it with -benchtime 2000x.
+func BenchmarkManyProducers(b *testing.B) {
+	const producers = 500
+	batch, _, err := rig.Batch(1_000_000, 1024)
+	if err != nil {
+		b.Fatal(err)
+	}
+	withTopic(b, nil, func(c *rig.Conn, topic string) {
+		g, err := newSyncGroup(c.TCP.RemoteAddr().String(), producers)
+		if err != nil {
+			b.Fatal(err)
+		}
+		defer g.close()
+		b.SetBytes(int64(len(batch)))
+		b.ResetTimer()
+		if err := g.produce(topic, c.ProduceFrame(topic, -1, batch), max(b.N, producers), 1); err != nil {
+			b.Error(err)
+		}
 	})
 }
 

@@ -1,0 +1,19 @@
+package api
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+	"seedlog/storage/record"
+)
+
+// admit is Service.admit, except for a batch that compression.validation=header accepts as it is.
+// Batches that the broker itself will read or recompress are always validated in full.
+func (op *produceOp) admit(t *task.T, topic *meta.Topic, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
+	if settings.ValidateHeaderOnly && settings.MaxMessageBytes > 0 && !isInternal(topic.Name) {
+		if info, ok := record.ValidateHeader(batch, limits); ok && topicCodec(settings, info.Header.Codec()) == info.Header.Codec() {
+			return batch, info, nil
+		}
+	}
+	return op.s.admit(t, op.owner, batch, limits, settings)
+}

@@ -1,0 +1,58 @@
+package record
+
+import (
+	"bytes"
+	"math"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// ValidateHeader accepts a compressed batch by its header and CRC, without inflating it. The records
+// may then be unreadable or differ from the header. The Info has no InflatedBytes and no
+// OffsetOfMaxTimestamp.
+//
+// It never rejects a batch. ok is false if the header is not enough to apply lim, or if anything looks
+// wrong or unusual. [ValidateProduce] must then decide.
+func ValidateHeader(batch []byte, lim Limits) (info Info, ok bool) {
+	h, err := checkEnvelope(batch, &lim)
+	if err != nil || lim.RequireKey || !startsAs(h.Codec(), batch[HeaderSize:]) || checkHeader(&h) != nil {
+		return Info{}, false
+	}
+	// The bound on the count keeps a small batch from taking billions of offsets.
+	if int(h.Count) > len(batch)-HeaderSize || !timestampsSuffice(&h, &lim) || checksum(batch) != h.CRC {
+		return Info{}, false
+	}
+	return Info{Header: h, Count: h.Count, MaxTimestamp: h.MaxTimestamp}, true
+}
+
+// timestampsSuffice reports whether the header's timestamps are plausible and within the limits.
+// It does not have the smallest one, and some clients leave the largest one unset.
+func timestampsSuffice(h *Header, lim *Limits) bool {
+	if h.TimestampType() == LogAppendTime {
+		return false
+	}
+	return lim.TimestampType == LogAppendTime || lim.BeforeMaxMs == math.MaxInt64 &&
+		0 <= h.BaseTimestamp && h.BaseTimestamp <= h.MaxTimestamp && h.MaxTimestamp-lim.NowMs <= lim.AfterMaxMs
+}
+
+// startsAs reports whether src starts as a stream of the codec that Java clients can read.
+func startsAs(codec Codec, src []byte) bool {
+	switch codec {
+	case Gzip:
+		return bytes.HasPrefix(src, []byte("\x1f\x8b"))
+	case Snappy:
+		return true // a bare block has no magic number
+	case Lz4:
+		return new(lz4Head).reset(src, MagicV2, nil) == nil
+	case Zstd:
+		var h zstd.Header
+		return h.Decode(src) == nil && h.DictionaryID == 0 && h.WindowSize <= LargeWindowBytes
+	}
+	return false
+}
+
+// StandIn returns a record for the part of a compressed batch that cannot be read, from an offset on.
+// It has the batch's largest timestamp, so a look-up by time that finds it skips no record.
+func StandIn(h *Header, from int64) Record {
+	return Record{Offset: max(from, h.BaseOffset), Timestamp: h.MaxTimestamp}
+}
