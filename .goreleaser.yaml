@@ -4,7 +4,7 @@ project_name: seedlog
 builds:
   - main: ./cmd/seedlog
     env: [CGO_ENABLED=0]
-    flags: [-trimpath]
+    flags: [-trimpath, -pgo=cmd/seedlog/release.pgo]
     ldflags: ["-s -w -X main.version={{ .Version }}"]
     goos: [linux, darwin]
     goarch: [amd64, arm64]

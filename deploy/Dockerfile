@@ -4,7 +4,7 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-RUN CGO_ENABLED=0 go build -trimpath -ldflags="-s -w" -o /out/seedlog ./cmd/seedlog \
+RUN CGO_ENABLED=0 go build -trimpath -pgo=cmd/seedlog/release.pgo -ldflags="-s -w" -o /out/seedlog ./cmd/seedlog \
     && mkdir -p /out/kafka/data /out/root && mkdir -m 1777 /out/root/tmp
 
 FROM scratch

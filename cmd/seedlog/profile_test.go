@@ -1,0 +1,33 @@
+package main
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"os"
+	"regexp"
+	"testing"
+)
+
+// .ci/profile makes the file.
+func TestTheReleaseProfileHasTheDataPathAndNoLocalPaths(t *testing.T) {
+	packed, err := os.ReadFile("release.pgo")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		t.Fatal(err)
+	}
+	profile, err := io.ReadAll(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Contains(profile, []byte("seedlog/storage/record.ValidateProduce")) {
+		t.Error("the profile has no produce path")
+	}
+	// Field 6 of a profile is a string. Its length follows the tag.
+	if path := regexp.MustCompile(`\x32[\x04-\x7f]/(home|root|tmp|usr|var|opt|lib|Users)/[ -~]*`).Find(profile); path != nil {
+		t.Errorf("the profile has an absolute path: %q", path)
+	}
+}
