@@ -226,6 +226,15 @@ type tag struct {
 	walk func()
 }
 
+// since returns the field from that version on, and before it one that is neither written nor read.
+// Appending to a list of fields instead would move their closures to the heap.
+func (c *codec) since(version int16, f tag) tag {
+	if c.version < version {
+		return tag{}
+	}
+	return f
+}
+
 // tags walks the tagged fields that end a structure. Those that are not in the list belong
 // to a later minor schema; they are skipped, as the flexible encoding intends.
 func (c *codec) tags(list ...tag) {
@@ -255,7 +264,7 @@ func (c *codec) field(id uint64, size int, list []tag) {
 	whole, end := c.buf, c.pos+size
 	c.buf = c.buf[:end]
 	for _, f := range list {
-		if f.tag == id {
+		if f.tag == id && f.walk != nil {
 			f.walk()
 			if c.err == nil && c.pos != end {
 				c.fail("tag of the wrong size")

@@ -47,13 +47,11 @@ func (r *PartitionRecord) walk(c *codec) {
 	if c.version >= 1 {
 		c.uuids(&r.Directories)
 	}
-	tags := []tag{{0, r.LeaderRecoveryState != 0, func() { c.int8(&r.LeaderRecoveryState) }}}
-	if c.version >= 2 {
-		tags = append(tags,
-			tag{1, r.EligibleLeaderReplicas != nil, func() { c.nullableInt32s(&r.EligibleLeaderReplicas) }},
-			tag{2, r.LastKnownELR != nil, func() { c.nullableInt32s(&r.LastKnownELR) }})
-	}
-	c.tags(tags...)
+	c.tags(
+		tag{0, r.LeaderRecoveryState != 0, func() { c.int8(&r.LeaderRecoveryState) }},
+		c.since(2, tag{1, r.EligibleLeaderReplicas != nil, func() { c.nullableInt32s(&r.EligibleLeaderReplicas) }}),
+		c.since(2, tag{2, r.LastKnownELR != nil, func() { c.nullableInt32s(&r.LastKnownELR) }}),
+	)
 }
 
 // Values of PartitionChangeRecord that mean "as it was".
@@ -93,23 +91,17 @@ func (*PartitionChangeRecord) MaxVersion() int16 { return 2 }
 func (r *PartitionChangeRecord) walk(c *codec) {
 	c.int32(&r.PartitionID)
 	c.uuid(&r.TopicID)
-	tags := []tag{
-		{0, r.ISR != nil, func() { c.nullableInt32s(&r.ISR) }},
-		{1, r.Leader != LeaderUnchanged, func() { c.int32(&r.Leader) }},
-		{2, r.Replicas != nil, func() { c.nullableInt32s(&r.Replicas) }},
-		{3, r.RemovingReplicas != nil, func() { c.nullableInt32s(&r.RemovingReplicas) }},
-		{4, r.AddingReplicas != nil, func() { c.nullableInt32s(&r.AddingReplicas) }},
-		{5, r.LeaderRecoveryState != RecoveryUnchanged, func() { c.int8(&r.LeaderRecoveryState) }},
-	}
-	if c.version >= 2 {
-		tags = append(tags,
-			tag{6, r.EligibleLeaderReplicas != nil, func() { c.nullableInt32s(&r.EligibleLeaderReplicas) }},
-			tag{7, r.LastKnownELR != nil, func() { c.nullableInt32s(&r.LastKnownELR) }})
-	}
-	if c.version >= 1 {
-		tags = append(tags, tag{8, r.Directories != nil, func() { c.nullableUUIDs(&r.Directories) }})
-	}
-	c.tags(tags...)
+	c.tags(
+		tag{0, r.ISR != nil, func() { c.nullableInt32s(&r.ISR) }},
+		tag{1, r.Leader != LeaderUnchanged, func() { c.int32(&r.Leader) }},
+		tag{2, r.Replicas != nil, func() { c.nullableInt32s(&r.Replicas) }},
+		tag{3, r.RemovingReplicas != nil, func() { c.nullableInt32s(&r.RemovingReplicas) }},
+		tag{4, r.AddingReplicas != nil, func() { c.nullableInt32s(&r.AddingReplicas) }},
+		tag{5, r.LeaderRecoveryState != RecoveryUnchanged, func() { c.int8(&r.LeaderRecoveryState) }},
+		c.since(2, tag{6, r.EligibleLeaderReplicas != nil, func() { c.nullableInt32s(&r.EligibleLeaderReplicas) }}),
+		c.since(2, tag{7, r.LastKnownELR != nil, func() { c.nullableInt32s(&r.LastKnownELR) }}),
+		c.since(1, tag{8, r.Directories != nil, func() { c.nullableUUIDs(&r.Directories) }}),
+	)
 }
 
 // RemoveTopicRecord removes a topic with its partitions and its configuration.
