@@ -257,6 +257,7 @@ const bootstrapBatchRecords = 1000
 func (h *Host) lead(t *task.T, term quorum.Term) error {
 	h.state = controller.New(h.q.ClusterID(), h.cfg, term.Image)
 	h.state.FirstEpoch = math.MaxInt32 - task.Knob[int32](t.Runtime(), "epochs-left", 1<<16, math.MaxInt32)
+	term.Image = nil // it would keep the old state of every partition
 	h.term, h.next = term, term.NextOffset
 	h.clock = stall.NewClock(t.Now(), time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond)
 	// A restored cluster's bootstrap records may not fit in one batch. They are one metadata transaction.

@@ -100,6 +100,7 @@ func (f *startFlags) serve(log *slog.Logger) error {
 		log.Warn("setting has no effect", "name", "http.pprof.enable", "reason", "http.address is not set")
 	}
 	paceCollector()
+	go releaseWhenIdle()
 	raiseDescriptors(log)
 
 	rt := live.New(live.Options{})

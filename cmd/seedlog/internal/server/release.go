@@ -1,0 +1,46 @@
+package server
+
+import (
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+)
+
+const (
+	// A node is idle if it allocates less than idleBytes within idlePeriod.
+	idlePeriod = 2 * time.Second
+	idleBytes  = 1 << 20
+	// releaseMinBytes is the least memory whose return is worth a collection.
+	releaseMinBytes = 64 << 20
+)
+
+// heapUsage is a reading of the runtime's counters, in bytes.
+type heapUsage struct{ allocated, live, held uint64 }
+
+func readHeapUsage() heapUsage {
+	s := []metrics.Sample{
+		{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"},
+		{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/free:bytes"},
+	}
+	metrics.Read(s)
+	return heapUsage{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64() + s[3].Value.Uint64()}
+}
+
+// worthReleasing reports whether the node was idle since the previous reading, and holds much garbage.
+// A quarter of the live heap keeps the collections rare for a large one.
+func (u heapUsage) worthReleasing(previous heapUsage) bool {
+	return u.allocated-previous.allocated < idleBytes && u.held >= u.live+max(releaseMinBytes, u.live/4)
+}
+
+// releaseWhenIdle returns the garbage of a burst of work, such as a start with many partitions, to the
+// system. The runtime would keep it as room for the next burst. It never returns.
+func releaseWhenIdle() {
+	previous := readHeapUsage()
+	for range time.Tick(idlePeriod) {
+		now := readHeapUsage()
+		if now.worthReleasing(previous) {
+			debug.FreeOSMemory()
+		}
+		previous = now
+	}
+}
