@@ -5,16 +5,24 @@ from collections.abc import Iterator
 from pathlib import Path
 from statistics import median
 
+from background import until
 from bench_cluster import Cluster, start
+from nodes import TIMEOUT
 from world import SEEDLOG
 
 TOPIC_PARTITIONS = 5000  # below the limit of one request
+
+
+def await_logs(data: Path, partitions: int) -> None:
+    until("the new logs", lambda: sum(1 for _ in data.glob("idle*")) >= partitions, TIMEOUT, poll=1)
 
 
 def create(cluster: Cluster, partitions: int) -> float:
     began = time.monotonic()
     for first in range(0, partitions, TOPIC_PARTITIONS):
         cluster.create(f"idle{first}", min(TOPIC_PARTITIONS, partitions - first))
+    for n in cluster.nodes:  # logs are created in the background
+        await_logs(n.data, partitions)
     cluster.await_health()
     return time.monotonic() - began
 
