@@ -25,8 +25,10 @@ type extremeWriter struct {
 	topic *client.Topic
 	// compacted says that records need keys, and may be gone.
 	compacted bool
-	budget    int // bytes
-	acked     []extremeBatch
+	// headerOnly says that the topic has compression.validation=header.
+	headerOnly bool
+	budget     int // bytes
+	acked      []extremeBatch
 }
 
 type extremeBatch struct {
@@ -38,8 +40,8 @@ type extremeBatch struct {
 // CheckExtremes writes empty, largest and very many records with any timestamp. They must be accepted
 // and read back unchanged. The topic must accept any timestamp and keep its records, and its
 // max.message.bytes must be its MaxBatchBytes.
-func (c *Client) CheckExtremes(topic *client.Topic, compacted bool) {
-	w := &extremeWriter{Client: c, topic: topic, compacted: compacted, budget: 100<<10 + topic.MaxBatchBytes}
+func (c *Client) CheckExtremes(topic *client.Topic, compacted, headerOnly bool) {
+	w := &extremeWriter{Client: c, topic: topic, compacted: compacted, headerOnly: headerOnly, budget: 100<<10 + topic.MaxBatchBytes}
 	for c.rest(time.Second) {
 		w.acked = slices.DeleteFunc(w.acked, func(b extremeBatch) bool { return c.lostSince(topic, b.sentAt) })
 		if w.budget > 0 {
@@ -116,6 +118,9 @@ func (w *extremeWriter) write() {
 	}
 	leader, batch := w.dialLeader(w.topic, 0), client.Encode(spec, records)
 	defer leader.close()
+	if w.Rand.IntN(4) == 0 {
+		unsetMaxTimestamp(batch)
+	}
 	w.budget -= len(client.Encode(anonymous, records))
 	req := client.ProduceRequest(w.topic, 0, w.version(7, 13), -1, batch)
 	req.TimeoutMillis = 2000

@@ -2,7 +2,9 @@ package model
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +23,9 @@ func (w *extremeWriter) writeMangled() {
 	r := client.Record{Timestamp: w.T.UnixMilli(), Key: []byte("k"), Value: w.content(40), Headers: []logfile.Header{{Key: "h", Value: w.content(2)}}}
 	records := slices.Repeat([]client.Record{r}, 1+w.Rand.IntN(3))
 	batch := client.EncodeDamaged(spec, records, w.Rand.IntN(3) == 0, w.mangle)
+	if w.headerOnly && !w.compacted && spec.Codec != client.Uncompressed {
+		pick(w.Rand, unsetMaxTimestamp, claimMillions, breakCRC)(batch) // or the broker may accept it unread
+	}
 	leader := w.dialLeader(w.topic, 0)
 	defer leader.close()
 	req := client.ProduceRequest(w.topic, 0, w.version(7, 13), 1, batch)
@@ -38,6 +43,21 @@ func (w *extremeWriter) writeMangled() {
 		w.Rec.Failf("codes", w.topic.Name+"-0", "a damaged batch is refused with the wrong error %s: %x", client.CodeName(code), batch)
 	}
 }
+
+// unsetMaxTimestamp leaves it to the broker to find the largest timestamp, as some clients do.
+func unsetMaxTimestamp(batch []byte) {
+	binary.BigEndian.PutUint64(batch[35:], math.MaxUint64)
+	client.Seal(batch)
+}
+
+// claimMillions sets the last offset delta and the count of records.
+func claimMillions(batch []byte) {
+	binary.BigEndian.PutUint32(batch[23:], 1<<22-1)
+	binary.BigEndian.PutUint32(batch[57:], 1<<22)
+	client.Seal(batch)
+}
+
+func breakCRC(batch []byte) { batch[17] ^= 1 }
 
 // mangle changes, removes or adds a few bytes.
 func (w *extremeWriter) mangle(b []byte) []byte {

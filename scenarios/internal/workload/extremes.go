@@ -37,13 +37,17 @@ func drawExtremes(r *harness.Run, c *Clients) {
 	if policy == "delete" {
 		configs = append(configs, r.TieredSettings()...)
 	}
+	headerOnly := r.Rand("header-validation").IntN(2) == 0
+	if headerOnly {
+		configs = append(configs, [2]string{"compression.validation", "header"})
+	}
 	if !createPrivate(r, topic, configs) {
 		return
 	}
 	if (policy == "compact" || r.Tiers != nil) && r.Gate(harness.TimingPart, "offset-gaps").Pass() {
 		replaceLog(r, topic, "offset-gaps", func() map[int64][]byte { return gappedSegments(r, rng, topic.Name+"-0") })
 	}
-	addModelClient(r, c, "extremes "+policy, func(m *model.Client) { m.CheckExtremes(topic, policy == "compact") })
+	addModelClient(r, c, "extremes "+policy, func(m *model.Client) { m.CheckExtremes(topic, policy == "compact", headerOnly) })
 }
 
 // gappedSegments returns a log as years of compaction leave it. The offsets of each segment span
