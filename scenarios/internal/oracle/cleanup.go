@@ -54,6 +54,7 @@ type pass struct {
 type decision struct {
 	offset   int64
 	policies []store.Policy
+	whole    bool // a segment began at the offset
 }
 
 // WatchCleanup starts the checks on all nodes. The caller passes on their events and facts.
@@ -105,7 +106,8 @@ func (c *Cleanup) HandleFact(s *Node, fact any) {
 		}
 	case storage.RetentionDecided:
 		name := replicaName{s.ID, Base(f.Path)}
-		c.decisions[name] = append(c.decisions[name], decision{f.Offset, s.policies(topicOf(name.log), s.images)})
+		_, whole := s.Disk.Size(fmt.Sprintf("%s/%020d.log", f.Path, f.Offset))
+		c.decisions[name] = append(c.decisions[name], decision{f.Offset, s.policies(topicOf(name.log), s.images), whole})
 	}
 }
 
@@ -201,7 +203,7 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 		}
 		h.Removals = append(h.Removals, history.Removal{Invoke: c.r.Rec.Stamp(), Partition: log, Before: to})
 		if dir := Parent(path) + "/" + name; intact(s, checker.Retention, dir) {
-			v := s.Recovery.retained(dir, from).CheckRetention(from, to, c.decidedWith(replicaName{s.ID, name}, from), s.LatestUnixMilli())
+			v := s.Recovery.retained(dir, from).CheckRetention(from, to, c.decidedWith(replicaName{s.ID, name}, from, to), s.LatestUnixMilli())
 			c.r.Verdict.Merge(v)
 			c.r.Found = c.r.Found || !v.OK()
 			c.committed(s, name, to)
@@ -209,11 +211,15 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 	}
 }
 
-// decidedWith returns the settings with which a replica decided to delete beyond an offset.
-func (c *Cleanup) decidedWith(name replicaName, offset int64) (policies []store.Policy) {
-	c.decisions[name] = slices.DeleteFunc(c.decisions[name], func(d decision) bool { return d.offset <= offset })
+// decidedWith returns the settings with which a replica decided to delete beyond from. If a segment began
+// at to then, none has to now: tiering may have evicted it since.
+func (c *Cleanup) decidedWith(name replicaName, from, to int64) (policies []store.Policy) {
+	c.decisions[name] = slices.DeleteFunc(c.decisions[name], func(d decision) bool { return d.offset <= from })
 	for _, d := range c.decisions[name] {
-		policies = append(policies, d.policies...)
+		for _, p := range d.policies {
+			p.Exact = p.Exact || d.whole && d.offset == to
+			policies = append(policies, p)
+		}
 	}
 	return policies
 }
