@@ -136,6 +136,21 @@ type CacheProber interface {
 	Cached(off, n int64) bool
 }
 
+// WritebackStarter is implemented by a File that can write to the device ahead of a Sync.
+type WritebackStarter interface {
+	// StartWriteback begins to write [off, off+n) to the device, with n > 0. It makes nothing durable.
+	// An error counts as a failed Sync, and a later Sync may not report it again.
+	StartWriteback(t *task.T, off, n int64) error
+}
+
+// StartWriteback does nothing unless f is a WritebackStarter.
+func StartWriteback(t *task.T, f File, off, n int64) error {
+	if w, ok := f.(WritebackStarter); ok {
+		return w.StartWriteback(t, off, n)
+	}
+	return nil
+}
+
 // File is an open file. All offsets are explicit; there is no position.
 type File interface {
 	// ReadAt reads len(p) bytes at off, or fewer with io.EOF at the end of the file.

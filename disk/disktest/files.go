@@ -174,6 +174,7 @@ func punchHole(c *C) {
 
 func syncAdvise(c *C) {
 	f := c.create("f", strings.Repeat("x", 9000))
+	c.ok(disk.StartWriteback(c.T, f, 4096, 1<<20))
 	c.ok(f.Sync(c.T))
 	c.ok(f.Sync(c.T))
 	f.Advise(c.T, disk.DontNeed, 0, 9000)

@@ -23,7 +23,10 @@ type file struct {
 	pins     disk.Pins
 }
 
-var _ disk.Pinned = (*file)(nil)
+var (
+	_ disk.Pinned           = (*file)(nil)
+	_ disk.WritebackStarter = (*file)(nil)
+)
 
 // Path implements disk.File.
 func (f *file) Path() string { return f.path }
@@ -231,7 +234,24 @@ func (f *file) Sync(t *task.T) error {
 	}
 	f.again(f.n.syncFailed, "synced")
 	forgets, err := f.sync()
-	if err = f.finish(t, c, "sync", err); err == nil {
+	return f.finishSync(t, c, "sync", forgets, err)
+}
+
+// StartWriteback implements disk.WritebackStarter. It changes nothing, since a power loss keeps any part
+// of what is unsynced anyway. It has the faults of Sync, and a later Sync does not report them.
+func (f *file) StartWriteback(t *task.T, off, n int64) error {
+	c, err := f.begin(t, OpWrite, "writeback", 0)
+	if err != nil {
+		return err
+	}
+	f.m.d.note(trace.DiskSync, f.n.id, uint64(off), uint64(n))
+	forgets, err := f.syncFault()
+	return f.finishSync(t, c, "writeback", forgets, err)
+}
+
+// finishSync is finish for a call that writes to the device.
+func (f *file) finishSync(t *task.T, c call, name string, forgets bool, err error) error {
+	if err = f.finish(t, c, name, err); err == nil {
 		return nil
 	}
 	f.n.syncFailed = f.m
@@ -253,6 +273,17 @@ func (f *file) again(failed *Mount, what string) {
 func (f *file) sync() (forgets bool, err error) {
 	d := f.m.d
 	d.note(trace.DiskSync, f.n.id, uint64(f.n.size), 0)
+	if forgets, err = f.syncFault(); err != nil {
+		return forgets, err
+	}
+	f.n.sync(d)
+	d.changed(Change{Kind: Synced, File: File{d, f.n}, Path: f.path})
+	return false, nil
+}
+
+// syncFault draws whether writing to the device fails.
+func (f *file) syncFault() (forgets bool, err error) {
+	d := f.m.d
 	switch {
 	case d.readOnly && f.n.unsynced():
 		d.effective(ReadOnly)
@@ -263,12 +294,7 @@ func (f *file) sync() (forgets bool, err error) {
 	case d.fires(SyncForgets, f.path):
 		return true, disk.ErrIO
 	}
-	if err := d.lacksSpace(SyncFull, f.path); err != nil {
-		return false, err
-	}
-	f.n.sync(d)
-	d.changed(Change{Kind: Synced, File: File{d, f.n}, Path: f.path})
-	return false, nil
+	return false, d.lacksSpace(SyncFull, f.path)
 }
 
 // forget marks what is unsynced as clean, and may drop it from the page cache.

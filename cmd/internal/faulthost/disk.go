@@ -110,6 +110,10 @@ func (f *guardedFile) Sync(t *task.T) error {
 	return f.p.change(func() error { return f.File.Sync(t) })
 }
 
+func (f *guardedFile) StartWriteback(t *task.T, off, n int64) error {
+	return f.p.change(func() error { return disk.StartWriteback(t, f.File, off, n) })
+}
+
 func (f *guardedFile) PunchHole(t *task.T, off, n int64) error {
 	return f.p.change(func() error { return f.File.PunchHole(t, off, n) })
 }

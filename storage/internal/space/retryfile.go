@@ -78,3 +78,7 @@ func (f *retryFile) Cached(off, n int64) bool {
 	p, ok := f.File.(disk.CacheProber)
 	return !ok || p.Cached(off, n)
 }
+
+func (f *retryFile) StartWriteback(t *task.T, off, n int64) error {
+	return disk.StartWriteback(t, f.File, off, n)
+}

@@ -1,0 +1,26 @@
+package osfs
+
+import (
+	"golang.org/x/sys/unix"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+)
+
+var _ disk.WritebackStarter = (*file)(nil)
+
+// StartWriteback implements disk.WritebackStarter with sync_file_range. It passes no flag that waits,
+// because a wait would take the file's writeback errors away from the next fsync.
+func (f *file) StartWriteback(t *task.T, off, n int64) error {
+	if !f.begin(t) {
+		return fail("writeback", f.path, unix.EBADF)
+	}
+	err := retry(func() error { return unix.SyncFileRange(f.fd, off, n, unix.SYNC_FILE_RANGE_WRITE) })
+	f.end()
+	switch err {
+	case nil, unix.ENOSYS, unix.EOPNOTSUPP, unix.EPERM, unix.EINVAL, unix.ENOMEM: // a sandbox may lack the call; nothing was lost
+		return nil
+	}
+	f.pins.CutAll()
+	return fail("writeback", f.path, err)
+}
