@@ -37,6 +37,7 @@ func (l *life) open(t *task.T) error {
 	for _, path := range l.dirPaths() {
 		metadata := path == l.cfg.MetadataLogDir
 		cfg := storage.DirConfig{BallastBytes: ballastBytes, ReserveBytes: reserveBytes, DescriptorLimit: l.descriptors.perDir, ColdReadPercent: l.cfg.ColdReadPercent}
+		cfg.SyncBytes, cfg.SyncMs = l.cfg.BackgroundSyncBytes, l.cfg.BackgroundSyncMs
 		env.Rand = l.h.Rand("storage " + path)
 		var d *storage.Dir
 		err := l.unreadable[path]

@@ -19,6 +19,7 @@ var Probes = []string{
 	"dir-offline", "log-created", "log-cut", "log-deleted",
 	"log-compacted", "compaction-interrupted", "retention-applied", "cleanup-policy-changed",
 	"index-rebuilt", "log-flushed", "log-offline", "log-recovered", "log-start-moved", "segment-deleted", "segment-rolled",
+	"segment-point-stored",
 	// Connections and requests.
 	"connection-closed", "request-malformed", "authenticated", "authentication-failed", "sasl-session-expired",
 	"authorization-denied", "quota-exceeded",

@@ -318,6 +318,10 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) error {
 		return w.failed(t, err)
 	}
 	w.oweIndexWrite(t, s)
+	w.grew(t, pos-at)
+	if cfg.FlushMessages != 1 {
+		w.writeBack(s, at, pos)
+	}
 	return nil
 }
 

@@ -109,7 +109,12 @@ type DirConfig struct {
 	DescriptorLimit int
 	// ColdReadPercent is log.cold.read.max.percent; 0 is no limit.
 	ColdReadPercent int
+	// SyncBytes and SyncMs are log.background.sync.bytes and .ms. 0 switches each off.
+	SyncBytes, SyncMs int64
 }
+
+// DefaultSyncBytes is the default of log.background.sync.bytes.
+const DefaultSyncBytes = 128 << 20
 
 // settings is the part that the internal packages need.
 func (c *Config) settings() folder.Settings {

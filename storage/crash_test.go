@@ -41,7 +41,7 @@ func crashRun(t *testing.T, seed uint64) (effective bool) {
 	crashAt := func(within time.Duration) { m.s.At(m.s.Now().Add(time.Duration(r.Int64N(int64(within)))), crash) }
 	cfgOf := func(string, [16]byte) Config { return cfg }
 	m.boot(func(t *task.T, env Env) {
-		d := openDir(t, env, "/data/logs")
+		d := must(OpenDir(t, env, "/data/logs", DirConfig{SyncBytes: int64(seed % 3 * 1500), SyncMs: int64(seed % 2 * 5)}))
 		var open []*Log
 		for i := range logs {
 			open = append(open, must(d.Create(t, fmt.Sprint("t", i), [16]byte{byte(i)}, 0, cfg)))

@@ -72,6 +72,8 @@ type Dir struct {
 	runner     *task.T
 	wakeAt     clock.Instant
 
+	backlog syncBacklog
+
 	stages      int // made so far
 	spareStages []*stage
 }

@@ -43,7 +43,7 @@ func (d *Dir) Stray(t *task.T, l *Log) error {
 
 func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.markClosed()
-	l.enter(t)
+	l.enter(t).refusePendingPoints(t) // the path may come to belong to a new log
 	defer l.gate.Leave(t)
 	d = l.Dir() // it may just have moved
 	to = fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), suffix)

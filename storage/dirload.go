@@ -214,10 +214,11 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 		l.epochs, l.producers = got.Epochs, got.Producers
 		l.unclean, l.marked, l.evicted = !s.Clean, got.Marked, got.Eviction
 		l.hw = unresolved(-1)
-		l.setHW(max(s.HighWatermark, segs[0].Base))
+		l.setHW(max(s.HighWatermark, got.Committed, segs[0].Base))
 	})
 	if err == nil {
 		l.drawJitter()
+		l.writer.uncover(t, got.Uncovered)
 		l.observe(Event{Kind: LogRecovered, From: got.Point, Offset: got.End, Bytes: got.Checked, Clean: s.Clean})
 	}
 	return got, err

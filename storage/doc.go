@@ -9,7 +9,7 @@
 //	          cleaner-offset-checkpoint .ballast
 //	<log.dir>/<topic>-<partition>/00000000000000000000.log ...
 //	                              leader-epoch-checkpoint partition.metadata
-//	                              segment-summaries recovery-point-pending
+//	                              segment-summaries segment-recovery-point recovery-point-pending
 //
 // This package owns a log's state and its locks, and decides the order of the steps that change it.
 // The packages under internal do the rest, and none of them can reach that state:
@@ -25,7 +25,8 @@
 // Offsets, the high watermark and the segment list are guarded by its Mutex, held for a few
 // statements; readers never take the Gate, so a write that stalls does not stop them. The
 // segment list is copied on write and published. With flush.messages=1 small appends share
-// their write as well as their sync: see stage.go.
+// their write as well as their sync: see stage.go. Other logs are synced in the background: see
+// backgroundsync.go.
 //
 // A failed write or sync takes the log and its Dir offline before anything else can be
 // appended or acknowledged; no sync is ever retried.

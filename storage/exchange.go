@@ -39,8 +39,9 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	if done, err := complete(t); err != nil || !done {
 		return false, err
 	}
+	w.refusePendingPoints(t)
 	// Nothing is in doubt in the old files, and nobody syncs them while they change.
-	if err := l.syncUntil(t, func() bool { return l.synced >= l.leo.offset && len(l.unsealed) == 0 && !l.syncing }); err != nil {
+	if err := l.syncUntil(t, l.syncIdle); err != nil {
 		return false, err
 	}
 	copied := future.enterStaged(t)
@@ -57,6 +58,8 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	gone := w.takeSegments(copied, to)
 	l.wakeSyncWaiters()
 	future.Dir().rehome(t, l, future)
+	w.growth = growth{}
+	w.uncover(t, l.active().Size())
 	from.retire(t, l, old, gone)
 	l.observe(Event{Kind: LogMoved, Offset: end})
 	return true, nil
@@ -71,6 +74,9 @@ func (w *writer) settleCopy(t *task.T, l *writer) error {
 	mine, its := w.Offsets(), l.Offsets()
 	if mine.LogStart != its.LogStart || mine.LogEnd != its.LogEnd {
 		return fmt.Errorf("%w: %s has offsets [%d, %d), and its future replica [%d, %d)", errNotEqual, l.Name(), its.LogStart, its.LogEnd, mine.LogStart, mine.LogEnd)
+	}
+	if err := w.withdrawPoint(t, anyPoint); err != nil { // it has the copy's producers
+		return err
 	}
 	l.mu.Lock()
 	epochs := l.epochs.Clone()
@@ -89,9 +95,7 @@ func (w *writer) settleCopy(t *task.T, l *writer) error {
 			return w.failed(t, err)
 		}
 	}
-	return w.syncUntil(t, func() bool {
-		return w.synced >= w.leo.offset && len(w.unsealed) == 0 && !w.namesDirty && !w.syncing
-	})
+	return w.syncUntil(t, func() bool { return w.syncIdle() && !w.namesDirty })
 }
 
 // takeName renames the copy's directory to the log's name, durably. Under both gates.

@@ -101,7 +101,7 @@ func (v repairView) Fail(t *task.T, err error) error { return v.l.failed(t, err)
 
 func (v repairView) SyncIdle(t *task.T) error {
 	l := v.l
-	return l.syncUntil(t, func() bool { return l.synced >= l.leo.offset && len(l.unsealed) == 0 && !l.syncing })
+	return l.syncUntil(t, l.syncIdle)
 }
 
 func (v repairView) StoreRecoveryPoint(t *task.T) error { return v.l.Dir().CheckpointRecoveryPoints(t) }

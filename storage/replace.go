@@ -124,9 +124,13 @@ func (r *replacement) diskError(t *task.T, err error) error {
 
 func (r *replacement) swap(t *task.T, allowed func() bool) error {
 	l := r.l
-	l.enter(t)
+	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := r.check(); err != nil {
+		return err
+	}
+	// A replay from the segment point must find every marker that was behind it.
+	if err := w.withdrawPoint(t, r.old[len(r.old)-1].Base); err != nil {
 		return err
 	}
 	if allowed != nil && !allowed() {

@@ -19,6 +19,7 @@ type writer struct {
 	loadedPoint int64             // the recovery point on disk when the log was loaded, or -1
 	sweptBy     *Dir              // the directory that will unpin the active segment, or nil
 	refusals    map[int64]refusal // by producer id
+	growth      growth
 }
 
 // The other types here are guarded by the log's mu.
@@ -62,6 +63,7 @@ type syncState struct {
 	pointMax    int64              // bounds the recovery point while a truncation is under way
 	unsealed    []*segment.Segment // sealed, their derived files not yet durable
 	namesDirty  bool               // the directory has names that are not durable
+	indexSyncs  indexSyncs
 	syncing     bool
 	flushing    bool // a task that syncs rolled segments runs
 	syncWaiters []*task.T
@@ -71,6 +73,11 @@ type syncState struct {
 	marked      bool     // the folder has the marker of a new log
 	dueAt       dueTimes // what housekeeping owes the log
 }
+
+// indexSyncs counts the requests that a sync include the indexes of the active segment.
+type indexSyncs struct{ asked, done int64 }
+
+func (x indexSyncs) owed() bool { return x.done < x.asked }
 
 // serviceState is whether a log serves, and with which settings.
 //

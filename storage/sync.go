@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -52,17 +53,27 @@ func (l *Log) syncUntil(t *task.T, done func() bool) error {
 		l.syncing = true
 		l.mu.Unlock()
 		err := l.syncOnce(t)
-		l.mu.Lock()
-		l.syncing = false
-		wake := l.syncWaiters
-		l.syncWaiters = nil
-		l.mu.Unlock()
-		for _, w := range wake {
-			w.Wake()
-		}
+		l.endSync()
 		if err != nil {
 			return err
 		}
+	}
+}
+
+// syncIdle reports that everything is durable, and that no sync is under way or asked for. Under mu.
+func (l *Log) syncIdle() bool {
+	return l.synced >= l.leo.offset && len(l.unsealed) == 0 && !l.syncing && !l.indexSyncs.owed()
+}
+
+// endSync lets the next task sync.
+func (l *Log) endSync() {
+	l.mu.Lock()
+	l.syncing = false
+	wake := l.syncWaiters
+	l.syncWaiters = nil
+	l.mu.Unlock()
+	for _, w := range wake {
+		w.Wake()
 	}
 }
 
@@ -84,10 +95,14 @@ func (l *Log) syncOnce(t *task.T) error {
 	sealed := slices.Clone(l.unsealed)
 	segs := *l.segs.Load()
 	path := l.folder.HeldPath()
+	indexes := l.indexSyncs
 	l.mu.Unlock()
 
 	summaries := l.folder.SummarizeSealed(segs, sealed, to) // first, so that they describe nothing unsynced
 	err := l.folder.SyncFiles(t, segs, sealed, from, path)
+	if active := segs[len(segs)-1]; err == nil && indexes.owed() {
+		err = cmp.Or(active.SyncIndexes(t), active.SyncTxns(t))
+	}
 	if err == nil && names {
 		err = l.env.Disk.SyncDir(t, path)
 	}
@@ -121,6 +136,7 @@ func (l *Log) syncOnce(t *task.T) error {
 	}
 	l.synced = to
 	l.unsealed = slices.DeleteFunc(l.unsealed, func(s *segment.Segment) bool { return slices.Contains(sealed, s) })
+	l.indexSyncs.done = indexes.asked
 	l.lastFlushMs = nowMs
 	fn := l.onSynced
 	l.mu.Unlock()

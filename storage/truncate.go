@@ -63,6 +63,7 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	if err := w.lowerMark(t, committed); err != nil {
 		return err
 	}
+	w.uncover(t, cut.pos)
 	l.observe(Event{Kind: LogTruncated, From: end, Offset: cut.offset})
 	return nil
 }
@@ -108,6 +109,9 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 // lifted the point stays at most where it is put. It is put there even if all that goes was not
 // synced: the point on disk may be just at offset, and no log end may be one (see recoveryPoint).
 func (w *writer) lowerRecoveryPoint(t *task.T, offset, most int64) error {
+	if err := w.withdrawPoint(t, anyPoint); err != nil {
+		return err
+	}
 	w.mu.Lock()
 	lower := most < w.synced
 	w.synced = min(w.synced, offset)

@@ -1,5 +1,10 @@
 package index
 
+import "hash/crc32"
+
+// castagnoli is a constant table.
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
 // Table is the part of one index that is in memory: how many entries there are, a key for
 // the first entry of each page, and the pages that are not on disk yet (plus the last one
 // that is, which tail look-ups go to). Its user guards it and does the I/O.
@@ -16,6 +21,7 @@ type Table struct {
 	keys    []int64 // of the first entry of each page
 	tail    []byte  // entries from tailAt on
 	tailAt  int     // a page's first entry
+	crc     uint32  // of all entries
 }
 
 // Init sets up an empty table for entries of the size.
@@ -34,6 +40,17 @@ func (x *Table) PageBytes() int { return x.perPage * x.size }
 
 // Append adds an entry, whose key is used should it begin a page.
 func (x *Table) Append(entry []byte, key int64) {
+	x.push(entry, key)
+	x.crc = crc32.Update(x.crc, castagnoli, x.tail[len(x.tail)-len(entry):]) // entry would escape
+}
+
+// CRC is the CRC-32C of all entries.
+func (x *Table) CRC() uint32 { return x.crc }
+
+// WrittenBytes is the size of the entries that the file has.
+func (x *Table) WrittenBytes() int64 { return int64(x.written) * int64(x.size) }
+
+func (x *Table) push(entry []byte, key int64) {
 	if x.n%x.perPage == 0 {
 		x.keys = append(x.keys, key)
 	}
@@ -44,9 +61,13 @@ func (x *Table) Append(entry []byte, key int64) {
 // Load adds entries that the file has, page by page; keyOf is called for the first entry
 // of each. Only the last page stays in memory.
 func (x *Table) Load(b []byte, keyOf func(entry []byte) int64) {
+	x.crc = crc32.Update(x.crc, castagnoli, b)
 	for len(b) > 0 {
-		x.Append(b[:x.size], keyOf(b))
-		b = b[x.size:]
+		n := min(len(b)/x.size, x.perPage-x.n%x.perPage) // the rest of the page
+		x.push(b[:x.size], keyOf(b))
+		x.tail = append(x.tail, b[x.size:n*x.size]...)
+		x.n += n - 1
+		b = b[n*x.size:]
 		x.written = x.n
 		x.trim()
 	}

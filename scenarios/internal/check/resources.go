@@ -13,7 +13,7 @@ import (
 )
 
 // resources checks that no directory goes offline for lack of descriptors, or for lack of space
-// while it can release ballast. Only a failed sync or close of a log's own files may do that.
+// while it can release ballast. Only a failed sync, writeback or close of a log's own files may do that.
 // No failure of the object store does.
 type resources struct{}
 
@@ -43,7 +43,7 @@ func (resources) Start(r *harness.Run) {
 func couldMakeRoom(s *harness.Server, offline event.Storage) bool {
 	cause := offline.Err.Error()
 	inDoubt := (strings.Contains(cause, "sync ") || strings.Contains(cause, "close ")) && !strings.Contains(cause, ".tmp")
-	if inDoubt {
+	if inDoubt || strings.Contains(cause, "writeback ") {
 		return false
 	}
 	ballast, _ := s.Disk.Size(offline.Dir + "/.ballast")

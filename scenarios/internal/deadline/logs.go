@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/clock"
 	"seedlog/node/event"
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
@@ -24,8 +23,9 @@ type logState struct {
 	checkpoints map[file]int
 	// stale holds the checkpoint files that lack a later change.
 	stale map[file]bool
-	// flushing holds the batch of each replica that is watched for flush.ms.
+	// flushing holds the batch of each replica that is watched for its age.
 	flushing map[file]*ledger.Batch
+	backlogs map[file]*backlog
 }
 
 type file struct {
@@ -48,9 +48,10 @@ const (
 )
 
 func (w *watcher) watchLogs() {
-	w.logs = logState{checkpoints: map[file]int{}, stale: map[file]bool{}, flushing: map[file]*ledger.Batch{}}
+	w.logs = logState{checkpoints: map[file]int{}, stale: map[file]bool{}, flushing: map[file]*ledger.Batch{}, backlogs: map[file]*backlog{}}
 	w.l.OnRename(w.renamed)
-	w.l.OnWrite(w.wrote)
+	w.l.OnWrite(w.syncByAge)
+	w.l.OnWrite(w.syncBySize)
 	writable := map[file]int{}
 	w.r.Observe(func(s *harness.Server, e event.Event) {
 		switch e, _ := e.(event.Storage); e.Kind {
@@ -70,22 +71,6 @@ func (w *watcher) watchLogs() {
 			w.outdate(file{s, s.Config.LogDirs[0] + highWatermarks}, s.Config.HighWatermarkCheckpointMs)
 		}
 	})
-}
-
-// wrote watches one unsynced batch of each replica that has flush.ms.
-func (w *watcher) wrote(s *harness.Server, b, _ *ledger.Batch) {
-	limit := millis(b.Log.FlushMs)
-	if limit == 0 || limit > time.Minute || w.calmSince == clock.Never {
-		return
-	}
-	key := file{s, b.Log.String()}
-	if last := w.logs.flushing[key]; last == nil || !last.Unsynced(s.ID) {
-		w.logs.flushing[key] = b
-		w.start(s, fmt.Sprintf("the sync of %v of %v for flush.ms", b, b.Log), "S5", limit, func() bool {
-			p := w.l.Metadata.Latest().Partition(b.Log.TopicID, b.Log.Index)
-			return p != nil && slices.Contains(p.Replicas, s.ID) && b.Unsynced(s.ID)
-		})
-	}
 }
 
 func (w *watcher) start(s *harness.Server, what, invariant string, limit time.Duration, open func() bool) {

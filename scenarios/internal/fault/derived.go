@@ -168,6 +168,8 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 			x.removeOrTruncate(file, 12)
 		case ".txnindex":
 			x.removeOrTruncate(file, 34)
+		case "segment-recovery-point":
+			x.removeOrTruncate(file, 1)
 		case "segment-summaries":
 			if !x.s.DiskLostData() && x.cannotBeTorn(path, log) { // otherwise a lost tail may pass for compaction
 				x.removeOrTruncate(file, 1)

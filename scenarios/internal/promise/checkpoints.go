@@ -16,6 +16,7 @@ import (
 
 // watchCheckpoints checks the promises that a process makes to the next one on its machine.
 func (w *watcher) watchCheckpoints() {
+	w.watchSegmentPoints()
 	w.l.OnRename(func(s *harness.Server, path string) {
 		if f, ok := s.Disk.File(path); ok && !strings.Contains(oracle.Base(path), ".deleted") {
 			w.judge(checker.Checkpoints, "I16", s, path, unless(!f.Unsynced(), "the file is renamed before it is synced"))

@@ -59,6 +59,22 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 		r.Set("log.flush.interval.messages", "1")
 		r.Rec.OffsetsSynced = true
 	}
+	drawBackgroundSyncs(r, r.Rand("background syncs"))
+}
+
+// drawBackgroundSyncs makes them frequent in a quarter of the runs. A few runs have none.
+func drawBackgroundSyncs(r *harness.Run, rng *rand.Rand) {
+	bytes, ms := harness.LogUniform[int64](rng, 512, 64<<10), harness.LogUniform[int64](rng, 100, 5000)
+	switch n := rng.IntN(16); {
+	case n > 4:
+		return
+	case n == 4:
+		bytes, ms = 0, 0
+	case n == 3:
+		ms = 0
+	}
+	r.Set("log.background.sync.bytes", strconv.FormatInt(bytes, 10))
+	r.Set("log.background.sync.ms", strconv.FormatInt(ms, 10))
 }
 
 func knobText(r *harness.Run) string {

@@ -81,7 +81,7 @@ func (c *cluster) config(id int) *config.Config {
 		"log.flush.offset.checkpoint.interval.ms": never, "log.flush.start.offset.checkpoint.interval.ms": never,
 		"replica.high.watermark.checkpoint.interval.ms": never, "replica.lag.time.max.ms": never,
 		"offsets.retention.check.interval.ms": never, "producer.id.expiration.check.interval.ms": never,
-		"unclean.leader.election.interval.ms": never,
+		"unclean.leader.election.interval.ms": never, "log.background.sync.ms": "0",
 	}
 	if id == 1 {
 		props["process.roles"] = "broker,controller"

@@ -63,9 +63,11 @@ type Folder struct {
 	loader       *task.T       // see BeginLoading
 	decoders     record.Decoders
 
-	// summarizing orders the writes of the summaries. No other gate of the log is entered under it.
+	// summarizing orders the writes of the summaries and of the segment point. No other gate of the log is
+	// entered under it.
 	summarizing   task.Gate
 	summariesOwed bool // their file is missing or incomplete for lack of space. summarizing
+	segmentPointState
 }
 
 // Init describes the folder at the path. mu is the log's mutex, so that the path can change together

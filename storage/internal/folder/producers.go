@@ -20,10 +20,7 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 	if err != nil {
 		return nil, err
 	}
-	bases := make([]int64, len(segs))
-	for i, s := range segs {
-		bases[i] = s.Base
-	}
+	bases := baseOffsets(segs)
 	remove := producer.StraySnapshots(offsets, bases)
 	if slices.ContainsFunc(offsets, func(o int64) bool { return o > hw && o <= end }) {
 		decided, err := noMarkers(t, segs, hw, end)

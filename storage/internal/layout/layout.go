@@ -41,6 +41,9 @@ const LockFile = ".lock"
 // and the last one of a base offset counts. Losing any of them costs a rescan and nothing else.
 const SummariesFile = "segment-summaries"
 
+// SegmentPointFile, in a partition's folder, holds a recovery point inside a segment.
+const SegmentPointFile = "segment-recovery-point"
+
 // NewLogMarker is an empty file in the folder of a log that no recovery point checkpoint has listed yet.
 const NewLogMarker = "recovery-point-pending"
 
@@ -95,7 +98,8 @@ func IsLogFile(in disk.Info) bool {
 	if deleted { // it may have a number before that
 		name = strings.TrimSuffix(strings.TrimRight(name, "0123456789"), ".")
 	}
-	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == SummariesFile || n == RemoteLogFile || name == NewLogMarker {
+	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == SummariesFile ||
+		n == SegmentPointFile || n == RemoteLogFile || name == NewLogMarker {
 		return true
 	}
 	name = strings.TrimSuffix(strings.TrimSuffix(name, SwapSuffix), CleanedSuffix)

@@ -11,7 +11,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// check reads segment i batch by batch: size within the file, CRC right, offsets ascending
+// check reads segment i batch by batch, from its segment point if it has one: size within the file, CRC right, offsets ascending
 // without leaving the segment's range. It rebuilds the indexes and confirms the epochs. The
 // first bad batch at or above the recovery point is where the log ends, whatever follows:
 // what was never synced may have holes anywhere. What it keeps from there on it writes anew.
@@ -32,11 +32,17 @@ func (p *loading) check(t *task.T, i int) error {
 	if i > 0 {
 		epoch = p.Epochs.EpochFor(s.Base - 1)
 	}
+	from, err := p.resume(t, s)
+	if err != nil {
+		return err
+	} else if from > 0 {
+		good, epoch = from, p.inner.Epoch
+	}
 	var w rewriter
 	durable := p.extent(i).Verifier(p.End)
 	sure := p.End      // where damage may begin: a batch after a gap may be the one whose offset is wrong
 	compacted := false // the cleaner wrote the segment, so all of it was synced
-	bad := s.Walk(t, 0, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+	bad := s.Walk(t, from, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		if err := sc.Check(t, b); err != nil {
 			return false, err
 		}
@@ -78,7 +84,7 @@ func (p *loading) check(t *task.T, i int) error {
 	if err := s.WithLog(t, func(f disk.File) error { return w.Flush(t, f) }); err != nil {
 		return err
 	}
-	p.Checked += good
+	p.Checked += good - from
 	if bad != nil && !errors.Is(bad, segment.ErrBadBatch) {
 		return bad
 	}

@@ -55,6 +55,8 @@ type Loaded struct {
 	StorePoint bool  // the recovery point must be stored before the log is used
 	Marked     bool  // the folder has the marker of a new log
 	Checked    int64 // bytes that were read
+	Uncovered  int64 // bytes of the active segment that the next recovery would read
+	Committed  int64 // the high watermark of the segment point, if that was used
 	Eviction   folder.Eviction
 }
 
@@ -79,6 +81,7 @@ type loading struct {
 	rescanned    bool
 	replayed     *producer.State // see findAborted
 	gapEvidence
+	resumption
 }
 
 func newLoading(log Log, s Stored) *loading {
@@ -91,6 +94,7 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	err := p.load(t)
 	p.Folder.EndLoading()
 	if err == nil {
+		p.Uncovered = p.uncovered()
 		publish(p.Loaded)
 		err = p.storeSummaries(t)
 	}
@@ -98,6 +102,7 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 		err = p.corrupt(p.Start, err)
 	}
 	if err != nil {
+		p.StorePoint = p.StorePoint || p.raised // for the repair
 		err = errors.Join(err, p.close(t))
 	}
 	return p.Loaded, err
@@ -125,6 +130,9 @@ func (p *loading) load(t *task.T) error {
 		if err := p.inferRecoveryPoint(t); err != nil {
 			return err
 		}
+	}
+	if err := p.readSegmentPoint(t); err != nil {
+		return err
 	}
 	if p.noEpochs && !p.blank() {
 		if err := p.rebuildEpochs(t); err != nil {
@@ -228,7 +236,8 @@ func (p *loading) readEpochs(t *task.T) error {
 }
 
 // verify finds the end of the log. What was cleanly closed is believed; of the rest,
-// everything from the segment with the recovery point on is read, and cut at the first bad
+// everything from the segment with the recovery point on, or from its segment point, is read,
+// and cut at the first bad
 // batch at or above the recovery point.
 func (p *loading) verify(t *task.T) error {
 	for i := 0; i < len(p.Segments); i++ {
@@ -365,7 +374,7 @@ func (p *loading) finishEpochs(t *task.T) error {
 	if p.noEpochs && p.Epochs.Len() == 0 {
 		return nil // a log without epochs needs no file
 	}
-	if !p.noEpochs && !p.cut && slices.Equal(before, p.Epochs.Entries()) && p.Clean {
+	if !p.noEpochs && !p.cut && slices.Equal(before, p.Epochs.Entries()) && (p.Clean || p.unwritten()) {
 		return nil
 	}
 	if err := folder.WriteEpochs(t, p.Folder.Disk(), p.Folder.HeldPath(), &p.Epochs); err != nil {
@@ -430,6 +439,9 @@ func (p *loading) activate(t *task.T) error {
 		if err := s.SyncLog(t); err != nil {
 			return err
 		}
+		if p.unwritten() {
+			continue // the indexes are synced when the segment is sealed or gets a segment point
+		}
 		if err := s.SyncIndexes(t); err != nil {
 			return err
 		}
@@ -444,7 +456,7 @@ func (p *loading) restoreProducers(t *task.T) error {
 			return err
 		}
 	}
-	state, err := p.Folder.LoadProducers(t, p.Segments, p.End, max(p.HighWatermark, p.Start, p.Segments[0].Base))
+	state, err := p.loadProducers(t)
 	if err != nil {
 		return err
 	}

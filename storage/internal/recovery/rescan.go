@@ -117,11 +117,11 @@ func (p *loading) writeTxns(t *task.T, s *segment.Segment, list []index.Txn) err
 // batch to visit first. Calls for ascending segments read no segment twice.
 func (p *loading) findAborted(t *task.T, i int, visit func(sc *segment.Scanner, b *segment.Batch) error) (aborted []index.Txn, err error) {
 	s := p.Segments[i]
-	state, err := p.transactionsBefore(t, i)
+	state, aborted, from, err := p.beginReplay(t, i)
 	if err != nil {
 		return nil, err
 	}
-	err = s.Walk(t, 0, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+	err = s.Walk(t, from, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		if err := visit(sc, b); err != nil {
 			return false, err
 		}
@@ -136,6 +136,19 @@ func (p *loading) findAborted(t *task.T, i int, visit func(sc *segment.Scanner, 
 	state.Expire(math.MaxInt64/2, 0) // keeps the producers with an open transaction
 	p.replayed = state
 	return aborted, err
+}
+
+// beginReplay returns the position in segment i from which findAborted reads, with the open and the aborted
+// transactions before it.
+func (p *loading) beginReplay(t *task.T, i int) (state *producer.State, aborted []index.Txn, pos int64, err error) {
+	if s := p.Segments[i]; s == p.resumed {
+		if aborted, err = s.LoadTxns(t); err == nil {
+			state, err = p.inner.ProducerState()
+		}
+		return state, aborted, p.inner.Bytes, err
+	}
+	state, err = p.transactionsBefore(t, i)
+	return state, nil, 0, err
 }
 
 // transactionsBefore returns a state with the transactions that are open where segment i begins. It

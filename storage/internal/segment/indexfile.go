@@ -100,10 +100,10 @@ func (x *indexFile) seal(t *task.T, c *files.Cache, mu *task.Mutex) error {
 	return c.With(t, x.h, func(f disk.File) error { return f.Truncate(t, x.bytes()) })
 }
 
-// save writes the whole table into the file of a sealed segment.
+// save makes the table the content of the file of a sealed segment. It keeps what was read from the file.
 func (x *indexFile) save(t *task.T, c *files.Cache, mu *task.Mutex) error {
 	x.active, x.loaded = true, true
-	if err := x.remake(t, c, func(f disk.File) error { return f.Truncate(t, 0) }); err != nil {
+	if err := x.remake(t, c, func(f disk.File) error { return f.Truncate(t, x.WrittenBytes()) }); err != nil {
 		return err
 	}
 	return x.seal(t, c, mu)
@@ -142,8 +142,14 @@ func loadTable(t *task.T, c *files.Cache, h *files.Handle, entry int, check func
 	if err != nil {
 		return x, err
 	}
-	if size%int64(entry) != 0 {
-		return x, fmt.Errorf("%w: %s has %d bytes", index.ErrDamaged, f.Path(), size)
+	err = fillTable(t, f, &x, entry, size, check, keyOf)
+	return x, err
+}
+
+// fillTable loads the first size bytes of an index file.
+func fillTable(t *task.T, f disk.File, x *index.Table, entry int, size int64, check func(b []byte) error, keyOf func([]byte) int64) error {
+	if size < 0 || size%int64(entry) != 0 {
+		return fmt.Errorf("%w: %s has %d bytes", index.ErrDamaged, f.Path(), size)
 	}
 	piece := int64(16 * x.PageBytes())
 	buf := make([]byte, min(piece, size))
@@ -153,14 +159,14 @@ func loadTable(t *task.T, c *files.Cache, h *files.Handle, entry int, check func
 			if err == nil || errors.Is(err, io.EOF) {
 				err = fmt.Errorf("%w: %s ends at %d", index.ErrDamaged, f.Path(), off+int64(got))
 			}
-			return x, err
+			return err
 		}
 		if err := check(b); err != nil {
-			return x, err
+			return err
 		}
 		x.Load(b, keyOf)
 	}
-	return x, nil
+	return nil
 }
 
 // entries returns all pages.

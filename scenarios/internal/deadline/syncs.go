@@ -1,0 +1,92 @@
+package deadline
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/ledger"
+)
+
+// syncSteps is the share of log.background.sync.bytes by which each partition may exceed it.
+const syncSteps = 128
+
+// backlog is what one process has appended in a log directory. On a node with several directories, each
+// replica has its own, which gives a weaker bound.
+type backlog struct {
+	boots int
+	bytes int64
+	// oldest has one unsynced batch of each log.
+	oldest []*unsyncedBatch
+}
+
+type unsyncedBatch struct {
+	*ledger.Batch
+	behind  int64 // bytes of its log from it on
+	counted int64 // backlog.bytes when those were a step, or 0
+	due     bool
+}
+
+// awaitSync expects the batch to become durable on the node, unless it stops being a replica.
+func (w *watcher) awaitSync(s *harness.Server, b *ledger.Batch, setting string, limit time.Duration) {
+	w.start(s, fmt.Sprintf("the sync of %v of %v for %s", b, b.Log, setting), "S5", limit, func() bool {
+		p := w.l.Metadata.Latest().Partition(b.Log.TopicID, b.Log.Index)
+		return p != nil && slices.Contains(p.Replicas, s.ID) && b.Unsynced(s.ID)
+	})
+}
+
+// syncByAge watches one unsynced batch of each replica that has flush.ms or log.background.sync.ms.
+func (w *watcher) syncByAge(s *harness.Server, b, _ *ledger.Batch) {
+	setting, limit := "flush.ms", millis(b.Log.FlushMs)
+	if other := millis(s.Config.BackgroundSyncMs); other > 0 && (limit == 0 || other < limit) && b.Log != w.l.Metadata.Log {
+		setting, limit = "log.background.sync.ms", other
+	}
+	if limit == 0 || limit > time.Minute || w.calmSince == clock.Never {
+		return
+	}
+	key := file{s, b.Log.String()}
+	if last := w.logs.flushing[key]; last == nil || !last.Unsynced(s.ID) {
+		w.logs.flushing[key] = b
+		w.awaitSync(s, b, setting, limit)
+	}
+}
+
+// syncBySize expects a batch to be synced once log.background.sync.bytes have followed it.
+func (w *watcher) syncBySize(s *harness.Server, b, _ *ledger.Batch) {
+	limit := s.Config.BackgroundSyncBytes
+	if limit == 0 || limit > 1<<20 || w.calmSince == clock.Never || b.Log == w.l.Metadata.Log { // no run writes more
+		return
+	}
+	q, step := w.backlogOf(s, b.Log), (limit+syncSteps-1)/syncSteps
+	q.bytes += b.Size()
+	if i := slices.IndexFunc(q.oldest, func(u *unsyncedBatch) bool { return u.Log == b.Log }); i < 0 {
+		q.oldest = append(q.oldest, &unsyncedBatch{Batch: b})
+	} else if !q.oldest[i].Unsynced(s.ID) {
+		q.oldest[i] = &unsyncedBatch{Batch: b}
+	}
+	for _, u := range q.oldest {
+		if u.Log == b.Log && u.counted == 0 {
+			if u.behind += b.Size(); u.behind >= step {
+				u.counted = q.bytes
+			}
+		}
+		// A log may hold back less than a step, before and after a sync of its own.
+		if u.counted > 0 && !u.due && q.bytes-u.counted >= limit+2*step*int64(len(q.oldest)) {
+			u.due = true
+			w.awaitSync(s, u.Batch, "log.background.sync.bytes", 0)
+		}
+	}
+}
+
+func (w *watcher) backlogOf(s *harness.Server, log *ledger.Log) *backlog {
+	key := file{server: s}
+	if len(s.Config.LogDirs) > 1 {
+		key.path = log.String()
+	}
+	if q := w.logs.backlogs[key]; q == nil || q.boots != s.Boots {
+		w.logs.backlogs[key] = &backlog{boots: s.Boots}
+	}
+	return w.logs.backlogs[key]
+}

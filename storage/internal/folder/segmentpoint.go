@@ -1,0 +1,139 @@
+package folder
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+)
+
+// SegmentPoint is a recovery point inside a segment, with the log's state there. The batches before it are
+// durable, and so are the derived files of all earlier segments. The file is big-endian:
+//
+//	int16 version 0 · the fields of the Prefix · int64 high watermark · producers · CRC-32C of all that
+type SegmentPoint struct {
+	segment.Prefix
+	HighWatermark int64
+	Producers     []byte // see [producer.State.Encode]
+}
+
+// segmentPointHead is the part of the file that has a fixed size.
+type segmentPointHead struct {
+	Version       int16
+	Prefix        segment.Prefix
+	HighWatermark int64
+}
+
+// segmentPointState is what a folder knows of its segment point. Guarded by summarizing.
+type segmentPointState struct {
+	hasPoint    bool
+	pointBase   int64      // the base offset of its segment, or a lower one
+	withdrawals task.Int64 // changed under the Gate too
+}
+
+func checksum(b []byte) []byte {
+	return binary.BigEndian.AppendUint32(nil, crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)))
+}
+
+func (p *SegmentPoint) encode() []byte {
+	b, _ := binary.Append(nil, binary.BigEndian, segmentPointHead{0, p.Prefix, p.HighWatermark}) // its size is fixed
+	b = append(b, p.Producers...)
+	return append(b, checksum(b)...)
+}
+
+func decodeSegmentPoint(b []byte) (p SegmentPoint, ok bool) {
+	body := b[:max(len(b)-crc32.Size, 0)]
+	var head segmentPointHead
+	n, err := binary.Decode(body, binary.BigEndian, &head)
+	if err != nil || head.Version != 0 || !slices.Equal(checksum(body), b[len(body):]) || head.Prefix.Bytes <= 0 {
+		return p, false
+	}
+	return SegmentPoint{head.Prefix, head.HighWatermark, body[n:]}, true
+}
+
+// ProducerState decodes the producers.
+func (p *SegmentPoint) ProducerState() (*producer.State, error) { return producer.Decode(p.Producers) }
+
+func (f *Folder) segmentPointPath() string { return f.Path() + "/" + layout.SegmentPointFile }
+
+// ReadSegmentPoint reads the segment point of a log that is being loaded. ok is false if it is damaged.
+func (f *Folder) ReadSegmentPoint(t *task.T) (p SegmentPoint, ok bool, err error) {
+	b, err := files.Read(t, f.disk, f.segmentPointPath())
+	if err != nil {
+		return p, false, err
+	}
+	p, ok = decodeSegmentPoint(b)
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	f.hasPoint, f.pointBase = true, p.Base
+	return p, ok, nil
+}
+
+// Withdrawals counts the calls of WithdrawSegmentPoint.
+func (f *Folder) Withdrawals() int64 { return f.withdrawals.Load() }
+
+// StoreSegmentPoint replaces the segment point. It returns false if there is no room, or if there has been a
+// withdrawal since the point was taken. It does not need the Gate.
+func (f *Folder) StoreSegmentPoint(t *task.T, p *SegmentPoint, withdrawals int64) (stored bool, err error) {
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	if withdrawals != f.Withdrawals() || f.Space().Full() {
+		return false, nil
+	}
+	if !f.hasPoint || p.Base < f.pointBase {
+		f.hasPoint, f.pointBase = true, p.Base // after an error, the file may be the old or the new one
+	}
+	path := f.segmentPointPath()
+	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error { return checkpoint.Replace(t, d, path, p.encode()) })
+	if err != nil || noRoom {
+		return false, err
+	}
+	f.pointBase = p.Base
+	return true, nil
+}
+
+// WithdrawSegmentPoint refuses the points that were taken and are not stored yet. It durably removes the stored
+// one if its segment begins at or below the offset, because the batches there are about to change.
+func (f *Folder) WithdrawSegmentPoint(t *task.T, upTo int64) error {
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	f.withdrawals.Add(1)
+	if !f.hasPoint || f.pointBase > upTo {
+		return nil
+	}
+	if err := checkpoint.Remove(t, f.disk, f.segmentPointPath()); err != nil {
+		return fmt.Errorf("withdrawing the recovery point: %w", err)
+	}
+	f.hasPoint = false
+	return nil
+}
+
+// ResumeProducers is LoadProducers from a segment point. The snapshots must have been listed.
+func (f *Folder) ResumeProducers(t *task.T, segs []*segment.Segment, p *SegmentPoint, end int64) (*producer.State, error) {
+	state, err := p.ProducerState()
+	if err != nil {
+		return nil, err
+	}
+	if stray := producer.StraySnapshots(f.ListedSnapshots(), baseOffsets(segs)); len(stray) > 0 {
+		if err := f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(stray, o) }); err != nil {
+			return nil, err
+		}
+	}
+	return state, ReplayProducers(t, segs, state, state.End(), end, nil)
+}
+
+func baseOffsets(segs []*segment.Segment) []int64 {
+	bases := make([]int64, len(segs))
+	for i, s := range segs {
+		bases[i] = s.Base
+	}
+	return bases
+}

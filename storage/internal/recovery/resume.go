@@ -1,0 +1,95 @@
+package recovery
+
+import (
+	"math"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+)
+
+// resumption is what loading makes of a folder's segment point.
+type resumption struct {
+	inner   *folder.SegmentPoint // nil unless it describes the log's batches
+	raised  bool                 // it lies above the stored recovery point
+	resumed *segment.Segment     // was checked from it on, or nil
+}
+
+// readSegmentPoint raises the recovery point to the segment point. It removes one that does not fit the
+// log: batches that are appended later could come to fit it without being durable.
+func (p *loading) readSegmentPoint(t *task.T) error {
+	if _, exists := p.sizes[layout.SegmentPointFile]; !exists {
+		return nil
+	}
+	point, ok, err := p.Folder.ReadSegmentPoint(t)
+	if ok {
+		ok, err = p.fits(t, &point.Prefix)
+	}
+	if err != nil {
+		return err
+	}
+	if !ok {
+		return p.Folder.WithdrawSegmentPoint(t, math.MaxInt64)
+	}
+	// One below, because the next segment may begin at its end: see Log.recoveryPoint.
+	if p.inner = &point; !p.Clean && point.End-1 > p.Point {
+		p.Point, p.raised = point.End-1, true
+	}
+	return nil
+}
+
+// fits reports whether a segment of the log begins with the prefix. Other software may have changed the log.
+func (p *loading) fits(t *task.T, x *segment.Prefix) (bool, error) {
+	i := segment.Floor(p.Segments, x.Base)
+	if i < 0 || p.Segments[i].Base != x.Base || p.Segments[i].Size() < x.Bytes || p.noEpochs {
+		return false, nil
+	}
+	if x.End > p.Start && p.Epochs.EpochFor(x.End-1) != x.Epoch {
+		return false, nil
+	}
+	crc, err := p.Segments[i].TailCRC(t, x.Bytes)
+	if segment.IsDamage(err) {
+		return false, nil
+	}
+	return crc == x.TailCRC, err
+}
+
+// resume moves the check of a segment to the segment point, if that lies in it and its indexes are intact.
+// It returns the position to check from.
+func (p *loading) resume(t *task.T, s *segment.Segment) (pos int64, err error) {
+	if p.inner == nil || p.inner.Base != s.Base || p.inferred {
+		return 0, nil
+	}
+	if ok, err := s.ResumeIndexing(t, &p.inner.Prefix); !ok {
+		return 0, err
+	}
+	p.resumed, p.End = s, p.inner.End
+	p.startConfirmed = p.startConfirmed || s.Base < p.Start && p.Start <= p.End && p.Epochs.EpochFor(p.End-1) == p.inner.Epoch
+	// The stored producers have forgotten the transactions that ended below that high watermark.
+	p.Committed = max(p.Committed, p.inner.HighWatermark)
+	return p.inner.Bytes, nil
+}
+
+// loadProducers restores the producer state at the log's end.
+func (p *loading) loadProducers(t *task.T) (*producer.State, error) {
+	if p.resumed != nil && p.Segments[0].Base <= p.resumed.Base {
+		return p.Folder.ResumeProducers(t, p.Segments, p.inner, p.End)
+	}
+	return p.Folder.LoadProducers(t, p.Segments, p.End, max(p.HighWatermark, p.Start, p.Segments[0].Base))
+}
+
+// uncovered is the bytes of the active segment that a recovery would have to check.
+func (p *loading) uncovered() int64 {
+	s := p.Segments[len(p.Segments)-1]
+	if p.inner != nil && p.inner.Base == s.Base && (p.Clean || p.resumed == s) {
+		return s.Size() - p.inner.Bytes
+	}
+	return s.Size()
+}
+
+// unwritten reports that the check found no batch that may have been unsynced, and changed nothing.
+func (p *loading) unwritten() bool {
+	return !p.cut && !p.rescanned && len(p.txnsLost) == 1 && p.End <= p.Point+1
+}

@@ -1,0 +1,101 @@
+package segment
+
+import (
+	"errors"
+	"hash/crc32"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+)
+
+// Prefix describes the batches of a segment up to some instant, and its indexes then. With it, recovery
+// continues behind those batches without reading them. It is stored field by field.
+type Prefix struct {
+	ID
+	TailCRC              uint32 // see [Segment.TailCRC]
+	Offsets, Times, Txns IndexPrefix
+
+	// What Note continues from.
+	MaxTimestamp, MaxTimestampOffset, FirstTimestamp, SinceIndexBytes int64
+}
+
+// IndexPrefix is the size and the CRC-32C of the beginning of an index file.
+type IndexPrefix struct {
+	Bytes int64
+	CRC   uint32
+}
+
+// tailBytes is how much of a prefix its TailCRC covers.
+const tailBytes = 4096
+
+// Prefix describes the active segment, which ends at the offset, in the epoch. It leaves TailCRC to the
+// caller, who need not hold the Gate for that. Its indexes must be in memory. Under the Gate.
+func (s *Segment) Prefix(end int64, epoch int32) Prefix {
+	s.mu.Lock()
+	aborted := s.txns.list
+	p := Prefix{
+		ID:      ID{s.Base, end, s.Size(), epoch},
+		Offsets: IndexPrefix{s.offsets.bytes(), s.offsets.CRC()}, Times: IndexPrefix{s.times.bytes(), s.times.CRC()},
+		MaxTimestamp: s.maxTs, MaxTimestampOffset: s.maxTsOffset, FirstTimestamp: s.rollTs, SinceIndexBytes: s.sinceIndex,
+	}
+	s.mu.Unlock()
+	p.Txns = IndexPrefix{int64(len(aborted) * index.TxnEntrySize), TxnsCRC(aborted)}
+	return p
+}
+
+// TailCRC is the CRC-32C of the last bytes before a position. It tells a prefix from other batches of the
+// same size.
+func (s *Segment) TailCRC(t *task.T, pos int64) (crc uint32, err error) {
+	err = s.WithLog(t, func(f disk.File) error {
+		sc, n := NewScanner(f, 0, pos, 0, nil), min(pos, tailBytes)
+		b, err := sc.Peek(t, pos-n, int(n))
+		crc = crc32.Checksum(b, castagnoli)
+		return err
+	})
+	return crc, err
+}
+
+// ResumeIndexing is BeginIndexing for the batches behind a prefix. It returns false, and changes nothing,
+// if the index files do not begin as the prefix says. Before it is shared.
+func (s *Segment) ResumeIndexing(t *task.T, p *Prefix) (bool, error) {
+	offsets, err1 := s.offsets.readPrefix(t, s, p.Offsets, func(b []byte) int64 { return offsetKey(index.OffsetAt(b, 0)) })
+	times, err2 := s.times.readPrefix(t, s, p.Times, func(b []byte) int64 { return index.TimeAt(b, 0).Timestamp })
+	aborted, err3 := s.readTxnsPrefix(t, p.Txns)
+	if err := errors.Join(err1, err2, err3); errors.Is(err, index.ErrDamaged) || errors.Is(err, disk.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	s.BeginIndexing()
+	s.SetTxns(aborted)
+	last, _ := lastTime(&times)
+	s.offsets.Table, s.times.Table, s.lastIndexTs = offsets, times, last.Timestamp
+	s.maxTs, s.maxTsOffset, s.rollTs, s.sinceIndex = p.MaxTimestamp, p.MaxTimestampOffset, p.FirstTimestamp, p.SinceIndexBytes
+	return true, nil
+}
+
+func (x *indexFile) readPrefix(t *task.T, s *Segment, p IndexPrefix, keyOf func([]byte) int64) (table index.Table, err error) {
+	table.Init(x.entry)
+	err = s.files.With(t, x.h, func(f disk.File) error {
+		return fillTable(t, f, &table, x.entry, p.Bytes, func([]byte) error { return nil }, keyOf)
+	})
+	if err == nil && table.CRC() != p.CRC {
+		err = index.ErrDamaged
+	}
+	return table, err
+}
+
+func (s *Segment) readTxnsPrefix(t *task.T, p IndexPrefix) ([]index.Txn, error) {
+	if p.Bytes <= 0 {
+		return nil, nil
+	}
+	b, err := s.files.ReadWhole(t, &s.txns.h)
+	if err != nil {
+		return nil, err
+	}
+	if int64(len(b)) < p.Bytes || crc32.Checksum(b[:p.Bytes], castagnoli) != p.CRC {
+		return nil, index.ErrDamaged
+	}
+	return index.ParseTxn(b[:p.Bytes], s.Base)
+}

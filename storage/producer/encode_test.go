@@ -1,0 +1,24 @@
+package producer
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+)
+
+func TestEncodingKeepsRecentBatchesAndUnstableTransactions(t *testing.T) {
+	s := NewState(0)
+	for i := range int64(14) {
+		s.Apply(&Append{ProducerID: i % 2, FirstSeq: int32(i / 2), LastSeq: int32(i / 2), FirstOffset: i, LastOffset: i, MaxTimestamp: 1000 + i, Transactional: true})
+	}
+	s.ApplyMarker(&Marker{ProducerID: 0, CoordinatorEpoch: 3, Offset: 14, Timestamp: 2000, Abort: true})
+	b := s.Encode(15)
+	if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, s) {
+		t.Errorf("decoded %+v, %v; want %+v", got, err, s)
+	}
+	for n := range len(b) {
+		if _, err := Decode(b[:n]); !errors.Is(err, ErrSnapshot) {
+			t.Errorf("the first %d of %d bytes: %v", n, len(b), err)
+		}
+	}
+}
