@@ -97,7 +97,7 @@ func (l *life) unchanged(cause error) error {
 // meta.properties: the host allows it, the node is alone, and all of its directories are empty.
 func (l *life) mayFormat(t *task.T, paths, missing []string) error {
 	if len(missing) < len(paths) || !l.h.Format || !l.cfg.Alone() {
-		return fmt.Errorf("%w: %s has no meta.properties", ErrNotFormatted, strings.Join(missing, ", "))
+		return fmt.Errorf(`%w: %s has no meta.properties; mount its disk, or run "seedlog storage format" if the node or the disk is new`, ErrNotFormatted, strings.Join(missing, ", "))
 	}
 	for _, dir := range paths {
 		names, err := quorum.Contents(t, l.h.Disk, dir)

@@ -89,7 +89,7 @@ func Format(t *task.T, d disk.Disk, spec FormatSpec) (map[string]Identity, error
 	if len(ids) > 0 && !spec.IgnoreFormatted {
 		for _, dir := range dirs {
 			if _, ok := ids[dir]; ok {
-				return nil, fmt.Errorf("%w: %s", ErrFormatted, dir)
+				return nil, fmt.Errorf("%w: %s; pass --ignore-formatted to format only the others", ErrFormatted, dir)
 			}
 		}
 	}

@@ -43,7 +43,7 @@ func parseVoter(text, listener string) (record.Voter, error) {
 	}
 	dir, err := meta.ParseUUID(rest[colon+1:])
 	if err != nil {
-		return record.Voter{}, fmt.Errorf("directory id: %w", err)
+		return record.Voter{}, fmt.Errorf("directory id: %w; %w", err, form)
 	}
 	if meta.ReservedUUID(dir) {
 		return record.Voter{}, fmt.Errorf("directory id %s is reserved", rest[colon+1:])

@@ -153,7 +153,7 @@ func (m *Mutant) Apply(root string) (overlay.Files, error) {
 		}
 		for i, h := range f.hunks {
 			if n := bytes.Count(b, []byte(h[0])); n != 1 {
-				return nil, fmt.Errorf("%s: hunk %d stands in %s %d times", m.Name, i+1, f.path, n)
+				return nil, fmt.Errorf("%s: hunk %d matches %s %d times instead of once", m.Name, i+1, f.path, n)
 			}
 			b = bytes.Replace(b, []byte(h[0]), []byte(h[1]), 1)
 		}

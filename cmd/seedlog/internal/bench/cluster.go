@@ -38,14 +38,14 @@ func benchClusterCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "cluster",
 		Short: "Compare a cluster of three nodes on this machine with one node",
-		Long: `Cluster runs a node and a cluster of three in turn, round by round, on one machine in one run:
+		Long: `Compare a cluster of three nodes on this machine with one node, in alternating rounds:
 
-  throughput  acks=all, three copies, min.insync.replicas=2, against the node's acks=1
+  throughput  acks=all, three replicas, min.insync.replicas=2, against the node's acks=1
   latency     the same with one request in flight
-  follower    what the other partitions of a node lose when one partition loses a follower
+  follower    the throughput of a node's other partitions while one partition's follower is paused
 
-All nodes are child processes of this one, with their data in memory; the client sends frames
-built beforehand.`,
+All nodes are child processes of this one, with their data in memory. The client sends
+prebuilt requests.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}

@@ -30,15 +30,15 @@ func benchLimitsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "limits",
 		Short: "Compare the broker with this machine's raw I/O limits",
-		Long: `Limits runs raw loops and the broker in turn, round by round, on one machine in one run:
+		Long: `Compare the broker with loops that make only the necessary system calls, in alternating rounds:
 
   produce  socket, CRC-32C, page cache      against the broker's produce path
   fetch    page cache, sendfile, socket     against the broker's fetch path
   sync     64 writes and one fdatasync      against flush.messages=1, 64 producers with five requests
-                                            in flight, as Kafka's have by default, and with one
+                                            in flight (Kafka's default), and with one
 
-The broker is a child process of this one, and its client sends frames built beforehand, as
-the raw loops' client does. It also measures allocations per request, the time from exec to
+The broker is a child process of this one. Both clients send prebuilt requests.
+The command also measures allocations per request, the time from exec to
 the first acknowledged produce, and resident memory.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },

@@ -97,7 +97,7 @@ func Explain(err error, brokers []string) error {
 	err = nameFailedBrokers(err)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
-		return fmt.Errorf("the broker closed the connection; if its listener uses TLS or SASL, set security.protocol with --command-config: %w", err)
+		return fmt.Errorf("the broker closed the connection; check that -b names no controller listener, and if the listener uses TLS or SASL, set security.protocol with --command-config: %w", err)
 	case isAny(err, kerr.RequestTimedOut, kerr.NotController, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable):
 		return fmt.Errorf("%w (`seedlog cluster health` shows whether a controller or a leader is missing)", err)
 	case err == nil:

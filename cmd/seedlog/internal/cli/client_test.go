@@ -9,7 +9,18 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
+
+func TestBrokersMessageReplacesTheGenericDescription(t *testing.T) {
+	err := Detailed(kerr.InvalidPartitions, "2 would not be an increase.")
+	if err.Error() != "INVALID_PARTITIONS: 2 would not be an increase." || !errors.Is(err, kerr.InvalidPartitions) {
+		t.Errorf("with a message: %v", err)
+	}
+	if err := Detailed(kerr.InvalidPartitions, ""); err.Error() != kerr.InvalidPartitions.Error() {
+		t.Errorf("without a message: %v", err)
+	}
+}
 
 // One broker that is down is not a cluster that is down.
 func TestRefusedConnectionsAreExplained(t *testing.T) {

@@ -57,12 +57,30 @@ func PrintJSON(w io.Writer, v any) error {
 // FormatID prints an id as Kafka's tools do.
 func FormatID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// Detailed joins the broker's own sentence to the name of the error.
+// brokerError is an error code with the broker's message.
+type brokerError struct {
+	code    *kerr.Error
+	message string
+}
+
+func (e brokerError) Error() string { return e.code.Message + ": " + e.message }
+func (e brokerError) Unwrap() error { return e.code }
+
+// Detailed joins the broker's message to the name of the error. The message replaces the code's
+// generic description, which often names another cause.
 func Detailed(err error, message string) error {
 	if err == nil || message == "" || strings.Contains(err.Error(), message) {
 		return err
 	}
+	if code, ok := errors.AsType[*kerr.Error](err); ok && err.Error() == code.Error() {
+		return brokerError{code: code, message: message}
+	}
 	return fmt.Errorf("%w: %s", err, message)
+}
+
+// UnknownTopic is UNKNOWN_TOPIC_OR_PARTITION with the topic's name.
+func UnknownTopic(name string) error {
+	return Detailed(kerr.UnknownTopicOrPartition, fmt.Sprintf("Topic '%s' does not exist.", name))
 }
 
 // ResponseError is the error of a response's code and message, or nil.

@@ -29,6 +29,9 @@ func Topics(ctx context.Context, cl *kgo.Client, names ...string) (kadm.TopicDet
 	topics := kadm.TopicDetails{}
 	for _, t := range resp.Topics {
 		d := kadm.TopicDetail{Topic: Text(t.Topic), ID: t.TopicID, IsInternal: t.IsInternal, Partitions: kadm.PartitionDetails{}, Err: kerr.ErrorForCode(t.ErrorCode)}
+		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			d.Err = UnknownTopic(d.Topic)
+		}
 		for _, p := range t.Partitions {
 			d.Partitions[p.Partition] = kadm.PartitionDetail{
 				Topic: d.Topic, Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,

@@ -25,8 +25,8 @@ const (
 // FeatureCommand returns `seedlog feature`.
 func FeatureCommand() *cobra.Command {
 	c := cli.Family("feature", "Describe and change feature levels", featureDescribe(),
-		featureUpdate("upgrade", "Raise feature levels", upgrade),
-		featureUpdate("downgrade", "Lower feature levels, if no metadata is lost; level 0 disables a feature", safeDowngrade))
+		featureUpdate("upgrade", "Raise feature levels", "--metadata 4.4", upgrade),
+		featureUpdate("downgrade", "Lower feature levels, if no metadata is lost; level 0 disables a feature", "--feature share.version=1", safeDowngrade))
 	c.Aliases = []string{"features"}
 	return c
 }
@@ -83,7 +83,7 @@ func featureDescribe() *cobra.Command {
 	return c
 }
 
-func featureUpdate(verb, short string, kind int8) *cobra.Command {
+func featureUpdate(verb, short, example string, kind int8) *cobra.Command {
 	var f cli.ClientFlags
 	var pairs []string
 	var release string
@@ -91,7 +91,7 @@ func featureUpdate(verb, short string, kind int8) *cobra.Command {
 	c := &cobra.Command{
 		Use:     verb,
 		Short:   short,
-		Example: "  seedlog feature " + verb + " --feature metadata.version=26 --dry-run",
+		Example: "  seedlog feature " + verb + " " + example + " --dry-run",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if c.Flags().Changed("metadata") {

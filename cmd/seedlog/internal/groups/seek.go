@@ -41,7 +41,7 @@ func parsePosition(text string, now time.Time) (position, error) {
 			return position{at: at}, nil
 		}
 	}
-	return position{}, cli.Usagef("--to is %q: use start, end, an offset, +N, -N, an age such as 90m, or a time such as 2026-01-31T12:00:00Z", text)
+	return position{}, cli.Usagef("--to is %q: use start, end, an offset, +N, -N, an age such as 90m or 48h, or a time such as 2026-01-31T12:00:00Z", text)
 }
 
 // move is the change of one offset.

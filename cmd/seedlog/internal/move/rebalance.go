@@ -110,7 +110,7 @@ func (j *rebalance) summary() string {
 		lines = append(lines, fmt.Sprintf("%d partitions were left alone, because they have fewer replicas than min.insync.replicas and "+
 			"would refuse writes while they are copied. Lower that setting, or use --force.", j.spared))
 	}
-	return cmp.Or(strings.Join(lines, "\n"), "The open brokers are balanced.")
+	return cmp.Or(strings.Join(lines, "\n"), "The active, uncordoned brokers are balanced.")
 }
 
 // toElect returns the partitions that have moved, or were not led by their preferred replicas.

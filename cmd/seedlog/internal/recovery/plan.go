@@ -54,7 +54,7 @@ The plan holds secrets, such as SCRAM credentials.`,
 	}
 	c.Flags().StringVarP(&output, "output", "o", "", "the file to create")
 	c.Flags().Int32SliceVar(&spec.Lost, "lost", nil, "the IDs of the voters and brokers that have no export")
-	c.Flags().Int32SliceVar(&spec.Voters, "voters", nil, "the IDs of the new quorum's voters (default: the surviving voters)")
+	c.Flags().Int32SliceVar(&spec.Voters, "voters", nil, "the IDs of the new quorum's voters; the surviving voters if not given")
 	c.Flags().BoolVar(&spec.Force, "force", false, "plan although the old quorum may still work")
 	cli.Require(c, "output")
 	return c

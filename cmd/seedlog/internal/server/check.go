@@ -27,8 +27,9 @@ func checkCommand() *cobra.Command {
 	var f NodeFlags
 	c := &cobra.Command{
 		Use:   "check [DIR...]",
-		Short: "Check whether Seedlog can take over the directories of a node",
-		Long: `Check whether Seedlog can take over the directories of a node, and list each obstacle with its remedy.
+		Short: "Check a node's settings and directories without starting it",
+		Long: `Check a node's settings and directories without starting it, and list each obstacle with its remedy.
+Use it before an upgrade, or before Seedlog takes over a Kafka node.
 
 With --config, it runs the checks of "seedlog start" on the settings, the key stores and the directories.
 Run it with the user, environment, working directory and --set flags of the node.

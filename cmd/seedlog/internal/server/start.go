@@ -138,7 +138,7 @@ func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
 	log.Info("stopping", "signal", s.String())
 	n.Stop()
 	<-signals
-	log.Error("stopped at once; the next start will recover")
+	log.Error("exiting at a second signal; the next start will recover the logs")
 	os.Exit(130)
 }
 

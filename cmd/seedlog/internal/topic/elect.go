@@ -77,6 +77,9 @@ func electionSet(args []string, topic string, partitions []int32, all bool) (kad
 		}
 		return nil, nil
 	}
+	if len(args) == 0 && topic == "" {
+		return nil, cli.Usagef("name a topic, or pass --all-topic-partitions")
+	}
 	name, err := cli.TopicArg(args, topic)
 	if err != nil {
 		return nil, err

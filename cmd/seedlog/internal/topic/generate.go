@@ -42,7 +42,7 @@ func (f *reassignFlags) runGenerate(ctx context.Context, c *cobra.Command, a *ka
 	if err != nil {
 		return err
 	}
-	fmt.Fprintln(c.ErrOrStderr(), "The present assignment, to go back to:")
+	fmt.Fprintln(c.ErrOrStderr(), "The current assignment, as a plan for rolling back:")
 	return errors.Join(json.NewEncoder(c.ErrOrStderr()).Encode(now), json.NewEncoder(c.OutOrStdout()).Encode(plan))
 }
 
@@ -53,7 +53,7 @@ func chosen(all kadm.BrokerDetails, list []int32) ([]placement.Broker, error) {
 		at := slices.IndexFunc(all, func(b kadm.BrokerDetail) bool { return b.NodeID == id })
 		switch {
 		case at < 0:
-			return nil, fmt.Errorf("broker %d is not alive", id)
+			return nil, fmt.Errorf("broker %d is not active; `seedlog cluster info` lists the brokers", id)
 		case slices.Contains(list[:i], id):
 			return nil, cli.Usagef("--broker-list names broker %d twice", id)
 		}

@@ -66,7 +66,7 @@ func topicReassign() *cobra.Command {
 	}
 	f.Register(c)
 	c.Flags().BoolVar(&f.generate, "generate", false, "print a plan")
-	c.Flags().BoolVar(&f.execute, "execute", false, "begin a plan")
+	c.Flags().BoolVar(&f.execute, "execute", false, "start a plan's reassignments")
 	c.Flags().BoolVar(&f.verify, "verify", false, "report a plan's progress, and remove its throttle when it is complete")
 	c.Flags().BoolVar(&f.cancel, "cancel", false, "cancel a plan's reassignments")
 	c.Flags().BoolVar(&f.list, "list", false, "list the reassignments in progress")
@@ -187,7 +187,7 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	if err := cmp.Or(err, checkTargets(dirMoves)); err != nil {
 		return err
 	}
-	fmt.Fprintln(c.ErrOrStderr(), "The present assignment, to go back to:")
+	fmt.Fprintln(c.ErrOrStderr(), "The current assignment, as a plan for rolling back:")
 	if err := json.NewEncoder(c.ErrOrStderr()).Encode(now); err != nil {
 		return err
 	}

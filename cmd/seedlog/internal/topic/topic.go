@@ -117,6 +117,9 @@ func topicDelete() *cobra.Command {
 				if ifExists && errors.Is(err, kerr.UnknownTopicOrPartition) {
 					return nil
 				}
+				if errors.Is(err, kerr.UnknownTopicOrPartition) {
+					return cli.UnknownTopic(name)
+				}
 				if err != nil {
 					return cli.Detailed(err, r.ErrMessage)
 				}

@@ -38,7 +38,9 @@ func Command() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify",
 		Short: "Check that a Kafka endpoint loses, duplicates and reorders no records",
-		Long: `Verify creates a topic and a group, runs concurrent producers, consumers and offset commits,
+		Long: `Check that a Kafka endpoint loses, duplicates and reorders no records.
+
+The command creates a topic and a group, runs concurrent producers, consumers and offset commits,
 and checks their history. It works with any Kafka-compatible endpoint.
 
 It deletes its topic and group afterwards, unless it found a violation.`,
