@@ -282,6 +282,19 @@ func TestARebuiltIndexThatWasNotSyncedIsNotTrusted(t *testing.T) {
 	}
 }
 
+func TestARescanReplacesATornTimeIndex(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg, file := writePlain(m, true), lossFolder+"/00000000000000000000.timeindex"
+	want, _ := m.d.ReadFile(file)
+	want = slices.Clone(want)
+	m.d.FlipBits(file, int64(len(want))-1, 1) // in the offset of the last entry
+	m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
+	m.load(cfg, func(t *task.T, l *Log) { check(l.Dir().CloseClean(t, 1)) })
+	if got, _ := m.d.ReadFile(file); len(want) == 0 || !slices.Equal(got, want) {
+		t.Errorf("the time index is %x, and was %x before the damage", got, want)
+	}
+}
+
 func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newMachine(t, 1)

@@ -121,8 +121,10 @@ func (s *Segment) CompleteIndexes(t *task.T, shadow *Segment, before func() erro
 	if err != nil && !errors.Is(err, index.ErrDamaged) && !errors.Is(err, disk.ErrNotExist) {
 		return false, err
 	}
+	// A torn write leaves the last entry in order, so only its value shows the damage.
 	last, _ := lastTime(&times)
-	replaced = err != nil || offsets.Len() < shadow.offsets.Len() || times.Len() < shadow.times.Len() || last.Timestamp != shadow.maxTs
+	want, _ := lastTime(&shadow.times.Table)
+	replaced = err != nil || offsets.Len() < shadow.offsets.Len() || times.Len() < shadow.times.Len() || last != want
 	if replaced {
 		offsets, times = shadow.offsets.Table, shadow.times.Table
 	}
