@@ -84,7 +84,7 @@ func (x *compaction) run(t *task.T) error {
 		return err
 	}
 	o := policy.Options{
-		From: min(max(v.CleanerOffset, v.Segments[0].Base), b.End), To: b.End, NowMs: nowMs,
+		From: min(max(v.CleanerOffset, v.Segments[0].Base), b.End), To: b.End, LogStart: v.LogStart, NowMs: nowMs,
 		DeleteRetentionMs: v.Settings.DeleteRetentionMs, KeepExpired: x.KeepExpired, InflatedMaxBytes: read.InflatedMaxBytes,
 	}
 	for _, s := range v.Segments {

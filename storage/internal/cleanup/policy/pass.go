@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"fmt"
 	"math"
 
 	"seedlog/storage/index"
@@ -12,6 +13,8 @@ import (
 type Options struct {
 	// From and To bound the dirty offsets, [From, To). All transactions below To are decided.
 	From, To int64
+	// LogStart is the log start offset. The first segment may hold batches below it.
+	LogStart int64
 	// Aborted are the aborted transactions of the log.
 	Aborted           []index.Txn
 	NowMs             int64
@@ -71,11 +74,23 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 		for _, r := range p.group {
 			if r.keyed && r.offset >= p.opts.From && !p.latest.put(r.key, r.offset) {
 				p.End = r.offset
-				return false, nil
+				return false, p.readToEnd(it) // the keys of an unreadable batch must replace nothing
 			}
 		}
 	}
-	return true, it.Err()
+	return true, p.readToEnd(it)
+}
+
+// readToEnd returns the error of a batch whose records are unreadable (see record.ValidateHeader). A deleted
+// batch has none, so DeleteRecords lets compaction go on.
+func (p *Pass) readToEnd(it *record.Records) error {
+	for it.Next() {
+	}
+	h := it.Header()
+	if it.Err() == nil || h.LastOffset() < p.opts.LogStart {
+		return nil
+	}
+	return fmt.Errorf("offsets %d to %d are unreadable: %w", h.BaseOffset, h.LastOffset(), it.Err())
 }
 
 // nextGroup reads the next records into p.group, and reports whether more may follow.
@@ -148,7 +163,10 @@ func (p *Pass) selectRecords(h *record.Header, batch []byte) (kept int32, tombst
 			p.keep = append(p.keep, keep)
 		}
 	}
-	return kept, tombstones, it.Err()
+	if it.Err() != nil {
+		return 0, false, p.readToEnd(it)
+	}
+	return kept, tombstones, nil
 }
 
 // filterControl keeps a marker while anything of its transaction is left, and then for
