@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/storage/record"
@@ -62,6 +63,26 @@ func TestALookUpByTimeFindsAnUnreadableBatch(t *testing.T) {
 		}}
 		if got := w.ask(req).(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.Offset != 1 || got.Timestamp != 300 {
 			t.Errorf("time %d: offset %d with timestamp %d, code %d; want offset 1 with 300", timestamp, got.Offset, got.Timestamp, got.ErrorCode)
+		}
+	}
+}
+
+func TestAnUnreadableRecordGetsAnEmptyDeadLetter(t *testing.T) {
+	q := newWorkQueue(t, t.TempDir(), map[string]string{"compression.validation": "header", "errors.deadletterqueue.auto.create.topics.enable": "true"})
+	defer q.stop()
+	q.configureGroup("errors.deadletterqueue.topic.name=dlq.orders", "errors.deadletterqueue.copy.record.enable=true")
+	q.initialize(1, 0)
+	if got := q.raw().produced(9, -1, "orders", [16]byte{}, 0, unreadableBatch(t, time.Now().UnixMilli())); got.ErrorCode != 0 {
+		t.Fatalf("code %d", got.ErrorCode)
+	}
+	q.produce("orders", "v", 1)
+	a := q.worker("a")
+	a.expect("0-2:1")
+	a.acknowledge(0, 2, kgo.AckReject)
+	q.await("dead letters", func() bool { return q.stats().DeadLetters == 3 })
+	for i, r := range q.consume("dlq.orders", 3) {
+		if want := []string{"", "", "v-0"}[i]; string(r.Value) != want {
+			t.Errorf("dead letter %d has the value %q, want %q", i, r.Value, want)
 		}
 	}
 }
