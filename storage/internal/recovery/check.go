@@ -73,7 +73,7 @@ func (p *loading) check(t *task.T, i int) error {
 			}
 		}
 		s.Note(b, p.Settings.IndexIntervalBytes)
-		p.Epochs.Confirm(b.LeaderEpoch, b.BaseOffset)
+		p.epochsStale = p.Epochs.Confirm(b.LeaderEpoch, b.BaseOffset) || p.epochsStale
 		p.startConfirmed = p.startConfirmed || b.BaseOffset < p.Start && p.Start <= b.NextOffset()
 		if sure = p.End; b.BaseOffset == p.End {
 			sure = b.NextOffset()

@@ -70,6 +70,7 @@ type loading struct {
 	noEpochs bool             // the epochs are to be rebuilt from all segments
 	// startConfirmed is set once a batch has shown the epoch of the record below the log start.
 	startConfirmed bool
+	epochsStale    bool               // a batch has corrected the stored epochs
 	cut            bool               // a tail was removed
 	fresh          bool               // there was no segment: the one there is now is new, and empty
 	txnsLost       []*segment.Segment // their transaction indexes are to be rebuilt
@@ -237,8 +238,7 @@ func (p *loading) readEpochs(t *task.T) error {
 
 // verify finds the end of the log. What was cleanly closed is believed; of the rest,
 // everything from the segment with the recovery point on, or from its segment point, is read,
-// and cut at the first bad
-// batch at or above the recovery point.
+// and cut at the first bad batch at or above the recovery point.
 func (p *loading) verify(t *task.T) error {
 	for i := 0; i < len(p.Segments); i++ {
 		last := i == len(p.Segments)-1

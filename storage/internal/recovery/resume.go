@@ -91,5 +91,5 @@ func (p *loading) uncovered() int64 {
 
 // unwritten reports that the check found no batch that may have been unsynced, and changed nothing.
 func (p *loading) unwritten() bool {
-	return !p.cut && !p.rescanned && len(p.txnsLost) == 1 && p.End <= p.Point+1
+	return !p.cut && !p.rescanned && !p.epochsStale && len(p.txnsLost) == 1 && p.End <= p.Point+1
 }
