@@ -87,6 +87,10 @@ func (w *writer) uncover(t *task.T, n int64) {
 	}
 }
 
+// beginSyncs lists a loaded log for a background sync if it needs a segment point. Loading cannot do that:
+// it does not hold the Gate, and it closes the log if another one fails.
+func (w *writer) beginSyncs(t *task.T) { w.uncover(t, w.growth.uncovered) }
+
 // pointBytes is the least that a new segment point must cover.
 func (w *writer) pointBytes() int64 {
 	step := cmp.Or(w.Dir().syncStep(), DefaultSyncBytes/syncSteps)

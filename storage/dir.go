@@ -378,6 +378,8 @@ func (d *Dir) add(t *task.T, l *Log) error {
 	if exists {
 		return errors.Join(fmt.Errorf("%w: %s in %s", ErrExists, l.Name(), d.path), l.closeSegments(t))
 	}
+	l.enter(t).beginSyncs(t)
+	l.gate.Leave(t)
 	return nil
 }
 

@@ -218,7 +218,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 	})
 	if err == nil {
 		l.drawJitter()
-		l.writer.uncover(t, got.Uncovered)
+		l.writer.growth.uncovered = got.Uncovered // see beginSyncs
 		l.observe(Event{Kind: LogRecovered, From: got.Point, Offset: got.End, Bytes: got.Checked, Clean: s.Clean})
 	}
 	return got, err

@@ -3,10 +3,12 @@ package storage
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/epoch"
+	"seedlog/storage/internal/layout"
 )
 
 func TestRecoveryStoresTheEpochsThatItCorrects(t *testing.T) {
@@ -26,5 +28,32 @@ func TestRecoveryStoresTheEpochsThatItCorrects(t *testing.T) {
 		if want := []epoch.Entry{{Epoch: 1}, {Epoch: 2, Start: 1}}; l.Err() != nil || !slices.Equal(l.Epochs(), want) {
 			t.Errorf("the log has the epochs %v and the error %v, want %v", l.Epochs(), l.Err(), want)
 		}
+	})
+}
+
+func TestBackgroundSyncsBeginOnceTheDirectoryIsLoaded(t *testing.T) {
+	const logs = 20
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		d := openDir(tk, env, "/data/logs")
+		for p := range int32(logs) {
+			must(must(d.Create(tk, "t", [16]byte{1}, p, Config{})).Append(tk, 1, batchOf(1, 2000, 1, nil), Client))
+		}
+		m.rt.Kill()
+	})
+	m.boot(func(tk *task.T, env Env) {
+		d := must(OpenDir(tk, env, "/data/logs", DirConfig{SyncBytes: 1000}))
+		must(d.Load(tk, syncedConfig, func(p Progress) {
+			if _, stored := m.d.ReadFile(syncedPoint); stored {
+				t.Errorf("a log was synced at %+v, while its loader could still change or close it", p)
+			}
+		}))
+		pause(tk, time.Minute)
+		for _, l := range d.Logs() {
+			if _, stored := m.d.ReadDurable(l.Path() + "/" + layout.SegmentPointFile); !stored {
+				t.Errorf("%s has no segment point", l.Name())
+			}
+		}
+		check(d.Close(tk))
 	})
 }

@@ -82,6 +82,7 @@ func (l *Log) Reload(t *task.T) error {
 	if err := errors.Join(d.CheckpointHighWatermarks(t), d.CheckpointCleanerOffsets(t)); err != nil {
 		return err
 	}
+	w.beginSyncs(t)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.err, l.unloaded = nil, false
