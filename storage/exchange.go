@@ -57,7 +57,7 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	end := l.LogEndOffset()
 	gone := w.takeSegments(copied, to)
 	l.wakeSyncWaiters()
-	future.Dir().rehome(t, l, future)
+	future.Dir().rehome(t, l)
 	w.growth = growth{}
 	w.uncover(t, l.active().Size())
 	from.retire(t, l, old, gone)
@@ -149,12 +149,11 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 }
 
 // rehome lists the log in place of its copy.
-func (d *Dir) rehome(t *task.T, l, f *Log) {
+func (d *Dir) rehome(t *task.T, l *Log) {
 	l.writer.sweptBy = d // the copy has pinned its active segment
 	d.sweepLater(t, l)
 	d.mu.Lock()
 	d.setLog(l.Name(), l)
-	d.owesNothing(f)
 	d.mu.Unlock()
 	l.mu.Lock()
 	at := l.dueAt.flush
@@ -177,7 +176,6 @@ func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment.Segment) {
 	d.mu.Lock()
 	d.setLog(l.Name(), nil)
 	d.dropNumbers(l.Name())
-	d.owesNothing(l)
 	d.mu.Unlock()
 	for _, s := range slices.Backward(gone) {
 		err = errors.Join(err, s.Close(t))

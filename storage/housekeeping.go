@@ -62,11 +62,13 @@ func (d *Dir) Run(t *task.T) {
 func (d *Dir) Housekeep(t *task.T) clock.Instant {
 	now := t.Now()
 	d.mu.Lock()
-	owing := slices.Clone(d.owing)
+	owing := d.owing
+	d.owing = nil
 	d.mu.Unlock()
-	for _, l := range owing {
-		l.settle(t, d, now)
-	}
+	owing = slices.DeleteFunc(owing, func(l *Log) bool { return l.settle(t, d, now) })
+	d.mu.Lock()
+	d.owing = append(owing, d.owing...)
+	d.mu.Unlock()
 	d.sweep(t, now)
 	d.trash.UnlinkDue(t, now)
 	d.reclaim(t)
@@ -146,9 +148,9 @@ func (l *Log) oweFlush(t *task.T, ms int64) {
 // maxDelayMs is the longest delay that a Duration holds.
 const maxDelayMs = int64(1<<63-1) / int64(time.Millisecond)
 
-// settle does what the log is owed by now, and takes it off d's list if that is all, or if the
-// log moved to another directory meanwhile. What fails took the log offline.
-func (l *Log) settle(t *task.T, d *Dir, now clock.Instant) {
+// settle does what the log is owed by now. It reports whether the log leaves d's list, because that is
+// all or because it has moved to another directory. What fails took the log offline.
+func (l *Log) settle(t *task.T, d *Dir, now clock.Instant) (done bool) {
 	l.mu.Lock()
 	index := l.dueAt.index != 0 && l.dueAt.index <= now
 	flush := l.dueAt.flush != 0 && l.dueAt.flush <= now
@@ -165,24 +167,15 @@ func (l *Log) settle(t *task.T, d *Dir, now clock.Instant) {
 	if flush {
 		_ = l.Flush(t)
 	}
-	d.mu.Lock()
 	l.mu.Lock()
-	here := l.Dir() == d
-	if !here || l.dueAt.next() == clock.Never {
-		if here {
-			l.dueAt.listed = false
-		}
-		d.owesNothing(l)
+	defer l.mu.Unlock()
+	if l.Dir() != d {
+		return true
 	}
-	l.mu.Unlock()
-	d.mu.Unlock()
-}
-
-// owesNothing takes a log off the list. Under mu.
-func (d *Dir) owesNothing(l *Log) {
-	if i := slices.Index(d.owing, l); i >= 0 {
-		d.owing = slices.Delete(d.owing, i, i+1)
+	if done = l.dueAt.next() == clock.Never; done {
+		l.dueAt.listed = false
 	}
+	return done
 }
 
 func (l *Log) writeOwedIndexes(t *task.T) {

@@ -1,0 +1,33 @@
+package storage
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+)
+
+func TestHousekeepingListsALogUntilItsFlushIsDone(t *testing.T) {
+	newMachine(t, 1).boot(func(tk *task.T, env Env) {
+		d := openDir(tk, env, "/data/logs")
+		var logs []*Log
+		for p := range int32(4) {
+			logs = append(logs, must(d.Create(tk, "a", [16]byte{1}, p, Config{FlushMs: int64(1+p%2*2) * 60_000})))
+		}
+		for range 2 {
+			for _, l := range logs {
+				must(l.Append(tk, 0, plainBatch(), Client))
+			}
+			for _, want := range [][]*Log{{logs[1], logs[3]}, nil} {
+				pause(tk, 2*time.Minute)
+				d.Housekeep(tk)
+				unsynced := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return l.SyncedEnd() == l.LogEndOffset() })
+				if !slices.Equal(unsynced, want) || !slices.Equal(d.owing, want) {
+					t.Errorf("%d logs are unsynced and %d are listed, want %d", len(unsynced), len(d.owing), len(want))
+				}
+			}
+		}
+		check(d.Close(tk))
+	})
+}
