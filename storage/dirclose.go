@@ -160,7 +160,7 @@ func (l *Log) closeClean(t *task.T) error {
 	}
 	// The snapshot only shortens the next start, which needs the ballast more.
 	if end := l.LogEndOffset(); end > 0 && !l.Dir().space.Exhausted() {
-		if err := l.folder.ReplaceSnapshot(t, end, w.encodeProducers()); err != nil {
+		if err := l.folder.ReplaceSnapshotIfRoom(t, end, w.encodeProducers()); err != nil {
 			return l.failed(t, err)
 		}
 	}

@@ -328,3 +328,24 @@ func TestCheckpointsShareTheLastInode(t *testing.T) {
 		check(d.Err())
 	})
 }
+
+func TestAStopTakesNoBallastForSnapshots(t *testing.T) {
+	m := newMachine(t, 1)
+	m.d.SetCapacity(64 << 20)
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		for i := range int32(2 * closeTasks) {
+			must(must(d.Create(tk, "a", [16]byte{1}, i, Config{})).Append(tk, 0, plainBatch(), Client))
+		}
+		for _, l := range d.Logs() {
+			check(l.active().Seal(tk)) // so that the stop needs no room for the indexes
+		}
+		m.d.SetCapacity(m.d.Used())
+		check(d.CloseClean(tk, 1))
+		for _, l := range d.Logs() {
+			for _, in := range must(env.Disk.ReadDir(tk, l.Path())) {
+				ensure(!strings.Contains(in.Name, layout.SnapshotSuffix), "%s has %s", l.Name(), in.Name)
+			}
+		}
+	})
+}

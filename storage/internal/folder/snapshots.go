@@ -201,3 +201,19 @@ func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, b []byte) error {
 	}
 	return f.disk.Rename(t, temp, layout.SegmentName(f.path, offset, layout.SnapshotSuffix))
 }
+
+// ReplaceSnapshotIfRoom is ReplaceSnapshot for one that the log can do without. It takes nothing from the
+// ballast, and a lack of space is not an error.
+func (f *Folder) ReplaceSnapshotIfRoom(t *task.T, offset int64, b []byte) error {
+	path := layout.SegmentName(f.path, offset, layout.SnapshotSuffix)
+	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error {
+		return files.WriteNew(t, d, path+layout.CleanedSuffix, func(emit func([]byte) error) error { return emit(b) })
+	})
+	if err != nil {
+		return fmt.Errorf("producer snapshot: %w", err)
+	} else if noRoom {
+		return nil
+	}
+	f.noteSnapshot(offset)
+	return f.disk.Rename(t, path+layout.CleanedSuffix, path)
+}
