@@ -328,7 +328,7 @@ func TestSalvageKeepsIntactBatchesBetweenDamage(t *testing.T) {
 			good, _ := m.d.ReadFile(path)
 			good, bad := slices.Clone(good), slices.Clone(good)
 			for _, h := range harms {
-				bad[h.At] ^= 4
+				bad[h.At] ^= 4 << (h.At / size % 2) // neighbors with the same wrong leader epoch would confirm each other
 				clear(bad[h.At:min(h.At+h.Zeros, len(bad))])
 			}
 			m.d.WriteFile(path, bad)
