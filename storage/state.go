@@ -45,7 +45,7 @@ type offsetState struct {
 
 // historyState is what follows from the batches up to the next offset.
 //
-//   - epochs is durable before it is set, and before the first batch of a new epoch is written.
+//   - An epoch is durable before its first batch is written. Only BeginEpoch sets epochs before it is durable.
 //   - fence never goes back.
 type historyState struct {
 	epochs    epoch.Cache
