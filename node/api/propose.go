@@ -12,7 +12,8 @@ import (
 )
 
 // visibleMaxMs is how long a change that is committed may take to reach this broker's own
-// replicas before the client is answered without waiting for that.
+// replicas before the client is answered without waiting for that. The metadata is awaited
+// for half of the request's timeout if that is longer.
 const visibleMaxMs = 5000
 
 // proposeMaxMs is the longest that a client may have the controller or replicas waited for: the memory
@@ -25,17 +26,18 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	if timeoutMs <= 0 { // as in Kafka, a request that has already expired changes nothing
 		return nil, control.ErrTimeout
 	}
-	resp, offset, err := s.askForClient(t, r, req, t.Now().Add(millis(min(int64(timeoutMs), proposeMaxMs))))
+	began, timeout := t.Now(), millis(min(int64(timeoutMs), proposeMaxMs))
+	resp, offset, err := s.askForClient(t, r, req, began.Add(timeout))
 	if err != nil {
 		return nil, err
 	}
-	until := t.Now().Add(millis(visibleMaxMs))
+	until := max(t.Now().Add(millis(visibleMaxMs)), began.Add(timeout/2))
 	if offset >= 0 {
 		s.Quorum.WaitPublished(t, offset, until)
 	} else {
 		s.awaitEffect(t, func(image *meta.Image) bool { return visible(image, req, resp) }, until)
 	}
-	s.awaitLogs(t, resp, until)
+	s.awaitLogs(t, resp, min(until, t.Now().Add(millis(visibleMaxMs))))
 	return resp, nil
 }
 
