@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -82,7 +83,8 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 			continue
 		}
 		topic, partition, future, ok := layout.ParseAnyDir(in.Name)
-		if !ok && !IsSystemFile(in.Name) && in.Name != layout.RemoteCacheDir && !layout.IsRetiredLogDir(in.Name, layout.StrayDirSuffix) {
+		own := in.Name == layout.RemoteCacheDir || strings.HasPrefix(in.Name, layout.QuorumBackupPrefix) || layout.IsRetiredLogDir(in.Name, layout.StrayDirSuffix)
+		if !ok && !own && !IsSystemFile(in.Name) {
 			d.warnForeign(d.path+"/"+in.Name, "its name is not that of a partition")
 		}
 		if !ok || topic == MetadataTopic {

@@ -166,10 +166,10 @@ func (h *Host) note(n raft.Note) { h.emit(Noted{h.cfg.NodeID, n}) }
 // Name implements event.Event.
 func (e Noted) Name() string { return "quorum-" + e.Note.Kind.String() }
 
-// Level is Warn for a leader that lost its quorum.
+// Level is Warn for a leader that lost its quorum, and for a truncation that was refused.
 func (e Noted) Level() event.Level {
 	switch e.Note.Kind {
-	case raft.QuorumLost:
+	case raft.QuorumLost, raft.TruncationRefused:
 		return event.Warn
 	case raft.VoteGranted, raft.BecameProspective, raft.BecameCandidate:
 		return event.Debug

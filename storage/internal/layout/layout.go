@@ -53,6 +53,9 @@ const RemoteLogFile = "remote-log-checkpoint"
 // RemoteCacheDir, in a log directory, holds downloaded parts of remote segments. Kafka skips the name too.
 const RemoteCacheDir = "remote-log-index-cache"
 
+// QuorumBackupPrefix begins the name of a folder in which a recovery of the quorum has kept the old metadata log.
+const QuorumBackupPrefix = "quorum-backup."
+
 // SegmentName is "<dir>/<base in 20 digits><suffix>".
 func SegmentName(dir string, base int64, suffix string) string {
 	return dir + "/" + FileName(base, suffix)
