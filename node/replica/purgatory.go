@@ -67,7 +67,7 @@ func (w *Watchers) Init(rt task.Runtime) { w.mu.Init(rt, "replica.Watchers") }
 //
 // Lock order: Watchers, then a shard; and Watchers, then whatever Ready locks.
 type Purgatory struct {
-	shards   task.Shards[purgatoryShard]
+	shards   *task.Shards[purgatoryShard]
 	assigned task.Int64 // counts the Delayed that were given a shard
 }
 
@@ -83,7 +83,7 @@ type purgatoryShard struct {
 
 // NewPurgatory returns an empty one. Its Run must be started.
 func NewPurgatory(rt task.Runtime) *Purgatory {
-	p := new(Purgatory)
+	p := &Purgatory{shards: new(task.Shards[purgatoryShard])}
 	p.shards.Init(rt, func(s *purgatoryShard) {
 		s.mu.Init(rt, "replica.Purgatory")
 		s.wheel = wheel.New[*Delayed](int64(rt.Now()))
