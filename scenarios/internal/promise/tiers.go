@@ -164,7 +164,8 @@ func (w *watcher) evictionStored(s *harness.Server, folder string) {
 			}
 		}
 	}
-	if segments == 0 && snapshot != "" {
+	// A start that empties a log withdraws the eviction first, and removes the old snapshots later.
+	if withdrawn := e.Below == 0 && !s.Ready(); segments == 0 && snapshot != "" && !withdrawn {
 		w.restarted(s, log, m, folder, snapshot)
 	}
 }
