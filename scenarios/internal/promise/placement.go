@@ -68,7 +68,9 @@ func cordoned(image *meta.Image, id int32) bool {
 	set, _ := image.Config(meta.BrokerResource, strconv.Itoa(int(id))).Get(config.CordonedLogDirs)
 	b := image.Broker(id)
 	open := func(dir meta.UUID) bool { return !slices.Contains(b.CordonedLogDirs, dir) }
-	return set == "*" || b != nil && len(b.CordonedLogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
+	// After a downgrade, brokers can no longer report a change, so what they reported before does not hold.
+	reported := b != nil && image.MetadataVersion() >= meta.MetadataVersion43IV0
+	return set == "*" || reported && len(b.CordonedLogDirs) > 0 && !slices.ContainsFunc(b.LogDirs, open)
 }
 
 // automaticMove is a new target for one partition.
