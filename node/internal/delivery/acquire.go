@@ -34,8 +34,9 @@ func (w *Window) Next() (offset int64, ok bool) {
 // and the share coordinator stores at most 40,000.
 const offsetsMax = 32_000
 
-// room is how many new offsets the lock limit allows.
-func (w *Window) room() int64 { return w.Rules.MaxLocks - (w.end - w.start) }
+// room is how many new offsets the lock limit allows. An acknowledgement makes room only once it is stored, because a
+// failed write makes its records available again.
+func (w *Window) room() int64 { return w.Rules.MaxLocks - (w.end - w.storedStart) }
 
 // Reach returns the last offset that a request for so many records needs, if every offset has a record.
 func (w *Window) Reach(records int64) int64 {

@@ -68,7 +68,7 @@ func (m *model) acquirable(o int64) bool {
 }
 
 // acquire returns the acquired offsets.
-func (m *model) acquire(r Request, from int64, batches []Batch) (got []int64) {
+func (m *model) acquire(r Request, from, storedStart int64, batches []Batch) (got []int64) {
 	threshold, suspects := max(2, (m.rules.DeliveryLimit+1)/2), int16(0)
 	for _, b := range batches {
 		m.skip(from, b.First)
@@ -81,7 +81,7 @@ func (m *model) acquire(r Request, from int64, batches []Batch) (got []int64) {
 			return got
 		}
 		for o, entered := first, false; o <= b.Last; o++ {
-			if o >= m.end && (r.Exact || !entered) && o >= m.start+m.rules.MaxLocks {
+			if o >= m.end && (r.Exact || !entered) && o >= storedStart+m.rules.MaxLocks {
 				return got
 			}
 			entered = entered || o >= m.end
@@ -204,7 +204,7 @@ func (x *machine) acquire(t *rapid.T) {
 	r := Request{drawHolder(t), x.now + 10, rapid.Int64Range(1, 20).Draw(t, "max"), rapid.Bool().Draw(t, "exact"), rapid.Int64Range(1, 20).Draw(t, "batch")}
 	batches := slices.DeleteFunc(slices.Clone(x.log), func(b Batch) bool { return b.Last < from })
 	batches = batches[:min(len(batches), rapid.IntRange(1, 8).Draw(t, "batches"))]
-	want := x.m.acquire(r, from, batches)
+	want := x.m.acquire(r, from, x.coordinator.start, batches)
 	var got []int64
 	for _, a := range x.w.Acquire(r, from, batches, nil) {
 		for o := a.First; o <= a.Last; o++ {
@@ -378,7 +378,7 @@ func (x *machine) check(t *rapid.T) {
 	for next < x.m.end && !x.m.acquirable(next) {
 		next++
 	}
-	if got, ok := x.w.Next(); got != next || ok != (next < x.m.end || next < x.m.start+x.m.rules.MaxLocks) {
+	if got, ok := x.w.Next(); got != next || ok != (next < x.m.end || next < x.coordinator.start+x.m.rules.MaxLocks) {
 		t.Fatalf("next offset %d, %t; want %d", got, ok, next)
 	}
 }

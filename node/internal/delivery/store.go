@@ -26,7 +26,7 @@ type Update struct {
 // Load returns the window of a stored state, whose ranges ascend. Offsets between them have not been delivered, as far
 // as anybody knows.
 func Load(rules Rules, start int64, ranges []Range) *Window {
-	w := &Window{Rules: rules, start: start, end: start}
+	w := &Window{Rules: rules, start: start, end: start, storedStart: start}
 	for _, r := range ranges {
 		spans := w.cut(r.First, min(r.Last, math.MaxInt64-1))
 		for i := range spans {
@@ -88,7 +88,7 @@ func (w *Window) BeginWrite(buf []Range) Update {
 			u.Ranges = append(u.Ranges, s.Range)
 		}
 	}
-	w.unwritten = false
+	w.unwritten, w.writingStart = false, w.start
 	w.begun++
 	return u
 }
@@ -100,7 +100,7 @@ func (w *Window) EndWrite() {
 			s.storage = stored
 		}
 	}
-	w.completed = w.begun
+	w.completed, w.storedStart = w.begun, w.writingStart
 	w.settle()
 }
 

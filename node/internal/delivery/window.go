@@ -49,7 +49,7 @@ type Holder int64
 // Rules are the settings of the group.
 type Rules struct {
 	DeliveryLimit int16
-	// MaxLocks bounds how far beyond the start offset a first delivery may begin.
+	// MaxLocks bounds how far beyond the stored start offset a first delivery may begin.
 	MaxLocks    int64
 	Renewal     bool
 	DeadLetters bool
@@ -93,6 +93,9 @@ type Window struct {
 	start, end int64
 	spans      []span // cover [start, end)
 	summary    summary
+
+	// storedStart is the start offset that the share coordinator has, and writingStart that of the last write begun.
+	storedStart, writingStart int64
 
 	unwritten        bool // something has changed since the last write began
 	begun, completed WriteID

@@ -67,9 +67,27 @@ func TestAHugeBatchIsDeliveredInPartsWhoseRangesCanBeStored(t *testing.T) {
 		if _, _, err := w.Acknowledge(1, acks, 0); err != nil {
 			t.Fatal(err)
 		}
+		flush(w)
 	}
 	if w.Start() != huge.Last+1 {
 		t.Errorf("the start offset is %d", w.Start())
+	}
+}
+
+// Kafka, too, moves the start offset only after the write of an acknowledgement.
+func TestAnAcknowledgementMakesRoomOnceItIsStored(t *testing.T) {
+	w, log := Load(Rules{DeliveryLimit: 5, MaxLocks: 10}, 0, nil), []Batch{{First: 0, Last: 9}, {First: 10, Last: 19}}
+	fetch(w, 1, log...)
+	if _, _, err := w.Acknowledge(1, []Ack{{0, 9, []int8{Accept}}}, 0); err != nil {
+		t.Fatal(err)
+	}
+	w.BeginWrite(nil)
+	if got := fetch(w, 2, log[1]); len(got) > 0 {
+		t.Errorf("during the write: %v", got)
+	}
+	w.EndWrite()
+	if got, want := fetch(w, 2, log[1]), []Range{{10, 19, Acquired, 1}}; !slices.Equal(got, want) {
+		t.Errorf("after the write: %v, want %v", got, want)
 	}
 }
 
