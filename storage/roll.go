@@ -87,6 +87,9 @@ func (w *writer) roll(t *task.T, base int64) error {
 		}
 		w.loadedPoint = -1
 	}
+	if err := w.folder.RequireSummaries(t); err != nil {
+		return w.failed(t, err)
+	}
 	if err := old.Seal(t); err != nil {
 		return w.failed(t, err)
 	}

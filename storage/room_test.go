@@ -268,6 +268,33 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 	}
 }
 
+func TestALostTailIsCutAfterAStartWithoutRoomForSummaries(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg := writePlain(m, true)
+	m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
+	full := m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteFull, Match: func(path string) bool { return strings.Contains(path, layout.SummariesFile) }})
+	var last string
+	var size int64
+	m.load(cfg, func(tk *task.T, l *Log) {
+		tk.Go("housekeeping", l.Dir().Run)
+		tk.Sleep(tk.Now().Add(5 * time.Second)) // until the directory has found room again
+		l.mu.Lock()
+		l.syncing = true // nothing is synced from here on
+		l.mu.Unlock()
+		last, size = layout.SegmentName(lossFolder, l.active().Base, layout.LogSuffix), l.active().Size()
+		must(l.Append(tk, 0, plainBatch(), Client))
+		check(l.Roll(tk))
+		must(l.Append(tk, 0, plainBatch(), Client))
+	})
+	b, _ := m.d.ReadFile(last)
+	m.d.WriteFile(last, b[:size])
+	m.load(cfg, func(_ *task.T, l *Log) {
+		check(l.Err())
+		ensure(full.Fired, "the first start had room")
+		expect("log end offset", l.LogEndOffset(), int64(32))
+	})
+}
+
 func TestSummariesThatDoNotFitAreWrittenLater(t *testing.T) {
 	for _, fault := range []simdisk.Fault{simdisk.WriteFull, simdisk.SyncFull} {
 		onSmallDisk(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {

@@ -74,6 +74,7 @@ func (f *Folder) StoreSummaries(t *task.T, list []Summarized) error {
 func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) error) (err error) {
 	g, path := f.Space(), f.Path()+"/"+layout.SummariesFile
 	f.summariesOwed, err = g.WriteOptional(t, func(d disk.Disk) error { return write(d, path) })
+	f.summariesMissing = f.summariesMissing && (f.summariesOwed || err != nil)
 	return err
 }
 
@@ -85,8 +86,23 @@ func (f *Folder) CreateSummaries(t *task.T, list []Summarized) error {
 	}
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
-	f.summariesOwed = true
+	f.summariesOwed, f.summariesMissing = true, true
 	return f.replaceSummaries(t)
+}
+
+// RequireSummaries writes the file that CreateSummaries had no room for. It precedes a roll: without the
+// file, recovery would take a lost tail of the rolled segment for a missing segment of an adopted log.
+func (f *Folder) RequireSummaries(t *task.T) error {
+	f.summarizing.Enter(t)
+	defer f.summarizing.Leave(t)
+	if !f.summariesMissing {
+		return nil
+	}
+	if err := checkpoint.Replace(t, f.disk, f.path+"/"+layout.SummariesFile, f.liveSummaries()); err != nil {
+		return err
+	}
+	f.summariesOwed, f.summariesMissing = false, false
+	return nil
 }
 
 // replaceSummaries writes the file anew, unless the directory is full. Under summarizing.
