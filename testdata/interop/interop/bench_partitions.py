@@ -17,6 +17,11 @@ def await_logs(data: Path, partitions: int) -> None:
     until("the new logs", lambda: sum(1 for _ in data.glob("idle*")) >= partitions, TIMEOUT, poll=1)
 
 
+def await_checkpoint(data: Path) -> None:
+    """The first checkpoint after a creation removes a file of each new log, which is not idle work."""
+    until("the first checkpoint", lambda: not any(data.glob("idle*/recovery-point-pending")), TIMEOUT, poll=1)
+
+
 def create(cluster: Cluster, partitions: int) -> float:
     began = time.monotonic()
     for first in range(0, partitions, TOPIC_PARTITIONS):
@@ -33,6 +38,8 @@ def p50_ms(cluster: Cluster) -> float:
 
 def idle(cluster: Cluster) -> Iterator[tuple[str, str]]:
     seconds = 20
+    for n in cluster.nodes:
+        await_checkpoint(n.data)
     time.sleep(5)
     before = [n.cpu_seconds() for n in cluster.nodes]
     time.sleep(seconds)
