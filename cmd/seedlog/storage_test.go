@@ -65,6 +65,15 @@ func TestFormatOfACluster(t *testing.T) {
 	}
 }
 
+func TestFormatWarnsAControllerThatIsNotAnInitialVoter(t *testing.T) {
+	for id, warns := range map[string]bool{"1": false, "2": true} {
+		out := program(t, "storage", "format", "--config", clusterFile(t), "-t", aCluster, "-I", id+"@one:9093:AAAAAAAAQACAAAAAAAAAAQ")
+		if strings.Contains(out, "does not list node.id 1") != warns {
+			t.Errorf("voter %s: %s", id, out)
+		}
+	}
+}
+
 // program runs the program, which must succeed, and returns what it printed.
 func program(t *testing.T, args ...string) string {
 	t.Helper()

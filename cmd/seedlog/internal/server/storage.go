@@ -20,6 +20,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
+	"seedlog/storage/record"
 )
 
 // formatFlags say what to format; the names are those of Kafka's tool.
@@ -91,6 +92,10 @@ func (f *formatFlags) format(w io.Writer, cfg *config.Config) error {
 	spec, err := f.spec(host, cfg)
 	if err != nil {
 		return err
+	}
+	isSelf := func(v record.Voter) bool { return v.ID == cfg.NodeID }
+	if cfg.IsController && spec.Voters == quorum.InitialVoters && !slices.ContainsFunc(spec.Initial, isSelf) {
+		fmt.Fprintf(os.Stderr, "Warning: --initial-controllers does not list node.id %d, so this controller starts as an observer.\n", cfg.NodeID)
 	}
 	before := make(map[string]bool) // formatted already, which --ignore-formatted allows
 	for _, d := range append([]string{cfg.MetadataLogDir}, cfg.LogDirs...) {
