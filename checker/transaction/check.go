@@ -191,7 +191,7 @@ func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 		if !ok {
 			want = []int64{-1}
 		}
-		if !slices.Contains(want, got) && !(got < 0 && j.OffsetsExpire && j.Excuse(checker.TxnOffsets, checker.ExpiredOffset)) {
+		if !slices.Contains(want, got) && (got >= 0 || !j.excuseMissingOffset(id)) {
 			j.Failf("I28", id, "%s found offset %d; the last committed transaction stored %d", reader, got, want)
 		}
 	}
@@ -215,6 +215,12 @@ func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 		expect(id, "the final reader", final[id])
 	}
 	return judged
+}
+
+// excuseMissingOffset reports whether a group may have lost its committed offset.
+func (j *judge) excuseMissingOffset(group string) bool {
+	return j.OffsetsExpire && j.Excuse(checker.TxnOffsets, checker.ExpiredOffset) ||
+		j.OffsetsCut != nil && j.OffsetsCut(group) && j.Excuse(checker.TxnOffsets, checker.CutCompactedLog)
 }
 
 func (j *judge) checkTables() {

@@ -94,6 +94,8 @@ type History struct {
 	TableLogs []Log
 	// OffsetsExpire tells that committed offsets may have expired.
 	OffsetsExpire bool
+	// OffsetsCut, if set, reports whether a permitted loss took a group's newer records after compaction had removed older ones.
+	OffsetsCut func(group string) bool
 	// Clock, if set, returns a new event number.
 	Clock func() int64
 	// LogLosses, if set, returns the permitted losses of a log. CoordinatorLosses returns those of

@@ -45,6 +45,24 @@ func TestALossExcusesOnlyTheTransactionsInItsWindow(t *testing.T) {
 	}
 }
 
+func TestACutCompactedLogExcusesOnlyAMissingOffsetOfItsGroup(t *testing.T) {
+	for _, c := range []struct {
+		cut   string
+		found int64
+		ok    bool
+	}{{"a", -1, true}, {"b", -1, false}, {"a", 3, false}, {"b", 5, true}} {
+		r := &run{data: Log{Name: "data"}}
+		x := r.Begin("a")
+		x.Consumes, x.From, x.To = true, -1, 5
+		r.write(x)
+		r.end(x, 1, Committed)
+		r.Offsets, r.OffsetsCut = map[string]int64{"a": c.found}, func(group string) bool { return group == c.cut }
+		if v := r.Check([]Log{r.data}, nil); v.OK() != c.ok {
+			t.Errorf("%+v: violations %v", c, v.Violations)
+		}
+	}
+}
+
 func TestPollsAreJudgedBelowALossAndAfterIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		invoke int64

@@ -45,6 +45,8 @@ type Recorder struct {
 	OffsetsSynced bool
 	// GroupLosses, if it is set, returns the permitted losses of a group's log. It must not call the recorder.
 	GroupLosses func(group string) checker.Losses
+	// GroupCut, if it is set, reports whether a permitted loss took a group's newer records after compaction had removed older ones.
+	GroupCut func(group string) bool
 	// OnTold, if it is set, hears what clients are told is committed, and says who told it. It may
 	// ask the recorder.
 	OnTold func(Told) Teller

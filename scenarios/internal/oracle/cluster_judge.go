@@ -67,8 +67,21 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 	h.Final, h.FinalClient, h.ProducersExpire = true, j.Reader, j.ProducersExpire
 	v.Merge(h.Check())
 	v.Merge(linear.CheckTopics(topics))
+	offsets = slices.DeleteFunc(slices.Clone(offsets), func(o linear.OffsetOp) bool {
+		if !j.missesCutOffset(o) {
+			return false
+		}
+		v.Count(checker.OffsetOrder, 1)
+		return v.Excuse(checker.OffsetOrder, checker.CutCompactedLog)
+	})
 	v.Merge(linear.CheckOffsets(linear.WithLosses(offsets, j.Rec.LossesOfGroup)))
 	return v
+}
+
+// missesCutOffset reports whether a read found no offset after a loss that compaction had made worse.
+func (j *ClusterJudge) missesCutOffset(o linear.OffsetOp) bool {
+	return !o.Commit && !o.Unknown && o.Offset < 0 && j.Rec.GroupCut != nil &&
+		slices.ContainsFunc(j.Rec.LossesOfGroup(o.Group), func(l checker.Loss) bool { return l.At <= o.Return }) && j.Rec.GroupCut(o.Group)
 }
 
 // nodeDir is one node's directory of a partition.

@@ -18,6 +18,7 @@ type cut struct {
 
 func (w *watcher) watchCuts() {
 	w.cuts = map[*ledger.Log][]cut{}
+	w.r.Rec.GroupCut = func(group string) bool { return w.wasCut(w.l.GroupLog(group), group) }
 	w.r.Observe(func(s *harness.Server, e event.Event) {
 		if e, ok := e.(event.LeaderBegan); ok {
 			if log, _ := w.l.On(s, e.Topic, e.Partition); log != nil {
@@ -27,12 +28,17 @@ func (w *watcher) watchCuts() {
 	})
 }
 
-// unlessCut excuses an error about a group or transactional id whose older records were compacted away
-// in favor of committed ones that a later leader lacks. Its coordinator then loads neither.
+// unlessCut excuses an error about a group or transactional id for which wasCut holds.
 func (w *watcher) unlessCut(check checker.Check, log *ledger.Log, id string, err error) error {
-	if err == nil {
+	if err != nil && w.wasCut(log, id) && w.r.Verdict.Excuse(check, checker.CutCompactedLog) {
 		return nil
 	}
+	return err
+}
+
+// wasCut reports whether older records of a group or transactional id were compacted away in favor of
+// committed ones that a later leader lacks. Its coordinator may then load neither.
+func (w *watcher) wasCut(log *ledger.Log, id string) bool {
 	removed := func(b *ledger.Batch) bool {
 		for offset := b.Base; offset <= b.Last; offset++ {
 			if w.r.Archive(log.String()).Removed(offset) {
@@ -46,9 +52,9 @@ func (w *watcher) unlessCut(check checker.Check, log *ledger.Log, id string, err
 		lost := slices.ContainsFunc(touched, func(b *ledger.Batch) bool {
 			return b.Base >= c.offset && b.Last < w.r.Archive(log.String()).End() && b.Committed() == nil
 		})
-		if lost && slices.ContainsFunc(touched, func(b *ledger.Batch) bool { return b.Last < c.offset && removed(b) }) && w.r.Verdict.Excuse(check, checker.CutCompactedLog) {
-			return nil
+		if lost && slices.ContainsFunc(touched, func(b *ledger.Batch) bool { return b.Last < c.offset && removed(b) }) {
+			return true
 		}
 	}
-	return err
+	return false
 }

@@ -158,6 +158,7 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 func (w *transactions) Start(r *harness.Run) {
 	w.history.Clock, w.history.LogLosses = func() int64 { return int64(r.Rec.Stamp()) }, r.LossesOf
 	w.history.CoordinatorLosses = func(id string) (state, offsets checker.Losses) { return r.TxnLosses(id), r.GroupLosses(id) }
+	w.history.OffsetsCut = func(group string) bool { return r.Rec.GroupCut != nil && r.Rec.GroupCut(group) }
 	r.BeforeLoss(func(logs map[string]*store.Partition) {
 		found := w.history.CheckBeforeLoss(logsAmong(logs, w.logs), logsAmong(logs, w.tables))
 		r.Verdict.Merge(checker.Verdict{Violations: found})
