@@ -87,8 +87,11 @@ func (w *writer) roll(t *task.T, base int64) error {
 		}
 		w.loadedPoint = -1
 	}
-	if err := w.folder.RequireSummaries(t); err != nil {
-		return w.failed(t, err)
+	if w.folder.SummariesMissing() {
+		// Recovery would take a lost tail for a missing segment of an adopted log. Unlike the file, a sync needs no room.
+		if err := w.syncUntil(t, func() bool { return w.synced >= w.leo.offset && !w.namesDirty && !w.syncing }); err != nil {
+			return err
+		}
 	}
 	if err := old.Seal(t); err != nil {
 		return w.failed(t, err)

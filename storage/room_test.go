@@ -268,30 +268,64 @@ func TestAFullDiskStartsWithoutSummaries(t *testing.T) {
 	}
 }
 
-func TestALostTailIsCutAfterAStartWithoutRoomForSummaries(t *testing.T) {
+// Without summaries, recovery would take a lost tail for a missing segment.
+func TestARollLeavesNoTailToLoseWhileSummariesAreMissing(t *testing.T) {
 	m := newMachine(t, 1)
 	cfg := writePlain(m, true)
 	m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
-	full := m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteFull, Match: func(path string) bool { return strings.Contains(path, layout.SummariesFile) }})
-	var last string
-	var size int64
+	full := m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteFull, Match: isSummaries})
 	m.load(cfg, func(tk *task.T, l *Log) {
+		ensure(full.Fired, "the start had room")
 		tk.Go("housekeeping", l.Dir().Run)
 		tk.Sleep(tk.Now().Add(5 * time.Second)) // until the directory has found room again
-		l.mu.Lock()
-		l.syncing = true // nothing is synced from here on
-		l.mu.Unlock()
-		last, size = layout.SegmentName(lossFolder, l.active().Base, layout.LogSuffix), l.active().Size()
 		must(l.Append(tk, 0, plainBatch(), Client))
+		rolled := l.active()
 		check(l.Roll(tk))
-		must(l.Append(tk, 0, plainBatch(), Client))
+		durable, _ := m.d.ReadDurable(layout.SegmentName(lossFolder, rolled.Base, layout.LogSuffix))
+		expect("durable bytes", int64(len(durable)), rolled.Size())
 	})
-	b, _ := m.d.ReadFile(last)
-	m.d.WriteFile(last, b[:size])
-	m.load(cfg, func(_ *task.T, l *Log) {
-		check(l.Err())
-		ensure(full.Fired, "the first start had room")
-		expect("log end offset", l.LogEndOffset(), int64(32))
+}
+
+func isSummaries(path string) bool { return strings.Contains(path, layout.SummariesFile) }
+
+func TestRetentionTakesNoInodesForMissingSummaries(t *testing.T) {
+	const logs = 4 * space.BallastInodes
+	m, cfg := newMachine(t, 1), Config{Delete: true, RetentionMs: 1, RetentionBytes: -1}
+	m.d.SetInodes(10_000)
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		for i := range int32(logs) {
+			l := must(d.Create(tk, "a", [16]byte{1}, i, cfg))
+			must(l.Append(tk, 0, batchOf(1, 100, 1, nil), Client))
+			l.SetHighWatermark(1)
+		}
+		check(d.CloseClean(tk, 1))
+	})
+	for i := range logs {
+		m.d.RemoveFile(fmt.Sprintf("%s/a-%d/%s", lossDir, i, layout.SummariesFile))
+	}
+	m.d.SetInodes(m.d.UsedInodes())
+	m.boot(func(tk *task.T, env Env) {
+		d := openWithReserve(tk, env)
+		for _, l := range must(d.Load(tk, func(string, [16]byte) Config { return cfg }, nil)) {
+			l.SetHighWatermark(1)
+			must(l.PlanRetention(tk))
+			expect("size", l.Size(), int64(0))
+		}
+		check(d.Err())
+	})
+}
+
+func TestARollDoesNotWaitForTheSyncOfSummaries(t *testing.T) {
+	onSmallDisk(t, Config{}, func(tk *task.T, m *machine, _ *Dir, l *Log) {
+		m.d.HoldFor(simdisk.OpSync, time.Hour, isSummaries)
+		began := tk.Now()
+		for range 2 {
+			must(l.Append(tk, 0, plainBatch(), Coordinator))
+			check(l.Roll(tk))
+			tk.Sleep(tk.Now().Add(time.Minute))
+		}
+		ensure(tk.Now() < began.Add(time.Hour), "the second roll has waited for the summary of the first")
 	})
 }
 

@@ -66,8 +66,8 @@ type Folder struct {
 	// summarizing orders the writes of the summaries and of the segment point. No other gate of the log is
 	// entered under it.
 	summarizing      task.Gate
-	summariesOwed    bool // their file is missing or incomplete for lack of space. summarizing
-	summariesMissing bool // the log was loaded without the file, which has not been written since. summarizing
+	summariesOwed    bool       // their file is missing or incomplete for lack of space. summarizing
+	summariesMissing task.Int64 // 1 or 0, changed under summarizing: see SummariesMissing
 	segmentPointState
 }
 

@@ -74,7 +74,9 @@ func (f *Folder) StoreSummaries(t *task.T, list []Summarized) error {
 func (f *Folder) writeSummaries(t *task.T, write func(d disk.Disk, path string) error) (err error) {
 	g, path := f.Space(), f.Path()+"/"+layout.SummariesFile
 	f.summariesOwed, err = g.WriteOptional(t, func(d disk.Disk) error { return write(d, path) })
-	f.summariesMissing = f.summariesMissing && (f.summariesOwed || err != nil)
+	if !f.summariesOwed && err == nil {
+		f.summariesMissing.Store(0)
+	}
 	return err
 }
 
@@ -86,24 +88,14 @@ func (f *Folder) CreateSummaries(t *task.T, list []Summarized) error {
 	}
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
-	f.summariesOwed, f.summariesMissing = true, true
+	f.summariesOwed = true
+	f.summariesMissing.Store(1)
 	return f.replaceSummaries(t)
 }
 
-// RequireSummaries writes the file that CreateSummaries had no room for. It precedes a roll: without the
-// file, recovery would take a lost tail of the rolled segment for a missing segment of an adopted log.
-func (f *Folder) RequireSummaries(t *task.T) error {
-	f.summarizing.Enter(t)
-	defer f.summarizing.Leave(t)
-	if !f.summariesMissing {
-		return nil
-	}
-	if err := checkpoint.Replace(t, f.disk, f.path+"/"+layout.SummariesFile, f.liveSummaries()); err != nil {
-		return err
-	}
-	f.summariesOwed, f.summariesMissing = false, false
-	return nil
-}
+// SummariesMissing reports that CreateSummaries had no room for the file, and that it has not been written since.
+// It does not wait.
+func (f *Folder) SummariesMissing() bool { return f.summariesMissing.Load() != 0 }
 
 // replaceSummaries writes the file anew, unless the directory is full. Under summarizing.
 func (f *Folder) replaceSummaries(t *task.T) error {
