@@ -148,7 +148,7 @@ func (a *acquisition) spanAt(first, last int64) (s span, ok bool) {
 	} else if a.Exact {
 		last = min(last, first+w.room()-1)
 	} else {
-		last = min(last, w.start+max(offsetsMax, w.Rules.MaxLocks)-1)
+		last = min(last, w.storedStart+max(offsetsMax, w.Rules.MaxLocks)-1)
 	}
 	s.First, s.Last = first, last
 	return s, true

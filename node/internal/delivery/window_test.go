@@ -91,6 +91,17 @@ func TestAnAcknowledgementMakesRoomOnceItIsStored(t *testing.T) {
 	}
 }
 
+func TestAHugeBatchIsBoundedFromTheStoredStartOffset(t *testing.T) {
+	w := Load(Rules{DeliveryLimit: 5, MaxLocks: 10_000}, 0, nil)
+	fetch(w, 1, Batch{First: 0, Last: 8999})
+	if _, _, err := w.Acknowledge(1, []Ack{{0, 8999, []int8{Accept}}}, 0); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := fetch(w, 1, Batch{First: 9000, Last: 99_999}), []Range{{9000, 31_999, Acquired, 1}}; !slices.Equal(got, want) {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
 func TestHugeGapIsOneRangeAndItsCountSaturates(t *testing.T) {
 	w := Load(defaults, 0, nil)
 	fetch(w, 1, Batch{First: 0, Last: 0}, Batch{First: 1 << 40, Last: 1 << 40})
