@@ -12,8 +12,7 @@ import (
 )
 
 // visibleMaxMs is how long a change that is committed may take to reach this broker's own
-// replicas before the client is answered without waiting for that. The metadata is awaited
-// for half of the request's timeout if that is longer.
+// replicas before the client is answered without waiting for that.
 const visibleMaxMs = 5000
 
 // proposeMaxMs is the longest that a client may have the controller or replicas waited for: the memory
@@ -26,12 +25,12 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	if timeoutMs <= 0 { // as in Kafka, a request that has already expired changes nothing
 		return nil, control.ErrTimeout
 	}
-	began, timeout := t.Now(), millis(min(int64(timeoutMs), proposeMaxMs))
-	resp, offset, err := s.askForClient(t, r, req, began.Add(timeout))
+	began := t.Now()
+	resp, offset, err := s.askForClient(t, r, req, began.Add(millis(min(int64(timeoutMs), proposeMaxMs))))
 	if err != nil {
 		return nil, err
 	}
-	until := max(t.Now().Add(millis(visibleMaxMs)), began.Add(timeout/2))
+	until := visibleDeadline(req, began, t.Now())
 	if offset >= 0 {
 		s.Quorum.WaitPublished(t, offset, until)
 	} else {
@@ -39,6 +38,17 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	}
 	s.awaitLogs(t, resp, min(until, t.Now().Add(millis(visibleMaxMs))))
 	return resp, nil
+}
+
+// visibleDeadline is until when a change is awaited in this broker's metadata: visibleMaxMs, or half of the request's
+// timeout if that is longer. A request without a timeout does not say how long its client waits, and franz-go
+// repeats it after 10 s.
+func visibleDeadline(req kmsg.Request, began, committed clock.Instant) clock.Instant {
+	until := committed.Add(millis(visibleMaxMs))
+	if r, ok := req.(kmsg.TimeoutRequest); ok {
+		until = max(until, began.Add(millis(min(int64(r.Timeout()), proposeMaxMs)/2)))
+	}
+	return until
 }
 
 // awaitLogs waits for this broker's logs of the partitions that the response says were created.
