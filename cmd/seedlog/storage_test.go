@@ -67,9 +67,12 @@ func TestFormatOfACluster(t *testing.T) {
 
 func TestFormatWarnsAControllerThatIsNotAnInitialVoter(t *testing.T) {
 	for id, warns := range map[string]bool{"1": false, "2": true} {
-		out := program(t, "storage", "format", "--config", clusterFile(t), "-t", aCluster, "-I", id+"@one:9093:AAAAAAAAQACAAAAAAAAAAQ")
-		if strings.Contains(out, "does not list node.id 1") != warns {
+		args := []string{"storage", "format", "--config", clusterFile(t), "-t", aCluster, "-g", "-I", id + "@one:9093:AAAAAAAAQACAAAAAAAAAAQ"}
+		if out := program(t, args...); strings.Contains(out, "does not list node.id 1") != warns {
 			t.Errorf("voter %s: %s", id, out)
+		}
+		if out := program(t, args...); strings.Contains(out, "Warning") { // it may have become a voter since
+			t.Errorf("voter %s, formatted already: %s", id, out)
 		}
 	}
 }

@@ -93,10 +93,6 @@ func (f *formatFlags) format(w io.Writer, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	isSelf := func(v record.Voter) bool { return v.ID == cfg.NodeID }
-	if cfg.IsController && spec.Voters == quorum.InitialVoters && !slices.ContainsFunc(spec.Initial, isSelf) {
-		fmt.Fprintf(os.Stderr, "Warning: --initial-controllers does not list node.id %d, so this controller starts as an observer.\n", cfg.NodeID)
-	}
 	before := make(map[string]bool) // formatted already, which --ignore-formatted allows
 	for _, d := range append([]string{cfg.MetadataLogDir}, cfg.LogDirs...) {
 		_, err := os.Stat(filepath.Join(d, "meta.properties"))
@@ -109,6 +105,10 @@ func (f *formatFlags) format(w io.Writer, cfg *config.Config) error {
 	})
 	if err != nil {
 		return err
+	}
+	isSelf := func(v record.Voter) bool { return v.ID == cfg.NodeID }
+	if !before[cfg.MetadataLogDir] && cfg.IsController && spec.Voters == quorum.InitialVoters && !slices.ContainsFunc(spec.Initial, isSelf) {
+		fmt.Fprintf(os.Stderr, "Warning: --initial-controllers does not list node.id %d, so this controller starts as an observer.\n", cfg.NodeID)
 	}
 	var dirs []string
 	for d := range ids {
