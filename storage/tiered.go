@@ -181,17 +181,6 @@ func (w *writer) checkGeneration() {
 	}
 }
 
-// emptyAt is where a log begins again that loses all its segments in a truncation to the offset. A tiered
-// log keeps its start, and gets the rest from its leader or from the store.
-func (l *Log) emptyAt(offset int64) int64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.cfg.Tiered {
-		return min(offset, l.start)
-	}
-	return offset
-}
-
 // RestoreEpochs adds the leader epochs of the remote log to a log that has lost its epoch checkpoint, and
 // could rebuild it only from its segments.
 func (l *Log) RestoreEpochs(t *task.T, remote []epoch.Entry) error {

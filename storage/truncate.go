@@ -14,9 +14,9 @@ import (
 // TruncateTo removes every batch that reaches offset or beyond; at or above the log end there
 // is none, and what goes is an epoch that began at the log end and got no record: its leader
 // was replaced before its first append. The log then ends behind the last batch that is left, which may be below
-// offset; if none is left above the log start, it begins anew at offset. Connections that are sending what is cut are ended. The cut is durable when
-// it returns: a power loss must not bring half of the old tail back behind what is appended
-// next.
+// offset; if none is left above the log start, it begins anew there, or at offset if that is lower.
+// Connections that are sending what is cut are ended. The cut is durable when it returns: a power loss must
+// not bring half of the old tail back behind what is appended next.
 func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -29,7 +29,7 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	}
 	segs := *l.segs.Load()
 	if offset < segs[0].Base {
-		return w.truncateFully(t, l.emptyAt(offset))
+		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
 	if err := w.checkBeforeCut(t, segs, offset); err != nil {
 		return err
@@ -39,7 +39,7 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 		return l.failed(t, err)
 	}
 	if cut.offset < l.LogStartOffset() {
-		return w.truncateFully(t, l.emptyAt(offset))
+		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
 	if cut.offset == l.LogStartOffset() && !l.knowsEpochBelowStart() {
 		// No leader can confirm the deleted records, or the producers that they left behind.
