@@ -114,6 +114,7 @@ func (s *Scheduler) checkOrder(p *proc, held, m *task.Mutex) {
 // Unlocking implements task.Policy.
 func (rt *Runtime) Unlocking(m *task.Mutex) bool {
 	if rt.inert() {
+		rt.s.forgetLock(m) // a task of another machine may have locked it before this one died
 		return false
 	}
 	s := rt.s
@@ -128,6 +129,12 @@ func (rt *Runtime) Unlocking(m *task.Mutex) bool {
 		s.failHere(HeldMutex, "unlocks %s, which %s holds", m.Class(), owner(m))
 	}
 	m.State.Held, m.State.Owner = false, nil
+	s.forgetLock(m)
+	return false
+}
+
+// forgetLock removes a mutex from those that the current task holds.
+func (s *Scheduler) forgetLock(m *task.Mutex) {
 	if p := s.cur; p != nil {
 		for i := len(p.locks) - 1; i >= 0; i-- {
 			if p.locks[i] == m {
@@ -136,7 +143,6 @@ func (rt *Runtime) Unlocking(m *task.Mutex) bool {
 			}
 		}
 	}
-	return false
 }
 
 // Explore implements task.Policy.
