@@ -87,7 +87,10 @@ func (c *Cleanup) HandleEvent(s *Node, e event.Event) {
 	case "compaction-started":
 		c.passes[name()] = &pass{c.r.World.Sched.Current(), s.UnixMilli(), s.JumpedMs(), slices.Clone(s.images)}
 	case "log-compacted", "compaction-interrupted", "compaction-failed":
-		delete(c.passes, name())
+		// The pass over a deleted log may end after that over its successor has begun.
+		if p := c.passes[name()]; p != nil && p.task == c.r.World.Sched.Current() {
+			delete(c.passes, name())
+		}
 	case "log-created", "log-truncated", "log-cut":
 		if e, ok := e.(event.Storage); ok {
 			c.copiesAgain(s, fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
