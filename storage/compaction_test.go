@@ -179,6 +179,17 @@ func TestTruncationLowersTheCleanerCheckpoint(t *testing.T) {
 	})
 }
 
+// The new leader may still have the records that compaction removed here, and the follower must fetch them.
+func TestATruncationBelowEveryBatchKeepsTheLogStart(t *testing.T) {
+	inLog(t, Config{Compact: true}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
+		sealKeyed(tk, l, "a=1", "a=2", "a=3", "a=4", "a=5")
+		compactNow(tk, l)
+		must(l.DeleteRecords(tk, 2))
+		check(l.TruncateTo(tk, 3))
+		expect("log start and end", [2]int64{l.LogStartOffset(), l.LogEndOffset()}, [2]int64{2, 2})
+	})
+}
+
 // Kafka's cleaner leaves empty segments and gaps between segments, and old logs have old formats.
 func TestLogThatKafkaCompacted(t *testing.T) {
 	m := newMachine(t, 1)
