@@ -275,7 +275,8 @@ func (l *Ledger) settle(s *harness.Server) {
 		if seg.path = seg.file.Path(seg.path); seg.path == "" {
 			continue
 		}
-		for end := s.Disk.DurableEnd(seg.path); seg.synced < len(seg.batches) && seg.batches[seg.synced].end <= end; seg.synced++ {
+		// A batch that no sync covered may have survived a power loss torn.
+		for end := s.Disk.DurableEnd(seg.path); seg.synced < seg.flushed && seg.batches[seg.synced].end <= end; seg.synced++ {
 			b := seg.batches[seg.synced].Batch
 			if b.synced.add(s.ID); b.Log == l.Metadata.Log {
 				l.Metadata.synced(s, b)
