@@ -49,6 +49,16 @@ type shard struct {
 	epoch  int32
 	// removed holds the classic members that are gone and may still be in the group's record.
 	removed map[member]bool
+	// polled is the leader's last batch at the last poll, or nil.
+	polled *ledger.Batch
+}
+
+// awaitsFollower reports whether an in-sync follower still lacks what the leader had at the last poll, such as one whose
+// connection is half-open. The coordinator's timers stop until it has that or leaves the ISR.
+func (s *shard) awaitsFollower() bool {
+	b := s.polled
+	s.polled = s.log.Tip(s.server.ID).Batch
+	return b != nil && b.Committed() != nil
 }
 
 func (s *shard) String() string { return s.log.String() }
@@ -117,7 +127,7 @@ func (w *watcher) observeShards(s *harness.Server, e event.Event) {
 	switch e := e.(type) {
 	case coord.ShardLoaded:
 		if log, _ := w.l.On(s, topic, e.Partition); log != nil {
-			c.shards = append(c.shards, &shard{s, s.Boots, log, e.Epoch, map[member]bool{}})
+			c.shards = append(c.shards, &shard{s, s.Boots, log, e.Epoch, map[member]bool{}, nil})
 		}
 	case coord.ShardEnded:
 		c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool {
@@ -159,7 +169,7 @@ func (w *watcher) pollCoordinators() {
 		// A follower outside the ISR that is stuck at the leader's damage holds the high watermark until it lags.
 		stuck := len(p.ISR) < len(p.Replicas) &&
 			slices.Contains(c.damaged, failedReplica{x.server.ID, x.boots, coordinator.Partition{Topic: x.log.Topic, Index: x.log.Index}})
-		if p.LeaderEpoch != x.epoch || stuck || w.belowMinISR(x.log.Topic, p.Partition) {
+		if x.awaitsFollower() || p.LeaderEpoch != x.epoch || stuck || w.belowMinISR(x.log.Topic, p.Partition) {
 			w.postponeAll(x) // its records have to wait for a replica
 			continue
 		}
