@@ -190,6 +190,7 @@ type Host struct {
 	wanted      *raft.Install
 	known       []raft.Voter // those that the end of the log names
 	asked       int          // which bootstrap server was asked last
+	lastFetched string       // the address of the last Fetch
 }
 
 // Term is this node's leadership of the quorum, once everything before it is replayed.

@@ -169,10 +169,7 @@ func (l *line) run(t *task.T) {
 // exchange sends a message and translates its answer.
 func (l *line) exchange(t *task.T, s *raft.Send) inbound {
 	h := l.h
-	addr := h.address(s.Endpoints)
-	if s.To.ID == raft.None {
-		addr = h.anyAddress()
-	}
+	addr := h.destination(s)
 	wait := h.cfg.RequestTimeout
 	f, fetch := s.Body.(raft.Fetch)
 	if fetch {

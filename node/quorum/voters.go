@@ -68,10 +68,23 @@ func (h *Host) OtherVoters() []int32 {
 	return ids
 }
 
-// anyAddress is one of those whom a node asks that knows no leader, another one each time: the
-// bootstrap servers, and the voters that the log names, for the voters may all have moved on
-// from those servers since, and these may know no better. That is nobody if there are only
-// this node's own addresses.
+// destination returns the address to send a message to, or "" if there is none.
+func (h *Host) destination(s *raft.Send) string {
+	addr := h.address(s.Endpoints)
+	if s.To.ID == raft.None {
+		addr = h.anyAddress()
+	}
+	if _, fetch := s.Body.(raft.Fetch); fetch {
+		h.mu.Lock()
+		h.lastFetched = addr
+		h.mu.Unlock()
+	}
+	return addr
+}
+
+// anyAddress returns the next server to ask for the leader, or "" if there is only this node. It
+// rotates through the bootstrap servers and the voters in the log, since the voters may have
+// changed. It skips the target of the last Fetch: a hung leader would cost another fetch timeout.
 func (h *Host) anyAddress() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -88,6 +101,8 @@ func (h *Host) anyAddress() string {
 	if len(servers) == 0 {
 		return ""
 	}
-	h.asked++
+	if h.asked++; servers[h.asked%len(servers)] == h.lastFetched {
+		h.asked++
+	}
 	return servers[h.asked%len(servers)]
 }
