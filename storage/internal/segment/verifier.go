@@ -68,8 +68,11 @@ func (v *verifier) Verify(t *task.T, sc *Scanner, b *Batch) error {
 func (v *verifier) checkOffsets(b *Batch) error {
 	// Only compaction leaves gaps, and not across the recovery point of the active segment.
 	leaps := v.End == math.MaxInt64 && b.Magic == record.MagicV2 && b.BaseOffset > v.Next && v.Next < v.Point && b.LastOffset() > v.Point
-	if b.BaseOffset < v.Next || !v.Segment.Fits(b.LastOffset()) || b.LastOffset() >= v.End || leaps {
+	if b.BaseOffset < v.Next || leaps {
 		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
+	}
+	if !v.Segment.Fits(b.LastOffset()) || b.LastOffset() >= v.End {
+		return fmt.Errorf("%w at position %d: its last offset, %d, is outside the segment", ErrBadBatch, b.Pos, b.LastOffset())
 	}
 	return nil
 }
