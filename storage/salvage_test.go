@@ -76,3 +76,28 @@ func TestSalvageKeepsTheBatchBetweenAGapAndADamagedOffset(t *testing.T) {
 		ensure(slices.Equal(got, want), "offsets %v", got)
 	})
 }
+
+func TestSalvageDoesNotReportAGapAsDamage(t *testing.T) {
+	for gapAfter := int64(1); gapAfter < 8; gapAfter++ {
+		m := newMachine(t, 7)
+		m.boot(func(tk *task.T, env Env) {
+			l := must(openDir(tk, env, "/data/1").Create(tk, "a", [16]byte{1}, 0, replicaConfig))
+			var want []int64
+			for offset := range int64(12) {
+				if offset == gapAfter+1 {
+					continue
+				}
+				batch := numberedBatch(int(offset))
+				record.Stamp(batch, offset, 2)
+				must(l.AppendFetched(tk, 2, batch))
+				want = append(want, offset)
+			}
+			check(l.Dir().CloseClean(tk, 1))
+			m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(len(numberedBatch(0))-1), 1)
+			found := must(Salvage(tk, env, l.Path(), false))
+			ensure(len(found) == 1 && found[0].From == 0 && found[0].To == 1, "gap after %d: found %+v", gapAfter, found)
+			got := storedOffsets(tk, loadReplica(tk, env, 1))
+			ensure(slices.Equal(got, want[1:]), "gap after %d: offsets %v", gapAfter, got)
+		})
+	}
+}

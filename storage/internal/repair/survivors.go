@@ -48,7 +48,9 @@ func splitHole(t *task.T, x *segment.Extent, h segment.Hole) (parts []segment.Ho
 		}
 		rest.Pos, rest.From, rest.Epoch = b.end, b.To, max(b.epoch, rest.Epoch)
 	}
-	if rest.From < rest.To || len(parts) == 0 {
+	// Offsets between two adjacent intact batches were removed by compaction or by an earlier repair.
+	adjacent := rest.Pos == h.End && h.End < x.Size
+	if rest.From < rest.To && !adjacent || len(parts) == 0 {
 		parts = append(parts, rest)
 	}
 	return parts, err
