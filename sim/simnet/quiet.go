@@ -18,7 +18,8 @@ func (n *Net) Quiet(within time.Duration) bool {
 		if e.over() {
 			continue
 		}
-		if e.vanished || e.peer.vanished || e.in.stalled || e.out.stalled || max(e.in.last, e.out.last, e.in.resends, e.out.resends) > now.Add(within) {
+		halfOpen := e.vanished || e.peer.vanished || e.broken || e.peer.broken
+		if halfOpen || e.in.stalled || e.out.stalled || max(e.in.last, e.out.last, e.in.resends, e.out.resends) > now.Add(within) {
 			return false
 		}
 	}

@@ -291,8 +291,12 @@ func TestStallAndHalfOpenAndReset(t *testing.T) {
 				return fmt.Errorf("after the stall: %w", err)
 			}
 		}
+		wasQuiet := w.n.Quiet(time.Second)
 		w.n.HalfOpenOne()
 		w.effective(simnet.HalfOpen)
+		if quiet := w.n.Quiet(time.Second); !wasQuiet || quiet {
+			return fmt.Errorf("quiet is %v before the connection is half-open, and %v afterwards", wasQuiet, quiet)
+		}
 		// One side learns at once, the other when it writes.
 		a, b := send(t, server, "c"), send(t, client, "d")
 		if (a == nil) == (b == nil) {
