@@ -187,6 +187,7 @@ func (r *Run) variant(stream string) string {
 
 // RunSafetyPhase calls start, and then runs until the clients have done enough.
 func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
+	r.endSetup()
 	r.World.Phase("safety")
 	r.safetyStart = r.World.Now()
 	extended := r.startWindows()

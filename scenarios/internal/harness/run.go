@@ -87,6 +87,7 @@ type Run struct {
 	safetyStart   clock.Instant
 	safetyLength  time.Duration
 	safetyAborted bool
+	setup         setupNetwork
 	recording     *recording // nil unless the timeline is recorded
 }
 
@@ -267,7 +268,7 @@ func (r *Run) Do(name string, limit time.Duration, fn func(t *task.T, e *client.
 		fn(t, &e)
 		done = true
 	})
-	if r.World.Run(func() bool { return done }, limit) {
+	if r.World.Run(func() bool { r.calmSlowSetup(); return done }, limit) {
 		return true
 	}
 	if r.World.Failure() == nil {

@@ -26,6 +26,7 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 	for _, w := range workloads {
 		w.Configure(r)
 	}
+	r.BeginSetup()
 	if !boot() {
 		r.CollectClientFailures()
 		return
