@@ -55,6 +55,7 @@ const (
 	WatermarkInGap
 	CompactedProducer
 	ForcedElection
+	RetainedLocalSegment
 
 	numExemptions
 )
@@ -173,6 +174,8 @@ var exemptions = [numExemptions]struct {
 		"A permitted loss took this producer's newer batches, after compaction had removed the last one that it left."},
 	ForcedElection: {"forced-election", OneKey, Leaderships, "replaced-disk-elected",
 		"An operator asked for an unclean election of this partition. As in Kafka, it takes a replica with a new disk if no other is active."},
+	RetainedLocalSegment: {"retained-local-segment", OneRange, SettledTiers, "remote-retention-ignores-size",
+		"This remote segment is a part of a longer local segment of the leader, which retention keeps whole."},
 	PrunedSnapshot: {"pruned-snapshot", OneKey, ShareState, "share-log-pruned-too-far",
 		"A permitted loss took the newer snapshot of this share-partition, after pruning had removed the older one."},
 }

@@ -32,6 +32,7 @@ var invariantsOf = map[Check][]string{
 	RestoredLogs:        {"I12", "I17"},
 	Sends:               {"I4", "G1a", "duplicate", "inconsistent-offsets"},
 	Sequences:           {"I10", "I18"},
+	SettledTiers:        {"I40"},
 	ShareDeliveries:     {"I45"},
 	ShareState:          {"I43"},
 	Snapshots:           {"I17"},

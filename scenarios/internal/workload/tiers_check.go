@@ -115,7 +115,7 @@ func (w *tiers) unsettledIn(s *harness.Server, folder string) string {
 		return ""
 	}
 	start := s.Recovery.ReadCheckpoint(oracle.Parent(folder) + "/log-start-offset-checkpoint")[log.Name]
-	x := tieredReplica{topic, log, uploaded, start, s.UnixMilli()}
+	x := tieredReplica{topic, log, uploaded, start, s.UnixMilli(), r.Excuse}
 	if why := x.keepsTooMuch(); why != "" || partition.Leader != s.ID {
 		return why
 	}
@@ -129,6 +129,7 @@ type tieredReplica struct {
 	remote *remote.Log
 	start  int64
 	nowMs  int64
+	excuse func(checker.Check, checker.Exemption) bool
 }
 
 // first returns the end and the age of the first local segment, and the size of the others.
@@ -170,15 +171,17 @@ func (x *tieredReplica) leaderOwes() string {
 	if m.Start < x.start {
 		return fmt.Sprintf("starts at offset %d, but its manifest starts at %d", x.start, m.Start)
 	}
+	oldest := m.Entries[0]
+	// Replicas roll at different offsets, so another leader may have uploaded a part of the first local segment.
+	keptLocally := x.log.Segments[0].Base <= oldest.Base && oldest.End < end && !exceeds(ageMs, rest, x.topic.RetentionMs, x.topic.RetentionBytes)
 	rest = 0
 	for _, e := range m.Entries[1:] {
 		rest += e.Bytes
 	}
-	oldest := m.Entries[0]
 	if ageMs = x.nowMs - oldest.MaxTimestamp; oldest.MaxTimestamp < 0 {
 		ageMs = x.nowMs - oldest.UploadedMs
 	}
-	if exceeds(ageMs, rest, x.topic.RetentionMs, x.topic.RetentionBytes) {
+	if exceeds(ageMs, rest, x.topic.RetentionMs, x.topic.RetentionBytes) && !(keptLocally && x.excuse(checker.SettledTiers, checker.RetainedLocalSegment)) {
 		return fmt.Sprintf("keeps the remote segment [%d, %d), which is %d ms old and followed by %d bytes", oldest.Base, oldest.End, ageMs, rest)
 	}
 	return ""
