@@ -73,6 +73,9 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 	// Mostly one field is wrong, so that the bad batch still tells where the next one is.
 	if pos = h.Pos + bad.Bytes; bad.Bytes > 0 && pos < x.Size {
 		s.expectedAt, s.expected = pos, h.From+int64(bad.LastOffsetDelta)+1
+		if last := bad.LastOffset(); last >= s.expected && last < x.End && x.Segment.Fits(last) {
+			s.expected = last + 1 // it may follow a gap, and the next batch may be the damaged one
+		}
 		offset, ok := s.intactFrom(t, pos, 1)
 		if ok && (bad.BaseOffset == h.From || offset == h.From+int64(bad.LastOffsetDelta)+1) {
 			return pos, offset

@@ -47,13 +47,17 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 				err = fmt.Errorf("%w: %w", err, errEpochsLost)
 			}
 		}
-		switch {
-		case errors.Is(err, errSpansHoleEnd) && x.End <= x.Point && !h.Missing:
+		if errors.Is(err, errSpansHoleEnd) && x.End <= x.Point && !h.Missing {
 			// What follows the hole only looks intact: a misdirected write left another log's batches.
 			h.End, h.To = x.Size, x.End
-			if p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers); err == nil && p.identical {
-				return errors.Join(failed, r.overwrite(t, s, cuts, p))
+			if rest, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers); err == nil && rest.identical {
+				return errors.Join(failed, r.overwrite(t, s, cuts, rest))
+			} else if err == nil {
+				patches = append(patches, rest) // it covers the later holes
+				break
 			}
+		}
+		switch {
 		case err != nil:
 		case p.identical && h.Writable():
 			err = r.overwrite(t, s, cuts, p)

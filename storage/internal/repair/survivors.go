@@ -132,7 +132,8 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 			v.weight++
 		}
 		// No CRC covers the offset. After a gap, only the next batch shows that it is right.
-		if s.fits(&b) && (stated < 0 || continues || ok && v.To <= next && next <= s.hole.To) {
+		lowered := !continues && v.From < stated && ok && next == stated+v.To-v.From // it fills the room between its neighbors
+		if s.fits(&b) && !lowered && (stated < 0 || continues || ok && v.To <= next && next <= s.hole.To) {
 			run = append(run, v)
 		}
 		if counted < 0 {
