@@ -7,6 +7,9 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 )
@@ -87,7 +90,13 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 			return nil, false, err
 		}
 	}
-	if dense {
+	shortened := false
+	if !dense && p.durable(i) {
+		if shortened, err = p.indexedFrom(t, s, end, next); err != nil {
+			return nil, false, err
+		}
+	}
+	if dense || shortened {
 		bases = append(bases, end)
 	}
 	for _, base := range p.orphans {
@@ -100,6 +109,34 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 	}
 	slices.Sort(bases)
 	return slices.Compact(bases), dense, nil
+}
+
+// indexedFrom reports whether the offset index or the time index of a segment ends with an offset in
+// [end, next). A cleaner writes new indexes, so the .log has then lost its end.
+func (p *loading) indexedFrom(t *task.T, s *segment.Segment, end, next int64) (bool, error) {
+	for _, suffix := range [...]string{layout.OffsetsSuffix, layout.TimesSuffix} {
+		b, err := files.Read(t, p.Folder.Disk(), layout.SegmentName(p.Folder.HeldPath(), s.Base, suffix))
+		if err != nil && !errors.Is(err, disk.ErrNotExist) {
+			return false, err
+		}
+		if rel, ok := lastIndexed(b, suffix); ok && end <= s.Base+int64(rel) && s.Base+int64(rel) < next {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// lastIndexed returns the relative offset of an index's last entry. Zeros are preallocated space, not an entry.
+func lastIndexed(b []byte, suffix string) (rel int32, ok bool) {
+	if n := len(b) / index.OffsetEntrySize; n > 0 && suffix == layout.OffsetsSuffix {
+		e := index.OffsetAt(b, n-1)
+		return e.Rel, e != index.Offset{}
+	}
+	if n := len(b) / index.TimeEntrySize; n > 0 && suffix == layout.TimesSuffix {
+		e := index.TimeAt(b, n-1)
+		return e.Rel, e.Timestamp > 0
+	}
+	return 0, false
 }
 
 // summaryOfSize returns the stored summary of a segment, and whether the .log still has its size.
