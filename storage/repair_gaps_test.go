@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"slices"
 	"testing"
 
@@ -13,10 +14,17 @@ import (
 
 // sparseReplica has a sealed segment with batches at the offsets, as compaction leaves it.
 func sparseReplica(t *task.T, env Env, dir string, offsets []int64) *Log {
+	var batches [][]byte
+	for i, offset := range offsets {
+		batches = append(batches, numberedBatch(int(offset)))
+		record.Stamp(batches[i], offset, 2)
+	}
+	return sealedReplica(t, env, dir, batches)
+}
+
+func sealedReplica(t *task.T, env Env, dir string, batches [][]byte) *Log {
 	l := must(openDir(t, env, dir).Create(t, "a", [16]byte{1}, 0, replicaConfig))
-	for _, offset := range offsets {
-		batch := numberedBatch(int(offset))
-		record.Stamp(batch, offset, 2)
+	for _, batch := range batches {
 		must(l.AppendFetched(t, 2, batch))
 	}
 	l.SetHighWatermark(l.LogEndOffset())
@@ -48,38 +56,110 @@ func TestOffsetOutOfOrderBetweenGapsIsRepaired(t *testing.T) {
 	})
 }
 
-func TestSalvageRestoresALoweredOffsetAfterABatchThatFollowsAGap(t *testing.T) {
-	m := newMachine(t, 1)
-	m.boot(func(tk *task.T, env Env) {
-		offsets := []int64{0, 4, 5, 6, 7}
-		l := sparseReplica(tk, env, "/data/1", offsets)
-		check(l.Dir().CloseClean(tk, 1))
-		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), int64(2*len(numberedBatch(0))+7), 1) // 5 becomes 4
-		found := must(Salvage(tk, env, l.Path(), false))
-		got := storedOffsets(tk, loadReplica(tk, env, 1))
-		ensure(slices.Equal(got, offsets), "offsets %v after %+v", got, found)
-	})
+func TestSalvageBesideAGap(t *testing.T) {
+	size := len(numberedBatch(0))
+	for name, c := range map[string]struct {
+		offsets, kept []int64
+		damage        func(segment []byte)
+	}{
+		"an offset that fills its room is restored": {[]int64{0, 4, 5, 6, 7}, []int64{0, 4, 5, 6, 7}, func(b []byte) { b[2*size+7] = 4 }},
+		"either of two offsets may be wrong":        {[]int64{0, 9, 10, 12, 13}, []int64{0, 12, 13}, func(b []byte) { b[2*size+7] = 8 }},
+		"zeros follow an intact batch":              {[]int64{0, 5, 6, 7, 8}, []int64{0, 5, 7, 8}, func(b []byte) { clear(b[2*size : 3*size]) }},
+	} {
+		m := newMachine(t, 1)
+		m.boot(func(tk *task.T, env Env) {
+			l := sparseReplica(tk, env, "/data/1", c.offsets)
+			check(l.Dir().CloseClean(tk, 1))
+			path := layout.SegmentName(l.Path(), 0, layout.LogSuffix)
+			data, _ := m.d.ReadFile(path)
+			data = slices.Clone(data)
+			c.damage(data)
+			m.d.WriteFile(path, data)
+			found := must(Salvage(tk, env, l.Path(), false))
+			got := storedOffsets(tk, loadReplica(tk, env, 1))
+			ensure(slices.Equal(got, c.kept), "%s: offsets %v after %+v", name, got, found)
+			for _, offset := range c.offsets {
+				reported := slices.ContainsFunc(found, func(s Salvaged) bool { return !s.Restored && s.From <= offset && offset < s.To })
+				ensure(reported != slices.Contains(got, offset), "%s: the report %+v is wrong about offset %d", name, found, offset)
+			}
+		})
+	}
+}
+
+// withForeignBatch returns two replicas with a batch 5-7 and so many large ones after it. In the first
+// replica, a misdirected write has replaced that batch by zeros and another log's batch 7.
+func (m *machine) withForeignBatch(t *task.T, env Env, more int64) (l, good *Log) {
+	first, foreign := batchOf(3, 100, 1, nil), numberedBatch(7)
+	record.Stamp(first, 5, 2)
+	record.Stamp(foreign, 7, 2)
+	batches := [][]byte{first}
+	for i := range more {
+		batches = append(batches, batchOf(1, 50_000, 1, nil))
+		record.Stamp(batches[i+1], 8+i, 2)
+	}
+	l, good = sealedReplica(t, env, "/data/1", batches), sealedReplica(t, env, "/data/2", batches)
+	m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 0, append(make([]byte, len(first)-len(foreign)), foreign...))
+	return l, good
 }
 
 func TestForeignBatchIsReplacedInALogWithGaps(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
-		large, foreign := batchOf(3, 100, 1, func(*record.Options) {}), numberedBatch(7)
-		record.Stamp(large, 5, 2)
-		record.Stamp(foreign, 7, 2)
-		var logs []*Log
-		for _, dir := range []string{"/data/1", "/data/2"} {
-			l := sparseReplica(tk, env, dir, nil)
-			must(l.AppendFetched(tk, 2, large))
-			l.SetHighWatermark(8)
-			check(l.Roll(tk))
-			check(l.Flush(tk))
-			logs = append(logs, l)
-		}
-		l, good := logs[0], logs[1]
-		m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 0, append(make([]byte, len(large)-len(foreign)), foreign...))
+		l, good := m.withForeignBatch(tk, env, 0)
 		ensure(slices.Equal(findDamage(tk, l), []Damage{{0, 7}}), "damage %v", l.Damage())
 		check(l.Repair(tk, peersOf(good)))
 		ensure(slices.Equal(readAll(tk, l, ToLogEnd), readAll(tk, good, ToLogEnd)), "the replicas differ")
+	})
+}
+
+func TestForeignBatchIsReplacedTogetherWithALaterHole(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		l, good := m.withForeignBatch(tk, env, 32)
+		m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), l.Size()-75_000, []byte{1})
+		ensure(len(findDamage(tk, l)) == 2, "damage %v", l.Damage())
+		check(l.Repair(tk, peersOf(good)))
+		ensure(findDamage(tk, l) == nil && slices.Equal(readAll(tk, l, ToLogEnd), readAll(tk, good, ToLogEnd)), "damage %v remains", l.Damage())
+	})
+}
+
+func TestTwoWrongOffsetsCloseTogetherAreRepaired(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		offsets := []int64{0, 1, 2, 3, 4, 5}
+		l, good := sparseReplica(tk, env, "/data/1", offsets), sparseReplica(tk, env, "/data/2", offsets)
+		m.rot(l, 0, 7, 4) // 0 becomes 4
+		m.rot(l, 2, 7, 3) // 2 becomes 1
+		damage := findDamage(tk, l)
+		check(l.Repair(tk, peersOf(good)))
+		ensure(slices.Equal(storedOffsets(tk, l), offsets), "offsets %v after repairing %v", storedOffsets(tk, l), damage)
+	})
+}
+
+func TestACompactedSegmentThatLostItsEndIsDamage(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		offsets := rapid.SliceOfNDistinct(rapid.Int64Range(0, 40), 6, 20, rapid.ID).Draw(rt, "offsets")
+		slices.Sort(offsets)
+		// Every third batch has an index entry.
+		kept, salvage := rapid.IntRange(0, len(offsets)-4).Draw(rt, "kept batches"), rapid.Bool().Draw(rt, "salvage")
+		m := newMachine(rt, 1)
+		m.boot(func(tk *task.T, env Env) {
+			l, good := sparseReplica(tk, env, "/data/1", offsets), sparseReplica(tk, env, "/data/2", offsets)
+			check(l.Dir().CloseClean(tk, 1))
+			path := layout.SegmentName(l.Path(), 0, layout.LogSuffix)
+			data, _ := m.d.ReadFile(path)
+			m.d.WriteFile(path, slices.Clone(data[:kept*len(numberedBatch(0))]))
+			want := offsets
+			if salvage {
+				found := must(Salvage(tk, env, l.Path(), false))
+				ensure(len(found) == 1 && found[0].From <= offsets[kept] && found[0].To == good.LogEndOffset(), "found %+v", found)
+				l, want = loadReplica(tk, env, 1), offsets[:kept]
+			} else {
+				l = loadReplica(tk, env, 1)
+				expectOffline(l.Err(), ErrCorrupt)
+				check(errors.Join(l.Survey(tk), l.Repair(tk, peersOf(good)), l.Reload(tk)))
+			}
+			ensure(slices.Equal(storedOffsets(tk, l), want), "offsets %v", storedOffsets(tk, l))
+		})
 	})
 }

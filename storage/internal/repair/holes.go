@@ -114,7 +114,7 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 	}
 	offset = segment.BaseOffsetOf(head)
 	v := s.Verifier(offset)
-	overlaps := pos == s.expectedAt && offset < s.expected
+	overlaps := pos >= s.expectedAt && offset < s.expected
 	sc.MoveTo(pos)
 	for n := 0; sc.Position() < s.Size; n++ {
 		// The first batch is confirmed by its successor's offset.

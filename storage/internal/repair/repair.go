@@ -148,7 +148,7 @@ func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch
 	if err != nil {
 		return err
 	}
-	if len(x.Holes) != len(patches) {
+	if !stillFit(patches, &x) {
 		return logview.ErrInterrupted // it was truncated
 	}
 	out, err := r.log.Replace(t, []*segment.Segment{s}, cuts)
@@ -164,6 +164,18 @@ func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch
 		return err
 	}
 	return out.Commit(t, aborted, nil)
+}
+
+// stillFit reports whether the patches cover the extent's holes, and nothing that it has lost since they were planned.
+func stillFit(patches []*patch, x *segment.Extent) bool {
+	uncovered := func(h segment.Hole) bool {
+		return !slices.ContainsFunc(patches, func(p *patch) bool { return p.Pos <= h.Pos && h.End <= p.End })
+	}
+	outdated := func(p *patch) bool {
+		return p.End > x.Size || p.epochs.EpochFor(p.To-1) != x.Epochs.EpochFor(p.To-1) ||
+			!slices.ContainsFunc(x.Holes, func(h segment.Hole) bool { return h.Pos == p.Pos })
+	}
+	return !slices.ContainsFunc(x.Holes, uncovered) && !slices.ContainsFunc(patches, outdated)
 }
 
 // patched emits the batches of the extent with the patches in place of its holes. aborted is the

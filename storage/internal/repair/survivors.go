@@ -116,11 +116,12 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 	if pos == s.hole.Pos {
 		stated, counted = s.hole.From, s.hole.From
 	}
+	var unconfirmed []survivor // the previous batch, if only this one's offset speaks against it
 	for pos < end {
 		s.sc.MoveTo(pos)
 		b, whole, _ := s.sc.Next(t)
 		if !whole || b.End() > end || s.sc.Check(t, &b) != nil {
-			break
+			return append(run, unconfirmed...), pos // a damaged batch is no evidence
 		}
 		v := survivor{segment.Range{From: b.BaseOffset, To: b.NextOffset()}, b.Pos, b.End(), b.LeaderEpoch, 1}
 		next, ok := s.offsetAt(t, v.end)
@@ -132,9 +133,12 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 			v.weight++
 		}
 		// No CRC covers the offset. After a gap, only the next batch shows that it is right.
-		lowered := !continues && v.From < stated && ok && next == stated+v.To-v.From // it fills the room between its neighbors
-		if s.fits(&b) && !lowered && (stated < 0 || continues || ok && v.To <= next && next <= s.hole.To) {
+		switch unconfirmed = nil; {
+		case !s.fits(&b), !continues && v.From < stated && ok && next != v.To: // it overlaps its predecessor
+		case b.Pos > s.hole.Pos && (stated < 0 || continues || ok && v.To <= next && next <= s.hole.To):
 			run = append(run, v)
+		case v.From > stated:
+			unconfirmed = []survivor{v}
 		}
 		if counted < 0 {
 			counted = v.From
@@ -144,12 +148,12 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 	return run, pos
 }
 
-// fits reports whether a batch's offsets and leader epoch belong into the hole, after its first batch.
+// fits reports whether a batch's offsets and leader epoch belong into the hole, above its first offset.
 func (s *survivorSearch) fits(b *segment.Batch) bool {
 	h, listed := &s.hole, s.Epochs.EpochFor(b.LastOffset())
 	sameEpoch := b.LeaderEpoch == listed || b.Magic < record.MagicV2 || listed == epoch.None && b.LeaderEpoch >= h.Epoch
 	below := b.NextOffset() < h.To || b.NextOffset() == h.To && b.End() == h.End || h.Open && b.BaseOffset <= h.To
-	return sameEpoch && b.Pos > h.Pos && b.BaseOffset > h.From && below
+	return sameEpoch && b.BaseOffset > h.From && below
 }
 
 // isValue reports whether n bytes are a record's key or value: their length stands before them.
