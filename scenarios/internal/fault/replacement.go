@@ -59,6 +59,7 @@ func (p *Plan) loseReplica(rng *rand.Rand) (fired, effective bool) {
 			if i := slices.IndexFunc(dirs, func(dir string) bool { return oracle.Base(dir) == m.Name() }); i >= 0 && !hasForeignFile(s, dirs[i]) {
 				p.Run.Monitor.FolderRemoved(s.Node, dirs[i])
 				s.Disk.RemoveFolder(dirs[i])
+				s.DeleteFutureReplica(dirs[i])
 				p.Run.CountFault("lost-replica", true)
 			}
 		}

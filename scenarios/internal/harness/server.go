@@ -2,6 +2,7 @@ package harness
 
 import (
 	"fmt"
+	"strings"
 
 	"seedlog/node/config"
 	"seedlog/scenarios/internal/oracle"
@@ -130,4 +131,18 @@ func (s *Server) serving() bool {
 		}
 	}
 	return false
+}
+
+// DeleteFutureReplica deletes the copy that a move has made of a partition's folder, if there is one.
+// disks.md asks for that when the folder is lost.
+func (s *Server) DeleteFutureReplica(folder string) (deleted bool) {
+	for _, dir := range s.Recovery.LogDirs {
+		for _, in := range s.Disk.List(dir) {
+			if strings.HasPrefix(in.Name, oracle.Base(folder)+".") && strings.HasSuffix(in.Name, "-future") {
+				s.Disk.RemoveFolder(dir + "/" + in.Name)
+				deleted = true
+			}
+		}
+	}
+	return deleted
 }

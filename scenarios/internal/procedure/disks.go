@@ -66,7 +66,7 @@ func (o *Operator) replaceDataDisk() bool {
 			for _, path := range s.Recovery.Dirs() {
 				if oracle.Parent(path) == dir {
 					o.Run.Monitor.FolderRemoved(s.Node, path)
-					deleteFutureReplica(s, path)
+					s.DeleteFutureReplica(path)
 				}
 			}
 			s.Recovery.LostCleanMarker()
@@ -148,19 +148,7 @@ func (o *Operator) abandonMove() bool {
 		{Dir: target, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
 	}})
 	return o.sleep(harness.LogUniform(o.Rand, time.Millisecond, time.Second)) && o.whileStopped(s, func() (deleted bool) {
-		o.onMachine(func() { deleted = s.Disk.List(folders[i]) != nil && deleteFutureReplica(s, folders[i]) })
+		o.onMachine(func() { deleted = s.Disk.List(folders[i]) != nil && s.DeleteFutureReplica(folders[i]) })
 		return deleted
 	})
-}
-
-// deleteFutureReplica deletes the copy of a partition's folder in the node's other log directory, if there is one.
-func deleteFutureReplica(s *harness.Server, folder string) (deleted bool) {
-	target := otherDir(s, folder)
-	for _, in := range s.Disk.List(target) {
-		if strings.HasPrefix(in.Name, oracle.Base(folder)+".") && strings.HasSuffix(in.Name, "-future") {
-			s.Disk.RemoveFolder(target + "/" + in.Name)
-			deleted = true
-		}
-	}
-	return deleted
 }
