@@ -127,7 +127,7 @@ var exemptions = [numExemptions]struct {
 	TooManyCrashes: {"too-many-crashes", OneRange, Leaderships, "B18-every-restart-is-clean",
 		"As many replicas as min.insync.replicas lost the end of the committed log in crashes."},
 	LostFolder: {"lost-folder", OneKey, Leaderships, "replaced-disk-elected",
-		"A broker cannot tell that an out-of-sync replica without an assigned directory lost its folder, so an unclean election may choose it."},
+		"A broker cannot tell that an out-of-sync replica without an assigned directory lost its folder or its disk, so an unclean election may choose it."},
 	LostMetadata: {"lost-metadata", OneRange, MetadataCommits, "minority-commits",
 		"The quorum may count metadata that a voter had synced before its disk was replaced or dropped writes."},
 	MissedExpiry: {"missed-expiry", OneKey, Expiries, "tombstones-expire-while-replica-lags",

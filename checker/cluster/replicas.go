@@ -55,7 +55,7 @@ type replica struct {
 	floor   int64 // what lies below is deleted
 	anew    int64 // where it began with nothing: of producers below it knows none
 	misses  int64 // what was committed when its disk was replaced, until it has records again
-	// unnoticed is set if only the folder was lost, and nothing tells the broker that it had one.
+	// unnoticed is set if nothing tells the broker that it had a folder.
 	unnoticed bool
 }
 
@@ -199,13 +199,11 @@ func (r *Replicas) Crashed(node int32, lost func(name string) bool) {
 
 // Wiped notes that a node's disk was replaced by an empty one.
 func (r *Replicas) Wiped(node int32) {
-	r.erase(node, func(string) bool { return true }, true)
+	r.Erased(node, func(string) bool { return true })
 }
 
 // Erased notes that some of a node's replicas were removed from its disk while it was down.
-func (r *Replicas) Erased(node int32, erased func(name string) bool) { r.erase(node, erased, false) }
-
-func (r *Replicas) erase(node int32, erased func(name string) bool, wholeDisk bool) {
+func (r *Replicas) Erased(node int32, erased func(name string) bool) {
 	r.Crashed(node, erased)
 	for _, p := range r.list {
 		if !erased(p.name) {
@@ -219,7 +217,7 @@ func (r *Replicas) erase(node int32, erased func(name string) bool, wholeDisk bo
 		*p.log(node) = replica{misses: p.told}
 		// A broker cannot tell a missing folder from one that it never had, unless the replica was in
 		// sync or the metadata names its directory.
-		if !wholeDisk && m != nil && !m.Member(node) && !m.assigned(node) {
+		if m != nil && !m.Member(node) && !m.assigned(node) {
 			p.log(node).unnoticed = true
 		}
 		for i := range p.lossy {

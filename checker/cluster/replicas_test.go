@@ -181,11 +181,20 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		{"an operator forces the election of a replica with a new disk", 1, func(r *Replicas) {
 			allow(r)
 			isr(r, 1, 3)
+			r.State.apply([][]byte{homesRec(id, 101, 102, 103)}, 52)
 			r.Wiped(2)
 			away(r, 2)
 			r.Forced("t-0")
 			begins(r, 2, 2, 0)
 		}, ""},
+		{"a new disk where the metadata names the old directory", 1, func(r *Replicas) {
+			allow(r)
+			isr(r, 1, 3)
+			r.State.apply([][]byte{homesRec(id, 101, 102, 103)}, 52)
+			r.Wiped(2)
+			away(r, 2)
+			begins(r, 2, 2, 0)
+		}, "I4"},
 		{"a lost folder where the metadata names its directory", 1, func(r *Replicas) {
 			allow(r)
 			isr(r, 1, 3)
