@@ -48,7 +48,12 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 		}
 	} else {
 		log.SetConfig(logConfig(cfg, settings))
-		if err := m.checkShortened(a, state, log); err != nil {
+		err := m.checkSuperseded(state, log)
+		if err == nil {
+			err = m.checkShortened(a, state, log)
+		}
+		if err != nil {
+			m.withhold(k, log)
 			return nil, err
 		}
 		m.moveHost(log.Dir(), 1)
@@ -102,8 +107,8 @@ func (m *Manager) claim(k Key) []*storage.Log {
 	for _, l := range logs {
 		m.take(l)
 	}
-	if l := m.shortened[k]; l != nil {
-		delete(m.shortened, k)
+	if l := m.withheld[k]; l != nil {
+		delete(m.withheld, k)
 		logs = append(logs, l)
 	}
 	return logs
@@ -234,7 +239,7 @@ func (m *Manager) remove(t *task.T, k Key) {
 	}
 	m.mu.Unlock()
 	if p == nil {
-		m.dropShortened(t, k)
+		m.dropWithheld(t, k)
 		m.dropFuture(t, k)
 		return
 	}

@@ -54,25 +54,26 @@ func (m *Manager) countedOn(state *meta.Partition) bool {
 }
 
 // checkShortened is checkMissing for a log that has lost durable records. After a clean stop it would
-// still be eligible, and the other replicas would truncate to it. The log is kept for the next claim.
+// still be eligible, and the other replicas would truncate to it.
 func (m *Manager) checkShortened(a assignment, state *meta.Partition, log *storage.Log) error {
 	if !log.LostTail() {
 		return nil
 	}
-	err := m.checkMissing(a, state)
-	if err != nil {
-		m.mu.Lock()
-		m.shortened[Key{a.topic.ID, a.index}] = log
-		m.mu.Unlock()
-	}
-	return err
+	return m.checkMissing(a, state)
 }
 
-// dropShortened deletes the log that checkShortened kept, if there is one.
-func (m *Manager) dropShortened(t *task.T, k Key) {
+// withhold keeps a log that must not be served for the next claim.
+func (m *Manager) withhold(k Key, log *storage.Log) {
 	m.mu.Lock()
-	log := m.shortened[k]
-	delete(m.shortened, k)
+	m.withheld[k] = log
+	m.mu.Unlock()
+}
+
+// dropWithheld deletes the log that withhold kept, if there is one.
+func (m *Manager) dropWithheld(t *task.T, k Key) {
+	m.mu.Lock()
+	log := m.withheld[k]
+	delete(m.withheld, k)
 	m.mu.Unlock()
 	if log == nil {
 		return

@@ -99,7 +99,7 @@ type Manager struct {
 	partitions task.Map[Key, *Partition] // requests read it without mu
 	failed     map[Key]error             // assigned here, and no directory could take them
 	unclaimed  map[Key][]*storage.Log    // loaded, and not yet seen in the metadata; several where a topic id is missing
-	shortened  map[Key]*storage.Log      // claimed, and out of service; see checkShortened
+	withheld   map[Key]*storage.Log      // claimed, and out of service; see withhold
 	deleted    []meta.UUID               // topics that the first metadata says were deleted
 	names      map[name][]*storage.Log   // of unclaimed
 	futures    map[Key]*storage.Log      // loaded copies of replicas that were moving between directories
@@ -128,7 +128,7 @@ func NewManager(env Env) *Manager {
 		leaderless: map[Key]bool{},
 		failed:     map[Key]error{},
 		unclaimed:  map[Key][]*storage.Log{},
-		shortened:  map[Key]*storage.Log{},
+		withheld:   map[Key]*storage.Log{},
 		names:      map[name][]*storage.Log{},
 		futures:    map[Key]*storage.Log{},
 		wishes:     map[name]*storage.Dir{},

@@ -181,6 +181,24 @@ func (m *Manager) unfinished(t *task.T, f *storage.Log, state *meta.Partition) e
 	return nil
 }
 
+// checkSuperseded refuses a log while the replica's assigned directory may be one that is offline.
+// A move there may have ended without removing this log, which then lacks all later records.
+func (m *Manager) checkSuperseded(state *meta.Partition, log *storage.Log) error {
+	assigned, known := state.Dir(m.self)
+	if !known || meta.ReservedUUID(assigned) || log.Dir().Err() != nil {
+		return nil
+	}
+	at := slices.IndexFunc(m.dirs, func(d Dir) bool { return d.ID == assigned })
+	if at < 0 { // a directory that cannot be read has no ID
+		at = slices.IndexFunc(m.dirs, func(d Dir) bool { return d.ID == meta.UUID{} })
+	}
+	if at < 0 || m.dirs[at].Dir.Err() == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s may be left over from a move to %s, which is offline: bring that directory back, or remove it from log.dirs to use this folder",
+		storage.ErrOffline, log.Path(), m.dirs[at].Dir.Path())
+}
+
 // dropFuture deletes a loaded copy.
 func (m *Manager) dropFuture(t *task.T, k Key) {
 	if m.moves.Load() == 0 {

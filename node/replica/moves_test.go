@@ -253,6 +253,39 @@ func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 	})
 }
 
+// A folder that a finished move left behind lacks the later records, so it does not stand in for the
+// replica while the new directory is offline.
+func TestALeftoverFolderIsNotServed(t *testing.T) {
+	paths := [2]string{t.TempDir(), t.TempDir()}
+	before, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+	withDirs(t, paths, "", before, func(h *host) { h.fill(h.partition(7), 3) })
+	if err := os.CopyFS(filepath.Join(paths[1], "a-0"), os.DirFS(filepath.Join(paths[0], "a-0"))); err != nil {
+		t.Fatal(err)
+	}
+	moved, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{2})...)
+	withDirs(t, paths, paths[0], moved, func(h *host) { h.fill(h.partition(7), 2) })
+	k := Key{Topic: meta.UUID{7}}
+	withDirs(t, paths, paths[1], moved, func(h *host) {
+		for range 2 {
+			if _, err := h.m.Partition(k); !errors.Is(err, storage.ErrOffline) {
+				t.Errorf("the partition: %v", err)
+			}
+			if id, ok := h.m.PlaceOf(k); ok {
+				t.Errorf("the controller is to have it in %v", id)
+			}
+			h.apply(&meta.PartitionChangeRecord{TopicID: k.Topic, Leader: self})
+		}
+		if names := dirNames(t, paths[0]); names != "a-0" {
+			t.Errorf("the old directory has %q", names)
+		}
+	})
+	withDirs(t, paths, "", moved, func(h *host) {
+		if p := h.partition(7); !h.in(p, paths[1]) || p.Log().LogEndOffset() != 5 {
+			t.Errorf("in %s: %+v", p.Log().Dir().Path(), p.Log().Offsets())
+		}
+	})
+}
+
 // What cannot be moved is refused with the reason; a replica that is not here comes where it was
 // wished for.
 func TestWhatCannotMoveIsRefused(t *testing.T) {
