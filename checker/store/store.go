@@ -273,7 +273,8 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 // batches. It also keeps the epoch of the record just below the log start.
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if !p.HasEpochs {
-		if o.Closed && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) {
+		// A lost checkpoint is rebuilt only from batches that are not deleted.
+		if o.Closed && p.LogEndOffset() > o.LogStartOffset && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) {
 			v.Failf("I12", p.Name, "a log that ends at %d has no leader-epoch-checkpoint", p.LogEndOffset())
 		}
 		return
