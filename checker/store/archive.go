@@ -135,6 +135,9 @@ func emptied(was, b *logfile.Batch) bool {
 // add notes that compaction replaced a batch by another, or by nothing if now is nil.
 func (a *Archive) add(was, now *logfile.Batch) {
 	e := a.find(was)
+	if e == nil && a.insideDropped(was) {
+		return // nobody appended it
+	}
 	if e == nil {
 		e = &archived{original: *was, versions: []batchID{idOf(was)}}
 		a.byLast[was.Last] = append(a.byLast[was.Last], e)
