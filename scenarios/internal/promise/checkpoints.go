@@ -8,6 +8,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/cluster"
+	"seedlog/checker/store"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/ledger"
@@ -165,6 +166,10 @@ func (w *watcher) readStart(s *harness.Server, log *ledger.Log) {
 		})
 		if m := s.Recovery.RemoteLog(folder); m != nil && w.live(m.Location) {
 			continue // its first segment does not tell where it starts
+		}
+		file, _ = s.Disk.ReadDurable(folder + "/" + store.EvictionFile)
+		if e, ok := store.ParseEviction(file); ok {
+			raise(e.Below) // a start removes the segments below it
 		}
 		for _, f := range s.Disk.List(folder) {
 			if base, ok := strings.CutSuffix(f.Name, ".log"); ok {
