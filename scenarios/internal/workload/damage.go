@@ -41,6 +41,7 @@ type damageSite struct {
 	partition string
 	from, to  int64 // the offsets; a report may widen them
 	reported  clock.Instant
+	epoch     int32 // the wrong leader epoch that a batch got, or 0
 }
 
 const (
@@ -138,6 +139,9 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	if slices.ContainsFunc(d.sites, func(o *damageSite) bool { return o.server == s && o.overlaps(site) }) {
 		return // the node may still know the place as damaged, and would not report it again
 	}
+	if site.epoch != 0 && slices.ContainsFunc(d.sites, func(o *damageSite) bool { return o.server == s && o.epoch == site.epoch && o.Path() == path }) {
+		return // consecutive batches that agree on an epoch are believed against the epoch cache
+	}
 	site.Flaw = s.Disk.AddFlaw(path, at, content)
 	d.sites = append(d.sites, site)
 	d.r.Count(checker.DamagedBytes, 1)
@@ -168,6 +172,9 @@ func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, c
 			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1) // a recovery point may be one below the end
 			if len(content) > 1 || valid[0].Base != b.Base && !dense {
 				return false
+			}
+			if valid[0].Epoch != b.Epoch {
+				site.epoch = valid[0].Epoch
 			}
 		}
 		if site.to == 0 {
