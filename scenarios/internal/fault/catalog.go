@@ -44,6 +44,7 @@ func catalog() []kind {
 		{name: "foreign-file", fault: &foreignFiles{}},
 		{name: "lost-derived-files", fault: new(lostDerivedFiles)},
 		{name: "read-only", fault: when{anyRun, (*Plan).readOnly}},
+		{name: unreadableDirName, fault: when{severalDirs, (*Plan).unreadableDir}, often: true},
 		{name: "partition", fault: when{anyRun, (*Plan).partition}},
 		{name: "clog", fault: when{anyRun, (*Plan).clog}},
 		{name: "reset", fault: when{anyRun, (*Plan).reset}},

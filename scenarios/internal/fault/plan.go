@@ -23,10 +23,12 @@ type Plan struct {
 	classes []*class
 	rates   []*rate
 	// rolling is set during a rolling restart.
-	rolling  bool
-	wire     *wire
-	triggers triggers
-	sites    *siteFaults // nil unless faults are chosen by call site
+	rolling bool
+	// withoutDir is set while a node is restarted without its log directories in turn.
+	withoutDir bool
+	wire       *wire
+	triggers   triggers
+	sites      *siteFaults // nil unless faults are chosen by call site
 }
 
 // class is a kind of fault that is enabled in a run, with its mean interval.

@@ -12,8 +12,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// CordonDirectory cordons one of a broker's two log directories for good. It then creates a few topics on
-// that broker, whose replicas must be in the other directory and must not be allowed to move (R14).
+// CordonDirectory cordons one of a broker's log directories for good. It then creates a few topics on
+// that broker, whose replicas must be in another directory and must not be allowed to move (R14).
 func CordonDirectory(s *harness.Server, dir string) Procedure {
 	topics := 0
 	return Procedure{Name: "directory-cordon", Follow: func(o *Operator) bool {

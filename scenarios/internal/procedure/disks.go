@@ -45,7 +45,7 @@ func hasForeignFiles(s *harness.Server, folder string) (found bool) {
 	return found
 }
 
-// replaceDataDisk follows "Replace a disk" of disks.md for the log directory without the metadata log.
+// replaceDataDisk follows "Replace a disk" of disks.md for a log directory without the metadata log.
 func (o *Operator) replaceDataDisk() bool {
 	s := o.anyServer()
 	dir := s.Recovery.LogDirs[1]
@@ -79,7 +79,7 @@ func (o *Operator) replaceDataDisk() bool {
 	})
 }
 
-// moveFolder moves a partition's folder to the node's other log directory, as lost-files.md permits.
+// moveFolder moves a partition's folder to another log directory of the node, as lost-files.md permits.
 func (o *Operator) moveFolder() bool {
 	s := o.anyServer()
 	return o.whileStopped(s, func() (moved bool) {
@@ -106,23 +106,25 @@ func (o *Operator) moveFolder() bool {
 
 func otherDir(s *harness.Server, folder string) string {
 	dirs := s.Recovery.LogDirs
-	return dirs[1-slices.Index(dirs, oracle.Parent(folder))]
+	return dirs[(1+slices.Index(dirs, oracle.Parent(folder)))%len(dirs)]
 }
 
 // mayMove reports whether a folder is the node's only one of its partition, and needs nothing from the
 // checkpoints that it leaves behind.
 func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
 	name, log := oracle.Base(folder), s.Recovery.ParseLogs(folder)
-	for _, in := range slices.Concat(s.Disk.List(oracle.Parent(folder)), s.Disk.List(otherDir(s, folder))) {
-		if strings.HasPrefix(in.Name, name+".") && strings.HasSuffix(in.Name, "-future") {
-			return false
+	for _, dir := range s.Recovery.LogDirs {
+		for _, in := range s.Disk.List(dir) {
+			if in.Name == name && dir != oracle.Parent(folder) || strings.HasPrefix(in.Name, name+".") && strings.HasSuffix(in.Name, "-future") {
+				return false
+			}
 		}
 	}
 	start := s.Recovery.ReadCheckpoint(oracle.Parent(folder) + "/log-start-offset-checkpoint")[name]
 	if start > 0 && r.IsTiered(oracle.TopicOfFolder(folder)) {
 		return false // its first segment does not tell where it starts
 	}
-	return len(log.Segments) > 0 && start <= log.Segments[0].Base && s.Disk.List(otherDir(s, folder)+"/"+name) == nil &&
+	return len(log.Segments) > 0 && start <= log.Segments[0].Base &&
 		!s.DiskLostData() && !s.Disk.HadFlaws(folder) && !hasForeignFiles(s, folder) && !s.SpaceLimited && !s.Recovery.Rebuilding(folder)
 }
 

@@ -138,7 +138,7 @@ func (o *Operator) whileStopped(s *harness.Server, work func() bool) bool {
 // isCluster reports whether the run has several nodes.
 func isCluster(r *harness.Run) bool { return len(r.Servers) > 1 }
 
-func hasTwoDirs(r *harness.Run) bool { return len(r.Servers[0].Recovery.LogDirs) > 1 }
+func hasSeveralDirs(r *harness.Run) bool { return len(r.Servers[0].Recovery.LogDirs) > 1 }
 
 // All lists the procedures that need no topic of their own.
 func All() []Procedure {
@@ -146,8 +146,8 @@ func All() []Procedure {
 		{"broker-replacement", func(r *harness.Run) bool { return len(r.Servers) > 3 }, (*Operator).replaceBroker},
 		{"controller-replacement", func(r *harness.Run) bool { return isCluster(r) && r.Cluster.Voting != harness.ReplacedVoters }, (*Operator).replaceController},
 		{"unclean-election", func(r *harness.Run) bool { return isCluster(r) && slices.ContainsFunc(r.Topics, isUnclean) }, (*Operator).electUncleanly},
-		{"data-disk-replacement", func(r *harness.Run) bool { return isCluster(r) && hasTwoDirs(r) }, (*Operator).replaceDataDisk},
-		{"folder-move", hasTwoDirs, (*Operator).moveFolder},
-		{"abandoned-move", hasTwoDirs, (*Operator).abandonMove},
+		{"data-disk-replacement", func(r *harness.Run) bool { return isCluster(r) && hasSeveralDirs(r) }, (*Operator).replaceDataDisk},
+		{"folder-move", hasSeveralDirs, (*Operator).moveFolder},
+		{"abandoned-move", hasSeveralDirs, (*Operator).abandonMove},
 	}
 }

@@ -34,7 +34,8 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 		}
 	}
 	if rng.IntN(4) == 0 {
-		r.Set("log.dirs", "/data,/more")
+		// With three, a replica can move between two directories that the node can run without.
+		r.Set("log.dirs", []string{"/data,/more", "/data,/more,/third"}[r.Rand("log directories").IntN(2)])
 	}
 	maybe(1, "offsets.topic.num.partitions", 1+rng.Int64N(4))
 	maybe(2, "group.initial.rebalance.delay.ms", harness.LogUniform[int64](rng, 1, 2000))

@@ -87,7 +87,7 @@ func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	if len(r.Servers) > 3 {
 		possible = append(possible, procedure.Decommission(s), procedure.Decommission(s))
 	}
-	if dirs := s.Recovery.LogDirs; len(dirs) == 2 {
+	if dirs := s.Recovery.LogDirs; len(dirs) > 1 {
 		possible = append(possible, procedure.CordonDirectory(s, dirs[0]), procedure.CordonDirectory(s, dirs[1]))
 	}
 	at := rng.IntN(len(possible))

@@ -67,8 +67,11 @@ func drawUpgrader(r *harness.Run, w *Clients) {
 // drawDirMoves has replicas moved between directories, where the brokers have several.
 func drawDirMoves(r *harness.Run, w *Clients) {
 	rng, dirs := r.Rand("directory moves"), r.Servers[0].Recovery.LogDirs
-	if len(dirs) < 2 || rng.IntN(2) == 0 {
+	if len(dirs) < 2 || rng.IntN(len(dirs)) == 0 {
 		return
+	}
+	if len(dirs) > 2 && r.Focus == "" && rng.IntN(2) == 0 {
+		r.Focus = "unreadable-dir"
 	}
 	e, group := r.Env(5 * time.Second)
 	m := &client.DirMover{Env: e, Topics: r.Topics, Dirs: dirs, Ops: 10 + rng.IntN(60), Pace: harness.LogUniform(rng, 50*time.Millisecond, 2*time.Second), Did: r.CountFault}
