@@ -132,15 +132,17 @@ func (l *Ledger) In(s *harness.Server, folder string) *Log {
 	return nil
 }
 
-// On returns a node's replica of a partition name with its folder, or nil.
+// On returns a node's replica of a partition name with its folder, or nil. A directory that failed may
+// still have a folder of an earlier topic of that name.
 func (l *Ledger) On(s *harness.Server, topic string, index int32) (log *Log, folder string) {
+	named := l.Named(topic, index)
 	for _, dir := range s.Recovery.LogDirs {
-		folder = dir + "/" + logName(topic, index)
-		if log = l.In(s, folder); log != nil {
-			return log, folder
+		path := dir + "/" + logName(topic, index)
+		if found := l.In(s, path); found != nil && (log == nil || slices.Index(named, found) > slices.Index(named, log)) {
+			log, folder = found, path
 		}
 	}
-	return nil, ""
+	return log, folder
 }
 
 func logName(topic string, index int32) string { return topic + "-" + strconv.Itoa(int(index)) }
