@@ -129,7 +129,7 @@ func (g *group) idle() {
 
 // stale sends a request of another generation or of an unknown member.
 func (g *group) stale() {
-	m, request := pick(g.Rand, g.members...), pick(g.Rand, g.heartbeat, g.commit, g.syncAgain)
+	m, request := pick(g.Rand, g.members...), pick(g.Rand, g.refusedHeartbeat, g.commit, g.syncAgain)
 	g.expect(g.retried(m, request, g.generation-1), kerr.IllegalGeneration, "a request of the previous generation")
 	g.expect(request(&member{conn: m.conn, id: "unknown"}, g.generation), kerr.UnknownMemberID, "a request of an unknown member")
 }
@@ -175,7 +175,7 @@ func (g *group) leave() {
 	if m := g.drop(); m != nil {
 		g.lost = g.leaveGroup(m) != 0 || g.lost
 		m.close()
-		g.expect(g.heartbeat(g.members[0], g.generation), kerr.RebalanceInProgress, "a heartbeat after another member left")
+		g.expect(g.refusedHeartbeat(g.members[0], g.generation), kerr.RebalanceInProgress, "a heartbeat after another member left")
 		g.rebalance(nil, 0)
 	}
 }
@@ -213,7 +213,7 @@ func (g *group) restartStatic() {
 	g.expect(resp.ErrorCode, nil, "the JoinGroup of a restarted static member")
 	g.must(resp.Generation == g.generation, "I26", "a restarted static member joins another generation, %d", resp.Generation)
 	g.expect(g.syncAgain(m, g.generation), nil, "the SyncGroup of a restarted static member")
-	g.expect(pick(g.Rand, g.heartbeat, g.commit)(&old, g.generation), kerr.FencedInstanceID, "a request of a replaced static member")
+	g.expect(pick(g.Rand, g.refusedHeartbeat, g.commit)(&old, g.generation), kerr.FencedInstanceID, "a request of a replaced static member")
 }
 
 // rebalance takes the group to its next generation. joining has sent its JoinGroup already, or is
@@ -259,13 +259,13 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 func (g *group) awaitRebalance(members []*member, within time.Duration) {
 	due := g.T.Now().Add(within + 10*time.Second)
 	for len(members) > 0 && g.known() {
-		preparing := g.describedAsPreparing(members[0])
+		preparing, loads := g.describe(members[0]).State == "PreparingRebalance", g.coordinatorLoads()
 		for _, m := range members {
 			sent, code := g.T.Now(), g.heartbeat(m, g.generation)
 			if is(code, kerr.RebalanceInProgress) || !g.expect(code, nil, "a heartbeat") {
 				return
 			}
-			g.must(!preparing, "I26", "a heartbeat does not announce the rebalance that DescribeGroups shows")
+			g.must(!preparing || g.wasLoading(m, loads), "I26", "a heartbeat does not announce the rebalance that DescribeGroups shows")
 			m.renewed = sent
 		}
 		g.must(g.T.Now() < due, "I30", "a silent member is not removed after its session of %v", g.session)
@@ -273,7 +273,21 @@ func (g *group) awaitRebalance(members []*member, within time.Duration) {
 	}
 }
 
-func (g *group) describedAsPreparing(m *member) bool {
-	resp, ok := m.call(&kmsg.DescribeGroupsRequest{Version: g.version(0, 5), Groups: []string{g.name}}).(*kmsg.DescribeGroupsResponse)
-	return ok && resp.Groups[0].State == "PreparingRebalance"
+// refusedHeartbeat sends a heartbeat that only a loading coordinator accepts, and reports that as an error.
+func (g *group) refusedHeartbeat(m *member, generation int32) int16 {
+	loads := g.coordinatorLoads()
+	code := g.heartbeat(m, generation)
+	if code == 0 && g.wasLoading(m, loads) {
+		return kerr.CoordinatorLoadInProgress.Code
+	}
+	return code
+}
+
+// wasLoading reports whether the coordinator may have been loading since it had finished so many loads.
+func (g *group) wasLoading(m *member, loads int64) bool {
+	if !unavailable(g.describe(m).ErrorCode) && loads == g.coordinatorLoads() {
+		return false
+	}
+	g.Rec.Count(checker.ModelGroups, 1)
+	return g.Rec.Excuse(checker.ModelGroups, checker.LoadingCoordinator)
 }

@@ -76,6 +76,13 @@ func (g *group) heartbeat(m *member, generation int32) int16 {
 	return noResponse
 }
 
+func (g *group) describe(m *member) kmsg.DescribeGroupsResponseGroup {
+	if resp, ok := m.call(&kmsg.DescribeGroupsRequest{Version: g.version(0, 5), Groups: []string{g.name}}).(*kmsg.DescribeGroupsResponse); ok {
+		return resp.Groups[0]
+	}
+	return kmsg.DescribeGroupsResponseGroup{ErrorCode: noResponse}
+}
+
 func (g *group) leaveGroup(m *member) int16 {
 	req := &kmsg.LeaveGroupRequest{Version: m.versionFor(0, 3, 5), Group: g.name, MemberID: m.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}}
 	if resp, ok := m.call(req).(*kmsg.LeaveGroupResponse); ok {
