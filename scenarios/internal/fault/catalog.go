@@ -42,7 +42,7 @@ func catalog() []kind {
 		{name: "disk-quota", fault: when{anyRun, (*Plan).exceedQuota}},
 		{name: "no-descriptors", fault: when{anyRun, (*Plan).exhaustDescriptors}},
 		{name: "foreign-file", fault: &foreignFiles{}},
-		{name: "lost-derived-files", fault: new(lostDerivedFiles)},
+		{name: "lost-derived-files", fault: when{anyRun, (*Plan).lostDerivedFiles}},
 		{name: "read-only", fault: when{anyRun, (*Plan).readOnly}},
 		{name: unreadableDirName, fault: when{severalDirs, (*Plan).unreadableDir}, often: true},
 		{name: "partition", fault: when{anyRun, (*Plan).partition}},

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"seedlog/checker/store"
-	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 )
@@ -18,22 +17,10 @@ import (
 // snapshots and checkpoints. It spares what the batches cannot replace: a log start offset inside a
 // segment or of a tiered log, the producers of deleted segments, the epochs of evicted ones, and the recovery
 // point of a log that may be torn.
-type lostDerivedFiles struct{ observing bool }
-
-func (*lostDerivedFiles) Applies(*harness.Run) bool { return true }
-
-func (f *lostDerivedFiles) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
+func (p *Plan) lostDerivedFiles(rng *rand.Rand) (fired, effective bool) {
 	s := p.PickServer(rng)
 	if !s.Ready() || s.Stopping() {
 		return false, false
-	}
-	if !f.observing {
-		f.observing = true
-		p.Run.Observe(func(s *harness.Server, e event.Event) {
-			if e, ok := e.(event.Storage); ok && e.Kind == "log-recovered" {
-				s.Recovery.Rebuilt(fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition))
-			}
-		})
 	}
 	strike := func(power, synced bool) {
 		p.Crash(s, power)

@@ -89,8 +89,10 @@ func (s *Node) HandleEvent(e event.Event) {
 			if name := fmt.Sprintf("%s-%d", e.Topic, e.Partition); s.serves && s.Disk.HadFlaws(e.Dir+"/"+name) {
 				s.r.Rec.Reload(s.Addr(), name) // after a repair
 			}
+			folder := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
+			delete(s.Recovery.rebuilding, folder)
 			if e.Topic != quorum.ClusterMetadata {
-				s.recoveredFrom[fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)] = s.Recovery.forgotten
+				s.recoveredFrom[folder] = s.Recovery.forgotten
 			}
 			s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
 			s.emptied(e)

@@ -39,14 +39,16 @@ type Recovery struct {
 }
 
 // LostDerivedFiles notes that a folder has lost derived files. It excuses the indexes of the segments
-// with these base offsets from the checks before a boot, until Rebuilt.
+// with these base offsets from the checks before a boot, until the log is loaded.
 func (g *Recovery) LostDerivedFiles(path string, segments []int64) {
 	g.rebuilding[path] = append(g.rebuilding[path], segments...)
 }
 
-// RepairedOffline notes that the offline repair may write the indexes of a segment.
-func (g *Recovery) RepairedOffline(partition string, segment int64) {
-	g.repaired[partition] = append(g.repaired[partition], segment)
+// RepairedOffline notes that the offline repair may write the indexes of a segment. No summary vouches
+// for those, so the next load may write them again.
+func (g *Recovery) RepairedOffline(path string, segment int64) {
+	g.repaired[Base(path)] = append(g.repaired[Base(path)], segment)
+	g.LostDerivedFiles(path, []int64{segment})
 }
 
 // Rebuilding reports whether the folder has lost derived files and has not been loaded since.
@@ -54,9 +56,6 @@ func (g *Recovery) Rebuilding(path string) bool {
 	_, ok := g.rebuilding[path]
 	return ok
 }
-
-// Rebuilt notes that the log in the folder was loaded.
-func (g *Recovery) Rebuilt(path string) { delete(g.rebuilding, path) }
 
 // LostCleanMarker notes that the node will register as one that crashed.
 func (g *Recovery) LostCleanMarker() {

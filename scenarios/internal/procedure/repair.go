@@ -101,7 +101,7 @@ func (o *Operator) repair(x *damage) bool {
 		o.Run.Archive(oracle.Base(folder)).Drop(x.batch)
 	}
 	if x.at >= 0 {
-		s.Recovery.RepairedOffline(oracle.Base(folder), x.base)
+		s.Recovery.RepairedOffline(folder, x.base)
 	}
 	for _, dryRun := range []bool{true, false} {
 		found, ok := o.salvage(s, folder, dryRun)
