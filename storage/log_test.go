@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/sim/simdisk"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
@@ -209,6 +212,25 @@ func TestLateUnlinkingSparesTheSuccessor(t *testing.T) {
 			if bytes.HasSuffix([]byte(in.Name), []byte(layout.DeletedSuffix)) {
 				panic("not unlinked: " + in.Name)
 			}
+		}
+	})
+}
+
+func TestAFailedUnlinkIsRepeated(t *testing.T) {
+	inLog(t, Config{SegmentBytes: 1000, FileDeleteDelayMs: 50}, func(tk *task.T, m *machine, d *Dir, l *Log) {
+		for range 20 {
+			must(l.Append(tk, 0, plainBatch(), Client))
+		}
+		check(l.TruncateTo(tk, 3))
+		deleted := func(name string) bool { return strings.HasSuffix(name, layout.DeletedSuffix) }
+		anyLeft := func() bool {
+			return slices.ContainsFunc(m.d.List(l.Path()), func(in disk.Info) bool { return deleted(in.Name) })
+		}
+		m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Match: deleted})
+		for _, want := range []bool{true, false} {
+			tk.Sleep(tk.Now().Add(time.Second))
+			d.Housekeep(tk)
+			expect("a deleted file is left", anyLeft(), want)
 		}
 	})
 }

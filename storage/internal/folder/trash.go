@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -62,7 +63,14 @@ type entry struct {
 	handle *files.Handle // closed first, if there is one
 	dir    bool
 	at     clock.Instant
+	pause  time.Duration // since the last failed attempt
 }
+
+// A failed unlink is repeated after a pause that doubles between these limits.
+const (
+	minUnlinkPause = 100 * time.Millisecond
+	maxUnlinkPause = time.Minute
+)
 
 // name is what a file is renamed to before it is unlinked: a name that no other file
 // that waits for that has.
@@ -98,29 +106,45 @@ func (r *Trash) add(x entry) {
 	}
 }
 
-// UnlinkDue unlinks what is due and reports whether anything was. What cannot be unlinked is
-// left to the next start.
-func (r *Trash) UnlinkDue(t *task.T, now clock.Instant) bool {
-	r.mu.Lock()
-	n := r.trashDue(now)
-	due := slices.Clone(r.entries[:n])
-	clear(r.entries[:n])
-	r.entries = r.entries[n:]
-	for _, x := range due {
-		delete(r.trashed, x.path)
-	}
-	r.mu.Unlock()
-	for _, x := range due {
+// UnlinkDue unlinks what is due and reports whether anything was. What cannot be unlinked stays on the list.
+func (r *Trash) UnlinkDue(t *task.T, until clock.Instant) (unlinked bool) {
+	for _, x := range r.takeDue(until, t.Now()) {
 		if x.handle != nil {
 			_ = r.files.Drop(t, x.handle)
 		}
+		remove := r.disk.Remove
 		if x.dir {
-			_ = r.removeLogDir(t, x.path)
+			remove = r.removeLogDir
+		}
+		if err := remove(t, x.path); err == nil || errors.Is(err, disk.ErrNotExist) {
+			unlinked = true
+			continue
+		}
+		pause := min(max(2*x.pause, minUnlinkPause), maxUnlinkPause)
+		r.add(entry{path: x.path, dir: x.dir, at: t.Now().Add(pause), pause: pause})
+	}
+	return unlinked
+}
+
+// takeDue takes the entries up to a time off the list. A pause after a failure is never cut short.
+func (r *Trash) takeDue(until, now clock.Instant) (due []entry) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	n := r.trashDue(until)
+	kept := n
+	for _, x := range slices.Backward(r.entries[:n]) {
+		if x.pause > 0 && x.at > now {
+			kept--
+			r.entries[kept] = x
 		} else {
-			_ = r.disk.Remove(t, x.path)
+			due = append(due, x)
+			delete(r.trashed, x.path)
 		}
 	}
-	return len(due) > 0
+	clear(r.entries[:kept])
+	r.entries = r.entries[kept:]
+	slices.Reverse(due)
+	return due
 }
 
 // removeLogDir removes the files of a deleted log, and its folder unless other files are in it.
