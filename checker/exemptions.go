@@ -101,7 +101,7 @@ var exemptions = [numExemptions]struct {
 	DroppedWrites: {"dropped-writes", OneKey, DurableFiles, "sealed-indexes-unsynced",
 		"A failed fsync dropped writes to this file or folder, or a fault changed its bytes."},
 	MissingIndexes: {"missing-indexes", TimeWindow, DurableFiles, "sealed-indexes-unsynced",
-		"A fault or an offline repair removed or replaced an index of this segment, and the log has not been loaded since."},
+		"A fault or an offline repair removed or replaced an index of this segment, and the log has not been loaded since. Or a fault removed the leader epoch checkpoint, and no record is left to rebuild it from."},
 	RestartedLog: {"restarted-log", OneRange, Sequences, "producers-not-replayed",
 		"A replica that had to start again at its leader's log start knows no producer below that offset (KIP-360)."},
 	ForgottenBatch: {"forgotten-batch", OneKey, Rejections, "B45-one-batch-remembered",

@@ -190,6 +190,8 @@ type Options struct {
 	// Unindexed has the base offsets of the segments from which a fault took an index. Repaired has those
 	// that an offline repair has indexed, with an interval of its own.
 	Unindexed, Repaired []int64
+	// LostEpochs says that a fault has removed the leader epoch checkpoint.
+	LostEpochs bool
 	// Forgot are offsets where a leader began with an empty log: of producers of before it knew
 	// nothing, though another replica has what lies below its log start.
 	Forgot []int64
@@ -273,8 +275,8 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 // batches. It also keeps the epoch of the record just below the log start.
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if !p.HasEpochs {
-		// A lost checkpoint is rebuilt only from batches that are not deleted.
-		if o.Closed && p.LogEndOffset() > o.LogStartOffset && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) {
+		if o.Closed && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) &&
+			!(o.LostEpochs && p.LogEndOffset() <= o.LogStartOffset && excuseOne(v, checker.DurableFiles, checker.MissingIndexes)) {
 			v.Failf("I12", p.Name, "a log that ends at %d has no leader-epoch-checkpoint", p.LogEndOffset())
 		}
 		return

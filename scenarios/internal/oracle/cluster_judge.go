@@ -120,6 +120,7 @@ func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, cuts []his
 		v.Merge(c.log.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot, Lost: lost,
 			Anew: j.Anew[name], Shared: shared, Expired: dirs[i].n.expiredIn(name), Forgotten: dirs[i].n.forgottenIn(name), Repaired: dirs[i].n.repaired[name],
+			LostEpochs: dirs[i].n.lostEpochs[name],
 		}))
 	}
 	longest.Batches(func(b *logfile.Batch) {

@@ -48,6 +48,8 @@ type Judge struct {
 	node *Node
 	// repaired has the base offsets of the segments that were repaired offline, by partition.
 	repaired map[string][]int64
+	// lostEpochs has the partitions whose leader epoch checkpoint a fault has removed.
+	lostEpochs map[string]bool
 }
 
 const MetadataDir = "__cluster_metadata-0"
@@ -176,7 +178,7 @@ func (j *Judge) Verdict() checker.Verdict {
 		v.Merge(pv)
 		v.Merge(p.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(p.Name)], SegmentBytes: j.Segment[topicOf(p.Name)], LogStartOffset: starts[p.Name], Closed: true, ProducersExpire: j.ProducersExpire,
-			Expired: j.expiredIn(p.Name), Forgotten: j.forgottenIn(p.Name), Repaired: j.repaired[p.Name],
+			Expired: j.expiredIn(p.Name), Forgotten: j.forgottenIn(p.Name), Repaired: j.repaired[p.Name], LostEpochs: j.lostEpochs[p.Name],
 		}))
 	}
 	for i, hp := range h.Partitions {

@@ -44,6 +44,9 @@ func (g *Recovery) LostDerivedFiles(path string, segments []int64) {
 	g.rebuilding[path] = append(g.rebuilding[path], segments...)
 }
 
+// LostEpochs notes that a fault has removed the leader epoch checkpoint of a folder.
+func (g *Recovery) LostEpochs(path string) { g.lostEpochs[Base(path)] = true }
+
 // RepairedOffline notes that the offline repair may write the indexes of a segment. No summary vouches
 // for those, so the next load may write them again.
 func (g *Recovery) RepairedOffline(path string, segment int64) {
@@ -68,7 +71,7 @@ func newRecovery(s *Node) *Recovery {
 	r := s.r
 	j := &Judge{
 		Files: s.Disk, Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, Expired: r.ProducerExpired,
-		archives: r.archives, node: s, repaired: map[string][]int64{},
+		archives: r.archives, node: s, repaired: map[string][]int64{}, lostEpochs: map[string]bool{},
 	}
 	return &Recovery{Judge: j, s: s, r: r, rebuilding: map[string][]int64{}, witnesses: map[string]witness{}}
 }
