@@ -41,7 +41,9 @@ type damageSite struct {
 	partition string
 	from, to  int64 // the offsets; a report may widen them
 	reported  clock.Instant
-	epoch     int32 // the wrong leader epoch that a batch got, or 0
+	// epoch is the wrong leader epoch that a batch got, or 0, and index the batch's place in its segment.
+	epoch int32
+	index int
 }
 
 const (
@@ -139,7 +141,10 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	if slices.ContainsFunc(d.sites, func(o *damageSite) bool { return o.server == s && o.overlaps(site) }) {
 		return // the node may still know the place as damaged, and would not report it again
 	}
-	if site.epoch != 0 && slices.ContainsFunc(d.sites, func(o *damageSite) bool { return o.server == s && o.epoch == site.epoch && o.Path() == path }) {
+	agrees := func(o *damageSite) bool {
+		return o.server == s && o.epoch == site.epoch && o.Path() == path && (o.index == site.index-1 || o.index == site.index+1)
+	}
+	if site.epoch != 0 && slices.ContainsFunc(d.sites, agrees) {
 		return // consecutive batches that agree on an epoch are believed against the epoch cache
 	}
 	site.Flaw = s.Disk.AddFlaw(path, at, content)
@@ -174,7 +179,7 @@ func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, c
 				return false
 			}
 			if valid[0].Epoch != b.Epoch {
-				site.epoch = valid[0].Epoch
+				site.epoch, site.index = valid[0].Epoch, i
 			}
 		}
 		if site.to == 0 {
