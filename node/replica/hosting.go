@@ -56,6 +56,7 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 			m.withhold(k, log)
 			return nil, err
 		}
+		m.reportRelocated(state, log)
 		m.moveHost(log.Dir(), 1)
 	}
 	p = newPartition(m, k, log, settings)

@@ -11,7 +11,6 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/internal/dirmove"
 	"seedlog/node/meta"
-	"seedlog/node/partition"
 	"seedlog/storage"
 )
 
@@ -181,24 +180,6 @@ func (m *Manager) unfinished(t *task.T, f *storage.Log, state *meta.Partition) e
 	return nil
 }
 
-// checkSuperseded refuses a log while the replica's assigned directory may be one that is offline.
-// A move there may have ended without removing this log, which then lacks all later records.
-func (m *Manager) checkSuperseded(state *meta.Partition, log *storage.Log) error {
-	assigned, known := state.Dir(m.self)
-	if !known || meta.ReservedUUID(assigned) || log.Dir().Err() != nil {
-		return nil
-	}
-	at := slices.IndexFunc(m.dirs, func(d Dir) bool { return d.ID == assigned })
-	if at < 0 { // a directory that cannot be read has no ID
-		at = slices.IndexFunc(m.dirs, func(d Dir) bool { return d.ID == meta.UUID{} })
-	}
-	if at < 0 || m.dirs[at].Dir.Err() == nil {
-		return nil
-	}
-	return fmt.Errorf("%w: %s may be left over from a move to %s, which is offline: bring that directory back, or remove it from log.dirs to use this folder",
-		storage.ErrOffline, log.Path(), m.dirs[at].Dir.Path())
-}
-
 // dropFuture deletes a loaded copy.
 func (m *Manager) dropFuture(t *task.T, k Key) {
 	if m.moves.Load() == 0 {
@@ -231,36 +212,4 @@ func (m *Manager) dropFutures(t *task.T) {
 			}
 		}
 	}
-}
-
-// choose takes, of several loaded logs of one replica, the one that is it: a crash while it
-// moved left two. The others are deleted.
-func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) *storage.Log {
-	if len(logs) == 0 {
-		return nil
-	}
-	best := logs[0]
-	for _, l := range logs[1:] {
-		if partition.Newer(m.held(l, state), m.held(best, state)) {
-			best = l
-		}
-	}
-	for _, l := range logs {
-		if l != best {
-			m.emit(ReplicaMove{Topic: l.Topic(), Partition: l.Partition(), To: best.Dir().Path(), Stage: MoveLeftTwo, Offset: best.LogEndOffset()})
-			m.deleteCopy(t, l)
-		}
-	}
-	return best
-}
-
-func (m *Manager) held(l *storage.Log, state *meta.Partition) partition.Held {
-	o := l.Offsets()
-	h := partition.Held{LatestEpoch: o.LatestEpoch, LogEnd: o.LogEnd, LogStart: o.LogStart, Damaged: l.Err() != nil}
-	for _, d := range m.dirs {
-		if d.Dir == l.Dir() {
-			h.Assigned, _ = dirmove.AssignedTo(state, m.self, d.ID)
-		}
-	}
-	return h
 }

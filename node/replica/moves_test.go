@@ -286,6 +286,25 @@ func TestALeftoverFolderIsNotServed(t *testing.T) {
 	})
 }
 
+// A sole replica began again while its directory was away. Its first folder has records that the second lacks.
+func TestAFolderWithRecordsOfItsOwnIsKept(t *testing.T) {
+	paths := [2]string{t.TempDir(), t.TempDir()}
+	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+	withDirs(t, paths, "", image, func(h *host) { h.fill(h.partition(7), 2) })
+	bodies := placedTopic("a", 7, meta.UUID{2})
+	bodies[1].(*meta.PartitionRecord).LeaderEpoch = 9
+	later, _ := withRecords(t, meta.Empty(), bodies...)
+	withDirs(t, [2]string{t.TempDir(), paths[1]}, "", later, func(h *host) { h.fill(h.partition(7), 3) })
+	withDirs(t, paths, "", later, func(h *host) {
+		if p := h.partition(7); !h.in(p, paths[1]) {
+			t.Errorf("in %s", p.Log().Dir().Path())
+		}
+		if names := dirNames(t, paths[0]); !strings.HasSuffix(names, "-stray") {
+			t.Errorf("left behind: %q", names)
+		}
+	})
+}
+
 // What cannot be moved is refused with the reason; a replica that is not here comes where it was
 // wished for.
 func TestWhatCannotMoveIsRefused(t *testing.T) {

@@ -1,0 +1,131 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/dirmove"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+	"seedlog/storage"
+)
+
+// A replica has folders in two log directories if a move could not remove the old one, or if an
+// operator has copied it. A start may see both, or only the outdated one.
+
+// choose returns the newest of a replica's loaded logs, and removes the others.
+func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) *storage.Log {
+	if len(logs) == 0 {
+		return nil
+	}
+	best := logs[0]
+	for _, l := range logs[1:] {
+		if partition.Newer(m.held(l, state), m.held(best, state)) {
+			best = l
+		}
+	}
+	for _, l := range logs {
+		switch {
+		case l == best, l.Dir().Err() != nil:
+		case covers(best, l):
+			m.emit(ReplicaMove{Topic: l.Topic(), Partition: l.Partition(), To: best.Dir().Path(), Stage: MoveLeftTwo, Offset: best.LogEndOffset()})
+			m.deleteCopy(t, l)
+		default:
+			m.emit(replicaConflict{l.Topic(), l.Partition(), best.Dir().Path(), l.Dir().Path()})
+			if err := l.Dir().Stray(t, l); err != nil {
+				m.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
+			}
+		}
+	}
+	return best
+}
+
+func (m *Manager) held(l *storage.Log, state *meta.Partition) partition.Held {
+	o := l.Offsets()
+	h := partition.Held{LatestEpoch: o.LatestEpoch, LogEnd: o.LogEnd, LogStart: o.LogStart, Damaged: l.Err() != nil}
+	for _, d := range m.dirs {
+		if d.Dir == l.Dir() {
+			h.Assigned, _ = dirmove.AssignedTo(state, m.self, d.ID)
+		}
+	}
+	return h
+}
+
+// covers reports whether kept is known to have, or to have deleted, every record of other.
+func covers(kept, other *storage.Log) bool {
+	if kept.Err() != nil || other.Err() != nil {
+		return false
+	}
+	k, o := kept.Offsets(), other.Offsets()
+	last := o.LogEnd - 1
+	return last < max(k.LogStart, o.LogStart) || last < k.LogEnd && kept.EpochAt(last) == other.EpochAt(last)
+}
+
+// checkSuperseded refuses a log while the replica is assigned to another directory that may be offline.
+// A move there may have ended without removing this log, which then lacks all later records.
+func (m *Manager) checkSuperseded(state *meta.Partition, log *storage.Log) error {
+	assigned, known := state.Dir(m.self)
+	if !known || meta.ReservedUUID(assigned) {
+		return nil
+	}
+	if !slices.ContainsFunc(m.dirs, func(d Dir) bool { return d.ID == assigned }) {
+		assigned = meta.UUID{} // a directory that cannot be read has no ID
+	}
+	var offline []string
+	for _, d := range m.dirs {
+		if d.ID == assigned && d.Dir != log.Dir() && d.Dir.Err() != nil {
+			offline = append(offline, d.Dir.Path())
+		}
+	}
+	if offline == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s may be an outdated copy, and the current one may be in the offline directory %s: restart the node when that is back",
+		storage.ErrOffline, log.Path(), strings.Join(offline, " or "))
+}
+
+// reportRelocated warns of a sole replica whose assigned directory is gone, and which has records elsewhere.
+func (m *Manager) reportRelocated(state *meta.Partition, log *storage.Log) {
+	assigned, _ := state.Dir(m.self)
+	if end := log.LogEndOffset(); len(state.Replicas) == 1 && assigned != meta.DirLost && m.lostIn(state) && end > 0 {
+		m.emit(replicaRelocated{log.Topic(), log.Partition(), log.Dir().Path(), end})
+	}
+}
+
+// replicaConflict says that a replica has two folders, and that the unused one may have records that
+// the other lacks. It is renamed to -stray.
+type replicaConflict struct {
+	topic       string
+	partition   int32
+	used, stray string
+}
+
+func (replicaConflict) Name() string       { return "replica-conflict" }
+func (replicaConflict) Level() event.Level { return event.Warn }
+func (e replicaConflict) Fields(f *event.Fields) {
+	f.Str("topic", e.topic)
+	f.Int("partition", int64(e.partition))
+	f.Str("used", e.used)
+	f.Str("stray", e.stray)
+}
+
+// replicaRelocated says that the log directory of a sole replica is gone, and that a folder in another
+// one is used. Any records from its end offset on are lost.
+type replicaRelocated struct {
+	topic     string
+	partition int32
+	dir       string
+	end       int64
+}
+
+func (replicaRelocated) Name() string       { return "replica-relocated" }
+func (replicaRelocated) Level() event.Level { return event.Warn }
+func (e replicaRelocated) Fields(f *event.Fields) {
+	f.Str("topic", e.topic)
+	f.Int("partition", int64(e.partition))
+	f.Str("dir", e.dir)
+	f.Int("offset", e.end)
+}
