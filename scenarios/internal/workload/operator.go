@@ -12,6 +12,8 @@ import (
 func drawOperators(r *harness.Run, c *Clients) {
 	if r.Cluster != nil {
 		c.AddOperators(r.Choices, r)
+	} else {
+		drawDirMoves(r, c)
 	}
 }
 
