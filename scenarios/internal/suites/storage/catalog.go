@@ -43,6 +43,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "recreation", Doc: "invariant I32: topics are created and deleted during restarts, and deleted ones leave nothing behind", Run: recreation},
 	{Name: "unseen-deletion", Doc: "invariant I32: a topic deletion that a broker has not carried out survives its restart and the trimming of its metadata log", Run: unseenDeletion},
 	{Name: "moved-replica", Doc: "KIP-113: a crash during a move between log directories leaves the complete replica in one of them", Run: movedReplica},
+	{Name: "leftover-folder", Doc: "a folder that a move could not remove is not served while the new log directory is offline", Run: leftoverFolder},
 	{Name: "unfinished-move", Doc: "KIP-858, invariant I4: an incomplete future replica is not promoted, even if the controller has assigned its directory", Run: unfinishedMove},
 	{Name: "sent-on", Doc: "KIP-113: a move between log directories can be redirected to another directory", Run: sentOn},
 	{Name: "moved-follower", Doc: "KIP-113, KIP-101: a follower's future replica is truncated with it", Run: movedFollower},

@@ -89,6 +89,42 @@ func movedReplica(r *harness.Run) {
 	})
 }
 
+// leftoverFolder fails the removal of a moved replica's old folder, writes on, and restarts the broker
+// without the new directory.
+func leftoverFolder(r *harness.Run) {
+	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
+	script.Single(r, func(s *script.Script) {
+		topic, b := s.Topic("t", 1, [2]string{"flush.messages", "1"}), s.ServerOn(s.Broker)
+		from, to := script.ThreeDirs[1], script.ThreeDirs[2]
+		move := func(dir string) {
+			s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, dir) })
+			s.Wait(5 * time.Second)
+		}
+		failOnce := func(prefix string) {
+			b.Disk.Arm(&simdisk.Injection{Fault: simdisk.NameError, Match: func(path string) bool { return strings.HasPrefix(path, prefix) }})
+		}
+		s.Fill(topic, 5)
+		move(from)
+		failOnce(from + "/t-0 to ")
+		move(to)
+		s.Fill(topic, 5)
+		_, _, logs := script.LocateReplica(b, "t-0")
+		failOnce(to + "/meta.properties")
+		if !s.Must(logs == 2, "scenario", "the replica has %d folders, want 2", logs) || !s.CrashAndRestart(false) {
+			return
+		}
+		s.Wait(5 * time.Second)
+		s.Client("read", func(t *task.T, p *client.Plain) {
+			if got, err := p.Fetch(t, topic, 0, 11, 0, -1); s.NoError(err, "fetch") {
+				s.Must(got.Code != 0, "I4", "a log of 20 acknowledged records is served up to offset %d", got.HighWatermark)
+			}
+		})
+		if !s.Failed && s.CrashAndRestart(false) {
+			s.Must(s.EndOffset(topic) == 20, "I4", "a log of 20 acknowledged records ends at %d", s.EndOffset(topic))
+		}
+	})
+}
+
 // awaitMove waits until a move is over.
 func awaitMove(s *script.Script, b *harness.Server, topic *client.Topic, over func() bool) {
 	if !s.Failed {
