@@ -49,7 +49,7 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	if err := copied.settleCopy(t, w); err != nil {
 		return false, err
 	}
-	to, err := copied.takeName(t)
+	to, err := copied.takeName(t, l)
 	if err != nil {
 		return false, err
 	}
@@ -98,16 +98,20 @@ func (w *writer) settleCopy(t *task.T, l *writer) error {
 	return w.syncUntil(t, func() bool { return w.syncIdle() && !w.namesDirty })
 }
 
-// takeName renames the copy's directory to the log's name, durably. Under both gates.
-func (w *writer) takeName(t *task.T) (to string, err error) {
+// takeName renames the copy's directory to the log's name, durably. It undoes that if the log has gone
+// offline meanwhile, because its users do not expect it back. Under both gates.
+func (w *writer) takeName(t *task.T, l *Log) (to string, err error) {
 	d := w.Dir()
 	from := w.Path()
 	to = d.path + "/" + w.Name()
-	if err := d.env.Disk.Rename(t, from, to); err != nil {
+	if err := d.renameFolder(t, from, to); err != nil {
 		return "", d.fault(t, err)
 	}
-	if err := d.env.Disk.SyncDir(t, d.path); err != nil {
-		return "", d.fault(t, err)
+	if offline := l.Err(); errors.Is(offline, ErrOffline) {
+		if err := d.renameFolder(t, to, from); err != nil {
+			return "", d.fault(t, err)
+		}
+		return "", offline
 	}
 	d.files.FolderRenamed(from, to, func() (handles []*files.Handle) {
 		for _, s := range *w.segs.Load() {
@@ -117,6 +121,14 @@ func (w *writer) takeName(t *task.T) (to string, err error) {
 	})
 	d.trash.FolderRenamed(from, to)
 	return to, d.Err()
+}
+
+// renameFolder renames a folder of this directory, durably.
+func (d *Dir) renameFolder(t *task.T, from, to string) error {
+	if err := d.env.Disk.Rename(t, from, to); err != nil {
+		return err
+	}
+	return d.env.Disk.SyncDir(t, d.path)
 }
 
 // takeSegments lets the log be the copy, and returns the segments that it had. What is known of
@@ -169,10 +181,7 @@ func (d *Dir) rehome(t *task.T, l *Log) {
 // here is this directory alone.
 func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment.Segment) {
 	to := fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), layout.DeleteDirSuffix)
-	err := d.env.Disk.Rename(t, path, to)
-	if err == nil {
-		err = d.env.Disk.SyncDir(t, d.path)
-	}
+	err := d.renameFolder(t, path, to)
 	d.mu.Lock()
 	d.setLog(l.Name(), nil)
 	d.dropNumbers(l.Name())

@@ -157,6 +157,25 @@ func TestALogMovesUnderItsUsers(t *testing.T) {
 	})
 }
 
+// A log whose directory fails at the last moment of its move stays offline, beside its future replica.
+func TestAFailedLogDoesNotComeBackByAMove(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		from, to := openDir(tk, env, "/data/d0"), openDir(tk, env, "/data/d1")
+		l := must(from.Create(tk, "a", [16]byte{1}, 0, Config{}))
+		must(l.Append(tk, 0, plainBatch(), Client))
+		future := must(to.CreateFuture(tk, "a", [16]byte{1}, 0, Config{}))
+		m.d.OnRename(func(path string) {
+			if path == "/data/d1/a-0" {
+				m.s.At(m.s.Now(), func() { from.Fail(disk.ErrIO) })
+			}
+		})
+		expect("the move fails", errors.Is(moveTo(tk, l, to, future), ErrOffline), true)
+		expect("the log is offline", errors.Is(l.Err(), ErrOffline), true)
+		check(to.Delete(tk, future))
+	})
+}
+
 // moveCrashRun moves a log to and fro while it is written to, until the power fails or the
 // process ends at a drawn moment; and again during recovery. There is always a log that has all
 // that was synced, and a copy that was being made can be made on.
