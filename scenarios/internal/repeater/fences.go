@@ -104,6 +104,9 @@ func (f *fence) apply(req kmsg.Request, rng *rand.Rand) bool {
 	}
 	if fetch, ok := req.(*kmsg.FetchRequest); ok && f.fields[0] != "SessionEpoch" {
 		leaveSession(fetch)
+		if !slices.ContainsFunc(fetch.Topics, func(t kmsg.FetchRequestTopic) bool { return len(t.Partitions) > 0 }) {
+			return false // only a partition can have the error
+		}
 	}
 	found := encodedFields(req, f.fields...)
 	if len(found) == 0 || slices.ContainsFunc(found, func(x field) bool { return !f.spoil(x, rng) }) {
