@@ -18,7 +18,8 @@ func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, err
 	if err != nil || to == l.LogStartOffset() {
 		return to, nil, err
 	}
-	return to, l.startMove(w.planStart(to)), nil
+	m, err := w.planStart(t, to)
+	return to, l.startMove(m), err
 }
 
 // startAfterDeletion is the log start that DeleteRecords leads to.
@@ -46,7 +47,8 @@ func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
 	if to = min(to, o.LogEnd); to <= o.LogStart {
 		return nil
 	}
-	return l.startMove(w.planStart(to))
+	m, _ := w.planStart(t, to) // a failure takes the log offline
+	return l.startMove(m)
 }
 
 // StoredStart is a planned move after [StoreLogStarts].

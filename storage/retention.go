@@ -29,15 +29,19 @@ func (l *Log) PlanLogStart(t *task.T, to int64) *StartMove {
 	if to = min(to, o.HighWatermark); to <= o.LogStart {
 		return nil
 	}
-	return l.startMove(w.planStart(to))
+	m, _ := w.planStart(t, to) // a failure takes the log offline
+	return l.startMove(m)
 }
 
 // planStart lets the next checkpoint store a log start offset.
-func (w *writer) planStart(to int64) *logview.Move {
+func (w *writer) planStart(t *task.T, to int64) (*logview.Move, error) {
+	if err := w.keepProducersBelow(t, to); err != nil {
+		return nil, err
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.plannedStart = max(w.plannedStart, to)
-	return &logview.Move{From: w.start, To: to, Cuts: w.cuts}
+	return &logview.Move{From: w.start, To: to, Cuts: w.cuts}, nil
 }
 
 // startMove returns a plan with its log, or nil without a plan.
@@ -107,7 +111,7 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 	// The active segment is rolled now, or appends would keep it alive. If one was faster, the
 	// segment is no longer the one that was judged.
 	if !v.RollsAt(to) {
-		return w.planStart(to), nil
+		return w.planStart(t, to)
 	}
 	active, roomy := v.Segments[len(v.Segments)-1], l.folder.HasRoom(t)
 	if end := l.LogEndOffset(); end > v.LogEnd && !v.Exact() {
@@ -117,7 +121,10 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 			return nil, err
 		}
 	}
-	m := w.planStart(to)
+	m, err := w.planStart(t, to)
+	if err != nil {
+		return nil, err
+	}
 	if !roomy && to > m.From {
 		// The rolls of all logs may not fit together, so each gives its files back before the next.
 		before := l.Size()

@@ -100,6 +100,14 @@ func (w *writer) roll(t *task.T, base int64) error {
 	if err := w.writeSnapshot(t, base); err != nil {
 		return w.failed(t, err)
 	}
+	w.mu.Lock()
+	deleted := max(w.start, w.nextStart, w.plannedStart) >= base
+	w.mu.Unlock()
+	if deleted { // see keepProducersBelow
+		if err := w.syncSnapshot(t, base); err != nil {
+			return err
+		}
+	}
 	s, err := w.folder.NewActive(t, base)
 	if err != nil {
 		return w.failed(t, err)
@@ -189,6 +197,18 @@ func (l *Log) flushSealed(t *task.T) {
 // synced with the segment that it ends.
 func (w *writer) writeSnapshot(t *task.T, offset int64) error {
 	return w.folder.PutSnapshot(t, offset, w.encodeProducers())
+}
+
+// syncSnapshot makes the snapshot at the offset and its name durable, ahead of its segment.
+func (w *writer) syncSnapshot(t *task.T, offset int64) error {
+	err := w.folder.SyncSnapshot(t, offset)
+	if err == nil {
+		err = w.env.Disk.SyncDir(t, w.folder.HeldPath())
+	}
+	if err != nil {
+		return w.failed(t, err)
+	}
+	return nil
 }
 
 // encodeProducers is a snapshot of the producers' state now.

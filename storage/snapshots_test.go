@@ -139,6 +139,34 @@ func TestTrimKeepsADurableSnapshot(t *testing.T) {
 	})
 }
 
+// A producer outlives its deleted records, whichever of the roll and the deletion comes first.
+func TestDeletedRecordsKeepTheirProducerOverAPowerLoss(t *testing.T) {
+	for seed := range uint64(100) {
+		m := newMachine(t, seed)
+		m.boot(func(tk *task.T, env Env) {
+			l := must(openDir(tk, env, "/data/logs").Create(tk, "a", [16]byte{1}, 0, Config{}))
+			must(l.Append(tk, 0, batchOf(1, 10, tk.UnixMilli(), idempotent(5, 0, 0)), Client))
+			check(l.Flush(tk))
+			l.SetHighWatermark(1)
+			l.mu.Lock()
+			l.syncing = true // the rolled segment is never synced
+			l.mu.Unlock()
+			if seed%2 == 0 {
+				must(l.DeleteRecords(tk, 1))
+			}
+			check(l.Roll(tk))
+			must(l.DeleteRecords(tk, 1))
+		})
+		m.d.PowerLoss()
+		m.boot(func(tk *task.T, env Env) {
+			l := must(openDir(tk, env, "/data/logs").Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
+			if entries := must(producer.DecodeSnapshot(l.writer.encodeProducers())); len(entries) != 1 {
+				t.Errorf("seed %d: the producers are %+v", seed, entries)
+			}
+		})
+	}
+}
+
 // A sync that runs while a segment is rolled must not count the segment as synced before it knows
 // the snapshot's name.
 func TestSyncDuringARollLeavesTheSnapshotToTheNext(t *testing.T) {

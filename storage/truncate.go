@@ -329,6 +329,9 @@ func (l *Log) MoveLogStart(t *task.T, to int64) error {
 // start does not make again; and before the segments go: a power loss may bring some of them
 // back, and not the others.
 func (w *writer) moveStart(t *task.T, to int64) error {
+	if err := w.keepProducersBelow(t, to); err != nil {
+		return err
+	}
 	w.mu.Lock()
 	w.nextStart = to
 	w.mu.Unlock()
@@ -336,6 +339,20 @@ func (w *writer) moveStart(t *task.T, to int64) error {
 		return w.failed(t, err)
 	}
 	return w.applyStart(t, to)
+}
+
+// keepProducersBelow is called before a log start can become durable. A start then removes the segments
+// below it unread, and only the snapshot after them has their producers.
+func (w *writer) keepProducersBelow(t *task.T, start int64) error {
+	segs := *w.segs.Load()
+	n := segment.Floor(segs, start)
+	w.mu.Lock()
+	pending := n > 0 && slices.Contains(w.unsealed, segs[n-1])
+	w.mu.Unlock()
+	if !pending {
+		return nil
+	}
+	return w.syncSnapshot(t, segs[n].Base)
 }
 
 // applyStart raises the log start to an offset that is durable.
@@ -369,15 +386,6 @@ func (w *writer) applyStart(t *task.T, to int64) error {
 // removeFront takes the first n segments out of the log. Readers that have them go on.
 func (w *writer) removeFront(t *task.T, segs []*segment.Segment, n int) error {
 	list := slices.Clone(segs[n:])
-	w.mu.Lock()
-	pending := slices.Contains(w.unsealed, segs[n-1])
-	w.mu.Unlock()
-	if pending {
-		// The snapshot that the last of them ended with stays, and nobody else would sync it.
-		if err := w.folder.SyncSnapshot(t, list[0].Base); err != nil {
-			return w.failed(t, err)
-		}
-	}
 	w.mu.Lock()
 	w.segs.Store(&list)
 	w.truncations++
