@@ -40,10 +40,12 @@ func (a *auditor) audit() {
 	if !a.m.assigning.Held(nil) {
 		return
 	}
+	// A sync task that waits for more appends reports somebody else's sync only afterwards.
+	gathering := slices.ContainsFunc(a.m.Partitions(), func(p *Partition) bool { return p.enough > 0 })
 	for _, p := range a.m.Partitions() {
 		for _, list := range []*Watchers{&p.Appended, &p.Committed} {
 			for _, n := range list.nodes {
-				if n.d.state == delayedWaiting && n.d.op.Ready() {
+				if !gathering && n.d.state == delayedWaiting && n.d.op.Ready() {
 					p.assert("I30", fmt.Errorf("a delayed operation (%T) is ready and was not completed", n.d.op))
 				}
 			}
