@@ -136,7 +136,7 @@ type Held struct {
 
 // Newer reports whether a is rather the replica than b: when the one took the other's place
 // they were equal, and only what was the replica since has changed. Records come first, then
-// what was deleted, for neither goes back; where nothing differs either will do.
+// the assignment, then what was deleted; where nothing differs either will do.
 func Newer(a, b Held) bool {
 	switch {
 	case a.Damaged || b.Damaged: // the damage may hide that the log is the longer one
@@ -145,8 +145,8 @@ func Newer(a, b Held) bool {
 		return a.LatestEpoch > b.LatestEpoch
 	case a.LogEnd != b.LogEnd:
 		return a.LogEnd > b.LogEnd
-	case a.LogStart != b.LogStart:
-		return a.LogStart > b.LogStart
+	case a.Assigned != b.Assigned: // a higher start may be that of an incomplete copy
+		return a.Assigned
 	}
-	return a.Assigned && !b.Assigned
+	return a.LogStart > b.LogStart
 }

@@ -174,7 +174,8 @@ func TestOfTwoLogsTheOneThatWentOnIsTheReplica(t *testing.T) {
 	}{
 		{"a later epoch, though shorter", with(func(h *Held) { h.LatestEpoch, h.LogEnd = 4, 90 }), base},
 		{"longer", with(func(h *Held) { h.LogEnd = 101 }), with(func(h *Held) { h.Assigned = true })},
-		{"deleted from", with(func(h *Held) { h.LogStart = 20 }), with(func(h *Held) { h.Assigned = true })},
+		{"deleted from", with(func(h *Held) { h.LogStart = 20 }), base},
+		{"assigned, beside a copy without its first segment", with(func(h *Held) { h.Assigned = true }), with(func(h *Held) { h.LogStart = 20 })},
 		{"assigned", with(func(h *Held) { h.Assigned = true }), base},
 		{"assigned and damaged", with(func(h *Held) { h.Assigned, h.Damaged, h.LogEnd = true, true, 0 }), base},
 	} {

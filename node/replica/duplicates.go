@@ -54,14 +54,15 @@ func (m *Manager) held(l *storage.Log, state *meta.Partition) partition.Held {
 	return h
 }
 
-// covers reports whether kept is known to have, or to have deleted, every record of other.
+// covers reports whether kept is known to have every record of other. A higher log start offset proves no
+// deletion: kept may be an incomplete copy, or may have begun again empty.
 func covers(kept, other *storage.Log) bool {
 	if kept.Err() != nil || other.Err() != nil {
 		return false
 	}
 	k, o := kept.Offsets(), other.Offsets()
 	last := o.LogEnd - 1
-	return last < max(k.LogStart, o.LogStart) || last < k.LogEnd && kept.EpochAt(last) == other.EpochAt(last)
+	return last < o.LogStart || k.LogStart <= o.LogStart && last < k.LogEnd && kept.EpochAt(last) == other.EpochAt(last)
 }
 
 // checkSuperseded refuses a log while the replica is assigned to another directory that may be offline.

@@ -294,7 +294,12 @@ func TestAFolderWithRecordsOfItsOwnIsKept(t *testing.T) {
 	bodies := placedTopic("a", 7, meta.UUID{2})
 	bodies[1].(*meta.PartitionRecord).LeaderEpoch = 9
 	later, _ := withRecords(t, meta.Empty(), bodies...)
-	withDirs(t, [2]string{t.TempDir(), paths[1]}, "", later, func(h *host) { h.fill(h.partition(7), 3) })
+	withDirs(t, [2]string{t.TempDir(), paths[1]}, "", later, func(h *host) {
+		h.fill(h.partition(7), 3)
+		if _, err := h.partition(7).Log().DeleteRecords(h.tk, -1); err != nil {
+			t.Error(err)
+		}
+	})
 	withDirs(t, paths, "", later, func(h *host) {
 		if p := h.partition(7); !h.in(p, paths[1]) {
 			t.Errorf("in %s", p.Log().Dir().Path())
