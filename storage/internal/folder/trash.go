@@ -158,12 +158,12 @@ func (r *Trash) removeLogDir(t *task.T, path string) error {
 		if !layout.IsLogFile(in) {
 			r.foreign(path+"/"+in.Name, "it is not a file of the deleted log")
 			empty = false
-		} else if err := r.disk.Remove(t, path+"/"+in.Name); err != nil && !errors.Is(err, disk.ErrNotExist) {
-			return err
+		} else if failure := r.disk.Remove(t, path+"/"+in.Name); failure != nil && !errors.Is(failure, disk.ErrNotExist) {
+			err = failure
 		}
 	}
-	if !empty {
-		return nil
+	if err != nil || !empty {
+		return err
 	}
 	return r.disk.Remove(t, path)
 }
