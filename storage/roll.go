@@ -101,7 +101,7 @@ func (w *writer) roll(t *task.T, base int64) error {
 		return w.failed(t, err)
 	}
 	w.mu.Lock()
-	deleted := max(w.start, w.nextStart, w.plannedStart) >= base
+	deleted := max(w.start, w.nextStart, w.plannedStart) >= base && w.producers.Len() > 0
 	w.mu.Unlock()
 	if deleted { // see keepProducersBelow
 		if err := w.syncSnapshot(t, base); err != nil {

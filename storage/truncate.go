@@ -347,10 +347,13 @@ func (w *writer) keepProducersBelow(t *task.T, start int64) error {
 	segs := *w.segs.Load()
 	n := segment.Floor(segs, start)
 	w.mu.Lock()
-	pending := n > 0 && slices.Contains(w.unsealed, segs[n-1])
+	pending := n > 0 && w.producers.Len() > 0 && slices.Contains(w.unsealed, segs[n-1])
 	w.mu.Unlock()
 	if !pending {
 		return nil
+	}
+	if err := w.Err(); err != nil { // the folder of a deleted log may be gone
+		return err
 	}
 	return w.syncSnapshot(t, segs[n].Base)
 }
@@ -386,6 +389,15 @@ func (w *writer) applyStart(t *task.T, to int64) error {
 // removeFront takes the first n segments out of the log. Readers that have them go on.
 func (w *writer) removeFront(t *task.T, segs []*segment.Segment, n int) error {
 	list := slices.Clone(segs[n:])
+	w.mu.Lock()
+	pending := slices.Contains(w.unsealed, segs[n-1])
+	w.mu.Unlock()
+	if pending {
+		// The snapshot that the last of them ended with stays, and nobody else would sync it.
+		if err := w.folder.SyncSnapshot(t, list[0].Base); err != nil {
+			return w.failed(t, err)
+		}
+	}
 	w.mu.Lock()
 	w.segs.Store(&list)
 	w.truncations++
