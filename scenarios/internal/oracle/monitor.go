@@ -187,7 +187,9 @@ func (g *Monitor) partition(s *Node, seen map[string]*watched, path string) {
 		*w = watched{id: id, named: named, looked: 1}
 	}
 	before := w.end()
-	if kept, changed := w.read(s, path); (changed || kept == 0) && !w.outdated(s, seen, path) {
+	kept, changed := w.read(s, path)
+	inUse := changed && before > 0 && s.serves // even if a truncation has left it behind a leftover folder
+	if inUse || (changed || kept == 0) && !w.outdated(s, seen, path) {
 		g.Replicas.See(s.ID, Base(path), w.id, w.start(), w.entries, kept)
 	}
 	if w.end() < before && s.Recovery.forgot(path) {
