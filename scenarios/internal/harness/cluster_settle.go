@@ -75,7 +75,7 @@ func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
 			id, stored := s.Recovery.TopicID(path)
 			p := state.Named(name)
 			switch {
-			case p == nil && s.Recovery.EmptyFolder(path):
+			case (p == nil || !stored && !slices.Contains(p.Replicas, s.ID)) && s.Recovery.EmptyFolder(path): // the topic may be a later one
 			case p == nil:
 				c.r.Failf("I32", s.Where(path), "is the directory of a partition that the metadata does not have")
 			case stored && id != p.ID:
