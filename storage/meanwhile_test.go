@@ -2,11 +2,13 @@ package storage
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/sim/simdisk"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/record"
 )
@@ -73,6 +75,32 @@ func TestSyncDuringTruncations(t *testing.T) {
 			g.Stop()
 			g.Wait(tk)
 			check(d.CloseClean(tk, 1))
+		})
+	}
+}
+
+// After a failed fsync, a second one would succeed without the writes that the kernel has dropped.
+func TestTruncationAndFlushDoNotRepeatAFailedSync(t *testing.T) {
+	for seed := range uint64(200) {
+		m := newMachine(t, seed)
+		m.d.OnReuse(func(path, what string) { t.Errorf("seed %d: %s is %s again after a failure", seed, path, what) })
+		m.boot(func(tk *task.T, env Env) {
+			l := must(openDir(tk, env, "/data/logs").Create(tk, "a", [16]byte{1}, 0, Config{}))
+			for range 5 {
+				must(l.Append(tk, 0, plainBatch(), Client))
+			}
+			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: func(path string) bool { return strings.HasSuffix(path, ".log") }})
+			end := l.LogEndOffset()
+			g := task.NewGroup(env.RT, "flush")
+			g.Go("flush", func(t *task.T) {
+				for l.LogEndOffset() == end {
+					pause(t, 10*time.Microsecond)
+				}
+				pause(t, time.Duration(seed)*20*time.Microsecond)
+				expectErr("the flush", l.Flush(t), ErrOffline)
+			})
+			expectErr("the truncation", l.TruncateTo(tk, end-2), ErrOffline)
+			g.Wait(tk)
 		})
 	}
 }

@@ -44,10 +44,7 @@ func (l *Log) syncUntil(t *task.T, done func() bool) error {
 		}
 		if l.syncing || l.pointMax != noPointMax {
 			// Somebody is at it, or a truncation is: what it removes needs no sync.
-			l.syncWaiters = append(l.syncWaiters, t)
-			l.mu.Unlock()
-			t.ParkHard()
-			l.forgetWaiter(t)
+			l.awaitSync(t)
 			continue
 		}
 		l.syncing = true
@@ -58,6 +55,35 @@ func (l *Log) syncUntil(t *task.T, done func() bool) error {
 			return err
 		}
 	}
+}
+
+// syncAlone calls sync as the one task that may sync, and takes the log offline if it fails.
+// The kernel reports a failure once: another sync of the file would succeed without the lost writes.
+func (l *Log) syncAlone(t *task.T, sync func(*task.T) error) error {
+	l.mu.Lock()
+	for l.syncing && l.errLocked() == nil {
+		l.awaitSync(t)
+		l.mu.Lock()
+	}
+	if err := l.errLocked(); err != nil {
+		l.mu.Unlock()
+		return err
+	}
+	l.syncing = true
+	l.mu.Unlock()
+	defer l.endSync()
+	if err := sync(t); err != nil {
+		return l.failed(t, err)
+	}
+	return nil
+}
+
+// awaitSync releases mu and parks until a sync or a truncation ends, or the log goes offline.
+func (l *Log) awaitSync(t *task.T) {
+	l.syncWaiters = append(l.syncWaiters, t)
+	l.mu.Unlock()
+	t.ParkHard()
+	l.forgetWaiter(t)
 }
 
 // syncIdle reports that everything is durable, and that no sync is under way or asked for. Under mu.

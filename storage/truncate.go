@@ -191,7 +191,7 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 	if err := keep.Truncate(t, cut.pos, w.Config().IndexIntervalBytes); err != nil {
 		return err
 	}
-	return keep.Appender().Sync(t)
+	return w.syncAlone(t, keep.Appender().Sync)
 }
 
 // afterTruncation makes the epochs and the producers what they were at the new end.
