@@ -111,6 +111,8 @@ const (
 	ShareDeliveries
 	ShareRecords
 
+	DelayedOperations
+
 	numChecks
 )
 
@@ -227,6 +229,8 @@ var checks = [numChecks]struct {
 
 	Resumptions:    {"resumptions", ClusterRuns, "partial failures"},
 	ElectionCounts: {"election-counts", ClusterRuns, "partial failures"},
+
+	DelayedOperations: {"delayed-operations", AllRuns, "waiting requests on an idle broker, for each partition"},
 }
 
 // Checks lists all checks.

@@ -56,6 +56,9 @@ const (
 	CompactedProducer
 	ForcedElection
 	RetainedLocalSegment
+	LostEpochs
+	InterruptedRestart
+	GatheringSync
 
 	numExemptions
 )
@@ -101,7 +104,13 @@ var exemptions = [numExemptions]struct {
 	DroppedWrites: {"dropped-writes", OneKey, DurableFiles, "sealed-indexes-unsynced",
 		"A failed fsync dropped writes to this file or folder, or a fault changed its bytes."},
 	MissingIndexes: {"missing-indexes", TimeWindow, DurableFiles, "sealed-indexes-unsynced",
-		"A fault or an offline repair removed or replaced an index of this segment, and the log has not been loaded since. Or a fault removed the leader epoch checkpoint, and no record is left to rebuild it from."},
+		"A fault or an offline repair removed or replaced an index of this segment, and the log has not been loaded since."},
+	LostEpochs: {"lost-epochs", OneKey, DurableFiles, "rebuilt-epochs-not-stored",
+		"A fault removed this log's leader epoch checkpoint, and no record is left to rebuild it from."},
+	InterruptedRestart: {"interrupted-restart", OneKey, Recoveries, "recovery-restarts-at-old-end",
+		"All records of this log were deleted. Its directory failed after a start had removed their segments, and before it had made a new one."},
+	GatheringSync: {"gathering-sync", TimeWindow, DelayedOperations, "sync-wakes-nobody",
+		"While a partition's sync task waits up to 5 ms for more appends, a sync by another task completes none of its requests."},
 	RestartedLog: {"restarted-log", OneRange, Sequences, "producers-not-replayed",
 		"A replica that had to start again at its leader's log start knows no producer below that offset (KIP-360)."},
 	ForgottenBatch: {"forgotten-batch", OneKey, Rejections, "B45-one-batch-remembered",

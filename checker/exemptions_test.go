@@ -12,6 +12,8 @@ import (
 var invariantsOf = map[Check][]string{
 	CommittedPolls:      {"I20", "G1a"},
 	ControllerResponses: {"I31"},
+	DelayedOperations:   {"I30"},
+	Recoveries:          {"I16"},
 	Directories:         {"I32"},
 	DurableFiles:        {"I12", "I13", "I14", "I16"},
 	Electable:           {"I1", "I3"},

@@ -20,6 +20,35 @@ func TestOnlyTheSegmentThatLostItsIndexIsExcused(t *testing.T) {
 	}
 }
 
+func TestALostEpochCheckpointIsExcusedOnlyWithoutRecords(t *testing.T) {
+	for _, c := range []struct {
+		lost  bool
+		start int64
+		ok    bool
+	}{{true, 6, true}, {true, 5, false}, {false, 6, false}} {
+		p, v := Parse("t-0", sound()[3:4])
+		p.checkEpochs(&v, Options{Closed: true, LostEpochs: c.lost, LogStartOffset: c.start})
+		if used := v.Counts().Exemptions["lost-epochs"]; v.OK() != c.ok || (used == 1) != c.ok {
+			t.Errorf("%+v: %d excused, violations %v", c, used, v.Violations)
+		}
+	}
+}
+
+func TestAFailedStartMayRemoveOnlyDeletedRecords(t *testing.T) {
+	before, _ := Parse("t-0", sound())
+	after, _ := Parse("t-0", nil)
+	for _, c := range []struct {
+		failed bool
+		start  int64
+		ok     bool
+	}{{true, 7, true}, {true, 5, false}, {false, 7, false}} {
+		v := before.Recover(0, c.start, false).CheckRecovered(after, c.failed)
+		if used := v.Counts().Exemptions["interrupted-restart"]; v.OK() != c.ok || (used == 1) != c.ok {
+			t.Errorf("%+v: %d excused, violations %v", c, used, v.Violations)
+		}
+	}
+}
+
 func TestOnlyTheRepairedSegmentMayHaveAnotherIndexInterval(t *testing.T) {
 	for segment, ok := range map[int64]bool{0: true, 5: false} {
 		if v := verdict(t, sound(), Options{IndexIntervalBytes: 4096, Repaired: []int64{segment}}); v.OK() != ok {

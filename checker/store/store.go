@@ -276,7 +276,7 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if !p.HasEpochs {
 		if o.Closed && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) &&
-			!(o.LostEpochs && p.LogEndOffset() <= o.LogStartOffset && excuseOne(v, checker.DurableFiles, checker.MissingIndexes)) {
+			!(o.LostEpochs && p.LogEndOffset() <= o.LogStartOffset && excuseOne(v, checker.DurableFiles, checker.LostEpochs)) {
 			v.Failf("I12", p.Name, "a log that ends at %d has no leader-epoch-checkpoint", p.LogEndOffset())
 		}
 		return

@@ -40,21 +40,53 @@ func (a *auditor) audit() {
 	if !a.m.assigning.Held(nil) {
 		return
 	}
-	// A sync task that waits for more appends reports somebody else's sync only afterwards.
-	gathering := slices.ContainsFunc(a.m.Partitions(), func(p *Partition) bool { return p.enough > 0 })
+	a.delayedOperations()
 	for _, p := range a.m.Partitions() {
-		for _, list := range []*Watchers{&p.Appended, &p.Committed} {
-			for _, n := range list.nodes {
-				if !gathering && n.d.state == delayedWaiting && n.d.op.Ready() {
-					p.assert("I30", fmt.Errorf("a delayed operation (%T) is ready and was not completed", n.d.op))
-				}
-			}
-		}
 		if p.log.Err() == nil && !p.gone {
 			a.partition(p)
 		}
 	}
 	a.last = a.m.rt.Now()
+}
+
+// DelayedAudited is a fact for task.Report: an audit looked at Waiting delayed operations, once for each
+// partition that they watch. Deferred of them were ready, and awaited a sync task that was gathering appends.
+type DelayedAudited struct{ Waiting, Deferred int }
+
+// delayedOperations asserts that no operation waits although it is ready.
+func (a *auditor) delayedOperations() {
+	// A sync task that waits for more appends reports another task's sync only afterwards.
+	deferred := map[*Delayed]bool{}
+	for _, p := range a.m.Partitions() {
+		if p.enough > 0 {
+			p.eachWaiting(func(d *Delayed) { deferred[d] = true })
+		}
+	}
+	var fact DelayedAudited
+	for _, p := range a.m.Partitions() {
+		p.eachWaiting(func(d *Delayed) {
+			switch fact.Waiting++; {
+			case !d.op.Ready():
+			case deferred[d]:
+				fact.Deferred++
+			default:
+				p.assert("I30", fmt.Errorf("a delayed operation (%T) is ready and was not completed", d.op))
+			}
+		})
+	}
+	if fact.Waiting > 0 {
+		task.Report(a.m.rt, fact)
+	}
+}
+
+func (p *Partition) eachWaiting(visit func(*Delayed)) {
+	for _, list := range []*Watchers{&p.Appended, &p.Committed} {
+		for _, n := range list.nodes {
+			if n.d.state == delayedWaiting {
+				visit(n.d)
+			}
+		}
+	}
 }
 
 func (a *auditor) partition(p *Partition) {

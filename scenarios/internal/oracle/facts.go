@@ -10,6 +10,7 @@ import (
 	"seedlog/checker/store"
 	"seedlog/node/coord"
 	"seedlog/node/quorum"
+	"seedlog/node/replica"
 	"seedlog/storage"
 )
 
@@ -19,6 +20,11 @@ func (s *Node) HandleFact(fact any) {
 	case storage.HighWatermarkRaised:
 		if f.Topic != metadataTopic {
 			s.r.ledger.Committed(fmt.Sprintf("%s-%d", f.Topic, f.Partition), f.Epoch, f.Offset, int64(s.r.Rec.Now()))
+		}
+	case replica.DelayedAudited:
+		s.r.Count(checker.DelayedOperations, f.Waiting)
+		for range f.Deferred {
+			s.r.Excuse(checker.DelayedOperations, checker.GatheringSync)
 		}
 	case quorum.Publishing:
 		for _, name := range []string{coord.Topic, coord.TxnTopic} {
