@@ -201,14 +201,12 @@ func (w *writer) writeSnapshot(t *task.T, offset int64) error {
 
 // syncSnapshot makes the snapshot at the offset and its name durable, ahead of its segment.
 func (w *writer) syncSnapshot(t *task.T, offset int64) error {
-	err := w.folder.SyncSnapshot(t, offset)
-	if err == nil {
-		err = w.env.Disk.SyncDir(t, w.folder.HeldPath())
-	}
-	if err != nil {
-		return w.failed(t, err)
-	}
-	return nil
+	return w.syncAlone(t, func(t *task.T) error {
+		if err := w.folder.SyncSnapshot(t, offset); err != nil {
+			return err
+		}
+		return w.env.Disk.SyncDir(t, w.folder.HeldPath())
+	})
 }
 
 // encodeProducers is a snapshot of the producers' state now.

@@ -40,7 +40,7 @@ func (m *model) verifySnapshots(t *task.T, l *Log) {
 func snapshotted(t *task.T, d *Dir) *Log {
 	l := must(d.Create(t, "a", [16]byte{1}, 0, Config{}))
 	l.mu.Lock()
-	l.syncing = true
+	l.flushing = true
 	l.mu.Unlock()
 	for i := range int32(8) {
 		if i > 0 && i%2 == 0 {
@@ -102,9 +102,8 @@ func TestACutLeavesNoSnapshotAbove(t *testing.T) {
 		d := openDir(tk, env, "/data/logs")
 		l := snapshotted(tk, d)
 		l.mu.Lock()
-		l.syncing = false
+		l.flushing = false
 		l.mu.Unlock()
-		l.wakeSyncWaiters()
 		check(l.Flush(tk))
 		check(env.Disk.SyncDir(tk, l.folder.HeldPath()))
 		for _, o := range []int64{2, 4, 6} {
@@ -130,9 +129,8 @@ func TestTrimKeepsADurableSnapshot(t *testing.T) {
 		l := snapshotted(tk, d)
 		must(l.DeleteRecords(tk, 7))
 		l.mu.Lock()
-		l.syncing = false
+		l.flushing = false
 		l.mu.Unlock()
-		l.wakeSyncWaiters()
 		check(l.Flush(tk))
 		m.expectDurable(layout.SegmentName(l.folder.HeldPath(), 6, layout.SnapshotSuffix))
 		check(d.Close(tk))
@@ -149,7 +147,7 @@ func TestDeletedRecordsKeepTheirProducerOverAPowerLoss(t *testing.T) {
 			check(l.Flush(tk))
 			l.SetHighWatermark(1)
 			l.mu.Lock()
-			l.syncing = true // the rolled segment is never synced
+			l.flushing = true // the rolled segment is never synced
 			l.mu.Unlock()
 			if seed%2 == 0 {
 				must(l.DeleteRecords(tk, 1))
@@ -203,9 +201,8 @@ func TestWhatIsDurableIsNotWrittenInPlace(t *testing.T) {
 		d := openDir(tk, env, "/data/logs")
 		l := snapshotted(tk, d)
 		l.mu.Lock()
-		l.syncing = false
+		l.flushing = false
 		l.mu.Unlock()
-		l.wakeSyncWaiters()
 		check(l.Roll(tk))
 		check(l.syncUntil(tk, func() bool { return l.synced == 8 && len(l.unsealed) == 0 }))
 		check(d.CheckpointRecoveryPoints(tk))

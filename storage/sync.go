@@ -59,13 +59,14 @@ func (l *Log) syncUntil(t *task.T, done func() bool) error {
 
 // syncAlone calls sync as the one task that may sync, and takes the log offline if it fails.
 // The kernel reports a failure once: another sync of the file would succeed without the lost writes.
+// The caller holds the gate, so the files of a log that is being deleted are still there.
 func (l *Log) syncAlone(t *task.T, sync func(*task.T) error) error {
 	l.mu.Lock()
-	for l.syncing && l.errLocked() == nil {
+	for l.syncing && l.err == nil {
 		l.awaitSync(t)
 		l.mu.Lock()
 	}
-	if err := l.errLocked(); err != nil {
+	if err := l.err; err != nil {
 		l.mu.Unlock()
 		return err
 	}

@@ -57,6 +57,9 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	if err := w.truncateFiles(t, keep, gone, cut); err != nil {
 		return l.failed(t, err)
 	}
+	if err := w.syncAlone(t, keep.Appender().Sync); err != nil {
+		return err
+	}
 	if err := w.afterTruncation(t, cut.offset); err != nil {
 		return err
 	}
@@ -188,10 +191,7 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
 		return err
 	}
-	if err := keep.Truncate(t, cut.pos, w.Config().IndexIntervalBytes); err != nil {
-		return err
-	}
-	return w.syncAlone(t, keep.Appender().Sync)
+	return keep.Truncate(t, cut.pos, w.Config().IndexIntervalBytes)
 }
 
 // afterTruncation makes the epochs and the producers what they were at the new end.
@@ -394,8 +394,8 @@ func (w *writer) removeFront(t *task.T, segs []*segment.Segment, n int) error {
 	w.mu.Unlock()
 	if pending {
 		// The snapshot that the last of them ended with stays, and nobody else would sync it.
-		if err := w.folder.SyncSnapshot(t, list[0].Base); err != nil {
-			return w.failed(t, err)
+		if err := w.syncAlone(t, func(t *task.T) error { return w.folder.SyncSnapshot(t, list[0].Base) }); err != nil {
+			return err
 		}
 	}
 	w.mu.Lock()
