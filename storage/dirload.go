@@ -42,6 +42,11 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 			return nil, err
 		}
 	}
+	if slices.ContainsFunc(logs, d.startNotStored) {
+		if err := d.CheckpointLogStarts(t); err != nil {
+			return nil, err
+		}
+	}
 	if err := d.checkpointInferred(t, logs...); err != nil {
 		return nil, err
 	}
@@ -60,6 +65,15 @@ func (d *Dir) markAbove(l *Log) bool {
 	mark := d.marks[l.Name()]
 	d.mu.Unlock()
 	return l.Err() == nil && mark > l.LogEndOffset()
+}
+
+// startNotStored reports whether only the first segment's name holds the log start. Once the topic is
+// tiered, a start would take the offsets below that segment for remote ones.
+func (d *Dir) startNotStored(l *Log) bool {
+	d.mu.Lock()
+	stored := d.starts[l.Name()]
+	d.mu.Unlock()
+	return l.Err() == nil && stored < l.LogStartOffset()
 }
 
 // discover reads the folders that have the name of a partition, and clears what deletions left.
