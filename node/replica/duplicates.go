@@ -16,7 +16,8 @@ import (
 // A replica has folders in two log directories if a move could not remove the old one, or if an
 // operator has copied it. A start may see both, or only the outdated one.
 
-// choose returns the newest of a replica's loaded logs, and removes the others.
+// choose returns the newest of a replica's loaded logs, and sets the others aside. It deletes none that has
+// records: only reading both whole would show that the chosen one has them all, intact.
 func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) *storage.Log {
 	if len(logs) == 0 {
 		return nil
@@ -28,16 +29,17 @@ func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) 
 		}
 	}
 	for _, l := range logs {
-		switch {
-		case l == best, l.Dir().Err() != nil:
-		case covers(best, l):
-			m.emit(ReplicaMove{Topic: l.Topic(), Partition: l.Partition(), To: best.Dir().Path(), Stage: MoveLeftTwo, Offset: best.LogEndOffset()})
+		if l == best || l.Dir().Err() != nil {
+			continue
+		}
+		m.emit(ReplicaMove{Topic: l.Topic(), Partition: l.Partition(), To: best.Dir().Path(), Stage: MoveLeftTwo, Offset: best.LogEndOffset()})
+		if l.Err() == nil && l.LogEndOffset() == l.LogStartOffset() {
 			m.deleteCopy(t, l)
-		default:
-			m.emit(replicaConflict{l.Topic(), l.Partition(), best.Dir().Path(), l.Dir().Path()})
-			if err := l.Dir().Stray(t, l); err != nil {
-				m.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
-			}
+			continue
+		}
+		m.emit(replicaConflict{l.Topic(), l.Partition(), best.Dir().Path(), l.Dir().Path()})
+		if err := l.Dir().Stray(t, l); err != nil {
+			m.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
 		}
 	}
 	return best
@@ -52,17 +54,6 @@ func (m *Manager) held(l *storage.Log, state *meta.Partition) partition.Held {
 		}
 	}
 	return h
-}
-
-// covers reports whether kept is known to have every record of other. A higher log start offset proves no
-// deletion: kept may be an incomplete copy, or may have begun again empty.
-func covers(kept, other *storage.Log) bool {
-	if kept.Err() != nil || other.Err() != nil {
-		return false
-	}
-	k, o := kept.Offsets(), other.Offsets()
-	last := o.LogEnd - 1
-	return last < o.LogStart || k.LogStart <= o.LogStart && last < k.LogEnd && kept.EpochAt(last) == other.EpochAt(last)
 }
 
 // checkSuperseded refuses a log while the replica is assigned to another directory that may be offline.

@@ -247,7 +247,7 @@ func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 		if p := h.partition(7); !h.in(p, paths[1]) || p.Log().LogEndOffset() != 5 {
 			t.Errorf("in %s: %+v", p.Log().Dir().Path(), p.Log().Offsets())
 		}
-		if names := dirNames(t, paths[0]); strings.Contains(names, "stray") || !strings.HasSuffix(names, "-delete") {
+		if names := dirNames(t, paths[0]); !strings.HasSuffix(names, "-stray") { // the longer one may be damaged
 			t.Errorf("left behind: %q", names)
 		}
 	})
