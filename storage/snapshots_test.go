@@ -36,7 +36,7 @@ func (m *model) verifySnapshots(t *task.T, l *Log) {
 }
 
 // snapshotted makes a log of one idempotent producer's batches, with a snapshot at 2, 4 and 6 of
-// 8 records, of which nothing is durable: whoever syncs waits for ever.
+// 8 records, of which nothing is durable: no task syncs its rolled segments.
 func snapshotted(t *task.T, d *Dir) *Log {
 	l := must(d.Create(t, "a", [16]byte{1}, 0, Config{}))
 	l.mu.Lock()
