@@ -91,11 +91,18 @@ func (s *Node) HandleEvent(e event.Event) {
 			}
 			folder := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 			delete(s.Recovery.rebuilding, folder)
+			if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" { // not a future replica
+				delete(s.movedTo, Base(folder))
+			}
 			if e.Topic != quorum.ClusterMetadata {
 				s.recoveredFrom[folder] = s.Recovery.forgotten
 			}
 			s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
 			s.emptied(e)
+		}
+	case "log-moved":
+		if e, ok := e.(event.Storage); ok {
+			s.movedTo[fmt.Sprintf("%s-%d", e.Topic, e.Partition)] = e.Dir
 		}
 	case "log-start-moved":
 		if e, ok := e.(event.Storage); ok {

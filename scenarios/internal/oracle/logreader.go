@@ -41,6 +41,16 @@ type file struct {
 	end   int64 // bytes that are whole batches
 }
 
+// leftBehind reports whether the process has moved the replica out of this folder, and could not remove it.
+func (w *watched) leftBehind(s *Node, path string) bool {
+	dir, moved := s.movedTo[Base(path)]
+	if !moved || dir == Parent(path) {
+		return false
+	}
+	id, ok := s.Recovery.TopicID(dir + "/" + Base(path))
+	return ok && id == w.id
+}
+
 // outdated reports whether another directory of the machine has more of the log: a move that was
 // broken off as the copy took the log's name leaves two, and the next start takes the newer one
 // (KIP-113).

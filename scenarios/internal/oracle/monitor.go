@@ -160,7 +160,8 @@ func (g *Monitor) metadataEnd(s *Node) (end int64) {
 // directory of the machine (KIP-113).
 func (g *Monitor) left(s *Node, seen map[string]*watched, path string, id cluster.ID) {
 	for _, dir := range s.Recovery.LogDirs {
-		if w := seen[dir+"/"+Base(path)]; w != nil && w.looked > 0 && w.id == id {
+		other := dir + "/" + Base(path)
+		if w := seen[other]; w != nil && w.looked > 0 && w.id == id && !w.leftBehind(s, other) {
 			g.Replicas.See(s.ID, Base(path), id, w.start(), w.entries, 0)
 			return
 		}
@@ -189,7 +190,7 @@ func (g *Monitor) partition(s *Node, seen map[string]*watched, path string) {
 	before := w.end()
 	kept, changed := w.read(s, path)
 	inUse := changed && before > 0 && s.serves // even if a truncation has left it behind a leftover folder
-	if inUse || (changed || kept == 0) && !w.outdated(s, seen, path) {
+	if (inUse || (changed || kept == 0) && !w.outdated(s, seen, path)) && !w.leftBehind(s, path) {
 		g.Replicas.See(s.ID, Base(path), w.id, w.start(), w.entries, kept)
 	}
 	if w.end() < before && s.Recovery.forgot(path) {

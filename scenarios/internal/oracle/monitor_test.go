@@ -227,6 +227,24 @@ func TestAnEarlierTopicsDirectoryIsAnothers(t *testing.T) {
 	}
 }
 
+// The monitor looks only after two moves, the second of which could not remove its source.
+func TestAFolderThatAMoveLeftBehindIsNotTheReplica(t *testing.T) {
+	s := onDisk(t)
+	g := lookingAt(s, "/data", "/more", "/third")
+	write := func(dir string, end int64) {
+		s.Disk.WriteFile(dir+"/t-0/partition.metadata", []byte("version: 0\ntopic_id: BwAAAAAAAAAAAAAAAAAAAA"))
+		s.Disk.WriteFile(dir+"/t-0/00000000000000000000.log", logBytes(0, end, 1))
+	}
+	write("/data", 2)
+	g.lookAt(0, s)
+	s.Recovery.LogDirs, s.movedTo = []string{"/more", "/third"}, map[string]string{"t-0": "/third"}
+	write("/more", 3)
+	write("/third", 5)
+	if g.lookAt(0, s); g.Replicas.Ends("t-0")[1] != 5 {
+		t.Errorf("ends %v", g.Replicas.Ends("t-0"))
+	}
+}
+
 // A disk that was replaced has none of the logs that were seen on it: nobody takes the node for
 // one that holds what is committed once it registers again.
 func TestAWipedDiskHasNoLogs(t *testing.T) {

@@ -47,13 +47,15 @@ type Node struct {
 	images []*meta.Image
 	// dropping holds the offsets at which logs are about to be emptied, by partition.
 	dropping map[string]int64
+	// movedTo holds the log directories to which the process has moved replicas, by partition.
+	movedTo map[string]string
 	// lostMetadata is where its metadata log ended when it last lost some of that.
 	lostMetadata int64
 }
 
 // AddNode starts to watch a machine. Node ids count from 1.
 func (r *Oracle) AddNode(m *sim.Machine) *Node {
-	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), dropping: make(map[string]int64), recoveredFrom: make(map[string]int)}
+	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), dropping: make(map[string]int64), movedTo: make(map[string]string), recoveredFrom: make(map[string]int)}
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
 	s.Disk.OnReuse(func(path, what string) {
@@ -81,6 +83,7 @@ func (s *Node) BeforeBoot(cfg *config.Config) {
 		c.Refresh()
 		s.bootedAt = c.Quorum.Committed()
 	}
+	clear(s.movedTo)
 	s.Recovery.beforeBoot()
 }
 
