@@ -293,7 +293,11 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 	}
 	cfg := m.config()
 	m.spread(cfg.NumReplicaFetchers)
+	var newlyTiered []*storage.Dir
 	m.configured(d, func(p *Partition, settings *config.Topic) {
+		if dir := p.log.Dir(); settings.Tiering.Enabled && !p.log.Config().Tiered && p.log.LogStartOffset() > 0 && !slices.Contains(newlyTiered, dir) {
+			newlyTiered = append(newlyTiered, dir)
+		}
 		p.settings.Store(settings)
 		p.log.SetConfig(logConfig(cfg, settings))
 		if f := m.FutureOf(p); f != nil {
@@ -307,6 +311,10 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 			p.resumeElection(t)
 		}
 	})
+	// The first segment's name no longer gives the log start of these logs.
+	for _, dir := range newlyTiered {
+		_ = dir.CheckpointLogStarts(t) // a failure takes the directory offline
+	}
 }
 
 // configured calls fn for each partition whose settings may be others now: those of its topic

@@ -253,6 +253,22 @@ func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 	})
 }
 
+// A follower that began at its leader's log start has not stored it, and a tiered log needs that.
+func TestEnablingTieringStoresTheLogStart(t *testing.T) {
+	paths := [2]string{t.TempDir(), t.TempDir()}
+	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+	withDirs(t, paths, "", image, func(h *host) {
+		if err := h.partition(7).Log().TruncateFullyAt(h.tk, 100); err != nil {
+			t.Error(err)
+		}
+		on := "true"
+		h.apply(&meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "a", Name: "remote.storage.enable", Value: &on})
+		if b, err := os.ReadFile(filepath.Join(paths[0], "log-start-offset-checkpoint")); string(b) != "0\n1\na 0 100\n" {
+			t.Errorf("the checkpoint is %q: %v", b, err)
+		}
+	})
+}
+
 // A folder that a finished move left behind lacks the later records, so it does not stand in for the
 // replica while the new directory is offline.
 func TestALeftoverFolderIsNotServed(t *testing.T) {
