@@ -141,7 +141,7 @@ func Newer(a, b Held) bool {
 	switch {
 	case a.Damaged || b.Damaged: // the damage may hide that the log is the longer one
 		return a.Assigned && !b.Assigned
-	case a.LatestEpoch != b.LatestEpoch:
+	case a.LatestEpoch != b.LatestEpoch && min(a.LatestEpoch, b.LatestEpoch) >= 0: // an empty log may know none
 		return a.LatestEpoch > b.LatestEpoch
 	case a.LogEnd != b.LogEnd:
 		return a.LogEnd > b.LogEnd

@@ -174,6 +174,7 @@ func TestOfTwoLogsTheOneThatWentOnIsTheReplica(t *testing.T) {
 	}{
 		{"a later epoch, though shorter", with(func(h *Held) { h.LatestEpoch, h.LogEnd = 4, 90 }), base},
 		{"longer", with(func(h *Held) { h.LogEnd = 101 }), with(func(h *Held) { h.Assigned = true })},
+		{"emptied above the other's end, and without epochs", Held{LatestEpoch: -1, LogEnd: 120, LogStart: 120}, base},
 		{"deleted from", with(func(h *Held) { h.LogStart = 20 }), base},
 		{"assigned, beside a copy without its first segment", with(func(h *Held) { h.Assigned = true }), with(func(h *Held) { h.LogStart = 20 })},
 		{"assigned", with(func(h *Held) { h.Assigned = true }), base},

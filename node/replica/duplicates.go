@@ -33,12 +33,16 @@ func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) 
 			continue
 		}
 		m.emit(ReplicaMove{Topic: l.Topic(), Partition: l.Partition(), To: best.Dir().Path(), Stage: MoveLeftTwo, Offset: best.LogEndOffset()})
-		if l.Err() == nil && l.LogEndOffset() == l.LogStartOffset() {
+		if l.Err() == nil && l.LogEndOffset() == l.LogStartOffset() && l.LogEndOffset() <= best.LogEndOffset() {
 			m.deleteCopy(t, l)
 			continue
 		}
 		m.emit(replicaConflict{l.Topic(), l.Partition(), best.Dir().Path(), l.Dir().Path()})
-		if err := l.Dir().Stray(t, l); err != nil {
+		err := l.Dir().Stray(t, l)
+		if err == nil { // its log start must not apply to a folder that an operator puts in its place
+			err = l.Dir().CheckpointLogStarts(t)
+		}
+		if err != nil {
 			m.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
 		}
 	}
