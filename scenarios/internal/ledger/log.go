@@ -166,7 +166,11 @@ func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, 
 		l.Batches, l.byEnd[end] = append(l.Batches, b), append(l.byEnd[end], b)
 		r.addTip(b.Event, b, end)
 	}
-	r.ends[end], first = b, !b.written.has(node)
+	// Recovery writes the tail of a leftover folder again, while the replica has later batches in another one.
+	old := r.ends[end]
+	if first = !b.written.has(node); first || old == nil || old.Epoch <= b.Epoch || r.files[old] == nil || !r.files[old].holds(old) {
+		r.ends[end] = b
+	}
 	b.written.add(node)
 	for x := b; x != nil && !x.held.has(node); x = x.Prev {
 		x.held.add(node)
