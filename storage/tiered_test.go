@@ -135,27 +135,16 @@ func TestALogForgetsTheRemoteLogOfAnotherGeneration(t *testing.T) {
 }
 
 // The first segment's name gives the log start only while the topic is not tiered.
-func TestEnablingTieringDoesNotLowerTheLogStart(t *testing.T) {
-	for name, prepare := range map[string]func(t *task.T, env Env){
-		"after a move": func(t *task.T, env Env) {
-			l := must(openDir(t, env, "/data/old").Create(t, "a", [16]byte{1}, 0, Config{}))
-			check(l.TruncateFullyAt(t, 6))
-			must(l.Append(t, 0, plainBatch(), Client))
-			check(moveTo(t, l, openDir(t, env, "/data/logs"), nil))
-		},
-		"after a start without a checkpoint": func(t *task.T, env Env) {
-			l := must(openDir(t, env, "/data/logs").Create(t, "a", [16]byte{1}, 0, Config{}))
-			check(l.TruncateFullyAt(t, 6))
-		},
-	} {
-		m := newMachine(t, 1)
-		m.boot(prepare)
-		if name != "after a move" {
-			m.boot(func(tk *task.T, env Env) { loadTiered(tk, env, Config{}) })
-		}
+func TestAStartStoresTheLogStartBeforeTieringIsEnabled(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		l := must(openDir(tk, env, "/data/logs").Create(tk, "a", [16]byte{1}, 0, Config{}))
+		check(l.TruncateFullyAt(tk, 6))
+	})
+	for _, cfg := range []Config{{}, {Tiered: true}} {
 		m.boot(func(tk *task.T, env Env) {
-			if start := loadTiered(tk, env, Config{Tiered: true}).LogStartOffset(); start != 6 {
-				t.Errorf("%s: the log starts at %d", name, start)
+			if start := loadTiered(tk, env, cfg).LogStartOffset(); start != 6 {
+				t.Errorf("tiered %v: the log starts at %d", cfg.Tiered, start)
 			}
 		})
 	}

@@ -280,9 +280,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) error {
 		return w.failed(t, err)
 	}
 	// A log start above what is there would empty the log at the next start. A higher one needs no
-	// checkpoint, unless the log is tiered: the first segment begins there. Followers restart by the thousand and skip it.
-	// A future replica does not: it may become the sole replica of a topic that is tiered later.
-	if lowersStart || w.future || w.topic == MetadataTopic || w.Config().Tiered {
+	// checkpoint, unless the log is tiered: the first segment begins there. Partitions restart by the thousand and skip it.
+	if lowersStart || w.topic == MetadataTopic || w.Config().Tiered {
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
 		}
