@@ -176,6 +176,9 @@ func (w *writer) hideAbove(segs []*segment.Segment, cut position) (keep *segment
 // left after a crash is one piece, and then cuts the segment that it falls into.
 // A snapshot of producers that came back would speak of another history.
 func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment.Segment, cut position) error {
+	for _, s := range gone {
+		s.Unpin(t) // the log no longer lists it, so nothing else would after a failure
+	}
 	if err := w.folder.WithdrawSummaries(t, gone); err != nil {
 		return err
 	}
