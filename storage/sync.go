@@ -44,6 +44,8 @@ func (l *Log) syncUntil(t *task.T, done func() bool) error {
 		}
 		if l.syncing || l.pointMax != noPointMax {
 			// Somebody is at it, or a truncation is: what it removes needs no sync.
+			l.syncWaiters = append(l.syncWaiters, t)
+			l.mu.Unlock()
 			l.awaitSync(t)
 			continue
 		}
@@ -63,6 +65,8 @@ func (l *Log) syncUntil(t *task.T, done func() bool) error {
 func (l *Log) syncAlone(t *task.T, sync func(*task.T) error) error {
 	l.mu.Lock()
 	for l.syncing && l.err == nil {
+		l.syncWaiters = append(l.syncWaiters, t)
+		l.mu.Unlock()
 		l.awaitSync(t)
 		l.mu.Lock()
 	}
@@ -79,10 +83,8 @@ func (l *Log) syncAlone(t *task.T, sync func(*task.T) error) error {
 	return nil
 }
 
-// awaitSync releases mu and parks until a sync or a truncation ends, or the log goes offline.
+// awaitSync parks one of syncWaiters until a sync or a truncation ends, or the log goes offline.
 func (l *Log) awaitSync(t *task.T) {
-	l.syncWaiters = append(l.syncWaiters, t)
-	l.mu.Unlock()
 	t.ParkHard()
 	l.forgetWaiter(t)
 }

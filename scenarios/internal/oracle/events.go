@@ -86,19 +86,7 @@ func (s *Node) HandleEvent(e event.Event) {
 		}
 	case "log-recovered", "log-created":
 		if e, ok := e.(event.Storage); ok {
-			if name := fmt.Sprintf("%s-%d", e.Topic, e.Partition); s.serves && s.Disk.HadFlaws(e.Dir+"/"+name) {
-				s.r.Rec.Reload(s.Addr(), name) // after a repair
-			}
-			folder := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
-			delete(s.Recovery.rebuilding, folder)
-			if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" { // not a future replica
-				delete(s.movedTo, Base(folder))
-			}
-			if e.Topic != quorum.ClusterMetadata {
-				s.recoveredFrom[folder] = s.Recovery.forgotten
-			}
-			s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
-			s.emptied(e)
+			s.opened(e)
 		}
 	case "log-moved":
 		if e, ok := e.(event.Storage); ok {
@@ -113,6 +101,23 @@ func (s *Node) HandleEvent(e event.Event) {
 			}
 		}
 	}
+}
+
+// opened notes a log that was recovered or created.
+func (s *Node) opened(e event.Storage) {
+	if name := fmt.Sprintf("%s-%d", e.Topic, e.Partition); s.serves && s.Disk.HadFlaws(e.Dir+"/"+name) {
+		s.r.Rec.Reload(s.Addr(), name) // after a repair
+	}
+	folder := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
+	delete(s.Recovery.rebuilding, folder)
+	if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" { // not a future replica
+		delete(s.movedTo, Base(folder))
+	}
+	if e.Topic != quorum.ClusterMetadata {
+		s.recoveredFrom[folder] = s.Recovery.forgotten
+	}
+	s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
+	s.emptied(e)
 }
 
 // emptied tells the monitor of a log that was loaded or cut, if it may know no producer any more: a
