@@ -350,6 +350,31 @@ func TestALeaderWithoutItsFilesContinuesTheRemoteLog(t *testing.T) {
 	}
 }
 
+// The reassignment completes while the new replica still waits for the store, and a restart makes it forget the wait.
+func TestAnUncleanLeaderThatBecomesTheSoleReplicaContinuesTheRemoteLog(t *testing.T) {
+	c := newTiered(t, 3, nil, 1)
+	c.set("unclean.leader.election.enable=true")
+	c.produce(30)
+	c.awaitEvicted(1)
+	var end int64
+	c.await("uploads", func() bool { s := c.replica(1).Tiering(); end = s.RemoteEnd; return s.LagSegments == 0 })
+	c.store.down.Store(true)
+	c.members[2].request(reassignment(2))
+	c.restart(c.members[0], func() {
+		c.await("the unclean election", func() bool { return c.members[2].partitions("t")[0].Leader == 2 })
+	})
+	c.members[2].request(reassignment(2))
+	c.await("the end of the reassignment", func() bool { return len(c.members[1].partitions("t")[0].Replicas) == 1 })
+	c.restart(c.members[1], func() {})
+	c.store.down.Store(false)
+	c.visible = slices.DeleteFunc(c.visible, func(r *kgo.Record) bool { return r.Offset >= end })
+	c.produce(1)
+	if got := c.visible[len(c.visible)-1].Offset; got != end {
+		t.Fatalf("the first new record has offset %d; the remote log ends at %d", got, end)
+	}
+	c.readBack()
+}
+
 func TestATieredLogMovesBetweenDirectories(t *testing.T) {
 	c := newTiered(t, 1, map[string]string{subdirs: "a,b"}, 1)
 	m, from, to := c.members[0], "a", "b"

@@ -49,15 +49,17 @@ func (s *State) lacksTiering(features meta.Levels) bool {
 }
 
 // doubtLastMember marks the tiered partitions as recovering whose ISR is only a broker that may have lost records.
-// Without eligible leader replicas it leads again, and it may lack what another replica has uploaded.
+// Without eligible leader replicas it leads again, and it may lack what another replica has uploaded, even one
+// that a reassignment has removed since.
 func (s *State) doubtLastMember(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
 	if !s.static.Tiering.Enabled {
 		return nil
 	}
+	others := s.image.HasSeveralBrokers()
 	for _, name := range s.image.TieredTopics() {
 		t := s.image.Topic(name)
 		for id, p := range t.Partitions {
-			if len(p.Replicas) > 1 && slices.Equal(p.ISR, []int32{broker}) && p.LeaderRecoveryState == 0 && !intact(p) {
+			if (others || len(p.Replicas) > 1) && slices.Equal(p.ISR, []int32{broker}) && p.LeaderRecoveryState == 0 && !intact(p) {
 				r := meta.NewPartitionChange(t.ID, int32(id))
 				r.LeaderRecoveryState = 1
 				records = append(records, s.partitionRecord(r))

@@ -83,7 +83,9 @@ func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing
 		w.registerTiering(2)
 		w.create("t", 1, 2)
 		w.create("local", 1, 2)
+		w.create("sole", 1)
 		w.configure("t", "remote.storage.enable", "true")
+		w.configure("sole", "remote.storage.enable", "true")
 		w.silence(2)
 		w.silence(1)
 
@@ -96,6 +98,7 @@ func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing
 		w.do(req)
 		w.heartbeat(1, nil)
 		w.want("t", fmt.Sprint("leader=1 isr=[1] elr=[] last=[] recovering=", want))
+		w.want("sole", fmt.Sprint("leader=1 isr=[1] elr=[] last=[] recovering=", want))
 		w.want("local", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 	}
 }
