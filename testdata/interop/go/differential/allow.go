@@ -7,7 +7,7 @@ import (
 )
 
 // An allowance explains a difference from Kafka. Its patterns match whole strings, and * stands
-// for any text.
+// for any text. A|B stands for either word.
 type allowance struct {
 	cases      string // the case's name
 	difference string // a line as it is printed: "PATH: seedlog=VALUE kafka=VALUE"
@@ -23,6 +23,9 @@ type allowEntry struct {
 	used    bool
 }
 
+// eitherWord finds A|B in a quoted pattern.
+var eitherWord = regexp.MustCompile(`(\w+)\\\|(\w+)`)
+
 func newAllowList(allowances []allowance) allowList {
 	var list allowList
 	for _, a := range allowances {
@@ -30,6 +33,7 @@ func newAllowList(allowances []allowance) allowList {
 			log.Fatalf("allow-list entry %q has no reason", a.cases)
 		}
 		pattern := strings.ReplaceAll(regexp.QuoteMeta(a.cases+"\n"+a.difference), `\*`, ".*")
+		pattern = eitherWord.ReplaceAllString(pattern, "(?:$1|$2)")
 		list = append(list, allowEntry{allowance: a, pattern: regexp.MustCompile("^" + pattern + "$")})
 	}
 	return list
