@@ -106,6 +106,7 @@ const (
 )
 
 func (m *Manager) assignAll(t *task.T, image *meta.Image, work []assignment) {
+	defer m.forgetStrayStarts(t)
 	defer m.unlistRemoved()
 	if len(work) <= task.Knob(m.rt, "assign-alone", 1, assignAlone) {
 		for _, a := range work {

@@ -38,15 +38,29 @@ func (m *Manager) choose(t *task.T, logs []*storage.Log, state *meta.Partition) 
 			continue
 		}
 		m.emit(replicaConflict{l.Topic(), l.Partition(), best.Dir().Path(), l.Dir().Path()})
-		err := l.Dir().Stray(t, l)
-		if err == nil { // its log start must not apply to a folder that an operator puts in its place
-			err = l.Dir().CheckpointLogStarts(t)
-		}
-		if err != nil {
+		if err := l.Dir().Stray(t, l); err != nil {
 			m.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
+			continue
 		}
+		m.mu.Lock()
+		if !slices.Contains(m.strayed, l.Dir()) {
+			m.strayed = append(m.strayed, l.Dir())
+		}
+		m.mu.Unlock()
 	}
 	return best
+}
+
+// forgetStrayStarts rewrites the log start checkpoint of each directory in which choose has set folders aside.
+// Their offsets must not apply to folders that an operator puts in their place.
+func (m *Manager) forgetStrayStarts(t *task.T) {
+	m.mu.Lock()
+	dirs := m.strayed
+	m.strayed = nil
+	m.mu.Unlock()
+	for _, dir := range dirs {
+		_ = dir.CheckpointLogStarts(t) // a failure takes the directory offline
+	}
 }
 
 func (m *Manager) held(l *storage.Log, state *meta.Partition) partition.Held {

@@ -105,6 +105,7 @@ type Manager struct {
 	futures    map[Key]*storage.Log      // loaded copies of replicas that were moving between directories
 	wishes     map[name]*storage.Dir     // where replicas are to be that are not here
 	hosts      map[*storage.Dir]int      // how many partitions each directory has
+	strayed    []*storage.Dir            // see forgetStrayStarts
 	fetchers   map[source]*fetcher
 	sources    []*fetcher                   // of fetchers, in the order of creation
 	list       task.Published[[]*Partition] // in the order of creation; copied on write
@@ -295,13 +296,16 @@ func (m *Manager) configsChanged(t *task.T, d *meta.Delta) {
 	m.spread(cfg.NumReplicaFetchers)
 	var newlyTiered []*storage.Dir
 	m.configured(d, func(p *Partition, settings *config.Topic) {
-		if dir := p.log.Dir(); settings.Tiering.Enabled && !p.log.Config().Tiered && p.log.LogStartOffset() > 0 && !slices.Contains(newlyTiered, dir) {
-			newlyTiered = append(newlyTiered, dir)
+		configure := func(l *storage.Log) {
+			if settings.Tiering.Enabled && !l.Config().Tiered && l.LogStartOffset() > 0 && !slices.Contains(newlyTiered, l.Dir()) {
+				newlyTiered = append(newlyTiered, l.Dir())
+			}
+			l.SetConfig(logConfig(cfg, settings))
 		}
 		p.settings.Store(settings)
-		p.log.SetConfig(logConfig(cfg, settings))
+		configure(p.log)
 		if f := m.FutureOf(p); f != nil {
-			f.SetConfig(logConfig(cfg, settings))
+			configure(f)
 		}
 		p.syncRest(t)
 		p.advance()
