@@ -350,7 +350,7 @@ func TestALeaderWithoutItsFilesContinuesTheRemoteLog(t *testing.T) {
 	}
 }
 
-// The reassignment completes while the new replica still waits for the store, and a restart makes it forget the wait.
+// The reassignment could complete while the new replica still waits for the store. A restart makes it forget the wait.
 func TestAnUncleanLeaderThatBecomesTheSoleReplicaContinuesTheRemoteLog(t *testing.T) {
 	c := newTiered(t, 3, nil, 1)
 	c.set("unclean.leader.election.enable=true")
@@ -363,10 +363,11 @@ func TestAnUncleanLeaderThatBecomesTheSoleReplicaContinuesTheRemoteLog(t *testin
 	c.restart(c.members[0], func() {
 		c.await("the unclean election", func() bool { return c.members[2].partitions("t")[0].Leader == 2 })
 	})
+	c.set("unclean.leader.election.enable=false")
 	c.members[2].request(reassignment(2))
-	c.await("the end of the reassignment", func() bool { return len(c.members[1].partitions("t")[0].Replicas) == 1 })
 	c.restart(c.members[1], func() {})
 	c.store.down.Store(false)
+	c.await("the end of the reassignment", func() bool { return len(c.members[1].partitions("t")[0].Replicas) == 1 })
 	c.visible = slices.DeleteFunc(c.visible, func(r *kgo.Record) bool { return r.Offset >= end })
 	c.produce(1)
 	if got := c.visible[len(c.visible)-1].Offset; got != end {

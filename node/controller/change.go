@@ -22,6 +22,7 @@ type change struct {
 	// minISR is min.insync.replicas, however many replicas there are.
 	minISR   int
 	elr      bool // eligible leader replicas are kept
+	tiered   bool
 	election election
 	// acceptable reports whether a broker may lead now.
 	acceptable func(broker int32) bool
@@ -54,6 +55,7 @@ func (s *State) begin(t *meta.Topic, id int32) *change {
 	p := t.Partitions[id]
 	c := &change{
 		partition: p, topic: t.ID, id: id, minISR: s.minISR(t.Name), elr: s.elrEnabled(),
+		tiered:           s.static.Tiering.Enabled && s.image.IsTiered(t.Name),
 		acceptable:       func(b int32) bool { return s.active(b) && s.dirOnline(p, b) },
 		defaultDir:       s.defaultDir,
 		sendsNoReports:   s.sendsNoReports,

@@ -67,6 +67,9 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 	if cancel := wanted.Replicas == nil; c.losesData() && !(cancel && c.election == electUnclean) {
 		return records, refusedLoss(topic, wanted.Partition, cancel)
 	}
+	if c.soleMayLackTiered(c.replicas) {
+		return records, failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because broker %d may lack records that are in remote storage. Retry when it is in sync or serves as the leader.", topic, wanted.Partition, c.replicas[0])
+	}
 	return s.appendChange(records, c), nil
 }
 

@@ -41,7 +41,7 @@ func (c *change) completeReassignment() {
 	}
 	stay := without(c.replicas, c.removing...)
 	isr := without(c.isr, c.removing...)
-	if !c.mayComplete(stay, isr) {
+	if !c.mayComplete(stay, isr) || c.soleMayLackTiered(stay) {
 		return
 	}
 	c.replicas, c.isr = stay, isr

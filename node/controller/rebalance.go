@@ -144,7 +144,7 @@ func (s *State) beginMove(t *meta.Topic, p *meta.Partition, m placement.Move) *c
 		return nil
 	}
 	c := s.begin(t, m.Index)
-	if c.reassign(m.Target); c.losesData() {
+	if c.reassign(m.Target); c.losesData() || c.soleMayLackTiered(c.replicas) {
 		return nil
 	}
 	return c

@@ -49,17 +49,15 @@ func (s *State) lacksTiering(features meta.Levels) bool {
 }
 
 // doubtLastMember marks the tiered partitions as recovering whose ISR is only a broker that may have lost records.
-// Without eligible leader replicas it leads again, and it may lack what another replica has uploaded, even one
-// that a reassignment has removed since.
+// Without eligible leader replicas it leads again, and it may lack what another replica has uploaded.
 func (s *State) doubtLastMember(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
 	if !s.static.Tiering.Enabled {
 		return nil
 	}
-	others := s.image.HasSeveralBrokers()
 	for _, name := range s.image.TieredTopics() {
 		t := s.image.Topic(name)
 		for id, p := range t.Partitions {
-			if (others || len(p.Replicas) > 1) && slices.Equal(p.ISR, []int32{broker}) && p.LeaderRecoveryState == 0 && !intact(p) {
+			if len(p.Replicas) > 1 && slices.Equal(p.ISR, []int32{broker}) && p.LeaderRecoveryState == 0 && !intact(p) {
 				r := meta.NewPartitionChange(t.ID, int32(id))
 				r.LeaderRecoveryState = 1
 				records = append(records, s.partitionRecord(r))
@@ -67,6 +65,15 @@ func (s *State) doubtLastMember(broker int32, intact func(*meta.Partition) bool)
 		}
 	}
 	return records
+}
+
+// soleMayLackTiered reports whether keeping only these replicas would leave a single one that may lack uploaded
+// records. That must not happen: a sole replica trusts its files, and leads without asking the store.
+func (c *change) soleMayLackTiered(kept []int32) bool {
+	if !c.tiered || len(kept) != 1 || len(c.partition.Replicas) == 1 {
+		return false
+	}
+	return c.recovery == 1 || !slices.Contains(c.isr, kept[0]) && !slices.Contains(c.partition.ELR, kept[0])
 }
 
 // checkInheritedCompaction refuses a default of brokers that would make a tiered topic a compacted one.

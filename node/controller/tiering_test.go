@@ -83,9 +83,7 @@ func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing
 		w.registerTiering(2)
 		w.create("t", 1, 2)
 		w.create("local", 1, 2)
-		w.create("sole", 1)
 		w.configure("t", "remote.storage.enable", "true")
-		w.configure("sole", "remote.storage.enable", "true")
 		w.silence(2)
 		w.silence(1)
 
@@ -98,8 +96,59 @@ func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing
 		w.do(req)
 		w.heartbeat(1, nil)
 		w.want("t", fmt.Sprint("leader=1 isr=[1] elr=[] last=[] recovering=", want))
-		w.want("sole", fmt.Sprint("leader=1 isr=[1] elr=[] last=[] recovering=", want))
 		w.want("local", "leader=1 isr=[1] elr=[] last=[] recovering=0")
+	}
+}
+
+// movingSoleReplica has t-0 on its way from broker 1 to a target, with unclean elections allowed.
+func movingSoleReplica(t *testing.T, tiered bool, target ...int32) *world {
+	w := newWorld(t, map[string]string{"remote.log.storage.system.enable": "true"})
+	w.start(3)
+	for id := range int32(3) {
+		w.registerTiering(id + 1)
+	}
+	w.create("t", 1)
+	w.configure("t", "remote.storage.enable", fmt.Sprint(tiered))
+	w.configure("t", "unclean.leader.election.enable", "true")
+	if err := w.move(false, target...); err != nil {
+		t.Fatal(err)
+	}
+	return w
+}
+
+func TestATieredPartitionKeepsItsReplicasUntilTheLastOneHasRecovered(t *testing.T) {
+	for tiered, want := range map[bool]string{false: "[2]", true: "[2 1]"} {
+		w := movingSoleReplica(t, tiered, 2)
+		w.silence(1)
+		w.want("t", "leader=2 isr=[2] elr=[] last=[] recovering=1")
+		if err := w.move(false, 2); err != nil || fmt.Sprint(w.partition("t").Replicas) != want {
+			t.Errorf("tiered=%t: %s, %v", tiered, w.layout(), err)
+		}
+		if w.propose(2); len(w.partition("t").Replicas) != 1 {
+			t.Errorf("tiered=%t, after the recovery: %s", tiered, w.layout())
+		}
+	}
+}
+
+func TestACancelLeavesNoSoleReplicaThatMayLackTieredRecords(t *testing.T) {
+	w := movingSoleReplica(t, true, 2, 3)
+	refused := func(when string) {
+		t.Helper()
+		if err := w.move(false); err != kerr.InvalidReplicaAssignment {
+			t.Fatalf("%s: %v, %s", when, err, w.layout())
+		}
+	}
+	w.silence(3)
+	w.propose(1, 2)
+	w.silence(1)
+	refused("out of sync")
+	w.heartbeat(1, nil)
+	w.silence(2)
+	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=1")
+	refused("recovering")
+	w.propose(1)
+	if err := w.move(false); err != nil || len(w.partition("t").Replicas) != 1 {
+		t.Errorf("after the recovery: %v, %s", err, w.layout())
 	}
 }
 

@@ -234,17 +234,6 @@ func (i *Image) Broker(id int32) *Broker {
 // Brokers visits the registered brokers, fenced ones included, in the order of ids.
 func (i *Image) Brokers() iter.Seq[*Broker] { return values(&i.brokers) }
 
-// HasSeveralBrokers reports whether more than one broker is registered, fenced or not.
-func (i *Image) HasSeveralBrokers() bool {
-	n := 0
-	for range i.Brokers() {
-		if n++; n > 1 {
-			return true
-		}
-	}
-	return false
-}
-
 // Controller returns the registration of a controller, or nil.
 func (i *Image) Controller(id int32) *RegisterControllerRecord {
 	c, _ := i.controllers.get(id)

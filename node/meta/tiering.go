@@ -25,11 +25,19 @@ func (l Levels) ServesTiering() bool { return l.Newest(TieringFeature) > 0 }
 // TieredTopics lists the topics that have remote.storage.enable=true.
 func (i *Image) TieredTopics() (names []string) {
 	for r, c := range i.configs.all() {
-		if v, _ := c.Get("remote.storage.enable"); r.Type == TopicResource && strings.EqualFold(strings.TrimSpace(v), "true") {
+		if r.Type == TopicResource && enablesTiering(c) {
 			names = append(names, r.Name)
 		}
 	}
 	return names
+}
+
+// IsTiered reports whether a topic has remote.storage.enable=true.
+func (i *Image) IsTiered(topic string) bool { return enablesTiering(i.Config(TopicResource, topic)) }
+
+func enablesTiering(c Config) bool {
+	v, _ := c.Get("remote.storage.enable")
+	return strings.EqualFold(strings.TrimSpace(v), "true")
 }
 
 // NodeWithoutTiering returns a registered node that cannot read tiered logs, if there is one.

@@ -159,8 +159,8 @@ func (p *Partition) awaitsRemote(t *task.T, reg partition.Registration, elected 
 }
 
 // mayLackTiered reports whether an elected replica's log may lack records that were uploaded. After a clean
-// election it has them all. So has the only broker with its files intact, since only synced records are uploaded.
-// That does not hold for every sole replica: before a reassignment, another one may have uploaded.
+// election it has them all. So has a sole replica with its files intact, since only synced records are uploaded,
+// and a reassignment keeps the other replicas until it has recovered.
 func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	p.mu.Lock()
 	r, leads := p.recovery, p.leader != nil && p.reg.LeaderEpoch == reg.LeaderEpoch
@@ -170,14 +170,14 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	}
 	suspect := reg.Recovering
 	if len(reg.Replicas) == 1 {
-		image, open := p.m.image.Load(), p.log.OngoingTxns()
+		open := p.log.OngoingTxns()
 		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // a crash ended the last recovery
 		suspect = p.log.LatestEpoch() < 0 && p.log.HasEvicted() || p.log.LostTail() && !r.done || unfinished || r.waiting
 		// A recovery of the quorum may have brought back a copy of the disk that is older than the store.
 		// The gap in the epochs shows that nothing was written since.
 		last := max(p.log.LatestEpoch(), 0)
 		unwritten := reg.LeaderEpoch-last > meta.RecoveryEpochGap(last)/2
-		suspect = suspect || reg.Recovering && (image.HasSeveralBrokers() || unwritten && image.Recovery().ID != "")
+		suspect = suspect || reg.Recovering && unwritten && p.m.image.Load().Recovery().ID != ""
 	}
 	if !suspect {
 		return false
