@@ -110,13 +110,17 @@ func (l *Leader) CanJoin(id int32) bool {
 	return f != nil && !l.inMaximalISR(id) && f.known && f.endOffset >= l.hw && f.endOffset >= l.epochStart
 }
 
-// LowWatermark is the offset below which no living replica has anything: the least log
-// start, ownStart the leader's. It is -1 while a living follower has not told its own.
+// SetLogStart tells the leader its log start offset. A follower joins the ISR only once it has that
+// offset too. Otherwise one that was fenced during a DeleteRecords could be elected and serve the records again.
+func (l *Leader) SetLogStart(offset int64) { l.logStart = offset }
+
+// LowWatermark is the least log start offset of the replicas that are unfenced, in the ISR or proposed
+// for it. ownStart is the leader's. It is -1 while one of them has not told its own.
 func (l *Leader) LowWatermark(ownStart int64, brokers Brokers) int64 {
 	low := ownStart
 	for i := range l.followers {
 		f := &l.followers[i]
-		if b := brokers.Standing(f.id); b.Known && !b.Fenced {
+		if b := brokers.Standing(f.id); b.Known && !b.Fenced || l.inMaximalISR(f.id) {
 			low = min(low, f.logStart)
 		}
 	}

@@ -62,7 +62,11 @@ func (f *follower) eligible(brokers Brokers) bool {
 
 // Joins tells whether a follower is to be proposed for the ISR now.
 func (l *Leader) Joins(id int32, brokers Brokers) bool {
-	return l.pending == nil && l.CanJoin(id) && l.find(id).eligible(brokers)
+	if l.pending != nil || !l.CanJoin(id) {
+		return false
+	}
+	f := l.find(id)
+	return f.eligible(brokers) && max(f.logStart, 0) >= l.logStart
 }
 
 // Propose is the change that the controller is to be asked for, if there is one and none is

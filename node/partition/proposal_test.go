@@ -255,6 +255,24 @@ func TestLowWatermarkIsTheLeastStartOfLivingReplicas(t *testing.T) {
 	}
 }
 
+func TestAFollowerJoinsOnlyWithTheLeadersLogStart(t *testing.T) {
+	l, c := behind(), allAlive()
+	l.SetLogStart(5)
+	if p, ok := l.Propose(8, lag, c, 10, 0); ok {
+		t.Fatalf("proposes %v, although broker 3 starts at 0", ids(p))
+	}
+	l.FollowerFetched(FollowerFetch{Replica: 3, BrokerEpoch: 30, Offset: 8, LogStart: 5, LeaderEnd: 8})
+	if p, _ := l.Propose(8, lag, c, 10, 0); len(p.ISR) != 3 {
+		t.Fatalf("proposes %v", ids(p))
+	}
+	// The controller may accept the proposal, whatever this leader's metadata says.
+	c.change(3, func(s *Standing) { s.Fenced = true })
+	l.FollowerFetched(FollowerFetch{Replica: 2, BrokerEpoch: 20, Offset: 8, LogStart: 7, LeaderEnd: 8})
+	if low := l.LowWatermark(7, c); low != 5 {
+		t.Errorf("low watermark %d, want that of the proposed follower", low)
+	}
+}
+
 type racks map[int32]string
 
 func (r racks) Rack(id int32) (string, bool) { s, ok := r[id]; return s, ok }

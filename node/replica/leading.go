@@ -155,6 +155,7 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if t.Now() < p.proposeAfter {
 		return partition.Proposal{}, false
 	}
+	p.leader.SetLogStart(p.log.LogStartOffset())
 	what, ok := p.leader.Propose(end, lagMax, p.standings(), ownEpoch, now)
 	if !ok && p.handingOver == p.leader {
 		p.handingOver = nil

@@ -219,6 +219,10 @@ func recordsDeleted(m *message, req *kmsg.DeleteRecordsRequest, resp *kmsg.Delet
 				for _, node := range m.steadyISR(log) {
 					err = cmp.Or(err, m.startsAt(m.server(node), log, p.LowWatermark))
 				}
+				if role := m.replicas.roles[replicaKey{m.sender.ID, log}]; err == nil && role.leads && role.since < m.Asked {
+					key := termKey{log, role.epoch}
+					m.replicas.deleted[key] = max(m.replicas.deleted[key], p.LowWatermark)
+				}
 				return err
 			})
 		}

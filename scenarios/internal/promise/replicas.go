@@ -21,6 +21,8 @@ type replicaState struct {
 	// required is the last batch that a follower needs in order to join the ISR in a leader epoch: the
 	// leader's last one from before the epoch, or a later one that was acknowledged.
 	required map[termKey]*ledger.Batch
+	// deleted holds the highest low watermark that a DeleteRecords response had in a leader epoch.
+	deleted map[termKey]int64
 	// starts holds the highest log start offset that has been durable.
 	starts map[replicaKey]int64
 	// swapped holds the trace event at which a segment was last replaced.
@@ -49,7 +51,8 @@ func (w *watcher) server(node int32) *harness.Server { return w.r.Servers[node-1
 
 func (w *watcher) watchReplicas() {
 	w.replicas = replicaState{
-		roles: map[replicaKey]role{}, required: map[termKey]*ledger.Batch{}, starts: map[replicaKey]int64{}, swapped: map[replicaKey]uint64{},
+		roles: map[replicaKey]role{}, required: map[termKey]*ledger.Batch{}, deleted: map[termKey]int64{},
+		starts: map[replicaKey]int64{}, swapped: map[replicaKey]uint64{},
 	}
 	w.l.OnRename(func(s *harness.Server, path string) {
 		if strings.HasSuffix(path, ".log.swap") {
@@ -135,13 +138,20 @@ func (w *watcher) acknowledged(check checker.Check, b *ledger.Batch) error {
 func (w *watcher) checkJoins(v *ledger.Version) {
 	eachChange(v, func(id meta.UUID, index int32, was, now *meta.Partition) {
 		log := w.l.Log(id, index)
-		need := w.replicas.required[termKey{log, was.LeaderEpoch}]
-		if need == nil || need.Last < log.Start || was.Leader < 0 || now.LeaderRecoveryState != 0 {
+		if was.Leader < 0 || now.LeaderRecoveryState != 0 {
 			return
 		}
+		key := termKey{log, was.LeaderEpoch}
 		for _, node := range now.ISR {
-			if elected := now.Leader == node && slices.Contains(was.ELR, node); !elected && !slices.Contains(was.ISR, node) {
+			if elected := now.Leader == node && slices.Contains(was.ELR, node); elected || slices.Contains(was.ISR, node) {
+				continue
+			}
+			if need := w.replicas.required[key]; need != nil && need.Last >= log.Start {
 				w.judge(checker.ISRJoins, "I3", w.server(node), log, unless(need.HeldBy(node), "the replica joins the ISR %v without %v", was.ISR, need))
+			}
+			if deleted := w.replicas.deleted[key]; deleted > 0 {
+				err := w.startsAt(w.server(node), log, deleted)
+				w.judge(checker.ISRJoins, "I24", w.server(node), log, unless(err == nil, "the replica joins the ISR %v with deleted records: %v", was.ISR, err))
 			}
 		}
 	})
