@@ -253,12 +253,22 @@ func (g *Monitor) vote(s *Node, path string) {
 // begin to lead it when there is another of the name.
 func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
 	g.Refresh()
-	if id, ok := g.Replicas.ID(name); ok && !g.has(s, name, id) {
+	if id, ok := g.Replicas.ID(name); ok && (!g.has(s, name, id) || s.knowsAnother(name, id)) {
 		return
 	}
 	g.readStart(s, name)
 	g.Replicas.Began(s.ID, name, epoch, offset, uint64(g.r.Rec.Stamp()))
 	g.Check()
+}
+
+// knowsAnother reports whether the process's newest metadata has another topic under the partition's name.
+// The earlier topic's folder may remain, in a directory that went offline.
+func (s *Node) knowsAnother(name string, id cluster.ID) bool {
+	if s.Image() == nil {
+		return false
+	}
+	t := s.Image().Topic(topicOf(name))
+	return t != nil && cluster.ID(t.ID) != id
 }
 
 // has reports whether a server has a directory of the topic's partition.
