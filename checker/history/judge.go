@@ -95,7 +95,7 @@ func (j *judge) lostSend(s *Send) {
 func (j *judge) keptLeader(s *Send) bool {
 	for _, e := range slices.Backward(j.h.Epochs[s.Partition]) {
 		if e.Start <= s.Offset {
-			return e.Epoch == s.LeaderEpoch && s.Offset < j.h.Logs[s.Partition].End
+			return e.Epoch == s.LeaderEpoch && !s.Reelected && s.Offset < j.h.Logs[s.Partition].End
 		}
 	}
 	return false

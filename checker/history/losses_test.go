@@ -38,5 +38,9 @@ func TestALeaderOnlyAckIsExcusedOnlyByAnotherLeader(t *testing.T) {
 		if v := h.Check(); v.OK() != ok {
 			t.Errorf("with the epochs %v, the violations are %v", epochs, v.Violations)
 		}
+		h.Sends[1].Reelected = true
+		if v := h.Check(); !v.OK() {
+			t.Errorf("with the epochs %v and a later one that may have acknowledged, the violations are %v", epochs, v.Violations)
+		}
 	}
 }

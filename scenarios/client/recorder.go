@@ -136,27 +136,28 @@ func (r *Recorder) Settle(i int, o history.Outcome, offset int64, synced bool, b
 }
 
 func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, by string) history.Send {
-	epoch := r.ledIn(i, by)
+	asked, answered := r.ledIn(i, by)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stamp++
 	s := &r.h.Sends[i]
-	s.LeaderEpoch = epoch
+	s.LeaderEpoch, s.Reelected = asked, answered != asked
 	s.Outcome, s.Offset, s.Return, s.Synced = o, offset, r.stamp, synced
 	// A single copy has committed what it acknowledged, whatever was asked for.
 	s.Alone = s.Acks != -1 && r.h.Replicated[s.Partition]
 	return *s
 }
 
-// ledIn is in which epoch the broker that answered a send led, -1 if that is not known.
-func (r *Recorder) ledIn(i int, by string) int32 {
+// ledIn returns the newest epochs in which the broker that answered a send had led at the request and by now,
+// or -1 if that is not known.
+func (r *Recorder) ledIn(i int, by string) (asked, answered int32) {
 	r.mu.Lock()
-	s := r.h.Sends[i]
+	s, now := r.h.Sends[i], r.stamp+1
 	r.mu.Unlock()
 	if r.LedIn == nil {
-		return -1
+		return -1, -1
 	}
-	return r.LedIn(s.Partition, by, s.Invoke)
+	return r.LedIn(s.Partition, by, s.Invoke), r.LedIn(s.Partition, by, now)
 }
 
 // Disowned notes that a send was called out of order though all before it was acknowledged, and
