@@ -73,7 +73,9 @@ func (c *change) soleMayLackTiered(kept []int32) bool {
 	if !c.tiered || len(kept) != 1 || len(c.partition.Replicas) == 1 {
 		return false
 	}
-	return c.recovery == 1 || !slices.Contains(c.isr, kept[0]) && !slices.Contains(c.partition.ELR, kept[0])
+	// A fenced broker may have crashed, which it tells only when it registers again.
+	complete := slices.Contains(c.isr, kept[0]) || slices.Contains(c.partition.ELR, kept[0])
+	return c.recovery == 1 || !complete || !c.acceptable(kept[0])
 }
 
 // checkInheritedCompaction refuses a default of brokers that would make a tiered topic a compacted one.

@@ -139,6 +139,11 @@ func TestACancelLeavesNoSoleReplicaThatMayLackTieredRecords(t *testing.T) {
 		}
 	}
 	w.silence(3)
+	w.configure("t", "unclean.leader.election.enable", "false")
+	w.silence(1)
+	refused("eligible, but fenced")
+	w.heartbeat(1, nil)
+	w.configure("t", "unclean.leader.election.enable", "true")
 	w.propose(1, 2)
 	w.silence(1)
 	refused("out of sync")

@@ -110,9 +110,9 @@ func (l *Leader) CanJoin(id int32) bool {
 	return f != nil && !l.inMaximalISR(id) && f.known && f.endOffset >= l.hw && f.endOffset >= l.epochStart
 }
 
-// SetLogStart tells the leader its log start offset. A follower joins the ISR only once it has that
-// offset too. Otherwise one that was fenced during a DeleteRecords could be elected and serve the records again.
-func (l *Leader) SetLogStart(offset int64) { l.logStart = offset }
+// RequireLogStart lets followers join the ISR only once their logs start at or above an offset. Otherwise one
+// that was fenced during a DeleteRecords could be elected and serve the records again.
+func (l *Leader) RequireLogStart(offset int64) { l.logStart = max(l.logStart, offset) }
 
 // LowWatermark is the least log start offset of the replicas that are unfenced, in the ISR or proposed
 // for it. ownStart is the leader's. It is -1 while one of them has not told its own.

@@ -38,7 +38,7 @@ type Leader struct {
 	pending    *Proposal // on its way to the controller, or nil
 	followers  []follower
 	epochStart int64
-	logStart   int64 // see SetLogStart
+	logStart   int64 // see RequireLogStart
 	hw         int64
 }
 

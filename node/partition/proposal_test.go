@@ -257,7 +257,7 @@ func TestLowWatermarkIsTheLeastStartOfLivingReplicas(t *testing.T) {
 
 func TestAFollowerJoinsOnlyWithTheLeadersLogStart(t *testing.T) {
 	l, c := behind(), allAlive()
-	l.SetLogStart(5)
+	l.RequireLogStart(5)
 	if p, ok := l.Propose(8, lag, c, 10, 0); ok {
 		t.Fatalf("proposes %v, although broker 3 starts at 0", ids(p))
 	}

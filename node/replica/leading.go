@@ -83,7 +83,7 @@ func (p *Partition) InSync(follower int32) bool {
 }
 
 // LowWatermark is the offset below which no living replica has anything (DeleteRecords waits
-// for it). The error is LeaderEpoch's.
+// for it). From now on, no follower joins the ISR without the log's present start. The error is LeaderEpoch's.
 func (p *Partition) LowWatermark() (int64, error) {
 	if err := p.log.Err(); err != nil {
 		return -1, err
@@ -93,7 +93,9 @@ func (p *Partition) LowWatermark() (int64, error) {
 	if _, err := p.leaderEpoch(-1); err != nil {
 		return -1, err
 	}
-	return p.leader.LowWatermark(p.log.LogStartOffset(), p.standings()), nil
+	start := p.log.LogStartOffset()
+	p.leader.RequireLogStart(start)
+	return p.leader.LowWatermark(start, p.standings()), nil
 }
 
 // NearestInRack is the replica that a consumer in the rack is to read from (KIP-392), this
@@ -155,7 +157,6 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	if t.Now() < p.proposeAfter {
 		return partition.Proposal{}, false
 	}
-	p.leader.SetLogStart(p.log.LogStartOffset())
 	what, ok := p.leader.Propose(end, lagMax, p.standings(), ownEpoch, now)
 	if !ok && p.handingOver == p.leader {
 		p.handingOver = nil
@@ -192,14 +193,13 @@ func (p *Partition) answered(t *task.T, to partition.Proposal, code int16, now p
 	p.mu.Unlock()
 	if verdict == partition.Accepted {
 		p.tellISR(before, after)
-		// The smaller set may have committed more, or be too small; no fetch or append may come
-		// to notice.
-		if !p.advance() {
-			p.check()
-		}
 	} else {
 		p.m.emit(ISRProposalFailed{Topic: p.topic, Partition: p.key.Partition, Code: code, Verdict: verdict})
-		p.advance() // a replica that was refused no longer holds the high watermark back
+	}
+	// A smaller ISR may be too small. Neither a replica that left nor one that was refused holds the high
+	// and low watermarks back any more, and no fetch or append may come to notice.
+	if !p.advance() {
+		p.check()
 	}
 	return verdict == partition.Unsettled
 }

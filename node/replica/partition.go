@@ -479,6 +479,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.m.emit(event.LeaderBegan{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch, Offset: start})
 	p.mu.Lock()
 	p.leader = partition.NewLeader(p.m.self, reg, start, p.log.HighWatermark(), t.Now())
+	p.leader.RequireLogStart(p.log.LogStartOffset()) // an earlier leader may have acknowledged it
 	p.reg = reg
 	p.raiseHighWatermark() // before a consumer can see a stale one from the checkpoint
 	p.mu.Unlock()
