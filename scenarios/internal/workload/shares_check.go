@@ -21,7 +21,7 @@ func (w *shares) Verify(r *harness.Run) {
 	w.readDeadLetters(r)
 	for _, p := range w.group.Partitions {
 		p.Losses, p.StateLosses = r.LossesOf(p.Name), w.losses.of(r, w.group.ID, p.Topic, p.Index)
-		p.Compacted = func(offset int64) bool { return r.Rec.CompactedPast(p.Name, offset, offset+1) }
+		p.Compacted = func(offset int64) bool { return r.Archive(p.Name).Removed(offset) }
 		readQueue(r, p)
 		if p.Pending == "" {
 			continue
