@@ -151,7 +151,13 @@ func (w *watcher) producerWrote(s *harness.Server, b *ledger.Batch) {
 		d := decision{key, marker.Commit}
 		w.transactions.markers[d] = append(w.transactions.markers[d], b)
 		if !w.transactions.forced[d] {
-			w.judge(checker.Markers, "I19", s, p, w.decided(key, marker.Commit))
+			err := w.decided(key, marker.Commit)
+			// Before it leads, a replica restores markers from the remote log. That has the outcome, but not whether the
+			// coordinator bumped the epoch.
+			if err != nil && !w.replicas.roles[replicaKey{s.ID, b.Log}].leads {
+				err = w.decided(writeKey{key.producer, key.epoch + 1, p}, marker.Commit)
+			}
+			w.judge(checker.Markers, "I19", s, p, err)
 		}
 	} else if b.IsTransactional() && ledger.Settings(s, w.l.Metadata.Latest().Image).TxnVerification {
 		absent := fmt.Errorf("%v is appended for producer %d in epoch %d, which has not added the partition to a transaction", b, key.producer, key.epoch)
