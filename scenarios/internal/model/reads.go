@@ -51,6 +51,15 @@ func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 	return v
 }
 
+// mayHoldLostRecords reports whether the broker is not the newest leader, and may not have truncated the records of a permitted loss yet.
+func (v *logView) mayHoldLostRecords() bool {
+	if v.Run.Monitor == nil || !v.lostSince(v.topic, 0) {
+		return false
+	}
+	leader := v.Run.Monitor.Replicas.Leader(v.name())
+	return leader > 0 && v.Run.Servers[leader-1].Addr() != v.addr
+}
+
 func (v *logView) read() bool {
 	committed, began := int64(0), v.now()
 	if m := v.Run.Monitor; m != nil {
