@@ -146,7 +146,7 @@ func (d drill) failover() {
 	}
 	fast := dies && d.Config.FastFailover
 	if s != controller || d.controllerReplaced(s, fast) {
-		d.fenced(s, fast && s == restarted)
+		d.fenced(s, fast && s == restarted, s == controller)
 	}
 	s.Resume()
 	if !d.Aborted() {
@@ -171,15 +171,25 @@ func (d drill) replacementTime() time.Duration {
 	return millis(c.ControllerFetchTimeoutMs) + 5*(2*millis(c.ControllerElectionTimeoutMs)+millis(c.ControllerElectionBackoffMs))
 }
 
-func (d drill) fenced(s *harness.Server, fast bool) {
-	limit := millis(d.Config.BrokerSessionTimeoutMs)
+// fenced requires that the controller fences a broker in time. Right after an election, a rival that has
+// collected pre-votes may force another one, whose winner starts all sessions anew.
+func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
+	session := millis(d.Config.BrokerSessionTimeoutMs)
+	limit, deposed := session, false
 	if fast {
 		limit = 0
 	}
-	d.within(checker.ClusterTimes, "late", s.Name+" is fenced", limit+2*detectionSlack, func() bool {
+	d.Observe(func(by *harness.Server, e event.Event) {
+		deposed = deposed || afterElection && by != s && e.Name() == "quorum-leader-resigned"
+	})
+	fenced := func() bool {
 		b := d.metadata().Broker(s.ID)
 		return b == nil || b.Fenced
-	})
+	}
+	if d.within(checker.ClusterTimes, "late", s.Name+" is fenced", limit+2*detectionSlack, func() bool { return deposed || fenced() }) && deposed {
+		d.World.Probe("drill-second-election")
+		d.within(checker.ClusterTimes, "late", s.Name+" is fenced after a second election", d.replacementTime()+session+2*detectionSlack, fenced)
+	}
 }
 
 // laggingFollower cuts a follower off from its leader, while both still reach the controller (R3).
