@@ -255,8 +255,14 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 		if g.Classic != nil {
 			seen.generations = c.contact(member{id, ""}).generations
 		}
+		d := duty{checker.GroupTimes, x.server, "the removal of a silent member", about{x, memberID, seen}}
+		// The replica may have compacted the member away before a permitted loss took its tombstone.
+		if cut := w.r.Rec.GroupCut; !x.removed[m] && w.overdue(d, session) && cut != nil && cut(id) {
+			w.r.Verdict.Count(checker.GroupTimes, 1)
+			x.removed[m] = w.r.Excuse(checker.GroupTimes, checker.CutCompactedLog)
+		}
 		if !x.removed[m] {
-			w.owes(duty{checker.GroupTimes, x.server, "the removal of a silent member", about{x, memberID, seen}}, "late", session)
+			w.owes(d, "late", session)
 		}
 	}
 	for i := 0; g.Classic != nil && i < len(g.Classic.Members); i++ {

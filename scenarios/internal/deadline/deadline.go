@@ -146,9 +146,15 @@ func (w *watcher) owes(d duty, invariant string, limit time.Duration) {
 		w.duties[d] = o
 	}
 	o.round = w.round
-	if waited := now.Sub(o.since); waited-slack > limit && !w.r.Rec.Failed() {
+	if waited := now.Sub(o.since); w.overdue(d, limit) && !w.r.Rec.Failed() {
 		w.r.Rec.Failf(invariant, d.server.Name, "%s is overdue: %v have passed in a calm period, and the limit is %v: %v", d.what, waited, limit, d.subject)
 	}
+}
+
+// overdue reports whether a duty has been open for longer than limit.
+func (w *watcher) overdue(d duty, limit time.Duration) bool {
+	o := w.duties[d]
+	return o != nil && !o.disturbed && w.r.World.Now().Sub(o.since)-slack > limit
 }
 
 // postpone notes that a duty is open, and that its node cannot do it now.
