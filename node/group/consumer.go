@@ -32,7 +32,7 @@ func (ConsumerDescribe) isCommand()  {}
 type hostedConsumer struct{ *consumer.Group }
 
 func (g hostedConsumer) sessionMs(s *Shard, member string) int32 {
-	if m := g.Members[member]; m.IsClassic() {
+	if m, ok := g.Members[member]; ok && m.IsClassic() {
 		return m.ClassicMemberMetadata.SessionTimeoutMs
 	}
 	return s.consumerEnv(g.ID).Settings.SessionTimeoutMs

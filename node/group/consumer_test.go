@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"seedlog/node/internal/consumer"
+	"seedlog/node/internal/membership"
 	"seedlog/node/meta"
 )
 
@@ -110,6 +113,22 @@ func TestMemberThatDoesNotRevokeIsRemoved(t *testing.T) {
 	h.refuse = refused // the first attempt to remove it
 	h.advance(2 * time.Second)
 	h.expectBeat(beatOf("a", 2, 0, 1), "UNKNOWN_MEMBER_ID")
+	h.expectBeat(beatOf("b", 3), "4 [0 1 2 3]")
+}
+
+func TestAnAssignmentWithoutItsMemberRecordExpires(t *testing.T) {
+	h := consumerHost(t)
+	h.expectBeat(beatOf("a", 0), "2 [0 1 2 3]")
+	schema := consumer.Schema()
+	lost := hostedRecords(schema, "g", []membership.Record{{Key: membership.Key{Type: schema.Member, Name: "a"}}})[0]
+	i := slices.IndexFunc(h.log, func(r Record) bool { return bytes.Equal(r.Key, lost.Key) })
+	h.log, h.at = slices.Delete(h.log, i, i+1), slices.Delete(h.at, i, i+1)
+	h.boot()
+	h.expectBeat(beatOf("b", 0), "3")
+	half := time.Duration(h.cfg.Consumer.SessionTimeoutMs) * time.Millisecond / 2
+	h.advance(half)
+	h.expectBeat(beatOf("b", 3), "3")
+	h.advance(half + time.Second)
 	h.expectBeat(beatOf("b", 3), "4 [0 1 2 3]")
 }
 

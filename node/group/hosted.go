@@ -43,6 +43,7 @@ type groupCore interface {
 	AssignedAtMs() int64
 	Size() int
 	MemberIDs() []string
+	Orphans() []string
 	Has(member string) bool
 	Revoking(member string) bool
 	RevocationTimeoutMs(member string) int32
@@ -276,6 +277,9 @@ func (s *Shard) expireMember(h hosted, k TimerKey) {
 func (s *Shard) resumeHosted(id string, h hosted) {
 	for _, member := range h.MemberIDs() {
 		s.renew(id, member)
+	}
+	for _, orphan := range h.Orphans() { // otherwise nobody would get what it holds
+		s.setDeadline(TimerKey{TimerSession, id, orphan}, h.sessionMs(s, orphan))
 	}
 	h.loaded(s)
 }

@@ -150,6 +150,14 @@ func (g *Group[M, K]) Epoch() int32 { return g.epoch }
 // MemberIDs lists the members in order.
 func (g *Group[M, K]) MemberIDs() []string { return SortedKeys(g.Members) }
 
+// Orphans lists, in order, the ids that have an assignment but no member record. A replica can be left with
+// those if it loses committed records after compaction has removed the ones that they replaced.
+func (g *Group[M, K]) Orphans() []string {
+	ids := slices.DeleteFunc(slices.Concat(SortedKeys(g.Currents), SortedKeys(g.Targets)), g.Has)
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
 // Has reports whether a member exists.
 func (g *Group[M, K]) Has(id string) bool {
 	_, ok := g.Members[id]
