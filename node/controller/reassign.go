@@ -68,7 +68,7 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 		return records, refusedLoss(topic, wanted.Partition, cancel)
 	}
 	if c.soleMayLackTiered(c.replicas) {
-		return records, failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because broker %d may lack records that are in remote storage. Retry when it is running and in sync. If it was elected uncleanly, it must first reach the object store.", topic, wanted.Partition, c.replicas[0])
+		return records, failf(kerr.InvalidReplicaAssignment, "Unable to leave %s:%d on broker %d alone, because that may lack records that are in remote storage. Retry when it is running and in sync. If it was elected uncleanly, it must first reach the object store.", topic, wanted.Partition, c.replicas[0])
 	}
 	return s.appendChange(records, c), nil
 }

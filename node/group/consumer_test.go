@@ -119,17 +119,32 @@ func TestMemberThatDoesNotRevokeIsRemoved(t *testing.T) {
 func TestAnAssignmentWithoutItsMemberRecordExpires(t *testing.T) {
 	h := consumerHost(t)
 	h.expectBeat(beatOf("a", 0), "2 [0 1 2 3]")
-	schema := consumer.Schema()
-	lost := hostedRecords(schema, "g", []membership.Record{{Key: membership.Key{Type: schema.Member, Name: "a"}}})[0]
-	i := slices.IndexFunc(h.log, func(r Record) bool { return bytes.Equal(r.Key, lost.Key) })
-	h.log, h.at = slices.Delete(h.log, i, i+1), slices.Delete(h.at, i, i+1)
-	h.boot()
+	h.forget(membership.Key{Type: consumer.Schema().Member, Name: "a"})
 	h.expectBeat(beatOf("b", 0), "3")
 	half := time.Duration(h.cfg.Consumer.SessionTimeoutMs) * time.Millisecond / 2
 	h.advance(half)
 	h.expectBeat(beatOf("b", 3), "3")
 	h.advance(half + time.Second)
 	h.expectBeat(beatOf("b", 3), "4 [0 1 2 3]")
+}
+
+func TestAGroupWithoutItsEpochRecordAssignsAgain(t *testing.T) {
+	h := consumerHost(t)
+	h.beat(beatOf("a", 0))
+	h.beat(beatOf("a", -1))
+	h.forget(membership.Key{Type: consumer.Schema().Epoch})
+	h.expectBeat(beatOf("b", 0), "4 [0 1 2 3]")
+}
+
+// forget drops all records of a key of the consumer group "g", and loads the rest.
+func (h *host) forget(k membership.Key) {
+	key := consumer.Schema().EncodeKey("g", k)
+	for i := len(h.log) - 1; i >= 0; i-- {
+		if bytes.Equal(h.log[i].Key, key) {
+			h.log, h.at = slices.Delete(h.log, i, i+1), slices.Delete(h.at, i, i+1)
+		}
+	}
+	h.boot()
 }
 
 func TestEachRevocationGetsTheWholeRebalanceTimeout(t *testing.T) {

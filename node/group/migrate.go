@@ -70,7 +70,7 @@ func (s *Shard) downgraded(ch *consumer.Change) *kmsg.GroupMetadataValue {
 
 // proposeDowngrade replaces the hosted group g by the classic group v, in place of st's records.
 func (s *Shard) proposeDowngrade(g *group, v *kmsg.GroupMetadataValue, st stage) {
-	members, applied := g.hosted().MemberIDs(), st.applied
+	members, applied := append(g.hosted().MemberIDs(), g.hosted().Orphans()...), st.applied
 	v.Version = valueGroupMetadata
 	st.records = append(g.tombstones(), Record{groupKey(g.id), v.AppendTo(nil)})
 	st.applied = func() {

@@ -297,6 +297,7 @@ func (s *Shard) expired(k TimerKey) {
 	}
 	g := s.groups[k.Group]
 	if g == nil {
+		delete(s.deadlines, k) // an orphan's, whose group was deleted
 		return
 	}
 	if h := g.hosted(); h != nil {

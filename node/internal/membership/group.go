@@ -144,8 +144,8 @@ func (g *Group[M, K]) Bytes() int64 { return g.bytes }
 // Size is the number of members.
 func (g *Group[M, K]) Size() int { return len(g.Members) }
 
-// Epoch is the group epoch.
-func (g *Group[M, K]) Epoch() int32 { return g.epoch }
+// Epoch is the group epoch. If its record is lost, as Orphans describes, it continues from the assignment epoch.
+func (g *Group[M, K]) Epoch() int32 { return max(g.epoch, g.TargetEpoch.AssignmentEpoch) }
 
 // MemberIDs lists the members in order.
 func (g *Group[M, K]) MemberIDs() []string { return SortedKeys(g.Members) }

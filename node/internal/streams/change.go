@@ -61,7 +61,7 @@ func (c *Change) EndDelay() {
 func (c *Change) currentLayout() *layout { return c.layoutFor(c.env.Image) }
 
 func (c *Change) raiseEpoch(v metadataValue) {
-	v.Epoch++
+	v.Epoch = max(v.Epoch, c.Epoch()) + 1
 	c.Put(typeEpoch, "", &v)
 }
 

@@ -49,6 +49,8 @@ type shard struct {
 	epoch  int32
 	// removed holds the classic members that are gone and may still be in the group's record.
 	removed map[member]bool
+	// answered holds the members whose heartbeat the shard has accepted.
+	answered map[member]bool
 	// polled is the leader's last batch at the last poll, or nil.
 	polled *ledger.Batch
 }
@@ -86,6 +88,11 @@ func (w *watcher) watchCoordinators(tap *wiretap.Tap) {
 	tap.OnResponse(func(x *wiretap.Exchange) {
 		if m, ok := senderOf(x.Request); ok {
 			c.contact(m).responses++
+			for _, shard := range c.shards {
+				if shard.server.Name == x.Server && acceptsHeartbeat(x.Response) {
+					shard.answered[m] = true
+				}
+			}
 		}
 		if req, ok := x.Request.(*kmsg.InitProducerIDRequest); ok && req.TransactionalID != nil && x.Response.(*kmsg.InitProducerIDResponse).ErrorCode == 0 {
 			c.initialized[*req.TransactionalID] = true
@@ -119,6 +126,18 @@ func senderOf(req kmsg.Request) (m member, ok bool) {
 	return m, m.id != ""
 }
 
+func acceptsHeartbeat(resp kmsg.Response) bool {
+	switch resp := resp.(type) {
+	case *kmsg.HeartbeatResponse:
+		return resp.ErrorCode == 0
+	case *kmsg.StreamsGroupHeartbeatResponse:
+		return resp.ErrorCode == 0
+	case *kmsg.ConsumerGroupHeartbeatResponse:
+		return resp.ErrorCode == 0
+	}
+	return false
+}
+
 func (w *watcher) observeShards(s *harness.Server, e event.Event) {
 	c, topic := &w.coordinators, coord.Topic
 	if wrapped, ok := e.(coord.TxnShardEvent); ok {
@@ -127,7 +146,7 @@ func (w *watcher) observeShards(s *harness.Server, e event.Event) {
 	switch e := e.(type) {
 	case coord.ShardLoaded:
 		if log, _ := w.l.On(s, topic, e.Partition); log != nil {
-			c.shards = append(c.shards, &shard{s, s.Boots, log, e.Epoch, map[member]bool{}, nil})
+			c.shards = append(c.shards, &shard{s, s.Boots, log, e.Epoch, map[member]bool{}, map[member]bool{}, nil})
 		}
 	case coord.ShardEnded:
 		c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool {
@@ -257,7 +276,7 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 		}
 		d := duty{checker.GroupTimes, x.server, "the removal of a silent member", about{x, memberID, seen}}
 		// The replica may have compacted the member away before a permitted loss took its tombstone.
-		if cut := w.r.Rec.GroupCut; !x.removed[m] && w.overdue(d, session) && cut != nil && cut(id) {
+		if cut := w.r.Rec.GroupCut; !x.removed[m] && !x.answered[m] && w.overdue(d, session) && cut != nil && cut(id) {
 			w.r.Verdict.Count(checker.GroupTimes, 1)
 			x.removed[m] = w.r.Excuse(checker.GroupTimes, checker.CutCompactedLog)
 		}
