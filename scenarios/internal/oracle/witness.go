@@ -1,6 +1,9 @@
 package oracle
 
 import (
+	"strconv"
+	"strings"
+
 	"seedlog/checker/history"
 	"seedlog/checker/store"
 	"seedlog/scenarios/client"
@@ -32,6 +35,9 @@ func (g *Recovery) witnessLogs() {
 		name, log := Base(path), g.ParseBothTiers(path)
 		if other := logs[name]; len(log.Segments) > 0 && (other == nil || other.LogEndOffset() < log.LogEndOffset()) { // one that moved may be there twice
 			start := max(log.Segments[0].Base, g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[name])
+			if g.RemoteLog(path) == nil { // a batch that is restored from the archive may begin below the first file
+				start = max(start, g.firstFile(path))
+			}
 			logs[name], g.witnesses[name] = log, witness{at, log, start}
 		}
 	}
@@ -44,6 +50,17 @@ func (g *Recovery) witnessLogs() {
 	for _, fn := range g.r.beforeLoss {
 		fn(logs)
 	}
+}
+
+// firstFile is the base offset in the name of a folder's first segment, or 0.
+func (g *Recovery) firstFile(path string) int64 {
+	for _, info := range g.s.Disk.List(path) {
+		if name, ok := strings.CutSuffix(info.Name, ".log"); ok {
+			base, _ := strconv.ParseInt(name, 10, 64)
+			return base
+		}
+	}
+	return 0
 }
 
 // took returns what a log had from an offset on before the fault that ended it there, or nil if that
