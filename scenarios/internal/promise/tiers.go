@@ -114,7 +114,7 @@ func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log
 	if last == nil {
 		return nil // it has only the empty batch of a repair
 	}
-	return cmp.Or(last.Committed(), unless(last.DurableOn(s.ID), "%v is uploaded before it is synced", last))
+	return cmp.Or(w.committed(checker.Uploads, last), unless(last.DurableOn(s.ID), "%v is uploaded before it is synced", last))
 }
 
 // outcomesListed checks that all transactions of a segment have ended, and that it lists those that were aborted.
