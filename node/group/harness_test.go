@@ -56,6 +56,19 @@ func (h *host) boot() {
 	h.finish(h.shard.Loaded(h.now))
 }
 
+// loseAfterCompaction loads the log without the records that write appends, and without those that they replace.
+func (h *host) loseAfterCompaction(write func()) {
+	cut := len(h.log)
+	write()
+	lost := slices.Clone(h.log[cut:])
+	for i := len(h.log) - 1; i >= 0; i-- {
+		if slices.ContainsFunc(lost, func(r Record) bool { return slices.Equal(r.Key, h.log[i].Key) }) {
+			h.log, h.at = slices.Delete(h.log, i, i+1), slices.Delete(h.at, i, i+1)
+		}
+	}
+	h.boot()
+}
+
 func (h *host) replayInto(s *Shard, log []Record) {
 	for i, r := range log {
 		if err := s.Replay(int64(i), -1, r.Key, r.Value); err != nil {

@@ -143,6 +143,14 @@ func TestLostAssignmentIsSentAgain(t *testing.T) {
 	a.expect("2 [0 1] []")
 }
 
+func TestAStreamsGroupWithOnlyItsTopologyAssignsAgain(t *testing.T) {
+	h := streamsHost(t, 0)
+	a, b := &streamThread{h: h, id: "a"}, &streamThread{h: h, id: "b"}
+	a.expect("2 [0 1 2 3] []")
+	h.loseAfterCompaction(func() { a.expect("-1 [0 1 2 3] []", leaves) })
+	b.expect("2 [0 1 2 3] []")
+}
+
 func TestFirstAssignmentWaitsForTheInitialDelay(t *testing.T) {
 	h := streamsHost(t, 0)
 	h.publish(&meta.ConfigRecord{ResourceType: meta.GroupResource, ResourceName: "g", Name: "streams.initial.rebalance.delay.ms", Value: new("3000")})

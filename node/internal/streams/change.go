@@ -61,7 +61,7 @@ func (c *Change) EndDelay() {
 func (c *Change) currentLayout() *layout { return c.layoutFor(c.env.Image) }
 
 func (c *Change) raiseEpoch(v metadataValue) {
-	v.Epoch = max(v.Epoch, c.Epoch()) + 1
+	v.Epoch = max(v.Epoch, c.Epoch(), 1) + 1 // epoch 1 counts as assigned, even if its records are lost
 	c.Put(typeEpoch, "", &v)
 }
 
