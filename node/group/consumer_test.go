@@ -136,6 +136,16 @@ func TestAGroupWithoutItsEpochRecordAssignsAgain(t *testing.T) {
 	h.expectBeat(beatOf("b", 0), "4 [0 1 2 3]")
 }
 
+func TestAGroupWithoutBothEpochRecordsContinuesAboveItsMembers(t *testing.T) {
+	h := consumerHost(t)
+	h.expectBeat(beatOf("a", 0), "2 [0 1 2 3]")
+	h.loseAfterCompaction(func() { h.beat(beatOf("b", 0)) })
+	h.beat(beatOf("b", 0))
+	h.beat(beatOf("c", 0))
+	h.expectBeat(beatOf("a", 2, 0, 1, 2, 3), "2 [0 3]")
+	h.expectBeat(beatOf("a", 2, 0, 3), "4 [0 3]")
+}
+
 // forget drops all records of a key of the consumer group "g", and loads the rest.
 func (h *host) forget(k membership.Key) {
 	key := consumer.Schema().EncodeKey("g", k)

@@ -144,8 +144,17 @@ func (g *Group[M, K]) Bytes() int64 { return g.bytes }
 // Size is the number of members.
 func (g *Group[M, K]) Size() int { return len(g.Members) }
 
-// Epoch is the group epoch. If its record is lost, as Orphans describes, it continues from the assignment epoch.
-func (g *Group[M, K]) Epoch() int32 { return max(g.epoch, g.TargetEpoch.AssignmentEpoch) }
+// Epoch is the group epoch. If its record is lost, as Orphans describes, it continues from the highest
+// epoch in the other records. A member would not move to a new target that has the epoch of its old one.
+func (g *Group[M, K]) Epoch() int32 {
+	epoch := max(g.epoch, g.TargetEpoch.AssignmentEpoch)
+	if epoch == 0 {
+		for _, m := range g.Currents { //order: a maximum
+			epoch = max(epoch, m.Epoch)
+		}
+	}
+	return epoch
+}
 
 // MemberIDs lists the members in order.
 func (g *Group[M, K]) MemberIDs() []string { return SortedKeys(g.Members) }
