@@ -146,6 +146,14 @@ func TestAGroupWithoutBothEpochRecordsContinuesAboveItsMembers(t *testing.T) {
 	h.expectBeat(beatOf("a", 2, 0, 3), "4 [0 3]")
 }
 
+func TestAGroupWithoutTopicsReplacesItsLostEpochRecords(t *testing.T) {
+	h := consumerHost(t)
+	h.publish(&meta.RemoveTopicRecord{TopicID: topicT})
+	h.expectBeat(beatOf("a", 0), "2")
+	h.loseAfterCompaction(func() { h.beat(beatOf("b", 0)) })
+	h.expectBeat(beatOf("a", 2), "3")
+}
+
 // forget drops all records of a key of the consumer group "g", and loads the rest.
 func (h *host) forget(k membership.Key) {
 	key := consumer.Schema().EncodeKey("g", k)

@@ -123,6 +123,14 @@ func (h *shareHost) expect(what string, got any, want string) {
 	}
 }
 
+func TestAShareGroupWithoutTopicsReplacesItsLostEpochRecords(t *testing.T) {
+	h := newShareHost(t)
+	h.publish(&meta.RemoveTopicRecord{TopicID: topicT})
+	h.expect("epoch", h.heartbeat("a", 0).MemberEpoch, "2")
+	h.loseAfterCompaction(func() { h.heartbeat("b", 0) })
+	h.expect("epoch after the loss", h.heartbeat("a", 2).MemberEpoch, "3")
+}
+
 func TestSharePartitionsAreAssignedOnceTheyHaveState(t *testing.T) {
 	h := newShareHost(t)
 	h.expect("first heartbeat", h.assigned("a"), "[]")

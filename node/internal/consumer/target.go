@@ -16,7 +16,7 @@ func (c *Change) refresh(changed bool) {
 		return
 	}
 	changed = c.resolveRegexes() || changed
-	if hash := membership.MetadataHash(c.subscribedTopics()); changed || hash != c.hash {
+	if hash := membership.MetadataHash(c.subscribedTopics()); changed || hash != c.hash || !c.HasEpoch() {
 		c.Put(typeEpoch, "", &epochValue{c.Epoch() + 1, hash})
 		c.Put(typePartitionMetadata, "", nil)
 	}

@@ -156,6 +156,9 @@ func (g *Group[M, K]) Epoch() int32 {
 	return epoch
 }
 
+// HasEpoch reports whether a record holds the group epoch.
+func (g *Group[M, K]) HasEpoch() bool { return g.epoch > 0 }
+
 // MemberIDs lists the members in order.
 func (g *Group[M, K]) MemberIDs() []string { return SortedKeys(g.Members) }
 

@@ -99,7 +99,7 @@ func (c *Change) refresh(resubscribed bool) {
 	}
 	topics := c.subscribedTopics()
 	current := c.TargetEpoch.AssignmentEpoch >= c.Epoch()
-	if resubscribed || membership.MetadataHash(topics) != c.hash || current && c.hasUnassigned(topics) {
+	if resubscribed || !c.HasEpoch() || membership.MetadataHash(topics) != c.hash || current && c.hasUnassigned(topics) {
 		c.raiseEpochAbove(0)
 	}
 	c.editTopics(func(states topicStates) {
