@@ -296,12 +296,12 @@ func (s *Shard) expired(k TimerKey) {
 		return
 	}
 	g := s.groups[k.Group]
-	if g == nil {
-		delete(s.deadlines, k) // an orphan's, whose group was deleted
-		return
-	}
 	if h := g.hosted(); h != nil {
 		s.expireMember(h, k)
+		return
+	}
+	delete(s.deadlines, k) // an orphan's, whose group was deleted or is classic now
+	if g == nil {
 		return
 	}
 	defer s.measure(g)

@@ -16,13 +16,30 @@ func (c *Change) refresh(changed bool) {
 		return
 	}
 	changed = c.resolveRegexes() || changed
-	if hash := membership.MetadataHash(c.subscribedTopics()); changed || hash != c.hash || !c.HasEpoch() {
+	topics := c.subscribedTopics()
+	if hash := membership.MetadataHash(topics); changed || hash != c.hash || !c.HasEpoch() || c.lostTarget(topics) {
 		c.Put(typeEpoch, "", &epochValue{c.Epoch() + 1, hash})
 		c.Put(typePartitionMetadata, "", nil)
 	}
 	if len(c.Outcome.Records) == 0 { // otherwise the log may still refuse the records
 		c.checked = c.env.Image.Offset + 1
 	}
+}
+
+// lostTarget reports whether a loaded group's target assignment is of the group epoch, but leaves out
+// partitions. See [membership.Group.Orphans] for how records get lost.
+func (g *Group) lostTarget(topics []*meta.Topic) bool {
+	if g.checked > 0 || g.TargetEpoch.AssignmentEpoch < g.Epoch() {
+		return false
+	}
+	unassigned := 0
+	for _, t := range topics {
+		unassigned += len(t.Partitions)
+	}
+	for _, target := range g.Targets { //order: a sum
+		unassigned -= len(target)
+	}
+	return unassigned > 0
 }
 
 // subscribedTopics lists those that exist, by name.

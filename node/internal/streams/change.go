@@ -77,7 +77,7 @@ func (c *Change) refresh(changed bool) {
 		next.LastAssignmentConfigs = append(next.LastAssignmentConfigs, keyValue{"rack.aware.assignment.tags", strings.Join(tags, ",")})
 	}
 	if changed || next.MetadataHash != old.MetadataHash || next.ValidatedTopologyEpoch != old.ValidatedTopologyEpoch ||
-		!slices.Equal(next.LastAssignmentConfigs, old.LastAssignmentConfigs) {
+		!slices.Equal(next.LastAssignmentConfigs, old.LastAssignmentConfigs) || c.lostTarget(l) {
 		c.raiseEpoch(next)
 	}
 }

@@ -38,6 +38,8 @@ type Group struct {
 	routes *routes
 
 	hints hints
+	// targetComplete is set once every task was found in the target assignment. No record holds it.
+	targetComplete bool
 }
 
 // New returns a group without records.

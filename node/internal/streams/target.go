@@ -40,6 +40,27 @@ func (c *Change) assignIfDue() {
 	c.Assigned()
 }
 
+// lostTarget reports whether a loaded group's target assignment is of the group epoch, but leaves out
+// active tasks. See [membership.Group.Orphans] for how records get lost.
+func (g *Group) lostTarget(l *layout) bool {
+	if g.targetComplete || !l.ready() || g.TargetEpoch.AssignmentEpoch < g.Epoch() {
+		return false
+	}
+	unassigned := 0
+	for _, n := range l.tasks { //order: a sum
+		unassigned += int(n)
+	}
+	for _, target := range g.Targets { //order: a sum
+		for t := range target { //order: a sum
+			if t.role == active {
+				unassigned--
+			}
+		}
+	}
+	g.targetComplete = unassigned <= 0
+	return !g.targetComplete
+}
+
 // thread describes a member to the assignor. numbers has the subtopologies that are assigned.
 func (c *Change) thread(id string, numbers map[string]int) assignor.Thread {
 	th := assignor.Thread{Process: c.Members[id].ProcessID}

@@ -1,0 +1,168 @@
+package group
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// heartbeater is a member of a consumer, share or streams group that joins again after an error.
+type heartbeater struct {
+	id       string
+	instance *string
+	epoch    int32
+	owned    []int32
+}
+
+type sendHeartbeat func(*shareHost, *heartbeater)
+
+func sendConsumerHeartbeat(h *shareHost, m *heartbeater) {
+	req := beatOf(m.id, m.epoch, m.owned...)
+	req.InstanceID = m.instance
+	resp := h.beat(req)
+	if m.epoch, m.owned = resp.MemberEpoch, nil; resp.Assignment != nil && len(resp.Assignment.Topics) > 0 {
+		m.owned = resp.Assignment.Topics[0].Partitions
+	}
+}
+
+func sendStreamsHeartbeat(h *shareHost, m *heartbeater) {
+	thread := &streamThread{h: h.host, id: m.id, instance: m.instance, epoch: m.epoch, active: m.owned}
+	thread.send(thread.request())
+	if m.epoch, m.owned = thread.epoch, thread.active; thread.last.Response.ErrorCode != 0 {
+		m.epoch, m.owned = 0, nil
+	}
+}
+
+func sendShareHeartbeat(h *shareHost, m *heartbeater) {
+	resp := h.heartbeat(m.id, m.epoch)
+	if m.epoch, m.owned = resp.MemberEpoch, nil; resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0 {
+		m.owned = resp.Assignment.TopicPartitions[0].Partitions
+	}
+	for len(h.jobs) > 0 {
+		h.complete()
+	}
+}
+
+// lossyGroup is a group that reads four partitions.
+type lossyGroup struct {
+	*shareHost
+	send    sendHeartbeat
+	members []*heartbeater
+	joins   int
+}
+
+func newLossyGroup(t *testing.T, send sendHeartbeat) *lossyGroup {
+	h := newShareHost(t)
+	h.cfg.Streams.InitialRebalanceDelayMs, h.cfg.Streams.AssignmentIntervalMs = 0, 0
+	h.createTopic("log", 2, 4)
+	return &lossyGroup{shareHost: h, send: send}
+}
+
+func (g *lossyGroup) add(instance *string) {
+	g.joins++
+	m := &heartbeater{id: fmt.Sprint("m", g.joins), instance: instance}
+	g.members = append(g.members, m)
+	g.send(g.shareHost, m)
+}
+
+func (g *lossyGroup) remove(i int, epoch int32) {
+	g.members[i].epoch = epoch
+	g.send(g.shareHost, g.members[i])
+	g.members = slices.Delete(g.members, i, i+1)
+}
+
+// replace restarts a static member.
+func (g *lossyGroup) replace(i int) {
+	instance := g.members[i].instance
+	g.remove(i, -2)
+	g.add(instance)
+}
+
+func (g *lossyGroup) randomSteps(t *rapid.T, static bool) {
+	for range rapid.IntRange(0, 6).Draw(t, "steps") {
+		i := rapid.IntRange(0, 2).Draw(t, "member")
+		switch action := rapid.SampledFrom([]string{"heartbeat", "restart", "leave"}).Draw(t, "action"); {
+		case i >= len(g.members) && static:
+			g.add(new(fmt.Sprint("i", g.joins)))
+		case i >= len(g.members):
+			g.add(nil)
+		case action == "leave":
+			g.remove(i, -1)
+		case action == "restart" && static:
+			g.replace(i)
+		default:
+			g.send(g.shareHost, g.members[i])
+		}
+	}
+}
+
+// converge sends heartbeats for two session timeouts. Then each partition must have an owner, and each member a partition.
+func (g *lossyGroup) converge(t rapid.TB, shared bool) {
+	for range 10 {
+		for _, m := range g.members {
+			before := m.epoch
+			if g.send(g.shareHost, m); 0 < m.epoch && m.epoch < before {
+				t.Fatalf("the epoch of %s fell from %d to %d", m.id, before, m.epoch)
+			}
+		}
+		g.advance(9 * time.Second)
+	}
+	var owned []int32
+	for _, m := range g.members {
+		if owned = append(owned, m.owned...); len(m.owned) == 0 {
+			t.Fatalf("%s has no partition", m.id)
+		}
+	}
+	if slices.Sort(owned); shared {
+		owned = slices.Compact(owned)
+	}
+	if !slices.Equal(owned, []int32{0, 1, 2, 3}) {
+		t.Fatalf("the members own %v", owned)
+	}
+}
+
+func TestGroupsConvergeAfterACompactedLogIsTruncated(t *testing.T) {
+	for name, send := range map[string]sendHeartbeat{"consumer": sendConsumerHeartbeat, "streams": sendStreamsHeartbeat, "share": sendShareHeartbeat} {
+		t.Run(name, func(t *testing.T) {
+			rapid.Check(t, func(rt *rapid.T) {
+				g, static := newLossyGroup(t, send), name != "share" && rapid.Bool().Draw(rt, "static")
+				g.randomSteps(rt, static)
+				g.loseAfterCompaction(func() {
+					g.randomSteps(rt, static)
+					compacted := len(g.log)
+					g.randomSteps(rt, static)
+					g.log, g.at = g.log[:compacted], g.at[:compacted]
+				})
+				g.restart()
+				g.members = slices.DeleteFunc(g.members, func(*heartbeater) bool { return rapid.Bool().Draw(rt, "dies") })
+				if len(g.members) == 0 {
+					g.add(nil)
+				}
+				g.converge(rt, name == "share")
+			})
+		})
+	}
+}
+
+// The replacement of a static member writes no epoch, so its loss leaves a target that seems up to date.
+func TestALostTargetIsAssignedAgain(t *testing.T) {
+	for name, send := range map[string]sendHeartbeat{"consumer": sendConsumerHeartbeat, "streams": sendStreamsHeartbeat} {
+		t.Run(name, func(t *testing.T) {
+			g := newLossyGroup(t, send)
+			g.add(new("stays"))
+			g.add(new("dies"))
+			g.converge(t, false)
+			epoch := g.members[0].epoch
+			g.restart()
+			if g.converge(t, false); g.members[0].epoch != epoch {
+				t.Errorf("a load without a loss raised the epoch from %d to %d", epoch, g.members[0].epoch)
+			}
+			g.loseAfterCompaction(func() { g.replace(1) })
+			g.members = g.members[:1]
+			g.converge(t, false)
+		})
+	}
+}
