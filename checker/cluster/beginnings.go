@@ -284,6 +284,18 @@ func (r *Replicas) LedBefore(name string, id ID, node int32, at uint64) int32 {
 	return newest
 }
 
+// Reelected reports whether a node has begun a leader epoch after the given one, at or below an offset.
+func (r *Replicas) Reelected(name string, node, after int32, offset int64) bool {
+	if p := r.parts[name]; p != nil {
+		for epoch, t := range p.began { //order: any of them
+			if epoch > after && t.node == node && t.offset <= offset {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // Led reports whether a node had begun to lead a partition in some epoch from one on before at.
 func (r *Replicas) Led(name string, node, from int32, at uint64) bool {
 	p := r.parts[name]

@@ -526,3 +526,18 @@ func TestALossMovesWhatIsCommitted(t *testing.T) {
 		t.Errorf("ends %v", got)
 	}
 }
+
+func TestALaterEpochCoversOnlyItsOwnOffsets(t *testing.T) {
+	r := replicated3(new(checker.Verdict), 1)
+	r.See(1, "t-0", topicID(9), 0, entries(4, 0), 0)
+	r.Began(1, "t-0", 1, 4, 7)
+	for _, c := range []struct {
+		node, after int32
+		offset      int64
+		want        bool
+	}{{1, 0, 4, true}, {1, 0, 3, false}, {1, 1, 4, false}, {2, 0, 4, false}} {
+		if r.Reelected("t-0", c.node, c.after, c.offset) != c.want {
+			t.Errorf("node 1 began epoch 1 at offset 4; wrong result for %+v", c)
+		}
+	}
+}

@@ -70,7 +70,8 @@ type Send struct {
 	// LeaderEpoch is the newest in which the broker that said OK had begun to lead when it was asked,
 	// -1 if that is not known.
 	LeaderEpoch int32
-	// Reelected says that the broker began a later epoch before the response, so it may have appended in either.
+	// Reelected says that the broker began a later epoch at or below Offset before the response, so it
+	// may have appended in either.
 	Reelected bool
 }
 

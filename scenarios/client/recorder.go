@@ -66,6 +66,9 @@ type Recorder struct {
 	// LedIn, if it is set, is the newest leader epoch of a log that the broker at an address had begun
 	// before a stamp, -1 for none.
 	LedIn func(log int, addr string, asked history.Stamp) int32
+	// Reelected, if it is set, reports whether the broker at an address has begun a leader epoch after the
+	// given one, at or below an offset.
+	Reelected func(log int, addr string, after int32, offset int64) bool
 }
 
 // Teller is what is known of a broker that answers.
@@ -136,28 +139,29 @@ func (r *Recorder) Settle(i int, o history.Outcome, offset int64, synced bool, b
 }
 
 func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, by string) history.Send {
-	asked, answered := r.ledIn(i, by)
+	epoch, reelected := r.ledIn(i, by, offset)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.stamp++
 	s := &r.h.Sends[i]
-	s.LeaderEpoch, s.Reelected = asked, answered != asked
+	s.LeaderEpoch, s.Reelected = epoch, reelected
 	s.Outcome, s.Offset, s.Return, s.Synced = o, offset, r.stamp, synced
 	// A single copy has committed what it acknowledged, whatever was asked for.
 	s.Alone = s.Acks != -1 && r.h.Replicated[s.Partition]
 	return *s
 }
 
-// ledIn returns the newest epochs in which the broker that answered a send had led at the request and by now,
-// or -1 if that is not known.
-func (r *Recorder) ledIn(i int, by string) (asked, answered int32) {
+// ledIn returns the newest epoch in which the broker that answered a send had led at the request, or -1
+// if that is not known, and whether it may have appended at the offset in a later one.
+func (r *Recorder) ledIn(i int, by string, offset int64) (epoch int32, reelected bool) {
 	r.mu.Lock()
-	s, now := r.h.Sends[i], r.stamp+1
+	s := r.h.Sends[i]
 	r.mu.Unlock()
 	if r.LedIn == nil {
-		return -1, -1
+		return -1, false
 	}
-	return r.LedIn(s.Partition, by, s.Invoke), r.LedIn(s.Partition, by, now)
+	epoch = r.LedIn(s.Partition, by, s.Invoke)
+	return epoch, r.Reelected != nil && r.Reelected(s.Partition, by, epoch, offset)
 }
 
 // Disowned notes that a send was called out of order though all before it was acknowledged, and

@@ -160,7 +160,7 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 			client.Digest(r.Key, r.Value, r.Headers) != client.Digest(sent.records[i].Key, sent.records[i].Value, sent.records[i].Headers)
 	}
 	switch w.Run.Count(checker.ExtremeRecords, 1); {
-	case w.lostSince(w.topic, sent.sentAt), v.mayHoldLostRecords():
+	case w.lostSince(w.topic, sent.sentAt), v.servesLostRecords(req.Topics[0].Partitions[0].FetchOffset, batches):
 		w.Run.Excuse(checker.ExtremeRecords, checker.LostRecords)
 	case err != nil || slices.ContainsFunc(stored, changed) || !w.compacted && len(stored) != len(sent.records):
 		w.Rec.Failf("I4", w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d is read back changed (error: %v)", len(sent.records), sent.offset, err)

@@ -51,9 +51,11 @@ func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 	return v
 }
 
-// mayHoldLostRecords reports whether the broker is not the newest leader, and may not have truncated the records of a permitted loss yet.
-func (v *logView) mayHoldLostRecords() bool {
-	if v.Run.Monitor == nil || !v.lostSince(v.topic, 0) {
+// servesLostRecords reports whether a fetch at an offset has read what a permitted loss took, from a broker
+// that is not the newest leader and has yet to truncate it.
+func (v *logView) servesLostRecords(offset int64, got []logfile.Batch) bool {
+	took := func(l checker.Loss) bool { return offset >= l.Offset && (len(got) == 0 || got[0].Epoch < l.Epoch) }
+	if v.Run.Monitor == nil || !slices.ContainsFunc(v.Run.LossesOf(v.name()), took) {
 		return false
 	}
 	leader := v.Run.Monitor.Replicas.Leader(v.name())

@@ -65,6 +65,13 @@ func (g *Monitor) ledIn(log int, addr string, asked history.Stamp) int32 {
 	return g.Replicas.LedBefore(g.r.Rec.Name(log), g.r.Rec.TopicID(log), g.r.nodes[i].ID, uint64(asked))
 }
 
+// reelected implements [client.Recorder.Reelected].
+func (g *Monitor) reelected(log int, addr string, after int32, offset int64) bool {
+	return slices.ContainsFunc(g.r.nodes, func(s *Node) bool {
+		return s.Addr() == addr && g.Replicas.Reelected(g.r.Rec.Name(log), s.ID, after, offset)
+	})
+}
+
 // addr is where clients reach a node.
 func (g *Monitor) addr(id int32) string { return g.r.nodes[id-1].Addr() }
 
