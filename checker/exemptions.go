@@ -59,6 +59,9 @@ const (
 	LostEpochs
 	InterruptedRestart
 	GatheringSync
+	RestoredMarker
+	SecondElection
+	ShortLagLimit
 
 	numExemptions
 )
@@ -187,6 +190,12 @@ var exemptions = [numExemptions]struct {
 		"This remote segment is a part of a longer local segment of the leader, which retention keeps whole."},
 	PrunedSnapshot: {"pruned-snapshot", OneKey, ShareState, "share-log-pruned-too-far",
 		"A permitted loss took the newer snapshot of this share-partition, after pruning had removed the older one."},
+	RestoredMarker: {"restored-marker", OneKey, Markers, "marker-has-previous-epoch",
+		"Before it leads, a replica restores a marker from the remote log. That has the outcome, but not whether the coordinator bumped the producer epoch."},
+	SecondElection: {"second-election", TimeWindow, ClusterTimes, "new-controller-extends-sessions",
+		"A second controller election restarted this broker's session. The broker must be fenced one session after it."},
+	ShortLagLimit: {"short-lag-limit", TimeWindow, Resumptions, "stalled-disk-ignored",
+		"replica.lag.time.max.ms ends before this broken link is detected, so the leader may leave no follower in the ISR to take over."},
 }
 
 // Exemptions lists all exemptions.

@@ -10,6 +10,8 @@ import (
 
 // invariantsOf lists what the checks that exemptions name can report.
 var invariantsOf = map[Check][]string{
+	ClusterTimes:        {"late", "R3", "R10", "R12"},
+	Resumptions:         {"R13"},
 	CommittedPolls:      {"I20", "G1a"},
 	ControllerResponses: {"I31"},
 	DelayedOperations:   {"I30"},

@@ -187,7 +187,7 @@ func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 		return b == nil || b.Fenced
 	}
 	if d.within(checker.ClusterTimes, "late", s.Name+" is fenced", limit+2*detectionSlack, func() bool { return deposed || fenced() }) && deposed {
-		d.World.Probe("drill-second-election")
+		d.Excuse(checker.ClusterTimes, checker.SecondElection)
 		d.within(checker.ClusterTimes, "late", s.Name+" is fenced after a second election", d.replacementTime()+session+2*detectionSlack, fenced)
 	}
 }

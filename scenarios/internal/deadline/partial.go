@@ -103,10 +103,11 @@ func (d drill) judgePartial(x partialDrill, victim *harness.Server, o partial.Ou
 	if o.Elections > electionsMax || o.ElectionsElsewhere > electionsMax+1 {
 		d.Rec.Failf("R13", subject, "one failure caused %d elections in a written partition, and %d in another", o.Elections, o.ElectionsElsewhere)
 	}
+	d.Verdict.Count(checker.Resumptions, 1)
 	if x.resumes == 0 {
+		d.Excuse(checker.Resumptions, checker.ShortLagLimit)
 		return
 	}
-	d.Verdict.Count(checker.Resumptions, 1)
 	if o.Outage > x.resumes {
 		d.Rec.Failf("R13", subject, "a partition took no writes for %v, and the limit is %v", o.Outage, x.resumes)
 	}

@@ -152,10 +152,10 @@ func (w *watcher) producerWrote(s *harness.Server, b *ledger.Batch) {
 		w.transactions.markers[d] = append(w.transactions.markers[d], b)
 		if !w.transactions.forced[d] {
 			err := w.decided(key, marker.Commit)
-			// Before it leads, a replica restores markers from the remote log. That has the outcome, but not whether the
-			// coordinator bumped the epoch.
-			if err != nil && !w.replicas.roles[replicaKey{s.ID, b.Log}].leads {
-				err = w.decided(writeKey{key.producer, key.epoch + 1, p}, marker.Commit)
+			restored := w.r.Bucket != nil && !w.replicas.roles[replicaKey{s.ID, b.Log}].leads
+			if err != nil && restored && w.decided(writeKey{key.producer, key.epoch + 1, p}, marker.Commit) == nil {
+				w.r.Excuse(checker.Markers, checker.RestoredMarker)
+				err = nil
 			}
 			w.judge(checker.Markers, "I19", s, p, err)
 		}
