@@ -166,3 +166,47 @@ func TestALostTargetIsAssignedAgain(t *testing.T) {
 		})
 	}
 }
+
+func TestALostStandbyTaskIsAssignedAgain(t *testing.T) {
+	h := streamsHost(t, 1)
+	var threads []*streamThread
+	for _, id := range []string{"a", "b", "c", "d", "e", "f"} {
+		threads = append(threads, &streamThread{h: h, id: id, instance: new(id)})
+	}
+	converge := func() (standbys []int32) {
+		for range 12 {
+			standbys = nil
+			for _, m := range threads {
+				m.send(m.request())
+				standbys = append(standbys, m.standby...)
+			}
+			h.advance(9 * time.Second)
+		}
+		return standbys
+	}
+	converge()
+	i := slices.IndexFunc(threads, func(m *streamThread) bool { return len(m.active) == 0 && len(m.standby) > 0 })
+	h.loseAfterCompaction(func() {
+		old, next := threads[i], &streamThread{h: h, id: "next", instance: threads[i].instance}
+		old.epoch = -2
+		old.send(old.request())
+		req := next.request()
+		req.ProcessID = old.request().ProcessID
+		next.send(req)
+	})
+	threads = slices.Delete(threads, i, i+1)
+	if standbys := converge(); len(standbys) != 4 {
+		t.Errorf("the standby tasks are %v, want all four", standbys)
+	}
+}
+
+func TestADowngradeWithoutEpochRecordsKeepsTheGeneration(t *testing.T) {
+	h := consumerHost(t)
+	h.beat(beatOf("a", 0))
+	before := h.joinClassic("", nil)
+	h.loseAfterCompaction(func() { h.beat(beatOf("b", 0)) })
+	h.beat(beatOf("a", -1))
+	if after := h.joinClassic(before.MemberID, nil); after.Generation <= before.Generation {
+		t.Errorf("generation %d follows %d", after.Generation, before.Generation)
+	}
+}

@@ -76,7 +76,7 @@ func (c *Change) AsClassic() *kmsg.GroupMetadataValue {
 	}
 	v := &kmsg.GroupMetadataValue{
 		ProtocolType: ProtocolType, Protocol: &protocol, Leader: &ids[0], CurrentStateTimestamp: -1,
-		Generation: c.TargetEpoch.AssignmentEpoch, // the newest epoch that a member can know
+		Generation: c.NewestMemberEpoch(),
 	}
 	for _, id := range ids {
 		m := c.Members[id]

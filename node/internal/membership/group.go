@@ -147,7 +147,16 @@ func (g *Group[M, K]) Size() int { return len(g.Members) }
 // Epoch is the group epoch. If its record is lost, as Orphans describes, it continues from the highest
 // epoch in the other records. A member would not move to a new target that has the epoch of its old one.
 func (g *Group[M, K]) Epoch() int32 {
-	epoch := max(g.epoch, g.TargetEpoch.AssignmentEpoch)
+	if g.HasEpoch() {
+		return max(g.epoch, g.TargetEpoch.AssignmentEpoch)
+	}
+	return g.NewestMemberEpoch()
+}
+
+// NewestMemberEpoch is the newest epoch that a member can have: the assignment epoch, unless its record is lost.
+// A static member that has left does not count, because its successor starts at epoch 0.
+func (g *Group[M, K]) NewestMemberEpoch() int32 {
+	epoch := g.TargetEpoch.AssignmentEpoch
 	if epoch == 0 {
 		for _, m := range g.Currents { //order: a maximum
 			epoch = max(epoch, m.Epoch)

@@ -119,7 +119,7 @@ func (c *Change) Alter(starts []Start) (job Job) {
 
 // Forget marks those of the topics that an empty group has as deleting.
 func (c *Change) Forget(topics []meta.UUID) {
-	if c.Epoch() == 0 { // Kafka writes no epoch for a group that never had a member, but needs its tombstone
+	if !c.HasEpoch() { // Kafka writes no epoch for a group that never had a member, but needs its tombstone
 		c.raiseEpochAbove(0)
 		c.Assigned()
 	}

@@ -41,24 +41,27 @@ func (c *Change) assignIfDue() {
 }
 
 // lostTarget reports whether a loaded group's target assignment is of the group epoch, but leaves out
-// active tasks. See [membership.Group.Orphans] for how records get lost.
-func (g *Group) lostTarget(l *layout) bool {
-	if g.targetComplete || !l.ready() || g.TargetEpoch.AssignmentEpoch < g.Epoch() {
+// tasks. See [membership.Group.Orphans] for how records get lost.
+func (c *Change) lostTarget(l *layout) bool {
+	if c.targetComplete || !l.ready() || c.TargetEpoch.AssignmentEpoch < c.Epoch() {
 		return false
 	}
-	unassigned := 0
-	for _, n := range l.tasks { //order: a sum
-		unassigned += int(n)
+	unassigned, processes := 0, map[string]bool{}
+	for _, m := range c.Members { //order: into a set
+		processes[m.ProcessID] = true
 	}
-	for _, target := range g.Targets { //order: a sum
-		for t := range target { //order: a sum
-			if t.role == active {
-				unassigned--
-			}
+	for _, s := range c.topology.Subtopologies {
+		copies := 1
+		if len(s.StateChangelogTopics) > 0 {
+			copies = min(1+int(c.env.Settings.StandbyReplicas), len(processes))
 		}
+		unassigned += copies * int(l.tasks[s.SubtopologyID])
 	}
-	g.targetComplete = unassigned <= 0
-	return !g.targetComplete
+	for _, target := range c.Targets { //order: a sum
+		unassigned -= len(target)
+	}
+	c.targetComplete = unassigned <= 0
+	return !c.targetComplete
 }
 
 // thread describes a member to the assignor. numbers has the subtopologies that are assigned.
