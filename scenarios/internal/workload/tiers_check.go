@@ -115,11 +115,22 @@ func (w *tiers) unsettledIn(s *harness.Server, folder string) string {
 		return ""
 	}
 	start := s.Recovery.ReadCheckpoint(oracle.Parent(folder) + "/log-start-offset-checkpoint")[log.Name]
-	x := tieredReplica{topic, log, uploaded, start, s.UnixMilli(), r.Excuse}
+	x := tieredReplica{topic, log, uploaded, start, s.UnixMilli(), modifiedMs(s, folder, log.Segments[0].Base), r.Excuse}
 	if why := x.keepsTooMuch(); why != "" || partition.Leader != s.ID {
 		return why
 	}
 	return x.leaderOwes()
+}
+
+// modifiedMs returns the modification time of a segment's file, or -1.
+func modifiedMs(s *harness.Server, folder string, base int64) int64 {
+	name := fmt.Sprintf("%020d.log", base)
+	for _, info := range s.Disk.List(folder) {
+		if info.Name == name {
+			return info.ModMillis
+		}
+	}
+	return -1
 }
 
 // tieredReplica is a replica's files with its remote log.
@@ -129,7 +140,9 @@ type tieredReplica struct {
 	remote *remote.Log
 	start  int64
 	nowMs  int64
-	excuse func(checker.Check, checker.Exemption) bool
+	// modifiedMs is the modification time of the first local segment.
+	modifiedMs int64
+	excuse     func(checker.Check, checker.Exemption) bool
 }
 
 // first returns the end and the age of the first local segment, and the size of the others.
@@ -137,6 +150,9 @@ func (x *tieredReplica) first() (end, ageMs, rest int64) {
 	newest := int64(-1)
 	for _, b := range x.log.Segments[0].Batches {
 		end, newest = b.Last+1, max(newest, b.MaxTs)
+	}
+	if newest < 0 { // as in Kafka
+		newest = x.modifiedMs
 	}
 	for _, s := range x.log.Segments[1:] {
 		rest += int64(len(s.Log))
