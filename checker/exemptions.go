@@ -4,7 +4,7 @@ package checker
 // key, offset range or time window, never a whole check. Each use calls [Tally.Excuse].
 type Exemption uint8
 
-// The exemptions. Each has a row in the table below.
+// The exemptions. Each has a row in the table below, unless it is deprecated.
 const (
 	ExpiredProducer Exemption = iota
 	EmptiedByRepair
@@ -198,10 +198,12 @@ var exemptions = [numExemptions]struct {
 		"replica.lag.time.max.ms ends before this broken link is detected, so the leader may leave no follower in the ISR to take over."},
 }
 
-// Exemptions lists all exemptions.
+// Exemptions lists the exemptions that are in use.
 func Exemptions() (all []Exemption) {
 	for e := range numExemptions {
-		all = append(all, e)
+		if exemptions[e].name != "" {
+			all = append(all, e)
+		}
 	}
 	return all
 }
