@@ -12,7 +12,7 @@ import "strings"
 var pure = []string{
 	"node/placement", "node/internal/remotelog", "node/internal/tiering/plan",
 	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/stall",
-	"wheel", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
+	"wheel", "storage/destroy", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
 	"node/internal/sharestate", "node/internal/sharegroup", "node/internal/delivery",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
 	"node/event", "node/config", "node/sasl", "node/internal/assignor", "node/internal/consumer", "node/internal/membership", "node/internal/streams", "checker", "checker/...",

@@ -1,0 +1,114 @@
+// Package destroy is the one policy for removing records from a log, the metadata log included.
+//
+// Committed records are destroyed only by a recorded decision. That a file is missing or old is never a
+// reason. Code that truncates a log, raises its start or removes it first calls [Check] with the offsets,
+// a reason and the evidence for that reason. A test in the module's root forbids any other way.
+//
+// The package is exported because both storage and node use it.
+package destroy
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// ErrRefused means that the evidence does not cover the records. The caller must leave them unchanged.
+var ErrRefused = errors.New("no recorded decision allows removing the records")
+
+// Reason is why records may be removed. Its fields are the evidence.
+type Reason interface {
+	covers(from, to int64) bool
+}
+
+// Check returns nil if the offsets [from, to) may be removed for the reason, and otherwise ErrRefused.
+func Check(from, to int64, why Reason) error {
+	if from >= to || why != nil && why.covers(from, to) {
+		return nil
+	}
+	return fmt.Errorf("%w: offsets %d to %d, %T%+v", ErrRefused, from, to-1, why, why)
+}
+
+// Uncommitted removes a tail that the leader does not have. Offsets below Committed are known to be committed.
+type Uncommitted struct{ Committed int64 }
+
+func (r Uncommitted) covers(from, _ int64) bool { return from >= r.Committed }
+
+// TornTail removes what a crash left unfinished. Offsets below RecoveryPoint were durable.
+type TornTail struct{ RecoveryPoint int64 }
+
+func (r TornTail) covers(from, _ int64) bool { return from >= r.RecoveryPoint }
+
+// Election removes a follower's tail that the elected leader does not have. Records that may be committed
+// must be set aside.
+type Election struct {
+	HighWatermark int64 // the follower's, which may be lower than what was committed
+	// Unclean says that a leader from outside the ISR and the ELR was elected after the records were written.
+	Unclean  bool
+	SetAside bool
+}
+
+func (r Election) covers(from, _ int64) bool {
+	return r.SetAside || !r.Unclean && from >= r.HighWatermark
+}
+
+// Retention removes committed records that the topic's settings no longer keep.
+type Retention struct {
+	// Deletes says that cleanup.policy includes delete.
+	Deletes   bool
+	Committed int64
+}
+
+func (r Retention) covers(_, to int64) bool { return r.Deletes && to <= r.Committed }
+
+// Compaction removes committed records that later ones replace.
+type Compaction struct {
+	// Compacts says that cleanup.policy includes compact.
+	Compacts  bool
+	Committed int64
+}
+
+func (r Compaction) covers(_, to int64) bool { return r.Compacts && to <= r.Committed }
+
+// Deletion removes committed records at a request such as DeleteRecords.
+type Deletion struct{ Committed int64 }
+
+func (r Deletion) covers(_, to int64) bool { return to <= r.Committed }
+
+// RecordedStart repeats an earlier retention or deletion. Offset is the log start offset that a checkpoint,
+// the leader, the metadata or the remote log has recorded. The name of a segment is no such record.
+type RecordedStart struct{ Offset int64 }
+
+func (r RecordedStart) covers(_, to int64) bool { return to <= r.Offset }
+
+// Replaced removes records that are durable in another form below End: in the object store, a snapshot,
+// a repaired segment, or the other log of a move between log directories.
+type Replaced struct{ End int64 }
+
+func (r Replaced) covers(_, to int64) bool { return to <= r.End }
+
+// UnfinishedCopy removes records from a log that is still being filled and has never served.
+type UnfinishedCopy struct{ Unfinished bool }
+
+func (r UnfinishedCopy) covers(_, _ int64) bool { return r.Unfinished }
+
+// TopicDeleted removes a replica. Recorded says that committed metadata has removed its topic ID. A topic
+// that the metadata merely does not know is not deleted.
+type TopicDeleted struct{ Recorded bool }
+
+func (r TopicDeleted) covers(_, _ int64) bool { return r.Recorded }
+
+// Moved removes a broker's replica after a reassignment. Replicas is the partition's committed assignment.
+type Moved struct {
+	Broker   int32
+	Replicas []int32
+}
+
+func (r Moved) covers(_, _ int64) bool {
+	return len(r.Replicas) > 0 && !slices.Contains(r.Replicas, r.Broker)
+}
+
+// Operator removes what an operator's command has named. Confirmed is false in a dry run.
+type Operator struct{ Confirmed bool }
+
+func (r Operator) covers(_, _ int64) bool { return r.Confirmed }
