@@ -300,7 +300,7 @@ func (b *broker) registration() *kmsg.BrokerRegistrationRequest {
 		e.SecurityProtocol = int16(l.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
-	for _, f := range l.cfg.Features.WithGroupTypes() {
+	for _, f := range l.cfg.Features.WithGroupTypes().WithMoves() {
 		rf := kmsg.NewBrokerRegistrationRequestFeature()
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, rf)

@@ -199,8 +199,10 @@ func (s *State) Config(topic, name string) (string, bool) {
 	return "", false
 }
 
-// MinISR is the effective min.insync.replicas of a partition.
-func (s *State) MinISR(p *Partition) int { return min(s.TopicMinISR(p.Topic), len(p.Replicas)) }
+// MinISR is the effective min.insync.replicas of a partition. A reassignment changes it only when it completes.
+func (s *State) MinISR(p *Partition) int {
+	return min(s.TopicMinISR(p.Topic), len(p.Replicas)-len(p.Adding))
+}
 
 // TopicMinISR is a topic's min.insync.replicas, however many replicas it has.
 func (s *State) TopicMinISR(topic string) int {

@@ -8,7 +8,7 @@ import (
 
 const patientRegistration = "initial.broker.registration.timeout.ms=60000"
 
-func TestMovesThatWouldPauseWrites(t *testing.T) {
+func TestMovesBelowMinISRPauseNoWrites(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 2, "1s", longSession)
 	s := shell{t, d.brokers[0]}
@@ -16,13 +16,6 @@ func TestMovesThatWouldPauseWrites(t *testing.T) {
 	s.expect(0, "", "topic create single -p 4 -r 1 -c min.insync.replicas=2", "")
 	s.expect(0, "", "config alter --broker 2 --delete-config cordoned.log.dirs", "")
 	d.awaitLoad("4/4 0/0")
-	const warning = "partitions of single have fewer replicas than min.insync.replicas, and refuse acks=all writes"
-	s.await("", "cluster rebalance --force --dry-run", "copying 2 replicas")
-	s.expect(0, "", "cluster rebalance --force --dry-run", "2 "+warning)
-	s.expect(0, "", "cluster decommission --id 1 --dry-run", "4 "+warning)
-	s.expect(0, "", "topic alter single -r 2 --dry-run", "4 "+warning)
-	s.expect(0, "", "cluster rebalance", "copying 0 replicas (0 B).\n4 partitions were left alone")
-	s.expect(0, "", "topic alter single -c min.insync.replicas=1", "")
 	s.await("", "cluster rebalance --dry-run", "copying 2 replicas")
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"seedlog/node/meta"
+	"seedlog/node/partition"
 )
 
 // Eligible leader replicas (KIP-966): who surely has everything below the high watermark,
@@ -29,7 +30,9 @@ func (s *State) elrEnabled() bool {
 func (c *change) isrSuffices() bool { return len(c.isr) >= c.effectiveMinISR() }
 
 // effectiveMinISR is min.insync.replicas, to which the number of replicas is a limit.
-func (c *change) effectiveMinISR() int { return min(c.minISR, len(c.replicas)) }
+func (c *change) effectiveMinISR() int {
+	return partition.MinInSync(c.minISR, len(c.replicas), len(c.adding))
+}
 
 // lags reports whether the broker, as far as it said, has not read all that was set of
 // min.insync.replicas. A new controller has heard nothing yet, and takes all for lagging.

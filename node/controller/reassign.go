@@ -114,6 +114,11 @@ func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor boo
 // or is not there, is not listed.
 func (s *State) listReassignments(r *kmsg.ListPartitionReassignmentsRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
+	r.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag == meta.WritableMovesTag && !s.image.MovesPauseWrites() {
+			resp.UnknownTags.Set(tag, nil)
+		}
+	})
 	if r.Topics == nil {
 		for t := range s.image.Topics() {
 			ids := make([]int32, len(t.Partitions))

@@ -190,15 +190,26 @@ func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	}
 }
 
-// An eligible leader replica has everything, and serves again at once.
-func TestACancelGoesBackToAnEligibleReplica(t *testing.T) {
+// The leader of a partition that had one replica goes on committing alone, so the other falls behind.
+func TestAddedReplicasMakeNobodyEligible(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)
 	w.create("t", 1)
 	w.move(false, 2, 3)
 	w.propose(1, 2)
 	w.silence(1)
-	w.wantLayout("leader=2 epoch=1 replicas=[2 3 1] adding=[2 3] removing=[1] isr=[2] elr=[1]")
+	w.wantLayout("leader=2 epoch=1 replicas=[2 3 1] adding=[2 3] removing=[1] isr=[2] elr=[]")
+}
+
+// An eligible leader replica has everything, and serves again at once.
+func TestACancelGoesBackToAnEligibleReplica(t *testing.T) {
+	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
+	w.start(4)
+	w.create("t", 1, 4)
+	w.move(false, 2, 3)
+	w.propose(1, 2)
+	w.silence(1)
+	w.wantLayout("leader=2 epoch=1 replicas=[2 3 1 4] adding=[2 3] removing=[1 4] isr=[2] elr=[1]")
 	if err := w.move(false); err != kerr.InvalidReplicaAssignment {
 		t.Errorf("cancelled while nobody who could serve is left: %v", err)
 	}
@@ -206,7 +217,7 @@ func TestACancelGoesBackToAnEligibleReplica(t *testing.T) {
 	if err := w.move(false); err != nil {
 		t.Fatal(err)
 	}
-	w.wantLayout("leader=1 epoch=2 replicas=[1] adding=[] removing=[] isr=[1] elr=[]")
+	w.wantLayout("leader=1 epoch=2 replicas=[1 4] adding=[] removing=[] isr=[1] elr=[]")
 	if w.events[HowELR] != 1 {
 		t.Errorf("told %v", w.events)
 	}

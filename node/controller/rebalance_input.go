@@ -38,13 +38,14 @@ func (s *State) placementPartitions(brokers []placement.Broker) (partitions []pl
 	for _, b := range brokers {
 		alive[b.ID] = true
 	}
+	pauses := s.image.MovesPauseWrites()
 	for t := range s.image.Topics() {
 		excluded, minISR := s.excluded(t.Name), s.minISR(t.Name)
 		for id, p := range t.Partitions {
 			replicas := target(p)
 			lost := slices.ContainsFunc(replicas, func(b int32) bool { return !alive[b] })
 			x := placement.Partition{Topic: t.Name, Index: int32(id), Replicas: replicas}
-			x.Fixed = excluded || p.Leader < 0 || !lost && (reassigning(p) || x.PausesWhileCopied(minISR))
+			x.Fixed = excluded || p.Leader < 0 || !lost && (reassigning(p) || pauses && x.PausesWhileCopied(minISR))
 			partitions = append(partitions, x)
 			damaged = damaged || lost && !x.Fixed
 		}

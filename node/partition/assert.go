@@ -10,7 +10,7 @@ import (
 
 // AssertCommitted checks a high watermark that has just advanced.
 func (l *Leader) AssertCommitted(minInSync int) error {
-	if len(l.reg.ISR) < min(minInSync, len(l.reg.Replicas)) {
+	if len(l.reg.ISR) < min(minInSync, len(l.reg.Replicas)-l.reg.Adding) {
 		return fmt.Errorf("the high watermark advanced to %d with the ISR %v and min.insync.replicas=%d", l.hw, l.reg.ISR, minInSync)
 	}
 	for _, f := range l.followers {

@@ -6,7 +6,7 @@
 //	maximal ISR   = ISR the controller has written  ∪  ISR that this leader has proposed
 //	HW            = the least log end over the maximal ISR and over those who keep up and
 //	                may join it, never moving back, and standing still while
-//	                |ISR| < min(min.insync.replicas, |AR|)
+//	                |ISR| < min(min.insync.replicas, |AR| - replicas being added)
 //
 // The two sets differ only while an AlterPartition is on its way: then the answer of the
 // controller may turn out either way, and the high watermark counts both.

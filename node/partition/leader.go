@@ -29,6 +29,10 @@ type Registration struct {
 	// Recovering: the leader was elected although it may have lost records, and has not yet
 	// told the controller that it leads with what it has.
 	Recovering bool
+	// Adding is the number of Replicas that a reassignment adds, which do not raise the required ISR size.
+	// It must be 0 unless the partition is known to have no eligible leader replicas. Kafka's controller and
+	// earlier releases count all replicas, and rely on a high watermark that stands still while there are any.
+	Adding int
 }
 
 // Leader is the state of the replica that leads a partition, for one leader epoch.
@@ -86,8 +90,12 @@ func (l *Leader) setFollowers(now clock.Instant) {
 // Update takes over newer metadata of the same leader epoch: replicas or ISR changed. It
 // reports false, changing nothing, if reg is not newer than what is known: the answer to a
 // proposal and the metadata that it led to come separately, and a proposal that was made in
-// between is not over.
+// between is not over. Only the metadata has Adding, so that is taken from the same epoch too.
 func (l *Leader) Update(reg Registration, now clock.Instant) bool {
+	if reg.LeaderEpoch == l.reg.LeaderEpoch && reg.PartitionEpoch == l.reg.PartitionEpoch && reg.Adding != l.reg.Adding {
+		l.reg.Adding = reg.Adding
+		return true
+	}
 	if reg.LeaderEpoch != l.reg.LeaderEpoch || reg.PartitionEpoch <= l.reg.PartitionEpoch {
 		return false
 	}
@@ -174,7 +182,13 @@ func (l *Leader) inMaximalISR(id int32) bool {
 }
 
 // minInSync is min(min.insync.replicas, replication factor).
-func (l *Leader) minInSync(configured int) int { return min(configured, len(l.reg.Replicas)) }
+func (l *Leader) minInSync(configured int) int {
+	return MinInSync(configured, len(l.reg.Replicas), l.reg.Adding)
+}
+
+// MinInSync is the ISR size that acks=all requires: min.insync.replicas, but at most the replication factor.
+// Unlike in Kafka, the replicas that a reassignment adds count only once it completes, so it stops no writes.
+func MinInSync(configured, replicas, adding int) int { return min(configured, max(replicas-adding, 1)) }
 
 // CheckEpoch compares the leader epoch that a request believes in; -1 believes nothing.
 func (l *Leader) CheckEpoch(current int32) error { return CheckEpoch(current, l.reg.LeaderEpoch) }

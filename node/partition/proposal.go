@@ -143,6 +143,10 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 	case 0:
 		// Replicas change by the metadata alone.
 		now.Replicas = l.reg.Replicas
+		// A replica that left may be an eligible leader now, which the response does not say.
+		if !slices.ContainsFunc(l.reg.ISR, func(id int32) bool { return !slices.Contains(now.ISR, id) }) {
+			now.Adding = l.reg.Adding
+		}
 		if now.Leader != l.self || !l.Update(now, at) && !l.unchanged(now) {
 			return Awaiting
 		}

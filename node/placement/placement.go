@@ -70,8 +70,8 @@ type Partition struct {
 	Fixed bool
 }
 
-// PausesWhileCopied reports whether a new replica stops acks=all writes until it is in sync. A leader
-// limits min.insync.replicas to the number of replicas and, as in Kafka, counts those that are being added.
+// PausesWhileCopied reports whether a new replica stops acks=all writes until it is in sync, if Kafka or an
+// earlier release leads. They limit min.insync.replicas to the number of replicas, including those being added.
 func (p Partition) PausesWhileCopied(minISR int) bool { return len(p.Replicas) < minISR }
 
 // Options say how much a plan may copy.

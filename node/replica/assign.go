@@ -183,8 +183,12 @@ func (p *Partition) become(t *task.T, state *meta.Partition, registered bool) er
 }
 
 func registration(state *meta.Partition) partition.Registration {
-	return partition.Registration{
+	reg := partition.Registration{
 		Leader: state.Leader, LeaderEpoch: state.LeaderEpoch, PartitionEpoch: state.PartitionEpoch,
 		Replicas: state.Replicas, ISR: state.ISR, Recovering: state.LeaderRecoveryState == 1,
 	}
+	if len(state.ELR) == 0 {
+		reg.Adding = len(state.AddingReplicas)
+	}
+	return reg
 }

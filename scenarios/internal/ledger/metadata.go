@@ -304,7 +304,7 @@ func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 	for index, p := range topic.Partitions {
 		log := l.Log(topic.ID, int32(index))
 		log.FlushMs, log.FileDeleteDelayMs = max(log.FlushMs, settings.FlushMs), max(log.FileDeleteDelayMs, settings.FileDeleteDelayMs)
-		rule := Rule{MinISR: min(int(settings.MinInsyncReplicas), len(p.Replicas)), Synced: settings.FlushMessages == 1, from: v.Offset}
+		rule := Rule{MinISR: min(int(settings.MinInsyncReplicas), len(p.Replicas)-len(p.AddingReplicas)), Synced: settings.FlushMessages == 1, from: v.Offset}
 		if n := len(log.rules); n == 0 || log.rules[n-1].MinISR != rule.MinISR || log.rules[n-1].Synced != rule.Synced {
 			log.rules = append(log.rules, rule)
 		}

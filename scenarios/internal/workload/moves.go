@@ -121,7 +121,7 @@ func (w *moves) settle(r *harness.Run) {
 func unfilledBrokers(r *harness.Run) []string {
 	brokers, partitions := procedure.PlacementOf(r)
 	for i, p := range partitions {
-		partitions[i].Fixed = p.Topic == procedure.UnmovedTopic || p.PausesWhileCopied(r.Monitor.Quorum.State.TopicMinISR(p.Topic))
+		partitions[i].Fixed = p.Topic == procedure.UnmovedTopic
 	}
 	gain, pending := map[int32]int{}, []string{}
 	for _, m := range placement.Compute(brokers, partitions, placement.Options{Balance: true}).Moves {

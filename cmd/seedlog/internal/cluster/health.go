@@ -145,7 +145,7 @@ func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (
 // reassignment is adding are not missed (KIP-352).
 func (h *Health) judge(p kadm.PartitionDetail, minISR, adding int) {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
-	need := min(minISR, len(p.Replicas))
+	need := min(minISR, len(p.Replicas)-adding)
 	switch {
 	case p.Leader < 0:
 		h.Offline = append(h.Offline, name)

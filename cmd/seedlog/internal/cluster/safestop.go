@@ -115,7 +115,7 @@ func readStopRisks(ctx context.Context, cl *kgo.Client, id int32) ([]StopRisk, e
 	if err != nil {
 		return nil, err
 	}
-	return append(append(risks, quorumRisk(id, q.voters(), live)...), partitionRisks(id, s.topics, minISR, usable)...), nil
+	return append(append(risks, quorumRisk(id, q.voters(), live)...), partitionRisks(id, s.topics, minISR, s.readAdding(ctx, cl), usable)...), nil
 }
 
 func (s *State) checkNoneHidden(ctx context.Context, cl *kgo.Client, id int32) error {
@@ -172,7 +172,7 @@ func quorumRisk(id int32, voters, live []int32) []StopRisk {
 }
 
 // partitionRisks groups the node's partitions that would lack in-sync replicas on the usable brokers.
-func partitionRisks(id int32, topics kadm.TopicDetails, minISR map[string]int, usable []int32) []StopRisk {
+func partitionRisks(id int32, topics kadm.TopicDetails, minISR map[string]int, adding map[string]map[int32]int, usable []int32) []StopRisk {
 	risks := []StopRisk{
 		{Kind: "offline", Message: "Partitions that would be offline"},
 		{Kind: "offline", Message: "Partitions that would be offline, because this is their only replica", Unavoidable: true},
@@ -182,7 +182,7 @@ func partitionRisks(id int32, topics kadm.TopicDetails, minISR map[string]int, u
 	for _, topic := range topics.Sorted() {
 		for _, p := range topic.Partitions.Sorted() {
 			left := len(slices.DeleteFunc(without(p.ISR, id), func(b int32) bool { return !slices.Contains(usable, b) }))
-			if !slices.Contains(p.Replicas, id) || left >= max(1, min(minISR[p.Topic], len(p.Replicas))) {
+			if !slices.Contains(p.Replicas, id) || left >= max(1, min(minISR[p.Topic], len(p.Replicas)-adding[p.Topic][p.Partition])) {
 				continue
 			}
 			r := &risks[slices.IndexFunc(risks, func(r StopRisk) bool {

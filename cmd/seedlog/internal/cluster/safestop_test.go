@@ -37,7 +37,7 @@ func TestRisksOfStoppingBroker1(t *testing.T) {
 		"none to spare, one behind":   {ids{1, 2}, ids{1}, 2, "offline unavoidable=false"},
 	} {
 		topics := kadm.TopicDetails{"t": {Topic: "t", Partitions: kadm.PartitionDetails{0: {Topic: "t", Replicas: c.replicas, ISR: c.isr}}}}
-		if got := summarize(partitionRisks(1, topics, map[string]int{"t": c.minISR}, ids{1, 2, 3})); got != c.want {
+		if got := summarize(partitionRisks(1, topics, map[string]int{"t": c.minISR}, nil, ids{1, 2, 3})); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

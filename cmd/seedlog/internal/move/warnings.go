@@ -7,17 +7,37 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node/meta"
 	"seedlog/node/placement"
 )
 
-// readMinISR returns min.insync.replicas of the topics, or nothing if the user may not read it. It warns of that once.
+// movesPauseWrites reports whether some broker may count the replicas being added towards min.insync.replicas.
+func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
+	req := kmsg.NewPtrListPartitionReassignmentsRequest()
+	req.TimeoutMillis, req.Topics = int32(requestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}
+	req.UnknownTags.Set(meta.WritableMovesTag, nil)
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return false, err
+	}
+	pause = true
+	resp.UnknownTags.Each(func(tag uint32, _ []byte) { pause = pause && tag != meta.WritableMovesTag })
+	return pause, cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// readMinISR returns min.insync.replicas of the topics. It returns nothing if no move can pause writes, or if
+// the user may not read the setting. It warns of the latter once.
 func (r *runner) readMinISR(ctx context.Context, topics []string) (minISR map[string]int, err error) {
 	if r.minISRHidden {
 		return nil, nil
 	}
 	err = r.persist(ctx, func() (err error) {
+		if pause, err := r.movesPauseWrites(ctx); err != nil || !pause {
+			return err
+		}
 		minISR, err = cli.MinISR(ctx, r.client, topics)
 		return err
 	})
