@@ -11,7 +11,7 @@ import "strings"
 // pure packages decide: input in, decision out.
 var pure = []string{
 	"node/placement", "node/internal/remotelog", "node/internal/tiering/plan",
-	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/stall",
+	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/stall", "internal/health",
 	"wheel", "storage/destroy", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
 	"node/internal/sharestate", "node/internal/sharegroup", "node/internal/delivery",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
@@ -28,7 +28,7 @@ var waiting = []string{
 	"node/internal/authn", "node/internal/envelope", "node/internal/throttle",
 	"node/internal/txnrpc", "node/internal/dirmove", "node/internal/repairer", "node/internal/scrubber",
 	"node/internal/peerpool", "node/internal/sharerpc", "node/internal/sharelag", "node/internal/sharefetch", "node/internal/deadletter",
-	"node/internal/bucket", "node/internal/backup", "node/restore",
+	"node/internal/bucket", "node/internal/backup", "node/restore", "node/internal/stuck",
 }
 
 // contracts, adapters and simulation are not walked, but what they import is checked.

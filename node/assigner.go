@@ -118,15 +118,15 @@ func (a *assigner) assign(t *task.T, keys []toTell) bool {
 		return true
 	}
 	resp, _, err := a.l.routes.partitions.Propose(t, req, t.Now().Add(assignMax))
-	if err != nil {
+	r, _ := resp.(*kmsg.AssignReplicasToDirsResponse)
+	if err == nil {
+		err = kerr.ErrorForCode(r.ErrorCode)
+	}
+	if noteRequest(a.l.h.Events, "AssignReplicasToDirs", err); err != nil {
 		return false
 	}
 	// Partitions that are refused one by one are gone, or moved since: the metadata that says
 	// so brings them here again.
-	r := resp.(*kmsg.AssignReplicasToDirsResponse)
-	if kerr.ErrorForCode(r.ErrorCode) != nil {
-		return false
-	}
 	a.told(r, keys)
 	return true
 }

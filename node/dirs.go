@@ -146,6 +146,7 @@ func (l *life) openMetadata(t *task.T) error {
 		env := quorum.Env{
 			RT: l.h.RT, Disk: d.Disk(), Net: l.h.Net, Rand: l.h.Rand("quorum"), Events: l.h.Events, LeaderMoved: l.leaderMoved,
 			Credentials: l.authn.ToControllers(),
+			TagFetch:    l.n.reports.Send,
 			DiskFull:    d.Full,
 			DiskCalls:   &l.diskCalls,
 			HeldBack:    func() bool { return l.cfg.IsBroker && !l.hosted.IsSet() },

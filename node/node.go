@@ -22,6 +22,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/conn"
 	"seedlog/node/event"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/replica"
 )
 
@@ -66,6 +67,9 @@ type Node struct {
 	addrs  []string
 	frames []*conn.Budget // of the listeners for clients and of those for controllers
 
+	stuck   *stuck.Tracker
+	reports *stuck.Exchange
+
 	replicas *replica.Manager
 	life     *life // may be read once ready is set
 }
@@ -76,6 +80,8 @@ func New(h Host, cfg config.Config) *Node {
 	if h.Events == nil {
 		n.h.Events = nobody{}
 	}
+	n.stuck, n.reports = stuck.NewTracker(h.RT, n.h.Events), stuck.NewExchange(h.RT, n.healthReport)
+	n.h.Events = n.stuck
 	n.ready.Init(h.RT, "node.ready")
 	n.stop.Init(h.RT, "node.stop")
 	n.moved.Init(h.RT, "node.moved")

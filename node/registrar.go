@@ -69,7 +69,10 @@ func (r *registrar) register(t *task.T) bool {
 	until := t.Now().Add(registerMax)
 	seen := r.l.image.Load().Offset
 	resp, _, err := r.l.routes.lifecycle.Propose(t, req, until)
-	if err != nil || kerr.ErrorForCode(resp.(*kmsg.ControllerRegistrationResponse).ErrorCode) != nil {
+	if err == nil {
+		err = kerr.ErrorForCode(resp.(*kmsg.ControllerRegistrationResponse).ErrorCode)
+	}
+	if noteRequest(r.l.h.Events, "ControllerRegistration", err); err != nil {
 		return false
 	}
 	return r.l.quorum.WaitPublished(t, seen+1, until) == task.Woken

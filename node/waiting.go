@@ -81,6 +81,9 @@ func (l *life) currentWait(t *task.T) nodeWaiting {
 
 // noteOutcome keeps the error of a registration or a heartbeat, or nil.
 func (b *broker) noteOutcome(err error) {
+	if b.registered.IsSet() {
+		noteRequest(b.l.h.Events, "BrokerHeartbeat", err)
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.failure = err

@@ -27,6 +27,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 	}
 	impairment := s.Watchdog.Status().Impairment
 	impairment.Attach(&resp.UnknownTags)
+	s.Reports.AttachOwn(&resp.UnknownTags)
 	asked := askedLogs(req)
 	for _, d := range s.Replicas.Dirs() {
 		dir := kmsg.NewDescribeLogDirsResponseDir()

@@ -22,6 +22,7 @@ func (s *Service) describeQuorum(t *task.T, r *conn.Request, req *kmsg.DescribeQ
 	return s.byLeader(t, r, req, describeMaxMs, func() (kmsg.Response, bool) {
 		resp := s.Quorum.Describe(t, req)
 		leads := len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 || resp.Topics[0].Partitions[0].ErrorCode != kerr.NotLeaderForPartition.Code
+		s.Reports.AttachAll(&resp.UnknownTags)
 		return resp, leads
 	}, func(code int16) kmsg.Response {
 		resp := kmsg.NewPtrDescribeQuorumResponse()

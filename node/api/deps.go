@@ -14,6 +14,7 @@ import (
 	"seedlog/node/internal/sharefetch"
 	"seedlog/node/internal/sharelag"
 	"seedlog/node/internal/sharerpc"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/internal/throttle"
 	"seedlog/node/internal/txnrpc"
 	"seedlog/node/internal/watchdog"
@@ -67,6 +68,8 @@ type Deps struct {
 	StoreProblem func() error
 	// Watchdog knows the broker's partial failures. It may be nil.
 	Watchdog *watchdog.Watchdog
+	// Reports has what this node and others are stuck in. It may be nil.
+	Reports *stuck.Exchange
 	// Usage is shared by the services of a node. If it is nil, the service has its own.
 	Usage *throttle.Usage
 	// Rand draws fetch session ids.

@@ -89,6 +89,7 @@ func (s *Service) fetchMetadata(t *task.T, r *conn.Request, reply *conn.Reply) {
 		s.respond(t, r, reply, &kmsg.FetchResponse{ErrorCode: code})
 		return
 	}
+	s.Reports.Receive(fetch)
 	listener := r.Conn.Listener()
 	reply.ReleaseBody()
 	resp := s.Quorum.Fetch(t, fetch, listener)

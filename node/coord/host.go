@@ -106,11 +106,25 @@ func (c *host[C, K]) emit(e event.Event) {
 }
 
 // report emits one of the host's own events.
-func (c *host[C, K]) report(e event.Event) {
+func (c *host[C, K]) report(e event.Event) { c.emit(c.labeled(e)) }
+
+func (c *host[C, K]) labeled(e event.Event) event.Event {
 	if c.label != nil {
-		e = c.label(e)
+		return c.label(e)
 	}
-	c.emit(e)
+	return e
+}
+
+// Failures yields an event for each shard that an error has ended while this broker leads its partition.
+func (c *host[C, K]) Failures(yield func(event.Event) bool) {
+	for _, s := range c.all() {
+		s.mu.Lock()
+		err := s.failure
+		s.mu.Unlock()
+		if err != nil && !yield(c.labeled(ShardEnded{Partition: s.partition, Epoch: s.epoch, Err: err})) {
+			return
+		}
+	}
 }
 
 func (c *host[C, K]) do(partition int32, o *op[C]) (msg any, code int16) {

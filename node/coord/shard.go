@@ -35,6 +35,7 @@ type shard[C any, K comparable] struct {
 	mu       task.Mutex
 	task     *task.T // nil until it runs
 	phase    phase
+	failure  error // what ended the shard
 	stopped  bool
 	mailbox  []*op[C]
 	told     []C  // without reply
@@ -294,7 +295,7 @@ func (s *shard[C, K]) watch() {
 // end answers everybody: the broker does not coordinate this partition any more.
 func (s *shard[C, K]) end(err error) {
 	s.mu.Lock()
-	s.phase = phaseEnded
+	s.phase, s.failure = phaseEnded, err
 	left := s.mailbox
 	s.inflight += len(left)
 	s.mailbox, s.told = nil, nil

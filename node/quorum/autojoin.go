@@ -12,6 +12,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
 )
@@ -45,6 +46,7 @@ func (h *Host) AutoJoin(t *task.T) {
 		seen := h.committed.Generation()
 		if !h.mayJoin() {
 			j.silent, j.said = 0, ""
+			stuck.Resolve(h.env.Events, joinFailed{})
 			h.committed.Wait(t, seen, clock.Never)
 		} else if t.Sleep(t.Now().Add(h.cfg.FetchTimeout)) && h.mayJoin() {
 			j.report(j.try(t))
@@ -61,6 +63,7 @@ func (h *Host) mayJoin() bool {
 }
 
 func (j *joiner) report(err error) {
+	stuck.Set(j.h.env.Events, joinFailed{err}, err != nil)
 	if err != nil && err.Error() != j.said {
 		j.said = err.Error()
 		j.h.emit(joinFailed{err})

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -61,6 +63,8 @@ type Env struct {
 	HeldBack func() bool
 	// DiskCalls, if set, counts the steps that may write to the metadata directory.
 	DiskCalls *watchdog.DiskCalls
+	// TagFetch, if set, may add tagged fields to each Fetch request. It must not wait.
+	TagFetch func(*kmsg.Tags)
 }
 
 // Config is what a Host has to know.

@@ -14,6 +14,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
 )
@@ -201,6 +202,7 @@ func (l *line) exchange(t *task.T, s *raft.Send) inbound {
 
 // complain reports a bad answer, once: it is likely to come again and again.
 func (l *line) complain(addr string, err error) {
+	stuck.Repeat(l.h.env.Events, BadAnswer{Peer: addr, Err: err})
 	if text := err.Error(); text != l.said {
 		l.said = text
 		l.h.emit(BadAnswer{Peer: addr, Err: err})

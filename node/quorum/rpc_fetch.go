@@ -29,6 +29,9 @@ func (h *Host) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
 	r.ReplicaState.ID = m.Replica.ID
 	r.MaxWaitMillis, r.MaxBytes, r.SessionEpoch = int32(m.MaxWait/time.Millisecond), maxBytes, -1
 	r.Topics = append(r.Topics, topic)
+	if h.env.TagFetch != nil {
+		h.env.TagFetch(&r.UnknownTags)
+	}
 	return r
 }
 

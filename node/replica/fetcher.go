@@ -11,6 +11,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )
@@ -83,6 +84,7 @@ func (f *fetcher) copy(p *Partition, epoch int32) {
 		return
 	}
 	f.parts[p.key] = &followed{f: f, p: p, epoch: epoch}
+	stuck.Resolve(f.m.events, p.refusal(0, nil))
 	f.dirty = append(f.dirty, p.key)
 	f.mu.Unlock()
 	f.changed.Raise()
@@ -93,6 +95,7 @@ func (f *fetcher) drop(p *Partition) {
 	f.mu.Lock()
 	if x := f.parts[p.key]; x != nil && x.p == p {
 		delete(f.parts, p.key)
+		stuck.Resolve(f.m.events, p.refusal(0, nil))
 		f.dirty = append(f.dirty, p.key)
 	}
 	f.mu.Unlock()
@@ -190,6 +193,7 @@ func (f *fetcher) hangUp() {
 	f.session.id = 0
 	f.session.reset()
 	clear(f.asked)
+	f.resolveFailure()
 }
 
 // compose fills in the request for those that can be asked for now, and returns when there
@@ -277,6 +281,7 @@ func (f *fetcher) fetch(t *task.T) {
 		f.failed(t, err)
 		return
 	}
+	f.resolveFailure()
 	f.failures, f.notUntil = 0, 0
 	f.moveLogStarts(t, r)
 	var outside, moved []*followed
@@ -360,6 +365,12 @@ func (f *fetcher) failed(t *task.T, err error) {
 	f.m.emit(FetcherFailed{Fetcher: f.source.String(), Err: err})
 }
 
+func (f *fetcher) resolveFailure() {
+	if f.failures > 0 {
+		stuck.Resolve(f.m.events, FetcherFailed{Fetcher: f.source.String()})
+	}
+}
+
 // pause grows with every failure in a row, up to replica.fetch.backoff.ms.
 func (f *fetcher) pause(failures int) time.Duration {
 	most := millis(int64(f.m.config().ReplicaFetchBackoffMs))
@@ -388,6 +399,7 @@ func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
 
 // after decides when a partition is asked for again.
 func (f *fetcher) after(t *task.T, x *followed, step partition.Step, err error, code int16) partition.Step {
+	cause := err
 	if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, storage.ErrOffline) { // a truncation waits for a repair
 		step, err = partition.RetryLater, nil
 	}
@@ -396,17 +408,20 @@ func (f *fetcher) after(t *task.T, x *followed, step partition.Step, err error, 
 		f.giveUp(x, err)
 		return partition.AwaitMetadata
 	case step == partition.AwaitMetadata:
-		x.given = true
+		f.abandon(x, x.p.refusal(code, nil))
 	case step == partition.RetryLater:
 		x.failures++
 		x.notUntil = t.Now().Add(f.pause(x.failures))
 	case step == partition.Append:
+		if x.failures > 0 {
+			stuck.Resolve(f.m.events, x.p.refusal(0, nil))
+		}
 		x.failures = 0
 		return step
 	default:
 		return step
 	}
-	f.m.emit(FetchRefused{Topic: x.p.topic, Partition: x.p.key.Partition, Code: code})
+	f.m.emit(x.p.refusal(code, cause))
 	return step
 }
 
@@ -417,8 +432,22 @@ func (f *fetcher) giveUp(x *followed, err error) {
 		x.given = !x.p.follows(x.epoch)
 		return
 	}
+	f.abandon(x, x.p.refusal(0, err))
+	f.m.emit(x.p.refusal(0, err))
+}
+
+// abandon stops fetching a partition. It counts as failing until copy or drop replaces x.
+func (f *fetcher) abandon(x *followed, why FetchRefused) {
 	x.given = true
-	f.m.emit(FetchRefused{Topic: x.p.topic, Partition: x.p.key.Partition, Err: err})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.parts[x.p.key] == x && !errors.Is(why.Err, storage.ErrOffline) { // Failures reports an offline log
+		stuck.Hold(f.m.events, why)
+	}
+}
+
+func (p *Partition) refusal(code int16, err error) FetchRefused {
+	return FetchRefused{Topic: p.topic, Partition: p.key.Partition, Code: code, Err: err}
 }
 
 // The timestamps that ask ListOffsets for the ends of a log.

@@ -147,7 +147,7 @@ func NewManager(env Env) *Manager {
 	m.lastSettings.Init(env.RT, new(derivedSettings))
 	m.backlog.init(env.RT)
 	m.isr.init(m)
-	m.cleaner = cleaner.New(env.RT, cleaner.Env{Config: m.config, Replicas: m.cleanables, Emit: m.emit})
+	m.cleaner = cleaner.New(env.RT, cleaner.Env{Config: m.config, Replicas: m.cleanables, Emit: m.emit, Failures: m.events})
 	m.assigning.Init(env.RT, "replica.Manager.assigning")
 	m.copiesSent.init(env.RT)
 	m.copiesReceived.init(env.RT)

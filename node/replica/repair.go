@@ -6,6 +6,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/internal/repairer"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"
@@ -49,10 +50,18 @@ func (m *Manager) repairables(yield func(repairer.Replica) bool) {
 func (p repairable) Registration() partition.Registration { return p.registration() }
 func (p repairable) HandOver(t *task.T)                   { p.handOver(t, storage.ErrCorrupt) }
 func (p repairable) Reload(t *task.T) error               { return p.m.reload(t, p.Partition) }
-func (p repairable) Repaired()                            { p.check() }
 
-func (p repairable) Failed(err error) {
-	p.m.emit(RepairFailed{Topic: p.topic, Partition: p.key.Partition, Err: err})
+func (p repairable) Repaired() {
+	stuck.Resolve(p.m.events, RepairFailed{Topic: p.topic, Partition: p.key.Partition})
+	p.check()
+}
+
+func (p repairable) Failed(err error, warn bool) {
+	failed := RepairFailed{Topic: p.topic, Partition: p.key.Partition, Err: err}
+	stuck.Repeat(p.m.events, failed)
+	if warn {
+		p.m.emit(failed)
+	}
 }
 
 func (p repairable) DropDamaged(t *task.T, leaderEpoch int32, offset int64) bool {

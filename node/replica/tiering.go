@@ -78,7 +78,7 @@ func (m *Manager) newTiers(env TieringEnv) *tiering.Manager {
 	}
 	return tiering.New(m.group, tiering.Env{
 		Self: m.self, ClusterID: env.ClusterID, Objects: env.Objects, Disk: env.Disk, Dirs: dirs, Rand: env.Rand,
-		Config: m.config, Image: m.image.Load, Emit: m.emit, Partitions: m.tieredPartitions,
+		Config: m.config, Image: m.image.Load, Emit: m.emit, Failures: m.events, Partitions: m.tieredPartitions,
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/config"
+	"seedlog/node/internal/stuck"
 )
 
 // watchInterval is how often key store and trust store files are checked for changes.
@@ -93,6 +94,7 @@ func (m *Manager) reload(t *task.T) {
 	for _, l := range m.listeners {
 		old := l.state.Load()
 		next, err := m.load(t, l, m.cfg, old)
+		stuck.Set(m.env.Events, reloadFailed{Listener: l.name, Err: err}, err != nil)
 		if err != nil {
 			if l.failure != err.Error() {
 				l.failure = err.Error()

@@ -22,6 +22,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/group"
 	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/meta"
 )
 
@@ -115,6 +116,7 @@ func (w *Writer) note(began clock.Instant, err error) {
 		w.failingSince = began
 	}
 	w.mu.Unlock()
+	stuck.Set(w.env.Events, backupFailed{err}, err != nil)
 	if first && !errors.Is(err, errCoordinator) {
 		w.env.Events.Emit(backupFailed{err})
 	}

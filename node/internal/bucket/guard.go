@@ -10,6 +10,7 @@ import (
 	"seedlog/disk"
 	"seedlog/disk/objstore"
 	"seedlog/node/event"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/meta"
 )
 
@@ -134,6 +135,7 @@ func (g *Guard) acquire(t *task.T) bool {
 		// In a new cluster it is normal to wait a moment for the controller or another broker.
 		if expected := errors.Is(err, errWaiting) && backoff < lastBackoff/2; !expected {
 			g.set(err)
+			stuck.Hold(g.env.Events, storeUnusable{err, remedyFor(err)})
 			if remedy := remedyFor(err); remedy != reported || t.Now() >= reportAt {
 				reported, reportAt = remedy, t.Now().Add(reportEvery)
 				g.env.Events.Emit(storeUnusable{err, remedy})

@@ -33,6 +33,8 @@ type Env struct {
 	Config   func() *config.Config
 	Replicas iter.Seq[Replica]
 	Emit     func(event.Event)
+	// Failures is told which logs keep failing (package stuck). It may be nil.
+	Failures event.Sink
 }
 
 // Cleaner runs retention and compaction.

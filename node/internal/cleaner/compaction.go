@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/internal/stuck"
 	"seedlog/storage"
 )
 
@@ -74,7 +75,7 @@ func (c *Cleaner) schedule(t *task.T) (b Backlog) {
 	c.mu.Lock()
 	for r, f := range c.failures { //order: sums, and each is judged by itself
 		if !c.busy[r] && f.retryAt < now && !queued[r] {
-			delete(c.failures, r) // deleted, or no longer due
+			c.forgetFailure(r) // deleted, or no longer due
 			continue
 		}
 		b.Uncleanable++
@@ -166,7 +167,7 @@ func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
 	}
 	c.env.Emit(LogCompacted{idOf(j), result, t.Now().Sub(began).Milliseconds()})
 	c.mu.Lock()
-	delete(c.failures, j.Replica)
+	c.forgetFailure(j.Replica)
 	c.mu.Unlock()
 	if !result.MapFull {
 		return
@@ -189,7 +190,17 @@ func (c *Cleaner) failed(t *task.T, j job, err error) {
 	pause := min(max(2*c.failures[j.Replica].pause, minRetryPause), maxRetryPause)
 	c.failures[j.Replica] = failure{pause, now.Add(pause), j.need.DirtyBytes}
 	c.mu.Unlock()
-	c.env.Emit(CompactionFailed{idOf(j), pause.Milliseconds(), err})
+	failed := CompactionFailed{idOf(j), pause.Milliseconds(), err}
+	c.env.Emit(failed)
+	if pause > minRetryPause {
+		stuck.Hold(c.env.Failures, failed)
+	}
+}
+
+// forgetFailure is called with mu held.
+func (c *Cleaner) forgetFailure(r Replica) {
+	delete(c.failures, r)
+	stuck.Resolve(c.env.Failures, CompactionFailed{LogID: idOf(r)})
 }
 
 // throttleBurst is how much unused time the throttle credits, so that the I/O itself does not

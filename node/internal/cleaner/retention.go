@@ -2,6 +2,7 @@ package cleaner
 
 import (
 	"seedlog/clock/task"
+	"seedlog/node/internal/stuck"
 	"seedlog/storage"
 )
 
@@ -9,13 +10,28 @@ import (
 func (c *Cleaner) runRetention(t *task.T) {
 	cfg := c.env.Config()
 	next := t.Now().Add(millis(min(cfg.RetentionInitialDelayMs, cfg.RetentionCheckMs)))
+	var failed []RetentionFailed
 	for t.Sleep(next) && !t.Stopping() {
 		next = t.Now().Add(millis(cfg.RetentionCheckMs))
-		c.checkRetention(t)
+		before := failed
+		failed = c.checkRetention(t)
+		c.trackRetention(before, failed)
 	}
 }
 
-func (c *Cleaner) checkRetention(t *task.T) {
+// trackRetention counts a log as failing from its second failed check in a row.
+func (c *Cleaner) trackRetention(before, now []RetentionFailed) {
+	errs := map[LogID]error{}
+	for _, e := range now {
+		errs[e.LogID] = e.Err
+	}
+	for _, e := range before {
+		e.Err = errs[e.LogID]
+		stuck.Set(c.env.Failures, e, e.Err != nil)
+	}
+}
+
+func (c *Cleaner) checkRetention(t *task.T) (failed []RetentionFailed) {
 	var moves []*storage.StartMove
 	var replicas []Replica
 	for r := range c.env.Replicas {
@@ -24,7 +40,8 @@ func (c *Cleaner) checkRetention(t *task.T) {
 		}
 		m, err := r.Log().PlanRetention(t)
 		if err != nil {
-			c.env.Emit(RetentionFailed{idOf(r), err})
+			failed = append(failed, RetentionFailed{idOf(r), err})
+			c.env.Emit(failed[len(failed)-1])
 		}
 		if m != nil {
 			moves, replicas = append(moves, m), append(replicas, r)
@@ -37,4 +54,5 @@ func (c *Cleaner) checkRetention(t *task.T) {
 			c.env.Emit(RetentionApplied{idOf(replicas[i]), m.From, m.To, m.DeletedBytes})
 		}
 	}
+	return failed
 }

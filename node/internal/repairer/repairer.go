@@ -36,9 +36,9 @@ type Replica interface {
 	DropDamaged(t *task.T, leaderEpoch int32, offset int64) bool
 	// Reload puts a repaired log that was unloaded into service.
 	Reload(t *task.T) error
-	// Repaired and Failed report the outcome of attempts. Failures that may soon pass are left out.
+	// Repaired and Failed report the outcome of attempts. Only some failures are worth a warning.
 	Repaired()
-	Failed(err error)
+	Failed(err error, warn bool)
 }
 
 // Remote is a connection to one broker at a time.
@@ -122,14 +122,18 @@ func (r *Repairer) attempt(t *task.T, p Replica, s *retry) {
 	}
 	s.pause = min(max(2*s.pause, pauseMin), pauseMax)
 	s.at = now.Add(s.pause + now.Sub(began))
-	alone := len(p.Registration().Replicas) < 2
-	if (alone || s.pause == pauseMax) && now >= s.warnFrom && !errors.Is(err, storage.ErrInterrupted) {
-		s.warnFrom = now.Add(warnInterval)
-		if errors.Is(err, storage.ErrNoCopy) {
-			err = fmt.Errorf("%w; to give them up, stop the node and run: seedlog log repair %s", err, p.Log().Path())
-		}
-		p.Failed(err)
+	if errors.Is(err, storage.ErrInterrupted) {
+		return
 	}
+	alone := len(p.Registration().Replicas) < 2
+	warn := (alone || s.pause == pauseMax) && now >= s.warnFrom
+	if warn {
+		s.warnFrom = now.Add(warnInterval)
+	}
+	if errors.Is(err, storage.ErrNoCopy) {
+		err = fmt.Errorf("%w; to give them up, stop the node and run: seedlog log repair %s", err, p.Log().Path())
+	}
+	p.Failed(err, warn)
 }
 
 func (r *Repairer) repair(t *task.T, p Replica) error {

@@ -4,6 +4,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/internal/deadletter"
 	"seedlog/node/internal/delivery"
+	"seedlog/node/internal/stuck"
 )
 
 // deadLettersMax bounds the records of one write to a dead-letter topic.
@@ -34,13 +35,16 @@ func (p *partition) writeDeadLetters(t *task.T) {
 		}
 		if err == nil {
 			failures.delay = 0
+			stuck.Resolve(p.m.env.Events, DeadLetterFailed{Subject: p.subject()})
 			p.archive(job, window, last)
 			continue
 		}
 		p.m.totals.failedDeadLetterOps.Add(1)
 		retryAt, warn := failures.fail(t.Now())
+		failed := DeadLetterFailed{p.subject(), job.Due[0].First, job.Topic, err}
+		stuck.Repeat(p.m.env.Events, failed)
 		if warn && !t.Stopping() {
-			p.m.env.Events.Emit(DeadLetterFailed{p.subject(), job.Due[0].First, job.Topic, err})
+			p.m.env.Events.Emit(failed)
 			p.recheckState()
 		}
 		t.Sleep(retryAt)

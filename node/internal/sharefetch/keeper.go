@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/internal/delivery"
 	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/replica"
 )
 
@@ -162,6 +163,9 @@ func (k *keeper) write(t *task.T) {
 		return
 	}
 	k.m.totals.writes.Add(1)
+	if k.failures.delay > 0 {
+		stuck.Resolve(k.m.env.Events, StateUnavailable{Subject: k.subject()})
+	}
 	k.storedStart, k.storedEnd, k.failures.delay = u.Start, max(k.storedEnd, endOf(state.Batches)), 0
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -197,8 +201,10 @@ func (k *keeper) failed(t *task.T, operation string, r sharestate.Result) {
 		lasting = Failure{kerr.OffsetNotAvailable.Code, "The share group has no state for the partition. It gets one when a member subscribes to the topic."}
 	case kerr.FencedStateEpoch.Code: // the offsets were reset
 	default:
+		failed := StateUnavailable{k.subject(), operation, r.Code, r.Message}
+		stuck.Repeat(k.m.env.Events, failed)
 		if warn && !t.Stopping() {
-			k.m.env.Events.Emit(StateUnavailable{k.subject(), operation, r.Code, r.Message})
+			k.m.env.Events.Emit(failed)
 		}
 	}
 	k.mu.Lock()

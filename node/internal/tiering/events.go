@@ -1,6 +1,10 @@
 package tiering
 
-import "seedlog/node/event"
+import (
+	"fmt"
+
+	"seedlog/node/event"
+)
 
 // LogID names the log that an event is about.
 type LogID struct {
@@ -108,13 +112,16 @@ func (e Failed) Fields(f *event.Fields) {
 // ReadFailed reports a failed download. A broker reports at most one in readWarningInterval.
 type ReadFailed struct {
 	LogID
-	Err error
+	Part   string // "index" or "records"
+	Offset int64  // the first that the part covers
+	Err    error
 }
 
 func (ReadFailed) Name() string       { return "remote-read-failed" }
 func (ReadFailed) Level() event.Level { return event.Warn }
 func (e ReadFailed) Fields(f *event.Fields) {
 	e.LogID.Fields(f)
+	f.Str("what", fmt.Sprintf("%s from offset %d", e.Part, e.Offset))
 	f.Err(e.Err)
 }
 

@@ -40,6 +40,8 @@ type Env struct {
 	Config func() *config.Config
 	Image  func() *meta.Image
 	Emit   func(event.Event)
+	// Failures is told which work keeps failing (package stuck). It may be nil.
+	Failures event.Sink
 	// Partitions yields those of tiered topics, once their settings are current.
 	Partitions iter.Seq[*Partition]
 }

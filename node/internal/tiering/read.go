@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remotelog"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/internal/tiering/cache"
 	"seedlog/storage"
 	"seedlog/storage/record"
@@ -224,7 +225,7 @@ func (p *Partition) indexSource(at remotelog.Location, e remotelog.Entry) cache.
 		index, err := ReadIndex(t, p.m.env.Objects, at, e)
 		index.Producers = nil
 		p.noteDownload(t.Now(), indexKey(at, e), e.Base, e.End, err)
-		return &index, p.downloaded(t, e, e.IndexBytes, err)
+		return &index, p.downloaded(t, e, e.IndexBytes, ReadFailed{p.id(), "index", e.Base, err})
 	}}
 }
 
@@ -242,13 +243,14 @@ func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry
 		lostFrom, lostTo = e.Base, e.End
 	}
 	p.noteDownload(t.Now(), chunkKey{at, e.ID, c.End}, lostFrom, lostTo, err)
-	return p.downloaded(t, e, c.Bytes, err)
+	return p.downloaded(t, e, c.Bytes, ReadFailed{p.id(), "records", c.Base, err})
 }
 
 // downloaded counts a download and returns its error.
-func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, err error) error {
-	m, now := p.m, t.Now()
+func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, outcome ReadFailed) error {
+	m, now, err := p.m, t.Now(), outcome.Err
 	if err == nil {
+		stuck.Resolve(m.env.Failures, outcome)
 		m.count(&m.totals.DownloadBytes, bytes)
 		return nil
 	}
@@ -264,8 +266,9 @@ func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, err er
 		m.warnAt = now.Add(readWarningInterval)
 	}
 	m.mu.Unlock()
+	stuck.Repeat(m.env.Failures, outcome)
 	if warn {
-		m.env.Emit(ReadFailed{p.id(), err})
+		m.env.Emit(outcome)
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 	"seedlog/node/internal/remotelog"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/meta"
 )
 
@@ -122,7 +123,9 @@ func (s *sweeper) run(t *task.T) {
 				scanAt = t.Now().Add(millis(s.m.config().SweepIntervalMs))
 			}
 		}
-		if err = cmp.Or(s.deleteDead(t), err); err == nil || t.Stopping() {
+		err = cmp.Or(s.deleteDead(t), err)
+		stuck.Set(s.m.env.Failures, SweepFailed{err}, err != nil)
+		if err == nil || t.Stopping() {
 			failures = 0
 			s.changed.Wait(t, seen, scanAt)
 			continue

@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/txn"
 )
 
@@ -29,6 +30,7 @@ type delivery struct {
 // SendMarkers implements coord.TxnEnv.SendMarkers. It skips deleted partitions.
 func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) bool {
 	warnAt := t.Now().Add(warnEvery)
+	var failing MarkerDelayed // of the last attempt
 	for backoff := backoffMin; !t.Stopping(); backoff = min(2*backoff, backoffMax) {
 		deliveries := b.route(m.Partitions)
 		b.deliverAll(t, m, coordinatorEpoch, deliveries)
@@ -42,9 +44,14 @@ func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) b
 				}
 			}
 		}
+		if failing.Code != 0 && failing.Partition != delayed.Partition {
+			stuck.Resolve(b.env.Events, failing)
+		}
 		if len(left) == 0 {
 			return true
 		}
+		failing = delayed
+		stuck.Repeat(b.env.Events, failing)
 		if t.Now() >= warnAt {
 			b.env.Events.Emit(delayed)
 			warnAt = t.Now().Add(warnEvery)

@@ -1,0 +1,92 @@
+// Package health defines what nodes tell the command line beyond Kafka's protocol: the work that they are
+// stuck in, and the data that they have set aside. Each value is JSON in a tagged field, which Kafka and
+// earlier releases ignore.
+package health
+
+import (
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Field is a tagged field with a value of type V.
+type Field[V any] uint32
+
+const (
+	// OwnReport is in a Fetch request for the metadata log, and in a DescribeLogDirs response.
+	OwnReport Field[Report] = 10040
+	// AllReports is in a DescribeQuorum response.
+	AllReports Field[[]Report] = 10041
+)
+
+// Limits for [Field.Get].
+const (
+	// RequestMaxBytes is the largest value that a node decodes.
+	RequestMaxBytes = 64 << 10
+	// ResponseMaxBytes is the largest value that a command decodes.
+	ResponseMaxBytes = 64 << 20
+)
+
+// Set adds the field to a message.
+func (f Field[V]) Set(tags *kmsg.Tags, value V) {
+	b, err := json.Marshal(value)
+	if err != nil {
+		panic(err) // the values consist of strings and integers
+	}
+	tags.Set(uint32(f), b)
+}
+
+// Get returns the field's value. ok is false if it is absent, malformed or longer than maxBytes.
+func (f Field[V]) Get(tags *kmsg.Tags, maxBytes int) (value V, ok bool) {
+	tags.Each(func(tag uint32, b []byte) {
+		var decoded V
+		if tag == uint32(f) && len(b) <= maxBytes && json.Unmarshal(b, &decoded) == nil {
+			value, ok = decoded, true
+		}
+	})
+	return value, ok
+}
+
+// Condition is work of a node that keeps failing.
+type Condition struct {
+	// Kind is the name of the log event that describes the failure.
+	Kind string `json:"kind"`
+	// Subject is what fails, such as a partition. It is empty for the node as a whole.
+	Subject    string `json:"subject"`
+	Cause      string `json:"cause"`
+	Remedy     string `json:"remedy"`
+	DurationMs int64  `json:"durationMs"`
+}
+
+// MaxConditions is how many conditions a report lists.
+const MaxConditions = 20
+
+// Report is the state of one node.
+type Report struct {
+	Node  int32       `json:"node"`
+	Stuck []Condition `json:"stuck,omitempty"`
+	// Omitted counts the conditions that did not fit.
+	Omitted int `json:"omitted,omitempty"`
+}
+
+// Empty reports whether the node has nothing to tell.
+func (r Report) Empty() bool { return len(r.Stuck) == 0 }
+
+// NewReport lists as many conditions as fit in a request. The kinds take turns, so that a failure of many
+// partitions does not hide another one.
+func NewReport(node int32, conditions []Condition) Report {
+	r, room := Report{Node: node}, RequestMaxBytes/2
+	for turn := 1; turn <= MaxConditions; turn++ {
+		seen := map[string]int{}
+		for _, c := range conditions {
+			if seen[c.Kind]++; seen[c.Kind] != turn || len(r.Stuck) == MaxConditions {
+				continue
+			}
+			if b, err := json.Marshal(c); err == nil && len(b) <= room {
+				r.Stuck, room = append(r.Stuck, c), room-len(b)
+			}
+		}
+	}
+	r.Omitted = len(conditions) - len(r.Stuck)
+	return r
+}

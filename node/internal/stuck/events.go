@@ -1,0 +1,87 @@
+package stuck
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/internal/health"
+	"seedlog/node/event"
+)
+
+// textMaxBytes bounds each text of a condition.
+const textMaxBytes = 1024
+
+// describe reads a failure from an event's fields. byClient says that it is about a client's connection.
+func describe(e event.Event) (c health.Condition, byClient bool) {
+	var fields event.Fields
+	e.Fields(&fields)
+	values := map[string]string{}
+	var subject, others []string
+	for _, f := range fields.List {
+		if f.IsNum {
+			f.Text = strconv.FormatInt(f.Num, 10)
+		}
+		if f.Key == "code" && f.IsNum {
+			f.Text = codeText(int16(f.Num))
+		}
+		if values[f.Key] = f.Text; f.Text == "" {
+			continue
+		}
+		switch f.Key {
+		case "topic", "remedy", "waited-ms":
+		case "partition":
+			subject = append(subject, "partition "+strings.TrimPrefix(values["topic"]+"-"+f.Text, "-"))
+		case "what":
+			subject = append(subject, f.Text)
+		case "for", "group", "dir", "listener", "fetcher", "broker", "replica", "peer", "client", "addr":
+			subject = append(subject, f.Key+" "+f.Text)
+		default:
+			others = append(others, f.Key+"="+f.Text)
+		}
+	}
+	if values["topic"] != "" && values["partition"] == "" {
+		subject = append(subject, "topic "+values["topic"])
+	}
+	cause := cmp.Or(values["error"], values["detail"], values["code"], strings.Join(others, " "))
+	remedy := cmp.Or(values["remedy"], ruleFor(e.Name()).remedy, "Look up "+e.Name()+" in docs/events.md and in the node's log.")
+	return health.Condition{Kind: e.Name(), Subject: clip(strings.Join(subject, ", ")), Cause: clip(cause), Remedy: clip(remedy)}, values["remote"] != ""
+}
+
+func codeText(code int16) string {
+	if err := kerr.ErrorForCode(code); err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// clip leaves out the middle of a long text, since errors end in their cause or remedy.
+func clip(s string) string {
+	if len(s) > textMaxBytes {
+		s = s[:textMaxBytes/2] + "..." + s[len(s)-textMaxBytes/2+3:]
+	}
+	return strings.ToValidUTF8(s, "?")
+}
+
+// began says that a failure has lasted long enough to be reported.
+type began health.Condition
+
+func (began) Name() string       { return "node-stuck" }
+func (began) Level() event.Level { return event.Warn }
+func (e began) Fields(f *event.Fields) {
+	ended(e).Fields(f)
+	f.Str("cause", e.Cause)
+	f.Str("remedy", e.Remedy)
+}
+
+// ended says that it is over.
+type ended health.Condition
+
+func (ended) Name() string { return "node-stuck-ended" }
+func (e ended) Fields(f *event.Fields) {
+	f.Str("kind", e.Kind)
+	f.Str("subject", e.Subject)
+	f.Int("duration-ms", e.DurationMs)
+}

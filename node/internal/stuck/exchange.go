@@ -1,0 +1,107 @@
+package stuck
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/internal/health"
+)
+
+const (
+	sendInterval = time.Second
+	// reportLife is how long the report of a node that has stopped fetching is kept.
+	reportLife = 10 * time.Second
+	maxReports = 256
+)
+
+// Exchange collects the reports of all nodes at the quorum's leader. They travel in Fetch requests for the
+// metadata log, which controllers and unregistered brokers send too. A nil Exchange does nothing.
+type Exchange struct {
+	rt  task.Runtime
+	own func() health.Report
+
+	mu       task.Mutex
+	sendAt   clock.Instant
+	sent     bool // the last report was not empty
+	received []received
+}
+
+type received struct {
+	health.Report
+	directory [16]byte // tells processes with the same node.id apart
+	at        clock.Instant
+}
+
+// NewExchange returns the Exchange of a node with the report own.
+func NewExchange(rt task.Runtime, own func() health.Report) *Exchange {
+	x := &Exchange{rt: rt, own: own}
+	x.mu.Init(rt, "stuck.Exchange")
+	return x
+}
+
+// Send adds the node's report to a Fetch request if it is due. One empty report withdraws the last.
+func (x *Exchange) Send(tags *kmsg.Tags) {
+	now := x.rt.Now()
+	x.mu.Lock()
+	due, withdraw := now >= x.sendAt, x.sent
+	x.mu.Unlock()
+	if !due {
+		return
+	}
+	r := x.own()
+	if !r.Empty() || withdraw {
+		health.OwnReport.Set(tags, r)
+	}
+	x.mu.Lock()
+	x.sendAt, x.sent = now.Add(sendInterval), !r.Empty()
+	x.mu.Unlock()
+}
+
+// Receive keeps the report in an authorized Fetch request.
+func (x *Exchange) Receive(req *kmsg.FetchRequest) {
+	r, ok := health.OwnReport.Get(&req.UnknownTags, health.RequestMaxBytes)
+	if x == nil || !ok || len(r.Stuck) > health.MaxConditions || len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
+		return
+	}
+	next := received{r, req.Topics[0].Partitions[0].ReplicaDirectoryID, x.rt.Now()}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.received = slices.DeleteFunc(x.received, func(old received) bool {
+		return old.Node == next.Node && old.directory == next.directory || next.at.Sub(old.at) > reportLife
+	})
+	if !r.Empty() && len(x.received) < maxReports {
+		x.received = append(x.received, next)
+	}
+}
+
+// AttachOwn adds the node's report to a response, unless it is empty.
+func (x *Exchange) AttachOwn(tags *kmsg.Tags) {
+	if x == nil {
+		return
+	}
+	if r := x.own(); !r.Empty() {
+		health.OwnReport.Set(tags, r)
+	}
+}
+
+// AttachAll adds the reports of this node and of those that fetch from it to a response.
+func (x *Exchange) AttachAll(tags *kmsg.Tags) {
+	if x == nil {
+		return
+	}
+	reports, now := []health.Report{x.own()}, x.rt.Now()
+	x.mu.Lock()
+	for _, r := range x.received {
+		if now.Sub(r.at) <= reportLife {
+			reports = append(reports, r.Report)
+		}
+	}
+	x.mu.Unlock()
+	if reports = slices.DeleteFunc(reports, health.Report.Empty); len(reports) > 0 {
+		health.AllReports.Set(tags, reports)
+	}
+}

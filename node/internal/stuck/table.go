@@ -1,0 +1,118 @@
+package stuck
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/internal/health"
+)
+
+const (
+	// stuckAfter is how long a failure must last. A failover with the default session takes less.
+	stuckAfter = 15 * time.Second
+	// minAttempts is how often an attempt must fail. Failures within burst count as one.
+	minAttempts = 3
+	burst       = time.Second
+	// A series of attempts ends after three times its longest pause, within these bounds.
+	minSilence = 10 * time.Second
+	maxSilence = 75 * time.Second
+	// maxSubjects bounds the entries of one kind. The kinds are the names of events, so they are few.
+	maxSubjects = 100
+)
+
+// source is how a failure became known, which determines how it ends.
+type source uint8
+
+const (
+	attempted source = iota // by silence
+	probed                  // with the first poll that does not find it
+	held                    // only by its removal
+)
+
+type key struct{ kind, subject string }
+
+func keyOf(c health.Condition) key { return key{c.Kind, c.Subject} }
+
+type entry struct {
+	health.Condition
+	rule         rule
+	source       source
+	first, last  clock.Instant
+	attempts     int
+	longestPause time.Duration
+	polled       bool // found by the poll under way
+}
+
+func (e *entry) lapsed(now clock.Instant) bool {
+	silence := cmp.Or(e.rule.silence, maxSilence)
+	if e.attempts > 1 {
+		silence = min(silence, max(3*e.longestPause, minSilence))
+	}
+	return e.source == attempted && now.Sub(e.last) > silence
+}
+
+// table holds the present failures. It is a pure core.
+type table struct {
+	after    time.Duration
+	entries  map[key]*entry
+	subjects map[string]int // by kind
+}
+
+func newTable(after time.Duration) table {
+	return table{after: after, entries: map[key]*entry{}, subjects: map[string]int{}}
+}
+
+func (t *table) note(now clock.Instant, c health.Condition, how source) {
+	k := keyOf(c)
+	e := t.entries[k]
+	if e == nil || e.lapsed(now) {
+		if t.remove(k); t.subjects[k.kind] == maxSubjects {
+			return
+		}
+		e = &entry{rule: ruleFor(k.kind), first: now, last: now, attempts: 1}
+		t.entries[k] = e
+		t.subjects[k.kind]++
+	}
+	if pause := now.Sub(e.last); pause >= burst {
+		e.attempts, e.last, e.longestPause = e.attempts+1, now, max(e.longestPause, pause)
+	}
+	c.Cause = cmp.Or(c.Cause, e.Cause)
+	e.Condition, e.source, e.polled = c, max(e.source, how), e.polled || how == probed
+}
+
+func (t *table) remove(k key) {
+	if t.entries[k] != nil {
+		delete(t.entries, k)
+		t.subjects[k.kind]--
+	}
+}
+
+// endPoll forgets the failures that are over.
+func (t *table) endPoll(now clock.Instant) {
+	for k, e := range t.entries { //order: each is judged by itself
+		if e.lapsed(now) || e.source == probed && !e.polled {
+			t.remove(k)
+		}
+		e.polled = false
+	}
+}
+
+func (t *table) stuck(now clock.Instant) (conditions []health.Condition) {
+	for _, e := range t.entries { //order: sorted below
+		lasted, repeated := e.last.Sub(e.first), e.attempts >= cmp.Or(e.rule.attempts, minAttempts)
+		if e.source == held {
+			lasted, repeated = now.Sub(e.first), true
+		}
+		if repeated && lasted >= cmp.Or(e.rule.after, t.after) && !e.lapsed(now) {
+			c := e.Condition
+			c.DurationMs = now.Sub(e.first).Milliseconds()
+			conditions = append(conditions, c)
+		}
+	}
+	slices.SortFunc(conditions, func(a, b health.Condition) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject, b.Subject))
+	})
+	return conditions
+}

@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"seedlog/node/event"
+	"seedlog/node/internal/tiering"
+	"seedlog/storage"
+)
+
+var errAwaitsStore = errors.New("the replica is elected, but cannot lead until it has read the object store")
+
+// Failures yields an event for each replica that is out of service or whose tiering fails. It does not wait.
+func Failures(m *Manager) iter.Seq[event.Event] {
+	return func(yield func(event.Event) bool) {
+		m.mu.Lock()
+		failed := maps.Clone(m.failed)
+		m.mu.Unlock()
+		for _, k := range slices.SortedFunc(maps.Keys(failed), Key.Compare) {
+			topic := m.image.Load().TopicByID(k.Topic)
+			if topic != nil && !yield(event.PartitionFailed{Topic: topic.Name, Partition: k.Partition, Err: failed[k]}) {
+				return
+			}
+		}
+		for _, p := range m.Partitions() {
+			if e := p.failure(); e != nil && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// failure returns nil if the replica works, or if its whole log directory is offline.
+func (p *Partition) failure() event.Event {
+	if err := p.log.Err(); err != nil {
+		if errors.Is(err, storage.ErrClosed) || p.log.Dir().Err() != nil {
+			return nil
+		}
+		return event.PartitionFailed{Topic: p.topic, Partition: p.key.Partition, Err: err}
+	}
+	if !p.tiered() {
+		return nil
+	}
+	err := p.remote.Stats().Err
+	switch recovers := (tierable{p}).Role().Recovers; {
+	case recovers && err != nil:
+		return event.PartitionFailed{Topic: p.topic, Partition: p.key.Partition, Err: fmt.Errorf("%w: %w", errAwaitsStore, err)}
+	case recovers:
+		return event.PartitionFailed{Topic: p.topic, Partition: p.key.Partition, Err: errAwaitsStore}
+	case err != nil:
+		return tiering.Failed{LogID: tiering.LogID{Topic: p.topic, Partition: p.key.Partition}, Err: err}
+	}
+	return nil
+}
