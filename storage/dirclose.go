@@ -46,7 +46,7 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.enter(t).refusePendingPoints(t) // the path may come to belong to a new log
 	defer l.gate.Leave(t)
 	d = l.Dir() // it may just have moved
-	to = fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), suffix)
+	to = d.retiredPath(l, suffix)
 	if err := d.env.Disk.Rename(t, l.Path(), to); err != nil {
 		return "", d.fault(t, err)
 	}
@@ -62,6 +62,11 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 		return to, d.fault(t, err)
 	}
 	return to, nil
+}
+
+// retiredPath returns a new path for a folder with files that have left a log.
+func (d *Dir) retiredPath(l *Log, suffix string) string {
+	return fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), suffix)
 }
 
 // markClosed refuses what begins from here on, and lets go who waits.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/storage/destroy"
 	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
@@ -47,6 +48,9 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	copied := future.enterStaged(t)
 	defer future.gate.Leave(t)
 	if err := copied.settleCopy(t, w); err != nil {
+		return false, err
+	}
+	if err := destroy.Check(l.LogStartOffset(), l.LogEndOffset(), destroy.Replaced{End: future.SyncedEnd()}); err != nil {
 		return false, err
 	}
 	to, err := copied.takeName(t, l)
@@ -180,7 +184,7 @@ func (d *Dir) rehome(t *task.T, l *Log) {
 // retire deletes the files that the log had in this directory. It is where it is: what fails
 // here is this directory alone.
 func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment.Segment) {
-	to := fmt.Sprintf("%s/%s.%016x%016x%s", d.path, layout.Trimmed(l.Name()), d.random(1<<62), d.random(1<<62), layout.DeleteDirSuffix)
+	to := d.retiredPath(l, layout.DeleteDirSuffix)
 	err := d.renameFolder(t, path, to)
 	d.mu.Lock()
 	d.setLog(l.Name(), nil)

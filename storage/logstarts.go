@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/storage/destroy"
 )
 
 // PlanDeleteRecords plans what [Log.DeleteRecords] does. It returns the log start offset that will
@@ -33,10 +34,20 @@ func (w *writer) startAfterDeletion(before int64) (int64, error) {
 	if before == -1 {
 		before = hw
 	}
-	if before < 0 || before > hw {
+	if before < 0 || destroy.Check(start, before, destroy.Deletion{Committed: hw}) != nil {
 		return -1, fmt.Errorf("%w: %s: deleting below %d, high watermark %d", ErrOffsetOutOfRange, w.Name(), before, hw)
 	}
 	return max(before, start), nil
+}
+
+// AdoptLogStart is [Log.MoveLogStart] to an offset that was decided elsewhere.
+func (l *Log) AdoptLogStart(t *task.T, why destroy.RecordedStart) error {
+	o := l.Offsets()
+	to := min(why.Offset, o.LogEnd)
+	if err := destroy.Check(o.LogStart, to, why); err != nil {
+		return err
+	}
+	return l.MoveLogStart(t, to)
 }
 
 // PlanLeaderStart plans what [Log.MoveLogStart] does. It returns nil if that changes nothing.
@@ -44,7 +55,8 @@ func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
 	o := l.Offsets()
-	if to = min(to, o.LogEnd); to <= o.LogStart {
+	why := destroy.RecordedStart{Offset: to}
+	if to = min(to, o.LogEnd); to <= o.LogStart || destroy.Check(o.LogStart, to, why) != nil {
 		return nil
 	}
 	m, _ := w.planStart(t, to) // a failure takes the log offline

@@ -46,6 +46,8 @@ const (
 	LogDamaged
 	// LogRepaired: the offsets [From, Offset) were restored with Bytes from other replicas.
 	LogRepaired
+	// RecordsSetAside: the offsets [From, Offset), Bytes of them, which the leader lacks, go to a -stray folder.
+	RecordsSetAside
 )
 
 // String is the kind in kebab-case.
@@ -64,7 +66,7 @@ var kindNames = [...]string{
 	LogDeleted: "log-deleted", BallastReleased: "ballast-released",
 	LogMoved: "log-moved",
 	DirFull:  "dir-full", DirWritable: "dir-writable", DescriptorsExhausted: "descriptors-exhausted", ForeignFile: "foreign-file",
-	LogDamaged: "log-damaged", LogRepaired: "log-repaired",
+	LogDamaged: "log-damaged", LogRepaired: "log-repaired", RecordsSetAside: "records-set-aside",
 }
 
 // Event is one happening in a Dir. Which numbers mean something is said at the Kind.

@@ -85,7 +85,7 @@ func (l *Log) DropDamaged(t *task.T, offset int64) error {
 	case l.Unloaded():
 		return l.truncateUnloaded(t, s, h)
 	}
-	return l.TruncateTo(t, h.From)
+	return l.CutDiverged(t, Divergence{Offset: h.From})
 }
 
 func (l *Log) repairer() repair.Repairer {

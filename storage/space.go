@@ -6,6 +6,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/destroy"
 	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/segment"
 )
@@ -45,7 +46,7 @@ func (l *Log) dropDeletedSegments(t *task.T) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
 	o := l.Offsets()
-	if err := l.Err(); err != nil || o.LogStart < o.LogEnd {
+	if err := l.Err(); err != nil || destroy.Check(0, o.LogEnd, destroy.RecordedStart{Offset: o.LogStart}) != nil {
 		return err
 	}
 	if l.active().Size() > 0 {

@@ -7,9 +7,9 @@ package storage
 
 import (
 	"fmt"
-	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/storage/destroy"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/cleanup"
 	"seedlog/storage/internal/folder"
@@ -134,6 +134,9 @@ func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes
 	if n <= 0 {
 		return 0, nil
 	}
+	if err := destroy.Check(segs[0].Base, segs[n].Base, destroy.Replaced{End: offset}); err != nil {
+		return 0, err
+	}
 	if err := w.storeEviction(t, generation, segs[n].Base); err != nil {
 		return 0, err
 	}
@@ -240,7 +243,8 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	}
 	state := producer.NewState(p.End)
 	state.Load(p.End, entries, t.UnixMilli(), cfg.ProducerExpirationMs)
-	if err := w.restartAt(t, p.Generation, p.End, epochs, state); err != nil || p.LogStart <= l.LogStartOffset() {
+	restart := func() error { return w.restartAt(t, p.Generation, p.End, epochs, state) }
+	if err := w.giveUpTail(t, Divergence{Offset: w.agreesUpTo(&epochs, p.End)}, restart); err != nil || p.LogStart <= l.LogStartOffset() {
 		return err
 	}
 	return w.moveStart(t, p.LogStart)
@@ -295,10 +299,8 @@ func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.
 	if err := w.folder.WithdrawSummaries(t, segs); err != nil {
 		return err
 	}
-	for _, s := range slices.Backward(segs) {
-		if err := w.folder.Discard(t, s, true); err != nil {
-			return err
-		}
+	if err := w.folder.DiscardAll(t, segs, true); err != nil {
+		return err
 	}
 	if err := w.folder.RemoveSnapshots(t, func(int64) bool { return true }); err != nil {
 		return err

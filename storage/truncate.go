@@ -23,6 +23,14 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	if err := l.Err(); err != nil {
 		return err
 	}
+	if err := w.checkBeforeCut(t, *l.segs.Load(), offset); err != nil {
+		return err
+	}
+	return w.truncateTo(t, offset)
+}
+
+func (w *writer) truncateTo(t *task.T, offset int64) error {
+	l := w.Log
 	end := l.LogEndOffset()
 	if offset >= end {
 		return w.dropEmptyEpochs(t, end)
@@ -30,9 +38,6 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	segs := *l.segs.Load()
 	if offset < segs[0].Base {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
-	}
-	if err := w.checkBeforeCut(t, segs, offset); err != nil {
-		return err
 	}
 	cut, err := w.cutAt(t, segs, offset)
 	if err != nil {
@@ -253,10 +258,8 @@ func (w *writer) truncateFully(t *task.T, offset int64) error {
 		return w.failed(t, err)
 	}
 	// The old segments go first: a new one could bear the name of one of them.
-	for _, s := range slices.Backward(segs) {
-		if err := w.folder.Discard(t, s, true); err != nil {
-			return w.failed(t, err)
-		}
+	if err := w.folder.DiscardAll(t, segs, true); err != nil {
+		return w.failed(t, err)
 	}
 	s, err := w.folder.NewActive(t, offset)
 	if err != nil {
@@ -421,7 +424,7 @@ func (w *writer) removeFront(t *task.T, segs []*segment.Segment, n int) error {
 // checkBeforeCut returns ErrCorrupt if a truncation to the offset would rebuild indexes or producer
 // state from damaged batches.
 func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64) error {
-	if w.topic == MetadataTopic {
+	if w.topic == MetadataTopic || offset < segs[0].Base || offset >= w.LogEndOffset() {
 		return nil
 	}
 	first := max(segment.Floor(segs, min(offset, w.HighWatermark())), 0)

@@ -91,12 +91,16 @@ func (l *Log) Reload(t *task.T) error {
 
 // truncateUnloaded lowers the recovery point to a hole, and removes everything from there on.
 func (l *Log) truncateUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
-	l.enter(t)
+	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.repairable(); err != nil {
 		return err
 	}
-	d := l.Dir()
+	return w.giveUpTail(t, Divergence{Offset: h.From}, func() error { return w.cutUnloaded(t, s, h) })
+}
+
+func (w *writer) cutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
+	l, d := w.Log, w.Dir()
 	d.mu.Lock()
 	d.points[l.Name()] = h.From
 	d.mu.Unlock()

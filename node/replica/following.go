@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/partition"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 	"seedlog/storage/record"
 )
 
@@ -75,11 +76,7 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked position, a partiti
 	case partition.Append:
 		return p.appendFetched(t, epoch, mine, a, batches)
 	case partition.Truncate, partition.RestartAt:
-		cut := p.log.TruncateTo
-		if d.Step == partition.RestartAt {
-			cut = p.log.TruncateFullyAt
-		}
-		if err := cut(t, d.Offset); err != nil {
+		if err := p.cutDiverged(t, d); err != nil {
 			return 0, err
 		}
 		p.m.emit(LogDiverged{Topic: p.topic, Partition: p.key.Partition, LeaderEpoch: epoch,
@@ -87,6 +84,11 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked position, a partiti
 		return partition.AskAgain, nil
 	}
 	return d.Step, nil
+}
+
+// cutDiverged carries out a decision to truncate or restart the log.
+func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
+	return p.log.CutDiverged(t, storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt})
 }
 
 // mine is the replica's log, if it still follows in the epoch and ends as it did when the leader was
@@ -104,9 +106,10 @@ func (p *Partition) mine(epoch int32, asked position) (partition.Replica, error)
 }
 
 func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica, a partition.Answer, batches []byte) (partition.Step, error) {
+	start := destroy.RecordedStart{Offset: a.LogStart}
 	if len(batches) > 0 {
 		if p.admitFetched(t, len(batches)) != nil {
-			return partition.RetryLater, p.log.MoveLogStart(t, a.LogStart)
+			return partition.RetryLater, p.log.AdoptLogStart(t, start)
 		}
 		info, err := p.log.AppendFetched(t, epoch, batches)
 		if errors.Is(err, storage.ErrUnexpectedOffset) {
@@ -116,7 +119,7 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica
 		case errors.Is(err, storage.ErrOffline), errors.Is(err, storage.ErrClosed):
 			return 0, err
 		case errors.Is(err, storage.ErrFull): // deleting records makes room
-			return partition.RetryLater, p.log.MoveLogStart(t, a.LogStart)
+			return partition.RetryLater, p.log.AdoptLogStart(t, start)
 		case err != nil: // what came was not what was asked for
 			p.m.emit(FetchRefused{Topic: p.topic, Partition: p.key.Partition, Err: err})
 			return partition.RetryLater, nil
@@ -127,7 +130,7 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica
 	}
 	// The start comes first: what lies below it is never below the high watermark here.
 	if a.LogStart > p.log.LogStartOffset() {
-		if err := p.log.MoveLogStart(t, a.LogStart); err != nil {
+		if err := p.log.AdoptLogStart(t, start); err != nil {
 			return 0, err
 		}
 	}
@@ -151,6 +154,9 @@ func (p *Partition) appendMisfit(t *task.T, epoch int32, mine partition.Replica,
 	if d.Step != partition.RestartAt {
 		return storage.AppendInfo{}, why
 	}
+	if err := destroy.Check(mine.LogStart, mine.LogEnd, destroy.RecordedStart{Offset: leaderStart}); err != nil {
+		return storage.AppendInfo{}, err
+	}
 	if err := p.log.TruncateFullyAt(t, d.Offset); err != nil {
 		return storage.AppendInfo{}, err
 	}
@@ -169,15 +175,10 @@ func (p *Partition) takeOffsets(t *task.T, epoch int32, asked position, leaderSt
 	}
 	defer p.m.purgatory.Check(&p.Appended)
 	d := partition.AfterOffsets(mine, leaderStart, leaderEnd)
-	switch d.Step {
-	case partition.RestartAt:
-		err = p.log.TruncateFullyAt(t, d.Offset)
-	case partition.Truncate:
-		err = p.log.TruncateTo(t, d.Offset)
-	default:
+	if d.Step != partition.RestartAt && d.Step != partition.Truncate {
 		return d.Step, nil
 	}
-	if err != nil {
+	if err := p.cutDiverged(t, d); err != nil {
 		return 0, err
 	}
 	p.m.emit(LogRestarted{Topic: p.topic, Partition: p.key.Partition, From: asked.offset, To: p.log.LogEndOffset(), Step: d.Step})

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"seedlog/clock/task"
@@ -9,6 +10,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 )
 
 // host returns the partition's replica; if there is none it claims the loaded log of that
@@ -229,6 +231,7 @@ func (m *Manager) unlistRemoved() {
 
 // remove ends a replica and deletes its log. It stays listed until unlistRemoved.
 func (m *Manager) remove(t *task.T, k Key) {
+	why := removalReason(m.image.Load(), k, m.self)
 	m.mu.Lock()
 	p := m.partitions.Get(k)
 	m.partitions.Delete(k)
@@ -240,7 +243,7 @@ func (m *Manager) remove(t *task.T, k Key) {
 	}
 	m.mu.Unlock()
 	if p == nil {
-		m.dropWithheld(t, k)
+		m.dropWithheld(t, k, why)
 		m.dropFuture(t, k)
 		return
 	}
@@ -248,7 +251,7 @@ func (m *Manager) remove(t *task.T, k Key) {
 	if cancelMove := p.close(); cancelMove != nil {
 		cancelMove(t)
 	}
-	if err := p.log.Dir().Delete(t, p.log); err != nil {
+	if err := deleteLog(t, p.log, why); err != nil {
 		m.emit(event.PartitionFailed{Topic: p.topic, Partition: k.Partition, Err: err})
 	}
 }
@@ -282,8 +285,28 @@ func (m *Manager) putAside(t *task.T, l *storage.Log) error {
 	deleted := slices.Contains(m.deleted, l.TopicID())
 	m.mu.Unlock()
 	if deleted || l.TopicID() == (meta.UUID{}) && l.LogEndOffset() == 0 && l.Err() == nil {
-		return l.Dir().Delete(t, l)
+		return deleteLog(t, l, destroy.TopicDeleted{Recorded: deleted})
 	}
 	m.emit(event.LogStray{Dir: l.Dir().Path(), Log: l.Name(), TopicID: meta.UUIDString(l.TopicID())})
 	return l.Dir().Stray(t, l)
+}
+
+// removalReason says why a broker loses a replica that an earlier image of the same history had.
+func removalReason(image *meta.Image, k Key, broker int32) destroy.Reason {
+	if state := image.Partition(k.Topic, k.Partition); state != nil {
+		return destroy.Moved{Broker: broker, Replicas: state.Replicas}
+	}
+	return destroy.TopicDeleted{Recorded: image.TopicByID(k.Topic) == nil}
+}
+
+// deleteLog deletes a log if the reason covers its records, and otherwise renames it to -stray.
+func deleteLog(t *task.T, l *storage.Log, why destroy.Reason) error {
+	o := l.Offsets()
+	if l.Unloaded() {
+		o.LogEnd = math.MaxInt64
+	}
+	if destroy.Check(o.LogStart, o.LogEnd, why) != nil {
+		return l.Dir().Stray(t, l)
+	}
+	return l.Dir().Delete(t, l)
 }

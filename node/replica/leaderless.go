@@ -10,6 +10,7 @@ import (
 	"seedlog/node/internal/logreport"
 	"seedlog/node/meta"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 )
 
 // errMissing is the state of a replica whose folder or last segments are gone while the controller
@@ -70,7 +71,7 @@ func (m *Manager) withhold(k Key, log *storage.Log) {
 }
 
 // dropWithheld deletes the log that withhold kept, if there is one.
-func (m *Manager) dropWithheld(t *task.T, k Key) {
+func (m *Manager) dropWithheld(t *task.T, k Key, why destroy.Reason) {
 	m.mu.Lock()
 	log := m.withheld[k]
 	delete(m.withheld, k)
@@ -78,7 +79,7 @@ func (m *Manager) dropWithheld(t *task.T, k Key) {
 	if log == nil {
 		return
 	}
-	if err := log.Dir().Delete(t, log); err != nil {
+	if err := deleteLog(t, log, why); err != nil {
 		m.emit(event.PartitionFailed{Topic: log.Topic(), Partition: k.Partition, Err: err})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/internal/dirmove"
 	"seedlog/node/meta"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 )
 
 // Errors of a replica that is to move to another directory.
@@ -191,7 +192,7 @@ func (m *Manager) dropFuture(t *task.T, k Key) {
 }
 
 func (m *Manager) deleteCopy(t *task.T, f *storage.Log) {
-	if err := f.Dir().Delete(t, f); err != nil {
+	if err := deleteLog(t, f, destroy.UnfinishedCopy{Unfinished: f.Future()}); err != nil {
 		m.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/internal/sharestate"
 	"seedlog/node/meta"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 	"seedlog/storage/record"
 )
 
@@ -92,6 +93,10 @@ func writeOffsets(t *task.T, spec *Spec, p *plan, image *meta.Image) error {
 
 func fillLog(t *task.T, log *storage.Log, epoch int32, records []group.Record, nowMs int64) error {
 	if log.LogEndOffset() > 0 {
+		// An interrupted restore wrote these records. No node starts on the directory before a restore has finished.
+		if err := destroy.Check(0, log.LogEndOffset(), destroy.UnfinishedCopy{Unfinished: true}); err != nil {
+			return err
+		}
 		if err := log.TruncateFullyAt(t, 0); err != nil {
 			return err
 		}

@@ -39,18 +39,15 @@ type TornTail struct{ RecoveryPoint int64 }
 
 func (r TornTail) covers(from, _ int64) bool { return from >= r.RecoveryPoint }
 
-// Election removes a follower's tail that the elected leader does not have. Records that may be committed
-// must be set aside.
+// Election removes a follower's tail that the elected leader does not have. It does not cover records that
+// may be committed. The follower sets those aside.
 type Election struct {
 	HighWatermark int64 // the follower's, which may be lower than what was committed
 	// Unclean says that a leader from outside the ISR and the ELR was elected after the records were written.
-	Unclean  bool
-	SetAside bool
+	Unclean bool
 }
 
-func (r Election) covers(from, _ int64) bool {
-	return r.SetAside || !r.Unclean && from >= r.HighWatermark
-}
+func (r Election) covers(from, _ int64) bool { return !r.Unclean && from >= r.HighWatermark }
 
 // Retention removes committed records that the topic's settings no longer keep.
 type Retention struct {

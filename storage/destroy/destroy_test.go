@@ -11,7 +11,7 @@ func TestEachReasonCoversOnlyWhatItsEvidenceShows(t *testing.T) {
 		{Uncommitted{10}, Uncommitted{11}},
 		{TornTail{10}, TornTail{11}},
 		{Election{HighWatermark: 10}, Election{HighWatermark: 11}},
-		{Election{HighWatermark: 20, Unclean: true, SetAside: true}, Election{Unclean: true}},
+		{Election{}, Election{Unclean: true}},
 		{Retention{true, 20}, Retention{true, 19}},
 		{Retention{true, 30}, Retention{false, 30}},
 		{Compaction{true, 20}, Compaction{true, 19}},

@@ -8,6 +8,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/partition"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 	"seedlog/storage/record"
 )
 
@@ -50,7 +51,10 @@ func original(s storage.Standing) partition.Original {
 func (x *move) correct(t *task.T, look storage.Standing, d partition.MoveDecision) error {
 	f := x.future
 	from := f.LogEndOffset()
-	var err error
+	err := destroy.Check(0, from, destroy.UnfinishedCopy{Unfinished: f.Future()})
+	if err != nil {
+		return err
+	}
 	switch d.Step {
 	case partition.MoveTruncate:
 		err = f.TruncateTo(t, d.Offset)
@@ -106,6 +110,9 @@ func (x *move) appendMisfit(t *task.T, look storage.Standing, b []byte, why erro
 	d := partition.AfterMisfit(partition.Replica{LogStart: o.LogStart, LogEnd: o.LogEnd}, look.LogStart, h.BaseOffset, h.LastOffset())
 	if d.Step != partition.RestartAt {
 		return storage.AppendInfo{}, why
+	}
+	if err := destroy.Check(o.LogStart, o.LogEnd, destroy.RecordedStart{Offset: look.LogStart}); err != nil {
+		return storage.AppendInfo{}, err
 	}
 	if err := x.r.log.RestartCopy(t, x.future, d.Offset, look); err != nil {
 		return storage.AppendInfo{}, err

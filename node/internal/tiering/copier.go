@@ -12,6 +12,7 @@ import (
 	"seedlog/node/internal/remotelog"
 	"seedlog/node/internal/tiering/plan"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 )
 
 var (
@@ -140,12 +141,17 @@ func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, erro
 			return l, err
 		}
 	}
-	if topic := p.replica.Settings(); topic.CleanupDelete {
+	topic := p.replica.Settings()
+	if topic.CleanupDelete {
 		retention = plan.Limits{Ms: topic.RetentionMs, Bytes: topic.RetentionBytes}
 	}
 	start := plan.LogStart(&s.Manifest, l, retention, t.UnixMilli())
 	if start == l.Start {
 		return l, nil
+	}
+	why := destroy.Retention{Deletes: topic.CleanupDelete, Committed: max(s.End, p.replica.Log().HighWatermark())}
+	if err := destroy.Check(max(l.Start, s.Start), start, why); err != nil {
+		return l, err
 	}
 	if rt := t.Runtime(); task.Checked(rt) {
 		task.Report(rt, storage.RetentionDecided{Path: p.replica.Log().Name(), Offset: start})

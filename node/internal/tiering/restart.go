@@ -9,6 +9,7 @@ import (
 	"seedlog/node/internal/remotelog"
 	"seedlog/node/internal/tiering/plan"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -185,7 +186,7 @@ func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index) e
 			return err
 		}
 	}
-	if err := log.MoveLogStart(t, s.Start); err != nil || last == nil || log.LogStartOffset() >= s.End {
+	if err := log.AdoptLogStart(t, destroy.RecordedStart{Offset: s.Start}); err != nil || last == nil || log.LogStartOffset() >= s.End {
 		return err
 	}
 	for _, e := range log.Producers() {

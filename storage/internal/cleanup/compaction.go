@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/destroy"
 	"seedlog/storage/index"
 	"seedlog/storage/internal/cleanup/policy"
 	"seedlog/storage/internal/files"
@@ -313,6 +314,10 @@ type groupWriter struct {
 
 // begin starts the replacement with the first bytes of the group, which are unchanged.
 func (w *groupWriter) begin(t *task.T, unchanged int64) (err error) {
+	v := &w.x.View
+	if err := destroy.Check(w.group[0].Base, w.end, destroy.Compaction{Compacts: v.Settings.Compact, Committed: v.HighWatermark}); err != nil {
+		return err
+	}
 	if w.out, err = w.x.Log.Replace(t, w.group, w.x.View.Cuts); err != nil {
 		return err
 	}

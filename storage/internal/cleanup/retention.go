@@ -2,6 +2,7 @@ package cleanup
 
 import (
 	"seedlog/clock/task"
+	"seedlog/storage/destroy"
 	"seedlog/storage/internal/cleanup/policy"
 	"seedlog/storage/internal/logview"
 	"seedlog/storage/internal/read"
@@ -23,6 +24,9 @@ func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)
 	to, err := retainedFrom(t, &v, t.UnixMilli(), remember)
 	err = cleanupError(l, &v, err)
 	if to == v.LogStart && segment.Floor(v.Segments, to) <= 0 && !v.RollsAt(to) {
+		return nil, err
+	}
+	if err := destroy.Check(v.LogStart, to, destroy.Retention{Deletes: v.Settings.Delete, Committed: v.HighWatermark}); err != nil {
 		return nil, err
 	}
 	m, refused := l.RaiseStart(t, v, to)

@@ -56,6 +56,7 @@ type Folder struct {
 	rt    task.Runtime
 	disk  disk.Disk
 	owner Owner
+	aside *setAside // nil unless a truncation keeps its records; under the Gate
 
 	mu           *task.Mutex   // the log's; guards what follows
 	path         string        // changed under the Gate too

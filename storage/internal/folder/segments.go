@@ -105,17 +105,40 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 // emptied first, which ends the connections that are sending it.
 func (f *Folder) Discard(t *task.T, s *segment.Segment, cut bool) error {
 	s.Unpin(t)
+	handles := s.Handles()
+	if f.aside.takes(s) {
+		if err := f.moveAside(t, s); err != nil {
+			return err
+		}
+		handles, cut = handles[1:], false
+	}
 	if cut {
 		if err := s.WithLog(t, func(log disk.File) error { return log.Truncate(t, 0) }); err != nil {
 			return err
 		}
 	}
-	for _, h := range s.Handles() {
+	for _, h := range handles {
 		if err := f.discardHandle(t, h); err != nil {
 			return err
 		}
 	}
 	f.owner.SegmentDeleted(s.Base)
+	return nil
+}
+
+// DiscardAll discards all segments of a log. The first one goes when the others are durably gone, so that
+// a crash does not leave a log that seems to have lost its first segments.
+func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, cut bool) error {
+	for i, s := range slices.Backward(segs) {
+		if i == 0 && len(segs) > 1 {
+			if err := f.disk.SyncDir(t, f.path); err != nil {
+				return err
+			}
+		}
+		if err := f.Discard(t, s, cut); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 

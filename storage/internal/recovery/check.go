@@ -3,10 +3,12 @@ package recovery
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/destroy"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
@@ -104,6 +106,9 @@ func (p *loading) check(t *task.T, i int) error {
 func (p *loading) cutTail(t *task.T, i int, good int64, why error) error {
 	s := p.Segments[i]
 	size := s.Size()
+	if err := destroy.Check(p.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: p.Point}); err != nil {
+		return p.corrupt(p.End, err)
+	}
 	if err := s.WithLog(t, func(f disk.File) error { return f.Truncate(t, good) }); err != nil {
 		return err
 	}
@@ -118,6 +123,9 @@ func (p *loading) cutTail(t *task.T, i int, good int64, why error) error {
 
 // cutFrom removes the segments from the i-th on, the last one first.
 func (p *loading) cutFrom(t *task.T, i int) error {
+	if err := destroy.Check(p.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: p.Point}); err != nil {
+		return p.corrupt(p.End, err)
+	}
 	var bytes int64
 	for _, s := range slices.Backward(p.Segments[i:]) {
 		bytes += s.Size()

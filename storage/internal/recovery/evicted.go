@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"seedlog/clock/task"
+	"seedlog/storage/destroy"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 )
@@ -17,7 +18,7 @@ func (p *loading) readEviction(t *task.T) (err error) {
 // dropEvicted removes the evicted segments that a crash has left or brought back.
 func (p *loading) dropEvicted(t *task.T) error {
 	err := p.readEviction(t)
-	for ; err == nil && len(p.Segments) > 1 && p.Segments[1].Base <= p.Eviction.Below; p.Segments = p.Segments[1:] {
+	for ; err == nil && len(p.Segments) > 1 && destroy.Check(0, p.Segments[1].Base, destroy.Replaced{End: p.Eviction.Below}) == nil; p.Segments = p.Segments[1:] {
 		err = p.Folder.Discard(t, p.Segments[0], false)
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/destroy"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
@@ -208,7 +209,7 @@ func (p *loading) listSegments(infos []disk.Info) {
 // dropBelowStart removes segments below the log start. Their removal may have been undone by
 // a power loss, for some and not for others: what is left of them proves nothing.
 func (p *loading) dropBelowStart(t *task.T) error {
-	for len(p.Segments) > 1 && p.Segments[1].Base <= p.Start {
+	for len(p.Segments) > 1 && destroy.Check(0, p.Segments[1].Base, destroy.RecordedStart{Offset: p.Start}) == nil {
 		if err := p.Folder.Discard(t, p.Segments[0], false); err != nil {
 			return err
 		}
@@ -387,10 +388,11 @@ func (p *loading) finishEpochs(t *task.T) error {
 // nothing is there.
 func (p *loading) restart(t *task.T, at int64) error {
 	p.fresh = len(p.Segments) == 0
-	for _, s := range slices.Backward(p.Segments) {
-		if err := p.Folder.Discard(t, s, false); err != nil {
-			return err
-		}
+	if err := destroy.Check(0, p.End, destroy.RecordedStart{Offset: p.Start}); err != nil {
+		return err
+	}
+	if err := p.Folder.DiscardAll(t, p.Segments, false); err != nil {
+		return err
 	}
 	if err := p.withdrawEviction(t); err != nil {
 		return err

@@ -11,9 +11,6 @@ import (
 	"seedlog/storage/record"
 )
 
-// badBlockBytes is the unit in which a disk fails to read.
-const badBlockBytes = 4 << 10
-
 // holesRemain reports whether each hole still begins with a bad batch. A read error may pass.
 func holesRemain(t *task.T, x *segment.Extent) bool {
 	return !slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
@@ -84,7 +81,7 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 	for pos = h.Pos + 1; pos+record.HeaderSize <= x.Size; pos++ {
 		head, err := sc.Peek(t, pos, record.HeaderSize)
 		if err != nil {
-			pos |= badBlockBytes - 1 // skips an unreadable block
+			pos |= segment.BadBlockBytes - 1 // skips an unreadable block
 		} else if x.Segment.Fits(segment.BaseOffsetOf(head)) && segment.BaseOffsetOf(head) > h.From {
 			// A record's value or a misdirected write may hold valid batches, so one proves nothing.
 			if offset, ok := s.intactFrom(t, pos, segment.ReplayChunk); ok {

@@ -1,12 +1,11 @@
 package repair
 
 import (
-	"errors"
 	"fmt"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/storage/internal/files"
+	"seedlog/storage/destroy"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
@@ -52,14 +51,14 @@ func (r Repairer) Salvage(t *task.T, s *segment.Segment, recoveryPoint int64, dr
 		done = append(done, Salvaged{h.Range, file, backup, h.End - h.Pos, restored != nil, h.Cause})
 	}
 	if backup != "" {
-		if err := r.backUp(t, s, backup); err != nil {
+		if err := s.CopyTo(t, r.folder.Disk(), backup, 0, 1); err != nil {
 			return nil, fmt.Errorf("backing up %s: %w", file, err)
 		}
 	}
 	if err := reader.Confirm(t); err != nil {
 		return nil, err
 	}
-	if dryRun {
+	if destroy.Check(s.Base, x.End, destroy.Operator{Confirmed: !dryRun}) != nil {
 		return done, nil
 	}
 	err = r.replaceUnloaded(t, s, patches)
@@ -119,27 +118,4 @@ func readUnstamped(t *task.T, sc *segment.Scanner, pos, end int64) (b segment.Ba
 	}
 	whole, err = sc.Verified(t, &b)
 	return b, whole, err
-}
-
-// backUp copies a segment's .log, with zeros for unreadable blocks.
-func (r Repairer) backUp(t *task.T, s *segment.Segment, to string) error {
-	return s.WithLog(t, func(f disk.File) error {
-		return files.WriteNew(t, r.folder.Disk(), to, func(emit func([]byte) error) error {
-			sc := segment.NewScanner(f, 0, s.Size(), files.ChunkBytes, nil)
-			for pos := int64(0); pos < s.Size(); pos += badBlockBytes {
-				n := int(min(badBlockBytes, s.Size()-pos))
-				block, err := sc.Peek(t, pos, n)
-				if errors.Is(err, disk.ErrIO) {
-					block, err = make([]byte, n), nil
-				}
-				if err == nil {
-					err = emit(block)
-				}
-				if err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	})
 }

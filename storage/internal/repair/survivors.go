@@ -69,7 +69,7 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 	for pos, atBatch := s.hole.Pos, true; pos+record.LogOverhead < end; {
 		offset, ok := s.offsetAt(t, pos)
 		if !ok {
-			pos, atBatch = (pos|(badBlockBytes-1))+1, false // skips an unreadable block
+			pos, atBatch = (pos|(segment.BadBlockBytes-1))+1, false // skips an unreadable block
 			continue
 		}
 		if atBatch || s.hole.From < offset && offset <= s.hole.To {

@@ -1,0 +1,81 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/destroy"
+	"seedlog/storage/epoch"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// Divergence says where a follower's log stops agreeing with its leader's.
+type Divergence struct {
+	Offset int64
+	// Restart says that the leader's log starts at Offset, so the follower keeps nothing.
+	Restart bool
+	// UncleanEpoch is the latest leader epoch that began with an election from outside the ISR and the ELR, or 0.
+	UncleanEpoch int32
+}
+
+// CutDiverged is TruncateTo or TruncateFullyAt for a follower. Records that may be committed go to a
+// -stray folder. If that does not fit, the error is ErrFull and the log is unchanged.
+func (l *Log) CutDiverged(t *task.T, d Divergence) error {
+	w := l.enter(t)
+	defer l.gate.Leave(t)
+	if err := l.Err(); err != nil {
+		return err
+	}
+	if d.Restart {
+		return w.giveUpTail(t, d, func() error { return w.truncateFully(t, d.Offset) })
+	}
+	// A refusal after the records were set aside would set them aside again at each attempt.
+	if err := w.checkBeforeCut(t, *l.segs.Load(), d.Offset); err != nil {
+		return err
+	}
+	return w.giveUpTail(t, d, func() error { return w.truncateTo(t, d.Offset) })
+}
+
+// giveUpTail calls cut, which removes the records from the offset on. It sets them aside unless the
+// policy lets them be destroyed.
+func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
+	o, from := w.Offsets(), max(d.Offset, w.LocalStartOffset())
+	if w.Unloaded() {
+		o.LogEnd, o.HighWatermark = o.SyncedEnd, o.SyncedEnd // all that was durable may be committed
+	}
+	why := destroy.Election{HighWatermark: o.HighWatermark, Unclean: max(w.EpochAt(from), 0) < d.UncleanEpoch}
+	if destroy.Check(from, o.LogEnd, why) == nil {
+		return cut()
+	}
+	segs := *w.segs.Load()
+	first := segs[segment.Floor(segs, from)]
+	at, err := w.cutAt(t, segs, from)
+	if err != nil {
+		at = position{first.Base, first.Base, 0} // the segment is damaged, so all of it is kept
+	}
+	bytes, err := w.folder.BeginSetAside(t, w.Dir().retiredPath(w.Log, layout.StrayDirSuffix), w.id, first, at.offset, at.pos)
+	if errors.Is(err, ErrFull) {
+		return fmt.Errorf("offsets %d to %d, which the leader lacks, cannot be set aside; free some space, or stop the node and move %s to another disk: %w",
+			from, o.LogEnd-1, w.folder.HeldPath(), err)
+	} else if err != nil {
+		return w.failed(t, err)
+	}
+	defer w.folder.EndSetAside()
+	w.observe(Event{Kind: RecordsSetAside, From: from, Offset: o.LogEnd, Bytes: bytes})
+	return cut()
+}
+
+// agreesUpTo returns the first local offset that has another leader epoch in a log that ends at end, or else end.
+func (w *writer) agreesUpTo(other *epoch.Cache, end int64) int64 {
+	local, own := w.LocalStartOffset(), w.LogEndOffset()
+	for _, e := range slices.Concat(other.Entries(), w.Epochs()) {
+		at := max(e.Start, local)
+		if mine, its := w.EpochAt(at), other.EpochFor(at); at < own && mine != its && min(mine, its) >= 0 {
+			end = min(end, at)
+		}
+	}
+	return end
+}

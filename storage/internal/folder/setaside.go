@@ -1,0 +1,84 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/internal/space"
+)
+
+// copyReads is how often a block is read before it counts as unreadable.
+const copyReads = 6
+
+// setAside is a folder that receives the tail of a log during a truncation.
+type setAside struct {
+	path  string
+	above int64 // segments with a higher base offset are moved there
+}
+
+// BeginSetAside durably creates a folder at a path, beside the log's, and copies a segment's batches from an offset
+// and its position on. Until EndSetAside, Discard moves the later segments there, so the extra space is at most
+// one segment. It returns the size of the whole tail. Under the Gate.
+func (f *Folder) BeginSetAside(t *task.T, to string, topicID [16]byte, s *segment.Segment, offset, pos int64) (bytes int64, err error) {
+	bytes = s.Size() - pos
+	if err := f.AdmitTemporary(t, 0, bytes); err != nil {
+		return 0, err
+	}
+	log := layout.SegmentName(to, offset, layout.LogSuffix)
+	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error {
+		err := d.MkdirAll(t, to)
+		if err == nil && bytes > 0 {
+			err = s.CopyTo(t, d, log, pos, copyReads)
+		}
+		if err == nil {
+			err = WriteMetadata(t, d, to, topicID) // it syncs the folder
+		}
+		return err
+	})
+	if noRoom {
+		err = fmt.Errorf("%w: %s", space.ErrFull, to)
+	}
+	if err != nil {
+		for _, made := range []string{log, to + "/" + checkpoint.PartitionMetadataFile, to} {
+			_ = f.disk.Remove(t, made) // the log still has the records
+		}
+		return 0, err
+	}
+	if err := f.disk.SyncDir(t, path.Dir(to)); err != nil {
+		return 0, err
+	}
+	for _, later := range f.Segments() {
+		if later.Base > s.Base {
+			bytes += later.Size()
+		}
+	}
+	f.aside = &setAside{to, s.Base}
+	return bytes, nil
+}
+
+// EndSetAside ends what BeginSetAside began.
+func (f *Folder) EndSetAside() { f.aside = nil }
+
+// takes reports whether a segment is moved to the folder. a may be nil.
+func (a *setAside) takes(s *segment.Segment) bool {
+	return a != nil && s.Base > a.above && s.Size() > 0
+}
+
+// moveAside durably moves a segment's .log out of the log.
+func (f *Folder) moveAside(t *task.T, s *segment.Segment) error {
+	if err := s.SyncLog(t); err != nil {
+		return err
+	}
+	cache, log := f.owner.Directory().Files, s.Handles()[0]
+	cache.Retire(log)
+	if err := cache.Rename(t, log, layout.SegmentName(f.aside.path, s.Base, layout.LogSuffix)); err != nil {
+		return err
+	}
+	return errors.Join(f.disk.SyncDir(t, f.aside.path), f.disk.SyncDir(t, f.path), cache.Drop(t, log))
+}

@@ -1,0 +1,40 @@
+package segment
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+)
+
+// BadBlockBytes is the unit in which a disk fails to read.
+const BadBlockBytes = 4 << 10
+
+// CopyTo writes and syncs a new file with the .log's bytes from a position on. A block that fails so many
+// reads becomes zeros.
+func (s *Segment) CopyTo(t *task.T, d disk.Disk, to string, pos int64, reads int) error {
+	return s.WithLog(t, func(f disk.File) error {
+		return files.WriteNew(t, d, to, func(emit func([]byte) error) error {
+			sc := NewScanner(f, pos, s.Size(), files.ChunkBytes, nil)
+			for at := pos; at < s.Size(); {
+				n := int(min(BadBlockBytes-at%BadBlockBytes, s.Size()-at))
+				block, err := sc.Peek(t, at, n)
+				for i := 1; i < reads && errors.Is(err, disk.ErrIO); i++ {
+					block, err = sc.Peek(t, at, n)
+				}
+				if errors.Is(err, disk.ErrIO) {
+					block, err = make([]byte, n), nil
+				}
+				if err == nil {
+					err = emit(block)
+				}
+				if err != nil {
+					return err
+				}
+				at += int64(n)
+			}
+			return nil
+		})
+	})
+}
