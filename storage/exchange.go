@@ -62,7 +62,7 @@ func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, e
 	gone := w.takeSegments(copied, to)
 	l.wakeSyncWaiters()
 	future.Dir().rehome(t, l)
-	w.growth = growth{}
+	w.growth, w.gaps = growth{}, gapMarker{copied.gaps.present, end}
 	w.uncover(t, l.active().Size())
 	from.retire(t, l, old, gone)
 	l.observe(Event{Kind: LogMoved, Offset: end})

@@ -20,6 +20,7 @@ type writer struct {
 	sweptBy     *Dir              // the directory that will unpin the active segment, or nil
 	refusals    map[int64]refusal // by producer id
 	growth      growth
+	gaps        gapMarker
 }
 
 // The other types here are guarded by the log's mu.

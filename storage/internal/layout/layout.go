@@ -47,6 +47,9 @@ const SegmentPointFile = "segment-recovery-point"
 // NewLogMarker is an empty file in the folder of a log that no recovery point checkpoint has listed yet.
 const NewLogMarker = "recovery-point-pending"
 
+// GapMarker is an empty file in the folder of a log that may have gaps between its offsets above the recovery point.
+const GapMarker = "offset-gaps-pending"
+
 // RemoteLogFile is in the folder of a log that has left segments to the object store.
 const RemoteLogFile = "remote-log-checkpoint"
 
@@ -102,7 +105,7 @@ func IsLogFile(in disk.Info) bool {
 		name = strings.TrimSuffix(strings.TrimRight(name, "0123456789"), ".")
 	}
 	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == SummariesFile ||
-		n == SegmentPointFile || n == RemoteLogFile || name == NewLogMarker {
+		n == SegmentPointFile || n == RemoteLogFile || name == NewLogMarker || name == GapMarker {
 		return true
 	}
 	name = strings.TrimSuffix(strings.TrimSuffix(name, SwapSuffix), CleanedSuffix)

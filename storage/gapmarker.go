@@ -1,0 +1,60 @@
+package storage
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// gapMarker keeps layout.GapMarker in a log's folder while there may be a gap between two batches above the
+// recovery point. Only copying a compacted log leaves one. Without the marker, recovery takes a gap
+// before the last batch for a damaged offset. Under the Gate.
+type gapMarker struct {
+	present bool
+	below   int64 // all gaps lie below this offset
+}
+
+// beforeCopy creates the marker if checked batches do not continue the log without a gap.
+func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte) error {
+	gap := false
+	for len(batches) > 0 {
+		b, one, err := segment.CutBatch(batches)
+		if err != nil {
+			return err
+		}
+		gap, next, batches = gap || b.BaseOffset > next, b.NextOffset(), batches[len(one):]
+	}
+	if !gap {
+		return nil
+	}
+	if g.below = max(g.below, next); g.present {
+		return nil
+	}
+	g.present = true
+	path := w.folder.HeldPath()
+	if err := errors.Join(files.PutEmpty(t, w.env.Disk, path+"/"+layout.GapMarker), w.env.Disk.SyncDir(t, path)); err != nil {
+		return w.failed(t, err)
+	}
+	return nil
+}
+
+// expire removes the marker once the stored recovery point has passed the gaps.
+func (g *gapMarker) expire(t *task.T, w *writer) {
+	if !g.present {
+		return
+	}
+	w.mu.Lock()
+	passed := w.storedPoint.dir == w.Dir() && w.storedPoint.offset > g.below
+	w.mu.Unlock()
+	if !passed {
+		return
+	}
+	// The next write tries again.
+	if err := w.env.Disk.Remove(t, w.folder.HeldPath()+"/"+layout.GapMarker); err == nil || errors.Is(err, disk.ErrNotExist) {
+		*g = gapMarker{}
+	}
+}
