@@ -400,8 +400,8 @@ func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
 // after decides when a partition is asked for again.
 func (f *fetcher) after(t *task.T, x *followed, step partition.Step, err error, code int16) partition.Step {
 	cause := err
-	if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, storage.ErrOffline) { // a truncation waits for a repair
-		step, err = partition.RetryLater, nil
+	if (errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrFull)) && !errors.Is(err, storage.ErrOffline) {
+		step, err = partition.RetryLater, nil // a truncation waits for a repair, or for space
 	}
 	switch {
 	case err != nil:
