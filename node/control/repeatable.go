@@ -3,6 +3,8 @@ package control
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/removal"
 )
 
 // repeatable tells whether a request may be decided twice, with anything in between: it is a
@@ -14,6 +16,8 @@ func repeatable(req kmsg.Request) bool {
 	switch r := req.(type) {
 	case *ClientRequest:
 		return repeatable(r.Request)
+	case *kmsg.AlterPartitionRequest:
+		return removal.Is(r)
 	case *kmsg.AssignReplicasToDirsRequest, *kmsg.AllocateProducerIDsRequest,
 		*kmsg.BrokerRegistrationRequest, *kmsg.BrokerHeartbeatRequest, *kmsg.ControllerRegistrationRequest,
 		*kmsg.DescribeQuorumRequest, *kmsg.ListPartitionReassignmentsRequest:

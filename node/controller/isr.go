@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/removal"
 	"seedlog/node/meta"
 )
 
@@ -17,6 +18,9 @@ func (s *State) alterPartition(r *kmsg.AlterPartitionRequest) Decision {
 	if err := s.checkEpoch(r.BrokerID, r.BrokerEpoch); err != nil {
 		resp.ErrorCode = err.code
 		return Decision{Response: resp}
+	}
+	if removal.Is(r) {
+		return s.recordRemovals(r)
 	}
 	var records []meta.Record
 	next := s // each is decided on what the ones before made of the image

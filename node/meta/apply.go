@@ -120,7 +120,7 @@ func (b *builder) apply(body Body) error {
 func (b *builder) applyOther(body Body) error {
 	switch r := body.(type) {
 	case *NoOpRecord:
-		return nil
+		return b.removals(r.Change)
 	case *RegisterControllerRecord:
 		b.controllers = b.controllers.set(r.ControllerID, r)
 	case *UnregisterControllerRecord:
@@ -201,7 +201,7 @@ func (b *builder) partition(r *PartitionRecord) error {
 		Replicas: r.Replicas, ISR: r.ISR, ELR: orNil(r.EligibleLeaderReplicas), LastKnownELR: orNil(r.LastKnownELR),
 		AddingReplicas: r.AddingReplicas, RemovingReplicas: r.RemovingReplicas, Directories: r.Directories,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch,
-		LeaderRecoveryState: r.LeaderRecoveryState,
+		LeaderRecoveryState: r.LeaderRecoveryState, UncleanEpoch: r.UncleanEpoch, Removals: r.Removals,
 	}
 	return nil
 }
@@ -243,6 +243,9 @@ func (b *builder) partitionChange(r *PartitionChangeRecord) error {
 	if r.Leader != LeaderUnchanged {
 		p.Leader = r.Leader
 		p.LeaderEpoch++
+	}
+	if p.LeaderRecoveryState == 1 {
+		p.UncleanEpoch = p.LeaderEpoch
 	}
 	p.PartitionEpoch++
 	t.Partitions[r.PartitionID] = &p

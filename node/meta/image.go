@@ -80,6 +80,9 @@ type Partition struct {
 	LeaderEpoch         int32
 	PartitionEpoch      int32
 	LeaderRecoveryState int8 // 1 while the leader recovers from an unclean election
+	// UncleanEpoch is the leader epoch of the last change that left LeaderRecoveryState at 1, or 0.
+	UncleanEpoch int32
+	Removals     Removals
 }
 
 // Broker is a registered broker.

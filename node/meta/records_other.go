@@ -32,12 +32,16 @@ func (r *FeatureLevelRecord) walk(c *codec) {
 	c.tags()
 }
 
-// NoOpRecord changes nothing but the offset.
-type NoOpRecord struct{}
+// NoOpRecord changes nothing but the offset, unless it has Seedlog's own tagged field.
+type NoOpRecord struct {
+	Change RemovalsChange `json:",omitzero"`
+}
 
 func (*NoOpRecord) Key() int16        { return 20 }
 func (*NoOpRecord) MaxVersion() int16 { return 0 }
-func (*NoOpRecord) walk(c *codec)     { c.tags() }
+func (r *NoOpRecord) walk(c *codec) {
+	c.tags(tag{removalsTag, r.Change != RemovalsChange{}, func() { r.Change.walk(c) }})
+}
 
 // BeginTransactionRecord opens a metadata transaction (KIP-868): what follows counts only
 // once it ends.

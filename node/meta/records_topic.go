@@ -30,6 +30,10 @@ type PartitionRecord struct {
 	Directories            []UUID
 	EligibleLeaderReplicas []int32 // nil for none
 	LastKnownELR           []int32 // nil for none
+
+	// These are Seedlog's own; see [Partition].
+	Removals     Removals `json:",omitzero"`
+	UncleanEpoch int32    `json:",omitzero"`
 }
 
 func (*PartitionRecord) Key() int16        { return 3 }
@@ -51,6 +55,8 @@ func (r *PartitionRecord) walk(c *codec) {
 		tag{0, r.LeaderRecoveryState != 0, func() { c.int8(&r.LeaderRecoveryState) }},
 		c.since(2, tag{1, r.EligibleLeaderReplicas != nil, func() { c.nullableInt32s(&r.EligibleLeaderReplicas) }}),
 		c.since(2, tag{2, r.LastKnownELR != nil, func() { c.nullableInt32s(&r.LastKnownELR) }}),
+		tag{removalsTag, r.Removals != Removals{}, func() { r.Removals.walk(c) }},
+		tag{uncleanEpochTag, r.UncleanEpoch != 0, func() { c.int32(&r.UncleanEpoch) }},
 	)
 }
 

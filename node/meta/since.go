@@ -66,7 +66,7 @@ func (p *Partition) same(o *Partition) bool {
 		slices.Equal(p.LastKnownELR, o.LastKnownELR) && slices.Equal(p.AddingReplicas, o.AddingReplicas) &&
 		slices.Equal(p.RemovingReplicas, o.RemovingReplicas) && slices.Equal(p.Directories, o.Directories) &&
 		p.Leader == o.Leader && p.LeaderEpoch == o.LeaderEpoch && p.PartitionEpoch == o.PartitionEpoch &&
-		p.LeaderRecoveryState == o.LeaderRecoveryState
+		p.LeaderRecoveryState == o.LeaderRecoveryState && p.UncleanEpoch == o.UncleanEpoch && p.Removals == o.Removals
 }
 
 // sameBroker compares all of two registrations: an incarnation may register again under the

@@ -73,7 +73,7 @@ func (p *Partition) Record(topic UUID, partition int32) *PartitionRecord {
 		RemovingReplicas: p.RemovingReplicas, AddingReplicas: p.AddingReplicas,
 		Leader: p.Leader, LeaderRecoveryState: p.LeaderRecoveryState, LeaderEpoch: p.LeaderEpoch,
 		PartitionEpoch: p.PartitionEpoch, Directories: p.Directories,
-		EligibleLeaderReplicas: p.ELR, LastKnownELR: p.LastKnownELR,
+		EligibleLeaderReplicas: p.ELR, LastKnownELR: p.LastKnownELR, Removals: p.Removals, UncleanEpoch: p.UncleanEpoch,
 	}
 }
 

@@ -166,7 +166,7 @@ func writeStruct(b *strings.Builder, v reflect.Value) {
 	for i := range v.NumField() {
 		f := v.Type().Field(i)
 		shown := field(v.Type().Name(), f.Name)
-		if !f.IsExported() || shown.omits(v.Field(i)) {
+		if !f.IsExported() || shown.omits(v.Field(i)) || f.Tag.Get("json") == ",omitzero" && v.Field(i).IsZero() {
 			continue
 		}
 		if !first {

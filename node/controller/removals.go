@@ -1,0 +1,68 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/removal"
+	"seedlog/node/meta"
+)
+
+// recordRemovals stores what a broker removes from partitions, so that no other replica brings it back.
+func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
+	resp := r.ResponseKind().(*kmsg.AlterPartitionResponse)
+	entries, ok := removal.Entries(r)
+	if !ok {
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		return Decision{Response: resp}
+	}
+	var records []meta.Record
+	codes, seen := make([]int16, len(entries)), map[*meta.Partition]bool{}
+	for i, e := range entries {
+		p := s.image.Partition(e.Topic, e.Partition)
+		switch err := checkRemoval(r.BrokerID, p, e); {
+		case err != nil:
+			codes[i] = err.Code
+		case seen[p]:
+			codes[i] = kerr.InvalidRequest.Code
+		default:
+			seen[p] = true
+			if next := withRemoval(p.Removals, e); next != p.Removals {
+				change := meta.RemovalsChange{PartitionID: e.Partition, TopicID: e.Topic, Removals: next}
+				records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})
+			}
+		}
+	}
+	removal.SetCodes(resp, codes)
+	return Decision{Records: records, Response: resp}
+}
+
+// checkRemoval requires the current leader epoch, so that every later leader reads the record before it leads.
+// An expiry also requires a full ISR. A replica can then lack the offsets only after a later restart,
+// election or assignment, and has read the record by then.
+func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error {
+	switch {
+	case p == nil:
+		return kerr.UnknownTopicOrPartition
+	case e.LeaderEpoch != p.LeaderEpoch:
+		return kerr.FencedLeaderEpoch
+	case e.Kind == removal.Expiry && len(p.ISR) < len(p.Replicas):
+		return kerr.NotEnoughReplicas
+	case e.Below > 0 && (e.Kind == removal.Deletion && broker == p.Leader || e.Kind == removal.Expiry && slices.Contains(p.ISR, broker)):
+		return nil
+	}
+	return kerr.InvalidRequest
+}
+
+func withRemoval(r meta.Removals, e removal.Entry) meta.Removals {
+	switch {
+	case e.Kind == removal.Expiry:
+		r.ExpiredBelow = max(r.ExpiredBelow, e.Below)
+	case e.LeaderEpoch > r.DeletedEpoch || e.Below > r.DeletedBelow:
+		// The offset may be lower in a later epoch if Kafka or an earlier release has reused offsets.
+		r.DeletedBelow, r.DeletedEpoch = e.Below, e.LeaderEpoch
+	}
+	return r
+}

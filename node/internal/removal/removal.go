@@ -1,0 +1,107 @@
+// Package removal encodes the request by which a broker has the controller record what is removed from
+// partitions (see meta.Removals). It is an AlterPartition request without topics, with one tagged field:
+//
+//	request   for each entry: topic ID, partition int32, leader epoch int32, kind int8, offset int64
+//	response  for each entry: error code int16
+//
+// Kafka and earlier releases see an empty request, and respond without the field.
+package removal
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	tag        = 10050
+	entryBytes = 16 + 4 + 4 + 1 + 8
+	// MaxEntries is the most that one request may have.
+	MaxEntries = 2000
+)
+
+// Kind says what is removed.
+type Kind int8
+
+const (
+	// Deletion is a leader's DeleteRecords.
+	Deletion Kind = iota
+	// Expiry is any replica's intent to remove expired tombstones and markers. It requires a full ISR.
+	Expiry
+)
+
+// Entry is a removal of committed offsets from one partition.
+type Entry struct {
+	Topic       [16]byte
+	Partition   int32
+	LeaderEpoch int32
+	Kind        Kind
+	Below       int64
+}
+
+// Request asks to record the entries. Repeating it does no harm.
+func Request(broker int32, brokerEpoch int64, entries []Entry) *kmsg.AlterPartitionRequest {
+	b := make([]byte, 0, len(entries)*entryBytes)
+	for _, e := range entries {
+		b = binary.BigEndian.AppendUint32(append(b, e.Topic[:]...), uint32(e.Partition))
+		b = binary.BigEndian.AppendUint32(b, uint32(e.LeaderEpoch))
+		b = binary.BigEndian.AppendUint64(append(b, byte(e.Kind)), uint64(e.Below))
+	}
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = 3, broker, brokerEpoch
+	req.UnknownTags.Set(tag, b)
+	return req
+}
+
+// Is reports whether a request is of this package.
+func Is(req *kmsg.AlterPartitionRequest) bool {
+	return len(req.Topics) == 0 && len(field(&req.UnknownTags)) > 0
+}
+
+// Entries decodes a request. ok is false if it is malformed or too long.
+func Entries(req *kmsg.AlterPartitionRequest) (entries []Entry, ok bool) {
+	all := field(&req.UnknownTags)
+	if len(all)%entryBytes != 0 || len(all) > MaxEntries*entryBytes {
+		return nil, false
+	}
+	for b := range slices.Chunk(all, entryBytes) {
+		entries = append(entries, Entry{
+			Topic: [16]byte(b), Partition: int32(binary.BigEndian.Uint32(b[16:])), LeaderEpoch: int32(binary.BigEndian.Uint32(b[20:])),
+			Kind: Kind(b[24]), Below: int64(binary.BigEndian.Uint64(b[25:])),
+		})
+	}
+	return entries, true
+}
+
+// SetCodes gives a response the error code of each entry.
+func SetCodes(resp *kmsg.AlterPartitionResponse, codes []int16) {
+	var b []byte
+	for _, code := range codes {
+		b = binary.BigEndian.AppendUint16(b, uint16(code))
+	}
+	resp.UnknownTags.Set(tag, b)
+}
+
+// Code returns the error code of entry i. A controller that records no removals refuses none, so that
+// deletions and compaction work under it as they do in Kafka.
+func Code(resp *kmsg.AlterPartitionResponse, i int) int16 {
+	switch b := field(&resp.UnknownTags); {
+	case resp.ErrorCode != 0 || len(b) == 0:
+		return resp.ErrorCode
+	case len(b) < 2*i+2:
+		return kerr.UnknownServerError.Code
+	default:
+		return int16(binary.BigEndian.Uint16(b[2*i:]))
+	}
+}
+
+func field(tags *kmsg.Tags) (value []byte) {
+	tags.Each(func(key uint32, b []byte) {
+		if key == tag {
+			value = b
+		}
+	})
+	return value
+}

@@ -1,0 +1,56 @@
+package meta
+
+import "fmt"
+
+// Seedlog's own tagged fields of NoOpRecord and PartitionRecord. Kafka and earlier releases skip them,
+// and leave them out of their snapshots.
+const (
+	removalsTag     = 10050
+	uncleanEpochTag = 10051
+)
+
+// Removals says what was removed from a partition for good. A replica that missed it must not bring it back.
+type Removals struct {
+	// DeletedBelow is the log start offset after the last DeleteRecords, which the leader of DeletedEpoch served.
+	// It does not apply to records of later leader epochs.
+	DeletedBelow int64
+	DeletedEpoch int32
+	// ExpiredBelow is the offset below which compaction may have removed expired tombstones and transaction markers.
+	ExpiredBelow int64
+}
+
+func (r *Removals) walk(c *codec) {
+	c.int64(&r.DeletedBelow)
+	c.int32(&r.DeletedEpoch)
+	c.int64(&r.ExpiredBelow)
+	c.tags()
+}
+
+// RemovalsChange replaces the Removals of a partition. A NoOpRecord carries it, because a PartitionChangeRecord
+// would raise the partition epoch, and frequent deletions would then make ISR changes fail.
+type RemovalsChange struct {
+	PartitionID int32
+	TopicID     UUID
+	Removals    Removals
+}
+
+func (r *RemovalsChange) walk(c *codec) {
+	c.int32(&r.PartitionID)
+	c.uuid(&r.TopicID)
+	r.Removals.walk(c)
+}
+
+func (b *builder) removals(r RemovalsChange) error {
+	if r == (RemovalsChange{}) {
+		return nil
+	}
+	t := b.own(r.TopicID)
+	old := t.Partition(r.PartitionID)
+	if old == nil {
+		return fmt.Errorf("%w: no partition %d of topic id %s", ErrInconsistent, r.PartitionID, UUIDString(r.TopicID))
+	}
+	p := *old
+	p.Removals = r.Removals
+	t.Partitions[r.PartitionID] = &p
+	return nil
+}
