@@ -15,7 +15,8 @@ import (
 // epoch into them, in place, checks the producers' sequences, and writes them with one
 // positional write. A repeat of one of a producer's last five batches is answered with its
 // offsets. The error is ErrOffline after a failed write, ErrFull, ErrEpoch, ErrBatchTooLarge, or
-// one of package producer's; in the last four cases nothing was written.
+// one of package producer's; in the last four cases nothing was written. With producer.ErrDuplicate, the
+// AppendInfo is that of a later batch, which the response must wait for.
 func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin) (AppendInfo, error) {
 	return l.append(t, leaderEpoch, batches, origin, false)
 }
@@ -60,12 +61,13 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 			return info, err
 		}
 		rest = rest[len(one):]
-		dup, isDup, err := w.checkProducer(&b.Header, one, next, origin)
+		b.BaseOffset, b.LeaderEpoch = next, leaderEpoch
+		dup, isDup, err := w.checkProducer(t, &b.Header, one, origin, stage)
+		if isDup || errors.Is(err, producer.ErrDuplicate) {
+			return w.duplicate(&dup, info), err
+		}
 		if err != nil {
 			return info, err
-		}
-		if isDup {
-			return w.duplicate(&dup, info), nil
 		}
 		record.Stamp(one, next, leaderEpoch)
 		if stamp {
@@ -81,7 +83,7 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 	if info.Batches == 0 {
 		return info, fmt.Errorf("storage: %s: append without batches", w.Name())
 	}
-	if err := w.admitInOrder(t, batches, origin); err != nil {
+	if err := w.admit(t, len(batches), origin != Client); err != nil {
 		return info, err
 	}
 	w.finish(&info, &cfg)

@@ -28,6 +28,12 @@ type StateRestored struct {
 	Producers []producer.Entry
 }
 
+// ProducerWrote is reported to the simulator when a log appends a batch or marker of a producer.
+type ProducerWrote struct {
+	Path       string
+	LastOffset int64
+}
+
 // ProducersExpired is reported to the simulator when a log has expired idle producers. LogEnd
 // includes the batches that wait for a shared write.
 type ProducersExpired struct {

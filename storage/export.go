@@ -71,12 +71,12 @@ func (l *Log) export(t *task.T, v *logview.Snapshot, i int, from int64, visit fu
 		return x, err
 	}
 	// The export tells how the open transactions ended, so their markers must not be lost.
-	if slices.ContainsFunc(producers, func(e producer.Entry) bool { return e.TxnFirstOffset != producer.None }) {
+	if _, open := producers.FirstUndecided(); open {
 		if err := l.SyncTo(t, v.HighWatermark); err != nil {
 			return x, err
 		}
 	}
-	x.Producers = producer.EncodeSnapshot(producers)
+	x.Producers = producers.FullSnapshot()
 	if x.Aborted, err = abortedIn(t, v.Segments[i:], from, x.End); err != nil {
 		return x, err
 	}
@@ -105,16 +105,12 @@ func (l *Log) export(t *task.T, v *logview.Snapshot, i int, from int64, visit fu
 }
 
 // producersBetween returns the producers at the base offset of a segment.
-func (l *Log) producersBetween(t *task.T, base int64) ([]producer.Entry, error) {
-	entries, err := l.folder.ReadSnapshot(t, base)
+func (l *Log) producersBetween(t *task.T, base int64) (*producer.State, error) {
+	state, err := l.folder.ReadProducers(t, base)
 	if !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, producer.ErrSnapshot) {
-		return entries, err
+		return state, err
 	}
-	state, err := l.folder.ProducersAt(t, base)
-	if err != nil {
-		return nil, err
-	}
-	return state.Entries(), nil
+	return l.folder.ProducersAt(t, base)
 }
 
 // abortedIn lists the aborted transactions that overlap [from, end), whose markers are in the segments.

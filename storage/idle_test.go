@@ -54,7 +54,7 @@ func TestARestartWritesNothingOfIdleLogs(t *testing.T) {
 		batches     int
 		clean       bool
 		meta, reads int
-	}{{0, true, 4, 1}, {0, false, 4, 1}, {3, true, 21, 7}} {
+	}{{0, true, 4, 1}, {0, false, 4, 1}, {3, true, 22, 7}} {
 		one, eleven := idleLife(t, 1, c.batches, c.clean), idleLife(t, 11, c.batches, c.clean)
 		for op, most := range map[simdisk.Op]int{simdisk.OpWrite: 0, simdisk.OpSync: 0, simdisk.OpMeta: c.meta, simdisk.OpRead: c.reads} {
 			if got := (eleven[op] - one[op] + 9) / 10; got > most {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 
 	"seedlog/clock/task"
@@ -9,9 +10,9 @@ import (
 	"seedlog/storage/record"
 )
 
-// checkProducer asks whether a batch that will get the base offset may be appended. A repeat
-// comes back with the batch that was appended first.
-func (w *writer) checkProducer(h *record.Header, one []byte, base int64, origin Origin) (producer.Batch, bool, error) {
+// checkProducer asks whether a batch may be appended with the base offset and leader epoch in h. A repeat
+// comes back with the batch that was appended first. askRetry is that of [producer.State.CheckFirst].
+func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin Origin, askRetry bool) (producer.Batch, bool, error) {
 	if !h.HasProducerID() {
 		return producer.Batch{}, false, nil
 	}
@@ -24,20 +25,46 @@ func (w *writer) checkProducer(h *record.Header, one []byte, base int64, origin 
 		if err != nil || !ok {
 			return producer.Batch{}, false, err
 		}
-		m.Offset = base
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		return producer.Batch{}, false, w.producers.CheckMarker(&m)
 	}
-	a := producer.FromHeader(h, base, from)
+	a := producer.FromHeader(h, h.BaseOffset, from)
+	dup, isDup, err := w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
+	if !errors.Is(err, producer.ErrOutOfOrder) {
+		return dup, isDup, err
+	}
+	if space := w.Dir().space; space.Full() { // the likely cause of the gap, and no reason to bump the epoch
+		return dup, false, space.FullError()
+	}
+	if err := w.searchBatch(t, &a); err != nil {
+		return dup, false, err
+	}
+	return w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
+}
+
+func (w *writer) checkSequence(t *task.T, a *producer.Append, leaderEpoch int32, askRetry bool) (producer.Batch, bool, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.producers.Check(&a)
+	if _, known := w.producers.Entry(a.ProducerID); !known && a.Origin == producer.Client {
+		return producer.Batch{}, false, w.producers.CheckFirst(a, leaderEpoch, askRetry)
+	}
+	dup, isDup, err := w.producers.Check(a)
+	if askRetry && w.cfg.Compact && errors.Is(err, producer.ErrOutOfOrder) && w.producers.MayFollowCompacted(a, t.UnixMilli()-w.cfg.ProducerExpirationMs) {
+		err = w.producers.CheckFirst(a, leaderEpoch, true)
+	}
+	return dup, isDup, err
 }
 
 // applyProducer notes a batch that is in the file or staged; h and one bear its offsets.
 func (w *writer) applyProducer(t *task.T, s *segment.Segment, h *record.Header, one []byte) error {
 	w.mu.Lock()
+	if h.HasProducerID() {
+		w.producers.SetClock(t.UnixMilli())
+		if task.Checked(w.env.RT) {
+			task.Report(w.env.RT, ProducerWrote{w.folder.HeldPath(), h.LastOffset()})
+		}
+	}
 	done, ok, err := w.producers.Replay(h, one)
 	w.mu.Unlock()
 	if err != nil {

@@ -213,5 +213,5 @@ func (w *writer) syncSnapshot(t *task.T, offset int64) error {
 func (w *writer) encodeProducers() []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.producers.Snapshot()
+	return w.producers.FullSnapshot()
 }

@@ -158,7 +158,7 @@ func TestDeletedRecordsKeepTheirProducerOverAPowerLoss(t *testing.T) {
 		m.d.PowerLoss()
 		m.boot(func(tk *task.T, env Env) {
 			l := must(openDir(tk, env, "/data/logs").Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
-			if entries := must(producer.DecodeSnapshot(l.writer.encodeProducers())); len(entries) != 1 {
+			if entries := l.Producers(); len(entries) != 1 {
 				t.Errorf("seed %d: the producers are %+v", seed, entries)
 			}
 		})

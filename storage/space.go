@@ -105,7 +105,6 @@ func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at 
 	if err := w.syncUntil(t, func() bool { return !w.namesDirty && !w.syncing }); err != nil {
 		return err
 	}
-	w.noteRefusal(batches)
 	return w.Dir().space.FullError()
 }
 

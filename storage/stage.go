@@ -30,7 +30,7 @@ type stage struct {
 
 // Stage is Append of a client's batches for a caller who sees to it that SyncTo follows wherever
 // AppendInfo.MustSync says so. Until then they may be in memory only, between LogEndOffset and
-// NextOffset, and the error of their write is that of SyncTo.
+// NextOffset, and the error of their write is that of SyncTo. The client must retry after producer.ErrUnconfirmed.
 func (l *Log) Stage(t *task.T, leaderEpoch int32, batches []byte) (AppendInfo, error) {
 	return l.append(t, leaderEpoch, batches, Client, true)
 }

@@ -97,7 +97,7 @@ func lifeOfALog(tb testTB, seed uint64, steps int, stage bool) (told []string) {
 		}
 		check(d.CloseClean(t, 1))
 		for _, in := range must(env.Disk.ReadDir(t, l.Path())) {
-			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) {
+			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, layout.ProducersSuffix) { // that has the times of the appends
 				b := make([]byte, in.Size)
 				must(must(env.Disk.Open(t, l.Path()+"/"+in.Name, disk.Read)).ReadAt(t, b, 0))
 				tell(in.Name, b)

@@ -15,10 +15,9 @@ import (
 // knows them, and stagedEnd is the offset after them.
 type writer struct {
 	*Log
-	staged      *stage            // nil while nothing is staged
-	loadedPoint int64             // the recovery point on disk when the log was loaded, or -1
-	sweptBy     *Dir              // the directory that will unpin the active segment, or nil
-	refusals    map[int64]refusal // by producer id
+	staged      *stage // nil while nothing is staged
+	loadedPoint int64  // the recovery point on disk when the log was loaded, or -1
+	sweptBy     *Dir   // the directory that will unpin the active segment, or nil
 	growth      growth
 	gaps        gapMarker
 }

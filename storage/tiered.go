@@ -225,9 +225,9 @@ type RemotePrefix struct {
 // was, or empty at its old start.
 func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	epochs, err := epoch.FromEntries(p.Epochs)
-	var entries []producer.Entry
+	state := producer.NewWithoutHistory(p.End, t.UnixMilli())
 	if err == nil && len(p.Producers) > 0 {
-		entries, err = producer.DecodeSnapshot(p.Producers)
+		state, err = producer.Restore(p.End, p.Producers, t.UnixMilli())
 	}
 	if err != nil {
 		return fmt.Errorf("%s: remote log: %w", l.Name(), err)
@@ -241,8 +241,7 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 	if !cfg.Tiered || cfg.TierGeneration != p.Generation || max(start, p.LogStart) > p.End {
 		return ErrInterrupted
 	}
-	state := producer.NewState(p.End)
-	state.Load(p.End, entries, t.UnixMilli(), cfg.ProducerExpirationMs)
+	state.Expire(t.UnixMilli(), cfg.ProducerExpirationMs)
 	restart := func() error { return w.restartAt(t, p.Generation, p.End, epochs, state) }
 	if err := w.giveUpTail(t, Divergence{Offset: w.agreesUpTo(&epochs, p.End)}, restart); err != nil || p.LogStart <= l.LogStartOffset() {
 		return err
@@ -311,7 +310,7 @@ func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.
 	if err := folder.WriteEpochs(t, w.env.Disk, w.folder.HeldPath(), epochs); err != nil {
 		return err
 	}
-	return w.folder.ReplaceSnapshot(t, state.End(), state.Snapshot())
+	return w.folder.ReplaceSnapshot(t, state.End(), state.FullSnapshot())
 }
 
 // restartTieredCopy is RestartCopy for a log that begins below its first segment.

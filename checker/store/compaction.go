@@ -22,6 +22,8 @@ type Swap struct {
 	ProducersExpire bool
 	// Expired, if set, narrows that to the producers that last wrote at lastMs.
 	Expired func(lastMs int64) bool
+	// IdleSince, if set, narrows it by the broker's clock, for the producer whose last batch is at the offset.
+	IdleSince func(offset int64) bool
 }
 
 // CheckSwap is I23, and I17 for compaction. It compares the new segment with the stored log p, and
@@ -184,7 +186,8 @@ func (c *swapCheck) compare(was, now *logfile.Batch) {
 
 // expired excuses the removal of a producer's last batch if the broker may have forgotten the producer.
 func (c *swapCheck) expired(id int64) bool {
-	return c.ProducersExpire && (c.Expired == nil || c.Expired(c.lastMs[id])) && c.v.Excuse(checker.Swaps, checker.ExpiredProducer)
+	return c.ProducersExpire && (c.Expired == nil || c.Expired(c.lastMs[id])) && (c.IdleSince == nil || c.IdleSince(c.last[id])) &&
+		c.v.Excuse(checker.Swaps, checker.ExpiredProducer)
 }
 
 func (c *swapCheck) compareHeaders(was, now *logfile.Batch, records []logfile.Record) {

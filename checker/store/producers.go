@@ -55,6 +55,9 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 		return s, fmt.Errorf("%d entries in %d bytes", n, len(rest))
 	}
 	for ; len(rest) > 0; rest = rest[snapshotEntrySize:] {
+		if int64(be.Uint64(rest[38:])) < -1 && int64(be.Uint64(rest[26:])) == -1 {
+			continue // an extension entry, which Kafka drops as expired
+		}
 		s.Entries = append(s.Entries, ProducerEntry{
 			ID: int64(be.Uint64(rest)), Epoch: int16(be.Uint16(rest[8:])), LastSequence: int32(be.Uint32(rest[10:])),
 			LastOffset: int64(be.Uint64(rest[14:])), OffsetDelta: int32(be.Uint32(rest[22:])), Timestamp: int64(be.Uint64(rest[26:])),

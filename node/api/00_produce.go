@@ -171,12 +171,12 @@ func (op *produceOp) append(t *task.T, topic *produceTopic, found *meta.Topic, p
 		return
 	}
 	done, epoch, err := part.Append(t, batch, storage.Client, op.acks == acksAll)
-	if err != nil {
+	if err != nil && !done.Duplicate {
 		p.fail(errorCode(err), err.Error())
 		op.hint(found, p)
 		return
 	}
-	op.appended(p, part, &done, epoch)
+	op.appended(p, part, &done, epoch, err)
 }
 
 // target finds the replica that a batch is for.
@@ -211,9 +211,13 @@ func (op *produceOp) hint(found *meta.Topic, p *producePart) {
 	}
 }
 
-// appended notes where the batch went and what the answer has to wait for.
-func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32) {
+// appended notes where the batch went and what the answer has to wait for. duplicate is nil or
+// producer.ErrDuplicate. Clients take that for an acknowledgement, so it waits like one.
+func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32, duplicate error) {
 	p.baseOffset, p.appendTimeMs, p.logStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
+	if duplicate != nil {
+		p.fail(errorCode(duplicate), "")
+	}
 	p.required, p.epoch = done.LastOffset+1, epoch
 	switch {
 	case op.acks == acksAll:
@@ -302,7 +306,7 @@ func (op *produceOp) Complete(expired bool) {
 		switch {
 		case !done:
 			p.code = kerr.RequestTimedOut.Code
-		case p.part != nil:
+		case code != 0:
 			p.code = code
 		}
 	}

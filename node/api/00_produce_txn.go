@@ -67,10 +67,10 @@ func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte) {
 		p.fail(w.Code, "")
 	default:
 		done, err := w.Partition.AppendTxn(t, w.LeaderEpoch, batch, storage.Client, op.acks == acksAll, w.Check)
-		if err != nil {
+		if err != nil && !done.Duplicate {
 			p.fail(errorCode(err), err.Error())
 			return
 		}
-		op.appended(p, w.Partition, &done, w.LeaderEpoch)
+		op.appended(p, w.Partition, &done, w.LeaderEpoch, err)
 	}
 }

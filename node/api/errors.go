@@ -30,6 +30,7 @@ var codes = []struct {
 
 	{producer.ErrOutOfOrder, kerr.OutOfOrderSequenceNumber.Code},
 	{producer.ErrDuplicate, kerr.DuplicateSequenceNumber.Code},
+	{producer.ErrUnconfirmed, kerr.NotEnoughReplicas.Code},
 	{producer.ErrEpoch, kerr.InvalidProducerEpoch.Code},
 	{producer.ErrTxnState, kerr.InvalidTxnState.Code},
 

@@ -201,6 +201,9 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 		err = p.leader.CheckMinInSync(p.minInSync())
 	}
 	p.mu.Unlock()
+	if origin == storage.Client && errors.Is(err, partition.ErrNotEnoughReplicas) {
+		p.log.NoteRefused(epoch, batches)
+	}
 	if errors.Is(err, ErrNotLeader) {
 		// A log that is damaged never led; its clients must hear of the damage.
 		err = cmp.Or(p.log.Err(), err)
@@ -210,6 +213,7 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 	}
 	info, err := p.appendIn(t, epoch, batches, origin, check)
 	if errors.Is(err, storage.ErrFull) {
+		p.log.NoteRefused(epoch, batches)
 		p.handOver(t, err)
 	}
 	return info, epoch, err
@@ -224,7 +228,7 @@ func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin stor
 	} else {
 		info, err = p.log.Append(t, epoch, batches, origin)
 	}
-	if err != nil {
+	if err != nil && !info.Duplicate {
 		return info, err
 	}
 	if !info.Duplicate {
@@ -232,14 +236,14 @@ func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin stor
 	}
 	if info.MustSync {
 		p.syncSoon(t, info.LastOffset+1)
-		return info, nil // nothing of it counts before the sync, whose task tells everybody
+		return info, err // nothing of it counts before the sync, whose task tells everybody
 	}
 	if !p.advance() {
 		// Somebody else's append may have moved the high watermark past ours already, before our
 		// bytes were counted: who waits for a number of them is to count again.
 		p.m.purgatory.Check(&p.Appended)
 	}
-	return info, nil
+	return info, err
 }
 
 func (p *Partition) minInSync() int { return int(p.Settings().MinInsyncReplicas) }

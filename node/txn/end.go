@@ -31,6 +31,9 @@ func (c End) repeats(e *entry) bool {
 
 func (c End) repeat(s *Shard, k Ticket, e *entry) {
 	switch {
+	case c.V2 && c.Commit && e.state == completeAbort:
+		// The coordinator aborted it after a timeout. Kafka Streams recovers only from this code (KAFKA-20785).
+		s.reply(k, Failed(kerr.ProducerFenced.Code))
 	case c.Commit != (e.state == completeCommit):
 		s.reply(k, Failed(kerr.InvalidTxnState.Code))
 	case e.producer.Epoch <= lastClientEpoch:

@@ -6,8 +6,8 @@
 // and where the first unstable offset is. It is pure: times and offsets are arguments, and it
 // neither reads nor writes the files whose bytes it encodes.
 //
-// The state is derived. It equals the latest snapshot plus a replay of the batches behind it,
-// with one difference: a snapshot holds one batch per producer, memory the last five.
+// The state is derived. It equals the latest snapshot plus a replay of the batches behind it.
+// A log that has lost the snapshot of its deleted batches merges the state of another replica.
 //
 //	             Check            write            Apply
 //	append  ──►  ok, repeat  ──►  to the log  ──►  entry, open transaction

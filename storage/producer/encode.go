@@ -3,16 +3,20 @@ package producer
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
-// Encode encodes all that a replay of the log would restore. Unlike a snapshot, it has the last five
-// batches of each producer, and the transactions that ended above the high watermark.
+// Encode encodes all that a replay of the log would restore. Unlike a snapshot, it has the
+// transactions that ended above the high watermark.
 //
 // All numbers are varints:
 //
 //	end · count of producers · each: id, epoch, coordinator epoch, timestamp, first offset of the open
 //	transaction, run, count of batches · each: last sequence, last offset, offset delta, timestamp
 //	count of ended transactions · each: producer id, first offset, last offset
+//	incomplete since · for each producer: time of its last write, abridged
+//
+// The last line is left out if it has no times, as in earlier releases.
 func (s *State) Encode(end int64) (b []byte) {
 	put := func(values ...int64) {
 		for _, v := range values {
@@ -20,7 +24,8 @@ func (s *State) Encode(end int64) (b []byte) {
 		}
 	}
 	put(end, int64(s.Len()))
-	for _, e := range s.Entries() {
+	entries := s.sorted()
+	for _, e := range entries {
 		put(e.ProducerID, int64(e.Epoch), int64(e.CoordinatorEpoch), e.LastTimestamp, e.TxnFirstOffset, e.run, int64(e.n))
 		for _, x := range e.Batches() {
 			put(int64(x.LastSeq), x.LastOffset, int64(x.OffsetDelta), x.Timestamp)
@@ -30,6 +35,13 @@ func (s *State) Encode(end int64) (b []byte) {
 	for _, x := range s.unreplicated {
 		put(x.ProducerID, x.FirstOffset, x.LastOffset)
 	}
+	if !s.Incomplete() && !slices.ContainsFunc(entries, func(e Entry) bool { return e.activeMs != 0 }) {
+		return b
+	}
+	put(s.incompleteMs)
+	for _, e := range entries {
+		put(e.activeMs, int64(e.flags()))
+	}
 	return b
 }
 
@@ -37,14 +49,20 @@ func (s *State) Encode(end int64) (b []byte) {
 func Decode(b []byte) (*State, error) {
 	r := varints{rest: b}
 	s := NewState(r.next())
+	var entries []*Entry
 	for range r.count(len(b)) {
 		e := r.entry()
-		if s.entries[e.ProducerID] = e; e.TxnFirstOffset != None {
-			s.ongoing = insertTxn(s.ongoing, Txn{ProducerID: e.ProducerID, FirstOffset: e.TxnFirstOffset, LastOffset: None})
-		}
+		entries = append(entries, e)
+		s.insert(e)
 	}
 	for range r.count(len(b)) {
 		s.unreplicated = insertTxn(s.unreplicated, Txn{ProducerID: r.next(), FirstOffset: r.next(), LastOffset: r.next()})
+	}
+	if len(r.rest) > 0 {
+		s.incompleteMs = r.next()
+		for _, e := range entries {
+			e.activeMs, e.abridged = r.next(), r.next()&flagAbridged != 0
+		}
 	}
 	if r.bad || len(r.rest) > 0 {
 		return nil, fmt.Errorf("%w: invalid producer state of %d bytes", ErrSnapshot, len(b))
@@ -78,7 +96,7 @@ func (r *varints) count(most int) int {
 func (r *varints) entry() *Entry {
 	e := &Entry{
 		ProducerID: r.next(), Epoch: int16(r.next()), CoordinatorEpoch: int32(r.next()), LastTimestamp: r.next(),
-		TxnFirstOffset: r.next(), run: r.next(), n: r.count(BatchesKept),
+		TxnFirstOffset: r.next(), run: min(r.next(), runMax), n: r.count(BatchesKept),
 	}
 	for i := range e.n {
 		e.batches[i] = Batch{LastSeq: int32(r.next()), LastOffset: r.next(), OffsetDelta: int32(r.next()), Timestamp: r.next()}

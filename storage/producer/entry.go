@@ -1,7 +1,7 @@
 package producer
 
 import (
-	"math"
+	"cmp"
 
 	"seedlog/storage/record"
 )
@@ -9,6 +9,12 @@ import (
 // BatchesKept is how many batches of each producer are remembered: as many as a producer may
 // have in flight (KAFKA-5494).
 const BatchesKept = 5
+
+// runMax is half of the sequences, which wrap. One that seems further behind is ahead.
+const runMax = 1 << 30
+
+// precedes reports whether sequence a comes before b.
+func precedes(a, b int32) bool { return a != b && record.SubSequence(b, a) < runMax }
 
 // None stands for an offset that is not there.
 const None int64 = -1
@@ -43,6 +49,10 @@ type Entry struct {
 	batches [BatchesKept]Batch // the oldest first
 	n       int
 	run     int64 // how many records up to LastSeq are known to have been appended without a gap
+	// activeMs is the broker's time when it applied the last batch or marker, or 0 without a clock.
+	activeMs int64
+	// abridged is set if run began at a snapshot with only the last batch. The log may have earlier ones.
+	abridged bool
 }
 
 func newEntry(id int64) Entry {
@@ -71,7 +81,7 @@ func (e *Entry) LastSeq() int32 {
 
 func (e *Entry) setEpoch(epoch int16) {
 	if e.Epoch != epoch {
-		e.Epoch, e.n, e.run = epoch, 0, 0
+		e.Epoch, e.n, e.run, e.abridged = epoch, 0, 0, false
 	}
 }
 
@@ -79,7 +89,7 @@ func (e *Entry) add(b Batch) {
 	if e.n > 0 && record.AddSequence(e.LastSeq(), 1) != b.FirstSeq() || e.n == 0 {
 		e.run = 0
 	}
-	e.run = min(e.run+int64(b.OffsetDelta)+1, math.MaxInt32)
+	e.run = min(e.run+int64(b.OffsetDelta)+1, runMax)
 	if e.n == BatchesKept {
 		copy(e.batches[:], e.batches[1:])
 		e.n--
@@ -99,8 +109,8 @@ func (e *Entry) find(firstSeq, lastSeq int32) (Batch, bool) {
 	return Batch{}, false
 }
 
-// appended reports whether the sequences are known to lie in the log already. Only what this
-// process saw without a gap counts: behind a first sequence that was accepted unseen, a lower one
+// appended reports whether the sequences are known to lie in the log already. Only a run
+// without a gap counts: behind a first sequence that was accepted unseen, a lower one
 // may never have arrived.
 func (e *Entry) appended(firstSeq, lastSeq int32) bool {
 	if e.LastSeq() < 0 {
@@ -112,5 +122,5 @@ func (e *Entry) appended(firstSeq, lastSeq int32) bool {
 }
 
 func (e *Entry) expired(nowMs, expirationMs int64) bool {
-	return e.TxnFirstOffset == None && nowMs-e.LastTimestamp >= expirationMs
+	return e.TxnFirstOffset == None && nowMs-cmp.Or(e.activeMs, e.LastTimestamp) >= expirationMs
 }

@@ -8,8 +8,11 @@ var (
 	// known any more (OUT_OF_ORDER_SEQUENCE_NUMBER).
 	ErrOutOfOrder = errors.New("producer: out of order sequence number")
 	// ErrDuplicate: a repeat of a batch that was appended, but so long ago that its offsets are
-	// not remembered (DUPLICATE_SEQUENCE_NUMBER).
+	// not remembered (DUPLICATE_SEQUENCE_NUMBER). Clients take it for an acknowledgement.
 	ErrDuplicate = errors.New("producer: duplicate sequence number")
+	// ErrUnconfirmed: the first batch of an unknown producer may have overtaken another, and is to be
+	// retried (NOT_ENOUGH_REPLICAS, which all clients retry unchanged).
+	ErrUnconfirmed = errors.New("producer: unconfirmed first sequence")
 	// ErrEpoch: an epoch below the last seen one (INVALID_PRODUCER_EPOCH).
 	ErrEpoch = errors.New("producer: invalid producer epoch")
 	// ErrCoordinatorFenced: a marker from a coordinator that has been replaced

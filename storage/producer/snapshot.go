@@ -25,48 +25,66 @@ const (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Snapshot encodes the state as Kafka's .snapshot file, whose name is End in 20 digits. Producers
-// ascend by id; of each there is the last batch alone.
+// ascend by id; of each there is the last batch alone. See [State.FullSnapshot].
 func (s *State) Snapshot() []byte { return EncodeSnapshot(s.Entries()) }
 
 // EncodeSnapshot encodes entries, in their order, as a .snapshot file.
 func EncodeSnapshot(entries []Entry) []byte {
-	be := binary.BigEndian
 	b := make([]byte, snapshotHeaderSize, snapshotHeaderSize+len(entries)*snapshotEntrySize)
-	be.PutUint16(b, snapshotVersion)
-	be.PutUint32(b[snapshotCountAt:], uint32(len(entries)))
 	for i := range entries {
-		e := &entries[i]
-		last, _ := e.LastBatch()
-		b = be.AppendUint64(b, uint64(e.ProducerID))
-		b = be.AppendUint16(b, uint16(e.Epoch))
-		b = be.AppendUint32(b, uint32(last.LastSeq))
-		b = be.AppendUint64(b, uint64(last.LastOffset))
-		b = be.AppendUint32(b, uint32(last.OffsetDelta))
-		b = be.AppendUint64(b, uint64(e.LastTimestamp))
-		b = be.AppendUint32(b, uint32(e.CoordinatorEpoch))
-		b = be.AppendUint64(b, uint64(e.TxnFirstOffset))
+		b = appendEntry(b, &entries[i])
 	}
+	return sealSnapshot(b)
+}
+
+func appendEntry(b []byte, e *Entry) []byte {
+	be := binary.BigEndian
+	last, _ := e.LastBatch()
+	b = be.AppendUint64(b, uint64(e.ProducerID))
+	b = be.AppendUint16(b, uint16(e.Epoch))
+	b = be.AppendUint32(b, uint32(last.LastSeq))
+	b = be.AppendUint64(b, uint64(last.LastOffset))
+	b = be.AppendUint32(b, uint32(last.OffsetDelta))
+	b = be.AppendUint64(b, uint64(e.LastTimestamp))
+	b = be.AppendUint32(b, uint32(e.CoordinatorEpoch))
+	return be.AppendUint64(b, uint64(e.TxnFirstOffset))
+}
+
+// sealSnapshot fills in the header.
+func sealSnapshot(b []byte) []byte {
+	be := binary.BigEndian
+	be.PutUint16(b, snapshotVersion)
+	be.PutUint32(b[snapshotCountAt:], uint32((len(b)-snapshotHeaderSize)/snapshotEntrySize))
 	be.PutUint32(b[snapshotCRCAt:], crc32.Checksum(b[snapshotCountAt:], castagnoli))
 	return b
 }
 
-// DecodeSnapshot decodes a .snapshot file. Whatever does not add up is ErrSnapshot: the file is
-// to be dropped and an older one used, for the state can be rebuilt from the log.
-func DecodeSnapshot(b []byte) ([]Entry, error) {
+// checkSnapshot verifies the header.
+func checkSnapshot(b []byte) error {
 	be := binary.BigEndian
 	if len(b) < snapshotHeaderSize {
-		return nil, fmt.Errorf("%w: %d bytes", ErrSnapshot, len(b))
+		return fmt.Errorf("%w: %d bytes", ErrSnapshot, len(b))
 	}
 	if v := int16(be.Uint16(b)); v != snapshotVersion {
-		return nil, fmt.Errorf("%w: version %d", ErrSnapshot, v)
+		return fmt.Errorf("%w: version %d", ErrSnapshot, v)
 	}
 	if stored, sum := be.Uint32(b[snapshotCRCAt:]), crc32.Checksum(b[snapshotCountAt:], castagnoli); stored != sum {
-		return nil, fmt.Errorf("%w: CRC %08x stored, %08x computed", ErrSnapshot, stored, sum)
+		return fmt.Errorf("%w: CRC %08x stored, %08x computed", ErrSnapshot, stored, sum)
 	}
 	count := int32(be.Uint32(b[snapshotCountAt:]))
 	if count < 0 || int64(count)*snapshotEntrySize != int64(len(b)-snapshotHeaderSize) {
-		return nil, fmt.Errorf("%w: %d entries in %d bytes", ErrSnapshot, count, len(b))
+		return fmt.Errorf("%w: %d entries in %d bytes", ErrSnapshot, count, len(b))
 	}
+	return nil
+}
+
+// DecodeSnapshot decodes a .snapshot file as Kafka does, so extension entries are expired producers. Whatever
+// does not add up is ErrSnapshot: the file is to be dropped and an older one used.
+func DecodeSnapshot(b []byte) ([]Entry, error) {
+	if err := checkSnapshot(b); err != nil {
+		return nil, err
+	}
+	count := (len(b) - snapshotHeaderSize) / snapshotEntrySize
 	entries := make([]Entry, 0, count)
 	seen := make(map[int64]bool, count)
 	for at := snapshotHeaderSize; at < len(b); at += snapshotEntrySize {
@@ -80,14 +98,19 @@ func DecodeSnapshot(b []byte) ([]Entry, error) {
 	return entries, nil
 }
 
+func decodeBatch(b []byte) Batch {
+	be := binary.BigEndian
+	return Batch{
+		LastSeq: int32(be.Uint32(b[10:])), LastOffset: int64(be.Uint64(b[14:])),
+		OffsetDelta: int32(be.Uint32(b[22:])), Timestamp: int64(be.Uint64(b[26:])),
+	}
+}
+
 func decodeEntry(b []byte) Entry {
 	be := binary.BigEndian
 	e := newEntry(int64(be.Uint64(b)))
 	e.Epoch = int16(be.Uint16(b[8:]))
-	last := Batch{
-		LastSeq: int32(be.Uint32(b[10:])), LastOffset: int64(be.Uint64(b[14:])),
-		OffsetDelta: int32(be.Uint32(b[22:])), Timestamp: int64(be.Uint64(b[26:])),
-	}
+	last := decodeBatch(b)
 	if last.LastOffset >= 0 && last.OffsetDelta >= 0 {
 		e.add(last)
 	}
@@ -106,10 +129,15 @@ func (s *State) Load(offset int64, entries []Entry, nowMs, expirationMs int64) {
 			continue
 		}
 		e := entries[i]
-		s.entries[e.ProducerID] = &e
-		if e.TxnFirstOffset != None {
-			s.ongoing = insertTxn(s.ongoing, Txn{ProducerID: e.ProducerID, FirstOffset: e.TxnFirstOffset, LastOffset: None})
-		}
+		s.insert(&e)
+	}
+}
+
+// insert adds a stored producer.
+func (s *State) insert(e *Entry) {
+	s.entries[e.ProducerID] = e
+	if e.TxnFirstOffset != None {
+		s.ongoing = insertTxn(s.ongoing, Txn{ProducerID: e.ProducerID, FirstOffset: e.TxnFirstOffset, LastOffset: None})
 	}
 }
 

@@ -83,6 +83,11 @@ type State struct {
 	unreplicated []Txn
 	end          int64                   // the state covers the log below
 	verifying    map[int64]*Verification // by producer id
+	refusals     map[int64]refusal       // by producer id
+	markers      map[int64]Attempt       // the newest admitted one, by producer id
+	nowMs        int64                   // see SetClock
+	// incompleteMs is when the state began without the producers of earlier offsets, or 0.
+	incompleteMs int64
 }
 
 // NewState returns the state of an empty log that starts at offset.
@@ -96,6 +101,10 @@ func (s *State) End() int64 { return s.end }
 // SetEnd says that the log up to end has been applied, producers or not.
 func (s *State) SetEnd(end int64) { s.end = end }
 
+// SetClock sets the broker's time for the batches and markers that are applied next. Their producers are
+// idle from then on. A state without a clock goes by record timestamps, which clients choose.
+func (s *State) SetClock(nowMs int64) { s.nowMs = nowMs }
+
 // Len is the number of producers.
 func (s *State) Len() int { return len(s.entries) }
 
@@ -105,8 +114,17 @@ func (s *State) Entry(id int64) (*Entry, bool) {
 	return e, ok
 }
 
-// Entries returns a copy of all producers, ascending by id.
+// Entries returns a copy of all producers, ascending by id. The copies have only what follows from the
+// log, and not the times at which this replica applied it.
 func (s *State) Entries() []Entry {
+	list := s.sorted()
+	for i := range list {
+		list[i].activeMs = 0
+	}
+	return list
+}
+
+func (s *State) sorted() []Entry {
 	list := make([]Entry, 0, len(s.entries))
 	for _, e := range s.entries { //order: sorted below
 		list = append(list, *e)
@@ -117,14 +135,15 @@ func (s *State) Entries() []Entry {
 
 // Check says whether a data batch may be appended, before it is. A repeat of one of the last
 // five batches is no error: dup is that batch, with the offsets to answer with, and nothing is
-// to be written. A batch without producer id passes.
+// to be written. With ErrDuplicate, dup is the producer's last batch, which must be committed before
+// the client is told. A batch without producer id passes.
 func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	if a.ProducerID <= record.NoProducerID || a.Origin == Replication {
 		return Batch{}, false, nil
 	}
 	e, known := s.entries[a.ProducerID]
 	if !known {
-		return Batch{}, false, nil // I18: a new or forgotten producer may begin anywhere
+		return Batch{}, false, nil // I18: a new or forgotten producer may begin anywhere; see CheckFirst
 	}
 	if a.Origin == Client && a.Epoch == e.Epoch {
 		if dup, isDup = e.find(a.FirstSeq, a.LastSeq); isDup {
@@ -137,7 +156,8 @@ func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	}
 	if a.Origin == Client {
 		if err := e.checkSequence(a); err != nil {
-			return Batch{}, false, err
+			last, _ := e.LastBatch()
+			return last, false, err
 		}
 	}
 	if e.TxnFirstOffset != None && !a.Transactional {
@@ -173,6 +193,7 @@ func (s *State) Apply(a *Append) {
 	if a.ProducerID <= record.NoProducerID {
 		return
 	}
+	delete(s.refusals, a.ProducerID)
 	e := s.entry(a.ProducerID)
 	e.setEpoch(a.Epoch)
 	e.add(Batch{
@@ -274,6 +295,7 @@ func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool,
 	return done, ok, nil
 }
 
+// entry returns the entry of a producer that has just written.
 func (s *State) entry(id int64) *Entry {
 	e, ok := s.entries[id]
 	if !ok {
@@ -281,6 +303,7 @@ func (s *State) entry(id int64) *Entry {
 		e = &fresh
 		s.entries[id] = e
 	}
+	e.activeMs = s.nowMs
 	return e
 }
 
@@ -299,10 +322,15 @@ func (s *State) Expiring(nowMs, expirationMs int64) (ids []int64) {
 // transaction open, and returns how many.
 func (s *State) Expire(nowMs, expirationMs int64) int {
 	s.expireVerifications(nowMs, expirationMs)
+	if nowMs-s.incompleteMs >= expirationMs {
+		s.incompleteMs = 0 // the missing producers have expired too
+	}
 	before := len(s.entries)
 	for id, e := range s.entries { //order: each is judged by itself
 		if e.expired(nowMs, expirationMs) {
 			delete(s.entries, id)
+			delete(s.refusals, id)
+			delete(s.markers, id)
 		}
 	}
 	return before - len(s.entries)

@@ -57,6 +57,12 @@ func (s *State) OnLogStart(logStart int64) {
 	s.end = max(s.end, logStart)
 }
 
+// DropTxn forgets an open transaction of which compaction has left nothing.
+func (s *State) DropTxn(x Txn) {
+	s.entries[x.ProducerID].TxnFirstOffset = None
+	s.ongoing = removeTxn(s.ongoing, x.FirstOffset)
+}
+
 func insertTxn(list []Txn, t Txn) []Txn {
 	i, found := searchTxn(list, t.FirstOffset)
 	if found {

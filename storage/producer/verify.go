@@ -1,6 +1,7 @@
 package producer
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -25,6 +26,31 @@ type TxnCheck struct {
 	// Verify requires a data batch to continue an open transaction or to have a valid Verification.
 	Verify       bool
 	Verification *Verification
+	// Attempt identifies the request of a marker. It is zero for operators, Kafka and earlier releases.
+	Attempt Attempt
+}
+
+// Attempt orders the requests in which coordinators send markers. In version 1 of the protocol nothing
+// else tells a delayed marker from that of the producer's next transaction.
+type Attempt struct {
+	CoordinatorEpoch int32
+	Serial           int64 // above 0, and higher in each request
+}
+
+// admitAttempt refuses a marker that its retry has overtaken. A marker is bound to one leader epoch, so
+// the attempts need not outlive that.
+func (s *State) admitAttempt(id int64, a Attempt) error {
+	if a.Serial == 0 {
+		return nil
+	}
+	if last := s.markers[id]; cmp.Or(cmp.Compare(a.CoordinatorEpoch, last.CoordinatorEpoch), cmp.Compare(a.Serial, last.Serial)) <= 0 {
+		return fmt.Errorf("%w: late marker of producer %d: attempt %v, last seen %v", ErrCoordinatorFenced, id, a, last)
+	}
+	if s.markers == nil {
+		s.markers = map[int64]Attempt{}
+	}
+	s.markers[id] = a
+	return nil
 }
 
 // StartVerification returns the guard for a producer's batch, or nil if its transaction is open on
@@ -63,6 +89,9 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 	case err != nil:
 		return err
 	case h.IsControl():
+		if err := s.admitAttempt(h.ProducerID, c.Attempt); err != nil {
+			return err
+		}
 		return s.admitMarker(h, c.V2, open)
 	case open || !c.Verify:
 		return nil

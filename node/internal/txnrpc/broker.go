@@ -47,6 +47,8 @@ type Broker struct {
 	self int32
 	// An enlistment may wait for markers, so the two must not share connections.
 	enlistments, markers *peerpool.Pool
+	// serial numbers the requests for attemptTag. A restart raises the coordinator epoch, which counts first.
+	serial task.Int64
 }
 
 // New returns a Broker whose coordinator has no shards yet.

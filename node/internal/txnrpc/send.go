@@ -101,6 +101,9 @@ func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *de
 	for topic, indexes := range txn.ByTopic(d.partitions) {
 		marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: indexes})
 	}
+	if m.Version < txn.Version2 {
+		b.stamp(&marker)
+	}
 	req := &kmsg.WriteTxnMarkersRequest{Version: 2, Markers: []kmsg.WriteTxnMarkersRequestMarker{marker}}
 	d.codes.missing = kerr.LeaderNotAvailable.Code
 	delayInSimulation(t, "txn-slow-marker")

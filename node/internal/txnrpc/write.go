@@ -53,11 +53,12 @@ func (b *Broker) resolve(req *kmsg.WriteTxnMarkersRequest) (resp *kmsg.WriteTxnM
 		m := &req.Markers[i]
 		out := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
 		for _, topic := range m.Topics {
+			sent := readAttempt(&topic)
 			slices.Sort(topic.Partitions)
 			indexes := slices.Compact(topic.Partitions)
 			results := make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(indexes))
 			for j, index := range indexes {
-				w, code := b.newWrite(m, topic.Topic, index)
+				w, code := b.newWrite(m, topic.Topic, index, sent)
 				results[j].Partition, results[j].ErrorCode = index, code
 				if code == 0 {
 					w.code, writes = &results[j].ErrorCode, append(writes, w)
@@ -70,7 +71,7 @@ func (b *Broker) resolve(req *kmsg.WriteTxnMarkersRequest) (resp *kmsg.WriteTxnM
 	return resp, writes
 }
 
-func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, index int32) (*markerWrite, int16) {
+func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, index int32, sent attempt) (*markerWrite, int16) {
 	topic := b.env.Image().Topic(name)
 	if topic.Partition(index) == nil {
 		return nil, kerr.UnknownTopicOrPartition.Code
@@ -88,7 +89,11 @@ func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, ind
 	}
 	w.Partition, w.Producer = index, txn.Producer{ID: m.ProducerID, Epoch: m.ProducerEpoch}
 	w.Check = producer.TxnCheck{V2: m.TransactionVersion >= txn.Version2}
+	w.Check.Attempt = producer.Attempt{CoordinatorEpoch: m.CoordinatorEpoch, Serial: sent.serial}
 	w.LeaderEpoch, err = part.LeaderEpoch(-1)
+	if epoch, bound := sent.leaderEpochs[index]; err == nil && bound && epoch != w.LeaderEpoch {
+		err = replica.ErrNotLeader
+	}
 	return w, partitionCode(err)
 }
 

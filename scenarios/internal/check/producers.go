@@ -2,7 +2,6 @@ package check
 
 import (
 	"fmt"
-	"math"
 
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
@@ -21,9 +20,8 @@ func (forgottenProducers) Start(r *harness.Run) {
 		}
 	})
 	h, _, _, _ := r.Rec.Take()
-	// A history has no timestamps. The check of stored sequences looks at those.
 	h.Expired = func(log int, first, second int64) bool {
-		return r.ProducerExpired(r.Rec.Name(log), math.MinInt64, first, second)
+		return r.ProducerExpired(r.Rec.Name(log), first, second)
 	}
 }
 

@@ -20,8 +20,8 @@ func (restoredState) Start(r *harness.Run) {
 	r.OnFact(func(s *harness.Server, fact any) {
 		if state, ok := fact.(storage.StateRestored); ok && s.Intact(checker.RestoredLogs, state.Path) {
 			excused := false
-			expired := func(last *logfile.Batch, lastMs int64) bool {
-				f := s.Forgotten(oracle.Base(state.Path), last.ProducerID, lastMs, last.Last)
+			expired := func(last *logfile.Batch) bool {
+				f := s.Forgotten(oracle.Base(state.Path), last.ProducerID, last.Last)
 				if f.RemovedAt <= state.Offsets.LogEnd {
 					return true
 				}
@@ -37,7 +37,7 @@ func (restoredState) Start(r *harness.Run) {
 
 func (restoredState) Verify(*harness.Run) {}
 
-func compareRestored(state storage.StateRestored, log *store.Partition, expired func(last *logfile.Batch, lastMs int64) bool) (invariant string, err error) {
+func compareRestored(state storage.StateRestored, log *store.Partition, expired func(last *logfile.Batch) bool) (invariant string, err error) {
 	end := state.Offsets.LogEnd
 	for _, e := range state.Epochs.Entries() {
 		if e.Start > end {
@@ -51,15 +51,7 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 			return "I17", fmt.Errorf("producer %d has records beyond the log end %d", p.ProducerID, end)
 		}
 	}
-	// A producer expires by the timestamp of its last batch or of a marker after it, even if compaction
-	// has removed that since.
-	last, lastMs := make(map[int64]int64), make(map[int64]int64)
-	log.Batches(func(b *logfile.Batch) {
-		if !b.IsControl() {
-			lastMs[b.ProducerID] = log.ExpiryMs(b)
-		}
-		lastMs[b.ProducerID] = min(lastMs[b.ProducerID], b.MaxTs)
-	})
+	last := make(map[int64]int64)
 	log.Stored().Batches(func(b *logfile.Batch) {
 		if !b.IsControl() {
 			last[b.ProducerID] = b.Base
@@ -73,7 +65,7 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 		case epoch != b.Epoch:
 			invariant, err = "I12", fmt.Errorf("offset %d has epoch %d, but the leader epoch cache has %d", b.Last, b.Epoch, epoch)
 		case b.ProducerID < 0 || b.IsControl() || b.Base != last[b.ProducerID]:
-		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(b, min(b.MaxTs, lastMs[b.ProducerID])):
+		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(b):
 			invariant, err = "I17", fmt.Errorf("the producer state lacks the batch of producer %d at offset %d", b.ProducerID, b.Base)
 		}
 	})

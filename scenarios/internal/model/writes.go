@@ -19,10 +19,8 @@ import (
 // writer is an idempotent producer on partition 0 of a topic that nobody else writes to.
 type writer struct {
 	*Client
-	// oldestMs is the lowest timestamp that the current producer can have written.
-	oldestMs int64
-	topic    *client.Topic
-	leader   *conn
+	topic  *client.Topic
+	leader *conn
 	// spec holds the producer's id, epoch and next sequence.
 	spec client.BatchSpec
 	// acked are the batches of this producer epoch, the oldest first.
@@ -60,7 +58,6 @@ func (w *writer) begin() {
 	conn, req := w.dialAny(), kmsg.NewPtrInitProducerIDRequest()
 	defer conn.close()
 	req.Version, w.acked, w.began = w.version(0, 5), nil, w.now()
-	w.oldestMs = w.T.UnixMilli() - timestampSpreadMs
 	if resp, ok := conn.call(req).(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
 		w.spec = client.BatchSpec{ProducerID: resp.ProducerID, ProducerEpoch: pick[int16](w.Rand, 0, math.MaxInt16-3), BaseSequence: math.MaxInt32 - w.Rand.Int32N(8)}
 		w.next()
@@ -69,10 +66,14 @@ func (w *writer) begin() {
 
 // failf reports a violation unless the producer's state may have been lost or have expired.
 func (w *writer) failf(invariant, format string, args ...any) {
+	since := int64(-1)
+	if len(w.acked) > 0 {
+		since = w.acked[0].offset
+	}
 	switch {
 	case w.lostSince(w.topic, w.began):
 		w.Rec.Excuse(checker.ModelWrites, checker.LostRecords)
-	case w.Run.ProducerExpired(w.topic.Name+"-0", w.oldestMs, -1, math.MaxInt64):
+	case w.Run.ProducerExpired(w.topic.Name+"-0", since, math.MaxInt64):
 		w.Rec.Excuse(checker.ModelWrites, checker.ExpiredProducer)
 	default:
 		w.Rec.Failf(invariant, w.topic.Name+"-0", "producer %d in epoch %d, next sequence %d: %s", w.spec.ProducerID, w.spec.ProducerEpoch, w.spec.BaseSequence, fmt.Sprintf(format, args...))
@@ -140,12 +141,12 @@ func (w *writer) next() {
 	}
 }
 
-// retry repeats one of the last five batches. A broker that reloaded the log remembers only the last.
+// retry repeats a batch. The last five get their offsets, and older ones are known as duplicates.
 func (w *writer) retry() {
-	back := w.Rand.IntN(min(5, len(w.acked)))
+	back := w.Rand.IntN(min(8, len(w.acked)))
 	old := w.acked[len(w.acked)-1-back]
 	code, offset := w.produce(old.bytes)
-	if code == 0 && offset != old.offset || code > 0 && back == 0 && w.knowsProducer() {
+	if code == 0 && offset != old.offset || code > 0 && (back < 5 || !is(code, kerr.DuplicateSequenceNumber)) && w.knowsProducer() {
 		w.failf("I17", "the retry of the batch at offset %d returns %s and offset %d", old.offset, client.CodeName(code), offset)
 	}
 }

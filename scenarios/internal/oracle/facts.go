@@ -36,6 +36,8 @@ func (s *Node) HandleFact(fact any) {
 			s.images = nil
 		}
 		s.images = append(s.images, f.Image)
+	case storage.ProducerWrote:
+		s.noteProducerWrite(partitionOfFolder(Base(f.Path)), f.LastOffset)
 	case storage.ProducersExpired:
 		s.noteExpiry(partitionOfFolder(Base(f.Path)), f.LogEnd, f.IDs)
 	case storage.ProducersDropped:
@@ -68,6 +70,45 @@ func (r *Oracle) keyLosses(topic, key string) checker.Losses {
 	return r.LossesOf(fmt.Sprintf("%s-%d", topic, coord.Partition(key, r.partitions[topic])))
 }
 
+// producerClock knows when producers wrote by the brokers' clocks, whatever their records say.
+type producerClock struct {
+	reached map[string][]reachedOffset // by partition, ascending
+	// slowestMs is the lowest difference between a node's wall clock and the simulated time, or 0.
+	slowestMs int64
+}
+
+// reachedOffset is the simulated time at which a producer's batch first reached an offset.
+type reachedOffset struct{ offset, simulatedMs int64 }
+
+// readClock returns the simulated time, and notes how far the node's clock is from it.
+func (s *Node) readClock() (simulatedMs int64) {
+	c, simulatedMs := &s.r.producerClock, int64(s.r.World.Sched.Now())/1e6
+	if d := s.UnixMilli() - simulatedMs - 1; c.slowestMs == 0 || d < c.slowestMs {
+		c.slowestMs = d
+	}
+	return simulatedMs
+}
+
+func (s *Node) noteProducerWrite(partition string, offset int64) {
+	c, now := &s.r.producerClock, s.readClock()
+	if c.reached == nil {
+		c.reached = map[string][]reachedOffset{}
+	}
+	if list := c.reached[partition]; len(list) == 0 || list[len(list)-1].offset < offset {
+		c.reached[partition] = append(list, reachedOffset{offset, now})
+	}
+}
+
+// wroteMs is the earliest wall time at which a broker can have applied the batch at an offset.
+func (c *producerClock) wroteMs(partition string, offset int64) int64 {
+	for _, x := range c.reached[partition] {
+		if x.offset >= offset {
+			return x.simulatedMs + c.slowestMs
+		}
+	}
+	return c.slowestMs
+}
+
 // expiry is a moment at which a log may have forgotten the producers that last wrote at or before idleMs.
 type expiry struct {
 	node           int32
@@ -82,6 +123,7 @@ func (s *Node) mayExpireProducers(partition string, logEnd int64) {
 }
 
 func (s *Node) noteExpiry(partition string, logEnd int64, removed []int64) {
+	s.readClock()
 	s.r.expiries[partition] = append(s.r.expiries[partition], expiry{s.ID, logEnd, s.LatestUnixMilli() - s.Config.ProducerIDExpirationMs, removed})
 }
 
@@ -96,9 +138,9 @@ func partitionOfFolder(name string) string {
 // TopicOfFolder returns the topic of a partition's folder, which may be the copy of a move.
 func TopicOfFolder(path string) string { return topicOf(partitionOfFolder(Base(path))) }
 
-// Forgotten says how this node's replica may have expired a producer that last wrote at lastMs, after
-// its log had passed an offset.
-func (s *Node) Forgotten(partition string, producer, lastMs, after int64) store.Forgetting {
+// Forgotten says how this node's replica may have expired a producer whose last batch is at an offset.
+func (s *Node) Forgotten(partition string, producer, after int64) store.Forgetting {
+	lastMs := s.r.producerClock.wroteMs(partition, after)
 	f := store.Forgetting{RemovedAt: math.MaxInt64}
 	for _, e := range s.r.expiries[partition] {
 		switch {
@@ -112,8 +154,9 @@ func (s *Node) Forgotten(partition string, producer, lastMs, after int64) store.
 	return f
 }
 
-// ProducerExpired reports whether a replica expired producers that last wrote at lastMs, while its
-// log ended above after and at most at upTo.
-func (r *Oracle) ProducerExpired(partition string, lastMs, after, upTo int64) bool {
+// ProducerExpired reports whether a replica expired producers that were idle since the offset after, while its
+// log ended above that and at most at upTo.
+func (r *Oracle) ProducerExpired(partition string, after, upTo int64) bool {
+	lastMs := r.producerClock.wroteMs(partition, after)
 	return slices.ContainsFunc(r.expiries[partition], func(e expiry) bool { return after < e.logEnd && e.logEnd <= upTo && lastMs <= e.idleMs })
 }

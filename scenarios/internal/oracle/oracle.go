@@ -29,6 +29,8 @@ type Oracle struct {
 	// ledger has the permitted losses, and expiries the moments at which producers expired, by partition.
 	ledger   checker.Ledger
 	expiries map[string][]expiry
+
+	producerClock producerClock
 	// lostAt has the number of trace events at the last permitted loss of each topic.
 	lostAt map[string]uint64
 	// partitions has the partition counts of the coordinators' topics.

@@ -17,7 +17,9 @@ func liveFiles(files Files, dir string) []disk.Info {
 	if !slices.ContainsFunc(list, isSwap) {
 		return list
 	}
-	ofSegment := func(in disk.Info) bool { return len(in.Name) > 20 && !strings.Contains(in.Name, ".snapshot") }
+	ofSegment := func(in disk.Info) bool {
+		return len(in.Name) > 20 && !strings.Contains(in.Name, ".snapshot") && !strings.Contains(in.Name, ".producers")
+	}
 	if slices.ContainsFunc(list, func(in disk.Info) bool {
 		return ofSegment(in) && in.Name[0] == '0' && strings.HasSuffix(in.Name, ".cleaned")
 	}) {

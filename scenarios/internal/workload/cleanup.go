@@ -93,7 +93,7 @@ func (w *cleanup) slowCompactions(r *harness.Run) {
 			return
 		}
 		s.Disk.HoldFor(simdisk.OpSync, 3*time.Second, func(path string) bool {
-			if !strings.Contains(path, "/"+keyedTopic+"-") || !strings.HasSuffix(path, ".cleaned") || strings.Contains(path, ".snapshot") {
+			if !strings.Contains(path, "/"+keyedTopic+"-") || !strings.HasSuffix(path, ".cleaned") || strings.Contains(path, ".snapshot") || strings.Contains(path, ".producers") {
 				return false
 			}
 			if !paused && strings.HasSuffix(path, ".log.cleaned") {

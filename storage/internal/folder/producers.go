@@ -31,7 +31,7 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 			hw = end
 		}
 	}
-	state := producer.NewState(bases[0])
+	state := producer.NewWithoutHistory(bases[0], t.UnixMilli())
 	for _, o := range slices.Backward(offsets) {
 		if o > end {
 			remove = append(remove, o)
@@ -52,7 +52,14 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 	if err := f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(remove, o) }); err != nil {
 		return nil, err
 	}
-	return state, ReplayProducers(t, segs, state, state.End(), end, nil)
+	return state, f.catchUp(t, segs, state, end)
+}
+
+// catchUp replays the log on a loaded state, and then drops the producers that have expired.
+func (f *Folder) catchUp(t *task.T, segs []*segment.Segment, state *producer.State, end int64) error {
+	err := ReplayProducers(t, segs, state, state.End(), end, nil)
+	state.Expire(t.UnixMilli(), f.owner.Settings().ProducerExpirationMs)
+	return err
 }
 
 // noMarkers reports whether no transaction ended in [from, end).
@@ -114,6 +121,7 @@ func ReplayBatch(t *task.T, sc *segment.Scanner, b *segment.Batch, s *segment.Se
 			return err
 		}
 	}
+	state.SetClock(t.UnixMilli()) // the log does not tell when the batch was appended
 	done, ok, err := state.Replay(&b.Header, whole)
 	if err != nil {
 		return fmt.Errorf("%w at position %d: %w", segment.ErrBadBatch, b.Pos, err)
@@ -130,19 +138,14 @@ func (f *Folder) ProducersBefore(t *task.T, offset, start int64) (*producer.Stat
 	if err != nil {
 		return nil, err
 	}
-	state := producer.NewState(start)
+	state := producer.NewWithoutHistory(start, t.UnixMilli())
 	for _, o := range slices.Backward(list) {
 		if o > offset {
 			continue
 		}
-		entries, err := f.ReadSnapshot(t, o)
-		if errors.Is(err, producer.ErrSnapshot) {
-			continue
+		if stored, err := f.ReadProducers(t, o); !errors.Is(err, producer.ErrSnapshot) {
+			return stored, err
 		}
-		if err == nil {
-			state.Load(o, entries, t.UnixMilli(), f.owner.Settings().ProducerExpirationMs)
-		}
-		return state, err
 	}
 	return state, nil
 }
@@ -162,12 +165,12 @@ func (f *Folder) ProducersAt(t *task.T, at int64) (*producer.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	return state, ReplayProducers(t, segs, state, state.End(), at, nil)
+	return state, f.catchUp(t, segs, state, at)
 }
 
 // NewestProducers is the state of the last good one of the snapshots, or an empty one.
 func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots []int64) (*producer.State, error) {
-	state := producer.NewState(segs[0].Base)
+	state := producer.NewWithoutHistory(segs[0].Base, t.UnixMilli())
 	for _, o := range slices.Backward(snapshots) {
 		if err := f.loadSnapshot(t, segs, o, state); !errors.Is(err, producer.ErrSnapshot) {
 			return state, err
@@ -180,26 +183,25 @@ func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots [
 // Kafka's cleaner may have removed one of its open transactions with the marker. No replay would end
 // that transaction, so it is ended here.
 func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, state *producer.State) error {
-	entries, err := f.ReadSnapshot(t, offset)
+	stored, err := f.ReadProducers(t, offset)
 	if err != nil {
 		return err
 	}
-	for i := range entries {
-		e := &entries[i]
-		if offset >= segs[len(segs)-1].Base || e.TxnFirstOffset == producer.None {
-			continue
+	for _, x := range stored.Ongoing() {
+		if offset >= segs[len(segs)-1].Base {
+			break
 		}
-		b, dense, err := f.nextBatchOf(t, segs, e.ProducerID, e.TxnFirstOffset)
+		b, dense, err := f.nextBatchOf(t, segs, x.ProducerID, x.FirstOffset)
 		switch {
 		case errors.Is(err, segment.ErrBadBatch): // the snapshot knows more than a damaged log
 		case err != nil:
 			return err
 		case dense: // nothing was compacted, although the first batches may be deleted
 		case b == nil || !b.IsControl() && b.BaseOffset >= offset:
-			e.TxnFirstOffset = producer.None
+			stored.DropTxn(x)
 		}
 	}
-	state.Load(offset, entries, t.UnixMilli(), f.owner.Settings().ProducerExpirationMs)
+	*state = *stored
 	return nil
 }
 

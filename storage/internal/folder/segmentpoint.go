@@ -18,7 +18,9 @@ import (
 // SegmentPoint is a recovery point inside a segment, with the log's state there. The batches before it are
 // durable, and so are the derived files of all earlier segments. The file is big-endian:
 //
-//	int16 version 0 · the fields of the Prefix · int64 high watermark · producers · CRC-32C of all that
+//	int16 version 1 · the fields of the Prefix · int64 high watermark · producers · CRC-32C of all that
+//
+// Version 0 has the shorter encoding of the producers that earlier releases wrote.
 type SegmentPoint struct {
 	segment.Prefix
 	HighWatermark int64
@@ -44,7 +46,7 @@ func checksum(b []byte) []byte {
 }
 
 func (p *SegmentPoint) encode() []byte {
-	b, _ := binary.Append(nil, binary.BigEndian, segmentPointHead{0, p.Prefix, p.HighWatermark}) // its size is fixed
+	b, _ := binary.Append(nil, binary.BigEndian, segmentPointHead{1, p.Prefix, p.HighWatermark}) // its size is fixed
 	b = append(b, p.Producers...)
 	return append(b, checksum(b)...)
 }
@@ -53,7 +55,7 @@ func decodeSegmentPoint(b []byte) (p SegmentPoint, ok bool) {
 	body := b[:max(len(b)-crc32.Size, 0)]
 	var head segmentPointHead
 	n, err := binary.Decode(body, binary.BigEndian, &head)
-	if err != nil || head.Version != 0 || !slices.Equal(checksum(body), b[len(body):]) || head.Prefix.Bytes <= 0 {
+	if err != nil || uint16(head.Version) > 1 || !slices.Equal(checksum(body), b[len(body):]) || head.Prefix.Bytes <= 0 {
 		return p, false
 	}
 	return SegmentPoint{head.Prefix, head.HighWatermark, body[n:]}, true
@@ -122,6 +124,7 @@ func (f *Folder) ResumeProducers(t *task.T, segs []*segment.Segment, p *SegmentP
 	if err != nil {
 		return nil, err
 	}
+	state.Upgrade(t.UnixMilli())
 	if stray := producer.StraySnapshots(f.ListedSnapshots(), baseOffsets(segs)); len(stray) > 0 {
 		if err := f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(stray, o) }); err != nil {
 			return nil, err

@@ -10,7 +10,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/files"
-	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 )
 
@@ -92,7 +91,7 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 	// The snapshot that a segment ends with bears the name of the next one.
 	for i, s := range segs[:len(segs)-1] {
 		if slices.Contains(sealed, s) {
-			if err := files.Sync(t, f.disk, layout.SegmentName(path, segs[i+1].Base, layout.SnapshotSuffix)); err != nil {
+			if err := f.syncSnapshotIn(t, path, segs[i+1].Base); err != nil {
 				return err
 			}
 		}

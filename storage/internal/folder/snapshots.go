@@ -2,14 +2,11 @@ package folder
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/layout"
-	"seedlog/storage/producer"
 )
 
 // snapshotList is the offsets of a log's producer snapshots, ascending. With it, deleting or merging
@@ -39,7 +36,7 @@ func (f *Folder) listSnapshots(t *task.T) (*snapshotList, error) {
 	return list, nil
 }
 
-// noteSnapshot adds a snapshot that is about to be written.
+// noteSnapshot adds a snapshot that was written.
 func (f *Folder) noteSnapshot(offset int64) {
 	if list := f.knownSnapshots(); list != nil {
 		if i, found := slices.BinarySearch(list.offsets, offset); !found {
@@ -129,91 +126,17 @@ func (f *Folder) RemoveSnapshotsIn(t *task.T, from, to int64) (err error) {
 
 // discardSnapshot renames a snapshot to .deleted and leaves the unlinking to housekeeping.
 func (f *Folder) discardSnapshot(t *task.T, offset int64) error {
-	path := layout.SegmentName(f.path, offset, layout.SnapshotSuffix)
+	if err := f.discardFile(t, layout.SegmentName(f.path, offset, layout.SnapshotSuffix)); err != nil {
+		return err
+	}
+	return unlessAbsent(f.discardFile(t, layout.SegmentName(f.path, offset, layout.ProducersSuffix)))
+}
+
+func (f *Folder) discardFile(t *task.T, path string) error {
 	to := f.owner.Directory().Trash.name(path)
 	if err := f.disk.Rename(t, path, to); err != nil {
 		return err
 	}
 	f.owner.Directory().Trash.add(entry{path: to, at: f.DeleteDue(t)})
 	return nil
-}
-
-// ReadSnapshot decodes the snapshot at the offset.
-func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error) {
-	b, err := files.Read(t, f.disk, layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
-	if err != nil {
-		return nil, err
-	}
-	return producer.DecodeSnapshot(b)
-}
-
-// RenewSnapshot writes a snapshot anew and syncs it, unless it is durable, or reports that it is
-// damaged. A failure leaves an irreplaceable one as it was: the batches before it are gone.
-func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable bool) (ok bool, err error) {
-	path := layout.SegmentName(f.path, offset, layout.SnapshotSuffix)
-	b, err := files.Read(t, f.disk, path)
-	if err != nil {
-		return false, err
-	}
-	if _, err := producer.DecodeSnapshot(b); err != nil {
-		return false, nil
-	}
-	if durable {
-		return true, nil
-	}
-	if irreplaceable {
-		return true, f.ReplaceSnapshot(t, offset, b)
-	}
-	if err := files.Put(t, f.disk, path, b); err != nil {
-		return false, err
-	}
-	return true, files.Sync(t, f.disk, path)
-}
-
-// PutSnapshot writes <offset>.snapshot in place. It is synced with the segment that it ends.
-func (f *Folder) PutSnapshot(t *task.T, offset int64, b []byte) error {
-	return f.writeSnapshotAs(t, offset, layout.SnapshotSuffix, b)
-}
-
-// SyncSnapshot makes the snapshot at the offset durable.
-func (f *Folder) SyncSnapshot(t *task.T, offset int64) error {
-	return files.Sync(t, f.disk, layout.SegmentName(f.path, offset, layout.SnapshotSuffix))
-}
-
-func (f *Folder) writeSnapshotAs(t *task.T, offset int64, suffix string, b []byte) error {
-	f.noteSnapshot(offset)
-	if err := files.Put(t, f.disk, layout.SegmentName(f.path, offset, suffix), b); err != nil {
-		return fmt.Errorf("producer snapshot: %w", err)
-	}
-	return nil
-}
-
-// ReplaceSnapshot makes b the snapshot at the offset, durable and all at once: there may be one of
-// that name already, below a recovery point that says it is durable. The caller syncs the directory.
-func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, b []byte) error {
-	const suffix = layout.SnapshotSuffix + layout.CleanedSuffix // a start removes what is left of it, Kafka's too
-	if err := f.writeSnapshotAs(t, offset, suffix, b); err != nil {
-		return err
-	}
-	temp := layout.SegmentName(f.path, offset, suffix)
-	if err := files.Sync(t, f.disk, temp); err != nil {
-		return err
-	}
-	return f.disk.Rename(t, temp, layout.SegmentName(f.path, offset, layout.SnapshotSuffix))
-}
-
-// ReplaceSnapshotIfRoom is ReplaceSnapshot for one that the log can do without. It takes nothing from the
-// ballast, and a lack of space is not an error.
-func (f *Folder) ReplaceSnapshotIfRoom(t *task.T, offset int64, b []byte) error {
-	path := layout.SegmentName(f.path, offset, layout.SnapshotSuffix)
-	noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error {
-		return files.WriteNew(t, d, path+layout.CleanedSuffix, func(emit func([]byte) error) error { return emit(b) })
-	})
-	if err != nil {
-		return fmt.Errorf("producer snapshot: %w", err)
-	} else if noRoom {
-		return nil
-	}
-	f.noteSnapshot(offset)
-	return f.disk.Rename(t, path+layout.CleanedSuffix, path)
 }

@@ -44,6 +44,7 @@ func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed
 			obsolete = append(obsolete, segmentFiles(infos, base, max(end, base+1))...)
 		}
 	}
+	obsolete = append(obsolete, orphanedProducers(infos)...)
 	slices.Sort(obsolete)
 	remove := func(path string) error { return d.Remove(t, path) }
 	rename := func(path string) error { return d.Rename(t, path, strings.TrimSuffix(path, layout.SwapSuffix)) }

@@ -18,6 +18,8 @@ const (
 	TimesSuffix    = ".timeindex"
 	TxnsSuffix     = ".txnindex"
 	SnapshotSuffix = ".snapshot"
+	// ProducersSuffix names the full snapshot beside a .snapshot that has producers.
+	ProducersSuffix = ".producers"
 )
 
 // Suffixes of files that are being deleted or replaced.
@@ -109,7 +111,7 @@ func IsLogFile(in disk.Info) bool {
 		return true
 	}
 	name = strings.TrimSuffix(strings.TrimSuffix(name, SwapSuffix), CleanedSuffix)
-	return slices.ContainsFunc([]string{LogSuffix, OffsetsSuffix, TimesSuffix, TxnsSuffix, SnapshotSuffix}, func(suffix string) bool {
+	return slices.ContainsFunc([]string{LogSuffix, OffsetsSuffix, TimesSuffix, TxnsSuffix, SnapshotSuffix, ProducersSuffix}, func(suffix string) bool {
 		_, ok := OffsetName(name, suffix)
 		return ok
 	})

@@ -65,7 +65,7 @@ func (p *loading) restoreSnapshots(t *task.T) error {
 		}
 		state.OnHighWatermark(s.Base)
 		state.Expire(t.UnixMilli(), p.Settings.ProducerExpirationMs)
-		if err := p.Folder.ReplaceSnapshot(t, s.Base, state.Snapshot()); err != nil {
+		if err := p.Folder.ReplaceSnapshot(t, s.Base, state.FullSnapshot()); err != nil {
 			return err
 		}
 	}

@@ -34,7 +34,8 @@ func sequences(r *harness.Run) {
 			if id, _, err = p.ProducerID(t); !s.NoError(err, "producer id") {
 				return
 			}
-			next(t, p, 0, math.MaxInt32-3, "a first sequence that is not 0")
+			s.ExpectCode(send(t, p, 0, math.MaxInt32-3).Code, kerr.NotEnoughReplicas, "a first sequence that is not 0")
+			next(t, p, 0, math.MaxInt32-3, "its retry")
 			stamp := next(t, p, 0, math.MaxInt32-1, "the largest sequence")
 			next(t, p, 0, 0, "the sequence after the largest")
 			next(t, p, 0, 2, "the one after it")
@@ -78,7 +79,8 @@ func idleProducers(r *harness.Run) {
 			}
 			send := func(id int64, seq int32, want *kerr.Error, what string) {
 				n++
-				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, BaseSequence: seq}, 1, 100, n))
+				shiftMs := map[int64]int64{idle: 600_000, busy: -600_000}[id] // record timestamps do not count
+				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli()+shiftMs, client.BatchSpec{ProducerID: id, BaseSequence: seq}, 1, 100, n))
 				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, want, what)
 			}
 			send(idle, 0, nil, "a first batch")
@@ -88,7 +90,8 @@ func idleProducers(r *harness.Run) {
 				t.Sleep(t.Now().Add(500 * time.Millisecond))
 			}
 			send(busy, 17, kerr.OutOfOrderSequenceNumber, "a sequence gap of a continuously active producer")
-			send(idle, 7, nil, "the first batch of an expired producer")
+			send(idle, 7, kerr.NotEnoughReplicas, "the first batch of an expired producer")
+			send(idle, 7, nil, "its retry")
 			send(idle, 9, kerr.OutOfOrderSequenceNumber, "a sequence gap of the expired producer after it wrote again")
 		})
 		s.Recovery.ProducersExpire = true

@@ -1,0 +1,49 @@
+package txnrpc
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// attemptTag is a tagged field of a topic in WriteTxnMarkers, by which a leader recognizes a late marker of
+// protocol version 1. It has the request's int64 serial number, and for each partition the int32 leader epoch
+// that it is sent to. If its retry succeeded in that epoch, the leader has seen a higher number. Otherwise the
+// epoch is over. Kafka and earlier releases ignore the field.
+const attemptTag = 10020
+
+// stamp sets attemptTag on the topics of a marker.
+func (b *Broker) stamp(m *kmsg.WriteTxnMarkersRequestMarker) {
+	image, serial := b.env.Image(), b.serial.Add(1)
+	for i := range m.Topics {
+		topic := &m.Topics[i]
+		value := binary.BigEndian.AppendUint64(nil, uint64(serial))
+		for _, index := range topic.Partitions {
+			var epoch int32
+			if p := image.Topic(topic.Topic).Partition(index); p != nil {
+				epoch = p.LeaderEpoch
+			}
+			value = binary.BigEndian.AppendUint32(value, uint32(epoch))
+		}
+		topic.UnknownTags.Set(attemptTag, value)
+	}
+}
+
+// attempt is the value of an attemptTag, or zero.
+type attempt struct {
+	serial       int64
+	leaderEpochs map[int32]int32 // by partition
+}
+
+func readAttempt(topic *kmsg.WriteTxnMarkersRequestMarkerTopic) (a attempt) {
+	topic.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag != attemptTag || len(value) != 8+4*len(topic.Partitions) {
+			return
+		}
+		a = attempt{int64(binary.BigEndian.Uint64(value)), map[int32]int32{}}
+		for i, index := range topic.Partitions {
+			a.leaderEpochs[index] = int32(binary.BigEndian.Uint32(value[8+4*i:]))
+		}
+	})
+	return a
+}

@@ -1,0 +1,162 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/producer"
+)
+
+// A producer snapshot is two files. The .snapshot is Kafka's. The .producers has the full snapshot, unless
+// that is the same. It is written first and removed last. The functions here take the full snapshot.
+
+func unlessAbsent(err error) error {
+	if errors.Is(err, disk.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// readSnapshotFiles returns the .snapshot twice if there is no .producers.
+func (f *Folder) readSnapshotFiles(t *task.T, offset int64) (abridged, full []byte, err error) {
+	full, fullErr := files.Read(t, f.disk, layout.SegmentName(f.Path(), offset, layout.ProducersSuffix))
+	abridged, err = files.Read(t, f.disk, layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
+	if err != nil || errors.Is(fullErr, disk.ErrNotExist) {
+		return abridged, abridged, err
+	}
+	return abridged, full, fullErr
+}
+
+// ReadProducers returns the state in the snapshot at the offset.
+func (f *Folder) ReadProducers(t *task.T, offset int64) (*producer.State, error) {
+	abridged, full, err := f.readSnapshotFiles(t, offset)
+	if err != nil {
+		return nil, err
+	}
+	return producer.RestorePair(offset, abridged, full, t.UnixMilli())
+}
+
+// ReadSnapshot decodes the .snapshot at the offset, which is enough to know the open transactions.
+func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error) {
+	b, err := files.Read(t, f.disk, layout.SegmentName(f.Path(), offset, layout.SnapshotSuffix))
+	if err != nil {
+		return nil, err
+	}
+	return producer.DecodeSnapshot(b)
+}
+
+// RenewSnapshot writes a snapshot anew and syncs it, unless it is durable, or reports that it is
+// damaged. A failure leaves an irreplaceable one as it was: the batches before it are gone.
+func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable bool) (ok bool, err error) {
+	abridged, full, err := f.readSnapshotFiles(t, offset)
+	if err != nil {
+		return false, err
+	}
+	state, err := producer.RestorePair(offset, abridged, full, t.UnixMilli())
+	switch {
+	case err != nil:
+		return false, nil
+	case durable:
+		return true, nil
+	case irreplaceable:
+		return true, f.ReplaceSnapshot(t, offset, state.FullSnapshot())
+	case !producer.Matches(abridged, full), state.Len() > 0 && len(full) == len(abridged):
+		return false, nil // the crash took the .producers, which a replay restores
+	}
+	if err := f.PutSnapshot(t, offset, full); err != nil {
+		return false, err
+	}
+	return true, f.SyncSnapshot(t, offset)
+}
+
+// writeSnapshotFiles calls write for each file of a snapshot.
+func (f *Folder) writeSnapshotFiles(t *task.T, offset int64, full []byte, write func(path string, b []byte) error) (err error) {
+	abridged := producer.Abridge(full)
+	if path := layout.SegmentName(f.path, offset, layout.ProducersSuffix); len(full) > len(abridged) {
+		err = write(path, full)
+	} else if f.knownSnapshots() == nil || f.HasSnapshot(offset) {
+		err = unlessAbsent(f.disk.Remove(t, path))
+	}
+	if err == nil {
+		err = write(layout.SegmentName(f.path, offset, layout.SnapshotSuffix), abridged)
+	}
+	if err != nil {
+		return fmt.Errorf("producer snapshot: %w", err)
+	}
+	f.noteSnapshot(offset)
+	return nil
+}
+
+// PutSnapshot writes a snapshot in place. It is synced with the segment that it ends.
+func (f *Folder) PutSnapshot(t *task.T, offset int64, full []byte) error {
+	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error { return files.Put(t, f.disk, path, b) })
+}
+
+// SyncSnapshot makes the snapshot at the offset durable.
+func (f *Folder) SyncSnapshot(t *task.T, offset int64) error {
+	return f.syncSnapshotIn(t, f.path, offset)
+}
+
+func (f *Folder) syncSnapshotIn(t *task.T, dir string, offset int64) error {
+	if err := unlessAbsent(files.Sync(t, f.disk, layout.SegmentName(dir, offset, layout.ProducersSuffix))); err != nil {
+		return err
+	}
+	return files.Sync(t, f.disk, layout.SegmentName(dir, offset, layout.SnapshotSuffix))
+}
+
+// ReplaceSnapshot writes a snapshot durably, each file all at once: there may be one of that name
+// already, below a recovery point that says it is durable. The caller syncs the directory.
+func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
+	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
+		temp := path + layout.CleanedSuffix // a start removes what is left of it, Kafka's too
+		if err := files.Put(t, f.disk, temp, b); err != nil {
+			return err
+		}
+		if err := files.Sync(t, f.disk, temp); err != nil {
+			return err
+		}
+		return f.disk.Rename(t, temp, path)
+	})
+}
+
+var errNoRoom = errors.New("no room for an optional file")
+
+// ReplaceSnapshotIfRoom is ReplaceSnapshot for one that the log can do without. It takes nothing from the
+// ballast, and a lack of space is not an error.
+func (f *Folder) ReplaceSnapshotIfRoom(t *task.T, offset int64, full []byte) error {
+	err := f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
+		noRoom, err := f.Space().WriteOptional(t, func(d disk.Disk) error {
+			return files.WriteNew(t, d, path+layout.CleanedSuffix, func(emit func([]byte) error) error { return emit(b) })
+		})
+		if noRoom {
+			return errNoRoom
+		} else if err != nil {
+			return err
+		}
+		return f.disk.Rename(t, path+layout.CleanedSuffix, path)
+	})
+	if errors.Is(err, errNoRoom) {
+		return nil
+	}
+	return err
+}
+
+// orphanedProducers lists the .producers files whose .snapshot is gone. Kafka and earlier releases leave them.
+func orphanedProducers(infos []disk.Info) (names []string) {
+	snapshots := map[int64]bool{}
+	for _, in := range infos {
+		if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
+			snapshots[o] = true
+		}
+	}
+	for _, in := range infos {
+		if o, ok := layout.OffsetName(in.Name, layout.ProducersSuffix); ok && !snapshots[o] {
+			names = append(names, in.Name)
+		}
+	}
+	return names
+}

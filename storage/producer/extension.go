@@ -1,0 +1,150 @@
+package producer
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"seedlog/storage/record"
+)
+
+// Kafka's snapshot has one batch for each producer, and earlier releases refuse any other layout in the object
+// store. A full snapshot therefore adds extension entries, which they take for producers that expired long ago:
+// they have an unused id, no timestamp and no open transaction. The epoch field holds the kind.
+// docs/formats/producer-snapshot.md has the fields.
+const (
+	extBatch      = iota // an earlier batch of the preceding producer, the newest first
+	extProducer          // its run, flags and time of the last write
+	extIncomplete        // see State.Incomplete
+)
+
+const (
+	flagAbridged = 1
+	// extTimeBase minus a time of -1 or more is the transaction field of an extension. That is below None.
+	extTimeBase = -3
+)
+
+func (e *Entry) flags() int32 {
+	if e.abridged {
+		return flagAbridged
+	}
+	return 0
+}
+
+// FullSnapshot is Snapshot with all that recognizes a retry and expires a producer. [Restore] reads it.
+func (s *State) FullSnapshot() []byte {
+	b, unusedID := make([]byte, snapshotHeaderSize), int64(math.MaxInt64)
+	extend := func(kind int16, fields Batch) {
+		for s.entries[unusedID] != nil {
+			unusedID--
+		}
+		x := newEntry(unusedID)
+		x.Epoch, x.batches[0], x.n = kind, fields, 1
+		x.TxnFirstOffset = extTimeBase - min(max(fields.Timestamp, record.NoTimestamp), math.MaxInt64+extTimeBase)
+		b, unusedID = appendEntry(b, &x), unusedID-1
+	}
+	for _, e := range s.sorted() {
+		b = appendEntry(b, &e)
+		for i := e.n - 2; i >= 0; i-- {
+			extend(extBatch, e.batches[i])
+		}
+		last, _ := e.LastBatch()
+		extend(extProducer, Batch{LastSeq: int32(e.run), LastOffset: last.Timestamp, OffsetDelta: e.flags(), Timestamp: e.activeMs})
+	}
+	if s.Incomplete() {
+		extend(extIncomplete, Batch{Timestamp: s.incompleteMs})
+	}
+	return sealSnapshot(b)
+}
+
+func txnField(entry []byte) int64 { return int64(binary.BigEndian.Uint64(entry[38:])) }
+
+// Abridge returns a valid snapshot without its extension entries, as Kafka writes it.
+func Abridge(full []byte) []byte {
+	b := make([]byte, snapshotHeaderSize)
+	for entry := range slices.Chunk(full[snapshotHeaderSize:], snapshotEntrySize) {
+		if txnField(entry) >= None {
+			b = append(b, entry...)
+		}
+	}
+	return sealSnapshot(b)
+}
+
+// Matches reports whether full is a valid snapshot that Abridge turns into abridged.
+func Matches(abridged, full []byte) bool {
+	return checkSnapshot(full) == nil && bytes.Equal(Abridge(full), abridged)
+}
+
+// RestorePair is Restore for a snapshot and the full one that is stored beside it. If they differ, the
+// full one counts only for the producers on which they agree, and the state is incomplete.
+func RestorePair(offset int64, abridged, full []byte, nowMs int64) (*State, error) {
+	if Matches(abridged, full) {
+		return Restore(offset, full, nowMs)
+	}
+	s, err := Restore(offset, abridged, nowMs)
+	if err != nil {
+		return nil, err
+	}
+	s.incompleteMs = max(nowMs, 1)
+	if other, err := Restore(offset, full, nowMs); err == nil {
+		for _, e := range other.sorted() {
+			if own := s.entries[e.ProducerID]; own != nil && bytes.Equal(appendEntry(nil, own), appendEntry(nil, &e)) {
+				*own = e
+			}
+		}
+	}
+	return s, nil
+}
+
+// Restore returns the state in a snapshot that was taken at offset. It expires nobody. The error is ErrSnapshot.
+func Restore(offset int64, b []byte, nowMs int64) (*State, error) {
+	if err := checkSnapshot(b); err != nil {
+		return nil, err
+	}
+	s := NewState(offset)
+	var last *Entry
+	for b = b[snapshotHeaderSize:]; len(b) > 0; b = b[snapshotEntrySize:] {
+		if txn := txnField(b); txn < None {
+			fields := decodeBatch(b)
+			fields.Timestamp = extTimeBase - txn
+			s.applyExtension(last, int16(binary.BigEndian.Uint16(b[8:])), fields)
+			continue
+		}
+		e := decodeEntry(b)
+		if e.ProducerID < 0 || s.entries[e.ProducerID] != nil {
+			return nil, fmt.Errorf("%w: producer id %d, negative or twice", ErrSnapshot, e.ProducerID)
+		}
+		last = &e
+		s.insert(last)
+	}
+	s.Upgrade(nowMs)
+	return s, nil
+}
+
+// applyExtension ignores the kinds of later releases. e is the preceding producer, or nil.
+func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
+	switch {
+	case kind == extIncomplete:
+		s.incompleteMs = fields.Timestamp
+	case e == nil:
+	case kind == extBatch:
+		e.prepend(fields)
+	case kind == extProducer:
+		e.run, e.abridged, e.activeMs = min(int64(fields.LastSeq), runMax), fields.OffsetDelta&flagAbridged != 0, fields.Timestamp
+		if e.n > 0 {
+			e.batches[e.n-1].Timestamp = fields.LastOffset // the producer's own entry may have that of a marker
+		}
+	}
+}
+
+// Upgrade completes the producers that Kafka or an earlier release stored. Nothing tells how long they
+// have been idle, so that counts from now, and the log may have batches that they lack.
+func (s *State) Upgrade(nowMs int64) {
+	for _, e := range s.entries { //order: each is changed by itself
+		if e.activeMs == 0 {
+			e.activeMs, e.abridged = nowMs, true
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package producer
+
+import (
+	"slices"
+
+	"seedlog/storage/record"
+)
+
+// NewWithoutHistory returns the state of a log that begins at offset without a snapshot.
+func NewWithoutHistory(offset, nowMs int64) *State {
+	s := NewState(offset)
+	if offset > 0 {
+		s.incompleteMs = max(nowMs, 1)
+	}
+	return s
+}
+
+// Incomplete reports that the state may lack live producers, whose batches the log does not have.
+func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
+
+// Merge adds what another replica knows of the batches below End. It opens no transaction: the records
+// that only the other knows of are deleted, and compaction may have removed their marker.
+func (s *State) Merge(other *State) {
+	s.Extend(other)
+	for _, e := range other.sorted() {
+		if last, _ := e.LastBatch(); s.entries[e.ProducerID] == nil && last.LastOffset < s.end {
+			e.TxnFirstOffset = None
+			s.insert(&e)
+		}
+	}
+	s.incompleteMs = min(s.incompleteMs, other.incompleteMs)
+}
+
+// Extend gives the known producers the earlier batches that another state of the same log has.
+func (s *State) Extend(other *State) {
+	for id, earlier := range other.entries { //order: each is changed by itself
+		e := s.entries[id]
+		if last, ok := earlier.LastBatch(); ok && e != nil && e.Epoch == earlier.Epoch && last.LastOffset < s.end {
+			e.extend(earlier)
+		}
+	}
+}
+
+func (e *Entry) extend(earlier *Entry) {
+	for _, b := range slices.Backward(earlier.Batches()) {
+		e.prepend(b)
+	}
+	if since := int64(record.SubSequence(e.LastSeq(), earlier.LastSeq())); since <= e.run {
+		e.run = min(max(e.run, since+earlier.run), runMax)
+	}
+}
+
+// prepend remembers a batch if it is older than the others and there is room.
+func (e *Entry) prepend(b Batch) {
+	if e.n == 0 || e.n < BatchesKept && b.LastOffset < e.batches[0].LastOffset {
+		copy(e.batches[1:], e.batches[:])
+		e.batches[0] = b
+		e.n++
+	}
+}
+
+// SearchFrom reports whether a batch may repeat one that a snapshot of Kafka or an earlier release
+// left out. The log is then to be read backwards from the offset, for Extend.
+func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
+	e := s.entries[a.ProducerID]
+	if e == nil || !e.abridged || e.n == 0 || e.Epoch != a.Epoch || !precedes(a.LastSeq, e.LastSeq()) {
+		return None, false
+	}
+	_, found := e.find(a.FirstSeq, a.LastSeq)
+	return e.batches[0].LastOffset, !found && !e.appended(a.FirstSeq, a.LastSeq)
+}
+
+// EndSearch notes that the log has no more batches of the producer.
+func (s *State) EndSearch(id int64) {
+	if e := s.entries[id]; e != nil {
+		e.abridged = false
+	}
+}

@@ -1,0 +1,59 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+)
+
+// searchBatch looks in the log for a retried batch that a snapshot of Kafka or an earlier release may have
+// left out. It reads batch headers, one segment at a time and backwards, and all producers gain from it.
+func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
+	w.mu.Lock()
+	from, missing := w.producers.SearchFrom(a)
+	w.mu.Unlock()
+	segs := *w.segs.Load()
+	for i := segment.Floor(segs, from); missing && i >= 0; i-- {
+		earlier, more, err := w.replaySegment(t, segs, i, a)
+		if errors.Is(err, segment.ErrBadBatch) || errors.Is(err, ErrCorrupt) {
+			return fmt.Errorf("%w: %s: looking for a batch of producer %d: %w", ErrCorrupt, w.Name(), a.ProducerID, err)
+		} else if err != nil {
+			return w.failed(t, err)
+		}
+		w.mu.Lock()
+		w.producers.Extend(earlier)
+		if _, missing = w.producers.SearchFrom(a); missing && (i == 0 || !more) {
+			w.producers.EndSearch(a.ProducerID)
+			missing = false
+		}
+		w.mu.Unlock()
+	}
+	return nil
+}
+
+// replaySegment returns the producers at the end of segment i, and whether earlier segments may have
+// batches of a's producer epoch.
+func (w *writer) replaySegment(t *task.T, segs []*segment.Segment, i int, a *producer.Append) (state *producer.State, more bool, err error) {
+	base, end := segs[i].Base, w.LogEndOffset()
+	if i+1 < len(segs) {
+		end = segs[i+1].Base
+	}
+	switch state, err = w.folder.ReadProducers(t, base); {
+	case err == nil:
+		e, known := state.Entry(a.ProducerID)
+		more = known && e.Epoch == a.Epoch
+	case errors.Is(err, disk.ErrNotExist), errors.Is(err, producer.ErrSnapshot):
+		state, more = producer.NewState(base), true
+	default:
+		return nil, false, err
+	}
+	if err := w.folder.Load(t, segs[i]); err != nil {
+		return nil, false, err
+	}
+	return state, more, folder.ReplayProducers(t, segs[:i+1], state, base, end, nil)
+}
