@@ -199,7 +199,7 @@ func (s *State) checkRegistration(r *kmsg.BrokerRegistrationRequest, now clock.I
 
 // alive reports whether the registered incarnation may still run. A session counts, unless
 // this controller never heard of that incarnation and the new one holds one of its log
-// directories: a directory is locked by its process, so the old one is gone. That is how a
+// directories, at the same address: a directory is locked by its process, so the old one is gone. That is how a
 // lone node comes back without waiting for the session of its former self. One that was on its way
 // to stop does not hold the place either.
 func (s *State) alive(old *meta.Broker, r *kmsg.BrokerRegistrationRequest, now clock.Instant) bool {
@@ -208,7 +208,11 @@ func (s *State) alive(old *meta.Broker, r *kmsg.BrokerRegistrationRequest, now c
 		return false // or the session is one that was just given to the new one
 	}
 	holds := slices.ContainsFunc(r.LogDirs, func(d [16]byte) bool { return slices.Contains(old.LogDirs, d) })
-	return x.heard || !holds
+	sameAddress := slices.EqualFunc(r.Listeners, old.Endpoints, func(l kmsg.BrokerRegistrationRequestListener, e meta.Endpoint) bool {
+		return l.Host == e.Host && l.Port == e.Port
+	})
+	mayBeCopy := !sameAddress && old.ID != s.static.NodeID
+	return x.heard || !holds || mayBeCopy
 }
 
 func (s *State) checkDirectories(r *kmsg.BrokerRegistrationRequest) *apiError {
