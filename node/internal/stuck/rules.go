@@ -61,6 +61,10 @@ func ruleFor(kind string) rule {
 	case "isr-proposal-failed":
 		return rule{counting: always, attempts: 10, remedy: checkController}
 
+	// One of these is proof, and a clone exits at once.
+	case "metadata-diverged", "node-clone-refused":
+		return rule{attempts: 1, after: -1, silence: minSilence}
+
 	case "fetch-refused":
 		return rule{counting: always, remedy: checkReplica}
 	case "fetcher-failed":
@@ -71,7 +75,7 @@ func ruleFor(kind string) rule {
 		return rule{remedy: "Start the partition's other replicas. If none has the records, see: seedlog log repair --help."}
 	case "dir-offline":
 		return rule{counting: never, remedy: "Repair or replace the disk, or remove it from log.dirs, and restart the node."}
-	case "checkpoint-failed", "compaction-failed", "move-failed", "group-load-delayed", "txn-load-delayed", "share-state-load-delayed":
+	case "checkpoint-failed", "metadata-history-failed", "compaction-failed", "move-failed", "group-load-delayed", "txn-load-delayed", "share-state-load-delayed":
 		return rule{remedy: checkDisk}
 	case "retention-failed":
 		return rule{counting: never, remedy: checkDisk}
