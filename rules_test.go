@@ -28,7 +28,7 @@ var waiting = []string{
 	"node/internal/authn", "node/internal/envelope", "node/internal/throttle",
 	"node/internal/txnrpc", "node/internal/dirmove", "node/internal/repairer", "node/internal/scrubber",
 	"node/internal/peerpool", "node/internal/sharerpc", "node/internal/sharelag", "node/internal/sharefetch", "node/internal/deadletter",
-	"node/internal/bucket", "node/internal/backup", "node/restore", "node/internal/stuck",
+	"node/internal/bucket", "node/internal/backup", "node/restore", "node/internal/stuck", "node/internal/setaside",
 }
 
 // contracts, adapters and simulation are not walked, but what they import is checked.

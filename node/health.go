@@ -1,9 +1,11 @@
 package node
 
 import (
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/internal/health"
 	"seedlog/node/event"
+	"seedlog/node/internal/setaside"
 	"seedlog/node/internal/stuck"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -16,7 +18,28 @@ type StuckCondition = health.Condition
 // the node starts.
 func (n *Node) Stuck() []StuckCondition { return n.stuck.Conditions() }
 
-func (n *Node) healthReport() health.Report { return health.NewReport(n.cfg.NodeID, n.Stuck()) }
+// SetAsideItem is a stray folder or a backup.
+type SetAsideItem = health.SetAsideItem
+
+func (n *Node) healthReport() health.Report {
+	r := health.NewReport(n.cfg.NodeID, n.Stuck())
+	r.SetAside = health.Total(n.setAside.Items())
+	return r
+}
+
+// watchHealth starts the tasks that a node's report comes from.
+func watchHealth(l *life) {
+	env := setaside.Env{RT: l.h.RT, Disk: l.h.Disk, Node: l.cfg.NodeID, Events: l.h.Events}
+	for _, d := range l.dirs {
+		env.Dirs = append(env.Dirs, d.Dir)
+	}
+	l.n.setAside = setaside.New(env)
+	l.controlled.Go("set-aside data", func(t *task.T) {
+		l.n.ready.Wait(t, clock.Never) // the start sets strays aside, and needs the disks more
+		l.n.setAside.Run(t)
+	})
+	l.controlled.Go("stuck conditions", failureProbes{l}.run)
+}
 
 // failureProbes finds the failures that show in the state of a node's parts.
 type failureProbes struct{ l *life }

@@ -137,9 +137,9 @@ func (l *life) decide(t *task.T) error {
 	}
 	l.authn.Watch(l.controlled)
 	l.watchBrokers()
+	watchHealth(l)
 	l.run("quorum", l.quorum.Run)
 	l.controlled.Go("waits", l.reportWaits)
-	l.controlled.Go("stuck conditions", failureProbes{l}.run)
 	if l.control != nil {
 		l.run("controller", l.control.Run)
 		l.controlled.Go("controller registration", newRegistrar(l).run)

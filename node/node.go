@@ -22,6 +22,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/conn"
 	"seedlog/node/event"
+	"seedlog/node/internal/setaside"
 	"seedlog/node/internal/stuck"
 	"seedlog/node/replica"
 )
@@ -67,8 +68,9 @@ type Node struct {
 	addrs  []string
 	frames []*conn.Budget // of the listeners for clients and of those for controllers
 
-	stuck   *stuck.Tracker
-	reports *stuck.Exchange
+	stuck    *stuck.Tracker
+	reports  *stuck.Exchange
+	setAside *setaside.Keeper // set before the quorum starts
 
 	replicas *replica.Manager
 	life     *life // may be read once ready is set

@@ -70,7 +70,8 @@ func (l *life) deps(random string) api.Deps {
 	return api.Deps{
 		RT: l.h.RT, Disk: l.h.Disk, NodeID: l.cfg.NodeID, ClusterID: l.identity.ClusterID,
 		Config: l.settings.Load, Image: l.image.Load, Quorum: l.quorum, Usage: l.usage, Events: l.h.Events, Loggers: l.h.Loggers,
-		Rand: l.h.Rand(random), BrokerEpoch: func() int64 { return -1 }, DecodeBytesMax: decodeBytesMax, Reports: l.n.reports,
+		Rand: l.h.Rand(random), BrokerEpoch: func() int64 { return -1 }, DecodeBytesMax: decodeBytesMax,
+		Reports: l.n.reports, SetAside: l.n.setAside,
 	}
 }
 

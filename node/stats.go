@@ -53,6 +53,8 @@ type Stats struct {
 	Impairment partition.Impairment
 	// Shares is zero on a node that is no broker.
 	Shares ShareStats
+	// SetAside is from the last scan of the log directories.
+	SetAside []SetAsideItem
 }
 
 // Stats returns the node's state without waiting. ok is false while the node starts or stops.
@@ -62,7 +64,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 	}
 	l := n.life
 	s = Stats{Metadata: l.image.Load(), ActiveController: l.quorum.Leads(), Certificates: l.authn.Certificates(), ObjectStore: l.objectStoreStats()}
-	s.Impairment = l.watchdog.Status().Impairment
+	s.Impairment, s.SetAside = l.watchdog.Status().Impairment, n.setAside.Items()
 	for _, d := range l.dirs {
 		s.Dirs = append(s.Dirs, d.Dir)
 	}

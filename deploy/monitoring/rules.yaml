@@ -99,6 +99,19 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is isolated, its disk hangs, or it cannot reach another broker."
 
+      - alert: SeedlogNodeStuck
+        expr: seedlog_stuck_seconds > 60
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is stuck in {{ $labels.kind }}. `seedlog cluster health` and node-stuck in its log give the cause and a remedy."
+
+      - alert: SeedlogDataSetAside
+        expr: seedlog_set_aside_bytes > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.dir }} on {{ $labels.instance }} keeps {{ $value | humanize1024 }}B in stray folders or backups. Run `seedlog cluster set-aside list`."
+
       - alert: SeedlogDamagedReplicas
         expr: seedlog_damaged_replicas > 0
         for: 10m

@@ -66,11 +66,12 @@ type Report struct {
 	Node  int32       `json:"node"`
 	Stuck []Condition `json:"stuck,omitempty"`
 	// Omitted counts the conditions that did not fit.
-	Omitted int `json:"omitted,omitempty"`
+	Omitted  int           `json:"omitted,omitempty"`
+	SetAside SetAsideTotal `json:"setAside,omitzero"`
 }
 
 // Empty reports whether the node has nothing to tell.
-func (r Report) Empty() bool { return len(r.Stuck) == 0 }
+func (r Report) Empty() bool { return len(r.Stuck) == 0 && r.SetAside.Items == 0 }
 
 // NewReport lists as many conditions as fit in a request. The kinds take turns, so that a failure of many
 // partitions does not hide another one.

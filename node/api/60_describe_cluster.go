@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/health"
 	"seedlog/node/conn"
 	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
@@ -27,6 +28,9 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 		if code := callerOf(r).Authorize(acl.Alter, acl.Cluster()); code != 0 {
 			return denial(req, code)
 		}
+	}
+	if command, ok := health.SetAsideCommand.Get(&req.UnknownTags, health.RequestMaxBytes); ok && s.SetAside != nil {
+		return s.setAside(t, r, req, command)
 	}
 	image := s.Image()
 	listener := r.Conn.Listener()

@@ -11,6 +11,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/node/event"
+	"seedlog/node/internal/setaside"
 	"seedlog/node/internal/sharefetch"
 	"seedlog/node/internal/sharelag"
 	"seedlog/node/internal/sharerpc"
@@ -70,6 +71,8 @@ type Deps struct {
 	Watchdog *watchdog.Watchdog
 	// Reports has what this node and others are stuck in. It may be nil.
 	Reports *stuck.Exchange
+	// SetAside lists and removes stray folders and backups. It may be nil.
+	SetAside *setaside.Keeper
 	// Usage is shared by the services of a node. If it is nil, the service has its own.
 	Usage *throttle.Usage
 	// Rand draws fetch session ids.

@@ -87,6 +87,9 @@ type dumper struct {
 
 func kindName(path string) string {
 	name := filepath.Base(path)
+	if stem, ok := strings.CutSuffix(name, ".damaged"); ok { // <segment>.log.<time>.damaged
+		return strings.TrimSuffix(stem, filepath.Ext(stem))
+	}
 	for _, suffix := range []string{".deleted", ".cleaned", ".swap"} {
 		name = strings.TrimSuffix(name, suffix)
 	}

@@ -4,21 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/health"
 )
 
 // logDir is what `cluster log-dirs` prints of a directory.
 type logDir struct {
-	Broker   int32           `json:"broker"`
-	Path     string          `json:"logDir"`
-	Error    string          `json:"error,omitempty"`
-	Cordoned bool            `json:"isCordoned,omitempty"`
-	Replicas []logDirReplica `json:"replicas"`
+	Broker   int32                 `json:"broker"`
+	Path     string                `json:"logDir"`
+	Error    string                `json:"error,omitempty"`
+	Cordoned bool                  `json:"isCordoned,omitempty"`
+	Replicas []logDirReplica       `json:"replicas"`
+	SetAside []health.SetAsideItem `json:"setAside,omitempty"`
 }
 
 type logDirReplica struct {
@@ -33,7 +36,7 @@ func clusterLogDirs() *cobra.Command {
 	var f cli.ClientFlags
 	c := &cobra.Command{
 		Use:     "log-dirs",
-		Short:   "List the log directories of all brokers, and their replicas",
+		Short:   "List the log directories of all brokers, their replicas and what is set aside",
 		Example: "  seedlog cluster log-dirs",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -42,18 +45,14 @@ func clusterLogDirs() *cobra.Command {
 				if err := s.readBrokers(ctx, cl); err != nil {
 					return err
 				}
-				for _, b := range s.Brokers {
-					if b.Fenced {
-						c.PrintErrf("Warning: broker %d is fenced, so its directories are not listed.\n", b.ID)
-					}
-				}
-				ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+				s.warnOfFenced(c)
+				listCtx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
 				defer cancel()
-				described, err := kadm.NewClient(cl).DescribeAllLogDirs(ctx, nil)
+				described, err := kadm.NewClient(cl).DescribeAllLogDirs(listCtx, nil)
 				if len(described) == 0 && err != nil {
 					return err
 				}
-				dirs, rows := listLogDirs(described)
+				dirs, rows := listLogDirs(described, setAsideOn(ctx, cl, c, cli.SortedKeys(described)))
 				return errors.Join(err, f.PrintTable(c, dirs, rows)) // what the other brokers sent is still useful
 			})
 		},
@@ -62,7 +61,27 @@ func clusterLogDirs() *cobra.Command {
 	return c
 }
 
-func listLogDirs(described kadm.DescribedAllLogDirs) (dirs []logDir, rows []string) {
+func (s *State) warnOfFenced(c *cobra.Command) {
+	for _, b := range s.Brokers {
+		if b.Fenced {
+			c.PrintErrf("Warning: broker %d is fenced, so its directories are not listed.\n", b.ID)
+		}
+	}
+}
+
+// setAsideOn returns the items of those brokers that can list them.
+func setAsideOn(ctx context.Context, cl *kgo.Client, c *cobra.Command, brokers []int32) (items []health.SetAsideItem) {
+	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
+	defer cancel()
+	for _, in := range scanBrokers(ctx, cl, brokers, false) {
+		if items = append(items, in.Items...); in.err != nil && !errors.Is(in.err, errNoInventory) {
+			c.PrintErrf("Warning: data that is set aside may be missing from the list: %v\n", in.err)
+		}
+	}
+	return items
+}
+
+func listLogDirs(described kadm.DescribedAllLogDirs, setAside []health.SetAsideItem) (dirs []logDir, rows []string) {
 	rows = []string{"BROKER\tDIRECTORY\tPARTITION\tBYTES\tLAG\tSTATE"}
 	for _, d := range described.Sorted() {
 		dir, state := logDir{Broker: d.Broker, Path: d.Dir, Replicas: []logDirReplica{}}, "online"
@@ -79,6 +98,12 @@ func listLogDirs(described kadm.DescribedAllLogDirs) (dirs []logDir, rows []stri
 			}
 			dir.Replicas = append(dir.Replicas, logDirReplica{p.Topic, p.Partition, p.Size, p.OffsetLag, p.IsFuture})
 			rows = append(rows, fmt.Sprintf("%d\t%s\t%s-%d\t%d\t%d\t%s", d.Broker, d.Dir, p.Topic, p.Partition, p.Size, p.OffsetLag, state))
+		}
+		for _, x := range setAside {
+			if x.Node == d.Broker && x.LogDir == d.Dir {
+				dir.SetAside = append(dir.SetAside, x)
+				rows = append(rows, fmt.Sprintf("%d\t%s\t%s\t%d\t-\t%s", d.Broker, d.Dir, cli.Cell(strings.TrimPrefix(x.Path, d.Dir+"/")), x.Bytes, cli.Cell(x.Kind)))
+			}
 		}
 		dirs = append(dirs, dir)
 	}

@@ -22,7 +22,7 @@ import (
 
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
-	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterSafeToStop(), clusterLogDirs(),
+	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterSafeToStop(), clusterLogDirs(), clusterSetAside(),
 		move.RebalanceCommand(), move.DecommissionCommand(), clusterUnregister(), clusterUnregisterController())
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/health"
 	"seedlog/node/partition"
 )
 
@@ -46,6 +47,9 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 		if resp == nil {
 			h.UncheckedBrokers = append(h.UncheckedBrokers, brokers[i])
 			continue
+		}
+		if r, ok := health.OwnReport.Get(&resp.UnknownTags, health.ResponseMaxBytes); ok {
+			h.reports = append(h.reports, r)
 		}
 		h.addTiering(brokers[i], resp)
 		h.addImpairment(brokers[i], resp)

@@ -15,6 +15,7 @@ import (
 
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
+	"seedlog/internal/health"
 )
 
 // Health is what `cluster health` prints: lists of what is not as it should be.
@@ -44,7 +45,11 @@ type Health struct {
 
 	Elections []PendingElection `json:"pendingElections"`
 
-	online map[replicaID]bool // the replicas that their brokers describe as undamaged
+	Stuck    []StuckCondition `json:"stuckConditions"`
+	SetAside []SetAsideTotal  `json:"setAside"`
+
+	reports []health.Report
+	online  map[replicaID]bool // the replicas that their brokers describe as undamaged
 }
 
 // voterSilentMaxMs is how long a voter may not have fetched before it counts as silent: the
@@ -63,6 +68,7 @@ reached at its advertised address, a silent voter, a full log directory, a damag
 object store, an upload that has failed for a minute, or a partition that is offline, below
 min.insync.replicas or under-replicated. A replica that a reassignment is still adding does not count.
 A broker that is isolated, whose disk hangs or that cannot reach another one is unhealthy too.
+So is any node with work that has kept failing for 15 seconds; the cause and a remedy are printed.
 For an offline partition it names the brokers that the election waits for. Warnings do not change the
 exit code.`,
 		Example: "  seedlog cluster health --format json",
@@ -108,6 +114,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 		h.QuorumError = strings.TrimPrefix(strings.TrimPrefix(s.noQuorum.Error(), errNoLeader.Error()), ": ")
 	} else {
 		h.SilentVoters = append(h.SilentVoters, s.quorum.silent(voterSilentMaxMs)...)
+		h.reports = s.quorum.reports
 	}
 	leaderless, err := h.readPartitions(ctx, cl, s)
 	if err != nil {
@@ -116,9 +123,11 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	h.Unreachable, h.Warnings = s.unreachable(ctx, cl), internalTopicWarnings(s.topics, len(s.Brokers))
 	h.Warnings = append(h.Warnings, move.ThrottleWarnings(ctx, cl)...)
 	h.readDisks(ctx, cl, s.usable(h.Unreachable))
+	h.addReports(h.reports)
+	h.readSetAside(ctx, cl, s.usable(h.Unreachable))
 	h.readElections(ctx, cl, leaderless)
 	h.Healthy = !h.NoController && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable)+len(h.Impaired) == 0 &&
-		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters) == 0
+		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters)+len(h.Stuck) == 0
 	return h, ctx.Err()
 }
 
@@ -232,6 +241,7 @@ func (h *Health) print(w io.Writer) error {
 	}
 	h.printImpairments(w)
 	h.printTiering(w)
+	h.printStuck(w)
 	line("Full log directories", h.FullDirs)
 	line("Offline partitions", h.Offline)
 	printElections(w, h.Elections)

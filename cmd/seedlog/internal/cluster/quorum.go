@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/health"
 	"seedlog/node/quorum"
 )
 
@@ -32,6 +33,8 @@ type quorumState struct {
 	// at is the time of the answer in milliseconds, by the clock of the leader, as all times in
 	// it are: the leader says that it fetches now.
 	at int64
+	// reports are those that the leader has of all nodes.
+	reports []health.Report
 }
 
 type quorumReplica struct {
@@ -106,6 +109,7 @@ func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
 	q.add(p.CurrentVoters, "follower")
 	q.add(p.Observers, "observer")
 	q.measure()
+	q.reports, _ = health.AllReports.Get(&resp.UnknownTags, health.ResponseMaxBytes)
 	return q, nil
 }
 

@@ -36,6 +36,7 @@ func (c *stateCollector) Describe(chan<- *prometheus.Desc) {}
 func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s := scrape(out)
 	s.single("ready", "1 if /readyz succeeds.", oneIf(c.node.CheckReady() == nil))
+	s.stuck(c.node.Stuck())
 	stats, ok := c.node.Stats()
 	if !ok {
 		return
@@ -50,6 +51,7 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.cluster(stats.Metadata)
 	s.certificates(stats.Certificates)
 	s.dirs(stats.Dirs, replicas)
+	s.setAside(&stats)
 	s.replicas(replicas, c.maxSeries)
 	s.tiering(stats.ObjectStore, replicas, c.maxSeries)
 	s.shareDelivery(stats.Shares)

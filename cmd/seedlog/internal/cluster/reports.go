@@ -1,0 +1,87 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/health"
+)
+
+// StuckCondition is work that keeps failing on a node.
+type StuckCondition struct {
+	Node int32 `json:"node"`
+	health.Condition
+}
+
+// SetAsideTotal is how much a node has set aside.
+type SetAsideTotal struct {
+	Node int32 `json:"node"`
+	health.SetAsideTotal
+}
+
+// addReports merges the brokers' own reports with those that the quorum leader has collected. A second process
+// with a broker's ID shows only in the latter.
+func (h *Health) addReports(reports []health.Report) {
+	h.Stuck = []StuckCondition{}
+	omitted := map[int32]int{}
+	for _, r := range reports {
+		for _, c := range r.Stuck {
+			h.Stuck = append(h.Stuck, StuckCondition{r.Node, c})
+		}
+		if r.Omitted > 0 {
+			omitted[r.Node] = r.Omitted
+		}
+	}
+	compare := func(a, b StuckCondition) int {
+		return cmp.Or(cmp.Compare(a.Node, b.Node), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Subject, b.Subject))
+	}
+	slices.SortStableFunc(h.Stuck, compare)
+	h.Stuck = slices.CompactFunc(h.Stuck, func(a, b StuckCondition) bool { return compare(a, b) == 0 })
+	for _, node := range cli.SortedKeys(omitted) {
+		h.Warnings = append(h.Warnings, fmt.Sprintf("node %d has at least %d more stuck conditions. Look for node-stuck in its log.", node, omitted[node]))
+	}
+}
+
+// readSetAside has the brokers scan their directories. For other nodes it uses the last scan, from their reports.
+func (h *Health) readSetAside(ctx context.Context, cl *kgo.Client, brokers []int32) {
+	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
+	defer cancel()
+	totals := map[int32]health.SetAsideTotal{}
+	for _, r := range h.reports {
+		totals[r.Node] = r.SetAside
+	}
+	brokers = slices.DeleteFunc(brokers, func(id int32) bool {
+		return slices.Contains(h.UncheckedBrokers, id) || slices.ContainsFunc(h.Impaired, func(b ImpairedBroker) bool { return b.Broker == id })
+	})
+	for _, in := range scanBrokers(ctx, cl, brokers, false) {
+		if in.err == nil {
+			totals[in.Node] = health.Total(in.Items)
+		}
+	}
+	h.SetAside = []SetAsideTotal{}
+	for _, node := range cli.SortedKeys(totals) {
+		if total := totals[node]; total.Items > 0 {
+			h.SetAside = append(h.SetAside, SetAsideTotal{node, total})
+			h.Warnings = append(h.Warnings, fmt.Sprintf("node %d keeps %d bytes in stray folders or backups (%d). Run: seedlog cluster set-aside list", node, total.Bytes, total.Items))
+		}
+	}
+}
+
+func (h *Health) printStuck(w io.Writer) {
+	for _, c := range h.Stuck {
+		lasted := (time.Duration(c.DurationMs) * time.Millisecond).Round(time.Second)
+		fmt.Fprintf(w, "Node %d is stuck for %v: %s\n", c.Node, lasted, cli.Cell(strings.TrimSpace(c.Kind+" "+c.Subject)))
+		if c.Cause != "" {
+			fmt.Fprintf(w, "  Cause: %s\n", cli.Cell(c.Cause))
+		}
+		fmt.Fprintf(w, "  Remedy: %s\n", cli.Cell(c.Remedy))
+	}
+}

@@ -1,0 +1,27 @@
+package api
+
+// Seedlog's extension of DescribeCluster, which lists and removes the data that this node has set aside.
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/internal/health"
+	"seedlog/node/conn"
+	"seedlog/node/internal/acl"
+)
+
+// setAside needs the permission of DescribeLogDirs to list, and that of AlterReplicaLogDirs to remove.
+func (s *Service) setAside(t *task.T, r *conn.Request, req *kmsg.DescribeClusterRequest, command health.SetAsideRequest) kmsg.Response {
+	needs := acl.Describe
+	if command.Remove != nil {
+		needs = acl.Alter
+	}
+	if code := callerOf(r).Authorize(needs, acl.Cluster()); code != 0 {
+		return denial(req, code)
+	}
+	resp := kmsg.NewPtrDescribeClusterResponse()
+	resp.ClusterID = s.ClusterID
+	health.SetAsideResult.Set(&resp.UnknownTags, s.SetAside.Handle(t, command))
+	return resp
+}

@@ -1,0 +1,41 @@
+package setaside
+
+import (
+	"fmt"
+
+	"seedlog/node/event"
+)
+
+// removed says that an operator has removed an item.
+type removed struct{ path string }
+
+func (removed) Name() string             { return "set-aside-removed" }
+func (e removed) Fields(f *event.Fields) { f.Str("path", e.path) }
+
+// scanFailed says that the inventory of a log directory is incomplete.
+type scanFailed struct {
+	dir string
+	err error
+}
+
+func (scanFailed) Name() string       { return "set-aside-scan-failed" }
+func (scanFailed) Level() event.Level { return event.Warn }
+func (e scanFailed) Fields(f *event.Fields) {
+	f.Str("dir", e.dir)
+	f.Err(e.err)
+	f.Str("remedy", "Make the folder readable, or move it out of the log directory.")
+}
+
+// fillsDisk says that more is set aside in a log directory than its disk has free.
+type fillsDisk struct {
+	dir         string
+	bytes, free int64
+}
+
+func (fillsDisk) Name() string       { return "set-aside-fills-disk" }
+func (fillsDisk) Level() event.Level { return event.Warn }
+func (e fillsDisk) Fields(f *event.Fields) {
+	f.Str("dir", e.dir)
+	f.Str("detail", fmt.Sprintf("%d bytes are set aside, and only %d are free", e.bytes, e.free))
+	f.Str("remedy", "Save what you need, and run: seedlog cluster set-aside remove.")
+}

@@ -1,0 +1,169 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/destroy"
+	"seedlog/storage/internal/layout"
+)
+
+// The kinds of data that are set aside.
+const (
+	SetAsideStray        = "stray"         // a former replica, or records that an election cut
+	SetAsideDamaged      = "damaged"       // a segment as it was before an offline repair
+	SetAsideQuorumBackup = "quorum-backup" // the metadata log as it was before a recovery
+)
+
+// ErrNotSetAside means that the last scan did not list a path.
+var ErrNotSetAside = errors.New("not among the data that is set aside")
+
+// SetAside is a file or folder that is kept only for an operator. Files of others in it do not count.
+type SetAside struct {
+	Path, Kind string
+	Bytes      int64
+	ModifiedMs int64 // the latest change, in Unix time
+}
+
+// Inventory lists and removes what is set aside in one log directory. Its errors never take the directory
+// offline. Only one task may use it at a time.
+type Inventory struct {
+	dir      *Dir
+	items    []SetAside
+	searched bool // the folders of all logs
+}
+
+// NewInventory returns an inventory that is empty until Scan.
+func NewInventory(d *Dir) *Inventory { return &Inventory{dir: d} }
+
+// Items returns what the last scan found and was not removed since. The caller must not change it.
+func (v *Inventory) Items() []SetAside { return v.items }
+
+// Scan reads the directory again. A log's folder gets backups only while the node is stopped, so a folder
+// without any is read again only if thorough is set. After an error, Items has what could be read.
+func (v *Inventory) Scan(t *task.T, thorough bool) error {
+	infos, err := v.dir.env.Disk.ReadDir(t, v.dir.path)
+	if err != nil {
+		return err
+	}
+	hadBackups := map[string]bool{}
+	for _, item := range v.items {
+		hadBackups[path.Base(path.Dir(item.Path))] = true
+	}
+	var items []SetAside
+	for _, in := range infos {
+		if t.Stopping() {
+			return ErrInterrupted
+		}
+		kind, live := setAsideKind(in)
+		if kind == "" || live && v.searched && !thorough && !hadBackups[in.Name] {
+			continue
+		}
+		found, failure := v.scanFolder(t, in, kind)
+		items, err = append(items, found...), cmp.Or(err, ignoreMissing(failure))
+	}
+	v.items, v.searched = items, err == nil
+	return err
+}
+
+// setAsideKind returns what an entry of a log directory is or may contain, or "". live says that it is a log.
+func setAsideKind(in disk.Info) (kind string, live bool) {
+	switch _, _, _, live = layout.ParseAnyDir(in.Name); {
+	case !in.Dir:
+	case live, layout.IsRetiredLogDir(in.Name, layout.DeleteDirSuffix):
+		return SetAsideDamaged, live
+	case layout.IsRetiredLogDir(in.Name, layout.StrayDirSuffix):
+		return SetAsideStray, false
+	case layout.IsQuorumBackup(in.Name):
+		return SetAsideQuorumBackup, false
+	}
+	return "", false
+}
+
+func (v *Inventory) scanFolder(t *task.T, folder disk.Info, kind string) (items []SetAside, err error) {
+	whole := SetAside{Path: v.dir.path + "/" + folder.Name, Kind: kind, ModifiedMs: folder.ModMillis}
+	files, err := v.dir.env.Disk.ReadDir(t, whole.Path)
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range files {
+		if kind == SetAsideDamaged && layout.IsDamagedBackup(in) {
+			items = append(items, SetAside{whole.Path + "/" + in.Name, kind, in.Size, in.ModMillis})
+		} else if isOwnFile(in) {
+			whole.Bytes, whole.ModifiedMs = whole.Bytes+in.Size, max(whole.ModifiedMs, in.ModMillis)
+		}
+	}
+	if kind != SetAsideDamaged && (len(files) == 0 || slices.ContainsFunc(files, isOwnFile)) {
+		items = append(items, whole)
+	}
+	return items, nil
+}
+
+func isOwnFile(in disk.Info) bool {
+	return layout.IsLogFile(in) || layout.IsDamagedBackup(in) || layout.IsMetadataFile(in)
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, disk.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// Remove durably removes one of Items. Files of others stay with their folder, and kept counts them.
+func (v *Inventory) Remove(t *task.T, itemPath string, why destroy.Reason) (kept int, err error) {
+	i := slices.IndexFunc(v.items, func(item SetAside) bool { return item.Path == itemPath })
+	if i < 0 {
+		return 0, ErrNotSetAside
+	}
+	if err := cmp.Or(destroy.Check(0, math.MaxInt64, why), v.dir.Err()); err != nil {
+		return 0, err
+	}
+	v.awaitCuts(t, path.Base(itemPath))
+	// This comes first so that a symbolic link is removed and not followed.
+	dk, changed := v.dir.env.Disk, path.Dir(itemPath)
+	if err = dk.Remove(t, itemPath); errors.Is(err, disk.ErrNotEmpty) {
+		if kept, err = v.removeOwnFiles(t, itemPath); kept > 0 {
+			changed = itemPath
+		} else if err == nil {
+			err = dk.Remove(t, itemPath)
+		}
+	}
+	if err == nil {
+		err = dk.SyncDir(t, changed)
+	}
+	if err != nil {
+		return kept, fmt.Errorf("the removal is incomplete: %w", err)
+	}
+	v.items = slices.Concat(v.items[:i], v.items[i+1:])
+	return kept, nil
+}
+
+// awaitCuts waits for a truncation that may still be moving segments into the folder.
+func (v *Inventory) awaitCuts(t *task.T, folder string) {
+	for _, l := range v.dir.Logs() {
+		if strings.HasPrefix(folder, layout.Trimmed(l.Name())) {
+			l.enter(t)
+			l.gate.Leave(t)
+		}
+	}
+}
+
+func (v *Inventory) removeOwnFiles(t *task.T, folder string) (kept int, err error) {
+	files, err := v.dir.env.Disk.ReadDir(t, folder)
+	for _, in := range files {
+		if !isOwnFile(in) {
+			kept++
+		} else if err := ignoreMissing(v.dir.env.Disk.Remove(t, folder+"/"+in.Name)); err != nil {
+			return kept, err
+		}
+	}
+	return kept, err
+}
