@@ -100,6 +100,9 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 	if v == nil || v != c.Verification {
 		return fmt.Errorf("%w: producer %d: the batch is not part of an open transaction", ErrTxnState, h.ProducerID)
 	}
+	if r, ok := s.refusals[h.ProducerID]; ok && !c.V2 && r.epoch == v.epoch && r.lowest == v.lowestSeq {
+		return nil // CheckFirst keeps the order, with an error for which librdkafka does not abort
+	}
 	// An unknown producer may start at any sequence, but not behind a batch whose verification failed.
 	if _, known := s.entries[h.ProducerID]; !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
 		return fmt.Errorf("%w: producer %d: sequence %d is not the first of its transaction", ErrOutOfOrder, h.ProducerID, h.BaseSequence)

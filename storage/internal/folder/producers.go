@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/segment"
@@ -31,7 +32,7 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 			hw = end
 		}
 	}
-	state := producer.NewWithoutHistory(bases[0], t.UnixMilli())
+	state := f.NoProducers(t, bases[0])
 	for _, o := range slices.Backward(offsets) {
 		if o > end {
 			remove = append(remove, o)
@@ -53,6 +54,15 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 		return nil, err
 	}
 	return state, f.catchUp(t, segs, state, end)
+}
+
+// NoProducers returns the state of the log if it begins at the offset without a snapshot. The metadata
+// log has no producers to miss.
+func (f *Folder) NoProducers(t *task.T, offset int64) *producer.State {
+	if strings.HasSuffix(f.Path(), "/__cluster_metadata-0") {
+		return producer.NewState(offset)
+	}
+	return producer.NewWithoutHistory(offset, t.UnixMilli())
 }
 
 // catchUp replays the log on a loaded state, and then drops the producers that have expired.
@@ -121,7 +131,7 @@ func ReplayBatch(t *task.T, sc *segment.Scanner, b *segment.Batch, s *segment.Se
 			return err
 		}
 	}
-	state.SetClock(t.UnixMilli()) // the log does not tell when the batch was appended
+	state.SetClock(s.AppendedBy(b, t.UnixMilli()))
 	done, ok, err := state.Replay(&b.Header, whole)
 	if err != nil {
 		return fmt.Errorf("%w at position %d: %w", segment.ErrBadBatch, b.Pos, err)
@@ -138,7 +148,7 @@ func (f *Folder) ProducersBefore(t *task.T, offset, start int64) (*producer.Stat
 	if err != nil {
 		return nil, err
 	}
-	state := producer.NewWithoutHistory(start, t.UnixMilli())
+	state := f.NoProducers(t, start)
 	for _, o := range slices.Backward(list) {
 		if o > offset {
 			continue
@@ -170,7 +180,7 @@ func (f *Folder) ProducersAt(t *task.T, at int64) (*producer.State, error) {
 
 // NewestProducers is the state of the last good one of the snapshots, or an empty one.
 func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots []int64) (*producer.State, error) {
-	state := producer.NewWithoutHistory(segs[0].Base, t.UnixMilli())
+	state := f.NoProducers(t, segs[0].Base)
 	for _, o := range slices.Backward(snapshots) {
 		if err := f.loadSnapshot(t, segs, o, state); !errors.Is(err, producer.ErrSnapshot) {
 			return state, err

@@ -42,6 +42,8 @@ type Segment struct {
 
 	// Owned by whoever holds the log's Gate.
 	rollTs      int64 // largest timestamp of the first batch, -1 if unknown
+	foundMs     int64 // the modification time of the first foundBytes
+	foundBytes  task.Int64
 	createdMs   int64
 	sinceIndex  int64 // bytes appended since the last index entry's batch began
 	lastIndexTs int64 // timestamp of the last time entry
@@ -64,14 +66,29 @@ func New(rt task.Runtime, c *files.Cache, dir string, base int64, indexBytes int
 // Found sets the size and the modification time of an existing .log. Before it is shared.
 func (s *Segment) Found(in disk.Info) {
 	s.SetSize(in.Size)
-	s.createdMs = in.ModMillis
+	s.createdMs, s.foundMs = in.ModMillis, in.ModMillis
+	s.foundBytes.Store(in.Size)
+}
+
+// AppendedBy returns a time by which a batch had been appended: the modification time that the .log was found
+// with, or nowMs. The batch's timestamp only counts if it is later.
+func (s *Segment) AppendedBy(b *Batch, nowMs int64) int64 {
+	if b.End() > s.foundBytes.Load() || s.foundMs <= 0 {
+		return nowMs
+	}
+	return min(max(s.foundMs, b.MaxTimestamp), nowMs)
 }
 
 // Size is the bytes of the whole batches that readers may see.
 func (s *Segment) Size() int64 { return s.size.Load() }
 
 // SetSize changes what readers may see. Under the Gate.
-func (s *Segment) SetSize(n int64) { s.size.Store(n) }
+func (s *Segment) SetSize(n int64) {
+	if n < s.foundBytes.Load() {
+		s.foundBytes.Store(n)
+	}
+	s.size.Store(n)
+}
 
 // Appender is the .log of an active segment, or nil. Under the Gate.
 func (s *Segment) Appender() *files.Active { return s.file }
