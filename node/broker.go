@@ -43,6 +43,7 @@ const leaveMax = time.Minute
 type broker struct {
 	l           *life
 	incarnation meta.UUID
+	metadataEnd int64       // of the metadata log that this process found
 	epoch       task.Int64  // of the registration; -1 before
 	due         task.Signal // a report is due now
 	dirFailed   task.Signal
@@ -71,6 +72,9 @@ func newBroker(l *life) *broker {
 		e.Init(l.h.RT, "node.broker.event")
 	}
 	for _, d := range l.dirs {
+		for _, log := range d.Logs() { // only the metadata log is open yet
+			b.metadataEnd = log.LogEndOffset()
+		}
 		d.OnOffline(func(error) { b.dirFailed.Raise() })
 		// With the metadata's directory the node is about to end, or a full disk is being made
 		// room on: what the report makes the controller write waits for the next one.
@@ -229,6 +233,7 @@ func (b *broker) register(t *task.T) error {
 func (b *broker) tryRegister(t *task.T, predecessor int64, until clock.Instant) error {
 	req := b.registration()
 	controller.SetPredecessor(req, predecessor)
+	logreport.SetMetadataEnd(req, b.metadataEnd)
 	resp, _, err := b.l.routes.lifecycle.Propose(t, req, until)
 	if err != nil {
 		return err

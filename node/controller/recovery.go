@@ -156,13 +156,13 @@ func (c *change) mayRecover() bool {
 // longest is the log with the latest leader epoch and, among those, the highest end offset. A log
 // that ends below another's start holds only deleted records, whatever its epoch.
 //
-// A replica outside the last known ELR does not win by a later epoch than its members have. That
+// A replica outside the last known ELR does not win by a later epoch alone. That
 // epoch's records may never have been committed, while a later leader committed older ones in their place.
 func (c *change) longest(logs []candidate) (best candidate, ok bool) {
 	outside := func(x candidate) bool { return !slices.Contains(c.partition.LastKnownELR, x.broker) }
 	if member, ok := c.compareLogs(slices.DeleteFunc(slices.Clone(logs), outside)); ok && member.LogEnd > 0 {
 		logs = slices.DeleteFunc(slices.Clone(logs), func(x candidate) bool {
-			return outside(x) && x.LastEpoch > member.LastEpoch && x.LogStart <= member.LogEnd
+			return outside(x) && x.LastEpoch > member.LastEpoch && x.LogStart <= member.LogEnd && !x.Supersedes(member.Report)
 		})
 	}
 	return c.compareLogs(logs)

@@ -148,8 +148,16 @@ func (p *Partition) logReport() (r logreport.Report, ok bool) {
 		return r, false
 	}
 	o := p.log.Offsets()
+	history := logreport.History{CommittedEpoch: p.log.EpochAt(o.HighWatermark - 1)}
+	for _, e := range p.log.Epochs() {
+		if e.Start < o.LogEnd {
+			history.LastEpochStart = e.Start
+		}
+	}
+	history.PreviousEpoch = p.log.EpochAt(history.LastEpochStart - 1)
 	return logreport.Report{
 		Topic: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: reg.LeaderEpoch,
 		LastEpoch: p.log.EpochAt(o.LogEnd - 1), LogStart: o.LogStart, LogEnd: o.LogEnd, Replaced: p.replaced.Load() == 1,
+		History: history,
 	}, true
 }

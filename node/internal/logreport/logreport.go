@@ -5,6 +5,10 @@
 // always sends the field, so its absence means that the broker cannot report. Each report is:
 //
 //	topic ID (16) | partition (4) | leader epoch (4) | last epoch (4) | log start (8) | log end (8) | replaced (1)
+//
+// A second tagged field, which earlier releases lack, has the History of each report:
+//
+//	committed epoch (4) | previous epoch (4) | last epoch's start (8)
 package logreport
 
 import (
@@ -13,11 +17,13 @@ import (
 )
 
 const (
-	tag         = 0x5eed
-	reportBytes = 45
+	tag          = 0x5eed
+	reportBytes  = 45
+	historyTag   = 10010
+	historyBytes = 16
 
 	// MaxPerHeartbeat keeps a heartbeat below the 64 KiB that controllers accept.
-	MaxPerHeartbeat = 1000
+	MaxPerHeartbeat = 730
 )
 
 // Report describes one replica's log.
@@ -31,12 +37,31 @@ type Report struct {
 	LogStart, LogEnd int64
 	// Replaced says that the log is an empty replacement for one that was lost.
 	Replaced bool
+	History
+}
+
+// History tells whether a log with a later epoch continues another log or has diverged from it. The zero
+// value shows neither.
+type History struct {
+	// CommittedEpoch is the leader epoch of the last record below the high watermark.
+	CommittedEpoch int32
+	// PreviousEpoch is that of the record before LastEpochStart, the first offset of the last epoch.
+	PreviousEpoch  int32
+	LastEpochStart int64
+}
+
+// Supersedes reports whether a log with a later epoch is known to have all committed records of another.
+func (r Report) Supersedes(older Report) bool {
+	continues := r.PreviousEpoch == older.LastEpoch && r.LastEpochStart >= older.LogEnd
+	return continues || r.CommittedEpoch > max(older.LastEpoch, 0)
 }
 
 // Attach adds the reports to a heartbeat.
 func Attach(r *kmsg.BrokerHeartbeatRequest, reports []Report) {
 	b := make([]byte, 0, len(reports)*reportBytes)
+	history := make([]byte, 0, len(reports)*historyBytes)
 	for _, x := range reports {
+		history = kbin.AppendInt64(kbin.AppendInt32(kbin.AppendInt32(history, x.CommittedEpoch), x.PreviousEpoch), x.LastEpochStart)
 		b = kbin.AppendUuid(b, x.Topic)
 		b = kbin.AppendInt32(b, x.Partition)
 		b = kbin.AppendInt32(b, x.LeaderEpoch)
@@ -46,6 +71,9 @@ func Attach(r *kmsg.BrokerHeartbeatRequest, reports []Report) {
 		b = kbin.AppendBool(b, x.Replaced)
 	}
 	r.UnknownTags.Set(tag, b)
+	if len(history) > 0 {
+		r.UnknownTags.Set(historyTag, history)
+	}
 }
 
 // Read returns the reports of a heartbeat. supported is false if the broker does not send reports.
@@ -56,7 +84,14 @@ func Read(r *kmsg.BrokerHeartbeatRequest) (reports []Report, supported bool) {
 		}
 		supported = true
 		for b := (kbin.Reader{Src: value}); len(b.Src) > 0; {
-			reports = append(reports, Report{b.Uuid(), b.Int32(), b.Int32(), b.Int32(), b.Int64(), b.Int64(), b.Bool()})
+			reports = append(reports, Report{b.Uuid(), b.Int32(), b.Int32(), b.Int32(), b.Int64(), b.Int64(), b.Bool(), History{}})
+		}
+	})
+	r.UnknownTags.Each(func(key uint32, value []byte) {
+		if b := (kbin.Reader{Src: value}); key == historyTag && len(value) == len(reports)*historyBytes {
+			for i := range reports {
+				reports[i].History = History{b.Int32(), b.Int32(), b.Int64()}
+			}
 		}
 	})
 	return reports, supported

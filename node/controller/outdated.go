@@ -1,0 +1,53 @@
+package controller
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/logreport"
+	"seedlog/node/meta"
+)
+
+// A crash takes only the last records of a replica. An old copy of a disk may lack any number of them, so
+// even a replica that left the ISR long ago may have more. The election then waits for every replica.
+
+// outdatedDisk reports whether a registering broker's disk is older than its previous incarnation was:
+// it shows an earlier clean shutdown, or less of the metadata log than that incarnation had read.
+func (s *State) outdatedDisk(r *kmsg.BrokerRegistrationRequest) bool {
+	old := s.image.Broker(r.BrokerID)
+	if old == nil || old.Epoch == r.PreviousBrokerEpoch {
+		return false
+	}
+	read := old.Epoch
+	if x := s.sessions[old.ID]; x != nil && x.epoch == old.Epoch {
+		read = max(read, x.offset)
+	}
+	end, known := logreport.MetadataEnd(r)
+	return r.PreviousBrokerEpoch >= 0 || known && end <= read
+}
+
+// awaitAllReplicas returns the changes that follow the registration of an outdated disk. before is the image
+// in which the broker was still eligible.
+func (s *State) awaitAllReplicas(broker int32, before *meta.Image) (records []meta.Record) {
+	for t := range s.image.Topics() {
+		for id, p := range t.Partitions {
+			was := before.Partition(t.ID, int32(id))
+			eligible := slices.Contains(was.ISR, broker) || slices.Contains(was.ELR, broker)
+			if p.Leader >= 0 || len(p.Replicas) < 2 || !eligible {
+				continue
+			}
+			r := meta.NewPartitionChange(t.ID, int32(id))
+			switch {
+			case !s.elrEnabled():
+				r.ISR = changed(p.ISR, without(p.ISR, broker))
+			case len(without(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), broker)) == 0: // no other replica has all records
+				r.LastKnownELR = append(without(p.Replicas, broker), broker)
+			}
+			if !isNoOp(r) {
+				records = append(records, s.partitionRecord(r))
+			}
+		}
+	}
+	return records
+}

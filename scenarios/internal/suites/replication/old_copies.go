@@ -1,0 +1,49 @@
+package replication
+
+import (
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// oldCopyOfLastReplica: the last replica in sync returns first, with an old copy of its disk. The copy was
+// taken while the node was stopped or while it ran.
+func oldCopyOfLastReplica(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic, n := s.ReplicatedTopic("orders", []int32{4, 5, 6}), s.Node(4)
+		s.Produce(4, topic, -1, 10, nil)
+		stopped := r.Rand("copy").IntN(2) == 0
+		if stopped {
+			s.Stop(4)
+		}
+		var restore []func()
+		n.Disk.Walk(func(path string, size int64) {
+			if size < 1<<20 { // not the ballast or a preallocated index
+				data, _ := n.Disk.ReadFile(path)
+				restore = append(restore, func() { n.Disk.WriteFile(path, data) })
+			}
+		})
+		if stopped {
+			s.Start(4)
+			s.AwaitISR(topic, 3)
+		}
+		s.Produce(s.Partition(topic).Leader, topic, -1, 5, nil)
+		for _, id := range []int32{6, 5, 4} {
+			s.Stop(id)
+		}
+		n.Disk.Wipe()
+		n.Disk.SetCapacity(harness.DiskBytes)
+		s.Monitor.Wiped(n.Node)
+		for _, write := range restore {
+			write()
+		}
+		n.Recovery.LostDerivedFiles("/data/orders-0", []int64{0})
+		s.Start(4)
+		s.Wait(30 * time.Second)
+		s.Must(s.Partition(topic).Leader < 0, "I4", "the old copy leads before the complete replicas are back")
+		s.Start(5, 6)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 15)
+	})
+}
