@@ -180,6 +180,9 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 	if err == nil {
 		err = w.admit(t, n, true)
 	}
+	if err == nil {
+		err = w.gaps.beforeCopy(t, w, next, batches[:n])
+	}
 	if err != nil {
 		return info, err
 	}
@@ -321,6 +324,7 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) error {
 	}
 	w.oweIndexWrite(t, s)
 	w.grew(t, pos-at)
+	w.gaps.expire(t, w)
 	if cfg.FlushMessages != 1 {
 		w.writeBack(s, at, pos)
 	}

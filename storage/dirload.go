@@ -67,13 +67,13 @@ func (d *Dir) markAbove(l *Log) bool {
 	return l.Err() == nil && mark > l.LogEndOffset()
 }
 
-// startNotStored reports whether only the first segment's name holds the log start. Once the topic is
+// startNotStored reports whether the checkpoint lacks the log's start offset. Once the topic is
 // tiered, a start would take the offsets below that segment for remote ones.
 func (d *Dir) startNotStored(l *Log) bool {
 	d.mu.Lock()
 	stored := d.starts[l.Name()]
 	d.mu.Unlock()
-	return l.Err() == nil && stored < l.LogStartOffset()
+	return l.Err() == nil && stored != l.LogStartOffset()
 }
 
 // discover reads the folders that have the name of a partition, and clears what deletions left.
@@ -214,6 +214,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment func()) (recovery.Loaded, error) {
 	log := recovery.Log{
 		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), Files: files, EpochsFrom: l.epochsFrom, OnSegment: onSegment,
+		Snapshotted: l.topic == MetadataTopic,
 		OnCut: func(offset, bytes int64, why error) {
 			l.observe(Event{Kind: LogCut, Offset: offset, Bytes: bytes, Err: why})
 		},
@@ -224,6 +225,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 		defer l.mu.Unlock()
 		l.segs.Store(&segs)
 		l.writer.loadedPoint = got.Point
+		l.writer.gaps = gapMarker{got.MayHaveGaps, got.End}
 		l.lostTail = s.Listed && got.End < got.Point
 		l.progress.CleanerOffset = s.Cleaned
 		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End

@@ -68,7 +68,7 @@ func TestAMissingSegmentIsDamage(t *testing.T) {
 				check(l.Dir().CheckpointRecoveryPoints(t))
 			}
 		})
-		from := 5 * rapid.Int64Range(1, 5).Draw(t, "first")
+		from := 5 * rapid.Int64Range(0, 5).Draw(t, "first")
 		to, files := min(from+5*rapid.Int64Range(1, 3).Draw(t, "segments"), 30), rapid.SampledFrom([]int{1, 5}).Draw(t, "files")
 		for base := from; base < to; base += 5 {
 			m.removeSegment(base, segmentSuffixes[:files]...)

@@ -242,8 +242,8 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 		return ErrInterrupted
 	}
 	state.Expire(t.UnixMilli(), cfg.ProducerExpirationMs)
-	restart := func() error { return w.restartAt(t, p.Generation, p.End, epochs, state) }
-	if err := w.giveUpTail(t, Divergence{Offset: w.agreesUpTo(&epochs, p.End)}, restart); err != nil || p.LogStart <= l.LogStartOffset() {
+	err = w.giveUpTail(t, Divergence{Offset: w.agreesUpTo(&epochs, p.End)}, func() error { return w.restartAt(t, p.Generation, p.End, epochs, state) })
+	if err != nil || p.LogStart <= l.LogStartOffset() {
 		return err
 	}
 	return w.moveStart(t, p.LogStart)

@@ -167,7 +167,7 @@ func (m *Manager) takeFuture(k Key) *storage.Log {
 
 // unfinished is the error for a replica of which there is only a copy, if the controller has it
 // in the copy's directory: then it was about to be there, and what it has is elsewhere, and an
-// empty log, or what was copied, would pass for it. Otherwise the copy is of no use, and goes.
+// empty log, or what was copied, would pass for it. Otherwise the copy is set aside.
 func (m *Manager) unfinished(t *task.T, f *storage.Log, state *meta.Partition) error {
 	if f == nil {
 		return nil
@@ -177,7 +177,11 @@ func (m *Manager) unfinished(t *task.T, f *storage.Log, state *meta.Partition) e
 			return fmt.Errorf("%w: %s: %w", storage.ErrOffline, f.Path(), errCopyOnly)
 		}
 	}
-	m.dropFuture(t, keyOf(f))
+	if f := m.takeFuture(keyOf(f)); f != nil { // it may be all that is left of the log
+		if err := deleteLog(t, f, nil); err != nil {
+			m.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})
+		}
+	}
 	return nil
 }
 

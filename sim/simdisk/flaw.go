@@ -15,10 +15,11 @@ type Flaw struct {
 	// Unreadable makes reads of the bytes fail with disk.ErrIO.
 	Unreadable bool
 
-	d    *Disk
-	file *inode
-	off  int64
-	mask []byte // XOR
+	d     *Disk
+	file  *inode
+	off   int64
+	mask  []byte // XOR
+	hides bool   // see Hide
 }
 
 // AddFlaw makes the file read as content at off. It returns nil if that is outside the file.
@@ -36,6 +37,21 @@ func (d *Disk) AddFlaw(name string, off int64, content []byte) *Flaw {
 	}
 	n.flaws = append(n.flaws, f)
 	return f
+}
+
+// Hide leaves a file out of the machine's listings until it is replaced, and makes opening it fail. It returns
+// nil if the file is empty or missing.
+func (d *Disk) Hide(name string) *Flaw {
+	f := d.AddFlaw(name, 0, []byte{0})
+	if f != nil {
+		f.mask[0], f.hides, f.Read, d.hiding = 1, true, true, true
+	}
+	return f
+}
+
+// hidden reports whether Hide applies to a file. n may be nil.
+func (n *inode) hidden() bool {
+	return n != nil && slices.ContainsFunc(n.flaws, func(f *Flaw) bool { return f.hides && f.mask != nil })
 }
 
 // Path returns the current name of the damaged file, or "" if the file or the flaw is gone.

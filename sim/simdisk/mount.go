@@ -187,6 +187,9 @@ func (m *Mount) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) 
 		if err != nil {
 			return err
 		}
+		if n.hidden() {
+			return disk.ErrNotExist
+		}
 		n.open++
 		f = &file{m: m, n: n, path: path, writable: mode != disk.Read}
 		m.files = append(m.files, f)
@@ -263,7 +266,9 @@ func (m *Mount) ReadDir(t *task.T, path string) (infos []disk.Info, err error) {
 		if !n.isDir {
 			return errNotDir
 		}
-		infos = m.d.List(path)
+		if infos = m.d.List(path); m.d.hiding {
+			infos = slices.DeleteFunc(slices.Clone(infos), func(in disk.Info) bool { return lookup(n.ents, in.Name).hidden() })
+		}
 		m.d.note(trace.DiskList, n.id, uint64(len(infos)), 0)
 		return nil
 	})

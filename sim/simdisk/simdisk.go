@@ -55,6 +55,7 @@ const DefaultCapacity = 1 << 40
 
 // Disk is the device: it belongs to the machine.
 type Disk struct {
+	hiding   bool // Hide was called
 	onCall   func(op Op, path string)
 	onReuse  func(path, what string)
 	onRename func(to string)

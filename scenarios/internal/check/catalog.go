@@ -11,6 +11,7 @@ func All() []harness.Check {
 		storedHistory{},
 		directories{},
 		commits{},
+		cutRecords{},
 		restoredState{},
 		forgottenProducers{},
 		resources{},

@@ -72,6 +72,7 @@ func catalog() []kind {
 		{name: "rolling-restart", fault: when{severalNodes, (*Plan).roll}},
 		{name: "wiped-disk", fault: when{replaceableDisk, (*Plan).wipe}},
 		{name: "outage-with-new-disk", fault: when{replaceableDisk, (*Plan).outageWithNewDisk}},
+		{name: "flipped-last-offset", fault: when{severalNodes, (*Plan).flipLastOffset}},
 		{name: "lost-replica", fault: when{severalNodes, (*Plan).loseReplica}},
 		{name: "txn-coordinator-failover", fault: new(txnFailover)},
 		{name: "store-errors", fault: new(storeErrors), always: true},

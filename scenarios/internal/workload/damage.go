@@ -11,13 +11,15 @@ import (
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
 	"seedlog/clock"
+	"seedlog/disk"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simdisk"
 )
 
-// damage inflicts bit rot and misdirected writes on segments. Damaged bytes must never be served.
+// damage inflicts bit rot and misdirected writes on segments, and removes segments of stopped nodes.
+// Damaged bytes must never be served.
 // They must be repaired if another replica has them, and reported otherwise.
 //
 // It removes damage that no node could undo, as an operator with a backup would:
@@ -65,6 +67,7 @@ func (d *damage) Setup(r *harness.Run, _ *Clients) {
 	}
 	r.EnableFault("bit-rot")
 	r.EnableFault("misdirected-write")
+	r.EnableFault("removed-segment")
 	r.Observe(d.observe)
 	d.schedule(harness.LogUniform(d.rng, 100*time.Millisecond, 2*time.Second))
 	d.operate()
@@ -81,6 +84,11 @@ func (d *damage) schedule(mean time.Duration) {
 			return
 		}
 		d.schedule(mean + mean/8)
+		for _, s := range d.r.Servers {
+			if s.Incarnation() == nil && d.rng.IntN(2) == 0 {
+				d.removeSegment(s)
+			}
+		}
 		s := d.r.Servers[d.rng.IntN(len(d.r.Servers))]
 		path := d.pickSegment(s)
 		accesses := s.Disk.Accesses(path)
@@ -150,6 +158,30 @@ func (d *damage) inflict(s *harness.Server, path string) {
 	site.Flaw = s.Disk.AddFlaw(path, at, content)
 	d.sites = append(d.sites, site)
 	d.r.Count(checker.DamagedBytes, 1)
+}
+
+// removeSegment takes the first segment of a log from a stopped node, if it lies below the recovery point.
+func (d *damage) removeSegment(s *harness.Server) {
+	dirs := s.Recovery.Dirs()
+	for _, i := range d.rng.Perm(len(dirs)) {
+		dir, name := dirs[i], oracle.Base(dirs[i])
+		files := s.Disk.List(dir)
+		swapping := slices.ContainsFunc(files, func(f disk.Info) bool { return strings.HasSuffix(f.Name, ".swap") })
+		segments := s.Recovery.ParseLogs(dir).Stored().Segments
+		if len(segments) < 2 || swapping || s.DiskLostData() || s.Recovery.Rebuilding(dir) || s.Disk.HadFlaws(dir) {
+			continue
+		}
+		site := &damageSite{kind: "removed-segment", server: s, boots: s.Boots, partition: name, from: segments[0].Base, to: segments[1].Base}
+		point := s.Recovery.ReadCheckpoint(oracle.Parent(dir) + "/recovery-point-offset-checkpoint")[name]
+		if _, evicted := s.Recovery.Eviction(dir); evicted || site.to > point || site.from < d.logStart(name) {
+			continue
+		}
+		if site.Flaw = s.Disk.Hide(fmt.Sprintf("%s/%020d.log", dir, site.from)); site.Flaw != nil {
+			d.sites = append(d.sites, site)
+			d.r.Count(checker.DamagedBytes, 1)
+			return
+		}
+	}
 }
 
 // ascendingBatches returns the valid batches of a segment, and where they end. A crash can leave a
@@ -228,6 +260,9 @@ func (d *damage) observe(s *harness.Server, e event.Event) {
 			} else {
 				site.Remove()
 			}
+		}
+		if stored.Kind == "log-recovered" && site.kind == "removed-segment" && site.server == s && site.folder() == fmt.Sprintf("%s/%s-%d", stored.Dir, stored.Topic, stored.Partition) {
+			d.r.Failf("I16", s.Where(site.partition), "the log was loaded without the offsets [%d, %d), which nobody deleted", site.from, site.to)
 		}
 		if stored.Kind != "log-start-moved" && stored.Kind != "log-damaged" || fmt.Sprintf("%s-%d", stored.Topic, stored.Partition) != site.partition {
 			continue

@@ -67,6 +67,8 @@ func (p *loading) check(t *task.T, i int) error {
 			if err := durable.VerifyHeader(t, sc, b); err != nil {
 				return false, err
 			}
+		} else if err := p.checkTailHeader(t, i, sc, b); err != nil {
+			return false, err
 		}
 		epoch = max(epoch, b.LeaderEpoch)
 		if b.NextOffset() > p.Point {

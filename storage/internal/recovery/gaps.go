@@ -27,6 +27,7 @@ var errSegmentMissing = errors.New("a segment is missing or has lost its end")
 type gapEvidence struct {
 	orphans            []int64 // base offsets with indexes but no .log, ascending
 	searched, thinning bool    // see showsCompaction
+	earlierGap         bool    // the check has passed a gap above the recovery point
 }
 
 // checkGap returns ErrCorrupt if durable batches are missing after segment i, which ends at p.end.

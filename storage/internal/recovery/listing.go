@@ -36,12 +36,25 @@ func (l Listing) Close(t *task.T) error { return l.p.close(t) }
 // MissingAfter returns a hole for each segment that is missing after segment i, whose batches end at end.
 func (l Listing) MissingAfter(t *task.T, i int, end int64) (holes []segment.Hole, err error) {
 	bases, dense, err := l.p.missingAfter(t, i, end)
+	return l.holes(bases, l.p.Segments[i+1].Base, dense), err
+}
+
+// MissingHead returns a hole for each segment that is missing before the first one.
+func (l Listing) MissingHead() []segment.Hole {
+	bases := l.p.missingHead()
+	if len(bases) == 0 {
+		return nil
+	}
+	return l.holes(bases, l.p.Segments[0].Base, l.p.Cleaned == 0 && !l.p.Settings.Compact)
+}
+
+func (l Listing) holes(bases []int64, end int64, dense bool) (holes []segment.Hole) {
 	for k, base := range bases {
 		h := segment.Hole{End: l.p.summaries[base].Bytes, Missing: true, Dense: dense, Cause: errSegmentMissing}
-		if h.From, h.To = base, l.p.Segments[i+1].Base; k+1 < len(bases) {
+		if h.From, h.To = base, end; k+1 < len(bases) {
 			h.To = bases[k+1]
 		}
 		holes = append(holes, h)
 	}
-	return holes, err
+	return holes
 }

@@ -37,6 +37,8 @@ type Log struct {
 	Name     string
 	Folder   *folder.Folder
 	Settings folder.Settings
+	// Snapshotted says that this is the metadata log, whose host compares its start with the snapshots.
+	Snapshotted bool
 	// Files is the log's files, if the caller has listed them. Otherwise it is nil.
 	Files []disk.Info
 	// EpochsFrom is the lowest offset whose epoch the log keeps, given its start.
@@ -48,17 +50,18 @@ type Log struct {
 
 // Loaded is the state of a log after loading. After ErrCorrupt, the offsets [End, Point) are damaged.
 type Loaded struct {
-	Segments   []*segment.Segment
-	Epochs     epoch.Cache
-	Producers  *producer.State
-	Start, End int64
-	Point      int64 // the recovery point, as stored or inferred
-	StorePoint bool  // the recovery point must be stored before the log is used
-	Marked     bool  // the folder has the marker of a new log
-	Checked    int64 // bytes that were read
-	Uncovered  int64 // bytes of the active segment that the next recovery would read
-	Committed  int64 // the high watermark of the segment point, if that was used
-	Eviction   folder.Eviction
+	Segments    []*segment.Segment
+	Epochs      epoch.Cache
+	Producers   *producer.State
+	Start, End  int64
+	Point       int64 // the recovery point, as stored or inferred
+	StorePoint  bool  // the recovery point must be stored before the log is used
+	Marked      bool  // the folder has the marker of a new log
+	MayHaveGaps bool  // the folder has layout.GapMarker
+	Checked     int64 // bytes that were read
+	Uncovered   int64 // bytes of the active segment that the next recovery would read
+	Committed   int64 // the high watermark of the segment point, if that was used
+	Eviction    folder.Eviction
 }
 
 // loading is one log on its way from files to service.
@@ -119,10 +122,11 @@ func (p *loading) load(t *task.T) error {
 	if err := p.dropEvicted(t); err != nil {
 		return err
 	}
-	if err := p.dropBelowStart(t); err != nil {
+	if err := p.readEpochs(t); err != nil {
 		return err
 	}
-	if err := p.readEpochs(t); err != nil {
+	p.checkStart()
+	if err := p.dropBelowStart(t); err != nil {
 		return err
 	}
 	if err := p.readSummaries(t); err != nil {
@@ -134,6 +138,9 @@ func (p *loading) load(t *task.T) error {
 		}
 	}
 	if err := p.readSegmentPoint(t); err != nil {
+		return err
+	}
+	if err := p.checkHead(); err != nil {
 		return err
 	}
 	if p.noEpochs && !p.blank() {
@@ -184,6 +191,7 @@ func (p *loading) list(infos []disk.Info) {
 	}
 	slices.Sort(p.snapshots)
 	_, p.Marked = p.sizes[layout.NewLogMarker]
+	_, p.MayHaveGaps = p.sizes[layout.GapMarker]
 	p.listSegments(infos)
 	for _, in := range infos {
 		if base := layout.SegmentFileBase(in.Name, ""); base >= 0 && !slices.Contains(p.orphans, base) {

@@ -17,9 +17,19 @@ import (
 
 // StillDamaged reports whether the holes that a survey of an unloaded log found are still there. Within Exclusive.
 func (r Repairer) StillDamaged(t *task.T) bool {
-	return slices.ContainsFunc(r.folder.Segments(), func(s *segment.Segment) bool {
+	return !r.putBack(t) && slices.ContainsFunc(r.folder.Segments(), func(s *segment.Segment) bool {
 		x, err := r.folder.Extent(s)
 		return err == nil && len(x.Holes) > 0 && holesRemain(t, &x)
+	})
+}
+
+// putBack reports whether the folder has a segment where the last survey found none.
+func (r Repairer) putBack(t *task.T) bool {
+	infos, _ := r.folder.Disk().ReadDir(t, r.folder.HeldPath())
+	segs := r.folder.Segments()
+	return len(segs) > 0 && slices.ContainsFunc(infos, func(in disk.Info) bool {
+		base, ok := layout.OffsetName(in.Name, layout.LogSuffix)
+		return ok && in.Size > 0 && segs[max(segment.Floor(segs, base), 0)].Size() == 0
 	})
 }
 
@@ -35,12 +45,17 @@ func (r Repairer) SurveyFiles(t *task.T, all bool) (segs []*segment.Segment, epo
 	if err != nil {
 		return nil, epochs, err
 	}
+	head := list.MissingHead()
+	for _, h := range head {
+		segs = append(segs, r.describeMissing(&v, h))
+	}
+	r.reportHoles(head)
 	for i, s := range slices.Backward(list.Segments()) {
 		missing, damaged, err := r.surveyFile(t, &v, list, i, s)
 		if err != nil {
 			return nil, epochs, errors.Join(err, list.Close(t))
 		}
-		if segs = append(segs, missing...); damaged && !all {
+		if segs = append(segs, missing...); (damaged || len(head) > 0) && !all {
 			break
 		}
 	}
@@ -67,16 +82,22 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 	}
 	gaps, err := list.MissingAfter(t, i, end)
 	for _, h := range gaps {
-		holder := s // if it is empty
-		if h.From != s.Base {
-			holder = r.folder.Describe(h.From, v.Settings.SegmentIndexBytes)
-			holder.BeginIndexing()
-			missing = append(missing, holder)
+		if h.From == s.Base { // it is empty
+			s.SetHoles([]segment.Hole{h})
+		} else {
+			missing = append(missing, r.describeMissing(v, h))
 		}
-		holder.SetHoles([]segment.Hole{h})
 	}
 	r.reportHoles(gaps)
 	return missing, len(holes)+len(gaps) > 0, err
+}
+
+// describeMissing returns a segment that has no file, and one hole.
+func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.Segment {
+	s := r.folder.Describe(h.From, v.Settings.SegmentIndexBytes)
+	s.BeginIndexing()
+	s.SetHoles([]segment.Hole{h})
+	return s
 }
 
 // replaceUnloaded replaces a segment by a patched copy, in the steps of a replacement. Within Exclusive.

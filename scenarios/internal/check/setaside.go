@@ -1,0 +1,63 @@
+package check
+
+import (
+	"fmt"
+	"strings"
+
+	"seedlog/checker/logfile"
+	"seedlog/node/event"
+	"seedlog/node/replica"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/storage"
+)
+
+// cutRecords checks that a follower which truncates below its own high watermark has set the records aside (I4).
+type cutRecords struct{}
+
+func (cutRecords) Start(r *harness.Run) {
+	committed := map[string]int64{} // by machine and partition
+	r.OnFact(func(s *harness.Server, fact any) {
+		if e, ok := fact.(storage.HighWatermarkRaised); ok {
+			committed[s.Where(fmt.Sprintf("%s-%d", e.Topic, e.Partition))] = e.Offset
+		}
+	})
+	r.Observe(func(s *harness.Server, e event.Event) {
+		switch e := e.(type) {
+		case event.Storage:
+			name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
+			switch e.Kind {
+			case "log-recovered":
+				committed[s.Where(name)] = min(e.Offset, s.Recovery.ReadCheckpoint(e.Dir + "/replication-offset-checkpoint")[name])
+			case "log-created":
+				delete(committed, s.Where(name))
+			}
+		case replica.LogRestarted:
+			delete(committed, s.Where(fmt.Sprintf("%s-%d", e.Topic, e.Partition)))
+		case replica.LogDiverged:
+			name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
+			end := min(committed[s.Where(name)], e.From)
+			committed[s.Where(name)] = min(end, e.To)
+			start, known := r.Monitor.HighestStart(s.Node, name)
+			if !known || end <= max(start, e.To, e.DivergeEnd) || r.IsTiered(e.Topic) || s.Disk.HadFlaws("/") || s.DiskLostData() {
+				return
+			}
+			if !setAside(s, name, end-1) {
+				r.Failf("I4", s.Where(name), "the log was truncated to %d, and no -stray folder has the committed offset %d", e.To, end-1)
+			}
+		}
+	})
+}
+
+// setAside reports whether a -stray folder of the partition durably reaches the offset.
+func setAside(s *harness.Server, name string, offset int64) (found bool) {
+	s.Disk.Walk(func(path string, _ int64) {
+		if strings.Contains(path, "/"+name[:min(len(name), 200)]) && strings.Contains(path, "-stray/") && strings.HasSuffix(path, ".log") {
+			data, _ := s.Disk.ReadDurable(path)
+			batches, _, _ := logfile.Scan(data)
+			found = found || len(batches) > 0 && batches[len(batches)-1].Last >= offset
+		}
+	})
+	return found
+}
+
+func (cutRecords) Verify(*harness.Run) {}

@@ -1,0 +1,107 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"testing"
+
+	"seedlog/clock/task"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/record"
+)
+
+func TestNoBitOfAnUnsyncedOffsetOrEpochIsBelieved(t *testing.T) {
+	for bit := range int64(16 * 8) {
+		for _, batch := range []int64{0, 2, 3} {
+			m, cfg := newMachine(t, 1), Config{Compact: bit%2 == 0}
+			var want []byte
+			m.boot(func(t *task.T, env Env) {
+				l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, cfg))
+				for range 4 {
+					must(l.Append(t, 2, plainBatch(), Client))
+				}
+				l.SetHighWatermark(4)
+				check(l.Dir().CheckpointHighWatermarks(t))
+				want = readAll(t, l, ToLogEnd)
+			})
+			at := batch * int64(len(plainBatch()))
+			m.d.FlipBits(layout.SegmentName(lossFolder, 0, layout.LogSuffix), at+bit/8, 1<<(bit%8))
+			m.load(cfg, func(t *task.T, l *Log) {
+				if l.Unloaded() {
+					peer := func(_ *task.T, offset int64) PeerData { return PeerData{Batches: want[int(offset)*len(plainBatch()):]} }
+					check(errors.Join(l.Survey(t), l.Repair(t, []Peer{peer}), l.Reload(t)))
+				}
+				got := readAll(t, l, ToLogEnd)
+				ensure(bytes.HasPrefix(want, got) && int64(len(got)) >= at, fmt.Sprintf("bit %d of batch %d: the log ends at %d", bit, batch, l.LogEndOffset()))
+			})
+		}
+	}
+}
+
+func TestACopiedGapSurvivesACrash(t *testing.T) {
+	m := newMachine(t, 1)
+	copyAt := func(t *task.T, l *Log, offset int64) {
+		b := plainBatch()
+		record.Stamp(b, offset, 0)
+		must(l.AppendFollower(t, b))
+		check(l.Flush(t))
+	}
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		copyAt(t, l, 0)
+		copyAt(t, l, 65)
+	})
+	m.d.PowerLoss()
+	m.load(Config{}, func(t *task.T, l *Log) {
+		expect("log end", l.LogEndOffset(), int64(66))
+		for offset := range int64(3) {
+			copyAt(t, l, 66+offset)
+			check(l.Dir().CheckpointRecoveryPoints(t))
+		}
+		_, marked := m.d.Size(lossFolder + "/" + layout.GapMarker)
+		expect("the marker stays after the recovery point has passed the gap", marked, false)
+	})
+}
+
+func TestTheLogStartOfAnotherLogDeletesNothing(t *testing.T) {
+	for _, start := range []int{17, 32, 5000} {
+		m := newMachine(t, 1)
+		cfg := writePlain(m, true)
+		m.d.WriteFile(lossDir+"/"+checkpoint.LogStartOffsetFile, fmt.Appendf(nil, "0\n1\na 0 %d\n", start))
+		for range 2 {
+			m.load(cfg, func(t *task.T, l *Log) { expect("records", countRecords(readAll(t, l, ToLogEnd)), 32) })
+		}
+	}
+}
+
+func TestAMissingFirstSegmentIsNoDeletion(t *testing.T) {
+	for _, start := range []int64{0, 5, 7} {
+		for _, lost := range []string{"", "a-0/" + checkpoint.LeaderEpochFile, "a-0/" + layout.SummariesFile, checkpoint.LogStartOffsetFile, "tiered"} {
+			t.Run(fmt.Sprint(start, lost), func(t *testing.T) {
+				m := newMachine(t, 1)
+				cfg := writePlain(m, true)
+				cfg.Tiered = lost == "tiered"
+				m.load(cfg, func(t *task.T, l *Log) {
+					must(l.DeleteRecords(t, start))
+					check(l.Dir().CloseClean(t, 1))
+				})
+				path := layout.SegmentName(lossFolder, start/5*5, layout.LogSuffix)
+				backup, _ := m.d.ReadFile(path)
+				if m.removeSegment(start/5*5, segmentSuffixes...); lost != "" && !cfg.Tiered {
+					m.d.RemoveFile(lossDir + "/" + lost)
+				}
+				m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
+				m.load(cfg, func(t *task.T, l *Log) {
+					expectOffline(l.Err(), ErrCorrupt)
+					check(l.Survey(t))
+					expectErr("repair without a peer", l.Repair(t, nil), ErrNoCopy)
+					m.d.WriteFile(path, backup)
+					check(errors.Join(l.Survey(t), l.Repair(t, nil), l.Reload(t)))
+					ensure(l.LogStartOffset() <= start && l.LogEndOffset() == 32, "records are missing")
+				})
+			})
+		}
+	}
+}
