@@ -170,7 +170,7 @@ var checks = [numChecks]struct {
 	Recoveries:           {"recoveries", AllRuns, "logs at startup"},
 	DurableFiles:         {"durable-files", AllRuns, "checkpoints and sealed logs at startup or shutdown"},
 	Retention:            {"retention", AllRuns, "changes of a log start offset"},
-	Expiries:             {"tombstone-expiry", ClusterRuns, "expired tombstones and markers, for each other replica"},
+	Expiries:             {"tombstone-expiry", ClusterRuns, "expired tombstones and markers"},
 	Views:                {"reader-views", ClusterRuns, "keys of compacted partitions"},
 	Transactions:         {"transactions", AllRuns, "transactions with an acknowledged write"},
 	CommittedPolls:       {"read-committed", AllRuns, "polls"},

@@ -22,6 +22,7 @@ const (
 	ForgottenBatch
 	CompactedBatch
 	DeletedPrefix
+	// Deprecated: Every acknowledged deletion must hold.
 	StaleLogStart
 	NewLeaderLag
 	ReplacedLeader
@@ -32,6 +33,7 @@ const (
 	TooManyCrashes
 	LostFolder
 	LostMetadata
+	// Deprecated: No replica may miss a tombstone or marker.
 	MissedExpiry
 	ExpiredOffset
 	HangingTransaction
@@ -122,8 +124,6 @@ var exemptions = [numExemptions]struct {
 		"A follower may have copied the log after compaction changed this producer's last batch."},
 	DeletedPrefix: {"deleted-prefix", OneRange, Sequences, "producers-not-replayed",
 		"Below its log start, a replica may keep records that the others never had."},
-	StaleLogStart: {"stale-log-start", OneKey, Removals, "log-start-not-stored",
-		"A leader from outside the ISR, or with a new disk, may not have heard of a deletion in this partition."},
 	NewLeaderLag: {"new-leader-lag", TimeWindow, ModelReads, "offsets-before-epoch-start",
 		"A new leader's high watermark and log start may trail those of the previous one, which may also still answer."},
 	ReplacedLeader: {"replaced-leader", TimeWindow, Watermarks, "offsets-before-epoch-start",
@@ -142,8 +142,6 @@ var exemptions = [numExemptions]struct {
 		"A broker cannot tell that an out-of-sync replica without an assigned directory lost its folder or its disk, so an unclean election may choose it."},
 	LostMetadata: {"lost-metadata", OneRange, MetadataCommits, "minority-commits",
 		"The quorum may count metadata that a voter had synced before its disk was replaced or dropped writes."},
-	MissedExpiry: {"missed-expiry", OneKey, Expiries, "tombstones-expire-while-replica-lags",
-		"This tombstone or marker expired on a node that saw every replica in the ISR, or before a replica copied the log again."},
 	ExpiredOffset: {"expired-offset", OneKey, TxnOffsets, "B68-expiry-ignores-open-transaction",
 		"A committed offset may be gone after offsets.retention.minutes."},
 	HangingTransaction: {"hanging-transaction", OneKey, CommittedPolls, "B56-delayed-fetch-without-aborted-list",

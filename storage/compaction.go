@@ -26,6 +26,10 @@ func (l *Log) CheckCompaction(t *task.T) (need CompactionNeed, err error) {
 	return CompactionNeed(measured), err
 }
 
+// CleanerOffset is the offset below which the log is compacted. The next pass removes expired tombstones and
+// markers only below it.
+func (l *Log) CleanerOffset() int64 { return logView{l}.Snapshot().CleanerOffset }
+
 // Compactor compacts logs, one at a time, and reuses its memory between them.
 type Compactor struct {
 	// MapBytes bounds the offset map, and MapLoadPPM is how full it may get, in parts per million.

@@ -54,6 +54,15 @@ func (l *Log) Repair(t *task.T, peers []Peer) error {
 	return l.repairer().Repair(t, repairPeers(peers))
 }
 
+// RepairCompacted is Repair for a partition whose replicas may have removed expired tombstones and markers
+// below an offset. It may replace all records below it by those of one peer, so that no deleted key returns.
+func (l *Log) RepairCompacted(t *task.T, peers []Peer, expiredBelow int64) error {
+	if err := l.repairer().RepairExpired(t, expiredBelow, repairPeers(peers)); err != nil {
+		return err
+	}
+	return l.Repair(t, peers)
+}
+
 // RepairBelow repairs the part of a hole that lies below the offset at which the log has diverged
 // from the peers. The next Survey finds the rest. It reports false without an error if the peers
 // have that part, but it cannot be written in place.

@@ -26,6 +26,7 @@ type (
 		elr, known                      []int32
 		dirs                            []ID
 		recovering                      int8
+		expiredBelow                    int64
 	}
 	partitionChange struct {
 		index                                int32
@@ -241,7 +242,7 @@ func (r *reader) body(key, version uint64) any {
 		})
 		return rec
 	case 20:
-		return noOp{}
+		return r.noOp()
 	case 23:
 		return beginTransaction{}
 	case 24:
@@ -324,6 +325,8 @@ func (r *reader) partition(version uint64) any {
 			rec.elr = in.int32s()
 		case 2:
 			rec.known = in.int32s()
+		case removalsTag:
+			rec.expiredBelow = in.expiredBelow()
 		}
 	})
 	return rec

@@ -20,6 +20,8 @@ type Partition struct {
 	Leader, LeaderEpoch, Epoch int32
 	// Placed is the metadata offset at which its replicas changed last.
 	Placed int64
+	// ExpiredBelow is the offset below which tombstones and markers may expire.
+	ExpiredBelow int64
 	// kept is the largest number of replicas that were in the ISR or eligible at a time, since
 	// eligible leader replicas are kept: only so many have what is committed, for sure.
 	kept int
@@ -291,6 +293,8 @@ func (s *State) record(rec any, at int64) {
 		}
 	case partitionRecord:
 		s.partition(r, at)
+	case removalsChange:
+		s.removals(r, at)
 	case partitionChange:
 		s.change(r, at)
 	case registerBroker:
@@ -382,7 +386,7 @@ func (s *State) partition(r partitionRecord, at int64) {
 		s.v.Failf("I10", p.Name(), "leader epoch %d and partition epoch %d do not advance from %d and %d (metadata offset %d)", r.leaderEpoch, r.epoch, p.LeaderEpoch, p.Epoch, at)
 	}
 	s.touch(p)
-	p.Placed = at
+	p.Placed, p.ExpiredBelow = at, r.expiredBelow
 	p.join(r.isr, at)
 	p.Replicas, p.ISR, p.ELR, p.known, p.Adding, p.Removing = r.replicas, r.isr, r.elr, r.known, r.adding, r.removing
 	p.Leader, p.LeaderEpoch, p.Epoch, p.dirs, p.recovering = r.leader, r.leaderEpoch, r.epoch, r.dirs, r.recovering == 1

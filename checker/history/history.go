@@ -208,8 +208,7 @@ type History struct {
 	Polls    []Poll
 	Cuts     []Cut
 	Removals []Removal
-	// StartsKept says of which partitions no disk forgot where the log begins, and nobody was elected
-	// who had not heard it.
+	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept []bool
 	// Retention says that old segments may be removed by policy.
 	Retention bool

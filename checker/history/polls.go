@@ -222,8 +222,6 @@ func (j *judge) removals() {
 		case j.h.Deleted[r.Partition]:
 			j.v.Excuse(checker.Removals, checker.DamagedLog)
 		case start >= r.Before:
-		case !j.h.StartsKept[r.Partition]:
-			j.v.Excuse(checker.Removals, checker.StaleLogStart)
 		default:
 			j.v.Failf("I24", j.where(r.Partition), "the records below offset %d were deleted (event %d), but the final log starts at %d", r.Before, r.Invoke, start)
 		}

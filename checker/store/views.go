@@ -15,7 +15,7 @@ type Replica struct {
 	Log  *Partition
 	// Start is its log start offset.
 	Start int64
-	// Missed lists the tombstones and markers that were permitted to expire without reaching it.
+	// Deprecated: Missed has no effect. No replica may miss a tombstone or marker.
 	Missed []int64
 }
 
@@ -143,8 +143,6 @@ func findViewExcuses(replicas []Replica, below int64, losses checker.Losses) vie
 					affected = pending[b.ProducerID]
 				}
 				switch {
-				case slices.Contains(r.Missed, record.Offset):
-					x.add(b, affected, checker.MissedExpiry)
 				case record.Offset >= below:
 					x.add(b, affected, checker.ReplacedLeader)
 				case r.Log.archive.Removed(record.Offset) && lostAfter(losses, b):

@@ -39,7 +39,6 @@ func TestReplicasAreComparedAsReadersSeeThem(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		has    []int
-		missed []int64
 		start  int64
 		losses checker.Losses
 		ok     bool
@@ -48,15 +47,13 @@ func TestReplicasAreComparedAsReadersSeeThem(t *testing.T) {
 		"tombstone not yet expired": {has: []int{2, 3, 4}, ok: true},
 		"deleted key is back":       {has: []int{0, 3, 4}},
 		"old value":                 {has: []int{1, 4}},
-		"permitted expiry":          {has: []int{0, 3, 4}, missed: []int64{2}, ok: true},
-		"expiry of another key":     {has: []int{1, 4}, missed: []int64{2}},
 		"below the log start":       {has: []int{0, 3, 4}, start: 1, ok: true},
 		"loss above the value":      {has: []int{0, 3, 4}, losses: checker.Losses{{Offset: 1}}, ok: true},
 		"value back after a loss":   {has: []int{1, 4}, losses: checker.Losses{{Offset: 1, Epoch: 9}}, ok: true},
 		"loss below the value":      {has: []int{1, 4}, losses: checker.Losses{{Offset: 1}}},
 	} {
 		other := replica(c.has...)
-		other.Missed, other.Start = c.missed, c.start
+		other.Start = c.start
 		if v := CompareViews([]Replica{replica(3, 4), other}, c.losses); v.OK() != c.ok {
 			t.Errorf("%s: violations %v", name, v.Violations)
 		}

@@ -1,7 +1,7 @@
 package api
 
 // DeleteRecords: moves a partition's start; -1 moves it to the high watermark. The answer
-// comes when every living replica's log starts there, or when the time is up.
+// comes when the metadata log has it and every living replica's log starts there, or when the time is up.
 //
 //	0-1  the same     2  flexible
 
@@ -21,6 +21,10 @@ import (
 	"seedlog/storage"
 )
 
+// recordMinMs is the least time that the controller gets. Kafka does not ask it, and acknowledges the deletion
+// from a sole replica whatever the request's timeout.
+const recordMinMs = 1000
+
 // deleteOp is one DeleteRecords request. It waits for the low watermarks.
 type deleteOp struct {
 	parts   []*deletePart
@@ -33,7 +37,7 @@ type deleteOp struct {
 type deletePart struct {
 	part   *replica.Partition // nil: nothing to wait for
 	move   *storage.StartMove // nil if the log start stays
-	before int64              // what the low watermark has to reach
+	wanted replica.Deletion   // the low watermark has to reach its LogStart
 	low    int64
 	code   int16
 }
@@ -41,8 +45,10 @@ type deletePart struct {
 func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	image := s.Image()
 	op := &deleteOp{parts: s.deleteAll(t, callerOf(r), image, req.Topics)}
+	until := r.Received.Add(millis(min(int64(max(req.TimeoutMillis, 0)), proposeMaxMs)))
+	op.record(t, s, max(until, t.Now().Add(millis(recordMinMs))))
 	if !op.Ready() {
-		op.wait(t, s, r.Received.Add(millis(min(int64(max(req.TimeoutMillis, 0)), proposeMaxMs))))
+		op.wait(t, s, until)
 	}
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	next, reported := 0, make(map[*deletePart]bool)
@@ -128,7 +134,8 @@ func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic st
 	if code != 0 {
 		return failed(code)
 	}
-	if _, err := part.LeaderEpoch(-1); err != nil {
+	epoch, err := part.LeaderEpoch(-1)
+	if err != nil {
 		return failed(errorCode(err))
 	}
 	if !part.Settings().CleanupDelete {
@@ -138,7 +145,26 @@ func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic st
 	if err != nil {
 		return failed(errorCode(err))
 	}
-	return &deletePart{part: part, move: move, before: start, low: -1}
+	return &deletePart{part: part, move: move, wanted: replica.Deletion{Partition: part, LeaderEpoch: epoch, LogStart: start}, low: -1}
+}
+
+// record stores the deletions in the metadata log. The followers apply them meanwhile.
+func (op *deleteOp) record(t *task.T, s *Service, until clock.Instant) {
+	var deletions []*replica.Deletion
+	listed := make(map[*deletePart]bool)
+	for _, p := range op.parts {
+		if p.part != nil && !listed[p] {
+			deletions, listed[p] = append(deletions, &p.wanted), true
+		}
+	}
+	replica.RecordDeletions(t, s.Control, deletions, until)
+	for _, p := range op.parts {
+		if errors.Is(p.wanted.Err, replica.ErrNotLeader) {
+			p.part, p.code = nil, errorCode(p.wanted.Err)
+		} else if p.wanted.Err != nil {
+			p.part, p.code = nil, kerr.RequestTimedOut.Code
+		}
+	}
 }
 
 // look finds out whether the partition has its answer.
@@ -150,7 +176,7 @@ func (p *deletePart) look() (low int64, code int16, done bool) {
 	if err != nil {
 		return -1, errorCode(err), true
 	}
-	return low, 0, low >= p.before
+	return low, 0, low >= p.wanted.LogStart
 }
 
 func (p *deletePart) answer() (low int64, code int16) {

@@ -29,7 +29,8 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 			codes[i] = kerr.InvalidRequest.Code
 		default:
 			seen[p] = true
-			if next := withRemoval(p.Removals, e); next != p.Removals {
+			// Each expiry is written, because only a commit proves that this controller's ISR is current.
+			if next := withRemoval(p.Removals, e); next != p.Removals || e.Kind == removal.Expiry {
 				change := meta.RemovalsChange{PartitionID: e.Partition, TopicID: e.Topic, Removals: next}
 				records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})
 			}

@@ -57,6 +57,8 @@ type followed struct {
 	notUntil clock.Instant // it is asked for again
 	failures int           // in a row
 	given    bool          // up, until the metadata changes
+	// fromStart says that the log was empty in this epoch; see restartIfOutdated.
+	fromStart bool
 
 	subscription Subscription
 }
@@ -386,6 +388,9 @@ func (f *fetcher) take(t *task.T, x *followed, p *kmsg.FetchResponseTopicPartiti
 	x.p.countCopied(t, &f.m.copiesReceived, f.m.self, int64(len(p.RecordBatches)))
 	if n := int64(len(p.RecordBatches)); n > 0 && x.p.Settings().FollowerThrottled.Has(x.p.key.Partition, f.m.self) {
 		f.m.received.add(n, t.Now())
+	}
+	if restarted, err := x.restartIfOutdated(t, a, p.RecordBatches); restarted || err != nil {
+		return f.after(t, x, partition.AskAgain, err, 0)
 	}
 	step, err := x.p.takeAnswer(t, x.epoch, x.asked, a, p.RecordBatches)
 	return f.after(t, x, step, err, p.ErrorCode)

@@ -199,7 +199,7 @@ func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, le
 	defer p.mu.Unlock()
 	// An elected replica that waits for the object store is the leader to its clients, who would reset
 	// their offsets if its log refused them.
-	if p.leader == nil && !p.gone && anyReplica && p.reg.Leader != p.m.self {
+	if p.leader == nil && !p.gone && anyReplica && p.reg.Leader != p.m.self && !p.missesDeletion() {
 		if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
 			return -1, false, fmt.Errorf("%s: %w", p, err)
 		}

@@ -474,6 +474,9 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	if reg.LeaderEpoch < old.LeaderEpoch {
 		return nil
 	}
+	if err := p.repeatDeletion(t); err != nil {
+		return err
+	}
 	call := p.m.diskCalls.Begin(t)
 	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
 	call.End()

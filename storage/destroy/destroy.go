@@ -84,6 +84,12 @@ type Replaced struct{ End int64 }
 
 func (r Replaced) covers(_, to int64) bool { return to <= r.End }
 
+// MissedExpiry empties a follower's log that ends below tombstones or markers which may have expired. The
+// controller has recorded ExpiredBelow, and the leader has the compacted log.
+type MissedExpiry struct{ ExpiredBelow int64 }
+
+func (r MissedExpiry) covers(_, to int64) bool { return to < r.ExpiredBelow }
+
 // UnfinishedCopy removes records from a log that is still being filled and has never served.
 type UnfinishedCopy struct{ Unfinished bool }
 

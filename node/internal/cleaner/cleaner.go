@@ -24,6 +24,8 @@ type Replica interface {
 	Settings() *config.Topic
 	// FullyReplicated reports whether every copy of the partition has the committed records.
 	FullyReplicated() bool
+	// RecordExpiry asks the controller whether the next pass may remove expired tombstones and markers.
+	RecordExpiry(t *task.T) bool
 	// LogStartMoved is called after retention raised the log start offset.
 	LogStartMoved()
 }

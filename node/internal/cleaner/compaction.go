@@ -156,11 +156,15 @@ func (c *Cleaner) checkpoint(t *task.T, dirs []*storage.Dir) {
 // compact runs one pass. If the offset map was too small and the log is still due, the log goes
 // to the back of the queue.
 func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
+	expire := j.need.Expired && j.RecordExpiry(t)
+	if !expire && !j.need.Due {
+		return
+	}
 	cfg, began := c.env.Config(), t.Now()
 	compactor.MapBytes = cfg.CleanerMapBytes / int64(max(cfg.CleanerThreads, 1))
 	compactor.MapLoadPPM = cfg.CleanerMapLoadPPM
 	c.env.Emit(CompactionStarted{idOf(j), j.need.DirtyBytes})
-	result, err := compactor.Compact(t, j.Log(), !j.FullyReplicated())
+	result, err := compactor.Compact(t, j.Log(), !expire)
 	if err != nil {
 		c.failed(t, j, err)
 		return

@@ -29,6 +29,8 @@ type Replica interface {
 	Log() *storage.Log
 	// Registration returns the partition as the newest metadata has it.
 	Registration() partition.Registration
+	// ExpiredBelow is the offset below which replicas may have removed expired tombstones and markers.
+	ExpiredBelow() int64
 	// HandOver asks for another leader, if this replica leads.
 	HandOver(t *task.T)
 	// DropDamaged cuts the log at the damage that holds an offset, and reports whether it did. It does
@@ -155,7 +157,7 @@ func (r *Repairer) repair(t *task.T, p Replica) error {
 			peers = append(peers, remote)
 		}
 	}
-	err := log.Repair(t, peers)
+	err := log.RepairCompacted(t, peers, p.ExpiredBelow())
 	if errors.Is(err, storage.ErrNoCopy) && r.dropDiverged(t, p, peers) {
 		err = nil
 	}

@@ -1,8 +1,6 @@
 package check
 
 import (
-	"slices"
-
 	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
@@ -20,7 +18,7 @@ func (storedHistory) Verify(r *harness.Run) {
 	}
 	j := r.Recovery.Judge
 	j.Reader, j.Final = r.FinalReader, true
-	j.ProducersExpire, j.StartsKept = r.ProducersMayExpire(), true
+	j.ProducersExpire = r.ProducersMayExpire()
 	r.Verdict.Merge(j.Verdict())
 }
 
@@ -28,8 +26,6 @@ func (storedHistory) Verify(r *harness.Run) {
 func judgeCluster(r *harness.Run) checker.Verdict {
 	j := oracle.ClusterJudge{
 		Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, Reader: r.FinalReader,
-		StartsKept:      true,
-		Unclean:         make(map[string]bool),
 		Anew:            make(map[string]map[int32]int64),
 		ProducersExpire: r.ProducersMayExpire(),
 	}
@@ -38,9 +34,6 @@ func judgeCluster(r *harness.Run) checker.Verdict {
 	}
 	for _, p := range r.Monitor.Quorum.State.Partitions {
 		j.Anew[p.Name()] = r.Monitor.Replicas.LedAnew(p.Name())
-		// A leader that lost its disk or folder begins with a permitted loss.
-		log := r.Rec.Index(p.Name())
-		j.Unclean[p.Name()] = p.Strange() || log >= 0 && r.Rec.Losses(log) > 0 && slices.ContainsFunc(r.Servers, func(s *harness.Server) bool { return s.Replaced })
 	}
 	return j.Verdict()
 }

@@ -32,8 +32,6 @@ type Cleanup struct {
 	passes map[replicaName]*pass
 	// decisions holds what retention has decided on each replica and has not stored yet.
 	decisions map[replicaName][]decision
-	// expired holds the tombstones and markers that were permitted to expire, by partition.
-	expired map[string][]expiredRecord
 }
 
 type replicaName struct {
@@ -60,7 +58,7 @@ type decision struct {
 // WatchCleanup starts the checks on all nodes. The caller passes on their events and facts.
 func (r *Oracle) WatchCleanup() *Cleanup {
 	c := &Cleanup{r: r, Policies: map[string][]store.Policy{}, starts: map[string]int64{}, passes: map[replicaName]*pass{}}
-	c.decisions, c.expired = map[replicaName][]decision{}, map[string][]expiredRecord{}
+	c.decisions = map[replicaName][]decision{}
 	h, _, _, _ := r.Rec.Take()
 	h.Compacted = func(log int, offset int64) bool { return r.archives[r.Rec.Name(log)].Removed(offset) }
 	for _, s := range r.nodes {
@@ -90,10 +88,6 @@ func (c *Cleanup) HandleEvent(s *Node, e event.Event) {
 		// The pass over a deleted log may end after that over its successor has begun.
 		if p := c.passes[name()]; p != nil && p.task == c.r.World.Sched.Current() {
 			delete(c.passes, name())
-		}
-	case "log-created", "log-truncated", "log-cut":
-		if e, ok := e.(event.Storage); ok {
-			c.copiesAgain(s, fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
 		}
 	}
 }
@@ -163,7 +157,7 @@ func (c *Cleanup) swapped(s *Node, path string) {
 		c.r.Found = c.r.Found || !v.OK()
 		c.committed(s, name, reliesOn)
 	}
-	c.checkExpired(s, name, pass)
+	c.checkExpired(s, name)
 }
 
 // durableEnd is the offset below which a power loss takes nothing of a log.
@@ -254,7 +248,7 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 				if evicted {
 					start = max(start, eviction.Below) // all replicas read the same objects below it
 				}
-				replicas[name] = append(replicas[name], store.Replica{Node: s.ID, Log: p, Start: start, Missed: c.missed(s, dir)})
+				replicas[name] = append(replicas[name], store.Replica{Node: s.ID, Log: p, Start: start})
 			}
 		}
 	}

@@ -25,9 +25,9 @@ type ClusterJudge struct {
 	Interval, Segment map[string]int64
 	// ProducersExpire says that producer state may be gone.
 	ProducersExpire bool
-	// StartsKept says that no disk lost what it was told to sync of the log starts.
+	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept bool
-	// Unclean are the partitions that had a leader which may not have heard of a deletion.
+	// Deprecated: Unclean has no effect. Every acknowledged deletion must hold.
 	Unclean map[string]bool
 	// Anew is, by partition, that of [store.Options].
 	Anew map[string]map[int32]int64
@@ -55,7 +55,7 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 		name := client.PartitionName(p)
 		logs[name] = append(logs[name], i)
 		h.Deleted[i], h.Logs[i], h.Epochs[i] = j.Dead[i], history.Log{}, nil
-		h.StartsKept[i], h.Anew[i] = j.StartsKept && !j.Unclean[name], j.Anew[name]
+		h.Anew[i] = j.Anew[name]
 	}
 	for _, name := range slices.Sorted(maps.Keys(dirs)) {
 		cuts := slices.DeleteFunc(slices.Clone(h.Cuts), func(c history.Cut) bool { return !slices.Contains(logs[name], c.Partition) })

@@ -37,7 +37,7 @@ type Judge struct {
 	ProducersExpire bool
 	// Expired, if set, narrows that like [store.Options.Expired], for a partition.
 	Expired func(partition string, after, upTo int64) bool
-	// StartsKept says that no disk forgot what it was told to sync of the log starts.
+	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept bool
 	// Reader is the client that read everything at the end, if Final.
 	Reader int
@@ -183,7 +183,7 @@ func (j *Judge) Verdict() checker.Verdict {
 	}
 	for i, hp := range h.Partitions {
 		name := client.PartitionName(hp)
-		h.Deleted[i], h.StartsKept[i] = j.Dead[i], j.StartsKept
+		h.Deleted[i] = j.Dead[i]
 		h.Logs[i] = resolve(parsed[name], starts[name])
 	}
 	for i, hp := range h.Partitions {

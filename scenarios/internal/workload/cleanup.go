@@ -1,7 +1,6 @@
 package workload
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -49,11 +48,7 @@ func (w *cleanup) Configure(r *harness.Run) {
 	maybe(3, "log.cleaner.threads", 2, 3)
 	maybe(3, "log.cleaner.dedupe.buffer.size", 200, 1_000)
 	maybe(2, "log.cleaner.io.max.bytes.per.second", 500, 20_000)
-	// A replica that loses its tail while the others still see it in the ISR must be noticed within
-	// delete.retention.ms, or its coordinator would miss tombstones. Only a single broker has a short one.
-	if strings.HasPrefix(cmp.Or(r.Options.Scenario, harness.Swarm), harness.Swarm) {
-		maybe(1, "log.cleaner.delete.retention.ms", 2_000, 20_000)
-	}
+	maybe(1, "log.cleaner.delete.retention.ms", 2_000, 20_000)
 }
 
 func (w *cleanup) Setup(r *harness.Run, c *Clients) {

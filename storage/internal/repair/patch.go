@@ -42,6 +42,10 @@ type patch struct {
 	markers []index.Txn
 	// anchor is an offset that no gap may span: the recovery point of an unloaded log.
 	anchor int64
+	// adopted says that the patch also replaces intact batches; see RepairExpired. ownMarkers are the markers
+	// among them, in order. They stay, because a producer snapshot may have their transactions as open.
+	adopted    bool
+	ownMarkers [][]byte
 
 	// Set by copy.
 	next      int64 // the offset after what was emitted
@@ -159,6 +163,9 @@ func (p *patch) skipTo(end int64, emit func([]byte) error) error {
 	}
 	slices.Sort(offsets)
 	for _, offset := range offsets {
+		if err := p.keepMarkers(min(offset, end-1)+1, emit); err != nil {
+			return err
+		}
 		if offset < p.next || offset >= end {
 			continue
 		}

@@ -173,7 +173,7 @@ func stillFit(patches []*patch, x *segment.Extent) bool {
 	}
 	outdated := func(p *patch) bool {
 		return p.End > x.Size || p.epochs.EpochFor(p.To-1) != x.Epochs.EpochFor(p.To-1) ||
-			!slices.ContainsFunc(x.Holes, func(h segment.Hole) bool { return h.Pos == p.Pos })
+			!p.adopted && !slices.ContainsFunc(x.Holes, func(h segment.Hole) bool { return h.Pos == p.Pos })
 	}
 	return !slices.ContainsFunc(x.Holes, uncovered) && !slices.ContainsFunc(patches, outdated)
 }

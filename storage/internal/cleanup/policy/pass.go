@@ -125,6 +125,9 @@ func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 	if h.IsControl() {
 		return p.filterControl(&h, batch, boundary)
 	}
+	if h.IsTransactional() {
+		p.seen[h.ProducerID] = true
+	}
 	kept, tombstones, err := p.selectRecords(&h, batch)
 	if err != nil {
 		return Filtered{}, err
@@ -178,6 +181,8 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 	if _, isMarker, err := producer.ReadMarker(h, batch, producer.Replication); err != nil || !isMarker || h.Count > 1 {
 		return Filtered{}, err
 	}
+	seen := p.seen[h.ProducerID]
+	delete(p.seen, h.ProducerID)
 	needed := p.open[h.ProducerID]
 	delete(p.open, h.ProducerID)
 	switch {
@@ -185,7 +190,7 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 		return Filtered{Aborted: p.abortedTxn(h)}, nil
 	case p.fenced[producerEpoch{h.ProducerID, h.ProducerEpoch}]:
 		return Filtered{}, nil
-	case p.expired(h):
+	case p.expired(h) && !seen:
 		p.Removed++
 		return p.drop(h, boundary), nil
 	}
@@ -193,9 +198,11 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 	return p.rewrite(h, batch, 1, true)
 }
 
+// expired is false above the cleaner offset, where a batch that was copied from another replica may have a delete
+// horizon already. A follower could otherwise read a value and miss its tombstone within one pass.
 func (p *Pass) expired(h *record.Header) bool {
 	horizon, ok := h.DeleteHorizonMs()
-	return ok && horizon <= p.opts.NowMs && !p.opts.KeepExpired
+	return ok && horizon <= p.opts.NowMs && !p.opts.KeepExpired && h.LastOffset() < p.opts.From
 }
 
 // drop removes a batch. At the boundary of a segment or an epoch it leaves an empty one without a

@@ -15,6 +15,7 @@ type producers struct {
 	recent  map[int64]bool         // last offsets of the batches that hold a producer's sequences
 	fenced  map[producerEpoch]bool // current epochs that only a marker records
 	open    map[int64]bool         // producers whose current transaction needs its marker
+	seen    map[int64]bool         // producers whose current transaction had batches when the pass began
 }
 
 type producerEpoch struct {
@@ -29,7 +30,7 @@ func compareTxns(a, b index.Txn) int {
 func newProducers(aborted []index.Txn) producers {
 	return producers{
 		aborted: slices.SortedFunc(slices.Values(aborted), compareTxns),
-		recent:  map[int64]bool{}, fenced: map[producerEpoch]bool{}, open: map[int64]bool{},
+		recent:  map[int64]bool{}, fenced: map[producerEpoch]bool{}, open: map[int64]bool{}, seen: map[int64]bool{},
 	}
 }
 

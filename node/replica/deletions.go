@@ -1,0 +1,107 @@
+package replica
+
+// DeleteRecords is recorded in the metadata log, so that it also holds on a replica that missed or forgot it.
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/removal"
+	"seedlog/node/meta"
+	"seedlog/node/partition"
+	"seedlog/storage/destroy"
+)
+
+// Deletion is a log start offset that DeleteRecords has set in a leader epoch.
+type Deletion struct {
+	Partition   *Partition
+	LeaderEpoch int32
+	LogStart    int64
+	// Err is set by RecordDeletions. It is ErrNotLeader or the controller's error.
+	Err error
+}
+
+// RecordDeletions waits until the metadata log has the deletions, which are of one broker's distinct partitions.
+func RecordDeletions(t *task.T, c Controller, all []*Deletion, until clock.Instant) {
+	for chunk := range slices.Chunk(slices.DeleteFunc(slices.Clone(all), (*Deletion).recorded), removal.MaxEntries) {
+		m, entries := chunk[0].Partition.m, make([]removal.Entry, len(chunk))
+		for i, d := range chunk {
+			k := d.Partition.key
+			entries[i] = removal.Entry{Topic: k.Topic, Partition: k.Partition, LeaderEpoch: d.LeaderEpoch, Kind: removal.Deletion, Below: d.LogStart}
+		}
+		resp, _, err := c.Propose(t, removal.Request(m.self, m.brokerEpoch(), entries), until)
+		for i, d := range chunk {
+			if err != nil {
+				d.Err = err
+			} else if code := removal.Code(resp.(*kmsg.AlterPartitionResponse), i); code != 0 {
+				d.Err = fmt.Errorf("%s: %w: the controller refuses the deletion with error %d", d.Partition, ErrNotLeader, code)
+			}
+		}
+	}
+}
+
+func (d *Deletion) recorded() bool {
+	r := d.Partition.removals()
+	return d.LogStart == 0 || r.DeletedEpoch == d.LeaderEpoch && r.DeletedBelow >= d.LogStart
+}
+
+// removals is what the newest metadata has recorded for the partition.
+func (p *Partition) removals() meta.Removals {
+	if state := p.m.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
+		return state.Removals
+	}
+	return meta.Removals{}
+}
+
+// deletedBelow is the lowest log start offset that the recorded deletion allows.
+func (p *Partition) deletedBelow() int64 {
+	r := p.removals()
+	return partition.DeletedBelow(r.DeletedBelow, r.DeletedEpoch, p.log.LatestEpoch(), replicaEpochs{p.log})
+}
+
+// missesDeletion reports whether a follower has deleted records, and has not fetched since the broker started.
+func (p *Partition) missesDeletion() bool {
+	return p.leaderHW.Load() == 0 && p.deletedBelow() > p.log.LogStartOffset()
+}
+
+// repeatDeletion applies the recorded deletion to an elected replica. A log that ends below it begins again
+// there, so that no new record gets a deleted offset. The caller holds the role.
+func (p *Partition) repeatDeletion(t *task.T) error {
+	o, to := p.log.Offsets(), p.deletedBelow()
+	if to <= o.LogStart {
+		return nil
+	}
+	defer p.m.diskCalls.Begin(t).End()
+	err := destroy.Check(o.LogStart, to, destroy.RecordedStart{Offset: p.removals().DeletedBelow})
+	switch {
+	case err != nil:
+	case to > o.LogEnd:
+		err = p.log.TruncateFullyAt(t, to)
+	default:
+		err = p.log.MoveLogStart(t, to)
+	}
+	if err == nil {
+		p.m.emit(deletionRepeated{p.topic, p.key.Partition, o.LogStart, to})
+	}
+	return err
+}
+
+// deletionRepeated says that an elected replica has applied a DeleteRecords that it had missed.
+type deletionRepeated struct {
+	topic     string
+	partition int32
+	from, to  int64
+}
+
+func (deletionRepeated) Name() string       { return "deletion-repeated" }
+func (deletionRepeated) Level() event.Level { return event.Info }
+func (e deletionRepeated) Fields(f *event.Fields) {
+	about(f, e.topic, e.partition)
+	f.Int("from", e.from)
+	f.Int("to", e.to)
+}

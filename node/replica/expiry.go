@@ -1,0 +1,108 @@
+package replica
+
+// A replica that misses an expired tombstone or marker would keep a deleted key or an open transaction.
+// So the controller records each expiry first, and a follower that may have missed one copies the log again.
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/removal"
+	"seedlog/node/partition"
+	"seedlog/storage/destroy"
+	"seedlog/storage/record"
+)
+
+// recordExpiryMax bounds how long a compaction waits for the controller.
+const recordExpiryMax = 5 * time.Second
+
+// RecordExpiry implements cleaner.Replica.
+func (p cleanable) RecordExpiry(t *task.T) bool {
+	_, epoch := p.Leader()
+	if !p.FullyReplicated() || p.log.NeedsRepair() {
+		return false
+	}
+	e := removal.Entry{Topic: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Kind: removal.Expiry, Below: p.log.CleanerOffset()}
+	if e.Below == 0 || p.m.controller == nil {
+		return true
+	}
+	req := removal.Request(p.m.self, p.m.brokerEpoch(), []removal.Entry{e})
+	resp, _, err := p.m.controller.Propose(t, req, t.Now().Add(recordExpiryMax))
+	return err == nil && removal.Code(resp.(*kmsg.AlterPartitionResponse), 0) == 0
+}
+
+// ExpiredBelow implements repairer.Replica.
+func (p repairable) ExpiredBelow() int64 { return p.removals().ExpiredBelow }
+
+// restartIfOutdated empties the log if the fetched batches lack offsets at which something may have expired.
+// Such gaps are harmless only to a log that has all its records from this leader: that removes a value at
+// least one pass before its tombstone, and starts no expiry while this replica is outside the ISR.
+func (x *followed) restartIfOutdated(t *task.T, a partition.Answer, batches []byte) (restarted bool, err error) {
+	if len(batches) == 0 || a.Code != 0 || a.Diverges {
+		return false, nil
+	}
+	p, below := x.p, x.p.removals().ExpiredBelow
+	if x.asked.offset >= below {
+		x.fromStart = false
+		return false, nil
+	}
+	x.fromStart = x.fromStart || x.asked.offset == x.asked.logStart && len(p.log.OngoingTxns()) == 0
+	if x.fromStart || !hasGap(batches, x.asked.offset, below) {
+		return false, nil
+	}
+	p.role.Enter(t)
+	defer p.role.Leave(t)
+	mine, err := p.mine(x.epoch, x.asked)
+	if err == nil {
+		err = destroy.Check(mine.LogStart, mine.LogEnd, destroy.MissedExpiry{ExpiredBelow: below})
+	}
+	if err == nil {
+		err = p.log.TruncateFullyAt(t, max(a.LogStart, 0))
+	}
+	if err != nil {
+		return false, err
+	}
+	x.fromStart = true
+	p.check()
+	p.m.emit(logCopiedAgain{p.topic, p.key.Partition, mine.LogEnd, below})
+	return true, nil
+}
+
+// hasGap reports whether batches that were fetched from the offset next may lack a record below an offset.
+func hasGap(batches []byte, next, below int64) bool {
+	for next < below {
+		offset, size, magic, err := record.Peek(batches)
+		if err != nil || size > len(batches) {
+			return false // the rest is not appended
+		}
+		h := record.Header{BaseOffset: offset, Count: 1}
+		if magic == record.MagicV2 {
+			if h, err = record.ParseHeader(batches); err != nil {
+				return false
+			}
+		}
+		if h.BaseOffset > next || h.Count <= h.LastOffsetDelta {
+			return true
+		}
+		next, batches = h.NextOffset(), batches[size:]
+	}
+	return false
+}
+
+// logCopiedAgain says that a follower has emptied its log, because it may have missed expired tombstones or markers.
+type logCopiedAgain struct {
+	topic             string
+	partition         int32
+	end, expiredBelow int64
+}
+
+func (logCopiedAgain) Name() string       { return "log-copied-again" }
+func (logCopiedAgain) Level() event.Level { return event.Warn }
+func (e logCopiedAgain) Fields(f *event.Fields) {
+	about(f, e.topic, e.partition)
+	f.Int("offset", e.end)
+	f.Int("expired", e.expiredBelow)
+}

@@ -1,0 +1,207 @@
+package repair
+
+// Replicas remove expired tombstones and markers at different times. A patch from one of them may hold a value
+// whose tombstone is gone here, or lack the tombstone of a value that is still here. Each replica is consistent
+// by itself, so the log takes all offsets at which something may have expired from one peer.
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash"
+	"hash/fnv"
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/segment"
+)
+
+// adoption is the replacement of a log's offsets below a bound by those of one peer.
+type adoption struct {
+	Repairer
+	below int64
+	// damaged and intact are the segments that begin below the bound.
+	damaged, intact []*segment.Segment
+}
+
+// RepairExpired comes before Repair if tombstones or markers below the offset may have expired on some replica.
+// It leaves the holes there to Repair if peers have the very bytes, or
+// if no single peer has all offsets.
+func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
+	a := adoption{Repairer: r, below: below}
+	for _, s := range r.folder.Segments() {
+		if s.Base < below && len(s.Holes()) > 0 {
+			a.damaged = append(a.damaged, s)
+		} else if s.Base < below {
+			a.intact = append(a.intact, s)
+		}
+	}
+	if !slices.ContainsFunc(a.damaged, func(s *segment.Segment) bool { return a.mayDiffer(t, s, peers) }) {
+		return nil
+	}
+	for _, peer := range slices.Concat(peers, peers) { // a read also fails while the peer swaps a segment
+		patches, err := a.plan(t, peer)
+		if errors.Is(err, ErrNoCopy) {
+			continue
+		}
+		if err == nil {
+			err = a.apply(t, patches)
+		}
+		return err
+	}
+	return nil
+}
+
+// mayDiffer reports whether a hole below the bound may have held other records than the peers have.
+func (a adoption) mayDiffer(t *task.T, s *segment.Segment, peers []Peer) bool {
+	x, _, err := a.stableExtent(t, s)
+	return err != nil || slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
+		if h.From >= a.below {
+			return false
+		}
+		p, err := planPatch(t, &x, h, a.log.Snapshot().LogStart, peers)
+		return err != nil || !p.identical || h.Open && !h.Dense
+	})
+}
+
+// plan returns a patch for each segment that differs from the peer. It writes nothing.
+func (a adoption) plan(t *task.T, peer Peer) (map[*segment.Segment]*patch, error) {
+	patches := map[*segment.Segment]*patch{}
+	for _, s := range slices.Concat(a.damaged, a.intact) {
+		x, _, err := a.stableExtent(t, s)
+		if err != nil {
+			return nil, err
+		}
+		own, theirs := fnv.New64a(), fnv.New64a()
+		part, err := a.scan(t, &x, func(b *segment.Batch, _ []byte) { digest(own, b) })
+		if err != nil {
+			return nil, err
+		}
+		p := newPatch(&x, part, a.log.Snapshot().LogStart, []Peer{peer})
+		err = p.copy(t, func(one []byte) error {
+			b, err := segment.ParseBatch(one)
+			digest(theirs, &b)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		if len(x.Holes) > 0 || own.Sum64() != theirs.Sum64() {
+			p.adopted, p.compacted, patches[s] = true, true, p
+		}
+	}
+	return patches, nil
+}
+
+// digest leaves out empty batches, because each replica has them at its own segment boundaries.
+func digest(h hash.Hash, b *segment.Batch) {
+	if b.Count > 0 {
+		h.Write(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(b.BaseOffset)), b.CRC))
+	}
+}
+
+// scan returns the front of a segment that has its holes and its offsets below the bound, and visits the
+// intact batches there.
+func (a adoption) scan(t *task.T, x *segment.Extent, visit func(b *segment.Batch, whole []byte)) (part segment.Hole, err error) {
+	part.From, part.To = x.Segment.Base, x.Segment.Base
+	walk := func(limit, below int64) error {
+		if part.End >= limit {
+			return nil
+		}
+		v := x.Verifier(part.To)
+		return x.Segment.Walk(t, part.End, limit, files.ChunkBytes, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+			if err := v.VerifyHeader(t, sc, b); err != nil {
+				return false, err
+			}
+			if b.BaseOffset >= below {
+				part.To = b.BaseOffset
+				return false, nil
+			}
+			whole, err := sc.Verified(t, b)
+			if err == nil {
+				visit(b, whole)
+				part.End, part.To = b.End(), b.NextOffset()
+			}
+			return err == nil, err
+		})
+	}
+	for _, h := range x.Holes {
+		if err := walk(h.Pos, math.MaxInt64); err != nil && !segment.IsDamage(err) {
+			return part, err
+		}
+		part.End, part.To, part.Open = h.End, h.To, h.Open
+	}
+	if !part.Open {
+		err = walk(x.Size, a.below)
+	}
+	if err != nil && !segment.IsDamage(err) {
+		return part, err
+	}
+	if sealed := x.End != math.MaxInt64 && x.End <= x.Point; sealed && (err != nil || part.End >= x.Size) {
+		part.End, part.To = max(part.End, x.Size), x.End
+	}
+	return part, nil
+}
+
+// apply replaces the damaged segments last. Until then no consumer can read the whole log, and after a
+// crash the holes are found again.
+func (a adoption) apply(t *task.T, patches map[*segment.Segment]*patch) error {
+	unloaded := a.log.Snapshot().Unloaded
+	if unloaded {
+		for _, s := range a.damaged {
+			defer s.ForgetHoles() // the next survey must list the new files
+		}
+	}
+	for _, s := range slices.Concat(a.intact, a.damaged) {
+		if p := patches[s]; p != nil {
+			if err := a.replace(t, s, p, unloaded); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (a adoption) replace(t *task.T, s *segment.Segment, p *patch, unloaded bool) error {
+	x, cuts, err := a.stableExtent(t, s)
+	if err != nil {
+		return err
+	}
+	defer func() { p.ownMarkers = nil }()
+	_, err = a.scan(t, &x, func(b *segment.Batch, whole []byte) {
+		if b.IsControl() && b.Count > 0 {
+			p.ownMarkers = append(p.ownMarkers, slices.Clone(whole))
+		}
+	})
+	switch {
+	case err != nil:
+	case unloaded:
+		err = a.whileUnchanged(t, s, cuts, func() error { return a.replaceUnloaded(t, s, []*patch{p}) })
+	default:
+		// An intact segment does not stop a compaction, which may have passed it during the copy.
+		if err = a.replaceSegment(t, s, []*patch{p}); err == nil {
+			err = a.host.Uncompact(t, s.Base)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, h := range x.Holes {
+		a.host.Repaired(h.Range, h.End-h.Pos)
+	}
+	return nil
+}
+
+// keepMarkers emits the log's own markers below an offset that the peer lacks.
+func (p *patch) keepMarkers(below int64, emit func([]byte) error) error {
+	for ; len(p.ownMarkers) > 0 && segment.BaseOffsetOf(p.ownMarkers[0]) < below; p.ownMarkers = p.ownMarkers[1:] {
+		if offset := segment.BaseOffsetOf(p.ownMarkers[0]); offset >= p.next {
+			if err := emit(p.ownMarkers[0]); err != nil {
+				return err
+			}
+			p.next = offset + 1
+		}
+	}
+	return nil
+}
