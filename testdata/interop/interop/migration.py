@@ -31,6 +31,7 @@ RELEASES = {
         ["idempotent", "classic:classic", "consumer:classic"],
     ),
     "02bb438": (WORK / "bin" / "seedlog-02bb438", FULL_WORKLOAD),
+    "917d19a": (WORK / "bin" / "seedlog-917d19a", FULL_WORKLOAD),
 }
 SINGLE_NODE = ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]
 SETTINGS = [
@@ -148,7 +149,7 @@ def handover_case(r: Run) -> None:
 def release_case(r: Run) -> None:
     """Three nodes of each Seedlog release are upgraded one by one, and one is rolled back.
     From b5bd73a, an idempotent Java producer and two classic groups run throughout.
-    From 02bb438, a transactional producer, a classic group and a KIP-848 group do.
+    From 02bb438 and 917d19a, a transactional producer, a classic group and a KIP-848 group do.
     """
     for commit, (binary, workload) in RELEASES.items():
         roll(r, binary, workload, commit)
