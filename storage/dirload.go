@@ -150,6 +150,9 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 		}
 		last.folder.Renamed(f.path)
 		last.future = f.future
+		if c, ok := d.catalog.(replicaCatalog); ok {
+			last.folder.HasPeers = c.Replicated(f.id, f.partition)
+		}
 		r.logs, r.files = append(r.logs, last), append(r.files, f.files)
 		r.progress.SegmentsTotal += f.segments
 	}
@@ -226,7 +229,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 		l.segs.Store(&segs)
 		l.writer.loadedPoint = got.Point
 		l.writer.gaps = gapMarker{got.MayHaveGaps, got.End}
-		l.lostTail = s.Listed && got.End < got.Point
+		l.lostTail = s.Listed && got.End < got.Point || s.StoppedCleanly && got.End < s.HighWatermark
 		l.progress.CleanerOffset = s.Cleaned
 		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
 		l.epochs, l.producers = got.Epochs, got.Producers

@@ -105,3 +105,40 @@ func TestAMissingFirstSegmentIsNoDeletion(t *testing.T) {
 		}
 	}
 }
+
+func TestALastOffsetThatGrewByOneAfterACleanStopIsRepaired(t *testing.T) {
+	m := newMachine(t, 1)
+	cfg, path := writePlain(m, true), layout.SegmentName(lossFolder, 30, layout.LogSuffix)
+	intact, _ := m.d.ReadFile(path)
+	m.d.FlipBits(path, int64(len(plainBatch()))+7, 31^32)
+	m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
+	m.load(cfg, func(t *task.T, l *Log) {
+		peer := func(*task.T, int64) PeerData { return PeerData{Batches: intact[len(plainBatch()):]} }
+		check(errors.Join(l.Survey(t), l.Repair(t, []Peer{peer}), l.Reload(t)))
+		expect("log end", l.LogEndOffset(), int64(32))
+	})
+}
+
+type allReplicated struct{}
+
+func (allReplicated) HasName(string, int32) bool               { return true }
+func (allReplicated) Contradicts([16]byte, string, int32) bool { return false }
+func (allReplicated) Replicated([16]byte, int32) bool          { return true }
+
+func TestAPeerFillsACompactedLogsGapWhenTheSummariesAreLost(t *testing.T) {
+	m, cfg := newMachine(t, 1), Config{SegmentBytes: 500, Compact: true}
+	m.boot(func(t *task.T, env Env) {
+		for _, dir := range []string{"/data/1", lossDir} {
+			check(writeSegments(t, env, dir, cfg).Dir().CloseClean(t, 1))
+		}
+	})
+	m.removeSegment(10, segmentSuffixes...)
+	m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
+	m.boot(func(t *task.T, env Env) {
+		d := openDir(t, env, lossDir)
+		d.SetCatalog(allReplicated{})
+		l, peer := must(d.Load(t, func(string, [16]byte) Config { return cfg }, nil))[0], loadReplica(t, env, 1)
+		check(errors.Join(l.Survey(t), l.Repair(t, peersOf(peer)), l.Reload(t)))
+		expect("records", fmt.Sprint(visibleRecords(t, l)), fmt.Sprint(visibleRecords(t, peer)))
+	})
+}

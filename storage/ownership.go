@@ -23,6 +23,11 @@ type Catalog interface {
 	Contradicts(id [16]byte, topic string, partition int32) bool
 }
 
+// replicaCatalog is a Catalog that also knows which partitions can be repaired from other replicas.
+type replicaCatalog interface {
+	Replicated(id [16]byte, partition int32) bool
+}
+
 // SetCatalog lets Load recognize folders that only look like partitions, such as an operator's
 // copy of one. Without a catalog, Load goes by names and contents alone.
 func (d *Dir) SetCatalog(c Catalog) { d.catalog = c }

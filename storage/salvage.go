@@ -58,6 +58,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	}
 	defer func() { err = errors.Join(err, d.Close(t)) }()
 	l := d.newLog(topic, [16]byte{}, partition, Config{})
+	l.folder.HasPeers = true // so that it finds each gap for which a start waits
 	var stored [4]int64
 	for i, file := range []string{checkpoint.LogStartOffsetFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerOffsetFile} {
 		offsets, err := d.readOffsets(t, file)

@@ -149,8 +149,9 @@ func (s *State) registerBroker(r *kmsg.BrokerRegistrationRequest, in Input) Deci
 	if old != nil && old.IncarnationID == r.IncarnationID {
 		record.BrokerEpoch, record.Fenced, record.InControlledShutdown = old.Epoch, old.Fenced, old.InControlledShutdown
 	} else {
-		records = s.stopped(r, old != nil && old.Epoch == r.PreviousBrokerEpoch)
-		if s.outdatedDisk(r) {
+		outdated := s.outdatedDisk(r)
+		records = s.stopped(r, old != nil && old.Epoch == r.PreviousBrokerEpoch && !outdated)
+		if outdated {
 			records = append(records, s.after(records).awaitAllReplicas(r.BrokerID, s.image)...)
 		}
 		record.BrokerEpoch = in.NextOffset + int64(len(records))

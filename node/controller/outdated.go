@@ -16,7 +16,7 @@ import (
 // it shows an earlier clean shutdown, or less of the metadata log than that incarnation had read.
 func (s *State) outdatedDisk(r *kmsg.BrokerRegistrationRequest) bool {
 	old := s.image.Broker(r.BrokerID)
-	if old == nil || old.Epoch == r.PreviousBrokerEpoch {
+	if old == nil {
 		return false
 	}
 	read := old.Epoch
@@ -24,6 +24,11 @@ func (s *State) outdatedDisk(r *kmsg.BrokerRegistrationRequest) bool {
 		read = max(read, x.offset)
 	}
 	end, known := logreport.MetadataEnd(r)
+	if old.Epoch == r.PreviousBrokerEpoch {
+		// A copy that is put over the directory may leave the marker, which is a hidden file. An empty metadata
+		// log was replaced, and says nothing about the other logs.
+		return known && end > 0 && end <= read
+	}
 	return r.PreviousBrokerEpoch >= 0 || known && end <= read
 }
 

@@ -58,3 +58,13 @@ func TestAnOutdatedDiskWaitsForEveryReplica(t *testing.T) {
 		}
 	}
 }
+
+func TestTheMarkerOfACleanShutdownDoesNotVouchForAnOldCopy(t *testing.T) {
+	o := newOutage(t, nil, nil)
+	req := registration(3, 2, o.state.image.Broker(3).Epoch, "")
+	logreport.SetMetadataEnd(req, 3)
+	o.do(req)
+	o.logs[3] = logreport.Report{LogEnd: 5}
+	o.wait()
+	o.wantLeader(-1)
+}

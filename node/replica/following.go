@@ -88,7 +88,11 @@ func (p *Partition) takeAnswer(t *task.T, epoch int32, asked position, a partiti
 
 // cutDiverged carries out a decision to truncate or restart the log.
 func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
-	return p.log.CutDiverged(t, storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt})
+	cut := storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt}
+	if state := p.m.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
+		cut.UncleanEpoch = state.UncleanEpoch
+	}
+	return p.log.CutDiverged(t, cut)
 }
 
 // mine is the replica's log, if it still follows in the epoch and ends as it did when the leader was

@@ -53,6 +53,9 @@ type Owner interface {
 
 // Folder is the files of one log.
 type Folder struct {
+	// HasPeers says that the partition had other replicas when the log was loaded. It is set before that.
+	HasPeers bool
+
 	rt    task.Runtime
 	disk  disk.Disk
 	owner Owner

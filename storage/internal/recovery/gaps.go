@@ -27,6 +27,7 @@ var errSegmentMissing = errors.New("a segment is missing or has lost its end")
 type gapEvidence struct {
 	orphans            []int64 // base offsets with indexes but no .log, ascending
 	searched, thinning bool    // see showsCompaction
+	ownFiles           bool    // Seedlog has written files here that come with summaries
 	earlierGap         bool    // the check has passed a gap above the recovery point
 }
 
@@ -97,7 +98,8 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 			return nil, false, err
 		}
 	}
-	if dense || shortened {
+	// With the summaries lost, only another replica knows whether the gap had records.
+	if dense || shortened || p.adopted() && p.ownFiles && p.Folder.HasPeers {
 		bases = append(bases, end)
 	}
 	for _, base := range p.orphans {

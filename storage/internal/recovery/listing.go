@@ -27,6 +27,9 @@ func Inspect(t *task.T, f *folder.Folder, cfg folder.Settings, s Stored, infos [
 // Segments lists the segments that have a .log.
 func (l Listing) Segments() []*segment.Segment { return l.p.Segments }
 
+// Extent describes segment i.
+func (l Listing) Extent(i int) segment.Extent { return *l.p.extent(i) }
+
 // Epochs is the stored leader epoch cache.
 func (l Listing) Epochs() epoch.Cache { return l.p.Epochs }
 

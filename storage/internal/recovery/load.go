@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -185,6 +186,7 @@ func (p *loading) list(infos []disk.Info) {
 	p.sizes = map[string]int64{}
 	for _, in := range infos {
 		p.sizes[in.Name] = in.Size
+		p.ownFiles = p.ownFiles || in.Name == layout.SegmentPointFile || strings.HasSuffix(in.Name, layout.ProducersSuffix)
 		if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
 			p.snapshots = append(p.snapshots, o)
 		}
@@ -331,6 +333,9 @@ func (p *loading) extent(i int) *segment.Extent {
 	x := segment.ExtentOf(p.Segments, i)
 	if x.Point = p.Point; !p.noEpochs {
 		x.Epochs = p.Epochs.Clone()
+	}
+	if m, ok := p.summaryOf(i); ok {
+		x.End = m.End // a clean stop also summarizes the last segment
 	}
 	return &x
 }

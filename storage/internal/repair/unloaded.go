@@ -66,15 +66,14 @@ func (r Repairer) SurveyFiles(t *task.T, all bool) (segs []*segment.Segment, epo
 
 // surveyFile indexes segment i and finds its holes. It returns the segments that are missing after it.
 func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int, s *segment.Segment) (missing []*segment.Segment, damaged bool, err error) {
-	x, end := segment.ExtentOf(list.Segments(), i), s.Base
-	x.Epochs, x.Point = list.Epochs(), v.SyncedEnd
+	x, end := list.Extent(i), s.Base
 	s.BeginIndexing()
 	holes, err := findHoles(t, x, func(b *segment.Batch) {
 		s.Note(b, v.Settings.IndexIntervalBytes)
 		end = b.NextOffset()
 	})
 	s.SetHoles(holes)
-	if r.reportHoles(holes); err != nil || x.End > x.Point {
+	if r.reportHoles(holes); err != nil || x.End > x.Point || i+1 == len(list.Segments()) {
 		return nil, len(holes) > 0, err
 	}
 	if n := len(holes); n > 0 {
