@@ -26,7 +26,7 @@ var waiting = []string{
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
 	"node/replica", "node/internal/cleaner", "node/quorum", "node/peer", "node/coord", "node/coord/hosted", "node/control",
 	"node/internal/authn", "node/internal/envelope", "node/internal/throttle",
-	"node/internal/txnrpc", "node/internal/dirmove", "node/internal/repairer", "node/internal/scrubber",
+	"node/internal/txnrpc", "node/internal/producersync", "node/internal/dirmove", "node/internal/repairer", "node/internal/scrubber",
 	"node/internal/peerpool", "node/internal/sharerpc", "node/internal/sharelag", "node/internal/sharefetch", "node/internal/deadletter",
 	"node/internal/bucket", "node/internal/backup", "node/restore", "node/internal/stuck", "node/internal/setaside",
 }

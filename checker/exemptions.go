@@ -18,7 +18,9 @@ const (
 	DamagedLog
 	DroppedWrites
 	MissingIndexes
+	// Deprecated: A replica that starts again gets the producers from another replica.
 	RestartedLog
+	// Deprecated: Snapshots keep the last five batches.
 	ForgottenBatch
 	CompactedBatch
 	DeletedPrefix
@@ -87,7 +89,7 @@ var exemptions = [numExemptions]struct {
 	reason string
 }{
 	ExpiredProducer: {"expired-producer", OneKey, RestoredLogs, "producers-expire-early",
-		"A log forgets a producer after producer.id.expiration.ms, and then accepts any epoch and sequence from it."},
+		"A log forgets a producer that was idle for producer.id.expiration.ms by the broker's clock, and then accepts any epoch and sequence from it."},
 	EmptiedByRepair: {"emptied-by-repair", OneRange, Swaps, "B39-markers-compacted-by-key",
 		"A repair writes an empty batch for an aborted one that compaction had dropped and the other replica still has."},
 	DeletedBeforeCopied: {"deleted-before-copied", OneRange, ProduceAcks, "timeout-acknowledges",
@@ -116,10 +118,6 @@ var exemptions = [numExemptions]struct {
 		"All records of this log were deleted. Its directory failed after a start had removed their segments, and before it had made a new one."},
 	GatheringSync: {"gathering-sync", TimeWindow, DelayedOperations, "sync-wakes-nobody",
 		"While a partition's sync task waits up to 5 ms for more appends, a sync by another task completes none of its requests."},
-	RestartedLog: {"restarted-log", OneRange, Sequences, "producers-not-replayed",
-		"A replica that had to start again at its leader's log start knows no producer below that offset (KIP-360)."},
-	ForgottenBatch: {"forgotten-batch", OneKey, Rejections, "B45-one-batch-remembered",
-		"A broker that has loaded a log, or no longer leads it, may not recognize the retry of this batch."},
 	CompactedBatch: {"compacted-batch", OneKey, Snapshots, "snapshot-lacks-epoch",
 		"A follower may have copied the log after compaction changed this producer's last batch."},
 	DeletedPrefix: {"deleted-prefix", OneRange, Sequences, "producers-not-replayed",

@@ -8,7 +8,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/segment"
-	"seedlog/storage/producer"
 )
 
 // TruncateTo removes every batch that reaches offset or beyond; at or above the log end there
@@ -265,6 +264,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) error {
 	if err != nil {
 		return w.failed(t, err)
 	}
+	producers := w.folder.NoProducers(t, offset)
 	w.mu.Lock()
 	list := []*segment.Segment{s}
 	w.segs.Store(&list)
@@ -274,7 +274,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) error {
 	w.leo = position{offset, offset, 0}
 	w.hw, w.lso, w.start = w.leo, w.leo, offset
 	w.synced = min(w.synced, offset)
-	w.producers = producer.NewState(offset)
+	w.producers = producers
 	w.mu.Unlock()
 	if err := w.folder.RemoveSnapshots(t, func(int64) bool { return true }); err != nil {
 		return w.failed(t, err)
@@ -348,13 +348,20 @@ func (w *writer) moveStart(t *task.T, to int64) error {
 }
 
 // keepProducersBelow is called before a log start can become durable. A start then removes the segments
-// below it unread, and only the snapshot after them has their producers.
+// below it unread, and only the snapshot after them has their producers. It also discards a log that ends
+// below its start, so the deleted batches of the first segment must be durable.
 func (w *writer) keepProducersBelow(t *task.T, start int64) error {
 	segs := *w.segs.Load()
 	n := segment.Floor(segs, start)
 	w.mu.Lock()
 	pending := n > 0 && w.producers.Len() > 0 && slices.Contains(w.unsealed, segs[n-1])
+	unsynced := n >= 0 && w.producers.Len() > 0 && start > max(w.synced, segs[n].Base)
 	w.mu.Unlock()
+	if unsynced {
+		if err := w.syncUntil(t, func() bool { return w.synced >= min(start, w.leo.offset) }); err != nil {
+			return err
+		}
+	}
 	if !pending {
 		return nil
 	}

@@ -203,6 +203,8 @@ type History struct {
 	Epochs [][]EpochStart
 	// Anew says of each partition, by leader epoch, below which offset who led then knew of no producer:
 	// its log began there with nothing.
+	//
+	// Deprecated: No check reads it. Such a leader has the producers from another replica.
 	Anew     []map[int32]int64
 	Sends    []Send
 	Polls    []Poll

@@ -17,7 +17,6 @@ func sound() *History {
 		},
 		Polls:       []Poll{{Client: 9, Invoke: 5, Return: 6, From: 0, HighWatermark: 2, Records: []Seen{{0, 0xa}, {1, 0xb}}}},
 		Epochs:      make([][]EpochStart, 1),
-		Anew:        make([]map[int32]int64, 1),
 		Final:       true,
 		FinalClient: 9,
 	}
@@ -175,29 +174,8 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Logs[0] = Log{End: 4, Records: []Seen{{0, 0xa}, {1, 0xb}, {2, 0xb}, {3, 0xc}}}
 			h.Sends[1].Idempotent, h.Sends[1].Offset = true, 3
 		}},
-		{"", func(h *History) {
-			h.Sends[1] = Send{Digest: 0xb, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true}
-		}},
 		{"I17", func(h *History) {
-			h.Sends[1] = Send{Digest: 0xb, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true}
-		}},
-		{"", func(h *History) {
-			h.Sends[1] = Send{Digest: 0xb, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Deposed: true}
-		}},
-		{"I17", func(h *History) {
-			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true})
-		}},
-		{"I17", func(h *History) {
-			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true, Held: Hasnt})
-		}},
-		{"", func(h *History) {
-			// The broker had it; a new leader did not, and cut it away.
-			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true, Held: Has})
-		}},
-		{"", func(h *History) {
-			// Nobody could look, and a loss may have taken it later.
-			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true})
-			h.Cuts = []Cut{{At: 5, Offset: 2}}
+			h.Sends[1] = Send{Digest: 0xb, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true, Deposed: true}
 		}},
 		{"I17", func(h *History) {
 			// What was lost later is no excuse for who did not have it.
@@ -265,11 +243,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Logs[0] = Log{Start: 1, End: 2, Records: []Seen{{1, 0xb}}}
 			h.Removals = []Removal{{Before: 1}}
 		}},
-		{"", func(h *History) {
-			// Who leads began above what is deleted, knew nobody of there, and wrote it again.
-			writtenAgain(h)
-			h.Anew[0] = map[int32]int64{1: 1}
-		}},
+		{"I4", writtenAgain}, // deleting a batch does not delete its producer
 		{"", func(h *History) {
 			// A delayed request arrived after its producer had expired.
 			writtenAgain(h)
@@ -280,32 +254,11 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			writtenAgain(h)
 			h.Sends[0].Idempotent, h.ProducersExpire, h.Expired = true, true, func(int, int64, int64) bool { return false }
 		}},
-		{"I4", func(h *History) {
-			// Another leader did.
-			writtenAgain(h)
-			h.Anew[0] = map[int32]int64{0: 1}
-		}},
-		{"I4", func(h *History) {
-			// It began below, and knew.
-			writtenAgain(h)
-			h.Anew[0] = map[int32]int64{1: 0}
-		}},
-		{"I4", func(h *History) {
-			// Nobody deleted it.
-			writtenAgain(h)
-			h.Anew[0], h.Removals = map[int32]int64{1: 1}, nil
-		}},
-		{"", func(h *History) {
+		{"duplicate", func(h *History) {
 			// The deleted value is still in its segment.
 			writtenAgain(h)
-			h.Anew[0], h.Sends[0].Idempotent = map[int32]int64{1: 1}, true
+			h.Sends[0].Idempotent = true
 			h.Logs[0].Records = append([]Seen{{0, 0xa}}, h.Logs[0].Records...)
-		}},
-		{"duplicate", func(h *History) {
-			// The value at 0 stands, and stands again at 2: who began above 0 with nothing has a hole there.
-			writtenAgain(h)
-			h.Anew[0], h.Removals, h.Sends[0].Idempotent = map[int32]int64{1: 1}, nil, true
-			h.Logs[0] = Log{End: 3, Records: []Seen{{0, 0xa}, {1, 0xb}, {2, 0xa}}}
 		}},
 		{"I24", func(h *History) {
 			// What was deleted and acknowledged is back.

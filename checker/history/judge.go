@@ -127,18 +127,6 @@ func (j *judge) removed(p int, off int64) bool {
 	return false
 }
 
-// unknown reports whether who led as an offset was written knew nothing of the producer of another one:
-// its log began above that with nothing, as one does that comes to a log whose front is deleted
-// (KIP-360).
-func (j *judge) unknown(p int, was, written int64) bool {
-	for _, e := range slices.Backward(j.h.Epochs[p]) {
-		if e.Start <= written {
-			return was < j.h.Anew[p][e.Epoch]
-		}
-	}
-	return false
-}
-
 // expired reports whether a replica may have expired producers between two appends.
 func (j *judge) expired(p int, first, second int64) bool {
 	return j.h.ProducersExpire && (j.h.Expired == nil || j.h.Expired(p, first, second))
@@ -146,8 +134,7 @@ func (j *judge) expired(p int, first, second int64) bool {
 
 // forgot excuses a second copy of a record if the leader that stored it had forgotten the first.
 func (j *judge) forgot(p int, first, second int64) bool {
-	return j.removed(p, first) && j.unknown(p, first, second) && j.v.Excuse(checker.Sends, checker.RestartedLog) ||
-		j.expired(p, first, second) && j.v.Excuse(checker.Sends, checker.ExpiredProducer)
+	return j.expired(p, first, second) && j.v.Excuse(checker.Sends, checker.ExpiredProducer)
 }
 
 // sends is I4 and G1a: an acknowledged value stands at its offset until it is lawfully gone;
@@ -205,8 +192,6 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 		switch p := s.Partition; {
 		case j.lost(p, s.Offset, s.Invoke, s.LeaderEpoch):
 			j.lostSend(s)
-		case j.removed(p, s.Offset) && j.unknown(p, s.Offset, at):
-			j.v.Excuse(checker.Sends, checker.RestartedLog)
 		case j.removed(p, s.Offset) && s.Idempotent && j.h.Expired != nil && j.expired(p, s.Offset, at):
 			j.v.Excuse(checker.Sends, checker.ExpiredProducer)
 		default:
@@ -226,14 +211,8 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 	}
 }
 
-// disowned is I17 as clients see it: a batch whose predecessors were all acknowledged is out
-// of order only if it is a repeat that the broker cannot recognize. While it runs it knows the
-// last five batches of a producer; of what it loads it knows the last one and what was replayed.
-// So it has loaded the log since the batch was first sent, and has the batch. What became of it
-// later is another matter: nobody acknowledged it, so that a new leader may cut it away, and a
-// lawful loss may take it in any case. Where nobody could look at the broker's log as it answered,
-// the batch stands in the end, or a loss may have taken it. Who leads no more and does not know it
-// knows nothing of what the next leader acknowledged.
+// disowned is I17 as clients see it: a batch whose predecessors were all acknowledged is never out of
+// order, unless a permitted loss took them or the producer has expired.
 func (j *judge) disowned() {
 	for i := range j.h.Sends {
 		s := &j.h.Sends[i]
@@ -247,30 +226,18 @@ func (j *judge) disowned() {
 			j.v.Excuse(checker.Rejections, why)
 			continue
 		}
-		_, stored := j.offsets[s.Partition][s.Digest]
-		gone := j.cutSince(s.Partition, s.Return) || s.Held == Unseen && len(j.cuts[s.Partition]) > 0 || slices.ContainsFunc(j.h.Removals, func(r Removal) bool { return r.Partition == s.Partition })
-		switch {
-		case !s.Restarted:
-			j.v.Failf("I17", j.where(s.Partition), "value %016x of client %d (events %d-%d) got OUT_OF_ORDER_SEQUENCE_NUMBER, although all earlier batches were acknowledged and the broker had not reloaded its log",
-				s.Digest, s.Client, s.Invoke, s.Return)
-		case s.Held != Has && !stored && !gone && !j.h.Retention:
-			j.v.Failf("I17", j.where(s.Partition), "value %016x of client %d (events %d-%d) got OUT_OF_ORDER_SEQUENCE_NUMBER and is not stored, although all earlier batches were acknowledged",
-				s.Digest, s.Client, s.Invoke, s.Return)
-		default:
-			j.v.Excuse(checker.Rejections, checker.ForgottenBatch)
-		}
+		j.v.Failf("I17", j.where(s.Partition), "value %016x of client %d (events %d-%d) got OUT_OF_ORDER_SEQUENCE_NUMBER, although all earlier batches were acknowledged (the broker had reloaded its log: %v, was deposed: %v, had the batch: %v)",
+			s.Digest, s.Client, s.Invoke, s.Return, s.Restarted, s.Deposed, s.Held == Has)
 	}
 }
 
 // mayDisown returns the reason why the broker may have lacked what a batch follows.
 func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
-	// Of the producer's records before s, last is the highest and previous the one that s follows. They differ
-	// if an older one was stored again after an expiry, or by a leader whose log began anew between the two.
-	last, previous := int64(-1), int64(-1)
-	lost := false // the record that s follows; a superseded leader may answer before its loss is known
+	previous := int64(-1) // the offset of the record that s follows
+	lost := false         // the record that s follows; a superseded leader may answer before its loss is known
 	for i := range j.h.Sends {
 		if o := &j.h.Sends[i]; o.Client == s.Client && o.Partition == s.Partition && o.Invoke < s.Invoke && o.Outcome == OK {
-			last, previous = max(last, o.Offset), o.Offset
+			previous = o.Offset
 			lost = !j.kept(o) && !j.removed(o.Partition, o.Offset) && j.lost(o.Partition, o.Offset, o.Invoke, o.LeaderEpoch)
 		}
 	}
@@ -279,29 +246,8 @@ func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
 		return checker.DamagedLog, true
 	case s.Bereft, lost:
 		return checker.LostRecords, true
-	case s.Deposed:
-		return checker.ForgottenBatch, true
-	case j.expired(s.Partition, previous, math.MaxInt64):
-		return checker.ExpiredProducer, true
 	}
-	for _, start := range j.h.Anew[s.Partition] { //order: any one is enough
-		if 0 <= previous && previous < start && start <= last {
-			return checker.RestartedLog, true
-		}
-	}
-	return checker.RestartedLog, j.overtaken(s, last)
-}
-
-// overtaken reports whether a leader that had forgotten the producer's record at last accepted a later
-// batch than s. Any sequence may come first there (KIP-360), and s is then out of order.
-func (j *judge) overtaken(s *Send, last int64) bool {
-	return last >= 0 && slices.ContainsFunc(j.h.Sends, func(o Send) bool {
-		if o.Client != s.Client || o.Partition != s.Partition || o.Invoke <= s.Invoke {
-			return false
-		}
-		at, stored := j.offsets[o.Partition][o.Digest]
-		return stored && j.unknown(o.Partition, last, at) || o.Outcome == OK && last < j.h.Anew[o.Partition][o.LeaderEpoch]
-	})
+	return checker.ExpiredProducer, j.expired(s.Partition, previous, math.MaxInt64)
 }
 
 // order: ack(a) before invoke(b) means offset(a) < offset(b), by a sweep over stamps.

@@ -71,9 +71,9 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 // lastMs is the producer's timestamp then.
 func (p *Partition) forgot(v *checker.Verdict, o *Options, last, b *logfile.Batch, lastMs int64) bool {
 	between := func(off int64) bool { return last.Base < off && off <= b.Base }
-	restarted := last.Last < o.Anew[b.Epoch] || slices.ContainsFunc(o.Forgot, between)
+	emptied := slices.ContainsFunc(o.Forgot, between)
 	compacted := slices.ContainsFunc(o.Lost, between) && p.archive.mayLack(last)
-	return restarted && v.Excuse(checker.Sequences, checker.RestartedLog) ||
+	return emptied && v.Excuse(checker.Sequences, checker.LostRecords) ||
 		compacted && v.Excuse(checker.Sequences, checker.CompactedProducer) ||
 		o.expired(lastMs, last.Last, b.Base) && v.Excuse(checker.Sequences, checker.ExpiredProducer)
 }
@@ -100,7 +100,7 @@ func (o *Options) forgetting(last *logfile.Batch, lastMs int64) Forgetting {
 
 // checkSequences is I18: per producer and epoch sequences are contiguous, modulo their wrap,
 // and none repeats; the epoch of a producer never goes back. Where producer state may have
-// expired, or a leader knew of none, any epoch and first sequence are accepted again.
+// expired, or a permitted loss left none, any epoch and first sequence are accepted again.
 func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 	type state struct {
 		id     int64

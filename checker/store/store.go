@@ -199,6 +199,8 @@ type Options struct {
 	Lost []int64
 	// Anew is where the log of the leader of an epoch had begun anew with nothing, a follower then
 	// as a rule: of producers that wrote only below, it knew nothing.
+	//
+	// Deprecated: No check reads it. Such a leader has the producers from another replica.
 	Anew map[int32]int64
 	// Shared is from where on all copies of the log have the same batches. What this one's files have
 	// below, all of it deleted, need not be what producers wrote before.

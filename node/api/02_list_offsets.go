@@ -19,6 +19,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/internal/acl"
+	"seedlog/node/internal/producersync"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -55,6 +56,7 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 	}
 	count := map[asked]int{}
 	var remote []offsetQuery
+	room := producersync.ResponseBytes
 	for _, topic := range req.Topics {
 		for _, p := range topic.Partitions {
 			count[asked{topic.Topic, p.Partition}]++
@@ -63,7 +65,10 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 	for _, topic := range req.Topics {
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic = topic.Topic
-		denied := callerOf(r).Authorize(acl.Describe, acl.Topic(topic.Topic))
+		var denied int16
+		if !producersync.Only(&topic) { // that needs CLUSTER_ACTION instead
+			denied = callerOf(r).Authorize(acl.Describe, acl.Topic(topic.Topic))
+		}
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			q := offsetQuery{s: s, image: image, topic: topic.Topic, req: req, p: p}
@@ -74,6 +79,8 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 			} else if n > 1 {
 				out.Partitions = append(out.Partitions, q.failed(kerr.InvalidRequest.Code))
 				delete(count, key)
+			} else if sync, ok := producersync.Asked(p); n == 1 && ok {
+				out.Partitions = append(out.Partitions, q.producers(t, callerOf(r), sync, &room))
 			} else if n == 1 && q.mayWait() {
 				q.topicAt, q.partitionAt = len(resp.Topics), len(out.Partitions)
 				remote, out.Partitions = append(remote, q), append(out.Partitions, q.failed(0))
@@ -184,6 +191,24 @@ func (q *offsetQuery) answer(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 		return q.failed(kerr.NotLeaderForPartition.Code)
 	}
 	return found
+}
+
+// producers answers another replica that asks for producer state. room is what the response may still take.
+func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, room *int) kmsg.ListOffsetsResponseTopicPartition {
+	if code := c.authorizeNode(); code != 0 {
+		return q.failed(code)
+	}
+	var log *storage.Log
+	part, code := q.s.hosted(q.image, replica.Key{Topic: sync.TopicID, Partition: sync.Partition})
+	if code == 0 {
+		_, _, err := part.Serves(sync.LeaderEpoch, true)
+		if code = errorCode(err); code == 0 && *room > 0 {
+			log = part.Log()
+		}
+	}
+	out := q.failed(code)
+	*room -= sync.Respond(t, log, &out)
+	return out
 }
 
 func (q *offsetQuery) at(part *replica.Partition, offset int64) kmsg.ListOffsetsResponseTopicPartition {

@@ -43,6 +43,7 @@ type fetcher struct {
 	session  fetchSession
 	req      kmsg.FetchRequest
 	revisit  []Key             // in the last response, or paused
+	lacking  []*followed       // left out of the last request for lack of producer state
 	asked    map[Key]*followed // by the last request, or in its session
 	failures int               // in a row
 	notUntil clock.Instant     // it asks again
@@ -60,6 +61,8 @@ type followed struct {
 	// fromStart says that the log was empty in this epoch; see restartIfOutdated.
 	fromStart bool
 
+	// noHistoryAt is one above the offset for which the leader had no complete producer state, or 0.
+	noHistoryAt  int64
 	subscription Subscription
 }
 
@@ -172,6 +175,10 @@ func (f *fetcher) run(t *task.T) {
 				continue // whatever changed, the leader did not answer twice
 			}
 		}
+		if len(f.lacking) > 0 {
+			f.fetchHistories(t)
+			continue
+		}
 		more := f.compose(t)
 		if len(f.asked) == 0 {
 			f.session.reset() // the request is not sent
@@ -195,6 +202,7 @@ func (f *fetcher) hangUp() {
 	f.session.id = 0
 	f.session.reset()
 	clear(f.asked)
+	f.lacking = nil
 	f.resolveFailure()
 }
 
@@ -245,6 +253,10 @@ func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retry clock.In
 	}
 	x.subscription.Subscribe(&x.p.Appended, x)
 	at, err := x.p.position(t, x.epoch)
+	if err == nil && x.lacksHistory() {
+		f.lacking = append(f.lacking, x)
+		return at, now, false
+	}
 	if err == nil {
 		return at, clock.Never, true
 	}

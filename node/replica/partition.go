@@ -80,7 +80,8 @@ type Partition struct {
 	askers   int                    // appends that want it, since the last sync began
 	asked    clock.Instant          // when the last of them came
 	enough   int                    // so many end the syncer's wait for more; 0: it does not wait
-	syncer   *task.T                // who waits
+	history  historySearch
+	syncer   *task.T // who waits
 
 	unsettled    bool          // the pending proposal is to be made again
 	proposeAfter clock.Instant // after a refusal
@@ -200,7 +201,14 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 	if err == nil && allISR {
 		err = p.leader.CheckMinInSync(p.minInSync())
 	}
+	var unasked partition.Registration
+	if err == nil && origin == storage.Client && p.leader.Registration().PartitionEpoch+1 != p.history.next {
+		unasked = p.leader.Registration()
+	}
 	p.mu.Unlock()
+	if unasked.ISR != nil {
+		err = p.searchHistory(t, unasked, batches)
+	}
 	if origin == storage.Client && errors.Is(err, partition.ErrNotEnoughReplicas) {
 		p.log.NoteRefused(epoch, batches)
 	}

@@ -150,6 +150,16 @@ func TestTimeoutAtTheLastEpochChangesTheProducerID(t *testing.T) {
 	}
 }
 
+// KAFKA-20785. The producer can still abort, and continues with the next epoch.
+func TestCommitAfterATimeoutIsFenced(t *testing.T) {
+	h, p := newHost(t, 3), Producer{7, 3}
+	h.do(add(p), Result{})
+	h.wait(1000)
+	h.do(MarkersWritten{id})
+	h.do(end(p, true, NoProducerID), Failed(kerr.ProducerFenced.Code))
+	h.do(end(p, false, NoProducerID), granted(7, 4))
+}
+
 func TestRefusedAppendsAreRetriedWithoutUsingEpochs(t *testing.T) {
 	h, unavailable := newHost(t, 0), kerr.CoordinatorNotAvailable.Code
 	h.do(add(Producer{7, 0}), Result{})

@@ -47,13 +47,6 @@ type target struct {
 	queue   []*outgoing
 	bounced bool // something came back: nothing new goes out until all in flight is answered
 	lane    *lane
-	// known: something was acknowledged under the present producer id. A leader takes any first
-	// sequence of a producer that it does not know, so of several at once the first may be refused
-	// and a later one taken: in a cluster there is one until then.
-	known bool
-	// leapt: that happened, to a lone broker that led again after a pause. It calls the first out of
-	// order then.
-	leapt bool
 	// losses of the log before the producer id was given.
 	losses int
 	// by is the address of the broker that acknowledged the last batch.
@@ -140,7 +133,7 @@ func (p *Producer) initProducer(t *task.T, l *lane) bool {
 	p.pid, p.epoch = r.ProducerID, r.ProducerEpoch
 	p.Rec.producerID(p.ID, p.pid)
 	for _, to := range p.targets {
-		to.next, to.known, to.leapt = 0, false, false
+		to.next = 0
 	}
 	return true
 }
@@ -212,9 +205,6 @@ func (p *Producer) nextRequest(t *task.T, l *lane) []*outgoing {
 			break
 		}
 		to := here[p.Rand.IntN(len(here))]
-		if p.Routes != nil && p.Idempotent && !to.known && len(to.queue) > 0 {
-			break
-		}
 		if to.bounced || to.full() || holds(request, to) || p.GiveUp != nil && p.GiveUp(to.log) {
 			break
 		}
@@ -389,25 +379,18 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 	first := o.to.queue[0] == o
 	switch {
 	case code == 0:
-		o.to.leapt = o.to.leapt || !o.to.known && !first
-		o.to.known = true
 		p.settle(o, history.OK, base, l.addr)
 	case !p.Idempotent && definite(code, p.Acks == -1 || o.to.topic.Synced):
 		p.settle(o, history.Failed, -1, l.addr)
 	case !p.Idempotent:
 		o.to.remove(o)
 	case code == kerr.DuplicateSequenceNumber.Code:
-		// Stored, we are not told where. With five in flight at most, all are remembered.
-		if !p.Rec.Loaded(o.to.log, l.addr, o.loads) {
-			p.Rec.Failf("I17", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
-				"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
-		}
+		// With five in flight at most, all are remembered.
+		p.Rec.Failf("I17", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
+			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
 		o.to.remove(o)
 	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.bounced:
-		// A later batch may have been taken as the producer's first, and its response lost.
-		if !o.to.leapt && (o.to.known || len(o.to.queue) == 1) {
-			p.disowned(o, l.addr)
-		}
+		p.disowned(o, l.addr)
 		p.renew(t, l)
 	case code == kerr.InvalidProducerEpoch.Code, code == kerr.UnknownProducerID.Code:
 		if p.Rec.Losses(o.to.log) == o.to.losses {

@@ -117,7 +117,6 @@ func (r *Recorder) Partition(p history.Partition) int {
 		r.h.StartsKept = append(r.h.StartsKept, true) //nolint:staticcheck // callers may still index it
 		r.h.Replicated = append(r.h.Replicated, false)
 		r.h.Epochs = append(r.h.Epochs, nil)
-		r.h.Anew = append(r.h.Anew, nil)
 	}
 	return i
 }

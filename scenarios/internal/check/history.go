@@ -26,14 +26,10 @@ func (storedHistory) Verify(r *harness.Run) {
 func judgeCluster(r *harness.Run) checker.Verdict {
 	j := oracle.ClusterJudge{
 		Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, Reader: r.FinalReader,
-		Anew:            make(map[string]map[int32]int64),
 		ProducersExpire: r.ProducersMayExpire(),
 	}
 	for _, s := range r.Servers {
 		j.Nodes = append(j.Nodes, s.Recovery.Judge)
-	}
-	for _, p := range r.Monitor.Quorum.State.Partitions {
-		j.Anew[p.Name()] = r.Monitor.Replicas.LedAnew(p.Name())
 	}
 	return j.Verdict()
 }

@@ -21,14 +21,14 @@ func (forgottenProducers) Start(r *harness.Run) {
 	})
 	h, _, _, _ := r.Rec.Take()
 	h.Expired = func(log int, first, second int64) bool {
-		return r.ProducerExpired(r.Rec.Name(log), first, second)
+		return r.ExpiredBetween(r.Rec.Name(log), first, second)
 	}
 }
 
 func (forgottenProducers) Verify(*harness.Run) {}
 
-// checkDropped reports a follower that empties its log without need. It would store the retry of a
-// committed batch again. It may start again only where records were deleted, and only if its leader
+// checkDropped reports a follower that empties its log without need. It would depend on its leader
+// for its producers. It may start again only where records were deleted, and only if its leader
 // cannot confirm what it has below that.
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)

@@ -21,7 +21,7 @@ func (restoredState) Start(r *harness.Run) {
 		if state, ok := fact.(storage.StateRestored); ok && s.Intact(checker.RestoredLogs, state.Path) {
 			excused := false
 			expired := func(last *logfile.Batch) bool {
-				f := s.Forgotten(oracle.Base(state.Path), last.ProducerID, last.Last)
+				f := s.ForgottenSince(oracle.Base(state.Path), last.ProducerID, last.Last)
 				if f.RemovedAt <= state.Offsets.LogEnd {
 					return true
 				}

@@ -73,7 +73,7 @@ func (w *writer) failf(invariant, format string, args ...any) {
 	switch {
 	case w.lostSince(w.topic, w.began):
 		w.Rec.Excuse(checker.ModelWrites, checker.LostRecords)
-	case w.Run.ProducerExpired(w.topic.Name+"-0", since, math.MaxInt64):
+	case w.Run.ExpiredBetween(w.topic.Name+"-0", since, math.MaxInt64):
 		w.Rec.Excuse(checker.ModelWrites, checker.ExpiredProducer)
 	default:
 		w.Rec.Failf(invariant, w.topic.Name+"-0", "producer %d in epoch %d, next sequence %d: %s", w.spec.ProducerID, w.spec.ProducerEpoch, w.spec.BaseSequence, fmt.Sprintf(format, args...))
@@ -201,12 +201,12 @@ func (w *writer) invalid() {
 // than clocks jump.
 const TimestampAfterMaxMs = 1 << 36
 
-// deleteRecords deletes the producer's records, which must not make a single broker forget it
+// deleteRecords deletes the producer's records, which must not make any replica forget it
 // (KIP-360), or tries to delete beyond the log end.
 func (w *writer) deleteRecords() {
 	const toHighWatermark, beyond = -1, 1 << 62
 	offset := pick(w.Rand, beyond, pick(w.Rand, w.acked...).offset)
-	if w.Run.Cluster == nil && w.Rand.IntN(3) == 0 {
+	if w.Rand.IntN(3) == 0 {
 		offset = toHighWatermark
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()

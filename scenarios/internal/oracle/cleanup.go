@@ -146,7 +146,7 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	if i := slices.IndexFunc(inForce, func(x store.Policy) bool { return x.Compact }); i >= 0 {
 		swap.Policy = inForce[i]
 	}
-	swap.ProducersExpire, swap.IdleSince = true, func(offset int64) bool { return c.r.ProducerExpired(name, offset, math.MaxInt64) }
+	swap.ProducersExpire, swap.IdleSince = true, func(offset int64) bool { return c.r.ExpiredBetween(name, offset, math.MaxInt64) }
 	if c.r.archives[name] == nil {
 		c.r.archives[name] = store.NewArchive()
 		c.r.archives[name].OnEmptied = func() { c.r.Excuse(checker.Swaps, checker.EmptiedByRepair) }

@@ -29,7 +29,7 @@ type ClusterJudge struct {
 	StartsKept bool
 	// Deprecated: Unclean has no effect. Every acknowledged deletion must hold.
 	Unclean map[string]bool
-	// Anew is, by partition, that of [store.Options].
+	// Deprecated: Anew has no effect. Every leader must know every producer.
 	Anew map[string]map[int32]int64
 	// Reader is the client that read everything at the end.
 	Reader int
@@ -55,7 +55,6 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 		name := client.PartitionName(p)
 		logs[name] = append(logs[name], i)
 		h.Deleted[i], h.Logs[i], h.Epochs[i] = j.Dead[i], history.Log{}, nil
-		h.Anew[i] = j.Anew[name]
 	}
 	for _, name := range slices.Sorted(maps.Keys(dirs)) {
 		cuts := slices.DeleteFunc(slices.Clone(h.Cuts), func(c history.Cut) bool { return !slices.Contains(logs[name], c.Partition) })
@@ -119,7 +118,7 @@ func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, cuts []his
 	for i, c := range copies {
 		v.Merge(c.log.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot, Lost: lost,
-			Anew: j.Anew[name], Shared: shared, Expired: dirs[i].n.expiredIn(name), Forgotten: dirs[i].n.forgottenIn(name), Repaired: dirs[i].n.repaired[name],
+			Shared: shared, Expired: dirs[i].n.expiredIn(name), Forgotten: dirs[i].n.forgottenIn(name), Repaired: dirs[i].n.repaired[name],
 			LostEpochs: dirs[i].n.lostEpochs[name],
 		}))
 	}

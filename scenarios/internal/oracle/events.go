@@ -3,7 +3,6 @@ package oracle
 import (
 	"errors"
 	"fmt"
-	"slices"
 
 	"seedlog/node/event"
 	"seedlog/node/quorum"
@@ -77,12 +76,10 @@ func (s *Node) HandleEvent(e event.Event) {
 			s.Recovery.corrupt(e)
 		}
 	case "log-truncated":
-		// What is left of the producers is loaded again: of each snapshot the last batch, and what
-		// is replayed on it. That is all that a start remembers, too (I17).
+		// What is left of the producers is loaded again.
 		if e, ok := e.(event.Storage); ok && e.Topic != quorum.ClusterMetadata {
 			s.r.Rec.Reload(s.Addr(), fmt.Sprintf("%s-%d", e.Topic, e.Partition))
 			s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
-			s.emptied(e)
 		}
 	case "log-recovered", "log-created":
 		if e, ok := e.(event.Storage); ok {
@@ -117,21 +114,4 @@ func (s *Node) opened(e event.Storage) {
 		s.recoveredFrom[folder] = s.Recovery.forgotten
 	}
 	s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)
-	s.emptied(e)
-}
-
-// emptied tells the monitor of a log that was loaded or cut, if it may know no producer any more: a
-// start found no snapshot for it, or it was emptied on purpose, for a reason that is checked when it
-// is. A log that loses its producers in any other way is not excused.
-func (s *Node) emptied(e event.Storage) {
-	name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
-	permitted := !slices.Contains(s.Recovery.snapshots[name], e.Offset)
-	if e.Kind == "log-truncated" {
-		at, ok := s.dropping[name]
-		permitted = ok && at == e.Offset
-		delete(s.dropping, name)
-	}
-	if s.r.Monitor != nil && permitted {
-		s.r.Monitor.anew(s, e.Dir, name)
-	}
 }

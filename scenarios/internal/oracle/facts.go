@@ -40,8 +40,6 @@ func (s *Node) HandleFact(fact any) {
 		s.noteProducerWrite(partitionOfFolder(Base(f.Path)), f.LastOffset)
 	case storage.ProducersExpired:
 		s.noteExpiry(partitionOfFolder(Base(f.Path)), f.LogEnd, f.IDs)
-	case storage.ProducersDropped:
-		s.dropping[Base(f.Path)] = f.Offset
 	}
 }
 
@@ -138,8 +136,18 @@ func partitionOfFolder(name string) string {
 // TopicOfFolder returns the topic of a partition's folder, which may be the copy of a move.
 func TopicOfFolder(path string) string { return topicOf(partitionOfFolder(Base(path))) }
 
-// Forgotten says how this node's replica may have expired a producer whose last batch is at an offset.
-func (s *Node) Forgotten(partition string, producer, after int64) store.Forgetting {
+// Forgotten is ForgottenSince with a record timestamp, which no longer counts.
+func (s *Node) Forgotten(partition string, producer, _, after int64) store.Forgetting {
+	return s.ForgottenSince(partition, producer, after)
+}
+
+// ProducerExpired is ExpiredBetween with a record timestamp, which no longer counts.
+func (r *Oracle) ProducerExpired(partition string, _, after, upTo int64) bool {
+	return r.ExpiredBetween(partition, after, upTo)
+}
+
+// ForgottenSince says how this node's replica may have expired a producer whose last batch is at an offset.
+func (s *Node) ForgottenSince(partition string, producer, after int64) store.Forgetting {
 	lastMs := s.r.producerClock.wroteMs(partition, after)
 	f := store.Forgetting{RemovedAt: math.MaxInt64}
 	for _, e := range s.r.expiries[partition] {
@@ -154,9 +162,9 @@ func (s *Node) Forgotten(partition string, producer, after int64) store.Forgetti
 	return f
 }
 
-// ProducerExpired reports whether a replica expired producers that were idle since the offset after, while its
+// ExpiredBetween reports whether a replica expired producers that were idle since the offset after, while its
 // log ended above that and at most at upTo.
-func (r *Oracle) ProducerExpired(partition string, after, upTo int64) bool {
+func (r *Oracle) ExpiredBetween(partition string, after, upTo int64) bool {
 	lastMs := r.producerClock.wroteMs(partition, after)
 	return slices.ContainsFunc(r.expiries[partition], func(e expiry) bool { return after < e.logEnd && e.logEnd <= upTo && lastMs <= e.idleMs })
 }

@@ -36,7 +36,7 @@ type Judge struct {
 	// ProducersExpire says that producer state may be gone.
 	ProducersExpire bool
 	// Expired, if set, narrows that like [store.Options.Expired], for a partition.
-	Expired func(partition string, after, upTo int64) bool
+	Expired func(partition string, lastMs, after, upTo int64) bool
 	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept bool
 	// Reader is the client that read everything at the end, if Final.
@@ -204,15 +204,15 @@ func (j *Judge) expiredIn(partition string) func(lastMs, after, upTo int64) bool
 	if j.Expired == nil {
 		return nil
 	}
-	return func(_, after, upTo int64) bool { return j.Expired(partition, after, upTo) }
+	return func(lastMs, after, upTo int64) bool { return j.Expired(partition, lastMs, after, upTo) }
 }
 
 func (j *Judge) forgottenIn(partition string) func(producer, lastMs, after int64) store.Forgetting {
 	if j.node == nil {
 		return nil
 	}
-	return func(producer, _, after int64) store.Forgetting {
-		return j.node.Forgotten(partition, producer, after)
+	return func(producer, lastMs, after int64) store.Forgetting {
+		return j.node.Forgotten(partition, producer, lastMs, after)
 	}
 }
 

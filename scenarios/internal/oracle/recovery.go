@@ -34,8 +34,6 @@ type Recovery struct {
 	rebuilding map[string][]int64
 	// witnesses hold the logs as they were before the faults that the next crash will show, by partition.
 	witnesses map[string]witness
-	// snapshots are the offsets of the producer snapshots before the boot, by partition.
-	snapshots map[string][]int64
 }
 
 // LostDerivedFiles notes that a folder has lost derived files. It excuses the indexes of the segments
@@ -85,7 +83,6 @@ func (g *Recovery) beforeBoot() {
 	for _, dir := range g.LogDirs {
 		g.before[dir] = g.sizes(dir)
 	}
-	g.snapshots = make(map[string][]int64)
 	g.claims()
 	g.leaders()
 	for _, path := range g.Dirs() {
@@ -101,12 +98,6 @@ func (g *Recovery) beforeBoot() {
 		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)
 		if g.r.Count(checker.Recoveries, 1); rec.GapBelowStart {
 			g.r.Excuse(checker.Recoveries, checker.RepairedGap)
-		}
-		if g.r.Monitor != nil {
-			p, _ := g.parse(path, func(name string) bool { return strings.HasSuffix(name, ".snapshot") })
-			for _, snapshot := range p.Snapshots {
-				g.snapshots[p.Name] = append(g.snapshots[p.Name], snapshot.Offset)
-			}
 		}
 	}
 }

@@ -3,8 +3,6 @@ package oracle
 import (
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"seedlog/checker"
 	"seedlog/checker/history"
@@ -53,24 +51,6 @@ func (g *Monitor) durable(s *Node, name string, below int64) bool {
 		}
 	}
 	return !there
-}
-
-// anew notes that a log begins with nothing: without a batch, and without a producer snapshot,
-// which would say what was below.
-func (g *Monitor) anew(s *Node, dir, name string) {
-	start := int64(-1)
-	for _, info := range s.Disk.List(dir + "/" + name) {
-		digits, segment := strings.CutSuffix(info.Name, ".log")
-		if segment && info.Size > 0 || strings.HasSuffix(info.Name, ".snapshot") {
-			return
-		}
-		if n, err := strconv.ParseInt(digits, 10, 64); segment && err == nil && start < 0 {
-			start = n
-		}
-	}
-	if start >= 0 {
-		g.Replicas.Anew(s.ID, name, start)
-	}
 }
 
 // processLog is one process about one log. The topic's id is left out where an event does not tell it.

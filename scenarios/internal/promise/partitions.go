@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
@@ -41,12 +42,16 @@ func (m *message) requireOfLog(check checker.Check, invariant string, logs []*le
 func produced(m *message, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if p.ErrorCode != 0 {
+			duplicate := p.ErrorCode == kerr.DuplicateSequenceNumber.Code // which clients take for success
+			if p.ErrorCode != 0 && !duplicate {
 				continue
 			}
 			sent := sentBatches(req, t.Topic, t.TopicID, p.Partition)
 			m.requireOfLog(checker.ProduceAcks, "I4", m.logs(t.Topic, t.TopicID, p.Partition), func(log *ledger.Log) error {
 				return anyOf(sent, errors.New("the request has no valid batch"), func(sent logfile.Batch) error {
+					if duplicate {
+						return m.storedSomewhere(log, &sent, req.Acks)
+					}
 					return m.stored(log, &sent, p.BaseOffset, req.Acks)
 				})
 			})
@@ -71,7 +76,8 @@ func sentBatches(req *kmsg.ProduceRequest, name string, id meta.UUID, index int3
 func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, acks int16) error {
 	absent := fmt.Errorf("the node has not written the batch at offset %d", offset)
 	same := slices.DeleteFunc(slices.Clone(log.EndingAt(offset+int64(sent.Count))), func(b *ledger.Batch) bool {
-		if b.Base != offset || b.ProducerID != sent.ProducerID || !b.HeldBy(m.sender.ID) {
+		// A replica may know a deleted batch from the producer state of another.
+		if b.Base != offset || b.ProducerID != sent.ProducerID || !b.HeldBy(m.sender.ID) && b.Last >= log.Start {
 			return true
 		}
 		if b.ProducerID < 0 {
@@ -85,6 +91,15 @@ func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, ack
 		}
 		return m.syncedIfDue(b)
 	})
+}
+
+// storedSomewhere is stored for a response without an offset. It checks the batch that has the last sequence.
+func (m *message) storedSomewhere(log *ledger.Log, sent *logfile.Batch, acks int16) error {
+	same := slices.DeleteFunc(slices.Clone(log.Batches), func(b *ledger.Batch) bool {
+		behind := (sent.LastSequence() - b.BaseSequence) & (1<<31 - 1)
+		return b.ProducerID != sent.ProducerID || b.ProducerEpoch != sent.ProducerEpoch || b.IsControl() || int64(behind) > b.Last-b.Base
+	})
+	return anyOf(same, errors.New("the duplicate was never written"), func(b *ledger.Batch) error { return m.stored(log, &b.Batch, b.Base, acks) })
 }
 
 // syncedIfDue requires that the sender has synced a batch if the topic counts only synced records.

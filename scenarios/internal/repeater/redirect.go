@@ -4,7 +4,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -129,13 +128,6 @@ func asConsumer(req kmsg.Request) {
 		leaveSession(fetch)
 		fetch.ReplicaID, fetch.ReplicaState.ID, fetch.MaxWaitMillis = -1, -1, min(fetch.MaxWaitMillis, 50)
 	}
-}
-
-// mayDuplicate reports whether the protocol bears a late copy of a node's request. A marker of
-// version 1 would end the producer's next transaction (KAFKA-17754).
-func mayDuplicate(req kmsg.Request) bool {
-	markers, ok := req.(*kmsg.WriteTxnMarkersRequest)
-	return !ok || !slices.ContainsFunc(markers.Markers, func(m kmsg.WriteTxnMarkersRequestMarker) bool { return m.TransactionVersion < 2 })
 }
 
 func oneOf[V any](rng *rand.Rand, from ...V) V { return from[rng.IntN(len(from))] }

@@ -67,7 +67,7 @@ func (r *Repeater) repeat(t *task.T, o *original) {
 	case o.accepted && r.Rand.IntN(3) > 0 && r.sendStale(t, o):
 	case !o.fromNode:
 		r.sendHarmless(t, o)
-	case mayDuplicate(o.request()):
+	default:
 		// The client id numbers a node's request, so the controller can tell that it has seen it.
 		if r.send(t, o.listener, o.clientID, o.request()) != nil {
 			r.run.World.Probe("repeated-duplicate")

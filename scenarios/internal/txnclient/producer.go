@@ -18,7 +18,7 @@ const Keys = 6
 // Producer runs a consume-transform-produce loop. Producers with the same TxnID fence each other.
 //
 // Version 1 of the protocol cannot tell a delayed request from one of the next transaction
-// (KAFKA-17754). A version 1 producer therefore gets a new epoch whenever one may be on its way.
+// (KAFKA-17754). A version 1 producer therefore gets a new epoch whenever one of its own may be on its way.
 type Producer struct {
 	*Client
 	TxnID   string // also the consumer group
@@ -31,17 +31,14 @@ type Producer struct {
 	// One step in so many outlasts Timeout, is delivered again later, or aborts a transaction whose
 	// Produce is in flight. 0 is never.
 	StallOdds, DuplicateOdds, CancelOdds int
-	// LostMarkers counts the occasions on which a broker may have left a marker on its way.
-	LostMarkers func() int
 	// Probe notes that something rare was reached.
 	Probe func(name string)
 
-	id          int64
-	epoch       int16
-	sequences   map[Partition]int32
-	lostMarkers int // when the epoch began
-	delayed     *task.Group
-	retry       func() // of an abandoned Produce
+	id        int64
+	epoch     int16
+	sequences map[Partition]int32
+	delayed   *task.Group
+	retry     func() // of an abandoned Produce
 }
 
 // Run runs transactions until it has tried enough or the run ends.
@@ -79,7 +76,7 @@ func (p *Producer) begin() *transaction.Txn {
 
 // init gets a new epoch, as the same instance or as a new one.
 func (p *Producer) init(t *task.T) bool {
-	p.lostMarkers, p.unanswered = p.LostMarkers(), false
+	p.unanswered = false
 	resp, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.InitProducerIDRequest{
 		Version: p.between(0, 5), TransactionalID: &p.TxnID, TransactionTimeoutMillis: int32(p.Timeout.Milliseconds()), ProducerID: p.id, ProducerEpoch: p.epoch,
 	})
@@ -145,7 +142,7 @@ func (p *Producer) enlist(t *task.T, req kmsg.Request) bool {
 		return true
 	}
 	_, ok := p.send(t, txnCoordinator(p.TxnID), req)
-	return ok && p.lostMarkers == p.LostMarkers()
+	return ok
 }
 
 // version draws a request version for the producer's protocol.

@@ -11,9 +11,7 @@ import (
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 	"seedlog/node/coord"
-	"seedlog/node/event"
 	"seedlog/node/meta"
-	"seedlog/node/peer"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/txnclient"
@@ -27,7 +25,6 @@ type transactions struct {
 	// The partitions of a topic that keeps everything, of a compacted one and of __transaction_state.
 	logs, tables, states []txnclient.Partition
 	pipelines            []*txnclient.Producer // one of each transactional id
-	lostMarkers          int
 	// stuck is set if no transaction could commit after the faults were healed.
 	stuck bool
 	// pending is what the final reader was still waiting for when its time ran out.
@@ -148,7 +145,7 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 	p = &txnclient.Producer{
 		TxnID: id, V2: w.rng.IntN(2) == 0, Timeout: harness.LogUniform(w.rng, 200*time.Millisecond, 5*time.Second), Txns: r.Ops / 10,
 		Input: input, Logs: w.logs, Tables: w.tables, StallOdds: odds(), DuplicateOdds: odds(), CancelOdds: int(harness.LogUniform[int64](w.rng, 3, 48)),
-		LostMarkers: func() int { return w.lostMarkers }, Probe: r.World.Probe,
+		Probe: r.World.Probe,
 	}
 	p.Client, group = w.client(r)
 	return p, group, fmt.Sprintf("transactional %s v2=%v timeout=%v", id, p.V2, p.Timeout.Round(time.Millisecond))
@@ -163,15 +160,4 @@ func (w *transactions) Start(r *harness.Run) {
 		found := w.history.CheckBeforeLoss(logsAmong(logs, w.logs), logsAmong(logs, w.tables))
 		r.Verdict.Merge(checker.Verdict{Violations: found})
 	})
-	r.Observe(func(_ *harness.Server, e event.Event) {
-		if lost, ok := e.(peer.Lost); ok && lost.Client == "transaction markers" || isShardLoad(e) {
-			w.lostMarkers++
-		}
-	})
-}
-
-func isShardLoad(e event.Event) bool {
-	shard, _ := e.(coord.TxnShardEvent)
-	_, ok := shard.Event.(coord.ShardLoaded)
-	return ok
 }

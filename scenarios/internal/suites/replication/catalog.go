@@ -10,6 +10,11 @@ import (
 var Scenarios = []harness.Scenario{
 	{Name: "high-watermark", Doc: "with the leader at offset 5 and followers at 5 and 4, the high watermark is 4", Run: highWatermarkExample},
 	{Name: "acks-table", Doc: "five combinations of acks and min.insync.replicas give the specified results", Run: acksTable},
+	{Name: "uncommitted-duplicate", Doc: "DUPLICATE_SEQUENCE_NUMBER waits until the batch is committed", Run: uncommittedDuplicate},
+	{Name: "overtaken-first-batch", Doc: "KAFKA-15591: later batches of a new producer do not lock out its first", Run: overtakenFirstBatch},
+	{Name: "retries-after-restart", Doc: "invariant I17: retries are recognized after a start from Kafka's snapshots", Run: retriesAfterRestart},
+	{Name: "retries-at-rebuilt-replica", Doc: "invariant I17: a replica that starts at its leader's log start gets the producers", Run: retriesAtRebuiltReplica},
+	{Name: "retries-after-lost-snapshots", Doc: "invariant I17: followers and leaders get lost producers from another replica", Run: retriesAfterLostSnapshots},
 	{Name: "cut-after-failover", Doc: "KIP-101: the old leader truncates 200 unreplicated records", Run: cutAfterFailover},
 	{Name: "unclean-off", Doc: "without unclean elections, a partition waits for the replica that has all records", Run: uncleanOff},
 	{Name: "unclean-on", Doc: "an unclean election loses only the records that it may lose", Run: uncleanOn},

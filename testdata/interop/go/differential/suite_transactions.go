@@ -17,6 +17,8 @@ var transactionsAllowed = []allowance{
 		"Both fence the stale producer. Kafka first aborts the transaction of its successor."},
 	{"InitProducerID v*: init, ongoing, epoch +1", "ErrorCode: seedlog=*PRODUCER* kafka=NONE",
 		"Kafka aborts before it checks the epoch, so an epoch that nobody was given passes on the retry."},
+	{"EndTxn v5: commit=true, *, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=INVALID_TXN_STATE",
+		"Kafka Streams recovers only from PRODUCER_FENCED after a timeout (KAFKA-20785)."},
 	{"EndTxn v5: * in version 1, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=*",
 		"Version 1 bumped no epoch, so this is no retry. Kafka can give the fenced producer its successor's epoch."},
 }

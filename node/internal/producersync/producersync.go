@@ -1,0 +1,115 @@
+// Package producersync copies the state of producers whose batches are deleted from one replica to another.
+//
+// The request is a ListOffsets with a tagged field in each partition: the topic ID, and the int64 offset of the
+// asker's first segment. Any replica responds with the same field, which holds a [producer.State.Encode], or is
+// empty if the asker should try again. Kafka and earlier releases ignore it, and the asker does without.
+package producersync
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/storage"
+	"seedlog/storage/producer"
+)
+
+const (
+	tag = 10021
+	// ResponseBytes is the size from which a response takes no further state.
+	ResponseBytes = 8 << 20
+	// stateBytesMax keeps a response within what a peer reads. It is about 700,000 producers.
+	stateBytesMax = 80 << 20
+
+	earliestTimestamp = -2
+)
+
+// ErrNotReady says that the other replica cannot export its state yet.
+var ErrNotReady = errors.New("the other replica cannot send its producer state yet")
+
+// Query asks for the producers below an offset.
+type Query struct {
+	Topic                  string
+	TopicID                [16]byte
+	Partition, LeaderEpoch int32
+	Offset                 int64
+}
+
+// Request returns the request of a broker's queries.
+func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.Version, req.ReplicaID = 7, self
+	for _, q := range queries {
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = q.Partition, q.LeaderEpoch, earliestTimestamp
+		p.UnknownTags.Set(tag, binary.BigEndian.AppendUint64(q.TopicID[:], uint64(q.Offset)))
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != q.Topic {
+			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.Topic})
+		}
+		topic := &req.Topics[len(req.Topics)-1]
+		topic.Partitions = append(topic.Partitions, p)
+	}
+	return req
+}
+
+func field(tags *kmsg.Tags) (value []byte, ok bool) {
+	tags.Each(func(key uint32, b []byte) {
+		if key == tag {
+			value, ok = b, true
+		}
+	})
+	return value, ok
+}
+
+// Asked returns the query in a partition of a request, without the topic's name.
+func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
+	b, _ := field(&p.UnknownTags)
+	if len(b) != 24 {
+		return q, false
+	}
+	return Query{TopicID: [16]byte(b), Partition: p.Partition, LeaderEpoch: p.CurrentLeaderEpoch, Offset: int64(binary.BigEndian.Uint64(b[16:]))}, true
+}
+
+// Only reports whether a topic of a request has queries and nothing else.
+func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
+	for i := range topic.Partitions {
+		if _, ok := Asked(&topic.Partitions[i]); !ok {
+			return false
+		}
+	}
+	return len(topic.Partitions) > 0
+}
+
+// Respond adds the log's state to a response and returns its size. Without a log, the asker tries again.
+func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
+	var value []byte
+	if log != nil {
+		state, err := storage.ProducerHistory{Log: log}.Export(t, q.Offset)
+		if err == nil && state != nil {
+			value = state.Encode(state.End())
+		}
+		if err == nil && (state == nil || len(value) > stateBytesMax) {
+			return 0
+		}
+	}
+	out.UnknownTags.Set(tag, value)
+	return len(value)
+}
+
+// Result returns the state in the response to the query. It is nil if the other replica has none to give.
+func (q Query) Result(resp kmsg.Response) (*producer.State, error) {
+	for _, topic := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for i := range topic.Partitions {
+			if p := &topic.Partitions[i]; p.Partition != q.Partition || topic.Topic != q.Topic {
+				continue
+			} else if value, ok := field(&p.UnknownTags); len(value) > 0 {
+				return producer.Decode(value)
+			} else if ok {
+				return nil, ErrNotReady
+			}
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/producersync"
+	"seedlog/node/partition"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+// A replica that lacks its storage.ProducerHistory would store a retry twice. A follower gets it from its leader
+// before it fetches, and so before it joins the ISR. A leader asks the ISR before it appends for a producer.
+
+const (
+	// historyQueries is how many partitions a follower asks about between two fetches.
+	historyQueries = 128
+	// historyTimeout is how long a Produce request waits for one follower.
+	historyTimeout = 2 * time.Second
+)
+
+func (p *Partition) historyQuery(epoch int32) (q producersync.Query, missing bool) {
+	offset, missing := storage.ProducerHistory{Log: p.log}.Missing()
+	return producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: offset}, missing
+}
+
+// lacksHistory reports that the follower must ask for producers before it fetches.
+func (x *followed) lacksHistory() bool {
+	q, missing := x.p.historyQuery(x.epoch)
+	return missing && x.noHistoryAt != q.Offset+1
+}
+
+// fetchHistories asks the leader for the producers of the partitions that compose has left out.
+func (f *fetcher) fetchHistories(t *task.T) {
+	list := f.lacking[:min(len(f.lacking), historyQueries)]
+	f.lacking = nil
+	queries := make([]producersync.Query, len(list))
+	for i, x := range list {
+		queries[i], _ = x.p.historyQuery(x.epoch)
+	}
+	resp, err := f.do(t, producersync.Request(f.m.self, queries...))
+	if err != nil {
+		f.failed(t, err)
+		return
+	}
+	for i, x := range list {
+		if err := x.takeHistory(t, queries[i], resp); err != nil {
+			x.failures++
+			x.notUntil = t.Now().Add(f.pause(x.failures))
+			f.m.emit(x.p.refusal(0, err))
+		} else if _, missing := x.p.historyQuery(x.epoch); missing {
+			x.noHistoryAt = queries[i].Offset + 1
+		}
+	}
+}
+
+func (x *followed) takeHistory(t *task.T, q producersync.Query, resp kmsg.Response) error {
+	x.p.role.Enter(t)
+	defer x.p.role.Leave(t)
+	if !x.p.follows(x.epoch) {
+		return nil
+	}
+	return x.p.importHistory(t, q, resp)
+}
+
+func (p *Partition) importHistory(t *task.T, q producersync.Query, resp kmsg.Response) error {
+	state, err := q.Result(resp)
+	if state == nil {
+		return err
+	}
+	defer p.m.diskCalls.Begin(t).End()
+	return storage.ProducerHistory{Log: p.log}.Import(t, state)
+}
+
+// historySearch is a leader's progress in asking the ISR. Under Partition.mu.
+type historySearch struct {
+	next   int32         // the first partition epoch whose ISR has not been asked
+	giveUp clock.Instant // when an unreachable follower stops holding up producers, or 0
+}
+
+// searchHistory completes a leader's producers from the ISR of reg before it appends a client's batch. Until all
+// have responded, and at most for replica.lag.time.max.ms, the error is partition.ErrNotEnoughReplicas.
+func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch []byte) (failure error) {
+	for _, id := range reg.ISR {
+		q, missing := p.historyQuery(reg.LeaderEpoch)
+		if !missing || id == p.m.self || p.m.dial == nil {
+			continue
+		}
+		if h, err := record.ParseHeader(batch); err != nil || !h.HasProducerID() {
+			return nil
+		}
+		if err := p.askHistory(t, id, q); err != nil {
+			failure = fmt.Errorf("%s: %w: waiting for the producer state of broker %d: %v", p, partition.ErrNotEnoughReplicas, id, err)
+		}
+	}
+	_, missing := p.historyQuery(reg.LeaderEpoch)
+	now, patience := t.Now(), p.m.isr.lagMax()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(patience)); missing && failure != nil && now < p.history.giveUp {
+		return failure
+	}
+	p.history = historySearch{next: reg.PartitionEpoch + 1}
+	return nil
+}
+
+func (p *Partition) askHistory(t *task.T, broker int32, q producersync.Query) error {
+	addr, ok := brokerAddr(p.m.image.Load(), broker, p.m.listener)
+	if !ok {
+		return errNoAddress
+	}
+	remote := p.m.dial("producer state")
+	defer remote.Close()
+	resp, err := remote.Do(t, addr, producersync.Request(p.m.self, q), t.Now().Add(historyTimeout))
+	if err != nil {
+		return err
+	}
+	p.role.Enter(t)
+	defer p.role.Leave(t)
+	if !p.Leads(q.LeaderEpoch) {
+		return ErrNotLeader
+	}
+	return p.importHistory(t, q, resp)
+}

@@ -1,0 +1,151 @@
+package replication
+
+import (
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// sequencer is an idempotent producer whose batches have one record with a timestamp in 1970.
+type sequencer struct {
+	*script.Script
+	topic *client.Topic
+}
+
+func newSequencer(s *script.Script, replicas ...int32) sequencer {
+	return sequencer{s, s.ReplicatedTopic("t", replicas, [2]string{"internal.segment.bytes", "1200"}, [2]string{"retention.ms", "-1"})}
+}
+
+// send expects a code, and after a success the offset that equals the sequence.
+func (s sequencer) send(node int32, acks int16, sequence int32, want *kerr.Error) {
+	s.ClientAt(node, "produce", func(t *task.T, p *client.Plain) {
+		batch := script.Batch(1000, client.BatchSpec{ProducerID: 7, BaseSequence: sequence}, 1, 300, int(sequence))
+		req := client.ProduceRequest(s.topic, 0, 9, acks, batch)
+		req.TimeoutMillis = 3000
+		var a client.Produced
+		var err error
+		script.RetryWhileStale(t, func() int16 {
+			var resp kmsg.Response
+			if resp, err = p.Call(t, req); err == nil {
+				got := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+				a.Code, a.Base = got.ErrorCode, got.BaseOffset
+			}
+			return a.Code
+		})
+		s.Must(err == nil && kerr.TypedErrorForCode(a.Code) == want && (want != nil || a.Base == int64(sequence)), "I17",
+			"node %d: sequence %d got %s at offset %d, want %v (%v)", node, sequence, client.CodeName(a.Code), a.Base, want, err)
+	})
+}
+
+// sendEight stores the sequences 0 to 7.
+func (s sequencer) sendEight(node int32, acks int16) {
+	for sequence := range int32(8) {
+		s.send(node, acks, sequence, nil)
+	}
+}
+
+// retryEight expects that a leader recognizes them.
+func (s sequencer) retryEight(node int32) {
+	s.AwaitLeader(s.topic, node)
+	for sequence := range int32(8) {
+		if sequence < 3 {
+			s.send(node, -1, sequence, kerr.DuplicateSequenceNumber)
+		} else {
+			s.send(node, -1, sequence, nil)
+		}
+	}
+}
+
+func (s sequencer) deleteEight(node int32) {
+	s.ClientAt(node, "delete records", func(t *task.T, p *client.Plain) {
+		s.ExpectCode(s.DeleteRecords(t, p, s.topic, 8), nil, "delete records")
+	})
+}
+
+// restartWithout removes the partition's files that have the suffix while the node is stopped.
+func (s sequencer) restartWithout(node int32, suffix string) {
+	s.Stop(node)
+	dir, _, _ := script.LocateReplica(s.Node(node), "t-0")
+	removed := 0
+	for _, in := range s.Node(node).Disk.List(dir + "/t-0") {
+		if strings.HasSuffix(in.Name, suffix) {
+			s.Node(node).Disk.RemoveFile(dir + "/t-0/" + in.Name)
+			removed++
+		}
+	}
+	s.Must(removed > 0, "I17", "node %d has no %s file", node, suffix)
+	s.Start(node)
+}
+
+func uncommittedDuplicate(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "600000")
+	r.Set("partial.failure.timeout.ms", "600000")
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := newSequencer(sc, 4, 5)
+		s.Disconnect(4, 5)
+		s.sendEight(4, 1)
+		s.send(4, -1, 0, kerr.RequestTimedOut)
+		s.Reconnect()
+		s.AwaitHighWatermark(4, s.topic, 8)
+		s.retryEight(4)
+	})
+}
+
+func overtakenFirstBatch(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := newSequencer(sc, 4, 5)
+		s.send(4, -1, 1, kerr.NotEnoughReplicas)
+		s.send(4, -1, 2, kerr.NotEnoughReplicas)
+		s.sendEight(4, -1)
+	})
+}
+
+func retriesAfterRestart(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := newSequencer(sc, 4)
+		s.sendEight(4, -1)
+		s.restartWithout(4, ".producers") // as Kafka and earlier releases leave a log
+		s.retryEight(4)
+	})
+}
+
+func retriesAtRebuiltReplica(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := newSequencer(sc, 4, 5)
+		s.Stop(5)
+		s.sendEight(4, -1)
+		s.deleteEight(4)
+		s.PowerOff(4)
+		s.Start(4, 5)
+		s.AwaitISR(s.topic, 2)
+		s.Stop(4)
+		s.retryEight(5)
+		s.Stop(5)
+		s.Start(5)
+		s.retryEight(5)
+	})
+}
+
+func retriesAfterLostSnapshots(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := newSequencer(sc, 4, 5)
+		s.sendEight(4, -1)
+		s.deleteEight(4)
+		s.restartWithout(5, ".snapshot") // a follower
+		s.AwaitISR(s.topic, 2)
+		s.Stop(4)
+		s.retryEight(5)
+		s.restartWithout(5, ".snapshot") // the leader
+		s.Start(4)
+		s.AwaitISR(s.topic, 2)
+		s.Wait(time.Second) // until the leader knows that ISR
+		s.retryEight(5)
+	})
+}

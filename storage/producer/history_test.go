@@ -1,0 +1,124 @@
+package producer
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"reflect"
+	"testing"
+
+	"seedlog/storage/record"
+)
+
+const dayMs = 24 * 3600 * 1000
+
+func single(id int64, sequence int32) *Append {
+	return &Append{ProducerID: id, FirstSeq: sequence, LastSeq: sequence, FirstOffset: int64(sequence), LastOffset: int64(sequence), MaxTimestamp: int64(sequence) - 1}
+}
+
+// wrote applies the sequences [from, to) of a producer on day 10.
+func wrote(s *State, id int64, from, to int32) *State {
+	s.SetClock(10 * dayMs)
+	for sequence := from; sequence < to; sequence++ {
+		s.Apply(single(id, sequence))
+	}
+	return s
+}
+
+func TestFullSnapshotKeepsAllAndReadsAsKafkas(t *testing.T) {
+	s := wrote(wrote(NewWithoutHistory(1, dayMs), math.MaxInt64, 0, 2), 7, 0, 8)
+	s.ApplyMarker(&Marker{ProducerID: 7, Offset: 8, Timestamp: 10 * dayMs})
+	full := s.FullSnapshot()
+	if got, err := Restore(9, full, 20*dayMs); err != nil || !reflect.DeepEqual(got.sorted(), s.sorted()) || !got.Incomplete() {
+		t.Errorf("restored %+v, %v", got, err)
+	}
+	if got, err := Decode(s.Encode(9)); err != nil || !bytes.Equal(got.FullSnapshot(), full) {
+		t.Errorf("decoded %+v, %v", got, err)
+	}
+	if !bytes.Equal(Abridge(full), s.Snapshot()) {
+		t.Error("the abridged snapshot is not Kafka's")
+	}
+	entries, err := DecodeSnapshot(full)
+	old := NewState(0)
+	if old.Load(9, entries, 10*dayMs, dayMs); err != nil || old.Len() != 1 || len(old.Ongoing()) > 0 {
+		t.Errorf("an earlier release loads %+v, %v", old.Entries(), err)
+	}
+}
+
+func TestFullSnapshotOfAnotherHistoryIsNotBelieved(t *testing.T) {
+	s := wrote(NewState(0), 7, 0, 3)
+	for _, full := range [][]byte{nil, s.FullSnapshot()[:60], wrote(NewState(0), 7, 0, 8).FullSnapshot()} {
+		got, err := RestorePair(3, s.Snapshot(), full, dayMs)
+		if err != nil || !got.Incomplete() || got.entries[7].n != 1 || got.entries[7].LastSeq() != 2 {
+			t.Errorf("with %d bytes: %+v, %v", len(full), got, err)
+		}
+	}
+}
+
+func TestProducersExpireByTheBrokersClock(t *testing.T) {
+	s := wrote(NewState(0), 7, 0, 1)
+	s.Apply(&Append{ProducerID: 8, MaxTimestamp: math.MaxInt64})
+	kafkas, _ := Restore(1, s.Snapshot(), 10*dayMs)
+	for _, s := range []*State{s, kafkas} {
+		if early, due := s.Expire(11*dayMs-1, dayMs), s.Expire(11*dayMs, dayMs); early != 0 || due != 2 {
+			t.Errorf("%d expired early, and %d in time", early, due)
+		}
+	}
+}
+
+func TestMergeEqualsAReplayOfTheWholeLog(t *testing.T) {
+	for start := int32(1); start <= 8; start++ {
+		for exported := start; exported <= 8; exported++ {
+			s := wrote(NewWithoutHistory(int64(start), dayMs), 7, start, 8)
+			s.Merge(wrote(NewState(0), 7, 0, exported))
+			if !bytes.Equal(s.FullSnapshot(), wrote(NewState(0), 7, 0, 8).FullSnapshot()) {
+				t.Errorf("start %d, exported at %d: %+v", start, exported, s.Entries())
+			}
+		}
+	}
+}
+
+func TestGapIsNoDuplicateAfterAllSequencesWereUsed(t *testing.T) {
+	s := NewState(0)
+	s.Apply(&Append{ProducerID: 7, LastSeq: math.MaxInt32, LastOffset: math.MaxInt32})
+	if _, _, err := s.Check(single(7, 5)); !errors.Is(err, ErrOutOfOrder) {
+		t.Error(err)
+	}
+}
+
+func TestUnknownProducerBeginsWithItsOldestBatch(t *testing.T) {
+	s := NewState(0)
+	for i, step := range []struct {
+		leaderEpoch, sequence int32
+		want                  error
+	}{{0, 41, ErrUnconfirmed}, {1, 41, ErrUnconfirmed}, {1, 42, ErrUnconfirmed}, {1, 40, ErrUnconfirmed}, {1, 41, ErrOutOfOrder}, {1, 40, nil}} {
+		if err := s.CheckFirst(single(7, step.sequence), step.leaderEpoch, true); !errors.Is(err, step.want) {
+			t.Errorf("step %d: %v, want %v", i, err, step.want)
+		}
+	}
+}
+
+// librdkafka aborts its transaction after OUT_OF_ORDER_SEQUENCE_NUMBER.
+func TestExpiredTransactionalProducerMayPipeline(t *testing.T) {
+	s := NewState(0)
+	for sequence := int32(40); sequence < 45; sequence++ {
+		v, _ := s.StartVerification(7, 0, sequence, 0)
+		admitted := s.AdmitTxn(&record.Header{ProducerID: 7, BaseSequence: sequence}, TxnCheck{Verify: true, Verification: v})
+		if err := s.CheckFirst(single(7, sequence), 0, true); admitted != nil || !errors.Is(err, ErrUnconfirmed) {
+			t.Errorf("sequence %d: %v, %v", sequence, admitted, err)
+		}
+	}
+}
+
+func TestMarkerThatItsRetryOvertookIsRefused(t *testing.T) {
+	s := NewState(0)
+	h, _ := record.ParseHeader(record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Commit}, 0))
+	for _, step := range []struct {
+		Attempt
+		late bool
+	}{{Attempt{3, 2}, false}, {Attempt{3, 1}, true}, {Attempt{3, 2}, true}, {Attempt{4, 1}, false}, {Attempt{3, 9}, true}, {Attempt{}, false}} {
+		if err := s.AdmitTxn(&h, TxnCheck{Attempt: step.Attempt}); (err != nil) != step.late {
+			t.Errorf("%+v: %v", step, err)
+		}
+	}
+}

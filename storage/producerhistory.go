@@ -1,0 +1,99 @@
+package storage
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
+)
+
+// ProducerHistory is what a log knows of the producers below its first segment. Their batches are gone, so a
+// log that starts again at its leader's log start, or has lost its snapshots, gets it from another replica.
+type ProducerHistory struct{ Log *Log }
+
+// Missing reports whether the log may lack live producers, and where its first segment begins.
+func (h ProducerHistory) Missing() (below int64, missing bool) {
+	l := h.Log
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if segs := *l.segs.Load(); len(segs) > 0 && l.producers.Incomplete() {
+		return segs[0].Base, true
+	}
+	return 0, false
+}
+
+// Export returns the state at the offset, or at the first segment if that begins later. It is nil if the log
+// ends earlier or is damaged there. After an error, the caller can try again.
+func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error) {
+	l := h.Log
+	look, segs := l.Standing(-1), *l.segs.Load()
+	if err := l.Err(); err != nil || len(segs) == 0 || offset > look.LogEnd {
+		return nil, err
+	}
+	state, err := l.folder.ProducersAt(t, max(offset, segs[0].Base))
+	switch {
+	case !l.Stands(look):
+		return nil, ErrInterrupted
+	case errors.Is(err, segment.ErrBadBatch), errors.Is(err, ErrCorrupt):
+		return nil, nil
+	}
+	return state, err
+}
+
+// Import merges another replica's Export into the state and the snapshots. It ignores one from above the log
+// end, or from below the first segment: the batches in between are unknown.
+func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
+	w := h.Log.enter(t)
+	defer w.gate.Leave(t)
+	if err := w.Err(); err != nil {
+		return err
+	}
+	first, missing := h.Missing()
+	if !missing || other.End() < first || other.End() > w.LogEndOffset() {
+		return nil
+	}
+	if other.Len() > 0 { // otherwise a crash only costs another request
+		if err := w.withdrawPoint(t, anyPoint); err != nil {
+			return err
+		}
+		w.uncover(t, w.active().Size())
+		if err := h.mergeSnapshots(t, first, other); err != nil {
+			return w.failed(t, err)
+		}
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.producers.Merge(other)
+	return nil
+}
+
+// mergeSnapshots creates the snapshot of the first segment, and completes the later ones. Each says whether it
+// is complete, so a crash or a full disk may leave any of them out. Under the Gate.
+func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.State) error {
+	f := h.Log.folder
+	offsets, err := f.Snapshots(t)
+	if err != nil {
+		return err
+	}
+	for i, offset := range append([]int64{first}, offsets...) {
+		state, err := f.ReadProducers(t, offset)
+		switch lost := errors.Is(err, disk.ErrNotExist) || errors.Is(err, producer.ErrSnapshot); {
+		case i > 0 && (lost || offset <= first):
+			continue
+		case lost:
+			state = f.NoProducers(t, first)
+		case err != nil:
+			return err
+		}
+		if !state.Incomplete() {
+			continue
+		}
+		state.Merge(other)
+		if err := f.ReplaceSnapshotIfRoom(t, offset, state.FullSnapshot()); err != nil {
+			return err
+		}
+	}
+	return f.Disk().SyncDir(t, f.HeldPath())
+}
