@@ -13,6 +13,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
+	"seedlog/storage"
 )
 
 // dirPaths lists log.dirs and the metadata log directory, each once.
@@ -80,13 +81,26 @@ func (l *life) inspect(t *task.T) (*quorum.Inspection, error) {
 	}
 	l.unreadable = found.Unreadable
 	in, err := quorum.Inspect(t, l.h.Disk, l.cfg.MetadataLogDir, l.quorumConfig())
-	if err == nil {
+	if err = withMetadataRemedy(err); err == nil {
 		err = InspectTakeover(t, l.h.Disk, in, l.cfg.NodeID, nil)
+	}
+	if err == nil && len(in.Obstacles) == 0 {
+		readable := slices.DeleteFunc(paths, func(dir string) bool { return l.unreadable[dir] != nil })
+		err = in.CheckLogDirs(t, l.h.Disk, l.cfg.MetadataLogDir, readable, l.quorumConfig())
 	}
 	if err != nil {
 		return nil, l.unchanged(err)
 	}
 	return in, nil
+}
+
+// withMetadataRemedy says what to do about a metadata log that is damaged or lacks files.
+func withMetadataRemedy(err error) error {
+	if !errors.Is(err, quorum.ErrLost) && !errors.Is(err, quorum.ErrSnapshot) && !errors.Is(err, storage.ErrCorrupt) {
+		return err
+	}
+	return fmt.Errorf(`%w; put its files back, or move %s-0 out of the log directory, and the node fetches it from the other voters; if none has it, run "seedlog quorum recover" instead`,
+		err, quorum.ClusterMetadata)
 }
 
 func (l *life) unchanged(cause error) error {

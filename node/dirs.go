@@ -141,22 +141,33 @@ func (l *life) openMetadata(t *task.T) error {
 		}
 		log, err := d.Open(t, quorum.ClusterMetadata, quorum.ClusterMetadataID(), 0, metadataLogConfig(l.cfg.MetadataLog()))
 		if err != nil {
-			return fmt.Errorf("metadata log in %s: %w", d.Path(), err)
+			return withMetadataRemedy(fmt.Errorf("metadata log in %s: %w", d.Path(), err))
 		}
 		env := quorum.Env{
 			RT: l.h.RT, Disk: d.Disk(), Net: l.h.Net, Rand: l.h.Rand("quorum"), Events: l.h.Events, LeaderMoved: l.leaderMoved,
 			Credentials: l.authn.ToControllers(),
 			TagFetch:    l.n.reports.Send,
+			DataDirs:    func() []*storage.Dir { return dataOnly(l.dirs) },
 			DiskFull:    d.Full,
 			DiskCalls:   &l.diskCalls,
 			HeldBack:    func() bool { return l.cfg.IsBroker && !l.hosted.IsSet() },
 		}
 		l.quorum, err = quorum.Open(t, env, l.quorumConfig(), log, d.Path()+"/"+log.Name())
 		if err != nil {
-			return err
+			return withMetadataRemedy(err)
 		}
 	}
 	return nil
+}
+
+// dataOnly returns the directories that hold partitions and not the metadata log.
+func dataOnly(dirs []*openDir) (out []*storage.Dir) {
+	for _, d := range dirs {
+		if d.data && !d.metadata {
+			out = append(out, d.Dir)
+		}
+	}
+	return out
 }
 
 // recoverLogs recovers the logs of all directories at once, when the first metadata is

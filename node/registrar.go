@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +17,8 @@ import (
 type registrar struct {
 	l           *life
 	incarnation meta.UUID
+	// displaced is the pause before the registration of another process with this node.id is replaced.
+	displaced time.Duration
 }
 
 func newRegistrar(l *life) *registrar {
@@ -23,6 +26,8 @@ func newRegistrar(l *life) *registrar {
 	l.h.Entropy(r.incarnation[:])
 	return r
 }
+
+var errDisplaced = errors.New("another process has registered with this node.id: give each node a node.id of its own")
 
 // registerMax bounds one attempt.
 const registerMax = 5 * time.Second
@@ -32,9 +37,13 @@ func (r *registrar) run(t *task.T) {
 	if len(r.l.cfg.ControllerListeners) == 0 {
 		return // a quorum of one without a controller listener is nobody's to find
 	}
+	if !r.l.quorum.AwaitCloneCheck(t) {
+		return
+	}
 	if r.l.cfg.AutoJoin {
 		t.Go("quorum joiner", r.l.quorum.AutoJoin)
 	}
+	registered := false
 	for pause := retryMin; !t.Stopping(); {
 		image := r.l.image.Load()
 		known := image.Controller(r.l.cfg.NodeID)
@@ -42,13 +51,34 @@ func (r *registrar) run(t *task.T) {
 			r.l.quorum.WaitPublished(t, image.Offset+1, clock.Never)
 			continue
 		}
+		if registered && known != nil {
+			if !r.reclaims(t) {
+				continue
+			}
+			registered = false
+		}
 		if r.register(t) {
-			pause = retryMin
+			pause, registered = retryMin, true
 			continue
 		}
 		t.Sleep(t.Now().Add(pause))
 		pause = min(2*pause, retryMax)
 	}
+}
+
+// reclaims waits, longer each time, and reports whether to replace another process's registration. Two
+// running processes would otherwise replace each other's without end. The one that is the voter wins.
+func (r *registrar) reclaims(t *task.T) bool {
+	r.displaced = min(max(2*r.displaced, retryMax), registerMax)
+	if !t.Sleep(t.Now().Add(r.displaced)) {
+		return false
+	}
+	known := r.l.image.Load().Controller(r.l.cfg.NodeID)
+	if known != nil && known.IncarnationID == r.incarnation {
+		return false
+	}
+	noteRequest(r.l.h.Events, "the registration of this controller", errDisplaced)
+	return !r.l.quorum.NamesakeVotes()
 }
 
 // register registers once. It reports whether the metadata shows it, or something newer.

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/mishap"
 	"seedlog/scenarios/internal/random"
 	"seedlog/scenarios/internal/suites/groups"
 	"seedlog/scenarios/internal/suites/protocol"
@@ -46,6 +47,7 @@ func All() []Scenario {
 		groups.Scenarios,
 		replication.Scenarios,
 		quorum.Scenarios,
+		mishap.Scenarios,
 	)
 }
 

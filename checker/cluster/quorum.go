@@ -25,6 +25,9 @@ type Quorum struct {
 	voters    []Voter
 	initial   []Voter
 
+	// replaced holds how far each voter had synced before it lost its disk.
+	replaced []syncedEnd
+
 	image     *image             // of the committed log
 	at        map[int64]replayed // by the ends of its batches
 	snapshots []snapshot         // beyond it, still to be compared
@@ -98,7 +101,42 @@ func ends(batches []logfile.Batch) int64 {
 }
 
 // Forget takes a machine's log away: its disk is a new one.
-func (q *Quorum) Forget(id int32) { q.logs[id-1] = metadataLog{} }
+func (q *Quorum) Forget(id int32) {
+	q.replaced = append(q.replaced, q.synced(id))
+	q.logs[id-1] = metadataLog{}
+}
+
+// syncedEnd is the durable end of the log in one directory.
+type syncedEnd struct {
+	Voter
+	end   int64
+	epoch int32
+}
+
+func (q *Quorum) synced(id int32) syncedEnd {
+	end, epoch := q.logs[id-1].durableEnd()
+	return syncedEnd{Voter{id, q.logs[id-1].directory}, end, epoch}
+}
+
+// AdvanceAcknowledged commits up to end if a majority of the voters has synced that far, on its present disk or
+// on one that it has lost since: an acknowledgement may arrive after that. All later leaders must have the records.
+func (q *Quorum) AdvanceAcknowledged(leader int32, end int64) {
+	all, newest := slices.Clone(q.replaced), q.newestEpoch()
+	for i := range q.logs {
+		all = append(all, q.synced(int32(i+1)))
+	}
+	voters, n := q.inForce(newest), 0
+	for _, v := range voters {
+		if slices.ContainsFunc(all, func(s syncedEnd) bool {
+			return (v == s.Voter || v == Voter{ID: s.ID}) && s.epoch == newest && s.end >= end
+		}) {
+			n++
+		}
+	}
+	if n > len(voters)/2 {
+		q.commit([]*metadataLog{&q.logs[leader-1]}, end)
+	}
+}
 
 // See takes a machine's metadata log as it is now, whose first segment begins at start:
 // batches[:kept] are those of the last time. durable is the offset up to which a power loss

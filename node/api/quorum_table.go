@@ -1,6 +1,8 @@
 package api
 
 import (
+	"bytes"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -91,8 +93,21 @@ func (s *Service) fetchMetadata(t *task.T, r *conn.Request, reply *conn.Reply) {
 	}
 	s.Reports.Receive(fetch)
 	listener := r.Conn.Listener()
+	detachTags(&fetch.UnknownTags)
 	reply.ReleaseBody()
 	resp := s.Quorum.Fetch(t, fetch, listener)
 	resp.SetVersion(fetch.Version)
 	reply.SendBody(resp.AppendTo(reply.Buffer()))
+}
+
+// detachTags copies tagged fields out of the request's buffer. It empties those that are larger than any that
+// the quorum reads, because a waiting request has no memory reserved.
+func detachTags(tags *kmsg.Tags) {
+	const maxBytes = 512
+	tags.Each(func(tag uint32, value []byte) {
+		if len(value) > maxBytes {
+			value = nil
+		}
+		tags.Set(tag, bytes.Clone(value))
+	})
 }

@@ -3,6 +3,7 @@ package quorum
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/quorum/internal/lineage"
 	"seedlog/node/raft"
 	"seedlog/storage"
 )
@@ -14,6 +15,7 @@ const inboxMax = 1024
 type inbound struct {
 	event   raft.Event // of a line; records are the Response's
 	records []byte
+	history *lineage.History // the leader's, if the Response names a snapshot
 	call    *call
 	look    *look
 	install *download

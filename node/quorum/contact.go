@@ -73,6 +73,9 @@ func (h *Host) WithoutLeader(now clock.Instant) string {
 			parts = append(parts, fmt.Sprintf("cannot reach %s: %v", f.addr, f.err))
 		}
 	}
+	if why := standing(h.standing.Load()).explain(); why != "" {
+		parts = append(parts, why)
+	}
 	return strings.Join(parts, "; ")
 }
 

@@ -85,6 +85,9 @@ func Format(t *task.T, d disk.Disk, spec FormatSpec) (map[string]Identity, error
 			return nil, err
 		}
 	}
+	if err := checkMoved(t, d, spec.metadataDir(), dirs); err != nil {
+		return nil, err
+	}
 	ids := found.IDs
 	if len(ids) > 0 && !spec.IgnoreFormatted {
 		for _, dir := range dirs {

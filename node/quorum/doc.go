@@ -3,12 +3,14 @@
 //
 //	<log.dir>/meta.properties          whose directory it is; each log.dir has one
 //	<log.dir>/bootstrap.checkpoint     the records that a new cluster begins with
+//	<log.dir>/metadata-history         which metadata is known to be committed
 //	<metadata.log.dir>/__cluster_metadata-0/
 //	    00000000000000000000.log ...               the metadata log, every append synced
 //	    quorum-state                               epoch, leader, vote; durable before acted on
 //	    00000000000000000000-0000000000.checkpoint the first voters (KIP-853)
 //	    <end offset>-<epoch>.checkpoint            a snapshot of all below end offset
 //	    <snapshot>.<number>.part                   a leader's snapshot being fetched
+//	    catching-up                                the node may have lost records or votes
 //	    superseded                                 the quorum was recovered without this node
 //	<metadata.log.dir>/quorum-backup.<number>/     that folder before a recovery
 //

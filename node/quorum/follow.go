@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/raft"
+	"seedlog/storage/destroy"
 	"seedlog/storage/record"
 )
 
@@ -80,8 +81,8 @@ func (h *Host) checkFetched(b []byte) (batches []byte, controls []control, err e
 // truncate cuts the log where it parts from the leader's. That is never below what is
 // committed: this node, or the leader, has lost what it must not have lost.
 func (h *Host) truncate(t *task.T, offset int64) error {
-	if offset < h.replayed.to {
-		return fmt.Errorf("%w: cannot truncate %s to offset %d, because offsets below %d are committed", ErrLost, h.path, offset, h.replayed.to)
+	if err := destroy.Check(offset, h.log.LogEndOffset(), destroy.Uncommitted{Committed: h.history.end}); err != nil {
+		return fmt.Errorf("%w: cannot truncate %s: %w", ErrLost, h.path, err)
 	}
 	h.emit(Truncated{From: h.log.LogEndOffset(), To: offset})
 	if err := h.log.TruncateTo(t, offset); err != nil {

@@ -71,26 +71,11 @@ func (h *Host) memberRefusal(clusterID *string, tags *kmsg.Tags) int16 {
 }
 
 // refusedGeneration returns a refusedBy if a response has the tag of memberRefusal.
-func refusedGeneration(resp kmsg.Response) (err error) {
-	var tags *kmsg.Tags
-	switch r := resp.(type) {
-	case *kmsg.VoteResponse:
-		tags = &r.UnknownTags
-	case *kmsg.BeginQuorumEpochResponse:
-		tags = &r.UnknownTags
-	case *kmsg.EndQuorumEpochResponse:
-		tags = &r.UnknownTags
-	case *kmsg.FetchResponse:
-		tags = &r.UnknownTags
-	default:
-		return nil
+func refusedGeneration(resp kmsg.Response) error {
+	if value, _ := tagged(tagsOf(resp), generationTag); len(value) == 4 {
+		return refusedBy{int32(binary.BigEndian.Uint32(value))}
 	}
-	tags.Each(func(tag uint32, value []byte) {
-		if tag == generationTag && len(value) == 4 {
-			err = refusedBy{int32(binary.BigEndian.Uint32(value))}
-		}
-	})
-	return err
+	return nil
 }
 
 func (h *Host) supersededError(generation int32) error {

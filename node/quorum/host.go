@@ -65,6 +65,8 @@ type Env struct {
 	DiskCalls *watchdog.DiskCalls
 	// TagFetch, if set, may add tagged fields to each Fetch request. It must not wait.
 	TagFetch func(*kmsg.Tags)
+	// DataDirs, if set, lists the node's other log directories. Each records which metadata is committed.
+	DataDirs func() []*storage.Dir
 }
 
 // Config is what a Host has to know.
@@ -144,11 +146,15 @@ type Host struct {
 	path      string
 	bootstrap []meta.Record
 	listeners []Listener
+	history   history
+	screen    screen
+	conflicts conflicts
 
 	image     task.Published[meta.Image]
 	committed task.Signal // the high watermark, the term or err moved
 	published task.Int64  // the offset that every listener has seen
 	kraft     task.Int64  // the kraft.version that image goes with
+	standing  task.Int64  // the standing of the core
 	shown     task.Signal // published moved
 	work      task.Signal // inbox or pending grew
 	room      task.Signal // inbox shrank
@@ -231,6 +237,8 @@ func Open(t *task.T, env Env, cfg Config, log Log, path string) (*Host, error) {
 	if err := env.Disk.SyncDir(t, path); err != nil {
 		return nil, fmt.Errorf("syncing the names in %s: %w", path, err)
 	}
+	h.history.log, h.history.path, h.conflicts.events = log, path, env.Events
+	h.history.files.init(h)
 	names, err := h.load(t)
 	if err != nil {
 		return nil, err
@@ -239,10 +247,18 @@ func Open(t *task.T, env Env, cfg Config, log Log, path string) (*Host, error) {
 	if err != nil {
 		return nil, err
 	}
-	h.core, err = raft.New(h.coreConfig(state, names))
-	if err != nil {
+	if err := h.history.commit(t, names.committed); err != nil {
 		return nil, err
 	}
+	core := h.coreConfig(state, names)
+	core.Committed, core.Required = h.history.end, h.history.required()
+	if core.CatchingUp, err = beginCatchUp(t, env.Disk, &h.history, &core); err != nil {
+		return nil, err
+	}
+	if h.core, err = raft.New(core); err != nil {
+		return nil, err
+	}
+	h.screen.init(t, h)
 	h.leader = raft.Follow{Epoch: h.core.Epoch(), LeaderID: raft.None}
 	return h, nil
 }
@@ -299,7 +315,10 @@ func (h *Host) Leader() (id, epoch int32) {
 // LeaderAddr is Leader and where its controller listens, "host:port", or "".
 func (h *Host) LeaderAddr() (id, epoch int32, addr string) {
 	f := h.following()
-	return f.LeaderID, f.Epoch, h.address(f.Endpoints)
+	if addr = h.address(f.Endpoints); h.screen.shuns(addr) {
+		return raft.None, f.Epoch, ""
+	}
+	return f.LeaderID, f.Epoch, addr
 }
 
 // Leads reports whether Leader is this node: another one may have its id by mistake.

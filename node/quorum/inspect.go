@@ -18,8 +18,8 @@ var ErrUnsupported = errors.New("unsupported metadata")
 
 // Inspection describes the metadata in a directory.
 type Inspection struct {
-	// Image is the newest snapshot plus the log after it. A directory does not record what is
-	// committed, so every intact batch counts.
+	// Image is the newest snapshot plus the log after it. Every intact batch counts,
+	// committed or not.
 	Image *meta.Image
 	// KRaftVersion is the level of kraft.version, which is not part of an image.
 	KRaftVersion int16
@@ -27,6 +27,9 @@ type Inspection struct {
 	Deleted []*meta.Topic
 	// Obstacles lists why the node cannot serve the metadata. Feature levels come first.
 	Obstacles []error
+
+	voters []record.Voter // the last that were read
+	end    snapshotID     // of what was read
 }
 
 // Err returns nil, or ErrUnsupported with all obstacles on one line.
@@ -76,11 +79,8 @@ type inspector struct {
 	Inspection
 	hasVoters bool
 	unknown   error // of the first record that could not be decoded
-	// The last voters that were read, the end of what was read, and the time of its last record.
-	voters   []record.Voter
-	end      snapshotID
-	lastTime int64
-	damage   error // of the batch after that end, if it is damaged
+	lastTime  int64 // of the last record that was read
+	damage    error // of the batch after it, if it is damaged
 }
 
 func (in *inspector) read(t *task.T, d disk.Disk, path string) error {

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/peer"
 	"seedlog/node/raft"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/destroy"
 )
 
 const (
@@ -163,6 +164,10 @@ func (h *Host) installed(t *task.T, d *download) error {
 	if d.err == nil && d.order.ID.EndOffset <= h.replayed.to {
 		d.err = fmt.Errorf("%w: it ends at offset %d, and this node has already applied offsets below %d", errDownload, d.order.ID.EndOffset, h.replayed.to)
 	}
+	if d.err == nil && !h.history.continuedBy(d.image.Recovery().Generation, idOf(d.order.ID)) {
+		d.err = fmt.Errorf("%w: %w", errDownload, errOtherHistory)
+		h.conflicts.divergedPeer(t, d.order.To.ID)
+	}
 	if d.err != nil {
 		h.emit(SnapshotInstalled{Offset: d.order.ID.EndOffset, Epoch: d.order.ID.Epoch, Err: d.err})
 		h.todo = append(h.todo, raft.SnapshotFailed{ID: d.order.ID})
@@ -189,7 +194,7 @@ func (h *Host) takeOver(t *task.T, d *download) error {
 	if err := h.env.Disk.SyncDir(t, h.path); err != nil {
 		return err
 	}
-	if err := h.log.TruncateFullyAt(t, id.end); err != nil {
+	if err := restartLog(t, h.log, id.end, h.history.end); err != nil {
 		return err
 	}
 	h.log.SetHighWatermark(id.end)
@@ -197,6 +202,9 @@ func (h *Host) takeOver(t *task.T, d *download) error {
 	image, delta := d.image.Since(h.replayed.image)
 	h.adopt(id, d.snapshot, image)
 	h.replayed.to = id.end
+	if err := h.history.install(image.Recovery().Generation, id); err != nil {
+		return err
+	}
 	if err := h.show(delta); err != nil {
 		return err
 	}
@@ -218,7 +226,11 @@ func (h *Host) store(id snapshotID) (older []snapshotID) {
 
 // removeSnapshots removes snapshots that a newer one replaces.
 func (h *Host) removeSnapshots(t *task.T, older []snapshotID) error {
+	newest, _ := raftLog{h}.Snapshot()
 	for _, id := range older {
+		if err := destroy.Check(0, id.end, destroy.Replaced{End: newest.EndOffset}); err != nil {
+			return err
+		}
 		if err := checkpoint.Remove(t, h.env.Disk, h.path+"/"+id.name()); err != nil {
 			return fmt.Errorf("removing an old snapshot: %w", err)
 		}

@@ -177,7 +177,11 @@ func (l *line) exchange(t *task.T, s *raft.Send) inbound {
 		wait += f.MaxWait
 	}
 	sent := t.Now()
-	resp, err := h.dial(t, l.client, addr, h.encode(s), sent.Add(wait))
+	resp, err := h.dial(t, l.client, addr, h.screen.sign(t, h.encode(s)), sent.Add(wait))
+	var from sender
+	if err == nil {
+		from, err = h.screen.accept(t, addr, resp)
+	}
 	if err == nil {
 		if fetch {
 			h.noteResponse(&h.fetchLimit, t.Now().Sub(sent))
@@ -187,7 +191,11 @@ func (l *line) exchange(t *task.T, s *raft.Send) inbound {
 		if reply, records, err = h.decode(resp); err == nil {
 			h.suspectTwin(t, &reply)
 			h.reached(t, addr, fetch && reply.Code == 0)
-			return inbound{event: raft.Response{Seq: s.Seq, Reply: reply}, records: records}
+			in := inbound{event: raft.Response{Seq: s.Seq, Reply: reply}, records: records}
+			if reply.Snapshot != nil {
+				in.history = &from.history
+			}
+			return in
 		}
 		h.suspectRecovery(t, err)
 		h.suspectCluster(addr, err)

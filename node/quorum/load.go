@@ -7,6 +7,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/raft"
 	"seedlog/storage"
+	"seedlog/storage/destroy"
 	"seedlog/storage/record"
 )
 
@@ -15,6 +16,9 @@ import (
 type named struct {
 	sets   []raft.VoterSet
 	levels []raft.Level
+	// committed is how far the log is known to be committed. Even without a history file it shows some of
+	// that: a controller writes nothing before the first record of its epoch is committed.
+	committed int64
 }
 
 // load reads the newest snapshot, and the voters that it and the log after it name.
@@ -37,7 +41,10 @@ func (h *Host) load(t *task.T) (n named, err error) {
 	if err := h.checkSuperseded(t); err != nil {
 		return n, err
 	}
-	if err := h.joinLog(t); err != nil {
+	if n.committed, err = h.history.load(t, raftLog{h}, h.recovery().Generation); err != nil {
+		return n, err
+	}
+	if err := h.joinLog(t, n.committed); err != nil {
 		return n, err
 	}
 	if len(h.bootstrap) == 0 {
@@ -52,15 +59,23 @@ func (h *Host) load(t *task.T) (n named, err error) {
 // joinLog lets the log begin anew where the snapshot ends, if it does not contain what the
 // snapshot does: it lost its end, or power failed after the leader's snapshot was here and
 // before the log was cut that it replaces.
-func (h *Host) joinLog(t *task.T) error {
+func (h *Host) joinLog(t *task.T, committed int64) error {
 	start, end, next := h.log.LogStartOffset(), h.log.LogEndOffset(), h.replayed.next
 	if start > next {
 		return fmt.Errorf("%w: %s begins at offset %d and the newest snapshot ends at %d", ErrLost, h.path, start, next)
 	}
 	if end < next || start < next && h.log.EpochAt(next-1) != h.replayed.image.Epoch {
-		return h.log.TruncateFullyAt(t, next)
+		return restartLog(t, h.log, next, committed)
 	}
 	return nil
+}
+
+// restartLog empties the log, which then begins at the end of a durable snapshot.
+func restartLog(t *task.T, log Log, snapshotEnd, committed int64) error {
+	if err := destroy.Check(log.LogStartOffset(), committed, destroy.Replaced{End: snapshotEnd}); err != nil {
+		return fmt.Errorf("%w: %w", ErrLost, err)
+	}
+	return log.TruncateFullyAt(t, snapshotEnd)
 }
 
 func (h *Host) loadSnapshot(t *task.T, id snapshotID) (n named, err error) {
@@ -111,12 +126,16 @@ func (s *Snapshot) image(id snapshotID) (*meta.Image, error) {
 // scanVoters reads the log above the snapshot for voters: they count from the moment that
 // they are in the log, committed or not (KIP-853).
 func (h *Host) scanVoters(t *task.T, n *named) error {
+	begun := int64(0)
 	return h.readLog(t, h.replayed.next, h.log.LogEndOffset(), storage.ToLogEnd, func(head *record.Header, batch []byte) error {
 		if !head.IsControl() {
+			n.committed = max(n.committed, begun)
 			return nil
 		}
 		return eachControl(batch, func(offset int64, v record.ControlValue) error {
 			switch v := v.(type) {
+			case record.LeaderChangeValue:
+				begun = offset + 1
 			case record.KRaftVersionValue:
 				n.levels = append(n.levels, raft.Level{Offset: offset, Version: v.KRaftVersion})
 				return h.served(v.KRaftVersion)
@@ -165,6 +184,9 @@ func (h *Host) readSome(t *task.T, from, to int64, bound storage.Bound, visit fu
 	for from < to && it.Next() {
 		if err := record.CheckCRC(it.Bytes()); err != nil {
 			return from, fmt.Errorf("%s: %w", h.path, err)
+		}
+		if base := it.Header().BaseOffset; base > from {
+			return from, fmt.Errorf("%w: %s lacks offsets [%d, %d)", ErrLost, h.path, from, base)
 		}
 		if err := visit(it.Header(), it.Bytes()); err != nil {
 			return from, fmt.Errorf("%s: batch at offset %d: %w", h.path, it.Header().BaseOffset, err)

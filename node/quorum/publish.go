@@ -40,6 +40,7 @@ func (h *Host) publish(t *task.T) {
 		if task.Buggify(t.Runtime(), "slow-metadata-listener") {
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
 		}
+		h.history.files.awaitTopics(t, d)
 		h.report(t, d, false)
 		for _, l := range h.listeners {
 			if t.Stopping() {

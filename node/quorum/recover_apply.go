@@ -86,6 +86,9 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 	if err := makeDir(t, d, n.logPath()); err != nil {
 		return nil, err
 	}
+	if err := n.giveUpHistory(t, d, image.Recovery().Generation); err != nil {
+		return nil, err
+	}
 	// Deletions of the old generation may be among the lost records.
 	if err := checkpoint.Remove(t, d, n.logPath()+"/"+deletedFile); err != nil {
 		return nil, err

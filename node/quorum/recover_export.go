@@ -58,6 +58,8 @@ type Survivor struct {
 	Position  LogPosition            `json:"position"`
 	// Damage says why the log could not be read beyond Position. It is empty if the log ends there.
 	Damage string `json:"damage,omitempty"`
+	// Incomplete says that the node may have lost records, and cannot vote as it is.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // NodeExport is a node's metadata. It includes secrets, such as SCRAM credentials.
@@ -67,6 +69,8 @@ type NodeExport struct {
 	Survivor
 	// RecoveryID is that of the last plan that the node has applied, if any.
 	RecoveryID string `json:"recoveryId,omitempty"`
+	// History identifies the metadata that the node knew to be committed. Earlier releases export none.
+	History []byte `json:"history,omitempty"`
 	// Snapshot holds all that is in the node's log, committed or not, and the voters. It is nil without metadata.
 	Snapshot []byte `json:"snapshot"`
 }
@@ -89,6 +93,9 @@ func ExportNode(t *task.T, d disk.Disk, n StoppedNode) (*NodeExport, error) {
 	e := &NodeExport{Format: exportFormat, ClusterID: id.ClusterID, RecoveryID: in.Image.Recovery().ID, Survivor: Survivor{
 		NodeID: n.NodeID, DirectoryID: meta.UUIDString(id.DirectoryID), Broker: n.Broker, Position: in.position(),
 	}}
+	if err := n.exportHistory(t, d, e); err != nil {
+		return nil, err
+	}
 	if in.damage != nil {
 		e.Damage = in.damage.Error()
 	}

@@ -64,6 +64,9 @@ func PlanRecovery(spec RecoverySpec) (*RecoveryPlan, error) {
 		}
 		p.Survivors = append(p.Survivors, e.Survivor)
 	}
+	if err := checkOneHistory(exports); err != nil {
+		return nil, err
+	}
 	if err := p.findLost(image, old.Voters, spec.Lost); err != nil {
 		return nil, err
 	}
@@ -157,7 +160,7 @@ func (p *RecoveryPlan) keepsMajority(voters []record.Voter) bool {
 	n := 0
 	for _, v := range voters {
 		s := p.survivor(v.ID)
-		if s == nil || s.Position.EndOffset == 0 || s.Position.Generation != p.Survivors[0].Position.Generation {
+		if s == nil || s.Incomplete || s.Position.EndOffset == 0 || s.Position.Generation != p.Survivors[0].Position.Generation {
 			continue
 		}
 		sameDisk := v.DirectoryID == meta.UUID{} || meta.UUIDString(v.DirectoryID) == s.DirectoryID

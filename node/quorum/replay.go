@@ -87,7 +87,7 @@ func (h *Host) show(delta *meta.Delta) error {
 	r := &h.replayed
 	if !r.shown {
 		r.deleted = append(r.deleted, delta.Deleted...)
-		if h.behind() {
+		if h.behind() || r.next < h.history.required().EndOffset {
 			return nil
 		}
 		if err := r.image.CheckServed(h.cfg.Features); err != nil {
@@ -103,6 +103,9 @@ func (h *Host) show(delta *meta.Delta) error {
 		if err := r.image.CheckFeatures(h.cfg.Features); err != nil {
 			return err
 		}
+	}
+	if !delta.Empty() {
+		h.history.files.request(r.next)
 	}
 	h.image.Store(r.image)
 	h.kraft.Store(int64(r.kraft))

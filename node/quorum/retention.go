@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/storage/destroy"
 )
 
 // Retention is metadata.max.retention.bytes and metadata.max.retention.ms. A negative value is no limit.
@@ -59,6 +60,9 @@ func (h *Host) clean(t *task.T, id snapshotID) error {
 			return err
 		}
 		n = r.expired(snapshots, files, t.UnixMilli())
+	}
+	if err := destroy.Check(h.log.LogStartOffset(), snapshots[n].end, destroy.Replaced{End: id.end}); err != nil {
+		return err
 	}
 	if _, err := h.log.DeleteRecords(t, snapshots[n].end); err != nil {
 		return err

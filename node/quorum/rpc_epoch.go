@@ -42,7 +42,7 @@ func (h *Host) BeginQuorumEpoch(t *task.T, req *kmsg.BeginQuorumEpochRequest, li
 	p := oneTopic(req.Topics, func(t *kmsg.BeginQuorumEpochRequestTopic) (string, []kmsg.BeginQuorumEpochRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.BeginQuorumEpochRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil, &resp.UnknownTags); resp.ErrorCode != 0 {
+	if resp.ErrorCode = h.refusal(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.BeginQuorumEpoch{Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, Voter: raft.NoReplica()}
@@ -101,7 +101,7 @@ func (h *Host) EndQuorumEpoch(t *task.T, req *kmsg.EndQuorumEpochRequest, listen
 	p := oneTopic(req.Topics, func(t *kmsg.EndQuorumEpochRequestTopic) (string, []kmsg.EndQuorumEpochRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.EndQuorumEpochRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil, &resp.UnknownTags); resp.ErrorCode != 0 {
+	if resp.ErrorCode = h.refusal(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.EndQuorumEpoch{Epoch: p.LeaderEpoch, LeaderID: p.LeaderID}

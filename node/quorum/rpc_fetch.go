@@ -32,6 +32,9 @@ func (h *Host) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
 	if h.env.TagFetch != nil {
 		h.env.TagFetch(&r.UnknownTags)
 	}
+	if m.CatchingUp {
+		r.UnknownTags.Set(catchingUpTag, nil)
+	}
 	return r
 }
 
@@ -85,7 +88,7 @@ func (h *Host) Fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg.F
 	if p != nil && p.FetchOffset == 0 && !h.foreign(clusterID) {
 		clusterID = nil // an empty log is of no generation yet
 	}
-	if resp.ErrorCode = h.refusal(clusterID, p != nil, &resp.UnknownTags); resp.ErrorCode != 0 {
+	if resp.ErrorCode = h.refusal(t, clusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.Fetch{
@@ -101,11 +104,13 @@ func (h *Host) Fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg.F
 	if req.Version >= 18 {
 		m.HighWatermark = p.HighWatermark
 	}
+	_, m.CatchingUp = tagged(&req.UnknownTags, catchingUpTag)
 	reply, records, ok := h.ask(t, m, min(req.MaxBytes, p.PartitionMaxBytes))
 	if !ok {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
 		return resp
 	}
+	h.screen.refresh(&resp.UnknownTags, reply.Snapshot != nil)
 	h.fetchAnswer(resp, req.Version, listener, &reply, records)
 	return resp
 }

@@ -33,6 +33,7 @@ func (h *Host) voteReply(r *kmsg.VoteResponse) (raft.Reply, []byte, error) {
 		return raft.Reply{}, nil, errAnswer(r.ErrorCode)
 	}
 	reply := raft.Reply{Code: p.ErrorCode, Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, Granted: p.VoteGranted, HighWatermark: -1}
+	_, reply.Provisional = tagged(&r.UnknownTags, catchingUpTag)
 	reply.Endpoints = leaderAmong(h, p.LeaderID, r.NodeEndpoints)
 	return reply, nil, nil
 }
@@ -44,7 +45,7 @@ func (h *Host) Vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.Vot
 		return t.Topic, t.Partitions
 	},
 		func(p *kmsg.VoteRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = h.refusal(req.ClusterID, p != nil, &resp.UnknownTags); resp.ErrorCode != 0 {
+	if resp.ErrorCode = h.refusal(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp
 	}
 	voter := raft.NoReplica()
@@ -59,6 +60,9 @@ func (h *Host) Vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.Vot
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code
 		return resp
 	}
+	if reply.Provisional {
+		resp.UnknownTags.Set(catchingUpTag, nil)
+	}
 	out := kmsg.NewVoteResponseTopicPartition()
 	out.ErrorCode, out.LeaderID, out.LeaderEpoch, out.VoteGranted = reply.Code, reply.LeaderID, reply.Epoch, reply.Granted
 	topic := kmsg.NewVoteResponseTopic()
@@ -70,11 +74,14 @@ func (h *Host) Vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.Vot
 	return resp
 }
 
-// refusal is the error of a request as a whole: of another cluster or generation, or not about
-// the metadata log. tags are the response's.
-func (h *Host) refusal(clusterID *string, ours bool, tags *kmsg.Tags) int16 {
-	if code := h.memberRefusal(clusterID, tags); code != 0 || ours {
+// refusal is the error of a request as a whole: of another cluster or generation, not about
+// the metadata log, or of a sender that the screen refuses.
+func (h *Host) refusal(t *task.T, clusterID *string, ours bool, req, resp *kmsg.Tags) int16 {
+	if code := h.memberRefusal(clusterID, resp); code != 0 {
 		return code
 	}
-	return kerr.InvalidRequest.Code
+	if !ours {
+		return kerr.InvalidRequest.Code
+	}
+	return h.screen.admit(t, req, resp)
 }

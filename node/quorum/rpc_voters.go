@@ -65,6 +65,9 @@ func (h *Host) UpdateVoter(t *task.T, req *kmsg.UpdateRaftVoterRequest, listener
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
+	if resp.ErrorCode = h.screen.admit(t, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+		return resp
+	}
 	reply, _, ok := h.ask(t, raft.UpdateVoter{Epoch: req.CurrentLeaderEpoch, Voter: v}, 0)
 	if !ok {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code

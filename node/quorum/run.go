@@ -16,7 +16,9 @@ func (h *Host) Run(t *task.T) error {
 	t.Go("metadata-publisher", h.publish)
 	t.Go("metadata-snapshotter", h.takeSnapshots)
 	t.Go("metadata-installer", h.installs)
+	h.history.files.start(t)
 	h.know()
+	t.Go("quorum clone check", h.screen.findOriginal)
 	h.now = t.Now()
 	h.clock = stall.NewClock(h.now, h.cfg.FetchTimeout)
 	// A loaded log is synced: what a killed process left in the page cache alone is written anew.
@@ -113,6 +115,9 @@ func (h *Host) receive(t *task.T, in inbound) error {
 		}
 		return h.settle(t)
 	}
+	if in.history != nil {
+		h.history.offered = *in.history
+	}
 	h.fetched = in.records
 	err := h.step(t, in.event)
 	h.fetched = nil
@@ -141,6 +146,7 @@ func (h *Host) settle(t *task.T) error {
 		}
 	}
 	h.todo = nil
+	h.standing.Store(int64(standingOf(h.core, h.now)))
 	return nil
 }
 
@@ -155,11 +161,19 @@ func (h *Host) carryOut(t *task.T, e *raft.Effects) error {
 			return err
 		}
 	}
+	if e.CaughtUp {
+		if err := endCatchUp(t, h.env.Disk, h.path); err != nil {
+			return err
+		}
+	}
 	if err := h.carryOutLog(t, e); err != nil {
 		return err
 	}
 	if e.HighWatermark >= 0 {
 		h.commit(e.HighWatermark)
+		if err := h.history.commit(t, e.HighWatermark); err != nil {
+			return err
+		}
 	}
 	for _, a := range e.Answers {
 		if err := h.answer(t, a); err != nil {
@@ -238,6 +252,13 @@ func (h *Host) know() {
 	h.mu.Lock()
 	h.known = voters
 	h.mu.Unlock()
+}
+
+// voters are those that know has shown. The list is never changed.
+func (h *Host) voters() []raft.Voter {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.known
 }
 
 // end resigns: nobody waits for this node any longer.

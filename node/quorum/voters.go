@@ -68,6 +68,11 @@ func (h *Host) OtherVoters() []int32 {
 	return ids
 }
 
+// NamesakeVotes reports whether a voter has this node's ID and another directory.
+func (h *Host) NamesakeVotes() bool {
+	return slices.ContainsFunc(h.voters(), func(v raft.Voter) bool { return v.Key.ID == h.self.ID && !v.Key.Matches(h.self) })
+}
+
 // destination returns the address to send a message to, or "" if there is none.
 func (h *Host) destination(s *raft.Send) string {
 	addr := h.address(s.Endpoints)

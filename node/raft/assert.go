@@ -42,7 +42,7 @@ func (a *Assertions) After(c *Core, e Event, out *Effects, now clock.Instant) (i
 		return "I35", fmt.Errorf("the leader commits %d, and its epoch starts at %d", out.HighWatermark, c.lead.epochStart)
 	}
 	r, _ := e.(Request)
-	if v, ok := r.Body.(Vote); ok && slices.ContainsFunc(out.Answers, func(x Answer) bool { return x.ID == r.ID && x.Reply.Granted }) {
+	if v, ok := r.Body.(Vote); ok && slices.ContainsFunc(out.Answers, func(x Answer) bool { return x.ID == r.ID && (x.Reply.Granted || x.Reply.Provisional) }) {
 		return "I9", assertVote(c, v, was)
 	}
 	return "I35", cmp.Or(a.assertLiveVoters(c, r, out.Change), a.assertMajority(c, r.Body, out.Begin != nil, now))

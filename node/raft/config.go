@@ -45,6 +45,13 @@ type Config struct {
 	KRaftVersion int16
 	// HighWatermark is what is known to be committed: the end of the newest snapshot.
 	HighWatermark int64
+	// Committed is how far the log was known to be committed before the start. Nothing below it is truncated.
+	Committed int64
+	// Required is the end of what was known to be committed, even if the log has lost it. No log that ends
+	// before it gets this node's vote.
+	Required EpochEnd
+	// CatchingUp says that the node may have lost records or votes. Effects.CaughtUp ends that.
+	CatchingUp bool
 
 	ElectionTimeout    time.Duration // controller.quorum.election.timeout.ms
 	ElectionBackoffMax time.Duration // controller.quorum.election.backoff.max.ms

@@ -5,6 +5,8 @@ package raft
 type Effects struct {
 	// Persist, if set, is made durable before anything below but Resigned.
 	Persist *ElectionState
+	// CaughtUp: Config.CatchingUp is false from now on, durably.
+	CaughtUp bool
 	// Resigned: the node stopped leading; nothing may be appended in its epoch any more, and
 	// what was is synced before the host goes on.
 	Resigned bool

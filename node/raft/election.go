@@ -19,7 +19,7 @@ func (c *Core) standProspective(s *step) {
 	c.role, c.leaderEndpoints = Prospective, endpoints
 	c.granted = c.ownVote()
 	c.note(BecameProspective, ReplicaKey{ID: leader}, -1, s)
-	if c.majority(len(c.granted)) {
+	if c.elected(s) {
 		c.standCandidate(s)
 		return
 	}
@@ -47,7 +47,7 @@ func (c *Core) standCandidate(s *step) {
 	s.out.Follow = &Follow{Epoch: c.state.Epoch, LeaderID: None}
 	c.granted = c.ownVote()
 	c.note(BecameCandidate, c.cfg.Self, -1, s)
-	if c.majority(len(c.granted)) {
+	if c.elected(s) {
 		c.becomeLeader(s)
 		return
 	}
@@ -74,12 +74,15 @@ func (c *Core) voted(a *ask, r Reply, s *step) {
 		return
 	}
 	a.seq, a.done = 0, true
-	if r.Granted || unknown {
+	if r.Provisional {
+		c.provisional++
+	}
+	if r.Granted || r.Provisional || unknown {
 		c.granted = append(c.granted, a.to.Key)
 	} else {
 		c.rejected = append(c.rejected, a.to.Key)
 	}
-	won, lost := c.majority(len(c.granted)), len(c.rejected) >= (len(c.Voters())+1)/2
+	won, lost := c.elected(s), len(c.rejected) >= (len(c.Voters())+1)/2
 	switch {
 	case won && c.role == Prospective:
 		c.standCandidate(s)
@@ -113,7 +116,7 @@ func (c *Core) onVote(id uint64, m Vote, s *step) {
 		c.refuse(id, kerr.InvalidVoterKey.Code, s)
 		return
 	}
-	granted := c.cfg.CanVote && c.upToDate(m)
+	granted := c.cfg.CanVote && c.upToDate(m) && c.complete(EpochEnd{m.LastEpoch, m.EndOffset}, s.now)
 	if granted && m.PreVote {
 		granted = c.grantsPreVote()
 	} else if granted {
@@ -121,6 +124,7 @@ func (c *Core) onVote(id uint64, m Vote, s *step) {
 	}
 	r := c.reply(0)
 	r.Granted = granted
+	c.qualify(&r, m, s)
 	c.answer(id, r, s)
 }
 

@@ -49,6 +49,7 @@ func (c *Core) pumpFetch(s *step) {
 	end, epoch := c.cfg.Log.End()
 	c.seq++
 	m := Fetch{Epoch: c.state.Epoch, Replica: c.cfg.Self, Offset: end, LastEpoch: epoch, HighWatermark: c.highWatermark}
+	m.CatchingUp = c.catchingUp && (c.role != Follower || c.state.Voted.ID != c.state.LeaderID)
 	send := Send{Seq: c.seq, To: NoReplica()}
 	if c.role == Follower {
 		m.MaxWait = c.cfg.FetchMaxWait
@@ -105,6 +106,9 @@ func (c *Core) commitFetched(s *step) {
 		s.out.HighWatermark = hw
 		c.forgetOldSets()
 	}
+	if c.fetch.leaderHW > 0 && end >= max(c.fetch.leaderHW, c.cfg.Required.EndOffset) {
+		c.endCatchUp(s)
+	}
 	c.fetch.due = s.now
 }
 
@@ -115,7 +119,7 @@ func (c *Core) truncate(diverging EpochEnd, s *step) {
 	if own, ok := c.cfg.Log.EpochEnd(diverging.Epoch); ok {
 		at = min(own.EndOffset, diverging.EndOffset)
 	}
-	if end, _ := c.cfg.Log.End(); at < c.highWatermark || at >= end {
+	if end, _ := c.cfg.Log.End(); at < max(c.highWatermark, c.cfg.Committed) || at >= end {
 		c.note(TruncationRefused, c.leaderKey(), at, s)
 		c.fetchFailed(s)
 		return
@@ -128,7 +132,7 @@ func (c *Core) truncate(diverging EpochEnd, s *step) {
 
 // install fetches the leader's snapshot: the leader has no records left for this log.
 func (c *Core) install(id SnapshotID, s *step) {
-	if id.EndOffset <= 0 || id.Epoch < 0 || id.EndOffset < c.highWatermark {
+	if id.EndOffset <= 0 || id.Epoch < 0 || id.EndOffset < max(c.highWatermark, c.cfg.Committed) {
 		c.note(TruncationRefused, c.leaderKey(), id.EndOffset, s)
 		c.fetchFailed(s)
 		return

@@ -124,7 +124,7 @@ func (g garbage) message() Message {
 	case 2:
 		return EndQuorumEpoch{g.epoch(), g.id(), []ReplicaKey{g.key(), g.key()}, nil}
 	case 3, 4:
-		return Fetch{g.epoch(), g.key(), g.n(), g.epoch(), g.n(), wait}
+		return Fetch{g.epoch(), g.key(), g.n(), g.epoch(), g.n(), wait, g.n()%2 == 1}
 	case 5:
 		return FetchSnapshot{g.epoch(), g.key(), SnapshotID{g.n(), g.epoch()}, g.n()}
 	case 6:

@@ -20,13 +20,15 @@ type leading struct {
 	parked   []parked
 	change   *change
 	// said is what the static voters have said about themselves in this epoch.
-	said []Voter
+	said    []Voter
+	rejoins []rejoin
 }
 
 // becomeLeader is what a majority of votes makes of a candidate. That it leads says whom it
 // voted for.
 func (c *Core) becomeLeader(s *step) {
 	granting := c.granted
+	c.endCatchUp(s)
 	c.leave(s)
 	c.role, c.roleAt, c.elections = Leader, clock.Never, 0
 	c.leaderEndpoints = c.cfg.Endpoints

@@ -44,6 +44,8 @@ type Fetch struct {
 	HighWatermark int64
 	// MaxWait is how long the answer may take if there is nothing new.
 	MaxWait time.Duration
+	// CatchingUp: the replica may have lost records or votes, and did not elect this leader since.
+	CatchingUp bool
 }
 
 // FetchSnapshot (key 59) asks for a part of a snapshot.
@@ -108,6 +110,8 @@ type Reply struct {
 	Endpoints       []Endpoint
 	// Granted: the vote, or the pre-vote.
 	Granted bool
+	// Provisional replaces Granted if the voter is catching up.
+	Provisional bool
 	// Fetch: at most one of Diverging and Snapshot; else the records from the fetch offset to
 	// the end of the log, as many as fit. HighWatermark is -1 while unknown. It is also the
 	// HighWatermark of an Observer's or a client's answer.

@@ -38,6 +38,10 @@ type Core struct {
 	// elections are those in a row that this node did not win.
 	elections         int
 	granted, rejected []ReplicaKey
+	// provisional counts the granted votes of other voters that are catching up.
+	provisional int
+	catchingUp  bool
+	reported    commitReport
 	// preferred are whom a resigned leader prefers.
 	preferred []ReplicaKey
 
@@ -61,7 +65,7 @@ func New(cfg Config) (*Core, error) {
 		return nil, err
 	}
 	c := &Core{cfg: cfg, state: cfg.State, highWatermark: cfg.HighWatermark, roleAt: clock.Never,
-		update: updating{due: clock.Never}}
+		update: updating{due: clock.Never}, catchingUp: cfg.CatchingUp}
 	if len(cfg.Voters) == 0 || cfg.Voters[0].Offset >= 0 {
 		c.sets = []VoterSet{{Offset: -1}} // what is left when all that the log names is cut
 	}
@@ -151,6 +155,8 @@ func (c *Core) take(e Event, s *step) {
 	case AppendFailed:
 		c.fetch.appending = false
 		c.fetchFailed(s)
+	case CommitReported:
+		c.commitReported(e, s)
 	case Resign:
 		c.shutdown(s)
 	case Failed:

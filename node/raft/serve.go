@@ -41,6 +41,10 @@ func (c *Core) onFetch(id uint64, m Fetch, s *step) {
 	}
 	from := m.Replica.Directory
 	m.Replica = c.canonical(m.Replica)
+	if !c.admits(m, s) {
+		c.refuse(id, kerr.LeaderNotAvailable.Code, s)
+		return
+	}
 	c.unpark(m.Replica, s)
 	r := c.fetchReply(m)
 	if r.Code != 0 || r.Diverging != nil || r.Snapshot != nil {

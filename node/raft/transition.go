@@ -88,6 +88,6 @@ func (c *Core) leave(s *step) {
 	c.asks, c.granted, c.rejected = nil, nil, nil
 	c.fetch = fetching{due: s.now}
 	c.update = updating{due: clock.Never}
-	c.backingOff = false
+	c.backingOff, c.provisional = false, 0
 	c.leaderEndpoints = nil
 }

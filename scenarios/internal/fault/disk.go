@@ -12,9 +12,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// mayWipe reports whether a machine's disk may be replaced in this run at all: one of a static
-// quorum cannot be told from itself with an empty disk, and would vote again; nor could voters
-// that change at will be told from those that went with their disks.
+// mayWipe reports whether a machine's disk may be replaced in this run at all. Voters
+// that change at will could not be told from those that went with their disks.
 func mayWipe(r *harness.Run, s *harness.Server) bool {
 	return !s.Voter && r.Cluster.Voting != harness.ChangingVoters || r.Cluster.Voting == harness.ReplacedVoters
 }
@@ -28,11 +27,19 @@ func (p *Plan) spares(s *harness.Server) bool {
 		return true
 	}
 	for _, o := range p.Run.Servers {
-		if o.Voter && (!q.Votes(o.ID) || o.Formatting) {
+		if o.Voter && (!q.Votes(o.ID) || o.Formatting || !caughtUp(o)) {
 			return false
 		}
 	}
 	return true
+}
+
+// caughtUp reports whether a voter has replaced all the metadata that it may have lost.
+func caughtUp(s *harness.Server) bool {
+	dir := s.Recovery.LogDirs[0] + "/" + oracle.MetadataDir
+	_, started := s.Disk.ReadDurable(dir + "/quorum-state")
+	_, catchingUp := s.Disk.ReadDurable(dir + "/catching-up")
+	return started && !catchingUp
 }
 
 // wipe replaces a disk, of one of those whose copies are not needed.

@@ -49,9 +49,9 @@ func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
 	leads := e.Epoch == g.Quorum.Epoch() && s.ID == g.Quorum.Leader()
 	if leads && e.Offset > g.Quorum.Committed() {
 		g.Quorum.AdvanceBelowChange(s.ID, e.Offset)
+		g.Quorum.AdvanceAcknowledged(s.ID, e.Offset)
 	}
-	lost := slices.ContainsFunc(g.r.nodes, func(o *Node) bool { return e.Offset <= o.lostMetadata && (o.Replaced || o.forgetsMetadata()) })
-	if e.Offset > g.Quorum.Committed() && leads && !(lost && g.r.Excuse(checker.MetadataCommits, checker.LostMetadata)) {
+	if leads && e.Offset > g.Quorum.Committed() {
 		g.verdict.Failf("I35", s.Name, "commits the metadata up to offset %d, but a majority of %v has synced only up to %d", e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
 	}
 	g.hand()

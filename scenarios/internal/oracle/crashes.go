@@ -118,10 +118,6 @@ func (g *Monitor) Wiped(s *Node) {
 			g.Replicas.Gone(s.ID, Base(path), w.id)
 		}
 	}
-	// The leader may have heard of more than the last look found, but not of more than there is.
-	for _, o := range g.r.nodes {
-		s.lostMetadata = max(s.lostMetadata, g.metadataEnd(o))
-	}
 	s.Replaced = true
 	g.logs[s.ID-1] = make(map[string]*watched)
 	g.Quorum.Forget(s.ID)

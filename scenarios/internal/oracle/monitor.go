@@ -149,14 +149,6 @@ func (g *Monitor) lookAtMetadata(i int, s *Node) {
 	}
 }
 
-// metadataEnd is where a server's metadata log ends now.
-func (g *Monitor) metadataEnd(s *Node) (end int64) {
-	for _, dir := range s.Recovery.LogDirs {
-		end = max(end, s.Recovery.ParseLogs(dir+"/"+MetadataDir).LogEndOffset())
-	}
-	return end
-}
-
 // left notes that a directory of a partition is no more: the replica is gone, or in another
 // directory of the machine (KIP-113).
 func (g *Monitor) left(s *Node, seen map[string]*watched, path string, id cluster.ID) {

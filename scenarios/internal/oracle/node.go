@@ -49,8 +49,6 @@ type Node struct {
 	dropping map[string]int64
 	// movedTo holds the log directories to which the process has moved replicas, by partition.
 	movedTo map[string]string
-	// lostMetadata is where its metadata log ended when it last lost some of that.
-	lostMetadata int64
 }
 
 // AddNode starts to watch a machine. Node ids count from 1.
@@ -67,7 +65,6 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 		s.Recovery.witnessLogs()
 		if c := r.Monitor; c != nil {
 			c.lookAt(int(s.ID-1), s) // who is told of what goes now may not have heard yet
-			s.lostMetadata = max(s.lostMetadata, c.metadataEnd(s))
 		}
 	})
 	return s
@@ -166,6 +163,3 @@ func (s *Node) Intact(c checker.Check, path string) bool {
 	s.r.Count(c, 1)
 	return !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.DroppedWrites))
 }
-
-// forgetsMetadata reports whether the quorum's files are spoiled.
-func (s *Node) forgetsMetadata() bool { return s.Spoiled("/" + MetadataDir) }

@@ -39,11 +39,6 @@ func (g *Monitor) VoterChanged(id int32, directory [16]byte, votes bool) {
 func (g *Monitor) voters(s *Node, n raft.Note) {
 	g.Refresh()
 	g.r.Count(checker.MetadataCommits, 1)
-	for _, o := range g.r.nodes {
-		if o.forgetsMetadata() && o.lostMetadata >= g.Quorum.Committed() && g.r.Excuse(checker.MetadataCommits, checker.LostMetadata) {
-			return
-		}
-	}
 	g.Quorum.Changed(s.ID, n.Offset)
 	if n.Kind == raft.VersionRaised {
 		g.Quorum.Raised(s.ID, n.Offset)

@@ -54,7 +54,7 @@ func drawShape(rng *rand.Rand) harness.Shape {
 	if rng.IntN(3) > 0 {
 		sh.Racks = 2 + rng.IntN(2)
 	}
-	if v := harness.Voting(rng.IntN(4) % 3); sh.Dynamic {
+	if v := harness.Voting(rng.IntN(4) % 3); sh.Dynamic || v == harness.ReplacedVoters {
 		sh.Voting = v
 	}
 	if rng.IntN(2) == 0 {

@@ -32,7 +32,7 @@ func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 		o := &client.Operator{Env: e, Topics: r.Topics, Ops: 5 + rng.IntN(30), Pace: harness.LogUniform(rng, 100*time.Millisecond, 4*time.Second)}
 		for _, s := range r.Servers {
 			o.Brokers = append(o.Brokers, s.ID)
-			if r.Cluster.Voting != harness.FixedVoters && (s.Voter || r.Cluster.Voting == harness.ChangingVoters) {
+			if r.Cluster.Dynamic && r.Cluster.Voting != harness.FixedVoters && (s.Voter || r.Cluster.Voting == harness.ChangingVoters) {
 				o.Voters = append(o.Voters, client.Candidate{ID: s.ID, Host: s.Name, Port: 9093, Directory: func() ([16]byte, bool) { return s.DirectoryID(s.Recovery.LogDirs[0]) }})
 			}
 		}
@@ -46,7 +46,7 @@ func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 // drawRaise has kraft.version raised in half of the clusters whose voters are configured.
 func drawRaise(r *harness.Run, w *Clients) {
 	rng := r.Rand("raise")
-	if r.Cluster.Dynamic || rng.IntN(2) == 0 {
+	if r.Cluster.Dynamic || r.Cluster.Voting == harness.ReplacedVoters || rng.IntN(2) == 0 {
 		return
 	}
 	e, group := r.Env(5 * time.Second)

@@ -1,0 +1,88 @@
+// Package clones tells a restarted node from a copy of a node that still runs.
+//
+// Requests of a dead process may arrive at any time, so their order proves nothing. A node therefore numbers its
+// responses, and each request returns the last such ticket. Two processes ran at the same time if each returns a ticket
+// that was issued after the other was first seen. The one that started later is the clone.
+package clones
+
+import (
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/node/raft"
+)
+
+// Limits of what a Registry remembers.
+const (
+	maxReplicas  = 4096
+	maxProcesses = 4 // of one replica
+)
+
+// Process is what the sender of a request says about itself.
+type Process struct {
+	ID      uint64
+	Started clock.Instant // by the receiver's clock
+	Address string        // of its controller listener, if it has one
+	// Ticket is the last one that it got from this Registry, or 0.
+	Ticket uint64
+}
+
+// Verdict says what to do with a request.
+type Verdict uint8
+
+// The verdicts.
+const (
+	// Admit serves the request.
+	Admit Verdict = iota
+	// Hold refuses it for now: an older process at another address may still run.
+	Hold
+	// Clone refuses it for good: an older process runs.
+	Clone
+)
+
+type sighting struct {
+	Process
+	first uint64 // the ticket of its first request
+	last  clock.Instant
+}
+
+// Registry remembers the processes that have sent requests as each replica.
+type Registry struct {
+	// Silence is how long a process counts as running after its last request.
+	Silence time.Duration
+
+	tickets uint64
+	seen    map[raft.ReplicaKey][]sighting
+}
+
+// Check judges a request, and returns the ticket for its response.
+func (r *Registry) Check(replica raft.ReplicaKey, p Process, now clock.Instant) (v Verdict, ticket uint64) {
+	own := r.note(replica, p, now)
+	for _, other := range r.seen[replica] {
+		switch {
+		case other.Started >= own.Started:
+		case other.Ticket > own.first && own.Ticket > other.first:
+			return Clone, r.tickets
+		case other.Address != own.Address:
+			v = Hold
+		}
+	}
+	return v, r.tickets
+}
+
+func (r *Registry) note(replica raft.ReplicaKey, p Process, now clock.Instant) sighting {
+	if r.tickets++; r.seen == nil || len(r.seen) > maxReplicas {
+		r.seen = map[raft.ReplicaKey][]sighting{}
+	}
+	list := slices.DeleteFunc(r.seen[replica], func(s sighting) bool { return now.Sub(s.last) >= r.Silence })
+	i := slices.IndexFunc(list, func(s sighting) bool { return s.ID == p.ID })
+	if i < 0 {
+		i = min(len(list), maxProcesses-1)
+		list = append(list[:i], sighting{Process: p, first: r.tickets})
+	}
+	s := &list[i]
+	s.Started, s.Ticket, s.last = min(s.Started, p.Started), max(s.Ticket, p.Ticket), now // a delay makes it look younger
+	r.seen[replica] = list
+	return *s
+}

@@ -1,0 +1,151 @@
+// Package lineage describes which metadata a node knows to be committed, so that two nodes can tell whether
+// their logs continue each other. Epochs and offsets are not enough for that: voters that start empty or from
+// old copies use the same ones again.
+//
+// The encoding is the same in files and in requests, big-endian:
+//
+//	version 0 int8 | generation int32 | (epoch int32 | from int64 | to int64 | stamp uint32)... | CRC-32 uint32
+package lineage
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"slices"
+)
+
+// MaxSpans bounds a History. It keeps its first span and the newest ones.
+const MaxSpans = 1024
+
+const headerBytes, spanBytes, crcBytes = 5, 24, 4
+
+// MaxBytes is the size of the largest encoded History.
+const MaxBytes = headerBytes + MaxSpans*spanBytes + crcBytes
+
+// ErrDamaged means that bytes are not an encoded History.
+var ErrDamaged = errors.New("damaged metadata history")
+
+// Span says that the offsets [From, To) are committed in a leader epoch. The epoch may have more.
+type Span struct {
+	Epoch    int32
+	From, To int64
+	// Stamp is the CRC of the epoch's first batch, which covers its leader and its time. It is 0 if that batch
+	// is unknown. Otherwise From is where the epoch begins.
+	Stamp uint32
+}
+
+// contradicts reports that no log can contain both spans.
+func (s Span) contradicts(o Span) bool {
+	switch {
+	case s.Epoch < o.Epoch:
+		return s.To > o.From
+	case s.Epoch > o.Epoch:
+		return o.To > s.From
+	}
+	return s.Stamp != 0 && o.From < s.From || o.Stamp != 0 && s.From < o.From ||
+		s.Stamp != 0 && o.Stamp != 0 && s.Stamp != o.Stamp
+}
+
+// History is what is known of a committed log. It is immutable, and the zero value knows nothing.
+type History struct {
+	// Generation counts the recoveries of the quorum. Each gives up the earlier history.
+	Generation int32
+	// Spans are sorted by epoch. There may be gaps between them.
+	Spans []Span
+}
+
+// Last returns the newest span, or the zero Span.
+func (h History) Last() Span {
+	if len(h.Spans) == 0 {
+		return Span{}
+	}
+	return h.Spans[len(h.Spans)-1]
+}
+
+// Summary returns the first and the last span. Of two nodes, the one with the longer history finds any
+// contradiction in the other's summary.
+func (h History) Summary() History {
+	if len(h.Spans) > 2 {
+		h.Spans = []Span{h.Spans[0], h.Last()}
+	}
+	return h
+}
+
+// Below returns the part of the history below an offset.
+func (h History) Below(end int64) History {
+	out := History{Generation: h.Generation}
+	for _, s := range h.Spans {
+		if s.To = min(s.To, end); s.From < s.To {
+			out.Spans = append(out.Spans, s)
+		}
+	}
+	return out
+}
+
+// Contradicts reports that two histories of one generation cannot be of the same log.
+func (h History) Contradicts(o History) bool {
+	return h.Generation == o.Generation && slices.ContainsFunc(o.Spans, func(s Span) bool {
+		i, _ := find(h.Spans, s.Epoch)
+		return slices.ContainsFunc(h.Spans[max(i-1, 0):min(i+2, len(h.Spans))], s.contradicts)
+	})
+}
+
+func find(spans []Span, epoch int32) (int, bool) {
+	return slices.BinarySearchFunc(spans, epoch, func(s Span, epoch int32) int { return int(s.Epoch) - int(epoch) })
+}
+
+// Merge returns what both know together, or the one of the later generation. If they contradict each other,
+// it returns h and false.
+func (h History) Merge(o History) (History, bool) {
+	switch {
+	case h.Generation < o.Generation:
+		return o, true
+	case h.Generation > o.Generation:
+		return h, true
+	case h.Contradicts(o):
+		return h, false
+	}
+	spans := slices.Clone(h.Spans)
+	for _, s := range o.Spans {
+		if i, found := find(spans, s.Epoch); found {
+			spans[i] = Span{s.Epoch, min(s.From, spans[i].From), max(s.To, spans[i].To), max(s.Stamp, spans[i].Stamp)}
+		} else {
+			spans = slices.Insert(spans, i, s)
+		}
+	}
+	if excess := len(spans) - MaxSpans; excess > 0 {
+		spans = slices.Delete(spans, 1, 1+excess)
+	}
+	return History{h.Generation, spans}, true
+}
+
+// Encode returns the history's bytes.
+func (h History) Encode() []byte {
+	b := make([]byte, 1, headerBytes+len(h.Spans)*spanBytes+crcBytes)
+	b = binary.BigEndian.AppendUint32(b, uint32(h.Generation))
+	for _, s := range h.Spans {
+		b = binary.BigEndian.AppendUint32(b, uint32(s.Epoch))
+		b = binary.BigEndian.AppendUint64(b, uint64(s.From))
+		b = binary.BigEndian.AppendUint64(b, uint64(s.To))
+		b = binary.BigEndian.AppendUint32(b, s.Stamp)
+	}
+	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
+}
+
+// Decode is the inverse of Encode. The error is ErrDamaged.
+func Decode(b []byte) (History, error) {
+	be, end := binary.BigEndian, len(b)-crcBytes
+	if end < headerBytes || len(b) > MaxBytes || (end-headerBytes)%spanBytes != 0 || b[0] != 0 || crc32.ChecksumIEEE(b[:end]) != be.Uint32(b[end:]) {
+		return History{}, ErrDamaged
+	}
+	h := History{Generation: int32(be.Uint32(b[1:]))}
+	last := Span{Epoch: -1}
+	for b := range slices.Chunk(b[headerBytes:end], spanBytes) {
+		s := Span{int32(be.Uint32(b)), int64(be.Uint64(b[4:])), int64(be.Uint64(b[12:])), be.Uint32(b[20:])}
+		if s.Epoch <= last.Epoch || s.From < last.To || s.To <= s.From {
+			return History{}, ErrDamaged
+		}
+		h.Spans, last = append(h.Spans, s), s
+	}
+	return h, nil
+}

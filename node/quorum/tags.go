@@ -1,0 +1,112 @@
+package quorum
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/quorum/internal/lineage"
+	"seedlog/node/raft"
+)
+
+// Private tagged fields of the messages between members. Kafka and earlier releases ignore them.
+const (
+	// senderTag holds a sender. A response has it only if its request has.
+	senderTag = 10030
+	// catchingUpTag is empty. It is raft.Fetch.CatchingUp in a request, and raft.Reply.Provisional in a response.
+	catchingUpTag = 10031
+)
+
+const addressMaxBytes = 300
+
+// objection is why a member refuses another's request.
+type objection int8
+
+const (
+	noObjection objection = iota
+	otherHistory
+	maybeClone
+	provenClone
+)
+
+// sender describes the process that sent a message.
+type sender struct {
+	replica raft.ReplicaKey
+	process uint64
+	uptime  time.Duration
+	address string
+	// ticket is of package clones: a new one in a response, and the last one received in a request.
+	ticket    ticket
+	objection objection // in a response
+	history   lineage.History
+}
+
+type ticket struct{ issuer, number uint64 }
+
+func (s *sender) attach(tags *kmsg.Tags) {
+	b := kbin.AppendInt32(make([]byte, 0, 160), s.replica.ID)
+	b = kbin.AppendUuid(b, s.replica.Directory)
+	for _, n := range []uint64{s.process, uint64(s.uptime), s.ticket.issuer, s.ticket.number} {
+		b = kbin.AppendInt64(b, int64(n))
+	}
+	b = kbin.AppendInt8(b, int8(s.objection))
+	b = kbin.AppendCompactString(b, s.address)
+	tags.Set(senderTag, kbin.AppendCompactBytes(b, s.history.Encode()))
+}
+
+// senderOf returns false if the tags have no valid sender.
+func senderOf(tags *kmsg.Tags) (s sender, ok bool) {
+	value, ok := tagged(tags, senderTag)
+	if !ok {
+		return s, false
+	}
+	r := kbin.Reader{Src: value}
+	s.replica = raft.ReplicaKey{ID: r.Int32(), Directory: r.Uuid()}
+	s.process, s.uptime = uint64(r.Int64()), time.Duration(r.Int64())
+	s.ticket = ticket{uint64(r.Int64()), uint64(r.Int64())}
+	s.objection = objection(r.Int8())
+	address := r.CompactBytes()
+	history, err := lineage.Decode(r.CompactBytes())
+	if err != nil || !r.Ok() || len(address) > addressMaxBytes || s.uptime < 0 {
+		return sender{}, false
+	}
+	s.address, s.history = string(address), history
+	return s, true
+}
+
+func tagged(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
+	tags.Each(func(k uint32, v []byte) {
+		if k == tag {
+			value, found = v, true
+		}
+	})
+	return value, found
+}
+
+// tagsOf returns the tagged fields of a request or a response between members, and empty ones for any other.
+func tagsOf(message any) *kmsg.Tags {
+	switch m := message.(type) {
+	case *kmsg.VoteRequest:
+		return &m.UnknownTags
+	case *kmsg.VoteResponse:
+		return &m.UnknownTags
+	case *kmsg.BeginQuorumEpochRequest:
+		return &m.UnknownTags
+	case *kmsg.BeginQuorumEpochResponse:
+		return &m.UnknownTags
+	case *kmsg.EndQuorumEpochRequest:
+		return &m.UnknownTags
+	case *kmsg.EndQuorumEpochResponse:
+		return &m.UnknownTags
+	case *kmsg.FetchRequest:
+		return &m.UnknownTags
+	case *kmsg.FetchResponse:
+		return &m.UnknownTags
+	case *kmsg.UpdateRaftVoterRequest:
+		return &m.UnknownTags
+	case *kmsg.UpdateRaftVoterResponse:
+		return &m.UnknownTags
+	}
+	return &kmsg.Tags{}
+}

@@ -1,0 +1,144 @@
+package raft
+
+// Raft assumes that a voter keeps its log and its vote. A voter that starts without them may have
+// acknowledged records that it no longer has, so it is catching up until it reaches a leader's high
+// watermark. Until then its vote and its Fetch count only if the other voters make them safe.
+//
+// A new cluster is the exception: voters with empty logs elect one of them, unless they know of
+// committed records.
+
+import (
+	"cmp"
+	"slices"
+
+	"seedlog/clock"
+)
+
+// CommitReported says that another node has committed the log up to End.
+type CommitReported struct{ End EpochEnd }
+
+func (CommitReported) event() {}
+
+// reportTimeouts is for how many fetch timeouts a CommitReported holds. It expires because its sender
+// may belong to an earlier cluster with the same ID.
+const reportTimeouts = 5
+
+// commitReport is the highest recent CommitReported.
+type commitReport struct {
+	end   EpochEnd
+	until clock.Instant
+}
+
+func (e EpochEnd) before(o EpochEnd) bool {
+	return cmp.Or(cmp.Compare(e.Epoch, o.Epoch), cmp.Compare(e.EndOffset, o.EndOffset)) < 0
+}
+
+func (c *Core) logEnd() EpochEnd {
+	end, epoch := c.cfg.Log.End()
+	return EpochEnd{epoch, end}
+}
+
+func (c *Core) commitReported(e CommitReported, s *step) {
+	if s.now >= c.reported.until || !e.End.before(c.reported.end) {
+		c.reported = commitReport{e.End, s.now.Add(reportTimeouts * c.cfg.FetchTimeout)}
+	}
+}
+
+// complete reports whether a log with this end has all that is known to be committed.
+func (c *Core) complete(end EpochEnd, now clock.Instant) bool {
+	return !end.before(c.cfg.Required) && (now >= c.reported.until || !end.before(c.reported.end))
+}
+
+// LacksCommitted reports whether this node knows of committed records beyond its log. It cannot be
+// elected then.
+func (c *Core) LacksCommitted(now clock.Instant) bool { return !c.complete(c.logEnd(), now) }
+
+// CatchingUp reports whether Config.CatchingUp still holds.
+func (c *Core) CatchingUp() bool { return c.catchingUp }
+
+// endCatchUp makes this node a full voter.
+func (c *Core) endCatchUp(s *step) {
+	if c.catchingUp {
+		c.catchingUp, s.out.CaughtUp = false, true
+	}
+}
+
+// conclusive reports whether some voters know all that any majority has done: each majority includes one
+// of them that kept its log, or there is no other voter to ask.
+func (c *Core) conclusive(voters, catchingUp int) bool {
+	n := len(c.Voters())
+	return voters-catchingUp >= n-n/2 || voters >= n
+}
+
+// elected reports whether the granted votes, or pre-votes, win the election.
+func (c *Core) elected(s *step) bool {
+	provisional := c.provisional
+	if c.catchingUp && c.IsVoter() && c.logEnd().EndOffset > 0 {
+		provisional++
+	}
+	return c.majority(len(c.granted)) && c.conclusive(len(c.granted), provisional) && !c.LacksCommitted(s.now)
+}
+
+// qualify turns the vote of a node that is catching up into a provisional one, unless it founds a cluster.
+func (c *Core) qualify(r *Reply, m Vote, s *step) {
+	switch {
+	case !r.Granted || !c.catchingUp:
+	case m.EndOffset > 0:
+		r.Granted, r.Provisional = false, true
+	case !m.PreVote:
+		c.endCatchUp(s)
+	}
+}
+
+// rejoin is a voter that is catching up, with the voters that have fetched since it began.
+type rejoin struct {
+	voter     ReplicaKey
+	witnesses []ReplicaKey
+}
+
+// admits reports whether the leader may serve a Fetch. A voter that is catching up may have forgotten that
+// it elected a later leader, so the other voters must first confirm this one.
+func (c *Core) admits(m Fetch, s *step) bool {
+	l := c.lead
+	if c.voter(m.Replica) == nil {
+		return true
+	}
+	at := l.rejoinOf(m.Replica)
+	switch {
+	case !m.CatchingUp && at >= 0:
+		l.rejoins = slices.Delete(l.rejoins, at, at+1)
+	case m.CatchingUp && at < 0:
+		at = len(l.rejoins)
+		c.beginRejoin(m.Replica, s)
+	}
+	for i := range l.rejoins {
+		if r := &l.rejoins[i]; !slices.Contains(r.witnesses, m.Replica) {
+			r.witnesses = append(r.witnesses, m.Replica)
+		}
+	}
+	if !m.CatchingUp {
+		return true
+	}
+	catchingUp := 0
+	for _, k := range l.rejoins[at].witnesses {
+		if l.rejoinOf(k) >= 0 {
+			catchingUp++
+		}
+	}
+	return c.conclusive(len(l.rejoins[at].witnesses), catchingUp)
+}
+
+func (l *leading) rejoinOf(k ReplicaKey) int {
+	return slices.IndexFunc(l.rejoins, func(r rejoin) bool { return r.voter == k })
+}
+
+// beginRejoin forgets what the voter has acknowledged, and makes the other voters fetch again.
+func (c *Core) beginRejoin(k ReplicaKey, s *step) {
+	c.lead.rejoins = append(c.lead.rejoins, rejoin{k, c.ownVote()})
+	if r := c.replica(k); r != nil {
+		r.end = -1
+	}
+	for _, v := range c.Voters() {
+		c.unpark(v.Key, s)
+	}
+}

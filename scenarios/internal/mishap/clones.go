@@ -1,0 +1,25 @@
+package mishap
+
+import "time"
+
+// clonedNode copies each node in turn: the quorum's leader, the other voters and a broker.
+func clonedNode(w *world) {
+	nodes := w.cluster(4)
+	w.create("orders", nodes...)
+	for _, original := range nodes {
+		w.Run(nil, 15*time.Second)
+		w.must(!w.reports("node-clone-refused", nodes...), "a clone is reported, and none runs")
+		before := w.image(original).Offset
+		clone := w.add("clone-of-"+original.Name, original.id)
+		clone.restore("/data", original.copyOf("/data"))
+		if w.rng.IntN(2) == 0 {
+			clone.settings["advertised.listeners"] = original.settings["listeners"]
+		}
+		w.refuses(clone, "is taken by")
+		w.must(w.reports("node-clone-refused", nodes...), "nobody reports %s", clone.Name)
+		w.Run(nil, time.Second)
+		w.start(nodes...)
+		after := w.image(original).Offset
+		w.must(after == before, "%s has caused %d metadata records", clone.Name, after-before)
+	}
+}

@@ -1,0 +1,185 @@
+package mishap
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node"
+	"seedlog/node/config"
+	"seedlog/node/quorum"
+)
+
+// loseMajority creates the topic orders, and then gives two of three voters empty disks or copies from before that.
+// The third voter and a broker survive. All nodes are down afterwards.
+func (w *world) loseMajority() (survivors, others []*machine) {
+	n := w.cluster(4)
+	survivors, others = []*machine{n[0], n[3]}, n[1:3]
+	old := []files{others[0].copyOf("/data"), others[1].copyOf("/data")}
+	w.raiseEpoch(n)
+	w.create("orders", survivors...)
+	for _, m := range n {
+		m.Kill() // a power loss may take the folder of an empty replica
+	}
+	if w.rng.IntN(2) == 0 {
+		w.empty(others...)
+		return survivors, others
+	}
+	for i, m := range others {
+		m.restore("/data", old[i])
+	}
+	return survivors, others
+}
+
+// raiseEpoch restarts the nodes up to two times.
+func (w *world) raiseEpoch(nodes []*machine) {
+	for range w.rng.IntN(3) {
+		w.crash(nodes...)
+		w.start(nodes...)
+	}
+}
+
+func divergedQuorum(w *world) {
+	survivors, others := w.loseMajority()
+	w.start(others...)
+	w.raiseEpoch(others)
+	for i := range w.rng.IntN(2) * 20 {
+		w.create(fmt.Sprint("other", i), others[0])
+	}
+	w.boot(survivors...)
+	w.Run(nil, 15*time.Second)
+	w.keeps("orders", survivors...)
+	w.must(!survivors[0].Ready() && !survivors[1].Ready(), "a survivor has joined the other quorum")
+	w.must(w.reports("metadata-diverged", others...), "the other quorum does not report the survivors")
+	w.create("undisturbed", others...)
+
+	all := slices.Concat(survivors, others)
+	for _, m := range all {
+		m.Kill()
+	}
+	err := w.recover(all...)
+	w.must(err != nil && strings.Contains(err.Error(), "different metadata"), "a recovery from both sides ends with %v", err)
+	err = w.recover(survivors...)
+	w.must(err == nil, "recovering the survivors: %v", err)
+	w.recovered = true
+	for _, m := range all {
+		delete(m.settings, "controller.quorum.voters")
+		m.settings["controller.quorum.bootstrap.servers"] = "n1:9093,n2:9093,n3:9093"
+	}
+	w.empty(others...)
+	w.serves("orders", survivors...)
+	w.serves("orders", others...)
+	w.keeps("orders", survivors...)
+}
+
+func outvotedSurvivor(w *world) {
+	survivors, others := w.loseMajority()
+	w.boot(survivors[0])
+	w.Run(nil, time.Second)
+	w.serves("orders", slices.Concat(survivors, others)...)
+	w.keeps("orders", survivors...)
+}
+
+func emptiedVoter(w *world) {
+	n := w.cluster(3)
+	intact, emptied, lagging := n[0], n[1], n[2]
+	old := emptied.copyOf(metadataLog)
+	w.crash(lagging)
+	w.create("orders", intact, emptied)
+	w.crash(intact, emptied)
+	switch w.rng.IntN(4) {
+	case 0:
+		emptied.restore(metadataLog, nil)
+	case 1:
+		emptied.restore(metadataLog, old)
+	default:
+		w.empty(emptied)
+	}
+	for range 2 { // a restart must not make it a full voter
+		w.boot(emptied, lagging)
+		w.Run(nil, 15*time.Second)
+		w.must(!lagging.Ready(), "a leader without the committed metadata was elected")
+		w.crash(emptied)
+	}
+	w.serves("orders", n...)
+	w.crash(intact)
+	w.create("later", emptied, lagging)
+}
+
+func wrongMetadataLog(w *world) {
+	w.voters = 1
+	m := w.cluster(1)[0]
+	old := m.copyOf(metadataLog)
+	w.create("orders", m)
+	m.Kill()
+	current := m.copyOf("/data")
+
+	m.settings["log.dirs"] = "/new,/data"
+	w.must(w.format(m) != nil, "a second metadata directory is formatted")
+	m.settings["log.dirs"] = "/data,/new"
+	w.must(w.format(m) == nil, "a second data directory is not formatted")
+	m.settings["log.dirs"] = "/new,/data"
+	w.refuses(m, "set metadata.log.dir=/data")
+	m.settings["metadata.log.dir"] = "/data"
+
+	m.restore(metadataLog, nil)
+	m.Disk.RemoveFile("/data/metadata-history") // as with an earlier release
+	w.refuses(m, "has no records")
+	m.restore("/data", current)
+	w.serves("orders", m)
+	w.Run(nil, time.Second)
+	m.Kill()
+
+	m.restore("/data", current) // only the other directory shows that it is old
+	w.refuses(m, "were committed")
+	m.restore(metadataLog, old)
+	w.refuses(m, "quorum recover")
+	w.keeps("orders", m)
+	err := w.recover(m)
+	w.must(err == nil, "recovering: %v", err)
+	w.start(m)
+}
+
+// recover runs the steps of "seedlog quorum recover" on stopped nodes, without --force.
+func (w *world) recover(nodes ...*machine) error {
+	spec := quorum.RecoverySpec{Entropy: func(b []byte) { b[0] = 1 }}
+	if err := w.onEach(nodes, func(t *task.T, d disk.Disk, n quorum.StoppedNode) error {
+		e, err := quorum.ExportNode(t, d, n)
+		spec.Exports = append(spec.Exports, e)
+		return err
+	}); err != nil {
+		return err
+	}
+	plan, err := quorum.PlanRecovery(spec)
+	if lost, ok := errors.AsType[*quorum.LostNodesError](err); ok {
+		spec.Lost = lost.Missing
+		plan, err = quorum.PlanRecovery(spec)
+	}
+	if err != nil {
+		return err
+	}
+	return w.onEach(nodes, func(t *task.T, d disk.Disk, n quorum.StoppedNode) error {
+		_, err := quorum.ApplyRecovery(t, d, n, plan, quorum.ApplyOptions{})
+		return err
+	})
+}
+
+func (w *world) onEach(nodes []*machine, command func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
+	for _, m := range nodes {
+		cfg, _, err := config.Parse(m.settings)
+		if err != nil || w.err != nil {
+			return errors.Join(err, w.err)
+		}
+		done := false
+		kill := m.StartTool("recover", func(t *task.T, d disk.Disk) { err = command(t, d, node.Stopped(cfg)) }, func() { done = true })
+		w.await("the command ends", func() bool { return done })
+		if kill(); err != nil {
+			return err
+		}
+	}
+	return w.err
+}

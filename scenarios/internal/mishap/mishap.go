@@ -1,0 +1,31 @@
+// Package mishap gives nodes the wrong directories: empty ones, old copies, or copies of a running node's.
+// Such a cluster may have two metadata logs, which the checks of a run forbid. So each mishap has a world
+// of its own, whose shape the seed chooses.
+package mishap
+
+import "seedlog/scenarios/internal/harness"
+
+// Scenarios lists the mishaps.
+var Scenarios = []harness.Scenario{
+	{Name: "diverged-quorum", Doc: "invariant I35: nodes keep their metadata and replicas when empty or old voters form another quorum", Run: inWorld(divergedQuorum)},
+	{Name: "outvoted-survivor", Doc: "invariant I35: empty or old voters elect nobody but the voter with the committed metadata", Run: inWorld(outvotedSurvivor)},
+	{Name: "emptied-voter", Doc: "invariant I35: a voter that lost its metadata does not elect a lagging voter, and rejoins by itself", Run: inWorld(emptiedVoter)},
+	{Name: "wrong-metadata-log", Doc: "invariant I35: a single node refuses a missing, moved or old metadata log", Run: inWorld(wrongMetadataLog)},
+	{Name: "cloned-node", Doc: "invariant I35: the copy of a running node exits, and changes no metadata", Run: inWorld(clonedNode)},
+}
+
+// Check adds a mishap to a tenth of the random cluster runs.
+type Check struct{}
+
+// Start implements harness.Check.
+func (Check) Start(*harness.Run) {}
+
+// Verify implements harness.Check.
+func (Check) Verify(r *harness.Run) {
+	if rng := r.Rand("mishaps"); len(r.Servers) > 1 && !r.Aborted() && r.Verdict.OK() && rng.IntN(10) == 0 {
+		s := Scenarios[rng.IntN(len(Scenarios))]
+		r.EnableFault(s.Name)
+		r.CountFault(s.Name, true)
+		s.Run(r)
+	}
+}
