@@ -10,6 +10,7 @@ import "strings"
 
 // pure packages decide: input in, decision out.
 var pure = []string{
+	"node/quorum/internal/lineage", "node/quorum/internal/clones",
 	"node/placement", "node/internal/remotelog", "node/internal/tiering/plan",
 	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/removal", "node/internal/stall", "internal/health",
 	"wheel", "storage/destroy", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",

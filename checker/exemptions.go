@@ -34,6 +34,7 @@ const (
 	UncleanElection
 	TooManyCrashes
 	LostFolder
+	// Deprecated: A voter that has lost metadata does not count until it has caught up.
 	LostMetadata
 	// Deprecated: No replica may miss a tombstone or marker.
 	MissedExpiry
@@ -138,8 +139,6 @@ var exemptions = [numExemptions]struct {
 		"As many replicas as min.insync.replicas lost the end of the committed log in crashes."},
 	LostFolder: {"lost-folder", OneKey, Leaderships, "replaced-disk-elected",
 		"A broker cannot tell that an out-of-sync replica without an assigned directory lost its folder or its disk, so an unclean election may choose it."},
-	LostMetadata: {"lost-metadata", OneRange, MetadataCommits, "minority-commits",
-		"The quorum may count metadata that a voter had synced before its disk was replaced or dropped writes."},
 	ExpiredOffset: {"expired-offset", OneKey, TxnOffsets, "B68-expiry-ignores-open-transaction",
 		"A committed offset may be gone after offsets.retention.minutes."},
 	HangingTransaction: {"hanging-transaction", OneKey, CommittedPolls, "B56-delayed-fetch-without-aborted-list",

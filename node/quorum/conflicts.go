@@ -15,7 +15,7 @@ const conflictLogInterval = time.Minute
 
 const divergedRemedy = `Voters that started empty or from old copies formed another quorum. Nothing was deleted. Stop all nodes, and choose the side to keep. ` +
 	`Give the other side empty log directories. Start the kept voters first, and then all other nodes. ` +
-	`If no voter is kept, or one cannot return, run "seedlog quorum recover" with only the kept nodes instead. See docs/quorum-recovery.md.`
+	`If no voter is kept, or no leader is elected, run "seedlog quorum recover" with only the kept nodes. See docs/quorum-recovery.md.`
 
 // conflicts reports the nodes that the screen refuses.
 type conflicts struct {

@@ -59,6 +59,9 @@ func (in *Inspection) CheckLogDirs(t *task.T, d disk.Disk, metadataLogDir string
 	}
 	const restore = "no other voter has a copy: check log.dirs and metadata.log.dir, or put the log back"
 	path, committed := metadataLogDir+"/"+ClusterMetadata+"-0", known.Last().To
+	if fetching, err := isCatchingUp(t, d, path); err != nil || fetching && len(cfg.Bootstrap) > 0 {
+		return err // the rest of the log may name more voters
+	}
 	switch {
 	case in.end.end == 0 && (committed > 0 || in.Image.RestoreID() == "" && holdsPartitions(t, d, logDirs)):
 		return fmt.Errorf(`%w: %s has no records, but the log directories were used before, and %s; if a broker of this cluster survives, run "seedlog quorum recover" with its export; a new cluster needs empty directories`,

@@ -3,6 +3,7 @@ package check
 import (
 	"seedlog/scenarios/internal/disaster"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/mishap"
 )
 
 // All returns new instances of the checks of every random run.
@@ -19,5 +20,6 @@ func All() []harness.Check {
 		promises{},
 		restores{}, // last: these need a run that has passed
 		new(disaster.Check),
+		mishap.Check{},
 	}
 }
