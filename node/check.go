@@ -148,6 +148,12 @@ func (c catalog) HasName(topic string, partition int32) bool {
 	return int(partition) < c.partitions[topic]
 }
 
+// Replicated tells recovery that another replica can repair the partition.
+func (c catalog) Replicated(id [16]byte, partition int32) bool {
+	p := c.byID[id].Partition(partition)
+	return p != nil && len(p.Replicas) > 1
+}
+
 func (c catalog) Contradicts(id [16]byte, topic string, partition int32) bool {
 	known := c.byID[id]
 	return known != nil && (known.Name != topic || !c.HasName(topic, partition))

@@ -12,13 +12,18 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// readOffsets reads a checkpoint file into a map by log name. A missing file is an empty
-// one, and so is a damaged one: recovery infers a lost recovery point (see package recovery), and without a
-// log start the first segment's base is it.
+// readOffsets is readCheckpoint for a caller that treats each log without a line as one whose offset is unknown.
 func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
+	offsets, _, err := d.readCheckpoint(t, file)
+	return offsets, err
+}
+
+// readCheckpoint reads a checkpoint file into a map by log name. lost says that it is missing or damaged.
+// Package recovery then infers the offsets from each log's files.
+func (d *Dir) readCheckpoint(t *task.T, file string) (offsets map[string]int64, lost bool, err error) {
 	list, err := checkpoint.ReadOffsets(t, d.env.Disk, d.path+"/"+file)
-	if err != nil && !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, checkpoint.ErrDamaged) {
-		return nil, err
+	if lost = errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged); err != nil && !lost {
+		return nil, false, err
 	}
 	out := make(map[string]int64, len(list))
 	for _, o := range list {
@@ -26,11 +31,17 @@ func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 		out[name] = o.Offset
 		d.markStale(name)
 	}
-	return out, nil
+	return out, lost, nil
 }
 
 // CheckpointRecoveryPoints writes the recovery points of all logs.
 func (d *Dir) CheckpointRecoveryPoints(t *task.T) error {
+	if d.startsOwed.Load() != 0 { // recovery expects all offsets from the stored start to the recovery point
+		d.startsOwed.Store(0)
+		if err := d.CheckpointLogStarts(t); err != nil {
+			return err
+		}
+	}
 	marked := d.markedLogs()
 	if err := d.writeOffsets(t, checkpoint.RecoveryPointFile, d.points, (*Log).recoveryPoint); err != nil {
 		return err

@@ -47,10 +47,12 @@ type Dir struct {
 	clean      bool
 	prevEpoch  int64
 	pointsLost bool // there was no recovery point of any log
+	startsLost bool // the log start offset checkpoint was missing or damaged
 
 	// checkpoints orders the writing of checkpoint files.
 	checkpoints task.Gate
 	storedMarks writtenOffsets // under checkpoints
+	startsOwed  task.Int64     // 1 if a log has restarted at a higher offset than the checkpoint has
 
 	mu         task.Mutex // guards what follows
 	err        error
@@ -137,7 +139,7 @@ func (d *Dir) open(t *task.T) (err error) {
 	if d.points, err = d.readOffsets(t, checkpoint.RecoveryPointFile); err != nil {
 		return err
 	}
-	if d.starts, err = d.readOffsets(t, checkpoint.LogStartOffsetFile); err != nil {
+	if d.starts, d.startsLost, err = d.readCheckpoint(t, checkpoint.LogStartOffsetFile); err != nil {
 		return err
 	}
 	if d.marks, err = d.readOffsets(t, checkpoint.HighWatermarkFile); err != nil {

@@ -190,7 +190,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 	point, known := d.points[name]
 	s := recovery.Stored{
 		Clean: d.clean && known, RecoveryPoint: point, LogStart: d.starts[name], HighWatermark: d.marks[name], Cleaned: d.cleaned[name],
-		Listed: known, StoppedCleanly: d.clean && d.pointsLost, NoCleaner: !d.compacted,
+		Listed: known, StoppedCleanly: d.clean && d.pointsLost, NoCleaner: !d.compacted, StartsLost: d.startsLost,
 	}
 	d.mu.Unlock()
 	s.Clean = s.Clean && !l.Unloaded()

@@ -125,15 +125,22 @@ func (allReplicated) HasName(string, int32) bool               { return true }
 func (allReplicated) Contradicts([16]byte, string, int32) bool { return false }
 func (allReplicated) Replicated([16]byte, int32) bool          { return true }
 
-func TestAPeerFillsACompactedLogsGapWhenTheSummariesAreLost(t *testing.T) {
-	m, cfg := newMachine(t, 1), Config{SegmentBytes: 500, Compact: true}
+func TestAPeerRestoresASegmentThatLeftNoTrace(t *testing.T) {
+	restoreFromPeer(t, Config{SegmentBytes: 500, Compact: true}, 10, layout.SummariesFile)
+	restoreFromPeer(t, Config{SegmentBytes: 500}, 0, layout.SummariesFile, checkpoint.LeaderEpochFile)
+}
+
+func restoreFromPeer(t *testing.T, cfg Config, segment int64, alsoLost ...string) {
+	m := newMachine(t, 1)
 	m.boot(func(t *task.T, env Env) {
 		for _, dir := range []string{"/data/1", lossDir} {
 			check(writeSegments(t, env, dir, cfg).Dir().CloseClean(t, 1))
 		}
 	})
-	m.removeSegment(10, segmentSuffixes...)
-	m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
+	m.removeSegment(segment, segmentSuffixes...)
+	for _, name := range alsoLost {
+		m.d.RemoveFile(lossFolder + "/" + name)
+	}
 	m.boot(func(t *task.T, env Env) {
 		d := openDir(t, env, lossDir)
 		d.SetCatalog(allReplicated{})

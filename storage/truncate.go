@@ -285,12 +285,14 @@ func (w *writer) truncateFully(t *task.T, offset int64) error {
 	if err := w.env.Disk.SyncDir(t, w.folder.HeldPath()); err != nil {
 		return w.failed(t, err)
 	}
-	// A log start above what is there would empty the log at the next start. A higher one needs no
-	// checkpoint, unless the log is tiered: the first segment begins there. Partitions restart by the thousand and skip it.
+	// A log start above what is there would empty the log at the next start. A higher one waits for the
+	// next checkpoint, unless the log is tiered: the first segment begins there. Partitions restart by the thousand.
 	if lowersStart || w.topic == MetadataTopic || w.Config().Tiered {
 		if err := w.Dir().CheckpointLogStarts(t); err != nil {
 			return w.failed(t, err)
 		}
+	} else {
+		w.Dir().startsOwed.Store(1)
 	}
 	if err := w.lowerMark(t, committed); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/segment"
 )
 
@@ -41,7 +42,7 @@ func (p *loading) missingHead() []int64 {
 	}
 	bases := p.formerSegments(start, first.Base)
 	switch {
-	case byEpochs && !p.Settings.Tiered && !p.Eviction.Happened:
+	case (byEpochs || p.startsAboveCheckpoint()) && !p.Settings.Tiered && !p.Eviction.Happened:
 		if len(bases) == 0 || bases[0] > start+1 {
 			bases = slices.Insert(bases, 0, start)
 		}
@@ -54,6 +55,14 @@ func (p *loading) missingHead() []int64 {
 		return bases
 	}
 	return nil
+}
+
+// startsAboveCheckpoint reports whether a log that has lost its epochs must ask its peers about the offsets from
+// its stored start on. Only they can tell, because Kafka stores no start that is a segment's base offset.
+func (p *loading) startsAboveCheckpoint() bool {
+	_, hasFile := p.sizes[checkpoint.LeaderEpochFile]
+	first := p.Segments[0].Base
+	return !hasFile && p.Folder.HasPeers && !p.StartsLost && p.RecoveryPoint > first && !tooWide(p.Start, first)
 }
 
 // summariesCurrent reports whether the summaries are as a clean stop wrote them, without those of deleted segments.

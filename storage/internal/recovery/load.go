@@ -30,6 +30,7 @@ type Stored struct {
 
 	Listed         bool // the recovery point checkpoint has a line for the log
 	StoppedCleanly bool // the directory has lost that checkpoint after a clean stop
+	StartsLost     bool // the directory has no readable log start offset checkpoint
 	NoCleaner      bool // the directory has no cleaner offsets
 }
 
