@@ -277,8 +277,9 @@ func (m *Manager) strayUnclaimed(t *task.T) {
 }
 
 // putAside takes a loaded log out of the way that is no replica of this broker's. It goes if
-// this broker has read that its topic was deleted, or if nothing but the beginning of a creation
-// is there: no topic id and no record. Any other may be all that is left of something, whatever
+// this broker has read that its topic was deleted or its replica moved, or if nothing but the
+// beginning of a creation is there: no topic id and no record.
+// Any other may be all that is left of something, whatever
 // the metadata says now, and is kept for an operator.
 func (m *Manager) putAside(t *task.T, l *storage.Log) error {
 	m.mu.Lock()
@@ -286,6 +287,9 @@ func (m *Manager) putAside(t *task.T, l *storage.Log) error {
 	m.mu.Unlock()
 	if deleted || l.TopicID() == (meta.UUID{}) && l.LogEndOffset() == 0 && l.Err() == nil {
 		return deleteLog(t, l, destroy.TopicDeleted{Recorded: deleted})
+	}
+	if image := m.image.Load(); l.Err() == nil && movedAway(image, keyOf(l), m.self, l.LatestEpoch()) {
+		return deleteLog(t, l, removalReason(image, keyOf(l), m.self))
 	}
 	m.emit(event.LogStray{Dir: l.Dir().Path(), Log: l.Name(), TopicID: meta.UUIDString(l.TopicID())})
 	return l.Dir().Stray(t, l)
