@@ -215,27 +215,26 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (int, error) {
 	n := 0
 	for n < len(batches) {
-		rest := batches[n:]
-		if len(rest) < record.HeaderSize {
+		h, one, err := segment.CutStored(batches[n:])
+		if errors.Is(err, record.ErrShort) {
 			break
 		}
-		h, err := record.ParseHeader(rest)
 		if err != nil {
 			return 0, fmt.Errorf("%s: fetched batch at offset %d: %w", w.Name(), next, err)
 		}
-		if h.Size() > len(rest) || h.LeaderEpoch > upTo {
+		if h.LeaderEpoch > upTo {
 			break
 		}
-		if err := record.CheckCRC(rest[:h.Size()]); err != nil {
+		if err := h.CheckCRC(one); err != nil {
 			return 0, fmt.Errorf("%s: fetched batch at offset %d: %w", w.Name(), next, err)
 		}
 		if h.BaseOffset < next || h.LastOffsetDelta < 0 {
 			return 0, fmt.Errorf("%w: %s: batch [%d, %d], log end %d", ErrUnexpectedOffset, w.Name(), h.BaseOffset, h.LastOffset(), next)
 		}
-		if h.LeaderEpoch < latest {
+		if h.LeaderEpoch < latest && h.LeaderEpoch != record.NoLeaderEpoch {
 			return 0, fmt.Errorf("%w: %s: batch at %d of epoch %d, log is at %d", ErrEpoch, w.Name(), h.BaseOffset, h.LeaderEpoch, latest)
 		}
-		next, latest = h.NextOffset(), h.LeaderEpoch
+		next, latest = h.NextOffset(), max(latest, h.LeaderEpoch)
 		n += h.Size()
 	}
 	return n, nil
@@ -246,12 +245,12 @@ func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (i
 func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int64, count int, maxTs int64) {
 	s := w.active()
 	room, fill := int64(cfg.SegmentBytes)-s.Size(), s.Fill()
-	if h, _ := record.ParseHeader(rest); int64(h.Size()) > room || s.Full() {
+	if h, _ := segment.ParseBatch(rest); int64(h.Size()) > room || s.Full() {
 		room, fill = int64(cfg.SegmentBytes), segment.NewFill() // a new segment
 	}
 	n := 0
 	for n < len(rest) {
-		h, _ := record.ParseHeader(rest[n:])
+		h, _ := segment.ParseBatch(rest[n:])
 		if count > 0 && (int64(n+h.Size()) > room || s.FullAt(&fill)) {
 			break
 		}
@@ -271,11 +270,11 @@ func (w *writer) assignEpochs(t *task.T, run []byte) error {
 	w.mu.Lock()
 	latest := w.epochs.Latest()
 	w.mu.Unlock()
-	for len(run) > 0 {
-		h, _ := record.ParseHeader(run)
+	for first := true; len(run) > 0; first = false {
+		h, _ := segment.ParseBatch(run)
 		if h.LeaderEpoch > latest {
 			start := h.BaseOffset
-			if o := w.Offsets(); latest < 0 && o.LogStart > 0 && o.LogStart == o.LogEnd {
+			if o := w.Offsets(); first && latest < 0 && o.LogStart > 0 && o.LogStart == o.LogEnd {
 				// The leader's log may begin with a compacted gap. It must not count as part of an
 				// older epoch, or a diverged replica would later keep its own records there.
 				start = o.LogStart
@@ -304,7 +303,7 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) error {
 	}
 	pos := at
 	for rest := batches; len(rest) > 0; {
-		b, one, err := segment.CutBatch(rest)
+		b, one, err := segment.CutStored(rest)
 		if err != nil {
 			panic(fmt.Sprintf("storage: %s: batch checked before: %v", w.Name(), err))
 		}

@@ -22,7 +22,7 @@ type gapMarker struct {
 func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte) error {
 	gap := false
 	for len(batches) > 0 {
-		b, one, err := segment.CutBatch(batches)
+		b, one, err := segment.CutStored(batches)
 		if err != nil {
 			return err
 		}

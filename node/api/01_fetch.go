@@ -326,7 +326,10 @@ func (op *fetchOp) readOne(t *task.T, target *fetchTarget, result *fetchResult, 
 	if target.muted = op.throttled(t, target); target.muted {
 		limit, minOne = 0, false
 	}
-	var err error
+	err := op.compareEpochless(t, target, result)
+	if err != nil {
+		return errorCode(err)
+	}
 	if result.diverges {
 		err = op.look(target, result)
 	} else if err = target.part.Log().Read(t, target.asked.offset, limit, bound, minOne, &result.data); errors.Is(err, storage.ErrOffsetOutOfRange) {

@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -92,6 +93,9 @@ type loader[C any, K comparable] struct {
 // offset to read.
 func (l *loader[C, K]) replay(b []byte, from, end int64) (next int64, err error) {
 	next = from
+	if _, _, magic, err := record.Peek(b); err == nil && magic < record.MagicV2 {
+		return l.replayLegacy(b, from, end)
+	}
 	batches := record.NewBatches(b)
 	for batches.Next() {
 		h := batches.Header()
@@ -103,7 +107,36 @@ func (l *loader[C, K]) replay(b []byte, from, end int64) (next int64, err error)
 		}
 		next = h.NextOffset()
 	}
-	return next, batches.Err()
+	return next, unlessFormatChanged(batches.Err(), next > from)
+}
+
+// replayLegacy is replay for messages of magic 0 and 1, which an old __consumer_offsets may still hold.
+func (l *loader[C, K]) replayLegacy(b []byte, from, end int64) (next int64, err error) {
+	next = from
+	messages := record.NewMessages(b)
+	for next < end && messages.Next() {
+		m := messages.Message()
+		if !m.Valid() {
+			return next, fmt.Errorf("%w: CRC of the message at offset %d", record.ErrCorrupt, m.Offset)
+		}
+		records, err := m.Records(l.inflate, inflatedBytes)
+		if err != nil {
+			return next, err
+		}
+		for i := range records {
+			l.record(&records[i], record.NoProducerID, from, end)
+		}
+		next = m.Offset + 1
+	}
+	return next, unlessFormatChanged(messages.Err(), next > from)
+}
+
+// unlessFormatChanged drops the error of an iterator that has reached another format. The next read begins there.
+func unlessFormatChanged(err error, advanced bool) error {
+	if advanced && errors.Is(err, record.ErrMagic) {
+		return nil
+	}
+	return err
 }
 
 func (l *loader[C, K]) batch(b []byte, h *record.Header, from, end int64) error {
@@ -120,17 +153,20 @@ func (l *loader[C, K]) batch(b []byte, h *record.Header, from, end int64) error 
 	it := record.NewRecords(b, l.inflate, inflatedBytes)
 	defer it.Close()
 	for it.Next() {
-		r := it.Record()
-		if r.Offset < from || r.Offset >= end {
-			continue
-		}
-		l.records++
-		if err := l.s.core.Replay(r.Offset, producer, r.Key, r.Value); err != nil {
-			l.malformed++
-			l.s.c.report(RecordSkipped{Partition: l.s.partition, Offset: r.Offset, Err: err})
-		}
+		l.record(it.Record(), producer, from, end)
 	}
 	return it.Err()
+}
+
+func (l *loader[C, K]) record(r *record.Record, producer, from, end int64) {
+	if r.Offset < from || r.Offset >= end {
+		return
+	}
+	l.records++
+	if err := l.s.core.Replay(r.Offset, producer, r.Key, r.Value); err != nil {
+		l.malformed++
+		l.s.c.report(RecordSkipped{Partition: l.s.partition, Offset: r.Offset, Err: err})
+	}
 }
 
 // control ends a transaction; other control records are not the coordinator's.

@@ -34,13 +34,22 @@ func (x *move) admit(t *task.T, look storage.Standing) error {
 }
 
 // look reads the copy's numbers, and then the log's at one instant.
-func (x *move) look() (storage.Standing, partition.Copied) {
+func (x *move) look(t *task.T) (storage.Standing, partition.Copied) {
 	o, local := x.future.Offsets(), x.future.LocalStartOffset()
 	s := x.r.log.Standing(o.LatestEpoch)
-	if o.LogEnd < s.LocalStart || local > s.LocalStart {
+	if o.LogEnd < s.LocalStart || local > s.LocalStart || x.epochlessTailDiffers(t, o) {
 		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // it has to begin again
 	}
 	return s, partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}
+}
+
+// epochlessTailDiffers reports whether the copy may have messages of magic 0 or 1 that the log has replaced.
+func (x *move) epochlessTailDiffers(t *task.T, copied storage.Offsets) bool {
+	if copied.LatestEpoch >= 0 || x.future.Size() == 0 {
+		return false
+	}
+	end, err := storage.EpochlessEnd(t, x.r.log, copied.LogEnd)
+	return err != nil || end < copied.LogEnd
 }
 
 func original(s storage.Standing) partition.Original {
@@ -123,7 +132,7 @@ func (x *move) appendMisfit(t *task.T, look storage.Standing, b []byte, why erro
 // complete copies what the log has got since the last look; nothing comes meanwhile.
 func (x *move) complete(t *task.T) (bool, error) {
 	for range task.Knob(t.Runtime(), "move-chunks", 1, completeChunks) {
-		look, copied := x.look()
+		look, copied := x.look(t)
 		switch d := partition.Reconcile(original(look), copied, copyEpochs{x.future}); d.Step {
 		case partition.MoveSwap:
 			return true, nil

@@ -62,7 +62,7 @@ func (x *move) step(t *task.T) (next clock.Instant, over bool) {
 // advance takes the step that the core decides on, and returns when there is more to do.
 func (x *move) advance(t *task.T) (next clock.Instant, err error) {
 	m, f := x.r.m, x.future
-	look, copied := x.look()
+	look, copied := x.look(t)
 	d := x.state.Next(original(look), copied, copyEpochs{f}, x.assigned())
 	switch d.Step {
 	case partition.MoveCopy:

@@ -60,7 +60,7 @@ func (p *loading) check(t *task.T, i int) error {
 		if compacted && (i+1 == len(p.Segments) || b.NextOffset() > p.Segments[i+1].Base) {
 			return false, fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, p.End)
 		}
-		if b.Magic >= record.MagicV2 && b.LeaderEpoch < epoch {
+		if b.LeaderEpoch != record.NoLeaderEpoch && b.LeaderEpoch < epoch {
 			return false, fmt.Errorf("%w at position %d: offset %d has epoch %d, the one before it %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, epoch)
 		}
 		if p.End < p.Point {

@@ -46,6 +46,8 @@ type epochRebuilder struct {
 
 func (r *epochRebuilder) add(e int32, offset int64) {
 	switch {
+	case e == epoch.None: // magic 0 and 1 have none
+		return
 	case e >= r.pending.Epoch:
 		r.confirm()
 	case e < r.cache.Latest():

@@ -67,6 +67,9 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 // holeEnd finds the position and the offset of the first intact batch after the bad one.
 func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole, bad *segment.Batch) (pos, offset int64) {
 	s := holeSearch{Extent: x, sc: sc, after: h.From}
+	if bad.Bytes > 0 && bad.Pos == h.Pos {
+		_ = sc.Widen(t, bad) // if that fails, its header is all that is known
+	}
 	// Mostly one field is wrong, so that the bad batch still tells where the next one is.
 	if pos = h.Pos + bad.Bytes; bad.Bytes > 0 && pos < x.Size {
 		s.expectedAt, s.expected = pos, h.From+int64(bad.LastOffsetDelta)+1
@@ -109,7 +112,9 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 	if err != nil || segment.BaseOffsetOf(head) <= s.after {
 		return 0, false
 	}
-	offset = segment.BaseOffsetOf(head)
+	if offset = firstOffset(t, sc, pos, head); offset <= s.after {
+		return 0, false
+	}
 	v := s.Verifier(offset)
 	overlaps := pos >= s.expectedAt && offset < s.expected
 	sc.MoveTo(pos)
@@ -117,11 +122,15 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 		// The first batch is confirmed by its successor's offset.
 		at := sc.Position()
 		head, err = sc.Peek(t, at, record.LogOverhead)
-		if err == nil && n == 1 && overlaps && segment.BaseOffsetOf(head) != v.Next {
+		stated := int64(-1)
+		if err == nil {
+			stated = firstOffset(t, sc, at, head)
+		}
+		if err == nil && n == 1 && overlaps && stated != v.Next {
 			return 0, false // it fits neither neighbor, so its offset is damaged
 		}
 		if err == nil && at-pos >= bytes {
-			return offset, segment.BaseOffsetOf(head) >= v.Next && s.Segment.Fits(segment.BaseOffsetOf(head)) || v.Next >= s.Point
+			return offset, stated >= v.Next && s.Segment.Fits(stated) || v.Next >= s.Point
 		}
 		if _, err := v.Step(t, sc); err != nil {
 			if n > 0 {
@@ -131,4 +140,13 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 		}
 	}
 	return offset, v.Next == s.End || s.End > s.Point
+}
+
+// firstOffset returns the first offset of the batch that begins with head. For a damaged one, it is the offset in head.
+func firstOffset(t *task.T, sc *segment.Scanner, pos int64, head []byte) int64 {
+	stated := segment.BaseOffsetOf(head)
+	if first, err := sc.FirstOffsetAt(t, pos); err == nil {
+		return first
+	}
+	return stated
 }

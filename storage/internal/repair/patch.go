@@ -115,7 +115,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 			break
 		}
 		one := rest[:b.Bytes]
-		if rest = rest[b.Bytes:]; b.Magic == record.MagicV2 && record.CheckCRC(one) != nil {
+		if rest = rest[b.Bytes:]; b.CheckCRC(one) != nil || b.Widen(one) != nil {
 			break
 		}
 		if b.BaseOffset >= p.To && b.LeaderEpoch >= p.epochs.EpochFor(p.To-1) {
@@ -147,7 +147,9 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	listed := p.epochs.EpochFor(b.LastOffset())
 	sameHistory = sameHistory || b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || b.LastOffset() < p.deletedBelow && b.LeaderEpoch >= p.Epoch
-	return sameHistory && b.BaseOffset >= p.next && (b.NextOffset() <= p.To || p.Open)
+	// A segment may begin inside a compressed message of magic 0 or 1.
+	follows := b.BaseOffset >= p.next || b.Magic < record.MagicV2 && p.Pos == 0 && p.next == p.From
+	return sameHistory && follows && (b.NextOffset() <= p.To || p.Open)
 }
 
 // skipTo leaves the offsets up to end out. It emits only the abort markers among them, and empty

@@ -120,11 +120,16 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 	for pos < end {
 		s.sc.MoveTo(pos)
 		b, whole, _ := s.sc.Next(t)
-		if !whole || b.End() > end || s.sc.Check(t, &b) != nil {
+		if !whole || b.End() > end || s.sc.Check(t, &b) != nil || s.sc.Widen(t, &b) != nil {
 			return append(run, unconfirmed...), pos // a damaged batch is no evidence
 		}
 		v := survivor{segment.Range{From: b.BaseOffset, To: b.NextOffset()}, b.Pos, b.End(), b.LeaderEpoch, 1}
 		next, ok := s.offsetAt(t, v.end)
+		if ok && b.Magic < record.MagicV2 && v.end < end {
+			if first, err := s.sc.FirstOffsetAt(t, v.end); err == nil {
+				next = first
+			}
+		}
 		continues := v.From == stated || v.From == counted
 		if continues {
 			v.weight++
@@ -151,7 +156,7 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 // fits reports whether a batch's offsets and leader epoch belong into the hole, above its first offset.
 func (s *survivorSearch) fits(b *segment.Batch) bool {
 	h, listed := &s.hole, s.Epochs.EpochFor(b.LastOffset())
-	sameEpoch := b.LeaderEpoch == listed || b.Magic < record.MagicV2 || listed == epoch.None && b.LeaderEpoch >= h.Epoch
+	sameEpoch := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || listed == epoch.None && b.LeaderEpoch >= h.Epoch
 	below := b.NextOffset() < h.To || b.NextOffset() == h.To && b.End() == h.End || h.Open && b.BaseOffset <= h.To
 	return sameEpoch && b.BaseOffset > h.From && below
 }

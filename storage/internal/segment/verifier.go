@@ -82,6 +82,9 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 	if err := v.checkOffsets(b); err != nil {
 		return err
 	}
+	if b.Magic < record.MagicV2 {
+		return v.verifyLegacy(t, sc, *b)
+	}
 	listed := v.Epochs.EpochFor(b.LastOffset())
 	otherEpoch := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None && b.LeaderEpoch != v.unlisted
 	gap := b.BaseOffset > v.Next && v.Next < v.Point

@@ -278,6 +278,9 @@ func (p *Pass) convert(message []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	for len(records) > 1 && records[0].Offset < p.opts.LogStart {
+		records = records[1:] // they may lie below the segment's base offset
+	}
 	o := record.NewOptions(records[0].Offset)
 	o.Codec, o.TimestampType, o.LogAppendTimeMs = m.Codec, m.Type, m.Timestamp
 	p.builder.Reset(o)

@@ -1,0 +1,69 @@
+package node_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/storage/record"
+	"seedlog/storage/record/recordtest"
+)
+
+func oldSegment(m *member) string { return filepath.Join(m.dir, "old-0", "00000000000000000000.log") }
+
+// placeOldMessages stops a broker and gives it compressed messages of magic 1, as Kafka 0.10 left them.
+func placeOldMessages(t *testing.T, m *member, end int64) {
+	requireNoError(t, m.stop())
+	files, err := filepath.Glob(filepath.Join(m.dir, "old-0", "*"))
+	for _, f := range files {
+		if filepath.Base(f) != "partition.metadata" {
+			requireNoError(t, os.Remove(f))
+		}
+	}
+	var data []byte
+	for offset := int64(0); offset < end; offset += 2 {
+		data = recordtest.AppendWrapper(data, 1, record.Gzip, false, -1, []record.Record{{Offset: offset}, {Offset: offset + 1}})
+	}
+	requireNoError(t, err, os.WriteFile(oldSegment(m), data, 0o644))
+}
+
+// One replica has 8 old messages and then new records. The other has 16 old messages, and so no leader epoch.
+func TestReplicasWithOldMessagesBecomeEqual(t *testing.T) {
+	for _, winner := range []string{"new records", "old messages"} {
+		t.Run(winner, func(t *testing.T) {
+			c := newCluster(t, 1, false, map[string]string{"unclean.leader.election.enable": "true"})
+			ports := freePorts(t, 2)
+			leader, follower := c.addBroker(2, ports[0]), c.addBroker(3, ports[1])
+			c.start()
+			c.createOn("old", 2, 3)
+			c.await("both replicas", func() bool { return c.inSync("old", 2) })
+			placeOldMessages(t, follower, 16)
+			placeOldMessages(t, leader, 8)
+			lead := func() {
+				leader.run()
+				leader.ready()
+				client := c.client(kgo.SeedBrokers(leader.broker), kgo.DefaultProduceTopic("old"))
+				defer client.Close()
+				for range 12 {
+					requireNoError(t, client.ProduceSync(timeout(t), kgo.StringRecord("new")).FirstErr())
+				}
+			}
+			if lead(); winner == "old messages" {
+				requireNoError(t, leader.stop())
+				leader, follower = follower, leader
+				lead()
+			}
+			follower.run()
+			follower.ready()
+			c.await("a full ISR", func() bool { return c.inSync("old", 2) })
+			want, err := os.ReadFile(oldSegment(leader))
+			got, otherErr := os.ReadFile(oldSegment(follower))
+			if requireNoError(t, err, otherErr, follower.stop(), leader.stop()); !bytes.Equal(got, want) {
+				t.Errorf("the follower is in sync with %d bytes that differ from the leader's %d", len(got), len(want))
+			}
+		})
+	}
+}

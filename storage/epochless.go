@@ -1,0 +1,45 @@
+package storage
+
+// Comparing replicas that hold records from before leader epochs: messages of magic 0 and 1, and the batches
+// that compaction has made of them. No leader writes those any more, so replicas differ only in how many
+// they have. The leader epoch cache cannot tell that, since it may list an epoch for them.
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/storage/epoch"
+	"seedlog/storage/internal/segment"
+)
+
+// StoredEpoch returns the leader epoch in the header of the first batch that reaches the offset. It is -1 if
+// that has none. found is false if the local log has no such batch.
+func StoredEpoch(t *task.T, l *Log, offset int64) (e int32, found bool, err error) {
+	data, err := l.ReadInto(t, offset, 1, ToLogEnd, true, nil)
+	if errors.Is(err, ErrOffsetOutOfRange) || errors.Is(err, ErrNotLocal) {
+		return epoch.None, false, nil
+	}
+	if err != nil || len(data) == 0 {
+		return epoch.None, false, err
+	}
+	b, err := segment.ParseBatch(data)
+	return b.LeaderEpoch, err == nil, err
+}
+
+// EpochlessEnd returns the offset to which a replica without any leader epoch must be truncated, given its
+// log end offset. That is end itself if the replica agrees with l. Otherwise it must be compared again.
+func EpochlessEnd(t *task.T, l *Log, end int64) (int64, error) {
+	if l.EpochAt(end-1) < 0 {
+		return end, nil
+	}
+	stored, _, err := StoredEpoch(t, l, end-1)
+	if err != nil || stored < 0 {
+		return end, err
+	}
+	for _, e := range l.Epochs() {
+		if e.Epoch == stored {
+			return min(e.Start, end), nil
+		}
+	}
+	return end, nil
+}

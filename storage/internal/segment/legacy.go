@@ -1,0 +1,124 @@
+package segment
+
+// Messages of magic 0 and 1. The header of a compressed one has only its last offset, so ParseBatch shows it
+// as one record after a gap. Code that needs its first offset uses Widen.
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"seedlog/clock/task"
+	"seedlog/storage/record"
+)
+
+// widenMaxBytes bounds the uncompressed size of a message that Widen reads.
+const widenMaxBytes = 64 << 20
+
+// CutStored is CutBatch for any magic. Only producers are limited to magic 2.
+func CutStored(rest []byte) (Batch, []byte, error) {
+	if len(rest) <= legacyCheckedAt || rest[legacyCheckedAt] >= record.MagicV2 {
+		return CutBatch(rest)
+	}
+	b, err := ParseBatch(rest)
+	if err != nil {
+		return Batch{}, nil, err
+	}
+	if b.Bytes > int64(len(rest)) {
+		return Batch{}, nil, fmt.Errorf("%w: %d bytes of a message of %d", record.ErrShort, len(rest), b.Bytes)
+	}
+	return b, rest[:b.Bytes], nil
+}
+
+// CheckCRC checks the bytes of a batch of any magic.
+func (b *Batch) CheckCRC(whole []byte) error {
+	if b.Magic >= record.MagicV2 {
+		return record.CheckCRC(whole)
+	}
+	m, err := record.ParseMessage(whole)
+	if err == nil && !m.Valid() {
+		err = fmt.Errorf("%w: CRC of the message at offset %d", record.ErrCorrupt, m.Offset)
+	}
+	return err
+}
+
+// Widen gives a compressed message the offsets and the count of its records. It returns ErrBadBatch if they
+// contradict the header. Any other batch stays as it is, and so does one that cannot be decompressed.
+func (b *Batch) Widen(whole []byte) error {
+	if b.Magic >= record.MagicV2 {
+		return nil
+	}
+	records := innerRecords(whole)
+	if len(records) == 0 {
+		return nil
+	}
+	inner := records[len(records)-1].Offset
+	last, delta := b.LastOffset(), inner-records[0].Offset
+	if delta < 0 || delta > min(last, math.MaxInt32) || b.Magic == 0 && inner != last {
+		return fmt.Errorf("%w at position %d: offset %d does not fit the compressed messages", ErrBadBatch, b.Pos, last)
+	}
+	b.BaseOffset, b.LastOffsetDelta, b.Count = last-delta, int32(delta), int32(len(records))
+	return nil
+}
+
+// innerRecords returns the records in a compressed message with the offsets that they are stored with, or nil.
+func innerRecords(whole []byte) []record.Record {
+	m, err := record.ParseMessage(whole)
+	if err != nil || m.Codec == record.None {
+		return nil
+	}
+	m.Offset = 0
+	records, err := m.Records(nil, widenMaxBytes)
+	if err != nil {
+		return nil
+	}
+	return records
+}
+
+// Widen reads b if Batch.Widen needs that.
+func (s *Scanner) Widen(t *task.T, b *Batch) error {
+	if b.Magic >= record.MagicV2 {
+		return nil
+	}
+	whole, err := s.Verified(t, b)
+	if err != nil {
+		return err
+	}
+	return b.Widen(whole)
+}
+
+// FirstOffsetAt returns the first offset of the batch at a position. It does not move the scanner.
+func (s *Scanner) FirstOffsetAt(t *task.T, pos int64) (int64, error) {
+	defer s.MoveTo(s.pos)
+	s.pos = pos
+	b, ok, err := s.Next(t)
+	if ok {
+		err = s.Widen(t, &b)
+	} else if err == nil {
+		err = fmt.Errorf("%w at position %d: the file ends", ErrBadBatch, pos)
+	}
+	return b.BaseOffset, err
+}
+
+// verifyLegacy is VerifyHeader for a message of magic 0 or 1.
+func (v *verifier) verifyLegacy(t *task.T, sc *Scanner, b Batch) error {
+	if err := sc.Widen(t, &b); err != nil {
+		return err
+	}
+	// A replica that began at a log start offset inside a compressed message has all of that message.
+	if b.BaseOffset < v.Next && b.Pos > 0 {
+		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
+	}
+	if b.BaseOffset > v.Next && v.Next < v.Point && !v.holeAt(b.End()) {
+		// An offset that grew overlaps the following batch or passes the recovery point, and a true gap does not.
+		next, err := sc.FirstOffsetAt(t, b.End())
+		if err != nil && !errors.Is(err, ErrBadBatch) {
+			return err
+		}
+		if err == nil && v.Next < next && next < b.NextOffset() || v.End == math.MaxInt64 && b.LastOffset() > v.Point {
+			return fmt.Errorf("%w at position %d: offset %d, expected %d", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
+		}
+	}
+	v.Next = b.NextOffset()
+	return nil
+}
