@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/node/internal/stuck"
 	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/destroy"
@@ -112,7 +113,8 @@ func (p *Partition) mine(epoch int32, asked position) (partition.Replica, error)
 func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica, a partition.Answer, batches []byte) (partition.Step, error) {
 	start := destroy.RecordedStart{Offset: a.LogStart}
 	if len(batches) > 0 {
-		if p.admitFetched(t, len(batches)) != nil {
+		if err := p.admitFetched(t, len(batches)); err != nil {
+			stuck.Repeat(p.m.events, p.refusal(0, err))
 			return partition.RetryLater, p.log.AdoptLogStart(t, start)
 		}
 		info, err := p.log.AppendFetched(t, epoch, batches)
@@ -123,6 +125,7 @@ func (p *Partition) appendFetched(t *task.T, epoch int32, mine partition.Replica
 		case errors.Is(err, storage.ErrOffline), errors.Is(err, storage.ErrClosed):
 			return 0, err
 		case errors.Is(err, storage.ErrFull): // deleting records makes room
+			stuck.Repeat(p.m.events, p.refusal(0, err))
 			return partition.RetryLater, p.log.AdoptLogStart(t, start)
 		case err != nil: // what came was not what was asked for
 			p.m.emit(FetchRefused{Topic: p.topic, Partition: p.key.Partition, Err: err})

@@ -46,7 +46,7 @@ func ruleFor(kind string) rule {
 		return rule{counting: never}
 	// These report a finished step, and restarts or changes of settings repeat them.
 	case "leader-elected", "leader-recovered", "log-cut", "log-truncated", "log-stray", "index-rebuilt", "foreign-file", "log-repaired",
-		"listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost",
+		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost",
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":
 		return rule{counting: never}
 	// These begin a state that health shows for exactly as long as it lasts.

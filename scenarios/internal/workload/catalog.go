@@ -47,6 +47,8 @@ func All() []Workload {
 		new(longIdle),          // late: the checks of the others need what it lets expire
 		setupOnly(moved.setup), // last: no replica moves while the others prepare their topics
 		checkOnly(tiered.settle),
+		checkOnly(removeSetAside),
+		checkOnly(requireNothingStuck),
 	}
 }
 

@@ -1,0 +1,178 @@
+package stuck
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/internal/health"
+	"seedlog/node/event"
+	"seedlog/sim/sched"
+	"seedlog/sim/trace"
+)
+
+// failure is a warning of any name about a partition.
+type failure struct {
+	name  string
+	index int
+	cause string
+}
+
+func (e failure) Name() string     { return e.name }
+func (failure) Level() event.Level { return event.Warn }
+func (e failure) Fields(f *event.Fields) {
+	f.Str("topic", "orders")
+	f.Int("partition", int64(e.index))
+	f.Err(errors.New(e.cause))
+	f.Str("remedy", "fix it")
+}
+
+type world struct {
+	*Tracker
+	t      *testing.T
+	task   *task.T
+	logged names
+	state  []event.Event // what the probe finds
+}
+
+type names []string
+
+func (n *names) Emit(e event.Event) { *n = append(*n, e.Name()) }
+
+func simulate(t *testing.T, story func(w *world)) {
+	s := sched.New(1, sched.Calm(), new(trace.Log))
+	defer s.Close()
+	rt, w := s.NewRuntime("node", sched.ClockParams{}), &world{t: t}
+	g := task.NewGroup(rt, "test")
+	w.Tracker = NewTracker(rt, &w.logged)
+	g.Go("poll", func(t *task.T) { w.Run(t, func(yield func(event.Event) bool) { slices.Values(w.state)(yield) }) })
+	g.Go("story", func(t *task.T) {
+		w.task = t
+		story(w)
+		g.Stop()
+	})
+	if s.Run(func() bool { return g.Len() == 0 }, clock.Never); s.Failure() != nil {
+		t.Fatal(s.Failure())
+	}
+}
+
+func (w *world) wait(d time.Duration) { w.task.Sleep(w.task.Now().Add(d)) }
+
+func (w *world) fail(e event.Event, times int, pause time.Duration) {
+	for range times {
+		w.wait(pause)
+		w.Emit(e)
+	}
+}
+
+func (w *world) expect(when string, n int) {
+	w.t.Helper()
+	if got := w.Conditions(); len(got) != n {
+		w.t.Errorf("%s: %d conditions, want %d: %.200v", when, len(got), n, got)
+	}
+}
+
+func TestAnyRepeatedWarningIsReportedUntilItStops(t *testing.T) {
+	for _, pause := range []time.Duration{50 * time.Millisecond, 5 * time.Second, time.Minute} {
+		simulate(t, func(w *world) {
+			e := failure{"unheard-of", 3, "no luck"}
+			w.fail(e, max(2, int(14*time.Second/pause)), pause)
+			w.expect("early", 0)
+			w.fail(e, max(2, int(4*time.Second/pause)), pause)
+			got := w.Conditions()
+			if len(got) != 1 || got[0].Subject != "partition orders-3" || got[0].Cause != "no luck" || got[0].Remedy != "fix it" || got[0].DurationMs < 15000 {
+				t.Errorf("every %v: %+v", pause, got)
+			}
+			w.wait(3*pause + 13*time.Second)
+			changes := slices.DeleteFunc(w.logged, func(name string) bool { return name == e.name })
+			if fmt.Sprint(changes) != "[node-stuck node-stuck-ended]" || w.size.Load() != 0 {
+				t.Errorf("every %v: logged %v, and %d entries stay", pause, changes, w.size.Load())
+			}
+		})
+	}
+}
+
+func TestClientsAndShortOutagesAreNotReported(t *testing.T) {
+	simulate(t, func(w *world) {
+		for _, e := range []event.Event{event.RequestMalformed{}, event.ConnectionClosed{Bad: true}, event.AcceptFailed{Remote: "client:1"}, failure{name: "leader-elected"}} {
+			w.fail(e, 60, time.Second)
+			w.expect(e.Name(), 0)
+		}
+		for range 5 {
+			w.fail(failure{name: "fetcher-failed"}, 9, time.Second)
+			w.expect("a rolling restart", 0)
+			Resolve(w.Tracker, failure{name: "fetcher-failed"})
+		}
+		for range 20 {
+			w.fail(failure{name: "log-diverged"}, 1, 2*time.Second)
+			w.expect("one truncation in each epoch", 0)
+			w.Emit(event.LeaderBegan{Topic: "orders"})
+		}
+		w.fail(failure{name: "log-diverged"}, 20, 2*time.Second)
+		w.expect("truncations in one epoch", 1)
+	})
+}
+
+func TestLastingFailuresEndWithTheirCause(t *testing.T) {
+	simulate(t, func(w *world) {
+		Hold(w.Tracker, failure{name: "held"})
+		w.state = []event.Event{failure{name: "probed"}}
+		w.wait(14 * time.Second)
+		w.expect("early", 0)
+		w.wait(10 * time.Minute)
+		w.expect("later", 2)
+		Resolve(w.Tracker, failure{name: "held"})
+		w.expect("resolved", 1)
+		w.state = nil
+		w.wait(pollInterval + time.Second)
+		w.expect("after a poll", 0)
+	})
+}
+
+func TestAFloodIsBoundedAndHidesNoOtherKind(t *testing.T) {
+	simulate(t, func(w *world) {
+		for i := range 1000 {
+			Hold(w.Tracker, failure{"flood", i, strings.Repeat("\x00", 10000)})
+		}
+		Hold(w.Tracker, failure{name: "rare"})
+		w.wait(time.Minute)
+		w.expect("a flood", maxSubjects+1)
+		var tags kmsg.Tags
+		health.OwnReport.Set(&tags, health.NewReport(1, w.Conditions()))
+		r, ok := health.OwnReport.Get(&tags, health.RequestMaxBytes)
+		if !ok || r.Stuck[1].Kind != "rare" || len(r.Stuck)+r.Omitted != maxSubjects+1 {
+			t.Errorf("the report fits: %v, with %d conditions and %d omitted", ok, len(r.Stuck), r.Omitted)
+		}
+	})
+}
+
+func TestLeaderKeepsAReportUntilItIsWithdrawnOrOld(t *testing.T) {
+	simulate(t, func(w *world) {
+		var own health.Report
+		leader, follower := NewExchange(w.rt, func() health.Report { return health.Report{} }), NewExchange(w.rt, func() health.Report { return own })
+		for i, step := range []struct {
+			conditions int
+			directory  byte
+			silence    time.Duration
+			want       int
+		}{{1, 1, 0, 1}, {1, 1, 0, 1}, {1, 2, 0, 2}, {0, 2, 0, 1}, {1, 1, reportLife, 0}} {
+			own = health.Report{Node: 2, Stuck: make([]health.Condition, step.conditions)}
+			req := kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Partitions: []kmsg.FetchRequestTopicPartition{{ReplicaDirectoryID: [16]byte{step.directory}}}}}}
+			follower.Send(&req.UnknownTags)
+			leader.Receive(&req)
+			w.wait(sendInterval + step.silence)
+			var tags kmsg.Tags
+			leader.AttachAll(&tags)
+			if got, _ := health.AllReports.Get(&tags, health.ResponseMaxBytes); len(got) != step.want {
+				t.Errorf("step %d: %d reports, want %d", i, len(got), step.want)
+			}
+		}
+	})
+}

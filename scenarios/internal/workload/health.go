@@ -1,0 +1,99 @@
+package workload
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/internal/health"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+)
+
+// requireNothingStuck checks that healed nodes stop reporting failures. Some runs first wait until a failure
+// that has only just begun would show.
+func requireNothingStuck(r *harness.Run) {
+	if r.Rand("stuck").IntN(8) == 0 {
+		r.World.Run(r.Aborted, 20*time.Second)
+	}
+	if r.Aborted() {
+		return
+	}
+	r.RequireNonePending("no node is stuck", harness.InSyncWithin, func() []string {
+		pending := []string{}
+		for _, s := range r.Servers {
+			if !s.Up() {
+				continue
+			}
+			for _, c := range s.Incarnation().Node.Stuck() {
+				pending = append(pending, fmt.Sprintf("%s: %s %s for %d ms: %s", s.Name, c.Kind, c.Subject, c.DurationMs, c.Cause))
+			}
+		}
+		return pending
+	})
+}
+
+// removeSetAside is an operator who clears the brokers of all that the faults have left, in half of the
+// runs. No record may stay set aside, and the later checks find the logs complete.
+func removeSetAside(r *harness.Run) {
+	if r.Rand("set aside").IntN(2) == 0 {
+		return
+	}
+	for _, s := range r.Servers {
+		before := setAsideSegments(s)
+		if r.Aborted() || len(before) == 0 || !s.Up() || !s.Config.IsBroker || s.Offline {
+			continue
+		}
+		var err error
+		r.Do("set-aside remove", 2*time.Minute, func(t *task.T, e *client.Env) {
+			p := client.OpenAt(t, e, s.Addr())
+			defer p.Close()
+			err = removeAll(t, p)
+		})
+		left := slices.DeleteFunc(setAsideSegments(s), func(file string) bool { return !slices.Contains(before, file) })
+		if err != nil || len(left) > 0 {
+			r.Failf("I32", s.Name, "removing all that is set aside left %v: %v", left, err)
+		}
+	}
+}
+
+func setAsideSegments(s *harness.Server) (files []string) {
+	s.Disk.Walk(func(file string, _ int64) {
+		folder := path.Dir(file)
+		aside := strings.HasSuffix(folder, "-stray") && strings.HasSuffix(file, ".log") || strings.HasSuffix(file, ".damaged")
+		if aside && strings.HasPrefix(path.Base(file), "0") && slices.Contains(s.Config.LogDirs, path.Dir(folder)) {
+			files = append(files, file)
+		}
+	})
+	return files
+}
+
+func removeAll(t *task.T, p *client.Plain) error {
+	listed, err := callSetAside(t, p, health.SetAsideRequest{})
+	for _, item := range listed.Items {
+		if err == nil {
+			_, err = callSetAside(t, p, health.SetAsideRequest{Remove: &health.Removal{Node: item.Node, Path: item.Path}})
+		}
+	}
+	return err
+}
+
+func callSetAside(t *task.T, p *client.Plain, command health.SetAsideRequest) (result health.SetAsideResponse, err error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	health.SetAsideCommand.Set(&req.UnknownTags, command)
+	resp, err := p.Call(t, req)
+	if err != nil {
+		return result, err
+	}
+	described := resp.(*kmsg.DescribeClusterResponse)
+	result, ok := health.SetAsideResult.Get(&described.UnknownTags, health.ResponseMaxBytes)
+	if !ok || result.Error != "" {
+		return result, fmt.Errorf("error code %d, %q", described.ErrorCode, result.Error)
+	}
+	return result, nil
+}
