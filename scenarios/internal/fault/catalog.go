@@ -74,6 +74,7 @@ func catalog() []kind {
 		{name: "outage-with-new-disk", fault: when{replaceableDisk, (*Plan).outageWithNewDisk}},
 		{name: "flipped-last-offset", fault: when{severalNodes, (*Plan).flipLastOffset}},
 		{name: "lost-replica", fault: when{severalNodes, (*Plan).loseReplica}},
+		{name: "interrupted-copy", fault: when{severalNodes, (*Plan).interruptCopy}, often: true},
 		{name: "txn-coordinator-failover", fault: new(txnFailover)},
 		{name: "store-errors", fault: new(storeErrors), always: true},
 		{name: "store-outage", fault: when{tieredRun, (*Plan).storeOutage}, often: true},

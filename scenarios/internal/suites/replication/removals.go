@@ -1,0 +1,200 @@
+package replication
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/script"
+)
+
+// missedDeletion: node 5 is down while records are deleted, and is then elected. It is an eligible leader
+// of one topic. In the other it is elected uncleanly, with a log that ends below the deletion.
+func missedDeletion(r *harness.Run) {
+	r.Set("metadata.log.max.record.bytes.between.snapshots", "500")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		eligible := s.ReplicatedTopic("eligible", []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
+		unclean := s.ReplicatedTopic("unclean", []int32{4, 5}, [2]string{"unclean.leader.election.enable", "true"})
+		s.Produce(4, eligible, -1, 10, nil)
+		s.Produce(4, unclean, -1, 3, nil)
+		s.Stop(5)
+		s.Produce(4, unclean, -1, 7, nil)
+		deleteBelow(s, 4, eligible, 7)
+		deleteBelow(s, 4, unclean, 7)
+		s.Stop(4)
+		s.Start(5)
+		for _, topic := range []*client.Topic{eligible, unclean} {
+			s.Until("node 5 leads", 10*time.Minute, func() bool { return s.Partition(topic).Leader == 5 })
+			expectStart(s, 5, topic, 7)
+		}
+		s.Produce(5, unclean, -1, 2, nil)
+		s.Start(4)
+		s.AwaitISR(unclean, 2)
+		s.Stop(5)
+		s.AwaitLeader(unclean, 4)
+		expectStart(s, 4, unclean, 7)
+		_, records := s.HighWatermark(4, unclean, 7)
+		s.Must(records == 2, "I4", "%d of the 2 records from after the unclean election are left", records)
+	})
+}
+
+// forgottenDeletion: both replicas lose their log start offsets. The follower returns first.
+func forgottenDeletion(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("orders", []int32{4, 5})
+		s.Produce(4, topic, -1, 10, nil)
+		deleteBelow(s, 4, topic, 7)
+		for _, id := range []int32{5, 4} {
+			s.Stop(id)
+			s.Node(id).Disk.RemoveFile("/data/log-start-offset-checkpoint")
+		}
+		s.Start(5)
+		s.ClientAt(5, "fetch", func(t *task.T, p *client.Plain) {
+			f, err := p.Fetch(t, topic, 0, 11, 0, -1)
+			s.Must(err == nil && len(f.Batches) == 0, "I24", "the follower serves %d deleted batches (%v)", len(f.Batches), err)
+		})
+		s.Start(4)
+		s.AwaitISR(topic, 2)
+		expectStart(s, 4, topic, 7)
+		expectStart(s, 5, topic, 7)
+	})
+}
+
+func deleteBelow(s *script.Script, id int32, topic *client.Topic, offset int64) {
+	s.ClientAt(id, "delete records", func(t *task.T, p *client.Plain) {
+		s.ExpectCode(s.DeleteRecords(t, p, topic, offset), nil, "delete records")
+	})
+}
+
+func expectStart(s *script.Script, id int32, topic *client.Topic, start int64) {
+	s.Wait(time.Second)
+	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
+		f, err := p.Fetch(t, topic, 0, 11, 0, -1)
+		s.Must(err == nil && f.Code == kerr.OffsetOutOfRange.Code, "I24", "node %d answers %s for a deleted offset of %s (%v)", id, client.CodeName(f.Code), topic.Name, err)
+		f, err = p.Fetch(t, topic, 0, 11, start, -1)
+		s.Must(err == nil && f.LogStart == start, "I24", "%s starts at %d on node %d, want %d (%v)", topic.Name, f.LogStart, id, start, err)
+	})
+}
+
+// missedTombstone: a follower returns with a copy of its disk from before a tombstone that has expired since.
+func missedTombstone(r *harness.Run) {
+	withDeletedKey(r, func(s *script.Script, topic *client.Topic, deleteKey func()) {
+		s.Stop(5)
+		restore := copyDisk(s, s.Node(5))
+		s.Start(5)
+		s.AwaitISR(topic, 2)
+		deleteKey()
+		s.Stop(5)
+		restore()
+		s.Start(5)
+	})
+}
+
+// damagedTombstone: a follower that has not compacted loses a tombstone, which has expired on the leader.
+func damagedTombstone(r *harness.Run) {
+	r.Set("log.scrub.interval.ms", "1000")
+	withDeletedKey(r, func(s *script.Script, _ *client.Topic, deleteKey func()) {
+		s.ClientAt(5, "pause compaction", func(t *task.T, p *client.Plain) {
+			s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeBroker, "5", [2]string{"log.cleaner.threads", "0"})
+		})
+		deleteKey()
+		const path = "/data/users-0/00000000000000000000.log"
+		size, _ := s.Node(5).Disk.Size(path)
+		flaw := s.Node(5).Disk.AddFlaw(path, size-1, []byte{0xee})
+		s.Until("the repair", time.Minute, func() bool { return flaw.Path() != path })
+	})
+}
+
+// withDeletedKey writes two keys to nodes 4 and 5. fault deletes one, whose tombstone then expires on node 4.
+// Node 5 must not have that key afterwards.
+func withDeletedKey(r *harness.Run, fault func(s *script.Script, topic *client.Topic, deleteKey func())) {
+	r.Set("log.cleaner.backoff.ms", "200")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		watch := r.WatchCleanup()
+		r.Observe(func(n *harness.Server, e event.Event) { watch.HandleEvent(n.Node, e) })
+		topic := s.ReplicatedTopic("users", []int32{4, 5},
+			[2]string{"cleanup.policy", "compact"}, [2]string{"delete.retention.ms", "1000"}, [2]string{"max.compaction.lag.ms", "3000"})
+		write := func(key string, value []byte) {
+			s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
+				batch := client.Encode(script.NoProducer, []client.Record{{Timestamp: t.UnixMilli(), Key: []byte(key), Value: value}})
+				a, err := p.Produce(t, topic, 0, 9, -1, batch)
+				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
+			})
+		}
+		write("deleted", []byte("1"))
+		write("kept", []byte("1"))
+		fault(s, topic, func() {
+			write("deleted", nil)
+			s.Wait(10 * time.Second)
+			s.Must(slices.Equal(readKeys(s, 4, topic, 3), []string{"kept"}), "scenario", "the tombstone has not expired")
+		})
+		s.AwaitISR(topic, 2)
+		s.Stop(4)
+		s.AwaitLeader(topic, 5)
+		s.Wait(time.Second)
+		keys := readKeys(s, 5, topic, 3)
+		s.Must(slices.Equal(keys, []string{"kept"}), "I23", "node 5 has the keys %q", keys)
+	})
+}
+
+// copyDisk returns a function that takes a stopped node's disk back to its present state.
+func copyDisk(s *script.Script, n *harness.Server) (restore func()) {
+	var writes []func()
+	n.Disk.Walk(func(path string, size int64) {
+		if size < 1<<20 { // not the ballast or a preallocated index
+			data, _ := n.Disk.ReadFile(path)
+			writes = append(writes, func() { n.Disk.WriteFile(path, data) })
+		}
+	})
+	return func() {
+		n.Disk.Wipe()
+		n.Disk.SetCapacity(harness.DiskBytes)
+		s.Monitor.Wiped(n.Node)
+		for _, write := range writes {
+			write()
+		}
+	}
+}
+
+// readKeys returns the keys of a node's records below an offset.
+func readKeys(s *script.Script, id int32, topic *client.Topic, end int64) (keys []string) {
+	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
+		for next := int64(0); next < end && !s.Failed; {
+			f, err := p.Fetch(t, topic, 0, 11, next, -1)
+			s.Must(err == nil && len(f.Batches) > 0, "scenario", "no batch at offset %d: %s (%v)", next, client.CodeName(f.Code), err)
+			for _, b := range f.Batches {
+				records, _ := b.Records()
+				for _, x := range records {
+					keys = append(keys, string(x.Key))
+				}
+				next = b.Last + 1
+			}
+		}
+	})
+	return keys
+}
+
+// writesDuringMove: a partition with one replica and min.insync.replicas=2 gets two more, of which one is down.
+func writesDuringMove(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("orders", []int32{4}, [2]string{"min.insync.replicas", "2"})
+		s.Stop(6)
+		s.Reassign(topic, []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 2, nil)
+		s.AwaitISR(topic, 2)
+		s.Stop(5)
+		s.Produce(4, topic, -1, 2, nil)
+		s.Start(5, 6)
+		s.AwaitISR(topic, 3)
+		s.Stop(5)
+		s.Stop(6)
+		s.Wait(time.Second)
+		s.Produce(4, topic, -1, 1, kerr.NotEnoughReplicas)
+	})
+}

@@ -1,0 +1,62 @@
+package storage
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/layout"
+)
+
+// One replica has the value of key a in its first segment and the tombstone in its second. The other has neither.
+func TestRepairBringsNoDeletedKeyBack(t *testing.T) {
+	cfg := Config{Compact: true, DeleteRetentionMs: 1000}
+	for name, c := range map[string]struct {
+		damaged int // replica 1 is compacted
+		base    int64
+		missing bool
+	}{
+		"the damage has the tombstone":          {0, 2, false},
+		"the missing segment has the tombstone": {0, 2, true},
+		"the patch has the value":               {1, 0, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newMachine(t, 4)
+			var path string
+			m.boot(func(tk *task.T, env Env) {
+				for i := range 2 {
+					l := must(openDir(tk, env, fmt.Sprint("/data/", i)).Create(tk, "a", [16]byte{1}, 0, cfg))
+					sealKeyed(tk, l, "a=1", "b=1")
+					if sealKeyed(tk, l, "a=", "c=1"); i == 1 {
+						l.SetConfig(Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100}) // nothing is merged
+						compactNow(tk, l)
+						tk.Sleep(tk.Now().Add(time.Minute))
+						compactNow(tk, l)
+						expect("compacted", contents(tk, l), "1:b=1 3:c=1")
+					}
+					if i == c.damaged {
+						path = layout.SegmentName(l.Path(), c.base, layout.LogSuffix)
+					}
+					check(l.Flush(tk))
+					check(l.Dir().CheckpointRecoveryPoints(tk))
+				}
+			})
+			if c.missing {
+				m.d.RemoveFile(path)
+			} else {
+				ensure(m.d.FlipBits(path, 62, 1), "no byte 62 in %s", path)
+			}
+			m.boot(func(tk *task.T, env Env) {
+				l, peer := loadReplica(tk, env, c.damaged), loadReplica(tk, env, 1-c.damaged)
+				l.Scrub(tk, c.base, 1<<20, new([]byte))
+				ensure(len(findDamage(tk, l)) == 1, "damage %v, error %v", l.Damage(), l.Err())
+				check(l.RepairCompacted(tk, peersOf(peer), 4))
+				check(l.Reload(tk))
+				l.SetHighWatermark(4)
+				got := contents(tk, l)
+				ensure(got == "1:b=1 3:c=1" || got == "0:a=1 1:b=1 2:a= 3:c=1", "the repaired log has %s", got)
+			})
+		})
+	}
+}
