@@ -330,9 +330,9 @@ const moveCrashSeeds = 150
 // directory; the process ends there, too. A start finds the log, whole.
 func TestACrashAtEachDiskCallOfAMoveLeavesTheLog(t *testing.T) {
 	seen := map[string]int{}
-	for _, power := range []bool{true, false} {
+	for seed, power := range []bool{true, true, false} { // one seed for all calls, whose number depends on it
 		for call, fired := 0, true; fired; call++ {
-			fired = moveCallRun(t, call, power, seen)
+			fired = moveCallRun(t, uint64(seed), call, power, seen)
 			if t.Failed() {
 				t.Fatalf("call %d, power loss %v", call, power)
 			}
@@ -344,8 +344,8 @@ func TestACrashAtEachDiskCallOfAMoveLeavesTheLog(t *testing.T) {
 	}
 }
 
-func moveCallRun(t *testing.T, call int, power bool, seen map[string]int) (fired bool) {
-	m := newMachine(t, uint64(call))
+func moveCallRun(t *testing.T, seed uint64, call int, power bool, seen map[string]int) (fired bool) {
+	m := newMachine(t, seed)
 	cfg := Config{SegmentBytes: 2000, IndexIntervalBytes: 300}
 	var want []byte
 	m.boot(func(t *task.T, env Env) {

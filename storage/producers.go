@@ -34,8 +34,8 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 	if !errors.Is(err, producer.ErrOutOfOrder) {
 		return dup, isDup, err
 	}
-	if space := w.Dir().space; space.Full() { // the likely cause of the gap, and no reason to bump the epoch
-		return dup, false, space.FullError()
+	if err := w.admit(t, 1, false); err != nil { // a full disk is the likely cause of the gap, and no reason to bump the epoch
+		return dup, false, err
 	}
 	if err := w.searchBatch(t, &a); err != nil {
 		return dup, false, err

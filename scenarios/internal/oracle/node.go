@@ -45,15 +45,13 @@ type Node struct {
 	bootedAt int64
 	// images holds the metadata that the process acts on: one image, or two while it applies the second.
 	images []*meta.Image
-	// dropping holds the offsets at which logs are about to be emptied, by partition.
-	dropping map[string]int64
 	// movedTo holds the log directories to which the process has moved replicas, by partition.
 	movedTo map[string]string
 }
 
 // AddNode starts to watch a machine. Node ids count from 1.
 func (r *Oracle) AddNode(m *sim.Machine) *Node {
-	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), dropping: make(map[string]int64), movedTo: make(map[string]string), recoveredFrom: make(map[string]int)}
+	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), movedTo: make(map[string]string), recoveredFrom: make(map[string]int)}
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
 	s.Disk.OnReuse(func(path, what string) {
@@ -74,7 +72,6 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 func (s *Node) BeforeBoot(cfg *config.Config) {
 	s.Config, s.Recovery.LogDirs = cfg, cfg.LogDirs
 	s.inQuorum, s.serves, s.images = false, false, nil
-	clear(s.dropping)
 	s.Offline, s.born, s.forgets = false, s.r.Rec.Stamp(), s.Disk.Count(simdisk.SyncForgets).Fired
 	if c := s.r.Monitor; c != nil {
 		c.Refresh()
