@@ -49,7 +49,7 @@ func (p *loading) missingHead() []int64 {
 		return bases
 	case byEpochs:
 		return bases // the epochs also cover the remote log
-	case hasEpochs && earliest.Start > 0:
+	case hasEpochs && earliest.Start > 0 && p.StartsLost:
 		return nil
 	case len(bases) > 0 && (p.summariesCurrent() || slices.Contains(p.orphans, bases[0])):
 		return bases
@@ -84,7 +84,8 @@ func (p *loading) formerSegments(from, to int64) (bases []int64) {
 		}
 	}
 	for _, base := range p.orphans {
-		if from <= base && base < to {
+		// Epochs that were rebuilt after a compaction begin inside the first segment.
+		if kept := !p.StartsLost && base >= max(p.Start, p.Eviction.Below); (kept || from <= base) && base < to {
 			bases = append(bases, base)
 		}
 	}

@@ -17,13 +17,7 @@ func oldCopyOfLastReplica(r *harness.Run) {
 		if stopped {
 			s.Stop(4)
 		}
-		var restore []func()
-		n.Disk.Walk(func(path string, size int64) {
-			if size < 1<<20 { // not the ballast or a preallocated index
-				data, _ := n.Disk.ReadFile(path)
-				restore = append(restore, func() { n.Disk.WriteFile(path, data) })
-			}
-		})
+		restore := copyDisk(s, n)
 		if stopped {
 			s.Start(4)
 			s.AwaitISR(topic, 3)
@@ -32,12 +26,7 @@ func oldCopyOfLastReplica(r *harness.Run) {
 		for _, id := range []int32{6, 5, 4} {
 			s.Stop(id)
 		}
-		n.Disk.Wipe()
-		n.Disk.SetCapacity(harness.DiskBytes)
-		s.Monitor.Wiped(n.Node)
-		for _, write := range restore {
-			write()
-		}
+		restore()
 		n.Recovery.LostDerivedFiles("/data/orders-0", []int64{0})
 		s.Start(4)
 		s.Wait(30 * time.Second)
