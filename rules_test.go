@@ -70,7 +70,7 @@ var forbidden = []struct{ from, to, instead string }{
 
 // std is what P and T packages may import of the standard library.
 var std = words(`bytes cmp container/heap container/list crypto/hmac crypto/pbkdf2 crypto/sha256 crypto/sha512 crypto/subtle
-	encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash hash/crc32 io iter maps math math/bits
+	encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash hash/crc32 hash/fnv io iter maps math math/bits
 	math/rand/v2 net/netip path regexp regexp/syntax slices sort strconv strings time unicode unicode/utf16 unicode/utf8`)
 
 // third is what they may import of other modules, by prefix.
