@@ -2,8 +2,10 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"seedlog/clock/task"
@@ -13,7 +15,7 @@ import (
 )
 
 func TestNoBitOfAnUnsyncedOffsetOrEpochIsBelieved(t *testing.T) {
-	for bit := range int64(16 * 8) {
+	for bit := range int64(16 * 9) { // each bit of 16 bytes, and several at once
 		for _, batch := range []int64{0, 2, 3} {
 			m, cfg := newMachine(t, 1), Config{Compact: bit%2 == 0}
 			var want []byte
@@ -27,7 +29,7 @@ func TestNoBitOfAnUnsyncedOffsetOrEpochIsBelieved(t *testing.T) {
 				want = readAll(t, l, ToLogEnd)
 			})
 			at := batch * int64(len(plainBatch()))
-			m.d.FlipBits(layout.SegmentName(lossFolder, 0, layout.LogSuffix), at+bit/8, 1<<(bit%8))
+			m.d.FlipBits(layout.SegmentName(lossFolder, 0, layout.LogSuffix), at+bit/9, cmp.Or(byte(1)<<(bit%9), 0x55))
 			m.load(cfg, func(t *task.T, l *Log) {
 				if l.Unloaded() {
 					peer := func(_ *task.T, offset int64) PeerData { return PeerData{Batches: want[int(offset)*len(plainBatch()):]} }
@@ -148,4 +150,43 @@ func restoreFromPeer(t *testing.T, cfg Config, segment int64, alsoLost ...string
 		check(errors.Join(l.Survey(t), l.Repair(t, peersOf(peer)), l.Reload(t)))
 		expect("records", fmt.Sprint(visibleRecords(t, l)), fmt.Sprint(visibleRecords(t, peer)))
 	})
+}
+
+func TestOldFilesOverALogChangeNothing(t *testing.T) {
+	for _, old := range []string{checkpoint.LeaderEpochFile, ""} { // a suffix of the names
+		for _, compact := range []bool{false, true} {
+			m, cfg := newMachine(t, 1), Config{SegmentBytes: 1000, Compact: compact}
+			write := func(epoch int32, batches int) {
+				m.boot(func(t *task.T, env Env) {
+					for _, dir := range []string{"/data/1", lossDir} {
+						l := must(openDir(t, env, dir).Open(t, "a", [16]byte{1}, 0, cfg))
+						for range batches {
+							must(l.Append(t, epoch, plainBatch(), Client))
+						}
+						check(l.Dir().CloseClean(t, 1))
+					}
+				})
+			}
+			write(0, 7)
+			backup := map[string][]byte{}
+			for _, in := range m.d.List(lossFolder) {
+				if strings.HasSuffix(in.Name, old) {
+					backup[in.Name], _ = m.d.ReadFile(lossFolder + "/" + in.Name)
+				}
+			}
+			write(2, 10)
+			write(5, 6)
+			for name, content := range backup {
+				m.d.WriteFile(lossFolder+"/"+name, content)
+			}
+			m.boot(func(t *task.T, env Env) {
+				d := openDir(t, env, lossDir)
+				d.SetCatalog(allReplicated{})
+				l, peer := must(d.Load(t, func(string, [16]byte) Config { return cfg }, nil))[0], loadReplica(t, env, 1)
+				check(errors.Join(l.Survey(t), l.Repair(t, peersOf(peer)), l.Reload(t)))
+				expect("epochs", fmt.Sprint(l.Epochs()), "[{0 0} {2 7} {5 17}]")
+				ensure(bytes.Equal(readAll(t, l, ToLogEnd), readAll(t, peer, ToLogEnd)), "the replicas differ")
+			})
+		}
+	}
 }

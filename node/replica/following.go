@@ -93,7 +93,24 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 	if state := p.m.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
 		cut.UncleanEpoch = state.UncleanEpoch
 	}
-	return p.log.CutDiverged(t, cut)
+	_, epoch := p.Leader()
+	this := truncation{d, epoch}
+	if d.Step == partition.Truncate && d.Offset < p.log.HighWatermark() && this == p.lastCut {
+		// Each repetition would set the same records aside.
+		return fmt.Errorf("%w: the leader sends records from offset %d on, and then denies them; stop it, remove the partition's leader-epoch-checkpoint and start it",
+			storage.ErrCorrupt, d.Offset)
+	}
+	err := p.log.CutDiverged(t, cut)
+	if err == nil {
+		p.lastCut = this
+	}
+	return err
+}
+
+// truncation is a decision that a follower carried out in a leader epoch.
+type truncation struct {
+	partition.Decision
+	leaderEpoch int32
 }
 
 // mine is the replica's log, if it still follows in the epoch and ends as it did when the leader was

@@ -61,6 +61,7 @@ type Partition struct {
 	// role orders what a follower does to its log with the changes of role: it is held across
 	// both. Leaders' appends do not take it; see storage.Log.Fence.
 	role      task.Gate
+	lastCut   truncation // under role
 	leaderHW  task.Int64 // the leader's high watermark, as this follower was told last
 	fetchedBy *fetcher   // under Manager.mu
 	isrAsked  bool       // under isrKeeper.mu

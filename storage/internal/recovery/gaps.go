@@ -98,8 +98,7 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 			return nil, false, err
 		}
 	}
-	// With the summaries lost, only another replica knows whether the gap had records.
-	if dense || shortened || p.adopted() && p.ownFiles && p.Folder.HasPeers {
+	if dense || shortened || p.Folder.HasPeers && p.doubtsGap(s, end, next) {
 		bases = append(bases, end)
 	}
 	for _, base := range p.orphans {
@@ -112,6 +111,20 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 	}
 	slices.Sort(bases)
 	return slices.Compact(bases), dense, nil
+}
+
+// doubtsGap reports whether only another replica can tell if the gap [end, next) after a segment had records:
+// the summaries are lost, or they are as old as the segment and Kafka's cleaner has not been there since.
+func (p *loading) doubtsGap(s *segment.Segment, end, next int64) bool {
+	if p.adopted() {
+		return p.ownFiles
+	}
+	ranLast := false
+	if n := len(p.snapshots); n > 0 {
+		_, ranLast = p.sizeOf(p.snapshots[n-1], layout.ProducersSuffix)
+	}
+	m, ok := p.summaryOfSize(s)
+	return ok && m.End == end && (next > p.Cleaned || ranLast)
 }
 
 // indexedFrom reports whether the offset index or the time index of a segment ends with an offset in

@@ -139,6 +139,9 @@ func (p *loading) load(t *task.T) error {
 			return err
 		}
 	}
+	if err := p.correctEpochs(t); err != nil {
+		return err
+	}
 	if err := p.readSegmentPoint(t); err != nil {
 		return err
 	}

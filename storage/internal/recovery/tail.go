@@ -15,9 +15,8 @@ import (
 // CRC covers neither. A replica whose last offset had grown would never fetch the records below it.
 func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segment.Batch) error {
 	listed := p.Epochs.EpochFor(b.BaseOffset)
-	gap := p.unexplainedGap(b)
-	// An epoch is stored before its first batch. A larger difference points to an old checkpoint, which the batches correct.
-	otherEpoch := !p.noEpochs && !p.epochsStale && !p.Snapshotted && listed >= 0 && bits.OnesCount32(uint32(b.LeaderEpoch^listed)) == 1
+	gap := b.BaseOffset > p.End
+	otherEpoch := !p.noEpochs && !p.epochsStale && !p.Snapshotted && listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None
 	if b.Magic < record.MagicV2 || !gap && !otherEpoch {
 		return nil
 	}
@@ -25,10 +24,10 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 	if err != nil {
 		return err
 	}
-	if confirmed := b.NextOffset() <= next.Start || next.Start <= p.End && b.NextOffset() <= p.HighWatermark; gap && !confirmed {
+	if gap && !p.acceptGap(b, next.Start) {
 		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, p.End)
 	}
-	if otherEpoch && b.LeaderEpoch != next.Epoch {
+	if otherEpoch && !checkpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
 		// No crash does this, so the batch is repaired instead of cut.
 		p.Point, p.StorePoint = b.NextOffset(), true
 		return fmt.Errorf("%w at position %d: offset %d has leader epoch %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, listed)
@@ -36,16 +35,26 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 	return nil
 }
 
-// unexplainedGap reports whether a batch follows a gap that looks like damage. Kafka and earlier releases
-// write no marker, so a log that may be compacted is doubted only if a single bit makes the gap.
-func (p *loading) unexplainedGap(b *segment.Batch) bool {
-	if b.BaseOffset == p.End || p.MayHaveGaps {
-		return false
+// acceptGap reports whether compaction explains the gap before a batch. next is the offset that follows the batch.
+func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
+	// Kafka and earlier releases write no marker.
+	unmarked := p.adopted() && (p.Settings.Compact || p.Cleaned > 0) || p.earlierGap && !oneBitApart(b.BaseOffset, p.End)
+	switch p.earlierGap = true; {
+	case next >= b.NextOffset():
+		return true
+	case next == p.End+int64(b.LastOffsetDelta)+1:
+		return false // without the gap, the batch fits between its neighbors
 	}
-	compacted := p.Settings.Compact || p.Cleaned > 0 || p.thinning || p.earlierGap
-	p.earlierGap = true
-	return !compacted || bits.OnesCount64(uint64(b.BaseOffset^p.End)) == 1 && !p.adopted()
+	return p.MayHaveGaps || unmarked || next <= p.End && b.NextOffset() <= p.HighWatermark
 }
+
+// checkpointIsOld reports whether a batch's epoch is believed against the listed one. An epoch is stored before
+// its first batch, so one of them is wrong. next is the epoch of the following batch.
+func checkpointIsOld(listed, found, next int32) bool {
+	return next == found || next == epoch.None && found == listed+1 && !oneBitApart(int64(found), int64(listed))
+}
+
+func oneBitApart(a, b int64) bool { return bits.OnesCount64(uint64(a^b)) == 1 }
 
 // successor returns the offset and leader epoch that follow a batch of segment i. Either is -1 if it is unknown.
 func (p *loading) successor(t *task.T, i int, sc *segment.Scanner, b *segment.Batch) (epoch.Entry, error) {

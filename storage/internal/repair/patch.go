@@ -48,6 +48,7 @@ type patch struct {
 	ownMarkers [][]byte
 
 	// Set by copy.
+	lastEpoch int32 // of what was emitted
 	next      int64 // the offset after what was emitted
 	bytes     int64
 	identical bool // the batches are uncompacted and fill the hole exactly
@@ -79,7 +80,7 @@ func planPatch(t *task.T, x *segment.Extent, h segment.Hole, logStart int64, pee
 
 // copy emits the batches of the hole. Where one peer cannot go on, the next one does.
 func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
-	p.next, p.bytes, p.identical = p.From, 0, true
+	p.next, p.bytes, p.identical, p.lastEpoch = p.From, 0, true, p.Epoch
 	for at := p.From; at < p.To; {
 		from, deleted := at, p.deletedBelow
 		for i := 0; i < len(p.peers) && at == from; i++ {
@@ -134,6 +135,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		} else if p.compacted && b.IsTransactional() && slices.ContainsFunc(data.Aborted, aborted) {
 			one = record.AppendEmptyBatch(nil, b.Header) // the local transaction index no longer hides it
 		}
+		p.lastEpoch = max(p.lastEpoch, b.LeaderEpoch)
 		p.next, p.bytes, at = b.NextOffset(), p.bytes+int64(len(one)), b.NextOffset()
 		p.identical = p.identical && b.Count == b.LastOffsetDelta+1 && (p.Open || p.bytes <= p.End-p.Pos)
 		if err := emit(one); err != nil {
@@ -177,7 +179,7 @@ func (p *patch) skipTo(end int64, emit func([]byte) error) error {
 		if i := slices.IndexFunc(p.markers, func(m index.Txn) bool { return m.LastOffset == offset }); i >= 0 {
 			one = record.AppendEndTxnBatch(nil, p.markers[i].ProducerID, 0, record.EndTxnMarker{Type: record.Abort}, 0)
 		}
-		record.Stamp(one, offset, max(p.epochs.EpochFor(offset), p.Epoch))
+		record.Stamp(one, offset, max(p.epochs.EpochFor(offset), p.lastEpoch))
 		if err := emit(one); err != nil {
 			return err
 		}

@@ -1,0 +1,69 @@
+package recovery
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/storage/epoch"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+)
+
+// correctEpochs adds the leader epochs that an old checkpoint lacks. A leader without them would make its
+// followers truncate. It reads the durable segments whose summaries disagree with the checkpoint or are missing.
+// No CRC covers a batch's epoch, so the next batch or a summary must confirm it.
+func (p *loading) correctEpochs(t *task.T) error {
+	if p.noEpochs || p.adopted() {
+		return nil
+	}
+	pending, corrected := epoch.Entry{Epoch: epoch.None}, false
+	confirm := func(witness int32) {
+		if pending.Epoch != epoch.None && witness >= pending.Epoch {
+			insertEpoch(&p.Epochs, pending)
+			corrected = true
+		}
+		pending.Epoch = epoch.None
+	}
+	for i, s := range p.Segments {
+		if _, agrees := p.summaryOf(i); agrees || s.Size() == 0 || !p.Clean && (i+1 == len(p.Segments) || !p.durable(i)) {
+			if p.Epochs.EpochFor(s.Base) == pending.Epoch {
+				confirm(pending.Epoch)
+			}
+			continue
+		}
+		x := segment.ExtentOf(p.Segments, i)
+		v := x.Verifier(s.Base)
+		err := s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+			if err := v.Verify(t, sc, b); err != nil {
+				return false, err
+			}
+			confirm(b.LeaderEpoch)
+			if listed := p.Epochs.EpochFor(b.BaseOffset); listed >= 0 && b.LeaderEpoch > listed {
+				pending = epoch.Entry{Epoch: b.LeaderEpoch, Start: b.BaseOffset}
+			}
+			return true, nil
+		})
+		if err != nil && !errors.Is(err, segment.ErrBadBatch) { // the check reports damage
+			return err
+		}
+		if m, ok := p.summaryOfSize(s); ok && m.Epoch == pending.Epoch {
+			confirm(m.Epoch)
+		}
+	}
+	if !corrected {
+		return nil
+	}
+	p.epochsStale = true
+	return folder.WriteEpochs(t, p.Folder.Disk(), p.Folder.HeldPath(), &p.Epochs)
+}
+
+// insertEpoch adds an entry, and keeps the later ones that fit it.
+func insertEpoch(c *epoch.Cache, e epoch.Entry) {
+	before := c.Entries()
+	c.Assign(e.Epoch, e.Start)
+	for _, later := range before {
+		if later.Epoch > e.Epoch && later.Start > e.Start {
+			c.Assign(later.Epoch, later.Start)
+		}
+	}
+}
