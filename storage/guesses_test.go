@@ -129,6 +129,7 @@ func (allReplicated) Replicated([16]byte, int32) bool          { return true }
 
 func TestAPeerRestoresASegmentThatLeftNoTrace(t *testing.T) {
 	restoreFromPeer(t, Config{SegmentBytes: 500, Compact: true}, 10, layout.SummariesFile)
+	restoreFromPeer(t, Config{SegmentBytes: 500, Compact: true}, 0, checkpoint.LeaderEpochFile)
 	restoreFromPeer(t, Config{SegmentBytes: 500}, 0, layout.SummariesFile, checkpoint.LeaderEpochFile)
 }
 

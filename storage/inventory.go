@@ -97,6 +97,9 @@ func (v *Inventory) scanFolder(t *task.T, folder disk.Info, kind string) (items 
 		if kind == SetAsideDamaged && layout.IsDamagedBackup(in) {
 			items = append(items, SetAside{whole.Path + "/" + in.Name, kind, in.Size, in.ModMillis})
 		} else if isOwnFile(in) {
+			if strings.HasSuffix(in.Name, layout.OffsetsSuffix) || strings.HasSuffix(in.Name, layout.TimesSuffix) {
+				in.Size = 0 // small, or preallocated and sparse
+			}
 			whole.Bytes, whole.ModifiedMs = whole.Bytes+in.Size, max(whole.ModifiedMs, in.ModMillis)
 		}
 	}

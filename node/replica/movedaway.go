@@ -16,7 +16,7 @@ func movedAway(image *meta.Image, k Key, broker, lastEpoch int32) bool {
 		return false
 	case image.Recovery().ID != "", image.RestoreID() != "", lastEpoch >= p.LeaderEpoch:
 		return false // the metadata may be older than the log
-	case p.UncleanEpoch > 0:
+	case p.UncleanEpoch > max(lastEpoch, 0):
 		return false // the other replicas may lack some of its records
 	}
 	return p.Leader != meta.NoLeader && len(p.ISR) == len(p.Replicas) && len(p.Replicas) > 1

@@ -1,6 +1,7 @@
 package results
 
 import (
+	"html"
 	"slices"
 	"strings"
 	"testing"
@@ -46,7 +47,7 @@ func TestReportShowsSharesAndReasons(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"87.50 %", checker.ExpiredProducer.Reason()} {
-		if !strings.Contains(page.String(), want) {
+		if !strings.Contains(html.UnescapeString(page.String()), want) {
 			t.Errorf("the page lacks %q", want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -73,6 +74,7 @@ type Repairer struct {
 type retry struct {
 	pause        time.Duration
 	at, warnFrom clock.Instant
+	damage       []storage.Damage // what the last attempt worked on
 }
 
 // New returns a Repairer that does nothing until Run.
@@ -99,7 +101,7 @@ func (r *Repairer) Run(t *task.T) {
 				}
 				next = min(next, s.at)
 			}
-			if s != (retry{}) {
+			if s.at != 0 {
 				hosted[p.Log()] = s
 			}
 		}
@@ -111,7 +113,7 @@ func (r *Repairer) Run(t *task.T) {
 // attempt tries one repair and schedules the next.
 func (r *Repairer) attempt(t *task.T, p Replica, s *retry) {
 	began := t.Now()
-	err := r.repair(t, p)
+	err := r.repair(t, p, s)
 	if r.remote != nil {
 		r.remote.Close()
 		r.remote = nil
@@ -132,18 +134,24 @@ func (r *Repairer) attempt(t *task.T, p Replica, s *retry) {
 	if warn {
 		s.warnFrom = now.Add(warnInterval)
 	}
-	if errors.Is(err, storage.ErrNoCopy) {
+	if errors.Is(err, storage.ErrNoCopy) && !alone {
+		err = fmt.Errorf("%w. Start all replicas. If another one is intact, stop this node and move %s out of the log directory. "+
+			"Only if none is, give the offsets up with: seedlog log repair %[2]s", err, p.Log().Path())
+	} else if errors.Is(err, storage.ErrNoCopy) {
 		err = fmt.Errorf("%w; to give them up, stop the node and run: seedlog log repair %s", err, p.Log().Path())
 	}
 	p.Failed(err, warn)
 }
 
-func (r *Repairer) repair(t *task.T, p Replica) error {
+func (r *Repairer) repair(t *task.T, p Replica, s *retry) error {
 	log := p.Log()
 	if err := log.Survey(t); err != nil {
 		return err
 	}
-	if len(log.Damage()) > 0 {
+	if damage := log.Damage(); !slices.Equal(damage, s.damage) {
+		s.damage, s.pause = damage, 0 // an unloaded log is repaired one segment at a time
+	}
+	if len(s.damage) > 0 {
 		p.HandOver(t)
 	}
 	var peers []storage.Peer

@@ -41,7 +41,7 @@ func (r Repairer) firstBatchFrom(t *task.T, base int64) (offset int64, leaderEpo
 			continue
 		}
 		_ = s.Walk(t, 0, s.Size(), segment.LookupChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
-			if _, err := sc.Verified(t, b); err == nil && b.BaseOffset == s.Base {
+			if _, err := sc.Verified(t, b); err == nil && b.BaseOffset >= s.Base && s.Fits(b.LastOffset()) {
 				offset, leaderEpoch = b.BaseOffset, b.LeaderEpoch
 			}
 			return false, nil

@@ -42,7 +42,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 	var failed error
 	for _, h := range x.Holes {
 		p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers)
-		if errors.Is(err, ErrNoCopy) && h.Missing && (h.Dense || x.Epochs.Len() > 0) { // the epochs may be lost or old
+		if errors.Is(err, ErrNoCopy) && h.Missing { // the epochs may be lost or old
 			if p, err = planPatch(t, &x, h, r.log.Snapshot().LogStart, r.peersByNextBatch(t, h, peers)); errors.Is(err, ErrNoCopy) && x.Epochs.Len() == 0 {
 				err = fmt.Errorf("%w: %w", err, errEpochsLost)
 			}
