@@ -43,7 +43,9 @@ func (s *screen) init(t *task.T, h *Host) {
 
 func (s *screen) self(t *task.T) sender {
 	h := s.h
-	return sender{replica: h.self, process: s.process, uptime: t.Now().Sub(s.started), address: h.address(h.cfg.Endpoints), history: h.history.current().Summary()}
+	self := sender{replica: h.self, process: s.process, uptime: t.Now().Sub(s.started), address: h.address(h.cfg.Endpoints), history: h.history.current().Summary()}
+	self.registered = self.address == "" && h.env.HeldBack != nil && !h.env.HeldBack()
+	return self
 }
 
 // seat returns the key under which a replica counts in the quorum. A static voter's has no directory.
@@ -104,6 +106,7 @@ func (s *screen) judge(t *task.T, from *sender) (objection, ticket) {
 	s.mu.Unlock()
 	next, own := ticket{s.process, number}, seat == s.seat(s.h.self)
 	switch {
+	case from.registered && !own: // it may have succeeded a broker that hung, which the controller now refuses
 	case verdict == clones.Clone, own && p.Ticket > 0 && p.Started > s.started:
 		return provenClone, next
 	case verdict == clones.Hold, own:

@@ -36,6 +36,8 @@ type sender struct {
 	process uint64
 	uptime  time.Duration
 	address string
+	// registered says that it is only a broker, and that the controller has accepted its registration.
+	registered bool
 	// ticket is of package clones: a new one in a response, and the last one received in a request.
 	ticket    ticket
 	objection objection // in a response
@@ -51,6 +53,7 @@ func (s *sender) attach(tags *kmsg.Tags) {
 		b = kbin.AppendInt64(b, int64(n))
 	}
 	b = kbin.AppendInt8(b, int8(s.objection))
+	b = kbin.AppendBool(b, s.registered)
 	b = kbin.AppendCompactString(b, s.address)
 	tags.Set(senderTag, kbin.AppendCompactBytes(b, s.history.Encode()))
 }
@@ -65,7 +68,7 @@ func senderOf(tags *kmsg.Tags) (s sender, ok bool) {
 	s.replica = raft.ReplicaKey{ID: r.Int32(), Directory: r.Uuid()}
 	s.process, s.uptime = uint64(r.Int64()), time.Duration(r.Int64())
 	s.ticket = ticket{uint64(r.Int64()), uint64(r.Int64())}
-	s.objection = objection(r.Int8())
+	s.objection, s.registered = objection(r.Int8()), r.Bool()
 	address := r.CompactBytes()
 	history, err := lineage.Decode(r.CompactBytes())
 	if err != nil || !r.Ok() || len(address) > addressMaxBytes || s.uptime < 0 {
