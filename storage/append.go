@@ -294,6 +294,7 @@ func (w *writer) assignEpochs(t *task.T, run []byte) error {
 func (w *writer) write(t *task.T, batches []byte, cfg *Config) error {
 	s := w.active()
 	at := s.Size()
+	w.reportProducers(batches)
 	if err := w.writeBatches(t, s, batches, at); err != nil {
 		return err
 	}

@@ -5,7 +5,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
+	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
+	"seedlog/storage/record"
 )
 
 // HighWatermarkRaised is reported to the simulator (task.Report) when a replica declares
@@ -41,6 +43,24 @@ type ProducersExpired struct {
 	LogEnd int64
 	// IDs are those of the expired producers.
 	IDs []int64
+}
+
+func (w *writer) reportProducer(h *record.Header) {
+	if task.Checked(w.env.RT) && h.HasProducerID() {
+		task.Report(w.env.RT, ProducerWrote{w.folder.HeldPath(), h.LastOffset()})
+	}
+}
+
+// reportProducers comes before a write, whose batches a start may find although it failed or never returned.
+func (w *writer) reportProducers(batches []byte) {
+	for task.Checked(w.env.RT) && len(batches) > 0 {
+		b, one, err := segment.CutBatch(batches)
+		if err != nil {
+			return
+		}
+		w.reportProducer(&b.Header)
+		batches = batches[len(one):]
+	}
 }
 
 // expireAndReport is producer.State.Expire for the simulator. Under mu.

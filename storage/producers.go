@@ -61,9 +61,7 @@ func (w *writer) applyProducer(t *task.T, s *segment.Segment, h *record.Header, 
 	w.mu.Lock()
 	if h.HasProducerID() {
 		w.producers.SetClock(t.UnixMilli())
-		if task.Checked(w.env.RT) {
-			task.Report(w.env.RT, ProducerWrote{w.folder.HeldPath(), h.LastOffset()})
-		}
+		w.reportProducer(h)
 	}
 	done, ok, err := w.producers.Replay(h, one)
 	w.mu.Unlock()

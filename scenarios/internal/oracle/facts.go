@@ -136,11 +136,6 @@ func partitionOfFolder(name string) string {
 // TopicOfFolder returns the topic of a partition's folder, which may be the copy of a move.
 func TopicOfFolder(path string) string { return topicOf(partitionOfFolder(Base(path))) }
 
-// Forgotten is ForgottenSince with a record timestamp, which no longer counts.
-func (s *Node) Forgotten(partition string, producer, _, after int64) store.Forgetting {
-	return s.ForgottenSince(partition, producer, after)
-}
-
 // ProducerExpired is ExpiredBetween with a record timestamp, which no longer counts.
 func (r *Oracle) ProducerExpired(partition string, _, after, upTo int64) bool {
 	return r.ExpiredBetween(partition, after, upTo)

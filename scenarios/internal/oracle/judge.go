@@ -212,7 +212,7 @@ func (j *Judge) forgottenIn(partition string) func(producer, lastMs, after int64
 		return nil
 	}
 	return func(producer, lastMs, after int64) store.Forgetting {
-		return j.node.Forgotten(partition, producer, lastMs, after)
+		return j.node.ForgottenSince(partition, producer, after)
 	}
 }
 
