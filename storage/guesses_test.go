@@ -36,7 +36,7 @@ func TestNoBitOfAnUnsyncedOffsetOrEpochIsBelieved(t *testing.T) {
 					check(errors.Join(l.Survey(t), l.Repair(t, []Peer{peer}), l.Reload(t)))
 				}
 				got := readAll(t, l, ToLogEnd)
-				ensure(bytes.HasPrefix(want, got) && int64(len(got)) >= at, fmt.Sprintf("bit %d of batch %d: the log ends at %d", bit, batch, l.LogEndOffset()))
+				ensure(bytes.HasPrefix(want, got) && int64(len(got)) >= at, "bit %d of batch %d: the log ends at %d", bit, batch, l.LogEndOffset())
 			})
 		}
 	}
