@@ -12,7 +12,7 @@ import "strings"
 var pure = []string{
 	"node/quorum/internal/lineage", "node/quorum/internal/clones",
 	"node/placement", "node/internal/remotelog", "node/internal/tiering/plan",
-	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/removal", "node/internal/stall", "internal/health",
+	"node/internal/acl", "node/internal/quota", "node/internal/logreport", "node/internal/removal", "node/internal/stall", "node/health",
 	"wheel", "storage/destroy", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
 	"node/internal/sharestate", "node/internal/sharegroup", "node/internal/delivery",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",

@@ -3,8 +3,8 @@ package node
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/health"
 	"seedlog/node/event"
+	"seedlog/node/health"
 	"seedlog/node/internal/setaside"
 	"seedlog/node/internal/stuck"
 	"seedlog/node/replica"

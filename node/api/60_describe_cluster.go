@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
-	"seedlog/internal/health"
 	"seedlog/node/conn"
+	"seedlog/node/health"
 	"seedlog/node/internal/acl"
 	"seedlog/node/meta"
 )

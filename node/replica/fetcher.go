@@ -438,7 +438,11 @@ func (f *fetcher) after(t *task.T, x *followed, step partition.Step, err error, 
 	default:
 		return step
 	}
-	f.m.emit(x.p.refusal(code, cause))
+	if step == partition.RetryLater && x.failures == 1 { // as when one of the two has newer metadata
+		stuck.Pass(f.m.events, x.p.refusal(code, cause))
+	} else {
+		f.m.emit(x.p.refusal(code, cause))
+	}
 	return step
 }
 

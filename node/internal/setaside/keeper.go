@@ -9,8 +9,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/internal/health"
 	"seedlog/node/event"
+	"seedlog/node/health"
 	"seedlog/node/internal/stuck"
 	"seedlog/storage"
 	"seedlog/storage/destroy"

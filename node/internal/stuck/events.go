@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"seedlog/internal/health"
 	"seedlog/node/event"
+	"seedlog/node/health"
 )
 
 // textMaxBytes bounds each text of a condition.

@@ -8,7 +8,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/health"
+	"seedlog/node/health"
 )
 
 const (

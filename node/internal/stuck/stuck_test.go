@@ -12,8 +12,8 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/internal/health"
 	"seedlog/node/event"
+	"seedlog/node/health"
 	"seedlog/sim/sched"
 	"seedlog/sim/trace"
 )

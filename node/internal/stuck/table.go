@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"seedlog/clock"
-	"seedlog/internal/health"
+	"seedlog/node/health"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"seedlog/clock/task"
-	"seedlog/internal/health"
 	"seedlog/node/event"
+	"seedlog/node/health"
 )
 
 // pollInterval is how often probes run and changes are logged.
@@ -58,6 +58,16 @@ func (k *Tracker) Emit(e event.Event) {
 func Repeat(sink event.Sink, e event.Event) {
 	if k, ok := sink.(*Tracker); ok {
 		k.note(e, attempted)
+	}
+}
+
+// Pass logs a failure without counting it. It is for first attempts that routinely fail by the thousand.
+func Pass(sink event.Sink, e event.Event) {
+	if k, ok := sink.(*Tracker); ok {
+		sink = k.next
+	}
+	if sink != nil {
+		sink.Emit(e)
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
-	"seedlog/internal/health"
+	"seedlog/node/health"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 )

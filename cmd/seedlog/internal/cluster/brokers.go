@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/health"
+	"seedlog/node/health"
 )
 
 // logDir is what `cluster log-dirs` prints of a directory.

@@ -15,7 +15,7 @@ import (
 
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
-	"seedlog/internal/health"
+	"seedlog/node/health"
 )
 
 // Health is what `cluster health` prints: lists of what is not as it should be.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/health"
+	"seedlog/node/health"
 )
 
 var errNoInventory = errors.New("it runs Kafka or an earlier release, which cannot list what is set aside")

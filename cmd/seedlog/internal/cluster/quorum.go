@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/health"
+	"seedlog/node/health"
 	"seedlog/node/quorum"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/internal/health"
+	"seedlog/node/health"
 )
 
 // StuckCondition is work that keeps failing on a node.
