@@ -72,7 +72,7 @@ func (h ProducerHistory) Import(t *task.T, other *producer.State) error {
 // mergeSnapshots creates the snapshot of the first segment, and completes the later ones. Each says whether it
 // is complete, so a crash or a full disk may leave any of them out. Under the Gate.
 func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.State) error {
-	f := h.Log.folder
+	f := &h.Log.folder
 	offsets, err := f.Snapshots(t)
 	if err != nil {
 		return err
