@@ -2,9 +2,7 @@ package check
 
 import (
 	"fmt"
-	"strings"
 
-	"seedlog/checker/logfile"
 	"seedlog/node/event"
 	"seedlog/node/replica"
 	"seedlog/scenarios/internal/harness"
@@ -37,27 +35,15 @@ func (cutRecords) Start(r *harness.Run) {
 			name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
 			end := min(committed[s.Where(name)], e.From)
 			committed[s.Where(name)] = min(end, e.To)
-			start, known := r.Monitor.HighestStart(s.Node, name)
-			if !known || end <= max(start, e.To, e.DivergeEnd) || r.IsTiered(e.Topic) || s.Disk.HadFlaws("/") || s.DiskLostData() {
+			start, _ := r.Monitor.HighestStart(s.Node, name)
+			if end <= max(start, e.To, e.DivergeEnd) || r.IsTiered(e.Topic) || s.Disk.HadFlaws("/") || s.DiskLostData() {
 				return
 			}
-			if !setAside(s, name, end-1) {
+			if !s.HasSetAside(name, end-1) {
 				r.Failf("I4", s.Where(name), "the log was truncated to %d, and no -stray folder has the committed offset %d", e.To, end-1)
 			}
 		}
 	})
-}
-
-// setAside reports whether a -stray folder of the partition durably reaches the offset.
-func setAside(s *harness.Server, name string, offset int64) (found bool) {
-	s.Disk.Walk(func(path string, _ int64) {
-		if strings.Contains(path, "/"+name[:min(len(name), 200)]) && strings.Contains(path, "-stray/") && strings.HasSuffix(path, ".log") {
-			data, _ := s.Disk.ReadDurable(path)
-			batches, _, _ := logfile.Scan(data)
-			found = found || len(batches) > 0 && batches[len(batches)-1].Last >= offset
-		}
-	})
-	return found
 }
 
 func (cutRecords) Verify(*harness.Run) {}

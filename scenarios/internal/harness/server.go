@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
@@ -145,4 +146,16 @@ func (s *Server) DeleteFutureReplica(folder string) (deleted bool) {
 		}
 	}
 	return deleted
+}
+
+// HasSetAside reports whether a -stray folder of the partition durably reaches the offset.
+func (s *Server) HasSetAside(name string, offset int64) (found bool) {
+	s.Disk.Walk(func(path string, _ int64) {
+		if strings.Contains(path, "/"+name[:min(len(name), 200)]) && strings.Contains(path, "-stray/") && strings.HasSuffix(path, ".log") {
+			data, _ := s.Disk.ReadDurable(path)
+			batches, _, _ := logfile.Scan(data)
+			found = found || len(batches) > 0 && batches[len(batches)-1].Last >= offset
+		}
+	})
+	return found
 }

@@ -78,6 +78,12 @@ func divergedQuorum(w *world) {
 
 func outvotedSurvivor(w *world) {
 	survivors, others := w.loseMajority()
+	if w.rng.IntN(2) == 0 { // at first only a broker knows of the committed records
+		w.boot(survivors[1], others[0])
+		w.Run(nil, 5*time.Second)
+		w.boot(others[1])
+		w.Run(nil, 10*time.Second)
+	}
 	w.boot(survivors[0])
 	w.Run(nil, time.Second)
 	w.serves("orders", slices.Concat(survivors, others)...)

@@ -36,6 +36,7 @@ func unclean(r *harness.Run, allowed string) {
 			s.Produce(s.Partition(topic).Leader, topic, -1, 3, nil)
 			s.Start(4)
 			s.AwaitEqualLogs(topic, 13)
+			s.Must(s.Node(4).HasSetAside("unclean-0", 19), "I4", "node 4 has not set its committed records aside")
 			return
 		}
 		s.Wait(10 * time.Second)
