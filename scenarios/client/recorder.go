@@ -114,7 +114,7 @@ func (r *Recorder) Partition(p history.Partition) int {
 		r.h.Partitions = append(r.h.Partitions, p)
 		r.h.Logs = append(r.h.Logs, history.Log{})
 		r.h.Deleted = append(r.h.Deleted, false)
-		r.h.StartsKept = append(r.h.StartsKept, true) //lint:ignore SA1019 callers may still index it
+		r.h.StartsKept = append(r.h.StartsKept, true)
 		r.h.Replicated = append(r.h.Replicated, false)
 		r.h.Epochs = append(r.h.Epochs, nil)
 	}
