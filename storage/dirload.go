@@ -229,8 +229,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 		l.segs.Store(&segs)
 		l.writer.loadedPoint = got.Point
 		l.writer.gaps = gapMarker{got.MayHaveGaps, got.End}
-		l.lostCommit = got.End < s.HighWatermark
-		l.lostTail = s.Listed && got.End < got.Point || s.StoppedCleanly && l.lostCommit
+		l.lostTail = s.Listed && got.End < got.Point || s.StoppedCleanly && got.End < s.HighWatermark
 		l.progress.CleanerOffset = s.Cleaned
 		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
 		l.epochs, l.producers = got.Epochs, got.Producers
@@ -252,12 +251,4 @@ func (l *Log) LostTail() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lostTail
-}
-
-// LostCommitted reports whether the log was loaded without records below its stored high watermark. A power
-// loss can do that, and so can an old copy of its folder.
-func (l *Log) LostCommitted() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.lostCommit
 }

@@ -91,7 +91,6 @@ type serviceState struct {
 	unloaded   bool // see Unloaded
 	unclean    bool // see WasUnclean
 	lostTail   bool // see LostTail
-	lostCommit bool // see LostCommitted
 }
 
 // cleanupState is what a log keeps for retention and compaction.

@@ -57,9 +57,7 @@ func (m *Manager) countedOn(state *meta.Partition) bool {
 // checkShortened is checkMissing for a log that has lost durable records. After a clean stop it would
 // still be eligible, and the other replicas would truncate to it.
 func (m *Manager) checkShortened(a assignment, state *meta.Partition, log *storage.Log) error {
-	// If it was the only one in sync, an out-of-sync replica may have the committed records that it lacks.
-	alone := len(state.Replicas) > 1 && len(state.ISR)+len(state.ELR) == 0 && slices.Equal(state.LastKnownELR, []int32{m.self})
-	if !log.LostTail() && !(alone && log.LostCommitted()) {
+	if !log.LostTail() {
 		return nil
 	}
 	return m.checkMissing(a, state)

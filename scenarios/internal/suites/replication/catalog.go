@@ -22,7 +22,6 @@ var Scenarios = []harness.Scenario{
 	{Name: "last-known-leader", Doc: "KIP-966: the last known leader leads again after an unclean restart", Run: lastKnownLeader},
 	{Name: "replaced-last-replica", Doc: "KIP-966: the longest log is elected when the last in-sync replica returns with a new disk", Run: replacedLastReplica},
 	{Name: "old-copy-of-last-replica", Doc: "the election waits for all replicas when the last one in sync returns with an old copy of its disk", Run: oldCopyOfLastReplica},
-	{Name: "old-folder-of-last-replica", Doc: "the election waits for all replicas when the last one in sync has lost committed records", Run: oldFolderOfLastReplica},
 	{Name: "replaced-metadata-disk", Doc: "a broker keeps its replicas when the disk with its metadata log is replaced", Run: replacedMetadataDisk},
 	{Name: "deleted-last-replica", Doc: "the longest log is elected when the last in-sync replica returns without its folder", Run: deletedLastReplica},
 	{Name: "retry-after-deletion", Doc: "a replica whose log ends at its leader's log start keeps only the producers of committed batches", Run: retryAfterDeletion},

@@ -3,7 +3,6 @@ package replication
 import (
 	"time"
 
-	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
 )
@@ -29,35 +28,11 @@ func oldCopyOfLastReplica(r *harness.Run) {
 		}
 		restore()
 		n.Recovery.LostDerivedFiles("/data/orders-0", []int64{0})
-		awaitsCompleteReplicas(s, topic)
+		s.Start(4)
+		s.Wait(30 * time.Second)
+		s.Must(s.Partition(topic).Leader < 0, "I4", "the old copy leads before the complete replicas are back")
+		s.Start(5, 6)
+		s.AwaitISR(topic, 3)
+		s.AwaitEqualLogs(topic, 15)
 	})
-}
-
-// oldFolderOfLastReplica: the last replica in sync is killed, and returns first with an old copy of its segment.
-// Only its stored high watermark shows that.
-func oldFolderOfLastReplica(r *harness.Run) {
-	const segment = "/data/orders-0/00000000000000000000.log"
-	r.Set("log.background.sync.ms", "0")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic, n := s.ReplicatedTopic("orders", []int32{4, 5, 6}), s.Node(4)
-		s.Produce(4, topic, -1, 10, nil)
-		old, _ := n.Disk.ReadFile(segment)
-		s.Produce(4, topic, -1, 5, nil)
-		s.Wait(6 * time.Second)
-		s.Stop(6)
-		s.Stop(5)
-		s.Kill(4)
-		s.Monitor.FolderRemoved(n.Node, "/data/orders-0")
-		n.Disk.WriteFile(segment, old)
-		awaitsCompleteReplicas(s, topic)
-	})
-}
-
-func awaitsCompleteReplicas(s *script.Script, topic *client.Topic) {
-	s.Start(4)
-	s.Wait(30 * time.Second)
-	s.Must(s.Partition(topic).Leader < 0, "I4", "the old copy leads before the complete replicas are back")
-	s.Start(5, 6)
-	s.AwaitISR(topic, 3)
-	s.AwaitEqualLogs(topic, 15)
 }
