@@ -85,6 +85,10 @@ func (s *Node) HandleEvent(e event.Event) {
 		if e, ok := e.(event.Storage); ok {
 			s.opened(e)
 		}
+	case "log-deleted":
+		if e, ok := e.(event.Storage); ok {
+			s.deletedAt[fmt.Sprintf("%s-%d", e.Topic, e.Partition)] = s.r.Rec.Stamp()
+		}
 	case "log-moved":
 		if e, ok := e.(event.Storage); ok {
 			s.movedTo[fmt.Sprintf("%s-%d", e.Topic, e.Partition)] = e.Dir

@@ -31,6 +31,8 @@ type Node struct {
 	inQuorum bool
 	// born is when the process started. An earlier process answered older requests.
 	born history.Stamp
+	// deletedAt is when each partition's replica was last deleted. That one answered older requests.
+	deletedAt map[string]history.Stamp
 	// Offline is set if the process lost a directory and must be restarted.
 	Offline bool
 	// TimesFull counts how often a directory became full.
@@ -52,6 +54,7 @@ type Node struct {
 // AddNode starts to watch a machine. Node ids count from 1.
 func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), movedTo: make(map[string]string), recoveredFrom: make(map[string]int)}
+	s.deletedAt = map[string]history.Stamp{}
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
 	s.Disk.OnReuse(func(path, what string) {
