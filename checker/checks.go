@@ -113,6 +113,8 @@ const (
 
 	DelayedOperations
 
+	Contract
+
 	numChecks
 )
 
@@ -124,6 +126,8 @@ const (
 	SingleRuns Runs = 1 << iota
 	ClusterRuns
 	AllRuns = SingleRuns | ClusterRuns
+	// ContractRuns are judged only by what applications see. They are not part of AllRuns.
+	ContractRuns Runs = 1 << 2
 )
 
 var checks = [numChecks]struct {
@@ -231,6 +235,8 @@ var checks = [numChecks]struct {
 	ElectionCounts: {"election-counts", ClusterRuns, "partial failures"},
 
 	DelayedOperations: {"delayed-operations", AllRuns, "waiting requests on an idle broker, for each partition"},
+
+	Contract: {"contract", ContractRuns, "operations of applications"},
 }
 
 // Checks lists all checks.

@@ -1,5 +1,15 @@
 package checker
 
+// The clauses of the contract in docs/durability.md.
+const (
+	ReadOnceInOrder     = "C1"
+	AtomicTransactions  = "C2"
+	OffsetsStay         = "C3"
+	DeletedStaysDeleted = "C4"
+	ClientsSurvive      = "C5"
+	EverythingResumes   = "C6"
+)
+
 // invariantNames says in a few words what a violation of each invariant means.
 var invariantNames = map[string]string{
 	"I1":  "replica-logs-differ",
@@ -48,6 +58,13 @@ var invariantNames = map[string]string{
 	"I44": "share-record-held-twice",
 	"I45": "share-record-returns",
 	"I46": "share-record-lost",
+
+	ReadOnceInOrder:     "record-lost-repeated-or-reordered",
+	AtomicTransactions:  "transaction-not-atomic",
+	OffsetsStay:         "committed-offset-changed",
+	DeletedStaysDeleted: "deleted-record-returned",
+	ClientsSurvive:      "client-died",
+	EverythingResumes:   "application-did-not-resume",
 }
 
 // Label returns an invariant's number with its name, such as "I4 acknowledged-record-lost".

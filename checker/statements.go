@@ -96,4 +96,11 @@ var statements = map[string]string{
 	"deadlock":              "Tasks never wait for each other forever.",
 	"livelock":              "Tasks never run forever without progress.",
 	"lock-order":            "Mutexes are always locked in the same order.",
+
+	ReadOnceInOrder:     "Every acknowledged record is read once, and in the order in which its producer sent it.",
+	AtomicTransactions:  "A read_committed consumer sees all of a committed transaction, and nothing of any other.",
+	OffsetsStay:         "A committed offset stays until the group commits another.",
+	DeletedStaysDeleted: "Deleted records and keys stay deleted.",
+	ClientsSurvive:      "No client gets a fatal error, unless it was replaced or its transaction timed out.",
+	EverythingResumes:   "All applications resume after the faults.",
 }

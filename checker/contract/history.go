@@ -1,0 +1,86 @@
+// Package contract checks the contract of docs/durability.md against what applications saw.
+//
+// It reads no disk, knows no fault and has no exemptions. Whoever records a history must keep the
+// faults within the contract's limits. Simulated and real clients use the same [Op], which programs
+// in other languages write as JSON.
+package contract
+
+import "time"
+
+// Kind is the kind of an operation. Each constant lists the fields of [Op] that it uses, besides
+// Client, Call and Return.
+type Kind string
+
+const (
+	// Send produces one record: Partition, Record, Txn, OK. Record.Offset is the acknowledged offset,
+	// or -1 if the client reported none. A client's sends must be listed in the order of their calls.
+	Send Kind = "send"
+	// Poll returns the Records of a Partition, and moves the consumer's position From one offset To
+	// another: ReadCommitted, Current. An automatic offset reset shows as such a move.
+	Poll Kind = "poll"
+	// FinalRead reads a whole Partition with read_committed after all writes have ended: Records.
+	// A partition may have several, such as one from each replica.
+	FinalRead Kind = "final-read"
+	// Delete deletes the records of a Partition below Offset: OK.
+	Delete Kind = "delete"
+	// Commit commits an Offset of a Group and a Partition: Txn, OK.
+	Commit Kind = "commit"
+	// Committed returns the committed Offset of a Group and a Partition, or -1: Current.
+	Committed Kind = "committed"
+	// InitTxn starts a producer with a TransactionalID: OK.
+	InitTxn Kind = "init-txn"
+	// CommitTxn commits the transaction Txn: TransactionalID, OK. A transaction without one is aborted.
+	CommitTxn Kind = "commit-txn"
+	// AbortTxn aborts the transaction Txn: OK.
+	AbortTxn Kind = "abort-txn"
+	// Fatal is an Error after which the client cannot go on. If the error says that a producer was
+	// fenced, the operation has its TransactionalID and Timeout, and Call is the start of its last transaction.
+	Fatal Kind = "fatal"
+	// Healed marks the end of the faults. Afterwards each partition must accept a record, each group a
+	// commit, and each transactional ID a transaction.
+	Healed Kind = "healed"
+)
+
+// Record is a record as an application sends or receives it.
+type Record struct {
+	// ID is unique in the history. The application carries it in the value or in a header.
+	ID     string `json:"id"`
+	Offset int64  `json:"offset"`
+	// Key is set only in compacted topics.
+	Key       string `json:"key,omitempty"`
+	Tombstone bool   `json:"tombstone,omitempty"`
+}
+
+// Op is one call of an application to its client library.
+type Op struct {
+	Kind Kind `json:"kind"`
+	// Client names one instance of a producer or consumer.
+	Client string `json:"client"`
+	// Call and Return are read from a clock that all applications share.
+	Call   time.Duration `json:"call"`
+	Return time.Duration `json:"return"`
+	// OK is set if the call reported success. Any other call may take effect at any later time, or never.
+	OK bool `json:"ok,omitempty"`
+
+	Partition string   `json:"partition,omitempty"`
+	Record    Record   `json:"record,omitzero"`
+	Records   []Record `json:"records,omitempty"`
+	From      int64    `json:"from,omitempty"`
+	To        int64    `json:"to,omitempty"`
+	Group     string   `json:"group,omitempty"`
+	Offset    int64    `json:"offset,omitempty"`
+
+	ReadCommitted bool `json:"read_committed,omitempty"`
+	// Current is set if the answer must reflect everything that was acknowledged before Call. That
+	// is not so for prefetched records, or if a replaced leader or coordinator may have answered.
+	Current bool `json:"current,omitempty"`
+
+	// Txn names one transaction, and is unique in the history.
+	Txn             string        `json:"txn,omitempty"`
+	TransactionalID string        `json:"transactional_id,omitempty"`
+	Timeout         time.Duration `json:"timeout,omitempty"`
+	Error           string        `json:"error,omitempty"`
+}
+
+// precedes reports whether o had succeeded when next was called.
+func (o *Op) precedes(next *Op) bool { return o.OK && o.Return < next.Call }

@@ -1,0 +1,55 @@
+package contract
+
+import (
+	"slices"
+
+	"seedlog/checker"
+)
+
+// sources returns the commits of one partition that an offset fetch may have returned.
+func (j *judge) sources(fetch *Op, ops []*Op) (commits []*Op) {
+	for _, op := range ops {
+		if op.Kind == Commit && op.Group == fetch.Group && op.Offset == fetch.Offset && j.mayShow(fetch, op) {
+			commits = append(commits, op)
+		}
+	}
+	return commits
+}
+
+// checkOffsetSources checks that each fetched offset of one partition was committed.
+func (j *judge) checkOffsetSources(ops []*Op) {
+	for _, fetch := range ops {
+		if fetch.Kind != Committed || fetch.Offset < 0 {
+			continue
+		}
+		switch commits := j.sources(fetch, ops); len(commits) {
+		case 0:
+			j.Failf(checker.OffsetsStay, fetch.Partition, "group %s has offset %d at %v, which was never committed or whose transaction was not",
+				fetch.Group, fetch.Offset, fetch.Return)
+		case 1:
+			j.shows(fetch, commits[0])
+		}
+	}
+}
+
+// checkOffsetsStay checks that no fetched offset of one partition had already been replaced.
+func (j *judge) checkOffsetsStay(ops []*Op) {
+	for _, fetch := range ops {
+		if fetch.Kind != Committed || !fetch.Current {
+			continue
+		}
+		var last *Op
+		for _, op := range ops {
+			if op.Kind != Commit || op.Group != fetch.Group || !op.precedes(fetch) || !j.committed(op) {
+				continue
+			}
+			if (op.Txn == "" || j.txns[op.Txn].proof.Return < fetch.Call) && (last == nil || op.Call > last.Call) {
+				last = op
+			}
+		}
+		if last != nil && !slices.ContainsFunc(j.sources(fetch, ops), func(op *Op) bool { return !op.precedes(last) }) {
+			j.Failf(checker.OffsetsStay, fetch.Partition, "group %s has offset %d at %v, but %s committed %d at %v",
+				fetch.Group, fetch.Offset, fetch.Return, last.Client, last.Offset, last.Return)
+		}
+	}
+}

@@ -1,0 +1,199 @@
+package contract
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"seedlog/checker"
+)
+
+// log is what the applications know about one partition.
+type log struct {
+	*judge
+	name                  string
+	sends, reads, deletes []*Op
+	byID                  map[string]*Op
+	byKey                 map[string][]*Op
+	// at and offsetOf hold each record whose offset was acknowledged or read. offsets lists those offsets in order.
+	at       map[int64]*Op
+	offsetOf map[*Op]int64
+	offsets  []int64
+	failed   bool
+}
+
+// newLog finds the offset of each record, and checks that there is only one.
+func (j *judge) newLog(name string, ops []*Op) *log {
+	l := &log{judge: j, name: name, byID: map[string]*Op{}, byKey: map[string][]*Op{}, at: map[int64]*Op{}, offsetOf: map[*Op]int64{}}
+	for _, op := range ops {
+		switch r := op.Record; op.Kind {
+		case Send:
+			l.sends, l.byID[r.ID] = append(l.sends, op), op
+			if r.Key != "" {
+				l.byKey[r.Key] = append(l.byKey[r.Key], op)
+			}
+			if op.OK && r.Offset >= 0 {
+				l.place(op, r.Offset)
+			}
+		case Poll, FinalRead:
+			l.reads = append(l.reads, op)
+		case Delete:
+			l.deletes = append(l.deletes, op)
+		}
+	}
+	for _, read := range l.reads {
+		for _, r := range read.Records {
+			l.received(read, r)
+		}
+	}
+	l.offsets = slices.Sorted(maps.Keys(l.at))
+	return l
+}
+
+// fail reports the first violation of the partition. The others mostly follow from it.
+func (l *log) fail(invariant, format string, args ...any) {
+	if !l.failed {
+		l.Failf(invariant, l.name, format, args...)
+	}
+	l.failed = true
+}
+
+func (l *log) place(send *Op, offset int64) {
+	if other, ok := l.offsetOf[send]; ok && other != offset {
+		l.fail(checker.ReadOnceInOrder, "record %s is at offsets %d and %d", send.Record.ID, other, offset)
+	}
+	if other := l.at[offset]; other != nil && other != send {
+		l.fail(checker.ReadOnceInOrder, "offset %d has records %s and %s", offset, other.Record.ID, send.Record.ID)
+	}
+	l.at[offset], l.offsetOf[send] = send, offset
+}
+
+func readsCommitted(read *Op) bool { return read.ReadCommitted || read.Kind == FinalRead }
+
+func (l *log) received(read *Op, r Record) {
+	send := l.byID[r.ID]
+	if send == nil || send.Record.Key != r.Key || send.Record.Tombstone != r.Tombstone {
+		l.fail(checker.ReadOnceInOrder, "%s read %+v, which was not sent to this partition", read.Client, r)
+		return
+	}
+	l.place(send, r.Offset)
+	if !readsCommitted(read) {
+		return
+	}
+	if !l.mayShow(read, send) {
+		l.fail(checker.AtomicTransactions, "%s read record %s at offset %d, but transaction %s had not committed", read.Client, r.ID, r.Offset, send.Txn)
+	}
+	l.shows(read, send)
+}
+
+func (l *log) check() {
+	l.checkOrder()
+	for _, read := range l.reads {
+		l.checkRead(read)
+		if read.Kind == FinalRead {
+			l.checkKeys(read)
+		}
+	}
+}
+
+// checkOrder checks that each producer's acknowledged records are stored in the order of their sends.
+func (l *log) checkOrder() {
+	last := map[string]*Op{}
+	for _, send := range l.sends {
+		offset, placed := l.offsetOf[send]
+		switch before := last[send.Client]; {
+		case !send.OK:
+		case !placed:
+			deleted := slices.ContainsFunc(l.deletes, func(d *Op) bool { return !d.precedes(send) })
+			if l.committed(send) && !deleted && !l.mayBeCompacted(send) {
+				l.fail(checker.ReadOnceInOrder, "record %s was acknowledged without an offset, and never read", send.Record.ID)
+			}
+		case before != nil && l.offsetOf[before] > offset:
+			l.fail(checker.ReadOnceInOrder, "record %s at offset %d was sent after %s at offset %d", send.Record.ID, offset, before.Record.ID, l.offsetOf[before])
+		default:
+			last[send.Client] = send
+		}
+	}
+}
+
+// deletedBelow returns the offsets below which a read must not and need not return records.
+func (l *log) deletedBelow(read *Op) (acknowledged, requested int64) {
+	for _, d := range l.deletes {
+		if d.precedes(read) && (read.Current || read.Kind == FinalRead) {
+			acknowledged = max(acknowledged, d.Offset)
+		}
+		if d.Call <= read.Return {
+			requested = max(requested, d.Offset)
+		}
+	}
+	return acknowledged, requested
+}
+
+// checkRead checks that a read repeats, skips and revives no record.
+func (l *log) checkRead(read *Op) {
+	deleted, start := l.deletedBelow(read)
+	next, end := read.From, read.To
+	if read.Kind == FinalRead {
+		next, end = 0, math.MaxInt64
+	}
+	advance := func(to int64) {
+		if to < next {
+			l.fail(checker.ReadOnceInOrder, "%s went back from offset %d to %d at %v", read.Client, next, to, read.Return)
+		}
+		// A consumer whose position was deleted follows auto.offset.reset.
+		if next >= start || read.Kind == FinalRead {
+			l.checkGap(read, max(next, start), to)
+		}
+		next = to + 1
+	}
+	for _, r := range read.Records {
+		if r.Offset < deleted {
+			l.fail(checker.DeletedStaysDeleted, "%s read offset %d at %v, after the deletion below %d", read.Client, r.Offset, read.Return, deleted)
+		}
+		advance(r.Offset)
+	}
+	advance(end)
+}
+
+// checkGap checks that a read was right to return nothing from the offsets in [from, to).
+func (l *log) checkGap(read *Op, from, to int64) {
+	for i, _ := slices.BinarySearch(l.offsets, from); i < len(l.offsets) && l.offsets[i] < to; i++ {
+		send := l.at[l.offsets[i]]
+		if !l.committed(send) || l.mayBeCompacted(send) {
+			continue
+		}
+		invariant := checker.ReadOnceInOrder
+		if send.Txn != "" {
+			invariant = checker.AtomicTransactions
+		}
+		l.fail(invariant, "%s did not get record %s at offset %d, at %v", read.Client, send.Record.ID, l.offsets[i], read.Return)
+	}
+}
+
+// mayBeCompacted reports whether a record is a tombstone, or may be followed by a committed one with its key.
+func (l *log) mayBeCompacted(send *Op) bool {
+	return send.Record.Tombstone || slices.ContainsFunc(l.byKey[send.Record.Key], func(o *Op) bool {
+		if o == send || o.Txn != "" && l.txns[o.Txn] == nil {
+			return false
+		}
+		// The newest value of a key is in the final read, so only a tombstone can go unseen.
+		offset, placed := l.offsetOf[o]
+		later := placed && offset > l.offsetOf[send]
+		return later && l.committed(o) || o.Record.Tombstone && (later || !placed)
+	})
+}
+
+// checkKeys checks that the last record of each key is the newest one.
+func (l *log) checkKeys(read *Op) {
+	seen := map[string]bool{}
+	for _, r := range slices.Backward(read.Records) {
+		if !seen[r.Key] && !r.Tombstone {
+			for _, o := range l.byKey[r.Key] {
+				if l.offsetOf[o] > r.Offset && l.committed(o) {
+					l.fail(checker.DeletedStaysDeleted, "%s ends with key %s from offset %d, which offset %d deleted or replaced", read.Client, r.Key, r.Offset, l.offsetOf[o])
+				}
+			}
+		}
+		seen[r.Key] = true
+	}
+}
