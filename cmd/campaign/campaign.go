@@ -166,7 +166,7 @@ func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.shard.Pending = slices.DeleteFunc(c.shard.Pending, func(p uint64) bool { return j.planned && p == j.n })
-	c.shard.Totals.Add(o.totals())
+	c.shard.Totals.Add(o.totals(run.Scenario))
 	if run.Branches != "" {
 		c.shard.Totals.Branched++
 	}

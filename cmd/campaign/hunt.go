@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/corpus"
+	"seedlog/cmd/internal/mix"
 	"seedlog/cmd/internal/mutant"
 	"seedlog/cmd/internal/results"
 	"seedlog/cmd/internal/score"
@@ -28,6 +29,8 @@ type hunter struct {
 	randomOnly bool
 	guided     bool
 	state      string
+	// scenarios, if any, replace the mix and those that a patch names.
+	scenarios []string
 	// codes identify this executable and the source tree, for the state. The workers run the first.
 	codes [2]string
 }
@@ -63,6 +66,7 @@ const (
 // share is one scenario's part of a hunt.
 type share struct {
 	scenario string
+	weight   float64
 	seeds    uint64
 	spent    time.Duration
 }
@@ -168,15 +172,31 @@ type search struct {
 	corpus  *corpus.Corpus // nil unless the search is guided
 }
 
-// newSearch gives a single broker and clusters equal processor time in a random-only hunt, unless the
-// patch says which of them runs the code that it changes.
-func (g *hunter) newSearch(m *mutant.Mutant) (*search, error) {
-	s := &search{mutant: m.Name, shares: []*share{{scenario: cmp.Or(m.Swarm, scenarios.Swarm)}}}
-	if g.randomOnly && m.Swarm == "" {
-		s.shares = append(s.shares, &share{scenario: scenarios.Cluster})
+// sharesOf divides a hunt among scenarios. A random-only hunt takes no hint from the patch.
+func (g *hunter) sharesOf(m *mutant.Mutant) (shares []*share) {
+	names := []string{cmp.Or(m.Swarm, scenarios.Swarm)}
+	if g.scenarios != nil {
+		names = g.scenarios
+	} else if g.randomOnly {
+		names = []string{mix.Name}
 	}
+	byName := make(map[string]*share)
+	for _, name := range names {
+		for _, p := range mix.Expand(name) {
+			if byName[p.Scenario] == nil {
+				byName[p.Scenario] = &share{scenario: p.Scenario}
+				shares = append(shares, byName[p.Scenario])
+			}
+			byName[p.Scenario].weight += p.Share
+		}
+	}
+	return shares
+}
+
+func (g *hunter) newSearch(m *mutant.Mutant) (*search, error) {
+	s := &search{mutant: m.Name, shares: g.sharesOf(m)}
 	for _, name := range m.Scenarios {
-		for seed := uint64(1); seed <= scriptSeeds && !g.randomOnly; seed++ {
+		for seed := uint64(1); seed <= scriptSeeds && !g.randomOnly && g.scenarios == nil; seed++ {
 			s.scripts = append(s.scripts, scenarios.Replay{Scenario: name, Seed: seed, Mutant: m.Name})
 		}
 	}
@@ -195,7 +215,7 @@ func (s *search) next() (run scenarios.Replay) {
 		run, s.scripts = s.scripts[0], s.scripts[1:]
 		return run
 	}
-	behind := slices.MinFunc(s.shares, func(a, b *share) int { return cmp.Compare(a.spent, b.spent) })
+	behind := slices.MinFunc(s.shares, func(a, b *share) int { return cmp.Compare(a.spent.Seconds()/a.weight, b.spent.Seconds()/b.weight) })
 	if s.corpus != nil {
 		if run, ok := s.corpus.Next(0, func(kept scenarios.Replay) bool { return kept.Scenario == behind.scenario }); ok {
 			return run

@@ -77,13 +77,13 @@ func main() {
 func usage() {
 	fmt.Fprintln(os.Stderr, `usage:
   campaign run       -seeds A-B [-workers W] [-scenario NAME] [-ops N]
-  campaign run       -duration D [-shard I/N] [-out DIR] [-seeds A-] [-shrink D] [-mutant NAME] [-guided=false | -corpus FILE]
+  campaign run       -duration D [-shard I/N] [-out DIR] [-seeds A-] [-shrink D] [-mutant NAME] [-guided | -corpus FILE]
   campaign report    [-o FILE] DIR...
   campaign shrink    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-budget D]
   campaign explain   (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-zoom D] [-at D]
   campaign replay    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE)
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
-  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-guided=false] [-shrink D] [-state DIR] [-compile] [-dir PATH]
+  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES] [-guided] [-shrink D] [-state DIR] [-compile] [-dir PATH]
   campaign coverage  [-seeds A-B] [-workers W] [-o PROFILE] [-lines=false]
   campaign coverage  -corpus FILE
   campaign build     [-o FILE] [-mutants NAMES|all] [-guided=false]

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"path/filepath"
@@ -32,8 +33,12 @@ func mutantsCommand(args []string) error {
 	budget := f.Float64("budget", 60, "CPU budget for each mutant, in core-seconds")
 	compileOnly := f.Bool("compile", false, "only check that the patches apply and compile")
 	f.IntVar(&g.workers, "workers", runtime.NumCPU(), "worker processes")
-	f.BoolVar(&g.randomOnly, "random-only", false, "run no scripted scenario, and count any failure that the mutant causes")
-	f.BoolVar(&g.guided, "guided", true, "branch the runs that reach rare code")
+	f.BoolVar(&g.randomOnly, "random-only", false, "run the mix, whatever the patch names, and count any failure that the mutant causes")
+	f.Func("scenario", "run only these scenarios, separated by commas", func(list string) (err error) {
+		g.scenarios, err = parseScenarios(list)
+		return err
+	})
+	f.BoolVar(&g.guided, "guided", false, "branch the runs that reach rare code")
 	f.DurationVar(&g.shrinkBudget, "shrink", 0, "CPU time for shrinking the failure that catches each mutant")
 	f.StringVar(&g.state, "state", "", "directory that keeps each mutant's result, so that a run can resume")
 	if err := parseFlags(f, args); err != nil {
@@ -50,12 +55,8 @@ func mutantsCommand(args []string) error {
 	if err != nil {
 		return err
 	}
-	for _, m := range list {
-		for _, name := range append([]string{m.Swarm}, m.Scenarios...) {
-			if _, err := scenarios.Find(name); err != nil {
-				return fmt.Errorf("%s: %w", m.Name, err)
-			}
-		}
+	if err := checkScenariosOf(list); err != nil {
+		return err
 	}
 	if *compileOnly || !g.randomOnly {
 		began := time.Now()
@@ -96,6 +97,17 @@ func mutantsCommand(args []string) error {
 		hunts = append(hunts, h)
 	}
 	return printHunts(os.Stdout, hunts)
+}
+
+func checkScenariosOf(list []*mutant.Mutant) error {
+	for _, m := range list {
+		for _, name := range append([]string{m.Swarm}, m.Scenarios...) {
+			if _, err := scenarios.Find(name); err != nil {
+				return fmt.Errorf("%s: %w", m.Name, err)
+			}
+		}
+	}
+	return nil
 }
 
 // identify sets codes, and creates the state directory.
@@ -164,7 +176,11 @@ func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 }
 
 func (g *hunter) statePath(m *mutant.Mutant) string {
-	return filepath.Join(g.state, fmt.Sprintf("%s-%v-random=%v-guided=%v", m.Name, g.budget, g.randomOnly, g.guided))
+	name := fmt.Sprintf("%s-%v-random=%v-guided=%v", m.Name, g.budget, g.randomOnly, g.guided)
+	if g.scenarios != nil {
+		name += fmt.Sprintf("-scenarios=%08x", crc32.ChecksumIEEE(fmt.Append(nil, g.scenarios)))
+	}
+	return filepath.Join(g.state, name)
 }
 
 // keep stores a hunt unless its last step failed or was interrupted. An unfinished hunt must not

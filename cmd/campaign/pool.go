@@ -93,7 +93,11 @@ func (w *worker) ask(r request) (*outcome, error) {
 	if err != nil {
 		return nil, err
 	}
-	return w.exchange(r.Run.Seed, string(line))
+	o, err := w.exchange(r.Run.Seed, string(line))
+	if err == nil && w.cmd == nil && r.Report && r.Run.Reduction == nil { // the process died before it could say so
+		o.Report += "\n  replay: " + replayCommandLine(r.Run)
+	}
+	return o, err
 }
 
 func (w *worker) exchange(seed uint64, input string) (*outcome, error) {

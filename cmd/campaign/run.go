@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/cmd/internal/mix"
 	"seedlog/cmd/internal/results"
 	"seedlog/scenarios"
 )
@@ -23,11 +24,11 @@ func runCommand(args []string) error {
 	c := new(campaign)
 	seeds := f.String("seeds", "", "seeds, A-B, or A- for no last seed (default 1-100, or 1- with -duration)")
 	workers := f.Int("workers", runtime.GOMAXPROCS(0), "worker processes")
-	scenario := f.String("scenario", "", "scenarios, separated by commas (default swarm, or cluster,swarm with -duration)")
+	scenario := f.String("scenario", "", "scenarios, separated by commas (default swarm, or mix with -duration)")
 	ops := f.Int("ops", 0, "client operations per seed")
 	shard := f.String("shard", "0/1", "I/N runs the seeds that equal I modulo N")
 	mutant := f.String("mutant", "", "patch of testdata/mutants to apply")
-	guided := f.Bool("guided", false, "also branch the runs that reach rare code (default true with -duration or -corpus)")
+	guided := f.Bool("guided", false, "also branch the runs that reach rare code (default true with -corpus)")
 	corpusFile := f.String("corpus", "", "file that keeps the rare runs between campaigns (default: in the -out directory)")
 	f.DurationVar(&c.duration, "duration", 0, "stop after this wall-clock time, including the time before a resume")
 	f.StringVar(&c.dir, "out", "", "directory for results; the same command resumes from it")
@@ -41,16 +42,15 @@ func runCommand(args []string) error {
 	case c.duration < 0 || c.shrinkBudget < 0 || *ops < 0:
 		return errors.New("-duration, -shrink and -ops must not be negative")
 	case c.duration > 0:
-		*seeds, *scenario = cmp.Or(*seeds, "1-"), cmp.Or(*scenario, scenarios.Cluster+","+scenarios.Swarm)
+		*seeds, *scenario = cmp.Or(*seeds, "1-"), cmp.Or(*scenario, mix.Name)
 	}
 	plan, err := parsePlan(cmp.Or(*seeds, "1-100"), *shard, *scenario)
 	if err != nil {
 		return err
 	}
 	plan.Ops, plan.Mutant = *ops, *mutant
-	asked := *corpusFile != "" || *guided
 	if !isSet(f, "guided") {
-		*guided = *corpusFile != "" || c.duration > 0
+		*guided = *corpusFile != ""
 	}
 	if *corpusFile != "" && !*guided {
 		return errors.New("-corpus needs guided search")
@@ -65,11 +65,7 @@ func runCommand(args []string) error {
 		}
 		defer lock.Close()
 	}
-	if err = c.prepare(plan, *guided); err != nil && *guided && !asked && !errors.Is(err, errInterrupted) {
-		fmt.Fprintf(os.Stderr, "note: running without guided search: %v\n", err)
-		err = c.prepare(plan, false)
-	}
-	if err != nil {
+	if err := c.prepare(plan, *guided); err != nil {
 		return err
 	}
 	defer c.build.remove()
@@ -102,8 +98,8 @@ func runCommand(args []string) error {
 
 // prepare compiles what the workers need.
 func (c *campaign) prepare(plan results.Plan, guided bool) (err error) {
-	if i := slices.IndexFunc(plan.Scenarios, func(name string) bool { return !scenarios.IsRandom(name) }); guided && i >= 0 {
-		return fmt.Errorf("%s is a scripted scenario; only random ones can be guided", plan.Scenarios[i])
+	if i := slices.IndexFunc(plan.Expanded(), func(name string) bool { return !scenarios.IsRandom(name) }); guided && i >= 0 {
+		return fmt.Errorf("%s is a scripted scenario; only random ones can be guided", plan.Expanded()[i])
 	}
 	if c.build, _, err = buildWith(guided, plan.Mutant); err != nil || !guided {
 		return err
@@ -119,13 +115,21 @@ var errInterrupted = errors.New("interrupted")
 
 var errResumable = fmt.Errorf("%w; repeat the command to resume", errInterrupted)
 
-func parsePlan(seeds, shard, names string) (p results.Plan, err error) {
-	for name := range strings.SplitSeq(names, ",") {
-		s, err := scenarios.Find(strings.TrimSpace(name))
-		if err != nil {
-			return p, err
+// parseScenarios reads names that are separated by commas. One may be that of the mix.
+func parseScenarios(list string) (names []string, err error) {
+	for name := range strings.SplitSeq(list, ",") {
+		name = cmp.Or(strings.TrimSpace(name), scenarios.Swarm)
+		if _, err := scenarios.Find(name); err != nil && name != mix.Name {
+			return nil, err
 		}
-		p.Scenarios = append(p.Scenarios, s.Name)
+		names = append(names, name)
+	}
+	return names, nil
+}
+
+func parsePlan(seeds, shard, names string) (p results.Plan, err error) {
+	if p.Scenarios, err = parseScenarios(names); err != nil {
+		return p, err
 	}
 	if strings.HasSuffix(seeds, "-") {
 		seeds += strconv.FormatUint(math.MaxUint64, 10)

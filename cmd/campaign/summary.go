@@ -13,11 +13,12 @@ import (
 )
 
 // totals counts one run.
-func (o *outcome) totals() results.Totals {
+func (o *outcome) totals(scenario string) results.Totals {
 	one := map[bool]int{true: 1}
 	t := results.Totals{
 		Runs: 1, Failures: one[!o.OK], Events: o.Events, Ops: o.Ops, CPU: o.CPU, Sim: o.Sim,
 		Rolled: one[o.Probes["segment-rolled"] >= 3], Probes: o.Probes, Counts: o.Counts, Faults: make(map[string]results.FaultTotal),
+		Scenarios: map[string]results.ScenarioTotal{scenario: {Runs: 1, Failures: one[!o.OK], CPU: o.CPU}},
 	}
 	for _, f := range o.Faults {
 		t.Faults[f.Name] = results.FaultTotal{EnabledRuns: one[f.Enabled], EffectiveRuns: one[f.Enabled && f.Effective > 0], Fired: f.Fired, Effective: f.Effective}
@@ -40,7 +41,7 @@ func printSummary(out io.Writer, s *results.Shard) {
 		reached = append(reached, fmt.Sprintf("%s %d", name, t.Probes[name]))
 	}
 	fmt.Fprintf(out, "probes: %s\n", strings.Join(reached, ", "))
-	for _, scenario := range s.Plan.Scenarios {
+	for _, scenario := range s.Plan.Expanded() {
 		expected = append(expected, scenarios.ProbesOf(scenario)...)
 	}
 	if len(expected) > 0 {
@@ -49,11 +50,23 @@ func printSummary(out io.Writer, s *results.Shard) {
 		fmt.Fprintf(out, "probes never reached: %d %s\n", len(never), strings.Join(never, " "))
 	}
 	fmt.Fprintf(out, "three segment rolls in %d%% of seeds\n", 100*t.Rolled/max(1, t.Runs))
+	printScenarios(out, t)
 	cpu := max(t.CPU.Seconds(), 1e-9)
 	fmt.Fprintf(out, "seeds=%d failures=%d events=%d ops=%d sim=%.0fs wall=%.1fs cpu=%.1fs events/s/core=%.0f seeds/core-hour=%.0f ops/seed=%.0f sim/real=%.0f\n",
 		t.Runs, t.Failures, t.Events, t.Ops, t.Sim.Seconds(), s.Elapsed.Seconds(), t.CPU.Seconds(), float64(t.Events)/cpu,
 		float64(t.Runs)/cpu*3600, float64(t.Ops)/float64(max(1, t.Runs)), t.Sim.Seconds()/cpu)
 	printGroups(out, s.Groups)
+}
+
+func printScenarios(out io.Writer, t results.Totals) {
+	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+	fmt.Fprintf(w, "scenario\truns\tfailures\tcore-seconds\tshare\tms/run\n")
+	for _, name := range slices.Sorted(maps.Keys(t.Scenarios)) {
+		s := t.Scenarios[name]
+		cpu := s.CPU.Seconds()
+		fmt.Fprintf(w, "%s\t%d\t%d\t%.1f\t%.1f%%\t%.1f\n", name, s.Runs, s.Failures, cpu, 100*cpu/max(t.CPU, 1).Seconds(), 1000*cpu/float64(s.Runs))
+	}
+	w.Flush()
 }
 
 // printChecks prints what each check judged, and how often each exemption was used.

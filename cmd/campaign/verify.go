@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"sync"
 
+	"seedlog/cmd/internal/mix"
 	"seedlog/scenarios"
 	"seedlog/sim/trace"
 )
@@ -22,12 +23,12 @@ import (
 func verifyCommand(args []string) error {
 	f := flag.NewFlagSet("verify", flag.ExitOnError)
 	seeds := f.String("seeds", "1-100", "seeds, A-B")
-	scenario := f.String("scenario", "", "scenario (default swarm)")
+	scenario := f.String("scenario", "", "scenario, or mix (default swarm)")
 	ops := f.Int("ops", 0, "client operations per seed")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
-	if _, err := scenarios.Find(*scenario); err != nil {
+	if _, err := scenarios.Find(mix.Resolve(*scenario, 0)); err != nil {
 		return err
 	}
 	lo, hi, err := parseSeeds(*seeds)
@@ -56,6 +57,7 @@ func verifyCommand(args []string) error {
 				continue
 			}
 			bad++
+			fmt.Printf("replay: %s\n", scenarios.Options{Scenario: mix.Resolve(*scenario, s), Seed: s, Ops: *ops}.Command())
 			if err := explain(self, common, &sides, s); err != nil {
 				return err
 			}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"seedlog/checker"
+	"seedlog/cmd/internal/mix"
 	"seedlog/scenarios"
 	"seedlog/sim/guard"
 	"seedlog/sim/mutantswitch"
@@ -91,14 +92,15 @@ func workerCommand(args []string) error {
 		if strings.HasPrefix(words[0], "{") {
 			err = json.Unmarshal(in.Bytes(), &req)
 		} else {
-			req = request{Run: scenarios.Replay{Scenario: *scenario, Ops: *ops}, Report: true, traceFile: strings.Join(words[1:], " ")}
+			req = request{Run: scenarios.Replay{Ops: *ops}, Report: true, traceFile: strings.Join(words[1:], " ")}
 			req.Run.Seed, err = strconv.ParseUint(words[0], 10, 64)
+			req.Run.Scenario = mix.Resolve(*scenario, req.Run.Seed)
 		}
 		if err != nil {
 			return err
 		}
 		// The seed is written down before it runs, so that a process that dies names it.
-		fmt.Fprintf(os.Stderr, "seed %d\n", req.Run.Seed)
+		fmt.Fprintf(os.Stderr, "seed %d %s\n", req.Run.Seed, req.Run.Scenario)
 		r, err := req.execute()
 		if err != nil {
 			return err

@@ -7,12 +7,20 @@ import (
 	"strings"
 
 	"seedlog/checker"
+	"seedlog/cmd/internal/mix"
 	"seedlog/scenarios"
 )
 
 // minRunsForIdle is the number of runs of a random scenario in which even the rarest check is all
 // but certain to judge something.
 const minRunsForIdle = 1000
+
+// runsOf says which checks a long campaign of a scenario must exercise.
+var runsOf = map[string]checker.Runs{
+	scenarios.Swarm:   checker.SingleRuns,
+	scenarios.Cluster: checker.ClusterRuns,
+	"contract":        checker.ContractRuns,
+}
 
 // IdleChecks lists the checks that judged nothing although the shard has run enough seeds for them.
 // Shortened runs and runs with a mutant prove nothing about that.
@@ -21,12 +29,12 @@ func (s *Shard) IdleChecks() []checker.Check {
 	if p.Ops != 0 || p.Mutant != "" || s.Totals.Runs < minRunsForIdle*len(p.Scenarios) {
 		return nil
 	}
-	var runs checker.Runs
-	if slices.Contains(p.Scenarios, scenarios.Swarm) {
-		runs |= checker.SingleRuns
+	if slices.Contains(p.Scenarios, mix.Name) && s.Totals.Scenarios[scenarios.Cluster].Runs < minRunsForIdle {
+		return nil
 	}
-	if slices.Contains(p.Scenarios, scenarios.Cluster) {
-		runs |= checker.ClusterRuns
+	var runs checker.Runs
+	for _, name := range slices.Concat(p.Scenarios, p.Expanded()) {
+		runs |= runsOf[name]
 	}
 	return s.Totals.Counts.Idle(runs)
 }

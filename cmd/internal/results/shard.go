@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"seedlog/checker"
+	"seedlog/cmd/internal/mix"
 	"seedlog/cmd/internal/shrink"
 	"seedlog/scenarios"
 )
@@ -33,12 +34,23 @@ func (p Plan) Name() string { return fmt.Sprintf("shard-%d-of-%d", p.Index, p.Co
 func (p Plan) Run(n uint64) (scenarios.Replay, bool) {
 	kinds := uint64(len(p.Scenarios))
 	offset := (p.Index+p.Count-p.First%p.Count)%p.Count + n/kinds*p.Count
-	return scenarios.Replay{Scenario: p.Scenarios[n%kinds], Seed: p.First + offset, Ops: p.Ops, Mutant: p.Mutant}, offset <= p.Last-p.First
+	seed := p.First + offset
+	return scenarios.Replay{Scenario: mix.Resolve(p.Scenarios[n%kinds], seed), Seed: seed, Ops: p.Ops, Mutant: p.Mutant}, offset <= p.Last-p.First
+}
+
+// Expanded lists the plan's scenarios, with the parts of the mix in place of its name.
+func (p Plan) Expanded() (names []string) {
+	for _, name := range p.Scenarios {
+		for _, part := range mix.Expand(name) {
+			names = append(names, part.Scenario)
+		}
+	}
+	return names
 }
 
 // Includes reports whether a run has one of the plan's scenarios, and its other settings.
 func (p Plan) Includes(run scenarios.Replay) bool {
-	return slices.Contains(p.Scenarios, run.Scenario) && run.Ops == p.Ops && run.Mutant == p.Mutant
+	return slices.Contains(p.Expanded(), run.Scenario) && run.Ops == p.Ops && run.Mutant == p.Mutant
 }
 
 // BaseName is the name of a run's files, without an extension.
@@ -131,7 +143,15 @@ type Totals struct {
 	Faults map[string]FaultTotal `json:"faults"`
 	Probes map[string]int64      `json:"probes"`
 	// Counts says what the checks judged and excused.
-	Counts checker.Counts `json:"counts"`
+	Counts    checker.Counts           `json:"counts"`
+	Scenarios map[string]ScenarioTotal `json:"scenarios,omitempty"`
+}
+
+// ScenarioTotal counts the runs of one scenario.
+type ScenarioTotal struct {
+	Runs     int           `json:"runs"`
+	Failures int           `json:"failures"`
+	CPU      time.Duration `json:"cpu_ns"`
 }
 
 // FaultTotal counts one kind of fault.
@@ -155,6 +175,13 @@ func (t *Totals) Add(o Totals) {
 	t.Counts.Add(o.Counts)
 	if t.Faults == nil || t.Probes == nil {
 		t.Faults, t.Probes = make(map[string]FaultTotal), make(map[string]int64)
+	}
+	if t.Scenarios == nil {
+		t.Scenarios = make(map[string]ScenarioTotal)
+	}
+	for name, b := range o.Scenarios {
+		a := t.Scenarios[name]
+		t.Scenarios[name] = ScenarioTotal{a.Runs + b.Runs, a.Failures + b.Failures, a.CPU + b.CPU}
 	}
 	for name, b := range o.Faults {
 		a := t.Faults[name]

@@ -1,0 +1,53 @@
+// Package mix divides the CPU time of a campaign among the random scenarios.
+package mix
+
+import "seedlog/scenarios"
+
+// Name selects the mix where a command takes a scenario. It is not a scenario itself.
+const Name = "mix"
+
+// Part is one scenario of the mix.
+type Part struct {
+	Scenario string
+	// Share is its part of the CPU time, relative to the others. The shares add up to about 100.
+	Share float64
+	// CostMs is the mean CPU time of a run, as the summary of a campaign prints it.
+	CostMs float64
+}
+
+var parts = []Part{
+	// The contract.
+
+	// Models of the pure cores.
+
+	// Broad runs.
+	{scenarios.Cluster, 20, 1000},
+	{scenarios.Swarm, 5, 250},
+}
+
+// Expand returns the parts of the mix for [Name]. Any other scenario has all the time to itself.
+func Expand(name string) []Part {
+	if name == Name {
+		return parts
+	}
+	return []Part{{Scenario: name, Share: 100}}
+}
+
+// Resolve returns the scenario that the mix runs under a seed. It returns any other name unchanged.
+func Resolve(name string, seed uint64) string {
+	if name != Name {
+		return name
+	}
+	total := 0.0
+	for _, p := range parts {
+		total += p.Share / p.CostMs
+	}
+	// Multiples of the golden ratio spread evenly, also over a short range of seeds or one shard's.
+	at := float64(seed*0x9e3779b97f4a7c15) / (1 << 64) * total
+	for _, p := range parts[1:] {
+		if at -= p.Share / p.CostMs; at < 0 {
+			return p.Scenario
+		}
+	}
+	return parts[0].Scenario
+}
