@@ -5,7 +5,10 @@
 // in other languages write as JSON.
 package contract
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // Kind is the kind of an operation. Each constant lists the fields of [Op] that it uses, besides
 // Client, Call and Return.
@@ -84,3 +87,25 @@ type Op struct {
 
 // precedes reports whether o had succeeded when next was called.
 func (o *Op) precedes(next *Op) bool { return o.OK && o.Return < next.Call }
+
+// String describes the operation without its client and times.
+func (o *Op) String() string {
+	text := string(o.Kind)
+	for _, name := range []string{o.Group, o.Partition, o.TransactionalID, o.Txn, o.Error} {
+		if name != "" {
+			text += " " + name
+		}
+	}
+	switch o.Kind {
+	case Send:
+		text += fmt.Sprintf(" %+v", o.Record)
+	case Poll, FinalRead:
+		text += fmt.Sprintf(" from=%d to=%d records=%d", o.From, o.To, len(o.Records))
+	case Delete, Commit, Committed:
+		text += fmt.Sprintf(" offset=%d", o.Offset)
+	}
+	if !o.OK {
+		text += ": failed"
+	}
+	return text
+}

@@ -49,6 +49,14 @@ func Dial(t *task.T, n net.Network, addr, id string, until clock.Instant) (*Conn
 // Close ends the connection.
 func (c *Conn) Close() { c.c.Close() }
 
+// Abort is Close. On a simulated network it also drops what the broker has not read yet.
+func (c *Conn) Abort() {
+	if simulated, ok := c.c.(interface{ Abort() }); ok {
+		simulated.Abort()
+	}
+	c.Close()
+}
+
 // Send writes a request; its response is read by Receive, in order.
 func (c *Conn) Send(t *task.T, req kmsg.Request, until clock.Instant) error {
 	c.corr++

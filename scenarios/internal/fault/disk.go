@@ -27,19 +27,11 @@ func (p *Plan) spares(s *harness.Server) bool {
 		return true
 	}
 	for _, o := range p.Run.Servers {
-		if o.Voter && (!q.Votes(o.ID) || o.Formatting || !caughtUp(o)) {
+		if o.Voter && (!q.Votes(o.ID) || o.Formatting || !o.CaughtUp()) {
 			return false
 		}
 	}
 	return true
-}
-
-// caughtUp reports whether a voter has replaced all the metadata that it may have lost.
-func caughtUp(s *harness.Server) bool {
-	dir := s.Recovery.LogDirs[0] + "/" + oracle.MetadataDir
-	_, started := s.Disk.ReadDurable(dir + "/quorum-state")
-	_, catchingUp := s.Disk.ReadDurable(dir + "/catching-up")
-	return started && !catchingUp
 }
 
 // wipe replaces a disk, of one of those whose copies are not needed.

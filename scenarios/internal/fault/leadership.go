@@ -17,7 +17,7 @@ import (
 // flipLeader changes the leader of one partition several times in quick succession. Some followers
 // lag meanwhile, so that the logs differ at each change.
 func (p *Plan) flipLeader(rng *rand.Rand) (fired, effective bool) {
-	all := slices.DeleteFunc(slices.Clone(p.Run.Monitor.Quorum.State.Partitions), func(m *cluster.Partition) bool { return len(m.Replicas) < 2 })
+	all := slices.DeleteFunc(p.Run.Cluster.Partitions(), func(m *cluster.Partition) bool { return len(m.Replicas) < 2 })
 	if len(all) == 0 {
 		return false, false
 	}
@@ -31,7 +31,7 @@ func (p *Plan) flip(rng *rand.Rand, partition string, times int, violent bool) {
 	if leader == nil || times == 0 {
 		return
 	}
-	m := p.Run.Monitor.Quorum.State.Named(partition)
+	m := p.Run.Cluster.Partition(partition)
 	apart := harness.LogUniform(rng, 2*time.Millisecond, time.Second)
 	for _, id := range m.Replicas {
 		if rng.IntN(2) == 0 {
@@ -55,7 +55,7 @@ func (p *Plan) flip(rng *rand.Rand, partition string, times int, violent bool) {
 
 // absentLeader kills a partition's leader, and keeps it down until its successor has led for a while.
 func (p *Plan) absentLeader(rng *rand.Rand) (fired, effective bool) {
-	all := slices.DeleteFunc(slices.Clone(p.Run.Monitor.Quorum.State.Partitions), func(m *cluster.Partition) bool { return len(m.ISR) < 2 })
+	all := slices.DeleteFunc(p.Run.Cluster.Partitions(), func(m *cluster.Partition) bool { return len(m.ISR) < 2 })
 	if len(all) == 0 || slices.ContainsFunc(p.Run.Servers, func(s *harness.Server) bool { return !s.Ready() }) {
 		return false, false
 	}

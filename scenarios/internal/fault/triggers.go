@@ -192,7 +192,7 @@ func (p *Plan) involved(s signal, rng *rand.Rand) *harness.Server {
 
 // leader returns the leader of a partition by the committed metadata, or nil.
 func (p *Plan) leader(partition string) *harness.Server {
-	if m := p.Run.Monitor.Quorum.State.Named(partition); m != nil && m.Leader > 0 {
+	if m := p.Run.Cluster.Partition(partition); m != nil && m.Leader > 0 {
 		return p.Run.Servers[m.Leader-1]
 	}
 	return nil

@@ -122,12 +122,14 @@ func (r *Run) StartCluster(sh Shape) bool {
 		}
 		s.Settings["offsets.topic.replication.factor"] = strconv.Itoa(min(3, sh.Nodes))
 	}
-	c.r.Monitor = oracle.NewMonitor(r.Oracle, voters)
-	for _, s := range r.Servers {
-		if n, err := strconv.Atoi(s.allSettings()["min.insync.replicas"]); err == nil {
-			c.r.Monitor.Quorum.State.DefaultMinISR = n
+	if r.BlackBox == nil {
+		r.Monitor = oracle.NewMonitor(r.Oracle, voters)
+		if n, err := strconv.Atoi(r.Settings["min.insync.replicas"]); err == nil {
+			r.Monitor.Quorum.State.DefaultMinISR = n
 		}
-		c.r.Monitor.Quorum.State.DefaultUnclean = s.allSettings()["unclean.leader.election.enable"] == "true"
+		r.Monitor.Quorum.State.DefaultUnclean = r.Settings["unclean.leader.election.enable"] == "true"
+	}
+	for _, s := range r.Servers {
 		if !c.Format(s) {
 			return false
 		}
@@ -140,7 +142,9 @@ func (r *Run) StartCluster(sh Shape) bool {
 	if !r.Boot() {
 		return false
 	}
-	c.r.Monitor.Watch()
+	if r.Monitor != nil {
+		r.Monitor.Watch()
+	}
 	return true
 }
 
@@ -159,7 +163,8 @@ func (c *Cluster) Format(s *Server) bool {
 	return err == nil
 }
 
-// FormatSpec says how; a wiped node of dynamic voters begins without a vote.
+// FormatSpec says how; a wiped node of dynamic voters begins without a vote. In a black box it is
+// formatted as the first time, as a container's entry point does.
 func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 	cfg, _, err := config.Parse(s.allSettings())
 	if err != nil {
@@ -167,7 +172,7 @@ func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 	}
 	s.Recovery.LogDirs = cfg.LogDirs
 	spec := quorum.FormatSpec{LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, NodeID: s.ID, ClusterID: ClusterID, Voters: quorum.NoVoters}
-	if c.Dynamic && s.Voter && s.Boots == 0 {
+	if c.Dynamic && s.Voter && (s.Boots == 0 || c.r.BlackBox != nil) {
 		spec.Voters = quorum.InitialVoters
 		for _, v := range c.r.Servers {
 			if v.Voter {
@@ -195,6 +200,9 @@ func DirectoryID(id int32) (out meta.UUID) {
 // CanLoseData reports whether the run's fault budget has room for a loss of the server's unsynced
 // data.
 func (r *Run) CanLoseData(s *Server) bool {
+	if b := r.BlackBox; b != nil {
+		return b.Intact()
+	}
 	if r.Cluster == nil || !r.Cluster.strict {
 		return true
 	}
@@ -214,6 +222,9 @@ func (c *Cluster) made(topic *client.Topic) {
 // Controller is the server that leads the quorum, as far as the newest epoch on the disks
 // says, or nil.
 func (c *Cluster) Controller() *Server {
+	if b := c.r.BlackBox; b != nil {
+		return b.controller
+	}
 	c.r.Monitor.Refresh()
 	id := c.r.Monitor.Quorum.Leader()
 	i := slices.IndexFunc(c.r.Servers, func(s *Server) bool { return s.ID == id })
@@ -221,4 +232,22 @@ func (c *Cluster) Controller() *Server {
 		return nil
 	}
 	return c.r.Servers[i]
+}
+
+// Partitions lists the partitions of the committed metadata.
+func (c *Cluster) Partitions() []*cluster.Partition {
+	if b := c.r.BlackBox; b != nil {
+		return b.partitions()
+	}
+	return slices.Clone(c.r.Monitor.Quorum.State.Partitions)
+}
+
+// Partition returns the partition with a name, or nil.
+func (c *Cluster) Partition(name string) *cluster.Partition {
+	for _, p := range c.Partitions() {
+		if p.Name() == name {
+			return p
+		}
+	}
+	return nil
 }

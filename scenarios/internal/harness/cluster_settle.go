@@ -36,16 +36,17 @@ func (r *Run) RequireNonePending(what string, limit time.Duration, pending func(
 // UnderReplicated lists the partitions that lack a leader or a member of the ISR, or whose reassignment
 // goes on.
 func (c *Cluster) UnderReplicated() []string {
-	c.r.Monitor.Refresh()
-	pending := []string{}
-	state := c.r.Monitor.Quorum.State
-	if len(state.Partitions) == 0 {
+	if c.r.Monitor != nil {
+		c.r.Monitor.Refresh()
+	}
+	pending, partitions := []string{}, c.Partitions()
+	if len(partitions) == 0 {
 		pending = append(pending, "no partition is known")
 	}
-	for _, p := range state.Partitions {
+	for _, p := range partitions {
 		if p.Leader < 0 || len(p.ISR) != len(p.Replicas) || len(p.Adding)+len(p.Removing) > 0 {
-			pending = append(pending, fmt.Sprintf("%s: replicas %v, ISR %v, ELR %v, leader %d in epoch %d, adding %v, removing %v; logs end at %v",
-				p.Name(), p.Replicas, p.ISR, p.ELR, p.Leader, p.LeaderEpoch, p.Adding, p.Removing, c.r.Monitor.Replicas.Ends(p.Name())))
+			pending = append(pending, fmt.Sprintf("%s: replicas %v, ISR %v, ELR %v, leader %d in epoch %d, adding %v, removing %v",
+				p.Name(), p.Replicas, p.ISR, p.ELR, p.Leader, p.LeaderEpoch, p.Adding, p.Removing))
 		}
 	}
 	return pending

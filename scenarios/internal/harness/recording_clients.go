@@ -20,6 +20,18 @@ func (r *Run) noteRequest(name string, req client.Request) {
 	}
 }
 
+// NoteOperation adds an application's operation to the timeline, if that is recorded.
+func (r *Run) NoteOperation(describe func() timeline.Entry) {
+	if r.recording == nil {
+		return
+	}
+	e := describe()
+	e.Kind = timeline.Operation
+	if r.recording.add(e); r.Options.Transcript != nil {
+		r.say(e.Actor, "operation", e.Text)
+	}
+}
+
 // addOperations adds the clients' history. An operation stands at the time of its response, or of
 // its request if it got none.
 func (c *recording) addOperations() {

@@ -57,6 +57,7 @@ type Run struct {
 	Servers     []*Server
 	Cluster     *Cluster         // nil for a single broker
 	Recovery    *oracle.Recovery // of the first server
+	BlackBox    *BlackBox        // nil unless UseBlackBox was called
 	SASL        *SASL            // nil unless EnableSASL was called
 	Tiers       *Tiers           // nil without tiered storage
 	faults      []FaultCount
@@ -195,10 +196,15 @@ func (r *Run) saw(m *sim.Machine, e event.Event) {
 	if s == nil {
 		return
 	}
-	if c := r.Cluster; c != nil {
-		c.mark(s, e)
+	switch {
+	case r.BlackBox != nil:
+		r.BlackBox.saw(s, e)
+	case r.Cluster != nil:
+		r.Cluster.mark(s, e)
+		fallthrough
+	default:
+		s.HandleEvent(e)
 	}
-	s.HandleEvent(e)
 	if r.OnEvent != nil {
 		r.OnEvent(s, e)
 	}
@@ -297,7 +303,7 @@ func (r *Run) CreateTopic(topic *client.Topic, configs [][2]string) bool {
 				r.SegmentBytes[topic.Name], _ = strconv.ParseInt(kv[1], 10, 64)
 			}
 		}
-		if r.Cluster != nil {
+		if r.Monitor != nil {
 			r.Cluster.made(topic)
 		}
 	}

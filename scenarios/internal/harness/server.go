@@ -37,7 +37,7 @@ func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *S
 	s := &Server{Node: r.AddNode(r.World.AddMachine(name, dc, cp)), r: r, Settings: make(map[string]string)}
 	s.RestoreSpace()
 	r.OnFact(func(from *Server, fact any) {
-		if from == s {
+		if from == s && r.BlackBox == nil {
 			s.HandleFact(fact)
 		}
 	})
@@ -89,9 +89,20 @@ func (s *Server) Start() bool {
 	if s.r.Config == nil || s == s.r.Servers[0] {
 		s.r.Config = cfg
 	}
-	s.BeforeBoot(cfg)
+	if s.Config, s.Offline = cfg, false; s.r.BlackBox == nil {
+		s.BeforeBoot(cfg)
+	}
 	s.Boot(cfg)
 	return true
+}
+
+// Crash ends the process by a kill or a power loss.
+func (s *Server) Crash(power bool) {
+	if b := s.r.BlackBox; b != nil {
+		b.crash(s, power)
+	} else {
+		s.Node.Crash(power)
+	}
 }
 
 // WatchReady runs the guard's comparison as soon as the incarnation serves.

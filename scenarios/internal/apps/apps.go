@@ -1,0 +1,159 @@
+// Package apps has the applications of the scenario "contract".
+package apps
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/libclient"
+	"seedlog/scenarios/internal/workload"
+	"seedlog/sim/timeline"
+)
+
+// The consumers commit in one group, and the transactions in another.
+const (
+	consumerGroup    = "consumers"
+	transactionGroup = "transactions"
+)
+
+// Apps is the applications of one run.
+type Apps struct {
+	workload.Clients
+	r          *harness.Run
+	history    libclient.History
+	partitions []libclient.Partition
+	// recreated is a topic that is deleted and created again, or nil.
+	recreated *client.Topic
+	// named counts the names that were given out.
+	named int
+}
+
+// New creates the topics and draws the applications.
+func New(r *harness.Run, rng *rand.Rand) *Apps {
+	a := &Apps{r: r}
+	a.history = libclient.History{Now: func() time.Duration { return time.Duration(r.World.Now()) }, OnReturn: a.note}
+	events, table := rng.IntN(4) > 0, rng.IntN(2) == 0
+	if events || !table {
+		a.partitions = a.create(rng, "events", "delete")
+		if deleted := a.partitions[0]; rng.IntN(2) == 0 {
+			a.add(rng, "deleter", libclient.Java, func(t *task.T, p *process) { p.deleteRecords(t, deleted) })
+		}
+	}
+	if table {
+		a.partitions = append(a.partitions, a.create(rng, "table", "compact")...)
+	}
+	transactions, consumers := rng.IntN(2)*(1+rng.IntN(2)), rng.IntN(3)
+	if transactions+consumers > 0 && rng.IntN(4) > 0 {
+		a.create(rng, coord.Topic, "compact")
+	}
+	if transactions > 0 && rng.IntN(4) > 0 {
+		a.create(rng, coord.TxnTopic, "compact")
+	}
+	for range max(1-transactions, rng.IntN(4)) {
+		a.add(rng, "producer", nil, func(t *task.T, p *process) { p.produce(t) })
+	}
+	for range transactions {
+		id := fmt.Sprint("txn", rng.IntN(4)) // two applications with one ID fence each other
+		a.add(rng, "transactions", nil, func(t *task.T, p *process) { p.transact(t, id) })
+	}
+	for range consumers {
+		a.add(rng, "consumer", nil, func(t *task.T, p *process) { p.consume(t) })
+	}
+	if rng.IntN(5) == 0 {
+		a.recreated = a.create(rng, "recreated", "delete")[0].Topic
+		a.add(rng, "recreator", libclient.Java, func(t *task.T, p *process) { p.recreate(t) })
+	}
+	return a
+}
+
+// create creates a topic whose segments roll, and whose tombstones expire, within a run.
+func (a *Apps) create(rng *rand.Rand, name, policy string) (partitions []libclient.Partition) {
+	topic := &client.Topic{Name: name, Partitions: 1 + rng.Int32N(2), Replication: 3}
+	for i := range topic.Partitions {
+		partitions = append(partitions, libclient.Partition{Topic: topic, Index: i})
+	}
+	draw := func(lo, hi int64) string { return strconv.FormatInt(harness.LogUniform(rng, lo, hi), 10) }
+	configs := [][2]string{{"cleanup.policy", policy}, {"internal.segment.bytes", draw(1024, 4096)}}
+	if policy == "compact" {
+		topic.Keys = 6
+		configs = append(configs, [2]string{"delete.retention.ms", draw(200, 2000)}, [2]string{"min.cleanable.dirty.ratio", "0.01"})
+	}
+	a.r.TopicText = append(a.r.TopicText, fmt.Sprintf("%s*%d %v", name, topic.Partitions, configs))
+	a.r.CreateTopic(topic, configs)
+	return partitions
+}
+
+// add adds an application on a machine of its own. A nil library is drawn.
+func (a *Apps) add(rng *rand.Rand, role string, library *libclient.Library, run func(*task.T, *process)) {
+	env, group := a.r.Env(harness.LogUniform(rng, time.Second, 4*time.Second))
+	p := &process{
+		Apps: a, env: env, rng: env.Rand, pace: harness.LogUniform(rng, 100*time.Millisecond, 600*time.Millisecond),
+		library: cmp.Or(library, []*libclient.Library{libclient.Java, libclient.Librdkafka}[rng.IntN(2)]),
+		// Within the default retention, and the default limit for the future.
+		eventAge: []time.Duration{0, 0, 72 * time.Hour, -50 * time.Minute}[rng.IntN(4)],
+	}
+	a.Add(group, fmt.Sprintf("%s %s (%s)", role, env.Name, p.library.Name), func(t *task.T) { run(t, p) })
+}
+
+func (a *Apps) name(prefix string) string {
+	a.named++
+	return prefix + strconv.Itoa(a.named)
+}
+
+func (a *Apps) note(op *contract.Op) {
+	a.r.NoteOperation(func() timeline.Entry {
+		return timeline.Entry{Actor: op.Client, Partition: op.Partition, Group: cmp.Or(op.Group, op.TransactionalID), Text: op.String()}
+	})
+}
+
+// Healed marks the end of the faults.
+func (a *Apps) Healed() { a.history.Begin(contract.Op{Kind: contract.Healed}) }
+
+// ReadAll reads every committed offset, and every partition from each of its replicas.
+func (a *Apps) ReadAll(t *task.T, env *client.Env) {
+	p := &process{Apps: a, env: *env, library: libclient.Java}
+	partitions := a.partitions
+	if a.recreated != nil {
+		a.createAgain(t, env)
+		partitions = append(slices.Clip(partitions), libclient.Partition{Topic: a.recreated})
+	}
+	for _, part := range partitions {
+		for _, id := range a.r.Cluster.Partition(part.String()).Replicas {
+			c := p.newClient()
+			c.Name = "reader-of-" + a.r.Servers[id-1].Name
+			c.ReadAll(t, part, a.r.Servers[id-1].Addr())
+			c.Close()
+		}
+	}
+	c, fetched := p.newClient(), map[string]bool{}
+	c.Settled = true
+	for _, op := range a.history.Ops() {
+		if op.Kind == contract.Commit && !fetched[op.Group] {
+			fetched[op.Group] = true
+			for _, part := range a.partitions {
+				c.Committed(t, op.Group, part)
+			}
+		}
+	}
+}
+
+func (a *Apps) createAgain(t *task.T, env *client.Env) {
+	topic := &client.Topic{Name: a.recreated.Name, Partitions: 1, Replication: 3}
+	if err := client.Create(t, env, topic, nil); err != nil {
+		a.r.Failf(checker.EverythingResumes, topic.Name, "%v", err)
+	}
+	a.recreated = topic
+}
+
+// Judge checks the history.
+func (a *Apps) Judge() checker.Verdict { return contract.Check(a.history.Ops()) }

@@ -1,0 +1,198 @@
+package apps
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/libclient"
+)
+
+// process is one application. It starts a new client after a crash or a fatal error. When the faults
+// have ended, it does one more round of work.
+type process struct {
+	*Apps
+	env     client.Env
+	rng     *rand.Rand
+	library *libclient.Library
+	// pace is the mean pause between two rounds, and eventAge the age of its records' timestamps.
+	pace, eventAge time.Duration
+}
+
+func (p *process) newClient() *libclient.Client {
+	env := p.env
+	env.Routes = &client.Routes{Bootstrap: env.Routes.Bootstrap}
+	return &libclient.Client{Env: env, Library: p.library, History: &p.history, Name: p.name(env.Name + "/")}
+}
+
+// round waits for the next round, and reports whether it is the last.
+func (p *process) round(t *task.T) (last bool) {
+	p.sleep(t, p.pace/4, 2*p.pace)
+	for last = p.env.Enough(); last && !p.r.Stopping; { // a reduction has cut the application short
+		p.sleep(t, p.pace, p.pace)
+	}
+	return last
+}
+
+func (p *process) sleep(t *task.T, lo, hi time.Duration) {
+	t.Sleep(t.Now().Add(harness.LogUniform(p.rng, lo, hi)))
+}
+
+func (p *process) oneIn(n int) bool { return p.rng.IntN(n) == 0 }
+
+func (p *process) anyPartition() libclient.Partition { return p.partitions[p.rng.IntN(len(p.partitions))] }
+
+// send sends a burst of batches. In the last round, each partition gets one.
+func (p *process) send(t *task.T, producer *libclient.Producer, last bool) {
+	targets := p.partitions
+	if to := p.anyPartition(); !last {
+		targets = nil
+		for range 1 + p.rng.IntN(7) {
+			if targets = append(targets, to); p.oneIn(3) {
+				to = p.anyPartition()
+			}
+		}
+	}
+	for _, to := range targets {
+		records := make([]contract.Record, 1+p.rng.IntN(3))
+		for i := range records {
+			if records[i].ID = p.name("r"); to.Topic.Keys > 0 {
+				// The keys change each second, so that no later record hides what happened to an old one.
+				records[i].Key = "k" + strconv.Itoa(int(p.history.Now()/time.Second)*2+p.rng.IntN(to.Topic.Keys))
+				records[i].Tombstone = p.oneIn(3)
+			}
+		}
+		producer.Send(t, to, t.UnixMilli()-p.eventAge.Milliseconds(), records...)
+	}
+}
+
+func (p *process) produce(t *task.T) {
+	life := []int{2, 10, 1000}[p.rng.IntN(3)]
+	for last := false; !last; {
+		producer := &libclient.Producer{Client: p.newClient()}
+		producer.Start(t)
+		for more := true; more; more = !last && producer.Alive() && !p.oneIn(life) {
+			last = p.round(t)
+			p.send(t, producer, last)
+			producer.Flush(t, 8)
+		}
+		producer.Flush(t, 0)
+		producer.Close()
+	}
+}
+
+func (p *process) transact(t *task.T, id string) {
+	timeout := []time.Duration{time.Minute, time.Minute, 3 * time.Second}[p.rng.IntN(3)]
+	for done := false; !done && !t.Stopping(); p.sleep(t, p.pace, 2*time.Second) {
+		producer := &libclient.Producer{Client: p.newClient(), TransactionalID: id, TxnTimeout: timeout}
+		for producer.Start(t); !done && producer.Alive(); {
+			last := p.round(t)
+			done = p.transaction(t, producer, last) && last
+		}
+		if producer.Close(); done {
+			return
+		}
+	}
+}
+
+// transaction reports whether it has committed.
+func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool) bool {
+	producer.Begin(p.name("t"))
+	p.send(t, producer, last)
+	if to, other := p.anyPartition(), p.anyPartition(); last || p.oneIn(2) {
+		// Another application's open transaction would block the fetch of a shared group's offset.
+		group := transactionGroup + "-" + producer.TransactionalID
+		if producer.SendOffset(t, group, to, int64(p.named)) && other != to {
+			producer.Committed(t, group, other)
+		}
+	}
+	if !last && p.oneIn(2) {
+		p.sleep(t, p.pace/4, 2*p.pace)
+		p.send(t, producer, false)
+	}
+	switch {
+	case !last && p.oneIn(20):
+		producer.Close()
+		return false
+	case (last || !p.oneIn(3)) && producer.Commit(t):
+		return true
+	case p.oneIn(2):
+		producer.Flush(t, 0)
+	}
+	producer.Abort(t)
+	return false
+}
+
+func (p *process) consume(t *task.T) {
+	readCommitted := p.library.ReadCommitted || p.oneIn(2)
+	for done := false; !done && !t.Stopping(); {
+		m := &libclient.Member{Client: p.newClient(), Group: consumerGroup, Partitions: p.partitions, Session: 3 * time.Second}
+		for !done && m.Alive() && !t.Stopping() {
+			p.sleep(t, 10*time.Millisecond, 100*time.Millisecond)
+			if assigned, ok := m.Join(t); ok {
+				done = p.generation(t, m, assigned, readCommitted)
+			}
+		}
+		m.Close()
+	}
+}
+
+// generation consumes an assignment from its committed offsets. It reports whether the last round is done.
+func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclient.Partition, readCommitted bool) bool {
+	var cursors []*libclient.Cursor
+	for _, part := range assigned {
+		at, ok := m.Committed(t, m.Group, part)
+		if !ok || at.Offset < 0 && !m.Seek(t, at, libclient.Earliest) {
+			return false
+		}
+		at.ReadCommitted, cursors = readCommitted, append(cursors, at)
+	}
+	for last := false; !last; {
+		if last = p.round(t); !m.Heartbeat(t) {
+			return false
+		}
+		if len(cursors) == 0 {
+			last = false
+			continue
+		}
+		at := cursors[p.rng.IntN(len(cursors))]
+		if p.oneIn(8) {
+			m.Seek(t, at, libclient.Earliest)
+		}
+		if m.Poll(t, at); !m.Commit(t, at) {
+			return false
+		}
+		if m.Committed(t, m.Group, p.anyPartition()); !last && p.oneIn(40) {
+			m.Close()
+		}
+	}
+	return true
+}
+
+func (p *process) deleteRecords(t *task.T, of libclient.Partition) {
+	d := &libclient.Deleter{Client: p.newClient(), Partition: of}
+	defer d.Close()
+	for !p.round(t) && d.Alive() {
+		if end := (&libclient.Cursor{Partition: of}); p.oneIn(4) && d.Seek(t, end, libclient.Latest) {
+			d.Delete(t, max(0, end.Offset-p.rng.Int64N(2)*p.rng.Int64N(30)))
+		}
+		d.ReadFirst(t)
+	}
+}
+
+// recreate fills a topic, deletes it and creates it again. The history lacks the old records, so a read of one is a violation.
+func (p *process) recreate(t *task.T) {
+	producer := &libclient.Producer{Client: p.newClient()}
+	producer.History = &libclient.History{Now: p.history.Now, OnReturn: p.note}
+	producer.Start(t)
+	producer.Send(t, libclient.Partition{Topic: p.recreated}, t.UnixMilli(), contract.Record{ID: "deleted-with-its-topic"})
+	producer.Flush(t, 0)
+	producer.Close()
+	p.sleep(t, time.Second, 8*time.Second)
+	p.newClient().DeleteTopic(t, p.recreated)
+	p.createAgain(t, &p.env)
+}

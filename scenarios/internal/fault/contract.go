@@ -1,0 +1,41 @@
+package fault
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"seedlog/scenarios/internal/harness"
+)
+
+// contractFaults are the faults of the catalogue under which the contract applies.
+var contractFaults = []string{
+	"kill", "power-loss", "kill-in-recovery", "clean-restart", "pause", "disk-full", "read-only", "partition", "clog", "reset", "half-open",
+	"triggered", "message-delay", "slow-files", "stalled-log", "leader-flips", "absent-leader", "lagging-node", "broker-partition",
+	"isolated-broker", "unreachable-broker", "bridge", "hung-disk", "false-suspicion", "broker-clog", "controller-kill", "controller-pause",
+	"kill-several", "rolling-restart", "txn-coordinator-failover",
+}
+
+// NewContractPlan draws the faults and the operators' mistakes of a run with a [harness.BlackBox].
+func NewContractPlan(r *harness.Run, rng *rand.Rand) *Plan {
+	p := &Plan{Run: r}
+	enable := func(n int, kinds []kind) {
+		for _, i := range rng.Perm(len(kinds))[:n] {
+			if k := kinds[i]; k.fault.Applies(r) && !p.Has(k.name) {
+				mean := harness.LogUniform(rng, 500*time.Millisecond, 4*time.Second)
+				p.classes = append(p.classes, &class{kind: k, mean: mean, rng: r.Rand("fault/" + k.name)})
+				r.EnableFault(k.name)
+			}
+		}
+	}
+	kinds := slices.DeleteFunc(catalog(), func(k kind) bool { return !slices.Contains(contractFaults, k.name) })
+	enable(rng.IntN(4), kinds)
+	enable(rng.IntN(3), slices.DeleteFunc(kinds, func(k kind) bool { return !k.often }))
+	enable(rng.IntN(3), mistakes())
+	enable(1+rng.IntN(2), []kind{
+		{name: "lost-acknowledgements", fault: when{anyRun, (*Plan).loseAcknowledgements}},
+		{name: "late-requests", fault: when{anyRun, (*Plan).delayRequests}},
+		{name: "elect-all", fault: when{anyRun, (*Plan).electAll}},
+	})
+	return p
+}

@@ -1,0 +1,215 @@
+package fault
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+)
+
+const (
+	dataDir     = "/data"
+	metadataLog = dataDir + "/" + oracle.MetadataDir
+)
+
+// mistakes returns what operators do wrong. The checks of other runs would take each for a bug.
+func mistakes() (kinds []kind) {
+	for _, m := range []*mistake{
+		{name: "empty-volume", edit: func(v *volume) { clear(v.files) }},
+		{name: "old-volume", edit: (*volume).revert},
+		{name: "old-folder", edit: func(v *volume) { v.replace(v.folder(), v.old) }},
+		{name: "removed-folder", edit: func(v *volume) { v.replace(v.folder(), nil) }},
+		{name: "removed-segments", edit: (*volume).removeSegments},
+		{name: "removed-derived-files", edit: (*volume).removeDerived},
+		{name: "flipped-last-offset", edit: (*volume).flipLastOffsets},
+	} {
+		kinds = append(kinds, kind{name: m.name, fault: m})
+	}
+	return append(kinds, kind{name: "clone", fault: when{anyRun, (*Plan).clone}})
+}
+
+// mistake stops a node, changes its files and starts it again.
+type mistake struct {
+	name string
+	edit func(*volume)
+}
+
+func (*mistake) Applies(*harness.Run) bool { return true }
+
+func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
+	s, box := p.PickServer(rng), p.Run.BlackBox
+	if !s.Ready() || !box.Intact() {
+		return false, false
+	}
+	v, inc := &volume{r: p.Run, s: s, rng: rng, old: s.Disk.Backup(dataDir)}, s.Incarnation()
+	var strike func()
+	strike = func() {
+		switch {
+		case !box.Intact() || s.Incarnation() != inc:
+		case s.Stopping():
+			p.After(5*time.Millisecond, strike)
+		default:
+			m.apply(p, v)
+		}
+	}
+	p.After(harness.LogUniform(rng, 300*time.Millisecond, 4*time.Second), func() {
+		if box.Intact() && rng.IntN(2) == 0 {
+			s.Stop()
+		}
+		strike()
+	})
+	return false, false
+}
+
+func (m *mistake) apply(p *Plan, v *volume) {
+	s, down := v.s, harness.LogUniform(v.rng, 10*time.Millisecond, 3*time.Second)
+	s.Crash(false)
+	v.files = s.Disk.Backup(dataDir)
+	m.edit(v)
+	p.Run.BlackBox.Damage(s)
+	p.Run.CountFault(m.name, true)
+	p.Run.NoteFault(s.Name, "%s %s", m.name, v.changed)
+	s.Disk.Wipe()
+	s.RestoreSpace()
+	s.Disk.Restore(v.files)
+	if s.Formatting = len(v.files) == 0; s.Formatting {
+		p.formatAgain(s, down)
+	} else {
+		p.BootIn(s, down)
+	}
+	// The damage matters most if the node is the first to return, or soon leads.
+	for _, o := range p.Run.Servers {
+		if o != s && o.Up() && v.rng.IntN(4) == 0 {
+			p.Crash(o, false)
+		}
+	}
+	p.on(func(x signal) bool { return x.machine == s.Name && x.name == "follower-began" }, func(signal) {
+		p.After(harness.LogUniform(v.rng, 100*time.Millisecond, 2*time.Second), func() { p.promote(s) })
+	})
+}
+
+// volume is the files of a stopped node, and an older copy of them.
+type volume struct {
+	r          *harness.Run
+	s          *harness.Server
+	rng        *rand.Rand
+	files, old simdisk.Backup
+	// changed lists the paths that were drawn.
+	changed []string
+}
+
+// segments lists the segments of each folder.
+func segments(files simdisk.Backup) (folders [][]string) {
+	for _, name := range files.Paths() {
+		if last := len(folders) - 1; path.Ext(name) != ".log" {
+			continue
+		} else if last >= 0 && path.Dir(folders[last][0]) == path.Dir(name) {
+			folders[last] = append(folders[last], name)
+		} else {
+			folders = append(folders, []string{name})
+		}
+	}
+	return folders
+}
+
+func (v *volume) folder() string {
+	all := segments(v.files)
+	return path.Dir(all[v.rng.IntN(len(all))][0]) + "/"
+}
+
+// replace replaces the files whose paths have a prefix.
+func (v *volume) replace(prefix string, with simdisk.Backup) {
+	if with != nil && strings.HasPrefix(metadataLog+"/", prefix) && !v.othersHaveMetadata() {
+		return
+	}
+	v.changed = append(v.changed, prefix)
+	maps.DeleteFunc(v.files, func(name string, _ simdisk.CopiedFile) bool { return strings.HasPrefix(name, prefix) })
+	for _, name := range with.Paths() {
+		if strings.HasPrefix(name, prefix) {
+			v.files[name] = with[name]
+		}
+	}
+}
+
+func (v *volume) revert() { v.replace(dataDir+"/", v.old) }
+
+// othersHaveMetadata reports whether the other voters have all that this one has voted for or
+// acknowledged. Raft cannot do without promises that a voter forgets unknowingly.
+func (v *volume) othersHaveMetadata() bool {
+	state := func(s *harness.Server) string {
+		files, end := s.Disk.Backup(metadataLog), ""
+		for _, name := range slices.Concat(segments(files)...) {
+			if batches, _, _ := logfile.Scan(files[name].Content); len(batches) > 0 {
+				end = fmt.Sprint(batches[len(batches)-1].Epoch, batches[len(batches)-1].Last)
+			}
+		}
+		_, leader, _ := strings.Cut(string(files[metadataLog+"/quorum-state"].Content), `"leaderId"`)
+		leader, _, _ = strings.Cut(leader, `"voted`)
+		return end + leader
+	}
+	own := state(v.s)
+	return !v.s.Voter || !strings.Contains(own, ":-1") && !slices.ContainsFunc(v.r.Servers, func(o *harness.Server) bool { return o.Voter && state(o) != own })
+}
+
+// removeSegments removes one segment from some partitions, often the first, with or without its indexes.
+func (v *volume) removeSegments() {
+	for _, folder := range segments(v.files) {
+		name := folder[v.rng.IntN(len(folder))*v.rng.IntN(2)]
+		if path.Dir(name) != metadataLog && v.rng.IntN(2) == 0 {
+			v.replace(strings.TrimSuffix(name, []string{"", "log"}[v.rng.IntN(2)]), nil)
+		}
+	}
+}
+
+// removeDerived removes all files of some of the kinds that a node can rebuild.
+func (v *volume) removeDerived() {
+	for _, suffixes := range [][]string{
+		{".index", ".timeindex"}, {".txnindex"}, {".producers"}, {".snapshot", ".producers"}, {"segment-summaries"}, {"segment-recovery-point"},
+		{"leader-epoch-checkpoint"}, {"recovery-point-offset-checkpoint"}, {"replication-offset-checkpoint"}, {"log-start-offset-checkpoint"},
+		{"cleaner-offset-checkpoint"}, {".kafka_cleanshutdown"},
+	} {
+		if v.rng.IntN(3) > 0 {
+			continue
+		}
+		v.changed = append(v.changed, suffixes...)
+		for _, suffix := range suffixes {
+			maps.DeleteFunc(v.files, func(name string, _ simdisk.CopiedFile) bool {
+				return strings.HasSuffix(name, suffix) && path.Dir(name) != metadataLog
+			})
+		}
+	}
+}
+
+// flipLastOffsets raises the offsets of last batches that were not synced. The CRC does not cover them.
+func (v *volume) flipLastOffsets() {
+	for _, folder := range segments(v.files) {
+		name := folder[len(folder)-1]
+		batches, _, _ := logfile.Scan(v.files[name].Content)
+		if _, gaps := v.files[path.Dir(name)+"/offset-gaps-pending"]; !gaps && len(batches) > 0 && batches[len(batches)-1].Pos >= v.s.Disk.DurableEnd(name) {
+			v.files[name].Content[batches[len(batches)-1].Pos+7] |= 1 << v.rng.IntN(4)
+			v.changed = append(v.changed, name)
+		}
+	}
+}
+
+// clone runs a copy of a running node on another machine for a while.
+func (p *Plan) clone(rng *rand.Rand) (fired, effective bool) {
+	s, box, w := p.PickServer(rng), p.Run.BlackBox, p.Run.World
+	if !s.Ready() || !box.Intact() {
+		return false, false
+	}
+	m := w.AddMachine(fmt.Sprint("clone", len(w.Machines())), simdisk.Config{}, sched.ClockParams{})
+	m.Disk.Restore(s.Disk.Backup(dataDir))
+	p.Run.NoteFault(s.Name, "is copied to %s", m.Name)
+	box.Clone(s, m, harness.LogUniform(rng, 500*time.Millisecond, 5*time.Second))
+	return true, true
+}

@@ -1,0 +1,65 @@
+package fault
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simnet"
+)
+
+// loseAcknowledgements makes producers retry stored batches, often long afterwards, so that the
+// cluster changes in between.
+func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
+	d, away := harness.LogUniform(rng, 100*time.Millisecond, time.Second), harness.LogUniform(rng, 500*time.Millisecond, 10*time.Second)
+	victim, net := p.victim(rng), p.Run.World.Net
+	p.disturb(messageKind{key: kmsg.Produce, response: true}, "", victim, simnet.Fate{Delay: d + away, Reset: true}, d)
+	p.After(d, func() {
+		for _, s := range p.Run.Servers {
+			net.RefuseFor(victim, s.Name, away)
+			net.ResetAll(victim, s.Name)
+		}
+	})
+	return true, true
+}
+
+// delayRequests holds back one kind of write for so long that its retry may overtake it.
+func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
+	writes := []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition}
+	p.onRare(rng, func(s signal) bool {
+		return s.source == fromNetwork && !s.message.response && slices.Contains(writes, s.message.key)
+	}, func(s signal) {
+		p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: harness.LogUniform(rng, time.Second, 6*time.Second)}, 0)
+		p.Run.CountFault("late-requests", true)
+		if sender := p.Run.ServerNamed(s.machine); sender != nil && rng.IntN(2) == 0 {
+			p.After(soon(rng), func() { p.strike(sender, rng) })
+		}
+	})
+	return false, false
+}
+
+// electAll makes one node the leader of all partitions that it can lead, and moves a few others to it.
+func (p *Plan) electAll(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	for _, m := range p.Run.Cluster.Partitions() {
+		if len(m.Replicas) == 3 && !slices.Contains(m.Replicas, s.ID) && rng.IntN(2) == 0 {
+			moved, i := *m, rng.IntN(3)
+			moved.Replicas = slices.Delete(slices.Clone(m.Replicas), i, i+1)
+			p.elect(&moved, s.ID)
+		}
+	}
+	return true, p.promote(s)
+}
+
+func (p *Plan) promote(s *harness.Server) (asked bool) {
+	for _, m := range p.Run.Cluster.Partitions() {
+		if m.Leader != s.ID && slices.Contains(m.ISR, s.ID) && len(m.Adding)+len(m.Removing) == 0 {
+			p.elect(m, s.ID)
+			asked = true
+		}
+	}
+	return asked
+}

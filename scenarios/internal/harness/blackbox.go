@@ -1,0 +1,156 @@
+package harness
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker/cluster"
+	"seedlog/clock"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/meta"
+	"seedlog/node/quorum"
+	"seedlog/node/raft"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/sim"
+	"seedlog/storage"
+)
+
+// BlackBox replaces the monitor in a run that only applications judge. It checks nothing. It knows
+// what an operator can see, and lets only one node at a time lose data.
+type BlackBox struct {
+	r *Run
+	// Image is the newest metadata that a node has published.
+	Image           *meta.Image
+	controller      *Server
+	controllerEpoch int32
+	// damaged is the node that has lost data and not yet recovered, at the metadata offset damagedAt.
+	damaged   *Server
+	damagedAt int64
+	// unhealthyAt is when it was last seen to lack something.
+	unhealthyAt clock.Instant
+	// cloned is set while a copy of the damaged node runs.
+	cloned bool
+}
+
+// UseBlackBox must be called before StartCluster.
+func (r *Run) UseBlackBox() {
+	b := &BlackBox{r: r, Image: meta.Empty()}
+	r.BlackBox = b
+	r.OnFact(func(_ *Server, fact any) {
+		if f, ok := fact.(quorum.Publishing); ok && f.Image.Offset > b.Image.Offset {
+			b.Image = f.Image
+		}
+	})
+	b.watch()
+	// A request that is held back for long would be one that arrives after its client gave it up.
+	noise := r.World.Sched.Config()
+	noise.HoldMaxNs = min(noise.HoldMaxNs, int64(5*time.Millisecond))
+	r.World.Sched.SetConfig(noise)
+}
+
+// Settle heals all faults, and waits until the applications are done and all replicas are in sync.
+func (b *BlackBox) Settle(done func() bool) bool {
+	r := b.r
+	r.World.Phase("liveness")
+	r.Stopping = true
+	r.Heal()
+	inSync := func() bool {
+		return r.RequireNonePending("every partition has a full ISR", time.Minute, r.Cluster.UnderReplicated)
+	}
+	if !r.Require("every node is ready", time.Minute, func() bool { return !b.cloned && r.BringUp() }) ||
+		!r.Require("every application finishes", ReadyWithin, r.mended(done)) || !inSync() {
+		return false
+	}
+	r.World.Run(r.Aborted, time.Second)
+	return inSync()
+}
+
+func (b *BlackBox) saw(s *Server, e event.Event) {
+	switch e := e.(type) {
+	case quorum.Noted:
+		if e.Note.Kind == raft.BecameLeader && e.Note.Epoch > b.controllerEpoch {
+			b.controller, b.controllerEpoch = s, e.Note.Epoch
+		}
+	case event.PartitionFailed: // the node itself must mend a full disk and a damaged log
+		s.Offline = s.Offline || !errors.Is(e.Err, storage.ErrFull) && !errors.Is(e.Err, storage.ErrCorrupt)
+	default:
+		s.Offline = s.Offline || e.Name() == "dir-offline" || e.Name() == "quorum-failed"
+	}
+}
+
+// Damage notes that a node loses data.
+func (b *BlackBox) Damage(s *Server) {
+	b.damaged, b.damagedAt, b.unhealthyAt = s, b.Image.Offset, b.r.World.Now()
+}
+
+// Clone runs a node with the settings of s on another machine, for a time. It may take the place of s.
+func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
+	settings := s.allSettings()
+	settings["listeners"] = strings.ReplaceAll(settings["listeners"], s.Name, m.Name)
+	cfg, _, err := config.Parse(settings)
+	if err != nil {
+		panic(err) // s has started with them
+	}
+	m.Boot(cfg)
+	b.damaged, b.damagedAt, b.cloned = s, 0, true
+	b.r.World.Sched.At(b.r.World.Now().Add(d), func() {
+		m.Kill()
+		b.cloned = false
+	})
+}
+
+// Intact reports whether every node has recovered what it lost.
+func (b *BlackBox) Intact() bool { return b.damaged == nil }
+
+// watch ends the damage when the node has been a full member for a while.
+func (b *BlackBox) watch() {
+	now := b.r.World.Now()
+	if b.damaged != nil && !b.recovered(b.damaged) {
+		b.unhealthyAt = now
+	} else if now.Sub(b.unhealthyAt) > 300*time.Millisecond {
+		b.damaged = nil
+	}
+	b.r.World.Sched.At(now.Add(100*time.Millisecond), b.watch)
+}
+
+func (b *BlackBox) recovered(s *Server) bool {
+	broker := b.Image.Broker(s.ID)
+	return !b.cloned && s.Ready() && (!s.Voter || s.CaughtUp()) && broker != nil && broker.Epoch >= b.damagedAt &&
+		!slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool {
+			return slices.Contains(p.Replicas, s.ID) && (!slices.Contains(p.ISR, s.ID) || len(p.ISR) < 2)
+		})
+}
+
+func (b *BlackBox) partitions() (all []*cluster.Partition) {
+	for topic := range b.Image.Topics() {
+		for i, p := range topic.Partitions {
+			all = append(all, &cluster.Partition{
+				Topic: topic.Name, Index: int32(i), Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR,
+				Adding: p.AddingReplicas, Removing: p.RemovingReplicas, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
+			})
+		}
+	}
+	return all
+}
+
+func (b *BlackBox) crash(s *Server, power bool) {
+	if !power {
+		s.Kill()
+		return
+	}
+	if s.Up() {
+		b.Damage(s)
+	}
+	s.PowerLoss()
+}
+
+// CaughtUp reports whether a voter has replaced all the metadata that it may have lost.
+func (s *Server) CaughtUp() bool {
+	dir := s.Recovery.LogDirs[0] + "/" + oracle.MetadataDir
+	_, started := s.Disk.ReadDurable(dir + "/quorum-state")
+	_, catchingUp := s.Disk.ReadDurable(dir + "/catching-up")
+	return started && !catchingUp
+}

@@ -1,0 +1,49 @@
+package libclient
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// Deleter deletes the records of one partition, and looks whether they return.
+type Deleter struct {
+	*Client
+	Partition
+	// unconfirmed is the connection that acknowledged the last deletion, until it has answered a fetch.
+	// That shows its leader epoch, and the client ignores older leaders from then on.
+	unconfirmed *client.Conn
+}
+
+// Delete deletes the records below an offset.
+func (d *Deleter) Delete(t *task.T, below int64) {
+	op := d.begin(contract.Op{Kind: contract.Delete, Partition: d.Partition.String(), Offset: below})
+	_, r := d.call(t, d.leader(&Cursor{Partition: d.Partition}, new(int32)), &kmsg.DeleteRecordsRequest{
+		TimeoutMillis: int32(d.Env.RequestTimeout.Milliseconds()),
+		Topics:        []kmsg.DeleteRecordsRequestTopic{{Topic: d.Topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: d.Index, Offset: below}}}},
+	})
+	if d.end(op, r == succeed) {
+		d.unconfirmed = d.answered
+	}
+}
+
+// ReadFirst polls the beginning of the partition.
+func (d *Deleter) ReadFirst(t *task.T) {
+	at := &Cursor{Partition: d.Partition}
+	d.Seek(t, at, Earliest)
+	d.poll(t, at, func() bool {
+		if d.answered == d.unconfirmed {
+			d.unconfirmed = nil
+		}
+		return d.unconfirmed == nil
+	})
+}
+
+// DeleteTopic deletes a topic by its ID.
+func (c *Client) DeleteTopic(t *task.T, topic *client.Topic) {
+	c.call(t, c.anyBroker, &kmsg.DeleteTopicsRequest{
+		TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds()), Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topic.ID}},
+	})
+}

@@ -1,0 +1,222 @@
+package libclient
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wiretap"
+)
+
+// backoff is retry.backoff.ms.
+const backoff = 100 * time.Millisecond
+
+// History collects the operations of all clients, in the order of their calls.
+type History struct {
+	// Now reads the clock that all clients share.
+	Now func() time.Duration
+	// OnReturn hears of each finished operation.
+	OnReturn func(*contract.Op)
+	ops      []*contract.Op
+}
+
+// Begin adds an operation.
+func (h *History) Begin(op contract.Op) *contract.Op {
+	op.Call = h.Now()
+	h.ops = append(h.ops, &op)
+	return &op
+}
+
+// Ops returns the operations so far.
+func (h *History) Ops() (ops []contract.Op) {
+	for _, op := range h.ops {
+		ops = append(ops, *op)
+	}
+	return ops
+}
+
+// Client is one instance of a library.
+type Client struct {
+	Env     client.Env
+	Library *Library
+	History *History
+	// Name differs between the instances on one machine.
+	Name string
+	// Settled is set if the faults are over, so that no replaced leader or coordinator can answer.
+	Settled bool
+
+	conns        map[string]*client.Conn
+	coordinators map[coordinator]string
+	// answered is the connection of the last response, and code its error.
+	answered *client.Conn
+	code     int16
+	// committedOn is the connection of the last successful offset commit. Its coordinator was current at committedAt.
+	committedOn *client.Conn
+	committedAt time.Duration
+	// fencing has the fields of a fatal error that says that the client was fenced.
+	fencing contract.Op
+	closed  bool
+}
+
+// Alive reports whether the client has neither died nor been closed.
+func (c *Client) Alive() bool { return !c.closed }
+
+// Close stops the client at once, as a crash of its application does.
+func (c *Client) Close() {
+	c.closed = true
+	c.Env.CloseRoutes()
+	for _, addr := range slices.Sorted(maps.Keys(c.conns)) {
+		c.conns[addr].Abort()
+	}
+}
+
+func (c *Client) begin(op contract.Op) *contract.Op {
+	op.Client = c.Name
+	return c.History.Begin(op)
+}
+
+func (c *Client) end(op *contract.Op, ok bool) bool {
+	op.OK, op.Return = ok, c.History.Now()
+	c.History.OnReturn(op)
+	return ok
+}
+
+// record adds an operation that has succeeded.
+func (c *Client) record(op contract.Op) {
+	added := c.begin(op)
+	added.Call = op.Call
+	c.end(added, true)
+}
+
+func (c *Client) die(key kmsg.Key, code int16) {
+	if c.closed {
+		return
+	}
+	var op contract.Op
+	if slices.Contains(fenced, kerr.TypedErrorForCode(code)) {
+		op = c.fencing
+	}
+	op.Kind, op.Error, c.closed = contract.Fatal, key.Name()+": "+client.CodeName(code), true
+	c.record(op)
+}
+
+// destination finds the broker for a request, or returns "".
+type destination func(*task.T) string
+
+type coordinator struct {
+	kind int8
+	key  string
+}
+
+func (c *Client) anyBroker(*task.T) string {
+	all := c.Env.Routes.Bootstrap
+	return all[c.Env.Rand.IntN(len(all))]
+}
+
+func (c *Client) groupCoordinator(id string) destination { return c.coordinator(coordinator{0, id}) }
+
+func (c *Client) coordinator(k coordinator) destination {
+	return func(t *task.T) string {
+		if c.coordinators[k] != "" {
+			return c.coordinators[k]
+		}
+		resp, r := c.call(t, c.anyBroker, &kmsg.FindCoordinatorRequest{CoordinatorType: k.kind, CoordinatorKey: k.key, CoordinatorKeys: []string{k.key}})
+		if r == succeed {
+			found := resp.(*kmsg.FindCoordinatorResponse)
+			for _, x := range found.Coordinators {
+				found.Host, found.Port = x.Host, x.Port
+			}
+			c.coordinators[k] = fmt.Sprintf("%s:%d", found.Host, found.Port)
+		}
+		return c.coordinators[k]
+	}
+}
+
+// call repeats a request for as long as the library does.
+func (c *Client) call(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
+	for {
+		if resp, r := c.try(t, to, req); r != retry && r != reroute {
+			return resp, r
+		}
+	}
+}
+
+// try sends a request once.
+func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
+	if c.conns == nil {
+		c.conns, c.coordinators = map[string]*client.Conn{}, map[coordinator]string{}
+	}
+	key := kmsg.Key(req.Key())
+	req.SetVersion(c.Library.apis[key].version)
+	addr := to(t)
+	resp := c.exchange(t, addr, req)
+	if c.closed || t.Stopping() {
+		return nil, fatal
+	}
+	if c.code = noResponse; resp != nil {
+		c.code = wiretap.FirstError(resp)
+	}
+	r := c.Library.react(key, c.code)
+	switch r {
+	case fatal:
+		c.die(key, c.code)
+	case reroute:
+		c.Env.Outdated()
+		maps.DeleteFunc(c.coordinators, func(_ coordinator, at string) bool { return at == addr })
+		fallthrough
+	case retry:
+		t.Sleep(t.Now().Add(backoff))
+	}
+	return resp, r
+}
+
+func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Response {
+	if addr == "" || c.closed {
+		return nil
+	}
+	until := t.Now().Add(c.Env.RequestTimeout)
+	if c.conns[addr] == nil {
+		conn, err := client.Dial(t, c.Env.Net, addr, c.Name, until)
+		if err != nil {
+			return nil
+		}
+		c.conns[addr] = conn
+	}
+	if join, ok := req.(*kmsg.JoinGroupRequest); ok {
+		until = until.Add(time.Duration(join.RebalanceTimeoutMillis) * time.Millisecond)
+	}
+	conn := c.conns[addr]
+	resp, err := conn.Call(t, req, until)
+	if err != nil {
+		c.abandon(conn, kmsg.Key(req.Key()))
+		delete(c.conns, addr)
+		return nil
+	}
+	c.answered = conn
+	return resp
+}
+
+// abandon closes a connection whose requests got no response. They may arrive at any later time, unless the
+// protocol could not tell them from newer ones. The contract leaves that fault out.
+func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
+	if key == kmsg.OffsetCommit || key == kmsg.InitProducerID || c.Library.protocol1 && c.fencing.TransactionalID != "" {
+		conn.Abort()
+	} else {
+		conn.Close()
+	}
+}
+
+// Partition is a partition of a topic.
+type Partition struct {
+	Topic *client.Topic
+	Index int32
+}
+
+func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic.Name, p.Index) }

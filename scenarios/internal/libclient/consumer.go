@@ -1,0 +1,146 @@
+package libclient
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/contract"
+	"seedlog/checker/logfile"
+	"seedlog/clock/task"
+)
+
+// The timestamps that ListOffsets takes for the ends of a log.
+const (
+	Latest   = -1
+	Earliest = -2
+)
+
+// Cursor is a consumer's position in a partition.
+type Cursor struct {
+	Partition
+	Offset        int64
+	ReadCommitted bool
+	// epoch is the leader epoch that goes with Offset. The client ignores older leaders.
+	epoch int32
+}
+
+// leader is the destination of a cursor's requests. It stores the leader's epoch in the request.
+func (c *Client) leader(at *Cursor, epoch *int32) destination {
+	return func(t *task.T) (addr string) {
+		if addr, *epoch = c.Env.Find(t, at.Topic, at.Index); *epoch < at.epoch {
+			return ""
+		}
+		return addr
+	}
+}
+
+func (at *Cursor) isolation() int8 {
+	if at.ReadCommitted {
+		return 1
+	}
+	return 0
+}
+
+// Seek moves a cursor to Earliest or Latest.
+func (c *Client) Seek(t *task.T, at *Cursor, end int64) bool {
+	asked := []kmsg.ListOffsetsRequestTopicPartition{{Partition: at.Index, Timestamp: end}}
+	resp, r := c.call(t, c.leader(at, &asked[0].CurrentLeaderEpoch), &kmsg.ListOffsetsRequest{
+		ReplicaID: -1, IsolationLevel: at.isolation(), Topics: []kmsg.ListOffsetsRequestTopic{{Topic: at.Topic.Name, Partitions: asked}},
+	})
+	if r == succeed {
+		found := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+		at.Offset, at.epoch = found.Offset, found.LeaderEpoch
+	}
+	return r == succeed
+}
+
+// Poll fetches once from the leader. An offset that is out of range moves the cursor to the end of the log.
+func (c *Client) Poll(t *task.T, at *Cursor) { c.poll(t, at, func() bool { return false }) }
+
+// poll is Poll. After a successful fetch, current tells whether a current leader has answered.
+func (c *Client) poll(t *task.T, at *Cursor, current func() bool) {
+	op := contract.Op{Kind: contract.Poll, Call: c.History.Now(), Partition: at.String(), From: at.Offset, ReadCommitted: at.ReadCommitted}
+	var r reaction
+	switch op.Records, r = c.fetch(t, at, ""); r {
+	case succeed:
+		op.Current = current()
+	case reset:
+		c.Seek(t, at, Latest)
+	}
+	if op.To = at.Offset; op.To != op.From {
+		c.record(op)
+	}
+}
+
+// ReadAll reads a partition from one replica, up to the leader's high watermark. It begins with the
+// replica's own first offset.
+func (c *Client) ReadAll(t *task.T, p Partition, replica string) {
+	op := contract.Op{Kind: contract.FinalRead, Call: c.History.Now(), Partition: p.String()}
+	at, end := &Cursor{Partition: p, ReadCommitted: true}, &Cursor{Partition: p}
+	for c.Seek(t, end, Latest); at.Offset < end.Offset && c.Alive() && !t.Stopping(); {
+		records, r := c.fetch(t, at, replica)
+		if op.Records = append(op.Records, records...); r == reset {
+			c.Seek(t, at, Earliest)
+			t.Sleep(t.Now().Add(backoff))
+		}
+	}
+	c.record(op)
+}
+
+// fetch reads from a replica, or from the leader if that is "".
+func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record, reaction) {
+	req, asked := kmsg.NewPtrFetchRequest(), []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}
+	asked[0].Partition, asked[0].FetchOffset, asked[0].PartitionMaxBytes = at.Index, at.Offset, 1<<20
+	req.MaxWaitMillis, req.MinBytes, req.IsolationLevel = 200, 1, at.isolation()
+	req.Topics = []kmsg.FetchRequestTopic{{TopicID: at.Topic.ID, Partitions: asked}}
+	to := c.leader(at, &asked[0].CurrentLeaderEpoch)
+	if replica != "" {
+		to = func(*task.T) string { return replica }
+	}
+	resp, r := c.try(t, to, req)
+	if r != succeed {
+		return nil, r
+	}
+	records, intact := at.advance(&resp.(*kmsg.FetchResponse).Topics[0].Partitions[0])
+	if !intact {
+		c.die(kmsg.Fetch, kerr.CorruptMessage.Code)
+	}
+	return records, r
+}
+
+// advance moves the cursor over a response, and returns the records for the application.
+func (at *Cursor) advance(p *kmsg.FetchResponseTopicPartition) (out []contract.Record, intact bool) {
+	batches, end, _ := logfile.Scan(p.RecordBatches)
+	aborted := p.AbortedTransactions
+	for _, b := range batches {
+		covers := func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+			return a.ProducerID == b.ProducerID && a.FirstOffset <= b.Last
+		}
+		if m, ok := b.Marker(); ok && !m.Commit {
+			aborted = slices.DeleteFunc(aborted, covers)
+		}
+		records, err := b.Records()
+		if err != nil {
+			return out, false
+		}
+		hidden := b.IsControl() || at.ReadCommitted && b.IsTransactional() && slices.ContainsFunc(aborted, covers)
+		for _, r := range records {
+			if !hidden && r.Offset >= at.Offset {
+				out = append(out, received(r))
+			}
+		}
+		at.Offset, at.epoch = b.Last+1, b.Epoch
+	}
+	return out, int(end) == len(p.RecordBatches) || logfile.Partial(p.RecordBatches[end:])
+}
+
+// received takes a record's ID from its value, or from the header of a tombstone.
+func received(r logfile.Record) contract.Record {
+	out := contract.Record{ID: string(r.Value), Offset: r.Offset, Key: string(r.Key), Tombstone: r.Value == nil}
+	if out.Tombstone && len(r.Headers) > 0 {
+		out.ID = r.Headers[0].Key
+	}
+	return out
+}

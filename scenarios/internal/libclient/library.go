@@ -1,0 +1,152 @@
+// Package libclient models Kafka's client libraries. A client knows only what it reads on the wire,
+// and reacts to each error as its [Library] says. It records the calls of its application for
+// package checker/contract.
+//
+// The tasks of one client share its state without locks, so it works only in the simulator.
+package libclient
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// reaction is what a client does about a response.
+type reaction int
+
+const (
+	succeed reaction = iota
+	// retry sends the request again, to the same coordinator or leader.
+	retry
+	// reroute looks the coordinator or leader up again, and retries.
+	reroute
+	// fail returns an error that the application survives. A transaction must then be aborted.
+	fail
+	// bump takes a new producer epoch. A transaction is aborted first. Other producers resend their batches.
+	bump
+	// sequence depends on whether all earlier batches were acknowledged.
+	sequence
+	// reset moves a consumer to the end of the log.
+	reset
+	// rejoin joins the group again.
+	rejoin
+	// fatal ends the client, or is an exception that applications do not expect.
+	fatal
+)
+
+type errs []*kerr.Error
+
+// rules are the reactions to the errors of one API.
+type rules struct {
+	version int16
+	named   map[reaction]errs
+	// retriable applies to the remaining errors that the protocol calls retriable, and other to the rest.
+	retriable, other reaction
+}
+
+// Library is the behavior of one client library.
+type Library struct {
+	Name string
+	// ReadCommitted is the default isolation level.
+	ReadCommitted bool
+	apis          map[kmsg.Key]rules
+	// protocol1 is set if transactions use protocol version 1.
+	protocol1 bool
+	// drains is set if the producer sends one batch in each request, waits for all responses before it
+	// retries or bumps its epoch, and takes an acknowledgement to cover all earlier batches.
+	drains bool
+	// nextOutOfOrder is the reaction to OUT_OF_ORDER_SEQUENCE_NUMBER for the batch after the last
+	// acknowledged one, and laterOutOfOrder for any other.
+	nextOutOfOrder, laterOutOfOrder reaction
+}
+
+// noResponse stands for a timeout or a lost connection.
+const noResponse = -100
+
+func (l *Library) react(key kmsg.Key, code int16) reaction {
+	switch code {
+	case 0:
+		return succeed
+	case noResponse:
+		return reroute
+	}
+	api, err := l.apis[key], kerr.TypedErrorForCode(code)
+	for r := range fatal + 1 {
+		if slices.Contains(api.named[r], err) {
+			return r
+		}
+	}
+	if err.Retriable || err == kerr.ConcurrentTransactions {
+		return api.retriable
+	}
+	return api.other
+}
+
+type on = map[reaction]errs
+
+var (
+	fenced           = errs{kerr.InvalidProducerEpoch, kerr.ProducerFenced}
+	fencedOrInvalid  = slices.Concat(fenced, errs{kerr.InvalidTxnState})
+	unknownProducer  = errs{kerr.UnknownProducerID, kerr.InvalidProducerIDMapping}
+	coordinatorMoved = errs{kerr.NotCoordinator, kerr.CoordinatorNotAvailable}
+	movedOrTimedOut  = slices.Concat(coordinatorMoved, errs{kerr.RequestTimedOut})
+	loading          = errs{kerr.CoordinatorLoadInProgress}
+	notYet           = errs{kerr.CoordinatorLoadInProgress, kerr.ConcurrentTransactions, kerr.UnknownTopicOrPartition}
+	leftGroup        = errs{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.MemberIDRequired}
+	leaderMoved      = errs{kerr.NotLeaderForPartition, kerr.ReplicaNotAvailable, kerr.KafkaStorageError, kerr.UnknownTopicOrPartition}
+	staleMetadata    = slices.Concat(leaderMoved, errs{kerr.FencedLeaderEpoch, kerr.OffsetNotAvailable, kerr.UnknownTopicID, kerr.InconsistentTopicID})
+	outOfOrder       = errs{kerr.OutOfOrderSequenceNumber}
+	duplicate        = errs{kerr.DuplicateSequenceNumber}
+	outOfRange       = errs{kerr.OffsetOutOfRange}
+	abortable        = errs{kerr.TransactionAbortable}
+)
+
+// Java is Kafka's own client, version 4, with the classic group protocol.
+var Java = &Library{
+	Name: "java", nextOutOfOrder: bump, laterOutOfOrder: retry,
+	apis: map[kmsg.Key]rules{
+		kmsg.Produce: {13, on{
+			succeed: duplicate, sequence: outOfOrder, bump: {kerr.UnknownProducerID}, reroute: staleMetadata,
+			fatal: {kerr.ProducerFenced, kerr.InvalidProducerIDMapping},
+		}, retry, fail},
+		kmsg.InitProducerID:  {5, on{reroute: coordinatorMoved}, retry, fatal},
+		kmsg.TxnOffsetCommit: {5, on{reroute: movedOrTimedOut, fail: slices.Concat(abortable, leftGroup[:2])}, retry, fatal},
+		kmsg.EndTxn:          {5, on{reroute: coordinatorMoved, fail: {kerr.TransactionAbortable, kerr.UnknownProducerID}}, retry, fatal},
+		kmsg.FindCoordinator: {4, nil, retry, fatal},
+		kmsg.Fetch:           {17, on{reroute: staleMetadata, retry: {kerr.UnknownLeaderEpoch, kerr.UnknownServerError}, reset: outOfRange}, fatal, fatal},
+		kmsg.ListOffsets:     {9, nil, reroute, reroute},
+		kmsg.JoinGroup:       {9, on{reroute: coordinatorMoved, retry: loading, rejoin: leftGroup}, fatal, fatal},
+		kmsg.SyncGroup:       {5, on{reroute: coordinatorMoved, rejoin: leftGroup}, fatal, fatal},
+		kmsg.Heartbeat:       {4, on{reroute: coordinatorMoved, rejoin: leftGroup}, fail, fail},
+		kmsg.OffsetCommit:    {9, on{reroute: movedOrTimedOut, retry: notYet, rejoin: leftGroup}, fatal, fatal},
+		kmsg.OffsetFetch:     {9, on{reroute: coordinatorMoved, retry: {kerr.CoordinatorLoadInProgress, kerr.UnstableOffsetCommit}}, fatal, fatal},
+		kmsg.DeleteRecords:   {2, on{reroute: staleMetadata}, retry, fail},
+		kmsg.DeleteTopics:    {6, on{succeed: {kerr.UnknownTopicID}}, reroute, reroute},
+	},
+}
+
+// Librdkafka is librdkafka 2 with enable.idempotence=true.
+var Librdkafka = &Library{
+	Name: "librdkafka", ReadCommitted: true, protocol1: true, drains: true, nextOutOfOrder: fatal, laterOutOfOrder: bump,
+	apis: map[kmsg.Key]rules{
+		kmsg.Produce: {10, on{
+			succeed: duplicate, sequence: outOfOrder, fatal: {kerr.InvalidProducerEpoch, kerr.UnknownProducerID},
+			reroute: slices.Concat(leaderMoved, coordinatorMoved, errs{kerr.LeaderNotAvailable}),
+			retry:   {kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend, kerr.RequestTimedOut, kerr.CorruptMessage, kerr.CoordinatorLoadInProgress},
+		}, fail, fail},
+		kmsg.InitProducerID:     {4, on{reroute: coordinatorMoved, fatal: fenced}, retry, retry},
+		kmsg.AddPartitionsToTxn: {0, on{reroute: coordinatorMoved, retry: notYet, bump: unknownProducer, fatal: fencedOrInvalid}, fail, fail},
+		kmsg.AddOffsetsToTxn:    {0, on{reroute: movedOrTimedOut, retry: notYet, fatal: fencedOrInvalid}, fail, fail},
+		kmsg.TxnOffsetCommit:    {3, on{reroute: movedOrTimedOut, retry: notYet, fatal: slices.Concat(fencedOrInvalid, unknownProducer[1:])}, fail, fail},
+		kmsg.EndTxn:             {1, on{reroute: coordinatorMoved, retry: notYet[:2], bump: unknownProducer, fatal: fencedOrInvalid}, fail, fail},
+		kmsg.FindCoordinator:    {2, nil, retry, retry},
+		kmsg.Fetch:              {16, on{reroute: slices.Concat(staleMetadata, errs{kerr.UnknownLeaderEpoch, kerr.LeaderNotAvailable}), reset: outOfRange}, fail, fail},
+		kmsg.ListOffsets:        {7, nil, reroute, reroute},
+		kmsg.JoinGroup:          {5, on{reroute: coordinatorMoved}, rejoin, rejoin},
+		kmsg.SyncGroup:          {3, on{reroute: coordinatorMoved}, rejoin, rejoin},
+		kmsg.Heartbeat:          {3, on{reroute: coordinatorMoved, rejoin: leftGroup}, fail, fail},
+		kmsg.OffsetCommit:       {9, on{reroute: movedOrTimedOut, retry: notYet, rejoin: leftGroup}, fail, fail},
+		kmsg.OffsetFetch:        {9, on{reroute: coordinatorMoved, retry: {kerr.CoordinatorLoadInProgress, kerr.UnstableOffsetCommit, kerr.RequestTimedOut}}, fail, fail},
+	},
+}

@@ -1,0 +1,187 @@
+package libclient
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/contract"
+	"seedlog/checker/logfile"
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+)
+
+// Producer is an idempotent or transactional producer. Its batches never expire, because the faults
+// end long before the default delivery timeout.
+type Producer struct {
+	*Client
+	// TransactionalID is empty for an idempotent producer.
+	TransactionalID string
+	TxnTimeout      time.Duration
+
+	identity
+	queues []*queue
+	links  map[string]*link
+	txn    transaction
+	// bumping is set while the producer waits to take a new epoch.
+	bumping bool
+	// finished is raised when a batch leaves its queue.
+	finished *task.Signal
+}
+
+// Start gets a producer ID. It reports whether the producer is alive.
+func (p *Producer) Start(t *task.T) bool {
+	p.identity, p.links, p.finished = identity{-1, -1}, map[string]*link{}, task.NewSignal(t.Runtime(), "producer")
+	t.Go("metadata", p.refresh)
+	if p.TransactionalID == "" {
+		return p.init(t)
+	}
+	p.fencing.TransactionalID = p.TransactionalID
+	op := p.begin(contract.Op{Kind: contract.InitTxn, TransactionalID: p.TransactionalID})
+	return p.end(op, p.init(t))
+}
+
+// Close stops the producer without flushing.
+func (p *Producer) Close() { p.closed = true }
+
+func (p *Producer) init(t *task.T) bool {
+	req, to := &kmsg.InitProducerIDRequest{ProducerID: p.id, ProducerEpoch: p.epoch, TransactionTimeoutMillis: int32(p.TxnTimeout.Milliseconds())}, p.anyBroker
+	if p.TransactionalID != "" {
+		req.TransactionalID, to = &p.TransactionalID, p.txnCoordinator()
+	}
+	resp, r := p.call(t, to, req)
+	if r == succeed {
+		given := resp.(*kmsg.InitProducerIDResponse)
+		p.identity, p.bumping = identity{given.ProducerID, given.ProducerEpoch}, false
+	}
+	return r == succeed
+}
+
+// refresh finds the leaders of waiting batches, and sends those whose backoff has ended.
+func (p *Producer) refresh(t *task.T) {
+	for p.Alive() && t.Sleep(t.Now().Add(backoff/2)) {
+		for _, q := range p.queues {
+			if len(q.batches) > 0 {
+				p.Env.Find(t, q.Topic, q.Index)
+			}
+		}
+		p.dispatch(t)
+	}
+	p.Client.Close()
+	p.finished.Raise()
+}
+
+// Send queues one batch of records with an event time.
+func (p *Producer) Send(t *task.T, to Partition, unixMilli int64, records ...contract.Record) {
+	if !p.Alive() || p.TransactionalID != "" && !p.addPartition(t, to) {
+		return
+	}
+	i := slices.IndexFunc(p.queues, func(q *queue) bool { return q.Partition == to })
+	if i < 0 {
+		i, p.queues = len(p.queues), append(p.queues, &queue{Partition: to})
+	}
+	b := &batch{queue: p.queues[i], sequence: -1}
+	for _, r := range records {
+		out := client.Record{Timestamp: unixMilli, Headers: []logfile.Header{{Key: r.ID}}}
+		if r.Key != "" {
+			out.Key = []byte(r.Key)
+		}
+		if !r.Tombstone {
+			out.Value = []byte(r.ID)
+		}
+		r.Offset = -1
+		b.records = append(b.records, out)
+		b.sends = append(b.sends, p.begin(contract.Op{Kind: contract.Send, Partition: to.String(), Record: r, Txn: p.txn.name}))
+	}
+	b.queue.batches = append(b.queue.batches, b)
+	p.dispatch(t)
+}
+
+// Flush waits until at most so many batches of each partition are unfinished.
+func (p *Producer) Flush(t *task.T, most int) {
+	for !t.Stopping() {
+		seen := p.finished.Generation()
+		if !p.Alive() || !slices.ContainsFunc(p.queues, func(q *queue) bool { return len(q.batches) > most }) {
+			return
+		}
+		p.finished.Wait(t, seen, clock.Never)
+	}
+}
+
+// complete handles the response to a batch.
+func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
+	q, r := b.queue, p.Library.react(kmsg.Produce, code)
+	b.inFlight, b.retryAt = false, now.Add(backoff)
+	if r == sequence {
+		if r = p.Library.laterOutOfOrder; b.sequence == q.acknowledged && !b.renumbered {
+			r = p.Library.nextOutOfOrder
+		}
+	}
+	q.draining = q.draining || r != succeed
+	switch transactional := p.TransactionalID != ""; {
+	case r == succeed:
+		for p.Library.drains && q.batches[0] != b && !q.batches[0].inFlight {
+			p.finish(q.batches[0], true, -1)
+		}
+		q.acknowledged = max(q.acknowledged, b.sequence+b.size())
+		p.finish(b, true, offset)
+	case r == retry:
+	case r == reroute:
+		p.Env.Outdated()
+	case r == fatal, r == fail && !transactional: // an application stops at a record that cannot be delivered
+		p.die(kmsg.Produce, code)
+	case transactional:
+		if !p.Library.drains {
+			q.renumber(q.batches[slices.Index(q.batches, b)+1:], b.sequence)
+		}
+		p.finish(b, false, -1)
+		p.note(r)
+	case p.Library.drains:
+		p.bumping = true
+	default:
+		p.epoch++
+		q.restart(p.identity)
+	}
+}
+
+func (p *Producer) finish(b *batch, ok bool, offset int64) {
+	b.queue.batches = slices.DeleteFunc(b.queue.batches, func(o *batch) bool { return o == b })
+	for i, op := range b.sends {
+		if offset >= 0 {
+			op.Record.Offset = offset + int64(i)
+		}
+		p.end(op, ok)
+	}
+}
+
+// dispatch starts a sender for each broker that has a batch ready.
+func (p *Producer) dispatch(t *task.T) {
+	if p.bumping && p.TransactionalID == "" && !slices.ContainsFunc(p.queues, func(q *queue) bool { return q.inFlight() > 0 }) {
+		p.epoch, p.bumping = p.epoch+1, false
+	}
+	if p.txn.failed {
+		p.purge()
+	}
+	for _, q := range p.queues {
+		if addr, _ := p.Env.Leader(q.Topic, q.Index); addr != "" {
+			if p.links[addr] == nil {
+				p.links[addr] = &link{p: p, addr: addr}
+			}
+			p.links[addr].wake(t)
+		}
+	}
+}
+
+// purge fails the batches of a failed transaction. Java goes on with those that it has sent before.
+func (p *Producer) purge() {
+	for _, q := range p.queues {
+		for _, b := range slices.Clone(q.batches) {
+			if !b.inFlight && (b.sequence < 0 || p.Library.drains) {
+				p.finish(b, false, -1)
+			}
+		}
+	}
+	p.finished.Raise()
+}

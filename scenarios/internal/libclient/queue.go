@@ -1,0 +1,99 @@
+package libclient
+
+import (
+	"slices"
+
+	"seedlog/checker/contract"
+	"seedlog/clock"
+	"seedlog/scenarios/client"
+)
+
+// inFlightMax is max.in.flight.requests.per.connection.
+const inFlightMax = 5
+
+// identity is a producer ID with its epoch.
+type identity struct {
+	id    int64
+	epoch int16
+}
+
+// batch is a record batch that is not yet acknowledged.
+type batch struct {
+	queue   *queue
+	records []client.Record
+	sends   []*contract.Op
+	// sequence is -1 until the batch is first sent.
+	sequence int32
+	inFlight bool
+	// renumbered is set if the sequence has changed since the batch was last sent.
+	renumbered bool
+	retryAt    clock.Instant
+}
+
+func (b *batch) size() int32 { return int32(len(b.records)) }
+
+// queue holds a producer's batches for one partition, oldest first. It decides which may be sent.
+type queue struct {
+	Partition
+	batches []*batch
+	// identity is that of the numbered batches.
+	identity
+	// next is the sequence of the next new batch, and acknowledged follows the last acknowledged one.
+	next, acknowledged int32
+	// draining is set from a failure until the next batch is sent.
+	draining bool
+}
+
+func (q *queue) inFlight() (n int) {
+	for _, b := range q.batches {
+		if b.inFlight {
+			n++
+		}
+	}
+	return n
+}
+
+// ready returns the batch that a producer may send now, or nil.
+func (q *queue) ready(l *Library, current identity, now clock.Instant) *batch {
+	i := slices.IndexFunc(q.batches, func(b *batch) bool { return !b.inFlight })
+	if i < 0 || q.batches[i].retryAt > now {
+		return nil
+	}
+	// Java retries only the oldest batch, and finishes the batches of an old epoch before it begins the new one.
+	waits := i > 0 && (q.batches[i].sequence >= 0 || q.identity != current)
+	if l.drains {
+		waits = q.inFlight() >= inFlightMax || q.draining && q.inFlight() > 0
+	}
+	if waits {
+		return nil
+	}
+	return q.batches[i]
+}
+
+// take numbers a ready batch and marks it as sent.
+func (q *queue) take(b *batch, l *Library, current identity) {
+	if q.identity != current && (l.drains || b.sequence < 0) {
+		q.restart(current)
+	}
+	if b.sequence < 0 {
+		b.sequence = q.next
+		q.next += b.size()
+	}
+	b.inFlight, b.renumbered, q.draining = true, false, false
+}
+
+// restart numbers the batches again from 0, in a new epoch.
+func (q *queue) restart(current identity) {
+	q.identity, q.acknowledged = current, 0
+	q.renumber(q.batches, 0)
+}
+
+func (q *queue) renumber(batches []*batch, from int32) {
+	q.next = from
+	for _, b := range batches {
+		if b.sequence >= 0 {
+			b.sequence, b.renumbered = q.next, true
+			q.next += b.size()
+		}
+	}
+}

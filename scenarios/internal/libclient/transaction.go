@@ -1,0 +1,106 @@
+package libclient
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+)
+
+// ClockSkew is how much the brokers' clocks may differ. A transaction can time out that much sooner.
+const ClockSkew = 100 * time.Millisecond
+
+// transaction is a producer's open transaction.
+type transaction struct {
+	name  string
+	added []Partition
+	// started is set if the coordinator may know it, and failed if it must be aborted.
+	started, failed bool
+}
+
+func (p *Producer) txnCoordinator() destination {
+	return p.coordinator(coordinator{1, p.TransactionalID})
+}
+
+// Begin begins a transaction.
+func (p *Producer) Begin(name string) {
+	p.txn = transaction{name: name}
+	p.fencing.Call, p.fencing.Timeout = p.History.Now(), p.TxnTimeout-ClockSkew
+}
+
+// note applies a response to the transaction. Protocol 2 needs no bump, because each EndTxn makes one.
+func (p *Producer) note(r reaction) {
+	p.txn.failed = p.txn.failed || r != succeed
+	p.bumping = p.bumping || r == bump && p.Library.protocol1
+}
+
+// extend sends a request that adds to the transaction, and reports whether that can go on.
+func (p *Producer) extend(t *task.T, to destination, req kmsg.Request) bool {
+	if !p.txn.failed {
+		p.txn.started = true
+		_, r := p.call(t, to, req)
+		p.note(r)
+	}
+	return !p.txn.failed
+}
+
+func (p *Producer) addPartition(t *task.T, to Partition) bool {
+	if p.txn.started = true; !p.Library.protocol1 || slices.Contains(p.txn.added, to) {
+		return !p.txn.failed
+	}
+	p.txn.added = append(p.txn.added, to)
+	return p.extend(t, p.txnCoordinator(), &kmsg.AddPartitionsToTxnRequest{
+		TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.Topic.Name, Partitions: []int32{to.Index}}},
+	})
+}
+
+// SendOffset adds a group's offset to the transaction, and reports whether that can go on.
+func (p *Producer) SendOffset(t *task.T, group string, of Partition, offset int64) bool {
+	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name})
+	if p.Library.protocol1 {
+		p.extend(t, p.txnCoordinator(), &kmsg.AddOffsetsToTxnRequest{TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group})
+	}
+	return p.endCommit(op, p.extend(t, p.groupCoordinator(group), &kmsg.TxnOffsetCommitRequest{
+		TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group, Generation: -1,
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
+			Topic: of.Topic.Name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: of.Index, Offset: offset, LeaderEpoch: -1}},
+		}},
+	}))
+}
+
+// Commit flushes and commits the transaction. If that fails, the application must call Abort.
+func (p *Producer) Commit(t *task.T) bool {
+	op := p.begin(contract.Op{Kind: contract.CommitTxn, Txn: p.txn.name, TransactionalID: p.TransactionalID})
+	p.Flush(t, 0)
+	return p.end(op, !p.txn.failed && p.endTxn(t, true))
+}
+
+// Abort aborts the transaction, with the batches that were not sent. A failure is fatal.
+func (p *Producer) Abort(t *task.T) {
+	op := p.begin(contract.Op{Kind: contract.AbortTxn, Txn: p.txn.name})
+	p.txn.failed = true
+	p.purge()
+	p.Flush(t, 0)
+	if !p.end(op, p.endTxn(t, false)) && !p.bumping {
+		p.die(kmsg.EndTxn, p.code)
+	}
+	if p.bumping {
+		p.init(t)
+	}
+}
+
+func (p *Producer) endTxn(t *task.T, commit bool) bool {
+	if !p.txn.started {
+		return p.Alive()
+	}
+	resp, r := p.call(t, p.txnCoordinator(), &kmsg.EndTxnRequest{TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit})
+	if p.note(r); r == succeed && !p.Library.protocol1 {
+		next := resp.(*kmsg.EndTxnResponse)
+		p.identity = identity{next.ProducerID, next.ProducerEpoch}
+	}
+	return r == succeed
+}

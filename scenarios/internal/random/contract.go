@@ -1,0 +1,78 @@
+package random
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	"seedlog/scenarios/internal/apps"
+	"seedlog/scenarios/internal/fault"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/libclient"
+	"seedlog/sim/sched"
+)
+
+// Contract runs applications under the faults that the contract of docs/durability.md covers.
+func Contract(r *harness.Run) {
+	rng := r.Rand("contract")
+	sh := harness.Shape{Nodes: 3 + rng.IntN(4)/3, Voters: 3, Dynamic: rng.IntN(3) == 0, ELR: 1, Strict: true, Skew: func() sched.ClockParams {
+		return sched.ClockParams{SkewMs: rng.Int64N(libclient.ClockSkew.Milliseconds())}
+	}}
+	drawContractSettings(r, rng)
+	r.UseBlackBox()
+	r.BeginSetup()
+	if !r.StartCluster(sh) {
+		return
+	}
+	a := apps.New(r, rng)
+	if !r.Verdict.OK() || r.Aborted() {
+		r.CollectClientFailures()
+		return
+	}
+	p := fault.NewContractPlan(r, rng)
+	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p)
+	end := r.World.Now().Add(harness.LogUniform(rng, 6*time.Second, 16*time.Second))
+	r.RunSafetyPhase(func() {
+		p.Start()
+		p.InjectAtBranches()
+		a.StartWith(r.StartClient)
+	}, func() bool { return r.World.Now() > end })
+	a.Healed()
+	if r.BlackBox.Settle(a.Done) && r.Do("final reader", time.Minute, a.ReadAll) {
+		r.CollectClientFailures()
+		r.Verdict.Merge(a.Judge())
+	}
+}
+
+// drawContractSettings shortens the brokers' timeouts and intervals, so that much happens in a short run.
+func drawContractSettings(r *harness.Run, rng *rand.Rand) {
+	for _, s := range []struct {
+		name   string
+		lo, hi int64
+	}{
+		{"min.insync.replicas", 2, 2},
+		{"transaction.state.log.num.partitions", 1, 2},
+		{"log.index.size.max.bytes", 1024, 1024},
+		{"group.min.session.timeout.ms", 1000, 1000},
+		{"broker.heartbeat.interval.ms", 200, 500},
+		{"broker.session.timeout.ms", 1500, 3000},
+		{"replica.lag.time.max.ms", 1000, 5000},
+		{"replica.fetch.backoff.ms", 50, 500},
+		{"replica.fetch.max.bytes", 300, 1 << 20},
+		{"request.timeout.ms", 1000, 30_000},
+		{"controller.quorum.election.timeout.ms", 200, 1000},
+		{"controller.quorum.fetch.timeout.ms", 1000, 2000},
+		{"partial.failure.timeout.ms", 1000, 5000},
+		{"metadata.log.max.record.bytes.between.snapshots", 1000, 1 << 20},
+		{"add.partitions.to.txn.retry.backoff.max.ms", 100, 100},
+		{"producer.id.expiration.check.interval.ms", 300, 5000},
+		{"log.cleaner.backoff.ms", 300, 2000},
+		{"log.retention.check.interval.ms", 300, 10_000},
+		{"log.background.sync.ms", 1000, 30_000},
+		{"replica.high.watermark.checkpoint.interval.ms", 500, 5000},
+	} {
+		r.Set(s.name, strconv.FormatInt(harness.LogUniform(rng, s.lo, s.hi), 10))
+	}
+}
