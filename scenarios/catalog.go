@@ -25,6 +25,8 @@ const (
 	ClusterOfThree = "cluster-of-three"
 	// ClusterOfOne runs one node that is configured as a cluster.
 	ClusterOfOne = "cluster-of-one"
+	// Contract runs applications on a cluster, and has no exemptions.
+	Contract = "contract"
 
 	tieredSuffix = "-tiered"
 )
@@ -34,6 +36,7 @@ var randomScenarios = []Scenario{
 	{Name: Cluster, Doc: "random settings, workloads and faults on three to seven nodes", Run: random.Cluster},
 	{Name: ClusterOfThree, Doc: "random settings, workloads and faults on three nodes", Run: random.ClusterOfThree},
 	{Name: ClusterOfOne, Doc: "random settings, workloads and faults on a cluster of one node", Run: random.ClusterOfOne},
+	{Name: Contract, Doc: "applications with realistic clients, under the faults that the contract covers", Run: random.Contract},
 	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},
 	{Name: Cluster + tieredSuffix, Doc: "a cluster that always has tiered storage", Run: random.Tiered(random.Cluster)},
 }
