@@ -10,68 +10,117 @@ const (
 	EverythingResumes   = "C6"
 )
 
-// invariantNames says in a few words what a violation of each invariant means.
-var invariantNames = map[string]string{
-	"I1":  "replica-logs-differ",
-	"I2":  "offset-and-epoch-reused",
-	"I3":  "electable-replica-incomplete",
-	"I4":  "acknowledged-record-lost",
-	"I5":  "consumed-record-changed",
-	"I6":  "high-watermark-regressed",
-	"I7":  "high-watermark-advanced-early",
-	"I8":  "invalid-isr",
-	"I9":  "two-leaders-or-votes",
-	"I10": "epoch-regressed",
-	"I11": "offsets-out-of-order",
-	"I12": "wrong-leader-epoch-cache",
-	"I13": "wrong-index-entry",
-	"I14": "log-bounds-out-of-order",
-	"I15": "unflushed-data-marked-clean",
-	"I16": "wrong-crash-recovery",
-	"I17": "wrong-producer-state",
-	"I18": "duplicate-or-skipped-sequence",
-	"I19": "wrong-transaction-marker",
-	"I20": "wrong-read-committed-result",
-	"I21": "hanging-transaction",
-	"I22": "transaction-state-not-durable",
-	"I23": "compaction-lost-record",
-	"I24": "wrong-log-start",
-	"I25": "partition-has-two-owners",
-	"I26": "wrong-group-generation",
-	"I27": "group-state-differs-from-log",
-	"I28": "wrong-committed-offset",
-	"I29": "wrong-fetch-response",
-	"I30": "late-or-wrong-response",
-	"I31": "metadata-differs-from-log",
-	"I32": "topic-id-mismatch",
-	"I33": "reassignment-completed-early",
-	"I34": "write-after-disk-failure",
-	"I35": "metadata-not-on-majority",
-	"I36": "tiered-record-missing",
-	"I37": "invalid-manifest",
-	"I38": "wrong-state-from-store",
-	"I39": "store-failure-spreads",
-	"I40": "tiering-does-not-settle",
-	"I41": "restore-differs",
-	"I42": "quorum-recovery-differs",
-	"I43": "share-state-not-durable",
-	"I44": "share-record-held-twice",
-	"I45": "share-record-returns",
-	"I46": "share-record-lost",
+// The safety invariants of docs/invariants.md. [Statement] says what each requires.
+const (
+	ReplicasMatch             = "I1"
+	OffsetAndEpochUnique      = "I2"
+	ElectableReplicasComplete = "I3"
+	AckedRecordsStay          = "I4"
+	ReadRecordsStay           = "I5"
+	HighWatermarkMonotonic    = "I6"
+	HighWatermarkWaitsForISR  = "I7"
+	ValidISR                  = "I8"
+	OneLeaderPerEpoch         = "I9"
+	EpochsMonotonic           = "I10"
+	OffsetsContiguous         = "I11"
+	ValidEpochCache           = "I12"
+	ValidIndexes              = "I13"
+	LogBoundsOrdered          = "I14"
+	CleanMeansDurable         = "I15"
+	RecoveryKeepsPrefix       = "I16"
+	ProducerStateMatchesLog   = "I17"
+	SequencesContiguous       = "I18"
+	MarkersMatchDecision      = "I19"
+	ReadCommittedExact        = "I20"
+	TransactionsEnd           = "I21"
+	TransactionStateDurable   = "I22"
+	CompactionKeepsLatest     = "I23"
+	ValidLogStart             = "I24"
+	OneOwnerPerPartition      = "I25"
+	GenerationsIncrease       = "I26"
+	GroupStateMatchesLog      = "I27"
+	OffsetsLinearizable       = "I28"
+	FetchesComplete           = "I29"
+	TimelyResponses           = "I30"
+	MetadataMatchesLog        = "I31"
+	FilesMatchTopicID         = "I32"
+	ReassignmentWaitsForISR   = "I33"
+	NoAckAfterDiskFailure     = "I34"
+	MetadataOnMajority        = "I35"
+	TieredLogComplete         = "I36"
+	ValidManifest             = "I37"
+	RemoteStartMatchesLog     = "I38"
+	StoreFailureContained     = "I39"
+	TieringSettles            = "I40"
+	RestoreComplete           = "I41"
+	QuorumRecoverySafe        = "I42"
+	ShareStateDurable         = "I43"
+	OneHolderPerRecord        = "I44"
+	ShareAcksHold             = "I45"
+	ShareRecordsDelivered     = "I46"
+)
 
-	ReadOnceInOrder:     "record-lost-repeated-or-reordered",
-	AtomicTransactions:  "transaction-not-atomic",
-	OffsetsStay:         "committed-offset-changed",
-	DeletedStaysDeleted: "deleted-record-returned",
-	ClientsSurvive:      "client-died",
-	EverythingResumes:   "application-did-not-resume",
-}
+// The replication and storage rules.
+const (
+	HighWatermarkIsMinimum  = "R1"
+	FetchCarriesOffsets     = "R2"
+	ISRFollowsLag           = "R3"
+	AcksObeyed              = "R4"
+	TruncationByEpoch       = "R5"
+	ElectionsPermitted      = "R6"
+	PreferredLeaderReturns  = "R7"
+	ReplicasSpread          = "R8"
+	ReassignmentsWork       = "R9"
+	ShutdownMovesLeaders    = "R10"
+	FollowersServeReads     = "R11"
+	QuorumAvailable         = "R12"
+	WritesResume            = "R13"
+	CordonsObeyed           = "R14"
+	AutomaticMovesPermitted = "R15"
+	SegmentsRoll            = "S2"
+	FilesMatchKafka         = "S3"
+	TimeLookupExact         = "S4"
+	FlushSettingsObeyed     = "S5"
+	AppendTimeStamped       = "S8"
+	DiskFailureSurvived     = "S11"
+)
 
-// Label returns an invariant's number with its name, such as "I4 acknowledged-record-lost".
-// Anything else, such as the name of an anomaly, is returned unchanged.
-func Label(invariant string) string {
-	if name, ok := invariantNames[invariant]; ok {
-		return invariant + " " + name
-	}
-	return invariant
-}
+// The rules for client histories. The values name the anomalies, as Jepsen's Kafka workload does.
+const (
+	NoFailedWriteStored = "G1a"
+	NoReadCycle         = "G1c"
+	NoTornTransaction   = "torn-transaction"
+	NoDuplicate         = "duplicate"
+	ConsistentOffsets   = "inconsistent-offsets"
+	NoSkipInPoll        = "int-poll-skip"
+	PollOrdered         = "int-nonmonotonic-poll"
+	NoSkipBetweenPolls  = "poll-skip"
+	SendsOrdered        = "nonmonotonic-send"
+	NoUnexpectedRecord  = "unexpected-record"
+	RecordsReadable     = "unseen"
+)
+
+// The other rules of a run.
+const (
+	Liveness              = "liveness"
+	NotLate               = "late"
+	NotEarly              = "early"
+	CleanStop             = "clean-stop"
+	KafkaErrorCodes       = "codes"
+	StaleRequestsFenced   = "fencing"
+	OfflineRepairSafe     = "offline-repair"
+	TimelyExpiry          = "expiry"
+	Linearizable          = "linearizable"
+	FeatureLevelsFit      = "levels"
+	CredentialsEnforced   = "authentication"
+	ACLsEnforced          = "authorization"
+	QuotasEnforced        = "quota"
+	NoDamageServed        = "damage-served"
+	ForeignFilesStay      = "foreign-file-lost"
+	OfflineOnlyAfterFault = "needlessly-offline"
+	StepsSucceed          = "scenario"
+	NoPanic               = "panic"
+	NoDeadlock            = "deadlock"
+	NoLivelock            = "livelock"
+	LocksOrdered          = "lock-order"
+)

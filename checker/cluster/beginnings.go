@@ -45,7 +45,7 @@ func (r *Replicas) Began(node int32, name string, epoch int32, offset int64, at 
 		return
 	}
 	if other, ok := p.began[epoch]; ok && other.node != node {
-		r.v.Failf("I9", name, "nodes %d and %d both lead in epoch %d", other.node, node, epoch)
+		r.v.Failf(checker.OneLeaderPerEpoch, name, "nodes %d and %d both lead in epoch %d", other.node, node, epoch)
 	} else if !ok {
 		p.began[epoch] = term{node, at, p.log(node).anew, offset}
 	}
@@ -65,7 +65,7 @@ func (r *Replicas) Began(node int32, name string, epoch int32, offset int64, at 
 // leads is I9 for who begins to lead: it is whom the metadata names, which may be nobody.
 func (r *Replicas) leads(m *Partition, node, epoch int32) {
 	if leader, ok := m.leaders[epoch]; ok && leader != node {
-		r.v.Failf("I9", m.Name(), "node %d leads in epoch %d, but the metadata names node %d as its leader", node, epoch, leader)
+		r.v.Failf(checker.OneLeaderPerEpoch, m.Name(), "node %d leads in epoch %d, but the metadata names node %d as its leader", node, epoch, leader)
 	}
 }
 
@@ -153,7 +153,7 @@ func (r *Replicas) lost(p *replicated, m *Partition, b beginning) (loss Loss, lo
 	case lawful:
 		r.v.Excuse(checker.Leaderships, checker.TooManyCrashes)
 	default:
-		r.v.Failf("I4", p.name, "node %d becomes the leader of epoch %d at offset %d, below the offset %d that clients saw as committed (min.insync.replicas %d, at most %d in the ISR and ELR, crashed: %s)",
+		r.v.Failf(checker.AckedRecordsStay, p.name, "node %d becomes the leader of epoch %d at offset %d, below the offset %d that clients saw as committed (min.insync.replicas %d, at most %d in the ISR and ELR, crashed: %s)",
 			b.node, b.epoch, offset, b.told, r.State.MinISR(m), m.kept, p.crashes())
 	}
 	p.told, p.cuts = min(p.told, offset), p.cuts+1
@@ -205,7 +205,7 @@ func (r *Replicas) checkReplaced(p *replicated, m *Partition, b beginning, uncle
 				p.forced--
 				return
 			}
-			r.v.Failf("I4", p.name, "node %d leads in epoch %d with the empty log of a replaced disk, but node %d has committed records", b.node, b.epoch, id)
+			r.v.Failf(checker.AckedRecordsStay, p.name, "node %d leads in epoch %d with the empty log of a replaced disk, but node %d has committed records", b.node, b.epoch, id)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 )
 
@@ -46,7 +47,7 @@ func (q *Quorum) Changed(leader int32, offset int64) {
 		}
 		b := &l.batches[need.i]
 		if n := q.have(before, b); n < len(before)/2+1 {
-			q.v.Failf("I35", where, "the voter set changes at offset %d in epoch %d, but %s (offset %d) is durable on only %d of the voters %v", offset, epoch, need.what, b.Base, n, before)
+			q.v.Failf(checker.MetadataOnMajority, where, "the voter set changes at offset %d in epoch %d, but %s (offset %d) is durable on only %d of the voters %v", offset, epoch, need.what, b.Base, n, before)
 			return
 		}
 	}
@@ -69,16 +70,16 @@ func (q *Quorum) Raised(leader int32, offset int64) {
 	where := fmt.Sprintf("metadata log of node %d", leader)
 	first := records[0]
 	if len(first.Key) < 4 || binary.BigEndian.Uint16(first.Key[2:]) != 5 || len(first.Value) < 4 || binary.BigEndian.Uint16(first.Value[2:]) != 1 {
-		q.v.Failf("I35", where, "the batch with the first voter set (offset %d) does not begin with kraft.version 1", offset)
+		q.v.Failf(checker.MetadataOnMajority, where, "the batch with the first voter set (offset %d) does not begin with kraft.version 1", offset)
 	}
 	named := votersIn(records)
 	same := func(a, b Voter) bool { return a.ID == b.ID }
 	if !slices.EqualFunc(named, q.initial, same) {
-		q.v.Failf("I35", where, "the first voter set (offset %d) is %v, want the configured voters %v", offset, named, q.initial)
+		q.v.Failf(checker.MetadataOnMajority, where, "the first voter set (offset %d) is %v, want the configured voters %v", offset, named, q.initial)
 	}
 	for _, v := range named {
 		if v.Directory == (ID{}) || !q.Live(v) {
-			q.v.Failf("I35", where, "voter %d is recorded at offset %d with directory id %x, which is not its own", v.ID, offset, v.Directory)
+			q.v.Failf(checker.MetadataOnMajority, where, "voter %d is recorded at offset %d with directory id %x, which is not its own", v.ID, offset, v.Directory)
 		}
 	}
 }
@@ -105,7 +106,7 @@ func (q *Quorum) Answered(v Voter, votes bool) {
 			}
 		}
 	}
-	q.v.Failf("I35", "metadata log", "a voter change was acknowledged (voter %d, directory id %x, added: %v), but is not durable on a majority; the voters are %v", v.ID, v.Directory, votes, q.voters)
+	q.v.Failf(checker.MetadataOnMajority, "metadata log", "a voter change was acknowledged (voter %d, directory id %x, added: %v), but is not durable on a majority; the voters are %v", v.ID, v.Directory, votes, q.voters)
 }
 
 // have counts the voters that have a batch durably.
@@ -137,7 +138,7 @@ func (q *Quorum) elected(before []logfile.Batch, b *logfile.Batch, start int64, 
 		return
 	}
 	if n := len(before); n > 0 && before[n-1].Epoch == b.Epoch {
-		q.v.Failf("I9", where, "epoch %d begins a second time at offset %d: a restarted leader resumed its old epoch", b.Epoch, b.Base)
+		q.v.Failf(checker.OneLeaderPerEpoch, where, "epoch %d begins a second time at offset %d: a restarted leader resumed its old epoch", b.Epoch, b.Base)
 	}
 	r := &reader{b: records[0].Value}
 	ids := func() (list []int32) {
@@ -174,8 +175,8 @@ func (q *Quorum) elected(before []logfile.Batch, b *logfile.Batch, start int64, 
 	slices.Sort(voters)
 	stranger := func(id int32) bool { return !slices.Contains(voters, id) }
 	if !slices.Equal(named, voters) {
-		q.v.Failf("I9", where, "the LeaderChange record of epoch %d (offset %d) lists the voters %v, but the log before it has %v", b.Epoch, b.Base, named, voters)
+		q.v.Failf(checker.OneLeaderPerEpoch, where, "the LeaderChange record of epoch %d (offset %d) lists the voters %v, but the log before it has %v", b.Epoch, b.Base, named, voters)
 	} else if slices.ContainsFunc(granting, stranger) || len(slices.Compact(granting)) < len(voters)/2+1 {
-		q.v.Failf("I9", where, "the leader of epoch %d (offset %d) has the votes of %v, want a majority of the voters %v", b.Epoch, b.Base, granting, voters)
+		q.v.Failf(checker.OneLeaderPerEpoch, where, "the leader of epoch %d (offset %d) has the votes of %v, want a majority of the voters %v", b.Epoch, b.Base, granting, voters)
 	}
 }

@@ -1,6 +1,10 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+
+	"seedlog/checker"
+)
 
 // Unclean reports whether a topic allows to elect who is no member, or an operator has asked for that.
 func (s *State) Unclean(topic string) bool {
@@ -20,7 +24,7 @@ func (s *State) elected(was, p *Partition, at int64) {
 	}
 	p.stranger = p.LeaderEpoch
 	if !p.recovering {
-		s.v.Failf("R6", p.Name(), "broker %d, from outside the ISR %v and the ELR %v, is elected in epoch %d without the recovering state (metadata offset %d)", p.Leader, was.ISR, was.ELR, p.LeaderEpoch, at)
+		s.v.Failf(checker.ElectionsPermitted, p.Name(), "broker %d, from outside the ISR %v and the ELR %v, is elected in epoch %d without the recovering state (metadata offset %d)", p.Leader, was.ISR, was.ELR, p.LeaderEpoch, at)
 	}
 	p.strange = append(p.strange, epochSpan{p.LeaderEpoch - 1, p.LeaderEpoch})
 	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), func(id int32) bool { return slices.Contains(s.came, id) || s.dirLost(was, id) })
@@ -28,7 +32,7 @@ func (s *State) elected(was, p *Partition, at int64) {
 	case s.Unclean(p.Topic) && len(alive) > 0:
 		s.passed = append(s.passed, passedOver{p, p.Leader, p.LeaderEpoch, alive, at})
 	case len(left) > 0 && !s.Unclean(p.Topic):
-		s.v.Failf("I3", p.Name(), "broker %d is elected in epoch %d from outside the ISR %v and the ELR %v, but unclean elections are disabled (metadata offset %d)", p.Leader, p.LeaderEpoch, was.ISR, was.ELR, at)
+		s.v.Failf(checker.ElectableReplicasComplete, p.Name(), "broker %d is elected in epoch %d from outside the ISR %v and the ELR %v, but unclean elections are disabled (metadata offset %d)", p.Leader, p.LeaderEpoch, was.ISR, was.ELR, at)
 	}
 }
 
@@ -63,7 +67,7 @@ func (s *State) mayLead(p *Partition, brokers []int32) []int32 {
 func (s *State) checkPassed() {
 	for _, e := range s.passed {
 		if alive := s.mayLead(e.p, e.alive); len(alive) > 0 {
-			s.v.Failf("I3", e.p.Name(), "broker %d is elected uncleanly in epoch %d, but the ISR or ELR members %v could lead (metadata offset %d)", e.leader, e.epoch, alive, e.at)
+			s.v.Failf(checker.ElectableReplicasComplete, e.p.Name(), "broker %d is elected uncleanly in epoch %d, but the ISR or ELR members %v could lead (metadata offset %d)", e.leader, e.epoch, alive, e.at)
 		}
 	}
 }
@@ -78,7 +82,7 @@ func (s *State) reassigned(was, now *Partition, at int64) {
 	}
 	goes := slices.ContainsFunc(was.Removing, func(id int32) bool { return slices.Contains(was.ISR, id) || slices.Contains(was.ELR, id) })
 	if least := min(s.MinISR(now), len(target)); goes && len(now.ISR) < least {
-		s.v.Failf("I33", now.Name(), "the reassignment to %v removes a replica with all committed records and leaves the ISR %v, want at least %d members; the ISR was %v, the ELR %v (metadata offset %d)",
+		s.v.Failf(checker.ReassignmentWaitsForISR, now.Name(), "the reassignment to %v removes a replica with all committed records and leaves the ISR %v, want at least %d members; the ISR was %v, the ELR %v (metadata offset %d)",
 			now.Replicas, now.ISR, least, was.ISR, was.ELR, at)
 	}
 	need := was.Adding
@@ -87,7 +91,7 @@ func (s *State) reassigned(was, now *Partition, at int64) {
 	}
 	for _, id := range need {
 		if !slices.Contains(now.ISR, id) {
-			s.v.Failf("I33", now.Name(), "the reassignment to %v completes with the ISR %v, which lacks broker %d (metadata offset %d)", now.Replicas, now.ISR, id, at)
+			s.v.Failf(checker.ReassignmentWaitsForISR, now.Name(), "the reassignment to %v completes with the ISR %v, which lacks broker %d (metadata offset %d)", now.Replicas, now.ISR, id, at)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 )
 
@@ -47,7 +48,7 @@ func (s *State) checkVersion(b []byte, at int64) {
 		return // a snapshot is compared as a whole
 	}
 	if why := tooNew(b, s.features[metadataVersion]); why != "" {
-		s.v.Failf("levels", "metadata log", "%s (metadata offset %d)", why, at)
+		s.v.Failf(checker.FeatureLevelsFit, "metadata log", "%s (metadata offset %d)", why, at)
 	}
 }
 
@@ -61,7 +62,7 @@ func (q *Quorum) checkVersions(where string, batches []logfile.Batch, got *image
 		}
 		for _, rec := range records {
 			if why := tooNew(rec.Value, int16(level)); why != "" {
-				q.v.Failf("levels", where, "%s", why)
+				q.v.Failf(checker.FeatureLevelsFit, where, "%s", why)
 				return
 			}
 		}
@@ -93,7 +94,7 @@ func (s *State) checkLevels(at int64) {
 	for name, level := range s.features { //order: each is judged alone
 		for _, b := range s.Brokers {
 			if !supports(b.features, name, level) {
-				s.v.Failf("levels", fmt.Sprintf("broker %d", b.ID), "supports %v, but %s is finalized at %d (metadata offset %d)", b.features, name, level, at)
+				s.v.Failf(checker.FeatureLevelsFit, fmt.Sprintf("broker %d", b.ID), "supports %v, but %s is finalized at %d (metadata offset %d)", b.features, name, level, at)
 			}
 		}
 	}
@@ -103,7 +104,7 @@ func (s *State) checkLevels(at int64) {
 	for _, f := range s.finalized {
 		for id, spans := range s.controllers { //order: each is judged alone
 			if !supports(spans, f.name, f.level) {
-				s.v.Failf("levels", fmt.Sprintf("controller %d", id), "supports %v, but %s is finalized at %d (metadata offset %d)", spans, f.name, f.level, at)
+				s.v.Failf(checker.FeatureLevelsFit, fmt.Sprintf("controller %d", id), "supports %v, but %s is finalized at %d (metadata offset %d)", spans, f.name, f.level, at)
 			}
 		}
 	}

@@ -3,6 +3,8 @@ package cluster
 import (
 	"fmt"
 	"slices"
+
+	"seedlog/checker"
 )
 
 // checkPartition is I8, I9 for partitions, and that each replica has a broker of its own, after a batch of records that changed it.
@@ -12,53 +14,53 @@ func (s *State) checkPartition(p *Partition, at int64) {
 			fmt.Sprintf(format, args...), at, p.Replicas, p.ISR, p.ELR, p.Leader, p.LeaderEpoch, p.Epoch)
 	}
 	if leader, ok := p.leaders[p.LeaderEpoch]; ok && leader != p.Leader {
-		fail("I9", "this leader epoch already had another leader, broker %d", leader)
+		fail(checker.OneLeaderPerEpoch, "this leader epoch already had another leader, broker %d", leader)
 	}
 	p.leaders[p.LeaderEpoch] = p.Leader
 	for i, id := range p.Replicas {
 		if slices.Contains(p.Replicas[i+1:], id) {
-			fail("R8", "two replicas are on broker %d", id)
+			fail(checker.ReplicasSpread, "two replicas are on broker %d", id)
 		}
 	}
 	for i, id := range p.ISR {
 		if !slices.Contains(p.Replicas, id) {
-			fail("I8", "ISR member %d is not a replica", id)
+			fail(checker.ValidISR, "ISR member %d is not a replica", id)
 		}
 		if slices.Contains(p.ISR[i+1:], id) || slices.Contains(p.ELR, id) {
-			fail("I8", "broker %d is in the ISR twice, or in both the ISR and the ELR", id)
+			fail(checker.ValidISR, "broker %d is in the ISR twice, or in both the ISR and the ELR", id)
 		}
 	}
 	for _, id := range p.ELR {
 		if slices.Contains(p.replaced, id) {
-			fail("I8", "broker %d stays in the ELR although its replica was replaced", id)
+			fail(checker.ValidISR, "broker %d stays in the ELR although its replica was replaced", id)
 		}
 		if !slices.Contains(p.Replicas, id) {
-			fail("I8", "ELR member %d is not a replica", id)
+			fail(checker.ValidISR, "ELR member %d is not a replica", id)
 		}
 	}
 	for _, id := range slices.Concat(p.wasISR, p.wasELR) {
 		if s.forgets(p, id) {
-			fail("I8", "broker %d was in the ISR %v or the ELR %v, and lost its eligibility without a cause", id, p.wasISR, p.wasELR)
+			fail(checker.ValidISR, "broker %d was in the ISR %v or the ELR %v, and lost its eligibility without a cause", id, p.wasISR, p.wasELR)
 		}
 	}
 	if len(p.ISR) >= s.MinISR(p) && len(p.ELR) > 0 {
-		fail("I8", "the ELR is not empty although the ISR has at least min.insync.replicas (%d) members", s.MinISR(p))
+		fail(checker.ValidISR, "the ELR is not empty although the ISR has at least min.insync.replicas (%d) members", s.MinISR(p))
 	}
 	if p.Leader >= 0 && !slices.Contains(p.ISR, p.Leader) {
-		fail("I8", "the leader is not in the ISR")
+		fail(checker.ValidISR, "the leader is not in the ISR")
 	}
 	for _, id := range p.ISR {
 		b := s.Broker(id)
 		switch joins := !s.loading && !slices.Contains(p.wasISR, id); {
 		case joins && s.elrEnds && p.staysLast(id):
 		case joins && (b == nil || b.Fenced || b.Shutting):
-			fail("I8", "broker %d joins the ISR %v while it is unregistered, fenced or shutting down: %+v", id, p.wasISR, b)
+			fail(checker.ValidISR, "broker %d joins the ISR %v while it is unregistered, fenced or shutting down: %+v", id, p.wasISR, b)
 		case joins && p.lost(b):
-			fail("I8", "broker %d joins the ISR %v although it has lost its replica's log directory", id, p.wasISR)
+			fail(checker.ValidISR, "broker %d joins the ISR %v although it has lost its replica's log directory", id, p.wasISR)
 		case p.Leader == id && (b == nil || b.Fenced):
-			fail("I8", "the leader is fenced: %+v", b)
+			fail(checker.ValidISR, "the leader is fenced: %+v", b)
 		case b != nil && p.lost(b) && len(p.ISR) > 1: // without ELR, the last member stays in the ISR
-			fail("I8", "broker %d is in the ISR although it has lost its replica's log directory", id)
+			fail(checker.ValidISR, "broker %d is in the ISR although it has lost its replica's log directory", id)
 		}
 	}
 }
@@ -108,7 +110,7 @@ func (s *State) checkFenced(at int64) {
 	for _, p := range s.Partitions {
 		for _, id := range p.ISR {
 			if b := s.Broker(id); (b == nil || b.Fenced) && (len(p.ISR) > 1 || s.ELR()) {
-				s.v.Failf("I8", p.Name(), "broker %d is fenced or unregistered, but is in the ISR %v (metadata offset %d)", id, p.ISR, at)
+				s.v.Failf(checker.ValidISR, p.Name(), "broker %d is fenced or unregistered, but is in the ISR %v (metadata offset %d)", id, p.ISR, at)
 			}
 		}
 	}
@@ -120,7 +122,7 @@ func (s *State) checkReturned(at int64) {
 	for _, p := range s.Partitions {
 		for _, id := range p.ELR {
 			if b := s.Broker(id); b != nil && slices.Contains(s.anew, id) && p.lost(b) {
-				s.v.Failf("I8", p.Name(), "broker %d returned without its replica's log directory, but is still electable: ISR %v, ELR %v (metadata offset %d)", id, p.ISR, p.ELR, at)
+				s.v.Failf(checker.ValidISR, p.Name(), "broker %d returned without its replica's log directory, but is still electable: ISR %v, ELR %v (metadata offset %d)", id, p.ISR, p.ELR, at)
 			}
 		}
 	}

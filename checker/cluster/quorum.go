@@ -145,7 +145,7 @@ func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, d
 	l := &q.logs[id-1]
 	where := fmt.Sprintf("metadata log of node %d", id)
 	if end, had := max(ends(batches), start), min(l.durable, l.checked); end < had {
-		q.v.Failf("I35", where, "ends at %d, but committed records up to %d were durable on this node", end, had)
+		q.v.Failf(checker.MetadataOnMajority, where, "ends at %d, but committed records up to %d were durable on this node", end, had)
 	}
 	if kept < len(batches) {
 		l.checked = min(l.checked, batches[kept].Base)
@@ -154,11 +154,11 @@ func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, d
 		b := &batches[i]
 		key, crc := [2]int64{b.Base, int64(b.Epoch)}, binary.BigEndian.Uint32(b.Raw[17:])
 		if before, ok := q.named[key]; ok && before != crc {
-			q.v.Failf("I2", where, "offset %d in epoch %d identifies two different batches", b.Base, b.Epoch)
+			q.v.Failf(checker.OffsetAndEpochUnique, where, "offset %d in epoch %d identifies two different batches", b.Base, b.Epoch)
 		}
 		q.named[key] = crc
 		if i > 0 && b.Epoch < batches[i-1].Epoch {
-			q.v.Failf("I12", where, "epoch %d at offset %d follows the higher epoch %d", b.Epoch, b.Base, batches[i-1].Epoch)
+			q.v.Failf(checker.ValidEpochCache, where, "epoch %d at offset %d follows the higher epoch %d", b.Epoch, b.Base, batches[i-1].Epoch)
 		}
 		q.leader(b, where)
 		q.elected(batches[:i], b, start, where)
@@ -177,7 +177,7 @@ func (q *Quorum) leader(b *logfile.Batch, where string) {
 	}
 	id := int32(binary.BigEndian.Uint32(records[0].Value[2:]))
 	if before, ok := q.leaders[b.Epoch]; ok && before != id {
-		q.v.Failf("I9", where, "epoch %d has two leaders, nodes %d and %d", b.Epoch, before, id)
+		q.v.Failf(checker.OneLeaderPerEpoch, where, "epoch %d has two leaders, nodes %d and %d", b.Epoch, before, id)
 	}
 	q.leaders[b.Epoch] = id
 }
@@ -278,7 +278,7 @@ func (q *Quorum) commit(of []*metadataLog, end int64) bool {
 func (q *Quorum) apply(b *logfile.Batch) {
 	records, err := b.Records()
 	if err != nil {
-		q.v.Failf("I31", "metadata log", "committed batch %d-%d cannot be read: %v", b.Base, b.Last, err)
+		q.v.Failf(checker.MetadataMatchesLog, "metadata log", "committed batch %d-%d cannot be read: %v", b.Base, b.Last, err)
 		return
 	}
 	if b.IsControl() {
@@ -310,7 +310,7 @@ func (q *Quorum) compare(id int32) {
 		j := find(q.committed, b.Base)
 		if q.committed[j].Base != b.Base || !bytes.Equal(q.committed[j].Raw, b.Raw) {
 			c := &q.committed[j]
-			q.v.Failf("I31", fmt.Sprintf("metadata log of node %d", id), "batch %d-%d of epoch %d differs from the committed batch %d-%d of epoch %d",
+			q.v.Failf(checker.MetadataMatchesLog, fmt.Sprintf("metadata log of node %d", id), "batch %d-%d of epoch %d differs from the committed batch %d-%d of epoch %d",
 				b.Base, b.Last, b.Epoch, c.Base, c.Last, c.Epoch)
 			return
 		}

@@ -1,5 +1,7 @@
 package cluster
 
+import "seedlog/checker"
+
 // removalsTag is Seedlog's tagged field of NoOpRecord and PartitionRecord.
 const removalsTag = 10050
 
@@ -32,7 +34,7 @@ func (s *State) removals(r removalsChange, at int64) {
 		return
 	}
 	if r.expiredBelow < p.ExpiredBelow || r.expiredBelow > p.ExpiredBelow && len(p.ISR) < len(p.Replicas) {
-		s.v.Failf("I23", p.Name(), "the expiry bound moves from %d to %d with the ISR %v of the replicas %v (metadata offset %d)",
+		s.v.Failf(checker.CompactionKeepsLatest, p.Name(), "the expiry bound moves from %d to %d with the ISR %v of the replicas %v (metadata offset %d)",
 			p.ExpiredBelow, r.expiredBelow, p.ISR, p.Replicas, at)
 	}
 	p.ExpiredBelow = r.expiredBelow

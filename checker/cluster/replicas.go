@@ -108,7 +108,7 @@ func (r *Replicas) See(node int32, name string, id ID, start int64, entries []En
 	for _, e := range entries[kept:] {
 		key := [2]int64{e.Base, int64(e.Epoch)}
 		if crc, ok := p.named[key]; ok && crc != e.CRC {
-			r.v.Failf("I2", name, "offset %d in epoch %d identifies two different batches; one of them is on node %d", e.Base, e.Epoch, node)
+			r.v.Failf(checker.OffsetAndEpochUnique, name, "offset %d in epoch %d identifies two different batches; one of them is on node %d", e.Base, e.Epoch, node)
 		}
 		p.named[key] = e.CRC
 	}
@@ -278,7 +278,7 @@ func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usabl
 			case !usable(node, p.name):
 				r.v.Excuse(checker.Electable, checker.OfflineReplica)
 			default:
-				p.hold(r.v, node, "I3")
+				p.hold(r.v, node, checker.ElectableReplicasComplete)
 			}
 		}
 	}
@@ -364,7 +364,7 @@ func (p *replicated) hold(v *checker.Verdict, node int32, invariant string) {
 		// After an unclean election, the log start may lie inside a batch whose deleted part overlaps another history.
 		j := position(p.committed, max(e.Base, l.floor))
 		if c := p.committed[j]; c != e && c.Base <= e.Last {
-			v.Failf("I1", p.name, "node %d has batch %d-%d of epoch %d where the committed log has %d-%d of epoch %d", node, e.Base, e.Last, e.Epoch, c.Base, c.Last, c.Epoch)
+			v.Failf(checker.ReplicasMatch, p.name, "node %d has batch %d-%d of epoch %d where the committed log has %d-%d of epoch %d", node, e.Base, e.Last, e.Epoch, c.Base, c.Last, c.Epoch)
 			return
 		}
 		l.checked = e.Last + 1
@@ -476,7 +476,7 @@ func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, inde
 		case p.crashed(id):
 			r.v.Excuse(checker.SyncedReplicas, checker.CrashedReplica)
 		case !durable(id):
-			r.v.Failf("I4", m.Name(), "the records below %d were acknowledged as synced, but are not durable on node %d of the ISR %v", below, id, m.ISR)
+			r.v.Failf(checker.AckedRecordsStay, m.Name(), "the records below %d were acknowledged as synced, but are not durable on node %d of the ISR %v", below, id, m.ISR)
 			return
 		}
 	}

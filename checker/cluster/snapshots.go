@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 )
 
@@ -18,7 +19,7 @@ type replayed struct {
 func (q *Quorum) replay(base int64, records []logfile.Record) {
 	for i := range records {
 		if err := q.image.apply(records[i].Value); err != nil {
-			q.v.Failf("I31", "metadata log", "record %d: %v", base+int64(i), err)
+			q.v.Failf(checker.MetadataMatchesLog, "metadata log", "record %d: %v", base+int64(i), err)
 		}
 	}
 }
@@ -62,18 +63,18 @@ func (q *Quorum) compareSnapshots() {
 func (q *Quorum) compareSnapshot(s *snapshot) {
 	want, ok := q.at[s.end]
 	if !ok {
-		q.v.Failf("I31", s.where, "the snapshot ends at offset %d, inside a batch", s.end)
+		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot ends at offset %d, inside a batch", s.end)
 		return
 	}
 	if i := find(q.committed, s.end); i > 0 && q.committed[i-1].Epoch != s.epoch {
-		q.v.Failf("I31", s.where, "the snapshot has epoch %d, but the batch before its end offset %d has epoch %d", s.epoch, s.end, q.committed[i-1].Epoch)
+		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot has epoch %d, but the batch before its end offset %d has epoch %d", s.epoch, s.end, q.committed[i-1].Epoch)
 	}
 	got := newImage()
 	var voters []Voter
 	for i := range s.batches {
 		records, err := s.batches[i].Records()
 		if err != nil {
-			q.v.Failf("I31", s.where, "cannot be read: %v", err)
+			q.v.Failf(checker.MetadataMatchesLog, s.where, "cannot be read: %v", err)
 			return
 		}
 		if s.batches[i].IsControl() {
@@ -84,17 +85,17 @@ func (q *Quorum) compareSnapshot(s *snapshot) {
 		}
 		for _, rec := range records {
 			if err := got.apply(rec.Value); err != nil {
-				q.v.Failf("I31", s.where, "%v", err)
+				q.v.Failf(checker.MetadataMatchesLog, s.where, "%v", err)
 				return
 			}
 		}
 	}
 	q.checkVersions(s.where, s.batches, got)
 	if dynamic := len(want.voters) > 0 && want.voters[0].Directory != (ID{}); dynamic && !slices.Equal(voters, want.voters) {
-		q.v.Failf("I31", s.where, "the snapshot has the voters %v, but the log below offset %d has %v", voters, s.end, want.voters)
+		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot has the voters %v, but the log below offset %d has %v", voters, s.end, want.voters)
 	}
 	if got.sum != want.sum {
-		q.v.Failf("I31", s.where, "the snapshot differs from a replay of the log below offset %d%s", s.end, q.unlike(got, s.end))
+		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot differs from a replay of the log below offset %d%s", s.end, q.unlike(got, s.end))
 	}
 }
 

@@ -237,7 +237,7 @@ func (s *State) apply(values [][]byte, at int64) {
 	for i, b := range values {
 		rec, err := decode(b)
 		if err != nil {
-			s.v.Failf("I31", "metadata log", "record %d cannot be read: %v", at+int64(i), err)
+			s.v.Failf(checker.MetadataMatchesLog, "metadata log", "record %d cannot be read: %v", at+int64(i), err)
 			return
 		}
 		if r, ok := rec.(registerBroker); ok {
@@ -301,7 +301,7 @@ func (s *State) record(rec any, at int64) {
 		if b := s.Broker(r.id); b != nil {
 			again := r.epoch == b.Epoch && r.incarnation == b.Incarnation
 			if r.epoch <= b.Epoch && !again {
-				s.v.Failf("I10", fmt.Sprintf("broker %d", r.id), "broker epoch %d is not above the previous epoch %d (metadata offset %d)", r.epoch, b.Epoch, at)
+				s.v.Failf(checker.EpochsMonotonic, fmt.Sprintf("broker %d", r.id), "broker epoch %d is not above the previous epoch %d (metadata offset %d)", r.epoch, b.Epoch, at)
 			}
 			if !again {
 				s.anew = append(s.anew, r.id)
@@ -343,7 +343,7 @@ func (s *State) record(rec any, at int64) {
 		}
 	case producerIDs:
 		if r.next <= s.next && s.next > 0 {
-			s.v.Failf("I10", "producer ids", "the next block begins at %d, not above the previous start %d (metadata offset %d)", r.next, s.next, at)
+			s.v.Failf(checker.EpochsMonotonic, "producer ids", "the next block begins at %d, not above the previous start %d (metadata offset %d)", r.next, s.next, at)
 		}
 		s.next = r.next
 	}
@@ -383,7 +383,7 @@ func (s *State) partition(r partitionRecord, at int64) {
 			s.skip(p, r.leaderEpoch, r.leader >= 0)
 		}
 	} else if r.leaderEpoch < p.LeaderEpoch || r.epoch <= p.Epoch {
-		s.v.Failf("I10", p.Name(), "leader epoch %d and partition epoch %d do not advance from %d and %d (metadata offset %d)", r.leaderEpoch, r.epoch, p.LeaderEpoch, p.Epoch, at)
+		s.v.Failf(checker.EpochsMonotonic, p.Name(), "leader epoch %d and partition epoch %d do not advance from %d and %d (metadata offset %d)", r.leaderEpoch, r.epoch, p.LeaderEpoch, p.Epoch, at)
 	}
 	s.touch(p)
 	p.Placed, p.ExpiredBelow = at, r.expiredBelow
@@ -407,7 +407,7 @@ func (p *Partition) join(isr []int32, at int64) {
 func (s *State) change(r partitionChange, at int64) {
 	p := s.parts[partKey{r.topic, r.index}]
 	if p == nil {
-		s.v.Failf("I32", fmt.Sprintf("%x-%d", r.topic, r.index), "a record changes this partition, which does not exist (metadata offset %d)", at)
+		s.v.Failf(checker.FilesMatchTopicID, fmt.Sprintf("%x-%d", r.topic, r.index), "a record changes this partition, which does not exist (metadata offset %d)", at)
 		return
 	}
 	s.touch(p)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 )
 
@@ -49,7 +50,7 @@ func (q *Quorum) Vote(id, epoch, voted int32) {
 	}
 	key := voteKey{Voter{id, q.logs[id-1].directory}, epoch}
 	if before, ok := q.votes[key]; ok && before != voted {
-		q.v.Failf("I9", fmt.Sprintf("node %d", id), "voted for both %d and %d in epoch %d", before, voted, epoch)
+		q.v.Failf(checker.OneLeaderPerEpoch, fmt.Sprintf("node %d", id), "voted for both %d and %d in epoch %d", before, voted, epoch)
 	}
 	q.votes[key] = voted
 }

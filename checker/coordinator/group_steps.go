@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
 )
 
 // staticLeaveEpoch is the epoch of a static member that has left for a restart (KIP-848).
@@ -20,31 +22,31 @@ func CheckGroupStep(before, after Group) (invariant string, err error) {
 	case before.share != nil || after.share != nil:
 		return checkShareGroupStep(before, after)
 	case after.Classic != nil && after.Consumer:
-		return "I27", errors.New("it is both a classic and a consumer group")
+		return checker.GroupStateMatchesLog, errors.New("it is both a classic and a consumer group")
 	case after.Classic == nil && !after.Consumer:
 		if n := max(before.Size(), after.Size()); n > 0 {
-			return "I27", fmt.Errorf("it is deleted with %d members", n)
+			return checker.GroupStateMatchesLog, fmt.Errorf("it is deleted with %d members", n)
 		}
 		return "", nil
 	case after.Classic != nil && before.Consumer: // no member knows more than the assignment epoch
 		if after.Classic.Generation < before.TargetEpoch {
-			return "I26", fmt.Errorf("it goes from assignment epoch %d back to generation %d", before.TargetEpoch, after.Classic.Generation)
+			return checker.GenerationsIncrease, fmt.Errorf("it goes from assignment epoch %d back to generation %d", before.TargetEpoch, after.Classic.Generation)
 		}
-		return "I26", checkClassic(after.Classic)
+		return checker.GenerationsIncrease, checkClassic(after.Classic)
 	case after.generation() < before.generation():
-		return "I26", fmt.Errorf("its generation goes from %d back to %d", before.generation(), after.generation())
+		return checker.GenerationsIncrease, fmt.Errorf("its generation goes from %d back to %d", before.generation(), after.generation())
 	case after.Classic != nil && after.Classic == before.Classic:
 		return "", nil
 	case after.Classic != nil:
-		return "I26", cmp.Or(checkClassic(after.Classic), checkClassicStep(before.Classic, after.Classic))
+		return checker.GenerationsIncrease, cmp.Or(checkClassic(after.Classic), checkClassicStep(before.Classic, after.Classic))
 	}
 	if err := checkEpochs(before, after); err != nil {
-		return "I26", err
+		return checker.GenerationsIncrease, err
 	}
 	if after.IsStreams() {
-		return "I25", cmp.Or(checkOwners(before, after), checkThreads(before, after))
+		return checker.OneOwnerPerPartition, cmp.Or(checkOwners(before, after), checkThreads(before, after))
 	}
-	return "I25", checkOwners(before, after)
+	return checker.OneOwnerPerPartition, checkOwners(before, after)
 }
 
 func (g Group) generation() int32 {

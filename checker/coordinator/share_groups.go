@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
 )
 
 // ShareGroup is the stored state of a share group (KIP-932). It is never changed in place.
@@ -108,18 +110,18 @@ func checkShareGroupStep(before, after Group) (invariant string, err error) {
 	was, is := before.ShareGroup(), after.ShareGroup()
 	switch {
 	case after.share == nil && (was.Membership.Size() > 0 || was.hasState()):
-		return "I27", errors.New("the share group is deleted with members or share state")
+		return checker.GroupStateMatchesLog, errors.New("the share group is deleted with members or share state")
 	case after.share == nil:
 		return "", nil
 	case after.Classic != nil || after.Consumer || len(after.Offsets)+len(after.Pending) > 0:
-		return "I27", errors.New("it is a share group and has records of another type")
+		return checker.GroupStateMatchesLog, errors.New("it is a share group and has records of another type")
 	case is.Membership.Epoch < was.Membership.Epoch:
-		return "I26", fmt.Errorf("its epoch goes from %d back to %d", was.Membership.Epoch, is.Membership.Epoch)
+		return checker.GenerationsIncrease, fmt.Errorf("its epoch goes from %d back to %d", was.Membership.Epoch, is.Membership.Epoch)
 	}
 	if err := checkEpochs(was.Membership, is.Membership); err != nil {
-		return "I26", err
+		return checker.GenerationsIncrease, err
 	}
-	return "I43", checkSharePartitions(was, is)
+	return checker.ShareStateDurable, checkSharePartitions(was, is)
 }
 
 // checkSharePartitions requires that a partition is initializing before it is initialized, and that

@@ -44,7 +44,7 @@ func (h *Membership) Check() (v checker.Verdict) {
 	for _, a := range h.Leases {
 		for _, b := range earlier[a.Partition] {
 			if from, until := max(a.From, b.From), min(a.Until, b.Until); a.Member != b.Member && from < until {
-				v.Failf("I25", h.Group, "%s and %s both owned %s from event %d to %d", b.Member, a.Member, a.Partition, from, until)
+				v.Failf(checker.OneOwnerPerPartition, h.Group, "%s and %s both owned %s from event %d to %d", b.Member, a.Member, a.Partition, from, until)
 			}
 		}
 		earlier[a.Partition] = append(earlier[a.Partition], a)
@@ -52,13 +52,13 @@ func (h *Membership) Check() (v checker.Verdict) {
 	for _, a := range h.Assignments {
 		for _, p := range a.Owned {
 			if !slices.Contains(a.Described, p) {
-				v.Failf("I25", h.Group, "%s still owned %s, but the coordinator had released it", a.Member, p)
+				v.Failf(checker.OneOwnerPerPartition, h.Group, "%s still owned %s, but the coordinator had released it", a.Member, p)
 			}
 		}
 	}
 	for _, e := range h.Epochs {
 		if e.Later < e.Told {
-			v.Failf("I26", h.Group, "%s was told epoch %d, but the coordinator later had %d", e.Member, e.Told, e.Later)
+			v.Failf(checker.GenerationsIncrease, h.Group, "%s was told epoch %d, but the coordinator later had %d", e.Member, e.Told, e.Later)
 		}
 	}
 	return v

@@ -46,7 +46,7 @@ func (h *Offsets) Check() (v checker.Verdict) {
 	m := offsetModel{value: -1, staged: -1}
 	for i, op := range h.Ops {
 		if problem := m.apply(op); problem != "" {
-			v.Failf("I28", h.Group, "%s: %v", problem, h.Ops[:i+1])
+			v.Failf(checker.OffsetsLinearizable, h.Group, "%s: %v", problem, h.Ops[:i+1])
 			break
 		}
 		m.mayBeGone = m.expiring && (m.mayBeGone || !m.subscribed)

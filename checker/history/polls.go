@@ -33,7 +33,7 @@ func (j *judge) polls() {
 		where := j.where(p)
 		key := [2]int{q.Client, p}
 		if want, ok := next[key]; ok && !q.Seek && q.From != want && !j.cutSince(p, q.Invoke) {
-			j.v.Failf("poll-skip", where, "client %d read up to offset %d, but next fetched from offset %d", q.Client, want, q.From)
+			j.v.Failf(checker.NoSkipBetweenPolls, where, "client %d read up to offset %d, but next fetched from offset %d", q.Client, want, q.From)
 		}
 		next[key] = q.From
 		for k, r := range q.Records {
@@ -42,15 +42,15 @@ func (j *judge) polls() {
 				expect = q.Records[k-1].Offset + 1
 			}
 			if r.Offset < expect {
-				j.v.Failf("int-nonmonotonic-poll", where, "client %d fetched from offset %d, and read offset %d after offset %d", q.Client, q.From, r.Offset, expect-1)
+				j.v.Failf(checker.PollOrdered, where, "client %d fetched from offset %d, and read offset %d after offset %d", q.Client, q.From, r.Offset, expect-1)
 			} else if !j.compacted(p, expect, r.Offset) {
-				j.v.Failf("int-poll-skip", where, "client %d fetched from offset %d, and read offset %d, want %d", q.Client, q.From, r.Offset, expect)
+				j.v.Failf(checker.NoSkipInPoll, where, "client %d fetched from offset %d, and read offset %d, want %d", q.Client, q.From, r.Offset, expect)
 			}
 			next[key] = r.Offset + 1
 			j.read(q, r)
 			o, ok := first[p][r.Offset]
 			if ok && o.digest != r.Digest && !j.lost(p, r.Offset, min(o.since, q.since()), min(o.epoch, q.ledIn())) {
-				j.v.Failf("inconsistent-offsets", where, "offset %d was read as %016x and as %016x (events %d and %d)", r.Offset, o.digest, r.Digest, o.at, q.Invoke)
+				j.v.Failf(checker.ConsistentOffsets, where, "offset %d was read as %016x and as %016x (events %d and %d)", r.Offset, o.digest, r.Digest, o.at, q.Invoke)
 			}
 			// Polls come in the order of their answers, and one that was asked for before a power
 			// loss may be answered after others that were asked for later.
@@ -59,7 +59,7 @@ func (j *judge) polls() {
 			}
 		}
 		if !j.compacted(p, next[key], q.Next) {
-			j.v.Failf("int-poll-skip", where, "client %d got a batch that ends at offset %d, but lacks the records from offset %d on", q.Client, q.Next, next[key])
+			j.v.Failf(checker.NoSkipInPoll, where, "client %d got a batch that ends at offset %d, but lacks the records from offset %d on", q.Client, q.Next, next[key])
 		}
 		next[key] = max(next[key], q.Next)
 	}
@@ -87,18 +87,18 @@ func (j *judge) read(q *Poll, r Seen) {
 		if w := j.witness(p, r.Offset, q.since(), q.Return, q.ledIn()); w == nil {
 			j.v.Excuse(checker.Polls, checker.LostRecords)
 		} else if !w.holds(r.Offset, r.Digest) {
-			j.v.Failf("I5", j.where(p), "client %d read %016x at offset %d (event %d), but it was already missing before the fault at event %d", q.Client, r.Digest, r.Offset, q.Return, w.At)
+			j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d (event %d), but it was already missing before the fault at event %d", q.Client, r.Digest, r.Offset, q.Return, w.At)
 		}
 		if q.Synced && !j.lostSynced(p, r.Offset, q.since(), q.ledIn()) {
-			j.v.Failf("I5", j.where(p), "client %d read %016x at offset %d of a log that serves only synced records, but it was lost in a power loss", q.Client, r.Digest, r.Offset)
+			j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d of a log that serves only synced records, but it was lost in a power loss", q.Client, r.Digest, r.Offset)
 		}
 		return
 	} else if !ok && j.removed(p, r.Offset) {
 		return
 	} else if ok {
-		j.v.Failf("I5", j.where(p), "client %d read %016x at offset %d, but the log has %016x there", q.Client, r.Digest, r.Offset, final.Digest)
+		j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d, but the log has %016x there", q.Client, r.Digest, r.Offset, final.Digest)
 	} else {
-		j.v.Failf("I5", j.where(p), "client %d read %016x at offset %d, but it is missing from the log [%d, %d)", q.Client, r.Digest, r.Offset, j.h.Logs[p].Start, j.h.Logs[p].End)
+		j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d, but it is missing from the log [%d, %d)", q.Client, r.Digest, r.Offset, j.h.Logs[p].Start, j.h.Logs[p].End)
 	}
 }
 
@@ -132,14 +132,14 @@ func (j *judge) watermarks() {
 				next++
 			}
 			if high != nil && b.HighWatermark < high.HighWatermark && !j.mayRegress(j.cutBetween(p, high, b), j.mayLag(p, high, b)) {
-				j.v.Failf("I6", j.where(p), "the high watermark fell to %d (event %d, %s in epoch %d) from %d (event %d, %s in epoch %d)",
+				j.v.Failf(checker.HighWatermarkMonotonic, j.where(p), "the high watermark fell to %d (event %d, %s in epoch %d) from %d (event %d, %s in epoch %d)",
 					b.HighWatermark, b.Return, b.Node, b.LeaderEpoch, high.HighWatermark, high.Return, high.Node, high.LeaderEpoch)
 			}
 			if start != nil && b.LogStart >= 0 && b.LogStart < start.LogStart && !j.mayRegress(j.cutBetween(p, start, b), j.lagsBehind(p, start, b)) {
-				j.v.Failf("I24", j.where(p), "the log start offset fell to %d (event %d) from %d (event %d)", b.LogStart, b.Return, start.LogStart, start.Return)
+				j.v.Failf(checker.ValidLogStart, j.where(p), "the log start offset fell to %d (event %d) from %d (event %d)", b.LogStart, b.Return, start.LogStart, start.Return)
 			}
 			if b.LogStart > b.HighWatermark {
-				j.v.Failf("I14", j.where(p), "the log start offset %d is above the high watermark %d", b.LogStart, b.HighWatermark)
+				j.v.Failf(checker.LogBoundsOrdered, j.where(p), "the log start offset %d is above the high watermark %d", b.LogStart, b.HighWatermark)
 			}
 		}
 	}
@@ -204,7 +204,7 @@ func (j *judge) unseen() {
 		}
 		for _, r := range j.h.Logs[p].Records {
 			if r.Offset >= j.h.Logs[p].Start && !read[r.Offset] && !j.compacted(p, r.Offset, r.Offset+1) {
-				j.v.Failf("unseen", j.where(p), "value %016x is stored at offset %d, but the final reader never saw it", r.Digest, r.Offset)
+				j.v.Failf(checker.RecordsReadable, j.where(p), "value %016x is stored at offset %d, but the final reader never saw it", r.Digest, r.Offset)
 				break
 			}
 		}
@@ -223,7 +223,7 @@ func (j *judge) removals() {
 			j.v.Excuse(checker.Removals, checker.DamagedLog)
 		case start >= r.Before:
 		default:
-			j.v.Failf("I24", j.where(r.Partition), "the records below offset %d were deleted (event %d), but the final log starts at %d", r.Before, r.Invoke, start)
+			j.v.Failf(checker.ValidLogStart, j.where(r.Partition), "the records below offset %d were deleted (event %d), but the final log starts at %d", r.Before, r.Invoke, start)
 		}
 	}
 }

@@ -268,9 +268,9 @@ func (p problem) check() checker.Verdict {
 		one.Partition = nil
 		switch porcupine.CheckOperationsTimeout(one, part, searchLimit) {
 		case porcupine.Illegal:
-			v.Failf("linearizable", what, "the history is not linearizable: %s", story(model, part))
+			v.Failf(checker.Linearizable, what, "the history is not linearizable: %s", story(model, part))
 		case porcupine.Unknown:
-			v.Failf("linearizable", what, "the linearizability search gave up after %v on %d operations", searchLimit, len(part))
+			v.Failf(checker.Linearizable, what, "the linearizability search gave up after %v on %d operations", searchLimit, len(part))
 		}
 	}
 	return v

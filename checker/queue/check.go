@@ -67,7 +67,7 @@ func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 			if j.mayHaveLostLocks(e, g) && j.Excuse(checker.ShareLocks, checker.LostShareState) {
 				return
 			}
-			j.Failf("I44", j.Name, "%s acquires offsets %d to %d while %s holds offset %d; the limit is %d locks", g.Member, g.First, g.Last, e.Member, offset, j.MaxLocks)
+			j.Failf(checker.OneHolderPerRecord, j.Name, "%s acquires offsets %d to %d while %s holds offset %d; the limit is %d locks", g.Member, g.First, g.Last, e.Member, offset, j.MaxLocks)
 			return
 		}
 	}
@@ -77,11 +77,11 @@ func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 func (j *judge) checkReturns(g *Grant, deposed bool) {
 	j.Count(checker.ShareDeliveries, 1)
 	if g.Count < 1 || g.Count > j.DeliveryLimit {
-		j.Failf("I45", j.Name, "offset %d has delivery count %d; the limit is %d", g.First, g.Count, j.DeliveryLimit)
+		j.Failf(checker.ShareAcksHold, j.Name, "offset %d has delivery count %d; the limit is %d", g.First, g.Count, j.DeliveryLimit)
 	}
 	if i := slices.IndexFunc(g.Offsets, func(o int64) bool { return j.Markers[o].Abort }); i >= 0 && j.ReadCommitted {
 		if !j.mayBeRewritten(g.Offsets[i]) || !j.Excuse(checker.ShareDeliveries, checker.LostRecords) {
-			j.Failf("I20", j.Name, "%s acquires the aborted offset %d", g.Member, g.Offsets[i])
+			j.Failf(checker.ReadCommittedExact, j.Name, "%s acquires the aborted offset %d", g.Member, g.Offsets[i])
 		}
 	}
 	for _, a := range j.Acks {
@@ -94,7 +94,7 @@ func (j *judge) checkReturns(g *Grant, deposed bool) {
 		case j.mayHaveLost(a, g):
 			j.Excuse(checker.ShareDeliveries, checker.LostShareState)
 		default:
-			j.Failf("I45", j.Name, "%s acquires offset %d with count %d, after %s's acknowledgement of type %d for count %d was confirmed",
+			j.Failf(checker.ShareAcksHold, j.Name, "%s acquires offset %d with count %d, after %s's acknowledgement of type %d for count %d was confirmed",
 				g.Member, a.Offset, g.Count, a.Member, a.Kind, a.Count)
 		}
 		return
@@ -167,7 +167,7 @@ func (j *judge) checkFinished() {
 	letters := map[int64]DeadLetter{}
 	for _, d := range j.DeadLetters {
 		if letters[d.Offset] = d; d.Count != j.DeliveryLimit && !j.sent(d.Offset, Reject) {
-			j.Failf("I46", j.Name, "offset %d has a dead letter after only %d deliveries, although no member rejected it", d.Offset, d.Count)
+			j.Failf(checker.ShareRecordsDelivered, j.Name, "offset %d has a dead letter after only %d deliveries, although no member rejected it", d.Offset, d.Count)
 		}
 	}
 	for _, r := range j.Records {
@@ -181,9 +181,9 @@ func (j *judge) checkFinished() {
 		case j.mayBeRewritten(r.Offset), !dead && j.mayBeBack(r.Offset), !dead && j.LetterLosses.Overlap(j.firstGranted(r.Offset), math.MaxInt64):
 			j.Excuse(checker.ShareRecords, checker.LostRecords)
 		case dead:
-			j.Failf("I46", j.Name, "the dead letter of offset %d differs from its record in value", r.Offset)
+			j.Failf(checker.ShareRecordsDelivered, j.Name, "the dead letter of offset %d differs from its record in value", r.Offset)
 		default:
-			j.Failf("I46", j.Name, "the start offset %d has passed offset %d, which was not accepted and has no dead letter", j.Finished, r.Offset)
+			j.Failf(checker.ShareRecordsDelivered, j.Name, "the start offset %d has passed offset %d, which was not accepted and has no dead letter", j.Finished, r.Offset)
 			return
 		}
 	}

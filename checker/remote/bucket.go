@@ -77,14 +77,14 @@ func (b *Bucket) Put(key string, object []byte, v *checker.Verdict) (log *Log, a
 	old, existed := b.objects[key]
 	if b.objects[key] = object; kind != ManifestKind {
 		if existed && !bytes.Equal(old, object) {
-			v.Failf("I37", key, "is overwritten")
+			v.Failf(checker.ValidManifest, key, "is overwritten")
 		}
 		return nil, nil
 	}
 	log, added, err := b.commit(at, object)
 	if b.Live(at) {
 		if v.Count(checker.Manifests, 1); err != nil {
-			v.Failf("I37", key, "%v", err)
+			v.Failf(checker.ValidManifest, key, "%v", err)
 		}
 	}
 	return log, added
@@ -94,9 +94,9 @@ func (b *Bucket) Put(key string, object []byte, v *checker.Verdict) (log *Log, a
 func (b *Bucket) Delete(key string, v *checker.Verdict) {
 	delete(b.objects, key)
 	if b.Needs(key) {
-		v.Failf("I37", key, "is deleted while its partition needs it")
+		v.Failf(checker.ValidManifest, key, "is deleted while its partition needs it")
 	} else if at, _, ours := ParseKey(key); ours && b.Live(at) && sequenceOf(key) > b.Log(at).ID.Sequence {
-		v.Failf("I37", key, "is deleted while manifest %d may still be replaced by one that lists it", b.Log(at).ID.Sequence)
+		v.Failf(checker.ValidManifest, key, "is deleted while manifest %d may still be replaced by one that lists it", b.Log(at).ID.Sequence)
 	}
 }
 

@@ -26,14 +26,14 @@ func (p *Partition) CheckSealed(recoveryPoint int64, o Options) checker.Verdict 
 			p.Stored().checkTimeIndex(&found, i)
 		}
 		if s := p.Segments[i+1].Base; slices.Contains(p.BadSnapshots, s) {
-			found.Failf("I16", fmt.Sprintf("%s/%020d.snapshot", p.Name, s), "is damaged")
+			found.Failf(checker.RecoveryKeepsPrefix, fmt.Sprintf("%s/%020d.snapshot", p.Name, s), "is damaged")
 		}
 	}
 	if v.Add(&found.Tally); unindexed {
 		v.Excuse(checker.DurableFiles, checker.MissingIndexes)
 	}
 	for _, x := range found.Violations {
-		v.Failf("I16", x.Where, "a crash damaged data below the recovery point %d: %s", recoveryPoint, x.Text)
+		v.Failf(checker.RecoveryKeepsPrefix, x.Where, "a crash damaged data below the recovery point %d: %s", recoveryPoint, x.Text)
 	}
 	return v
 }
@@ -52,7 +52,7 @@ func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 	}
 	old, now := &r.before.Segments[i], &after.Segments[j]
 	if now.End == old.End && int64(len(now.Log)) > now.End && string(now.Log[now.End:]) == string(old.Log[old.End:]) {
-		v.Failf("I16", after.Name, "the torn tail of %d bytes at position %d was not truncated: %s", int64(len(now.Log))-now.End, now.End, old.Why)
+		v.Failf(checker.RecoveryKeepsPrefix, after.Name, "the torn tail of %d bytes at position %d was not truncated: %s", int64(len(now.Log))-now.End, now.End, old.Why)
 	}
 	return v
 }
@@ -65,9 +65,9 @@ func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 		s := &r.before.Segments[i]
 		j := slices.IndexFunc(after.Segments, func(a Segment) bool { return a.Base == s.Base })
 		if j < 0 {
-			v.Failf("I16", after.Name, "%s; segment %d was removed", r.Corrupt, s.Base)
+			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "%s; segment %d was removed", r.Corrupt, s.Base)
 		} else if len(after.Segments[j].Log) < len(s.Log) {
-			v.Failf("I16", after.Name, "%s; segment %d was truncated from %d to %d bytes", r.Corrupt, s.Base, len(s.Log), len(after.Segments[j].Log))
+			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "%s; segment %d was truncated from %d to %d bytes", r.Corrupt, s.Base, len(s.Log), len(after.Segments[j].Log))
 		}
 	}
 	return v
@@ -80,7 +80,7 @@ func (p *Partition) checkSizes(v *checker.Verdict, o Options) {
 			continue // a delete horizon lengthens the timestamps of its batch
 		}
 		if n := int64(len(p.Segments[i].Log)); o.SegmentBytes > 0 && n > o.SegmentBytes {
-			v.Failf("S2", fmt.Sprintf("%s/%020d.log", p.Name, p.Segments[i].Base), "has %d bytes, more than segment.bytes (%d)", n, o.SegmentBytes)
+			v.Failf(checker.SegmentsRoll, fmt.Sprintf("%s/%020d.log", p.Name, p.Segments[i].Base), "has %d bytes, more than segment.bytes (%d)", n, o.SegmentBytes)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 	a.expired = nil
 	after, _, why := logfile.Scan(s.Log)
 	if why != "" || len(after) == 0 {
-		v.Failf("I23", p.Name, "compacted segment %d has %d batches: %s", s.Base, len(after), why)
+		v.Failf(checker.CompactionKeepsLatest, p.Name, "compacted segment %d has %d batches: %s", s.Base, len(after), why)
 		return 0, v
 	}
 	end := after[len(after)-1].Last + 1
@@ -40,7 +40,7 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 		return slices.ContainsFunc(p.Segments, func(x Segment) bool { return x.Base == offset })
 	}
 	if !begins(s.Base) || !begins(end) {
-		v.Failf("I23", p.Name, "compacted segment [%d, %d) does not match sealed segments of the log, which ends at %d", s.Base, end, p.LogEndOffset())
+		v.Failf(checker.CompactionKeepsLatest, p.Name, "compacted segment [%d, %d) does not match sealed segments of the log, which ends at %d", s.Base, end, p.LogEndOffset())
 		return 0, v
 	}
 	c := swapCheck{Swap: s, a: a, name: p.Name, reliesOn: end, kept: map[string]bool{}, open: map[int64]bool{}}
@@ -99,7 +99,9 @@ type swapCheck struct {
 	open map[int64]bool  // producers with a transactional batch after their last marker
 }
 
-func (c *swapCheck) failf(format string, args ...any) { c.v.Failf("I23", c.name, format, args...) }
+func (c *swapCheck) failf(format string, args ...any) {
+	c.v.Failf(checker.CompactionKeepsLatest, c.name, format, args...)
+}
 
 func (c *swapCheck) survey(p *Partition) {
 	c.aborted, c.writes, c.last, c.stable = map[int64]bool{}, map[string][]int64{}, map[int64]int64{}, math.MaxInt64
@@ -169,7 +171,7 @@ func (c *swapCheck) compare(was, now *logfile.Batch) {
 		defer c.stays(now)
 	}
 	if base, ok := c.last[was.ProducerID]; ok && base == was.Base && (now == nil || now.ProducerID < 0) && !c.expired(was.ProducerID) {
-		c.v.Failf("I17", c.name, "compaction dropped batch %d-%d, the last of producer %d", was.Base, was.Last, was.ProducerID)
+		c.v.Failf(checker.ProducerStateMatchesLog, c.name, "compaction dropped batch %d-%d, the last of producer %d", was.Base, was.Last, was.ProducerID)
 	}
 	for _, r := range c.a.records(was) {
 		if len(left) > 0 && sameRecord(r, left[0]) {
@@ -253,7 +255,7 @@ func (p *Partition) CheckCleanerOffset(offset int64) (v checker.Verdict) {
 		records, _ := b.Records()
 		for _, r := range records {
 			if first, twice := seen[string(r.Key)]; twice && r.Offset < offset {
-				v.Failf("I23", p.Name, "key %q is at offsets %d and %d, but the log is marked as clean below %d", r.Key, first, r.Offset, offset)
+				v.Failf(checker.CompactionKeepsLatest, p.Name, "key %q is at offsets %d and %d, but the log is marked as clean below %d", r.Key, first, r.Offset, offset)
 			}
 			seen[string(r.Key)] = r.Offset
 		}

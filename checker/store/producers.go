@@ -129,12 +129,12 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 			states = append(states, state{id: b.ProducerID})
 			i = len(states) - 1
 		} else if s := states[i]; b.ProducerEpoch < s.epoch && !p.forgot(v, &o, &s.last, b, s.lastMs) {
-			v.Failf("I10", p.Name, "producer %d: epoch %d at offset %d follows the higher epoch %d", b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
+			v.Failf(checker.EpochsMonotonic, p.Name, "producer %d: epoch %d at offset %d follows the higher epoch %d", b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
 		} else if b.ProducerEpoch == s.epoch && b.BaseSequence != s.next && !p.forgot(v, &o, &s.last, b, s.lastMs) {
-			v.Failf("I18", p.Name, "producer %d epoch %d: sequence %d at offset %d, want %d (after batch %d-%d)",
+			v.Failf(checker.SequencesContiguous, p.Name, "producer %d epoch %d: sequence %d at offset %d, want %d (after batch %d-%d)",
 				b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base, s.next, s.last.Base, s.last.Last)
 		} else if b.ProducerEpoch > s.epoch && b.BaseSequence != 0 && !p.forgot(v, &o, &s.last, b, s.lastMs) {
-			v.Failf("I18", p.Name, "producer %d: epoch %d begins with sequence %d at offset %d, want sequence 0", b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
+			v.Failf(checker.SequencesContiguous, p.Name, "producer %d: epoch %d begins with sequence %d at offset %d, want sequence 0", b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
 		}
 		states[i] = state{b.ProducerID, b.ProducerEpoch, logfile.Add(b.LastSequence(), 1), *b, p.ExpiryMs(b)}
 	})
@@ -145,7 +145,7 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 // have none above are passed over.
 func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 	if end := p.LogEndOffset(); o.Closed && end > 0 && !slices.ContainsFunc(p.Snapshots, func(s Snapshot) bool { return s.Offset == end }) {
-		v.Failf("I17", p.Name, "the log was closed at end offset %d without a producer snapshot there", end)
+		v.Failf(checker.ProducerStateMatchesLog, p.Name, "the log was closed at end offset %d without a producer snapshot there", end)
 	}
 	for _, s := range p.Snapshots {
 		where := fmt.Sprintf("%s/%020d.snapshot", p.Name, s.Offset)
@@ -153,7 +153,7 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 			continue
 		}
 		if s.Offset > p.LogEndOffset() {
-			v.Failf("I17", where, "the snapshot is beyond the log end offset %d", p.LogEndOffset())
+			v.Failf(checker.ProducerStateMatchesLog, where, "the snapshot is beyond the log end offset %d", p.LogEndOffset())
 			continue
 		}
 		var want []logfile.Batch
@@ -185,7 +185,7 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 			case (i < 0 || s.Entries[i].LastOffset < w.Last) && p.archive.mayLack(&w):
 				v.Excuse(checker.Snapshots, checker.CompactedBatch)
 			default:
-				v.Failf("I17", where, "%s", problem)
+				v.Failf(checker.ProducerStateMatchesLog, where, "%s", problem)
 			}
 		}
 	}

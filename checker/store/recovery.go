@@ -101,15 +101,15 @@ func (r Recovered) CheckRecovered(after *Partition, failed bool) checker.Verdict
 		got, ok := find(stored, want.base)
 		switch {
 		case !ok:
-			v.Failf("I16", after.Name, "batch %d-%d was valid on disk below the expected end offset %d, but is missing after recovery", want.base, want.last, r.LogEndOffset)
+			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "batch %d-%d was valid on disk below the expected end offset %d, but is missing after recovery", want.base, want.last, r.LogEndOffset)
 			return v
 		case !bytes.Equal(got.raw, want.raw):
-			v.Failf("I16", after.Name, "recovery changed batch %d-%d", want.base, want.last)
+			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "recovery changed batch %d-%d", want.base, want.last)
 			return v
 		}
 	}
 	if end := after.LogEndOffset(); end < r.LogEndOffset {
-		v.Failf("I16", after.Name, "the log ends at %d after recovery, but its valid batches reached %d", end, r.LogEndOffset)
+		v.Failf(checker.RecoveryKeepsPrefix, after.Name, "the log ends at %d after recovery, but its valid batches reached %d", end, r.LogEndOffset)
 	}
 	return v
 }

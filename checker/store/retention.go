@@ -31,7 +31,7 @@ func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs i
 					(x.RetentionMs >= 0 && latestMs-r.Timestamp > x.RetentionMs || x.RetentionBytes >= 0 && left >= x.RetentionBytes)
 			}
 			if r.Offset >= from && r.Offset < to && !slices.ContainsFunc(policies, allows) {
-				v.Failf("I24", p.Name, "the log start offset moves from %d to %d, but retention must keep offset %d, which is %d ms old and followed by %d bytes; policies: %+v",
+				v.Failf(checker.ValidLogStart, p.Name, "the log start offset moves from %d to %d, but retention must keep offset %d, which is %d ms old and followed by %d bytes; policies: %+v",
 					from, to, r.Offset, latestMs-r.Timestamp, left, policies)
 				return
 			}
@@ -66,7 +66,7 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 		newest = max(newest, b.MaxTs)
 	}
 	if left := p.bytesAbove(oldest[len(oldest)-1].Last); x.RetentionBytes >= 0 && left >= x.RetentionBytes || x.RetentionMs >= 0 && nowMs-newest > x.RetentionMs {
-		v.Failf("I24", p.Name, "segment %d is %d ms old and followed by %d bytes, but retention did not delete it; policy: %+v", p.Segments[0].Base, nowMs-newest, left, x)
+		v.Failf(checker.ValidLogStart, p.Name, "segment %d is %d ms old and followed by %d bytes, but retention did not delete it; policy: %+v", p.Segments[0].Base, nowMs-newest, left, x)
 	}
 	return v
 }

@@ -112,7 +112,7 @@ func Parse(name string, files []File) (*Partition, checker.Verdict) {
 		if f.Name == "leader-epoch-checkpoint" {
 			p.HasEpochs = true
 			if err := p.parseEpochs(string(f.Data)); err != nil {
-				v.Failf("I12", name, "leader-epoch-checkpoint: %v", err)
+				v.Failf(checker.ValidEpochCache, name, "leader-epoch-checkpoint: %v", err)
 			}
 		}
 		base, ext, ok := segmentName(f.Name)
@@ -123,7 +123,7 @@ func Parse(name string, files []File) (*Partition, checker.Verdict) {
 		case ext == "snapshot":
 			snap, err := parseSnapshot(base, f.Data)
 			if err != nil {
-				v.Failf("I17", name, "%s: %v", f.Name, err)
+				v.Failf(checker.ProducerStateMatchesLog, name, "%s: %v", f.Name, err)
 				p.BadSnapshots = append(p.BadSnapshots, base)
 				continue
 			}
@@ -231,22 +231,22 @@ func (p *Partition) checkOffsets(v *checker.Verdict) {
 		s := &p.Segments[i]
 		where := fmt.Sprintf("%s/%020d.log", p.Name, s.Base)
 		if s.Why != "" {
-			v.Failf("I11", where, "the bytes at position %d are not a valid batch: %s", s.End, s.Why)
+			v.Failf(checker.OffsetsContiguous, where, "the bytes at position %d are not a valid batch: %s", s.End, s.Why)
 		}
 		if next >= 0 && s.Base != next {
-			v.Failf("I11", where, "does not start where the previous segment ends, at offset %d", next)
+			v.Failf(checker.OffsetsContiguous, where, "does not start where the previous segment ends, at offset %d", next)
 		}
 		next = s.Base
 		for j := range s.Batches {
 			b := &s.Batches[j]
 			if b.Base != next {
-				v.Failf("I11", where, "found batch %d-%d at position %d, want one that starts at offset %d", b.Base, b.Last, b.Pos, next)
+				v.Failf(checker.OffsetsContiguous, where, "found batch %d-%d at position %d, want one that starts at offset %d", b.Base, b.Last, b.Pos, next)
 			}
 			if next = b.Last + 1; isGap(b) {
 				continue
 			}
 			if int64(b.Count) != b.Last-b.Base+1 {
-				v.Failf("I11", where, "batch %d-%d has the wrong record count %d", b.Base, b.Last, b.Count)
+				v.Failf(checker.OffsetsContiguous, where, "batch %d-%d has the wrong record count %d", b.Base, b.Last, b.Count)
 			}
 			p.checkRecords(v, where, b)
 		}
@@ -256,19 +256,19 @@ func (p *Partition) checkOffsets(v *checker.Verdict) {
 func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Batch) {
 	records, err := b.Records()
 	if err != nil {
-		v.Failf("I11", where, "batch %d-%d: %v", b.Base, b.Last, err)
+		v.Failf(checker.OffsetsContiguous, where, "batch %d-%d: %v", b.Base, b.Last, err)
 		return
 	}
 	maxTs := int64(-1)
 	for i, r := range records {
 		if r.Offset != b.Base+int64(i) {
-			v.Failf("I11", where, "record %d of batch %d-%d has offset %d", i, b.Base, b.Last, r.Offset)
+			v.Failf(checker.OffsetsContiguous, where, "record %d of batch %d-%d has offset %d", i, b.Base, b.Last, r.Offset)
 			return
 		}
 		maxTs = max(maxTs, r.Timestamp)
 	}
 	if len(records) > 0 && maxTs != b.MaxTs {
-		v.Failf("I13", where, "the header of batch %d-%d has the largest timestamp %d, but its records have %d", b.Base, b.Last, b.MaxTs, maxTs)
+		v.Failf(checker.ValidIndexes, where, "the header of batch %d-%d has the largest timestamp %d, but its records have %d", b.Base, b.Last, b.MaxTs, maxTs)
 	}
 }
 
@@ -279,18 +279,18 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if !p.HasEpochs {
 		if o.Closed && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) &&
 			!(o.LostEpochs && p.LogEndOffset() <= o.LogStartOffset && excuseOne(v, checker.DurableFiles, checker.LostEpochs)) {
-			v.Failf("I12", p.Name, "a log that ends at %d has no leader-epoch-checkpoint", p.LogEndOffset())
+			v.Failf(checker.ValidEpochCache, p.Name, "a log that ends at %d has no leader-epoch-checkpoint", p.LogEndOffset())
 		}
 		return
 	}
 	for i := 1; i < len(p.Epochs); i++ {
 		a, b := p.Epochs[i-1], p.Epochs[i]
 		if b.Epoch <= a.Epoch || b.Start <= a.Start {
-			v.Failf("I12", p.Name, "the leader epoch cache does not increase: epoch %d at offset %d is followed by epoch %d at offset %d", a.Epoch, a.Start, b.Epoch, b.Start)
+			v.Failf(checker.ValidEpochCache, p.Name, "the leader epoch cache does not increase: epoch %d at offset %d is followed by epoch %d at offset %d", a.Epoch, a.Start, b.Epoch, b.Start)
 		}
 	}
 	if len(p.Epochs) > 0 && o.Closed && p.Epochs[0].Start < o.LogStartOffset-1 {
-		v.Failf("I12", p.Name, "the leader epoch cache begins with epoch %d at offset %d, below the log start offset %d", p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
+		v.Failf(checker.ValidEpochCache, p.Name, "the leader epoch cache begins with epoch %d at offset %d, below the log start offset %d", p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
 	}
 	last, first, next := int32(-1), true, int64(0)
 	p.Batches(func(b *logfile.Batch) {
@@ -300,7 +300,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		}
 		next = b.Last + 1
 		if b.Epoch < last {
-			v.Failf("I12", p.Name, "batch %d-%d of epoch %d follows the higher epoch %d", b.Base, b.Last, b.Epoch, last)
+			v.Failf(checker.ValidEpochCache, p.Name, "batch %d-%d of epoch %d follows the higher epoch %d", b.Base, b.Last, b.Epoch, last)
 		}
 		if b.Epoch == last || b.Last < o.LogStartOffset {
 			return
@@ -309,13 +309,13 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		i := slices.IndexFunc(p.Epochs, func(e Epoch) bool { return e.Epoch == b.Epoch })
 		switch {
 		case i < 0:
-			v.Failf("I12", p.Name, "batch %d-%d has epoch %d, which the leader epoch cache lacks: %v", b.Base, b.Last, b.Epoch, p.Epochs)
+			v.Failf(checker.ValidEpochCache, p.Name, "batch %d-%d has epoch %d, which the leader epoch cache lacks: %v", b.Base, b.Last, b.Epoch, p.Epochs)
 		case p.Epochs[i].Start == b.Base:
 		case first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1):
 		case from <= p.Epochs[i].Start && p.Epochs[i].Start < b.Base:
 			excuseOne(v, checker.DurableFiles, checker.RepairedGap)
 		default:
-			v.Failf("I12", p.Name, "epoch %d begins with batch %d, but the leader epoch cache has offset %d", b.Epoch, b.Base, p.Epochs[i].Start)
+			v.Failf(checker.ValidEpochCache, p.Name, "epoch %d begins with batch %d, but the leader epoch cache has offset %d", b.Epoch, b.Base, p.Epochs[i].Start)
 		}
 		first = false
 	})
@@ -328,7 +328,7 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 	sealed := i+1 < len(p.Segments) || o.Closed
 	if !s.HasIndex {
 		if sealed {
-			v.Failf("I13", where, "is missing")
+			v.Failf(checker.ValidIndexes, where, "is missing")
 		}
 		return
 	}
@@ -345,11 +345,11 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 		off := s.Base + int64(e.rel)
 		j, found := slices.BinarySearchFunc(s.Batches, int64(e.pos), func(b logfile.Batch, pos int64) int { return cmp.Compare(b.Pos, pos) })
 		if !found || s.Batches[j].Last != off {
-			v.Failf("I13", where, "entry %d maps offset %d to position %d, where no batch with that last offset starts", k, off, e.pos)
+			v.Failf(checker.ValidIndexes, where, "entry %d maps offset %d to position %d, where no batch with that last offset starts", k, off, e.pos)
 			return
 		}
 		if k > 0 && (e.rel <= got[k-1].rel || e.pos <= got[k-1].pos) {
-			v.Failf("I13", where, "entry %d (%d, %d) is not above the previous entry (%d, %d)", k, e.rel, e.pos, got[k-1].rel, got[k-1].pos)
+			v.Failf(checker.ValidIndexes, where, "entry %d (%d, %d) is not above the previous entry (%d, %d)", k, e.rel, e.pos, got[k-1].rel, got[k-1].pos)
 		}
 	}
 	if !sealed || o.IndexIntervalBytes == 0 {
@@ -366,7 +366,7 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 	}
 	if !slices.Equal(got, want) && !(slices.Contains(o.Repaired, s.Base) && excuseOne(v, checker.DurableFiles, checker.RepairedIndex)) {
 		i := differ(got, want)
-		v.Failf("I13", where, "has %d entries, but an index rebuilt with an interval of %d has %d; they differ from entry %d on: %v, %v",
+		v.Failf(checker.ValidIndexes, where, "has %d entries, but an index rebuilt with an interval of %d has %d; they differ from entry %d on: %v, %v",
 			len(got), o.IndexIntervalBytes, len(want), i, got[i:min(i+2, len(got))], want[i:min(i+2, len(want))])
 	}
 }
@@ -398,7 +398,7 @@ func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 			break
 		}
 		if ts < lastTs || rel < lastOff {
-			v.Failf("I13", where, "entry (%d, %d) is below the previous entry (%d, %d)", ts, rel, lastTs, lastOff)
+			v.Failf(checker.ValidIndexes, where, "entry (%d, %d) is below the previous entry (%d, %d)", ts, rel, lastTs, lastOff)
 			return
 		}
 		lastTs, lastOff = ts, rel
@@ -411,7 +411,7 @@ func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 			within = within || s.Batches[j].Last >= s.Base+rel
 		}
 		if !within || largest > ts || largest < ts {
-			v.Failf("I13", where, "an entry has timestamp %d at offset %d, but the largest timestamp up to there is %d (offset in the segment: %v)", ts, s.Base+rel, largest, within)
+			v.Failf(checker.ValidIndexes, where, "an entry has timestamp %d at offset %d, but the largest timestamp up to there is %d (offset in the segment: %v)", ts, s.Base+rel, largest, within)
 			return
 		}
 	}

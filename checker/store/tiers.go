@@ -29,7 +29,7 @@ func (p *Partition) Local() *Partition {
 func (p *Partition) CheckSnapshot(snapshot []byte, o Options) (v checker.Verdict) {
 	s, err := parseSnapshot(p.LogEndOffset(), snapshot)
 	if err != nil {
-		v.Failf("I17", p.Name, "the producer snapshot at offset %d: %v", s.Offset, err)
+		v.Failf(checker.ProducerStateMatchesLog, p.Name, "the producer snapshot at offset %d: %v", s.Offset, err)
 		return v
 	}
 	with := *p

@@ -52,14 +52,14 @@ func CompareViews(replicas []Replica, losses checker.Losses) (v checker.Verdict)
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		i := slices.IndexFunc(views, func(o view) bool { return o.offset(key) != views[0].offset(key) })
 		if why, ok := x.keys[key]; i >= 0 && !(ok && v.Excuse(checker.Views, why)) {
-			v.Failf("I1", first.Log.Name, "a reader finds key %q at offset %d on node %d and at offset %d on node %d (-1: deleted)",
+			v.Failf(checker.ReplicasMatch, first.Log.Name, "a reader finds key %q at offset %d on node %d and at offset %d on node %d (-1: deleted)",
 				key, views[0].offset(key), first.Node, views[i].offset(key), replicas[i].Node)
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(producers)) {
 		i := slices.IndexFunc(views, func(o view) bool { return (o.open[id] == nil) != (views[0].open[id] == nil) })
 		if why, ok := x.producers[id]; i >= 0 && !(ok && v.Excuse(checker.Views, why)) {
-			v.Failf("I1", first.Log.Name, "the transaction of producer %d is open on only one of nodes %d and %d", id, first.Node, replicas[i].Node)
+			v.Failf(checker.ReplicasMatch, first.Log.Name, "the transaction of producer %d is open on only one of nodes %d and %d", id, first.Node, replicas[i].Node)
 		}
 	}
 	return v

@@ -69,15 +69,15 @@ func (j *judge) replay(log Log) {
 		}
 		records, err := b.Records()
 		if err != nil {
-			j.Failf("I11", log.Name, "offset %d: %v", b.Base, err)
+			j.Failf(checker.OffsetsContiguous, log.Name, "offset %d: %v", b.Base, err)
 		}
 		for _, r := range records {
 			value := string(r.Value)
 			if stored[value] && !j.lost(value) {
-				j.Failf("I18", log.Name, "record %s is stored again at offset %d", value, r.Offset)
+				j.Failf(checker.SequencesContiguous, log.Name, "record %s is stored again at offset %d", value, r.Offset)
 			}
 			if len(pending) > 0 && j.writers[pending[len(pending)-1].Value] != j.writers[value] && !j.lost(pending[len(pending)-1].Value) && !j.lost(value) {
-				j.Failf("I19", log.Name, "%v, open since offset %d, has no marker before %v writes at offset %d",
+				j.Failf(checker.MarkersMatchDecision, log.Name, "%v, open since offset %d, has no marker before %v writes at offset %d",
 					j.writers[pending[0].Value], pending[0].Offset, j.writers[value], r.Offset)
 			}
 			stored[value], pending = true, append(pending, Record{r.Offset, string(r.Key), value})
@@ -86,7 +86,7 @@ func (j *judge) replay(log Log) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(open)) {
 		if i := slices.IndexFunc(open[id], func(r Record) bool { return !j.lost(r.Value) }); i >= 0 {
-			j.Failf("I21", log.Name, "%v (producer %d) is still open from offset %d", j.writers[open[id][i].Value], id, open[id][i].Offset)
+			j.Failf(checker.TransactionsEnd, log.Name, "%v (producer %d) is still open from offset %d", j.writers[open[id][i].Value], id, open[id][i].Offset)
 		}
 	}
 	slices.SortFunc(visible, func(a, b Record) int { return cmp.Compare(a.Offset, b.Offset) })
@@ -112,13 +112,13 @@ func (j *judge) checkAtomic(x *Txn) {
 	switch {
 	case j.excused[x]:
 	case j.committed[x] && x.Outcome == Aborted:
-		j.Failf("I19", x.String(), "is committed, although its producer never requested a commit")
+		j.Failf(checker.MarkersMatchDecision, x.String(), "is committed, although its producer never requested a commit")
 	case !j.committed[x] && x.Outcome == Committed:
-		j.Failf("I19", x.String(), "is not committed, though the commit was acknowledged")
+		j.Failf(checker.MarkersMatchDecision, x.String(), "is not committed, though the commit was acknowledged")
 	case j.committed[x]:
 		for _, w := range x.Writes {
 			if visible, ok := j.visible[w.Log]; ok && !slices.Contains(between(visible, w.Offset, w.Offset+1), w.Record) {
-				j.Failf("torn-transaction", x.String(), "is committed without its record at offset %d of %s", w.Offset, w.Log)
+				j.Failf(checker.NoTornTransaction, x.String(), "is committed without its record at offset %d of %s", w.Offset, w.Log)
 			}
 		}
 	}
@@ -131,13 +131,13 @@ func (j *judge) checkPoll(p Poll) bool {
 		if x := j.writers[r.Value]; j.excused[x] {
 			partly = partly || j.visible[p.Log] == nil
 		} else if !j.committed[x] {
-			j.Failf("G1a", p.Log, "offset %d was read, but %v is aborted", r.Offset, x)
+			j.Failf(checker.NoFailedWriteStored, p.Log, "offset %d was read, but %v is aborted", r.Offset, x)
 		} else if j.early[r.Value] {
-			j.Failf("I20", p.Log, "offset %d was read while %v was open", r.Offset, x)
+			j.Failf(checker.ReadCommittedExact, p.Log, "offset %d was read while %v was open", r.Offset, x)
 		}
 	}
 	if p.LastStable > p.HighWatermark || p.Next > max(p.From, p.LastStable) {
-		j.Failf("I20", p.Log, "a poll reached offset %d with last stable offset %d and high watermark %d", p.Next, p.LastStable, p.HighWatermark)
+		j.Failf(checker.ReadCommittedExact, p.Log, "a poll reached offset %d with last stable offset %d and high watermark %d", p.Next, p.LastStable, p.HighWatermark)
 	}
 	if visible, ok := j.visible[p.Log]; ok {
 		got, want := p.Records, between(visible, p.From, p.Next)
@@ -148,7 +148,7 @@ func (j *judge) checkPoll(p Poll) bool {
 			partly = len(got)+len(want) < all
 		}
 		if !slices.Equal(got, want) {
-			j.Failf("I20", p.Log, "a poll of [%d, %d) returned %v, want the committed records %v", p.From, p.Next, got, want)
+			j.Failf(checker.ReadCommittedExact, p.Log, "a poll of [%d, %d) returned %v, want the committed records %v", p.From, p.Next, got, want)
 		}
 	}
 	return !partly
@@ -164,7 +164,7 @@ func (j *judge) checkCycles() {
 			return
 		}
 		if i := slices.Index(path, x); i >= 0 {
-			j.Failf("G1c", x.String(), "the transactions %v form a cycle: each read a record of the next", path[i:])
+			j.Failf(checker.NoReadCycle, x.String(), "the transactions %v form a cycle: each read a record of the next", path[i:])
 			return
 		}
 		for _, r := range x.Reads {
@@ -192,7 +192,7 @@ func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 			want = []int64{-1}
 		}
 		if !slices.Contains(want, got) && (got >= 0 || !j.excuseMissingOffset(id)) {
-			j.Failf("I28", id, "%s found offset %d; the last committed transaction stored %d", reader, got, want)
+			j.Failf(checker.OffsetsLinearizable, id, "%s found offset %d; the last committed transaction stored %d", reader, got, want)
 		}
 	}
 	for _, x := range j.txns {
@@ -257,7 +257,7 @@ func (j *judge) checkTables() {
 		}
 		j.Count(checker.Tables, len(want)+len(gone))
 		if !maps.Equal(got, want) {
-			j.Failf("I23", log, "the latest records by key are %v, want the committed records %v", got, want)
+			j.Failf(checker.CompactionKeepsLatest, log, "the latest records by key are %v, want the committed records %v", got, want)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (j *judge) checkStateLogs(logs []Log) {
 	for _, id := range slices.Sorted(maps.Keys(j.States)) {
 		// The id may have expired after it was described.
 		if stored := final[id]; stored != j.States[id] && stored != (State{}) {
-			j.Failf("I22", id, "DescribeTransactions returned %v, but the transaction log ends with %v", j.States[id], stored)
+			j.Failf(checker.TransactionStateDurable, id, "DescribeTransactions returned %v, but the transaction log ends with %v", j.States[id], stored)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func (j *judge) replayStates(log Log, final map[string]State) {
 	for _, b := range log.Batches {
 		records, err := b.Records()
 		if err != nil {
-			j.Failf("I22", log.Name, "offset %d: %v", b.Base, err)
+			j.Failf(checker.TransactionStateDurable, log.Name, "offset %d: %v", b.Base, err)
 		}
 		for _, r := range records {
 			if r.Offset != next {
@@ -62,11 +62,11 @@ func (j *judge) replayStates(log Log, final map[string]State) {
 			before, known := sinceGap[id]
 			switch step := int(now.Epoch) - int(before.Epoch); {
 			case err != nil:
-				j.Failf("I22", log.Name, "offset %d: %v", r.Offset, err)
+				j.Failf(checker.TransactionStateDurable, log.Name, "offset %d: %v", r.Offset, err)
 			case known && !follows(before.Name, now.Name):
-				j.Failf("I22", log.Name, "offset %d: %s goes from %v to %v", r.Offset, id, before, now)
+				j.Failf(checker.TransactionStateDurable, log.Name, "offset %d: %s goes from %v to %v", r.Offset, id, before, now)
 			case before.Name != "" && now.Name != "" && now.ProducerID == before.ProducerID && step != 0 && step != 1:
-				j.Failf("I10", log.Name, "offset %d: the producer epoch of %s goes from %d to %d", r.Offset, id, before.Epoch, now.Epoch)
+				j.Failf(checker.EpochsMonotonic, log.Name, "offset %d: the producer epoch of %s goes from %d to %d", r.Offset, id, before.Epoch, now.Epoch)
 			}
 			sinceGap[id], final[id] = now, now
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/checker/linear"
 	"seedlog/clock/task"
@@ -289,7 +290,7 @@ func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before 
 		c.Rec.Removed(removal)
 	}
 	if r.ErrorCode == 0 && r.LowWatermark < before {
-		c.Rec.Unless(log, before, "I24", "DeleteRecords below offset %d succeeded with the low watermark %d", before, r.LowWatermark)
+		c.Rec.Unless(log, before, checker.ValidLogStart, "DeleteRecords below offset %d succeeded with the low watermark %d", before, r.LowWatermark)
 	}
 	return nil
 }

@@ -274,7 +274,7 @@ func (c *Consumer) nothing(src *source, resp *kmsg.FetchResponse) {
 		}
 	}
 	if bytes > 0 && !whole {
-		c.Rec.Failf("I29", c.Name, "client %d fetched %d bytes without one complete batch", c.ID, bytes)
+		c.Rec.Failf(checker.FetchesComplete, c.Name, "client %d fetched %d bytes without one complete batch", c.ID, bytes)
 	}
 	for _, p := range src.mine(c) {
 		if bytes == 0 && p.inAsk && p.told > p.inFrom && !c.Rec.ExcuseDownload(c.Rec.Name(p.log), src.addr, p.inFrom) {
@@ -291,10 +291,10 @@ func (c *Consumer) dry(p *position) {
 		return
 	}
 	if c.Routes != nil {
-		c.Rec.Unless(p.log, p.told, "I29", format, c.ID, p.inFrom, p.told)
+		c.Rec.Unless(p.log, p.told, checker.FetchesComplete, format, c.ID, p.inFrom, p.told)
 		return
 	}
-	c.Rec.Failf("I29", PartitionName(history.Partition{Topic: p.topic.Name, Index: p.index}), format, c.ID, p.inFrom, p.told)
+	c.Rec.Failf(checker.FetchesComplete, PartitionName(history.Partition{Topic: p.topic.Name, Index: p.index}), format, c.ID, p.inFrom, p.told)
 }
 
 func (c *Consumer) find(name string, id [16]byte, index int32) *position {
@@ -334,7 +334,7 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 	}
 	seen, next, epoch, why := seenFrom(r.RecordBatches, p.inFrom)
 	if why != "" {
-		c.Rec.Failf("I29", where, "client %d fetched from offset %d and got an invalid batch: %s", c.ID, p.inFrom, why)
+		c.Rec.Failf(checker.FetchesComplete, where, "client %d fetched from offset %d and got an invalid batch: %s", c.ID, p.inFrom, why)
 	}
 	start := r.LogStartOffset
 	if c.Version < 5 {
@@ -350,7 +350,7 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 		c.Rec.countRemoteRead(where, src.addr, p.inFrom)
 	}
 	if next > p.inFrom && p.next > r.HighWatermark && r.HighWatermark >= 0 {
-		c.Rec.Failf("I5", where, "client %d read up to offset %d, above the high watermark %d of the same response", c.ID, p.next, r.HighWatermark)
+		c.Rec.Failf(checker.ReadRecordsStay, where, "client %d read up to offset %d, above the high watermark %d of the same response", c.ID, p.next, r.HighWatermark)
 	}
 	if p.read, p.high = true, r.HighWatermark; c.ToEnd && !c.atEnd(p) {
 		c.Rec.Note(c.ID, "%s is read up to offset %d; its high watermark is %d and its end offset %d", where, p.next, r.HighWatermark, c.Ends[p.log])
@@ -401,7 +401,7 @@ func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 		// A loss may have ended the log below the position, or lowered its start since the fetch.
 		now := c.Rec.Stamp()
 		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
-		c.Rec.unlessCut(p.log, excuses, "I29", "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.inFrom, start, end)
+		c.Rec.unlessCut(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.inFrom, start, end)
 	}
 	return nil
 }
@@ -453,7 +453,7 @@ func listOffset(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when i
 	}
 	r := resp.(*kmsg.ListOffsetsResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		e.Rec.Failf("I30", topic.Name, "the ListOffsets response has %d topics, want one topic with one partition", len(r.Topics))
+		e.Rec.Failf(checker.TimelyResponses, topic.Name, "the ListOffsets response has %d topics, want one topic with one partition", len(r.Topics))
 		return -1, -1, nil
 	}
 	p := r.Topics[0].Partitions[0]

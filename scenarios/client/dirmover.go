@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 )
 
@@ -34,7 +35,7 @@ func (m *DirMover) Run(t *task.T) {
 		if err != nil {
 			continue
 		}
-		conn.broken = func(err error) { m.Rec.Failf("I30", m.Name, "%v", err) }
+		conn.broken = func(err error) { m.Rec.Failf(checker.TimelyResponses, m.Name, "%v", err) }
 		m.one(t, conn, m.Cordoned != nil && m.Cordoned(addr))
 		conn.Close()
 	}
@@ -59,12 +60,12 @@ func (m *DirMover) one(t *task.T, conn *Conn, cordoned bool) {
 	}
 	r := resp.(*kmsg.AlterReplicaLogDirsResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		m.Rec.Failf("codes", m.Name, "AlterReplicaLogDirs for one partition returned %+v", r)
+		m.Rec.Failf(checker.KafkaErrorCodes, m.Name, "AlterReplicaLogDirs for one partition returned %+v", r)
 		return
 	}
 	code := r.Topics[0].Partitions[0].ErrorCode
 	if !slices.Contains(refusals, code) && !(cordoned && code == kerr.InvalidReplicaAssignment.Code) {
-		m.Rec.Failf("codes", m.Name, "AlterReplicaLogDirs returned the unexpected error %s", CodeName(code))
+		m.Rec.Failf(checker.KafkaErrorCodes, m.Name, "AlterReplicaLogDirs returned the unexpected error %s", CodeName(code))
 	}
 	if m.Did != nil {
 		m.Did("directory-move", code == 0)

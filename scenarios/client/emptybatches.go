@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 )
 
@@ -14,9 +15,9 @@ var errEmptyBatch = fmt.Errorf("%w: a consumer was sent an empty batch", ErrProt
 // invariantOf names the rule that a response with ErrProtocol breaks.
 func invariantOf(err error) string {
 	if errors.Is(err, errEmptyBatch) {
-		return "I29"
+		return checker.FetchesComplete
 	}
-	return "I30"
+	return checker.TimelyResponses
 }
 
 // checkEmptyBatches refuses a consumer's Fetch response with an empty batch that does not end at the

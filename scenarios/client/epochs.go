@@ -39,7 +39,7 @@ func epochEnds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, epochs 
 	}
 	r := resp.(*kmsg.OffsetForLeaderEpochResponse).Topics
 	if len(r) != 1 || len(r[0].Partitions) != len(epochs) {
-		e.Rec.Failf("I30", topic.Name, "the OffsetForLeaderEpoch response has %d topics, want one with the requested partitions", len(r))
+		e.Rec.Failf(checker.TimelyResponses, topic.Name, "the OffsetForLeaderEpoch response has %d topics, want one with the requested partitions", len(r))
 		return nil, nil
 	}
 	return r[0].Partitions, nil

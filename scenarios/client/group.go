@@ -166,7 +166,7 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	}
 	m.memberID, m.generation = r.MemberID, r.Generation
 	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation {
-		m.Rec.unlessGroupLost(m.Group, m.highest.asked, "I26", "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
+		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
 	}
 	m.highest = joined{m.generation, asked}
 	m.Rec.generation(m.Group, m.highest)
@@ -232,7 +232,7 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 	for b := r.MemberAssignment; len(b) >= 8; b = b[8:] {
 		v := binary.BigEndian.Uint64(b)
 		if v>>32 >= uint64(len(m.Topics)) {
-			m.Rec.Failf("I25", m.Group, "member %s got the assignment %x in generation %d, which no group leader makes", m.Name, b, m.generation)
+			m.Rec.Failf(checker.OneOwnerPerPartition, m.Group, "member %s got the assignment %x in generation %d, which no group leader makes", m.Name, b, m.generation)
 			return false, nil
 		}
 		o := owned{topic: m.Topics[v>>32], index: int32(uint32(v))}
@@ -292,7 +292,7 @@ func (r *Recorder) handed(m *Member, share []byte) bool {
 	if !ok || !known || bytes.Equal(want, share) {
 		return true
 	}
-	r.verdict.Failf("I25", m.Group, "the group leader assigned member %s %x in generation %d, but it received %x", m.Name, want, m.generation, share)
+	r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "the group leader assigned member %s %x in generation %d, but it received %x", m.Name, want, m.generation, share)
 	return false
 }
 
@@ -309,7 +309,7 @@ func (r *Recorder) own(m *Member, o owned) {
 	}
 	// A static member that restarts takes its share over under a new member id.
 	if other, ok := r.owners[key]; ok && other != m.Name {
-		r.verdict.Failf("I25", m.Group, "%s-%d is owned by %s and by %s in generation %d", o.topic.Name, o.index, other, m.Name, m.generation)
+		r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "%s-%d is owned by %s and by %s in generation %d", o.topic.Name, o.index, other, m.Name, m.generation)
 	}
 	r.owners[key] = m.Name
 }
@@ -440,7 +440,7 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		return false, nil
 	}
 	if m.Rec.Count(checker.Generations, 1); newest.generation > m.generation {
-		m.Rec.unlessGroupLost(m.Group, newest.asked, "I28", "an offset commit of member %s in generation %d was accepted after generation %d had begun",
+		m.Rec.unlessGroupLost(m.Group, newest.asked, checker.OffsetsLinearizable, "an offset commit of member %s in generation %d was accepted after generation %d had begun",
 			m.Name, m.generation, newest.generation)
 	}
 	return true, nil
@@ -476,7 +476,7 @@ func (m *Member) committed(resp *kmsg.OffsetCommitResponse, op linear.OffsetOp) 
 			return p.ErrorCode
 		}
 	}
-	m.Rec.Failf("I30", m.Group, "the OffsetCommit response to member %s lacks %s-%d", m.Name, op.Topic, op.Partition)
+	m.Rec.Failf(checker.TimelyResponses, m.Group, "the OffsetCommit response to member %s lacks %s-%d", m.Name, op.Topic, op.Partition)
 	return 0
 }
 

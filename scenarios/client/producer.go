@@ -348,7 +348,7 @@ func (p *Producer) answered(t *task.T, l *lane, request []*outgoing, resp *kmsg.
 	}
 	for _, o := range request {
 		if o != nil {
-			p.Rec.Failf("I30", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "the Produce response to client %d lacks its partition", p.ID)
+			p.Rec.Failf(checker.TimelyResponses, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "the Produce response to client %d lacks its partition", p.ID)
 			o.inAir = false
 			o.to.bounced = true
 		}
@@ -368,7 +368,7 @@ func (p *Producer) unheard(code int16) {
 		want = kerr.UnknownTopicID.Code
 	}
 	if code != want {
-		p.Rec.Failf("codes", "unheard-of", "client %d: Produce to an unknown topic returned the wrong error, %s", p.ID, name(code))
+		p.Rec.Failf(checker.KafkaErrorCodes, "unheard-of", "client %d: Produce to an unknown topic returned the wrong error, %s", p.ID, name(code))
 	}
 }
 
@@ -386,7 +386,7 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 		o.to.remove(o)
 	case code == kerr.DuplicateSequenceNumber.Code:
 		// With five in flight at most, all are remembered.
-		p.Rec.Failf("I17", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
+		p.Rec.Failf(checker.ProducerStateMatchesLog, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
 			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
 		o.to.remove(o)
 	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.bounced:
@@ -394,21 +394,21 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 		p.renew(t, l)
 	case code == kerr.InvalidProducerEpoch.Code, code == kerr.UnknownProducerID.Code:
 		if p.Rec.Losses(o.to.log) == o.to.losses {
-			p.Rec.Failf("I17", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
+			p.Rec.Failf(checker.ProducerStateMatchesLog, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
 				"client %d: %s for sequence %d of producer %d", p.ID, name(code), o.sequence(), p.pid)
 		} else {
 			p.Rec.Excuse(checker.Rejections, checker.LostRecords)
 		}
 		p.renew(t, l)
 	case code == kerr.MessageTooLarge.Code || code == kerr.InvalidTimestamp.Code || code == kerr.InvalidRecord.Code || code == kerr.CorruptMessage.Code:
-		p.Rec.Failf("codes", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "client %d: a valid batch was refused with %s", p.ID, name(code))
+		p.Rec.Failf(checker.KafkaErrorCodes, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "client %d: a valid batch was refused with %s", p.ID, name(code))
 		o.to.remove(o)
 	default:
 		if first {
 			p.Rec.Note(p.ID, "%s for sequence %d of %s-%d", name(code), o.sequence(), o.to.topic.Name, o.to.index)
 		}
 		if code == kerr.RequestTimedOut.Code && p.Prompt != nil && p.Prompt() && p.RequestTimeout >= 2*time.Second {
-			p.Rec.Failf("I30", PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
+			p.Rec.Failf(checker.TimelyResponses, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
 				"client %d: sequence %d was not committed within %v, although no fault delays it", p.ID, o.sequence(), p.RequestTimeout/2)
 		}
 		o.to.bounced = true

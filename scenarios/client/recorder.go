@@ -434,7 +434,7 @@ func (r *Recorder) producerID(client int, id int64) {
 		r.given = make(map[int64]int)
 	}
 	if first, twice := r.given[id]; twice {
-		r.verdict.Failf("I31", "producer ids", "producer id %d was given to client %d and to client %d", id, first, client)
+		r.verdict.Failf(checker.MetadataMatchesLog, "producer ids", "producer id %d was given to client %d and to client %d", id, first, client)
 	}
 	r.given[id] = client
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/clock/task"
 )
@@ -185,7 +186,7 @@ func (e *Env) learn(m *kmsg.MetadataResponse) {
 			for _, p := range rt.Partitions {
 				k := routeKey(topic, p.Partition)
 				if before, ok := r.told[k]; ok && p.LeaderEpoch < before {
-					e.Rec.Failf("I10", k, "client %d: the leader epoch fell from %d to %d on one connection", e.ID, before, p.LeaderEpoch)
+					e.Rec.Failf(checker.EpochsMonotonic, k, "client %d: the leader epoch fell from %d to %d on one connection", e.ID, before, p.LeaderEpoch)
 				}
 				r.told[k] = p.LeaderEpoch
 				if l, ok := r.leaders[k]; !ok || l.epoch <= p.LeaderEpoch {

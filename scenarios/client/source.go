@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 )
 
@@ -176,7 +177,7 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 	}
 	r := resp.(*kmsg.OffsetForLeaderEpochResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		c.Rec.Failf("I30", c.Name, "the OffsetForLeaderEpoch response has %d topics, want one topic with one partition", len(r.Topics))
+		c.Rec.Failf(checker.TimelyResponses, c.Name, "the OffsetForLeaderEpoch response has %d topics, want one topic with one partition", len(r.Topics))
 		return nil
 	}
 	switch a := r.Topics[0].Partitions[0]; {
@@ -196,7 +197,7 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 // take what consumers could read.
 func (c *Consumer) truncated(p *position, end int64) {
 	if end < p.next {
-		c.Rec.Unless(p.log, p.next, "I5", "client %d read up to offset %d, but the new leader's log diverges at offset %d", c.ID, p.next, end)
+		c.Rec.Unless(p.log, p.next, checker.ReadRecordsStay, "client %d read up to offset %d, but the new leader's log diverges at offset %d", c.ID, p.next, end)
 	}
 	p.next, p.seek, p.sent, p.lastEpoch = min(p.next, end), true, -1, -1
 }

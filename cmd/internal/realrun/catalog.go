@@ -34,16 +34,16 @@ func judgeCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
 			found[name] = true
 			switch p, ok := known[name]; {
 			case !ok:
-				v.Failf("I32", where, "is the directory of a partition that the metadata does not have")
+				v.Failf(checker.FilesMatchTopicID, where, "is the directory of a partition that the metadata does not have")
 			case id != base64.RawURLEncoding.EncodeToString(p.id[:]):
-				v.Failf("I32", where, "has topic id %s, but the metadata has %x", id, p.id)
+				v.Failf(checker.FilesMatchTopicID, where, "has topic id %s, but the metadata has %x", id, p.id)
 			case !slices.Contains(p.replicas, int32(n.id)):
-				v.Failf("I32", where, "is on a broker that is not among the partition's replicas %v", p.replicas)
+				v.Failf(checker.FilesMatchTopicID, where, "is on a broker that is not among the partition's replicas %v", p.replicas)
 			}
 		}
 		for name, p := range known { //order: each that is wrong is said
 			if slices.Contains(p.replicas, int32(n.id)) && !found[name] {
-				v.Failf("I32", fmt.Sprintf("node %d, %s", n.id, name), "has no directory")
+				v.Failf(checker.FilesMatchTopicID, fmt.Sprintf("node %d, %s", n.id, name), "has no directory")
 			}
 		}
 	}

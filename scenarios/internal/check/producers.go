@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 
+	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage"
@@ -15,7 +16,7 @@ func (forgottenProducers) Start(r *harness.Run) {
 	r.OnFact(func(s *harness.Server, fact any) {
 		if f, ok := fact.(storage.ProducersDropped); ok && r.Cluster != nil && oracle.Base(f.Path) != oracle.MetadataDir {
 			if err := checkDropped(r, s, f); err != nil {
-				r.Rec.Failf("I17", s.Where(f.Path), "%v", err)
+				r.Rec.Failf(checker.ProducerStateMatchesLog, s.Where(f.Path), "%v", err)
 			}
 		}
 	})

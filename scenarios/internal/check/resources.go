@@ -30,12 +30,12 @@ func (resources) Start(r *harness.Run) {
 		}
 		r.Count(checker.OfflineDirs, 1)
 		if errors.Is(offline.Err, objstore.ErrUnavailable) || errors.Is(offline.Err, objstore.ErrTimeout) || objstore.Rejected(offline.Err) {
-			r.Failf("I39", s.Where(offline.Dir), "goes offline: %v", offline.Err)
+			r.Failf(checker.StoreFailureContained, s.Where(offline.Dir), "goes offline: %v", offline.Err)
 		}
 		readOnly := s.Disk.Count(simdisk.ReadOnly).Effective > refused[s.ID]
 		if errors.Is(offline.Err, disk.ErrTooManyFiles) ||
 			errors.Is(offline.Err, disk.ErrNoSpace) && couldMakeRoom(s, offline) && !(readOnly && r.Excuse(checker.OfflineDirs, checker.ReadOnlyDisk)) {
-			r.Failf("needlessly-offline", s.Where(offline.Dir), "%v", offline.Err)
+			r.Failf(checker.OfflineOnlyAfterFault, s.Where(offline.Dir), "%v", offline.Err)
 		}
 	})
 }

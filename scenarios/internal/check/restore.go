@@ -48,7 +48,7 @@ func (restores) Verify(r *harness.Run) {
 	}
 	x := restoredNode{r: r, world: w, machine: w.AddMachine("restored", simdisk.Config{}, sched.ClockParams{})}
 	if err := x.restoreAndRead(logs); err != nil {
-		r.Failf("I41", "restore", "%v", err)
+		r.Failf(checker.RestoreComplete, "restore", "%v", err)
 	}
 }
 

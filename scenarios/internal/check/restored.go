@@ -41,14 +41,14 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 	end := state.Offsets.LogEnd
 	for _, e := range state.Epochs.Entries() {
 		if e.Start > end {
-			return "I12", fmt.Errorf("epoch %d starts at %d, beyond the log end %d", e.Epoch, e.Start, end)
+			return checker.ValidEpochCache, fmt.Errorf("epoch %d starts at %d, beyond the log end %d", e.Epoch, e.Start, end)
 		}
 	}
 	producers := make(map[int64]producer.Entry)
 	for _, p := range state.Producers {
 		producers[p.ProducerID] = p
 		if b, ok := p.LastBatch(); ok && b.LastOffset >= end || p.TxnFirstOffset >= end {
-			return "I17", fmt.Errorf("producer %d has records beyond the log end %d", p.ProducerID, end)
+			return checker.ProducerStateMatchesLog, fmt.Errorf("producer %d has records beyond the log end %d", p.ProducerID, end)
 		}
 	}
 	last := make(map[int64]int64)
@@ -63,10 +63,10 @@ func compareRestored(state storage.StateRestored, log *store.Partition, expired 
 		switch epoch := state.Epochs.EpochFor(b.Last); {
 		case err != nil || b.Base < state.Offsets.LogStart:
 		case epoch != b.Epoch:
-			invariant, err = "I12", fmt.Errorf("offset %d has epoch %d, but the leader epoch cache has %d", b.Last, b.Epoch, epoch)
+			invariant, err = checker.ValidEpochCache, fmt.Errorf("offset %d has epoch %d, but the leader epoch cache has %d", b.Last, b.Epoch, epoch)
 		case b.ProducerID < 0 || b.IsControl() || b.Base != last[b.ProducerID]:
 		case (!known || p.Epoch <= b.ProducerEpoch && stored.LastOffset < b.Last) && !expired(b):
-			invariant, err = "I17", fmt.Errorf("the producer state lacks the batch of producer %d at offset %d", b.ProducerID, b.Base)
+			invariant, err = checker.ProducerStateMatchesLog, fmt.Errorf("the producer state lacks the batch of producer %d at offset %d", b.ProducerID, b.Base)
 		}
 	})
 	return invariant, err

@@ -86,7 +86,7 @@ func (c *groupSessions) heartbeat(k memberKey, a coord.Answered, code int16, tim
 	case code == 0:
 		c.members[k] = session{lastsUntil: a.Began.Add(timeout)}
 	case code == kerr.UnknownMemberID.Code && was.timedOut && a.Queued < was.lastsUntil:
-		c.r.Rec.Failf("I30", k.group, "the session of %s timed out, although its heartbeat reached %s %v before the deadline",
+		c.r.Rec.Failf(checker.TimelyResponses, k.group, "the session of %s timed out, although its heartbeat reached %s %v before the deadline",
 			k.member, k.server.Name, was.lastsUntil.Sub(a.Queued))
 	}
 }

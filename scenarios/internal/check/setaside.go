@@ -3,6 +3,7 @@ package check
 import (
 	"fmt"
 
+	"seedlog/checker"
 	"seedlog/node/event"
 	"seedlog/node/replica"
 	"seedlog/scenarios/internal/harness"
@@ -40,7 +41,7 @@ func (cutRecords) Start(r *harness.Run) {
 				return
 			}
 			if !s.HasSetAside(name, end-1) {
-				r.Failf("I4", s.Where(name), "the log was truncated to %d, and no -stray folder has the committed offset %d", e.To, end-1)
+				r.Failf(checker.AckedRecordsStay, s.Where(name), "the log was truncated to %d, and no -stray folder has the committed offset %d", e.To, end-1)
 			}
 		}
 	})

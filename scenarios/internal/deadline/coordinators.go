@@ -217,16 +217,16 @@ func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transactio
 	switch {
 	case t.Ongoing():
 		d.what, d.subject = "the abort of an open transaction", about{x, id, [2]int64{int64(t.ProducerEpoch), t.StartTimestamp}}
-		w.owes(d, "I21", millis(t.TimeoutMillis))
+		w.owes(d, checker.TransactionsEnd, millis(t.TimeoutMillis))
 	case t.Prepared():
 		if d.what = "the completion of a decided transaction"; slices.ContainsFunc(t.Partitions, w.degraded) {
 			w.postpone(d)
 		} else {
-			w.owes(d, "I21", time.Second)
+			w.owes(d, checker.TransactionsEnd, time.Second)
 		}
 	case w.coordinators.initialized[id]:
 		d.what = "the expiry of a transactional id"
-		w.owes(d, "late", millis(x.server.Config.TxnIDExpirationMs))
+		w.owes(d, checker.NotLate, millis(x.server.Config.TxnIDExpirationMs))
 	}
 }
 
@@ -281,7 +281,7 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 			x.removed[m] = w.r.Excuse(checker.GroupTimes, checker.CutCompactedLog)
 		}
 		if !x.removed[m] {
-			w.owes(d, "late", session)
+			w.owes(d, checker.NotLate, session)
 		}
 	}
 	for i := 0; g.Classic != nil && i < len(g.Classic.Members); i++ {
@@ -294,7 +294,7 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 		silent(memberID, millis(max(joins.sessionMs, x.server.Config.ConsumerGroups.SessionTimeoutMs)))
 		if m := g.Members[memberID]; len(m.Revoking) > 0 && !x.removed[member{id, memberID}] {
 			d := duty{checker.GroupTimes, x.server, "the removal of a member that does not revoke", about{x, memberID, fmt.Sprint(m.Epoch, m.Revoking)}}
-			w.owes(d, "late", millis(m.RebalanceTimeoutMs))
+			w.owes(d, checker.NotLate, millis(m.RebalanceTimeoutMs))
 		}
 	}
 }
@@ -313,7 +313,7 @@ func (w *watcher) pollOffsets(x *shard, id string, g coordinator.Group) {
 	if c := &w.coordinators; oldest >= 0 {
 		state := [3]int64{oldest, x.server.JumpedMs(), int64(c.contact(member{id, ""}).requests)}
 		joining := millis(c.joins[id].rebalanceMs) // members that no record has yet keep the offsets
-		w.owes(duty{checker.GroupTimes, x.server, "the expiry of an offset", about{x, id, state}}, "late", millis(x.server.Config.OffsetsRetentionCheckMs)+joining)
+		w.owes(duty{checker.GroupTimes, x.server, "the expiry of an offset", about{x, id, state}}, checker.NotLate, millis(x.server.Config.OffsetsRetentionCheckMs)+joining)
 	}
 }
 
@@ -338,7 +338,7 @@ func (w *watcher) responded(x *wiretap.Exchange) {
 	}
 	w.r.Verdict.Count(checker.ResponseTimes, 1)
 	if took := x.Answered.Sub(x.Due); took-slack > limit+throttle(x.Previous)+throttle(x.Response) && quiet(w.r) {
-		w.r.Rec.Failf("I30", s.Name, "%s from %s takes %v in a calm period; the limit is %v", kmsg.NameForKey(x.Request.Key()), x.Client, took, limit)
+		w.r.Rec.Failf(checker.TimelyResponses, s.Name, "%s from %s takes %v in a calm period; the limit is %v", kmsg.NameForKey(x.Request.Key()), x.Client, took, limit)
 	}
 }
 

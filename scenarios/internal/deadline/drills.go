@@ -102,7 +102,7 @@ func (d drill) idleConnection() {
 	}
 	defer conn.Close()
 	closed := func() bool { return s.Connections() == 0 }
-	if err == nil && d.within(checker.ResponseTimes, "late", "an idle connection is closed", idle+slack, closed) {
+	if err == nil && d.within(checker.ResponseTimes, checker.NotLate, "an idle connection is closed", idle+slack, closed) {
 		notBefore(d.Run, s, "the closing of an idle connection", d.World.Now().Sub(asked), idle)
 	}
 }
@@ -127,7 +127,7 @@ func (d drill) failover() {
 	}
 	s.Stop()
 	stopped := func() bool { ended, _ := inc.Ended(); return ended }
-	if !d.within(checker.ClusterTimes, "R10", s.Name+" stops", time.Minute+settleTime, stopped) || !d.recover() || !d.settle() {
+	if !d.within(checker.ClusterTimes, checker.ShutdownMovesLeaders, s.Name+" stops", time.Minute+settleTime, stopped) || !d.recover() || !d.settle() {
 		return
 	}
 	// A process that was once suspected wrongly is not fenced early again, so only a new one must be.
@@ -161,8 +161,8 @@ func (d drill) controllerReplaced(old *harness.Server, fast bool) bool {
 	if fast {
 		detection = 100 * time.Millisecond
 	}
-	return d.within(checker.ClusterTimes, "R12", "a voter notices the loss of "+old.Name, detection+detectionSlack, func() bool { return noticed }) &&
-		d.within(checker.ClusterTimes, "R12", "the quorum replaces "+old.Name, d.replacementTime(), func() bool { return d.Cluster.Controller() != old })
+	return d.within(checker.ClusterTimes, checker.QuorumAvailable, "a voter notices the loss of "+old.Name, detection+detectionSlack, func() bool { return noticed }) &&
+		d.within(checker.ClusterTimes, checker.QuorumAvailable, "the quorum replaces "+old.Name, d.replacementTime(), func() bool { return d.Cluster.Controller() != old })
 }
 
 // replacementTime bounds the election of a new controller, with several split votes.
@@ -186,9 +186,9 @@ func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 		b := d.metadata().Broker(s.ID)
 		return b == nil || b.Fenced
 	}
-	if d.within(checker.ClusterTimes, "late", s.Name+" is fenced", limit+2*detectionSlack, func() bool { return deposed || fenced() }) && deposed {
+	if d.within(checker.ClusterTimes, checker.NotLate, s.Name+" is fenced", limit+2*detectionSlack, func() bool { return deposed || fenced() }) && deposed {
 		d.Excuse(checker.ClusterTimes, checker.SecondElection)
-		d.within(checker.ClusterTimes, "late", s.Name+" is fenced after a second election", d.replacementTime()+session+2*detectionSlack, fenced)
+		d.within(checker.ClusterTimes, checker.NotLate, s.Name+" is fenced after a second election", d.replacementTime()+session+2*detectionSlack, fenced)
 	}
 }
 
@@ -227,7 +227,7 @@ func (d drill) lag(topic *client.Topic, index int32, leader, follower *harness.S
 	epoch := d.metadata().Find(topic.ID, index).LeaderEpoch
 	if lag := millis(d.Config.ReplicaLagTimeMaxMs); written {
 		// Like Kafka's, a leader looks every half of that time.
-		d.within(checker.ClusterTimes, "R3", follower.Name+" leaves the ISR", lag+lag/2+slack, func() bool {
+		d.within(checker.ClusterTimes, checker.ISRFollowsLag, follower.Name+" leaves the ISR", lag+lag/2+slack, func() bool {
 			p := d.metadata().Find(topic.ID, index)
 			return p.LeaderEpoch != epoch || !slices.Contains(p.ISR, follower.ID)
 		})

@@ -68,7 +68,7 @@ func (w *watcher) timedOut(s *harness.Server, id string) {
 func notBefore(r *harness.Run, s *harness.Server, what string, after, least time.Duration) {
 	r.Verdict.Count(checker.EarlyTimeouts, 1)
 	if after < least-least/500-2*time.Millisecond { // clocks drift, and wall times are rounded
-		r.Rec.Failf("early", s.Name, "%s happens too early: after %v, want at least %v", what, after, least)
+		r.Rec.Failf(checker.NotEarly, s.Name, "%s happens too early: after %v, want at least %v", what, after, least)
 	}
 }
 

@@ -57,7 +57,7 @@ func (w *watcher) watchLogs() {
 		switch e, _ := e.(event.Storage); e.Kind {
 		case "dir-full":
 			before := writable[file{s, e.Dir}]
-			w.start(s, "dir-writable for "+e.Dir, "S11", time.Second, func() bool { return writable[file{s, e.Dir}] == before })
+			w.start(s, "dir-writable for "+e.Dir, checker.DiskFailureSurvived, time.Second, func() bool { return writable[file{s, e.Dir}] == before })
 		case "dir-writable":
 			writable[file{s, e.Dir}]++
 		case "log-flushed":
@@ -85,7 +85,7 @@ func (w *watcher) outdate(f file, intervalMs int64) {
 	}
 	w.logs.stale[f] = true
 	written := w.logs.checkpoints[f]
-	w.start(f.server, "the next "+f.path, "late", millis(intervalMs), func() bool { return w.logs.checkpoints[f] == written })
+	w.start(f.server, "the next "+f.path, checker.NotLate, millis(intervalMs), func() bool { return w.logs.checkpoints[f] == written })
 }
 
 func (w *watcher) renamed(s *harness.Server, path string) {
@@ -96,7 +96,7 @@ func (w *watcher) renamed(s *harness.Server, path string) {
 	case strings.HasSuffix(path, ".log.deleted"):
 		if log := w.l.In(s, oracle.Parent(path)); log != nil && log != w.l.Metadata.Log {
 			deleted, _ := s.Disk.File(path)
-			w.start(s, "the unlinking of "+path, "I24", millis(log.FileDeleteDelayMs), func() bool {
+			w.start(s, "the unlinking of "+path, checker.ValidLogStart, millis(log.FileDeleteDelayMs), func() bool {
 				now, _ := s.Disk.File(path)
 				return now == deleted
 			})

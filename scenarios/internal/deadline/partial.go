@@ -101,7 +101,7 @@ func (d drill) judgePartial(x partialDrill, victim *harness.Server, o partial.Ou
 	subject := victim.Name + " " + x.name
 	d.Verdict.Count(checker.ElectionCounts, 1)
 	if o.Elections > electionsMax || o.ElectionsElsewhere > electionsMax+1 {
-		d.Rec.Failf("R13", subject, "one failure caused %d elections in a written partition, and %d in another", o.Elections, o.ElectionsElsewhere)
+		d.Rec.Failf(checker.WritesResume, subject, "one failure caused %d elections in a written partition, and %d in another", o.Elections, o.ElectionsElsewhere)
 	}
 	d.Verdict.Count(checker.Resumptions, 1)
 	if x.resumes == 0 {
@@ -109,9 +109,9 @@ func (d drill) judgePartial(x partialDrill, victim *harness.Server, o partial.Ou
 		return
 	}
 	if o.Outage > x.resumes {
-		d.Rec.Failf("R13", subject, "a partition took no writes for %v, and the limit is %v", o.Outage, x.resumes)
+		d.Rec.Failf(checker.WritesResume, subject, "a partition took no writes for %v, and the limit is %v", o.Outage, x.resumes)
 	}
 	if x.withdraws != slices.Contains(o.NotReady, victim.ID) || slices.ContainsFunc(o.NotReady, func(id int32) bool { return id != victim.ID }) {
-		d.Rec.Failf("R13", subject, "wrong set of nodes that are not ready: %v", o.NotReady)
+		d.Rec.Failf(checker.WritesResume, subject, "wrong set of nodes that are not ready: %v", o.NotReady)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/ledger"
@@ -31,7 +32,7 @@ type unsyncedBatch struct {
 
 // awaitSync expects the batch to become durable on the node, unless it stops being a replica.
 func (w *watcher) awaitSync(s *harness.Server, b *ledger.Batch, setting string, limit time.Duration) {
-	w.start(s, fmt.Sprintf("the sync of %v of %v for %s", b, b.Log, setting), "S5", limit, func() bool {
+	w.start(s, fmt.Sprintf("the sync of %v of %v for %s", b, b.Log, setting), checker.FlushSettingsObeyed, limit, func() bool {
 		p := w.l.Metadata.Latest().Partition(b.Log.TopicID, b.Log.Index)
 		return p != nil && slices.Contains(p.Replicas, s.ID) && b.Unsynced(s.ID)
 	})

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/remote"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
@@ -131,7 +132,7 @@ func (c *Check) Verify(r *harness.Run) {
 	if err := d.run(); errors.Is(err, errNoSurvivor) {
 		r.World.Probe("recovery-without-survivor")
 	} else if err != nil {
-		r.Failf("I42", "quorum recovery", "%v (moved: %v, plan: %s)", err, c.moved, d.planText())
+		r.Failf(checker.QuorumRecoverySafe, "quorum recovery", "%v (moved: %v, plan: %s)", err, c.moved, d.planText())
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/disk"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
@@ -66,7 +67,7 @@ func (p *Plan) wipe(rng *rand.Rand) (fired, effective bool) {
 func (p *Plan) formatAgain(s *harness.Server, rest time.Duration) {
 	spec, err := p.Run.Cluster.FormatSpec(s)
 	if err != nil {
-		p.Run.Failf("scenario", s.Name, "format: %v", err)
+		p.Run.Failf(checker.StepsSucceed, s.Name, "format: %v", err)
 		return
 	}
 	s.StartFormat(spec, func(err error) {
@@ -80,7 +81,7 @@ func (p *Plan) formatAgain(s *harness.Server, rest time.Duration) {
 				p.formatAgain(s, rest)
 			})
 		default:
-			p.Run.Failf("scenario", s.Name, "format: %v", err)
+			p.Run.Failf(checker.StepsSucceed, s.Name, "format: %v", err)
 		}
 	})
 }

@@ -66,7 +66,7 @@ func (f *foreignFiles) Verify(r *harness.Run) {
 			}
 		})
 		if r.Count(checker.ForeignFiles, 1); !intact {
-			r.Failf("foreign-file-lost", file.server.Where(file.path), "was changed, moved or deleted")
+			r.Failf(checker.ForeignFilesStay, file.server.Where(file.path), "was changed, moved or deleted")
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 )
 
@@ -95,7 +96,7 @@ func (m *member) rebalance(t *task.T) (again bool, code int16) {
 
 func (m *member) decode(into interface{ ReadFrom([]byte) error }, b []byte) {
 	if err := into.ReadFrom(b); err != nil && len(b) > 0 {
-		m.Rec.Failf("I30", m.key, "member %s cannot decode the %T %x", m.id, into, b)
+		m.Rec.Failf(checker.TimelyResponses, m.key, "member %s cannot decode the %T %x", m.id, into, b)
 	}
 }
 

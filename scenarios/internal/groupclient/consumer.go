@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 )
 
@@ -111,5 +112,5 @@ func (m *member) expect(code int16, allowed ...*kerr.Error) {
 			return
 		}
 	}
-	m.Rec.Failf("I30", m.key, "member %s got the unexpected error %v", m.id, kerr.ErrorForCode(code))
+	m.Rec.Failf(checker.TimelyResponses, m.key, "member %s got the unexpected error %v", m.id, kerr.ErrorForCode(code))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 )
@@ -47,7 +48,7 @@ func (g *Group) restart(t *task.T, l *link) {
 	}
 	sameTasks := slices.Equal(slices.Sorted(slices.Values(slices.Concat(reported[:]...))), slices.Sorted(slices.Values(slices.Concat(assigned[:]...))))
 	if sameTasks && !slices.Equal(reported[0], assigned[0]) {
-		l.Rec.Failf("I25", l.key, "the threads have the state of the tasks %v, and get %v", reported, assigned)
+		l.Rec.Failf(checker.OneOwnerPerPartition, l.key, "the threads have the state of the tasks %v, and get %v", reported, assigned)
 	}
 }
 

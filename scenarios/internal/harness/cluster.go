@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/node/config"
 	"seedlog/node/meta"
@@ -158,7 +159,7 @@ func (c *Cluster) Format(s *Server) bool {
 		err = s.Format(spec)
 	}
 	if err != nil {
-		c.r.Failf("scenario", s.Name, "format: %v", err)
+		c.r.Failf(checker.StepsSucceed, s.Name, "format: %v", err)
 	}
 	return err == nil
 }
@@ -215,7 +216,7 @@ func (r *Run) CanLoseData(s *Server) bool {
 func (c *Cluster) made(topic *client.Topic) {
 	c.r.Monitor.Refresh()
 	if !c.r.Monitor.Quorum.Made(topic.ID) {
-		c.r.Failf("I35", topic.Name, "its creation was acknowledged, but is not durable on a majority of the voters %v", c.r.Monitor.Quorum.Voters())
+		c.r.Failf(checker.MetadataOnMajority, topic.Name, "its creation was acknowledged, but is not durable on a majority of the voters %v", c.r.Monitor.Quorum.Voters())
 	}
 }
 

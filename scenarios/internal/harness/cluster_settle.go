@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/scenarios/internal/oracle"
 )
 
@@ -27,7 +28,7 @@ func (r *Run) RequireNonePending(what string, limit time.Duration, pending func(
 			if i == 5 {
 				break
 			}
-			r.Failf("liveness", what, "%s", s)
+			r.Failf(checker.Liveness, what, "%s", s)
 		}
 	}
 	return ok
@@ -78,22 +79,22 @@ func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
 			switch {
 			case (p == nil || !stored && !slices.Contains(p.Replicas, s.ID)) && s.Recovery.EmptyFolder(path): // the topic may be a later one
 			case p == nil:
-				c.r.Failf("I32", s.Where(path), "is the directory of a partition that the metadata does not have")
+				c.r.Failf(checker.FilesMatchTopicID, s.Where(path), "is the directory of a partition that the metadata does not have")
 			case stored && id != p.ID:
-				c.r.Failf("I32", s.Where(path), "has topic id %x, but the metadata has %x", id, p.ID)
+				c.r.Failf(checker.FilesMatchTopicID, s.Where(path), "has topic id %x, but the metadata has %x", id, p.ID)
 			case !slices.Contains(p.Replicas, s.ID):
-				c.r.Failf("I32", s.Where(path), "is on a broker that is not among the partition's replicas %v", p.Replicas)
+				c.r.Failf(checker.FilesMatchTopicID, s.Where(path), "is on a broker that is not among the partition's replicas %v", p.Replicas)
 			}
 		}
 		for _, p := range state.Partitions {
 			if slices.Contains(p.Replicas, s.ID) && !found[p.Name()] && !s.Gone {
-				c.r.Failf("I32", s.Where(p.Name()), "has no directory")
+				c.r.Failf(checker.FilesMatchTopicID, s.Where(p.Name()), "has no directory")
 			}
 		}
 	}
 	for name := range topics { //order: any that is wrong
 		if state.Named(name) == nil && !strings.HasPrefix(name, "__") {
-			c.r.Failf("I32", name, "appears in a response, but not in the metadata log")
+			c.r.Failf(checker.FilesMatchTopicID, name, "appears in a response, but not in the metadata log")
 		}
 	}
 }

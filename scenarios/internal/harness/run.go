@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/config"
@@ -278,9 +279,9 @@ func (r *Run) Do(name string, limit time.Duration, fn func(t *task.T, e *client.
 		return true
 	}
 	if r.World.Failure() == nil {
-		r.Failf("liveness", name, "did not end within %v", limit)
+		r.Failf(checker.Liveness, name, "did not end within %v", limit)
 		r.ReportNodeStates()
-		r.Failf("liveness", "tasks", "\n%s", r.World.Sched.Dump())
+		r.Failf(checker.Liveness, "tasks", "\n%s", r.World.Sched.Dump())
 	}
 	return false
 }
@@ -290,7 +291,7 @@ func (r *Run) CreateTopic(topic *client.Topic, configs [][2]string) bool {
 	var err error
 	ok := r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) { err = client.Create(t, e, topic, configs) })
 	if err != nil {
-		r.Failf("scenario", topic.Name, "%v", err)
+		r.Failf(checker.StepsSucceed, topic.Name, "%v", err)
 	}
 	if ok && err == nil {
 		r.Topics = append(r.Topics, topic)

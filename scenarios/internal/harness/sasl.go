@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/net"
 	"seedlog/node/meta"
 	"seedlog/node/sasl"
@@ -39,7 +40,7 @@ func (r *Run) EnableSASL(toBrokers, toControllers string) {
 			salt := []byte(NodeUser)
 			salted, err := scram.SaltPassword(passwordOf(NodeUser), salt, sasl.MinIterations)
 			if err != nil {
-				r.Failf("scenario", "SASL", "%v", err)
+				r.Failf(checker.StepsSucceed, "SASL", "%v", err)
 			}
 			r.SASL.bootstrap = append(r.SASL.bootstrap, meta.Record{Body: scram.Credential(NodeUser, salt, salted, sasl.MinIterations)})
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/scenarios/internal/oracle"
@@ -83,7 +84,7 @@ func (s *Server) allSettings() map[string]string {
 func (s *Server) Start() bool {
 	cfg, unknown, err := config.Parse(s.allSettings())
 	if err != nil || len(unknown) > 0 {
-		s.r.Failf("scenario", "config", "invalid settings: error %v, unknown names %v", err, unknown)
+		s.r.Failf(checker.StepsSucceed, "config", "invalid settings: error %v, unknown names %v", err, unknown)
 		return false
 	}
 	if s.r.Config == nil || s == s.r.Servers[0] {

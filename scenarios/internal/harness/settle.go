@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/oracle"
@@ -155,15 +156,15 @@ func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
 		return true
 	}
 	if !r.Aborted() {
-		r.Failf("liveness", what, "not within %v after healing", limit)
+		r.Failf(checker.Liveness, what, "not within %v after healing", limit)
 		if f := r.World.Failure(); f == nil {
 			for i := 1; i <= r.ClientCount; i++ {
 				if note, ok := r.Rec.Notes()[i]; ok {
-					r.Failf("liveness", fmt.Sprintf("client%d", i), "last saw: %s", note)
+					r.Failf(checker.Liveness, fmt.Sprintf("client%d", i), "last saw: %s", note)
 				}
 			}
 			r.ReportNodeStates()
-			r.Verdict.Failf("liveness", "tasks", "\n%s", r.World.Sched.Dump())
+			r.Verdict.Failf(checker.Liveness, "tasks", "\n%s", r.World.Sched.Dump())
 		}
 	}
 	r.CollectClientFailures()
@@ -176,14 +177,14 @@ func (r *Run) ReportNodeStates() {
 		inc := s.Incarnation()
 		switch {
 		case inc == nil:
-			r.Failf("liveness", s.Name, "is down")
+			r.Failf(checker.Liveness, s.Name, "is down")
 		case !s.Up():
 			_, err := inc.Ended()
-			r.Failf("liveness", s.Name, "exited with: %v", err)
+			r.Failf(checker.Liveness, s.Name, "exited with: %v", err)
 		case !s.Ready():
-			r.Failf("liveness", s.Name, "is running but not ready")
+			r.Failf(checker.Liveness, s.Name, "is running but not ready")
 		case s.Offline:
-			r.Failf("liveness", s.Name, "has an offline log directory")
+			r.Failf(checker.Liveness, s.Name, "has an offline log directory")
 		}
 	}
 }
@@ -209,7 +210,7 @@ func (r *Run) drain() bool {
 func (r *Run) AwaitFramesFreed() bool {
 	held := int64(0)
 	if !r.World.Run(func() bool { held = r.Broker.FrameBytes(); return held == 0 || r.Aborted() }, framesWithin) {
-		r.Failf("clean-stop", "requests", "%d bytes of request memory are still held, although no client is connected", held)
+		r.Failf(checker.CleanStop, "requests", "%d bytes of request memory are still held, although no client is connected", held)
 		r.CollectClientFailures()
 	}
 	return !r.Aborted() && held == 0
@@ -295,10 +296,10 @@ func (r *Run) StopCleanly() bool {
 	for _, inc := range incs {
 		name := inc.Machine.Name
 		if _, err := inc.Ended(); err != nil {
-			r.Failf("clean-stop", name, "stopped with %v", err)
+			r.Failf(checker.CleanStop, name, "stopped with %v", err)
 		}
 		if open := inc.OpenFiles(); len(open) > 0 {
-			r.Failf("clean-stop", name, "%d files stay open: %v", len(open), open)
+			r.Failf(checker.CleanStop, name, "%d files stay open: %v", len(open), open)
 		}
 	}
 	for _, s := range r.Servers {
@@ -343,7 +344,7 @@ func (r *Run) ReadCatalog() (c oracle.Catalog, ok bool) {
 		}
 	})
 	if failure != nil {
-		r.Failf("liveness", "catalog", "%v", failure)
+		r.Failf(checker.Liveness, "catalog", "%v", failure)
 	}
 	return c, ok && failure == nil
 }

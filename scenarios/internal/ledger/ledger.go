@@ -266,7 +266,7 @@ func (l *Ledger) appended(s *harness.Server, b *Batch) {
 	if b.Log == l.Metadata.Log {
 		l.Metadata.appended(b)
 	} else if err := b.replay(); err != nil {
-		l.r.Rec.Failf("I27", s.Where(b.Log.String()), "%v cannot be read: %v", b, err)
+		l.r.Rec.Failf(checker.GroupStateMatchesLog, s.Where(b.Log.String()), "%v cannot be read: %v", b, err)
 	}
 }
 

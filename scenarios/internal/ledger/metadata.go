@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/clock"
 	"seedlog/node/config"
@@ -223,7 +224,7 @@ func (m *Metadata) advance(epoch int32) {
 func (m *Metadata) commit(b *Batch) {
 	image, delta, err := m.Latest().Apply(m.records(b), b.Last, b.Epoch)
 	if err != nil || b.Prev != m.Latest().Batch {
-		m.l.r.Rec.Failf("I35", "metadata log", "a majority has synced %v, which does not continue the committed %v: %v", b, m.Latest().Batch, err)
+		m.l.r.Rec.Failf(checker.MetadataOnMajority, "metadata log", "a majority has synced %v, which does not continue the committed %v: %v", b, m.Latest().Batch, err)
 		return
 	}
 	w := m.l.r.World
@@ -248,7 +249,7 @@ func (m *Metadata) records(b *Batch) (records []meta.Record) {
 		records = append(records, parsed)
 	}
 	if err != nil {
-		m.l.r.Rec.Failf("I31", "metadata log", "the committed %v cannot be read: %v", b, err)
+		m.l.r.Rec.Failf(checker.MetadataMatchesLog, "metadata log", "the committed %v cannot be read: %v", b, err)
 	}
 	return records
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node"
 	"seedlog/node/config"
@@ -53,9 +54,9 @@ func inWorld(mishap func(*world)) func(*harness.Run) {
 		defer w.Close()
 		mishap(w)
 		if f := w.Failure(); f != nil {
-			r.Failf("I35", "mishap", "%v", f)
+			r.Failf(checker.MetadataOnMajority, "mishap", "%v", f)
 		} else if w.err != nil {
-			r.Failf("I35", "mishap", "%v (static quorum: %v)", w.err, w.static)
+			r.Failf(checker.MetadataOnMajority, "mishap", "%v (static quorum: %v)", w.err, w.static)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/scenarios/client"
 )
@@ -136,7 +137,7 @@ func (c *conn) checkOverrides(topic *client.Topic, settings int) {
 		}
 	}
 	if len(set) != settings {
-		c.Rec.Failf("I32", topic.Name, "was created with %d settings, but has %v", settings, set)
+		c.Rec.Failf(checker.FilesMatchTopicID, topic.Name, "was created with %d settings, but has %v", settings, set)
 	}
 }
 
@@ -151,7 +152,7 @@ func (c *Client) use(topic *client.Topic, admin *conn) {
 		batches, _, _ := logfile.Scan(v.fetch(req).RecordBatches)
 		for _, b := range batches {
 			if !bytes.Contains(b.Raw, topic.ID[:]) {
-				c.Rec.Failf("I32", topic.Name+"-0", "offset %d holds a record of a deleted topic of the same name", b.Base)
+				c.Rec.Failf(checker.FilesMatchTopicID, topic.Name+"-0", "offset %d holds a record of a deleted topic of the same name", b.Base)
 			}
 		}
 		if left == 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 )
 
@@ -46,7 +47,7 @@ func (v *logView) pipelined() {
 		}
 	}
 	if len(wrong) > 0 {
-		v.failf("I29", "pipelined fetches at %v do not start with their batches", wrong)
+		v.failf(checker.FetchesComplete, "pipelined fetches at %v do not start with their batches", wrong)
 	}
 }
 
@@ -72,6 +73,6 @@ func (v *logView) allPartitions() {
 		total += len(p.RecordBatches)
 	}
 	if total > limit {
-		v.failf("I29", "a fetch of at most %d bytes from all partitions returns %d bytes", req.MaxBytes, total)
+		v.failf(checker.FetchesComplete, "a fetch of at most %d bytes from all partitions returns %d bytes", req.MaxBytes, total)
 	}
 }

@@ -93,7 +93,7 @@ func unavailable(code int16) bool {
 // expect compares an error code with want, which is nil for success.
 func (g *group) expect(code int16, want *kerr.Error, what string) bool {
 	g.lost = g.lost || unavailable(code)
-	return g.must(kerr.TypedErrorForCode(code) == want, "I26", "%s returns %s, want %v", what, client.CodeName(code), want)
+	return g.must(kerr.TypedErrorForCode(code) == want, checker.GenerationsIncrease, "%s returns %s, want %v", what, client.CodeName(code), want)
 }
 
 // retried repeats a request while the coordinator restarts: a stable group must survive that.
@@ -211,7 +211,7 @@ func (g *group) restartStatic() {
 		g.leader = m.id
 	}
 	g.expect(resp.ErrorCode, nil, "the JoinGroup of a restarted static member")
-	g.must(resp.Generation == g.generation, "I26", "a restarted static member joins another generation, %d", resp.Generation)
+	g.must(resp.Generation == g.generation, checker.GenerationsIncrease, "a restarted static member joins another generation, %d", resp.Generation)
 	g.expect(g.syncAgain(m, g.generation), nil, "the SyncGroup of a restarted static member")
 	g.expect(pick(g.Rand, g.refusedHeartbeat, g.commit)(&old, g.generation), kerr.FencedInstanceID, "a request of a replaced static member")
 }
@@ -232,7 +232,7 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 		}
 		resp := m.joined()
 		g.expect(resp.ErrorCode, nil, "JoinGroup")
-		g.must(resp.Generation == g.generation+1, "I26", "a member joins the unexpected generation %d", resp.Generation)
+		g.must(resp.Generation == g.generation+1, checker.GenerationsIncrease, "a member joins the unexpected generation %d", resp.Generation)
 		m.id, g.leader, listed = resp.MemberID, resp.LeaderID, append(listed, resp.Members...)
 	}
 	g.generation++
@@ -241,7 +241,7 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 		found := slices.ContainsFunc(listed, func(o kmsg.JoinGroupResponseMember) bool {
 			return o.MemberID == m.id && bytes.Equal(o.ProtocolMetadata, m.subscription)
 		})
-		g.must(found && len(listed) == len(g.members), "I25", "the leader is not given exactly the %d members and their subscriptions", len(g.members))
+		g.must(found && len(listed) == len(g.members), checker.OneOwnerPerPartition, "the leader is not given exactly the %d members and their subscriptions", len(g.members))
 	}
 	g.expect(g.commit(g.members[0], g.generation), kerr.RebalanceInProgress, "a commit before the assignment")
 	for _, m := range g.members {
@@ -265,10 +265,10 @@ func (g *group) awaitRebalance(members []*member, within time.Duration) {
 			if is(code, kerr.RebalanceInProgress) || !g.expect(code, nil, "a heartbeat") {
 				return
 			}
-			g.must(!preparing || g.wasLoading(m, loads), "I26", "a heartbeat does not announce the rebalance that DescribeGroups shows")
+			g.must(!preparing || g.wasLoading(m, loads), checker.GenerationsIncrease, "a heartbeat does not announce the rebalance that DescribeGroups shows")
 			m.renewed = sent
 		}
-		g.must(g.T.Now() < due, "I30", "a silent member is not removed after its session of %v", g.session)
+		g.must(g.T.Now() < due, checker.TimelyResponses, "a silent member is not removed after its session of %v", g.session)
 		g.rest(g.session / 4)
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
 )
 
 func (g *group) findCoordinator() bool {
@@ -59,7 +61,7 @@ func (g *group) synced(m *member) int16 {
 	if !ok {
 		return noResponse
 	}
-	g.must(resp.ErrorCode != 0 || bytes.Equal(resp.MemberAssignment, m.assignment), "I25", "a member is assigned %q instead of %q", resp.MemberAssignment, m.assignment)
+	g.must(resp.ErrorCode != 0 || bytes.Equal(resp.MemberAssignment, m.assignment), checker.OneOwnerPerPartition, "a member is assigned %q instead of %q", resp.MemberAssignment, m.assignment)
 	return resp.ErrorCode
 }
 
@@ -122,5 +124,5 @@ func (g *group) fetchOffset() {
 		p := resp.Groups[0].Topics[0].Partitions[0]
 		code, offset = p.ErrorCode, p.Offset
 	}
-	g.must(code != 0 || offset == g.offset, "I28", "the committed offset is %d instead of %d", offset, g.offset)
+	g.must(code != 0 || offset == g.offset, checker.OffsetsLinearizable, "the committed offset is %d instead of %d", offset, g.offset)
 }

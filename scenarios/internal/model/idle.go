@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/scenarios/client"
 )
 
@@ -65,7 +66,7 @@ func (c *Client) FindRemains(topic *client.Topic) (r Remains, ok bool) {
 		return r, false
 	}
 	if end.Offset < 1 {
-		c.Rec.Failf("I6", topic.Name+"-0", "ends at offset %d, although a record was committed", end.Offset)
+		c.Rec.Failf(checker.HighWatermarkMonotonic, topic.Name+"-0", "ends at offset %d, although a record was committed", end.Offset)
 	}
 	return Remains{start.Offset < end.Offset, len(producers.Topics[0].Partitions[0].ActiveProducers) > 0, len(offsets.Topics) > 0}, true
 }

@@ -37,10 +37,10 @@ func (w *extremeWriter) writeMangled() {
 	switch code := resp.Topics[0].Partitions[0].ErrorCode; {
 	case code == 0:
 		if err := readable(batch); err != nil {
-			w.Rec.Failf("codes", w.topic.Name+"-0", "a batch with codec %d is accepted, but no consumer can read it: %v: %x", spec.Codec, err, batch)
+			w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a batch with codec %d is accepted, but no consumer can read it: %v: %x", spec.Codec, err, batch)
 		}
 	case is(code, kerr.UnknownServerError):
-		w.Rec.Failf("codes", w.topic.Name+"-0", "a damaged batch is refused with the wrong error %s: %x", client.CodeName(code), batch)
+		w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a damaged batch is refused with the wrong error %s: %x", client.CodeName(code), batch)
 	}
 }
 

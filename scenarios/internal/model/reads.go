@@ -80,7 +80,7 @@ func (v *logView) read() bool {
 	case v.Run.Monitor.Quorum.State.Find(v.topic.ID, v.index).LeaderEpoch != v.epoch:
 		v.Rec.Excuse(checker.ModelReads, checker.NewLeaderLag)
 	default:
-		v.failf("I6", "ListOffsets returns %d as the latest offset after %d was committed", latest.Offset, committed)
+		v.failf(checker.HighWatermarkMonotonic, "ListOffsets returns %d as the latest offset after %d was committed", latest.Offset, committed)
 	}
 	for next, fetches := v.start, 0; next < v.highWatermark && fetches < 20; fetches++ {
 		batches, _, _ := logfile.Scan(v.fetch(v.fetchRequest(next)).RecordBatches)
@@ -98,7 +98,7 @@ func (v *logView) read() bool {
 		}
 	}
 	if len(v.records) > 0 && earliest.LeaderEpoch != v.batches[0].Epoch {
-		v.failf("I12", "ListOffsets returns epoch %d for the earliest offset, but its batch has epoch %d", earliest.LeaderEpoch, v.batches[0].Epoch)
+		v.failf(checker.ValidEpochCache, "ListOffsets returns epoch %d for the earliest offset, but its batch has epoch %d", earliest.LeaderEpoch, v.batches[0].Epoch)
 	}
 	return len(v.records) > 0
 }
@@ -161,7 +161,7 @@ func (v *logView) byTime() {
 	}
 	want := v.records[slices.IndexFunc(v.records, func(r logfile.Record) bool { return r.Timestamp >= at })]
 	if got := v.listOffset(at, v.epoch); got.ErrorCode == 0 && (got.Offset != want.Offset || got.Timestamp != want.Timestamp) {
-		v.failf("I13", "ListOffsets for time %d returns offset %d with timestamp %d, want offset %d with timestamp %d", at, got.Offset, got.Timestamp, want.Offset, want.Timestamp)
+		v.failf(checker.ValidIndexes, "ListOffsets for time %d returns offset %d with timestamp %d, want offset %d with timestamp %d", at, got.Offset, got.Timestamp, want.Offset, want.Timestamp)
 	}
 }
 
@@ -169,7 +169,7 @@ func (v *logView) largestTime() {
 	want := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
 	if got := v.listOffset(-3, v.epoch); got.ErrorCode == 0 && got.Offset >= 0 &&
 		(got.Timestamp < want.Timestamp || got.Timestamp == want.Timestamp && got.Offset > want.Offset) {
-		v.failf("I13", "ListOffsets returns the largest timestamp %d at offset %d, but offset %d has timestamp %d", got.Timestamp, got.Offset, want.Offset, want.Timestamp)
+		v.failf(checker.ValidIndexes, "ListOffsets returns the largest timestamp %d at offset %d, but offset %d has timestamp %d", got.Timestamp, got.Offset, want.Offset, want.Timestamp)
 	}
 }
 
@@ -177,7 +177,7 @@ func (v *logView) largestTime() {
 func (v *logView) afterAllTimes() {
 	at := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) }).Timestamp + 1
 	if got, latest := v.listOffset(at, v.epoch), v.listOffset(-1, v.epoch); at >= 0 && got.ErrorCode == 0 && latest.ErrorCode == 0 && got.Offset >= latest.Offset {
-		v.failf("I5", "ListOffsets for time %d returns offset %d, which is not below the high watermark %d", at, got.Offset, latest.Offset)
+		v.failf(checker.ReadRecordsStay, "ListOffsets for time %d returns offset %d, which is not below the high watermark %d", at, got.Offset, latest.Offset)
 	}
 }
 
@@ -199,7 +199,7 @@ func (v *logView) epochEnd() {
 		return
 	}
 	if got := v.offsetForEpoch(epoch, v.epoch); got.ErrorCode == 0 && (got.EndOffset != end || got.LeaderEpoch != last.Epoch) {
-		v.failf("I12", "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d", epoch, got.LeaderEpoch, got.EndOffset, last.Epoch, end)
+		v.failf(checker.ValidEpochCache, "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d", epoch, got.LeaderEpoch, got.EndOffset, last.Epoch, end)
 	}
 }
 
@@ -215,7 +215,7 @@ func (v *logView) divergence() {
 	}
 	req.Version, req.Topics[0].Partitions[0].LastFetchedEpoch = v.version(12, 18), epoch
 	if got := v.fetch(req); got.ErrorCode == 0 && (got.DivergingEpoch.EndOffset != end || got.DivergingEpoch.Epoch != last.Epoch) {
-		v.failf("I12", "a fetch with last fetched epoch %d returns the diverging epoch %+v, want epoch %d with end offset %d", epoch, got.DivergingEpoch, last.Epoch, end)
+		v.failf(checker.ValidEpochCache, "a fetch with last fetched epoch %d returns the diverging epoch %+v, want epoch %d with end offset %d", epoch, got.DivergingEpoch, last.Epoch, end)
 	}
 }
 
@@ -227,9 +227,9 @@ func (v *logView) byOffset() {
 	switch got := v.fetch(req); {
 	case got.ErrorCode != 0 && !is(got.ErrorCode, kerr.OffsetOutOfRange), v.downloading(offset, &got):
 	case !bytes.HasPrefix(got.RecordBatches, want.Raw):
-		v.failf("I29", "a fetch at offset %d does not start with batch %d-%d", offset, want.Base, want.Last)
+		v.failf(checker.FetchesComplete, "a fetch at offset %d does not start with batch %d-%d", offset, want.Base, want.Last)
 	case len(got.RecordBatches) > max(int(limit), len(want.Raw)):
-		v.failf("I29", "a fetch of at most %d bytes returns %d bytes", limit, len(got.RecordBatches))
+		v.failf(checker.FetchesComplete, "a fetch of at most %d bytes returns %d bytes", limit, len(got.RecordBatches))
 	}
 }
 
@@ -247,7 +247,7 @@ func (v *logView) fencing() {
 	req := v.fetchRequest(v.start)
 	req.Topics[0].Partitions[0].CurrentLeaderEpoch = wrong
 	if codes := []int16{other.fetch(req).ErrorCode, v.listOffset(-1, wrong).ErrorCode, v.offsetForEpoch(v.epoch, wrong).ErrorCode}; slices.Contains(codes, 0) {
-		v.failf("codes", "Fetch, ListOffsets and OffsetForLeaderEpoch with the wrong leader epoch %d return the unexpected codes %v", wrong, codes)
+		v.failf(checker.KafkaErrorCodes, "Fetch, ListOffsets and OffsetForLeaderEpoch with the wrong leader epoch %d return the unexpected codes %v", wrong, codes)
 	}
 }
 
@@ -258,6 +258,6 @@ func (v *logView) longPoll() {
 	got := v.fetch(req)
 	wait := time.Duration(req.MaxWaitMillis) * time.Millisecond
 	if took := v.T.Now().Sub(sent); got.ErrorCode == 0 && got.HighWatermark == v.highWatermark && took < wait-wait/1000 { // clocks drift
-		v.failf("I30", "a fetch with a maximum wait of %v returns empty after only %v", wait, took)
+		v.failf(checker.TimelyResponses, "a fetch with a maximum wait of %v returns empty after only %v", wait, took)
 	}
 }

@@ -45,17 +45,17 @@ func (v *logView) tierBorders() {
 	}
 	switch v.Rec.Count(checker.TierBorders, 1); {
 	case local.Offset < v.start:
-		v.failf("I36", "ListOffsets returns the local log start offset %d, below the log start offset", local.Offset)
+		v.failf(checker.TieredLogComplete, "ListOffsets returns the local log start offset %d, below the log start offset", local.Offset)
 	case last.Offset >= 0 && !uploadedTo(last.Offset+1), pending.Offset > max(v.start, log.Start) && !uploadedTo(pending.Offset):
-		v.failf("I36", "ListOffsets returns the last uploaded offset %d and the first pending offset %d, but the manifest has [%d, %d)", last.Offset, pending.Offset, log.Start, log.End)
+		v.failf(checker.TieredLogComplete, "ListOffsets returns the last uploaded offset %d and the first pending offset %d, but the manifest has [%d, %d)", last.Offset, pending.Offset, log.Start, log.End)
 	case pending.Offset < 0 && before.Enabled && max(v.start, log.End) < v.highWatermark:
-		v.failf("I36", "ListOffsets returns no offset that awaits upload, but the manifest ends at %d and the high watermark is %d", log.End, v.highWatermark)
+		v.failf(checker.TieredLogComplete, "ListOffsets returns no offset that awaits upload, but the manifest ends at %d and the high watermark is %d", log.End, v.highWatermark)
 	case local.Offset > max(v.start, log.Start, last.Offset+1), pending.Offset >= 0 && pending.Offset <= last.Offset:
-		v.failf("I36", "ListOffsets is inconsistent: local log start offset %d, then last uploaded offset %d, then first pending offset %d", local.Offset, last.Offset, pending.Offset)
+		v.failf(checker.TieredLogComplete, "ListOffsets is inconsistent: local log start offset %d, then last uploaded offset %d, then first pending offset %d", local.Offset, last.Offset, pending.Offset)
 	}
 	for _, got := range []kmsg.ListOffsetsResponseTopicPartition{local, last, pending} {
 		if i := slices.IndexFunc(v.batches, func(b logfile.Batch) bool { return b.Base <= got.Offset && got.Offset <= b.Last }); i >= 0 && got.Offset >= v.start && v.batches[i].Epoch != got.LeaderEpoch {
-			v.failf("I12", "ListOffsets returns offset %d with epoch %d, but its batch has epoch %d", got.Offset, got.LeaderEpoch, v.batches[i].Epoch)
+			v.failf(checker.ValidEpochCache, "ListOffsets returns offset %d with epoch %d, but its batch has epoch %d", got.Offset, got.LeaderEpoch, v.batches[i].Epoch)
 		}
 	}
 }

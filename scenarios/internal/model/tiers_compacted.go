@@ -50,7 +50,7 @@ func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 			for _, b := range batches {
 				if next = b.Last + 1; b.Last >= want {
 					if b.Base != want || b.Count != 1 {
-						c.Rec.Failf("I29", v.name(), "a consumer that starts at %d does not get the record at %d", from, want)
+						c.Rec.Failf(checker.FetchesComplete, v.name(), "a consumer that starts at %d does not get the record at %d", from, want)
 					}
 					return true
 				}
@@ -58,7 +58,7 @@ func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 			return false
 		})
 		if c.Rec.Count(checker.RemoteReads, 1); !reached {
-			c.Rec.Failf("I29", v.name(), "a consumer that starts at %d stays at %d, before the record at %d", from, next, want)
+			c.Rec.Failf(checker.FetchesComplete, v.name(), "a consumer that starts at %d stays at %d, before the record at %d", from, next, want)
 			return
 		}
 	}

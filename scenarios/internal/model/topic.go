@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/node/controller"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
@@ -104,10 +105,10 @@ func (m *topicModel) checkPartitions() {
 	}
 	for _, p := range resp.Topics[0].Partitions {
 		if p.Partition >= m.partitions {
-			m.Rec.Failf("I31", m.name, "has partition %d, but at most %d partitions were requested", p.Partition, m.partitions)
+			m.Rec.Failf(checker.MetadataMatchesLog, m.name, "has partition %d, but at most %d partitions were requested", p.Partition, m.partitions)
 		}
 		if len(p.Replicas) < m.replicas || len(p.Replicas) > m.replicas && !m.reassigned {
-			m.Rec.Failf("R8", m.name, "partition %d has the replicas %v, but the replication factor is %d", p.Partition, p.Replicas, m.replicas)
+			m.Rec.Failf(checker.ReplicasSpread, m.name, "partition %d has the replicas %v, but the replication factor is %d", p.Partition, p.Replicas, m.replicas)
 		}
 	}
 }
@@ -123,9 +124,9 @@ func (m *topicModel) checkSettings() {
 		switch {
 		case config.Source != kmsg.ConfigSourceDynamicTopicConfig:
 		case config.Value == nil || len(*config.Value) > math.MaxInt16:
-			m.Rec.Failf("codes", m.name, "the value of %s is null, or too long for older versions of DescribeConfigs", config.Name)
+			m.Rec.Failf(checker.KafkaErrorCodes, m.name, "the value of %s is null, or too long for older versions of DescribeConfigs", config.Name)
 		case config.Name != listSetting && !slices.Contains(m.values[config.Name], *config.Value):
-			m.Rec.Failf("I31", m.name, "has %s=%s, which was never set", config.Name, *config.Value)
+			m.Rec.Failf(checker.MetadataMatchesLog, m.name, "has %s=%s, which was never set", config.Name, *config.Value)
 		}
 	}
 }

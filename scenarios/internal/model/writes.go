@@ -130,12 +130,12 @@ func (w *writer) next() {
 	}
 	switch code, offset := w.produce(batch); {
 	case code == 0 && len(w.acked) > 0 && offset <= w.acked[len(w.acked)-1].offset:
-		w.failf("I18", "a new batch is acknowledged at the used offset %d", offset)
+		w.failf(checker.SequencesContiguous, "a new batch is acknowledged at the used offset %d", offset)
 	case code == 0:
 		w.acked, w.spec.BaseSequence = append(w.acked, written{batch, offset, w.leader}), logfile.Add(w.spec.BaseSequence, n)
 		w.Run.World.Probe("model-writes")
 	case code != noResponse && w.knowsProducer():
-		w.failf("I18", "the next batch is rejected with %s", client.CodeName(code))
+		w.failf(checker.SequencesContiguous, "the next batch is rejected with %s", client.CodeName(code))
 	default:
 		w.acked = nil
 	}
@@ -147,7 +147,7 @@ func (w *writer) retry() {
 	old := w.acked[len(w.acked)-1-back]
 	code, offset := w.produce(old.bytes)
 	if code == 0 && offset != old.offset || code > 0 && (back < 5 || !is(code, kerr.DuplicateSequenceNumber)) && w.knowsProducer() {
-		w.failf("I17", "the retry of the batch at offset %d returns %s and offset %d", old.offset, client.CodeName(code), offset)
+		w.failf(checker.ProducerStateMatchesLog, "the retry of the batch at offset %d returns %s and offset %d", old.offset, client.CodeName(code), offset)
 	}
 }
 
@@ -155,7 +155,7 @@ func (w *writer) gap() {
 	spec := w.spec
 	spec.BaseSequence = logfile.Add(spec.BaseSequence, 1<<20)
 	if code, offset := w.produce(w.batch(spec, 1)); code == 0 {
-		w.failf("I18", "the out-of-order sequence %d is accepted at offset %d", spec.BaseSequence, offset)
+		w.failf(checker.SequencesContiguous, "the out-of-order sequence %d is accepted at offset %d", spec.BaseSequence, offset)
 	}
 }
 
@@ -171,7 +171,7 @@ func (w *writer) nextEpoch() {
 	}
 	w.acked = w.acked[len(w.acked)-1:]
 	if code, offset := w.produce(w.batch(old, 1)); code == 0 {
-		w.failf("I10", "a batch of the previous epoch is accepted at offset %d", offset)
+		w.failf(checker.EpochsMonotonic, "a batch of the previous epoch is accepted at offset %d", offset)
 	}
 }
 
@@ -193,7 +193,7 @@ func (w *writer) invalid() {
 		batch = client.Encode(anonymous, []client.Record{{Timestamp: w.T.UnixMilli() + 2*TimestampAfterMaxMs}})
 	}
 	if code, offset := w.produce(batch); code == 0 {
-		w.Rec.Failf("codes", w.topic.Name+"-0", "a batch with an invalid %s is accepted at offset %d", flaw, offset)
+		w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a batch with an invalid %s is accepted at offset %d", flaw, offset)
 	}
 }
 
@@ -214,7 +214,7 @@ func (w *writer) deleteRecords() {
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: w.topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: offset}}}}
 	if resp, ok := w.connect().call(req).(*kmsg.DeleteRecordsResponse); ok {
 		if p := resp.Topics[0].Partitions[0]; p.ErrorCode == 0 && (offset == beyond || p.LowWatermark < offset) {
-			w.failf("I24", "DeleteRecords below %d succeeds with the low watermark %d", offset, p.LowWatermark)
+			w.failf(checker.ValidLogStart, "DeleteRecords below %d succeeds with the low watermark %d", offset, p.LowWatermark)
 		}
 	}
 }
@@ -228,7 +228,7 @@ func (w *writer) readBack() {
 	for _, a := range w.acked {
 		i := slices.IndexFunc(v.batches, func(b logfile.Batch) bool { return b.Last >= a.offset })
 		if i >= 0 && a.offset >= v.start && !bytes.Equal(v.batches[i].Raw[producerAt:recordsAt], a.bytes[producerAt:recordsAt]) {
-			w.failf("I4", "the batch at offset %d differs from the one that was acknowledged there", a.offset)
+			w.failf(checker.AckedRecordsStay, "the batch at offset %d differs from the one that was acknowledged there", a.offset)
 		}
 	}
 }

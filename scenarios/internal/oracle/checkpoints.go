@@ -58,7 +58,7 @@ func (g *Recovery) CheckHighWatermarks() {
 				continue
 			}
 			if start, end := starts[Base(path)], g.Recovered(path).LogEndOffset; mark < start || mark > end {
-				g.r.Failf("I14", g.s.Where(path), "the log is [%d, %d), but a clean shutdown checkpointed the high watermark %d", start, end, mark)
+				g.r.Failf(checker.LogBoundsOrdered, g.s.Where(path), "the log is [%d, %d), but a clean shutdown checkpointed the high watermark %d", start, end, mark)
 			}
 		}
 	}
@@ -78,7 +78,7 @@ func (g *Recovery) claimsOfMetadata(path string) {
 // whole is I16 for a file that is only ever replaced.
 func (g *Recovery) whole(path string, sound func(content string) bool) {
 	if b, ok := g.Files.ReadFile(path); ok && g.s.Intact(checker.DurableFiles, path) && !sound(string(b)) {
-		g.r.Failf("I16", path, "a crash left neither the old file nor the new one, but %d bytes: %.60q", len(b), b)
+		g.r.Failf(checker.RecoveryKeepsPrefix, path, "a crash left neither the old file nor the new one, but %d bytes: %.60q", len(b), b)
 	}
 }
 
@@ -103,7 +103,7 @@ func (g *Recovery) kept() {
 			g.r.Verdict.Merge(rec.CheckTail(after))
 		}
 		if g.live(Base(path)) && !slices.ContainsFunc(g.Dirs(), func(now string) bool { return Base(now) == Base(path) }) {
-			g.r.Failf("I32", Base(path), "the directory of a live replica is gone")
+			g.r.Failf(checker.FilesMatchTopicID, Base(path), "the directory of a live replica is gone")
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (g *Recovery) corrupt(e event.Storage) {
 		return
 	}
 	if g.expected[path].Corrupt == "" && g.s.Intact(checker.Recoveries, path) {
-		g.Rec.Failf("I16", Base(path), "recovery reports corruption from offset %d, but no fault damaged the log: %v", e.From, e.Err)
+		g.Rec.Failf(checker.RecoveryKeepsPrefix, Base(path), "recovery reports corruption from offset %d, but no fault damaged the log: %v", e.From, e.Err)
 	}
 }
 
@@ -156,7 +156,7 @@ func (g *Recovery) BeforeCrash(power bool) {
 			_, marker = g.s.Disk.ReadDurable(path)
 		}
 		if now := g.sizes(dir); marker && now != g.before[dir] {
-			g.r.Failf("I15", g.s.Where(dir), "the logs changed from %d to %d bytes while a clean-shutdown marker existed", g.before[dir], now)
+			g.r.Failf(checker.CleanMeansDurable, g.s.Where(dir), "the logs changed from %d to %d bytes while a clean-shutdown marker existed", g.before[dir], now)
 		}
 	}
 }

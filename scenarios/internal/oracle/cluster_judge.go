@@ -108,7 +108,7 @@ func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, cuts []his
 		first := copies[0]
 		from, end := first.shares(c), first.log.LogEndOffset()
 		if used && (c.log.LogEndOffset() != end || from > max(first.start, c.start)) {
-			v.Failf("I1", name, "two replicas differ at the end of the run: their end offsets are %d and %d, and they match from offset %d on", end, c.log.LogEndOffset(), from)
+			v.Failf(checker.ReplicasMatch, name, "two replicas differ at the end of the run: their end offsets are %d and %d, and they match from offset %d on", end, c.log.LogEndOffset(), from)
 		}
 		shared = max(shared, from)
 		if longest == nil || len(c.log.Segments) > 0 && (len(longest.Segments) == 0 || c.log.Segments[0].Base < longest.Segments[0].Base) {

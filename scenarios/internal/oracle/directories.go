@@ -21,15 +21,15 @@ func (g *Recovery) CheckDirectories(c Catalog) {
 		switch want, live := c[name]; {
 		case !live && g.EmptyFolder(path):
 		case !live:
-			g.r.Failf("I32", path, "is the directory of a partition that the metadata does not have")
+			g.r.Failf(checker.FilesMatchTopicID, path, "is the directory of a partition that the metadata does not have")
 		case stored && id != want:
-			g.r.Failf("I32", path, "has topic id %x, but the metadata has %x", id, want)
+			g.r.Failf(checker.FilesMatchTopicID, path, "has topic id %x, but the metadata has %x", id, want)
 		}
 	}
 	for _, t := range g.r.topics() {
 		for i := range t.Partitions {
 			if name := fmt.Sprintf("%s-%d", t.Name, i); !found[name] {
-				g.r.Failf("I32", name, "has no directory")
+				g.r.Failf(checker.FilesMatchTopicID, name, "has no directory")
 			}
 		}
 	}

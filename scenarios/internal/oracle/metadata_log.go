@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
 	"seedlog/node/event"
@@ -38,7 +39,7 @@ func (g *Recovery) leaders() {
 			case b.Epoch > g.led.epoch:
 				g.led = led{b.Base, b.Epoch}
 			case b.Base > g.led.offset || b.Base == g.led.offset && b.Epoch != g.led.epoch:
-				g.r.Failf("I9", MetadataDir, "a leadership begins at offset %d in epoch %d, which conflicts with epoch %d, begun at offset %d", b.Base, b.Epoch, g.led.epoch, g.led.offset)
+				g.r.Failf(checker.OneLeaderPerEpoch, MetadataDir, "a leadership begins at offset %d in epoch %d, which conflicts with epoch %d, begun at offset %d", b.Base, b.Epoch, g.led.epoch, g.led.offset)
 			}
 		})
 	}
@@ -69,7 +70,7 @@ func (g *Recovery) snapshotThere(path string, start int64, read func(name string
 			return
 		}
 	}
-	g.Rec.Failf("I35", path, "the metadata log [%d, %d] has no complete snapshot that ends within it", start, end)
+	g.Rec.Failf(checker.MetadataOnMajority, path, "the metadata log [%d, %d] has no complete snapshot that ends within it", start, end)
 }
 
 // snapshotEnd reads the name of a snapshot: the offset it ends at, and the epoch there.

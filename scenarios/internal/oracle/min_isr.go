@@ -3,6 +3,7 @@ package oracle
 import (
 	"fmt"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/node/replica"
 )
@@ -45,7 +46,7 @@ func (g *Monitor) above(name string, told int64) {
 }
 
 func (g *Monitor) below(p *cluster.Partition, f floor, told int64) {
-	g.verdict.Failf("I7", p.Name(), "the high watermark advanced to %d, but since log end offset %d the ISR has been %v, below min.insync.replicas %d (partition epoch %d)",
+	g.verdict.Failf(checker.HighWatermarkWaitsForISR, p.Name(), "the high watermark advanced to %d, but since log end offset %d the ISR has been %v, below min.insync.replicas %d (partition epoch %d)",
 		told, f.end, p.ISR, g.Quorum.State.MinISR(p), p.Epoch)
 	delete(g.floors, p.Name())
 }

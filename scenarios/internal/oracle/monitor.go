@@ -220,7 +220,7 @@ func (g *Monitor) snapshots(s *Node, w *watched, path string) {
 		b, _ := s.Disk.ReadFile(path + "/" + info.Name)
 		batches, _, why := logfile.Scan(b)
 		if why != "" {
-			g.verdict.Failf("I31", s.Where(path+"/"+info.Name), "%s", why)
+			g.verdict.Failf(checker.MetadataMatchesLog, s.Where(path+"/"+info.Name), "%s", why)
 			continue
 		}
 		g.r.World.Probe("snapshot-read")

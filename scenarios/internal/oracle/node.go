@@ -59,7 +59,7 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s.Recovery = newRecovery(s)
 	s.Disk.OnReuse(func(path, what string) {
 		if strings.HasSuffix(path, ".log") {
-			r.Rec.Failf("I34", s.Where(path), "is %s again by the process that saw it fail", what)
+			r.Rec.Failf(checker.NoAckAfterDiskFailure, s.Where(path), "is %s again by the process that saw it fail", what)
 		}
 	})
 	s.Disk.OnForget(func() {

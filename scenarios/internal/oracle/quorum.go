@@ -26,7 +26,7 @@ func (g *Monitor) granted(s *Node, n raft.Note) {
 			return
 		}
 	}
-	g.r.Failf("I9", s.Name, "voted for %d in epoch %d before the vote was durable", n.Replica.ID, n.Epoch)
+	g.r.Failf(checker.OneLeaderPerEpoch, s.Name, "voted for %d in epoch %d before the vote was durable", n.Replica.ID, n.Epoch)
 }
 
 // VoterChanged is I35 for a change of the voters that a client was told is made.
@@ -59,7 +59,7 @@ func (g *Monitor) entersQuorum(s *Node) {
 		all, _, _ := logfile.Scan(b)
 		kept, _, _ := logfile.Scan(b[:min(int64(len(b)), s.Disk.DurableEnd(path))])
 		if len(kept) < len(all) {
-			g.verdict.Failf("I35", s.Where(path), "the node takes part in the quorum with %d batches, of which only %d are durable", len(all), len(kept))
+			g.verdict.Failf(checker.MetadataOnMajority, s.Where(path), "the node takes part in the quorum with %d batches, of which only %d are durable", len(all), len(kept))
 			g.hand()
 		}
 	}

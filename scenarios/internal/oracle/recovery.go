@@ -92,7 +92,7 @@ func (g *Recovery) beforeBoot() {
 			if g.damaged(path) {
 				g.bury(Base(path))
 			} else {
-				g.r.Failf("I15", Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)
+				g.r.Failf(checker.CleanMeansDurable, Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)
 			}
 		}
 		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)

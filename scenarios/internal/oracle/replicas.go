@@ -96,7 +96,7 @@ func (g *Monitor) heardOf(v processLog, highWatermark int64, asked, answered his
 			continue
 		}
 		if highWatermark < list[i].highWatermark {
-			g.verdict.Failf("I6", v.name, "node %d returns the high watermark %d, but had returned %d before this request was sent", v.node, highWatermark, list[i].highWatermark)
+			g.verdict.Failf(checker.HighWatermarkMonotonic, v.name, "node %d returns the high watermark %d, but had returned %d before this request was sent", v.node, highWatermark, list[i].highWatermark)
 			g.hand()
 		}
 		break
@@ -140,7 +140,7 @@ func (g *Monitor) diverged(s *Node, e replica.LogDiverged) {
 	v := processLog{node: s.ID, boots: s.Boots, name: name}
 	c, ok := g.copies[v]
 	if ok && c.epoch == e.LeaderEpoch && e.From > c.end {
-		g.verdict.Failf("I1", name, "node %d began to follow in epoch %d at log end offset %d, and now truncates offsets %d to %d: it has since appended records that its leader lacks",
+		g.verdict.Failf(checker.ReplicasMatch, name, "node %d began to follow in epoch %d at log end offset %d, and now truncates offsets %d to %d: it has since appended records that its leader lacks",
 			s.ID, e.LeaderEpoch, c.end, e.To, e.From)
 		g.hand()
 	}
@@ -168,6 +168,6 @@ func (g *Monitor) stray(s *Node, e event.LogStray) {
 	if slices.Contains(p.Adding, s.ID) && !p.Member(s.ID) {
 		return
 	}
-	g.verdict.Failf("I32", s.Where(e.Log), "is marked as stray, but has been assigned to this broker since metadata offset %d (the broker started at metadata offset %d)", p.Placed, s.bootedAt)
+	g.verdict.Failf(checker.FilesMatchTopicID, s.Where(e.Log), "is marked as stray, but has been assigned to this broker since metadata offset %d (the broker started at metadata offset %d)", p.Placed, s.bootedAt)
 	g.hand()
 }

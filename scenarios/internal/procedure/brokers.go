@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -34,7 +35,7 @@ func (o *Operator) replaceBroker() bool {
 			resp, ok := o.call(&kmsg.UnregisterBrokerRequest{BrokerID: s.ID}).(*kmsg.UnregisterBrokerResponse)
 			// A delayed request of the stopped process may register it again, in a new epoch.
 			if now := o.metadata().Broker(s.ID); ok && resp.ErrorCode == 0 && now != nil && now.Epoch == epoch {
-				o.Rec.Failf("I31", s.Name, "is still registered after UnregisterBroker succeeded")
+				o.Rec.Failf(checker.MetadataMatchesLog, s.Name, "is still registered after UnregisterBroker succeeded")
 			}
 			return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.BrokerIDNotRegistered.Code)
 		})

@@ -63,9 +63,9 @@ func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots 
 	o.Run.Count(checker.Placements, 1)
 	switch {
 	case dirs[at].Dir == cordoned:
-		o.Rec.Failf("R14", s.Where(cordoned), "is cordoned, but got the new replica %s-0", topic)
+		o.Rec.Failf(checker.CordonsObeyed, s.Where(cordoned), "is cordoned, but got the new replica %s-0", topic)
 	case resp != nil && resp.Topics[0].Partitions[0].ErrorCode == 0:
-		o.Rec.Failf("R14", s.Where(cordoned), "is cordoned, but a move of %s-0 to it was accepted", topic)
+		o.Rec.Failf(checker.CordonsObeyed, s.Where(cordoned), "is cordoned, but a move of %s-0 to it was accepted", topic)
 	}
 	return true
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/disk"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
@@ -29,7 +30,7 @@ func (o *Operator) format(s *harness.Server, empty func()) {
 		}
 		if !diskFailed(err) || !o.T.Sleep(o.T.Now().Add(500*time.Millisecond)) {
 			if err != nil {
-				o.Rec.Failf("scenario", s.Name, "format: %v", err)
+				o.Rec.Failf(checker.StepsSucceed, s.Name, "format: %v", err)
 			}
 			return
 		}

@@ -110,7 +110,7 @@ func (o *Operator) repair(x *damage) bool {
 		}
 		o.Run.Count(checker.OfflineRepairs, 1)
 		if err := x.check(found, dryRun, written, damaged); err != nil {
-			o.Rec.Failf("offline-repair", s.Where(x.segment), "byte %d of batch %d-%d is damaged, and the repair (dry run: %v) %v", x.at, x.batch.Base, x.batch.Last, dryRun, err)
+			o.Rec.Failf(checker.OfflineRepairSafe, s.Where(x.segment), "byte %d of batch %d-%d is damaged, and the repair (dry run: %v) %v", x.at, x.batch.Base, x.batch.Last, dryRun, err)
 		}
 	}
 	return true
@@ -155,7 +155,7 @@ func (o *Operator) salvage(s *harness.Server, folder string, dryRun bool) (found
 	o.await(func() bool { return ended })
 	// The tool asks for a start if the folder has an unfinished swap or no checkpoint.
 	if returned && err != nil && !diskFailed(err) && !strings.Contains(err.Error(), "unfinished") && !strings.Contains(err.Error(), "checkpoints") {
-		o.Rec.Failf("offline-repair", s.Where(folder), "%v", err)
+		o.Rec.Failf(checker.OfflineRepairSafe, s.Where(folder), "%v", err)
 	}
 	return found, returned && err == nil
 }

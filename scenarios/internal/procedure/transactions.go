@@ -25,7 +25,7 @@ func (o *Operator) abortOngoing() bool {
 	}
 	txn := listed.TransactionStates[o.Rand.IntN(len(listed.TransactionStates))]
 	if txn.TransactionState != "Ongoing" {
-		o.Rec.Failf("codes", s.Name, "ListTransactions for the state Ongoing lists %s, which is in state %s", txn.TransactionalID, txn.TransactionState)
+		o.Rec.Failf(checker.KafkaErrorCodes, s.Name, "ListTransactions for the state Ongoing lists %s, which is in state %s", txn.TransactionalID, txn.TransactionState)
 	}
 	described, ok := o.callAt(s, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{txn.TransactionalID}}).(*kmsg.DescribeTransactionsResponse)
 	if !ok || described.TransactionStates[0].State != "Ongoing" {
@@ -95,7 +95,7 @@ func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
 	case !led || s.Boots != boots || o.leader(topic) != s:
 		o.Run.Excuse(checker.HangingTransactions, checker.NewLeaderLag)
 	default:
-		o.Rec.Failf("I21", topic.Name+"-0", "the transaction at offset %d is open after its abort was acknowledged", p.CurrentTxnStartOffset)
+		o.Rec.Failf(checker.TransactionsEnd, topic.Name+"-0", "the transaction at offset %d is open after its abort was acknowledged", p.CurrentTxnStartOffset)
 	}
 	return true
 }
@@ -116,7 +116,7 @@ func (o *Operator) checkNothingCommitted(topic *client.Topic) {
 		if !b.IsControl() && !slices.ContainsFunc(got.AbortedTransactions, func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
 			return a.ProducerID == b.ProducerID && a.FirstOffset <= b.Base
 		}) {
-			o.Rec.Failf("I20", topic.Name+"-0", "offset %d is served as committed, but its transaction is hanging or aborted", b.Base)
+			o.Rec.Failf(checker.ReadCommittedExact, topic.Name+"-0", "offset %d is served as committed, but its transaction is hanging or aborted", b.Base)
 		}
 	}
 }

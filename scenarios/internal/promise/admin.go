@@ -16,7 +16,7 @@ import (
 func metadataListed(m *message, _ *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			m.requireOfLog(checker.Reads, "I31", m.logs(text(t.Topic), t.TopicID, p.Partition), func(log *ledger.Log) error {
+			m.requireOfLog(checker.Reads, checker.MetadataMatchesLog, m.logs(text(t.Topic), t.TopicID, p.Partition), func(log *ledger.Log) error {
 				if resp.Version < 7 { // no leader epochs
 					led := slices.ContainsFunc(log.Terms, func(term ledger.Term) bool { return term.Leader == p.Leader })
 					return unless(p.Leader < 0 || led, "leader %d is not in the committed metadata", p.Leader)

@@ -27,9 +27,9 @@ func (w *watcher) checkBrokers(v *ledger.Version) {
 		}
 		switch s := w.server(id); {
 		case was.IncarnationID != now.IncarnationID:
-			w.judge(checker.Roles, "I3", s, brokerID(id), replaced(v, now, w.controller.clean[was.Epoch]))
+			w.judge(checker.Roles, checker.ElectableReplicasComplete, s, brokerID(id), replaced(v, now, w.controller.clean[was.Epoch]))
 		case was.Fenced && !now.Fenced:
-			w.judge(checker.Roles, "I31", s, brokerID(id), unless(w.hasRecord(s, now.Epoch), "the broker is unfenced before it has read its registration at offset %d", now.Epoch))
+			w.judge(checker.Roles, checker.MetadataMatchesLog, s, brokerID(id), unless(w.hasRecord(s, now.Epoch), "the broker is unfenced before it has read its registration at offset %d", now.Epoch))
 		}
 	}
 }

@@ -20,36 +20,36 @@ func (w *watcher) watchCheckpoints() {
 	w.watchSegmentPoints()
 	w.l.OnRename(func(s *harness.Server, path string) {
 		if f, ok := s.Disk.File(path); ok && !strings.Contains(oracle.Base(path), ".deleted") {
-			w.judge(checker.Checkpoints, "I16", s, path, unless(!f.Unsynced(), "the file is renamed before it is synced"))
+			w.judge(checker.Checkpoints, checker.RecoveryKeepsPrefix, s, path, unless(!f.Unsynced(), "the file is renamed before it is synced"))
 		}
 		if end, _, ok := cluster.SnapshotID(oracle.Base(path)); ok {
-			w.judge(checker.Checkpoints, "I35", s, path, w.metadataCommitted("the end of the snapshot", end))
+			w.judge(checker.Checkpoints, checker.MetadataOnMajority, s, path, w.metadataCommitted("the end of the snapshot", end))
 			w.snapshots[s] = max(w.snapshots[s], end)
 		}
 		switch oracle.Base(path) {
 		case "recovery-point-offset-checkpoint":
-			w.eachEntry(s, path, "I15", func(log *ledger.Log, offset int64) error { return syncedTo(s, log, offset) })
+			w.eachEntry(s, path, checker.CleanMeansDurable, func(log *ledger.Log, offset int64) error { return syncedTo(s, log, offset) })
 		case "replication-offset-checkpoint", "cleaner-offset-checkpoint":
-			w.eachEntry(s, path, "I7", (*ledger.Log).CommittedTo)
+			w.eachEntry(s, path, checker.HighWatermarkWaitsForISR, (*ledger.Log).CommittedTo)
 		case ".kafka_cleanshutdown":
-			w.judge(checker.Checkpoints, "I15", s, path, allDurable(s, oracle.Parent(path)))
+			w.judge(checker.Checkpoints, checker.CleanMeansDurable, s, path, allDurable(s, oracle.Parent(path)))
 			w.noteCleanShutdown(s, path)
 		}
 	})
 	w.l.OnStart(func(s *harness.Server, log *ledger.Log, folder string, offset int64) {
 		if log == w.l.Metadata.Log {
-			w.judge(checker.LogStarts, "I35", s, log, w.metadataCommitted("the log start offset", offset))
+			w.judge(checker.LogStarts, checker.MetadataOnMajority, s, log, w.metadataCommitted("the log start offset", offset))
 			return
 		}
 		if err := log.CommittedTo(offset); err != nil {
-			w.judge(checker.LogStarts, "I24", s, log, fmt.Errorf("the log start offset moves to %d: %w", offset, err))
+			w.judge(checker.LogStarts, checker.ValidLogStart, s, log, fmt.Errorf("the log start offset moves to %d: %w", offset, err))
 			return
 		}
-		w.judge(checker.LogStarts, "I24", s, log, w.startsAt(s, log, offset))
+		w.judge(checker.LogStarts, checker.ValidLogStart, s, log, w.startsAt(s, log, offset))
 	})
 	w.l.OnWrite(func(s *harness.Server, b, after *ledger.Batch) {
 		if after != nil && after.Epoch < b.Epoch && b.Log != w.l.Metadata.Log {
-			w.judge(checker.Checkpoints, "I12", s, b.Log, epochStored(s, b))
+			w.judge(checker.Checkpoints, checker.ValidEpochCache, s, b.Log, epochStored(s, b))
 		}
 	})
 	w.r.Observe(func(s *harness.Server, e event.Event) {

@@ -50,7 +50,7 @@ func (m *message) requireChange(check checker.Check, subject any, shows func(*le
 	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked)[1:], shows) {
 		err = errNotCommitted
 	}
-	m.require(check, "I31", subject, err)
+	m.require(check, checker.MetadataMatchesLog, subject, err)
 }
 
 // requireState is requireChange for a request that succeeds without a record if nothing has to change.
@@ -59,7 +59,7 @@ func (m *message) requireState(check checker.Check, subject any, shows func(*led
 	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked), shows) && !(m.deposed(shows) && m.r.Verdict.Excuse(check, checker.DeposedController)) {
 		err = errNotCommitted
 	}
-	m.require(check, "I31", subject, err)
+	m.require(check, checker.MetadataMatchesLog, subject, err)
 }
 
 // deposed reports whether shows holds at the end of an earlier epoch, whose controller has not left it
@@ -108,7 +108,7 @@ func controllerRegistered(m *message, req *kmsg.ControllerRegistrationRequest, r
 }
 
 func reporting(m *message, req *kmsg.BrokerHeartbeatRequest) {
-	m.require(checker.QuorumPositions, "I31", brokerID(req.BrokerID), m.metadataCommitted("the end of its metadata", req.CurrentMetadataOffset+1))
+	m.require(checker.QuorumPositions, checker.MetadataMatchesLog, brokerID(req.BrokerID), m.metadataCommitted("the end of its metadata", req.CurrentMetadataOffset+1))
 }
 
 func brokerHeartbeatAccepted(m *message, req *kmsg.BrokerHeartbeatRequest, resp *kmsg.BrokerHeartbeatResponse) {
@@ -150,7 +150,7 @@ func proposingISR(m *message, req *kmsg.AlterPartitionRequest) {
 	for _, t := range req.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			m.requireOfLog(checker.Roles, "I8", m.logs("", t.TopicID, p.Partition), func(log *ledger.Log) error {
+			m.requireOfLog(checker.Roles, checker.ValidISR, m.logs("", t.TopicID, p.Partition), func(log *ledger.Log) error {
 				term := log.Term(p.LeaderEpoch)
 				if term == nil || term.Leader != m.sender.ID {
 					return fmt.Errorf("the node does not lead in epoch %d", p.LeaderEpoch)

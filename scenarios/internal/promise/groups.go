@@ -54,10 +54,10 @@ func (w *watcher) groupChanged(s *harness.Server, b *ledger.Batch, id string) {
 	before, after := b.Before().Groups[id], b.Stored.Groups[id]
 	invariant, err := coordinator.CheckGroupStep(before, after)
 	if err = w.unlessCut(checker.GroupSteps, b.Log, id, err); err == nil {
-		invariant, err = "I28", w.checkRemovedOffsets(s, id, before, after)
+		invariant, err = checker.OffsetsLinearizable, w.checkRemovedOffsets(s, id, before, after)
 	}
 	if err == nil && w.l.GroupLog(id) != b.Log {
-		invariant, err = "I27", errors.New("the group belongs to another partition")
+		invariant, err = checker.GroupStateMatchesLog, errors.New("the group belongs to another partition")
 	}
 	if err != nil {
 		err = fmt.Errorf("%v of %v: %w", b, b.Log, err)
@@ -101,7 +101,7 @@ func joined(m *message, req *kmsg.JoinGroupRequest, resp *kmsg.JoinGroupResponse
 	if resp.ErrorCode != 0 {
 		return
 	}
-	m.requireGroup("I26", req.Group, func(g coordinator.Group) error {
+	m.requireGroup(checker.GenerationsIncrease, req.Group, func(g coordinator.Group) error {
 		if err := inGeneration(g, resp.MemberID, resp.Generation); err != nil || g.Classic == nil {
 			return err
 		}
@@ -122,7 +122,7 @@ func synced(m *message, req *kmsg.SyncGroupRequest, resp *kmsg.SyncGroupResponse
 	if resp.ErrorCode != 0 {
 		return
 	}
-	m.requireGroup("I25", req.Group, func(g coordinator.Group) error {
+	m.requireGroup(checker.OneOwnerPerPartition, req.Group, func(g coordinator.Group) error {
 		if err := cmp.Or(inGeneration(g, req.MemberID, req.Generation), holdsInstance(g, req.MemberID, req.InstanceID)); err != nil || g.Classic == nil {
 			return err
 		}
@@ -143,7 +143,7 @@ func heartbeatAccepted(m *message, req *kmsg.HeartbeatRequest, resp *kmsg.Heartb
 		m.r.Verdict.Excuse(checker.GroupResponses, checker.LoadingCoordinator)
 		return
 	}
-	m.requireGroup("I26", req.Group, func(g coordinator.Group) error {
+	m.requireGroup(checker.GenerationsIncrease, req.Group, func(g coordinator.Group) error {
 		return cmp.Or(inGeneration(g, req.MemberID, req.Generation), holdsInstance(g, req.MemberID, req.InstanceID))
 	})
 }
@@ -156,7 +156,7 @@ func left(m *message, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse
 	}
 	for _, x := range members {
 		if resp.ErrorCode == 0 && x.ErrorCode == 0 {
-			m.requireGroup("I27", req.Group, func(g coordinator.Group) error { return isGone(g, x.MemberID) })
+			m.requireGroup(checker.GroupStateMatchesLog, req.Group, func(g coordinator.Group) error { return isGone(g, x.MemberID) })
 		}
 	}
 }
@@ -186,14 +186,14 @@ func consumerHeartbeatAccepted(m *message, req *kmsg.ConsumerGroupHeartbeatReque
 // requireMember checks an accepted heartbeat by the epoch that the member sent and the one that it is told.
 func (m *message) requireMember(group, id string, instance *string, sent, told int32, assignment func(coordinator.Group) error) {
 	const joining, leaving = 0, -1
-	m.requireGroup("I26", group, func(g coordinator.Group) error {
+	m.requireGroup(checker.GenerationsIncrease, group, func(g coordinator.Group) error {
 		if told == leaving {
 			return isGone(g, id)
 		}
 		return cmp.Or(inGeneration(g, id, told), holdsInstance(g, id, instance), assignment(g))
 	})
 	if sent > joining {
-		m.requireGroup("I26", group, func(g coordinator.Group) error {
+		m.requireGroup(checker.GenerationsIncrease, group, func(g coordinator.Group) error {
 			stored, ok := g.Members[id]
 			return unless(ok && (sent == stored.Epoch || sent == stored.PreviousEpoch), "epoch %d of %s is fenced", sent, id)
 		})
@@ -212,7 +212,7 @@ func consumerGroupsDescribed(m *message, _ *kmsg.ConsumerGroupDescribeRequest, r
 		if d.ErrorCode != 0 {
 			continue
 		}
-		m.requireGroup("I27", d.Group, func(g coordinator.Group) error {
+		m.requireGroup(checker.GroupStateMatchesLog, d.Group, func(g coordinator.Group) error {
 			err := unless(g.Epoch == d.Epoch && g.Size() == len(d.Members), "the group has epoch %d and %d members, not %d and %d", g.Epoch, g.Size(), d.Epoch, len(d.Members))
 			for _, x := range d.Members {
 				err = cmp.Or(err, inGeneration(g, x.MemberID, x.MemberEpoch))
@@ -225,7 +225,7 @@ func consumerGroupsDescribed(m *message, _ *kmsg.ConsumerGroupDescribeRequest, r
 func groupsDeleted(m *message, _ *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse) {
 	for _, d := range resp.Groups {
 		if d.ErrorCode == 0 {
-			m.requireGroup("I27", d.Group, func(g coordinator.Group) error { return unless(!g.Exists(), "the group still has records") })
+			m.requireGroup(checker.GroupStateMatchesLog, d.Group, func(g coordinator.Group) error { return unless(!g.Exists(), "the group still has records") })
 		}
 	}
 }

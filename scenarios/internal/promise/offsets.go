@@ -83,7 +83,7 @@ func (m *message) requireCommit(c *commit) {
 	if len(c.accepted) == 0 {
 		return
 	}
-	m.requireStored(checker.OffsetResponses, "I28", c.group, m.l.GroupLog(c.group), func(tip ledger.Tip) error {
+	m.requireStored(checker.OffsetResponses, checker.OffsetsLinearizable, c.group, m.l.GroupLog(c.group), func(tip ledger.Tip) error {
 		if !m.appendedSince(tip) {
 			return errors.New("no record was appended for the request")
 		}
@@ -152,7 +152,7 @@ func offsetsFetched(m *message, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetF
 			return slices.ContainsFunc(t.Partitions, func(p kmsg.OffsetFetchResponseGroupTopicPartition) bool { return p.ErrorCode == 0 })
 		})
 		if told.ErrorCode == 0 && answered {
-			m.requireStored(checker.OffsetResponses, "I28", told.Group, m.l.GroupLog(told.Group), func(tip ledger.Tip) error {
+			m.requireStored(checker.OffsetResponses, checker.OffsetsLinearizable, told.Group, m.l.GroupLog(told.Group), func(tip ledger.Tip) error {
 				return m.hasOffsets(tip.Stored().Groups[told.Group], told.Topics, req.RequireStable)
 			})
 		}
@@ -186,7 +186,7 @@ func offsetsDeleted(m *message, req *kmsg.OffsetDeleteRequest, resp *kmsg.Offset
 				continue
 			}
 			p := coordinator.Partition{Topic: t.Topic, Index: x.Partition}
-			m.requireStored(checker.OffsetResponses, "I28", req.Group, m.l.GroupLog(req.Group), func(tip ledger.Tip) error {
+			m.requireStored(checker.OffsetResponses, checker.OffsetsLinearizable, req.Group, m.l.GroupLog(req.Group), func(tip ledger.Tip) error {
 				g := tip.Stored().Groups[req.Group]
 				_, stays := g.Offsets[p]
 				return unless(!stays && !g.IsPending(p), "%v still has an offset", p)

@@ -47,7 +47,7 @@ func produced(m *message, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) 
 				continue
 			}
 			sent := sentBatches(req, t.Topic, t.TopicID, p.Partition)
-			m.requireOfLog(checker.ProduceAcks, "I4", m.logs(t.Topic, t.TopicID, p.Partition), func(log *ledger.Log) error {
+			m.requireOfLog(checker.ProduceAcks, checker.AckedRecordsStay, m.logs(t.Topic, t.TopicID, p.Partition), func(log *ledger.Log) error {
 				return anyOf(sent, errors.New("the request has no valid batch"), func(sent logfile.Batch) error {
 					if duplicate {
 						return m.storedSomewhere(log, &sent, req.Acks)
@@ -121,10 +121,10 @@ func fetching(m *message, req *kmsg.FetchRequest) {
 				continue
 			}
 			logs := m.logs(t.Topic, t.TopicID, p.Partition)
-			m.requireOfLog(checker.ReplicaPositions, "I3", logs, func(log *ledger.Log) error {
+			m.requireOfLog(checker.ReplicaPositions, checker.ElectableReplicasComplete, logs, func(log *ledger.Log) error {
 				return cmp.Or(m.follows(log, p.CurrentLeaderEpoch), m.reaches(log, p.FetchOffset, p.LastFetchedEpoch))
 			})
-			m.requireOfLog(checker.LogStarts, "I24", logs, func(log *ledger.Log) error {
+			m.requireOfLog(checker.LogStarts, checker.ValidLogStart, logs, func(log *ledger.Log) error {
 				return m.startsAt(m.sender, log, p.LogStartOffset)
 			})
 		}
@@ -170,7 +170,7 @@ func fetched(m *message, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
 			if p.ErrorCode != 0 || p.HighWatermark < 0 {
 				continue
 			}
-			m.requireOfLog(checker.Reads, "I5", m.logs(t.Topic, t.TopicID, p.Partition), func(log *ledger.Log) error {
+			m.requireOfLog(checker.Reads, checker.ReadRecordsStay, m.logs(t.Topic, t.TopicID, p.Partition), func(log *ledger.Log) error {
 				if err := log.CommittedTo(p.HighWatermark); err != nil {
 					return fmt.Errorf("the high watermark is %d: %w", p.HighWatermark, err)
 				}
@@ -215,7 +215,7 @@ func offsetsListed(m *message, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffs
 			if p.Timestamp >= 0 { // it names a record
 				end++
 			}
-			m.requireOfLog(checker.Reads, "I5", m.l.Named(t.Topic, p.Partition), func(log *ledger.Log) error { return log.CommittedTo(end) })
+			m.requireOfLog(checker.Reads, checker.ReadRecordsStay, m.l.Named(t.Topic, p.Partition), func(log *ledger.Log) error { return log.CommittedTo(end) })
 		}
 	}
 }
@@ -226,7 +226,7 @@ func recordsDeleted(m *message, req *kmsg.DeleteRecordsRequest, resp *kmsg.Delet
 			if p.ErrorCode != 0 {
 				continue
 			}
-			m.requireOfLog(checker.LogStarts, "I24", m.l.Named(t.Topic, p.Partition), func(log *ledger.Log) error {
+			m.requireOfLog(checker.LogStarts, checker.ValidLogStart, m.l.Named(t.Topic, p.Partition), func(log *ledger.Log) error {
 				if asked := askedToDelete(req, t.Topic, p.Partition); p.LowWatermark < asked {
 					return fmt.Errorf("the low watermark %d is below the requested offset %d", p.LowWatermark, asked)
 				}

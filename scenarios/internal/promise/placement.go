@@ -56,7 +56,7 @@ func (p *placements) checkCordons(v *ledger.Version) {
 			}
 			for _, id := range now.Replicas {
 				if old == nil || !slices.Contains(old.Replicas, id) {
-					p.judge(checker.Placements, "R14", p.r.Servers[v.Batch.Writer-1], fmt.Sprintf("%s-%d", d.Name, index),
+					p.judge(checker.Placements, checker.CordonsObeyed, p.r.Servers[v.Batch.Writer-1], fmt.Sprintf("%s-%d", d.Name, index),
 						unless(!cordoned(v.Delta.From, id) || !cordoned(v.Image, id), "gets a replica on the cordoned broker %d", id))
 				}
 			}
@@ -95,7 +95,7 @@ func (p *placements) checkMoves(s *harness.Server, from, to *meta.Image) {
 			if starts {
 				inProgress++
 			}
-			p.judge(checker.Placements, "R15", s, fmt.Sprintf("%s-%d", t.Name, index), cmp.Or(
+			p.judge(checker.Placements, checker.AutomaticMovesPermitted, s, fmt.Sprintf("%s-%d", t.Name, index), cmp.Or(
 				unless(m.settings.Enabled && !slices.Contains(m.settings.ExcludedTopics, t.Name), "is moved although the settings forbid it"),
 				unless(!starts || inProgress <= m.settings.MaxMoves, "is automatic move number %d, but the limit is %d", inProgress, m.settings.MaxMoves),
 				p.checkMove(m, operators),

@@ -25,9 +25,9 @@ func (w *watcher) watchQuorum() {
 		if b.Writer == s.ID {
 			err = unless(e.Epoch == b.Epoch && e.Leader == s.ID, "the node appends %v, but its quorum-state names leader %d in epoch %d", b, e.Leader, e.Epoch)
 		}
-		w.judge(checker.Elections, "I9", s, quorum, err)
+		w.judge(checker.Elections, checker.OneLeaderPerEpoch, s, quorum, err)
 		if b.Writer == s.ID && (b.Prev == nil || b.Prev.Epoch != b.Epoch) {
-			w.judge(checker.Elections, "I9", s, quorum, w.elected(b))
+			w.judge(checker.Elections, checker.OneLeaderPerEpoch, s, quorum, w.elected(b))
 		}
 	})
 }
@@ -96,7 +96,7 @@ func standing(m *message, req *kmsg.VoteRequest) {
 			if b == nil || !b.HeldBy(m.sender.ID) {
 				err = cmp.Or(err, m.hasMetadata(p.LastOffset, p.LastOffsetEpoch))
 			}
-			m.require(checker.Elections, "I9", quorum, err)
+			m.require(checker.Elections, checker.OneLeaderPerEpoch, quorum, err)
 		}
 	}
 }
@@ -109,7 +109,7 @@ func voted(m *message, req *kmsg.VoteRequest, resp *kmsg.VoteResponse) {
 				asked := req.Topics[0].Partitions[0]
 				err = cmp.Or(err, m.votedFor(asked.CandidateID, asked.CandidateEpoch))
 			}
-			m.require(checker.Elections, "I9", quorum, err)
+			m.require(checker.Elections, checker.OneLeaderPerEpoch, quorum, err)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func (m *message) led(epoch int32) error {
 func beginning(m *message, req *kmsg.BeginQuorumEpochRequest) {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			m.require(checker.Elections, "I9", quorum, m.led(p.LeaderEpoch))
+			m.require(checker.Elections, checker.OneLeaderPerEpoch, quorum, m.led(p.LeaderEpoch))
 		}
 	}
 }
@@ -131,7 +131,7 @@ func beginning(m *message, req *kmsg.BeginQuorumEpochRequest) {
 func begun(m *message, _ *kmsg.BeginQuorumEpochRequest, resp *kmsg.BeginQuorumEpochResponse) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			m.require(checker.Elections, "I9", quorum, m.inEpoch(p.LeaderEpoch))
+			m.require(checker.Elections, checker.OneLeaderPerEpoch, quorum, m.inEpoch(p.LeaderEpoch))
 		}
 	}
 }
@@ -139,7 +139,7 @@ func begun(m *message, _ *kmsg.BeginQuorumEpochRequest, resp *kmsg.BeginQuorumEp
 func resigning(m *message, req *kmsg.EndQuorumEpochRequest) {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			m.require(checker.Elections, "I9", quorum, m.led(p.LeaderEpoch))
+			m.require(checker.Elections, checker.OneLeaderPerEpoch, quorum, m.led(p.LeaderEpoch))
 		}
 	}
 }
@@ -147,7 +147,7 @@ func resigning(m *message, req *kmsg.EndQuorumEpochRequest) {
 func resigned(m *message, _ *kmsg.EndQuorumEpochRequest, resp *kmsg.EndQuorumEpochResponse) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			m.require(checker.Elections, "I9", quorum, m.inEpoch(p.LeaderEpoch))
+			m.require(checker.Elections, checker.OneLeaderPerEpoch, quorum, m.inEpoch(p.LeaderEpoch))
 		}
 	}
 }
@@ -155,7 +155,7 @@ func resigned(m *message, _ *kmsg.EndQuorumEpochRequest, resp *kmsg.EndQuorumEpo
 func fetchingMetadata(m *message, req *kmsg.FetchRequest) {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			m.require(checker.QuorumPositions, "I35", quorum, cmp.Or(m.inEpoch(p.CurrentLeaderEpoch), m.hasMetadata(p.FetchOffset, p.LastFetchedEpoch)))
+			m.require(checker.QuorumPositions, checker.MetadataOnMajority, quorum, cmp.Or(m.inEpoch(p.CurrentLeaderEpoch), m.hasMetadata(p.FetchOffset, p.LastFetchedEpoch)))
 		}
 	}
 }
@@ -163,7 +163,7 @@ func fetchingMetadata(m *message, req *kmsg.FetchRequest) {
 func metadataFetched(m *message, resp *kmsg.FetchResponse) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			m.require(checker.QuorumPositions, "I35", quorum, cmp.Or(
+			m.require(checker.QuorumPositions, checker.MetadataOnMajority, quorum, cmp.Or(
 				m.metadataCommitted("the high watermark", p.HighWatermark), m.metadataCommitted("the end of the snapshot", p.SnapshotID.EndOffset),
 			))
 		}
@@ -174,7 +174,7 @@ func snapshotFetched(m *message, _ *kmsg.FetchSnapshotRequest, resp *kmsg.FetchS
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 {
-				m.require(checker.QuorumPositions, "I35", quorum, m.metadataCommitted("the end of the snapshot", p.SnapshotID.EndOffset))
+				m.require(checker.QuorumPositions, checker.MetadataOnMajority, quorum, m.metadataCommitted("the end of the snapshot", p.SnapshotID.EndOffset))
 			}
 		}
 	}
@@ -184,7 +184,7 @@ func quorumDescribed(m *message, _ *kmsg.DescribeQuorumRequest, resp *kmsg.Descr
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 {
-				m.require(checker.QuorumPositions, "I35", quorum, m.metadataCommitted("the high watermark", p.HighWatermark))
+				m.require(checker.QuorumPositions, checker.MetadataOnMajority, quorum, m.metadataCommitted("the high watermark", p.HighWatermark))
 			}
 		}
 	}

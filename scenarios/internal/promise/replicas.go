@@ -60,9 +60,9 @@ func (w *watcher) watchReplicas() {
 		}
 	})
 	w.l.OnWrite(func(s *harness.Server, b, after *ledger.Batch) {
-		w.judge(checker.Appends, "I1", s, b.Log, continues(b, after))
+		w.judge(checker.Appends, checker.ReplicasMatch, s, b.Log, continues(b, after))
 		if b.Writer == s.ID && b.Log != w.l.Metadata.Log {
-			w.judge(checker.Appends, "I9", s, b.Log, w.leads(s, b))
+			w.judge(checker.Appends, checker.OneLeaderPerEpoch, s, b.Log, w.leads(s, b))
 		}
 	})
 	w.l.OnMetadata(w.checkJoins)
@@ -116,7 +116,7 @@ func (w *watcher) began(s *harness.Server, topic string, index int32, now role, 
 	was, t := w.replicas.roles[key], log.Term(now.epoch)
 	now.boots, now.since = s.Boots, w.r.World.Trace.Count()
 	w.replicas.roles[key] = now
-	w.judge(checker.Roles, "I9", s, log, cmp.Or(
+	w.judge(checker.Roles, checker.OneLeaderPerEpoch, s, log, cmp.Or(
 		unless(t != nil && t.Leader == leader, "the replica treats node %d as the leader of epoch %d, but the committed metadata does not", leader, now.epoch),
 		unless(was.boots != now.boots || was.epoch <= now.epoch, "the replica goes from epoch %d back to %d", was.epoch, now.epoch),
 	))
@@ -147,11 +147,11 @@ func (w *watcher) checkJoins(v *ledger.Version) {
 				continue
 			}
 			if need := w.replicas.required[key]; need != nil && need.Last >= log.Start {
-				w.judge(checker.ISRJoins, "I3", w.server(node), log, unless(need.HeldBy(node), "the replica joins the ISR %v without %v", was.ISR, need))
+				w.judge(checker.ISRJoins, checker.ElectableReplicasComplete, w.server(node), log, unless(need.HeldBy(node), "the replica joins the ISR %v without %v", was.ISR, need))
 			}
 			if deleted := w.replicas.deleted[key]; deleted > 0 {
 				err := w.startsAt(w.server(node), log, deleted)
-				w.judge(checker.ISRJoins, "I24", w.server(node), log, unless(err == nil, "the replica joins the ISR %v with deleted records: %v", was.ISR, err))
+				w.judge(checker.ISRJoins, checker.ValidLogStart, w.server(node), log, unless(err == nil, "the replica joins the ISR %v with deleted records: %v", was.ISR, err))
 			}
 		}
 	})
@@ -190,6 +190,6 @@ func (w *watcher) truncated(s *harness.Server, e replica.LogDiverged) {
 	for kept != nil && kept.Base > e.To {
 		kept = kept.Prev
 	}
-	w.judge(checker.Truncations, "R5", s, log, unless(removed == nil || removed != kept || w.mayLack(s, removed),
+	w.judge(checker.Truncations, checker.TruncationByEpoch, s, log, unless(removed == nil || removed != kept || w.mayLack(s, removed),
 		"the follower truncates from %d to %d, although the leader of epoch %d has %v", e.From, e.To, e.LeaderEpoch, removed))
 }

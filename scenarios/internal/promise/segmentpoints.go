@@ -36,7 +36,7 @@ func (w *watcher) watchSegmentPoints() {
 	w.l.OnRename(func(s *harness.Server, path string) {
 		if oracle.Base(path) == segmentPointFile {
 			w.r.World.Probe("segment-point-stored")
-			w.judge(checker.Checkpoints, "I15", s, path, w.segmentPointHolds(s, path))
+			w.judge(checker.Checkpoints, checker.CleanMeansDurable, s, path, w.segmentPointHolds(s, path))
 		}
 	})
 	w.r.Observe(func(s *harness.Server, e event.Event) {
@@ -44,7 +44,7 @@ func (w *watcher) watchSegmentPoints() {
 			path := fmt.Sprintf("%s/%s-%d/%s", e.Dir, e.Topic, e.Partition, segmentPointFile)
 			file, _ := s.Disk.ReadDurable(path)
 			if p, ok := parseSegmentPoint(file); ok {
-				w.judge(checker.Checkpoints, "I15", s, path, unless(p.end <= e.Offset, "it lies at offset %d, above the log end %d", p.end, e.Offset))
+				w.judge(checker.Checkpoints, checker.CleanMeansDurable, s, path, unless(p.end <= e.Offset, "it lies at offset %d, above the log end %d", p.end, e.Offset))
 			}
 		}
 	})

@@ -86,5 +86,5 @@ func (m *message) requireFinished(group string, p ackedPartition, acks []ackBatc
 	if err != nil && lost && m.r.Excuse(checker.ShareDeliveries, checker.LostShareState) {
 		err = nil
 	}
-	m.require(checker.ShareDeliveries, "I45", key, err)
+	m.require(checker.ShareDeliveries, checker.ShareAcksHold, key, err)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/coordinator"
 )
 
@@ -18,7 +19,7 @@ func shareHeartbeatAccepted(m *message, req *kmsg.ShareGroupHeartbeatRequest, re
 		t := resp.Assignment.TopicPartitions[i]
 		told = appendAssigned(told, t.TopicID, t.Partitions)
 	}
-	m.requireGroup("I26", req.GroupID, func(g coordinator.Group) error {
+	m.requireGroup(checker.GenerationsIncrease, req.GroupID, func(g coordinator.Group) error {
 		members := g.ShareGroup().Membership
 		if resp.MemberEpoch < 0 {
 			return isGone(members, req.MemberID)
@@ -33,7 +34,7 @@ func shareGroupsDescribed(m *message, _ *kmsg.ShareGroupDescribeRequest, resp *k
 		if d.ErrorCode != 0 {
 			continue
 		}
-		m.requireGroup("I27", d.GroupID, func(stored coordinator.Group) error {
+		m.requireGroup(checker.GroupStateMatchesLog, d.GroupID, func(stored coordinator.Group) error {
 			g := stored.ShareGroup().Membership
 			err := unless(g.Epoch == d.GroupEpoch && g.Size() == len(d.Members), "the share group has epoch %d and %d members", g.Epoch, g.Size())
 			for _, x := range d.Members {
@@ -50,7 +51,7 @@ func shareOffsetsAltered(m *message, req *kmsg.AlterShareGroupOffsetsRequest, re
 			if p.ErrorCode != 0 {
 				continue
 			}
-			m.requireGroup("I43", req.GroupID, func(g coordinator.Group) error {
+			m.requireGroup(checker.ShareStateDurable, req.GroupID, func(g coordinator.Group) error {
 				return unless(g.ShareGroup().HasTopic(t.TopicID), "the share group does not know topic %s", t.Topic)
 			})
 		}
@@ -60,7 +61,7 @@ func shareOffsetsAltered(m *message, req *kmsg.AlterShareGroupOffsetsRequest, re
 func shareOffsetsDeleted(m *message, req *kmsg.DeleteShareGroupOffsetsRequest, resp *kmsg.DeleteShareGroupOffsetsResponse) {
 	for _, t := range resp.Topics {
 		if t.ErrorCode == 0 {
-			m.requireGroup("I43", req.GroupID, func(g coordinator.Group) error {
+			m.requireGroup(checker.ShareStateDurable, req.GroupID, func(g coordinator.Group) error {
 				return unless(!g.ShareGroup().HasTopic(t.TopicID), "the share group still has topic %s", t.Topic)
 			})
 		}

@@ -22,13 +22,13 @@ func (w *watcher) watchShareState() {
 		for _, key := range b.Stored.Touched {
 			before := b.Before().Shares[key]
 			if err := coordinator.CheckShareStep(before, b.Stored.Shares[key]); err == nil || !w.lostSnapshot(b.Log, before) {
-				w.judge(checker.ShareState, "I43", s, key, err)
+				w.judge(checker.ShareState, checker.ShareStateDurable, s, key, err)
 			}
 		}
 	})
 	w.l.OnStart(func(s *harness.Server, log *ledger.Log, _ string, offset int64) {
 		if log.Topic == meta.ShareStateTopic && offset > log.Start {
-			w.judge(checker.ShareState, "I43", s, log, w.prunable(log, offset))
+			w.judge(checker.ShareState, checker.ShareStateDurable, s, log, w.prunable(log, offset))
 		}
 	})
 }
@@ -57,7 +57,7 @@ func (w *watcher) lostSnapshot(log *ledger.Log, s *coordinator.Share) bool {
 // record that the sender appended for the key since the request.
 func (m *message) requireShare(key string, appended bool, test func(*coordinator.Share) bool) {
 	log := m.l.ShareLog(key)
-	m.requireStored(checker.ShareState, "I43", key, log, func(tip ledger.Tip) error {
+	m.requireStored(checker.ShareState, checker.ShareStateDurable, key, log, func(tip ledger.Tip) error {
 		if appended && !(m.appendedSince(tip) && slices.Contains(tip.Stored().Touched, key)) {
 			return errors.New("the last batch is not a new record of the share-partition")
 		}

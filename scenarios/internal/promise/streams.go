@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/coordinator"
 )
 
@@ -44,7 +45,7 @@ func streamsGroupsDescribed(m *message, _ *kmsg.StreamsGroupDescribeRequest, res
 		if d.ErrorCode != 0 {
 			continue
 		}
-		m.requireGroup("I27", d.Group, func(g coordinator.Group) error {
+		m.requireGroup(checker.GroupStateMatchesLog, d.Group, func(g coordinator.Group) error {
 			err := unless(g.IsStreams() && g.Epoch == d.Epoch && g.Size() == len(d.Members), "it is not a streams group with epoch %d and %d members", d.Epoch, len(d.Members))
 			for _, x := range d.Members {
 				err = cmp.Or(err, inGeneration(g, x.MemberID, x.MemberEpoch), hasTasks(g, x.MemberID, x.Assignment))
@@ -72,7 +73,7 @@ func (m *message) staleCommitRefused(c *commit, resp *kmsg.OffsetCommitResponse)
 		}
 	}
 	if len(refused) > 0 {
-		m.requireGroup("I26", c.group, func(g coordinator.Group) error {
+		m.requireGroup(checker.GenerationsIncrease, c.group, func(g coordinator.Group) error {
 			return unless(!g.IsStreams() || !mayCommitTasks(c, g, refused), "%s has held the tasks since epoch %d", c.member, c.generation)
 		})
 	}

@@ -70,19 +70,19 @@ func (w *watcher) noteIfDisabled(at remote.Location) bool {
 func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*remote.Segment, v *checker.Verdict) {
 	log := w.l.Log(m.Location.Topic, m.Location.Partition)
 	if log == nil {
-		v.Failf("I37", m.Location.Prefix(), "%v", errNoPartition)
+		v.Failf(checker.ValidManifest, m.Location.Prefix(), "%v", errNoPartition)
 		return
 	}
 	term := log.Term(m.LeaderEpoch)
 	if term == nil || term.Leader != s.ID {
-		v.Failf("I37", log.String(), "node %d writes the manifest in epoch %d, in which it does not lead", s.ID, m.LeaderEpoch)
+		v.Failf(checker.ValidManifest, log.String(), "node %d writes the manifest in epoch %d, in which it does not lead", s.ID, m.LeaderEpoch)
 	}
 	if m.Start > log.Start {
-		v.Failf("I24", log.String(), "the manifest starts at %d, but no replica has stored a log start offset above %d", m.Start, log.Start)
+		v.Failf(checker.ValidLogStart, log.String(), "the manifest starts at %d, but no replica has stored a log start offset above %d", m.Start, log.Start)
 	}
 	for _, segment := range added {
-		w.judge(checker.Uploads, "I36", s, log, w.uploadedFrom(s, log, m, segment))
-		w.judge(checker.Uploads, "I20", s, log, outcomesListed(s, log, segment))
+		w.judge(checker.Uploads, checker.TieredLogComplete, s, log, w.uploadedFrom(s, log, m, segment))
+		w.judge(checker.Uploads, checker.ReadCommittedExact, s, log, outcomesListed(s, log, segment))
 		v.Merge(replayOf(log, m, segment.End).CheckSnapshot(segment.Producers, s.ProducerOptions(log.String())))
 	}
 	w.noteIfDisabled(m.Location)
@@ -181,7 +181,7 @@ func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, pat
 		}
 	}
 	if w.live(m.Location) {
-		w.judge(checker.Evictions, "I36", s, log, err)
+		w.judge(checker.Evictions, checker.TieredLogComplete, s, log, err)
 	}
 }
 
@@ -207,5 +207,5 @@ func (w *watcher) restarted(s *harness.Server, log *ledger.Log, m *remote.Log, f
 			err = fmt.Errorf("the log restarts at offset %d: %s", end, v.Violations[0].Text)
 		}
 	}
-	w.judge(checker.RemoteStarts, "I38", s, log, err)
+	w.judge(checker.RemoteStarts, checker.RemoteStartMatchesLog, s, log, err)
 }

@@ -97,7 +97,7 @@ func (w *watcher) notePlanted(req *kmsg.ProduceRequest) {
 
 func (w *watcher) transactionChanged(s *harness.Server, b *ledger.Batch, id string) {
 	before, after := b.Before().Transactions[id], b.Stored.Transactions[id]
-	w.judge(checker.TransactionSteps, "I22", s, id, cmp.Or(
+	w.judge(checker.TransactionSteps, checker.TransactionStateDurable, s, id, cmp.Or(
 		w.unlessCut(checker.TransactionSteps, b.Log, id, coordinator.CheckTransactionStep(before, after)),
 		unless(w.l.TransactionLog(id) == b.Log, "the transactional id does not belong to %v", b.Log),
 	))
@@ -105,7 +105,7 @@ func (w *watcher) transactionChanged(s *harness.Server, b *ledger.Batch, id stri
 		return
 	}
 	if before == nil || before.ProducerID != after.ProducerID {
-		w.judge(checker.ProducerIDs, "I10", s, id, w.issue(after.ProducerID, id))
+		w.judge(checker.ProducerIDs, checker.EpochsMonotonic, s, id, w.issue(after.ProducerID, id))
 	}
 	for _, p := range after.Partitions {
 		if key := (writeKey{after.ProducerID, after.ProducerEpoch, p}); after.Ongoing() {
@@ -138,7 +138,7 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 		default:
 			err = fmt.Errorf("it completes after %v: %w", t, err)
 		}
-		w.judge(checker.Markers, "I19", s, id, err)
+		w.judge(checker.Markers, checker.MarkersMatchDecision, s, id, err)
 	}
 }
 
@@ -157,11 +157,11 @@ func (w *watcher) producerWrote(s *harness.Server, b *ledger.Batch) {
 				w.r.Excuse(checker.Markers, checker.RestoredMarker)
 				err = nil
 			}
-			w.judge(checker.Markers, "I19", s, p, err)
+			w.judge(checker.Markers, checker.MarkersMatchDecision, s, p, err)
 		}
 	} else if b.IsTransactional() && ledger.Settings(s, w.l.Metadata.Latest().Image).TxnVerification {
 		absent := fmt.Errorf("%v is appended for producer %d in epoch %d, which has not added the partition to a transaction", b, key.producer, key.epoch)
-		w.judge(checker.TransactionSteps, "I21", s, p, anyOf(w.transactions.opened[key], absent, (*ledger.Batch).Committed))
+		w.judge(checker.TransactionSteps, checker.TransactionsEnd, s, p, anyOf(w.transactions.opened[key], absent, (*ledger.Batch).Committed))
 	}
 }
 

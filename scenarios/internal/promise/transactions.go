@@ -15,7 +15,7 @@ import (
 
 // requireTransaction is requireStored for the state of one transactional id.
 func (m *message) requireTransaction(id string, test func(*coordinator.Transaction) bool) {
-	m.requireStored(checker.TransactionResponses, "I22", id, m.l.TransactionLog(id), func(tip ledger.Tip) error {
+	m.requireStored(checker.TransactionResponses, checker.TransactionStateDurable, id, m.l.TransactionLog(id), func(tip ledger.Tip) error {
 		if t := tip.Stored().Transactions[id]; !test(t) {
 			return fmt.Errorf("the stored state of the transactional id is %v", t)
 		}
@@ -31,7 +31,7 @@ func producerInitialized(m *message, req *kmsg.InitProducerIDRequest, resp *kmsg
 	switch {
 	case resp.ErrorCode != 0:
 	case req.TransactionalID == nil:
-		m.require(checker.ProducerIDs, "I10", fmt.Sprint("producer ", resp.ProducerID), m.issue(resp.ProducerID, ""))
+		m.require(checker.ProducerIDs, checker.EpochsMonotonic, fmt.Sprint("producer ", resp.ProducerID), m.issue(resp.ProducerID, ""))
 	default:
 		m.requireTransaction(*req.TransactionalID, func(t *coordinator.Transaction) bool {
 			return t.Is(kmsg.TransactionStateEmpty) && ownedBy(t, resp.ProducerID, resp.ProducerEpoch) && t.TimeoutMillis == req.TransactionTimeoutMillis
@@ -110,7 +110,7 @@ func sendingMarkers(m *message, req *kmsg.WriteTxnMarkersRequest) {
 		for _, t := range marker.Topics {
 			for _, index := range t.Partitions {
 				key := writeKey{marker.ProducerID, marker.ProducerEpoch, coordinator.Partition{Topic: t.Topic, Index: index}}
-				m.require(checker.Markers, "I19", key.Partition, m.decided(key, marker.Committed))
+				m.require(checker.Markers, checker.MarkersMatchDecision, key.Partition, m.decided(key, marker.Committed))
 			}
 		}
 	}
@@ -122,7 +122,7 @@ func markersWritten(m *message, req *kmsg.WriteTxnMarkersRequest, resp *kmsg.Wri
 			for _, p := range t.Partitions {
 				if asked := req.Markers[i]; p.ErrorCode == 0 {
 					key := writeKey{asked.ProducerID, asked.ProducerEpoch, coordinator.Partition{Topic: t.Topic, Index: p.Partition}}
-					m.require(checker.Markers, "I19", key.Partition, m.marked(key, asked.Committed, m.Asked))
+					m.require(checker.Markers, checker.MarkersMatchDecision, key.Partition, m.marked(key, asked.Committed, m.Asked))
 				}
 			}
 		}

@@ -134,7 +134,7 @@ func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Resp
 	if !r.capture.remembers(o, f) && r.run.Excuse(checker.StaleRequests, checker.ForgottenFence) {
 		return
 	}
-	r.Rec.Failf("fencing", o.listener, "%s with %s returns %s, want %s", describe(req), f.name, client.CodeName(codes[i]), f.errors[0].Message)
+	r.Rec.Failf(checker.StaleRequestsFenced, o.listener, "%s with %s returns %s, want %s", describe(req), f.name, client.CodeName(codes[i]), f.errors[0].Message)
 }
 
 // sendHarmless sends a client's request as a read, or redirected.
@@ -231,7 +231,7 @@ func (r *Repeater) send(t *task.T, listener, clientID string, req kmsg.Request) 
 	sentAt := r.run.World.Trace.Count()
 	resp, err := exchange(t, r.conns[listener], clientID, req, r.RequestTimeout)
 	if errors.Is(err, client.ErrProtocol) {
-		r.Rec.Failf("I30", listener, "%s: %v", describe(req), err)
+		r.Rec.Failf(checker.TimelyResponses, listener, "%s: %v", describe(req), err)
 	}
 	if err != nil {
 		r.conns[listener].Close()
@@ -242,11 +242,11 @@ func (r *Repeater) send(t *task.T, listener, clientID string, req kmsg.Request) 
 	r.OnRequest(client.Request{Key: kmsg.Key(req.Key()), Code: codes[0]})
 	// Kafka's coordinators have no better code for records that their log refuses as too large.
 	if slices.Contains(codes, kerr.UnknownServerError.Code) && r.capture.tooLargeAt < sentAt {
-		r.Rec.Failf("codes", listener, "%s returns UNKNOWN_SERVER_ERROR", describe(req))
+		r.Rec.Failf(checker.KafkaErrorCodes, listener, "%s returns UNKNOWN_SERVER_ERROR", describe(req))
 	}
 	for _, f := range fields(resp, "ErrorMessage") {
 		if message, _ := text(f.Value); len(message) > math.MaxInt16 {
-			r.Rec.Failf("I30", listener, "%s returns an error message of %d bytes, which is too long", describe(req), len(message))
+			r.Rec.Failf(checker.TimelyResponses, listener, "%s returns an error message of %d bytes, which is too long", describe(req), len(message))
 		}
 	}
 	return resp

@@ -3,6 +3,7 @@ package script
 import (
 	"time"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/sim/sched"
@@ -40,7 +41,7 @@ func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *clie
 			began := t.Now()
 			err := fn(t, p, i)
 			took := t.Now().Sub(began)
-			if c.Failed || !c.Must(took < crowdPrompt, "I30", "%s %d took %v (its timeout is %v), although no fault delays it", what, i, took, ResponseDeadline) || !c.NoError(err, what) {
+			if c.Failed || !c.Must(took < crowdPrompt, checker.TimelyResponses, "%s %d took %v (its timeout is %v), although no fault delays it", what, i, took, ResponseDeadline) || !c.NoError(err, what) {
 				break
 			}
 		}
@@ -52,7 +53,7 @@ func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *clie
 // Join waits until all have asked.
 func (c *ConcurrentClients) Join() {
 	c.World.Run(func() bool { return c.left == 0 }, time.Minute)
-	c.Must(c.left == 0, "I30", "%d clients are still waiting for a response", c.left)
+	c.Must(c.left == 0, checker.TimelyResponses, "%d clients are still waiting for a response", c.left)
 }
 
 // FetchTogether is many who wait for one record, after which nothing comes that could wake those who were

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -15,7 +16,7 @@ import (
 // the script has failed and the answer is nil.
 func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg.Response)) {
 	c := s.Cluster.Controller()
-	if s.Failed || !s.Must(c != nil, "scenario", "there is no active controller") {
+	if s.Failed || !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
 		return
 	}
 	ok := s.Do(what, time.Minute, func(t *task.T, e *client.Env) {
@@ -62,7 +63,7 @@ func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []in
 	c := s.Cluster.Controller()
 	p := s.Partition(topic)
 	if c == nil || p == nil || s.Failed {
-		s.Must(s.Failed, "scenario", "there is no active controller, or the partition does not exist")
+		s.Must(s.Failed, checker.StepsSucceed, "there is no active controller, or the partition does not exist")
 		return 0
 	}
 	req := kmsg.NewPtrAlterPartitionRequest()

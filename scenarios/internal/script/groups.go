@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 )
@@ -24,7 +25,7 @@ func (s *Script) CallCoordinator(t *task.T, p *client.Plain, req kmsg.Request, c
 			return resp
 		}
 	}
-	s.Must(false, "liveness", "no group coordinator")
+	s.Must(false, checker.Liveness, "no group coordinator")
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim"
 	"seedlog/sim/simdisk"
@@ -87,7 +88,7 @@ func (s *Script) StartBroker() bool {
 		return false
 	}
 	if !s.World.Run(s.Broker.Ready, harness.ReadyWithin) {
-		return s.Must(false, "liveness", "the broker does not come up: %v", s.ExitError())
+		return s.Must(false, checker.Liveness, "the broker does not come up: %v", s.ExitError())
 	}
 	s.Recovery.AfterBoot()
 	return true
@@ -120,7 +121,7 @@ func (s *Script) StopBroker() bool {
 	inc := s.Broker.Incarnation()
 	s.Broker.Stop()
 	done := s.World.Run(func() bool { ended, _ := inc.Ended(); return ended }, harness.StopWithin)
-	if !s.Must(done, "liveness", "the broker does not stop") || !s.NoError(func() error { _, err := inc.Ended(); return err }(), "clean stop") {
+	if !s.Must(done, checker.Liveness, "the broker does not stop") || !s.NoError(func() error { _, err := inc.Ended(); return err }(), "clean stop") {
 		return false
 	}
 	s.Broker.Reap()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/checker/history"
 	"seedlog/clock/task"
@@ -44,7 +45,7 @@ func (s *Script) AwaitEqualLogs(topic *client.Topic, end int64) bool {
 		return s.LogEnds(topic)[p.Replicas[0]] == end
 	})
 	if p := s.Partition(topic); !ok && p != nil {
-		s.Failf("liveness", topic.Name, "want end offset %d on all replicas; end offsets %v; ISR %v, ELR %v, leader %d in epoch %d", end, s.LogEnds(topic), p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
+		s.Failf(checker.Liveness, topic.Name, "want end offset %d on all replicas; end offsets %v; ISR %v, ELR %v, leader %d in epoch %d", end, s.LogEnds(topic), p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
 	}
 	return ok
 }
@@ -66,7 +67,7 @@ func (s *Script) AwaitLeader(topic *client.Topic, by ...int32) bool {
 func (s *Script) AwaitISR(topic *client.Topic, n int) bool {
 	ok := s.Until(topic.Name+" has the expected ISR size", 40*time.Second, func() bool { return len(s.Partition(topic).ISR) == n })
 	if p := s.Partition(topic); !ok && p != nil {
-		s.Failf("liveness", topic.Name, "want an ISR of %d; ISR %v, ELR %v, leader %d in epoch %d", n, p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
+		s.Failf(checker.Liveness, topic.Name, "want an ISR of %d; ISR %v, ELR %v, leader %d in epoch %d", n, p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
 	}
 	s.Wait(200 * time.Millisecond) // what the controller has written, the leader has yet to hear
 	return ok
@@ -125,7 +126,7 @@ func (s *Script) AwaitHighWatermark(id int32, topic *client.Topic, want int64) b
 		}
 		s.Wait(500 * time.Millisecond)
 	}
-	return s.Must(hw == want, "R2", "the high watermark of %s is %d, want %d", topic.Name, hw, want)
+	return s.Must(hw == want, checker.FetchCarriesOffsets, "the high watermark of %s is %d, want %d", topic.Name, hw, want)
 }
 
 // RetryWhileStale calls ask again while a broker has not heard of what the controller decided.

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 )
@@ -84,7 +85,7 @@ func (s *Script) CreateAnyTopicAt(id int32, names ...string) {
 		}
 		s.Wait(time.Second)
 	}
-	s.Must(code == 0, "liveness", "the topic cannot be created: %s", client.CodeName(code))
+	s.Must(code == 0, checker.Liveness, "the topic cannot be created: %s", client.CodeName(code))
 }
 
 // Fill appends n plain batches of two records to partition 0.

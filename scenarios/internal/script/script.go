@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/checker"
 	"seedlog/checker/history"
 	"seedlog/clock/task"
 	"seedlog/node/event"
@@ -47,7 +48,7 @@ func (s *Script) Must(ok bool, invariant, format string, args ...any) bool {
 
 // NoError ends the script on an error.
 func (s *Script) NoError(err error, what string) bool {
-	return s.Must(err == nil, "scenario", "%s: %v", what, err)
+	return s.Must(err == nil, checker.StepsSucceed, "%s: %v", what, err)
 }
 
 // ExpectCode expects an error code.
@@ -56,7 +57,7 @@ func (s *Script) ExpectCode(got int16, want *kerr.Error, what string) bool {
 	if want != nil {
 		code = want.Code
 	}
-	return s.Must(got == code, "codes", "%s: got %s, want %s", what, client.CodeName(got), client.CodeName(code))
+	return s.Must(got == code, checker.KafkaErrorCodes, "%s: got %s, want %s", what, client.CodeName(got), client.CodeName(code))
 }
 
 // Client runs fn as a client's task with one connection.
@@ -124,7 +125,7 @@ func Cluster(r *harness.Run, sh harness.Shape, fn func(s *Script)) {
 		fn(s)
 	}
 	if s.Failed || r.Aborted() {
-		s.Failf("scenario", "last", "%s", r.Rec.Notes()[0])
+		s.Failf(checker.StepsSucceed, "last", "%s", r.Rec.Notes()[0])
 		if r.World.Failure() == nil {
 			r.ReportNodeStates()
 		}
@@ -161,7 +162,7 @@ func (s *Script) Until(what string, limit time.Duration, cond func() bool) bool 
 		next = s.World.Now().Add(20 * time.Millisecond)
 		return cond()
 	}, limit)
-	return s.Must(ok && !s.Aborted(), "liveness", "%s: not within %v", what, limit)
+	return s.Must(ok && !s.Aborted(), checker.Liveness, "%s: not within %v", what, limit)
 }
 
 // ClientAt runs fn as a client's task with one connection to a node.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/checker/queue"
 	"seedlog/clock/task"
@@ -209,7 +210,7 @@ func (s *session) receive(p *Partition, got *kmsg.ShareFetchResponseTopicPartiti
 	for _, a := range got.AcquiredRecords {
 		g := s.grantOf(p, a, asked)
 		if g == nil || !fill(g, batches) {
-			s.Rec.Failf("I44", p.Name, "%s gets offsets %d to %d without their locks or without their batches", s.Name, a.FirstOffset, a.LastOffset)
+			s.Rec.Failf(checker.OneHolderPerRecord, p.Name, "%s gets offsets %d to %d without their locks or without their batches", s.Name, a.FirstOffset, a.LastOffset)
 			return
 		}
 		g.Session, g.Requested = s.id, asked.Time

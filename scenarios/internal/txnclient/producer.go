@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -95,7 +96,7 @@ func (p *Producer) succeeded(code int16) bool {
 	case kerr.ProducerFenced, kerr.InvalidProducerEpoch:
 		p.Probe("txn-producer-fenced")
 	case kerr.UnknownServerError, kerr.InvalidRequest, kerr.InvalidRecord:
-		p.Rec.Failf("codes", p.Name, "a valid request of %s failed with %s", p.TxnID, client.CodeName(code))
+		p.Rec.Failf(checker.KafkaErrorCodes, p.Name, "a valid request of %s failed with %s", p.TxnID, client.CodeName(code))
 	}
 	return code == 0
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
@@ -72,7 +73,7 @@ func (c *Client) readCommitted(poll *transaction.Poll, r *kmsg.FetchResponseTopi
 		}
 		records, err := b.Records()
 		if err != nil {
-			c.Rec.Failf("I29", poll.Log, "offset %d: %v", b.Base, err)
+			c.Rec.Failf(checker.FetchesComplete, poll.Log, "offset %d: %v", b.Base, err)
 		}
 		for _, r := range records {
 			if r.Offset >= poll.From {

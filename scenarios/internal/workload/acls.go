@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/scenarios/client"
@@ -135,7 +136,7 @@ func (w *acls) read(t *task.T, e *client.Env, addr string) {
 			for _, p := range s.parts {
 				code := p.reported.Code
 				if code != kerr.UnknownTopicID.Code && tenantMayRead(after, p.topic.Name) == (code == kerr.TopicAuthorizationFailed.Code) {
-					w.r.Failf("authorization", addr, "a fetch of %s returned %s under the ACLs %v", p.topic.Name, client.CodeName(code), after)
+					w.r.Failf(checker.ACLsEnforced, addr, "a fetch of %s returned %s under the ACLs %v", p.topic.Name, client.CodeName(code), after)
 				}
 			}
 		}
@@ -167,7 +168,7 @@ func tenantMayRead(list aclList, topic string) (allowed bool) {
 
 func (w *acls) Check(r *harness.Run) {
 	if w.r != nil {
-		eventually(r, "authorization", w.converged)
+		eventually(r, checker.ACLsEnforced, w.converged)
 	}
 }
 

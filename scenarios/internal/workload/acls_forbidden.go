@@ -59,7 +59,7 @@ func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 	}
 	w.r.Count(checker.Authorization, 1)
 	if err := kerr.ErrorForCode(firstErrorCode(reflect.ValueOf(resp).Elem())); !slices.Contains(expected, err) {
-		w.r.Failf("authorization", addr, "the tenant's %s v%d returned the error %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
+		w.r.Failf(checker.ACLsEnforced, addr, "the tenant's %s v%d returned the error %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
 }
 

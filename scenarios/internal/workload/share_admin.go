@@ -54,11 +54,11 @@ func (w *shareAdmins) Verify(r *harness.Run) {
 		switch {
 		case result.Failure == "":
 		case len(result.Wrong) == 0:
-			r.Failf("liveness", result.Group, "%s", result.Failure)
+			r.Failf(checker.Liveness, result.Group, "%s", result.Failure)
 		case w.explainedByLoss(r, result):
 			r.Excuse(checker.ShareState, checker.LostShareState)
 		default:
-			r.Failf("I43", result.Group, "%s", result.Failure)
+			r.Failf(checker.ShareStateDurable, result.Group, "%s", result.Failure)
 		}
 	}
 }

@@ -33,7 +33,7 @@ func (w *shares) Verify(r *harness.Run) {
 		case p.StateLosses.Overlap(w.drainedFrom, math.MaxInt64): // a leader reads the state only for a new session
 			r.Excuse(checker.ShareRecords, checker.LostShareState)
 		default:
-			r.Failf("liveness", p.Name, "the share group does not finish: %s", p.Pending)
+			r.Failf(checker.Liveness, p.Name, "the share group does not finish: %s", p.Pending)
 		}
 	}
 	r.Verdict.Merge(h.Check())

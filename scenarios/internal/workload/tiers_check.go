@@ -58,7 +58,7 @@ func (w *tiers) settle(r *harness.Run) {
 	}
 	for _, key := range w.foreign {
 		if _, ok := r.World.Store.Object(key); !ok {
-			r.Failf("I37", key, "is another program's object, but was deleted")
+			r.Failf(checker.ValidManifest, key, "is another program's object, but was deleted")
 		}
 	}
 }
@@ -77,7 +77,7 @@ func (w *tiers) awaitSettled() bool {
 			return true
 		}
 	}
-	r.Failf("I40", "tiering", "%v after healing, %s", tiersSettleWithin, pending)
+	r.Failf(checker.TieringSettles, "tiering", "%v after healing, %s", tiersSettleWithin, pending)
 	return false
 }
 
@@ -228,7 +228,7 @@ func (w *tiers) checkIdle() {
 		if at, _, ours := remote.ParseKey(key); ours && watching && op == simstore.OpGet {
 			reads[machine+" "+key]++
 			if n := reads[machine+" "+key]; n > maxIdleReads && !busy[at] && strings.HasSuffix(key, remote.ManifestKind) {
-				r.Failf("I40", key, "is read %d times by %s in %v, although it does not change", n, machine, sweepEvery)
+				r.Failf(checker.TieringSettles, key, "is read %d times by %s in %v, although it does not change", n, machine, sweepEvery)
 			}
 		} else if ours {
 			busy[at] = true
@@ -260,7 +260,7 @@ func (w *tiers) checkOutage() {
 				continue
 			}
 			if r.Count(checker.StoreOutages, 1); took > promptWithin || code == kerr.OffsetOutOfRange.Code || code == kerr.KafkaStorageError.Code {
-				r.Failf("I39", topic.Name, "while the store hangs, Produce takes %v and Fetch returns code %d", took, code)
+				r.Failf(checker.StoreFailureContained, topic.Name, "while the store hangs, Produce takes %v and Fetch returns code %d", took, code)
 			}
 		}
 	})

@@ -74,11 +74,11 @@ func (w *tokens) use(t *task.T, e *client.Env, addr string) {
 		return
 	}
 	if w.r.Count(checker.Authentication, 1); lifetimeMs <= 0 {
-		w.r.Failf("authentication", addr, "the session of a delegation token has no expiry")
+		w.r.Failf(checker.CredentialsEnforced, addr, "the session of a delegation token has no expiry")
 	}
 	if resp, err := conn.Call(t, &kmsg.CreateDelegationTokenRequest{Version: 3}, until); err == nil {
 		if got := kerr.ErrorForCode(resp.(*kmsg.CreateDelegationTokenResponse).ErrorCode); got != kerr.DelegationTokenRequestNotAllowed {
-			w.r.Failf("authentication", addr, "a session that used a delegation token requested another token, and got the unexpected code %v", got)
+			w.r.Failf(checker.CredentialsEnforced, addr, "a session that used a delegation token requested another token, and got the unexpected code %v", got)
 		}
 	}
 }

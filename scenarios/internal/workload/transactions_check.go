@@ -99,10 +99,10 @@ func (w *transactions) Verify(r *harness.Run) {
 	}
 	r.World.Probe("txn-history-checked")
 	if w.stuck {
-		r.Failf("liveness", "transactions", "no transaction commits after the faults are healed")
+		r.Failf(checker.Liveness, "transactions", "no transaction commits after the faults are healed")
 	}
 	if w.pending != "" {
-		r.Failf("I21", "transactions", "%v after the last client left, %s", txnsEndWithin, w.pending)
+		r.Failf(checker.TransactionsEnd, "transactions", "%v after the last client left, %s", txnsEndWithin, w.pending)
 	}
 	w.history.TableLogs = storedLogs(r, w.tables)
 	r.Verdict.Merge(w.history.Check(storedLogs(r, w.logs), storedLogs(r, w.states)))

@@ -36,7 +36,7 @@ func (w *workload) check() report {
 		for _, record := range log.Records {
 			log.End = record.Offset + 1
 			if to, ok := sentTo[record.Digest]; !ok || to != p {
-				verdict.Failf("unexpected-record", fmt.Sprintf("%s-%d", w.name, p), "nobody sent the record at offset %d", record.Offset)
+				verdict.Failf(checker.NoUnexpectedRecord, fmt.Sprintf("%s-%d", w.name, p), "nobody sent the record at offset %d", record.Offset)
 			}
 		}
 	}

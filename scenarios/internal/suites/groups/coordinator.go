@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -68,14 +69,14 @@ func overtakenCoordinator(r *harness.Run) {
 		end := int64(0)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, "I27", "OffsetFetch returns offset %d (%s), want the committed offset 5", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, checker.GroupStateMatchesLog, "OffsetFetch returns offset %d (%s), want the committed offset 5", got, client.CodeName(code))
 			end = s.LogEnds(offsets)[4]
 		})
-		s.Must(!second, "scenario", "the second commit is answered before the next coordinator has loaded")
+		s.Must(!second, checker.StepsSucceed, "the second commit is answered before the next coordinator has loaded")
 		s.Until("the second commit is answered", 30*time.Second, func() bool { return second })
 		s.Wait(5 * time.Second)
 		ends := s.LogEnds(offsets)
-		s.Must(ends[4] == end, "I27", "a coordinator loaded the log up to offset %d, but one from an earlier epoch then wrote up to %d", end, ends[4])
+		s.Must(ends[4] == end, checker.GroupStateMatchesLog, "a coordinator loaded the log up to offset %d, but one from an earlier epoch then wrote up to %d", end, ends[4])
 		s.Node(4).Disk.HoldFor(simdisk.OpSync, 0, nil)
 	})
 }
@@ -122,7 +123,7 @@ func endedCoordinator(r *harness.Run) {
 			return resp.(*kmsg.JoinGroupResponse).ErrorCode
 		})
 		s.Wait(time.Second)
-		s.Must(answered == 0, "scenario", "the JoinGroup does not wait for the first member")
+		s.Must(answered == 0, checker.StepsSucceed, "the JoinGroup does not wait for the first member")
 		nextEpoch(4, 5)
 		s.Until("the pending JoinGroup is answered", 5*time.Second, func() bool { return answered == 1 })
 		s.ClientAt(4, "wait for the coordinator", func(t *task.T, p *client.Plain) { readOffset(s, t, p) })
@@ -136,7 +137,7 @@ func endedCoordinator(r *harness.Run) {
 		commit("u", 0, 1, 2)
 		commit("t", 0)
 		commit("t", 0)
-		s.Must(answered == 1, "scenario", "the commit does not wait for the disk")
+		s.Must(answered == 1, checker.StepsSucceed, "the commit does not wait for the disk")
 		nextEpoch(4)
 		s.Until("the queued requests are answered", 15*time.Second, func() bool { return answered == 4 })
 		s.Node(4).Disk.HoldFor(simdisk.OpSync, 0, nil)
@@ -157,7 +158,7 @@ func coordinatorsDisk(r *harness.Run) {
 			}
 		})
 		dir, _, _ := script.LocateReplica(s.ServerOn(s.Broker), oracle.OffsetsTopic+"-0")
-		s.Must(dir == script.TwoDirs[1], "scenario", "the coordinator's log is in the wrong directory, %q", dir)
+		s.Must(dir == script.TwoDirs[1], checker.StepsSucceed, "the coordinator's log is in the wrong directory, %q", dir)
 		s.Broker.Disk.HoldFor(simdisk.OpWrite, 4*time.Second, ofOffsets)
 		var codes []int16
 		commit := func(topic string, partitions ...int32) {
@@ -186,9 +187,9 @@ func coordinatorsDisk(r *harness.Run) {
 			}
 		})
 		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: ofOffsets, Skip: before})
-		s.Must(len(codes) == 0, "scenario", "the commit does not wait for the disk")
+		s.Must(len(codes) == 0, checker.StepsSucceed, "the commit does not wait for the disk")
 		s.Wait(8 * time.Second)
-		s.Must(in.Fired && len(codes) == 3, "liveness", "%d of three commits are answered after the disk has failed", len(codes))
+		s.Must(in.Fired && len(codes) == 3, checker.Liveness, "%d of three commits are answered after the disk has failed", len(codes))
 		s.Broker.Disk.HoldFor(simdisk.OpWrite, 0, nil)
 		s.StopBroker()
 	})
@@ -207,7 +208,7 @@ func longTexts(r *harness.Run) {
 			req := joinRequest(10*time.Second, 10*time.Second)
 			req.Version, req.Group = 6, strings.Repeat("g", most+1)
 			_, err := p.Call(t, req)
-			s.Must(err != nil, "codes", "a group id of %d bytes is accepted", most+1)
+			s.Must(err != nil, checker.KafkaErrorCodes, "a group id of %d bytes is accepted", most+1)
 		})
 		s.Client("join as a client with a long name", func(t *task.T, p *client.Plain) {
 			if !s.FindCoordinator(t, p) {
@@ -253,7 +254,7 @@ func longTexts(r *harness.Run) {
 		if s.Failed || !s.CrashAndRestart(false) {
 			return
 		}
-		stored(5, "I27", "when the coordinator has loaded more than a MiB")
+		stored(5, checker.GroupStateMatchesLog, "when the coordinator has loaded more than a MiB")
 		s.Client("delete", func(t *task.T, p *client.Plain) {
 			code, err := p.Delete(t, "t")
 			if s.NoError(err, "delete") {
@@ -262,7 +263,7 @@ func longTexts(r *harness.Run) {
 		})
 		s.Wait(5 * time.Second)
 		s.Topic("t", 40)
-		stored(-1, "I28", "in a new topic of the same name")
+		stored(-1, checker.OffsetsLinearizable, "in a new topic of the same name")
 	})
 }
 
@@ -317,7 +318,7 @@ func coordinatorDurability(r *harness.Run) {
 		}
 		s.Client("read the offset", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
-			s.Must(got == 9 || got == 5 && code != 0, "I27", "the second commit returned %s, but after a power loss the offset is %d", client.CodeName(code), got)
+			s.Must(got == 9 || got == 5 && code != 0, checker.GroupStateMatchesLog, "the second commit returned %s, but after a power loss the offset is %d", client.CodeName(code), got)
 		})
 	})
 }
@@ -339,7 +340,7 @@ func countedPartitions(r *harness.Run) {
 		}
 		s.Client("read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, "I27", "the offset is %d (%s) after offsets.topic.num.partitions changed, want 5", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, checker.GroupStateMatchesLog, "the offset is %d (%s) after offsets.topic.num.partitions changed, want 5", got, client.CodeName(code))
 		})
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -83,7 +84,7 @@ func groupState(s *script.Script, t *task.T, p *client.Plain, want, when string)
 	resp, err := p.Call(t, req)
 	if s.NoError(err, "describe") {
 		got := resp.(*kmsg.DescribeGroupsResponse).Groups[0].State
-		s.Must(got == want, "liveness", "the group is %s %s, want %s", got, when, want)
+		s.Must(got == want, checker.Liveness, "the group is %s %s, want %s", got, when, want)
 	}
 }
 
@@ -102,22 +103,22 @@ func staleMember(r *harness.Run) {
 			}
 			s.ExpectCode(s.CommitOffset(t, p, member, first, 5), nil, "commit in the first generation")
 			_, second, ok := joinGroup(s, t, p, member, 10*time.Second)
-			if !ok || !s.Must(second > first, "I26", "generation %d is not above the previous generation %d", second, first) {
+			if !ok || !s.Must(second > first, checker.GenerationsIncrease, "generation %d is not above the previous generation %d", second, first) {
 				return
 			}
-			s.Must(s.CommitOffset(t, p, member, first, 6) == kerr.IllegalGeneration.Code, "I28", "a commit of generation %d did not get ILLEGAL_GENERATION in generation %d", first, second)
-			s.Must(s.CommitOffset(t, p, "nobody", second, 7) == kerr.UnknownMemberID.Code, "I28", "a commit of an unknown member did not get UNKNOWN_MEMBER_ID")
-			s.Must(s.CommitOffset(t, p, "", -1, 8) != 0, "I28", "a group with members accepted a commit without a member id")
+			s.Must(s.CommitOffset(t, p, member, first, 6) == kerr.IllegalGeneration.Code, checker.OffsetsLinearizable, "a commit of generation %d did not get ILLEGAL_GENERATION in generation %d", first, second)
+			s.Must(s.CommitOffset(t, p, "nobody", second, 7) == kerr.UnknownMemberID.Code, checker.OffsetsLinearizable, "a commit of an unknown member did not get UNKNOWN_MEMBER_ID")
+			s.Must(s.CommitOffset(t, p, "", -1, 8) != 0, checker.OffsetsLinearizable, "a group with members accepted a commit without a member id")
 			s.ExpectCode(sendHeartbeat(s, t, p, member, nil, first), kerr.IllegalGeneration, "heartbeat of an older generation")
 			sync := kmsg.NewPtrSyncGroupRequest()
 			sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", member, first
 			if answer, err := p.Call(t, sync); s.NoError(err, "sync") {
 				s.ExpectCode(answer.(*kmsg.SyncGroupResponse).ErrorCode, kerr.IllegalGeneration, "sync of an older generation")
 			}
-			s.Must(committedOffset(s, t, p) == 5, "I28", "refused commits changed the offset to %d", committedOffset(s, t, p))
+			s.Must(committedOffset(s, t, p) == 5, checker.OffsetsLinearizable, "refused commits changed the offset to %d", committedOffset(s, t, p))
 			leaveGroup(s, t, p, member)
 			if _, next, ok := joinGroup(s, t, p, "", 10*time.Second); ok {
-				s.Must(next == second+2, "I26", "the generation is %d, want two above generation %d: the empty group uses one", next, second)
+				s.Must(next == second+2, checker.GenerationsIncrease, "the generation is %d, want two above generation %d: the empty group uses one", next, second)
 			}
 		})
 	})
@@ -152,7 +153,7 @@ func livingMember(r *harness.Run) {
 				} else {
 					code = s.CommitOffset(t, p, member, generation, int64(i))
 				}
-				ok = s.Must(code == 0, "liveness", "heartbeat or commit %d, sent 600 ms after the last with a session timeout of 1 s, returned %s", i, client.CodeName(code))
+				ok = s.Must(code == 0, checker.Liveness, "heartbeat or commit %d, sent 600 ms after the last with a session timeout of 1 s, returned %s", i, client.CodeName(code))
 			}
 		})
 		if s.Failed || !s.CrashAndRestart(false) {
@@ -213,10 +214,10 @@ func staticMember(r *harness.Run) {
 			if !ok {
 				return
 			}
-			s.Must(share == "everything", "I25", "the static member got the wrong assignment %q", share)
+			s.Must(share == "everything", checker.OneOwnerPerPartition, "the static member got the wrong assignment %q", share)
 			if old != "" {
-				s.Must(g == generation, "I26", "a restarted static member joined generation %d, want %d", g, generation)
-				s.Must(id != old, "I25", "a restarted static member got its old member id")
+				s.Must(g == generation, checker.GenerationsIncrease, "a restarted static member joined generation %d, want %d", g, generation)
+				s.Must(id != old, checker.OneOwnerPerPartition, "a restarted static member got its old member id")
 				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, g), kerr.FencedInstanceID, "heartbeat of the replaced instance")
 			}
 			s.ExpectCode(sendHeartbeat(s, t, p, id, &instance, g), nil, "heartbeat of the new instance")
@@ -235,7 +236,7 @@ func staticMember(r *harness.Run) {
 		s.Client("rebalance without the static member", func(t *task.T, p *client.Plain) {
 			p.RequestTimeout = 20 * time.Second
 			_, next, ok := joinGroup(s, t, p, "", 6*time.Second)
-			if ok && s.Must(next > generation, "I26", "generation %d is not above the previous generation %d", next, generation) {
+			if ok && s.Must(next > generation, checker.GenerationsIncrease, "generation %d is not above the previous generation %d", next, generation) {
 				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, generation), kerr.IllegalGeneration, "heartbeat of a static member that missed a rebalance, in its old generation")
 				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, next), nil, "heartbeat of a static member that missed a rebalance, in the new generation")
 			}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -47,7 +48,7 @@ func deletedWhileLoading(r *harness.Run) {
 			resp, err := p.Call(t, offsetFetch(s))
 			if s.NoError(err, "OffsetFetch") {
 				got := resp.(*kmsg.OffsetFetchResponse).ErrorCode
-				s.Must(got == kerr.CoordinatorLoadInProgress.Code, "scenario", "the coordinator returns %s, want COORDINATOR_LOAD_IN_PROGRESS", client.CodeName(got))
+				s.Must(got == kerr.CoordinatorLoadInProgress.Code, checker.StepsSucceed, "the coordinator returns %s, want COORDINATOR_LOAD_IN_PROGRESS", client.CodeName(got))
 			}
 		})
 		s.Broker.Disk.HoldFor(simdisk.OpRead, 0, nil)
@@ -55,7 +56,7 @@ func deletedWhileLoading(r *harness.Run) {
 		s.Wait(10 * time.Second)
 		s.Client("read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == -1, "I28", "the offset is %d (%s) in a new topic of the same name, want -1", got, client.CodeName(code))
+			s.Must(code == 0 && got == -1, checker.OffsetsLinearizable, "the offset is %d (%s) in a new topic of the same name, want -1", got, client.CodeName(code))
 		})
 	})
 }
@@ -95,7 +96,7 @@ func lateTombstone(r *harness.Run) {
 		again := s.ReplicatedTopic("t", []int32{1})
 		s.ClientAt(4, "read by name", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, "scenario", "the offset is %d (%s), want 5: its tombstone should not be written yet", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, checker.StepsSucceed, "the offset is %d (%s), want 5: its tombstone should not be written yet", got, client.CodeName(code))
 		})
 		s.ClientAt(4, "read by id", func(t *task.T, p *client.Plain) {
 			req := kmsg.NewPtrOffsetFetchRequest()
@@ -112,7 +113,7 @@ func lateTombstone(r *harness.Run) {
 			got := resp.(*kmsg.OffsetFetchResponse).Groups[0]
 			if s.ExpectCode(got.ErrorCode, nil, "OffsetFetch") {
 				o := got.Topics[0].Partitions[0]
-				s.Must(o.ErrorCode == 0 && o.Offset == -1, "I28", "the offset is %d (%s) in a new topic of the same name, want -1", o.Offset, client.CodeName(o.ErrorCode))
+				s.Must(o.ErrorCode == 0 && o.Offset == -1, checker.OffsetsLinearizable, "the offset is %d (%s) in a new topic of the same name, want -1", o.Offset, client.CodeName(o.ErrorCode))
 			}
 		})
 		s.Start(5)
@@ -146,7 +147,7 @@ func offsetsRetention(r *harness.Run) {
 		stored := func(want int64, when string) {
 			s.Client("look", func(t *task.T, p *client.Plain) {
 				got := committedOffset(s, t, p)
-				s.Must(got == want, "I28", "the offset is %d, want %d, %s", got, want, when)
+				s.Must(got == want, checker.OffsetsLinearizable, "the offset is %d, want %d, %s", got, want, when)
 			})
 		}
 		stored(5, "90 s after the commit, in a group with a member and a retention of one minute")
@@ -191,21 +192,21 @@ func uncommittedOffset(r *harness.Run) {
 		s.Wait(time.Second)
 		s.Disconnect(6, 4, 5)
 		had := s.LogEnds(offsets)[5]
-		s.Must(commit(9) != 0, "I27", "a commit is acknowledged before it is replicated; the log end offsets are %v", s.LogEnds(offsets))
-		s.Must(s.LogEnds(offsets)[5] > had && s.LogEnds(offsets)[6] == had, "scenario", "the log end offsets are %v, want only node 5 above the committed offset %d", s.LogEnds(offsets), had)
+		s.Must(commit(9) != 0, checker.GroupStateMatchesLog, "a commit is acknowledged before it is replicated; the log end offsets are %v", s.LogEnds(offsets))
+		s.Must(s.LogEnds(offsets)[5] > had && s.LogEnds(offsets)[6] == had, checker.StepsSucceed, "the log end offsets are %v, want only node 5 above the committed offset %d", s.LogEnds(offsets), had)
 		s.Kill(4)
 		s.AwaitLeader(offsets, 5)
 		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
 			ends := s.LogEnds(offsets)
-			s.Must(code != 0 || got == 5, "I27", "OffsetFetch returns the uncommitted offset %d (%s); the log end offsets are %v", got, client.CodeName(code), ends)
+			s.Must(code != 0 || got == 5, checker.GroupStateMatchesLog, "OffsetFetch returns the uncommitted offset %d (%s); the log end offsets are %v", got, client.CodeName(code), ends)
 		})
 		s.Reconnect()
 		s.Start(4)
 		s.Until("all records are committed", time.Minute, func() bool { return settledOn(s, offsets) })
 		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
-			s.Must(got == 9, "I27", "the offset is %d, want the committed offset 9", got)
+			s.Must(got == 9, checker.GroupStateMatchesLog, "the offset is %d, want the committed offset 9", got)
 		})
 	})
 }
@@ -252,13 +253,13 @@ func recreatedOffsets(r *harness.Run) {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				got, code = readOffset(s, t, p)
 			}
-			s.Must(code == 0, "liveness", "the group has no coordinator after __consumer_offsets was created again: %s", client.CodeName(code))
-			s.Must(got == -1, "I32", "the offset is %d after __consumer_offsets was created again, want -1", got)
+			s.Must(code == 0, checker.Liveness, "the group has no coordinator after __consumer_offsets was created again: %s", client.CodeName(code))
+			s.Must(got == -1, checker.FilesMatchTopicID, "the offset is %d after __consumer_offsets was created again, want -1", got)
 		})
 		commit(9)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
-			s.Must(got == 9, "I28", "the offset is %d, want the committed offset 9", got)
+			s.Must(got == 9, checker.OffsetsLinearizable, "the offset is %d, want the committed offset 9", got)
 		})
 	})
 }
@@ -320,7 +321,7 @@ func committedAnew(r *harness.Run) {
 		stored := func(want int64, when string) {
 			s.Client("look", func(t *task.T, p *client.Plain) {
 				got := committedOffset(s, t, p)
-				s.Must(got == want, "I28", "the offset is %d, want %d, %s", got, want, when)
+				s.Must(got == want, checker.OffsetsLinearizable, "the offset is %d, want %d, %s", got, want, when)
 			})
 		}
 		stored(-1, "in a new topic of the same name")

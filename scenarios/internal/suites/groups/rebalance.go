@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -31,7 +32,7 @@ func rejoiningLeader(r *harness.Run) {
 				if ok {
 					_, generation, ok = joinGroup(s, t, p, id, 10*time.Second)
 				}
-				if !ok || !s.Must(generation > before, "I26", "the leader rejoins, but generation %d is not above %d", generation, before) {
+				if !ok || !s.Must(generation > before, checker.GenerationsIncrease, "the leader rejoins, but generation %d is not above %d", generation, before) {
 					return
 				}
 			}
@@ -73,7 +74,7 @@ func refusedGeneration(r *harness.Run) {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				sendHeartbeat(s, t, p, id, nil, generation)
 			}
-			if s.Must(answered, "liveness", "a JoinGroup gets no response in 4 s, with a rebalance timeout of 2 s") &&
+			if s.Must(answered, checker.Liveness, "a JoinGroup gets no response in 4 s, with a rebalance timeout of 2 s") &&
 				s.ExpectCode(code, kerr.UnknownServerError, "a member that is too large for the log") {
 				s.ExpectCode(sendHeartbeat(s, t, p, id, nil, generation), nil, "heartbeat in the unchanged group")
 				s.ExpectCode(s.CommitOffset(t, p, id, generation, 5), nil, "commit")
@@ -106,7 +107,7 @@ func awaitNotice(s *script.Script, t *task.T, p *client.Plain, member string, ge
 		}
 		t.Sleep(t.Now().Add(100 * time.Millisecond))
 	}
-	return s.Must(false, "liveness", "%s starts no rebalance that the other member learns of", why)
+	return s.Must(false, checker.Liveness, "%s starts no rebalance that the other member learns of", why)
 }
 
 // rebalances: joining and leaving make one that the others hear of, and it does not wait
@@ -142,10 +143,10 @@ func rebalances(r *harness.Run) {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				sendHeartbeat(s, t, p, first, nil, generation)
 			}
-			if !s.Must(joined, "liveness", "a rebalance with a timeout of %v has not ended after 4 s", session) {
+			if !s.Must(joined, checker.Liveness, "a rebalance with a timeout of %v has not ended after 4 s", session) {
 				return
 			}
-			s.Must(otherGeneration > generation, "I26", "generation %d is not above the previous generation %d", otherGeneration, generation)
+			s.Must(otherGeneration > generation, checker.GenerationsIncrease, "generation %d is not above the previous generation %d", otherGeneration, generation)
 			var back string
 			var again bool
 			t.Go("the first member", func(t *task.T) {
@@ -162,7 +163,7 @@ func rebalances(r *harness.Run) {
 			for i := 0; i < 10 && !again && !s.Failed; i++ {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 			}
-			if s.Must(again, "liveness", "the second member did not join the new generation") {
+			if s.Must(again, checker.Liveness, "the second member did not join the new generation") {
 				leaveGroup(s, t, p, back)
 				awaitNotice(s, t, p, other, otherGeneration, "the member that leaves")
 			}
@@ -223,7 +224,7 @@ func unassignedMember(r *harness.Run) {
 				}
 				t.Sleep(t.Now().Add(time.Second))
 			}
-			s.Must(code == kerr.UnknownMemberID.Code, "liveness", "a member that sends no SyncGroup is not removed 8 s after a rebalance with a timeout of %v: %s", rebalance, client.CodeName(code))
+			s.Must(code == kerr.UnknownMemberID.Code, checker.Liveness, "a member that sends no SyncGroup is not removed 8 s after a rebalance with a timeout of %v: %s", rebalance, client.CodeName(code))
 			groupState(s, t, p, "Empty", "without its only member")
 		})
 	})
@@ -263,8 +264,8 @@ func abandonedSync(r *harness.Run) {
 				})
 			}
 			t.Sleep(t.Now().Add(3 * time.Second))
-			s.Must(members == 2, "scenario", "%d members have joined, want 2", members)
-			s.Must(answered, "I30", "a SyncGroup is still pending 1.5 s after the group leader left")
+			s.Must(members == 2, checker.StepsSucceed, "%d members have joined, want 2", members)
+			s.Must(answered, checker.TimelyResponses, "a SyncGroup is still pending 1.5 s after the group leader left")
 		})
 	})
 }
@@ -311,10 +312,10 @@ func shared(s *script.Script, t *task.T, p *client.Plain, protocol string, membe
 		for i := 0; i < 50 && m.told == nil && !s.Failed; i++ {
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
 		}
-		if !s.Must(m.told != nil, "liveness", "the member that subscribes to %s has not joined a generation", m.reads) || !s.ExpectCode(m.told.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads) {
+		if !s.Must(m.told != nil, checker.Liveness, "the member that subscribes to %s has not joined a generation", m.reads) || !s.ExpectCode(m.told.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads) {
 			return false
 		}
-		s.Must(m.id == "" || m.id == m.told.MemberID, "I25", "member %s rejoins, and gets the different member id %s", m.id, m.told.MemberID)
+		s.Must(m.id == "" || m.id == m.told.MemberID, checker.OneOwnerPerPartition, "member %s rejoins, and gets the different member id %s", m.id, m.told.MemberID)
 		m.id = m.told.MemberID
 		says[m.id] = m.metadata(protocol)
 	}
@@ -322,11 +323,11 @@ func shared(s *script.Script, t *task.T, p *client.Plain, protocol string, membe
 	for _, m := range lead.Members {
 		heard[m.MemberID] = string(m.ProtocolMetadata)
 	}
-	s.Must(lead.LeaderID == lead.MemberID, "scenario", "the first member is not the group leader")
-	if chosen := lead.Protocol; s.Must(chosen != nil, "I25", "no protocol is chosen") {
-		s.Must(*chosen == protocol, "I25", "the chosen protocol is %q, but most members prefer %q", *chosen, protocol)
+	s.Must(lead.LeaderID == lead.MemberID, checker.StepsSucceed, "the first member is not the group leader")
+	if chosen := lead.Protocol; s.Must(chosen != nil, checker.OneOwnerPerPartition, "no protocol is chosen") {
+		s.Must(*chosen == protocol, checker.OneOwnerPerPartition, "the chosen protocol is %q, but most members prefer %q", *chosen, protocol)
 	}
-	s.Must(maps.Equal(heard, says), "I25", "the group leader gets the subscriptions %q, but the members sent %q", heard, says)
+	s.Must(maps.Equal(heard, says), checker.OneOwnerPerPartition, "the group leader gets the subscriptions %q, but the members sent %q", heard, says)
 	for _, m := range members {
 		sync := kmsg.NewPtrSyncGroupRequest()
 		sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", m.id, lead.Generation

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
@@ -72,7 +73,7 @@ func manySettings(r *harness.Run) {
 			resp, err := p.Call(t, req)
 			if s.NoError(err, "describe") {
 				got := resp.(*kmsg.DescribeConfigsResponse).Resources[0].Configs
-				s.Must(len(got) == 1 && got[0].Value != nil && *got[0].Value == long, "codes", "DescribeConfigs does not return the list that was set")
+				s.Must(len(got) == 1 && got[0].Value != nil && *got[0].Value == long, checker.KafkaErrorCodes, "DescribeConfigs does not return the list that was set")
 			}
 		})
 		s.Client("delete settings that do not exist", func(t *task.T, p *client.Plain) {
@@ -117,7 +118,7 @@ func changedSettings(r *harness.Run) {
 				s.ExpectCode(changeConfigs(s, t, p, kind, resource, op, "60", name), nil, "alter")
 				a, err := p.Produce(t, limited, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
 				if s.NoError(err, "produce") {
-					s.Must(a.Code == want, "I31", "after %v of %s=60 for %q a larger batch got %s", op, name, resource, client.CodeName(a.Code))
+					s.Must(a.Code == want, checker.MetadataMatchesLog, "after %v of %s=60 for %q a larger batch got %s", op, name, resource, client.CodeName(a.Code))
 				}
 			}
 			tooLarge, set, unset := kerr.MessageTooLarge.Code, kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete
@@ -134,11 +135,11 @@ func changedSettings(r *harness.Run) {
 		s.Fill(topic, 20)
 		s.Fill(plain, 1)
 		rolled := s.SegmentCount("/data/t-0")
-		s.Must(rolled > 2, "I31", "the log has %d segments after segment.bytes became 2000, want more than 2", rolled)
+		s.Must(rolled > 2, checker.MetadataMatchesLog, "the log has %d segments after segment.bytes became 2000, want more than 2", rolled)
 		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		if s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(topic) == 46, "I4", "46 records were acknowledged, the last 40 under flush.messages=1; the log ends at %d", s.EndOffset(topic))
-			s.Must(s.EndOffset(plain) == 8, "I31", "8 records were acknowledged, the last 2 under the broker's log.flush.interval.messages=1; the log ends at %d", s.EndOffset(plain))
+			s.Must(s.EndOffset(topic) == 46, checker.AckedRecordsStay, "46 records were acknowledged, the last 40 under flush.messages=1; the log ends at %d", s.EndOffset(topic))
+			s.Must(s.EndOffset(plain) == 8, checker.MetadataMatchesLog, "8 records were acknowledged, the last 2 under the broker's log.flush.interval.messages=1; the log ends at %d", s.EndOffset(plain))
 		}
 	})
 }
@@ -174,7 +175,7 @@ func topicSettings(r *harness.Run) {
 		}
 		for i := range 2 {
 			got := setting(s, "t", "retention.ms")
-			if !s.Must(got == "1234567", "I31", "retention.ms is %q after %d restarts, want 1234567", got, i) || !s.CrashAndRestart(false) {
+			if !s.Must(got == "1234567", checker.MetadataMatchesLog, "retention.ms is %q after %d restarts, want 1234567", got, i) || !s.CrashAndRestart(false) {
 				return
 			}
 		}
@@ -186,7 +187,7 @@ func topicSettings(r *harness.Run) {
 		})
 		s.Topic("t", 1)
 		got := setting(s, "t", "retention.ms")
-		s.Must(got == "", "I32", "a new topic has its predecessor's retention.ms=%s", got)
+		s.Must(got == "", checker.FilesMatchTopicID, "a new topic has its predecessor's retention.ms=%s", got)
 		s.Wait(time.Second) // a snapshot removes older ones when it is written
 		var snapshots []string
 		for _, info := range s.Broker.Disk.List("/data/" + oracle.MetadataDir) {
@@ -195,6 +196,6 @@ func topicSettings(r *harness.Run) {
 			}
 		}
 		// Two snapshots are kept, and the last crash may have prevented the deletion of a third.
-		s.Must(len(snapshots) <= 3, "I31", "old metadata snapshots are not deleted: %v", snapshots)
+		s.Must(len(snapshots) <= 3, checker.MetadataMatchesLog, "old metadata snapshots are not deleted: %v", snapshots)
 	})
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -24,7 +25,7 @@ func idleConnection(r *harness.Run) {
 				t.Sleep(t.Now().Add(600 * time.Millisecond))
 			}
 			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
-			s.Must(err == nil, "liveness", "a connection that sends a request without a response every 600 ms is closed, with an idle timeout of 1 s: %v", err)
+			s.Must(err == nil, checker.Liveness, "a connection that sends a request without a response every 600 ms is closed, with an idle timeout of 1 s: %v", err)
 		})
 		s.Client("send requests, then stay idle", func(t *task.T, p *client.Plain) {
 			ask := func() error {
@@ -34,13 +35,13 @@ func idleConnection(r *harness.Run) {
 			}
 			for i := range 8 {
 				err := ask()
-				if !s.Must(err == nil, "liveness", "request %d fails 600 ms after the last, with an idle timeout of 1 s: %v", i, err) {
+				if !s.Must(err == nil, checker.Liveness, "request %d fails 600 ms after the last, with an idle timeout of 1 s: %v", i, err) {
 					return
 				}
 				t.Sleep(t.Now().Add(600 * time.Millisecond))
 			}
 			t.Sleep(t.Now().Add(2 * time.Second))
-			s.Must(ask() != nil, "liveness", "a connection that was idle for 2.6 s is still open, with an idle timeout of 1 s")
+			s.Must(ask() != nil, checker.Liveness, "a connection that was idle for 2.6 s is still open, with an idle timeout of 1 s")
 		})
 	})
 }
@@ -55,7 +56,7 @@ func sharedMemory(r *harness.Run) {
 		quiet := s.Topic("quiet", 1)
 		produce := func(t *task.T, p *client.Plain, i int) bool {
 			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 10_000, 4*i))
-			return s.Must(err == nil, "liveness", "a request still waits for memory that other requests have released: %v", err) && s.ExpectCode(a.Code, nil, "produce")
+			return s.Must(err == nil, checker.Liveness, "a request still waits for memory that other requests have released: %v", err) && s.ExpectCode(a.Code, nil, "produce")
 		}
 		s.Client("produce concurrently", func(t *task.T, p *client.Plain) {
 			left := 4
@@ -88,7 +89,7 @@ func sharedMemory(r *harness.Run) {
 				})
 			}
 			for i := 0; !answered; i++ {
-				if began := t.Now(); !produce(t, p, i) || !s.Must(t.Now().Sub(began) < 5*time.Second, "liveness", "a delayed fetch blocks a producer for %v", t.Now().Sub(began)) {
+				if began := t.Now(); !produce(t, p, i) || !s.Must(t.Now().Sub(began) < 5*time.Second, checker.Liveness, "a delayed fetch blocks a producer for %v", t.Now().Sub(began)) {
 					return
 				}
 				t.Sleep(t.Now().Add(200 * time.Millisecond))
@@ -128,13 +129,13 @@ func brokenFrames(r *harness.Run) {
 				q.Close()
 			}
 			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 30_000, 0))
-			if s.Must(err == nil, "I30", "a request gets no memory, because incomplete requests still hold it: %v", err) {
+			if s.Must(err == nil, checker.TimelyResponses, "a request gets no memory, because incomplete requests still hold it: %v", err) {
 				s.ExpectCode(a.Code, nil, "produce")
 			}
 			t.Sleep(t.Now().Add(time.Second))
 			q := client.Open(t, p.Env)
 			_, err = q.Call(t, kmsg.NewPtrApiVersionsRequest())
-			s.Must(err == nil, "I30", "a new connection is not served after 30 others have closed: %v", err)
+			s.Must(err == nil, checker.TimelyResponses, "a new connection is not served after 30 others have closed: %v", err)
 			q.Close()
 		})
 		s.World.Run(func() bool { return s.Broker.Connections() == 0 }, time.Minute)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/scenarios/client"
@@ -42,7 +43,7 @@ func errorCodes(r *harness.Run) {
 				return
 			}
 			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
-			s.Must(err != nil && !errors.Is(err, net.ErrTimeout), "codes", "the connection stays open after an error under acks=0: %v", err)
+			s.Must(err != nil && !errors.Is(err, net.ErrTimeout), checker.KafkaErrorCodes, "the connection stays open after an error under acks=0: %v", err)
 		})
 	})
 }
@@ -58,7 +59,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	fine := func() []byte { return script.Batch(now, script.NoProducer, 2, 50, 0) }
 	// A record of n bytes below 8 KiB costs n+9 in a batch, with the header's 61: the limit is 1000.
 	over := script.Batch(now, script.NoProducer, 1, 1001-61-9, 0)
-	if !s.Must(len(over) == 1001, "scenario", "a batch has %d bytes, not 1001", len(over)) {
+	if !s.Must(len(over) == 1001, checker.StepsSucceed, "a batch has %d bytes, not 1001", len(over)) {
 		return
 	}
 	send(topic, 9, -1, over, kerr.MessageTooLarge, "a batch one byte above max.message.bytes")
@@ -79,7 +80,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 		b[60]++
 		client.Seal(b)
 		a, err := p.Produce(t, topic, 0, 9, -1, b)
-		if !s.Must(err == nil, "I30", "a compressed batch gets no memory, because refused batches still hold it: %v", err) || !s.ExpectCode(a.Code, kerr.InvalidRecord, "a wrong record count in a compressed batch") {
+		if !s.Must(err == nil, checker.TimelyResponses, "a compressed batch gets no memory, because refused batches still hold it: %v", err) || !s.ExpectCode(a.Code, kerr.InvalidRecord, "a wrong record count in a compressed batch") {
 			return
 		}
 	}
@@ -157,6 +158,6 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 	find.CoordinatorKey, find.CoordinatorType = "tx", 1
 	resp, err := p.Call(t, find)
 	if s.NoError(err, "FindCoordinator") {
-		s.Must(resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0, "codes", "a transaction coordinator is found, though one broker cannot hold three replicas of its log")
+		s.Must(resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0, checker.KafkaErrorCodes, "a transaction coordinator is found, though one broker cannot hold three replicas of its log")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -75,14 +76,14 @@ func fetchSessions(r *harness.Run) {
 			f := &fetchSession{s: s, p: p, topic: topic, maxBytes: 1}
 			has := func(resp *kmsg.FetchResponse, all, full []int32, what string) {
 				gotAll, gotFull := answers(resp)
-				s.Must(resp.ErrorCode == 0 && slices.Equal(gotAll, all) && slices.Equal(gotFull, full), "I29",
+				s.Must(resp.ErrorCode == 0 && slices.Equal(gotAll, all) && slices.Equal(gotFull, full), checker.FetchesComplete,
 					"%s: %s, partitions %v, with records %v; expected %v, %v", what, client.CodeName(resp.ErrorCode), gotAll, gotFull, all, full)
 			}
 			all := []int32{0, 1, 2}
 			first := f.fetch(t, 0, map[int32]int64{0: 0, 1: 0, 2: 0})
 			has(first, all, []int32{0}, "max_bytes of 1")
 			f.id, f.maxBytes = first.SessionID, 1<<20
-			if !s.Must(f.id != 0, "I29", "the broker creates no fetch session") {
+			if !s.Must(f.id != 0, checker.FetchesComplete, "the broker creates no fetch session") {
 				return
 			}
 			has(f.fetch(t, 1, nil), all, all, "the same offsets again")
@@ -96,7 +97,7 @@ func fetchSessions(r *harness.Run) {
 			got := f.fetch(t, 4, map[int32]int64{1: 4})
 			has(got, []int32{0}, nil, "a new log start offset in one partition")
 			if len(got.Topics) == 1 && len(got.Topics[0].Partitions) == 1 {
-				s.Must(got.Topics[0].Partitions[0].LogStartOffset == 1, "I24", "the response has the log start offset %d, want 1", got.Topics[0].Partitions[0].LogStartOffset)
+				s.Must(got.Topics[0].Partitions[0].LogStartOffset == 1, checker.ValidLogStart, "the response has the log start offset %d, want 1", got.Topics[0].Partitions[0].LogStartOffset)
 			}
 			has(f.fetch(t, 5, map[int32]int64{1: 0, 2: 0}, 2), []int32{1}, []int32{1}, "a partition that is both forgotten and requested")
 			has(f.fetch(t, 6, map[int32]int64{1: 4}, 1), nil, nil, "another forgotten")
@@ -112,7 +113,7 @@ func fetchSessions(r *harness.Run) {
 			req.MinBytes = 1 << 10
 			_, err := p.Call(t, req)
 			s.NoError(err, "fetch")
-			s.Must(t.Now().Sub(began) >= 2*time.Second, "I29", "a fetch returns less than min_bytes after only %v", t.Now().Sub(began))
+			s.Must(t.Now().Sub(began) >= 2*time.Second, checker.FetchesComplete, "a fetch returns less than min_bytes after only %v", t.Now().Sub(began))
 		})
 		inTurn(s, topic)
 		ownSessions(s, topic)
@@ -127,7 +128,7 @@ func ownSessions(s *script.Script, topic *client.Topic) {
 			f := &fetchSession{s: s, p: p, topic: topic, maxBytes: 1 << 20}
 			f.id = f.fetch(t, 0, map[int32]int64{i % 3: 2}).SessionID
 			taken := slices.ContainsFunc(live, func(o *fetchSession) bool { return o.id == f.id })
-			if !s.Must(f.id != 0 && !taken, "I29", "session %d has the invalid id %d (used by another session: %v)", i, f.id, taken) {
+			if !s.Must(f.id != 0 && !taken, checker.FetchesComplete, "session %d has the invalid id %d (used by another session: %v)", i, f.id, taken) {
 				return
 			}
 			if live = append(live, f); i%3 == 1 {
@@ -139,7 +140,7 @@ func ownSessions(s *script.Script, topic *client.Topic) {
 			resp := f.fetch(t, 1, nil)
 			s.ExpectCode(resp.ErrorCode, nil, "an open session")
 			all, _ := answers(resp)
-			s.Must(len(all) <= 1, "I29", "a session of one partition returns the partitions %v", all)
+			s.Must(len(all) <= 1, checker.FetchesComplete, "a session of one partition returns the partitions %v", all)
 		}
 	})
 }
@@ -159,7 +160,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 		}
 		first := f.fetch(t, 0, start)
 		_, full := answers(first)
-		if !s.Must(len(full) == 3, "I29", "max_bytes allows all three partitions, but only %v have records", full) {
+		if !s.Must(len(full) == 3, checker.FetchesComplete, "max_bytes allows all three partitions, but only %v have records", full) {
 			return
 		}
 		size := bytesOf(first) / 3
@@ -167,7 +168,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 		for i, most := range []int{size, size + size/2, 2 * size} {
 			f.maxBytes = int32(most)
 			got := bytesOf(f.fetch(t, int32(i+1), nil))
-			s.Must(got == most, "I29", "a response has %d bytes of records, want max_bytes (%d)", got, most)
+			s.Must(got == most, checker.FetchesComplete, "a response has %d bytes of records, want max_bytes (%d)", got, most)
 		}
 		f.maxBytes = 1
 		seen := make(map[int32]bool)
@@ -177,7 +178,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 				seen[id] = true
 			}
 		}
-		s.Must(len(seen) == 3, "I29", "three responses with one batch each cover only the partitions %v, want all three", seen)
+		s.Must(len(seen) == 3, checker.FetchesComplete, "three responses with one batch each cover only the partitions %v, want all three", seen)
 	})
 }
 

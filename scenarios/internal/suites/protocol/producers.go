@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -25,7 +26,7 @@ func sequences(r *harness.Run) {
 		}
 		next := func(t *task.T, p *client.Plain, epoch int16, seq int32, what string) int64 {
 			a := send(t, p, epoch, seq)
-			s.Must(a.Code == 0 && a.Base == at, "I18", "%s got %s at %d, expected offset %d", what, client.CodeName(a.Code), a.Base, at)
+			s.Must(a.Code == 0 && a.Base == at, checker.SequencesContiguous, "%s got %s at %d, expected offset %d", what, client.CodeName(a.Code), a.Base, at)
 			at += 2
 			return a.LogAppendTime
 		}
@@ -41,8 +42,8 @@ func sequences(r *harness.Run) {
 			next(t, p, 0, 2, "the one after it")
 			t.Sleep(t.Now().Add(50 * time.Millisecond))
 			a := send(t, p, 0, math.MaxInt32-1)
-			s.Must(a.Code == 0 && a.Base == 2, "I17", "the retry of the largest sequence got %s at offset %d, want offset 2", client.CodeName(a.Code), a.Base)
-			s.Must(a.LogAppendTime == stamp, "I17", "a retry gets the log append time %d, but the original got %d", a.LogAppendTime, stamp)
+			s.Must(a.Code == 0 && a.Base == 2, checker.ProducerStateMatchesLog, "the retry of the largest sequence got %s at offset %d, want offset 2", client.CodeName(a.Code), a.Base)
+			s.Must(a.LogAppendTime == stamp, checker.ProducerStateMatchesLog, "a retry gets the log append time %d, but the original got %d", a.LogAppendTime, stamp)
 		})
 		s.Client("the next epoch", func(t *task.T, p *client.Plain) {
 			s.ExpectCode(send(t, p, 1, 4).Code, kerr.OutOfOrderSequenceNumber, "a new epoch that continues the old epoch's sequence")
@@ -54,7 +55,7 @@ func sequences(r *harness.Run) {
 		s.RestartBroker()
 		s.Client("after a restart", func(t *task.T, p *client.Plain) {
 			a := send(t, p, 1, 4)
-			s.Must(a.Code == 0 && a.Base == 12, "I17", "after a restart, the retry of the last sequence got %s at offset %d, want offset 12", client.CodeName(a.Code), a.Base)
+			s.Must(a.Code == 0 && a.Base == 12, checker.ProducerStateMatchesLog, "after a restart, the retry of the last sequence got %s at offset %d, want offset 12", client.CodeName(a.Code), a.Base)
 			next(t, p, 1, 6, "the next batch")
 		})
 		if s.StopBroker() {
@@ -112,7 +113,7 @@ func producerIDs(r *harness.Run) {
 					return
 				}
 				before, again := given[id]
-				if !s.Must(!again, "I31", "producer %d gets the id %d, which producer %d already has", i, id, before) {
+				if !s.Must(!again, checker.MetadataMatchesLog, "producer %d gets the id %d, which producer %d already has", i, id, before) {
 					return
 				}
 				given[id] = i
@@ -140,11 +141,11 @@ func producerOutlivesData(r *harness.Run) {
 			}
 			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
 			a := send(epoch, 14)
-			s.Must(a.Code == 0 && a.Base == 14, "I17", "the retry of a deleted batch got %s at offset %d, want offset 14", client.CodeName(a.Code), a.Base)
-			s.Must(send(epoch, 18).Code == kerr.OutOfOrderSequenceNumber.Code, "I17", "a sequence gap does not get OUT_OF_ORDER_SEQUENCE_NUMBER after the previous batch was deleted")
-			s.Must(send(epoch+1, 0).Code == 0, "I10", "the first batch of a new producer epoch is refused")
+			s.Must(a.Code == 0 && a.Base == 14, checker.ProducerStateMatchesLog, "the retry of a deleted batch got %s at offset %d, want offset 14", client.CodeName(a.Code), a.Base)
+			s.Must(send(epoch, 18).Code == kerr.OutOfOrderSequenceNumber.Code, checker.ProducerStateMatchesLog, "a sequence gap does not get OUT_OF_ORDER_SEQUENCE_NUMBER after the previous batch was deleted")
+			s.Must(send(epoch+1, 0).Code == 0, checker.EpochsMonotonic, "the first batch of a new producer epoch is refused")
 			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
-			s.Must(send(epoch, 16).Code == kerr.InvalidProducerEpoch.Code, "I10", "an old epoch does not get INVALID_PRODUCER_EPOCH after the new epoch's batch was deleted")
+			s.Must(send(epoch, 16).Code == kerr.InvalidProducerEpoch.Code, checker.EpochsMonotonic, "an old epoch does not get INVALID_PRODUCER_EPOCH after the new epoch's batch was deleted")
 		})
 	})
 }
@@ -165,15 +166,15 @@ func timestamps(r *harness.Run) {
 			}
 			send(topic, -8*24*hour, nil)
 			a := send(topic, 2*hour, kerr.InvalidTimestamp)
-			s.Must(len(a.Records) == 2 && a.Records[0].RelativeOffset == 0, "codes", "INVALID_TIMESTAMP lists the records %v, want both records of the batch", a.Records)
+			s.Must(len(a.Records) == 2 && a.Records[0].RelativeOffset == 0, checker.KafkaErrorCodes, "INVALID_TIMESTAMP lists the records %v, want both records of the batch", a.Records)
 			send(topic, hour/2, nil)
 			send(bounded, -2*60_000, kerr.InvalidTimestamp)
 			before := t.UnixMilli()
 			a = send(stamped, -8*24*hour, nil)
-			s.Must(a.LogAppendTime >= before && a.LogAppendTime <= t.UnixMilli(), "S8", "LogAppendTime is %d, want a time during the request, which ended at %d", a.LogAppendTime, t.UnixMilli())
+			s.Must(a.LogAppendTime >= before && a.LogAppendTime <= t.UnixMilli(), checker.AppendTimeStamped, "LogAppendTime is %d, want a time during the request, which ended at %d", a.LogAppendTime, t.UnixMilli())
 			got, err := p.Fetch(t, stamped, 0, 11, 0, -1)
-			if s.NoError(err, "fetch") && s.Must(len(got.Batches) == 1, "S8", "%d batches", len(got.Batches)) {
-				s.Must(got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime, "S8", "the stored batch lacks the response's LogAppendTime; its timestamp is %d", got.Batches[0].MaxTs)
+			if s.NoError(err, "fetch") && s.Must(len(got.Batches) == 1, checker.AppendTimeStamped, "%d batches", len(got.Batches)) {
+				s.Must(got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime, checker.AppendTimeStamped, "the stored batch lacks the response's LogAppendTime; its timestamp is %d", got.Batches[0].MaxTs)
 			}
 			send(stamped, 2*hour, nil) // what is replaced is not looked at
 		})
@@ -196,11 +197,11 @@ func idempotence(r *harness.Run) {
 			id, epoch, err = p.ProducerID(t)
 			s.NoError(err, "producer id")
 			for seq := int32(0); seq < 16; seq += 2 {
-				s.Must(send(t, p, seq).Base == int64(seq), "I17", "sequence %d did not get the offset of the same number", seq)
+				s.Must(send(t, p, seq).Base == int64(seq), checker.ProducerStateMatchesLog, "sequence %d did not get the offset of the same number", seq)
 			}
 			for seq := int32(6); seq < 16; seq += 2 {
 				a := send(t, p, seq)
-				s.Must(a.Code == 0 && a.Base == int64(seq), "I17", "the retry of sequence %d got %s at offset %d, want its original offset", seq, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(seq), checker.ProducerStateMatchesLog, "the retry of sequence %d got %s at offset %d, want its original offset", seq, client.CodeName(a.Code), a.Base)
 			}
 			s.ExpectCode(send(t, p, 18).Code, kerr.OutOfOrderSequenceNumber, "a gap")
 		})
@@ -217,15 +218,15 @@ func idempotence(r *harness.Run) {
 					next = 18
 				}
 				a := send(t, p, next-2)
-				s.Must(a.Code == 0 && a.Base == int64(next-2), "I17", "after a crash, the retry of sequence %d got %s at offset %d, want its original offset", next-2, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(next-2), checker.ProducerStateMatchesLog, "after a crash, the retry of sequence %d got %s at offset %d, want its original offset", next-2, client.CodeName(a.Code), a.Base)
 				s.ExpectCode(send(t, p, next+2).Code, kerr.OutOfOrderSequenceNumber, "a gap after a crash")
 				a = send(t, p, next)
-				s.Must(a.Code == 0 && a.Base == int64(next), "I17", "after a crash, the next sequence %d got %s at offset %d", next, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(next), checker.ProducerStateMatchesLog, "after a crash, the next sequence %d got %s at offset %d", next, client.CodeName(a.Code), a.Base)
 			})
 		}
 		s.Client("old epochs", func(t *task.T, p *client.Plain) {
 			epoch++
-			s.Must(send(t, p, 0).Code == 0, "I10", "a new producer epoch is refused at sequence 0")
+			s.Must(send(t, p, 0).Code == 0, checker.EpochsMonotonic, "a new producer epoch is refused at sequence 0")
 			epoch--
 			s.ExpectCode(send(t, p, 20).Code, kerr.InvalidProducerEpoch, "an old epoch")
 		})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -75,7 +76,7 @@ func produceAndAsk(t *task.T, p *client.Plain, topic *client.Topic) error {
 			acknowledged = r.Topics[0].Partitions[0].BaseOffset + 1
 		case *kmsg.FetchResponse:
 			if hw := r.Topics[0].Partitions[0].HighWatermark; hw < acknowledged {
-				p.Rec.Failf("I30", topic.Name, "a fetch that follows the Produce of offset %d returns the older high watermark %d", acknowledged-1, hw)
+				p.Rec.Failf(checker.TimelyResponses, topic.Name, "a fetch that follows the Produce of offset %d returns the older high watermark %d", acknowledged-1, hw)
 			}
 		}
 	}

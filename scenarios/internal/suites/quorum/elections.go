@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -23,7 +24,7 @@ import (
 func isolatedController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "liveness", "the quorum has no leader") {
+		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
 		for id := int32(1); id <= 3; id++ {
@@ -38,18 +39,18 @@ func isolatedController(r *harness.Run) {
 			s.Monitor.Refresh()
 			return s.Monitor.Quorum.State.Named(name+"-0") != nil
 		}
-		s.Must(code != 0 || known("alone"), "I31", "a topic's creation was acknowledged, but is not committed")
+		s.Must(code != 0 || known("alone"), checker.MetadataMatchesLog, "a topic's creation was acknowledged, but is not committed")
 		// No error may depend on the uncommitted topic either.
 		code = s.TryCreateTopic(4, "alone", 300)
-		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), "I31", "CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
+		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), checker.MetadataMatchesLog, "CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
 		s.Wait(5 * time.Second)
 		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
 			if code = s.TryCreateTopic(4, "new", 2000); code == kerr.TopicAlreadyExists.Code {
 				code = 0 // an answer was lost
 			}
 		}
-		s.Must(code == 0, "liveness", "CreateTopics fails 25 seconds after the quorum leader was isolated: %s", client.CodeName(code))
-		s.Must(code != 0 || known("new") || known("alone"), "I31", "a topic's creation was acknowledged, but is not committed")
+		s.Must(code == 0, checker.Liveness, "CreateTopics fails 25 seconds after the quorum leader was isolated: %s", client.CodeName(code))
+		s.Must(code != 0 || known("new") || known("alone"), checker.MetadataMatchesLog, "a topic's creation was acknowledged, but is not committed")
 		s.Reconnect()
 	})
 }
@@ -59,7 +60,7 @@ func isolatedController(r *harness.Run) {
 func minorityController(r *harness.Run) {
 	script.Cluster(r, harness.Shape{Nodes: 6, Voters: 5, ELR: 1}, func(s *script.Script) {
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "liveness", "the quorum has no leader") {
+		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
 		friend := old.ID%5 + 1
@@ -75,7 +76,7 @@ func minorityController(r *harness.Run) {
 				code = 0 // an answer was lost
 			}
 		}
-		s.Must(code == 0, "liveness", "CreateTopics fails on a connected broker 20 seconds after the quorum leader lost all but one of its four followers: %s", client.CodeName(code))
+		s.Must(code == 0, checker.Liveness, "CreateTopics fails on a connected broker 20 seconds after the quorum leader lost all but one of its four followers: %s", client.CodeName(code))
 		s.Reconnect()
 	})
 }
@@ -99,10 +100,10 @@ func slowVoter(r *harness.Run) {
 			s.Wait(300 * time.Millisecond)
 			for _, at := range described(s, c) {
 				told = told || at.ReplicaID == slow.ID && behind(at)
-				s.Must(at.ReplicaID == slow.ID || !behind(at), "R12", "DescribeQuorum reports lag for voter %d, which is caught up: %+v", at.ReplicaID, at)
+				s.Must(at.ReplicaID == slow.ID || !behind(at), checker.QuorumAvailable, "DescribeQuorum reports lag for voter %d, which is caught up: %+v", at.ReplicaID, at)
 			}
 		}
-		s.Must(told, "R12", "DescribeQuorum reports no lag for a voter that has been behind for seconds")
+		s.Must(told, checker.QuorumAvailable, "DescribeQuorum reports no lag for a voter that has been behind for seconds")
 		slow.Disk.HoldFor(simdisk.OpSync, 0, nil)
 	})
 }
@@ -148,7 +149,7 @@ func steadily(s *script.Script, d time.Duration, why string) {
 	for until := s.World.Now().Add(d); s.World.Now() < until && !s.Failed; {
 		s.Wait(20 * time.Millisecond)
 		now := quorumEpoch(s)
-		s.Must(now == epoch, "R12", "the quorum went from epoch %d to %d: %s", epoch, now, why)
+		s.Must(now == epoch, checker.QuorumAvailable, "the quorum went from epoch %d to %d: %s", epoch, now, why)
 	}
 }
 
@@ -222,8 +223,8 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 					return
 				}
 				got := resp.(*kmsg.FetchSnapshotResponse).Topics[0].Partitions[0]
-				if !s.Must(got.ErrorCode == 0, "R12", "a voter that keeps fetching a snapshot gets %s", client.CodeName(got.ErrorCode)) ||
-					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), "I31", "%d bytes at position %d of a snapshot differ from the leader's file", len(got.Bytes), at) {
+				if !s.Must(got.ErrorCode == 0, checker.QuorumAvailable, "a voter that keeps fetching a snapshot gets %s", client.CodeName(got.ErrorCode)) ||
+					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), checker.MetadataMatchesLog, "%d bytes at position %d of a snapshot differ from the leader's file", len(got.Bytes), at) {
 					return
 				}
 				if at += len(got.Bytes); at == len(file) && at > len(got.Bytes) {
@@ -232,7 +233,7 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 				t.Sleep(t.Now().Add(200 * time.Millisecond))
 			}
 		}
-		s.Must(wholes > 0, "scenario", "no snapshot of several chunks was fetched completely")
+		s.Must(wholes > 0, checker.StepsSucceed, "no snapshot of several chunks was fetched completely")
 	})
 	return group.Len
 }

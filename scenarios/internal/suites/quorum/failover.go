@@ -3,6 +3,7 @@ package quorum
 import (
 	"time"
 
+	"seedlog/checker"
 	"seedlog/node/controller"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
@@ -39,7 +40,7 @@ func fastFailover(r *harness.Run) {
 			s.AwaitLeader(topic, otherServers(s, s.Node(victim))...)
 			s.Produce(s.Partition(topic).Leader, topic, -1, 1, nil)
 			took := s.World.Now().Sub(began)
-			s.Must(least <= took && took <= most, "liveness", "failover from node %d took %v, want %v to %v", victim, took, least, most)
+			s.Must(least <= took && took <= most, checker.Liveness, "failover from node %d took %v, want %v to %v", victim, took, least, most)
 			s.Start(victim)
 		}
 		failOver(s.Kill, 0, time.Second)
@@ -66,6 +67,6 @@ func flakyLink(r *harness.Run) {
 			net.ResetAll(active.Name, other.Name)
 			steadily(s, time.Second, "one flaky link caused an election")
 		}
-		s.Must(fenced == 1, "liveness", "the broker was fenced %d times, want once", fenced)
+		s.Must(fenced == 1, checker.Liveness, "the broker was fenced %d times, want once", fenced)
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/clock/task"
 	"seedlog/node/meta"
@@ -38,7 +39,7 @@ func finalize(s *script.Script, level int16, want *kerr.Error, words string) boo
 			text = *r.ErrorMessage
 		}
 		s.ExpectCode(r.ErrorCode, want, "finalize")
-		s.Must(strings.Contains(text, words), "codes", "level %d: the error message is %q, want it to contain %q", level, text, words)
+		s.Must(strings.Contains(text, words), checker.KafkaErrorCodes, "level %d: the error message is %q, want it to contain %q", level, text, words)
 	})
 }
 
@@ -88,7 +89,7 @@ func expectRefused(s *script.Script, id int32, line string) bool {
 	}
 	_, err := inc.Ended()
 	n.Reap()
-	return s.Must(err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n"), "codes", "the node exits with the wrong error: %v", err)
+	return s.Must(err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n"), checker.KafkaErrorCodes, "the node exits with the wrong error: %v", err)
 }
 
 // raisedVersion is KIP-853 for configured voters: while the cluster works, kraft.version is
@@ -147,7 +148,7 @@ func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() in
 	return func() int64 {
 		over = true
 		s.Until("the background producer finishes", 30*time.Second, func() bool { return done })
-		s.Must(n > 20, "liveness", "only %d records were acknowledged, want more than 20", n)
+		s.Must(n > 20, checker.Liveness, "only %d records were acknowledged, want more than 20", n)
 		return slices.Max(slices.Collect(maps.Values(s.LogEnds(topic)))) //order: the largest of them
 	}
 }
@@ -157,7 +158,7 @@ func raise(s *script.Script, dry bool, want *kerr.Error, words string) bool {
 	return s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
 		code, text, err := raiseOne(t, p, 1, 1, dry)
 		if s.NoError(err, "raise") && s.ExpectCode(code, want, "raise") {
-			s.Must(strings.Contains(text, words), "codes", "raising kraft.version: the error message is %q, want it to contain %q", text, words)
+			s.Must(strings.Contains(text, words), checker.KafkaErrorCodes, "raising kraft.version: the error message is %q, want it to contain %q", text, words)
 		}
 	})
 }
@@ -216,7 +217,7 @@ func shows(s *script.Script, want int16, ids ...int32) {
 			}
 			s.Wait(500 * time.Millisecond)
 		}
-		s.Must(level == want, "I31", "node %d reports kraft.version %d, want %d", id, level, want)
+		s.Must(level == want, checker.MetadataMatchesLog, "node %d reports kraft.version %d, want %d", id, level, want)
 	}
 }
 
@@ -255,11 +256,11 @@ func refusedLevel(r *harness.Run) {
 				return
 			}
 			r := resp.(*kmsg.UpdateFeaturesResponse)
-			s.Must(r.ErrorMessage != nil && strings.Contains(*r.ErrorMessage, "the directory id of voter 3 is not known"), "codes", "raised: %+v", r)
+			s.Must(r.ErrorMessage != nil && strings.Contains(*r.ErrorMessage, "the directory id of voter 3 is not known"), checker.KafkaErrorCodes, "raised: %+v", r)
 		})
 		s.Wait(5 * time.Second)
 		code := s.ProposeISR(topic, []int32{4, 5}, s.BrokerEpochs(4, 5))
-		s.Must(code == 0, "liveness", "AlterPartition from a leader with current metadata returns error code %d", code)
+		s.Must(code == 0, checker.Liveness, "AlterPartition from a leader with current metadata returns error code %d", code)
 		s.Start(3)
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
@@ -289,7 +290,7 @@ func raisedAlone(s *script.Script) {
 	s.Reconnect()
 	s.Start(c.ID)
 	s.Until("the client gets a response", 60*time.Second, func() bool { return a.Done })
-	s.Must(a.Err != nil || a.Code != 0, "I31", "the kraft.version upgrade is acknowledged, but was not committed")
+	s.Must(a.Err != nil || a.Code != 0, checker.MetadataMatchesLog, "the kraft.version upgrade is acknowledged, but was not committed")
 	s.Wait(2 * time.Second)
 	shows(s, 0, 1, 2, 3, 4, 5)
 	votesAre(s, cluster.Voter{ID: 1}, cluster.Voter{ID: 2}, cluster.Voter{ID: 3})
@@ -337,7 +338,7 @@ func lowered(s *script.Script) {
 		for kind := int8(1); kind <= 3; kind++ {
 			code, text, err := raiseOne(t, p, 0, kind, false)
 			if s.NoError(err, "lower") && s.ExpectCode(code, kerr.InvalidUpdateVersion, "lower") {
-				s.Must(strings.Contains(text, "Can't downgrade the version of this feature"), "codes", "lowering kraft.version returns the wrong message %q", text)
+				s.Must(strings.Contains(text, "Can't downgrade the version of this feature"), checker.KafkaErrorCodes, "lowering kraft.version returns the wrong message %q", text)
 			}
 		}
 	})
@@ -420,14 +421,14 @@ func changes(s *script.Script, what string, req func() kmsg.Request) {
 		}
 		s.Wait(time.Second)
 	}
-	s.Must(false, "liveness", "%s a voter: %s", what, client.CodeName(code))
+	s.Must(false, checker.Liveness, "%s a voter: %s", what, client.CodeName(code))
 }
 
 // namedVoters are nodes as the log should name them.
 func namedVoters(s *script.Script, ids ...int32) (voters []cluster.Voter) {
 	for _, id := range ids {
 		dir, ok := s.Node(id).DirectoryID(s.Node(id).Config.LogDirs[0])
-		s.Must(ok, "scenario", "node %d has no directory id", id)
+		s.Must(ok, checker.StepsSucceed, "node %d has no directory id", id)
 		voters = append(voters, cluster.Voter{ID: id, Directory: dir})
 	}
 	return voters
@@ -441,5 +442,5 @@ func votesAre(s *script.Script, want ...cluster.Voter) {
 		got = s.Monitor.Quorum.Voters()
 		return slices.Equal(got, want)
 	})
-	s.Must(ok || s.Failed, "I35", "the voters are %v, want %v", got, want)
+	s.Must(ok || s.Failed, checker.MetadataOnMajority, "the voters are %v, want %v", got, want)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -34,7 +35,7 @@ func forwardedOnce(r *harness.Run) {
 func lateCreation(s *script.Script, name string) {
 	s.TryCreateTopic(4, "warm", 20_000) // the connection is there
 	first := s.Cluster.Controller()
-	if !s.Must(first != nil, "scenario", "there is no active controller") {
+	if !s.Must(first != nil, checker.StepsSucceed, "there is no active controller") {
 		return
 	}
 	s.World.Net.StallAll(s.Node(4).Name, first.Name)
@@ -52,7 +53,7 @@ func lateCreation(s *script.Script, name string) {
 			s.MoveController(c, first)
 		}
 	}
-	s.Must(s.Cluster.Controller() == first, "scenario", "node %d did not become the controller again", first.ID)
+	s.Must(s.Cluster.Controller() == first, checker.StepsSucceed, "node %d did not become the controller again", first.ID)
 	s.TryCreateTopic(5, "again", 20_000) // it decides
 	s.Reconnect()
 	s.Wait(5 * time.Second)
@@ -63,14 +64,14 @@ func lateCreation(s *script.Script, name string) {
 // hears it from the same controller. The next one could not know it.
 func lostAnswer(s *script.Script, name string, moves bool) {
 	c := s.Cluster.Controller()
-	if !s.Must(c != nil, "scenario", "there is no active controller") {
+	if !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
 		return
 	}
 	s.TryCreateTopic(4, "warm-"+name, 20_000)
 	s.World.Net.Clog(c.Name, s.Node(4).Name)
 	a := creates(s, 4, name)
 	s.Wait(500 * time.Millisecond)
-	s.Must(!a.Done, "scenario", "the client got a response while it should still be waiting")
+	s.Must(!a.Done, checker.StepsSucceed, "the client got a response while it should still be waiting")
 	s.DeleteTopic(5, name)
 	want := (*kerr.Error)(nil)
 	if moves {
@@ -83,7 +84,7 @@ func lostAnswer(s *script.Script, name string, moves bool) {
 	s.World.Net.Heal(c.Name, s.Node(4).Name)
 	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
 	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, want, "a CreateTopics whose response was lost")
-	s.Must((s.Cluster.Controller() != c) == moves, "scenario", "the controller did not move or stay as the scenario requires")
+	s.Must((s.Cluster.Controller() != c) == moves, checker.StepsSucceed, "the controller did not move or stay as the scenario requires")
 	s.Wait(2 * time.Second)
 	awaitDeleted(s, 5, name)
 }
@@ -92,14 +93,14 @@ func lostAnswer(s *script.Script, name string, moves bool) {
 // refusal then says nothing of what it did before: nobody knows, and the client is told so.
 func restarted(s *script.Script, name string) {
 	c := s.Cluster.Controller()
-	if !s.Must(c != nil, "scenario", "there is no active controller") {
+	if !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
 		return
 	}
 	s.TryCreateTopic(4, "warm-"+name, 20_000)
 	s.World.Net.Clog(c.Name, s.Node(4).Name)
 	a := creates(s, 4, name)
 	s.Wait(500 * time.Millisecond)
-	s.Must(!a.Done, "scenario", "the client got a response while it should still be waiting")
+	s.Must(!a.Done, checker.StepsSucceed, "the client got a response while it should still be waiting")
 	s.World.Net.ResetAll(s.Node(4).Name, c.Name) // or the answer would come when the clog ends
 	s.Kill(c.ID)
 	s.World.Net.Heal(c.Name, s.Node(4).Name)
@@ -115,7 +116,7 @@ func waitingForward(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		s.TryCreateTopic(4, "warm", 20_000)
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "scenario", "there is no active controller") {
+		if !s.Must(old != nil, checker.StepsSucceed, "there is no active controller") {
 			return
 		}
 		old.Pause()
@@ -132,7 +133,7 @@ func waitingForward(r *harness.Run) {
 				made++
 			}
 		}
-		s.Must(made > 0, "liveness", "the next controller created none of the %d topics", len(clients))
+		s.Must(made > 0, checker.Liveness, "the next controller created none of the %d topics", len(clients))
 		old.Resume()
 	})
 }
@@ -164,6 +165,6 @@ func awaitDeleted(s *script.Script, id int32, name string) {
 			return
 		}
 		code := resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode
-		s.Must(code == kerr.UnknownTopicOrPartition.Code, "linearizable", "%s was deleted and not created again, but Metadata returns %s", name, client.CodeName(code))
+		s.Must(code == kerr.UnknownTopicOrPartition.Code, checker.Linearizable, "%s was deleted and not created again, but Metadata returns %s", name, client.CodeName(code))
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -25,7 +26,7 @@ func voterChanges(r *harness.Run) {
 	sh.Dynamic = true
 	script.Cluster(r, sh, func(s *script.Script) {
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "liveness", "the quorum has no leader") {
+		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
 		s.Wait(time.Second)
@@ -55,7 +56,7 @@ func voterChanges(r *harness.Run) {
 		s.CreateAnyTopic("one", "two", "three", "four", "five", "six", "seven", "eight")
 		s.Wait(2 * time.Second)
 		// Two changes, of which the first cannot be committed.
-		if leader = s.Cluster.Controller(); s.Failed || !s.Must(leader != nil, "liveness", "the quorum has no leader") {
+		if leader = s.Cluster.Controller(); s.Failed || !s.Must(leader != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
 		first, second := int32(0), int32(0)
@@ -135,7 +136,7 @@ func anotherDirectory(r *harness.Run) {
 		replaceDisk(s, wiped)
 		for i := range 3 {
 			code := s.TryCreateTopic(4, fmt.Sprintf("t%d", i), 2000)
-			s.Must(code != 0, "I35", "a topic is created with only voter %d of three: voter %d is down, and voter %d has a new disk", c.ID, away, wiped)
+			s.Must(code != 0, checker.MetadataOnMajority, "a topic is created with only voter %d of three: voter %d is down, and voter %d has a new disk", c.ID, away, wiped)
 		}
 		s.Start(away)
 		s.CreateAnyTopic("one", "two", "three")
@@ -211,7 +212,7 @@ func joiningVoter(r *harness.Run) {
 			}
 		})
 		s.Monitor.Refresh()
-		s.Must(!s.Monitor.Quorum.Votes(4), "I35", "node 4 became a voter, although it was seconds behind")
+		s.Must(!s.Monitor.Quorum.Votes(4), checker.MetadataOnMajority, "node 4 became a voter, although it was seconds behind")
 		s.ExpectCode(code, kerr.RequestTimedOut, "adding a voter that is seconds behind")
 		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 0, nil)
 		s.Wait(12 * time.Second)
@@ -277,7 +278,7 @@ func movedVoters(r *harness.Run) {
 			s.Start(id)
 			s.Wait(5 * time.Second)
 		}
-		s.Must(s.Cluster.Controller() == c, "scenario", "another node leads the quorum before the leader is killed")
+		s.Must(s.Cluster.Controller() == c, checker.StepsSucceed, "another node leads the quorum before the leader is killed")
 		s.Kill(c.ID)
 		s.AwaitController(func(now *harness.Server) bool { return now != c })
 		s.CreateAnyTopic("one", "two", "three", "four")

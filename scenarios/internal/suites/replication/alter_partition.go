@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -26,7 +27,7 @@ func fencedReplica(r *harness.Run) {
 		s.Until("the fenced broker catches up", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
 		s.Wait(10 * time.Second)
 		p := s.Partition(topic)
-		s.Must(len(p.ISR) == 2 && !slices.Contains(p.ISR, 6), "I8", "node 6 is fenced, but the ISR is %v", p.ISR)
+		s.Must(len(p.ISR) == 2 && !slices.Contains(p.ISR, 6), checker.ValidISR, "node 6 is fenced, but the ISR is %v", p.ISR)
 		ids := []int32{4, 5, 6}
 		s.ExpectCode(s.ProposeISR(topic, ids, s.BrokerEpochs(ids...)), kerr.IneligibleReplica, "an ISR with a fenced broker")
 		s.Reconnect()
@@ -37,11 +38,11 @@ func fencedReplica(r *harness.Run) {
 		s.Until("node 5 leaves the ISR", 20*time.Second, func() bool { return !slices.Contains(s.Partition(topic).ISR, 5) })
 		if ended, _ := inc.Ended(); !ended {
 			code := s.ProposeISR(topic, ids, s.BrokerEpochs(ids...))
-			s.Must(code == kerr.IneligibleReplica.Code || code == kerr.InvalidUpdateVersion.Code, "I8", "an ISR with a broker that is shutting down returns %s, want INELIGIBLE_REPLICA or INVALID_UPDATE_VERSION", client.CodeName(code))
+			s.Must(code == kerr.IneligibleReplica.Code || code == kerr.InvalidUpdateVersion.Code, checker.ValidISR, "an ISR with a broker that is shutting down returns %s, want INELIGIBLE_REPLICA or INVALID_UPDATE_VERSION", client.CodeName(code))
 		}
 		s.Until("it stops", harness.StopWithin, func() bool { ended, _ := inc.Ended(); return ended })
 		p = s.Partition(topic)
-		s.Must(!slices.Contains(p.ISR, 5), "I8", "node 5 has shut down, but the ISR is %v", p.ISR)
+		s.Must(!slices.Contains(p.ISR, 5), checker.ValidISR, "node 5 has shut down, but the ISR is %v", p.ISR)
 		s.Node(5).Reap()
 		s.Start(5)
 		s.AwaitEqualLogs(topic, 20)
@@ -63,18 +64,18 @@ func staleReplica(r *harness.Run) {
 		s.Start(6)
 		s.Wait(2 * time.Second)
 		now := s.BrokerEpochs(ids...)
-		s.Must(now[2] > old[2] && now[0] == old[0], "I10", "the broker epochs went from %v to %v, want a higher epoch only for the restarted broker", old, now)
+		s.Must(now[2] > old[2] && now[0] == old[0], checker.EpochsMonotonic, "the broker epochs went from %v to %v, want a higher epoch only for the restarted broker", old, now)
 		s.ExpectCode(s.ProposeISR(topic, ids, old), kerr.IneligibleReplica, "an ISR with the epoch of an earlier incarnation")
-		s.Must(len(s.Partition(topic).ISR) == 2, "I8", "the ISR is %v, want 2 members", s.Partition(topic).ISR)
+		s.Must(len(s.Partition(topic).ISR) == 2, checker.ValidISR, "the ISR is %v, want 2 members", s.Partition(topic).ISR)
 		// The leader refuses a late fetch from the earlier incarnation.
 		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
 			got, err := p.FetchAs(t, topic, 0, 10, s.Partition(topic).LeaderEpoch, 6, old[2])
 			if s.NoError(err, "fetch") {
-				s.Must(got.Code != 0, "I3", "the leader accepts a fetch with a stale broker epoch")
+				s.Must(got.Code != 0, checker.ElectableReplicasComplete, "the leader accepts a fetch with a stale broker epoch")
 			}
 		})
 		s.Wait(3 * time.Second)
-		s.Must(len(s.Partition(topic).ISR) == 2, "I3", "a fetch with a stale broker epoch changed the ISR to %v", s.Partition(topic).ISR)
+		s.Must(len(s.Partition(topic).ISR) == 2, checker.ElectableReplicasComplete, "a fetch with a stale broker epoch changed the ISR to %v", s.Partition(topic).ISR)
 		s.ExpectCode(s.ProposeISR(topic, ids, now), nil, "an ISR with the current broker epochs")
 		s.AwaitISR(topic, 3)
 		s.Reconnect()
@@ -94,13 +95,13 @@ func refusedProposals(r *harness.Run) {
 		s.AwaitISR(topic, 3)
 		s.Wait(3 * time.Second)
 		p := s.Partition(topic)
-		s.Must(p.Leader == 5, "R7", "the leader changed to node %d, although no election was requested", p.Leader)
+		s.Must(p.Leader == 5, checker.PreferredLeaderReturns, "the leader changed to node %d, although no election was requested", p.Leader)
 		leader, others := p.Leader, slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return id == p.Leader })
 		refused := func(isr []int32, want *kerr.Error, what string, spoil func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) {
 			before := *s.Partition(topic)
 			s.ExpectCode(s.ProposeAlteredISR(topic, isr, s.BrokerEpochs(isr...), spoil), want, what)
 			now := s.Partition(topic)
-			s.Must(now.Epoch == before.Epoch && slices.Equal(now.ISR, before.ISR), "I10", "%s: the refused request changed partition epoch %d with the ISR %v to epoch %d with %v", what, before.Epoch, before.ISR, now.Epoch, now.ISR)
+			s.Must(now.Epoch == before.Epoch && slices.Equal(now.ISR, before.ISR), checker.EpochsMonotonic, "%s: the refused request changed partition epoch %d with the ISR %v to epoch %d with %v", what, before.Epoch, before.ISR, now.Epoch, now.ISR)
 		}
 		two := []int32{leader, others[0]}
 		type request = kmsg.AlterPartitionRequest
@@ -144,7 +145,7 @@ func unknownDirectory(r *harness.Run) {
 				s.ExpectCode(resp.ErrorCode, nil, "assign")
 			}
 		})
-		s.Must(s.Partition(topic).Epoch > before, "scenario", "the partition did not change")
+		s.Must(s.Partition(topic).Epoch > before, checker.StepsSucceed, "the partition did not change")
 		s.AwaitEqualLogs(topic, 10)
 		s.Produce(4, topic, -1, 10, nil)
 		s.AwaitEqualLogs(topic, 20)
@@ -177,7 +178,7 @@ func lateProposal(r *harness.Run) {
 		s.Disconnect(6, 4)
 		s.Wait(5 * time.Second)
 		p := s.Partition(topic)
-		s.Must(!slices.Contains(p.ISR, 6), "I3", "the ISR is %v, but node 6 ends at offset %d, below the epoch's start at 16", p.ISR, s.LogEnds(topic)[6])
+		s.Must(!slices.Contains(p.ISR, 6), checker.ElectableReplicasComplete, "the ISR is %v, but node 6 ends at offset %d, below the epoch's start at 16", p.ISR, s.LogEnds(topic)[6])
 		s.Reconnect()
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 16)

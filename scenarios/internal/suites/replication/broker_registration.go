@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
@@ -68,15 +69,15 @@ func laggingBrokers(r *harness.Run) {
 		topic := s.ReplicatedTopic("lagging", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		late := register(s, 77)
-		s.Must(late.reports(-1), "I31", "a broker that has read no metadata is unfenced")
-		s.Must(late.reports(late.epoch-1), "I31", "a broker that has not read its own registration is unfenced")
-		s.Must(!late.reports(late.epoch), "liveness", "a broker that has read its registration stays fenced")
+		s.Must(late.reports(-1), checker.MetadataMatchesLog, "a broker that has read no metadata is unfenced")
+		s.Must(late.reports(late.epoch-1), checker.MetadataMatchesLog, "a broker that has not read its own registration is unfenced")
+		s.Must(!late.reports(late.epoch), checker.Liveness, "a broker that has read its registration stays fenced")
 		inc := s.Node(4).Incarnation()
 		s.Node(4).Stop()
 		s.Until("leadership moves", 20*time.Second, func() bool { return s.Partition(topic).Leader != 4 })
 		s.Wait(2 * time.Second)
 		ended, _ := inc.Ended()
-		s.Must(!ended, "R10", "the controlled shutdown ended before all brokers had learned of the new leaders")
+		s.Must(!ended, checker.ShutdownMovesLeaders, "the controlled shutdown ended before all brokers had learned of the new leaders")
 		late.reports(1 << 40)
 		s.AwaitStop(4, inc)
 		s.Produce(s.Partition(topic).Leader, topic, -1, 10, nil)
@@ -101,7 +102,7 @@ func shutdownOfTwoControllers(r *harness.Run) {
 		s.MoveController(old, nil)
 		s.Wait(4 * time.Second)
 		ended, _ := inc.Ended()
-		s.Must(!ended, "R10", "the controlled shutdown ended before all brokers had learned of the new leaders")
+		s.Must(!ended, checker.ShutdownMovesLeaders, "the controlled shutdown ended before all brokers had learned of the new leaders")
 		late.reports(1 << 40)
 		s.AwaitStop(4, inc)
 		s.Start(4)
@@ -146,13 +147,13 @@ func registrations(r *harness.Run) {
 			return
 		}
 		p := s.Partition(topic)
-		s.Must(p.Leader == 4 && p.LeaderEpoch == 0 && len(p.ISR) == 3, "I8", "a refused request changed the partition: %+v", p)
+		s.Must(p.Leader == 4 && p.LeaderEpoch == 0 && len(p.ISR) == 3, checker.ValidISR, "a refused request changed the partition: %+v", p)
 		falls(s, register(s, 78))
 		s.Kill(6)
 		unregister(s, 6)
 		p = s.Partition(topic)
-		s.Must(s.Monitor.Quorum.State.Broker(6) == nil, "I8", "broker 6 is still registered after UnregisterBroker")
-		s.Must(len(p.ISR) == 2, "I8", "broker 6 was unregistered, but the ISR is %v", p.ISR)
+		s.Must(s.Monitor.Quorum.State.Broker(6) == nil, checker.ValidISR, "broker 6 is still registered after UnregisterBroker")
+		s.Must(len(p.ISR) == 2, checker.ValidISR, "broker 6 was unregistered, but the ISR is %v", p.ISR)
 		s.Start(6)
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
@@ -167,7 +168,7 @@ func lateRegistration(r *harness.Run) {
 		topic := s.ReplicatedTopic("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})
 		s.Kill(4)
 		active := s.Cluster.Controller()
-		if !s.Must(active != nil, "scenario", "there is no active controller") || !s.Node(4).Start() {
+		if !s.Must(active != nil, checker.StepsSucceed, "there is no active controller") || !s.Node(4).Start() {
 			return
 		}
 		s.Wait(500 * time.Millisecond) // it asks again and again, for its last life still has a session
@@ -219,7 +220,7 @@ func killedStopping(r *harness.Run) {
 			return
 		}
 		if !s.Until("node 5 is ready again", 15*time.Second, s.Node(5).Ready) {
-			s.Failf("liveness", "broker 5", "was killed during its controlled shutdown, and cannot register until its old session expires")
+			s.Failf(checker.Liveness, "broker 5", "was killed during its controlled shutdown, and cannot register until its old session expires")
 		}
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
@@ -228,14 +229,14 @@ func killedStopping(r *harness.Run) {
 
 // falls silent: a broker that reports once is unfenced for its session, 1.5 s, and no longer.
 func falls(s *script.Script, b *impostor) {
-	s.Must(!b.reports(1<<40), "liveness", "a broker that has read all metadata stays fenced")
+	s.Must(!b.reports(1<<40), checker.Liveness, "a broker that has read all metadata stays fenced")
 	fenced := func() bool {
 		s.Monitor.Refresh()
 		known := s.Monitor.Quorum.State.Broker(b.id)
 		return known != nil && known.Fenced
 	}
 	s.Wait(1200 * time.Millisecond)
-	s.Must(!fenced(), "R10", "a broker is fenced 1.2 s after its last heartbeat, with a session timeout of 1.5 s")
+	s.Must(!fenced(), checker.ShutdownMovesLeaders, "a broker is fenced 1.2 s after its last heartbeat, with a session timeout of 1.5 s")
 	s.Until("the broker is fenced", time.Second, fenced)
 }
 
@@ -247,7 +248,7 @@ func nextController(r *harness.Run) {
 		epoch := s.Partition(topic).LeaderEpoch
 		for range 3 {
 			old := s.Cluster.Controller()
-			if !s.Must(old != nil, "liveness", "the quorum has no leader") {
+			if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
 				return
 			}
 			s.Kill(old.ID)
@@ -257,9 +258,9 @@ func nextController(r *harness.Run) {
 				p := s.Partition(topic)
 				for _, id := range p.Replicas {
 					b := s.Monitor.Quorum.State.Broker(id)
-					s.Must(b != nil && !b.Fenced, "R12", "broker %d is running, but fenced: %+v", id, b)
+					s.Must(b != nil && !b.Fenced, checker.QuorumAvailable, "broker %d is running, but fenced: %+v", id, b)
 				}
-				s.Must(p.LeaderEpoch == epoch && len(p.ISR) == 3, "R12", "the controller failover changed the partition: leader epoch %d, want %d; ISR %v", p.LeaderEpoch, epoch, p.ISR)
+				s.Must(p.LeaderEpoch == epoch && len(p.ISR) == 3, checker.QuorumAvailable, "the controller failover changed the partition: leader epoch %d, want %d; ISR %v", p.LeaderEpoch, epoch, p.ISR)
 			}
 			s.Start(old.ID)
 		}

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -32,7 +33,7 @@ func followedStart(r *harness.Run) {
 				s.ExpectCode(resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode, nil, "DeleteRecords")
 			}
 			took := t.Now().Sub(asked)
-			s.Must(took <= 3*time.Second, "I30", "DeleteRecords takes %v, although all followers are running", took)
+			s.Must(took <= 3*time.Second, checker.TimelyResponses, "DeleteRecords takes %v, although all followers are running", took)
 		})
 		s.Kill(4)
 		s.AwaitLeader(topic, 5, 6)
@@ -43,7 +44,7 @@ func followedStart(r *harness.Run) {
 				got = f.LogStart
 			}
 		})
-		s.Must(got == 7, "I24", "the next leader's log starts at %d, but the records below 7 were deleted", got)
+		s.Must(got == 7, checker.ValidLogStart, "the next leader's log starts at %d, but the records below 7 were deleted", got)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 10)
 	})
@@ -86,7 +87,7 @@ func waitingDeletion(r *harness.Run) {
 		s.Wait(time.Second)
 		a := deletesRecords(s, 4, topic, 7, time.Minute)
 		s.Wait(3 * time.Second)
-		s.Must(!a.Done, "I24", "DeleteRecords completes while the live replica on node 6 still has the records")
+		s.Must(!a.Done, checker.ValidLogStart, "DeleteRecords completes while the live replica on node 6 still has the records")
 		s.Disconnect(6, 1, 2, 3)
 		s.Until("node 6 is fenced", 10*time.Second, func() bool {
 			s.Monitor.Refresh()
@@ -102,10 +103,10 @@ func waitingDeletion(r *harness.Run) {
 		s.AwaitLeader(topic, 5)
 		s.AwaitISR(topic, 1)
 		hw, _ := s.HighWatermark(5, topic, 7)
-		s.Must(hw == 11, "R2", "the high watermark with an ISR of one is %d, want 11", hw)
+		s.Must(hw == 11, checker.FetchCarriesOffsets, "the high watermark with an ISR of one is %d, want 11", hw)
 		a = deletesRecords(s, 5, topic, 9, 2*time.Second)
 		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
-		_ = s.Must(a.Done, "I30", "no answer") && s.NoError(a.Err, "delete records") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a DeleteRecords that a live replica has not applied")
+		_ = s.Must(a.Done, checker.TimelyResponses, "no answer") && s.NoError(a.Err, "delete records") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a DeleteRecords that a live replica has not applied")
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 11)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -36,12 +37,12 @@ func unclean(r *harness.Run, allowed string) {
 			s.Produce(s.Partition(topic).Leader, topic, -1, 3, nil)
 			s.Start(4)
 			s.AwaitEqualLogs(topic, 13)
-			s.Must(s.Node(4).HasSetAside("unclean-0", 19), "I4", "node 4 has not set its committed records aside")
+			s.Must(s.Node(4).HasSetAside("unclean-0", 19), checker.AckedRecordsStay, "node 4 has not set its committed records aside")
 			return
 		}
 		s.Wait(10 * time.Second)
 		p := s.Partition(topic)
-		s.Must(p.Leader == -1 && len(p.ISR) == 1, "R6", "the leader is %d and the ISR %v, want no leader and one ISR member", p.Leader, p.ISR)
+		s.Must(p.Leader == -1 && len(p.ISR) == 1, checker.ElectionsPermitted, "the leader is %d and the ISR %v, want no leader and one ISR member", p.Leader, p.ISR)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
 		s.AwaitEqualLogs(topic, 20)
@@ -87,11 +88,11 @@ func controlledShutdown(r *harness.Run) {
 			return moved >= 0
 		})
 		ended, _ := inc.Ended()
-		s.Must(!ended, "R10", "the node exited before its leadership moved")
-		s.Must(moved <= time.Second, "R10", "leadership moved after %v, want at most 1s", moved)
+		s.Must(!ended, checker.ShutdownMovesLeaders, "the node exited before its leadership moved")
+		s.Must(moved <= time.Second, checker.ShutdownMovesLeaders, "leadership moved after %v, want at most 1s", moved)
 		s.AwaitStop(4, inc)
 		p := s.Partition(topic)
-		s.Must(len(p.ISR) == 2, "I8", "the ISR is %v after the shutdown of node 4, want 2 members", p.ISR)
+		s.Must(len(p.ISR) == 2, checker.ValidISR, "the ISR is %v after the shutdown of node 4, want 2 members", p.ISR)
 		s.Produce(p.Leader, topic, -1, 10, nil)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 20)
@@ -121,7 +122,7 @@ func returnedLeader(r *harness.Run) {
 		s.Start(4)
 		s.AwaitLeader(topic, 5, 6)
 		n := s.World.Probes()["leader-began"] - began
-		s.Must(n == 1, "I9", "%d leaderships began after one election", n)
+		s.Must(n == 1, checker.OneLeaderPerEpoch, "%d leaderships began after one election", n)
 		s.AwaitEqualLogs(topic, 20)
 	})
 }
@@ -140,7 +141,7 @@ func electedByHand(r *harness.Run) {
 		s.Start(5)
 		s.Wait(time.Second)
 		p := s.Partition(topic)
-		s.Must(p.Leader == -1 && !slices.Contains(p.ISR, 5), "I3", "node %d leads with the ISR %v, although no unclean election was requested", p.Leader, p.ISR)
+		s.Must(p.Leader == -1 && !slices.Contains(p.ISR, 5), checker.ElectableReplicasComplete, "node %d leads with the ISR %v, although no unclean election was requested", p.Leader, p.ISR)
 		elect(s, topic, 1, nil)
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, -1, 3, nil)

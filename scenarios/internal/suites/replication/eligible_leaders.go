@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/scenarios/client"
@@ -33,11 +34,11 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 		s.PowerOff(5) // with all 20 records: nothing was synced
 		s.AwaitISR(topic, 1)
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.ELR, []int32{5}), "I8", "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
+		s.Must(slices.Equal(p.ELR, []int32{5}), checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
 		s.Disconnect(5, 4)
 		s.Start(5)
 		p = s.Partition(topic)
-		s.Must(!slices.Contains(p.ELR, 5), "I8", "node 5 returned without its records, but the ELR is %v", p.ELR)
+		s.Must(!slices.Contains(p.ELR, 5), checker.ValidISR, "node 5 returned without its records, but the ELR is %v", p.ELR)
 		s.Stop(4)
 		s.Wait(3 * time.Second)
 		p = s.Partition(topic)
@@ -49,7 +50,7 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 			s.AwaitEqualLogs(topic, end)
 			return
 		}
-		s.Must(p.Leader == -1, "I3", "node %d leads, want no leader: ISR %v, ELR %v, and node 5 ends at %d", p.Leader, p.ISR, p.ELR, s.LogEnds(topic)[5])
+		s.Must(p.Leader == -1, checker.ElectableReplicasComplete, "node %d leads, want no leader: ISR %v, ELR %v, and node 5 ends at %d", p.Leader, p.ISR, p.ELR, s.LogEnds(topic)[5])
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
@@ -69,7 +70,7 @@ func lastKnownLeader(r *harness.Run) {
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
 		hw, n := s.HighWatermark(4, topic, 0)
-		s.Must(hw == 10 && n == 10, "R6", "the high watermark is %d and %d records are readable, want 10 and 10", hw, n)
+		s.Must(hw == 10 && n == 10, checker.ElectionsPermitted, "the high watermark is %d and %d records are readable, want 10 and 10", hw, n)
 	})
 }
 
@@ -86,13 +87,13 @@ func eligibleLeaders(r *harness.Run) {
 		s.Stop(5)
 		s.AwaitISR(topic, 1)
 		p := s.Partition(topic)
-		s.Must(len(p.ELR) == 1 && p.ELR[0] == 5, "I8", "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
+		s.Must(len(p.ELR) == 1 && p.ELR[0] == 5, checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
 		s.PowerOff(4) // with all 20 records: nothing was synced
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
 		s.Start(4)
 		s.Wait(3 * time.Second)
 		p = s.Partition(topic)
-		s.Must(p.Leader != 4, "I4", "the node that lost its log leads again: ISR %v, ELR %v", p.ISR, p.ELR)
+		s.Must(p.Leader != 4, checker.AckedRecordsStay, "the node that lost its log leads again: ISR %v, ELR %v", p.ISR, p.ELR)
 		s.Start(5, 6)
 		s.AwaitEqualLogs(topic, 20)
 	})
@@ -111,14 +112,14 @@ func unreadSetting(r *harness.Run) {
 		two := func() int16 { return s.ProposeISR(topic, []int32{4, 5}, s.BrokerEpochs(4, 5)) }
 		postponed := func(code int16, when string) {
 			p := s.Partition(topic)
-			s.Must(len(p.ISR) == 3, "I3", "the ISR shrank to %v with the ELR %v %s, before the leader had read the new min.insync.replicas", p.ISR, p.ELR, when)
+			s.Must(len(p.ISR) == 3, checker.ElectableReplicasComplete, "the ISR shrank to %v with the ELR %v %s, before the leader had read the new min.insync.replicas", p.ISR, p.ELR, when)
 			s.ExpectCode(code, kerr.OperationNotAttempted, "an ISR of two "+when)
 		}
 		made := func() {
 			s.Wait(10 * time.Second)
 			s.ExpectCode(two(), nil, "an ISR of two")
 			p := s.Partition(topic)
-			s.Must(slices.Equal(p.ELR, []int32{6}), "I8", "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
+			s.Must(slices.Equal(p.ELR, []int32{6}), checker.ValidISR, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
 			s.AwaitISR(topic, 3)
 		}
 		s.Produce(4, topic, -1, 10, nil)
@@ -162,11 +163,11 @@ func settingWithISR(r *harness.Run) {
 		})
 		wantsFence(s, 6)
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.ISR, []int32{4, 5}) && slices.Equal(p.ELR, []int32{6}), "scenario", "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
+		s.Must(slices.Equal(p.ISR, []int32{4, 5}) && slices.Equal(p.ELR, []int32{6}), checker.StepsSucceed, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
 		produceAgain(s, 4, 1, 2, 3)
 		s.Wait(5 * time.Second)
 		hw, _ := s.HighWatermark(4, topic, 0)
-		s.Must(hw == 10 && !a.Done, "I3", "the high watermark is %d, or the write was acknowledged, but the eligible leader 6 has only 10 records", hw)
+		s.Must(hw == 10 && !a.Done, checker.ElectableReplicasComplete, "the high watermark is %d, or the write was acknowledged, but the eligible leader 6 has only 10 records", hw)
 		s.Reconnect()
 		s.AwaitISR(topic, 3)
 		awaitProduce(s, a, nil, "all replicas were in sync")
@@ -200,7 +201,7 @@ func twiceEligible(r *harness.Run) {
 		s.Kill(4)
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
 		p := s.Partition(topic)
-		s.Must(len(p.ELR) == 3, "I8", "the ELR is %v and the ISR %v, want 3 ELR members", p.ELR, p.ISR)
+		s.Must(len(p.ELR) == 3, checker.ValidISR, "the ELR is %v and the ISR %v, want 3 ELR members", p.ELR, p.ISR)
 		s.Start(6)
 		s.AwaitLeader(topic, 6)
 		s.Start(4, 5)
@@ -226,13 +227,13 @@ func settledSettings(r *harness.Run) {
 		s.Start(6)
 		s.Until("node 6 is back", 20*time.Second, func() bool { return len(s.Partition(three).ISR) == 2 })
 		p := s.Partition(three)
-		s.Must(len(p.ELR) > 0, "scenario", "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
+		s.Must(len(p.ELR) > 0, checker.StepsSucceed, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
 		s.Wait(2 * time.Second)
-		s.Must(s.Partition(two).Leader == -1, "R6", "node %d leads, but lacks committed records of a topic that forbids unclean elections", s.Partition(two).Leader)
+		s.Must(s.Partition(two).Leader == -1, checker.ElectionsPermitted, "node %d leads, but lacks committed records of a topic that forbids unclean elections", s.Partition(two).Leader)
 
 		s.AlterConfigs(kmsg.ConfigResourceTypeTopic, three.Name, [2]string{"min.insync.replicas", "2"})
 		p = s.Partition(three)
-		s.Must(len(p.ELR) == 0, "I8", "the ISR %v satisfies min.insync.replicas=2, but the ELR is %v", p.ISR, p.ELR)
+		s.Must(len(p.ELR) == 0, checker.ValidISR, "the ISR %v satisfies min.insync.replicas=2, but the ELR is %v", p.ISR, p.ELR)
 		s.AlterConfigs(kmsg.ConfigResourceTypeTopic, two.Name, [2]string{"unclean.leader.election.enable", "true"})
 		s.AwaitLeader(two, 6)
 		s.Start(5)
@@ -253,13 +254,13 @@ func keptOrNot(r *harness.Run) {
 		s.Kill(4)
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
 		p := s.Partition(topic)
-		s.Must(len(p.ISR) == 0 && len(p.ELR) == 2, "scenario", "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
+		s.Must(len(p.ISR) == 0 && len(p.ELR) == 2, checker.StepsSucceed, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
 		levelOfELR(s, 0)
 		p = s.Partition(topic)
-		s.Must(len(p.ISR) == 1 && len(p.ELR) == 0, "I8", "the ISR is %v and the ELR %v after the ELR was disabled, want one ISR member and no ELR", p.ISR, p.ELR)
+		s.Must(len(p.ISR) == 1 && len(p.ELR) == 0, checker.ValidISR, "the ISR is %v and the ELR %v after the ELR was disabled, want one ISR member and no ELR", p.ISR, p.ELR)
 		levelOfELR(s, 1)
 		p = s.Partition(topic)
-		s.Must(len(p.ISR) == 0 && len(p.ELR) == 1, "I8", "the ISR is %v and the ELR %v with all replicas down, want no ISR and one ELR member", p.ISR, p.ELR)
+		s.Must(len(p.ISR) == 0 && len(p.ELR) == 1, checker.ValidISR, "the ISR is %v and the ELR %v with all replicas down, want no ISR and one ELR member", p.ISR, p.ELR)
 		levelOfELR(s, 0)
 		s.Start(4, 5)
 		s.AwaitEqualLogs(topic, 10)

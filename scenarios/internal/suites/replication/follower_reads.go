@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -30,19 +31,19 @@ func closestReplica(r *harness.Run) {
 			return got
 		}
 		got := ask(4, 0)
-		s.Must(got.Preferred == 5 && len(got.Batches) == 0, "R11", "the leader returns the preferred read replica %d and %d batches, want replica 5 and none", got.Preferred, len(got.Batches))
+		s.Must(got.Preferred == 5 && len(got.Batches) == 0, checker.FollowersServeReads, "the leader returns the preferred read replica %d and %d batches, want replica 5 and none", got.Preferred, len(got.Batches))
 		got = ask(5, 0)
-		s.Must(got.HighWatermark == 10 && len(got.Batches) == 10, "R11", "the follower returns the high watermark %d and %d batches, want 10 and 10", got.HighWatermark, len(got.Batches))
+		s.Must(got.HighWatermark == 10 && len(got.Batches) == 10, checker.FollowersServeReads, "the follower returns the high watermark %d and %d batches, want 10 and 10", got.HighWatermark, len(got.Batches))
 		// No consumer is redirected to a replica that lacks the offset or is out of sync.
 		s.Disconnect(5, 4)
 		s.Produce(4, topic, 1, 5, nil)
 		got = ask(4, 12)
-		s.Must(got.Preferred < 0, "R11", "a fetch from offset 12 is redirected to replica %d, which ends at %d", got.Preferred, s.LogEnds(topic)[5])
+		s.Must(got.Preferred < 0, checker.FollowersServeReads, "a fetch from offset 12 is redirected to replica %d, which ends at %d", got.Preferred, s.LogEnds(topic)[5])
 		s.AwaitISR(topic, 2)
 		got = ask(4, 0)
-		s.Must(got.Preferred < 0 && len(got.Batches) == 15, "R11", "the leader returns the preferred read replica %d with the ISR %v and %d batches, want no redirect and 15 batches", got.Preferred, s.Partition(topic).ISR, len(got.Batches))
+		s.Must(got.Preferred < 0 && len(got.Batches) == 15, checker.FollowersServeReads, "the leader returns the preferred read replica %d with the ISR %v and %d batches, want no redirect and 15 batches", got.Preferred, s.Partition(topic).ISR, len(got.Batches))
 		session, preferred := follows(s, topic, 0, 0)
-		s.Must(session != 0 && preferred < 0, "R11", "the fetch returns session %d and the preferred read replica %d, want a session and no redirect", session, preferred)
+		s.Must(session != 0 && preferred < 0, checker.FollowersServeReads, "the fetch returns session %d and the preferred read replica %d, want a session and no redirect", session, preferred)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 15)
 		for range 20 {
@@ -51,9 +52,9 @@ func closestReplica(r *harness.Run) {
 			}
 			s.Wait(500 * time.Millisecond)
 		}
-		s.Must(got.Preferred == 5, "R11", "replica 5 is in sync again, but the preferred read replica is %d", got.Preferred)
+		s.Must(got.Preferred == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the preferred read replica is %d", got.Preferred)
 		_, preferred = follows(s, topic, session, 1)
-		s.Must(preferred == 5, "R11", "replica 5 is in sync again, but the session's preferred read replica is %d", preferred)
+		s.Must(preferred == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the session's preferred read replica is %d", preferred)
 	})
 }
 
@@ -95,7 +96,7 @@ func uncommittedTail(r *harness.Run) {
 		s.Wait(time.Second)
 		for _, id := range []int32{4, 5} {
 			hw, n := s.HighWatermark(id, topic, 0)
-			s.Must(hw == 10 && n == 10, "I5", "node %d returns the high watermark %d and %d records, but 10 are committed", id, hw, n)
+			s.Must(hw == 10 && n == 10, checker.ReadRecordsStay, "node %d returns the high watermark %d and %d records, but 10 are committed", id, hw, n)
 		}
 		// Node 6 leads and commits more than the others' tails; a consumer waits at the old leader.
 		s.Disconnect(4, 1, 2, 3, 5)
@@ -113,7 +114,7 @@ func uncommittedTail(r *harness.Run) {
 					continue
 				}
 				for _, b := range got.Batches {
-					s.Must(b.Epoch >= epoch, "I5", "a consumer of node 4 read offset %d of epoch %d, which was never committed", b.Base, b.Epoch)
+					s.Must(b.Epoch >= epoch, checker.ReadRecordsStay, "a consumer of node 4 read offset %d of epoch %d, which was never committed", b.Base, b.Epoch)
 				}
 			}
 			p.Close()
@@ -145,7 +146,7 @@ func laggingLeader(r *harness.Run) {
 		s.Disconnect(5, 4, 7)
 		produceAgain(s, 4, 7)
 		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
-		s.Must(a.Done && a.Code == 0, "liveness", "the record is not committed")
+		s.Must(a.Done && a.Code == 0, checker.Liveness, "the record is not committed")
 		s.AwaitHighWatermark(6, topic, 11)
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)

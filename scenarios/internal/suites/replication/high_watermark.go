@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -32,7 +33,7 @@ func cleanlyBehind(r *harness.Run) {
 		}
 		s.Stop(6)
 		end := s.LogEnds(topic)[6]
-		s.Must(end > 10 && end < 50, "scenario", "node 6 ends at %d, but should have been stopped while it was catching up", end)
+		s.Must(end > 10 && end < 50, checker.StepsSucceed, "node 6 ends at %d, but should have been stopped while it was catching up", end)
 		s.Reconnect()
 		s.Start(6)
 		s.AwaitEqualLogs(topic, 50)
@@ -53,7 +54,7 @@ func silentFollower(r *harness.Run) {
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, -1, 1, kerr.RequestTimedOut)
 		hw, n := s.HighWatermark(5, topic, 0)
-		s.Must(hw == 10 && n == 10, "I7", "the high watermark is %d and %d records are readable, but node 6 is in the ISR %v and ends at %d", hw, n, s.Partition(topic).ISR, s.LogEnds(topic)[6])
+		s.Must(hw == 10 && n == 10, checker.HighWatermarkWaitsForISR, "the high watermark is %d and %d records are readable, but node 6 is in the ISR %v and ends at %d", hw, n, s.Partition(topic).ISR, s.LogEnds(topic)[6])
 		s.Reconnect()
 		s.AwaitHighWatermark(5, topic, 16)
 		s.Start(4)
@@ -79,7 +80,7 @@ func startProduce(s *script.Script, id int32, topic *client.Topic) *script.Pendi
 // awaitProduce expects the answer within a second.
 func awaitProduce(s *script.Script, a *script.PendingProduce, want *kerr.Error, after string) {
 	s.World.Run(func() bool { return a.Done || s.Aborted() }, time.Second)
-	_ = s.Must(a.Done, "I30", "no Produce response a second after %s", after) && s.NoError(a.Err, "produce") && s.ExpectCode(a.Code, want, "produce")
+	_ = s.Must(a.Done, checker.TimelyResponses, "no Produce response a second after %s", after) && s.NoError(a.Err, "produce") && s.ExpectCode(a.Code, want, "produce")
 }
 
 // shrunkISR is KAFKA-13091: when a silent follower has left the ISR, what waited for it is
@@ -127,17 +128,17 @@ func hiddenRecords(r *harness.Run) {
 			p := client.OpenAt(t, &e, s.Node(4).Addr())
 			got, err := p.Await(t, topic, 0, 10, patience)
 			if s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch") {
-				s.Must(len(got.Batches) > 0, "I30", "a delayed fetch returns no records, although some were committed while it waited")
+				s.Must(len(got.Batches) > 0, checker.TimelyResponses, "a delayed fetch returns no records, although some were committed while it waited")
 			}
 			done = true
 			p.Close()
 		})
 		s.Wait(3 * time.Second)
-		s.Must(!done, "I5", "a delayed fetch completes before its records are committed")
+		s.Must(!done, checker.ReadRecordsStay, "a delayed fetch completes before its records are committed")
 		s.Reconnect()
 		s.AwaitHighWatermark(4, topic, 13)
 		s.World.Run(func() bool { return done || s.Aborted() }, time.Second)
-		s.Must(done, "I30", "no Fetch response a second after the records were committed")
+		s.Must(done, checker.TimelyResponses, "no Fetch response a second after the records were committed")
 	})
 }
 
@@ -152,7 +153,7 @@ func demotedLeader(r *harness.Run) {
 		s.Disconnect(5, 4, 6)
 		a := startProduce(s, 5, topic)
 		s.Wait(500 * time.Millisecond)
-		s.Must(!a.Done, "R4", "a Produce with acks=all returned code %d before any follower had the record", a.Code)
+		s.Must(!a.Done, checker.AcksObeyed, "a Produce with acks=all returned code %d before any follower had the record", a.Code)
 		prefer(s)
 		s.AwaitLeader(topic, 4)
 		awaitProduce(s, a, kerr.NotLeaderForPartition, "another leads")
@@ -174,14 +175,14 @@ func highWatermarkExample(r *harness.Run) {
 		s.Until("one follower replicates the record", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 5 })
 		s.Wait(time.Second)
 		ends := s.LogEnds(topic)
-		s.Must(ends[4] == 5 && ends[5] == 5 && ends[6] == 4, "R1", "the log end offsets are %v, want 5, 5 and 4", ends)
+		s.Must(ends[4] == 5 && ends[5] == 5 && ends[6] == 4, checker.HighWatermarkIsMinimum, "the log end offsets are %v, want 5, 5 and 4", ends)
 		hw, n := s.HighWatermark(4, topic, 0)
-		s.Must(hw == 4 && n == 4, "R1", "the high watermark is %d and %d records are readable, want 4 and 4", hw, n)
+		s.Must(hw == 4 && n == 4, checker.HighWatermarkIsMinimum, "the high watermark is %d and %d records are readable, want 4 and 4", hw, n)
 		s.ClientAt(4, "look up", func(t *task.T, p *client.Plain) {
 			for _, when := range []int64{began, -3} { // the time, and the largest
 				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, when)
 				if s.NoError(err, "ListOffsets") {
-					s.Must(got == -1, "I5", "ListOffsets for time %d returns offset %d, which is not committed", when, got)
+					s.Must(got == -1, checker.ReadRecordsStay, "ListOffsets for time %d returns offset %d, which is not committed", when, got)
 				}
 			}
 		})
@@ -216,11 +217,11 @@ func acksTable(r *harness.Run) {
 		s.Produce(4, two, -1, 1, kerr.NotEnoughReplicas)
 		s.Produce(4, one, -1, 1, nil) // all of one
 		hw, _ := s.HighWatermark(4, one, 0)
-		s.Must(hw == 2, "R4", "acks=all with min.insync.replicas=1: the high watermark is %d, want 2", hw)
+		s.Must(hw == 2, checker.AcksObeyed, "acks=all with min.insync.replicas=1: the high watermark is %d, want 2", hw)
 		// acks=1 below min.insync.replicas succeeds, and stays invisible (R1).
 		s.Produce(4, two, 1, 1, nil)
 		hw, n := s.HighWatermark(4, two, 0)
-		s.Must(hw == 2 && n == 2, "R1", "below min.insync.replicas, the high watermark is %d and %d records are readable, want 2 and 2", hw, n)
+		s.Must(hw == 2 && n == 2, checker.HighWatermarkIsMinimum, "below min.insync.replicas, the high watermark is %d and %d records are readable, want 2 and 2", hw, n)
 		s.Start(5)
 		s.AwaitHighWatermark(4, two, 3)
 		s.Start(6)

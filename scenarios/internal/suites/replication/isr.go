@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -38,7 +39,7 @@ func steadyStream(r *harness.Run) {
 		s.Start(5)
 		ok := s.Until("the follower joins the ISR during continuous writes", time.Second, func() bool { return len(s.Partition(topic).ISR) == 2 })
 		over = true
-		s.Must(ok, "liveness", "the follower has not joined the ISR %v; the log end offsets are %v", s.Partition(topic).ISR, s.LogEnds(topic))
+		s.Must(ok, checker.Liveness, "the follower has not joined the ISR %v; the log end offsets are %v", s.Partition(topic).ISR, s.LogEnds(topic))
 	})
 }
 
@@ -67,7 +68,7 @@ func oldIncarnation(r *harness.Run) {
 		produceAgain(s, 4, 1, 2, 3)
 		s.Wait(5 * time.Second)
 		p := s.Partition(topic)
-		s.Must(!slices.Contains(p.ISR, 5), "I8", "node 5 is in the ISR %v, but has not fetched since it registered", p.ISR)
+		s.Must(!slices.Contains(p.ISR, 5), checker.ValidISR, "node 5 is in the ISR %v, but has not fetched since it registered", p.ISR)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 20)
 	})
@@ -129,7 +130,7 @@ func zombieController(r *harness.Run) {
 		topic := s.ReplicatedTopic("zombie", []int32{4, 5})
 		s.Produce(4, topic, -1, 10, nil)
 		old := s.Cluster.Controller()
-		if !s.Must(old != nil, "liveness", "the quorum has no leader") {
+		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
 		for id := int32(1); id <= 3; id++ {
@@ -144,7 +145,7 @@ func zombieController(r *harness.Run) {
 		s.Until("the Produce request completes", 30*time.Second, func() bool { return a.Done })
 		// The next controller removes node 5 from the ISR, or elects it.
 		if p := s.Partition(topic); s.NoError(a.Err, "produce") && a.Code == 0 {
-			s.Must(len(p.ISR) == 1, "I3", "the record was acknowledged while node 5 is in the ISR %v; the log end offsets are %v", p.ISR, s.LogEnds(topic))
+			s.Must(len(p.ISR) == 1, checker.ElectableReplicasComplete, "the record was acknowledged while node 5 is in the ISR %v; the log end offsets are %v", p.ISR, s.LogEnds(topic))
 		}
 		s.Reconnect()
 		s.AwaitISR(topic, 2)
@@ -173,7 +174,7 @@ func behindTheEpoch(r *harness.Run) {
 		s.Start(1)
 		s.Wait(2 * time.Second)
 		p := s.Partition(topic)
-		s.Must(len(p.ISR) == 2, "I3", "the ISR is %v, want 2 members: the log end offsets are %v, and 20 records are committed", p.ISR, s.LogEnds(topic))
+		s.Must(len(p.ISR) == 2, checker.ElectableReplicasComplete, "the ISR is %v, want 2 members: the log end offsets are %v, and 20 records are committed", p.ISR, s.LogEnds(topic))
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 20)
@@ -200,7 +201,7 @@ func ends20(s *script.Script, topic *client.Topic) {
 			}
 			return got.ErrorCode
 		})
-		s.Must(got.ErrorCode == kerr.OffsetNotAvailable.Code || got.Offset == 20, "I6", "ListOffsets returns the latest offset %d (code %d), but 20 records are committed", got.Offset, got.ErrorCode)
+		s.Must(got.ErrorCode == kerr.OffsetNotAvailable.Code || got.Offset == 20, checker.HighWatermarkMonotonic, "ListOffsets returns the latest offset %d (code %d), but 20 records are committed", got.Offset, got.ErrorCode)
 	})
 }
 
@@ -218,7 +219,7 @@ func patientLeader(r *harness.Run) {
 		for until := s.World.Now().Add(lag - time.Second); s.World.Now() < until && !s.Failed; {
 			s.Wait(20 * time.Millisecond)
 			p := s.Partition(topic)
-			s.Must(len(p.ISR) == 2, "R3", "node 5 has led for less than %v, but the ISR is already %v", lag, p.ISR)
+			s.Must(len(p.ISR) == 2, checker.ISRFollowsLag, "node 5 has led for less than %v, but the ISR is already %v", lag, p.ISR)
 		}
 		s.Until("the silent follower leaves the ISR after replica.lag.time.max.ms", 8*time.Second, func() bool { return len(s.Partition(topic).ISR) == 1 })
 		s.AwaitISR(topic, 1)
@@ -244,9 +245,9 @@ func slowFollower(r *harness.Run) {
 		from, began := s.LogEnds(topic)[5], s.World.Now()
 		s.Until("the follower leaves the ISR", 10*time.Second, func() bool { return len(s.Partition(topic).ISR) == 1 })
 		took := s.World.Now().Sub(began)
-		s.Must(took >= 2*time.Second, "R3", "the follower left the ISR after %v, but may lag for 2s", took)
+		s.Must(took >= 2*time.Second, checker.ISRFollowsLag, "the follower left the ISR after %v, but may lag for 2s", took)
 		ends := s.LogEnds(topic)
-		s.Must(ends[5] > from, "scenario", "the follower is not fetching: its log end offset went from %d to %d", from, ends[5])
+		s.Must(ends[5] > from, checker.StepsSucceed, "the follower is not fetching: its log end offset went from %d to %d", from, ends[5])
 		w.enough = true
 		s.World.Net.SetConfig(calm)
 		s.Until("the producers finish", 10*time.Second, func() bool { return w.writing == 0 })

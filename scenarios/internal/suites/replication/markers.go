@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -33,7 +34,7 @@ func lateMarker(r *harness.Run) {
 					}
 					t.Sleep(t.Now().Add(100 * time.Millisecond))
 				}
-				s.Must(false, "liveness", "%s keeps failing", kmsg.NameForKey(req.Key()))
+				s.Must(false, checker.Liveness, "%s keeps failing", kmsg.NameForKey(req.Key()))
 			})
 		}
 		call(4, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: id, CoordinatorType: 1}, func(resp kmsg.Response) int16 {
@@ -78,7 +79,7 @@ func expectRefusedMarker(s *script.Script, leader int32, topic *client.Topic, ma
 		s.NoError(req.ReadFrom(marker), "the captured marker")
 		if resp, err := p.Call(t, req); s.NoError(err, "WriteTxnMarkers") {
 			code := resp.(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode
-			s.Must(code != 0, "I19", "a late marker has committed the producer's next transaction")
+			s.Must(code != 0, checker.MarkersMatchDecision, "a late marker has committed the producer's next transaction")
 		}
 	})
 }

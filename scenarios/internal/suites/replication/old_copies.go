@@ -3,6 +3,7 @@ package replication
 import (
 	"time"
 
+	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
 )
@@ -30,7 +31,7 @@ func oldCopyOfLastReplica(r *harness.Run) {
 		n.Recovery.LostDerivedFiles("/data/orders-0", []int64{0})
 		s.Start(4)
 		s.Wait(30 * time.Second)
-		s.Must(s.Partition(topic).Leader < 0, "I4", "the old copy leads before the complete replicas are back")
+		s.Must(s.Partition(topic).Leader < 0, checker.AckedRecordsStay, "the old copy leads before the complete replicas are back")
 		s.Start(5, 6)
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 15)

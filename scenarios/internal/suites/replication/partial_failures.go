@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -55,14 +56,14 @@ func (x partialFailure) run(r *harness.Run) {
 		}
 		s.Wait(time.Duration(r.Rand("phase").Int64N(int64(2 * time.Second))))
 		o, ok := partial.Trial{Failure: x.failure, Brokers: [3]int32(ids), Lasts: time.Minute}.Run(r)
-		if !s.Must(ok, "scenario", "the partial failure could not be set up") {
+		if !s.Must(ok, checker.StepsSucceed, "the partial failure could not be set up") {
 			return
 		}
 		s.NoteFault("", "writes resumed after %v", o.Outage)
-		s.Must(o.Outage <= resumeMax, "R13", "a partition took no writes for %v, which exceeds the limit", o.Outage)
-		s.Must(o.Elections == 1, "R13", "a partition had %d elections, want 1", o.Elections)
-		s.Must(o.VictimLeads == x.keepsLead, "R13", "wrong leader after the failure (node %d leads: %v)", ids[0], o.VictimLeads)
-		s.Must(slices.Equal(o.NotReady, ids[:1]) && x.withdraws || len(o.NotReady) == 0 && !x.withdraws, "R13", "wrong set of nodes that are not ready: %v", o.NotReady)
+		s.Must(o.Outage <= resumeMax, checker.WritesResume, "a partition took no writes for %v, which exceeds the limit", o.Outage)
+		s.Must(o.Elections == 1, checker.WritesResume, "a partition had %d elections, want 1", o.Elections)
+		s.Must(o.VictimLeads == x.keepsLead, checker.WritesResume, "wrong leader after the failure (node %d leads: %v)", ids[0], o.VictimLeads)
+		s.Must(slices.Equal(o.NotReady, ids[:1]) && x.withdraws || len(o.NotReady) == 0 && !x.withdraws, checker.WritesResume, "wrong set of nodes that are not ready: %v", o.NotReady)
 		s.Until("the preferred replicas lead again", 2*time.Minute, func() bool { return balanced(s) })
 	})
 }
@@ -103,7 +104,7 @@ func cutFromControllers(r *harness.Run) {
 			got, err := p.Fetch(t, topic, 0, 11, 0, -1)
 			_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, kerr.NotLeaderForPartition, "a fetch from the old leader")
 		})
-		s.Must(asksTwice(s, 4, "seedlog") && !asksTwice(s, 4, "producer"), "R13", "after Metadata, the broker must keep the connection of the seedlog command and close that of a producer")
+		s.Must(asksTwice(s, 4, "seedlog") && !asksTwice(s, 4, "producer"), checker.WritesResume, "after Metadata, the broker must keep the connection of the seedlog command and close that of a producer")
 		s.Reconnect()
 		s.Until("node 4 is ready again", time.Minute, func() bool { return node.CheckReady() == nil })
 	})
@@ -144,11 +145,11 @@ func unreportedDirFailure(r *harness.Run) {
 			s.Produce(id, topic, 1, 1, kerr.KafkaStorageError)
 		}
 		s.Wait(7 * time.Second)
-		s.Must(s.Node(5).Up(), "early", "node 5 has exited before its timeout")
+		s.Must(s.Node(5).Up(), checker.NotEarly, "node 5 has exited before its timeout")
 		s.Wait(5 * time.Second)
 		ended, err := s.Node(5).Incarnation().Ended()
-		s.Must(ended && err != nil && strings.Contains(err.Error(), "log.dir.failure.timeout.ms"), "late", "node 5 should exit with an error about log.dir.failure.timeout.ms (exited: %v, error: %v)", ended, err)
-		s.Must(s.Node(4).Up(), "liveness", "node 4 has exited although the controller knows of its directory")
+		s.Must(ended && err != nil && strings.Contains(err.Error(), "log.dir.failure.timeout.ms"), checker.NotLate, "node 5 should exit with an error about log.dir.failure.timeout.ms (exited: %v, error: %v)", ended, err)
+		s.Must(s.Node(4).Up(), checker.Liveness, "node 4 has exited although the controller knows of its directory")
 	})
 }
 
@@ -160,6 +161,6 @@ func topicInSecondDir(s *script.Script, id int32) *client.Topic {
 			return topic
 		}
 	}
-	s.Must(false, "scenario", "all logs are in one directory")
+	s.Must(false, checker.StepsSucceed, "all logs are in one directory")
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -31,7 +32,7 @@ func grownTopic(r *harness.Run) {
 		s.Monitor.Refresh()
 		for i := range int32(6) {
 			p := s.Monitor.Quorum.State.Find(topic.ID, i)
-			s.Must(p != nil && len(p.Replicas) == 3 && len(p.ISR) == 3, "R8", "partition %d of a topic with three replicas is %+v", i, p)
+			s.Must(p != nil && len(p.Replicas) == 3 && len(p.ISR) == 3, checker.ReplicasSpread, "partition %d of a topic with three replicas is %+v", i, p)
 		}
 		moveBoth(s, topic, []int32{1, 2, 3})
 	})
@@ -82,7 +83,7 @@ func spreadReplicas(r *harness.Run) {
 		leads := make(map[int32]int)
 		for i := range topic.Partitions {
 			p := s.Monitor.Quorum.State.Find(topic.ID, i)
-			if !s.Must(p != nil && len(p.Replicas) == 3, "R8", "partition %d is %+v, want three replicas", i, p) {
+			if !s.Must(p != nil && len(p.Replicas) == 3, checker.ReplicasSpread, "partition %d is %+v, want three replicas", i, p) {
 				return
 			}
 			var racks []string
@@ -90,11 +91,11 @@ func spreadReplicas(r *harness.Run) {
 				racks = append(racks, s.Node(id).Rack)
 			}
 			slices.Sort(racks)
-			s.Must(len(slices.Compact(racks)) == 3, "R8", "partition %d is on %v, which cover only the racks %v", i, p.Replicas, racks)
+			s.Must(len(slices.Compact(racks)) == 3, checker.ReplicasSpread, "partition %d is on %v, which cover only the racks %v", i, p.Replicas, racks)
 			leads[p.Replicas[0]]++
 		}
 		for id := int32(1); id <= 6; id++ {
-			s.Must(leads[id] == 2, "R8", "node %d is the first replica of %d partitions, want 2 of the 12", id, leads[id])
+			s.Must(leads[id] == 2, checker.ReplicasSpread, "node %d is the first replica of %d partitions, want 2 of the 12", id, leads[id])
 		}
 		first := make(map[int32]bool)
 		for i := range 12 {
@@ -107,7 +108,7 @@ func spreadReplicas(r *harness.Run) {
 				first[p.Replicas[0]] = true
 			}
 		}
-		s.Must(len(first) > 1, "R8", "twelve topics of one partition all have the same first replica")
+		s.Must(len(first) > 1, checker.ReplicasSpread, "twelve topics of one partition all have the same first replica")
 		passesFenced(s, 6)
 	})
 }
@@ -127,6 +128,6 @@ func passesFenced(s *script.Script, id int32) {
 	s.Monitor.Refresh()
 	for i := range topic.Partitions {
 		p := s.Monitor.Quorum.State.Find(topic.ID, i)
-		s.Must(p != nil && !slices.Contains(p.Replicas, id), "R8", "node %d is fenced and five others are not, but partition %d is %+v", id, i, p)
+		s.Must(p != nil && !slices.Contains(p.Replicas, id), checker.ReplicasSpread, "node %d is fenced and five others are not, but partition %d is %+v", id, i, p)
 	}
 }

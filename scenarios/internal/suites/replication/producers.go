@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -39,7 +40,7 @@ func (s sequencer) send(node int32, acks int16, sequence int32, want *kerr.Error
 			}
 			return a.Code
 		})
-		s.Must(err == nil && kerr.TypedErrorForCode(a.Code) == want && (want != nil || a.Base == int64(sequence)), "I17",
+		s.Must(err == nil && kerr.TypedErrorForCode(a.Code) == want && (want != nil || a.Base == int64(sequence)), checker.ProducerStateMatchesLog,
 			"node %d: sequence %d got %s at offset %d, want %v (%v)", node, sequence, client.CodeName(a.Code), a.Base, want, err)
 	})
 }
@@ -80,7 +81,7 @@ func (s sequencer) restartWithout(node int32, suffix string) {
 			removed++
 		}
 	}
-	s.Must(removed > 0, "I17", "node %d has no %s file", node, suffix)
+	s.Must(removed > 0, checker.ProducerStateMatchesLog, "node %d has no %s file", node, suffix)
 	s.Start(node)
 }
 

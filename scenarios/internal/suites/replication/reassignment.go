@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -24,7 +25,7 @@ func shrinkingReassignment(r *harness.Run) {
 		s.Reassign(topic, []int32{4, 5})
 		s.Wait(3 * time.Second)
 		p := s.Partition(topic)
-		s.Must(len(p.Removing) == 1 && len(p.ISR) == 2, "I33", "the reassignment should wait while node 5 is down: removing %v, ISR %v, replicas %v", p.Removing, p.ISR, p.Replicas)
+		s.Must(len(p.Removing) == 1 && len(p.ISR) == 2, checker.ReassignmentWaitsForISR, "the reassignment should wait while node 5 is down: removing %v, ISR %v, replicas %v", p.Removing, p.ISR, p.Replicas)
 		s.Start(5)
 		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
 		s.AwaitEqualLogs(topic, 10)
@@ -42,8 +43,8 @@ func reassignment(r *harness.Run) {
 		s.Reassign(topic, []int32{6, 2})
 		s.Wait(2 * time.Second)
 		p := s.Partition(topic)
-		s.Must(len(p.Adding) == 2 && len(p.Removing) == 2, "R9", "the reassignment adds %v and removes %v, want two of each", p.Adding, p.Removing)
-		s.Must(p.Leader == 4, "R9", "node %d leads while the new replicas are empty", p.Leader)
+		s.Must(len(p.Adding) == 2 && len(p.Removing) == 2, checker.ReassignmentsWork, "the reassignment adds %v and removes %v, want two of each", p.Adding, p.Removing)
+		s.Must(p.Leader == 4, checker.ReassignmentsWork, "node %d leads while the new replicas are empty", p.Leader)
 		s.Produce(4, topic, -1, 10, nil)
 		s.Reassign(topic, nil)
 		s.Until("the reassignment is cancelled", 10*time.Second, func() bool {
@@ -52,7 +53,7 @@ func reassignment(r *harness.Run) {
 		})
 		s.Wait(2 * time.Minute)
 		ends := s.LogEnds(topic)
-		s.Must(len(ends) == 2, "I32", "the replicas of the cancelled reassignment still exist: %v", ends)
+		s.Must(len(ends) == 2, checker.FilesMatchTopicID, "the replicas of the cancelled reassignment still exist: %v", ends)
 		s.Reconnect()
 		s.Reassign(topic, []int32{6, 2})
 		s.Until("it ends", time.Minute, func() bool {
@@ -62,7 +63,7 @@ func reassignment(r *harness.Run) {
 		s.AwaitLeader(topic, 6, 2)
 		s.AwaitEqualLogs(topic, 110)
 		hw, n := s.HighWatermark(s.Partition(topic).Leader, topic, 0)
-		s.Must(hw == 110 && n == 110, "R9", "the high watermark is %d and %d records are readable, want 110 and 110", hw, n)
+		s.Must(hw == 110 && n == 110, checker.ReassignmentsWork, "the high watermark is %d and %d records are readable, want 110 and 110", hw, n)
 		s.Until("the old replicas' directories are deleted", 2*time.Minute, func() bool { ends := s.LogEnds(topic); return len(ends) == 2 })
 	})
 }
@@ -134,7 +135,7 @@ func failedOverReassignment(r *harness.Run) {
 		s.Kill(first.ID)
 		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != first })
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.Adding, []int32{6}) && slices.Equal(p.Removing, []int32{5}) && p.Leader == 4, "R9",
+		s.Must(slices.Equal(p.Adding, []int32{6}) && slices.Equal(p.Removing, []int32{5}) && p.Leader == 4, checker.ReassignmentsWork,
 			"the controller failover changed the reassignment: adding %v, removing %v, leader %d", p.Adding, p.Removing, p.Leader)
 		s.Produce(4, topic, -1, 5, nil)
 		s.Wait(2 * time.Second) // what node 4 sends to the killed controller is in doubt (decision 0015)
@@ -145,7 +146,7 @@ func failedOverReassignment(r *harness.Run) {
 		})
 		s.Reconnect()
 		s.Until("the new replica's directory is deleted", 2*time.Minute, func() bool { return len(s.LogEnds(topic)) == 2 })
-		s.Must(s.World.Probes()["reassignment-cancelled-after-failover"] == 1, "R9", "the next controller did not cancel the reassignment")
+		s.Must(s.World.Probes()["reassignment-cancelled-after-failover"] == 1, checker.ReassignmentsWork, "the next controller did not cancel the reassignment")
 		s.Start(first.ID)
 		s.AwaitEqualLogs(topic, 25)
 	})
@@ -165,7 +166,7 @@ func waitingReassignment(r *harness.Run) {
 		s.Until("the added replica joins the ISR", 30*time.Second, func() bool { return slices.Contains(s.Partition(topic).ISR, 6) })
 		s.Wait(3 * time.Second)
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.Removing, []int32{5}) && len(p.ISR) == 2, "I33", "the reassignment should wait while node 4 is down: ISR %v, replicas %v, removing %v", p.ISR, p.Replicas, p.Removing)
+		s.Must(slices.Equal(p.Removing, []int32{5}) && len(p.ISR) == 2, checker.ReassignmentWaitsForISR, "the reassignment should wait while node 4 is down: ISR %v, replicas %v, removing %v", p.ISR, p.Replicas, p.Removing)
 		s.Start(4)
 		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
 		s.AwaitEqualLogs(topic, 10)
@@ -222,7 +223,7 @@ func throttles(s *script.Script, name string, setting [2]string) {
 	took := s.World.Now().Sub(began)
 	// Ten seconds' worth at once, one fetch more, and some slack for the windows of a second.
 	least := time.Duration(throttledRecords*throttledBytes/throttledRate-10-1-5) * time.Second
-	s.Must(took >= least, "R9", "%s: %d bytes are copied in %v, faster than the throttle of %d bytes a second", name, throttledRecords*throttledBytes, took, throttledRate)
+	s.Must(took >= least, checker.ReassignmentsWork, "%s: %d bytes are copied in %v, faster than the throttle of %d bytes a second", name, throttledRecords*throttledBytes, took, throttledRate)
 	s.AwaitEqualLogs(topic, 1+throttledRecords+10)
 }
 
@@ -245,11 +246,11 @@ func ledReassignment(r *harness.Run) {
 		s.Kill(6)
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.ISR, []int32{6}) && slices.Equal(p.Removing, []int32{5}), "scenario", "the ISR is %v and %v is being removed, want [6] and [5]", p.ISR, p.Removing)
+		s.Must(slices.Equal(p.ISR, []int32{6}) && slices.Equal(p.Removing, []int32{5}), checker.StepsSucceed, "the ISR is %v and %v is being removed, want [6] and [5]", p.ISR, p.Removing)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
 		p = s.Partition(topic)
-		s.Must(len(p.Replicas) == 3, "I33", "the reassignment ended early with the replicas %v and the ISR %v", p.Replicas, p.ISR)
+		s.Must(len(p.Replicas) == 3, checker.ReassignmentWaitsForISR, "the reassignment ended early with the replicas %v and the ISR %v", p.Replicas, p.ISR)
 		s.Start(5, 6)
 		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
 		s.AwaitEqualLogs(topic, 10)

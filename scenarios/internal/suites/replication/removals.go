@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
@@ -40,7 +41,7 @@ func missedDeletion(r *harness.Run) {
 		s.AwaitLeader(unclean, 4)
 		expectStart(s, 4, unclean, 7)
 		_, records := s.HighWatermark(4, unclean, 7)
-		s.Must(records == 2, "I4", "%d of the 2 records from after the unclean election are left", records)
+		s.Must(records == 2, checker.AckedRecordsStay, "%d of the 2 records from after the unclean election are left", records)
 	})
 }
 
@@ -57,7 +58,7 @@ func forgottenDeletion(r *harness.Run) {
 		s.Start(5)
 		s.ClientAt(5, "fetch", func(t *task.T, p *client.Plain) {
 			f, err := p.Fetch(t, topic, 0, 11, 0, -1)
-			s.Must(err == nil && len(f.Batches) == 0, "I24", "the follower serves %d deleted batches (%v)", len(f.Batches), err)
+			s.Must(err == nil && len(f.Batches) == 0, checker.ValidLogStart, "the follower serves %d deleted batches (%v)", len(f.Batches), err)
 		})
 		s.Start(4)
 		s.AwaitISR(topic, 2)
@@ -76,9 +77,9 @@ func expectStart(s *script.Script, id int32, topic *client.Topic, start int64) {
 	s.Wait(time.Second)
 	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
 		f, err := p.Fetch(t, topic, 0, 11, 0, -1)
-		s.Must(err == nil && f.Code == kerr.OffsetOutOfRange.Code, "I24", "node %d answers %s for a deleted offset of %s (%v)", id, client.CodeName(f.Code), topic.Name, err)
+		s.Must(err == nil && f.Code == kerr.OffsetOutOfRange.Code, checker.ValidLogStart, "node %d answers %s for a deleted offset of %s (%v)", id, client.CodeName(f.Code), topic.Name, err)
 		f, err = p.Fetch(t, topic, 0, 11, start, -1)
-		s.Must(err == nil && f.LogStart == start, "I24", "%s starts at %d on node %d, want %d (%v)", topic.Name, f.LogStart, id, start, err)
+		s.Must(err == nil && f.LogStart == start, checker.ValidLogStart, "%s starts at %d on node %d, want %d (%v)", topic.Name, f.LogStart, id, start, err)
 	})
 }
 
@@ -132,14 +133,14 @@ func withDeletedKey(r *harness.Run, fault func(s *script.Script, topic *client.T
 		fault(s, topic, func() {
 			write("deleted", nil)
 			s.Wait(10 * time.Second)
-			s.Must(slices.Equal(readKeys(s, 4, topic, 3), []string{"kept"}), "scenario", "the tombstone has not expired")
+			s.Must(slices.Equal(readKeys(s, 4, topic, 3), []string{"kept"}), checker.StepsSucceed, "the tombstone has not expired")
 		})
 		s.AwaitISR(topic, 2)
 		s.Stop(4)
 		s.AwaitLeader(topic, 5)
 		s.Wait(time.Second)
 		keys := readKeys(s, 5, topic, 3)
-		s.Must(slices.Equal(keys, []string{"kept"}), "I23", "node 5 has the keys %q", keys)
+		s.Must(slices.Equal(keys, []string{"kept"}), checker.CompactionKeepsLatest, "node 5 has the keys %q", keys)
 	})
 }
 
@@ -167,7 +168,7 @@ func readKeys(s *script.Script, id int32, topic *client.Topic, end int64) (keys 
 	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
 		for next := int64(0); next < end && !s.Failed; {
 			f, err := p.Fetch(t, topic, 0, 11, next, -1)
-			s.Must(err == nil && len(f.Batches) > 0, "scenario", "no batch at offset %d: %s (%v)", next, client.CodeName(f.Code), err)
+			s.Must(err == nil && len(f.Batches) > 0, checker.StepsSucceed, "no batch at offset %d: %s (%v)", next, client.CodeName(f.Code), err)
 			for _, b := range f.Batches {
 				records, _ := b.Records()
 				for _, x := range records {

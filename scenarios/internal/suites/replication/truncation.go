@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -23,7 +24,7 @@ func cutAfterFailover(r *harness.Run) {
 		s.Disconnect(4, 5, 6)
 		s.Produce(4, topic, 1, 200, nil)
 		ends := s.LogEnds(topic)
-		s.Must(ends[4] == 300 && ends[5] == 100 && ends[6] == 100, "R5", "unexpected log end offsets %v", ends)
+		s.Must(ends[4] == 300 && ends[5] == 100 && ends[6] == 100, checker.TruncationByEpoch, "unexpected log end offsets %v", ends)
 		s.Kill(4)
 		s.Reconnect()
 		s.AwaitLeader(topic, 5, 6)
@@ -31,7 +32,7 @@ func cutAfterFailover(r *harness.Run) {
 		s.Produce(leader, topic, -1, 50, nil)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 150)
-		s.Must(s.World.Probes()["log-truncated"] > 0, "R5", "nothing was truncated")
+		s.Must(s.World.Probes()["log-truncated"] > 0, checker.TruncationByEpoch, "nothing was truncated")
 	})
 }
 
@@ -140,7 +141,7 @@ func readAfterACut(r *harness.Run) {
 		s.Wait(2 * time.Second)
 		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
 			got, err := p.Fetch(t, topic, 0, 11, 4, -1)
-			s.Must(err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3, "I29", "a fetch at offset 4 does not begin with the batch at offset 3: %v", err)
+			s.Must(err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3, checker.FetchesComplete, "a fetch at offset 4 does not begin with the batch at offset 3: %v", err)
 		})
 	})
 }
@@ -195,7 +196,7 @@ func begins(s *script.Script, id int32, topic *client.Topic, at int64) {
 			return got.ErrorCode
 		})
 		_ = s.ExpectCode(got.ErrorCode, nil, "OffsetForLeaderEpoch") &&
-			s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, "I12", "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want end offset %d", epoch, got.LeaderEpoch, got.EndOffset, at)
+			s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, checker.ValidEpochCache, "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want end offset %d", epoch, got.LeaderEpoch, got.EndOffset, at)
 	})
 }
 
@@ -247,7 +248,7 @@ func fastFailovers(r *harness.Run) {
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, 1, 3, nil)
 		ends := s.LogEnds(topic)
-		s.Must(ends[4] == 15 && ends[5] == 13 && ends[6] == 10, "I1", "unexpected log end offsets %v", ends)
+		s.Must(ends[4] == 15 && ends[5] == 13 && ends[6] == 10, checker.ReplicasMatch, "unexpected log end offsets %v", ends)
 		s.Kill(5)
 		s.AwaitLeader(topic, 6)
 		s.Produce(6, topic, -1, 2, nil)
@@ -257,7 +258,7 @@ func fastFailovers(r *harness.Run) {
 		s.Start(5)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 12)
-		s.Must(s.World.Probes()["log-diverged"] >= 2, "I1", "diverging logs were truncated %d times, want at least 2", s.World.Probes()["log-diverged"])
+		s.Must(s.World.Probes()["log-diverged"] >= 2, checker.ReplicasMatch, "diverging logs were truncated %d times, want at least 2", s.World.Probes()["log-diverged"])
 	})
 }
 
@@ -289,14 +290,14 @@ func fencedReaders(r *harness.Run) {
 		ask(4, 10, now, before, kerr.UnknownLeaderEpoch)
 		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // a follower knows it, too (KIP-392)
 		got := ask(leader, 10, now, before, nil)
-		s.Must(got.DivergingEpoch < 0 && len(got.Batches) == 3, "I5", "a fetch at the divergence point gets %d batches and the diverging epoch %d, want 3 batches and no divergence", len(got.Batches), got.DivergingEpoch)
+		s.Must(got.DivergingEpoch < 0 && len(got.Batches) == 3, checker.ReadRecordsStay, "a fetch at the divergence point gets %d batches and the diverging epoch %d, want 3 batches and no divergence", len(got.Batches), got.DivergingEpoch)
 		got = ask(leader, 12, now, before, nil)
-		s.Must(got.DivergingEpoch == before && got.DivergingEnd == 10 && len(got.Batches) == 0, "I5",
+		s.Must(got.DivergingEpoch == before && got.DivergingEnd == 10 && len(got.Batches) == 0, checker.ReadRecordsStay,
 			"a fetch beyond the divergence point gets the diverging epoch %d with end offset %d and %d batches, want the old epoch, 10 and none", got.DivergingEpoch, got.DivergingEnd, len(got.Batches))
 		s.ClientAt(leader, "epochs", func(t *task.T, p *client.Plain) {
 			epoch, end, code, err := client.EpochEnd(t, p.Env, p.Conn, topic, 0, before)
 			_ = s.NoError(err, "epochs") && s.ExpectCode(code, nil, "epochs")
-			s.Must(epoch == before && end == 10, "I12", "OffsetForLeaderEpoch returns epoch %d with end offset %d, want the old epoch and 10", epoch, end)
+			s.Must(epoch == before && end == 10, checker.ValidEpochCache, "OffsetForLeaderEpoch returns epoch %d with end offset %d, want the old epoch and 10", epoch, end)
 		})
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 13)

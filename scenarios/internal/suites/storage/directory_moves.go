@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -36,7 +37,7 @@ func moveReplica(s *script.Script, t *task.T, p *client.Plain, topic *client.Top
 		return
 	}
 	r := resp.(*kmsg.AlterReplicaLogDirsResponse)
-	if s.Must(len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1, "codes", "AlterReplicaLogDirs for one partition returns %+v", r) {
+	if s.Must(len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1, checker.KafkaErrorCodes, "AlterReplicaLogDirs for one partition returns %+v", r) {
 		s.ExpectCode(r.Topics[0].Partitions[0].ErrorCode, nil, "AlterReplicaLogDirs")
 	}
 }
@@ -67,8 +68,8 @@ func movedReplica(r *harness.Run) {
 			if s.Failed || !s.CrashAndRestart(rng.IntN(3) > 0) {
 				return
 			}
-			s.Must(s.EndOffset(topic) == written, "I16", "a synced log of %d records ends at %d after a crash during its move", written, s.EndOffset(topic))
-			if _, _, logs := script.LocateReplica(b, "t-0"); !s.Must(logs == 1, "I32", "the replica is in %d directories, want 1", logs) {
+			s.Must(s.EndOffset(topic) == written, checker.RecoveryKeepsPrefix, "a synced log of %d records ends at %d after a crash during its move", written, s.EndOffset(topic))
+			if _, _, logs := script.LocateReplica(b, "t-0"); !s.Must(logs == 1, checker.FilesMatchTopicID, "the replica is in %d directories, want 1", logs) {
 				return
 			}
 			fill(1 + rng.IntN(5))
@@ -81,8 +82,8 @@ func movedReplica(r *harness.Run) {
 		if s.Failed || !s.RestartBroker() {
 			return
 		}
-		s.Must(s.EndOffset(topic) == written, "I16", "a log of %d records ends at %d after a clean shutdown", written, s.EndOffset(topic))
-		s.Must(s.World.Probes()["move-done"] > 0, "scenario", "nothing moved")
+		s.Must(s.EndOffset(topic) == written, checker.RecoveryKeepsPrefix, "a log of %d records ends at %d after a clean shutdown", written, s.EndOffset(topic))
+		s.Must(s.World.Probes()["move-done"] > 0, checker.StepsSucceed, "nothing moved")
 		if !s.Failed && s.StopBroker() {
 			s.CheckLogs()
 		}
@@ -110,17 +111,17 @@ func leftoverFolder(r *harness.Run) {
 		s.Fill(topic, 5)
 		_, _, logs := script.LocateReplica(b, "t-0")
 		failOnce(to + "/meta.properties")
-		if !s.Must(logs == 2, "scenario", "the replica has %d folders, want 2", logs) || !s.CrashAndRestart(false) {
+		if !s.Must(logs == 2, checker.StepsSucceed, "the replica has %d folders, want 2", logs) || !s.CrashAndRestart(false) {
 			return
 		}
 		s.Wait(5 * time.Second)
 		s.Client("read", func(t *task.T, p *client.Plain) {
 			if got, err := p.Fetch(t, topic, 0, 11, 0, -1); s.NoError(err, "fetch") {
-				s.Must(got.Code != 0, "I4", "a log of 20 acknowledged records is served up to offset %d", got.HighWatermark)
+				s.Must(got.Code != 0, checker.AckedRecordsStay, "a log of 20 acknowledged records is served up to offset %d", got.HighWatermark)
 			}
 		})
 		if !s.Failed && s.CrashAndRestart(false) {
-			s.Must(s.EndOffset(topic) == 20, "I4", "a log of 20 acknowledged records ends at %d", s.EndOffset(topic))
+			s.Must(s.EndOffset(topic) == 20, checker.AckedRecordsStay, "a log of 20 acknowledged records ends at %d", s.EndOffset(topic))
 		}
 	})
 }
@@ -129,7 +130,7 @@ func leftoverFolder(r *harness.Run) {
 func awaitMove(s *script.Script, b *harness.Server, topic *client.Topic, over func() bool) {
 	if !s.Failed {
 		dir, copied, logs := script.LocateReplica(b, topic.Name+"-0")
-		s.Must(s.World.Run(func() bool { return s.Aborted() || over() }, 30*time.Second) && !s.Aborted(), "liveness",
+		s.Must(s.World.Run(func() bool { return s.Aborted() || over() }, 30*time.Second) && !s.Aborted(), checker.Liveness,
 			"the move of %s-0 does not complete: directory %s, future replica: %v, %d logs", topic.Name, dir, copied, logs)
 	}
 }
@@ -152,7 +153,7 @@ func movedFollower(r *harness.Run) {
 		s.ClientAt(4, "move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, otherDir(dir)) })
 		s.Wait(2 * time.Second)
 		_, copied, _ := script.LocateReplica(s.Node(4), "cut-0")
-		s.Must(copied, "scenario", "no future replica is created")
+		s.Must(copied, checker.StepsSucceed, "no future replica is created")
 		s.AwaitLeader(topic, 5, 6)
 		s.Produce(s.Partition(topic).Leader, topic, -1, 12, nil)
 		s.Reconnect()
@@ -163,7 +164,7 @@ func movedFollower(r *harness.Run) {
 		})
 		s.Produce(s.Partition(topic).Leader, topic, -1, 3, nil)
 		s.AwaitEqualLogs(topic, 25)
-		s.Must(s.World.Probes()["copy-diverged"] > 0, "scenario", "the future replica was not truncated")
+		s.Must(s.World.Probes()["copy-diverged"] > 0, checker.StepsSucceed, "the future replica was not truncated")
 	})
 }
 
@@ -186,7 +187,7 @@ func unfinishedMove(r *harness.Run) {
 		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[0]) })
 		s.Wait(5 * time.Second)
 		dir, copied, logs := script.LocateReplica(b, "t-0")
-		if !s.Must(dir == script.TwoDirs[1] && copied && logs == 1, "scenario", "unexpected state of the move: the log is in %s, future replica: %v", dir, copied) {
+		if !s.Must(dir == script.TwoDirs[1] && copied && logs == 1, checker.StepsSucceed, "unexpected state of the move: the log is in %s, future replica: %v", dir, copied) {
 			return
 		}
 		s.CrashBroker(false)
@@ -205,19 +206,19 @@ func unfinishedMove(r *harness.Run) {
 					a, err = p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
 				}
 				if s.NoError(err, what) && s.ExpectCode(a.Code, want, what) {
-					s.Must(a.Code != 0 || a.Base == 10, "I4", "the next record gets offset %d, but 10 records were acknowledged", a.Base)
+					s.Must(a.Code != 0 || a.Base == 10, checker.AckedRecordsStay, "the next record gets offset %d, but 10 records were acknowledged", a.Base)
 				}
 			})
 		}
 		produce("without the directory", kerr.KafkaStorageError)
-		s.Must(in.Fired, "scenario", "the read fault in %s did not fire", script.TwoDirs[1])
+		s.Must(in.Fired, checker.StepsSucceed, "the read fault in %s did not fire", script.TwoDirs[1])
 		if !s.Failed && s.CrashAndRestart(false) {
 			produce("with the directory", nil)
 			awaitMove(s, b, topic, func() bool {
 				now, copied, _ := script.LocateReplica(b, "t-0")
 				return now == script.TwoDirs[0] && !copied
 			})
-			s.Must(s.EndOffset(topic) == 11, "I4", "a log of 11 records ends at %d after its move", s.EndOffset(topic))
+			s.Must(s.EndOffset(topic) == 11, checker.AckedRecordsStay, "a log of 11 records ends at %d after its move", s.EndOffset(topic))
 		}
 	})
 }
@@ -236,12 +237,12 @@ func sentOn(r *harness.Run) {
 		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, to[0]) })
 		s.Wait(time.Second)
 		dir, copied, _ := script.LocateReplica(b, "t-0")
-		s.Must(dir == from && copied, "scenario", "unexpected state of the move: the log is in %s, future replica: %v", dir, copied)
+		s.Must(dir == from && copied, checker.StepsSucceed, "unexpected state of the move: the log is in %s, future replica: %v", dir, copied)
 		s.Client("move elsewhere", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, to[1]) })
 		awaitMove(s, b, topic, func() bool {
 			now, copied, logs := script.LocateReplica(b, "t-0")
 			return now == to[1] && !copied && logs == 1
 		})
-		s.Must(s.EndOffset(topic) == 24, "I16", "a log of 24 records ends at %d after its move", s.EndOffset(topic))
+		s.Must(s.EndOffset(topic) == 24, checker.RecoveryKeepsPrefix, "a log of 24 records ends at %d after its move", s.EndOffset(topic))
 	})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -30,23 +31,23 @@ func unreadableDirectory(r *harness.Run) {
 			s.Produce(6, topic, -1, 3, nil)
 		}
 		here, away := in[script.TwoDirs[0]], in[script.TwoDirs[1]]
-		if !s.Must(here != nil && away != nil, "scenario", "all logs are in one directory") || !s.Stop(6) {
+		if !s.Must(here != nil && away != nil, checker.StepsSucceed, "all logs are in one directory") || !s.Stop(6) {
 			return
 		}
 		fault := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
 			return path == script.TwoDirs[1]+"/meta.properties"
 		}})
-		if !s.Must(s.Start(6), "S11", "node 6 does not start with an unreadable log directory: %v", s.ExitError()) {
+		if !s.Must(s.Start(6), checker.DiskFailureSurvived, "node 6 does not start with an unreadable log directory: %v", s.ExitError()) {
 			return
 		}
-		s.Must(fault.Fired, "scenario", "the read fault in %s did not fire", script.TwoDirs[1])
+		s.Must(fault.Fired, checker.StepsSucceed, "the read fault in %s did not fire", script.TwoDirs[1])
 		s.AwaitISR(here, 3)
 		s.AwaitLeader(away, 4, 5)
 		leader := s.Partition(away).Leader
 		s.Produce(leader, away, -1, 3, nil)
 		s.Produce(s.Partition(here).Leader, here, -1, 3, nil)
 		s.Wait(5 * time.Second)
-		s.Must(len(s.Partition(away).ISR) == 2, "I8", "node 6 has lost the replica's directory, but the ISR is %v", s.Partition(away).ISR)
+		s.Must(len(s.Partition(away).ISR) == 2, checker.ValidISR, "node 6 has lost the replica's directory, but the ISR is %v", s.Partition(away).ISR)
 		s.AwaitEqualLogs(here, 6)
 		s.Kill(6)
 		s.Start(6)
@@ -66,7 +67,7 @@ func fullBroker(r *harness.Run) {
 		}})
 		s.Produce(4, topic, -1, 1, kerr.KafkaStorageError)
 		s.Until("node 5 becomes the leader", 5*time.Second, func() bool { return s.Partition(topic).Leader == 5 })
-		s.Must(s.Node(4).Up(), "S11", "a full disk ended the process")
+		s.Must(s.Node(4).Up(), checker.DiskFailureSurvived, "a full disk ended the process")
 		s.Produce(5, topic, -1, 3, nil)
 		s.Kill(4)
 		s.Start(4)
@@ -85,11 +86,11 @@ func failedFsync(r *harness.Run) {
 			for i := range 4 {
 				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 2, 100, i))
 				if s.NoError(err, "produce") {
-					s.Must(a.Code != 0, "I34", "batch %d was acknowledged after the fsync failed", i)
+					s.Must(a.Code != 0, checker.NoAckAfterDiskFailure, "batch %d was acknowledged after the fsync failed", i)
 				}
 			}
 		})
-		s.Must(in.Fired, "scenario", "no fsync failed")
+		s.Must(in.Fired, checker.StepsSucceed, "no fsync failed")
 		// What the kernel still has is read after a kill, is not on the device, and looks clean.
 		end := int64(10)
 		if s.Rand("how").IntN(2) == 0 {
@@ -100,7 +101,7 @@ func failedFsync(r *harness.Run) {
 			s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		}
 		if s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(topic) >= end, "I34", "%d records were acknowledged as synced, or served after a recovery; the log ends at %d", end, s.EndOffset(topic))
+			s.Must(s.EndOffset(topic) >= end, checker.NoAckAfterDiskFailure, "%d records were acknowledged as synced, or served after a recovery; the log ends at %d", end, s.EndOffset(topic))
 			s.Fill(topic, 1)
 		}
 	})
@@ -141,10 +142,10 @@ func writeError(r *harness.Run) {
 					}
 				}
 			}
-			s.Must(in.Fired && bad > 0 && good > 0, "I34", "after a failed write, %d partitions refuse records and %d accept them, want some of each", bad, good)
+			s.Must(in.Fired && bad > 0 && good > 0, checker.NoAckAfterDiskFailure, "after a failed write, %d partitions refuse records and %d accept them, want some of each", bad, good)
 		})
 		c.Join()
-		s.Must(s.Broker.Up(), "I34", "the process exited: %v", s.ExitError())
+		s.Must(s.Broker.Up(), checker.NoAckAfterDiskFailure, "the process exited: %v", s.ExitError())
 		if s.CrashAndRestart(false) {
 			s.FillAll(topic)
 		}
@@ -160,14 +161,14 @@ func failedCreation(r *harness.Run) {
 			return strings.HasPrefix(path, script.TwoDirs[1]+"/t-")
 		}})
 		topic := s.Topic("t", 4)
-		s.Must(in.Fired, "scenario", "the fault in %s did not fire", script.TwoDirs[1])
+		s.Must(in.Fired, checker.StepsSucceed, "the fault in %s did not fire", script.TwoDirs[1])
 		s.FillAll(topic)
 		if s.CrashAndRestart(false) {
 			s.Client("produce with the directory back", func(t *task.T, p *client.Plain) {
 				for i := range topic.Partitions {
 					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
 					if s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce") {
-						s.Must(a.Base == 2, "I4", "the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
+						s.Must(a.Base == 2, checker.AckedRecordsStay, "the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
 					}
 				}
 			})
@@ -200,7 +201,7 @@ func absentDirectory(r *harness.Run) {
 					if !s.NoError(err, what) || !s.ExpectCode(a.Code, want(i), fmt.Sprintf("%s, partition %d", what, i)) {
 						return
 					}
-					s.Must(a.Code != 0 || a.Base >= 2, "I4", "the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
+					s.Must(a.Code != 0 || a.Base >= 2, checker.AckedRecordsStay, "the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
 				}
 			})
 		}
@@ -210,7 +211,7 @@ func absentDirectory(r *harness.Run) {
 			}
 			return nil
 		})
-		s.Must(in.Fired, "scenario", "the read fault in /more did not fire")
+		s.Must(in.Fired, checker.StepsSucceed, "the read fault in /more did not fire")
 		if !s.Failed && s.CrashAndRestart(false) {
 			produce("with the directory", func(int32) *kerr.Error { return nil })
 		}
@@ -235,7 +236,7 @@ func diskFull(r *harness.Run) {
 			s.ExpectCode(s.DeleteRecords(t, p, short, -1), nil, "delete records")
 		})
 		s.Wait(5 * time.Second)
-		s.Must(d.Used() < used-400_000, "S11", "deleting half a megabyte of records freed too little: disk use went from %d to %d bytes", used, d.Used())
+		s.Must(d.Used() < used-400_000, checker.DiskFailureSurvived, "deleting half a megabyte of records freed too little: disk use went from %d to %d bytes", used, d.Used())
 		big := s.Topic("big", 1)
 		s.Client("fill", func(t *task.T, p *client.Plain) {
 			for i := range 20 {
@@ -252,7 +253,7 @@ func diskFull(r *harness.Run) {
 				s.ExpectCode(a.Code, kerr.KafkaStorageError, "produce to a full disk")
 			}
 		})
-		s.Must(s.Broker.Up(), "S11", "a full disk ended the process: %v", s.ExitError())
+		s.Must(s.Broker.Up(), checker.DiskFailureSurvived, "a full disk ended the process: %v", s.ExitError())
 		used = d.Used()
 		s.Client("delete", func(t *task.T, p *client.Plain) {
 			code, err := p.Delete(t, "big")
@@ -261,7 +262,7 @@ func diskFull(r *harness.Run) {
 			}
 		})
 		s.Wait(5 * time.Second)
-		s.Must(d.Used() < used-900_000, "S11", "deleting a topic of a megabyte freed too little: disk use went from %d to %d bytes", used, d.Used())
+		s.Must(d.Used() < used-900_000, checker.DiskFailureSurvived, "deleting a topic of a megabyte freed too little: disk use went from %d to %d bytes", used, d.Used())
 		// With room again a restart brings everything back.
 		d.SetCapacity(harness.DiskBytes)
 		if s.CrashAndRestart(false) {
@@ -282,7 +283,7 @@ func metadataLost(r *harness.Run) {
 		group.Go("create", func(t *task.T) { _ = client.Create(t, &env, &client.Topic{Name: "u", Partitions: 1}, nil) })
 		s.World.Run(func() bool { ended, _ := inc.Ended(); return ended }, time.Minute)
 		ended, err := inc.Ended()
-		s.Must(ended && err != nil, "S11", "the process should exit with an error when the metadata log fails (exited: %v, error: %v)", ended, err)
+		s.Must(ended && err != nil, checker.DiskFailureSurvived, "the process should exit with an error when the metadata log fails (exited: %v, error: %v)", ended, err)
 		group.Stop()
 		s.Broker.Reap()
 		if s.StartBroker() {

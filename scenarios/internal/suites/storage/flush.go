@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/store"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -98,7 +99,7 @@ func duringASync(r *harness.Run) {
 			s.Broker.Disk.SetPower(script.LoseAll)
 			if !s.Failed && s.CrashAndRestart(true) {
 				end := s.EndOffset(topic)
-				s.Must(end == 2*round, "I4", "offset %d was acknowledged as synced, but the log ends at %d", 2*round-1, end)
+				s.Must(end == 2*round, checker.AckedRecordsStay, "offset %d was acknowledged as synced, but the log ends at %d", 2*round-1, end)
 			}
 		}
 	})
@@ -141,14 +142,14 @@ func (x *lives) stageAndStop(t *task.T, env storage.Env, writeFails bool) error 
 	err = errors.Join(leadAndStage(t, log, 0, 0, 3), leadAndStage(t, log, 1, 3, 4))
 	log.Fence(t, 2)
 	if end := log.LogEndOffset(); end != 4 {
-		x.Failf("I11", x.root, "a leader that assigned four offsets has the log end offset %d when it becomes a follower", end)
+		x.Failf(checker.OffsetsContiguous, x.root, "a leader that assigned four offsets has the log end offset %d when it becomes a follower", end)
 	}
 	err = errors.Join(err, log.Flush(t), leadAndStage(t, log, 3, 4, 5))
 	if writeFails {
 		x.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool { return strings.HasSuffix(path, ".log") }})
 	}
 	if stopped := dir.CloseClean(t, 1); (stopped != nil) != writeFails {
-		x.Failf("I15", x.root, "a clean shutdown must fail exactly if the write of staged batches fails (write fails: %v, shutdown error: %v)", writeFails, stopped)
+		x.Failf(checker.CleanMeansDurable, x.root, "a clean shutdown must fail exactly if the write of staged batches fails (write fails: %v, shutdown error: %v)", writeFails, stopped)
 	}
 	return err
 }
@@ -161,7 +162,7 @@ func (x *lives) sendAgain(t *task.T, env storage.Env) error {
 	}
 	err = leadAndStage(t, log, 4, 4, 5)
 	if end := log.LogEndOffset(); err == nil && end != 5 {
-		x.Failf("I17", x.root, "five records were acknowledged, but the log ends at %d", end)
+		x.Failf(checker.ProducerStateMatchesLog, x.root, "five records were acknowledged, but the log ends at %d", end)
 	}
 	return errors.Join(err, log.Dir().CloseClean(t, 1))
 }
@@ -180,21 +181,21 @@ func flushSettings(r *harness.Run) {
 		s.Fill(rolling, 1)
 		s.Fill(counted, 4)
 		rolled := s.SegmentCount("/data/rolling-0")
-		s.Must(s.Failed || rolled == 2, "S2", "two batches three seconds apart under segment.ms=1000 are in %d segments, want 2", rolled)
+		s.Must(s.Failed || rolled == 2, checker.SegmentsRoll, "two batches three seconds apart under segment.ms=1000 are in %d segments, want 2", rolled)
 		steady := s.Topic("steady", 1, [2]string{"segment.ms", "1000"})
 		for range 6 {
 			s.Fill(steady, 1)
 			s.Wait(400 * time.Millisecond)
 		}
 		rolled = s.SegmentCount("/data/steady-0")
-		s.Must(s.Failed || rolled > 1, "S2", "six batches 400 ms apart under segment.ms=1000 are in %d segment, want several", rolled)
+		s.Must(s.Failed || rolled > 1, checker.SegmentsRoll, "six batches 400 ms apart under segment.ms=1000 are in %d segment, want several", rolled)
 		immediate := s.Topic("immediate", 1, [2]string{"flush.ms", "0"})
 		s.Fill(immediate, 1)
 		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		if !s.Failed && s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(immediate) == 2, "S5", "2 records were written under flush.ms=0, but after a power loss the log ends at %d", s.EndOffset(immediate))
-			s.Must(s.EndOffset(counted) == 8, "S5", "8 records were written under flush.messages=4, but after a power loss the log ends at %d", s.EndOffset(counted))
-			s.Must(s.EndOffset(timed) == 8, "S5", "8 records were written under flush.ms=500 long before a power loss, but the log ends at %d", s.EndOffset(timed))
+			s.Must(s.EndOffset(immediate) == 2, checker.FlushSettingsObeyed, "2 records were written under flush.ms=0, but after a power loss the log ends at %d", s.EndOffset(immediate))
+			s.Must(s.EndOffset(counted) == 8, checker.FlushSettingsObeyed, "8 records were written under flush.messages=4, but after a power loss the log ends at %d", s.EndOffset(counted))
+			s.Must(s.EndOffset(timed) == 8, checker.FlushSettingsObeyed, "8 records were written under flush.ms=500 long before a power loss, but the log ends at %d", s.EndOffset(timed))
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -77,14 +78,14 @@ func epochLines(s *script.Script, topic *client.Topic) (lines []epochLine, start
 // says of the first record.
 func epochsTold(s *script.Script, topic *client.Topic) {
 	lines, _, end := epochLines(s, topic)
-	if s.Failed || !s.Must(len(lines) > 0, "scenario", "no epochs") {
+	if s.Failed || !s.Must(len(lines) > 0, checker.StepsSucceed, "no epochs") {
 		return
 	}
 	latest := lines[len(lines)-1].epoch
 	s.Client("look up the end offsets of epochs", func(t *task.T, p *client.Plain) {
 		for _, when := range []int64{-2, 0} {
 			first, epoch, err := client.OffsetAndEpoch(t, p.Env, p.Conn, topic, 0, when)
-			if !s.NoError(err, "ListOffsets") || !s.Must(first == lines[0].start && epoch == lines[0].epoch, "I12",
+			if !s.NoError(err, "ListOffsets") || !s.Must(first == lines[0].start && epoch == lines[0].epoch, checker.ValidEpochCache,
 				"ListOffsets for time %d returns offset %d in epoch %d, but the batches have the epochs %v", when, first, epoch, lines) {
 				return
 			}
@@ -104,7 +105,7 @@ func epochsTold(s *script.Script, topic *client.Topic) {
 			case i == 0:
 				want = epochLine{e, lines[0].start}
 			}
-			if !s.Must(epoch == want.epoch && offset == want.start, "I12", "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d (%v)", e, epoch, offset, want.epoch, want.start, lines) {
+			if !s.Must(epoch == want.epoch && offset == want.start, checker.ValidEpochCache, "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d (%v)", e, epoch, offset, want.epoch, want.start, lines) {
 				return
 			}
 		}
@@ -117,7 +118,7 @@ func smallIndex(r *harness.Run) {
 		topic := s.Topic("t", 1, [2]string{"segment.index.bytes", "256"}, [2]string{"index.interval.bytes", "100"})
 		s.Fill(topic, 120) // each with an entry, but for the first of a segment
 		n := s.SegmentCount("/data/t-0")
-		s.Must(s.Failed || n > 2, "S2", "120 batches with an index of 32 entries are in %d segments, want more than 2", n)
+		s.Must(s.Failed || n > 2, checker.SegmentsRoll, "120 batches with an index of 32 entries are in %d segments, want more than 2", n)
 		if s.StopBroker() {
 			s.CheckLogs()
 		}
@@ -140,20 +141,20 @@ func longIndex(r *harness.Run) {
 			}
 			for offset := int64(0); offset < records; offset += 7 {
 				got, err := p.Fetch(t, topic, 0, 11, offset, -1)
-				if !s.NoError(err, "fetch") || !s.Must(len(got.Batches) > 0, "I29", "a fetch at offset %d of %d returns no records", offset, records) {
+				if !s.NoError(err, "fetch") || !s.Must(len(got.Batches) > 0, checker.FetchesComplete, "a fetch at offset %d of %d returns no records", offset, records) {
 					return
 				}
-				if first := got.Batches[0].Base; !s.Must(first == offset, "I29", "a fetch at offset %d begins with offset %d", offset, first) {
+				if first := got.Batches[0].Base; !s.Must(first == offset, checker.FetchesComplete, "a fetch at offset %d begins with offset %d", offset, first) {
 					return
 				}
 				at, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, began+offset)
-				if !s.NoError(err, "ListOffsets") || !s.Must(at == offset, "S4", "ListOffsets for the timestamp of offset %d returns offset %d", offset, at) {
+				if !s.NoError(err, "ListOffsets") || !s.Must(at == offset, checker.TimeLookupExact, "ListOffsets for the timestamp of offset %d returns offset %d", offset, at) {
 					return
 				}
 			}
 		})
 		n := s.SegmentCount("/data/t-0")
-		s.Must(s.Failed || n == 1, "scenario", "the log has %d segments, want one with a long index", n)
+		s.Must(s.Failed || n == 1, checker.StepsSucceed, "the log has %d segments, want one with a long index", n)
 	})
 }
 
@@ -209,14 +210,14 @@ func lookUp(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, s
 		ts := stamps[rng.IntN(len(stamps))] + rng.Int64N(3) - 1
 		want := int64(slices.IndexFunc(stamps, func(x int64) bool { return x >= ts }))
 		got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
-		if !s.NoError(err, "ListOffsets") || !s.Must(got == want, "S4", "the first record at or after time %d is at offset %d, but ListOffsets returns %d", ts, want, got) {
+		if !s.NoError(err, "ListOffsets") || !s.Must(got == want, checker.TimeLookupExact, "the first record at or after time %d is at offset %d, but ListOffsets returns %d", ts, want, got) {
 			return
 		}
 	}
 	newest := int64(slices.Index(stamps, slices.Max(stamps)))
 	got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, -3)
 	if s.NoError(err, "ListOffsets") {
-		s.Must(got == newest, "S4", "the largest timestamp is at offset %d, but ListOffsets returns %d", newest, got)
+		s.Must(got == newest, checker.TimeLookupExact, "the largest timestamp is at offset %d, but ListOffsets returns %d", newest, got)
 	}
 }
 
@@ -244,7 +245,7 @@ func lookUpBehindStart(s *script.Script, t *task.T, p *client.Plain, topic *clie
 				want = first(func(x int64) bool { return x == top })
 			}
 			got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
-			if !s.NoError(err, "ListOffsets") || !s.Must(got == want, "S4", "with log start offset %d, ListOffsets for time %d returns %d, want %d", start, ts, got, want) {
+			if !s.NoError(err, "ListOffsets") || !s.Must(got == want, checker.TimeLookupExact, "with log start offset %d, ListOffsets for time %d returns %d, want %d", start, ts, got, want) {
 				return
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -24,17 +25,17 @@ func referenceExperiment(r *harness.Run) {
 			for i := range 5000 {
 				spec := client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: int32(4 * i)}
 				b := script.Batch(t.UnixMilli(), spec, 4, 200, 4*i)
-				if !s.Must(len(b) == 897, "S3", "a batch has %d bytes, not 897", len(b)) {
+				if !s.Must(len(b) == 897, checker.FilesMatchKafka, "a batch has %d bytes, not 897", len(b)) {
 					return
 				}
 				a, err := p.Produce(t, topic, 0, 9, -1, b)
-				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") || !s.Must(a.Base == int64(4*i), "S3", "batch %d got offset %d", i, a.Base) {
+				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") || !s.Must(a.Base == int64(4*i), checker.FilesMatchKafka, "batch %d got offset %d", i, a.Base) {
 					return
 				}
 			}
 			got, err := p.Fetch(t, topic, 0, 11, 4730, -1)
-			if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, "S3", "a fetch at offset 4730 returns no records") {
-				s.Must(got.Batches[0].Base == 4728 && got.Batches[0].Last == 4731, "S3", "a fetch at offset 4730 returns batch %d-%d, want 4728-4731", got.Batches[0].Base, got.Batches[0].Last)
+			if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, checker.FilesMatchKafka, "a fetch at offset 4730 returns no records") {
+				s.Must(got.Batches[0].Base == 4728 && got.Batches[0].Last == 4731, checker.FilesMatchKafka, "a fetch at offset 4730 returns batch %d-%d, want 4728-4731", got.Batches[0].Base, got.Batches[0].Last)
 			}
 		})
 		referenceFiles(s, false)
@@ -51,7 +52,7 @@ func referenceFiles(s *script.Script, stopped bool) {
 	const dir = "/data/order-demo-0/"
 	size := func(name string, want int64) {
 		got, ok := s.Broker.Disk.Size(dir + name)
-		s.Must(ok && got == want, "S3", "%s has %d bytes (exists: %v), but Kafka's has %d", name, got, ok, want)
+		s.Must(ok && got == want, checker.FilesMatchKafka, "%s has %d bytes (exists: %v), but Kafka's has %d", name, got, ok, want)
 	}
 	total := int64(0)
 	for i, base := range referenceSegments {
@@ -75,18 +76,18 @@ func referenceFiles(s *script.Script, stopped bool) {
 			size(name+".snapshot", 56)
 		} else {
 			_, there := s.Broker.Disk.Size(dir + name + ".snapshot")
-			s.Must(!there, "S3", "there is a producer snapshot at offset 0, where Kafka has none")
+			s.Must(!there, checker.FilesMatchKafka, "there is a producer snapshot at offset 0, where Kafka has none")
 		}
 	}
-	s.Must(total == 4_485_000, "S3", "the log has %d bytes, want 4485000", total)
+	s.Must(total == 4_485_000, checker.FilesMatchKafka, "the log has %d bytes, want 4485000", total)
 	size("leader-epoch-checkpoint", 8)
 	size("partition.metadata", 43)
 	index, _ := s.Broker.Disk.ReadFile(dir + "00000000000000004672.index")
 	for i, want := range [][2]uint32{{23, 4485}, {43, 8970}, {63, 13455}} {
-		if !s.Must(len(index) >= 8*(i+1), "S3", "the index has only %d bytes", len(index)) {
+		if !s.Must(len(index) >= 8*(i+1), checker.FilesMatchKafka, "the index has only %d bytes", len(index)) {
 			return
 		}
 		rel, pos := binary.BigEndian.Uint32(index[8*i:]), binary.BigEndian.Uint32(index[8*i+4:])
-		s.Must(rel == want[0] && pos == want[1], "S3", "index entry %d is %d→%d, Kafka's %d→%d", i, rel, pos, want[0], want[1])
+		s.Must(rel == want[0] && pos == want[1], checker.FilesMatchKafka, "index entry %d is %d→%d, Kafka's %d→%d", i, rel, pos, want[0], want[1])
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
@@ -31,7 +32,7 @@ func lostDirectory(r *harness.Run) {
 				busy = topic
 			}
 		}
-		if !s.Must(idle != nil && busy != nil, "scenario", "no directory holds two logs") {
+		if !s.Must(idle != nil && busy != nil, checker.StepsSucceed, "no directory holds two logs") {
 			return
 		}
 		s.Produce(4, idle, -1, 3, nil)
@@ -44,8 +45,8 @@ func lostDirectory(r *harness.Run) {
 		s.AwaitISR(idle, 2)
 		s.AwaitISR(busy, 2)
 		s.Wait(5 * time.Second)
-		s.Must(len(s.Partition(idle).ISR) == 2, "I8", "node 6 has lost the replica's directory, but the ISR is %v", s.Partition(idle).ISR)
-		s.Must(b.Up(), "I34", "the process exited: %v", s.ExitError())
+		s.Must(len(s.Partition(idle).ISR) == 2, checker.ValidISR, "node 6 has lost the replica's directory, but the ISR is %v", s.Partition(idle).ISR)
+		s.Must(b.Up(), checker.NoAckAfterDiskFailure, "the process exited: %v", s.ExitError())
 		s.Kill(6)
 		s.Start(6)
 		s.Produce(4, idle, -1, 3, nil)
@@ -69,7 +70,7 @@ func addedBesideLost(r *harness.Run) {
 				lost = topic
 			}
 		}
-		if !s.Must(lost != nil, "scenario", "no log is in %s", script.TwoDirs[1]) {
+		if !s.Must(lost != nil, checker.StepsSucceed, "no log is in %s", script.TwoDirs[1]) {
 			return
 		}
 		in := b.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
@@ -108,7 +109,7 @@ func withoutDirectory(r *harness.Run) {
 				break
 			}
 		}
-		s.Must(dir == script.TwoDirs[1], "scenario", "no log is in %s", script.TwoDirs[1])
+		s.Must(dir == script.TwoDirs[1], checker.StepsSucceed, "no log is in %s", script.TwoDirs[1])
 		s.Produce(4, topic, -1, 10, nil)
 		s.Stop(6)
 		s.AwaitISR(topic, 1)
@@ -116,17 +117,17 @@ func withoutDirectory(r *harness.Run) {
 			return
 		}
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.ELR, []int32{6}), "I8", "the ELR is %v and the ISR %v, want the ELR [6]", p.ELR, p.ISR)
+		s.Must(slices.Equal(p.ELR, []int32{6}), checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [6]", p.ELR, p.ISR)
 		s.Disconnect(6, 4)
 		b.Settings["log.dirs"] = script.TwoDirs[0]
 		s.Monitor.DirectoryRemoved(b.Node, script.TwoDirs[1])
 		s.Start(6)
 		p = s.Partition(topic)
-		s.Must(!slices.Contains(p.ELR, 6), "I8", "node 6 returned without its records, but the ELR is %v", p.ELR)
+		s.Must(!slices.Contains(p.ELR, 6), checker.ValidISR, "node 6 returned without its records, but the ELR is %v", p.ELR)
 		s.Stop(4)
 		s.Wait(3 * time.Second)
 		p = s.Partition(topic)
-		s.Must(p.Leader == -1, "I3", "node %d leads, want no leader: ISR %v, ELR %v, and node 6 has no records", p.Leader, p.ISR, p.ELR)
+		s.Must(p.Leader == -1, checker.ElectableReplicasComplete, "node %d leads, want no leader: ISR %v, ELR %v, and node 6 has no records", p.Leader, p.ISR, p.ELR)
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitLeader(topic, 4)

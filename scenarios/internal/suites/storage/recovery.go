@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -32,7 +33,7 @@ func durableCheckpoints(r *harness.Run) {
 			s.Client("log start", func(t *task.T, p *client.Plain) {
 				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, -2)
 				if s.NoError(err, "ListOffsets") {
-					s.Must(got == start, "I24", "the records below %d were deleted, but after a power loss the log starts at %d", start, got)
+					s.Must(got == start, checker.ValidLogStart, "the records below %d were deleted, but after a power loss the log starts at %d", start, got)
 				}
 			})
 		}
@@ -78,7 +79,7 @@ func tornTail(r *harness.Run) {
 			if !s.CrashAndRestart(true) {
 				return
 			}
-			s.Must(s.EndOffset(synced) == before && before == int64(6*(round+1)), "I16", "a synced log of %d records ends at %d after the power loss", before, s.EndOffset(synced))
+			s.Must(s.EndOffset(synced) == before && before == int64(6*(round+1)), checker.RecoveryKeepsPrefix, "a synced log of %d records ends at %d after the power loss", before, s.EndOffset(synced))
 			s.EndOffset(loose)
 		}
 		s.RestartBroker()
@@ -103,7 +104,7 @@ func corruption(r *harness.Run) {
 		if rng.IntN(2) == 0 {
 			at = size/20*(10+rng.Int64N(5)) + rng.Int64N(16) // offset, size and epoch, of which it does not
 		}
-		s.Must(s.Broker.Disk.FlipBits(log, at, 0x10), "scenario", "the segment of %d bytes is too short to damage", size)
+		s.Must(s.Broker.Disk.FlipBits(log, at, 0x10), checker.StepsSucceed, "the segment of %d bytes is too short to damage", size)
 		if !s.StartBroker() {
 			return
 		}
@@ -118,17 +119,17 @@ func corruption(r *harness.Run) {
 			}
 		})
 		after, _ := s.Broker.Disk.Size(log)
-		s.Must(after == size, "I16", "the damaged log of %d bytes was truncated to %d", size, after)
-		s.Must(s.EndOffset(other) == 6, "I16", "the undamaged log ends at %d, want 6", s.EndOffset(other))
+		s.Must(after == size, checker.RecoveryKeepsPrefix, "the damaged log of %d bytes was truncated to %d", size, after)
+		s.Must(s.EndOffset(other) == 6, checker.RecoveryKeepsPrefix, "the undamaged log ends at %d, want 6", s.EndOffset(other))
 		// A clean shutdown must not hide the damage.
 		if !s.StopBroker() {
 			return
 		}
 		_, marked := s.Broker.Disk.Size("/data/.kafka_cleanshutdown")
-		s.Must(!marked, "I15", "the directory of a damaged log was marked as cleanly stopped")
+		s.Must(!marked, checker.CleanMeansDurable, "the directory of a damaged log was marked as cleanly stopped")
 		if s.StartBroker() {
 			after, _ = s.Broker.Disk.Size(log)
-			s.Must(after == size, "I16", "the damaged log of %d bytes was truncated to %d by the second start", size, after)
+			s.Must(after == size, checker.RecoveryKeepsPrefix, "the damaged log of %d bytes was truncated to %d by the second start", size, after)
 		}
 	})
 }
@@ -154,7 +155,7 @@ func crashWhileRecovering(r *harness.Run) {
 				s.Recovery.Pending = false // it need not have recovered yet
 				s.CrashBroker(rng.IntN(3) == 0)
 				_, marker := s.Broker.Disk.ReadFile("/data/.kafka_cleanshutdown")
-				s.Must(clean || !marker, "I15", "a node that crashed during recovery left a clean-shutdown marker")
+				s.Must(clean || !marker, checker.CleanMeansDurable, "a node that crashed during recovery left a clean-shutdown marker")
 			}
 			if !s.StartBroker() {
 				return
@@ -169,18 +170,18 @@ func firstEpoch(r *harness.Run) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
 		s.Fill(topic, 3)
 		epoch := lastEpoch(s, topic)
-		s.Must(epoch == 0, "I10", "the first leader epoch is %d, want 0", epoch)
+		s.Must(epoch == 0, checker.EpochsMonotonic, "the first leader epoch is %d, want 0", epoch)
 		for i := range 3 {
 			s.CrashBroker(true)
 			if i == 2 {
-				s.Must(s.Broker.Disk.FlipBits("/data/t-0/leader-epoch-checkpoint", 0, 0x40), "scenario", "there is no leader-epoch-checkpoint to damage")
+				s.Must(s.Broker.Disk.FlipBits("/data/t-0/leader-epoch-checkpoint", 0, 0x40), checker.StepsSucceed, "there is no leader-epoch-checkpoint to damage")
 			}
 			if !s.StartBroker() {
 				return
 			}
 			s.Fill(topic, 2)
 			next := lastEpoch(s, topic)
-			s.Must(next > epoch, "I10", "a restarted broker leads in epoch %d, want one above %d", next, epoch)
+			s.Must(next > epoch, checker.EpochsMonotonic, "a restarted broker leads in epoch %d, want one above %d", next, epoch)
 			epoch = next
 		}
 		if s.StopBroker() {
@@ -203,7 +204,7 @@ func loadingLogs(r *harness.Run) {
 		s.Produce(6, topic, -1, 40, nil)
 		s.ClientAt(6, "delete records", func(t *task.T, p *client.Plain) { s.ExpectCode(s.DeleteRecords(t, p, topic, 7), nil, "delete records") })
 		s.Kill(6)
-		if s.Failed || !s.Must(starts(b)["t-0"] == 7, "I15", "the log start offset is %d, but the records below 7 were deleted", starts(b)["t-0"]) {
+		if s.Failed || !s.Must(starts(b)["t-0"] == 7, checker.CleanMeansDurable, "the log start offset is %d, but the records below 7 were deleted", starts(b)["t-0"]) {
 			return
 		}
 		b.Disk.SetRate(simdisk.Slow, 1, func(path string) bool { return strings.HasPrefix(path, "/data/t-0/") })
@@ -217,10 +218,10 @@ func loadingLogs(r *harness.Run) {
 		}
 		s.Reconnect()
 		s.Until("the node installs a snapshot", harness.ReadyWithin, func() bool { return starts(b)[oracle.MetadataDir] > was })
-		s.Must(!b.Ready(), "scenario", "the broker loaded its logs earlier than the scenario needs")
+		s.Must(!b.Ready(), checker.StepsSucceed, "the broker loaded its logs earlier than the scenario needs")
 		s.Kill(6)
 		b.Disk.SetRate(simdisk.Slow, 0, nil)
-		s.Must(starts(b)["t-0"] == 7, "I15", "the log start offset is %d after a kill, but the records below 7 were deleted", starts(b)["t-0"])
+		s.Must(starts(b)["t-0"] == 7, checker.CleanMeansDurable, "the log start offset is %d after a kill, but the records below 7 were deleted", starts(b)["t-0"])
 		s.Start(6)
 		s.AwaitEqualLogs(topic, 40)
 	})
@@ -230,7 +231,7 @@ func loadingLogs(r *harness.Run) {
 func lastEpoch(s *script.Script, topic *client.Topic) (epoch int32) {
 	s.Client("epoch of "+topic.Name, func(t *task.T, p *client.Plain) {
 		got, err := p.Fetch(t, topic, 0, 11, 0, -1)
-		if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, "scenario", "the fetch returns no records") {
+		if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, checker.StepsSucceed, "the fetch returns no records") {
 			epoch = got.Batches[len(got.Batches)-1].Epoch
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -28,7 +29,7 @@ func expectRetained(s *script.Script, when string, topic *client.Topic, least, m
 	s.Client("bounds", func(t *task.T, p *client.Plain) {
 		start, end, err := client.Bounds(t, p.Env, p.Conn, topic, 0)
 		s.NoError(err, when)
-		s.Must(start >= 0 && end-start >= least && end-start <= most, "I24", "%s: %s is [%d, %d), want %d to %d records", when, topic.Name, start, end, least, most)
+		s.Must(start >= 0 && end-start >= least && end-start <= most, checker.ValidLogStart, "%s: %s is [%d, %d), want %d to %d records", when, topic.Name, start, end, least, most)
 	})
 }
 
@@ -62,7 +63,7 @@ func retentionByTime(r *harness.Run) {
 			expectRetained(s, "while writing", rolled, min(n, 6), 8)
 			expectRetained(s, "while writing", exact, min(n, 6), 6)
 			stored := bytesOnDisk(s, exact, ".log") * n / max(bytesOnDisk(s, plain, ".log"), 1)
-			s.Must(stored <= 13, "I24", "exact retention keeps %d records on disk, more than twice the retention", stored)
+			s.Must(stored <= 13, checker.ValidLogStart, "exact retention keeps %d records on disk, more than twice the retention", stored)
 			s.Wait(8900 * time.Millisecond)
 		}
 		s.Wait(48 * time.Second)
@@ -103,9 +104,9 @@ func retentionDefaults(r *harness.Run) {
 		expectRetained(s, "after the check", restamped, 1, 1)
 		expectRetained(s, "after the check", sized, 2, 2)
 		s.Wait(50 * time.Second)
-		s.Must(bytesOnDisk(s, old, ".log.deleted") > 0, "I24", "the segment was unlinked before file.delete.delay.ms")
+		s.Must(bytesOnDisk(s, old, ".log.deleted") > 0, checker.ValidLogStart, "the segment was unlinked before file.delete.delay.ms")
 		s.Wait(10 * time.Second)
-		s.Must(bytesOnDisk(s, old, ".deleted")+bytesOnDisk(s, old, ".log") == 0, "I24", "the segment is on disk after file.delete.delay.ms")
+		s.Must(bytesOnDisk(s, old, ".deleted")+bytesOnDisk(s, old, ".log") == 0, checker.ValidLogStart, "the segment is on disk after file.delete.delay.ms")
 	})
 }
 
@@ -125,10 +126,10 @@ func cleanerScheduling(r *harness.Run) {
 		const obstacle = "/data/bad-0/00000000000000000000.log.cleaned"
 		s.Broker.Disk.WriteFile(obstacle, nil)
 		s.Wait(2 * time.Minute)
-		s.Must(!compacted(good), "I23", "%d bytes were compacted within 2 minutes, faster than the throttle of 100 bytes a second allows", full)
+		s.Must(!compacted(good), checker.CompactionKeepsLatest, "%d bytes were compacted within 2 minutes, faster than the throttle of 100 bytes a second allows", full)
 		s.AlterConfigs(kmsg.ConfigResourceTypeBroker, "", [2]string{"log.cleaner.io.max.bytes.per.second", "1e9"})
 		s.Until("the good log is compacted", 2*time.Second, func() bool { return compacted(good) })
-		s.Must(!compacted(bad) && s.World.Probes()["compaction-failed"] > 0, "scenario", "the compaction of the bad log did not fail")
+		s.Must(!compacted(bad) && s.World.Probes()["compaction-failed"] > 0, checker.StepsSucceed, "the compaction of the bad log did not fail")
 		produceAged(s, bad, 0, nil)
 		full *= 2
 		s.Broker.Disk.RemoveFile(obstacle)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/node/event"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
@@ -30,12 +31,12 @@ func selfRepair(r *harness.Run) {
 		s.Wait(time.Minute)
 		for i, id := range replicas {
 			got, _ := s.Node(id).Disk.ReadFile(segment)
-			s.Must(flaws[i].Path() == "" && bytes.Equal(got, want), "liveness", "replica %d is not repaired after a minute", id)
+			s.Must(flaws[i].Path() == "" && bytes.Equal(got, want), checker.Liveness, "replica %d is not repaired after a minute", id)
 		}
 		p := s.Partition(topic)
-		s.Must(p.LeaderEpoch > 0, "liveness", "the leader with the damaged log did not give up its leadership")
+		s.Must(p.LeaderEpoch > 0, checker.Liveness, "the leader with the damaged log did not give up its leadership")
 		_, read := s.HighWatermark(p.Leader, topic, 0)
-		s.Must(read == records, "I4", "%d of %d records are readable", read, records)
+		s.Must(read == records, checker.AckedRecordsStay, "%d of %d records are readable", read, records)
 	})
 }
 
@@ -62,7 +63,7 @@ func divergedDamage(r *harness.Run) {
 		}
 		r.Observe(func(_ *harness.Server, e event.Event) {
 			if e, _ := e.(event.Storage); e.Topic == topic.Name && (e.Kind == "log-truncated" || e.Kind == "log-recovered") {
-				s.Must(e.Offset >= committed, "I3", "the log was truncated to %d, but %d records are committed", e.Offset, committed)
+				s.Must(e.Offset >= committed, checker.ElectableReplicasComplete, "the log was truncated to %d, but %d records are committed", e.Offset, committed)
 			}
 		})
 		s.Reconnect()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
@@ -146,11 +147,11 @@ func (x *recreating) clean() {
 		}
 		x.Wait(10 * time.Second)
 	}
-	if !x.Must(len(litter) == 0, "I32", "deleted topics left %d files or directories behind: %q", len(litter), litter) {
+	if !x.Must(len(litter) == 0, checker.FilesMatchTopicID, "deleted topics left %d files or directories behind: %q", len(litter), litter) {
 		return
 	}
 	topics, ok := x.ReadCatalog()
-	if !x.Must(ok && x.StopCleanly(), "scenario", "the end") {
+	if !x.Must(ok && x.StopCleanly(), checker.StepsSucceed, "the end") {
 		return
 	}
 	x.Monitor.Check()
@@ -221,14 +222,14 @@ func unseenDeletion(r *harness.Run) {
 		installed = false
 		s.Reconnect()
 		s.Until("the leader's snapshot is installed", time.Minute, func() bool { return installed })
-		if !s.Must(left() > 0, "scenario", "the replicas were deleted earlier than the scenario needs") {
+		if !s.Must(left() > 0, checker.StepsSucceed, "the replicas were deleted earlier than the scenario needs") {
 			return
 		}
 		s.Kill(6)
 		disk.SetRate(simdisk.Slow, 0, nil)
 		s.Start(6)
 		s.Wait(5 * time.Second)
-		s.Must(left() == 0, "I32", "%d directories of a topic that was deleted are left", left())
+		s.Must(left() == 0, checker.FilesMatchTopicID, "%d directories of a topic that was deleted are left", left())
 	})
 }
 
@@ -275,9 +276,9 @@ func returningDirectory(r *harness.Run) {
 			if !s.StartBroker() {
 				return
 			}
-			s.Must(s.EndOffset(topic) == 2, "I32", "the new topic has %d records after the old one's directory returned, want 2", s.EndOffset(topic))
+			s.Must(s.EndOffset(topic) == 2, checker.FilesMatchTopicID, "the new topic has %d records after the old one's directory returned, want 2", s.EndOffset(topic))
 			_, ghost := s.Broker.Disk.Size(away + "/t-0/partition.metadata")
-			s.Must(!ghost, "I32", "the old topic's directory still exists")
+			s.Must(!ghost, checker.FilesMatchTopicID, "the old topic's directory still exists")
 			if s.Failed || !s.StopBroker() {
 				return
 			}
@@ -300,8 +301,8 @@ func recreatedTopic(r *harness.Run) {
 			return
 		}
 		again := s.Topic("t", 2)
-		s.Must(again.ID != old.ID, "I32", "the new topic has the old one's id")
-		s.Must(s.EndOffset(again) == 0, "I32", "a new topic begins with %d records, want 0", s.EndOffset(again))
+		s.Must(again.ID != old.ID, checker.FilesMatchTopicID, "the new topic has the old one's id")
+		s.Must(s.EndOffset(again) == 0, checker.FilesMatchTopicID, "a new topic begins with %d records, want 0", s.EndOffset(again))
 		s.Client("use the old topic id", func(t *task.T, p *client.Plain) {
 			got, err := p.Fetch(t, old, 0, 13, 0, -1)
 			if s.NoError(err, "fetch") {
@@ -314,7 +315,7 @@ func recreatedTopic(r *harness.Run) {
 		})
 		s.FillAll(again)
 		if s.RestartBroker() {
-			s.Must(s.EndOffset(again) == 2, "I32", "after a restart, the new topic has %d records, want 2", s.EndOffset(again))
+			s.Must(s.EndOffset(again) == 2, checker.FilesMatchTopicID, "after a restart, the new topic has %d records, want 2", s.EndOffset(again))
 		}
 	})
 }
@@ -332,11 +333,11 @@ func strays(r *harness.Run) {
 			}
 			for i := range topic.Partitions {
 				_, ok := s.Broker.Disk.Size("/data/" + client.PartitionName(s.HistoryPartition(topic, i)) + "/00000000000000000000.log")
-				s.Must(ok, "I32", "the directory of a live replica is gone")
+				s.Must(ok, checker.FilesMatchTopicID, "the directory of a live replica is gone")
 			}
 			_, ghost := s.Broker.Disk.Size("/data/ghost-0/00000000000000000000.log")
-			s.Must(!ghost, "I32", "the stray directory is still served")
+			s.Must(!ghost, checker.FilesMatchTopicID, "the stray directory is still served")
 		}
-		s.Must(s.EndOffset(topic) == 2, "I32", "a live replica has %d records, want 2", s.EndOffset(topic))
+		s.Must(s.EndOffset(topic) == 2, checker.FilesMatchTopicID, "a live replica has %d records, want 2", s.EndOffset(topic))
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/checker/store"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
@@ -70,7 +71,7 @@ func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) 
 		s.AwaitLeader(topic, follower)
 		s.Start(leader)
 		hw, records := s.HighWatermark(leader, topic, left)
-		s.Must(hw <= left && records == 0, "I5", "node %d serves %d records from offset %d with the high watermark %d, but no other replica has them", leader, records, left, hw)
+		s.Must(hw <= left && records == 0, checker.ReadRecordsStay, "node %d serves %d records from offset %d with the high watermark %d, but no other replica has them", leader, records, left, hw)
 		s.Reconnect()
 		s.AwaitISR(topic, 2)
 	})
@@ -89,12 +90,12 @@ func followerLog(r *harness.Run) {
 		defer func() { done = true }()
 		dir, err := storage.OpenDir(t, storage.Env{RT: rt, Disk: disk.Mount(rt), Rand: rng}, "/f", storage.DirConfig{})
 		if err != nil {
-			r.Failf("scenario", "follower", "%v", err)
+			r.Failf(checker.StepsSucceed, "follower", "%v", err)
 			return
 		}
 		log, err := dir.Create(t, "t", [16]byte{1}, 0, storage.Config{SegmentBytes: 2000, IndexIntervalBytes: 300})
 		if err != nil {
-			r.Failf("scenario", "follower", "%v", err)
+			r.Failf(checker.StepsSucceed, "follower", "%v", err)
 			return
 		}
 		var sent [][]byte
@@ -104,23 +105,23 @@ func followerLog(r *harness.Run) {
 			binary.BigEndian.PutUint64(b, uint64(next))
 			binary.BigEndian.PutUint32(b[12:], 0)
 			if _, err := log.AppendFollower(t, b); err != nil {
-				r.Failf("scenario", "follower", "append at %d: %v", next, err)
+				r.Failf(checker.StepsSucceed, "follower", "append at %d: %v", next, err)
 				return
 			}
 			sent = append(sent, b)
 			next = log.LogEndOffset()
 			again := sent[rng.IntN(len(sent))]
 			if _, err := log.AppendFollower(t, again); !errors.Is(err, storage.ErrUnexpectedOffset) {
-				r.Failf("I11", "follower", "batch %d was appended again to a log that ends at %d: %v", binary.BigEndian.Uint64(again), next, err)
+				r.Failf(checker.OffsetsContiguous, "follower", "batch %d was appended again to a log that ends at %d: %v", binary.BigEndian.Uint64(again), next, err)
 				return
 			}
 		}
 		if err := dir.CloseClean(t, 1); err != nil {
-			r.Failf("scenario", "follower", "%v", err)
+			r.Failf(checker.StepsSucceed, "follower", "%v", err)
 		}
 	})
 	if !r.World.Run(func() bool { return done }, harness.ReadyWithin) {
-		r.Failf("liveness", "follower", "the appends do not end")
+		r.Failf(checker.Liveness, "follower", "the appends do not end")
 		return
 	}
 	p, v := store.Parse("t-0", filesOf(disk, "/f/t-0"))
@@ -142,12 +143,12 @@ func cutAtThePoint(r *harness.Run) {
 		done := false
 		group.Go("cut", func(t *task.T) {
 			if err := rollAtThePoint(t, storage.Env{RT: rt, Disk: mount}, root); err != nil {
-				r.Failf("scenario", root, "%v", err)
+				r.Failf(checker.StepsSucceed, root, "%v", err)
 			}
 			done = true
 		})
 		if !r.World.Run(func() bool { return done }, harness.ReadyWithin) {
-			r.Failf("liveness", root, "the roll does not end")
+			r.Failf(checker.Liveness, root, "the roll does not end")
 			return
 		}
 		disk.PowerLoss()
@@ -155,7 +156,7 @@ func cutAtThePoint(r *harness.Run) {
 		b, _ := disk.ReadFile(root + "/" + checkpoint.RecoveryPointFile)
 		points, err := checkpoint.ParseOffsets(b)
 		if err != nil || len(points) != 1 {
-			r.Failf("scenario", root, "the recovery points are %v, want one: %v", points, err)
+			r.Failf(checker.StepsSucceed, root, "the recovery points are %v, want one: %v", points, err)
 			return
 		}
 		p, _ := store.Parse("t-0", filesOf(disk, root+"/t-0"))
@@ -229,7 +230,7 @@ func (x *lives) live(within time.Duration, fn func(t *task.T, env storage.Env) e
 	done := false
 	task.NewGroup(rt, x.root).Go(x.root, func(t *task.T) {
 		if err := fn(t, storage.Env{RT: rt, Disk: mount}); err != nil && !rt.Dead() {
-			x.Failf("scenario", x.root, "%v", err)
+			x.Failf(checker.StepsSucceed, x.root, "%v", err)
 		}
 		done = true
 	})
@@ -269,10 +270,10 @@ func (x *lives) load(t *task.T, env storage.Env) (*storage.Log, error) {
 		return nil, fmt.Errorf("%d logs were loaded, want 1: %w", len(logs), err)
 	}
 	if err := logs[0].Err(); err != nil {
-		x.Failf("I16", x.root, "an unfinished truncation is reported as damage: %v", err)
+		x.Failf(checker.RecoveryKeepsPrefix, x.root, "an unfinished truncation is reported as damage: %v", err)
 	}
 	if o := logs[0].Offsets(); o.LogStart == o.LogEnd && o.LatestEpoch >= 0 {
-		x.Failf("I12", x.root, "an empty log has epoch %d at offset %d", o.LatestEpoch, o.LogEnd)
+		x.Failf(checker.ValidEpochCache, x.root, "an empty log has epoch %d at offset %d", o.LatestEpoch, o.LogEnd)
 	}
 	return logs[0], nil
 }
