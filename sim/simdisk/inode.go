@@ -90,7 +90,7 @@ func (d *Disk) alloc(zero bool) *block {
 }
 
 func (d *Disk) drop(b *block) {
-	if b != nil {
+	if b != nil && b != filler {
 		d.spare = append(d.spare, b)
 	}
 }
@@ -176,13 +176,15 @@ func (n *inode) touch(d *Disk, i int, whole bool) *sector {
 		s.cur = d.alloc(!whole)
 		d.hold(n, 1)
 	}
+	s.unshare(d)
 	n.dirtyFrom = min(n.dirtyFrom, s.no)
 	return s
 }
 
 // write changes what a reader sees. It returns fewer than len(p) if the disk is full.
 func (n *inode) write(d *Disk, p []byte, off int64) int {
-	start := off
+	start, filled := off, n.appendFiller(d, p, off)
+	p, off = p[filled:], off+int64(filled)
 	i := n.find(off / sectorSize)
 	for len(p) > 0 {
 		no, at := off/sectorSize, off%sectorSize
@@ -371,7 +373,7 @@ func (n *inode) poke(d *Disk, p []byte, off int64, why *Damage) {
 			s.cur = d.alloc(true)
 			d.hold(n, 1)
 		}
-		copy(s.cur[at:], p[:k])
+		copy(s.unshare(d)[at:], p[:k])
 		s.bad = why
 		p, off = p[k:], off+k
 	}

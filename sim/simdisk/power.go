@@ -273,7 +273,7 @@ func (s *sector) tear(d *Disk, n *inode, kept []fileOp) {
 		s.cur = d.alloc(false)
 		d.hold(n, 1)
 	}
-	*s.cur = was
+	*s.unshare(d) = was
 }
 
 // trim drops what lies above the size.
@@ -292,7 +292,7 @@ func (n *inode) trim(d *Disk) {
 	if i > 0 {
 		s := &n.sectors[i-1]
 		if end := n.size - s.no*sectorSize; end < sectorSize && s.cur != nil {
-			clear(s.cur[end:])
+			clear(s.unshare(d)[end:])
 		}
 	}
 	for i := range n.sectors {

@@ -1,0 +1,34 @@
+package simdisk
+
+import (
+	"bytes"
+	"slices"
+)
+
+// filler is the content of a log directory's ballast, which is most of what a short run writes. Sectors
+// that are appended with it share this block until they change. They take space like any others.
+var filler = (*block)(bytes.Repeat([]byte{0xb5}, sectorSize))
+
+// appendFiller stores the sectors of filler at the start of p, if off is past the last stored sector.
+// It returns their size in bytes.
+func (n *inode) appendFiller(d *Disk, p []byte, off int64) (size int) {
+	no := off / sectorSize
+	if off%sectorSize != 0 || n.find(no) < len(n.sectors) {
+		return 0
+	}
+	for ; bytes.HasPrefix(p[size:], filler[:]) && (d.used+1)*sectorSize <= d.byteLimit(); no, size = no+1, size+sectorSize {
+		n.sectors = append(slices.Grow(n.sectors, (len(p)-size)/sectorSize), sector{no: no, cur: filler, dirty: true})
+		n.dirtyFrom = min(n.dirtyFrom, no)
+		d.hold(n, 1)
+	}
+	return size
+}
+
+// unshare returns the sector's current block, which the caller may change.
+func (s *sector) unshare(d *Disk) *block {
+	if s.cur == filler {
+		s.cur = d.alloc(false)
+		*s.cur = *filler
+	}
+	return s.cur
+}
