@@ -31,7 +31,7 @@ const (
 	tieredSuffix = "-tiered"
 )
 
-var randomScenarios = []Scenario{
+var randomScenarios = slices.Concat([]Scenario{
 	{Name: Swarm, Doc: "random settings, workloads and faults on a single broker", Run: random.Single},
 	{Name: Cluster, Doc: "random settings, workloads and faults on three to seven nodes", Run: random.Cluster},
 	{Name: ClusterOfThree, Doc: "random settings, workloads and faults on three nodes", Run: random.ClusterOfThree},
@@ -39,7 +39,8 @@ var randomScenarios = []Scenario{
 	{Name: Contract, Doc: "applications with realistic clients, under the faults that the contract covers", Run: random.Contract},
 	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},
 	{Name: Cluster + tieredSuffix, Doc: "a cluster that always has tiered storage", Run: random.Tiered(random.Cluster)},
-}
+	{Name: "mishaps", Doc: "nodes get empty directories, old copies, or copies of a running node's", Run: mishap.Random},
+}, random.Profiles())
 
 // All lists the scenarios, the random ones first.
 func All() []Scenario {

@@ -44,7 +44,9 @@ func (p *process) sleep(t *task.T, lo, hi time.Duration) {
 
 func (p *process) oneIn(n int) bool { return p.rng.IntN(n) == 0 }
 
-func (p *process) anyPartition() libclient.Partition { return p.partitions[p.rng.IntN(len(p.partitions))] }
+func (p *process) anyPartition() libclient.Partition {
+	return p.partitions[p.rng.IntN(len(p.partitions))]
+}
 
 // send sends a burst of batches. In the last round, each partition gets one.
 func (p *process) send(t *task.T, producer *libclient.Producer, last bool) {

@@ -3,7 +3,6 @@ package check
 import (
 	"seedlog/scenarios/internal/disaster"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/mishap"
 )
 
 // All returns new instances of the checks of every random run.
@@ -20,6 +19,5 @@ func All() []harness.Check {
 		promises{},
 		restores{}, // last: these need a run that has passed
 		new(disaster.Check),
-		mishap.Check{},
 	}
 }

@@ -26,14 +26,14 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// restores checks I41 after half of the tiered runs. It restores a single node from a copy of the bucket,
+// restores checks I41 after a run of its profile. It restores a single node from a copy of the bucket,
 // in a world of its own, and reads every remote record from it.
 type restores struct{}
 
 func (restores) Start(*harness.Run) {}
 
 func (restores) Verify(r *harness.Run) {
-	if r.Tiers == nil || r.Rand("restore").IntN(2) == 0 || r.Aborted() || !r.Verdict.OK() {
+	if !r.Profile.Has(harness.Restore) || r.Aborted() || !r.Verdict.OK() {
 		return
 	}
 	logs := liveRemoteLogs(r)

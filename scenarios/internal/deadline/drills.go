@@ -23,21 +23,21 @@ const (
 )
 
 // Drill causes one failure among nodes that are otherwise calm, and bounds their reaction. It takes
-// part in some runs, after the faults have ended. It leaves the nodes serving and in sync.
+// part in some profiles, after the faults have ended. It leaves the nodes serving and in sync.
 func Drill(r *harness.Run) {
 	d := drill{r, r.Rand("drill")}
 	switch {
-	case r.Aborted():
+	case r.Aborted() || r.Profile == nil || !r.Profile.Draws(d.rng, harness.Drills, 1):
 	case r.Cluster == nil:
-		if d.drawn(3) && d.settle() {
+		if d.drawn(1) && d.settle() {
 			d.idleConnection()
 		}
 	case len(r.Servers) < 3:
-	case d.drawn(8):
+	case d.drawn(3):
 		d.failover()
-	case d.drawn(16) && d.settle():
+	case d.drawn(4) && d.settle():
 		d.laggingFollower()
-	case d.drawn(4):
+	case d.drawn(1):
 		d.partialFailure()
 	}
 }

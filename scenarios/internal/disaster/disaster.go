@@ -1,5 +1,5 @@
-// Package disaster follows "Recover the quorum" of docs/quorum-recovery.md after a third of the cluster
-// runs, and checks I42.
+// Package disaster follows "Recover the quorum" of docs/quorum-recovery.md after a run of its
+// profile, and checks I42.
 //
 // While the faults go on, it picks a majority of the voters as lost, and copies the disks of the other
 // nodes, at once or one after the other. The run continues, so the lost nodes end up with a long suffix
@@ -53,10 +53,10 @@ type bucket struct {
 // Start implements harness.Check.
 func (c *Check) Start(r *harness.Run) {
 	rng := r.Rand("disaster")
-	if rng.IntN(3) > 0 {
+	if !r.Profile.Has(harness.QuorumRecovery) {
 		return
 	}
-	c.r, c.rng, c.strikesAt, c.moved, c.newerBucket = r, rng, 1+rng.IntN(250), rng.IntN(3) == 0, rng.IntN(2) == 0
+	c.r, c.rng, c.strikesAt, c.moved, c.newerBucket = r, rng, 1+rng.IntN(120), rng.IntN(3) == 0, rng.IntN(2) == 0
 	r.Observe(func(*harness.Server, event.Event) {
 		if len(r.Servers) > 1 && r.Rec.Ops() >= c.strikesAt {
 			c.copyDisks(r.Rec.Ops())

@@ -48,16 +48,18 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	if r.Focus != "" {
 		sparse *= 2
 	}
-	for _, k := range catalog() {
-		if !k.fault.Applies(r) {
-			continue
-		}
+	kinds := slices.DeleteFunc(catalog(), func(k kind) bool { return !k.fault.Applies(r) })
+	dense := drawDense(r, rng, kinds)
+	for _, k := range kinds {
 		c := &class{kind: k}
 		odds := sparse
 		if k.often {
 			odds = 2
 		}
 		on, mean := rng.IntN(odds) == 0, harness.LogUniform(rng, 300*time.Millisecond, 6*time.Second)
+		if r.Profile != nil {
+			on, mean = slices.Contains(dense, k.name), harness.LogUniform(rng, 500*time.Millisecond, 3*time.Second)
+		}
 		if !on && !c.always && c.name != r.Focus {
 			continue
 		}
@@ -65,12 +67,34 @@ func NewPlan(r *harness.Run, rng *rand.Rand) *Plan {
 		p.classes = append(p.classes, c)
 		r.EnableFault(c.name)
 	}
-	if rng.IntN(sparse) < 4 {
+	if r.Profile.Draws(rng, harness.DiskErrors, 1) && (r.Profile != nil || rng.IntN(sparse) < 4) {
 		p.drawDiskRates(rng)
 	}
 	p.sites = drawSiteFaults(p)
 	r.Prompt = r.Prompt && !p.Has("pause") && !p.Has("no-descriptors")
 	return p
+}
+
+// drawDense draws up to four of the profile's faults, and in a quarter of the runs one of any kind.
+func drawDense(r *harness.Run, rng *rand.Rand, kinds []kind) (names []string) {
+	if r.Profile == nil {
+		return nil
+	}
+	var own []string
+	for _, name := range r.Profile.Faults {
+		if named := func(k kind) bool { return k.name == name }; slices.ContainsFunc(kinds, named) {
+			own = append(own, name)
+		} else if !slices.ContainsFunc(catalog(), named) {
+			panic("the profile names the unknown fault " + name)
+		}
+	}
+	for range 1 + rng.IntN(4) {
+		names = append(names, own[rng.IntN(len(own))])
+	}
+	if rng.IntN(4) == 0 {
+		names = append(names, kinds[rng.IntN(len(kinds))].name)
+	}
+	return names
 }
 
 func (p *Plan) String() string {

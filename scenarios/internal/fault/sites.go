@@ -54,7 +54,7 @@ type sitePlan struct {
 // drawSiteFaults returns nil in three runs of four.
 func drawSiteFaults(p *Plan) *siteFaults {
 	rng := p.Run.Rand("call sites")
-	if rng.IntN(4) > 0 {
+	if !p.Run.Profile.Draws(rng, harness.SiteFaults, 4) {
 		return nil
 	}
 	f := &siteFaults{p: p, odds: int(harness.LogUniform[int64](rng, 12, 96)), salt: rng.Uint64(), sites: make(map[site]*sitePlan)}

@@ -192,10 +192,8 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	r.safetyStart = r.World.Now()
 	extended := r.startWindows()
 	start()
-	// A cluster that is mostly down or retrying does little that is new, so simulated time and the
-	// number of events end the phase, too.
-	lastEvent := r.World.Trace.Count() + 400*uint64(max(r.Ops, 500))
-	red, limit := r.Options.Reduction, max(20*time.Second, time.Duration(r.Ops)*40*time.Millisecond)
+	limit, events := r.safetyLimits()
+	red, lastEvent := r.Options.Reduction, r.World.Trace.Count()+events
 	if red != nil {
 		limit = red.Length
 	} else if branches := r.Branches(); len(branches) > 0 {

@@ -48,6 +48,7 @@ type Run struct {
 	Ops    int
 
 	Options Options
+	Profile *Profile
 	// Settings are the broker settings that all nodes share.
 	Settings map[string]string
 	// Choices is the stream from which a random scenario draws its setup.
@@ -261,7 +262,7 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	if r.SASL != nil {
 		e.Net = r.SASL.As(iface, ClientUser)
 	}
-	if r.Focus != "" && !r.Stopping {
+	if r.Focus != "" && r.Profile == nil && !r.Stopping {
 		e.Pace = 300 * time.Millisecond
 	}
 	return e, group

@@ -312,7 +312,7 @@ func (r *Run) StopCleanly() bool {
 // has gone may still be on its way to the controller.
 func (r *Run) awaitQuiet() {
 	quiet := 2 * time.Second
-	if r.Rand("quiet").IntN(16) == 0 {
+	if r.Profile.Draws(r.Rand("quiet"), LongCalm, 16) {
 		quiet = 30 * time.Second // slow timers get their turn, too
 	}
 	changes := func() int64 { return r.World.Probes()["log-created"] + r.World.Probes()["log-deleted"] }

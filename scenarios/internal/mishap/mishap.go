@@ -14,18 +14,11 @@ var Scenarios = []harness.Scenario{
 	{Name: "cloned-node", Doc: "invariant I35: the copy of a running node exits, and changes no metadata", Run: inWorld(clonedNode)},
 }
 
-// Check adds a mishap to a tenth of the random cluster runs.
-type Check struct{}
-
-// Start implements harness.Check.
-func (Check) Start(*harness.Run) {}
-
-// Verify implements harness.Check.
-func (Check) Verify(r *harness.Run) {
-	if rng := r.Rand("mishaps"); len(r.Servers) > 1 && !r.Aborted() && r.Verdict.OK() && rng.IntN(10) == 0 {
-		s := Scenarios[rng.IntN(len(Scenarios))]
-		r.EnableFault(s.Name)
-		r.CountFault(s.Name, true)
-		s.Run(r)
-	}
+// Random runs the mishap that the seed chooses.
+func Random(r *harness.Run) {
+	s := Scenarios[r.Rand("mishaps").IntN(len(Scenarios))]
+	r.Description = s.Name
+	r.EnableFault(s.Name)
+	r.CountFault(s.Name, true)
+	s.Run(r)
 }

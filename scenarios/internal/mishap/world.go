@@ -50,7 +50,7 @@ type machine struct {
 func inWorld(mishap func(*world)) func(*harness.Run) {
 	return func(r *harness.Run) {
 		rng := r.Rand("mishap")
-		w := &world{World: sim.New(rng.Uint64(), sched.Calm(), simnet.Calm(), nil), rng: rng, voters: 3, static: rng.IntN(2) == 0}
+		w := &world{World: sim.New(rng.Uint64(), sched.Calm(), simnet.Calm(), r.World.Trace), rng: rng, voters: 3, static: rng.IntN(2) == 0}
 		defer w.Close()
 		mishap(w)
 		if f := w.Failure(); f != nil {

@@ -16,7 +16,7 @@ import (
 func Cluster(r *harness.Run) {
 	rng := r.Rand("cluster")
 	sh := drawShape(rng)
-	mix(&sh, r.Rand("builds"))
+	drawBuilds(r, &sh)
 	exploreCluster(r, rng, sh)
 }
 
@@ -75,19 +75,23 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 		}
 	}
 	delete(r.Settings, "connections.max.idle.ms")
-	heartbeat := harness.LogUniform[int64](rng, 100, 1000)
+	slowest := int64(1000)
+	if r.Profile != nil && !r.Profile.Has(harness.Drills) { // a short run must outlast several timeouts
+		slowest = 300
+	}
+	heartbeat := harness.LogUniform(rng, 100, slowest)
 	r.Set("broker.heartbeat.interval.ms", strconv.FormatInt(heartbeat, 10))
 	r.Set("fast.failover.enable", strconv.FormatBool(r.Rand("fast failover").IntN(3) > 0))
 	r.Set("broker.session.timeout.ms", strconv.FormatInt(heartbeat*(3+rng.Int64N(6)), 10))
-	set(1, "replica.lag.time.max.ms", 500, 10_000)
+	set(1, "replica.lag.time.max.ms", 500, 10*slowest)
 	set(1, "replica.fetch.wait.max.ms", 50, 500)
 	set(2, "replica.fetch.backoff.ms", 10, 500)
 	set(2, "replica.fetch.min.bytes", 1, 1)
 	set(2, "replica.fetch.max.bytes", 100, 1<<20)
 	set(2, "replica.fetch.response.max.bytes", 1000, 10<<20)
 	set(2, "num.replica.fetchers", 1, 3)
-	set(1, "controller.quorum.election.timeout.ms", 100, 1000)
-	set(1, "controller.quorum.fetch.timeout.ms", 300, 2000)
+	set(1, "controller.quorum.election.timeout.ms", 100, slowest)
+	set(1, "controller.quorum.fetch.timeout.ms", 300, 1000+slowest)
 	set(2, "controller.quorum.election.backoff.max.ms", 20, 1000)
 	set(2, "controller.quorum.append.linger.ms", 1, 25)
 	set(2, "controller.quorum.request.timeout.ms", 300, 2000)
@@ -127,7 +131,7 @@ func known(name string) bool {
 
 // createClusterTopics makes topics of all replication factors.
 func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool {
-	topics, partitions := drawWidth(rng, 3)
+	topics, partitions := drawWidth(r, rng, 3)
 	for i := range topics {
 		topic := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(partitions), Replication: 3, MinInsync: 1 + rng.IntN(2)}
 		if rng.IntN(6) == 0 {
@@ -184,10 +188,11 @@ func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool 
 	return true
 }
 
-// mix draws in a third of the runs which nodes are older builds. It has a stream of its own and
+// drawBuilds draws in a third of the runs which nodes are older builds. It has a stream of its own and
 // shifts no other draw. All of them serve what the cluster begins with.
-func mix(sh *harness.Shape, rng *rand.Rand) {
-	if rng.IntN(3) > 0 {
+func drawBuilds(r *harness.Run, sh *harness.Shape) {
+	rng := r.Rand("builds")
+	if !r.Profile.Draws(rng, harness.MixedBuilds, 3) {
 		return
 	}
 	oldest := harness.Build{MetadataVersion: meta.MetadataVersion39IV0}

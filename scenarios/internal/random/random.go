@@ -57,9 +57,12 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 
 // drawWidth draws the number of topics and the most partitions of each. Half of the runs put all
 // traffic and all faults on one or two partitions.
-func drawWidth(rng *rand.Rand, mostTopics int) (topics int, partitions int32) {
+func drawWidth(r *harness.Run, rng *rand.Rand, mostTopics int) (topics int, partitions int32) {
 	if rng.IntN(2) == 0 {
 		return 1, 2
+	}
+	if r.Profile != nil {
+		return 1 + rng.IntN(2), 2
 	}
 	return 1 + rng.IntN(mostTopics), 6
 }

@@ -13,8 +13,9 @@ import (
 )
 
 // Single is the random scenario of a single broker.
-func Single(r *harness.Run) {
-	rng := r.Rand("swarm")
+func Single(r *harness.Run) { exploreSingle(r, r.Rand("swarm")) }
+
+func exploreSingle(r *harness.Run, rng *rand.Rand) {
 	drawKnobs(r, rng)
 	explore(r, rng, func() bool {
 		r.AddBroker(simdisk.Config{}, sched.ClockParams{SkewMs: rng.Int64N(2000) - 1000, DriftPPM: rng.Int64N(400) - 200})
@@ -33,7 +34,7 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 			r.Set(name, strconv.FormatInt(v, 10))
 		}
 	}
-	if rng.IntN(4) == 0 {
+	if r.Profile.Draws(rng, harness.SeveralDirs, 4) {
 		// With three, a replica can move between two directories that the node can run without.
 		r.Set("log.dirs", []string{"/data,/more", "/data,/more,/third"}[r.Rand("log directories").IntN(2)])
 	}
@@ -90,7 +91,7 @@ func knobText(r *harness.Run) string {
 
 // createTopics makes one to four topics with drawn settings, and remembers them.
 func createTopics(r *harness.Run, rng *rand.Rand) bool {
-	topics, partitions := drawWidth(rng, 4)
+	topics, partitions := drawWidth(r, rng, 4)
 	for i := range topics {
 		topic := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(partitions)}
 		var configs [][2]string

@@ -4,7 +4,7 @@ import "seedlog/scenarios/internal/harness"
 
 // drawTiers enables tiered storage in a quarter of the runs.
 func drawTiers(r *harness.Run) {
-	if rng := r.Rand("tiering"); rng.IntN(4) == 0 || r.Tiers != nil {
+	if rng := r.Rand("tiering"); r.Profile.Draws(rng, harness.Tiering, 4) || r.Tiers != nil {
 		r.Tiers = &harness.Tiers{Rand: rng, Alone: rng.IntN(3) == 0}
 	}
 }

@@ -14,7 +14,7 @@ func (*autoJoin) Configure(*harness.Run) {}
 
 func (w *autoJoin) Setup(r *harness.Run, _ *Clients) {
 	rng := r.Rand("auto join")
-	if r.Cluster == nil || rng.IntN(2) == 0 {
+	if r.Cluster == nil || !r.Profile.Draws(rng, harness.AutoJoin, 2) {
 		return
 	}
 	for _, s := range r.Servers {

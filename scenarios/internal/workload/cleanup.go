@@ -33,7 +33,7 @@ func (w *cleanup) draw(lo, hi int64) int64 { return harness.LogUniform(w.rng, lo
 
 func (w *cleanup) Configure(r *harness.Run) {
 	rng := r.Rand("cleanup")
-	if rng.IntN(2) == 0 {
+	if !r.Profile.Draws(rng, harness.Cleanup, 2) {
 		return
 	}
 	w.rng = rng

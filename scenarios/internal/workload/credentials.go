@@ -52,7 +52,7 @@ type credentialChange struct {
 
 func (w *credentials) Configure(r *harness.Run) {
 	rng := r.Rand("sasl")
-	if rng.IntN(4) > 0 {
+	if !r.Profile.Draws(rng, harness.Security, 4) {
 		return
 	}
 	names := []string{sasl.ScramSHA256, sasl.ScramSHA512, sasl.Plain, sasl.Plain}

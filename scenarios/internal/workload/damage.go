@@ -55,7 +55,7 @@ const (
 )
 
 func (d *damage) Configure(r *harness.Run) {
-	if rng := r.Rand("damage"); rng.IntN(3) == 0 {
+	if rng := r.Rand("damage"); r.Profile.Draws(rng, harness.Damage, 3) {
 		d.r, d.rng, d.unloaded = r, rng, map[string]bool{}
 		r.Set("log.scrub.interval.ms", fmt.Sprint(harness.LogUniform[int64](rng, 2000, 30_000)))
 	}

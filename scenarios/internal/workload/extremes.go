@@ -16,7 +16,7 @@ import (
 // a compacted or tiered one may begin with gaps of billions of offsets.
 func drawExtremes(r *harness.Run, c *Clients) {
 	rng := r.Rand("extremes")
-	if rng.IntN(4) > 0 {
+	if !r.Profile.Draws(rng, harness.Extremes, 4) {
 		return
 	}
 	topic := &client.Topic{

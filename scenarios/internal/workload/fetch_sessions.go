@@ -29,7 +29,7 @@ func (*fetchSessions) Configure(*harness.Run) {}
 
 func (w *fetchSessions) Setup(r *harness.Run, c *Clients) {
 	rng := r.Rand("fetch sessions")
-	if rng.IntN(3) > 0 {
+	if !r.Profile.Draws(rng, harness.FetchSessions, 3) {
 		return
 	}
 	for _, server := range r.Servers {

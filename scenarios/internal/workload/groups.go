@@ -27,7 +27,7 @@ type mixedGroups struct {
 
 func (w *mixedGroups) Configure(r *harness.Run) {
 	rng := r.Rand("mixed groups")
-	if rng.IntN(3) > 0 {
+	if !r.Profile.Draws(rng, harness.Groups, 3) {
 		return
 	}
 	w.rng = rng

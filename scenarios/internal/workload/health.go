@@ -18,7 +18,7 @@ import (
 // requireNothingStuck checks that healed nodes stop reporting failures. Some runs first wait until a failure
 // that has only just begun would show.
 func requireNothingStuck(r *harness.Run) {
-	if r.Rand("stuck").IntN(8) == 0 {
+	if r.Profile.Draws(r.Rand("stuck"), harness.LongCalm, 8) {
 		r.World.Run(r.Aborted, 20*time.Second)
 	}
 	if r.Aborted() {

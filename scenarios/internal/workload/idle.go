@@ -23,7 +23,7 @@ const idleCheckInterval = 2 * time.Second
 
 func (w *longIdle) Configure(r *harness.Run) {
 	rng := r.Rand("long idle")
-	if rng.IntN(8) > 0 {
+	if !r.Profile.Draws(rng, harness.LongIdle, 8) {
 		return
 	}
 	w.rng = rng

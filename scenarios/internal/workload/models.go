@@ -15,8 +15,8 @@ import (
 )
 
 // addModel adds a client of package model to one run in three, and reports whether it did.
-func addModel(r *harness.Run, c *Clients, name string, run func(*model.Client)) bool {
-	if r.Rand(name).IntN(3) > 0 {
+func addModel(r *harness.Run, c *Clients, f harness.Feature, name string, run func(*model.Client)) bool {
+	if !r.Profile.Draws(r.Rand(name), f, 3) {
 		return false
 	}
 	addModelClient(r, c, name, run)
@@ -34,13 +34,13 @@ func drawModels(r *harness.Run, c *Clients) {
 	if len(topics) == 0 {
 		return
 	}
-	addModel(r, c, "read-model", func(m *model.Client) { m.CheckReads(topics) })
-	addModel(r, c, "group-model", func(m *model.Client) { m.CheckGroups(topics[0].Name) })
-	addModel(r, c, "administrator", func(m *model.Client) { m.Administer(topics) })
-	addModel(r, c, "recreator", func(m *model.Client) { m.CheckRecreation("recreated") })
-	addModel(r, c, "topic-model", func(m *model.Client) { m.CheckTopicChanges("changed") })
+	addModel(r, c, harness.ReadModel, "read-model", func(m *model.Client) { m.CheckReads(topics) })
+	addModel(r, c, harness.GroupModel, "group-model", func(m *model.Client) { m.CheckGroups(topics[0].Name) })
+	addModel(r, c, harness.AdminModels, "administrator", func(m *model.Client) { m.Administer(topics) })
+	addModel(r, c, harness.AdminModels, "recreator", func(m *model.Client) { m.CheckRecreation("recreated") })
+	addModel(r, c, harness.AdminModels, "topic-model", func(m *model.Client) { m.CheckTopicChanges("changed") })
 	topic := &client.Topic{Name: "aged", Partitions: 1, Replication: int16(min(3, len(r.Servers))), MaxBatchBytes: 600}
-	if addModel(r, c, "write-model", func(m *model.Client) { m.CheckWrites(topic) }) {
+	if addModel(r, c, harness.WriteModel, "write-model", func(m *model.Client) { m.CheckWrites(topic) }) {
 		createAged(r, topic)
 	}
 }

@@ -29,7 +29,7 @@ type moves struct {
 
 func (w *moves) setup(r *harness.Run, c *Clients) {
 	rng := r.Rand("planned moves")
-	if len(r.Servers) < 2 || len(r.Topics) == 0 || rng.IntN(3) > 0 {
+	if len(r.Servers) < 2 || len(r.Topics) == 0 || !r.Profile.Draws(rng, harness.PlannedMoves, 3) {
 		return
 	}
 	for _, topic := range r.Topics { // a single replica becomes two while it moves

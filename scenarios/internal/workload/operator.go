@@ -10,6 +10,9 @@ import (
 )
 
 func drawOperators(r *harness.Run, c *Clients) {
+	if !r.Profile.Draws(r.Rand("operators"), harness.Operators, 1) {
+		return
+	}
 	if r.Cluster != nil {
 		c.AddOperators(r.Choices, r)
 	} else {
@@ -27,9 +30,9 @@ func (w *Clients) AddOperators(rng *rand.Rand, r *harness.Run) {
 
 // drawOperator adds a client that elects leaders, reassigns partitions and changes voters.
 func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
-	if rng.IntN(3) > 0 || r.Cluster.Voting != harness.FixedVoters {
+	if rng.IntN(3) > 0 || r.Profile != nil || r.Cluster.Voting != harness.FixedVoters {
 		e, group := r.Env(5 * time.Second)
-		o := &client.Operator{Env: e, Topics: r.Topics, Ops: 5 + rng.IntN(30), Pace: harness.LogUniform(rng, 100*time.Millisecond, 4*time.Second)}
+		o := &client.Operator{Env: e, Topics: r.Topics, Ops: 5 + rng.IntN(30), Pace: r.Pace(rng, 100*time.Millisecond, 4*time.Second)}
 		for _, s := range r.Servers {
 			o.Brokers = append(o.Brokers, s.ID)
 			if r.Cluster.Dynamic && r.Cluster.Voting != harness.FixedVoters && (s.Voter || r.Cluster.Voting == harness.ChangingVoters) {
@@ -51,7 +54,7 @@ func drawRaise(r *harness.Run, w *Clients) {
 	}
 	e, group := r.Env(5 * time.Second)
 	o := &client.Operator{Env: e, Features: []client.Feature{{Name: meta.KRaftVersionFeature, Min: 1, Max: 1}}, FeaturesOnly: true,
-		Ops: 1 + rng.IntN(8), Pace: harness.LogUniform(rng, 200*time.Millisecond, 10*time.Second), Did: r.CountFault}
+		Ops: 1 + rng.IntN(8), Pace: r.Pace(rng, 200*time.Millisecond, 10*time.Second), Did: r.CountFault}
 	w.Add(group, "raiser", o.Run)
 }
 
@@ -62,7 +65,7 @@ func drawUpgrader(r *harness.Run, w *Clients) {
 	}
 	rng := r.Rand("upgrader's work")
 	e, group := r.Env(5 * time.Second)
-	o := &client.Operator{Env: e, Features: r.Cluster.Features, FeaturesOnly: true, Ops: 5 + rng.IntN(20), Pace: harness.LogUniform(rng, 200*time.Millisecond, 3*time.Second), Did: r.CountFault}
+	o := &client.Operator{Env: e, Features: r.Cluster.Features, FeaturesOnly: true, Ops: 5 + rng.IntN(20), Pace: r.Pace(rng, 200*time.Millisecond, 3*time.Second), Did: r.CountFault}
 	w.Add(group, "upgrader", o.Run)
 }
 
@@ -76,7 +79,7 @@ func drawDirMoves(r *harness.Run, w *Clients) {
 		r.Focus = "unreadable-dir"
 	}
 	e, group := r.Env(5 * time.Second)
-	m := &client.DirMover{Env: e, Topics: r.Topics, Dirs: dirs, Ops: 10 + rng.IntN(60), Pace: harness.LogUniform(rng, 50*time.Millisecond, 2*time.Second), Did: r.CountFault}
+	m := &client.DirMover{Env: e, Topics: r.Topics, Dirs: dirs, Ops: 10 + rng.IntN(60), Pace: r.Pace(rng, 50*time.Millisecond, 2*time.Second), Did: r.CountFault}
 	for _, s := range r.Servers {
 		m.Brokers = append(m.Brokers, s.Addr())
 	}

@@ -11,7 +11,7 @@ import (
 	"seedlog/scenarios/internal/procedure"
 )
 
-// procedures adds an operator who follows one of the manual's procedures, to two runs of five.
+// procedures adds an operator who follows one of the manual's procedures, to half of the runs.
 type procedures struct {
 	rng *rand.Rand // nil if the run has none
 	// These are configured earlier, and rule some procedures out.
@@ -24,7 +24,7 @@ type procedures struct {
 
 func (w *procedures) Configure(r *harness.Run) {
 	rng := r.Rand("procedures")
-	if rng.IntN(5) >= 2 {
+	if !r.Profile.Draws(rng, harness.Procedures, 2) {
 		return
 	}
 	w.rng = rng

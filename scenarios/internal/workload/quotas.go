@@ -32,7 +32,7 @@ type quotas struct{ r *harness.Run }
 func (*quotas) Configure(*harness.Run) {}
 
 func (w *quotas) Setup(r *harness.Run, c *Clients) {
-	if r.Rand("quotas").IntN(4) > 0 || len(r.Topics) == 0 {
+	if !r.Profile.Draws(r.Rand("quotas"), harness.Quotas, 4) || len(r.Topics) == 0 {
 		return
 	}
 	w.r = r

@@ -11,7 +11,7 @@ import (
 type repetitions struct{ capture *repeater.Capture }
 
 func (w *repetitions) Configure(r *harness.Run) {
-	if r.Rand("repeater").IntN(3) == 0 {
+	if r.Profile.Draws(r.Rand("repeater"), harness.Repeater, 3) {
 		w.capture = repeater.NewCapture(r)
 	}
 }

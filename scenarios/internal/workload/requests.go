@@ -16,7 +16,7 @@ func repeat(r *harness.Run, c *Clients, text string, times int, op func(t *task.
 	c.Add(group, text, func(t *task.T) {
 		for ; times > 0 && !e.Enough(); times-- {
 			op(t, &e, r.Servers[e.Rand.IntN(len(r.Servers))].Addr())
-			t.Sleep(t.Now().Add(harness.LogUniform(e.Rand, 50*time.Millisecond, 4*time.Second)))
+			t.Sleep(t.Now().Add(r.Pace(e.Rand, 50*time.Millisecond, 4*time.Second)))
 		}
 	})
 }

@@ -32,7 +32,7 @@ type shareState struct {
 
 func (w *shareState) Configure(r *harness.Run) {
 	rng := r.Rand("share-state")
-	if rng.IntN(8) > 0 {
+	if !r.Profile.Draws(rng, harness.ShareState, 8) {
 		return
 	}
 	w.rng = rng

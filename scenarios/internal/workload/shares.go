@@ -41,7 +41,7 @@ type shares struct {
 
 func (w *shares) Configure(r *harness.Run) {
 	rng := r.Rand("shares")
-	if rng.IntN(5) > 0 {
+	if !r.Profile.Draws(rng, harness.Shares, 5) {
 		return
 	}
 	w.rng, w.lateLetters = rng, r.Rand("dead letters").IntN(3) > 0
@@ -77,7 +77,7 @@ func (w *shares) Setup(r *harness.Run, c *Clients) {
 	}
 	for range 2 + w.rng.IntN(3) {
 		e, tasks := r.Env(harness.LogUniform(w.rng, time.Second, 8*time.Second))
-		m := w.member(e)
+		m := w.member(r, e)
 		c.Add(tasks, fmt.Sprintf("share-member trouble=1/%d", m.TroubleOdds), m.Run)
 	}
 }
@@ -98,10 +98,10 @@ func (w *shares) addOperator(r *harness.Run, c *Clients) {
 	})
 }
 
-func (w *shares) member(e client.Env) *shareclient.Member {
+func (w *shares) member(r *harness.Run, e client.Env) *shareclient.Member {
 	return &shareclient.Member{
 		Env: e, Group: &w.group, TroubleOdds: int(harness.LogUniform[int64](w.rng, 2, 40)), PoisonOdds: 53,
-		Think: harness.LogUniform(w.rng, 20*time.Millisecond, time.Second),
+		Think: r.Pace(w.rng, 20*time.Millisecond, time.Second),
 	}
 }
 
@@ -189,5 +189,5 @@ func (w *shares) Check(r *harness.Run) {
 		eventually(r, "liveness", enableDeadLetters)
 	}
 	w.drainedFrom = int64(r.Rec.Now())
-	r.Do("final share member", 5*drainWithin, func(t *task.T, e *client.Env) { w.member(*e).Drain(t, drainWithin) })
+	r.Do("final share member", 5*drainWithin, func(t *task.T, e *client.Env) { w.member(r, *e).Drain(t, drainWithin) })
 }

@@ -37,7 +37,7 @@ type slowClients struct {
 
 func (w *slowClients) Configure(r *harness.Run) {
 	rng := r.Rand("slow clients")
-	if rng.IntN(5) > 0 {
+	if !r.Profile.Draws(rng, harness.SlowClients, 5) {
 		return
 	}
 	w.r, w.memory, w.floods = r, harness.LogUniform[int64](rng, 32<<10, 512<<10), rng.IntN(3) == 0

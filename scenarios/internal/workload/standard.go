@@ -16,7 +16,7 @@ func drawStandard(r *harness.Run, c *Clients) {
 	// In most runs all clients are slow. The operations then span more faults, and partitions
 	// are often idle, so that no later request makes up for a missed wake-up.
 	rng := r.Rand("standard clients")
-	slow := rng.IntN(4) > 0
+	slow := rng.IntN(4) > 0 || r.Profile != nil && r.Cluster != nil
 	env := func(timeout time.Duration) (client.Env, *task.Group) {
 		e, group := r.Env(timeout)
 		if slow {
@@ -32,12 +32,20 @@ func drawStandard(r *harness.Run, c *Clients) {
 			r.Rec.GroupEmptied(e.Group)
 		}
 	})
-	c.AddStandard(r.Choices, r.Topics, env, func(*client.Producer) {})
+	c.addStandard(r.Choices, r.Profile, r.Topics, env, func(*client.Producer) {})
 }
 
 // AddStandard adds producers, consumers, group members, admin clients and misbehaving clients
 // for the topics. also may change each producer.
 func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surroundings, also func(*client.Producer)) {
+	w.addStandard(rng, nil, topics, env, also)
+}
+
+func (w *Clients) addStandard(rng *rand.Rand, profile *harness.Profile, topics []*client.Topic, env Surroundings, also func(*client.Producer)) {
+	producers, consumers := 0, 0
+	if profile.Draws(rng, harness.Traffic, 1) {
+		producers, consumers = 1+rng.IntN(4), 1+rng.IntN(3)
+	}
 	// Some clients rest between operations, so that time passes for faults and time-outs.
 	unpaced := env
 	env = func(timeout time.Duration) (client.Env, *task.Group) {
@@ -48,7 +56,7 @@ func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surrou
 		return e, group
 	}
 	timeout := func() time.Duration { return harness.LogUniform(rng, 300*time.Millisecond, 10*time.Second) }
-	for range 1 + rng.IntN(4) {
+	for range producers {
 		e, group := env(timeout())
 		p := &client.Producer{
 			Env: e, Topics: topics, Version: int16(3 + rng.IntN(11)), Acks: -1, Idempotent: rng.IntN(3) > 0,
@@ -63,7 +71,7 @@ func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surrou
 		also(p)
 		w.Add(group, fmt.Sprintf("producer v%d acks=%d idempotent=%v codec=%d depth=%d", p.Version, p.Acks, p.Idempotent, p.Codec, p.Depth), p.Run)
 	}
-	for range 1 + rng.IntN(3) {
+	for range consumers {
 		e, group := env(timeout())
 		c := &client.Consumer{
 			Env: e, Topics: topics, Version: int16(4 + rng.IntN(15)), MaxWait: harness.LogUniform(rng, time.Millisecond, 2*time.Second),
@@ -72,7 +80,7 @@ func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surrou
 		}
 		w.Add(group, fmt.Sprintf("consumer v%d", c.Version), c.Run)
 	}
-	if rng.IntN(2) == 0 {
+	if profile.Draws(rng, harness.Members, 2) {
 		session := harness.LogUniform(rng, 400*time.Millisecond, 10*time.Second)
 		for i := range 1 + rng.IntN(3) {
 			e, group := env(timeout())
@@ -83,17 +91,17 @@ func (w *Clients) AddStandard(rng *rand.Rand, topics []*client.Topic, env Surrou
 			w.Add(group, "member", m.Run)
 		}
 	}
-	if rng.IntN(2) == 0 {
+	if profile.Draws(rng, harness.TopicChurn, 2) {
 		e, group := env(timeout())
 		c := &client.Churner{Env: e, Names: []string{"churn0", "churn1"}, Ops: 5 + rng.IntN(30)}
 		w.Add(group, "churner", c.Run)
 	}
-	if rng.IntN(3) == 0 {
+	if profile.Draws(rng, harness.Trimming, 3) {
 		e, group := env(timeout())
 		c := &client.Trimmer{Env: e, Topics: topics, Ops: 1 + rng.IntN(15)}
 		w.Add(group, "trimmer", c.Run)
 	}
-	if rng.IntN(4) == 0 {
+	if profile.Draws(rng, harness.RudeClient, 4) {
 		e, group := env(timeout())
 		c := &client.Rude{Env: e, Topics: topics, Ops: 1 + rng.IntN(30)}
 		w.Add(group, "rude", c.Run)

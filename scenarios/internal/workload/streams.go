@@ -21,7 +21,7 @@ type streamsGroup struct {
 
 func (w *streamsGroup) Configure(r *harness.Run) {
 	rng := r.Rand("streams group")
-	if w.mixed.rng == nil || rng.IntN(2) == 0 {
+	if w.mixed.rng == nil || !r.Profile.Draws(rng, harness.Streams, 2) {
 		return
 	}
 	w.rng, w.group.Session, w.group.Interval = rng, w.mixed.group.Session, w.mixed.group.Interval

@@ -35,7 +35,7 @@ type transactions struct {
 
 func (w *transactions) Configure(r *harness.Run) {
 	rng := r.Rand("transactions")
-	if rng.IntN(3) > 0 {
+	if !r.Profile.Draws(rng, harness.Transactions, 3) {
 		return
 	}
 	w.rng = rng
@@ -136,7 +136,7 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 
 func (w *transactions) client(r *harness.Run) (*txnclient.Client, *task.Group) {
 	e, group := r.Env(harness.LogUniform(w.rng, 300*time.Millisecond, 5*time.Second))
-	e.Pace = harness.LogUniform(w.rng, 2*time.Millisecond, 300*time.Millisecond)
+	e.Pace = r.Pace(w.rng, 2*time.Millisecond, 300*time.Millisecond)
 	return txnclient.New(e, &w.history), group
 }
 

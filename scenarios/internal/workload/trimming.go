@@ -11,7 +11,7 @@ import (
 // its log ends where its leader's starts, or one offset away.
 func drawReplicaTrimmer(r *harness.Run, c *Clients) {
 	rng := r.Rand("replica trimmer")
-	if r.Cluster == nil || rng.IntN(3) > 0 {
+	if r.Cluster == nil || !r.Profile.Draws(rng, harness.ReplicaTrimming, 3) {
 		return
 	}
 	type target struct {

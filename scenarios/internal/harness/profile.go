@@ -1,0 +1,93 @@
+package harness
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// Feature is an optional part of a random run.
+type Feature int
+
+// Workloads, and the settings that they need.
+const (
+	Traffic Feature = iota // the standard producers and consumers
+	Members
+	TopicChurn
+	Trimming
+	RudeClient
+	ReplicaTrimming
+	Operators
+	PlannedMoves
+	Procedures
+	AutoJoin
+	MixedBuilds
+	SeveralDirs
+	Cleanup
+	Damage
+	SiteFaults
+	DiskErrors
+	Tiering
+	Transactions
+	Groups
+	Streams // needs Groups
+	Shares
+	ShareState
+	Security
+	Quotas
+	SlowClients
+	FetchSessions
+	Repeater
+	Extremes
+	ReadModel
+	WriteModel
+	GroupModel
+	AdminModels
+	LongIdle
+	LongCalm // lets slow timers fire after the faults
+
+	// Broad runs have none of these, which take place after the faults.
+	Drills
+	Restore
+	QuorumRecovery
+)
+
+// Profile restricts a random run to one subsystem. A broad run has a nil Profile.
+type Profile struct {
+	// A run has the features in Always, each in Maybe with a chance of a third, and no others.
+	Always, Maybe []Feature
+	// Faults names the kinds of which a run has a few, at short intervals.
+	Faults []string
+	// Length is the longest safety phase, in simulated time.
+	Length time.Duration
+}
+
+// Draws decides whether the run has a feature. A broad run has it with a chance of one in odds.
+func (p *Profile) Draws(rng *rand.Rand, f Feature, odds int) bool {
+	if p == nil {
+		return rng.IntN(odds) == 0
+	}
+	return p.Has(f) || slices.Contains(p.Maybe, f) && rng.IntN(3) == 0
+}
+
+// Has reports whether the profile has the feature under every seed.
+func (p *Profile) Has(f Feature) bool { return p != nil && slices.Contains(p.Always, f) }
+
+// Pace draws a client's pause between operations. A profile divides its upper bound by four.
+func (r *Run) Pace(rng *rand.Rand, least, most time.Duration) time.Duration {
+	if r.Profile != nil {
+		most = max(least, most/4)
+	}
+	return LogUniform(rng, least, most)
+}
+
+// safetyLimits returns the simulated time and the number of events that end the safety phase. A cluster
+// that is mostly down or retrying does little that is new.
+func (r *Run) safetyLimits() (length time.Duration, events uint64) {
+	length, events, ops := 20*time.Second, 200_000, r.Ops
+	if r.Profile != nil {
+		length, events, ops = r.Profile.Length, 100_000, r.Options.Ops
+	}
+	ops = max(ops, defaultOps)
+	return length / defaultOps * time.Duration(ops), events / defaultOps * uint64(ops)
+}
