@@ -128,6 +128,8 @@ const (
 	AllRuns = SingleRuns | ClusterRuns
 	// ContractRuns are judged only by what applications see. They are not part of AllRuns.
 	ContractRuns Runs = 1 << 2
+	// ProfileRuns end with a drill, a restore or a quorum recovery. They are not part of AllRuns.
+	ProfileRuns Runs = 1 << 3
 )
 
 var checks = [numChecks]struct {
@@ -221,9 +223,9 @@ var checks = [numChecks]struct {
 	TierBorders:  {"tier-borders", AllRuns, "lookups of the local log start and the last uploaded offset"},
 	StoreOutages: {"store-outages", AllRuns, "writes and reads during an outage"},
 	SettledTiers: {"settled-tiers", AllRuns, "inspections of a healed cluster"},
-	Restores:     {"restores", AllRuns, "batches read from a restored node"},
+	Restores:     {"restores", ProfileRuns, "batches read from a restored node"},
 
-	QuorumRecoveries: {"quorum-recoveries", ClusterRuns, "batches read and folders kept after a recovery of the quorum"},
+	QuorumRecoveries: {"quorum-recoveries", ProfileRuns, "batches read and folders kept after a recovery of the quorum"},
 
 	ShareState: {"share-state", AllRuns, "responses, stored changes and prunings"},
 
@@ -231,8 +233,8 @@ var checks = [numChecks]struct {
 	ShareDeliveries: {"share-deliveries", AllRuns, "acquired ranges and confirmed acknowledgements"},
 	ShareRecords:    {"share-records", AllRuns, "records below a share group's start offset"},
 
-	Resumptions:    {"resumptions", ClusterRuns, "partial failures"},
-	ElectionCounts: {"election-counts", ClusterRuns, "partial failures"},
+	Resumptions:    {"resumptions", ProfileRuns, "partial failures"},
+	ElectionCounts: {"election-counts", ProfileRuns, "partial failures"},
 
 	DelayedOperations: {"delayed-operations", AllRuns, "waiting requests on an idle broker, for each partition"},
 

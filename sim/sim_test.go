@@ -27,8 +27,8 @@ var (
 	clusters = flag.Int("clusters", 60, "how many cluster seeds to run if no seed is given")
 )
 
-// TestSim is the front door: with -seed or -replay it replays one run, else it runs a block of swarm
-// seeds and every named scenario.
+// TestSim is the front door: with -seed or -replay it replays one run, else it runs some seeds of
+// each random scenario and every scripted one.
 func TestSim(t *testing.T) {
 	given := make(map[string]bool)
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -49,6 +49,9 @@ func TestSim(t *testing.T) {
 	var todo []scenarios.Options
 	for _, s := range scenarios.All() {
 		n := 1
+		if scenarios.IsRandom(s.Name) {
+			n = 4
+		}
 		switch s.Name {
 		case scenarios.Swarm:
 			n = *seeds

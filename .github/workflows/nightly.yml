@@ -25,25 +25,12 @@ jobs:
         with:
           go-version-file: go.mod
       - run: go build -o bin/ ./cmd/campaign
-      - uses: actions/cache/restore@v4
-        with:
-          path: corpus.json
-          key: corpus-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
-          restore-keys: corpus-${{ matrix.shard }}-
-      - name: Run fresh seeds and branches
+      - name: Run fresh seeds of the mix
         timeout-minutes: 345
         env:
           DURATION: ${{ inputs.duration || '5h' }}
           SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
-        run: bin/campaign run -duration "$DURATION" -shard "$SHARD" -seeds "${GITHUB_RUN_NUMBER}00000000-" -out results -corpus corpus.json
-      - name: List the guards that were never tripped
-        if: ${{ !cancelled() && hashFiles('corpus.json') != '' }}
-        run: bin/campaign coverage -corpus corpus.json > "results/guards-${{ matrix.shard }}.txt"
-      - uses: actions/cache/save@v4
-        if: ${{ !cancelled() && hashFiles('corpus.json') != '' }}
-        with:
-          path: corpus.json
-          key: corpus-${{ matrix.shard }}-${{ github.run_id }}-${{ github.run_attempt }}
+        run: bin/campaign run -duration "$DURATION" -shard "$SHARD" -seeds "${GITHUB_RUN_NUMBER}00000000-" -out results
       - uses: actions/upload-artifact@v5
         if: always()
         with:
@@ -78,7 +65,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, race, mutants, interop, examples, packaging, fuzz]
+        part: [seeds, guards, race, mutants, interop, examples, packaging, fuzz]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/tools/cover"
 
 	"seedlog/cmd/internal/corpus"
+	"seedlog/cmd/internal/mix"
 	"seedlog/cmd/internal/results"
 	"seedlog/scenarios"
 )
@@ -29,7 +30,7 @@ import (
 // coverageCommand lists the lines and guards in node and storage that the random scenarios do not reach.
 func coverageCommand(args []string) error {
 	f := flag.NewFlagSet("coverage", flag.ExitOnError)
-	seeds := f.String("seeds", "1-300", "seeds, A-B; each runs on a single broker and on a cluster")
+	seeds := f.String("seeds", "1-300", "seeds, A-B; each runs on a single broker, on a cluster and in the mix")
 	workers := f.Int("workers", runtime.NumCPU(), "worker processes")
 	profile := f.String("o", "", "file to keep the profile in, for go tool cover")
 	lines := f.Bool("lines", true, "list lines as well as guards, which runs each seed twice")
@@ -47,7 +48,7 @@ func coverageCommand(args []string) error {
 		}
 		return err
 	}
-	plan, err := parsePlan(*seeds, "0/1", scenarios.Swarm+","+scenarios.Cluster)
+	plan, err := parsePlan(*seeds, "0/1", scenarios.Swarm+","+scenarios.Cluster+","+mix.Name)
 	if err != nil {
 		return err
 	}

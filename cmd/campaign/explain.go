@@ -83,6 +83,7 @@ func reportCommand(args []string) error {
 	for _, warning := range r.Warnings {
 		fmt.Println("incomplete: " + warning)
 	}
+	printScenarios(os.Stdout, r.Totals)
 	printGroups(os.Stdout, r.Groups)
 	return writeHTML(*out, r.Write)
 }

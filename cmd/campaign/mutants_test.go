@@ -1,8 +1,10 @@
 package main
 
 import (
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"seedlog/cmd/internal/mutant"
 	"seedlog/cmd/internal/score"
@@ -32,5 +34,24 @@ func TestAFailureWithoutThePatchFailsTheCommand(t *testing.T) {
 	err := printHunts(&out, []*hunt{caught("a", "I4: gone"), caught("b", "I3: moved", finding{Signature: "I4: gone", Verdict: unmodified})})
 	if err == nil || !strings.Contains(err.Error(), "I4: gone") || strings.Count(out.String(), "DOUBTFUL") != 1 {
 		t.Errorf("got %v and\n%s", err, &out)
+	}
+}
+
+func TestARandomHuntTakesNoHintFromThePatch(t *testing.T) {
+	runs := func(g *hunter, m *mutant.Mutant) (names []string) {
+		for s := must(g.newSearch(m)); len(names) < 100; {
+			run := s.next()
+			s.add(run, &outcome{CPU: time.Second})
+			names = append(names, run.Scenario)
+		}
+		return names
+	}
+	g, hinted := &hunter{randomOnly: true}, &mutant.Mutant{Swarm: "cluster-tiered", Scenarios: []string{"failed-fsync"}}
+	if got := runs(g, hinted); !slices.Equal(got, runs(g, new(mutant.Mutant))) || !slices.Contains(got, "dense-quorum") {
+		t.Errorf("the hunt ran %v, want the mix", got)
+	}
+	g.scenarios = []string{"drills"}
+	if got := slices.Compact(runs(g, hinted)); !slices.Equal(got, g.scenarios) {
+		t.Errorf("the hunt ran %v, want only %v", got, g.scenarios)
 	}
 }

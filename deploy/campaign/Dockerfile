@@ -2,7 +2,7 @@
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY . .
-RUN CGO_ENABLED=0 GOFLAGS=-trimpath go run ./cmd/campaign build -o /campaign
+RUN CGO_ENABLED=0 go build -trimpath -o /campaign ./cmd/campaign
 
 FROM scratch
 COPY --from=build /campaign /campaign

@@ -17,9 +17,10 @@ const minRunsForIdle = 1000
 
 // runsOf says which checks a long campaign of a scenario must exercise.
 var runsOf = map[string]checker.Runs{
-	scenarios.Swarm:   checker.SingleRuns,
-	scenarios.Cluster: checker.ClusterRuns,
-	"contract":        checker.ContractRuns,
+	scenarios.Swarm:    checker.SingleRuns,
+	scenarios.Cluster:  checker.ClusterRuns,
+	mix.Name:           checker.ProfileRuns,
+	scenarios.Contract: checker.ContractRuns,
 }
 
 // IdleChecks lists the checks that judged nothing although the shard has run enough seeds for them.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"seedlog/checker"
+	"seedlog/cmd/internal/mix"
 	"seedlog/scenarios"
 )
 
@@ -33,6 +34,22 @@ func TestIdleChecksCountOnlyInLongRandomCampaigns(t *testing.T) {
 		if got := s.IdleChecks(); !slices.Equal(got, c.want) {
 			t.Errorf("%d runs of %+v: idle checks %v, want %v", c.runs, c.plan, got, c.want)
 		}
+	}
+}
+
+func TestOnlyTheMixMustExerciseEveryCheck(t *testing.T) {
+	idle := func(scenario string, clusterRuns int) []checker.Check {
+		s := Shard{Plan: Plan{Scenarios: []string{scenario}}}
+		s.Totals.Add(Totals{Runs: 50_000, Scenarios: map[string]ScenarioTotal{scenarios.Cluster: {Runs: clusterRuns}}})
+		return s.IdleChecks()
+	}
+	for _, c := range []checker.Check{checker.Restores, checker.Contract} {
+		if !slices.Contains(idle(mix.Name, 1000), c) || slices.Contains(idle(scenarios.Cluster, 50_000), c) {
+			t.Errorf("%v must be required of the mix, and not of broad runs", c)
+		}
+	}
+	if got := idle(mix.Name, 999); got != nil {
+		t.Errorf("a mix with few cluster runs must exercise %v", got)
 	}
 }
 
