@@ -17,3 +17,12 @@ func (l *Log) NoteRefused(leaderEpoch int32, batch []byte) {
 	defer l.mu.Unlock()
 	l.producers.NoteRefused(&a, leaderEpoch)
 }
+
+// DeferGap is [producer.State.DeferGap] for a batch whose append has failed with producer.ErrOutOfOrder.
+func (l *Log) DeferGap(leaderEpoch int32, epochStart int64, batch []byte) bool {
+	h, err := record.ParseHeader(batch)
+	a := producer.FromHeader(&h, producer.None, producer.Client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return err == nil && l.producers.DeferGap(&a, leaderEpoch, epochStart)
+}

@@ -195,6 +195,9 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 	case len(p.records) == 0:
 		return nil, kerr.InvalidRecord.Code
 	case op.s.gaveUp(found.Partition(p.index)):
+		if part, code := op.s.hosted(op.image, replica.Key{Topic: found.ID, Partition: p.index}); code == 0 {
+			part.NoteRefused(p.records)
+		}
 		return nil, kerr.NotLeaderForPartition.Code
 	}
 	return op.s.hosted(op.image, replica.Key{Topic: found.ID, Partition: p.index})

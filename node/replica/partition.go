@@ -224,6 +224,8 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 	if errors.Is(err, storage.ErrFull) {
 		p.log.NoteRefused(epoch, batches)
 		p.handOver(t, err)
+	} else if check == nil && errors.Is(err, producer.ErrOutOfOrder) {
+		err = p.deferGap(epoch, batches, err)
 	}
 	return info, epoch, err
 }

@@ -10,7 +10,7 @@ var (
 	// ErrDuplicate: a repeat of a batch that was appended, but so long ago that its offsets are
 	// not remembered (DUPLICATE_SEQUENCE_NUMBER). Clients take it for an acknowledgement.
 	ErrDuplicate = errors.New("producer: duplicate sequence number")
-	// ErrUnconfirmed: the first batch of an unknown producer may have overtaken another, and is to be
+	// ErrUnconfirmed: a batch without a known predecessor may have overtaken another, and is to be
 	// retried (NOT_ENOUGH_REPLICAS, which all clients retry unchanged).
 	ErrUnconfirmed = errors.New("producer: unconfirmed first sequence")
 	// ErrEpoch: an epoch below the last seen one (INVALID_PRODUCER_EPOCH).

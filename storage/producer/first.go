@@ -10,11 +10,12 @@ import "fmt"
 // refusalsMax bounds the producers whose refusals one log remembers.
 const refusalsMax = 1 << 14
 
-// refusal is the range of a producer's first sequences that were refused since its last append.
+// refusal is the range of a producer's first sequences that were refused and are not yet appended.
 type refusal struct {
 	leaderEpoch     int32
 	epoch           int16
 	lowest, highest int32
+	gaps            gaps
 }
 
 // NoteRefused remembers a batch that the client will retry. It reports whether the batch lies in the range
@@ -23,19 +24,22 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	r, ok := s.refusals[a.ProducerID]
 	switch {
 	case !ok || r.leaderEpoch != leaderEpoch || r.epoch != a.Epoch:
-		r = refusal{leaderEpoch, a.Epoch, a.FirstSeq, a.FirstSeq}
+		r = refusal{leaderEpoch: leaderEpoch, epoch: a.Epoch, lowest: a.FirstSeq, highest: a.FirstSeq}
 	case precedes(a.FirstSeq, r.lowest):
 		r.lowest = a.FirstSeq
 	case precedes(r.highest, a.FirstSeq):
 		r.highest = a.FirstSeq
 	default:
-		return true
+		again = true
 	}
-	if s.refusals == nil || len(s.refusals) >= refusalsMax {
+	if precedes(a.FirstSeq, r.gaps.lowest) {
+		r.gaps = gaps{}
+	}
+	if s.refusals == nil || !ok && len(s.refusals) >= refusalsMax {
 		s.refusals = map[int64]refusal{}
 	}
 	s.refusals[a.ProducerID] = r
-	return false
+	return again
 }
 
 // CheckFirst checks a batch that has no known predecessor. Without askRetry, it only must not follow a

@@ -193,7 +193,7 @@ func (s *State) Apply(a *Append) {
 	if a.ProducerID <= record.NoProducerID {
 		return
 	}
-	delete(s.refusals, a.ProducerID)
+	s.forgetRefusals(a)
 	e := s.entry(a.ProducerID)
 	e.setEpoch(a.Epoch)
 	e.add(Batch{

@@ -17,6 +17,7 @@ type Part struct {
 
 var parts = []Part{
 	// The contract.
+	{scenarios.Contract, 20, 180},
 
 	// Models of the pure cores.
 

@@ -31,7 +31,7 @@ func NewContractPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	kinds := slices.DeleteFunc(catalog(), func(k kind) bool { return !slices.Contains(contractFaults, k.name) })
 	enable(rng.IntN(4), kinds)
 	enable(rng.IntN(3), slices.DeleteFunc(kinds, func(k kind) bool { return !k.often }))
-	enable(rng.IntN(3), mistakes())
+	enable(rng.IntN(4), mistakes())
 	enable(1+rng.IntN(2), []kind{
 		{name: "lost-acknowledgements", fault: when{anyRun, (*Plan).loseAcknowledgements}},
 		{name: "late-requests", fault: when{anyRun, (*Plan).delayRequests}},

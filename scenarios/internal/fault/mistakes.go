@@ -25,8 +25,8 @@ const (
 func mistakes() (kinds []kind) {
 	for _, m := range []*mistake{
 		{name: "empty-volume", edit: func(v *volume) { clear(v.files) }},
-		{name: "old-volume", edit: (*volume).revert},
-		{name: "old-folder", edit: func(v *volume) { v.replace(v.folder(), v.old) }},
+		{name: "old-volume", edit: (*volume).revert, needsCopy: true},
+		{name: "old-folder", edit: func(v *volume) { v.replace(v.folder(), v.old) }, needsCopy: true},
 		{name: "removed-folder", edit: func(v *volume) { v.replace(v.folder(), nil) }},
 		{name: "removed-segments", edit: (*volume).removeSegments},
 		{name: "removed-derived-files", edit: (*volume).removeDerived},
@@ -39,8 +39,9 @@ func mistakes() (kinds []kind) {
 
 // mistake stops a node, changes its files and starts it again.
 type mistake struct {
-	name string
-	edit func(*volume)
+	name      string
+	edit      func(*volume)
+	needsCopy bool
 }
 
 func (*mistake) Applies(*harness.Run) bool { return true }
@@ -50,7 +51,11 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	if !s.Ready() || !box.Intact() {
 		return false, false
 	}
-	v, inc := &volume{r: p.Run, s: s, rng: rng, old: s.Disk.Backup(dataDir)}, s.Incarnation()
+	v, inc := &volume{r: p.Run, s: s, rng: rng}, s.Incarnation()
+	var age time.Duration
+	if m.needsCopy {
+		v.old, age = s.Disk.Backup(dataDir), harness.LogUniform(rng, 300*time.Millisecond, 4*time.Second)
+	}
 	var strike func()
 	strike = func() {
 		switch {
@@ -61,7 +66,7 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 			m.apply(p, v)
 		}
 	}
-	p.After(harness.LogUniform(rng, 300*time.Millisecond, 4*time.Second), func() {
+	p.After(age, func() {
 		if box.Intact() && rng.IntN(2) == 0 {
 			s.Stop()
 		}

@@ -33,6 +33,8 @@ type BlackBox struct {
 	unhealthyAt clock.Instant
 	// cloned is set while a copy of the damaged node runs.
 	cloned bool
+	// operations counts the calls of NoteOperation.
+	operations int
 }
 
 // UseBlackBox must be called before StartCluster.
@@ -77,6 +79,9 @@ func (b *BlackBox) saw(s *Server, e event.Event) {
 	case event.PartitionFailed: // the node itself must mend a full disk and a damaged log
 		s.Offline = s.Offline || !errors.Is(e.Err, storage.ErrFull) && !errors.Is(e.Err, storage.ErrCorrupt)
 	default:
+		if e.Name() == "dir-full" {
+			s.TimesFull++
+		}
 		s.Offline = s.Offline || e.Name() == "dir-offline" || e.Name() == "quorum-failed"
 	}
 }

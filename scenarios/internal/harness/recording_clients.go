@@ -20,9 +20,9 @@ func (r *Run) noteRequest(name string, req client.Request) {
 	}
 }
 
-// NoteOperation adds an application's operation to the timeline, if that is recorded.
+// NoteOperation counts an application's operation, and adds it to the timeline, if that is recorded.
 func (r *Run) NoteOperation(describe func() timeline.Entry) {
-	if r.recording == nil {
+	if r.BlackBox.operations++; r.recording == nil {
 		return
 	}
 	e := describe()
