@@ -141,7 +141,12 @@ func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic st
 	if !part.Settings().CleanupDelete {
 		return failed(kerr.PolicyViolation.Code)
 	}
+	behind := part.BehindEpochStart()
 	start, move, err := part.Log().PlanDeleteRecords(t, offset)
+	if behind && errors.Is(err, storage.ErrOffsetOutOfRange) && offset > 0 && offset <= part.Log().LogEndOffset() {
+		// The previous leader may have committed the offset, and begun this deletion. The client must retry.
+		return failed(kerr.LeaderNotAvailable.Code)
+	}
 	if err != nil {
 		return failed(errorCode(err))
 	}

@@ -143,6 +143,9 @@ func (l *line) retire() {
 }
 
 func (l *line) run(t *task.T) {
+	if !l.h.AwaitCloneCheck(t) {
+		return
+	}
 	for {
 		seen := l.ready.Generation()
 		s, last := l.take()

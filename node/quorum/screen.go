@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/net"
 	"seedlog/node/peer"
 	"seedlog/node/quorum/internal/clones"
 	"seedlog/node/raft"
@@ -174,7 +175,7 @@ func (s *screen) shuns(addr string) bool {
 }
 
 // findOriginal asks at the address that the voters have for this node, where it normally finds itself. A clone is so found
-// without a leader, and before it stands for election.
+// without a leader. It sends nothing else until then, because the leader would count its fetches as the original's.
 func (s *screen) findOriginal(t *task.T) {
 	defer s.checked.Set()
 	h, voters := s.h, s.h.voters()
@@ -191,12 +192,15 @@ func (s *screen) findOriginal(t *task.T) {
 		t.Sleep(clock.Never)
 		client.Close()
 	})
-	self := s.self(t)
-	for range 2 { // the second request returns the ticket of the first
+	self, until := s.self(t), t.Now().Add(h.cfg.RequestTimeout)
+	for responses := 0; responses < 2; { // the second request returns the ticket of the first
 		req := h.fetchRequest(raft.Fetch{Replica: h.self, HighWatermark: -1}, 1)
 		self.attach(tagsOf(req))
-		resp, err := h.dial(t, client, addr, req, t.Now().Add(h.cfg.RequestTimeout))
-		if err != nil {
+		resp, err := h.dial(t, client, addr, req, until)
+		if errors.Is(err, net.ErrReset) && t.Sleep(t.Now().Add(h.cfg.RequestTimeout/20)) && t.Now() < until {
+			continue
+		}
+		if responses++; err != nil {
 			return
 		}
 		from, _ := s.accept(t, addr, resp)
