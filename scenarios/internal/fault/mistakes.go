@@ -52,9 +52,15 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 		return false, false
 	}
 	v, inc := &volume{r: p.Run, s: s, rng: rng}, s.Incarnation()
-	var age time.Duration
 	if m.needsCopy {
-		v.old, age = s.Disk.Backup(dataDir), harness.LogUniform(rng, 300*time.Millisecond, 4*time.Second)
+		v.old = s.Disk.Backup(dataDir)
+	}
+	// The damage matters most if producers will retry, and if another node is behind.
+	if rng.IntN(3) == 0 {
+		p.loseAcknowledgements(rng)
+	}
+	if other := p.PickServer(rng); other != s && rng.IntN(3) == 0 {
+		p.isolateServer(other, rng)
 	}
 	var strike func()
 	strike = func() {
@@ -66,7 +72,7 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 			m.apply(p, v)
 		}
 	}
-	p.After(age, func() {
+	p.After(harness.LogUniform(rng, 300*time.Millisecond, 4*time.Second), func() {
 		if box.Intact() && rng.IntN(2) == 0 {
 			s.Stop()
 		}
@@ -91,7 +97,7 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	} else {
 		p.BootIn(s, down)
 	}
-	// The damage matters most if the node is the first to return, or soon leads.
+	// The node may be the first to return, and soon leads.
 	for _, o := range p.Run.Servers {
 		if o != s && o.Up() && v.rng.IntN(4) == 0 {
 			p.Crash(o, false)

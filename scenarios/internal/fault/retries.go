@@ -14,14 +14,16 @@ import (
 // loseAcknowledgements makes producers retry stored batches, often long afterwards, so that the
 // cluster changes in between.
 func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
-	d, away := harness.LogUniform(rng, 100*time.Millisecond, time.Second), harness.LogUniform(rng, 500*time.Millisecond, 10*time.Second)
-	victim, net := p.victim(rng), p.Run.World.Net
-	p.disturb(messageKind{key: kmsg.Produce, response: true}, "", victim, simnet.Fate{Delay: d + away, Reset: true}, d)
-	p.After(d, func() {
-		for _, s := range p.Run.Servers {
-			net.RefuseFor(victim, s.Name, away)
-			net.ResetAll(victim, s.Name)
-		}
+	d, away := harness.LogUniform(rng, 100*time.Millisecond, time.Second), harness.LogUniform(rng, time.Second, 12*time.Second)
+	acknowledgement, net := messageKind{key: kmsg.Produce, response: true}, p.Run.World.Net
+	p.on(func(s signal) bool { return s.message == acknowledgement }, func(to signal) {
+		p.disturb(acknowledgement, "", to.peer, simnet.Fate{Delay: d + away, Reset: true}, d)
+		p.After(d, func() {
+			for _, s := range p.Run.Servers {
+				net.RefuseFor(to.peer, s.Name, away)
+				net.ResetAll(to.peer, s.Name)
+			}
+		})
 	})
 	return true, true
 }

@@ -12,6 +12,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wiretap"
 )
 
 // Group ids end in idSuffix. Replacing it by twinSuffix keeps the hash code, and so the coordinator.
@@ -58,7 +59,7 @@ func (l *link) call(t *task.T, req kmsg.Request) (kmsg.Response, int16) {
 		return nil, unknown
 	}
 	if resp, err := l.conn.Call(t, req, t.Now().Add(l.RequestTimeout)); err == nil {
-		code := errorCode(resp)
+		code := wiretap.FirstError(resp)
 		l.Rec.Note(l.ID, "%s: %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
 		if code != kerr.NotCoordinator.Code && code != kerr.CoordinatorNotAvailable.Code && code != kerr.CoordinatorLoadInProgress.Code {
 			return resp, code
@@ -90,55 +91,6 @@ func (l *link) sleep(t *task.T, atMost time.Duration) {
 func (l *link) oneIn(n int) bool { return l.Rand.IntN(n) == 0 }
 
 func (l *link) version(lo, hi int) int16 { return int16(lo + l.Rand.IntN(hi-lo+1)) }
-
-// errorCode is the code of a response, or of its first element.
-func errorCode(resp kmsg.Response) int16 {
-	switch r := resp.(type) {
-	case *kmsg.ConsumerGroupHeartbeatResponse:
-		return r.ErrorCode
-	case *kmsg.ConsumerGroupDescribeResponse:
-		return r.Groups[0].ErrorCode
-	case *kmsg.StreamsGroupHeartbeatResponse:
-		return r.ErrorCode
-	case *kmsg.StreamsGroupDescribeResponse:
-		return r.Groups[0].ErrorCode
-	case *kmsg.JoinGroupResponse:
-		return r.ErrorCode
-	case *kmsg.SyncGroupResponse:
-		return r.ErrorCode
-	case *kmsg.HeartbeatResponse:
-		return r.ErrorCode
-	case *kmsg.LeaveGroupResponse:
-		return r.ErrorCode
-	case *kmsg.OffsetCommitResponse:
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.TxnOffsetCommitResponse:
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.OffsetFetchResponse:
-		if r.ErrorCode != 0 {
-			return r.ErrorCode
-		}
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.OffsetDeleteResponse:
-		if r.ErrorCode != 0 {
-			return r.ErrorCode
-		}
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.DeleteGroupsResponse:
-		return r.Groups[0].ErrorCode
-	case *kmsg.InitProducerIDResponse:
-		return r.ErrorCode
-	case *kmsg.AddOffsetsToTxnResponse:
-		return r.ErrorCode
-	case *kmsg.UpdateFeaturesResponse:
-		return r.ErrorCode
-	case *kmsg.EndTxnResponse:
-		return r.ErrorCode
-	case *kmsg.CreatePartitionsResponse:
-		return r.Topics[0].ErrorCode
-	}
-	panic(fmt.Sprintf("groupclient: unexpected %T", resp))
-}
 
 type partition struct {
 	topic *client.Topic

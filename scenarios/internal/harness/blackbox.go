@@ -91,7 +91,8 @@ func (b *BlackBox) Damage(s *Server) {
 	b.damaged, b.damagedAt, b.unhealthyAt = s, b.Image.Offset, b.r.World.Now()
 }
 
-// Clone runs a node with the settings of s on another machine, for a time. It may take the place of s.
+// Clone runs a node with the settings of s on another machine, for a time. It may take the place of a broker.
+// The clone of a voter ends before it gives up on reaching s, because Raft cannot have two voters in one seat.
 func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	settings := s.allSettings()
 	settings["listeners"] = strings.ReplaceAll(settings["listeners"], s.Name, m.Name)
@@ -100,11 +101,21 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 		panic(err) // s has started with them
 	}
 	m.Boot(cfg)
-	b.damaged, b.damagedAt, b.cloned = s, 0, true
-	b.r.World.Sched.At(b.r.World.Now().Add(d), func() {
-		m.Kill()
-		b.cloned = false
-	})
+	b.damaged, b.damagedAt = s, 0
+	w, original := b.r.World, s.Incarnation()
+	if s.Voter {
+		d = min(d, 1900*time.Millisecond) // just below controller.quorum.request.timeout.ms
+	}
+	until := w.Now().Add(d)
+	var watch func()
+	watch = func() {
+		if b.cloned = m.Up() && w.Now() < until && (!s.Voter || s.Incarnation() == original && s.Up() && !s.Stopping()); b.cloned {
+			w.Sched.At(w.Now().Add(time.Millisecond), watch)
+		} else {
+			m.Kill()
+		}
+	}
+	watch()
 }
 
 // Intact reports whether every node has recovered what it lost.

@@ -186,6 +186,9 @@ func (r *Run) result(name string, began time.Time) *Result {
 		Parts: r.usage(), Activity: r.activity(), SafetyLength: r.safetyLength, SafetyAborted: r.safetyAborted, options: r.Options,
 	}
 	res.Verdict.Add(r.Rec.Tally())
+	if r.BlackBox != nil {
+		res.Ops = r.BlackBox.operations
+	}
 	if !res.OK() {
 		res.Tail = r.World.Trace.Tail(40)
 	}

@@ -121,7 +121,7 @@ var Java = &Library{
 		kmsg.Heartbeat:       {4, on{reroute: coordinatorMoved, rejoin: leftGroup}, fail, fail},
 		kmsg.OffsetCommit:    {9, on{reroute: movedOrTimedOut, retry: notYet, rejoin: leftGroup}, fatal, fatal},
 		kmsg.OffsetFetch:     {9, on{reroute: coordinatorMoved, retry: {kerr.CoordinatorLoadInProgress, kerr.UnstableOffsetCommit}}, fatal, fatal},
-		kmsg.DeleteRecords:   {2, on{reroute: staleMetadata}, retry, fail},
+		kmsg.DeleteRecords:   {2, nil, reroute, fatal},
 		kmsg.DeleteTopics:    {6, on{succeed: {kerr.UnknownTopicID}}, reroute, reroute},
 	},
 }

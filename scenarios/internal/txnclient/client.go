@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/wiretap"
 )
 
 // attemptsMax is how often a request is tried.
@@ -115,7 +116,7 @@ func (c *Client) once(t *task.T, to destination, req kmsg.Request) (kmsg.Respons
 		c.unanswered = true
 		return nil, kerr.NetworkException.Code
 	}
-	return resp, errorCode(resp)
+	return resp, wiretap.FirstError(resp)
 }
 
 // call repeats a request while its error is temporary.
@@ -146,42 +147,6 @@ func (c *Client) report(to destination, req kmsg.Request, code int16) {
 		r.Group = to.key
 	}
 	c.OnRequest(r)
-}
-
-// errorCode is the code of a response to a request about one thing.
-func errorCode(resp kmsg.Response) int16 {
-	switch r := resp.(type) {
-	case *kmsg.FindCoordinatorResponse:
-		return r.ErrorCode
-	case *kmsg.InitProducerIDResponse:
-		return r.ErrorCode
-	case *kmsg.AddOffsetsToTxnResponse:
-		return r.ErrorCode
-	case *kmsg.EndTxnResponse:
-		return r.ErrorCode
-	case *kmsg.AddPartitionsToTxnResponse:
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.ProduceResponse:
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.FetchResponse:
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.OffsetCommitResponse:
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.TxnOffsetCommitResponse:
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.DescribeProducersResponse:
-		return r.Topics[0].Partitions[0].ErrorCode
-	case *kmsg.WriteTxnMarkersResponse:
-		return r.Markers[0].Topics[0].Partitions[0].ErrorCode
-	case *kmsg.DescribeTransactionsResponse:
-		return r.TransactionStates[0].ErrorCode
-	case *kmsg.OffsetFetchResponse:
-		if r.ErrorCode != 0 {
-			return r.ErrorCode
-		}
-		return r.Topics[0].Partitions[0].ErrorCode
-	}
-	panic(fmt.Sprintf("txnclient: no error code in %T", resp))
 }
 
 func (c *Client) sleep(t *task.T, lo, hi time.Duration) {

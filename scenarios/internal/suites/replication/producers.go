@@ -105,6 +105,13 @@ func overtakenFirstBatch(r *harness.Run) {
 		s.send(4, -1, 1, kerr.NotEnoughReplicas)
 		s.send(4, -1, 2, kerr.NotEnoughReplicas)
 		s.sendEight(4, -1)
+
+		s.send(4, -1, 9, kerr.OutOfOrderSequenceNumber)
+		s.Stop(4)
+		s.AwaitLeader(s.topic, 5)
+		s.send(5, -1, 9, kerr.NotEnoughReplicas) // sequence 8 may have gone to the previous leader
+		s.send(5, -1, 9, kerr.OutOfOrderSequenceNumber)
+		s.send(5, -1, 8, nil)
 	})
 }
 

@@ -146,20 +146,12 @@ func withDeletedKey(r *harness.Run, fault func(s *script.Script, topic *client.T
 
 // copyDisk returns a function that takes a stopped node's disk back to its present state.
 func copyDisk(s *script.Script, n *harness.Server) (restore func()) {
-	var writes []func()
-	n.Disk.Walk(func(path string, size int64) {
-		if size < 1<<20 { // not the ballast or a preallocated index
-			data, _ := n.Disk.ReadFile(path)
-			writes = append(writes, func() { n.Disk.WriteFile(path, data) })
-		}
-	})
+	backup := n.Disk.Backup("")
 	return func() {
 		n.Disk.Wipe()
 		n.Disk.SetCapacity(harness.DiskBytes)
 		s.Monitor.Wiped(n.Node)
-		for _, write := range writes {
-			write()
-		}
+		n.Disk.Restore(backup)
 	}
 }
 
