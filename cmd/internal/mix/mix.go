@@ -21,9 +21,31 @@ var parts = []Part{
 
 	// Models of the pure cores.
 
+	// Dense profiles, weighted by the size of their subsystems.
+	{"dense-log", 4, 70},
+	{"dense-disks", 3, 80},
+	{"dense-cleanup", 2, 150},
+	{"dense-requests", 3, 85},
+	{"dense-admin", 3, 150},
+	{"dense-transactions", 3, 150},
+	{"dense-classic-groups", 4, 120},
+	{"dense-groups", 3, 170},
+	{"dense-shares", 2, 110},
+	{"dense-replication", 6, 140},
+	{"dense-elections", 5, 230},
+	{"dense-quorum", 6, 190},
+	{"dense-moves", 3, 220},
+	{"dense-tiering", 3, 300},
+
+	// Failures and procedures that need a calm cluster or a separate one.
+	{"drills", 2, 150},
+	{"restores", 0.5, 220},
+	{"quorum-recoveries", 2, 360},
+	{"mishaps", 1.5, 190},
+
 	// Broad runs.
-	{scenarios.Cluster, 20, 1000},
-	{scenarios.Swarm, 5, 250},
+	{scenarios.Cluster, 15, 800},
+	{scenarios.Swarm, 4, 230},
 }
 
 // Expand returns the parts of the mix for [Name]. Any other scenario has all the time to itself.
