@@ -12,6 +12,7 @@
 //	campaign build   -o FILE                                    compile branch counters and mutants in
 //	campaign real    -seed N -duration D [-nodes N]             the same against real processes
 //	campaign real    -failover K                                how long failovers take
+//	campaign contract -client NAME -seed N -duration D          check the contract with a real client library
 //	campaign scenarios                                          list the named scenarios
 package main
 
@@ -56,6 +57,8 @@ func main() {
 		err = buildCommand(os.Args[2:])
 	case "real":
 		err = realrun.Command(os.Args[2:])
+	case "contract":
+		err = realrun.ContractCommand(os.Args[2:])
 	case "worker":
 		err = workerCommand(os.Args[2:])
 	case "scenarios":
@@ -89,6 +92,7 @@ func usage() {
   campaign build     [-o FILE] [-mutants NAMES|all] [-guided=false]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-binary PATH] [-dir PATH] [-v]
   campaign real      -failover K [-nodes N] [-binary PATH]
+  campaign contract  [-client franz-go|java|librdkafka] [-seed N] [-duration D] [-binary PATH] [-out DIR]
   campaign scenarios`)
 	os.Exit(2)
 }

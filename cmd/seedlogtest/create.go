@@ -7,16 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/clock/live"
-	"seedlog/clock/task"
 	"seedlog/cmd/internal/chaos"
 	"seedlog/cmd/internal/inmemory"
 	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/internal/testcluster"
 	"seedlog/cmd/port"
 	"seedlog/node/config"
-	"seedlog/node/meta"
-	"seedlog/node/quorum"
 )
 
 // virtualLatency is the time that bytes take to arrive in virtual time.
@@ -45,11 +41,7 @@ func (o *options) check() error {
 // addresses returns each node's addresses for clients and for the quorum.
 func (o *options) addresses() (brokers, controllers []string, err error) {
 	if o.inMemory {
-		for id := 1; id <= o.nodes; id++ {
-			// A client that bypasses Dial must not reach a real broker. Names in .invalid never resolve.
-			host := fmt.Sprintf("node-%d.use-cluster-dial.invalid", id)
-			brokers, controllers = append(brokers, host+":9092"), append(controllers, host+":9093")
-		}
+		brokers, controllers = testcluster.InMemoryAddresses(o.nodes)
 		return brokers, controllers, nil
 	}
 	first, err := port.Free(2 * o.nodes)
@@ -69,20 +61,16 @@ func (c *Cluster) create(o options) error {
 	if err != nil {
 		return err
 	}
-	var voters []string
-	for i, addr := range controllers {
-		voters = append(voters, fmt.Sprintf("%d@%s:%s", i+1, addr, livenode.RandomID()))
-	}
-	clusterID, spec := livenode.RandomID(), testcluster.Spec{NoFaults: o.noFaults}
+	spec := testcluster.Spec{NoFaults: o.noFaults}
 	for i, addr := range brokers {
 		n, err := c.configure(o, i+1, addr, controllers)
-		if err == nil {
-			err = format(n, clusterID, strings.Join(voters, ","))
-		}
 		if err != nil {
 			return err
 		}
 		spec.Nodes = append(spec.Nodes, n)
+	}
+	if err := spec.Format(controllers); err != nil {
+		return err
 	}
 	if c.virtual {
 		spec.Network = inmemory.NewNetwork(virtualLatency)
@@ -136,24 +124,4 @@ func checkInMemory(cfg *config.Config) error {
 		return errors.New("connections to S3 would stop the clock of testing/synctest: set remote.storage.dir instead")
 	}
 	return nil
-}
-
-func format(n testcluster.NodeSpec, clusterID, voters string) (err error) {
-	spec := quorum.FormatSpec{
-		LogDirs: n.Config.LogDirs, MetadataLogDir: n.Config.MetadataLogDir, NodeID: n.Config.NodeID, ClusterID: clusterID,
-		Voters: quorum.InitialVoters, Entropy: livenode.Entropy, UnixMilli: time.Now().UnixMilli(),
-	}
-	if spec.Initial, err = quorum.ParseInitialVoters(voters, "CONTROLLER"); err != nil {
-		return err
-	}
-	if spec.Records, err = meta.InitialRecords("", nil, true); err != nil {
-		return err
-	}
-	rt := live.New(live.Options{})
-	disk := livenode.Host(rt, n.Log).Disk
-	if n.Disk != nil {
-		disk = n.Disk.Mount(rt)
-	}
-	live.Main(rt, func(t *task.T) { _, err = quorum.Format(t, disk, spec) })
-	return err
 }

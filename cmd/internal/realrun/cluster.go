@@ -77,7 +77,11 @@ func newClusterRun(seed uint64, duration time.Duration, verbose bool) *clusterRu
 
 // say notes what was done.
 func (r *clusterRun) say(format string, args ...any) {
-	line := fmt.Sprintf("%7.2f s, %d operations: ", time.Since(r.began).Seconds(), r.rec.Ops()) + fmt.Sprintf(format, args...)
+	line := fmt.Sprintf("%7.2f s", time.Since(r.began).Seconds())
+	if ops := r.rec.Ops(); ops > 0 {
+		line += fmt.Sprintf(", %d operations", ops)
+	}
+	line += ": " + fmt.Sprintf(format, args...)
 	r.story = append(r.story, line)
 	if r.verbose {
 		fmt.Println(line)
@@ -103,9 +107,9 @@ func (r *clusterRun) drawSettings() []string {
 	)
 }
 
-// start lays the cluster out and starts it.
-func (r *clusterRun) start(binary, dir string, network links.Network, count int) error {
-	static, settings := r.rng.IntN(3) == 0, r.drawSettings()
+// start lays the cluster out and starts it, with the seed's settings and more.
+func (r *clusterRun) start(binary, dir string, network links.Network, count int, more ...string) error {
+	static, settings := r.rng.IntN(3) == 0, append(r.drawSettings(), more...)
 	fmt.Printf("real: seed=%d nodes=%d static-voters=%v %s\n", r.seed, count, static, strings.Join(settings, " "))
 	var formatArgs []string
 	if r.security != nil {

@@ -22,6 +22,8 @@ type faultPlan struct {
 	single  bool
 	changes int // of the network, that still hold
 	healing bool
+	// clientsReachNodes forbids cuts of the clients' links, which could deliver a request that its client has given up.
+	clientsReachNodes bool
 }
 
 // later is something that is to be done at a time.
@@ -275,7 +277,7 @@ func (p *faultPlan) cut(both bool) error {
 // be among the others.
 func (p *faultPlan) isolate(n *node) error {
 	how, from := p.rng.IntN(3), 1
-	if p.rng.IntN(3) == 0 {
+	if p.rng.IntN(3) == 0 && !p.clientsReachNodes {
 		from = links.Clients
 	}
 	var pairs [][2]int

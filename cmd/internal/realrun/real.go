@@ -1,5 +1,5 @@
 // Package realrun implements campaign real: the simulator's workloads and checkers against real
-// broker processes.
+// broker processes. It also implements campaign contract, which runs real client libraries.
 package realrun
 
 import (

@@ -1,0 +1,172 @@
+package apps
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"seedlog/checker/contract"
+)
+
+const (
+	// pace is the pause between two steps of an application.
+	pace = 200 * time.Millisecond
+	// sendInterval is above each library's linger time, so that a slow broker has several batches in flight.
+	sendInterval = 15 * time.Millisecond
+	// stepsPerClient is the mean number of steps after which an application restarts.
+	stepsPerClient = 100
+)
+
+// app is an application that repeats one step. It replaces its client when that has died, and at random.
+type app struct {
+	name   string
+	config request
+	// step reports whether it succeeded.
+	step func(*app) bool
+	// skew is the difference between its event times and the clock.
+	skew time.Duration
+	// progress is that of its group, or of the group that it follows.
+	progress *progress
+
+	run    *run
+	rand   *rand.Rand
+	client *client
+	steps  int
+	// succeeded is the time at which its last successful step began.
+	succeeded atomic.Int64
+}
+
+func newApps() []*app {
+	const old, future = -30 * 24 * time.Hour, 50 * time.Minute
+	producer, admin := request{Method: openProducer}, request{Method: openAdmin}
+	committed, uncommitted := new(progress), new(progress)
+	all := []*app{
+		{name: "producer", config: producer, step: (*app).produce},
+		{name: "old-producer", config: producer, step: (*app).produce, skew: old},
+		{name: "future-producer", config: producer, step: (*app).produce, skew: future},
+		{name: "deleter", config: admin, step: (*app).trim, progress: uncommitted},
+		{name: "bookmarker", config: admin, step: (*app).bookmark},
+		{name: "monitor", config: admin, step: (*app).monitor},
+	}
+	for i, skew := range []time.Duration{0, old} {
+		id := fmt.Sprintf("processor-%d", i)
+		all = append(all, &app{
+			name: id, step: (*app).process, skew: skew, progress: new(progress),
+			config: request{Method: openMember, Group: id, TransactionalID: id, Topics: []string{plainTopic}, ReadCommitted: true},
+		}, &app{
+			name: fmt.Sprintf("committed-%d", i), step: (*app).consume, progress: committed,
+			config: request{Method: openMember, Group: "committed", Topics: topics, ReadCommitted: true},
+		}, &app{
+			name: fmt.Sprintf("uncommitted-%d", i), step: (*app).consume, progress: uncommitted,
+			config: request{Method: openMember, Group: "uncommitted", Topics: topics},
+		})
+	}
+	return all
+}
+
+func (a *app) loop() {
+	for a.open(); !a.run.stopping.Load() && a.run.ctx.Err() == nil; time.Sleep(pace) {
+		began := a.run.now()
+		ok := a.step(a)
+		if a.steps++; ok {
+			a.succeeded.Store(int64(began))
+		}
+		if a.client.dead || ok && a.rand.IntN(stepsPerClient) == 0 {
+			a.client.close()
+			a.open()
+		}
+	}
+	a.client.close()
+}
+
+func (a *app) open() {
+	if a.client = a.run.open(a.name, a.config); a.config.TransactionalID != "" {
+		a.client.initTxn()
+	}
+}
+
+func pick[T any](r *rand.Rand, choices []T) T { return choices[r.IntN(len(choices))] }
+
+// send sends records to up to three partitions, and does not wait for them.
+func (a *app) send(c *client, records int) {
+	all := partitionsOf(topics...)
+	targets := []partition{pick(a.rand, all), pick(a.rand, all), pick(a.rand, all)}
+	for range records {
+		p, record := pick(a.rand, targets), contract.Record{}
+		if p.Topic == compactedTopic {
+			// Keys go out of use, so that later writes do not hide a lost value or tombstone.
+			record.Key, record.Tombstone = fmt.Sprint(int(a.run.now().Seconds())+a.rand.IntN(4)), a.rand.IntN(4) == 0
+		}
+		c.send(p, record, time.Now().Add(a.skew))
+		time.Sleep(sendInterval)
+	}
+}
+
+func (a *app) produce() bool {
+	a.send(a.client, 1+a.rand.IntN(20))
+	return a.client.flush()
+}
+
+func (a *app) consume() bool {
+	offsets := a.client.poll(a.progress)
+	return len(offsets) > 0 && a.client.commit(offsets)
+}
+
+// process writes records and its input's offsets in a transaction. Sometimes a successor starts meanwhile.
+func (a *app) process() bool {
+	c := a.client
+	offsets := c.poll(a.progress)
+	if len(offsets) == 0 {
+		return false
+	}
+	c.beginTxn()
+	a.send(c, 2+a.rand.IntN(6))
+	ok := c.commit(offsets)
+	if a.rand.IntN(20) == 0 {
+		defer c.close()
+		a.open()
+	}
+	a.send(c, a.rand.IntN(3))
+	return c.endTxn(ok && a.rand.IntN(4) > 0)
+}
+
+// trim deletes records that one group has read. The other group may still need them.
+func (a *app) trim() bool {
+	time.Sleep(5 * pace)
+	p := pick(a.rand, partitionsOf(trimmedTopic))
+	return a.client.deleteRecords(p, max(0, a.progress.get(p)-a.rand.Int64N(20)))
+}
+
+// bookmark commits a few times for each of many groups. The other groups soon overwrite a lost commit.
+func (a *app) bookmark() bool {
+	return a.client.alterOffset(fmt.Sprintf("bookmark-%d", a.steps/5), partition{plainTopic, 0}, int64(a.steps))
+}
+
+// monitor fetches the groups' offsets. A replaced coordinator may answer.
+func (a *app) monitor() bool {
+	group := pick(a.rand, a.run.apps).config.Group
+	return group != "" && a.client.fetchOffset(group, pick(a.rand, partitionsOf(plainTopic)), false)
+}
+
+// progress holds how far the members of a group have read.
+type progress struct {
+	mu   sync.Mutex
+	next map[partition]int64
+}
+
+func (g *progress) get(p partition) int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.next[p]
+}
+
+func (g *progress) advance(p partition, next int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.next == nil {
+		g.next = map[partition]int64{}
+	}
+	g.next[p] = max(g.next[p], next)
+}

@@ -1,0 +1,236 @@
+package apps
+
+import (
+	"fmt"
+	"time"
+
+	"seedlog/checker/contract"
+)
+
+// client is one instance of a library's client. It records its calls in the history.
+type client struct {
+	run    *run
+	config request
+	// dead is set after a fatal error, and when the run has failed. Every later call fails.
+	dead bool
+
+	sent      int
+	unflushed []*contract.Op
+	// positions holds the next offset of each partition that was read since its assignment.
+	positions map[partition]int64
+
+	txn                  string
+	txnBegan, txnTimeout time.Duration
+}
+
+func (r *run) open(name string, config request) *client {
+	config.Client = fmt.Sprintf("%s.%d", name, r.clients.Add(1))
+	c := &client{run: r, config: config, positions: map[partition]int64{}}
+	c.call(config)
+	return c
+}
+
+// close also closes a dead client.
+func (c *client) close() {
+	c.dead = false
+	c.call(request{Method: closeClient})
+	c.dead = true
+}
+
+func (c *client) call(req request) response {
+	req.Client = c.config.Client
+	if !c.dead && c.run.ctx.Err() == nil {
+		resp, err := c.run.library.do(c.run.ctx, req)
+		if err == nil {
+			c.checkFatal(req.Method, resp.result)
+			return resp
+		}
+		c.run.fail(err)
+	}
+	c.dead = true
+	return response{result: result{Failure: fatal, Error: "the client has ended"}}
+}
+
+// retry repeats a call while the library allows that.
+func (c *client) retry(req request) response {
+	for {
+		if resp := c.call(req); resp.Failure != retriable {
+			return resp
+		}
+		time.Sleep(pace)
+	}
+}
+
+func (c *client) checkFatal(m method, r result) {
+	cannotGoOn := r.Failure == rejected && (m == initTxn || m == beginTxn || m == abortTxn)
+	if c.dead || r.Failure != fatal && r.Failure != fenced && !cannotGoOn {
+		return
+	}
+	c.dead = true
+	op := c.begin(contract.Op{Kind: contract.Fatal, Error: fmt.Sprintf("%s: %s", m, r.Error)})
+	if r.Failure == fenced {
+		op.TransactionalID, op.Call, op.Timeout = c.config.TransactionalID, c.txnBegan, c.txnTimeout
+	}
+}
+
+// begin records the call of an operation. Its outcome is unknown until end.
+func (c *client) begin(op contract.Op) *contract.Op {
+	op.Client = c.config.Client
+	return c.run.record(op)
+}
+
+func (c *client) end(r result, ops ...*contract.Op) bool {
+	for _, op := range ops {
+		op.Return, op.OK, op.Error = c.run.now(), r.ok(), r.Error
+	}
+	return r.ok()
+}
+
+// observe records a read that has returned.
+func (c *client) observe(called time.Duration, op contract.Op) *contract.Op {
+	read := c.begin(op)
+	read.Call, read.OK = called, true
+	return read
+}
+
+func (c *client) send(p partition, record contract.Record, eventTime time.Time) *contract.Op {
+	c.sent++
+	record.ID, record.Offset = fmt.Sprintf("%s/%d", c.config.Client, c.sent), -1
+	op := c.begin(contract.Op{Kind: contract.Send, Partition: p.name(), Record: record, Txn: c.txn})
+	if resp := c.call(request{Method: send, partition: p, Record: record, Timestamp: eventTime.UnixMilli()}); resp.ok() {
+		c.unflushed = append(c.unflushed, op)
+	} else {
+		c.end(resp.result, op)
+	}
+	return op
+}
+
+// flush reports whether records were sent, and all were acknowledged.
+func (c *client) flush() bool {
+	sends, resp := c.unflushed, c.call(request{Method: flush})
+	c.unflushed = nil
+	if !resp.ok() {
+		return false
+	}
+	if len(resp.Results) != len(sends) {
+		c.run.fail(fmt.Errorf("%s reported %d results for %d sends", c.config.Client, len(resp.Results), len(sends)))
+		return false
+	}
+	all := len(sends) > 0
+	for i, r := range resp.Results {
+		if c.end(r, sends[i]) {
+			sends[i].Record.Offset = r.Offset
+		} else if all = false; c.txn == "" { // the end of a transaction tells whether its errors are fatal
+			c.checkFatal(send, r)
+		}
+	}
+	return all
+}
+
+// poll returns the offsets to commit. After an assignment a member may repeat records, but it must not
+// begin beyond what its group has read.
+func (c *client) poll(group *progress) map[partition]int64 {
+	called, next, reads := c.run.now(), map[partition]int64{}, map[partition]*contract.Op{}
+	for _, e := range c.call(request{Method: poll}).Events {
+		p := e.partition
+		if e.Record == nil {
+			delete(c.positions, p)
+			delete(reads, p)
+			continue
+		}
+		if reads[p] == nil {
+			from, known := c.positions[p]
+			if !known {
+				from = min(e.Record.Offset, group.get(p))
+			}
+			reads[p] = c.observe(called, contract.Op{Kind: contract.Poll, Partition: p.name(), From: from, ReadCommitted: c.config.ReadCommitted})
+		}
+		to := e.Record.Offset + 1
+		reads[p].Records = append(reads[p].Records, *e.Record)
+		reads[p].To, c.positions[p], next[p] = to, to, to
+		group.advance(p, to)
+	}
+	return next
+}
+
+// commit commits the offsets that the last poll returned.
+func (c *client) commit(offsets map[partition]int64) bool {
+	var ops []*contract.Op
+	for p, offset := range offsets {
+		ops = append(ops, c.begin(contract.Op{Kind: contract.Commit, Group: c.config.Group, Partition: p.name(), Offset: offset, Txn: c.txn}))
+	}
+	if c.txn != "" {
+		return c.end(c.retry(request{Method: commit}).result, ops...)
+	}
+	return c.end(c.call(request{Method: commit}).result, ops...)
+}
+
+func (c *client) initTxn() {
+	op := c.begin(contract.Op{Kind: contract.InitTxn, TransactionalID: c.config.TransactionalID})
+	resp := c.retry(request{Method: initTxn})
+	c.txnTimeout = time.Duration(resp.TimeoutMs) * time.Millisecond
+	c.end(resp.result, op)
+}
+
+func (c *client) beginTxn() {
+	c.txn, c.txnBegan = fmt.Sprintf("%s/txn-%d", c.config.Client, c.sent), c.run.now()
+	c.call(request{Method: beginTxn})
+}
+
+// endTxn reports whether the transaction committed. It aborts one that cannot.
+func (c *client) endTxn(tryCommit bool) (committed bool) {
+	try := func(kind contract.Kind, m method) bool {
+		if c.dead {
+			return false
+		}
+		op := c.begin(contract.Op{Kind: kind, Txn: c.txn, TransactionalID: c.config.TransactionalID})
+		return c.end(c.retry(request{Method: m}).result, op)
+	}
+	if committed = tryCommit && try(contract.CommitTxn, commitTxn); !committed {
+		try(contract.AbortTxn, abortTxn)
+		clear(c.positions) // franz-go goes back to the committed offsets
+	}
+	c.flush()
+	return committed
+}
+
+func (c *client) deleteRecords(p partition, offset int64) bool {
+	op := c.begin(contract.Op{Kind: contract.Delete, Partition: p.name(), Offset: offset})
+	return c.end(c.call(request{Method: deleteRecords, partition: p, Offset: offset}).result, op)
+}
+
+func (c *client) alterOffset(group string, p partition, offset int64) bool {
+	op := c.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: p.name(), Offset: offset})
+	return c.end(c.call(request{Method: alterOffset, Group: group, partition: p, Offset: offset}).result, op)
+}
+
+func (c *client) fetchOffset(group string, p partition, current bool) bool {
+	called := c.run.now()
+	resp := c.call(request{Method: fetchOffset, Group: group, partition: p})
+	if resp.ok() {
+		c.observe(called, contract.Op{Kind: contract.Committed, Group: group, Partition: p.name(), Offset: resp.Offset, Current: current})
+	}
+	return resp.ok()
+}
+
+// readThrough makes a final read that ends with the record at an offset.
+func (c *client) readThrough(last int64) {
+	called := c.run.now()
+	var records []contract.Record
+	for len(records) == 0 || records[len(records)-1].Offset < last {
+		if c.dead {
+			return
+		}
+		for _, e := range c.call(request{Method: poll}).Events {
+			records = append(records, *e.Record)
+		}
+	}
+	c.observe(called, contract.Op{Kind: contract.FinalRead, Partition: c.config.name(), Records: records})
+}
+
+// until repeats an operation until it succeeds or the client is dead.
+func (c *client) until(succeeds func() bool) {
+	for !succeeds() && !c.dead {
+		time.Sleep(pace)
+	}
+}

@@ -1,0 +1,107 @@
+// Package apps runs applications on a real client library, and records their history for package contract.
+//
+// The applications exist once. A [Library] only translates their calls, so one process has the clock
+// and the history:
+//
+//	applications ──> Franz   ──> franz-go
+//	             └─> Program ──> JSON lines ──> testdata/interop/java/Contract.java or python/contract.py
+package apps
+
+import (
+	"context"
+
+	"seedlog/checker/contract"
+)
+
+// Library is a Kafka client library. Calls for different clients may be concurrent.
+type Library interface {
+	// do returns an error if the call's result is missing. The client's own errors are in the response.
+	do(context.Context, request) (response, error)
+}
+
+// method is a call to a client. Each constant lists the fields of request and response that it uses.
+type method string
+
+const (
+	openProducer method = "open-producer"
+	// openMember subscribes to Topics: Group, ReadCommitted. With a TransactionalID it also produces.
+	openMember method = "open-member"
+	// openReader reads a Topic's Partition from the beginning: ReadCommitted.
+	openReader  method = "open-reader"
+	openAdmin   method = "open-admin"
+	closeClient method = "close"
+
+	// send queues a Record for a Topic's Partition, with its ID in a header: Timestamp.
+	send method = "send"
+	// flush returns the Results of the sends since the last flush, in their order.
+	flush method = "flush"
+	// poll returns Events.
+	poll method = "poll"
+	// commit commits the offsets after the records of the last poll, in the transaction if there is one.
+	commit method = "commit"
+
+	// initTxn returns the library's default transaction timeout as TimeoutMs.
+	initTxn   method = "init-txn"
+	beginTxn  method = "begin-txn"
+	commitTxn method = "commit-txn"
+	abortTxn  method = "abort-txn"
+
+	// An admin client's methods take a Topic's Partition, and a Group or an Offset or both.
+	deleteRecords method = "delete-records"
+	alterOffset   method = "alter-offset"
+	// fetchOffset returns the stable Offset, or -1.
+	fetchOffset method = "fetch-offset"
+)
+
+type partition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+}
+
+type request struct {
+	Method method `json:"method"`
+	Client string `json:"client"`
+	partition
+	Topics          []string        `json:"topics"`
+	Group           string          `json:"group"`
+	TransactionalID string          `json:"transactional_id"`
+	ReadCommitted   bool            `json:"read_committed"`
+	Record          contract.Record `json:"record"`
+	Timestamp       int64           `json:"timestamp"`
+	Offset          int64           `json:"offset"`
+}
+
+// failure is what an error means by the library's documentation. It is empty after a success.
+type failure string
+
+const (
+	// retriable allows the same call again.
+	retriable failure = "retriable"
+	// rejected leaves the client usable. A transaction must be aborted.
+	rejected failure = "rejected"
+	fatal    failure = "fatal"
+	// fenced is fatal, and says that the producer's epoch is old.
+	fenced failure = "fenced"
+)
+
+type result struct {
+	Failure failure `json:"failure"`
+	Error   string  `json:"error"`
+	Offset  int64   `json:"offset"`
+}
+
+func (r result) ok() bool { return r.Failure == "" }
+
+// event is a record, or without one the assignment of a partition.
+type event struct {
+	partition
+	Record *contract.Record `json:"record"`
+}
+
+type response struct {
+	Client string `json:"client"`
+	result
+	Results   []result `json:"results"`
+	Events    []event  `json:"events"`
+	TimeoutMs int64    `json:"timeout_ms"`
+}

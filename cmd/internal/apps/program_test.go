@@ -1,0 +1,30 @@
+package apps
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestAProgramThatLeavesOutAResultFailsTheRun(t *testing.T) {
+	const drain = "; exec cat >/dev/null" // ends the output, and still accepts requests
+	for script, want := range map[string]string{
+		"true" + drain:                       ": EOF",
+		`printf '{"client":'` + drain:        "unexpected EOF",
+		`echo '{"client":"nobody"}'` + drain: `client "nobody" has no call in progress`,
+		`echo '{"failed":true}'` + drain:     `unknown field "failed"`,
+		"kill -9 $$":                         "signal: killed",
+		// Every call succeeds, but no send has a result.
+		`while read -r r; do r=${r#*,}; echo "{${r%%,*}}"; done`: "reported 0 results for",
+	} {
+		p, err := StartProgram(exec.Command("sh", "-c", script))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = Run(p, 1, time.Now(), func() error { return nil })
+		if p.Close(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", script, err, want)
+		}
+	}
+}

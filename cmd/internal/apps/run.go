@@ -1,0 +1,151 @@
+package apps
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"seedlog/checker/contract"
+)
+
+// phaseTimeout limits each phase that has no faults. It allows for a session and a transaction to time out.
+const phaseTimeout = 3 * time.Minute
+
+type run struct {
+	ctx      context.Context
+	fail     context.CancelCauseFunc
+	library  Library
+	began    time.Time
+	apps     []*app
+	clients  atomic.Int64
+	stopping atomic.Bool
+
+	mu  sync.Mutex
+	ops []*contract.Op
+}
+
+// Run runs the applications and returns their history, which is incomplete after an error. Its times count from began.
+//
+// It calls faults when every application has succeeded once. That must return when the cluster has recovered.
+// Every application must then succeed again, before the final reads.
+func Run(library Library, seed uint64, began time.Time, faults func() error) ([]contract.Op, error) {
+	r := &run{library: library, began: began, apps: newApps()}
+	r.ctx, r.fail = context.WithCancelCause(context.Background())
+	defer r.fail(nil)
+	var running sync.WaitGroup
+	for i, a := range r.apps {
+		a.run, a.rand = r, rand.New(rand.NewPCG(seed, uint64(i)))
+		running.Go(a.loop)
+	}
+	if r.awaitApps("before the faults"); r.ctx.Err() == nil {
+		if err := faults(); err != nil {
+			r.fail(err)
+		}
+	}
+	r.record(contract.Op{Kind: contract.Healed, OK: true})
+	r.awaitApps("after the faults")
+	r.stopping.Store(true)
+	r.limit("closing the clients", running.Wait)
+	r.limit("reading the partitions", r.readPartitions)
+	r.fetchOffsets()
+	return r.history(), context.Cause(r.ctx)
+}
+
+func (r *run) now() time.Duration { return time.Since(r.began) }
+
+// record adds an operation to the history. The caller may change it while its application runs.
+func (r *run) record(op contract.Op) *contract.Op {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	op.Call = r.now()
+	op.Return = op.Call
+	r.ops = append(r.ops, &op)
+	return &op
+}
+
+// history must not be called while an application runs.
+func (r *run) history() (ops []contract.Op) {
+	for _, op := range r.ops {
+		ops = append(ops, *op)
+	}
+	return ops
+}
+
+// limit fails the run if a phase takes too long, which ends every call.
+func (r *run) limit(what string, phase func()) {
+	defer time.AfterFunc(phaseTimeout, func() { r.fail(fmt.Errorf("%s took more than %v", what, phaseTimeout)) }).Stop()
+	phase()
+}
+
+// awaitApps waits until every application has begun a step and succeeded.
+func (r *run) awaitApps(when string) {
+	since := r.now()
+	for _, a := range r.apps {
+		r.limit(fmt.Sprintf("waiting for a success of %s %s", a.name, when), func() {
+			for time.Duration(a.succeeded.Load()) <= since && r.ctx.Err() == nil {
+				time.Sleep(pace)
+			}
+		})
+	}
+}
+
+// readPartitions appends a record to each partition and reads up to it, which a hanging transaction prevents.
+func (r *run) readPartitions() {
+	producer := r.open("last-producer", request{Method: openProducer})
+	defer producer.close()
+	var readers sync.WaitGroup
+	defer readers.Wait()
+	for _, p := range partitionsOf(topics...) {
+		var record contract.Record
+		if p.Topic == compactedTopic {
+			record.Key = "last"
+		}
+		var last *contract.Op
+		producer.until(func() bool {
+			last = producer.send(p, record, time.Now())
+			return producer.flush() && last.Record.Offset >= 0
+		})
+		if producer.dead {
+			return
+		}
+		readers.Go(func() {
+			c := r.open("reader", request{Method: openReader, partition: p, ReadCommitted: true})
+			defer c.close()
+			c.readThrough(last.Record.Offset)
+		})
+	}
+}
+
+// fetchOffsets fetches each offset that was committed. Then it commits for the groups that no application resumed.
+func (r *run) fetchOffsets() {
+	var admin *client
+	r.limit("opening an admin client", func() { admin = r.open("last-admin", request{Method: openAdmin}) })
+	defer r.limit("closing an admin client", admin.close)
+	committed := map[string]map[string]bool{}
+	for _, op := range r.history() {
+		if op.Kind == contract.Commit {
+			if committed[op.Group] == nil {
+				committed[op.Group] = map[string]bool{}
+			}
+			committed[op.Group][op.Partition] = true
+		}
+	}
+	resumed := map[string]bool{}
+	for _, a := range r.apps {
+		resumed[a.config.Group] = true
+	}
+	for group, partitions := range committed {
+		for _, p := range partitionsOf(topics...) {
+			if !partitions[p.name()] || admin.dead {
+				continue
+			}
+			r.limit("fetching and committing an offset of group "+group, func() {
+				admin.until(func() bool { return admin.fetchOffset(group, p, true) })
+				admin.until(func() bool { return resumed[group] || admin.alterOffset(group, p, 0) })
+			})
+		}
+	}
+}
