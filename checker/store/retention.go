@@ -70,3 +70,15 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	}
 	return v
 }
+
+// CheckRetainedSince is CheckRetained for a log that was idle at nowMs, and may have lost segments since.
+// Retention deletes only prefixes, so a segment was due then only if all before it were.
+func (p *Partition) CheckRetainedSince(idle *Partition, x Policy, nowMs int64) checker.Verdict {
+	left := p.Stored().Segments
+	for rest := idle.Stored().Segments; len(rest) > 0 && len(left) > 0 && rest[0].Base < left[0].Base; rest = rest[1:] {
+		if v := (&Partition{Segments: rest}).CheckRetained(x, nowMs); v.OK() {
+			return v
+		}
+	}
+	return p.CheckRetained(x, nowMs)
+}

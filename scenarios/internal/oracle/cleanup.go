@@ -1,6 +1,8 @@
 package oracle
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -32,6 +34,8 @@ type Cleanup struct {
 	passes map[replicaName]*pass
 	// decisions holds what retention has decided on each replica and has not stored yet.
 	decisions map[replicaName][]decision
+	// idle holds the logs as they were at NoteIdle.
+	idle map[replicaName]*store.Partition
 }
 
 type replicaName struct {
@@ -136,7 +140,8 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	name := Base(dir)
 	pass := c.passes[replicaName{s.ID, name}]
 	if pass == nil || pass.task != c.r.World.Sched.Current() {
-		return // a repair or a recovery swaps segments too, also during a compaction
+		c.repaired(s, path) // a repair or a recovery swaps segments too, also during a compaction
+		return
 	}
 	p := s.Recovery.ParseLogs(dir).Stored()
 	swap := store.Swap{EarliestMs: pass.nowMs - (s.JumpedMs() - pass.jumpedMs), LatestMs: s.LatestUnixMilli(), Durable: durableEnd(s, dir, p)}
@@ -147,17 +152,31 @@ func (c *Cleanup) swapped(s *Node, path string) {
 		swap.Policy = inForce[i]
 	}
 	swap.ProducersExpire, swap.IdleSince = true, func(offset int64) bool { return c.r.ExpiredBetween(name, offset, math.MaxInt64) }
-	if c.r.archives[name] == nil {
-		c.r.archives[name] = store.NewArchive()
-		c.r.archives[name].OnEmptied = func() { c.r.Excuse(checker.Swaps, checker.EmptiedByRepair) }
-	}
-	reliesOn, v := c.r.archives[name].CheckSwap(p, swap)
+	reliesOn, v := c.r.Archive(name).CheckSwap(p, swap)
 	if intact(s, checker.Swaps, dir) {
 		c.r.Verdict.Merge(v)
 		c.r.Found = c.r.Found || !v.OK()
 		c.committed(s, name, reliesOn)
 	}
 	c.checkExpired(s, name)
+}
+
+// repaired archives the deleted batches that a repaired segment leaves out. No replica serves those.
+func (c *Cleanup) repaired(s *Node, swap string) {
+	name, start := Base(Parent(swap)), int64(0)
+	for _, o := range c.r.nodes {
+		for _, dir := range o.Recovery.LogDirs {
+			start = max(start, o.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
+		}
+	}
+	before, _ := s.Disk.ReadFile(strings.TrimSuffix(swap, ".swap"))
+	after, _ := s.Disk.ReadFile(swap)
+	batches, _, _ := logfile.Scan(before)
+	for _, b := range batches {
+		if b.Last < start && !bytes.Contains(after, b.Raw) {
+			c.r.Archive(name).Drop(b)
+		}
+	}
 }
 
 // durableEnd is the offset below which a power loss takes nothing of a log.
@@ -221,6 +240,18 @@ func (c *Cleanup) decidedWith(name replicaName, from, to int64) (policies []stor
 	return policies
 }
 
+// NoteIdle reads the logs of the topics with retention, once nothing more is appended.
+func (c *Cleanup) NoteIdle() {
+	c.idle = map[replicaName]*store.Partition{}
+	for _, s := range c.r.nodes {
+		for _, dir := range s.Recovery.Dirs() {
+			if c.Policies[topicOf(Base(dir))] != nil {
+				c.idle[replicaName{s.ID, Base(dir)}] = s.Recovery.ParseLogs(dir)
+			}
+		}
+	}
+}
+
 // Verify checks the disks of stopped nodes. idleSinceMs is, by node id, a time on its clock after
 // which nothing was appended and retention was checked.
 func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
@@ -241,7 +272,7 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 				if c.r.Rec.TopicConfigs(topicOf(name))["remote.storage.enable"] != "" { // the leader's clock decides
 					nowMs = slices.Min(slices.Collect(maps.Values(idleSinceMs)))
 				}
-				c.r.Verdict.Merge(p.CheckRetained(policies[0], nowMs))
+				c.r.Verdict.Merge(p.CheckRetainedSince(cmp.Or(c.idle[replicaName{s.ID, name}], p), policies[0], nowMs))
 			}
 			if c.r.archives[name] != nil {
 				start := s.Recovery.ReadCheckpoint(Parent(dir) + "/log-start-offset-checkpoint")[name]

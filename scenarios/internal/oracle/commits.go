@@ -25,11 +25,9 @@ func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 		return
 	}
 	// Reading this partition alone is cheap. The full check decides whether a short log is excused.
-	for i, o := range g.r.nodes {
-		for _, dir := range o.Recovery.LogDirs {
-			if path := dir + "/" + name; p.Member(o.ID) && g.logs[i][path] != nil {
-				g.partition(o, g.logs[i], path)
-			}
+	for _, o := range g.r.nodes {
+		if p.Member(o.ID) {
+			g.partition(o, name)
 		}
 	}
 	ends := g.Replicas.Ends(name)

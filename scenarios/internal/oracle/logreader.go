@@ -25,7 +25,8 @@ type watched struct {
 	entries  []cluster.Entry
 	batches  []logfile.Batch // of the metadata log only
 	metadata bool
-	looked   int // the round in which it was there
+	// current is set while the checks have this folder as the replica.
+	current bool
 	// had is where it ended before a failed sync forgot some of it under the running process, or 0.
 	had int64
 	// snapshots are those of the metadata log that were seen.
@@ -39,32 +40,6 @@ type file struct {
 	seen  simdisk.Seen
 	count int   // entries of this file
 	end   int64 // bytes that are whole batches
-}
-
-// leftBehind reports whether the process has moved the replica out of this folder, and could not remove it.
-func (w *watched) leftBehind(s *Node, path string) bool {
-	dir, moved := s.movedTo[Base(path)]
-	if !moved || dir == Parent(path) {
-		return false
-	}
-	id, ok := s.Recovery.TopicID(dir + "/" + Base(path))
-	return ok && id == w.id
-}
-
-// outdated reports whether another directory of the machine has more of the log: a move that was
-// broken off as the copy took the log's name leaves two, and the next start takes the newer one
-// (KIP-113).
-func (w *watched) outdated(s *Node, seen map[string]*watched, path string) bool {
-	for _, dir := range s.Recovery.LogDirs {
-		o := seen[dir+"/"+Base(path)]
-		if o == nil || o == w || o.id != w.id {
-			continue
-		}
-		if mine, its := w.epoch(), o.epoch(); its > mine || its == mine && o.end() > w.end() {
-			return true
-		}
-	}
-	return false
 }
 
 // epoch is that of the last batch, or -1.

@@ -108,33 +108,6 @@ func (g *Monitor) hand() {
 	g.verdict = checker.Verdict{}
 }
 
-// lookAt reads what is new in a server's partitions.
-func (g *Monitor) lookAt(i int, s *Node) {
-	seen := g.logs[i]
-	for _, w := range seen { //order: each is marked
-		w.looked = 0
-	}
-	for _, dir := range s.Recovery.LogDirs {
-		for _, info := range s.Disk.List(dir) {
-			if info.Dir && isPartition(info.Name) {
-				g.partition(s, seen, dir+"/"+info.Name)
-			}
-		}
-	}
-	var gone []string
-	for path, w := range seen { //order: sorted below
-		if w.looked == 0 && !w.metadata {
-			gone = append(gone, path)
-		}
-	}
-	slices.Sort(gone)
-	for _, path := range gone {
-		id := seen[path].id
-		delete(seen, path)
-		g.left(s, seen, path, id)
-	}
-}
-
 // lookAtMetadata reads what is new in a server's metadata log.
 func (g *Monitor) lookAtMetadata(i int, s *Node) {
 	seen := g.logs[i]
@@ -146,48 +119,6 @@ func (g *Monitor) lookAtMetadata(i int, s *Node) {
 		case w == nil || w.version != version || !s.serves && s.Up():
 			g.metadata(s, seen, path)
 		}
-	}
-}
-
-// left notes that a directory of a partition is no more: the replica is gone, or in another
-// directory of the machine (KIP-113).
-func (g *Monitor) left(s *Node, seen map[string]*watched, path string, id cluster.ID) {
-	for _, dir := range s.Recovery.LogDirs {
-		other := dir + "/" + Base(path)
-		if w := seen[other]; w != nil && w.looked > 0 && w.id == id && !w.leftBehind(s, other) {
-			g.Replicas.See(s.ID, Base(path), id, w.start(), w.entries, 0)
-			return
-		}
-	}
-	g.Replicas.Gone(s.ID, Base(path), id)
-}
-
-func (g *Monitor) partition(s *Node, seen map[string]*watched, path string) {
-	w := seen[path]
-	if w == nil {
-		w = &watched{}
-		seen[path] = w
-	}
-	w.looked = 1
-	// A topic that was deleted and made again since the last look has its directory where the
-	// old one's was.
-	_, named, _, ok := s.Disk.Appended(path+"/partition.metadata", w.named)
-	if !ok || named != w.named {
-		id, ok := s.Recovery.TopicID(path)
-		if !ok {
-			*w = watched{id: w.id} // it is being made, or never was to its end: no log, but another directory may have it
-			return
-		}
-		*w = watched{id: id, named: named, looked: 1}
-	}
-	before := w.end()
-	kept, changed := w.read(s, path)
-	inUse := changed && before > 0 && s.serves // even if a truncation has left it behind a leftover folder
-	if (inUse || (changed || kept == 0) && !w.outdated(s, seen, path)) && !w.leftBehind(s, path) {
-		g.Replicas.See(s.ID, Base(path), w.id, w.start(), w.entries, kept)
-	}
-	if w.end() < before && s.Recovery.forgot(path) {
-		w.had = max(w.had, before)
 	}
 }
 

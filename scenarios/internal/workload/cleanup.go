@@ -186,6 +186,7 @@ func (w *cleanup) changePolicies(t *task.T, r *harness.Run, e *client.Env, topic
 }
 
 func (w *cleanup) Check(r *harness.Run) {
+	w.watch.NoteIdle()
 	w.idleSince = map[int32]int64{}
 	for _, s := range r.Servers {
 		w.idleSince[s.ID] = s.UnixMilli()

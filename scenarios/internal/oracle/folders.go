@@ -1,0 +1,126 @@
+package oracle
+
+import (
+	"maps"
+	"slices"
+
+	"seedlog/checker/cluster"
+)
+
+// folder is what one look found in a partition's folder. A node may have several for one replica: a move
+// (KIP-113) or a failed log directory can leave the old one behind.
+type folder struct {
+	*watched
+	// kept is how many entries are as they were.
+	kept    int
+	changed bool
+	// written is set if the bounds of the log have changed and the process serves, and moved if the
+	// process has moved the replica here.
+	written, moved bool
+}
+
+// lookAt reads what is new in a server's partitions.
+func (g *Monitor) lookAt(i int, s *Node) {
+	seen, listed := g.logs[i], map[string]bool{}
+	var names []string
+	for _, dir := range s.Recovery.LogDirs {
+		for _, info := range s.Disk.List(dir) {
+			if !info.Dir || !isPartition(info.Name) {
+				continue
+			}
+			path := dir + "/" + info.Name
+			if seen[path] == nil {
+				seen[path] = &watched{}
+			}
+			if listed[path] = seen[path].identify(s, path); listed[path] {
+				names = append(names, info.Name)
+			}
+		}
+	}
+	gone := map[string]cluster.ID{}
+	for path, w := range seen { //order: into a map
+		if !listed[path] && !w.metadata {
+			gone[path] = w.id
+			delete(seen, path)
+		}
+	}
+	for _, name := range names {
+		g.partition(s, name)
+	}
+	for _, path := range slices.Sorted(maps.Keys(gone)) {
+		if !g.has(s, Base(path), gone[path]) {
+			g.Replicas.Gone(s.ID, Base(path), gone[path])
+		}
+	}
+}
+
+// identify reads the folder's topic id, and reports whether it has one. A topic that was deleted and
+// created again since the last look has the same path.
+func (w *watched) identify(s *Node, path string) bool {
+	_, named, _, ok := s.Disk.Appended(path+"/partition.metadata", w.named)
+	if ok && named == w.named {
+		return true
+	}
+	id, ok := s.Recovery.TopicID(path)
+	if ok {
+		*w = watched{id: id, named: named}
+	}
+	return ok
+}
+
+// partition reads all known folders of a partition on a node. It then passes the replica's to the checks.
+func (g *Monitor) partition(s *Node, name string) {
+	var replicas []folder // one for each topic that had the name
+	for _, dir := range s.Recovery.LogDirs {
+		path := dir + "/" + name
+		w := g.logs[s.ID-1][path]
+		if w == nil || !w.identify(s, path) {
+			continue
+		}
+		f := w.look(s, path)
+		switch i := slices.IndexFunc(replicas, func(o folder) bool { return o.id == f.id }); {
+		case i < 0:
+			replicas = append(replicas, f)
+		case f.supersedes(replicas[i]):
+			replicas[i].current = false
+			replicas[i] = f
+		default:
+			f.current = false
+		}
+	}
+	for _, f := range replicas {
+		if !f.current {
+			f.current, f.kept = true, 0
+		}
+		if f.changed || f.kept == 0 {
+			g.Replicas.See(s.ID, name, f.id, f.start(), f.entries, f.kept)
+		}
+	}
+}
+
+func (w *watched) look(s *Node, path string) folder {
+	f := folder{watched: w, moved: s.movedTo[Base(path)] == Parent(path)}
+	known, start, end, epoch := len(w.files) > 0, w.start(), w.end(), w.epoch()
+	f.kept, f.changed = w.read(s, path)
+	f.written = known && s.serves && (w.start() != start || w.end() != end || w.epoch() != epoch)
+	if w.end() < end && s.Recovery.forgot(path) {
+		w.had = max(w.had, end)
+	}
+	return f
+}
+
+// supersedes reports whether f is the replica rather than o. Unless the process shows which one it uses,
+// that is the one with more of the log, which the next start takes.
+func (f folder) supersedes(o folder) bool {
+	switch {
+	case f.moved != o.moved:
+		return f.moved
+	case f.written != o.written:
+		return f.written
+	case f.current != o.current && !f.changed && !o.changed:
+		return f.current
+	case len(f.entries) > 0 && len(o.entries) > 0 && f.epoch() != o.epoch():
+		return f.epoch() > o.epoch()
+	}
+	return max(f.start(), f.end()) > max(o.start(), o.end())
+}

@@ -1,0 +1,76 @@
+package oracle
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"seedlog/checker/store"
+	"seedlog/storage/record"
+)
+
+func writeSegment(s *Node, dir string, base int64, content []byte) {
+	if _, ok := s.Recovery.TopicID(dir + "/t-0"); !ok {
+		s.Disk.WriteFile(dir+"/t-0/partition.metadata", []byte("version: 0\ntopic_id: BwAAAAAAAAAAAAAAAAAAAA"))
+	}
+	s.Disk.WriteFile(fmt.Sprintf("%s/t-0/%020d.log", dir, base), content)
+}
+
+func TestALeftoverFolderIsNotTheReplica(t *testing.T) {
+	for name, change := range map[string]func(s *Node, look func()){
+		"both are empty": func(s *Node, look func()) {
+			writeSegment(s, "/old", 0, nil)
+			look()
+			writeSegment(s, "/new", 16, nil)
+		},
+		"the replica restarts above the leftover": func(s *Node, look func()) {
+			writeSegment(s, "/old", 0, ledBytes(0, 5))
+			look()
+			writeSegment(s, "/new", 16, nil)
+		},
+		"it is truncated and moved between two looks": func(s *Node, look func()) {
+			writeSegment(s, "/old", 0, ledBytes(0, 20))
+			look()
+			writeSegment(s, "/old", 0, ledBytes(0, 16))
+			writeSegment(s, "/new", 0, ledBytes(0, 16))
+			s.movedTo = map[string]string{"t-0": "/new"}
+		},
+		"it is truncated below the leftover": func(s *Node, look func()) {
+			writeSegment(s, "/old", 0, ledBytes(0, 18))
+			writeSegment(s, "/new", 0, ledBytes(0, 20))
+			look()
+			writeSegment(s, "/new", 0, ledBytes(0, 16))
+		},
+	} {
+		for _, dirs := range [][]string{{"/old", "/new"}, {"/new", "/old"}} {
+			s := onDisk(t)
+			g := lookingAt(s, dirs...)
+			s.serves, s.Recovery.s = true, s
+			change(s, func() { g.lookAt(0, s) })
+			for range 2 {
+				if g.lookAt(0, s); g.Replicas.Ends("t-0")[1] != 16 {
+					t.Errorf("%s, directories %v: ends %v, want 16", name, dirs, g.Replicas.Ends("t-0"))
+				}
+			}
+		}
+	}
+}
+
+func TestARepairMayEmptyOnlyADeletedBatch(t *testing.T) {
+	empty := record.AppendEmptyBatch(nil, record.Header{ProducerID: record.NoProducerID})
+	record.Stamp(empty, 3, 1)
+	repaired := slices.Concat(ledBytes(0, 3), empty, ledBytes(4, 2))
+	for start, ok := range map[int]bool{4: true, 3: false} {
+		s := onDisk(t)
+		g := lookingAt(s, "/data")
+		s.r.nodes, s.r.archives = []*Node{s}, map[string]*store.Archive{}
+		writeSegment(s, "/data", 0, ledBytes(0, 6))
+		g.lookAt(0, s)
+		s.Disk.WriteFile("/data/log-start-offset-checkpoint", fmt.Appendf(nil, "0\n1\nt 0 %d\n", start))
+		s.Disk.WriteFile(segmentPath(0)+".swap", repaired)
+		(&Cleanup{r: s.r}).swapped(s, segmentPath(0)+".swap")
+		if g.lookAt(0, s); g.verdict.OK() != ok {
+			t.Errorf("log start %d: violations %v", start, g.verdict.Violations)
+		}
+	}
+}
