@@ -51,7 +51,7 @@ func newApps() []*app {
 		{name: "monitor", config: admin, step: (*app).monitor},
 	}
 	for i, skew := range []time.Duration{0, old} {
-		id := fmt.Sprintf("processor-%d", i)
+		id := processorID(i)
 		all = append(all, &app{
 			name: id, step: (*app).process, skew: skew, progress: new(progress),
 			config: request{Method: openMember, Group: id, TransactionalID: id, Topics: []string{plainTopic}, ReadCommitted: true},
@@ -65,6 +65,9 @@ func newApps() []*app {
 	}
 	return all
 }
+
+// processorID is a processor's group and transactional ID.
+func processorID(i int) string { return fmt.Sprintf("processor-%d", i) }
 
 func (a *app) loop() {
 	for a.open(); !a.run.stopping.Load() && a.run.ctx.Err() == nil; time.Sleep(pace) {
@@ -144,10 +147,10 @@ func (a *app) bookmark() bool {
 	return a.client.alterOffset(fmt.Sprintf("bookmark-%d", a.steps/5), partition{plainTopic, 0}, int64(a.steps))
 }
 
-// monitor fetches the groups' offsets. A replaced coordinator may answer.
+// monitor fetches the processors' offsets, which must never be those of an aborted transaction. A replaced coordinator may answer.
 func (a *app) monitor() bool {
-	group := pick(a.rand, a.run.apps).config.Group
-	return group != "" && a.client.fetchOffset(group, pick(a.rand, partitionsOf(plainTopic)), false)
+	group := processorID(a.steps / 20 % 2)
+	return a.client.fetchOffset(group, pick(a.rand, partitionsOf(plainTopic)), false)
 }
 
 // progress holds how far the members of a group have read.

@@ -40,12 +40,14 @@ func (c *client) close() {
 func (c *client) call(req request) response {
 	req.Client = c.config.Client
 	if !c.dead && c.run.ctx.Err() == nil {
+		called := c.run.now()
 		resp, err := c.run.library.do(c.run.ctx, req)
 		if err == nil {
 			c.checkFatal(req.Method, resp.result)
 			return resp
 		}
 		c.run.fail(err)
+		c.run.noteUnfinished(req, called)
 	}
 	c.dead = true
 	return response{result: result{Failure: fatal, Error: "the client has ended"}}

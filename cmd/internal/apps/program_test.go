@@ -22,7 +22,7 @@ func TestAProgramThatLeavesOutAResultFailsTheRun(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, err = Run(p, 1, time.Now(), func() error { return nil })
+		_, err = Run(p, 1, time.Now(), time.Second, func(uint64, time.Duration) error { return nil })
 		if p.Close(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", script, err, want)
 		}

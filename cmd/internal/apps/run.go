@@ -2,6 +2,7 @@ package apps
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -11,8 +12,16 @@ import (
 	"seedlog/checker/contract"
 )
 
-// phaseTimeout limits each phase that has no faults. It allows for a session and a transaction to time out.
-const phaseTimeout = 3 * time.Minute
+const (
+	// roundMax limits one round of faults. Each new coordinator restarts the session of a member that left
+	// during a rebalance, so faults without a break would soon stop the groups for the rest of the run.
+	roundMax = 30 * time.Second
+	// phaseTimeout limits each phase that has no faults. It allows for a session and a transaction to time out.
+	phaseTimeout = 3 * time.Minute
+)
+
+// Faults injects a seed's faults for a duration, and returns when the cluster has recovered.
+type Faults func(seed uint64, d time.Duration) error
 
 type run struct {
 	ctx      context.Context
@@ -23,15 +32,15 @@ type run struct {
 	clients  atomic.Int64
 	stopping atomic.Bool
 
-	mu  sync.Mutex
-	ops []*contract.Op
+	mu         sync.Mutex
+	ops        []*contract.Op
+	unfinished error
 }
 
 // Run runs the applications and returns their history, which is incomplete after an error. Its times count from began.
 //
-// It calls faults when every application has succeeded once. That must return when the cluster has recovered.
-// Every application must then succeed again, before the final reads.
-func Run(library Library, seed uint64, began time.Time, faults func() error) ([]contract.Op, error) {
+// The faults come in rounds that add up to duration. Every application must succeed before each round and after the last.
+func Run(library Library, seed uint64, began time.Time, duration time.Duration, faults Faults) ([]contract.Op, error) {
 	r := &run{library: library, began: began, apps: newApps()}
 	r.ctx, r.fail = context.WithCancelCause(context.Background())
 	defer r.fail(nil)
@@ -40,8 +49,11 @@ func Run(library Library, seed uint64, began time.Time, faults func() error) ([]
 		a.run, a.rand = r, rand.New(rand.NewPCG(seed, uint64(i)))
 		running.Go(a.loop)
 	}
-	if r.awaitApps("before the faults"); r.ctx.Err() == nil {
-		if err := faults(); err != nil {
+	for round := uint64(1); duration > 0; round, duration = round+1, duration-roundMax {
+		if r.awaitApps(fmt.Sprintf("before round %d of the faults", round)); r.ctx.Err() != nil {
+			break
+		}
+		if err := faults(seed<<16+round, min(duration, roundMax)); err != nil {
 			r.fail(err)
 		}
 	}
@@ -51,7 +63,7 @@ func Run(library Library, seed uint64, began time.Time, faults func() error) ([]
 	r.limit("closing the clients", running.Wait)
 	r.limit("reading the partitions", r.readPartitions)
 	r.fetchOffsets()
-	return r.history(), context.Cause(r.ctx)
+	return r.history(), errors.Join(context.Cause(r.ctx), r.unfinished)
 }
 
 func (r *run) now() time.Duration { return time.Since(r.began) }
@@ -64,6 +76,13 @@ func (r *run) record(op contract.Op) *contract.Op {
 	op.Return = op.Call
 	r.ops = append(r.ops, &op)
 	return &op
+}
+
+// noteUnfinished adds a call that was in progress to the error of a failed run.
+func (r *run) noteUnfinished(req request, called time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.unfinished = errors.Join(r.unfinished, fmt.Errorf("  %s was in %s for %v", req.Client, req.Method, (r.now()-called).Round(time.Millisecond)))
 }
 
 // history must not be called while an application runs.

@@ -181,7 +181,7 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 	w := scenarios.DrawDurableWorkload(r.rng, r.topics, r.env)
 	fmt.Printf("real: seed=%d %s\n", r.seed, w)
 	w.Start()
-	r.faults = newFaultPlan(r)
+	r.faults = newFaultPlan(r, r.seed)
 	if err := r.security.rotateDuring(func() error { return r.faults.run(duration) }); err != nil {
 		return v, err
 	}

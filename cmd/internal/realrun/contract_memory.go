@@ -33,7 +33,7 @@ func (c contractRun) inMemory(clientLog, faultLog io.Writer) (history []contract
 	if err != nil {
 		return nil, err
 	}
-	faults := chaos.Config{Seed: int(c.seed), Interval: 500 * time.Millisecond}
+	faults := chaos.Config{Interval: 500 * time.Millisecond}
 	if err := chaos.Check(cluster, faults); err != nil {
 		return nil, err
 	}
@@ -50,12 +50,13 @@ func (c contractRun) inMemory(clientLog, faultLog io.Writer) (history []contract
 	}
 	began := time.Now()
 	logOrigin(faultLog, began)
-	return apps.Run(library, c.seed, began, func() error {
+	return apps.Run(library, c.seed, began, c.duration, func(seed uint64, d time.Duration) error {
+		faults.Seed = int(seed)
 		fmt.Fprintf(faultLog, "the following times count from %v in the history\n", time.Since(began))
 		runner := chaos.Start(cluster, faults, faultLog)
 		select {
 		case <-runner.Done():
-		case <-time.After(c.duration):
+		case <-time.After(d):
 		}
 		err := runner.Stop()
 		if err == nil && !within(wholeWithin, func() bool { err = cluster.CheckWhole(); return err == nil }) {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -61,15 +62,15 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) ([]contract.Op, 
 		return nil, err
 	}
 	defer library.Close()
-	history, err := apps.Run(library, c.seed, r.began, func() error { return c.injectFaults(r) })
+	history, err := apps.Run(library, c.seed, r.began, c.duration, r.contractFaults)
 	return history, errors.Join(err, r.stopAll())
 }
 
-// injectFaults returns when the cluster has recovered.
-func (c contractRun) injectFaults(r *clusterRun) error {
-	faults := newFaultPlan(r)
+// contractFaults implements apps.Faults.
+func (r *clusterRun) contractFaults(seed uint64, d time.Duration) error {
+	faults := newFaultPlan(r, seed)
 	faults.clientsReachNodes = true
-	if err := faults.run(c.duration); err != nil {
+	if err := faults.run(d); err != nil {
 		return err
 	}
 	fmt.Printf("contract: faults: %v\n", faults)

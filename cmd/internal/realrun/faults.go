@@ -39,8 +39,8 @@ type fault struct {
 	do     func() error
 }
 
-func newFaultPlan(r *clusterRun) *faultPlan {
-	p := &faultPlan{r: r, rng: stream(r.seed, "faults"), counts: make(map[string]int)}
+func newFaultPlan(r *clusterRun, seed uint64) *faultPlan {
+	p := &faultPlan{r: r, rng: stream(seed, "faults"), counts: make(map[string]int)}
 	if p.single = p.rng.IntN(2) == 0; p.single {
 		p.calm = 4 * time.Second << p.rng.IntN(2)
 	} else {

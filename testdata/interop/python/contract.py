@@ -7,13 +7,11 @@ import threading
 import time
 import traceback
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import closing
 from typing import Any
 
 from confluent_kafka import (
     OFFSET_BEGINNING,
     Consumer,
-    ConsumerGroupTopicPartitions,
     KafkaError,
     KafkaException,
     Producer,
@@ -33,7 +31,7 @@ class Client:
         self.config: JSON = {"bootstrap.servers": sys.argv[1], "client.id": name}
         self.producer: Any = None
         self.consumer: Any = None
-        self.admin: Any = None
+        self.group = ""
         self.transactional = False
         self.results: list[JSON] = []
         self.events: list[JSON] = []
@@ -67,12 +65,12 @@ class Client:
         self.consumer.assign([TopicPartition(r["topic"], r["partition"], OFFSET_BEGINNING)])
 
     def open_admin(self, _: JSON) -> None:
-        self.admin = AdminClient(self.config)
+        """Leaves it to each call to open the client that it needs."""
 
     def close(self, _: JSON) -> None:
         if self.consumer is not None:
             self.consumer.close()
-        self.producer = self.consumer = self.admin = None
+        self.producer = self.consumer = None
 
     def send(self, r: JSON) -> None:
         record, result = r["record"], {"failure": "fatal", "error": "no delivery report"}
@@ -125,17 +123,23 @@ class Client:
         self.producer.abort_transaction()
 
     def delete_records(self, r: JSON) -> None:
-        (future,) = self.admin.delete_records([TopicPartition(r["topic"], r["partition"], r["offset"])]).values()
+        admin = AdminClient(self.config)  # an old one keeps asking a former leader
+        (future,) = admin.delete_records([TopicPartition(r["topic"], r["partition"], r["offset"])]).values()
         future.result()
 
+    def consumer_of(self, r: JSON) -> Any:
+        """Replaces AdminClient, which in 2.16 keeps a former coordinator, and crashes if OffsetFetch returns NOT_COORDINATOR."""
+        if self.group != r["group"]:
+            self.close(r)
+            self.open_consumer(r | {"read_committed": True})
+            self.group = r["group"]
+        return self.consumer
+
     def alter_offset(self, r: JSON) -> None:
-        group = ConsumerGroupTopicPartitions(r["group"], [TopicPartition(r["topic"], r["partition"], r["offset"])])
-        checked(self.admin.alter_consumer_group_offsets([group])[r["group"]].result().topic_partitions)
+        checked(self.consumer_of(r).commit(offsets=[TopicPartition(r["topic"], r["partition"], r["offset"])], asynchronous=False))
 
     def fetch_offset(self, r: JSON) -> JSON:
-        # The admin client of librdkafka 2.16 crashes if OffsetFetch returns NOT_COORDINATOR.
-        with closing(Consumer(self.config | {"group.id": r["group"]})) as consumer:
-            (partition,) = checked(consumer.committed([TopicPartition(r["topic"], r["partition"])], timeout=30))
+        (partition,) = checked(self.consumer_of(r).committed([TopicPartition(r["topic"], r["partition"])], timeout=30))
         return {"offset": max(-1, partition.offset)}
 
     def serve(self, request: JSON) -> JSON:
