@@ -56,7 +56,7 @@ func (c *Check) Start(r *harness.Run) {
 	if !r.Profile.Has(harness.QuorumRecovery) {
 		return
 	}
-	c.r, c.rng, c.strikesAt, c.moved, c.newerBucket = r, rng, 1+rng.IntN(120), rng.IntN(3) == 0, rng.IntN(2) == 0
+	c.r, c.rng, c.strikesAt, c.moved, c.newerBucket = r, rng, int(harness.LogUniform[int64](rng, 2, 200)), rng.IntN(3) == 0, rng.IntN(2) == 0
 	r.Observe(func(*harness.Server, event.Event) {
 		if len(r.Servers) > 1 && r.Rec.Ops() >= c.strikesAt {
 			c.copyDisks(r.Rec.Ops())

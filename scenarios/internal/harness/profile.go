@@ -22,6 +22,9 @@ const (
 	Procedures
 	AutoJoin
 	MixedBuilds
+	VoterChanges
+	Snapshots // of the metadata, with a log so short that nodes must fetch them
+	FollowerReads
 	SeveralDirs
 	Cleanup
 	Damage
@@ -54,7 +57,7 @@ const (
 
 // Profile restricts a random run to one subsystem. A broad run has a nil Profile.
 type Profile struct {
-	// A run has the features in Always, each in Maybe with a chance of a third, and no others.
+	// A run has the features in Always, each in Maybe with a chance of one half, and no others.
 	Always, Maybe []Feature
 	// Faults names the kinds of which a run has a few, at short intervals.
 	Faults []string
@@ -67,8 +70,11 @@ func (p *Profile) Draws(rng *rand.Rand, f Feature, odds int) bool {
 	if p == nil {
 		return rng.IntN(odds) == 0
 	}
-	return p.Has(f) || slices.Contains(p.Maybe, f) && rng.IntN(3) == 0
+	return p.Has(f) || slices.Contains(p.Maybe, f) && rng.IntN(2) == 0
 }
+
+// Adds is Draws for what a broad run never has, or draws in another way.
+func (p *Profile) Adds(rng *rand.Rand, f Feature) bool { return p != nil && p.Draws(rng, f, 1) }
 
 // Has reports whether the profile has the feature under every seed.
 func (p *Profile) Has(f Feature) bool { return p != nil && slices.Contains(p.Always, f) }

@@ -39,7 +39,7 @@ var (
 
 // Administer changes topics that are in use and the brokers' settings, and describes the cluster.
 func (c *Client) Administer(topics []*client.Topic) {
-	for c.rest(time.Second) {
+	for c.pause(time.Second) {
 		conn, topic := c.dialAny(), pick(c.Rand, topics...)
 		switch c.Rand.IntN(6) {
 		case 0, 1:

@@ -93,6 +93,14 @@ func (c *Client) version(oldest, newest int16) int16 {
 	return oldest + int16(c.Rand.IntN(int(newest-oldest)+1))
 }
 
+// pause is rest between two operations. It is shorter in a profile.
+func (c *Client) pause(d time.Duration) bool {
+	if c.Run.Profile != nil {
+		d /= 4
+	}
+	return c.rest(d)
+}
+
 // rest sleeps for up to d and reports whether the client should go on.
 func (c *Client) rest(d time.Duration) bool {
 	return c.T.Sleep(c.T.Now().Add(time.Duration(c.Rand.Int64N(int64(d))))) && !c.Enough()

@@ -45,7 +45,7 @@ type member struct {
 
 // CheckGroups takes groups through joins, leaves, restarts and timeouts, and checks every response.
 func (c *Client) CheckGroups(topic string) {
-	for n := 0; c.rest(time.Second); n++ {
+	for n := 0; c.pause(time.Second); n++ {
 		g := &group{Client: c, name: fmt.Sprintf("%s-group%d", c.Name, n), topic: topic, offset: -1, began: c.now()}
 		g.session = harness.LogUniform(c.Rand, 500*time.Millisecond, 3*time.Second).Truncate(time.Millisecond)
 		if g.findCoordinator() {

@@ -62,7 +62,7 @@ func (v *logView) tierBorders() {
 
 // CheckTiers reads the partitions of tiered topics as CheckReads does, and looks at the borders of their tiers.
 func (c *Client) CheckTiers(topics []*client.Topic) {
-	for c.rest(time.Second) {
+	for c.pause(time.Second) {
 		topic := pick(c.Rand, topics...)
 		index := c.Rand.Int32N(topic.Partitions)
 		v := &logView{conn: c.dialLeader(topic, index), topic: topic, index: index, epoch: -1}

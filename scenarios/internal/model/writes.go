@@ -45,7 +45,7 @@ type written struct {
 func (c *Client) CheckWrites(topic *client.Topic) {
 	w := &writer{Client: c, topic: topic}
 	defer func() { w.leader.close() }()
-	for c.rest(300 * time.Millisecond) {
+	for c.pause(300 * time.Millisecond) {
 		if len(w.acked) == 0 || c.lostSince(topic, w.began) {
 			w.begin()
 			continue

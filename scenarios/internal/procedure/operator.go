@@ -33,7 +33,7 @@ type Operator struct {
 
 // Work follows the procedure again and again until the faults end.
 func (o *Operator) Work(p Procedure) {
-	for o.sleep(harness.LogUniform(o.Rand, 100*time.Millisecond, 4*time.Second)) {
+	for o.sleep(o.Run.Pace(o.Rand, 100*time.Millisecond, 4*time.Second)) {
 		if p.Follow(o) {
 			o.Run.CountFault(p.Name, true)
 		}

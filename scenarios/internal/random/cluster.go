@@ -103,7 +103,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	if sh.Strict {
 		r.Set("min.insync.replicas", "2")
 	}
-	if rng.IntN(3) == 0 && known("replica.selector.class") {
+	if r.Profile.Draws(rng, harness.FollowerReads, 3) {
 		r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
 	}
 }
@@ -112,7 +112,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 func drawFailureTimeouts(r *harness.Run) {
 	rng := r.Rand("failure timeouts")
 	timeout := harness.LogUniform[int64](rng, 700, 5000)
-	if rng.IntN(8) == 0 {
+	if rng.IntN(8) == 0 || r.Profile != nil && rng.IntN(4) == 0 { // only their lag then removes followers
 		timeout = 0
 	}
 	r.Set("partial.failure.timeout.ms", strconv.FormatInt(timeout, 10))
@@ -126,7 +126,7 @@ func drawFailureTimeouts(r *harness.Run) {
 
 // known reports whether the broker has a setting of the name.
 func known(name string) bool {
-	return config.CheckBroker(name, "1") == nil || name == "replica.selector.class"
+	return config.CheckBroker(name, "1") == nil
 }
 
 // createClusterTopics makes topics of all replication factors.

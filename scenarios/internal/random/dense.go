@@ -31,6 +31,9 @@ func (p profile) run(r *harness.Run) {
 		if sh.Nodes = nodes; nodes < sh.Voters {
 			sh.Voters = 3
 		}
+		if p.Adds(rng, harness.VoterChanges) {
+			sh.Dynamic, sh.Voting = true, harness.ChangingVoters
+		}
 		drawBuilds(r, &sh)
 		exploreCluster(r, rng, sh)
 	} else {

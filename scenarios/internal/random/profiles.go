@@ -11,15 +11,16 @@ type features = []h.Feature
 
 // Families of faults, by their names in package fault.
 var (
-	crashes     = []string{"kill", "power-loss", "clean-restart", "triggered"}
-	races       = []string{"lock-stall", "slow-files", "message-delay", "pause"}
-	connections = []string{"reset", "half-open", "clog", "stalled-reader"}
-	files       = []string{"kill-in-recovery", "lost-derived-files", "unreadable-dir", "slow-files"}
-	resources   = []string{"disk-full", "no-inodes", "disk-quota", "no-descriptors", "read-only", "foreign-file"}
-	leaders     = []string{"leader-flips", "absent-leader", "lagging-node", "isolated-broker", "broker-partition", "message-delay"}
-	controllers = []string{"controller-kill", "controller-pause", "isolated-broker", "broker-partition", "message-delay", "lagging-node"}
-	losses      = []string{"kill-several", "power-loss-of-several", "wiped-disk", "outage-with-new-disk", "lost-replica", "flipped-last-offset"}
-	stores      = []string{"store-outage", "store-errors-at-start", "stale-successor"}
+	crashes      = []string{"kill", "power-loss", "clean-restart", "triggered"}
+	races        = []string{"lock-stall", "slow-files", "message-delay", "pause"}
+	connections  = []string{"reset", "half-open", "clog", "stalled-reader"}
+	files        = []string{"kill-in-recovery", "lost-derived-files", "unreadable-dir", "slow-files"}
+	resources    = []string{"disk-full", "no-inodes", "disk-quota", "no-descriptors", "read-only", "foreign-file"}
+	leaders      = []string{"leader-flips", "absent-leader", "lagging-node", "isolated-broker", "broker-partition", "message-delay"}
+	controllers  = []string{"controller-kill", "controller-pause", "isolated-broker", "broker-partition", "message-delay", "lagging-node"}
+	losses       = []string{"kill-several", "power-loss-of-several", "wiped-disk", "outage-with-new-disk", "lost-replica", "flipped-last-offset"}
+	coordinators = faults(crashes, races, leaders, []string{"disk-full"})
+	stores       = []string{"store-outage", "store-errors-at-start", "stale-successor"}
 )
 
 func faults(families ...[]string) []string { return slices.Concat(families...) }
@@ -37,7 +38,7 @@ var profiles = []profile{
 	}},
 	{"dense-cleanup", "retention and compaction", []int{1, 1, 3}, h.Profile{
 		Always: features{h.Traffic, h.Cleanup},
-		Maybe:  features{h.Trimming, h.SiteFaults, h.LongIdle},
+		Maybe:  features{h.Trimming, h.SiteFaults, h.Damage, h.LongIdle},
 		Faults: faults(crashes, files, leaders, []string{"interrupted-copy"}), Length: 8 * time.Second,
 	}},
 	{"dense-requests", "connections, fetch sessions, and slow or invalid requests", []int{1}, h.Profile{
@@ -47,32 +48,33 @@ var profiles = []profile{
 	}},
 	{"dense-admin", "topics, settings, credentials, ACLs and quotas", []int{1, 1, 3}, h.Profile{
 		Always: features{h.AdminModels, h.TopicChurn},
-		Maybe:  features{h.Traffic, h.Security, h.Quotas, h.Repeater},
+		Maybe:  features{h.Traffic, h.Security, h.Quotas, h.Repeater, h.Snapshots},
 		Faults: faults(crashes, races, controllers), Length: 6 * time.Second,
 	}},
 	{"dense-transactions", "transactions", []int{1, 1, 1, 3}, h.Profile{
 		Always: features{h.Transactions},
-		Faults: faults(crashes, races, leaders), Length: 8 * time.Second,
+		Maybe:  features{h.Cleanup},
+		Faults: faults(coordinators, files), Length: 8 * time.Second,
 	}},
 	{"dense-classic-groups", "the classic group protocol and its offsets", []int{1, 1, 1, 1, 1, 3}, h.Profile{
 		Always: features{h.GroupModel, h.Members},
 		Maybe:  features{h.Traffic, h.Repeater, h.AdminModels, h.LongIdle},
-		Faults: faults(crashes, races, leaders), Length: 10 * time.Second,
+		Faults: coordinators, Length: 10 * time.Second,
 	}},
 	{"dense-groups", "consumer and streams groups, migration and offset expiry", []int{1, 1, 1, 1, 1, 3}, h.Profile{
 		Always: features{h.Groups},
 		Maybe:  features{h.Streams},
-		Faults: faults(crashes, races, leaders), Length: 12 * time.Second,
+		Faults: coordinators, Length: 12 * time.Second,
 	}},
 	{"dense-shares", "share groups and their state", []int{1, 1, 1, 1, 3}, h.Profile{
 		Always: features{h.Traffic, h.Shares},
 		Maybe:  features{h.ShareState, h.Trimming, h.Transactions},
-		Faults: faults(crashes, races, leaders), Length: 8 * time.Second,
+		Faults: coordinators, Length: 8 * time.Second,
 	}},
 	{"dense-replication", "leader changes, truncation and the ISR", []int{3, 3, 3, 4}, h.Profile{
 		Always: features{h.Traffic},
-		Maybe:  features{h.Trimming, h.ReplicaTrimming, h.ReadModel, h.Repeater},
-		Faults: faults(crashes, leaders, leaders, races, []string{"stalled-log"}), Length: 8 * time.Second,
+		Maybe:  features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.WriteModel, h.ReadModel, h.Repeater},
+		Faults: faults(crashes, leaders, leaders, races, []string{"stalled-log", "lost-derived-files"}), Length: 8 * time.Second,
 	}},
 	{"dense-elections", "elections after several replicas fail or lose data", []int{3, 4, 5}, h.Profile{
 		Always: features{h.Traffic},
@@ -81,7 +83,7 @@ var profiles = []profile{
 	}},
 	{"dense-quorum", "the metadata quorum, its voters, snapshots and feature levels", []int{3, 3, 4, 5}, h.Profile{
 		Always: features{h.Operators, h.TopicChurn},
-		Maybe:  features{h.Traffic, h.MixedBuilds, h.AutoJoin, h.Repeater},
+		Maybe:  features{h.Traffic, h.MixedBuilds, h.VoterChanges, h.Snapshots, h.AutoJoin, h.Repeater},
 		Faults: faults(crashes, controllers, controllers, []string{"power-loss-of-several", "wiped-disk"}), Length: 10 * time.Second,
 	}},
 	{"dense-moves", "reassignments and planned moves", []int{4, 4, 5}, h.Profile{

@@ -57,6 +57,11 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 	maybe(3, "num.recovery.threads.per.data.dir", harness.LogUniform[int64](rng, 1, 4))
 	maybe(3, "fetch.max.bytes", harness.LogUniform[int64](rng, 1024, 55<<20))
 	maybe(4, "producer.id.expiration.check.interval.ms", harness.LogUniform[int64](rng, 200, 600_000))
+	if r.Profile.Adds(rng, harness.Snapshots) {
+		maybe(1, "metadata.log.max.record.bytes.between.snapshots", harness.LogUniform[int64](rng, 300, 2<<10))
+		maybe(1, "metadata.log.segment.ms", harness.LogUniform[int64](rng, 300, 1000))
+		maybe(1, "metadata.max.retention.bytes", 1<<10)
+	}
 	if rng.IntN(5) == 0 { // the coordinator's log, too
 		r.Set("log.flush.interval.messages", "1")
 		r.Rec.OffsetsSynced = true
