@@ -68,6 +68,7 @@ func TestEveryPackageKeepsTheRules(t *testing.T) {
 		if c := class(path); (c == "P" || c == "T") && len(pkg.Errors) == 0 && !pkg.IllTyped {
 			problems = append(problems, walk(pkg, path)...)
 		}
+		problems = append(problems, invariantLiterals(pkg, path)...)
 		problems = append(problems, lengths(t, pkg, path)...)
 	}
 	show(t, problems)

@@ -40,6 +40,7 @@ const (
 	Rejections
 	TopicOrder
 	OffsetOrder
+	// Deprecated: Sends and Reads judge the order of a log.
 	LogOrder
 	EpochEnds
 	Sequences
@@ -168,7 +169,7 @@ var checks = [numChecks]struct {
 	Rejections:           {"out-of-order-errors", AllRuns, "sends of idempotent producers"},
 	TopicOrder:           {"topic-linearizability", AllRuns, "responses to topic requests"},
 	OffsetOrder:          {"offset-linearizability", AllRuns, "responses to offset commits and fetches"},
-	LogOrder:             {"log-linearizability", SingleRuns, "acknowledged records and polls"},
+	LogOrder:             {"log-linearizability", 0, "acknowledged records and polls"},
 	EpochEnds:            {"epoch-ends", SingleRuns, "OffsetForLeaderEpoch responses"},
 	Sequences:            {"sequences", AllRuns, "stored batches of producers"},
 	Snapshots:            {"producer-snapshots", AllRuns, "producers in snapshots"},
@@ -241,10 +242,12 @@ var checks = [numChecks]struct {
 	Contract: {"contract", ContractRuns, "operations of applications"},
 }
 
-// Checks lists all checks.
+// Checks lists the checks that are in use.
 func Checks() (all []Check) {
 	for c := range numChecks {
-		all = append(all, c)
+		if c.Runs() != 0 {
+			all = append(all, c)
+		}
 	}
 	return all
 }

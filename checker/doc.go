@@ -1,17 +1,22 @@
-// Package checker judges. Its sub-packages compare what clients were told and what disks
-// hold with what must always hold (docs/invariants.md):
+// Package checker names the invariants of docs/invariants.md and collects their violations. [Check] lists
+// the checks and [Exemption] all that they excuse. A [Ledger] says what a permitted loss took.
 //
-//	logfile   the checker's own reader of segment bytes
-//	store     one partition directory: I11, I12, I13, I16, I17, I18
-//	remote    the objects of tiered partitions: I36, I37
-//	history   what clients sent and saw: I4, I5, I6, I18, I29, I30 and the anomalies of
-//	          the Jepsen project's Kafka workload
+// Its sub-packages judge what a simulated or real run has observed:
 //
-// [Check] lists the checks and [Exemption] all that they excuse. A [Ledger] says what a permitted
-// loss took.
+//	contract     what applications saw, without exemptions
+//	history      sends and polls, against the final logs
+//	linear       the linearizability of topic metadata and committed offsets
+//	transaction  transactions and read_committed polls
+//	groups       the assignments and offsets that group members saw
+//	queue        the deliveries of share groups
+//	coordinator  the records in the coordinators' logs
+//	cluster      the metadata log, elections and replicas
+//	store        a partition's files, and their recovery, retention and compaction
+//	remote       the objects of tiered partitions
 //
-// They are pure, and they import nothing of the broker: a bug in its reader of batches must
-// not blind the check.
+// They are pure and import nothing of the broker. Package logfile is their own parser of batches, so
+// a bug in the broker's cannot blind them. The checks that need the simulator's messages or clocks
+// are under scenarios/internal; docs/simulation.md lists them.
 package checker
 
 import "fmt"

@@ -10,11 +10,13 @@ const (
 	EmptiedByRepair
 	DeletedBeforeCopied
 	DeposedController
+	// Deprecated: Every batch that a truncation removes is judged.
 	TruncatedIntoHole
 	LoadingCoordinator
 	LostRecords
 	LossWindow
 	LeaderOnlyAck
+	// Deprecated: Every damaged log is repaired or restored before its history is judged.
 	DamagedLog
 	DroppedWrites
 	MissingIndexes
@@ -23,6 +25,7 @@ const (
 	// Deprecated: Snapshots keep the last five batches.
 	ForgottenBatch
 	CompactedBatch
+	// Deprecated: A follower keeps records below its log start only if its leader confirms them.
 	DeletedPrefix
 	// Deprecated: Every acknowledged deletion must hold.
 	StaleLogStart
@@ -43,8 +46,10 @@ const (
 	RestartedGroup
 	UncertainSession
 	ReadOnlyDisk
+	// Deprecated: Runs no longer search the history of a log.
 	LongHistory
 	ForgottenFence
+	// Deprecated: A repaired index must follow the intervals with which it was written.
 	RepairedIndex
 	RepairedGap
 	FencedMarker
@@ -55,16 +60,19 @@ const (
 	PrunedSnapshot
 	DeposedShareLeader
 	PendingDownload
+	// Deprecated: An upload is compared with what compaction was seen to leave.
 	CompactedUpload
 	LostShareState
 	WatermarkInGap
 	CompactedProducer
 	ForcedElection
 	RetainedLocalSegment
+	// Deprecated: A missing checkpoint is judged as an empty leader epoch cache.
 	LostEpochs
 	InterruptedRestart
 	GatheringSync
 	RestoredMarker
+	// Deprecated: A session counts from the last election of a controller.
 	SecondElection
 	ShortLagLimit
 
@@ -97,8 +105,6 @@ var exemptions = [numExemptions]struct {
 		"A replica that joins the ISR need not have records below the log start, whose acknowledgement may still be on its way."},
 	DeposedController: {"deposed-controller", TimeWindow, ControllerResponses, "needless-change-not-awaited",
 		"Until it learns of its successor, a controller answers requests that change nothing from its last committed metadata."},
-	TruncatedIntoHole: {"truncated-into-hole", OneRange, Truncations, "follower-truncates-too-far",
-		"A follower that is truncated to an offset that compaction removed ends at its last batch before that offset."},
 	LoadingCoordinator: {"loading-coordinator", TimeWindow, GroupResponses, "heartbeat-generation-unchecked",
 		"As in Kafka, a group coordinator accepts every Heartbeat while it loads."},
 	LostRecords: {"lost-records", OneRange, Sends, "timeout-acknowledges",
@@ -107,22 +113,16 @@ var exemptions = [numExemptions]struct {
 		"A coordinator or a transaction acted on records that a permitted loss then removed from one partition."},
 	LeaderOnlyAck: {"leader-only-ack", OneRange, Sends, "B1-truncate-to-own-high-watermark",
 		"A record acknowledged with acks=1 may be lost when the leader changes."},
-	DamagedLog: {"damaged-log", OneKey, Sends, "timeout-acknowledges",
-		"A fault damaged the only copy of this partition."},
 	DroppedWrites: {"dropped-writes", OneKey, DurableFiles, "sealed-indexes-unsynced",
 		"A failed fsync dropped writes to this file or folder, or a fault changed its bytes."},
 	MissingIndexes: {"missing-indexes", TimeWindow, DurableFiles, "sealed-indexes-unsynced",
 		"A fault or an offline repair removed or replaced an index of this segment, and the log has not been loaded since."},
-	LostEpochs: {"lost-epochs", OneKey, DurableFiles, "rebuilt-epochs-not-stored",
-		"A fault removed this log's leader epoch checkpoint, and no record is left to rebuild it from."},
 	InterruptedRestart: {"interrupted-restart", OneKey, Recoveries, "recovery-restarts-at-old-end",
 		"All records of this log were deleted. Its directory failed after a start had removed their segments, and before it had made a new one."},
 	GatheringSync: {"gathering-sync", TimeWindow, DelayedOperations, "sync-wakes-nobody",
 		"While a partition's sync task waits up to 5 ms for more appends, a sync by another task completes none of its requests."},
 	CompactedBatch: {"compacted-batch", OneKey, Snapshots, "snapshot-lacks-epoch",
 		"A follower may have copied the log after compaction changed this producer's last batch."},
-	DeletedPrefix: {"deleted-prefix", OneRange, Sequences, "producers-not-replayed",
-		"Below its log start, a replica may keep records that the others never had."},
 	NewLeaderLag: {"new-leader-lag", TimeWindow, ModelReads, "offsets-before-epoch-start",
 		"A new leader's high watermark and log start may trail those of the previous one, which may also still answer."},
 	ReplacedLeader: {"replaced-leader", TimeWindow, Watermarks, "offsets-before-epoch-start",
@@ -149,24 +149,18 @@ var exemptions = [numExemptions]struct {
 		"A member's session may have expired, or the coordinator was reloaded, so the model cannot predict this response."},
 	ReadOnlyDisk: {"read-only-disk", TimeWindow, OfflineDirs, "inode-ballast-kept",
 		"A process that has found its disk read-only may have been unable to release ballast."},
-	LongHistory: {"long-history", OneKey, Sends, "timeout-acknowledges",
-		"The history of this partition is too long for the search. The other checks still judge it."},
 	ForgottenFence: {"forgotten-fence", OneKey, StaleRequests, "other-producer-id-accepted",
 		"A node accepts an old epoch if it reloads, truncates or expires the newer one while the request is on its way."},
-	RepairedIndex: {"repaired-index", OneKey, DurableFiles, "index-entry-one-batch-late",
-		"An offline repair does not know the topic's index.interval.bytes. The index of that segment must be valid, and may have other entries."},
 	RepairedGap: {"repaired-gap", OneRange, DurableFiles, "epoch-starts-one-early",
 		"A repair restores no records that were deleted or compacted away. It ends their gap with an empty batch that no leader appended."},
 	FencedMarker: {"fenced-marker", OneKey, Markers, "marker-not-retried",
-		"A partition that has a newer epoch of the producer refuses the marker, and the transaction completes without it."},
+		"A permitted loss took a producer epoch from the coordinator. A partition that has this epoch refuses the marker, and the transaction completes without it."},
 	DeletedTopic: {"deleted-topic", OneKey, Markers, "marker-not-retried",
 		"A topic of this name was deleted, which removes its offsets and its objects, and leaves no partition for a marker."},
 	DisturbedTimer: {"disturbed-timer", TimeWindow, TransactionTimes, "B60-prepared-not-finished-on-load",
 		"The timer ended while a fault delayed the nodes, or while a partition that it writes to could not commit."},
 	PendingDownload: {"pending-download", OneRange, RemoteReads, "download-wakes-no-fetch",
 		"A response has no records for an offset that the broker has evicted while it downloads them, or while the object store is down."},
-	CompactedUpload: {"compacted-upload", OneRange, Uploads, "uploads-overlap",
-		"Compaction removed or emptied these batches before the topic was tiered. The upload is compared with the files when they are evicted."},
 	WatermarkInGap: {"watermark-in-gap", OneRange, Polls, "fetch-session-omits-data",
 		"A restarted broker's high watermark may lie in a range that compaction has emptied. It returns no records there until that advances."},
 	EmptyFolder: {"empty-folder", OneKey, Directories, "deleted-topic-keeps-directory",
@@ -187,8 +181,6 @@ var exemptions = [numExemptions]struct {
 		"A permitted loss took the newer snapshot of this share-partition, after pruning had removed the older one."},
 	RestoredMarker: {"restored-marker", OneKey, Markers, "marker-has-previous-epoch",
 		"Before it leads, a replica restores a marker from the remote log. That has the outcome, but not whether the coordinator bumped the producer epoch."},
-	SecondElection: {"second-election", TimeWindow, ClusterTimes, "new-controller-extends-sessions",
-		"A second controller election restarted this broker's session. The broker must be fenced one session after it."},
 	ShortLagLimit: {"short-lag-limit", TimeWindow, Resumptions, "stalled-disk-ignored",
 		"replica.lag.time.max.ms ends before this broken link is detected, so the leader may leave no follower in the ISR to take over."},
 }

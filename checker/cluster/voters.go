@@ -67,16 +67,21 @@ func (q *Quorum) inForce(newest int32) []Voter {
 	}
 	voters := q.voters
 	for _, b := range longest[find(longest, q.Committed()):] {
-		if !b.IsControl() {
-			continue
-		}
-		if records, err := b.Records(); err == nil {
-			if v := votersIn(records); v != nil {
-				voters = v
-			}
+		if v := VotersIn(&b); v != nil {
+			voters = v
 		}
 	}
 	return voters
+}
+
+// VotersIn returns the voters that a batch of the metadata log names, or nil.
+func VotersIn(b *logfile.Batch) []Voter {
+	if b.IsControl() {
+		if records, err := b.Records(); err == nil {
+			return votersIn(records)
+		}
+	}
+	return nil
 }
 
 // votersIn are the voters that control records name, or nil.

@@ -147,13 +147,7 @@ func (j *judge) sends() {
 	acked := make(map[slot]*Send)
 	for i := range j.h.Sends {
 		s := &j.h.Sends[i]
-		if s.Outcome == OK && s.Offset >= 0 {
-			j.v.Count(checker.Sends, 1)
-		}
 		if j.h.Deleted[s.Partition] {
-			if s.Outcome == OK && s.Offset >= 0 {
-				j.v.Excuse(checker.Sends, checker.DamagedLog)
-			}
 			continue
 		}
 		at, stored := j.offsets[s.Partition][s.Digest]
@@ -166,6 +160,7 @@ func (j *judge) sends() {
 			if s.Offset < 0 {
 				continue // acks=0: nothing was promised
 			}
+			j.v.Count(checker.Sends, 1)
 			if r, ok := j.h.Logs[s.Partition].At(s.Offset); ok && r.Digest == s.Digest {
 				at = s.Offset // maybe not the first place
 			}
@@ -216,7 +211,7 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 func (j *judge) disowned() {
 	for i := range j.h.Sends {
 		s := &j.h.Sends[i]
-		if !s.Idempotent && !s.Disowned || s.BatchOrdinal > 0 {
+		if !s.Idempotent && !s.Disowned || s.BatchOrdinal > 0 || j.h.Deleted[s.Partition] {
 			continue
 		}
 		if j.v.Count(checker.Rejections, 1); !s.Disowned {
@@ -241,10 +236,7 @@ func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
 			lost = !j.kept(o) && !j.removed(o.Partition, o.Offset) && j.lost(o.Partition, o.Offset, o.Invoke, o.LeaderEpoch)
 		}
 	}
-	switch {
-	case j.h.Deleted[s.Partition]:
-		return checker.DamagedLog, true
-	case s.Bereft, lost:
+	if s.Bereft || lost {
 		return checker.LostRecords, true
 	}
 	return checker.ExpiredProducer, j.expired(s.Partition, previous, math.MaxInt64)

@@ -24,12 +24,10 @@ func (j *judge) polls() {
 	for i := range j.h.Polls {
 		q := &j.h.Polls[i]
 		p := q.Partition
-		if j.v.Count(checker.Polls, len(q.Records)); j.h.Deleted[p] {
-			for range q.Records {
-				j.v.Excuse(checker.Polls, checker.DamagedLog)
-			}
+		if j.h.Deleted[p] {
 			continue
 		}
+		j.v.Count(checker.Polls, len(q.Records))
 		where := j.where(p)
 		key := [2]int{q.Client, p}
 		if want, ok := next[key]; ok && !q.Seek && q.From != want && !j.cutSince(p, q.Invoke) {
@@ -214,15 +212,11 @@ func (j *judge) unseen() {
 // removals is I24: what was deleted and acknowledged stays deleted, whatever crashed since.
 func (j *judge) removals() {
 	for _, r := range j.h.Removals {
-		if !r.Acked {
+		if !r.Acked || j.h.Deleted[r.Partition] {
 			continue
 		}
 		j.v.Count(checker.Removals, 1)
-		switch start := j.h.Logs[r.Partition].Start; {
-		case j.h.Deleted[r.Partition]:
-			j.v.Excuse(checker.Removals, checker.DamagedLog)
-		case start >= r.Before:
-		default:
+		if start := j.h.Logs[r.Partition].Start; start < r.Before {
 			j.v.Failf(checker.ValidLogStart, j.where(r.Partition), "the records below offset %d were deleted (event %d), but the final log starts at %d", r.Before, r.Invoke, start)
 		}
 	}

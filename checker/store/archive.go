@@ -55,6 +55,11 @@ func (a *Archive) RemovedWithin(from, to int64) bool {
 	return from == to && a.End() > to
 }
 
+// Dropped reports whether some replica has removed the whole batch.
+func (a *Archive) Dropped(b *logfile.Batch) bool {
+	return a != nil && slices.ContainsFunc(a.byLast[b.Last], func(e *archived) bool { return e.dropped && e.original.Epoch == b.Epoch })
+}
+
 // End is the offset below which some replica has replaced its segments.
 func (a *Archive) End() int64 {
 	if a == nil {

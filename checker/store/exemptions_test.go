@@ -20,16 +20,11 @@ func TestOnlyTheSegmentThatLostItsIndexIsExcused(t *testing.T) {
 	}
 }
 
-func TestALostEpochCheckpointIsExcusedOnlyWithoutRecords(t *testing.T) {
-	for _, c := range []struct {
-		lost  bool
-		start int64
-		ok    bool
-	}{{true, 6, true}, {true, 5, false}, {false, 6, false}} {
+func TestALogWithRecordsNeedsItsEpochCheckpoint(t *testing.T) {
+	for start, ok := range map[int64]bool{6: true, 5: false} {
 		p, v := Parse("t-0", sound()[3:4])
-		p.checkEpochs(&v, Options{Closed: true, LostEpochs: c.lost, LogStartOffset: c.start})
-		if used := v.Counts().Exemptions["lost-epochs"]; v.OK() != c.ok || (used == 1) != c.ok {
-			t.Errorf("%+v: %d excused, violations %v", c, used, v.Violations)
+		if p.checkEpochs(&v, Options{Closed: true, LogStartOffset: start}); v.OK() != ok {
+			t.Errorf("log start %d: violations %v", start, v.Violations)
 		}
 	}
 }
@@ -49,10 +44,16 @@ func TestAFailedStartMayRemoveOnlyDeletedRecords(t *testing.T) {
 	}
 }
 
-func TestOnlyTheRepairedSegmentMayHaveAnotherIndexInterval(t *testing.T) {
-	for segment, ok := range map[int64]bool{0: true, 5: false} {
-		if v := verdict(t, sound(), Options{IndexIntervalBytes: 4096, Repaired: []int64{segment}}); v.OK() != ok {
-			t.Errorf("segment %d was repaired: violations %v", segment, v.Violations)
+func TestOnlyARepairedSegmentMayHaveTheDefaultIndexInterval(t *testing.T) {
+	for _, c := range []struct {
+		records  int // of the first batch; 600 exceed the default interval
+		repaired int64
+		ok       bool
+	}{{1, 0, true}, {1, 5, false}, {600, 0, false}} {
+		log := join(batch(0, c.records, 0, -1, -1), batch(int64(c.records), 1, 0, -1, -1))
+		p, v := Parse("t-0", []File{{logName(0, "log"), log}, {logName(0, "index"), nil}})
+		if p.checkIndex(&v, 0, Options{Closed: true, IndexIntervalBytes: 10, Repaired: []int64{c.repaired}}); v.OK() != c.ok {
+			t.Errorf("%+v: violations %v", c, v.Violations)
 		}
 	}
 }

@@ -121,10 +121,7 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 		if b.ProducerID < 0 || b.IsControl() || b.BaseSequence < 0 {
 			return
 		}
-		if v.Count(checker.Sequences, 1); b.Last < o.Shared {
-			v.Excuse(checker.Sequences, checker.DeletedPrefix)
-			return
-		}
+		v.Count(checker.Sequences, 1)
 		if i < 0 {
 			states = append(states, state{id: b.ProducerID})
 			i = len(states) - 1

@@ -188,9 +188,9 @@ type Options struct {
 	// have expired a producer that last wrote at lastMs, after its log had passed an offset.
 	Forgotten func(producer, lastMs, after int64) Forgetting
 	// Unindexed has the base offsets of the segments from which a fault took an index. Repaired has those
-	// that an offline repair has indexed, with an interval of its own.
+	// that an offline repair has indexed, with the default interval.
 	Unindexed, Repaired []int64
-	// LostEpochs says that a fault has removed the leader epoch checkpoint.
+	// Deprecated: LostEpochs has no effect. A closed log without a checkpoint has an empty cache.
 	LostEpochs bool
 	// Forgot are offsets where a leader began with an empty log: of producers of before it knew
 	// nothing, though another replica has what lies below its log start.
@@ -202,8 +202,7 @@ type Options struct {
 	//
 	// Deprecated: No check reads it. Such a leader has the producers from another replica.
 	Anew map[int32]int64
-	// Shared is from where on all copies of the log have the same batches. What this one's files have
-	// below, all of it deleted, need not be what producers wrote before.
+	// Deprecated: Shared has no effect. Sequences are also checked below the log start.
 	Shared int64
 }
 
@@ -276,11 +275,7 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 // from the batches plus the leader's own start entries, which may name epochs without
 // batches. It also keeps the epoch of the record just below the log start.
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
-	if !p.HasEpochs {
-		if o.Closed && slices.ContainsFunc(p.Segments, func(s Segment) bool { return len(s.Batches) > 0 }) &&
-			!(o.LostEpochs && p.LogEndOffset() <= o.LogStartOffset && excuseOne(v, checker.DurableFiles, checker.LostEpochs)) {
-			v.Failf(checker.ValidEpochCache, p.Name, "a log that ends at %d has no leader-epoch-checkpoint", p.LogEndOffset())
-		}
+	if !p.HasEpochs && !o.Closed {
 		return
 	}
 	for i := 1; i < len(p.Epochs); i++ {
@@ -313,13 +308,17 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		case p.Epochs[i].Start == b.Base:
 		case first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1):
 		case from <= p.Epochs[i].Start && p.Epochs[i].Start < b.Base:
-			excuseOne(v, checker.DurableFiles, checker.RepairedGap)
+			v.Count(checker.DurableFiles, 1)
+			v.Excuse(checker.DurableFiles, checker.RepairedGap)
 		default:
 			v.Failf(checker.ValidEpochCache, p.Name, "epoch %d begins with batch %d, but the leader epoch cache has offset %d", b.Epoch, b.Base, p.Epochs[i].Start)
 		}
 		first = false
 	})
 }
+
+// defaultIndexInterval is the default of index.interval.bytes.
+const defaultIndexInterval = 4096
 
 // checkIndex is I13 for offsets.
 func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
@@ -355,26 +354,24 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 	if !sealed || o.IndexIntervalBytes == 0 {
 		return
 	}
+	least, most := o.IndexIntervalBytes, o.IndexIntervalBytes
+	if slices.Contains(o.Repaired, s.Base) { // the repair and the broker may each have written a part
+		least, most = min(least, defaultIndexInterval), max(most, defaultIndexInterval)
+	}
 	var want []entry
 	since := int64(0)
 	for _, b := range s.Batches {
-		if since > o.IndexIntervalBytes {
+		if since > most || since > least && len(want) < len(got) && got[len(want)].pos == uint32(b.Pos) {
 			want = append(want, entry{uint32(b.Last - s.Base), uint32(b.Pos)})
 			since = 0
 		}
 		since += b.Size()
 	}
-	if !slices.Equal(got, want) && !(slices.Contains(o.Repaired, s.Base) && excuseOne(v, checker.DurableFiles, checker.RepairedIndex)) {
+	if !slices.Equal(got, want) {
 		i := differ(got, want)
 		v.Failf(checker.ValidIndexes, where, "has %d entries, but an index rebuilt with an interval of %d has %d; they differ from entry %d on: %v, %v",
 			len(got), o.IndexIntervalBytes, len(want), i, got[i:min(i+2, len(got))], want[i:min(i+2, len(want))])
 	}
-}
-
-// excuseOne counts an operation and excuses it. It returns true.
-func excuseOne(v *checker.Verdict, c checker.Check, e checker.Exemption) bool {
-	v.Count(c, 1)
-	return v.Excuse(c, e)
 }
 
 func differ[E comparable](a, b []E) int {

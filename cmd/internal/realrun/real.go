@@ -247,16 +247,16 @@ func (r *realRun) run(duration time.Duration) (v checker.Verdict, err error) {
 	}
 	r.stopped.Store(true)
 	if !within(time.Minute, w.Done) {
-		v.Failf("liveness", "clients", "a client has no response a minute after the last fault")
+		v.Failf(checker.Liveness, "clients", "a client has no response a minute after the last fault")
 		return v, nil
 	}
 	reader, ok := r.readAll(topics)
 	if !ok {
-		v.Failf("liveness", "reader", "the final reader did not read all records within a minute")
+		v.Failf(checker.Liveness, "reader", "the final reader did not read all records within a minute")
 		return v, nil
 	}
 	if err := r.broker.stop(); err != nil {
-		v.Failf("clean-stop", "broker", "%v", err)
+		v.Failf(checker.CleanStop, "broker", "%v", err)
 		return v, nil
 	}
 	j := scenarios.Judge{Files: osFiles{}, LogDirs: []string{r.dir}, Rec: r.rec, Dead: map[int]bool{}, Interval: r.interval, Reader: reader, Final: true}

@@ -175,20 +175,25 @@ func (d drill) replacementTime() time.Duration {
 // collected pre-votes may force another one, whose winner starts all sessions anew.
 func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 	session := millis(d.Config.BrokerSessionTimeoutMs)
-	limit, deposed := session, false
+	limit, deposed, elected := session, false, false
 	if fast {
 		limit = 0
 	}
 	d.Observe(func(by *harness.Server, e event.Event) {
-		deposed = deposed || afterElection && by != s && e.Name() == "quorum-leader-resigned"
+		switch e.Name() {
+		case "quorum-leader-resigned":
+			deposed = deposed || afterElection && by != s
+		case "quorum-leader-elected":
+			elected = deposed
+		}
 	})
 	fenced := func() bool {
 		b := d.metadata().Broker(s.ID)
 		return b == nil || b.Fenced
 	}
 	if d.within(checker.ClusterTimes, checker.NotLate, s.Name+" is fenced", limit+2*detectionSlack, func() bool { return deposed || fenced() }) && deposed {
-		d.Excuse(checker.ClusterTimes, checker.SecondElection)
-		d.within(checker.ClusterTimes, checker.NotLate, s.Name+" is fenced after a second election", d.replacementTime()+session+2*detectionSlack, fenced)
+		d.within(checker.ClusterTimes, checker.QuorumAvailable, "the quorum elects a second controller", d.replacementTime(), func() bool { return elected })
+		d.within(checker.ClusterTimes, checker.NotLate, s.Name+" is fenced after a second election", session+2*detectionSlack, fenced)
 	}
 }
 

@@ -165,9 +165,7 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 			}
 		case "leader-epoch-checkpoint":
 			if _, evicted := x.s.Recovery.Eviction(path); !evicted && !x.s.Disk.HadFlaws(path) { // a repair accepts no copy without it
-				if x.remove(file); x.files > before {
-					x.s.Recovery.LostEpochs(path)
-				}
+				x.remove(file)
 			}
 		case ".snapshot":
 			if in.Name > fmt.Sprintf("%020d.snapshot", first) {

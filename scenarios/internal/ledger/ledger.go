@@ -4,7 +4,7 @@
 // Nothing is forgotten when a log is truncated, compacted or lost. A response may leave long after
 // it was decided, so checks ask whether something has happened by now, not whether it still holds.
 //
-// The ledger only watches: it does not wait, draws no random numbers and adds nothing to the trace.
+// The ledger only watches: it judges nothing, does not wait, draws no random numbers and adds nothing to the trace.
 package ledger
 
 import (
@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/node/event"
@@ -26,6 +25,7 @@ import (
 // Ledger is the history of one run.
 type Ledger struct {
 	Metadata *Metadata
+	Anomalies
 
 	r      *harness.Run
 	logs   map[logKey]*Log
@@ -40,6 +40,16 @@ type Ledger struct {
 	onStart    []func(s *harness.Server, log *Log, folder string, offset int64)
 	onRename   []func(s *harness.Server, path string)
 	onMetadata []func(v *Version)
+}
+
+// Anomalies are called for writes that do not fit the history. By default they do nothing.
+type Anomalies struct {
+	// OnUnreadable gets a batch of the metadata or of a coordinator whose records cannot be parsed.
+	OnUnreadable func(*Batch, error)
+	// OnFork gets a batch that a majority has synced, and that does not continue the committed metadata.
+	OnFork func(*Batch, error)
+	// OnRepairedGap is called for each batch for which [Log.EndsRepairedGap] holds.
+	OnRepairedGap func()
 }
 
 type logKey struct {
@@ -80,6 +90,7 @@ func New(r *harness.Run) *Ledger {
 		r: r, logs: map[logKey]*Log{}, byName: map[string][]*Log{}, settings: map[meta.UUID]config.Topic{},
 		files: map[simdisk.File]*segment{}, syncing: map[*harness.Server][]*segment{},
 	}
+	l.Anomalies = Anomalies{func(*Batch, error) {}, func(*Batch, error) {}, func() {}}
 	l.Metadata = newMetadata(l)
 	r.World.OnDiskChange(l.changed)
 	r.Observe(l.observe)
@@ -223,8 +234,7 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 	batches, _, _ := logfile.Scan(seg.file.Read(at, to))
 	for i := range batches {
 		if seg.log.EndsRepairedGap(&batches[i]) {
-			l.r.Count(checker.Appends, 1)
-			l.r.Excuse(checker.Appends, checker.RepairedGap)
+			l.OnRepairedGap()
 			continue
 		}
 		var after *Batch
@@ -237,7 +247,7 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 			continue
 		}
 		if b.Writer == s.ID {
-			l.appended(s, b)
+			l.appended(b)
 		}
 		for _, fn := range l.onWrite {
 			fn(s, b, after)
@@ -262,11 +272,11 @@ func (l *Ledger) adopt(s *harness.Server, path string) {
 }
 
 // appended takes a batch that no node has written before.
-func (l *Ledger) appended(s *harness.Server, b *Batch) {
+func (l *Ledger) appended(b *Batch) {
 	if b.Log == l.Metadata.Log {
 		l.Metadata.appended(b)
 	} else if err := b.replay(); err != nil {
-		l.r.Rec.Failf(checker.GroupStateMatchesLog, s.Where(b.Log.String()), "%v cannot be read: %v", b, err)
+		l.OnUnreadable(b, err)
 	}
 }
 

@@ -6,14 +6,12 @@ import (
 	"slices"
 	"strconv"
 
-	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/clock"
 	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
-	"seedlog/storage/record"
 )
 
 // Metadata is the history of the metadata quorum. A batch is committed once a majority of the voters
@@ -163,28 +161,10 @@ func (m *Metadata) appended(b *Batch) {
 		}
 	}
 	m.voters[b], m.newest[b.Epoch] = m.Voters(b.Prev), b
-	if voters := votersIn(b); voters != nil {
+	if voters := cluster.VotersIn(&b.Batch); voters != nil {
 		m.voters[b] = voters
 		m.advance(b.Epoch)
 	}
-}
-
-func votersIn(b *Batch) (voters []cluster.Voter) {
-	if !b.IsControl() {
-		return nil
-	}
-	records, _ := b.Records()
-	for _, r := range records {
-		if kind, err := record.ParseControlKey(r.Key); err != nil || kind != record.KRaftVoters {
-			continue
-		}
-		value, _ := record.ParseControlValue(record.KRaftVoters, r.Value)
-		named, _ := value.(record.VotersValue)
-		for _, v := range named.Voters {
-			voters = append(voters, cluster.Voter{ID: v.ID, Directory: v.DirectoryID})
-		}
-	}
-	return voters
 }
 
 func (m *Metadata) synced(s *harness.Server, b *Batch) {
@@ -224,7 +204,7 @@ func (m *Metadata) advance(epoch int32) {
 func (m *Metadata) commit(b *Batch) {
 	image, delta, err := m.Latest().Apply(m.records(b), b.Last, b.Epoch)
 	if err != nil || b.Prev != m.Latest().Batch {
-		m.l.r.Rec.Failf(checker.MetadataOnMajority, "metadata log", "a majority has synced %v, which does not continue the committed %v: %v", b, m.Latest().Batch, err)
+		m.l.OnFork(b, err)
 		return
 	}
 	w := m.l.r.World
@@ -249,7 +229,7 @@ func (m *Metadata) records(b *Batch) (records []meta.Record) {
 		records = append(records, parsed)
 	}
 	if err != nil {
-		m.l.r.Rec.Failf(checker.MetadataMatchesLog, "metadata log", "the committed %v cannot be read: %v", b, err)
+		m.l.OnUnreadable(b, err)
 	}
 	return records
 }

@@ -1,7 +1,6 @@
 package oracle
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 
@@ -99,27 +98,23 @@ func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, cuts []his
 			forgot = append(forgot, c.Offset)
 		}
 	}
-	var copies []*partitionCopy
-	shared := int64(0)
+	var copies []store.Replica
 	for _, d := range dirs {
-		c, pv := readCopy(d, name)
-		v.Merge(pv)
-		copies = append(copies, c)
-		first := copies[0]
-		from, end := first.shares(c), first.log.LogEndOffset()
-		if used && (c.log.LogEndOffset() != end || from > max(first.start, c.start)) {
-			v.Failf(checker.ReplicasMatch, name, "two replicas differ at the end of the run: their end offsets are %d and %d, and they match from offset %d on", end, c.log.LogEndOffset(), from)
-		}
-		shared = max(shared, from)
-		if longest == nil || len(c.log.Segments) > 0 && (len(longest.Segments) == 0 || c.log.Segments[0].Base < longest.Segments[0].Base) {
-			longest = c.log
+		log, parsed := d.n.Parse(d.path)
+		v.Merge(parsed)
+		copies = append(copies, store.Replica{Log: log, Start: d.n.ReadCheckpoint(Parent(d.path) + "/log-start-offset-checkpoint")[name]})
+		if longest == nil || len(log.Segments) > 0 && (len(longest.Segments) == 0 || log.Segments[0].Base < longest.Segments[0].Base) {
+			longest = log
 		}
 	}
+	shared, compared := store.CompareBatches(copies)
+	if used {
+		v.Merge(compared)
+	}
 	for i, c := range copies {
-		v.Merge(c.log.Check(store.Options{
-			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot, Lost: lost,
-			Shared: shared, Expired: dirs[i].n.expiredIn(name), Forgotten: dirs[i].n.forgottenIn(name), Repaired: dirs[i].n.repaired[name],
-			LostEpochs: dirs[i].n.lostEpochs[name],
+		v.Merge(c.Log.Check(store.Options{
+			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.Start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot, Lost: lost,
+			Expired: dirs[i].n.expiredIn(name), Forgotten: dirs[i].n.forgottenIn(name), Repaired: dirs[i].n.repaired[name],
 		}))
 	}
 	longest.Batches(func(b *logfile.Batch) {
@@ -128,33 +123,4 @@ func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, cuts []his
 		}
 	})
 	return longest, epochs
-}
-
-// partitionCopy is one node's copy of a partition.
-type partitionCopy struct {
-	log     *store.Partition
-	start   int64 // what its files have below is deleted
-	batches []logfile.Batch
-}
-
-func readCopy(d nodeDir, name string) (*partitionCopy, checker.Verdict) {
-	p, v := d.n.Parse(d.path)
-	c := &partitionCopy{log: p, start: d.n.ReadCheckpoint(Parent(d.path) + "/log-start-offset-checkpoint")[name]}
-	p.Batches(func(b *logfile.Batch) { c.batches = append(c.batches, *b) })
-	return c, v
-}
-
-// shares is the offset from which on two copies have the same batches; one may begin later than
-// the other. It lies above their log starts only if one of them lost something, or has something
-// else: a replica that was away while what it had was lost, and then deleted by DeleteRecords,
-// keeps that below its log start.
-func (c *partitionCopy) shares(o *partitionCopy) int64 {
-	n := min(len(c.batches), len(o.batches))
-	mine, others := c.batches[len(c.batches)-n:], o.batches[len(o.batches)-n:]
-	for i := n - 1; i >= 0; i-- {
-		if !bytes.Equal(mine[i].Raw, others[i].Raw) {
-			return max(mine[i].Last, others[i].Last) + 1
-		}
-	}
-	return 0
 }

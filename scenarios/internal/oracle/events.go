@@ -12,12 +12,6 @@ import (
 
 // HandleEvent watches the node's events.
 func (s *Node) HandleEvent(e event.Event) {
-	if c := s.r.Monitor; c != nil {
-		if _, ok := e.(quorum.Noted); ok && !s.inQuorum {
-			s.inQuorum = true
-			c.entersQuorum(s)
-		}
-	}
 	switch e.Name() {
 	case "node-state":
 		if e, ok := e.(event.NodeState); ok {
@@ -29,14 +23,6 @@ func (s *Node) HandleEvent(e event.Event) {
 	case "leader-began":
 		if e, ok := e.(event.LeaderBegan); ok && s.r.Monitor != nil {
 			s.r.Monitor.began(s, fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.LeaderEpoch, e.Offset)
-		}
-	case "isr-shrunk", "isr-shrunk-to-one":
-		if e, ok := e.(replica.ISRChanged); ok && s.r.Monitor != nil {
-			s.r.Monitor.shrank(s, e)
-		}
-	case "quorum-vote-granted":
-		if e, ok := e.(quorum.Noted); ok && s.r.Monitor != nil {
-			s.r.Monitor.granted(s, e.Note)
 		}
 	case "quorum-voter-added", "quorum-voter-removed", "quorum-voter-updated", "quorum-version-raised":
 		if e, ok := e.(quorum.Noted); ok && s.r.Monitor != nil {

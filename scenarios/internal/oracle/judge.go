@@ -48,8 +48,6 @@ type Judge struct {
 	node *Node
 	// repaired has the base offsets of the segments that were repaired offline, by partition.
 	repaired map[string][]int64
-	// lostEpochs has the partitions whose leader epoch checkpoint a fault has removed.
-	lostEpochs map[string]bool
 }
 
 const MetadataDir = "__cluster_metadata-0"
@@ -178,7 +176,7 @@ func (j *Judge) Verdict() checker.Verdict {
 		v.Merge(pv)
 		v.Merge(p.Check(store.Options{
 			IndexIntervalBytes: j.Interval[topicOf(p.Name)], SegmentBytes: j.Segment[topicOf(p.Name)], LogStartOffset: starts[p.Name], Closed: true, ProducersExpire: j.ProducersExpire,
-			Expired: j.expiredIn(p.Name), Forgotten: j.forgottenIn(p.Name), Repaired: j.repaired[p.Name], LostEpochs: j.lostEpochs[p.Name],
+			Expired: j.expiredIn(p.Name), Forgotten: j.forgottenIn(p.Name), Repaired: j.repaired[p.Name],
 		}))
 	}
 	for i, hp := range h.Partitions {
@@ -195,8 +193,6 @@ func (j *Judge) Verdict() checker.Verdict {
 	v.Merge(h.Check())
 	v.Merge(linear.CheckTopics(topics))
 	v.Merge(linear.CheckOffsets(linear.WithLosses(offsets, j.Rec.LossesOfGroup)))
-	ops := secondOpinion(h, &v)
-	v.Merge(linear.CheckLogs(ops))
 	return v
 }
 

@@ -36,8 +36,9 @@ func TestCopiesAreComparedFromTheirLogStarts(t *testing.T) {
 	}{
 		{"equal", good, "0\n0\n", nil},
 		{"another batch", slices.Concat(one(0, 0, "a"), one(1, 1, "x"), one(2, 2, "c")), "0\n0\n", []string{"I1"}},
-		{"another batch below the log start", slices.Concat(one(0, 4, "x"), one(1, 5, "y"), one(2, 2, "c")), "0\n1\nt 0 2\n", nil},
-		{"another batch, of which the log start leaves one", slices.Concat(one(0, 4, "x"), one(1, 5, "y"), one(2, 2, "c")), "0\n1\nt 0 1\n", []string{"I1"}},
+		{"another batch below the log start", slices.Concat(one(0, 0, "x"), one(1, 1, "y"), one(2, 2, "c")), "0\n1\nt 0 2\n", nil},
+		{"another batch, of which the log start leaves one", slices.Concat(one(0, 0, "x"), one(1, 1, "y"), one(2, 2, "c")), "0\n1\nt 0 1\n", []string{"I1"}},
+		{"other sequences below the log start", slices.Concat(one(0, 4, "x"), one(1, 5, "y"), one(2, 2, "c")), "0\n1\nt 0 2\n", []string{"I18"}},
 		{"one batch fewer", good[:len(one(0, 0, "a"))+len(one(1, 1, "b"))], "0\n0\n", []string{"I1"}},
 	} {
 		var dirs []nodeDir

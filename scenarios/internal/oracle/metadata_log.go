@@ -3,10 +3,9 @@ package oracle
 import (
 	"encoding/binary"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"seedlog/checker"
+	"seedlog/checker/cluster"
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
 	"seedlog/node/event"
@@ -62,7 +61,7 @@ func (g *Recovery) snapshotThere(path string, start int64, read func(name string
 	p := g.ParseLogs(path)
 	end := p.LogEndOffset()
 	for _, info := range g.Files.List(path) {
-		at, ok := snapshotEnd(info.Name)
+		at, _, ok := cluster.SnapshotID(info.Name)
 		if !ok || at < start || at > end && end > start {
 			continue
 		}
@@ -71,17 +70,6 @@ func (g *Recovery) snapshotThere(path string, start int64, read func(name string
 		}
 	}
 	g.Rec.Failf(checker.MetadataOnMajority, path, "the metadata log [%d, %d] has no complete snapshot that ends within it", start, end)
-}
-
-// snapshotEnd reads the name of a snapshot: the offset it ends at, and the epoch there.
-func snapshotEnd(name string) (int64, bool) {
-	id, ok := strings.CutSuffix(name, ".checkpoint")
-	offset, _, two := strings.Cut(id, "-")
-	if !ok || !two || len(offset) != 20 {
-		return 0, false
-	}
-	at, err := strconv.ParseInt(offset, 10, 64)
-	return at, err == nil
 }
 
 // startMoved is I35 while the broker runs: the log start is raised, and the power may fail.

@@ -21,7 +21,6 @@ type Monitor struct {
 	verdict  checker.Verdict
 	logs     []map[string]*watched // by server and path
 	cuts     map[int]cut           // by log
-	floors   map[string]floor      // by partition
 	heard    map[processLog][]reportedMark
 	copies   map[processLog]copied
 	starts   map[string]int64 // the highest log start offset, by partition
@@ -30,7 +29,7 @@ type Monitor struct {
 
 // NewMonitor returns the monitor of a cluster with these initial voters.
 func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
-	g := &Monitor{r: r, cuts: make(map[int]cut), floors: make(map[string]floor), heard: make(map[processLog][]reportedMark), copies: make(map[processLog]copied)}
+	g := &Monitor{r: r, cuts: make(map[int]cut), heard: make(map[processLog][]reportedMark), copies: make(map[processLog]copied)}
 	g.starts = make(map[string]int64)
 	g.Quorum = cluster.NewQuorum(len(r.nodes), voters, &g.verdict)
 	g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)

@@ -15,7 +15,6 @@ import (
 	"seedlog/checker/logfile"
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/node/raft"
 	"seedlog/scenarios/client"
 	"seedlog/sim"
 	"seedlog/sim/sched"
@@ -363,23 +362,6 @@ func TestACleanStopIsNoCrash(t *testing.T) {
 	}
 }
 
-// A voter whose sync failed must not grant the vote, so dropped writes excuse none.
-func TestDroppedWritesExcuseNoVote(t *testing.T) {
-	for _, path := range []string{segmentPath(0), "/data/" + MetadataDir + "/quorum-state"} {
-		w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
-		t.Cleanup(w.Close)
-		s := &Node{r: &Oracle{}, Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
-		s.Recovery = &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: []string{"/data"}}, s: s}
-		g := &Monitor{r: &Oracle{nodes: []*Node{s}}}
-		s.Disk.WriteFile(path, nil)
-		failSync(t, w, s.Disk, path, ledBytes(0, 20), func() bool { return len(s.Disk.Forgotten()) > 0 })
-		g.granted(s, raft.Note{Epoch: 3, Replica: raft.ReplicaKey{ID: 2}})
-		if g.r.Verdict.OK() {
-			t.Errorf("%s was forgotten, and a vote that is not durable is accepted", path)
-		}
-	}
-}
-
 // failSync writes a file and fails its sync, so that the disk forgets, until there is enough.
 func failSync(t *testing.T, w *sim.World, d *simdisk.Disk, path string, content []byte, enough func() bool) {
 	t.Helper()
@@ -494,7 +476,7 @@ func TestWhoHasNotLedSinceALossTellsOfBefore(t *testing.T) {
 		two := &Node{r: &Oracle{}, Machine: w.AddMachine("b2", simdisk.Config{}, sched.ClockParams{}), ID: 2}
 		three := &Node{r: &Oracle{}, Machine: w.AddMachine("b3", simdisk.Config{}, sched.ClockParams{}), ID: 3}
 		r := &Oracle{Rec: client.NewRecorder(), nodes: []*Node{one, two, three}}
-		g := &Monitor{r: r, cuts: make(map[int]cut), floors: make(map[string]floor)}
+		g := &Monitor{r: r, cuts: make(map[int]cut)}
 		g.Quorum = cluster.NewQuorum(2, nil, &g.verdict)
 		g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)
 		r.Rec.Log("t", [16]byte{1}, 0)

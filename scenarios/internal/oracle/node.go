@@ -27,8 +27,6 @@ type Node struct {
 	forgets int64
 	// recoveredFrom has, by folder, how many failed syncs preceded the last process that recovered its log.
 	recoveredFrom map[string]int
-	// inQuorum is set once the process has taken part in the quorum.
-	inQuorum bool
 	// born is when the process started. An earlier process answered older requests.
 	born history.Stamp
 	// deletedAt is when each partition's replica was last deleted. That one answered older requests.
@@ -74,7 +72,7 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 // BeforeBoot records what the process that is about to start must recover.
 func (s *Node) BeforeBoot(cfg *config.Config) {
 	s.Config, s.Recovery.LogDirs = cfg, cfg.LogDirs
-	s.inQuorum, s.serves, s.images = false, false, nil
+	s.serves, s.images = false, nil
 	s.Offline, s.born, s.forgets = false, s.r.Rec.Stamp(), s.Disk.Count(simdisk.SyncForgets).Fired
 	if c := s.r.Monitor; c != nil {
 		c.Refresh()

@@ -19,7 +19,7 @@ type Oracle struct {
 	Verdict checker.Verdict
 	// Found is set when a check has failed and the run should end.
 	Found bool
-	// Dead marks the logs whose only replica was damaged by a fault.
+	// Dead marks logs that are left out of the history. No built-in scenario sets it.
 	Dead map[int]bool
 	// IndexInterval and segment are index.interval.bytes and segment.bytes of the topics that keep
 	// them for the whole run.

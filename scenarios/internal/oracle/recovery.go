@@ -42,8 +42,10 @@ func (g *Recovery) LostDerivedFiles(path string, segments []int64) {
 	g.rebuilding[path] = append(g.rebuilding[path], segments...)
 }
 
-// LostEpochs notes that a fault has removed the leader epoch checkpoint of a folder.
-func (g *Recovery) LostEpochs(path string) { g.lostEpochs[Base(path)] = true }
+// LostEpochs does nothing.
+//
+// Deprecated: No check depends on why a leader epoch checkpoint is missing.
+func (*Recovery) LostEpochs(string) {}
 
 // RepairedOffline notes that the offline repair may write the indexes of a segment. No summary vouches
 // for those, so the next load may write them again.
@@ -69,7 +71,7 @@ func newRecovery(s *Node) *Recovery {
 	r := s.r
 	j := &Judge{
 		Files: s.Disk, Rec: r.Rec, Dead: r.Dead, Interval: r.IndexInterval, Segment: r.SegmentBytes, Expired: r.ProducerExpired,
-		archives: r.archives, node: s, repaired: map[string][]int64{}, lostEpochs: map[string]bool{},
+		archives: r.archives, node: s, repaired: map[string][]int64{},
 	}
 	return &Recovery{Judge: j, s: s, r: r, rebuilding: map[string][]int64{}, witnesses: map[string]witness{}}
 }
@@ -88,12 +90,8 @@ func (g *Recovery) beforeBoot() {
 	for _, path := range g.Dirs() {
 		g.Rec.Reload(g.s.Addr(), Base(path))
 		rec := g.Recovered(path)
-		if rec.Corrupt != "" {
-			if g.damaged(path) {
-				g.bury(Base(path))
-			} else {
-				g.r.Failf(checker.CleanMeansDurable, Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)
-			}
+		if rec.Corrupt != "" && !g.damaged(path) {
+			g.r.Failf(checker.CleanMeansDurable, Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)
 		}
 		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)
 		if g.r.Count(checker.Recoveries, 1); rec.GapBelowStart {
@@ -125,19 +123,6 @@ func (g *Recovery) damaged(path string) bool {
 		}
 	}
 	return false
-}
-
-// bury notes that a partition's only copy is damaged: nothing more is expected of it.
-func (g *Recovery) bury(name string) {
-	if g.r.Monitor != nil {
-		return
-	}
-	h, _, _, _ := g.Rec.Take()
-	for i, p := range h.Partitions {
-		if client.PartitionName(p) == name {
-			g.Dead[i] = true
-		}
-	}
 }
 
 // forgot reports whether a failed sync forgot something of a directory under the running incarnation.

@@ -15,6 +15,9 @@ type cut struct {
 	offset int64
 }
 
+// risesPerCheck is how often clients may see a high watermark rise before all logs are compared.
+const risesPerCheck = 8
+
 // told takes what a client was told, unless it is of what was before a lawful loss.
 func (g *Monitor) told(told client.Told) client.Teller {
 	name := g.r.Rec.Name(told.Log)
@@ -27,9 +30,9 @@ func (g *Monitor) told(told client.Told) client.Teller {
 				return g.teller(name, told)
 			}
 		}
-		g.above(name, told.Below)
 		g.Replicas.Told(name, told.Below)
-		if g.rose() {
+		if g.rises++; g.rises%risesPerCheck == 0 {
+			g.Check()
 			g.synced(name, told.Below)
 		}
 	}

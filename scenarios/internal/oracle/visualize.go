@@ -8,9 +8,9 @@ import (
 // Linearization returns porcupine's HTML view of the first linearizability violation, or "".
 func (r *Oracle) Linearization() (string, error) {
 	for _, v := range r.Verdict.Violations {
-		if v.Invariant == "linearizable" {
-			h, topics, offsets, _ := r.Rec.Take()
-			return linear.Visualize(v.Where, topics, linear.WithLosses(offsets, r.GroupLosses), secondOpinion(h, new(checker.Verdict)))
+		if v.Invariant == checker.Linearizable {
+			_, topics, offsets, _ := r.Rec.Take()
+			return linear.Visualize(v.Where, topics, linear.WithLosses(offsets, r.GroupLosses), nil)
 		}
 	}
 	return "", nil

@@ -35,6 +35,7 @@ type watcher struct {
 // Watch starts all checks in a run that has no nodes yet.
 func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w := &watcher{r: r, l: l, snapshots: map[*harness.Server]int64{}}
+	w.watchAnomalies()
 	w.watchReplicas()
 	w.watchCheckpoints()
 	w.watchQuorum()
@@ -64,6 +65,23 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 			}
 		}
 	})
+}
+
+func (w *watcher) watchAnomalies() {
+	w.l.OnUnreadable = func(b *ledger.Batch, err error) {
+		invariant := checker.GroupStateMatchesLog
+		if b.Log == w.l.Metadata.Log {
+			invariant = checker.MetadataMatchesLog
+		}
+		w.r.Rec.Failf(invariant, b.Log.String(), "%v cannot be read: %v", b, err)
+	}
+	w.l.OnFork = func(b *ledger.Batch, err error) {
+		w.r.Rec.Failf(checker.MetadataOnMajority, "metadata log", "a majority has synced %v, which does not continue the committed %v: %v", b, w.l.Metadata.Latest().Batch, err)
+	}
+	w.l.OnRepairedGap = func() {
+		w.r.Count(checker.Appends, 1)
+		w.r.Excuse(checker.Appends, checker.RepairedGap)
+	}
 }
 
 // judge counts one operation of a check, and fails the run unless err is nil.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"seedlog/checker"
 	"seedlog/node/event"
@@ -12,7 +11,6 @@ import (
 	"seedlog/node/replica"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/ledger"
-	"seedlog/scenarios/internal/oracle"
 )
 
 // replicaState is what the checks of replicas remember.
@@ -25,8 +23,6 @@ type replicaState struct {
 	deleted map[termKey]int64
 	// starts holds the highest log start offset that has been durable.
 	starts map[replicaKey]int64
-	// swapped holds the trace event at which a segment was last replaced.
-	swapped map[replicaKey]uint64
 }
 
 type replicaKey struct {
@@ -52,13 +48,8 @@ func (w *watcher) server(node int32) *harness.Server { return w.r.Servers[node-1
 func (w *watcher) watchReplicas() {
 	w.replicas = replicaState{
 		roles: map[replicaKey]role{}, required: map[termKey]*ledger.Batch{}, deleted: map[termKey]int64{},
-		starts: map[replicaKey]int64{}, swapped: map[replicaKey]uint64{},
+		starts: map[replicaKey]int64{},
 	}
-	w.l.OnRename(func(s *harness.Server, path string) {
-		if strings.HasSuffix(path, ".log.swap") {
-			w.replicas.swapped[replicaKey{s.ID, w.l.In(s, oracle.Parent(path))}] = w.r.World.Trace.Count()
-		}
-	})
 	w.l.OnWrite(func(s *harness.Server, b, after *ledger.Batch) {
 		w.judge(checker.Appends, checker.ReplicasMatch, s, b.Log, continues(b, after))
 		if b.Writer == s.ID && b.Log != w.l.Metadata.Log {
@@ -170,11 +161,8 @@ func eachChange(v *ledger.Version, fn func(id meta.UUID, index int32, was, now *
 	}
 }
 
-// mayLack reports whether compaction may have left a hole for a batch in a node's log.
-func (w *watcher) mayLack(s *harness.Server, b *ledger.Batch) bool {
-	compacted := !b.WrittenBy(s.ID) || w.replicas.swapped[replicaKey{s.ID, b.Log}] > b.Event
-	return compacted && w.r.Verdict.Excuse(checker.Truncations, checker.TruncatedIntoHole)
-}
+// dropped reports whether compaction or a repair was seen to remove a whole batch.
+func (w *watcher) dropped(b *ledger.Batch) bool { return w.r.Archive(b.Log.String()).Dropped(&b.Batch) }
 
 // truncated checks R5: a follower removes only batches that its leader does not have.
 func (w *watcher) truncated(s *harness.Server, e replica.LogDiverged) {
@@ -182,14 +170,15 @@ func (w *watcher) truncated(s *harness.Server, e replica.LogDiverged) {
 	if log == nil || e.To >= e.From || e.To <= log.Start {
 		return
 	}
-	removed := log.EndOf(s.ID, e.From)
-	for removed != nil && removed.Base > e.To {
-		removed = removed.Prev
-	}
+	var err error
 	kept := w.replicas.required[termKey{log, e.LeaderEpoch}]
-	for kept != nil && kept.Base > e.To {
-		kept = kept.Prev
+	for b := log.EndOf(s.ID, e.From); b != nil && b.Last >= e.To; b = b.Prev {
+		for kept != nil && kept.Last > b.Last {
+			kept = kept.Prev
+		}
+		if b == kept && b.WrittenBy(s.ID) && !w.dropped(b) {
+			err = fmt.Errorf("the follower truncates from %d to %d, although the leader of epoch %d has %v", e.From, e.To, e.LeaderEpoch, b)
+		}
 	}
-	w.judge(checker.Truncations, checker.TruncationByEpoch, s, log, unless(removed == nil || removed != kept || w.mayLack(s, removed),
-		"the follower truncates from %d to %d, although the leader of epoch %d has %v", e.From, e.To, e.LeaderEpoch, removed))
+	w.judge(checker.Truncations, checker.TruncationByEpoch, s, log, err)
 }

@@ -91,23 +91,26 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 // uploadedFrom checks that a segment has committed batches that the node has synced, and that they continue the remote log.
 func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log, segment *remote.Segment) error {
 	var last *ledger.Batch
-	compacted := func() bool {
-		return w.r.Rec.TopicConfigs(log.Topic)["cleanup.policy"] == "compact" && w.r.Verdict.Excuse(checker.Uploads, checker.CompactedUpload)
-	}
 	if before := m.BatchAt(segment.Base - 1); before != nil && segment.Base > max(m.Start, log.Start) {
 		last = log.Find(before.Epoch, before.Last)
-	} else if first := segment.Batches[0]; first.Base > max(segment.Base, log.Start) && !compacted() {
-		return fmt.Errorf("the uploaded segment [%d, %d) begins with offset %d", segment.Base, segment.End, first.Base)
 	}
 	for _, uploaded := range segment.Batches {
 		b := log.Find(uploaded.Epoch, uploaded.Last)
 		switch {
 		case log.EndsRepairedGap(&uploaded) && w.r.Verdict.Excuse(checker.Uploads, checker.RepairedGap):
 			continue
-		case b == nil || !bytes.Equal(b.Raw, uploaded.Raw) && (uploaded.Count > 0 || !compacted()):
+		case b == nil || !w.isVersionOf(b, uploaded):
 			return fmt.Errorf("no leader has written the uploaded batch %d-%d of epoch %d", uploaded.Base, uploaded.Last, uploaded.Epoch)
-		case last != nil && b.Prev != last && last.Last >= log.Start && (uploaded.Base <= last.Last || !compacted()):
-			return fmt.Errorf("%v is uploaded after %v, but the leader's log has %v before it", b, last, b.Prev)
+		}
+		before := b.Prev
+		for before != nil && before != last && before.Last >= segment.Base && w.dropped(before) {
+			before = before.Prev
+		}
+		switch {
+		case last == nil && before != nil && before.Last >= max(segment.Base, log.Start):
+			return fmt.Errorf("the uploaded segment [%d, %d) begins with offset %d", segment.Base, segment.End, uploaded.Base)
+		case last != nil && before != last && last.Last >= log.Start:
+			return fmt.Errorf("%v is uploaded after %v, but the leader's log has %v before it", b, last, before)
 		}
 		last = b
 	}
@@ -115,6 +118,12 @@ func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log
 		return nil // it has only the empty batch of a repair
 	}
 	return cmp.Or(w.committed(checker.Uploads, last), unless(last.DurableOn(s.ID), "%v is uploaded before it is synced", last))
+}
+
+// isVersionOf reports whether stored is the batch, or what compaction was seen to make of it.
+func (w *watcher) isVersionOf(b *ledger.Batch, stored logfile.Batch) bool {
+	same := func(x logfile.Batch) bool { return bytes.Equal(b.Raw, x.Raw) }
+	return same(stored) || slices.ContainsFunc(w.r.Archive(b.Log.String()).Restore(stored.Base, -1, []logfile.Batch{stored}), same)
 }
 
 // outcomesListed checks that all transactions of a segment have ended, and that it lists those that were aborted.

@@ -132,7 +132,7 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 		switch {
 		case err == nil:
 		case newest == t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0 && w.r.Excuse(checker.Markers, checker.LostRecords),
-			newest > t.ProducerEpoch && w.r.Excuse(checker.Markers, checker.FencedMarker),
+			newest > t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0 && w.r.Excuse(checker.Markers, checker.FencedMarker),
 			w.everDeleted(p.Topic) && w.r.Excuse(checker.Markers, checker.DeletedTopic):
 			err = nil
 		default:

@@ -99,7 +99,7 @@ func (w *credentials) change(t *task.T, e *client.Env, addr string) {
 	} else {
 		u := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: rotatedUser, Mechanism: int8(w.scram), Iterations: int32(sasl.MinIterations + index), Salt: []byte{byte(index)}}
 		if u.SaltedPassword, err = w.scram.SaltPassword(rotatedPassword(index), u.Salt, u.Iterations); err != nil {
-			w.r.Failf("scenario", e.Name, "%v", err)
+			w.r.Failf(checker.StepsSucceed, e.Name, "%v", err)
 		}
 		req.Upsertions = append(req.Upsertions, u)
 	}
@@ -143,11 +143,11 @@ func (w *credentials) login(t *task.T, e *client.Env, conn *client.Conn, addr st
 	}
 	switch w.r.Count(checker.Authentication, 1); {
 	case change.deletion:
-		w.r.Failf("authentication", addr, "accepted a password that was never set")
+		w.r.Failf(checker.CredentialsEnforced, addr, "accepted a password that was never set")
 	case change.acknowledged && index < w.newest[addr]:
-		w.r.Failf("authentication", addr, "accepted password %d after password %d had replaced it", index, w.newest[addr])
+		w.r.Failf(checker.CredentialsEnforced, addr, "accepted password %d after password %d had replaced it", index, w.newest[addr])
 	case lifetimeMs != w.sessionMax.Milliseconds():
-		w.r.Failf("authentication", addr, "the session lasts %d ms, want %v", lifetimeMs, w.sessionMax)
+		w.r.Failf(checker.CredentialsEnforced, addr, "the session lasts %d ms, want %v", lifetimeMs, w.sessionMax)
 	}
 	w.newest[addr] = max(w.newest[addr], index)
 	return nil
@@ -159,7 +159,7 @@ func (w *credentials) intrude(t *task.T, e *client.Env, conn *client.Conn, addr 
 		{Name: intruderUser, Mechanism: int8(w.scram), Iterations: sasl.MinIterations, Salt: []byte{1}, SaltedPassword: []byte{1}},
 	}}
 	if _, err := conn.Call(t, req, t.Now().Add(e.RequestTimeout)); err == nil {
-		w.r.Failf("authentication", addr, "served a request without a valid session")
+		w.r.Failf(checker.CredentialsEnforced, addr, "served a request without a valid session")
 	}
 }
 
@@ -167,7 +167,7 @@ func (w *credentials) Check(r *harness.Run) {
 	if w.r == nil {
 		return
 	}
-	eventually(r, "authentication", w.converged)
+	eventually(r, checker.CredentialsEnforced, w.converged)
 }
 
 // converged returns an error unless all brokers have the same, permitted credential.

@@ -262,7 +262,7 @@ func (d *damage) observe(s *harness.Server, e event.Event) {
 			}
 		}
 		if stored.Kind == "log-recovered" && site.kind == "removed-segment" && site.server == s && site.folder() == fmt.Sprintf("%s/%s-%d", stored.Dir, stored.Topic, stored.Partition) {
-			d.r.Failf("I16", s.Where(site.partition), "the log was loaded without the offsets [%d, %d), which nobody deleted", site.from, site.to)
+			d.r.Failf(checker.RecoveryKeepsPrefix, s.Where(site.partition), "the log was loaded without the offsets [%d, %d), which nobody deleted", site.from, site.to)
 		}
 		if stored.Kind != "log-start-moved" && stored.Kind != "log-damaged" || fmt.Sprintf("%s-%d", stored.Topic, stored.Partition) != site.partition {
 			continue
@@ -285,7 +285,7 @@ func (d *damage) operate() {
 	for _, site := range d.sites {
 		if site.Sent {
 			site.Sent = false
-			d.r.Failf("damage-served", site.server.Where(site.partition), "damaged bytes of offsets [%d, %d) were served", site.from, site.to)
+			d.r.Failf(checker.NoDamageServed, site.server.Where(site.partition), "damaged bytes of offsets [%d, %d) were served", site.from, site.to)
 		}
 		due := site.reported != 0 && d.r.World.Now().Sub(site.reported) > operatorDelay && site.folder() != ""
 		if due && !slices.ContainsFunc(d.r.Servers, func(s *harness.Server) bool { return d.hasCopy(s, site) }) {

@@ -62,7 +62,7 @@ func (w *fetchSessions) Check(r *harness.Run) {
 					return
 				}
 				if t.Now() >= until {
-					e.Rec.Failf("I29", s.server.Name, "%s", difference)
+					e.Rec.Failf(checker.FetchesComplete, s.server.Name, "%s", difference)
 					return
 				}
 			}

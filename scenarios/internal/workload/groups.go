@@ -81,7 +81,7 @@ func (w *mixedGroups) create(t *task.T, e *client.Env, r *harness.Run) {
 	create := func(name string, partitions int32, replicas int, configs ...[2]string) *client.Topic {
 		topic := &client.Topic{Name: name, Partitions: partitions, Replication: int16(min(replicas, len(r.Servers)))}
 		if err := client.Create(t, e, topic, configs); err != nil {
-			r.Failf("scenario", name, "%v", err)
+			r.Failf(checker.StepsSucceed, name, "%v", err)
 		}
 		return topic
 	}
@@ -104,7 +104,7 @@ func (w *mixedGroups) Check(r *harness.Run) {
 func (w *mixedGroups) Start(r *harness.Run) {
 	r.Observe(func(s *harness.Server, e event.Event) {
 		if e, ok := e.(coord.RecordSkipped); ok {
-			r.Failf("I27", s.Name, "cannot load partition %d: %v", e.Partition, e.Err)
+			r.Failf(checker.GroupStateMatchesLog, s.Name, "cannot load partition %d: %v", e.Partition, e.Err)
 		}
 	})
 }
@@ -116,7 +116,7 @@ func (w *mixedGroups) Verify(r *harness.Run) {
 
 func verifyGroup(r *harness.Run, g *groupclient.Group) {
 	if g.Stuck != "" {
-		r.Failf("liveness", g.History.Group, "the group does not converge: %s", g.Stuck)
+		r.Failf(checker.Liveness, g.History.Group, "the group does not converge: %s", g.Stuck)
 	}
 	r.Verdict.Merge(g.Check(r.GroupLosses(g.History.Group)))
 }

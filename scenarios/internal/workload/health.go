@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/health"
 	"seedlog/scenarios/client"
@@ -57,7 +58,7 @@ func removeSetAside(r *harness.Run) {
 		})
 		left := slices.DeleteFunc(setAsideSegments(s), func(file string) bool { return !slices.Contains(before, file) })
 		if err != nil || len(left) > 0 {
-			r.Failf("I32", s.Name, "removing all that is set aside left %v: %v", left, err)
+			r.Failf(checker.FilesMatchTopicID, s.Name, "removing all that is set aside left %v: %v", left, err)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func (w *longIdle) expect(r *harness.Run, topic *client.Topic, after string, wan
 		return ok && got == want
 	}
 	if r.Count(checker.IdlePeriods, 1); !r.Aborted() && !w.ask(r, "", found) {
-		r.Failf("expiry", topic.Name, "after %s there is %+v, want %+v", after, got, want)
+		r.Failf(checker.TimelyExpiry, topic.Name, "after %s there is %+v, want %+v", after, got, want)
 	}
 }
 
@@ -93,7 +93,7 @@ func (w *longIdle) ask(r *harness.Run, what string, step func(*model.Client) boo
 		ok = m.Retry(func() bool { return step(m) })
 	})
 	if !ok && what != "" {
-		r.Failf("liveness", what, "not within a minute after healing")
+		r.Failf(checker.Liveness, what, "not within a minute after healing")
 	}
 	return ok
 }

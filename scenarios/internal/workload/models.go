@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -72,7 +73,7 @@ func createPrivate(r *harness.Run, topic *client.Topic, configs [][2]string) boo
 	var err error
 	done := r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) { err = client.Create(t, e, topic, configs) })
 	if err != nil {
-		r.Failf("scenario", topic.Name, "%v", err)
+		r.Failf(checker.StepsSucceed, topic.Name, "%v", err)
 	}
 	return done && err == nil
 }

@@ -70,7 +70,7 @@ func setAutoRebalance(r *harness.Run, settings [][2]string) {
 }
 
 func alterBroker(r *harness.Run, broker, name string, value *string) {
-	eventually(r, "I31", func(t *task.T, e *client.Env) error {
+	eventually(r, checker.MetadataMatchesLog, func(t *task.T, e *client.Env) error {
 		req := procedure.BrokerConfigRequest(broker, name, value)
 		resp, ok := callOnce(t, e, oneOf(e.Rand, r.Servers...).Addr(), req).(*kmsg.IncrementalAlterConfigsResponse)
 		if !ok || resp.Resources[0].ErrorCode != 0 {

@@ -82,11 +82,11 @@ func (w *quotas) exceed(t *task.T, e *client.Env, addr string) {
 			return
 		}
 		if w.r.Count(checker.Quotas, 1); t.Now() < mutedUntil {
-			w.r.Failf("quota", addr, "responded %v before the end of the throttle time", mutedUntil.Sub(t.Now()))
+			w.r.Failf(checker.QuotasEnforced, addr, "responded %v before the end of the throttle time", mutedUntil.Sub(t.Now()))
 		}
 		if throttledSince < sent {
 			if elapsed := t.Now().Sub(throttledSince); float64(produced) > meteredRate*driftMargin*elapsed.Seconds() {
-				w.r.Failf("quota", addr, "accepted %d bytes in %v under a quota of at most %d per second", produced, elapsed, meteredRate)
+				w.r.Failf(checker.QuotasEnforced, addr, "accepted %d bytes in %v under a quota of at most %d per second", produced, elapsed, meteredRate)
 			}
 			produced += size
 		}
@@ -102,7 +102,7 @@ func (w *quotas) Check(r *harness.Run) {
 		return
 	}
 	for _, rate := range []float64{meteredRate, 0} {
-		eventually(r, "quota", func(t *task.T, e *client.Env) error { return w.enforced(t, *e, rate) })
+		eventually(r, checker.QuotasEnforced, func(t *task.T, e *client.Env) error { return w.enforced(t, *e, rate) })
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/coordinator"
 	"seedlog/clock/task"
 	"seedlog/node/meta"
@@ -55,7 +56,7 @@ func createShareTopic(r *harness.Run, topic *client.Topic, configs [][2]string) 
 	r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) {
 		err := client.Create(t, e, topic, configs)
 		if ok = err == nil; !ok {
-			r.Failf("scenario", topic.Name, "%v", err)
+			r.Failf(checker.StepsSucceed, topic.Name, "%v", err)
 		}
 	})
 	return ok

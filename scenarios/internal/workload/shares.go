@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/checker/queue"
 	"seedlog/clock/task"
 	"seedlog/node"
@@ -143,7 +144,7 @@ func (w *shares) configureGroup(r *harness.Run) bool {
 	if h.ReadCommitted {
 		settings = append(settings, [2]string{"share.isolation.level", "read_committed"})
 	}
-	eventually(r, "scenario", func(t *task.T, e *client.Env) error {
+	eventually(r, checker.StepsSucceed, func(t *task.T, e *client.Env) error {
 		return configure(t, e, kmsg.ConfigResourceTypeGroupConfig, w.group.ID, settings)
 	})
 	return r.Require("every node knows the share group's settings", time.Minute, func() bool {
@@ -186,7 +187,7 @@ func (w *shares) Check(r *harness.Run) {
 		return
 	}
 	if w.lateLetters {
-		eventually(r, "liveness", enableDeadLetters)
+		eventually(r, checker.Liveness, enableDeadLetters)
 	}
 	w.drainedFrom = int64(r.Rec.Now())
 	r.Do("final share member", 5*drainWithin, func(t *task.T, e *client.Env) { w.member(r, *e).Drain(t, drainWithin) })

@@ -28,8 +28,6 @@ func (w *shares) Verify(r *harness.Run) {
 		}
 		r.Count(checker.ShareRecords, 1)
 		switch {
-		case r.Dead[r.Rec.Index(p.Name)]:
-			r.Excuse(checker.ShareRecords, checker.DamagedLog)
 		case p.StateLosses.Overlap(w.drainedFrom, math.MaxInt64): // a leader reads the state only for a new session
 			r.Excuse(checker.ShareRecords, checker.LostShareState)
 		default:

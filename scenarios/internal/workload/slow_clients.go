@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -148,7 +149,7 @@ func (w *slowClients) Check(r *harness.Run) {
 			{"message.timestamp.type", "LogAppendTime"}, // a broker's clock may have jumped
 		}
 		if err := client.Create(t, e, topic, configs); err != nil {
-			r.Failf("scenario", topic.Name, "%v", err)
+			r.Failf(checker.StepsSucceed, topic.Name, "%v", err)
 			return
 		}
 		for _, addr := range brokers {
@@ -158,7 +159,7 @@ func (w *slowClients) Check(r *harness.Run) {
 		e.RequestTimeout = progressWithin
 		for _, err := range []error{writeBeside(t, e, topic), followBeside(t, *e, oneOf(e.Rand, brokers...))} {
 			if err != nil {
-				r.Failf("liveness", "beside slow clients", "not within %v: %v", progressWithin, err)
+				r.Failf(checker.Liveness, "beside slow clients", "not within %v: %v", progressWithin, err)
 			}
 		}
 	})

@@ -124,7 +124,7 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 	}
 	r.Do("create "+name, 5*time.Minute, func(t *task.T, e *client.Env) {
 		if err := client.Create(t, e, topic, configs); err != nil {
-			r.Failf("scenario", name, "%v", err)
+			r.Failf(checker.StepsSucceed, name, "%v", err)
 			return
 		}
 		for i := range topic.Partitions {
