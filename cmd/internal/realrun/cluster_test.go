@@ -125,7 +125,7 @@ func TestADistributionIsOfAll(t *testing.T) {
 // What a seed draws for the plan does not depend on the machine.
 func TestAgendasAreDrawnFromTheSeed(t *testing.T) {
 	draw := func(seed uint64) string {
-		p := newFaultPlan(&clusterRun{seed: seed})
+		p := newFaultPlan(new(clusterRun), seed)
 		return fmt.Sprint(p.calm, p.single, p.between(0, time.Hour), p.rng.IntN(1000))
 	}
 	first, again, other := draw(1), draw(1), draw(2)
