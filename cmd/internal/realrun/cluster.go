@@ -205,7 +205,7 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 		if pending := r.require(step.limit, step.cond); pending != "" {
 			_, _, _, seen := r.rec.Take()
 			v.Merge(seen)
-			v.Failf("liveness", step.what, "not within %v of the last fault: %s", step.limit, pending)
+			v.Failf(checker.Liveness, step.what, "not within %v of the last fault: %s", step.limit, pending)
 			return v, nil
 		}
 	}
@@ -214,7 +214,7 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 		return v, err
 	}
 	if err := r.stopAll(); err != nil {
-		v.Failf("clean-stop", "nodes", "%v", err)
+		v.Failf(checker.CleanStop, "nodes", "%v", err)
 	}
 	judgeCatalog(last, r.nodes, &v)
 	j := scenarios.ClusterJudge{Rec: r.rec, Dead: map[int]bool{}, Interval: r.interval, Segment: r.segment, Reader: reader}

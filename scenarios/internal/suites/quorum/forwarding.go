@@ -44,9 +44,9 @@ func lateCreation(s *script.Script, name string) {
 	s.MoveController(first, nil)
 	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
 	s.NoError(a.Err, "create")
-	s.Must(a.Code == 0 || a.Code == kerr.RequestTimedOut.Code, "errors", "the client gets the unexpected error %s", client.CodeName(a.Code))
+	s.Must(a.Code == 0 || a.Code == kerr.RequestTimedOut.Code, checker.KafkaErrorCodes, "the client gets the unexpected error %s", client.CodeName(a.Code))
 	code := s.TryCreateTopic(5, name, 20_000)
-	s.Must(code == 0 || code == kerr.TopicAlreadyExists.Code, "errors", "another client gets the unexpected error %s", client.CodeName(code))
+	s.Must(code == 0 || code == kerr.TopicAlreadyExists.Code, checker.KafkaErrorCodes, "another client gets the unexpected error %s", client.CodeName(code))
 	s.DeleteTopic(5, name)
 	for range 20 {
 		if c := s.Cluster.Controller(); c != nil && c != first {
