@@ -52,6 +52,9 @@ func TestOnlyThePolicyDestroysRecords(t *testing.T) {
 	var problems []problem
 	declared := map[string]bool{}
 	for _, pkg := range load(t, "./storage/...", "./node/...") {
+		if class(strings.TrimPrefix(pkg.PkgPath, "seedlog/")) == "S" {
+			continue // a model
+		}
 		problems = append(problems, unaskedRemovals(pkg, declared)...)
 		for _, def := range pkg.TypesInfo.Uses {
 			declared[qualifiedName(def)] = true

@@ -36,7 +36,7 @@ var waiting = []string{
 var (
 	contracts  = []string{"clock", "disk", "disk/objstore", "net"}
 	adapters   = []string{"clock/live", "disk/osfs", "net/tcp", "cmd/internal/dirstore", "cmd/internal/s3store"}
-	simulation = []string{"sim", "sim/...", "scenarios", "scenarios/..."}
+	simulation = []string{"sim", "sim/...", "scenarios", "scenarios/...", "node/models/...", "storage/models/..."}
 )
 
 // forbidden is the column "must never import" of the design; a name ending in /... covers
@@ -196,6 +196,9 @@ func importProblem(from, to string) string {
 	if _, ok := importExceptions[from+" "+to]; ok {
 		return ""
 	}
+	if class(from) == "S" && matches("seedlog/sim/...", to) {
+		return "" // also for the models below node and storage
+	}
 	for _, f := range forbidden {
 		if matches(f.from, from) && matches(f.to, to) {
 			return "must never import " + to + ": " + f.instead
@@ -216,6 +219,8 @@ func internalProblem(from, c, to string) string {
 	switch theirs := class(to); {
 	case strings.HasPrefix(from+"/", "checker/") && !strings.HasPrefix(to+"/", "checker/"):
 		return "a checker imports nothing else of ours: it parses bytes with its own reader"
+	case c != "S" && in(words("sim/model node/models/... storage/models/..."), to):
+		return "only the simulation imports " + to + ": run a model through package scenarios"
 	case c == "P" && to != "clock" && theirs != "P":
 		return "a pure package must not import " + to + ": take it as an argument, or return what is to be done"
 	case c == "T" && theirs != "P" && theirs != "T" && theirs != "I":

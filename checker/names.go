@@ -118,6 +118,8 @@ const (
 	NoDamageServed        = "damage-served"
 	ForeignFilesStay      = "foreign-file-lost"
 	OfflineOnlyAfterFault = "needlessly-offline"
+	MatchesModel          = "model"
+	StoragePostconditions = "postcondition"
 	StepsSucceed          = "scenario"
 	NoPanic               = "panic"
 	NoDeadlock            = "deadlock"

@@ -116,6 +116,8 @@ var invariants = map[string]struct{ name, statement string }{
 	ForeignFilesStay:          {"", "A node leaves files that it did not create."},
 	OfflineOnlyAfterFault:     {"", "A log directory goes offline only after a fault that requires it."},
 	StepsSucceed:              {"", "Every step of the scenario succeeds."},
+	MatchesModel:              {"", "A core behaves as its model specifies, and does not panic."},
+	StoragePostconditions:     {"", "A storage call that succeeds has had its documented effect."},
 	NoPanic:                   {"", "No task panics."},
 	NoDeadlock:                {"", "Tasks never wait for each other forever."},
 	NoLivelock:                {"", "Tasks never run forever without progress."},

@@ -40,7 +40,7 @@ var randomScenarios = slices.Concat([]Scenario{
 	{Name: Swarm + tieredSuffix, Doc: "a single broker that always has tiered storage", Run: random.Tiered(random.Single)},
 	{Name: Cluster + tieredSuffix, Doc: "a cluster that always has tiered storage", Run: random.Tiered(random.Cluster)},
 	{Name: "mishaps", Doc: "nodes get empty directories, old copies, or copies of a running node's", Run: mishap.Random},
-}, random.Profiles())
+}, random.Profiles(), modelScenarios())
 
 // All lists the scenarios, the random ones first.
 func All() []Scenario {

@@ -108,6 +108,9 @@ func replay(t *testing.T, run scenarios.Replay) {
 		o.Log.Write(f)
 		defer o.Log.Flush()
 	}
+	if scenarios.IsModel(o.Scenario) {
+		o.Transcript = os.Stdout
+	}
 	if *told != "" {
 		f, err := os.Create(*told)
 		if err != nil {

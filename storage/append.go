@@ -24,6 +24,7 @@ func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin
 func (l *Log) append(t *task.T, leaderEpoch int32, batches []byte, origin Origin, stage bool) (AppendInfo, error) {
 	w := l.enterStaged(t)
 	info, err := w.appendLeader(t, leaderEpoch, batches, origin, stage)
+	postconditions{l}.appended(leaderEpoch, &info, &err)
 	generation := l.checkedGeneration()
 	l.gate.Leave(t)
 	if err == nil && !info.Duplicate {
@@ -291,7 +292,8 @@ func (w *writer) assignEpochs(t *task.T, run []byte) error {
 
 // write puts stamped batches at the end of the active segment with one write, and makes
 // them visible.
-func (w *writer) write(t *task.T, batches []byte, cfg *Config) error {
+func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
+	defer postconditions{w.Log}.written(batches, &err)
 	s := w.active()
 	at := s.Size()
 	w.reportProducers(batches)

@@ -204,7 +204,7 @@ func (c *crashLog) compare(t *task.T, l *Log, effective *bool) {
 
 // compareDerived compares epochs, producers and aborted transactions with the batches.
 func (c *crashLog) compareDerived(t *task.T, l *Log, bytes []byte) {
-	m := &model{start: l.LogStartOffset(), end: l.LogEndOffset(), hw: l.HighWatermark()}
+	m := &batchList{start: l.LogStartOffset(), end: l.LogEndOffset(), hw: l.HighWatermark()}
 	m.add(bytes)
 	m.end = l.LogEndOffset()
 	m.verifyEpochs(l)

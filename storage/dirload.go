@@ -161,7 +161,7 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 }
 
 // load loads log i. A corrupt log is no error.
-func (r *dirLoad) load(t *task.T, i int) error {
+func (r *dirLoad) load(t *task.T, i int) (err error) {
 	l, files := r.logs[i], r.files[i]
 	r.files[i] = nil
 	if err := l.Dir().loadLog(t, l, files, func() { r.done(0, 1) }); err != nil && !errors.Is(err, ErrCorrupt) {
@@ -237,6 +237,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 		l.hw = unresolved(-1)
 		l.setHW(max(s.HighWatermark, got.Committed, segs[0].Base))
 	})
+	postconditions{l}.loaded(&err)
 	if err == nil {
 		l.drawJitter()
 		l.writer.growth.uncovered = got.Uncovered // see beginSyncs

@@ -31,9 +31,11 @@ var errNotEqual = errors.New("future replica has not caught up")
 // An error is the copy's or its directory's, unless the log's own Err tells otherwise, and the
 // log stays where it was. That the old files cannot be removed takes the old directory offline,
 // which concerns the log no more.
-func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, error)) (bool, error) {
+func (l *Log) Exchange(t *task.T, future *Log, complete func(t *task.T) (bool, error)) (moved bool, err error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
+	post := postconditions{l}
+	defer post.segmentsReplaced("a move", post.prior(), &err)
 	if err := l.Err(); err != nil {
 		return false, err
 	}

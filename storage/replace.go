@@ -122,10 +122,12 @@ func (r *replacement) diskError(t *task.T, err error) error {
 	}
 }
 
-func (r *replacement) swap(t *task.T, allowed func() bool) error {
+func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	l := r.l
 	w := l.enter(t)
 	defer l.gate.Leave(t)
+	post := postconditions{l}
+	defer post.segmentsReplaced("a swap", post.prior(), &err)
 	if err := r.check(); err != nil {
 		return err
 	}

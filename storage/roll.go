@@ -78,8 +78,9 @@ func (l *Log) Roll(t *task.T) error {
 
 // roll seals the active segment and begins one at base. Syncing what was sealed is left to
 // a task, for appends must not wait for it.
-func (w *writer) roll(t *task.T, base int64) error {
+func (w *writer) roll(t *task.T, base int64) (err error) {
 	old := w.active()
+	defer postconditions{w.Log}.rolled(base, old, &err)
 	if base <= w.loadedPoint && !w.pointStoredBelow(base) {
 		// A clean stop says that all is durable up to its end; this segment is not, once it ends there.
 		if err := w.Dir().CheckpointRecoveryPoints(t); err != nil {

@@ -16,7 +16,7 @@ import (
 
 // verifySnapshots compares every producer snapshot that the log has with its batches, of which
 // m has those from the log start on.
-func (m *model) verifySnapshots(t *task.T, l *Log) {
+func (m *batchList) verifySnapshots(t *task.T, l *Log) {
 	for _, o := range must(l.folder.Snapshots(t)) {
 		if o > m.end {
 			panic(fmt.Sprintf("%s: snapshot %d above the end %d", l.Name(), o, m.end))

@@ -13,7 +13,9 @@ import (
 // SyncTo waits until everything below offset is durable. Of all who wait, the first syncs,
 // for what all have appended by then; the others park until it is done. What is staged is written
 // first; an offset that is above the log end then is taken for the log end.
-func (l *Log) SyncTo(t *task.T, offset int64) error {
+func (l *Log) SyncTo(t *task.T, offset int64) (err error) {
+	post := postconditions{l}
+	defer post.synced(offset, post.prior(), &err)
 	l.mu.Lock()
 	staged := l.stagedEnd > 0
 	l.mu.Unlock()

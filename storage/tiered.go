@@ -119,6 +119,8 @@ func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes
 	}
 	w := l.enter(t)
 	defer l.gate.Leave(t)
+	post := postconditions{l}
+	defer post.segmentsReplaced("an eviction", post.prior(), &err)
 	if err := l.Err(); err != nil {
 		return 0, err
 	}
@@ -251,7 +253,8 @@ func (l *Log) RestartAfter(t *task.T, p RemotePrefix) error {
 
 // restartAt replaces all segments by an empty one at the end of the state, and keeps the log start.
 // The segment comes last: without one, recovery discards the epochs and the snapshot.
-func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.Cache, state *producer.State) error {
+func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.Cache, state *producer.State) (err error) {
+	defer postconditions{w.Log}.restarted(state.End(), true, &err)
 	offset := state.End()
 	epochs.TruncateFromEnd(offset)
 	epochs.TruncateFromStart(w.epochsFrom(w.LogStartOffset()))

@@ -28,7 +28,8 @@ func (l *Log) TruncateTo(t *task.T, offset int64) error {
 	return w.truncateTo(t, offset)
 }
 
-func (w *writer) truncateTo(t *task.T, offset int64) error {
+func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
+	defer postconditions{w.Log}.truncated(offset, &err)
 	l := w.Log
 	end := l.LogEndOffset()
 	if offset >= end {
@@ -234,7 +235,8 @@ func (l *Log) TruncateFullyAt(t *task.T, offset int64) error {
 	return w.truncateFully(t, offset)
 }
 
-func (w *writer) truncateFully(t *task.T, offset int64) error {
+func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
+	defer postconditions{w.Log}.restarted(offset, false, &err)
 	if offset < 0 {
 		panic(fmt.Sprintf("storage: %s: truncating to offset %d", w.Name(), offset))
 	}
@@ -374,7 +376,8 @@ func (w *writer) keepProducersBelow(t *task.T, start int64) error {
 }
 
 // applyStart raises the log start to an offset that is durable.
-func (w *writer) applyStart(t *task.T, to int64) error {
+func (w *writer) applyStart(t *task.T, to int64) (err error) {
+	defer postconditions{w.Log}.startRaised(to, &err)
 	segs := *w.segs.Load()
 	n := 0
 	for n < len(segs)-1 && segs[n+1].Base <= to {

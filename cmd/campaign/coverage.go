@@ -135,7 +135,7 @@ func printCoverage(out io.Writer, profiles []*cover.Profile) error {
 	reached, all := map[string]int{}, map[string]int{}
 	for _, p := range profiles {
 		file := strings.TrimPrefix(p.FileName, "seedlog/")
-		if strings.HasPrefix(file, "cmd/") {
+		if strings.HasPrefix(file, "cmd/") || strings.Contains(file, "/models/") {
 			continue
 		}
 		if err := printUnreached(out, file, p.Blocks); err != nil {

@@ -44,6 +44,9 @@ func explainCommand(args []string) error {
 }
 
 func writePage(path string, w *worker, run scenarios.Replay, zoom runpage.Zoom) error {
+	if scenarios.IsModel(run.Scenario) {
+		return fmt.Errorf("%s is a model, which has no nodes to draw; `campaign replay` prints the steps before a failure", run.Scenario)
+	}
 	o, err := w.ask(request{Run: run, Report: true, Timeline: true})
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/cmd/internal/corpus"
 	"seedlog/cmd/internal/mix"
 	"seedlog/cmd/internal/mutant"
@@ -113,7 +114,9 @@ func (g *hunter) hunt(h *hunt) error {
 func (g *hunter) score(h *hunt, judge *score.Judge, run scenarios.Replay, o *outcome) (err error) {
 	f := finding{run, o.Found, o.Signature, o.Line, notNamed}
 	// What a run reports that ended by a panic or a deadlock is not a named invariant.
-	i := slices.IndexFunc(o.All, func(name string) bool { return o.Kind == "" && slices.Contains(h.m.Expect, name) })
+	// A model has one verdict for everything, and a postcondition ends the run before the named check.
+	expect := append([]string{checker.MatchesModel, checker.StoragePostconditions}, h.m.Expect...)
+	i := slices.IndexFunc(o.All, func(name string) bool { return o.Kind == "" && slices.Contains(expect, name) })
 	if i >= 0 {
 		f.By = o.All[i]
 	}

@@ -75,6 +75,9 @@ func printNotes(out io.Writer, path string, s *results.Shrunk) {
 
 // shrinkRun reduces a failing run within a budget of CPU time.
 func (b *build) shrinkRun(ctx context.Context, w *worker, run scenarios.Replay, budget time.Duration) (*results.Shrunk, error) {
+	if scenarios.IsModel(run.Scenario) {
+		return nil, fmt.Errorf("%s is a model, which cannot be shrunk; `campaign replay` prints the steps before a failure", run.Scenario)
+	}
 	if !scenarios.IsRandom(run.Scenario) {
 		return nil, fmt.Errorf("%s is a scripted scenario; only random ones can be shrunk", run.Scenario)
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"pgregory.net/rapid"
 
 	"seedlog/node/internal/consumer"
 	"seedlog/node/internal/membership"
@@ -260,41 +259,4 @@ func TestMemoryLimitRefusesOnlyGrowth(t *testing.T) {
 		}
 	}
 	h.expectBeat(beatOf("b", 0), "3")
-}
-
-// The host compares the live state with replays of the whole, the compacted and the shuffled log
-// after every step (I27). In the end nothing may be left: no record, timer, request or memory.
-func TestArbitraryRequestsOfBothProtocols(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		h := consumerHost(t)
-		ids, epochs := []string{"a", "b"}, map[string]int32{}
-		for range 25 {
-			id := rapid.SampledFrom(ids).Draw(t, "member")
-			instance := rapid.SampledFrom([]*string{nil, nil, new("i")}).Draw(t, "instance")
-			owned := rapid.SliceOfN(rapid.Int32Range(0, 4), 0, 2).Draw(t, "owned")
-			h.refuse = rapid.SampledFrom([]int16{0, 0, 0, 0, refused}).Draw(t, "append")
-			switch step := rapid.IntRange(0, 9).Draw(t, "step"); step {
-			case 0, 1, 2, 3:
-				req := []*kmsg.ConsumerGroupHeartbeatRequest{beatOf(id, 0), beatOf(id, epochs[id], owned...), beatOf(id, -1), beatOf(id, -2)}[step]
-				req.InstanceID, req.SubscribedTopicRegex = instance, rapid.SampledFrom([]*string{nil, new(""), new(".")}).Draw(t, "regex")
-				epochs[id] = h.beat(req).MemberEpoch
-			case 4, 5:
-				if r := h.joinClassic([]string{"", id}[step-4], instance, owned...); r != nil && r.ErrorCode == 0 {
-					ids, epochs[r.MemberID] = append(ids, r.MemberID), r.Generation
-				}
-			case 6:
-				h.do(Sync{h.ticket("sync"), &kmsg.SyncGroupRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
-			case 7:
-				h.do(Heartbeat{h.ticket("heartbeat"), &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
-			case 8:
-				h.advance(16 * time.Second)
-			case 9:
-				h.boot()
-			}
-		}
-		h.advance(time.Hour)
-		if left := h.shard.Dump(); left != "" || len(h.timers) > 1 || len(h.open)+len(h.shard.deadlines) > 0 || h.shard.bytes != 0 {
-			t.Fatalf("timers %v, requests %v, %d bytes and records are left:\n%s", h.timers, h.open, h.shard.bytes, left)
-		}
-	})
 }

@@ -36,7 +36,7 @@ type host struct {
 	onFx    func(Effects)
 }
 
-// failer is what a host needs of a test; rapid's has it too.
+// failer is what a host needs of a test.
 type failer interface {
 	Fatalf(format string, args ...any)
 }
@@ -359,3 +359,6 @@ func replyText(msg any) string {
 	}
 	return fmt.Sprintf("%T", msg)
 }
+
+// refused is the code of an append that the log does not take.
+const refused = 10

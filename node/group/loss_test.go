@@ -36,16 +36,6 @@ func sendStreamsHeartbeat(h *shareHost, m *heartbeater) {
 	}
 }
 
-func sendShareHeartbeat(h *shareHost, m *heartbeater) {
-	resp := h.heartbeat(m.id, m.epoch)
-	if m.epoch, m.owned = resp.MemberEpoch, nil; resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0 {
-		m.owned = resp.Assignment.TopicPartitions[0].Partitions
-	}
-	for len(h.jobs) > 0 {
-		h.complete()
-	}
-}
-
 // lossyGroup is a group that reads four partitions.
 type lossyGroup struct {
 	*shareHost
@@ -81,24 +71,6 @@ func (g *lossyGroup) replace(i int) {
 	g.add(instance)
 }
 
-func (g *lossyGroup) randomSteps(t *rapid.T, static bool) {
-	for range rapid.IntRange(0, 6).Draw(t, "steps") {
-		i := rapid.IntRange(0, 2).Draw(t, "member")
-		switch action := rapid.SampledFrom([]string{"heartbeat", "restart", "leave"}).Draw(t, "action"); {
-		case i >= len(g.members) && static:
-			g.add(new(fmt.Sprint("i", g.joins)))
-		case i >= len(g.members):
-			g.add(nil)
-		case action == "leave":
-			g.remove(i, -1)
-		case action == "restart" && static:
-			g.replace(i)
-		default:
-			g.send(g.shareHost, g.members[i])
-		}
-	}
-}
-
 // converge sends heartbeats for two session timeouts. Then each partition must have an owner, and each member a partition.
 func (g *lossyGroup) converge(t rapid.TB, shared bool) {
 	for range 10 {
@@ -121,29 +93,6 @@ func (g *lossyGroup) converge(t rapid.TB, shared bool) {
 	}
 	if !slices.Equal(owned, []int32{0, 1, 2, 3}) {
 		t.Fatalf("the members own %v", owned)
-	}
-}
-
-func TestGroupsConvergeAfterACompactedLogIsTruncated(t *testing.T) {
-	for name, send := range map[string]sendHeartbeat{"consumer": sendConsumerHeartbeat, "streams": sendStreamsHeartbeat, "share": sendShareHeartbeat} {
-		t.Run(name, func(t *testing.T) {
-			rapid.Check(t, func(rt *rapid.T) {
-				g, static := newLossyGroup(t, send), name != "share" && rapid.Bool().Draw(rt, "static")
-				g.randomSteps(rt, static)
-				g.loseAfterCompaction(func() {
-					g.randomSteps(rt, static)
-					compacted := len(g.log)
-					g.randomSteps(rt, static)
-					g.log, g.at = g.log[:compacted], g.at[:compacted]
-				})
-				g.restart()
-				g.members = slices.DeleteFunc(g.members, func(*heartbeater) bool { return rapid.Bool().Draw(rt, "dies") })
-				if len(g.members) == 0 {
-					g.add(nil)
-				}
-				g.converge(rt, name == "share")
-			})
-		})
 	}
 }
 

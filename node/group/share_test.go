@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"pgregory.net/rapid"
 
 	"seedlog/node/internal/sharegroup"
 	"seedlog/node/internal/sharestate"
@@ -210,49 +209,4 @@ func TestInitializedPartitionIsNotInitializedAgain(t *testing.T) {
 	h.log, h.at = []Record{{key, value}}, []int64{0}
 	h.restart()
 	h.expect("jobs and partitions", fmt.Sprint(len(h.jobs), len(h.shard.shareGroup("g").Initialized())), "0 1")
-}
-
-func TestShareGroupAgreesWithTheShareCoordinator(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		h := newShareHost(t)
-		member, partitions := rapid.SampledFrom([]string{"a", "b", "c"}), rapid.SliceOfNDistinct(rapid.Int32Range(0, 3), 0, 2, rapid.ID)
-		ifRunning := func(do func(*rapid.T)) func(*rapid.T) {
-			return func(t *rapid.T) {
-				if len(h.jobs) > 0 {
-					do(t)
-				}
-			}
-		}
-		t.Repeat(map[string]func(*rapid.T){
-			"heartbeat": func(t *rapid.T) {
-				for _, p := range h.assigned(member.Draw(t, "member")) {
-					if _, ok := h.starts()[p]; !ok {
-						t.Fatalf("partition %d is assigned without state", p)
-					}
-				}
-			},
-			"leave":        func(t *rapid.T) { h.heartbeat(member.Draw(t, "member"), -1) },
-			"alter":        func(t *rapid.T) { h.alter(5, partitions.Draw(t, "partitions")...) },
-			"forget":       func(*rapid.T) { h.do(ShareForget{Ticket: h.ticket("forget"), Group: "g", Topics: []meta.UUID{topicT}}) },
-			"delete":       func(*rapid.T) { h.deleteGroup() },
-			"complete":     ifRunning(func(t *rapid.T) { h.complete(partitions.Draw(t, "failing")...) }),
-			"lose results": ifRunning(func(*rapid.T) { h.store(); h.restart() }),
-			"restart":      func(*rapid.T) { h.restart() },
-			"refuse":       func(*rapid.T) { h.refuse = kerr.CoordinatorNotAvailable.Code },
-			"wait":         func(t *rapid.T) { h.advance(time.Duration(rapid.IntRange(1, 50).Draw(t, "seconds")) * time.Second) },
-		})
-		h.refuse = 0
-		for range 4 {
-			if h.advance(time.Minute); len(h.jobs) > 0 {
-				h.complete()
-			}
-		}
-		var initialized []sharestate.Key
-		if g := h.shard.shareGroup("g"); g != nil {
-			initialized = g.Initialized()
-			h.expect("unfinished work", g.HasWork(), "false")
-		}
-		h.expect("unanswered requests", h.open, "map[]")
-		h.expect("stored partitions", len(h.states), fmt.Sprint(len(initialized)))
-	})
 }

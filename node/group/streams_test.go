@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"pgregory.net/rapid"
 
 	"seedlog/node/meta"
 )
@@ -325,58 +324,5 @@ func TestOnlyEmptyGroupsChangeBetweenClassicAndStreams(t *testing.T) {
 	a.send(&kmsg.StreamsGroupHeartbeatRequest{Group: "g", MemberID: "a", MemberEpoch: -1})
 	if r := h.joinClassic("", nil); r.ErrorCode != 0 || r.Generation != 5 || !strings.Contains(h.shard.Dump(), `offset "g"`) {
 		t.Errorf("after the conversion: %+v\n%s", r, h.shard.Dump())
-	}
-}
-
-// The host compares the live state with replays of the whole, the compacted and the shuffled log after every
-// step (KAFKA-20254, KAFKA-19862).
-func TestArbitraryStreamThreadsNeverShareATask(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		h := streamsHost(t, rapid.Int32Range(0, 2).Draw(t, "standbys"))
-		h.commitTo("g", 1)
-		threads := []*streamThread{{h: h, id: "a1"}, {h: h, id: "a2"}, {h: h, id: "b", instance: new("i")}, {h: h, id: "c"}}
-		for range 25 {
-			m := rapid.SampledFrom(threads).Draw(t, "thread")
-			req := m.request()
-			h.refuse = rapid.SampledFrom([]int16{0, 0, 0, 0, refused}).Draw(t, "append")
-			switch step := rapid.IntRange(0, 9).Draw(t, "step"); step {
-			case 0:
-				h.boot()
-			case 1, 2:
-				req.MemberEpoch, req.Topology = int32(-step), nil
-			case 3:
-				req.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 3, Offset: 7}}
-			}
-			if m.send(req); m.epoch < 0 {
-				m.epoch, m.active, m.standby = 0, nil, nil
-			}
-			checkExclusive(t, threads)
-		}
-		h.refuse = 0
-		h.advance(time.Hour)
-		h.ask(Delete{h.ticket("delete"), "g"})
-		if left := h.shard.Dump(); left != "" || len(h.shard.deadlines) > 0 || h.shard.bytes != 0 {
-			t.Fatalf("deadlines %v, %d bytes and records are left:\n%s", h.shard.deadlines, h.shard.bytes, left)
-		}
-	})
-}
-
-func checkExclusive(t *rapid.T, threads []*streamThread) {
-	seen := map[string]bool{}
-	claim := func(what ...any) {
-		if key := fmt.Sprint(what...); seen[key] {
-			t.Fatalf("%s is held twice", key)
-		} else {
-			seen[key] = true
-		}
-	}
-	for _, m := range threads {
-		for _, p := range m.active {
-			claim("active task ", p)
-			claim("in process ", m.id[:1], " task ", p)
-		}
-		for _, p := range m.standby {
-			claim("in process ", m.id[:1], " task ", p)
-		}
 	}
 }

@@ -20,6 +20,24 @@ var parts = []Part{
 	{scenarios.Contract, 20, 180},
 
 	// Models of the pure cores.
+	{"model-raft", 0.7, 14},
+	{"model-partition", 0.25, 9},
+	{"model-dir-move", 0.05, 3},
+	{"model-controller", 0.9, 21},
+	{"model-txn", 0.2, 12},
+	{"model-classic-group", 0.35, 5},
+	{"model-consumer-group", 0.25, 20},
+	{"model-streams-group", 0.2, 16},
+	{"model-share-group", 0.1, 14},
+	{"model-group-loss", 0.1, 14},
+	{"model-offsets", 0.05, 14},
+	{"model-share-delivery", 0.15, 8},
+	{"model-share-state", 0.1, 7},
+	{"model-tiering", 0.05, 10},
+	{"model-producer-state", 0.15, 20},
+	{"model-log", 0.8, 26},
+	{"model-compaction", 0.3, 14},
+	{"model-lost-files", 0.3, 14},
 
 	// Dense profiles, weighted by the size of their subsystems.
 	{"dense-log", 4, 70},

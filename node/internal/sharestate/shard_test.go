@@ -4,14 +4,11 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"pgregory.net/rapid"
 
 	"seedlog/clock/task"
 	"seedlog/node/config"
@@ -111,118 +108,6 @@ func (w *world) reload() {
 	w.shard = w.replayed(w.cfg.Memory.(*task.Int64))
 	clear(w.due)
 	w.run(w.shard.Loaded(w.now))
-}
-
-// model is a share-partition, offset by offset.
-type model struct {
-	stateEpoch, leaderEpoch int32
-	start                   int64
-	offsets                 map[int64]Batch
-	advanced                bool
-}
-
-func (m *model) write(s State) {
-	m.advanced = m.advanced || s.StartOffset > m.start
-	m.start = max(m.start, s.StartOffset)
-	maps.DeleteFunc(m.offsets, func(offset int64, _ Batch) bool { return offset < m.start })
-	for _, b := range s.Batches {
-		for offset := max(b.First, m.start); offset <= b.Last; offset++ {
-			old := m.offsets[offset]
-			m.offsets[offset], m.advanced = Batch{offset, offset, max(old.State, b.State), max(old.Count, b.Count)}, true
-		}
-	}
-}
-
-// apply returns the state after an operation, and the operation's error.
-func (m *model) apply(kind Kind, s State) (*model, *kerr.Error) {
-	switch {
-	case kind == Delete:
-		return nil, nil
-	case m == nil && kind == Initialize:
-		return &model{stateEpoch: s.StateEpoch, start: s.StartOffset, offsets: map[int64]Batch{}}, nil
-	case m == nil:
-		return nil, kerr.InvalidRequest
-	case kind != Initialize && s.LeaderEpoch < m.leaderEpoch:
-		return m, kerr.FencedLeaderEpoch
-	case kind != Read && s.StateEpoch < m.stateEpoch:
-		return m, kerr.FencedStateEpoch
-	case kind == Read:
-		m.leaderEpoch = s.LeaderEpoch
-	case kind == Write:
-		m.write(s)
-	case !m.advanced || s.StateEpoch > m.stateEpoch || s.StartOffset > m.start:
-		return &model{s.StateEpoch, m.leaderEpoch, s.StartOffset, map[int64]Batch{}, false}, nil
-	}
-	return m, nil
-}
-
-func modelOf(t failer, e *entry) *model {
-	m := &model{e.StateEpoch, e.LeaderEpoch, e.StartOffset, map[int64]Batch{}, e.advanced}
-	for i, b := range e.Batches {
-		if i > 0 {
-			if a := e.Batches[i-1]; a.Last >= b.First || a.Last+1 == b.First && a.State == b.State && a.Count == b.Count {
-				t.Fatalf("batches overlap or could be joined: %v", e.Batches)
-			}
-		}
-		for offset := b.First; offset <= b.Last; offset++ {
-			m.offsets[offset] = Batch{offset, offset, b.State, b.Count}
-		}
-	}
-	return m
-}
-
-func drawState(t *rapid.T) State {
-	batch := rapid.Custom(func(t *rapid.T) Batch {
-		first := rapid.Int64Range(0, 20).Draw(t, "first")
-		return Batch{first, first + rapid.Int64Range(0, 6).Draw(t, "more"), rapid.Int8Range(0, 4).Draw(t, "state"), rapid.Int16Range(0, 3).Draw(t, "count")}
-	})
-	return State{
-		rapid.Int32Range(0, 2).Draw(t, "state epoch"), rapid.Int32Range(0, 2).Draw(t, "leader epoch"), rapid.Int64Range(-1, 12).Draw(t, "start"),
-		rapid.Int32Range(-1, 3).Draw(t, "completed"), rapid.SliceOfN(batch, 0, 4).Draw(t, "batches"), Stamp{},
-	}
-}
-
-func TestTheStateFollowsAModelAndEqualsAReplayOfThePrunedLog(t *testing.T) {
-	keys := []Key{{"g", topicA, 0}, {"g", topicA, 1}, {"h", topicB, 0}}
-	compare := cmp.Options{cmp.AllowUnexported(model{}, entry{}), cmpopts.EquateEmpty()}
-	rapid.Check(t, func(t *rapid.T) {
-		w, models := newWorld(t, rapid.IntRange(0, 4).Draw(t, "updates per snapshot")), map[Key]*model{}
-		operation := func(t *rapid.T) {
-			kind := rapid.SampledFrom([]Kind{Write, Write, Write, Initialize, Initialize, Read, Delete}).Draw(t, "kind")
-			k, s := rapid.SampledFrom(keys).Draw(t, "key"), drawState(t)
-			if w.refuse = rapid.IntRange(0, 9).Draw(t, "refuse") == 9; w.refuse {
-				if r := w.do(kind, k, s); r.Code == 0 {
-					t.Fatalf("success without an append")
-				}
-				w.refuse = false
-				return
-			}
-			next, want := models[k].apply(kind, s)
-			if models[k] = next; next == nil {
-				delete(models, k)
-			}
-			w.want(want, kind, k, s)
-		}
-		t.Repeat(map[string]func(*rapid.T){
-			"operation": operation, "another": operation, "a third": operation,
-			"upkeep": func(t *rapid.T) {
-				w.fire(rapid.SliceOfN(rapid.SampledFrom([]Job{findCold, rewrite, prune}), 1, 5).Draw(t, "jobs")...)
-			},
-			"reload": func(*rapid.T) { w.reload() },
-			"": func(t *rapid.T) {
-				live, memory := map[Key]*model{}, new(task.Int64)
-				for k, e := range w.shard.entries {
-					live[k] = modelOf(t, e)
-				}
-				if diff := cmp.Diff(models, live, compare) + cmp.Diff(w.shard.entries, w.replayed(memory).entries, compare); diff != "" {
-					t.Fatalf("model, live state and replay differ:\n%s", diff)
-				}
-				if used := w.cfg.Memory.Add(0); used != memory.Load() {
-					t.Fatalf("%d bytes are charged, and %d after a replay", used, memory.Load())
-				}
-			},
-		})
-	})
 }
 
 func TestReplayResolvesOverlapsByCountAndThenState(t *testing.T) {

@@ -1,9 +1,10 @@
-package controller
+package controllermodel
 
 import (
 	"fmt"
 	"slices"
 
+	"seedlog/clock"
 	"seedlog/node/internal/logreport"
 	"seedlog/node/meta"
 )
@@ -33,6 +34,8 @@ type partitionKey struct {
 	id    int32
 }
 
+func (k partitionKey) String() string { return fmt.Sprintf("%x-%d", k.topic[:4], k.id) }
+
 type memberKey struct {
 	partitionKey
 	broker int32
@@ -47,6 +50,8 @@ type node struct {
 	broken      []meta.UUID
 	// knows is what it has read of the metadata, as far as it matters: the settings.
 	knows *meta.Image
+	// heardAt is the time of its last heartbeat.
+	heardAt clock.Instant
 }
 
 // ghostLog is a partition's truth.
@@ -98,7 +103,7 @@ func (g *ghost) fetch(k partitionKey, p *meta.Partition, b int32) {
 }
 
 func (g *ghost) advance(k partitionKey, p *meta.Partition) {
-	l, t := g.truth(k), g.state.image.TopicByID(k.topic)
+	l, t := g.truth(k), g.image.TopicByID(k.topic)
 	if len(p.ISR) < min(g.minISRKnownTo(p.Leader, t.Name), len(p.Replicas)) {
 		return
 	}
@@ -111,14 +116,12 @@ func (g *ghost) advance(k partitionKey, p *meta.Partition) {
 
 // minISRKnownTo is the setting that the leader goes by: it may lag.
 func (g *ghost) minISRKnownTo(leader int32, topic string) int {
-	view := *g.state
-	view.image = g.nodes[leader].knows
-	return view.minISR(topic)
+	return view{g.nodes[leader].knows, g.staticMinISR}.minISR(topic)
 }
 
 // lose cuts what a broker has in the directories that match.
 func (g *ghost) lose(b int32, keep func(leo int) int, match func(dir meta.UUID) bool) {
-	for t := range g.state.image.Topics() {
+	for t := range g.image.Topics() {
 		for id, p := range t.Partitions {
 			dir, _ := p.Dir(b)
 			if slices.Contains(p.Replicas, b) && match(dir) {
@@ -138,12 +141,15 @@ func (g *ghost) judge(records []meta.Record) {
 			changes[k] = append(changes[k], c)
 		}
 	}
-	for t := range g.state.image.Topics() {
+	for t := range g.image.Topics() {
 		for id, p := range t.Partitions {
 			k := partitionKey{t.ID, int32(id)}
 			old := g.before.Partition(t.ID, int32(id))
 			if byLog := old == nil || old.Leader != p.Leader || old != p && !g.proposed; byLog && p.Leader >= 0 {
-				g.nodes[p.Leader].knows = g.state.image // it leads, or has another ISR, because it read so
+				g.nodes[p.Leader].knows = g.image // it leads, or has another ISR, because it read so
+			}
+			if old == nil || old.PartitionEpoch != p.PartitionEpoch {
+				g.t.Logf("  %v: leader %d, replicas %v, ISR %v, ELR %v, last known ELR %v", k, p.Leader, p.Replicas, p.ISR, p.ELR, p.LastKnownELR)
 			}
 			if old != nil {
 				g.judgeEpochs(k, old, p, changes[k])
@@ -154,12 +160,12 @@ func (g *ghost) judge(records []meta.Record) {
 			g.judgeLeader(p)
 		}
 	}
-	for b := range g.state.image.Brokers() {
+	for b := range g.image.Brokers() {
 		if old := g.before.Broker(b.ID); old != nil && b.Epoch < old.Epoch {
 			g.t.Fatalf("broker %d: epoch %d after %d", b.ID, b.Epoch, old.Epoch)
 		}
 	}
-	g.before = g.state.image
+	g.before = g.image
 }
 
 // judgeEpochs is I10, and that an epoch rises exactly when it must.
@@ -197,7 +203,7 @@ func (g *ghost) judgeReassignment(k partitionKey, topic string, old, now *meta.P
 		fail("an added replica is not in sync")
 	case len(old.RemovingReplicas) > len(old.AddingReplicas) && !containsAll(now.ISR, target(old)):
 		fail("there are fewer copies")
-	case len(now.ISR) < min(g.state.minISR(topic), len(now.Replicas)) && len(within(slices.Concat(old.ISR, old.ELR), old.RemovingReplicas)) > 0:
+	case len(now.ISR) < min(g.minISR(topic), len(now.Replicas)) && len(within(slices.Concat(old.ISR, old.ELR), old.RemovingReplicas)) > 0:
 		fail("below min.insync.replicas")
 	}
 }
@@ -214,11 +220,26 @@ func (g *ghost) follow(k partitionKey, old, now *meta.Partition) {
 		return
 	}
 	if now.Leader != old.Leader {
+		g.judgeElection(k, old, now)
 		g.judgeRecovery(k, old, now)
-		if now.LeaderRecoveryState == 1 || !g.state.elrEnabled() {
+		if now.LeaderRecoveryState == 1 || !g.elrEnabled() {
 			l.hw = min(l.hw, l.leo[now.Leader]) // lawful, and marked; or the hole that ELR closes
 		}
 		l.seen = map[int32]int{now.Leader: l.leo[now.Leader]}
+	}
+}
+
+// judgeElection: while there are eligible replicas, another leads only if the topic or an operator allows it.
+func (g *ghost) judgeElection(k partitionKey, old, now *meta.Partition) {
+	eligible, topic := within(slices.Concat(old.ISR, old.ELR), now.Replicas), g.image.TopicByID(k.topic).Name
+	known := slices.Contains(eligible, now.Leader) || slices.Contains(old.LastKnownELR, now.Leader)
+	// One that has just registered again may have said that it lost records.
+	eligible = slices.DeleteFunc(eligible, func(b int32) bool {
+		was, is := g.before.Broker(b), g.image.Broker(b)
+		return was == nil || is == nil || was.Epoch != is.Epoch || !g.dirOnline(old, b)
+	})
+	if len(eligible) > 0 && !known && !g.proposed && !g.forced && !g.uncleanElection(topic) {
+		g.t.Fatalf("%v: %d is elected uncleanly from %+v", k, now.Leader, *old)
 	}
 }
 
@@ -226,7 +247,7 @@ func (g *ghost) follow(k partitionKey, old, now *meta.Partition) {
 // the leader that a recovery elects.
 func (g *ghost) judgeRecovery(k partitionKey, old, now *meta.Partition) {
 	recovered := len(old.ISR)+len(old.ELR) == 0 && !g.nodes[now.Leader].lossy
-	if !recovered || !g.reports || g.forced || g.state.uncleanElection(g.state.image.TopicByID(k.topic).Name) {
+	if !recovered || !g.reports || g.forced || g.uncleanElection(g.image.TopicByID(k.topic).Name) {
 		return
 	}
 	for _, b := range within(old.LastKnownELR, now.Replicas) {
@@ -238,12 +259,12 @@ func (g *ghost) judgeRecovery(k partitionKey, old, now *meta.Partition) {
 
 // logReports is what a broker reports of its replicas without a leader.
 func (g *ghost) logReports(b int32) (reports []logreport.Report) {
-	for t := range g.state.image.Topics() {
+	for t := range g.image.Topics() {
 		for id, p := range t.Partitions {
 			if p.Leader < 0 && slices.Contains(p.Replicas, b) && g.serves(p, b) {
 				reports = append(reports, logreport.Report{
 					Topic: t.ID, Partition: int32(id), LeaderEpoch: p.LeaderEpoch,
-					LogEnd: int64(g.truth(partitionKey{t.ID, int32(id)}).leo[b]), Replaced: !g.state.dirOnline(p, b),
+					LogEnd: int64(g.truth(partitionKey{t.ID, int32(id)}).leo[b]), Replaced: !g.dirOnline(p, b),
 				})
 			}
 		}
@@ -254,7 +275,7 @@ func (g *ghost) logReports(b int32) (reports []logreport.Report) {
 // judgeMembers is I3, and that nobody stays in an ISR over a restart.
 func (g *ghost) judgeMembers(k partitionKey, p *meta.Partition) {
 	l := g.truth(k)
-	elr := g.state.elrEnabled()
+	elr := g.elrEnabled()
 	for _, b := range slices.Concat(p.ISR, p.ELR) {
 		n := g.nodes[b]
 		if !elr || n.lossy || p.LeaderRecoveryState == 1 {
@@ -264,14 +285,14 @@ func (g *ghost) judgeMembers(k partitionKey, p *meta.Partition) {
 			g.t.Fatalf("%v: %d may lead and has %d of %d records: %+v", k, b, l.leo[b], l.hw, *p)
 		}
 	}
-	for b := range g.nodes {
+	for b := int32(1); b <= brokers; b++ {
 		m := memberKey{k, b}
 		if !slices.Contains(p.ISR, b) {
 			delete(g.joined, m)
 			continue
 		}
 		epoch := int64(-1) // the last member may even be unregistered
-		if x := g.state.image.Broker(b); x != nil {
+		if x := g.image.Broker(b); x != nil {
 			epoch = x.Epoch
 		}
 		if was, in := g.joined[m]; in && was != epoch && (elr || len(p.ISR) > 1) {
@@ -294,7 +315,7 @@ func (g *ghost) judgeLeader(p *meta.Partition) {
 		candidates = p.LastKnownELR
 	}
 	for _, b := range candidates {
-		if g.state.active(b) && g.state.dirOnline(p, b) {
+		if g.active(b) && g.dirOnline(p, b) {
 			g.t.Fatalf("%d could lead and does not: %+v", b, *p)
 		}
 	}

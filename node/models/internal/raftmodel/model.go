@@ -1,23 +1,61 @@
-package raft
+// Package raftmodel runs up to seven Raft cores on a network that loses, repeats and reorders messages, and on
+// disks that lose what was not synced. It judges votes and commits by what is on those disks.
+package raftmodel
 
 import (
-	"flag"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
 	"seedlog/clock"
+	"seedlog/node/raft"
+	"seedlog/sim/model"
 )
 
-var (
-	modelSeed  = flag.Uint64("model.seed", 0, "run this seed of the model only, and show its end")
-	modelSeeds = flag.Uint64("model.seeds", 400, "how many seeds of the model to run")
-)
+// Model is the model of package raft.
+var Model = model.Model{
+	Name: "raft", Doc: "a quorum keeps one committed log through crashes, losses and voter changes (I9, I10, I35)", Run: run, Cases: 8,
+	Probes: []string{
+		"crash", "diverged", "install", "snapshot", "committed", "leader", "quorum-lost", "removed", "voter-added", "voter-removed",
+		"version-raised", "raft.AddVoter=0", "raft.RaiseVersion=95",
+	},
+}
+
+func run(t *model.T) {
+	m := newCluster(t)
+	for range 3000 {
+		m.chaos()
+	}
+	m.heal()
+	m.isolateLeader()
+}
+
+// isolateLeader cuts the leader off from the other voters, but not from observers. It must resign (KIP-996).
+func (m *cluster) isolateLeader() {
+	leader := m.nodes[m.ghost.leaders[slices.Max(slices.Collect(maps.Keys(m.ghost.leaders)))]-1]
+	voters := leader.named()
+	if len(voters) == 1 && isIn(voters, leader.key) {
+		return
+	}
+	m.trace("node %d is isolated", leader.key.ID)
+	for _, v := range voters {
+		m.cut[[2]int32{v.Key.ID, leader.key.ID}], m.cut[[2]int32{leader.key.ID, v.Key.ID}] = true, true
+	}
+	for until := m.now.Add(10 * time.Second); leader.core.Role() == raft.Leader; m.now = m.now.Add(50 * time.Millisecond) {
+		if m.now > until {
+			m.t.Fatalf("node %d still leads ten seconds after it last heard of a voter", leader.key.ID)
+		}
+		for range len(m.net) {
+			m.deliver(0)
+		}
+		m.tick()
+	}
+}
 
 // deliver hands over the i-th message on the network.
-func (m *model) deliver(i int) {
+func (m *cluster) deliver(i int) {
 	e := m.net[i]
 	m.net = slices.Delete(m.net, i, i+1)
 	to := m.nodes[e.to-1]
@@ -32,7 +70,7 @@ func (m *model) deliver(i int) {
 	}
 	to.nextID++
 	to.pending[to.nextID] = e
-	to.step(Request{to.nextID, e.body}, nil)
+	to.step(raft.Request{ID: to.nextID, Body: e.body}, nil)
 }
 
 // snapshotSeq marks the answers to FetchSnapshot, which the host sends by itself.
@@ -42,17 +80,17 @@ func (n *node) arrived(e envelope) {
 	if e.seq != snapshotSeq {
 		r := *e.reply
 		r.Records = len(e.records) > 0
-		n.step(Response{e.seq, r}, &e)
+		n.step(raft.Response{Seq: e.seq, Reply: r}, &e)
 		return
 	}
-	n.step(SnapshotPart{*e.reply}, nil)
+	n.step(raft.SnapshotPart{Reply: *e.reply}, nil)
 	if n.core == nil || n.install == nil {
 		return
 	}
 	id := n.install.ID
 	if e.reply.Code != 0 {
 		n.install = nil
-		n.step(SnapshotFailed{id}, nil)
+		n.step(raft.SnapshotFailed{ID: id}, nil)
 		return
 	}
 	if e.snap.id != id {
@@ -60,7 +98,7 @@ func (n *node) arrived(e envelope) {
 	}
 	n.install = nil
 	n.disk = store{start: id.EndOffset, snap: e.snap, state: n.disk.state}
-	done := SnapshotInstalled{ID: id, KRaftVersion: n.m.level}
+	done := raft.SnapshotInstalled{ID: id, KRaftVersion: n.m.level}
 	if e.snap.voters != nil {
 		done.Voters, done.KRaftVersion = e.snap.voters.Voters, 1
 	}
@@ -69,7 +107,7 @@ func (n *node) arrived(e envelope) {
 }
 
 // chaos does one thing.
-func (m *model) chaos() {
+func (m *cluster) chaos() {
 	n := m.nodes[m.rnd.IntN(len(m.nodes))]
 	switch p := m.rnd.IntN(1000); {
 	case p < 600 && len(m.net) > 0:
@@ -104,7 +142,7 @@ func (m *model) chaos() {
 	case p < 960:
 		clear(m.cut)
 	case p < 964 && n.core != nil:
-		n.step(Resign{}, nil)
+		n.step(raft.Resign{}, nil)
 		n.crash()
 	case p < 980:
 		m.admin()
@@ -112,28 +150,28 @@ func (m *model) chaos() {
 	m.tick()
 }
 
-func (m *model) lost(e envelope) {
+func (m *cluster) lost(e envelope) {
 	if n := m.nodes[e.from-1]; n.core != nil && n.boot == e.boot && e.seq != snapshotSeq {
-		n.step(NoResponse{e.seq}, nil)
+		n.step(raft.NoResponse{Seq: e.seq}, nil)
 	}
 }
 
 // tick steps the nodes whose deadline has passed.
-func (m *model) tick() {
+func (m *cluster) tick() {
 	for _, n := range m.nodes {
 		if n.core != nil && n.core.NextDeadline() <= m.now {
-			n.step(Tick{}, nil)
+			n.step(raft.Tick{}, nil)
 		}
 		if n.core != nil && n.install != nil && (m.calm || m.rnd.IntN(5) == 0) {
 			in := n.install
-			m.net = append(m.net, envelope{from: n.key.ID, to: in.To.ID, boot: n.boot, seq: snapshotSeq, body: FetchSnapshot{in.Epoch, n.key, in.ID, 0}})
+			m.net = append(m.net, envelope{from: n.key.ID, to: in.To.ID, boot: n.boot, seq: snapshotSeq, body: raft.FetchSnapshot{Epoch: in.Epoch, Replica: n.key, Snapshot: in.ID, Position: 0}})
 		}
 	}
 }
 
 // work appends on a leader, and syncs what it left.
-func (m *model) work(n *node) {
-	if n.core == nil || n.core.Role() != Leader {
+func (m *cluster) work(n *node) {
+	if n.core == nil || n.core.Role() != raft.Leader {
 		return
 	}
 	if m.rnd.IntN(2) == 0 {
@@ -141,20 +179,20 @@ func (m *model) work(n *node) {
 	}
 	if m.rnd.IntN(3) > 0 || m.calm {
 		n.disk.synced = len(n.disk.entries)
-		n.step(Synced{n.disk.end()}, nil)
+		n.step(raft.Synced{End: n.disk.end()}, nil)
 	}
 }
 
 // snapshot takes one at the node's high watermark, and removes the log below it or less.
-func (m *model) snapshot(n *node) {
+func (m *cluster) snapshot(n *node) {
 	d := &n.disk
 	if n.core == nil || n.core.HighWatermark() <= d.start {
 		return
 	}
 	end := n.core.HighWatermark()
-	s := &snapshot{id: SnapshotID{end, d.entries[end-1-d.start].epoch}}
+	s := &snapshot{id: raft.SnapshotID{EndOffset: end, Epoch: d.entries[end-1-d.start].epoch}}
 	if n.core.KRaftVersionAt(end) > 0 {
-		s.voters = &VoterSet{end - 1, n.core.VotersAt(end)}
+		s.voters = &raft.VoterSet{Offset: end - 1, Voters: n.core.VotersAt(end)}
 	}
 	if d.synced < int(end-d.start) {
 		return // a leader may be behind the majority with its sync
@@ -162,14 +200,14 @@ func (m *model) snapshot(n *node) {
 	d.snap = s
 	gone := end - d.start
 	d.entries, d.start, d.synced = slices.Clone(d.entries[gone:]), end, d.synced-int(gone)
-	m.stat["snapshot"]++
+	m.t.Reach("snapshot")
 }
 
 // admin changes the voters, mostly at the leader and mostly in a way that makes sense.
-func (m *model) admin() {
+func (m *cluster) admin() {
 	leader := m.nodes[m.rnd.IntN(len(m.nodes))]
 	for _, n := range m.nodes {
-		if n.core != nil && n.core.Role() == Leader && m.rnd.IntN(4) > 0 {
+		if n.core != nil && n.core.Role() == raft.Leader && m.rnd.IntN(4) > 0 {
 			leader = n
 		}
 	}
@@ -177,21 +215,21 @@ func (m *model) admin() {
 	if leader.core == nil {
 		return
 	}
-	body := Message(AddVoter{Voter: Voter{Key: who.key, Endpoints: who.voter().Endpoints}, Timeout: time.Second})
-	if isIn(leader.core.Voters(), who.key) != (m.rnd.IntN(5) == 0) {
-		body = RemoveVoter{Voter: who.key, Timeout: time.Second}
+	body := raft.Message(raft.AddVoter{Voter: raft.Voter{Key: who.key, Endpoints: who.voter().Endpoints}, Timeout: time.Second})
+	if isIn(leader.named(), who.key) != (m.rnd.IntN(5) == 0) {
+		body = raft.RemoveVoter{Voter: who.key, Timeout: time.Second}
 	}
 	if m.level == 0 && m.rnd.IntN(3) == 0 {
-		body = RaiseVersion{Epoch: leader.core.Epoch(), Version: 1, ValidateOnly: m.rnd.IntN(5) == 0}
+		body = raft.RaiseVersion{Epoch: leader.core.Epoch(), Version: 1, ValidateOnly: m.rnd.IntN(5) == 0}
 	}
 	leader.nextID++
 	leader.pending[leader.nextID] = envelope{body: body}
-	leader.step(Request{leader.nextID, body}, nil)
+	leader.step(raft.Request{ID: leader.nextID, Body: body}, nil)
 }
 
 // heal ends the faults and waits until the cluster works: one leader that commits, and all
 // others with its log and its high watermark.
-func (m *model) heal() {
+func (m *cluster) heal() {
 	m.calm = true
 	clear(m.cut)
 	for _, n := range m.nodes {
@@ -208,7 +246,7 @@ func (m *model) heal() {
 			next = min(next, n.core.NextDeadline())
 		}
 		if next < m.now.Add(-time.Second) {
-			m.failf("a deadline does not move: %v at %v", next, m.now)
+			m.t.Fatalf("a deadline does not move: %v at %v", next, m.now)
 		}
 		m.now = max(m.now.Add(time.Millisecond), min(next, m.now.Add(50*time.Millisecond)))
 		m.tick()
@@ -226,20 +264,17 @@ func (m *model) heal() {
 		state = append(state, fmt.Sprintf("%d: %s epoch %d leader %d log %d..%d hw %d voters %v", n.key.ID, n.core.Role(), n.core.Epoch(), n.core.LeaderID(),
 			n.disk.start, n.disk.end(), n.core.HighWatermark(), ids(n.core.Voters())))
 	}
-	m.failf("no progress after healing:\n%s", strings.Join(state, "\n"))
+	m.t.Fatalf("no progress after healing:\n%s", strings.Join(state, "\n"))
 }
 
-func (m *model) settled() bool {
+func (m *cluster) settled() bool {
 	var leader *node
 	for _, n := range m.nodes {
-		if n.core.Role() == Leader {
+		if n.core.Role() == raft.Leader {
 			leader = n
 		}
 	}
 	if leader == nil || leader.core.HighWatermark() != leader.disk.end() {
-		return false
-	}
-	if _, why := leader.core.raised(1); why != "" { // it hears of all static voters
 		return false
 	}
 	for _, n := range m.nodes {
@@ -247,58 +282,10 @@ func (m *model) settled() bool {
 			return false
 		}
 	}
-	return true
-}
-
-func (m *model) run(steps int) (failure string) {
-	defer func() {
-		if p := recover(); p != nil {
-			if f, ok := p.(modelFailure); ok {
-				failure = string(f)
-				return
-			}
-			failure = fmt.Sprint("panic: ", p)
-			if *modelSeed != 0 {
-				panic(p)
-			}
-		}
-	}()
-	for range steps {
-		m.chaos()
-	}
-	m.heal()
-	return ""
-}
-
-// TestModel runs clusters through crashes, losses and changes of their voters: I9, I10, I35,
-// agreement on what is committed, and progress after healing.
-func TestModel(t *testing.T) {
-	total := map[string]int{}
-	from, to := uint64(1), *modelSeeds
-	if *modelSeed != 0 {
-		from, to = *modelSeed, *modelSeed
-	}
-	for seed := from; seed <= to; seed++ {
-		m := newModel(seed)
-		failure := m.run(3000)
-		if failure != "" {
-			if *modelSeed != 0 {
-				t.Log(strings.Join(m.log, "\n"))
-			}
-			t.Fatalf("seed %d, %d nodes, voters %v, kraft.version %d: %s\nreplay: go test ./node/raft -run TestModel -model.seed=%d -v",
-				seed, len(m.nodes), ids(m.initial), m.level, failure, seed)
-		}
-		for k, n := range m.stat {
-			total[k] += n
-		}
-	}
-	t.Log(total)
-	if *modelSeed != 0 {
-		return
-	}
-	for _, k := range []string{"crash", "diverged", "install", "snapshot", "committed", "leader", "quorum-lost", "removed", "voter-added", "voter-removed", "version-raised", "raft.AddVoter=0", "raft.RaiseVersion=95"} {
-		if total[k] < 10 {
-			t.Errorf("the model hardly reaches %q: %d", k, total[k])
-		}
-	}
+	// The leader can raise kraft.version only once it has heard of all static voters.
+	raise := raft.RaiseVersion{Epoch: leader.disk.state.Epoch, Version: 1, ValidateOnly: true}
+	out := leader.core.Step(raft.Request{Body: raise}, m.now, m.rnd)
+	leader.pending[0] = envelope{body: raise}
+	leader.carry(out, nil)
+	return slices.ContainsFunc(out.Answers, func(a raft.Answer) bool { return a.ID == 0 && a.Reply.Code == 0 })
 }

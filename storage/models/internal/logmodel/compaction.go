@@ -1,70 +1,48 @@
-package storage
+package logmodel
 
 import (
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
-	"pgregory.net/rapid"
-
 	"seedlog/clock/task"
-	"seedlog/disk"
+	"seedlog/sim/model"
+	"seedlog/storage"
 	"seedlog/storage/record"
 )
 
-// hookedDisk calls before ahead of each operation that changes the disk.
-type hookedDisk struct {
-	disk.Disk
-	before func(t *task.T)
+// Compaction is the model of a compacted log.
+var Compaction = model.Model{
+	Name: "compaction", Doc: "compaction keeps the newest committed value of each key across crashes", Run: runCompaction, Cases: 2,
 }
 
-type hookedFile struct {
-	disk.File
-	before func(t *task.T)
-}
-
-func (d hookedDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
-	if mode >= disk.Create {
-		d.before(t)
+func runCompaction(t *model.T) {
+	k := keyedModel{
+		m:        newMachine(t),
+		cfg:      storage.Config{Compact: true, SegmentBytes: model.Range[int32](t, "segment.bytes", 400, 1500), IndexIntervalBytes: 100},
+		mapBytes: model.Pick(t, "map bytes", []int64{1 << 20, 100, 0}),
 	}
-	f, err := d.Disk.Open(t, path, mode)
-	if err != nil {
-		return nil, err
+	defer k.m.s.Close()
+	rounds := make([]keyedRound, model.Range(t, "rounds", 1, 5))
+	for i := range rounds {
+		rounds[i] = keyedRound{Writes: drawWrites(t.Rand, -3, 6), CrashAt: t.Rand.IntN(100), RecoveryCrash: t.Rand.IntN(30), PowerLoss: t.Rand.IntN(2) == 0}
 	}
-	return hookedFile{f, d.before}, nil
+	k.run(rounds)
 }
 
-func (d hookedDisk) Rename(t *task.T, from, to string) error {
-	d.before(t)
-	return d.Disk.Rename(t, from, to)
-}
-
-func (d hookedDisk) Remove(t *task.T, path string) error {
-	d.before(t)
-	return d.Disk.Remove(t, path)
-}
-
-func (d hookedDisk) SyncDir(t *task.T, path string) error {
-	d.before(t)
-	return d.Disk.SyncDir(t, path)
-}
-
-func (f hookedFile) WriteAt(t *task.T, p []byte, off int64) (int, error) {
-	f.before(t)
-	return f.File.WriteAt(t, p, off)
-}
-
-func (f hookedFile) Truncate(t *task.T, size int64) error {
-	f.before(t)
-	return f.File.Truncate(t, size)
-}
-
-func (f hookedFile) Sync(t *task.T) error {
-	f.before(t)
-	return f.File.Sync(t)
+// drawWrites draws batches with the keys lo to hi.
+func drawWrites(r *rand.Rand, lo, hi int) []keyedWrite {
+	writes := make([]keyedWrite, 6+r.IntN(20))
+	for i := range writes {
+		writes[i] = keyedWrite{Producer: []int64{0, 1, 2, 2, 3, 3}[r.IntN(6)], Snappy: r.IntN(4) == 0, End: r.IntN(4) % 3, NewEpoch: r.IntN(10) == 0}
+		for range 1 + r.IntN(3) {
+			writes[i].Keys = append(writes[i].Keys, lo+r.IntN(hi-lo+1))
+		}
+	}
+	return writes
 }
 
 // keyed is a record as a consumer sees it. An empty value stands for a tombstone.
@@ -88,19 +66,18 @@ func keyedBatch(ts int64, edit func(o *record.Options), pairs ...string) []byte 
 }
 
 // readCommitted consumes the log as a read_committed client does.
-func readCommitted(t *task.T, l *Log) (out []keyed) {
-	var f Fetched
+func readCommitted(t *task.T, l *storage.Log) (out []keyed) {
+	var f storage.Fetched
 	defer f.Release()
 	for at := l.LogStartOffset(); at < l.LastStableOffset(); {
-		check(l.Read(t, at, 300, ToLastStable, true, &f))
+		check(l.Read(t, at, 300, storage.ToLastStable, true, &f))
 		expect("the read returns a batch", f.Size > 0, true)
-		b := make([]byte, 0, f.Size)
-		check(f.copyTo(t, &b))
+		b := fetchedBytes(t, &f)
 		aborted := map[int64]bool{}
 		for it := record.NewBatches(b); it.Next(); at = it.Header().NextOffset() {
 			h := it.Header()
 			check(record.CheckCRC(it.Bytes()))
-			f.Aborted = slices.DeleteFunc(f.Aborted, func(a AbortedTxn) bool {
+			f.Aborted = slices.DeleteFunc(f.Aborted, func(a storage.AbortedTxn) bool {
 				aborted[a.ProducerID] = aborted[a.ProducerID] || a.FirstOffset <= h.LastOffset()
 				return a.FirstOffset <= h.LastOffset()
 			})
@@ -148,7 +125,7 @@ type keyedRound struct {
 // keyedModel is a log that is never compacted.
 type keyedModel struct {
 	m         *machine
-	cfg       Config
+	cfg       storage.Config
 	mapBytes  int64
 	committed []keyed
 	open      [4][]keyed
@@ -157,7 +134,8 @@ type keyedModel struct {
 	end       int64
 }
 
-func (k *keyedModel) write(t *task.T, l *Log, w keyedWrite) {
+func (k *keyedModel) write(t *task.T, l *storage.Log, w keyedWrite) {
+	k.m.t.Logf("write at %d: %+v", k.end, w)
 	if w.NewEpoch {
 		k.epoch++
 	}
@@ -171,19 +149,19 @@ func (k *keyedModel) write(t *task.T, l *Log, w keyedWrite) {
 	}
 	must(l.Append(t, k.epoch, keyedBatch(t.UnixMilli(), func(o *record.Options) {
 		if w.Producer > 0 {
-			idempotent(w.Producer, 0, k.sequences[w.Producer])(o)
+			o.ProducerID, o.ProducerEpoch, o.BaseSequence = w.Producer, 0, k.sequences[w.Producer]
 		}
 		if o.Transactional = w.Producer > 1; w.Snappy {
 			o.Codec = record.Snappy
 		}
-	}, pairs...), Client))
+	}, pairs...), storage.Client))
 	k.sequences[w.Producer] += int32(len(pairs))
 	if w.Producer <= 1 || w.End > 0 {
 		k.finish(t, l, w.Producer, w.Producer <= 1 || w.End == 1)
 	}
 }
 
-func (k *keyedModel) finish(t *task.T, l *Log, id int64, commit bool) {
+func (k *keyedModel) finish(t *task.T, l *storage.Log, id int64, commit bool) {
 	marker := record.EndTxnMarker{Type: record.Abort}
 	if commit {
 		marker.Type = record.Commit
@@ -191,13 +169,13 @@ func (k *keyedModel) finish(t *task.T, l *Log, id int64, commit bool) {
 		slices.SortFunc(k.committed, func(a, b keyed) int { return int(a.offset - b.offset) })
 	}
 	if k.open[id] = nil; id > 1 {
-		must(l.Append(t, k.epoch, record.AppendEndTxnBatch(nil, id, 0, marker, t.UnixMilli()), Coordinator))
+		must(l.Append(t, k.epoch, record.AppendEndTxnBatch(nil, id, 0, marker, t.UnixMilli()), storage.Coordinator))
 		k.end++
 	}
 }
 
 // compare checks that the log gives consumers and producers the model's state.
-func (k *keyedModel) compare(t *task.T, l *Log) {
+func (k *keyedModel) compare(t *task.T, l *storage.Log) {
 	check(l.Err())
 	expect("log end", l.SetHighWatermark(1<<62), k.end)
 	stable := k.end
@@ -210,7 +188,7 @@ func (k *keyedModel) compare(t *task.T, l *Log) {
 	want := slices.DeleteFunc(slices.Clone(k.committed), func(r keyed) bool { return r.offset >= stable })
 	got := readCommitted(t, l)
 	if !maps.Equal(table(got), table(want)) || slices.ContainsFunc(got, func(r keyed) bool { return !slices.Contains(want, r) }) {
-		panic(fmt.Sprintf("read %v, committed were %v", got, want))
+		failf("read %v, committed were %v", got, want)
 	}
 	sequences := [4]int32{k.sequences[0]}
 	for _, e := range l.Producers() {
@@ -221,23 +199,17 @@ func (k *keyedModel) compare(t *task.T, l *Log) {
 
 // boot loads the log and calls main. The process ends before the crashAt-th file operation; main
 // may set another count.
-func (k *keyedModel) boot(crashAt int, power bool, main func(t *task.T, l *Log, crashAt *int)) {
-	k.m.boot(func(t *task.T, env Env) {
-		env.Disk = hookedDisk{env.Disk, func(t *task.T) {
-			if crashAt--; crashAt == 0 {
-				for k.m.s.At(k.m.s.Now(), k.m.rt.Kill); ; {
-					t.ParkHard()
-				}
-			}
-		}}
+func (k *keyedModel) boot(crashAt int, power bool, main func(t *task.T, l *storage.Log, crashAt *int)) {
+	k.m.boot(func(t *task.T, env storage.Env) {
+		env.Disk = k.m.crashing(env.Disk, &crashAt)
 		// Recovery must not depend on the current cleanup.policy.
-		l := must(openDir(t, env, "/data/logs").Open(t, "a", [16]byte{1}, 0, Config{SegmentBytes: k.cfg.SegmentBytes}))
+		l := must(openDir(t, env, logDir).Open(t, "a", [16]byte{1}, 0, storage.Config{SegmentBytes: k.cfg.SegmentBytes}))
 		l.SetConfig(k.cfg)
 		k.compare(t, l)
 		main(t, l, &crashAt)
 	})
-	k.m.rt.Kill()
 	if power {
+		k.m.t.Logf("power loss")
 		k.m.d.PowerLoss()
 	}
 }
@@ -246,7 +218,7 @@ func (k *keyedModel) boot(crashAt int, power bool, main func(t *task.T, l *Log, 
 func (k *keyedModel) run(rounds []keyedRound) (crashed bool) {
 	for _, r := range rounds {
 		finished := false
-		k.boot(0, r.PowerLoss, func(t *task.T, l *Log, crashAt *int) {
+		k.boot(0, r.PowerLoss, func(t *task.T, l *storage.Log, crashAt *int) {
 			for i, w := range r.Writes {
 				k.write(t, l, w)
 				if check(l.Flush(t)); i == 1 || w.NewEpoch {
@@ -254,22 +226,23 @@ func (k *keyedModel) run(rounds []keyedRound) (crashed bool) {
 				}
 			}
 			k.compare(t, l)
+			k.m.t.Logf("compact")
 			*crashAt = r.CrashAt
-			must((&Compactor{MapBytes: k.mapBytes, MapLoadPPM: 900_000}).Compact(t, l, false))
+			must((&storage.Compactor{MapBytes: k.mapBytes, MapLoadPPM: 900_000}).Compact(t, l, false))
 			check(l.Dir().CheckpointCleanerOffsets(t))
 			k.compare(t, l)
 			finished = true
 		})
 		crashed = crashed || !finished
-		k.boot(r.RecoveryCrash, true, func(*task.T, *Log, *int) {})
+		k.boot(r.RecoveryCrash, true, func(*task.T, *storage.Log, *int) {})
 	}
-	k.boot(0, false, func(t *task.T, l *Log, _ *int) { k.converge(t, l) })
+	k.boot(0, false, func(t *task.T, l *storage.Log, _ *int) { k.converge(t, l) })
 	return crashed
 }
 
 // converge checks that compaction ends with the live records alone, and that a new follower gets
 // the same state from what is left.
-func (k *keyedModel) converge(t *task.T, l *Log) {
+func (k *keyedModel) converge(t *task.T, l *storage.Log) {
 	k.finish(t, l, 2, true)
 	k.finish(t, l, 3, false)
 	check(l.Roll(t))
@@ -281,54 +254,13 @@ func (k *keyedModel) converge(t *task.T, l *Log) {
 	k.compare(t, l)
 	expect("records left", len(readCommitted(t, l)), len(table(k.committed)))
 	follower := must(l.Dir().Create(t, "b", [16]byte{2}, 0, k.cfg))
-	must(follower.AppendFollower(t, readAll(t, l, ToLogEnd)))
+	must(follower.AppendFollower(t, readAll(t, l, storage.ToLogEnd)))
 	k.compare(t, follower)
 	for _, e := range l.Epochs() {
 		expect("the follower knows where the epoch starts", e.Epoch == 0 || slices.Contains(follower.Epochs(), e), true)
 	}
 }
 
-func compactNow(t *task.T, l *Log) Compacted {
-	return must((&Compactor{MapBytes: 1 << 20, MapLoadPPM: 900_000}).Compact(t, l, false))
-}
-
-func TestCompactionMatchesTheModelAcrossCrashes(t *testing.T) {
-	write := rapid.Custom(func(t *rapid.T) keyedWrite {
-		return keyedWrite{
-			Producer: rapid.Int64Range(0, 3).Draw(t, "producer"), Keys: rapid.SliceOfN(rapid.IntRange(-3, 6), 1, 4).Draw(t, "keys"),
-			Snappy: rapid.Bool().Draw(t, "snappy"), End: rapid.IntRange(0, 2).Draw(t, "end"), NewEpoch: rapid.IntRange(0, 9).Draw(t, "epoch") == 9,
-		}
-	})
-	round := rapid.Custom(func(t *rapid.T) keyedRound {
-		return keyedRound{
-			Writes:        rapid.SliceOfN(write, 6, 30).Draw(t, "writes"),
-			CrashAt:       rapid.IntRange(0, 9).Draw(t, "tens")*10 + rapid.IntRange(0, 9).Draw(t, "ones"),
-			RecoveryCrash: rapid.IntRange(0, 30).Draw(t, "recovery"), PowerLoss: rapid.Bool().Draw(t, "power"),
-		}
-	})
-	rapid.Check(t, func(t *rapid.T) {
-		k := keyedModel{
-			m:        newMachine(t, rapid.Uint64().Draw(t, "seed")),
-			cfg:      Config{Compact: true, SegmentBytes: rapid.Int32Range(400, 1500).Draw(t, "segment"), IndexIntervalBytes: 100},
-			mapBytes: rapid.SampledFrom([]int64{1 << 20, 100, 0}).Draw(t, "map"),
-		}
-		k.run(rapid.SliceOfN(round, 1, 6).Draw(t, "rounds"))
-	})
-}
-
-func TestCompactionSurvivesACrashAtEveryFileOperation(t *testing.T) {
-	var writes []keyedWrite
-	for i := range 16 {
-		writes = append(writes, keyedWrite{Producer: int64(i % 4), Keys: []int{i%5 - 1, i % 3}, End: (i + 1) % 3})
-	}
-	at := 1
-	for crashed := true; crashed; at++ {
-		for seed := range 2 {
-			k := keyedModel{m: newMachine(t, uint64(2*at+seed)), cfg: Config{Compact: true, SegmentBytes: 1000}, mapBytes: 1 << 20}
-			crashed = k.run([]keyedRound{{Writes: writes}, {Writes: writes[:8], CrashAt: at, RecoveryCrash: 5 + at%13, PowerLoss: seed > 0}})
-		}
-	}
-	if at < 40 {
-		t.Errorf("the compaction had only %d file operations", at)
-	}
+func compactNow(t *task.T, l *storage.Log) storage.Compacted {
+	return must((&storage.Compactor{MapBytes: 1 << 20, MapLoadPPM: 900_000}).Compact(t, l, false))
 }

@@ -1,25 +1,75 @@
-package group
+package groupmodel
 
 import (
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"pgregory.net/rapid"
+
+	"seedlog/node/group"
+	"seedlog/sim/model"
 )
 
-// model is a naive view of one group from outside: what was written, and what replies said.
+// Classic is the model of classic groups.
+var Classic = model.Model{
+	Name: "classic-group", Doc: "classic groups fence stale members and keep their offsets (I25 to I28)", Run: runClassic, Cases: 4,
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+func runClassic(t *model.T) {
+	m := newClassic(t)
+	by := func(do func(*client)) func() {
+		return func() {
+			if t.OneIn(30, "write fails") {
+				m.h.refuse = refused
+			}
+			do(model.Pick(t, "client", m.clients))
+		}
+	}
+	t.Repeat(120, map[string]model.Action{
+		"join":      {Weight: 6, Do: by(m.join)},
+		"sync":      {Weight: 6, Do: by(m.sync)},
+		"heartbeat": {Weight: 3, Do: by(m.heartbeat)},
+		"commit":    {Weight: 4, Do: by(m.commit)},
+		"leave":     {Weight: 1, Do: by(m.leave)},
+		"forget":    {Weight: 1, Do: by(func(c *client) { c.id, c.generation, c.leads = "", -1, false })},
+		"wait":      {Weight: 3, Do: by(m.wait)},
+		"failover":  {Weight: 1, Do: m.h.boot},
+	}, func() {
+		m.h.refuse = 0
+		m.written()
+		m.checkOffsets()
+	})
+	if m.h.finish(m.h.shard.Unloaded(kerr.NotCoordinator.Code, m.h.now)); len(m.h.open) > 0 {
+		t.Fatalf("never answered: %v", m.h.open)
+	}
+}
+
+// wait lets time pass. No member outlasts a silence of all timeouts together.
+func (m *classic) wait(*client) {
+	d := time.Duration(model.Pick(m.t, "ms", []int64{1, 500, 500, 3000, 3000, 9000, 70000})) * time.Millisecond
+	m.h.advance(d)
+	if m.written(); d > time.Minute && len(m.members) > 0 {
+		m.t.Fatalf("the members %v are left after a silence of %v", m.members, d)
+	}
+}
+
+// classic is a naive view of one group from outside: what was written, and what replies said.
 //
 //	I25  a partition has one owner in a generation
 //	I26  a generation that a reply names is written; generations never go back
 //	I27  memory is what the log replays to (checked by host after every append)
 //	I28  an offset changes only by an accepted commit or a lawful expiry; the stale are refused
-type model struct {
-	t *rapid.T
+type classic struct {
+	t *model.T
 	h *host
 	// From the log: the newest generation, whether it has an assignment, and its members.
 	generation int32
@@ -27,17 +77,17 @@ type model struct {
 	members    []string
 	// roster is the member set that a generation was made with, static renames aside.
 	roster map[int32]int
-	// owner is who was told to own a partition in a generation; renamed follows restarts.
+	// owner is who was told to own a partition in a generation.
 	owner   map[string]string
-	renamed map[string]string
 	offsets map[topicPartition]int64
 	commits map[topicPartition]int64 // when, wall clock
 	emptyAt int64                    // when the group was last written empty, wall clock
 	// What clients remember.
 	clients []*client
-	syncs   map[Ticket]int32 // the generation that a sync asked for
-	joins   map[Ticket]*client
-	pending map[Ticket]commitTry
+	syncs   map[group.Ticket]int32 // the generation that a sync asked for
+	joins   map[group.Ticket]*client
+	pending map[group.Ticket]commitTry
+	beat    *kmsg.HeartbeatRequest // the last one
 	logged  int
 }
 
@@ -56,29 +106,30 @@ type commitTry struct {
 	ok     bool // the model accepts it
 }
 
-func newModel(t *rapid.T) *model {
-	cfg := DefaultConfig()
-	cfg.InitialRebalanceDelayMs = rapid.SampledFrom([]int64{0, 3000}).Draw(t, "initial delay")
-	cfg.MaxSize = rapid.SampledFrom([]int32{2, 100}).Draw(t, "max size")
+func newClassic(t *model.T) *classic {
+	cfg := group.DefaultConfig()
+	cfg.InitialRebalanceDelayMs = model.Pick(t, "initial delay", []int64{0, 3000})
+	cfg.MaxSize = model.Pick(t, "max size", []int32{2, 100})
 	cfg.OffsetsRetentionMs, cfg.OffsetsRetentionCheckMs = 60000, 10000
-	m := &model{t: t, roster: map[int32]int{}, owner: map[string]string{}, renamed: map[string]string{},
-		offsets: map[topicPartition]int64{}, commits: map[topicPartition]int64{}, syncs: map[Ticket]int32{},
-		joins: map[Ticket]*client{}, pending: map[Ticket]commitTry{}}
-	m.h = newHost(t, cfg, rapid.Uint64().Draw(t, "seed"))
+	m := &classic{t: t, roster: map[int32]int{}, owner: map[string]string{},
+		offsets: map[topicPartition]int64{}, commits: map[topicPartition]int64{}, syncs: map[group.Ticket]int32{},
+		joins: map[group.Ticket]*client{}, pending: map[group.Ticket]commitTry{}}
+	m.h = newHost(t, cfg)
 	m.h.onReply = m.reply
 	for _, name := range []string{"a", "b", "c"} {
 		m.clients = append(m.clients, &client{name: name})
 	}
 	one, two := "one", "two"
 	m.clients = append(m.clients, &client{name: "s", instance: &one}, &client{name: "s2", instance: &two}, &client{name: "thief", instance: &one})
+	m.clients = m.clients[model.Range(t, "first client", 0, 2):model.Range(t, "last client", 3, 6)]
 	return m
 }
 
 // written reads what the last step appended.
-func (m *model) written() {
+func (m *classic) written() {
 	for ; m.logged < len(m.h.log); m.logged++ {
 		r := m.h.log[m.logged]
-		ok, gid, err := ParseKey(r.Key)
+		ok, gid, err := group.ParseKey(r.Key)
 		switch {
 		case err != nil:
 			m.t.Fatalf("record %d: %v", m.logged, err)
@@ -90,15 +141,15 @@ func (m *model) written() {
 	}
 }
 
-func (m *model) groupRecord(value []byte, now int64) {
+func (m *classic) groupRecord(value []byte, now int64) {
 	if value == nil {
 		m.generation, m.stable, m.members = 0, false, nil
 		m.roster, m.owner = map[int32]int{}, map[string]string{}
 		return
 	}
-	v, err := ParseGroup(value)
+	v, err := group.ParseGroup(value)
 	if err != nil {
-		m.t.Fatal(err)
+		m.t.Fatalf("%v", err)
 	}
 	if v.Generation < m.generation {
 		m.t.Fatalf("I26: generation %d after %d", v.Generation, m.generation)
@@ -107,14 +158,10 @@ func (m *model) groupRecord(value []byte, now int64) {
 		m.t.Fatalf("I26: generation %d was made with %d members and is written with %d", v.Generation, n, len(v.Members))
 	}
 	m.roster[v.Generation] = len(v.Members)
-	old := m.members
 	m.members, m.stable = nil, false
-	for i, vm := range v.Members {
+	for _, vm := range v.Members {
 		m.members = append(m.members, vm.MemberID)
 		m.stable = m.stable || len(vm.Assignment) > 0
-		if v.Generation == m.generation && i < len(old) && old[i] != vm.MemberID {
-			m.renamed[old[i]] = vm.MemberID
-		}
 	}
 	if len(v.Members) == 0 {
 		m.emptyAt = now
@@ -123,7 +170,7 @@ func (m *model) groupRecord(value []byte, now int64) {
 }
 
 // expired checks that a tombstone is lawful: nobody reads the topic, for long enough.
-func (m *model) expired(tp topicPartition, now int64) {
+func (m *classic) expired(tp topicPartition, now int64) {
 	last, ok := m.commits[tp]
 	if !ok {
 		m.t.Fatalf("I28: tombstone for %v, which has no offset", tp)
@@ -138,21 +185,25 @@ func (m *model) expired(tp topicPartition, now int64) {
 
 // reply checks one against what is written; onReply runs before the log is read for the
 // step's own record, so the log is read first.
-func (m *model) reply(k Ticket, msg any) {
+func (m *classic) reply(k group.Ticket, msg any) {
 	m.written()
 	switch r := msg.(type) {
 	case *kmsg.JoinGroupResponse:
 		m.joined(m.joins[k], r)
 	case *kmsg.SyncGroupResponse:
 		m.synced(m.syncs[k], r)
+	case *kmsg.HeartbeatResponse:
+		if r.ErrorCode == 0 && (m.beat.Generation != m.generation || !slices.Contains(m.members, m.beat.MemberID) || m.joining()) {
+			m.t.Fatalf("I26: a heartbeat of generation %d is accepted; written is %d, and a join waits: %t", m.beat.Generation, m.generation, m.joining())
+		}
 	case *kmsg.OffsetCommitResponse:
 		m.committed(m.pending[k], r.Topics[0].Partitions[0].ErrorCode)
 	}
 }
 
-func (m *model) joined(c *client, r *kmsg.JoinGroupResponse) {
+func (m *classic) joined(c *client, r *kmsg.JoinGroupResponse) {
 	switch r.ErrorCode {
-	case codeNone:
+	case 0:
 		if r.Generation > m.generation || !slices.Contains(m.members, r.MemberID) {
 			m.t.Fatalf("I26: told generation %d and member %s; written is %d with %v", r.Generation, r.MemberID, m.generation, m.members)
 		}
@@ -160,7 +211,7 @@ func (m *model) joined(c *client, r *kmsg.JoinGroupResponse) {
 		for _, x := range r.Members {
 			c.roster = append(c.roster, x.MemberID)
 		}
-	case codeUnknownMember, codeFencedInstance:
+	case kerr.UnknownMemberID.Code, kerr.FencedInstanceID.Code:
 		c.id, c.generation, c.leads = "", -1, false
 	default:
 		if r.MemberID != "" {
@@ -169,8 +220,8 @@ func (m *model) joined(c *client, r *kmsg.JoinGroupResponse) {
 	}
 }
 
-func (m *model) synced(generation int32, r *kmsg.SyncGroupResponse) {
-	if r.ErrorCode != codeNone || len(r.MemberAssignment) == 0 {
+func (m *classic) synced(generation int32, r *kmsg.SyncGroupResponse) {
+	if r.ErrorCode != 0 || len(r.MemberAssignment) == 0 {
 		return
 	}
 	if generation != m.generation || !m.stable {
@@ -186,76 +237,40 @@ func (m *model) synced(generation int32, r *kmsg.SyncGroupResponse) {
 	}
 }
 
-func (m *model) committed(try commitTry, code int16) {
+func (m *classic) committed(try commitTry, code int16) {
 	if code == refused {
 		return
 	}
-	if (code == codeNone) != try.ok {
+	if (code == 0) != try.ok {
 		m.t.Fatalf("I28: commit %v: answered %s, the model says %v", try, errName(code), try.ok)
 	}
-	if code == codeNone {
+	if code == 0 {
 		m.offsets[try.tp], m.commits[try.tp] = try.offset, m.h.now.UnixMs
 	}
 }
 
-// refused is the code of an append that the log does not take.
-const refused = 10
-
-// step does what a client does; each of them may be stale, and two share an instance.
-func (m *model) step() {
-	c := rapid.SampledFrom(m.clients).Draw(m.t, "client")
-	if rapid.IntRange(0, 30).Draw(m.t, "refuse") == 0 {
-		m.h.refuse = refused
-	}
-	switch rapid.SampledFrom([]string{"join", "join", "join", "sync", "sync", "sync", "heartbeat", "commit", "commit", "fetch", "leave",
-		"advance", "advance", "forget", "failover"}).Draw(m.t, "step") {
-	case "join":
-		m.join(c)
-	case "sync":
-		m.sync(c)
-	case "heartbeat":
-		m.heartbeat(c)
-	case "commit":
-		m.commit(c)
-	case "fetch":
-		m.h.do(Fetch{Ticket: m.h.ticket("fetch"), Group: "g"})
-	case "leave":
-		m.leave(c)
-	case "advance":
-		ms := rapid.SampledFrom([]int64{1, 500, 3000, 9000, 70000}).Draw(m.t, "ms")
-		m.h.advance(time.Duration(ms) * time.Millisecond)
-	case "forget":
-		c.id, c.generation, c.leads = "", -1, false
-	case "failover":
-		m.h.boot()
-	}
-	m.h.refuse = 0
-	m.written()
-	m.checkOffsets()
-}
-
-func (m *model) join(c *client) {
+func (m *classic) join(c *client) {
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Group, req.Version = "g", rapid.SampledFrom([]int16{0, 3, 5, 9}).Draw(m.t, "version")
+	req.Group, req.Version = "g", model.Pick(m.t, "version", []int16{0, 3, 5, 9})
 	req.MemberID, req.InstanceID = c.id, c.instance
 	req.SessionTimeoutMillis, req.ProtocolType = 10000, "consumer"
-	req.RebalanceTimeoutMillis = rapid.SampledFrom([]int32{3000, 20000}).Draw(m.t, "rebalance")
-	for _, name := range rapid.SampledFrom([][]string{{"range"}, {"range", "sticky"}, {"sticky", "range"}}).Draw(m.t, "protocols") {
+	req.RebalanceTimeoutMillis = model.Pick(m.t, "rebalance", []int32{3000, 20000})
+	for _, name := range model.Pick(m.t, "protocols", [][]string{{"range"}, {"range", "sticky"}, {"sticky", "range"}}) {
 		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: subscription("t")})
 	}
 	k := m.h.ticket("join")
 	m.joins[k] = c
-	m.h.do(Join{k, c.name, "/h", req})
+	m.h.do(group.Join{Ticket: k, ClientID: c.name, ClientHost: "/h", Req: req})
 }
 
 // sync hands over an assignment of four partitions if the client was told to lead, and at
 // times although it was not.
-func (m *model) sync(c *client) {
+func (m *classic) sync(c *client) {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Group, req.Version, req.MemberID, req.Generation, req.InstanceID = "g", 3, c.id, c.generation, c.instance
 	req.Generation -= m.stale()
 	roster := c.roster
-	if !c.leads && rapid.IntRange(0, 5).Draw(m.t, "usurp") == 0 {
+	if !c.leads && model.Range(m.t, "usurp", 0, 5) == 0 {
 		roster = []string{c.id}
 	}
 	for i, id := range roster {
@@ -269,79 +284,62 @@ func (m *model) sync(c *client) {
 	}
 	k := m.h.ticket("sync")
 	m.syncs[k] = req.Generation
-	m.h.do(Sync{k, req})
+	m.h.do(group.Sync{Ticket: k, Req: req})
 }
 
 // stale is how many generations a client is behind what it was told.
-func (m *model) stale() int32 { return rapid.SampledFrom([]int32{0, 0, 0, 0, 1}).Draw(m.t, "stale") }
+func (m *classic) stale() int32 { return model.Pick(m.t, "stale", []int32{0, 0, 0, 0, 1}) }
 
-func (m *model) heartbeat(c *client) {
+func (m *classic) heartbeat(c *client) {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.MemberID, req.Generation, req.InstanceID = "g", c.id, c.generation, c.instance
-	m.h.do(Heartbeat{m.h.ticket("heartbeat"), req})
+	req.Generation -= m.stale()
+	m.beat = req
+	m.h.do(group.Heartbeat{Ticket: m.h.ticket("heartbeat"), Req: req})
 }
 
 // commit lets a client commit, or an outsider without a generation.
-func (m *model) commit(c *client) {
-	tp := topicPartition{rapid.SampledFrom([]string{"t", "u"}).Draw(m.t, "topic"), int32(rapid.IntRange(0, 1).Draw(m.t, "partition"))}
-	offset := int64(rapid.IntRange(0, 1000).Draw(m.t, "offset"))
+func (m *classic) commit(c *client) {
+	tp := topicPartition{topic: model.Pick(m.t, "topic", []string{"t", "u"}), partition: int32(model.Range(m.t, "partition", 0, 1))}
+	offset := int64(model.Range(m.t, "offset", 0, 1000))
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.Version, req.Generation = "g", 8, -1
-	if rapid.IntRange(0, 3).Draw(m.t, "outsider") != 0 {
+	if model.Range(m.t, "outsider", 0, 3) != 0 {
 		req.MemberID, req.Generation, req.InstanceID = c.id, c.generation-m.stale(), c.instance
 	}
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: tp.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: tp.partition, Offset: offset, LeaderEpoch: -1}}}}
 	k := m.h.ticket("commit")
 	m.pending[k] = commitTry{tp, offset, m.mayCommit(req)}
-	m.h.do(Commit{k, req})
+	m.h.do(group.Commit{Ticket: k, Req: req})
 }
 
 // mayCommit is the law: a member of the written generation whose assignment is written, as
 // long as the coordinator has it as a member; or anyone without a generation while the
 // group has no members.
-func (m *model) mayCommit(req *kmsg.OffsetCommitRequest) bool {
-	state, present := m.look(req.MemberID, req.InstanceID)
-	if req.Generation < 0 && state == "Empty" {
+func (m *classic) mayCommit(req *kmsg.OffsetCommitRequest) bool {
+	d := m.h.describe(m.h.shard)
+	state, present := d.Group.State, slices.ContainsFunc(d.Group.Members, func(x kmsg.DescribeGroupsResponseGroupMember) bool {
+		return x.MemberID == req.MemberID && (req.InstanceID == nil || x.InstanceID != nil && *x.InstanceID == *req.InstanceID)
+	})
+	if req.Generation < 0 && (!d.Found || state == "Empty") {
 		return true
 	}
 	return present && req.Generation >= 0 && req.Generation == m.generation && (state == "Stable" || state == "PreparingRebalance")
 }
 
-// look asks the shard who it has, as an administrator would.
-func (m *model) look(id string, instance *string) (state string, present bool) {
-	state = "Empty"
-	k := m.h.ticket("look")
-	keep := m.h.onReply
-	m.h.onReply = func(_ Ticket, msg any) {
-		d := msg.(DescribeReply)
-		if !d.Found {
-			return
-		}
-		state = d.Group.State
-		for _, x := range d.Group.Members {
-			present = present || x.MemberID == id && (instance == nil || str(x.InstanceID) == *instance)
-		}
-	}
-	refuse := m.h.refuse
-	m.h.refuse = 0
-	m.h.do(Describe{k, "g"})
-	m.h.refuse, m.h.onReply = refuse, keep
-	return state, present
-}
-
-func (m *model) leave(c *client) {
+func (m *classic) leave(c *client) {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.Version = "g", 3
 	req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: c.id, InstanceID: c.instance}}
-	m.h.do(Leave{m.h.ticket("leave"), req})
+	m.h.do(group.Leave{Ticket: m.h.ticket("leave"), Req: req})
 }
 
 // checkOffsets compares every offset with the model's.
-func (m *model) checkOffsets() {
+func (m *classic) checkOffsets() {
 	got := map[topicPartition]int64{}
-	if g := m.h.shard.groups["g"]; g != nil {
-		for tp, o := range g.offsets {
-			got[tp] = o.Offset.Offset
+	for _, topic := range m.h.shard.Handle(group.Fetch{Ticket: 1, Group: "g"}, m.h.now).Replies[0].Msg.(group.FetchReply).Group.Topics {
+		for _, p := range topic.Partitions {
+			got[topicPartition{topic.Topic, p.Partition}] = p.Offset
 		}
 	}
 	if !maps.Equal(got, m.offsets) {
@@ -349,16 +347,13 @@ func (m *model) checkOffsets() {
 	}
 }
 
-func TestModel(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		m := newModel(t)
-		for range rapid.IntRange(40, 150).Draw(t, "steps") {
-			m.step()
-		}
-		// Everybody who waits is answered in the end.
-		m.h.finish(m.h.shard.Unloaded(16, m.h.now))
-		if len(m.h.open) > 0 {
-			t.Fatalf("never answered: %v", m.h.open)
-		}
-	})
+func subscription(topics ...string) []byte {
+	m := kmsg.NewConsumerMemberMetadata()
+	m.Topics = topics
+	return m.AppendTo(nil)
+}
+
+// joining reports whether a JoinGroup waits, which means that the group rebalances.
+func (m *classic) joining() bool {
+	return slices.Contains(slices.Collect(maps.Values(m.h.open)), "join")
 }

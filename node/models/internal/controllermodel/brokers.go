@@ -1,0 +1,73 @@
+package controllermodel
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
+	"seedlog/sim/model"
+)
+
+// sessionTimeout is the default of broker.session.timeout.ms.
+const sessionTimeout = 9 * time.Second
+
+// checkSessions follows the controller's timer. It fences exactly the brokers that were silent for a session.
+func (m *machine) checkSessions(before *meta.Image) {
+	for b := range m.image.Brokers() {
+		n := m.nodes[b.ID]
+		if !b.Fenced && m.now.Sub(max(n.heardAt, m.activatedAt)) > sessionTimeout {
+			m.t.Fatalf("broker %d is not fenced after its session has ended", b.ID)
+		}
+		if b.Fenced && !before.Broker(b.ID).Fenced && m.now.Sub(max(n.heardAt, m.activatedAt)) < sessionTimeout {
+			m.t.Fatalf("broker %d is fenced within its session", b.ID)
+		}
+	}
+}
+
+// staleHeartbeat comes from an earlier process, or from one that has not read its own registration.
+func (m *machine) staleHeartbeat() {
+	b := m.image.Broker(m.broker())
+	if b == nil {
+		return
+	}
+	from := len(m.log)
+	resp := m.world.heartbeat(b.ID, func(q *kmsg.BrokerHeartbeatRequest) { q.BrokerEpoch-- })
+	if resp.ErrorCode != kerr.StaleBrokerEpoch.Code || len(m.log) > from {
+		m.t.Fatalf("a heartbeat with an earlier broker epoch gets error %d and writes %d records", resp.ErrorCode, len(m.log)-from)
+	}
+	behind := func(q *kmsg.BrokerHeartbeatRequest) { q.CurrentMetadataOffset = b.Epoch - 1 }
+	if b.Fenced && m.nodes[b.ID].running && !m.heartbeat(b.ID, behind).IsFenced {
+		m.t.Fatalf("broker %d is unfenced before it has read its registration", b.ID)
+	}
+}
+
+// allocateProducerIDs requires the current broker epoch, and blocks that never overlap.
+func (m *machine) allocateProducerIDs() {
+	b := m.image.Broker(m.broker())
+	if b == nil {
+		return
+	}
+	behind := model.Range[int64](m.t, "epochs behind", 0, 1)
+	r := m.ask(&kmsg.AllocateProducerIDsRequest{BrokerID: b.ID, BrokerEpoch: b.Epoch - behind}).(*kmsg.AllocateProducerIDsResponse)
+	if (r.ErrorCode == 0) != (behind == 0) || r.ErrorCode == 0 && r.ProducerIDStart < m.nextProducerID {
+		m.t.Fatalf("AllocateProducerIds gets %+v; the ids below %d are taken", *r, m.nextProducerID)
+	}
+	if r.ErrorCode == 0 {
+		m.nextProducerID = r.ProducerIDStart + int64(r.ProducerIDLen)
+	}
+}
+
+// registerClone registers a second process with the id of a broker that has just sent a heartbeat.
+func (m *machine) registerClone() {
+	id := m.broker()
+	if !m.nodes[id].running || !m.active(id) || m.heartbeat(id, nil).IsFenced {
+		return
+	}
+	req := registration(id, m.nodes[id].incarnation+100, -1, "")
+	req.LogDirs = []meta.UUID{{8, byte(id)}}
+	if code := m.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode; code != kerr.DuplicateBrokerRegistration.Code {
+		m.t.Fatalf("a second broker %d gets error %d", id, code)
+	}
+}

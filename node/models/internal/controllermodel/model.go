@@ -1,0 +1,449 @@
+// Package controllermodel sends a controller whatever five brokers and an operator may ask, in any order, stale
+// and twice. It counts the records of each replica, and judges every decision by them.
+package controllermodel
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/node/controller"
+	"seedlog/node/internal/logreport"
+	"seedlog/node/meta"
+	"seedlog/sim/model"
+)
+
+// Model is the model of package controller.
+var Model = model.Model{
+	Name: "controller", Doc: "whoever the controller may elect has all committed records (I3, I8, I10, I33)", Run: run, Cases: 6,
+	Probes: []string{
+		controller.HowOnline, controller.HowELR, controller.HowLastKnown, controller.HowUnclean, controller.HowNone,
+		controller.ReassignmentBegun, controller.ReassignmentReplaced, controller.ReassignmentCompleted, controller.ReassignmentCancelled,
+		controller.BrokerFenced, controller.BrokerUnfenced, controller.BrokerStopping,
+	},
+}
+
+func run(t *model.T) {
+	m := newMachine(t)
+	t.Repeat(150, map[string]model.Action{
+		"produce":         {Weight: 3, Do: m.produceSome},
+		"replicate":       {Weight: 3, Do: m.replicateSome},
+		"propose":         {Weight: 3, Do: m.proposeISR},
+		"heartbeat":       {Weight: 3, Do: m.beat},
+		"stale-heartbeat": {Weight: 1, Do: m.staleHeartbeat},
+		"producer-ids":    {Weight: 1, Do: m.allocateProducerIDs},
+		"clone":           {Weight: 1, Do: m.registerClone},
+		"want-fence":      {Weight: 1, Do: m.wantFence},
+		"want-shutdown":   {Weight: 1, Do: m.wantShutdown},
+		"crash":           {Weight: 2, Do: m.crash},
+		"start":           {Weight: 2, Do: m.start},
+		"break-dir":       {Weight: 1, Do: m.breakDir},
+		"assign-dirs":     {Weight: 1, Do: m.assignDirs},
+		"time":            {Weight: 1, Do: m.time},
+		"failover":        {Weight: 1, Do: m.failover},
+		"reassign":        {Weight: 2, Do: m.reassign},
+		"cancel":          {Weight: 1, Do: m.cancel},
+		"elect":           {Weight: 1, Do: m.elect},
+		"configure":       {Weight: 1, Do: m.configure},
+		"features":        {Weight: 1, Do: m.features},
+		"topics":          {Weight: 1, Do: m.topics},
+		"unregister":      {Weight: 1, Do: m.unregister},
+		"heal":            {Weight: 3, Do: m.heal},
+	}, nil)
+	m.finish()
+}
+
+type machine struct {
+	ghost
+	activatedAt    clock.Instant
+	nextProducerID int64
+}
+
+const brokers = 5
+
+func newMachine(t *model.T) *machine {
+	m := &machine{ghost: ghost{world: newWorld(t), nodes: map[int32]*node{}, logs: map[partitionKey]*ghostLog{}, joined: map[memberKey]int64{}}}
+	m.before, m.reports = m.image, m.t.OneIn(2, "reports")
+	for id := int32(1); id <= brokers; id++ {
+		m.nodes[id] = &node{dirs: []meta.UUID{{9, byte(id), 1}, {9, byte(id), 2}}[:1+id%2]}
+		m.boot(id, -1)
+		m.heartbeat(id, nil)
+	}
+	m.create()
+	m.create()
+	return m
+}
+
+// ask has the controller decide, and judges.
+func (m *machine) ask(req kmsg.Request) kmsg.Response {
+	from := len(m.log)
+	resp := m.do(req)
+	_, m.proposed = req.(*kmsg.AlterPartitionRequest)
+	election, ok := req.(*kmsg.ElectLeadersRequest)
+	m.forced = ok && election.ElectionType != askPreferred
+	m.judge(m.log[from:])
+	m.proposed, m.forced = false, false
+	return resp
+}
+
+func (m *machine) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest)) *kmsg.BrokerHeartbeatResponse {
+	from := len(m.log)
+	m.nodes[id].knows, m.nodes[id].heardAt = m.image, m.now
+	resp := m.world.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) {
+		q.Version, q.OfflineLogDirs = 2, m.nodes[id].broken
+		if m.reports {
+			logreport.Attach(q, m.logReports(id))
+		}
+		if change != nil {
+			change(q)
+		}
+	})
+	m.judge(m.log[from:])
+	return resp
+}
+
+func (m *machine) broker() int32 { return model.Range[int32](m.t, "broker", 1, brokers) }
+
+// one draws a partition.
+func (m *machine) one() (t *meta.Topic, k partitionKey, p *meta.Partition) {
+	topics := slices.Collect(m.image.Topics())
+	t = topics[model.Range(m.t, "topic", 0, len(topics)-1)]
+	id := model.Range(m.t, "partition", 0, len(t.Partitions)-1)
+	return t, partitionKey{t.ID, int32(id)}, t.Partitions[id]
+}
+
+func (m *machine) produceSome() {
+	_, k, p := m.one()
+	m.produce(k, p, model.Range(m.t, "records", 1, 3))
+}
+
+func (m *machine) replicateSome() {
+	_, k, p := m.one()
+	for _, b := range p.Replicas {
+		if model.Range(m.t, "fetches", 0, 3) > 0 {
+			m.fetch(k, p, b)
+		}
+	}
+}
+
+// proposeISR: the leader proposes those that have all it has, or drops some. Sometimes its
+// epochs are stale, or it names a partition twice.
+func (m *machine) proposeISR() {
+	t, k, p := m.one()
+	if p.Leader < 0 || !m.serves(p, p.Leader) {
+		return
+	}
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = 3, p.Leader, m.image.Broker(p.Leader).Epoch
+	x := kmsg.NewAlterPartitionRequestTopic()
+	x.TopicID = t.ID
+	a := kmsg.NewAlterPartitionRequestTopicPartition()
+	a.Partition, a.LeaderEpoch, a.PartitionEpoch = k.id, p.LeaderEpoch, p.PartitionEpoch
+	l := m.truth(k)
+	for _, b := range p.Replicas {
+		// Members may stay while they lag, for a while; others must have caught up.
+		may := slices.Contains(p.ISR, b) || l.leo[b] == l.leo[p.Leader] && m.serves(p, b)
+		if x := m.image.Broker(b); b == p.Leader || may && x != nil && m.t.OneIn(2, "in") {
+			a.NewEpochISR = append(a.NewEpochISR, isrOf(int64(b), x.Epoch)...)
+		}
+	}
+	stale := model.Range(m.t, "stale", 0, 9)
+	switch stale {
+	case 1:
+		a.LeaderEpoch--
+	case 2:
+		a.PartitionEpoch--
+	case 3:
+		a.NewEpochISR[model.Range(m.t, "whose", 0, len(a.NewEpochISR)-1)].BrokerEpoch--
+	case 4:
+		req.BrokerEpoch--
+	case 6:
+		if b := m.image.Broker(p.ISR[len(p.ISR)-1]); b != nil {
+			req.BrokerID, req.BrokerEpoch = b.ID, b.Epoch
+		}
+	}
+	x.Partitions = append(x.Partitions, a)
+	if stale == 5 {
+		x.Partitions = append(x.Partitions, a)
+	}
+	req.Topics = append(req.Topics, x)
+	resp := m.ask(req).(*kmsg.AlterPartitionResponse)
+	if after := m.image.Partition(k.topic, k.id); stale == 5 && after.PartitionEpoch > p.PartitionEpoch+1 {
+		m.t.Fatalf("named twice, it was changed twice: %+v from %+v", *after, *p)
+	}
+	for i := 0; i < len(resp.Topics) && (stale > 0 && stale < 5 || req.BrokerID != p.Leader); i++ {
+		if resp.Topics[i].Partitions[0].ErrorCode == 0 {
+			m.t.Fatalf("a proposal of stale kind %d is accepted", stale)
+		}
+	}
+}
+
+func (m *machine) beat() {
+	id := m.broker()
+	if !m.registered(id) || m.nodes[id].lossy || !m.nodes[id].running {
+		return
+	}
+	m.heartbeat(id, nil)
+}
+
+func (m *machine) registered(id int32) bool { return m.image.Broker(id) != nil }
+
+func (m *machine) wantFence() {
+	if id := m.broker(); m.registered(id) && m.nodes[id].running {
+		m.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) { q.WantFence = true })
+	}
+}
+
+// wantShutdown stops a broker cleanly once it may; the others report how far they are now
+// and then.
+func (m *machine) wantShutdown() {
+	id := m.broker()
+	if !m.registered(id) || !m.nodes[id].running {
+		return
+	}
+	for range model.Range(m.t, "reports", 1, 3) {
+		resp := m.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) { q.WantShutdown = true })
+		if !resp.ShouldShutdown {
+			continue
+		}
+		for t := range m.image.Topics() {
+			for part, p := range t.Partitions {
+				if p.Leader == id || m.elrEnabled() && slices.Contains(p.ISR, id) {
+					m.t.Fatalf("broker %d may stop and serves %s-%d: %+v", id, t.Name, part, *p)
+				}
+			}
+		}
+		m.nodes[id].running = false
+		return
+	}
+}
+
+// crash ends a broker's process; a power loss may take its tails.
+func (m *machine) crash() {
+	id := m.broker()
+	n := m.nodes[id]
+	if !n.running {
+		return
+	}
+	n.running, n.lossy = false, true
+	keep := model.Range(m.t, "percent kept", 0, 100)
+	m.lose(id, func(leo int) int { return leo * keep / 100 }, func(meta.UUID) bool { return true })
+}
+
+// start registers a new incarnation of a broker that stopped.
+func (m *machine) start() {
+	if id := m.broker(); !m.nodes[id].running {
+		m.startBroker(id)
+	}
+}
+
+func (m *machine) startBroker(id int32) {
+	n := m.nodes[id]
+	previous := int64(-1)
+	if b := m.image.Broker(id); b != nil && !n.lossy {
+		previous = model.Pick(m.t, "previous epoch", []int64{-1, b.Epoch, b.Epoch - 1})
+	}
+	if len(n.broken) > 0 && len(n.broken) < len(n.dirs) && m.t.OneIn(2, "dirs replaced") {
+		gone := n.broken
+		m.lose(id, func(int) int { return 0 }, func(d meta.UUID) bool { return slices.Contains(gone, d) })
+		n.dirs = slices.DeleteFunc(slices.Clone(n.dirs), func(d meta.UUID) bool { return slices.Contains(gone, d) })
+	}
+	n.broken = nil
+	m.boot(id, previous)
+}
+
+// boot registers the next incarnation, if the controller lets it.
+func (m *machine) boot(id int32, previous int64) {
+	n := m.nodes[id]
+	n.incarnation++
+	req := registration(id, n.incarnation, previous, strconv.Itoa(int(id%2)))
+	req.LogDirs = append([][16]byte(nil), n.dirs...)
+	from := len(m.log)
+	resp := m.do(req).(*kmsg.BrokerRegistrationResponse)
+	switch resp.ErrorCode {
+	case 0:
+		n.running, n.lossy = true, false
+	case kerr.DuplicateBrokerRegistration.Code:
+	default:
+		m.t.Fatalf("broker %d: %v", id, kerr.ErrorForCode(resp.ErrorCode))
+	}
+	if n.running && !m.elrEnabled() {
+		m.forgive(id)
+	}
+	m.judge(m.log[from:])
+}
+
+// forgive: without ELR the last member of an ISR may come back with less than it had.
+func (m *machine) forgive(id int32) {
+	for t := range m.image.Topics() {
+		for part, p := range t.Partitions {
+			if slices.Contains(p.ISR, id) {
+				l := m.truth(partitionKey{t.ID, int32(part)})
+				l.hw = min(l.hw, l.leo[id])
+			}
+		}
+	}
+}
+
+func (m *machine) breakDir() {
+	id := m.broker()
+	n := m.nodes[id]
+	if !n.running || !m.registered(id) {
+		return
+	}
+	d := model.Pick(m.t, "dir", n.dirs)
+	if !slices.Contains(n.broken, d) {
+		n.broken = append(slices.Clone(n.broken), d)
+	}
+	m.heartbeat(id, nil)
+}
+
+// assignDirs: a broker says where a replica is that had no directory, or whose directory is
+// gone; that one is empty.
+func (m *machine) assignDirs() {
+	t, k, p := m.one()
+	b := model.Pick(m.t, "replica", p.Replicas)
+	n := m.nodes[b]
+	if !n.running || n.lossy || !m.registered(b) {
+		return
+	}
+	now, _ := p.Dir(b)
+	if slices.Contains(n.dirs, now) {
+		return
+	}
+	req := kmsg.NewPtrAssignReplicasToDirsRequest()
+	req.BrokerID, req.BrokerEpoch = b, m.image.Broker(b).Epoch
+	d := kmsg.NewAssignReplicasToDirsRequestDirectory()
+	d.ID = model.Pick(m.t, "dir", n.dirs)
+	x := kmsg.NewAssignReplicasToDirsRequestDirectoryTopic()
+	x.TopicID = t.ID
+	part := kmsg.NewAssignReplicasToDirsRequestDirectoryTopicPartition()
+	part.Partition = k.id
+	x.Partitions = append(x.Partitions, part)
+	d.Topics = append(d.Topics, x)
+	req.Directories = append(req.Directories, d)
+	m.ask(req)
+}
+
+func (m *machine) time() {
+	m.now += clock.Instant(model.Pick(m.t, "seconds", []int{1, 5, 10, 400})) * clock.Instant(time.Second)
+	before := m.image
+	for range brokers + 1 {
+		from := len(m.log)
+		records, next := m.state.Expire(m.now)
+		m.append(records)
+		m.judge(m.log[from:])
+		if len(records) == 0 && next <= m.now {
+			m.t.Fatalf("nothing to do at %d, and to look again at %d", m.now, next)
+		}
+	}
+	m.checkSessions(before)
+}
+
+// failover: another controller replays the log and begins.
+func (m *machine) failover() {
+	m.activatedAt = m.now
+	m.state = controller.New(clusterID, m.static, m.image)
+	m.append(m.state.Activate(m.now, nil))
+}
+
+// heal brings everyone back and, in some partitions, all into the ISR: what comes next finds
+// a cluster with something to lose.
+func (m *machine) heal() {
+	for id := int32(1); id <= brokers; id++ {
+		if !m.nodes[id].running {
+			m.startBroker(id)
+		}
+		if m.nodes[id].running && m.registered(id) {
+			m.heartbeat(id, nil)
+		}
+	}
+	for t := range m.image.Topics() {
+		for id := range t.Partitions {
+			if model.Range(m.t, "settles", 0, 3) > 0 {
+				m.settlePartition(t, int32(id))
+			}
+		}
+	}
+}
+
+// finish brings everyone back: everything must be led, move to its end and be in sync, and
+// the image must be what its log and its snapshot give.
+func (m *machine) finish() {
+	for id := int32(1); id <= brokers; id++ {
+		n := m.nodes[id]
+		n.running, n.broken = false, nil
+		m.now += clock.Instant(10 * time.Second)
+		m.boot(id, -1)
+		m.heartbeat(id, nil)
+	}
+	for range 3 { // an election may have to wait for a directory, an ISR for its leader
+		for id := int32(1); id <= brokers; id++ {
+			m.heartbeat(id, nil)
+		}
+		for t := range m.image.Topics() {
+			for id := range t.Partitions {
+				m.settlePartition(t, int32(id))
+			}
+		}
+	}
+	for t := range m.image.Topics() {
+		for id, p := range t.Partitions {
+			if p.Leader < 0 && len(p.ISR)+len(p.ELR)+len(p.LastKnownELR) > 0 || p.Leader >= 0 && (reassigning(p) || len(p.ISR) < len(p.Replicas) || len(p.ELR) > 0) {
+				m.t.Fatalf("%s-%d does not come to rest: %+v", t.Name, id, *p)
+			}
+		}
+	}
+	m.checkReplays()
+}
+
+// settlePartition gives a partition directories, and has its leader take all into the ISR.
+func (m *machine) settlePartition(t *meta.Topic, id int32) {
+	k := partitionKey{t.ID, id}
+	for _, b := range m.image.Partition(k.topic, id).Replicas {
+		p := m.image.Partition(k.topic, id)
+		if !m.nodes[b].running || !m.registered(b) {
+			continue
+		}
+		if dir, _ := p.Dir(b); !slices.Contains(m.nodes[b].dirs, dir) {
+			req := kmsg.NewPtrAssignReplicasToDirsRequest()
+			req.BrokerID, req.BrokerEpoch = b, m.image.Broker(b).Epoch
+			req.Directories = []kmsg.AssignReplicasToDirsRequestDirectory{{ID: m.nodes[b].dirs[0], Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{
+				{TopicID: t.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{Partition: id}}}}}}
+			m.ask(req)
+		}
+	}
+	p := m.image.Partition(k.topic, id)
+	if p.Leader < 0 || !m.serves(p, p.Leader) {
+		return
+	}
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.Version, req.BrokerID, req.BrokerEpoch = 2, p.Leader, m.image.Broker(p.Leader).Epoch
+	a := kmsg.NewAlterPartitionRequestTopicPartition()
+	a.Partition, a.LeaderEpoch, a.PartitionEpoch = id, p.LeaderEpoch, p.PartitionEpoch
+	for _, b := range p.Replicas {
+		m.fetch(k, p, b)
+		if m.serves(p, b) && m.active(b) {
+			a.NewISR = append(a.NewISR, b)
+		}
+	}
+	req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: t.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{a}}}
+	m.ask(req)
+}
+
+// checkReplays is I31: one log, one image, with or without a snapshot on the way.
+func (m *machine) checkReplays() {
+	img := m.image
+	fromLog, _, err := meta.Empty().Apply(m.log, img.Offset, 1)
+	if err != nil || !fromLog.Equal(img) {
+		m.t.Fatalf("the log gives another image: %v", err)
+	}
+	fromSnapshot, _, err := meta.Empty().Apply(slices.Collect(img.Records()), img.Offset, 1)
+	if err != nil || !fromSnapshot.Equal(img) {
+		m.t.Fatalf("the snapshot gives another image: %v", err)
+	}
+}

@@ -1,0 +1,158 @@
+package controllermodel
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
+	"seedlog/sim/model"
+)
+
+// The values of ElectionType and UpgradeType.
+const (
+	askPreferred  = 0
+	upgrade       = 1
+	safeDowngrade = 2
+)
+
+func (m *machine) reassign() { m.alterReassignment(false) }
+
+func (m *machine) cancel() { m.alterReassignment(true) }
+
+func (m *machine) alterReassignment(cancel bool) {
+	t, k, p := m.one()
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Version, req.AllowReplicationFactorChange = 1, m.t.OneIn(2, "factor may change")
+	x := kmsg.NewAlterPartitionAssignmentsRequestTopic()
+	x.Topic = t.Name
+	a := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
+	a.Partition = k.id
+	if !cancel {
+		a.Replicas = model.Subset(m.t, "replicas", 1, 4, 1, 2, 3, 4, 5)
+	}
+	x.Partitions = append(x.Partitions, a)
+	req.Topics = append(req.Topics, x)
+	m.voluntary = k
+	resp := m.ask(req).(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions[0]
+	m.voluntary = partitionKey{}
+	now := m.image.Partition(k.topic, k.id)
+	switch {
+	case resp.ErrorCode != 0 && now != p:
+		m.t.Fatalf("refused with %v, and changed %+v to %+v", kerr.ErrorForCode(resp.ErrorCode), *p, *now)
+	case resp.ErrorCode != 0:
+	case cancel && (reassigning(now) || !slices.Equal(now.Replicas, origin(p))):
+		m.t.Fatalf("%+v cancelled is %+v", *p, *now)
+	case !cancel && !slices.Equal(target(now), a.Replicas):
+		m.t.Fatalf("%+v moved to %v is %+v", *p, a.Replicas, *now)
+	case !cancel && !req.AllowReplicationFactorChange && len(target(p)) != len(a.Replicas):
+		m.t.Fatalf("the factor changed from %v to %v", target(p), a.Replicas)
+	case !cancel && !containsAll(now.Replicas, origin(p)) && reassigning(now):
+		m.t.Fatalf("%v moved to %v gives up %v at once", origin(p), a.Replicas, without(origin(p), now.Replicas...))
+	}
+}
+
+func (m *machine) elect() {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.Version, req.ElectionType = 2, int8(model.Range(m.t, "unclean", 0, 1))
+	if m.t.OneIn(2, "one") {
+		t, k, _ := m.one()
+		x := kmsg.NewElectLeadersRequestTopic()
+		x.Topic, x.Partitions = t.Name, []int32{k.id, k.id}
+		req.Topics = append(req.Topics, x)
+	}
+	before := m.image
+	resp := m.ask(req).(*kmsg.ElectLeadersResponse)
+	for _, x := range resp.Topics {
+		for _, e := range x.Partitions {
+			p := m.image.Topic(x.Topic).Partition(e.Partition)
+			if was := before.Topic(x.Topic).Partition(e.Partition); e.ErrorCode != 0 && was != p {
+				m.t.Fatalf("%v, and %+v became %+v", kerr.ErrorForCode(e.ErrorCode), *was, *p)
+			}
+			if e.ErrorCode == 0 && (p.Leader < 0 || req.ElectionType == askPreferred && p.Leader != p.Replicas[0]) {
+				m.t.Fatalf("elected, and %+v", *p)
+			}
+		}
+	}
+}
+
+func (m *machine) configure() {
+	t, _, _ := m.one()
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	x := kmsg.NewIncrementalAlterConfigsRequestResource()
+	x.ResourceType, x.ResourceName = kmsg.ConfigResourceTypeTopic, t.Name
+	if m.t.OneIn(2, "whole cluster") {
+		x.ResourceType, x.ResourceName = kmsg.ConfigResourceTypeBroker, ""
+	}
+	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+	c.Name = model.Pick(m.t, "name", []string{minISRName, uncleanElectionName})
+	value := model.Pick(m.t, "value", []string{"1", "2", "3"})
+	if c.Name == uncleanElectionName {
+		value = model.Pick(m.t, "value", []string{"false", "true"})
+	}
+	if model.Range(m.t, "remove", 0, 3) == 0 {
+		c.Op = kmsg.IncrementalAlterConfigOpDelete
+	} else {
+		c.Value = &value
+	}
+	x.Configs = append(x.Configs, c)
+	req.Resources = append(req.Resources, x)
+	m.ask(req)
+}
+
+// features turns ELR on and off.
+func (m *machine) features() {
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.Version = 2
+	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
+	u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.ELRVersionFeature, 1, upgrade
+	if m.elrEnabled() {
+		if model.Range(m.t, "off", 0, 9) > 0 { // it is on most of the time
+			return
+		}
+		u.MaxVersionLevel, u.UpgradeType = 0, safeDowngrade
+	}
+	req.FeatureUpdates = append(req.FeatureUpdates, u)
+	if resp := m.ask(req).(*kmsg.UpdateFeaturesResponse); resp.ErrorCode != 0 {
+		m.t.Fatalf("level %d: %s", u.MaxVersionLevel, *resp.ErrorMessage)
+	}
+}
+
+func (m *machine) topics() {
+	topics := slices.Collect(m.image.Topics())
+	if len(topics) < 4 && m.t.OneIn(2, "create") {
+		m.create()
+		return
+	}
+	if len(topics) == 1 {
+		return
+	}
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.Version = 6
+	x := kmsg.NewDeleteTopicsRequestTopic()
+	x.TopicID = model.Pick(m.t, "topic", topics).ID
+	req.Topics = append(req.Topics, x)
+	m.ask(req)
+}
+
+func (m *machine) create() {
+	name := fmt.Sprintf("t%d", model.Range(m.t, "name", 0, 3))
+	m.ask(createRequest(name, model.Range[int32](m.t, "partitions", 1, 2), model.Range[int16](m.t, "factor", 1, 3)))
+}
+
+// unregister forgets a broker that is away.
+func (m *machine) unregister() {
+	id := m.broker()
+	if model.Range(m.t, "really", 0, 3) > 0 {
+		return
+	}
+	if b := m.image.Broker(id); b == nil || !b.Fenced || m.nodes[id].running {
+		return
+	}
+	req := kmsg.NewPtrUnregisterBrokerRequest()
+	req.BrokerID = id
+	m.ask(req)
+	m.nodes[id].lossy = true // it is to be taken for new when it comes back
+}

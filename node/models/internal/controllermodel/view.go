@@ -1,0 +1,56 @@
+package controllermodel
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"seedlog/node/meta"
+)
+
+// view reads the metadata by Kafka's rules, without the controller's help.
+type view struct {
+	image        *meta.Image
+	staticMinISR int
+}
+
+func (v view) elrEnabled() bool { return v.image.Feature(meta.ELRVersionFeature) > 0 }
+
+// setting is a topic's own value, or else the cluster's, or "".
+func (v view) setting(topic, name string) string {
+	own, _ := v.image.Config(meta.TopicResource, topic).Get(name)
+	cluster, _ := v.image.Config(meta.BrokerResource, "").Get(name)
+	return cmp.Or(own, cluster)
+}
+
+func (v view) minISR(topic string) int {
+	n, _ := strconv.Atoi(v.setting(topic, minISRName))
+	return cmp.Or(n, v.staticMinISR)
+}
+
+func (v view) uncleanElection(topic string) bool {
+	return v.setting(topic, uncleanElectionName) == "true"
+}
+
+func (v view) active(id int32) bool {
+	b := v.image.Broker(id)
+	return b != nil && !b.Fenced && !b.InControlledShutdown
+}
+
+func (v view) dirOnline(p *meta.Partition, id int32) bool {
+	b := v.image.Broker(id)
+	return b == nil || !p.DirLost(b)
+}
+
+func reassigning(p *meta.Partition) bool { return len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 }
+
+// origin and target are the replicas before and after a reassignment.
+func origin(p *meta.Partition) []int32 { return without(p.Replicas, p.AddingReplicas...) }
+func target(p *meta.Partition) []int32 { return without(p.Replicas, p.RemovingReplicas...) }
+
+func without(list []int32, others ...int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(others, id) })
+}
+
+func within(list, others []int32) []int32   { return without(list, without(list, others...)...) }
+func containsAll(list, others []int32) bool { return len(without(others, list...)) == 0 }

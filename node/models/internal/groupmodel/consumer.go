@@ -1,0 +1,167 @@
+package groupmodel
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/group"
+	"seedlog/node/meta"
+	"seedlog/sim/model"
+)
+
+// Consumer is the model of consumer groups (KIP-848).
+var Consumer = model.Model{
+	Name: "consumer-group", Doc: "a partition has one owner, also while a group changes its protocol (I25, I27)", Run: runConsumer, Cases: 6,
+}
+
+func runConsumer(t *model.T) {
+	if t.OneIn(2, "both protocols") {
+		runBothProtocols(t)
+		return
+	}
+	g := &consumers{host: consumerHost(t), members: []*consumer{{id: "a"}, {id: "b"}, {id: "c"}}}
+	by := func(do func(*consumer)) func() { return func() { do(model.Pick(t, "member", g.members)) } }
+	t.Repeat(80, map[string]model.Action{
+		"heartbeat": {Weight: 10, Do: by(g.heartbeat)},
+		"revoke":    {Weight: 4, Do: by(func(m *consumer) { m.owned = m.assigned })},
+		"commit":    {Weight: 3, Do: by(g.commit)},
+		"leave":     {Weight: 1, Do: by(g.leave)},
+		"failover":  {Weight: 1, Do: g.boot},
+	}, nil)
+}
+
+// consumers is a group whose members follow the protocol, but revoke slowly and lose responses.
+type consumers struct {
+	*host
+	members []*consumer
+}
+
+type consumer struct {
+	id              string
+	epoch           int32
+	newest          int32 // the epoch of the last response, which may have been lost
+	assigned, owned []int32
+}
+
+func (g *consumers) heartbeat(m *consumer) {
+	if m.epoch > 0 && g.t.OneIn(8, "future epoch") {
+		g.expect("heartbeat", errName(g.beat(beatOf(m.id, m.newest+1, m.owned...)).ErrorCode), "FENCED_MEMBER_EPOCH")
+	}
+	r := g.beat(beatOf(m.id, m.epoch, m.owned...))
+	if r.ErrorCode == kerr.FencedMemberEpoch.Code && m.epoch != m.newest {
+		g.leave(m)
+		return
+	}
+	if g.expect("heartbeat", errName(r.ErrorCode), "ok"); r.MemberEpoch < m.newest {
+		g.t.Fatalf("I26: the epoch of %s fell from %d to %d", m.id, m.newest, r.MemberEpoch)
+	}
+	if m.newest = r.MemberEpoch; g.t.OneIn(8, "response lost") {
+		return
+	}
+	m.epoch, m.assigned = r.MemberEpoch, nil
+	for _, topic := range r.Assignment.Topics { // a full request always gets the assignment
+		m.assigned = topic.Partitions
+	}
+	g.t.Logf("  epoch %d, partitions %v", m.epoch, m.assigned)
+	m.owned = slices.Compact(slices.Sorted(slices.Values(slices.Concat(m.owned, m.assigned))))
+	for _, other := range g.members {
+		if other != m && slices.ContainsFunc(other.owned, func(p int32) bool { return slices.Contains(m.owned, p) }) {
+			g.t.Fatalf("I25: %q owns %v while %q owns %v", m.id, m.owned, other.id, other.owned)
+		}
+	}
+}
+
+func (g *consumers) leave(m *consumer) {
+	g.beat(beatOf(m.id, -1))
+	*m = consumer{id: m.id}
+}
+
+// commit requires the current epoch. An earlier one is enough only for the member's own partitions (KIP-1251).
+func (g *consumers) commit(m *consumer) {
+	if m.epoch == 0 {
+		return
+	}
+	memberEpoch, p := m.epoch+model.Range[int32](g.t, "epoch offset", -1, 1), model.Range[int32](g.t, "partition", 0, 3)
+	foreign := slices.ContainsFunc(g.members, func(other *consumer) bool { return other != m && slices.Contains(other.owned, p) })
+	switch got := g.commitAs(m.id, memberEpoch, p); {
+	case memberEpoch == m.newest:
+		g.expect("I28: commit in the current epoch", got, "ok")
+	case memberEpoch > m.newest, foreign:
+		g.expect("I28: commit in another epoch", got, "STALE_MEMBER_EPOCH")
+	}
+}
+
+// commitAs commits an offset of the topic t, and returns the error's name.
+func (h *host) commitAs(member string, memberEpoch, p int32) string {
+	req := &kmsg.OffsetCommitRequest{Version: 9, Group: "g", MemberID: member, Generation: memberEpoch, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p}}},
+	}}
+	return errName(h.ask(group.Commit{Ticket: h.ticket("commit"), Req: req}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+}
+
+func (h *host) expect(what string, got any, want string) {
+	if fmt.Sprint(got) != want {
+		h.t.Fatalf("%s: %v, want %s", what, got, want)
+	}
+}
+
+func beatOf(member string, epoch int32, owned ...int32) *kmsg.ConsumerGroupHeartbeatRequest {
+	req := &kmsg.ConsumerGroupHeartbeatRequest{
+		Version: 1, Group: "g", MemberID: member, MemberEpoch: epoch, RebalanceTimeoutMillis: 10_000,
+		SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}
+	if len(owned) > 0 {
+		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: meta.UUID{1}, Partitions: owned})
+	}
+	return req
+}
+
+func (h *host) beat(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatResponse {
+	return h.ask(group.ConsumerHeartbeat{Ticket: h.ticket("heartbeat"), Req: req}).(*kmsg.ConsumerGroupHeartbeatResponse)
+}
+
+func (h *host) joinClassic(member string, instance *string, owned ...int32) *kmsg.JoinGroupResponse {
+	sub := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: owned}}}
+	r, _ := h.ask(group.Join{Ticket: h.ticket("join"), Req: &kmsg.JoinGroupRequest{
+		Version: 3, Group: "g", MemberID: member, InstanceID: instance, SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 10_000,
+		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: sub.AppendTo(nil)}},
+	}}).(*kmsg.JoinGroupResponse)
+	return r
+}
+
+// runBothProtocols sends arbitrary classic and consumer requests. In the end nothing may be left.
+func runBothProtocols(t *model.T) {
+	h := consumerHost(t)
+	ids, epochs := []string{"a", "b"}, map[string]int32{}
+	for range 40 {
+		t.Logf("request")
+		id := model.Pick(t, "member", ids)
+		instance := model.Pick(t, "instance", []*string{nil, nil, new("i")})
+		owned := model.Subset(t, "owned", 0, 2, 0, 1, 2, 3, 4)
+		h.refuse = model.Pick(t, "append", []int16{0, 0, 0, 0, refused})
+		switch step := model.Range(t, "step", 0, 9); step {
+		case 0, 1, 2, 3:
+			req := []*kmsg.ConsumerGroupHeartbeatRequest{beatOf(id, 0), beatOf(id, epochs[id], owned...), beatOf(id, -1), beatOf(id, -2)}[step]
+			req.InstanceID, req.SubscribedTopicRegex = instance, model.Pick(t, "regex", []*string{nil, new(""), new(".")})
+			epochs[id] = h.beat(req).MemberEpoch
+		case 4, 5:
+			if r := h.joinClassic([]string{"", id}[step-4], instance, owned...); r != nil && r.ErrorCode == 0 {
+				ids, epochs[r.MemberID] = append(ids, r.MemberID), r.Generation
+			}
+		case 6:
+			h.do(group.Sync{Ticket: h.ticket("sync"), Req: &kmsg.SyncGroupRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
+		case 7:
+			h.do(group.Heartbeat{Ticket: h.ticket("heartbeat"), Req: &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
+		case 8:
+			h.advance(16 * time.Second)
+		case 9:
+			h.boot()
+		}
+	}
+	h.advance(time.Hour)
+	h.checkEmpty()
+}

@@ -1,0 +1,261 @@
+// Package groupmodel has the models of the group coordinator, one for each protocol. Their clients may be stale,
+// writes may fail, and the coordinator may fail over at any step.
+package groupmodel
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/group"
+	"seedlog/node/meta"
+	"seedlog/sim/model"
+)
+
+// host drives a shard as node/coord does, with a log in memory, and checks after every
+// append that replaying the log, whole and compacted, gives the live state (I27).
+type host struct {
+	t       *model.T
+	cfg     group.Config
+	shard   *group.Shard
+	now     group.Now
+	timers  map[group.TimerKey]clock.Instant
+	log     []group.Record
+	at      []int64 // when each record was appended, wall clock
+	next    group.Ticket
+	open    map[group.Ticket]string
+	refuse  int16 // the code that the next append fails with
+	onReply func(group.Ticket, any)
+	onFx    func(group.Effects)
+}
+
+func newHost(t *model.T, cfg group.Config) *host {
+	h := &host{t: t, cfg: cfg, now: group.Now{Mono: 0, UnixMs: 1_700_000_000_000}, open: map[group.Ticket]string{}}
+	h.boot()
+	return h
+}
+
+// boot starts a shard from the log, as after a failure: who waited is forgotten.
+func (h *host) boot() {
+	h.cfg.Memory = new(task.Int64)
+	h.shard = group.NewShard(h.cfg, h.t.Rand)
+	h.replayInto(h.shard, h.log)
+	h.timers = map[group.TimerKey]clock.Instant{}
+	h.open = map[group.Ticket]string{}
+	h.finish(h.shard.Loaded(h.now))
+}
+
+// loseAfterCompaction loads the log without the records that write appends, and without those that they replace.
+func (h *host) loseAfterCompaction(write func()) {
+	cut := len(h.log)
+	write()
+	lost := slices.Clone(h.log[cut:])
+	for i := len(h.log) - 1; i >= 0; i-- {
+		if slices.ContainsFunc(lost, func(r group.Record) bool { return slices.Equal(r.Key, h.log[i].Key) }) {
+			h.log, h.at = slices.Delete(h.log, i, i+1), slices.Delete(h.at, i, i+1)
+		}
+	}
+	h.boot()
+}
+
+func (h *host) replayInto(s *group.Shard, log []group.Record) {
+	for i, r := range log {
+		if err := s.Replay(int64(i), -1, r.Key, r.Value); err != nil {
+			h.t.Fatalf("replay of record %d: %v", i, err)
+		}
+	}
+}
+
+func (h *host) ticket(what string) group.Ticket {
+	h.next++
+	h.open[h.next] = what
+	return h.next
+}
+
+func (h *host) do(c group.Command) {
+	fx := h.shard.Handle(c, h.now)
+	h.finish(fx)
+	if fx.Records == nil {
+		return
+	}
+	if code := h.refuse; code != 0 {
+		h.refuse = 0
+		h.t.Logf("  append refused: %s", errName(code))
+		h.finish(h.shard.Refused(code, h.now))
+		h.checkReplay()
+		return
+	}
+	base := int64(len(h.log))
+	h.t.Logf("  append %d records", len(fx.Records))
+	h.log = append(h.log, fx.Records...)
+	for range fx.Records {
+		h.at = append(h.at, h.now.UnixMs)
+	}
+	h.finish(h.shard.Appended(base, h.now))
+	h.checkReplay()
+}
+
+func (h *host) finish(fx group.Effects) {
+	if h.onFx != nil {
+		h.onFx(fx)
+	}
+	for _, e := range fx.Events {
+		h.t.Logf("  event %s", e.Name())
+	}
+	for _, r := range fx.Replies {
+		if _, ok := h.open[r.Ticket]; !ok {
+			h.t.Fatalf("ticket %d is answered twice, or was never given: %T", r.Ticket, r.Msg)
+		}
+		delete(h.open, r.Ticket)
+		if h.onReply != nil {
+			h.onReply(r.Ticket, r.Msg)
+		}
+	}
+	for _, tm := range fx.Timers {
+		if tm.At == clock.Never {
+			delete(h.timers, tm.Key)
+		} else {
+			h.timers[tm.Key] = tm.At
+		}
+	}
+}
+
+// advance moves time on, and fires what comes due in order.
+func (h *host) advance(d time.Duration) {
+	end := h.now.Mono.Add(d)
+	for {
+		key, at := h.earliest()
+		if at > end {
+			break
+		}
+		delete(h.timers, key)
+		if at > h.now.Mono {
+			h.setNow(at)
+		}
+		h.do(group.Expired{Key: key})
+	}
+	h.setNow(end)
+}
+
+func (h *host) setNow(at clock.Instant) {
+	h.now.UnixMs += at.Sub(h.now.Mono).Milliseconds()
+	h.now.Mono = at
+}
+
+func (h *host) earliest() (group.TimerKey, clock.Instant) {
+	best, at := group.TimerKey{}, clock.Never
+	for k, a := range h.timers {
+		if a < at || a == at && at != clock.Never && timerText(k) < timerText(best) {
+			best, at = k, a
+		}
+	}
+	return best, at
+}
+
+func timerText(k group.TimerKey) string {
+	return fmt.Sprintf("%s timer %s %s", [...]string{"session", "join", "sync", "retention", "group"}[k.Kind], k.Group, k.Member)
+}
+
+// compact keeps the newest record of each key among the first n, and tombstones only as long
+// as the rest may need them.
+func compact(log []group.Record, n int) []group.Record {
+	last := map[string]int{}
+	for i, r := range log[:n] {
+		last[string(r.Key)] = i
+	}
+	var out []group.Record
+	for i, r := range log {
+		if i >= n || last[string(r.Key)] == i && r.Value != nil {
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+func errName(code int16) string {
+	if code == 0 {
+		return "ok"
+	}
+	return kerr.TypedErrorForCode(code).Message
+}
+
+// consumerHost is a host whose metadata has the topic t with four partitions.
+func consumerHost(t *model.T) *host {
+	cfg := group.DefaultConfig()
+	cfg.Metadata, cfg.InitialRebalanceDelayMs, cfg.Consumer.AssignmentIntervalMs = meta.Empty(), 0, 0
+	h := newHost(t, cfg)
+	h.createTopic("t", 1, 4)
+	return h
+}
+
+func (h *host) createTopic(name string, id byte, partitions int32) {
+	h.publish(&meta.TopicRecord{Name: name, TopicID: meta.UUID{id}})
+	for i := range partitions {
+		h.publish(&meta.PartitionRecord{TopicID: meta.UUID{id}, PartitionID: i, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
+	}
+}
+
+func (h *host) publish(body meta.Body) {
+	image, _, err := h.cfg.Metadata.Apply([]meta.Record{{Body: body}}, h.cfg.Metadata.Offset+1, 1)
+	if err != nil {
+		h.t.Fatalf("%v", err)
+	}
+	h.cfg.Metadata = image
+	h.shard.SetConfig(h.cfg)
+}
+
+// ask returns the reply to a command with the newest ticket, or nil if it does not come at once.
+func (h *host) ask(c group.Command) (reply any) {
+	h.onReply = func(k group.Ticket, msg any) {
+		if k == h.next {
+			reply = msg
+		}
+	}
+	h.do(c)
+	h.advance(0)
+	return reply
+}
+
+// refused is the code of an append that the log does not take.
+const refused = 10
+
+// checkReplay compares the live shard with a replay of the whole, the partly compacted, or the compacted and shuffled log.
+func (h *host) checkReplay() {
+	n := len(h.log) * h.t.Rand.IntN(3) / 2
+	log, cfg := compact(h.log, n), h.cfg
+	if n == len(h.log) && h.t.Rand.IntN(2) == 0 {
+		h.t.Rand.Shuffle(len(log), func(i, j int) { log[i], log[j] = log[j], log[i] })
+	}
+	cfg.Memory = nil
+	s := group.NewShard(cfg, h.t.Rand)
+	if h.replayInto(s, log); s.Dump() != h.shard.Dump() {
+		h.t.Fatalf("I27: a replay differs from the live state\nlive:\n%s\nreplayed:\n%s", h.shard.Dump(), s.Dump())
+	}
+	live, replayed := h.describe(h.shard), h.describe(s)
+	if replayed.Found && live.Group.State != "PreparingRebalance" && groupText(live) != groupText(replayed) {
+		h.t.Fatalf("I27: a replay describes another group\nlive:     %s\nreplayed: %s", groupText(live), groupText(replayed))
+	}
+}
+
+func (h *host) describe(s *group.Shard) group.DescribeReply {
+	return s.Handle(group.Describe{Ticket: 1, Group: "g"}, h.now).Replies[0].Msg.(group.DescribeReply)
+}
+
+func groupText(d group.DescribeReply) string {
+	text := fmt.Sprintf("%s %q %q", d.Group.State, d.Group.ProtocolType, d.Group.Protocol)
+	for _, m := range d.Group.Members {
+		text += fmt.Sprintf(" %s %q=%q", m.MemberID, m.ProtocolMetadata, m.MemberAssignment)
+	}
+	return text
+}
+
+// checkEmpty requires that no record, request or memory is left, and no timer but that of the retention.
+func (h *host) checkEmpty() {
+	if left, used := h.shard.Dump(), h.cfg.Memory.Add(0); left != "" || len(h.timers) > 1 || len(h.open) > 0 || used != 0 {
+		h.t.Fatalf("timers %v, requests %v, %d bytes and these records are left:\n%s", h.timers, h.open, used, left)
+	}
+}

@@ -1,0 +1,183 @@
+package partitionmodel
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/node/partition"
+)
+
+// lagMax is replica.lag.time.max.ms.
+const lagMax = time.Second
+
+// leader is a leader's core, and what Kafka's leader would know in its place.
+type leader struct {
+	m    *cluster
+	n    *replica
+	core *partition.Leader
+
+	reg        partition.Registration
+	epochStart int64
+	followers  [3]follower
+	pending    *partition.Proposal
+	respond    func() // delivers the controller's response; nil if none is on its way
+}
+
+// follower is what a follower's fetches have said in this leader epoch.
+type follower struct {
+	offset, brokerEpoch   int64 // -1 before the first
+	leaderEnd             int64 // at fetchedAt
+	fetchedAt, caughtUpAt clock.Instant
+}
+
+const longAgo = clock.Instant(-time.Hour)
+
+func newLeader(m *cluster, n *replica, reg partition.Registration) *leader {
+	l := &leader{m: m, n: n, core: partition.NewLeader(n.id, reg, n.end(), n.hw, m.now), epochStart: n.end()}
+	for id := range l.followers {
+		l.followers[id] = follower{offset: -1, brokerEpoch: -1, fetchedAt: longAgo, caughtUpAt: longAgo}
+	}
+	l.reg.PartitionEpoch = -1
+	l.update(reg)
+	return l
+}
+
+// update takes over a newer partition epoch, which settles any proposal.
+func (l *leader) update(reg partition.Registration) {
+	if reg.PartitionEpoch <= l.reg.PartitionEpoch {
+		return
+	}
+	l.reg, l.pending = reg, nil
+	for _, id := range reg.ISR {
+		if f := &l.followers[id]; f.caughtUpAt == longAgo {
+			f.caughtUpAt = l.m.now
+		}
+	}
+}
+
+// accepts checks the leader epoch of a fetch (KIP-320).
+func (l *leader) accepts(leaderEpoch int32) bool {
+	err := l.core.CheckEpoch(leaderEpoch)
+	l.m.expect("FENCED_LEADER_EPOCH", errors.Is(err, partition.ErrFencedLeaderEpoch), leaderEpoch < l.reg.LeaderEpoch)
+	l.m.expect("UNKNOWN_LEADER_EPOCH", errors.Is(err, partition.ErrUnknownLeaderEpoch), leaderEpoch > l.reg.LeaderEpoch)
+	return err == nil
+}
+
+func ids(p partition.Proposal) (list []int32) {
+	for _, member := range p.ISR {
+		list = append(list, member.ID)
+	}
+	slices.Sort(list)
+	return list
+}
+
+func (l *leader) inMaximalISR(id int32) bool {
+	return slices.Contains(l.reg.ISR, id) || l.pending != nil && slices.Contains(ids(*l.pending), id)
+}
+
+func (l *leader) fetched(id int32, offset int64) {
+	f := &l.followers[id]
+	x := partition.FollowerFetch{Replica: id, BrokerEpoch: l.m.brokers[id].Epoch, Offset: offset, LeaderEnd: l.n.end(), Now: l.m.now}
+	l.core.FollowerFetched(x)
+	switch {
+	case offset == x.LeaderEnd:
+		f.caughtUpAt = x.Now
+	case x.BrokerEpoch != f.brokerEpoch && !l.inMaximalISR(id):
+		f.caughtUpAt = longAgo
+	case offset >= f.leaderEnd:
+		f.caughtUpAt = max(f.caughtUpAt, f.fetchedAt)
+	}
+	f.offset, f.brokerEpoch, f.leaderEnd, f.fetchedAt = offset, x.BrokerEpoch, x.LeaderEnd, x.Now
+	if l.m.t.OneIn(8, "late fetch of the previous process") { // it must change nothing
+		x.BrokerEpoch, x.Offset = x.BrokerEpoch-1, x.LeaderEnd
+		l.core.FollowerFetched(x)
+	}
+}
+
+func (l *leader) keepsUp(id int32) bool {
+	return l.followers[id].offset == l.n.end() || l.m.now.Sub(l.followers[id].caughtUpAt) <= lagMax
+}
+
+// eligible follows KIP-841 and KIP-903.
+func (l *leader) eligible(id int32) bool {
+	return l.m.brokers[id] == partition.Standing{Known: true, Epoch: l.followers[id].brokerEpoch}
+}
+
+// advance checks the high watermark, and what an acks=all request is told.
+func (l *leader) advance() {
+	m, least, before := l.m, l.n.end(), l.n.hw
+	for _, id := range l.reg.Replicas {
+		if id != l.n.id && (l.inMaximalISR(id) || l.keepsUp(id) && l.eligible(id)) {
+			least = min(least, l.followers[id].offset)
+		}
+	}
+	enough := len(l.reg.ISR) >= min(m.minISR, len(l.reg.Replicas))
+	if enough {
+		l.n.hw = max(before, least)
+	}
+	hw, moved := l.core.AdvanceHighWatermark(l.n.end(), m.minISR, partition.Surroundings{Brokers: m, LagMax: lagMax, Now: m.now})
+	m.expect("I7: high watermark", hw, l.n.hw)
+	m.expect("the high watermark has moved", moved, hw > before)
+	m.expect("acks=all is accepted", l.core.CheckMinInSync(m.minISR) == nil, enough)
+	done, err := l.core.CommittedAndEnough(l.n.end(), m.minISR)
+	m.expect("the last record is acknowledged", done && err == nil, enough && hw == l.n.end())
+}
+
+// alterPartition takes the next step of an ISR change: the proposal, the decision or the response.
+func (l *leader) alterPartition() {
+	if l.propose() {
+		return
+	}
+	switch {
+	case l.respond != nil:
+		l.respond()
+		l.respond = nil
+	case l.pending != nil:
+		p := l.pending
+		code, reg := l.m.decide(*p)
+		if l.m.t.OneIn(4, "response lost") {
+			code = kerr.RequestTimedOut.Code
+		}
+		l.respond = func() {
+			l.core.Answered(*p, code, reg, l.m.now)
+			if code == 0 {
+				l.update(reg)
+			} else if code == kerr.IneligibleReplica.Code && l.pending == p {
+				l.pending = nil
+			}
+		}
+	}
+}
+
+// propose reports whether the leader asks for another ISR.
+func (l *leader) propose() bool {
+	m := l.m
+	want := slices.DeleteFunc(slices.Clone(l.reg.Replicas), func(id int32) bool {
+		if slices.Contains(l.reg.ISR, id) {
+			return id != l.n.id && !l.keepsUp(id)
+		}
+		return !l.eligible(id) || l.followers[id].offset < max(l.n.hw, l.epochStart)
+	})
+	p, ok := l.core.Propose(l.n.end(), lagMax, m, m.brokers[l.n.id].Epoch, m.now)
+	if m.expect("an ISR is proposed", ok, l.pending == nil && !slices.Equal(want, l.reg.ISR)); !ok {
+		return false
+	}
+	m.t.Logf("  %+v", p)
+	m.expect("proposed ISR and epochs", fmt.Sprint(ids(p), p.LeaderEpoch, p.PartitionEpoch), fmt.Sprint(want, l.reg.LeaderEpoch, l.reg.PartitionEpoch))
+	for _, member := range p.ISR {
+		if member.ID != l.n.id {
+			m.expect("proposed broker epoch", member.BrokerEpoch, l.followers[member.ID].brokerEpoch)
+		}
+	}
+	if l.pending = &p; len(want) < len(l.reg.ISR) {
+		m.t.Reach("shrunk")
+	} else {
+		m.t.Reach("expanded")
+	}
+	return true
+}

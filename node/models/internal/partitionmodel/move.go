@@ -1,0 +1,133 @@
+package partitionmodel
+
+import (
+	"slices"
+
+	"seedlog/node/partition"
+	"seedlog/sim/model"
+)
+
+// Move is the model of a move between log directories.
+var Move = model.Model{
+	Name: "dir-move", Doc: "a future replica replaces its log only with the same records", Run: runMove, Cases: 100,
+}
+
+// batchLog is a log of batches with one offset each: the epoch of each offset from start on.
+type batchLog struct {
+	start  int64
+	epochs []int32
+}
+
+func (l *batchLog) end() int64 { return l.start + int64(len(l.epochs)) }
+
+func (l *batchLog) latest() int32 {
+	if len(l.epochs) == 0 {
+		return -1
+	}
+	return l.epochs[len(l.epochs)-1]
+}
+
+// EndOffsetForEpoch implements EpochCache.
+func (l *batchLog) EndOffsetForEpoch(e int32) (int32, int64) {
+	found, end := int32(-1), int64(-1)
+	for i, x := range l.epochs {
+		if x <= e {
+			found, end = x, l.start+int64(i)+1
+		}
+	}
+	return found, end
+}
+
+func (l *batchLog) truncate(to int64) {
+	if to < l.start {
+		*l = batchLog{start: to}
+	} else if to < l.end() {
+		l.epochs = l.epochs[:to-l.start]
+	}
+}
+
+func (l *batchLog) raise(to int64) {
+	if to = min(to, l.end()); to > l.start {
+		l.epochs = l.epochs[to-l.start:]
+		l.start = to
+	}
+}
+
+func (l *batchLog) original(latest int32) partition.Original {
+	o := partition.Original{LogStart: l.start, LogEnd: l.end()}
+	o.Epoch, o.EpochEnd = l.EndOffsetForEpoch(latest)
+	return o
+}
+
+func (l *batchLog) copied() partition.Copied {
+	return partition.Copied{LogStart: l.start, LogEnd: l.end(), LatestEpoch: l.latest()}
+}
+
+// A log that is written, cut, restarted and deleted from, and a copy of it that looks now and
+// then: whatever happened meanwhile, the copy takes the log's place only with the same records,
+// and gets there in a bounded number of steps once the log is left alone. What one epoch has at
+// an offset is always the same (I2), so the epochs are all there is to compare.
+func runMove(t *model.T) {
+	log, copied := &batchLog{}, &batchLog{}
+	var m partition.Move
+	epoch, assigned := int32(0), false
+	step := func() partition.MoveDecision {
+		d := m.Next(log.original(copied.latest()), copied.copied(), copied, assigned)
+		switch d.Step {
+		case partition.MoveCopy:
+			n := min(log.end()-copied.end(), 3)
+			at := copied.end() - log.start
+			copied.epochs = append(copied.epochs[:len(copied.epochs):len(copied.epochs)], log.epochs[at:at+n]...)
+		case partition.MoveTruncate:
+			if d.Offset >= copied.end() {
+				t.Fatalf("truncating to %d at %d", d.Offset, copied.end())
+			}
+			copied.truncate(d.Offset)
+		case partition.MoveRestart:
+			*copied = batchLog{start: d.Offset}
+		case partition.MoveRaise:
+			copied.raise(d.Offset)
+		}
+		return d
+	}
+	t.Repeat(60, map[string]model.Action{
+		"append": {Weight: 1, Do: func() {
+			for range model.Range(t, "n", 1, 5) {
+				log.epochs = append(log.epochs, epoch)
+			}
+		}},
+		"next leader": {Weight: 1, Do: func() {
+			log.truncate(model.Range[int64](t, "to", log.start, log.end()))
+			epoch += int32(model.Range(t, "epochs", 1, 2))
+		}},
+		"delete": {Weight: 1, Do: func() { log.raise(model.Range[int64](t, "to", log.start, log.end())) }},
+		"restart": {Weight: 1, Do: func() {
+			*log = batchLog{start: model.Range[int64](t, "at", max(log.start-3, 0), log.end()+3)}
+			epoch++
+		}},
+		"assign":  {Weight: 1, Do: func() { assigned = m.Announced() }},
+		"abandon": {Weight: 1, Do: func() { m.Abandon(); assigned = false }},
+		"step": {Weight: 1, Do: func() {
+			before := m.Announced()
+			d := step()
+			if d.Step == partition.MoveSwap && !(before && assigned) {
+				t.Fatalf("swapped, announced %v, assigned %v", before, assigned)
+			}
+		}},
+		"settle": {Weight: 1, Do: func() {
+			for n := 0; ; n++ {
+				if n > 200 {
+					t.Fatalf("log [%d, %d) %v, copy [%d, %d) %v: no end", log.start, log.end(), log.epochs, copied.start, copied.end(), copied.epochs)
+				}
+				d := partition.Reconcile(log.original(copied.latest()), copied.copied(), copied)
+				if d.Step == partition.MoveSwap {
+					break
+				}
+				step()
+			}
+			if log.start != copied.start || !slices.Equal(log.epochs, copied.epochs) {
+				t.Fatalf("log [%d, %d) %v, copy [%d, %d) %v", log.start, log.end(), log.epochs, copied.start, copied.end(), copied.epochs)
+			}
+		}},
+	}, nil)
+}

@@ -1,0 +1,207 @@
+// Package sharestatemodel compares the share coordinator, and each replay of its log, with a map that has one entry per offset.
+package sharestatemodel
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/internal/sharestate"
+	"seedlog/node/meta"
+	"seedlog/sim/model"
+)
+
+// Model is the model of package sharestate.
+var Model = model.Model{
+	Name: "share-state", Doc: "the share coordinator fences, merges and prunes without losing state (I43)", Run: run, Cases: 8,
+}
+
+var keys = []sharestate.Key{{Group: "g", Topic: meta.UUID{1}}, {Group: "g", Topic: meta.UUID{1}, Partition: 1}, {Group: "h", Topic: meta.UUID{2}}}
+
+func run(t *model.T) {
+	w := newWorld(t, model.Range(t, "updates per snapshot", 0, 4))
+	t.Repeat(60, map[string]model.Action{
+		"operation": {Weight: 4, Do: w.operate},
+		"upkeep":    {Weight: 2, Do: w.upkeep},
+		"reload":    {Weight: 1, Do: w.reload},
+	}, w.check)
+}
+
+func (w *world) operate() {
+	kinds := []sharestate.Kind{sharestate.Write, sharestate.Write, sharestate.Write, sharestate.Initialize, sharestate.Initialize, sharestate.Read, sharestate.Delete}
+	kind, k, s := model.Pick(w.t, "kind", kinds), model.Pick(w.t, "key", keys), drawState(w.t)
+	want := kerr.CoordinatorNotAvailable
+	if w.refuse = w.t.OneIn(10, "write fails"); !w.refuse {
+		w.specs[k], want = w.specs[k].apply(kind, s)
+	}
+	r := w.do(kind, k, s)
+	if got := kerr.TypedErrorForCode(r.Code); got != want && (!w.refuse || got == nil) {
+		w.t.Fatalf("operation %d with %+v: %v (%s), want %v", kind, s, got, r.Message, want)
+	}
+	if w.refuse = false; kind == sharestate.Read && want == nil {
+		w.compare("the live state", r, w.specs[k])
+	}
+}
+
+// upkeep fires some of the timers.
+func (w *world) upkeep() {
+	for _, job := range slices.Sorted(maps.Keys(w.due)) {
+		if w.due[job] && !w.t.OneIn(3, "late") {
+			w.due[job] = false
+			w.run(w.shard.Expired(job, w.now))
+		}
+	}
+}
+
+// check reads every share-partition from a replay of the pruned log. A read writes, so the live shard is left alone.
+func (w *world) check() {
+	memory := new(task.Int64)
+	other := &world{t: w.t, shard: w.replayed(memory), log: slices.Clip(w.log), due: map[sharestate.Job]bool{}}
+	if used := w.cfg.Memory.Add(0); used != memory.Load() {
+		w.t.Fatalf("%d bytes are charged, and %d after a replay", used, memory.Load())
+	}
+	for _, k := range keys {
+		if m := w.specs[k]; m != nil {
+			w.compare("the replayed state", other.do(sharestate.Read, k, sharestate.State{LeaderEpoch: m.leaderEpoch}), m)
+		} else if other.do(sharestate.Read, k, sharestate.State{}).Code != kerr.InvalidRequest.Code {
+			w.t.Fatalf("a replay has %v, which is deleted or was never initialized", k)
+		}
+	}
+}
+
+func (w *world) compare(what string, r sharestate.Result, m *spec) {
+	var want []sharestate.Batch
+	for _, offset := range slices.Sorted(maps.Keys(m.offsets)) {
+		if b, n := m.offsets[offset], len(want)-1; n >= 0 && want[n].Last == offset-1 && want[n].State == b.State && want[n].Count == b.Count {
+			want[n].Last = offset
+		} else {
+			want = append(want, b)
+		}
+	}
+	if r.Code != 0 || r.StateEpoch != m.stateEpoch || r.StartOffset != m.start || !slices.Equal(r.Batches, want) {
+		w.t.Fatalf("%s is %+v, want state epoch %d, start offset %d and %v", what, r, m.stateEpoch, m.start, want)
+	}
+}
+
+func drawState(t *model.T) sharestate.State {
+	s := sharestate.State{StateEpoch: t.Rand.Int32N(3), LeaderEpoch: t.Rand.Int32N(3), StartOffset: t.Rand.Int64N(14) - 1, Completed: t.Rand.Int32N(5) - 1}
+	for range t.Rand.IntN(5) {
+		first := t.Rand.Int64N(21)
+		s.Batches = append(s.Batches, sharestate.Batch{First: first, Last: first + t.Rand.Int64N(7), State: int8(t.Rand.IntN(5)), Count: int16(t.Rand.IntN(4))})
+	}
+	t.Logf("  %+v", s)
+	return s
+}
+
+// world is a shard with its log and its metadata.
+type world struct {
+	t      *model.T
+	shard  *sharestate.Shard
+	cfg    sharestate.Config
+	log    []sharestate.Encoded
+	start  int64
+	specs  map[sharestate.Key]*spec
+	refuse bool // the log takes nothing
+	due    map[sharestate.Job]bool
+	now    sharestate.Now
+}
+
+func newWorld(t *model.T, updatesPerSnapshot int) *world {
+	w := &world{t: t, specs: map[sharestate.Key]*spec{}, due: map[sharestate.Job]bool{}}
+	settings := config.ShareCoordinator{UpdatesPerSnapshot: updatesPerSnapshot, ColdSnapshotMs: 1, PruneMs: 1, MemoryMaxBytes: 1 << 30}
+	w.cfg = sharestate.Config{ShareCoordinator: settings, Metadata: w, Memory: new(task.Int64), DeletedMemory: new(task.Int64)}
+	w.shard = sharestate.NewShard(w.cfg)
+	return w
+}
+
+func (w *world) Partition(meta.UUID, int32) *meta.Partition {
+	return new(meta.Partition)
+}
+
+// run carries out effects as the host does.
+func (w *world) run(fx sharestate.Effects) []sharestate.Result {
+	for {
+		w.start = max(w.start, fx.PruneBelow)
+		for _, timer := range fx.Timers {
+			w.due[timer.Job] = true
+		}
+		switch base := int64(len(w.log)); {
+		case len(fx.Records) == 0:
+			return fx.Results
+		case w.refuse:
+			fx = w.shard.Refused(kerr.CoordinatorNotAvailable.Code, sharestate.Now{})
+		default:
+			w.log = append(w.log, fx.Records...)
+			fx = w.shard.Appended(base, w.now)
+		}
+	}
+}
+
+func (w *world) do(kind sharestate.Kind, k sharestate.Key, s sharestate.State) sharestate.Result {
+	return w.run(w.shard.Handle([]sharestate.Op{{Kind: kind, Key: k, State: s}}, w.now))[0]
+}
+
+func (w *world) replayed(memory *task.Int64) *sharestate.Shard {
+	cfg := w.cfg
+	cfg.Memory = memory
+	s := sharestate.NewShard(cfg)
+	for offset := w.start; offset < int64(len(w.log)); offset++ {
+		if err := s.Replay(offset, w.log[offset].Key, w.log[offset].Value); err != nil {
+			w.t.Fatalf("replay: %v", err)
+		}
+	}
+	return s
+}
+
+func (w *world) reload() {
+	w.shard.Unloaded()
+	w.shard = w.replayed(w.cfg.Memory.(*task.Int64))
+	clear(w.due)
+	w.run(w.shard.Loaded(w.now))
+}
+
+// spec is a share-partition, offset by offset.
+type spec struct {
+	stateEpoch, leaderEpoch int32
+	start                   int64
+	offsets                 map[int64]sharestate.Batch
+	advanced                bool
+}
+
+func (m *spec) write(s sharestate.State) {
+	m.advanced = m.advanced || s.StartOffset > m.start
+	m.start = max(m.start, s.StartOffset)
+	maps.DeleteFunc(m.offsets, func(offset int64, _ sharestate.Batch) bool { return offset < m.start })
+	for _, b := range s.Batches {
+		for offset := max(b.First, m.start); offset <= b.Last; offset++ {
+			old := m.offsets[offset]
+			m.offsets[offset], m.advanced = sharestate.Batch{First: offset, Last: offset, State: max(old.State, b.State), Count: max(old.Count, b.Count)}, true
+		}
+	}
+}
+
+// apply returns the state after an operation, and the operation's error.
+func (m *spec) apply(kind sharestate.Kind, s sharestate.State) (*spec, *kerr.Error) {
+	switch {
+	case kind == sharestate.Delete:
+		return nil, nil
+	case m == nil && kind == sharestate.Initialize:
+		return &spec{stateEpoch: s.StateEpoch, start: s.StartOffset, offsets: map[int64]sharestate.Batch{}}, nil
+	case m == nil:
+		return nil, kerr.InvalidRequest
+	case kind != sharestate.Initialize && s.LeaderEpoch < m.leaderEpoch:
+		return m, kerr.FencedLeaderEpoch
+	case kind != sharestate.Read && s.StateEpoch < m.stateEpoch:
+		return m, kerr.FencedStateEpoch
+	case kind == sharestate.Read:
+		m.leaderEpoch = s.LeaderEpoch
+	case kind == sharestate.Write:
+		m.write(s)
+	case !m.advanced || s.StateEpoch > m.stateEpoch || s.StartOffset > m.start:
+		return &spec{s.StateEpoch, m.leaderEpoch, s.StartOffset, map[int64]sharestate.Batch{}, false}, nil
+	}
+	return m, nil
+}

@@ -1,0 +1,109 @@
+// Package tieringmodel checks the plans of tiered storage on random logs and manifests. The record at offset o has
+// one byte and the timestamp o.
+package tieringmodel
+
+import (
+	"slices"
+
+	"seedlog/node/internal/remotelog"
+	"seedlog/node/internal/tiering/plan"
+	"seedlog/sim/model"
+	"seedlog/storage/epoch"
+)
+
+// Model is the model of package plan.
+var Model = model.Model{
+	Name: "tiering", Doc: "tiered storage uploads only stable records, and removes only what it may (I36)", Run: run, Cases: 300,
+}
+
+func run(t *model.T) {
+	t.Repeat(4, map[string]model.Action{
+		"expire":  {Weight: 1, Do: func() { checkRetention(t) }},
+		"evict":   {Weight: 1, Do: func() { checkEviction(t) }},
+		"upload":  {Weight: 1, Do: func() { checkUpload(t) }},
+		"restart": {Weight: 1, Do: func() { checkRestart(t) }},
+	}, nil)
+}
+
+func cuts(t *model.T, from, to int64) (list []plan.Segment) {
+	for from < to {
+		end := min(from+model.Range[int64](t, "size", 1, 20), to)
+		list, from = append(list, plan.Segment{Base: from, End: end, Size: end - from, NewestMs: end - 1}), end
+	}
+	return list
+}
+
+// drawPartition draws a log and a manifest that was cut at other offsets, as by another leader.
+func drawPartition(t *model.T) (m remotelog.Manifest, l plan.Log) {
+	for _, s := range cuts(t, 0, model.Range[int64](t, "uploaded", 1, 80)) {
+		m.Append(remotelog.Entry{Base: s.Base, End: s.End, Bytes: s.Size, MaxTimestamp: s.NewestMs}, []epoch.Entry{{Epoch: 1}})
+	}
+	l.LocalStart, l.End = model.Range[int64](t, "local start", 0, m.End), m.End+model.Range[int64](t, "tail", 1, 40)
+	l.Start = model.Range[int64](t, "start", 0, l.LocalStart)
+	l.HighWatermark = model.Range[int64](t, "high watermark", l.LocalStart, l.End)
+	l.LastStable = model.Range[int64](t, "last stable", l.Start, l.HighWatermark)
+	l.Segments, l.EpochAt = cuts(t, l.LocalStart, l.End), func(int64) int32 { return 1 }
+	return m, l
+}
+
+func drawLimits(t *model.T) plan.Limits {
+	return plan.Limits{Ms: model.Range[int64](t, "ms", -1, 150), Bytes: model.Range[int64](t, "bytes", -1, 150)}
+}
+
+const nowMs = 130
+
+// keeps reports whether a retention has to keep the record at an offset.
+func keeps(r plan.Limits, offset int64, l plan.Log) bool {
+	return (r.Ms < 0 || offset >= nowMs-r.Ms) && (r.Bytes < 0 || l.End-offset-1 < r.Bytes)
+}
+
+// Kafka counted offsets that are in both tiers twice (KAFKA-20732).
+func checkRetention(t *model.T) {
+	m, l := drawPartition(t)
+	r := drawLimits(t)
+	start := plan.LogStart(&m, l, r, nowMs)
+	if start < l.Start || start > l.HighWatermark || start > l.Start && keeps(r, start-1, l) {
+		t.Fatalf("the log starts at %d", start)
+	}
+	if next := m.From(start); start < l.LocalStart && next[0].End <= l.HighWatermark && !keeps(plan.Limits{Ms: r.Ms, Bytes: -1}, next[0].End-1, l) {
+		t.Fatalf("the expired segment at %d stays", start)
+	}
+}
+
+func checkEviction(t *model.T) {
+	m, l := drawPartition(t)
+	r, diverges := drawLimits(t), model.Range[int64](t, "diverges", 0, 200)
+	l.EpochAt = func(o int64) int32 { return 1 + int32(min(max(o-diverges+1, 0), 1)) }
+	want := int64(-1)
+	for _, s := range l.Segments {
+		if s.End <= min(m.End, l.HighWatermark, diverges) && !keeps(r, s.End-1, l) {
+			want = s.End
+		}
+	}
+	if got := plan.Evictable(&m, l, plan.Unwanted(l, r, nowMs)); got != want {
+		t.Fatalf("evicts up to %d instead of %d", got, want)
+	}
+	if plan.Continues(&m, l) != (diverges >= m.End || l.Start >= m.End) {
+		t.Fatalf("Continues is wrong for a log that diverges at %d from a manifest that ends at %d", diverges, m.End)
+	}
+}
+
+func checkRestart(t *model.T) {
+	m, l := drawPartition(t)
+	e, ok := plan.RestartPoint(&m, l.LocalStart, false)
+	last, _ := plan.RestartPoint(&m, l.LocalStart, true)
+	if _, beyond := plan.RestartPoint(&m, m.End+1, false); !ok || e.End < l.LocalStart || e.Base >= max(l.LocalStart, 1) || last.End != m.End || beyond {
+		t.Fatalf("restarts after %+v", e)
+	}
+}
+
+// checkUpload requires a sealed, stable segment that has waited for one of the copy lags (KIP-1241).
+func checkUpload(t *model.T) {
+	m, l := drawPartition(t)
+	lag := drawLimits(t)
+	s := l.Segments[slices.IndexFunc(l.Segments, func(s plan.Segment) bool { return s.End > m.End })]
+	waited := lag.Ms >= 0 && nowMs-s.NewestMs >= lag.Ms || lag.Bytes >= 0 && l.End-s.End >= lag.Bytes
+	if want := s.End < l.End && s.End <= l.LastStable && waited; plan.UploadDue(&m, l, lag, nowMs) != want {
+		t.Fatalf("the upload of %+v is due: %t, want %t", s, !want, want)
+	}
+}

@@ -1,0 +1,353 @@
+package txnmodel
+
+import (
+	"maps"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/txn"
+	"seedlog/sim/model"
+)
+
+const (
+	empty          = kmsg.TransactionStateEmpty
+	ongoing        = kmsg.TransactionStateOngoing
+	prepareCommit  = kmsg.TransactionStatePrepareCommit
+	prepareAbort   = kmsg.TransactionStatePrepareAbort
+	completeCommit = kmsg.TransactionStateCompleteCommit
+	completeAbort  = kmsg.TransactionStateCompleteAbort
+
+	// fencingEpoch is used only by markers. No client gets it.
+	fencingEpoch = math.MaxInt16
+	// retryMs is the pause before the coordinator repeats a write of its own.
+	retryMs = 200
+	never   = math.MaxInt64
+)
+
+var nobody = txn.Producer{ID: txn.NoProducerID, Epoch: -1}
+
+// stored is what survives a failover.
+type stored struct {
+	exists            bool
+	state             kmsg.TransactionState
+	producer          txn.Producer
+	partitions        map[txn.Partition]bool
+	timeoutMs         int32
+	startMs, updateMs int64
+	// ended is the producer whose transaction was last ended under version 2, until the next one begins.
+	ended txn.Producer
+	// next is the producer that continues after the markers.
+	next txn.Producer
+}
+
+func (s stored) prepared() bool  { return s.state == prepareCommit || s.state == prepareAbort }
+func (s stored) completed() bool { return s.state == completeCommit || s.state == completeAbort }
+
+type request struct {
+	ticket  txn.Ticket
+	command txn.Command
+	untilMs int64
+}
+
+// environment is what all transactional ids share.
+type environment struct {
+	t              *model.T
+	cfg            txn.Config
+	monoMs, wallMs int64
+}
+
+// spec is Kafka's coordinator for one transactional id (KIP-98, KIP-360, KIP-890), with the differences
+// that docs/transactions.md lists. It never looks at the shard.
+type spec struct {
+	*environment
+	stored
+	id      string
+	history []stored // one for each record
+	// retrier has bumped its epoch with InitProducerId, and may have missed the response.
+	retrier    txn.Producer
+	deadlineMs int64
+	waiting    []request
+
+	// accepts is the number of records that the log still takes in this step.
+	accepts int
+	want    output
+}
+
+// output is what a step sends.
+type output struct {
+	replies []txn.Reply
+	markers []txn.Markers
+}
+
+func (s *spec) reply(r request, result txn.Result) {
+	s.want.replies = append(s.want.replies, txn.Reply{Ticket: r.ticket, Msg: result})
+}
+
+func (s *spec) refuse(r request, err *kerr.Error) {
+	s.t.Reach(err.Message)
+	s.reply(r, txn.Result{Code: err.Code, Producer: nobody})
+}
+
+// write reports whether the log takes a new state. A refused write changes nothing.
+func (s *spec) write(next stored) bool {
+	if s.accepts--; s.accepts < 0 {
+		return false
+	}
+	if !s.prepared() {
+		s.retrier = nobody
+	}
+	extends := s.state == ongoing && next.state == ongoing
+	next.updateMs = s.wallMs
+	if s.stored, s.history = next, append(s.history, next); !extends {
+		s.enter()
+	}
+	return true
+}
+
+// writeFor is write for a client's request, which fails with it.
+func (s *spec) writeFor(r request, next stored) bool {
+	if !s.write(next) {
+		s.refuse(r, kerr.CoordinatorNotAvailable)
+		return false
+	}
+	return true
+}
+
+// writeOrRetry is write for the coordinator's own decisions.
+func (s *spec) writeOrRetry(next stored) bool {
+	if !s.write(next) {
+		s.deadlineMs = s.monoMs + retryMs
+		return false
+	}
+	return true
+}
+
+// enter sends the markers of a state, or starts its timer.
+func (s *spec) enter() {
+	switch s.deadlineMs = never; {
+	case !s.exists:
+	case s.prepared():
+		m := txn.Markers{ID: s.id, Producer: s.producer, Commit: s.state == prepareCommit, Partitions: listed(s.partitions)}
+		if s.ended != nobody {
+			m.Version = 2
+		}
+		s.want.markers = append(s.want.markers, m)
+	case s.state == ongoing:
+		s.deadlineMs = s.monoMs + max(0, int64(s.timeoutMs)-max(0, s.wallMs-s.startMs))
+	default:
+		s.deadlineMs = s.monoMs + max(0, s.cfg.IDExpirationMs-max(0, s.wallMs-s.updateMs))
+	}
+}
+
+// load starts from the first n records.
+func (s *spec) load(n int) {
+	s.history, s.stored, s.retrier, s.waiting = s.history[:n], stored{}, nobody, nil
+	if n > 0 {
+		s.stored = s.history[n-1]
+	}
+	if s.enter(); s.exists {
+		s.t.Reach("loaded-" + s.state.String())
+	}
+}
+
+func (s *spec) handle(r request) {
+	if s.prepared() {
+		r.untilMs = s.monoMs + s.cfg.PrepareWaitMs
+		s.waiting = append(s.waiting, r)
+		return
+	}
+	switch c := r.command.(type) {
+	case txn.Init:
+		s.initProducer(r, c)
+	case txn.Add:
+		s.addPartitions(r, c)
+	case txn.End:
+		s.endTxn(r, c)
+	}
+}
+
+// owns refuses a request unless it has the current producer id and epoch.
+func (s *spec) owns(r request, p txn.Producer) bool {
+	switch {
+	case !s.exists || p.ID != s.producer.ID:
+		s.refuse(r, kerr.InvalidProducerIDMapping)
+	case p != s.producer || p.Epoch == fencingEpoch:
+		s.refuse(r, kerr.ProducerFenced)
+	default:
+		return true
+	}
+	return false
+}
+
+// usable returns p, or a new producer id if p's epochs are used up. Without an unused id it asks for one.
+func (s *spec) usable(r request, p txn.Producer, unused int64) (txn.Producer, bool) {
+	switch {
+	case s.exists && p.Epoch < fencingEpoch:
+		return p, true
+	case unused == txn.NoProducerID:
+		s.reply(r, txn.Result{NeedsID: true})
+		return nobody, false
+	case s.exists:
+		s.t.Reach("exhausted-in-" + s.state.String())
+	}
+	return txn.Producer{ID: unused}, true
+}
+
+func bumped(p txn.Producer) txn.Producer {
+	if p.Epoch < fencingEpoch {
+		p.Epoch++
+	}
+	return p
+}
+
+func (s *spec) initProducer(r request, c txn.Init) {
+	p := bumped(s.producer)
+	switch {
+	case !s.exists, c.Expected == nobody:
+	case c.Expected == s.retrier, c.Expected == s.ended:
+		s.t.Reach("init-retried")
+		p = s.producer
+	case c.Expected != s.producer:
+		s.refuse(r, kerr.ProducerFenced)
+		return
+	}
+	if s.state == ongoing {
+		if s.writeFor(r, s.fenced()) {
+			s.retrier = c.Expected
+			s.handle(r)
+		}
+		return
+	}
+	p, ok := s.usable(r, p, c.UnusedID)
+	if ok && s.writeFor(r, stored{exists: true, state: empty, producer: p, timeoutMs: c.TimeoutMs, startMs: -1, ended: nobody}) {
+		s.retrier = c.Expected
+		s.reply(r, txn.Result{Producer: p})
+	}
+}
+
+// fenced is the abort of an open transaction by the coordinator. It bumps the epoch in both versions.
+func (s *spec) fenced() stored {
+	next := s.stored
+	next.state, next.producer, next.next = prepareAbort, bumped(s.producer), bumped(s.producer)
+	if s.cfg.Version >= 2 {
+		next.ended = s.producer
+	}
+	return next
+}
+
+func (s *spec) addPartitions(r request, c txn.Add) {
+	if !s.owns(r, c.Producer) {
+		return
+	}
+	missing := map[txn.Partition]bool{}
+	for _, p := range c.Partitions {
+		if !s.partitions[p] {
+			missing[p] = true
+		}
+	}
+	if c.VerifyOnly || s.state == ongoing && len(missing) == 0 {
+		s.reply(r, txn.Result{Missing: missing})
+		return
+	}
+	next := s.stored
+	if s.state != ongoing {
+		next.state, next.startMs, next.ended = ongoing, s.wallMs, nobody
+	}
+	maps.Copy(missing, s.partitions)
+	if next.partitions = missing; s.writeFor(r, next) {
+		s.reply(r, txn.Result{})
+	}
+}
+
+func (s *spec) endTxn(r request, c txn.End) {
+	switch {
+	case c.V2 && s.completed() && c.Producer == s.ended:
+		s.endAgain(r, c)
+	case !s.owns(r, c.Producer):
+	case s.state == ongoing, c.V2 && !c.Commit:
+		s.decide(r, c)
+	case !c.V2 && s.completed():
+		s.endAgain(r, c)
+	default:
+		s.refuse(r, kerr.InvalidTxnState)
+	}
+}
+
+// endAgain answers an EndTxn for the transaction that completed last. It succeeds only with that outcome.
+func (s *spec) endAgain(r request, c txn.End) {
+	if c.Commit != (s.state == completeCommit) {
+		if c.V2 && c.Commit {
+			s.refuse(r, kerr.ProducerFenced)
+		} else {
+			s.refuse(r, kerr.InvalidTxnState)
+		}
+		return
+	}
+	s.t.Reach("end-retried")
+	next := s.stored
+	p, ok := s.usable(r, s.producer, c.UnusedID)
+	if next.producer = p; ok && (p == s.producer || s.writeFor(r, next)) {
+		s.reply(r, txn.Result{Producer: p})
+	}
+}
+
+func (s *spec) decide(r request, c txn.End) {
+	next := s.stored
+	if next.state = prepareAbort; c.Commit {
+		next.state = prepareCommit
+	}
+	if s.state != ongoing {
+		next.startMs = s.wallMs
+	}
+	if c.V2 {
+		next.ended, next.producer = s.producer, bumped(s.producer)
+	}
+	p, ok := s.usable(r, next.producer, c.UnusedID)
+	if next.next = p; ok && s.writeFor(r, next) {
+		s.reply(r, txn.Result{Producer: p})
+	}
+}
+
+// complete follows the last marker. The waiting requests then continue in order.
+func (s *spec) complete() {
+	next := s.stored
+	if next.state = completeAbort; s.state == prepareCommit {
+		next.state = completeCommit
+	}
+	if next.producer, next.partitions = s.next, nil; !s.writeOrRetry(next) {
+		return
+	}
+	waiting := s.waiting
+	s.waiting = nil
+	for _, r := range waiting {
+		s.handle(r)
+	}
+}
+
+// dueMs is when tick has something to do.
+func (s *spec) dueMs() int64 {
+	if len(s.waiting) > 0 {
+		return min(s.deadlineMs, s.waiting[0].untilMs)
+	}
+	return s.deadlineMs
+}
+
+func (s *spec) tick() {
+	for ; len(s.waiting) > 0 && s.waiting[0].untilMs <= s.monoMs; s.waiting = s.waiting[1:] {
+		s.refuse(s.waiting[0], kerr.ConcurrentTransactions)
+	}
+	switch {
+	case s.monoMs < s.deadlineMs:
+	case s.prepared():
+		s.t.Reach("completion-retried")
+		s.complete()
+	case s.state == ongoing:
+		s.t.Reach("timed-out")
+		s.writeOrRetry(s.fenced())
+	default:
+		s.t.Reach("id-expired")
+		s.writeOrRetry(stored{})
+	}
+}

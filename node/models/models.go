@@ -1,0 +1,34 @@
+// Package models lists the models of the cores below node, for the simulator. The broker does not import it.
+package models
+
+import (
+	"seedlog/node/models/internal/controllermodel"
+	"seedlog/node/models/internal/deliverymodel"
+	"seedlog/node/models/internal/groupmodel"
+	"seedlog/node/models/internal/partitionmodel"
+	"seedlog/node/models/internal/raftmodel"
+	"seedlog/node/models/internal/sharestatemodel"
+	"seedlog/node/models/internal/tieringmodel"
+	"seedlog/node/models/internal/txnmodel"
+	"seedlog/sim/model"
+)
+
+// All returns the models.
+func All() []model.Model {
+	return []model.Model{
+		raftmodel.Model,
+		partitionmodel.Model,
+		partitionmodel.Move,
+		controllermodel.Model,
+		txnmodel.Model,
+		groupmodel.Classic,
+		groupmodel.Consumer,
+		groupmodel.Streams,
+		groupmodel.Share,
+		groupmodel.Loss,
+		groupmodel.Offsets,
+		deliverymodel.Model,
+		sharestatemodel.Model,
+		tieringmodel.Model,
+	}
+}

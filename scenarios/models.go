@@ -1,0 +1,28 @@
+package scenarios
+
+import (
+	"slices"
+	"strings"
+
+	"seedlog/checker"
+	nodemodels "seedlog/node/models"
+	storagemodels "seedlog/storage/models"
+)
+
+const modelPrefix = "model-"
+
+// IsModel reports whether a scenario runs the model of one core. It has steps instead of nodes and
+// faults, so only the seed changes it.
+func IsModel(name string) bool { return strings.HasPrefix(name, modelPrefix) }
+
+func modelScenarios() (list []Scenario) {
+	for _, m := range slices.Concat(nodemodels.All(), storagemodels.All()) {
+		list = append(list, Scenario{Name: modelPrefix + m.Name, Doc: m.Doc, Run: func(r *Run) {
+			r.Description = "see the steps"
+			if result := m.Execute(r.Options.Seed, r.World.Trace, r.Options.Transcript); result.Failure != "" {
+				r.Failf(checker.MatchesModel, m.Name, "%s\n%s", result.Failure, result.Stack)
+			}
+		}})
+	}
+	return list
+}

@@ -1,0 +1,75 @@
+package model
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// note adds a choice to the current step.
+func (t *T) note(label string, value any) { t.steps = fmt.Appendf(t.steps, ", %s=%v", label, value) }
+
+// Range draws a number from lo to hi, inclusive. In a wide range it favours the bounds.
+func Range[N ~int | ~int8 | ~int16 | ~int32 | ~int64](t *T, label string, lo, hi N) N {
+	n := lo + N(t.Rand.Int64N(int64(hi-lo)+1))
+	if hi-lo > 16 && t.Rand.IntN(8) == 0 {
+		n = [...]N{lo, lo + 1, hi - 1, hi}[t.Rand.IntN(4)]
+	}
+	t.note(label, n)
+	return n
+}
+
+// OneIn draws true once in n times.
+func (t *T) OneIn(n int, label string) bool {
+	hit := t.Rand.IntN(n) == 0
+	if hit {
+		t.note(label, true)
+	}
+	return hit
+}
+
+// Pick draws an element. The step shows a string or number itself, and otherwise the index.
+func Pick[V any](t *T, label string, from []V) V {
+	i := t.Rand.IntN(len(from))
+	switch v := any(from[i]).(type) {
+	case string, int, int8, int16, int32, int64:
+		t.note(label, v)
+	default:
+		t.note(label, fmt.Sprint("#", i))
+	}
+	return from[i]
+}
+
+// Subset draws lo to hi distinct numbers of a list, in random order.
+func Subset(t *T, label string, lo, hi int, from ...int32) []int32 {
+	list := slices.Clone(from)
+	t.Rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	list = slices.Clip(list[:lo+t.Rand.IntN(hi-lo+1)])
+	t.note(label, list)
+	return list
+}
+
+// Action is one kind of step.
+type Action struct {
+	// Weight is its usual frequency, relative to the other actions.
+	Weight int
+	Do     func()
+}
+
+// Repeat takes n steps, and calls check after each unless it is nil. Each call makes some actions
+// much rarer or more frequent than usual, because some states are reached only that way.
+func (t *T) Repeat(n int, actions map[string]Action, check func()) {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(actions)) {
+		for range actions[name].Weight * [...]int{1, 4, 4, 12}[t.Rand.IntN(4)] {
+			names = append(names, name)
+		}
+	}
+	for range n {
+		name := names[t.Rand.IntN(len(names))]
+		t.Logf("%s", name)
+		if actions[name].Do(); check != nil {
+			check()
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package logmodel
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/record"
+)
+
+// verifyFiles reads the disk behind the log's back. The segments hold exactly the batches, what was synced is
+// durable, and no file describes offsets above the log end.
+func (m *spec) verifyFiles() {
+	rest := m.live()
+	for _, in := range m.mc.d.List(logFolder) {
+		if offset, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
+			ensure(offset <= m.end, "I17: %s is above the log end %d", in.Name, m.end)
+		}
+		if base, ok := layout.OffsetName(in.Name, layout.LogSuffix); ok {
+			ensure(base <= m.end, "%s is above the log end %d", in.Name, m.end)
+			rest = m.verifySegment(base, rest)
+		}
+	}
+	ensure(len(rest) == 0, "%d batches are in no segment", len(rest))
+	for _, name := range []string{checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.LogStartOffsetFile} {
+		if b, ok := m.mc.d.ReadDurable(logDir + "/" + name); ok {
+			for _, o := range must(checkpoint.ParseOffsets(b)) {
+				ensure(o.Offset <= m.end, "I15: %s has %d, above the log end %d", name, o.Offset, m.end)
+			}
+		}
+	}
+}
+
+// verifySegment compares a segment with the first of the batches, and returns the others.
+func (m *spec) verifySegment(base int64, rest []batch) []batch {
+	path := layout.SegmentName(logFolder, base, layout.LogSuffix)
+	content, _ := m.mc.d.ReadFile(path)
+	durable, _ := m.mc.d.ReadDurable(path)
+	ensure(len(content) <= int(m.cfg.SegmentBytes), "S2: segment %d has %d bytes", base, len(content))
+	pos, newestMs := 0, int64(-1)
+	positions, times := map[int64]int{}, map[int64]int64{} // by the last offset of a batch
+	for it := record.NewBatches(content); it.Next(); {
+		h := it.Header()
+		newestMs = max(newestMs, h.MaxTimestamp)
+		positions[h.LastOffset()], times[h.LastOffset()] = pos, newestMs
+		if pos += len(it.Bytes()); h.NextOffset() <= m.start {
+			continue
+		}
+		ensure(len(rest) > 0 && bytes.Equal(it.Bytes(), rest[0].bytes) && h.BaseOffset >= base, "segment %d has an unexpected batch at %d", base, h.BaseOffset)
+		ensure(h.BaseOffset >= m.synced || bytes.HasPrefix(durable, content[:pos]), "I15: the batch at %d was synced and is not durable", h.BaseOffset)
+		rest = rest[1:]
+	}
+	expect("bytes after the last batch", len(content)-pos, 0)
+
+	// Zeros are the unused room of an index.
+	offsetIndex, _ := m.mc.d.ReadFile(layout.SegmentName(logFolder, base, layout.OffsetsSuffix))
+	for b := offsetIndex; len(b) >= 8 && binary.BigEndian.Uint64(b) != 0; b = b[8:] {
+		expect("I13: indexed position", int(binary.BigEndian.Uint32(b[4:])), positions[base+int64(binary.BigEndian.Uint32(b))])
+	}
+	timeIndex, _ := m.mc.d.ReadFile(layout.SegmentName(logFolder, base, layout.TimesSuffix))
+	for b := timeIndex; len(b) >= 12 && binary.BigEndian.Uint64(b) != 0; b = b[12:] {
+		expect("I13: indexed timestamp", int64(binary.BigEndian.Uint64(b)), times[base+int64(binary.BigEndian.Uint32(b[8:]))])
+	}
+	return rest
+}

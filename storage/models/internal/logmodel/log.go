@@ -1,0 +1,139 @@
+package logmodel
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+
+	"seedlog/clock/task"
+	"seedlog/sim/model"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+// Log is the model of a log that is appended to, truncated and restarted.
+var Log = model.Model{
+	Name: "log", Doc: "after each call a log serves and stores a list of batches (I11 to I17)", Run: runLog, Cases: 3,
+}
+
+// batch is a batch as the model keeps it.
+type batch struct {
+	record.Header
+	bytes []byte
+}
+
+// spec is the log as a slice.
+type spec struct {
+	batches []batch
+	start   int64
+	end     int64
+	hw      int64
+	epoch   int32
+	ts      int64
+	seq     map[int64]int32
+	r       *rand.Rand
+	cfg     storage.Config
+	synced  int64 // what the calls so far have promised to be durable
+	mc      *machine
+}
+
+func (m *spec) String() string {
+	return fmt.Sprintf("model [%d, %d) hw %d epoch %d, %d batches", m.start, m.end, m.hw, m.epoch, len(m.batches))
+}
+
+// bound is a batch's first offset, or the end.
+func (m *spec) bound() int64 {
+	i := m.r.IntN(len(m.batches) + 1)
+	if i == len(m.batches) {
+		return m.end
+	}
+	return max(m.batches[i].BaseOffset, m.start)
+}
+
+func (m *spec) add(b []byte) {
+	for it := record.NewBatches(b); it.Next(); {
+		m.batches = append(m.batches, batch{Header: *it.Header(), bytes: bytes.Clone(it.Bytes())})
+		m.end = it.Header().NextOffset()
+	}
+}
+
+func (m *spec) cut(end int64) {
+	for n := len(m.batches); n > 0 && m.batches[n-1].NextOffset() > end; n = len(m.batches) {
+		m.batches = m.batches[:n-1]
+	}
+	m.end = end
+	m.hw, m.synced = min(m.hw, end), min(m.synced, end)
+	m.forgetProducers()
+}
+
+// forgetProducers makes the model's sequences those of the batches that are left.
+func (m *spec) forgetProducers() {
+	m.seq = map[int64]int32{}
+	for _, b := range m.batches {
+		if b.HasProducerID() && !b.IsControl() {
+			m.seq[b.ProducerID] = b.LastSequence() + 1
+		}
+	}
+}
+
+func (m *spec) drop(start int64) {
+	m.start = max(m.start, start)
+	m.hw = max(m.hw, m.start)
+}
+
+// live are the batches that reach above the log start.
+func (m *spec) live() []batch {
+	i := 0
+	for i < len(m.batches) && m.batches[i].NextOffset() <= m.start {
+		i++
+	}
+	return m.batches[i:]
+}
+
+// numbers compares the offsets.
+func (m *spec) numbers(l *storage.Log, after string) {
+	o := l.Offsets()
+	if o.LogStart != m.start || o.LogEnd != m.end || o.HighWatermark != m.hw {
+		failf("after %s: %+v, %v", after, o, m)
+	}
+	if !(o.LogStart <= o.LastStable && o.LastStable <= o.HighWatermark && o.HighWatermark <= o.LogEnd && o.SyncedEnd <= o.LogEnd) {
+		failf("after %s: offsets out of order: %+v", after, o)
+	}
+}
+
+// load opens the log as a broker opens a partition's.
+func (m *spec) load(t *task.T, env storage.Env) *storage.Log {
+	d := openDir(t, env, logDir)
+	if m.mc.boots == 1 {
+		return must(d.Create(t, "a", [16]byte{1}, 0, m.cfg))
+	}
+	l := must(d.Load(t, func(string, [16]byte) storage.Config { return m.cfg }, nil))[0]
+	check(l.Err())
+	return l
+}
+
+func runLog(t *model.T) {
+	r := t.Rand
+	m := &spec{mc: newMachine(t), r: r, ts: 1_700_000_000_000, seq: map[int64]int32{}, cfg: storage.Config{
+		SegmentBytes: 1200 + r.Int32N(4000), IndexIntervalBytes: 1 + r.Int32N(600), SegmentIndexBytes: 64 + r.Int32N(400),
+		FlushMessages: model.Pick(t, "flush.messages", []int64{0, 0, 1, 5}), ProducerExpirationMs: 1 << 50, Compact: t.OneIn(2, "gaps"),
+	}}
+	defer m.mc.s.Close()
+	powerLost := false
+	for range 5 {
+		m.mc.boot(func(tk *task.T, env storage.Env) {
+			p := process{m, tk, m.load(tk, env)}
+			if powerLost {
+				p.adoptRecovery()
+			}
+			m.synced = m.end // recovery syncs what it keeps
+			m.verify(tk, p.l)
+			t.Repeat(r.IntN(40), p.actions(), p.checkStep)
+			m.verify(tk, p.l)
+			powerLost = p.stop()
+		})
+		if powerLost {
+			m.mc.d.PowerLoss()
+		}
+	}
+}

@@ -1,0 +1,233 @@
+package logmodel
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"seedlog/clock/task"
+	"seedlog/sim/model"
+	"seedlog/storage"
+	"seedlog/storage/checkpoint"
+	"seedlog/storage/index"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// LostFiles is the model of a log that loses derived files.
+var LostFiles = model.Model{
+	Name: "lost-files", Doc: "losing indexes, snapshots and checkpoints changes nothing that a log serves", Run: runLostFiles, Cases: 2,
+}
+
+func runLostFiles(t *model.T) {
+	k := keyedModel{m: newMachine(t), cfg: storage.Config{
+		Compact: true, SegmentBytes: model.Range[int32](t, "segment.bytes", 300, 1200), IndexIntervalBytes: 100, SegmentIndexBytes: 1200,
+	}}
+	defer k.m.s.Close()
+	for range model.Range(t, "rounds", 1, 4) {
+		t.Logf("round")
+		k.playLoss(lossRound{
+			Writes: drawWrites(t.Rand, 0, 12), Compact: t.OneIn(2, "compact"), Delete: t.OneIn(2, "delete"), Clean: t.OneIn(2, "clean stop"),
+			Copied: t.OneIn(5, "copied"), Kafka: t.OneIn(2, "compacted by Kafka"), RecoveryCrash: t.Rand.IntN(100),
+		})
+	}
+}
+
+func baseOffset(name string) int64 {
+	base, _ := layout.OffsetName(name, layout.LogSuffix)
+	return base
+}
+
+func isLog(path string) bool { return strings.HasSuffix(path, layout.LogSuffix) }
+
+// isDerived reports whether a file of a log directory holds nothing but what follows from the batches.
+func isDerived(name string) bool {
+	return !isLog(name) && name != checkpoint.PartitionMetadataFile && name != layout.LockFile && !strings.HasSuffix(name, layout.DeletedSuffix)
+}
+
+// segmentBytes returns the contents of the .log files by name.
+func (m *machine) segmentBytes() map[string]string {
+	out := map[string]string{}
+	for _, in := range m.d.List(logFolder) {
+		if b, _ := m.d.ReadFile(logFolder + "/" + in.Name); isLog(in.Name) {
+			out[in.Name] = string(b)
+		}
+	}
+	return out
+}
+
+// lose removes or truncates derived files. It draws the odds for each kind of file, so that a run may
+// lose all of one kind, some or none.
+func (m *machine) lose(r *rand.Rand) {
+	odds := map[string]int{}
+	for _, dir := range []string{logDir, logFolder} {
+		for _, in := range m.d.List(dir) {
+			if in.Dir || !isDerived(in.Name) {
+				continue
+			}
+			kind, path := strings.TrimLeft(in.Name, "0123456789"), dir+"/"+in.Name
+			if odds[kind] == 0 {
+				odds[kind] = []int{1, 2, 4, 1000}[r.IntN(4)]
+			}
+			if r.IntN(odds[kind]) > 0 {
+				continue
+			}
+			m.t.Logf("lose %s", in.Name)
+			unit := max(map[string]int{layout.OffsetsSuffix: 8, layout.TimesSuffix: 12, layout.TxnsSuffix: index.TxnEntrySize, layout.SummariesFile: segment.SummarySize}[kind]*r.IntN(2), 1)
+			if b, _ := m.d.ReadFile(path); r.IntN(2) == 0 || len(b) == 0 || kind == checkpoint.CleanShutdownFile {
+				m.d.RemoveFile(path)
+			} else {
+				m.d.WriteFile(path, b[:r.IntN(2)*r.IntN(len(b))/unit*unit])
+			}
+		}
+	}
+}
+
+// loseAll leaves a partition's folder as if its segments had been copied into a new directory.
+func (m *machine) loseAll() {
+	for _, dir := range []string{logDir, logFolder} {
+		for _, in := range m.d.List(dir) {
+			if isDerived(in.Name) {
+				m.d.RemoveFile(dir + "/" + in.Name)
+			}
+		}
+	}
+}
+
+// compactAsKafka removes from the sealed segments what Kafka's cleaner would not have kept of what ours
+// did: empty batches, and markers without data. Only the last batch below the offset must stay.
+func (m *machine) compactAsKafka(below int64) {
+	segments := m.segmentBytes()
+	names := slices.Sorted(maps.Keys(segments))
+	hasData := map[int64]bool{}
+	names = slices.DeleteFunc(names, func(name string) bool { return baseOffset(name) > below })
+	end := baseOffset(names[len(names)-1])
+	for _, name := range names[:len(names)-1] {
+		var kept []byte
+		for it := record.NewBatches([]byte(segments[name])); it.Next(); {
+			h := it.Header()
+			if h.NextOffset() == end || h.Count > 0 && (!h.IsControl() || hasData[h.ProducerID]) {
+				kept, hasData[h.ProducerID] = append(kept, it.Bytes()...), !h.IsControl()
+			}
+		}
+		m.d.WriteFile(logFolder+"/"+name, kept)
+		for _, suffix := range []string{layout.OffsetsSuffix, layout.TimesSuffix} {
+			m.d.RemoveFile(logFolder + "/" + strings.TrimSuffix(name, layout.LogSuffix) + suffix)
+		}
+	}
+	m.d.RemoveFile(logFolder + "/" + layout.SummariesFile)
+}
+
+// lossRound is one run of the process, and what happens to the files after it.
+type lossRound struct {
+	Writes               []keyedWrite
+	Compact, Delete      bool
+	Clean, Copied, Kafka bool
+	// RecoveryCrash is the file operation before which the first start after the loss is killed.
+	RecoveryCrash int
+}
+
+// served is what a log shows to clients and other replicas.
+type served struct {
+	start, stable int64
+	committed     []keyed
+	newestMs      int64
+}
+
+// visibleRecords reads batch by batch, and leaves out those that the read reports as aborted.
+func visibleRecords(t *task.T, l *storage.Log) (out []keyed) {
+	var f storage.Fetched
+	defer f.Release()
+	for at := l.LogStartOffset(); at < l.LastStableOffset(); {
+		check(l.Read(t, at, 1, storage.ToLastStable, true, &f))
+		b := fetchedBytes(t, &f)
+		h := must(record.ParseHeader(b))
+		aborted := slices.ContainsFunc(f.Aborted, func(a storage.AbortedTxn) bool {
+			return a.ProducerID == h.ProducerID && a.FirstOffset <= h.LastOffset()
+		})
+		for rs := record.NewRecords(b, nil, 0); !aborted && !h.IsControl() && rs.Next(); {
+			out = append(out, keyed{rs.Record().Offset, string(rs.Record().Key), string(rs.Record().Value)})
+		}
+		at = h.NextOffset()
+	}
+	return out
+}
+
+func observeLog(t *task.T, l *storage.Log) served {
+	l.SetHighWatermark(1 << 62)
+	s := served{start: l.LogStartOffset(), stable: l.LastStableOffset(), committed: visibleRecords(t, l), newestMs: must(l.MaxTimestamp(t)).Timestamp}
+	for it := record.NewBatches(readAll(t, l, storage.ToLogEnd)); it.Next(); {
+		expect("the cached epoch of a batch", l.EpochAt(it.Header().LastOffset()), it.Header().LeaderEpoch)
+	}
+	return s
+}
+
+func (k *keyedModel) openLog(t *task.T, env storage.Env) *storage.Log {
+	return must(openDir(t, env, logDir).Open(t, "a", [16]byte{1}, 0, k.cfg))
+}
+
+func (k *keyedModel) playLoss(r lossRound) {
+	var before served
+	k.m.boot(func(t *task.T, env storage.Env) {
+		l := k.openLog(t, env)
+		for i, w := range r.Writes {
+			if k.write(t, l, w); i == len(r.Writes)/2 {
+				check(errors.Join(l.Flush(t), l.Dir().CheckpointRecoveryPoints(t)))
+			}
+		}
+		if l.SetHighWatermark(k.end); r.Compact {
+			compactNow(t, l)
+		}
+		if segs := l.Segments(); r.Delete && len(segs) > 2 {
+			must(l.DeleteRecords(t, max(segs[1].BaseOffset, l.LogStartOffset())))
+		}
+		before = observeLog(t, l)
+		check(errors.Join(l.Dir().CheckpointCleanerOffsets(t), l.Dir().CheckpointHighWatermarks(t)))
+		if r.Clean {
+			check(l.Dir().CloseClean(t, 1))
+		}
+	})
+	if r.Kafka && r.Clean {
+		k.m.compactAsKafka(before.stable)
+	}
+	if k.m.lose(k.m.t.Rand); r.Copied {
+		k.m.loseAll()
+	}
+	segments := k.m.segmentBytes()
+	k.m.boot(func(t *task.T, env storage.Env) {
+		env.Disk = k.m.crashing(env.Disk, &r.RecoveryCrash)
+		k.openLog(t, env)
+	})
+	k.m.boot(func(t *task.T, env storage.Env) {
+		l := k.openLog(t, env)
+		expect("the segments are unchanged", maps.Equal(k.m.segmentBytes(), segments), true)
+		expect("log end", l.LogEndOffset(), k.end)
+		after := observeLog(t, l)
+		expect("log start", after.start, before.start)
+		expect("newest timestamp", after.newestMs, before.newestMs)
+		// A transaction whose batches are all deleted is forgotten with the snapshots.
+		if after.stable != before.stable && (before.stable > before.start || after.stable < before.stable) {
+			failf("the last stable offset went from %d to %d", before.stable, after.stable)
+		}
+		k.expectCommitted(after, before.committed)
+		compactNow(t, l)
+		compacted := observeLog(t, l)
+		k.expectCommitted(compacted, nil)
+		expect("the table after compaction", fmt.Sprint(table(compacted.committed)), fmt.Sprint(table(after.committed)))
+		for _, e := range l.Producers() {
+			k.sequences[e.ProducerID] = e.LastSeq() + 1
+		}
+	})
+}
+
+// expectCommitted checks that only committed records are served, and that they begin with the prefix.
+func (k *keyedModel) expectCommitted(s served, prefix []keyed) {
+	for _, r := range s.committed {
+		ensure(slices.Contains(k.committed, r), "%v is served and was not committed", r)
+	}
+	ensure(slices.Equal(s.committed[:min(len(prefix), len(s.committed))], prefix), "served %v, and before the loss %v", s.committed, prefix)
+}

@@ -1,0 +1,181 @@
+// Package logmodel has the models of a log. They run package storage on a simulated disk, with its own
+// postconditions on, and compare what it serves and stores with a list of batches.
+package logmodel
+
+import (
+	"fmt"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/sim/model"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/sim/trace"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+const logDir, logFolder = "/data/logs", "/data/logs/a-0"
+
+// machine is a simulated disk that outlives its processes.
+type machine struct {
+	t     *model.T
+	s     *sched.Scheduler
+	d     *simdisk.Disk
+	trace trace.Log
+	boots int
+	rt    *sched.Runtime // of the last process
+}
+
+// newMachine returns a machine whose scheduler the caller must close.
+func newMachine(t *model.T) *machine {
+	m := &machine{t: t}
+	m.s = sched.New(t.Rand.Uint64(), sched.DrawConfig(t.Rand), &m.trace)
+	m.d = simdisk.New(simdisk.Config{Rand: m.s.Stream, ID: 1})
+	m.d.MakeDir("/data")
+	return m
+}
+
+// boot runs main in a new process, and then kills that.
+func (m *machine) boot(main func(t *task.T, env storage.Env)) {
+	m.boots++
+	m.t.Logf("start process %d, trace %016x", m.boots, m.trace.Hash())
+	rt := m.s.NewRuntime(fmt.Sprint("m", m.boots), sched.ClockParams{})
+	m.rt = rt
+	mount, g := m.d.Mount(rt), task.NewGroup(rt, "main")
+	g.Go("main", func(t *task.T) {
+		main(t, storage.Env{RT: rt, Disk: mount, Rand: m.s.Stream(fmt.Sprint("storage", m.boots))})
+		g.Stop()
+	})
+	m.s.Run(func() bool { return rt.Dead() || g.Len() == 0 }, clock.Never)
+	if f := m.s.Failure(); f != nil {
+		m.t.Fatalf("%s\n%s", f.Text, f.Stack)
+	}
+	mount.Kill()
+	rt.Kill()
+}
+
+// crashing returns a disk that counts *left down before each change, and kills the process at zero.
+func (m *machine) crashing(d disk.Disk, left *int) disk.Disk {
+	return hookedDisk{d, func(t *task.T) {
+		if *left--; *left == 0 {
+			m.t.Logf("crash")
+			for m.s.At(m.s.Now(), m.rt.Kill); ; {
+				t.ParkHard()
+			}
+		}
+	}}
+}
+
+// failf fails the case from within a task.
+func failf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
+
+func fetchedBytes(t *task.T, f *storage.Fetched) (all []byte) {
+	for _, r := range f.Ranges {
+		b := make([]byte, r.Len)
+		n, err := r.ReadAt(t, b, 0)
+		ensure(n == len(b), "a range of %d bytes gives %d: %v", len(b), n, err)
+		all = append(all, b...)
+	}
+	return all
+}
+
+func must[V any](v V, err error) V {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func expect(what string, got, want any) {
+	if got != want {
+		failf("%s: %v, want %v", what, got, want)
+	}
+}
+
+func ensure(ok bool, format string, args ...any) {
+	if !ok {
+		failf(format, args...)
+	}
+}
+
+// readAll reads the whole log, from its start, batch by batch.
+func readAll(t *task.T, l *storage.Log, bound storage.Bound) []byte {
+	var out []byte
+	at := l.LogStartOffset()
+	for {
+		b := must(l.ReadInto(t, at, 1<<20, bound, true, nil))
+		it := record.NewBatches(b)
+		before := at
+		for it.Next() {
+			at = it.Header().NextOffset()
+			out = append(out, it.Bytes()...)
+		}
+		if at == before {
+			return out
+		}
+	}
+}
+
+func openDir(t *task.T, env storage.Env, path string) *storage.Dir {
+	return must(storage.OpenDir(t, env, path, storage.DirConfig{RecoveryThreads: 2}))
+}
+
+// hookedDisk calls before ahead of each operation that changes the disk.
+type hookedDisk struct {
+	disk.Disk
+	before func(t *task.T)
+}
+
+type hookedFile struct {
+	disk.File
+	before func(t *task.T)
+}
+
+func (d hookedDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
+	if mode >= disk.Create {
+		d.before(t)
+	}
+	f, err := d.Disk.Open(t, path, mode)
+	if err != nil {
+		return nil, err
+	}
+	return hookedFile{f, d.before}, nil
+}
+
+func (d hookedDisk) Rename(t *task.T, from, to string) error {
+	d.before(t)
+	return d.Disk.Rename(t, from, to)
+}
+
+func (d hookedDisk) Remove(t *task.T, path string) error {
+	d.before(t)
+	return d.Disk.Remove(t, path)
+}
+
+func (d hookedDisk) SyncDir(t *task.T, path string) error {
+	d.before(t)
+	return d.Disk.SyncDir(t, path)
+}
+
+func (f hookedFile) WriteAt(t *task.T, p []byte, off int64) (int, error) {
+	f.before(t)
+	return f.File.WriteAt(t, p, off)
+}
+
+func (f hookedFile) Truncate(t *task.T, size int64) error {
+	f.before(t)
+	return f.File.Truncate(t, size)
+}
+
+func (f hookedFile) Sync(t *task.T) error {
+	f.before(t)
+	return f.File.Sync(t)
+}

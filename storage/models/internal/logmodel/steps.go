@@ -1,0 +1,264 @@
+package logmodel
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/sim/model"
+	"seedlog/storage"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/record"
+)
+
+// process is the log between a start and a stop.
+type process struct {
+	*spec
+	t *task.T
+	l *storage.Log
+}
+
+func (p process) actions() map[string]model.Action {
+	d := p.l.Dir()
+	return map[string]model.Action{
+		"append":         {Weight: 30, Do: func() { p.append(p.r.Int64N(3) - 1) }},
+		"txn":            {Weight: 10, Do: func() { p.append(firstTxnProducer + p.r.Int64N(2)) }},
+		"marker":         {Weight: 8, Do: p.marker},
+		"follow":         {Weight: 8, Do: func() { p.follow(p.t, p.l) }},
+		"retry":          {Weight: 4, Do: p.retry},
+		"invalid":        {Weight: 3, Do: p.appendInvalid},
+		"empty-epoch":    {Weight: 2, Do: p.emptyEpoch},
+		"roll":           {Weight: 3, Do: p.roll},
+		"high-watermark": {Weight: 12, Do: func() { p.hw = max(p.hw, p.bound()); p.l.SetHighWatermark(p.hw) }},
+		"sync":           {Weight: 5, Do: func() { p.sync(p.bound()) }},
+		"truncate":       {Weight: 4, Do: p.truncate},
+		"restart-at":     {Weight: 1, Do: p.restartAt},
+		"delete":         {Weight: 4, Do: p.deleteRecords},
+		"housekeep":      {Weight: 4, Do: func() { d.Housekeep(p.t) }},
+		"checkpoint": {Weight: 3, Do: func() {
+			check(errors.Join(d.CheckpointRecoveryPoints(p.t), d.CheckpointLogStarts(p.t), d.CheckpointHighWatermarks(p.t)))
+		}},
+	}
+}
+
+func (p process) checkStep() {
+	p.mc.t.Logf("  %v", p.spec)
+	p.numbers(p.l, "the step")
+	p.verifyFiles()
+	if p.r.IntN(4) == 0 {
+		p.verify(p.t, p.l)
+	}
+}
+
+// stop prepares the end of the process, and reports whether the power goes with it.
+func (p process) stop() (powerLoss bool) {
+	p.mc.t.Logf("stop")
+	powerLoss = p.mc.t.OneIn(2, "power loss")
+	if p.synced = max(p.synced, p.l.SyncedEnd()); !powerLoss {
+		check(p.l.Dir().CheckpointHighWatermarks(p.t))
+	}
+	if p.mc.t.OneIn(3, "clean") {
+		check(p.l.Dir().CloseClean(p.t, 5))
+		p.synced = p.end
+	}
+	return powerLoss
+}
+
+// adoptRecovery checks what a power loss has left, and continues from there.
+func (p process) adoptRecovery() {
+	o := p.l.Offsets()
+	ensure(p.synced <= o.LogEnd && o.LogEnd <= p.end && o.HighWatermark <= p.hw, "recovered %+v; %d was synced of %v", o, p.synced, p.spec)
+	p.cut(o.LogEnd)
+	p.hw = o.HighWatermark
+	p.forgetIfEmpty()
+}
+
+// forgetIfEmpty drops the deleted batches, and their producers, if the log has started again without them.
+func (p process) forgetIfEmpty() {
+	if len(p.live()) == 0 && p.l.Size() == 0 && p.l.ProducerCount() == 0 {
+		p.batches = nil
+		p.forgetProducers()
+	}
+}
+
+const firstTxnProducer = 10
+
+// append writes a few batches of a producer, or of none for -1, that share one sync.
+func (p process) append(id int64) {
+	if p.r.IntN(8) == 0 {
+		p.epoch++
+	}
+	for range 1 + p.r.IntN(4)/3*2 {
+		b := p.newBatch(func(o *record.Options) {
+			if id >= 0 {
+				o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = id, 0, p.seq[id], id >= firstTxnProducer
+			}
+		})
+		count := must(record.ParseHeader(b)).Count
+		info := must(p.l.Stage(p.t, p.epoch, bytes.Clone(b)))
+		ensure(info.BaseOffset == p.end && info.LastOffset == p.end+int64(count)-1 && !info.Duplicate, "append: %+v, %v", info, p.spec)
+		expect("the response must wait for a sync", info.MustSync, p.cfg.FlushMessages == 1)
+		record.Stamp(b, p.end, p.epoch)
+		p.add(b)
+		p.seq[id] += count
+	}
+	if n := p.cfg.FlushMessages; n == 1 {
+		p.sync(p.end)
+	} else if n > 1 {
+		p.synced = max(p.synced, p.end-n+1)
+	}
+}
+
+func (p process) marker() {
+	kind := []record.ControlType{record.Commit, record.Abort}[p.r.IntN(2)]
+	b := record.AppendEndTxnBatch(nil, firstTxnProducer+p.r.Int64N(2), 0, record.EndTxnMarker{Type: kind, CoordinatorEpoch: 1}, p.ts)
+	must(p.l.Append(p.t, p.epoch, bytes.Clone(b), storage.Coordinator))
+	record.Stamp(b, p.end, p.epoch)
+	p.add(b)
+}
+
+// retry sends one of the last five batches with a producer again.
+func (p process) retry() {
+	list := slices.DeleteFunc(slices.Clone(p.batches), func(b batch) bool { return !b.HasProducerID() || b.IsControl() })
+	if len(list) == 0 {
+		return
+	}
+	b := model.Pick(p.mc.t, "batch", list[max(0, len(list)-5):])
+	info, err := p.l.Append(p.t, p.epoch, bytes.Clone(b.bytes), storage.Client)
+	ok := err == nil && info.Duplicate && info.BaseOffset == b.BaseOffset && info.LastOffset == b.LastOffset()
+	ensure(ok, "I17: retry of [%d, %d]: %+v, %v", b.BaseOffset, b.LastOffset(), info, err)
+}
+
+// appendInvalid offers a batch that the log must not take.
+func (p process) appendInvalid() {
+	b := p.newBatch(nil)
+	record.Stamp(b, p.end, p.epoch)
+	var err error
+	switch model.Pick(p.mc.t, "flaw", []string{"fenced", "later epoch", "overlap", "checksum"}) {
+	case "fenced":
+		p.epoch++
+		p.l.Fence(p.t, p.epoch)
+		_, err = p.l.Append(p.t, p.epoch-1, b, storage.Client)
+	case "later epoch": // KAFKA-18723
+		must(p.l.AppendFetched(p.t, p.epoch-1, b))
+		return
+	case "overlap":
+		record.Stamp(b, p.end-1, p.epoch)
+		_, err = p.l.AppendFollower(p.t, b)
+	case "checksum":
+		b[len(b)-1]++
+		_, err = p.l.AppendFollower(p.t, b)
+	}
+	ensure(err != nil, "an invalid batch is accepted")
+}
+
+// emptyEpoch begins a leader epoch. It gets its first batch, or a truncation removes it.
+func (p process) emptyEpoch() {
+	expect("start of the epoch", must(p.l.BeginEpoch(p.t, p.epoch+1)), p.end)
+	if p.mc.t.OneIn(2, "replaced") {
+		check(p.l.TruncateTo(p.t, p.end))
+	} else {
+		p.epoch++
+		p.append(-1)
+	}
+}
+
+func (p process) roll() {
+	check(p.l.Roll(p.t))
+	_, ok := p.mc.d.Size(layout.SegmentName(logFolder, p.end, layout.LogSuffix))
+	ensure(ok, "no segment begins at %d after a roll", p.end)
+}
+
+func (p process) sync(offset int64) {
+	check(p.l.SyncTo(p.t, offset))
+	p.synced = max(p.synced, offset)
+}
+
+// truncate may name an offset within a batch, which then goes as a whole.
+func (p process) truncate() {
+	at := p.bound() + p.r.Int64N(2)
+	p.mc.t.Logf("  to %d", at)
+	if check(p.l.TruncateTo(p.t, at)); at >= p.end {
+		return
+	}
+	p.cut(at)
+	end := p.start
+	if live := p.live(); len(live) > 0 {
+		end = live[len(live)-1].NextOffset()
+	}
+	p.cut(end)
+	p.forgetIfEmpty()
+}
+
+func (p process) restartAt() {
+	at := model.Range(p.mc.t, "offset", max(p.start-3, 0), p.end+5)
+	check(p.l.TruncateFullyAt(p.t, at))
+	p.batches = nil
+	p.cut(at)
+	p.start, p.hw = at, at
+}
+
+func (p process) deleteRecords() {
+	at := model.Range(p.mc.t, "before", max(p.start-1, 0), p.hw+1)
+	got, err := p.l.DeleteRecords(p.t, at)
+	if at > p.hw {
+		ensure(errors.Is(err, storage.ErrOffsetOutOfRange), "a deletion above the high watermark returns %v", err)
+		return
+	}
+	p.drop(at)
+	expect("log start after the deletion", must(got, err), p.start)
+}
+
+// follow appends what a leader sent: several batches, with gaps and a torn one at the end.
+func (m *spec) follow(t *task.T, l *storage.Log) {
+	var all []byte
+	at := m.end
+	for range 1 + m.r.IntN(4) {
+		if m.cfg.Compact && m.r.IntN(3) == 0 {
+			at += int64(m.r.IntN(3))
+		}
+		if m.r.IntN(5) == 0 {
+			m.epoch++
+		}
+		b := m.newBatch(nil)
+		record.Stamp(b, at, m.epoch)
+		h, _ := record.ParseHeader(b)
+		at = h.NextOffset()
+		all = append(all, b...)
+	}
+	m.add(all)
+	torn := m.newBatch(nil)
+	record.Stamp(torn, at, m.epoch)
+	info := must(l.AppendFollower(t, append(bytes.Clone(all), torn[:m.r.IntN(len(torn))]...)))
+	if info.LastOffset != m.end-1 {
+		failf("followed to %d, %v", info.LastOffset, m)
+	}
+}
+
+func (m *spec) newBatch(edit func(o *record.Options)) []byte {
+	m.ts += 500 * (m.r.Int64N(5) - 1) // coarse, so that batches share timestamps
+	codec := record.Codec(0)
+	if m.r.IntN(8) == 0 {
+		codec = record.Codec(m.r.IntN(5))
+	}
+	return batchOf(1+m.r.IntN(5), m.r.IntN(150), m.ts, func(o *record.Options) {
+		o.Codec = codec
+		if edit != nil {
+			edit(o)
+		}
+	})
+}
+
+// batchOf builds a batch of n records of size bytes of value.
+func batchOf(n, size int, ts int64, edit func(o *record.Options)) []byte {
+	o := record.NewOptions(0)
+	if edit != nil {
+		edit(&o)
+	}
+	records := make([]record.Record, n)
+	for i := range records {
+		records[i] = record.Record{Offset: o.BaseOffset + int64(i), Timestamp: ts + int64(i)*7%10, Value: make([]byte, size)}
+	}
+	return must(record.AppendBatch(nil, o, nil, records...))
+}

@@ -1,0 +1,180 @@
+package logmodel
+
+import (
+	"bytes"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage"
+	"seedlog/storage/index"
+	"seedlog/storage/record"
+)
+
+// verify compares everything that can be read.
+func (m *spec) verify(t *task.T, l *storage.Log) {
+	m.numbers(l, "verify")
+	var want []byte
+	for _, b := range m.live() {
+		want = append(want, b.bytes...)
+	}
+	if got := readAll(t, l, storage.ToLogEnd); !bytes.Equal(got, want) {
+		failf("log has %d bytes, %v has %d", len(got), m, len(want))
+	}
+	m.verifyRead(t, l)
+	m.verifyTime(t, l)
+	m.verifyEpochs(l)
+	m.verifyProducers(l)
+}
+
+// verifyRead reads somewhere and compares, with the bound and the aborted transactions.
+func (m *spec) verifyRead(t *task.T, l *storage.Log) {
+	at := m.start + m.r.Int64N(m.end-m.start+1)
+	limit := int32(m.r.IntN(2000))
+	bound := []storage.Bound{storage.ToHighWatermark, storage.ToLastStable, storage.ToLogEnd}[m.r.IntN(3)]
+	lso, aborted := m.stable(m.batches)
+	if got := l.LastStableOffset(); got != lso {
+		// A transaction that began below the log start is forgotten at a restart.
+		if rest, _ := m.stable(m.live()); got != rest {
+			failf("last stable offset %d, want %d or %d, %v", got, lso, rest, m)
+		}
+		lso = got
+	}
+	upTo := map[storage.Bound]int64{storage.ToHighWatermark: m.hw, storage.ToLastStable: lso, storage.ToLogEnd: m.end}[bound]
+	var f storage.Fetched
+	check(l.Read(t, at, limit, bound, true, &f))
+	defer f.Release()
+	var got []byte
+	if f.Size > 0 {
+		got = fetchedBytes(t, &f)
+	}
+	i := slices.IndexFunc(m.batches, func(b batch) bool { return b.LastOffset() >= at })
+	if i < 0 || m.batches[i].NextOffset() > upTo || at >= upTo {
+		if len(got) > 0 {
+			failf("read at %d bound %d gave %d bytes, %v", at, upTo, len(got), m)
+		}
+		return
+	}
+	var want []byte
+	last := at
+	for _, b := range m.batches[i:] {
+		if b.NextOffset() > upTo || len(want) >= len(got) {
+			break
+		}
+		want = append(want, b.bytes...)
+		last = b.LastOffset()
+	}
+	if len(got) < len(m.batches[i].bytes) || len(got) > max(int(limit), len(m.batches[i].bytes)) || !bytes.HasPrefix(want, got) {
+		failf("read at %d of %d, bound %d: %d bytes, first batch has %d, %v", at, limit, upTo, len(got), len(m.batches[i].bytes), m)
+	}
+	if bound != storage.ToLastStable {
+		return
+	}
+	for _, a := range aborted {
+		has := slices.Contains(f.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
+		if needs := a.LastOffset >= at && a.FirstOffset <= last; needs && !has {
+			failf("read [%d, %d] misses aborted %+v of %+v: %+v", at, last, a, aborted, f.Aborted)
+		}
+	}
+	for _, a := range f.Aborted {
+		if !slices.ContainsFunc(aborted, func(x index.Txn) bool { return x.ProducerID == a.ProducerID && x.FirstOffset == a.FirstOffset }) {
+			failf("read at %d reports aborted %+v of %+v", at, a, aborted)
+		}
+	}
+}
+
+// stable is the last stable offset and the aborted transactions, from the batches. Where
+// the start of the log is gone, so are transactions that began there.
+func (m *spec) stable(batches []batch) (lso int64, aborted []index.Txn) {
+	lso = m.hw
+	first := map[int64]int64{}
+	for _, b := range batches {
+		switch {
+		case !b.IsTransactional():
+		case b.IsControl():
+			start, open := first[b.ProducerID]
+			if !open {
+				continue
+			}
+			delete(first, b.ProducerID)
+			if b.BaseOffset >= m.hw {
+				lso = min(lso, start)
+			}
+			if k := controlType(b.bytes); k == record.Abort {
+				aborted = append(aborted, index.Txn{ProducerID: b.ProducerID, FirstOffset: start, LastOffset: b.BaseOffset})
+			}
+		default:
+			if _, open := first[b.ProducerID]; !open {
+				first[b.ProducerID] = b.BaseOffset
+			}
+		}
+	}
+	for _, start := range first {
+		lso = min(lso, start)
+	}
+	return max(lso, m.start), aborted
+}
+
+func controlType(b []byte) record.ControlType {
+	it := record.NewRecords(b, nil, 0)
+	defer it.Close()
+	it.Next()
+	return must(record.ParseControlKey(it.Record().Key))
+}
+
+// verifyTime compares look-ups by time with a walk.
+func (m *spec) verifyTime(t *task.T, l *storage.Log) {
+	ts := m.ts - int64(m.r.IntN(20000)) + 2000
+	want, wantMax := storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}, storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
+	for _, b := range m.live() {
+		it := record.NewRecords(b.bytes, nil, 0)
+		for it.Next() {
+			r := it.Record()
+			if r.Offset < m.start {
+				continue
+			}
+			found := storage.TimeOffset{Timestamp: r.Timestamp, Offset: r.Offset, LeaderEpoch: b.LeaderEpoch}
+			if want.Offset < 0 && r.Timestamp >= ts {
+				want = found
+			}
+			if r.Timestamp > wantMax.Timestamp {
+				wantMax = found
+			}
+		}
+		it.Close()
+	}
+	if got := must(l.OffsetForTime(t, ts)); got != want {
+		failf("offset for time %d: %+v, want %+v, %v", ts, got, want, m)
+	}
+	if got := must(l.MaxTimestamp(t)); got != wantMax {
+		failf("max timestamp: %+v, want %+v, %v", got, wantMax, m)
+	}
+}
+
+// verifyEpochs asks for the epoch of each batch, and where the epoch before it ended (KIP-101).
+func (m *spec) verifyEpochs(l *storage.Log) {
+	live := m.live()
+	for i, b := range live {
+		expect("I12: epoch of a batch", l.EpochAt(b.LastOffset()), b.LeaderEpoch)
+		if i > 0 && live[i-1].LeaderEpoch < b.LeaderEpoch {
+			e, end := l.EndOffsetForEpoch(b.LeaderEpoch - 1)
+			ok := e >= live[i-1].LeaderEpoch && e < b.LeaderEpoch && live[i-1].NextOffset() <= end && end <= b.BaseOffset
+			ensure(ok, "I12: epoch %d ends at %d, and epoch %d begins at %d", e, end, b.LeaderEpoch, b.BaseOffset)
+		}
+	}
+	if len(live) > 0 {
+		expect("I12: latest epoch", l.LatestEpoch(), live[len(live)-1].LeaderEpoch)
+	}
+}
+
+// verifyProducers compares the next sequences.
+func (m *spec) verifyProducers(l *storage.Log) {
+	got := map[int64]int32{}
+	for _, e := range l.Producers() {
+		got[e.ProducerID] = e.LastSeq() + 1
+	}
+	for _, b := range m.batches {
+		if b.HasProducerID() && !b.IsControl() {
+			expect("I17: next sequence", got[b.ProducerID], m.seq[b.ProducerID])
+		}
+	}
+}

@@ -1,0 +1,157 @@
+// Package producermodel compares a partition's producer state with a search of its whole log.
+package producermodel
+
+import (
+	"errors"
+	"slices"
+
+	"seedlog/sim/model"
+	"seedlog/storage/producer"
+)
+
+// Model is the model of package producer.
+var Model = model.Model{
+	Name: "producer-state", Doc: "sequences, epochs and open transactions follow from the log (I17, I18)", Run: run, Cases: 12,
+}
+
+var (
+	pids      = []int64{1, 2, 3}
+	sequences = []int32{0, 0, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 1<<31 - 2, 1<<31 - 1}
+)
+
+// machine drives a producer state and its specification.
+type machine struct {
+	spec
+	t        *model.T
+	s        *producer.State
+	now, end int64
+}
+
+func run(t *model.T) {
+	m := &machine{t: t, s: producer.NewState(0)}
+	t.Repeat(100, map[string]model.Action{
+		"append":         {Weight: 12, Do: m.append},
+		"marker":         {Weight: 2, Do: m.marker},
+		"high-watermark": {Weight: 2, Do: m.raiseHighWatermark},
+		"snapshot":       {Weight: 1, Do: m.snapshot},
+		"restart":        {Weight: 1, Do: m.restart},
+	}, m.compare)
+}
+
+// restart continues from a snapshot. Everything is committed by then.
+func (m *machine) restart() {
+	s, err := producer.Restore(m.end, m.s.FullSnapshot(), m.now)
+	if err != nil {
+		m.t.Fatalf("%v", err)
+	}
+	m.s, m.hw = s, m.end
+}
+
+func (m *machine) append() {
+	a := producer.Append{
+		ProducerID: model.Pick(m.t, "pid", pids), Epoch: model.Range[int16](m.t, "epoch", 0, 2),
+		FirstSeq: model.Pick(m.t, "sequence", sequences), FirstOffset: m.end, Transactional: m.t.OneIn(2, "txn"),
+	}
+	n := model.Range[int32](m.t, "n", 1, 3)
+	if epoch, batches := m.epoch(a.ProducerID); model.Range(m.t, "good", 0, 2) > 0 && epoch >= 0 {
+		a.Epoch, a.FirstSeq = epoch, 0 // most of the time what comes next
+		if len(batches) > 0 {
+			a.FirstSeq = addSequence(batches[len(batches)-1].LastSeq, 1)
+		}
+	}
+	if _, batches := m.epoch(a.ProducerID); len(batches) > 0 && m.t.OneIn(4, "retry") {
+		old := model.Pick(m.t, "batch", batches[max(0, len(batches)-7):])
+		a.FirstSeq, n = old.FirstSeq, int32(old.LastOffset-old.FirstOffset+1)
+	}
+	a.LastSeq, a.LastOffset = addSequence(a.FirstSeq, n-1), a.FirstOffset+int64(n)-1
+	m.now++
+	m.s.SetClock(m.now)
+	a.MaxTimestamp = m.t.Rand.Int64N(2 * m.now) // expiry follows the broker's clock
+	wantDup, wantErr := m.check(&a)
+	dup, isDup, err := m.s.Check(&a)
+	if !errors.Is(err, wantErr) || (err == nil) != (wantErr == nil) {
+		m.t.Fatalf("%+v: %v, the model says %v", a, err, wantErr)
+	}
+	if isDup != (wantDup != nil) || isDup && (dup.FirstOffset() != wantDup.FirstOffset || dup.Timestamp != wantDup.MaxTimestamp) {
+		m.t.Fatalf("%+v: repeat of %+v (%v), the model says %+v", a, dup, isDup, wantDup)
+	}
+	if err == nil && !isDup {
+		m.s.Apply(&a)
+		m.log, m.end = append(m.log, event{append: &a}), a.LastOffset+1
+	}
+}
+
+func (m *machine) marker() {
+	mk := producer.Marker{
+		ProducerID: model.Pick(m.t, "pid", pids), Epoch: model.Range[int16](m.t, "epoch", 0, 2),
+		Offset: m.end, Abort: m.t.OneIn(2, "abort"), Origin: producer.Coordinator,
+		CoordinatorEpoch: model.Range[int32](m.t, "coordinator epoch", 0, 2),
+	}
+	epoch, _ := m.epoch(mk.ProducerID)
+	if fenced := mk.Epoch < epoch || mk.CoordinatorEpoch < m.coordinatorEpoch(mk.ProducerID); (m.s.CheckMarker(&mk) != nil) != fenced {
+		m.t.Fatalf("marker %+v in epoch %d", mk, epoch)
+	} else if fenced {
+		return
+	}
+	m.now++
+	m.s.SetClock(m.now)
+	mk.Timestamp = m.now
+	open := m.open(mk.ProducerID)
+	done, ok := m.s.ApplyMarker(&mk)
+	if ok != (open >= 0) || ok && (done.FirstOffset != open || done.LastOffset != mk.Offset) {
+		m.t.Fatalf("marker ended %+v (%v), the model says %d", done, ok, open)
+	}
+	m.log, m.end = append(m.log, event{marker: &mk}), m.end+1
+	lso := m.end
+	for _, pid := range pids {
+		if o := m.open(pid); o >= 0 {
+			lso = min(lso, o)
+		}
+	}
+	if ok && done.LastStableOffset != lso {
+		m.t.Fatalf("last stable offset %d, the model says %d", done.LastStableOffset, lso)
+	}
+}
+
+func (m *machine) raiseHighWatermark() {
+	m.hw = model.Range[int64](m.t, "hw", m.hw, m.end)
+	m.s.OnHighWatermark(m.hw)
+}
+
+func (m *machine) snapshot() {
+	entries, err := producer.DecodeSnapshot(m.s.Snapshot())
+	if err != nil {
+		m.t.Fatalf("%v", err)
+	}
+	loaded := producer.NewState(0)
+	loaded.Load(m.end, entries, m.now, 1<<40)
+	if string(loaded.Snapshot()) != string(m.s.Snapshot()) || loaded.End() != m.end {
+		m.t.Fatalf("a snapshot of the snapshot differs")
+	}
+	if !slices.Equal(m.s.Ongoing(), loaded.Ongoing()) {
+		m.t.Fatalf("open transactions %+v, loaded %+v", m.s.Ongoing(), loaded.Ongoing())
+	}
+}
+
+func (m *machine) compare() {
+	if m.s.End() != m.end {
+		m.t.Fatalf("the state ends at %d, and the log at %d", m.s.End(), m.end)
+	}
+	idle := slices.DeleteFunc(slices.Clone(pids), func(pid int64) bool { return len(m.of(pid)) == 0 || m.open(pid) >= 0 })
+	if got := slices.Sorted(slices.Values(m.s.Expiring(m.now+1000, 1000))); !slices.Equal(got, idle) {
+		m.t.Fatalf("the producers %v would expire, want those without an open transaction: %v", got, idle)
+	}
+	if got := m.s.Expiring(1000, 1000); len(got) > 0 { // the clock starts at 1
+		m.t.Fatalf("the producers %v would expire early", got)
+	}
+	got, ok := m.s.FirstUnstable()
+	if want := m.unstable(pids); ok != (want >= 0) || ok && got != want {
+		m.t.Fatalf("first unstable %d (%v), the model says %d", got, ok, want)
+	}
+	for _, e := range m.s.Entries() {
+		epoch, batches := m.epoch(e.ProducerID)
+		if e.Epoch != epoch || len(e.Batches()) != min(len(batches), 5) || e.TxnFirstOffset != m.open(e.ProducerID) {
+			m.t.Fatalf("%+v; the model: epoch %d, %d batches, transaction from %d", e, epoch, len(batches), m.open(e.ProducerID))
+		}
+	}
+}

@@ -1,0 +1,217 @@
+package storage
+
+import (
+	"cmp"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// postconditions asserts what a call has promised, when it returns without an error. Only the simulator
+// evaluates them. They read memory alone; storage/models compares the files too.
+//
+// The methods are deferred, so they take the call's results by address. All but synced need the Gate.
+type postconditions struct{ l *Log }
+
+func (p postconditions) apply(err *error) bool { return *err == nil && task.Checked(p.l.env.RT) }
+
+// check calls broken under mu. It returns what is wrong, or "".
+func (p postconditions) check(call string, offset int64, broken func(l *Log) string) {
+	l := p.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if segs := l.segs.Load(); l.errLocked() != nil || segs == nil || len(*segs) == 0 {
+		return
+	}
+	if what := broken(l); what != "" {
+		task.Violated(l.env.RT, "postcondition", "%s: %s at offset %d returns, but %s; %+v", l.Name(), call, offset, what, l.offsets())
+	}
+}
+
+// unless returns text if a condition does not hold.
+func unless(holds bool, text string) string {
+	if holds {
+		return ""
+	}
+	return text
+}
+
+// consistent is what holds after every call under the Gate.
+func (p postconditions) consistent() string {
+	l, active := p.l, p.l.active()
+	latest, _ := l.epochs.LatestEntry()
+	return cmp.Or(
+		unless(max(l.start, l.hw.offset, l.synced) <= l.leo.offset, "an offset is above the log end"),
+		unless(l.leo.base == active.Base && l.leo.pos == active.Size(), "the log does not end with its active segment"),
+		unless(latest.Start <= l.leo.offset, "a leader epoch begins above the log end"),
+		unless(l.pointMax == noPointMax, "syncs are still held up"),
+	)
+}
+
+// rebuilt is what holds after segments or the producer state were replaced.
+func (p postconditions) rebuilt() string {
+	l, segs := p.l, *p.l.segs.Load()
+	for i, s := range segs[1:] {
+		if s.Base <= segs[i].Base {
+			return "the segments are out of order"
+		}
+	}
+	for _, e := range l.producers.Entries() {
+		last, ok := e.LastBatch()
+		// A future replica may begin within a batch. It restarts below that batch before it copies it.
+		beginsWithin := l.future && last.FirstOffset() < l.start
+		if ok && last.LastOffset >= l.leo.offset && !beginsWithin || e.TxnFirstOffset >= l.leo.offset {
+			return "a producer has a batch above the log end"
+		}
+	}
+	return p.consistent()
+}
+
+// appended follows a leader's append, which may be staged.
+func (p postconditions) appended(leaderEpoch int32, info *AppendInfo, err *error) {
+	if !p.apply(err) {
+		return
+	}
+	p.check("an append", info.BaseOffset, func(l *Log) string {
+		if info.Duplicate {
+			return unless(info.LastOffset < l.nextOffset(), "the log lacks the batch that it repeats")
+		}
+		return cmp.Or(
+			unless(l.nextOffset() == info.LastOffset+1, "the next offset does not follow it"),
+			unless(l.epochs.Latest() == leaderEpoch && leaderEpoch >= l.fence, "its leader epoch is not the current one"),
+		)
+	})
+}
+
+// written follows each write of a leader or follower.
+func (p postconditions) written(batches []byte, err *error) {
+	if !p.apply(err) {
+		return
+	}
+	var h record.Header // of the last batch
+	for len(batches) > 0 {
+		b, one, err := segment.CutStored(batches)
+		if err != nil {
+			return // write panics
+		}
+		h, batches = b.Header, batches[len(one):]
+	}
+	p.check("a write", h.BaseOffset, func(l *Log) string {
+		e, known := l.producers.Entry(h.ProducerID) // it may have expired already
+		return cmp.Or(
+			unless(l.leo.offset == h.NextOffset(), "the log does not end after it"),
+			unless(h.LeaderEpoch < 0 || l.epochs.EpochFor(h.LastOffset()) == h.LeaderEpoch && !l.epochOwed, "its leader epoch is not stored"),
+			unless(!known || h.BaseSequence < 0 || h.IsControl() || e.LastSeq() == h.LastSequence(), "its producer has another sequence"),
+			unless(!known || !h.IsTransactional() || h.Count == 0 || h.IsControl() == (e.TxnFirstOffset < 0), "its transaction is in the wrong state"),
+			p.consistent(),
+		)
+	})
+}
+
+func (p postconditions) truncated(offset int64, err *error) {
+	if !p.apply(err) {
+		return
+	}
+	p.check("a truncation", offset, func(l *Log) string {
+		latest, ok := l.epochs.LatestEntry()
+		return cmp.Or(
+			unless(l.leo.offset <= offset, "the log ends above it"),
+			unless(!ok || latest.Start < l.leo.offset, "a leader epoch without records is left"),
+			unless(l.recent.n == 0 || l.recent.ring[(l.recent.n-1)%recentBatches].last < l.leo.offset, "a removed batch is still cached"),
+			p.rebuilt(),
+		)
+	})
+}
+
+// restarted follows the removal of all segments. Only a log that continues a remote one keeps a history.
+func (p postconditions) restarted(offset int64, remote bool, err *error) {
+	if !p.apply(err) {
+		return
+	}
+	p.check("a restart", offset, func(l *Log) string {
+		return cmp.Or(
+			unless(len(*l.segs.Load()) == 1 && l.leo == position{offset, offset, 0} && l.recent.n == 0, "the log is not one empty segment there"),
+			unless(remote || l.start == offset && l.hw.offset == offset, "the log starts elsewhere"),
+			unless(remote || l.epochs.Len()+l.producers.Len() == 0, "epochs or producers are left"),
+			p.rebuilt(),
+		)
+	})
+}
+
+func (p postconditions) rolled(base int64, old *segment.Segment, err *error) {
+	if !p.apply(err) {
+		return
+	}
+	p.check("a roll", base, func(l *Log) string {
+		return cmp.Or(
+			unless(l.leo == position{base, base, 0} && old.Base < base, "no empty segment begins there"),
+			unless(l.synced >= base || slices.Contains(l.unsealed, old), "the sealed segment is neither synced nor waiting for it"),
+			p.consistent(),
+		)
+	})
+}
+
+func (p postconditions) startRaised(to int64, err *error) {
+	if !p.apply(err) {
+		return
+	}
+	p.check("a deletion", to, func(l *Log) string {
+		segs := *l.segs.Load()
+		return cmp.Or(
+			unless(min(l.start, l.hw.offset) >= to, "the log start or the high watermark is below it"),
+			unless(len(segs) == 1 || segs[1].Base > to, "a segment below it is left"),
+			p.consistent(),
+		)
+	})
+}
+
+func (p postconditions) loaded(err *error) {
+	if p.apply(err) {
+		p.check("loading", p.l.LogEndOffset(), func(l *Log) string {
+			return cmp.Or(unless(l.start <= l.hw.offset, "the high watermark is below the log start"), p.rebuilt())
+		})
+	}
+}
+
+// priorState is a log at the start of a call. It is zero in production.
+type priorState struct {
+	Offsets
+	generation int64
+}
+
+func (p postconditions) prior() priorState {
+	if !task.Checked(p.l.env.RT) {
+		return priorState{}
+	}
+	p.l.mu.Lock()
+	defer p.l.mu.Unlock()
+	if p.l.errLocked() != nil {
+		return priorState{}
+	}
+	return priorState{p.l.offsets(), p.l.truncations}
+}
+
+// synced promises nothing if segments were cut or replaced meanwhile.
+func (p postconditions) synced(offset int64, before priorState, err *error) {
+	if p.apply(err) {
+		p.check("a sync", offset, func(l *Log) string {
+			return unless(l.truncations != before.generation || l.synced >= min(offset, before.Next), "less is durable")
+		})
+	}
+}
+
+// segmentsReplaced follows a call that swaps, moves or evicts files, and must leave the log's end alone.
+func (p postconditions) segmentsReplaced(call string, before priorState, err *error) {
+	if !p.apply(err) {
+		return
+	}
+	p.check(call, before.LogEnd, func(l *Log) string {
+		return cmp.Or(
+			unless(l.leo.offset == before.LogEnd, "the log end has moved"),
+			unless(l.start >= before.LogStart && l.synced >= before.SyncedEnd, "the log start or the synced end has moved back"),
+			p.rebuilt(),
+		)
+	})
+}
