@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/fault"
@@ -38,7 +39,7 @@ func (w *deletions) Setup(r *harness.Run, c *workload.Clients) {
 
 func (w *deletions) Check(r *harness.Run) {
 	if w.accepted > 0 {
-		r.Failf("codes", "missing", "was deleted %d times", w.accepted)
+		r.Failf(checker.KafkaErrorCodes, "missing", "was deleted %d times", w.accepted)
 	}
 }
 
