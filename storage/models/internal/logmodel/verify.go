@@ -69,17 +69,29 @@ func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 	if bound != storage.ToLastStable {
 		return
 	}
-	for _, a := range aborted {
-		has := slices.Contains(f.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
+	// A transaction must be reported from its first record that is left, or from a deleted one before that.
+	_, readable := m.stable(m.live())
+	for _, a := range readable {
+		has := slices.ContainsFunc(f.Aborted, func(x storage.AbortedTxn) bool { return x.ProducerID == a.ProducerID && m.begins(x, a) })
 		if needs := a.LastOffset >= at && a.FirstOffset <= last; needs && !has {
 			failf("read [%d, %d] misses aborted %+v of %+v: %+v", at, last, a, aborted, f.Aborted)
 		}
 	}
 	for _, a := range f.Aborted {
-		if !slices.ContainsFunc(aborted, func(x index.Txn) bool { return x.ProducerID == a.ProducerID && x.FirstOffset == a.FirstOffset }) {
+		if !slices.ContainsFunc(slices.Concat(aborted, readable), func(x index.Txn) bool { return x.ProducerID == a.ProducerID && m.begins(a, x) }) {
 			failf("read at %d reports aborted %+v of %+v", at, a, aborted)
 		}
 	}
+}
+
+// begins reports whether a reported transaction begins with an aborted one, or with a deleted batch before it.
+func (m *spec) begins(got storage.AbortedTxn, want index.Txn) bool {
+	if got.FirstOffset >= m.start {
+		return got.FirstOffset == want.FirstOffset
+	}
+	return got.FirstOffset < want.LastOffset && !slices.ContainsFunc(m.batches, func(b batch) bool {
+		return b.IsControl() && b.ProducerID == got.ProducerID && got.FirstOffset <= b.BaseOffset && b.BaseOffset < want.LastOffset
+	})
 }
 
 // stable is the last stable offset and the aborted transactions, from the batches. Where
