@@ -56,7 +56,8 @@ func (x Trial) Run(r *harness.Run) (o Outcome, ok bool) {
 		w.longestGap = 0
 	}
 	victim, epochs := r.Servers[x.Brokers[0]-1], leaderEpochs(r)
-	defer x.Failure(r, victim, x.Lasts)()
+	// A disk hangs by the victim's clock, which may run fast. The failure must outlast the inspection.
+	defer x.Failure(r, victim, x.Lasts+x.Lasts/1000)()
 	r.World.Run(r.Aborted, x.Lasts-time.Millisecond)
 	for _, w := range writers {
 		o.Outage = max(o.Outage, w.gap())
