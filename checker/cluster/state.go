@@ -448,3 +448,6 @@ func (s *State) change(r partitionChange, at int64) {
 	p.keeps()
 	s.reassigned(&was, p, at)
 }
+
+// NextProducerID returns the first producer ID that no broker has been given.
+func (s *State) NextProducerID() int64 { return s.next }

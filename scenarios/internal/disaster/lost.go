@@ -62,14 +62,8 @@ func (d *drill) checkNumbers() error {
 	}); err != nil {
 		return err
 	}
-	for _, m := range d.nodes {
-		for _, f := range m.before.folders() {
-			for _, b := range f.batches {
-				if b.ProducerID >= id && b.ProducerID < id+1000 && slices.ContainsFunc(d.logs, func(l *expectedLog) bool { return l.topic.ID == f.topic }) {
-					return fmt.Errorf("producer ID %d is allocated, but %s on %s has records of producer %d", id, f.path, m.Name, b.ProducerID)
-				}
-			}
-		}
+	if used := old.NextProducerID(); id < used {
+		return fmt.Errorf("producer ID %d is allocated, but the old quorum gave out those below %d", id, used)
 	}
 	return nil
 }

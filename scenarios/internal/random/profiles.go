@@ -107,7 +107,7 @@ var profiles = []profile{
 	}},
 	{"quorum-recoveries", "recovery from the loss of most voters", []int{3, 3, 4, 5}, h.Profile{
 		Always: features{h.Traffic, h.QuorumRecovery},
-		Maybe:  features{h.Operators, h.TopicChurn, h.Tiering, h.AutoJoin, h.SeveralDirs, h.Cleanup},
+		Maybe:  features{h.Operators, h.TopicChurn, h.Tiering, h.AutoJoin, h.SeveralDirs, h.Cleanup, h.Repeater},
 		Faults: faults(crashes, leaders), Length: 4 * time.Second,
 	}},
 }
