@@ -62,7 +62,7 @@ var parts = []Part{
 	{"mishaps", 1.5, 190},
 
 	// Broad runs.
-	{scenarios.Cluster, 15, 800},
+	{scenarios.Cluster, 15, 950},
 	{scenarios.Swarm, 4, 230},
 }
 
