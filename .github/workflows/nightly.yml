@@ -65,10 +65,18 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, guards, race, mutants, interop, examples, packaging, fuzz]
+        part: [seeds, guards, race, contract, mutants, interop, examples, packaging, fuzz]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - uses: ./.github/actions/toolchains
       - run: .ci/nightly ${{ matrix.part }}
+        env:
+          SEEDLOG_CONTRACT_OUT: ${{ runner.temp }}/contract
+      - uses: actions/upload-artifact@v5
+        if: ${{ failure() && matrix.part == 'contract' }}
+        with:
+          name: contract
+          path: ${{ runner.temp }}/contract
+          overwrite: true

@@ -38,38 +38,45 @@ type Apps struct {
 	named int
 }
 
+// Spec says which applications a run has.
+type Spec struct {
+	// Events and Table are a topic with retention and a compacted one. A run needs at least one of them.
+	Events, Table bool
+	// Deleter deletes records of Events. Recreator deletes a topic of its own.
+	Deleter, Recreator                 bool
+	Producers, Transactions, Consumers int
+}
+
 // New creates the topics and draws the applications.
-func New(r *harness.Run, rng *rand.Rand) *Apps {
+func New(r *harness.Run, rng *rand.Rand, spec Spec) *Apps {
 	a := &Apps{r: r}
 	a.history = libclient.History{Now: func() time.Duration { return time.Duration(r.World.Now()) }, OnReturn: a.note}
-	events, table := rng.IntN(4) > 0, rng.IntN(2) == 0
-	if events || !table {
+	if spec.Events {
 		a.partitions = a.create(rng, "events", "delete")
-		if deleted := a.partitions[0]; rng.IntN(2) == 0 {
+		if deleted := a.partitions[0]; spec.Deleter {
 			a.add(rng, "deleter", libclient.Java, func(t *task.T, p *process) { p.deleteRecords(t, deleted) })
 		}
 	}
-	if table {
+	if spec.Table {
 		a.partitions = append(a.partitions, a.create(rng, "table", "compact")...)
 	}
-	transactions, consumers := rng.IntN(2)*(1+rng.IntN(2)), rng.IntN(3)
-	if transactions+consumers > 0 && rng.IntN(4) > 0 {
+	if spec.Transactions+spec.Consumers > 0 && rng.IntN(4) > 0 {
 		a.create(rng, coord.Topic, "compact")
 	}
-	if transactions > 0 && rng.IntN(4) > 0 {
+	if spec.Transactions > 0 && rng.IntN(4) > 0 {
 		a.create(rng, coord.TxnTopic, "compact")
 	}
-	for range max(1-transactions, rng.IntN(4)) {
+	for range spec.Producers {
 		a.add(rng, "producer", nil, func(t *task.T, p *process) { p.produce(t) })
 	}
-	for range transactions {
+	for range spec.Transactions {
 		id := fmt.Sprint("txn", rng.IntN(4)) // two applications with one ID fence each other
 		a.add(rng, "transactions", nil, func(t *task.T, p *process) { p.transact(t, id) })
 	}
-	for range consumers {
+	for range spec.Consumers {
 		a.add(rng, "consumer", nil, func(t *task.T, p *process) { p.consume(t) })
 	}
-	if rng.IntN(5) == 0 {
+	if spec.Recreator {
 		a.recreated = a.create(rng, "recreated", "delete")[0].Topic
 		a.add(rng, "recreator", libclient.Java, func(t *task.T, p *process) { p.recreate(t) })
 	}
@@ -83,10 +90,10 @@ func (a *Apps) create(rng *rand.Rand, name, policy string) (partitions []libclie
 		partitions = append(partitions, libclient.Partition{Topic: topic, Index: i})
 	}
 	draw := func(lo, hi int64) string { return strconv.FormatInt(harness.LogUniform(rng, lo, hi), 10) }
-	configs := [][2]string{{"cleanup.policy", policy}, {"internal.segment.bytes", draw(1024, 4096)}}
+	configs := [][2]string{{"cleanup.policy", policy}, {"internal.segment.bytes", draw(512, 2048)}}
 	if policy == "compact" {
 		topic.Keys = 6
-		configs = append(configs, [2]string{"delete.retention.ms", draw(200, 2000)}, [2]string{"min.cleanable.dirty.ratio", "0.01"})
+		configs = append(configs, [2]string{"delete.retention.ms", draw(100, 1000)}, [2]string{"min.cleanable.dirty.ratio", "0.01"})
 	}
 	a.r.TopicText = append(a.r.TopicText, fmt.Sprintf("%s*%d %v", name, topic.Partitions, configs))
 	a.r.CreateTopic(topic, configs)
@@ -97,7 +104,7 @@ func (a *Apps) create(rng *rand.Rand, name, policy string) (partitions []libclie
 func (a *Apps) add(rng *rand.Rand, role string, library *libclient.Library, run func(*task.T, *process)) {
 	env, group := a.r.Env(harness.LogUniform(rng, time.Second, 4*time.Second))
 	p := &process{
-		Apps: a, env: env, rng: env.Rand, pace: harness.LogUniform(rng, 100*time.Millisecond, 600*time.Millisecond),
+		Apps: a, env: env, rng: env.Rand, pace: harness.LogUniform(rng, 100*time.Millisecond, 400*time.Millisecond),
 		library: cmp.Or(library, []*libclient.Library{libclient.Java, libclient.Librdkafka}[rng.IntN(2)]),
 		// Within the default retention, and the default limit for the future.
 		eventAge: []time.Duration{0, 0, 72 * time.Hour, -50 * time.Minute}[rng.IntN(4)],

@@ -17,7 +17,8 @@ var contractFaults = []string{
 }
 
 // NewContractPlan draws the faults and the operators' mistakes of a run with a [harness.BlackBox].
-func NewContractPlan(r *harness.Run, rng *rand.Rand) *Plan {
+// If it is given favorites, the run has one or two of them and few others.
+func NewContractPlan(r *harness.Run, rng *rand.Rand, favorites []string) *Plan {
 	p := &Plan{Run: r}
 	enable := func(n int, kinds []kind) {
 		for _, i := range rng.Perm(len(kinds))[:n] {
@@ -29,13 +30,19 @@ func NewContractPlan(r *harness.Run, rng *rand.Rand) *Plan {
 		}
 	}
 	kinds := slices.DeleteFunc(catalog(), func(k kind) bool { return !slices.Contains(contractFaults, k.name) })
-	enable(rng.IntN(4), kinds)
-	enable(rng.IntN(3), slices.DeleteFunc(kinds, func(k kind) bool { return !k.often }))
-	enable(rng.IntN(4), mistakes())
-	enable(1+rng.IntN(2), []kind{
+	retries := []kind{
 		{name: "lost-acknowledgements", fault: when{anyRun, (*Plan).loseAcknowledgements}},
 		{name: "late-requests", fault: when{anyRun, (*Plan).delayRequests}},
 		{name: "elect-all", fault: when{anyRun, (*Plan).electAll}},
-	})
+	}
+	if all := slices.Concat(kinds, retries, mistakes()); favorites != nil {
+		enable(rng.IntN(2), all)
+		enable(1+rng.IntN(2), slices.DeleteFunc(all, func(k kind) bool { return !slices.Contains(favorites, k.name) }))
+		return p
+	}
+	enable(rng.IntN(4), kinds)
+	enable(rng.IntN(3), slices.DeleteFunc(kinds, func(k kind) bool { return !k.often }))
+	enable(rng.IntN(4), mistakes())
+	enable(1+rng.IntN(2), retries)
 	return p
 }

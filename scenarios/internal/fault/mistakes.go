@@ -26,10 +26,11 @@ func mistakes() (kinds []kind) {
 	for _, m := range []*mistake{
 		{name: "empty-volume", edit: func(v *volume) { clear(v.files) }},
 		{name: "old-volume", edit: (*volume).revert, needsCopy: true},
-		{name: "old-folder", edit: func(v *volume) { v.replace(v.folder(), v.old) }, needsCopy: true},
-		{name: "removed-folder", edit: func(v *volume) { v.replace(v.folder(), nil) }},
+		{name: "old-folder", edit: func(v *volume) { v.replaceFolders(v.old) }, needsCopy: true},
+		{name: "removed-folder", edit: func(v *volume) { v.replaceFolders(nil) }},
 		{name: "removed-segments", edit: (*volume).removeSegments},
 		{name: "removed-derived-files", edit: (*volume).removeDerived},
+		{name: "removed-snapshots", edit: func(v *volume) { v.removeAll([]string{".producers", ".snapshot"}[:v.rng.IntN(3)]...) }},
 		{name: "flipped-last-offset", edit: (*volume).flipLastOffsets},
 	} {
 		kinds = append(kinds, kind{name: m.name, fault: m})
@@ -47,38 +48,40 @@ type mistake struct {
 func (*mistake) Applies(*harness.Run) bool { return true }
 
 func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
-	s, box := p.PickServer(rng), p.Run.BlackBox
-	if !s.Ready() || !box.Intact() {
+	s, other := p.two(rng)
+	if !s.Ready() || !p.Run.BlackBox.Intact() {
 		return false, false
 	}
-	v, inc := &volume{r: p.Run, s: s, rng: rng}, s.Incarnation()
+	v, wait := &volume{r: p.Run, s: s, rng: rng}, harness.LogUniform(rng, 300*time.Millisecond, 2*time.Second)
 	if m.needsCopy {
-		v.old = s.Disk.Backup(dataDir)
-	}
-	// The damage matters most if producers will retry, and if another node is behind.
-	if rng.IntN(3) == 0 {
+		v.old, wait = s.Disk.Backup(dataDir), 3*wait
+	} else if rng.IntN(2) == 0 {
 		p.loseAcknowledgements(rng)
 	}
-	if other := p.PickServer(rng); other != s && rng.IntN(3) == 0 {
+	// The damage matters most if another replica is behind.
+	switch rng.IntN(5) {
+	case 0:
 		p.isolateServer(other, rng)
+	case 1, 2:
+		p.After(wait-200*time.Millisecond, other.Stop)
 	}
-	var strike func()
-	strike = func() {
-		switch {
-		case !box.Intact() || s.Incarnation() != inc:
-		case s.Stopping():
-			p.After(5*time.Millisecond, strike)
-		default:
-			m.apply(p, v)
-		}
-	}
-	p.After(harness.LogUniform(rng, 300*time.Millisecond, 4*time.Second), func() {
-		if box.Intact() && rng.IntN(2) == 0 {
+	p.After(wait, func() {
+		if p.Run.BlackBox.Intact() && rng.IntN(3) > 0 {
 			s.Stop()
 		}
-		strike()
+		m.applyWhenStopped(p, v, s.Boots)
 	})
 	return false, false
+}
+
+func (m *mistake) applyWhenStopped(p *Plan, v *volume, boots int) {
+	switch {
+	case !p.Run.BlackBox.Intact() || v.s.Boots != boots:
+	case v.s.Stopping():
+		p.After(5*time.Millisecond, func() { m.applyWhenStopped(p, v, boots) })
+	default:
+		m.apply(p, v)
+	}
 }
 
 func (m *mistake) apply(p *Plan, v *volume) {
@@ -98,8 +101,9 @@ func (m *mistake) apply(p *Plan, v *volume) {
 		p.BootIn(s, down)
 	}
 	// The node may be the first to return, and soon leads.
+	outage := v.rng.IntN(3) == 0
 	for _, o := range p.Run.Servers {
-		if o != s && o.Up() && v.rng.IntN(4) == 0 {
+		if o != s && o.Up() && (outage || v.rng.IntN(8) == 0) {
 			p.Crash(o, false)
 		}
 	}
@@ -132,9 +136,13 @@ func segments(files simdisk.Backup) (folders [][]string) {
 	return folders
 }
 
-func (v *volume) folder() string {
-	all := segments(v.files)
-	return path.Dir(all[v.rng.IntN(len(all))][0]) + "/"
+// replaceFolders replaces the folders of some logs.
+func (v *volume) replaceFolders(with simdisk.Backup) {
+	for _, folder := range segments(v.files) {
+		if v.rng.IntN(3) > 0 {
+			v.replace(path.Dir(folder[0])+"/", with)
+		}
+	}
 }
 
 // replace replaces the files whose paths have a prefix.
@@ -188,15 +196,18 @@ func (v *volume) removeDerived() {
 		{"leader-epoch-checkpoint"}, {"recovery-point-offset-checkpoint"}, {"replication-offset-checkpoint"}, {"log-start-offset-checkpoint"},
 		{"cleaner-offset-checkpoint"}, {".kafka_cleanshutdown"},
 	} {
-		if v.rng.IntN(3) > 0 {
-			continue
+		if v.rng.IntN(2) == 0 {
+			v.removeAll(suffixes...)
 		}
-		v.changed = append(v.changed, suffixes...)
-		for _, suffix := range suffixes {
-			maps.DeleteFunc(v.files, func(name string, _ simdisk.CopiedFile) bool {
-				return strings.HasSuffix(name, suffix) && path.Dir(name) != metadataLog
-			})
-		}
+	}
+}
+
+func (v *volume) removeAll(suffixes ...string) {
+	v.changed = append(v.changed, suffixes...)
+	for _, suffix := range suffixes {
+		maps.DeleteFunc(v.files, func(name string, _ simdisk.CopiedFile) bool {
+			return strings.HasSuffix(name, suffix) && path.Dir(name) != metadataLog
+		})
 	}
 }
 

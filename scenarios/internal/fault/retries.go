@@ -14,7 +14,7 @@ import (
 // loseAcknowledgements makes producers retry stored batches, often long afterwards, so that the
 // cluster changes in between.
 func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
-	d, away := harness.LogUniform(rng, 100*time.Millisecond, time.Second), harness.LogUniform(rng, time.Second, 12*time.Second)
+	d, away := harness.LogUniform(rng, 100*time.Millisecond, time.Second), harness.LogUniform(rng, 2*time.Second, 12*time.Second)
 	acknowledgement, net := messageKind{key: kmsg.Produce, response: true}, p.Run.World.Net
 	p.on(func(s signal) bool { return s.message == acknowledgement }, func(to signal) {
 		p.disturb(acknowledgement, "", to.peer, simnet.Fate{Delay: d + away, Reset: true}, d)
@@ -30,16 +30,18 @@ func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
 
 // delayRequests holds back one kind of write for so long that its retry may overtake it.
 func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
-	writes := []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition}
-	p.onRare(rng, func(s signal) bool {
-		return s.source == fromNetwork && !s.message.response && slices.Contains(writes, s.message.key)
-	}, func(s signal) {
-		p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: harness.LogUniform(rng, time.Second, 6*time.Second)}, 0)
-		p.Run.CountFault("late-requests", true)
-		if sender := p.Run.ServerNamed(s.machine); sender != nil && rng.IntN(2) == 0 {
-			p.After(soon(rng), func() { p.strike(sender, rng) })
+	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition} {
+		if p.Run.Rand("late "+key.Name()).IntN(3) > 0 { // the same kinds for the whole run
+			continue
 		}
-	})
+		p.on(func(s signal) bool { return s.source == fromNetwork && !s.message.response && s.message.key == key }, func(s signal) {
+			p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: harness.LogUniform(rng, time.Second, 6*time.Second)}, 0)
+			p.Run.CountFault("late-requests", true)
+			if sender := p.Run.ServerNamed(s.machine); sender != nil && rng.IntN(2) == 0 {
+				p.After(soon(rng), func() { p.strike(sender, rng) })
+			}
+		})
+	}
 	return false, false
 }
 

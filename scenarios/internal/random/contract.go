@@ -26,14 +26,15 @@ func Contract(r *harness.Run) {
 	if !r.StartCluster(sh) {
 		return
 	}
-	a := apps.New(r, rng)
+	spec, favorites := drawApps(rng)
+	a := apps.New(r, rng, spec)
 	if !r.Verdict.OK() || r.Aborted() {
 		r.CollectClientFailures()
 		return
 	}
-	p := fault.NewContractPlan(r, rng)
+	p := fault.NewContractPlan(r, rng, favorites)
 	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p)
-	end := r.World.Now().Add(harness.LogUniform(rng, 6*time.Second, 16*time.Second))
+	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second))
 	r.RunSafetyPhase(func() {
 		p.Start()
 		p.InjectAtBranches()
@@ -44,6 +45,29 @@ func Contract(r *harness.Run) {
 		r.CollectClientFailures()
 		r.Verdict.Merge(a.Judge())
 	}
+}
+
+// drawApps draws the applications. Two thirds of the runs keep to one clause of the contract, and
+// favor the faults that threaten it.
+func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
+	coin := func() bool { return rng.IntN(2) == 0 }
+	switch rng.IntN(6) {
+	case 0:
+		return apps.Spec{Events: true, Deleter: coin(), Producers: 2 + rng.IntN(2)},
+			[]string{"removed-snapshots", "removed-folder", "empty-volume", "leader-flips"}
+	case 1:
+		return apps.Spec{Events: true, Deleter: true, Recreator: coin(), Producers: 2},
+			[]string{"removed-derived-files", "removed-snapshots", "old-volume", "removed-segments"}
+	case 2:
+		return apps.Spec{Table: true, Producers: 1 + rng.IntN(2), Transactions: rng.IntN(3) / 2},
+			[]string{"old-volume", "old-folder", "removed-segments"}
+	case 3:
+		return apps.Spec{Events: true, Table: coin(), Transactions: 2, Consumers: rng.IntN(2)},
+			[]string{"late-requests", "txn-coordinator-failover"}
+	}
+	s = apps.Spec{Table: coin(), Deleter: coin(), Recreator: coin() && coin(), Transactions: rng.IntN(3), Consumers: rng.IntN(3)}
+	s.Events, s.Producers = !s.Table || coin(), max(1-s.Transactions, rng.IntN(4))
+	return s, nil
 }
 
 // drawContractSettings shortens the brokers' timeouts and intervals, so that much happens in a short run.
@@ -61,14 +85,14 @@ func drawContractSettings(r *harness.Run, rng *rand.Rand) {
 		{"replica.lag.time.max.ms", 1000, 5000},
 		{"replica.fetch.backoff.ms", 50, 500},
 		{"replica.fetch.max.bytes", 300, 1 << 20},
-		{"request.timeout.ms", 1000, 30_000},
+		{"request.timeout.ms", 1000, 8000},
 		{"controller.quorum.election.timeout.ms", 200, 1000},
 		{"controller.quorum.fetch.timeout.ms", 1000, 2000},
 		{"partial.failure.timeout.ms", 1000, 5000},
 		{"metadata.log.max.record.bytes.between.snapshots", 1000, 1 << 20},
 		{"add.partitions.to.txn.retry.backoff.max.ms", 100, 100},
 		{"producer.id.expiration.check.interval.ms", 300, 5000},
-		{"log.cleaner.backoff.ms", 300, 2000},
+		{"log.cleaner.backoff.ms", 150, 800},
 		{"log.retention.check.interval.ms", 300, 10_000},
 		{"log.background.sync.ms", 1000, 30_000},
 		{"replica.high.watermark.checkpoint.interval.ms", 500, 5000},
