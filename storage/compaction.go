@@ -69,6 +69,9 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 			l.mu.Lock()
 			defer l.mu.Unlock()
 			if l.cuts == v.Cuts {
+				if v.Unconfirmed {
+					l.progress.CleanerOffset, l.progress.Unconfirmed = offset, false
+				}
 				l.progress.CleanerOffset, l.progress.HorizonMs = max(l.progress.CleanerOffset, offset), horizonMs
 			}
 		},

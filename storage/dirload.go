@@ -230,7 +230,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment fu
 		l.writer.loadedPoint = got.Point
 		l.writer.gaps = gapMarker{got.MayHaveGaps, got.End}
 		l.lostTail = s.Listed && got.End < got.Point || s.StoppedCleanly && got.End < s.HighWatermark
-		l.progress.CleanerOffset = s.Cleaned
+		l.progress.CleanerOffset, l.progress.Unconfirmed = s.Cleaned, s.Cleaned > 0
 		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
 		l.epochs, l.producers = got.Epochs, got.Producers
 		l.unclean, l.marked, l.evicted = !s.Clean, got.Marked, got.Eviction
@@ -252,4 +252,16 @@ func (l *Log) LostTail() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.lostTail
+}
+
+// AcceptLostTail stores the lowered recovery point. A start after a crash would otherwise take the log for damaged,
+// and look for records that no other replica need have.
+func (l *Log) AcceptLostTail(t *task.T) error {
+	l.mu.Lock()
+	stored := l.storedPoint.dir != nil
+	l.mu.Unlock()
+	if stored {
+		return nil
+	}
+	return l.Dir().CheckpointRecoveryPoints(t)
 }

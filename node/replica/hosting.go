@@ -52,7 +52,7 @@ func (m *Manager) host(t *task.T, image *meta.Image, a assignment, state *meta.P
 		log.SetConfig(logConfig(cfg, settings))
 		err := m.checkSuperseded(state, log)
 		if err == nil {
-			err = m.checkShortened(a, state, log)
+			err = m.checkShortened(t, a, state, log)
 		}
 		if err != nil {
 			m.withhold(k, log)

@@ -56,11 +56,15 @@ func (m *Manager) countedOn(state *meta.Partition) bool {
 
 // checkShortened is checkMissing for a log that has lost durable records. After a clean stop it would
 // still be eligible, and the other replicas would truncate to it.
-func (m *Manager) checkShortened(a assignment, state *meta.Partition, log *storage.Log) error {
+func (m *Manager) checkShortened(t *task.T, a assignment, state *meta.Partition, log *storage.Log) error {
 	if !log.LostTail() {
 		return nil
 	}
-	return m.checkMissing(a, state)
+	if err := m.checkMissing(a, state); err != nil {
+		return err
+	}
+	_ = log.AcceptLostTail(t) // a failure takes the directory offline, or the next checkpoint makes up for it
+	return nil
 }
 
 // withhold keeps a log that must not be served for the next claim.

@@ -95,10 +95,14 @@ func (x *compaction) run(t *task.T) error {
 		}
 		o.Aborted = append(o.Aborted, list...)
 	}
+	from, bytes := o.From, b.DirtyBytes
+	if o.AllTombstones = v.Unconfirmed; o.AllTombstones {
+		from, bytes = v.Segments[0].Base, b.CleanBytes+b.DirtyBytes
+	}
 	// Offsets can have wide gaps. A map that is too small only ends the pass early.
-	x.Map.Reset(min(o.To-o.From, b.DirtyBytes), x.MapBytes, x.MapLoadPPM, x.Seed())
+	x.Map.Reset(min(o.To-from, bytes), x.MapBytes, x.MapLoadPPM, x.Seed())
 	x.pass = policy.NewPass(o, x.Map)
-	if err := x.index(t, o.From); err != nil {
+	if err := x.index(t, from); err != nil {
 		return err
 	}
 	if err := x.keepProducers(t, o.To); err != nil {
@@ -108,7 +112,7 @@ func (x *compaction) run(t *task.T) error {
 		return err
 	}
 	r := &x.result
-	r.From, r.To, r.MapFull = o.From, x.pass.End, x.pass.End < o.To
+	r.From, r.To, r.MapFull = min(o.From, x.pass.End), x.pass.End, x.pass.End < o.To
 	r.Keys, r.RecordsRead, r.RecordsRemoved = int64(x.Map.Len()), x.pass.Read, x.pass.Removed
 	x.Advance(x.pass.End, x.pass.NextHorizonMs)
 	return nil

@@ -79,6 +79,9 @@ type Snapshot struct {
 type Progress struct {
 	// CleanerOffset is the offset below which no key occurs twice.
 	CleanerOffset int64
+	// Unconfirmed is set while CleanerOffset is that of the log directory's checkpoint. The log's folder may be an
+	// older copy, in which deleted values remain below it.
+	Unconfirmed bool
 	// HorizonMs is when the next tombstone or marker can be removed, or 0 if none is known.
 	HorizonMs int64
 	Oldest    OldestRecord

@@ -13,6 +13,8 @@ import (
 type Options struct {
 	// From and To bound the dirty offsets, [From, To). All transactions below To are decided.
 	From, To int64
+	// AllTombstones also indexes the tombstones below From, in case their values remain.
+	AllTombstones bool
 	// LogStart is the log start offset. The first segment may hold batches below it.
 	LogStart int64
 	// Aborted are the aborted transactions of the log.
@@ -72,7 +74,7 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 	for more = true; more; {
 		more = p.nextGroup(it)
 		for _, r := range p.group {
-			if r.keyed && r.offset >= p.opts.From && !p.latest.put(r.key, r.offset) {
+			if r.keyed && (r.offset >= p.opts.From || r.tombstone && p.opts.AllTombstones) && !p.latest.put(r.key, r.offset) {
 				p.End = r.offset
 				return false, p.readToEnd(it) // the keys of an unreadable batch must replace nothing
 			}

@@ -1,0 +1,46 @@
+package storage
+
+import (
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/sim/simdisk"
+)
+
+// withOldFolder stops a node cleanly after before and after, and puts back the log's folder from in between.
+func withOldFolder(t *testing.T, cfg Config, before, after func(*task.T, *Log)) *machine {
+	m, folder := newMachine(t, 1), lossDir+"/a-0"
+	var old simdisk.Backup
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, cfg))
+		before(t, l)
+		old = m.d.Backup(folder)
+		after(t, l)
+		check(l.Dir().CloseClean(t, 1))
+	})
+	m.d.RemoveFolder(folder)
+	m.d.Restore(old)
+	return m
+}
+
+func TestAnOldFolderRevivesNoKey(t *testing.T) {
+	cfg := Config{Compact: true, DeleteRetentionMs: 1000}
+	m := withOldFolder(t, cfg, func(t *task.T, l *Log) { sealKeyed(t, l, "a=1", "b=1", "a=") }, func(t *task.T, l *Log) { compactNow(t, l) })
+	m.load(cfg, func(t *task.T, l *Log) {
+		compactNow(t, l)
+		t.Sleep(t.Now().Add(time.Minute))
+		compactNow(t, l)
+		expect("contents", contents(t, l), "1:b=1")
+	})
+}
+
+func TestAnAcceptedLossIsNoDamageAfterACrash(t *testing.T) {
+	write := func(t *task.T, l *Log) { sealKeyed(t, l, "a=1") }
+	m := withOldFolder(t, Config{}, write, write)
+	m.load(Config{}, func(t *task.T, l *Log) {
+		expect("lost tail", l.LostTail(), true)
+		check(l.AcceptLostTail(t))
+	})
+	m.load(Config{}, func(_ *task.T, l *Log) { check(l.Err()) })
+}
