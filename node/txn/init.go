@@ -8,6 +8,9 @@ func (c Init) apply(s *Shard, k Ticket) {
 	switch {
 	case e == nil:
 		c.grant(s, k, metadata{previousID: c.UnusedID, nextID: NoProducerID, updateMs: s.now.UnixMs}, Producer{c.UnusedID, 0})
+	case c.Waited && e.producer.Epoch < lastClientEpoch:
+		// Another request has taken the ID meanwhile. Only a client that still waits sends this one again, and fences that.
+		s.reply(k, Failed(kerr.ConcurrentTransactions.Code))
 	case e.prepared():
 		s.awaitMarkers(e, k, c)
 	case continues && c.Expected != e.producer && c.Expected != e.resumer:

@@ -258,3 +258,8 @@ func TestReplaySkipsUnknownVersionsAndRejectsDamage(t *testing.T) {
 	}
 	h.do(add(Producer{7, 0}), Result{})
 }
+
+func TestAnInitThatWaitedForAnIDDoesNotFenceItsRetry(t *testing.T) {
+	late := Init{ID: id, TimeoutMs: 1000, Expected: Producer{NoProducerID, -1}, UnusedID: 99, Waited: true}
+	newHost(t, 0).do(late, Failed(kerr.ConcurrentTransactions.Code))
+}
