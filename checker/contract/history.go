@@ -1,8 +1,7 @@
 // Package contract checks the contract of docs/durability.md against what applications saw.
 //
 // It reads no disk, knows no fault and has no exemptions. Whoever records a history must keep the
-// faults within the contract's limits. Simulated and real clients use the same [Op], which programs
-// in other languages write as JSON.
+// faults within the contract's limits. Simulated and real clients use the same [Op].
 package contract
 
 import (

@@ -90,6 +90,7 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	v.files = s.Disk.Backup(dataDir)
 	m.edit(v)
 	p.Run.BlackBox.Damage(s)
+	p.Run.BlackBox.OldMetadata = m.needsCopy && slices.Contains(v.changed, metadataLog+"/")
 	p.Run.CountFault(m.name, true)
 	p.Run.NoteFault(s.Name, "%s %s", m.name, v.changed)
 	s.Disk.Wipe()

@@ -31,6 +31,8 @@ type BlackBox struct {
 	damagedAt int64
 	// unhealthyAt is when it was last seen to lack something.
 	unhealthyAt clock.Instant
+	// OldMetadata is set if the damaged node was given an old copy of its metadata folder alone.
+	OldMetadata bool
 	// cloned is set while a copy of the damaged node runs.
 	cloned bool
 	// operations counts the calls of NoteOperation.
@@ -127,7 +129,7 @@ func (b *BlackBox) watch() {
 	if b.damaged != nil && !b.recovered(b.damaged) {
 		b.unhealthyAt = now
 	} else if now.Sub(b.unhealthyAt) > 300*time.Millisecond {
-		b.damaged = nil
+		b.damaged, b.OldMetadata = nil, false
 	}
 	b.r.World.Sched.At(now.Add(100*time.Millisecond), b.watch)
 }
@@ -153,6 +155,12 @@ func (b *BlackBox) partitions() (all []*cluster.Partition) {
 }
 
 func (b *BlackBox) crash(s *Server, power bool) {
+	if inc := s.Incarnation(); inc != nil && s == b.damaged {
+		// A node refuses an old metadata folder that its other files contradict. The operator does as the error says.
+		if _, err := inc.Ended(); err != nil && strings.Contains(err.Error(), "move "+oracle.MetadataDir+" out of") && b.OldMetadata {
+			defer s.Disk.RemoveFolder(s.Recovery.LogDirs[0] + "/" + oracle.MetadataDir)
+		}
+	}
 	if !power {
 		s.Kill()
 		return
