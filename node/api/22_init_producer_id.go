@@ -51,7 +51,11 @@ func (s *Service) initProducer(t *task.T, req *kmsg.InitProducerIDRequest, unuse
 		return txn.Failed(kerr.InvalidTransactionTimeout.Code)
 	}
 	expected := txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
-	return s.decideTxn(t, *id, txn.Init{ID: *id, TimeoutMs: timeoutMs, Expected: expected, UnusedID: unused, Waited: unused != txn.NoProducerID}, req.Version >= 4)
+	c := txn.Init{ID: *id, TimeoutMs: timeoutMs, Expected: expected, UnusedID: unused}
+	if unused != txn.NoProducerID {
+		return s.decideTxn(t, *id, txn.DelayedInit(c), req.Version >= 4)
+	}
+	return s.decideTxn(t, *id, c, req.Version >= 4)
 }
 
 // producerIDs hands out ids of a block that the controller allotted to this broker.

@@ -54,8 +54,6 @@ type Init struct {
 	TimeoutMs int32
 	// Expected is the producer that wants to continue (KIP-360). A new instance has NoProducerID.
 	Expected Producer
-	// Waited is set if the request has waited for UnusedID. Its retry may have overtaken it.
-	Waited bool
 	// UnusedID is a fresh producer id, or NoProducerID. See Result.NeedsID.
 	UnusedID int64
 }

@@ -8,9 +8,6 @@ func (c Init) apply(s *Shard, k Ticket) {
 	switch {
 	case e == nil:
 		c.grant(s, k, metadata{previousID: c.UnusedID, nextID: NoProducerID, updateMs: s.now.UnixMs}, Producer{c.UnusedID, 0})
-	case c.Waited && e.producer.Epoch < lastClientEpoch:
-		// Another request has taken the ID meanwhile. Only a client that still waits sends this one again, and fences that.
-		s.reply(k, Failed(kerr.ConcurrentTransactions.Code))
 	case e.prepared():
 		s.awaitMarkers(e, k, c)
 	case continues && c.Expected != e.producer && c.Expected != e.resumer:
@@ -27,6 +24,18 @@ func (c Init) apply(s *Shard, k Ticket) {
 	default:
 		c.grant(s, k, s.transition(e), Producer{e.producer.ID, e.producer.Epoch + 1})
 	}
+}
+
+// DelayedInit is an Init that has waited for its UnusedID, so that its own retry may have overtaken it.
+type DelayedInit Init
+
+func (c DelayedInit) apply(s *Shard, k Ticket) {
+	if e := s.ids[c.ID]; e != nil && e.producer.Epoch < lastClientEpoch {
+		// Another request has taken the ID. Only a client that still waits sends this one again, and fences that.
+		s.reply(k, Failed(kerr.ConcurrentTransactions.Code))
+		return
+	}
+	Init(c).apply(s, k)
 }
 
 // grant gives the id to a producer, without an open transaction.

@@ -260,6 +260,6 @@ func TestReplaySkipsUnknownVersionsAndRejectsDamage(t *testing.T) {
 }
 
 func TestAnInitThatWaitedForAnIDDoesNotFenceItsRetry(t *testing.T) {
-	late := Init{ID: id, TimeoutMs: 1000, Expected: Producer{NoProducerID, -1}, UnusedID: 99, Waited: true}
+	late := DelayedInit{ID: id, TimeoutMs: 1000, Expected: Producer{NoProducerID, -1}, UnusedID: 99}
 	newHost(t, 0).do(late, Failed(kerr.ConcurrentTransactions.Code))
 }
