@@ -74,3 +74,17 @@ func TestARepairMayEmptyOnlyADeletedBatch(t *testing.T) {
 		}
 	}
 }
+
+func TestDurabilityIsJudgedInTheFolderThatAReplicaHasMovedTo(t *testing.T) {
+	s := onDisk(t)
+	g := lookingAt(s, "/old", "/new")
+	writeSegment(s, "/old", 0, ledBytes(0, 5))
+	g.lookAt(0, s)
+	writeSegment(s, "/new", 0, ledBytes(0, 5))
+	s.Disk.RemoveFolder("/old/t-0")
+	for below, want := range map[int64]bool{5: true, 6: false} {
+		if got := durableBelow(s, "t-0", below); got != want {
+			t.Errorf("durable below %d: %v, want %v", below, got, want)
+		}
+	}
+}

@@ -234,15 +234,16 @@ func (w *watched) durable(s *Node) int64 {
 	return end
 }
 
-func (w *watched) keeps(s *Node, path string, below int64) bool {
+func keeps(s *Node, path string, below int64) bool {
 	if below <= s.r.archives[Base(path)].End() {
 		return true // the file may be in the middle of a swap, which was checked to be durable
 	}
-	for i := len(w.files) - 1; i >= 0; i-- {
-		if w.files[i].base >= below {
+	bases, _ := segments(s, path)
+	for _, base := range slices.Backward(bases) {
+		if base >= below {
 			continue
 		}
-		file := fmt.Sprintf("%s/%020d.log", path, w.files[i].base)
+		file := fmt.Sprintf("%s/%020d.log", path, base)
 		b, _ := s.Disk.ReadFile(file)
 		batches, _, _ := logfile.Scan(b[:min(int64(len(b)), s.Disk.DurableEnd(file))])
 		return len(batches) > 0 && batches[len(batches)-1].Last >= below-1

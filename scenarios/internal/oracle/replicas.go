@@ -32,21 +32,23 @@ func (g *Monitor) synced(name string, below int64) {
 	}
 	g.Replicas.Synced(p, below, g.Quorum.Unsettled(), func(node int32) bool {
 		s := g.r.nodes[node-1]
-		return g.durable(s, name, below) ||
+		return durableBelow(s, name, below) ||
 			(s.Offline || s.Gone) && g.r.Excuse(checker.SyncedReplicas, checker.OfflineReplica) ||
 			s.Spoiled("/"+name) && g.r.Excuse(checker.SyncedReplicas, checker.DroppedWrites)
 	})
 }
 
-// durable reports whether a power loss would leave a replica the batch right below an offset. One
+// durableBelow reports whether a power loss would leave a replica the batch right below an offset. One
 // that takes its copy's place is in two directories for a moment: in one of them is enough.
-func (g *Monitor) durable(s *Node, name string, below int64) bool {
+// It reads the disk, because the replica may have moved since the last look.
+func durableBelow(s *Node, name string, below int64) bool {
 	there := false
-	for path, w := range g.logs[s.ID-1] { //order: the answer is the same in any
-		if Base(path) != name {
+	for _, dir := range s.Recovery.LogDirs {
+		path := dir + "/" + name
+		if _, ok := s.Recovery.TopicID(path); !ok {
 			continue
 		}
-		if there = true; w.keeps(s, path, below) {
+		if there = true; keeps(s, path, below) {
 			return true
 		}
 	}
