@@ -61,6 +61,8 @@ var forbidden = []struct{ from, to, instead string }{
 	{"node/replica", "seedlog/node/api", "api calls replica"},
 	{"node/quorum", "seedlog/node/controller", "node/control hosts the controller"},
 	{"node/coord", "seedlog/node/api", "api calls coord"},
+	{"scenarios/internal/disklog", "seedlog/checker", "it only observes: judge in package oracle"},
+	{"scenarios/internal/disklog", "seedlog/storage/...", "parse batches with checker/logfile"},
 	{"scenarios/internal/ledger", "seedlog/checker", "it only observes: report to package promise"},
 	{"scenarios/internal/ledger", "seedlog/storage/...", "parse batches with checker/logfile"},
 	{"scenarios/internal/wiretap", "seedlog/checker", "it only observes: report to package promise"},

@@ -242,6 +242,7 @@ func (n *inode) truncate(d *Disk, size int64) {
 func (n *inode) punch(d *Disk, off, count int64) {
 	count = min(count, n.size-off)
 	if count > 0 {
+		n.rewrites++
 		n.clear(d, off, count)
 		n.ops = append(n.ops, fileOp{punched, off, count})
 	}

@@ -62,6 +62,9 @@ func (f File) Path(likely string) (path string) {
 // Size returns the current size.
 func (f File) Size() int64 { return f.n.size }
 
+// Rewrites counts the changes of the content other than appends.
+func (f File) Rewrites() uint64 { return f.n.rewrites }
+
 // Read returns a copy of the bytes in [from, to), without their flaws.
 func (f File) Read(from, to int64) []byte {
 	b := make([]byte, to-from)

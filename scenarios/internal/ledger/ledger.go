@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"seedlog/checker/logfile"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/meta"
@@ -57,7 +56,7 @@ type logKey struct {
 	index int32
 }
 
-// segment is a segment file. log is nil for any other file.
+// segment is the history of the writes and syncs of a segment file. Package disklog has its content.
 type segment struct {
 	file simdisk.File
 	path string
@@ -231,7 +230,7 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 		at = seg.batches[n-1].end
 	}
 	seg.batches, seg.synced, seg.flushed = seg.batches[:n], min(seg.synced, n), min(seg.flushed, n)
-	batches, _, _ := logfile.Scan(seg.file.Read(at, to))
+	batches := s.Segments.Between(seg.file, at, to)
 	for i := range batches {
 		if seg.log.EndsRepairedGap(&batches[i]) {
 			l.OnRepairedGap()
@@ -242,7 +241,7 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 			after = seg.batches[n-1].Batch
 		}
 		b, first := seg.log.wrote(s.ID, &batches[i], l.r.World)
-		seg.batches = append(seg.batches, placed{b, at + batches[i].Pos + batches[i].Size()})
+		seg.batches = append(seg.batches, placed{b, batches[i].Pos + batches[i].Size()})
 		if seg.log.replica(s.ID).files[b] = seg; !first {
 			continue
 		}
@@ -258,8 +257,8 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 // adopt takes the batches of a segment that a log had before the run, as committed.
 func (l *Ledger) adopt(s *harness.Server, path string) {
 	log := l.In(s, oracle.Parent(path))
-	content, _ := s.Disk.ReadFile(path)
-	batches, _, _ := logfile.Scan(content)
+	file, _ := s.Segments.Segment(path)
+	batches := file.Batches
 	for i := range batches {
 		b, _ := log.wrote(s.ID, &batches[i], l.r.World)
 		if n := slices.Index(log.Batches, b); n > 0 {

@@ -169,10 +169,9 @@ func (c *Cleanup) repaired(s *Node, swap string) {
 			start = max(start, o.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
 		}
 	}
-	before, _ := s.Disk.ReadFile(strings.TrimSuffix(swap, ".swap"))
+	before, _ := s.Segments.Segment(strings.TrimSuffix(swap, ".swap"))
 	after, _ := s.Disk.ReadFile(swap)
-	batches, _, _ := logfile.Scan(before)
-	for _, b := range batches {
+	for _, b := range before.Batches {
 		if b.Last < start && !bytes.Contains(after, b.Raw) {
 			c.r.Archive(name).Drop(b)
 		}

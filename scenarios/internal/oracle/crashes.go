@@ -61,14 +61,14 @@ func (g *Monitor) lost(s *Node, power bool) func(name string) bool {
 	another := func(path string) bool { // it is of a topic that had the name before
 		w := g.logs[s.ID-1][path]
 		id, ok := g.Replicas.ID(Base(path))
-		return w != nil && !w.metadata && ok && w.id != id
+		return w != nil && !w.Metadata && ok && w.id != id
 	}
 	for _, path := range slices.Sorted(maps.Keys(g.logs[s.ID-1])) { // of two directories with the log, who reaches farthest
 		w := g.logs[s.ID-1][path]
 		if another(path) {
 			continue
 		}
-		if o := before[Base(path)]; max(w.end(), w.had) > 0 && (o == nil || max(o.end(), o.had) < max(w.end(), w.had)) {
+		if o := before[Base(path)]; max(w.End(), w.had) > 0 && (o == nil || max(o.End(), o.had) < max(w.End(), w.had)) {
 			before[Base(path)] = w
 		}
 	}
@@ -84,8 +84,8 @@ func (g *Monitor) lost(s *Node, power bool) func(name string) bool {
 			}
 		}
 		if w, ok := before[name]; ok {
-			had = max(had, w.had, w.end())
-			has = min(has, w.end()) // a recovery does not look for holes below its point
+			had = max(had, w.had, w.End())
+			has = min(has, w.End()) // a recovery does not look for holes below its point
 		}
 		return has < had
 	}
@@ -114,7 +114,7 @@ func (g *Monitor) FolderRemoved(s *Node, path string) {
 // Wiped tells the checks that a server has an empty disk now.
 func (g *Monitor) Wiped(s *Node) {
 	for path, w := range g.logs[s.ID-1] { //order: each is forgotten
-		if !w.metadata {
+		if !w.Metadata {
 			g.Replicas.Gone(s.ID, Base(path), w.id)
 		}
 	}

@@ -5,7 +5,27 @@ import (
 	"slices"
 
 	"seedlog/checker/cluster"
+	"seedlog/scenarios/internal/disklog"
+	"seedlog/sim/simdisk"
 )
+
+// watched is a folder's log at the last look, with the monitor's notes about it.
+type watched struct {
+	disklog.Log
+	id    cluster.ID
+	named simdisk.Seen // the file that has the id
+	// current is set while the checks have this folder as the replica.
+	current bool
+	// had is where it ended before a failed sync forgot some of it under the running process, or 0.
+	had int64
+	// snapshots are those of the metadata log that were seen.
+	snapshots map[string]bool
+}
+
+// read updates the log. Once a process serves, only a failed sync can explain a torn header.
+func (w *watched) read(s *Node, path string) (kept int, changed bool) {
+	return w.Update(s.Segments, path, s.r.archives[Base(path)], !s.serves || s.dropped())
+}
 
 // folder is what one look found in a partition's folder. A node may have several for one replica: a move
 // (KIP-113) or a failed log directory can leave the old one behind.
@@ -39,7 +59,7 @@ func (g *Monitor) lookAt(i int, s *Node) {
 	}
 	gone := map[string]cluster.ID{}
 	for path, w := range seen { //order: into a map
-		if !listed[path] && !w.metadata {
+		if !listed[path] && !w.Metadata {
 			gone[path] = w.id
 			delete(seen, path)
 		}
@@ -93,17 +113,17 @@ func (g *Monitor) partition(s *Node, name string) {
 			f.current, f.kept = true, 0
 		}
 		if f.changed || f.kept == 0 {
-			g.Replicas.See(s.ID, name, f.id, f.start(), f.entries, f.kept)
+			g.Replicas.See(s.ID, name, f.id, f.Start(), f.Entries, f.kept)
 		}
 	}
 }
 
 func (w *watched) look(s *Node, path string) folder {
 	f := folder{watched: w, moved: s.movedTo[Base(path)] == Parent(path)}
-	known, start, end, epoch := len(w.files) > 0, w.start(), w.end(), w.epoch()
+	known, start, end, epoch := w.HasSegments(), w.Start(), w.End(), w.Epoch()
 	f.kept, f.changed = w.read(s, path)
-	f.written = known && s.serves && (w.start() != start || w.end() != end || w.epoch() != epoch)
-	if w.end() < end && s.Recovery.forgot(path) {
+	f.written = known && s.serves && (w.Start() != start || w.End() != end || w.Epoch() != epoch)
+	if w.End() < end && s.Recovery.forgot(path) {
 		w.had = max(w.had, end)
 	}
 	return f
@@ -119,8 +139,8 @@ func (f folder) supersedes(o folder) bool {
 		return f.written
 	case f.current != o.current && !f.changed && !o.changed:
 		return f.current
-	case len(f.entries) > 0 && len(o.entries) > 0 && f.epoch() != o.epoch():
-		return f.epoch() > o.epoch()
+	case len(f.Entries) > 0 && len(o.Entries) > 0 && f.Epoch() != o.Epoch():
+		return f.Epoch() > o.Epoch()
 	}
-	return max(f.start(), f.end()) > max(o.start(), o.end())
+	return max(f.Start(), f.End()) > max(o.Start(), o.End())
 }

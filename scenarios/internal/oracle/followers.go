@@ -5,7 +5,7 @@ func (g *Monitor) readStart(s *Node, name string) {
 	for _, dir := range s.Recovery.LogDirs {
 		g.starts[name] = max(g.starts[name], s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
 		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil {
-			g.starts[name] = max(g.starts[name], w.start())
+			g.starts[name] = max(g.starts[name], w.Start())
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"seedlog/checker/store"
 	"seedlog/disk"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/disklog"
 )
 
 // Files is a broker's disk as the judge reads it: the simulated one, or real directories.
@@ -94,6 +95,9 @@ func (j *Judge) Parse(path string) (*store.Partition, checker.Verdict) {
 
 // ParseLogs is Parse without remote records and without the derived files, of which an index in use may be large.
 func (j *Judge) ParseLogs(path string) *store.Partition {
+	if j.node != nil {
+		return j.node.Segments.Partition(path).Restored(j.archives[Base(path)])
+	}
 	p, _ := j.parse(path, func(name string) bool { return strings.HasSuffix(name, ".log") })
 	return p
 }
@@ -108,8 +112,8 @@ func (j *Judge) ParseEpochs(path string) []store.Epoch {
 // and say nothing after a crash.
 func (j *Judge) ParseSealed(path string) *store.Partition {
 	last := ""
-	for _, info := range liveFiles(j.Files, path) {
-		if base, ok := strings.CutSuffix(liveName(info), ".log"); ok {
+	for _, info := range disklog.LiveFiles(j.Files, path) {
+		if base, ok := strings.CutSuffix(disklog.LiveName(info), ".log"); ok {
 			last = max(last, base)
 		}
 	}
@@ -119,12 +123,12 @@ func (j *Judge) ParseSealed(path string) *store.Partition {
 
 func (j *Judge) parse(path string, wanted func(name string) bool) (*store.Partition, checker.Verdict) {
 	var files []store.File
-	for _, info := range liveFiles(j.Files, path) {
-		if info.Dir || !wanted(liveName(info)) {
+	for _, info := range disklog.LiveFiles(j.Files, path) {
+		if info.Dir || !wanted(disklog.LiveName(info)) {
 			continue
 		}
 		if b, ok := j.Files.ReadFile(path + "/" + info.Name); ok {
-			files = append(files, store.File{Name: liveName(info), Data: b})
+			files = append(files, store.File{Name: disklog.LiveName(info), Data: b})
 		}
 	}
 	p, v := store.Parse(Base(path), files)

@@ -10,6 +10,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/checker/logfile"
+	"seedlog/scenarios/internal/disklog"
 )
 
 // Monitor reads the logs of all servers from their disks as the run goes on, a bit of it at a
@@ -115,7 +116,7 @@ func (g *Monitor) lookAtMetadata(i int, s *Node) {
 		switch version, w := s.Disk.Version(path), seen[path]; {
 		case version == 0:
 			delete(seen, path)
-		case w == nil || w.version != version || !s.serves && s.Up():
+		case w == nil || w.Version != version || !s.serves && s.Up():
 			g.metadata(s, seen, path)
 		}
 	}
@@ -124,14 +125,14 @@ func (g *Monitor) lookAtMetadata(i int, s *Node) {
 func (g *Monitor) metadata(s *Node, seen map[string]*watched, path string) {
 	w := seen[path]
 	if w == nil {
-		w = &watched{metadata: true}
+		w = &watched{Log: disklog.Log{Metadata: true}}
 		seen[path] = w
 	}
 	kept, _ := w.read(s, path)
 	if id, ok := s.DirectoryID(Parent(path)); ok {
 		g.Quorum.Directory(s.ID, id)
 	}
-	g.Quorum.See(s.ID, w.begins(s, path), w.batches, kept, w.durable(s))
+	g.Quorum.See(s.ID, w.MetadataStart(s.Segments, path), w.Batches, kept, w.DurableEnd(s.Segments))
 	g.vote(s, path)
 	g.snapshots(s, w, path)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -12,10 +11,10 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/cluster"
-	"seedlog/checker/logfile"
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/disklog"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
@@ -26,7 +25,8 @@ import (
 func onDisk(t *testing.T) *Node {
 	w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 	t.Cleanup(w.Close)
-	return &Node{r: &Oracle{}, Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{})}
+	m := w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{})
+	return &Node{r: &Oracle{}, Machine: m, Segments: disklog.NewReader(m.Disk)}
 }
 
 const watchedDir = "/data/t-0"
@@ -50,77 +50,6 @@ func ledBytes(from, n int64) []byte {
 		copy(b[int(n-1)*size+12:], []byte{0, 0, 0})
 	}
 	return b
-}
-
-// A watcher that reads what is new must come to what one comes to that reads everything.
-func TestWatchingALogIsReadingIt(t *testing.T) {
-	rng := rand.New(rand.NewPCG(1, 2))
-	for range 40 {
-		s := onDisk(t)
-		w := &watched{metadata: true}
-		var last []cluster.Entry
-		first, end, epoch := int64(0), int64(0), byte(0)
-		segs := []int64{0}
-		content := map[int64][]byte{0: nil}
-		for range 60 {
-			top := segs[len(segs)-1]
-			switch rng.IntN(8) {
-			case 0: // roll
-				if end > top {
-					segs = append(segs, end)
-					content[end] = nil
-				}
-			case 1: // truncate into the last segment, and go on in another epoch
-				if end > top {
-					end -= 1 + rng.Int64N(end-top)
-					content[top] = content[top][:len(logBytes(top, end-top, 0))]
-					epoch++
-				}
-			case 2: // remove from the front
-				if len(segs) > 1 {
-					delete(content, segs[0])
-					s.Disk.RemoveFile(segmentPath(segs[0]))
-					segs = segs[1:]
-					first = segs[0]
-				}
-			default:
-				n := 1 + rng.Int64N(3)
-				content[top] = append(content[top], logBytes(end, n, epoch)...)
-				end += n
-			}
-			half := 0
-			for _, base := range segs {
-				b := slices.Clone(content[base])
-				if base == segs[len(segs)-1] && rng.IntN(3) == 0 { // a batch is being written
-					b = append(b, logBytes(end, 1, epoch)[:30]...)
-					half = 30
-				}
-				if was, ok := s.Disk.ReadFile(segmentPath(base)); ok && bytes.HasPrefix(b, was) {
-					s.Disk.AppendFile(segmentPath(base), b[len(was):])
-				} else {
-					s.Disk.WriteFile(segmentPath(base), b)
-				}
-			}
-			if rng.IntN(2) == 0 {
-				continue
-			}
-			kept, _ := w.read(s, watchedDir)
-			fresh := &watched{metadata: true}
-			fresh.read(s, watchedDir)
-			if fmt.Sprint(w.entries) != fmt.Sprint(fresh.entries) || len(w.batches) != len(w.entries) || int64(len(w.entries)) != end-first {
-				t.Fatalf("watched %v\nread    %v\nlog is [%d, %d), half a batch of %d bytes", w.entries, fresh.entries, first, end, half)
-			}
-			for i := range w.entries[:kept] {
-				if j := int(w.entries[i].Base - lastBase(last)); j >= 0 && j < len(last) && last[j] != w.entries[i] {
-					t.Fatalf("entry %d is said to be kept and changed from %v to %v", i, last[j], w.entries[i])
-				}
-			}
-			if got := w.durable(s); got != end && end > first {
-				t.Fatalf("all is durable up to %d, not %d", got, end)
-			}
-			last = append(last[:0], w.entries...)
-		}
-	}
 }
 
 // A topic that is deleted and made again between two looks has its new directory where the old
@@ -269,6 +198,7 @@ func TestWhatTheDiskDroppedIsLostWithTheProcess(t *testing.T) {
 		w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 		t.Cleanup(w.Close)
 		s := &Node{r: &Oracle{}, Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), ID: 1}
+		s.Segments = disklog.NewReader(s.Disk)
 		s.Recovery = &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: []string{"/data"}}, s: s}
 		g := &Monitor{r: &Oracle{nodes: []*Node{s}}, logs: []map[string]*watched{{}}}
 		g.Quorum = cluster.NewQuorum(1, nil, &g.verdict)
@@ -286,7 +216,7 @@ func TestWhatTheDiskDroppedIsLostWithTheProcess(t *testing.T) {
 			s.Disk.WriteFile(segmentPath(0), ledBytes(0, 9))
 			g.Refresh()
 		}
-		if end := g.logs[0][watchedDir].end(); end == 20 {
+		if end := g.logs[0][watchedDir].End(); end == 20 {
 			t.Fatalf("drops %v: nothing is gone", drops)
 		}
 		if got := g.lost(s, false)("t-0"); got != drops {
@@ -317,7 +247,7 @@ func TestWhatTheDiskDropsIsSeenFirst(t *testing.T) {
 		return !bytes.Equal(b, whole)
 	})
 	g.Refresh()
-	if end := g.logs[0][watchedDir].end(); end == 20 {
+	if end := g.logs[0][watchedDir].End(); end == 20 {
 		t.Fatal("nothing is gone")
 	}
 	if !g.lost(s, false)("t-0") {
@@ -440,13 +370,6 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	}
 }
 
-func lastBase(e []cluster.Entry) int64 {
-	if len(e) == 0 {
-		return 0
-	}
-	return e[0].Base
-}
-
 // After a lawful loss, who has not led since tells of what was before; below the loss, and by
 // who leads, an answer counts.
 func TestWhoHasNotLedSinceALossTellsOfBefore(t *testing.T) {
@@ -492,33 +415,6 @@ func TestWhoHasNotLedSinceALossTellsOfBefore(t *testing.T) {
 		}
 		if counts := g.Replicas.HighWatermark(name) == c.told.Below; counts != c.counts {
 			t.Errorf("lost %v, %+v: counts %v", c.lost, c.told, counts)
-		}
-	}
-}
-
-// A power loss tears a header where the CRC does not reach: the batch names nothing, and what lies
-// behind it neither.
-func TestATornHeaderIsNoBatch(t *testing.T) {
-	b := func(base, last int64, epoch int32) logfile.Batch {
-		return logfile.Batch{Base: base, Last: last, Epoch: epoch}
-	}
-	before := []cluster.Entry{{Base: 5, Last: 8, Epoch: 2}}
-	for _, c := range []struct {
-		name    string
-		before  []cluster.Entry
-		batches []logfile.Batch
-		want    int
-	}{
-		{"whole", before, []logfile.Batch{b(9, 10, 2), b(11, 11, 3)}, 2},
-		{"an offset of zero", before, []logfile.Batch{b(0, 1, 2), b(11, 11, 3)}, 0},
-		{"an offset of what was there before", before, []logfile.Batch{b(9, 10, 2), b(12, 13, 3)}, 1},
-		{"an epoch of zero", before, []logfile.Batch{b(9, 10, 0)}, 0},
-		{"the first one of a segment", nil, []logfile.Batch{b(5, 6, 0), b(7, 7, 0)}, 2},
-		{"the first one, in whose midst the log starts", nil, []logfile.Batch{b(3, 6, 0)}, 1},
-		{"the first one with an offset of zero", nil, []logfile.Batch{b(0, 1, 0)}, 0},
-	} {
-		if got := sound(c.before, 5, c.batches); got != c.want {
-			t.Errorf("%s: %d batches, expected %d", c.name, got, c.want)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"seedlog/disk"
 	"seedlog/node/config"
 	"seedlog/node/meta"
+	"seedlog/scenarios/internal/disklog"
 	"seedlog/sim"
 	"seedlog/sim/simdisk"
 )
@@ -23,6 +24,8 @@ type Node struct {
 	ID       int32
 	Recovery *Recovery
 	Config   *config.Config
+	// Segments holds the parsed segment files of the disk for all checks.
+	Segments *disklog.Reader
 	// forgets is how many failed syncs had dropped data when the process started.
 	forgets int64
 	// recoveredFrom has, by folder, how many failed syncs preceded the last process that recovered its log.
@@ -52,7 +55,7 @@ type Node struct {
 // AddNode starts to watch a machine. Node ids count from 1.
 func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s := &Node{Machine: m, r: r, ID: int32(len(r.nodes) + 1), movedTo: make(map[string]string), recoveredFrom: make(map[string]int)}
-	s.deletedAt = map[string]history.Stamp{}
+	s.deletedAt, s.Segments = map[string]history.Stamp{}, disklog.NewReader(m.Disk)
 	r.nodes = append(r.nodes, s)
 	s.Recovery = newRecovery(s)
 	s.Disk.OnReuse(func(path, what string) {

@@ -3,6 +3,7 @@ package oracle
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"seedlog/checker"
 	"seedlog/checker/history"
@@ -10,6 +11,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/disklog"
 )
 
 // Acknowledged takes the end of a record that a script was told is committed.
@@ -53,6 +55,21 @@ func durableBelow(s *Node, name string, below int64) bool {
 		}
 	}
 	return !there
+}
+
+// keeps is durableBelow for one folder.
+func keeps(s *Node, path string, below int64) bool {
+	if below <= s.r.archives[Base(path)].End() {
+		return true // the file may be in the middle of a swap, which was checked to be durable
+	}
+	for _, f := range slices.Backward(disklog.SegmentFiles(s.Disk, path)) {
+		if f.Base >= below {
+			continue
+		}
+		batches := s.Segments.Durable(strings.TrimSuffix(f.Path, ".swap"))
+		return len(batches) > 0 && batches[len(batches)-1].Last >= below-1
+	}
+	return true // it begins above
 }
 
 // processLog is one process about one log. The topic's id is left out where an event does not tell it.

@@ -1,41 +1,21 @@
 package oracle
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"seedlog/checker/history"
 	"seedlog/checker/logfile"
 	"seedlog/checker/remote"
 	"seedlog/checker/store"
-	"seedlog/disk"
 	"seedlog/node/config"
 	"seedlog/node/meta"
+	"seedlog/scenarios/internal/disklog"
 )
 
 // Eviction reads a folder's remote log checkpoint.
-func (j *Judge) Eviction(folder string) (store.Eviction, bool) { return eviction(j.Files, folder) }
-
-func eviction(files Files, folder string) (store.Eviction, bool) {
-	b, _ := files.ReadFile(folder + "/" + store.EvictionFile)
-	return store.ParseEviction(b)
-}
-
-// withoutEvicted leaves out the segments that the remote log checkpoint has given up. A crash may leave any of them.
-func withoutEvicted(files Files, folder string, list []disk.Info) []disk.Info {
-	if !slices.ContainsFunc(list, func(in disk.Info) bool { return in.Name == store.EvictionFile }) {
-		return list
-	}
-	e, _ := eviction(files, folder)
-	first := "" // the base offset of the first segment that stays
-	for _, in := range list {
-		if base, ok := strings.CutSuffix(in.Name, ".log"); ok && base <= fmt.Sprintf("%020d", e.Below) {
-			first = max(first, base)
-		}
-	}
-	return slices.DeleteFunc(list, func(in disk.Info) bool { return strings.HasSuffix(in.Name, ".log") && in.Name < first })
+func (j *Judge) Eviction(folder string) (store.Eviction, bool) {
+	return disklog.Eviction(j.Files, folder)
 }
 
 // RemoteLog returns the remote log to which a folder has left segments, or nil.

@@ -181,8 +181,8 @@ func (w *watcher) evictionStored(s *harness.Server, folder string) {
 
 // evicted is I36 for a segment that a replica leaves to the remote log.
 func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, path string) {
-	content, _ := s.Disk.ReadFile(path)
-	batches, _, _ := logfile.Scan(content)
+	file, _ := s.Segments.Segment(path)
+	batches := file.Batches
 	var err error
 	for i := range batches {
 		if batches[i].Last >= log.Start && !(log.EndsRepairedGap(&batches[i]) && w.r.Verdict.Excuse(checker.Evictions, checker.RepairedGap)) {

@@ -1,0 +1,170 @@
+package disklog
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"seedlog/checker/cluster"
+	"seedlog/checker/logfile"
+	"seedlog/checker/store"
+)
+
+// Log is the live segments of one folder at the last [Log.Update], in the form that checker/cluster takes.
+type Log struct {
+	// Metadata is set for a metadata log. Only that has Batches, one for each entry.
+	Metadata bool
+	Entries  []cluster.Entry
+	Batches  []logfile.Batch
+	// Version is that of the folder when it was last read completely, or 0.
+	Version uint64
+
+	parts []part
+}
+
+// part is how much of a segment a log has taken.
+type part struct {
+	SegmentFile
+	state fileState
+	count int   // entries
+	end   int64 // bytes
+}
+
+// Update takes the changes of the folder; Entries[:kept] are as they were. The archive restores what
+// compaction removed. If a fault may have torn headers, each segment ends before the first torn one.
+func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn bool) (kept int, changed bool) {
+	version := r.disk.Version(folder)
+	if version != 0 && version == l.Version {
+		return len(l.Entries), false
+	}
+	l.Version = version
+	files := SegmentFiles(r.disk, folder)
+	for len(l.parts) > 0 && (len(files) == 0 || l.parts[0].Base < files[0].Base) {
+		l.drop(0, l.parts[0].count)
+		l.parts, changed = l.parts[1:], true
+	}
+	kept = len(l.Entries)
+	at := 0 // entries before the segment
+	for i, file := range files {
+		s, _ := r.Segment(file.Path)
+		if i == len(l.parts) || l.parts[i].Base != file.Base || !s.state.extends(l.parts[i].state) {
+			l.drop(at, len(l.Entries))
+			l.parts, kept = append(l.parts[:i], part{}), min(kept, at)
+		}
+		p := &l.parts[i]
+		if p.SegmentFile = file; p.state != s.state || p.end < s.state.size {
+			l.extend(p, at, s, archive, mayBeTorn)
+			changed = true
+		}
+		at += p.count
+	}
+	l.parts = l.parts[:len(files)]
+	l.drop(at, len(l.Entries))
+	return min(kept, at), changed || kept > at
+}
+
+// extend takes the new batches of a segment whose entries begin at the index at.
+func (l *Log) extend(p *part, at int, s Segment, archive *store.Archive, mayBeTorn bool) {
+	n, next, epoch := at+p.count, p.Base, int32(-1)
+	if n > 0 {
+		next, epoch = max(next, l.Entries[n-1].Last+1), l.Entries[n-1].Epoch
+	}
+	batches := archive.Restore(next, epoch, s.Batches[s.countBelow(p.end):])
+	p.state, p.end = s.state, s.End
+	if k := untorn(l.Entries[at:n], p.Base, batches); mayBeTorn && k < len(batches) {
+		batches, p.end = batches[:k], batches[k].Pos
+	}
+	if p.end < s.state.size {
+		l.Version = 0
+	}
+	for i, b := range batches {
+		l.Entries = slices.Insert(l.Entries, n+i, cluster.Entry{Base: b.Base, Last: b.Last, Epoch: b.Epoch, CRC: binary.BigEndian.Uint32(b.Raw[17:])})
+	}
+	if l.Metadata {
+		l.Batches = slices.Insert(l.Batches, n, batches...)
+	}
+	p.count += len(batches)
+}
+
+func (l *Log) drop(from, to int) {
+	l.Entries = slices.Delete(l.Entries, from, to)
+	if l.Metadata {
+		l.Batches = slices.Delete(l.Batches, from, to)
+	}
+}
+
+// untorn returns how many batches continue those before them in a segment that begins at start. The CRC
+// does not cover a batch's offset and epoch, so a power loss or a failed sync may tear them unnoticed.
+func untorn(before []cluster.Entry, start int64, batches []logfile.Batch) int {
+	next, epoch := int64(-1), int32(math.MinInt32)
+	if n := len(before); n > 0 {
+		next, epoch = before[n-1].Last+1, before[n-1].Epoch
+	}
+	for i := range batches {
+		b := &batches[i]
+		first := next < 0 && b.Base <= start && b.Last >= start
+		if !first && b.Base != next || b.Epoch < epoch {
+			return i
+		}
+		next, epoch = b.Last+1, b.Epoch
+	}
+	return len(batches)
+}
+
+// HasSegments reports whether the log has a segment, which may be empty.
+func (l *Log) HasSegments() bool { return len(l.parts) > 0 }
+
+// Start returns the base offset of the first segment, or 0.
+func (l *Log) Start() int64 {
+	if len(l.parts) == 0 {
+		return 0
+	}
+	return l.parts[0].Base
+}
+
+// End returns the offset after the last batch, or 0.
+func (l *Log) End() int64 {
+	if n := len(l.Entries); n > 0 {
+		return l.Entries[n-1].Last + 1
+	}
+	return 0
+}
+
+// Epoch returns the leader epoch of the last batch, or -1.
+func (l *Log) Epoch() int32 {
+	if n := len(l.Entries); n > 0 {
+		return l.Entries[n-1].Epoch
+	}
+	return -1
+}
+
+// MetadataStart is Start, or the end of a durable snapshot that is replacing the whole metadata log.
+func (l *Log) MetadataStart(r *Reader, folder string) int64 {
+	start := l.Start()
+	for _, info := range r.disk.List(folder) {
+		at, _, ok := cluster.SnapshotID(info.Name)
+		if !ok || at <= max(start, l.End()) {
+			continue
+		}
+		if b, ok := r.disk.ReadDurable(folder + "/" + info.Name); ok && len(b) > 0 && store.ScanFile(b) == "" {
+			start = at
+		}
+	}
+	return start
+}
+
+// DurableEnd returns the offset below which a power loss takes nothing of a metadata log.
+func (l *Log) DurableEnd(r *Reader) (end int64) {
+	at := 0
+	for _, p := range l.parts {
+		size := r.disk.DurableEnd(p.Path)
+		for _, b := range l.Batches[at : at+p.count] {
+			if b.Pos+b.Size() > size {
+				return end
+			}
+			end = b.Last + 1
+		}
+		at += p.count
+	}
+	return end
+}
