@@ -1,6 +1,13 @@
 package mishap
 
-import "time"
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/sim/simnet"
+)
 
 // clonedNode copies each node in turn: the quorum's leader, the other voters and a broker.
 func clonedNode(w *world) {
@@ -15,6 +22,10 @@ func clonedNode(w *world) {
 		if w.rng.IntN(2) == 0 {
 			clone.settings["advertised.listeners"] = original.settings["listeners"]
 		}
+		w.Net.Watch(func(m simnet.Write) {
+			fetch := m.From == clone.Name && !m.Response && len(m.Head) >= 6 && kmsg.Key(binary.BigEndian.Uint16(m.Head[4:])) == kmsg.Fetch
+			w.must(!fetch || m.To == original.Name || original.id > w.voters, "%s fetches from %s as a voter", clone.Name, m.To)
+		})
 		w.refuses(clone, "is taken by")
 		w.must(w.reports("node-clone-refused", nodes...), "nobody reports %s", clone.Name)
 		w.Run(nil, time.Second)
