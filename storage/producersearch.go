@@ -28,6 +28,9 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 		w.mu.Lock()
 		w.producers.Extend(earlier)
 		if _, missing = w.producers.SearchFrom(a); missing && (i == 0 || !more) {
+			if more && segs[0].Base > 0 {
+				w.producers.AssumeDeleted(a.ProducerID)
+			}
 			w.producers.EndSearch(a.ProducerID)
 			missing = false
 		}

@@ -42,6 +42,7 @@ func (s *State) Extend(other *State) {
 }
 
 func (e *Entry) extend(earlier *Entry) {
+	e.abridged = e.abridged || earlier.abridged
 	for _, b := range slices.Backward(earlier.Batches()) {
 		e.prepend(b)
 	}
@@ -74,5 +75,13 @@ func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 func (s *State) EndSearch(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.abridged = false
+	}
+}
+
+// AssumeDeleted notes that the search has reached deleted segments which had batches of the producer. Its
+// earlier sequences count as stored there, because a leader lets no batch overtake another.
+func (s *State) AssumeDeleted(id int64) {
+	if e := s.entries[id]; e != nil {
+		e.run = max(e.run, min(int64(e.LastSeq())+1, runMax))
 	}
 }

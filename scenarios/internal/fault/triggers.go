@@ -71,7 +71,7 @@ func (p *Plan) watch() {
 	p.wire, p.triggers.seen = &wire{p: p, asked: make(map[uint64]kmsg.Key)}, make(map[signalKind]int)
 	p.Run.World.Net.Tap(p.wire.tap)
 	p.Run.Observe(func(s *harness.Server, e event.Event) {
-		p.triggers.saw(signal{signalKind: signalKind{source: fromNode, name: e.Name()}, machine: s.Name, partition: partitionOf(e)})
+		p.triggers.saw(signal{signalKind: signalKind{source: fromNode, name: e.Name()}, machine: s.Name, partition: harness.PartitionOf(e)})
 	})
 	p.Run.World.Store.OnCall(func(machine string, op simstore.Op, key string) {
 		if _, kind, ours := remote.ParseKey(key); ours && !p.Run.Stopping {
@@ -89,21 +89,6 @@ func (p *Plan) watch() {
 
 // fileType is a file's name without the offset or partition number.
 func fileType(file string) string { return strings.Trim(path.Base(file), "0123456789-") }
-
-func partitionOf(e event.Event) string {
-	var fields event.Fields
-	e.Fields(&fields)
-	topic := ""
-	for _, f := range fields.List {
-		switch f.Key {
-		case "topic":
-			topic = f.Text
-		case "partition":
-			return fmt.Sprintf("%s-%d", topic, f.Num)
-		}
-	}
-	return ""
-}
 
 // triggerLife is how long a fault waits for its signal.
 const triggerLife = 15 * time.Second

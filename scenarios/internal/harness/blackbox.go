@@ -33,6 +33,8 @@ type BlackBox struct {
 	unhealthyAt clock.Instant
 	// OldMetadata is set if the damaged node was given an old copy of its metadata folder alone.
 	OldMetadata bool
+	// refused is a folder that the damaged node has told the operator to move away, or "".
+	refused string
 	// cloned is set while a copy of the damaged node runs.
 	cloned bool
 	// operations counts the calls of NoteOperation.
@@ -81,6 +83,11 @@ func (b *BlackBox) saw(s *Server, e event.Event) {
 	case event.PartitionFailed: // the node itself must mend a full disk and a damaged log
 		s.Offline = s.Offline || !errors.Is(e.Err, storage.ErrFull) && !errors.Is(e.Err, storage.ErrCorrupt)
 	default:
+		if e.Name() == "repair-failed" && s == b.damaged {
+			if p := b.r.Cluster.Partition(PartitionOf(e)); p != nil && p.Leader < 0 {
+				b.refused, s.Offline = p.Name(), true
+			}
+		}
 		if e.Name() == "dir-full" {
 			s.TimesFull++
 		}
@@ -156,9 +163,12 @@ func (b *BlackBox) partitions() (all []*cluster.Partition) {
 
 func (b *BlackBox) crash(s *Server, power bool) {
 	if inc := s.Incarnation(); inc != nil && s == b.damaged {
-		// A node refuses an old metadata folder that its other files contradict. The operator does as the error says.
-		if _, err := inc.Ended(); err != nil && strings.Contains(err.Error(), "move "+oracle.MetadataDir+" out of") && b.OldMetadata {
-			defer s.Disk.RemoveFolder(s.Recovery.LogDirs[0] + "/" + oracle.MetadataDir)
+		if _, err := inc.Ended(); b.OldMetadata && err != nil && strings.Contains(err.Error(), "move "+oracle.MetadataDir+" out of") {
+			b.refused = oracle.MetadataDir
+		}
+		if b.refused != "" {
+			defer s.Disk.RemoveFolder(s.Recovery.LogDirs[0] + "/" + b.refused)
+			b.refused = ""
 		}
 	}
 	if !power {

@@ -72,3 +72,19 @@ func (c *Cluster) mark(s *Server, e event.Event) {
 		}
 	}
 }
+
+// PartitionOf returns the name of the partition that an event is about, or "".
+func PartitionOf(e event.Event) string {
+	var fields event.Fields
+	e.Fields(&fields)
+	topic := ""
+	for _, f := range fields.List {
+		switch f.Key {
+		case "topic":
+			topic = f.Text
+		case "partition":
+			return fmt.Sprintf("%s-%d", topic, f.Num)
+		}
+	}
+	return ""
+}

@@ -155,5 +155,9 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 		s.AwaitISR(s.topic, 2)
 		s.Wait(time.Second) // until the leader knows that ISR
 		s.retryEight(5)
+		s.Stop(4)
+		s.restartWithout(5, ".producers") // the .snapshot has only the last batch
+		s.AwaitLeader(s.topic, 5)
+		s.send(5, -1, 4, kerr.DuplicateSequenceNumber)
 	})
 }
