@@ -14,7 +14,7 @@ import (
 //	end · count of producers · each: id, epoch, coordinator epoch, timestamp, first offset of the open
 //	transaction, run, count of batches · each: last sequence, last offset, offset delta, timestamp
 //	count of ended transactions · each: producer id, first offset, last offset
-//	incomplete since · for each producer: time of its last write, abridged
+//	incomplete since · for each producer: time of its last write, flags
 //
 // The last line is left out if it has no times, as in earlier releases.
 func (s *State) Encode(end int64) (b []byte) {
@@ -40,7 +40,7 @@ func (s *State) Encode(end int64) (b []byte) {
 	}
 	put(s.incompleteMs)
 	for _, e := range entries {
-		put(e.activeMs, int64(e.flags()))
+		put(e.activeMs, int64(s.flags(&e)))
 	}
 	return b
 }
@@ -61,7 +61,8 @@ func Decode(b []byte) (*State, error) {
 	if len(r.rest) > 0 {
 		s.incompleteMs = r.next()
 		for _, e := range entries {
-			e.activeMs, e.abridged = r.next(), r.next()&flagAbridged != 0
+			e.activeMs = r.next()
+			s.setFlags(e, int32(r.next()))
 		}
 	}
 	if r.bad || len(r.rest) > 0 {

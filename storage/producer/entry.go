@@ -53,6 +53,8 @@ type Entry struct {
 	activeMs int64
 	// abridged is set if run began at a snapshot with only the last batch. The log may have earlier ones.
 	abridged bool
+	// span is the span of the state in which the last batch was applied, or 0 if that is unknown.
+	span int64
 }
 
 func newEntry(id int64) Entry {

@@ -22,15 +22,27 @@ const (
 
 const (
 	flagAbridged = 1
+	// flagLatest says that every offset after the producer's last batch was applied.
+	flagLatest = 2
 	// extTimeBase minus a time of -1 or more is the transaction field of an extension. That is below None.
 	extTimeBase = -3
 )
 
-func (e *Entry) flags() int32 {
+func (s *State) flags(e *Entry) (flags int32) {
 	if e.abridged {
-		return flagAbridged
+		flags |= flagAbridged
 	}
-	return 0
+	if e.span == s.span {
+		flags |= flagLatest
+	}
+	return flags
+}
+
+func (s *State) setFlags(e *Entry, flags int32) {
+	e.abridged = flags&flagAbridged != 0
+	if flags&flagLatest != 0 {
+		e.span = s.span
+	}
 }
 
 // FullSnapshot is Snapshot with all that recognizes a retry and expires a producer. [Restore] reads it.
@@ -51,7 +63,7 @@ func (s *State) FullSnapshot() []byte {
 			extend(extBatch, e.batches[i])
 		}
 		last, _ := e.LastBatch()
-		extend(extProducer, Batch{LastSeq: int32(e.run), LastOffset: last.Timestamp, OffsetDelta: e.flags(), Timestamp: e.activeMs})
+		extend(extProducer, Batch{LastSeq: int32(e.run), LastOffset: last.Timestamp, OffsetDelta: s.flags(&e), Timestamp: e.activeMs})
 	}
 	if s.Incomplete() {
 		extend(extIncomplete, Batch{Timestamp: s.incompleteMs})
@@ -132,7 +144,8 @@ func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 	case kind == extBatch:
 		e.prepend(fields)
 	case kind == extProducer:
-		e.run, e.abridged, e.activeMs = min(int64(fields.LastSeq), runMax), fields.OffsetDelta&flagAbridged != 0, fields.Timestamp
+		e.run, e.activeMs = min(int64(fields.LastSeq), runMax), fields.Timestamp
+		s.setFlags(e, fields.OffsetDelta)
 		if e.n > 0 {
 			e.batches[e.n-1].Timestamp = fields.LastOffset // the producer's own entry may have that of a marker
 		}

@@ -58,8 +58,9 @@ func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 
 // MayFollowCompacted reports whether a batch is ahead of a producer whose last timestamp is at or before
 // idleMs. Another replica may have expired it, and compacted its last batches before this one copied them.
+// That is ruled out if this replica has applied every offset since, however old the client's timestamps are.
 func (s *State) MayFollowCompacted(a *Append, idleMs int64) bool {
 	e := s.entries[a.ProducerID]
-	return e != nil && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs &&
+	return e != nil && e.span != s.span && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs &&
 		(a.Epoch > e.Epoch || e.n == 0 || precedes(e.LastSeq(), a.FirstSeq))
 }

@@ -24,7 +24,11 @@ func (s *State) Merge(other *State) {
 	s.Extend(other)
 	for _, e := range other.sorted() {
 		if last, _ := e.LastBatch(); s.entries[e.ProducerID] == nil && last.LastOffset < s.end {
-			e.TxnFirstOffset = None
+			latest := e.span == other.span && other.end >= s.end
+			e.TxnFirstOffset, e.span = None, 0
+			if latest {
+				e.span = s.span
+			}
 			s.insert(&e)
 		}
 	}

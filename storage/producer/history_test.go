@@ -122,3 +122,31 @@ func TestMarkerThatItsRetryOvertookIsRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyCompactedOffsetsExplainASequenceGap(t *testing.T) {
+	for name, c := range map[string]struct {
+		next record.Header
+		want bool
+	}{
+		"the next offset": {record.Header{BaseOffset: 3, Count: 1}, false},
+		"a later offset":  {record.Header{BaseOffset: 4, Count: 1}, true},
+		"an empty batch":  {record.Header{BaseOffset: 3}, true},
+	} {
+		s := wrote(NewState(0), 7, 0, 3)
+		c.next.ProducerID = record.NoProducerID
+		_, _, replayErr := s.Replay(&c.next, nil)
+		restored, restoreErr := Restore(s.End(), s.FullSnapshot(), dayMs)
+		decoded, decodeErr := Decode(s.Encode(s.End()))
+		if err := errors.Join(replayErr, restoreErr, decodeErr); err != nil {
+			t.Fatal(err)
+		}
+		for i, s := range []*State{s, restored, decoded} {
+			if got := s.MayFollowCompacted(single(7, 5), dayMs); got != c.want {
+				t.Errorf("%s, state %d: %v, want %v", name, i, got, c.want)
+			}
+			if wrote(s, 7, 5, 6).MayFollowCompacted(single(7, 7), dayMs) {
+				t.Errorf("%s, state %d: a gap is allowed after the producer's next batch", name, i)
+			}
+		}
+	}
+}

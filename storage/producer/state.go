@@ -88,18 +88,25 @@ type State struct {
 	nowMs        int64                   // see SetClock
 	// incompleteMs is when the state began without the producers of earlier offsets, or 0.
 	incompleteMs int64
+	// span numbers the ranges of offsets of which every batch was applied, from 1. Compacted offsets end one.
+	span int64
 }
 
 // NewState returns the state of an empty log that starts at offset.
 func NewState(offset int64) *State {
-	return &State{entries: map[int64]*Entry{}, end: offset}
+	return &State{entries: map[int64]*Entry{}, end: offset, span: 1}
 }
 
 // End is the offset below which the state covers the log: where a snapshot of it belongs.
 func (s *State) End() int64 { return s.end }
 
-// SetEnd says that the log up to end has been applied, producers or not.
-func (s *State) SetEnd(end int64) { s.end = end }
+// SetEnd says that the log up to end has been applied, producers or not. Offsets that it skips count as compacted.
+func (s *State) SetEnd(end int64) {
+	if end > s.end {
+		s.span++
+	}
+	s.end = end
+}
 
 // SetClock sets the broker's time for the batches and markers that are applied next. Their producers are
 // idle from then on. A state without a clock goes by record timestamps, which clients choose.
@@ -119,7 +126,7 @@ func (s *State) Entry(id int64) (*Entry, bool) {
 func (s *State) Entries() []Entry {
 	list := s.sorted()
 	for i := range list {
-		list[i].activeMs = 0
+		list[i].activeMs, list[i].span = 0, 0
 	}
 	return list
 }
@@ -195,6 +202,7 @@ func (s *State) Apply(a *Append) {
 	}
 	s.forgetRefusals(a)
 	e := s.entry(a.ProducerID)
+	e.span = s.span
 	e.setEpoch(a.Epoch)
 	e.add(Batch{
 		LastSeq: a.LastSeq, LastOffset: a.LastOffset,
@@ -278,7 +286,10 @@ const markerMaxBytes = 1 << 16
 // truncation. batch is needed for control batches alone. The state covers the log up to the end
 // of the batch afterwards. done is the transaction that it ended, if ok.
 func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool, err error) {
-	defer s.SetEnd(h.NextOffset())
+	if h.BaseOffset > s.end || h.Count == 0 && !h.HasProducerID() {
+		s.span++ // compaction leaves a gap or an empty batch
+	}
+	defer func() { s.end = h.NextOffset() }()
 	if !h.HasProducerID() {
 		return Completed{}, false, nil
 	}

@@ -121,8 +121,12 @@ func walkFrom(t *task.T, segs []*segment.Segment, from, end int64, fn func(s *se
 
 // ReplayBatch applies one batch of s to the state.
 func ReplayBatch(t *task.T, sc *segment.Scanner, b *segment.Batch, s *segment.Segment, state *producer.State, onDone func(s *segment.Segment, done producer.Completed) error) error {
-	if b.Magic < record.MagicV2 || !b.HasProducerID() {
+	if b.Magic < record.MagicV2 {
 		return nil
+	}
+	if !b.HasProducerID() {
+		_, _, err := state.Replay(&b.Header, nil)
+		return err
 	}
 	var whole []byte
 	if b.IsControl() {

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"strings"
 	"time"
 
@@ -27,7 +28,8 @@ func newSequencer(s *script.Script, replicas ...int32) sequencer {
 // send expects a code, and after a success the offset that equals the sequence.
 func (s sequencer) send(node int32, acks int16, sequence int32, want *kerr.Error) {
 	s.ClientAt(node, "produce", func(t *task.T, p *client.Plain) {
-		batch := script.Batch(1000, client.BatchSpec{ProducerID: 7, BaseSequence: sequence}, 1, 300, int(sequence))
+		record := client.Record{Timestamp: 1000, Key: []byte{byte(sequence)}, Value: bytes.Repeat([]byte{byte(sequence)}, 299)}
+		batch := client.Encode(client.BatchSpec{ProducerID: 7, BaseSequence: sequence}, []client.Record{record})
 		req := client.ProduceRequest(s.topic, 0, 9, acks, batch)
 		req.TimeoutMillis = 3000
 		var a client.Produced
@@ -112,6 +114,19 @@ func overtakenFirstBatch(r *harness.Run) {
 		s.send(5, -1, 9, kerr.NotEnoughReplicas) // sequence 8 may have gone to the previous leader
 		s.send(5, -1, 9, kerr.OutOfOrderSequenceNumber)
 		s.send(5, -1, 8, nil)
+	})
+}
+
+func gapWithOldTimestamps(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := sequencer{sc, sc.ReplicatedTopic("t", []int32{4}, [2]string{"cleanup.policy", "compact"})}
+		s.sendEight(4, -1)
+		s.send(4, -1, 9, kerr.OutOfOrderSequenceNumber)
+		s.Stop(4)
+		s.Start(4)
+		s.AwaitLeader(s.topic, 4)
+		s.send(4, -1, 9, kerr.OutOfOrderSequenceNumber)
+		s.send(4, -1, 8, nil)
 	})
 }
 
