@@ -13,7 +13,7 @@ func (c Init) apply(s *Shard, k Ticket) {
 	case continues && c.Expected != e.producer && c.Expected != e.resumer:
 		s.reply(k, Failed(kerr.ProducerFenced.Code))
 	case e.state == ongoing:
-		s.proposeFor(k, c.ID, s.fence(e), func(e *entry) {
+		s.proposeFor(k, c.ID, c.sign(s.fence(e)), func(e *entry) {
 			e.resumer = c.Expected
 			s.awaitMarkers(e, k, c)
 		})
@@ -38,6 +38,14 @@ func (c DelayedInit) apply(s *Shard, k Ticket) {
 	Init(c).apply(s, k)
 }
 
+// sign notes in a new state which producer may repeat the request.
+func (c Init) sign(m metadata) metadata {
+	if c.Expected.ID != NoProducerID {
+		m.bumpedBy = &c.Expected
+	}
+	return m
+}
+
 // grant gives the id to a producer, without an open transaction.
 func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
 	if p.ID == NoProducerID {
@@ -45,7 +53,7 @@ func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
 		return
 	}
 	m.producer, m.state, m.timeoutMs, m.startMs = p, empty, c.TimeoutMs, -1
-	s.proposeFor(k, c.ID, m, func(e *entry) {
+	s.proposeFor(k, c.ID, c.sign(m), func(e *entry) {
 		e.resumer = c.Expected
 		s.reply(k, Result{Producer: p})
 	})

@@ -66,6 +66,9 @@ func (s *Shard) Replay(key, value []byte) error {
 			e.resumer = Producer{ID: NoProducerID}
 		}
 		e.metadata = *m
+		if m.bumpedBy != nil {
+			e.resumer = *m.bumpedBy
+		}
 		if m.completed() && m.version >= Version2 {
 			e.resumer = m.bumpedFrom()
 		}
@@ -135,6 +138,9 @@ func (s *Shard) enter(e *entry, startMs int64) {
 // transition returns the metadata that a change of e starts from.
 func (s *Shard) transition(e *entry) metadata {
 	m := e.metadata
+	if !e.prepared() {
+		m.bumpedBy = nil
+	}
 	m.previousID, m.updateMs = e.producer.ID, s.now.UnixMs
 	return m
 }

@@ -263,3 +263,13 @@ func TestAnInitThatWaitedForAnIDDoesNotFenceItsRetry(t *testing.T) {
 	late := DelayedInit{ID: id, TimeoutMs: 1000, Expected: Producer{NoProducerID, -1}, UnusedID: 99}
 	newHost(t, 0).do(late, Failed(kerr.ConcurrentTransactions.Code))
 }
+
+func TestAnEpochBumpCanBeRetriedAtTheNextCoordinator(t *testing.T) {
+	h, bump := newHost(t, 0), Init{id, 1000, Producer{7, 0}, NoProducerID}
+	h.do(bump, granted(7, 1))
+	h.failOver()
+	h.do(bump, granted(7, 1))
+	h.do(Init{id, 1000, nobody, NoProducerID}, granted(7, 2))
+	h.failOver()
+	h.do(bump, Failed(kerr.ProducerFenced.Code))
+}

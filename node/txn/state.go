@@ -36,7 +36,13 @@ type metadata struct {
 	startMs    int64
 	updateMs   int64
 	version    int16 // of the client's protocol
+	// bumpedBy is the producer whose InitProducerId has caused this state, or nil. Kafka does not store it, and
+	// so fences a producer whose retry reaches another coordinator.
+	bumpedBy *Producer
 }
+
+// bumpedByTag is the tagged field of metadata.bumpedBy: a producer ID and an epoch.
+const bumpedByTag = 10060
 
 func (m *metadata) prepared() bool  { return m.state == prepareCommit || m.state == prepareAbort }
 func (m *metadata) completed() bool { return m.state == completeCommit || m.state == completeAbort }
@@ -111,6 +117,9 @@ func (m *metadata) encode(level int16) []byte {
 	v.ProducerID, v.ProducerEpoch, v.PreviousProducerID, v.NextProducerID = m.producer.ID, m.producer.Epoch, m.previousID, m.nextID
 	v.TimeoutMillis, v.State, v.ClientTransactionVersion = m.timeoutMs, m.state, m.version
 	v.StartTimestamp, v.LastUpdateTimestamp = m.startMs, m.updateMs
+	if p := m.bumpedBy; p != nil && level > 0 {
+		v.UnknownTags.Set(bumpedByTag, binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, uint64(p.ID)), uint16(p.Epoch)))
+	}
 	if m.state != empty {
 		v.Topics = []kmsg.TxnMetadataValueTopic{} // Kafka reads null only in the state Empty
 	}
@@ -145,6 +154,11 @@ func decode(key, value []byte) (id string, m *metadata, err error) {
 		producer: Producer{v.ProducerID, v.ProducerEpoch}, previousID: v.PreviousProducerID, nextID: v.NextProducerID,
 		timeoutMs: v.TimeoutMillis, state: v.State, startMs: v.StartTimestamp, updateMs: v.LastUpdateTimestamp, version: v.ClientTransactionVersion,
 	}
+	v.UnknownTags.Each(func(tag uint32, b []byte) {
+		if tag == bumpedByTag && len(b) == 10 {
+			m.bumpedBy = &Producer{int64(binary.BigEndian.Uint64(b)), int16(binary.BigEndian.Uint16(b[8:]))}
+		}
+	})
 	if m.state == ongoing || m.prepared() {
 		for _, t := range v.Topics {
 			m.partitions = AppendPartitions(m.partitions, t.Topic, t.Partitions)

@@ -40,6 +40,8 @@ type stored struct {
 	ended txn.Producer
 	// next is the producer that continues after the markers.
 	next txn.Producer
+	// asker is spec.retrier in a record that has tagged fields, or nil.
+	asker *txn.Producer
 }
 
 func (s stored) prepared() bool  { return s.state == prepareCommit || s.state == prepareAbort }
@@ -97,6 +99,9 @@ func (s *spec) write(next stored) bool {
 	}
 	if !s.prepared() {
 		s.retrier = nobody
+	}
+	if s.cfg.Version == 0 || !s.prepared() && next.asker == s.asker {
+		next.asker = nil
 	}
 	extends := s.state == ongoing && next.state == ongoing
 	next.updateMs = s.wallMs
@@ -206,7 +211,7 @@ func (s *spec) initProducer(r request, c txn.Init) {
 	p := bumped(s.producer)
 	switch {
 	case !s.exists, c.Expected == nobody:
-	case c.Expected == s.retrier, c.Expected == s.ended:
+	case c.Expected == s.retrier, s.asker != nil && c.Expected == *s.asker, c.Expected == s.ended:
 		s.t.Reach("init-retried")
 		p = s.producer
 	case c.Expected != s.producer:
@@ -214,14 +219,15 @@ func (s *spec) initProducer(r request, c txn.Init) {
 		return
 	}
 	if s.state == ongoing {
-		if s.writeFor(r, s.fenced()) {
+		next := s.fenced()
+		if next.asker = &c.Expected; s.writeFor(r, next) {
 			s.retrier = c.Expected
 			s.handle(r)
 		}
 		return
 	}
 	p, ok := s.usable(r, p, c.UnusedID)
-	if ok && s.writeFor(r, stored{exists: true, state: empty, producer: p, timeoutMs: c.TimeoutMs, startMs: -1, ended: nobody}) {
+	if ok && s.writeFor(r, stored{exists: true, state: empty, producer: p, timeoutMs: c.TimeoutMs, startMs: -1, ended: nobody, asker: &c.Expected}) {
 		s.retrier = c.Expected
 		s.reply(r, txn.Result{Producer: p})
 	}
