@@ -46,8 +46,9 @@ type Dir struct {
 	// Read when the directory was opened.
 	clean      bool
 	prevEpoch  int64
-	pointsLost bool // there was no recovery point of any log
-	startsLost bool // the log start offset checkpoint was missing or damaged
+	pointsOld  task.Int64 // see PreviousBrokerEpoch
+	pointsLost bool       // there was no recovery point of any log
+	startsLost bool       // the log start offset checkpoint was missing or damaged
 
 	// checkpoints orders the writing of checkpoint files.
 	checkpoints task.Gate
@@ -136,7 +137,8 @@ func newDir(env Env, path string, cfg DirConfig) *Dir {
 }
 
 func (d *Dir) open(t *task.T) (err error) {
-	if d.points, err = d.readOffsets(t, checkpoint.RecoveryPointFile); err != nil {
+	var pointsMissing bool
+	if d.points, pointsMissing, err = d.readCheckpoint(t, checkpoint.RecoveryPointFile); err != nil {
 		return err
 	}
 	if d.starts, d.startsLost, err = d.readCheckpoint(t, checkpoint.LogStartOffsetFile); err != nil {
@@ -151,6 +153,9 @@ func (d *Dir) open(t *task.T) (err error) {
 	d.compacted, d.pointsLost = len(d.cleaned) > 0, len(d.points) == 0
 	if d.clean, d.prevEpoch, err = takeCleanMarker(t, d.env.Disk, d.path); err != nil {
 		return err
+	}
+	if pointsMissing {
+		d.prevEpoch = -1 // nothing shows whether the logs are still complete
 	}
 	return d.space.Open(t, len(d.points) > 0)
 }
@@ -172,8 +177,14 @@ func (d *Dir) Path() string { return d.path }
 // WasClean tells that the stop before this start was clean.
 func (d *Dir) WasClean() bool { return d.clean }
 
-// PreviousBrokerEpoch is the epoch in the clean-shutdown marker, -1 if there was none.
-func (d *Dir) PreviousBrokerEpoch() int64 { return d.prevEpoch }
+// PreviousBrokerEpoch is the epoch in the clean-shutdown marker, -1 if there was none. It is also -1 if the
+// recovery points are missing, or older than a log that has been opened.
+func (d *Dir) PreviousBrokerEpoch() int64 {
+	if d.pointsOld.Load() != 0 {
+		return -1
+	}
+	return d.prevEpoch
+}
 
 // Err is nil while the directory is online; it wraps ErrOffline and the cause.
 func (d *Dir) Err() error {

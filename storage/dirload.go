@@ -195,6 +195,9 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 	d.mu.Unlock()
 	s.Clean = s.Clean && !l.Unloaded()
 	got, err := l.load(t, s, files, onSegment)
+	if err == nil && s.Clean && got.End > s.RecoveryPoint { // a clean stop leaves them equal
+		d.pointsOld.Store(1)
+	}
 	if l.pointInferred = got.StorePoint; !errors.Is(err, ErrCorrupt) {
 		return err
 	}

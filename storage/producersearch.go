@@ -18,7 +18,7 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 	from, missing := w.producers.SearchFrom(a)
 	w.mu.Unlock()
 	segs := *w.segs.Load()
-	for i := segment.Floor(segs, from); missing && i >= 0; i-- {
+	for i := max(segment.Floor(segs, from), 0); missing && i >= 0; i-- {
 		earlier, more, err := w.replaySegment(t, segs, i, a)
 		if errors.Is(err, segment.ErrBadBatch) || errors.Is(err, ErrCorrupt) {
 			return fmt.Errorf("%w: %s: looking for a batch of producer %d: %w", ErrCorrupt, w.Name(), a.ProducerID, err)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"seedlog/checker"
 )
@@ -105,7 +106,7 @@ func (l *log) checkOrder() {
 		case !send.OK:
 		case !placed:
 			deleted := slices.ContainsFunc(l.deletes, func(d *Op) bool { return !d.precedes(send) })
-			if l.committed(send) && !deleted && !l.mayBeCompacted(send) {
+			if l.committed(send) && !deleted && !l.mayBeCompacted(send, math.MaxInt64) {
 				l.fail(checker.ReadOnceInOrder, "record %s was acknowledged without an offset, and never read", send.Record.ID)
 			}
 		case before != nil && l.offsetOf[before] > offset:
@@ -159,7 +160,7 @@ func (l *log) checkRead(read *Op) {
 func (l *log) checkGap(read *Op, from, to int64) {
 	for i, _ := slices.BinarySearch(l.offsets, from); i < len(l.offsets) && l.offsets[i] < to; i++ {
 		send := l.at[l.offsets[i]]
-		if !l.committed(send) || l.mayBeCompacted(send) {
+		if !l.committed(send) || l.mayBeCompacted(send, read.Return) {
 			continue
 		}
 		invariant := checker.ReadOnceInOrder
@@ -170,16 +171,16 @@ func (l *log) checkGap(read *Op, from, to int64) {
 	}
 }
 
-// mayBeCompacted reports whether a record is a tombstone, or may be followed by a committed one with its key.
-func (l *log) mayBeCompacted(send *Op) bool {
+// mayBeCompacted reports whether a record is a tombstone, or may be followed by a committed one with its key at a time.
+func (l *log) mayBeCompacted(send *Op, at time.Duration) bool {
 	return send.Record.Tombstone || slices.ContainsFunc(l.byKey[send.Record.Key], func(o *Op) bool {
-		if o == send || o.Txn != "" && l.txns[o.Txn] == nil {
+		if o == send || o.Call > at || o.Txn != "" && l.txns[o.Txn] == nil {
 			return false
 		}
 		// The newest value of a key is in the final read, so only a tombstone can go unseen.
 		offset, placed := l.offsetOf[o]
 		later := placed && offset > l.offsetOf[send]
-		return later && l.committed(o) || o.Record.Tombstone && (later || !placed)
+		return later && l.committed(o) || o.Record.Tombstone && (later || !placed && !o.precedes(send))
 	})
 }
 

@@ -101,6 +101,9 @@ func (r *Repairer) commonEnd(t *task.T, p Replica, reg partition.Registration, d
 			return 0, false
 		}
 		got := resp.Topics[0].Partitions[0]
+		if got.ErrorCode == 0 && epoch < 0 && p.Log().Size() == 0 && !slices.Contains(reg.ISR, r.env.Self) {
+			return d.From, true // an empty folder has no history, and nothing to lose
+		}
 		if got.ErrorCode != 0 || got.EndOffset < 0 {
 			return 0, false
 		}

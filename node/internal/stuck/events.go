@@ -46,6 +46,9 @@ func describe(e event.Event) (c health.Condition, byClient bool) {
 		subject = append(subject, "topic "+values["topic"])
 	}
 	cause := cmp.Or(values["error"], values["detail"], values["code"], strings.Join(others, " "))
+	if strings.Contains(cause, kerr.DuplicateBrokerRegistration.Message) {
+		values["remedy"] = "Stop this process: another one serves under its node.id. Give it a node.id of its own and empty log directories."
+	}
 	remedy := cmp.Or(values["remedy"], ruleFor(e.Name()).remedy, "Look up "+e.Name()+" in docs/events.md and in the node's log.")
 	return health.Condition{Kind: e.Name(), Subject: clip(strings.Join(subject, ", ")), Cause: clip(cause), Remedy: clip(remedy)}, values["remote"] != ""
 }

@@ -115,8 +115,8 @@ func (x *fileLoss) inDirectory(dir string) {
 		startsAtSegments = startsAtSegments && starts[in.Name] <= log.Segments[0].Base && (starts[in.Name] == 0 || !x.tiered(oracle.TopicOfFolder(path)))
 		x.inFolder(path, log, starts[in.Name])
 	}
-	if whole {
-		x.remove(dir + "/recovery-point-offset-checkpoint")
+	if whole && x.remove(dir+"/recovery-point-offset-checkpoint") {
+		g.LostCleanMarker()
 	}
 	if startsAtSegments {
 		x.remove(dir + "/log-start-offset-checkpoint")

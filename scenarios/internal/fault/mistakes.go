@@ -137,12 +137,17 @@ func segments(files simdisk.Backup) (folders [][]string) {
 	return folders
 }
 
-// replaceFolders replaces the folders of some logs.
+// replaceFolders replaces the folders of some logs, and sometimes the checkpoints that would show it.
 func (v *volume) replaceFolders(with simdisk.Backup) {
 	for _, folder := range segments(v.files) {
 		if v.rng.IntN(3) > 0 {
 			v.replace(path.Dir(folder[0])+"/", with)
 		}
+	}
+	// With the metadata folder too, this would be an old volume.
+	if from := []simdisk.Backup{nil, with}[v.rng.IntN(2)]; v.rng.IntN(2) == 0 && !slices.Contains(v.changed, metadataLog+"/") {
+		v.replace(dataDir+"/recovery-point-offset-checkpoint", from)
+		v.replace(dataDir+"/replication-offset-checkpoint", from)
 	}
 }
 
