@@ -99,6 +99,8 @@ func (s *spec) write(next stored) bool {
 	}
 	if !s.prepared() {
 		s.retrier = nobody
+	} else if s.asker != nil {
+		s.retrier = *s.asker
 	}
 	if s.cfg.Version == 0 || !s.prepared() && next.asker == s.asker {
 		next.asker = nil
