@@ -72,7 +72,9 @@ func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 		return None, false
 	}
 	_, found := e.find(a.FirstSeq, a.LastSeq)
-	return e.batches[0].LastOffset, !found && !e.appended(a.FirstSeq, a.LastSeq)
+	// The search for another producer may have added older batches, and left out those in between.
+	i := slices.IndexFunc(e.Batches(), func(b Batch) bool { return e.appended(b.LastSeq, b.LastSeq) })
+	return e.batches[max(i, 0)].LastOffset, !found && !e.appended(a.FirstSeq, a.LastSeq)
 }
 
 // EndSearch notes that the log has no more batches of the producer.

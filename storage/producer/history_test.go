@@ -150,3 +150,14 @@ func TestOnlyCompactedOffsetsExplainASequenceGap(t *testing.T) {
 		}
 	}
 }
+
+func TestASearchDoesNotSkipWhatAnotherLeftOut(t *testing.T) {
+	s, err := Restore(8, wrote(NewState(0), 7, 0, 8).Snapshot(), dayMs)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Extend(wrote(NewState(0), 7, 0, 2))
+	if from, ok := s.SearchFrom(single(7, 5)); !ok || from != 7 {
+		t.Errorf("the search for offset 5 goes backwards from %d (%t)", from, ok)
+	}
+}
