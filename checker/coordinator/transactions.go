@@ -61,6 +61,9 @@ func (s Transactions) Apply(b *logfile.Batch) (next Transactions, touched []stri
 		if err := key.ReadFrom(r.Key); err != nil {
 			return s, nil, fmt.Errorf("the key of record %d: %w", r.Offset, err)
 		}
+		if key.TransactionalID == "" && r.Value == nil {
+			continue // the coordinator confirms its leadership
+		}
 		touched = append(touched, key.TransactionalID)
 		if delete(next, key.TransactionalID); r.Value == nil {
 			continue

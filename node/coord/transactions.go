@@ -36,17 +36,20 @@ type TxnEnv struct {
 	// SendMarkers returns true once every partition has committed the marker, or false if t is
 	// stopped first.
 	SendMarkers func(t *task.T, m txn.Markers, coordinatorEpoch int32) bool
+	// Replicated reports whether another broker could coordinate a transactional id. It may be nil.
+	Replicated func(id string) bool
 }
 
 // TxnCoordinator is the transaction coordinator of one broker.
 type TxnCoordinator struct {
 	host[txn.Command, string]
+	replicated func(id string) bool
 }
 
 // NewTxn returns a coordinator without shards; partitions is how many __transaction_state has, or
 // will have.
 func NewTxn(env TxnEnv, partitions int32) *TxnCoordinator {
-	c := &TxnCoordinator{}
+	c := &TxnCoordinator{replicated: env.Replicated}
 	c.init(env.RT, "transaction", env.Tasks, env.Events, partitions)
 	c.label = func(e event.Event) event.Event { return TxnShardEvent{e} }
 	c.newCore = func(_ string, epoch int32) core[txn.Command, string] {
@@ -63,8 +66,19 @@ func (c *TxnCoordinator) Do(t *task.T, id string, cmd txn.Command) (msg any, cod
 	return c.do(Partition(id, n), &op[txn.Command]{t: t, build: func(ticket) txn.Command { return cmd }})
 }
 
-// Decide is Do for the commands that are answered with a txn.Result.
+// Decide is Do for the commands that are answered with a txn.Result. A replaced coordinator would refuse
+// valid requests from its old state, so a final refusal is decided again after a committed write.
 func (c *TxnCoordinator) Decide(t *task.T, id string, cmd txn.Command) txn.Result {
+	if r := c.decide(t, id, cmd); !r.Final() || c.replicated == nil || !c.replicated(id) {
+		return r
+	}
+	if r := c.decide(t, id, txn.Barrier{}); r.Code != 0 {
+		return r
+	}
+	return c.decide(t, id, cmd)
+}
+
+func (c *TxnCoordinator) decide(t *task.T, id string, cmd txn.Command) txn.Result {
 	msg, code := c.Do(t, id, cmd)
 	if code != 0 {
 		return txn.Failed(code)

@@ -155,3 +155,16 @@ type Effects struct {
 	Timers  []Timer
 	Events  []event.Event
 }
+
+// Barrier writes a record without effect: the tombstone of the empty id, which no producer can have. Its
+// reply, a [Result], shows that the coordinator has not been replaced.
+type Barrier struct{}
+
+func (Barrier) apply(s *Shard, k Ticket) {
+	s.propose("", nil, func(*entry) { s.reply(k, Result{}) }, func(code int16) { s.reply(k, Failed(code)) })
+}
+
+// Final reports whether the result ends a producer or its transaction.
+func (r Result) Final() bool {
+	return len(r.Missing) > 0 || r.Code == kerr.ProducerFenced.Code || r.Code == kerr.InvalidTxnState.Code || r.Code == kerr.InvalidProducerIDMapping.Code
+}

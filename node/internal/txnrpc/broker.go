@@ -57,9 +57,15 @@ func New(env Env) *Broker {
 	peers := peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}
 	b.enlistments, b.markers = peerpool.New(peers, "transaction verification"), peerpool.New(peers, "transaction markers")
 	b.Coordinator = coord.NewTxn(coord.TxnEnv{
-		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers,
+		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers, Replicated: b.replicated,
 	}, env.Config().TxnTopicPartitions)
 	return b
+}
+
+func (b *Broker) replicated(id string) bool {
+	image := b.env.Image()
+	state := image.Topic(coord.TxnTopic).Partition(coord.TxnPartition(image, id))
+	return state != nil && len(state.Replicas) > 1
 }
 
 func (b *Broker) coreConfig() txn.Config {
