@@ -31,14 +31,18 @@ func (p *Plan) loseAcknowledgements(rng *rand.Rand) (fired, effective bool) {
 // delayRequests holds back one kind of write for so long that its retry may overtake it.
 func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition} {
-		if p.Run.Rand("late "+key.Name()).IntN(3) > 0 { // the same kinds for the whole run
+		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 { // the same kinds for the whole run
 			continue
 		}
 		p.on(func(s signal) bool { return s.source == fromNetwork && !s.message.response && s.message.key == key }, func(s signal) {
 			p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: harness.LogUniform(rng, time.Second, 6*time.Second)}, 0)
 			p.Run.CountFault("late-requests", true)
-			if sender := p.Run.ServerNamed(s.machine); sender != nil && rng.IntN(2) == 0 {
+			switch sender, way := p.Run.ServerNamed(s.machine), rng.IntN(4); {
+			case sender == nil, way == 0:
+			case way == 1:
 				p.After(soon(rng), func() { p.strike(sender, rng) })
+			case p.Run.ServerNamed(s.peer) != nil: // the receiver takes over the sender's work
+				p.After(soon(rng), func() { p.promote(p.Run.ServerNamed(s.peer)) })
 			}
 		})
 	}
