@@ -6,6 +6,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage/internal/cleanup"
 	"seedlog/storage/internal/cleanup/policy"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/logview"
 )
 
 // CompactionNeed says how much a log needs to be compacted.
@@ -54,9 +56,10 @@ type Compacted struct {
 // their age, because a replica may not have them yet. Errors include ErrInterrupted, also when t is
 // stopping, ErrFull and ErrCorrupt. [Dir.CheckpointCleanerOffsets] makes the progress known to the next start.
 func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, error) {
-	l.enter(t) // no truncation is half done
-	v := logView{l}.Snapshot()
-	l.gate.Leave(t)
+	v, err := beginCompaction(t, l)
+	if err != nil {
+		return Compacted{}, err
+	}
 	done, err := cleanup.Compact(t, cleanup.Job{
 		Log: logView{l}, Name: l.Name(), View: v, KeepExpired: keepExpired, Throttle: c.Throttle,
 		Map: &c.latest, MapBytes: c.MapBytes, MapLoadPPM: c.MapLoadPPM,
@@ -77,4 +80,19 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 		},
 	})
 	return Compacted(done), err
+}
+
+// beginCompaction describes the log while no truncation is half done. It gives the log its first manifest, because
+// recovery would take a gap below the cleaner offset for Kafka's without one, even if the pass changes nothing.
+func beginCompaction(t *task.T, l *Log) (logview.Snapshot, error) {
+	l.enter(t)
+	defer l.gate.Leave(t)
+	v := logView{l}.Snapshot()
+	if l.Err() != nil || !v.Settings.Compact || v.Folder.Manifest.Exists() {
+		return v, nil
+	}
+	if err := v.Folder.Manifest.Store(t, folder.Versions(v.Segments, min(v.HighWatermark, v.SyncedEnd))); err != nil {
+		return v, l.failed(t, err)
+	}
+	return v, nil
 }

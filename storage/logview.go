@@ -29,6 +29,17 @@ func (w *writer) invalidateCleanup(t *task.T, from int64) error {
 	return nil
 }
 
+// prepareCut must be called before the segments from a base offset on are cut or removed.
+func (w *writer) prepareCut(t *task.T, base int64) error {
+	if err := w.invalidateCleanup(t, base); err != nil {
+		return err
+	}
+	if err := w.folder.Manifest.Truncate(t, base); err != nil {
+		return w.failed(t, err)
+	}
+	return nil
+}
+
 // checkCleanerOffsets resets the cleaner offsets that reach into the active segment of a loaded
 // log, before new records there can pass for compacted.
 func (d *Dir) checkCleanerOffsets(t *task.T, logs []*Log) error {

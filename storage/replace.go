@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/logview"
 	"seedlog/storage/internal/segment"
 )
@@ -135,6 +136,9 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	if err := w.withdrawPoint(t, r.old[len(r.old)-1].Base); err != nil {
 		return err
 	}
+	if err := r.announce(t); err != nil {
+		return l.failed(t, err)
+	}
 	if allowed != nil && !allowed() {
 		return ErrInterrupted
 	}
@@ -151,6 +155,17 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 		return l.failed(t, err)
 	}
 	return nil
+}
+
+// announce stores a manifest that fits the log both before and after the swap. Under the Gate.
+func (r *replacement) announce(t *task.T) error {
+	v := logView{r.l}.Snapshot()
+	if !v.Folder.Manifest.Exists() && !v.Settings.Compact {
+		return nil
+	}
+	end := v.Segments[segment.Floor(v.Segments, r.old[0].Base)+len(r.old)].Base
+	list := folder.Versions(v.Segments, max(end, min(v.HighWatermark, v.SyncedEnd)))
+	return v.Folder.Manifest.Store(t, append(list, folder.Version{Base: r.old[0].Base, End: end, Bytes: r.draft.Written()}))
 }
 
 // retire shows readers the new segment and deletes the old ones. Ranges that are being sent keep

@@ -84,5 +84,8 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 			done = append(done, Salvaged{Damage(m.Range), m.Segment, m.Backup, m.Bytes, m.Restored, m.Cause})
 		}
 	}
-	return done, nil
+	if !dryRun && l.folder.Manifest.Exists() {
+		err = l.folder.Manifest.Remove(t) // the operator accepts outdated segments as they are
+	}
+	return done, err
 }

@@ -258,7 +258,7 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	offset := state.End()
 	epochs.TruncateFromEnd(offset)
 	epochs.TruncateFromStart(w.epochsFrom(w.LogStartOffset()))
-	if err := w.invalidateCleanup(t, 0); err != nil {
+	if err := w.prepareCut(t, 0); err != nil {
 		return err
 	}
 	end, committed := w.LogEndOffset(), w.HighWatermark()

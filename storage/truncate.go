@@ -50,7 +50,7 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 		// No leader can confirm the deleted records, or the producers that they left behind.
 		return w.truncateFully(t, cut.offset)
 	}
-	if err := w.invalidateCleanup(t, cut.base); err != nil {
+	if err := w.prepareCut(t, cut.base); err != nil {
 		return err
 	}
 	if err := w.lowerRecoveryPoint(t, cut.offset, cut.offset-1); err != nil {
@@ -244,7 +244,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 		return err
 	}
 	w.reportDropped(offset)
-	if err := w.invalidateCleanup(t, 0); err != nil {
+	if err := w.prepareCut(t, 0); err != nil {
 		return err
 	}
 	end, committed := w.LogEndOffset(), w.HighWatermark()

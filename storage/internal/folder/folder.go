@@ -55,6 +55,7 @@ type Owner interface {
 type Folder struct {
 	// HasPeers says that the partition had other replicas when the log was loaded. It is set before that.
 	HasPeers bool
+	Manifest Manifest
 
 	rt    task.Runtime
 	disk  disk.Disk
@@ -79,6 +80,7 @@ type Folder struct {
 // with the log's segments.
 func (f *Folder) Init(rt task.Runtime, d disk.Disk, path string, mu *task.Mutex, owner Owner) {
 	f.rt, f.disk, f.path, f.mu, f.owner = rt, d, path, mu, owner
+	f.Manifest.f = f
 	f.summarizing.Init(rt, "storage.Log.summarizing")
 }
 
@@ -105,7 +107,9 @@ func (f *Folder) HeldPath() string { return f.path }
 func (f *Folder) Renamed(path string) { f.path = path }
 
 // Replaced notes that another folder holds the log from now on. Under the Gate and the mutex.
-func (f *Folder) Replaced(path string) { f.path, f.snapshotList = path, nil }
+func (f *Folder) Replaced(path string) {
+	f.path, f.snapshotList, f.Manifest = path, nil, Manifest{f: f}
+}
 
 // AdmitTemporary is [space.Guard.AdmitTemporary] for the folder's log directory.
 func (f *Folder) AdmitTemporary(t *task.T, held, n int64) error {

@@ -83,6 +83,21 @@ func OffsetName(name, suffix string) (int64, bool) {
 	return o, err == nil && o >= 0
 }
 
+// ManifestName names a compacted log's list of its segments. Kafka and earlier releases do not maintain that list, so it has
+// a name that they delete at their start. The generation keeps a copy of an older folder from overwriting it.
+func ManifestName(generation int64) string {
+	return checkpoint.PartitionMetadataFile + "." + FileName(generation, DeletedSuffix)
+}
+
+// ManifestGeneration parses a ManifestName.
+func ManifestGeneration(name string) (int64, bool) {
+	rest, ok := strings.CutPrefix(name, checkpoint.PartitionMetadataFile+".")
+	if !ok {
+		return 0, false
+	}
+	return OffsetName(rest, DeletedSuffix)
+}
+
 // SegmentFileBase is the base offset of a segment's file that has the extra suffix, or -1.
 func SegmentFileBase(name, extra string) int64 {
 	name, ok := strings.CutSuffix(name, extra)

@@ -23,7 +23,7 @@ func (p *loading) settle(t *task.T) (err error) {
 	p.list(infos)
 	p.Folder.BeginLoading(t, p.snapshots)
 	p.Clean = p.Clean || p.neverWritten()
-	return nil
+	return p.readManifest(t, infos)
 }
 
 // empty reports whether the listing shows that a segment has its files, and that all of them are empty.

@@ -10,6 +10,7 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/index"
 	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 )
@@ -98,7 +99,12 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 			return nil, false, err
 		}
 	}
-	if dense || shortened || p.Folder.HasPeers && p.doubtsGap(s, end, next) {
+	if !dense && !shortened && p.Folder.HasPeers {
+		if shortened, err = p.doubtsGap(t, s, end, next); err != nil {
+			return nil, false, err
+		}
+	}
+	if dense || shortened {
 		bases = append(bases, end)
 	}
 	for _, base := range p.orphans {
@@ -114,17 +120,36 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 }
 
 // doubtsGap reports whether only another replica can tell if the gap [end, next) after a segment had records:
-// the summaries are lost, or they are as old as the segment and Kafka's cleaner has not been there since.
-func (p *loading) doubtsGap(s *segment.Segment, end, next int64) bool {
+// the summaries are lost, or something shows that Kafka's cleaner did not leave it.
+func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (bool, error) {
+	if p.Folder.Manifest.Exists() {
+		return !p.manifest.has(folder.Version{Base: s.Base, End: next, Bytes: s.Size()}), nil
+	}
 	if p.adopted() {
-		return p.ownFiles
+		return p.ownFiles, nil
 	}
 	ranLast := false
 	if n := len(p.snapshots); n > 0 {
 		_, ranLast = p.sizeOf(p.snapshots[n-1], layout.ProducersSuffix)
 	}
-	m, ok := p.summaryOfSize(s)
-	return ok && m.End == end && (next > p.Cleaned || ranLast)
+	if m, ok := p.summaryOfSize(s); ok && m.End == end && (next > p.Cleaned || ranLast) {
+		return true, nil // the summaries are as old as the segment
+	}
+	if active, err := p.copiedWhileActive(t, s); active || err != nil || !ranLast || s.Base < p.Cleaned {
+		return active, err
+	}
+	compacted, err := p.showsCompaction(t)
+	return !compacted, err
+}
+
+// copiedWhileActive reports whether a segment's offset index ends with preallocated space, which rolls and cleaners trim.
+func (p *loading) copiedWhileActive(t *task.T, s *segment.Segment) (bool, error) {
+	if size, _ := p.sizeOf(s.Base, layout.OffsetsSuffix); size <= index.OffsetEntrySize {
+		return false, nil
+	}
+	b, err := files.Read(t, p.Folder.Disk(), layout.SegmentName(p.Folder.HeldPath(), s.Base, layout.OffsetsSuffix))
+	_, trimmed := lastIndexed(b, layout.OffsetsSuffix)
+	return !trimmed, err
 }
 
 // indexedFrom reports whether the offset index or the time index of a segment ends with an offset in

@@ -21,7 +21,7 @@ func Inspect(t *task.T, f *folder.Folder, cfg folder.Settings, s Stored, infos [
 	p.list(layout.LogFiles(infos))
 	err := p.readEviction(t)
 	p.Segments = p.Segments[max(segment.Floor(p.Segments, max(p.Start, p.Eviction.Below)), 0):]
-	return Listing{p}, errors.Join(err, p.readEpochs(t), p.readSummaries(t))
+	return Listing{p}, errors.Join(err, p.readEpochs(t), p.readSummaries(t), p.readManifest(t, infos))
 }
 
 // Segments lists the segments that have a .log.
@@ -29,6 +29,9 @@ func (l Listing) Segments() []*segment.Segment { return l.p.Segments }
 
 // Extent describes segment i.
 func (l Listing) Extent(i int) segment.Extent { return *l.p.extent(i) }
+
+// Outdated reports whether segment i is older than the rest of the folder.
+func (l Listing) Outdated(i int) bool { return l.p.outdated(i) }
 
 // Epochs is the stored leader epoch cache.
 func (l Listing) Epochs() epoch.Cache { return l.p.Epochs }

@@ -87,6 +87,7 @@ type loading struct {
 	unsummarized []*segment.Segment        // read in full, so that they need a new summary
 	rescanned    bool
 	replayed     *producer.State // see findAborted
+	manifest     manifestIndex
 	gapEvidence
 	resumption
 }
@@ -99,6 +100,9 @@ func newLoading(log Log, s Stored) *loading {
 func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	p := newLoading(log, s)
 	err := p.load(t)
+	if err == nil {
+		err = p.settleManifest(t)
+	}
 	p.Folder.EndLoading()
 	if err == nil {
 		p.Uncovered = p.uncovered()
@@ -255,6 +259,9 @@ func (p *loading) readEpochs(t *task.T) error {
 // everything from the segment with the recovery point on, or from its segment point, is read,
 // and cut at the first bad batch at or above the recovery point.
 func (p *loading) verify(t *task.T) error {
+	if err := p.checkOutdated(t); err != nil {
+		return err
+	}
 	for i := 0; i < len(p.Segments); i++ {
 		last := i == len(p.Segments)-1
 		sealed := !last && p.durable(i)

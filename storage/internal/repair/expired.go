@@ -27,7 +27,7 @@ type adoption struct {
 
 // RepairExpired comes before Repair if tombstones or markers below the offset may have expired on some replica.
 // It leaves the holes there to Repair if peers have the very bytes, or
-// if no single peer has all offsets.
+// if no single peer has all offsets and no segment is outdated.
 func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	a := adoption{Repairer: r, below: below}
 	for _, s := range r.folder.Segments() {
@@ -40,9 +40,11 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	if !slices.ContainsFunc(a.damaged, func(s *segment.Segment) bool { return a.mayDiffer(t, s, peers) }) {
 		return nil
 	}
+	var failed error
 	for _, peer := range slices.Concat(peers, peers) { // a read also fails while the peer swaps a segment
-		patches, err := a.plan(t, peer)
+		patches, err := a.plan(t, a.despiteOldEpochs(t, peer))
 		if errors.Is(err, ErrNoCopy) {
+			failed = err
 			continue
 		}
 		if err == nil {
@@ -50,13 +52,41 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 		}
 		return err
 	}
+	if slices.ContainsFunc(a.damaged, outdated) {
+		return failed
+	}
 	return nil
+}
+
+func outdated(s *segment.Segment) bool {
+	holes := s.Holes()
+	return len(holes) > 0 && holes[0].Outdated()
+}
+
+// despiteOldEpochs accepts a peer's batches below the last missing or outdated segment's end if it has the epoch of
+// the next local batch. The leader epoch checkpoint may have come with the old files.
+func (a adoption) despiteOldEpochs(t *task.T, peer Peer) Peer {
+	for _, s := range slices.Backward(a.damaged) {
+		holes := s.Holes()
+		if len(holes) == 0 || !holes[0].Missing && !holes[0].Outdated() {
+			continue
+		}
+		if len(a.peersByNextBatch(t, holes[0], []Peer{peer})) == 0 {
+			break
+		}
+		return func(t *task.T, offset int64) PeerData {
+			data := peer(t, offset)
+			data.sameHistory = offset < holes[0].To
+			return data
+		}
+	}
+	return peer
 }
 
 // mayDiffer reports whether a hole below the bound may have held other records than the peers have.
 func (a adoption) mayDiffer(t *task.T, s *segment.Segment, peers []Peer) bool {
 	x, _, err := a.stableExtent(t, s)
-	return err != nil || slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
+	return err != nil || outdated(s) || slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
 		if h.From >= a.below {
 			return false
 		}

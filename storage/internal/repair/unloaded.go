@@ -3,12 +3,14 @@ package repair
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/logview"
 	"seedlog/storage/internal/recovery"
@@ -33,9 +35,10 @@ func (r Repairer) putBack(t *task.T) bool {
 	})
 }
 
-// SurveyFiles lists the segments and epochs of an unloaded log. It finds the holes in all segments, or in the
-// newest one that has any. A missing segment is listed with one hole. It writes nothing. Within Exclusive.
-func (r Repairer) SurveyFiles(t *task.T, all bool) (segs []*segment.Segment, epochs epoch.Cache, err error) {
+// SurveyFiles lists the segments and epochs of an unloaded log. For a salvage it finds the holes in all segments.
+// Otherwise it stops at the newest one that has any, or at the oldest outdated one. A missing segment is listed with one hole, and so
+// is an outdated one, except for a salvage. It writes nothing. Within Exclusive.
+func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment, epochs epoch.Cache, err error) {
 	infos, err := r.folder.Disk().ReadDir(t, r.folder.HeldPath())
 	if err != nil {
 		return nil, epochs, err
@@ -50,12 +53,16 @@ func (r Repairer) SurveyFiles(t *task.T, all bool) (segs []*segment.Segment, epo
 		segs = append(segs, r.describeMissing(&v, h))
 	}
 	r.reportHoles(head)
-	for i, s := range slices.Backward(list.Segments()) {
-		missing, damaged, err := r.surveyFile(t, &v, list, i, s)
+	oldest := 0
+	for oldest < len(list.Segments()) && !list.Outdated(oldest) {
+		oldest++
+	}
+	for i := range slices.Backward(list.Segments()) {
+		missing, damaged, err := r.surveyFile(t, &v, list, i, !salvage && list.Outdated(i))
 		if err != nil {
 			return nil, epochs, errors.Join(err, list.Close(t))
 		}
-		if segs = append(segs, missing...); (damaged || len(head) > 0) && !all {
+		if segs = append(segs, missing...); (damaged || len(head) > 0) && !salvage && i <= oldest {
 			break
 		}
 	}
@@ -65,13 +72,17 @@ func (r Repairer) SurveyFiles(t *task.T, all bool) (segs []*segment.Segment, epo
 }
 
 // surveyFile indexes segment i and finds its holes. It returns the segments that are missing after it.
-func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int, s *segment.Segment) (missing []*segment.Segment, damaged bool, err error) {
+func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int, outdated bool) (missing []*segment.Segment, damaged bool, err error) {
+	s := list.Segments()[i]
 	x, end := list.Extent(i), s.Base
 	s.BeginIndexing()
 	holes, err := findHoles(t, x, func(b *segment.Batch) {
 		s.Note(b, v.Settings.IndexIntervalBytes)
 		end = b.NextOffset()
 	})
+	if outdated && len(holes) == 0 && err == nil && x.End <= x.Point {
+		holes = []segment.Hole{{Range: segment.Range{From: s.Base, To: end}, End: x.Size, Cause: segment.ErrOutdated}}
+	}
 	s.SetHoles(holes)
 	if r.reportHoles(holes); err != nil || x.End > x.Point || i+1 == len(list.Segments()) {
 		return nil, len(holes) > 0, err
@@ -149,6 +160,9 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	err = errors.Join(write(layout.OffsetsSuffix, offsets), write(layout.TimesSuffix, times))
 	if err == nil && len(txns) > 0 {
 		err = write(layout.TxnsSuffix, txns)
+	}
+	if err == nil && x.End != math.MaxInt64 {
+		err = r.folder.Manifest.Allow(t, folder.Version{Base: s.Base, End: x.End, Bytes: seg.Size()})
 	}
 	return written, err
 }

@@ -10,6 +10,9 @@ import (
 // ErrCorrupt says that bytes that were durable are damaged.
 var ErrCorrupt = errors.New("log is corrupt")
 
+// ErrOutdated is the cause of a hole whose batches are intact, but may hold what compaction has removed since.
+var ErrOutdated = errors.New("the segment's size has changed since the last compaction, so it may be an old copy")
+
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }
 
@@ -48,7 +51,10 @@ func (s *Segment) Doubtful() bool {
 }
 
 // Writable reports whether the hole's bytes can be overwritten in place.
-func (h *Hole) Writable() bool { return !h.Missing && !errors.Is(h.Cause, disk.ErrIO) }
+func (h *Hole) Writable() bool { return !h.Missing && !h.Outdated() && !errors.Is(h.Cause, disk.ErrIO) }
+
+// Outdated reports whether the hole is an old copy of its segment.
+func (h *Hole) Outdated() bool { return errors.Is(h.Cause, ErrOutdated) }
 
 // Suspect notes that a read of the offset met damage, and reports whether that is news.
 func (s *Segment) Suspect(offset int64) (first bool) {

@@ -1,0 +1,72 @@
+package recovery
+
+import (
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/segment"
+)
+
+// manifestIndex is a folder's manifest, by base offset. It covers the offsets [from, to).
+type manifestIndex struct {
+	versions map[int64][]folder.Version
+	from, to int64
+}
+
+func (p *loading) readManifest(t *task.T, infos []disk.Info) error {
+	if err := p.Folder.Manifest.Read(t, infos); err != nil || !p.Folder.Manifest.Exists() {
+		return err
+	}
+	x := manifestIndex{versions: map[int64][]folder.Version{}, from: math.MaxInt64}
+	for _, v := range p.Folder.Manifest.Versions() {
+		x.versions[v.Base] = append(x.versions[v.Base], v)
+		x.from, x.to = min(x.from, v.Base), max(x.to, v.End)
+	}
+	p.manifest = x
+	return nil
+}
+
+func (x *manifestIndex) has(v folder.Version) bool { return slices.Contains(x.versions[v.Base], v) }
+
+// outdated reports whether segment i must come from another replica, because the manifest does not list its size.
+func (p *loading) outdated(i int) bool {
+	s, x := p.Segments[i], &p.manifest
+	if !p.Folder.HasPeers || i+1 == len(p.Segments) || s.Size() == 0 || s.Base < x.from || s.Base >= x.to {
+		return false
+	}
+	return !slices.ContainsFunc(x.versions[s.Base], func(v folder.Version) bool { return v.Bytes == s.Size() })
+}
+
+// checkOutdated returns ErrCorrupt if a segment is outdated. It puts the recovery point above the segments that
+// the manifest covers, which were durable.
+func (p *loading) checkOutdated(t *task.T) error {
+	for i, s := range p.Segments {
+		if !p.outdated(i) {
+			continue
+		}
+		if to := p.Segments[max(i+1, segment.Floor(p.Segments, p.manifest.to))].Base; p.Point < to {
+			p.Point, p.StorePoint = to, true
+			if err := p.correctEpochs(t); err != nil {
+				return err
+			}
+		}
+		p.End = s.Base
+		return p.corrupt(s.Base, segment.ErrOutdated)
+	}
+	return nil
+}
+
+// settleManifest makes the manifest describe the loaded log, which may have lost segments or have no peer to ask.
+func (p *loading) settleManifest(t *task.T) error {
+	list, end := folder.Versions(p.Segments, p.manifest.to), p.Segments[0].Base
+	if n := len(list); n > 0 {
+		end = list[n-1].End
+	}
+	if end >= p.manifest.to && !slices.ContainsFunc(list, func(v folder.Version) bool { return !p.manifest.has(v) }) {
+		return nil
+	}
+	return p.Folder.Manifest.Store(t, list)
+}

@@ -1,0 +1,100 @@
+package storage
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/layout"
+)
+
+var unmerged = Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100}
+
+// mixedFolder writes two replicas in which key a is deleted, and copies the files with a prefix from before
+// that over one of them. With expire, the tombstone is gone by then.
+func mixedFolder(t *testing.T, prefix string, expire, clean bool) *machine {
+	m, backup := newMachine(t, 1), map[string][]byte{}
+	m.boot(func(t *task.T, env Env) {
+		for _, dir := range []string{"/data/1", lossDir} {
+			l := must(openDir(t, env, dir).Create(t, "a", [16]byte{1}, 0, unmerged))
+			sealKeyed(t, l, "a=1", "b=1")
+			for _, in := range m.d.List(lossFolder) {
+				if strings.HasPrefix(in.Name, prefix) {
+					backup[in.Name], _ = m.d.ReadFile(lossFolder + "/" + in.Name)
+				}
+			}
+			if sealKeyed(t, l, "a=", "c=1"); expire {
+				compactNow(t, l)
+				t.Sleep(t.Now().Add(time.Minute))
+				compactNow(t, l)
+			}
+			if check(errors.Join(l.Flush(t), l.Dir().CheckpointRecoveryPoints(t))); clean {
+				check(l.Dir().CloseClean(t, 1))
+			}
+		}
+	})
+	for name, content := range backup {
+		m.d.WriteFile(lossFolder+"/"+name, content)
+	}
+	return m
+}
+
+func loadMixed(t *task.T, env Env, replicated bool) *Log {
+	d := openDir(t, env, lossDir)
+	if replicated {
+		d.SetCatalog(allReplicated{})
+	}
+	return must(d.Load(t, func(string, [16]byte) Config { return unmerged }, nil))[0]
+}
+
+func TestOldSegmentsComeFromAPeer(t *testing.T) {
+	for _, c := range []struct {
+		prefix string
+		expire bool
+		want   string
+	}{
+		{layout.FileName(0, layout.LogSuffix), true, "1:b=1 3:c=1"},
+		{layout.FileName(0, ""), true, "1:b=1 3:c=1"},
+		{"", true, "1:b=1 3:c=1"},
+		{"", false, "0:a=1 1:b=1 2:a= 3:c=1"},
+	} {
+		for _, clean := range []bool{false, true} {
+			m := mixedFolder(t, c.prefix, c.expire, clean)
+			m.boot(func(t *task.T, env Env) {
+				l, peer := loadMixed(t, env, true), loadReplica(t, env, 1)
+				ensure(l.Unloaded(), "%v: the log is served", c)
+				check(errors.Join(l.Survey(t), l.RepairCompacted(t, peersOf(peer), 4), l.Reload(t)))
+			})
+			m.boot(func(t *task.T, env Env) {
+				l := loadMixed(t, env, true)
+				check(l.Err())
+				l.SetHighWatermark(4)
+				expect("records", contents(t, l), c.want)
+			})
+		}
+	}
+}
+
+func TestAChangedSegmentIsAccepted(t *testing.T) {
+	for name, before := range map[string]func(*machine, *task.T, Env){
+		"by a sole replica": func(_ *machine, t *task.T, env Env) { check(loadMixed(t, env, false).Err()) },
+		"by log repair":     func(_ *machine, t *task.T, env Env) { must(Salvage(t, env, lossFolder, false)) },
+		"after a start of Kafka": func(m *machine, _ *task.T, _ Env) {
+			for _, in := range m.d.List(lossFolder) {
+				if strings.HasSuffix(in.Name, ".deleted") {
+					m.d.RemoveFile(lossFolder + "/" + in.Name)
+				}
+			}
+		},
+	} {
+		m := mixedFolder(t, layout.FileName(0, ""), true, true)
+		m.boot(func(t *task.T, env Env) { before(m, t, env) })
+		m.boot(func(t *task.T, env Env) {
+			l := loadMixed(t, env, true)
+			check(l.Err())
+			expect(name, contents(t, l), "0:a=1 1:b=1 3:c=1")
+		})
+	}
+}
