@@ -27,6 +27,8 @@ func mistakes() (kinds []kind) {
 		{name: "empty-volume", edit: func(v *volume) { clear(v.files) }},
 		{name: "old-volume", edit: (*volume).revert, needsCopy: true},
 		{name: "old-folder", edit: func(v *volume) { v.replaceFolders(v.old) }, needsCopy: true},
+		{name: "copied-over", edit: (*volume).copyOver, needsCopy: true},
+		{name: "old-segment", edit: (*volume).revertSegments, needsCopy: true},
 		{name: "removed-folder", edit: func(v *volume) { v.replaceFolders(nil) }},
 		{name: "removed-segments", edit: (*volume).removeSegments},
 		{name: "removed-derived-files", edit: (*volume).removeDerived},

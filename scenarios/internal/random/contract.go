@@ -60,7 +60,7 @@ func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 			[]string{"removed-derived-files", "removed-snapshots", "old-volume", "removed-segments"}
 	case 2:
 		return apps.Spec{Table: true, Producers: 1 + rng.IntN(2), Transactions: rng.IntN(3) / 2},
-			[]string{"old-volume", "old-folder", "removed-segments"}
+			[]string{"old-volume", "old-folder", "removed-segments", "copied-over", "old-segment"}
 	case 3:
 		return apps.Spec{Events: true, Table: coin(), Transactions: 2, Consumers: rng.IntN(2)},
 			[]string{"late-requests", "txn-coordinator-failover"}

@@ -175,7 +175,7 @@ func (x *recreating) litter() (out []string) {
 			}
 		}
 		s.Disk.Walk(func(path string, _ int64) {
-			if strings.HasSuffix(path, ".deleted") {
+			if strings.HasSuffix(path, ".deleted") && !strings.Contains(path, "/partition.metadata.") { // that is a manifest
 				out = append(out, s.Where(path))
 			}
 		})

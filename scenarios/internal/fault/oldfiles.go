@@ -1,0 +1,43 @@
+package fault
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// oldPartitions lists the segments of each partition in the old copy that the node still has.
+func (v *volume) oldPartitions() [][]string {
+	return slices.DeleteFunc(segments(v.old), func(folder []string) bool {
+		id := path.Dir(folder[0]) + "/partition.metadata"
+		return path.Dir(id) == metadataLog || !slices.Equal(v.files[id].Content, v.old[id].Content)
+	})
+}
+
+// copyOver copies the old folders of some partitions over the current ones.
+func (v *volume) copyOver() {
+	for _, folder := range v.oldPartitions() {
+		if v.rng.IntN(3) > 0 {
+			v.putBack(path.Dir(folder[0]) + "/")
+		}
+	}
+}
+
+// revertSegments puts one old segment of some partitions back, often the first, with or without its other files.
+func (v *volume) revertSegments() {
+	for _, folder := range v.oldPartitions() {
+		if name := folder[v.rng.IntN(len(folder))*v.rng.IntN(2)]; v.rng.IntN(3) > 0 {
+			v.putBack(strings.TrimSuffix(name, []string{"", "log"}[v.rng.IntN(2)]))
+		}
+	}
+}
+
+// putBack copies the old files whose paths have a prefix, and removes none.
+func (v *volume) putBack(prefix string) {
+	v.changed = append(v.changed, prefix)
+	for _, name := range v.old.Paths() {
+		if strings.HasPrefix(name, prefix) {
+			v.files[name] = v.old[name]
+		}
+	}
+}
