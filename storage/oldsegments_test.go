@@ -2,6 +2,7 @@ package storage
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -97,4 +98,24 @@ func TestAChangedSegmentIsAccepted(t *testing.T) {
 			expect(name, contents(t, l), "0:a=1 1:b=1 3:c=1")
 		})
 	}
+}
+
+func TestAnOldEmptySegmentComesFromAPeer(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		for _, dir := range []string{"/data/1", lossDir} {
+			check(writeSegments(t, env, dir, Config{SegmentBytes: 500}).Dir().CloseClean(t, 1))
+		}
+	})
+	for _, suffix := range segmentSuffixes {
+		m.d.WriteFile(layout.SegmentName(lossFolder, 0, suffix), nil)
+	}
+	m.d.WriteFile(lossFolder+"/"+layout.SummariesFile, nil)
+	m.boot(func(t *task.T, env Env) {
+		d := openDir(t, env, lossDir)
+		d.SetCatalog(allReplicated{})
+		l, peer := must(d.Load(t, func(string, [16]byte) Config { return Config{} }, nil))[0], loadReplica(t, env, 1)
+		check(errors.Join(l.Survey(t), l.Repair(t, peersOf(peer)), l.Reload(t)))
+		expect("records", fmt.Sprint(visibleRecords(t, l)), fmt.Sprint(visibleRecords(t, peer)))
+	})
 }

@@ -87,7 +87,7 @@ func (p *loading) missingAfter(t *task.T, i int, end int64) (bases []int64, dens
 	if m, ok := p.summaryOfSize(s); end >= next || tooWide(s.Base, next) || ok && m.End == next {
 		return nil, false, nil
 	}
-	if dense = s.Base >= p.Cleaned && !p.Settings.Compact; dense {
+	if dense = s.Base >= p.Cleaned && !p.Settings.Compact && !slices.ContainsFunc(p.Segments[:len(p.Segments)-1], p.emptied); dense {
 		compacted, err := p.showsCompaction(t)
 		if dense = !compacted; err != nil {
 			return nil, false, err
@@ -128,18 +128,28 @@ func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (boo
 	if p.adopted() {
 		return p.ownFiles, nil
 	}
-	ranLast := false
-	if n := len(p.snapshots); n > 0 {
-		_, ranLast = p.sizeOf(p.snapshots[n-1], layout.ProducersSuffix)
-	}
+	ranLast := p.ranLast()
 	if m, ok := p.summaryOfSize(s); ok && m.End == end && (next > p.Cleaned || ranLast) {
 		return true, nil // the summaries are as old as the segment
 	}
-	if active, err := p.copiedWhileActive(t, s); active || err != nil || !ranLast || s.Base < p.Cleaned {
+	if active, err := p.copiedWhileActive(t, s); active || err != nil || !ranLast && p.Settings.Compact || s.Base < p.Cleaned {
 		return active, err
 	}
 	compacted, err := p.showsCompaction(t)
 	return !compacted, err
+}
+
+// ranLast reports whether Seedlog wrote the newest producer snapshot.
+func (p *loading) ranLast() (own bool) {
+	if n := len(p.snapshots); n > 0 {
+		_, own = p.sizeOf(p.snapshots[n-1], layout.ProducersSuffix)
+	}
+	return own
+}
+
+// emptied reports whether Kafka's cleaner may have left a sealed segment without batches.
+func (p *loading) emptied(s *segment.Segment) bool {
+	return s.Size() == 0 && p.summaries[s.Base].Bytes == 0
 }
 
 // copiedWhileActive reports whether a segment's offset index ends with preallocated space, which rolls and cleaners trim.
@@ -218,7 +228,6 @@ func (p *loading) summariesOutdated() bool {
 func (p *loading) showsCompaction(t *task.T) (bool, error) {
 	for i := 0; i < len(p.Segments) && !p.searched && !p.thinning; i++ {
 		s := p.Segments[i]
-		p.thinning = i+1 < len(p.Segments) && s.Size() == 0 && p.summaries[s.Base].Bytes == 0
 		next := s.Base
 		err := s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
 			_, expires := b.DeleteHorizonMs()

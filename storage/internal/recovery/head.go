@@ -106,6 +106,9 @@ func (p *loading) checkStart() {
 	if !p.Eviction.Holds(p.Settings) && p.Segments[0].Base > earliest.Start+1 {
 		return // segments have gone since, so it is the epochs that are old
 	}
+	if p.Start <= p.Point && p.oldSummaries(segment.Floor(p.Segments, p.Start)) {
+		return // deleted segments came back with the old epochs
+	}
 	if p.Start = earliest.Start; p.Start > 0 && !p.adopted() {
 		p.Start++
 	}

@@ -131,11 +131,11 @@ func (p *loading) load(t *task.T) error {
 	if err := p.readEpochs(t); err != nil {
 		return err
 	}
-	p.checkStart()
-	if err := p.dropBelowStart(t); err != nil {
+	if err := p.readSummaries(t); err != nil {
 		return err
 	}
-	if err := p.readSummaries(t); err != nil {
+	p.checkStart()
+	if err := p.dropBelowStart(t); err != nil {
 		return err
 	}
 	if !p.Listed && !p.Marked && len(p.Segments) > 0 {

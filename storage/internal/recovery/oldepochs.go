@@ -50,6 +50,9 @@ func (p *loading) correctEpochs(t *task.T) error {
 			confirm(m.Epoch)
 		}
 	}
+	if pending.Epoch != epoch.None && p.oldSummaries(len(p.Segments)) {
+		confirm(pending.Epoch) // the checkpoint is as old as they are
+	}
 	if !corrected {
 		return nil
 	}

@@ -59,6 +59,21 @@ func (p *loading) checkOutdated(t *task.T) error {
 	return nil
 }
 
+// oldSummaries reports whether the summaries of a replica with peers lack one of its first n segments, although Seedlog
+// stopped cleanly. An older folder was copied over this one then.
+func (p *loading) oldSummaries(n int) bool {
+	if !p.Clean || !p.Folder.HasPeers || p.adopted() || !p.ranLast() {
+		return false
+	}
+	for i, s := range p.Segments[:n] {
+		m, ok := p.summaryOfSize(s)
+		if sealed := i+1 < len(p.Segments); sealed && (!ok || m.End != p.Segments[i+1].Base) || !ok && s.Size() > 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // settleManifest makes the manifest describe the loaded log, which may have lost segments or have no peer to ask.
 func (p *loading) settleManifest(t *task.T) error {
 	list, end := folder.Versions(p.Segments, p.manifest.to), p.Segments[0].Base

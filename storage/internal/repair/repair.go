@@ -77,6 +77,9 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 	if err != nil {
 		return err
 	}
+	if r.log.Snapshot().Unloaded {
+		s.ForgetHoles() // the next survey must list the new file
+	}
 	for _, p := range patches {
 		r.host.Repaired(p.Range, p.bytes)
 	}

@@ -19,7 +19,8 @@ import (
 
 // StillDamaged reports whether the holes that a survey of an unloaded log found are still there. Within Exclusive.
 func (r Repairer) StillDamaged(t *task.T) bool {
-	return !r.putBack(t) && slices.ContainsFunc(r.folder.Segments(), func(s *segment.Segment) bool {
+	replaced := slices.ContainsFunc(r.folder.Segments(), (*segment.Segment).Suspected)
+	return !replaced && !r.putBack(t) && slices.ContainsFunc(r.folder.Segments(), func(s *segment.Segment) bool {
 		x, err := r.folder.Extent(s)
 		return err == nil && len(x.Holes) > 0 && holesRemain(t, &x)
 	})
