@@ -119,3 +119,27 @@ func TestAnOldEmptySegmentComesFromAPeer(t *testing.T) {
 		expect("records", fmt.Sprint(visibleRecords(t, l)), fmt.Sprint(visibleRecords(t, peer)))
 	})
 }
+
+func TestAnOldFolderLowersNeitherTheStartNorTheEpoch(t *testing.T) {
+	m, backup := newMachine(t, 1), map[string][]byte{}
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		must(l.Append(t, 0, plainBatch(), Client))
+		for _, in := range m.d.List(lossFolder) {
+			backup[in.Name], _ = m.d.ReadFile(lossFolder + "/" + in.Name)
+		}
+		sealKeyed(t, l, "a=1", "b=1")
+		must(l.DeleteRecords(t, 3))
+		must(l.Append(t, 1, keyedBatch(t.UnixMilli(), idempotent(7, 0, 0), "c=1"), Client))
+		check(l.Dir().CloseClean(t, 1))
+	})
+	backup[layout.SummariesFile] = nil
+	for name, content := range backup {
+		m.d.WriteFile(lossFolder+"/"+name, content)
+	}
+	m.boot(func(t *task.T, env Env) {
+		l := loadMixed(t, env, true)
+		check(l.Err())
+		expect("start and epoch", fmt.Sprint(l.LogStartOffset(), l.LatestEpoch()), "3 1")
+	})
+}
