@@ -292,6 +292,7 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	if err := w.lowerMark(t, committed); err != nil {
 		return err
 	}
+	w.liftRecoveryPoint() // the restart is complete, and a deletion may follow
 	return w.applyForgotten(t)
 }
 

@@ -225,3 +225,15 @@ func TestAnExportEndsWhenTheLogStartPassesItsOffset(t *testing.T) {
 		expectThat(errors.Is(err, ErrInterrupted), l)
 	})
 }
+
+func TestTieringIsDisabledDuringARestartFromTheStore(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l, disabled := tieredLog(t, env), tieredConfig
+		disabled.Tiered = false
+		m.s.At(m.s.Now().Add(100*time.Microsecond), func() { l.SetConfig(disabled) })
+		check(l.RestartAfter(t, RemotePrefix{End: 100, Epochs: l.Epochs()}))
+		check(l.Flush(t))
+		expectThat(l.LogStartOffset() == 100 && l.LogEndOffset() == 100, l)
+	})
+}
