@@ -4,20 +4,17 @@ import ()
 
 type entry struct {
 	epoch  int32
-	id     int // unique, so that agreement means the same record
 	voters []Voter
 }
 
 type snapshot struct {
-	id     SnapshotID
-	voters *VoterSet // nil: as configured
+	id SnapshotID
 }
 
 // store is a node's disk: what is in it is the log of the core.
 type store struct {
 	start   int64
 	entries []entry
-	synced  int // entries that survive a crash
 	snap    *snapshot
 	state   ElectionState
 }
