@@ -56,7 +56,7 @@ type Compacted struct {
 // their age, because a replica may not have them yet. Errors include ErrInterrupted, also when t is
 // stopping, ErrFull and ErrCorrupt. [Dir.CheckpointCleanerOffsets] makes the progress known to the next start.
 func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, error) {
-	v, err := beginCompaction(t, l)
+	v, err := withManifest(t, l)
 	if err != nil {
 		return Compacted{}, err
 	}
@@ -79,12 +79,15 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 			}
 		},
 	})
+	if err == nil {
+		_, err = withManifest(t, l)
+	}
 	return Compacted(done), err
 }
 
-// beginCompaction describes the log while no truncation is half done. It gives the log its first manifest, because
+// withManifest describes the log while no truncation is half done. It gives the log a manifest if it has none, because
 // recovery would take a gap below the cleaner offset for Kafka's without one, even if the pass changes nothing.
-func beginCompaction(t *task.T, l *Log) (logview.Snapshot, error) {
+func withManifest(t *task.T, l *Log) (logview.Snapshot, error) {
 	l.enter(t)
 	defer l.gate.Leave(t)
 	v := logView{l}.Snapshot()

@@ -157,11 +157,17 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	return nil
 }
 
+// announcedMax is the most segments for which each swap rewrites the manifest. A longer log has none until its pass ends.
+const announcedMax = 16
+
 // announce stores a manifest that fits the log both before and after the swap. Under the Gate.
 func (r *replacement) announce(t *task.T) error {
 	v := logView{r.l}.Snapshot()
-	if !v.Folder.Manifest.Exists() && !v.Settings.Compact {
+	switch long := len(v.Segments) > announcedMax; {
+	case !v.Folder.Manifest.Exists() && (long || !v.Settings.Compact):
 		return nil
+	case long:
+		return v.Folder.Manifest.Remove(t)
 	}
 	end := v.Segments[segment.Floor(v.Segments, r.old[0].Base)+len(r.old)].Base
 	list := folder.Versions(v.Segments, max(end, min(v.HighWatermark, v.SyncedEnd)))

@@ -1,7 +1,5 @@
 package raft
 
-import ()
-
 type entry struct {
 	epoch  int32
 	voters []Voter
