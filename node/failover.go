@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"seedlog/node/internal/failover"
+	"seedlog/node/internal/failure/failover"
 )
 
 // watchBrokers tells the controller of brokers whose process has died.

@@ -5,8 +5,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/health"
-	"seedlog/node/internal/setaside"
-	"seedlog/node/internal/stuck"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/logs/setaside"
 	"seedlog/node/replica"
 	"seedlog/storage"
 )

@@ -7,8 +7,8 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/internal/logreport"
-	"seedlog/node/internal/watchdog"
+	"seedlog/node/internal/failure/watchdog"
+	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 )
 

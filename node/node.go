@@ -22,8 +22,8 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/conn"
 	"seedlog/node/event"
-	"seedlog/node/internal/setaside"
-	"seedlog/node/internal/stuck"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/logs/setaside"
 	"seedlog/node/replica"
 )
 

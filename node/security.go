@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
-	"seedlog/node/internal/authn"
-	"seedlog/node/internal/throttle"
+	"seedlog/node/internal/limits/throttle"
+	"seedlog/node/internal/security/authn"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )

@@ -1,9 +1,9 @@
 package node
 
 import (
-	"seedlog/node/internal/deadletter"
-	"seedlog/node/internal/peerpool"
-	"seedlog/node/internal/sharefetch"
+	"seedlog/node/internal/rpc/peerpool"
+	"seedlog/node/internal/share/deadletter"
+	"seedlog/node/internal/share/sharefetch"
 )
 
 // ShareStats describes the delivery of records to share groups on a broker.

@@ -11,9 +11,9 @@ import (
 	"seedlog/node/coord"
 	"seedlog/node/event"
 	"seedlog/node/group"
-	"seedlog/node/internal/peerpool"
-	"seedlog/node/internal/sharelag"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/rpc/peerpool"
+	"seedlog/node/internal/share/sharelag"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 )
 

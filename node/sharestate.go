@@ -2,7 +2,7 @@ package node
 
 import (
 	"seedlog/clock/task"
-	"seedlog/node/internal/sharerpc"
+	"seedlog/node/internal/share/sharerpc"
 	"seedlog/node/meta"
 )
 

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/internal/instrument"
-	"seedlog/cmd/internal/mutant"
-	"seedlog/cmd/internal/overlay"
+	"seedlog/cmd/internal/campaign/instrument"
+	"seedlog/cmd/internal/campaign/mutant"
+	"seedlog/cmd/internal/campaign/overlay"
 	"seedlog/sim/guard"
 	"seedlog/sim/mutantswitch"
 )

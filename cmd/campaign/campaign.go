@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/term"
 
-	"seedlog/cmd/internal/results"
-	"seedlog/cmd/internal/runpage"
+	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/internal/campaign/runpage"
 	"seedlog/scenarios"
 )
 

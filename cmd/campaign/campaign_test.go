@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/campaign/results"
 	"seedlog/scenarios"
 )
 

@@ -21,9 +21,9 @@ import (
 
 	"golang.org/x/tools/cover"
 
-	"seedlog/cmd/internal/corpus"
-	"seedlog/cmd/internal/mix"
-	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/campaign/corpus"
+	"seedlog/cmd/internal/campaign/mix"
+	"seedlog/cmd/internal/campaign/results"
 	"seedlog/scenarios"
 )
 

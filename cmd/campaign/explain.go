@@ -10,8 +10,8 @@ import (
 	"os"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/results"
-	"seedlog/cmd/internal/runpage"
+	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/internal/campaign/runpage"
 	"seedlog/scenarios"
 )
 

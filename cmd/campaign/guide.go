@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"seedlog/cmd/internal/corpus"
-	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/campaign/corpus"
+	"seedlog/cmd/internal/campaign/results"
 	"seedlog/scenarios"
 	"seedlog/sim/guard"
 )

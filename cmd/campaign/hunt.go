@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/corpus"
-	"seedlog/cmd/internal/mix"
-	"seedlog/cmd/internal/mutant"
-	"seedlog/cmd/internal/results"
-	"seedlog/cmd/internal/score"
+	"seedlog/cmd/internal/campaign/corpus"
+	"seedlog/cmd/internal/campaign/mix"
+	"seedlog/cmd/internal/campaign/mutant"
+	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/internal/campaign/score"
 	"seedlog/scenarios"
 )
 

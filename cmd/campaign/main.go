@@ -27,7 +27,7 @@ import (
 	"strings"
 	"syscall"
 
-	"seedlog/cmd/internal/realrun"
+	"seedlog/cmd/internal/campaign/realrun"
 	"seedlog/scenarios"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/internal/mutant"
+	"seedlog/cmd/internal/campaign/mutant"
 	"seedlog/scenarios"
 )
 

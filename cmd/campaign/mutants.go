@@ -16,8 +16,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"seedlog/cmd/internal/mutant"
-	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/campaign/mutant"
+	"seedlog/cmd/internal/campaign/results"
 	"seedlog/scenarios"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"seedlog/cmd/internal/mutant"
-	"seedlog/cmd/internal/score"
+	"seedlog/cmd/internal/campaign/mutant"
+	"seedlog/cmd/internal/campaign/score"
 )
 
 func TestAResultOfOtherCodeIsRefused(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/cmd/internal/mix"
-	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/campaign/mix"
+	"seedlog/cmd/internal/campaign/results"
 	"seedlog/scenarios"
 )
 

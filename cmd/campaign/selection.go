@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"seedlog/cmd/internal/mutant"
+	"seedlog/cmd/internal/campaign/mutant"
 	"seedlog/scenarios"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/results"
-	"seedlog/cmd/internal/shrink"
+	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/internal/campaign/shrink"
 	"seedlog/scenarios"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"seedlog/cmd/internal/results"
+	"seedlog/cmd/internal/campaign/results"
 	"seedlog/scenarios"
 )
 

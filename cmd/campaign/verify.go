@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"sync"
 
-	"seedlog/cmd/internal/mix"
+	"seedlog/cmd/internal/campaign/mix"
 	"seedlog/scenarios"
 	"seedlog/sim/trace"
 )

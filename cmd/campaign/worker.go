@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/mix"
+	"seedlog/cmd/internal/campaign/mix"
 	"seedlog/scenarios"
 	"seedlog/sim/guard"
 	"seedlog/sim/mutantswitch"

@@ -73,8 +73,8 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 // No setting or environment variable can turn on what `seedlog start` never calls.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 	mistake(t, 2, []string{"start", "--chaos"}, "unknown flag")
-	injectors := []string{"cmd/internal/chaos", "cmd/internal/faulthost", "cmd/internal/intercept", "cmd/internal/realrun", "cmd/internal/testcluster", "cmd/seedlogtest"}
-	users := append([]string{"cmd/campaign", "cmd/internal/audit"}, injectors...)
+	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/campaign/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}
+	users := append([]string{"cmd/campaign", "cmd/internal/testkit/audit"}, injectors...)
 	const devChaos = "cmd/seedlog/internal/server/devchaos.go"
 	root := filepath.Join("..", "..")
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {

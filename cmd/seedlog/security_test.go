@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/internal/security/testca"
+	"seedlog/cmd/internal/adapter/security/testca"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 

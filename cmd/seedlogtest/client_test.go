@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/cmd/internal/testcluster"
+	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/storage/record"
 )

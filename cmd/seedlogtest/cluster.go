@@ -24,8 +24,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"seedlog/cmd/internal/chaos"
-	"seedlog/cmd/internal/testcluster"
+	"seedlog/cmd/internal/testkit/chaos"
+	"seedlog/cmd/internal/testkit/testcluster"
 )
 
 // Cluster is a set of nodes in this process.

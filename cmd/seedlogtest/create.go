@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/cmd/internal/chaos"
-	"seedlog/cmd/internal/inmemory"
-	"seedlog/cmd/internal/livenode"
-	"seedlog/cmd/internal/testcluster"
+	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/testkit/chaos"
+	"seedlog/cmd/internal/testkit/inmemory"
+	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/port"
 	"seedlog/node/config"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"seedlog/cmd/internal/testcluster"
+	"seedlog/cmd/internal/testkit/testcluster"
 )
 
 // Isolate cuts a node off from all other nodes until [Cluster.Heal]. Clients still reach it, so a leader

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"seedlog/cmd/internal/testcluster"
+	"seedlog/cmd/internal/testkit/testcluster"
 )
 
 // Node is one node of a [Cluster].

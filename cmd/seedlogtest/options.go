@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"time"
 
-	"seedlog/cmd/internal/chaos"
+	"seedlog/cmd/internal/testkit/chaos"
 )
 
 // Option changes the cluster that [Start] creates.

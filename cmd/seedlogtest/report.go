@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"seedlog/cmd/internal/audit"
+	"seedlog/cmd/internal/testkit/audit"
 )
 
 // failoverTimeout is how long Report waits for partitions to get a leader.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"seedlog/cmd/internal/intercept"
+	"seedlog/cmd/internal/testkit/intercept"
 )
 
 // Requests chooses the requests of clients that a [Rule] applies to. Requests between nodes never match.

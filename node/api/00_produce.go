@@ -23,8 +23,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/quota"
+	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
-	"seedlog/node/internal/txnrpc"
+	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
 )

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
-	"seedlog/node/internal/txnrpc"
+	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/meta"
 	"seedlog/node/txn"
 	"seedlog/storage"

@@ -20,7 +20,7 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/controller"
 	"seedlog/node/coord"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
 

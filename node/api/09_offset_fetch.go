@@ -20,7 +20,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
 

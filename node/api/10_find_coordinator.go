@@ -16,8 +16,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/coord"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 )
 

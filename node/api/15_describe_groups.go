@@ -16,7 +16,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 const describeGroupsNotFound = 6

@@ -11,7 +11,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 func (s *Service) writeTxnMarkers(t *task.T, r *conn.Request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {

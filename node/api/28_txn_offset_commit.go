@@ -18,8 +18,8 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/coord"
 	"seedlog/node/group"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/txnrpc"
+	"seedlog/node/internal/rpc/txnrpc"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/txn"
 )
 

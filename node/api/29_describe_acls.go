@@ -10,7 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 func (s *Service) describeACLs(_ *task.T, _ *conn.Request, req *kmsg.DescribeACLsRequest) kmsg.Response {

@@ -18,7 +18,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/sasl"
 )

@@ -9,7 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/quota"
+	"seedlog/node/internal/limits/quota"
 )
 
 func (s *Service) describeClientQuotas(_ *task.T, _ *conn.Request, req *kmsg.DescribeClientQuotasRequest) kmsg.Response {

@@ -11,7 +11,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/quota"
+	"seedlog/node/internal/limits/quota"
 	"seedlog/node/meta"
 )
 

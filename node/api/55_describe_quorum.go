@@ -11,7 +11,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 // describeMaxMs is how long DescribeQuorum waits for a leader. That there is none is what the one

@@ -11,7 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/control"
-	"seedlog/node/internal/envelope"
+	"seedlog/node/internal/rpc/envelope"
 )
 
 func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest) kmsg.Response {

@@ -13,7 +13,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/health"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
 

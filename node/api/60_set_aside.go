@@ -8,7 +8,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/health"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 // setAside needs the permission of DescribeLogDirs to list, and that of AlterReplicaLogDirs to remove.

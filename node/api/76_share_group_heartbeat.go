@@ -11,7 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 const shareGroupsOff = "Share groups need the feature share.version=1 or higher, and brokers that all serve them."

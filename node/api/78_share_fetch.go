@@ -13,9 +13,9 @@ import (
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/conn"
-	"seedlog/node/internal/delivery"
-	"seedlog/node/internal/quota"
-	"seedlog/node/internal/sharefetch"
+	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/replica"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/delivery"
-	"seedlog/node/internal/sharefetch"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/replica"
 )
 

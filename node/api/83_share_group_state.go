@@ -15,8 +15,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/sharerpc"
+	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/share/sharerpc"
 )
 
 func shareStateEntries() []entry {

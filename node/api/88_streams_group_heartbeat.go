@@ -17,9 +17,9 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/controller"
 	"seedlog/node/group"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/membership"
-	"seedlog/node/internal/streams"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/groups/streams"
+	"seedlog/node/internal/security/acl"
 )
 
 const streamsProtocolDisabled = "The streams group protocol needs the feature streams.version=1, streams in group.coordinator.rebalance.protocols, " +

@@ -16,8 +16,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/share/sharestate"
 )
 
 // shareLagTimeout bounds the wait for other brokers, for all groups of a request together.

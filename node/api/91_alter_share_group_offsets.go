@@ -14,10 +14,10 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/group"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/membership"
-	"seedlog/node/internal/sharegroup"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/share/sharegroup"
+	"seedlog/node/internal/share/sharestate"
 )
 
 // shareChangeTimeout is for how long a change of share offsets is repeated while the group has other work.

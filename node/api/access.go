@@ -5,8 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/sharerpc"
+	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/share/sharerpc"
 )
 
 // access declares how the requests of a key are authorized. Every entry of the table has one.

@@ -1,6 +1,6 @@
 package api
 
-import "seedlog/node/internal/acl"
+import "seedlog/node/internal/security/acl"
 
 // aclEntries lists the keys of ACLs and client quotas, and Envelope.
 func aclEntries() []entry {

@@ -25,9 +25,9 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/event"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/quota"
-	"seedlog/node/internal/throttle"
+	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/limits/throttle"
+	"seedlog/node/internal/security/acl"
 )
 
 // Service implements conn.Service for the listeners of one role.

@@ -7,10 +7,10 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/quota"
-	"seedlog/node/internal/sharefetch"
-	"seedlog/node/internal/throttle"
+	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/limits/throttle"
+	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/meta"
 )
 

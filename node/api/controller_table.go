@@ -5,7 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 // controllerEntries lists the keys that only a controller decides, on its own listener and,

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/node/config"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 // groupEntries lists the keys of the group coordinator. Their handlers stand in the files

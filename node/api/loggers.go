@@ -14,7 +14,7 @@ import (
 
 	"seedlog/node/config"
 	"seedlog/node/event"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 // logLevels are the levels that Kafka accepts.

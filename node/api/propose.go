@@ -7,7 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/control"
-	"seedlog/node/internal/quota"
+	"seedlog/node/internal/limits/quota"
 	"seedlog/node/meta"
 )
 

@@ -10,7 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/control"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 // quorumEntries lists the keys of the metadata quorum. Their handlers stand in the files of

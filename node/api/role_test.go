@@ -7,7 +7,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/node/config"
-	"seedlog/node/internal/txnrpc"
+	"seedlog/node/internal/rpc/txnrpc"
 )
 
 func serviceOf(t *testing.T, role Role) *Service {

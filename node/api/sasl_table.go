@@ -1,6 +1,6 @@
 package api
 
-import "seedlog/node/internal/acl"
+import "seedlog/node/internal/security/acl"
 
 // saslEntries lists the keys of SASL, of delegation tokens and of SCRAM credentials.
 func saslEntries() []entry {

@@ -4,8 +4,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/sharefetch"
+	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/replica"
 )
 

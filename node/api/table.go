@@ -5,7 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 )
 
 // Frame limits. Only Produce may be as large as socket.request.max.bytes allows.

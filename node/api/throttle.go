@@ -10,7 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/quota"
+	"seedlog/node/internal/limits/quota"
 )
 
 // requestOverhead is charged for reading a request and writing its response, which are not timed.

@@ -10,8 +10,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/controller"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/envelope"
+	"seedlog/node/internal/rpc/envelope"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/peer"
 )
 

@@ -12,8 +12,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/control"
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/envelope"
+	"seedlog/node/internal/rpc/envelope"
+	"seedlog/node/internal/security/acl"
 )
 
 // versionedController serves version 0 of some keys, and records what it receives.

@@ -26,7 +26,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/event"
-	"seedlog/node/internal/stall"
+	"seedlog/node/internal/failure/stall"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )

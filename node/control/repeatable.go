@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/removal"
+	"seedlog/node/internal/rpc/removal"
 )
 
 // repeatable tells whether a request may be decided twice, with anything in between: it is a

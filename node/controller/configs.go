@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/config"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
 

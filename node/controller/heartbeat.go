@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
-	"seedlog/node/internal/logreport"
+	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"seedlog/clock"
-	"seedlog/node/internal/logreport"
+	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 )
 

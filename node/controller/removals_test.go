@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/removal"
+	"seedlog/node/internal/rpc/removal"
 	"seedlog/node/meta"
 )
 

@@ -23,7 +23,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/config"
-	"seedlog/node/internal/acl"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
 

@@ -1,5 +1,5 @@
 // Package coord hosts the group coordinator (node/group, on __consumer_offsets), the transaction
-// coordinator (node/txn, on __transaction_state) and the share coordinator (node/internal/sharestate, on
+// coordinator (node/txn, on __transaction_state) and the share coordinator (node/internal/share/sharestate, on
 // __share_group_state). All run on one generic host, with a shard for each partition that this broker
 // leads and one task for each shard.
 //

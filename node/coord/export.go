@@ -3,7 +3,7 @@ package coord
 import (
 	"seedlog/clock/task"
 	"seedlog/node/group"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/share/sharestate"
 )
 
 // Export returns the sorted offsets of one partition of __consumer_offsets, once they are committed.

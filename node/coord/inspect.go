@@ -1,7 +1,7 @@
 package coord
 
 import (
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/internal/stall"
+	"seedlog/node/internal/failure/stall"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )

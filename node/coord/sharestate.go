@@ -7,7 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/storage/record"
 )

@@ -5,9 +5,9 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/acl"
-	"seedlog/node/internal/consumer"
-	"seedlog/node/internal/membership"
+	"seedlog/node/internal/groups/consumer"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/security/acl"
 )
 
 // ConsumerHeartbeat is a ConsumerGroupHeartbeat of a client at a host.

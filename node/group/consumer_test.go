@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/consumer"
-	"seedlog/node/internal/membership"
+	"seedlog/node/internal/groups/consumer"
+	"seedlog/node/internal/groups/membership"
 	"seedlog/node/meta"
 )
 

@@ -1,6 +1,6 @@
 // Package group is the group coordinator's core: consumer groups of the classic protocol
 // (KIP-62, KIP-134, KIP-345, KIP-394, KIP-559, KIP-800, KIP-814), consumer groups of the
-// KIP-848 protocol (decided by node/internal/consumer), and committed offsets.
+// KIP-848 protocol (decided by node/internal/groups/consumer), and committed offsets.
 //
 // It owns one shard, the groups whose id hashes to one partition of __consumer_offsets, and
 // decides: it never appends, waits, reads a clock or draws a random number of its own. Its

@@ -11,10 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
-	"seedlog/node/internal/consumer"
-	"seedlog/node/internal/membership"
-	"seedlog/node/internal/sharegroup"
-	"seedlog/node/internal/streams"
+	"seedlog/node/internal/groups/consumer"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/groups/streams"
+	"seedlog/node/internal/share/sharegroup"
 	"seedlog/node/meta"
 )
 

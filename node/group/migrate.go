@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/consumer"
-	"seedlog/node/internal/membership"
+	"seedlog/node/internal/groups/consumer"
+	"seedlog/node/internal/groups/membership"
 )
 
 // createConsumerGroup begins a consumer group, with the members of the classic group g if there is one.

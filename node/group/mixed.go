@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/consumer"
-	"seedlog/node/internal/membership"
+	"seedlog/node/internal/groups/consumer"
+	"seedlog/node/internal/groups/membership"
 )
 
 func (s *Shard) joinConsumerGroup(g *group, c Join) {

@@ -5,8 +5,8 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/membership"
-	"seedlog/node/internal/sharegroup"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/share/sharegroup"
 )
 
 const typeShare = "share"

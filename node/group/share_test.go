@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/sharegroup"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/share/sharegroup"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 )
 

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/node/event"
-	"seedlog/node/internal/membership"
-	"seedlog/node/internal/sharegroup"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/share/sharegroup"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
-	"seedlog/node/internal/consumer"
+	"seedlog/node/internal/groups/consumer"
 )
 
 // State is where a group of the classic protocol stands.

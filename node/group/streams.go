@@ -6,8 +6,8 @@ package group
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/internal/membership"
-	"seedlog/node/internal/streams"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/groups/streams"
 )
 
 // StreamsHeartbeat is a StreamsGroupHeartbeat of a client at a host. It is answered with [StreamsReply].

@@ -12,7 +12,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/stuck"
+	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
 )

@@ -7,7 +7,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/stuck"
+	"seedlog/node/internal/failure/stuck"
 )
 
 // conflictLogInterval is the shortest pause between two log lines of one kind. Health counts every refusal.

@@ -14,7 +14,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
-	"seedlog/node/internal/stuck"
+	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/peer"
 	"seedlog/node/raft"
 )

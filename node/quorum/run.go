@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
-	"seedlog/node/internal/stall"
+	"seedlog/node/internal/failure/stall"
 	"seedlog/node/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
-	"seedlog/node/internal/cleaner"
+	"seedlog/node/internal/logs/cleaner"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )

@@ -11,7 +11,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/removal"
+	"seedlog/node/internal/rpc/removal"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage/destroy"

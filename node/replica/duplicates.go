@@ -7,7 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/dirmove"
+	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"

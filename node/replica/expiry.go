@@ -10,7 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/removal"
+	"seedlog/node/internal/rpc/removal"
 	"seedlog/node/partition"
 	"seedlog/storage/destroy"
 	"seedlog/storage/record"

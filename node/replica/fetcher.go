@@ -11,7 +11,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/internal/stuck"
+	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )

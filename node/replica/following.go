@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
-	"seedlog/node/internal/stuck"
+	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/destroy"

@@ -7,7 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/logreport"
+	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/storage"
 	"seedlog/storage/destroy"

@@ -3,7 +3,7 @@ package replica
 import (
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/internal/dirmove"
+	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )

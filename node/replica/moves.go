@@ -9,7 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/dirmove"
+	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/meta"
 	"seedlog/storage"
 	"seedlog/storage/destroy"

@@ -9,7 +9,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/internal/producersync"
+	"seedlog/node/internal/rpc/producersync"
 	"seedlog/node/partition"
 	"seedlog/storage"
 	"seedlog/storage/record"

@@ -5,8 +5,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/repairer"
-	"seedlog/node/internal/stuck"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/logs/repairer"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"

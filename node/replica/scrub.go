@@ -3,7 +3,7 @@ package replica
 import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
-	"seedlog/node/internal/scrubber"
+	"seedlog/node/internal/logs/scrubber"
 	"seedlog/storage"
 )
 

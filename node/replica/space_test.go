@@ -8,7 +8,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/config"
-	"seedlog/node/internal/dirmove"
+	"seedlog/node/internal/logs/dirmove"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )

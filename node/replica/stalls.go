@@ -7,7 +7,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/internal/watchdog"
+	"seedlog/node/internal/failure/watchdog"
 )
 
 // allFollowers stands for every follower in a leaderStall.

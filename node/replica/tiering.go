@@ -12,7 +12,7 @@ import (
 	"seedlog/disk"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
-	"seedlog/node/internal/tiering"
+	"seedlog/node/internal/remote/tiering"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"

@@ -14,8 +14,8 @@ import (
 	"seedlog/node/controller"
 	"seedlog/node/coord"
 	"seedlog/node/group"
-	"seedlog/node/internal/bucket"
-	"seedlog/node/internal/remotelog"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
 )
 

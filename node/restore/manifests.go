@@ -8,8 +8,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/bucket"
-	"seedlog/node/internal/remotelog"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/remotelog"
 )
 
 const (

@@ -10,9 +10,9 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/coord"
 	"seedlog/node/group"
-	"seedlog/node/internal/backup"
-	"seedlog/node/internal/bucket"
-	"seedlog/node/internal/remotelog"
+	"seedlog/node/internal/remote/backup"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )

@@ -18,7 +18,7 @@ import (
 	"seedlog/disk"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
-	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )

@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"seedlog/node/config"
-	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/meta"
 )
 

@@ -7,9 +7,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/group"
-	"seedlog/node/internal/backup"
-	"seedlog/node/internal/bucket"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/remote/backup"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/node/restore"
 	"seedlog/storage"

@@ -9,7 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node"
-	"seedlog/node/internal/remotelog"
+	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/restore"

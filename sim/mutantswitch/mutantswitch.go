@@ -1,6 +1,6 @@
 // Package mutantswitch selects one of the mutants that are compiled into a simulator.
 //
-// No file of the broker imports it. Package cmd/internal/mutant adds the calls at build time.
+// No file of the broker imports it. Package cmd/internal/campaign/mutant adds the calls at build time.
 package mutantswitch
 
 import (

@@ -27,7 +27,7 @@ from world import (
     write_properties,
 )
 
-STORES = HERE.parent.parent / "cmd/internal/security/keystore/testdata"  # made with keytool
+STORES = HERE.parent.parent / "cmd/internal/adapter/security/keystore/testdata"  # made with keytool
 PACKAGE = "org.apache.kafka.common.security"
 PLAIN = f"{PACKAGE}.plain.PlainLoginModule required"
 SCRAM = f"{PACKAGE}.scram.ScramLoginModule required"

@@ -85,7 +85,7 @@ def case(r: Run) -> None:
         with SeaweedFS(r.directory / "seaweedfs") as store:
             store.create_bucket("seedlog")
             store.create_bucket("bucket")
-            suite = ["go", "test", "-C", "../..", "-count=1", "./cmd/internal/s3store", "-run=Conformance", f"-s3={store.url}"]
+            suite = ["go", "test", "-C", "../..", "-count=1", "./cmd/internal/adapter/s3store", "-run=Conformance", f"-s3={store.url}"]
             r.check("SeaweedFS passes the conformance suite", partial(run, suite, TIMEOUT))
             nodes = [Node(r.directory, i, SEEDLOG) for i in (1, 2, 3)]
             with running_cluster(nodes, [*SETTINGS, f"remote.storage.s3.endpoint={store.url}"]):

@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/internal/jvm"
-	"seedlog/cmd/internal/security"
+	"seedlog/cmd/internal/adapter/jvm"
+	"seedlog/cmd/internal/adapter/security"
 	"seedlog/node/config"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/internal/jvm"
+	"seedlog/cmd/internal/adapter/jvm"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 	"seedlog/storage/checkpoint"

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/internal/jvm"
+	"seedlog/cmd/internal/adapter/jvm"
 	"seedlog/node/config"
 	"seedlog/node/sasl"
 )

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"seedlog/cmd/internal/jvm"
+	"seedlog/cmd/internal/adapter/jvm"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 	"seedlog/storage/checkpoint"

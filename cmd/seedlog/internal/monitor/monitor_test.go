@@ -19,7 +19,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/live"
 	"seedlog/clock/task"
-	"seedlog/cmd/internal/livenode"
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/node"
 	"seedlog/node/config"
 	"seedlog/node/event"

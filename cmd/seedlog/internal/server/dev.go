@@ -20,8 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/child"
-	"seedlog/cmd/internal/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"seedlog/cmd/internal/chaos"
-	"seedlog/cmd/internal/livenode"
-	"seedlog/cmd/internal/testcluster"
+	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/testkit/chaos"
+	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/seedlog/internal/cli"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"seedlog/cmd/internal/jvm"
-	"seedlog/cmd/internal/livenode"
+	"seedlog/cmd/internal/adapter/jvm"
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 )

@@ -13,7 +13,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
-	"seedlog/cmd/internal/livenode"
+	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/monitor"
 	"seedlog/node"

@@ -12,7 +12,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/controller"
-	"seedlog/node/internal/logreport"
+	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"seedlog/clock"
-	"seedlog/node/internal/delivery"
+	"seedlog/node/internal/share/delivery"
 	"seedlog/sim/model"
 )
 

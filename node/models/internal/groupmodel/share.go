@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/group"
-	"seedlog/node/internal/sharegroup"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/share/sharegroup"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
 )

@@ -9,7 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/config"
-	"seedlog/node/internal/sharestate"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
 )

@@ -5,8 +5,8 @@ package tieringmodel
 import (
 	"slices"
 
-	"seedlog/node/internal/remotelog"
-	"seedlog/node/internal/tiering/plan"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/plan"
 	"seedlog/sim/model"
 	"seedlog/storage/epoch"
 )

@@ -1,0 +1,51 @@
+// Package livenode holds what is needed to run a node on this machine: the host with the real clock,
+// disk and network, and the settings of a local cluster.
+package livenode
+
+import (
+	"crypto/rand"
+	"log/slog"
+	mathrand "math/rand/v2"
+
+	"seedlog/clock/live"
+	"seedlog/cmd/internal/adapter/security"
+	"seedlog/disk/osfs"
+	"seedlog/net/tcp"
+	"seedlog/node"
+	"seedlog/node/meta"
+)
+
+// Host returns this machine as a node's host. Events go to log.
+func Host(rt *live.Runtime, log *slog.Logger) node.Host {
+	loggers := loggersOf(log)
+	return node.Host{
+		RT:   rt,
+		Disk: osfs.New(osfs.Options{}),
+		Net:  tcp.New(tcp.Config{}),
+		Rand: func(string) *mathrand.Rand {
+			return mathrand.New(mathrand.NewPCG(mathrand.Uint64(), mathrand.Uint64()))
+		},
+		Entropy:  Entropy,
+		Events:   logSink{loggers},
+		Loggers:  loggers,
+		Security: security.NewProvider(log),
+	}
+}
+
+// Entropy fills b with cryptographically random bytes.
+func Entropy(b []byte) {
+	rand.Read(b) // never fails
+}
+
+// RandomID returns a cluster or directory ID in Kafka's form. It does not begin with a dash, which
+// would look like a flag.
+func RandomID() string {
+	for {
+		var id [16]byte
+		Entropy(id[:])
+		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
+		if s := meta.UUIDString(id); s[0] != '-' {
+			return s
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package livenode
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"seedlog/cmd/internal/adapter/dirstore"
+	"seedlog/cmd/internal/adapter/s3store"
+	"seedlog/disk/objstore"
+	"seedlog/node/config"
+)
+
+// CheckObjectStore reports what is wrong with the settings of the object store. It does not use the store.
+func CheckObjectStore(cfg *config.Config) error {
+	o := cfg.ObjectStore()
+	if err := o.Check(); err != nil {
+		return err
+	}
+	switch {
+	case o.Bucket != "":
+		_, err := newS3(o)
+		return err
+	case o.Dir != "":
+		for _, dir := range append(slices.Clone(cfg.LogDirs), cfg.MetadataLogDir) {
+			if contains(dir, o.Dir) {
+				return fmt.Errorf("remote.storage.dir %s must be outside the log directory %s", o.Dir, dir)
+			}
+		}
+	case o.Enabled && cfg.IsBroker:
+		return errors.New("remote.log.storage.system.enable needs remote.storage.s3.bucket or remote.storage.dir")
+	}
+	return nil
+}
+
+// contains reports whether path is dir or below it.
+func contains(dir, path string) bool {
+	dir, dirErr := filepath.Abs(dir)
+	path, pathErr := filepath.Abs(path)
+	relative, err := filepath.Rel(dir, path)
+	return errors.Join(dirErr, pathErr, err) == nil && filepath.IsLocal(relative)
+}
+
+// ObjectStore returns the store that the settings name, with the prefix applied, or nil if they name
+// none. It sends no request. release closes the store's connections.
+func ObjectStore(cfg *config.Config) (store objstore.Store, release func(), err error) {
+	if err := CheckObjectStore(cfg); err != nil {
+		return nil, nil, err
+	}
+	o := cfg.ObjectStore()
+	if o.Bucket != "" {
+		s, err := newS3(o)
+		if err != nil {
+			return nil, nil, err
+		}
+		return objstore.WithPrefix(s, o.Prefix), s.Close, nil
+	}
+	if o.Dir != "" {
+		store = dirstore.New(o.Dir)
+	}
+	return store, func() {}, nil
+}
+
+// NodeObjectStore is ObjectStore for a node that is about to start. It makes remote.storage.dir, and
+// returns no store unless the node is a broker with tiered storage.
+func NodeObjectStore(cfg *config.Config, log *slog.Logger) (store objstore.Store, release func(), err error) {
+	store, release, err = ObjectStore(cfg)
+	switch o := cfg.ObjectStore(); {
+	case err != nil:
+		return nil, nil, err
+	case !o.Enabled && o.Named():
+		log.Warn("setting has no effect", "name", "remote.storage.*", "reason", "remote.log.storage.system.enable is false")
+		return nil, release, nil
+	case !cfg.IsBroker:
+		return nil, release, nil
+	case o.Dir != "":
+		if err := os.MkdirAll(o.Dir, 0o755); err != nil {
+			log.Warn("cannot create remote.storage.dir", "error", err)
+		}
+	}
+	return store, release, nil
+}
+
+func newS3(o config.ObjectStore) (*s3store.Store, error) {
+	s, err := s3store.New(s3store.Config{Bucket: o.Bucket, Endpoint: o.Endpoint, Region: o.Region, InstanceMetadata: o.InstanceMetadata})
+	if err != nil {
+		return nil, fmt.Errorf("remote.storage.s3: %w", err)
+	}
+	return s, nil
+}

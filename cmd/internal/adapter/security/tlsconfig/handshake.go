@@ -1,0 +1,89 @@
+package tlsconfig
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	stdnet "net"
+	"slices"
+
+	"seedlog/cmd/internal/adapter/security/keystore"
+	"seedlog/net"
+)
+
+// CheckClientCertificate implements net.TLSInspector.
+func (c *Config) CheckClientCertificate() error {
+	return anyPair(c.pairs, func(leaf *x509.Certificate) error { return cmp.Or(checkValidity(leaf), checkClientUse(leaf)) })
+}
+
+// CheckServer implements net.TLSInspector with a handshake in memory.
+func (c *Config) CheckServer(server net.TLS, host string) error {
+	// Each side writes a few flights of a few records, so no write waits.
+	up, down := make(chan []byte, 256), make(chan []byte, 256)
+	accepted, other := make(chan error), server.(*Config)
+	go func() {
+		err := tls.Server(&memoryConn{in: up, out: down}, other.tls).Handshake()
+		close(down)
+		accepted <- err
+	}()
+	err := tls.Client(&memoryConn{in: down, out: up}, c.client(host, host != "" && c.verifiesHosts())).Handshake()
+	close(up)
+	// The side that did not refuse has only an alert.
+	if _, alert := errors.AsType[*stdnet.OpError](err); alert || err == nil {
+		err = cmp.Or(<-accepted, err)
+	} else {
+		<-accepted
+	}
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
+		if err = validityError(invalid.Cert); invalid.Cert.IsCA && isSelfIssued(invalid.Cert) && anyPair(other.pairs, checkValidity) == nil {
+			return fmt.Errorf("%w: %w", net.ErrUnsupportedCertificate, err)
+		}
+	}
+	if err != nil && slices.ContainsFunc(other.pairs, signedWithSHA1) {
+		return fmt.Errorf("%w: %w", net.ErrUnsupportedCertificate, err)
+	}
+	return err
+}
+
+func isSelfIssued(cert *x509.Certificate) bool { return bytes.Equal(cert.RawSubject, cert.RawIssuer) }
+
+// signedWithSHA1 ignores a root, whose own signature is never verified.
+func signedWithSHA1(pair keystore.KeyPair) bool {
+	return slices.ContainsFunc(pair.Chain, func(cert *x509.Certificate) bool {
+		return !isSelfIssued(cert) && (cert.SignatureAlgorithm == x509.SHA1WithRSA || cert.SignatureAlgorithm == x509.ECDSAWithSHA1)
+	})
+}
+
+// memoryConn has what a handshake needs of a connection. net.Pipe has no buffer, so both sides
+// would wait when one sends an alert.
+type memoryConn struct {
+	stdnet.Conn
+	in     <-chan []byte
+	out    chan<- []byte
+	unread []byte
+}
+
+func (c *memoryConn) Read(p []byte) (int, error) {
+	if len(c.unread) == 0 {
+		var open bool
+		if c.unread, open = <-c.in; !open {
+			return 0, io.EOF
+		}
+	}
+	n := copy(p, c.unread)
+	c.unread = c.unread[n:]
+	return n, nil
+}
+
+func (c *memoryConn) Write(p []byte) (int, error) {
+	select {
+	case c.out <- bytes.Clone(p):
+		return len(p), nil
+	default:
+		return 0, io.ErrShortWrite
+	}
+}

@@ -1,0 +1,64 @@
+package tlsconfig
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"sync"
+
+	"seedlog/cmd/internal/adapter/security/keystore"
+)
+
+// decodedMax bounds the stores that a Loader remembers.
+const decodedMax = 64
+
+// Loader decodes each store once, however many listeners use it: deriving a store's keys from its
+// password can take a second. The zero value is ready for concurrent use.
+type Loader struct {
+	mu      sync.Mutex
+	decoded map[storeID]func() decodedStore
+}
+
+// storeID is all that the result of decoding depends on.
+type storeID struct {
+	digest                [sha256.Size]byte
+	password, keyPassword string
+	trust                 bool
+}
+
+// decodedStore is shared, and never changed.
+type decodedStore struct {
+	pairs   []keystore.KeyPair
+	trusted []*x509.Certificate
+	skipped []error
+	err     error
+}
+
+func (l *Loader) keys(data []byte, password, keyPassword string) ([]keystore.KeyPair, error) {
+	d := l.once(storeID{sha256.Sum256(data), password, keyPassword, false}, func() (d decodedStore) {
+		d.pairs, d.err = keystore.Keys(data, password, keyPassword)
+		return d
+	})
+	return d.pairs, d.err
+}
+
+func (l *Loader) trusted(data []byte, password string) (trusted []*x509.Certificate, skipped []error, err error) {
+	d := l.once(storeID{sha256.Sum256(data), password, "", true}, func() (d decodedStore) {
+		d.trusted, d.skipped, d.err = keystore.Trusted(data, password)
+		return d
+	})
+	return d.trusted, d.skipped, d.err
+}
+
+func (l *Loader) once(id storeID, decode func() decodedStore) decodedStore {
+	l.mu.Lock()
+	result := l.decoded[id]
+	if result == nil {
+		if l.decoded == nil || len(l.decoded) == decodedMax {
+			l.decoded = map[storeID]func() decodedStore{}
+		}
+		result = sync.OnceValue(decode)
+		l.decoded[id] = result
+	}
+	l.mu.Unlock()
+	return result()
+}

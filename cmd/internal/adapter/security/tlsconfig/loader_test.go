@@ -1,0 +1,92 @@
+package tlsconfig
+
+import (
+	"crypto/rsa"
+	"crypto/x509"
+	"math/big"
+	"testing"
+
+	"seedlog/cmd/internal/adapter/security/algorithms"
+	"seedlog/cmd/internal/adapter/security/testca"
+)
+
+func TestListenersShareADecodedStore(t *testing.T) {
+	var l Loader
+	ca := testca.New()
+	keys := ca.KeyStore("a")
+	var loaded []*Config
+	for _, c := range [][2]string{{keys, "none"}, {keys, "required"}, {ca.KeyStore("b"), "none"}} {
+		next, err := l.Load(settings(t, c[0], ca.TrustStore(), "ssl.client.auth", c[1]), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		loaded = append(loaded, next)
+	}
+	if loaded[0].pairs[0].Leaf != loaded[1].pairs[0].Leaf || loaded[2].pairs[0].Leaf.Subject.CommonName != "b" || len(l.decoded) != 3 {
+		t.Errorf("%d stores were decoded, want two key stores and the trust store", len(l.decoded))
+	}
+}
+
+func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
+	ca := testca.New()
+	keys := ca.KeyStore("node")
+	for _, c := range []struct {
+		disabled, groups string // of one side
+		protocols, only  string // the versions and the group of the other
+		connects         bool
+	}{
+		{"SSLv3, TLSv1, RC4, DH keySize < 2048, RSA keySize < 2048, TLS_RSA_*", "", "TLSv1.2", "", true},
+		{"TLSv1.2", "", "TLSv1.2", "", false},
+		{"TLSv1.2", "", "TLSv1.3", "", true},
+		{"ECDHE_ECDSA", "", "TLSv1.2", "", false},
+		{"EC keySize < 384", "", "TLSv1.3", "", false},
+		{"EC keySize <= 256", "", "TLSv1.3", "", false},
+		{"EC keySize <= 255", "", "TLSv1.3", "", true},
+		{"x25519", "", "TLSv1.3", "x25519", false},
+		{"x25519", "", "TLSv1.3", "X25519MLKEM768", false},
+		{"", "secp384r1, ffdhe2048", "TLSv1.3", "x25519", false},
+		{"", `"SECP384R1,x25519"`, "TLSv1.3", "secp384r1", true},
+	} {
+		var sides []*Config
+		for _, more := range []map[string]string{
+			{algorithms.Disabled: c.disabled, algorithms.NamedGroups: c.groups},
+			{"ssl.enabled.protocols": c.protocols, algorithms.NamedGroups: c.only},
+		} {
+			more["ssl.keystore.key"], more["ssl.truststore.certificates"], more["ssl.client.auth"] = keys, ca.TrustStore(), "required"
+			s, err := ClientSettings(more)
+			if err != nil {
+				t.Fatal(err)
+			}
+			side, err := Load(s, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			sides = append(sides, side)
+		}
+		for i, client := range sides {
+			if err := client.CheckServer(sides[1-i], ""); (err == nil) != c.connects {
+				t.Errorf("%+v, side %d connects: %v", c, i, err)
+			}
+		}
+	}
+}
+
+// OpenJDK 17 accepts such chains, and its java.security says so.
+func TestTrustAnchorsAreExemptFromKeySizes(t *testing.T) {
+	policy, err := algorithms.Parse(map[string]string{algorithms.Disabled: "RSA keySize < 3072"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		bits    []uint // from the leaf to the trust anchor
+		allowed bool
+	}{{[]uint{3072, 2048}, true}, {[]uint{2048}, true}, {[]uint{2048, 4096}, false}, {[]uint{3072, 2048, 4096}, false}} {
+		var chain []*x509.Certificate
+		for _, bits := range c.bits {
+			chain = append(chain, &x509.Certificate{PublicKey: &rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), bits-1)}})
+		}
+		if err := (&Config{policy: policy}).checkKeys([][]*x509.Certificate{chain}); (err == nil) != c.allowed {
+			t.Errorf("keys of %v bits: %v", c.bits, err)
+		}
+	}
+}

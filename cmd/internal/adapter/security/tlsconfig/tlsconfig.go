@@ -1,0 +1,225 @@
+// Package tlsconfig turns Kafka's ssl.* settings into crypto/tls configurations.
+package tlsconfig
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"maps"
+	stdnet "net"
+	"os"
+	"strings"
+
+	"seedlog/cmd/internal/adapter/security/algorithms"
+	"seedlog/cmd/internal/adapter/security/keystore"
+	"seedlog/net"
+	"seedlog/net/tcp"
+	"seedlog/node/config"
+)
+
+// maxStoreBytes bounds a store file. The JDK's cacerts has about 200 KB.
+const maxStoreBytes = 16 << 20
+
+// Config is one version of a key store and a trust store with their settings. It implements net.TLS
+// and net.TLSInspector.
+type Config struct {
+	settings    config.Security
+	keys, trust store
+	pairs       []keystore.KeyPair
+	policy      algorithms.Policy
+	tls         *tls.Config
+
+	certificates []net.Certificate
+	warnings     []string
+}
+
+// store is the content of a key store or trust store.
+type store struct {
+	source string // for errors; "" if none is configured
+	data   []byte
+}
+
+// ClientSettings is config.ClientSecurity with the JVM's restrictions of algorithms among props.
+func ClientSettings(props map[string]string) (config.Security, error) {
+	s, err := config.ClientSecurity(props)
+	for _, name := range algorithms.Properties {
+		if err == nil && props[name] != "" {
+			s[name] = props[name]
+		}
+	}
+	return s, err
+}
+
+// Load is Loader.Load for stores that are used once.
+func Load(s config.Security, previous *Config) (*Config, error) { return new(Loader).Load(s, previous) }
+
+// Load reads the stores that the settings name. previous is the version in use, or nil. Load
+// returns it if nothing has changed, and fails if the new version cannot safely replace it.
+func (l *Loader) Load(s config.Security, previous *Config) (*Config, error) {
+	c := &Config{settings: s}
+	var err error
+	if c.keys, err = readStore(s, "ssl.keystore.location", "ssl.keystore.key", "ssl.keystore.certificate.chain"); err != nil {
+		return nil, err
+	}
+	if c.trust, err = readStore(s, "ssl.truststore.location", "ssl.truststore.certificates"); err != nil {
+		return nil, err
+	}
+	if previous != nil && maps.Equal(s, previous.settings) && bytes.Equal(c.keys.data, previous.keys.data) && bytes.Equal(c.trust.data, previous.trust.data) {
+		return previous, nil
+	}
+	if err = c.decode(l); err == nil && previous != nil {
+		err = c.checkReplaces(previous)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// readStore reads the file that a setting names, or joins the settings with inline PEM.
+func readStore(s config.Security, location string, inline ...string) (store, error) {
+	var pem []byte
+	for _, name := range inline {
+		pem = append(pem, s[name]...)
+	}
+	switch path := s[location]; {
+	case path != "" && len(pem) > 0:
+		return store{}, fmt.Errorf("set either %s or %s, not both", location, strings.Join(inline, " and "))
+	case len(pem) > 0:
+		return store{strings.Join(inline, " and "), pem}, nil
+	case path != "":
+		data, err := readFile(path)
+		if err != nil {
+			err = fmt.Errorf("%s: %w", location, err)
+		}
+		return store{location + " " + path, data}, err
+	}
+	return store{}, nil
+}
+
+func readFile(path string) ([]byte, error) {
+	// Opening a pipe would wait for a writer.
+	if info, err := os.Stat(path); err == nil && (!info.Mode().IsRegular() || info.Size() > maxStoreBytes) {
+		return nil, fmt.Errorf("%s is not a regular file of at most %d MiB", path, maxStoreBytes>>20)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, maxStoreBytes))
+}
+
+func (c *Config) decode(l *Loader) (err error) {
+	if err := checkNoPlugins(c.settings); err != nil {
+		return err
+	}
+	if c.policy, err = algorithms.Parse(c.settings); err != nil {
+		return err
+	}
+	// Clients need whole responses, so small records would only cost CPU.
+	c.tls = &tls.Config{DynamicRecordSizingDisabled: true, VerifyConnection: c.verifyClient, CurvePreferences: c.policy.Groups}
+	if err := c.decodeKeys(l); err != nil {
+		return fmt.Errorf("%s: %w", c.keys.source, err)
+	}
+	if err := c.decodeTrust(l); err != nil {
+		return fmt.Errorf("%s: %w", c.trust.source, err)
+	}
+	switch c.settings["ssl.client.auth"] {
+	case "required":
+		c.tls.ClientAuth = tls.RequireAndVerifyClientCert
+	case "requested":
+		c.tls.ClientAuth = tls.VerifyClientCertIfGiven
+	}
+	return c.selectProtocols()
+}
+
+func (c *Config) decodeKeys(l *Loader) (err error) {
+	if c.keys.source == "" {
+		return nil
+	}
+	c.pairs, err = l.keys(c.keys.data, c.settings["ssl.keystore.password"], c.settings["ssl.key.password"])
+	for _, pair := range c.pairs {
+		c.tls.Certificates = append(c.tls.Certificates, pair.Certificate)
+		c.record(c.keys, pair.Chain, false)
+	}
+	return err
+}
+
+func (c *Config) decodeTrust(l *Loader) error {
+	if c.trust.source == "" {
+		return nil
+	}
+	certs, skipped, err := l.trusted(c.trust.data, c.settings["ssl.truststore.password"])
+	for _, why := range skipped {
+		c.warnf("%s: %v", c.trust.source, why)
+	}
+	c.record(c.trust, certs, true)
+	c.tls.ClientCAs = newPool(certs)
+	return err
+}
+
+// record lists certificates for monitoring, and warns of those that are not valid now.
+func (c *Config) record(from store, certs []*x509.Certificate, trusted bool) {
+	for _, cert := range certs {
+		c.certificates = append(c.certificates, net.Certificate{Subject: cert.Subject.String(), Trusted: trusted, NotAfterUnixMs: cert.NotAfter.UnixMilli()})
+		if err := checkValidity(cert); err != nil {
+			c.warnf("%s: %v", from.source, err)
+		}
+	}
+}
+
+func (c *Config) warnf(format string, args ...any) {
+	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
+}
+
+// Warnings implements net.TLSInspector.
+func (c *Config) Warnings() []string { return c.warnings }
+
+// Certificates implements net.TLSInspector.
+func (c *Config) Certificates() []net.Certificate { return c.certificates }
+
+// Server implements net.TLS.
+func (c *Config) Server(conn net.Conn) net.TLSConn { return tcp.TLSServer(conn, c.tls) }
+
+// Client implements net.TLS.
+func (c *Config) Client(conn net.Conn, addr string) net.TLSConn {
+	return tcp.TLSClient(conn, c.ForServer(addr))
+}
+
+// Dial opens a TLS connection of the standard library.
+func (c *Config) Dial(ctx context.Context, network, addr string) (stdnet.Conn, error) {
+	return (&tls.Dialer{Config: c.ForServer(addr)}).DialContext(ctx, network, addr)
+}
+
+// ForServer returns the configuration of a client that connects to addr, "host:port".
+func (c *Config) ForServer(addr string) *tls.Config {
+	host, _, _ := stdnet.SplitHostPort(addr)
+	return c.client(host, c.verifiesHosts())
+}
+
+func (c *Config) verifiesHosts() bool {
+	return c.settings["ssl.endpoint.identification.algorithm"] != ""
+}
+
+func (c *Config) client(host string, verifiesHost bool) *tls.Config {
+	cfg := c.tls.Clone()
+	cfg.ServerName = host
+	// The built-in verification can neither skip the host name nor match a common name.
+	cfg.InsecureSkipVerify = true
+	cfg.VerifyConnection = func(state tls.ConnectionState) error {
+		if !c.policy.AllowsSuite(tls.CipherSuiteName(state.CipherSuite)) { // a TLS 1.3 client offers all
+			return fmt.Errorf("the server chose %s, which %s does not allow: disable it on the server too, or set ssl.enabled.protocols=TLSv1.2",
+				tls.CipherSuiteName(state.CipherSuite), algorithms.Disabled)
+		}
+		err := c.verifyServerChain(state.PeerCertificates)
+		if err == nil && verifiesHost {
+			err = verifyHost(state.PeerCertificates[0], host)
+		}
+		return err
+	}
+	return cfg
+}

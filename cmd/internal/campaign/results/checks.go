@@ -1,0 +1,85 @@
+package results
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/checker"
+	"seedlog/cmd/internal/campaign/mix"
+	"seedlog/scenarios"
+)
+
+// minRunsForIdle is the number of runs of a random scenario in which even the rarest check is all
+// but certain to judge something.
+const minRunsForIdle = 1000
+
+// runsOf says which checks a long campaign of a scenario must exercise.
+var runsOf = map[string]checker.Runs{
+	scenarios.Swarm:    checker.SingleRuns,
+	scenarios.Cluster:  checker.ClusterRuns,
+	mix.Name:           checker.ProfileRuns,
+	scenarios.Contract: checker.ContractRuns,
+}
+
+// IdleChecks lists the checks that judged nothing although the shard has run enough seeds for them.
+// Shortened runs and runs with a mutant prove nothing about that.
+func (s *Shard) IdleChecks() []checker.Check {
+	p := s.Plan
+	if p.Ops != 0 || p.Mutant != "" || s.Totals.Runs < minRunsForIdle*len(p.Scenarios) {
+		return nil
+	}
+	if slices.Contains(p.Scenarios, mix.Name) && s.Totals.Scenarios[scenarios.Cluster].Runs < minRunsForIdle {
+		return nil
+	}
+	var runs checker.Runs
+	for _, name := range slices.Concat(p.Scenarios, p.Expanded()) {
+		runs |= runsOf[name]
+	}
+	return s.Totals.Counts.Idle(runs)
+}
+
+// CheckRow is a check with its totals.
+type CheckRow struct {
+	checker.Check
+	checker.Share
+	// ExcusedBy lists the exemptions that the check used, with their counts, the most used first.
+	ExcusedBy string
+}
+
+// CheckRows lists the checks that applied to something, the smallest judged share first.
+func (t Totals) CheckRows() (rows []CheckRow) {
+	for _, c := range checker.Checks() {
+		if share, ok := t.Counts.Checks[c.String()]; ok {
+			rows = append(rows, CheckRow{c, share, t.excusedBy(c)})
+		}
+	}
+	slices.SortStableFunc(rows, func(a, b CheckRow) int { return cmp.Compare(a.Percent(), b.Percent()) })
+	return rows
+}
+
+func (t Totals) excusedBy(c checker.Check) string {
+	used := slices.DeleteFunc(checker.Exemptions(), func(e checker.Exemption) bool { return t.Counts.Used(c, e) == 0 })
+	slices.SortStableFunc(used, func(a, b checker.Exemption) int { return cmp.Compare(t.Counts.Used(c, b), t.Counts.Used(c, a)) })
+	var list []string
+	for _, e := range used {
+		list = append(list, fmt.Sprintf("%v %d", e, t.Counts.Used(c, e)))
+	}
+	return strings.Join(list, ", ")
+}
+
+// ExemptionRow is an exemption with the number of its uses.
+type ExemptionRow struct {
+	checker.Exemption
+	Used int64
+}
+
+// ExemptionRows lists all exemptions, the most used first.
+func (t Totals) ExemptionRows() (rows []ExemptionRow) {
+	for _, e := range checker.Exemptions() {
+		rows = append(rows, ExemptionRow{e, t.Counts.Exemptions[e.String()]})
+	}
+	slices.SortStableFunc(rows, func(a, b ExemptionRow) int { return cmp.Compare(b.Used, a.Used) })
+	return rows
+}

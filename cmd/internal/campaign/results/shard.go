@@ -1,0 +1,193 @@
+// Package results stores the progress and findings of a campaign's shards, and merges them.
+package results
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/cmd/internal/campaign/mix"
+	"seedlog/cmd/internal/campaign/shrink"
+	"seedlog/scenarios"
+)
+
+// Plan says which runs a shard makes. A shard resumes only with an equal plan.
+type Plan struct {
+	// Build identifies the executable. A seed means the same run only within one build.
+	Build     string   `json:"build"`
+	Mutant    string   `json:"mutant,omitempty"`
+	Scenarios []string `json:"scenarios"`
+	Ops       int      `json:"ops,omitempty"`
+	// The shard runs the seeds from First to Last that leave the remainder Index modulo Count.
+	First uint64 `json:"first_seed,string"`
+	Last  uint64 `json:"last_seed,string"`
+	Index uint64 `json:"shard"`
+	Count uint64 `json:"shards"`
+}
+
+// Name is the base name of the shard's files.
+func (p Plan) Name() string { return fmt.Sprintf("shard-%d-of-%d", p.Index, p.Count) }
+
+// Run returns the shard's nth run, or false if it has fewer.
+func (p Plan) Run(n uint64) (scenarios.Replay, bool) {
+	kinds := uint64(len(p.Scenarios))
+	offset := (p.Index+p.Count-p.First%p.Count)%p.Count + n/kinds*p.Count
+	seed := p.First + offset
+	return scenarios.Replay{Scenario: mix.Resolve(p.Scenarios[n%kinds], seed), Seed: seed, Ops: p.Ops, Mutant: p.Mutant}, offset <= p.Last-p.First
+}
+
+// Expanded lists the plan's scenarios, with the parts of the mix in place of its name.
+func (p Plan) Expanded() (names []string) {
+	for _, name := range p.Scenarios {
+		for _, part := range mix.Expand(name) {
+			names = append(names, part.Scenario)
+		}
+	}
+	return names
+}
+
+// Includes reports whether a run has one of the plan's scenarios, and its other settings.
+func (p Plan) Includes(run scenarios.Replay) bool {
+	return slices.Contains(p.Expanded(), run.Scenario) && run.Ops == p.Ops && run.Mutant == p.Mutant
+}
+
+// BaseName is the name of a run's files, without an extension.
+func BaseName(run scenarios.Replay) string {
+	if run.Branches == "" {
+		return fmt.Sprintf("%s-%d", run.Scenario, run.Seed)
+	}
+	return fmt.Sprintf("%s-%d-%08x", run.Scenario, run.Seed, crc32.ChecksumIEEE([]byte(run.Branches)))
+}
+
+// Shard is the state of one shard.
+type Shard struct {
+	Plan Plan `json:"plan"`
+	// Revision is the commit of the build, if it is known.
+	Revision string `json:"revision,omitempty"`
+	// Workers identifies the workers' executable, if that was compiled from the source tree.
+	Workers string `json:"workers,omitempty"`
+	// All runs below Next are counted in Totals, except those in Pending.
+	Next    uint64   `json:"next"`
+	Pending []uint64 `json:"pending"`
+	// Elapsed is the wall time of all Starts together.
+	Elapsed  time.Duration `json:"elapsed_ns"`
+	Starts   int           `json:"starts"`
+	Finished bool          `json:"finished"`
+	Findings
+}
+
+// Findings is what some runs found.
+type Findings struct {
+	Totals Totals   `json:"totals"`
+	Groups []*Group `json:"failures"`
+}
+
+// Group is the failures with one signature.
+type Group struct {
+	Signature string `json:"signature"`
+	Count     int    `json:"count"`
+	// Examples are the first failing runs, and Report is the report of the first.
+	Examples []scenarios.Replay `json:"examples"`
+	Report   string             `json:"report"`
+	Shrunk   *Shrunk            `json:"shrunk,omitempty"`
+	// NotShrunk says why shrinking failed.
+	NotShrunk string `json:"not_shrunk,omitempty"`
+}
+
+// maxExamples keeps the state small when most seeds fail.
+const maxExamples = 20
+
+// Shrunk is a reduced failure.
+type Shrunk struct {
+	Before shrink.Size      `json:"before"`
+	After  shrink.Size      `json:"after"`
+	Replay scenarios.Replay `json:"replay"`
+	Report string           `json:"report"`
+	// Notes say why the reduced run may show another bug than the whole one.
+	Notes []string `json:"notes,omitempty"`
+	// Others are candidates that failed in another way, one for each verdict.
+	Others []scenarios.Replay `json:"others,omitempty"`
+}
+
+// AddGroup adds failures to the group with their signature, and reports whether that is new.
+func (f *Findings) AddGroup(g Group) bool {
+	i := slices.IndexFunc(f.Groups, func(old *Group) bool { return old.Signature == g.Signature })
+	if i < 0 {
+		f.Groups = append(f.Groups, &g)
+		return true
+	}
+	old := f.Groups[i]
+	old.Count += g.Count
+	old.Examples = slices.Concat(old.Examples, g.Examples)
+	old.Examples = old.Examples[:min(len(old.Examples), maxExamples)]
+	if old.Shrunk == nil {
+		old.Shrunk = g.Shrunk
+	}
+	return false
+}
+
+// Totals are sums over runs.
+type Totals struct {
+	Runs     int `json:"runs"`
+	Failures int `json:"failures"`
+	// Branched counts the runs with branches.
+	Branched int           `json:"branched"`
+	Events   uint64        `json:"events"`
+	Ops      int           `json:"operations"`
+	CPU      time.Duration `json:"cpu_ns"`
+	Sim      time.Duration `json:"simulated_ns"`
+	// Rolled counts the runs with at least three segment rolls.
+	Rolled int                   `json:"rolled"`
+	Faults map[string]FaultTotal `json:"faults"`
+	Probes map[string]int64      `json:"probes"`
+	// Counts says what the checks judged and excused.
+	Counts    checker.Counts           `json:"counts"`
+	Scenarios map[string]ScenarioTotal `json:"scenarios,omitempty"`
+}
+
+// ScenarioTotal counts the runs of one scenario.
+type ScenarioTotal struct {
+	Runs     int           `json:"runs"`
+	Failures int           `json:"failures"`
+	CPU      time.Duration `json:"cpu_ns"`
+}
+
+// FaultTotal counts one kind of fault.
+type FaultTotal struct {
+	EnabledRuns   int   `json:"enabled_runs"`
+	EffectiveRuns int   `json:"effective_runs"`
+	Fired         int64 `json:"fired"`
+	Effective     int64 `json:"effective"`
+}
+
+// Add adds other totals.
+func (t *Totals) Add(o Totals) {
+	t.Runs += o.Runs
+	t.Failures += o.Failures
+	t.Branched += o.Branched
+	t.Events += o.Events
+	t.Ops += o.Ops
+	t.CPU += o.CPU
+	t.Sim += o.Sim
+	t.Rolled += o.Rolled
+	t.Counts.Add(o.Counts)
+	if t.Faults == nil || t.Probes == nil {
+		t.Faults, t.Probes = make(map[string]FaultTotal), make(map[string]int64)
+	}
+	if t.Scenarios == nil {
+		t.Scenarios = make(map[string]ScenarioTotal)
+	}
+	for name, b := range o.Scenarios {
+		a := t.Scenarios[name]
+		t.Scenarios[name] = ScenarioTotal{a.Runs + b.Runs, a.Failures + b.Failures, a.CPU + b.CPU}
+	}
+	for name, b := range o.Faults {
+		a := t.Faults[name]
+		t.Faults[name] = FaultTotal{a.EnabledRuns + b.EnabledRuns, a.EffectiveRuns + b.EffectiveRuns, a.Fired + b.Fired, a.Effective + b.Effective}
+	}
+	for name, n := range o.Probes {
+		t.Probes[name] += n
+	}
+}

@@ -1,0 +1,149 @@
+package repocheck
+
+import (
+	"go/ast"
+	"go/types"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/go/packages"
+)
+
+// Records leave a log only through the policy in storage/destroy. A function that uses one of the
+// destructive functions must ask the policy before that, or be listed as destructive itself, which
+// passes the duty on to its callers.
+
+// destructive functions remove records without asking the policy.
+var destructive = words(`
+	disk.Disk.Remove disk.File.Truncate checkpoint.Remove files.Active.Truncate segment.Segment.Truncate
+	folder.Folder.Discard folder.Folder.DiscardAll folder.Folder.discardHandle folder.Folder.SwapCleaned folder.Trash.AddFolder folder.Trash.add
+	logview.Log.Replace logview.Log.RaiseStart storage.logView.Replace storage.logView.RaiseStart storage.replacement.retire
+	repair.Repairer.CutUnloaded storage.writer.cutUnloaded
+	storage.Log.TruncateTo storage.Log.TruncateFullyAt storage.writer.truncateTo storage.writer.truncateFiles storage.writer.truncateFully
+	storage.Log.MoveLogStart storage.Log.PlanLogStart storage.writer.moveStart storage.writer.planStart storage.writer.applyStart storage.writer.removeFront
+	storage.Log.RestartCopy storage.Log.restartTieredCopy storage.writer.restartAt storage.writer.replaceHistory
+	storage.Dir.Delete storage.Dir.retire storage.Inventory.removeOwnFiles space.retryDisk.Remove space.retryFile.Truncate
+`)
+
+// asksPolicy are the policy, and the functions that ask it for their callers.
+var asksPolicy = words(`destroy.Check storage.writer.giveUpTail storage.writer.startAfterDeletion`)
+
+// needsNoDecision are the functions that use a destructive one without destroying records, by what they remove.
+var needsNoDecision = map[string][]string{
+	"indexes, producer snapshots and markers": words(`
+		segment.Segment.EmptyIndexes segment.Segment.StoreTxns segment.txnFile.reset segment.indexFile.seal segment.indexFile.save
+		segment.indexFile.activate recovery.loading.removeOrphans folder.Folder.discardFile folder.Folder.writeSnapshotFiles folder.Folder.WithdrawSegmentPoint
+		folder.Manifest.keepNewest storage.takeCleanMarker storage.Dir.unmark storage.gapMarker.expire restore.nodeDirs.write
+		quorum.endCatchUp quorum.ApplyRecovery quorum.StoppedNode.giveUpHistory`),
+	"their own unfinished or empty files": words(`
+		checkpoint.Replace checkpoint.writeTemp files.Put files.PutEmpty files.WriteNew segment.Segment.Activate folder.Folder.BeginSetAside
+		storage.replacement.Close storage.writer.replaceEmpty storage.writer.writeBatches
+		quorum.listSnapshots quorum.Host.fetchPieces quorum.Host.discard quorum.makeEmptyDir`),
+	"caches and ballast": words(`
+		tiering.newChunkCache tiering.chunkCache.writeFile tiering.chunkCache.removeLeftovers space.Guard.ShrinkBallast space.Guard.removeBallast`),
+	"a damaged segment, for its repaired copy": words(`repair.Repairer.replaceSegment repair.Repairer.replaceUnloaded`),
+	"what an earlier step has decided to remove": words(`
+		folder.Trash.UnlinkDue folder.Trash.removeLogDir folder.FinishSwaps storage.Dir.discover storage.replacement.swap
+		storage.StartMove.apply storage.writer.applyForgotten`),
+}
+
+func TestOnlyThePolicyDestroysRecords(t *testing.T) {
+	var problems []problem
+	declared := map[string]bool{}
+	for _, pkg := range load(t, "./storage/...", "./node/...") {
+		if class(strings.TrimPrefix(pkg.PkgPath, "seedlog/")) == "S" {
+			continue // a model
+		}
+		problems = append(problems, unaskedRemovals(pkg, declared)...)
+		for _, def := range pkg.TypesInfo.Uses {
+			declared[qualifiedName(def)] = true
+		}
+	}
+	show(t, problems)
+	listed := slices.Concat(destructive, asksPolicy)
+	for _, names := range needsNoDecision {
+		listed = append(listed, names...)
+	}
+	for _, name := range listed {
+		if !declared[name] {
+			t.Errorf("%s is in the tables and not in the code", name)
+		}
+	}
+}
+
+func TestTheRuleFindsRemovalsWithoutThePolicy(t *testing.T) {
+	var got []string
+	for _, p := range unaskedRemovals(load(t, "./testdata/rules/removals")[0], map[string]bool{}) {
+		got = append(got, strings.Fields(p.text)[0])
+	}
+	if want := words("removals.Unasked removals.AskedLate removals.AnswerIgnored removals.MethodValue removals.RawFile"); !slices.Equal(got, want) {
+		t.Errorf("found %v, want %v", got, want)
+	}
+}
+
+// unaskedRemovals checks the functions of a package, and adds their names to declared.
+func unaskedRemovals(pkg *packages.Package, declared map[string]bool) (problems []problem) {
+	for _, file := range pkg.Syntax {
+		for _, decl := range file.Decls {
+			fn, ok := decl.(*ast.FuncDecl)
+			if !ok || fn.Body == nil {
+				continue
+			}
+			name := qualifiedName(pkg.TypesInfo.Defs[fn.Name])
+			if declared[name] = true; mayRemove(name) {
+				continue
+			}
+			if use := firstUnasked(pkg.TypesInfo, fn.Body); use != nil {
+				text := name + " uses " + qualifiedName(pkg.TypesInfo.Uses[use]) + "; first call destroy.Check with the reason, and obey it"
+				problems = append(problems, problem{pkg.Fset.Position(use.Pos()), text})
+			}
+		}
+	}
+	return problems
+}
+
+func mayRemove(name string) bool {
+	for _, names := range needsNoDecision {
+		if slices.Contains(names, name) {
+			return true
+		}
+	}
+	return slices.Contains(destructive, name)
+}
+
+// firstUnasked returns the first use of a destructive function that no use of the policy's answer precedes, or nil.
+func firstUnasked(info *types.Info, body *ast.BlockStmt) (use *ast.Ident) {
+	asked := false
+	ast.PreorderStack(body, nil, func(n ast.Node, stack []ast.Node) bool {
+		if id, ok := n.(*ast.Ident); ok && !asked && use == nil {
+			switch name := qualifiedName(info.Uses[id]); {
+			case slices.Contains(asksPolicy, name):
+				asked = !discards(stack[len(stack)-3]) // above the selector and the call
+			case slices.Contains(destructive, name):
+				use = id
+			}
+		}
+		return true
+	})
+	return use
+}
+
+// discards reports whether a statement drops the error of its call.
+func discards(n ast.Node) bool {
+	if assign, ok := n.(*ast.AssignStmt); ok {
+		return types.ExprString(assign.Lhs[len(assign.Lhs)-1]) == "_"
+	}
+	_, bare := n.(*ast.ExprStmt)
+	return bare
+}
+
+// qualifiedName returns "package.Function" or "package.Type.Method", or "" for any other object.
+func qualifiedName(o types.Object) string {
+	fn, ok := o.(*types.Func)
+	if !ok {
+		return ""
+	}
+	name := fn.Origin().FullName()
+	return strings.NewReplacer("(", "", ")", "", "*", "").Replace(name[strings.LastIndex(name, "/")+1:])
+}

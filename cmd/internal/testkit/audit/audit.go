@@ -1,0 +1,141 @@
+// Package audit finds mistakes of applications in the requests that brokers served. It notes what
+// clients sent and were told, and compares that with the leaders' logs when a report is requested.
+//
+// Where the evidence also fits a correct application, it reports nothing.
+//
+// Its memory is bounded: stateMaxBytes for offsets and names, and two generations of record hashes.
+// Together that stays below 64 MiB.
+package audit
+
+import (
+	"hash/maphash"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+	"seedlog/storage/record"
+)
+
+const (
+	stateMaxBytes = 32 << 20
+	// entryBytes and spanBytes are upper estimates for a map entry without its strings, and for a span.
+	entryBytes = 256
+	spanBytes  = 32
+)
+
+// Cluster is what an Audit reads. No method waits.
+type Cluster interface {
+	// Image is the newest metadata that any node has had.
+	Image() *meta.Image
+	// Replica is a node's replica of a partition, or nil.
+	Replica(node int, key replica.Key) *replica.Partition
+	// LeaderReplica is the leader's replica, or nil if no leader is available.
+	LeaderReplica(key replica.Key) *replica.Partition
+}
+
+// Audit collects the evidence of one cluster.
+type Audit struct {
+	cluster Cluster
+	seed    maphash.Seed
+
+	mu           sync.Mutex
+	freeBytes    int // negative once evidence was left out
+	acknowledged map[ackKey]*spans
+	sent         recentRecords
+	resent       map[recordHash]*resentRecord
+	decompressor record.Decompressor
+	readers      map[replica.Key]map[string]*reader // by client ID
+	groups       map[string]*group
+	skipped      map[skipKey]*spans
+	transactions map[string]*transaction
+}
+
+// New returns an Audit without evidence.
+func New(c Cluster) *Audit {
+	return &Audit{
+		cluster: c, seed: maphash.MakeSeed(), freeBytes: stateMaxBytes,
+		acknowledged: map[ackKey]*spans{}, resent: map[recordHash]*resentRecord{}, readers: map[replica.Key]map[string]*reader{},
+		groups: map[string]*group{}, skipped: map[skipKey]*spans{}, transactions: map[string]*transaction{},
+	}
+}
+
+// Observe is the observer of an intercept.Interceptor.
+func (a *Audit) Observe(r *intercept.Request) intercept.Watch {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch req := r.Body.(type) {
+	case *kmsg.ProduceRequest:
+		return a.produce(r, req)
+	case *kmsg.FetchRequest:
+		return onResponse(a, func(resp *kmsg.FetchResponse) { a.fetched(r.ClientID, resp) })
+	case *kmsg.ListOffsetsRequest:
+		return onResponse(a, func(resp *kmsg.ListOffsetsResponse) { a.listed(r.ClientID, resp) })
+	case *kmsg.OffsetFetchRequest:
+		return onResponse(a, func(resp *kmsg.OffsetFetchResponse) { a.offsetsFetched(r.ClientID, req, resp) })
+	case *kmsg.OffsetCommitRequest:
+		return onResponse(a, func(resp *kmsg.OffsetCommitResponse) { a.offsetsCommitted(r.ClientID, req, resp) })
+	case *kmsg.TxnOffsetCommitRequest:
+		opened := a.mayOpen(r.ClientID, &req.TransactionalID)
+		return onResponse(a, func(resp *kmsg.TxnOffsetCommitResponse) {
+			if a.txnOffsetsCommitted(r.ClientID, req, resp) {
+				opened()
+			}
+		})
+	case *kmsg.EndTxnRequest:
+		refused := a.end(&req.TransactionalID)
+		return onResponse(a, func(resp *kmsg.EndTxnResponse) { refused(resp.ErrorCode) })
+	case *kmsg.InitProducerIDRequest:
+		refused := a.end(req.TransactionalID)
+		return onResponse(a, func(resp *kmsg.InitProducerIDResponse) { refused(resp.ErrorCode) })
+	}
+	return intercept.Watch{}
+}
+
+// onResponse calls fn with the Audit locked.
+func onResponse[R kmsg.Response](a *Audit, fn func(R)) intercept.Watch {
+	return intercept.Watch{Responded: func(resp kmsg.Response) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		fn(resp.(R))
+	}}
+}
+
+// spend reports whether the memory limit allows more state. After one refusal it allows none.
+func (a *Audit) spend(bytes int) bool {
+	if a.freeBytes >= 0 {
+		a.freeBytes -= bytes
+	}
+	return a.freeBytes >= 0
+}
+
+// entry returns the value of a key, which it adds if it is new. It returns nil at the memory limit.
+func entry[K comparable, V any](a *Audit, m map[K]*V, key K, stringBytes int) *V {
+	v := m[key]
+	if v == nil && a.spend(entryBytes+stringBytes) {
+		v = new(V)
+		m[key] = v
+	}
+	return v
+}
+
+// addSpan adds to a set that may be nil, within the memory limit.
+func (a *Audit) addSpan(set *spans, s span) {
+	if set != nil && a.spend(0) {
+		before := len(*set)
+		set.add(s)
+		a.spend(max(0, len(*set)-before) * spanBytes)
+	}
+}
+
+// topicID returns the ID of a topic that a message names in either way, or zero.
+func (a *Audit) topicID(name string, id meta.UUID) meta.UUID {
+	if id == (meta.UUID{}) {
+		if topic := a.cluster.Image().Topic(name); topic != nil {
+			return topic.ID
+		}
+	}
+	return id
+}

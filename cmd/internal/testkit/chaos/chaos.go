@@ -1,0 +1,171 @@
+// Package chaos injects a seeded sequence of faults that a correct application must survive.
+//
+// A fault begins only when the cluster is whole, and never takes away a quorum or a replica that a
+// write needs. The seed fixes the kinds, pauses and choices. It does not fix the scheduling of goroutines.
+package chaos
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/cmd/internal/testkit/testcluster"
+)
+
+const (
+	wholePoll = 100 * time.Millisecond
+	// patience is how long the cluster may be not whole before the reason is printed.
+	patience = 30 * time.Second
+)
+
+// Runner injects faults until it is stopped.
+type Runner struct {
+	cluster *testcluster.Cluster
+	began   time.Time
+	cancel  context.CancelFunc
+	done    chan struct{}
+	turn    chan struct{} // full during a fault, or while the Runner is suspended
+	faults  atomic.Int64
+	err     error // set before done is closed
+
+	// Of the goroutine that injects.
+	drops   map[kmsg.Key]*intercept.Rule
+	skipped map[Kind]string // the reason that was printed last
+
+	printing sync.Mutex
+	out      io.Writer
+}
+
+// Check returns why a cluster cannot run under chaos, or nil.
+func Check(c *testcluster.Cluster, cfg Config) error {
+	if err := cfg.Check(len(c.Nodes())); err != nil {
+		return err
+	}
+	if err := c.CheckFaults(); err != nil {
+		return err
+	}
+	kinds, _ := cfg.kinds(len(c.Nodes()))
+	for _, k := range kinds {
+		if err := c.CheckAdmin(); err != nil && (k == LeaderMoves || k == CoordinatorMoves || k == Rebalances) {
+			return fmt.Errorf("%w; choose other kinds of faults", err)
+		}
+	}
+	return nil
+}
+
+// Start begins to inject faults, and prints each to out. Check must have passed.
+func Start(c *testcluster.Cluster, cfg Config, out io.Writer) *Runner {
+	ctx, cancel := context.WithCancel(context.Background())
+	r := &Runner{
+		cluster: c, began: time.Now(), cancel: cancel, done: make(chan struct{}), turn: make(chan struct{}, 1),
+		drops: map[kmsg.Key]*intercept.Rule{}, skipped: map[Kind]string{}, out: out,
+	}
+	kinds, omitted := cfg.kinds(len(c.Nodes()))
+	r.printf("seed %d, a fault about every %v: %v", cfg.Seed, cfg.Interval, kinds)
+	if len(omitted) > 0 {
+		r.printf("no %v: the cluster has too few nodes; three tolerate all kinds", omitted)
+	}
+	go func() {
+		defer close(r.done)
+		r.err = r.run(ctx, newPlan(cfg, kinds))
+		for _, rule := range r.drops {
+			c.Rules().Remove(rule)
+		}
+		r.printf("ended after %d faults of seed %d", r.faults.Load(), cfg.Seed)
+	}()
+	return r
+}
+
+// Stop ends the current fault and injects no more. A node that was killed serves again when it returns.
+// The error is that of a node that failed.
+func (r *Runner) Stop() error {
+	r.cancel()
+	<-r.done
+	return r.err
+}
+
+// Done is closed when the Runner has ended. Before Stop, that means that a node has failed.
+func (r *Runner) Done() <-chan struct{} { return r.done }
+
+// Suspend waits for the end of the current fault, and holds back the next one until resume is called.
+func (r *Runner) Suspend() (resume func()) {
+	r.turn <- struct{}{}
+	return func() { <-r.turn }
+}
+
+func (r *Runner) run(ctx context.Context, p *plan) error {
+	for {
+		s := p.next()
+		if !sleep(ctx, s.pause) {
+			return nil
+		}
+		resume := r.awaitWhole(ctx)
+		if resume == nil {
+			return nil
+		}
+		err := r.inject(ctx, s)
+		resume()
+		if reason, ok := err.(skip); ok {
+			r.noteSkipped(ctx, s.kind, reason)
+		} else if err != nil {
+			r.printf("%v", err)
+			return err
+		}
+	}
+}
+
+// awaitWhole returns holding the turn, or nil if ctx ends first.
+func (r *Runner) awaitWhole(ctx context.Context) (resume func()) {
+	for polls := 1; ; polls++ {
+		resume = r.Suspend()
+		err := r.cluster.CheckWhole()
+		if err == nil && ctx.Err() == nil {
+			return resume
+		}
+		resume()
+		if !sleep(ctx, wholePoll) {
+			return nil
+		}
+		if polls == int(patience/wholePoll) {
+			r.printf("the next fault waits, because %v", err)
+		}
+	}
+}
+
+// skip is why a fault was left out.
+type skip struct{ error }
+
+func (r *Runner) noteSkipped(ctx context.Context, k Kind, reason skip) {
+	if ctx.Err() == nil && r.skipped[k] != reason.Error() {
+		r.skipped[k] = reason.Error()
+		r.printf("skip %s: %v", k, reason)
+	}
+}
+
+// announce prints a fault.
+func (r *Runner) announce(format string, args ...any) {
+	r.faults.Add(1)
+	r.printf(format, args...)
+}
+
+func (r *Runner) printf(format string, args ...any) {
+	r.printing.Lock()
+	defer r.printing.Unlock()
+	fmt.Fprintf(r.out, "chaos %6.1fs: %s\n", time.Since(r.began).Seconds(), fmt.Sprintf(format, args...))
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,183 @@
+package chaos
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/cmd/internal/testkit/testcluster"
+	"seedlog/node/coord"
+)
+
+// shareStateTopic is led by the share coordinators.
+const shareStateTopic = "__share_group_state"
+
+// sparedMin is the least number of responses of an API between two that are dropped.
+const sparedMin = 5
+
+// inject returns a skip if the fault has no target or is not tolerated. Any other error ends the chaos.
+func (r *Runner) inject(ctx context.Context, s step) error {
+	switch s.kind {
+	case Kills:
+		return r.kill(ctx, s)
+	case LeaderMoves:
+		return r.moveLeader(ctx, s)
+	case CoordinatorMoves:
+		return r.moveCoordinators(ctx, s)
+	case LostResponses:
+		return r.loseResponses(s)
+	case Rebalances:
+		return r.rebalance(ctx, s)
+	}
+	return r.throttle(ctx, s)
+}
+
+// kill first isolates its victim, so that it dies with records that its followers lack.
+func (r *Runner) kill(ctx context.Context, s step) error {
+	var victims []*testcluster.Node
+	var obstacle error
+	for _, n := range r.cluster.Nodes() {
+		if err := r.cluster.CheckDispensable(n); err != nil {
+			obstacle = err
+		} else {
+			victims = append(victims, n)
+		}
+	}
+	if len(victims) == 0 {
+		return skip{obstacle}
+	}
+	n := pick(victims, s.first)
+	r.announce("isolate node %d for %v, then kill it for %v", n.ID(), s.short, s.long)
+	if err := r.cluster.Isolate(n.ID()); err != nil {
+		return err
+	}
+	sleep(ctx, s.short)
+	err := n.Kill()
+	r.cluster.Heal()
+	if err != nil {
+		return err
+	}
+	sleep(ctx, s.long)
+	return n.Start(context.WithoutCancel(ctx))
+}
+
+// movable is a partition with the replicas that could lead it instead.
+type movable struct {
+	testcluster.Partition
+	leader    int32
+	followers []int32
+}
+
+// movables lists the partitions of the coordinators' topics, or those of all other topics.
+func (r *Runner) movables(coordinators bool) (all []movable) {
+	for topic := range r.cluster.Image().Topics() {
+		if coordinators != slices.Contains([]string{coord.Topic, coord.TxnTopic, shareStateTopic}, topic.Name) {
+			continue
+		}
+		for i, p := range topic.Partitions {
+			followers := slices.DeleteFunc(slices.Sorted(slices.Values(p.ISR)), func(id int32) bool { return id == p.Leader })
+			if len(followers) > 0 {
+				all = append(all, movable{testcluster.Partition{Topic: topic.Name, Index: int32(i)}, p.Leader, followers})
+			}
+		}
+	}
+	return all
+}
+
+func (r *Runner) moveLeader(ctx context.Context, s step) error {
+	all := r.movables(false)
+	if len(all) == 0 {
+		return skip{errors.New("no topic has two replicas")}
+	}
+	p := pick(all, s.first)
+	to := pick(p.followers, s.second)
+	r.announce("move the leader of %v from node %d to node %d", p.Partition, p.leader, to)
+	return skipIf(r.cluster.MoveLeader(ctx, p.Partition, int(to)))
+}
+
+// moveCoordinators moves all that one node coordinates, because a single partition seldom has a group.
+func (r *Runner) moveCoordinators(ctx context.Context, s step) error {
+	all := r.movables(true)
+	if len(all) == 0 {
+		return skip{errors.New("no client has used a replicated coordinator")}
+	}
+	from := pick(all, s.first).leader
+	r.announce("move the coordinators of node %d to other nodes", from)
+	for _, p := range all {
+		if p.leader != from {
+			continue
+		}
+		if err := r.cluster.MoveLeader(ctx, p.Partition, int(pick(p.followers, s.second))); err != nil {
+			return skip{err}
+		}
+	}
+	return nil
+}
+
+// loseResponses drops the next response of each API that stores or returns an application's data. A lost
+// JoinGroup response is left out, because it only stalls the group for a session.
+//
+// Several responses pass between two drops. Otherwise a client that backs off for longer than the pause
+// between two steps would never get one.
+func (r *Runner) loseResponses(s step) error {
+	for _, api := range []kmsg.Key{
+		kmsg.Produce, kmsg.Fetch, kmsg.OffsetCommit, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.EndTxn, kmsg.ShareAcknowledge,
+	} {
+		spare := 0
+		if previous := r.drops[api]; previous != nil {
+			if previous.Hits() == 0 {
+				continue
+			}
+			spare = sparedMin + int(s.first%sparedMin)
+		}
+		r.drops[api] = &intercept.Rule{API: api, Spare: spare, Limit: 1, Yields: true, Action: intercept.Action{Drop: true}, OnHit: func(req *intercept.Request) {
+			r.announce("drop node %d's %s response to client %q, and close the connection", req.Node, api.Name(), req.ClientID)
+		}}
+		if err := r.cluster.Rules().Add(r.drops[api]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *Runner) rebalance(ctx context.Context, s step) error {
+	groups, err := r.cluster.Groups(ctx)
+	if err != nil {
+		return skip{err}
+	}
+	if len(groups) == 0 {
+		return skip{errors.New("no consumer group is stable")}
+	}
+	g := pick(groups, s.first)
+	members, err := g.Members(ctx)
+	if err != nil || len(members) == 0 {
+		return skipIf(err)
+	}
+	m := pick(members, s.second)
+	r.announce("rebalance group %q by removing a member, client %q", g.ID, m.ClientID)
+	return skipIf(g.Remove(ctx, m))
+}
+
+// throttle does not use quotas, which would replace the user's own and depend on the workload's rate.
+func (r *Runner) throttle(ctx context.Context, s step) error {
+	r.announce("throttle producers and consumers for %v, by %v a request", s.long, s.short)
+	for _, api := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch} {
+		rule := &intercept.Rule{API: api, Yields: true, Action: intercept.Action{Throttle: s.short}}
+		if err := r.cluster.Rules().Add(rule); err != nil {
+			return err
+		}
+		defer r.cluster.Rules().Remove(rule)
+	}
+	sleep(ctx, s.long)
+	return nil
+}
+
+func skipIf(err error) error {
+	if err != nil {
+		return skip{err}
+	}
+	return nil
+}

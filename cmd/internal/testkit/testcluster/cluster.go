@@ -1,0 +1,205 @@
+// Package testcluster runs the nodes of a cluster in this process, and injects faults into them. It is the
+// base of package seedlogtest and of `seedlog dev --chaos`. `seedlog start` does not use it.
+//
+//	client ──> faulthost (kill, pause) ──> intercept (rules; shows traffic to audit) ──> node
+//	node   ──> faulthost (kill, pause, isolate) ─────────────────────────────────────> node
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	stdnet "net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/testkit/audit"
+	"seedlog/cmd/internal/testkit/faulthost"
+	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/disk"
+	"seedlog/net"
+	"seedlog/node/config"
+	"seedlog/node/meta"
+)
+
+// Spec describes a cluster whose nodes are formatted.
+type Spec struct {
+	// Nodes have the IDs 1, 2 and so on.
+	Nodes []NodeSpec
+	// Network is nil for TCP.
+	Network Network
+	// NoFaults runs the nodes as production does, without faults and without a report.
+	NoFaults bool
+}
+
+// NodeSpec describes one node.
+type NodeSpec struct {
+	Config *config.Config
+	Log    *slog.Logger
+	// Disk is nil for this machine's.
+	Disk Disk
+}
+
+// Network is a network of nodes that clients can dial too.
+type Network interface {
+	net.Network
+	DialContext(ctx context.Context, network, address string) (stdnet.Conn, error)
+}
+
+// Disk is a disk that can lose power.
+type Disk interface {
+	Mount(task.Runtime) disk.Disk
+	PowerOff()
+}
+
+// Cluster is a set of nodes. Its methods may be called concurrently.
+type Cluster struct {
+	nodes       []*Node
+	network     Network
+	noFaults    error // why faults cannot be injected, or nil
+	links       *faulthost.Links
+	interceptor *intercept.Interceptor
+	audit       *audit.Audit
+	image       atomic.Pointer[meta.Image]
+	started     atomic.Bool
+	failed      chan struct{} // has a value once a node has ended by itself
+}
+
+// New returns a cluster whose nodes are stopped.
+func New(spec Spec) *Cluster {
+	c := &Cluster{network: spec.Network, failed: make(chan struct{}, 1)}
+	c.image.Store(meta.Empty())
+	if spec.NoFaults {
+		c.noFaults = errors.New("faults are turned off")
+	}
+	nodeAt := map[string]int{}
+	for i, s := range spec.Nodes {
+		c.nodes = append(c.nodes, &Node{cluster: c, id: i + 1, spec: s})
+		for _, l := range slices.Concat(s.Config.Listeners, s.Config.Advertised) {
+			nodeAt[l.Addr()] = i + 1
+			if s.Config.Protocol(l.Name).UsesTLS() {
+				c.noFaults = fmt.Errorf("faults and the report do not work with TLS, which listener %s uses", l.Name)
+			}
+		}
+	}
+	c.links, c.audit = faulthost.NewLinks(nodeAt), audit.New(c)
+	c.interceptor = intercept.New(c.audit.Observe, func(name string) (id meta.UUID) {
+		if topic := c.Image().Topic(name); topic != nil {
+			id = topic.ID
+		}
+		return id
+	})
+	return c
+}
+
+// CheckFaults returns why faults cannot be injected, or nil.
+func (c *Cluster) CheckFaults() error { return c.noFaults }
+
+// Nodes returns all nodes in the order of their IDs.
+func (c *Cluster) Nodes() []*Node { return c.nodes }
+
+// Node returns the node with an ID.
+func (c *Cluster) Node(id int) (*Node, error) {
+	if id < 1 || id > len(c.nodes) {
+		return nil, fmt.Errorf("there is no node %d; IDs are 1 to %d", id, len(c.nodes))
+	}
+	return c.nodes[id-1], nil
+}
+
+// Rules returns what holds the rules for responses.
+func (c *Cluster) Rules() *intercept.Interceptor { return c.interceptor }
+
+// Failed yields a value when a node has ended by itself. Stop returns the reason.
+func (c *Cluster) Failed() <-chan struct{} { return c.failed }
+
+// Dial connects to a node.
+func (c *Cluster) Dial(ctx context.Context, network, address string) (stdnet.Conn, error) {
+	if c.network == nil {
+		return new(stdnet.Dialer).DialContext(ctx, network, address)
+	}
+	return c.network.DialContext(ctx, network, address)
+}
+
+// Start starts every stopped node and waits until all serve.
+func (c *Cluster) Start(ctx context.Context) error {
+	first := !c.started.Swap(true)
+	for _, n := range slices.Backward(c.nodes) { // node 1 needs the others' votes
+		if err := n.launch(first && n.id == 1 && len(c.nodes) > 1); err != nil {
+			return err
+		}
+	}
+	for _, n := range c.nodes {
+		if err := n.Start(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Stop stops every node cleanly, and returns why nodes have failed.
+func (c *Cluster) Stop() error {
+	var failures []error
+	for _, n := range c.nodes {
+		if r := n.running.Load(); r != nil {
+			r.requestStop()
+		}
+	}
+	for _, n := range c.nodes {
+		failures = append(failures, n.Stop())
+	}
+	return errors.Join(failures...)
+}
+
+// Isolate cuts a node off from the other nodes. Clients still reach it.
+func (c *Cluster) Isolate(id int) error {
+	_, err := c.Node(id)
+	switch {
+	case err != nil:
+		return err
+	case c.noFaults != nil:
+		return c.noFaults
+	case len(c.nodes) == 1:
+		return errors.New("the only node cannot be isolated from other nodes; Pause makes it silent to clients")
+	case c.links.Isolated(id):
+		return fmt.Errorf("node %d is already isolated", id)
+	}
+	c.links.Isolate(id)
+	return nil
+}
+
+// Heal ends every isolation.
+func (c *Cluster) Heal() { c.links.Heal() }
+
+// Report compares what clients were told with the leaders' logs. Until ctx ends, it first waits for
+// failovers that are under way.
+func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (findings []audit.Finding, unchecked []string) {
+	_ = poll(ctx, func() (bool, error) { return !c.failingOver(), nil }) // the report names what has no leader
+	return c.audit.Report(transactionsBegunBy)
+}
+
+// transactionPatience is how long an application that still runs may take to end its transaction.
+const transactionPatience = 10 * time.Second
+
+// AwaitTransactions waits until the transactions that began by a time have ended, at most for transactionPatience.
+func (c *Cluster) AwaitTransactions(begunBy time.Time) {
+	ctx, cancel := context.WithTimeout(context.Background(), transactionPatience)
+	defer cancel()
+	_ = poll(ctx, func() (bool, error) { return len(c.audit.OpenTransactions(begunBy)) == 0, nil })
+}
+
+// poll calls done until it returns true or an error, or until ctx ends.
+func poll(ctx context.Context, done func() (bool, error)) error {
+	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
+		if ok, err := done(); ok || err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(pause):
+		}
+	}
+}

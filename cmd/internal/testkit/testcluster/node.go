@@ -1,0 +1,234 @@
+package testcluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/testkit/faulthost"
+	"seedlog/net"
+	"seedlog/node"
+	"seedlog/node/config"
+)
+
+const startTimeout = time.Minute
+
+// Node is one node of a Cluster.
+type Node struct {
+	cluster   *Cluster
+	id        int
+	spec      NodeSpec
+	launching sync.Mutex
+	running   atomic.Pointer[incarnation] // nil while stopped
+}
+
+// incarnation is one run of a node.
+type incarnation struct {
+	node         *node.Node
+	process      *faulthost.Process // nil in a cluster without faults
+	stopping     atomic.Bool
+	ready, ended chan struct{}
+	err          error // set before ended is closed
+}
+
+func (r *incarnation) paused() bool { return r.process != nil && r.process.Paused() }
+
+func (r *incarnation) requestStop() {
+	r.stopping.Store(true)
+	if r.process != nil {
+		r.process.Resume()
+	}
+	r.node.Stop()
+}
+
+// ID returns the node's ID.
+func (n *Node) ID() int { return n.id }
+
+// Config returns the node's static settings.
+func (n *Node) Config() *config.Config { return n.spec.Config }
+
+// Running reports whether the node was started, and not stopped or killed since.
+func (n *Node) Running() bool { return n.running.Load() != nil }
+
+// Start starts the node if it is stopped, and waits until it serves.
+func (n *Node) Start(ctx context.Context) error {
+	if err := n.launch(false); err != nil {
+		return err
+	}
+	r := n.running.Load()
+	if r == nil {
+		return fmt.Errorf("node %d was stopped while it started", n.id)
+	}
+	if r.paused() {
+		return fmt.Errorf("node %d is paused, not stopped: call Resume", n.id)
+	}
+	select {
+	case <-r.ready:
+		return nil
+	case <-r.ended:
+		return errors.Join(fmt.Errorf("node %d ended while it started", n.id), n.Stop())
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(startTimeout):
+		return fmt.Errorf("node %d does not serve after %v; is a majority of the nodes running?", n.id, startTimeout)
+	}
+}
+
+// launch starts a stopped node without waiting for it. With headStart it begins an election at once.
+func (n *Node) launch(headStart bool) error {
+	n.launching.Lock()
+	defer n.launching.Unlock()
+	if n.Running() {
+		return nil
+	}
+	if n.cluster.links.Isolated(n.id) {
+		return fmt.Errorf("node %d cannot start while it is isolated: call Heal first", n.id)
+	}
+	objects, release, err := livenode.NodeObjectStore(n.spec.Config, n.spec.Log)
+	if err != nil {
+		return fmt.Errorf("node %d: %w", n.id, err)
+	}
+	rt := live.New(live.Options{})
+	host, process := n.host(rt, headStart)
+	host.Objects = objects
+	r := &incarnation{node: node.New(host, *n.spec.Config), process: process, ready: make(chan struct{}), ended: make(chan struct{})}
+	n.running.Store(r)
+	task.NewGroup(host.RT, "main").Go("main", func(t *task.T) {
+		r.run(t)
+		release()
+		if !r.stopping.Load() {
+			select {
+			case n.cluster.failed <- struct{}{}:
+			default:
+			}
+		}
+		close(r.ended)
+	})
+	return nil
+}
+
+func (n *Node) host(rt *live.Runtime, headStart bool) (node.Host, *faulthost.Process) {
+	c, host := n.cluster, livenode.Host(rt, n.spec.Log)
+	if headStart {
+		host.RT = &headStartRuntime{Runtime: rt, left: 2 * time.Duration(n.spec.Config.ControllerElectionTimeoutMs) * time.Millisecond}
+	}
+	if n.spec.Disk != nil {
+		host.Disk = n.spec.Disk.Mount(rt)
+	}
+	if c.network != nil {
+		host.Net = c.network
+	}
+	if c.noFaults != nil {
+		return host, nil
+	}
+	process := faulthost.Wrap(&host, n.id, c.links, func(conn net.Conn) faulthost.ClientConn { return c.interceptor.Wrap(n.id, conn) })
+	return host, process
+}
+
+// run returns when the node and all tasks that it started in t's group have ended.
+func (r *incarnation) run(t *task.T) {
+	g := t.Group().Sub("node")
+	g.Go("ready", func(t *task.T) {
+		if r.node.Ready().Wait(t, clock.Never) == task.Woken {
+			close(r.ready)
+		}
+	})
+	g.Go("node", func(t *task.T) {
+		if err := r.node.Run(t); r.process == nil || !r.process.Dead() {
+			r.err = err
+		}
+		g.Stop()
+	})
+	g.Wait(t)
+	if r.process != nil {
+		r.process.CloseFiles(t)
+	}
+}
+
+// Stop stops the node cleanly if it is running. It returns the node's failure, if there was one.
+func (n *Node) Stop() error {
+	r := n.running.Load()
+	if r == nil {
+		return nil
+	}
+	r.requestStop()
+	<-r.ended
+	if n.running.CompareAndSwap(r, nil) && r.err != nil {
+		return fmt.Errorf("node %d: %w", n.id, r.err)
+	}
+	return nil
+}
+
+// process returns the running process, for a fault.
+func (n *Node) process() (*faulthost.Process, error) {
+	r := n.running.Load()
+	switch {
+	case n.cluster.noFaults != nil:
+		return nil, n.cluster.noFaults
+	case r == nil:
+		return nil, fmt.Errorf("node %d is not running", n.id)
+	}
+	return r.process, nil
+}
+
+// Kill ends the node as kill -9 does.
+func (n *Node) Kill() error {
+	p, err := n.process()
+	if err != nil {
+		return err
+	}
+	n.cluster.Image() // the node may be the last one that has it
+	p.Kill()
+	return n.Stop()
+}
+
+// PowerOff kills the node and loses what it had not synced.
+func (n *Node) PowerOff() error {
+	if n.spec.Disk == nil {
+		return errors.New("a real disk cannot lose power: start the cluster with InMemory")
+	}
+	if err := n.Kill(); err != nil {
+		return err
+	}
+	n.spec.Disk.PowerOff()
+	return nil
+}
+
+// Pause stops the node as SIGSTOP does.
+func (n *Node) Pause() error {
+	p, err := n.process()
+	if err == nil && !p.Pause() {
+		err = fmt.Errorf("node %d is already paused", n.id)
+	}
+	return err
+}
+
+// Resume ends a pause.
+func (n *Node) Resume() error {
+	p, err := n.process()
+	if err == nil && !p.Resume() {
+		err = fmt.Errorf("node %d is not paused", n.id)
+	}
+	return err
+}
+
+// available returns the node if it runs and no fault affects it, and otherwise why not.
+func (n *Node) available() (*node.Node, error) {
+	r := n.running.Load()
+	switch {
+	case r == nil:
+		return nil, fmt.Errorf("node %d is not running", n.id)
+	case r.paused():
+		return nil, fmt.Errorf("node %d is paused", n.id)
+	case n.cluster.links.Isolated(n.id):
+		return nil, fmt.Errorf("node %d is isolated", n.id)
+	}
+	return r.node, nil
+}

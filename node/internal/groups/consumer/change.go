@@ -1,0 +1,32 @@
+package consumer
+
+import (
+	"seedlog/node/config"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/meta"
+)
+
+// Env is what a decision depends on besides the group.
+type Env struct {
+	Image    *meta.Image
+	Settings config.ConsumerGroups // with the group's own overrides
+	NowMs    int64
+}
+
+// Change is one decision about a group.
+type Change struct {
+	*Group
+	*membership.Change[*Subscription, partition]
+	env Env
+}
+
+// Begin starts a decision. The caller must call End.
+func (g *Group) Begin(env Env) *Change {
+	c := &Change{Group: g, env: env}
+	c.Change = membership.NewChange(g.Group, env.NowMs, func() { c.refresh(true) })
+	return c
+}
+
+func (c *Change) putTarget(id string, ps partitions) {
+	c.Put(typeTarget, id, &membership.TargetValue{TopicPartitions: membership.ByTopic(ps)})
+}

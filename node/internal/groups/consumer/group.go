@@ -1,0 +1,127 @@
+// Package consumer is the state machine of one consumer group of the KIP-848 protocol. Package
+// membership has its epochs and reconciliation, by which a partition never has two owners. Package
+// node/group hosts it and adds timers, offsets and the conversion from and to classic groups.
+package consumer
+
+import (
+	"strings"
+
+	"seedlog/node/internal/groups/membership"
+)
+
+// current is a member's progress towards its target.
+type current = membership.Progress[partition]
+
+// Group is one consumer group.
+type Group struct {
+	*membership.Group[*Subscription, partition]
+	hash     int64               // of the subscribed topics, from the record of the epoch
+	resolved map[string][]string // regular expression to sorted topic names
+
+	// Indexes.
+	holders   membership.Counts[partition]
+	topics    membership.Counts[string] // subscribed by name or matched by an expression
+	regexes   membership.Counts[string]
+	assignors membership.Counts[string]
+	protocols membership.Counts[string] // of classic members
+	classic   int
+
+	// checked is one past the metadata offset at which the group was last found up to date, or 0.
+	checked int64
+	// viewers are by regular expression. No record holds them.
+	viewers map[string]viewer
+}
+
+// New returns a group without records.
+func New(id string) *Group {
+	g := &Group{
+		resolved: map[string][]string{}, holders: map[partition]int{}, topics: map[string]int{}, regexes: map[string]int{},
+		assignors: map[string]int{}, protocols: map[string]int{}, viewers: map[string]viewer{},
+	}
+	g.Group = membership.New[*Subscription, partition](id, Schema(), g)
+	return g
+}
+
+// Stored implements membership.Protocol.
+func (g *Group) Stored(k membership.Key, v membership.Value, exists bool) {
+	switch v := v.(type) {
+	case *epochValue:
+		g.hash = v.MetadataHash
+	case *Subscription:
+		v.SubscribedTopicNames = membership.SortedSet(v.SubscribedTopicNames)
+	case *regexValue:
+		membership.Store(g.resolved, k.Name, membership.SortedSet(v.Topics), exists)
+	}
+}
+
+// Index implements membership.Protocol.
+func (g *Group) Index(k membership.Key, by int) (entries int) {
+	switch k.Type {
+	case typeMember:
+		m := g.Members[k.Name]
+		g.indexMember(m, by)
+		return len(m.SubscribedTopicNames) + 2*len(m.classicProtocols())
+	case typeCurrent:
+		held := g.Currents[k.Name].Held()
+		for p := range held { //order: each count is independent
+			g.holders.Add(by, p)
+		}
+		return len(held)
+	case typeRegex:
+		g.topics.Add(by, g.resolved[k.Name]...)
+		return len(g.resolved[k.Name])
+	}
+	return 0
+}
+
+// CurrentValue implements membership.Protocol.
+func (g *Group) CurrentValue(m current) membership.Value {
+	return &currentValue{m.Epoch, m.Previous, m.State, byTopicWithEpochs(m.Assigned), byTopicWithEpochs(m.Revoking)}
+}
+
+func (g *Group) indexMember(m *Subscription, by int) {
+	g.topics.Add(by, m.SubscribedTopicNames...)
+	if m.regex() != "" {
+		g.regexes.Add(by, m.regex())
+	}
+	if m.ServerAssignor != nil {
+		g.assignors.Add(by, *m.ServerAssignor)
+	}
+	if m.IsClassic() {
+		g.classic += by
+	}
+	for _, p := range m.classicProtocols() {
+		g.protocols.Add(by, p.Name)
+	}
+}
+
+// Instance implements membership.Member.
+func (m *Subscription) Instance() *string { return m.InstanceID }
+
+// RevocationTimeoutMs implements membership.Member.
+func (m *Subscription) RevocationTimeoutMs() int32 { return m.RebalanceTimeoutMs }
+
+// IsClassic reports whether the member uses the classic protocol.
+func (m *Subscription) IsClassic() bool { return m.ClassicMemberMetadata != nil }
+
+func (m *Subscription) classicProtocols() []Protocol {
+	if !m.IsClassic() {
+		return nil
+	}
+	return m.ClassicMemberMetadata.SupportedProtocols
+}
+
+func (m *Subscription) regex() string {
+	if m.SubscribedTopicRegex == nil {
+		return ""
+	}
+	return *m.SubscribedTopicRegex
+}
+
+// Subscribes reports whether any member subscribes to the topic.
+func (g *Group) Subscribes(topic string) bool { return g.topics[topic] > 0 }
+
+// Dump prints the records and the indexes in a fixed order.
+func (g *Group) Dump(b *strings.Builder) {
+	g.DumpWith(b, g.holders, g.topics, g.regexes, g.assignors, g.protocols, g.classic)
+}

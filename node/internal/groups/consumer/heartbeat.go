@@ -1,0 +1,126 @@
+package consumer
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/config"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/security/acl"
+)
+
+// Client is where a request comes from.
+type Client struct {
+	ID, Host string
+	Subject  acl.Subject
+}
+
+// CheckHeartbeat checks what does not depend on the group.
+func CheckHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, settings config.ConsumerGroups) *membership.Error {
+	blank, long := membership.Blank, membership.TooLong
+	texts := []*string{&req.Group, &req.MemberID, req.InstanceID, req.RackID, req.SubscribedTopicRegex}
+	joins := req.MemberEpoch == membership.EpochJoin
+	problem := ""
+	switch {
+	case blank(&req.MemberID) && (req.Version >= 1 || req.MemberEpoch > 0 || req.MemberEpoch == membership.EpochLeave):
+		problem = "The member id is empty."
+	case blank(&req.Group):
+		problem = "The group id is empty."
+	case blank(req.InstanceID):
+		problem = "The instance id is empty."
+	case blank(req.RackID):
+		problem = "The rack id is empty."
+	case slices.ContainsFunc(req.SubscribedTopicNames, long) || slices.ContainsFunc(texts, func(s *string) bool { return s != nil && long(*s) }):
+		problem = "An id, a topic name or the regular expression is longer than 32767 bytes."
+	case joins && req.RebalanceTimeoutMillis == -1:
+		problem = "A joining member must send its rebalance timeout."
+	case joins && (req.Topics == nil || len(req.Topics) > 0):
+		problem = "A joining member must send an empty list of owned partitions."
+	case joins && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
+		problem = "A joining member must send topic names or a regular expression."
+	case req.MemberEpoch == membership.EpochStaticLeave && req.InstanceID == nil:
+		problem = "Member epoch -2 needs an instance id."
+	case req.MemberEpoch < membership.EpochStaticLeave:
+		problem = "The member epoch is below -2."
+	case req.ServerAssignor != nil && !slices.Contains(config.SplitList(settings.Assignors), *req.ServerAssignor):
+		return membership.Errorf(kerr.UnsupportedAssignor, "Assignor %s is not among group.consumer.assignors (%s).", *req.ServerAssignor, settings.Assignors)
+	default:
+		return nil
+	}
+	return membership.Errorf(kerr.InvalidRequest, "%s", problem)
+}
+
+// Heartbeat decides a checked heartbeat of the member id. After an error the records of the change
+// must be discarded.
+func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, *membership.Error) {
+	resp := &kmsg.ConsumerGroupHeartbeatResponse{Version: req.Version, MemberID: &id, MemberEpoch: req.MemberEpoch}
+	if req.MemberEpoch < 0 {
+		return resp, c.Leave(id, req.InstanceID, req.MemberEpoch)
+	}
+	owned := reportedPartitions(req)
+	if err := c.admit(id, req, owned); err != nil {
+		return nil, err
+	}
+	sub := c.subscriptionOf(id)
+	sub.merge(from, req)
+	if expr := sub.regex(); expr != "" && c.regexes[expr] == 0 {
+		if _, err := compile(expr); err != nil {
+			return nil, membership.Errorf(kerr.InvalidRegularExpression, "Cannot subscribe to `%.200s`: %v.", expr, err)
+		}
+	}
+	c.offerViewer(sub.regex(), viewer{id, from.Subject})
+	before := c.Currents[id].Assigned
+	c.update(id, &sub, owned)
+	m := c.Currents[id]
+	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.Epoch, c.env.Settings.HeartbeatIntervalMs
+	// A client sends all fields when it joins and when it may have missed a response.
+	full := req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && owned != nil
+	if full || !maps.Equal(before, m.Assigned) {
+		resp.Assignment = new(kmsg.ConsumerGroupHeartbeatResponseAssignment)
+		for _, t := range membership.ByTopic(m.Assigned) {
+			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.TopicID, Partitions: t.Partitions})
+		}
+	}
+	return resp, nil
+}
+
+// merge takes over the fields that a heartbeat has; a client omits those that have not changed.
+func (m *Subscription) merge(from Client, req *kmsg.ConsumerGroupHeartbeatRequest) {
+	m.ClientID, m.ClientHost, m.ClassicMemberMetadata = from.ID, from.Host, nil
+	m.InstanceID = cmp.Or(req.InstanceID, m.InstanceID)
+	m.RackID = cmp.Or(req.RackID, m.RackID)
+	m.ServerAssignor = cmp.Or(req.ServerAssignor, m.ServerAssignor)
+	m.SubscribedTopicRegex = cmp.Or(req.SubscribedTopicRegex, m.SubscribedTopicRegex)
+	if req.SubscribedTopicNames != nil {
+		m.SubscribedTopicNames = membership.SortedSet(req.SubscribedTopicNames)
+	}
+	if req.RebalanceTimeoutMillis != -1 {
+		m.RebalanceTimeoutMs = req.RebalanceTimeoutMillis
+	}
+}
+
+func reportedPartitions(req *kmsg.ConsumerGroupHeartbeatRequest) partitions {
+	if req.Topics == nil {
+		return nil
+	}
+	owned := partitions{}
+	for _, t := range req.Topics {
+		for _, index := range t.Partitions {
+			owned[partition{Topic: t.TopicID, Index: index}] = 0
+		}
+	}
+	return owned
+}
+
+// admit lets a joining member take the instance id of a classic member at once.
+func (c *Change) admit(id string, req *kmsg.ConsumerGroupHeartbeatRequest, owned partitions) *membership.Error {
+	if holder := c.HolderOf(req.InstanceID); req.MemberEpoch == membership.EpochJoin && holder != "" && holder != id && c.Members[holder].IsClassic() {
+		c.Replace(holder, id)
+		return nil
+	}
+	return c.Admit(id, req.InstanceID, req.MemberEpoch, owned, c.env.Settings.MaxSize)
+}

@@ -1,0 +1,96 @@
+package consumer
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/groups/membership"
+)
+
+// ClassicMember is a member of a classic group that becomes a consumer group.
+type ClassicMember struct {
+	ID           string
+	Subscription Subscription // its topics and rack come from its protocols
+	Assignment   []byte
+}
+
+// Create writes the first records of a group. generation and members are those of the classic
+// group that it replaces, if any.
+func (c *Change) Create(generation int32, members []ClassicMember) *membership.Error {
+	epoch := max(generation, 1)
+	c.Put(typeEpoch, "", &epochValue{Epoch: epoch})
+	c.Put(typeTargetEpoch, "", &membership.TargetEpochValue{AssignmentEpoch: epoch})
+	unheld := func(p partition) bool { return c.holders[p] == 0 }
+	type claim struct {
+		member     string
+		generation int32
+		owned      partitions
+	}
+	var claims []claim
+	for _, m := range members {
+		var a kmsg.ConsumerMemberAssignment
+		owned, ok := m.Subscription.readEmbedded(c.env.Image)
+		if !ok || len(m.Assignment) > 0 && a.ReadFrom(m.Assignment) != nil {
+			return membership.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: the subscription or assignment of member %s is malformed.", c.ID, m.ID)
+		}
+		if len(a.UserData) > 0 {
+			return membership.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: its assignor sends user data. Switch to a built-in assignor first.", c.ID)
+		}
+		assigned := partitions{}
+		for _, t := range a.Topics {
+			addNamed(assigned, c.env.Image, t.Topic, t.Partitions)
+		}
+		assigned, _ = assigned.At(epoch).Split(unheld)
+		c.Put(typeMember, m.ID, &m.Subscription)
+		c.putTarget(m.ID, assigned)
+		c.PutCurrent(m.ID, current{Epoch: epoch, Previous: epoch, Assigned: assigned})
+		sub, _ := m.Subscription.embedded()
+		claims = append(claims, claim{m.ID, sub.Generation, owned})
+	}
+	// During a rebalance a cooperative member consumes partitions that no assignment shows. They
+	// stay its own until it joins without them. The claim from the newest generation wins.
+	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Compare(b.generation, a.generation) })
+	for _, claim := range claims {
+		m := c.Currents[claim.member]
+		extra, _ := claim.owned.At(epoch).Split(unheld)
+		m.Assigned = m.Assigned.With(extra)
+		c.putTarget(claim.member, m.Assigned)
+		c.PutCurrent(claim.member, m)
+	}
+	return nil
+}
+
+// AsClassic returns the record of the classic group that can replace this one, or nil if a member
+// uses the new protocol or there is no member. The record has no state timestamp.
+func (c *Change) AsClassic() *kmsg.GroupMetadataValue {
+	if c.classic == 0 || c.classic < c.Size() {
+		return nil
+	}
+	ids := c.MemberIDs()
+	protocol, ok := c.commonProtocol(c.Members[ids[0]])
+	if !ok {
+		return nil
+	}
+	v := &kmsg.GroupMetadataValue{
+		ProtocolType: ProtocolType, Protocol: &protocol, Leader: &ids[0], CurrentStateTimestamp: -1,
+		Generation: c.NewestMemberEpoch(),
+	}
+	for _, id := range ids {
+		m := c.Members[id]
+		vm := kmsg.GroupMetadataValueMember{
+			MemberID: id, InstanceID: m.InstanceID, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			RebalanceTimeoutMillis: m.RebalanceTimeoutMs, SessionTimeoutMillis: m.ClassicMemberMetadata.SessionTimeoutMs,
+			Assignment: m.encodeAssignment(c.env.Image, c.Currents[id].Held()),
+		}
+		for _, p := range m.classicProtocols() {
+			if p.Name == protocol {
+				vm.Subscription = p.Metadata
+			}
+		}
+		v.Members = append(v.Members, vm)
+	}
+	return v
+}

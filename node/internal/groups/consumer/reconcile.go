@@ -1,0 +1,42 @@
+package consumer
+
+import (
+	"slices"
+
+	"seedlog/node/internal/groups/membership"
+)
+
+// update stores what a member says about itself and moves it one step towards its target. owned is
+// what the member reports to own, or nil if it does not say.
+func (c *Change) update(id string, sub *Subscription, owned partitions) {
+	old, assignor := c.subscriptionOf(id), c.preferredAssignor(c.env.Settings)
+	c.Put(typeMember, id, sub)
+	resubscribed := !slices.Equal(old.SubscribedTopicNames, sub.SubscribedTopicNames) || old.regex() != sub.regex()
+	c.refresh(resubscribed || assignor != c.preferredAssignor(c.env.Settings))
+	if c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {
+		c.assign()
+	}
+	c.Advance(id, membership.Rules[partition]{Owned: owned, Wanted: c.subscribedBy(c.Members[id]), Blocked: c.isHeld, Resubscribed: resubscribed})
+}
+
+func (g *Group) isHeld(p partition) bool { return g.holders[p] > 0 }
+
+// subscriptionOf returns a copy of a member's subscription, or an empty one.
+func (g *Group) subscriptionOf(id string) Subscription {
+	if m := g.Members[id]; m != nil {
+		return *m
+	}
+	return Subscription{SubscribedTopicRegex: new(string)}
+}
+
+func (c *Change) subscribedBy(m *Subscription) func(partition) bool {
+	return func(p partition) bool {
+		topic := c.env.Image.TopicByID(p.Topic)
+		if topic == nil {
+			return false
+		}
+		_, named := slices.BinarySearch(m.SubscribedTopicNames, topic.Name)
+		_, matched := slices.BinarySearch(c.resolved[m.regex()], topic.Name)
+		return named || matched
+	}
+}

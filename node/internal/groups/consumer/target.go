@@ -1,0 +1,111 @@
+package consumer
+
+import (
+	"cmp"
+	"slices"
+
+	"seedlog/node/config"
+	"seedlog/node/internal/groups/assignor"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/meta"
+)
+
+// refresh raises the group epoch if the subscriptions have changed or the subscribed topics have.
+func (c *Change) refresh(changed bool) {
+	if !changed && c.checked == c.env.Image.Offset+1 {
+		return
+	}
+	changed = c.resolveRegexes() || changed
+	topics := c.subscribedTopics()
+	if hash := membership.MetadataHash(topics); changed || hash != c.hash || !c.HasEpoch() || c.lostTarget(topics) {
+		c.Put(typeEpoch, "", &epochValue{c.Epoch() + 1, hash})
+		c.Put(typePartitionMetadata, "", nil)
+	}
+	if len(c.Outcome.Records) == 0 { // otherwise the log may still refuse the records
+		c.checked = c.env.Image.Offset + 1
+	}
+}
+
+// lostTarget reports whether a loaded group's target assignment is of the group epoch, but leaves out
+// partitions. See [membership.Group.Orphans] for how records get lost.
+func (g *Group) lostTarget(topics []*meta.Topic) bool {
+	if g.checked > 0 || g.TargetEpoch.AssignmentEpoch < g.Epoch() {
+		return false
+	}
+	unassigned := 0
+	for _, t := range topics {
+		unassigned += len(t.Partitions)
+	}
+	for _, target := range g.Targets { //order: a sum
+		unassigned -= len(target)
+	}
+	return unassigned > 0
+}
+
+// subscribedTopics lists those that exist, by name.
+func (c *Change) subscribedTopics() []*meta.Topic {
+	return membership.ExistingTopics(c.env.Image, membership.SortedKeys(c.topics))
+}
+
+// preferredAssignor is the configured assignor that most members ask for; the first wins a tie.
+func (g *Group) preferredAssignor(settings config.ConsumerGroups) (best string) {
+	for _, name := range config.SplitList(settings.Assignors) {
+		if best == "" || g.assignors[name] > g.assignors[best] {
+			best = name
+		}
+	}
+	return best
+}
+
+// assign computes the target assignment for the group epoch.
+func (c *Change) assign() {
+	topics := c.subscribedTopics()
+	sizes, byName, byID := make([]int32, len(topics)), map[string]int{}, map[meta.UUID]int{}
+	for i, t := range topics {
+		sizes[i], byName[t.Name], byID[t.ID] = int32(len(t.Partitions)), i, i
+	}
+	ids := c.assignmentOrder()
+	members := make([]assignor.Member, len(ids))
+	for i, id := range ids {
+		m, sub := &members[i], c.Members[id]
+		for _, name := range membership.SortedSet(slices.Concat(sub.SubscribedTopicNames, c.resolved[sub.regex()])) {
+			if t, ok := byName[name]; ok {
+				m.Topics = append(m.Topics, t)
+			}
+		}
+		for _, p := range c.Targets[id].Sorted(membership.ComparePartitions) {
+			if t, ok := byID[p.Topic]; ok {
+				m.Previous = append(m.Previous, assignor.Partition{Topic: t, Index: p.Index})
+			}
+		}
+	}
+	run := assignor.Uniform
+	if c.Outcome.Assignor = c.preferredAssignor(c.env.Settings); c.Outcome.Assignor == "range" {
+		run = assignor.Range
+	}
+	for i, share := range run(sizes, members) {
+		target := partitions{}
+		for _, p := range share {
+			target[partition{Topic: topics[p.Topic].ID, Index: p.Index}] = 0
+		}
+		c.putTarget(ids[i], target)
+	}
+	c.Assigned()
+}
+
+// assignmentOrder puts static members first, by instance id, so that a restart keeps their ranges.
+func (g *Group) assignmentOrder() []string {
+	ids := g.MemberIDs()
+	slices.SortStableFunc(ids, func(a, b string) int {
+		switch x, y := g.Members[a].InstanceID, g.Members[b].InstanceID; {
+		case x != nil && y != nil:
+			return cmp.Compare(*x, *y)
+		case x != nil:
+			return -1
+		case y != nil:
+			return 1
+		}
+		return 0
+	})
+	return ids
+}

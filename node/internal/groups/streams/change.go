@@ -1,0 +1,83 @@
+package streams
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/node/config"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/meta"
+)
+
+// Env is what a decision depends on besides the group.
+type Env struct {
+	Image    *meta.Image
+	Settings config.StreamsGroups // with the group's own overrides
+	NowMs    int64
+	// Delayed says that the group waits for more members before its first assignment.
+	Delayed bool
+}
+
+// Change is one decision about a group.
+type Change struct {
+	*Group
+	*membership.Change[*member, task]
+	env Env
+	// The member whose heartbeat is decided, and its offsets, which are not among the hints yet.
+	reporter string
+	reported taskOffsets
+}
+
+// Begin starts a decision. The caller must call End.
+func (g *Group) Begin(env Env) *Change {
+	c := &Change{Group: g, env: env}
+	c.Change = membership.NewChange(g.Group, env.NowMs, func() { c.raiseEpoch(g.metadata) })
+	return c
+}
+
+// End restores the group and returns what was decided.
+func (c *Change) End() membership.Outcome {
+	growth := c.reported.bytes() - c.hints.offsets[c.reporter].bytes()
+	out := c.Change.End()
+	out.Growth += growth
+	return out
+}
+
+// Create writes the first records of a group. generation is that of the classic group that it replaces, or 0.
+func (c *Change) Create(generation int32) {
+	c.Put(typeEpoch, "", newMetadataValue(max(generation, 1)))
+	c.Put(typeTargetEpoch, "", &membership.TargetEpochValue{AssignmentEpoch: c.Epoch()})
+}
+
+// EndDelay computes the assignment that the initial delay has held back.
+func (c *Change) EndDelay() {
+	if c.Size() > 0 {
+		c.refresh(false)
+		c.assignIfDue()
+	}
+}
+
+func (c *Change) currentLayout() *layout { return c.layoutFor(c.env.Image) }
+
+func (c *Change) raiseEpoch(v metadataValue) {
+	v.Epoch = max(v.Epoch, c.Epoch(), 1) + 1 // epoch 1 counts as assigned, even if its records are lost
+	c.Put(typeEpoch, "", &v)
+}
+
+// refresh raises the group epoch if members have changed, or the topics or the settings of the assignor have.
+func (c *Change) refresh(changed bool) {
+	old, next, l := c.metadata, c.metadata, c.currentLayout()
+	next.MetadataHash, next.ValidatedTopologyEpoch = l.hash, noEpoch
+	if l.ready() {
+		next.ValidatedTopologyEpoch = c.topology.Epoch
+	}
+	next.LastAssignmentConfigs = []keyValue{{"num.standby.replicas", strconv.Itoa(int(c.env.Settings.StandbyReplicas))}}
+	if tags := config.SplitList(c.env.Settings.RackAwareTags); len(tags) > 0 {
+		next.LastAssignmentConfigs = append(next.LastAssignmentConfigs, keyValue{"rack.aware.assignment.tags", strings.Join(tags, ",")})
+	}
+	if changed || next.MetadataHash != old.MetadataHash || next.ValidatedTopologyEpoch != old.ValidatedTopologyEpoch ||
+		!slices.Equal(next.LastAssignmentConfigs, old.LastAssignmentConfigs) || c.lostTarget(l) {
+		c.raiseEpoch(next)
+	}
+}

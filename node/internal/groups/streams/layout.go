@@ -1,0 +1,263 @@
+package streams
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/meta"
+)
+
+// Status codes of a successful heartbeat.
+const (
+	statusStaleTopology int8 = iota
+	statusMissingSourceTopics
+	statusIncorrectlyPartitioned
+	StatusMissingInternalTopics
+	statusShutdownApplication
+	statusAssignmentDelayed
+	statusMissingClientTags
+)
+
+type status = kmsg.StreamsGroupHeartbeatResponseStatus
+
+func statusf(code int8, format string, args ...any) *status {
+	return &status{StatusCode: code, StatusDetail: fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...))}
+}
+
+// Summarize names the first three of a list, for a status.
+func Summarize(names []string) string {
+	if len(names) <= 3 {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), len(names)-3)
+}
+
+// layout is a topology applied to the topics of the cluster.
+type layout struct {
+	hash   int64 // of the required topics
+	offset int64 // of the metadata with which hash was last compared
+
+	// invalid is set if no topics can make the topology work, and problem if these do not.
+	invalid *membership.Error
+	problem *status
+	// missing holds the internal topics to create. It is not changed, because responses share it.
+	missing []kmsg.CreateTopicsRequestTopic
+	// partitions is by internal topic, and tasks by subtopology.
+	partitions, tasks map[string]int32
+	// routeByMember caches routes under this layout. A record of a member drops its entry.
+	routeByMember map[string]route
+}
+
+func (l *layout) ready() bool { return l.invalid == nil && l.problem == nil }
+
+// layoutFor returns the layout under the newest metadata.
+func (g *Group) layoutFor(image *meta.Image) *layout {
+	if g.layout != nil && g.layout.offset == image.Offset {
+		return g.layout
+	}
+	hash := membership.MetadataHash(membership.ExistingTopics(image, g.topology.requiredTopics()))
+	if g.layout == nil || g.layout.hash != hash {
+		g.layout, g.routes = &layout{hash: hash, partitions: map[string]int32{}, tasks: map[string]int32{}, routeByMember: map[string]route{}}, nil
+		planner{g.layout, &g.topology, kafkaOrder(&g.topology), g.readers, image}.plan()
+	}
+	g.layout.offset = image.Offset
+	return g.layout
+}
+
+// planner fills a layout.
+type planner struct {
+	*layout
+	topology *topology
+	order    []*subtopology
+	readers  map[string]*subtopology
+	image    *meta.Image
+}
+
+func (p planner) plan() {
+	p.invalid = p.topology.check()
+	for _, step := range []func(){p.findSources, p.sizeRepartitionTopics, p.copartition, p.countTasks, p.findInternalTopics} {
+		if p.ready() {
+			step()
+		}
+	}
+}
+
+// count is the number of partitions that a topic has, or else is to have. It is 0 if that is unknown.
+func (p planner) count(name string) int32 {
+	if t := p.image.Topic(name); t != nil {
+		return int32(len(t.Partitions))
+	}
+	return p.partitions[name]
+}
+
+func (p planner) findSources() {
+	var missing []string
+	for _, s := range p.topology.Subtopologies {
+		for _, name := range s.SourceTopics {
+			if p.count(name) == 0 {
+				missing = append(missing, name)
+			}
+		}
+	}
+	if len(missing) > 0 {
+		p.problem = statusf(statusMissingSourceTopics, "Source topics %s are missing.", Summarize(membership.SortedSet(missing)))
+	}
+}
+
+// sizeRepartitionTopics gives each repartition topic without a fixed size as many partitions as the
+// widest known input of its writer. Foreign-key joins form loops, so not all inputs can be known.
+// The result depends on the order, which is Kafka's: it makes passes over all subtopologies.
+func (p planner) sizeRepartitionTopics() {
+	n := len(p.order)
+	turns := make([]int, n) // ascending; a turn is pass*n + place in the order
+	for place, s := range p.order {
+		turns[place] = place
+		for _, t := range s.RepartitionSourceTopics {
+			p.partitions[t.Name] = t.Partitions
+		}
+	}
+	waiting := map[*subtopology]int{} // the places of those without a known input
+	for len(turns) > 0 {
+		turn, s := turns[0], p.order[turns[0]%n]
+		turns = turns[1:]
+		widest := p.widestKnownInput(s)
+		membership.Store(waiting, s, turn%n, widest == 0)
+		for _, sink := range s.RepartitionSinkTopics {
+			if widest == 0 || p.partitions[sink] > 0 {
+				continue
+			}
+			p.partitions[sink] = widest
+			if place, waits := waiting[p.readers[sink]]; waits {
+				delete(waiting, p.readers[sink])
+				next := turn + (place-turn%n+n)%n
+				at, _ := slices.BinarySearch(turns, next)
+				turns = slices.Insert(turns, at, next)
+			}
+		}
+	}
+	p.requireSizes()
+}
+
+// kafkaOrder lists sorted subtopologies as a Java HashMap by their ids does. A group that moves between
+// Kafka and Seedlog must find the same sizes for its internal topics.
+func kafkaOrder(t *topology) (order []*subtopology) {
+	size := uint32(16)
+	for int(size/4*3) < len(t.Subtopologies) {
+		size *= 2
+	}
+	buckets := make([][]*subtopology, size)
+	for i, s := range t.Subtopologies {
+		var hash uint32
+		for _, unit := range utf16.Encode([]rune(s.SubtopologyID)) {
+			hash = 31*hash + uint32(unit)
+		}
+		bucket := &buckets[(hash^hash>>16)%size]
+		*bucket = append(*bucket, &t.Subtopologies[i])
+	}
+	return slices.Concat(buckets...)
+}
+
+func (p planner) widestKnownInput(s *subtopology) (widest int32) {
+	for _, name := range s.SourceTopics {
+		widest = max(widest, p.count(name))
+	}
+	for _, t := range s.RepartitionSourceTopics {
+		widest = max(widest, p.partitions[t.Name])
+	}
+	return widest
+}
+
+func (p planner) requireSizes() {
+	for _, s := range p.topology.Subtopologies {
+		for _, t := range s.RepartitionSourceTopics {
+			if p.partitions[t.Name] == 0 {
+				p.invalid = invalidTopology("Repartition topic %s has no partition count, and no source topic leads to it.", t.Name)
+				return
+			}
+		}
+	}
+}
+
+func (p planner) copartition() {
+	for _, s := range p.order {
+		for _, g := range s.CopartitionGroups {
+			fixed := convert(g.SourceTopics, func(i int16) string { return s.SourceTopics[i] })
+			var flexible []string
+			for _, i := range g.RepartitionSourceTopics {
+				if t := s.RepartitionSourceTopics[i]; t.Partitions > 0 {
+					fixed = append(fixed, t.Name)
+				} else {
+					flexible = append(flexible, t.Name)
+				}
+			}
+			if p.equalize(fixed, flexible); !p.ready() {
+				return
+			}
+		}
+	}
+}
+
+// equalize gives the flexible topics the size of the fixed ones, or else of the largest among them.
+func (p planner) equalize(fixed, flexible []string) {
+	var size int32
+	for _, name := range flexible {
+		size = max(size, p.count(name))
+	}
+	for _, name := range fixed {
+		if size = p.count(fixed[0]); p.count(name) != size {
+			p.problem = statusf(statusIncorrectlyPartitioned, "Topics %s and %s must have the same number of partitions, but have %d and %d.",
+				fixed[0], name, size, p.count(name))
+			return
+		}
+	}
+	for _, name := range flexible {
+		p.partitions[name] = size
+	}
+}
+
+// countTasks gives each subtopology a task for each partition of its widest input. A changelog topic has
+// a partition for each task.
+func (p planner) countTasks() {
+	for _, s := range p.topology.Subtopologies {
+		for _, name := range s.inputs() {
+			p.tasks[s.SubtopologyID] = max(p.tasks[s.SubtopologyID], p.count(name))
+		}
+		for _, t := range s.StateChangelogTopics {
+			p.partitions[t.Name] = p.tasks[s.SubtopologyID]
+		}
+	}
+}
+
+func (p planner) findInternalTopics() {
+	missing := map[string]topicInfo{}
+	for _, s := range p.topology.Subtopologies {
+		for _, t := range s.internalTopics() {
+			if p.image.Topic(t.Name) == nil {
+				missing[t.Name] = t
+			} else if have, want := p.count(t.Name), p.partitions[t.Name]; have != want {
+				p.problem = statusf(statusIncorrectlyPartitioned, "Internal topic %s has %d partitions, but the topology needs %d.", t.Name, have, want)
+				return
+			}
+		}
+	}
+	if names := membership.SortedKeys(missing); len(names) > 0 {
+		p.problem = statusf(StatusMissingInternalTopics, "Internal topics are missing: %s", Summarize(names))
+		p.missing = convert(names, func(name string) kmsg.CreateTopicsRequestTopic { return p.creation(missing[name]) })
+	}
+}
+
+func (p planner) creation(t topicInfo) kmsg.CreateTopicsRequestTopic {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: t.Name, NumPartitions: p.partitions[t.Name], ReplicationFactor: t.ReplicationFactor}
+	if topic.ReplicationFactor == 0 {
+		topic.ReplicationFactor = -1 // the broker's default
+	}
+	for _, c := range t.TopicConfigs {
+		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: c.Key, Value: &c.Value})
+	}
+	return topic
+}

@@ -1,0 +1,50 @@
+package streams
+
+import (
+	"slices"
+
+	"seedlog/node/internal/groups/membership"
+)
+
+// advance moves a member one step towards its target. A task that only changes its role at this member
+// never leaves its assignment in between, so the member keeps the task's state.
+func (c *Change) advance(id string, owned tasks) {
+	if c.Reconciled(id) {
+		return
+	}
+	m, target := c.Currents[id], c.Targets[id]
+	blocked := func(t task) bool { return c.blocked(id, t) }
+	changesRole := func(t task) bool {
+		successor, ok := find(target, t.taskID)
+		return ok && successor != t
+	}
+	// A standby or warm-up task needs no revocation before it gets another role.
+	from := m
+	var replicas tasks
+	replicas, from.Assigned = m.Assigned.Split(func(t task) bool { return t.role != active && changesRole(t) })
+	next := c.Reconcile(id, from, membership.Rules[task]{Owned: owned, Wanted: func(task) bool { return true }, Blocked: blocked})
+	for t := range replicas { //order: each task is independent
+		if _, granted := find(next.Assigned, t.taskID); !granted {
+			next.Assigned[t] = 0
+		}
+	}
+	// An active task becomes a standby task with the same response that revokes it.
+	for t := range next.Revoking { //order: each task is independent
+		if replica := (task{t.taskID, standby}); m.Assigned.Has(t) && target.Has(replica) && !blocked(replica) {
+			next.Assigned[replica] = 0
+		}
+	}
+	// Tasks that are free now must not take commits from this epoch, even if another revocation follows.
+	if c.Outcome.Revoked && next.State == membership.Unrevoked {
+		next.Epoch = min(m.Epoch+1, c.TargetEpoch.AssignmentEpoch)
+	}
+	c.Move(id, next)
+}
+
+// blocked reports whether another member must release a task before the member id may have it.
+func (g *Group) blocked(id string, t task) bool {
+	return slices.ContainsFunc(g.holders[t.taskID], func(other string) bool {
+		sameProcess := g.Has(other) && g.Members[other].ProcessID == g.Members[id].ProcessID
+		return other != id && (sameProcess || t.role == active && g.Currents[other].Holds(t))
+	})
+}

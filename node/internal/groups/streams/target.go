@@ -1,0 +1,88 @@
+package streams
+
+import (
+	"seedlog/node/internal/groups/assignor"
+	"seedlog/node/internal/groups/membership"
+)
+
+// assignorName is the only task assignor.
+const assignorName = "sticky"
+
+// assignIfDue computes the target assignment for the group epoch, unless that must wait.
+func (c *Change) assignIfDue() {
+	if c.TargetEpoch.AssignmentEpoch == 0 { // Kafka does not store its first assignment epoch
+		c.Put(typeTargetEpoch, "", &membership.TargetEpochValue{AssignmentEpoch: 1})
+	}
+	if c.env.Delayed || !c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {
+		return
+	}
+	var sizes []assignor.Subtopology
+	numbers := map[string]int{}
+	if l := c.currentLayout(); l.ready() { // otherwise all tasks are revoked
+		for i, s := range c.topology.Subtopologies {
+			numbers[s.SubtopologyID] = i
+			sizes = append(sizes, assignor.Subtopology{Tasks: l.tasks[s.SubtopologyID], Stateful: len(s.StateChangelogTopics) > 0})
+		}
+	}
+	ids := c.MemberIDs()
+	threads := convert(ids, func(id string) assignor.Thread { return c.thread(id, numbers) })
+	for i, share := range assignor.Sticky(sizes, threads, int(c.env.Settings.StandbyReplicas)) {
+		target := tasks{}
+		for r, list := range [][]assignor.Task{active: share.Active, standby: share.Standby} {
+			for _, t := range list {
+				target[task{taskID{c.topology.Subtopologies[t.Subtopology].SubtopologyID, t.Partition}, role(r)}] = 0
+			}
+		}
+		lists := byRole(target, false)
+		c.Put(typeTarget, ids[i], &targetValue{ActiveTasks: lists[active], StandbyTasks: lists[standby]})
+	}
+	c.Outcome.Assignor = assignorName
+	c.Assigned()
+}
+
+// lostTarget reports whether a loaded group's target assignment is of the group epoch, but leaves out
+// tasks. See [membership.Group.Orphans] for how records get lost.
+func (c *Change) lostTarget(l *layout) bool {
+	if c.targetComplete || !l.ready() || c.TargetEpoch.AssignmentEpoch < c.Epoch() {
+		return false
+	}
+	unassigned, processes := 0, map[string]bool{}
+	for _, m := range c.Members { //order: into a set
+		processes[m.ProcessID] = true
+	}
+	for _, s := range c.topology.Subtopologies {
+		copies := 1
+		if len(s.StateChangelogTopics) > 0 {
+			copies = min(1+int(c.env.Settings.StandbyReplicas), len(processes))
+		}
+		unassigned += copies * int(l.tasks[s.SubtopologyID])
+	}
+	for _, target := range c.Targets { //order: a sum
+		unassigned -= len(target)
+	}
+	c.targetComplete = unassigned <= 0
+	return !c.targetComplete
+}
+
+// thread describes a member to the assignor. numbers has the subtopologies that are assigned.
+func (c *Change) thread(id string, numbers map[string]int) assignor.Thread {
+	th := assignor.Thread{Process: c.Members[id].ProcessID}
+	for t := range c.Targets[id] { //order: the assignor's result does not depend on it
+		number, ok := numbers[t.subtopology]
+		if numbered := (assignor.Task{Subtopology: number, Partition: t.partition}); ok && t.role == active {
+			th.Active = append(th.Active, numbered)
+		} else if ok {
+			th.Standby = append(th.Standby, numbered)
+		}
+	}
+	offsets := c.hints.offsets[id]
+	if id == c.reporter {
+		offsets = c.reported
+	}
+	for _, o := range offsets.reached {
+		if number, ok := numbers[o.SubtopologyID]; ok {
+			th.State = append(th.State, assignor.State{Task: assignor.Task{Subtopology: number, Partition: o.Partition}, Offset: o.Offset})
+		}
+	}
+	return th
+}

@@ -1,0 +1,122 @@
+package streams
+
+import (
+	"cmp"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/groups/membership"
+)
+
+// role is what a member does with a task.
+type role int8
+
+const (
+	active  role = iota // processes its input
+	standby             // follows its changelog
+	warmup              // follows its changelog in order to take over
+	roles
+)
+
+// taskID names the same partition of all inputs of a subtopology.
+type taskID struct {
+	subtopology string
+	partition   int32
+}
+
+func (id taskID) compare(other taskID) int {
+	return cmp.Or(cmp.Compare(id.subtopology, other.subtopology), cmp.Compare(id.partition, other.partition))
+}
+
+// task is what a streams group assigns.
+type task struct {
+	taskID
+	role role
+}
+
+// tasks holds all three roles. Only active tasks have an epoch.
+type tasks = membership.Set[task]
+
+// byRole lists tasks as records hold them, in a fixed order.
+func byRole(set tasks, withEpochs bool) (lists [roles][]taskIDs) {
+	for _, t := range set.Sorted(func(a, b task) int { return cmp.Or(a.compare(b.taskID), int(a.role-b.role)) }) {
+		list := lists[t.role]
+		if len(list) == 0 || list[len(list)-1].SubtopologyID != t.subtopology {
+			list = append(list, taskIDs{SubtopologyID: t.subtopology})
+		}
+		last := &list[len(list)-1]
+		last.Partitions = append(last.Partitions, t.partition)
+		if withEpochs && t.role == active {
+			last.AssignmentEpochs = append(last.AssignmentEpochs, set[t])
+		}
+		lists[t.role] = list
+	}
+	return lists
+}
+
+// tasksOf reverses byRole. Active tasks without an epoch of their own get the given one.
+func tasksOf(epoch int32, lists ...[]taskIDs) tasks {
+	set := tasks{}
+	for r, list := range lists {
+		for _, ids := range list {
+			for i, partition := range ids.Partitions {
+				t := task{taskID{ids.SubtopologyID, partition}, role(r)}
+				switch {
+				case t.role != active:
+					set[t] = 0
+				case i < len(ids.AssignmentEpochs):
+					set[t] = ids.AssignmentEpochs[i]
+				default:
+					set[t] = epoch
+				}
+			}
+		}
+	}
+	return set
+}
+
+// onWire lists tasks as responses hold them. No list is nil.
+func onWire(set tasks) kmsg.StreamsAssignment {
+	var lists [roles][]kmsg.TaskIDs
+	for r, list := range byRole(set, false) {
+		lists[r] = convert(list, func(ids taskIDs) kmsg.TaskIDs {
+			return kmsg.TaskIDs{SubtopologyID: ids.SubtopologyID, Partitions: ids.Partitions}
+		})
+	}
+	return kmsg.StreamsAssignment{ActiveTasks: lists[active], StandbyTasks: lists[standby], WarmupTasks: lists[warmup]}
+}
+
+// reportedTasks is what a member says that it owns, or nil if it does not say.
+func reportedTasks(req *kmsg.StreamsGroupHeartbeatRequest) tasks {
+	if req.ActiveTasks == nil {
+		return nil
+	}
+	owned := tasks{}
+	for r, list := range [][]kmsg.TaskIDs{req.ActiveTasks, req.StandbyTasks, req.WarmupTasks} {
+		for _, ids := range list {
+			for _, partition := range ids.Partitions {
+				owned[task{taskID{ids.SubtopologyID, partition}, role(r)}] = 0
+			}
+		}
+	}
+	return owned
+}
+
+// find returns the role that a set has for a task.
+func find(set tasks, id taskID) (t task, ok bool) {
+	for r := range roles {
+		if t = (task{id, r}); set.Has(t) {
+			return t, true
+		}
+	}
+	return t, false
+}
+
+// convert maps a list. The result is not nil.
+func convert[A, B any](list []A, f func(A) B) []B {
+	out := make([]B, len(list))
+	for i, a := range list {
+		out[i] = f(a)
+	}
+	return out
+}

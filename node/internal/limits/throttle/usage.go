@@ -1,0 +1,155 @@
+// Package throttle holds how much of their quotas the clients of a node have used, and limits new
+// connections. The rules are in package quota.
+package throttle
+
+import (
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/internal/limits/quota"
+)
+
+const (
+	// memoryMax bounds the buckets, because clients choose their ids. Beyond it, new clients
+	// share one bucket per kind.
+	memoryMax   = 32 << 20
+	bucketBytes = 280
+	// keepUnused is how long an unused bucket keeps its balance while memory is available.
+	keepUnused = time.Hour
+	// logEvery is how often a client that stays throttled is logged.
+	logEvery = time.Minute
+)
+
+// Usage holds the buckets of one node. Any task may use it.
+type Usage struct {
+	rt     task.Runtime
+	cfg    config.Quotas // only the windows, which are static
+	events event.Sink
+
+	mu       task.Mutex
+	accounts map[quota.Key]*account
+	bytes    int
+	swept    clock.Instant
+}
+
+// account is one bucket. Lock order: the Usage, then the account.
+type account struct {
+	mu task.Mutex
+	*quota.Bucket
+	logAt   clock.Instant
+	dropped bool // by a sweep
+}
+
+// Memo remembers the bucket that a connection charged last, so that charging it again takes no lock
+// of the whole node. It belongs to one task. The zero value is ready.
+type Memo struct {
+	key     quota.Key
+	account *account
+}
+
+// NewUsage returns a Usage without buckets.
+func NewUsage(rt task.Runtime, cfg config.Quotas, events event.Sink) *Usage {
+	u := &Usage{rt: rt, cfg: cfg, events: events, accounts: map[quota.Key]*account{}}
+	u.mu.Init(rt, "throttle.Usage")
+	return u
+}
+
+// Charge records usage and returns how long the client must pause.
+func (u *Usage) Charge(l quota.Limit, amount int64, now clock.Instant) time.Duration {
+	return u.charge(new(Memo), l, amount, now, false)
+}
+
+// ChargeAgain is Charge for a caller that usually charges the same bucket.
+func (u *Usage) ChargeAgain(memo *Memo, l quota.Limit, amount int64, now clock.Instant) time.Duration {
+	return u.charge(memo, l, amount, now, false)
+}
+
+// Admit records usage and returns 0, unless the client is in debt. Then it records nothing and
+// returns how long the client must pause.
+func (u *Usage) Admit(l quota.Limit, amount int64, now clock.Instant) time.Duration {
+	return u.charge(new(Memo), l, amount, now, true)
+}
+
+func (u *Usage) charge(memo *Memo, l quota.Limit, amount int64, now clock.Instant, strict bool) time.Duration {
+	if l.Rate == 0 {
+		return 0
+	}
+	a := u.lock(memo, l, now)
+	a.Refill(l.Rate, now)
+	delay := a.Debt()
+	if !strict || delay == 0 {
+		a.Take(amount)
+	}
+	if !strict {
+		delay = a.Debt()
+	}
+	log := delay > 0 && now >= a.logAt
+	if log {
+		a.logAt = now.Add(logEvery)
+	}
+	a.mu.Unlock()
+	if log {
+		u.events.Emit(Exceeded{l, delay})
+	}
+	return delay
+}
+
+// lock returns a client's account with its mu held.
+func (u *Usage) lock(memo *Memo, l quota.Limit, now clock.Instant) *account {
+	if a := memo.account; a != nil && memo.key == l.Key {
+		if a.mu.Lock(); !a.dropped {
+			return a
+		}
+		a.mu.Unlock()
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	*memo = u.account(l, now)
+	memo.account.mu.Lock()
+	return memo.account
+}
+
+// account finds or creates a client's account, or else the shared one; mu is held.
+func (u *Usage) account(l quota.Limit, now clock.Instant) Memo {
+	if a := u.accounts[l.Key]; a != nil {
+		return Memo{l.Key, a}
+	}
+	if u.sweep(now); u.bytes >= memoryMax {
+		l.Key = quota.Key{Kind: l.Kind}
+	}
+	if u.accounts[l.Key] == nil {
+		window := u.cfg.Window
+		if l.Kind == quota.Mutations {
+			window = u.cfg.ControllerWindow
+		}
+		u.accounts[l.Key] = &account{Bucket: quota.NewBucket(l, window, now)}
+		u.accounts[l.Key].mu.Init(u.rt, "throttle.account")
+		u.bytes += sizeOf(l.Key)
+	}
+	return Memo{l.Key, u.accounts[l.Key]}
+}
+
+// sweep drops unused accounts from time to time; mu is held.
+func (u *Usage) sweep(now clock.Instant) {
+	keep := keepUnused
+	if u.bytes >= memoryMax {
+		keep = u.cfg.Window.Size
+	}
+	if now.Sub(u.swept) < keep {
+		return
+	}
+	u.swept = now
+	for key, a := range u.accounts { //order: filters a map
+		a.mu.Lock()
+		if a.dropped = a.Unused(keep, now); a.dropped {
+			delete(u.accounts, key)
+			u.bytes -= sizeOf(key)
+		}
+		a.mu.Unlock()
+	}
+}
+
+func sizeOf(k quota.Key) int { return bucketBytes + len(k.Name) + len(k.ClientID) }

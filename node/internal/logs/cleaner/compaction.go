@@ -1,0 +1,235 @@
+package cleaner
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/storage"
+)
+
+const (
+	// A log whose compaction failed is tried again after a pause that doubles between these bounds.
+	minRetryPause = time.Second
+	maxRetryPause = 10 * time.Minute
+	// checkpointInterval is how often a worker stores its progress while it has more to do.
+	checkpointInterval = 30 * time.Second
+)
+
+// job is a log that is due for compaction.
+type job struct {
+	Replica
+	need storage.CompactionNeed
+}
+
+// failure describes a log whose last compaction failed.
+type failure struct {
+	pause      time.Duration
+	retryAt    clock.Instant
+	dirtyBytes int64
+}
+
+func (c *Cleaner) runCompaction(t *task.T) {
+	var reported Backlog
+	for last := t.Now(); !t.Stopping(); {
+		seen := c.reconfigured.Generation()
+		if next := last.Add(millis(c.env.Config().CleanerBackoffMs)); t.Now() < next {
+			c.reconfigured.Wait(t, seen, next)
+			continue
+		}
+		if b := c.schedule(t); b != reported {
+			reported = b
+			c.env.Emit(b)
+		}
+		last = t.Now()
+	}
+}
+
+// schedule replaces the queue by the logs that are due now, and starts workers for it.
+func (c *Cleaner) schedule(t *task.T) (b Backlog) {
+	threads := c.env.Config().CleanerThreads
+	if threads == 0 {
+		return b
+	}
+	var queue []job
+	queued, now := map[Replica]bool{}, t.Now()
+	for r := range c.env.Replicas {
+		if !r.Settings().CleanupCompact || t.Stopping() || !c.available(r, now) {
+			continue
+		}
+		need, due := c.check(t, r)
+		b.MaxDirtyPPM, b.MaxDelayMs = max(b.MaxDirtyPPM, need.DirtyPPM), max(b.MaxDelayMs, need.DelayMs)
+		if due {
+			queue, queued[r] = append(queue, job{r, need}), true
+		}
+	}
+	slices.SortStableFunc(queue, func(x, y job) int {
+		return cmp.Or(cmp.Compare(y.need.DelayMs, x.need.DelayMs), cmp.Compare(y.need.DirtyPPM, x.need.DirtyPPM))
+	})
+	c.mu.Lock()
+	for r, f := range c.failures { //order: sums, and each is judged by itself
+		if !c.busy[r] && f.retryAt < now && !queued[r] {
+			c.forgetFailure(r) // deleted, or no longer due
+			continue
+		}
+		b.Uncleanable++
+		b.UncleanableBytes += f.dirtyBytes
+	}
+	c.queue = queue
+	start := max(min(threads-c.workers, len(queue)), 0)
+	c.workers += start
+	c.mu.Unlock()
+	for range start {
+		t.Go("compactor", c.work)
+	}
+	return b
+}
+
+// available reports that a log is neither being compacted nor pausing after a failure.
+func (c *Cleaner) available(r Replica, now clock.Instant) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.busy[r] && c.failures[r].retryAt <= now
+}
+
+func (c *Cleaner) check(t *task.T, r Replica) (need storage.CompactionNeed, due bool) {
+	need, err := r.Log().CheckCompaction(t)
+	if err != nil {
+		c.failed(t, job{r, need}, err)
+		return need, false
+	}
+	return need, need.Due || need.Expired && r.FullyReplicated()
+}
+
+// take returns a worker's next job. Without one the worker must end.
+func (c *Cleaner) take(t *task.T) (j job, ok bool) {
+	threads := c.env.Config().CleanerThreads
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.queue) > 0 && c.workers <= threads && !t.Stopping() {
+		if j, c.queue = c.queue[0], c.queue[1:]; !c.busy[j.Replica] {
+			c.busy[j.Replica] = true
+			return j, true
+		}
+	}
+	c.workers--
+	return job{}, false
+}
+
+func (c *Cleaner) work(t *task.T) {
+	compactor := storage.Compactor{Throttle: c.throttle}
+	var dirs []*storage.Dir
+	stored := t.Now()
+	for j, ok := c.take(t); ok; j, ok = c.take(t) {
+		c.compact(t, &compactor, j)
+		c.mu.Lock()
+		delete(c.busy, j.Replica)
+		c.mu.Unlock()
+		if d := j.Log().Dir(); !slices.Contains(dirs, d) {
+			dirs = append(dirs, d)
+		}
+		if t.Now().Sub(stored) >= checkpointInterval {
+			c.checkpoint(t, dirs)
+			dirs, stored = nil, t.Now()
+		}
+	}
+	c.checkpoint(t, dirs)
+}
+
+func (c *Cleaner) checkpoint(t *task.T, dirs []*storage.Dir) {
+	for _, d := range dirs {
+		if d.Err() != nil {
+			continue
+		}
+		if err := d.CheckpointCleanerOffsets(t); err != nil {
+			c.env.Emit(event.CheckpointFailed{Dir: d.Path(), What: "cleaner offset checkpoint", Err: err})
+		}
+	}
+}
+
+// compact runs one pass. If the offset map was too small and the log is still due, the log goes
+// to the back of the queue.
+func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
+	expire := j.need.Expired && j.RecordExpiry(t)
+	if !expire && !j.need.Due {
+		return
+	}
+	cfg, began := c.env.Config(), t.Now()
+	compactor.MapBytes = cfg.CleanerMapBytes / int64(max(cfg.CleanerThreads, 1))
+	compactor.MapLoadPPM = cfg.CleanerMapLoadPPM
+	c.env.Emit(CompactionStarted{idOf(j), j.need.DirtyBytes})
+	result, err := compactor.Compact(t, j.Log(), !expire)
+	if err != nil {
+		c.failed(t, j, err)
+		return
+	}
+	c.env.Emit(LogCompacted{idOf(j), result, t.Now().Sub(began).Milliseconds()})
+	c.mu.Lock()
+	c.forgetFailure(j.Replica)
+	c.mu.Unlock()
+	if !result.MapFull {
+		return
+	}
+	if need, due := c.check(t, j.Replica); due {
+		c.mu.Lock()
+		c.queue = append(c.queue, job{j.Replica, need})
+		c.mu.Unlock()
+	}
+}
+
+// failed pauses the compaction of one log. The others go on.
+func (c *Cleaner) failed(t *task.T, j job, err error) {
+	if errors.Is(err, storage.ErrInterrupted) {
+		c.env.Emit(CompactionInterrupted{idOf(j)})
+		return
+	}
+	now := t.Now()
+	c.mu.Lock()
+	pause := min(max(2*c.failures[j.Replica].pause, minRetryPause), maxRetryPause)
+	c.failures[j.Replica] = failure{pause, now.Add(pause), j.need.DirtyBytes}
+	c.mu.Unlock()
+	failed := CompactionFailed{idOf(j), pause.Milliseconds(), err}
+	c.env.Emit(failed)
+	if pause > minRetryPause {
+		stuck.Hold(c.env.Failures, failed)
+	}
+}
+
+// forgetFailure is called with mu held.
+func (c *Cleaner) forgetFailure(r Replica) {
+	delete(c.failures, r)
+	stuck.Resolve(c.env.Failures, CompactionFailed{LogID: idOf(r)})
+}
+
+// throttleBurst is how much unused time the throttle credits, so that the I/O itself does not
+// count as extra waiting.
+const throttleBurst = 100 * time.Millisecond
+
+// throttle keeps all workers together below log.cleaner.io.max.bytes.per.second. A new rate ends
+// the wait.
+func (c *Cleaner) throttle(t *task.T, bytes int64) {
+	rate, now := c.env.Config().CleanerBytesPerSecond, t.Now()
+	if rate == math.MaxInt64 {
+		return
+	}
+	c.mu.Lock()
+	c.paidAt = max(c.paidAt, now.Add(-throttleBurst)).Add(time.Duration(bytes * int64(time.Second) / rate))
+	until := c.paidAt
+	c.mu.Unlock()
+	for t.Now() < until && !t.Stopping() {
+		seen := c.reconfigured.Generation()
+		if c.env.Config().CleanerBytesPerSecond != rate {
+			c.mu.Lock()
+			c.paidAt = now
+			c.mu.Unlock()
+			return
+		}
+		c.reconfigured.Wait(t, seen, until)
+	}
+}

@@ -1,0 +1,126 @@
+// Package setaside keeps track of the data that a node has set aside in its log directories, and removes
+// it at an operator's request. It never removes anything by itself.
+package setaside
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/event"
+	"seedlog/node/health"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/storage"
+	"seedlog/storage/destroy"
+)
+
+const scanInterval = 30 * time.Second
+
+// Env is what a Keeper depends on.
+type Env struct {
+	RT     task.Runtime
+	Disk   disk.Disk
+	Node   int32
+	Dirs   []*storage.Dir
+	Events event.Sink
+}
+
+// Keeper has the inventories of one node.
+type Keeper struct {
+	env         Env
+	gate        task.Gate
+	inventories []*storage.Inventory // as env.Dirs, behind gate
+	items       task.Published[[]health.SetAsideItem]
+}
+
+// New returns a Keeper that knows no items until its first scan.
+func New(env Env) *Keeper {
+	k := &Keeper{env: env}
+	k.gate.Init(env.RT, "setaside.Keeper")
+	k.items.Init(env.RT, new([]health.SetAsideItem))
+	for _, d := range env.Dirs {
+		k.inventories = append(k.inventories, storage.NewInventory(d))
+	}
+	return k
+}
+
+// Items returns the result of the last scan without waiting. The caller must not change it.
+func (k *Keeper) Items() []health.SetAsideItem { return *k.items.Load() }
+
+// Run scans at an interval until t's group stops.
+func (k *Keeper) Run(t *task.T) {
+	for !t.Stopping() {
+		k.Handle(t, health.SetAsideRequest{})
+		t.Sleep(t.Now().Add(task.Knob(k.env.RT, "set-aside-scan", time.Second, scanInterval)))
+	}
+}
+
+// Handle carries out an authorized request.
+func (k *Keeper) Handle(t *task.T, req health.SetAsideRequest) health.SetAsideResponse {
+	k.gate.Enter(t)
+	defer k.gate.Leave(t)
+	resp := health.SetAsideResponse{Node: k.env.Node}
+	var err error
+	if req.Remove != nil {
+		resp.ForeignFiles, err = k.remove(t, *req.Remove)
+		k.publish(t)
+	} else {
+		err = k.scan(t, req.Thorough)
+		resp.Items = k.publish(t)
+	}
+	if err != nil {
+		resp.Error = err.Error()
+	}
+	return resp
+}
+
+func (k *Keeper) scan(t *task.T, thorough bool) (failed error) {
+	for i, d := range k.env.Dirs {
+		if d.Err() != nil {
+			continue
+		}
+		if err := k.inventories[i].Scan(t, thorough); err == nil {
+			stuck.Resolve(k.env.Events, scanFailed{dir: d.Path()})
+		} else if failed = errors.Join(failed, err); !t.Stopping() {
+			k.env.Events.Emit(scanFailed{d.Path(), err})
+		}
+	}
+	return failed
+}
+
+func (k *Keeper) remove(t *task.T, r health.Removal) (kept int, err error) {
+	if r.Node != k.env.Node {
+		return 0, fmt.Errorf("the request for node %d has reached node %d", r.Node, k.env.Node)
+	}
+	for _, v := range k.inventories {
+		if kept, err = v.Remove(t, r.Path, destroy.Operator{Confirmed: true}); err == nil {
+			k.env.Events.Emit(removed{r.Path})
+		}
+		if !errors.Is(err, storage.ErrNotSetAside) {
+			return kept, err
+		}
+	}
+	return 0, storage.ErrNotSetAside
+}
+
+// publish updates Items, and reports the directories in which they take more space than is left.
+func (k *Keeper) publish(t *task.T) []health.SetAsideItem {
+	var items []health.SetAsideItem
+	for i, d := range k.env.Dirs {
+		space := fillsDisk{dir: d.Path()}
+		for _, x := range k.inventories[i].Items() {
+			items = append(items, health.SetAsideItem{Node: k.env.Node, LogDir: d.Path(), Path: x.Path, Kind: x.Kind, Bytes: x.Bytes, ModifiedMs: x.ModifiedMs})
+			space.bytes += x.Bytes
+		}
+		if space.bytes == 0 || d.Err() != nil {
+			stuck.Resolve(k.env.Events, space)
+		} else if usage, err := k.env.Disk.Usage(t, d.Path()); err == nil {
+			space.free = usage.Free
+			stuck.Set(k.env.Events, space, space.bytes > space.free)
+		}
+	}
+	k.items.Store(&items)
+	return items
+}

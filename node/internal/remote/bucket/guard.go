@@ -1,0 +1,211 @@
+package bucket
+
+import (
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/disk/objstore"
+	"seedlog/node/event"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/meta"
+)
+
+// Env is what a Guard works with.
+type Env struct {
+	RT      task.Runtime
+	Objects objstore.Store
+	Events  event.Sink
+	Rand    *rand.Rand
+	Entropy func([]byte)
+
+	ClusterID string
+	Self      int32
+	Image     func() *meta.Image
+	// Disk and Dir hold the file that says that this node has used an object store.
+	Disk disk.Disk
+	Dir  string
+}
+
+const (
+	// readsTrusted is how long after the last look at the owner a read needs no new one.
+	readsTrusted = 10 * time.Second
+	firstBackoff = 100 * time.Millisecond
+	lastBackoff  = 10 * time.Second
+	// reportEvery is how often a lasting failure is logged.
+	reportEvery = time.Minute
+)
+
+var errUnchecked = errors.New("it has not been checked yet")
+
+// Guard lets a broker use the object store while its cluster owns the prefix.
+//
+// It reads the owner before each write and deletion. A restore changes the owner first, and then rewrites
+// each object that is replaced conditionally. So a write of the old cluster either sees the new owner, or
+// is conditional on a version that the restore replaces. No clock takes part in that.
+type Guard struct {
+	env     Env
+	changed task.Signal // err has changed
+
+	mu       task.Mutex
+	err      error // nil while the store may be used
+	owner    Owner
+	verified clock.Instant // when the last successful look at the owner began
+
+	// Run's own.
+	probed, marked bool
+}
+
+// NewGuard returns a guard that refuses all requests until Run has checked the store.
+func NewGuard(env Env) *Guard {
+	g := &Guard{env: env, err: errUnchecked}
+	g.changed.Init(env.RT, "bucket.changed")
+	g.mu.Init(env.RT, "bucket.Guard")
+	return g
+}
+
+// Store is the guarded store. It returns objstore.ErrNotReady while the store may not be used.
+func (g *Guard) Store() objstore.Store { return Fenced{g.env.Objects, g.allow} }
+
+// Err returns why the store may not be used, or nil. It sends no request.
+func (g *Guard) Err() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.err
+}
+
+// Await waits until the store may be used, and returns this cluster's identity. It reports false if the
+// task's group stops first.
+func (g *Guard) Await(t *task.T) (Owner, bool) {
+	if !g.wait(t, clock.Never, func(err error) bool { return err == nil }) {
+		return Owner{}, false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.owner, true
+}
+
+func (g *Guard) wait(t *task.T, until clock.Instant, done func(error) bool) bool {
+	for {
+		seen := g.changed.Generation()
+		if done(g.Err()) {
+			return true
+		}
+		if g.changed.Wait(t, seen, until) != task.Woken {
+			return false
+		}
+	}
+}
+
+func (g *Guard) set(err error) {
+	g.mu.Lock()
+	g.err = err
+	g.mu.Unlock()
+	g.changed.Raise()
+}
+
+// Run checks the store until that succeeds, and again whenever the owner has changed or is gone.
+func (g *Guard) Run(t *task.T) {
+	for g.acquire(t) {
+		g.env.Events.Emit(storeReady{})
+		g.mark(t)
+		g.wait(t, clock.Never, func(err error) bool { return err != nil })
+	}
+}
+
+// acquire repeats the check until it succeeds or the task's group stops.
+func (g *Guard) acquire(t *task.T) bool {
+	reported, reportAt := "", clock.Instant(0)
+	for backoff := firstBackoff; !t.Stopping(); backoff = min(2*backoff, lastBackoff) {
+		began := t.Now()
+		owner, err := g.check(t)
+		if err == nil {
+			g.mu.Lock()
+			g.owner, g.verified = owner, began
+			g.mu.Unlock()
+			g.set(nil)
+			return true
+		}
+		if t.Stopping() {
+			break
+		}
+		// In a new cluster it is normal to wait a moment for the controller or another broker.
+		if expected := errors.Is(err, errWaiting) && backoff < lastBackoff/2; !expected {
+			g.set(err)
+			stuck.Hold(g.env.Events, storeUnusable{err, remedyFor(err)})
+			if remedy := remedyFor(err); remedy != reported || t.Now() >= reportAt {
+				reported, reportAt = remedy, t.Now().Add(reportEvery)
+				g.env.Events.Emit(storeUnusable{err, remedy})
+			}
+		}
+		t.Sleep(t.Now().Add(backoff/2 + time.Duration(g.env.Rand.Int64N(int64(backoff/2)))))
+	}
+	return false
+}
+
+// allow is Fenced.Allow. Right after the start it waits for the first result of Run.
+func (g *Guard) allow(t *task.T, changes bool, until clock.Instant) error {
+	g.wait(t, until, func(err error) bool { return err != errUnchecked })
+	g.mu.Lock()
+	err, self, verified := g.err, g.owner, g.verified
+	g.mu.Unlock()
+	began := t.Now()
+	if err != nil || !changes && began < verified.Add(readsTrusted) {
+		return err
+	}
+	owner, _, err := ReadOwner(t, g.env.Objects, until)
+	switch {
+	case err == nil && owner == self:
+		g.mu.Lock()
+		g.verified = max(g.verified, began)
+		g.mu.Unlock()
+	case err == nil:
+		err = foreignError(owner, self)
+		g.set(err)
+	case errors.Is(err, objstore.ErrNotExist):
+		g.set(err)
+	}
+	return err
+}
+
+type storeReady struct{}
+
+func (storeReady) Name() string         { return "object-store-ready" }
+func (storeReady) Fields(*event.Fields) {}
+
+type storeUnusable struct {
+	err    error
+	remedy string
+}
+
+func (storeUnusable) Name() string       { return "object-store-unusable" }
+func (storeUnusable) Level() event.Level { return event.Error }
+func (e storeUnusable) Fields(f *event.Fields) {
+	f.Err(e.err)
+	f.Str("remedy", e.remedy)
+}
+
+func remedyFor(err error) string {
+	switch {
+	case errors.Is(err, objstore.ErrNoBucket):
+		return "create the bucket, or correct remote.storage.s3.bucket, .endpoint and .region, or remote.storage.dir"
+	case errors.Is(err, objstore.ErrDenied):
+		return "provide credentials that allow s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket"
+	case errors.Is(err, ErrNoConditions):
+		return "upgrade the object store, or use another"
+	case errors.Is(err, ErrForeign):
+		return "give each cluster its own remote.storage.s3.prefix; to recover a lost cluster, run seedlog storage restore"
+	case errors.Is(err, errEmpty):
+		return "correct the bucket, prefix or directory; to give up the tiered data, remove " + MarkerFile + " on each broker, restart it, " +
+			"and then disable and enable remote.storage.enable on each tiered topic"
+	case errors.Is(err, errRolledBack):
+		return "run seedlog storage restore into empty directories; to give up what is newer, remove " + MetadataKey +
+			" from the store and " + rollbackFile + " on each broker"
+	case errors.Is(err, errWaiting):
+		return "give all brokers the same remote.storage.* settings, and set remote.log.storage.system.enable on the controllers"
+	}
+	return "check that the object store is running and reachable; the broker keeps trying"
+}

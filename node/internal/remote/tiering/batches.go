@@ -1,0 +1,154 @@
+package tiering
+
+import (
+	"fmt"
+	"sort"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/storage/record"
+)
+
+const (
+	// markInterval is the distance in bytes from which a batchTable notes another batch.
+	markInterval = 4096
+	// inflatedMaxBytes bounds the work that one batch may cost a look-up by time.
+	inflatedMaxBytes = 1 << 30
+)
+
+// batchTable finds the batches of a chunk by offset.
+type batchTable struct {
+	size  int64
+	marks []mark
+	// emptyTail says that the last batch is empty. Consumers are sent it only if it ends what they may read.
+	emptyTail bool
+}
+
+// mark says that the batches before a position lie below an offset.
+type mark struct{ offset, pos int64 }
+
+// span is the part of a batch's header that locates it.
+type span struct {
+	next  int64 // the offset after it
+	size  int64
+	empty bool
+}
+
+// parseSpan reads the header of a batch of any magic.
+func parseSpan(b []byte) (span, error) {
+	offset, size, magic, err := record.Peek(b)
+	s := span{next: offset + 1, size: int64(size)}
+	if err == nil && magic >= record.MagicV2 {
+		var h record.Header
+		h, err = record.ParseHeader(b)
+		s.next, s.empty = h.NextOffset(), h.Count == 0
+	}
+	if err != nil {
+		return s, fmt.Errorf("%w: %v", remotelog.ErrDamaged, err)
+	}
+	return s, nil
+}
+
+// visibleBatches removes the empty batches that compaction has left, in place, except a last one. Some
+// clients cannot get past them. base is the chunk's first offset.
+func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err error) {
+	for pos := int64(0); pos < int64(len(b)); {
+		s, err := parseSpan(b[pos:])
+		if err != nil {
+			return nil, table, err
+		}
+		end := pos + s.size
+		if end > int64(len(b)) {
+			return nil, table, fmt.Errorf("%w: a batch reaches beyond its chunk", remotelog.ErrDamaged)
+		}
+		if !s.empty || end == int64(len(b)) {
+			if n := len(table.marks); n == 0 || table.size-table.marks[n-1].pos >= markInterval {
+				table.marks = append(table.marks, mark{base, table.size})
+			}
+			if table.size < pos {
+				copy(b[table.size:], b[pos:end])
+			}
+			base, table.size, table.emptyTail = s.next, table.size+s.size, s.empty
+		}
+		pos = end
+	}
+	return b[:table.size], table, nil
+}
+
+// find returns the position and the size of the first batch that reaches an offset, or the table's size and 0.
+func (b *batchTable) find(t *task.T, f chunkFile, offset int64) (pos, size int64, err error) {
+	if len(b.marks) == 0 {
+		return 0, 0, nil
+	}
+	from := b.marks[max(sort.Search(len(b.marks), func(i int) bool { return b.marks[i].offset > offset })-1, 0)].pos
+	window := make([]byte, min(markInterval+record.HeaderSize, b.size-from))
+	if n, err := f.ReadAt(t, window, from); n < len(window) {
+		return 0, 0, err
+	}
+	for pos = from; pos < min(from+markInterval, b.size); pos += size {
+		s, err := parseSpan(window[pos-from:])
+		if size = s.size; err != nil || s.next > offset {
+			return pos, size, err
+		}
+	}
+	return b.size, 0, nil
+}
+
+// offsetAbove is an offset, at most end, that all batches which begin below a position lie below.
+func (b *batchTable) offsetAbove(pos, end int64) int64 {
+	if i := sort.Search(len(b.marks), func(i int) bool { return b.marks[i].pos >= pos }); i < len(b.marks) {
+		return min(b.marks[i].offset, end)
+	}
+	return end
+}
+
+// walkRecords visits the records from an offset on whose timestamp is at least the one that visit last
+// returned, at first since. It stops when that is negative.
+func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leaderEpoch int32) int64) error {
+	var d record.Decompressor
+	for len(b) > 0 && since >= 0 {
+		s, err := parseSpan(b)
+		if err != nil {
+			return err
+		}
+		one, leaderEpoch := b[:s.size], int32(record.NoLeaderEpoch)
+		if b = b[s.size:]; s.next <= from {
+			continue
+		}
+		each := func(r *record.Record) {
+			if since >= 0 && r.Offset >= from && r.Timestamp >= since {
+				since = visit(r, leaderEpoch)
+			}
+		}
+		if _, _, magic, _ := record.Peek(one); magic < record.MagicV2 {
+			err = eachLegacyRecord(one, &d, each)
+		} else if h, _ := record.ParseHeader(one); h.MaxTimestamp >= since {
+			leaderEpoch = h.LeaderEpoch
+			it := record.NewRecords(one, &d, inflatedMaxBytes)
+			for since >= 0 && it.Next() {
+				each(it.Record())
+			}
+			if err = it.Err(); err != nil && h.Codec() != record.None { // see record.ValidateHeader
+				each(new(record.StandIn(&h, from)))
+				err = nil
+			}
+			it.Close()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func eachLegacyRecord(message []byte, d *record.Decompressor, visit func(*record.Record)) error {
+	m, err := record.ParseMessage(message)
+	if err != nil {
+		return err
+	}
+	records, err := m.Records(d, inflatedMaxBytes)
+	for i := range records {
+		visit(&records[i])
+	}
+	return err
+}

@@ -1,0 +1,48 @@
+package tiering
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/internal/remote/remotelog"
+)
+
+// bufferBytes holds a chunk whose last batch has the default largest size.
+const bufferBytes = remotelog.ChunkBytes + 1<<20 + 4<<10
+
+// buffers keeps the buffers of finished downloads for the next ones, which saves clearing and collecting them.
+type buffers struct {
+	mu   task.Mutex
+	free [][]byte
+}
+
+// get returns n bytes with any content.
+func (b *buffers) get(n int64) []byte {
+	if n < bufferBytes/2 || n > bufferBytes {
+		return make([]byte, n)
+	}
+	var buf []byte
+	b.mu.Lock()
+	if last := len(b.free) - 1; last >= 0 {
+		buf, b.free[last], b.free = b.free[last], nil, b.free[:last]
+	}
+	b.mu.Unlock()
+	if buf == nil {
+		buf = make([]byte, bufferBytes)
+	}
+	return buf[:n]
+}
+
+// put takes back a result of get.
+func (b *buffers) put(buf []byte) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if cap(buf) == bufferBytes {
+		b.free = append(b.free, buf)
+	}
+}
+
+// release leaves the unused buffers to the garbage collector.
+func (b *buffers) release() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.free = nil
+}

@@ -1,0 +1,274 @@
+package tiering
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/cache"
+	"seedlog/storage"
+)
+
+const (
+	// cacheDir is in each log directory. Kafka does not take the name for a partition's.
+	cacheDir    = "/remote-log-index-cache"
+	chunkSuffix = ".chunk"
+	// memoryCacheBytes bounds the chunks that are kept in memory while no disk takes them.
+	memoryCacheBytes = 64 << 20
+	// diskPause is how long that lasts after a disk has refused one.
+	diskPause = time.Minute
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// chunkKey names a chunk by the offset that it ends at, or with -1 an index.
+type chunkKey struct {
+	at  remotelog.Location
+	id  remotelog.ID
+	end int64
+}
+
+// chunk is the verified batches of a remotelog.Chunk that consumers are sent, in a file or in memory.
+type chunk struct {
+	batchTable
+	crc    uint32
+	path   string
+	memory []byte // if there is no path
+}
+
+// chunkCache keeps chunks as files, so that they are sent as segments are. A failure of those files
+// never takes a log directory offline.
+type chunkCache struct {
+	m             *Manager
+	files, memory *cache.Cache[chunkKey, *chunk]
+	buffers       buffers
+	cleaned       task.Event // the files of the last run are gone
+	written       task.Int64 // numbers the files
+	noDiskUntil   task.Int64 // a clock.Instant
+}
+
+func newChunkCache(m *Manager) *chunkCache {
+	c := &chunkCache{m: m}
+	c.buffers.mu.Init(m.tasks.Runtime(), "tiering.buffers")
+	c.cleaned.Init(m.tasks.Runtime(), "tiering.chunkCache.cleaned")
+	c.files = cache.New[chunkKey](m.tasks, func() cache.Limits { return m.cacheLimits(c.capacity()) }, func(t *task.T, x *chunk) {
+		_ = m.env.Disk.Remove(t, x.path) // the next start tries again
+	})
+	c.memory = cache.New[chunkKey, *chunk](m.tasks, func() cache.Limits { return m.cacheLimits(min(c.capacity(), memoryCacheBytes)) }, nil)
+	return c
+}
+
+func (c *chunkCache) capacity() int64 {
+	const all = 1 << 20
+	if small := task.Knob(c.m.tasks.Runtime(), "remote-cache-bytes", 1, int64(all)); small < all {
+		return min(small, c.m.config().CacheBytes)
+	}
+	return c.m.config().CacheBytes
+}
+
+func (c *chunkCache) stats() (bytes, hits, misses int64) {
+	bytes, hits, misses = c.files.Stats()
+	b, h, m := c.memory.Stats()
+	return bytes + b, hits + h, misses + m
+}
+
+// removeLeftovers removes the chunks of an earlier run.
+func (c *chunkCache) removeLeftovers(t *task.T) {
+	defer c.cleaned.Set()
+	for _, d := range c.m.env.Dirs {
+		if d.Err() != nil {
+			continue
+		}
+		list, _ := c.m.env.Disk.ReadDir(t, d.Path()+cacheDir)
+		for _, in := range list {
+			number, ok := strings.CutSuffix(in.Name, chunkSuffix)
+			if _, err := strconv.ParseUint(number, 10, 63); ok && err == nil && !in.Dir {
+				_ = c.m.env.Disk.Remove(t, d.Path()+cacheDir+"/"+in.Name)
+			}
+		}
+	}
+}
+
+// trim gives back deleted records, the memory that is no longer needed, and all files if a directory is full.
+func (c *chunkCache) trim(t *task.T) {
+	c.buffers.release()
+	if bytes, _, _ := c.stats(); bytes > 0 {
+		starts := map[remotelog.Location]int64{}
+		for p := range c.m.env.Partitions {
+			v, _ := p.view()
+			starts[v.at] = p.replica.Log().LogStartOffset()
+		}
+		deleted := func(key chunkKey) bool { start, hosted := starts[key.at]; return !hosted || key.end <= start }
+		c.files.ForgetIf(t, deleted)
+		c.memory.ForgetIf(t, deleted)
+	}
+	keep := c.capacity()
+	for _, d := range c.m.env.Dirs {
+		if d.Full() {
+			keep = 0
+			c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
+		}
+	}
+	if c.files.Shrink(t, keep); c.current(t.Now()) == c.files {
+		c.memory.Shrink(t, 0)
+	}
+}
+
+// current is the cache that takes new chunks.
+func (c *chunkCache) current(now clock.Instant) *cache.Cache[chunkKey, *chunk] {
+	if int64(now) < c.noDiskUntil.Load() {
+		return c.memory
+	}
+	return c.files
+}
+
+// errNoDisk means that a chunk was downloaded in vain. The next read keeps it in memory.
+var errNoDisk = fmt.Errorf("%w: no log directory takes the cache's files", ErrPending)
+
+// source is how a chunk gets into a cache.
+func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (chunkKey, cache.Source[*chunk]) {
+	load := func(t *task.T) (*chunk, error) {
+		var b []byte
+		if into == c.memory {
+			b = make([]byte, want.Bytes)
+		} else {
+			b = c.buffers.get(want.Bytes)
+			defer c.buffers.put(b)
+		}
+		err := p.download(t, at, e, want, b)
+		if err != nil {
+			return nil, err
+		}
+		x := new(chunk)
+		if b, x.batchTable, err = visibleBatches(b, want.Base); err != nil || into == c.memory {
+			x.memory = b
+			return x, err
+		}
+		if x.crc = want.CRC; x.size != want.Bytes {
+			x.crc = crc32.Checksum(b, castagnoli)
+		}
+		if x.path = c.write(t, b); x.path == "" {
+			c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
+			return nil, errNoDisk
+		}
+		return x, nil
+	}
+	return chunkKey{at, e.ID, want.End}, cache.Source[*chunk]{Bytes: max(want.Bytes, 1), Load: load}
+}
+
+// write stores b in one of the directories, and returns the file's path or "".
+func (c *chunkCache) write(t *task.T, b []byte) string {
+	if c.cleaned.Wait(t, clock.Never) != task.Woken {
+		return ""
+	}
+	n, dirs := c.written.Add(1), c.m.env.Dirs
+	for i := range dirs {
+		d := dirs[(int(n)+i)%len(dirs)]
+		if path := fmt.Sprintf("%s%s/%d%s", d.Path(), cacheDir, n, chunkSuffix); c.writeFile(t, d, path, b) == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+func (c *chunkCache) writeFile(t *task.T, d *storage.Dir, path string, b []byte) error {
+	dk := c.m.env.Disk
+	if err := d.Err(); err != nil {
+		return err
+	}
+	if err := d.AdmitCopy(t, int64(len(b))); err != nil {
+		return err
+	}
+	f, err := dk.Open(t, path, disk.CreateNew)
+	if errors.Is(err, disk.ErrNotExist) && dk.MkdirAll(t, d.Path()+cacheDir) == nil {
+		f, err = dk.Open(t, path, disk.CreateNew)
+	}
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(t, b, 0)
+	if err = errors.Join(err, f.Close(t)); err != nil {
+		_ = dk.Remove(t, path)
+	}
+	return err
+}
+
+// open returns a chunk's bytes for the caller to close, or ErrPending.
+func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (*chunk, chunkFile, error) {
+	from := c.current(t.Now())
+	key, source := c.source(p, from, at, e, want)
+	x, err := from.Get(t.Now(), key, source, p)
+	if err != nil {
+		return nil, nil, err
+	}
+	if x.path == "" {
+		return x, &memoryFile{bytes: x.memory}, nil
+	}
+	f, err := c.m.env.Disk.Open(t, x.path, disk.Read)
+	if err == nil {
+		if err = x.verify(t, f); err == nil {
+			return x, f, nil
+		}
+		_ = f.Close(t)
+	}
+	if errors.Is(err, disk.ErrTooManyFiles) {
+		return nil, nil, ErrPending
+	}
+	if !errors.Is(err, disk.ErrNotExist) { // otherwise it was evicted meanwhile
+		c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
+	}
+	from.Forget(t, key)
+	p.Loaded() // the next read downloads it again
+	return nil, nil, ErrPending
+}
+
+// verify checks a file that has to be read from the device.
+func (x *chunk) verify(t *task.T, f disk.File) error {
+	if size, err := f.Size(t); err != nil || size != x.size {
+		return errors.Join(disk.ErrIO, err)
+	}
+	if prober, ok := f.(disk.CacheProber); x.size == 0 || ok && prober.Cached(0, x.size) {
+		return nil
+	}
+	b := make([]byte, x.size)
+	if n, err := f.ReadAt(t, b, 0); n < len(b) || crc32.Checksum(b, castagnoli) != x.crc {
+		return errors.Join(disk.ErrIO, err)
+	}
+	return nil
+}
+
+// chunkFile is the part of disk.File that a chunk is read through.
+type chunkFile interface {
+	ReadAt(t *task.T, p []byte, off int64) (int, error)
+	Range(off, n int64) *disk.Range
+	Close(t *task.T) error
+}
+
+// memoryFile lets a connection send a chunk from memory. It has only the methods that a sender uses.
+type memoryFile struct {
+	disk.File
+	bytes []byte
+	pins  disk.Pins
+}
+
+func (f *memoryFile) ReadAt(_ *task.T, p []byte, off int64) (int, error) {
+	if n := copy(p, f.bytes[min(off, int64(len(f.bytes))):]); n < len(p) {
+		return n, io.EOF
+	}
+	return len(p), nil
+}
+
+func (f *memoryFile) ReadPinned(t *task.T, p []byte, off int64) (int, error) {
+	return f.ReadAt(t, p, off)
+}
+func (f *memoryFile) Range(off, n int64) *disk.Range { return f.pins.New(f, off, n) }
+func (f *memoryFile) Close(*task.T) error            { return nil }
+func (f *memoryFile) Path() string                   { return "a remote chunk in memory" }

@@ -1,0 +1,338 @@
+package tiering
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/storage"
+	"seedlog/storage/destroy"
+)
+
+var (
+	errFenced   = errors.New("the manifest was written in a later leader epoch")
+	errRaced    = errors.New("another leader has changed the manifest")
+	errDiverged = errors.New("the log does not continue the remote log, so nothing is uploaded or evicted; " +
+		"elect another leader, or give the remote records up with DeleteRecords")
+)
+
+// copierState is what a partition's passes remember.
+type copierState struct {
+	view     view // of the last pass
+	failures int
+	// divergedAt is the end of a remote log with another history. Once the log has passed it, their leader
+	// epochs may not show that, since disks that were put back from a backup use epochs again.
+	divergedAt int64
+	pending    *change // its commit has an unknown outcome, or may be repeated
+	littered   bool    // the store may have obsolete objects
+	sweepAt    clock.Instant
+	evictAt    clock.Instant
+	// A leader's log end, and when a pass first saw it.
+	lastEnd    int64
+	appendedAt clock.Instant
+	// A follower whose log stays at idleEnd reads the manifest ever more seldom.
+	idleEnd   int64
+	idlePause time.Duration
+	rereadAt  clock.Instant
+}
+
+// change is an attempt to replace a manifest.
+type change struct {
+	base     *stored
+	next     remotelog.Manifest
+	uploaded *remotelog.Entry // nil if it adds no entry
+	unlisted []string
+}
+
+// maintain is one pass of background work. It uploads at most one segment, so that partitions take turns.
+func (p *Partition) maintain(t *task.T) clock.Instant {
+	c := &p.copier
+	v, ok := p.view()
+	if v != c.view {
+		interval := millis(p.m.config().SweepIntervalMs)
+		*c = copierState{view: v, evictAt: c.evictAt, sweepAt: t.Now().Add(interval - time.Duration(p.m.random()%uint64(interval/2)))}
+	}
+	if !ok || v.Recovers {
+		return clock.Never
+	}
+	again, err := clock.Never, error(nil)
+	if v.Leads {
+		again, err = p.lead(t, v)
+		err = cmp.Or(err, p.rollIdle(t))
+		p.m.sweeper.checkAbandoned(v.at)
+	}
+	if t.Now() >= c.evictAt && !errors.Is(err, errFenced) && c.divergedAt == 0 {
+		err = cmp.Or(err, p.evict(t, v))
+	}
+	if retryAt := p.finish(t, v, err, &c.failures); err != nil {
+		return retryAt
+	}
+	return again
+}
+
+// rollIdle applies segment.ms to a log without appends, whose last records would otherwise never be uploaded.
+func (p *Partition) rollIdle(t *task.T) error {
+	c, log := &p.copier, p.replica.Log()
+	if end := log.LogEndOffset(); end != c.lastEnd {
+		c.lastEnd, c.appendedAt = end, t.Now()
+	}
+	if t.Now().Sub(c.appendedAt) < millis(p.m.config().TaskIntervalMs)/2 || p.replica.Settings().Tiering.CopyDisabled || log.Dir().Full() {
+		return nil
+	}
+	return log.RollIfExpired(t)
+}
+
+// lead does a leader's work, and returns when there is more.
+func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
+	c, s := &p.copier, p.known(v.at)
+	if s == nil || s.readInEpoch < v.LeaderEpoch {
+		if s, err = p.refresh(t, v); err != nil {
+			return 0, err
+		}
+	}
+	l, err := p.applyRetention(t, v, s)
+	if err != nil {
+		return 0, err
+	}
+	// Another replica may have uploaded what this one has not synced. After a reassignment it may be
+	// the sole one, which does not ask the store after a crash.
+	if err := p.replica.Log().SyncTo(t, s.End); err != nil {
+		return 0, err
+	}
+	again = clock.Never
+	if c.pending == nil {
+		again, err = p.prepare(t, v, s, l)
+	}
+	if c.pending != nil {
+		return t.Now(), cmp.Or(p.commitPending(t, v), err)
+	}
+	if err == nil && (c.littered || t.Now() >= c.sweepAt) {
+		if fresh, err := p.refresh(t, v); err != nil || fresh.ID != s.ID { // an earlier leader may have written since
+			return t.Now(), err
+		}
+		if err = p.sweep(t, v, s); c.pending != nil {
+			again = t.Now()
+		}
+	}
+	return again, err
+}
+
+// applyRetention raises the log start, durably, before a manifest drops anything. It returns the log after that.
+func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, error) {
+	l, retention := p.describe(t), plan.Limits{Ms: -1, Bytes: -1}
+	switch {
+	case !p.still(v):
+		return l, storage.ErrInterrupted
+	case s.LeaderEpoch > v.LeaderEpoch:
+		return l, fmt.Errorf("%w: %d, and this leader has %d", errFenced, s.LeaderEpoch, v.LeaderEpoch)
+	case l.Start < s.End && (p.copier.divergedAt > 0 || !plan.Continues(&s.Manifest, l) || p.sharesEpoch(v, s)):
+		p.copier.divergedAt = s.End
+		return l, fmt.Errorf("%w: it ends at offset %d", errDiverged, s.End)
+	}
+	p.copier.divergedAt = 0
+	if last := l.LocalStart - 1; l.Start <= last && l.EpochAt(last) < 0 && s.EpochAt(last) >= 0 {
+		if err := p.replica.Log().RestoreEpochs(t, s.Epochs); err != nil {
+			return l, err
+		}
+	}
+	topic := p.replica.Settings()
+	if topic.CleanupDelete {
+		retention = plan.Limits{Ms: topic.RetentionMs, Bytes: topic.RetentionBytes}
+	}
+	start := plan.LogStart(&s.Manifest, l, retention, t.UnixMilli())
+	if start == l.Start {
+		return l, nil
+	}
+	why := destroy.Retention{Deletes: topic.CleanupDelete, Committed: max(s.End, p.replica.Log().HighWatermark())}
+	if err := destroy.Check(max(l.Start, s.Start), start, why); err != nil {
+		return l, err
+	}
+	if rt := t.Runtime(); task.Checked(rt) {
+		task.Report(rt, storage.RetentionDecided{Path: p.replica.Log().Name(), Offset: start})
+	}
+	if err := p.replica.Log().MoveLogStart(t, start); err != nil {
+		return l, err
+	}
+	p.replica.Changed()
+	p.m.env.Emit(Expired{p.id(), l.Start, start})
+	return p.describe(t), nil
+}
+
+// sharesEpoch reports whether another process has uploaded in this leader's epoch.
+func (p *Partition) sharesEpoch(v view, s *stored) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return !s.Empty() && s.LeaderEpoch == v.LeaderEpoch && p.wroteIn != v.LeaderEpoch
+}
+
+// newChange begins the manifest that follows s.
+func (p *Partition) newChange(v view, s *stored) *change {
+	p.mu.Lock()
+	p.wroteIn = v.LeaderEpoch
+	p.mu.Unlock()
+	x := &change{base: s, next: s.Manifest}
+	x.next.ID = remotelog.ID{
+		Sequence: s.ID.Sequence + 1, MetadataOffset: p.m.env.Image().Offset, Cluster: remotelog.ClusterTag(p.m.env.ClusterID), Attempt: p.m.random(),
+	}
+	x.next.TopicName, x.next.LeaderEpoch = p.replica.Log().Topic(), v.LeaderEpoch
+	return x
+}
+
+// prepare uploads a segment if one is due, and sets the pending change if the manifest needs one. Without
+// one, it returns when the quota allows the upload.
+func (p *Partition) prepare(t *task.T, v view, s *stored, l plan.Log) (again clock.Instant, err error) {
+	again = clock.Never
+	topic := p.replica.Settings().Tiering
+	due := !topic.CopyDisabled && plan.UploadDue(&s.Manifest, l, plan.Limits{Ms: topic.CopyLagMs, Bytes: topic.CopyLagBytes}, t.UnixMilli())
+	if due {
+		if d := p.m.delay(&p.m.copyQuota, p.m.config().CopyBytesPerSecond, plan.Backlog(&s.Manifest, l)[0].Size, t.Now()); d > 0 {
+			due, again = false, t.Now().Add(d)
+		} else if task.Buggify(t.Runtime(), "upload-postponed") { // as a quota would, so that a sweep comes first
+			due, again = false, t.Now().Add(p.m.backoff(1))
+		}
+	}
+	expired := !s.Empty() && s.Start < l.Start
+	if !due && !expired {
+		return again, nil
+	}
+	x := p.newChange(v, s)
+	x.unlisted = x.next.RaiseStart(l.Start)
+	if due {
+		err = p.upload(t, x, l)
+	}
+	if x.uploaded != nil || expired {
+		p.copier.pending = x
+	}
+	return again, err
+}
+
+// commitPending commits the pending change and deletes what it has dropped.
+func (p *Partition) commitPending(t *task.T, v view) error {
+	c, x := &p.copier, p.copier.pending
+	err := p.commit(t, v, x)
+	if errors.Is(err, errRaced) {
+		c.pending, c.littered = nil, true
+		return storage.ErrInterrupted
+	} else if err != nil {
+		return err
+	}
+	c.pending = nil
+	if e := x.uploaded; e != nil {
+		p.m.count(&p.m.totals.Uploads, 1)
+		p.m.count(&p.m.totals.UploadBytes, e.Bytes)
+		p.m.env.Emit(Uploaded{p.id(), v.LeaderEpoch, e.Base, e.End, e.Bytes})
+	}
+	err = p.m.delete(t, x.unlisted)
+	c.littered = c.littered || err != nil
+	return err
+}
+
+// commit replaces the manifest, unless it has changed since the change began. After any error but
+// errRaced the commit may still happen, and may be repeated.
+func (p *Partition) commit(t *task.T, v view, x *change) error {
+	if !p.still(v) {
+		return storage.ErrInterrupted
+	}
+	body := x.next.Encode()
+	version, err := p.m.env.Objects.Put(t, v.at.ManifestKey(), objstore.Bytes(body), objstore.IfVersion(x.base.version), deadline(t, int64(len(body))))
+	if err == nil {
+		p.publish(stored{x.next, version, x.base.readInEpoch, x.base.readAtLocalStart})
+	}
+	if !errors.Is(err, objstore.ErrPrecondition) {
+		return err
+	}
+	switch s, readErr := p.refresh(t, v); {
+	case readErr != nil:
+		return readErr
+	case s.ID == x.next.ID: // an earlier attempt has arrived
+		return nil
+	case s.version == x.base.version:
+		return err
+	}
+	return errRaced
+}
+
+// sweep deletes the partition's obsolete objects. If an abandoned attempt could still be committed, it
+// sets a pending change that rules that out.
+func (p *Partition) sweep(t *task.T, v view, s *stored) error {
+	var obsolete []string
+	c, undecided, seen := &p.copier, false, p.m.env.Image().Offset
+	err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error {
+		if s.Obsolete(o) {
+			obsolete = append(obsolete, o.Key())
+		} else if o.ID.Sequence == s.ID.Sequence+1 { // unless a leader that this one has not heard of is at work
+			undecided = undecided || o.ID.MetadataOffset <= seen || o.ID.Cluster != remotelog.ClusterTag(p.m.env.ClusterID)
+		}
+		return nil
+	})
+	if err = cmp.Or(err, p.m.delete(t, obsolete)); err != nil {
+		return err
+	}
+	if len(obsolete) > 0 {
+		p.m.env.Emit(Swept{v.at.Prefix(), int64(len(obsolete))})
+	}
+	if c.littered, c.sweepAt = undecided, t.Now().Add(millis(p.m.config().SweepIntervalMs)); undecided {
+		c.pending = p.newChange(v, s)
+	}
+	return nil
+}
+
+// evict applies the local retention, as far as the manifest covers the segments.
+func (p *Partition) evict(t *task.T, v view) error {
+	c, log, topic := &p.copier, p.replica.Log(), p.replica.Settings()
+	checkEvery := millis(p.m.env.Config().RetentionCheckMs)
+	c.evictAt = t.Now().Add(checkEvery * 3 / 4) // a pass may come a little earlier than the last one did
+	if !topic.Tiering.Enabled {
+		return nil
+	}
+	l := p.describe(t)
+	unwanted := plan.Unwanted(l, plan.Limits{Ms: topic.Tiering.LocalRetentionMs, Bytes: topic.Tiering.LocalRetentionBytes}, t.UnixMilli())
+	if len(unwanted) == 0 {
+		return nil
+	}
+	if err := p.evictSegments(t, v, l, unwanted); err != nil {
+		return err
+	}
+	// While uploads are behind, a roll would only add a small segment at each check.
+	if len(unwanted) == len(l.Segments) && log.LocalStartOffset() >= unwanted[len(unwanted)-1].Base && !topic.Tiering.CopyDisabled && !log.Dir().Full() {
+		return log.Roll(t)
+	}
+	return nil
+}
+
+// evictSegments removes those of the unwanted segments that are in the store.
+func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan.Segment) (err error) {
+	if unwanted = unwanted[:min(len(unwanted), len(l.Segments)-1)]; len(unwanted) == 0 {
+		return nil
+	}
+	c, log, s := &p.copier, p.replica.Log(), p.known(v.at)
+	if behind := s == nil || s.End < unwanted[len(unwanted)-1].End; behind && !v.Leads && (l.End != c.idleEnd || t.Now() >= c.rereadAt) {
+		if s, err = p.refresh(t, v); err != nil {
+			c.evictAt = 0
+			return err
+		}
+		if l.End != c.idleEnd {
+			c.idleEnd, c.idlePause = l.End, 0
+		}
+		c.rereadAt = t.Now().Add(c.idlePause)
+		c.idlePause = min(max(2*c.idlePause, millis(p.m.env.Config().RetentionCheckMs)), millis(p.m.config().SweepIntervalMs))
+	}
+	if s == nil {
+		return nil
+	}
+	end := plan.Evictable(&s.Manifest, l, unwanted)
+	if end < 0 {
+		return nil
+	}
+	bytes, err := log.Evict(t, v.at.Generation, end, s.EpochAt(end-1))
+	if local := log.LocalStartOffset(); err == nil && local > l.LocalStart {
+		p.m.env.Emit(Evicted{p.id(), l.LocalStart, local, bytes})
+	}
+	return err
+}

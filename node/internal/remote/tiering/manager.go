@@ -1,0 +1,150 @@
+// Package tiering keeps the older segments of tiered partitions in an object store, and reads them back.
+// Package plan decides, and package remotelog is the format.
+//
+//	every task interval ──> copiers ──> leader: expire, upload, commit, sweep; every replica: evict
+//	election, error 109, a read ──> followers ──> recover, restart from the store, or read the manifest
+//	Fetch, ListOffsets ──> caches ──> download indexes and chunks
+//	deleted topic, disabled tiering ──> sweeper
+//
+// Both pools and the caches have a bounded number of tasks, which end when there is no work. No Gate is
+// held across a request to the store, and no request of a client waits for one unless it needs its answer.
+package tiering
+
+import (
+	"iter"
+	"math/rand/v2"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/disk/objstore"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/cache"
+	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/node/meta"
+	"seedlog/storage"
+)
+
+// Env is what a Manager works with.
+type Env struct {
+	Self      int32
+	ClusterID string
+	Objects   objstore.Store
+	// Disk and Dirs hold the cache.
+	Disk   disk.Disk
+	Dirs   []*storage.Dir
+	Rand   *rand.Rand
+	Config func() *config.Config
+	Image  func() *meta.Image
+	Emit   func(event.Event)
+	// Failures is told which work keeps failing (package stuck). It may be nil.
+	Failures event.Sink
+	// Partitions yields those of tiered topics, once their settings are current.
+	Partitions iter.Seq[*Partition]
+}
+
+// Manager is the tiered storage of one broker.
+type Manager struct {
+	env                Env
+	tasks              *task.Group
+	copiers, followers *pool
+	sweeper            *sweeper
+	indexes            *cache.Cache[chunkKey, *remotelog.Index]
+	chunks             *chunkCache
+
+	mu                    task.Mutex // guards env.Rand and what follows
+	copyQuota, fetchQuota plan.Quota
+	totals                Totals
+	warnAt                clock.Instant // when a failed read is reported again
+}
+
+// Totals are a broker's counters since its start, and the size of its cache.
+type Totals struct {
+	Uploads, UploadBytes, DeletedObjects, DownloadBytes, FetchBytes int64
+	// TaskErrors counts failed background work, and ReadErrors failed downloads.
+	TaskErrors, ReadErrors             int64
+	CacheHits, CacheMisses, CacheBytes int64
+}
+
+// indexCacheBytes bounds the memory for the indexes of remote segments.
+const indexCacheBytes = 32 << 20
+
+// New returns a Manager whose tasks run in the group.
+func New(g *task.Group, env Env) *Manager {
+	m := &Manager{env: env, tasks: g}
+	m.mu.Init(g.Runtime(), "tiering.Manager")
+	m.copiers = newPool(g, "remote copy", func() int { return m.config().CopierThreads }, (*Partition).maintain)
+	m.followers = newPool(g, "remote follow", func() int { return m.config().FollowerThreads }, (*Partition).catchUp)
+	m.sweeper = newSweeper(m)
+	m.indexes = cache.New[chunkKey, *remotelog.Index](g, func() cache.Limits { return m.cacheLimits(indexCacheBytes) }, nil)
+	m.chunks = newChunkCache(m)
+	return m
+}
+
+// Start starts the periodic work. It ends when the group stops.
+func (m *Manager) Start() {
+	m.tasks.Go("tiering", m.run)
+	m.tasks.Go("remote copy retries", m.copiers.runRetries)
+	m.tasks.Go("remote follow retries", m.followers.runRetries)
+	m.tasks.Go("remote sweep", m.sweeper.run)
+}
+
+func (m *Manager) run(t *task.T) {
+	m.chunks.removeLeftovers(t)
+	for t.Sleep(t.Now().Add(millis(min(m.config().TaskIntervalMs, m.env.Config().RetentionCheckMs)))) {
+		for p := range m.env.Partitions {
+			m.copiers.add(p)
+		}
+		m.chunks.trim(t)
+	}
+}
+
+// Totals returns the counters.
+func (m *Manager) Totals() Totals {
+	m.mu.Lock()
+	totals := m.totals
+	m.mu.Unlock()
+	totals.CacheBytes, totals.CacheHits, totals.CacheMisses = m.chunks.stats()
+	return totals
+}
+
+func (m *Manager) count(counter *int64, n int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	*counter += n
+}
+
+func (m *Manager) config() *config.Tiering { return &m.env.Config().Tiering }
+
+func (m *Manager) cacheLimits(bytes int64) cache.Limits {
+	cfg := m.config()
+	return cache.Limits{Bytes: bytes, Loaders: cfg.ReaderThreads, Queued: cfg.MaxPendingReads, Pause: millis(cfg.BackoffMs)}
+}
+
+func (m *Manager) random() uint64 {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.env.Rand.Uint64()
+}
+
+// backoff is the pause after so many failures in a row.
+func (m *Manager) backoff(failures int) time.Duration {
+	cfg := m.config()
+	return plan.Backoff(millis(cfg.BackoffMs), millis(cfg.BackoffMaxMs), failures, cfg.JitterPPM, m.random())
+}
+
+// delay returns how long a transfer has to wait for a quota. If it need not, its bytes are counted.
+func (m *Manager) delay(q *plan.Quota, rate, bytes int64, now clock.Instant) time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	d := q.Delay(rate, now)
+	if d == 0 {
+		q.Add(bytes)
+	}
+	return d
+}
+
+func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

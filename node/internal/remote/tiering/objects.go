@@ -1,0 +1,107 @@
+package tiering
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/remotelog"
+)
+
+const (
+	// requestTimeout is the time for a request, besides that for its bytes.
+	requestTimeout = 10 * time.Second
+	// slowBytesPerSecond is the lowest rate at which a transfer is allowed to finish.
+	slowBytesPerSecond = 256 << 10
+	// deleters is how many objects one piece of work deletes at once.
+	deleters = 8
+)
+
+func deadline(t *task.T, bytes int64) clock.Instant {
+	return t.Now().Add(requestTimeout + time.Duration(bytes/slowBytesPerSecond)*time.Second)
+}
+
+// ReadManifest reads a partition's manifest with its pages. If there is none, the result does not exist.
+func ReadManifest(t *task.T, s objstore.Store, at remotelog.Location) (remotelog.Manifest, error) {
+	m, _, err := readManifest(t, s, &remotelog.Manifest{Location: at})
+	return m, err
+}
+
+// readManifest reads the manifest that has taken the place of a known one.
+func readManifest(t *task.T, s objstore.Store, known *remotelog.Manifest) (remotelog.Manifest, objstore.Version, error) {
+	key := known.Location.ManifestKey()
+	b, info, err := objstore.ReadAll(t, s, key, remotelog.MaxManifestBytes, deadline(t, 0))
+	if errors.Is(err, objstore.ErrNotExist) {
+		return remotelog.Manifest{Location: known.Location}, "", nil
+	} else if err != nil {
+		return remotelog.Manifest{}, "", err
+	}
+	m, err := remotelog.DecodeManifest(b, known.Location)
+	if err != nil {
+		return m, "", fmt.Errorf("%s: %w", key, err)
+	}
+	err = m.AddPages(known, func(key string) ([]byte, error) {
+		b, _, err := objstore.ReadAll(t, s, key, remotelog.MaxManifestBytes, deadline(t, 0))
+		return b, err
+	})
+	return m, info.Version, err
+}
+
+// ReadIndex reads the index of a remote segment.
+func ReadIndex(t *task.T, s objstore.Store, at remotelog.Location, e remotelog.Entry) (remotelog.Index, error) {
+	key, b := at.Key(remotelog.IndexObject, e.Base, e.ID), make([]byte, e.IndexBytes)
+	n, _, err := s.Get(t, key, 0, b, deadline(t, e.IndexBytes))
+	if err != nil {
+		return remotelog.Index{}, err
+	}
+	x, err := remotelog.DecodeIndex(b[:n], e)
+	if err != nil {
+		return x, fmt.Errorf("%s: %w", key, err)
+	}
+	return x, nil
+}
+
+// create writes an object under a key that is used only once.
+func (m *Manager) create(t *task.T, key string, b []byte) error {
+	_, err := m.env.Objects.Put(t, key, objstore.Bytes(b), objstore.Condition{}, deadline(t, int64(len(b))))
+	return err
+}
+
+// delete removes objects, and stops at the first error.
+func (m *Manager) delete(t *task.T, keys []string) error {
+	if len(keys) == 0 {
+		return nil
+	}
+	g, errs := t.Group().Sub("remote delete"), make([]error, min(deleters, len(keys)))
+	defer g.Stop()
+	for first := range errs {
+		g.Go("remote delete", func(t *task.T) {
+			for i := first; i < len(keys) && errs[first] == nil; i += len(errs) {
+				if errs[first] = m.env.Objects.Delete(t, keys[i], deadline(t, 0)); errs[first] == nil {
+					m.count(&m.totals.DeletedObjects, 1)
+				}
+			}
+		})
+	}
+	g.Wait(t)
+	return cmp.Or(errs...)
+}
+
+// list visits the objects below a prefix whose keys are ours.
+func (m *Manager) list(t *task.T, prefix string, visit func(remotelog.Object) error) error {
+	for token := ""; ; {
+		page, next, err := m.env.Objects.List(t, prefix, token, deadline(t, 0))
+		for i := 0; i < len(page) && err == nil; i++ {
+			if o, ours := remotelog.ParseKey(page[i].Key); ours {
+				err = visit(o)
+			}
+		}
+		if token = next; err != nil || token == "" {
+			return err
+		}
+	}
+}

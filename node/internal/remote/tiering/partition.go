@@ -1,0 +1,249 @@
+package tiering
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/config"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/storage"
+)
+
+// Replica is a hosted replica. Only the methods that take a task may wait.
+type Replica interface {
+	Log() *storage.Log
+	Settings() *config.Topic
+	Role() Role
+	// Changed has waiting requests look at the partition again.
+	Changed()
+	// WhileNotLeading calls change and holds up changes of role meanwhile. It returns
+	// storage.ErrInterrupted if the replica leads, or is in another leader epoch.
+	WhileNotLeading(t *task.T, leaderEpoch int32, change func() error) error
+	// Recovered lets a replica lead that has waited for the remote log of a generation.
+	Recovered(t *task.T, leaderEpoch int32, generation int64)
+}
+
+// Role is a replica's part in a leader epoch.
+type Role struct {
+	LeaderEpoch int32
+	Leads       bool
+	// Recovers says that it was elected, and does not lead before its log continues the remote log.
+	Recovers bool
+	Gone     bool
+}
+
+// Partition is the tiered storage of one replica.
+type Partition struct {
+	m       *Manager
+	replica Replica
+	loads   task.Int64  // counts the calls of Loaded
+	loaded  task.Signal // raised by them
+
+	copier copierState // of the task in Manager.copiers
+	// Of the task in Manager.followers.
+	catchUpFailures int
+	lostIndex       remotelog.ID
+	lostIndexReads  int // in a row
+
+	mu           task.Mutex // guards what follows
+	stored       *stored    // the newest that was read or written; nil before
+	reload       bool       // a reader wants it read again
+	reloadAt     clock.Instant
+	readers      [4]reader // the most recent first
+	gaps         []gap     // the most recent last
+	restart      *restartRequest
+	wroteIn      int32 // the last leader epoch in which this process has begun a change, or -1
+	failure      error // of the last pass
+	failingSince clock.Instant
+	suspect      *suspect
+}
+
+// stored is a manifest as the store had it. It is never changed.
+type stored struct {
+	remotelog.Manifest
+	version objstore.Version
+	// The replica's leader epoch and local start before it read the manifest.
+	readInEpoch      int32
+	readAtLocalStart int64
+}
+
+// NewPartition returns the tiered storage of a replica, which does nothing while its topic is not tiered.
+func (m *Manager) NewPartition(r Replica) *Partition {
+	p := &Partition{m: m, replica: r, wroteIn: -1}
+	p.mu.Init(m.tasks.Runtime(), "tiering.Partition")
+	p.loaded.Init(m.tasks.Runtime(), "tiering.Partition.loaded")
+	return p
+}
+
+// view is a replica's role and remote log at the beginning of a piece of work.
+type view struct {
+	Role
+	at remotelog.Location
+}
+
+// view reports false unless the replica is tiered and in service.
+func (p *Partition) view() (view, bool) {
+	log := p.replica.Log()
+	cfg := log.Config()
+	v := view{p.replica.Role(), remotelog.Location{Topic: log.TopicID(), Generation: cfg.TierGeneration, Partition: log.Partition()}}
+	return v, cfg.Tiered && !v.Gone && log.Err() == nil
+}
+
+// still reports whether a view is current.
+func (p *Partition) still(v view) bool {
+	now, ok := p.view()
+	return ok && now == v
+}
+
+// known returns the last manifest seen at a location, or nil.
+func (p *Partition) known(at remotelog.Location) *stored {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stored == nil || p.stored.Location != at {
+		return nil
+	}
+	return p.stored
+}
+
+// errManifestLost is an error because an unknown remote log is not an empty one.
+var errManifestLost = errors.New("the manifest is missing, or older than one that this replica has relied on; check the bucket and its prefix")
+
+// refresh reads the manifest.
+func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
+	before := &remotelog.Manifest{Location: v.at}
+	if s := p.known(v.at); s != nil {
+		before = &s.Manifest
+	}
+	log := p.replica.Log()
+	expected := log.HasEvicted() && log.LogStartOffset() < log.LocalStartOffset()
+	evicted := log.EvictedBelow()
+	s := stored{readInEpoch: v.LeaderEpoch, readAtLocalStart: log.LocalStartOffset()}
+	var err error
+	if s.Manifest, s.version, err = readManifest(t, p.m.env.Objects, before); err != nil {
+		return nil, err
+	}
+	if s.ID.Sequence < before.ID.Sequence || expected && !s.Exists() || max(s.End, log.LogStartOffset()) < evicted {
+		return nil, fmt.Errorf("%s: %w", v.at.ManifestKey(), errManifestLost)
+	}
+	return p.publish(s), nil
+}
+
+// publish keeps the newer of s and the known manifest, and returns it.
+func (p *Partition) publish(s stored) *stored {
+	p.mu.Lock()
+	old := p.stored
+	if old != nil && old.Location == s.Location {
+		if old.ID.Sequence > s.ID.Sequence {
+			s.Manifest, s.version = old.Manifest, old.version
+		}
+		s.readInEpoch, s.readAtLocalStart = max(s.readInEpoch, old.readInEpoch), max(s.readAtLocalStart, old.readAtLocalStart)
+	}
+	if old == nil || old.Location.Generation <= s.Location.Generation {
+		p.stored = &s
+	}
+	p.mu.Unlock()
+	p.Loaded()
+	return &s
+}
+
+// Loaded implements cache.Waiter.
+func (p *Partition) Loaded() {
+	p.loads.Add(1)
+	p.loaded.Raise()
+	p.replica.Changed()
+}
+
+// Loads changes when a read that was pending may succeed.
+func (p *Partition) Loads() int64 { return p.loads.Load() }
+
+// offsets describes the log without its segments.
+func (p *Partition) offsets() plan.Log {
+	log := p.replica.Log()
+	local := log.LocalStartOffset() // first: it is never below the log start
+	o := log.Offsets()
+	return plan.Log{Start: o.LogStart, LocalStart: max(local, o.LogStart), LastStable: o.LastStable, HighWatermark: o.HighWatermark, End: o.LogEnd, EpochAt: log.EpochAt}
+}
+
+// describe describes the log.
+func (p *Partition) describe(t *task.T) plan.Log {
+	l := p.offsets()
+	for _, s := range p.replica.Log().Spans(t) {
+		l.Segments = append(l.Segments, plan.Segment(s))
+	}
+	return l
+}
+
+// Stats is the state of a replica's tiered storage.
+type Stats struct {
+	Tiered bool
+	// Known says that the manifest has been read. A follower reads it only when it needs it.
+	Known      bool
+	LocalStart int64
+	// RemoteEnd is the first offset that is not uploaded.
+	RemoteEnd, RemoteBytes, RemoteSegments int64
+	// LagBytes and LagSegments are a leader's sealed segments that are not known to be uploaded.
+	LagBytes, LagSegments int64
+	// Failing is how long the background work has been failing, or an object has been lost, most recently with Err.
+	Failing time.Duration
+	Err     error
+}
+
+// Stats returns the state without a request to the store.
+func (p *Partition) Stats() Stats {
+	v, tiered := p.view()
+	if !tiered {
+		return Stats{}
+	}
+	l, now := p.offsets(), p.m.tasks.Runtime().Now()
+	out := Stats{Tiered: true, LocalStart: l.LocalStart}
+	if s := p.known(v.at); s != nil {
+		out.Known, out.RemoteEnd, out.RemoteBytes, out.RemoteSegments = true, s.End, s.Bytes(), int64(len(s.Entries))
+	}
+	if v.Leads && !p.replica.Settings().Tiering.CopyDisabled {
+		segments := p.replica.Log().Segments()
+		for i := 1; i < len(segments); i++ {
+			if segments[i].BaseOffset > max(out.RemoteEnd, l.Start) {
+				out.LagBytes, out.LagSegments = out.LagBytes+segments[i-1].Size, out.LagSegments+1
+			}
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.failure != nil {
+		out.Failing, out.Err = max(now.Sub(p.failingSince), 1), p.failure
+	} else if x := p.suspect; x != nil && x.lost != nil && x.to > l.Start && x.key.at == v.at {
+		out.Failing, out.Err = max(now.Sub(x.first), 1), x.lost
+	}
+	return out
+}
+
+// finish notes the outcome of background work, counts the failures in a row, and returns when to try again.
+func (p *Partition) finish(t *task.T, v view, err error, failures *int) (retryAt clock.Instant) {
+	now := t.Now()
+	if err != nil && (t.Stopping() || errors.Is(err, storage.ErrInterrupted) || !p.still(v)) {
+		return now.Add(p.m.backoff(1))
+	}
+	p.mu.Lock()
+	if err != nil && p.failure == nil {
+		p.failingSince = now
+	}
+	if err != nil || *failures > 0 || failures == &p.copier.failures {
+		p.failure = err
+	}
+	p.mu.Unlock()
+	if err == nil {
+		*failures = 0
+		return clock.Never
+	}
+	*failures++
+	p.m.count(&p.m.totals.TaskErrors, 1)
+	if n := *failures; n&(n-1) == 0 { // ever more seldom
+		p.m.env.Emit(Failed{p.id(), int64(n), err})
+	}
+	return now.Add(p.m.backoff(*failures))
+}

@@ -1,0 +1,151 @@
+// Package plan decides what tiered storage does with a partition, from its manifest and its local log.
+//
+//	log start        local start       manifest's end        last stable   log end
+//	    |--- remote ------|--- both ---------|------- local -------|----------|
+package plan
+
+import (
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/storage/index"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// Segment is a local segment with the offsets [Base, End).
+type Segment struct {
+	Base, End, Size int64
+	NewestMs        int64
+	Damaged         bool
+}
+
+// Log is a replica's log.
+type Log struct {
+	Start, LocalStart, LastStable, HighWatermark, End int64
+	// Segments ends with the active one.
+	Segments []Segment
+	// EpochAt is the leader epoch of the record at an offset, or -1.
+	EpochAt func(offset int64) int32
+}
+
+// Limits are an age and a size. A negative one is no limit.
+type Limits struct{ Ms, Bytes int64 }
+
+// exceeded reports whether the oldest segment of a log of total bytes is beyond a retention.
+func (r Limits) exceeded(newestMs, size, total, nowMs int64) bool {
+	return r.Ms >= 0 && newestMs < nowMs-r.Ms || r.Bytes >= 0 && total-size >= r.Bytes
+}
+
+// Continues reports whether the log has, or had, the records that the manifest ends with. Logs with
+// the same epoch at an offset are the same below it.
+func Continues(m *remotelog.Manifest, l Log) bool {
+	switch {
+	case l.End < m.End:
+		return false
+	case m.Empty() || l.Start >= m.End:
+		return true
+	}
+	own := l.EpochAt(m.End - 1)
+	return own == m.EpochAt(m.End-1) || own < 0 && m.End <= l.LocalStart // it has lost its epoch checkpoint
+}
+
+// Backlog returns the sealed segments that the manifest does not cover.
+func Backlog(m *remotelog.Manifest, l Log) []Segment {
+	for i, s := range l.Segments[:len(l.Segments)-1] {
+		if s.End > max(m.End, l.Start) {
+			return l.Segments[i : len(l.Segments)-1]
+		}
+	}
+	return nil
+}
+
+// UploadDue reports whether the first segment of the backlog is stable and has waited for one of the
+// copy lags (KIP-1241).
+func UploadDue(m *remotelog.Manifest, l Log, lag Limits, nowMs int64) bool {
+	backlog := Backlog(m, l)
+	if len(backlog) == 0 || backlog[0].End > l.LastStable {
+		return false
+	}
+	age, after := nowMs-backlog[0].NewestMs, bytesFrom(l.Segments, backlog[0].End)
+	return lag.Ms >= 0 && (age >= lag.Ms || age < 0) || lag.Bytes >= 0 && after >= lag.Bytes
+}
+
+// bytesFrom is the size of the segments that begin at or above the offset.
+func bytesFrom(segments []Segment, offset int64) (n int64) {
+	for _, s := range segments {
+		if s.Base >= offset {
+			n += s.Size
+		}
+	}
+	return n
+}
+
+// LogStart is where the log starts once the total retention has been applied to the segments that are
+// only remote. Each offset counts at most once. The rest is left to the retention of the local log.
+func LogStart(m *remotelog.Manifest, l Log, retention Limits, nowMs int64) int64 {
+	start := max(l.Start, m.Start)
+	entries, total := m.From(start), bytesFrom(l.Segments, m.End)
+	if len(entries) == 0 {
+		return max(start, l.LocalStart)
+	}
+	for _, e := range entries {
+		total += e.Bytes
+	}
+	for _, e := range entries {
+		if start >= l.LocalStart || e.End > l.HighWatermark || !retention.exceeded(e.NewestMs(), e.Bytes, total, nowMs) {
+			break
+		}
+		start, total = e.End, total-e.Bytes
+	}
+	return start
+}
+
+// Unwanted returns the committed segments that the local retention no longer keeps, which may include
+// the active one. A damaged segment is unwanted too, with all before it.
+func Unwanted(l Log, local Limits, nowMs int64) []Segment {
+	n, total := 0, bytesFrom(l.Segments, 0)
+	for i, s := range l.Segments {
+		if s.End > l.HighWatermark || s.End == s.Base {
+			break
+		}
+		if s.Damaged || n == i && (s.Size == 0 || local.exceeded(s.NewestMs, s.Size, total, nowMs)) {
+			n = i + 1
+		}
+		total -= s.Size
+	}
+	return l.Segments[:n]
+}
+
+// Evictable is the highest end of the segments up to which the manifest has the log's records, or -1.
+func Evictable(m *remotelog.Manifest, l Log, segments []Segment) int64 {
+	for i := len(segments) - 1; i >= 0; i-- {
+		if end := segments[i].End; m.Start < end && end <= m.End && l.EpochAt(end-1) == m.EpochAt(end-1) {
+			return end
+		}
+	}
+	return -1
+}
+
+// RestartPoint is the entry after which a follower begins that is behind its leader's local start: the
+// first from whose end the leader can serve it, or with last the newest one (KIP-1023).
+func RestartPoint(m *remotelog.Manifest, leaderLocalStart int64, last bool) (e remotelog.Entry, ok bool) {
+	entries := m.From(leaderLocalStart - 1)
+	if len(entries) == 0 {
+		return e, false
+	}
+	if last {
+		return entries[len(entries)-1], true
+	}
+	return entries[0], true
+}
+
+// Marker returns the marker of a producer's open transaction that began in a remote segment with these
+// aborted transactions. Only decided transactions are uploaded, so any other was committed.
+func Marker(p *producer.Entry, aborted []index.Txn) record.EndTxnMarker {
+	m := record.EndTxnMarker{Type: record.Commit, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
+	for _, a := range aborted {
+		if a.ProducerID == p.ProducerID && a.FirstOffset <= p.TxnFirstOffset && p.TxnFirstOffset <= a.LastOffset {
+			m.Type = record.Abort
+		}
+	}
+	return m
+}

@@ -1,0 +1,63 @@
+package plan
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"seedlog/clock"
+	"seedlog/node/internal/remote/remotelog"
+)
+
+const nowMs = 130
+
+// The cases follow KIP-1241.
+func TestCopyLag(t *testing.T) {
+	l := Log{LastStable: 10, End: 15, Segments: []Segment{{End: 10, Size: 10, NewestMs: 100}, {Base: 10, End: 15, Size: 5}}}
+	for lag, want := range map[Limits]bool{
+		{0, -1}: true, {-1, 0}: true, {-1, -1}: false, {30, -1}: true, {31, -1}: false, {-1, 5}: true, {-1, 6}: false, {31, 5}: true, {31, 6}: false,
+	} {
+		if UploadDue(new(remotelog.Manifest), l, lag, nowMs) != want {
+			t.Errorf("%+v: want %v", lag, want)
+		}
+	}
+	if l.LastStable--; UploadDue(new(remotelog.Manifest), l, Limits{}, nowMs) {
+		t.Error("an unstable segment is due")
+	}
+}
+
+func TestAQuotaHoldsItsRate(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		rate := rapid.Int64Range(1, 1<<20).Draw(t, "rate")
+		size := rapid.Int64Range(rate/20+1, 5*rate).Draw(t, "size")
+		var q Quota
+		var sent int64
+		for now := clock.Instant(0); now < clock.Instant(100*time.Second); {
+			if d := q.Delay(rate, now); d > 0 {
+				now = now.Add(d)
+			} else {
+				q.Add(size)
+				sent += size
+			}
+		}
+		if sent < 99*rate || sent > 101*rate+size {
+			t.Fatalf("%d bytes in 100 s", sent)
+		}
+		if q.Delay(math.MaxInt64, math.MaxInt64/2) != 0 {
+			t.Fatal("no limit delays")
+		}
+	})
+}
+
+func TestBackoffDoublesUpToItsLimit(t *testing.T) {
+	for failures, want := range map[int]time.Duration{1: 500, 2: 1000, 6: 16000, 7: 30000, 1000: 30000} {
+		if got := Backoff(500, 30000, failures, 0, 7); got != want {
+			t.Errorf("after %d failures: %d", failures, got)
+		}
+	}
+	if got := Backoff(1000, 1000, 1, 200_000, 200_000); got != 800 {
+		t.Errorf("with the largest jitter of 0.2: %d", got)
+	}
+}

@@ -1,0 +1,274 @@
+package tiering
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/cache"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+// ErrPending means that a read cannot be answered now, because of a download, a quota or an outage.
+var ErrPending = cache.ErrPending
+
+const (
+	// readAheadChunks is how many chunks are downloaded ahead of a consumer that reads in order.
+	readAheadChunks = 8
+	// readWarningInterval is the least time between two reports of failed downloads.
+	readWarningInterval = 10 * time.Second
+)
+
+// Read continues a consumer's read that the log has refused with storage.ErrNotLocal. It never waits for
+// the store: after ErrPending, Replica.Changed is called when a download that the read needs has ended.
+func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.Bound, minOne bool, f *storage.Fetched) error {
+	r := fetch{offset: offset, maxBytes: int64(maxBytes), end: f.HighWatermark, minOne: minOne, committed: bound == storage.ToLastStable, out: f}
+	if r.committed {
+		r.end = f.LastStableOffset
+	}
+	if offset >= r.end || maxBytes <= 0 && !minOne {
+		return nil
+	}
+	if p.m.delay(&p.m.fetchQuota, p.m.config().FetchBytesPerSecond, 0, t.Now()) > 0 {
+		return ErrPending
+	}
+	for r.offset < r.end {
+		local := p.replica.Log().LocalStartOffset()
+		if r.offset >= local || r.offset < p.replica.Log().LogStartOffset() {
+			if err := p.replica.Log().Read(t, r.offset, maxBytes, bound, minOne, f); !errors.Is(err, storage.ErrNotLocal) {
+				return err
+			}
+			continue
+		}
+		s, err := p.covering(t, r.offset, local)
+		switch {
+		case err != nil:
+			return err
+		case r.offset < s.Start:
+			if p.m.copiers.add(p); p.replica.Role().Leads {
+				return ErrPending // until it has adopted that start, ListOffsets would send the consumer back here
+			}
+			return fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset)
+		case r.offset >= s.End:
+			r.offset = local
+		case p.skipGap(s.Location, &r):
+		default:
+			if done, err := p.readChunk(t, s, &r); done || err != nil {
+				return readError(err)
+			}
+		}
+	}
+	return nil
+}
+
+// readError makes a wait of every failure but damage.
+func readError(err error) error {
+	if err == nil || errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, remotelog.ErrVersion) {
+		return err
+	}
+	return ErrPending
+}
+
+// errGap makes a consumer go back to the leader, which may have the records.
+var errGap = errors.New("the offset is neither in this replica nor in the remote log")
+
+// covering returns a manifest that reaches beyond an offset below the local start. A leader also gets
+// one that ends earlier if the offsets between are lost.
+func (p *Partition) covering(t *task.T, offset, local int64) (*stored, error) {
+	v, ok := p.view()
+	if !ok {
+		return nil, ErrPending
+	}
+	s := p.known(v.at)
+	lost := s != nil && s.readAtLocalStart >= local
+	switch {
+	case s != nil && offset < s.End, lost && v.Leads && s.Exists() && s.readInEpoch >= v.LeaderEpoch:
+		return s, nil
+	case lost && !v.Leads:
+		p.requestReload(t.Now())
+		return nil, errGap
+	}
+	p.requestReload(t.Now())
+	return nil, ErrPending
+}
+
+// requestReload has the manifest read again, unless that has just been done.
+func (p *Partition) requestReload(now clock.Instant) {
+	p.mu.Lock()
+	due := !p.reload && now >= p.reloadAt
+	p.reload = p.reload || due
+	p.mu.Unlock()
+	if due {
+		p.m.followers.add(p)
+	}
+}
+
+// fetch is a consumer's read of the offsets [offset, end).
+type fetch struct {
+	offset, end, maxBytes int64
+	minOne, committed     bool
+	out                   *storage.Fetched
+}
+
+// readChunk answers a read from the chunk that has its offset, or else moves the offset past that chunk.
+func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err error) {
+	e := s.From(r.offset)[0]
+	index, err := p.index(t.Now(), s.Location, e)
+	if err != nil {
+		return false, err
+	}
+	c := index.From(r.offset)[0]
+	x, f, err := p.m.chunks.open(t, p, s.Location, e, c)
+	p.readAhead(t.Now(), s, c, r.offset)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close(t)
+	pos, size, err := x.find(t, f, r.offset)
+	limit := x.size
+	if err == nil && r.end < c.End {
+		limit, _, err = x.find(t, f, r.end)
+	} else if x.emptyTail && c.End < r.end {
+		limit -= record.HeaderSize
+	}
+	if err != nil || pos >= limit {
+		if err == nil && c.End < r.end {
+			p.noteGap(gap{s.Location, r.offset, c.End})
+		}
+		r.offset = c.End
+		return false, err
+	}
+	n := min(r.maxBytes, limit-pos)
+	if n < size {
+		if r.out.FirstBatchIncomplete = !r.minOne; r.minOne {
+			n = size
+		}
+	}
+	r.out.Ranges, r.out.Size = append(r.out.Ranges, f.Range(pos, n)), n
+	if upper := x.offsetAbove(pos+n, min(c.End, r.end)); r.committed {
+		for _, a := range index.Aborted {
+			if a.LastOffset >= r.offset && a.FirstOffset < upper {
+				r.out.Aborted = append(r.out.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
+			}
+		}
+	}
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	p.m.fetchQuota.Add(n)
+	p.m.totals.FetchBytes += n
+	return true, nil
+}
+
+// readAhead prefetches the chunks after c. A reader that may just be looking at one offset gets one.
+func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, offset int64) {
+	window := 1
+	if p.readFrom(c, offset) {
+		window = task.Knob(p.m.tasks.Runtime(), "remote-read-ahead", 1, readAheadChunks)
+	}
+	into, local := p.m.chunks.current(now), p.replica.Log().LocalStartOffset()
+	indexes := 2 * window // further ahead, so that they are there when their chunks are due
+	for _, e := range s.From(c.End) {
+		if indexes <= 0 || e.Base >= local {
+			return
+		}
+		index, loaded := p.m.indexes.Prefetch(now, indexKey(s.Location, e), p.indexSource(s.Location, e))
+		if !loaded {
+			window, indexes = window-1, indexes-1
+			continue
+		}
+		chunks := index.From(c.End)
+		for i := 0; i < min(window, len(chunks)) && chunks[i].Base < local; i++ {
+			key, source := p.m.chunks.source(p, into, s.Location, e, chunks[i])
+			into.Prefetch(now, key, source)
+		}
+		window, indexes = window-len(chunks), indexes-len(chunks)
+	}
+}
+
+// readFrom notes a read, and reports whether it follows a recent one in the same chunk or the one before.
+func (p *Partition) readFrom(c remotelog.Chunk, offset int64) (inOrder bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := range p.readers {
+		if r := &p.readers[i]; r.chunkEnd > 0 && r.offset <= offset && offset <= r.chunkEnd {
+			*r = reader{offset, c.End, r.inOrder || offset > r.offset}
+			return r.inOrder
+		}
+	}
+	copy(p.readers[1:], p.readers[:])
+	p.readers[0] = reader{offset: offset, chunkEnd: c.End}
+	return false
+}
+
+// reader is where a consumer last read.
+type reader struct {
+	offset, chunkEnd int64
+	inOrder          bool
+}
+
+func indexKey(at remotelog.Location, e remotelog.Entry) chunkKey { return chunkKey{at, e.ID, -1} }
+
+// index returns the index of a remote segment without its producers, or ErrPending.
+func (p *Partition) index(now clock.Instant, at remotelog.Location, e remotelog.Entry) (*remotelog.Index, error) {
+	return p.m.indexes.Get(now, indexKey(at, e), p.indexSource(at, e), p)
+}
+
+func (p *Partition) indexSource(at remotelog.Location, e remotelog.Entry) cache.Source[*remotelog.Index] {
+	const overheadBytes = 512
+	return cache.Source[*remotelog.Index]{Bytes: 2*e.IndexBytes + overheadBytes, Load: func(t *task.T) (*remotelog.Index, error) {
+		index, err := ReadIndex(t, p.m.env.Objects, at, e)
+		index.Producers = nil
+		p.noteDownload(t.Now(), indexKey(at, e), e.Base, e.End, err)
+		return &index, p.downloaded(t, e, e.IndexBytes, ReadFailed{p.id(), "index", e.Base, err})
+	}}
+}
+
+// download reads and verifies a chunk. b has its size.
+func (p *Partition) download(t *task.T, at remotelog.Location, e remotelog.Entry, c remotelog.Chunk, b []byte) error {
+	key := at.Key(remotelog.SegmentObject, e.Base, e.ID)
+	n, _, err := p.m.env.Objects.Get(t, key, c.Pos, b, deadline(t, c.Bytes))
+	if err == nil {
+		if err = c.Check(b[:n]); err != nil {
+			err = fmt.Errorf("%s: %w", key, err)
+		}
+	}
+	lostFrom, lostTo := c.Base, c.End
+	if errors.Is(err, objstore.ErrNotExist) {
+		lostFrom, lostTo = e.Base, e.End
+	}
+	p.noteDownload(t.Now(), chunkKey{at, e.ID, c.End}, lostFrom, lostTo, err)
+	return p.downloaded(t, e, c.Bytes, ReadFailed{p.id(), "records", c.Base, err})
+}
+
+// downloaded counts a download and returns its error.
+func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, outcome ReadFailed) error {
+	m, now, err := p.m, t.Now(), outcome.Err
+	if err == nil {
+		stuck.Resolve(m.env.Failures, outcome)
+		m.count(&m.totals.DownloadBytes, bytes)
+		return nil
+	}
+	if _, tiered := p.view(); !tiered || t.Stopping() || e.End <= p.replica.Log().LogStartOffset() {
+		return err
+	}
+	if isLoss(err) { // it may have expired
+		p.requestReload(now)
+	}
+	m.mu.Lock()
+	warn := now >= m.warnAt
+	if m.totals.ReadErrors++; warn {
+		m.warnAt = now.Add(readWarningInterval)
+	}
+	m.mu.Unlock()
+	stuck.Repeat(m.env.Failures, outcome)
+	if warn {
+		m.env.Emit(outcome)
+	}
+	return err
+}

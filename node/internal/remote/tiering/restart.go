@@ -1,0 +1,202 @@
+package tiering
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/storage"
+	"seedlog/storage/destroy"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
+)
+
+// catchUpDoublings bounds the pause between attempts that a replica or a client waits for.
+const catchUpDoublings = 3
+
+// restartRequest is a follower whose log ends below its leader's local start.
+type restartRequest struct {
+	leaderEpoch      int32
+	logEnd           int64
+	leaderLocalStart int64
+}
+
+// Restart has a follower's log begin again after a remote segment, in the background. The fetcher repeats
+// the call for as long as its log ends below the leader's local start.
+func (p *Partition) Restart(leaderEpoch int32, logEnd, leaderLocalStart int64) {
+	p.mu.Lock()
+	p.restart = &restartRequest{leaderEpoch, logEnd, leaderLocalStart}
+	p.mu.Unlock()
+	p.m.followers.add(p)
+}
+
+// Recover starts the work that a replica waits for whose Role says Recovers.
+func (p *Partition) Recover() { p.m.followers.add(p) }
+
+// catchUp does the work that somebody waits for, which must not queue behind uploads.
+func (p *Partition) catchUp(t *task.T) clock.Instant {
+	p.mu.Lock()
+	restart, reload := p.restart, p.reload
+	p.restart = nil
+	p.mu.Unlock()
+	v, ok := p.view()
+	var err error
+	switch {
+	case !ok, !v.Recovers && !reload && restart == nil:
+		p.endReload(t, reload)
+		return clock.Never
+	case v.Recovers:
+		err = p.recover(t, v)
+	case restart != nil && restart.leaderEpoch == v.LeaderEpoch:
+		err = p.restartFollower(t, v, restart)
+	case reload:
+		_, err = p.refresh(t, v)
+	}
+	p.endReload(t, reload)
+	if p.finish(t, v, err, &p.catchUpFailures) == clock.Never {
+		return clock.Never
+	}
+	return t.Now().Add(p.m.backoff(min(p.catchUpFailures, catchUpDoublings)))
+}
+
+// endReload lets readers ask for the manifest again after a pause, if they had.
+func (p *Partition) endReload(t *task.T, asked bool) {
+	at := t.Now().Add(millis(p.m.config().BackoffMs))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if asked {
+		p.reload, p.reloadAt = false, at
+	}
+}
+
+func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error {
+	log := p.replica.Log()
+	if log.LogEndOffset() != r.logEnd {
+		return nil
+	}
+	s, err := p.refresh(t, v)
+	if err != nil {
+		return err
+	}
+	last := p.m.config().FollowFromLastTiered && log.LocalStartOffset() == r.logEnd
+	e, ok := plan.RestartPoint(&s.Manifest, r.leaderLocalStart, last)
+	if !ok {
+		return fmt.Errorf("the remote log [%d, %d) does not reach the leader's local start, %d", s.Start, s.End, r.leaderLocalStart)
+	}
+	index, err := p.readProducers(t, v, e)
+	if errors.Is(err, errIndexLost) { // any later entry will do
+		e = s.Entries[len(s.Entries)-1]
+		index, err = ReadIndex(t, p.m.env.Objects, v.at, e)
+	}
+	if err != nil {
+		return err
+	}
+	return p.replica.WhileNotLeading(t, v.LeaderEpoch, func() error {
+		if log.LogEndOffset() != r.logEnd {
+			return nil
+		}
+		return p.restartAfter(t, s, e.End, index.Producers)
+	})
+}
+
+// errIndexLost means that an index is not worth waiting for.
+var errIndexLost = errors.New("an index stays missing or damaged")
+
+// indexLostAfter is how many attempts in a row must find an index missing or damaged. By default they take a minute.
+const indexLostAfter = 30
+
+// readProducers reads the index of an entry that a fresh manifest lists.
+func (p *Partition) readProducers(t *task.T, v view, e remotelog.Entry) (remotelog.Index, error) {
+	index, err := ReadIndex(t, p.m.env.Objects, v.at, e)
+	if !isLoss(err) || p.lostIndex != e.ID {
+		p.lostIndex, p.lostIndexReads = e.ID, 0
+	}
+	if p.lostIndexReads++; isLoss(err) && p.lostIndexReads >= indexLostAfter {
+		err = fmt.Errorf("%w: %w", errIndexLost, err)
+	}
+	return index, err
+}
+
+func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []byte) error {
+	log := p.replica.Log()
+	from := log.LogEndOffset()
+	err := log.RestartAfter(t, storage.RemotePrefix{Generation: s.Location.Generation, LogStart: s.Start, End: end, Epochs: s.EpochsBelow(end), Producers: producers})
+	if err == nil {
+		p.m.env.Emit(Restarted{p.id(), from, end})
+	}
+	return err
+}
+
+// recover prepares a leader that may lack committed records. It fences earlier leaders out of the manifest,
+// lets the log continue it, and ends the transactions whose outcome only the store knows.
+func (p *Partition) recover(t *task.T, v view) error {
+	s, err := p.fence(t, v)
+	if err != nil {
+		return err
+	}
+	var last *remotelog.Index
+	l, open := p.offsets(), p.replica.Log().OngoingTxns()
+	if !s.Empty() && l.Start < s.End && (!plan.Continues(&s.Manifest, l) || len(open) > 0 && open[0].FirstOffset < s.End) {
+		e := s.Entries[len(s.Entries)-1]
+		switch index, err := p.readProducers(t, v, e); {
+		case errors.Is(err, errIndexLost): // otherwise the partition would never have a leader again
+			p.m.env.Emit(ObjectLost{p.id(), e.Base, e.End, fmt.Errorf("the leader goes on without the producers and the outcomes of transactions: %w", err)})
+		case err != nil:
+			return err
+		default:
+			last = &index
+		}
+	}
+	if err := p.replica.WhileNotLeading(t, v.LeaderEpoch, func() error { return p.adopt(t, v, s, last) }); err != nil {
+		return err
+	}
+	p.replica.Recovered(t, v.LeaderEpoch, v.at.Generation)
+	return nil
+}
+
+// fence returns a manifest that has the replica's leader epoch, so that no earlier leader can change it.
+func (p *Partition) fence(t *task.T, v view) (*stored, error) {
+	s, err := p.refresh(t, v)
+	for err == nil && (!s.Exists() || s.LeaderEpoch < v.LeaderEpoch) {
+		if err = p.commit(t, v, p.newChange(v, s)); errors.Is(err, errRaced) {
+			err = nil
+		}
+		if s = p.known(v.at); s == nil {
+			return nil, storage.ErrInterrupted
+		}
+	}
+	if err == nil && s.LeaderEpoch > v.LeaderEpoch {
+		err = fmt.Errorf("%w: %d, and this leader has %d", errFenced, s.LeaderEpoch, v.LeaderEpoch)
+	}
+	return s, err
+}
+
+// adopt makes the log continue a manifest. last is the index of its last entry, or nil if that is lost or not needed.
+func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index) error {
+	log := p.replica.Log()
+	if l := p.offsets(); l.Start < s.End && !plan.Continues(&s.Manifest, l) {
+		var producers []byte
+		if last != nil {
+			producers = last.Producers
+		}
+		if err := p.restartAfter(t, s, s.End, producers); err != nil {
+			return err
+		}
+	}
+	if err := log.AdoptLogStart(t, destroy.RecordedStart{Offset: s.Start}); err != nil || last == nil || log.LogStartOffset() >= s.End {
+		return err
+	}
+	for _, e := range log.Producers() {
+		if e.TxnFirstOffset == producer.None || e.TxnFirstOffset >= s.End {
+			continue
+		}
+		marker := record.AppendEndTxnBatch(nil, e.ProducerID, e.Epoch, plan.Marker(&e, last.Aborted), t.UnixMilli())
+		if _, err := log.Append(t, v.LeaderEpoch, marker, storage.Coordinator); err != nil {
+			return err
+		}
+	}
+	return log.Flush(t)
+}

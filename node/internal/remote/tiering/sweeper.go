@@ -1,0 +1,210 @@
+package tiering
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/config"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/meta"
+)
+
+// allGenerations is above every generation of a topic.
+const allGenerations = math.MaxInt64
+
+// sweeper deletes the objects of deleted topics, and of generations in which tiering was disabled. The
+// unfenced broker with the lowest ID does so when it sees the change. It also lists the whole store when
+// it takes that task over and at an interval, for what was missed or arrived late.
+type sweeper struct {
+	m       *Manager
+	changed task.Signal
+
+	mu   task.Mutex // guards dead
+	dead []deadObjects
+}
+
+// deadObjects are a topic's generations below a number. Neither a topic ID nor a generation ever comes back.
+type deadObjects struct {
+	topic meta.UUID
+	below int64
+}
+
+func newSweeper(m *Manager) *sweeper {
+	s := &sweeper{m: m}
+	s.mu.Init(m.tasks.Runtime(), "tiering.sweeper")
+	s.changed.Init(m.tasks.Runtime(), "tiering.sweeper.changed")
+	return s
+}
+
+// generationIn is the generation of a topic that exists.
+func generationIn(image *meta.Image, topic *meta.Topic) int64 {
+	text, _ := image.Config(meta.TopicResource, topic.Name).Get(config.TieringGeneration)
+	n, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	return n
+}
+
+// MetadataChanged notes the topics whose objects are no longer needed.
+func (m *Manager) MetadataChanged(d *meta.Delta) {
+	s := m.sweeper
+	if len(d.Brokers) > 0 {
+		s.changed.Raise()
+	}
+	if !s.inCharge(d.To) {
+		return
+	}
+	for i := range d.Topics {
+		if old := d.Topics[i].Old; d.Topics[i].New == nil && old != nil {
+			if _, set := d.From.Config(meta.TopicResource, old.Name).Get("remote.storage.enable"); set || generationIn(d.From, old) > 0 {
+				s.add(deadObjects{old.ID, allGenerations})
+			}
+		}
+	}
+	for _, r := range d.Configs {
+		if topic := d.To.Topic(r.Name); r.Type == meta.TopicResource && topic != nil && d.From.TopicByID(topic.ID) != nil {
+			if generation := generationIn(d.To, topic); generation > generationIn(d.From, topic) {
+				s.add(deadObjects{topic.ID, generation})
+			}
+		}
+	}
+}
+
+// checkAbandoned is called by a leader after it may have written to a location.
+func (s *sweeper) checkAbandoned(at remotelog.Location) {
+	image := s.m.env.Image()
+	if topic := image.TopicByID(at.Topic); topic == nil {
+		s.add(deadObjects{at.Topic, allGenerations})
+	} else if generation := generationIn(image, topic); generation > at.Generation {
+		s.add(deadObjects{at.Topic, generation})
+	}
+}
+
+func (s *sweeper) add(d deadObjects) {
+	s.mu.Lock()
+	if !slices.Contains(s.dead, d) {
+		s.dead = append(s.dead, d)
+	}
+	s.mu.Unlock()
+	s.changed.Raise()
+}
+
+func (s *sweeper) inCharge(image *meta.Image) bool {
+	self := image.Broker(s.m.env.Self)
+	if self == nil || self.Fenced {
+		return false
+	}
+	for b := range image.Brokers() {
+		if b.ID < self.ID && !b.Fenced {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *sweeper) run(t *task.T) {
+	scanAt := clock.Never
+	for failures := 0; !t.Stopping(); {
+		seen := s.changed.Generation()
+		if !s.inCharge(s.m.env.Image()) {
+			scanAt = clock.Never
+		} else if scanAt == clock.Never {
+			scanAt = t.Now().Add(millis(s.m.config().TaskIntervalMs))
+		}
+		var err error
+		if t.Now() >= scanAt {
+			if err = s.scan(t); err == nil {
+				scanAt = t.Now().Add(millis(s.m.config().SweepIntervalMs))
+			}
+		}
+		err = cmp.Or(s.deleteDead(t), err)
+		stuck.Set(s.m.env.Failures, SweepFailed{err}, err != nil)
+		if err == nil || t.Stopping() {
+			failures = 0
+			s.changed.Wait(t, seen, scanAt)
+			continue
+		}
+		s.m.count(&s.m.totals.TaskErrors, 1)
+		if failures++; failures&(failures-1) == 0 {
+			s.m.env.Emit(SweepFailed{err})
+		}
+		t.Sleep(t.Now().Add(s.m.backoff(failures)))
+	}
+}
+
+// scan looks for dead objects in the whole store. A topic that the metadata lacks may be newer than
+// this broker knows, or another cluster's. It is dead only if one of its objects proves otherwise.
+func (s *sweeper) scan(t *task.T) error {
+	image, cluster := s.m.env.Image(), remotelog.ClusterTag(s.m.env.ClusterID)
+	found := map[meta.UUID]bool{}
+	return s.m.list(t, remotelog.Root, func(o remotelog.Object) error {
+		if found[o.Topic] {
+			return nil
+		}
+		dead := deadObjects{o.Topic, allGenerations}
+		if topic := image.TopicByID(o.Topic); topic != nil {
+			dead.below = generationIn(image, topic)
+		} else if id, err := s.writerOf(t, o); err != nil || id.Sequence == 0 || id.Cluster != cluster || id.MetadataOffset > image.Offset {
+			return err
+		} else if id.MetadataOffset < image.Recovery().Offset {
+			return nil // the topic's creation may be among the records that the recovery lost
+		}
+		if found[o.Topic] = o.Generation < dead.below; found[o.Topic] {
+			s.add(dead)
+		}
+		return nil
+	})
+}
+
+// writerOf returns the ID with which an object was written. It is zero if that cannot be known.
+func (s *sweeper) writerOf(t *task.T, o remotelog.Object) (remotelog.ID, error) {
+	if o.Kind != remotelog.ManifestObject {
+		return o.ID, nil
+	}
+	b, _, err := objstore.ReadAll(t, s.m.env.Objects, o.Key(), remotelog.MaxManifestBytes, deadline(t, 0))
+	if errors.Is(err, objstore.ErrNotExist) || errors.Is(err, objstore.ErrInvalid) {
+		err = nil
+	}
+	m, _ := remotelog.DecodeManifest(b, o.Location)
+	return m.ID, err
+}
+
+// deleteDead deletes the objects that are known to be dead. The manifests go last, because they may be
+// the only proof that the topic was this cluster's.
+func (s *sweeper) deleteDead(t *task.T) error {
+	s.mu.Lock()
+	dead := s.dead
+	s.dead = nil
+	s.mu.Unlock()
+	for i, d := range dead {
+		var objects, manifests []string
+		prefix := remotelog.TopicPrefix(d.topic)
+		err := s.m.list(t, prefix, func(o remotelog.Object) error {
+			if o.Generation < d.below && o.Kind == remotelog.ManifestObject {
+				manifests = append(manifests, o.Key())
+			} else if o.Generation < d.below {
+				objects = append(objects, o.Key())
+			}
+			return nil
+		})
+		if err = cmp.Or(err, s.m.delete(t, objects)); err == nil {
+			err = s.m.delete(t, manifests)
+		}
+		if err != nil {
+			for _, d := range slices.Concat(dead[i+1:], dead[i:i+1]) {
+				s.add(d)
+			}
+			return err
+		}
+		if n := len(objects) + len(manifests); n > 0 {
+			s.m.env.Emit(Swept{prefix, int64(n)})
+		}
+	}
+	return nil
+}

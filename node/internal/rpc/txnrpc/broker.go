@@ -1,0 +1,87 @@
+// Package txnrpc carries the two requests between transaction coordinators and partition leaders:
+//
+//	leader ── AddPartitionsToTxn ──> coordinator    before a transaction's first write (Enlist)
+//	leader <── WriteTxnMarkers ───── coordinator    after the decision (SendMarkers, WriteMarkers)
+//
+// Between brokers they are Kafka's requests. Within a broker they are function calls.
+package txnrpc
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/coord"
+	"seedlog/node/event"
+	"seedlog/node/internal/rpc/peerpool"
+	"seedlog/node/meta"
+	"seedlog/node/peer"
+	"seedlog/node/replica"
+	"seedlog/node/txn"
+)
+
+const (
+	// commitTimeout is how long a leader waits for markers to be committed.
+	commitTimeout = 5 * time.Second
+	// requestTimeout leaves the other broker time to report a commit that timed out.
+	requestTimeout = commitTimeout + 2*time.Second
+)
+
+// Env holds the parts of the node that a Broker uses.
+type Env struct {
+	RT       task.Runtime
+	Tasks    *task.Group
+	Events   event.Sink
+	Config   func() *config.Config
+	Image    func() *meta.Image
+	Dial     func(name string) *peer.Client
+	Replicas *replica.Manager
+	Groups   *coord.Coordinator
+}
+
+// Broker is one broker's part in transactions, as a coordinator and as a leader.
+type Broker struct {
+	Coordinator *coord.TxnCoordinator
+
+	env  Env
+	self int32
+	// An enlistment may wait for markers, so the two must not share connections.
+	enlistments, markers *peerpool.Pool
+	// serial numbers the requests for attemptTag. A restart raises the coordinator epoch, which counts first.
+	serial task.Int64
+}
+
+// New returns a Broker whose coordinator has no shards yet.
+func New(env Env) *Broker {
+	b := &Broker{env: env, self: env.Config().NodeID}
+	peers := peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}
+	b.enlistments, b.markers = peerpool.New(peers, "transaction verification"), peerpool.New(peers, "transaction markers")
+	b.Coordinator = coord.NewTxn(coord.TxnEnv{
+		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers, Replicated: b.replicated,
+	}, env.Config().TxnTopicPartitions)
+	return b
+}
+
+func (b *Broker) replicated(id string) bool {
+	image := b.env.Image()
+	state := image.Topic(coord.TxnTopic).Partition(coord.TxnPartition(image, id))
+	return state != nil && len(state.Replicas) > 1
+}
+
+func (b *Broker) coreConfig() txn.Config {
+	c := b.env.Config()
+	return txn.Config{Version: b.env.Image().Feature(meta.TransactionVersionFeature), IDExpirationMs: c.TxnIDExpirationMs, PrepareWaitMs: c.TxnPrepareWaitMs}
+}
+
+// Close closes the connections to other brokers and fails the requests on them.
+func (b *Broker) Close() {
+	b.enlistments.Close()
+	b.markers.Close()
+}
+
+// delayInSimulation stands for a slow network, also where the request is a function call.
+func delayInSimulation(t *task.T, point string) {
+	if task.Buggify(t.Runtime(), point) {
+		t.Sleep(t.Now().Add(100 * time.Millisecond))
+	}
+}

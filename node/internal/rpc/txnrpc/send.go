@@ -1,0 +1,146 @@
+package txnrpc
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/txn"
+)
+
+const (
+	backoffMin = 10 * time.Millisecond
+	backoffMax = 500 * time.Millisecond
+	// warnEvery is how often the operator hears of a marker that cannot be written.
+	warnEvery = 30 * time.Second
+)
+
+// delivery is the markers of one transaction for one leader.
+type delivery struct {
+	leader     int32
+	partitions []txn.Partition
+	codes      partitionCodes
+}
+
+// SendMarkers implements coord.TxnEnv.SendMarkers. It skips deleted partitions.
+func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) bool {
+	warnAt := t.Now().Add(warnEvery)
+	var failing MarkerDelayed // of the last attempt
+	for backoff := backoffMin; !t.Stopping(); backoff = min(2*backoff, backoffMax) {
+		deliveries := b.route(m.Partitions)
+		b.deliverAll(t, m, coordinatorEpoch, deliveries)
+		var left []txn.Partition
+		delayed := MarkerDelayed{ID: m.ID}
+		for _, d := range deliveries {
+			for _, p := range d.partitions {
+				// A partition that has seen a later epoch has no use for the marker.
+				if code := d.codes.of(p); code != 0 && code != kerr.InvalidProducerEpoch.Code {
+					left, delayed.Partition, delayed.Code = append(left, p), p, code
+				}
+			}
+		}
+		if failing.Code != 0 && failing.Partition != delayed.Partition {
+			stuck.Resolve(b.env.Events, failing)
+		}
+		if len(left) == 0 {
+			return true
+		}
+		failing = delayed
+		stuck.Repeat(b.env.Events, failing)
+		if t.Now() >= warnAt {
+			b.env.Events.Emit(delayed)
+			warnAt = t.Now().Add(warnEvery)
+		}
+		m.Partitions = txn.Sorted(left)
+		t.Sleep(t.Now().Add(backoff))
+	}
+	return false
+}
+
+// route groups the partitions that still exist by leader.
+func (b *Broker) route(partitions []txn.Partition) (deliveries []delivery) {
+	image := b.env.Image()
+	for _, p := range partitions {
+		state := image.Topic(p.Topic).Partition(p.Index)
+		if state == nil {
+			continue
+		}
+		i := slices.IndexFunc(deliveries, func(d delivery) bool { return d.leader == state.Leader })
+		if i < 0 {
+			i, deliveries = len(deliveries), append(deliveries, delivery{leader: state.Leader})
+		}
+		deliveries[i].partitions = append(deliveries[i].partitions, p)
+	}
+	return deliveries
+}
+
+// deliverAll sends to all leaders at once.
+func (b *Broker) deliverAll(t *task.T, m txn.Markers, coordinatorEpoch int32, deliveries []delivery) {
+	if len(deliveries) == 1 {
+		b.deliver(t, m, coordinatorEpoch, &deliveries[0])
+		return
+	}
+	senders := t.Group().Sub("transaction markers")
+	for i := range deliveries {
+		senders.Go(senders.Name(), func(t *task.T) { b.deliver(t, m, coordinatorEpoch, &deliveries[i]) })
+	}
+	senders.Wait(t)
+	senders.Stop()
+}
+
+func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *delivery) {
+	marker := kmsg.WriteTxnMarkersRequestMarker{
+		ProducerID: m.Producer.ID, ProducerEpoch: m.Producer.Epoch, Committed: m.Commit,
+		CoordinatorEpoch: coordinatorEpoch, TransactionVersion: int8(m.Version),
+	}
+	for topic, indexes := range txn.ByTopic(d.partitions) {
+		marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: topic, Partitions: indexes})
+	}
+	if m.Version < txn.Version2 {
+		b.stamp(&marker)
+	}
+	req := &kmsg.WriteTxnMarkersRequest{Version: 2, Markers: []kmsg.WriteTxnMarkersRequestMarker{marker}}
+	d.codes.missing = kerr.LeaderNotAvailable.Code
+	delayInSimulation(t, "txn-slow-marker")
+	if d.leader == b.self {
+		d.read(b.WriteMarkers(t, req))
+	} else if d.leader >= 0 && b.markers.Do(t, d.leader, req, t.Now().Add(requestTimeout), d.read) != nil {
+		d.codes.missing = kerr.NetworkException.Code
+	}
+}
+
+func (d *delivery) read(resp kmsg.Response) {
+	for _, m := range resp.(*kmsg.WriteTxnMarkersResponse).Markers {
+		for _, topic := range m.Topics {
+			for _, p := range topic.Partitions {
+				d.codes.set(topic.Topic, p.Partition, p.ErrorCode)
+			}
+		}
+	}
+}
+
+// MarkerDelayed reports a partition that keeps a decided transaction from completing.
+type MarkerDelayed struct {
+	ID        string
+	Partition txn.Partition
+	Code      int16
+}
+
+// Name implements event.Event.
+func (MarkerDelayed) Name() string { return "txn-marker-delayed" }
+
+// Level implements event.Leveled.
+func (MarkerDelayed) Level() event.Level { return event.Warn }
+
+// Fields implements event.Event.
+func (e MarkerDelayed) Fields(f *event.Fields) {
+	f.Str("transactional_id", e.ID)
+	f.Str("topic", e.Partition.Topic)
+	f.Int("partition", int64(e.Partition.Index))
+	f.Err(kerr.ErrorForCode(e.Code))
+}

@@ -1,0 +1,200 @@
+// Package deadletter writes the records that a share group has given up on to its dead-letter topic (KIP-1191).
+//
+// A write is one batch with acks=all. It makes one attempt: the caller keeps the records and tries again, so a dead
+// letter may be written twice.
+package deadletter
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/internal/rpc/peerpool"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+const (
+	// commitTimeout is how long a write waits for the replicas, and requestTimeout for another node.
+	commitTimeout  = 5 * time.Second
+	requestTimeout = commitTimeout + 2*time.Second
+	// batchBytesMax bounds a batch of several records. A single record is bounded only by max.message.bytes.
+	batchBytesMax  = 1 << 20
+	produceVersion = 12
+
+	enableSetting = "errors.deadletterqueue.group.enable"
+)
+
+// Env holds the parts of the node that a Writer uses.
+type Env struct {
+	RT       task.Runtime
+	Config   func() *config.Config
+	Image    func() *meta.Image
+	Replicas *replica.Manager
+	Peers    *peerpool.Pool
+	// Propose sends a request to the controller.
+	Propose func(t *task.T, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error)
+}
+
+// Job is the dead letters of one group for one partition.
+type Job struct {
+	Group, Topic string
+	// CopyRecords adds each record's key and value, if the log still has them.
+	CopyRecords bool
+	Source      *replica.Partition
+	Due         []delivery.DeadLetters
+}
+
+// Writer writes the dead letters of a broker. Any task may use it.
+type Writer struct {
+	env     Env
+	copying task.Gate // one source batch at a time is in memory
+}
+
+// New returns a Writer.
+func New(env Env) *Writer {
+	w := &Writer{env: env}
+	w.copying.Init(env.RT, "deadletter.Writer")
+	return w
+}
+
+// Write commits the dead letters of the job's first offsets, up to last. The error says what an operator has to change.
+func (w *Writer) Write(t *task.T, job Job) (last int64, err error) {
+	topic, settings, err := w.destination(t, job.Topic)
+	if err != nil {
+		return 0, err
+	}
+	batch, last, err := w.build(t, job, &settings)
+	if err != nil {
+		return 0, err
+	}
+	index := job.Source.Key().Partition % int32(len(topic.Partitions))
+	switch leader := topic.Partition(index).Leader; leader {
+	case meta.NoLeader:
+		err = kerr.LeaderNotAvailable
+	case w.env.Config().NodeID:
+		err = w.append(t, replica.Key{Topic: topic.ID, Partition: index}, batch, &settings)
+	default:
+		err = w.produce(t, leader, topic.Name, index, batch)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("writing to partition %d: %w", index, err)
+	}
+	return last, nil
+}
+
+// destination checks that a topic may receive dead letters, and creates it if that is allowed.
+func (w *Writer) destination(t *task.T, name string) (*meta.Topic, config.Topic, error) {
+	cfg := w.env.Config()
+	var err error
+	switch prefix := cfg.ShareDelivery.DeadLetterPrefix; {
+	case strings.HasPrefix(name, "__"):
+		err = errors.New("the name of a dead-letter topic cannot start with __")
+	case !strings.HasPrefix(name, prefix):
+		err = fmt.Errorf("the name does not start with errors.deadletterqueue.topic.name.prefix (%s)", prefix)
+	case w.env.Image().Topic(name) == nil && cfg.ShareDelivery.CreateDeadLetterTopics:
+		err = w.create(t, name)
+	}
+	if err != nil {
+		return nil, config.Topic{}, err
+	}
+	image := w.env.Image()
+	topic, settings := image.Topic(name), cfg.Topic(image.Config(meta.TopicResource, name).Map())
+	if topic == nil {
+		return nil, settings, errors.New("the topic does not exist; create it with " + enableSetting + "=true")
+	}
+	if !settings.DeadLetters {
+		return nil, settings, errors.New("the topic lacks " + enableSetting + "=true")
+	}
+	return topic, settings, nil
+}
+
+// create returns when the topic is in the image, or after the timeout.
+func (w *Writer) create(t *task.T, name string) error {
+	enabled, until := "true", t.Now().Add(requestTimeout)
+	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(commitTimeout.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: name, NumPartitions: -1, ReplicationFactor: -1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: enableSetting, Value: &enabled}},
+	}}}
+	resp, _, err := w.env.Propose(t, req, until)
+	if err == nil {
+		for _, topic := range resp.(*kmsg.CreateTopicsResponse).Topics {
+			err = kerr.ErrorForCode(topic.ErrorCode)
+		}
+	}
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return fmt.Errorf("creating the topic: %w", err)
+	}
+	for w.env.Image().Topic(name) == nil && t.Now() < until && t.Sleep(t.Now().Add(pollInterval)) {
+	}
+	return nil
+}
+
+func (w *Writer) produce(t *task.T, leader int32, topic string, index int32, batch []byte) error {
+	req := &kmsg.ProduceRequest{Version: produceVersion, Acks: -1, TimeoutMillis: int32(commitTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
+		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: index, Records: batch}},
+	}}}
+	refusal := errors.New("the response lacks the partition")
+	err := w.env.Peers.Do(t, leader, req, t.Now().Add(requestTimeout), func(resp kmsg.Response) {
+		for _, topic := range resp.(*kmsg.ProduceResponse).Topics {
+			for _, p := range topic.Partitions {
+				refusal = kerr.ErrorForCode(p.ErrorCode)
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return refusal
+}
+
+// append is produce for a partition that this broker leads.
+func (w *Writer) append(t *task.T, key replica.Key, batch []byte, settings *config.Topic) error {
+	led, err := w.env.Replicas.Partition(key)
+	if err != nil {
+		return err
+	}
+	if len(batch) > int(settings.MaxMessageBytes) {
+		return fmt.Errorf("%w: %d bytes, and max.message.bytes is %d", record.ErrTooLarge, len(batch), settings.MaxMessageBytes)
+	}
+	if settings.LogAppendTime {
+		record.SetLogAppendTime(batch, t.UnixMilli())
+	}
+	info, epoch, err := led.Append(t, batch, storage.Client, true)
+	if err != nil {
+		return err
+	}
+	var watch commitWatch
+	watch.Init(w.env.RT, "deadletter.commitWatch")
+	watch.subscription.Subscribe(&led.Committed, &watch)
+	defer watch.subscription.Cancel()
+	for until := t.Now().Add(commitTimeout); ; {
+		seen := watch.Generation()
+		if done, err := led.CommittedTo(info.LastOffset+1, epoch); done {
+			return err
+		}
+		if watch.Wait(t, seen, until) != task.Woken {
+			return kerr.RequestTimedOut
+		}
+	}
+}
+
+// commitWatch is raised when a partition's high watermark or role changes.
+type commitWatch struct {
+	task.Signal
+	subscription replica.Subscription
+}
+
+func (c *commitWatch) Changed() (keep bool) {
+	c.Raise()
+	return true
+}

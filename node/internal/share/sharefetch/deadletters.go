@@ -1,0 +1,92 @@
+package sharefetch
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/share/deadletter"
+	"seedlog/node/internal/share/delivery"
+)
+
+// deadLettersMax bounds the records of one write to a dead-letter topic.
+const deadLettersMax = 500
+
+// startDeadLetters starts the task that writes dead letters, if there are any. mu is held.
+func (p *partition) startDeadLetters() {
+	if !p.archiving && p.serves() && p.window.PendingDeadLetters() > 0 {
+		p.archiving = true
+		p.m.env.Tasks.Go("dead letters of "+p.led.String(), p.writeDeadLetters)
+	}
+}
+
+// writeDeadLetters never gives up: a record stays Archiving, and holds the start offset back, until its dead letter is
+// committed or the group has no dead-letter topic any more.
+func (p *partition) writeDeadLetters(t *task.T) {
+	var failures backoff
+	for !t.Stopping() {
+		job, window := p.nextDeadLetters()
+		if window == nil {
+			return
+		}
+		last, err := job.Due[len(job.Due)-1].Last, error(nil)
+		if job.Topic == "" {
+			p.m.env.Events.Emit(DeadLettersDropped{p.subject(), job.Due[0].First, last})
+		} else {
+			last, err = p.m.env.WriteDeadLetters(t, job)
+		}
+		if err == nil {
+			failures.delay = 0
+			stuck.Resolve(p.m.env.Events, DeadLetterFailed{Subject: p.subject()})
+			p.archive(job, window, last)
+			continue
+		}
+		p.m.totals.failedDeadLetterOps.Add(1)
+		retryAt, warn := failures.fail(t.Now())
+		failed := DeadLetterFailed{p.subject(), job.Due[0].First, job.Topic, err}
+		stuck.Repeat(p.m.env.Events, failed)
+		if warn && !t.Stopping() {
+			p.m.env.Events.Emit(failed)
+			p.recheckState()
+		}
+		t.Sleep(retryAt)
+	}
+}
+
+// nextDeadLetters returns a job and the window that it is from. Without a window, the task must end.
+func (p *partition) nextDeadLetters() (deadletter.Job, *delivery.Window) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.configure()
+	job := deadletter.Job{Group: p.key.Group, Topic: s.deadLetterTopic, CopyRecords: s.copyRecords, Source: p.led}
+	if p.serves() {
+		job.Due = p.window.DueDeadLetters(deadLettersMax)
+	}
+	if p.archiving = len(job.Due) > 0; !p.archiving {
+		return job, nil
+	}
+	return job, p.window
+}
+
+func (p *partition) archive(job deadletter.Job, window *delivery.Window, last int64) {
+	for _, d := range job.Due {
+		if job.Topic != "" && d.First <= last {
+			p.m.totals.deadLetters.Add(min(d.Last, last) - d.First + 1)
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.usable && p.window == window {
+		if p.users == 0 { // the group may have been deleted meanwhile
+			p.trustedUntil = 0
+		}
+		p.window.Archive(job.Due, last)
+		p.changed()
+	}
+}
+
+// recheckState finds out whether the group has been deleted or reset, which nothing else would show while it is stuck.
+func (p *partition) recheckState() {
+	p.mu.Lock()
+	p.wantsRead = true
+	p.mu.Unlock()
+	p.work.Raise()
+}

@@ -1,0 +1,285 @@
+package sharefetch
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/internal/share/sharestate"
+	"seedlog/node/replica"
+)
+
+const (
+	// storeTimeout bounds a call of the share coordinator. An acknowledgement waits for two at most, which is less than
+	// the 30 s after which clients give up.
+	storeTimeout = 10 * time.Second
+	backoffMin   = 20 * time.Millisecond
+	backoffMax   = 2 * time.Second
+	// trustTime is for how long after a call the state is written without reading it first. It is far below a session
+	// timeout, after which the group of a silent member can be deleted and created again with the same state epoch.
+	trustTime = 10 * time.Second
+)
+
+// keeper is the task of a partition. It reads and writes the state, and expires locks.
+type keeper struct {
+	*partition
+	stateEpoch  int32
+	stamp       sharestate.Stamp
+	storedStart int64
+	storedEnd   int64 // after the last range that is stored
+	justRead    bool
+	readAfter   clock.Instant
+	failures    backoff
+	ranges      []delivery.Range
+}
+
+// backoff spaces out the attempts after failures, and the warnings about them.
+type backoff struct {
+	delay     time.Duration
+	warnAfter clock.Instant
+}
+
+func (b *backoff) fail(now clock.Instant) (retryAt clock.Instant, warn bool) {
+	b.delay = min(max(2*b.delay, backoffMin), backoffMax)
+	if warn = now >= b.warnAfter; warn {
+		b.warnAfter = now.Add(warnInterval)
+	}
+	return now.Add(b.delay), warn
+}
+
+// run returns when the partition is closed or unused, and has nothing left to write.
+func (p *partition) run(t *task.T) {
+	var subscription replica.Subscription
+	subscription.Subscribe(&p.led.Appended, p)
+	p.Changed()
+	for k := (keeper{partition: p}); !t.Stopping() && k.step(t); {
+	}
+	subscription.Cancel()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.close(notLeader())
+	p.discard(notLeader())
+	p.m.memory.Add(-p.windowBytes)
+	p.window = nil
+}
+
+// duty is what the keeper does next.
+type duty uint8
+
+const (
+	sleep duty = iota
+	readState
+	writeState
+	end
+)
+
+func (k *keeper) step(t *task.T) (more bool) {
+	seen := k.work.Generation()
+	next, until := k.choose(t.Now())
+	switch next {
+	case sleep:
+		k.work.Wait(t, seen, until)
+	case readState:
+		k.read(t)
+	case writeState:
+		k.write(t)
+	}
+	if next == readState || next == writeState {
+		k.trust(t.Now().Add(trustTime))
+	}
+	return next != end
+}
+
+func (k *keeper) trust(until clock.Instant) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.trustedUntil = until
+}
+
+func (k *keeper) choose(now clock.Instant) (next duty, until clock.Instant) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.sleepsUntil = 0
+	k.runTimers(now)
+	unwritten := k.usable && k.window.Unwritten()
+	if !unwritten && k.users == 0 && k.pendingDeadLetters.Load() == 0 {
+		k.close(notLeader())
+	}
+	if unwritten && now >= k.trustedUntil {
+		k.wantsRead, k.justRead = true, false
+	}
+	reads := k.wantsRead && now >= k.readAfter && k.closed.Code == 0
+	switch {
+	case unwritten && (k.justRead || !reads): // neither starves the other
+		k.justRead = false
+		return writeState, 0
+	case reads:
+		k.justRead, k.wantsRead = true, false
+		k.readsBegun++
+		return readState, 0
+	case k.closed.Code != 0:
+		return end, 0
+	}
+	if k.sleepsUntil = k.nextTimer(); k.wantsRead {
+		k.sleepsUntil = min(k.sleepsUntil, k.readAfter)
+	}
+	return sleep, k.sleepsUntil
+}
+
+// runTimers expires locks and repeats a read of the log. mu is held.
+func (k *keeper) runTimers(now clock.Instant) {
+	if k.closed.Code != 0 || now < k.nextTimer() {
+		return
+	}
+	if now >= k.retryAt {
+		k.retryAt = 0
+	}
+	k.configure()
+	k.m.totals.expired.Add(k.window.Expire(now))
+	k.changed()
+}
+
+func (k *keeper) write(t *task.T) {
+	k.mu.Lock()
+	u := k.window.BeginWrite(k.ranges[:0])
+	k.mu.Unlock()
+	state := sharestate.State{StateEpoch: k.stateEpoch, LeaderEpoch: k.epoch, StartOffset: u.Start, Completed: u.Finished, Stamp: k.stamp}
+	for _, r := range u.Ranges {
+		state.Batches = append(state.Batches, sharestate.Batch{First: r.First, Last: r.Last, State: int8(r.State), Count: r.Count})
+	}
+	if cap(u.Ranges) <= keptRanges {
+		k.ranges = u.Ranges
+	}
+	if result := k.m.env.Store.Write(t, k.key, state, t.Now().Add(storeTimeout)); result.Code != 0 {
+		k.m.totals.failedWrites.Add(1)
+		k.mu.Lock()
+		k.discard(ackFailure(result))
+		k.mu.Unlock()
+		k.failed(t, "write", result)
+		return
+	}
+	k.m.totals.writes.Add(1)
+	if k.failures.delay > 0 {
+		stuck.Resolve(k.m.env.Events, StateUnavailable{Subject: k.subject()})
+	}
+	k.storedStart, k.storedEnd, k.failures.delay = u.Start, max(k.storedEnd, endOf(state.Batches)), 0
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.window.EndWrite()
+	k.confirmStored()
+	k.changed()
+	k.startDeadLetters()
+}
+
+// keptRanges bounds the buffer that is kept between writes.
+const keptRanges = 64
+
+// ackFailure is what an acknowledgement gets for a write that has failed.
+func ackFailure(r sharestate.Result) Failure {
+	switch r.Code {
+	case kerr.FencedLeaderEpoch.Code, kerr.FencedStateEpoch.Code:
+		return notLeader()
+	case kerr.CoordinatorNotAvailable.Code, kerr.UnknownTopicOrPartition.Code:
+		return Failure{r.Code, r.Message}
+	}
+	return Failure{kerr.UnknownServerError.Code, r.Message}
+}
+
+// failed closes the partition if the error will last, and otherwise has the state read again.
+func (k *keeper) failed(t *task.T, operation string, r sharestate.Result) {
+	var lasting Failure
+	var warn bool
+	k.readAfter, warn = k.failures.fail(t.Now())
+	switch r.Code {
+	case kerr.FencedLeaderEpoch.Code:
+		lasting = notLeader()
+	case kerr.InvalidRequest.Code:
+		lasting = Failure{kerr.OffsetNotAvailable.Code, "The share group has no state for the partition. It gets one when a member subscribes to the topic."}
+	case kerr.FencedStateEpoch.Code: // the offsets were reset
+	default:
+		failed := StateUnavailable{k.subject(), operation, r.Code, r.Message}
+		stuck.Repeat(k.m.env.Events, failed)
+		if warn && !t.Stopping() {
+			k.m.env.Events.Emit(failed)
+		}
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.wantsRead = true; lasting.Code != 0 {
+		k.close(lasting)
+		k.discard(lasting)
+	}
+}
+
+func (k *keeper) read(t *task.T) {
+	r := k.m.env.Store.Read(t, k.key, k.epoch, t.Now().Add(storeTimeout))
+	if r.Code == 0 && r.StartOffset < 0 {
+		r = k.storeInitialOffset(t, r.State)
+	}
+	if r.Code != 0 {
+		k.failed(t, "read", r)
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if !k.usable || k.replacedBy(r.State) {
+		k.load(r.State)
+	}
+	k.readsDone = k.readsBegun
+	wakeAll(&k.loading)
+	k.changed()
+	k.startDeadLetters()
+}
+
+// replacedBy reports whether a state is not the one that the keeper has stored. A group that is deleted and created
+// again can repeat the state epoch and the start offset, but it has no ranges. Only Seedlog gives it another stamp.
+func (k *keeper) replacedBy(s sharestate.State) bool {
+	return s.Stamp != k.stamp || s.StateEpoch != k.stateEpoch || s.StartOffset != k.storedStart || k.storedEnd > max(s.StartOffset, endOf(s.Batches))
+}
+
+// endOf returns the offset after the ascending batches, or 0.
+func endOf(batches []sharestate.Batch) int64 {
+	if len(batches) == 0 {
+		return 0
+	}
+	return batches[len(batches)-1].Last + 1
+}
+
+// load replaces the window. mu is held.
+func (k *keeper) load(state sharestate.State) {
+	k.discard(notLeader())
+	ranges := make([]delivery.Range, len(state.Batches))
+	for i, b := range state.Batches {
+		ranges[i] = delivery.Range{First: b.First, Last: b.Last, State: delivery.State(b.State), Count: b.Count}
+	}
+	w := delivery.Load(k.configure().rules, state.StartOffset, ranges)
+	if k.window != nil && state.StateEpoch == k.stateEpoch && state.StartOffset >= k.storedStart {
+		w.KeepLocks(k.window)
+	}
+	k.window, k.usable, k.stateEpoch, k.storedStart = w, true, state.StateEpoch, state.StartOffset
+	k.stamp, k.storedEnd = state.Stamp, endOf(state.Batches)
+}
+
+// storeInitialOffset applies share.auto.offset.reset. The offset is stored before any delivery, or the next leader would
+// choose a later one and skip records.
+func (k *keeper) storeInitialOffset(t *task.T, read sharestate.State) sharestate.Result {
+	k.mu.Lock()
+	s := *k.configure()
+	k.mu.Unlock()
+	latest := k.latest
+	if k.window != nil { // the offsets have been deleted since the first fetch
+		latest = k.led.Log().HighWatermark()
+	}
+	start, err := s.initialOffset(t, k.led, latest)
+	if err != nil {
+		return sharestate.Result{Code: kerr.OffsetNotAvailable.Code, Message: err.Error()}
+	}
+	state := sharestate.State{StateEpoch: read.StateEpoch, LeaderEpoch: k.epoch, StartOffset: start, Stamp: read.Stamp}
+	r := k.m.env.Store.Write(t, k.key, state, t.Now().Add(storeTimeout))
+	r.State = state
+	return r
+}

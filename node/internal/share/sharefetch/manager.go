@@ -1,0 +1,229 @@
+// Package sharefetch serves share consumers on the leaders of partitions (KIP-932).
+//
+//	ShareFetch, ShareAcknowledge ──> session ──> entry ──> partition ──> delivery.Window
+//	                                 one per     one per   one per          │ one task reads and writes it
+//	                                 member      both      group            v
+//	                                                                     share coordinator
+//
+// Requests change a window in their own tasks. The partition's task stores the changes, with one write in flight, so
+// concurrent acknowledgements share a write. After a failed write it reads the state again.
+//
+// Lock order: replica.Watchers or Manager, then partition, then session.
+package sharefetch
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/internal/share/deadletter"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/internal/share/sharestate"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+)
+
+// What is charged to share.delivery.memory.max.bytes, besides group IDs and the ranges of windows.
+const (
+	sessionBytes   = 1 << 10
+	entryBytes     = 256
+	partitionBytes = 16 << 10 // mostly the stack of its task
+)
+
+// warnInterval is the least time between two warnings about the same problem.
+const warnInterval = 30 * time.Second
+
+// Store is the share coordinator.
+type Store interface {
+	Read(t *task.T, key sharestate.Key, leaderEpoch int32, until clock.Instant) sharestate.Result
+	Write(t *task.T, key sharestate.Key, state sharestate.State, until clock.Instant) sharestate.Result
+}
+
+// Env holds the parts of the node that a Manager uses.
+type Env struct {
+	RT     task.Runtime
+	Tasks  *task.Group
+	Events event.Sink
+	Config func() *config.Config
+	Image  func() *meta.Image
+	Store  Store
+	// WriteDeadLetters is [deadletter.Writer.Write].
+	WriteDeadLetters func(t *task.T, job deadletter.Job) (last int64, err error)
+}
+
+// Manager has the share sessions of a broker, and the delivery state of the partitions that they use.
+type Manager struct {
+	env    Env
+	memory task.Int64
+	totals totals
+
+	mu         task.Mutex
+	sessions   map[sessionKey]*session
+	partitions map[sharestate.Key]*partition
+	holders    delivery.Holder
+	readers    []*reader // unused ones
+	warnAfter  clock.Instant
+}
+
+type totals struct {
+	acknowledged                     [len(delivery.Outcome{})]task.Int64
+	acquired, expired, refused       task.Int64
+	writes, failedWrites             task.Int64
+	deadLetters, failedDeadLetterOps task.Int64
+}
+
+// New returns a Manager without sessions.
+func New(env Env) *Manager {
+	m := &Manager{env: env, sessions: map[sessionKey]*session{}, partitions: map[sharestate.Key]*partition{}}
+	m.mu.Init(env.RT, "sharefetch.Manager")
+	return m
+}
+
+// Failure is an error as the client gets it. The zero value is success.
+type Failure struct {
+	Code    int16
+	Message string
+}
+
+// reserve charges a new session, entry or partition. They leave a quarter of the limit to the windows, whose growth
+// cannot be refused.
+func (m *Manager) reserve(bytes int64) bool {
+	if m.memory.Add(bytes) <= m.env.Config().ShareDelivery.MemoryMaxBytes/4*3 {
+		return true
+	}
+	m.memory.Add(-bytes)
+	return false
+}
+
+func (m *Manager) memoryExhausted() bool {
+	return m.memory.Load() > m.env.Config().ShareDelivery.MemoryMaxBytes
+}
+
+func (m *Manager) memoryMessage() string {
+	return fmt.Sprintf("The broker's share sessions and delivery state have reached share.delivery.memory.max.bytes (%d).", m.env.Config().ShareDelivery.MemoryMaxBytes)
+}
+
+// refuse reports a limit to the operator, and returns the client's error.
+func (m *Manager) refuse(group string, code int16, message string) Failure {
+	m.totals.refused.Add(1)
+	now := m.env.RT.Now()
+	m.mu.Lock()
+	warn := now >= m.warnAfter
+	if warn {
+		m.warnAfter = now.Add(warnInterval)
+	}
+	m.mu.Unlock()
+	if warn {
+		m.env.Events.Emit(LimitReached{Group: group, Reason: message})
+	}
+	return Failure{code, message}
+}
+
+func stateKey(group string, k replica.Key) sharestate.Key {
+	return sharestate.Key{Group: group, Topic: k.Topic, Partition: k.Partition}
+}
+
+// join makes e a user of its group's state of a replica that leads in the epoch. It returns false if that state is new
+// and there is no memory for it.
+func (m *Manager) join(e *entry, led *replica.Partition, epoch int32) bool {
+	key := stateKey(e.session.key.group, e.key)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	previous := m.partitions[key]
+	if previous != nil && previous.add(e, led, epoch) {
+		return true
+	}
+	p := newPartition(m, key, led, epoch)
+	if !m.reserve(p.fixedBytes()) {
+		return false
+	}
+	p.add(e, led, epoch)
+	m.partitions[key] = p
+	m.env.Tasks.Go("share partition "+led.String(), func(t *task.T) {
+		if previous != nil { // its last write must not come after the first read
+			previous.ended.Wait(t, clock.Never)
+			previous = nil
+		}
+		p.run(t)
+		m.remove(p)
+	})
+	return true
+}
+
+func (m *Manager) remove(p *partition) {
+	m.mu.Lock()
+	if m.partitions[p.key] == p {
+		delete(m.partitions, p.key)
+	}
+	m.mu.Unlock()
+	m.memory.Add(-p.fixedBytes())
+	p.ended.Set()
+}
+
+func (m *Manager) find(group string, k replica.Key) *partition {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.partitions[stateKey(group, k)]
+}
+
+// MetadataChanged implements quorum.Listener. New settings may make records available to waiting fetches.
+func (m *Manager) MetadataChanged(_ *task.T, d *meta.Delta) {
+	groups, all := map[string]bool{}, false
+	for _, r := range d.Configs {
+		if all = all || r.Type == meta.BrokerResource; r.Type == meta.GroupResource {
+			groups[r.Name] = true
+		}
+	}
+	if !all && len(groups) == 0 {
+		return
+	}
+	var changed []*partition
+	m.mu.Lock()
+	for key, p := range m.partitions { //order: sorted below
+		if all || groups[key.Group] {
+			changed = append(changed, p)
+		}
+	}
+	m.mu.Unlock()
+	slices.SortFunc(changed, func(a, b *partition) int { return a.key.Compare(b.key) })
+	for _, p := range changed {
+		p.Changed()
+	}
+}
+
+// Stats describes share delivery on a broker. The totals count from its start.
+type Stats struct {
+	Sessions, Partitions int
+	MemoryBytes          int64
+	// Locked counts the acquired records, and PendingDeadLetters those whose dead letter is not written yet.
+	Locked, PendingDeadLetters int64
+
+	// Totals of records.
+	Acquired, Accepted, Released, Rejected, Renewed, Expired, DeadLetters int64
+	// Totals of operations. Refused counts the requests that met the limit of sessions or of memory.
+	StateWrites, FailedStateWrites, FailedDeadLetterWrites, Refused int64
+}
+
+// Stats returns the current numbers.
+func (m *Manager) Stats() Stats {
+	n := &m.totals
+	s := Stats{
+		MemoryBytes: m.memory.Load(), Acquired: n.acquired.Load(), Expired: n.expired.Load(), DeadLetters: n.deadLetters.Load(),
+		Accepted: n.acknowledged[delivery.Accept].Load(), Released: n.acknowledged[delivery.Release].Load(),
+		Rejected: n.acknowledged[delivery.Reject].Load(), Renewed: n.acknowledged[delivery.Renew].Load(),
+		StateWrites: n.writes.Load(), FailedStateWrites: n.failedWrites.Load(),
+		FailedDeadLetterWrites: n.failedDeadLetterOps.Load(), Refused: n.refused.Load(),
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s.Sessions, s.Partitions = len(m.sessions), len(m.partitions)
+	for _, p := range m.partitions { //order: sums
+		s.Locked += p.locked.Load()
+		s.PendingDeadLetters += p.pendingDeadLetters.Load()
+	}
+	return s
+}

@@ -1,0 +1,289 @@
+package sharefetch
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/internal/share/sharestate"
+	"seedlog/node/replica"
+)
+
+// partition is one group's delivery state of a partition, for one leader epoch.
+type partition struct {
+	m     *Manager
+	key   sharestate.Key
+	led   *replica.Partition
+	epoch int32
+	// latest is the high watermark at the first fetch, where a new group starts by default.
+	latest int64
+
+	locked, pendingDeadLetters task.Int64 // for Stats
+	work                       task.Signal
+	ended                      task.Event
+
+	reading        task.Gate // held from choosing an offset to acquiring it, so that fetches do not read the same records
+	bytesPerOffset int64     // of the last read; under reading
+
+	mu          task.Mutex
+	window      *delivery.Window // nil before the first read
+	windowBytes int64            // as charged
+	usable      bool             // the window is the stored state plus changes that will be written
+	closed      Failure          // why it serves nobody any more
+	settings    settingsCache
+	users       int
+	sleepsUntil clock.Instant // the task's deadline, or 0 while it works
+
+	waiting []*entry      // for records, in order of arrival
+	offered *entry        // see offer
+	retryAt clock.Instant // not 0 after a read of the log that has found nothing
+
+	loading               []*entry // for a read of the state
+	wantsRead             bool
+	readsBegun, readsDone int64
+	trustedUntil          clock.Instant // from then on, a read precedes the next write
+
+	confirmations []confirmation // in order of their writes
+	archiving     bool           // a task writes dead letters
+}
+
+// confirmation is an acknowledgement that waits for a write.
+type confirmation struct {
+	write   delivery.WriteID
+	session *session
+	result  *Result
+}
+
+func notLeader() Failure { return Failure{Code: kerr.NotLeaderForPartition.Code} }
+
+func newPartition(m *Manager, key sharestate.Key, led *replica.Partition, epoch int32) *partition {
+	p := &partition{m: m, key: key, led: led, epoch: epoch, latest: led.Log().HighWatermark()}
+	p.work.Init(m.env.RT, "sharefetch.partition.work")
+	p.ended.Init(m.env.RT, "sharefetch.partition.ended")
+	p.reading.Init(m.env.RT, "sharefetch.partition.reading")
+	p.mu.Init(m.env.RT, "sharefetch.partition")
+	return p
+}
+
+func (p *partition) fixedBytes() int64 { return partitionBytes + int64(len(p.key.Group)) }
+
+// add makes an entry a user, or closes the partition if it is of another leadership. The entry gets no records before
+// the state has been read again: an operator may have reset the offsets while the group had no members.
+func (p *partition) add(e *entry, led *replica.Partition, epoch int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.led != led || p.epoch < epoch {
+		p.close(notLeader())
+	}
+	if p.closed.Code != 0 {
+		return false
+	}
+	p.users++
+	e.partition, e.read, p.wantsRead = p, p.readsBegun+1, true
+	p.work.Raise()
+	return true
+}
+
+// leave ends an entry's use, and releases its records.
+func (p *partition) leave(e *entry) {
+	p.dequeue(e)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.window != nil && p.closed.Code == 0 {
+		p.configure()
+		p.window.ReleaseAll(e.session.holder)
+		p.changed()
+	}
+	if p.users--; p.users == 0 {
+		p.work.Raise()
+	}
+}
+
+func (p *partition) dequeue(e *entry) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	is := func(o *entry) bool { return o == e }
+	p.waiting, p.loading = slices.DeleteFunc(p.waiting, is), slices.DeleteFunc(p.loading, is)
+}
+
+func (p *partition) isHeldBy(h delivery.Holder) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.window != nil && p.closed.Code == 0 && p.window.Holds(h)
+}
+
+// close ends the service. Changes that were made before are still written. mu is held.
+func (p *partition) close(why Failure) {
+	if p.closed.Code == 0 {
+		p.closed = why
+		wakeAll(&p.waiting)
+		wakeAll(&p.loading)
+		p.work.Raise()
+	}
+}
+
+func wakeAll(queue *[]*entry) {
+	for _, e := range *queue {
+		e.session.wake(e, nil)
+	}
+	*queue = nil
+}
+
+// Changed implements replica.Subscriber: records were committed or downloaded, or the leadership has ended.
+func (p *partition) Changed() (keep bool) {
+	leads := p.led.Leads(p.epoch)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !leads {
+		p.close(notLeader())
+	}
+	p.retryAt = 0
+	p.offer()
+	return true
+}
+
+// configure gives the window the current settings, and returns them. mu is held.
+func (p *partition) configure() *settings {
+	s := p.settings.get(&p.m.env, p.key.Group)
+	if p.window != nil {
+		if p.window.Rules = s.rules; p.m.memoryExhausted() {
+			p.window.Rules.MaxLocks = 1 // the window drains
+		}
+	}
+	return s
+}
+
+func (p *partition) serves() bool { return p.usable && p.closed.Code == 0 }
+
+// hasRecords reports whether a fetch would find something to acquire or to skip. mu is held.
+func (p *partition) hasRecords() bool {
+	if !p.serves() {
+		return false
+	}
+	s := p.configure()
+	next, ok := p.window.Next()
+	return ok && next < s.end(p.led.Log())
+}
+
+// changed follows every change of the window. mu is held.
+func (p *partition) changed() {
+	w := p.window
+	if bytes := w.Bytes(); bytes != p.windowBytes {
+		p.m.memory.Add(bytes - p.windowBytes)
+		p.windowBytes = bytes
+	}
+	p.locked.Store(w.Locked())
+	p.pendingDeadLetters.Store(w.PendingDeadLetters())
+	if p.sleepsUntil != 0 && (w.Unwritten() || p.nextTimer() < p.sleepsUntil) {
+		p.sleepsUntil = 0
+		p.work.Raise()
+	}
+	p.offer()
+}
+
+// nextTimer is when a lock expires or a read of the log is to be repeated. mu is held.
+func (p *partition) nextTimer() clock.Instant {
+	next := clock.Never
+	if p.window != nil {
+		next = p.window.NextExpiry()
+	}
+	if p.retryAt != 0 {
+		next = min(next, p.retryAt)
+	}
+	return next
+}
+
+// offer wakes waiting entries in order until it finds one with a parked fetch. The others stay asleep, and newcomers
+// queue behind them, until that fetch has had its turn. mu is held.
+func (p *partition) offer() {
+	if p.offered != nil || len(p.waiting) == 0 || p.retryAt != 0 || !p.hasRecords() {
+		return
+	}
+	n := 0
+	for ; n < len(p.waiting) && p.offered == nil; n++ {
+		if e := p.waiting[n]; e.session.wake(e, p) {
+			p.offered = e
+		}
+	}
+	p.waiting = slices.Delete(p.waiting, 0, n)
+}
+
+// endOffer passes an offer on, if the entry still has it.
+func (p *partition) endOffer(e *entry) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.offered == e {
+		p.offered = nil
+		p.offer()
+	}
+}
+
+// admit lets an entry read, or queues it, or says why the partition is closed. An impatient one does not wait for others.
+func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failure) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.closed.Code != 0:
+		return false, p.closed
+	case p.readsDone < e.read:
+		p.loading = append(p.loading, e)
+	case p.hasRecords() && (impatient || p.retryAt == 0 && (p.offered == nil || p.offered == e)):
+		return true, Failure{}
+	default:
+		p.waiting = append(p.waiting, e)
+	}
+	return false, Failure{}
+}
+
+// acknowledge applies acknowledgements. Their outcome is in r now, or when the session has been confirmed.
+func (p *partition) acknowledge(now clock.Instant, s *session, r *Result, acks []delivery.Ack) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case p.closed.Code != 0:
+		r.AckFailure = notLeader()
+		return
+	case !p.usable:
+		r.AckFailure = Failure{kerr.CoordinatorNotAvailable.Code, "The leader is reading the group's state from the share coordinator."}
+		return
+	}
+	write, outcome, err := p.window.Acknowledge(s.holder, acks, now.Add(p.configure().lock))
+	if err != nil {
+		r.AckFailure = Failure{kerr.InvalidRecordState.Code, err.Error()}
+		if errors.Is(err, delivery.ErrNeverAcquired) {
+			r.AckFailure.Code = kerr.InvalidRequest.Code
+		}
+		return
+	}
+	for kind, records := range outcome {
+		if records > 0 {
+			p.m.totals.acknowledged[kind].Add(records)
+		}
+	}
+	if !p.window.Stored(write) {
+		s.expectConfirmation()
+		p.confirmations = append(p.confirmations, confirmation{write, s, r})
+	}
+	p.changed()
+}
+
+// confirmStored answers the acknowledgements whose write has completed. mu is held.
+func (p *partition) confirmStored() {
+	n := 0
+	for ; n < len(p.confirmations) && p.window.Stored(p.confirmations[n].write); n++ {
+		p.confirmations[n].session.confirm(p.confirmations[n].result, Failure{})
+	}
+	p.confirmations = slices.Delete(p.confirmations, 0, n)
+}
+
+// discard gives up the changes that are not stored. The window remains only for its locks. mu is held.
+func (p *partition) discard(why Failure) {
+	for _, c := range p.confirmations {
+		c.session.confirm(c.result, why)
+	}
+	p.confirmations, p.usable = nil, false
+}

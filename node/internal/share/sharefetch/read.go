@@ -1,0 +1,270 @@
+package sharefetch
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/replica"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+const (
+	// emptyReadRetry is how soon a read is repeated that has found nothing, for example because of a download.
+	emptyReadRetry = 100 * time.Millisecond
+	// A read asks for the bytes that its records took last time, and for at least readBytesMin.
+	readBytesMin   = 64 << 10
+	firstReadBytes = 1 << 20
+	// Headers are read one by one, except after a batch of at most smallBatchBytes: then scanBytes are read at once.
+	smallBatchBytes = 2 << 10
+	scanBytes       = 32 << 10
+	// batchesMax bounds the batches of one read, and keptReaders the unused readers.
+	batchesMax  = 10_000
+	keptReaders = 8
+)
+
+// reader finds the batches of one read of a log. Only their headers are copied.
+type reader struct {
+	fetched storage.Fetched
+	batches []delivery.Batch
+	places  []place // of the batches
+	aborted map[int64]bool
+	buf     []byte
+}
+
+type place struct {
+	in        *disk.Range
+	pos, size int64
+	control   bool
+}
+
+func (m *Manager) takeReader() *reader {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	n := len(m.readers) - 1
+	if n < 0 {
+		return &reader{aborted: map[int64]bool{}}
+	}
+	r := m.readers[n]
+	m.readers = slices.Delete(m.readers, n, n+1)
+	return r
+}
+
+func (m *Manager) putReader(r *reader) {
+	r.fetched.Release()
+	clear(r.places)
+	clear(r.aborted)
+	r.batches, r.places = r.batches[:0], r.places[:0]
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.readers) < keptReaders {
+		m.readers = append(m.readers, r)
+	}
+}
+
+// plan is the offsets that a fetch is about to read.
+type plan struct {
+	window      *delivery.Window // nil if there is nothing to read
+	first, last int64
+	bound       storage.Bound
+}
+
+func (p *partition) plan(records int64) plan {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.serves() {
+		return plan{}
+	}
+	p.window.SkipDeleted(p.led.Log().LogStartOffset())
+	if p.changed(); !p.hasRecords() {
+		return plan{}
+	}
+	first, _ := p.window.Next()
+	return plan{p.window, first, p.window.Reach(records), p.configure().bound}
+}
+
+// read pins batches from either tier. Finding none is not an error.
+func (r *reader) read(t *task.T, led *replica.Partition, pl plan, bytes int64, minOne bool) error {
+	size := int32(min(max(bytes, 0), math.MaxInt32))
+	err := led.Log().Read(t, pl.first, size, pl.bound, minOne, &r.fetched)
+	if errors.Is(err, storage.ErrNotLocal) {
+		err = led.ReadRemote(t, pl.first, size, pl.bound, minOne, &r.fetched)
+	}
+	if errors.Is(err, replica.ErrRemotePending) || errors.Is(err, storage.ErrOffsetOutOfRange) { // the log start has just moved
+		return nil
+	}
+	return err
+}
+
+// readableBytes returns how many bytes a fetch would find, at most so many.
+func (p *partition) readableBytes(t *task.T, most int64) int64 {
+	pl := p.plan(1)
+	if pl.window == nil {
+		return 0
+	}
+	r := p.m.takeReader()
+	defer p.m.putReader(r)
+	if r.read(t, p.led, pl, most, true) != nil {
+		return most // the fetch is to report it now
+	}
+	return r.fetched.Size
+}
+
+// acquire reads batch headers into r and locks their records. The caller holds p.reading.
+func (p *partition) acquire(t *task.T, r *reader, f *fetch) ([]delivery.Range, error) {
+	pl := p.plan(f.MaxRecords)
+	if pl.window == nil {
+		return nil, nil
+	}
+	bytes := int64(firstReadBytes)
+	if p.bytesPerOffset > 0 {
+		bytes = max(readBytesMin, (min(pl.last-pl.first+1, math.MaxInt32/2)*p.bytesPerOffset)/2*3)
+	}
+	if err := r.read(t, p.led, pl, min(bytes, f.MaxBytes), !f.acquired); err != nil {
+		return nil, err
+	}
+	if err := r.scan(t, pl); len(r.batches) == 0 && err != nil && !errors.Is(err, disk.ErrClosed) {
+		return nil, fmt.Errorf("%s at offset %d: %w: %w", p.led, pl.first, storage.ErrCorrupt, err)
+	}
+	p.bytesPerOffset = cmp.Or(r.bytesPerOffset(), p.bytesPerOffset)
+	return p.lockRecords(t, r, f, pl), nil
+}
+
+func (p *partition) lockRecords(t *task.T, r *reader, f *fetch, pl plan) []delivery.Range {
+	now := t.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.serves() || p.window != pl.window {
+		return nil
+	}
+	want := delivery.Request{Holder: f.s.holder, Deadline: now.Add(p.configure().lock), MaxRecords: f.MaxRecords, Exact: f.Exact, BatchSize: f.BatchSize}
+	acquired := p.window.Acquire(want, pl.first, r.batches, nil)
+	if task.Checked(p.m.env.RT) {
+		for _, a := range acquired {
+			task.Report(p.m.env.RT, RecordsAcquired{p.key.Group, f.s.key.member, p.key.Topic, p.key.Partition, p.epoch, a.First, a.Last, a.Count})
+		}
+	}
+	if next, _ := p.window.Next(); next == pl.first && !f.acquired {
+		p.retryAt = now.Add(emptyReadRetry)
+	}
+	p.changed()
+	return acquired
+}
+
+// bytesPerOffset is the density of the batches, or 0.
+func (r *reader) bytesPerOffset() int64 {
+	if len(r.batches) == 0 {
+		return 0
+	}
+	var bytes int64
+	for _, p := range r.places {
+		bytes += p.size
+	}
+	return bytes/(r.batches[len(r.batches)-1].Last-r.batches[0].First+1) + 1
+}
+
+// scan lists the whole batches that were read, until they have enough offsets for the plan.
+func (r *reader) scan(t *task.T, pl plan) error {
+	slices.SortFunc(r.fetched.Aborted, func(a, b storage.AbortedTxn) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	aborts, next, missing := r.fetched.Aborted, pl.first, pl.last-pl.first+1
+	for _, in := range r.fetched.Ranges {
+		var ahead []byte // read from pos on
+		for pos, size := int64(0), int64(math.MaxInt32); pos < in.Len; pos += size {
+			if missing <= 0 || len(r.batches) == batchesMax {
+				return nil
+			}
+			var err error
+			if ahead, err = r.fill(t, in, pos, ahead, size <= smallBatchBytes); err != nil {
+				return err
+			}
+			h, err := parseHeader(ahead, next)
+			if size = int64(h.Size()); errors.Is(err, record.ErrShort) || err == nil && pos+size > in.Len {
+				return nil // the read ends within the batch
+			} else if err != nil {
+				return err
+			} else if h.LastOffset() < max(next, h.BaseOffset) || h.LastOffset() >= r.fetched.HighWatermark {
+				return record.ErrCorrupt
+			}
+			for ; len(aborts) > 0 && aborts[0].FirstOffset <= h.LastOffset(); aborts = aborts[1:] {
+				r.aborted[aborts[0].ProducerID] = true
+			}
+			if b := r.add(&h, place{in, pos, size, h.IsControl()}); !b.Hidden {
+				missing -= b.Last - max(b.First, next) + 1
+			}
+			ahead, next = ahead[min(size, int64(len(ahead))):], h.NextOffset()
+		}
+	}
+	return nil
+}
+
+// fill returns the bytes from pos on: a header if the range has one, and with more a buffer full.
+func (r *reader) fill(t *task.T, in *disk.Range, pos int64, ahead []byte, more bool) ([]byte, error) {
+	if len(ahead) >= record.HeaderSize {
+		return ahead, nil
+	}
+	n := int64(record.HeaderSize)
+	if more {
+		n = scanBytes
+	}
+	n = min(n, in.Len-pos)
+	r.buf = slices.Grow(r.buf[:0], int(n))[:n]
+	if got, err := in.ReadAt(t, r.buf, pos); int64(got) < n {
+		return nil, cmp.Or(err, disk.ErrIO)
+	}
+	return r.buf, nil
+}
+
+// parseHeader also accepts a message of magic 0 or 1. That has only its last offset, so it is taken to begin at next.
+func parseHeader(b []byte, next int64) (record.Header, error) {
+	last, size, magic, err := record.Peek(b)
+	if err != nil {
+		return record.Header{}, err
+	}
+	if magic >= record.MagicV2 {
+		return record.ParseHeader(b)
+	}
+	first := max(next, last-math.MaxInt32)
+	return record.Header{BaseOffset: first, LastOffsetDelta: int32(last - first), Length: int32(size - record.LogOverhead), Count: 1}, nil
+}
+
+// add lists a batch. A marker ends its producer's aborted transaction.
+func (r *reader) add(h *record.Header, at place) delivery.Batch {
+	if h.IsControl() {
+		delete(r.aborted, h.ProducerID)
+	}
+	b := delivery.Batch{First: h.BaseOffset, Last: h.LastOffset()}
+	b.Hidden = h.IsControl() || h.Count == 0 || h.IsTransactional() && r.aborted[h.ProducerID]
+	r.batches, r.places = append(r.batches, b), append(r.places, at)
+	return b
+}
+
+// slices pins the batches that have acquired offsets. Markers between them are included, so that few ranges are needed.
+func (r *reader) slices(acquired []delivery.Range) (ranges []*disk.Range, bytes int64) {
+	var runs []place
+	for i, b := range r.batches {
+		for len(acquired) > 0 && acquired[0].Last < b.First {
+			acquired = acquired[1:]
+		}
+		if len(acquired) == 0 {
+			break
+		}
+		at, n := r.places[i], len(runs)-1
+		adjacent, wanted := n >= 0 && runs[n].in == at.in && runs[n].pos+runs[n].size == at.pos, acquired[0].First <= b.Last
+		if adjacent && (wanted || at.control) {
+			runs[n].size += at.size
+		} else if wanted {
+			runs = append(runs, at)
+		}
+	}
+	for _, run := range runs {
+		ranges, bytes = append(ranges, run.in.Slice(run.pos, run.size)), bytes+run.size
+	}
+	return ranges, bytes
+}

@@ -1,0 +1,321 @@
+package sharefetch
+
+import (
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/replica"
+)
+
+// The session epochs with a meaning of their own.
+const (
+	OpenEpoch  = 0
+	CloseEpoch = -1
+)
+
+type sessionKey struct{ group, member string }
+
+// session is a member's share session on this broker.
+type session struct {
+	m      *Manager
+	key    sessionKey
+	holder delivery.Holder
+	opener *Connection
+
+	turn      task.Gate // held by the current request; guards the next group of fields
+	epoch     int32     // of the next request
+	entries   map[replica.Key]*entry
+	forgotten []*entry // they stay while they hold locks
+	settings  settingsCache
+	closed    bool
+
+	changed     task.Signal
+	mu          task.Mutex
+	ready       []*entry // may have records or an error; visited in this order
+	parked      bool     // a fetch waits for an entry to become ready
+	offers      []offer  // made while parked
+	unconfirmed int      // acknowledgements of the current request that wait for a write
+	contenders  int      // requests that wait for the turn
+}
+
+// entry is a partition of a session. Unless it is forgotten, it is in one place: among the session's ready entries, with
+// the fetch that visits it, or in a queue of its partition. So a fetch costs nothing for idle partitions.
+type entry struct {
+	session   *session
+	key       replica.Key
+	partition *partition // nil until it is visited
+	read      int64      // it waits for this read of the partition's state
+	forgotten bool
+}
+
+// Connection remembers the sessions that a client's connection has opened. It belongs to the connection's task.
+type Connection struct{ sessions []*session }
+
+// Disconnected closes the sessions of a connection that has ended.
+func (c *Connection) Disconnected(t *task.T) {
+	for _, s := range c.sessions {
+		s.enter(t)
+		s.close()
+		s.turn.Leave(t)
+	}
+}
+
+// enter takes the session's turn. A fetch that has it stops waiting.
+func (s *session) enter(t *task.T) {
+	if s.turn.TryEnter(t) {
+		return
+	}
+	s.addContender(1)
+	s.changed.Raise()
+	s.turn.Enter(t)
+	s.addContender(-1)
+}
+
+func (s *session) addContender(n int) {
+	s.mu.Lock()
+	s.contenders += n
+	s.mu.Unlock()
+}
+
+// take returns a member's session with its turn, or nil.
+func (m *Manager) take(t *task.T, key sessionKey) *session {
+	for {
+		m.mu.Lock()
+		s := m.sessions[key]
+		m.mu.Unlock()
+		if s == nil {
+			return nil
+		}
+		if s.enter(t); !s.closed {
+			return s
+		}
+		s.turn.Leave(t)
+	}
+}
+
+// resume takes the session for a request after its first.
+func (m *Manager) resume(t *task.T, key sessionKey, epoch int32) (*session, Failure) {
+	s := m.take(t, key)
+	switch {
+	case s == nil:
+		return nil, Failure{Code: kerr.ShareSessionNotFound.Code}
+	case epoch == CloseEpoch:
+	case epoch != s.epoch:
+		s.turn.Leave(t)
+		return nil, Failure{Code: kerr.InvalidShareSessionEpoch.Code}
+	default:
+		s.epoch = s.epoch%math.MaxInt32 + 1
+	}
+	return s, Failure{}
+}
+
+// open takes a new session. A member that starts over on the same connection keeps its locks. On another one it may
+// have missed a response, so they are released.
+func (m *Manager) open(t *task.T, key sessionKey, c *Connection) (*session, Failure) {
+	for {
+		s := m.take(t, key)
+		if s != nil && s.opener == c {
+			s.epoch = 1
+			s.forget(slices.SortedFunc(maps.Keys(s.entries), replica.Key.Compare))
+			return s, Failure{}
+		}
+		if s != nil {
+			s.close()
+			s.turn.Leave(t)
+		}
+		s = &session{m: m, key: key, opener: c, epoch: 1, entries: map[replica.Key]*entry{}}
+		s.turn.Init(m.env.RT, "sharefetch.session.turn")
+		s.changed.Init(m.env.RT, "sharefetch.session.changed")
+		s.mu.Init(m.env.RT, "sharefetch.session")
+		s.turn.Enter(t)
+		if added, limit := m.insert(s); limit != "" {
+			return nil, m.refuse(key.group, kerr.ShareSessionLimitReached.Code, limit)
+		} else if added {
+			return s, Failure{}
+		}
+	}
+}
+
+// insert adds a session unless another request has just done so, or it meets the limit that is described.
+func (m *Manager) insert(s *session) (added bool, limit string) {
+	most := m.env.Config().ShareGroups.MaxSessions
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.sessions[s.key] != nil:
+		return false, ""
+	case len(m.sessions) >= int(most):
+		return false, fmt.Sprintf("The broker has reached group.share.max.share.sessions (%d).", most)
+	case !m.reserve(s.fixedBytes()):
+		return false, m.memoryMessage()
+	}
+	m.holders++
+	m.sessions[s.key], s.holder = s, m.holders
+	open := slices.DeleteFunc(s.opener.sessions, func(o *session) bool { return m.sessions[o.key] != o })
+	s.opener.sessions = append(open, s)
+	return true, ""
+}
+
+func (s *session) fixedBytes() int64 { return sessionBytes + int64(len(s.key.group)) }
+
+// close releases the session's records.
+func (s *session) close() {
+	if s.closed {
+		return
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(s.entries), replica.Key.Compare) {
+		s.remove(s.entries[key])
+	}
+	s.closed, s.entries, s.forgotten = true, nil, nil
+	s.takeReady()
+	s.m.mu.Lock()
+	delete(s.m.sessions, s.key)
+	s.m.mu.Unlock()
+	s.m.memory.Add(-s.fixedBytes())
+}
+
+func (s *session) remove(e *entry) {
+	e.detach()
+	delete(s.entries, e.key)
+	s.m.memory.Add(-entryBytes)
+}
+
+func (e *entry) detach() {
+	if e.partition != nil {
+		e.partition.leave(e)
+		e.partition = nil
+	}
+}
+
+// add makes a partition part of the session, unless there is no memory for it.
+func (s *session) add(key replica.Key) bool {
+	e := s.entries[key]
+	switch {
+	case e != nil && !e.forgotten:
+		return true
+	case e != nil:
+		e.forgotten = false
+	case !s.m.reserve(entryBytes):
+		return false
+	default:
+		e = &entry{session: s, key: key}
+		s.entries[key] = e
+	}
+	s.wake(e, nil)
+	return true
+}
+
+// forget ends the fetching from partitions, and removes those without locks.
+func (s *session) forget(keys []replica.Key) {
+	s.forgotten = slices.DeleteFunc(s.forgotten, func(e *entry) bool { return !e.forgotten })
+	for _, key := range keys {
+		if e := s.entries[key]; e != nil && !e.forgotten {
+			e.forgotten, s.forgotten = true, append(s.forgotten, e)
+			if e.partition != nil {
+				e.partition.dequeue(e)
+			}
+		}
+	}
+	if len(keys) > 0 {
+		s.putBack(slices.DeleteFunc(s.takeReady(), func(e *entry) bool { return e.forgotten }))
+	}
+	s.forgotten = slices.DeleteFunc(s.forgotten, func(e *entry) bool {
+		if e.partition != nil && e.partition.isHeldBy(s.holder) {
+			return false
+		}
+		s.remove(e)
+		return true
+	})
+}
+
+// offer is a partition's promise to keep its records for an entry until the entry's fetch has looked at them.
+type offer struct {
+	from *partition
+	to   *entry
+}
+
+// wake makes an entry ready. If from is not nil and a fetch is waiting, it gets an offer, and wake returns true.
+func (s *session) wake(e *entry, from *partition) (offered bool) {
+	s.mu.Lock()
+	s.ready = append(s.ready, e)
+	parked := s.parked
+	if offered = parked && from != nil; offered {
+		s.offers = append(s.offers, offer{from, e})
+	}
+	s.mu.Unlock()
+	if parked {
+		s.changed.Raise()
+	}
+	return offered
+}
+
+func (s *session) takeReady() []*entry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ready := s.ready
+	s.ready = nil
+	return ready
+}
+
+// putBack returns entries that were taken, ahead of those that have become ready since.
+func (s *session) putBack(entries []*entry) {
+	s.mu.Lock()
+	s.ready = append(entries, s.ready...)
+	s.mu.Unlock()
+}
+
+// park waits until an entry is ready or the deadline passes, and returns the offers. If polling, it waits even though
+// entries are ready. ok is false if the request must end.
+func (s *session) park(t *task.T, until clock.Instant, polling bool) (offers []offer, ok bool) {
+	seen := s.changed.Generation()
+	s.mu.Lock()
+	wait := s.contenders == 0 && (polling || len(s.ready) == 0)
+	s.parked = wait
+	s.mu.Unlock()
+	if wait {
+		s.changed.Wait(t, seen, until)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	offers, s.offers, s.parked = s.offers, nil, false
+	return offers, s.contenders == 0 && !t.Stopping()
+}
+
+// expectConfirmation counts an acknowledgement that waits for a write.
+func (s *session) expectConfirmation() {
+	s.mu.Lock()
+	s.unconfirmed++
+	s.mu.Unlock()
+}
+
+// confirm ends the wait of an acknowledgement.
+func (s *session) confirm(r *Result, outcome Failure) {
+	s.mu.Lock()
+	r.AckFailure = outcome
+	s.unconfirmed--
+	wake := s.unconfirmed == 0 && !s.parked
+	s.mu.Unlock()
+	if wake {
+		s.changed.Raise()
+	}
+}
+
+// awaitConfirmations returns false if the node stops first.
+func (s *session) awaitConfirmations(t *task.T) bool {
+	for {
+		seen := s.changed.Generation()
+		s.mu.Lock()
+		done := s.unconfirmed == 0
+		s.mu.Unlock()
+		if done || s.changed.Wait(t, seen, clock.Never) == task.Stopping {
+			return done
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package sharefetch
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/internal/share/delivery"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+	"seedlog/storage"
+)
+
+// settings are those of one group.
+type settings struct {
+	rules           delivery.Rules
+	lock            time.Duration
+	bound           storage.Bound
+	reset           config.OffsetReset
+	deadLetterTopic string
+	copyRecords     bool
+}
+
+// settingsCache resolves a group's settings again only when the metadata or the broker's settings have changed.
+type settingsCache struct {
+	settings
+	config *config.Config
+	offset int64 // of the metadata
+}
+
+func (c *settingsCache) get(env *Env, group string) *settings {
+	cfg, image := env.Config(), env.Image()
+	if cfg == c.config && image.Offset == c.offset {
+		return &c.settings
+	}
+	g := cfg.ShareGroups.With(image.Config(meta.GroupResource, group))
+	c.config, c.offset, c.settings = cfg, image.Offset, settings{
+		rules: delivery.Rules{
+			DeliveryLimit: int16(g.DeliveryCountLimit), MaxLocks: int64(g.PartitionMaxRecordLocks), Renewal: g.RenewAcknowledge,
+			DeadLetters: g.DeadLetterTopic != "" && image.DeadLettersEnabled(),
+		},
+		lock: time.Duration(g.RecordLockDurationMs) * time.Millisecond, bound: storage.ToHighWatermark,
+		reset: g.AutoOffsetReset, deadLetterTopic: g.DeadLetterTopic, copyRecords: g.DeadLetterCopyRecord,
+	}
+	if g.IsolationLevel == "read_committed" {
+		c.bound = storage.ToLastStable
+	}
+	return &c.settings
+}
+
+// end is the offset below which the group may read.
+func (s *settings) end(log *storage.Log) int64 {
+	if s.bound == storage.ToLastStable {
+		return log.LastStableOffset()
+	}
+	return log.HighWatermark()
+}
+
+// initialOffset is where the group starts in a partition.
+func (s *settings) initialOffset(t *task.T, led *replica.Partition, latest int64) (int64, error) {
+	switch {
+	case s.reset.Earliest:
+		return led.Log().LogStartOffset(), nil
+	case !s.reset.ByDuration:
+		return latest, nil
+	}
+	found, err := led.OffsetForTime(t, max(t.UnixMilli()-s.reset.DurationMs, 0), t.Now().Add(storeTimeout))
+	if found.Offset < 0 {
+		return latest, err
+	}
+	return min(found.Offset, latest), err
+}

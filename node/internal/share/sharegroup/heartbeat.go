@@ -1,0 +1,177 @@
+package sharegroup
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/groups/assignor"
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/meta"
+)
+
+const (
+	assignorName = "simple"
+	// memberIDMax is the length of a UUID as text.
+	memberIDMax = 36
+	// waitingHeartbeatMs is the heartbeat interval of a member whose first partitions are on their way.
+	waitingHeartbeatMs = 500
+)
+
+// CheckHeartbeat checks what does not depend on the group.
+func CheckHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) *membership.Error {
+	problem := ""
+	switch {
+	case membership.Blank(&req.MemberID) || len(req.MemberID) > memberIDMax:
+		problem = "The member id must have 1 to 36 characters."
+	case membership.Blank(&req.GroupID):
+		problem = "The group id is empty."
+	case membership.Blank(req.RackID):
+		problem = "The rack id is empty."
+	case membership.TooLong(req.GroupID) || req.RackID != nil && membership.TooLong(*req.RackID) || slices.ContainsFunc(req.SubscribedTopicNames, membership.TooLong):
+		problem = "An id or a topic name is longer than 32767 bytes."
+	case req.MemberEpoch == membership.EpochJoin && len(req.SubscribedTopicNames) == 0:
+		problem = "A joining member must subscribe to a topic."
+	case req.MemberEpoch < membership.EpochLeave:
+		problem = "The member epoch is below -1."
+	default:
+		return nil
+	}
+	return membership.Errorf(kerr.InvalidRequest, "%s", problem)
+}
+
+// Heartbeat decides a checked heartbeat. After an error the records of the change must be discarded.
+func (c *Change) Heartbeat(clientID, clientHost string, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, *membership.Error) {
+	id := req.MemberID
+	resp := &kmsg.ShareGroupHeartbeatResponse{Version: req.Version, MemberID: &id, MemberEpoch: req.MemberEpoch}
+	if req.MemberEpoch == membership.EpochLeave {
+		return resp, c.Leave(id, nil, req.MemberEpoch)
+	}
+	if err := c.Admit(id, nil, req.MemberEpoch, membership.Partitions{}, c.env.Settings.MaxSize); err != nil {
+		return nil, err
+	}
+	before := c.Currents[id]
+	resubscribed := c.putMember(clientID, clientHost, req)
+	c.refresh(resubscribed)
+	if c.AssignmentDue(c.assignmentIntervalMs()) {
+		c.assign()
+	}
+	c.Advance(id, membership.Rules[partition]{
+		Owned: membership.Partitions{}, Resubscribed: resubscribed,
+		Blocked: func(partition) bool { return false },
+		Wanted: func(p partition) bool {
+			topic := c.env.Image.TopicByID(p.Topic)
+			return topic != nil && contains(c.Members[id].SubscribedTopicNames, topic.Name)
+		},
+	})
+	m := c.Currents[id]
+	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.Epoch, c.heartbeatIntervalMs(id)
+	// A client sends its topics when it joins and when it may have missed a response.
+	if req.SubscribedTopicNames != nil || req.MemberEpoch != before.Epoch || !maps.Equal(before.Assigned, m.Assigned) {
+		resp.Assignment = new(kmsg.ShareGroupHeartbeatResponseAssignment)
+		for _, t := range membership.ByTopic(m.Assigned) {
+			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions,
+				kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{TopicID: t.TopicID, Partitions: t.Partitions})
+		}
+	}
+	return resp, nil
+}
+
+// putMember takes over the fields that a heartbeat has, and reports whether the subscription is new.
+func (c *Change) putMember(clientID, clientHost string, req *kmsg.ShareGroupHeartbeatRequest) (resubscribed bool) {
+	old := cmp.Or(c.Members[req.MemberID], new(Member))
+	m := &Member{cmp.Or(req.RackID, old.RackID), clientID, clientHost, old.SubscribedTopicNames}
+	if req.SubscribedTopicNames != nil {
+		m.SubscribedTopicNames = membership.SortedSet(req.SubscribedTopicNames)
+	}
+	c.Put(typeMember, req.MemberID, m)
+	return !slices.Equal(old.SubscribedTopicNames, m.SubscribedTopicNames)
+}
+
+// refresh plans the state of the subscribed partitions. It raises the group epoch if the subscriptions,
+// their topics or the initialized partitions have changed.
+func (c *Change) refresh(resubscribed bool) {
+	if c.checked == c.env.Image.Offset+1 {
+		return
+	}
+	topics := c.subscribedTopics()
+	current := c.TargetEpoch.AssignmentEpoch >= c.Epoch()
+	if resubscribed || !c.HasEpoch() || membership.MetadataHash(topics) != c.hash || current && c.hasUnassigned(topics) {
+		c.raiseEpochAbove(0)
+	}
+	c.editTopics(func(states topicStates) {
+		for _, t := range topics {
+			states.plan(t, allPartitions(t))
+		}
+	})
+	if len(c.Outcome.Records) == 0 { // otherwise the log may still refuse the records
+		c.checked = c.env.Image.Offset + 1
+	}
+}
+
+// hasUnassigned reports whether an initialized partition of the topics is in no member's target.
+func (c *Change) hasUnassigned(topics []*meta.Topic) bool {
+	assigned := membership.Partitions{}
+	for _, target := range c.Targets { //order: into a set
+		maps.Copy(assigned, target)
+	}
+	return slices.ContainsFunc(topics, func(t *meta.Topic) bool {
+		return slices.ContainsFunc(c.topics[t.ID].initialized, func(index int32) bool { return !assigned.Has(partition{Topic: t.ID, Index: index}) })
+	})
+}
+
+// assignmentIntervalMs is 0 while no member has a partition, because an assignment then disturbs nobody.
+func (c *Change) assignmentIntervalMs() int32 {
+	for _, target := range c.Targets { //order: any match gives the same result
+		if len(target) > 0 {
+			return c.env.Settings.AssignmentIntervalMs
+		}
+	}
+	return 0
+}
+
+func (c *Change) heartbeatIntervalMs(id string) int32 {
+	if len(c.Currents[id].Assigned) == 0 && (c.TargetEpoch.AssignmentEpoch < c.Epoch() || c.HasWork()) {
+		return min(waitingHeartbeatMs, c.env.Settings.HeartbeatIntervalMs)
+	}
+	return c.env.Settings.HeartbeatIntervalMs
+}
+
+// assign computes the target assignment of the initialized partitions. The assignor knows a partition
+// by its place among those of its topic.
+func (c *Change) assign() {
+	topics := c.subscribedTopics()
+	sizes, byName, places := make([]int32, len(topics)), map[string]int{}, map[partition]assignor.Partition{}
+	for i, t := range topics {
+		initialized := c.topics[t.ID].initialized
+		sizes[i], byName[t.Name] = int32(len(initialized)), i
+		for place, index := range initialized {
+			places[partition{Topic: t.ID, Index: index}] = assignor.Partition{Topic: i, Index: int32(place)}
+		}
+	}
+	ids := c.MemberIDs()
+	members := make([]assignor.Member, len(ids))
+	for i, id := range ids {
+		for _, t := range membership.ExistingTopics(c.env.Image, c.Members[id].SubscribedTopicNames) {
+			members[i].Topics = append(members[i].Topics, byName[t.Name])
+		}
+		for _, p := range c.Targets[id].Sorted(membership.ComparePartitions) {
+			if place, ok := places[p]; ok {
+				members[i].Previous = append(members[i].Previous, place)
+			}
+		}
+	}
+	for i, share := range assignor.Simple(sizes, members) {
+		target := membership.Partitions{}
+		for _, p := range share {
+			topic := topics[p.Topic].ID
+			target[partition{Topic: topic, Index: c.topics[topic].initialized[p.Index]}] = 0
+		}
+		c.Put(typeTarget, ids[i], &membership.TargetValue{TopicPartitions: membership.ByTopic(target)})
+	}
+	c.Outcome.Assignor = assignorName
+	c.Assigned()
+}

@@ -1,0 +1,192 @@
+package sharegroup
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/node/internal/groups/membership"
+	"seedlog/node/internal/share/sharestate"
+	"seedlog/node/meta"
+)
+
+// Job is a request to the share coordinator. It has only one of its lists. A group runs one job at a
+// time, so that a deletion and an initialization cannot overtake each other.
+type Job struct {
+	Inits   []sharestate.Init
+	Deletes []sharestate.Key
+	// Checks are initialized partitions, whose state is created again if it is gone. They have no results.
+	Checks []sharestate.Key
+}
+
+// Empty reports whether there is nothing to do.
+func (j Job) Empty() bool { return len(j.Inits)+len(j.Deletes)+len(j.Checks) == 0 }
+
+// Start is the start offset of a partition.
+type Start struct {
+	Topic     meta.UUID
+	Partition int32
+	Offset    int64
+}
+
+// Topics lists the topics that have state or may have.
+func (g *Group) Topics() []meta.UUID { return g.topics.ids() }
+
+// HasTopic reports whether a topic is among Topics.
+func (g *Group) HasTopic(id meta.UUID) bool {
+	_, ok := g.topics[id]
+	return ok
+}
+
+// Deleting reports whether the state of a topic is being deleted.
+func (g *Group) Deleting(id meta.UUID) bool { return g.topics[id].deleting }
+
+// HasWork reports whether a topic is initializing or deleting.
+func (g *Group) HasWork() bool {
+	for _, t := range g.topics { //order: any match gives the same result
+		if t.deleting || len(t.initializing) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// Initialized lists the share-partitions that have state, by topic id and index.
+func (g *Group) Initialized() (keys []sharestate.Key) {
+	for _, id := range g.topics.ids() {
+		keys = append(keys, g.keys(id, g.topics[id].initialized)...)
+	}
+	return keys
+}
+
+func (g *Group) keys(topic meta.UUID, partitions []int32) (keys []sharestate.Key) {
+	for _, index := range partitions {
+		keys = append(keys, sharestate.Key{Group: g.ID, Topic: topic, Partition: index})
+	}
+	return keys
+}
+
+// NextJob returns the recorded work, deletions first. The leader chooses the start offset of a new topic
+// by share.auto.offset.reset. Partitions that are added to a known topic start at 0. State that exists
+// already is kept: the group has lost its records, and a reset could skip records.
+func (g *Group) NextJob(image *meta.Image) Job {
+	var job Job
+	for _, id := range g.topics.ids() {
+		t, topic := g.topics[id], image.TopicByID(id)
+		if topic == nil {
+			continue
+		}
+		if t.deleting {
+			job.Deletes = append(job.Deletes, g.keys(id, allPartitions(topic))...)
+		}
+		for _, k := range g.keys(id, t.initializing) {
+			in := sharestate.Init{Key: k, StateEpoch: max(g.Epoch(), firstEpoch), Keep: true}
+			if len(t.initialized) == 0 {
+				in.StartOffset = -1
+			}
+			job.Inits = append(job.Inits, in)
+		}
+	}
+	if len(job.Deletes) > 0 {
+		job.Inits = nil
+	}
+	return job
+}
+
+// DropDeletedTopics forgets the topics that no longer exist.
+func (c *Change) DropDeletedTopics() { c.editTopics(func(topicStates) {}) }
+
+// Alter returns the job that gives existing partitions of an empty group new start offsets. None may be
+// deleting. The job has a new state epoch, which fences the leaders that hold the former state.
+func (c *Change) Alter(starts []Start) (job Job) {
+	c.raiseEpochAbove(0)
+	c.Assigned()
+	byTopic := map[meta.UUID][]int32{}
+	for _, s := range starts {
+		byTopic[s.Topic] = append(byTopic[s.Topic], s.Partition)
+		key := sharestate.Key{Group: c.ID, Topic: s.Topic, Partition: s.Partition}
+		job.Inits = append(job.Inits, sharestate.Init{Key: key, StateEpoch: c.Epoch(), StartOffset: s.Offset})
+	}
+	c.editTopics(func(states topicStates) {
+		for id, partitions := range byTopic { //order: each topic is independent
+			if topic := c.env.Image.TopicByID(id); topic != nil {
+				states.plan(topic, partitions)
+			}
+		}
+	})
+	return job
+}
+
+// Forget marks those of the topics that an empty group has as deleting.
+func (c *Change) Forget(topics []meta.UUID) {
+	if !c.HasEpoch() { // Kafka writes no epoch for a group that never had a member, but needs its tombstone
+		c.raiseEpochAbove(0)
+		c.Assigned()
+	}
+	c.editTopics(func(states topicStates) {
+		for _, id := range topics {
+			if t, ok := states[id]; ok {
+				states[id] = topicState{name: t.name, deleting: true}
+			}
+		}
+	})
+}
+
+// Finish records what a job achieved. A fenced result has the stored state epoch, which a delayed request
+// for an earlier group of this name has left. Finish raises the group epoch above it, so that the next
+// attempt succeeds.
+func (c *Change) Finish(job Job, results []sharestate.Result) {
+	done, incomplete := map[meta.UUID][]int32{}, map[meta.UUID]bool{}
+	for i, k := range job.Deletes {
+		incomplete[k.Topic] = incomplete[k.Topic] || results[i].Code != 0
+	}
+	fence := int32(-1)
+	for i, in := range job.Inits {
+		switch r := results[i]; {
+		case r.Code == 0:
+			done[in.Topic] = append(done[in.Topic], in.Partition)
+		case in.StartOffset == -1: // the partition would later count as one added to a known topic
+			incomplete[in.Topic] = true
+		}
+		if Outdated(results[i]) {
+			fence = max(fence, results[i].StateEpoch)
+		}
+	}
+	if fence >= 0 {
+		c.raiseEpochAbove(fence)
+	}
+	c.editTopics(func(states topicStates) {
+		for _, id := range states.ids() {
+			switch failed, tried := incomplete[id]; {
+			case failed:
+			case tried:
+				delete(states, id)
+			default:
+				states.complete(id, done[id])
+			}
+		}
+	})
+}
+
+// Restore returns the records of a group that begins with these start offsets, and the state that the
+// share coordinator must have for it.
+func Restore(id string, starts []Start, env Env) ([]membership.Record, []sharestate.Init) {
+	c := New(id).Begin(env)
+	job := c.Alter(starts)
+	c.Finish(job, make([]sharestate.Result, len(job.Inits)))
+	return c.End().Records, job.Inits
+}
+
+// Outdated reports whether a result was fenced by a state epoch that the group can overtake without
+// running out of epochs.
+func Outdated(r sharestate.Result) bool {
+	return r.Code == kerr.FencedStateEpoch.Code && r.StateEpoch < 1<<30
+}
+
+// Failure returns the first result that failed, or a result without error.
+func Failure(results []sharestate.Result) sharestate.Result {
+	if i := slices.IndexFunc(results, func(r sharestate.Result) bool { return r.Code != 0 }); i >= 0 {
+		return results[i]
+	}
+	return sharestate.Result{}
+}

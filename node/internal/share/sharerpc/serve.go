@@ -1,0 +1,60 @@
+package sharerpc
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/node/internal/share/sharestate"
+)
+
+// Serve answers one of the requests 83 to 87 from this broker's coordinator.
+func (b *Broker) Serve(t *task.T, req kmsg.Request) kmsg.Response {
+	ops, complete := decodeRequest(req)
+	if !complete {
+		return req.ResponseKind() // without results, as in Kafka
+	}
+	calls, _ := newCalls(ops)
+	b.runHere(t, calls)
+	limitBatches(calls)
+	return encodeResponse(req, calls)
+}
+
+// responseBatchesMax bounds the memory of a response: a small request can name a large state many times.
+const responseBatchesMax = 200_000
+
+func limitBatches(calls []call) {
+	batches := 0
+	for _, c := range calls {
+		if batches += len(c.result.Batches); batches > responseBatchesMax {
+			c.finish(sharestate.Result{Code: kerr.PolicyViolation.Code, Message: "The response is too large. Read fewer partitions at once."})
+		}
+	}
+}
+
+// Refuse answers every partition of one of the requests 83 to 87 with an error.
+func Refuse(req kmsg.Request, code int16) kmsg.Response {
+	ops, _ := decodeRequest(req)
+	calls, _ := newCalls(ops)
+	failAll(calls, sharestate.Result{Code: code})
+	return encodeResponse(req, calls)
+}
+
+// runHere hands each shard its operations.
+func (b *Broker) runHere(t *task.T, calls []call) {
+	image := b.env.Image()
+	inParallel(t, calls, func(c call) int32 { return coord.SharePartition(image, c.Key) }, func(t *task.T, shard int32, calls []call) {
+		ops := make([]sharestate.Op, len(calls))
+		for i, c := range calls {
+			ops[i] = c.Op
+		}
+		results, code := b.Coordinator.Do(t, shard, ops)
+		if code != 0 {
+			failAll(calls, outcome(code))
+		}
+		for i, r := range results {
+			calls[i].finish(r)
+		}
+	})
+}
