@@ -5,7 +5,7 @@ import "strings"
 // pure packages decide: input in, decision out.
 var pure = []string{
 	"node/quorum/internal/lineage", "node/quorum/internal/clones",
-	"node/placement", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
+	"node/placement", "node/internal/retry", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
 	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/rpc/logreport", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
 	"wheel", "storage/destroy", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy",
 	"node/internal/share/sharestate", "node/internal/share/sharegroup", "node/internal/share/delivery",

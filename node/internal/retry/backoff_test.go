@@ -1,0 +1,23 @@
+package retry
+
+import (
+	"math"
+	"testing"
+	"time"
+)
+
+func TestPausesDoubleUpToTheMaximum(t *testing.T) {
+	for b, pauses := range map[Backoff][]time.Duration{
+		{10, 50}:                 {10, 20, 40, 50, 50},
+		{10, 21}:                 {10, 20, 21},
+		{10, 5}:                  {5, 5},
+		{1 << 62, math.MaxInt64}: {1 << 62, math.MaxInt64, math.MaxInt64},
+	} {
+		var pause time.Duration
+		for n, want := range pauses {
+			if pause = b.Next(pause); pause != want || b.After(n) != want {
+				t.Errorf("%v, pause %d: Next gives %d and After %d, want %d", b, n, pause, b.After(n), want)
+			}
+		}
+	}
+}
