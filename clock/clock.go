@@ -1,18 +1,17 @@
 // Package clock is the contract for time.
 //
-// It owns the two notions of time that a broker needs and nothing else: a monotonic
-// instant, which deadlines and durations are made of and which never goes back, and a
-// wall clock, which record timestamps are made of and which may jump either way. Code
-// that decides takes both as arguments; code that waits asks the [Clock] of its host.
+// A broker needs two kinds of time. Monotonic instants never go back, and are used for deadlines and
+// durations. The wall clock may jump either way, and is used for record timestamps. Pure code takes both as
+// arguments; code that waits reads its host's [Clock].
 package clock
 
 import "time"
 
-// Instant is a monotonic moment in nanoseconds since an arbitrary start, which is the
-// host's and outlives no restart. Only differences and comparisons have a meaning.
+// Instant is a monotonic time in nanoseconds since an arbitrary origin, which changes when the process
+// restarts. Only differences and comparisons are meaningful.
 type Instant int64
 
-// Never is a deadline that does not come.
+// Never is a deadline that never expires.
 const Never Instant = 1<<63 - 1
 
 // Add returns i moved by d, saturating at [Never], so that an enormous configured

@@ -8,20 +8,20 @@ import (
 	"seedlog/clock/task"
 )
 
-// chaos yields at random places. The draws are seeded, but which task gets which draw is
-// the machine's choice: this widens races, it does not replay them.
+// chaos is a task.Policy that yields at random. Its draws are seeded, but the Go scheduler decides which task
+// gets which draw. It therefore makes races more likely, but cannot replay them.
 type chaos struct {
 	seed  uint64
 	draws atomic.Uint64
 }
 
-// Locking yields and has the lock taken.
+// Locking may yield. It returns true, so that the underlying mutex is locked.
 func (c *chaos) Locking(*task.Mutex) bool {
 	c.Explore()
 	return true
 }
 
-// Unlocking has the lock released.
+// Unlocking returns true, so that the underlying mutex is unlocked.
 func (c *chaos) Unlocking(*task.Mutex) bool { return true }
 
 // Explore yields one time in four, and one time in 1,024 sleeps for some microseconds.

@@ -53,7 +53,7 @@ func (rt *Runtime) Policy() task.Policy { return rt.policy }
 // Cores implements task.Parallel.
 func (rt *Runtime) Cores() int { return runtime.GOMAXPROCS(0) }
 
-// parker is the runtime's part of a task. Only the task itself touches the timer.
+// parker is the runtime's state for one task. Only that task uses the timer.
 type parker struct {
 	token chan struct{}
 	timer *time.Timer

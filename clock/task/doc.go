@@ -1,16 +1,14 @@
-// Package task is the contract for tasks, and the synchronisation that is written once
-// on top of it.
+// Package task is the contract for tasks, and provides the synchronisation primitives built on it.
 //
-// A task is a goroutine in production (package clock/live) and a coroutine in the
-// simulator (package sim/sched). Every call that may wait takes the task, t *task.T,
-// first: the signature shows the wait. There are two primitives, [T.Park] and [T.Wake];
-// [Gate], [Event], [Queue] and [Group] are built here from these and from [Mutex]. [T.Yield]
-// is a hint, and nothing is built on it.
+// A task is a goroutine in production (package clock/live) and a coroutine in the simulator (package
+// sim/sched). Every call that may wait takes the task, t *task.T, as its first argument, so the signature
+// shows that it waits. [Gate], [Event], [Queue] and [Group] are built from [T.Park], [T.Wake] and [Mutex].
+// [T.Yield] is only a hint.
 //
-// Two locks exist. A [Mutex] guards memory for a few statements and is never held across
-// a call that takes a *T. A [Gate] is first come, first served, parks its waiters and may
-// be held across such calls; it orders the writes of one log.
+// There are two kinds of lock. A [Mutex] guards memory for a few statements and is never held across a call
+// that takes a *T. A [Gate] parks its waiters in FIFO order and may be held across such calls, for example to
+// order the writes to a log.
 //
-// What this package never does: start a goroutine, read a clock, or know which of the two
-// worlds it runs in.
+// This package never starts a goroutine or reads the system clock, and runs the same code in production and in
+// simulation.
 package task

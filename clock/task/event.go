@@ -9,7 +9,7 @@ type Event struct {
 	waiters waiters
 }
 
-// Init sets an embedded Event up, not set. Nobody may be waiting for it.
+// Init initializes an embedded Event as not set. No task may be waiting for it.
 func (e *Event) Init(rt Runtime, class string) {
 	e.mu.Init(rt, class)
 	e.set = false
@@ -22,7 +22,7 @@ func NewEvent(rt Runtime, class string) *Event {
 	return e
 }
 
-// Set makes the event true and wakes its waiters. Setting it twice is nothing.
+// Set makes the event true and wakes its waiters. A second call has no effect.
 func (e *Event) Set() {
 	e.mu.Lock()
 	e.set = true
@@ -43,16 +43,15 @@ func (e *Event) Wait(t *T, until clock.Instant) Reason {
 	return await(t, &e.mu, &e.waiters, func() bool { return e.set }, until)
 }
 
-// Signal is a generation counter: Raise moves it on and wakes everybody who waits for a
-// generation past the one they saw. It is the "something changed, look again" of a
-// condition variable without its lost wake-ups.
+// Signal is a generation counter. Raise increments it and wakes all tasks that wait for a newer generation. It
+// works like a condition variable, but cannot lose a wake-up.
 type Signal struct {
 	mu      Mutex
 	gen     uint64
 	waiters waiters
 }
 
-// Init sets an embedded Signal up.
+// Init initializes an embedded Signal.
 func (s *Signal) Init(rt Runtime, class string) { s.mu.Init(rt, class) }
 
 // NewSignal returns a signal of generation zero.
@@ -62,7 +61,7 @@ func NewSignal(rt Runtime, class string) *Signal {
 	return s
 }
 
-// Generation is the current one; read it before you read what you wait for.
+// Generation returns the current generation. Call it before checking the condition to wait for.
 func (s *Signal) Generation() uint64 {
 	s.mu.Lock()
 	gen := s.gen
@@ -70,7 +69,7 @@ func (s *Signal) Generation() uint64 {
 	return gen
 }
 
-// Raise moves the generation on.
+// Raise increments the generation and wakes all waiters.
 func (s *Signal) Raise() {
 	s.mu.Lock()
 	s.gen++

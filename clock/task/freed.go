@@ -1,8 +1,7 @@
 package task
 
-// Freed tells that the caller is done with b, which somebody else may use from now on. Where tasks
-// are watched its bytes change at once, so that whoever reads them still is found out; in plain
-// production it does nothing.
+// Freed declares that the caller is done with b, which may now be reused. If the runtime has a [Policy], Freed
+// overwrites b to expose any later read. In production it does nothing.
 func Freed(rt Runtime, b []byte) {
 	if rt.Policy() == nil {
 		return

@@ -1,15 +1,15 @@
 package task
 
-// Gate is a lock that parks its waiters, first come, first served, and that may be held
-// across calls that wait. It orders the writes of one log. Entering is not interrupted by
-// stopping: whoever holds a Gate leaves it in bounded time.
+// Gate is a lock that parks its waiters in FIFO order and may be held across calls that wait, for example to
+// order the writes to a log. Stopping a group does not interrupt Enter, so every holder must call Leave within
+// a bounded time.
 type Gate struct {
 	mu      Mutex
 	holder  *T
 	waiters waiters
 }
 
-// Init sets an embedded Gate up.
+// Init initializes an embedded Gate.
 func (g *Gate) Init(rt Runtime, class string) { g.mu.Init(rt, class) }
 
 // NewGate returns a gate that nobody holds.
@@ -19,7 +19,7 @@ func NewGate(rt Runtime, class string) *Gate {
 	return g
 }
 
-// Enter waits for its turn and holds the gate.
+// Enter acquires the gate, waiting behind earlier callers.
 func (g *Gate) Enter(t *T) {
 	g.mu.Lock()
 	switch g.holder {
@@ -40,7 +40,7 @@ func (g *Gate) Enter(t *T) {
 	g.mu.Unlock()
 }
 
-// TryEnter holds the gate if nobody does.
+// TryEnter acquires the gate if it is free, and reports whether it did.
 func (g *Gate) TryEnter(t *T) bool {
 	g.mu.Lock()
 	ok := g.holder == nil

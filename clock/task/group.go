@@ -24,14 +24,14 @@ func NewGroup(rt Runtime, name string) *Group {
 	return g
 }
 
-// Runtime is the world of the group's tasks.
+// Runtime returns the runtime of the group's tasks.
 func (g *Group) Runtime() Runtime { return g.rt }
 
-// Name is what dumps call the group.
+// Name returns the group's name, as shown in task dumps.
 func (g *Group) Name() string { return g.name }
 
-// Sub returns a new group that stops when g stops. It is awaited on its own. g remembers
-// it until it is stopped: stop it when its work is over, even if its tasks have ended.
+// Sub returns a new group that stops when g stops, but is awaited separately. g keeps a reference to the new
+// group until that is stopped, so stop it even if all its tasks have ended.
 func (g *Group) Sub(name string) *Group {
 	c := NewGroup(g.rt, name)
 	c.parent = g
@@ -47,11 +47,11 @@ func (g *Group) Sub(name string) *Group {
 	return c
 }
 
-// Go starts fn as a task of the group. A task started in a stopping group runs and sees
-// Stopping at its first soft park.
+// Go starts fn as a task of the group. If the group is stopping, the task still runs, and its first [T.Park]
+// returns Stopping.
 func (g *Group) Go(name string, fn func(t *T)) *T {
 	t := &T{rt: g.rt, group: g, name: name, fn: fn}
-	// Started under the Mutex, so that whoever finds t in the group can wake it.
+	// Start t under the Mutex, so that every task in the group's list can be woken.
 	g.mu.Lock()
 	t.livePrev = g.liveTail
 	if g.liveTail == nil {
@@ -95,8 +95,8 @@ func (g *Group) ended(t *T) {
 	g.mu.Unlock()
 }
 
-// Stop tells every task of the group, and of its sub-groups, to stop: their soft parks
-// return Stopping from now on. It does not wait, and stopping twice is nothing.
+// Stop signals the tasks of the group and its sub-groups to stop: from now on, [T.Park] returns Stopping. It
+// does not wait. A second call has no effect.
 func (g *Group) Stop() {
 	g.mu.Lock()
 	if g.stopping.Load() {

@@ -15,23 +15,23 @@ type Mutex struct {
 	State MutexState
 }
 
-// MutexState is what a Policy remembers of a Mutex: in the simulator, where one task runs
-// at a time, this is the whole lock.
+// MutexState is a Policy's state for one Mutex. The simulator runs one task at a time, so it uses only this
+// state and no real lock.
 type MutexState struct {
 	Held    bool
-	Owner   *T // nil if held by the world itself
+	Owner   *T // nil if locked outside any task
 	ClassID int32
 }
 
-// NewMutex returns an unlocked Mutex of the class, which is what lock order is recorded
-// by: all logs' locks are one class.
+// NewMutex returns an unlocked Mutex. Lock order is checked by class; for example, the locks of all logs share
+// one class.
 func NewMutex(rt Runtime, class string) *Mutex {
 	m := new(Mutex)
 	m.Init(rt, class)
 	return m
 }
 
-// Init sets an embedded Mutex up.
+// Init initializes an embedded Mutex.
 func (m *Mutex) Init(rt Runtime, class string) {
 	m.policy, m.class, m.ready = rt.Policy(), class, true
 }

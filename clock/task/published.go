@@ -9,7 +9,7 @@ type Published[V any] struct {
 	policy Policy
 }
 
-// Init sets the value up with an exploration point of the world.
+// Init stores the first value. Later loads and stores call [Policy.Explore] if rt has a policy.
 func (p *Published[V]) Init(rt Runtime, v *V) {
 	p.policy = rt.Policy()
 	p.p.Store(v)
@@ -31,7 +31,7 @@ func (p *Published[V]) Store(v *V) {
 	}
 }
 
-// Int64 is a published number: a high watermark read outside its lock, a counter.
+// Int64 is an atomic integer, such as a counter or a high watermark that is read without its lock.
 type Int64 struct {
 	v atomic.Int64
 }

@@ -2,7 +2,7 @@ package task
 
 import "seedlog/clock"
 
-// Queue is a bounded first-in-first-out hand-over between tasks.
+// Queue is a bounded FIFO queue that passes values between tasks.
 type Queue[V any] struct {
 	mu     Mutex
 	buf    []V

@@ -7,7 +7,7 @@ import (
 
 // Parallel is implemented by a [Runtime] that runs several tasks at once.
 type Parallel interface {
-	// Cores is how many.
+	// Cores returns how many tasks can run at once.
 	Cores() int
 }
 
@@ -23,8 +23,8 @@ func Cores(rt Runtime) int {
 // Padding keeps the fields before and after it on different cache lines.
 type Padding [128]byte
 
-// Shards holds a few values for each core, so that tasks seldom meet at one. Any task may use any
-// of them, so each needs its own lock or atomics.
+// Shards holds a few values for each core, to reduce contention. Any task may use any value, so each needs its
+// own lock or atomics.
 type Shards[V any] struct{ list []shard[V] }
 
 type shard[V any] struct {
@@ -70,7 +70,7 @@ type mapShard[K comparable, V any] struct {
 	entries map[K]V
 }
 
-// Init sets an embedded Map up.
+// Init initializes an embedded Map.
 func (m *Map[K, V]) Init(rt Runtime, class string, hash func(K) uint32) {
 	m.hash = hash
 	m.shards.Init(rt, func(s *mapShard[K, V]) {

@@ -6,17 +6,16 @@ import (
 	"seedlog/clock"
 )
 
-// Reason tells why a park ended.
+// Reason is the reason why Park returned.
 type Reason uint8
 
 const (
-	// Woken: somebody called Wake since the last park, or the wake was spurious. A waiter
-	// checks its condition again.
+	// Woken means that Wake was called since the last Park, or that the wake-up was spurious. The caller must
+	// check its condition again.
 	Woken Reason = iota
-	// TimedOut: the deadline passed.
+	// TimedOut means that the deadline has passed.
 	TimedOut
-	// Stopping: the group of the task was told to stop. Every later soft park of the task
-	// returns Stopping at once.
+	// Stopping means that the task's group was stopped. Every later [T.Park] returns Stopping at once.
 	Stopping
 )
 
@@ -31,25 +30,24 @@ func (r Reason) String() string {
 	}
 }
 
-// Runtime is one incarnation's tasks, time and lock policy. clock/live and sim/sched
-// implement it; everything else goes through [T], [Group] and the locks.
+// Runtime provides the tasks, clock and lock policy of one process. Packages clock/live and sim/sched
+// implement it. Other code uses it through [T], [Group] and the locks.
 type Runtime interface {
 	clock.Clock
 
-	// Start sets t up and runs fn as a new task. It never blocks, and is called under a
-	// Mutex: fn runs in its own time, and t can be woken as soon as Start returns.
+	// Start initializes t and runs fn asynchronously as a new task. It is called under a Mutex and must not block.
+	// t can be woken as soon as Start returns.
 	Start(t *T, fn func(t *T))
-	// Park blocks the calling task t until Wake(t) was called since its last park (a wake
-	// is a single token, it does not count), or until the deadline. It may return Woken
-	// for no reason. It knows nothing of stopping.
+	// Park blocks the calling task t until the deadline, or until Wake(t) has been called since the last Park.
+	// Several calls of Wake count as one. Park may return Woken spuriously, and ignores whether the group is
+	// stopping.
 	Park(t *T, until clock.Instant) Reason
-	// Yield gives the processor to tasks that can run. t stays one of them: no wake is needed,
-	// and none is used up.
+	// Yield lets other runnable tasks run. t stays runnable, and a pending wake-up stays pending.
 	Yield(t *T)
 	// Wake lets t's current or next park return. Any task may call it, and so may the
 	// adapters' own goroutines. It never blocks.
 	Wake(t *T)
-	// Policy is what watches the locks, or nil in plain production.
+	// Policy returns the observer of locks, or nil in production.
 	Policy() Policy
 }
 
@@ -57,10 +55,10 @@ type Runtime interface {
 // locks a held Mutex or breaks the lock order, and to yield at places where production
 // could be pre-empted; clock/live has one that yields at random for race runs.
 type Policy interface {
-	// Locking is called to lock m. It reports whether m's own lock is to be taken: the
-	// simulator, where one task runs at a time, does without.
+	// Locking is called to lock m. It reports whether to lock the underlying sync.Mutex, which the simulator does
+	// not need because it runs one task at a time.
 	Locking(m *Mutex) bool
-	// Unlocking is called to unlock m. It reports whether m's own lock is to be released.
+	// Unlocking is called to unlock m. It reports whether to unlock the underlying sync.Mutex.
 	Unlocking(m *Mutex) bool
 	// Explore is called at points where another task could run in production.
 	Explore()
@@ -75,10 +73,10 @@ type T struct {
 
 	number uint32
 
-	// Where it waits, guarded by the owner of the list.
+	// The wait list that the task is in, guarded by the Mutex of the list's owner.
 	in         *waiters
 	next, prev *T
-	// Its place among its group's tasks, guarded by the group's Mutex.
+	// Links in the group's task list, guarded by the group's Mutex.
 	liveNext, livePrev *T
 
 	watch stopwatch
@@ -87,16 +85,16 @@ type T struct {
 	Impl any
 }
 
-// Name is what traces and dumps call the task.
+// Name returns the task's name, as shown in traces and dumps.
 func (t *T) Name() string { return t.name }
 
-// Number counts the tasks of t's group in the order of their start. It is a key for [Shards].
+// Number returns t's position in the start order of its group. It is a key for [Shards].
 func (t *T) Number() uint32 { return t.number }
 
 // Group is the group the task belongs to.
 func (t *T) Group() *Group { return t.group }
 
-// Runtime is the world the task runs in.
+// Runtime returns the runtime that runs the task.
 func (t *T) Runtime() Runtime { return t.rt }
 
 // Now is the monotonic time.
@@ -121,13 +119,12 @@ func (t *T) Park(until clock.Instant) Reason {
 	return r
 }
 
-// ParkHard waits until t is woken, whether its group stops or not; for waits that end by
-// themselves soon (a Gate, the admission to a disk), so that stopping cannot tear a write
-// sequence. Woken may be spurious.
+// ParkHard waits until t is woken, even if its group stops. It is for short waits, such as for a Gate or for
+// disk admission, where stopping must not interrupt a sequence of writes. It may return spuriously.
 func (t *T) ParkHard() { t.rt.Park(t, clock.Never) }
 
-// Yield lets others go first who can run now; for who would begin something costly that they may
-// be about to join. It is a hint: nothing that is right may depend on who ran.
+// Yield lets other runnable tasks run first. Use it before a costly operation that they could share, such as a
+// sync. It is only a hint, so correctness must not depend on it.
 func (t *T) Yield() { t.rt.Yield(t) }
 
 // Sleep waits until the instant. It returns false if the group stops first.

@@ -2,9 +2,8 @@ package task
 
 import "seedlog/clock"
 
-// waiters is a list of parked tasks, first come, first served. It is threaded through the
-// tasks themselves, for a task waits in one place at a time, so that waiting allocates
-// nothing and leaving the list is O(1). The owner's Mutex guards it.
+// waiters is a FIFO list of parked tasks, guarded by its owner's Mutex. A task waits in one list at a time, so
+// the links are in the task itself. Waiting therefore allocates nothing, and removal is O(1).
 type waiters struct {
 	head, tail *T
 }
@@ -40,9 +39,8 @@ func (w *waiters) remove(t *T) {
 	t.in, t.prev, t.next = nil, nil, nil
 }
 
-// wakeOne takes the longest waiter out and wakes it. One is enough where it takes one:
-// whoever leaves [await], for whatever reason, looks at the condition once more under the
-// Mutex, so the wake of a task that was about to time out is not lost.
+// wakeOne removes the first waiter and wakes it. The wake-up is not lost if that task is about to time out,
+// because [await] always checks the condition again under the Mutex before it returns.
 func (w *waiters) wakeOne() {
 	if t := w.head; t != nil {
 		w.remove(t)
@@ -56,9 +54,8 @@ func (w *waiters) wakeAll() {
 	}
 }
 
-// await is the one waiting loop: done is evaluated under mu, and whoever makes it true
-// wakes the waiters under mu. It returns Woken if done came true, even if the deadline
-// passed or the group stops.
+// await parks t in w until done returns true. It calls done under mu, and code that makes done true must wake
+// w under mu. If done is true it returns Woken, even if the deadline has passed or the group is stopping.
 func await(t *T, mu *Mutex, w *waiters, done func() bool, until clock.Instant) Reason {
 	mu.Lock()
 	for !done() {

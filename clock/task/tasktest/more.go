@@ -38,7 +38,7 @@ func eventTimesOut(s suite, t *task.T) {
 	pause(t, time.Millisecond)
 	group.Stop()
 	group.Wait(t)
-	// Those who left are not woken, nor in the way of those who come.
+	// Waiters that timed out are not woken, and do not block later ones.
 	e.Set()
 	s.check(e.Wait(t, clock.Never) == task.Woken, "not set")
 }

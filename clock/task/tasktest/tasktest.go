@@ -1,7 +1,6 @@
-// Package tasktest is the conformance suite of package task: what tasks, locks, gates,
-// events, signals, queues and groups promise, in every world that runs them. The suite
-// makes no assumption about which task runs first, tolerates spurious wakes, and never
-// fails a test from inside a task by FailNow, which is Goexit.
+// Package tasktest is the conformance suite for implementations of task.Runtime. It tests tasks, locks, gates,
+// events, signals, queues and groups. It assumes nothing about which task runs first, and tolerates spurious
+// wake-ups. Its tasks never call FailNow, because that calls runtime.Goexit.
 package tasktest
 
 import (
@@ -16,7 +15,7 @@ import (
 // of its group, has ended. It fails t if the run fails.
 type World func(t *testing.T, fn func(t *task.T))
 
-// suite is a running case: where a task reports to.
+// suite lets the tasks of a test case report failures.
 type suite struct{ *testing.T }
 
 func (s suite) check(ok bool, format string, args ...any) {
@@ -79,7 +78,7 @@ func together(t *task.T, fns ...func(t *task.T)) {
 	g.Stop()
 }
 
-// pause lets others run for a moment of the world's time.
+// pause lets other tasks run for d on the runtime's clock.
 func pause(t *task.T, d time.Duration) {
 	for until := in(t, d); t.Now() < until; {
 		t.Runtime().Park(t, until)
@@ -107,7 +106,7 @@ func wakesDoNotCount(s suite, t *task.T) {
 	t.Wake()
 	t.Wake()
 	t.Park(in(t, long))
-	// At most a spurious wake or two may be left, not the second token for ever.
+	// Spurious wake-ups may occur, but Park must time out eventually.
 	timedOut := false
 	for range 50 {
 		if t.Park(in(t, time.Millisecond)) == task.TimedOut {
@@ -154,7 +153,7 @@ func wakeAgainstDeadline(s suite, t *task.T) {
 }
 
 func yields(s suite, t *task.T) {
-	t.Yield() // with nobody else
+	t.Yield() // no other task is runnable
 	t.Wake()
 	t.Yield()
 	s.check(t.Park(in(t, long)) == task.Woken, "the wake is gone")
@@ -171,7 +170,7 @@ func yields(s suite, t *task.T) {
 	}
 	together(t, turn(0), turn(1))
 	t.Group().Stop()
-	t.Yield() // a stop does not matter
+	t.Yield() // also works in a stopped group
 }
 
 func wakeEnded(s suite, t *task.T) {
@@ -211,7 +210,7 @@ func gateOrder(s suite, t *task.T) {
 		for g.Waiting() <= i {
 			pause(t, 10*time.Microsecond)
 		}
-		w.Wake() // must not get it in
+		w.Wake() // a spurious wake-up must not let w enter
 	}
 	s.check(!g.TryEnter(t) && g.Held(t), "the gate is not held")
 	g.Leave(t)
