@@ -1,11 +1,11 @@
 // Package net is the contract for the network: streams of bytes between addresses.
 //
-// A write may arrive in pieces, late, or never. A connection may die with the tail of what
-// was written lost, be half-open, be slow one way. Nothing here says that a byte arrived.
+// Written bytes may arrive in pieces, late, or never, and a successful write does not confirm delivery. A
+// connection may lose its last bytes, be half-open, or be slow in one direction.
 //
-// Each connection is read by one task and written by one task at a time. Closing wakes
-// whoever waits; that the group of a waiting task stops does not, for a thread in the kernel
-// would not hear of it: whoever stops a group closes its listeners and connections.
+// A connection has at most one reading task and one writing task at a time. Close wakes both. Stopping their
+// group does not, because it cannot interrupt a thread in the kernel. Code that stops a group must therefore
+// close the group's listeners and connections.
 package net
 
 import (
@@ -18,18 +18,18 @@ import (
 
 // Errors every implementation returns, wrapped with the address.
 var (
-	// ErrClosed: this side closed the connection or listener.
+	// ErrClosed means that this side closed the connection or listener.
 	ErrClosed = errors.New("use of closed connection")
-	// ErrReset: the other side, or the network, ended the connection.
+	// ErrReset means that the peer or the network ended the connection.
 	ErrReset = errors.New("connection reset by peer")
-	// ErrTimeout: the deadline passed. A write that timed out has ended the connection.
+	// ErrTimeout means that the deadline has passed. A write that times out ends the connection.
 	ErrTimeout = errors.New("i/o timeout")
-	// ErrRefused: nobody listens there.
+	// ErrRefused means that the address has no listener.
 	ErrRefused = errors.New("connection refused")
-	// ErrInUse: somebody else listens there.
+	// ErrInUse means that the address already has a listener.
 	ErrInUse = errors.New("address already in use")
-	// ErrCut: a file range came up short or was truncated while it was sent; the connection
-	// has ended, for the peer was promised more bytes.
+	// ErrCut means that a file range was too short or was truncated while being sent. The connection ends, because
+	// the peer expects the missing bytes.
 	ErrCut = errors.New("file range cut while sending")
 )
 
@@ -37,9 +37,9 @@ var (
 // arrived, and otherwise fails with ErrTimeout at once.
 const NoWait clock.Instant = -1 << 62
 
-// Part is a piece of a write: Bytes, or, if it is not nil, File. Bytes must not change
-// until the write returns (the simulator copies them at once). A File range is bound late;
-// the connection releases it when it is sent or the write fails, in every case.
+// Part is a piece of a write: File if it is not nil, and otherwise Bytes. Bytes must not change until the
+// write returns (the simulator copies them at once). File is read only when it is sent. The connection always
+// releases it, even if the write fails.
 type Part struct {
 	Bytes []byte
 	File  *disk.Range
@@ -47,7 +47,7 @@ type Part struct {
 
 // Network is one machine's network.
 type Network interface {
-	// Listen opens a listener on "host:port"; port 0 draws one.
+	// Listen opens a listener on "host:port". Port 0 selects a free port.
 	Listen(t *task.T, addr string) (Listener, error)
 	// Dial connects to "host:port" until the deadline.
 	Dial(t *task.T, addr string, until clock.Instant) (Conn, error)
@@ -65,22 +65,22 @@ type Listener interface {
 	Accept(t *task.T) (Conn, error)
 	// Addr is the bound "host:port".
 	Addr() string
-	// Close ends the listener and wakes its Accept. Connections live on.
+	// Close closes the listener and wakes its Accept. Accepted connections stay open.
 	Close()
 }
 
 // Conn is one connection.
 type Conn interface {
-	// Read reads at least one byte. io.EOF: the peer closed its side after its last byte.
-	// ErrTimeout leaves the connection usable; clock.Never waits for ever.
+	// Read reads at least one byte. It returns io.EOF once the peer has closed and all its bytes are read. After
+	// ErrTimeout the connection is still usable. With clock.Never there is no deadline.
 	Read(t *task.T, p []byte, until clock.Instant) (int, error)
-	// Write writes all parts in order, or ends the connection. On a plaintext socket a large
-	// file range leaves by sendfile.
+	// Write writes all parts in order, or ends the connection. On a plaintext socket, large file ranges are sent
+	// with sendfile.
 	Write(t *task.T, parts []Part, until clock.Instant) error
 	// LocalAddr and RemoteAddr are "host:port".
 	LocalAddr() string
 	RemoteAddr() string
-	// Close ends the connection both ways and wakes its reader and writer. What was written
-	// is still delivered if the network can. Closing twice is nothing.
+	// Close closes both directions and wakes the reader and the writer. Bytes already written are still delivered
+	// if possible. A second call has no effect.
 	Close()
 }

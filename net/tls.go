@@ -43,7 +43,7 @@ type TLSInspector interface {
 	// CheckServer returns the error of a handshake with server, which must have the same
 	// implementation. An empty host is not verified.
 	CheckServer(server TLS, host string) error
-	// CheckClientCertificate says why a server that trusts the issuer would refuse the certificate.
+	// CheckClientCertificate describes why a server that trusts the issuer would refuse the certificate.
 	CheckClientCertificate() error
 }
 

@@ -32,14 +32,14 @@ func bothWays(e *env, t *task.T) error {
 			return err
 		}
 		got, err := readFull(t, p.server, len(ask))
-		if err := errors.Join(err, same("request", got, ask)); err != nil {
+		if err := errors.Join(err, wantBytes("request", got, ask)); err != nil {
 			return err
 		}
 		if err := write(t, p.server, answer); err != nil {
 			return err
 		}
 		got, err = readFull(t, p.client, len(answer))
-		if err := errors.Join(err, same("answer", got, answer)); err != nil {
+		if err := errors.Join(err, wantBytes("answer", got, answer)); err != nil {
 			return err
 		}
 	}
@@ -62,7 +62,7 @@ func eofAfterLast(e *env, t *task.T) error {
 	if err != io.EOF {
 		return fmt.Errorf("end of %d bytes: %v", len(got), err)
 	}
-	if err := same("bytes before EOF", got, want); err != nil {
+	if err := wantBytes("bytes before EOF", got, want); err != nil {
 		return err
 	}
 	if _, err := p.server.Read(t, make([]byte, 1), clock.Never); err != io.EOF {
@@ -78,11 +78,11 @@ func refused(e *env, t *task.T) error {
 	}
 	addr := ln.Addr()
 	ln.Close()
-	c, err := e.Client.Dial(t, addr, t.Now().Add(patience))
+	c, err := e.Client.Dial(t, addr, t.Now().Add(timeout))
 	if err == nil {
 		c.Close()
 	}
-	if err := is("dial", err, net.ErrRefused); err != nil {
+	if err := wantError("dial", err, net.ErrRefused); err != nil {
 		return err
 	}
 	if !strings.Contains(err.Error(), addr) {
@@ -98,7 +98,7 @@ func inUse(e *env, t *task.T) error {
 	}
 	defer ln.Close()
 	_, err = e.Server.Listen(t, ln.Addr())
-	if err := is("second listen", err, net.ErrInUse); err != nil {
+	if err := wantError("second listen", err, net.ErrInUse); err != nil {
 		return err
 	}
 	if !strings.Contains(err.Error(), ln.Addr()) {
@@ -137,9 +137,9 @@ func closeWakesAccept(e *env, t *task.T) error {
 	}
 	w := e.start(t, "accept", func(t *task.T) {
 		_, err := ln.Accept(t)
-		e.fail(is("accept", err, net.ErrClosed))
+		e.fail(wantError("accept", err, net.ErrClosed))
 	})
-	t.Sleep(t.Now().Add(time.Millisecond)) // mostly it waits by now; either order must work
+	t.Sleep(t.Now().Add(time.Millisecond)) // the other task is usually blocked by now, but either order must work
 	ln.Close()
 	w.Wait(t)
 	return nil
@@ -156,7 +156,7 @@ func closeLeavesConns(e *env, t *task.T) error {
 		return err
 	}
 	got, err := readFull(t, p.server, 10)
-	return errors.Join(err, same("after the listener closed", got, []byte("still here")))
+	return errors.Join(err, wantBytes("after the listener closed", got, []byte("still here")))
 }
 
 func closeWakesReader(e *env, t *task.T) error {
@@ -167,16 +167,16 @@ func closeWakesReader(e *env, t *task.T) error {
 	defer p.close()
 	w := e.start(t, "reader", func(t *task.T) {
 		_, err := p.server.Read(t, make([]byte, 10), clock.Never)
-		e.fail(is("read", err, net.ErrClosed))
+		e.fail(wantError("read", err, net.ErrClosed))
 	})
 	t.Sleep(t.Now().Add(time.Millisecond))
 	p.server.Close()
 	w.Wait(t)
 	_, err = p.server.Read(t, make([]byte, 10), clock.Never)
-	if err := is("read after close", err, net.ErrClosed); err != nil {
+	if err := wantError("read after close", err, net.ErrClosed); err != nil {
 		return err
 	}
-	return is("write after close", write(t, p.server, []byte("x")), net.ErrClosed)
+	return wantError("write after close", write(t, p.server, []byte("x")), net.ErrClosed)
 }
 
 func closeWakesWriter(e *env, t *task.T) error {
@@ -187,7 +187,7 @@ func closeWakesWriter(e *env, t *task.T) error {
 	defer p.close()
 	w := e.start(t, "writer", func(t *task.T) {
 		err := p.server.Write(t, []net.Part{{Bytes: make([]byte, e.Window)}}, clock.Never)
-		e.fail(is("write", err, net.ErrClosed))
+		e.fail(wantError("write", err, net.ErrClosed))
 	})
 	t.Sleep(t.Now().Add(5 * time.Millisecond))
 	p.server.Close()
@@ -215,7 +215,7 @@ func writeToClosed(e *env, t *task.T) error {
 	for range 10_000 {
 		err := write(t, p.server, make([]byte, 1000))
 		if err != nil {
-			return is("write to a closed peer", err, net.ErrReset)
+			return wantError("write to a closed peer", err, net.ErrReset)
 		}
 		if !t.Sleep(t.Now().Add(100 * time.Microsecond)) {
 			break
@@ -232,9 +232,9 @@ func readDeadline(e *env, t *task.T) error {
 	defer p.close()
 	buf := make([]byte, 10)
 	until := t.Now().Add(20 * time.Millisecond)
-	for range 2 { // the second is in the past
+	for range 2 { // the second time, the deadline has already passed
 		_, err = p.server.Read(t, buf, until)
-		if err := is("read", err, net.ErrTimeout); err != nil {
+		if err := wantError("read", err, net.ErrTimeout); err != nil {
 			return err
 		}
 		if now := t.Now(); now < until {
@@ -245,7 +245,7 @@ func readDeadline(e *env, t *task.T) error {
 		return err
 	}
 	got, err := readFull(t, p.server, 4)
-	return errors.Join(err, same("after the timeout", got, []byte("late")))
+	return errors.Join(err, wantBytes("after the timeout", got, []byte("late")))
 }
 
 func readNoWait(e *env, t *task.T) error {
@@ -256,18 +256,18 @@ func readNoWait(e *env, t *task.T) error {
 	defer p.close()
 	buf := make([]byte, 4)
 	_, err = p.server.Read(t, buf, net.NoWait)
-	if err := errors.Join(is("read", err, net.ErrTimeout), write(t, p.client, []byte("data"))); err != nil {
+	if err := errors.Join(wantError("read", err, net.ErrTimeout), write(t, p.client, []byte("data"))); err != nil {
 		return err
 	}
 	t.Sleep(t.Now().Add(20 * time.Millisecond))
 	n, err := p.server.Read(t, buf[:2], net.NoWait)
 	if n == 0 {
-		if err := is("read", err, net.ErrTimeout); err != nil {
+		if err := wantError("read", err, net.ErrTimeout); err != nil {
 			return err
 		}
 	}
 	rest, err := readFull(t, p.server, 4-n)
-	return errors.Join(err, same("both reads", append(buf[:n], rest...), []byte("data")))
+	return errors.Join(err, wantBytes("both reads", append(buf[:n], rest...), []byte("data")))
 }
 
 func writeDeadline(e *env, t *task.T) error {
@@ -278,20 +278,20 @@ func writeDeadline(e *env, t *task.T) error {
 	defer p.close()
 	until := t.Now().Add(50 * time.Millisecond)
 	err = p.server.Write(t, []net.Part{{Bytes: make([]byte, e.Window)}}, until)
-	if err := is("write to a peer that never reads", err, net.ErrTimeout); err != nil {
+	if err := wantError("write to a peer that never reads", err, net.ErrTimeout); err != nil {
 		return err
 	}
 	if now := t.Now(); now < until {
 		return fmt.Errorf("timed out %v early", until.Sub(now))
 	}
-	if err := is("next write", write(t, p.server, []byte("x")), net.ErrClosed); err != nil {
+	if err := wantError("next write", write(t, p.server, []byte("x")), net.ErrClosed); err != nil {
 		return err
 	}
 	got, err := readAll(t, p.client)
 	if len(got) >= e.Window {
 		return fmt.Errorf("all %d bytes arrived of a write that timed out", len(got))
 	}
-	return ended("peer of a write that timed out", err)
+	return wantPeerClosed("peer of a write that timed out", err)
 }
 
 func backPressure(e *env, t *task.T) error {
@@ -323,7 +323,7 @@ func backPressure(e *env, t *task.T) error {
 	if err != nil {
 		return err
 	}
-	return same("through the window", append(got, rest...), want)
+	return wantBytes("through the window", append(got, rest...), want)
 }
 
 func partsOrder(e *env, t *task.T) error {
@@ -353,7 +353,7 @@ func partsOrder(e *env, t *task.T) error {
 	w := e.start(t, "writer", func(t *task.T) { e.fail(p.server.Write(t, parts, clock.Never)) })
 	got, err := readFull(t, p.client, len(want))
 	w.Wait(t)
-	return errors.Join(err, same("parts", got, want), released(parts))
+	return errors.Join(err, wantBytes("parts", got, want), released(parts))
 }
 
 func emptyParts(e *env, t *task.T) error {
@@ -381,7 +381,7 @@ func emptyParts(e *env, t *task.T) error {
 		}
 	}
 	got, err := readFull(t, p.client, 2)
-	return errors.Join(err, same("between empty parts", got, []byte("ab")))
+	return errors.Join(err, wantBytes("between empty parts", got, []byte("ab")))
 }
 
 func manyConns(e *env, t *task.T) error {
@@ -404,7 +404,7 @@ func manyConns(e *env, t *task.T) error {
 			e.fail(write(t, c, want))
 			got, err := readFull(t, c, len(want))
 			e.fail(err)
-			e.fail(same("echo", got, want))
+			e.fail(wantBytes("echo", got, want))
 		})
 		c, err := ln.Accept(t)
 		if err != nil {
@@ -416,7 +416,7 @@ func manyConns(e *env, t *task.T) error {
 			for {
 				n, err := c.Read(t, buf, clock.Never)
 				if err != nil {
-					e.fail(ended("echo", err))
+					e.fail(wantPeerClosed("echo", err))
 					return
 				}
 				if err := write(t, c, bytes.Clone(buf[:n])); err != nil {

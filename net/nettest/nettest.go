@@ -1,9 +1,8 @@
-// Package nettest is the conformance suite of package net. Every implementation runs it, so
-// that what the node learns about networks in the simulator is true in production.
+// Package nettest is the conformance suite of package net. Every implementation runs it, so that the simulated
+// network behaves like the real one.
 //
-// It owns the cases, never a world: the factory brings tasks, two networks that reach each
-// other, and a disk for file ranges. A case is one task and those it starts; it fails by
-// returning an error, because a test must not be ended from within a task.
+// The caller's [Factory] provides tasks, two connected networks, and a disk for file ranges. Each test case
+// runs as a task. It fails by returning an error, because a task must not call FailNow.
 package nettest
 
 import (
@@ -19,8 +18,8 @@ import (
 	"seedlog/net"
 )
 
-// patience is longer than anything here takes, on a slow simulated network too.
-const patience = 10 * time.Minute
+// timeout is longer than any test case takes, even on a slow simulated network.
+const timeout = 10 * time.Minute
 
 // World is where one case runs.
 type World struct {
@@ -32,16 +31,16 @@ type World struct {
 	// Disk has an empty directory Dir; the server sends from it.
 	Disk disk.Disk
 	Dir  string
-	// Window is a number of bytes that no connection takes before its peer reads.
+	// Window is a write size that is large enough to block until the peer reads.
 	Window int
-	// Close, if there is one, ends the world.
+	// Close releases the world's resources. It may be nil.
 	Close func()
 }
 
 // Factory makes a fresh world for a case.
 type Factory func(t *testing.T) *World
 
-// env is a case's world and its findings.
+// env is the world of a test case, with the errors found so far.
 type env struct {
 	*World
 	mu   sync.Mutex
@@ -112,7 +111,7 @@ func (p *pair) close() {
 	p.ln.Close()
 }
 
-// connect makes a connection.
+// connect opens a listener and connects to it.
 func (e *env) connect(t *task.T) (*pair, error) {
 	ln, err := e.Server.Listen(t, e.Addr)
 	if err != nil {
@@ -129,21 +128,21 @@ func (e *env) connectTo(t *task.T, ln net.Listener) (*pair, error) {
 	p := &pair{ln: ln}
 	var err, dialErr error
 	dial := e.start(t, "dial", func(t *task.T) {
-		p.client, dialErr = e.Client.Dial(t, ln.Addr(), t.Now().Add(patience))
+		p.client, dialErr = e.Client.Dial(t, ln.Addr(), t.Now().Add(timeout))
 	})
 	p.server, err = ln.Accept(t)
 	dial.Wait(t)
 	return p, errors.Join(err, dialErr)
 }
 
-// start starts a task and returns what waits for it.
+// start runs fn in a new group, and returns the group for the caller to wait on.
 func (e *env) start(t *task.T, name string, fn func(t *task.T)) *task.Group {
 	g := t.Group().Sub(name)
 	g.Go(name, fn)
 	return g
 }
 
-// pattern is n bytes that differ from place to place and from salt to salt.
+// pattern returns n bytes that vary with their position and with salt.
 func pattern(n int, salt byte) []byte {
 	b := make([]byte, n)
 	for i := range b {
@@ -157,7 +156,7 @@ func readAll(t *task.T, c net.Conn) ([]byte, error) {
 	var got []byte
 	buf := make([]byte, 32<<10)
 	for {
-		n, err := c.Read(t, buf, t.Now().Add(patience))
+		n, err := c.Read(t, buf, t.Now().Add(timeout))
 		got = append(got, buf[:n]...)
 		if err != nil {
 			return got, err
@@ -172,7 +171,7 @@ func readAll(t *task.T, c net.Conn) ([]byte, error) {
 func readFull(t *task.T, c net.Conn, n int) ([]byte, error) {
 	got := make([]byte, n)
 	for at := 0; at < n; {
-		m, err := c.Read(t, got[at:], t.Now().Add(patience))
+		m, err := c.Read(t, got[at:], t.Now().Add(timeout))
 		if err != nil {
 			return got[:at], fmt.Errorf("after %d of %d bytes: %w", at, n, err)
 		}
@@ -182,10 +181,10 @@ func readFull(t *task.T, c net.Conn, n int) ([]byte, error) {
 }
 
 func write(t *task.T, c net.Conn, b []byte) error {
-	return c.Write(t, []net.Part{{Bytes: b}}, t.Now().Add(patience))
+	return c.Write(t, []net.Part{{Bytes: b}}, t.Now().Add(timeout))
 }
 
-func same(what string, got, want []byte) error {
+func wantBytes(what string, got, want []byte) error {
 	if len(got) != len(want) {
 		return fmt.Errorf("%s: %d bytes, want %d", what, len(got), len(want))
 	}
@@ -197,15 +196,15 @@ func same(what string, got, want []byte) error {
 	return nil
 }
 
-func is(what string, err, want error) error {
+func wantError(what string, err, want error) error {
 	if !errors.Is(err, want) {
 		return fmt.Errorf("%s: %v, want %v", what, err, want)
 	}
 	return nil
 }
 
-// ended tells whether err is how a connection ends for the side that did not end it.
-func ended(what string, err error) error {
+// wantPeerClosed returns an error unless err is io.EOF or net.ErrReset.
+func wantPeerClosed(what string, err error) error {
 	if err == io.EOF || errors.Is(err, net.ErrReset) {
 		return nil
 	}

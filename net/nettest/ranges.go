@@ -10,7 +10,7 @@ import (
 	"seedlog/net"
 )
 
-// file makes a file of n bytes.
+// file creates a file of n bytes.
 func (e *env) file(t *task.T, name string, n int, salt byte) (disk.File, []byte, error) {
 	f, err := e.Disk.Open(t, e.Dir+"/"+name, disk.CreateNew)
 	if err != nil {
@@ -21,7 +21,7 @@ func (e *env) file(t *task.T, name string, n int, salt byte) (disk.File, []byte,
 	return f, content, err
 }
 
-// released tells whether the write gave every range back.
+// released returns an error unless every file range in parts has been released.
 func released(parts []net.Part) error {
 	for i, p := range parts {
 		if p.File == nil {
@@ -51,12 +51,12 @@ func bigRange(e *env, t *task.T) error {
 	got, err := readFull(t, p.client, 4+e.Window)
 	w.Wait(t)
 	return errors.Join(err, released(parts),
-		same("head and range", got, append([]byte("head"), content[321:321+e.Window]...)))
+		wantBytes("head and range", got, append([]byte("head"), content[321:321+e.Window]...)))
 }
 
-// parked is a write whose range cannot have been bound yet, for the bytes before it do not
-// fit the window and nobody reads.
-type parked struct {
+// blockedWrite is a write that has not reached its file range yet. The bytes before the range exceed the
+// window, and the peer is not reading.
+type blockedWrite struct {
 	*pair
 	f       disk.File
 	content []byte
@@ -71,12 +71,12 @@ const (
 	parkedLen  = 150_000
 )
 
-func (e *env) park(t *task.T) (*parked, error) {
+func (e *env) park(t *task.T) (*blockedWrite, error) {
 	p, err := e.connect(t)
 	if err != nil {
 		return nil, err
 	}
-	k := &parked{pair: p}
+	k := &blockedWrite{pair: p}
 	if k.f, k.content, err = e.file(t, "parked", parkedSize, 7); err != nil {
 		return nil, err
 	}
@@ -89,13 +89,13 @@ func (e *env) park(t *task.T) (*parked, error) {
 	return k, nil
 }
 
-// whole reads everything, and wants the range to have these bytes.
-func (k *parked) whole(e *env, t *task.T, content []byte) error {
+// wantContent reads the whole write, and checks that its file range came from content.
+func (k *blockedWrite) wantContent(e *env, t *task.T, content []byte) error {
 	want := append(pattern(e.Window, 8), content[parkedOff:parkedOff+parkedLen]...)
 	want = append(want, "tail"...)
 	got, err := readFull(t, k.client, len(want))
 	k.done.Wait(t)
-	return errors.Join(err, k.err, released(k.parts), same("parked write", got, want))
+	return errors.Join(err, k.err, released(k.parts), wantBytes("parked write", got, want))
 }
 
 func lateOverwritten(e *env, t *task.T) error {
@@ -109,7 +109,7 @@ func lateOverwritten(e *env, t *task.T) error {
 	if _, err := k.f.WriteAt(t, now, 0); err != nil {
 		return err
 	}
-	return k.whole(e, t, now)
+	return k.wantContent(e, t, now)
 }
 
 func lateTruncated(e *env, t *task.T) error {
@@ -122,7 +122,7 @@ func lateTruncated(e *env, t *task.T) error {
 	if err := k.f.Truncate(t, parkedOff+parkedLen/2); err != nil {
 		return err
 	}
-	// What was cut stays cut, even if the file grows again.
+	// A truncated range stays invalid, even if the file grows again.
 	if _, err := k.f.WriteAt(t, pattern(parkedSize, 201), 0); err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func lateTruncated(e *env, t *task.T) error {
 	if len(got) > e.Window {
 		return fmt.Errorf("%d bytes of a truncated range arrived", len(got)-e.Window)
 	}
-	return errors.Join(ended("peer", err), is("write", k.err, net.ErrCut), released(k.parts))
+	return errors.Join(wantPeerClosed("peer", err), wantError("write", k.err, net.ErrCut), released(k.parts))
 }
 
 func lateClosed(e *env, t *task.T) error {
@@ -143,14 +143,14 @@ func lateClosed(e *env, t *task.T) error {
 	if err := k.f.Close(t); err != nil {
 		return err
 	}
-	for i := range 20 { // one of these would get the descriptor
+	for i := range 20 { // one of these files would reuse the descriptor if it were closed
 		f, _, err := e.file(t, fmt.Sprint("other", i), parkedSize, byte(20+i))
 		if err != nil {
 			return err
 		}
 		defer f.Close(t)
 	}
-	return k.whole(e, t, k.content)
+	return k.wantContent(e, t, k.content)
 }
 
 func shortFile(e *env, t *task.T) error {
@@ -166,7 +166,7 @@ func shortFile(e *env, t *task.T) error {
 	defer f.Close(t)
 	parts := []net.Part{{Bytes: []byte("head")}, {File: f.Range(4000, 7000)}, {Bytes: []byte("tail")}}
 	w := e.start(t, "writer", func(t *task.T) {
-		e.fail(is("write", p.server.Write(t, parts, clock.Never), net.ErrCut))
+		e.fail(wantError("write", p.server.Write(t, parts, clock.Never), net.ErrCut))
 		e.fail(released(parts))
 	})
 	got, err := readAll(t, p.client)
@@ -175,7 +175,7 @@ func shortFile(e *env, t *task.T) error {
 	if len(got) > len(want) {
 		return fmt.Errorf("%d bytes arrived, the file had %d", len(got), len(want))
 	}
-	return errors.Join(ended("peer", err), same("before the end", got, want[:len(got)]))
+	return errors.Join(wantPeerClosed("peer", err), wantBytes("before the end", got, want[:len(got)]))
 }
 
 func failedReleases(e *env, t *task.T) error {
@@ -192,5 +192,5 @@ func failedReleases(e *env, t *task.T) error {
 	p.server.Close()
 	parts := []net.Part{{File: f.Range(0, 10)}, {Bytes: []byte("x")}, {File: f.Range(10, 10)}}
 	err = p.server.Write(t, parts, clock.Never)
-	return errors.Join(is("write", err, net.ErrClosed), released(parts))
+	return errors.Join(wantError("write", err, net.ErrClosed), released(parts))
 }

@@ -101,7 +101,7 @@ func (c *conn) Write(t *task.T, parts []net.Part, until clock.Instant) error {
 	if err == nil {
 		return nil
 	}
-	// The peer was promised what it will not get.
+	// The peer expects bytes that will never arrive.
 	c.c.Close()
 	return mapErr("write", c.remote, err)
 }
@@ -149,8 +149,8 @@ func onlySmallRanges(parts []net.Part) (ranges bool) {
 	return ranges
 }
 
-// anyBytes tells whether something is left to send. Only then may the bytes before it say
-// that more follows, or they would wait for it.
+// anyBytes reports whether parts has any bytes to send. Only then may the preceding write use MSG_MORE, which
+// makes the kernel wait for more data.
 func anyBytes(parts []net.Part) bool {
 	for i := range parts {
 		if len(parts[i].Bytes) > 0 || parts[i].File != nil && parts[i].File.Len > 0 {
@@ -164,7 +164,7 @@ func anyBytes(parts []net.Part) bool {
 func (c *conn) Close() {
 	if c.tls != nil {
 		c.records.beginClose()
-		c.tls.Close() // says goodbye, then closes the socket
+		c.tls.Close() // sends close_notify, then closes the socket
 		return
 	}
 	c.c.Close()

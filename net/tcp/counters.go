@@ -6,7 +6,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// Counters tell how bytes left. They only grow.
+// Counters count the bytes sent, by the method used. They never decrease.
 type Counters struct {
 	SendfileCalls atomic.Int64
 	SendfileBytes atomic.Int64
@@ -18,7 +18,7 @@ type Counters struct {
 	CopiedBytes atomic.Int64
 }
 
-// counters spreads connections over shards until the total is asked for.
+// counters spreads the connections' counts over shards to avoid contention, until watch is called.
 type counters struct {
 	watched atomic.Bool
 	conns   atomic.Uint32
@@ -43,7 +43,7 @@ func (c *counters) watch() *Counters {
 	return &c.total
 }
 
-// tally is where one connection counts.
+// tally selects the counters that one connection updates.
 type tally struct {
 	all   *counters
 	shard *Counters

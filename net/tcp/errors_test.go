@@ -12,7 +12,7 @@ import (
 	"seedlog/net"
 )
 
-func TestErrorsSayTheContractsWords(t *testing.T) {
+func TestSystemErrorsMapToNetErrors(t *testing.T) {
 	op := func(err error) error { return &stdnet.OpError{Op: "x", Net: "tcp", Err: err} }
 	for _, c := range []struct {
 		op        string
@@ -34,7 +34,7 @@ func TestErrorsSayTheContractsWords(t *testing.T) {
 			t.Errorf("%s: %v gives %v, want %v", c.op, c.err, got, c.want)
 		}
 	}
-	// A handshake that timed out says so for ever, so it is not a time-out of a read.
+	// A handshake timeout is permanent, so it must not look like a read timeout, which can be retried.
 	for _, not := range []error{net.ErrTimeout, net.ErrReset, net.ErrClosed} {
 		if errors.Is(mapErr("read", "a:1", context.DeadlineExceeded), not) {
 			t.Errorf("a failed handshake reads as %v", not)

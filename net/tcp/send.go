@@ -14,30 +14,29 @@ import (
 )
 
 const (
-	// maxVec is how many byte parts leave in one system call.
+	// maxVec is the maximum number of byte parts in one system call.
 	maxVec = 64
-	// pieceBytes is the most one sendfile call takes: it holds an admission to the disk and
-	// makes a truncation wait.
+	// pieceBytes limits one sendfile call, because the call occupies the disk and blocks truncation.
 	pieceBytes = 1 << 20
 	// smallRangeBytes is the largest file range that is copied into one write with the bytes around it.
 	smallRangeBytes = 32 << 10
-	// copyBytes is the buffer of those who cannot sendfile.
+	// copyBytes is the buffer size for writes that cannot use sendfile.
 	copyBytes = 128 << 10
 )
 
-// sender does the system calls of one write at a time. Its callbacks are made once, so that
-// a write makes none.
+// sender makes the system calls for one write at a time. Its callbacks are created once, so that a write does
+// not allocate.
 type sender struct {
 	tally tally
 
-	// A vector of bytes: iov[first:n] is what is left of it.
+	// The byte parts being sent. iov[first:n] is still unsent.
 	iov      [maxVec]unix.Iovec
 	first, n int
 	flags    uintptr
 	msg      unix.Msghdr
 	sendIov  func(fd uintptr) bool
 
-	// A file range.
+	// The file range being sent.
 	t        *task.T
 	r        *disk.Range
 	from     disk.Descriptor
@@ -53,7 +52,7 @@ func (s *sender) init(t tally) {
 	s.sendFile = s.fileStep
 }
 
-// bytes sends byte parts; more tells that the write goes on after them.
+// bytes sends byte parts. more is true if further data follows in the same write.
 func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
 	s.first, s.n, s.err = 0, 0, nil
 	s.flags = unix.MSG_NOSIGNAL
@@ -79,7 +78,7 @@ func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
 	return err
 }
 
-// iovStep writes until everything is out or the socket is full (false).
+// iovStep writes the remaining byte parts. It returns false if the socket buffer fills up first.
 func (s *sender) iovStep(fd uintptr) bool {
 	for s.first < s.n {
 		s.msg.Iov = &s.iov[s.first]
@@ -127,8 +126,8 @@ func (s *sender) file(t *task.T, raw syscall.RawConn, r *disk.Range, from disk.D
 	return err
 }
 
-// fileStep sends pieces until everything is out or the socket is full (false). The range is
-// not held, and the disk not occupied, while it waits for the socket.
+// fileStep sends the rest of the range in pieces. It returns false if the socket buffer fills up first. It
+// holds neither the range nor the disk while the caller waits for the socket.
 func (s *sender) fileStep(fd uintptr) bool {
 	for s.off < s.end {
 		if !s.r.Begin() {
@@ -159,7 +158,7 @@ func (s *sender) fileStep(fd uintptr) bool {
 	return true
 }
 
-// writeRange sends one file range; more tells that the write goes on after it.
+// writeRange sends one file range. more is true if further data follows in the same write.
 func (c *conn) writeRange(t *task.T, r *disk.Range, more bool) error {
 	if from, ok := r.File().(disk.Descriptor); ok && useSendfile {
 		return c.out.file(t, c.raw, r, from)
@@ -181,7 +180,7 @@ func (c *conn) writeRange(t *task.T, r *disk.Range, more bool) error {
 	return nil
 }
 
-// readPiece reads what fits p of a range from off on.
+// readPiece reads up to len(p) bytes at offset off of the range.
 func (c *conn) readPiece(t *task.T, r *disk.Range, p []byte, off int64) (int, error) {
 	if left := r.Len - off; int64(len(p)) > left {
 		p = p[:left]

@@ -1,17 +1,15 @@
-// Package tcp is the network of production: TCP, and TLS on top of it.
+// Package tcp is the production network: TCP, and TLS on top of it.
 //
-// It owns sockets. Reads and dials are the standard library's; a plaintext write goes past
-// it, straight to the socket, for two reasons: a file range leaves by sendfile at an
-// explicit offset, in pieces that each are announced to the range (so that a truncation can
-// wait for them), and the bytes before a range carry MSG_MORE, so that a response header
-// and the beginning of its records share a packet. On TLS everything is copied and
-// encrypted.
+// Reads and dials use the standard library. Plaintext writes use the socket directly, for two reasons. File
+// ranges are sent with sendfile at an explicit offset, in pieces that a truncation can wait for. The bytes
+// before a range are sent with MSG_MORE, so that a response header shares a packet with its first records.
+// With TLS, everything is copied and encrypted.
 //
-//	Write(parts):  bytes bytes | range            | bytes
-//	               sendmsg+MORE  sendfile sendfile  sendmsg
+//	Write(parts):  bytes bytes  | range             | bytes
+//	               sendmsg+MORE   sendfile sendfile   sendmsg
 //
-// What it never does: wait for a task (a task that waits here is a blocked goroutine), or
-// notice that a group stops. Whoever stops a group closes its connections.
+// A call that waits blocks its goroutine instead of parking the task, so it does not notice that the task's
+// group stops. Code that stops a group must close the group's connections.
 //
 // In the steady state neither Read nor Write allocates.
 package tcp
@@ -35,7 +33,7 @@ import (
 // handshakeMax is how long a client may take for its TLS handshake.
 const handshakeMax = 30 * time.Second
 
-// Config is how a network is used.
+// Config configures a Network.
 type Config struct {
 	// ServerTLS encrypts accepted connections; nil for plaintext.
 	ServerTLS *tls.Config
@@ -52,8 +50,8 @@ type Network struct {
 // New returns the machine's network.
 func New(cfg Config) *Network { return &Network{cfg: cfg} }
 
-// Counters are the network's. From the first call on, every write updates them, which slows down
-// a machine with many cores.
+// Counters returns the network's counters. After the first call every write updates them, which causes
+// contention on a machine with many cores.
 func (n *Network) Counters() *Counters { return n.counters.watch() }
 
 // Listen implements net.Network.
@@ -125,7 +123,7 @@ func (l *listener) Addr() string { return l.addr }
 
 func (l *listener) Close() { l.l.Close() }
 
-// deadline is until as the standard library wants it.
+// deadline converts an instant to a deadline for the standard library.
 func deadline(t *task.T, until clock.Instant) time.Time {
 	if until == clock.Never {
 		return time.Time{}
@@ -134,7 +132,7 @@ func deadline(t *task.T, until clock.Instant) time.Time {
 	return time.Now().Add(left)
 }
 
-// mapErr says err in the contract's words.
+// mapErr translates err to one of the errors of package net.
 func mapErr(op, addr string, err error) error {
 	if err == io.EOF || err == nil {
 		return err
@@ -152,7 +150,7 @@ func mapErr(op, addr string, err error) error {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		kind = net.ErrRefused
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.ErrUnexpectedEOF),
-		errors.Is(err, syscall.ETIMEDOUT): // keep-alive gave up: that is no deadline of ours
+		errors.Is(err, syscall.ETIMEDOUT): // keep-alive failed, which is not the caller's deadline
 	default:
 		return fmt.Errorf("%s %s: %w", op, addr, err)
 	}

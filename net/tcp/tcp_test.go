@@ -66,7 +66,7 @@ func selfSigned(t testing.TB) tcp.Config {
 	}
 }
 
-// fetch writes header and range once and reads both on the other side, n times.
+// fetch repeatedly writes a header and a file range, and reads them on the other side.
 func fetch(t *testing.T, n *tcp.Network, times int, wrap func(disk.File) disk.File) (allocs float64) {
 	w := world(t, n)
 	const size = 100_000
@@ -169,7 +169,7 @@ func TestTLSFetchIsCopied(t *testing.T) {
 	}
 }
 
-// noDescriptor is a file that cannot be sent from.
+// noDescriptor is a file that sendfile cannot use.
 type noDescriptor struct {
 	disk.File
 	pins disk.Pins
