@@ -6,17 +6,18 @@ import (
 	"time"
 )
 
-// PolicyKind says how the next task is picked.
+// PolicyKind describes how the next task is picked.
 type PolicyKind uint8
 
 const (
 	// Random picks any runnable task.
 	Random PolicyKind = iota
-	// Priorities runs the runnable task of the highest drawn priority, and demotes the one
-	// that runs at a few drawn steps (probabilistic concurrency testing, Burckhardt et al.).
-	// One step in 64 is a random pick, so that nobody starves for ever.
+	// Priorities gives tasks random priorities and runs the highest. At a few random steps it demotes the running
+	// task (probabilistic concurrency testing, Burckhardt et al.). One step in 64 picks at random, so that no task
+	// starves.
 	Priorities
-	// Starve runs a victim, changed now and then, only if nothing else can run, or rarely.
+	// Starve picks a victim task, which rarely runs unless it is the only runnable one. The victim changes from
+	// time to time.
 	Starve
 )
 
@@ -24,27 +25,26 @@ func (k PolicyKind) String() string {
 	return [...]string{"random", "priorities", "starve"}[k]
 }
 
-// Config is how a scheduler behaves. "One in n" rates are off at zero.
+// Config configures a scheduler. A "one in n" rate of zero means never.
 type Config struct {
 	Policy PolicyKind
 	// A step costs at least StepMinNs and less than StepMaxNs simulated nanoseconds.
 	StepMinNs, StepMaxNs int64
-	// HoldEvery: one task in n that becomes runnable is held back for a heavy-tailed time,
-	// from some microseconds up to HoldMaxNs.
+	// One in HoldEvery tasks that become runnable is delayed. The delay is heavy-tailed, from a few microseconds
+	// to HoldMaxNs.
 	HoldEvery int
 	HoldMaxNs int64
-	// SpuriousEvery: one park in n ends for no reason.
+	// One in SpuriousEvery parks ends with a spurious wake-up.
 	SpuriousEvery int
-	// YieldEvery: one Mutex.Lock or exploration point in n, with no lock held, lets other
-	// tasks run.
+	// One in YieldEvery calls of Mutex.Lock or Explore yields to other tasks, if no lock is held.
 	YieldEvery int
 	// ChangeEvery is the mean number of steps between two change points of the policy.
 	ChangeEvery int
 	// EpochMs is the wall clock, in milliseconds since 1970, when simulated time is zero.
 	EpochMs int64
-	// LivelockSteps is the number of steps without a callback between them that fails the run,
-	// for tasks that only keep each other busy. So do four times as many without a call of
-	// Progress, if there ever was one, for tasks that keep the network busy, too.
+	// LivelockSteps is the number of consecutive steps without a callback that fails the run. This catches tasks
+	// that only wake each other. Once Progress has been called, four times as many steps without another call also
+	// fail the run, which catches livelocks that involve the network.
 	LivelockSteps int64
 }
 
@@ -89,7 +89,7 @@ func logUniform(r *rand.Rand, lo, hi int64) int64 {
 	return span + r.Int64N(min(span, hi-span))
 }
 
-// String is the draw, for the head of a report.
+// String formats the configuration for the header of a report.
 func (c Config) String() string {
 	return fmt.Sprintf("policy=%s step=%d-%dns hold=1/%d≤%s spurious=1/%d yield=1/%d change=%d",
 		c.Policy, c.StepMinNs, c.StepMaxNs, c.HoldEvery, time.Duration(c.HoldMaxNs),

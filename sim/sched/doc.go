@@ -1,9 +1,9 @@
 // Package sched runs tasks as coroutines under one seed.
 //
-// A [Scheduler] is the time and the processor of one simulated world. Its tasks are
-// coroutines made with iter.Pull, one of which runs at a time; everything between two waits
-// is atomic, and which runnable task is next, what a step costs, who is held back, woken
-// for no reason or made to yield before a lock is drawn from the seed:
+// A [Scheduler] provides the clock and the processor of one simulated world. Its tasks are iter.Pull
+// coroutines that run one at a time, so all code between two waits is atomic. The seed decides which runnable
+// task is next and how long a step takes. It also decides which tasks are held back, woken spuriously, or made
+// to yield before a lock:
 //
 //	         Start                       pick
 //	task --------------> runnable ------------------> running --> ended
@@ -12,22 +12,20 @@
 //	          for a while |   |       before a Mutex      v
 //	                     held +<------ wake, deadline -- parked
 //
-// Time is simulated: a step costs a little, and when nothing is runnable it jumps to the
-// next event. Nothing ticks.
+// Simulated time advances a little with each step, and jumps to the next event when no task is runnable.
 //
-// Each incarnation of a machine's process has a [Runtime] of its own, with its own clock,
-// random streams and lock policy. [Runtime.Kill] ends it wherever its tasks are: each is
-// resumed once more, a private panic unwinds it, and from that moment its wakes, spawns,
-// panics and unlocks have no effect.
+// Each incarnation of a machine's process has a [Runtime], with its own clock, random streams and lock policy.
+// [Runtime.Kill] resumes each of its tasks once more and unwinds it with a private panic. From then on, the
+// task's wakes, spawns, panics and unlocks have no effect.
 //
-// There is no common random stream. Each kind of task on each machine has its own, as has each
-// link, disk and client. [Scheduler.Timed] streams also start anew every [Window], so that removing
-// a fault from a run does not shift all later draws. A [Branch] reseeds every stream at an instant.
+// There is no common random stream. Each kind of task on each machine has its own, as has each link, disk and
+// client. [Scheduler.Timed] streams are also reseeded every [Window], so that removing a fault from a run does
+// not shift all later draws. A [Branch] reseeds every stream at an instant.
 //
-// What fails a run, with the names of the tasks: a panic, a Goexit, locking a held
-// task.Mutex, two lock classes taken in both orders, parking or ending with a Mutex held, a
-// deadlock, and many steps that lead nowhere.
+// A run fails on a panic, a Goexit, a deadlock or a livelock. It also fails if a task locks a held task.Mutex,
+// parks or ends while holding one, or if two lock classes are taken in both orders. The failure names the
+// tasks involved.
 //
-// There is no global state: many schedulers may run in one process, each used by one
-// goroutine at a time. [Scheduler.Close] leaves no goroutine behind.
+// There is no global state: many schedulers may run in one process, each used by one goroutine at a time.
+// [Scheduler.Close] leaves no goroutine behind.
 package sched

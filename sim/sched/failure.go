@@ -18,7 +18,7 @@ const (
 	HeldMutex = "held-mutex" // locked while held, or unlocked while not held
 	LockOrder = "lock-order"
 	Locked    = "locked" // parked or ended with a Mutex held
-	Misuse    = "misuse" // of a *task.T
+	Misuse    = "misuse" // a *task.T was used incorrectly
 	Invariant = "invariant"
 )
 
@@ -26,14 +26,14 @@ const (
 type Failure struct {
 	Kind  string
 	Seed  uint64
-	Task  string // who was running, or empty
+	Task  string // the running task, or empty
 	Text  string
 	Now   clock.Instant // simulated
 	Stack string        // of the running task, if it panicked
 	Tasks string        // what each task was waiting for
 }
 
-// Error is everything that is known, over several lines.
+// Error returns a full report of several lines.
 func (f *Failure) Error() string {
 	var s strings.Builder
 	fmt.Fprintf(&s, "%s at %d.%06ds, seed=%d", f.Kind, f.Now/1e9, f.Now%1e9/1e3, f.Seed)
@@ -69,7 +69,7 @@ func (s *Scheduler) fail(kind, text, stack string) {
 	}
 }
 
-// failHere fails the run and unwinds whoever is running.
+// failHere fails the run and unwinds the caller.
 func (s *Scheduler) failHere(kind, format string, args ...any) {
 	s.fail(kind, fmt.Sprintf(format, args...), "")
 	panic(unwind{})
@@ -103,7 +103,7 @@ func (s *Scheduler) dump() string {
 	return b.String()
 }
 
-// stackOf resumes a waiting task only to have it write down where it is.
+// stackOf returns the stack of a waiting task, which it resumes just long enough to record it.
 func (s *Scheduler) stackOf(p *proc) string {
 	if p.w == nil || p.state == running || p.state == ended {
 		return ""
@@ -113,7 +113,7 @@ func (s *Scheduler) stackOf(p *proc) string {
 	return p.stack
 }
 
-// ownStack is the calling task's stack above the machinery of waiting.
+// ownStack returns the calling task's stack without the frames that implement waiting.
 func ownStack() string {
 	var pcs [64]uintptr
 	frames := runtime.CallersFrames(pcs[:runtime.Callers(2, pcs[:])])
@@ -134,7 +134,7 @@ func ownStack() string {
 	return b.String()
 }
 
-// deadlock is the failure of a run that waits for something that cannot come.
+// deadlock fails a run in which no task is runnable and no event is pending.
 func (s *Scheduler) deadlock() {
 	n := 0
 	for _, rt := range s.runtimes {
@@ -145,7 +145,7 @@ func (s *Scheduler) deadlock() {
 	s.fail(Deadlock, fmt.Sprintf("%d tasks are blocked, and no event is pending", n), "")
 }
 
-// owner names who holds a Mutex.
+// owner returns the name of a Mutex's holder.
 func owner(m *task.Mutex) string {
 	if m.State.Owner == nil {
 		return "the world"

@@ -5,11 +5,11 @@ import "seedlog/clock"
 // event is something that happens at a simulated instant: a deadline, the end of a hold or
 // a callback. It knows its place in the heap, so that it can be taken out in O(log n).
 type event struct {
-	pos int // in the heap, or -1
+	pos int // index in the heap, or -1
 	gen uint32
-	p   *proc    // whose deadline or hold it is, or
-	cb  Callback // what is called
-	rt  *Runtime // whose death drops the callback, or nil
+	p   *proc    // the task whose deadline or hold expires, or nil
+	cb  Callback // called if p is nil
+	rt  *Runtime // if not nil, the callback is dropped when rt is killed
 }
 
 type slot struct {

@@ -5,7 +5,7 @@ import "seedlog/clock/task"
 // lockOrder records, per class of Mutex, which classes were ever locked while it was held.
 type lockOrder struct {
 	ids   map[string]int32
-	names []string // by class, from one
+	names []string // class names by ID, which starts at 1
 	after [][]bool // after[a][b]: b was locked while a was held
 	who   map[[2]int32]string
 }
@@ -28,7 +28,7 @@ func (o *lockOrder) known(a, b int32) bool {
 	return int(a) < len(o.after) && int(b) < len(o.after[a]) && o.after[a][b]
 }
 
-// add records a→b and returns the cycle that it closes, as class names, or nil.
+// add records that class b was locked while a was held. It returns the cycle that this closes, or nil.
 func (o *lockOrder) add(a, b int32, who string) []int32 {
 	for len(o.after) < len(o.names) {
 		o.after = append(o.after, nil)
@@ -41,7 +41,7 @@ func (o *lockOrder) add(a, b int32, who string) []int32 {
 	return o.path(b, a, make([]bool, len(o.names)))
 }
 
-// path finds a way from a to b.
+// path returns a path from a to b in the lock order graph, or nil.
 func (o *lockOrder) path(a, b int32, seen []bool) []int32 {
 	if a == b {
 		return []int32{a}
@@ -114,7 +114,7 @@ func (s *Scheduler) checkOrder(p *proc, held, m *task.Mutex) {
 // Unlocking implements task.Policy.
 func (rt *Runtime) Unlocking(m *task.Mutex) bool {
 	if rt.inert() {
-		rt.s.forgetLock(m) // a task of another machine may have locked it before this one died
+		rt.s.forgetLock(m) // a task of another machine may have locked m before rt was killed
 		return false
 	}
 	s := rt.s

@@ -5,9 +5,9 @@ import (
 	"seedlog/clock/task"
 )
 
-// Main runs fn as the task "main" of a world of its own under a configuration drawn from
-// the seed, as live.Main does on the real machine, and returns the failure of the run or
-// nil. When fn returns its group is stopped, and all of the group's tasks have to end.
+// Main is the simulated counterpart of live.Main. It runs fn as the task "main" on a new scheduler, configured
+// from the seed, and returns the run's failure or nil. When fn returns, its group is stopped and all the
+// group's tasks must end.
 func Main(seed uint64, fn func(t *task.T)) error {
 	s := New(seed, DrawConfig(Stream(seed, "config")), nil)
 	defer s.Close()

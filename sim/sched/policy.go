@@ -61,8 +61,8 @@ func (s *Scheduler) ready(p *proc, why reason) {
 	s.enqueue(p)
 }
 
-// hold keeps p from running for a time of which four times as long is half as likely: five
-// microseconds or more, and seconds once in some hundred times.
+// hold delays p by at least five microseconds. A delay four times as long is half as likely, so one in several
+// hundred lasts seconds.
 func (s *Scheduler) hold(p *proc) {
 	r := p.streams.holds.Uint64()
 	scale := int64(5_000) << (2 * min(bits.TrailingZeros32(uint32(r)), 10))
@@ -72,7 +72,7 @@ func (s *Scheduler) hold(p *proc) {
 	s.heap.push(s.now+instant(ns), &p.ev)
 }
 
-// enqueue makes p runnable, or keeps it for the day its incarnation is resumed.
+// enqueue makes p runnable. If its process is paused, p runs only after Resume.
 func (s *Scheduler) enqueue(p *proc) {
 	p.state = runnable
 	if p.rt.paused {

@@ -21,7 +21,7 @@ const (
 	runnable state = iota
 	running
 	parked
-	held // back from running; its event ends that
+	held // delayed by the scheduler until its event fires
 	ended
 )
 
@@ -29,17 +29,17 @@ func (s state) String() string {
 	return [...]string{"runnable", "running", "parked", "held back", "ended"}[s]
 }
 
-// proc is the scheduler's part of a task.
+// proc is the scheduler's state for one task.
 type proc struct {
 	id       uint64
 	t        *task.T
 	rt       *Runtime
 	fn       func(t *task.T)
-	w        *worker // from its first step on
+	w        *worker // nil before the task's first step
 	state    state
 	token    bool
-	reason   reason // what its park returns
-	onTime   reason // what it returns if its event comes first
+	reason   reason // the result of the current Park
+	onTime   reason // the result of Park if ev fires before a wake-up
 	ev       event  // its deadline, spurious wake or end of hold
 	priority int64
 	streams  *taskStreams
@@ -49,7 +49,7 @@ type proc struct {
 	dumping  bool
 	stack    string
 
-	prev, next *proc // among the incarnation's, in the order of starting
+	prev, next *proc // links in the runtime's task list, in start order
 }
 
 func (p *proc) name() string { return p.rt.name + "/" + p.t.Name() }
@@ -111,8 +111,8 @@ func (p *proc) run() {
 	p.returned = true
 }
 
-// finish is where a task's end is judged, on its own stack: a panic would lose that, and
-// the seed, on its way through iter.Pull.
+// finish checks how a task ended. It runs on the task's own stack, because a panic that passed through
+// iter.Pull would be reported without that stack and without the seed.
 func (p *proc) finish() {
 	r := recover()
 	s := p.rt.s
@@ -130,7 +130,7 @@ func (p *proc) finish() {
 	p.end()
 }
 
-// end takes p off the books.
+// end marks p as ended and removes it from its runtime's task list.
 func (p *proc) end() {
 	p.state = ended
 	p.locks = nil

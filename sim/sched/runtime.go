@@ -11,8 +11,8 @@ import (
 
 // ClockParams is how a machine's clocks differ from the simulated time.
 type ClockParams struct {
-	SkewMs   int64 // of the wall clock
-	DriftPPM int64 // of both clocks: how many microseconds they gain each second
+	SkewMs   int64 // the offset of the wall clock
+	DriftPPM int64 // the microseconds that both clocks gain each second
 }
 
 // Runtime is one incarnation of a machine's process: a task.Runtime and a task.Policy.
@@ -25,13 +25,13 @@ type Runtime struct {
 	base    clock.Instant // added to the drifted simulated time to give Now
 	dead    bool
 	paused  bool
-	frozen  []*proc // runnable when paused
+	frozen  []*proc // runnable tasks that wait for Resume
 	audits  []func()
 
 	first, last *proc
 }
 
-// monotonicStart is what Now begins with at boot: an arbitrary number, as the contract says.
+// monotonicStart is the value of Now at boot. Package clock allows any origin.
 const monotonicStart = clock.Instant(time.Hour)
 
 // NewRuntime boots an incarnation of the machine. Its name is the machine's with a counter.
@@ -53,7 +53,7 @@ func (rt *Runtime) Name() string { return rt.name }
 // Machine is the machine's name.
 func (rt *Runtime) Machine() string { return rt.machine }
 
-// Scheduler is the world that rt is in.
+// Scheduler returns the scheduler that runs rt.
 func (rt *Runtime) Scheduler() *Scheduler { return rt.s }
 
 // drifted is the simulated time as a clock that gains ppm sees it. It never decreases.
@@ -81,7 +81,7 @@ func (rt *Runtime) SimTime(local clock.Instant) clock.Instant {
 	case rt.clock.DriftPPM == 0:
 		return rt.s.now + clock.Instant(left)
 	}
-	// An estimate that is not late, then a few nanoseconds up.
+	// Start with a lower estimate, and step up by nanoseconds.
 	per := 1_000_000 + rt.clock.DriftPPM
 	at := rt.s.now + clock.Instant(left/per*1_000_000+left%per*1_000_000/per) - 2
 	at = max(at, rt.s.now)
@@ -97,7 +97,7 @@ func (rt *Runtime) Jump(ms int64) {
 	rt.s.log.Add(trace.Jump, rt.id, uint64(ms), 0)
 }
 
-// Clock is what to give the next incarnation of the machine.
+// Clock returns the clock parameters to pass to the machine's next incarnation.
 func (rt *Runtime) Clock() ClockParams { return rt.clock }
 
 // Policy is the runtime itself.
@@ -259,7 +259,7 @@ func (rt *Runtime) Resume() {
 	rt.frozen = nil
 }
 
-// Delay makes t wait for the simulated duration, whoever wakes it, as a device does.
+// Delay blocks t for a simulated duration and ignores wake-ups, like a blocking device call.
 func (s *Scheduler) Delay(t *task.T, d time.Duration) {
 	p := t.Impl.(*proc)
 	for until := s.now.Add(d); s.now < until; {

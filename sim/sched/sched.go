@@ -11,7 +11,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Scheduler is the time and the processor of one world.
+// Scheduler runs the tasks and callbacks of one simulated world, and keeps its time.
 type Scheduler struct {
 	seed uint64
 	cfg  Config
@@ -24,7 +24,7 @@ type Scheduler struct {
 	cur      *proc
 	idle     []*worker
 	runtimes []*Runtime
-	reaping  []*Runtime // killed by a task; to be unwound when it has yielded
+	reaping  []*Runtime // killed by the running task; unwound once that task yields
 	world    *Runtime
 	nextProc uint64
 	streams  uint64
@@ -64,10 +64,10 @@ func New(seed uint64, cfg Config, log *trace.Log) *Scheduler {
 	return s
 }
 
-// Config is the current behaviour.
+// Config returns the current configuration.
 func (s *Scheduler) Config() Config { return s.cfg }
 
-// SetConfig changes the behaviour from now on; the epoch stays what New was given.
+// SetConfig replaces the configuration, except for EpochMs.
 func (s *Scheduler) SetConfig(cfg Config) {
 	if s.world != nil {
 		cfg.EpochMs = s.cfg.EpochMs
@@ -88,7 +88,7 @@ func (s *Scheduler) Now() clock.Instant { return s.now }
 // Steps is the number of scheduling steps so far.
 func (s *Scheduler) Steps() uint64 { return s.steps }
 
-// World is the runtime of what lives outside the machines: clients, the fault plan.
+// World returns the runtime for tasks that belong to no machine, such as clients and the fault plan.
 func (s *Scheduler) World() *Runtime { return s.world }
 
 // Current is the running task, or nil in a callback.
@@ -108,8 +108,7 @@ func (s *Scheduler) CurrentMachine() string {
 	return s.cur.rt.machine
 }
 
-// Progress tells the livelock detector that something useful happened: an operation of a
-// client ended, say.
+// Progress resets the livelock detector. Call it after useful work, such as a completed client operation.
 func (s *Scheduler) Progress() { s.sinceCall, s.sinceProgress, s.marked = 0, 0, true }
 
 // Callback is something that happens at an instant, outside any task. Fire must not wait.
@@ -119,7 +118,7 @@ type callFunc func()
 
 func (f callFunc) Fire() { f() }
 
-// Timer is a callback that may still be called off.
+// Timer is a handle for cancelling a scheduled callback.
 type Timer struct {
 	e   *event
 	gen uint32
@@ -129,7 +128,7 @@ type Timer struct {
 // At calls fn at the simulated instant, or at once if it is past, outside any task.
 func (s *Scheduler) At(at clock.Instant, fn func()) Timer { return s.schedule(at, callFunc(fn), nil) }
 
-// AtCall is At for a callback that is there already.
+// AtCall is like At, but takes a Callback, which avoids allocating a closure.
 func (s *Scheduler) AtCall(at clock.Instant, cb Callback) Timer { return s.schedule(at, cb, nil) }
 
 // At calls fn at the simulated (not the machine's) instant, unless rt is killed before.
@@ -150,7 +149,7 @@ func (s *Scheduler) schedule(at clock.Instant, cb Callback, rt *Runtime) Timer {
 	return Timer{e, e.gen, s}
 }
 
-// Cancel calls the callback off. It reports whether it was still to come.
+// Cancel cancels the callback, and reports whether it was still pending.
 func (t Timer) Cancel() bool {
 	if t.e == nil || t.e.gen != t.gen {
 		return false
@@ -166,29 +165,28 @@ func (s *Scheduler) release(e *event) {
 	s.free = append(s.free, e)
 }
 
-// muted reports whether what is running has no effect any more: its incarnation is dead, or
-// the run is over.
+// muted reports whether the running code must have no effect, because its process is dead or the run is over.
 func (s *Scheduler) muted() bool { return s.cur != nil && s.cur.dead() || s.closing }
 
 // Outcome is why Run returned.
 type Outcome uint8
 
 const (
-	// Met: the condition came true.
+	// Met means that the condition came true.
 	Met Outcome = iota
-	// Expired: the simulated deadline passed.
+	// Expired means that the simulated deadline passed.
 	Expired
-	// Idle: no task is left and nothing is scheduled.
+	// Idle means that no task is left and nothing is scheduled.
 	Idle
-	// Failed: see Failure.
+	// Failed means that the run failed; see [Scheduler.Failure].
 	Failed
 )
 
 func (o Outcome) String() string { return [...]string{"met", "expired", "idle", "failed"}[o] }
 
-// Run runs the world until the condition holds (nil: never), which is asked between any two
-// steps, or the deadline passes. If tasks wait, nothing is scheduled and there is no
-// deadline, that is a deadlock.
+// Run runs the world until the condition holds or the deadline passes. The condition, which may be nil, is
+// evaluated between steps. Run reports a deadlock if tasks are waiting, nothing is scheduled and there is no
+// deadline.
 func (s *Scheduler) Run(until func() bool, deadline clock.Instant) Outcome {
 	out := Failed
 	s.onLoop(func() {
@@ -201,8 +199,8 @@ func (s *Scheduler) Run(until func() bool, deadline clock.Instant) Outcome {
 	return out
 }
 
-// onLoop runs fn on a goroutine of its own until it returns: a task that calls Goexit takes
-// the goroutine that resumed it along, and that must not be the caller's.
+// onLoop runs fn on a separate goroutine and waits for it. A task that calls Goexit also ends the goroutine
+// that resumed it, which must not be the caller's.
 func (s *Scheduler) onLoop(fn func()) {
 	if s.running {
 		panic("sched: Run, Dump or Close called from inside the run")
@@ -217,7 +215,7 @@ func (s *Scheduler) onLoop(fn func()) {
 				s.cur = nil
 				r := recover()
 				if r != nil && rounds > 0 && s.failure != nil {
-					panic(r) // the machinery itself is broken
+					panic(r) // a bug in the scheduler itself
 				}
 				if r != nil && r != (unwind{}) {
 					s.fail(Panic, fmt.Sprint(r), string(debug.Stack()))
@@ -227,8 +225,7 @@ func (s *Scheduler) onLoop(fn func()) {
 			finished = true
 		}()
 		<-done
-		// After a failure the next round returns at once; after the Goexit of a task that was
-		// being killed it goes on where the last one was.
+		// After a failure, the next round returns at once. After a Goexit in a killed task, it continues the run.
 	}
 }
 
@@ -254,7 +251,7 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 			next = s.heap.slots[0].at
 		}
 		if until != nil && next == clock.Never && deadline != clock.Never {
-			// Who asks may have ended something a moment ago, and start the next only now.
+			// The condition may have side effects, such as restarting a process that its last call removed.
 			if until() {
 				return Met
 			}
@@ -298,7 +295,7 @@ func (s *Scheduler) anyHeld() bool {
 	return slices.ContainsFunc(s.heap.slots, func(x slot) bool { return x.e.p != nil && x.e.p.state == held })
 }
 
-// fire makes the event at the top of the heap happen.
+// fire removes an event from the heap and runs it.
 func (s *Scheduler) fire(e *event) {
 	s.heap.remove(e)
 	if p := e.p; p != nil {

@@ -71,7 +71,7 @@ func TestAPanicInACallbackIsAFailure(t *testing.T) {
 	mustFail(t, s, sched.Panic, "boom", "explode")
 }
 
-func TestADeadlockNamesWhoWaitsWhere(t *testing.T) {
+func TestADeadlockReportsEachTasksStack(t *testing.T) {
 	s, rt := world(t, sched.Calm())
 	e := task.NewEvent(rt, "never")
 	spawn(rt, "waiter", func(t *task.T) { waitForGodot(t, e) })
@@ -94,7 +94,7 @@ func TestYieldingWithAMutexHeldFails(t *testing.T) {
 	mustFail(t, s, sched.Locked, "yields while it holds a.lock", "m#1/holder")
 }
 
-func TestLockingAHeldMutexNamesWhoHoldsIt(t *testing.T) {
+func TestLockingAHeldMutexNamesItsHolder(t *testing.T) {
 	s, rt := world(t, sched.Calm())
 	mu := task.NewMutex(rt, "a.lock")
 	spawn(rt, "twice", func(t *task.T) { mu.Lock(); mu.Lock() })
@@ -349,7 +349,7 @@ func TestClocksAreSkewedDriftAndJump(t *testing.T) {
 	}
 }
 
-func TestCallbacksHappenInOrderAndCanBeCalledOff(t *testing.T) {
+func TestCallbacksRunInOrderAndCanBeCancelled(t *testing.T) {
 	s, _ := world(t, sched.Calm())
 	var got []int
 	note := func(i int) func() { return func() { got = append(got, i) } }
@@ -396,7 +396,7 @@ func TestRunStopsAtTheConditionOrTheDeadline(t *testing.T) {
 	}
 }
 
-// busy is a world of tasks that use everything, under a drawn configuration.
+// busy returns a randomly configured scheduler whose tasks use every primitive.
 func busy(seed uint64, log *trace.Log) *sched.Scheduler {
 	s := sched.New(seed, sched.DrawConfig(sched.Stream(seed, "config")), log)
 	for i := range 3 {
@@ -432,9 +432,9 @@ func busy(seed uint64, log *trace.Log) *sched.Scheduler {
 	return s
 }
 
-// An operator looks between steps: at one look he takes a dead process away, at the next he starts
-// another, and nothing else happens in the world.
-func TestAConditionThatStartsSomethingIsAskedAgain(t *testing.T) {
+// The condition of Run removes a dead process in one call and starts a new one in the next. Nothing else is
+// scheduled in between, which must not end the run.
+func TestAConditionWithSideEffectsIsEvaluatedAgain(t *testing.T) {
 	s, rt := world(t, sched.Calm())
 	looks, done := 0, false
 	out := s.Run(func() bool {
@@ -480,8 +480,8 @@ func TestASeedReplaysWhateverElseRuns(t *testing.T) {
 	wg.Wait()
 }
 
-// TestASeedReplaysInAnotherProcess compares hashes with processes that have other settings
-// of the Go runtime; they run this test, too, and print.
+// TestASeedReplaysInAnotherProcess compares trace hashes with child processes that have other Go runtime
+// settings. The children run this same test and print their hashes.
 func TestASeedReplaysInAnotherProcess(t *testing.T) {
 	var hashes strings.Builder
 	for seed := uint64(100); seed < 106; seed++ {
@@ -543,7 +543,7 @@ func TestStreamsOfDifferentNamesAreIndependent(t *testing.T) {
 	}
 }
 
-func TestEveryPolicyLetsEverybodyRun(t *testing.T) {
+func TestNoPolicyStarvesATask(t *testing.T) {
 	for _, k := range []sched.PolicyKind{sched.Random, sched.Priorities, sched.Starve} {
 		cfg := sched.Calm()
 		cfg.Policy, cfg.LivelockSteps = k, 0

@@ -20,17 +20,16 @@ func split(seed uint64, name string) (uint64, uint64) {
 	return hi ^ h, lo ^ seed
 }
 
-// Stream is the random stream of the name under the seed. Streams of different names are
-// independent: what one of them draws shifts nothing in another.
+// Stream returns the named random stream for a seed. Streams with different names are independent.
 func Stream(seed uint64, name string) *rand.Rand { return rand.New(rand.NewPCG(split(seed, name))) }
 
-// streamKind says when a stream starts anew. All kinds do at a branch.
+// streamKind determines when a stream is reseeded. Every kind is reseeded at a branch.
 type streamKind uint8
 
 const (
 	sequential streamKind = iota
-	timed                 // in each window
-	noise                 // in each window, and differently under each schedule
+	timed                 // reseeded in each window
+	noise                 // like timed, and also depends on the schedule
 )
 
 // source is a named stream of a run.
@@ -44,7 +43,7 @@ type source struct {
 	id        uint64 // in the trace; 0 if draws are not traced
 
 	pcg        rand.PCG
-	epoch, key uint64 // with which pcg was seeded
+	epoch, key uint64 // the values with which pcg was last seeded
 }
 
 func (s *Scheduler) newSource(kind streamKind, name string) *source {
@@ -96,11 +95,11 @@ func (s *Scheduler) traced(kind streamKind, name string) *source {
 	return src
 }
 
-// Stream is the stream of the name under the run's seed; its draws go to the trace. Asking
-// for a name again begins the same stream anew.
+// Stream returns the named random stream for the run's seed. Its draws are traced. Each call starts at the
+// beginning of the stream.
 func (s *Scheduler) Stream(name string) *rand.Rand { return rand.New(s.traced(sequential, name)) }
 
-// Stepped is Stream for an actor that works in steps. After each call of next, the draws depend on
+// Stepped is like Stream, for an actor that works in steps. After each call of next, the draws depend on
 // the number of the step and not on how many draws earlier steps made.
 func (s *Scheduler) Stepped(name string) (r *rand.Rand, next func()) {
 	src := s.traced(sequential, name)
@@ -111,11 +110,11 @@ func (s *Scheduler) Stepped(name string) (r *rand.Rand, next func()) {
 }
 
 // Timed is a stream for choices that are made all the time, such as which messages are lost. After
-// StartWindows it starts anew in each [Window], so one draw more or less changes only the rest of
+// StartWindows it is reseeded in each [Window], so one draw more or less changes only the rest of
 // that window. Asking for a name again returns the same stream.
 func (s *Scheduler) Timed(name string) *rand.Rand { return s.shared(timed, name) }
 
-// Noise is Timed for small differences in timing. Only these streams depend on the schedule.
+// Noise is like Timed, for small differences in timing. Only these streams depend on the schedule.
 func (s *Scheduler) Noise(name string) *rand.Rand { return s.shared(noise, name) }
 
 func (s *Scheduler) shared(kind streamKind, name string) *rand.Rand {
@@ -125,16 +124,16 @@ func (s *Scheduler) shared(kind streamKind, name string) *rand.Rand {
 	return s.byName[name]
 }
 
-// Rand is the stream of the name of this incarnation. It is timed. After the window in which it was
-// created, its draws do not depend on how often the machine has restarted.
+// Rand returns a named stream for this incarnation, reseeded like [Scheduler.Timed]. After its first window,
+// its draws do not depend on how often the machine has restarted.
 func (rt *Runtime) Rand(name string) *rand.Rand {
 	src := rt.s.traced(timed, rt.name+"/"+name)
 	src.successor[0], src.successor[1] = split(rt.s.seed, rt.machine+"/"+name)
 	return rand.New(src)
 }
 
-// taskStreams are the scheduler's draws for the tasks of one machine whose names differ only in
-// numbers. Numbers count connections and the like, so they shift when a run loses a part.
+// taskStreams are the scheduler's random streams for one kind of task on one machine. Digits in task names are
+// ignored: they count connections and the like, so they shift when a run is shrunk.
 type taskStreams struct{ picks, disturbances, holds *source }
 
 func (s *Scheduler) streamsOf(machine, task string) *taskStreams {
@@ -146,7 +145,7 @@ func (s *Scheduler) streamsOf(machine, task string) *taskStreams {
 	return s.byTask[key]
 }
 
-// Entropy is the source of identifiers of this incarnation.
+// Entropy returns a source of random bytes for this incarnation's identifiers.
 func (rt *Runtime) Entropy(name string) func([]byte) {
 	r := rt.s.Stream(rt.name + "/" + name)
 	return func(p []byte) {

@@ -6,7 +6,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Hooks let a scenario answer the calls of task.Tester. Each may be nil.
+// Hooks let a scenario implement the methods of task.Tester. Each may be nil.
 type Hooks struct {
 	// Knob chooses a value from least to usual. The default is usual.
 	Knob func(name string, least, usual int64) int64
@@ -16,7 +16,7 @@ type Hooks struct {
 	Violated func(machine, invariant, text string)
 	// Report receives the facts that nodes report.
 	Report func(machine string, fact any)
-	// Stall says how long a task that holds no lock stops before it takes a lock of a class.
+	// Stall returns how long to delay a task that is about to take a lock of the class and holds no other.
 	Stall func(machine, class string) time.Duration
 }
 

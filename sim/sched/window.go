@@ -6,7 +6,7 @@ import (
 	"seedlog/clock"
 )
 
-// Window is the simulated time after which timed streams start anew. See [Scheduler.Timed].
+// Window is the simulated time after which timed streams are reseeded. See [Scheduler.Timed].
 const Window = 50 * time.Millisecond
 
 // Branch is a point after which a run has new randomness.
@@ -21,7 +21,7 @@ type keying struct {
 	origin   clock.Instant
 	window   uint64 // counts from 1; 0 before StartWindows
 	schedule uint64
-	salt     uint64   // of the branches so far
+	salt     uint64   // the combined salt of the branches taken so far
 	branches []Branch // still to come
 	// next is the first instant with another window or salt, and epoch counts those changes.
 	next  clock.Instant
