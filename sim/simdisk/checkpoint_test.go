@@ -9,9 +9,8 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// A checkpoint is replaced again and again until the machine dies. Whatever the moment and
-// whatever the disk keeps, there is a whole one, and it is the last that was acknowledged or
-// the one being written.
+// A checkpoint is replaced repeatedly until the machine crashes. An intact checkpoint must always survive: the
+// last one acknowledged, or the one being written.
 func TestCheckpointsSurviveEveryCrash(t *testing.T) {
 	const path = "/data/quorum-state"
 	seen := map[string]int{}

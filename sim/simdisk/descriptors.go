@@ -5,7 +5,7 @@ import "seedlog/disk"
 // SetDescriptorLimit bounds the files that an incarnation has open; 0 is no limit.
 func (d *Disk) SetDescriptorLimit(n int) { d.descriptorLimit = n }
 
-// ExhaustDescriptors makes every call that needs a descriptor fail, or ends that.
+// ExhaustDescriptors sets whether all calls that need a file descriptor fail.
 func (d *Disk) ExhaustDescriptors(on bool) { d.noDescriptors = on }
 
 // DescriptorLimit implements disk.DescriptorLimiter.

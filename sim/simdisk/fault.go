@@ -9,7 +9,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Fault is a kind of misbehaviour.
+// Fault is a kind of disk fault.
 type Fault uint8
 
 const (
@@ -28,28 +28,28 @@ const (
 	WriteFull
 	// Misdirected sends one write to another place of the same or of another file.
 	Misdirected
-	// BitRot flips a bit of a stored byte, somewhere on the disk. Drawn by reads.
+	// BitRot flips a stored bit anywhere on the disk. Its rate applies to reads.
 	BitRot
 	// Slow makes one call take ten to a thousand times as long.
 	Slow
-	// Stalled makes all calls wait up to seconds. Drawn by writes and syncs.
+	// Stalled blocks all calls for up to several seconds. Its rate applies to writes and syncs.
 	Stalled
-	// ReadOnly is SetReadOnly; Wiped is Wipe; PowerLost is PowerLoss; NoSpace is the
-	// capacity. They are done, not drawn, and effective when a call fails or data is lost.
+	// ReadOnly, NoSpace, Wiped and PowerLost have no rate. They are caused by SetReadOnly, a full disk, Wipe and
+	// PowerLoss, and count as effective when a call fails or data is lost.
 	ReadOnly
 	NoSpace
 	Wiped
 	PowerLost
 	// TooManyFiles fails one call that needs a descriptor with disk.ErrTooManyFiles.
 	TooManyFiles
-	// NoInodes is SetInodes, or the inodes of SetQuota. It is effective when a call fails.
+	// NoInodes is caused by the inode limit of SetInodes or SetQuota. It is effective when a call fails.
 	NoInodes
 	// NameFull fails one creation, rename, removal or truncation with disk.ErrNoSpace, without effect.
 	NameFull
-	// SyncFull is SyncError of a file, and CloseFull is CloseError, with disk.ErrNoSpace.
+	// SyncFull and CloseFull are like SyncError on a file and CloseError, but return disk.ErrNoSpace.
 	SyncFull
 	CloseFull
-	// NameError fails one call on names or sizes with disk.ErrIO, without effect.
+	// NameError fails one metadata call, such as Stat or Rename, with disk.ErrIO and without effect.
 	NameError
 	numFaults
 )
@@ -74,7 +74,7 @@ func AllFaults() []Fault {
 // Counter counts a kind of fault.
 type Counter struct {
 	Fired     int64
-	Effective int64 // somebody could have noticed: a call failed, damage was read, data was lost
+	Effective int64 // the fault was observable: a call failed, damage was read or data was lost
 }
 
 func (c *Counter) add(effective bool) {
@@ -97,28 +97,28 @@ type Injection struct {
 	Fault Fault
 	// Match chooses the files by path; nil is any.
 	Match func(path string) bool
-	// Skip is how many matching calls go well before.
+	// Skip is the number of matching calls that succeed first.
 	Skip int
-	// Fired tells that it happened.
+	// Fired is set once the fault has occurred.
 	Fired bool
 }
 
-// SetRate makes a fault happen once in every calls on average (0: never) to the files that
-// match chooses (nil: any).
+// SetRate injects a fault with an average interval of every calls; 0 turns it off. If match is not nil, only
+// matching paths are affected.
 func (d *Disk) SetRate(f Fault, every int64, match func(path string) bool) {
 	s := &d.faults[f]
 	s.every, s.match = every, match
 }
 
-// OnReuse registers what is called when an incarnation writes a file again of which a write
-// failed, or syncs one again of which a sync failed: what is in the page cache then is not
-// what is on the disk. what is "written" or "synced".
+// OnReuse registers a function that is called when a process writes a file after a failed write, or syncs it
+// after a failed sync. That is unsafe, because the page cache may differ from the disk. The argument what is
+// "written" or "synced".
 func (d *Disk) OnReuse(fn func(path, what string)) { d.onReuse = fn }
 
-// OnRename registers what is called right after each rename. It must not wait.
+// OnRename registers a function that is called right after each rename. It must not wait.
 func (d *Disk) OnRename(fn func(to string)) { d.onRename = fn }
 
-// OnForget registers what is called right before a failed sync forgets what it did not write.
+// OnForget registers a function that is called just before [SyncForgets] marks unsynced data as clean.
 func (d *Disk) OnForget(fn func()) { d.onForget = fn }
 
 // Arm makes a fault happen to one call. A file path in Match is the one it was opened with.
@@ -128,13 +128,13 @@ func (d *Disk) Arm(in *Injection) *Injection {
 	return in
 }
 
-// Count tells how often a fault fired and had an effect.
+// Count returns how often a fault fired and how often it had an effect.
 func (d *Disk) Count(f Fault) Counter {
 	return Counter{Fired: d.faults[f].fired, Effective: d.faults[f].effective}
 }
 
-// CalmDown ends everything that goes on: rates, armed faults, stalls, holds, read-only. Damage that
-// was done stays.
+// CalmDown ends all ongoing faults: rates, armed faults, stalls, holds and read-only mode. Existing damage
+// stays.
 func (d *Disk) CalmDown() {
 	for f := range d.faults {
 		d.faults[f].every, d.faults[f].armed = 0, nil
@@ -182,12 +182,12 @@ func (d *Disk) effective(f Fault) { d.faults[f].effective++ }
 // Damage is a place where stored bytes are not what was written.
 type Damage struct {
 	Fault Fault
-	Path  string // at the time
+	Path  string // the file's path when it was damaged
 	Off   int64
 	Len   int64
 	Seen  bool // a read returned some of it
 
-	twin *Damage // of a misdirected write: the place that it missed
+	twin *Damage // for a misdirected write, the damage at its intended location
 }
 
 // Damages lists all damage ever done, in order. Some may be overwritten or removed since.
@@ -205,21 +205,21 @@ func (d *Disk) Forgotten() []string { return slices.Clone(d.forgotten) }
 func (d *Disk) sawDamage(s *sector) {
 	if x := s.bad; !x.Seen {
 		x.Seen = true
-		if x.twin == nil || !x.twin.Seen { // one write, one effect
+		if x.twin == nil || !x.twin.Seen { // count each misdirected write once
 			d.effective(x.Fault)
 		}
 	}
 	s.bad = nil
 }
 
-func (d *Disk) hurt(f Fault, path string, off, n int64) *Damage {
+func (d *Disk) recordDamage(f Fault, path string, off, n int64) *Damage {
 	x := &Damage{Fault: f, Path: path, Off: off, Len: n}
 	d.damage = append(d.damage, x)
 	return x
 }
 
-// Rot flips a drawn bit in a drawn file that match chooses (nil: any) and that stores
-// something. It reports false if there is none.
+// Rot flips a random bit in a random non-empty file whose path matches (nil matches all). It returns false if
+// there is no such file.
 func (d *Disk) Rot(match func(path string) bool) (Damage, bool) {
 	x, ok := d.rot(match)
 	if ok {
@@ -246,12 +246,12 @@ func (d *Disk) flip(path string, n *inode, off int64, bits byte) *Damage {
 	var b [1]byte
 	n.read(d, b[:], off)
 	b[0] ^= bits
-	x := d.hurt(BitRot, path, off, 1)
+	x := d.recordDamage(BitRot, path, off, 1)
 	n.poke(d, b[:], off, x)
 	return x
 }
 
-// drawFile draws a file that stores something below its size.
+// drawFile picks a random matching file that has stored data.
 func (d *Disk) drawFile(r *rand.Rand, match func(path string) bool) (path string, n *inode) {
 	seen := 0
 	d.eachFile(d.root, "", func(p string, f *inode) {
@@ -259,14 +259,14 @@ func (d *Disk) drawFile(r *rand.Rand, match func(path string) bool) (path string
 			return
 		}
 		seen++
-		if r.IntN(seen) == 0 { // each of them with the same chance
+		if r.IntN(seen) == 0 { // reservoir sampling
 			path, n = p, f
 		}
 	})
 	return path, n
 }
 
-// misdirect puts p somewhere else than at off of n: of n itself or of another file.
+// misdirect writes p to a wrong location, in n or in another file, instead of at off in n.
 func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 	r := d.faults[Misdirected].rng
 	where, victim := path, n
@@ -276,7 +276,7 @@ func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 		}
 	}
 	// What should have been written reads as it did before, or as zeros.
-	missing := d.hurt(Misdirected, path, off, int64(len(p)))
+	missing := d.recordDamage(Misdirected, path, off, int64(len(p)))
 	old := make([]byte, len(p))
 	n.read(d, old, off)
 	n.poke(d, old, off, missing)
@@ -287,9 +287,9 @@ func (d *Disk) misdirect(n *inode, path string, p []byte, off int64) {
 	at := r.Int64N(victim.size) / sectorSize * sectorSize
 	p = p[:min(int64(len(p)), victim.size-at)]
 	if victim == n && at < off+missing.Len && off < at+int64(len(p)) {
-		return // it would have hit a part of where it belongs: let it be lost
+		return // the wrong location overlaps the intended one, so drop the write
 	}
-	hit := d.hurt(Misdirected, where, at, int64(len(p)))
+	hit := d.recordDamage(Misdirected, where, at, int64(len(p)))
 	hit.twin, missing.twin = missing, hit
 	victim.poke(d, p, at, hit)
 }

@@ -62,7 +62,7 @@ func TestArmedFaultsFireOnce(t *testing.T) {
 	}
 }
 
-// The fsync that lies the second time (Rebello et al., ATC 2020).
+// After a failed fsync, a second one succeeds without writing the data (Rebello et al., ATC 2020).
 func TestFailedSyncForgets(t *testing.T) {
 	seen := map[string]int{}
 	for seed := range uint64(100) {
@@ -104,7 +104,7 @@ func TestFailedSyncForgets(t *testing.T) {
 	want(t, seen, "still cached", "evicted")
 }
 
-// What is unsynced may be gone from the page cache: nobody sends it on.
+// After a failed sync, unsynced data may be gone from the page cache, so it must not be sent.
 func TestAFailedSyncCutsTheRanges(t *testing.T) {
 	for _, fault := range []Fault{SyncError, SyncForgets} {
 		m := newMachine(t, 1, Config{})
@@ -203,7 +203,7 @@ func TestDamageIsEffectiveWhenRead(t *testing.T) {
 	for seed := range uint64(60) {
 		m := newMachine(t, seed, Config{})
 		m.d.WriteFile("/data/f", filled('x', 3000))
-		m.d.WriteFile("/data/g", filled('\x87', 3000)) // not one bit away from x
+		m.d.WriteFile("/data/g", filled('\x87', 3000)) // differs from 'x' in more than one bit
 		x, ok := m.d.Rot(nil)
 		if !ok || m.d.Count(BitRot) != (Counter{1, 0}) {
 			t.Fatalf("%v %+v", ok, m.d.Count(BitRot))

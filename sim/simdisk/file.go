@@ -31,7 +31,7 @@ var (
 // Path implements disk.File.
 func (f *file) Path() string { return f.path }
 
-// begin is Mount.enter for a file that must be open.
+// begin is like Mount.enter, for a file that must be open.
 func (f *file) begin(t *task.T, op Op, name string, bytes int) (call, error) {
 	if f.pins.Closed() {
 		return call{}, opErr(name, f.path, disk.ErrClosed)
@@ -39,7 +39,7 @@ func (f *file) begin(t *task.T, op Op, name string, bytes int) (call, error) {
 	return f.m.enter(t, op, f.path, bytes)
 }
 
-// finish is Mount.leave, with the error of the call if the incarnation lives.
+// finish calls Mount.leave and wraps err. If the process has died, it returns that error instead.
 func (f *file) finish(t *task.T, c call, name string, err error) error {
 	if gone := f.m.leave(t, c, f.path); gone != nil {
 		return gone
@@ -99,7 +99,7 @@ func (f *file) WriteAt(t *task.T, p []byte, off int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	f.again(f.n.writeFailed, "written")
+	f.reportReuse(f.n.writeFailed, "written")
 	first := f.splitWrite(c, len(p), off)
 	n, err := f.write(p[:first], off)
 	if first < len(p) && err == nil { // the task is parked, or killed, between two pages
@@ -112,11 +112,11 @@ func (f *file) WriteAt(t *task.T, p []byte, off int64) (int, error) {
 		n += k
 	}
 	err = f.finish(t, c, "write", err)
-	if err != nil && !errors.Is(err, disk.ErrNoSpace) { // a full disk leaves nothing in doubt
+	if err != nil && !errors.Is(err, disk.ErrNoSpace) { // after ErrNoSpace the file's content is well defined
 		f.n.writeFailed = f.m
 	}
 	if err == nil && off == 0 && int64(n) == f.n.size {
-		f.n.syncFailed = nil // all of it is dirty again
+		f.n.syncFailed = nil // the whole file is dirty again
 	}
 	return n, err
 }
@@ -135,8 +135,8 @@ func (f *file) WriteVec(t *task.T, bufs [][]byte, off int64) (int64, error) {
 	return int64(n), err
 }
 
-// splitWrite is how much of a write is done before its time passes: all of it, or, for
-// some that span pages, up to one of their boundaries.
+// splitWrite returns how many bytes to write before the call's latency elapses. That is usually all n, but a
+// write that spans pages sometimes pauses at a page boundary.
 func (f *file) splitWrite(c call, n int, off int64) int {
 	pages := (off+int64(n)-1)/pageSize - off/pageSize
 	if c.after <= 0 || pages <= 0 || f.m.d.sideRng.IntN(4) != 0 {
@@ -181,7 +181,7 @@ func (f *file) write(p []byte, off int64) (int, error) {
 	return n, fault
 }
 
-// part draws how much of a failing write is done.
+// part returns the random prefix of p that a failing write stores.
 func (f *file) part(why Fault, p []byte) []byte {
 	f.m.d.effective(why)
 	return p[:f.m.d.faults[why].rng.IntN(len(p)+1)]
@@ -232,7 +232,7 @@ func (f *file) Sync(t *task.T) error {
 	if err != nil {
 		return err
 	}
-	f.again(f.n.syncFailed, "synced")
+	f.reportReuse(f.n.syncFailed, "synced")
 	forgets, err := f.sync()
 	return f.finishSync(t, c, "sync", forgets, err)
 }
@@ -249,7 +249,7 @@ func (f *file) StartWriteback(t *task.T, off, n int64) error {
 	return f.finishSync(t, c, "writeback", forgets, err)
 }
 
-// finishSync is finish for a call that writes to the device.
+// finishSync is like finish, for a call that writes to the device.
 func (f *file) finishSync(t *task.T, c call, name string, forgets bool, err error) error {
 	if err = f.finish(t, c, name, err); err == nil {
 		return nil
@@ -262,14 +262,15 @@ func (f *file) finishSync(t *task.T, c call, name string, forgets bool, err erro
 	return err
 }
 
-// again tells that a file is used once more by an incarnation that was told of its failure.
-func (f *file) again(failed *Mount, what string) {
+// reportReuse calls the OnReuse function if failed, the mount that got an error for this file, is f's mount.
+func (f *file) reportReuse(failed *Mount, what string) {
 	if failed == f.m && f.m.d.onReuse != nil {
 		f.m.d.onReuse(f.path, what)
 	}
 }
 
-// sync syncs, or fails; whether it forgets then is seen when the caller hears of the failure.
+// sync syncs the file or fails. If forgets is true, the caller must call forget just before it returns the
+// error.
 func (f *file) sync() (forgets bool, err error) {
 	d := f.m.d
 	d.note(trace.DiskSync, f.n.id, uint64(f.n.size), 0)
@@ -346,9 +347,9 @@ func (f *file) Range(off, n int64) *disk.Range { return f.pins.New(f, off, n) }
 // HasRanges implements disk.File.
 func (f *file) HasRanges() bool { return f.pins.Any() }
 
-// Peek copies what a reader of the page cache sees now, and returns how many bytes there are.
-// It does not wait. The simulated network binds the bytes of a file range with it once more
-// when they are delivered, for a real socket refers to the pages.
+// Peek copies the file's current bytes to p without waiting, and returns their number. The simulated network
+// uses it to reread a file range at delivery, because after sendfile a real socket still refers to the page
+// cache.
 func (f *file) Peek(p []byte, off int64) int {
 	if f.m.dead || f.pins.Closed() {
 		return 0
@@ -356,8 +357,8 @@ func (f *file) Peek(p []byte, off int64) int {
 	return f.n.read(f.m.d, p, off)
 }
 
-// Evictions counts the pages that the page cache dropped. Who refers to one keeps what it
-// held: later writes go to another page.
+// Evictions counts evictions from the page cache. A socket that refers to an evicted page keeps the old bytes,
+// because later writes go to a new page.
 func (f *file) Evictions() int { return f.n.evictions }
 
 // Close implements disk.File.
@@ -366,7 +367,7 @@ func (f *file) Close(t *task.T) error {
 	if err != nil {
 		return err
 	}
-	if f.pins.Closed() { // somebody was faster
+	if f.pins.Closed() { // another task closed it meanwhile
 		return f.finish(t, c, "close", disk.ErrClosed)
 	}
 	f.pins.Close(f.free)
@@ -380,7 +381,7 @@ func (f *file) Close(t *task.T) error {
 	return f.finish(t, c, "close", err)
 }
 
-// free gives the handle back, after Close and the last Range.
+// free releases the handle once it is closed and its last Range is released.
 func (f *file) free() {
 	m := f.m
 	if m.dead {

@@ -19,7 +19,7 @@ func (n *inode) appendFiller(d *Disk, p []byte, off int64) (size int) {
 	for ; bytes.HasPrefix(p[size:], filler[:]) && (d.used+1)*sectorSize <= d.byteLimit(); no, size = no+1, size+sectorSize {
 		n.sectors = append(slices.Grow(n.sectors, (len(p)-size)/sectorSize), sector{no: no, cur: filler, dirty: true})
 		n.dirtyFrom = min(n.dirtyFrom, no)
-		d.hold(n, 1)
+		d.addUsage(n, 1)
 	}
 	return size
 }

@@ -10,7 +10,7 @@ import (
 // what was written, so every check of stored data applies unchanged, and fails if the node copies
 // damaged bytes. Overwriting or truncating the bytes ends the flaw.
 type Flaw struct {
-	// Read says that a read returned damaged bytes, and Sent that it was the read of a disk.Range.
+	// Read is set once a read has returned damaged bytes. Sent is set if that read was for a disk.Range.
 	Read, Sent bool
 	// Unreadable makes reads of the bytes fail with disk.ErrIO.
 	Unreadable bool
@@ -18,7 +18,7 @@ type Flaw struct {
 	d     *Disk
 	file  *inode
 	off   int64
-	mask  []byte // XOR
+	mask  []byte // XORed with the stored bytes
 	hides bool   // see Hide
 }
 
@@ -30,7 +30,7 @@ func (d *Disk) AddFlaw(name string, off int64, content []byte) *Flaw {
 		return nil
 	}
 	f := &Flaw{d: d, file: n, off: off, mask: make([]byte, len(content))}
-	n.mend(off, int64(len(content)))
+	n.clearFlaws(off, int64(len(content)))
 	n.read(d, f.mask, off)
 	for i := range content {
 		f.mask[i] ^= content[i]
@@ -126,8 +126,8 @@ func (n *inode) distort(p []byte, off int64, sent bool) (readable int, err error
 	return readable, err
 }
 
-// mend ends the flaws in a range.
-func (n *inode) mend(off, count int64) {
+// clearFlaws removes the flaws in a byte range.
+func (n *inode) clearFlaws(off, count int64) {
 	for _, f := range n.flaws {
 		mask, _ := f.overlap(off, count)
 		clear(mask)

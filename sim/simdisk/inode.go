@@ -2,22 +2,20 @@ package simdisk
 
 import "slices"
 
-// sectorSize is what a device writes in one go: a power loss tears nothing smaller, except
-// the last one of a prefix.
+// sectorSize is the unit that a device writes atomically. Only [FatePrefix] can tear a sector.
 const sectorSize = 512
 
-// pageSize is what the kernel caches by; a killed process's write may end between pages.
+// pageSize is the unit of the page cache. A killed process's write may end between pages.
 const pageSize = 4096
 
 type block = [sectorSize]byte
 
-// sector is a stored part of a file. A file has only those that were written. The zero
-// block is nil.
+// sector is a stored part of a file. Only written sectors exist. A nil block reads as zeros.
 type sector struct {
 	no    int64
 	cur   *block  // what a reader sees
 	old   *block  // what is durable, if dirty or lost
-	bad   *Damage // the fault that changed it, until somebody reads it
+	bad   *Damage // damage to this sector that has not been read yet
 	dirty bool    // cur is not durable, and the next Sync makes it so
 	lost  bool    // a failed Sync forgot that cur is not durable
 }
@@ -25,7 +23,7 @@ type sector struct {
 // fileOp is a change since the last Sync, in order.
 type fileOp struct {
 	kind   fileOpKind
-	off, n int64 // sized: off is the new size
+	off, n int64 // for kind sized, off is the new size
 }
 
 type fileOpKind uint8
@@ -36,17 +34,17 @@ const (
 	sized
 )
 
-// weight is how many places to cut at the operation has.
+// weight returns the number of points at which a power loss can interrupt the operation.
 func (op fileOp) weight() int64 { return max(op.n, 1) }
 
 // inode is a file or a directory.
 type inode struct {
-	// The incarnation that was told that a write, or a sync, of the file failed.
+	// The mounts that got a write error and a sync error for this file.
 	writeFailed, syncFailed *Mount
 
 	id    uint64
 	isDir bool
-	links int   // names that lead here now
+	links int   // current directory entries for this inode
 	open  int   // handles
 	mtime int64 // wall clock, milliseconds
 
@@ -54,13 +52,13 @@ type inode struct {
 	sectors       []sector // by number
 	dirtyFrom     int64    // no sector below is dirty
 	ops           []fileOp
-	rewrites      uint64 // changes that were no appends
+	rewrites      uint64 // counts changes other than appends
 	held          int64  // sectors with data
 	evictions     int    // sectors dropped from the page cache while the machine ran
 	flaws         []*Flaw
 	accesses      int64 // see Disk.Accesses
 
-	ents, dur []dent // of a directory: names now, and durable ones
+	ents, dur []dent // a directory's current entries and durable entries
 	lock      *lock
 }
 
@@ -95,8 +93,8 @@ func (d *Disk) drop(b *block) {
 	}
 }
 
-// hold counts stored sectors.
-func (d *Disk) hold(n *inode, by int64) {
+// addUsage adjusts the number of sectors that the file and the disk use.
+func (d *Disk) addUsage(n *inode, by int64) {
 	n.held += by
 	if n.links > 0 || n.open > 0 {
 		d.used += by
@@ -156,7 +154,7 @@ func (n *inode) read(d *Disk, p []byte, off int64) int {
 	return total
 }
 
-// touch makes the i-th sector's cur changeable without touching what is durable.
+// touch marks the i-th sector dirty, so that its current block can change while the durable one is kept.
 func (n *inode) touch(d *Disk, i int, whole bool) *sector {
 	s := &n.sectors[i]
 	switch {
@@ -174,7 +172,7 @@ func (n *inode) touch(d *Disk, i int, whole bool) *sector {
 	}
 	if s.cur == nil {
 		s.cur = d.alloc(!whole)
-		d.hold(n, 1)
+		d.addUsage(n, 1)
 	}
 	s.unshare(d)
 	n.dirtyFrom = min(n.dirtyFrom, s.no)
@@ -203,13 +201,13 @@ func (n *inode) write(d *Disk, p []byte, off int64) int {
 		}
 		p, off, i = p[k:], off+k, i+1
 	}
-	n.mend(start, off-start)
+	n.clearFlaws(start, off-start)
 	n.changed(start, off-start)
 	return int(off - start)
 }
 
-// changed records a write of the range; contiguous ones are one, for a cut may fall
-// between any two bytes anyway.
+// changed records an unsynced write. Contiguous writes are merged, because a power loss can cut between any
+// two bytes anyway.
 func (n *inode) changed(off, count int64) {
 	if count == 0 {
 		return
@@ -229,7 +227,7 @@ func (n *inode) changed(off, count int64) {
 func (n *inode) truncate(d *Disk, size int64) {
 	if size < n.size {
 		n.rewrites++
-		n.mend(size, n.size-size)
+		n.clearFlaws(size, n.size-size)
 		n.clear(d, size, n.size-size)
 	}
 	if size != n.size {
@@ -284,7 +282,7 @@ func (n *inode) erase(d *Disk, i int) bool {
 			s.old = s.cur
 		}
 		s.cur = nil
-		d.hold(n, -1)
+		d.addUsage(n, -1)
 	}
 	s.lost = false
 	s.dirty = s.old != nil
@@ -309,11 +307,11 @@ func (n *inode) sync(d *Disk) {
 		}
 	}
 	n.sectors = n.sectors[:keep]
-	n.settled()
+	n.markClean()
 }
 
-// settled notes that nothing is left for a Sync to do.
-func (n *inode) settled() {
+// markClean records that the file has no changes left to sync.
+func (n *inode) markClean() {
 	n.ops = n.ops[:0]
 	n.durSize = n.size
 	n.dirtyFrom = noDirty
@@ -351,15 +349,15 @@ func (n *inode) revert(d *Disk, s *sector) {
 	n.rewrites++
 	if s.cur != nil {
 		d.drop(s.cur)
-		d.hold(n, -1)
+		d.addUsage(n, -1)
 	}
 	s.cur, s.old, s.dirty, s.lost = s.old, nil, false, false
 	if s.cur != nil {
-		d.hold(n, 1)
+		d.addUsage(n, 1)
 	}
 }
 
-// poke changes stored bytes behind the file's back, as a fault of the device does.
+// poke changes stored bytes directly, as a device fault does.
 func (n *inode) poke(d *Disk, p []byte, off int64, why *Damage) {
 	n.rewrites++
 	for len(p) > 0 {
@@ -372,7 +370,7 @@ func (n *inode) poke(d *Disk, p []byte, off int64, why *Damage) {
 		s := &n.sectors[i]
 		if s.cur == nil {
 			s.cur = d.alloc(true)
-			d.hold(n, 1)
+			d.addUsage(n, 1)
 		}
 		copy(s.unshare(d)[at:], p[:k])
 		s.bad = why

@@ -6,8 +6,8 @@ import (
 	"seedlog/disk"
 )
 
-// What follows is for checkers and scenarios: no task, no time, no fault, no trace. The
-// bytes are copies.
+// The functions in this file are for checkers and scenarios. They need no task, take no simulated time, and
+// bypass faults and the trace. Returned bytes are copies.
 
 // ReadFile returns what a reader would see of a file now.
 func (d *Disk) ReadFile(name string) ([]byte, bool) {
@@ -55,9 +55,8 @@ type Seen struct {
 	Size            int64
 }
 
-// Appended returns what was appended to a file since it was seen, and what to ask with next
-// time. all says that something else changed, too: the bytes are then those of the whole
-// file. ok is false if there is no file.
+// Appended returns the bytes appended to a file after since, and the position for the next call. If the file
+// also changed in another way, all is true and b is the whole file. ok is false if the file does not exist.
 func (d *Disk) Appended(name string, since Seen) (b []byte, now Seen, all, ok bool) {
 	n := d.resolve(name)
 	if n == nil || n.isDir {
@@ -90,7 +89,7 @@ func (n *inode) peek(b []byte, from int64) {
 	}
 }
 
-// DurableEnd is up to where a power loss cannot take what is in a file now.
+// DurableEnd returns the length of the file's prefix that survives any power loss.
 func (d *Disk) DurableEnd(name string) int64 {
 	n := d.root
 	for _, part := range splitPath(name) {
@@ -136,7 +135,7 @@ func (d *Disk) Size(name string) (int64, bool) {
 	return n.size, true
 }
 
-// List lists a directory by name, or nothing.
+// List returns a directory's entries sorted by name, or nil if it does not exist.
 func (d *Disk) List(name string) []disk.Info {
 	n := d.resolve(name)
 	if n == nil || !n.isDir {
@@ -154,8 +153,7 @@ func (d *Disk) Walk(fn func(path string, size int64)) {
 	d.eachFile(d.root, "", func(p string, n *inode) { fn(p, n.size) })
 }
 
-// WriteFile puts a file there as if it had been synced, with its directories: what a
-// scenario starts from.
+// WriteFile writes a file durably and creates its directories. Scenarios use it to set up a disk.
 func (d *Disk) WriteFile(name string, content []byte) {
 	dir := d.MakeDir(path.Dir(name))
 	base := path.Base(name)
@@ -171,7 +169,7 @@ func (d *Disk) WriteFile(name string, content []byte) {
 	n.sync(d)
 }
 
-// AppendFile adds to the end of a file that is there, as if it had been synced.
+// AppendFile appends durably to an existing file.
 func (d *Disk) AppendFile(name string, more []byte) {
 	if n := d.resolve(name); n != nil && !n.isDir {
 		n.write(d, more, n.size)
@@ -221,7 +219,7 @@ func (n *inode) info(name string) disk.Info {
 	return disk.Info{Name: name, Size: n.size, Dir: n.isDir, ModMillis: n.mtime}
 }
 
-// At is the same state of the file, read up to another place.
+// At returns s with its read position set to size.
 func (s Seen) At(size int64) Seen {
 	s.Size = size
 	return s

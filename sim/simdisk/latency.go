@@ -15,8 +15,7 @@ const (
 	OpMeta // names, sizes, truncation
 )
 
-// Latency draws how long a call takes. A call that takes no time does not park, and is no
-// place to crash.
+// Latency draws the duration of a call. A call that takes no time does not park, so no crash can interrupt it.
 type Latency interface {
 	Draw(op Op, bytes int, r *rand.Rand) time.Duration
 }
@@ -51,7 +50,7 @@ func (Default) Draw(op Op, bytes int, r *rand.Rand) time.Duration {
 	return d
 }
 
-// None takes no time, and leaves no place to crash.
+// None is a Latency of zero, so no crash can interrupt a call.
 type None struct{}
 
 // Draw implements Latency.

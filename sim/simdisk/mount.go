@@ -27,8 +27,8 @@ type Mount struct {
 
 var _ disk.Disk = (*Mount)(nil)
 
-// Kill ends the incarnation's use of the disk: its handles refuse from now on, its locks
-// are free. What it wrote stays.
+// Kill ends the process's use of the disk. Its handles fail from now on and its locks are released. Written
+// data stays.
 func (m *Mount) Kill() {
 	if m.dead {
 		return
@@ -59,8 +59,8 @@ func (m *Mount) OpenFiles() []string {
 	return paths
 }
 
-// OpenNow lists what is open by the names of now, sorted; a file that has none any more is
-// there with the name that it was opened by, below "unlinked:".
+// OpenNow lists the open files by their current paths, sorted. A deleted file appears as "unlinked:" plus the
+// path it was opened with.
 func (m *Mount) OpenNow() []string {
 	names := make(map[*inode]string)
 	m.d.eachFile(m.d.root, "", func(p string, n *inode) { names[n] = p })
@@ -81,7 +81,7 @@ type call struct {
 	after time.Duration
 }
 
-// enter begins a call. Its time passes before the effect, or in leave.
+// enter begins a call. The call's latency elapses either here, before its effect, or in leave.
 func (m *Mount) enter(t *task.T, op Op, path string, bytes int) (call, error) {
 	if m.gone() {
 		return call{}, errDead(path)
@@ -131,8 +131,7 @@ func (m *Mount) Busy() bool { return m.waiting > 0 }
 // OnCall registers a function that sees every call begin. It must not wait.
 func (d *Disk) OnCall(fn func(op Op, path string)) { d.onCall = fn }
 
-// gone reports whether the incarnation has ended: what its tasks still do, when they are
-// unwound, has no effect.
+// gone reports whether the process has ended. Calls that its tasks make while they unwind have no effect.
 func (m *Mount) gone() bool {
 	if m.dead {
 		return true
@@ -147,7 +146,7 @@ func errDead(path string) error {
 
 func opErr(op, path string, err error) error { return fmt.Errorf("%s %s: %w", op, path, err) }
 
-// meta runs a call on names.
+// meta runs a metadata call, such as Open or Stat.
 func (m *Mount) meta(t *task.T, op, path string, effect func() error) error {
 	c, err := m.enter(t, OpMeta, path, 0)
 	if err != nil {
@@ -165,7 +164,7 @@ func (m *Mount) meta(t *task.T, op, path string, effect func() error) error {
 	return nil
 }
 
-// change is meta for calls that a read-only disk refuses.
+// change is like meta, but fails on a read-only disk.
 func (m *Mount) change(t *task.T, op, path string, effect func() error) error {
 	return m.meta(t, op, path, func() error {
 		if m.d.readOnly {
@@ -444,7 +443,7 @@ func (l *lock) Close(t *task.T) error {
 	})
 }
 
-// splitPath returns the names of a path.
+// splitPath returns the components of a path.
 func splitPath(path string) []string {
 	return strings.FieldsFunc(path, func(r rune) bool { return r == '/' })
 }

@@ -7,7 +7,7 @@ import (
 	"seedlog/disk"
 )
 
-// dent is a name in a directory.
+// dent is a directory entry.
 type dent struct {
 	name string
 	node *inode
@@ -20,7 +20,7 @@ type nameOp struct {
 	dir  *inode
 	name string
 	node *inode
-	to   *inode // of a rename: the other directory, and the name there
+	to   *inode // for a rename, the target directory
 	new  string
 }
 
@@ -78,7 +78,7 @@ func (d *Disk) resolve(path string) *inode {
 	return n
 }
 
-// parent finds the directory of a path's last name.
+// parent returns the directory that contains path, and the last component of path.
 func (d *Disk) parent(path string) (dir *inode, name string) {
 	path = strings.TrimRight(path, "/")
 	i := strings.LastIndexByte(path, '/')
@@ -106,8 +106,8 @@ func (d *Disk) release(n *inode) {
 	d.freeIfGone(n)
 }
 
-// freeIfGone gives the space of a file back that nobody can reach. Its bytes stay for a
-// power loss that brings the name back.
+// freeIfGone frees the space of a file that has no links and no open handles. It keeps the bytes, because a
+// power loss may undo the removal.
 func (d *Disk) freeIfGone(n *inode) {
 	if n.links == 0 && n.open == 0 {
 		d.used -= n.held
@@ -124,7 +124,7 @@ func (d *Disk) rename(from *inode, name string, to *inode, newName string) error
 	case old == n:
 		return nil
 	case n.isDir && contains(n, to):
-		return disk.ErrExist // into itself
+		return disk.ErrExist // a directory cannot move into itself
 	case old != nil && old.isDir && !n.isDir:
 		return disk.ErrIsDir
 	case old != nil && n.isDir:
@@ -157,8 +157,8 @@ func contains(dir, n *inode) bool {
 	return false
 }
 
-// syncDir makes the names of dir durable, and with a rename that it shares with another
-// directory what that one did before.
+// syncDir makes the entries of dir durable. A rename between dir and another directory also makes that
+// directory's earlier operations durable.
 func (d *Disk) syncDir(dir *inode) {
 	if len(d.journal) == 0 {
 		return
@@ -193,7 +193,7 @@ func (d *Disk) syncDir(dir *inode) {
 	}
 	clear(d.journal[len(rest):])
 	d.journal = rest
-	for _, g := range gone { // nobody can ever find what happened inside
+	for _, g := range gone { // operations inside a removed directory no longer matter
 		d.journal = slices.DeleteFunc(d.journal, func(op nameOp) bool { return op.dir == g && op.to == nil })
 	}
 }
@@ -219,7 +219,7 @@ func (op *nameOp) undoes(dir *inode, name string, n *inode) bool {
 	return op.dir == dir && op.name == name || op.to == dir && op.new == name
 }
 
-// persist does the operation to the durable names.
+// persist applies the operation to the durable directory entries.
 func (op *nameOp) persist() {
 	switch op.kind {
 	case opLink:

@@ -7,7 +7,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Fate is what a power loss leaves of a file's unsynced changes, or of the names.
+// Fate is the outcome of a power loss for the unsynced changes of one file, or of all directories.
 type Fate uint8
 
 const (
@@ -26,18 +26,19 @@ var fateNames = [numFates]string{"all", "none", "prefix", "holes"}
 
 func (f Fate) String() string { return fateNames[f] }
 
-// Power weighs the draws of a power loss. The four weights are relative.
+// Power sets the probabilities of a power loss's outcomes. All, None, Prefix and Holes are the relative
+// weights of each [Fate].
 type Power struct {
 	All, None, Prefix, Holes int
-	// SizeAhead is the chance in 1000 that a size survives that is ahead of its data.
+	// SizeAhead is the chance in 1000 that a file keeps its new size although the data is lost.
 	SizeAhead int
 	// Garbage is the chance in 1000 that a file's never-written sectors below its size hold
 	// garbage, not zeros.
 	Garbage int
 }
 
-// DefaultPower draws every fate as often, a size ahead of its data in half of the cases,
-// and garbage in a quarter.
+// DefaultPower makes all fates equally likely. It keeps a size without its data in half of the cases, and
+// leaves garbage in a quarter.
 var DefaultPower = Power{All: 1, None: 1, Prefix: 1, Holes: 1, SizeAhead: 500, Garbage: 250}
 
 func (p Power) draw(r *rand.Rand) Fate {
@@ -53,12 +54,11 @@ func (p Power) draw(r *rand.Rand) Fate {
 // SetPower changes the weights.
 func (d *Disk) SetPower(p Power) { d.power = p }
 
-// Fates counts the draws over all files with unsynced changes, and how many of them lost
-// something, by Fate.
+// Fates returns, for each Fate, how many files with unsynced changes got it and how many of them lost data.
 func (d *Disk) Fates() [numFates]Counter { return d.fates }
 
-// PowerLoss ends every incarnation and draws what is left: names first, then the contents
-// of each file that can still be found, in the order of paths.
+// PowerLoss kills every process and draws which unsynced changes survive. It decides directory entries first,
+// then the contents of each remaining file in path order.
 func (d *Disk) PowerLoss() {
 	d.Kill()
 	d.faults[PowerLost].fired++
@@ -72,13 +72,13 @@ func (d *Disk) PowerLoss() {
 		used += n.held
 		d.note(trace.DiskCrash, n.id, uint64(fate), uint64(n.size))
 	})
-	d.used = used // what was counted on the way goes by names that may be gone
+	d.used = used // the running count may include files that are now gone
 	if lost {
 		d.faults[PowerLost].effective++
 	}
 }
 
-// loseNames makes the directories what a power loss leaves of them.
+// loseNames applies a power loss to the unsynced directory operations.
 func (d *Disk) loseNames() (lost bool) {
 	r := d.lossRng
 	fate := d.power.draw(r)
@@ -122,7 +122,7 @@ func (d *Disk) settleNames(dir *inode) {
 	}
 }
 
-// loseBytes makes a file what a power loss leaves of it.
+// loseBytes applies a power loss to a file's unsynced changes.
 func (d *Disk) loseBytes(n *inode) (fate Fate, lost bool) {
 	if !n.unsynced() {
 		n.size = n.durSize
@@ -147,7 +147,7 @@ func (d *Disk) loseBytes(n *inode) (fate Fate, lost bool) {
 		lost = n.keepPrefix(d, r, ahead)
 	case FateHoles:
 		chance := 1 + r.IntN(999)
-		above := int64(noDirty) // sectors that end above revert
+		above := int64(noDirty) // sectors that end above this offset revert
 		if !ahead {
 			above = n.lowestCut()
 		}
@@ -163,7 +163,7 @@ func (d *Disk) loseBytes(n *inode) (fate Fate, lost bool) {
 	if garbage && fate != FateAll {
 		n.fillGarbage(d, r, durable)
 	}
-	n.settled()
+	n.markClean()
 	d.fates[fate].add(lost)
 	return fate, lost
 }
@@ -186,8 +186,8 @@ func (n *inode) loseSectors(d *Disk, keep func(*sector) bool) (lost bool) {
 	return lost
 }
 
-// lowestCut is the lowest size that the file was set to since the last Sync. If that comes
-// undone, what was there is there again, and what was written above is not.
+// lowestCut returns the smallest size that the file was truncated to since the last Sync. If a power loss
+// undoes that truncation, the old bytes return and later writes above that size are lost.
 func (n *inode) lowestCut() int64 {
 	low := int64(noDirty)
 	for _, op := range n.ops {
@@ -198,9 +198,8 @@ func (n *inode) lowestCut() int64 {
 	return low
 }
 
-// keepPrefix keeps the changes up to a byte drawn from all of them. Where a later change
-// overwrote an earlier one, the earlier one is kept with the later one's bytes: that is
-// what happens if the device writes the page late.
+// keepPrefix keeps the unsynced changes up to a random byte. Where a dropped change overwrote a kept one, the
+// newer bytes survive, as they do when the device writes the page late.
 func (n *inode) keepPrefix(d *Disk, r *rand.Rand, ahead bool) (lost bool) {
 	var total int64
 	for _, op := range n.ops {
@@ -229,7 +228,7 @@ func (n *inode) keepPrefix(d *Disk, r *rand.Rand, ahead bool) (lost bool) {
 	return cut < total
 }
 
-// cutOps keeps the operations before a place, and the first bytes of the one there.
+// cutOps returns the prefix of ops whose weight is left. It may shorten the last operation.
 func cutOps(ops []fileOp, left int64) []fileOp {
 	for i := range ops {
 		if w := ops[i].weight(); left >= w {
@@ -271,12 +270,12 @@ func (s *sector) tear(d *Disk, n *inode, kept []fileOp) {
 	s.old, s.dirty = nil, false
 	if s.cur == nil {
 		s.cur = d.alloc(false)
-		d.hold(n, 1)
+		d.addUsage(n, 1)
 	}
 	*s.unshare(d) = was
 }
 
-// trim drops what lies above the size.
+// trim drops the data beyond the file's size.
 func (n *inode) trim(d *Disk) {
 	n.rewrites++
 	i := n.find((n.size + sectorSize - 1) / sectorSize)
@@ -284,7 +283,7 @@ func (n *inode) trim(d *Disk) {
 		s := &n.sectors[j]
 		if s.cur != nil {
 			d.drop(s.cur)
-			d.hold(n, -1)
+			d.addUsage(n, -1)
 		}
 		d.drop(s.old)
 	}
@@ -306,8 +305,8 @@ func (n *inode) trim(d *Disk) {
 // garbageMax bounds how many sectors of a file become garbage.
 const garbageMax = 64
 
-// fillGarbage gives sectors between the durable and the present size that have no data
-// what the device had there before.
+// fillGarbage fills the unwritten sectors between the durable size and the current size with garbage, which
+// stands for the device's earlier contents.
 func (n *inode) fillGarbage(d *Disk, r *rand.Rand, durable int64) {
 	var junk block
 	done := 0

@@ -24,8 +24,8 @@ func want(t *testing.T, seen map[string]int, names ...string) {
 	}
 }
 
-// counted is how many sectors the files hold that can be found.
-func counted(d *Disk) (n int64) {
+// reachableSectors counts the sectors of all files that have a path.
+func reachableSectors(d *Disk) (n int64) {
 	d.eachFile(d.root, "", func(_ string, f *inode) { n += f.held })
 	return n
 }
@@ -46,7 +46,7 @@ func TestPowerLossOfAnAppendedFile(t *testing.T) {
 			}
 		})
 		m.d.PowerLoss()
-		if got, want := m.d.used, counted(m.d); got != want {
+		if got, want := m.d.used, reachableSectors(m.d); got != want {
 			t.Fatalf("seed %d: %d sectors are said to be used, and files hold %d", seed, got, want)
 		}
 		b, ok := m.d.ReadFile("/data/f")
@@ -104,8 +104,8 @@ func TestUnsyncedTruncateComesUndoneOrNot(t *testing.T) {
 	}
 }
 
-// Whatever a file went through, after a power loss each byte is one that it had since the
-// last Sync, or, above the synced size, anything. Without changes since, nothing changes.
+// After a power loss, each byte has a value that it had at or after the last Sync. Bytes above the synced size
+// may have any value. A fully synced file does not change.
 func TestPowerLossKeepsWhatWasSynced(t *testing.T) {
 	for seed := range uint64(300) {
 		m := newMachine(t, seed, Config{Latency: None{}})
@@ -176,7 +176,7 @@ func checkPossible(t *testing.T, seed uint64, got, synced []byte, past [][]byte)
 		t.Fatalf("seed %d: size %d is not between %d and %d", seed, len(got), lo, hi)
 	}
 	for i, b := range got {
-		possible := i >= lowest // cut or never durable: anything
+		possible := i >= lowest // a truncated or never synced byte may have any value
 		for _, p := range past {
 			possible = possible || i < len(p) && p[i] == b
 		}
@@ -223,7 +223,7 @@ func TestNamesAreDurableAfterSyncDir(t *testing.T) {
 	want(t, seen, "a", "a2", "new", "no new", "gone", "no gone")
 }
 
-// The way to replace a small file, and the ways that lose it.
+// Replacing a small file is safe only with all the syncs. Leaving one out can lose the file.
 func TestReplacingAFile(t *testing.T) {
 	replace := func(syncFile bool) map[string]int {
 		seen := map[string]int{}

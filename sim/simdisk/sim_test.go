@@ -32,7 +32,7 @@ func newMachine(tb testing.TB, seed uint64, c Config) *machine {
 	return m
 }
 
-// boot runs main in a new incarnation until it and its tasks end, or the incarnation.
+// boot runs main in a new process, until all its tasks end or it is killed.
 func (m *machine) boot(tb testing.TB, main func(t *task.T, d *Mount)) {
 	tb.Helper()
 	m.n++
@@ -50,7 +50,7 @@ func (m *machine) boot(tb testing.TB, main func(t *task.T, d *Mount)) {
 	mount.Kill()
 }
 
-// lateDisk is a disk.Disk that is known when the task runs.
+// lateDisk is a disk.Disk whose mount is set only when the task starts.
 type lateDisk struct{ *Mount }
 
 func TestConformance(t *testing.T) {
@@ -70,7 +70,7 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// must fails the run with the task's name.
+// must panics on an error, which fails the run and reports the task's name.
 func must[V any](v V, err error) V {
 	if err != nil {
 		panic(err)
@@ -170,7 +170,7 @@ func pattern(i int) []byte {
 	return b
 }
 
-func TestDeadHandlesRefuse(t *testing.T) {
+func TestHandlesFailAfterKill(t *testing.T) {
 	m := newMachine(t, 1, Config{})
 	var old disk.File
 	var oldMount *Mount
@@ -181,7 +181,7 @@ func TestDeadHandlesRefuse(t *testing.T) {
 		must(d.Lock(tk, "/data/.lock"))
 	})
 	m.boot(t, func(tk *task.T, d *Mount) {
-		check(must(d.Lock(tk, "/data/.lock")).Close(tk)) // the dead one's lock is free
+		check(must(d.Lock(tk, "/data/.lock")).Close(tk)) // the killed process's lock was released
 		for name, err := range map[string]error{
 			"write":  second(old.WriteAt(tk, []byte("after"), 0)),
 			"read":   second(old.ReadAt(tk, make([]byte, 1), 0)),

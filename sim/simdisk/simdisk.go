@@ -1,30 +1,28 @@
-// Package simdisk is the simulated disk of one machine. It outlives the machine's
-// incarnations and forgets what a real one would.
+// Package simdisk is the simulated disk of one machine. It outlives the machine's processes, and loses
+// unsynced data as a real disk does.
 //
-// It owns bytes and names twice: what a reader sees now, and what is durable.
+// It keeps a current and a durable version of file contents and of directory entries (names).
 //
-//	         WriteAt, Truncate           Sync
-//	bytes:  ------------------> current ------> durable     per file, by 512-byte sector
-//	         Open, Rename, Remove        SyncDir
-//	names:  ------------------> current ------> durable     per directory, by operation
+//	       WriteAt, Truncate            Sync
+//	bytes: -------------------> current -------> durable    per file, by 512-byte sector
+//	       Open, Rename, Remove         SyncDir
+//	names: -------------------> current -------> durable    per directory, by operation
 //
-// [Disk.Kill] ends the incarnations and loses nothing. [Disk.PowerLoss] also draws, for
-// each file on its own, what of the unsynced rest survives: all, none, a prefix with a torn
-// last sector, or a random part of the sectors; a size may survive without its data, which
-// then reads as zeros or garbage; and for the names: all, none, a prefix, or any of the
-// operations.
+// [Disk.Kill] ends the processes and loses nothing. [Disk.PowerLoss] also draws, for each file, which unsynced
+// changes survive: all, none, a prefix with a torn last sector, or random sectors. A file's size may survive
+// without its data, which then reads as zeros or garbage. Unsynced directory operations have the same four
+// outcomes.
 //
-// A [Mount] is one incarnation's disk.Disk. Every call takes a drawn time, in which the
-// task is parked, before or after its effect, or, for a write of several pages, between two
-// parts of it. So every call is a place to crash on either side. After the incarnation has
-// ended its handles refuse.
+// A [Mount] is the disk.Disk of one process (incarnation). Each call parks the task for a random time, before
+// or after the call's effect, or between two pages of a write. A crash can therefore fall on either side of
+// the effect. Once the process has ended, its handles fail.
 //
-// Faults (see [Fault]) are drawn, armed for one call, chosen by call site or done at once; each
-// has a stream of random numbers of its own, so that turning one off shifts nothing else. Each
-// counts that it fired and that it had an effect.
+// A [Fault] is drawn at a rate, armed for one call, chosen by call site or applied directly. Each kind has its
+// own random stream, so turning one off does not shift the others. Each counts how often it fired and how
+// often it had an effect.
 //
-// A Disk belongs to one World and is used by one task at a time, without a lock. It knows
-// nothing of what the files mean. Nothing in it depends on the order of a map.
+// A Disk has no lock, because its World runs one task at a time. It does not interpret files, and never
+// depends on map order.
 package simdisk
 
 import (
@@ -35,9 +33,9 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Config is what a Disk is made from.
+// Config configures a Disk.
 type Config struct {
-	// Rand returns the stream of a name; it is called once per name, in a fixed order.
+	// Rand returns the named random stream. It is called once per name, in a fixed order.
 	Rand func(stream string) *rand.Rand
 	// Trace records every operation, if it is not nil; ID is the disk's number in it.
 	Trace *trace.Log
@@ -46,14 +44,14 @@ type Config struct {
 	Latency Latency
 	// Capacity is the size in bytes; 0 is one tebibyte.
 	Capacity int64
-	// Power weighs what a power loss leaves; the zero value is DefaultPower.
+	// Power sets the outcomes of a power loss. The zero value means DefaultPower.
 	Power Power
 }
 
 // DefaultCapacity is used if Config.Capacity is 0.
 const DefaultCapacity = 1 << 40
 
-// Disk is the device: it belongs to the machine.
+// Disk is a machine's storage device. It outlives the machine's processes.
 type Disk struct {
 	hiding   bool // Hide was called
 	onCall   func(op Op, path string)
@@ -79,17 +77,17 @@ type Disk struct {
 	spare   []*block
 	slab    []block
 
-	mounts []*Mount // alive
+	mounts []*Mount // the mounts of running processes
 
 	faults  [numFaults]faultState
 	chooser chooser
 	held    hold
 	damage  []*Damage
-	// forgotten are the files whose data failed syncs forgot.
+	// forgotten lists the files that lost unsynced data to SyncForgets.
 	forgotten []string
 	fates     [numFates]Counter
 	waitRng   *rand.Rand // latencies
-	sideRng   *rand.Rand // before or after the effect
+	sideRng   *rand.Rand // whether a call waits before or after its effect
 	lossRng   *rand.Rand // what a power loss leaves
 }
 
@@ -157,7 +155,7 @@ func (d *Disk) SetCapacity(bytes int64) {
 	d.note(trace.DiskFault, uint64(NoSpace), uint64(bytes), 0)
 }
 
-// StallFor makes every call that begins now wait at least so long.
+// StallFor blocks new calls until the given time has elapsed.
 func (d *Disk) StallFor(time time.Duration) {
 	d.faults[Stalled].fired++
 	for _, m := range d.mounts {
@@ -166,15 +164,14 @@ func (d *Disk) StallFor(time time.Duration) {
 	d.note(trace.DiskFault, uint64(Stalled), uint64(time), 0)
 }
 
-// hold is how long calls of one kind to some files take.
+// hold is a minimum latency for one kind of call on matching files.
 type hold struct {
 	op    Op
 	least time.Duration
 	match func(path string) bool
 }
 
-// HoldFor makes every call of one kind that begins from now on wait at least so long, if match
-// chooses the path; with 0 none does any more.
+// HoldFor sets a minimum latency for future calls of one kind on matching paths. 0 removes it.
 func (d *Disk) HoldFor(op Op, least time.Duration, match func(path string) bool) {
 	d.held = hold{op, least, match}
 	d.note(trace.DiskFault, uint64(Stalled), uint64(least), uint64(op))
@@ -186,7 +183,7 @@ func (d *Disk) Used() int64 { return d.used * sectorSize }
 // Capacity is the size in bytes.
 func (d *Disk) Capacity() int64 { return d.capacity }
 
-// note adds to the trace. Its first word is the disk and b, which is an inode or a fault.
+// note adds a trace event. Its first word combines the disk's ID with b, an inode or fault number.
 func (d *Disk) note(k trace.Kind, b, c, e uint64) {
 	if d.trace != nil {
 		d.trace.Add(k, d.id<<48|b, c, e)

@@ -1,6 +1,6 @@
 package simdisk
 
-// ChangeKind says what a call did.
+// ChangeKind describes what a call did.
 type ChangeKind uint8
 
 // The kinds of changes.
