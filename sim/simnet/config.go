@@ -6,26 +6,25 @@ import (
 	"time"
 )
 
-// Config is how the network behaves. "One in n" rates are off at zero.
+// Config configures the network. A piece is a part of a write that is delivered as a unit. A "one in n" rate
+// of zero means never.
 type Config struct {
 	// A piece takes at least LatencyMinNs and less than LatencyMaxNs.
 	LatencyMinNs, LatencyMaxNs int64
-	// TailEvery: one piece in n takes a heavy-tailed time, up to TailMaxNs, which may be
-	// more than any client waits.
+	// One in TailEvery pieces gets a heavy-tailed delay of up to TailMaxNs, which may exceed any client's timeout.
 	TailEvery int
 	TailMaxNs int64
 	// BytesPerSec is the bandwidth of each link, 0 for no limit.
 	BytesPerSec int64
 	// Window is how many bytes one direction of a connection holds between write and read.
 	Window int
-	// SplitEvery: one write in n is cut in small pieces.
+	// One in SplitEvery writes is split into small pieces.
 	SplitEvery int
-	// LossEvery: one piece in n is lost and comes again after a retransmission time-out.
+	// One in LossEvery pieces is lost, and arrives after a retransmission timeout.
 	LossEvery int
-	// ResetEvery: one piece in n arrives as a reset of its connection.
+	// One in ResetEvery pieces resets its connection instead of arriving.
 	ResetEvery int
-	// RebindEvery: one piece in n of a file range is read from the page cache once more when
-	// it is delivered.
+	// One in RebindEvery pieces of a file range is reread from the page cache at delivery.
 	RebindEvery int
 }
 
@@ -63,7 +62,7 @@ func DrawConfig(r *rand.Rand) Config {
 	return c
 }
 
-// String is the draw, for the head of a report.
+// String formats the configuration for the header of a report.
 func (c Config) String() string {
 	return fmt.Sprintf("latency=%s-%s tail=1/%d≤%s bytes/s=%d window=%d split=1/%d loss=1/%d reset=1/%d rebind=1/%d",
 		time.Duration(c.LatencyMinNs), time.Duration(c.LatencyMaxNs), c.TailEvery, time.Duration(c.TailMaxNs),
@@ -83,7 +82,7 @@ func logUniform(r *rand.Rand, lo, hi int64) int64 {
 	return span + r.Int64N(min(span, hi-span))
 }
 
-// countdown hits one time in n on the mean.
+// countdown fires once in n calls on average.
 type countdown int
 
 func (g *countdown) hit(every int, r *rand.Rand) bool {

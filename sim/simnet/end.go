@@ -12,7 +12,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// pieceBytes is the most that travels as one piece.
+// pieceBytes is the maximum size of a piece.
 const pieceBytes = 64 << 10
 
 // end is one side of a connection: a net.Conn.
@@ -20,16 +20,16 @@ type end struct {
 	n             *Net
 	ifc           *Iface
 	peer          *end
-	id            uint64 // the connection's number, twice, plus one on the accepting side
+	id            uint64 // twice the connection's number, plus one on the accepting side
 	local, remote string
 	in, out       *pipe
 
 	shutDown bool // closed by its own side: by Close, a failed write, or a kill
-	vanished bool // its machine forgot it without a word
+	vanished bool // closed without notifying the peer
 	eof      bool // the peer's FIN arrived
-	// answering: a reset that was lost is to be sent again.
-	answering bool
-	broken    bool // a reset arrived, or keep-alive gave up: nothing more comes in or goes out
+	// resendingReset is set while a lost RST is waiting to be sent again.
+	resendingReset bool
+	broken         bool // a reset arrived, or keep-alive gave up: nothing more comes in or goes out
 
 	reader, writer *task.T
 }
@@ -51,7 +51,7 @@ func (n *Net) newConn(from *Iface, to *listener, port int) (client, server *end)
 	return client, server
 }
 
-// over tells that no fault can have an effect on the connection any more.
+// over reports whether both sides are closed or reset, so that no fault can affect the connection.
 func (e *end) over() bool {
 	return (e.shutDown || e.broken) && (e.peer.shutDown || e.peer.broken)
 }
@@ -70,7 +70,7 @@ func (e *end) wake() {
 
 func (e *end) err(op string, kind error) error { return fmt.Errorf("%s %s: %w", op, e.remote, kind) }
 
-// park waits in one of the two places of e. It does not end because a group stops.
+// park parks t as the reader or the writer of e. Stopping t's group does not wake it.
 func (e *end) park(t *task.T, place **task.T, until clock.Instant) task.Reason {
 	if *place != nil && *place != t {
 		panic("simnet: " + t.Name() + " and " + (*place).Name() + " use one side of a connection at once")
@@ -157,7 +157,7 @@ func (e *end) Write(t *task.T, parts []net.Part, until clock.Instant) (err error
 	return nil
 }
 
-// usable tells whether bytes can be written.
+// usable returns an error if e can no longer be written to.
 func (e *end) usable() error {
 	switch {
 	case e.shutDown || e.ifc.dead():
@@ -168,7 +168,7 @@ func (e *end) usable() error {
 	return nil
 }
 
-// room waits until the window takes something.
+// room waits until the send window has space, and returns the number of free bytes.
 func (e *end) room(t *task.T, until clock.Instant) (int, error) {
 	for late := false; ; {
 		if err := e.usable(); err != nil {
@@ -213,7 +213,7 @@ func (e *end) Close() {
 	e.shut()
 }
 
-// shut closes the side: with a reset if something was not read, as TCP does.
+// shut closes this side. As in TCP, it sends a reset if there is unread data.
 func (e *end) shut() {
 	if e.shutDown {
 		return
@@ -227,14 +227,14 @@ func (e *end) shut() {
 		}
 		e.out.send(piece{kind: kind})
 	}
-	e.in.head, e.in.arrived = e.in.head+e.in.arrived, 0 // nobody will read it
+	e.in.head, e.in.arrived = e.in.head+e.in.arrived, 0 // discard the unread data
 	if w := e.peer.writer; w != nil {
 		w.Wake()
 	}
 	e.forget()
 }
 
-// vanish ends the side without a word to the peer.
+// vanish closes this side without notifying the peer.
 func (e *end) vanish() {
 	if !e.broken {
 		e.out.loseTail()
@@ -244,7 +244,7 @@ func (e *end) vanish() {
 	e.peer.keepAlive()
 }
 
-// keepAlive ends the side in a while, for nobody answers it any more.
+// keepAlive resets this side after a random keep-alive timeout. It is called when the peer has vanished.
 func (e *end) keepAlive() {
 	wait := int64(15*time.Second) + int64(e.n.faults.Uint64()%uint64(135*time.Second))
 	e.n.s.At(e.n.after(wait), e.reset)
@@ -261,21 +261,21 @@ func (e *end) reset() {
 	e.wake()
 }
 
-// retransmit is how soon a sender repeats what nobody acknowledged.
+// retransmit is the retransmission timeout, in nanoseconds.
 const retransmit = int64(500 * time.Millisecond)
 
-// answerReset is what the kernel of a machine that does not know the connection says. An
-// answer that is lost is given again: the other side sends again what nobody acknowledged.
-func (e *end) answerReset() {
+// sendReset sends an RST, as a kernel does for an unknown connection. A lost RST is sent again, because the
+// peer would retransmit its unacknowledged data.
+func (e *end) sendReset() {
 	switch {
 	case e.peer.broken || e.peer.shutDown:
 		return
 	case e.out.l.blocked():
-		if !e.answering {
-			e.answering = true
+		if !e.resendingReset {
+			e.resendingReset = true
 			e.n.s.At(e.n.after(retransmit), func() {
-				e.answering = false
-				e.answerReset()
+				e.resendingReset = false
+				e.sendReset()
 			})
 		}
 		return
@@ -283,7 +283,7 @@ func (e *end) answerReset() {
 	e.n.s.At(e.n.after(e.out.l.delay()), e.peer.reset)
 }
 
-// forget takes the end off its incarnation's list.
+// forget removes e from its interface's list of connections.
 func (e *end) forget() {
 	e.wake()
 	for i, o := range e.ifc.ends {

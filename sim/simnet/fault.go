@@ -10,15 +10,15 @@ import (
 // Fault is a kind of disturbance.
 type Fault uint8
 
-// The kinds.
+// The kinds of network faults.
 const (
 	Tail      Fault = iota // a piece took a heavy-tailed time
 	Loss                   // a piece had to be sent again
 	Split                  // a write came in small pieces
-	Rebind                 // a piece of a file range was bound at its delivery
+	Rebind                 // a piece of a file range was reread at delivery
 	Reset                  // a connection was reset
 	HalfOpen               // one side died and the other was not told
-	Stall                  // one direction of a connection stood still: a peer that does not read
+	Stall                  // one direction of a connection stopped, as if the peer did not read
 	Partition              // a link was cut
 	Clog                   // a link was clogged
 	Stale                  // bytes arrived from a side that had closed long ago
@@ -41,7 +41,7 @@ func Faults() []Fault {
 	return all
 }
 
-// Count is how often a fault fired, and how often that changed what somebody saw.
+// Count is how often a fault fired, and how often it had an observable effect.
 type Count struct{ Fired, Effective int64 }
 
 // Count is the fault's count so far.
@@ -73,14 +73,14 @@ func (n *Net) RefuseFor(from, to string, d time.Duration) {
 	n.link(from, to).refusesUntil = n.s.Now().Add(d)
 }
 
-// Heal lets the link flow again.
-func (n *Net) Heal(from, to string) { n.link(from, to).flow() }
+// Heal ends a partition or clog of the link.
+func (n *Net) Heal(from, to string) { n.link(from, to).unblock() }
 
-// HealAll lets every link flow again, and ends every stall.
+// HealAll ends all partitions, clogs, filters, refusals and stalls.
 func (n *Net) HealAll() {
 	n.filtered = nil
 	for _, l := range n.linkList {
-		l.flow()
+		l.unblock()
 		l.refusesUntil = 0
 	}
 	for _, e := range n.open {
@@ -89,8 +89,8 @@ func (n *Net) HealAll() {
 	}
 }
 
-// StallAll stops delivery from one machine to another on the connections that there are, until
-// HealAll. Those that are opened later flow.
+// StallAll stops delivery from one machine to another on existing connections, until HealAll. New connections
+// are not affected.
 func (n *Net) StallAll(from, to string) {
 	for _, e := range n.between(from, to) {
 		n.counts[Stall].Fired++
@@ -135,8 +135,8 @@ func (n *Net) prune() {
 	n.pruneAt = 2*len(kept) + 64
 }
 
-// pick draws an established connection, and one of its ends. Each connection draws a rank by its link
-// and its place there, so the choice stays the same when connections on other links come and go.
+// pick returns one end of a random open connection. Each connection's rank depends only on its link and its
+// index on that link, so connections on other links do not shift the choice.
 func (n *Net) pick() *end {
 	n.prune()
 	if len(n.open) == 0 {
@@ -172,7 +172,7 @@ func (n *Net) ResetOne() bool {
 	return true
 }
 
-// HalfOpenOne kills one side of a drawn connection without the other hearing of it.
+// HalfOpenOne closes one side of a random connection without notifying the other.
 func (n *Net) HalfOpenOne() bool {
 	e := n.pick()
 	n.count(HalfOpen, e != nil)
@@ -185,8 +185,8 @@ func (n *Net) HalfOpenOne() bool {
 	return true
 }
 
-// StallOne stops delivery in one direction of a drawn connection for the duration, or
-// until HealAll if it is not positive: a peer that does not read.
+// StallOne stops delivery in one direction of a random connection, as if the peer did not read. The stall
+// lasts for d, or until HealAll if d is not positive.
 func (n *Net) StallOne(d time.Duration) bool {
 	e := n.pick()
 	n.counts[Stall].Fired++

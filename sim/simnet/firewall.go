@@ -5,8 +5,8 @@ import "slices"
 // filter drops the packets between one machine and one listener.
 type filter struct{ from, addr string }
 
-// Filter drops what a machine exchanges with the listener at addr, as a firewall does, until Unfilter or
-// HealAll. Its other connections to that machine flow.
+// Filter drops the packets between a machine and the listener at addr, as a firewall does, until Unfilter or
+// HealAll. Connections to other listeners are not affected.
 func (n *Net) Filter(from, addr string) {
 	n.counts[Partition].Fired++
 	n.filtered = append(n.filtered, filter{from, addr})

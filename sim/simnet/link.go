@@ -18,9 +18,9 @@ type link struct {
 	block    block
 	since    clock.Instant // when it was blocked
 	hit      bool          // the block held something back
-	held     []*pipe       // in the order in which they came to wait
+	held     []*pipe       // the pipes that wait for the block to end, oldest first
 
-	refusesUntil clock.Instant // new connections
+	refusesUntil clock.Instant // new connections are refused until then
 
 	key               uint64 // a hash of the names of the machines
 	latency, loss     *rand.Rand
@@ -32,8 +32,8 @@ type block uint8
 
 const (
 	flowing block = iota
-	clogged       // everything waits, and comes in a burst
-	cut           // everything is lost, and comes again when the sender tries again
+	clogged       // data is held back, and later arrives in a burst
+	cut           // data is lost, and arrives when the sender retransmits
 )
 
 func (n *Net) link(from, to string) *link {
@@ -55,7 +55,8 @@ func (n *Net) link(from, to string) *link {
 // no other draw.
 func (n *Net) Permit(fn func(f Fault, from, to string) bool) { n.permit = fn }
 
-// strikes draws whether a fault hits one piece in every. If so, it returns a stream for its size.
+// strikes draws whether a fault with a rate of one in every hits this piece. If so, it returns a stream for
+// drawing the fault's size.
 func (l *link) strikes(f Fault, every int, r *rand.Rand) *rand.Rand {
 	if every <= 0 {
 		return nil
@@ -105,7 +106,7 @@ func (l *link) stop(b block) {
 	l.n.log.Add(trace.NetFault, l.id, uint64(b), 0)
 }
 
-// blocked tells whether what arrives now has to wait, and remembers that it had an effect.
+// blocked reports whether the link is cut or clogged. If so, it counts the fault as effective.
 func (l *link) blocked() bool {
 	if l.block == flowing {
 		return false
@@ -121,9 +122,9 @@ func (l *link) blocked() bool {
 	return true
 }
 
-// flow ends a block. After a clog what was held comes at once; after a cut each sender tries
-// again within the time that it has come to wait between two attempts.
-func (l *link) flow() {
+// unblock ends a clog or a cut. After a clog, the held data arrives at once. After a cut, each sender
+// retransmits within its back-off, which grows with the length of the cut.
+func (l *link) unblock() {
 	if l.block == flowing {
 		return
 	}

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// backlogMax is how many connections wait for Accept; further ones try again.
+	// backlogMax limits the connections that wait for Accept. Further attempts are retried.
 	backlogMax = 128
-	// dialMax is when a system gives up to connect.
+	// dialMax is the operating system's connect timeout.
 	dialMax = 127 * time.Second
-	// redial is the time between two attempts that nobody answers.
+	// redial is the interval at which an unanswered connection request is repeated.
 	redial = time.Second
 )
 
@@ -104,7 +104,7 @@ type dialing struct {
 	t    *task.T
 	c    *end
 	err  error
-	over bool // the caller has its answer, or gave up
+	over bool // Dial has a result or has timed out
 }
 
 // Dial implements net.Network.
@@ -136,7 +136,7 @@ func (i *Iface) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, err
 	return d.c, nil
 }
 
-// arrive is the connection request at the other machine.
+// arrive handles the connection request (SYN) at the target machine.
 func (d *dialing) arrive() {
 	n := d.ifc.n
 	if d.over || d.ifc.dead() {
@@ -160,7 +160,7 @@ func (d *dialing) arrive() {
 	n.s.At(n.after(n.link(d.m.name, d.ifc.m.name).delay()), d.answer)
 }
 
-// answer is the reply at the dialling machine.
+// answer delivers the reply to the dialling machine.
 func (d *dialing) answer() {
 	n := d.ifc.n
 	if d.over || d.ifc.dead() {

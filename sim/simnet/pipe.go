@@ -12,10 +12,10 @@ import (
 type pipe struct {
 	l       *link
 	to      *end
-	buf     []byte  // buf[head:] is what is not read yet
+	buf     []byte  // buf[head:] is unread
 	head    int     //
-	arrived int     // of buf[head:], what can be read
-	pieces  []piece // what is on its way; pieces[first:]
+	arrived int     // how many bytes of buf[head:] have been delivered
+	pieces  []piece // pieces[first:] are in flight
 	first   int
 	last    clock.Instant // when the last piece is due
 	resends clock.Instant // when the sender tries again after a cut
@@ -25,7 +25,7 @@ type pipe struct {
 	stuck   bool // stalled with something to deliver
 }
 
-// what a piece is.
+// pieceKind distinguishes data from the ways in which a stream ends.
 type pieceKind uint8
 
 const (
@@ -39,13 +39,13 @@ type piece struct {
 	n    int
 	kind pieceKind
 	at   clock.Instant
-	file disk.File // where the bytes are from, to be bound again, or nil
+	file disk.File // the file to reread at delivery, or nil
 	off  int64
 	// evictions is how many pages of the file had been dropped when the bytes were read.
 	evictions int
 }
 
-// size is what the window counts.
+// size returns the number of unread bytes, which count against the window.
 func (p *pipe) size() int { return len(p.buf) - p.head }
 
 // grow makes room for n bytes at the end and returns it.
@@ -62,7 +62,7 @@ func (p *pipe) grow(n int) []byte {
 	return p.buf[at:]
 }
 
-// send puts a piece on its way. Its bytes, if it has any, are in the queue.
+// send schedules the delivery of a piece. Its bytes, if any, must already be in buf.
 func (p *pipe) send(pc piece) {
 	if pc.kind == data && p.l.strikes(Reset, p.l.n.cfg.ResetEvery, p.l.reset) != nil {
 		pc.kind = broken
@@ -76,7 +76,7 @@ func (p *pipe) send(pc piece) {
 	p.schedule(pc.at)
 }
 
-// schedule has the first piece delivered when it is due, not before at.
+// schedule arranges delivery of the first piece when it is due, but not before at.
 func (p *pipe) schedule(at clock.Instant) {
 	if p.due || p.waiting || p.first == len(p.pieces) {
 		return
@@ -129,11 +129,11 @@ func (p *pipe) deliver(pc piece) {
 		e.reset()
 		e.peer.reset()
 	case e.vanished && !e.ifc.m.up:
-		// Nobody answers, so nothing is acknowledged; keep-alive ends it.
+		// The receiver is gone and acknowledges nothing. Keep-alive will end the connection.
 	case e.shutDown || e.broken:
 		p.drop(pc.n)
 		if pc.kind == data {
-			e.answerReset()
+			e.sendReset()
 		}
 	case pc.kind == fin:
 		e.eof = true
@@ -141,7 +141,7 @@ func (p *pipe) deliver(pc piece) {
 	case pc.kind == rst:
 		e.reset()
 	default:
-		p.bindAgain(pc)
+		p.reread(pc)
 		p.arrived += pc.n
 		if e.peer.shutDown {
 			n.count(Stale, true)
@@ -154,7 +154,7 @@ func (p *pipe) deliver(pc piece) {
 // waiting, and returns how many bytes there are.
 type pageCache interface {
 	Peek(p []byte, off int64) int
-	// Evictions counts the pages that the cache dropped: a socket that refers to one keeps it.
+	// Evictions counts evictions from the page cache. A socket keeps the old bytes of an evicted page.
 	Evictions() int
 }
 
@@ -166,10 +166,9 @@ func evictions(f disk.File) int {
 	return 0
 }
 
-// bindAgain reads a piece of a file range once more: the socket refers to the pages, and
-// they may have been written to since. Bytes that the file no longer has stay what they were,
-// and so do those of pages that the cache dropped after a failed sync.
-func (p *pipe) bindAgain(pc piece) {
+// reread may read a piece of a file range again, because a real socket refers to cached pages that may have
+// changed since. Truncated bytes keep their old values, as do pages that were evicted after a failed sync.
+func (p *pipe) reread(pc piece) {
 	n := p.l.n
 	cache, ok := pc.file.(pageCache)
 	if !ok || !p.l.rebind.hit(n.cfg.RebindEvery, p.l.loss) || cache.Evictions() != pc.evictions {
@@ -184,7 +183,7 @@ func (p *pipe) bindAgain(pc piece) {
 	n.log.AddBytes(trace.NetFault, p.to.id, uint64(Rebind), old)
 }
 
-// drop discards bytes that have arrived where nobody reads.
+// drop discards n bytes that arrived at a closed end.
 func (p *pipe) drop(n int) {
 	at := p.head + p.arrived
 	p.buf = append(p.buf[:at], p.buf[at+n:]...)
@@ -198,12 +197,12 @@ func (p *pipe) read(b []byte) int {
 	return n
 }
 
-// loseTail keeps a drawn number of the pieces on their way and forgets the others.
+// loseTail keeps a random prefix of the pieces in flight, and drops the rest.
 func (p *pipe) loseTail() {
 	n := p.l.n
 	left := len(p.pieces) - p.first
 	keep := 0
-	if left > 0 && !p.waiting { // what waits at a cut would have to be sent again
+	if left > 0 && !p.waiting { // pieces held at a blocked link would need a retransmission
 		keep = n.faults.IntN(left + 1)
 	}
 	if left > 0 {

@@ -1,27 +1,26 @@
 // Package simnet is the network of a simulated world.
 //
-// It owns machines' addresses, links between machines, and streams. A stream is two pipes; a
-// pipe is one queue of bytes with a mark up to which they have arrived:
+// It models addresses, links between machines, and connections. A connection is two pipes. A pipe is a queue
+// of bytes, with a mark up to which they have arrived:
 //
 //	        window: a writer waits while the queue is this long
 //	|<------------------------------------------------------->|
 //	| arrived, not read | piece, due at | piece, due at | FIN |
-//	^ Read              ^ delivery                        ^ Write
+//	^ Read              ^ delivery                            ^ Write
 //
-// A write is copied at once, piece by piece as the window lets it; each piece draws when it
-// arrives, never before the one ahead of it. A file range is read from the simulated disk,
-// by the writing task, when its turn in the window comes: what is overwritten or truncated
-// while the writer waits is what gets sent. Like the page references of a real sendfile, a
-// piece may be read once more at the instant of delivery (Config.RebindEvery).
+// A write is copied in pieces, as the window permits. Each piece arrives at a random time, but in order. The
+// writing task reads a file range from the simulated disk only when the window has room for it, so overwrites
+// and truncations during the wait affect what is sent. A piece may also be reread at delivery
+// (Config.RebindEvery), because a real sendfile only refers to cached pages.
 //
-// A process that is killed has its kernel close its connections in order. A machine that
-// loses power says nothing and loses the tail of what it wrote: its peers are half-open until
-// they write to a machine that is up again, or until keep-alive gives up.
+// When a process is killed, its connections are closed in an orderly way. A machine that loses power notifies
+// no peer, and loses some of the bytes in flight. Its peers stay half-open until they write to the restarted
+// machine, or until keep-alive times out.
 //
-// Everything is drawn from streams of its own per link and kind, is an event of the trace,
-// and counts when it fires and when it has an effect.
+// Each link has its own random stream for each kind of draw, and all draws are traced. Each fault counts how
+// often it fired and how often it had an effect.
 //
-// What it never does: import the node, or wake a reader because its group stops (see net).
+// The package does not import the node. As package net specifies, stopping a group does not wake a reader.
 package simnet
 
 import (
@@ -43,8 +42,8 @@ type Net struct {
 	machines map[string]*machine
 	links    map[[2]string]*link
 	linkList []*link // in the order of their first use
-	open     []*end  // the dialling ends of connections that may still live, oldest first
-	pruneAt  int     // how many make it worth a look
+	open     []*end  // the dialling ends of connections that may still be open, oldest first
+	pruneAt  int     // the length of open that triggers prune
 	filtered []filter
 	lastConn uint64
 	faults   *rand.Rand // which connection a fault hits
@@ -63,13 +62,13 @@ func New(s *sched.Scheduler, cfg Config) *Net {
 	}
 }
 
-// SetConfig changes the behaviour from now on.
+// SetConfig replaces the configuration.
 func (n *Net) SetConfig(cfg Config) { n.cfg = cfg }
 
-// Config is the present behaviour.
+// Config returns the current configuration.
 func (n *Net) Config() Config { return n.cfg }
 
-// machine is what outlives incarnations: a name and its ports.
+// machine is the network state that outlives a machine's processes.
 type machine struct {
 	name      string
 	up        bool // it has power: an unknown connection is answered by a reset
@@ -109,8 +108,7 @@ type Iface struct {
 	listeners []*listener
 }
 
-// Attach connects an incarnation to the network under its machine's name, and tells that
-// the machine has power.
+// Attach connects a process to the network under its machine's name, and marks the machine as powered on.
 func (n *Net) Attach(rt *sched.Runtime) *Iface {
 	m := n.machine(rt.Machine())
 	m.up = true
@@ -120,11 +118,10 @@ func (n *Net) Attach(rt *sched.Runtime) *Iface {
 // Addr is the machine's address with the port.
 func (i *Iface) Addr(port int) string { return i.m.addr(port) }
 
-// Connections is how many ends of connections the incarnation has not closed, with those that
-// it has not accepted.
+// Connections counts the process's open connections, including those that it has not accepted yet.
 func (i *Iface) Connections() int { return len(i.ends) }
 
-// From is how many of the connections were made by machines that match chooses.
+// From counts the incoming connections from matching machines.
 func (i *Iface) From(match func(machine string) bool) (n int) {
 	for _, e := range i.ends {
 		if e.id&1 == 1 && match(e.peer.ifc.m.name) {
@@ -134,12 +131,11 @@ func (i *Iface) From(match func(machine string) bool) (n int) {
 	return n
 }
 
-// dead tells that nothing the incarnation does may have an effect.
+// dead reports whether the process was killed, so that its calls must have no effect.
 func (i *Iface) dead() bool { return i.down || i.rt.Dead() }
 
-// Kill ends what the incarnation has open. If only the process is killed the kernel says
-// so to its peers, after what was written. If power is lost the machine says nothing, and
-// loses a tail of what it wrote.
+// Kill closes the process's listeners and connections. If power is false, peers receive the written bytes and
+// then the close. If it is true, peers are not notified and some bytes in flight are lost.
 func (i *Iface) Kill(power bool) {
 	if i.down {
 		return
@@ -182,5 +178,5 @@ func (i *Iface) resolve(addr string) (*machine, int, error) {
 	return i.n.machine(host), p, nil
 }
 
-// after is the instant d from now.
+// after returns the instant ns nanoseconds from now.
 func (n *Net) after(ns int64) clock.Instant { return n.s.Now() + clock.Instant(ns) }

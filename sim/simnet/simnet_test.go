@@ -160,7 +160,7 @@ func TestPartitionHoldsOneWayUntilHealed(t *testing.T) {
 
 func TestDialThroughPartitionTimesOut(t *testing.T) {
 	w := newWorld(t, simnet.Calm())
-	w.n.Partition("m1", "c1") // the answers are lost
+	w.n.Partition("m1", "c1") // the responses are lost
 	w.run(func(t *task.T) error {
 		if _, err := w.server.Listen(t, ":9092"); err != nil {
 			return err
@@ -233,7 +233,7 @@ func TestPowerLossLeavesHalfOpenUntilTheMachineIsUp(t *testing.T) {
 	})
 }
 
-func TestKeepAliveEndsAConnectionToNobody(t *testing.T) {
+func TestKeepAliveEndsAHalfOpenConnection(t *testing.T) {
 	w := newWorld(t, simnet.Calm())
 	w.run(func(t *task.T) error {
 		_, client, err := w.connect(t)
@@ -248,8 +248,8 @@ func TestKeepAliveEndsAConnectionToNobody(t *testing.T) {
 	})
 }
 
-// The answer to who writes to a closed connection may be lost in a partition, with the window
-// full: it comes again after the healing, for a sender repeats what is not acknowledged.
+// The RST for a write to a closed connection is lost in a partition while the window is full. It must arrive
+// after the partition heals, because a real sender retransmits unacknowledged data.
 func TestALostResetIsSentAgain(t *testing.T) {
 	cfg := simnet.Calm()
 	cfg.Window = 100
@@ -357,7 +357,7 @@ func TestDrawnFaultsHaveEffects(t *testing.T) {
 	}
 }
 
-func TestRangeBytesAreBoundAgainAtDelivery(t *testing.T) {
+func TestRangeBytesAreRereadAtDelivery(t *testing.T) {
 	cfg := simnet.Calm()
 	cfg.RebindEvery = 1
 	w := newWorld(t, cfg)
