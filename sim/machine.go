@@ -22,13 +22,13 @@ type Machine struct {
 	world  *World
 	number int
 	clock  sched.ClockParams
-	jumped int64 // milliseconds, both ways
-	peakMs int64 // the most that the wall clock showed before a jump
+	jumped int64 // the sum of the wall clock's absolute jumps, in milliseconds
+	peakMs int64 // the highest wall clock reading before a jump
 	inc    *Incarnation
 	// Boots counts incarnations.
 	Boots int
 
-	stopAsked bool // of the newest incarnation
+	stopAsked bool // Stop was called on the newest incarnation
 }
 
 // Incarnation is one process of a machine.
@@ -42,7 +42,7 @@ type Incarnation struct {
 	ended   bool
 	err     error
 	paused  bool
-	// stopping: it was asked to stop cleanly.
+	// stopping is set once a clean shutdown has been requested.
 	stopping bool
 }
 
@@ -69,7 +69,7 @@ func (w *World) AddMachine(name string, dc simdisk.Config, cp sched.ClockParams)
 // Incarnation is the running process, or nil.
 func (m *Machine) Incarnation() *Incarnation { return m.inc }
 
-// Up reports whether a process runs that has not ended by itself.
+// Up reports whether the machine has a process that has not exited.
 func (m *Machine) Up() bool { return m.inc != nil && !m.inc.ended }
 
 // Ready reports whether the process serves clients.
@@ -113,7 +113,7 @@ func (m *Machine) Format(spec quorum.FormatSpec) (err error) {
 	return err
 }
 
-// StartFormat begins to format the machine's directories; done is told of the end.
+// StartFormat starts formatting the machine's directories, and calls done with the result.
 func (m *Machine) StartFormat(spec quorum.FormatSpec, done func(err error)) {
 	w := m.world
 	rt := w.Sched.NewRuntime(m.Name, m.clock)
@@ -130,29 +130,29 @@ func (m *Machine) StartFormat(spec quorum.FormatSpec, done func(err error)) {
 	})
 }
 
-// Ended reports whether the process ended by itself, and with what.
+// Ended reports whether the process has exited, and returns its error.
 func (i *Incarnation) Ended() (bool, error) { return i.ended, i.err }
 
 // Tasks is the number of tasks of the process that have not ended.
 func (i *Incarnation) Tasks() int { return i.rt.Tasks() }
 
-// OpenFiles lists what the process has open.
+// OpenFiles lists the process's open files by the paths they were opened with.
 func (i *Incarnation) OpenFiles() []string { return i.mount.OpenFiles() }
 
-// OpenNow lists what the process has open by the names that the files have now.
+// OpenNow lists the process's open files by their current paths.
 func (i *Incarnation) OpenNow() []string { return i.mount.OpenNow() }
 
 // Kill ends the process as kill -9 does: what it wrote stays.
 func (m *Machine) Kill() { m.end(false) }
 
-// PowerLoss ends the process and loses, by draws, what was not synced.
+// PowerLoss ends the process and loses a random part of the unsynced data.
 func (m *Machine) PowerLoss() { m.end(true) }
 
 func (m *Machine) end(power bool) {
 	inc := m.inc
 	m.peakMs = m.LatestUnixMilli()
 	m.inc = nil
-	// Disk and network first: killed from one of its own tasks, a runtime does not return.
+	// End the disk and the network first: Runtime.Kill does not return if one of its own tasks calls it.
 	if power {
 		m.Disk.PowerLoss()
 	} else {
@@ -165,7 +165,7 @@ func (m *Machine) end(power bool) {
 	}
 }
 
-// Stop asks the process to stop cleanly; Ended tells when it has.
+// Stop requests a clean shutdown. [Incarnation.Ended] reports when it is complete.
 func (m *Machine) Stop() {
 	if m.Up() {
 		m.inc.stopping = true
@@ -185,7 +185,7 @@ func (m *Machine) Connections() int {
 	return m.inc.iface.Connections()
 }
 
-// ConnectionsFrom is how many of them were made by machines that match chooses.
+// ConnectionsFrom counts the process's connections that were dialled by matching machines.
 func (m *Machine) ConnectionsFrom(match func(machine string) bool) int {
 	if m.inc == nil {
 		return 0
@@ -204,7 +204,7 @@ func (m *Machine) FrameBytes() int64 {
 // StopAsked reports whether the newest incarnation was asked to stop.
 func (m *Machine) StopAsked() bool { return m.stopAsked }
 
-// Reap takes away a process that ended by itself, with everything that it left behind.
+// Reap removes a process that has exited, and releases its tasks, files and connections.
 func (m *Machine) Reap() {
 	if m.inc != nil && m.inc.ended {
 		m.end(false)
@@ -249,10 +249,10 @@ func (m *Machine) UnixMilli() int64 {
 	return m.inc.rt.UnixMilli()
 }
 
-// LatestUnixMilli is the most that the wall clock has shown.
+// LatestUnixMilli returns the highest reading of the wall clock so far.
 func (m *Machine) LatestUnixMilli() int64 { return max(m.peakMs, m.UnixMilli()) }
 
-// JumpedMs is the sum of all jumps of the wall clock, both ways.
+// JumpedMs returns the sum of the absolute sizes of all wall clock jumps.
 func (m *Machine) JumpedMs() int64 { return m.jumped }
 
 // Audit evaluates the node's assertions about its idle state, if it serves and is idle.

@@ -13,7 +13,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// World is one simulated run's surroundings.
+// World is the environment of one simulated run.
 type World struct {
 	Seed  uint64
 	Sched *sched.Scheduler
@@ -58,7 +58,7 @@ func (w *World) Run(until func() bool, limit time.Duration) bool {
 	return w.Sched.Run(until, w.Now().Add(limit)) == sched.Met
 }
 
-// Failure is what ended the run from inside, or nil.
+// Failure returns the failure that ended the run, such as a panic or deadlock, or nil.
 func (w *World) Failure() *sched.Failure { return w.Sched.Failure() }
 
 // Client returns a group for a client's tasks and its network, on a machine of its own.
@@ -68,10 +68,10 @@ func (w *World) Client(name string) (*task.Group, *simnet.Iface) {
 	return task.NewGroup(rt, name), w.Net.Attach(rt)
 }
 
-// Probe counts that a place was reached: an event of the node, or anything worth asking for.
+// Probe counts one occurrence of a named situation, so that tests can check that runs reach it.
 func (w *World) Probe(name string) { w.probes[name]++ }
 
-// Probes is how often each was reached.
+// Probes returns the count of each probe. Node events count as probes.
 func (w *World) Probes() map[string]int64 { return w.probes }
 
 // OnEvent calls fn for every event of every node, as it happens.

@@ -17,7 +17,7 @@ const (
 	Error Kind = "error"
 	// Fence stops work because of an epoch, a generation or the like.
 	Fence Kind = "fence"
-	// Rejection makes a new error.
+	// Rejection creates a new error.
 	Rejection Kind = "rejection"
 )
 
@@ -95,7 +95,7 @@ func (c *Counter) If(taken bool) bool {
 	return taken
 }
 
-// Case records that a switch took one of its clauses, and so passed the others.
+// Case records that a switch took one clause and skipped the others.
 func Case(clauses []Counter, taken int) {
 	if !clauses[taken].taken {
 		for i := range clauses {

@@ -130,7 +130,7 @@ func (c *Client) respond(r *request, after time.Duration, err error) {
 	})
 }
 
-// latency draws the time of one way, which may carry the request's bytes.
+// latency draws a one-way delay. If carries is true, it includes the time to transfer the bytes.
 func (c *Client) latency(carries bool, bytes int) time.Duration {
 	cfg := &c.store.Config
 	d := cfg.MinLatency + upTo(c.store.sched.Noise(c.machine+"/store/latency"), cfg.MaxLatency-cfg.MinLatency)

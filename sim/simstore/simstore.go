@@ -46,7 +46,7 @@ type Store struct {
 
 	sched    *sched.Scheduler
 	objects  map[string]object
-	keys     []string // of objects, sorted
+	keys     []string // the keys of objects, sorted
 	rates    map[string]*[numFaults]int
 	effects  [numFaults]int64
 	counts   map[string]*Counts

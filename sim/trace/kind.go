@@ -2,11 +2,11 @@ package trace
 
 import "strconv"
 
-// The kinds. New ones go at the end of their group, which leaves room: a kind's number is
-// hashed, so renumbering one changes the hash of every seed.
+// Event kinds. A kind's number is hashed, so renumbering changes the hash of every seed. Add new kinds at the
+// end of their group.
 const (
-	// The scheduler's: a is the task, unless it says otherwise.
-	Note   Kind = iota // a text from whoever runs the world
+	// Scheduler events. a, b and c are the event's three words; a is the task unless noted.
+	Note   Kind = iota // free text from the scenario
 	Seed               // a: the seed
 	Start              // a: task; text: its name
 	Pick               // a: task; b: the draw that chose it; c: simulated time
@@ -23,7 +23,7 @@ const (
 	Policy             // a: policy; b: its victim or change point
 )
 
-// The network's.
+// Network events.
 const (
 	NetListen Kind = iota + 32
 	NetDial
@@ -36,7 +36,7 @@ const (
 	NetFault
 )
 
-// The disk's.
+// Disk events.
 const (
 	DiskOpen Kind = iota + 64
 	DiskRead
@@ -55,18 +55,18 @@ const (
 	DiskFault
 )
 
-// The world's.
+// World events.
 const (
 	Fault      Kind = iota + 96 // a fault was injected; text: which
 	NodeEvent                   // an event of package node/event; text: its name
-	NodeField                   // one of its numbers
+	NodeField                   // a numeric field of that event
 	OpStart                     // a client operation begins
-	OpEnd                       // and ends
+	OpEnd                       // a client operation ends
 	Check                       // a checker ran
 	PhaseStart                  // text: the phase
 )
 
-// The object store's. The text is a key.
+// Object store events. The text is an object key.
 const (
 	StoreRequest Kind = iota + 128 // a: the kind of request
 	StoreWrite                     // a: the CRC of the object

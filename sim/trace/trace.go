@@ -26,7 +26,7 @@ import (
 	"strings"
 )
 
-// Kind says what happened. Its number is part of the hash.
+// Kind is the type of an event. Its number is part of the hash.
 type Kind uint16
 
 // Log is one run's events. The zero Log is ready and only hashes.
@@ -35,7 +35,7 @@ type Log struct {
 	count uint64
 	now   int64
 
-	ring []Event // capacity is what Keep said
+	ring []Event // the latest events; Keep sets the capacity
 	next int     // where the ring is written next
 	out  *bufio.Writer
 	err  error
@@ -61,8 +61,8 @@ func fold(h, a, b uint64) uint64 {
 	return hi ^ lo + h
 }
 
-// SetNow sets the simulated time, in nanoseconds, that the next events carry in reports. It
-// is not hashed: what depends on time adds it.
+// SetNow sets the simulated time, in nanoseconds, that reports show for the following events. The time is not
+// hashed, so an event that depends on it must include it as a word.
 func (l *Log) SetNow(ns int64) { l.now = ns }
 
 // Add adds an event of three words.
@@ -76,7 +76,7 @@ func (l *Log) Add(k Kind, a, b, c uint64) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// AddString adds an event about a, with a text, of which a short hash and the length are hashed.
+// AddString adds an event with one word and a text. The text's checksum and length enter the hash.
 func (l *Log) AddString(k Kind, a uint64, s string) {
 	l.count++
 	b := uint64(textHash(s))<<32 | uint64(uint32(len(s)))
@@ -86,8 +86,7 @@ func (l *Log) AddString(k Kind, a uint64, s string) {
 	}
 }
 
-// AddBytes adds an event about a and b, with a payload, of which only the CRC and the
-// length are hashed and kept.
+// AddBytes adds an event with two words and a payload. Only the payload's CRC and length are recorded.
 func (l *Log) AddBytes(k Kind, a, b uint64, p []byte) {
 	l.Add(k, a, b, uint64(crc32.Checksum(p, castagnoli))<<32|uint64(uint32(len(p))))
 }
