@@ -9,17 +9,16 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Changed is I35 for a change of the voters that a leader has just appended to its own log, in
-// the batch with the offset: voters change one at a time, and only when the leader knows which
-// are in force. So a majority of the voters in force before must have, durably, the first batch
-// of the leader's epoch and the batch that names them. What is committed in its own epoch stays
-// so, whatever else the voters do: no look comes too late for that. Voters whose disks are gone
-// count as having it; nobody can say any more.
+// Changed checks I35 for a voter change that the leader has just appended at offset. Voters change one at a
+// time, and only once the leader knows the current set. A majority of the previous voters must therefore have
+// synced both the first batch of the leader's epoch and the batch that lists them. Committed batches are never
+// removed, so a delayed check is still valid. A voter whose disk is gone cannot be checked, and counts as
+// having them.
 func (q *Quorum) Changed(leader int32, offset int64) {
 	l := &q.logs[leader-1]
-	at := find(l.batches, offset)
+	at := countBelow(l.batches, offset)
 	if at == 0 || at < len(l.batches) && l.batches[at].Base > offset {
-		return // a snapshot took its place
+		return // a snapshot has replaced the batch
 	}
 	epoch := l.batches[min(at, len(l.batches)-1)].Epoch
 	before, named, first := q.voters, -1, -1
@@ -46,26 +45,25 @@ func (q *Quorum) Changed(leader int32, offset int64) {
 			continue
 		}
 		b := &l.batches[need.i]
-		if n := q.have(before, b); n < len(before)/2+1 {
+		if n := q.countSynced(before, b); n < len(before)/2+1 {
 			q.v.Failf(checker.MetadataOnMajority, where, "the voter set changes at offset %d in epoch %d, but %s (offset %d) is durable on only %d of the voters %v", offset, epoch, need.what, b.Base, n, before)
 			return
 		}
 	}
 }
 
-// Raised is I35 for configured voters that a leader has just written into its own log, in the
-// batch with the offset: they are those of before, each with the directory that it has, and the
-// level of kraft.version stands before them in the same batch: no log has the one without the
-// other, wherever it ends.
+// Raised checks I35 for the conversion of a static quorum, which the leader has just appended at offset. The
+// batch must list the configured voters with their actual directories. The kraft.version record must precede
+// them in the same batch, so that no truncation separates the two.
 func (q *Quorum) Raised(leader int32, offset int64) {
 	l := &q.logs[leader-1]
-	at := find(l.batches, offset)
+	at := countBelow(l.batches, offset)
 	if at == len(l.batches) || l.batches[at].Base > offset {
-		return // a snapshot took its place
+		return // a snapshot has replaced the batch
 	}
 	records, err := l.batches[at].Records()
 	if err != nil {
-		return // what cannot be read is found by others
+		return // other checks report unreadable batches
 	}
 	where := fmt.Sprintf("metadata log of node %d", leader)
 	first := records[0]
@@ -84,8 +82,8 @@ func (q *Quorum) Raised(leader int32, offset int64) {
 	}
 }
 
-// Answered is I35 for a change of the voters that a client was told is made: a majority of the
-// voters after it has it durably, so whatever happens in the quorum after, it is made.
+// Answered checks I35 for an acknowledged voter change. A majority of the new voters must have synced it, so
+// that no later election can undo it.
 func (q *Quorum) Answered(v Voter, votes bool) {
 	if slices.Contains(q.voters, v) == votes {
 		return
@@ -101,7 +99,7 @@ func (q *Quorum) Answered(v Voter, votes bool) {
 				continue
 			}
 			after := votersIn(records)
-			if after != nil && slices.Contains(after, v) == votes && q.have(after, b) > len(after)/2 {
+			if after != nil && slices.Contains(after, v) == votes && q.countSynced(after, b) > len(after)/2 {
 				return
 			}
 		}
@@ -109,15 +107,15 @@ func (q *Quorum) Answered(v Voter, votes bool) {
 	q.v.Failf(checker.MetadataOnMajority, "metadata log", "a voter change was acknowledged (voter %d, directory id %x, added: %v), but is not durable on a majority; the voters are %v", v.ID, v.Directory, votes, q.voters)
 }
 
-// have counts the voters that have a batch durably.
-func (q *Quorum) have(voters []Voter, b *logfile.Batch) (n int) {
+// countSynced counts the voters that have synced a batch. Voters whose disks are gone count too.
+func (q *Quorum) countSynced(voters []Voter, b *logfile.Batch) (n int) {
 	for _, v := range voters {
 		if !q.Live(v) {
 			n++
 			continue
 		}
 		l := &q.logs[v.ID-1]
-		i := find(l.batches, b.Base)
+		i := countBelow(l.batches, b.Base)
 		there := i < len(l.batches) && l.batches[i].Base == b.Base && l.batches[i].Epoch == b.Epoch && l.durable > b.Last
 		if there || l.start > b.Base {
 			n++
@@ -126,10 +124,10 @@ func (q *Quorum) have(voters []Voter, b *logfile.Batch) (n int) {
 	return n
 }
 
-// elected is I9 for the first batch of an epoch: it names the voters, which are those that the
-// log before it names last, and who voted for the leader, which is a majority of them. Of a log
-// that goes on from a snapshot only the records in it say who they are.
-func (q *Quorum) elected(before []logfile.Batch, b *logfile.Batch, start int64, where string) {
+// checkElection checks I9 for the first batch of an epoch. Its voters must be the latest set in the preceding
+// log, and a majority of them must have granted their vote. If the log starts at a snapshot, only voters
+// records in the log itself are compared.
+func (q *Quorum) checkElection(before []logfile.Batch, b *logfile.Batch, start int64, where string) {
 	if !b.IsControl() {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 func TestVotersChangeOneAtATimeAndAfterACommit(t *testing.T) {
 	dirs := []ID{{1}, {2}, {3}, {4}}
 	all := []Voter{{1, dirs[0]}, {2, dirs[1]}, {3, dirs[2]}}
-	began, two, one := leads(0, 1, 1), votersRec(1, 1, all[0], all[1]), votersRec(2, 1, all[0])
+	began, two, one := leaderBatch(0, 1, 1), votersRec(1, 1, all[0], all[1]), votersRec(2, 1, all[0])
 	for _, c := range []struct {
 		name string
 		then func(q *Quorum)
@@ -19,7 +19,7 @@ func TestVotersChangeOneAtATimeAndAfterACommit(t *testing.T) {
 		{"after a commit", func(q *Quorum) { q.See(2, 0, logs{began}, 0, 1); q.Changed(1, 1) }, ""},
 		{"what was committed is not durable", func(q *Quorum) { q.See(2, 0, logs{began}, 0, 0); q.Changed(1, 1) }, "I35"},
 		{"nobody else has anything", func(q *Quorum) { q.Changed(1, 1) }, "I35"},
-		{"the other has another epoch", func(q *Quorum) { q.See(2, 0, logs{leads(0, 2, 2)}, 0, 1); q.Changed(1, 1) }, "I35"},
+		{"the other has another epoch", func(q *Quorum) { q.See(2, 0, logs{leaderBatch(0, 2, 2)}, 0, 1); q.Changed(1, 1) }, "I35"},
 		{"the other's disk is gone", func(q *Quorum) { q.Forget(2); q.Changed(1, 1) }, ""},
 		{"the other has a snapshot", func(q *Quorum) { q.See(2, 1, logs{}, 0, 1); q.Changed(1, 1) }, ""},
 		{"two at once", func(q *Quorum) {
@@ -48,15 +48,15 @@ func TestVotersChangeOneAtATimeAndAfterACommit(t *testing.T) {
 			}
 			q.See(1, 0, logs{began, two}, 0, 2)
 			c.then(q)
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }
 
-func TestAnAnsweredChangeOfVotersIsOnAMajorityOfThem(t *testing.T) {
+func TestAnAcknowledgedVoterChangeIsOnAMajority(t *testing.T) {
 	dirs := []ID{{1}, {2}, {3}}
 	all := []Voter{{1, dirs[0]}, {2, dirs[1]}, {3, dirs[2]}}
-	began, without1 := leads(0, 1, 1), votersRec(1, 1, all[1], all[2])
+	began, without1 := leaderBatch(0, 1, 1), votersRec(1, 1, all[1], all[2])
 	for _, c := range []struct {
 		name string
 		then func(q *Quorum)
@@ -69,7 +69,7 @@ func TestAnAnsweredChangeOfVotersIsOnAMajorityOfThem(t *testing.T) {
 			q.Answered(all[0], false)
 		}, ""},
 		{"committed, and a newer epoch has begun", func(q *Quorum) {
-			q.See(2, 0, logs{began, without1, leads(2, 2, 2)}, 0, 2)
+			q.See(2, 0, logs{began, without1, leaderBatch(2, 2, 2)}, 0, 2)
 			q.See(3, 0, logs{began, without1}, 0, 2)
 			q.Advance()
 			q.Answered(all[0], false)
@@ -94,12 +94,12 @@ func TestAnAnsweredChangeOfVotersIsOnAMajorityOfThem(t *testing.T) {
 			}
 			q.See(1, 0, logs{began, without1}, 0, 2)
 			c.then(q)
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }
 
-func TestConfiguredVotersAreNamedAsTheyAre(t *testing.T) {
+func TestAConvertedQuorumListsTheConfiguredVoters(t *testing.T) {
 	dirs := []ID{{1}, {2}, {3}}
 	all := []Voter{{1, dirs[0]}, {2, dirs[1]}, {3, dirs[2]}}
 	raised := func(level int16, voters ...Voter) logfile.Batch {
@@ -123,9 +123,9 @@ func TestConfiguredVotersAreNamedAsTheyAre(t *testing.T) {
 			for i, d := range dirs {
 				q.Directory(int32(i+1), d)
 			}
-			q.See(1, 0, logs{leads(0, 1, 1), c.b}, 0, 1)
+			q.See(1, 0, logs{leaderBatch(0, 1, 1), c.b}, 0, 1)
 			q.Raised(1, c.b.Last)
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }
@@ -163,17 +163,17 @@ func TestWhatIsAcknowledgedAsSyncedIsDurable(t *testing.T) {
 				c.then(r)
 			}
 			r.Synced(r.State.Named("t-0"), 10, none, c.durable)
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 	var v checker.Verdict
 	r := replicated3(&v, 1)
 	r.Synced(r.State.Named("t-0"), 10, func(ID, int32) bool { return true }, only())
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }
 
-// elects is the first batch of an epoch with the voters, and those who voted for the leader.
-func elects(base int64, epoch, leader int32, voters, granting []int32) logfile.Batch {
+// electionBatch returns the first batch of an epoch, with the voters and those that granted their vote.
+func electionBatch(base int64, epoch, leader int32, voters, granting []int32) logfile.Batch {
 	w := new(writer).i16(0).i32(leader)
 	for _, list := range [][]int32{voters, granting} {
 		w.uvarint(uint64(len(list) + 1))
@@ -192,20 +192,20 @@ func TestALeaderHasTheVotesOfItsLogsVoters(t *testing.T) {
 		log   logs
 		want  string
 	}{
-		{"two of three", 0, logs{elects(0, 1, 1, []int32{1, 2, 3}, []int32{3, 1})}, ""},
-		{"one of three", 0, logs{elects(0, 1, 1, []int32{1, 2, 3}, []int32{1})}, "I9"},
-		{"one twice", 0, logs{elects(0, 1, 1, []int32{1, 2, 3}, []int32{1, 1})}, "I9"},
-		{"a stranger", 0, logs{elects(0, 1, 1, []int32{1, 2, 3}, []int32{1, 4})}, "I9"},
-		{"voters that were taken back", 0, logs{elects(0, 1, 1, []int32{1, 2}, []int32{1, 2})}, "I9"},
-		{"voters that changed", 0, logs{two, elects(1, 2, 1, []int32{1, 2}, []int32{1, 2})}, ""},
-		{"voters of before a change", 0, logs{two, elects(1, 2, 1, []int32{1, 2, 3}, []int32{1, 2})}, "I9"},
-		{"an epoch that begins twice", 0, logs{elects(0, 1, 1, []int32{1, 2, 3}, []int32{1, 2}), elects(1, 1, 1, []int32{1, 2, 3}, []int32{1, 2})}, "I9"},
-		{"behind a snapshot", 5, logs{elects(5, 2, 1, []int32{1, 2}, []int32{1, 2})}, ""},
+		{"two of three", 0, logs{electionBatch(0, 1, 1, []int32{1, 2, 3}, []int32{3, 1})}, ""},
+		{"one of three", 0, logs{electionBatch(0, 1, 1, []int32{1, 2, 3}, []int32{1})}, "I9"},
+		{"one twice", 0, logs{electionBatch(0, 1, 1, []int32{1, 2, 3}, []int32{1, 1})}, "I9"},
+		{"a stranger", 0, logs{electionBatch(0, 1, 1, []int32{1, 2, 3}, []int32{1, 4})}, "I9"},
+		{"voters that were taken back", 0, logs{electionBatch(0, 1, 1, []int32{1, 2}, []int32{1, 2})}, "I9"},
+		{"voters that changed", 0, logs{two, electionBatch(1, 2, 1, []int32{1, 2}, []int32{1, 2})}, ""},
+		{"voters of before a change", 0, logs{two, electionBatch(1, 2, 1, []int32{1, 2, 3}, []int32{1, 2})}, "I9"},
+		{"an epoch that begins twice", 0, logs{electionBatch(0, 1, 1, []int32{1, 2, 3}, []int32{1, 2}), electionBatch(1, 1, 1, []int32{1, 2, 3}, []int32{1, 2})}, "I9"},
+		{"behind a snapshot", 5, logs{electionBatch(5, 2, 1, []int32{1, 2}, []int32{1, 2})}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var v checker.Verdict
 			three(&v).See(1, c.start, c.log, 0, c.start)
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }

@@ -10,7 +10,7 @@ import (
 // The metadata records that matter to the checks, decoded here by the public schemas and not
 // by the broker's code.
 type (
-	// ID is a topic's, a directory's or an incarnation's.
+	// ID is the UUID of a topic, a directory or a broker incarnation.
 	ID = [16]byte
 
 	topicRecord struct {
@@ -44,15 +44,15 @@ type (
 		migrating        bool
 		fenced, shutting bool
 		dirs             []ID
-		features         []span
-		lists            string // listeners and features as they stand in the record
+		features         []featureRange
+		lists            string // the listeners and features, still encoded
 		rack             string
 		rackless         bool
 	}
 	registerController struct {
 		id       int32
-		features []span
-		rest     string // what follows the id
+		features []featureRange
+		rest     string // the encoded fields after the id
 	}
 	unregisterController struct{ id int32 }
 	unregisterBroker     struct{ id int32 }
@@ -73,7 +73,7 @@ type (
 		without   bool
 	}
 	producerIDs struct{ next int64 }
-	// Records between begin and end wait for the end, and are nothing where it is aborted.
+	// The records of a metadata transaction take effect when it ends, and are discarded if it aborts.
 	beginTransaction struct{}
 	endTransaction   struct{}
 	abortTransaction struct{}
@@ -140,7 +140,7 @@ func (r *reader) string() (s string, null bool) {
 	return string(r.take(int(n - 1))), false
 }
 
-// int32s is never nil, unless it is null.
+// int32s reads an array. It returns nil for a null array, but not for an empty one.
 func (r *reader) int32s() []int32 {
 	n := r.uvarint()
 	if n == 0 || n-1 > uint64(len(r.b)) {
@@ -265,7 +265,7 @@ func (r *reader) registerBroker(version uint64) any {
 	rec.incarnation, rec.epoch = r.uuid(), r.int64()
 	lists := r.b
 	r.skipListeners()
-	rec.features = r.spans()
+	rec.features = r.featureRanges()
 	rec.lists = string(lists[:len(lists)-len(r.b)])
 	rec.rack, rec.rackless = r.string()
 	rec.fenced = r.bool()
@@ -280,10 +280,10 @@ func (r *reader) registerBroker(version uint64) any {
 	return rec
 }
 
-// spans is what a node supports of each feature.
-func (r *reader) spans() (out []span) {
+// featureRanges reads the feature levels that a node supports.
+func (r *reader) featureRanges() (out []featureRange) {
 	r.skipArray(func() {
-		f := span{}
+		f := featureRange{}
 		f.name, _ = r.string()
 		f.min, f.max = r.int16(), r.int16()
 		r.tags(nil)
@@ -298,7 +298,7 @@ func (r *reader) registerController() any {
 	r.uuid() // incarnation
 	r.bool() // migrating
 	r.skipListeners()
-	rec.features = r.spans()
+	rec.features = r.featureRanges()
 	return rec
 }
 

@@ -1,28 +1,25 @@
-// Package cluster judges replicated logs while a run goes on, against ghost state that it
-// makes itself: from the bytes of the simulated disks, read by the checkers' own reader, and
-// from what clients were told.
+// Package cluster checks replicated logs during a run. It builds its own model of the cluster from the bytes
+// on the simulated disks and from the responses that clients received.
 //
-//	metadata logs of all machines --> [Quorum]   one committed log --> [State]
-//	partition logs of all machines -> [Replicas] one committed log a partition
-//	answers to clients ------------^  (claims: what somebody was told is committed)
-//	crashes, elections --------------> which loss is lawful
+//	metadata logs of all machines --> [Quorum] one committed log --> [State]
+//	partition logs of all machines -> [Replicas] one committed log per partition
+//	responses to clients -----------> which offsets were reported as committed
+//	crashes, elections -------------> which losses are permitted
 //
-// [Quorum] compares, whenever logs are looked at: a (offset, epoch) names one batch ever on all
-// machines (I2), an epoch has one leader (I9) and a voter one vote in it, below the committed end
-// all logs are equal (I31), and what a machine had durable there is never truncated (I35). An
-// entry is committed once a majority of the voters has it durable in the newest epoch.
+// [Quorum] checks the metadata logs. An offset and epoch identify the same batch on all machines (I2). An
+// epoch has one leader, and a voter one vote in it (I9). All logs are equal below the committed end (I31), and
+// synced records there are never truncated (I35). A batch is committed once a majority of the voters has
+// synced it in the newest epoch.
 //
-// [State] replays the committed records and compares, at the end of each batch: I8, I9, I10 and
-// I33; and levels: who is registered supports what is finalized, and each record's version is one
-// that the finalized metadata.version allows.
+// [State] replays the committed records, and checks I8, I9, I10 and I33 after each batch. It also checks that
+// registered nodes support the finalized feature levels, and that metadata.version allows each record's
+// version.
 //
-// [Replicas] compares, whenever logs are looked at: I2; the log of each member of ISR and ELR
-// that no power loss has touched reaches the largest high watermark that anybody was told of
-// and holds the committed log (I3, I1); a leader that begins below it lost something, which is
-// lawful only as [Replicas.Began] says (I4).
+// [Replicas] checks I2 for partition logs. Each ISR or ELR member that has not lost data in a crash must hold
+// the committed log up to the highest reported high watermark (I3, I1). A leader may start below that only in
+// the cases that [Replicas.Losses] lists (I4).
 //
-// When: each look is asked for by the run, on elections, crashes and now and then. What happens
-// between two looks and is undone again is not seen. A partition whose metadata has an
-// uncommitted change is passed over. It deliberately does not look at high watermarks inside a
-// broker, only at those that were told to somebody, and it sees compacted logs as they were appended.
+// The caller scans the disks at elections, at crashes and periodically. A change that is undone between two
+// scans is not seen. Partitions with an uncommitted metadata change are skipped. High watermarks are known
+// only through [Replicas.Told] and [Replicas.Commits], and compacted logs are checked as they were appended.
 package cluster

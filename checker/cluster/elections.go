@@ -6,31 +6,31 @@ import (
 	"seedlog/checker"
 )
 
-// Unclean reports whether a topic allows to elect who is no member, or an operator has asked for that.
+// Unclean reports whether a topic allows unclean elections, or an operator has requested one.
 func (s *State) Unclean(topic string) bool {
 	v, ok := s.Config(topic, "unclean.leader.election.enable")
 	return v == "true" || !ok && s.DefaultUnclean || slices.Contains(s.AskedUnclean, topic)
 }
 
-// elected is I3 for elections: who is elected was in the ISR or eligible, unless there was
-// nobody left who did not just come back from a crash or lose its directory, or the topic allows others and none of
-// those who are left may lead. Such a leader is marked as recovering (KIP-704).
-func (s *State) elected(was, p *Partition, at int64) {
-	if ended(was, p) && same(p.Replicas, target(was)) {
-		return // a reassignment is done, which lets in and elects at once
+// checkElection checks I3: a new leader comes from the ISR or the ELR. Another replica may be elected if all
+// of those have just returned from a crash or lost their directory, or if the topic allows unclean elections
+// and none of them can lead. Such a leader must be marked as recovering (KIP-704).
+func (s *State) checkElection(was, p *Partition, at int64) {
+	if reassignmentEnded(was, p) && sameSet(p.Replicas, target(was)) {
+		return // completing a reassignment adds to the ISR and elects in one record
 	}
 	if p.Leader < 0 || was.Member(p.Leader) && !(p.recovering && s.dirLost(was, p.Leader)) {
 		return
 	}
-	p.stranger = p.LeaderEpoch
+	p.outsiderEpoch = p.LeaderEpoch
 	if !p.recovering {
 		s.v.Failf(checker.ElectionsPermitted, p.Name(), "broker %d, from outside the ISR %v and the ELR %v, is elected in epoch %d without the recovering state (metadata offset %d)", p.Leader, was.ISR, was.ELR, p.LeaderEpoch, at)
 	}
-	p.strange = append(p.strange, epochSpan{p.LeaderEpoch - 1, p.LeaderEpoch})
-	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), func(id int32) bool { return slices.Contains(s.came, id) || s.dirLost(was, id) })
+	p.outsiderSpans = append(p.outsiderSpans, epochSpan{p.LeaderEpoch - 1, p.LeaderEpoch})
+	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), func(id int32) bool { return slices.Contains(s.registered, id) || s.dirLost(was, id) })
 	switch alive := s.mayLead(p, left); {
 	case s.Unclean(p.Topic) && len(alive) > 0:
-		s.passed = append(s.passed, passedOver{p, p.Leader, p.LeaderEpoch, alive, at})
+		s.uncleanElections = append(s.uncleanElections, uncleanElection{p, p.Leader, p.LeaderEpoch, alive, at})
 	case len(left) > 0 && !s.Unclean(p.Topic):
 		s.v.Failf(checker.ElectableReplicasComplete, p.Name(), "broker %d is elected in epoch %d from outside the ISR %v and the ELR %v, but unclean elections are disabled (metadata offset %d)", p.Leader, p.LeaderEpoch, was.ISR, was.ELR, at)
 	}
@@ -43,17 +43,16 @@ func (s *State) dirLost(p *Partition, id int32) bool {
 	return b != nil && len(p.Replicas) > 1 && p.lost(b)
 }
 
-// passedOver is an unclean election, and the members that could have been elected.
-type passedOver struct {
+// uncleanElection is an unclean election, with the ISR and ELR members that could have led instead.
+type uncleanElection struct {
 	p             *Partition
 	leader, epoch int32
 	alive         []int32
 	at            int64
 }
 
-// mayLead are those of some brokers that can be elected: they have a replica still, for a
-// reassignment that is taken back drops what it added, run, and stay, and have not lost the
-// directory.
+// mayLead returns the brokers that can lead p: they are unfenced, are not shutting down, and have the
+// replica's directory. They must also still be replicas, since cancelling a reassignment drops those it added.
 func (s *State) mayLead(p *Partition, brokers []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool {
 		b := s.Broker(id)
@@ -61,24 +60,23 @@ func (s *State) mayLead(p *Partition, brokers []int32) []int32 {
 	})
 }
 
-// checkPassed is I3 for unclean elections: no member could have been elected, neither when the
-// leader was nor when the batch ends. That a broker goes is written behind the elections that
-// come of it.
-func (s *State) checkPassed() {
-	for _, e := range s.passed {
+// checkUncleanElections checks I3: no ISR or ELR member could have led instead. It runs at the end of the
+// batch, because the record that fences a broker follows the elections that it causes.
+func (s *State) checkUncleanElections() {
+	for _, e := range s.uncleanElections {
 		if alive := s.mayLead(e.p, e.alive); len(alive) > 0 {
 			s.v.Failf(checker.ElectableReplicasComplete, e.p.Name(), "broker %d is elected uncleanly in epoch %d, but the ISR or ELR members %v could lead (metadata offset %d)", e.leader, e.epoch, alive, e.at)
 		}
 	}
 }
 
-// reassigned is I33: a reassignment that ends, and is not taken back, ends with the added
-// replicas in the ISR, and with all targets there where the replication factor shrinks. Nobody who
-// has everything goes while fewer than min.insync.replicas stay.
-func (s *State) reassigned(was, now *Partition, at int64) {
+// checkReassignment checks I33 when a reassignment completes. The added replicas must be in the ISR, and so
+// must all target replicas if the replication factor shrinks. An ISR or ELR member may be removed only if
+// min.insync.replicas remain.
+func (s *State) checkReassignment(was, now *Partition, at int64) {
 	target := target(was)
-	if !ended(was, now) || !same(now.Replicas, target) {
-		return // it goes on, or is taken back
+	if !reassignmentEnded(was, now) || !sameSet(now.Replicas, target) {
+		return // still in progress, or cancelled
 	}
 	goes := slices.ContainsFunc(was.Removing, func(id int32) bool { return slices.Contains(was.ISR, id) || slices.Contains(was.ELR, id) })
 	if least := min(s.MinISR(now), len(target)); goes && len(now.ISR) < least {
@@ -96,19 +94,19 @@ func (s *State) reassigned(was, now *Partition, at int64) {
 	}
 }
 
-// ended reports whether a reassignment is over, done or taken back.
-func ended(was, now *Partition) bool {
+// reassignmentEnded reports whether a reassignment was completed or cancelled.
+func reassignmentEnded(was, now *Partition) bool {
 	return len(was.Adding)+len(was.Removing) > 0 && len(now.Adding)+len(now.Removing) == 0
 }
 
-// target is what the replicas are when a reassignment is done.
+// target returns the replicas that remain when the reassignment completes.
 func target(p *Partition) []int32 { return without(p.Replicas, p.Removing) }
 
 func without(list, gone []int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(list), func(id int32) bool { return slices.Contains(gone, id) })
 }
 
-// same compares as sets.
-func same(a, b []int32) bool {
+// sameSet reports whether a and b have the same elements.
+func sameSet(a, b []int32) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(id int32) bool { return !slices.Contains(b, id) })
 }

@@ -84,36 +84,38 @@ func changeRec(id ID, isr, replicas, removing, adding, elr []int32, leader int32
 	return append(w.b, tags.b...)
 }
 
-// uncleanRec elects who may lack records, alone in its ISR and recovering.
+// uncleanRec elects a leader uncleanly: it is recovering, and alone in the ISR.
 func uncleanRec(id ID, elr []int32, leader int32) []byte {
 	w := rec(5, 2).i32(0).id(id).uvarint(4)
 	return w.tag(0, new(writer).i32s([]int32{leader})).tag(1, new(writer).i32(leader)).tag(5, new(writer).i8(1)).tag(6, new(writer).i32s(elr)).b
 }
 
-// backRec takes a reassignment back and elects one of the replicas of before, alone in its ISR.
-func backRec(id ID, replicas []int32, leader int32, recovering int8) []byte {
+// cancelRec cancels a reassignment and elects one of the original replicas, alone in the ISR.
+func cancelRec(id ID, replicas []int32, leader int32, recovering int8) []byte {
 	w := rec(5, 2).i32(0).id(id).uvarint(6)
 	w.tag(0, new(writer).i32s([]int32{leader})).tag(1, new(writer).i32(leader)).tag(2, new(writer).i32s(replicas))
 	return w.tag(3, new(writer).i32s(nil)).tag(4, new(writer).i32s(nil)).tag(5, new(writer).i8(recovering)).b
 }
 
-// known is what nodes support where a test is not about that.
-var known = []span{{"eligible.leader.replicas.version", 0, 1}, {"f", 0, 9}, {"g", 0, 9}, {metadataVersion, 21, 27}}
+// defaultFeatures are the feature levels that nodes support, unless a test sets others.
+var defaultFeatures = []featureRange{{"eligible.leader.replicas.version", 0, 1}, {"f", 0, 9}, {"g", 0, 9}, {metadataVersion, 21, 27}}
 
-func brokerRec(id int32, epoch int64, fenced int8) []byte { return brokerOf(id, epoch, fenced, known) }
+func brokerRec(id int32, epoch int64, fenced int8) []byte {
+	return brokerOf(id, epoch, fenced, defaultFeatures)
+}
 
 // brokerOf registers a broker that supports these levels.
-func brokerOf(id int32, epoch int64, fenced int8, features []span) []byte {
+func brokerOf(id int32, epoch int64, fenced int8, features []featureRange) []byte {
 	return rec(0, 3).i32(id).i8(0).id(topicID(byte(id))).i64(epoch).uvarint(2).str("PLAINTEXT").str("h").i16(9092).i16(0).uvarint(0).
 		spans(features).uvarint(0).i8(fenced).i8(0).uvarint(0).b
 }
 
 // controllerOf registers a controller that supports these levels.
-func controllerOf(id int32, features []span) []byte {
+func controllerOf(id int32, features []featureRange) []byte {
 	return rec(27, 0).i32(id).id(topicID(byte(id))).i8(0).uvarint(2).str("CONTROLLER").str("h").i16(9093).i16(0).uvarint(0).spans(features).uvarint(0).b
 }
 
-func (w *writer) spans(list []span) *writer {
+func (w *writer) spans(list []featureRange) *writer {
 	w.uvarint(uint64(len(list) + 1))
 	for _, f := range list {
 		w.str(f.name).i16(f.min).i16(f.max).uvarint(0)
@@ -125,8 +127,8 @@ func fenceRec(id int32, epoch int64, fenced int8) []byte {
 	return rec(17, 2).i32(id).i64(epoch).uvarint(1).tag(0, new(writer).i8(fenced)).b
 }
 
-// uncleanly has everybody but one stop uncleanly, that one lead t-0, and the others come back.
-func uncleanly(s *State, leader int32, at int64) {
+// restartOthers stops all brokers but leader uncleanly, makes it the leader of t-0, and restarts the others.
+func restartOthers(s *State, leader int32, at int64) {
 	gone, back := [][]byte{uncleanRec(topicID(9), nil, leader)}, [][]byte(nil)
 	for _, b := range s.Brokers {
 		if b.ID != leader {
@@ -137,8 +139,8 @@ func uncleanly(s *State, leader int32, at int64) {
 	s.apply(back, at)
 }
 
-// homesRec says which directories the replicas are in, by the last byte of their ids.
-func homesRec(id ID, dirs ...byte) []byte {
+// replicaDirsRec assigns the replicas to directories, given by the last byte of their ids.
+func replicaDirsRec(id ID, dirs ...byte) []byte {
 	in := new(writer).uvarint(uint64(len(dirs) + 1))
 	for _, d := range dirs {
 		in.id(topicID(d))
@@ -146,7 +148,7 @@ func homesRec(id ID, dirs ...byte) []byte {
 	return rec(5, 2).i32(0).id(id).uvarint(1).tag(8, in).b
 }
 
-// dirsRec says which directories a broker has.
+// dirsRec sets a broker's directories.
 func dirsRec(id int32, epoch int64, dirs ...byte) []byte {
 	in := new(writer).uvarint(uint64(len(dirs) + 1))
 	for _, d := range dirs {
@@ -161,12 +163,12 @@ func configRec(topic, name, value string) []byte {
 	return rec(4, 0).i8(2).str(topic).str(name).str(value).uvarint(0).b
 }
 
-// batch makes a batch of values; control gives its records that key type.
+// batch returns a batch of values. control is their control record type, or -1 for data.
 func batch(base int64, epoch int32, control int16, values ...[]byte) logfile.Batch {
 	return mixed(base, epoch, slices.Repeat([]int16{control}, len(values)), values...)
 }
 
-// mixed makes a batch of values with a key type for each.
+// mixed is like batch, with a control record type for each value.
 func mixed(base int64, epoch int32, controls []int16, values ...[]byte) logfile.Batch {
 	var body []byte
 	control := controls[0]
@@ -208,13 +210,13 @@ func mixed(base int64, epoch int32, controls []int16, values ...[]byte) logfile.
 	return out[0]
 }
 
-// leads is the first batch of an epoch.
-func leads(base int64, epoch, leader int32) logfile.Batch {
+// leaderBatch returns the first batch of an epoch.
+func leaderBatch(base int64, epoch, leader int32) logfile.Batch {
 	return batch(base, epoch, 2, new(writer).i16(0).i32(leader).uvarint(0).b)
 }
 
-// found expects that the invariant was found broken, or nothing for "".
-func found(t *testing.T, v *checker.Verdict, invariant string) {
+// wantViolation expects a violation of the invariant, or none if invariant is "".
+func wantViolation(t *testing.T, v *checker.Verdict, invariant string) {
 	t.Helper()
 	switch {
 	case invariant == "" && !v.OK():

@@ -2,16 +2,16 @@ package cluster
 
 import "fmt"
 
-// image is what a replay of metadata records comes to, as text by key, and a sum of it all that
-// does not depend on the order: of a snapshot it must be that of the log below it (I31). It knows
-// each type of record that the broker writes; of another, that there is one.
+// image is the result of replaying metadata records, as text by key, with an order-independent checksum. A
+// snapshot's image must equal that of the log it replaces (I31). For an unknown record type, the image notes
+// only that the record exists.
 type image struct {
 	entries map[string]string
 	sum     uint64
-	brokers map[int32]registerBroker // with what changed since
+	brokers map[int32]registerBroker // registrations, with later changes applied
 	parts   map[partKey]partitionRecord
 	topics  map[ID]string
-	open    bool // a metadata transaction is
+	open    bool // a metadata transaction is open
 	waiting []any
 }
 
@@ -114,7 +114,8 @@ func (m *image) setOrDrop(key, value string, drop bool) {
 	}
 }
 
-// brokerChange of a broker that is not registered leaves one without an epoch, as no log does.
+// brokerChange applies a change. For an unregistered broker it creates an entry without an epoch, which
+// matches no valid log.
 func (m *image) brokerChange(r brokerChange) {
 	b := m.brokers[r.id]
 	b.id = r.id
@@ -136,7 +137,8 @@ func (m *image) setBroker(b registerBroker) {
 		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs))
 }
 
-// partitionChange of a partition that does not exist leaves one without replicas, as no log does.
+// partitionChange applies a change. For an unknown partition it creates an entry without replicas, which
+// matches no valid log.
 func (m *image) partitionChange(r partitionChange) {
 	p := m.parts[partKey{r.topic, r.index}]
 	p.topic, p.index = r.topic, r.index

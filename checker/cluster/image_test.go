@@ -6,7 +6,7 @@ import (
 	"seedlog/checker"
 )
 
-func TestSnapshotsAreWhatTheLogComesTo(t *testing.T) {
+func TestSnapshotsMustMatchTheReplayedLog(t *testing.T) {
 	part := Partition{ID: topicID(9), Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1}
 	after := part
 	after.ISR, after.Leader, after.LeaderEpoch, after.Epoch = []int32{2}, 2, 1, 1
@@ -32,8 +32,8 @@ func TestSnapshotsAreWhatTheLogComesTo(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var v checker.Verdict
 			q := three(&v)
-			q.State = NewState(new(checker.Verdict)) // what it says of these records is not the matter
-			log := logs{leads(0, 1, 1),
+			q.State = NewState(new(checker.Verdict)) // discard the violations that State finds
+			log := logs{leaderBatch(0, 1, 1),
 				batch(1, 1, -1, featureRec("f", 1), topicRec("t", topicID(9)), partitionRec(part), brokerRec(1, 5, 0)),
 				batch(5, 1, -1, rec(23, 0).uvarint(0).b, featureRec("g", 1), rec(25, 0).uvarint(0).b, rec(23, 0).uvarint(0).b, changeRec(topicID(9), []int32{2}, nil, nil, nil, nil, 2), fenceRec(1, 5, 1), featureRec("f", 2), rec(24, 0).uvarint(0).b)}
 			for id := int32(1); id <= 3; id++ {
@@ -41,7 +41,7 @@ func TestSnapshotsAreWhatTheLogComesTo(t *testing.T) {
 			}
 			q.Snapshot("a snapshot", c.end, c.epoch, logs{batch(0, 1, -1, c.records...)})
 			q.Advance()
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// metadataVersion is the feature that says which versions the metadata's records may have.
+// metadataVersion is the feature that limits the versions of metadata records.
 const metadataVersion = "metadata.version"
 
-// versions are the schema versions of records above 0, and the metadata.version from which on
-// each may be written. Of all other records there is version 0 alone.
+// versions gives, by record type, the lowest metadata.version for each record version from 1 up. Other types
+// have only version 0.
 var versions = map[uint64][]int16{
 	0:  {7, 8, 17, 30}, // RegisterBrokerRecord: controlled shutdown, migration, directories, cordons
 	3:  {17, 23},       // PartitionRecord: directories, eligible leaders
@@ -20,11 +20,11 @@ var versions = map[uint64][]int16{
 	17: {7, 17, 30},    // BrokerRegistrationChangeRecord
 }
 
-// tooNew says of a record that its version is one that a metadata.version does not allow, or
-// nothing. A log that has no level yet is about to name its first.
+// tooNew returns a message if the metadata.version level does not allow the record's version, or else "". A
+// log without a level is being bootstrapped, and is not checked.
 func tooNew(b []byte, level int16) string {
 	r := &reader{b: b}
-	r.uvarint() // the frame
+	r.uvarint() // the frame version
 	key, version := r.uvarint(), r.uvarint()
 	if key == 29 && level < 33 {
 		return fmt.Sprintf("an UnregisterControllerRecord needs %s 33, but the finalized level is %d", metadataVersion, level)
@@ -69,15 +69,15 @@ func (q *Quorum) checkVersions(where string, batches []logfile.Batch, got *image
 	}
 }
 
-// span is what a node says that it supports of a feature.
-type span struct {
+// featureRange is the range of levels that a node supports for a feature.
+type featureRange struct {
 	name     string
 	min, max int16
 }
 
-// supports reports whether a node with these features can live with a finalized level. What it
-// does not name it knows at level 0.
-func supports(spans []span, name string, level int16) bool {
+// supports reports whether a node with these ranges supports a level. An unlisted feature is supported only at
+// level 0.
+func supports(spans []featureRange, name string, level int16) bool {
 	for _, f := range spans {
 		if f.name == name {
 			return f.min <= level && level <= f.max
@@ -86,10 +86,9 @@ func supports(spans []span, name string, level int16) bool {
 	return level == 0
 }
 
-// checkLevels compares the finalized levels with the nodes, after a batch of records in which a
-// level changed or a broker registered: each registered broker supports them all, fenced or not,
-// for it may be unfenced any time; and who is registered as a controller when a level is
-// finalized supports that one. A controller that registers later finds out by itself.
+// checkLevels runs after a batch that changed a feature level or registered a broker. Every registered broker
+// must support all finalized levels, even if fenced, because it may be unfenced at any time. A controller must
+// support the levels that are finalized while it is registered. One that registers later checks them itself.
 func (s *State) checkLevels(at int64) {
 	for name, level := range s.features { //order: each is judged alone
 		for _, b := range s.Brokers {
@@ -99,7 +98,7 @@ func (s *State) checkLevels(at int64) {
 		}
 	}
 	if s.loading {
-		return // when each of them registered a snapshot does not say
+		return // a snapshot does not show when each controller registered
 	}
 	for _, f := range s.finalized {
 		for id, spans := range s.controllers { //order: each is judged alone

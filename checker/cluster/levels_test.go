@@ -8,7 +8,7 @@ import (
 )
 
 func TestStateFindsLevelsThatANodeDoesNotSupport(t *testing.T) {
-	old := []span{{metadataVersion, 21, 25}}
+	old := []featureRange{{metadataVersion, 21, 25}}
 	level := func(n int16) []byte { return featureRec(metadataVersion, n) }
 	for _, c := range []struct {
 		name    string
@@ -19,9 +19,9 @@ func TestStateFindsLevelsThatANodeDoesNotSupport(t *testing.T) {
 		{"a broker does not", [][][]byte{{level(25), brokerOf(1, 1, 0, old)}, {level(26)}}, "levels"},
 		{"one that is fenced does not", [][][]byte{{level(25), brokerOf(1, 1, 1, old)}, {level(26)}}, "levels"},
 		{"one that is gone does not", [][][]byte{{level(25), brokerOf(1, 1, 1, old)}, {rec(1, 0).i32(1).i64(1).uvarint(0).b}, {level(26)}}, ""},
-		{"one that came back does", [][][]byte{{level(25), brokerOf(1, 1, 1, old)}, {brokerOf(1, 5, 1, known)}, {level(26)}}, ""},
+		{"one that came back does", [][][]byte{{level(25), brokerOf(1, 1, 1, old)}, {brokerOf(1, 5, 1, defaultFeatures)}, {level(26)}}, ""},
 		{"a broker registers above", [][][]byte{{level(26)}, {brokerOf(1, 1, 1, old)}}, "levels"},
-		{"and below", [][][]byte{{level(21)}, {brokerOf(1, 1, 1, []span{{metadataVersion, 22, 27}})}}, "levels"},
+		{"and below", [][][]byte{{level(21)}, {brokerOf(1, 1, 1, []featureRange{{metadataVersion, 22, 27}})}}, "levels"},
 		{"a broker that does not know a feature", [][][]byte{{level(25), brokerOf(1, 1, 0, old)}, {featureRec("x", 1)}}, "levels"},
 		{"which is switched off", [][][]byte{{level(25), brokerOf(1, 1, 0, old)}, {featureRec("x", 0)}}, ""},
 		{"a controller does not", [][][]byte{{level(25), controllerOf(1, old)}, {level(27)}}, "levels"},
@@ -33,7 +33,7 @@ func TestStateFindsLevelsThatANodeDoesNotSupport(t *testing.T) {
 			for i, b := range c.batches {
 				s.apply(b, int64(10*i))
 			}
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }
@@ -54,7 +54,7 @@ func TestStateFindsRecordsOfTooNewAVersion(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var v checker.Verdict
 			NewState(&v).apply(c.values, 0)
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }
@@ -68,10 +68,10 @@ func TestQuorumFindsSnapshotsOfTooNewAVersion(t *testing.T) {
 	for version, want := range map[uint64]string{1: "", 2: "levels"} {
 		var v checker.Verdict
 		q := NewQuorum(1, []Voter{{ID: 1}}, &v)
-		log := []logfile.Batch{leads(0, 1, 1), batch(1, 1, -1, featureRec(metadataVersion, 22), topicRec("t", id), part(1), brokerRec(1, 4, 0))}
+		log := []logfile.Batch{leaderBatch(0, 1, 1), batch(1, 1, -1, featureRec(metadataVersion, 22), topicRec("t", id), part(1), brokerRec(1, 4, 0))}
 		q.See(1, 0, log, 0, 5)
 		q.Advance()
 		q.Snapshot("a snapshot", 5, 1, []logfile.Batch{batch(0, 1, -1, featureRec(metadataVersion, 22), topicRec("t", id), part(version), brokerRec(1, 4, 0))})
-		found(t, &v, want)
+		wantViolation(t, &v, want)
 	}
 }

@@ -2,37 +2,37 @@ package cluster
 
 import "slices"
 
-// origin is where the records of an epoch begin in a log.
-type origin struct {
+// epochStart is the first offset of a leader epoch in a log. A lineage is the list of them in a leader's log.
+type epochStart struct {
 	epoch int32
 	start int64
 }
 
-// epochs lists what a log has below an offset, by epoch.
-func epochs(entries []Entry, below int64) (out []origin) {
+// epochs lists the leader epochs of the entries below an offset.
+func epochs(entries []Entry, below int64) (out []epochStart) {
 	for _, e := range entries {
 		if e.Base >= below {
 			break
 		}
 		if n := len(out); n == 0 || out[n-1].epoch != e.Epoch {
-			out = append(out, origin{e.Epoch, e.Base})
+			out = append(out, epochStart{e.Epoch, e.Base})
 		}
 	}
 	return out
 }
 
-// leaves is where a log that ends at end leaves a lineage. Logs that have records of the same
-// epoch are equal up to where the first of them goes on in another one. Of what lies below the
-// lineage nobody has kept anything.
-func leaves(lineage, log []origin, end int64) int64 {
+// divergence returns the offset at which a log that ends at end diverges from a lineage. Two logs that share
+// an epoch are equal until either starts a later one. Offsets below the lineage's start are deleted
+// everywhere, and are not compared.
+func divergence(lineage, log []epochStart, end int64) int64 {
 	if len(lineage) == 0 || len(log) == 0 {
 		return end
 	}
 	for i := len(log) - 1; i >= 0; i-- {
-		j := slices.IndexFunc(lineage, func(o origin) bool { return o.epoch == log[i].epoch })
+		j := slices.IndexFunc(lineage, func(o epochStart) bool { return o.epoch == log[i].epoch })
 		switch {
 		case j < 0:
-			end = log[i].start // it is another's from there on
+			end = log[i].start // the lineage lacks this epoch
 		case j+1 < len(lineage):
 			return min(end, lineage[j+1].start)
 		default:
@@ -42,23 +42,22 @@ func leaves(lineage, log []origin, end int64) int64 {
 	return max(end, lineage[0].start)
 }
 
-// succeeds takes the log of who begins to lead at an offset for the newest lineage, and returns
-// where it leaves the one before: the log of the last leader, whether it is on a disk still or
-// not. A leader of an epoch before that is nobody's successor.
-func (p *replicated) succeeds(node, epoch int32, offset int64) int64 {
+// adoptLineage makes a new leader's log the current lineage. It returns where that log diverges from the
+// previous leader's, which need not be on any disk by now. A leader of an older epoch changes nothing.
+func (p *replicated) adoptLineage(node, epoch int32, offset int64) int64 {
 	if n := len(p.lineage); n > 0 && p.lineage[n-1].epoch > epoch {
 		return offset
 	}
-	at := leaves(p.lineage, epochs(p.log(node).entries, offset), offset)
+	at := divergence(p.lineage, epochs(p.log(node).entries, offset), offset)
 	p.lineage = p.lineageOf(node, epoch, offset)
 	return at
 }
 
 // lineageOf lists the epochs in the log of a leader that begins at an offset, its own included.
-func (p *replicated) lineageOf(node, epoch int32, offset int64) []origin {
+func (p *replicated) lineageOf(node, epoch int32, offset int64) []epochStart {
 	log := epochs(p.log(node).entries, offset)
 	if n := len(log); n == 0 || log[n-1].epoch != epoch {
-		log = append(log, origin{epoch, offset})
+		log = append(log, epochStart{epoch, offset})
 	}
 	return log
 }

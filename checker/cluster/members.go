@@ -7,7 +7,8 @@ import (
 	"seedlog/checker"
 )
 
-// checkPartition is I8, I9 for partitions, and that each replica has a broker of its own, after a batch of records that changed it.
+// checkPartition checks a partition after a batch that changed it: I8, I9, and that its replicas are on
+// distinct brokers.
 func (s *State) checkPartition(p *Partition, at int64) {
 	fail := func(invariant, format string, args ...any) {
 		s.v.Failf(invariant, p.Name(), "%s (metadata offset %d: replicas %v, ISR %v, ELR %v, leader %d in epoch %d, partition epoch %d)",
@@ -39,7 +40,7 @@ func (s *State) checkPartition(p *Partition, at int64) {
 		}
 	}
 	for _, id := range slices.Concat(p.wasISR, p.wasELR) {
-		if s.forgets(p, id) {
+		if s.droppedWithoutReason(p, id) {
 			fail(checker.ValidISR, "broker %d was in the ISR %v or the ELR %v, and lost its eligibility without a cause", id, p.wasISR, p.wasELR)
 		}
 	}
@@ -65,20 +66,21 @@ func (s *State) checkPartition(p *Partition, at int64) {
 	}
 }
 
-// forgets reports whether a broker that was in the ISR or eligible is neither without a reason: an
-// ISR that is large enough, its new start or directory, a reassignment or an unclean election in the same batch.
-func (s *State) forgets(p *Partition, id int32) bool {
+// droppedWithoutReason reports whether a broker left the ISR and ELR without a valid reason. Valid reasons are
+// a large enough ISR or, in the same batch, its restart, a new directory, a reassignment or an unclean
+// election.
+func (s *State) droppedWithoutReason(p *Partition, id int32) bool {
 	switch {
-	case s.loading, !s.ELR(), s.elrEnds, len(p.ISR) >= s.MinISR(p), p.stranger == p.LeaderEpoch && p.LeaderEpoch > p.wasEpoch:
+	case s.loading, !s.ELR(), s.elrEnds, len(p.ISR) >= s.MinISR(p), p.outsiderEpoch == p.LeaderEpoch && p.LeaderEpoch > p.wasEpoch:
 		return false
 	case slices.Contains(p.ELR, id), slices.Contains(p.ISR, id), !slices.Contains(p.Replicas, id), slices.Contains(p.replaced, id):
 		return false
 	}
-	return s.Broker(id) != nil && !slices.Contains(s.came, id)
+	return s.Broker(id) != nil && !slices.Contains(s.registered, id)
 }
 
-// lost reports whether the broker's replica is in a directory that it does not have: one that
-// it did not register, or that it reported since. Ids below 100 name none, but for 2, lost.
+// lost reports whether the broker's replica is assigned to a directory that the broker did not register, or
+// has since reported as failed. Directory ids below 100 are reserved, and 2 means LOST.
 func (p *Partition) lost(b *Broker) bool {
 	at := slices.Index(p.Replicas, b.ID)
 	if at < 0 || at >= len(p.dirs) {
@@ -97,15 +99,13 @@ func (p *Partition) assigned(id int32) bool {
 	return at >= 0 && at < len(p.dirs) && (p.dirs[at] != ID{15: p.dirs[at][15]} || p.dirs[at][15] >= 100)
 }
 
-// staysLast reports whether a broker is the last member of the ISR that it would have been all
-// along without eligible leader replicas: nobody else was in it, nobody leads, and it was the
-// one that could be elected.
+// staysLast reports whether an electable broker became the only member of an empty ISR, without a leader.
+// Without ELR, it would have stayed there as the last member.
 func (p *Partition) staysLast(id int32) bool {
 	return len(p.wasISR) == 0 && len(p.ISR) == 1 && p.Leader < 0 && slices.Contains(p.wasEligible, id)
 }
 
-// checkFenced is I8 for brokers that are fenced: they are in no ISR, unless they are the last
-// member of one and nobody keeps eligible leaders.
+// checkFenced checks I8: a fenced broker is in no ISR, except as the last member while ELR is off.
 func (s *State) checkFenced(at int64) {
 	for _, p := range s.Partitions {
 		for _, id := range p.ISR {
@@ -116,12 +116,12 @@ func (s *State) checkFenced(at int64) {
 	}
 }
 
-// checkReturned is I8 for brokers that come back: without the directory of a replica they have
-// nothing of it, however cleanly they stopped, and are not eligible.
+// checkReturned checks I8: a broker that restarts without a replica's directory must leave the ELR, even after
+// a clean shutdown.
 func (s *State) checkReturned(at int64) {
 	for _, p := range s.Partitions {
 		for _, id := range p.ELR {
-			if b := s.Broker(id); b != nil && slices.Contains(s.anew, id) && p.lost(b) {
+			if b := s.Broker(id); b != nil && slices.Contains(s.restarted, id) && p.lost(b) {
 				s.v.Failf(checker.ValidISR, p.Name(), "broker %d returned without its replica's log directory, but is still electable: ISR %v, ELR %v (metadata offset %d)", id, p.ISR, p.ELR, at)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Quorum is the metadata logs of all machines, and the one that is committed.
+// Quorum tracks the metadata logs of all machines, and derives the committed log from them.
 type Quorum struct {
 	State *State
 
@@ -19,7 +19,7 @@ type Quorum struct {
 	logs      []metadataLog
 	committed []logfile.Batch
 	from      int64               // where committed begins: the end of a snapshot, or 0
-	named     map[[2]int64]uint32 // the CRC of each (offset, epoch) ever seen
+	crcs      map[[2]int64]uint32 // the CRC of each (offset, epoch) ever seen
 	leaders   map[int32]int32     // by epoch
 	votes     map[voteKey]int32
 	voters    []Voter
@@ -29,24 +29,24 @@ type Quorum struct {
 	replaced []syncedEnd
 
 	image     *image             // of the committed log
-	at        map[int64]replayed // by the ends of its batches
-	snapshots []snapshot         // beyond it, still to be compared
-	// stuck says that a majority has committed more, and its logs begin above the committed end.
+	at        map[int64]replayed // the replayed state at the end offset of each committed batch
+	snapshots []snapshot         // snapshots beyond the committed end, not compared yet
+	// stuck is set if a majority has committed more, but their logs start above the known committed end.
 	stuck bool
 }
 
 type metadataLog struct {
 	directory ID
 	batches   []logfile.Batch
-	start     int64 // of the first segment
+	start     int64 // the first segment's base offset
 	durable   int64
-	// checked is how far it was compared with the committed log.
+	// checked is the offset up to which this log was compared with the committed log.
 	checked int64
 }
 
 // NewQuorum watches n machines, whose node ids are 1 to n.
 func NewQuorum(n int, voters []Voter, v *checker.Verdict) *Quorum {
-	return &Quorum{State: NewState(v), v: v, logs: make([]metadataLog, n), named: make(map[[2]int64]uint32),
+	return &Quorum{State: NewState(v), v: v, logs: make([]metadataLog, n), crcs: make(map[[2]int64]uint32),
 		leaders: make(map[int32]int32), votes: make(map[voteKey]int32), voters: voters, initial: voters,
 		image: newImage(), at: make(map[int64]replayed)}
 }
@@ -54,11 +54,10 @@ func NewQuorum(n int, voters []Voter, v *checker.Verdict) *Quorum {
 // Committed is where the committed log ends.
 func (q *Quorum) Committed() int64 { return max(q.from, ends(q.committed)) }
 
-// Behind reports whether the committed log goes on where no log has it any more: below the
-// snapshots with which those of the voters begin that have more. A log that ends where the
-// committed one does, of a voter that is down, says nothing about how it goes on; nor does one
-// with a tail of an older epoch, if a majority has committed more. The returned node has the
-// oldest of the snapshots, all of which are committed.
+// Behind reports whether the next committed records exist only in snapshots, so that the caller must use
+// [Quorum.Jump]. It returns the node with the oldest such snapshot; all snapshots are committed. It ignores a
+// log that stops at the committed end, such as that of a stopped voter. If a majority has committed more, it
+// also ignores a log with a tail from an older epoch.
 func (q *Quorum) Behind() (id int32, behind bool) {
 	first, end := int64(noOffset), q.Committed()
 	for _, v := range q.voters {
@@ -76,7 +75,7 @@ func (q *Quorum) Behind() (id int32, behind bool) {
 	return id, id > 0
 }
 
-// Jump takes what a snapshot says is committed below an offset.
+// Jump replaces the committed log below end with a snapshot.
 func (q *Quorum) Jump(end int64, snapshot []logfile.Batch) {
 	if end <= q.Committed() {
 		return
@@ -87,7 +86,7 @@ func (q *Quorum) Jump(end int64, snapshot []logfile.Batch) {
 		q.apply(&snapshot[i])
 	}
 	q.State.loaded(end)
-	q.keep(end)
+	q.saveState(end)
 	for i := range q.logs {
 		q.logs[i].checked = 0
 	}
@@ -100,7 +99,7 @@ func ends(batches []logfile.Batch) int64 {
 	return 0
 }
 
-// Forget takes a machine's log away: its disk is a new one.
+// Forget discards a machine's log, because its disk was replaced.
 func (q *Quorum) Forget(id int32) {
 	q.replaced = append(q.replaced, q.synced(id))
 	q.logs[id-1] = metadataLog{}
@@ -125,7 +124,7 @@ func (q *Quorum) AdvanceAcknowledged(leader int32, end int64) {
 	for i := range q.logs {
 		all = append(all, q.synced(int32(i+1)))
 	}
-	voters, n := q.inForce(newest), 0
+	voters, n := q.currentVoters(newest), 0
 	for _, v := range voters {
 		if slices.ContainsFunc(all, func(s syncedEnd) bool {
 			return (v == s.Voter || v == Voter{ID: s.ID}) && s.epoch == newest && s.end >= end
@@ -138,9 +137,9 @@ func (q *Quorum) AdvanceAcknowledged(leader int32, end int64) {
 	}
 }
 
-// See takes a machine's metadata log as it is now, whose first segment begins at start:
-// batches[:kept] are those of the last time. durable is the offset up to which a power loss
-// could not take it. A log that begins where a snapshot ends has what is below by the snapshot.
+// See records and checks a machine's current metadata log. start is its first segment's base offset, below
+// which a snapshot has the records. batches[:kept] are unchanged since the last call. Offsets below durable
+// survive a power loss.
 func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, durable int64) {
 	l := &q.logs[id-1]
 	where := fmt.Sprintf("metadata log of node %d", id)
@@ -153,21 +152,21 @@ func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, d
 	for i := kept; i < len(batches); i++ {
 		b := &batches[i]
 		key, crc := [2]int64{b.Base, int64(b.Epoch)}, binary.BigEndian.Uint32(b.Raw[17:])
-		if before, ok := q.named[key]; ok && before != crc {
+		if before, ok := q.crcs[key]; ok && before != crc {
 			q.v.Failf(checker.OffsetAndEpochUnique, where, "offset %d in epoch %d identifies two different batches", b.Base, b.Epoch)
 		}
-		q.named[key] = crc
+		q.crcs[key] = crc
 		if i > 0 && b.Epoch < batches[i-1].Epoch {
 			q.v.Failf(checker.ValidEpochCache, where, "epoch %d at offset %d follows the higher epoch %d", b.Epoch, b.Base, batches[i-1].Epoch)
 		}
-		q.leader(b, where)
-		q.elected(batches[:i], b, start, where)
+		q.checkLeader(b, where)
+		q.checkElection(batches[:i], b, start, where)
 	}
 	l.batches, l.start, l.durable = batches, start, durable
 }
 
-// leader is I9: the first batch of an epoch says who leads it.
-func (q *Quorum) leader(b *logfile.Batch, where string) {
+// checkLeader checks that all logs name the same leader in an epoch's first batch (I9).
+func (q *Quorum) checkLeader(b *logfile.Batch, where string) {
 	if !b.IsControl() {
 		return
 	}
@@ -182,19 +181,18 @@ func (q *Quorum) leader(b *logfile.Batch, where string) {
 	q.leaders[b.Epoch] = id
 }
 
-// Advance moves the committed end on to what a majority of the voters has durable, if it is
-// of the newest epoch that anybody has: of an older one a majority says nothing yet. Then all
-// logs are compared below it.
+// Advance moves the committed end to the offset that a majority of the voters has synced in the newest epoch.
+// A majority in an older epoch does not prove a commit. Advance then compares the logs with the committed log.
 func (q *Quorum) Advance() {
 	newest := q.newestEpoch()
-	q.advance(q.inForce(newest), newest, noOffset)
+	q.advance(q.currentVoters(newest), newest, noOffset)
 }
 
-// AdvanceBelowChange is Advance by the committed voters, up to end and below any change of them. A
-// leader may commit those records and append the change before anybody looks at its log.
+// AdvanceBelowChange is like Advance, but uses the committed voter set and stops at end or at the next voter
+// change. A leader may commit those records and append the change between two scans.
 func (q *Quorum) AdvanceBelowChange(leader int32, end int64) {
 	batches := q.logs[leader-1].batches
-	for _, b := range batches[find(batches, q.Committed()):] {
+	for _, b := range batches[countBelow(batches, q.Committed()):] {
 		if records, _ := b.Records(); b.IsControl() && votersIn(records) != nil {
 			q.advance(q.voters, q.newestEpoch(), min(end, b.Base))
 			return
@@ -241,24 +239,23 @@ func (q *Quorum) advance(voters []Voter, newest int32, limit int64) {
 
 // durableEnd is the end of the last batch that is durable, and its epoch.
 func (l *metadataLog) durableEnd() (end int64, epoch int32) {
-	i := find(l.batches, l.durable)
+	i := countBelow(l.batches, l.durable)
 	if i == 0 {
 		return 0, -1
 	}
 	return l.batches[i-1].Last + 1, l.batches[i-1].Epoch
 }
 
-// find is the number of batches below an offset.
-func find(batches []logfile.Batch, end int64) int {
+// countBelow returns the number of batches below an offset.
+func countBelow(batches []logfile.Batch, end int64) int {
 	i, _ := slices.BinarySearchFunc(batches, end, func(b logfile.Batch, end int64) int { return cmp.Compare(b.Last+1, end+1) })
 	return i
 }
 
-// commit moves the committed end on with one of the logs, and reports false if none goes on
-// there.
+// commit extends the committed log to end from one of the logs. It returns false if none of them continues it.
 func (q *Quorum) commit(of []*metadataLog, end int64) bool {
 	for _, l := range of {
-		from := find(l.batches, q.Committed())
+		from := countBelow(l.batches, q.Committed())
 		if from < len(l.batches) && l.batches[from].Base != q.Committed() || l.durable < end {
 			continue
 		}
@@ -268,7 +265,7 @@ func (q *Quorum) commit(of []*metadataLog, end int64) bool {
 			}
 			q.committed = append(q.committed, b)
 			q.apply(&b)
-			q.keep(b.Last + 1)
+			q.saveState(b.Last + 1)
 		}
 		return true
 	}
@@ -295,11 +292,11 @@ func (q *Quorum) apply(b *logfile.Batch) {
 	q.replay(b.Base, records)
 }
 
-// compare is I31 for logs: below the committed end there is one, on every machine that has
-// something of the newest epoch. Others may have a tail that nobody took, and do not know it.
+// compare checks that a node's log equals the committed log (I31). It applies only to nodes with records of
+// the newest epoch, because others may still have an uncommitted tail.
 func (q *Quorum) compare(id int32) {
 	l, end := &q.logs[id-1], q.Committed()
-	for i := find(l.batches, l.checked); i < len(l.batches); i++ {
+	for i := countBelow(l.batches, l.checked); i < len(l.batches); i++ {
 		b := &l.batches[i]
 		if b.Last >= end {
 			return
@@ -307,7 +304,7 @@ func (q *Quorum) compare(id int32) {
 		if b.Base < q.from {
 			continue
 		}
-		j := find(q.committed, b.Base)
+		j := countBelow(q.committed, b.Base)
 		if q.committed[j].Base != b.Base || !bytes.Equal(q.committed[j].Raw, b.Raw) {
 			c := &q.committed[j]
 			q.v.Failf(checker.MetadataMatchesLog, fmt.Sprintf("metadata log of node %d", id), "batch %d-%d of epoch %d differs from the committed batch %d-%d of epoch %d",
@@ -318,12 +315,12 @@ func (q *Quorum) compare(id int32) {
 	}
 }
 
-// Unsettled tells of which partitions somebody's log has a change that is not committed yet.
+// Unsettled returns a function that reports whether any log has an uncommitted change for a partition.
 func (q *Quorum) Unsettled() (names func(topic ID, index int32) bool) {
 	touched := make(map[partKey]bool)
 	for i := range q.logs {
 		l := &q.logs[i]
-		for j := find(l.batches, q.Committed()); j < len(l.batches); j++ {
+		for j := countBelow(l.batches, q.Committed()); j < len(l.batches); j++ {
 			if l.batches[j].IsControl() {
 				continue
 			}
@@ -341,7 +338,7 @@ func (q *Quorum) Unsettled() (names func(topic ID, index int32) bool) {
 	return func(topic ID, index int32) bool { return touched[partKey{topic, index}] }
 }
 
-// Leader is who leads the newest epoch that has a first batch, or -1.
+// Leader returns the leader of [Quorum.Epoch], or -1.
 func (q *Quorum) Leader() int32 {
 	if id, ok := q.leaders[q.Epoch()]; ok {
 		return id
@@ -349,7 +346,7 @@ func (q *Quorum) Leader() int32 {
 	return -1
 }
 
-// Epoch is the newest that has a first batch, or -1.
+// Epoch returns the newest epoch whose first batch was seen, or -1.
 func (q *Quorum) Epoch() int32 {
 	newest := int32(-1)
 	for epoch := range q.leaders { //order: the largest of them

@@ -15,27 +15,27 @@ func TestAMajorityOfTheNewestEpochCommits(t *testing.T) {
 	var v checker.Verdict
 	q := three(&v)
 	a := batch(1, 1, -1, featureRec("f", 1))
-	q.See(1, 0, logs{leads(0, 1, 1), a}, 0, 2)
-	q.See(2, 0, logs{leads(0, 1, 1), a}, 0, 1)
+	q.See(1, 0, logs{leaderBatch(0, 1, 1), a}, 0, 2)
+	q.See(2, 0, logs{leaderBatch(0, 1, 1), a}, 0, 1)
 	q.Advance()
 	if q.Committed() != 1 {
 		t.Fatalf("committed %d where the second voter has only one batch durable", q.Committed())
 	}
-	q.See(2, 0, logs{leads(0, 1, 1), a}, 2, 2)
+	q.See(2, 0, logs{leaderBatch(0, 1, 1), a}, 2, 2)
 	q.Advance()
 	if q.Committed() != 2 || q.Leader() != 1 {
 		t.Fatalf("committed %d, leader %d", q.Committed(), q.Leader())
 	}
-	// A majority of an older epoch says nothing while somebody has a newer one.
+	// A majority in an older epoch commits nothing while any log has a newer epoch.
 	b := batch(2, 1, -1, featureRec("g", 1))
-	q.See(1, 0, logs{leads(0, 1, 1), a, b}, 2, 3)
-	q.See(2, 0, logs{leads(0, 1, 1), a, b}, 2, 3)
-	q.See(3, 0, logs{leads(0, 1, 1), a, leads(2, 2, 3)}, 0, 3)
+	q.See(1, 0, logs{leaderBatch(0, 1, 1), a, b}, 2, 3)
+	q.See(2, 0, logs{leaderBatch(0, 1, 1), a, b}, 2, 3)
+	q.See(3, 0, logs{leaderBatch(0, 1, 1), a, leaderBatch(2, 2, 3)}, 0, 3)
 	q.Advance()
 	if q.Committed() != 2 {
 		t.Errorf("committed %d of an old epoch", q.Committed())
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }
 
 func TestQuorumFindsBrokenLogs(t *testing.T) {
@@ -46,45 +46,47 @@ func TestQuorumFindsBrokenLogs(t *testing.T) {
 		want string
 	}{
 		{"nothing", func(*Quorum) {}, ""},
-		{"two batches under one name", func(q *Quorum) { q.See(3, 0, logs{leads(0, 1, 1), other}, 0, 2) }, "I2"},
+		{"two batches under one name", func(q *Quorum) { q.See(3, 0, logs{leaderBatch(0, 1, 1), other}, 0, 2) }, "I2"},
 		{"two leaders in an epoch", func(q *Quorum) {
-			q.See(3, 0, logs{leads(0, 1, 1), a, leads(2, 2, 2)}, 0, 3)
-			q.See(1, 0, logs{leads(0, 1, 1), a, leads(3, 2, 1)}, 2, 3)
+			q.See(3, 0, logs{leaderBatch(0, 1, 1), a, leaderBatch(2, 2, 2)}, 0, 3)
+			q.See(1, 0, logs{leaderBatch(0, 1, 1), a, leaderBatch(3, 2, 1)}, 2, 3)
 		}, "I9"},
 		{"two votes in an epoch", func(q *Quorum) { q.Vote(1, 3, 2); q.Vote(1, 3, -1); q.Vote(1, 3, 1) }, "I9"},
 		{"two votes of two directories", func(q *Quorum) { q.Vote(1, 3, 2); q.Directory(1, ID{1}); q.Vote(1, 3, 1) }, ""},
 		{"one vote, twice", func(q *Quorum) { q.Vote(1, 3, 2); q.Vote(1, 3, 2); q.Vote(1, 4, 1) }, ""},
 		{"another log below the committed end", func(q *Quorum) {
-			q.See(1, 0, logs{leads(0, 1, 1), a, leads(2, 3, 1)}, 2, 3)
-			q.See(3, 0, logs{leads(0, 1, 1), batch(1, 2, -1, featureRec("f", 3)), leads(2, 3, 1)}, 0, 3)
+			q.See(1, 0, logs{leaderBatch(0, 1, 1), a, leaderBatch(2, 3, 1)}, 2, 3)
+			q.See(3, 0, logs{leaderBatch(0, 1, 1), batch(1, 2, -1, featureRec("f", 3)), leaderBatch(2, 3, 1)}, 0, 3)
 		}, "I31"},
 		{"another log below the committed end, of an old epoch", func(q *Quorum) {
-			q.See(1, 0, logs{leads(0, 1, 1), a, leads(2, 3, 1)}, 2, 3)
-			q.See(3, 0, logs{leads(0, 1, 1), batch(1, 2, -1, featureRec("f", 3))}, 0, 2)
+			q.See(1, 0, logs{leaderBatch(0, 1, 1), a, leaderBatch(2, 3, 1)}, 2, 3)
+			q.See(3, 0, logs{leaderBatch(0, 1, 1), batch(1, 2, -1, featureRec("f", 3))}, 0, 2)
 		}, ""},
-		{"durable and committed, and truncated", func(q *Quorum) { q.See(1, 0, logs{leads(0, 1, 1)}, 1, 1) }, "I35"},
+		{"durable and committed, and truncated", func(q *Quorum) { q.See(1, 0, logs{leaderBatch(0, 1, 1)}, 1, 1) }, "I35"},
 		{"truncated by a new disk", func(q *Quorum) { q.Forget(1); q.See(1, 0, logs{}, 0, 0) }, ""},
 		{"replaced by a snapshot", func(q *Quorum) { q.See(1, 9, logs{}, 0, 9) }, ""},
 		{"an uncommitted tail is truncated", func(q *Quorum) {
-			q.See(1, 0, logs{leads(0, 1, 1), a, batch(2, 1, -1, featureRec("g", 1))}, 2, 3)
-			q.See(1, 0, logs{leads(0, 1, 1), a, leads(2, 2, 2)}, 2, 3)
+			q.See(1, 0, logs{leaderBatch(0, 1, 1), a, batch(2, 1, -1, featureRec("g", 1))}, 2, 3)
+			q.See(1, 0, logs{leaderBatch(0, 1, 1), a, leaderBatch(2, 2, 2)}, 2, 3)
 		}, ""},
-		{"epochs go back", func(q *Quorum) { q.See(3, 0, logs{leads(0, 1, 1), a, leads(2, 3, 2), leads(3, 2, 3)}, 0, 4) }, "I12"},
+		{"epochs go back", func(q *Quorum) {
+			q.See(3, 0, logs{leaderBatch(0, 1, 1), a, leaderBatch(2, 3, 2), leaderBatch(3, 2, 3)}, 0, 4)
+		}, "I12"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var v checker.Verdict
 			q := three(&v)
-			q.See(1, 0, logs{leads(0, 1, 1), a}, 0, 2)
-			q.See(2, 0, logs{leads(0, 1, 1), a}, 0, 2)
+			q.See(1, 0, logs{leaderBatch(0, 1, 1), a}, 0, 2)
+			q.See(2, 0, logs{leaderBatch(0, 1, 1), a}, 0, 2)
 			q.Advance()
 			c.then(q)
 			q.Advance()
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }
 
-func TestASnapshotReplacesWhatNobodyHas(t *testing.T) {
+func TestASnapshotReplacesRecordsThatNoLogHas(t *testing.T) {
 	var v checker.Verdict
 	q := three(&v)
 	tail := batch(20, 4, -1, changeRec(topicID(9), []int32{1, 2}, nil, nil, nil, nil, -2))
@@ -101,11 +103,10 @@ func TestASnapshotReplacesWhatNobodyHas(t *testing.T) {
 	if p := q.State.Named("t-0"); q.Committed() != 21 || p == nil || len(p.ISR) != 2 {
 		t.Errorf("committed %d, partition %+v", q.Committed(), p)
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }
 
-// A voter that is down, or has a tail that nobody took, does not keep the committed log from
-// going on with the others' snapshot.
+// A voter that is down or has an uncommitted tail does not keep the checker from using the others' snapshot.
 func TestAVoterThatStoppedDoesNotHideWhatIsCommitted(t *testing.T) {
 	head := batch(0, 4, -1, world(1)...)
 	tail := batch(20, 5, -1, changeRec(topicID(9), []int32{1, 2}, nil, nil, nil, nil, -2))
@@ -137,12 +138,12 @@ func TestAVoterThatStoppedDoesNotHideWhatIsCommitted(t *testing.T) {
 		if _, behind := q.Behind(); behind {
 			t.Errorf("%s: behind after the jump", name)
 		}
-		found(t, &v, "")
+		wantViolation(t, &v, "")
 	}
 }
 
-// A log that goes on at the committed end is waited for: no majority has more.
-func TestALogThatGoesOnIsNotJumpedOver(t *testing.T) {
+// The checker waits for a log that continues at the committed end, unless a majority has more.
+func TestALogThatContinuesIsNotSkipped(t *testing.T) {
 	var v checker.Verdict
 	q := three(&v)
 	head := batch(0, 4, -1, world(1)...)
@@ -159,8 +160,8 @@ func TestALogThatGoesOnIsNotJumpedOver(t *testing.T) {
 	}
 }
 
-// A snapshot is judged by what it says, not by how it came to that: the last member of an ISR
-// may be fenced, and settings come behind the partitions. What may never be is found.
+// A snapshot is checked as a state, not as a sequence of changes: the last ISR member may be fenced, and
+// settings follow partitions. Invalid states are still reported.
 func TestASnapshotIsJudgedAsAWhole(t *testing.T) {
 	id := topicID(9)
 	for _, c := range []struct {
@@ -184,10 +185,10 @@ func TestASnapshotIsJudgedAsAWhole(t *testing.T) {
 				batch(4, 4, -1, topicRec("t", id), partitionRec(c.part)),
 				batch(6, 4, -1, configRec("t", "min.insync.replicas", "2")),
 			})
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 			q.State.apply([][]byte{changeRec(id, []int32{1, 2, 3}, nil, nil, nil, []int32{}, -2)}, 20)
 			if c.part.Leader == 1 {
-				found(t, &v, "I8") // once it is loaded, the fenced broker joins no more
+				wantViolation(t, &v, "I8") // after the snapshot, a fenced broker may not join the ISR
 			}
 		})
 	}
@@ -197,16 +198,16 @@ func TestAnUncommittedChangeIsPending(t *testing.T) {
 	var v checker.Verdict
 	q := three(&v)
 	for id := int32(1); id <= 2; id++ {
-		q.See(id, 0, logs{leads(0, 1, 1), batch(1, 1, -1, world(1)...)}, 0, 8)
+		q.See(id, 0, logs{leaderBatch(0, 1, 1), batch(1, 1, -1, world(1)...)}, 0, 8)
 	}
 	q.Advance()
 	change := batch(8, 1, -1, changeRec(topicID(9), []int32{1, 2}, nil, nil, nil, nil, -2))
-	q.See(1, 0, logs{leads(0, 1, 1), batch(1, 1, -1, world(1)...), change}, 2, 9)
+	q.See(1, 0, logs{leaderBatch(0, 1, 1), batch(1, 1, -1, world(1)...), change}, 2, 9)
 	q.Advance()
 	if pending := q.Unsettled(); !pending(topicID(9), 0) || pending(topicID(8), 0) {
 		t.Error("the change of t-0 is not pending, or another is")
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }
 
 // votersRec is a control record that names the voters.
@@ -231,44 +232,44 @@ func TestVotersCommitFromTheRecordThatNamesThem(t *testing.T) {
 	}
 	// Node 3 leaves; without it both others are needed, for the record itself as well.
 	without := votersRec(1, 1, Voter{1, dirs[0]}, Voter{2, dirs[1]})
-	q.See(1, 0, logs{leads(0, 1, 1), without}, 0, 2)
-	q.See(2, 0, logs{leads(0, 1, 1)}, 0, 1)
-	q.See(3, 0, logs{leads(0, 1, 1), without}, 0, 2)
+	q.See(1, 0, logs{leaderBatch(0, 1, 1), without}, 0, 2)
+	q.See(2, 0, logs{leaderBatch(0, 1, 1)}, 0, 1)
+	q.See(3, 0, logs{leaderBatch(0, 1, 1), without}, 0, 2)
 	q.Advance()
 	if q.Committed() != 1 || len(q.Voters()) != 3 {
 		t.Fatalf("committed %d, voters %v", q.Committed(), q.Voters())
 	}
-	q.See(2, 0, logs{leads(0, 1, 1), without}, 1, 2)
+	q.See(2, 0, logs{leaderBatch(0, 1, 1), without}, 1, 2)
 	q.Advance()
 	if q.Committed() != 2 || len(q.Voters()) != 2 || q.Votes(3) || !q.Votes(1) {
 		t.Fatalf("committed %d, voters %v", q.Committed(), q.Voters())
 	}
-	// A voter whose directory is gone counts among the voters, and not among the copies.
+	// A voter whose directory is gone still counts toward the quorum's size, but has no records.
 	q.Forget(2)
 	q.Directory(2, ID{9})
 	next := batch(2, 1, -1, featureRec("f", 1))
-	q.See(1, 0, logs{leads(0, 1, 1), without, next}, 2, 3)
-	q.See(2, 0, logs{leads(0, 1, 1), without, next}, 0, 3)
+	q.See(1, 0, logs{leaderBatch(0, 1, 1), without, next}, 2, 3)
+	q.See(2, 0, logs{leaderBatch(0, 1, 1), without, next}, 0, 3)
 	q.Advance()
 	if q.Committed() != 2 || q.Votes(2) {
 		t.Errorf("committed %d by a directory that has no vote", q.Committed())
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }
 
-func TestATopicIsMadeByAMajority(t *testing.T) {
+func TestATopicIsCreatedByAMajority(t *testing.T) {
 	var v checker.Verdict
 	q := three(&v)
 	id := topicID(9)
 	making := batch(1, 1, -1, topicRec("t", id))
-	q.See(1, 0, logs{leads(0, 1, 1), making}, 0, 2)
-	q.See(2, 0, logs{leads(0, 1, 1), making}, 0, 1)
+	q.See(1, 0, logs{leaderBatch(0, 1, 1), making}, 0, 2)
+	q.See(2, 0, logs{leaderBatch(0, 1, 1), making}, 0, 1)
 	q.Advance()
 	if q.Made(id) {
 		t.Error("made, and only one voter has it durably")
 	}
-	// It stays made while a newer epoch has no majority yet.
-	q.See(2, 0, logs{leads(0, 1, 1), making, leads(2, 2, 2)}, 2, 2)
+	// The topic still counts as created while a newer epoch has no majority yet.
+	q.See(2, 0, logs{leaderBatch(0, 1, 1), making, leaderBatch(2, 2, 2)}, 2, 2)
 	q.Advance()
 	if !q.Made(id) || q.Committed() != 1 && q.Committed() != 0 {
 		t.Errorf("not made, and two voters have it durably; committed %d", q.Committed())
@@ -276,5 +277,5 @@ func TestATopicIsMadeByAMajority(t *testing.T) {
 	if q.Made(topicID(8)) {
 		t.Error("another topic is made")
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }

@@ -27,7 +27,7 @@ func (r *reader) expiredBelow() int64 {
 	return r.int64()
 }
 
-// removals is I23 for the controller: tombstones and markers may expire only once every replica has them.
+// removals checks I23 for the controller: tombstones and markers may expire only once every replica has them.
 func (s *State) removals(r removalsChange, at int64) {
 	p := s.Find(r.topic, r.index)
 	if p == nil {

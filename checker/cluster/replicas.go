@@ -8,15 +8,15 @@ import (
 	"seedlog/checker"
 )
 
-// Entry is one batch of a partition's log, by what names its content.
+// Entry identifies one batch of a partition's log.
 type Entry struct {
 	Base, Last int64
 	Epoch      int32
-	CRC        uint32 // over all but offset and epoch
+	CRC        uint32 // covers everything but the offset and the epoch
 }
 
-// Replicas is the partition logs of all machines, one committed log of each, and what was
-// lost lawfully.
+// Replicas tracks the partition logs of all machines. It derives each partition's committed log and permitted
+// losses.
 type Replicas struct {
 	State *State
 	v     *checker.Verdict
@@ -24,51 +24,51 @@ type Replicas struct {
 	list  []*replicated
 }
 
-// replicated is one partition, by the name of its directory and its topic's id.
+// replicated is the state of one partition, identified by its directory name and topic id.
 type replicated struct {
-	name  string
-	id    ID
-	named map[[2]int64]uint32
-	logs  []replica
-	// told is the largest high watermark that anybody was told of; committed is the log below it.
-	told      int64
+	name string
+	id   ID
+	crcs map[[2]int64]uint32
+	logs []replica
+	// reported is the highest high watermark that clients could have seen. committed is the log below it.
+	reported  int64
 	committed []Entry
 	// lossy are crashed replicas that have not come back to the ISR, in the order of their crashes.
-	lossy    []crash
-	began    map[int32]term // by epoch
-	unjudged []beginning    // the committed metadata has not come to them
-	leads    int32          // the newest epoch of a leader that others follow
-	lineage  []origin       // the epochs of the newest leader's log, its own included
+	lossy        []crash
+	began        map[int32]term // by epoch
+	unjudged     []leaderStart  // new leaders whose epochs the committed metadata has not reached
+	checkedEpoch int32          // the newest leader epoch whose start was checked
+	lineage      []epochStart   // the epochs of the newest leader's log, its own included
 	// superseded holds the lineage of each leader that began after its epoch had ended.
-	superseded [][]origin
-	// Cuts counts lawful losses.
+	superseded [][]epochStart
+	// cuts counts the losses.
 	cuts int
 	// forced counts the requests for an unclean election that have not excused one yet.
 	forced int
 }
 
 type replica struct {
-	entries []Entry
-	start   int64 // of the first segment: where a log that is empty begins and ends
-	there   bool
-	checked int64 // compared with the committed log up to here
-	floor   int64 // what lies below is deleted
-	anew    int64 // where it began with nothing: of producers below it knows none
-	misses  int64 // what was committed when its disk was replaced, until it has records again
-	// unnoticed is set if nothing tells the broker that it had a folder.
+	entries     []Entry
+	start       int64 // the first segment's base offset, which is also the end of an empty log
+	exists      bool
+	checked     int64 // compared with the committed log up to here
+	floor       int64 // the log start offset
+	restartedAt int64 // where the log last restarted without records or producer state
+	misses      int64 // the committed end when its disk was replaced; 0 once it has records again
+	// unnoticed is set if the broker cannot detect that the replica's folder was removed.
 	unnoticed bool
 }
 
-// crash is an unclean end of a replica.
+// crash is an unclean shutdown of a replica.
 type crash struct {
-	node  int32
-	epoch int64 // broker epoch when it came
-	lost  bool  // it took some of the log
-	wiped bool  // it took all, synced or not
-	leads int32 // the newest epoch that somebody led in when it came
+	node         int32
+	epoch        int64 // the broker epoch at the crash
+	lost         bool  // the replica lost records
+	wiped        bool  // the replica lost all records, including synced ones
+	checkedEpoch int32 // the partition's checkedEpoch at the crash
 }
 
-// NewReplicas watches partitions under a state of the metadata.
+// NewReplicas returns a Replicas that reads the metadata from state.
 func NewReplicas(state *State, v *checker.Verdict) *Replicas {
 	return &Replicas{State: state, v: v, parts: make(map[string]*replicated)}
 }
@@ -76,7 +76,7 @@ func NewReplicas(state *State, v *checker.Verdict) *Replicas {
 func (r *Replicas) part(name string, id ID) *replicated {
 	p := r.parts[name]
 	if p == nil || p.id != id {
-		p = &replicated{name: name, id: id, named: make(map[[2]int64]uint32), began: make(map[int32]term)}
+		p = &replicated{name: name, id: id, crcs: make(map[[2]int64]uint32), began: make(map[int32]term)}
 		r.parts[name] = p
 		r.list = append(slices.DeleteFunc(r.list, func(o *replicated) bool { return o.name == name }), p)
 	}
@@ -90,11 +90,11 @@ func (p *replicated) log(node int32) *replica {
 	return &p.logs[node-1]
 }
 
-// See takes a replica's log as it is now, whose first segment begins at start: entries[:kept]
-// are those of the last time. It is I2.
+// See records a replica's current log and checks I2. start is its first segment's base offset, and
+// entries[:kept] are unchanged since the last call.
 //
-// What is left of a topic that was deleted, on the disk of a node that is down or has not come to
-// that, is nothing of another one of its name.
+// A node that is down or lagging may still have a deleted topic's log. See ignores it if the name now belongs
+// to a new topic.
 func (r *Replicas) See(node int32, name string, id ID, start int64, entries []Entry, kept int) {
 	if p := r.parts[name]; p != nil && p.id != id && r.State.deleted[id] {
 		return
@@ -107,17 +107,17 @@ func (r *Replicas) See(node int32, name string, id ID, start int64, entries []En
 	l.checked = min(l.checked, max(start, end(entries)))
 	for _, e := range entries[kept:] {
 		key := [2]int64{e.Base, int64(e.Epoch)}
-		if crc, ok := p.named[key]; ok && crc != e.CRC {
+		if crc, ok := p.crcs[key]; ok && crc != e.CRC {
 			r.v.Failf(checker.OffsetAndEpochUnique, name, "offset %d in epoch %d identifies two different batches; one of them is on node %d", e.Base, e.Epoch, node)
 		}
-		p.named[key] = e.CRC
+		p.crcs[key] = e.CRC
 	}
-	l.entries, l.start, l.there = entries, start, true
+	l.entries, l.start, l.exists = entries, start, true
 	if l.end() > 0 {
 		l.misses = 0
 	}
-	if len(entries) > 0 && entries[0].Base < l.anew {
-		l.anew = 0 // a crash brought back what was there before
+	if len(entries) > 0 && entries[0].Base < l.restartedAt {
+		l.restartedAt = 0 // a crash undid the log's restart
 	}
 }
 
@@ -131,8 +131,8 @@ func end(entries []Entry) int64 {
 // end is where the log ends.
 func (l *replica) end() int64 { return max(l.start, end(l.entries)) }
 
-// Starts says where a replica's log starts: what its files have below is deleted, and need not be
-// what others had there.
+// Starts records a replica's log start offset. Stored batches below it count as deleted, and may differ
+// between replicas.
 func (r *Replicas) Starts(node int32, name string, offset int64) {
 	if p := r.parts[name]; p != nil {
 		l := p.log(node)
@@ -140,14 +140,14 @@ func (r *Replicas) Starts(node int32, name string, offset int64) {
 	}
 }
 
-// Gone says that a replica's directory is not there.
+// Gone records that a replica's directory does not exist.
 func (r *Replicas) Gone(node int32, name string, id ID) {
 	if p := r.parts[name]; p != nil && p.id == id {
 		*p.log(node) = replica{}
 	}
 }
 
-// ID is the topic's of the log of a name.
+// ID returns the topic id of the named partition.
 func (r *Replicas) ID(name string) (id ID, ok bool) {
 	if p := r.parts[name]; p != nil {
 		return p.id, true
@@ -155,24 +155,23 @@ func (r *Replicas) ID(name string) (id ID, ok bool) {
 	return id, false
 }
 
-// Told takes a high watermark that a client was told of, or the end of a record that it was
-// told is committed.
+// Told records that a client saw the offsets below highWatermark as committed, in a fetch or an
+// acknowledgement.
 func (r *Replicas) Told(name string, highWatermark int64) {
 	if p := r.parts[name]; p != nil {
-		p.told = max(p.told, highWatermark)
+		p.reported = max(p.reported, highWatermark)
 	}
 }
 
-// HighWatermark is the largest one that anybody was told of.
+// HighWatermark returns the highest high watermark reported for a partition.
 func (r *Replicas) HighWatermark(name string) int64 {
 	if p := r.parts[name]; p != nil {
-		return p.told
+		return p.reported
 	}
 	return 0
 }
 
-// Crashed notes the unclean end of a node: lost says of which of its replicas some of the log
-// is gone.
+// Crashed records a node's unclean shutdown. lost reports whether its replica of a partition lost records.
 func (r *Replicas) Crashed(node int32, lost func(name string) bool) {
 	epoch := int64(-1)
 	if b := r.State.Broker(node); b != nil {
@@ -187,12 +186,12 @@ func (r *Replicas) Crashed(node int32, lost func(name string) bool) {
 		for i := range p.lossy {
 			if p.lossy[i].node == node {
 				was = true
-				p.lossy[i].leads = p.leads
+				p.lossy[i].checkedEpoch = p.checkedEpoch
 				p.lossy[i].epoch, p.lossy[i].lost = epoch, p.lossy[i].lost || lost(p.name)
 			}
 		}
 		if !was {
-			p.lossy = append(p.lossy, crash{node: node, epoch: epoch, lost: lost(p.name), leads: p.leads})
+			p.lossy = append(p.lossy, crash{node: node, epoch: epoch, lost: lost(p.name), checkedEpoch: p.checkedEpoch})
 		}
 	}
 }
@@ -214,7 +213,7 @@ func (r *Replicas) Erased(node int32, erased func(name string) bool) {
 			*p.log(node) = replica{} // if it is added later, it is like any other new replica
 			continue
 		}
-		*p.log(node) = replica{misses: p.told}
+		*p.log(node) = replica{misses: p.reported}
 		// A broker cannot tell a missing folder from one that it never had, unless the replica was in
 		// sync or the metadata names its directory.
 		if m != nil && !m.Member(node) && !m.assigned(node) {
@@ -226,8 +225,8 @@ func (r *Replicas) Erased(node int32, erased func(name string) bool) {
 	}
 }
 
-// Affords reports whether a loss of the node's unsynced data takes nothing that is committed:
-// of each of its partitions so many other replicas keep it as the protocol needs.
+// Affords reports whether the node can lose its unsynced data without endangering committed records, because
+// each of its partitions has enough other intact replicas.
 func (r *Replicas) Affords(node int32) bool {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
@@ -240,28 +239,28 @@ func (r *Replicas) Affords(node int32) bool {
 				others++
 			}
 		}
-		if others+1 >= min(r.State.MinISR(m), m.kept) || !r.State.ELR() && len(m.ISR) < 2 {
+		if others+1 >= min(r.State.MinISR(m), m.maxElectable) || !r.State.ELR() && len(m.ISR) < 2 {
 			return false
 		}
 	}
 	return true
 }
 
-// Check compares, for partitions without a pending change, each member of ISR and ELR that
-// no crash has touched: its log reaches what was told to be committed, and holds it (I3, I1).
+// Check verifies that each ISR and ELR member holds the committed log up to the reported high watermark (I3,
+// I1). It skips crashed replicas and partitions with a pending change.
 func (r *Replicas) Check(pending func(topic ID, index int32) bool, usable func(node int32) bool) {
 	r.CheckReplicas(pending, func(node int32, _ string) bool { return usable(node) })
 }
 
-// CheckReplicas is Check where only some of a node's replicas may be unusable.
+// CheckReplicas is like Check, where only some of a node's replicas may be unusable.
 func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usable func(node int32, partition string) bool) {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
 		if m == nil {
 			continue
 		}
-		// What a new leader lost is seen where it, or who leads after it, begins.
-		if pending(p.id, m.Index) || m.stranger > p.leads || len(p.unjudged) > 0 {
+		// A new leader's loss is known only once its start, or a successor's, has been checked.
+		if pending(p.id, m.Index) || m.outsiderEpoch > p.checkedEpoch || len(p.unjudged) > 0 {
 			r.v.Count(checker.Electable, 1)
 			r.v.Excuse(checker.Electable, checker.PendingChange)
 			continue
@@ -278,7 +277,7 @@ func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usabl
 			case !usable(node, p.name):
 				r.v.Excuse(checker.Electable, checker.OfflineReplica)
 			default:
-				p.hold(r.v, node, checker.ElectableReplicasComplete)
+				p.checkReplica(r.v, node, checker.ElectableReplicasComplete)
 			}
 		}
 	}
@@ -298,42 +297,42 @@ func (p *replicated) crashed(node int32) bool {
 // heal forgets the crashes of replicas that hold what is committed and are in the ISR again.
 func (p *replicated) heal(s *State, m *Partition) {
 	p.lossy = slices.DeleteFunc(p.lossy, func(c crash) bool {
-		return !slices.Contains(m.Replicas, c.node) || p.back(s, m, c) && p.log(c.node).end() >= p.told
+		return !slices.Contains(m.Replicas, c.node) || p.rejoined(s, m, c) && p.log(c.node).end() >= p.reported
 	})
 }
 
-// back reports whether another leader took a replica back into the ISR after it had registered anew.
-// One that is elected itself, as the last member, which never left, or as the last that was eligible,
-// is back when others follow it.
-func (p *replicated) back(s *State, m *Partition, c crash) bool {
+// rejoined reports whether a crashed replica has registered again and another leader has added it to the ISR.
+// If the replica was itself elected, as the last ISR or ELR member, it counts once its start as leader has
+// been checked.
+func (p *replicated) rejoined(s *State, m *Partition, c crash) bool {
 	b := s.Broker(c.node)
 	if b == nil || b.Epoch <= c.epoch || !slices.Contains(m.ISR, c.node) || m.Leader < 0 {
 		return false
 	}
-	return m.Leader != c.node && m.joined[c.node] > b.Epoch || p.leads > c.leads && p.began[p.leads].node == c.node
+	return m.Leader != c.node && m.joined[c.node] > b.Epoch || p.checkedEpoch > c.checkedEpoch && p.began[p.checkedEpoch].node == c.node
 }
 
-// extend makes the committed log longer, from a member that reaches far enough. While a stranger
-// has been elected whose beginning is not judged yet, that is who led last: the stranger's log may
-// be as long, and another.
+// extend extends the committed log from an ISR member that has enough records. While an unclean election is
+// still unchecked, it uses the previous leader, because the new one may have different records at those
+// offsets.
 func (p *replicated) extend(m *Partition) {
 	from := end(p.committed)
-	if m == nil || from >= p.told {
+	if m == nil || from >= p.reported {
 		return
 	}
 	members := m.ISR
-	if m.stranger > p.leads {
+	if m.outsiderEpoch > p.checkedEpoch {
 		members = nil
-		if t, ok := p.began[p.leads]; ok {
+		if t, ok := p.began[p.checkedEpoch]; ok {
 			members = []int32{t.node}
 		}
 	}
 	for _, id := range members {
 		l := p.log(id)
-		if l.end() < p.told || p.crashed(id) {
+		if l.end() < p.reported || p.crashed(id) {
 			continue
 		}
-		for i := position(l.entries, from); i < len(l.entries) && l.entries[i].Last < p.told; i++ {
+		for i := position(l.entries, from); i < len(l.entries) && l.entries[i].Last < p.reported; i++ {
 			p.committed = append(p.committed, l.entries[i])
 		}
 		return
@@ -346,13 +345,13 @@ func position(entries []Entry, off int64) int {
 	return i
 }
 
-// hold compares a replica with the committed log.
-func (p *replicated) hold(v *checker.Verdict, node int32, invariant string) {
+// checkReplica compares a replica with the committed log.
+func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant string) {
 	l := p.log(node)
 	// Recovery restarts a log at its start offset if a power loss took deleted records below it.
-	if e := max(l.end(), l.floor); e < p.told {
-		v.Failf(invariant, p.name, "node %d is electable, but its log ends at %d, below the offset %d that clients saw as committed", node, e, p.told)
-		p.told = e // once
+	if e := max(l.end(), l.floor); e < p.reported {
+		v.Failf(invariant, p.name, "node %d is electable, but its log ends at %d, below the offset %d that clients saw as committed", node, e, p.reported)
+		p.reported = e // report this only once
 		p.committed = p.committed[:position(p.committed, e)]
 		return
 	}
@@ -371,8 +370,9 @@ func (p *replicated) hold(v *checker.Verdict, node int32, invariant string) {
 	}
 }
 
-// agrees is up to where a replica has the committed log, what is not known of it included.
-func (p *replicated) agrees(node int32) int64 {
+// matchingEnd returns the offset up to which a replica matches the committed log. Unknown parts count as
+// matching.
+func (p *replicated) matchingEnd(node int32) int64 {
 	l := p.log(node)
 	for i := 0; i < len(p.committed); i++ {
 		c := p.committed[i]
@@ -390,7 +390,7 @@ func (p *replicated) agrees(node int32) int64 {
 	return noOffset
 }
 
-// noOffset lies above all.
+// noOffset is higher than any real offset.
 const noOffset = int64(1) << 62
 
 func (p *replicated) crashes() string {
@@ -413,12 +413,12 @@ func index(name string) int32 {
 	return n
 }
 
-// Ends is where the log of each node ends, by node id, of those that have one.
+// Ends returns the log end offset of each existing replica, by node id.
 func (r *Replicas) Ends(name string) map[int32]int64 {
 	out := make(map[int32]int64)
 	if p := r.parts[name]; p != nil {
 		for i, l := range p.logs {
-			if l.there {
+			if l.exists {
 				out[int32(i+1)] = l.end()
 			}
 		}
@@ -426,9 +426,8 @@ func (r *Replicas) Ends(name string) map[int32]int64 {
 	return out
 }
 
-// Differ says how the replicas of a partition differ, or nothing: all end at one offset, with
-// the same batches, though some may begin later than others, and what a log's files have below
-// where it starts is deleted and need not be what others had there.
+// Differ describes how a partition's replicas differ, or returns "". They must have the same end offset and
+// the same batches. Their log start offsets may differ, and batches below those are ignored.
 func (r *Replicas) Differ(m *Partition) string {
 	p := r.parts[m.Name()]
 	if p == nil || p.id != m.ID {
@@ -437,10 +436,10 @@ func (r *Replicas) Differ(m *Partition) string {
 	first := p.log(m.Replicas[0])
 	for _, id := range m.Replicas {
 		l := p.log(id)
-		if !l.there {
+		if !l.exists {
 			return fmt.Sprintf("%s has no directory on node %d", m.Name(), id)
 		}
-		from := max(first.begins(), l.begins())
+		from := max(first.firstOffset(), l.firstOffset())
 		if first.end() != l.end() || !slices.Equal(first.above(from), l.above(from)) {
 			return fmt.Sprintf("%s differs between replicas: it ends at %d on node %d and at %d on node %d", m.Name(), first.end(), m.Replicas[0], l.end(), id)
 		}
@@ -448,27 +447,26 @@ func (r *Replicas) Differ(m *Partition) string {
 	return ""
 }
 
-// begins is where the log has its first record that is not deleted.
-func (l *replica) begins() int64 {
+// firstOffset returns the offset of the first record that is not deleted.
+func (l *replica) firstOffset() int64 {
 	if len(l.entries) == 0 {
 		return max(l.start, l.floor)
 	}
 	return max(l.entries[0].Base, l.floor)
 }
 
-// above lists the batches that reach an offset.
+// above returns the batches that end at or above an offset.
 func (l *replica) above(offset int64) []Entry { return l.entries[position(l.entries, offset):] }
 
-// Synced is I4 for a topic that acknowledges only what is synced: everything below an offset
-// was told to be committed, so every member of the ISR has it durably, unless a crash took
-// records from it and it was not taken back yet. Nothing is said while a change of the partition, or what a new leader
-// lost, is still to be judged.
+// Synced checks I4 for a topic that syncs before it acknowledges. Every ISR member must have synced the
+// offsets below the given one, unless it lost records in a crash and has not rejoined. A partition with a
+// pending change or an unchecked new leader is excused.
 func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, index int32) bool, durable func(node int32) bool) {
 	p := r.parts[m.Name()]
-	if p == nil || p.id != m.ID || below > p.told {
+	if p == nil || p.id != m.ID || below > p.reported {
 		return
 	}
-	changing := pending(m.ID, m.Index) || m.stranger > p.leads || len(p.unjudged) > 0
+	changing := pending(m.ID, m.Index) || m.outsiderEpoch > p.checkedEpoch || len(p.unjudged) > 0
 	for _, id := range m.ISR {
 		switch r.v.Count(checker.SyncedReplicas, 1); {
 		case changing:

@@ -40,7 +40,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 	isr := func(r *Replicas, members ...int32) {
 		r.State.apply([][]byte{changeRec(id, members, nil, nil, nil, nil, members[0])}, 50)
 	}
-	// begins is a leader whose epoch the metadata has come to.
+	// begins starts a leader whose epoch the metadata has reached.
 	begins := func(r *Replicas, node int32, epoch int32, offset int64) {
 		for p := r.State.Named("t-0"); p.LeaderEpoch < epoch; {
 			r.State.apply([][]byte{changeRec(id, nil, nil, nil, nil, nil, node)}, 70)
@@ -49,7 +49,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		r.Losses()
 	}
 	again := func(r *Replicas, node int32) { r.State.apply([][]byte{brokerRec(node, 90, 0)}, 90) }
-	// alone leaves one member in the ISR, down, with more in its log than anybody was told of.
+	// alone leaves one stopped member in the ISR, with records beyond the reported high watermark.
 	alone := func(r *Replicas, node int32) {
 		r.See(node, "t-0", id, 0, entries(12, 0), 10)
 		r.State.apply([][]byte{changeRec(id, []int32{node}, nil, nil, nil, nil, -1), fenceRec(node, int64(node), 1)}, 50)
@@ -57,8 +57,8 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 	allow := func(r *Replicas) {
 		r.State.apply([][]byte{configRec("t", "unclean.leader.election.enable", "true")}, 60)
 	}
-	away := func(r *Replicas, leader int32) { uncleanly(r.State, leader, 55) }
-	// skipped has the metadata go on with a snapshot that knows a leader and its epoch.
+	away := func(r *Replicas, leader int32) { restartOthers(r.State, leader, 55) }
+	// skipped advances the metadata by a snapshot with this leader and epoch.
 	skipped := func(r *Replicas, leader, epoch int32) {
 		unclean, _ := r.State.Config("t", "unclean.leader.election.enable")
 		image := append(world(1), configRec("t", "unclean.leader.election.enable", unclean))
@@ -99,7 +99,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			allow(r)
 			isr(r, 1, 3)
 			away(r, 2)
-			begins(r, 2, 3, 9) // in epoch 2 it did not begin
+			begins(r, 2, 3, 9) // it never started to lead in epoch 2
 		}, ""},
 		{"a member after who was none", 1, func(r *Replicas) {
 			allow(r)
@@ -112,7 +112,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			allow(r)
 			r.State.apply([][]byte{brokerRec(4, 61, 0), changeRec(id, nil, []int32{4, 1, 2, 3}, []int32{1, 2, 3}, []int32{4}, nil, -2), changeRec(id, []int32{1, 2, 3, 4}, nil, nil, nil, nil, -2)}, 61)
 			r.State.apply([][]byte{changeRec(id, []int32{4}, nil, nil, nil, nil, 4), brokerRec(1, 62, 0), brokerRec(2, 63, 0), brokerRec(3, 64, 0)}, 65)
-			r.State.apply([][]byte{backRec(id, []int32{1, 2, 3}, 2, 1)}, 66)
+			r.State.apply([][]byte{cancelRec(id, []int32{1, 2, 3}, 2, 1)}, 66)
 			r.See(2, "t-0", id, 0, entries(8, 0), 8)
 			begins(r, 2, 2, 8)
 		}, ""},
@@ -156,7 +156,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			r.Crashed(2, yes)
 			r.See(2, "t-0", id, 0, entries(10, 0), 10)
 			again(r, 2)
-			r.Check(none, anyone) // nobody took it back into the ISR
+			r.Check(none, anyone) // no leader has added it back to the ISR
 			r.Told("t-0", 12)
 			isr(r, 2)
 			begins(r, 2, 2, 10)
@@ -181,7 +181,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		{"an operator forces the election of a replica with a new disk", 1, func(r *Replicas) {
 			allow(r)
 			isr(r, 1, 3)
-			r.State.apply([][]byte{homesRec(id, 101, 102, 103)}, 52)
+			r.State.apply([][]byte{replicaDirsRec(id, 101, 102, 103)}, 52)
 			r.Wiped(2)
 			away(r, 2)
 			r.Forced("t-0")
@@ -190,7 +190,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		{"a new disk where the metadata names the old directory", 1, func(r *Replicas) {
 			allow(r)
 			isr(r, 1, 3)
-			r.State.apply([][]byte{homesRec(id, 101, 102, 103)}, 52)
+			r.State.apply([][]byte{replicaDirsRec(id, 101, 102, 103)}, 52)
 			r.Wiped(2)
 			away(r, 2)
 			begins(r, 2, 2, 0)
@@ -198,7 +198,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		{"a lost folder where the metadata names its directory", 1, func(r *Replicas) {
 			allow(r)
 			isr(r, 1, 3)
-			r.State.apply([][]byte{homesRec(id, 101, 102, 103)}, 52)
+			r.State.apply([][]byte{replicaDirsRec(id, 101, 102, 103)}, 52)
 			r.Erased(2, yes)
 			away(r, 2)
 			begins(r, 2, 2, 0)
@@ -217,7 +217,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			r.See(2, "t-0", id, 0, append(entries(8, 0), entry(8, 1)), 8)
 			r.Began(2, "t-0", 1, 8, 0)
 			r.Losses()
-			r.Check(none, anyone) // it will be judged as a leader, and is not as a member
+			r.Check(none, anyone) // it is checked later as a leader, not now as an ISR member
 		}, ""},
 		{"a leader that the disks tell of later", 1, func(r *Replicas) {
 			r.Began(2, "t-0", 1, 9, 0)
@@ -261,10 +261,10 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var v checker.Verdict
 			r := replicated3(&v, c.elr)
-			found(t, &v, "")
+			wantViolation(t, &v, "")
 			c.then(r)
 			r.Check(none, anyone)
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }
@@ -281,10 +281,10 @@ func TestTheBudgetKeepsAsManyCopiesAsTheProtocolNeeds(t *testing.T) {
 	}
 }
 
-// Who is elected uncleanly may lack what others have and nobody was told of yet: an answer that
-// is on its way then tells of what is gone already. And who led before may not know yet, take more
-// and tell of it.
-func TestAnUncleanElectionLosesWhatNobodyWasToldOf(t *testing.T) {
+// An uncleanly elected leader may lack records that no client has seen yet. That still counts as a loss: a
+// response in flight may report them, and the old leader may acknowledge more before it learns of the
+// election.
+func TestAnUncleanElectionLosesUnreportedRecords(t *testing.T) {
 	for _, longest := range []int64{12, 10} {
 		var v checker.Verdict
 		r := replicated3(&v, 1)
@@ -293,16 +293,16 @@ func TestAnUncleanElectionLosesWhatNobodyWasToldOf(t *testing.T) {
 		r.State.apply([][]byte{changeRec(topicID(9), []int32{1}, nil, nil, nil, nil, 1), brokerRec(2, 12, 0), brokerRec(3, 13, 0)}, 61)
 		r.Began(1, "t-0", 1, longest, 32)
 		r.Losses()
-		uncleanly(r.State, 2, 62)
+		restartOthers(r.State, 2, 62)
 		r.Began(2, "t-0", 2, 10, 33)
 		if lost := r.Losses(); len(lost) != 1 || lost[0].Offset != 10 || !lost[0].Unclean {
 			t.Errorf("others have %d: losses %+v", longest, lost)
 		}
-		found(t, &v, "")
+		wantViolation(t, &v, "")
 	}
 }
 
-// What lies below the start of a replica's log is deleted: it may be what was cut elsewhere.
+// Batches below a replica's log start are not compared, because other replicas may have truncated them.
 func TestWhatIsDeletedIsNotCompared(t *testing.T) {
 	for start, want := range map[int64]string{2: "", 1: "I1"} {
 		var v checker.Verdict
@@ -310,19 +310,18 @@ func TestWhatIsDeletedIsNotCompared(t *testing.T) {
 		r.Starts(2, "t-0", start)
 		r.See(2, "t-0", topicID(9), 0, slices.Concat(entries(2, 7), entries(10, 0)[2:]), 0)
 		r.Check(none, anyone)
-		found(t, &v, want)
+		wantViolation(t, &v, want)
 	}
 }
 
-// Who is elected uncleanly may have a record of its own, told to nobody or lost before, where the
-// leader before committed another one, which is on no disk by then and was on none when anybody
-// looked.
-func TestAnUncleanElectionLosesWhatStandsWhereTheNewLeaderHasItsOwn(t *testing.T) {
+// An uncleanly elected leader may have its own record at an offset where the previous leader committed
+// another. That is a loss, even if no scan ever saw the committed record on a disk.
+func TestAnUncleanElectionLosesDivergingRecords(t *testing.T) {
 	var v checker.Verdict
 	r := replicated3(&v, 1)
 	r.State.apply([][]byte{configRec("t", "unclean.leader.election.enable", "true")}, 60)
 	lead := func(node, epoch int32, end int64) []Loss {
-		uncleanly(r.State, node, 60+int64(epoch))
+		restartOthers(r.State, node, 60+int64(epoch))
 		r.Began(node, "t-0", epoch, end, uint64(epoch))
 		return r.Losses()
 	}
@@ -333,44 +332,44 @@ func TestAnUncleanElectionLosesWhatStandsWhereTheNewLeaderHasItsOwn(t *testing.T
 	if lost := lead(2, 3, 11); len(lost) != 1 || lost[0].Offset != 10 {
 		t.Errorf("with a record where another was committed: losses %+v", lost)
 	}
-	// What it has of the leader before is not lost.
+	// The records that it shares with the previous leader are not lost.
 	r.See(2, "t-0", topicID(9), 0, append(entries(10, 0), entry(10, 1), entry(11, 3), entry(12, 3)), 11)
 	r.See(3, "t-0", topicID(9), 0, append(entries(10, 0), entry(10, 1), entry(11, 3)), 10)
 	r.Told("t-0", 13)
 	if lost := lead(3, 4, 12); len(lost) != 1 || lost[0].Offset != 12 {
 		t.Errorf("with less than the leader before: losses %+v", lost)
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }
 
-func TestWhereALogLeavesALineage(t *testing.T) {
-	lineage := []origin{{0, 5}, {2, 10}, {5, 20}}
+func TestDivergenceFromALineage(t *testing.T) {
+	lineage := []epochStart{{0, 5}, {2, 10}, {5, 20}}
 	for _, c := range []struct {
-		log       []origin
+		log       []epochStart
 		end, want int64
 	}{
 		{nil, 8, 8},
-		{[]origin{{0, 0}}, 8, 8},
-		{[]origin{{0, 0}}, 10, 10},
-		{[]origin{{0, 0}}, 12, 10},
-		{[]origin{{0, 0}, {1, 9}}, 12, 9},
-		{[]origin{{0, 0}, {1, 11}}, 12, 10},
-		{[]origin{{0, 0}, {2, 10}, {3, 15}, {4, 16}}, 17, 15},
-		{[]origin{{0, 0}, {2, 10}, {5, 20}}, 30, 30},
-		{[]origin{{7, 3}}, 9, 5},
+		{[]epochStart{{0, 0}}, 8, 8},
+		{[]epochStart{{0, 0}}, 10, 10},
+		{[]epochStart{{0, 0}}, 12, 10},
+		{[]epochStart{{0, 0}, {1, 9}}, 12, 9},
+		{[]epochStart{{0, 0}, {1, 11}}, 12, 10},
+		{[]epochStart{{0, 0}, {2, 10}, {3, 15}, {4, 16}}, 17, 15},
+		{[]epochStart{{0, 0}, {2, 10}, {5, 20}}, 30, 30},
+		{[]epochStart{{7, 3}}, 9, 5},
 	} {
-		if got := leaves(lineage, c.log, c.end); got != c.want {
+		if got := divergence(lineage, c.log, c.end); got != c.want {
 			t.Errorf("%v to %d leaves at %d, want %d", c.log, c.end, got, c.want)
 		}
 	}
-	if got := leaves(nil, []origin{{0, 0}}, 4); got != 4 {
+	if got := divergence(nil, []epochStart{{0, 0}}, 4); got != 4 {
 		t.Errorf("the first leader leaves at %d", got)
 	}
 }
 
-// A topic was deleted and made again while a node was away, which has the old one's directory still:
-// what is known of the new one stays known, however often that is looked at.
-func TestADeletedTopicsDirectoryIsNothingOfTheNext(t *testing.T) {
+// A topic is deleted and recreated while a node is down. Scanning that node's old directory must not reset the
+// new topic's state.
+func TestADeletedTopicsDirectoryIsIgnored(t *testing.T) {
 	var v checker.Verdict
 	r := replicated3(&v, 1)
 	old, id := topicID(9), topicID(8)
@@ -386,7 +385,7 @@ func TestADeletedTopicsDirectoryIsNothingOfTheNext(t *testing.T) {
 	r.See(3, "t-0", old, 0, nil, 0)
 	r.Gone(1, "t-0", old)
 	r.Check(none, anyone)
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 	if got := r.Ends("t-0"); r.HighWatermark("t-0") != 4 || len(got) != 2 || got[1] != 4 || got[2] != 4 || r.LedIn("t-0", 0) != 1 {
 		t.Errorf("ends %v, high watermark %d, led by %d", got, r.HighWatermark("t-0"), r.LedIn("t-0", 0))
 	}
@@ -396,8 +395,8 @@ func TestADeletedTopicsDirectoryIsNothingOfTheNext(t *testing.T) {
 	}
 }
 
-// Who leads with an empty log knows of no producer.
-func TestAnEmptyLeadersLossIsTold(t *testing.T) {
+// A leader with an empty log has no producer state.
+func TestAnEmptyLeadersLossIsReported(t *testing.T) {
 	for _, c := range []struct {
 		start int64
 		have  []Entry
@@ -408,7 +407,7 @@ func TestAnEmptyLeadersLossIsTold(t *testing.T) {
 		r.Crashed(2, func(string) bool { return true })
 		r.Crashed(3, func(string) bool { return true })
 		r.See(2, "t-0", topicID(9), c.start, c.have, 0)
-		uncleanly(r.State, 2, 62)
+		restartOthers(r.State, 2, 62)
 		r.Began(2, "t-0", 1, 8, 33)
 		if lost := r.Losses(); len(lost) != 1 || lost[0].Offset != 8 || lost[0].Empty != c.want {
 			t.Errorf("a log that begins at %d: losses %+v", c.start, lost)
@@ -419,13 +418,13 @@ func TestAnEmptyLeadersLossIsTold(t *testing.T) {
 		if id := topicID(9); r.LedBefore("t-0", id, 2, 34) != 1 || r.LedBefore("t-0", id, 2, 33) != -1 || r.LedBefore("t-0", id, 1, 34) != -1 || r.LedBefore("t-0", topicID(8), 2, 34) != -1 {
 			t.Error("in which epoch is not known")
 		}
-		found(t, &v, "")
+		wantViolation(t, &v, "")
 	}
 }
 
-// A log that began anew is told of with the epochs that its node leads in from then on, until it
-// is gone, or a crash brings back the one before.
-func TestALeaderWhoseLogBeganAnewIsTold(t *testing.T) {
+// LedAnew reports a restarted log for each epoch that its node then leads, until the log is removed or a crash
+// undoes the restart.
+func TestALeaderWithARestartedLogIsReported(t *testing.T) {
 	var v checker.Verdict
 	r := replicated3(&v, 1)
 	lead := func(node, epoch int32) {
@@ -451,15 +450,15 @@ func TestALeaderWhoseLogBeganAnewIsTold(t *testing.T) {
 	if led := r.LedAnew("t-1"); len(led) != 0 {
 		t.Errorf("a partition that nobody led: %v", led)
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }
 
-// The last member of an ISR, which lost some, is not back because another one led meanwhile.
+// The last ISR member lost records. Another leader in between does not make it count as having rejoined.
 func TestTheLastMemberOfAnISRNeverLeftIt(t *testing.T) {
 	var v checker.Verdict
 	r := replicated3(&v, 0)
 	p, id := r.parts["t-0"], topicID(9)
-	p.told = 0
+	p.reported = 0
 	r.Crashed(2, func(string) bool { return true })
 	lead := func(node, epoch int32, isr ...int32) {
 		r.State.apply([][]byte{changeRec(id, isr, nil, nil, nil, nil, node)}, 50)
@@ -495,7 +494,7 @@ func TestALossMovesWhatIsCommitted(t *testing.T) {
 	if lost := r.Losses(); len(lost) > 0 {
 		t.Fatalf("lost before the metadata tells of it: %+v", lost)
 	}
-	uncleanly(r.State, 2, 70)
+	restartOthers(r.State, 2, 70)
 	r.See(2, "t-0", topicID(9), 0, entries(7, 0), 7)
 	lost := r.Losses()
 	if len(lost) != 1 || lost[0].Offset != 7 || !lost[0].Unclean || lost[0].At != 33 || r.HighWatermark("t-0") != 7 {
@@ -506,7 +505,7 @@ func TestALossMovesWhatIsCommitted(t *testing.T) {
 	}
 	r.Told("t-0", 8)
 	r.Check(none, anyone)
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 	if why := r.Differ(r.State.Named("t-0")); why != "" {
 		t.Error(why)
 	}

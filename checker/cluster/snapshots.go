@@ -9,13 +9,13 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// replayed is what the committed log comes to below an offset.
+// replayed summarizes the state after replaying the committed log up to an offset.
 type replayed struct {
 	sum    uint64
 	voters []Voter
 }
 
-// replay takes records of the committed log into the image.
+// replay applies committed records to the image.
 func (q *Quorum) replay(base int64, records []logfile.Record) {
 	for i := range records {
 		if err := q.image.apply(records[i].Value); err != nil {
@@ -24,13 +24,13 @@ func (q *Quorum) replay(base int64, records []logfile.Record) {
 	}
 }
 
-// keep keeps what the committed log comes to below an offset.
-func (q *Quorum) keep(end int64) {
+// saveState saves the current state as that at offset end, and checks the snapshots that waited for it.
+func (q *Quorum) saveState(end int64) {
 	q.at[end] = replayed{q.image.sum, q.voters}
 	q.compareSnapshots()
 }
 
-// snapshot is one that waits for the committed log to come there.
+// snapshot is a metadata snapshot that is checked once the committed log reaches its end.
 type snapshot struct {
 	where   string
 	end     int64
@@ -38,7 +38,7 @@ type snapshot struct {
 	batches []logfile.Batch
 }
 
-// Snapshot takes a snapshot that a machine wrote, of all below an offset.
+// Snapshot records a snapshot that a machine wrote for the offsets below end.
 func (q *Quorum) Snapshot(where string, end int64, epoch int32, batches []logfile.Batch) {
 	if end > q.from {
 		q.snapshots = append(q.snapshots, snapshot{where, end, epoch, batches})
@@ -46,8 +46,8 @@ func (q *Quorum) Snapshot(where string, end int64, epoch int32, batches []logfil
 	}
 }
 
-// compareSnapshots is I31 for snapshots: what one comes to is what the log below comes to, and
-// it ends where a batch ends.
+// compareSnapshots checks I31: a snapshot ends at a batch boundary, and has the same state as a replay of the
+// log up to there.
 func (q *Quorum) compareSnapshots() {
 	q.snapshots = slices.DeleteFunc(q.snapshots, func(s snapshot) bool {
 		switch {
@@ -66,7 +66,7 @@ func (q *Quorum) compareSnapshot(s *snapshot) {
 		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot ends at offset %d, inside a batch", s.end)
 		return
 	}
-	if i := find(q.committed, s.end); i > 0 && q.committed[i-1].Epoch != s.epoch {
+	if i := countBelow(q.committed, s.end); i > 0 && q.committed[i-1].Epoch != s.epoch {
 		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot has epoch %d, but the batch before its end offset %d has epoch %d", s.epoch, s.end, q.committed[i-1].Epoch)
 	}
 	got := newImage()
@@ -95,18 +95,18 @@ func (q *Quorum) compareSnapshot(s *snapshot) {
 		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot has the voters %v, but the log below offset %d has %v", voters, s.end, want.voters)
 	}
 	if got.sum != want.sum {
-		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot differs from a replay of the log below offset %d%s", s.end, q.unlike(got, s.end))
+		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot differs from a replay of the log below offset %d%s", s.end, q.diffImage(got, s.end))
 	}
 }
 
-// unlike says what of an image is not what the committed log comes to below an offset, where
-// that is there from its beginning.
-func (q *Quorum) unlike(got *image, end int64) (s string) {
+// diffImage describes how got differs from a replay of the committed log up to end. It returns "" if the start
+// of that log is no longer known.
+func (q *Quorum) diffImage(got *image, end int64) (s string) {
 	if q.from > 0 {
 		return ""
 	}
 	want := newImage()
-	for i := range q.committed[:find(q.committed, end)] {
+	for i := range q.committed[:countBelow(q.committed, end)] {
 		records, err := q.committed[i].Records()
 		if err != nil || q.committed[i].IsControl() {
 			continue
@@ -131,7 +131,7 @@ func (q *Quorum) unlike(got *image, end int64) (s string) {
 	return s
 }
 
-// SnapshotID reads the name of a snapshot's file.
+// SnapshotID parses a snapshot's file name.
 func SnapshotID(name string) (end int64, epoch int32, ok bool) {
 	if len(name) != 42 {
 		return 0, 0, false

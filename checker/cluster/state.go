@@ -8,7 +8,7 @@ import (
 	"seedlog/checker"
 )
 
-// Partition is what the committed metadata says of one.
+// Partition is a partition's state in the committed metadata.
 type Partition struct {
 	Topic    string
 	ID       ID
@@ -22,38 +22,35 @@ type Partition struct {
 	Placed int64
 	// ExpiredBelow is the offset below which tombstones and markers may expire.
 	ExpiredBelow int64
-	// kept is the largest number of replicas that were in the ISR or eligible at a time, since
-	// eligible leader replicas are kept: only so many have what is committed, for sure.
-	kept int
-	// joined is where each member of the ISR came into it, 0 if that is not known: a snapshot does
-	// not say.
+	// maxElectable is the largest combined size of the ISR and ELR since ELR was enabled. Only that many replicas
+	// are sure to have the committed records.
+	maxElectable int
+	// joined is the metadata offset at which each member joined the ISR, or 0 if a snapshot hides it.
 	joined map[int32]int64
 
-	// stranger is the leader epoch whose leader was no member before: an unclean election, or the
-	// last known leader's. -1 for none.
-	stranger int32
-	// strange are the spans of leader epochs with such leaders, those included of which a snapshot
-	// does not say how their leaders came.
-	strange []epochSpan
-	// wasISR and wasEligible are before the present batch of records: its ISR, and who could be
-	// elected without being in it.
+	// outsiderEpoch is the latest epoch whose leader came from outside the ISR and ELR, by an unclean election or
+	// as the last known leader. It is -1 if there is none.
+	outsiderEpoch int32
+	// outsiderSpans lists all epochs with such leaders, and those whose elections a snapshot hides.
+	outsiderSpans []epochSpan
+	// wasISR and wasEligible are the ISR and the other electable replicas before the current batch.
 	wasISR, wasEligible []int32
-	// recovering: the leader was elected uncleanly, and has not said yet that it leads with what it has.
+	// recovering is set from an unclean election until the leader reports that it has recovered.
 	recovering bool
-	// wasELR is who was eligible beside the ISR.
+	// wasELR is the ELR before the current batch.
 	wasELR []int32
 	// replaced are the members of the ELR that got a new directory for a lost one in this batch.
 	replaced []int32
 	// wasEpoch is the leader epoch before the present batch of records.
 	wasEpoch int32
 	known    []int32 // the last known ELR
-	dirs     []ID    // of each replica, or none
-	// leaders by leader epoch.
+	dirs     []ID    // each replica's directory, or empty
+	// leaders maps each leader epoch to its leader.
 	leaders map[int32]int32
 	touched bool
 }
 
-// Name is that of its directory.
+// Name returns the partition's directory name, such as "orders-0".
 func (p *Partition) Name() string { return p.Topic + "-" + strconv.Itoa(int(p.Index)) }
 
 // Member reports whether a broker is in the ISR or an eligible leader.
@@ -68,32 +65,32 @@ type Broker struct {
 	Incarnation      ID
 	Fenced, Shutting bool
 	dirs             []ID
-	features         []span
+	features         []featureRange
 	gone             bool
 }
 
-// epochSpan is the leader epochs above one, up to another.
+// epochSpan is the range of leader epochs (above, to].
 type epochSpan struct{ above, to int32 }
 
-// strangers reports whether somebody who was no member may have been elected in an epoch above
-// one, up to another.
-func (p *Partition) strangers(above, to int32) bool {
-	return slices.ContainsFunc(p.strange, func(e epochSpan) bool { return e.above < to && e.to > above })
+// outsiderElected reports whether a leader may have come from outside the ISR and ELR in the epochs (above,
+// to].
+func (p *Partition) outsiderElected(above, to int32) bool {
+	return slices.ContainsFunc(p.outsiderSpans, func(e epochSpan) bool { return e.above < to && e.to > above })
 }
 
-// Strange reports whether somebody who was no member may ever have been elected.
-func (p *Partition) Strange() bool { return len(p.strange) > 0 }
+// Strange reports whether any leader may have come from outside the ISR and ELR.
+func (p *Partition) Strange() bool { return len(p.outsiderSpans) > 0 }
 
 type partKey struct {
 	topic ID
 	index int32
 }
 
-// State is the metadata as a replay of the committed records makes it.
+// State is the metadata that results from replaying the committed records.
 type State struct {
 	// DefaultMinISR is the brokers' static min.insync.replicas.
 	DefaultMinISR int
-	// DefaultUnclean is their static unclean.leader.election.enable.
+	// DefaultUnclean is the brokers' static unclean.leader.election.enable.
 	DefaultUnclean bool
 	// AskedUnclean lists the topics for which an operator has requested an unclean election.
 	AskedUnclean []string
@@ -105,60 +102,60 @@ type State struct {
 	deleted  map[ID]bool
 	parts    map[partKey]*Partition
 	features map[string]int16
-	// controllers are the registered ones, with what they support.
-	controllers map[int32][]span
+	// controllers holds the supported features of each registered controller.
+	controllers map[int32][]featureRange
 	configs     map[string]string
-	next        int64 // producer id
+	next        int64 // the first unallocated producer id
 	v           *checker.Verdict
 	touched     []*Partition
 	fenced      bool           // a broker was fenced or unregistered in the present batch
-	came        []int32        // brokers that registered in it
-	anew        []int32        // those of them that are another process than before
-	finalized   []featureLevel // levels that changed in it
-	elrEnds     bool           // it ends the eligible leader replicas
-	loading     bool           // a snapshot: the present batch is all of it
-	// skipped are the partitions as they were before the snapshot that is loaded.
-	skipped map[partKey]*Partition
-	// passed are unclean elections of the present batch, with members that were alive.
-	passed []passedOver
+	registered  []int32        // brokers that registered in the present batch
+	restarted   []int32        // the registered brokers that have a new incarnation
+	finalized   []featureLevel // levels that changed in the present batch
+	elrEnds     bool           // the present batch disables ELR
+	loading     bool           // a snapshot is loading, and counts as one batch
+	// beforeSnapshot holds the partitions as they were before the snapshot that is loading.
+	beforeSnapshot map[partKey]*Partition
+	// uncleanElections lists the present batch's unclean elections that bypassed a live ISR or ELR member.
+	uncleanElections []uncleanElection
 }
 
 // NewState returns the state before the first record.
 func NewState(v *checker.Verdict) *State {
-	return &State{DefaultMinISR: 1, topics: make(map[ID]string), deleted: make(map[ID]bool), parts: make(map[partKey]*Partition), features: make(map[string]int16), controllers: make(map[int32][]span), configs: make(map[string]string), v: v}
+	return &State{DefaultMinISR: 1, topics: make(map[ID]string), deleted: make(map[ID]bool), parts: make(map[partKey]*Partition), features: make(map[string]int16), controllers: make(map[int32][]featureRange), configs: make(map[string]string), v: v}
 }
 
-// load forgets everything, to be replayed from a snapshot. Its batches have an order of their
-// own, settings behind the partitions that they are of: it is judged when it is loaded.
+// load resets the state before a snapshot is replayed. Checks wait until loaded is called, because a snapshot
+// has its own order: settings follow their partitions.
 func (s *State) load() {
 	fresh := NewState(s.v)
-	fresh.DefaultMinISR, fresh.DefaultUnclean, fresh.loading, fresh.skipped = s.DefaultMinISR, s.DefaultUnclean, true, s.parts
+	fresh.DefaultMinISR, fresh.DefaultUnclean, fresh.loading, fresh.beforeSnapshot = s.DefaultMinISR, s.DefaultUnclean, true, s.parts
 	fresh.AskedUnclean = s.AskedUnclean
 	fresh.deleted = s.deleted
 	*s = *fresh
 }
 
-// loaded judges what a snapshot says of the metadata below an offset. How it came to that it
-// does not say: who is in an ISR joined it before.
+// loaded checks the state after a snapshot. A snapshot shows no transitions, so ISR members count as having
+// joined earlier.
 func (s *State) loaded(end int64) {
 	s.judge(end)
-	s.loading, s.skipped = false, nil
+	s.loading, s.beforeSnapshot = false, nil
 }
 
-// skip: the elections of a partition that a snapshot stands for may have been those of strangers.
-// What the last of them lost is seen where it begins.
-func (s *State) skip(p *Partition, now int32, leads bool) {
+// skipEpochs assumes that the elections which a snapshot hides may have been unclean. Any loss is found when
+// the last of those leaders starts.
+func (s *State) skipEpochs(p *Partition, now int32, leads bool) {
 	above := int32(-1)
-	if was := s.skipped[partKey{p.ID, p.Index}]; was != nil {
-		above, p.stranger, p.strange = was.LeaderEpoch, was.stranger, was.strange
+	if was := s.beforeSnapshot[partKey{p.ID, p.Index}]; was != nil {
+		above, p.outsiderEpoch, p.outsiderSpans = was.LeaderEpoch, was.outsiderEpoch, was.outsiderSpans
 		p.ISR, p.joined = was.ISR, was.joined
 	}
 	if now <= above {
 		return
 	}
-	p.strange = append(p.strange, epochSpan{above, now})
+	p.outsiderSpans = append(p.outsiderSpans, epochSpan{above, now})
 	if leads {
-		p.stranger = now
+		p.outsiderEpoch = now
 	}
 }
 
@@ -217,21 +214,20 @@ func (s *State) TopicMinISR(topic string) int {
 	return n
 }
 
-// lossNeeds is how many unclean ends it takes to lose something that is committed: as many as there
-// are replicas that have it for sure. That of the last member is enough where no eligible leader
-// replicas are kept, and none were as others left the ISR.
-func (s *State) lossNeeds(p *Partition) int {
+// crashesForLoss returns how many crashes it takes to lose committed records, which is the number of replicas
+// that are sure to have them. One suffices if ELR is off, or was off when the other replicas left the ISR.
+func (s *State) crashesForLoss(p *Partition) int {
 	if !s.ELR() {
 		return 1
 	}
-	return min(s.MinISR(p), p.kept)
+	return min(s.MinISR(p), p.maxElectable)
 }
 
 // apply replays one batch of committed records.
 func (s *State) apply(values [][]byte, at int64) {
 	if !s.loading {
-		s.touched, s.fenced, s.came, s.elrEnds, s.finalized = s.touched[:0], false, s.came[:0], false, s.finalized[:0]
-		s.passed, s.anew = s.passed[:0], s.anew[:0]
+		s.touched, s.fenced, s.registered, s.elrEnds, s.finalized = s.touched[:0], false, s.registered[:0], false, s.finalized[:0]
+		s.uncleanElections, s.restarted = s.uncleanElections[:0], s.restarted[:0]
 	}
 	records := make([]any, len(values))
 	for i, b := range values {
@@ -241,7 +237,7 @@ func (s *State) apply(values [][]byte, at int64) {
 			return
 		}
 		if r, ok := rec.(registerBroker); ok {
-			s.came = append(s.came, r.id)
+			s.registered = append(s.registered, r.id)
 		}
 		records[i] = rec
 	}
@@ -254,7 +250,7 @@ func (s *State) apply(values [][]byte, at int64) {
 	}
 }
 
-// judge checks what the records up to an offset made.
+// judge checks the changes of the batch at an offset.
 func (s *State) judge(at int64) {
 	for _, p := range s.touched {
 		s.checkPartition(p, at)
@@ -263,11 +259,11 @@ func (s *State) judge(at int64) {
 	if s.fenced {
 		s.checkFenced(at)
 	}
-	s.checkPassed()
-	if len(s.anew) > 0 && !s.loading {
+	s.checkUncleanElections()
+	if len(s.restarted) > 0 && !s.loading {
 		s.checkReturned(at)
 	}
-	if len(s.finalized)+len(s.came) > 0 {
+	if len(s.finalized)+len(s.registered) > 0 {
 		s.checkLevels(at)
 	}
 }
@@ -304,7 +300,7 @@ func (s *State) record(rec any, at int64) {
 				s.v.Failf(checker.EpochsMonotonic, fmt.Sprintf("broker %d", r.id), "broker epoch %d is not above the previous epoch %d (metadata offset %d)", r.epoch, b.Epoch, at)
 			}
 			if !again {
-				s.anew = append(s.anew, r.id)
+				s.restarted = append(s.restarted, r.id)
 			}
 			b.gone = true
 		}
@@ -312,7 +308,7 @@ func (s *State) record(rec any, at int64) {
 		s.fenced = s.fenced || r.fenced
 	case unregisterBroker:
 		s.Brokers = slices.DeleteFunc(s.Brokers, func(b *Broker) bool { return b.ID == r.id })
-		s.fenced = true // and gone
+		s.fenced = true // unregistering also fences
 	case brokerChange:
 		if b := s.Broker(r.id); b != nil {
 			b.Fenced = r.fenced > 0 || b.Fenced && r.fenced == 0
@@ -328,7 +324,7 @@ func (s *State) record(rec any, at int64) {
 		s.finalized = append(s.finalized, r)
 		s.elrEnds = s.elrEnds || before && !s.ELR()
 		if !before && s.ELR() {
-			s.elrBegins()
+			s.enableELR()
 		}
 	case unregisterController:
 		delete(s.controllers, r.id)
@@ -349,17 +345,17 @@ func (s *State) record(rec any, at int64) {
 	}
 }
 
-// elrBegins: who left an ISR before that is eligible nowhere, whatever it has, though the ISR may be
-// too small.
-func (s *State) elrBegins() {
+// enableELR resets maxElectable. Replicas that left an ISR before ELR was enabled are not eligible, even if
+// that ISR is too small.
+func (s *State) enableELR() {
 	for _, p := range s.Partitions {
-		p.kept = 0
-		p.keeps()
+		p.maxElectable = 0
+		p.noteElectable()
 	}
 }
 
-// keeps takes what the records made of the ISR and of who is eligible.
-func (p *Partition) keeps() { p.kept = max(p.kept, len(p.ISR)+len(p.ELR)) }
+// noteElectable updates maxElectable from the current ISR and ELR.
+func (p *Partition) noteElectable() { p.maxElectable = max(p.maxElectable, len(p.ISR)+len(p.ELR)) }
 
 func (s *State) touch(p *Partition) {
 	if !p.touched {
@@ -376,11 +372,11 @@ func (s *State) partition(r partitionRecord, at int64) {
 	key := partKey{r.topic, r.index}
 	p := s.parts[key]
 	if p == nil {
-		p = &Partition{Topic: s.topics[r.topic], ID: r.topic, Index: r.index, leaders: make(map[int32]int32), stranger: -1, LeaderEpoch: -1, Epoch: -1}
+		p = &Partition{Topic: s.topics[r.topic], ID: r.topic, Index: r.index, leaders: make(map[int32]int32), outsiderEpoch: -1, LeaderEpoch: -1, Epoch: -1}
 		s.parts[key] = p
 		s.Partitions = append(s.Partitions, p)
 		if s.loading {
-			s.skip(p, r.leaderEpoch, r.leader >= 0)
+			s.skipEpochs(p, r.leaderEpoch, r.leader >= 0)
 		}
 	} else if r.leaderEpoch < p.LeaderEpoch || r.epoch <= p.Epoch {
 		s.v.Failf(checker.EpochsMonotonic, p.Name(), "leader epoch %d and partition epoch %d do not advance from %d and %d (metadata offset %d)", r.leaderEpoch, r.epoch, p.LeaderEpoch, p.Epoch, at)
@@ -390,10 +386,10 @@ func (s *State) partition(r partitionRecord, at int64) {
 	p.join(r.isr, at)
 	p.Replicas, p.ISR, p.ELR, p.known, p.Adding, p.Removing = r.replicas, r.isr, r.elr, r.known, r.adding, r.removing
 	p.Leader, p.LeaderEpoch, p.Epoch, p.dirs, p.recovering = r.leader, r.leaderEpoch, r.epoch, r.dirs, r.recovering == 1
-	p.keeps()
+	p.noteElectable()
 }
 
-// join notes who comes into the ISR, before it is the partition's.
+// join records the offset at which new members join the ISR. Call it before updating p.ISR.
 func (p *Partition) join(isr []int32, at int64) {
 	was := p.joined
 	p.joined = make(map[int32]int64, len(isr))
@@ -442,11 +438,11 @@ func (s *State) change(r partitionChange, at int64) {
 	if r.leader != -2 {
 		p.Leader = r.leader
 		p.LeaderEpoch++
-		s.elected(&was, p, at)
+		s.checkElection(&was, p, at)
 	}
 	p.Epoch++
-	p.keeps()
-	s.reassigned(&was, p, at)
+	p.noteElectable()
+	s.checkReassignment(&was, p, at)
 }
 
 // NextProducerID returns the first producer ID that no broker has been given.

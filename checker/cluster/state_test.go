@@ -63,7 +63,7 @@ func TestStateFindsBrokenMetadata(t *testing.T) {
 		{"where that is allowed, and an eligible one is there", 1, [][][]byte{
 			{allowed}, {change([]int32{2}, []int32{3}, 2), brokerRec(1, 8, 0)}, {uncleanRec(id, []int32{}, 1), fenceRec(2, 2, 1)}}, "I3"},
 		{"where that is allowed, and the member has lost the directory", 1, [][][]byte{
-			{allowed, homesRec(id, 1, 107, 1)}, onlyTwo, {uncleanRec(id, nil, 1), dirsRec(2, 2, 108)}}, ""},
+			{allowed, replicaDirsRec(id, 1, 107, 1)}, onlyTwo, {uncleanRec(id, nil, 1), dirsRec(2, 2, 108)}}, ""},
 		{"the last known leader", 1, [][][]byte{{change([]int32{}, []int32{}, -1), brokerRec(1, 7, 0), brokerRec(2, 8, 0), brokerRec(3, 9, 0)}, {uncleanRec(id, nil, 1)}}, ""},
 		{"an election", 1, [][][]byte{{change([]int32{2, 3}, nil, 2)}}, ""},
 		{"fenced and taken out", 1, [][][]byte{{fenceRec(1, 1, 1), change([]int32{2, 3}, nil, 2)}}, ""},
@@ -71,17 +71,17 @@ func TestStateFindsBrokenMetadata(t *testing.T) {
 		{"the last member fenced, nobody eligible", 0, [][][]byte{{change([]int32{1}, nil, -2)}, {fenceRec(1, 1, 1), change(nil, nil, -1)}}, ""},
 		{"the last member fenced, with eligible leaders", 1, [][][]byte{{change([]int32{1}, []int32{2}, -2)}, {fenceRec(1, 1, 1), change(nil, nil, -1)}}, "I8"},
 		{"fenced joins", 1, [][][]byte{{fenceRec(3, 3, 1), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
-		{"who lost the directory joins", 1, [][][]byte{{homesRec(id, 1, 1, 107), dirsRec(3, 3, 108), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
-		{"who says that it lost it joins", 1, [][][]byte{{homesRec(id, 1, 1, 2), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
-		{"who is in the ISR is given a directory that it has not", 1, [][][]byte{{dirsRec(3, 3, 108)}, {homesRec(id, 1, 1, 107)}}, "I8"},
-		{"and leaves the ISR by that", 1, [][][]byte{{dirsRec(3, 3, 108)}, {homesRec(id, 1, 1, 107), change([]int32{1, 2}, nil, -2)}}, ""},
-		{"who has the directory joins", 1, [][][]byte{{homesRec(id, 1, 1, 108), dirsRec(3, 3, 108), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, ""},
+		{"who lost the directory joins", 1, [][][]byte{{replicaDirsRec(id, 1, 1, 107), dirsRec(3, 3, 108), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
+		{"who says that it lost it joins", 1, [][][]byte{{replicaDirsRec(id, 1, 1, 2), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
+		{"who is in the ISR is given a directory that it has not", 1, [][][]byte{{dirsRec(3, 3, 108)}, {replicaDirsRec(id, 1, 1, 107)}}, "I8"},
+		{"and leaves the ISR by that", 1, [][][]byte{{dirsRec(3, 3, 108)}, {replicaDirsRec(id, 1, 1, 107), change([]int32{1, 2}, nil, -2)}}, ""},
+		{"who has the directory joins", 1, [][][]byte{{replicaDirsRec(id, 1, 1, 108), dirsRec(3, 3, 108), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, ""},
 		{"who is eligible comes back without the directory", 1, [][][]byte{
-			{homesRec(id, 1, 107, 1), change([]int32{1}, []int32{2, 3}, -2)}, {brokerRec(2, 9, 1), dirsRec(2, 9, 108)}}, "I8"},
+			{replicaDirsRec(id, 1, 107, 1), change([]int32{1}, []int32{2, 3}, -2)}, {brokerRec(2, 9, 1), dirsRec(2, 9, 108)}}, "I8"},
 		{"who is eligible comes back with it", 1, [][][]byte{
-			{homesRec(id, 1, 107, 1), change([]int32{1}, []int32{2, 3}, -2)}, {brokerRec(2, 9, 1), dirsRec(2, 9, 107, 108)}}, ""},
+			{replicaDirsRec(id, 1, 107, 1), change([]int32{1}, []int32{2, 3}, -2)}, {brokerRec(2, 9, 1), dirsRec(2, 9, 107, 108)}}, ""},
 		{"who is eligible says that it lost it", 1, [][][]byte{
-			{homesRec(id, 1, 107, 1), change([]int32{1}, []int32{2, 3}, -2)}, {dirsRec(2, 2, 108)}}, ""},
+			{replicaDirsRec(id, 1, 107, 1), change([]int32{1}, []int32{2, 3}, -2)}, {dirsRec(2, 2, 108)}}, ""},
 		{"eligible leaders are kept no more", 1, [][][]byte{
 			{fenceRec(2, 2, 1), fenceRec(3, 3, 1), change([]int32{1}, []int32{2, 3}, -2)}, {fenceRec(1, 1, 1), change([]int32{}, []int32{1, 2, 3}, -1)},
 			{featureRec("eligible.leader.replicas.version", 0), change([]int32{2}, []int32{}, -2)}}, ""},
@@ -114,9 +114,9 @@ func TestStateFindsBrokenMetadata(t *testing.T) {
 		{"a reassignment that is taken back", 1, [][][]byte{
 			{brokerRec(4, 9, 0), changeRec(id, nil, []int32{2, 3, 4, 1}, []int32{1}, []int32{4}, nil, -2)},
 			{changeRec(id, nil, []int32{1, 2, 3}, []int32{}, []int32{}, nil, -2)}}, ""},
-		{"a reassignment that is taken back, and leaves nobody in sync", 1, [][][]byte{{allowed}, begun, onlyAdded, {backRec(id, []int32{1, 2, 3}, 1, 1)}}, ""},
-		{"the same where no stranger may lead", 1, [][][]byte{begun, onlyAdded, {backRec(id, []int32{1, 2, 3}, 1, 1)}}, "I3"},
-		{"the same, and nobody says that a stranger leads", 1, [][][]byte{{allowed}, begun, onlyAdded, {backRec(id, []int32{1, 2, 3}, 1, 0)}}, "R6"},
+		{"a reassignment that is taken back, and leaves nobody in sync", 1, [][][]byte{{allowed}, begun, onlyAdded, {cancelRec(id, []int32{1, 2, 3}, 1, 1)}}, ""},
+		{"the same where no stranger may lead", 1, [][][]byte{begun, onlyAdded, {cancelRec(id, []int32{1, 2, 3}, 1, 1)}}, "I3"},
+		{"the same, and nobody says that a stranger leads", 1, [][][]byte{{allowed}, begun, onlyAdded, {cancelRec(id, []int32{1, 2, 3}, 1, 0)}}, "R6"},
 		{"a smaller factor without all targets", 1, [][][]byte{
 			{change([]int32{1, 2}, nil, -2)}, {changeRec(id, nil, nil, []int32{1}, nil, nil, -2)},
 			{changeRec(id, []int32{2}, []int32{2, 3}, []int32{}, []int32{}, nil, 2)}}, "I33"},
@@ -128,7 +128,7 @@ func TestStateFindsBrokenMetadata(t *testing.T) {
 			for i, step := range c.steps {
 				s.apply(step, int64(10*(i+1)))
 			}
-			found(t, &v, c.want)
+			wantViolation(t, &v, c.want)
 		})
 	}
 }
@@ -145,5 +145,5 @@ func TestADeletedTopicTakesItsSettingsAlong(t *testing.T) {
 	if _, ok := s.Config("t", "min.insync.replicas"); ok || s.Named("t-0") != nil || s.Find(topicID(9), 0) != nil {
 		t.Error("something is left")
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }

@@ -18,8 +18,8 @@ func TestUncleanElectionDiscardsTheLogOfASupersededLeader(t *testing.T) {
 		r := replicated3(&v, 1)
 		r.State.apply([][]byte{configRec("t", "unclean.leader.election.enable", "true")}, 60)
 		r.See(2, "t-0", topicID(9), 0, entries(3, 0), 3)
-		uncleanly(r.State, 2, 61)
-		uncleanly(r.State, 1, 62)
+		restartOthers(r.State, 2, 61)
+		restartOthers(r.State, 1, 62)
 		var got []Loss
 		for _, node := range order {
 			r.Began(node, "t-0", 3-node, r.Ends("t-0")[node], 7)
@@ -33,7 +33,7 @@ func TestUncleanElectionDiscardsTheLogOfASupersededLeader(t *testing.T) {
 		if hw := r.HighWatermark("t-0"); hw != 10 {
 			t.Errorf("order %v: the committed log ends at %d, want 10", order, hw)
 		}
-		found(t, &v, "")
+		wantViolation(t, &v, "")
 	}
 }
 
@@ -48,5 +48,5 @@ func TestCleanElectionExcusesNothingOfASupersededLeader(t *testing.T) {
 	if got := r.Losses(); len(got) > 0 {
 		t.Errorf("losses %+v, want none", got)
 	}
-	found(t, &v, "")
+	wantViolation(t, &v, "")
 }

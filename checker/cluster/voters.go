@@ -8,27 +8,26 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Voter has a vote in the metadata quorum: a machine, and with dynamic voters the directory
-// that its log lies in. The zero directory is any: a static voter's.
+// Voter identifies a voter of the metadata quorum by node id and metadata directory. A static voter has the
+// zero Directory, which matches any.
 type Voter struct {
 	ID        int32
 	Directory ID
 }
 
-// voteKey is whose vote of which epoch it is. A machine with another directory is another
-// voter, though it has the same id.
+// voteKey identifies a voter's vote in one epoch. A node with a new directory is a different voter.
 type voteKey struct {
 	Voter
 	epoch int32
 }
 
-// Voters are those who have a vote, as far as it is committed.
+// Voters returns the committed voter set.
 func (q *Quorum) Voters() []Voter { return q.voters }
 
-// Directory says in which directory a machine's metadata log lies now.
+// Directory records the id of a machine's current metadata directory.
 func (q *Quorum) Directory(id int32, dir ID) { q.logs[id-1].directory = dir }
 
-// Live reports whether a voter's log is there: its machine has the directory.
+// Live reports whether the voter's machine still has the voter's directory.
 func (q *Quorum) Live(v Voter) bool {
 	return int(v.ID) <= len(q.logs) && (v.Directory == ID{} || v.Directory == q.logs[v.ID-1].directory)
 }
@@ -43,7 +42,7 @@ func (q *Quorum) Votes(id int32) bool {
 	return false
 }
 
-// Vote is I9 for voters: a machine's durable vote of an epoch never changes.
+// Vote checks I9 for voters: a machine's durable vote of an epoch never changes.
 func (q *Quorum) Vote(id, epoch, voted int32) {
 	if voted < 0 {
 		return
@@ -55,9 +54,9 @@ func (q *Quorum) Vote(id, epoch, voted int32) {
 	q.votes[key] = voted
 }
 
-// inForce are the voters whose majority commits now: those that the longest log of the newest
-// epoch names last, committed or not. That log is a part of the leader's, if not all of it.
-func (q *Quorum) inForce(newest int32) []Voter {
+// currentVoters returns the latest voter set, committed or not, in the longest log of the newest epoch. That
+// log is a prefix of the leader's.
+func (q *Quorum) currentVoters(newest int32) []Voter {
 	var longest []logfile.Batch
 	for i := range q.logs {
 		l := q.logs[i].batches
@@ -66,7 +65,7 @@ func (q *Quorum) inForce(newest int32) []Voter {
 		}
 	}
 	voters := q.voters
-	for _, b := range longest[find(longest, q.Committed()):] {
+	for _, b := range longest[countBelow(longest, q.Committed()):] {
 		if v := VotersIn(&b); v != nil {
 			voters = v
 		}
@@ -84,7 +83,7 @@ func VotersIn(b *logfile.Batch) []Voter {
 	return nil
 }
 
-// votersIn are the voters that control records name, or nil.
+// votersIn returns the voter set in control records, or nil.
 func votersIn(records []logfile.Record) (voters []Voter) {
 	for _, rec := range records {
 		if len(rec.Key) < 4 || binary.BigEndian.Uint16(rec.Key[2:]) != 6 {
@@ -112,10 +111,9 @@ func votersIn(records []logfile.Record) (voters []Voter) {
 	return voters
 }
 
-// Made reports whether a majority of the voters has the making of a topic durably: whatever
-// happens in the quorum after, a newer epoch that has not got its majority yet, that does not
-// change. Where a log begins with a snapshot beyond what is known to be committed, what that
-// holds counts as there.
+// Made reports whether a majority of the voters has synced the record that creates a topic. This stays true
+// while a newer epoch has no majority yet. A snapshot beyond the known committed end is assumed to contain the
+// record.
 func (q *Quorum) Made(topic ID) bool {
 	for i := range q.State.Partitions {
 		if q.State.Partitions[i].ID == topic {
@@ -124,19 +122,19 @@ func (q *Quorum) Made(topic ID) bool {
 	}
 	n := 0
 	for _, v := range q.voters {
-		if q.Live(v) && q.logs[v.ID-1].makes(topic, q.Committed()) {
+		if q.Live(v) && q.logs[v.ID-1].createsTopic(topic, q.Committed()) {
 			n++
 		}
 	}
 	return n > len(q.voters)/2
 }
 
-// makes reports whether the durable part of a log, from an offset on, makes a topic.
-func (l *metadataLog) makes(topic ID, from int64) bool {
+// createsTopic reports whether the synced part of the log creates a topic at or after offset from.
+func (l *metadataLog) createsTopic(topic ID, from int64) bool {
 	if l.start > from {
 		return true
 	}
-	first, end := find(l.batches, from), find(l.batches, l.durable)
+	first, end := countBelow(l.batches, from), countBelow(l.batches, l.durable)
 	for _, b := range l.batches[min(first, end):end] {
 		if b.IsControl() {
 			continue
