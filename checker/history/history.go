@@ -1,12 +1,11 @@
-// Package history judges what clients were told.
+// Package history checks the responses that clients received against the final logs.
 //
-// A history is every send and poll of every client with its invocation and its return, both
-// stamped with event numbers, plus what happened to the machines. Before it is judged it is
-// resolved: the final log of each partition, read from the disk by the checkers' own reader,
-// turns every unknown outcome into success at an offset or into failure. Nothing then needs
-// a search; the rules are linear. Package linear gives a second opinion by search.
+// A history lists every send and poll, with the event numbers of its invocation and return, and the permitted
+// losses. The final log of each partition, read by package logfile, resolves every unknown outcome to success
+// at an offset or to failure. The checks therefore need no search. Package linear can cross-check them by
+// searching for a linearization.
 //
-// The anomalies carry the names of the Jepsen project's Kafka workload.
+// Anomalies are named as in Jepsen's Kafka workload.
 package history
 
 import (
@@ -20,11 +19,11 @@ import (
 type Outcome uint8
 
 const (
-	// Unknown: no answer; it may have happened, at any time from now on.
+	// Unknown means that there was no response. The operation may take effect at any later time.
 	Unknown Outcome = iota
-	// OK: it happened.
+	// OK means that the operation took effect.
 	OK
-	// Failed: it definitely had no effect.
+	// Failed means that the operation definitely had no effect.
 	Failed
 )
 
@@ -48,42 +47,43 @@ type Send struct {
 	Invoke       Stamp
 	Return       Stamp
 	Outcome      Outcome
-	Offset       int64 // where OK says it is, or -1 where it does not say (acks=0)
+	Offset       int64 // the acknowledged offset, or -1 if there is none (acks=0)
 	Acks         int8
 	Synced       bool // acknowledged under flush.messages=1
 	Idempotent   bool
 	BatchOrdinal int // position within its batch
-	// Disowned: the broker called the batch out of order though all before it was acknowledged.
+	// Disowned means that the broker returned OUT_OF_ORDER_SEQUENCE_NUMBER although all earlier batches were
+	// acknowledged.
 	Disowned bool
-	// Restarted: the broker that answered had loaded the producers of its copy of the log since
-	// the batch was first sent.
+	// Restarted means that the responding broker reloaded the partition's producer state after the batch was first
+	// sent.
 	Restarted bool
-	// Deposed: another broker had acknowledged what the batch follows, and the one that answered did
-	// not know yet that it leads no more.
+	// Deposed means that another broker acknowledged the previous batch, and that the responding broker did not
+	// know yet that it was no longer the leader.
 	Deposed bool
-	// Bereft: a power loss may have taken what the batch follows.
+	// Bereft means that a power loss may have removed the producer's previous batch.
 	Bereft bool
-	// Held is whether the broker that disowned the batch had it.
+	// Held is whether the broker's log contained the batch when it was rejected as out of order.
 	Held Held
-	// Alone: the leader of several copies said OK without waiting for the others.
+	// Alone means that the leader of a replicated partition acknowledged without waiting for its followers.
 	Alone bool
-	// LeaderEpoch is the newest in which the broker that said OK had begun to lead when it was asked,
-	// -1 if that is not known.
+	// LeaderEpoch is the latest epoch that the acknowledging broker had led at the time of the request, or -1 if
+	// unknown.
 	LeaderEpoch int32
-	// Reelected says that the broker began a later epoch at or below Offset before the response, so it
+	// Reelected means that the broker began a later epoch at or below Offset before the response, so it
 	// may have appended in either.
 	Reelected bool
 }
 
-// Held is what is known of a broker that disowned a batch: whether its log held the batch then.
+// Held is whether a broker's log contained a batch that the broker rejected as out of order.
 type Held uint8
 
 const (
-	// Unseen: its log could not be looked at, or is not what it was when the broker answered.
+	// Unseen means that the log could not be read, or has changed since the response.
 	Unseen Held = iota
-	// Has: it held the batch.
+	// Has means that the log contained the batch.
 	Has
-	// Hasnt: it did not.
+	// Hasnt means that the log did not contain the batch.
 	Hasnt
 )
 
@@ -93,7 +93,7 @@ type Seen struct {
 	Digest uint64
 }
 
-// Poll is one answered fetch of one partition.
+// Poll is one completed fetch of one partition.
 type Poll struct {
 	Client         int
 	Partition      int
@@ -104,22 +104,22 @@ type Poll struct {
 	Records        []Seen // those at or above From
 	// Next is the offset after the last batch, or 0. Compaction may have removed the records before it.
 	Next int64
-	// Seek says that the client chose From anew instead of going on.
+	// Seek means that the client chose a new From instead of continuing after its last poll.
 	Seek bool
-	// Synced says that the topic acknowledges only what is synced.
+	// Synced means that the topic acknowledges only what is synced.
 	Synced bool
-	// LeaderEpoch is that in which the leader answered, -1 if nobody asked for it.
+	// LeaderEpoch is the epoch in which the leader responded, or -1 if the request had none.
 	LeaderEpoch int32
-	// Follower: the answer is a follower's, whose high watermark may lag behind.
+	// Follower means that a follower responded. Its high watermark may lag.
 	Follower bool
 	// Node is the address of the broker that answered.
 	Node string
-	// Bygone: the broker that answered has not led since the last lawful loss, and tells of more
-	// than that left: of the log as it was before.
+	// Bygone means that the response describes the log from before the last permitted loss: the broker has not led
+	// since that loss, and reported offsets beyond it.
 	Bygone bool
 }
 
-// since is from when on a loss may have taken what the poll read.
+// since returns the event after which a loss may have removed the poll's records.
 func (q *Poll) since() Stamp {
 	if q.Bygone {
 		return 0
@@ -127,7 +127,7 @@ func (q *Poll) since() Stamp {
 	return q.Invoke
 }
 
-// ledIn is in which epoch the broker that answered led, -1 if that is not known.
+// ledIn returns the epoch in which the responding broker was the leader, or -1 if unknown.
 func (q *Poll) ledIn() int32 {
 	if q.Follower || q.Bygone {
 		return -1
@@ -135,20 +135,19 @@ func (q *Poll) ledIn() int32 {
 	return q.LeaderEpoch
 }
 
-// Cut is a power loss that ended a partition's log at an offset: what lay at or above and
-// was not synced is lawfully gone, and the offsets are used again.
+// Cut is a permitted loss, such as a power loss, that truncated a partition's log. Unsynced records at or
+// above Offset are gone, and their offsets are reused.
 type Cut struct {
 	At        Stamp
 	Partition int
 	Offset    int64
-	// Unclean: a replica that did not have all of it was elected, in Epoch. Who led before may
-	// have gone on for a while, and what it said at or above Offset in an older epoch is gone,
-	// whenever it said so.
+	// Unclean means that a replica that lacked records was elected in Epoch. The old leader may have continued for
+	// a while. Everything that it reported at or above Offset is lost, even if reported after At.
 	Unclean bool
 	Epoch   int32
-	// Wiped: a disk was replaced, which takes what was synced, too.
+	// Wiped means that a disk was replaced, which also loses synced records.
 	Wiped bool
-	// Empty: who was elected had nothing, and knew of no producer.
+	// Empty means that the new leader had no records and no producer state.
 	Empty bool
 	// Before, if set, is what the loss took. Operations that had ended by then are judged by it.
 	Before *Witness
@@ -160,12 +159,12 @@ type Witness struct {
 	Log
 }
 
-// Removal is an accepted lawful removal of a prefix (DeleteRecords).
+// Removal is a DeleteRecords request that may have taken effect.
 type Removal struct {
 	Invoke    Stamp
 	Partition int
 	Before    int64
-	// Acked: the client was told that it happened, which no crash may undo.
+	// Acked means that the deletion was acknowledged, so no crash may undo it.
 	Acked bool
 }
 
@@ -190,19 +189,19 @@ type EpochStart struct {
 	Start int64
 }
 
-// History is one run's.
+// History holds the client operations, losses and final logs of one run.
 type History struct {
 	Partitions []Partition
 	Logs       []Log // by partition
 	// Deleted partitions have no log to be judged by.
 	Deleted []bool
-	// Replicated partitions have several copies: what was acknowledged by the leader alone may
-	// be gone with it, unless somebody could read it.
+	// Replicated marks the partitions with several replicas. A record that only the leader acknowledged may be
+	// lost with that leader, unless consumers could already read it.
 	Replicated []bool
 	// Epochs are where the leader epochs of each partition begin, as far as they are known.
 	Epochs [][]EpochStart
-	// Anew says of each partition, by leader epoch, below which offset who led then knew of no producer:
-	// its log began there with nothing.
+	// Anew gives, by partition and leader epoch, the offset at which the leader's log restarted without producer
+	// state.
 	//
 	// Deprecated: No check reads it. Such a leader has the producers from another replica.
 	Anew     []map[int32]int64
@@ -212,16 +211,16 @@ type History struct {
 	Removals []Removal
 	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept []bool
-	// Retention says that old segments may be removed by policy.
+	// Retention means that old segments may be removed by policy.
 	Retention bool
 	// Compacted, if set, reports whether compaction removed an offset from any replica. Logs still
 	// has such records, and polls may skip them.
 	Compacted func(partition int, offset int64) bool
-	// ProducersExpire says that a broker may have forgotten producers by their age.
+	// ProducersExpire means that a broker may have forgotten producers by their age.
 	ProducersExpire bool
 	// Expired, if set, narrows that: it reports whether a replica expired producers between two appends.
 	Expired func(partition int, first, second int64) bool
-	// Final says that the last poll of each partition by FinalClient read it to the end.
+	// Final means that the last poll of each partition by FinalClient read it to the end.
 	Final       bool
 	FinalClient int
 }
@@ -230,12 +229,12 @@ type History struct {
 func (h *History) Check() checker.Verdict {
 	var v checker.Verdict
 	c := newJudge(h, &v)
-	c.sends()
-	c.disowned()
-	c.order()
-	c.polls()
-	c.watermarks()
-	c.unseen()
-	c.removals()
+	c.checkSends()
+	c.checkRejections()
+	c.checkOrder()
+	c.checkPolls()
+	c.checkWatermarks()
+	c.checkFinalRead()
+	c.checkRemovals()
 	return v
 }

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// a builds the shortest sound history: two sends, one poll, the log that holds both.
-func sound() *History {
+// validHistory returns a minimal valid history: two sends, one poll, and a log with both records.
+func validHistory() *History {
 	return &History{
 		Partitions: []Partition{{Topic: "t"}},
 		Deleted:    []bool{false},
@@ -22,7 +22,7 @@ func sound() *History {
 	}
 }
 
-// writtenAgain: the value at 0 is deleted, and stands at 2, where epoch 1 begins.
+// writtenAgain deletes the value at offset 0 and stores it again at offset 2, where epoch 1 begins.
 func writtenAgain(h *History) {
 	h.Replicated, h.Epochs[0] = []bool{true}, []EpochStart{{0, 0}, {1, 2}}
 	h.Logs[0] = Log{Start: 1, End: 3, Records: []Seen{{1, 0xb}, {2, 0xa}}}
@@ -30,7 +30,7 @@ func writtenAgain(h *History) {
 	h.Polls = append(h.Polls, Poll{Client: 9, Invoke: 7, Return: 8, From: 2, HighWatermark: 3, Records: []Seen{{2, 0xa}}})
 }
 
-// Every rule of the checker is shown a history that breaks just it.
+// Each case changes a valid history, and names the rule that it then violates, if any.
 func TestEachAnomalyIsNamed(t *testing.T) {
 	for _, c := range []struct {
 		want  string // "" for none
@@ -51,7 +51,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Sends[1].Synced = true
 		}},
 		{"I4", func(h *History) {
-			// The power failed before the value was sent: that explains nothing.
+			// A power loss before the send does not excuse losing the value.
 			h.Logs[0].Records = h.Logs[0].Records[:1]
 			h.Polls[0].Records = h.Polls[0].Records[:1]
 			h.Cuts = []Cut{{At: 2, Offset: 1}}
@@ -62,49 +62,49 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls[0].Synced = true
 		}},
 		{"", func(h *History) {
-			// The leader alone said so, and another one does not have it.
+			// Only the leader acknowledged the record, and the next leader lacks it.
 			h.Replicated, h.Epochs = []bool{true}, make([][]EpochStart, 1)
 			h.Sends[1].Acks, h.Sends[1].Alone = 1, true
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Polls[0].Records, h.Polls[0].HighWatermark = h.Polls[0].Records[:1], 1
 		}},
 		{"I5", func(h *History) {
-			// The leader alone said so, and somebody could read it.
+			// Only the leader acknowledged the record, but consumers could read it.
 			h.Replicated, h.Epochs = []bool{true}, make([][]EpochStart, 1)
 			h.Sends[1].Acks, h.Sends[1].Alone = 1, true
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 		}},
 		{"I4", func(h *History) {
-			// All replicas said so.
+			// All replicas acknowledged the record.
 			h.Replicated, h.Epochs = []bool{true}, make([][]EpochStart, 1)
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Polls[0].Records, h.Polls[0].HighWatermark = h.Polls[0].Records[:1], 1
 		}},
 		{"", func(h *History) {
-			// An unclean leader of epoch 1 took it; who led before went on saying that it is there.
+			// An unclean election in epoch 1 lost the record, while the old leader still served it.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}}
 		}},
 		{"I5", func(h *History) {
-			// Who was elected uncleanly has it, and loses nothing more.
+			// The uncleanly elected leader served the record, so the election does not excuse its loss.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}}
 			h.Polls[0].LeaderEpoch = 1
 		}},
 		{"", func(h *History) {
-			// A follower answered, which may not have heard of it.
+			// A follower responded, which may not have known of the election.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}}
 			h.Polls[0].LeaderEpoch, h.Polls[0].Follower = 1, true
 		}},
 		{"I4", func(h *History) {
-			// Who was elected uncleanly acknowledged it.
+			// The uncleanly elected leader acknowledged the record.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}}
 			h.Sends[1].LeaderEpoch = 1
 		}},
 		{"I4", func(h *History) {
-			// A power loss took it; the unclean election before explains nothing.
+			// A power loss removed the record. The earlier unclean election is irrelevant.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}, {At: 7, Offset: 1, Epoch: 2}}
 			h.Sends[1].LeaderEpoch, h.Sends[1].Synced = 1, true
@@ -123,18 +123,18 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls = append(h.Polls, Poll{Client: 8, Invoke: 7, Return: 8, HighWatermark: 1, LeaderEpoch: 2})
 		}},
 		{"", func(h *History) {
-			// A follower that had not heard of the loss yet answered with what it had.
+			// A follower that did not know of the loss yet returned its old records.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 4, Offset: 1}}
 			h.Polls[0].Bygone = true
 		}},
 		{"I5", func(h *History) {
-			// Who has led since knows.
+			// A broker that has led since the loss must not return the lost records.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 4, Offset: 1}}
 		}},
 		{"I5", func(h *History) {
-			// What lies below the loss is nobody's to change.
+			// Records below the loss must not change.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xc}}}
 			h.Cuts = []Cut{{At: 4, Offset: 1}}
 			h.Polls[0].Bygone = true
@@ -144,7 +144,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls = append(h.Polls, Poll{Client: 8, Invoke: 7, Return: 8, HighWatermark: 1, LeaderEpoch: 1})
 		}},
 		{"", func(h *History) {
-			// The new leader has not come to the start of its epoch yet.
+			// The new leader's high watermark has not reached the start of its epoch yet.
 			h.Replicated, h.Epochs = []bool{true}, [][]EpochStart{{{0, 0}, {1, 2}}}
 			h.Polls = append(h.Polls, Poll{Client: 8, Invoke: 7, Return: 8, HighWatermark: 1, LeaderEpoch: 1})
 		}},
@@ -157,7 +157,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls[0].Records = append(h.Polls[0].Records, Seen{2, 0xb})
 		}},
 		{"duplicate", func(h *History) {
-			// That producers expire is no excuse for what was sent once.
+			// Producer expiry does not excuse a duplicate of a record that was sent only once.
 			h.ProducersExpire = true
 			h.Logs[0] = Log{End: 3, Records: []Seen{{0, 0xa}, {1, 0xb}, {2, 0xb}}}
 			h.Polls[0].Records = append(h.Polls[0].Records, Seen{2, 0xb})
@@ -178,12 +178,12 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Sends[1] = Send{Digest: 0xb, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true, Deposed: true}
 		}},
 		{"I17", func(h *History) {
-			// What was lost later is no excuse for who did not have it.
+			// A later loss does not excuse a rejection by a broker that lacked the batch.
 			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true, Held: Hasnt})
 			h.Cuts = []Cut{{At: 5, Offset: 2}}
 		}},
 		{"I17", func(h *History) {
-			// Whoever has it knows it while it runs.
+			// A broker that has the batch and has not restarted must recognize a retry.
 			h.Sends[1] = Send{Digest: 0xb, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Held: Has}
 		}},
 		{"", func(h *History) {
@@ -222,7 +222,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls = append(h.Polls, Poll{Client: 1, Invoke: 7, Return: 8, From: 1, HighWatermark: 2, LogStart: 3})
 		}},
 		{"", func(h *History) {
-			// Asked for before the power failed, answered after a poll that came later.
+			// The poll was sent before the power loss, and returned after a later poll.
 			h.Cuts = []Cut{{At: 7, Offset: 1}}
 			h.Logs[0].Records[1].Digest, h.Polls[0].Records[1].Digest = 0xd, 0xd
 			h.Sends = append(h.Sends, Send{Digest: 0xd, Invoke: 8, Return: 9, Outcome: OK, Offset: 1, Acks: -1})
@@ -230,7 +230,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls = append(h.Polls, Poll{Client: 1, Invoke: 5, Return: 12, From: 1, HighWatermark: 2, Records: []Seen{{1, 0xb}}})
 		}},
 		{"inconsistent-offsets", func(h *History) {
-			// No power loss lies between the two.
+			// There is no power loss between the two polls.
 			h.Cuts = []Cut{{At: 4, Offset: 1}}
 			h.Polls = append(h.Polls, Poll{Client: 1, Invoke: 5, Return: 12, From: 1, HighWatermark: 2, Records: []Seen{{1, 0xc}}})
 		}},
@@ -261,14 +261,14 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Logs[0].Records = append([]Seen{{0, 0xa}}, h.Logs[0].Records...)
 		}},
 		{"I24", func(h *History) {
-			// What was deleted and acknowledged is back.
+			// Records return after their deletion was acknowledged.
 			h.Removals = []Removal{{Before: 1, Acked: true}}
 		}},
 		{"", func(h *History) {
 			h.Removals = []Removal{{Before: 1}}
 		}},
 	} {
-		h := sound()
+		h := validHistory()
 		c.spoil(h)
 		v := h.Check()
 		var got []string

@@ -12,7 +12,7 @@ import (
 type judge struct {
 	h *History
 	v *checker.Verdict
-	// offsets holds where each digest is stored in the final logs, the first place of each.
+	// offsets maps each digest to its first offset in the final log, by partition.
 	offsets []map[uint64]int64
 	// resent are the digests of idempotent sends: those that may be sent more than once.
 	resent map[uint64]bool
@@ -49,14 +49,14 @@ func (j *judge) where(p int) string {
 	return fmt.Sprintf("%s-%d", j.h.Partitions[p].Topic, j.h.Partitions[p].Index)
 }
 
-// excuses reports whether the loss lawfully took an offset that was told in an answer to who asked at
-// the stamp, by who led then in the epoch or a later one, -1 if that is not known. Who led before an
-// unclean election may have told it later; who was elected in it has what is left.
+// excuses reports whether the cut may have removed an offset that a response reported. The request was sent at
+// since, to the leader of epoch or a later one (-1 if unknown). The leader from before an unclean election may
+// report lost offsets even after the cut, but the new leader may not.
 func (c *Cut) excuses(off int64, since Stamp, epoch int32) bool {
 	return off >= c.Offset && (c.At > since || c.Unclean && epoch < c.Epoch)
 }
 
-// lost reports whether a loss lawfully took the offset.
+// lost reports whether a permitted loss removed the offset.
 func (j *judge) lost(p int, off int64, since Stamp, epoch int32) bool {
 	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
 }
@@ -101,17 +101,17 @@ func (j *judge) keptLeader(s *Send) bool {
 	return false
 }
 
-// lostSynced reports whether one did that takes what was synced.
+// lostSynced is like lost, but counts only losses that can remove synced records.
 func (j *judge) lostSynced(p int, off int64, since Stamp, epoch int32) bool {
 	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return (c.Unclean || c.Wiped) && c.excuses(off, since, epoch) })
 }
 
-// kept reports whether a send that was acknowledged stands where it was.
+// kept reports whether the final log has the send at its acknowledged offset.
 func (j *judge) kept(s *Send) bool {
 	return j.h.Logs[s.Partition].holds(s.Offset, s.Digest)
 }
 
-// removed reports whether the offset lies below the log's start, lawfully.
+// removed reports whether retention or DeleteRecords moved the log start past the offset.
 func (j *judge) removed(p int, off int64) bool {
 	if off >= j.h.Logs[p].Start {
 		return false
@@ -137,9 +137,9 @@ func (j *judge) forgot(p int, first, second int64) bool {
 	return j.expired(p, first, second) && j.v.Excuse(checker.Sends, checker.ExpiredProducer)
 }
 
-// sends is I4 and G1a: an acknowledged value stands at its offset until it is lawfully gone;
-// a definitely failed one is nowhere. At most one offset is acknowledged to one value.
-func (j *judge) sends() {
+// checkSends checks I4 and G1a. An acknowledged value stays at its offset until a permitted loss or deletion,
+// and has no second acknowledged offset. A value whose send definitely failed is not stored.
+func (j *judge) checkSends() {
 	type slot struct {
 		p   int
 		off int64
@@ -162,7 +162,7 @@ func (j *judge) sends() {
 			}
 			j.v.Count(checker.Sends, 1)
 			if r, ok := j.h.Logs[s.Partition].At(s.Offset); ok && r.Digest == s.Digest {
-				at = s.Offset // maybe not the first place
+				at = s.Offset // an earlier duplicate may exist
 			}
 			j.acked(s, at, stored)
 			if s.Alone && !j.kept(s) {
@@ -182,8 +182,8 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 	switch {
 	case stored && at == s.Offset:
 	case stored:
-		// It may stand elsewhere only if the acknowledged place was lost, or deleted and forgotten, and a
-		// retry wrote it again.
+		// The value may be at another offset only if a retry wrote it again. That requires that the acknowledged
+		// record was lost, or was deleted and its producer expired.
 		switch p := s.Partition; {
 		case j.lost(p, s.Offset, s.Invoke, s.LeaderEpoch):
 			j.lostSend(s)
@@ -206,9 +206,9 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 	}
 }
 
-// disowned is I17 as clients see it: a batch whose predecessors were all acknowledged is never out of
-// order, unless a permitted loss took them or the producer has expired.
-func (j *judge) disowned() {
+// checkRejections checks I17 from the client's side. A batch whose predecessors were all acknowledged is never
+// out of order, unless a permitted loss removed them or the producer has expired.
+func (j *judge) checkRejections() {
 	for i := range j.h.Sends {
 		s := &j.h.Sends[i]
 		if !s.Idempotent && !s.Disowned || s.BatchOrdinal > 0 || j.h.Deleted[s.Partition] {
@@ -217,7 +217,7 @@ func (j *judge) disowned() {
 		if j.v.Count(checker.Rejections, 1); !s.Disowned {
 			continue
 		}
-		if why, ok := j.mayDisown(s); ok {
+		if why, ok := j.mayReject(s); ok {
 			j.v.Excuse(checker.Rejections, why)
 			continue
 		}
@@ -226,10 +226,11 @@ func (j *judge) disowned() {
 	}
 }
 
-// mayDisown returns the reason why the broker may have lacked what a batch follows.
-func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
+// mayReject returns the exemption, if any, under which the broker may have lacked the producer's previous
+// batch.
+func (j *judge) mayReject(s *Send) (why checker.Exemption, ok bool) {
 	previous := int64(-1) // the offset of the record that s follows
-	lost := false         // the record that s follows; a superseded leader may answer before its loss is known
+	lost := false         // whether that record was lost; a superseded leader may respond before its loss is known
 	for i := range j.h.Sends {
 		if o := &j.h.Sends[i]; o.Client == s.Client && o.Partition == s.Partition && o.Invoke < s.Invoke && o.Outcome == OK {
 			previous = o.Offset
@@ -242,8 +243,8 @@ func (j *judge) mayDisown(s *Send) (why checker.Exemption, ok bool) {
 	return checker.ExpiredProducer, j.expired(s.Partition, previous, math.MaxInt64)
 }
 
-// order: ack(a) before invoke(b) means offset(a) < offset(b), by a sweep over stamps.
-func (j *judge) order() {
+// checkOrder checks that a record has a higher offset than all records acknowledged before it was sent.
+func (j *judge) checkOrder() {
 	for p := range j.h.Partitions {
 		if j.h.Deleted[p] {
 			continue

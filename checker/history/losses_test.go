@@ -4,7 +4,7 @@ import "testing"
 
 // loseLast is a history whose second record a power loss took at event 8.
 func loseLast(before *Witness) *History {
-	h := sound()
+	h := validHistory()
 	h.Logs[0], h.Cuts = Log{End: 1, Records: []Seen{{0, 0xa}}}, []Cut{{At: 8, Offset: 1, Before: before}}
 	return h
 }
@@ -31,7 +31,7 @@ func TestLostRecordsAreJudgedByTheLogBeforeTheLoss(t *testing.T) {
 
 func TestALeaderOnlyAckIsExcusedOnlyByAnotherLeader(t *testing.T) {
 	for ok, epochs := range map[bool][]EpochStart{false: {{0, 0}}, true: {{0, 0}, {1, 1}}} {
-		h := sound()
+		h := validHistory()
 		h.Replicated, h.Epochs[0] = []bool{true}, epochs
 		h.Sends[1].Acks, h.Sends[1].Alone = 1, true
 		h.Logs[0].Records[1].Digest, h.Polls[0].Records[1].Digest = 0xc, 0xc

@@ -7,10 +7,10 @@ import (
 	"seedlog/checker"
 )
 
-// polls is I5 and I29: what was read is what is stored there, unless it is lawfully gone; a
-// poll has no holes, begins at or after what was asked for, and goes on where the last one of
-// the same client ended.
-func (j *judge) polls() {
+// checkPolls checks I5 and I29. Each polled record matches the final log, unless it was deleted or its loss
+// was permitted. A poll has no gaps, begins at or after the requested offset, and continues the client's
+// previous poll.
+func (j *judge) checkPolls() {
 	next := make(map[[2]int]int64)
 	type seen struct {
 		digest    uint64
@@ -50,8 +50,7 @@ func (j *judge) polls() {
 			if ok && o.digest != r.Digest && !j.lost(p, r.Offset, min(o.since, q.since()), min(o.epoch, q.ledIn())) {
 				j.v.Failf(checker.ConsistentOffsets, where, "offset %d was read as %016x and as %016x (events %d and %d)", r.Offset, o.digest, r.Digest, o.at, q.Invoke)
 			}
-			// Polls come in the order of their answers, and one that was asked for before a power
-			// loss may be answered after others that were asked for later.
+			// Polls are ordered by response. A poll sent before a power loss may return after polls sent later.
 			if !ok || q.Invoke >= o.at {
 				first[p][r.Offset] = seen{r.Digest, q.Invoke, q.since(), q.ledIn()}
 			}
@@ -100,10 +99,9 @@ func (j *judge) read(q *Poll, r Seen) {
 	}
 }
 
-// watermarks is I6 and I14 as clients see them: the high watermark and the log start of
-// answers that follow one another in real time never go back; only a power loss may lower a
-// high watermark.
-func (j *judge) watermarks() {
+// checkWatermarks checks I6 and I14 from the client's side: the high watermark and the log start offset do not
+// decrease between successive responses. See mayRegress for the exceptions.
+func (j *judge) checkWatermarks() {
 	for p := range j.h.Partitions {
 		var polls []*Poll
 		for i := range j.h.Polls {
@@ -133,7 +131,7 @@ func (j *judge) watermarks() {
 				j.v.Failf(checker.HighWatermarkMonotonic, j.where(p), "the high watermark fell to %d (event %d, %s in epoch %d) from %d (event %d, %s in epoch %d)",
 					b.HighWatermark, b.Return, b.Node, b.LeaderEpoch, high.HighWatermark, high.Return, high.Node, high.LeaderEpoch)
 			}
-			if start != nil && b.LogStart >= 0 && b.LogStart < start.LogStart && !j.mayRegress(j.cutBetween(p, start, b), j.lagsBehind(p, start, b)) {
+			if start != nil && b.LogStart >= 0 && b.LogStart < start.LogStart && !j.mayRegress(j.cutBetween(p, start, b), j.startMayLag(p, start, b)) {
 				j.v.Failf(checker.ValidLogStart, j.where(p), "the log start offset fell to %d (event %d) from %d (event %d)", b.LogStart, b.Return, start.LogStart, start.Return)
 			}
 			if b.LogStart > b.HighWatermark {
@@ -148,10 +146,9 @@ func (j *judge) mayRegress(lost, lags bool) bool {
 	return lost && j.v.Excuse(checker.Watermarks, checker.LostRecords) || lags && j.v.Excuse(checker.Watermarks, checker.NewLeaderLag)
 }
 
-// mayLag reports whether the high watermark of an answer may lie below that of an earlier one:
-// who has led for long may not know that another does, and a new leader learns how far the
-// followers are with their first fetches, not below the start of its epoch any more once it
-// has come to it.
+// mayLag reports whether poll b may show a lower high watermark than the earlier poll high. An old leader may
+// not know that it was replaced. A new leader lags until its followers have fetched, but not once its high
+// watermark has reached the start of its epoch.
 func (j *judge) mayLag(p int, high, b *Poll) bool {
 	if p >= len(j.h.Replicated) || !j.h.Replicated[p] {
 		return false
@@ -170,21 +167,21 @@ func (j *judge) mayLag(p int, high, b *Poll) bool {
 	return true
 }
 
-// lagsBehind reports whether the log start of an answer may lie below that of an earlier one:
-// followers hear of it with their next fetch, and one of them may be the leader now.
-func (j *judge) lagsBehind(p int, start, b *Poll) bool {
+// startMayLag reports whether poll b may show a lower log start offset than the earlier poll start. Followers
+// learn the offset only with their next fetch, and one may become the leader before that.
+func (j *judge) startMayLag(p int, start, b *Poll) bool {
 	return p < len(j.h.Replicated) && j.h.Replicated[p] && (start.LeaderEpoch < 0 || b.LeaderEpoch != start.LeaderEpoch)
 }
 
-// cutBetween reports whether a loss may lie between two answers.
+// cutBetween reports whether a loss may have occurred between two polls.
 func (j *judge) cutBetween(p int, a, b *Poll) bool {
 	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool {
 		return c.At > a.Invoke && c.At < b.Return || c.Unclean && min(a.ledIn(), b.ledIn()) < c.Epoch
 	})
 }
 
-// unseen: in the end every stored record was read by the final reader, and nothing else.
-func (j *judge) unseen() {
+// checkFinalRead checks that the final reader read exactly the stored records.
+func (j *judge) checkFinalRead() {
 	if !j.h.Final {
 		return
 	}
@@ -209,8 +206,8 @@ func (j *judge) unseen() {
 	}
 }
 
-// removals is I24: what was deleted and acknowledged stays deleted, whatever crashed since.
-func (j *judge) removals() {
+// checkRemovals checks I24: an acknowledged deletion survives all crashes.
+func (j *judge) checkRemovals() {
 	for _, r := range j.h.Removals {
 		if !r.Acked || j.h.Deleted[r.Partition] {
 			continue
