@@ -141,7 +141,7 @@ func emptied(was, b *logfile.Batch) bool {
 func (a *Archive) add(was, now *logfile.Batch) {
 	e := a.find(was)
 	if e == nil && a.insideDropped(was) {
-		return // nobody appended it
+		return // a repair's placeholder, which no leader appended
 	}
 	if e == nil {
 		e = &archived{original: *was, versions: []batchID{idOf(was)}}

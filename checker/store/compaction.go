@@ -18,15 +18,17 @@ type Swap struct {
 	EarliestMs, LatestMs int64
 	// Durable is the offset below which a power loss takes nothing of the log.
 	Durable int64
-	// ProducersExpire says that the broker may have forgotten producers.
+	// ProducersExpire means that the broker may have forgotten producers.
 	ProducersExpire bool
-	// Expired, if set, narrows that to the producers that last wrote at lastMs.
+	// Expired, if set, narrows ProducersExpire: it reports whether a producer that last wrote at lastMs may have
+	// expired.
 	Expired func(lastMs int64) bool
-	// IdleSince, if set, narrows it by the broker's clock, for the producer whose last batch is at the offset.
+	// IdleSince, if set, narrows ProducersExpire by the broker's clock. offset is that of the producer's last
+	// batch.
 	IdleSince func(offset int64) bool
 }
 
-// CheckSwap is I23, and I17 for compaction. It compares the new segment with the stored log p, and
+// CheckSwap checks I23, and I17 for compaction. It compares the new segment with the stored log p, and
 // archives what changes. The caller must verify that all offsets below reliesOn are committed.
 func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Verdict) {
 	a.expired = nil
@@ -58,7 +60,7 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 	p.Batches(func(was *logfile.Batch) {
 		switch {
 		case was.Base < s.Base:
-			c.stays(was)
+			c.noteKept(was)
 		case was.Base >= end:
 		case len(after) > 0 && after[0].Base == was.Base:
 			c.compare(was, &after[0])
@@ -87,14 +89,14 @@ type swapCheck struct {
 	v        checker.Verdict
 	reliesOn int64
 
-	// Of the log before the swap.
+	// The state of the log before the swap.
 	aborted map[int64]bool     // base offsets of batches
 	stable  int64              // first offset of an open transaction
 	writes  map[string][]int64 // offsets of the records that were not aborted, by key
 	last    map[int64]int64    // base offset of the last data batch in a producer's last epoch
 	lastMs  map[int64]int64    // the oldest timestamp of that batch and the markers after it
 
-	// Of the log after the swap, up to the current batch.
+	// The state of the log after the swap, up to the current batch.
 	kept map[string]bool // keys
 	open map[int64]bool  // producers with a transactional batch after their last marker
 }
@@ -145,8 +147,8 @@ func (c *swapCheck) survey(p *Partition) {
 	})
 }
 
-// stays notes a batch of the log after the swap.
-func (c *swapCheck) stays(b *logfile.Batch) {
+// noteKept records a batch that remains after the swap.
+func (c *swapCheck) noteKept(b *logfile.Batch) {
 	if b.IsTransactional() {
 		c.open[b.ProducerID] = !b.IsControl()
 	}
@@ -160,7 +162,7 @@ func (c *swapCheck) stays(b *logfile.Batch) {
 // compare checks what became of a batch. now is nil if it was dropped.
 func (c *swapCheck) compare(was, now *logfile.Batch) {
 	if now != nil && bytes.Equal(was.Raw, now.Raw) {
-		c.stays(now)
+		c.noteKept(now)
 		return
 	}
 	c.a.add(was, now)
@@ -168,7 +170,7 @@ func (c *swapCheck) compare(was, now *logfile.Batch) {
 	if now != nil {
 		left = c.a.records(now)
 		c.compareHeaders(was, now, left)
-		defer c.stays(now)
+		defer c.noteKept(now)
 	}
 	if base, ok := c.last[was.ProducerID]; ok && base == was.Base && (now == nil || now.ProducerID < 0) && !c.expired(was.ProducerID) {
 		c.v.Failf(checker.ProducerStateMatchesLog, c.name, "compaction dropped batch %d-%d, the last of producer %d", was.Base, was.Last, was.ProducerID)
@@ -245,7 +247,7 @@ func sameRecord(a, b logfile.Record) bool {
 		slices.EqualFunc(a.Headers, b.Headers, func(x, y logfile.Header) bool { return x.Key == y.Key && same(x.Value, y.Value) })
 }
 
-// CheckCleanerOffset is I23 for the cleaner checkpoint: no key occurs twice below it.
+// CheckCleanerOffset checks I23 for the cleaner checkpoint: no key occurs twice below it.
 func (p *Partition) CheckCleanerOffset(offset int64) (v checker.Verdict) {
 	seen := map[string]int64{}
 	p.Stored().Batches(func(b *logfile.Batch) {

@@ -5,20 +5,20 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// EpochEnd is an answer to OffsetForLeaderEpoch: of Asked a client was told that Epoch, the
-// largest not above it, ended at End.
+// EpochEnd is an OffsetForLeaderEpoch response. Epoch is the largest epoch at or below Asked, and End is its
+// end offset.
 type EpochEnd struct {
 	Asked, Epoch int32
 	End          int64
-	// Closed says that a later epoch was known by then, so that End is final.
+	// Closed means that a later epoch was known by then, so that End is final.
 	Closed bool
-	// Committed is a high watermark that was told before.
+	// Committed is a high watermark that the client had received before the request.
 	Committed int64
 }
 
-// CheckEpochEnds is I12 for what clients were told: no batch of a later epoch lies below the
-// end, and none of the epoch or an earlier one above it, unless the epoch went on. An end at
-// or below the log start is where the log began then, and says nothing.
+// CheckEpochEnds checks OffsetForLeaderEpoch responses against the log (I12). No batch of a later epoch is
+// below End. If the epoch was closed, no batch of it or of an earlier epoch is above End. An End at or below
+// the log start only shows where the log began, and is not checked.
 func (p *Partition) CheckEpochEnds(told []EpochEnd, logStart int64) checker.Verdict {
 	var v checker.Verdict
 	for _, e := range told {

@@ -82,15 +82,17 @@ func (o *Options) expired(lastMs, after, upTo int64) bool {
 	return o.ProducersExpire && (o.Expired == nil || o.Expired(lastMs, after, upTo))
 }
 
-// Forgetting says how a replica may have come to expire a producer that was idle for long enough.
+// Forgetting describes how a replica may have come to expire a producer that was idle for long enough.
 type Forgetting struct {
 	// RemovedAt is where the log ended when a periodic expiry removed the producer, or math.MaxInt64.
 	RemovedAt int64
-	// Loaded is set if the replica has loaded its producers since. A load does not tell whom it leaves out.
+	// Loaded is set if the replica has reloaded its producer state since. A reload does not report which producers
+	// it drops.
 	Loaded bool
 }
 
-// forgetting is for the producer of a batch, whose timestamp for the expiry is lastMs.
+// forgetting returns how the replica may have expired the producer of batch last. lastMs is the timestamp that
+// expiry uses.
 func (o *Options) forgetting(last *logfile.Batch, lastMs int64) Forgetting {
 	if o.ProducersExpire && o.Forgotten != nil {
 		return o.Forgotten(last.ProducerID, lastMs, last.Last)
@@ -98,7 +100,7 @@ func (o *Options) forgetting(last *logfile.Batch, lastMs int64) Forgetting {
 	return Forgetting{RemovedAt: math.MaxInt64, Loaded: o.expired(lastMs, last.Last, math.MaxInt64)}
 }
 
-// checkSequences is I18: per producer and epoch sequences are contiguous, modulo their wrap,
+// checkSequences checks I18: per producer and epoch sequences are contiguous, modulo their wrap,
 // and none repeats; the epoch of a producer never goes back. Where producer state may have
 // expired, or a permitted loss left none, any epoch and first sequence are accepted again.
 func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
@@ -137,9 +139,8 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 	})
 }
 
-// checkSnapshots is I17: what a snapshot says of a producer is what a replay of the log up to
-// its offset says. Batches below the log's first segment cannot be replayed; producers that
-// have none above are passed over.
+// checkSnapshots checks I17: each producer snapshot matches a replay of the log up to its offset. Producers
+// whose batches are all below the first segment cannot be replayed, and are skipped.
 func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 	if end := p.LogEndOffset(); o.Closed && end > 0 && !slices.ContainsFunc(p.Snapshots, func(s Snapshot) bool { return s.Offset == end }) {
 		v.Failf(checker.ProducerStateMatchesLog, p.Name, "the log was closed at end offset %d without a producer snapshot there", end)
@@ -188,7 +189,7 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 	}
 }
 
-// differs says how the entry disagrees with its producer's last batch, or returns "".
+// differs describes how the entry disagrees with its producer's last batch, or returns "".
 func (e ProducerEntry) differs(w *logfile.Batch) string {
 	switch open := w.IsTransactional() && !w.IsControl(); {
 	case open != (e.TxnFirstOffset >= 0) || e.TxnFirstOffset > w.Base:

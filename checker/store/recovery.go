@@ -8,12 +8,12 @@ import (
 	"seedlog/checker"
 )
 
-// Recovered is what a sound recovery makes of a directory that a crash left behind.
+// Recovered is the expected result of recovering a partition after a crash.
 type Recovered struct {
 	// LogEndOffset is where the log ends afterwards.
 	LogEndOffset int64
-	// Corrupt is set when bytes below the recovery point are damaged: nothing is cut then,
-	// and the only copy goes offline.
+	// Corrupt describes damage below the recovery point, or is empty. Such a log must not be truncated, and a sole
+	// replica goes offline.
 	Corrupt string
 	// GapBelowStart is set if offsets are missing below the log start, where a repair restores nothing.
 	GapBelowStart bool
@@ -24,12 +24,12 @@ type Recovered struct {
 	kept []stored
 }
 
-// Recover tells what a recovery from the recovery point must find: everything below it is
-// known to be synced; above it the log is cut at the first bad batch, whatever follows. A
-// log whose clean marker is valid must come back whole. Offset and epoch of a batch lie outside
-// its CRC, and a power loss may tear it there: what is sound has to follow. Segments that lie below the log start
-// were deleted: a power loss may have brought some of them back and not others, which says
-// nothing. A log that ends below its start begins anew there (I14).
+// Recover computes the expected result of recovery. Everything below the recovery point is synced. Above it,
+// the log is truncated at the first invalid batch. After a clean shutdown the whole log must be valid.
+//
+// A batch's offset and epoch are outside its CRC and may be torn, so a valid batch must also continue the
+// previous one. Segments below the log start are ignored, because a power loss may undo any of their
+// deletions. A log that ends below its start offset restarts there (I14).
 func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered {
 	r := Recovered{before: p}
 	epoch := int32(-1)
@@ -81,10 +81,9 @@ func (r Recovered) damaged(recoveryPoint int64, clean bool, why string) Recovere
 	return r
 }
 
-// CheckRecovered is I16: after the recovery the log holds, byte for byte, the batches that
-// were on disk below the expected end, and goes on from there. after may already hold newer
-// batches. With failed, the directory went offline meanwhile: its logs are recovered, or as
-// they were found.
+// CheckRecovered checks I16: the recovered log has exactly the batches that were on disk below the expected
+// end. after may already hold newer batches. If failed is set, the directory went offline during recovery, so
+// the log may also be unchanged.
 func (r Recovered) CheckRecovered(after *Partition, failed bool) checker.Verdict {
 	var v checker.Verdict
 	if r.Corrupt != "" || failed && same(flatten(r.before), flatten(after)) {

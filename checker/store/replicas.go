@@ -6,7 +6,7 @@ import (
 	"seedlog/checker"
 )
 
-// CompareBatches is I1 for stopped replicas: they end at one offset, and have the same batches from their
+// CompareBatches checks I1 for stopped replicas: they end at one offset, and have the same batches from their
 // log starts on. It also returns the offset after the last batch in which two of them differ, or 0.
 func CompareBatches(replicas []Replica) (shared int64, v checker.Verdict) {
 	for i := 1; i < len(replicas); i++ {

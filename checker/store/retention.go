@@ -14,7 +14,7 @@ type Policy struct {
 	DeleteRetentionMs, MinCompactionLagMs int64
 }
 
-// CheckRetention is I24 for a log start offset that is about to move: one of the policies must
+// CheckRetention checks I24 for a log start offset that is about to move: one of the policies must
 // allow that each record in [from, to) is deleted. latestMs is the most that the broker's clock showed.
 func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs int64) (v checker.Verdict) {
 	p.Stored().Batches(func(b *logfile.Batch) {
@@ -54,7 +54,7 @@ func (p *Partition) bytesAbove(offset int64) (most int64) {
 	return most
 }
 
-// CheckRetained is I24 for a log that has been committed and idle for a check interval before
+// CheckRetained checks I24 for a log that has been committed and idle for a check interval before
 // nowMs: retention has nothing left to delete.
 func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	p = p.Stored()
@@ -71,7 +71,7 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	return v
 }
 
-// CheckRetainedSince is CheckRetained for a log that was idle at nowMs, and may have lost segments since.
+// CheckRetainedSince is like CheckRetained, for a log that was idle at nowMs, and may have lost segments since.
 // Retention deletes only prefixes, so a segment was due then only if all before it were.
 func (p *Partition) CheckRetainedSince(idle *Partition, x Policy, nowMs int64) checker.Verdict {
 	left := p.Stored().Segments

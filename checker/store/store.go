@@ -40,7 +40,7 @@ type Segment struct {
 	// End is where the batches end; Why is empty if that is the end of the file.
 	End int64
 	Why string
-	// Has tells which of the derived files exist.
+	// HasIndex and HasTimeIndex report which index files exist.
 	HasIndex, HasTimeIndex bool
 }
 
@@ -49,7 +49,7 @@ type Partition struct {
 	Name      string
 	Segments  []Segment
 	Snapshots []Snapshot
-	// BadSnapshots are the offsets of those that cannot be read.
+	// BadSnapshots lists the offsets of unreadable producer snapshots.
 	BadSnapshots []int64
 	Epochs       []Epoch
 	HasEpochs    bool
@@ -65,7 +65,8 @@ type Epoch struct {
 	Start int64
 }
 
-// LogEndOffset is the offset after the last sound batch, or of the last segment's base.
+// LogEndOffset returns the offset after the last valid batch, or the last segment's base offset if that is
+// higher.
 func (p *Partition) LogEndOffset() int64 {
 	if len(p.Segments) == 0 {
 		return 0
@@ -78,7 +79,7 @@ func (p *Partition) LogEndOffset() int64 {
 	return p.Segments[len(p.Segments)-1].Base
 }
 
-// Batches calls fn for every sound batch in order.
+// Batches calls fn for every valid batch in order.
 func (p *Partition) Batches(fn func(b *logfile.Batch)) {
 	for i := range p.Segments {
 		for j := range p.Segments[i].Batches {
@@ -87,8 +88,7 @@ func (p *Partition) Batches(fn func(b *logfile.Batch)) {
 	}
 }
 
-// Parse reads the files of a partition directory; names that are not a live segment's are
-// passed over.
+// Parse reads the files of a partition directory. It ignores files that do not belong to the current log.
 func Parse(name string, files []File) (*Partition, checker.Verdict) {
 	var v checker.Verdict
 	p := &Partition{Name: name}
@@ -167,7 +167,7 @@ func (p *Partition) parseEpochs(text string) error {
 	return nil
 }
 
-// Options says what may be expected of the directory.
+// Options describes what may be expected of the directory.
 type Options struct {
 	// IndexIntervalBytes is the index.interval.bytes that held for the partition's whole
 	// life; 0 if it changed, and rebuilt indexes are then not compared.
@@ -176,10 +176,10 @@ type Options struct {
 	SegmentBytes int64
 	// LogStartOffset is where the log begins for clients: earlier entries may be gone.
 	LogStartOffset int64
-	// Closed says that the node stopped cleanly: indexes are trimmed, the epoch checkpoint
+	// Closed means that the node stopped cleanly: indexes are trimmed, the epoch checkpoint
 	// and a snapshot at the end are written.
 	Closed bool
-	// ProducersExpire says that producer state may be missing.
+	// ProducersExpire means that producer state may be missing.
 	ProducersExpire bool
 	// Expired, if set, narrows that to one producer: it reports whether a replica expired producers
 	// that last wrote at lastMs, while its log ended above after and at most at upTo.
@@ -192,13 +192,12 @@ type Options struct {
 	Unindexed, Repaired []int64
 	// Deprecated: LostEpochs has no effect. A closed log without a checkpoint has an empty cache.
 	LostEpochs bool
-	// Forgot are offsets where a leader began with an empty log: of producers of before it knew
-	// nothing, though another replica has what lies below its log start.
+	// Forgot lists the offsets at which a leader started with an empty log. It had no producer state, although
+	// another replica may have the earlier batches.
 	Forgot []int64
 	// Lost are the offsets at which permitted losses ended the log.
 	Lost []int64
-	// Anew is where the log of the leader of an epoch had begun anew with nothing, a follower then
-	// as a rule: of producers that wrote only below, it knew nothing.
+	// Anew gives, by leader epoch, the offset at which the leader's log restarted without producer state.
 	//
 	// Deprecated: No check reads it. Such a leader has the producers from another replica.
 	Anew map[int32]int64
@@ -222,7 +221,7 @@ func (p *Partition) Check(o Options) checker.Verdict {
 	return v
 }
 
-// checkOffsets is I11: offsets strictly increase and, in a log that was never compacted, are
+// checkOffsets checks I11: offsets strictly increase and, in a log that was never compacted, are
 // without gaps; a file's base is its first possible offset; counts are right.
 func (p *Partition) checkOffsets(v *checker.Verdict) {
 	next := int64(-1)
@@ -271,7 +270,7 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 	}
 }
 
-// checkEpochs is I12: the cache strictly increases in both columns and equals a rebuild
+// checkEpochs checks I12: the cache strictly increases in both columns and equals a rebuild
 // from the batches plus the leader's own start entries, which may name epochs without
 // batches. It also keeps the epoch of the record just below the log start.
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
@@ -320,7 +319,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 // defaultIndexInterval is the default of index.interval.bytes.
 const defaultIndexInterval = 4096
 
-// checkIndex is I13 for offsets.
+// checkIndex checks a segment's offset index (I13).
 func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 	s := &p.Segments[i]
 	where := fmt.Sprintf("%s/%020d.index", p.Name, s.Base)
@@ -383,8 +382,8 @@ func differ[E comparable](a, b []E) int {
 	return min(len(a), len(b))
 }
 
-// checkTimeIndex is I13 for times: both columns increase, and an entry's timestamp is the
-// largest of all batches up to the one that holds its offset.
+// checkTimeIndex checks a segment's time index (I13). Both columns increase, and an entry's timestamp is the
+// largest of all batches up to the one with its offset.
 func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 	s := &p.Segments[i]
 	where := fmt.Sprintf("%s/%020d.timeindex", p.Name, s.Base)

@@ -124,8 +124,8 @@ func TestSealedSegmentsAreWholeUnlessTheyWereRemoved(t *testing.T) {
 	}
 }
 
-// A leader that began with nothing takes any sequence; only where it began.
-func TestALeaderThatForgotTakesAnySequence(t *testing.T) {
+// A leader that started with an empty log accepts any sequence number, but only where it started.
+func TestALeaderWithoutProducerStateAcceptsAnySequence(t *testing.T) {
 	p, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 1, 0, 7, 0), batch(5, 1, 3, 7, 32))}})
 	for _, c := range []struct {
 		forgot []int64
@@ -138,8 +138,6 @@ func TestALeaderThatForgotTakesAnySequence(t *testing.T) {
 	}
 }
 
-// A leader whose log had begun anew takes any sequence of a producer that wrote below only, and
-// that of no other.
 func TestExpiryExcusesOnlyTheProducersAndOffsetsThatItCovers(t *testing.T) {
 	// The batches have timestamp 1000. The second skips a sequence.
 	files := []File{{logName(0, "log"), join(batch(0, 2, 0, 7, 0), batch(2, 1, 0, 7, 3), batch(3, 1, 0, 7, 4))}}
@@ -177,8 +175,8 @@ func TestALossExcusesOnlyAProducerWhoseBatchWasCompacted(t *testing.T) {
 	}
 }
 
-// A directory that failed while it was loaded leaves its logs recovered or as they were; what
-// a torn sector made of the last batch's offset then still shows.
+// If a directory fails while it loads, each log is either recovered or unchanged. An unchanged log may still
+// have a torn offset in its last batch.
 func TestALogThatWasNotRecoveredIsAsItWasFound(t *testing.T) {
 	torn := join(batch(0, 7, 0, -1, -1), batch(0, 2, 0, -1, -1))
 	before, _ := Parse("t-0", []File{{logName(0, "log"), torn}})
@@ -215,7 +213,7 @@ func TestRecoveryKeepsThePrefixAndOnlyThePrefix(t *testing.T) {
 }
 
 // The segments 0 and 2 were deleted below the log start 3, and a power loss brought 0 back.
-func TestRecoveryPassesOverWhatLiesBelowTheLogStart(t *testing.T) {
+func TestRecoveryIgnoresSegmentsBelowTheLogStart(t *testing.T) {
 	before, _ := Parse("t-0", []File{
 		{logName(0, "log"), batch(0, 2, 0, -1, -1)},
 		{logName(3, "log"), join(batch(3, 1, 0, -1, -1), batch(4, 1, 0, -1, -1))},
@@ -234,8 +232,7 @@ func TestRecoveryPassesOverWhatLiesBelowTheLogStart(t *testing.T) {
 	}
 }
 
-// Offset and epoch lie outside the CRC: a batch torn there is sound by itself, and where it
-// stands it ends the log.
+// Offset and epoch are outside the CRC. A batch that is torn there passes its CRC, but must still end the log.
 func TestRecoveryEndsAtABatchThatDoesNotFollow(t *testing.T) {
 	first, second := batch(0, 2, 3, -1, -1), batch(2, 1, 3, -1, -1)
 	for what, torn := range map[string][]byte{"offset": batch(0, 1, 3, -1, -1), "epoch": batch(3, 1, 0, -1, -1)} {
@@ -255,7 +252,7 @@ func TestRecoveryEndsAtABatchThatDoesNotFollow(t *testing.T) {
 }
 
 // Batches 0-1 and 2-4 have epoch 0, batch 5 has epoch 3.
-func TestWhereEpochsEndIsWhatTheBatchesSay(t *testing.T) {
+func TestEpochEndsMustMatchTheBatches(t *testing.T) {
 	for _, c := range []struct {
 		told  EpochEnd
 		start int64

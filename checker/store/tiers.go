@@ -25,7 +25,7 @@ func (p *Partition) Local() *Partition {
 	return p
 }
 
-// CheckSnapshot is I17 for a producer snapshot that is not in the directory, at the log's end.
+// CheckSnapshot checks I17 for a producer snapshot that is not in the directory, at the log's end.
 func (p *Partition) CheckSnapshot(snapshot []byte, o Options) (v checker.Verdict) {
 	s, err := parseSnapshot(p.LogEndOffset(), snapshot)
 	if err != nil {
@@ -38,7 +38,7 @@ func (p *Partition) CheckSnapshot(snapshot []byte, o Options) (v checker.Verdict
 	return v
 }
 
-// CheckEpochs is I12 for a leader epoch cache that is not in the directory.
+// CheckEpochs checks I12 for a leader epoch cache that is not in the directory.
 func (p *Partition) CheckEpochs(epochs []Epoch, logStart int64) (v checker.Verdict) {
 	with := *p
 	with.Epochs, with.HasEpochs = epochs, true
@@ -49,7 +49,7 @@ func (p *Partition) CheckEpochs(epochs []Epoch, logStart int64) (v checker.Verdi
 // Eviction is the file remote-log-checkpoint: the segments below an offset are left to the remote log of a generation.
 type Eviction struct{ Generation, Below int64 }
 
-// EvictionFile is its name.
+// EvictionFile is the name of the file that holds an [Eviction].
 const EvictionFile = "remote-log-checkpoint"
 
 // ParseEviction reports false if the file is missing or malformed.

@@ -26,7 +26,7 @@ type view struct {
 	open   map[int64][]logfile.Record
 }
 
-// CompareViews is I1 for readers: however far each replica was compacted, all have the same value for
+// CompareViews checks I1 for readers: however far each replica was compacted, all have the same value for
 // each key and the same open transactions. The checks of restored logs cannot see that, because they
 // put back what any replica has removed. losses are those of the partition.
 func CompareViews(replicas []Replica, losses checker.Losses) (v checker.Verdict) {
@@ -125,7 +125,7 @@ func (r Replica) view(from, below int64) view {
 	return w
 }
 
-// viewExcuses says why replicas may differ in a key or in a producer's transaction.
+// viewExcuses describes why replicas may differ in a key or in a producer's transaction.
 type viewExcuses struct {
 	keys      map[string]checker.Exemption
 	producers map[int64]checker.Exemption

@@ -8,11 +8,10 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// CheckSealed is I16 for derived files, and is asked of what a crash left behind, before
-// anybody mends it: of the segments that end at or below the recovery point everything is
-// durable, the indexes as a replay makes them, and the producer snapshot that a segment ends
-// with whole, if it is there. Of a segment below the log start files may be gone: it was removed,
-// and a power loss undid that for the others.
+// CheckSealed checks I16 for derived files, after a crash and before recovery. Segments that end at or below
+// the recovery point must be durable: their indexes match a rebuild, and a producer snapshot at their end is
+// intact if it exists. A segment below the log start may lack files, because a power loss can undo part of its
+// deletion.
 func (p *Partition) CheckSealed(recoveryPoint int64, o Options) checker.Verdict {
 	var found, v checker.Verdict
 	unindexed := false
@@ -38,8 +37,8 @@ func (p *Partition) CheckSealed(recoveryPoint int64, o Options) checker.Verdict 
 	return v
 }
 
-// CheckTail is I16 for the other side: the torn tail that the crash left at the recovered end
-// is not there any more. after may already hold newer batches.
+// CheckTail checks that recovery removed the torn tail that the crash left (I16). after may already hold newer
+// batches.
 func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 	var v checker.Verdict
 	if r.Corrupt != "" || len(after.Segments) == 0 {
@@ -57,7 +56,7 @@ func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 	return v
 }
 
-// CheckUntouched is I16 for a log that is damaged below its recovery point: nothing of it is
+// CheckUntouched checks I16 for a log that is damaged below its recovery point: nothing of it is
 // cut.
 func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 	var v checker.Verdict
@@ -85,7 +84,7 @@ func (p *Partition) checkSizes(v *checker.Verdict, o Options) {
 	}
 }
 
-// ScanFile finds the batches of a file that is no segment, such as a metadata snapshot.
+// ScanFile parses a file of batches, such as a metadata snapshot. It returns why the file is invalid, or "".
 func ScanFile(b []byte) (why string) {
 	_, _, why = logfile.Scan(b)
 	return why
