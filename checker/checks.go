@@ -40,7 +40,7 @@ const (
 	Rejections
 	TopicOrder
 	OffsetOrder
-	// Deprecated: Sends and Reads judge the order of a log.
+	// Deprecated: LogOrder is unused. The checks Sends and Reads cover the order of a log.
 	LogOrder
 	EpochEnds
 	Sequences
@@ -257,5 +257,5 @@ func (c Check) String() string { return checks[c].name }
 // Runs returns the runs in which the check is expected to judge something now and then.
 func (c Check) Runs() Runs { return checks[c].runs }
 
-// Unit says what the check counts.
+// Unit describes what the check counts.
 func (c Check) Unit() string { return checks[c].unit }

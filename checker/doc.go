@@ -13,15 +13,16 @@
 //	cluster      the metadata log, elections and replicas
 //	store        a partition's files, and their recovery, retention and compaction
 //	remote       the objects of tiered partitions
+//	logfile      no checks: the parser of record batches that the others use
 //
-// They are pure and import nothing of the broker. Package logfile is their own parser of batches, so
-// a bug in the broker's cannot blind them. The checks that need the simulator's messages or clocks
+// They are pure and import nothing of the broker, not even its parser, so that
+// a bug there cannot hide a violation. The checks that need the simulator's messages or clocks
 // are under scenarios/internal; docs/simulation.md lists them.
 package checker
 
 import "fmt"
 
-// Violation is one broken invariant, with its numbers.
+// Violation is one violation of an invariant.
 type Violation struct {
 	// Invariant is the number of docs/invariants.md ("I11") or an anomaly's name
 	// ("lost-write").

@@ -10,24 +10,24 @@ const (
 	EmptiedByRepair
 	DeletedBeforeCopied
 	DeposedController
-	// Deprecated: Every batch that a truncation removes is judged.
+	// Deprecated: No longer needed. Every batch that a truncation removes is judged.
 	TruncatedIntoHole
 	LoadingCoordinator
 	LostRecords
 	LossWindow
 	LeaderOnlyAck
-	// Deprecated: Every damaged log is repaired or restored before its history is judged.
+	// Deprecated: No longer needed. Every damaged log is repaired or restored before its history is judged.
 	DamagedLog
 	DroppedWrites
 	MissingIndexes
-	// Deprecated: A replica that starts again gets the producers from another replica.
+	// Deprecated: No longer needed. A replica that starts again gets the producers from another replica.
 	RestartedLog
-	// Deprecated: Snapshots keep the last five batches.
+	// Deprecated: No longer needed. Snapshots keep the last five batches.
 	ForgottenBatch
 	CompactedBatch
-	// Deprecated: A follower keeps records below its log start only if its leader confirms them.
+	// Deprecated: No longer needed. A follower keeps records below its log start only if its leader confirms them.
 	DeletedPrefix
-	// Deprecated: Every acknowledged deletion must hold.
+	// Deprecated: No longer needed. Every acknowledged deletion must hold.
 	StaleLogStart
 	NewLeaderLag
 	ReplacedLeader
@@ -37,19 +37,19 @@ const (
 	UncleanElection
 	TooManyCrashes
 	LostFolder
-	// Deprecated: A voter that has lost metadata does not count until it has caught up.
+	// Deprecated: No longer needed. A voter that has lost metadata does not count until it has caught up.
 	LostMetadata
-	// Deprecated: No replica may miss a tombstone or marker.
+	// Deprecated: No longer needed. No replica may miss a tombstone or marker.
 	MissedExpiry
 	ExpiredOffset
 	HangingTransaction
 	RestartedGroup
 	UncertainSession
 	ReadOnlyDisk
-	// Deprecated: Runs no longer search the history of a log.
+	// Deprecated: No longer needed. Runs no longer search the history of a log.
 	LongHistory
 	ForgottenFence
-	// Deprecated: A repaired index must follow the intervals with which it was written.
+	// Deprecated: No longer needed. A repaired index must follow the intervals with which it was written.
 	RepairedIndex
 	RepairedGap
 	FencedMarker
@@ -60,19 +60,19 @@ const (
 	PrunedSnapshot
 	DeposedShareLeader
 	PendingDownload
-	// Deprecated: An upload is compared with what compaction was seen to leave.
+	// Deprecated: No longer needed. An upload is compared with what compaction was seen to leave.
 	CompactedUpload
 	LostShareState
 	WatermarkInGap
 	CompactedProducer
 	ForcedElection
 	RetainedLocalSegment
-	// Deprecated: A missing checkpoint is judged as an empty leader epoch cache.
+	// Deprecated: No longer needed. A missing checkpoint is judged as an empty leader epoch cache.
 	LostEpochs
 	InterruptedRestart
 	GatheringSync
 	RestoredMarker
-	// Deprecated: A session counts from the last election of a controller.
+	// Deprecated: No longer needed. A session counts from the last election of a controller.
 	SecondElection
 	ShortLagLimit
 
@@ -200,7 +200,7 @@ func (e Exemption) String() string { return exemptions[e].name }
 // Extent returns what one use covers.
 func (e Exemption) Extent() Extent { return exemptions[e].extent }
 
-// Reason says why the excused behavior is correct.
+// Reason describes why the excused behavior is correct.
 func (e Exemption) Reason() string { return exemptions[e].reason }
 
 // Mutant names a bug that the exemption must not hide, and the check whose invariant it violates.

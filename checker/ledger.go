@@ -41,7 +41,7 @@ type logLedger struct {
 	cuts    []cut
 }
 
-// commit is a rise of the high watermark, as far as no loss has taken it back.
+// commit is a rise of the high watermark. A later loss may lower its offset.
 type commit struct {
 	offset, at int64
 	epoch      int32
@@ -63,7 +63,7 @@ func (g *Ledger) log(name string) *logLedger {
 	return g.logs[name]
 }
 
-// Committed notes that a replica whose log has this latest leader epoch set its high watermark.
+// Committed records that a replica set its high watermark. epoch is the latest leader epoch in its log.
 func (g *Ledger) Committed(log string, epoch int32, highWatermark, at int64) {
 	l, c := g.log(log), commit{highWatermark, at, epoch}
 	for i := range l.cuts {
@@ -76,7 +76,8 @@ func (g *Ledger) Committed(log string, epoch int32, highWatermark, at int64) {
 	}
 }
 
-// Lost notes that a log was permitted to end at an offset, at an event and before a leader epoch.
+// Lost records a permitted loss that cut a log at offset. at is its event number, and epoch the first leader
+// epoch after it.
 func (g *Ledger) Lost(log string, offset, at int64, epoch int32) {
 	l, x := g.log(log), cut{Loss{Offset: offset, At: at, Last: at, Epoch: epoch}, offset}
 	for i := range l.commits {

@@ -47,7 +47,7 @@ func (t *Tally) Add(o *Tally) {
 	}
 }
 
-// Counts returns what is not zero, by name.
+// Counts returns the non-zero counts, by name.
 func (t *Tally) Counts() Counts {
 	n := Counts{Checks: map[string]Share{}, Exemptions: map[string]int64{}, Uses: map[string]int64{}}
 	var excusedOf [numChecks]int64
@@ -77,7 +77,7 @@ func useName(c Check, e Exemption) string { return c.String() + "/" + e.String()
 // Used returns how many operations of a check an exemption excused.
 func (n *Counts) Used(c Check, e Exemption) int64 { return n.Uses[useName(c, e)] }
 
-// Share divides the operations that a check applies to.
+// Share splits the operations of a check into judged and excused ones.
 type Share struct {
 	Judged  int64 `json:"judged"`
 	Excused int64 `json:"excused"`
@@ -105,7 +105,7 @@ func (n *Counts) Add(o Counts) {
 	}
 }
 
-// Idle lists the checks for such runs that judged nothing.
+// Idle lists the checks that apply to these runs but judged nothing.
 func (n *Counts) Idle(runs Runs) (idle []Check) {
 	for c := range numChecks {
 		if c.Runs()&runs != 0 && n.Checks[c.String()].Judged == 0 {

@@ -79,16 +79,16 @@ func checkClassicStep(before, after *kmsg.GroupMetadataValue) error {
 		return nil
 	case after.Generation != before.Generation:
 		return fmt.Errorf("its generation jumps from %d to %d", before.Generation, after.Generation)
-	case !slices.Equal(seats(before), seats(after)):
-		return fmt.Errorf("the members of generation %d change from %v to %v", after.Generation, seats(before), seats(after))
+	case !slices.Equal(memberKeys(before), memberKeys(after)):
+		return fmt.Errorf("the members of generation %d change from %v to %v", after.Generation, memberKeys(before), memberKeys(after))
 	case len(after.Members) > 0 && *before.Protocol != *after.Protocol:
 		return fmt.Errorf("generation %d changes its protocol from %s to %s", after.Generation, *before.Protocol, *after.Protocol)
 	}
 	return nil
 }
 
-// seats lists static members by instance id and the others by member id.
-func seats(g *kmsg.GroupMetadataValue) (list []string) {
+// memberKeys lists static members by instance id and the others by member id.
+func memberKeys(g *kmsg.GroupMetadataValue) (list []string) {
 	for _, m := range g.Members {
 		list = append(list, *cmp.Or(m.InstanceID, &m.MemberID))
 	}

@@ -16,7 +16,8 @@ import (
 type ShareGroup struct {
 	// Membership has the epochs and members. Its Consumer field says that the record of the epoch exists.
 	Membership Group
-	// The sorted partitions whose share state is being initialized or is so, and the topics that are being deleted.
+	// Initializing and Initialized list partitions by the progress of their share state, sorted. Deleting lists
+	// the topics whose state is being deleted.
 	Initializing, Initialized []Assigned
 	Deleting                  [][16]byte
 }
@@ -105,7 +106,7 @@ func readNamedTopics(r *kbin.Reader) (list []Assigned) {
 	return SortAssigned(list)
 }
 
-// checkShareGroupStep is CheckGroupStep for a group that is or was a share group.
+// checkShareGroupStep is like CheckGroupStep, for a group that is or was a share group.
 func checkShareGroupStep(before, after Group) (invariant string, err error) {
 	was, is := before.ShareGroup(), after.ShareGroup()
 	switch {
@@ -124,8 +125,8 @@ func checkShareGroupStep(before, after Group) (invariant string, err error) {
 	return checker.ShareStateDurable, checkSharePartitions(was, is)
 }
 
-// checkSharePartitions requires that a partition is initializing before it is initialized, and that
-// before it is assigned. Only a group without members may begin to delete state.
+// checkSharePartitions requires that a partition is first initializing, then initialized, and only then
+// assigned. Only a group without members may begin to delete state.
 func checkSharePartitions(was, is ShareGroup) error {
 	for _, p := range is.Initialized {
 		if !slices.Contains(was.Initialized, p) && !slices.Contains(was.Initializing, p) {

@@ -20,7 +20,8 @@ const (
 	topologyRecord           = 23
 )
 
-// Thread is what only a member of a streams group has. Its active tasks are in the lists of its [Member].
+// Thread is the state that is specific to a member of a streams group. Active tasks are in the lists of
+// [Member].
 type Thread struct {
 	Process string
 	// Replicas lists its standby and warm-up tasks, also those that it is giving up.
@@ -29,7 +30,7 @@ type Thread struct {
 	Since map[Assigned]int32
 }
 
-// TaskOf names a task as a partition is named.
+// TaskOf encodes a streams task as an Assigned, with a hash of the subtopology in place of the topic id.
 func TaskOf(subtopology string, partition int32) Assigned {
 	sum := sha256.Sum256([]byte(subtopology))
 	return Assigned{[16]byte(sum[:]), partition}
@@ -65,7 +66,8 @@ func (g *Group) applyStreamsMember(kind int16, id string, value []byte) error {
 	return nil
 }
 
-// readCurrentTasks finds out when each task came. It does not trust the epochs in the record.
+// readCurrentTasks reads a member's tasks and derives the epoch in which it received each. It does not trust
+// the task epochs in the record.
 func (m *Member) readCurrentTasks(r *kbin.Reader) {
 	before, revoked := m.Since, m.Revoking
 	m.Epoch, m.PreviousEpoch, _ = r.Int32(), r.Int32(), r.Int8()

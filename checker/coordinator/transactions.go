@@ -62,7 +62,7 @@ func (s Transactions) Apply(b *logfile.Batch) (next Transactions, touched []stri
 			return s, nil, fmt.Errorf("the key of record %d: %w", r.Offset, err)
 		}
 		if key.TransactionalID == "" && r.Value == nil {
-			continue // the coordinator confirms its leadership
+			continue // a no-op record, which the coordinator writes to confirm its leadership
 		}
 		touched = append(touched, key.TransactionalID)
 		if delete(next, key.TransactionalID); r.Value == nil {

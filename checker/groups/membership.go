@@ -16,8 +16,8 @@ type Lease struct {
 	From, Until int64
 }
 
-// EpochRead compares the epoch that a member was told with what an up-to-date coordinator showed
-// afterwards: the member's epoch or, if the member was gone, the group's.
+// EpochRead compares the epoch that a member received with what an up-to-date coordinator showed afterwards:
+// the member's epoch or, if the member was gone, the group's.
 type EpochRead struct {
 	Member      string
 	Told, Later int32

@@ -35,7 +35,7 @@ type Offsets struct {
 type offsetModel struct {
 	value      int64
 	expiring   bool // value has a short retention
-	mayBeGone  bool // it was unused at some time since it was last seen
+	mayBeGone  bool // the offset may have expired since it was last read
 	subscribed bool
 	staged     int64 // what a commit marker would make the value, or -1
 	readEarly  bool  // a stable read succeeded while staged was pending
@@ -69,7 +69,7 @@ func (m *offsetModel) apply(op Op) (problem string) {
 		if m.staged >= 0 {
 			m.value, m.expiring, m.staged = m.staged, false, -1
 		}
-	case AbortTxn: // a timeout may have aborted it before any read
+	case AbortTxn: // a timeout may have aborted the transaction before any read
 		m.staged, m.readEarly = -1, false
 	case Subscribe, Unsubscribe:
 		m.subscribed = op.Kind == Subscribe

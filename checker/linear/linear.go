@@ -1,10 +1,9 @@
-// Package linear searches for a linearization where there is no log to consult: the
-// metadata of topics and the committed offsets of groups; and it gives a second opinion on
-// resolved partition logs. It is porcupine with our models.
+// Package linear uses porcupine to check the linearizability of topic metadata and committed offsets. It can
+// also cross-check partition logs whose outcomes are resolved.
 //
-// Intervals are closed and stamped with event numbers. An operation with an unknown outcome
-// has no end. A history that the search gives up on is a violation too: its limit lies far
-// above need, so that load never changes a verdict.
+// An operation's interval is closed and given in event numbers. An operation with an unknown outcome never
+// returns. A search that times out counts as a violation. The limit is far above the usual time, so that
+// machine load does not change a verdict.
 package linear
 
 import (
@@ -29,9 +28,9 @@ type TopicOp struct {
 	Topic          string
 	Invoke, Return int64
 	Kind           TopicKind
-	// Unknown: no answer came, it may or may not have happened.
+	// Unknown means that there was no response, so the operation may or may not have taken effect.
 	Unknown bool
-	// Exists is what a refused create or delete said, or what a describe of the controller saw.
+	// Exists is whether the topic existed, according to a rejected create or delete, or to a describe.
 	Exists     bool
 	OK         bool
 	ID         [16]byte // of a successful create or describe
@@ -54,7 +53,7 @@ type topicState struct {
 	partitions int32
 }
 
-// Topics is: a topic is absent, or has an id and a number of partitions.
+// topicsModel models a topic as absent, or as present with an id and a partition count.
 func topicsModel() porcupine.Model {
 	return porcupine.Model{
 		Partition: func(h []porcupine.Operation) [][]porcupine.Operation {
@@ -100,7 +99,7 @@ func stepTopic(s topicState, op TopicOp) (bool, any) {
 	if !op.Exists {
 		return !s.exists, s
 	}
-	// A create whose answer was lost left an id that nobody knew before.
+	// If the response to the create was lost, this is the first operation that shows the id.
 	if s.exists && s.id == ([16]byte{}) {
 		s.id = op.ID
 	}
@@ -220,8 +219,8 @@ type LogOp struct {
 	Count          int64
 }
 
-// CheckLogs is the second opinion on resolved logs: an append happens at the end, a read sees
-// no more than there is.
+// CheckLogs checks that resolved logs are linearizable: appends happen at the log end, and no read goes beyond
+// it.
 func CheckLogs(ops []LogOp) checker.Verdict { return logsProblem(ops).check() }
 
 func logsProblem(ops []LogOp) problem {
@@ -268,7 +267,7 @@ func (p problem) check() checker.Verdict {
 		one.Partition = nil
 		switch porcupine.CheckOperationsTimeout(one, part, searchLimit) {
 		case porcupine.Illegal:
-			v.Failf(checker.Linearizable, what, "the history is not linearizable: %s", story(model, part))
+			v.Failf(checker.Linearizable, what, "the history is not linearizable: %s", formatFailure(model, part))
 		case porcupine.Unknown:
 			v.Failf(checker.Linearizable, what, "the linearizability search gave up after %v on %d operations", searchLimit, len(part))
 		}
@@ -276,8 +275,8 @@ func (p problem) check() checker.Verdict {
 	return v
 }
 
-// story prints a broken history up to its first operation that cannot be explained.
-func story(model porcupine.Model, h []porcupine.Operation) string {
+// formatFailure formats a history up to its first operation that cannot be linearized.
+func formatFailure(model porcupine.Model, h []porcupine.Operation) string {
 	one := model
 	one.Partition = nil
 	n := len(h)

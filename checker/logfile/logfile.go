@@ -1,12 +1,12 @@
-// Package logfile is the checkers' own reader of .log bytes, written apart from the
-// broker's on purpose. It reads record batches of magic 2:
+// Package logfile parses .log files for the checkers. It deliberately shares no code with the broker's parser.
+// It reads record batches of magic 2:
 //
 //	 0 base offset 8 | length 4 | leader epoch 4 | magic 1 | crc 4
 //	21 attributes 2 | last offset delta 4 | base timestamp 8 | max timestamp 8
 //	43 producer id 8 | producer epoch 2 | base sequence 4 | count 4 | records
 //
-// The CRC-32C covers everything from the attributes on. It never repairs anything and
-// panics on nothing: what it cannot read ends the scan with a reason.
+// The CRC-32C covers everything from the attributes on. Invalid input ends a scan with a reason; it is never
+// repaired and never causes a panic.
 package logfile
 
 import (
@@ -49,7 +49,7 @@ func (b *Batch) LogAppendTime() bool { return b.Attributes&0x08 != 0 }
 // LastSequence is the sequence of the last record; sequences wrap from 2³¹-1 to 0.
 func (b *Batch) LastSequence() int32 { return Add(b.BaseSequence, int32(b.Last-b.Base)) }
 
-// Add moves a sequence on by n, wrapping.
+// Add returns seq+n, wrapping from 2³¹-1 to 0.
 func Add(seq, n int32) int32 {
 	return int32((int64(seq) + int64(n)) & 0x7fffffff)
 }
@@ -58,12 +58,12 @@ const headerSize = 61
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Scan reads batches from the beginning of a file until its end or the first bytes that are
-// no sound batch; why is then not empty and end is where they are.
+// Scan parses the valid batches at the start of b, and returns the position where they end. If that is not the
+// end of b, why describes the invalid bytes there.
 func Scan(b []byte) (batches []Batch, end int64, why string) {
 	pos := 0
 	for pos < len(b) {
-		batch, why := one(b[pos:])
+		batch, why := parseBatch(b[pos:])
 		if why != "" {
 			return batches, int64(pos), why
 		}
@@ -74,7 +74,7 @@ func Scan(b []byte) (batches []Batch, end int64, why string) {
 	return batches, int64(pos), ""
 }
 
-func one(b []byte) (Batch, string) {
+func parseBatch(b []byte) (Batch, string) {
 	if len(b) < headerSize {
 		return Batch{}, fmt.Sprintf("%d bytes are left, a header needs %d", len(b), headerSize)
 	}

@@ -51,7 +51,7 @@ func (j *judge) holds(g *Grant, offset int64, later *Grant) bool {
 	return later.Time < until
 }
 
-// checkLocks is I44: a record has one holder in a leader epoch, and no batch begins beyond the lock limit.
+// checkLocks checks I44: a record has one holder in a leader epoch, and no batch begins beyond the lock limit.
 func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 	j.Count(checker.ShareLocks, 1)
 	for _, e := range earlier {
@@ -73,7 +73,7 @@ func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 	}
 }
 
-// checkReturns is I45: a confirmed acknowledgement is not undone, and deliveries stay within their limit.
+// checkReturns checks I45: a confirmed acknowledgement is not undone, and deliveries stay within their limit.
 func (j *judge) checkReturns(g *Grant, deposed bool) {
 	j.Count(checker.ShareDeliveries, 1)
 	if g.Count < 1 || g.Count > j.DeliveryLimit {
@@ -111,8 +111,8 @@ func (j *judge) firstGranted(offset int64) int64 {
 
 func (g *Grant) has(offset int64) bool { return g.First <= offset && offset <= g.Last }
 
-// answers returns the grant that an acknowledgement is for, or nil.
-func (j *judge) answers(a *Ack) *Grant {
+// grantOf returns the grant that an acknowledgement is for, or nil.
+func (j *judge) grantOf(a *Ack) *Grant {
 	for _, g := range slices.Backward(j.Grants) {
 		if g.Session != 0 && g.Member == a.Member && g.Event < a.Sent.Event && g.has(a.Offset) {
 			return g
@@ -127,7 +127,7 @@ func (j *judge) mayHaveLost(a *Ack, later *Grant) bool {
 	if j.StateLosses.Overlap(j.firstGranted(a.Offset), a.Confirmed) {
 		return true
 	}
-	own := j.answers(a)
+	own := j.grantOf(a)
 	return own != nil && own.Epoch < later.Epoch && slices.ContainsFunc(j.Grants, func(g *Grant) bool {
 		return g.Epoch > own.Epoch && g.Event < a.Confirmed && j.StateLosses.Overlap(0, a.Confirmed)
 	})
@@ -141,7 +141,7 @@ func (j *judge) mayHaveLostLocks(held, later *Grant) bool {
 			if a.Kind != Accept || a.Confirmed == 0 || a.Confirmed > held.Event || j.firstGranted(a.Offset) <= l.Last {
 				return false
 			}
-			own := j.answers(a)
+			own := j.grantOf(a)
 			return own != nil && own.Epoch == held.Epoch
 		})
 	})
@@ -161,7 +161,7 @@ func (j *judge) sent(offset int64, kind Kind) bool {
 	return slices.ContainsFunc(j.acks[offset], func(a *Ack) bool { return a.Kind == kind })
 }
 
-// checkFinished is I46: the start offset has passed only records that were accepted or have a dead letter, and each dead
+// checkFinished checks I46: the start offset has passed only records that were accepted or have a dead letter, and each dead
 // letter has a reason.
 func (j *judge) checkFinished() {
 	letters := map[int64]DeadLetter{}

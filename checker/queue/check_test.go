@@ -7,8 +7,9 @@ import (
 	"seedlog/checker"
 )
 
-// sound is a history in which a accepts offset 0 and releases offset 1, which b then rejects.
-func sound() (*History, *Partition) {
+// validHistory returns a history in which member a accepts offset 0 and releases offset 1, which b then
+// rejects.
+func validHistory() (*History, *Partition) {
 	p := &Partition{Name: "t-0", Finished: 2, Records: []Record{{0, []byte("x")}, {1, []byte("y")}}, DeadLetters: []DeadLetter{{Record{1, []byte("y")}, 2}},
 		Grants: []*Grant{
 			{Moment: Moment{Event: 10}, Member: "a", Epoch: 1, Last: 1, Count: 1, Session: 1, Offsets: []int64{0, 1}},
@@ -61,7 +62,7 @@ func TestEachRuleIsChecked(t *testing.T) {
 		"needless dead letter":  {"I46", func(_ *History, p *Partition) { p.Acks = p.Acks[:2] }},
 		"wrong copy":            {"I46", func(_ *History, p *Partition) { p.DeadLetters[0].Value = nil }},
 	} {
-		h, p := sound()
+		h, p := validHistory()
 		c.change(h, p)
 		got := ""
 		for _, v := range h.Check().Violations {

@@ -10,7 +10,7 @@ import (
 	"seedlog/checker"
 )
 
-// History is that of one group.
+// History holds the settings, deliveries and acknowledgements of one share group.
 type History struct {
 	DeliveryLimit int16
 	MaxLocks      int64
@@ -34,7 +34,8 @@ type Partition struct {
 
 	// Finished is the group's start offset at the end. Deleted is the highest log start offset that a leader has had.
 	Finished, Deleted int64
-	// Records are those that every replica must have had, and Markers end the transactions of offsets.
+	// Records are the records that every replica must have had. Markers maps a transactional record's offset to
+	// its marker.
 	Records     []Record
 	Markers     map[int64]Marker
 	DeadLetters []DeadLetter
@@ -55,14 +56,15 @@ type Grant struct {
 	Moment
 	Member      string
 	Broker      string
-	Epoch       int32 // of the leader
+	Epoch       int32 // the leader epoch
 	First, Last int64
 	Count       int16
 
 	// The rest is set if the response has arrived.
 	Session   int
 	Requested time.Duration
-	// Offsets have records. LastBatch is the base offset of the batch that has Last.
+	// Offsets lists the offsets in the range that have records. LastBatch is the base offset of the batch that
+	// contains Last.
 	Offsets   []int64
 	LastBatch int64
 }
@@ -70,7 +72,7 @@ type Grant struct {
 // Kind is a type of acknowledgement, with Kafka's numbers.
 type Kind int8
 
-// The kinds.
+// The acknowledgement types.
 const (
 	Gap Kind = iota
 	Accept
@@ -85,7 +87,7 @@ type Ack struct {
 	Member string
 	Offset int64
 	Kind   Kind
-	Count  int16 // of the delivery
+	Count  int16 // the delivery count
 	// Confirmed is the event at which the client learned of success, or 0.
 	Confirmed int64
 }

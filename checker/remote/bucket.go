@@ -48,7 +48,7 @@ func (l *Log) BatchAt(offset int64) *logfile.Batch {
 	return nil
 }
 
-// Bucket follows an object store.
+// Bucket mirrors the contents of an object store and checks each change.
 type Bucket struct {
 	// Live reports whether the committed metadata has a location's topic in that generation. The objects of
 	// any other may be deleted at any time.
@@ -68,7 +68,7 @@ func (b *Bucket) Log(at Location) *Log {
 	return cmp.Or(b.logs[at], &Log{Manifest: &Manifest{Location: at}})
 }
 
-// Put takes a write. For a valid manifest it returns the location's log, and the segments that are new.
+// Put records and checks a write. For a valid manifest it returns the location's log and the new segments.
 func (b *Bucket) Put(key string, object []byte, v *checker.Verdict) (log *Log, added []*Segment) {
 	at, kind, ours := ParseKey(key)
 	if !ours {
@@ -90,7 +90,7 @@ func (b *Bucket) Put(key string, object []byte, v *checker.Verdict) (log *Log, a
 	return log, added
 }
 
-// Delete takes a deletion.
+// Delete records and checks a deletion.
 func (b *Bucket) Delete(key string, v *checker.Verdict) {
 	delete(b.objects, key)
 	if b.Needs(key) {
@@ -208,7 +208,7 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 	return s, nil
 }
 
-// CheckEvicted is I36 for a batch that a replica removes without moving its log start.
+// CheckEvicted checks I36 for a batch that a replica removes without moving its log start.
 func (l *Log) CheckEvicted(b *logfile.Batch) error {
 	switch uploaded := l.BatchAt(b.Last); {
 	case b.Last < l.Start:

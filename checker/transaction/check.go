@@ -8,12 +8,12 @@ import (
 	"seedlog/checker"
 )
 
-// judge holds what the final logs say.
+// judge holds the outcome of transactions according to the final logs.
 type judge struct {
 	*History
 	checker.Verdict
 	visible   map[string][]Record // the committed records of each log that is not compacted
-	committed map[*Txn]bool       // at least one of its records is
+	committed map[*Txn]bool       // at least one of the transaction's records is committed
 	excused   map[*Txn]bool       // see History.Excused
 }
 
@@ -240,7 +240,7 @@ func (j *judge) checkTables() {
 			}
 		}
 		if stored, ok := j.committedIn(log); ok {
-			uncertain = nil // the markers say what the losses have left of them
+			uncertain = nil // the markers show the outcome of these transactions after the losses
 			for _, r := range stored {
 				if j.lost(r.Value) && r.Offset >= want[r.Key].Offset {
 					want[r.Key] = r

@@ -27,11 +27,11 @@ import (
 type Outcome uint8
 
 const (
-	// Aborted: the producer has not asked to commit.
+	// Aborted means that the producer has not requested a commit.
 	Aborted Outcome = iota
-	// InDoubt: it has asked, without success so far.
+	// InDoubt means that a commit was requested but not acknowledged.
 	InDoubt
-	// Committed: the commit was acknowledged.
+	// Committed means that the commit was acknowledged.
 	Committed
 )
 
@@ -92,7 +92,7 @@ type History struct {
 	Tables  map[string][]Record
 	// TableLogs, if set, has the compacted logs with all batches that were appended to them.
 	TableLogs []Log
-	// OffsetsExpire tells that committed offsets may have expired.
+	// OffsetsExpire means that committed offsets may have expired.
 	OffsetsExpire bool
 	// OffsetsCut, if set, reports whether a permitted loss took a group's newer records after compaction had removed older ones.
 	OffsetsCut func(group string) bool

@@ -20,7 +20,7 @@ func (h *History) CheckBeforeLoss(data, tables []Log) []checker.Violation {
 	markers := lastMarkers(slices.Concat(data, tables))
 	j := h.newJudge(func(x *Txn) bool {
 		return x.wrote == 0 || h.spoiled(x) || slices.ContainsFunc(x.Writes, func(w *Write) bool {
-			return w.Offset < 0 && !h.succeeded(x) || w.Offset >= markers[producerIn{w.Log, x.ProducerID}]
+			return w.Offset < 0 && !h.hasSuccessor(x) || w.Offset >= markers[producerIn{w.Log, x.ProducerID}]
 		})
 	})
 	for _, log := range data {
@@ -44,9 +44,9 @@ func (h *History) CheckBeforeLoss(data, tables []Log) []checker.Violation {
 	return j.Violations
 }
 
-// succeeded reports whether a later transaction of x's client has an acknowledged write. Beginning one
+// hasSuccessor reports whether a later transaction of x's client has an acknowledged write. Beginning one
 // proves nothing: EndTxn returns before the markers are written.
-func (h *History) succeeded(x *Txn) bool {
+func (h *History) hasSuccessor(x *Txn) bool {
 	return slices.ContainsFunc(h.txns[x.number:], func(o *Txn) bool { return o != x && o.Producer == x.Producer && o.wrote > 0 })
 }
 

@@ -63,7 +63,7 @@ func (j *judge) replayStates(log Log, final map[string]State) {
 			switch step := int(now.Epoch) - int(before.Epoch); {
 			case err != nil:
 				j.Failf(checker.TransactionStateDurable, log.Name, "offset %d: %v", r.Offset, err)
-			case id == "" && r.Value == nil: // the coordinator confirms its leadership
+			case id == "" && r.Value == nil: // a no-op record, which the coordinator writes to confirm its leadership
 			case known && !follows(before.Name, now.Name):
 				j.Failf(checker.TransactionStateDurable, log.Name, "offset %d: %s goes from %v to %v", r.Offset, id, before, now)
 			case before.Name != "" && now.Name != "" && now.ProducerID == before.ProducerID && step != 0 && step != 1:
