@@ -15,7 +15,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// Create makes a topic and waits until it is there; for the set-up of a run.
+// Create creates a topic and waits until it exists. It is for setting up a run.
 func Create(t *task.T, e *Env, topic *Topic, configs [][2]string) error {
 	e.Rec.noteConfigs(topic.Name, configs)
 	for !t.Stopping() {
@@ -81,7 +81,7 @@ func createRequest(e *Env, topic *Topic, configs [][2]string) *kmsg.CreateTopics
 	return req
 }
 
-// describe asks for a topic's id and partitions.
+// describe returns a topic's id and partition count.
 func (e *Env) describe(t *task.T, conn *Conn, topic string) (id [16]byte, partitions int32, ok bool) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 13
@@ -100,8 +100,8 @@ func (e *Env) describe(t *task.T, conn *Conn, topic string) (id [16]byte, partit
 	return id, 0, false
 }
 
-// Churner creates, grows, describes and deletes topics of a few names of its own; the
-// history of each name must be linearizable.
+// Churner creates, grows, describes and deletes topics, with a few names reserved for it. The history of each
+// name must be linearizable.
 type Churner struct {
 	Env
 	Names []string
@@ -117,7 +117,7 @@ func (c *Churner) Run(t *task.T) {
 				break
 			}
 		}
-		if !c.one(t, conn, c.Names[c.Rand.IntN(len(c.Names))]) {
+		if !c.step(t, conn, c.Names[c.Rand.IntN(len(c.Names))]) {
 			conn.Close()
 			conn = nil
 		}
@@ -128,7 +128,7 @@ func (c *Churner) Run(t *task.T) {
 	}
 }
 
-func (c *Churner) one(t *task.T, conn *Conn, topic string) bool {
+func (c *Churner) step(t *task.T, conn *Conn, topic string) bool {
 	op := linear.TopicOp{Client: c.ID, Topic: topic, Invoke: int64(c.Rec.Stamp()), Unknown: true}
 	var ok bool
 	switch c.Rand.IntN(4) {
@@ -157,7 +157,7 @@ func (c *Churner) create(t *task.T, conn *Conn, op *linear.TopicOp) bool {
 	case 0:
 		op.Unknown, op.OK, op.ID = false, true, r.TopicID
 	case kerr.TopicAlreadyExists.Code:
-		op.Unknown, op.Exists = false, true // where that may be our own doing, we are told nothing
+		op.Unknown, op.Exists = false, true // the broker would not return this error if our own request had created the topic
 	}
 	return true
 }

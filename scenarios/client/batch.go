@@ -33,7 +33,7 @@ type Record struct {
 	Headers    []logfile.Header
 }
 
-// Digest names a record's content: key, value and headers. The broker may change timestamps.
+// Digest hashes a record's key, value and headers. It omits the timestamp, which the broker may change.
 func Digest(key, value []byte, headers []logfile.Header) uint64 {
 	h := fnv.New64a()
 	var n [8]byte
@@ -55,13 +55,13 @@ func Digest(key, value []byte, headers []logfile.Header) uint64 {
 	return h.Sum64()
 }
 
-// BatchSpec is what a batch says beside its records.
+// BatchSpec holds the header fields of a batch.
 type BatchSpec struct {
 	ProducerID    int64
 	ProducerEpoch int16
 	BaseSequence  int32
 	Codec         Codec
-	Attributes    int16 // more bits
+	Attributes    int16 // attribute bits other than the codec
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -71,8 +71,8 @@ func Encode(s BatchSpec, records []Record) []byte {
 	return encode(s, records, func(body []byte) []byte { return compress(s.Codec, body) })
 }
 
-// EncodeDamaged is Encode with a right CRC over records that damage has changed, before or after
-// their compression.
+// EncodeDamaged is like Encode, but passes the records through damage, before or after compression. The CRC is
+// valid.
 func EncodeDamaged(s BatchSpec, records []Record, compressed bool, damage func([]byte) []byte) []byte {
 	return encode(s, records, func(body []byte) []byte {
 		if compressed {
@@ -173,6 +173,6 @@ func compress(c Codec, b []byte) []byte {
 
 func must(_ int, err error) {
 	if err != nil {
-		panic(err) // writing to memory
+		panic(err) // writes to memory cannot fail
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"seedlog/net"
 )
 
-// maxResponse bounds what a response may claim to be.
+// maxResponse is the largest accepted response size.
 const maxResponse = 64 << 20
 
-// ErrProtocol is an answer that no broker may give.
+// ErrProtocol means that a response violates the Kafka protocol.
 var ErrProtocol = errors.New("protocol violation")
 
 // Conn is one connection of a client. It is used by one task.
@@ -26,10 +26,10 @@ type Conn struct {
 	corr int32
 	out  []byte
 	in   []byte
-	have int // bytes of in that were read
+	have int // the number of valid bytes in the read buffer
 	sent []sentRequest
-	// broken is told of an answer that no broker may give; nil tells nobody.
-	broken func(err error)
+	// onViolation, if set, is called for a response that violates the protocol.
+	onViolation func(err error)
 }
 
 type sentRequest struct {
@@ -49,7 +49,7 @@ func Dial(t *task.T, n net.Network, addr, id string, until clock.Instant) (*Conn
 // Close ends the connection.
 func (c *Conn) Close() { c.c.Close() }
 
-// Abort is Close. On a simulated network it also drops what the broker has not read yet.
+// Abort is like Close. On a simulated network it also drops what the broker has not read yet.
 func (c *Conn) Abort() {
 	if simulated, ok := c.c.(interface{ Abort() }); ok {
 		simulated.Abort()
@@ -98,8 +98,8 @@ func (c *Conn) Receive(t *task.T, until clock.Instant) (kmsg.Request, kmsg.Respo
 	} else if resp, err = Decode(next.req, frame[4:]); err == nil {
 		err = checkEmptyBatches(next.req, resp)
 	}
-	if errors.Is(err, ErrProtocol) && c.broken != nil {
-		c.broken(err)
+	if errors.Is(err, ErrProtocol) && c.onViolation != nil {
+		c.onViolation(err)
 	}
 	return next.req, resp, err
 }
@@ -119,7 +119,7 @@ func Decode(req kmsg.Request, body []byte) (kmsg.Response, error) {
 	return resp, nil
 }
 
-// Frame reads one length-prefixed frame, for those who sent something raw.
+// Frame reads one length-prefixed frame, such as the response to a request sent with Raw.
 func (c *Conn) Frame(t *task.T, until clock.Instant) ([]byte, error) { return c.frame(t, until) }
 
 func (c *Conn) frame(t *task.T, until clock.Instant) ([]byte, error) {
@@ -138,7 +138,7 @@ func (c *Conn) frame(t *task.T, until clock.Instant) ([]byte, error) {
 	return frame, nil
 }
 
-// fill reads until n bytes are there.
+// fill reads until n bytes are buffered.
 func (c *Conn) fill(t *task.T, n int, until clock.Instant) error {
 	if len(c.in) < n {
 		c.in = append(c.in, make([]byte, max(n, 4096)-len(c.in))...)

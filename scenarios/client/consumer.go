@@ -13,20 +13,20 @@ import (
 	"seedlog/clock/task"
 )
 
-// Consumer reads partitions by itself, without a group, with fetch sessions from version 7
-// on, long polls, drawn limits and now and then a seek.
+// Consumer reads partitions without a group. It uses long polls, random limits, occasional seeks and, from
+// version 7, fetch sessions.
 type Consumer struct {
 	Env
 	Topics   []*Topic
 	Version  int16
 	MaxWait  time.Duration
 	MinBytes int32
-	MaxBytes int32 // of a partition
-	SeekOdds int   // one poll in n begins somewhere else; 0 for never
-	Polls    int   // budget
+	MaxBytes int32 // per partition
+	SeekOdds int   // one poll in SeekOdds seeks first; 0 for never
+	Polls    int   // the number of polls left
 	Think    time.Duration
-	// ToEnd makes a final reader: it begins at the log start and ends when every partition
-	// was read to its high watermark, and to its end in Ends, by number of the log.
+	// ToEnd makes this a final reader, which starts at the log start. It stops once it has read each partition up
+	// to both its high watermark and its offset in Ends, which is keyed by log number.
 	ToEnd bool
 	Ends  map[int]int64
 
@@ -35,41 +35,40 @@ type Consumer struct {
 	invoked   history.Stamp
 }
 
-// noEpoch is no leader epoch; a lone broker's is -1.
+// noEpoch means that the leader epoch is unknown. It differs from -1, which is used with a single broker.
 const noEpoch = -2
 
 type position struct {
-	topic  *Topic
-	index  int32
-	log    int
-	next   int64
-	seek   bool
-	sent   int64 // the offset the session knows, -1 for none
-	unset  bool  // next has to be asked for
-	read   bool  // an answer has come
-	high   int64 // the high watermark of the last one
-	inFrom int64 // offset of the request that is out
-	inAsk  bool  // it is part of the request that is out, or of its session
-	told   int64 // the high watermark that the session told last, -1 for none
+	topic       *Topic
+	index       int32
+	log         int
+	next        int64
+	seek        bool
+	sent        int64 // the offset the session knows, -1 for none
+	unset       bool  // next must be looked up with ListOffsets
+	read        bool  // a response has arrived
+	high        int64 // the high watermark in the last response
+	fetchOffset int64 // the fetch offset of the request in flight
+	requested   bool  // the request in flight or its session includes the partition
+	sessionHigh int64 // the last high watermark received in this session, or -1
 
-	from *source // whose session has it, or nil
-	// epoch is the leader epoch that was sent with the offset; lastEpoch that of the last batch
-	// that was read, -1 for none; checked is the leader epoch that its end was compared in.
+	from *source // the broker that the partition is fetched from, or nil
+	// epoch is the leader epoch sent in the request. lastEpoch is that of the last batch read, or -1. checked is
+	// the epoch in which the position was last validated (KIP-320).
 	epoch, lastEpoch, checked int32
-	// ledIn is the epoch in which the broker that is asked leads, as far as the client knows,
-	// noEpoch if it knows of none: asked in another one it answers as a follower, which may lag
-	// behind.
+	// ledIn is the epoch in which the client believes that the source broker leads, or noEpoch. In any other epoch
+	// that broker responds as a follower, and may lag.
 	ledIn int32
-	// nearer is the replica that the leader sent the client to, "" for none, until then.
-	nearer     string
-	nearerTill clock.Instant
+	// preferred is the address of the preferred read replica, or "". It expires at preferredUntil.
+	preferred      string
+	preferredUntil clock.Instant
 }
 
 // Run polls until the budget is spent, or, for a final reader, until all is read.
 func (c *Consumer) Run(t *task.T) {
 	for _, topic := range c.Topics {
 		for i := range topic.Partitions {
-			c.positions = append(c.positions, &position{topic: topic, index: i, log: c.partition(topic, i), sent: -1, told: -1, unset: true, epoch: -1, lastEpoch: -1, checked: -1})
+			c.positions = append(c.positions, &position{topic: topic, index: i, log: c.partition(topic, i), sent: -1, sessionHigh: -1, unset: true, epoch: -1, lastEpoch: -1, checked: -1})
 		}
 	}
 	for !t.Stopping() && !c.done() {
@@ -79,16 +78,16 @@ func (c *Consumer) Run(t *task.T) {
 		}
 		if src.conn == nil {
 			if src.conn = c.connect(t, src.addr); src.conn == nil {
-				c.strange(src)
+				c.dropPreferred(src)
 				continue
 			}
-			c.forget(src)
+			c.resetSession(src)
 		}
 		if err := c.poll(t, src); err != nil {
 			src.conn.Close()
 			src.conn = nil
 			c.Outdated()
-			c.strange(src)
+			c.dropPreferred(src)
 			c.pause(t)
 		}
 	}
@@ -112,24 +111,24 @@ func (c *Consumer) done() bool {
 	return true
 }
 
-// forget begins a new session.
-func (c *Consumer) forget(src *source) {
+// resetSession makes the next request start a new fetch session.
+func (c *Consumer) resetSession(src *source) {
 	src.sessionID, src.epoch, src.left = 0, 0, nil
-	for _, p := range src.mine(c) {
-		p.sent, p.told = -1, -1
+	for _, p := range src.positions(c) {
+		p.sent, p.sessionHigh = -1, -1
 	}
 }
 
 func (c *Consumer) poll(t *task.T, src *source) error {
 	c.Polls--
-	c.rest(t)
-	for _, p := range src.mine(c) {
+	c.throttle(t)
+	for _, p := range src.positions(c) {
 		if c.GiveUp != nil && c.GiveUp(p.log) {
 			continue
 		}
 		if p.unset || c.SeekOdds > 0 && c.Rand.IntN(c.SeekOdds) == 0 {
 			if !c.leads(src, p) {
-				continue // the leader knows the bounds
+				continue // only the leader knows the log's bounds
 			}
 			if err := c.locate(t, src, p); err != nil {
 				return err
@@ -148,10 +147,10 @@ func (c *Consumer) poll(t *task.T, src *source) error {
 	if err != nil {
 		return err
 	}
-	return c.take(t, src, resp.(*kmsg.FetchResponse))
+	return c.handleResponse(t, src, resp.(*kmsg.FetchResponse))
 }
 
-// locate asks for the log's bounds and draws a position between them, or takes the start.
+// locate requests the log's bounds, and moves the position to the start or to a random offset.
 func (c *Consumer) locate(t *task.T, src *source, p *position) error {
 	losses := c.Rec.PowerLosses()
 	start, end, err := Bounds(t, &c.Env, src.conn, p.topic, p.index)
@@ -168,7 +167,7 @@ func (c *Consumer) locate(t *task.T, src *source, p *position) error {
 		p.next = start + c.Rand.Int64N(end-start+1)
 	}
 	if !c.ToEnd && c.Rand.IntN(2) == 0 {
-		return c.askEpochs(t, src, p, losses, end)
+		return c.queryEpochs(t, src, p, losses, end)
 	}
 	return nil
 }
@@ -187,13 +186,13 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 	}
 	incremental := c.Version >= 7 && src.sessionID != 0
 	if incremental {
-		src.leave(req)
+		src.addForgotten(req)
 	}
-	for _, p := range src.mine(c) {
-		if p.inAsk = !p.unset && !(c.GiveUp != nil && c.GiveUp(p.log)); !p.inAsk {
+	for _, p := range src.positions(c) {
+		if p.requested = !p.unset && !(c.GiveUp != nil && c.GiveUp(p.log)); !p.requested {
 			continue
 		}
-		p.inFrom = p.next
+		p.fetchOffset = p.next
 		leader, epoch := c.Leader(p.topic, p.index)
 		if incremental && p.sent == p.next && p.epoch == epoch {
 			continue
@@ -221,9 +220,9 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 	return req
 }
 
-func (c *Consumer) take(t *task.T, src *source, resp *kmsg.FetchResponse) error {
+func (c *Consumer) handleResponse(t *task.T, src *source, resp *kmsg.FetchResponse) error {
 	if resp.ErrorCode != 0 {
-		c.forget(src)
+		c.resetSession(src)
 		switch resp.ErrorCode {
 		case kerr.FetchSessionIDNotFound.Code, kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code, kerr.InconsistentTopicID.Code, kerr.UnknownTopicID.Code:
 		default:
@@ -236,15 +235,15 @@ func (c *Consumer) take(t *task.T, src *source, resp *kmsg.FetchResponse) error 
 		if src.sessionID != 0 {
 			src.epoch++
 		} else {
-			c.forget(src)
+			c.resetSession(src)
 		}
 	}
-	c.nothing(src, resp)
+	c.checkProgress(src, resp)
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			if p := c.find(topic.Topic, topic.TopicID, topic.Partitions[i].Partition); p != nil && p.from == src && !p.unset {
-				// An unset one was not asked for: the session still had it from the request before.
-				if err := c.answer(t, src, p, &topic.Partitions[i]); err != nil {
+				// A partition with an unset position was not requested. It is left in the session from the previous request.
+				if err := c.handlePartition(t, src, p, &topic.Partitions[i]); err != nil {
 					return err
 				}
 			}
@@ -253,10 +252,9 @@ func (c *Consumer) take(t *task.T, src *source, resp *kmsg.FetchResponse) error 
 	return nil
 }
 
-// nothing is I29 for an answer without a single byte: no partition that it leaves out, or
-// has without an error, may have something to read. The first one that has is sent whole,
-// whatever the limits are: an answer with bytes has one whole batch at least.
-func (c *Consumer) nothing(src *source, resp *kmsg.FetchResponse) {
+// checkProgress checks I29. If a response has no bytes, no partition without an error may have records to
+// read. A response with bytes must contain at least one whole batch, whatever the size limits.
+func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
 	bytes, whole := 0, false
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
@@ -267,8 +265,8 @@ func (c *Consumer) nothing(src *source, resp *kmsg.FetchResponse) {
 				whole = len(batches) > 0
 			}
 			if p := c.find(topic.Topic, topic.TopicID, r.Partition); p != nil {
-				if p.told = r.HighWatermark; r.ErrorCode != 0 || r.PreferredReadReplica >= 0 || r.DivergingEpoch.EndOffset >= 0 {
-					p.told, p.inAsk = -1, false
+				if p.sessionHigh = r.HighWatermark; r.ErrorCode != 0 || r.PreferredReadReplica >= 0 || r.DivergingEpoch.EndOffset >= 0 {
+					p.sessionHigh, p.requested = -1, false
 				}
 			}
 		}
@@ -276,25 +274,26 @@ func (c *Consumer) nothing(src *source, resp *kmsg.FetchResponse) {
 	if bytes > 0 && !whole {
 		c.Rec.Failf(checker.FetchesComplete, c.Name, "client %d fetched %d bytes without one complete batch", c.ID, bytes)
 	}
-	for _, p := range src.mine(c) {
-		if bytes == 0 && p.inAsk && p.told > p.inFrom && !c.Rec.ExcuseDownload(c.Rec.Name(p.log), src.addr, p.inFrom) {
-			c.dry(p)
+	for _, p := range src.positions(c) {
+		if bytes == 0 && p.requested && p.sessionHigh > p.fetchOffset && !c.Rec.ExcuseDownload(c.Rec.Name(p.log), src.addr, p.fetchOffset) {
+			c.checkEmptyResponse(p)
 		}
 	}
 }
 
-// dry judges a response without records although the high watermark is above the fetch offset. After a
-// permitted loss, an old high watermark may lie inside a new batch, which is not sent until it advances.
-func (c *Consumer) dry(p *position) {
+// checkEmptyResponse handles a response without records although the high watermark is above the fetch offset.
+// After a permitted loss, an old high watermark may be inside a new batch, which is not sent until the high
+// watermark advances.
+func (c *Consumer) checkEmptyResponse(p *position) {
 	const format = "client %d fetched from offset %d, below the high watermark %d, but the response has no records"
-	if past := c.Rec.CompactedPast; past != nil && past(c.Rec.Name(p.log), p.inFrom, p.told) && c.Rec.Excuse(checker.Polls, checker.WatermarkInGap) {
+	if past := c.Rec.CompactedPast; past != nil && past(c.Rec.Name(p.log), p.fetchOffset, p.sessionHigh) && c.Rec.Excuse(checker.Polls, checker.WatermarkInGap) {
 		return
 	}
 	if c.Routes != nil {
-		c.Rec.Unless(p.log, p.told, checker.FetchesComplete, format, c.ID, p.inFrom, p.told)
+		c.Rec.Unless(p.log, p.sessionHigh, checker.FetchesComplete, format, c.ID, p.fetchOffset, p.sessionHigh)
 		return
 	}
-	c.Rec.Failf(checker.FetchesComplete, PartitionName(history.Partition{Topic: p.topic.Name, Index: p.index}), format, c.ID, p.inFrom, p.told)
+	c.Rec.Failf(checker.FetchesComplete, PartitionName(history.Partition{Topic: p.topic.Name, Index: p.index}), format, c.ID, p.fetchOffset, p.sessionHigh)
 }
 
 func (c *Consumer) find(name string, id [16]byte, index int32) *position {
@@ -306,50 +305,50 @@ func (c *Consumer) find(name string, id [16]byte, index int32) *position {
 	return nil
 }
 
-// atEnd: all is read, by what the last answer said and where the log ends by now.
+// atEnd reports whether the position has reached both the last high watermark and its offset in Ends.
 func (c *Consumer) atEnd(p *position) bool { return p.read && p.next >= max(p.high, c.Ends[p.log]) }
 
-// answer takes one partition's part of an answer.
-func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResponseTopicPartition) error {
+// handlePartition processes one partition of a Fetch response.
+func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.FetchResponseTopicPartition) error {
 	where := PartitionName(history.Partition{Topic: p.topic.Name, Index: p.index})
 	switch {
-	case r.ErrorCode == kerr.OffsetOutOfRange.Code && p.nearer != "":
-		p.nearer, p.sent = "", -1 // the replica may lag behind: the leader knows
+	case r.ErrorCode == kerr.OffsetOutOfRange.Code && p.preferred != "":
+		p.preferred, p.sent = "", -1 // the follower may lag, so return to the leader
 		return nil
 	case r.ErrorCode == kerr.OffsetOutOfRange.Code:
 		p.unset, p.sent = true, -1
 		return c.outOfRange(t, src, p)
 	case r.ErrorCode != 0:
-		p.sent, p.nearer = -1, ""
-		c.Rec.Note(c.ID, "%s for offset %d of %s", name(r.ErrorCode), p.inFrom, where)
-		c.refused(p, r)
+		p.sent, p.preferred = -1, ""
+		c.Rec.Note(c.ID, "%s for offset %d of %s", name(r.ErrorCode), p.fetchOffset, where)
+		c.updateLeader(p, r)
 		c.pause(t)
 		return nil
 	case c.Routes != nil && r.DivergingEpoch.EndOffset >= 0:
 		c.truncated(p, r.DivergingEpoch.EndOffset)
 		return nil
 	case c.Routes != nil && c.Version >= 11 && r.PreferredReadReplica >= 0:
-		c.sent(t, p, r.PreferredReadReplica)
+		c.setPreferred(t, p, r.PreferredReadReplica)
 		return nil
 	}
-	seen, next, epoch, why := seenFrom(r.RecordBatches, p.inFrom)
+	seen, next, epoch, why := seenFrom(r.RecordBatches, p.fetchOffset)
 	if why != "" {
-		c.Rec.Failf(checker.FetchesComplete, where, "client %d fetched from offset %d and got an invalid batch: %s", c.ID, p.inFrom, why)
+		c.Rec.Failf(checker.FetchesComplete, where, "client %d fetched from offset %d and got an invalid batch: %s", c.ID, p.fetchOffset, why)
 	}
 	start := r.LogStartOffset
 	if c.Version < 5 {
 		start = -1
 	}
 	c.Rec.Poll(history.Poll{
-		Client: c.ID, Partition: p.log, Invoke: c.invoked, Return: c.Rec.Stamp(), From: p.inFrom, HighWatermark: r.HighWatermark,
+		Client: c.ID, Partition: p.log, Invoke: c.invoked, Return: c.Rec.Stamp(), From: p.fetchOffset, HighWatermark: r.HighWatermark,
 		LogStart: start, Records: seen, Next: next, Seek: p.seek, Synced: p.topic.Synced, LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.addr,
 	})
 	p.seek = false
-	if next > p.inFrom {
+	if next > p.fetchOffset {
 		p.next, p.lastEpoch = next, epoch
-		c.Rec.countRemoteRead(where, src.addr, p.inFrom)
+		c.Rec.countRemoteRead(where, src.addr, p.fetchOffset)
 	}
-	if next > p.inFrom && p.next > r.HighWatermark && r.HighWatermark >= 0 {
+	if next > p.fetchOffset && p.next > r.HighWatermark && r.HighWatermark >= 0 {
 		c.Rec.Failf(checker.ReadRecordsStay, where, "client %d read up to offset %d, above the high watermark %d of the same response", c.ID, p.next, r.HighWatermark)
 	}
 	if p.read, p.high = true, r.HighWatermark; c.ToEnd && !c.atEnd(p) {
@@ -358,13 +357,13 @@ func (c *Consumer) answer(t *task.T, src *source, p *position, r *kmsg.FetchResp
 	return nil
 }
 
-// Seen decodes the records of a fetch answer at or above an offset.
+// Seen decodes the records of a Fetch response that are at or above an offset.
 func Seen(b []byte, from int64) (out []history.Seen, why string) {
 	out, _, _, why = seenFrom(b, from)
 	return out, why
 }
 
-// seenFrom also tells the end and the leader epoch of the last batch.
+// seenFrom is like Seen, and also returns the last batch's end offset and leader epoch.
 func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32, why string) {
 	epoch = -1
 	batches, end, why := logfile.Scan(b)
@@ -389,25 +388,25 @@ func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32
 	return out, next, epoch, why
 }
 
-// outOfRange asks whether the refusal was right: the position must lie outside the bounds
-// unless these moved meanwhile.
+// outOfRange verifies an OFFSET_OUT_OF_RANGE error. The position must be outside the log's bounds, unless they
+// have moved since.
 func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
-	asked, from := c.invoked, p.inFrom
+	asked, from := c.invoked, p.fetchOffset
 	start, end, err := Bounds(t, &c.Env, src.conn, p.topic, p.index)
 	if err != nil || start < 0 {
 		return err
 	}
-	if p.inFrom >= start && p.inFrom <= end {
+	if p.fetchOffset >= start && p.fetchOffset <= end {
 		// A loss may have ended the log below the position, or lowered its start since the fetch.
 		now := c.Rec.Stamp()
 		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
-		c.Rec.unlessCut(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.inFrom, start, end)
+		c.Rec.unlessCut(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.fetchOffset, start, end)
 	}
 	return nil
 }
 
-// Bounds asks for a partition's log start and high watermark; start is -1 if it is not
-// available now.
+// Bounds returns a partition's log start offset and high watermark. start is -1 if the partition is
+// unavailable.
 func Bounds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32) (start, end int64, err error) {
 	if start, err = ListOffset(t, e, conn, topic, index, -2); err != nil || start < 0 {
 		return -1, -1, err
@@ -419,14 +418,14 @@ func Bounds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32) (start, en
 	return start, end, err
 }
 
-// ListOffset asks for one offset by time, or by -2 (earliest), -1 (latest), -3 (largest
-// timestamp), -4 (log start). It returns -1 for none or a passing error.
+// ListOffset returns the offset for a timestamp, or for -2 (earliest), -1 (latest), -3 (largest timestamp) or
+// -4 (local log start). It returns -1 if there is none, or after a transient error.
 func ListOffset(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when int64) (int64, error) {
 	offset, _, err := listOffset(t, e, conn, topic, index, when, 1)
 	return offset, err
 }
 
-// OffsetAndEpoch is ListOffset that asks for the leader epoch of the record, too.
+// OffsetAndEpoch is like ListOffset, and also returns the record's leader epoch.
 func OffsetAndEpoch(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when int64) (offset int64, epoch int32, err error) {
 	return listOffset(t, e, conn, topic, index, when, 4)
 }

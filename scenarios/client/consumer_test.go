@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-// A consumer that learns of a new leader when it has chosen whom to ask asks the old one in the
-// new epoch, which answers as a follower: what it tells is not the new leader's word, whose high
-// watermark may be lower for as long as too few are in its ISR.
-func TestAnAnswerInTheNextLeadersEpochIsAFollowers(t *testing.T) {
+// A consumer may learn of a new leader after it has chosen a broker, and then fetch from the old leader with
+// the new epoch. The response must count as a follower's, because the new leader's high watermark may be lower
+// while its ISR is too small.
+func TestAnOldLeaderRespondsAsAFollowerInTheNextEpoch(t *testing.T) {
 	topic := &Topic{Name: "t", Partitions: 1}
-	routes := &Routes{topics: []*Topic{topic}, brokers: []place{{1, "a"}, {2, "b"}}, leaders: map[string]leading{"t-0": {1, 4}}}
+	routes := &Routes{topics: []*Topic{topic}, brokers: []brokerAddr{{1, "a"}, {2, "b"}}, leaders: map[string]leaderAndEpoch{"t-0": {1, 4}}}
 	c := &Consumer{Env: Env{Routes: routes, Rand: rand.New(rand.NewPCG(1, 1))}, Version: 12}
 	old := c.source("a")
 	p := &position{topic: topic, from: old, sent: -1, ledIn: noEpoch}
@@ -23,7 +23,7 @@ func TestAnAnswerInTheNextLeadersEpochIsAFollowers(t *testing.T) {
 	if req := c.request(old); p.ledIn != 4 || c.epochOf(p) != 4 || len(req.Topics) != 0 {
 		t.Errorf("the session has it, and the same one leads, though the controller has fenced it: %+v, %+v", p, req.Topics)
 	}
-	routes.leaders["t-0"] = leading{2, 5}
+	routes.leaders["t-0"] = leaderAndEpoch{2, 5}
 	if req := c.request(old); p.ledIn != 4 || c.epochOf(p) != 5 || len(req.Topics) != 1 {
 		t.Errorf("another leads in epoch 5: %+v, %+v", p, req.Topics)
 	}

@@ -11,18 +11,18 @@ import (
 	"seedlog/clock/task"
 )
 
-// DirMover moves replicas between the directories of their brokers while the cluster works, and
-// takes that back by moving them on. Nothing that it asks for may lose or change a record.
+// DirMover moves replicas between a broker's log directories under load, and cancels moves by starting new
+// ones. No move may lose or change a record.
 type DirMover struct {
 	Env
 	Topics  []*Topic
 	Brokers []string // addresses
-	Dirs    []string // that every broker has
+	Dirs    []string // the log directories, the same on every broker
 	Ops     int
 	Pace    time.Duration
-	// Cordoned, if it is set, reports whether a broker may have cordoned directories.
+	// Cordoned, if set, reports whether a broker may have cordoned directories.
 	Cordoned func(addr string) bool
-	// Did counts what was accepted.
+	// Did is called for each operation, with whether the broker accepted it.
 	Did func(what string, effective bool)
 }
 
@@ -35,17 +35,17 @@ func (m *DirMover) Run(t *task.T) {
 		if err != nil {
 			continue
 		}
-		conn.broken = func(err error) { m.Rec.Failf(checker.TimelyResponses, m.Name, "%v", err) }
-		m.one(t, conn, m.Cordoned != nil && m.Cordoned(addr))
+		conn.onViolation = func(err error) { m.Rec.Failf(checker.TimelyResponses, m.Name, "%v", err) }
+		m.step(t, conn, m.Cordoned != nil && m.Cordoned(addr))
 		conn.Close()
 	}
 }
 
-// refusals are the codes that a broker may refuse a move with: it has no such replica, or not
-// yet, or one of its directories failed.
-var refusals = []int16{0, kerr.ReplicaNotAvailable.Code, kerr.UnknownTopicOrPartition.Code, kerr.KafkaStorageError.Code}
+// expectedMoveCodes lists the permitted results of a move. The broker may not have the replica yet, or a
+// directory may have failed.
+var expectedMoveCodes = []int16{0, kerr.ReplicaNotAvailable.Code, kerr.UnknownTopicOrPartition.Code, kerr.KafkaStorageError.Code}
 
-func (m *DirMover) one(t *task.T, conn *Conn, cordoned bool) {
+func (m *DirMover) step(t *task.T, conn *Conn, cordoned bool) {
 	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
 	req.Version = int16(1 + m.Rand.IntN(2))
 	topic := m.Topics[m.Rand.IntN(len(m.Topics))]
@@ -64,7 +64,7 @@ func (m *DirMover) one(t *task.T, conn *Conn, cordoned bool) {
 		return
 	}
 	code := r.Topics[0].Partitions[0].ErrorCode
-	if !slices.Contains(refusals, code) && !(cordoned && code == kerr.InvalidReplicaAssignment.Code) {
+	if !slices.Contains(expectedMoveCodes, code) && !(cordoned && code == kerr.InvalidReplicaAssignment.Code) {
 		m.Rec.Failf(checker.KafkaErrorCodes, m.Name, "AlterReplicaLogDirs returned the unexpected error %s", CodeName(code))
 	}
 	if m.Did != nil {

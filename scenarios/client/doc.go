@@ -1,9 +1,7 @@
-// Package client is the Kafka client of simulated workloads. It speaks the wire protocol
-// over package net from tasks, so that the same client runs in the simulator and, through
-// net/tcp, against a real process.
+// Package client is the Kafka client of simulated workloads. It uses tasks and package net, so it runs both in
+// the simulator and, through net/tcp, against a real process.
 //
-// It is a good client where it matters to the verdict: it never resends a value whose
-// outcome it does not know as if it were a new one, it keeps five batches in flight and
-// resends them in order, and it writes down every operation with its invocation and return
-// (package checker/history). Its versions, codecs, sizes and habits are drawn.
+// The checks rely on its behaviour. It never resends a value with an unknown outcome as a new record. It keeps
+// at most five batches in flight, and retries them in order. It records each operation's invocation and return
+// for package checker/history. Its API versions, codecs, sizes and other options are random.
 package client

@@ -17,56 +17,55 @@ type Topic struct {
 	Name       string
 	ID         [16]byte
 	Partitions int32
-	// Synced: the topic has flush.messages=1, so that whatever is acknowledged is synced.
+	// Synced means that the topic has flush.messages=1, so acknowledged records are synced.
 	Synced bool
-	// MaxBatchBytes is the largest batch that it takes: max.message.bytes, or a segment.
+	// MaxBatchBytes is the largest batch that the topic accepts, by max.message.bytes and segment.bytes.
 	MaxBatchBytes int
-	// Replication is its replication factor; 0 is one. Assignment, if it is set, places it.
+	// Replication is the replication factor; 0 means 1. Assignment, if set, lists each partition's replicas.
 	Replication int16
 	Assignment  [][]int32
-	// MinInsync is its min.insync.replicas; 0 is one.
+	// MinInsync is min.insync.replicas; 0 means 1.
 	MinInsync int
-	// Unclean: unclean.leader.election.enable is set.
+	// Unclean is unclean.leader.election.enable.
 	Unclean bool
 	// Keys, if not 0, is how many different keys producers use. Every record has one then.
 	Keys int
 }
 
-// Replicated reports whether there is more than one copy of what it holds.
+// Replicated reports whether the replication factor is above 1.
 func (t *Topic) Replicated() bool { return t.Replication > 1 }
 
-// room is how much filling each of n records may have: a part of it is used twice, a record
-// and a batch have their costs, and a codec may make small batches larger.
-func (t *Topic) room(n int) int {
+// maxPadding returns how many padding bytes each of n records in a batch may have. It allows for padding that
+// is used twice, for record and batch overhead, and for codecs that enlarge small batches.
+func (t *Topic) maxPadding(n int) int {
 	if t.MaxBatchBytes == 0 {
 		return 1 << 20
 	}
 	return max(0, (t.MaxBatchBytes-200)*2/3/n-60)
 }
 
-// Env is what a client of a workload has.
+// Env holds the network, recorder and settings of one client.
 type Env struct {
 	Net  net.Network
 	Addr string
-	// Routes is set where there are several brokers; Addr is then of no meaning.
+	// Routes is set for a cluster of several brokers. Addr is then ignored.
 	Routes *Routes
 	Rand   *rand.Rand
 	Rec    *Recorder
 	// ID is the client's number in the history.
 	ID   int
 	Name string
-	// RequestTimeout is how long it waits for an answer.
+	// RequestTimeout is how long the client waits for a response.
 	RequestTimeout time.Duration
-	// Pace, if not zero, is the mean rest between two operations of a client on a real machine.
+	// Pace, if not zero, is the mean pause between operations against a real broker.
 	Pace time.Duration
-	// GiveUp says that a log is lawfully gone for good: its only copy is damaged.
+	// GiveUp reports whether a partition is permanently unavailable because its only replica is damaged.
 	GiveUp func(partition int) bool
-	// Enough says that the safety phase is over: no new operations are begun.
+	// Enough reports whether the fault phase is over, after which the client starts no new operations.
 	Enough func() bool
-	// Prompt, if it is set, says that nothing makes anybody wait for long: no slow disk, no
-	// pause, no task that is held back.
+	// Prompt, if set, reports whether the run is free of long delays, such as slow disks, pauses and held tasks.
 	Prompt func() bool
-	// OnRequest, if it is set, hears of requests that are not part of the Recorder's history.
+	// OnRequest, if set, is called for requests that are not part of the Recorder's history.
 	OnRequest func(Request)
 }
 
@@ -77,8 +76,8 @@ func (e *Env) pause(t *task.T) bool {
 	return t.Sleep(t.Now().Add(time.Duration(5+e.Rand.IntN(200)) * time.Millisecond))
 }
 
-// rest keeps a client on a real machine from filling the history.
-func (e *Env) rest(t *task.T) {
+// throttle sleeps for about Pace, so that a run against a real broker does not record too large a history.
+func (e *Env) throttle(t *task.T) {
 	if e.Pace > 0 {
 		t.Sleep(t.Now().Add(time.Duration(e.Rand.Int64N(2 * int64(e.Pace)))))
 	}
@@ -91,9 +90,9 @@ func (e *Env) partition(topic *Topic, p int32) int {
 // dial connects, trying again until it works or the task stops.
 func (e *Env) dial(t *task.T) *Conn {
 	for !t.Stopping() {
-		c, err := Dial(t, e.Net, e.anywhere(), e.Name, e.deadline(t))
+		c, err := Dial(t, e.Net, e.anyBroker(), e.Name, e.deadline(t))
 		if err == nil {
-			c.broken = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
+			c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
 			return c
 		}
 		if !e.pause(t) {
@@ -103,9 +102,8 @@ func (e *Env) dial(t *task.T) *Conn {
 	return nil
 }
 
-// definite reports that an error code of Produce means that nothing was appended. Of an answer
-// that waits for more than the append, losing the leadership says nothing about it: it fails
-// who waits, whatever became of the batch.
+// definite reports whether a Produce error code proves that nothing was appended. If the request waits after
+// its append (waits), a leadership error proves nothing, because it fails all waiting requests.
 func definite(code int16, waits bool) bool {
 	switch kerr.ErrorForCode(code) {
 	case kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID:

@@ -12,7 +12,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// EpochEnd asks where a leader epoch ends.
+// EpochEnd sends OffsetForLeaderEpoch for one epoch.
 func EpochEnd(t *task.T, e *Env, conn *Conn, topic *Topic, index, epoch int32) (answered int32, end int64, code int16, err error) {
 	r, err := epochEnds(t, e, conn, topic, index, epoch)
 	if err != nil || len(r) != 1 {
@@ -45,10 +45,10 @@ func epochEnds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, epochs 
 	return r[0].Partitions, nil
 }
 
-// askEpochs asks where two neighbouring epochs end; what is known of the second tells whether
-// the first is over. committed is a high watermark that was told before, after so many power
-// losses. Only a lone broker is asked: of several, one that was replaced may answer.
-func (c *Consumer) askEpochs(t *task.T, src *source, p *position, losses int, committed int64) error {
+// queryEpochs requests the ends of two consecutive epochs. The second shows whether the first is closed.
+// committed is an earlier high watermark, and losses the number of power losses at that time. It does nothing
+// in a cluster, where a replaced leader might respond.
+func (c *Consumer) queryEpochs(t *task.T, src *source, p *position, losses int, committed int64) error {
 	if c.Routes != nil {
 		return nil
 	}
@@ -63,30 +63,31 @@ func (c *Consumer) askEpochs(t *task.T, src *source, p *position, losses int, co
 	return nil
 }
 
-// epochAnswer is an answer to OffsetForLeaderEpoch. cuts is the number of the history's cuts before
-// it, or -1 if a power loss came while it was asked for.
-type epochAnswer struct {
+// epochResponse is an OffsetForLeaderEpoch response. cuts is the number of cuts in the history before it, or
+// -1 if a power loss occurred during the request.
+type epochResponse struct {
 	store.EpochEnd
 	cuts int
 	// judged is set once TakeEpochEnds has returned it.
 	judged bool
 }
 
-// EpochEnd adds an answer to OffsetForLeaderEpoch that was asked for after so many power losses.
+// EpochEnd records an OffsetForLeaderEpoch response. losses is the value of PowerLosses before the request.
 func (r *Recorder) EpochEnd(partition, losses int, e store.EpochEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a := epochAnswer{EpochEnd: e, cuts: len(r.h.Cuts)}
+	a := epochResponse{EpochEnd: e, cuts: len(r.h.Cuts)}
 	if losses != r.powerLosses {
 		a.cuts = -1
 	}
 	if r.epochs == nil {
-		r.epochs = make(map[int][]epochAnswer)
+		r.epochs = make(map[int][]epochResponse)
 	}
 	r.epochs[partition] = append(r.epochs[partition], a)
 }
 
-// EpochEnds are the answers about a partition, without those that a power loss may have made wrong.
+// EpochEnds returns a partition's OffsetForLeaderEpoch responses, except those that a loss may have
+// invalidated.
 func (r *Recorder) EpochEnds(partition int) (ends []store.EpochEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -98,8 +99,8 @@ func (r *Recorder) EpochEnds(partition int) (ends []store.EpochEnd) {
 	return ends
 }
 
-// TakeEpochEnds is EpochEnds for the answers that it has not returned before. The caller judges them
-// before a loss, so that they need no exemption after it.
+// TakeEpochEnds is like EpochEnds, but returns each response only once. The caller checks them before a loss,
+// so that they need no exemption after it.
 func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -112,7 +113,7 @@ func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
 }
 
 // outdated reports whether a later loss took the batch with which the epoch ended, or might have.
-func (r *Recorder) outdated(partition int, a epochAnswer) bool {
+func (r *Recorder) outdated(partition int, a epochResponse) bool {
 	return a.cuts < 0 || slices.ContainsFunc(r.h.Cuts[a.cuts:], func(c history.Cut) bool {
 		return c.Partition == partition && (c.Offset < a.End || c.Offset == a.End && a.Closed)
 	})

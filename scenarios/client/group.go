@@ -16,28 +16,28 @@ import (
 	"seedlog/clock/task"
 )
 
-// Member is one member of a consumer group of the classic protocol. It joins, assigns when
-// it leads (each partition to the member it falls to by turns), heartbeats, fetches its
-// committed offsets, moves them on and commits. It dies and joins again now and then.
+// Member is a member of a classic consumer group. It joins, heartbeats, fetches its committed offsets and
+// commits higher ones. As the group's leader it assigns partitions round-robin. Now and then it leaves and
+// rejoins.
 type Member struct {
 	Env
 	Group          string
 	InstanceID     string // static membership, or empty
 	Topics         []*Topic
 	SessionTimeout time.Duration
-	Commits        int // budget
-	LeaveOdds      int // one commit in n is followed by leaving, or by silence
+	Commits        int // the number of commits left
+	LeaveOdds      int // after one commit in LeaveOdds, the member leaves or lets its session expire
 
 	conn       *Conn
 	memberID   string
 	generation int32
-	highest    joined // generation seen
+	highest    joined // the highest generation seen
 	moved      bool   // the coordinator is another broker
-	era        era    // when it joined
+	era        era    // the era in which it joined
 	owned      []owned
 }
 
-// joined is a generation that a member was told, and when it had asked to join.
+// joined is the generation in a JoinGroup response, with the event number of the request.
 type joined struct {
 	generation int32
 	asked      history.Stamp
@@ -57,7 +57,7 @@ func (m *Member) Run(t *task.T) {
 				continue
 			}
 		}
-		if err := m.life(t); err != nil || m.moved {
+		if err := m.runGeneration(t); err != nil || m.moved {
 			m.moved = false
 			m.conn.Close()
 			m.conn = nil
@@ -100,9 +100,9 @@ func (m *Member) coordinator(t *task.T) *Conn {
 	return nil
 }
 
-// life is one membership, from joining to the first reason to join again. An error means
-// that the connection is of no use.
-func (m *Member) life(t *task.T) error {
+// runGeneration joins the group and works until the member must rejoin. After an error the connection is
+// unusable.
+func (m *Member) runGeneration(t *task.T) error {
 	members, err := m.join(t)
 	if err != nil || m.generation < 0 {
 		return err
@@ -115,7 +115,7 @@ func (m *Member) life(t *task.T) error {
 	}
 	for m.Commits > 0 && !t.Stopping() && !m.Enough() {
 		t.Sleep(t.Now().Add(time.Duration(m.Rand.Int64N(int64(m.SessionTimeout) / 4))))
-		if m.Rand.IntN(4) > 0 { // a commit is a sign of life, too
+		if m.Rand.IntN(4) > 0 { // a commit also counts as a heartbeat
 			if ok, err := m.heartbeat(t); err != nil || !ok {
 				return err
 			}
@@ -134,13 +134,13 @@ func (m *Member) life(t *task.T) error {
 func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	m.generation = -1
 	if m.memberID == "" {
-		m.highest = joined{} // an empty group may have been removed, and begins anew
+		m.highest = joined{} // an empty group may have been removed, which resets its generation
 	}
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version = int16(5 + m.Rand.IntN(5))
 	req.Group, req.MemberID, req.ProtocolType = m.Group, m.memberID, "consumer"
 	req.SessionTimeoutMillis = int32(m.SessionTimeout.Milliseconds())
-	// A rebalance that ends before a silent session does leaves a static member behind.
+	// If the rebalance timeout is below the session timeout, a rebalance can end without a silent static member.
 	req.RebalanceTimeoutMillis = req.SessionTimeoutMillis/2 + m.Rand.Int32N(3*req.SessionTimeoutMillis/2)
 	if m.InstanceID != "" {
 		req.InstanceID = &m.InstanceID
@@ -161,7 +161,7 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 		m.memberID = r.MemberID
 		return nil, nil
 	default:
-		m.refused(t, r.ErrorCode)
+		m.handleError(t, r.ErrorCode)
 		return nil, nil
 	}
 	m.memberID, m.generation = r.MemberID, r.Generation
@@ -176,8 +176,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	return nil, nil
 }
 
-// refused forgets the member id where the broker has forgotten it.
-func (m *Member) refused(t *task.T, code int16) {
+// handleError handles a group error code. It clears the member id if the coordinator no longer accepts it.
+func (m *Member) handleError(t *task.T, code int16) {
 	switch kerr.ErrorForCode(code) {
 	case kerr.UnknownMemberID, kerr.FencedInstanceID:
 		m.memberID = ""
@@ -190,7 +190,7 @@ func (m *Member) refused(t *task.T, code int16) {
 	}
 }
 
-// sync hands out, if this member leads, and takes its own part.
+// sync sends SyncGroup and stores the member's assignment. The leader includes the assignments of all members.
 func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, error) {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Version = int16(3 + m.Rand.IntN(3))
@@ -213,7 +213,7 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 	for i, o := range members {
 		a := kmsg.NewSyncGroupRequestGroupAssignment()
 		a.MemberID, a.MemberAssignment = o.MemberID, shares[i]
-		m.Rec.handOut(m, o.MemberID, shares[i])
+		m.Rec.recordAssignment(m, o.MemberID, shares[i])
 		req.GroupAssignment = append(req.GroupAssignment, a)
 	}
 	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
@@ -222,11 +222,11 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 	}
 	r := resp.(*kmsg.SyncGroupResponse)
 	if r.ErrorCode != 0 {
-		m.refused(t, r.ErrorCode)
+		m.handleError(t, r.ErrorCode)
 		return false, nil
 	}
 	m.owned = nil
-	if !m.Rec.handed(m, r.MemberAssignment) {
+	if !m.Rec.checkAssignment(m, r.MemberAssignment) {
 		return false, nil
 	}
 	for b := r.MemberAssignment; len(b) >= 8; b = b[8:] {
@@ -237,7 +237,7 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 		}
 		o := owned{topic: m.Topics[v>>32], index: int32(uint32(v))}
 		m.owned = append(m.owned, o)
-		m.Rec.own(m, o)
+		m.Rec.checkOwner(m, o)
 	}
 	return true, nil
 }
@@ -262,33 +262,33 @@ func (r *Recorder) currentEra(group string) era {
 	return era{r.powerLosses, r.emptied[group]}
 }
 
-// generationKey names something in m's generation. ok is false if a new era has begun since m
+// generationKey returns a map key for name within m's generation. ok is false if a new era has begun since m
 // sent its JoinGroup, so that the generation is ambiguous.
 func (r *Recorder) generationKey(m *Member, name string) (key string, ok bool) {
 	return fmt.Sprintf("%v/%s/%d/%s", m.era, m.Group, m.generation, name), m.era == era{r.powerLosses, r.emptied[m.Group]}
 }
 
-// handOut notes what m, which leads its generation, hands to a member.
-func (r *Recorder) handOut(m *Member, memberID string, share []byte) {
+// recordAssignment records the assignment that the group's leader m gives to a member.
+func (r *Recorder) recordAssignment(m *Member, memberID string, share []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.shares == nil {
-		r.shares = make(map[string][]byte)
+	if r.assignments == nil {
+		r.assignments = make(map[string][]byte)
 	}
 	if key, ok := r.generationKey(m, memberID); ok {
-		r.shares[key] = share
+		r.assignments[key] = share
 	}
 }
 
-// handed is I25, too: a member gets what the leader of its generation handed to it, byte for byte.
-func (r *Recorder) handed(m *Member, share []byte) bool {
+// checkAssignment checks that a member receives exactly the assignment that its leader sent (I25).
+func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key, ok := r.generationKey(m, m.memberID)
 	if r.tally.Count(checker.Generations, 1); !ok {
 		r.tally.Excuse(checker.Generations, checker.RestartedGroup)
 	}
-	want, known := r.shares[key]
+	want, known := r.assignments[key]
 	if !ok || !known || bytes.Equal(want, share) {
 		return true
 	}
@@ -296,8 +296,8 @@ func (r *Recorder) handed(m *Member, share []byte) bool {
 	return false
 }
 
-// own is I25: in one generation a partition is handed to one member.
-func (r *Recorder) own(m *Member, o owned) {
+// checkOwner checks that a partition has one owner in each generation (I25).
+func (r *Recorder) checkOwner(m *Member, o owned) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.owners == nil {
@@ -307,31 +307,31 @@ func (r *Recorder) own(m *Member, o owned) {
 	if !ok {
 		return
 	}
-	// A static member that restarts takes its share over under a new member id.
+	// A restarted static member keeps its assignment under a new member id, so compare client names.
 	if other, ok := r.owners[key]; ok && other != m.Name {
 		r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "%s-%d is owned by %s and by %s in generation %d", o.topic.Name, o.index, other, m.Name, m.generation)
 	}
 	r.owners[key] = m.Name
 }
 
-// generation notes that a member was told of a generation.
+// generation records a generation that a member received.
 func (r *Recorder) generation(group string, g joined) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.joined == nil {
 		r.joined = make(map[string]joined)
 	}
-	r.joined[group] = g // not the largest: an empty group may be removed and begin anew
+	r.joined[group] = g // not the largest: an empty group may be removed, which resets its generation
 }
 
-// newestGeneration is the last one that any member was told of.
+// newestGeneration returns the generation that any member received last.
 func (r *Recorder) newestGeneration(group string) joined {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.joined[group]
 }
 
-// load reads the committed offsets of what is owned.
+// load fetches the committed offsets of the member's partitions.
 func (m *Member) load(t *task.T) (bool, error) {
 	if len(m.owned) == 0 {
 		return true, nil
@@ -358,7 +358,7 @@ func (m *Member) load(t *task.T) (bool, error) {
 	}
 	r := resp.(*kmsg.OffsetFetchResponse)
 	if r.ErrorCode != 0 {
-		m.refused(t, r.ErrorCode)
+		m.handleError(t, r.ErrorCode)
 		return false, nil
 	}
 	ret := int64(m.Rec.Stamp())
@@ -390,13 +390,13 @@ func (m *Member) heartbeat(t *task.T) (bool, error) {
 		return false, err
 	}
 	if code := resp.(*kmsg.HeartbeatResponse).ErrorCode; code != 0 {
-		m.refused(t, code)
+		m.handleError(t, code)
 		return false, nil
 	}
 	return true, nil
 }
 
-// commit moves owned partitions on, one or all of them, each to an offset of its own.
+// commit commits a new, unique offset for one or all of the member's partitions.
 func (m *Member) commit(t *task.T) (bool, error) {
 	if len(m.owned) == 0 {
 		return true, nil
@@ -436,7 +436,7 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		}
 	}
 	if refused != 0 {
-		m.refused(t, refused)
+		m.handleError(t, refused)
 		return false, nil
 	}
 	if m.Rec.Count(checker.Generations, 1); newest.generation > m.generation {
@@ -459,7 +459,7 @@ func commitIn(req *kmsg.OffsetCommitRequest, o *owned) {
 	req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 }
 
-// committed notes what became of one partition's commit, and returns its code.
+// committed records the outcome of one partition's commit, and returns its error code.
 func (m *Member) committed(resp *kmsg.OffsetCommitResponse, op linear.OffsetOp) int16 {
 	for _, rt := range resp.Topics {
 		for _, p := range rt.Partitions {
@@ -468,7 +468,7 @@ func (m *Member) committed(resp *kmsg.OffsetCommitResponse, op linear.OffsetOp) 
 			}
 			switch kerr.ErrorForCode(p.ErrorCode) {
 			case kerr.IllegalGeneration, kerr.UnknownMemberID, kerr.RebalanceInProgress, kerr.FencedInstanceID, kerr.CoordinatorLoadInProgress:
-				// Refused: without effect. NOT_COORDINATOR may come after the record was written.
+				// These errors mean that nothing was written. NOT_COORDINATOR does not, since it may follow the write.
 			default:
 				op.Unknown = p.ErrorCode != 0
 				m.Rec.Offset(op)
@@ -480,7 +480,7 @@ func (m *Member) committed(resp *kmsg.OffsetCommitResponse, op linear.OffsetOp) 
 	return 0
 }
 
-// leave leaves, or falls silent for longer than the session.
+// leave sends LeaveGroup, or stays silent until the session expires.
 func (m *Member) leave(t *task.T) error {
 	if m.Rand.IntN(2) == 0 {
 		t.Sleep(t.Now().Add(m.SessionTimeout + m.SessionTimeout/2))

@@ -51,7 +51,7 @@ func (r *Recorder) failUnless(e excusable, invariant, where, format string, args
 	r.excusable = append(r.excusable, e)
 }
 
-// Unless notes something that no broker may do unless a permitted loss ended the log below an offset.
+// Unless reports a violation, unless a permitted loss turns out to have cut the log below an offset.
 func (r *Recorder) Unless(log int, below int64, invariant, format string, args ...any) {
 	r.unlessCut(log, func(c history.Cut) bool { return c.Offset < below }, invariant, format, args...)
 }
@@ -66,7 +66,7 @@ func (r *Recorder) unlessCut(log int, excuses func(history.Cut) bool, invariant,
 	r.failUnless(excusable{check: checker.Polls, exemption: checker.LostRecords, excused: excused}, invariant, name, format, args...)
 }
 
-// unlessGroupLost notes something that no coordinator may do unless it has lost records since an event.
+// unlessGroupLost reports a violation, unless the group's log turns out to have lost records since an event.
 func (r *Recorder) unlessGroupLost(group string, since history.Stamp, invariant, format string, args ...any) {
 	now := r.Stamp()
 	excused := func() bool { return r.lossesOfGroup(group).Between(int64(since), int64(now)) }

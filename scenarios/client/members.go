@@ -14,8 +14,8 @@ type Candidate struct {
 	ID   int32
 	Host string
 	Port uint16
-	// Directory is the id of its metadata directory, if it has one now: an operator looks at the
-	// machine. The quorum alone does not tell which of two replicas of a node is the one that is gone.
+	// Directory returns the id of the node's current metadata directory, as an operator would read it on the
+	// machine. DescribeQuorum alone does not show which of a node's two directories is the replaced one.
 	Directory func() (id [16]byte, ok bool)
 }
 
@@ -25,9 +25,9 @@ type quorumMember struct {
 	dir [16]byte
 }
 
-// member changes the voters of the metadata quorum by one. A voter whose node has another
-// directory now goes first; else who is no voter comes, or, with Shrink, any voter goes.
-func (o *Operator) member(t *task.T, conn *Conn) error {
+// changeVoters adds or removes one voter. It first removes a voter whose directory was replaced. Otherwise it
+// adds a non-voter or, with Shrink, removes any voter.
+func (o *Operator) changeVoters(t *task.T, conn *Conn) error {
 	voters, observers, err := o.describeQuorum(t, conn)
 	if err != nil || len(voters) == 0 {
 		return err
@@ -62,7 +62,7 @@ func (o *Operator) member(t *task.T, conn *Conn) error {
 	return nil
 }
 
-// describeQuorum asks for the replicas of the metadata log; none if nobody leads.
+// describeQuorum returns the replicas of the metadata log, or none if there is no leader.
 func (o *Operator) describeQuorum(t *task.T, conn *Conn) (voters, observers []quorumMember, err error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Version = 2
@@ -91,13 +91,13 @@ func (o *Operator) removeVoter(t *task.T, conn *Conn, m quorumMember) error {
 	req.VoterID, req.VoterDirectoryID = m.id, m.dir
 	resp, err := conn.Call(t, req, o.deadline(t))
 	if err == nil {
-		o.voted("voter-removal", resp.(*kmsg.RemoveRaftVoterResponse).ErrorCode, m, false)
+		o.reportVoterChange("voter-removal", resp.(*kmsg.RemoveRaftVoterResponse).ErrorCode, m, false)
 	}
 	return err
 }
 
-// voted takes the answer to a change of the voters that is answered when it is made.
-func (o *Operator) voted(what string, code int16, m quorumMember, votes bool) {
+// reportVoterChange reports the result of a voter change that is acknowledged only once committed.
+func (o *Operator) reportVoterChange(what string, code int16, m quorumMember, votes bool) {
 	o.did(what, code)
 	if code == 0 && o.Voted != nil {
 		o.Voted(m.id, m.dir, votes)
@@ -117,29 +117,29 @@ func (o *Operator) addVoter(t *task.T, conn *Conn, c Candidate, dir [16]byte) er
 	switch {
 	case err != nil:
 		return err
-	case req.Version >= 1 && !req.AckWhenCommitted: // the answer says that the leader has it
+	case req.Version >= 1 && !req.AckWhenCommitted: // the response means only that the leader has appended the change
 		o.did("voter-addition", resp.(*kmsg.AddRaftVoterResponse).ErrorCode)
 	default:
-		o.voted("voter-addition", resp.(*kmsg.AddRaftVoterResponse).ErrorCode, quorumMember{c.ID, dir}, true)
+		o.reportVoterChange("voter-addition", resp.(*kmsg.AddRaftVoterResponse).ErrorCode, quorumMember{c.ID, dir}, true)
 	}
 	return nil
 }
 
-// Feature is one whose level may be changed, within a range.
+// Feature is a feature whose level the operator may set from Min to Max.
 type Feature struct {
 	Name     string
 	Min, Max int16
 }
 
-// Kinds of a change of a feature's level.
+// The upgrade types of UpdateFeatures.
 const (
 	featureUp         = 1
 	featureDown       = 2
 	featureDownUnsafe = 3
 )
 
-// feature changes the level of a feature, up or else down.
-func (o *Operator) feature(t *task.T, conn *Conn) error {
+// changeFeature sets a feature to a random level. It tries an upgrade, and then a downgrade.
+func (o *Operator) changeFeature(t *task.T, conn *Conn) error {
 	f := o.Features[o.Rand.IntN(len(o.Features))]
 	level := f.Min + int16(o.Rand.IntN(int(f.Max-f.Min)+1))
 	if f.Max >= unregistrationLevel && o.Rand.IntN(3) == 0 {

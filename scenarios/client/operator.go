@@ -9,26 +9,26 @@ import (
 	"seedlog/clock/task"
 )
 
-// Operator changes a cluster while it works: it moves replicas and takes that back, elects
-// preferred leaders, alters settings, and changes voters and feature levels. What it asks for may be refused; nothing that it
-// does may lose or change a record.
+// Operator administers a cluster under load. It starts and cancels reassignments, elects preferred leaders,
+// and changes settings, voters and feature levels. Its requests may be rejected, but must never lose or change
+// a record.
 type Operator struct {
 	Env
 	Topics  []*Topic
 	Brokers []int32
-	// Voters, if there are any, are who may be a voter of the metadata quorum. Shrink says that a
-	// voter may be removed that is well.
+	// Voters lists the nodes that may become voters of the metadata quorum. Shrink allows removing a healthy
+	// voter.
 	Voters []Candidate
 	Shrink bool
-	// Features are those whose levels may be changed.
+	// Features lists the features whose levels may be changed.
 	Features []Feature
-	// FeaturesOnly: it changes nothing but their levels.
+	// FeaturesOnly restricts the operator to changing feature levels.
 	FeaturesOnly bool
 	Ops          int
 	Pace         time.Duration
-	// Did counts what was accepted.
+	// Did is called for each operation, with whether the broker accepted it.
 	Did func(what string, effective bool)
-	// Voted, if it is set, hears of a change of the voters that was answered as made.
+	// Voted, if set, is called for each voter change that was acknowledged as committed.
 	Voted func(id int32, directory [16]byte, votes bool)
 }
 
@@ -42,20 +42,20 @@ func (o *Operator) Run(t *task.T) {
 				break
 			}
 		}
-		if err := o.one(t, conn); err != nil {
+		if err := o.step(t, conn); err != nil {
 			conn.Close()
 			conn = nil
 		}
 	}
-	// What goes on is left to end by itself.
+	// Reassignments in progress are left to complete.
 	if conn != nil {
 		conn.Close()
 	}
 }
 
-func (o *Operator) one(t *task.T, conn *Conn) error {
+func (o *Operator) step(t *task.T, conn *Conn) error {
 	if o.FeaturesOnly {
-		return o.feature(t, conn)
+		return o.changeFeature(t, conn)
 	}
 	topic := o.Topics[o.Rand.IntN(len(o.Topics))]
 	index := o.Rand.Int32N(topic.Partitions)
@@ -72,13 +72,13 @@ func (o *Operator) one(t *task.T, conn *Conn) error {
 		return o.elect(t, conn, topic, index)
 	case 4:
 		if len(o.Features) > 0 {
-			return o.feature(t, conn)
+			return o.changeFeature(t, conn)
 		}
 		return o.elect(t, conn, topic, index)
 	case 5:
 		return o.alter(t, conn, topic)
 	}
-	return o.member(t, conn)
+	return o.changeVoters(t, conn)
 }
 
 func (o *Operator) did(what string, code int16) {
@@ -87,9 +87,8 @@ func (o *Operator) did(what string, code int16) {
 	}
 }
 
-// reassign moves a partition to drawn brokers, as many as before.
-// A single copy becomes two: what the old one acknowledges before it hears that the new one
-// leads is its own alone.
+// reassign moves a partition to random brokers, with the same replication factor. Even a single replica counts
+// as replicated from then on: the old leader may acknowledge records before it learns that it was replaced.
 func (o *Operator) reassign(t *task.T, conn *Conn, topic *Topic, index int32) error {
 	o.Rec.Replicate(o.partition(topic, index), true)
 	target := make([]int32, 0, max(topic.Replication, 1))
@@ -103,7 +102,7 @@ func (o *Operator) reassign(t *task.T, conn *Conn, topic *Topic, index int32) er
 	if o.did("reassignment", code); code != 0 || o.Rand.IntN(2) == 0 {
 		return nil
 	}
-	// It is taken back, at once or while a new replica cannot follow.
+	// Cancel the reassignment, at once or while a new replica is still behind.
 	t.Sleep(t.Now().Add(time.Millisecond << o.Rand.IntN(13)))
 	return o.cancel(t, conn, topic, index)
 }
@@ -144,7 +143,7 @@ func (o *Operator) elect(t *task.T, conn *Conn, topic *Topic, index int32) error
 	rt.Topic, rt.Partitions = topic.Name, []int32{index}
 	req.Topics = append(req.Topics, rt)
 	if o.Rand.IntN(4) == 0 {
-		req.Topics = nil // all
+		req.Topics = nil // all topics
 	}
 	resp, err := conn.Call(t, req, o.deadline(t))
 	if err == nil {
@@ -153,7 +152,7 @@ func (o *Operator) elect(t *task.T, conn *Conn, topic *Topic, index int32) error
 	return err
 }
 
-// alter changes a setting of a topic that matters to no check.
+// alter changes a topic setting that no check depends on.
 func (o *Operator) alter(t *task.T, conn *Conn, topic *Topic) error {
 	value := strconv.Itoa(10 + o.Rand.IntN(100_000))
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()

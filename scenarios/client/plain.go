@@ -10,12 +10,12 @@ import (
 	"seedlog/clock/task"
 )
 
-// Plain is a connection for the stories of scenarios: one request at a time, each answered
-// in full, an error of the connection being the story's end.
+// Plain is a simple client for scripted scenarios. It sends one request at a time, and does not retry after a
+// connection error.
 type Plain struct {
 	*Env
 	Conn *Conn
-	// Within is how long a broker may take to commit what is produced; 0 is RequestTimeout.
+	// Within is the timeout in Produce requests. 0 means RequestTimeout.
 	Within time.Duration
 }
 
@@ -26,7 +26,7 @@ func Open(t *task.T, e *Env) *Plain { return &Plain{Env: e, Conn: e.dial(t)} }
 func OpenAt(t *task.T, e *Env, addr string) *Plain {
 	for !t.Stopping() {
 		if c, err := Dial(t, e.Net, addr, e.Name, e.deadline(t)); err == nil {
-			c.broken = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
+			c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
 			return &Plain{Env: e, Conn: c}
 		}
 		e.pause(t)
@@ -49,7 +49,7 @@ func (p *Plain) Call(t *task.T, req kmsg.Request) (kmsg.Response, error) {
 	return p.Conn.Call(t, req, p.deadline(t))
 }
 
-// Produced is the answer to one produced batch.
+// Produced is the response for one produced batch.
 type Produced struct {
 	Code    int16
 	Base    int64
@@ -82,7 +82,7 @@ func (p *Plain) Produce(t *task.T, topic *Topic, index int32, version, acks int1
 	return out, nil
 }
 
-// ProduceRequest is a request with one batch, which may take 30 s.
+// ProduceRequest returns a request with one batch and a timeout of 30 s.
 func ProduceRequest(topic *Topic, index int32, version, acks int16, batch []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = version, acks, 30_000
@@ -95,29 +95,28 @@ func ProduceRequest(topic *Topic, index int32, version, acks int16, batch []byte
 	return req
 }
 
-// Fetched is the answer for one fetched partition.
+// Fetched is the response for one fetched partition.
 type Fetched struct {
 	Code          int16
-	Preferred     int32 // the replica that the leader sends the client to, or -1
+	Preferred     int32 // the preferred read replica, or -1
 	HighWatermark int64
 	LogStart      int64
-	// DivergingEpoch is where the log parts from what was read, and ends at DivergingEnd; -1 if it
-	// does not.
+	// DivergingEpoch and DivergingEnd are the last epoch shared with the broker's log and its end offset, or -1 if
+	// the logs do not diverge.
 	DivergingEpoch int32
 	DivergingEnd   int64
 	Batches        []logfile.Batch
 	Bytes          []byte
 }
 
-// FetchAfter is Fetch of a reader that knows the leader epoch, and read a record of epoch last
-// right before the offset.
+// FetchAfter is like Fetch, with a current leader epoch and a last fetched epoch.
 func (p *Plain) FetchAfter(t *task.T, topic *Topic, index int32, offset int64, current, last int32) (Fetched, error) {
 	req := p.fetchRequest(topic, index, 12, offset, current, 0)
 	req.Topics[0].Partitions[0].LastFetchedEpoch = last
 	return p.fetched(t, req)
 }
 
-// FetchAs is Fetch in the name of a follower with a broker epoch.
+// FetchAs is like Fetch, but acts as a follower with the given broker epoch.
 func (p *Plain) FetchAs(t *task.T, topic *Topic, index int32, offset int64, current int32, replica int32, epoch int64) (Fetched, error) {
 	req := p.fetchRequest(topic, index, 15, offset, current, 0)
 	req.ReplicaState.ID, req.ReplicaState.Epoch = replica, epoch
@@ -129,12 +128,13 @@ func (p *Plain) Fetch(t *task.T, topic *Topic, index int32, version int16, offse
 	return p.fetch(t, topic, index, version, offset, epoch, 0)
 }
 
-// Await is Fetch that waits for something to read.
+// Await is like Fetch, but waits up to atMost for records.
 func (p *Plain) Await(t *task.T, topic *Topic, index int32, offset int64, atMost time.Duration) (Fetched, error) {
 	return p.fetch(t, topic, index, 11, offset, -1, atMost)
 }
 
-// Wide is a Fetch that names a partition so often, and waits for something to read in it.
+// Wide returns a Fetch request that lists partition 0 the given number of times, and waits up to atMost for
+// records.
 func (p *Plain) Wide(topic *Topic, times int, atMost time.Duration) *kmsg.FetchRequest {
 	req := p.fetchRequest(topic, 0, 11, 0, -1, atMost)
 	of := &req.Topics[0]

@@ -13,11 +13,11 @@ import (
 	"seedlog/clock/task"
 )
 
-// Producer writes unique records to drawn partitions.
+// Producer writes unique records to random partitions.
 //
-// An idempotent one keeps up to five batches of a partition in flight and resends what is
-// not acknowledged, in order and byte for byte, over a new connection or after a bounce. A
-// plain one never resends: what is not answered stays unknown.
+// An idempotent producer keeps up to five batches per partition in flight. After a lost connection or a
+// retriable error, it resends the unacknowledged ones unchanged and in order. Other producers never resend, so
+// a batch without a response has an unknown outcome.
 type Producer struct {
 	Env
 	Topics     []*Topic
@@ -25,12 +25,12 @@ type Producer struct {
 	Acks       int16
 	Idempotent bool
 	Codec      Codec
-	Budget     int // batches
+	Budget     int // the number of batches left to send
 	MaxRecords int // in a batch
 	MaxValue   int // bytes
 	Depth      int // requests in flight
 
-	lanes   []*lane
+	conns   []*brokerConn
 	pid     int64
 	epoch   int16
 	serial  uint64
@@ -39,30 +39,30 @@ type Producer struct {
 
 // target is one partition of the producer.
 type target struct {
-	topic   *Topic
-	index   int32
-	log     int
-	next    int32 // sequence
-	batches int   // made so far
-	queue   []*outgoing
-	bounced bool // something came back: nothing new goes out until all in flight is answered
-	lane    *lane
-	// losses of the log before the producer id was given.
+	topic    *Topic
+	index    int32
+	log      int
+	next     int32 // the next sequence number
+	batches  int   // the number of batches created
+	queue    []*outgoing
+	draining bool // a batch was rejected, so nothing is sent until all responses have arrived
+	lane     *brokerConn
+	// losses is the number of the log's losses before the producer id was assigned.
 	losses int
-	// by is the address of the broker that acknowledged the last batch.
-	by string
+	// ackedBy is the address of the broker that acknowledged the last batch.
+	ackedBy string
 }
 
 // outgoing is one batch until its outcome is known.
 type outgoing struct {
-	to    *target
-	bytes []byte
-	n     int32
-	sends []int
-	inAir bool
-	loads int // loads of producers before it was first sent
-	last  int // and before it was last sent
-	nth   int // of the batches to its partition
+	to       *target
+	bytes    []byte
+	n        int32
+	sends    []int
+	inFlight bool
+	loads    int // Recorder.Loads when the batch was first sent
+	last     int // Recorder.Loads when it was last sent
+	nth      int // its number among the partition's batches
 }
 
 // Run produces until the budget is spent and every outcome is known, or the task stops.
@@ -73,20 +73,20 @@ func (p *Producer) Run(t *task.T) {
 			p.targets = append(p.targets, &target{topic: topic, index: i, log: p.partition(topic, i)})
 		}
 	}
-	for !t.Stopping() && (p.Budget > 0 && !p.Enough() || p.open()) {
+	for !t.Stopping() && (p.Budget > 0 && !p.Enough() || p.hasPending()) {
 		l := p.choose(t)
 		if l == nil || l.conn == nil && !p.connect(t, l) {
 			continue
 		}
 		if p.Idempotent && p.pid < 0 && !p.initProducer(t, l) {
-			p.lost(t, l)
+			p.disconnected(t, l)
 			continue
 		}
 		if err := p.step(t, l); err != nil {
-			p.lost(t, l)
+			p.disconnected(t, l)
 		}
 	}
-	for _, l := range p.lanes {
+	for _, l := range p.conns {
 		if l.conn != nil {
 			l.conn.Close()
 		}
@@ -94,8 +94,8 @@ func (p *Producer) Run(t *task.T) {
 	p.closeRoutes()
 }
 
-// open reports whether an outcome is still to come.
-func (p *Producer) open() bool {
+// hasPending reports whether any batch still awaits its outcome.
+func (p *Producer) hasPending() bool {
 	for _, to := range p.targets {
 		if len(to.queue) > 0 && p.GiveUp != nil && p.GiveUp(to.log) {
 			to.drop()
@@ -104,18 +104,18 @@ func (p *Producer) open() bool {
 			return true
 		}
 	}
-	return p.flies()
+	return p.hasInFlight()
 }
 
-// drop leaves everything in the queue unknown, for ever.
-func (to *target) drop() { to.queue, to.bounced, to.by = nil, false, "" }
+// drop abandons the queued batches. Their outcomes stay unknown.
+func (to *target) drop() { to.queue, to.draining, to.ackedBy = nil, false, "" }
 
-func (p *Producer) connect(t *task.T, l *lane) bool {
+func (p *Producer) connect(t *task.T, l *brokerConn) bool {
 	l.conn = p.Env.connect(t, l.addr)
 	return l.conn != nil
 }
 
-func (p *Producer) initProducer(t *task.T, l *lane) bool {
+func (p *Producer) initProducer(t *task.T, l *brokerConn) bool {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.Version = int16(p.Rand.IntN(6))
 	req.ProducerID, req.ProducerEpoch = -1, -1
@@ -138,22 +138,22 @@ func (p *Producer) initProducer(t *task.T, l *lane) bool {
 	return true
 }
 
-// lost handles a connection that ended.
-func (p *Producer) lost(t *task.T, l *lane) {
+// disconnected handles a lost connection.
+func (p *Producer) disconnected(t *task.T, l *brokerConn) {
 	l.conn.Close()
 	l.conn = nil
-	for _, request := range l.flying {
+	for _, request := range l.inFlight {
 		for _, o := range request {
-			o.inAir = false
+			o.inFlight = false
 		}
 	}
-	l.flying = nil
+	l.inFlight = nil
 	p.Outdated()
 	for _, to := range p.targets {
 		if to.lane != nil && to.lane != l {
 			continue
 		}
-		to.bounced = false
+		to.draining = false
 		if !p.Idempotent {
 			to.drop()
 		}
@@ -161,22 +161,22 @@ func (p *Producer) lost(t *task.T, l *lane) {
 	p.pause(t)
 }
 
-// step sends while there is room, then takes one answer.
-func (p *Producer) step(t *task.T, l *lane) error {
-	p.rest(t)
-	for sent := 0; sent < p.Depth && len(l.flying) < p.Depth; sent++ { // with acks=0 nothing flies
+// step sends requests until Depth are in flight, and then reads one response.
+func (p *Producer) step(t *task.T, l *brokerConn) error {
+	p.throttle(t)
+	for sent := 0; sent < p.Depth && len(l.inFlight) < p.Depth; sent++ { // acks=0 requests never count as in flight
 		request := p.nextRequest(t, l)
 		if len(request) == 0 {
 			break
 		}
 		if p.Acks != 0 && p.Rand.IntN(32) == 0 {
-			request = append(request, stray(request[0]))
+			request = append(request, unknownTopicBatch(request[0]))
 		}
 		if err := p.send(t, l, request); err != nil {
 			return err
 		}
 	}
-	if len(l.flying) == 0 {
+	if len(l.inFlight) == 0 {
 		p.pause(t)
 		return nil
 	}
@@ -184,17 +184,17 @@ func (p *Producer) step(t *task.T, l *lane) error {
 	if err != nil {
 		return err
 	}
-	request := l.flying[0]
-	l.flying = l.flying[1:]
-	p.answered(t, l, request, resp.(*kmsg.ProduceResponse))
+	request := l.inFlight[0]
+	l.inFlight = l.inFlight[1:]
+	p.handleResponse(t, l, request, resp.(*kmsg.ProduceResponse))
 	return nil
 }
 
-// nextRequest takes what has to be sent again first, then new batches, at most one batch of
-// a partition and a few partitions.
-func (p *Producer) nextRequest(t *task.T, l *lane) []*outgoing {
+// nextRequest selects the batches for one request, retries first. It takes one batch each from a few
+// partitions.
+func (p *Producer) nextRequest(t *task.T, l *brokerConn) []*outgoing {
 	var request []*outgoing
-	here := p.led(l)
+	here := p.targetsFor(l)
 	for _, to := range here {
 		if o := to.resend(); o != nil && len(request) < 3 {
 			request = append(request, o)
@@ -205,7 +205,7 @@ func (p *Producer) nextRequest(t *task.T, l *lane) []*outgoing {
 			break
 		}
 		to := here[p.Rand.IntN(len(here))]
-		if to.bounced || to.full() || holds(request, to) || p.GiveUp != nil && p.GiveUp(to.log) {
+		if to.draining || to.full() || holds(request, to) || p.GiveUp != nil && p.GiveUp(to.log) {
 			break
 		}
 		request = append(request, p.newBatch(t, to))
@@ -222,16 +222,16 @@ func holds(request []*outgoing, to *target) bool {
 	return false
 }
 
-// resend is the first batch that has to go out again, when the partition may send.
+// resend returns the first batch to retry, or nil if there is none or the partition must wait.
 func (to *target) resend() *outgoing {
 	for _, o := range to.queue {
-		if to.bounced && o.inAir {
+		if to.draining && o.inFlight {
 			return nil
 		}
 	}
-	to.bounced = false
+	to.draining = false
 	for _, o := range to.queue {
-		if !o.inAir {
+		if !o.inFlight {
 			return o
 		}
 	}
@@ -249,7 +249,7 @@ func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 	records := make([]Record, n)
 	stamp := p.Rec.Stamp()
 	for i := range records {
-		records[i] = p.record(t, to.topic.room(n), to.topic.Keys)
+		records[i] = p.record(t, to.topic.maxPadding(n), to.topic.Keys)
 		o.sends = append(o.sends, p.Rec.Send(history.Send{
 			Client: p.ID, Partition: to.log, Digest: Digest(records[i].Key, records[i].Value, records[i].Headers),
 			Invoke: stamp, Offset: -1, Acks: int8(p.Acks), Idempotent: p.Idempotent, BatchOrdinal: i,
@@ -263,9 +263,9 @@ func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 	return o
 }
 
-// record makes a unique record: client and serial number, then drawn filling, in the value
-// or, where that is null, in the key. With keys, it draws one of that many, and a tombstone has its
-// serial number in a header.
+// record returns a unique record. The client id, a serial number and random padding go in the value, or in the
+// key if the value is null. If keys is positive, the key is one of that many, and a tombstone carries its id
+// in a header.
 func (p *Producer) record(t *task.T, room, keys int) Record {
 	p.serial++
 	id := binary.BigEndian.AppendUint64(nil, uint64(p.ID)<<48|p.serial)
@@ -300,11 +300,11 @@ func (p *Producer) record(t *task.T, room, keys int) Record {
 	return r
 }
 
-func (p *Producer) send(t *task.T, l *lane, request []*outgoing) error {
+func (p *Producer) send(t *task.T, l *brokerConn, request []*outgoing) error {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = p.Version, p.Acks, int32(p.RequestTimeout.Milliseconds()/2)
 	for _, o := range request {
-		o.inAir, o.to.lane, o.last = true, l, p.Rec.Loads()
+		o.inFlight, o.to.lane, o.last = true, l, p.Rec.Loads()
 		part := kmsg.NewProduceRequestTopicPartition()
 		part.Partition, part.Records = o.to.index, o.bytes
 		i := 0
@@ -321,26 +321,26 @@ func (p *Producer) send(t *task.T, l *lane, request []*outgoing) error {
 	err := l.conn.Send(t, req, p.deadline(t))
 	if p.Acks == 0 {
 		for _, o := range request {
-			o.to.queue = nil // never answered: unknown
+			o.to.queue = nil // acks=0 has no response, so the outcome stays unknown
 		}
 		return err
 	}
-	l.flying = append(l.flying, request)
+	l.inFlight = append(l.inFlight, request)
 	return err
 }
 
-func (p *Producer) answered(t *task.T, l *lane, request []*outgoing, resp *kmsg.ProduceResponse) {
+func (p *Producer) handleResponse(t *task.T, l *brokerConn, request []*outgoing, resp *kmsg.ProduceResponse) {
 	for _, topic := range resp.Topics {
 		for _, r := range topic.Partitions {
 			for i, o := range request {
 				if o != nil && o.to.index == r.Partition && (o.to.topic.Name == topic.Topic || p.Version >= 13 && o.to.topic.ID == topic.TopicID) {
 					request[i] = nil
-					o.inAir = false
+					o.inFlight = false
 					if o.to.log < 0 {
-						p.unheard(r.ErrorCode)
+						p.checkUnknownTopic(r.ErrorCode)
 						continue
 					}
-					p.moved(o.to, r.ErrorCode, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
+					p.updateLeader(o.to, r.ErrorCode, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
 					p.outcome(t, l, o, r.ErrorCode, r.BaseOffset)
 				}
 			}
@@ -349,20 +349,20 @@ func (p *Producer) answered(t *task.T, l *lane, request []*outgoing, resp *kmsg.
 	for _, o := range request {
 		if o != nil {
 			p.Rec.Failf(checker.TimelyResponses, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "the Produce response to client %d lacks its partition", p.ID)
-			o.inAir = false
-			o.to.bounced = true
+			o.inFlight = false
+			o.to.draining = true
 		}
 	}
 }
 
-// stray is a batch for a topic that nobody knows, as a producer sends it whose metadata is old. The
-// others of its request have to be answered as if it were alone.
-func stray(like *outgoing) *outgoing {
+// unknownTopicBatch returns a batch for a topic that does not exist, as a producer with stale metadata would
+// send. It must not affect the other batches in its request.
+func unknownTopicBatch(like *outgoing) *outgoing {
 	return &outgoing{to: &target{topic: &Topic{Name: "unheard-of"}, log: -1}, bytes: like.bytes}
 }
 
-// unheard looks at the answer to a stray.
-func (p *Producer) unheard(code int16) {
+// checkUnknownTopic checks the error code for an unknownTopicBatch.
+func (p *Producer) checkUnknownTopic(code int16) {
 	want := kerr.UnknownTopicOrPartition.Code
 	if p.Version >= 13 {
 		want = kerr.UnknownTopicID.Code
@@ -372,7 +372,7 @@ func (p *Producer) unheard(code int16) {
 	}
 }
 
-func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int64) {
+func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, base int64) {
 	if !o.to.has(o) {
 		return
 	}
@@ -385,12 +385,12 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 	case !p.Idempotent:
 		o.to.remove(o)
 	case code == kerr.DuplicateSequenceNumber.Code:
-		// With five in flight at most, all are remembered.
+		// The broker remembers five batches, and no more are ever in flight.
 		p.Rec.Failf(checker.ProducerStateMatchesLog, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
 			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
 		o.to.remove(o)
-	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.bounced:
-		p.disowned(o, l.addr)
+	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.draining:
+		p.recordOutOfOrder(o, l.addr)
 		p.renew(t, l)
 	case code == kerr.InvalidProducerEpoch.Code, code == kerr.UnknownProducerID.Code:
 		if p.Rec.Losses(o.to.log) == o.to.losses {
@@ -411,47 +411,46 @@ func (p *Producer) outcome(t *task.T, l *lane, o *outgoing, code int16, base int
 			p.Rec.Failf(checker.TimelyResponses, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
 				"client %d: sequence %d was not committed within %v, although no fault delays it", p.ID, o.sequence(), p.RequestTimeout/2)
 		}
-		o.to.bounced = true
+		o.to.draining = true
 		p.pause(t)
 	}
 }
 
-// disowned notes that a broker calls a batch out of order, and whether it has it.
-func (p *Producer) disowned(o *outgoing, by string) {
+// recordOutOfOrder records that a broker rejected a batch as out of order, and whether its log has the batch.
+func (p *Producer) recordOutOfOrder(o *outgoing, by string) {
 	held := history.Unseen
-	if !p.Rec.started(by, o.last) && !p.Rec.Loaded(o.to.log, by, o.last) { // it is the process that answered, and it cut nothing since
+	if !p.Rec.started(by, o.last) && !p.Rec.Loaded(o.to.log, by, o.last) { // the broker has neither restarted nor truncated since the request
 		held = p.Rec.held(o.sends[0], by)
 	}
-	deposed := o.to.by != "" && o.to.by != by && !p.Rec.leads(o.to.log, by)
+	deposed := o.to.ackedBy != "" && o.to.ackedBy != by && !p.Rec.leads(o.to.log, by)
 	for _, s := range o.sends {
 		p.Rec.Disowned(s, history.Send{Restarted: p.Rec.Loaded(o.to.log, by, o.loads), Deposed: deposed, Bereft: p.Rec.Losses(o.to.log) > o.to.losses, Held: held})
 	}
 }
 
-// full reports that the oldest open batch and those after it are the five that a broker
-// remembers: one more, and a repeat of the oldest could not be answered. Later ones that were
-// acknowledged meanwhile count too.
+// full reports whether there are five batches from the oldest pending one on, including acknowledged ones. A
+// broker remembers only five, so after one more it would not recognize a retry of the oldest.
 func (to *target) full() bool { return len(to.queue) > 0 && to.batches-to.queue[0].nth >= 4 }
 
 func (o *outgoing) sequence() int32 { return int32(binary.BigEndian.Uint32(o.bytes[53:])) }
 
-// renew takes a new producer id, for the broker does not know what came before the first
-// open batch, or says so. Whether it may is judged in the end.
-func (p *Producer) renew(t *task.T, l *lane) {
+// renew gets a new producer id after the broker has lost this producer's state. Whether that was permitted is
+// checked at the end of the run.
+func (p *Producer) renew(t *task.T, l *brokerConn) {
 	// A new producer id forgets every open batch: their outcome stays unknown.
 	for _, to := range p.targets {
 		to.drop()
 	}
-	for _, o := range p.lanes { // what is under way elsewhere is of the old id
+	for _, o := range p.conns { // requests in flight to other brokers have the old id
 		if o != l && o.conn != nil {
 			o.conn.Close()
-			o.conn, o.flying = nil, nil
+			o.conn, o.inFlight = nil, nil
 		}
 	}
 	p.pid = -1
-	p.lost(t, l)
+	p.disconnected(t, l)
 	if p.connect(t, l) && !p.initProducer(t, l) {
-		p.lost(t, l)
+		p.disconnected(t, l)
 	}
 }
 
@@ -464,7 +463,7 @@ func (p *Producer) settle(o *outgoing, outcome history.Outcome, base int64, by s
 		p.Rec.Settle(s, outcome, off, o.to.topic.Synced && outcome == history.OK, by)
 	}
 	if outcome == history.OK {
-		o.to.by = by
+		o.to.ackedBy = by
 	}
 	o.to.remove(o)
 }

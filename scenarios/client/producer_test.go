@@ -6,12 +6,12 @@ import (
 	"seedlog/checker/history"
 )
 
-// What a broker that called a batch out of order has is asked of it only as long as it can be
-// what it was when the batch was last sent. It may call it so only after it has loaded that log.
-func TestWhoDisownsIsLookedAt(t *testing.T) {
+// After an out-of-order error, the broker's log is inspected only if it has not been reloaded since the batch
+// was last sent. The rejection counts as following a restart only if the broker reloaded that log.
+func TestAnOutOfOrderErrorInspectsTheBrokersLog(t *testing.T) {
 	for _, c := range []struct {
 		name          string
-		before, after func(r *Recorder) // the batch was sent last
+		before, after func(r *Recorder) // called before and after the batch's last send
 		restarted     bool
 		held          history.Held
 	}{
@@ -42,7 +42,7 @@ func TestWhoDisownsIsLookedAt(t *testing.T) {
 		if c.after != nil {
 			c.after(r)
 		}
-		p.disowned(o, "b2")
+		p.recordOutOfOrder(o, "b2")
 		h, _, _, _ := r.Take()
 		if s := h.Sends[0]; !s.Disowned || s.Restarted != c.restarted || s.Held != c.held {
 			t.Errorf("%s: %+v", c.name, s)
@@ -50,8 +50,8 @@ func TestWhoDisownsIsLookedAt(t *testing.T) {
 	}
 }
 
-// A broker that leads no more and does not know it cannot know what the next leader acknowledged.
-func TestWhoLeadsNoMoreMayDisown(t *testing.T) {
+// A replaced leader cannot know what its successor acknowledged.
+func TestAReplacedLeaderMayRejectASequence(t *testing.T) {
 	for _, c := range []struct {
 		by, leader string
 		want       bool
@@ -60,8 +60,8 @@ func TestWhoLeadsNoMoreMayDisown(t *testing.T) {
 		log := r.Log("t", [16]byte{1}, 0)
 		r.Leads = func(of int, addr string) bool { return of == log && addr == c.leader }
 		p := &Producer{Env: Env{Rec: r}}
-		o := &outgoing{to: &target{log: log, by: c.by}, sends: []int{r.Send(history.Send{Partition: log, Digest: 7, Invoke: 1})}}
-		p.disowned(o, "b2")
+		o := &outgoing{to: &target{log: log, ackedBy: c.by}, sends: []int{r.Send(history.Send{Partition: log, Digest: 7, Invoke: 1})}}
+		p.recordOutOfOrder(o, "b2")
 		h, _, _, _ := r.Take()
 		if h.Sends[0].Deposed != c.want {
 			t.Errorf("what it follows was acknowledged by %q, and %q leads: %+v", c.by, c.leader, h.Sends[0])
@@ -69,8 +69,8 @@ func TestWhoLeadsNoMoreMayDisown(t *testing.T) {
 	}
 }
 
-// Where nobody watches, any broker may have loaded any log after a start of another one.
-func TestLoadsThatNobodyWatches(t *testing.T) {
+// With Unwatched, the start of any broker counts as a reload of every log on every broker.
+func TestUnwatchedStartsCountAsReloads(t *testing.T) {
 	r := NewRecorder()
 	r.Unwatched = true
 	log := r.Log("t", [16]byte{1}, 0)

@@ -10,92 +10,90 @@ import (
 	"seedlog/checker/linear"
 )
 
-// Recorder writes down what all clients of a run did. It may be used from many tasks; in the
-// simulator its lock is never contended.
+// Recorder records the operations of all clients in a run. It is safe for concurrent use.
 type Recorder struct {
-	mu      sync.Mutex
-	stamp   history.Stamp
-	h       history.History
-	index   map[history.Partition]int
-	topics  []linear.TopicOp
-	offsets []linear.OffsetOp
-	verdict checker.Verdict
-	tally   checker.Tally // apart from verdict, which Take returns many times
-	ops     int
-	owners  map[string]string // who owns what in a generation
-	shares  map[string][]byte // what leaders handed out, by member
-	joined  map[string]joined // the newest generation of each group that a member was told of
-	emptied map[string]int    // how often each group has lost its last member
-	given   map[int64]int     // who was given a producer id
-	notes   map[int]string    // what each client was told last
-	// epochs are the answers to OffsetForLeaderEpoch, by partition.
-	epochs    map[int][]epochAnswer
+	mu          sync.Mutex
+	stamp       history.Stamp
+	h           history.History
+	index       map[history.Partition]int
+	topics      []linear.TopicOp
+	offsets     []linear.OffsetOp
+	verdict     checker.Verdict
+	tally       checker.Tally // apart from verdict, which Take returns many times
+	ops         int
+	owners      map[string]string // the owner of each partition in each generation
+	assignments map[string][]byte // the assignments that group leaders sent, by generation and member
+	joined      map[string]joined // the generation that was last received in each group
+	emptied     map[string]int    // how often each group has lost its last member
+	given       map[int64]int     // the client that received each producer id
+	notes       map[int]string    // each client's latest Note
+	// epochs holds the OffsetForLeaderEpoch responses, by partition.
+	epochs    map[int][]epochResponse
 	excusable []excusable
 	configs   map[string]map[string]string
-	// powerLosses counts so far; a client may not blame a broker for forgetting after one.
+	// powerLosses counts the power losses so far. A broker may lose unsynced state in each.
 	powerLosses int
-	// boots of the brokers so far, and the loads of producers, in the order in which they began.
+	// boots counts broker starts. loads lists the starts and the reloads of producer state, in order.
 	boots int
 	loads []load
-	// Unwatched says that nobody tells of loads, only of starts: after one of any broker each may
-	// have loaded each log, for a new leader has others cut theirs. Set at the start.
+	// Unwatched means that only Boot is called, never Reload. Any start then counts as a reload of every log on
+	// every broker, because a new leader can make followers truncate. Set it before the run.
 	Unwatched bool
-	// OffsetsSynced says that committed offsets and generations are acknowledged only when
+	// OffsetsSynced means that committed offsets and generations are acknowledged only when
 	// they are synced (log.flush.interval.messages=1): a power loss takes none. Set at the start.
 	OffsetsSynced bool
-	// GroupLosses, if it is set, returns the permitted losses of a group's log. It must not call the recorder.
+	// GroupLosses, if set, returns the permitted losses of a group's log. It must not call the recorder.
 	GroupLosses func(group string) checker.Losses
-	// GroupCut, if it is set, reports whether a permitted loss took a group's newer records after compaction had removed older ones.
+	// GroupCut, if set, reports whether a permitted loss took a group's newer records after compaction had removed older ones.
 	GroupCut func(group string) bool
-	// OnTold, if it is set, hears what clients are told is committed, and says who told it. It may
-	// ask the recorder.
+	// OnTold, if set, is called when a response shows offsets as committed. It returns the role of the responding
+	// broker, and may call the recorder.
 	OnTold func(Told) Teller
-	// OnPoll, if it is set, hears every answered poll, before OnTold does.
+	// OnPoll, if set, is called for every completed poll, before OnTold.
 	OnPoll func(p history.Poll)
-	// Holds, if it is set, looks into the log of the broker at an address for a record.
+	// Holds, if set, reports whether the log of the broker at addr contains a record.
 	Holds func(log int, digest uint64, addr string) history.Held
-	// OnlyRemote, if it is set, reports whether the broker at an address has left an offset of a partition
-	// to the object store.
+	// OnlyRemote, if set, reports whether the broker at addr has an offset only in the object store.
 	OnlyRemote func(partition, addr string, offset int64) bool
-	// CompactedPast, if it is set, reports whether compaction has removed all records of a partition in
+	// CompactedPast, if set, reports whether compaction has removed all records of a partition in
 	// [from, to), and has gone on beyond them.
 	CompactedPast func(partition string, from, to int64) bool
-	// Leads, if it is set, reports whether the broker at an address began the newest leader epoch of
+	// Leads, if set, reports whether the broker at an address began the newest leader epoch of
 	// a log.
 	Leads func(log int, addr string) bool
-	// LedIn, if it is set, is the newest leader epoch of a log that the broker at an address had begun
+	// LedIn, if set, is the newest leader epoch of a log that the broker at an address had begun
 	// before a stamp, -1 for none.
 	LedIn func(log int, addr string, asked history.Stamp) int32
-	// Reelected, if it is set, reports whether the broker at an address has begun a leader epoch after the
+	// Reelected, if set, reports whether the broker at an address has begun a leader epoch after the
 	// given one, at or below an offset.
 	Reelected func(log int, addr string, after int32, offset int64) bool
 }
 
-// Teller is what is known of a broker that answers.
+// Teller is the role of the broker that sent a response.
 type Teller uint8
 
 const (
-	// Leading: it leads the partition, as far as is known.
+	// Leading means that the broker leads the partition, as far as is known.
 	Leading Teller = iota
-	// Following: another broker leads in the epoch of the answer, or none yet.
+	// Following means that the response's epoch has another leader, or none yet.
 	Following
-	// Stranded: it has not led since a lawful loss, and tells of more than that left.
+	// Stranded means that the broker has not led since a permitted loss, and reports offsets beyond that loss.
 	Stranded
 )
 
-// Told is that a client was told that everything of a log below an offset is committed.
+// Told describes a response that showed all offsets of a log below Below as committed.
 type Told struct {
 	Log   int
 	Below int64
-	Asked history.Stamp // when the client asked
-	Epoch int32         // that in which the broker answered, -1 if it was not said
-	By    string        // the address of the broker that answered
+	Asked history.Stamp // when the request was sent
+	Epoch int32         // the leader epoch of the response, or -1 if unknown
+	By    string        // the address of the responding broker
 }
 
 // NewRecorder returns an empty recorder.
 func NewRecorder() *Recorder { return &Recorder{index: make(map[history.Partition]int)} }
 
-// Stamp moves the event number on and returns it.
+// Stamp returns a new event number.
 func (r *Recorder) Stamp() history.Stamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -103,7 +101,7 @@ func (r *Recorder) Stamp() history.Stamp {
 	return r.stamp
 }
 
-// Partition is the number of a log, new or known.
+// Partition returns a partition's log number, and assigns one on first use.
 func (r *Recorder) Partition(p history.Partition) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -145,7 +143,7 @@ func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, b
 	s := &r.h.Sends[i]
 	s.LeaderEpoch, s.Reelected = epoch, reelected
 	s.Outcome, s.Offset, s.Return, s.Synced = o, offset, r.stamp, synced
-	// A single copy has committed what it acknowledged, whatever was asked for.
+	// A sole replica commits what it acknowledges, whatever the acks setting.
 	s.Alone = s.Acks != -1 && r.h.Replicated[s.Partition]
 	return *s
 }
@@ -163,8 +161,8 @@ func (r *Recorder) ledIn(i int, by string, offset int64) (epoch int32, reelected
 	return epoch, r.Reelected != nil && r.Reelected(s.Partition, by, epoch, offset)
 }
 
-// Disowned notes that a send was called out of order though all before it was acknowledged, and
-// what is known of the broker that did.
+// Disowned records that a send was rejected as out of order although all earlier ones were acknowledged. why
+// holds what is known about the broker.
 func (r *Recorder) Disowned(i int, why history.Send) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -173,11 +171,10 @@ func (r *Recorder) Disowned(i int, why history.Send) {
 	s.Disowned, s.Restarted, s.Deposed, s.Bereft, s.Held, s.Return = true, why.Restarted, why.Deposed, why.Bereft, why.Held, r.stamp
 }
 
-// leads reports whether the broker at an address is the last that began to lead a log, as far as
-// anybody knows.
+// leads reports whether the broker at addr is a log's newest leader. Without Leads it returns true.
 func (r *Recorder) leads(log int, addr string) bool { return r.Leads == nil || r.Leads(log, addr) }
 
-// held looks whether the broker at an address has what was sent.
+// held reports whether the log of the broker at addr contains send i.
 func (r *Recorder) held(i int, addr string) history.Held {
 	r.mu.Lock()
 	s := r.h.Sends[i]
@@ -188,7 +185,7 @@ func (r *Recorder) held(i int, addr string) history.Held {
 	return r.Holds(s.Partition, s.Digest, addr)
 }
 
-// Poll adds an answered poll.
+// Poll records a completed poll.
 func (r *Recorder) Poll(p history.Poll) {
 	if r.OnPoll != nil {
 		r.OnPoll(p)
@@ -242,15 +239,15 @@ func (r *Recorder) PowerLoss() {
 	r.powerLosses++
 }
 
-// PowerLosses is how many there were.
+// PowerLosses returns the number of power losses so far.
 func (r *Recorder) PowerLosses() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.powerLosses
 }
 
-// Losses is how many power losses a log has lived through so far; of several brokers, how
-// often something of it was lost lawfully.
+// Losses returns the number of cuts of a log so far: power losses on a single broker, and permitted losses in
+// a cluster.
 func (r *Recorder) Losses(log int) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -262,9 +259,8 @@ func (r *Recorder) Losses(log int) (n int) {
 	return n
 }
 
-// load is that of the producers of a log, by the name of its directory, by the broker at an
-// address: of what is in the log it remembers their last batches. Without a name it is the start
-// of the broker.
+// load records that the broker at an address rebuilt a partition's producer state from its log. An empty log
+// name stands for the broker's start.
 type load struct{ by, log string }
 
 // Boot notes that the broker at an address was started.
@@ -275,31 +271,30 @@ func (r *Recorder) Boot(by string) {
 	r.loads = append(r.loads, load{by: by})
 }
 
-// Reload notes that the broker at an address loads the producers of its copy of a log, by the name
-// of its directory: it begins with it, or cut it.
+// Reload records that the broker at an address rebuilds a partition's producer state, after opening or
+// truncating its log.
 func (r *Recorder) Reload(by, name string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.loads = append(r.loads, load{by, name})
 }
 
-// Loads is how many loads there were so far, for Loaded.
+// Loads returns the number of Boot and Reload calls so far, to pass to Loaded.
 func (r *Recorder) Loads() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.loads)
 }
 
-// Loaded reports whether the broker at an address has loaded the producers of a log since there
-// were so many loads. Who begins without a copy of it copies it batch by batch, and knows of each
-// producer what the log says.
+// Loaded reports whether a broker has rebuilt a log's producer state after Loads returned since. A broker that
+// starts without the log does not count, because it learns the producers batch by batch as it replicates.
 func (r *Recorder) Loaded(log int, by string, since int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.Unwatched && len(r.loads) > since || slices.Contains(r.loads[since:], load{by, PartitionName(r.h.Partitions[log])})
 }
 
-// started reports whether the broker at an address was started since there were so many loads.
+// started reports whether a broker has started after Loads returned since.
 func (r *Recorder) started(by string, since int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -320,7 +315,7 @@ func (r *Recorder) Cut(c history.Cut) {
 	r.h.Cuts = append(r.h.Cuts, c)
 }
 
-// Failf notes something that a client saw and no broker may do.
+// Failf records a violation that a client observed.
 func (r *Recorder) Failf(invariant, where, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -355,7 +350,7 @@ func (r *Recorder) Tally() *checker.Tally {
 	return &t
 }
 
-// Failed reports whether a client saw something that no broker may do.
+// Failed reports whether a client has observed a violation.
 func (r *Recorder) Failed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -369,7 +364,7 @@ func (r *Recorder) Ops() int {
 	return r.ops
 }
 
-// Take returns the history to be resolved and judged, with what clients complained of.
+// Take returns the histories to check, and the violations that clients observed.
 func (r *Recorder) Take() (*history.History, []linear.TopicOp, []linear.OffsetOp, checker.Verdict) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -387,17 +382,17 @@ func (r *Recorder) Log(topic string, id [16]byte, index int32) int {
 	return r.Partition(history.Partition{Topic: topic, ID: id, Index: index})
 }
 
-// Replicate notes whether a log has several copies.
+// Replicate records whether a log has several replicas.
 func (r *Recorder) Replicate(log int, on bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Replicated[log] = on
 }
 
-// Name is how the directory of a log is called.
+// Name returns a log's directory name.
 func (r *Recorder) Name(i int) string { return PartitionName(r.h.Partitions[i]) }
 
-// TopicID is the id of the topic that a log is of.
+// TopicID returns a log's topic id.
 func (r *Recorder) TopicID(i int) [16]byte { return r.h.Partitions[i].ID }
 
 // Index is the number of a log by the name of its directory, or -1.
@@ -412,10 +407,10 @@ func (r *Recorder) Index(name string) int {
 	return -1
 }
 
-// PartitionName is how a partition's directory is called.
+// PartitionName returns a partition's directory name, such as "orders-0".
 func PartitionName(p history.Partition) string { return fmt.Sprintf("%s-%d", p.Topic, p.Index) }
 
-// Note keeps what a client was told last, for a report that says why it still waits.
+// Note stores a client's latest status, so that a failure report can show why the client is still waiting.
 func (r *Recorder) Note(client int, format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -425,8 +420,8 @@ func (r *Recorder) Note(client int, format string, args ...any) {
 	r.notes[client] = fmt.Sprintf(format, args...)
 }
 
-// producerID is I31 for producer ids: the block that they come from is in the metadata, so
-// that none is given twice.
+// producerID checks that no producer id is assigned twice. This is part of I31, because id blocks are recorded
+// in the metadata.
 func (r *Recorder) producerID(client int, id int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -439,7 +434,7 @@ func (r *Recorder) producerID(client int, id int64) {
 	r.given[id] = client
 }
 
-// Notes is what each client was told last.
+// Notes returns each client's latest Note.
 func (r *Recorder) Notes() map[int]string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

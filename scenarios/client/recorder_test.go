@@ -7,9 +7,9 @@ import (
 	"seedlog/checker/history"
 )
 
-// A client that goes back has lost what it read, unless a loss of that log is found to have
-// taken it, be it after the client heard of it.
-func TestGoingBackIsJudgedInTheEnd(t *testing.T) {
+// Truncating records that a client has read is a violation unless a permitted loss covers them. The loss may
+// be recorded after the client sees the truncation.
+func TestTruncationIsJudgedAtTheEnd(t *testing.T) {
 	for _, c := range []struct {
 		cut     history.Cut
 		excused bool
@@ -31,8 +31,8 @@ func TestGoingBackIsJudgedInTheEnd(t *testing.T) {
 	}
 }
 
-// Who hears what was told may ask the recorder, and says of which polls the answer is not its leader's.
-func TestWhoIsToldMayAsk(t *testing.T) {
+// OnTold may call the recorder, and its result marks the polls that did not come from the leader.
+func TestOnToldMayCallTheRecorder(t *testing.T) {
 	r := NewRecorder()
 	log := r.Log("t", [16]byte{1}, 0)
 	var heard []Told

@@ -12,39 +12,38 @@ import (
 	"seedlog/clock/task"
 )
 
-// Routes is what one client knows of a cluster: the brokers, and who leads what in which
-// epoch. It is asked for again when an answer says that it is old, or a connection ends, and
-// it never goes back to an older epoch, whoever tells of one.
+// Routes is a client's metadata cache: the brokers, and each partition's leader and epoch. It is refreshed
+// when a response shows that it is stale, or a connection ends. It ignores older leader epochs.
 type Routes struct {
 	// Bootstrap are the addresses to begin with.
 	Bootstrap []string
-	// Rack is where the client is, or empty.
+	// Rack is the client's rack, or empty.
 	Rack string
 
-	brokers []place
-	topics  []*Topic
-	leaders map[string]leading // looked up only
-	stale   bool
-	asked   clock.Instant
-	conn    *Conn
-	told    map[string]int32 // epochs that the connection told, looked up only
+	brokers    []brokerAddr
+	topics     []*Topic
+	leaders    map[string]leaderAndEpoch // never iterated, so map order does not matter
+	stale      bool
+	asked      clock.Instant
+	conn       *Conn
+	seenEpochs map[string]int32 // the leader epochs received on this connection; never iterated
 }
 
-type place struct {
+type brokerAddr struct {
 	id   int32
 	addr string
 }
 
-type leading struct {
+type leaderAndEpoch struct {
 	id    int32
 	epoch int32
 }
 
-// refreshAtMost is the shortest time between two questions.
-const refreshAtMost = 20 * time.Millisecond
+// minRefreshInterval is the shortest time between two Metadata requests.
+const minRefreshInterval = 20 * time.Millisecond
 
-// anywhere is the address of any broker.
-func (e *Env) anywhere() string {
+// anyBroker returns the address of a random broker.
+func (e *Env) anyBroker() string {
 	r := e.Routes
 	if r == nil {
 		return e.Addr
@@ -68,8 +67,7 @@ func (r *Routes) addrOf(id int32) string {
 	return ""
 }
 
-// Leader is who leads a partition as far as the client knows, "" if it knows of none. A lone
-// broker leads everything.
+// Leader returns a partition's cached leader, or "" if none is known. Without Routes it returns Addr.
 func (e *Env) Leader(topic *Topic, index int32) (addr string, epoch int32) {
 	if e.Routes == nil {
 		return e.Addr, -1
@@ -81,7 +79,7 @@ func (e *Env) Leader(topic *Topic, index int32) (addr string, epoch int32) {
 	return e.Routes.addrOf(l.id), l.epoch
 }
 
-// Find is Leader, and asks if that is not known or known to be old.
+// Find is like Leader, but first refreshes missing or stale metadata.
 func (e *Env) Find(t *task.T, topic *Topic, index int32) (addr string, epoch int32) {
 	r := e.Routes
 	if r == nil {
@@ -101,39 +99,39 @@ func (e *Env) Find(t *task.T, topic *Topic, index int32) (addr string, epoch int
 	return e.Leader(topic, index)
 }
 
-// Outdated says that what is known is old.
+// Outdated marks the cached metadata as stale.
 func (e *Env) Outdated() {
 	if e.Routes != nil {
 		e.Routes.stale = true
 	}
 }
 
-// hint takes what an answer tells of a partition's leader.
+// hint applies the current leader that an error response names.
 func (r *Routes) hint(topic *Topic, index, id, epoch int32) {
 	if id < 0 || epoch < 0 {
 		return
 	}
 	k := routeKey(topic, index)
 	if l, ok := r.leaders[k]; ok && l.epoch < epoch && r.addrOf(id) != "" {
-		r.leaders[k] = leading{id, epoch}
+		r.leaders[k] = leaderAndEpoch{id, epoch}
 	}
 }
 
 // refresh asks a broker for the metadata, once.
 func (e *Env) refresh(t *task.T) {
 	r := e.Routes
-	if now := t.Now(); r.asked != 0 && now < r.asked.Add(refreshAtMost) {
-		t.Sleep(r.asked.Add(refreshAtMost))
+	if now := t.Now(); r.asked != 0 && now < r.asked.Add(minRefreshInterval) {
+		t.Sleep(r.asked.Add(minRefreshInterval))
 	}
 	r.asked = t.Now()
 	if r.conn == nil {
-		c, err := Dial(t, e.Net, e.anywhere(), e.Name, e.deadline(t))
+		c, err := Dial(t, e.Net, e.anyBroker(), e.Name, e.deadline(t))
 		if err != nil {
 			e.pause(t)
 			return
 		}
-		c.broken = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
-		r.conn, r.told = c, make(map[string]int32)
+		c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
+		r.conn, r.seenEpochs = c, make(map[string]int32)
 	}
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = int16(7 + e.Rand.IntN(7))
@@ -148,13 +146,13 @@ func (e *Env) refresh(t *task.T) {
 		e.closeRoutes()
 		return
 	}
-	e.learn(resp.(*kmsg.MetadataResponse))
+	e.applyMetadata(resp.(*kmsg.MetadataResponse))
 	if e.Rand.IntN(4) == 0 { // another broker next time
 		e.closeRoutes()
 	}
 }
 
-// CloseRoutes closes the connection that Find asks for metadata on.
+// CloseRoutes closes the connection that Find uses for Metadata requests.
 func (e *Env) CloseRoutes() { e.closeRoutes() }
 
 func (e *Env) closeRoutes() {
@@ -164,17 +162,18 @@ func (e *Env) closeRoutes() {
 	}
 }
 
-// learn takes a metadata answer. Epochs that one connection tells do not go back (I10).
-func (e *Env) learn(m *kmsg.MetadataResponse) {
+// applyMetadata updates the routes from a response. It checks that leader epochs never decrease on one
+// connection (I10).
+func (e *Env) applyMetadata(m *kmsg.MetadataResponse) {
 	r := e.Routes
 	if r.leaders == nil {
-		r.leaders = make(map[string]leading)
+		r.leaders = make(map[string]leaderAndEpoch)
 	}
 	if len(m.Brokers) > 0 {
 		r.brokers = r.brokers[:0]
 	}
 	for _, b := range m.Brokers {
-		r.brokers = append(r.brokers, place{b.NodeID, fmt.Sprintf("%s:%d", b.Host, b.Port)})
+		r.brokers = append(r.brokers, brokerAddr{b.NodeID, fmt.Sprintf("%s:%d", b.Host, b.Port)})
 	}
 	r.stale = false
 	for _, topic := range r.topics {
@@ -185,12 +184,12 @@ func (e *Env) learn(m *kmsg.MetadataResponse) {
 			}
 			for _, p := range rt.Partitions {
 				k := routeKey(topic, p.Partition)
-				if before, ok := r.told[k]; ok && p.LeaderEpoch < before {
+				if before, ok := r.seenEpochs[k]; ok && p.LeaderEpoch < before {
 					e.Rec.Failf(checker.EpochsMonotonic, k, "client %d: the leader epoch fell from %d to %d on one connection", e.ID, before, p.LeaderEpoch)
 				}
-				r.told[k] = p.LeaderEpoch
+				r.seenEpochs[k] = p.LeaderEpoch
 				if l, ok := r.leaders[k]; !ok || l.epoch <= p.LeaderEpoch {
-					r.leaders[k] = leading{p.Leader, p.LeaderEpoch}
+					r.leaders[k] = leaderAndEpoch{p.Leader, p.LeaderEpoch}
 				}
 				r.stale = r.stale || p.Leader < 0
 			}
@@ -198,7 +197,7 @@ func (e *Env) learn(m *kmsg.MetadataResponse) {
 	}
 }
 
-// connect dials an address once; a cluster's client then looks for another leader.
+// connect connects to addr. In a cluster it tries only once, so that the caller can look up the leader again.
 func (e *Env) connect(t *task.T, addr string) *Conn {
 	if e.Routes == nil {
 		return e.dial(t)
@@ -209,6 +208,6 @@ func (e *Env) connect(t *task.T, addr string) *Conn {
 		e.pause(t)
 		return nil
 	}
-	c.broken = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
+	c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
 	return c
 }

@@ -10,20 +10,19 @@ import (
 	"seedlog/clock/task"
 )
 
-// Rude is a client that no broker wants: it sends noise, frames that are cut short or lie about
-// their length, requests that nobody knows or that end within a field, sends a byte at a time,
-// and asks without ever reading. Nothing that it does may reach the history: the broker closes
-// its connections and serves everybody else.
+// Rude is a misbehaving client. It sends random bytes, truncated frames, wrong lengths, and unknown or
+// malformed requests. It also sends one byte at a time, or never reads its responses. None of this may affect
+// the history: the broker must close these connections and keep serving other clients.
 type Rude struct {
 	Env
 	Topics []*Topic
-	Ops    int // budget
+	Ops    int // the number of operations left
 }
 
-// Run is rude until the budget is spent.
+// Run misbehaves until Ops is used up.
 func (r *Rude) Run(t *task.T) {
 	for ; r.Ops > 0 && !r.Enough() && !t.Stopping(); r.Ops-- {
-		r.rest(t)
+		r.throttle(t)
 		conn := r.dial(t)
 		if conn == nil {
 			break
@@ -36,22 +35,22 @@ func (r *Rude) Run(t *task.T) {
 
 func (r *Rude) act(t *task.T, conn *Conn) {
 	switch r.Rand.IntN(9) {
-	case 0: // noise of any length, with a length before it or not
+	case 0: // random bytes, with or without a length prefix
 		r.write(t, conn, r.noise(1+r.Rand.IntN(300)))
-	case 1: // a length that no frame may have
+	case 1: // an invalid frame length
 		lengths := []int32{-1, -1 << 31, 1<<31 - 1, 0, 3, 512 << 20}
 		r.write(t, conn, binary.BigEndian.AppendUint32(nil, uint32(lengths[r.Rand.IntN(len(lengths))])))
-	case 2: // a frame that stops before its end
+	case 2: // a truncated frame
 		frame := r.request()
 		r.write(t, conn, frame[:r.Rand.IntN(len(frame))])
 		return
-	case 8: // a large one that stops before its end: the broker has taken its memory by then
+	case 8: // a large truncated frame, for which the broker has already reserved memory
 		r.write(t, conn, HalfFrame(r.Rand, 200<<10))
 		return
-	case 3: // a request that ends within a field, in a frame that says so
+	case 3: // a complete frame with a truncated request
 		frame := r.request()
 		r.write(t, conn, reframed(frame[4:4+r.Rand.IntN(len(frame)-4)]))
-	case 4: // a key or a version that nobody knows
+	case 4: // an unknown API key or version
 		frame := r.request()
 		binary.BigEndian.PutUint16(frame[4+2*r.Rand.IntN(2):], uint16(90+r.Rand.IntN(1<<15)))
 		r.write(t, conn, frame)
@@ -69,7 +68,7 @@ func (r *Rude) act(t *task.T, conn *Conn) {
 			}
 			t.Sleep(t.Now().Add(time.Duration(r.Rand.IntN(20)) * time.Millisecond))
 		}
-	default: // many questions and no ear for the answers
+	default: // many requests, without reading the responses
 		for range 20 {
 			if r.write(t, conn, r.request()) != nil {
 				return
@@ -78,7 +77,7 @@ func (r *Rude) act(t *task.T, conn *Conn) {
 		t.Sleep(t.Now().Add(r.RequestTimeout))
 		return
 	}
-	// Until the broker hangs up, or has answered what could be answered.
+	// Wait until the broker responds or closes the connection.
 	_, _ = conn.Frame(t, r.deadline(t))
 }
 
@@ -86,8 +85,8 @@ func (r *Rude) write(t *task.T, conn *Conn, b []byte) error {
 	return conn.Raw(t, b, r.deadline(t))
 }
 
-// HalfFrame is the beginning of a Produce request that says to be at most n bytes long, more
-// than a connection's own buffer has room for, and never ends.
+// HalfFrame returns the start of a Produce frame. Its declared size is at most n bytes, and exceeds a
+// connection's own buffer.
 func HalfFrame(rng *rand.Rand, n int) []byte {
 	const room = 8 << 10
 	size := room + rng.IntN(n-room)
@@ -105,8 +104,8 @@ func (r *Rude) noise(n int) []byte {
 	return b
 }
 
-// request is a sound request, as a frame, that changes nothing: whatever becomes of its bytes
-// must not write to a topic whose history is judged.
+// request returns a valid frame with a read-only request, so that corrupting it cannot write to a checked
+// topic.
 func (r *Rude) request() []byte {
 	topic := r.Topics[r.Rand.IntN(len(r.Topics))]
 	var req kmsg.Request
@@ -149,7 +148,7 @@ func (r *Rude) request() []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID(r.Name)).AppendRequest(nil, req, int32(r.Rand.Uint32()))
 }
 
-// reframed puts an honest length before a payload.
+// reframed prefixes a payload with its correct length.
 func reframed(payload []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(payload))), payload...)
 }

@@ -31,8 +31,8 @@ func (c *Consumer) source(addr string) *source {
 	return s
 }
 
-// mine are the positions that are read from the source. A lone broker has all.
-func (s *source) mine(c *Consumer) []*position {
+// positions returns the positions that are fetched from s. With a single broker that is all of them.
+func (s *source) positions(c *Consumer) []*position {
 	if c.Routes == nil {
 		return c.positions
 	}
@@ -45,7 +45,7 @@ func (s *source) mine(c *Consumer) []*position {
 	return out
 }
 
-// choose gives each position the source that it is to be read from, and draws one of them.
+// choose assigns each position to its source, and returns a random source.
 func (c *Consumer) choose(t *task.T) *source {
 	if c.Routes == nil {
 		src := c.source(c.Addr)
@@ -62,9 +62,9 @@ func (c *Consumer) choose(t *task.T) *source {
 			c.move(p, nil)
 			continue
 		}
-		addr, ledIn := p.nearer, int32(noEpoch)
-		if addr == "" || t.Now() > p.nearerTill {
-			p.nearer = ""
+		addr, ledIn := p.preferred, int32(noEpoch)
+		if addr == "" || t.Now() > p.preferredUntil {
+			p.preferred = ""
 			addr, ledIn = c.Find(t, p.topic, p.index)
 		}
 		if addr == "" {
@@ -83,8 +83,8 @@ func (c *Consumer) choose(t *task.T) *source {
 	return ready[c.Rand.IntN(len(ready))].from
 }
 
-// move lets a position be read from another source, or from none: it must not stay with one
-// that is asked for other positions, and whose answers would be taken for its leader's.
+// move assigns a position to another source, or to none. If it stayed with its old source, that broker's
+// responses would be mistaken for the leader's.
 func (c *Consumer) move(p *position, to *source) {
 	if p.from == to {
 		return
@@ -92,14 +92,14 @@ func (c *Consumer) move(p *position, to *source) {
 	if p.from != nil && p.from.sessionID != 0 {
 		p.from.left = append(p.from.left, p)
 	}
-	p.from, p.sent, p.told, p.inAsk = to, -1, -1, false
+	p.from, p.sent, p.sessionHigh, p.requested = to, -1, -1, false
 }
 
-// leave tells the session of the partitions that it may forget.
-func (s *source) leave(req *kmsg.FetchRequest) {
+// addForgotten lists the partitions that have left the session in the request's forgotten topics.
+func (s *source) addForgotten(req *kmsg.FetchRequest) {
 	for _, p := range s.left {
 		if p.from == s {
-			continue // it came back
+			continue // the partition has returned to this source
 		}
 		i := 0
 		for i < len(req.ForgottenTopics) && req.ForgottenTopics[i].TopicID != p.topic.ID {
@@ -115,30 +115,30 @@ func (s *source) leave(req *kmsg.FetchRequest) {
 	s.left = nil
 }
 
-// strange forgets who was sent to a replica that does not answer.
-func (c *Consumer) strange(src *source) {
+// dropPreferred stops using an unreachable broker as the preferred read replica.
+func (c *Consumer) dropPreferred(src *source) {
 	for _, p := range c.positions {
-		if p.nearer == src.addr {
-			p.nearer = ""
+		if p.preferred == src.addr {
+			p.preferred = ""
 		}
 	}
 }
 
 // leads reports whether the source is the position's leader.
-func (c *Consumer) leads(src *source, p *position) bool { return p.nearer == "" && p.from == src }
+func (c *Consumer) leads(src *source, p *position) bool { return p.preferred == "" && p.from == src }
 
-// nearerFor is how long a consumer reads from the replica that it was sent to.
-const nearerFor = 5 * time.Second
+// preferredTTL is how long a consumer uses a preferred read replica.
+const preferredTTL = 5 * time.Second
 
-// sent is the leader's advice to read from a closer replica.
-func (c *Consumer) sent(t *task.T, p *position, replica int32) {
+// setPreferred switches to the preferred read replica that the leader named.
+func (c *Consumer) setPreferred(t *task.T, p *position, replica int32) {
 	if addr := c.Routes.addrOf(replica); addr != "" {
-		p.nearer, p.nearerTill = addr, t.Now().Add(nearerFor)
+		p.preferred, p.preferredUntil = addr, t.Now().Add(preferredTTL)
 	}
 }
 
-// refused takes what a refusal tells of the leader.
-func (c *Consumer) refused(p *position, r *kmsg.FetchResponseTopicPartition) {
+// updateLeader marks the routes as stale after an error, and applies the response's leader hint.
+func (c *Consumer) updateLeader(p *position, r *kmsg.FetchResponseTopicPartition) {
 	if c.Routes == nil {
 		return
 	}
@@ -146,7 +146,7 @@ func (c *Consumer) refused(p *position, r *kmsg.FetchResponseTopicPartition) {
 	c.Routes.hint(p.topic, p.index, r.CurrentLeader.LeaderID, r.CurrentLeader.LeaderEpoch)
 }
 
-// epochOf is the leader epoch that an answer is known to be of.
+// epochOf returns the leader epoch that the broker validated for this fetch, or -1.
 func (c *Consumer) epochOf(p *position) int32 {
 	if c.Routes == nil || c.Version < 9 {
 		return -1
@@ -193,8 +193,8 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 	return nil
 }
 
-// truncated is the leader's word that what was read is not in its log. Only a lawful loss may
-// take what consumers could read.
+// truncated rewinds to the offset at which the leader's log diverges. That is a violation unless a permitted
+// loss removed the records that were read.
 func (c *Consumer) truncated(p *position, end int64) {
 	if end < p.next {
 		c.Rec.Unless(p.log, p.next, checker.ReadRecordsStay, "client %d read up to offset %d, but the new leader's log diverges at offset %d", c.ID, p.next, end)

@@ -7,7 +7,8 @@ func (r *Recorder) ExcuseDownload(partition, addr string, offset int64) bool {
 	return r.countRemoteRead(partition, addr, offset) && r.Excuse(checker.RemoteReads, checker.PendingDownload)
 }
 
-// countRemoteRead counts a response for an offset, and reports true, if the broker has left that to the object store.
+// countRemoteRead reports whether the broker has an offset only in the object store. If so, it counts a remote
+// read.
 func (r *Recorder) countRemoteRead(partition, addr string, offset int64) bool {
 	remote := r.OnlyRemote != nil && r.OnlyRemote(partition, addr, offset)
 	if remote {
