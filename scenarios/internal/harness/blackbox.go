@@ -29,7 +29,7 @@ type BlackBox struct {
 	// damaged is the node that has lost data and not yet recovered, at the metadata offset damagedAt.
 	damaged   *Server
 	damagedAt int64
-	// unhealthyAt is when it was last seen to lack something.
+	// unhealthyAt is when the damaged node was last seen not to have recovered.
 	unhealthyAt clock.Instant
 	// OldMetadata is set if the damaged node was given an old copy of its metadata folder alone.
 	OldMetadata bool
@@ -51,7 +51,7 @@ func (r *Run) UseBlackBox() {
 		}
 	})
 	b.watch()
-	// A request that is held back for long would be one that arrives after its client gave it up.
+	// Keep scheduler delays short, or a request could arrive after its client has abandoned it.
 	noise := r.World.Sched.Config()
 	noise.HoldMaxNs = min(noise.HoldMaxNs, int64(5*time.Millisecond))
 	r.World.Sched.SetConfig(noise)
@@ -67,20 +67,20 @@ func (b *BlackBox) Settle(done func() bool) bool {
 		return r.RequireNonePending("every partition has a full ISR", time.Minute, r.Cluster.UnderReplicated)
 	}
 	if !r.Require("every node is ready", time.Minute, func() bool { return !b.cloned && r.BringUp() }) ||
-		!r.Require("every application finishes", ReadyWithin, r.mended(done)) || !inSync() {
+		!r.Require("every application finishes", ReadyWithin, r.withRestarts(done)) || !inSync() {
 		return false
 	}
 	r.World.Run(r.Aborted, time.Second)
 	return inSync()
 }
 
-func (b *BlackBox) saw(s *Server, e event.Event) {
+func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 	switch e := e.(type) {
 	case quorum.Noted:
 		if e.Note.Kind == raft.BecameLeader && e.Note.Epoch > b.controllerEpoch {
 			b.controller, b.controllerEpoch = s, e.Note.Epoch
 		}
-	case event.PartitionFailed: // the node itself must mend a full disk and a damaged log
+	case event.PartitionFailed: // the node must recover from a full disk or a damaged log by itself
 		s.Offline = s.Offline || !errors.Is(e.Err, storage.ErrFull) && !errors.Is(e.Err, storage.ErrCorrupt)
 	default:
 		if e.Name() == "repair-failed" && s == b.damaged {
@@ -100,14 +100,15 @@ func (b *BlackBox) Damage(s *Server) {
 	b.damaged, b.damagedAt, b.unhealthyAt = s, b.Image.Offset, b.r.World.Now()
 }
 
-// Clone runs a node with the settings of s on another machine, for a time. It may take the place of a broker.
-// The clone of a voter ends before it gives up on reaching s, because Raft cannot have two voters in one seat.
+// Clone runs a node with the settings of s on another machine for a time. The clone may replace a broker. A
+// voter's clone is stopped before it gives up on reaching s, because Raft is unsafe with two voters of one
+// identity.
 func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	settings := s.allSettings()
 	settings["listeners"] = strings.ReplaceAll(settings["listeners"], s.Name, m.Name)
 	cfg, _, err := config.Parse(settings)
 	if err != nil {
-		panic(err) // s has started with them
+		panic(err) // s has already started with these settings
 	}
 	m.Boot(cfg)
 	b.damaged, b.damagedAt = s, 0

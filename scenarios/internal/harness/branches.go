@@ -94,7 +94,7 @@ type Position struct {
 	At time.Duration
 }
 
-// Locator tells code outside a run, such as branch counters, where the run is.
+// Locator gives code outside a run, such as branch counters, access to the run's current Position.
 type Locator struct{ r *Run }
 
 // Locate returns the position, or false if no task of a node is running.

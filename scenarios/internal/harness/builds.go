@@ -9,15 +9,15 @@ import (
 	"seedlog/node/quorum"
 )
 
-// Build is the newest levels that a node serves: those of the build that runs on a machine.
+// Build describes a release by the highest feature levels that it supports.
 type Build struct{ MetadataVersion, ELR int16 }
 
 var NewestBuild = Build{meta.MetadataVersion44IV2, 1}
 
 func (b Build) String() string { return fmt.Sprintf("%d/%d", b.MetadataVersion, b.ELR) }
 
-// begins is the metadata.version that a new cluster of these builds is formatted with.
-func (sh *Shape) begins() int16 {
+// initialVersion returns the metadata.version that a new cluster of these builds is formatted with.
+func (sh *Shape) initialVersion() int16 {
 	level := int16(meta.DefaultMetadataVersion)
 	for _, b := range sh.Builds {
 		level = min(level, b.MetadataVersion)
@@ -30,14 +30,13 @@ func (s *Server) Install(b Build) {
 	s.Build = b
 	s.Settings["internal.metadata.version.max"] = strconv.Itoa(int(b.MetadataVersion))
 	s.Settings["internal.eligible.leader.replicas.version.max"] = strconv.Itoa(int(b.ELR))
-	if delete(s.Settings, "partial.failure.timeout.ms"); b != NewestBuild { // it neither sends reports nor reads them
+	if delete(s.Settings, "partial.failure.timeout.ms"); b != NewestBuild { // older builds neither send nor read partial-failure reports
 		s.Settings["partial.failure.timeout.ms"] = "0"
 	}
 }
 
-// UpgradeIfOutdated gives a machine the newest build if its process ended and could not have gone on: a
-// level that it does not serve is finalized, or is the last one in its own metadata log.
-// One that ended without that reason gets none.
+// UpgradeIfOutdated installs the newest build if the process exited because of an unsupported feature level.
+// That level must be finalized, or be the latest in the node's own metadata log.
 func (s *Server) UpgradeIfOutdated(exit error) {
 	c := s.r.Cluster
 	if c == nil || !c.Mixed {

@@ -2,17 +2,17 @@ package harness
 
 import "time"
 
-// clocksApart bounds how far the clocks of broker and clients are apart, jumps aside.
-const clocksApart = 10 * time.Second
+// maxClockSkew bounds the difference between broker and client clocks, apart from jumps.
+const maxClockSkew = 10 * time.Second
 
 // ProducersMayExpire reports whether any clock advanced enough for producer state to expire.
 func (r *Run) ProducersMayExpire() bool {
-	return r.Config.ProducerIDExpirationMs <= r.World.Now().Sub(0).Milliseconds()+jumped(r)+clocksApart.Milliseconds()
+	return r.Config.ProducerIDExpirationMs <= r.World.Now().Sub(0).Milliseconds()+maxJumpSkew(r)+maxClockSkew.Milliseconds()
 }
 
-// jumped is the most that jumps put two of the clocks apart: with LogAppendTime a leader stamps a
-// producer's batch by one, and whoever replicates it finds the producer idle by another.
-func jumped(r *Run) int64 {
+// maxJumpSkew returns the largest difference, in milliseconds, that jumps can have caused between two clocks.
+// With LogAppendTime, the leader's clock stamps a batch and a follower's clock expires its producer.
+func maxJumpSkew(r *Run) int64 {
 	most, second := int64(0), int64(0)
 	for _, s := range r.Servers {
 		ms := s.JumpedMs()

@@ -10,8 +10,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// One clock may go back as another goes on: seed 710788 had a leader more than two hours behind
-// whose batches were older than producer.id.expiration.ms by the clock of a follower.
+// Two clocks may jump in opposite directions. A leader's new batches can then be older than
+// producer.id.expiration.ms by a follower's clock.
 func TestTwoClocksJumpApart(t *testing.T) {
 	for _, c := range []struct {
 		jumps []int64 // by machine
@@ -31,7 +31,7 @@ func TestTwoClocksJumpApart(t *testing.T) {
 			s.Jump(ms)
 			r.Servers = append(r.Servers, s)
 		}
-		if got := jumped(r); got != c.want {
+		if got := maxJumpSkew(r); got != c.want {
 			t.Errorf("jumps %v: %d ms apart, want %d", c.jumps, got, c.want)
 		}
 	}

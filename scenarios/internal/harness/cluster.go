@@ -18,28 +18,27 @@ import (
 	"seedlog/storage/record"
 )
 
-// Cluster is what a run with several nodes has beside the servers.
+// Cluster holds the cluster-wide state of a run with several nodes.
 type Cluster struct {
-	r     *Run
-	marks *marks
-	// Dynamic: the voters can change (kraft.version 1).
+	r      *Run
+	probes *probeState
+	// Dynamic means that the voters can change (kraft.version 1).
 	Dynamic bool
 	Voting  Voting
-	// Features are those whose levels the run may change.
+	// Features lists the features whose levels the run may change.
 	Features []client.Feature
-	// Mixed: some nodes are older builds, and that changes while the cluster works.
+	// Mixed means that some nodes run older builds, and that builds change during the run.
 	Mixed bool
 	elr   int16
-	// begins is the metadata.version that the cluster begins with.
-	begins int16
-	// strict: no fault exceeds the fault budget, so that nothing that is committed may be lost.
+	// initialVersion is the metadata.version that the cluster is formatted with.
+	initialVersion int16
+	// strict means that faults stay within the fault budget, so no committed record may be lost.
 	strict bool
 	Text   string
 }
 
-// Voting is what becomes of dynamic voters in a run. That of a quorum that changes at will and
-// that of voters whose disks go exclude each other: whatever comes late, a majority of the
-// voters keeps its disks.
+// Voting is how a run changes a dynamic quorum. A run either changes voters freely or replaces their disks,
+// never both. A majority of the voters thus keeps its disks even if a change takes effect late.
 type Voting int
 
 const (
@@ -52,21 +51,21 @@ func (v Voting) String() string {
 	return [...]string{"fixed-voters", "changing-voters", "replaced-voters"}[v]
 }
 
-// Shape is what a cluster is made of.
+// Shape describes a cluster's nodes, quorum and features.
 type Shape struct {
 	Nodes, Voters int
 	Racks         int
 	Dynamic       bool
 	Voting        Voting
 	Features      []client.Feature
-	// Builds are those of the nodes, if not all are the newest.
+	// Builds has each node's build. It is empty if all run the newest.
 	Builds []Build
 	ELR    int16
 	Strict bool
 	Skew   func() sched.ClockParams
 }
 
-// routes is what a new client begins with.
+// routes returns the initial routes of a new client.
 func (c *Cluster) routes() *client.Routes {
 	var out client.Routes
 	for _, s := range c.r.Servers {
@@ -77,7 +76,7 @@ func (c *Cluster) routes() *client.Routes {
 
 // StartCluster adds the machines, formats them and starts the nodes.
 func (r *Run) StartCluster(sh Shape) bool {
-	c := &Cluster{r: r, marks: newMarks(), Dynamic: sh.Dynamic, Voting: sh.Voting, Features: sh.Features, Mixed: len(sh.Builds) > 0, begins: sh.begins(), elr: sh.ELR, strict: sh.Strict}
+	c := &Cluster{r: r, probes: newProbeState(), Dynamic: sh.Dynamic, Voting: sh.Voting, Features: sh.Features, Mixed: len(sh.Builds) > 0, initialVersion: sh.initialVersion(), elr: sh.ELR, strict: sh.Strict}
 	r.Cluster = c
 	var static []string
 	var voters []cluster.Voter
@@ -149,7 +148,7 @@ func (r *Run) StartCluster(sh Shape) bool {
 	return true
 }
 
-// ClusterID is the same for all, as it must be.
+// ClusterID is the id of every simulated cluster.
 const ClusterID = "AAAAAAAAQACAAAAAAAAAAA"
 
 // Format formats a server's directories before the first start.
@@ -164,8 +163,8 @@ func (c *Cluster) Format(s *Server) bool {
 	return err == nil
 }
 
-// FormatSpec says how; a wiped node of dynamic voters begins without a vote. In a black box it is
-// formatted as the first time, as a container's entry point does.
+// FormatSpec returns the options for formatting a server. In a dynamic quorum, a wiped node returns as an
+// observer. In a black-box run it gets its original options, as from a container's entry point.
 func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 	cfg, _, err := config.Parse(s.allSettings())
 	if err != nil {
@@ -183,7 +182,7 @@ func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 		}
 	}
 	spec.Records, err = meta.InitialRecords("", []meta.FeatureLevel{
-		{Name: meta.MetadataVersionFeature, Level: c.begins}, {Name: meta.ELRVersionFeature, Level: c.elr},
+		{Name: meta.MetadataVersionFeature, Level: c.initialVersion}, {Name: meta.ELRVersionFeature, Level: c.elr},
 		{Name: meta.ShareVersionFeature, Level: 2}, {Name: meta.StreamsVersionFeature, Level: 1},
 	}, c.Dynamic)
 	if c.r.SASL != nil {
@@ -192,7 +191,7 @@ func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 	return spec, err
 }
 
-// DirectoryID is that of an initial voter's metadata directory.
+// DirectoryID returns the id of an initial voter's metadata directory.
 func DirectoryID(id int32) (out meta.UUID) {
 	out[6], out[8], out[14], out[15] = 0x40, 0x80, byte(id), 0xd1
 	return out
@@ -211,9 +210,8 @@ func (r *Run) CanLoseData(s *Server) bool {
 	return r.Monitor.Replicas.Affords(s.ID)
 }
 
-// made is I35 for the metadata log: a topic that a client was told of is durable on a majority
-// of the voters.
-func (c *Cluster) made(topic *client.Topic) {
+// checkCreated checks that an acknowledged topic creation is durable on a majority of the voters (I35).
+func (c *Cluster) checkCreated(topic *client.Topic) {
 	c.r.Monitor.Refresh()
 	if !c.r.Monitor.Quorum.Made(topic.ID) {
 		c.r.Failf(checker.MetadataOnMajority, topic.Name, "its creation was acknowledged, but is not durable on a majority of the voters %v", c.r.Monitor.Quorum.Voters())

@@ -13,11 +13,11 @@ import (
 // InSyncWithin is how long a healed cluster has to elect leaders and to fill every ISR.
 const InSyncWithin = 3 * time.Minute
 
-// RequireNonePending is require for a condition that says what is pending.
+// RequireNonePending is like Require, but waits until pending returns an empty list.
 func (r *Run) RequireNonePending(what string, limit time.Duration, pending func() []string) bool {
 	var last []string
 	step := r.World.Now()
-	ok := r.Require(what, limit, r.mended(func() bool {
+	ok := r.Require(what, limit, r.withRestarts(func() bool {
 		if now := r.World.Now(); now >= step {
 			last, step = pending(), now.Add(100*time.Millisecond)
 		}
@@ -34,8 +34,7 @@ func (r *Run) RequireNonePending(what string, limit time.Duration, pending func(
 	return ok
 }
 
-// UnderReplicated lists the partitions that lack a leader or a member of the ISR, or whose reassignment
-// goes on.
+// UnderReplicated lists the partitions that have no leader, an incomplete ISR or a reassignment in progress.
 func (c *Cluster) UnderReplicated() []string {
 	if c.r.Monitor != nil {
 		c.r.Monitor.Refresh()
@@ -53,8 +52,8 @@ func (c *Cluster) UnderReplicated() []string {
 	return pending
 }
 
-// equal lists the partitions whose replicas are not equal yet. Nobody writes any more.
-func (c *Cluster) equal() []string {
+// differingPartitions lists the partitions whose replicas still differ. All writes must have ended.
+func (c *Cluster) differingPartitions() []string {
 	c.r.Monitor.Refresh()
 	pending := []string{}
 	for _, p := range c.r.Monitor.Quorum.State.Partitions {
@@ -65,7 +64,7 @@ func (c *Cluster) equal() []string {
 	return pending
 }
 
-// CheckDirectories is I32 for directories of a cluster: each belongs to a replica that the metadata
+// CheckDirectories checks I32 for directories of a cluster: each belongs to a replica that the metadata
 // assigns to the node, by topic id, and each replica has one.
 func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
 	state := c.r.Monitor.Quorum.State

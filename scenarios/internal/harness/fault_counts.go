@@ -29,14 +29,14 @@ func (r *Run) EnableFault(name string) {
 	}
 }
 
-// planned are the faults of the network that the plan does, under the plan's names.
+// planned maps network faults to their names in the fault plan.
 var planned = map[simnet.Fault]string{
 	simnet.Partition: "partition", simnet.Clog: "clog", simnet.HalfOpen: "half-open", simnet.Stall: "stalled-reader",
 }
 
-// faultCounts joins the run's own counts with those of disk and network, which know best
-// whether somebody noticed. A range that is bound once more at its delivery is no fault here:
-// nothing truncates a single copy while it serves.
+// faultCounts merges the run's fault counts with those of the disks and the network, which know whether a
+// fault had an effect. It omits simnet.Rebind, which cannot affect a sole replica because that is never
+// truncated while it serves.
 func (r *Run) faultCounts() []FaultCount {
 	out := slices.Clone(r.faults)
 	add := func(name string, fired, effective int64) {

@@ -9,34 +9,36 @@ import (
 	"seedlog/node/raft"
 )
 
-// marks makes one probe of what only several events of several nodes tell.
-type marks struct {
-	// led is who led a partition last, by topic and index.
-	led map[string]int32
-	// stood is the newest epoch of the quorum that somebody stood for, and nobody has won since.
-	stood int32
-	// moving is in which epoch of the quorum a reassignment began, by topic and index.
+// probeState derives probes from sequences of events on several nodes.
+type probeState struct {
+	// lastLeader is each partition's latest leader.
+	lastLeader map[string]int32
+	// candidateEpoch is the newest quorum epoch with a candidate, until an election is won.
+	candidateEpoch int32
+	// moving is the quorum epoch in which each partition's reassignment began.
 	moving map[string]int32
-	// epoch is the newest of the quorum that somebody leads.
+	// epoch is the newest quorum epoch with a leader.
 	epoch int32
 }
 
-func newMarks() *marks { return &marks{led: make(map[string]int32), moving: make(map[string]int32)} }
+func newProbeState() *probeState {
+	return &probeState{lastLeader: make(map[string]int32), moving: make(map[string]int32)}
+}
 
 func (c *Cluster) mark(s *Server, e event.Event) {
-	m, probe := c.marks, c.r.World.Probe
+	m, probe := c.probes, c.r.World.Probe
 	switch e := e.(type) {
 	case quorum.Noted:
 		switch e.Note.Kind {
 		case raft.BecameCandidate:
-			if m.stood > 0 && e.Note.Epoch > m.stood {
+			if m.candidateEpoch > 0 && e.Note.Epoch > m.candidateEpoch {
 				probe("election-within-election")
 			}
-			m.stood = max(m.stood, e.Note.Epoch)
+			m.candidateEpoch = max(m.candidateEpoch, e.Note.Epoch)
 		case raft.BecameLeader:
 			m.epoch = max(m.epoch, e.Note.Epoch)
-			if e.Note.Epoch >= m.stood {
-				m.stood = 0
+			if e.Note.Epoch >= m.candidateEpoch {
+				m.candidateEpoch = 0
 			}
 		}
 	case quorum.SnapshotInstalled:
@@ -47,13 +49,13 @@ func (c *Cluster) mark(s *Server, e event.Event) {
 		at := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
 		probe("leader-" + e.How)
 		if e.Previous >= 0 {
-			m.led[at] = e.Previous
+			m.lastLeader[at] = e.Previous
 		}
-		if last, ok := m.led[at]; e.Leader >= 0 {
+		if last, ok := m.lastLeader[at]; e.Leader >= 0 {
 			if ok && last == e.Leader {
 				probe("leader-re-elected")
 			}
-			m.led[at] = e.Leader
+			m.lastLeader[at] = e.Leader
 		}
 	case controller.Reassignment:
 		at := fmt.Sprintf("%s-%d", e.Topic, e.Partition)

@@ -23,7 +23,7 @@ const (
 	AutoJoin
 	MixedBuilds
 	VoterChanges
-	Snapshots // of the metadata, with a log so short that nodes must fetch them
+	Snapshots // metadata snapshots, with a log so short that nodes must fetch them
 	FollowerReads
 	SeveralDirs
 	Cleanup
@@ -59,7 +59,7 @@ const (
 type Profile struct {
 	// A run has the features in Always, each in Maybe with a chance of one half, and no others.
 	Always, Maybe []Feature
-	// Faults names the kinds of which a run has a few, at short intervals.
+	// Faults names the fault kinds from which a run picks a few, to inject at short intervals.
 	Faults []string
 	// Length is the longest safety phase, in simulated time.
 	Length time.Duration
@@ -73,7 +73,7 @@ func (p *Profile) Draws(rng *rand.Rand, f Feature, odds int) bool {
 	return p.Has(f) || slices.Contains(p.Maybe, f) && rng.IntN(2) == 0
 }
 
-// Adds is Draws for what a broad run never has, or draws in another way.
+// Adds is like Draws, but always returns false for a broad run.
 func (p *Profile) Adds(rng *rand.Rand, f Feature) bool { return p != nil && p.Draws(rng, f, 1) }
 
 // Has reports whether the profile has the feature under every seed.

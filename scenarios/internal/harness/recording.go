@@ -39,7 +39,7 @@ func (r *Run) record() {
 // NoteFault adds a fault to the run's timeline. machine may be empty.
 func (r *Run) NoteFault(machine, format string, args ...any) {
 	if r.Options.Transcript != nil {
-		r.say(cmp.Or(machine, "-"), "fault", fmt.Sprintf(format, args...))
+		r.writeTranscript(cmp.Or(machine, "-"), "fault", fmt.Sprintf(format, args...))
 	}
 	if r.recording != nil {
 		r.recording.add(timeline.Entry{Kind: timeline.Fault, Actor: machine, Text: fmt.Sprintf(format, args...)})
@@ -148,7 +148,7 @@ func (c *recording) sampleProcess(n *timeline.Node, s *Server) {
 	case s.Stopping():
 		state = timeline.Stopping
 	}
-	// The first start and the final shutdown are no faults.
+	// The first start and the final shutdown are not faults.
 	if n.States.Set(c.End, state) && len(n.States) > 1 && (len(n.States) > 2 || state != timeline.Running) && c.r.FinalCatalog == nil {
 		c.r.NoteFault(s.Name, "process is %s", state)
 	}
@@ -166,7 +166,7 @@ func sampleReplicas(n *timeline.Node, s *Server, at time.Duration) {
 			open[name] = true
 			state := timeline.Replica{Open: true, Leader: p.Leads(epoch), LeaderEpoch: epoch, LogEnd: offsets.LogEnd, HighWatermark: offsets.HighWatermark}
 			if n.Replicas[name].Set(at, state) && s.r.Options.Transcript != nil {
-				s.r.say(s.Name, "replica", fmt.Sprintf("%s leader=%t epoch=%d %+v", name, state.Leader, epoch, offsets))
+				s.r.writeTranscript(s.Name, "replica", fmt.Sprintf("%s leader=%t epoch=%d %+v", name, state.Leader, epoch, offsets))
 			}
 		}
 	}

@@ -28,12 +28,12 @@ func (r *Run) NoteOperation(describe func() timeline.Entry) {
 	e := describe()
 	e.Kind = timeline.Operation
 	if r.recording.add(e); r.Options.Transcript != nil {
-		r.say(e.Actor, "operation", e.Text)
+		r.writeTranscript(e.Actor, "operation", e.Text)
 	}
 }
 
-// addOperations adds the clients' history. An operation stands at the time of its response, or of
-// its request if it got none.
+// addOperations adds the clients' history. Each operation is placed at the time of its response, or of its
+// request if it got none.
 func (c *recording) addOperations() {
 	h, topics, offsets, _ := c.r.Rec.Take()
 	about := func(log int) timeline.Entry {

@@ -25,7 +25,7 @@ const (
 	TimingPart PartKind = "timing"
 )
 
-// Part is something that a seed chose and that a run can do without.
+// Part is a fault, client, topic or timing variation that shrinking can remove from a run.
 type Part struct {
 	Kind PartKind `json:"kind"`
 	Name string   `json:"name"`
@@ -115,7 +115,7 @@ func (g *Gate) Open() bool {
 	return true
 }
 
-// Pass is Open for a part that then acts once.
+// Pass is like Open, and also counts one action if the gate is open.
 func (g *Gate) Pass() bool {
 	if !g.Open() {
 		return false
@@ -155,8 +155,8 @@ func (r *Run) StartClient(name string, start func()) bool {
 	return true
 }
 
-// clientStream returns a client's Env.Rand and Env.Enough. Each call of enough is a step of the
-// client, which draws the same whatever retries the steps before it needed.
+// clientStream returns a client's Env.Rand and Env.Enough. Each call of enough starts a new step, whose random
+// draws do not depend on how many retries earlier steps needed.
 func (r *Run) clientStream(name string, id int) (rng *rand.Rand, enough func() bool) {
 	rng, nextStep := r.World.Sched.Stepped(r.variant(name))
 	return rng, func() bool {

@@ -13,7 +13,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Options says how to run a scenario.
+// Options describes how to run a scenario.
 type Options struct {
 	Seed uint64
 	// Scenario is a name of scenarios.All; empty is the swarm.
@@ -22,16 +22,16 @@ type Options struct {
 	Ops int
 	// Log may keep or write the trace's events; nil only hashes.
 	Log *trace.Log
-	// Reduction, unless it is nil, restricts a random scenario to some of its parts.
+	// Reduction, if set, restricts a random scenario to some of its parts.
 	Reduction *Reduction
 	// Branches give a random scenario new randomness at some points.
 	Branches Branches
 	// Schedule, unless it is 0, runs the same faults and clients of a random scenario with other task
 	// orders and latencies.
 	Schedule uint64
-	// Locator, unless it is nil, follows the run while it executes.
+	// Locator, if set, follows the run while it executes.
 	Locator *Locator
-	// Transcript, unless it is nil, gets a line for each fault, request, response, node event and fact.
+	// Transcript, if set, gets a line for each fault, request, response, node event and fact.
 	Transcript io.Writer
 }
 
@@ -61,15 +61,15 @@ type FaultCount struct {
 	Name    string
 	Enabled bool
 	Fired   int64
-	// Effective is how often somebody could have noticed.
+	// Effective counts the times that the fault had an observable effect.
 	Effective int64
 }
 
-// Result is what a run shows.
+// Result is the outcome of a run.
 type Result struct {
 	Seed     uint64
 	Scenario string
-	Draw     string // what was drawn, for the head of a report
+	Draw     string // the seed's choices, for the header of a report
 	Events   uint64
 	Sim      time.Duration
 	Wall     time.Duration
@@ -101,7 +101,7 @@ func (r *Result) Timeline() *timeline.Timeline {
 	return r.timeline()
 }
 
-// violation describes the first thing that was found, or is "".
+// violation describes the first violation or failure, or returns "".
 func (r *Result) violation() string {
 	switch {
 	case r.Failure != nil:
@@ -133,10 +133,10 @@ func (r *Result) Signature() string {
 	return fmt.Sprintf("%s: %.160s", checker.Label(r.Found()), particulars.ReplaceAllString(text, "_"))
 }
 
-// OK reports whether nothing was found.
+// OK reports whether the run passed.
 func (r *Result) OK() bool { return r.Failure == nil && r.Verdict.OK() }
 
-// Found is the first thing that was found: the invariant's name, or the kind of failure.
+// Found returns the name of the first violated invariant, or the kind of failure.
 func (r *Result) Found() string {
 	switch {
 	case r.Failure != nil:
@@ -147,7 +147,7 @@ func (r *Result) Found() string {
 	return ""
 }
 
-// Line is the one line of every run. Everything in it but wall is the seed's.
+// Line returns a one-line summary. Everything in it but the wall time is determined by the seed.
 func (r *Result) Line() string {
 	fired := int64(0)
 	for _, f := range r.Faults {
@@ -161,7 +161,7 @@ func (r *Result) Line() string {
 		r.Seed, r.Scenario, r.Events, r.Sim.Seconds(), r.Wall.Seconds(), fired, r.Ops, r.Trace, verdict)
 }
 
-// Replay is the command that runs it again.
+// Replay returns the command that repeats the run.
 func (r *Result) Replay() string {
 	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.options.Ops, Branches: r.options.Branches, Schedule: r.options.Schedule}.Command()
 }

@@ -23,13 +23,13 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Swarm is the name of the scenario that draws everything.
+// Swarm is the name of the random scenario with a single broker.
 const Swarm = "swarm"
 
 // Scenario is a named kind of run.
 type Scenario struct {
 	Name string
-	// Doc says in a line what it shows, with the invariant or KIP it stands for.
+	// Doc is a one-line description, with the invariant or KIP that the scenario tests.
 	Doc string
 	Run func(r *Run)
 }
@@ -53,7 +53,7 @@ type Run struct {
 	Settings map[string]string
 	// Choices is the stream from which a random scenario draws its setup.
 	Choices *rand.Rand
-	// Description describes what the seed chose, and topicText what it chose for each topic.
+	// Description describes what the seed chose, and TopicText what it chose for each topic.
 	Description string
 	TopicText   []string
 	Servers     []*Server
@@ -72,7 +72,7 @@ type Run struct {
 	// Focus names a fault that a random run always has. The other faults are then rarer and clients
 	// slower, so that a workload whose operations take many steps gets through them.
 	Focus string
-	// BuggifyOdds turns buggify points on, for one call in so many. The seed decides about the others.
+	// BuggifyOdds enables the named buggify points, each for one call in n. The seed decides about the others.
 	BuggifyOdds map[string]int
 	// OnEvent is a script's hook for node events. Other code uses Observe.
 	OnEvent func(s *Server, e event.Event)
@@ -161,7 +161,7 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 	}
 	r.Description = fmt.Sprintf("%v; %v", sc, nc)
 	r.Prompt = sc.HoldEvery == 0 || sc.HoldMaxNs <= int64(100*time.Millisecond)
-	r.World.OnEvent(r.saw)
+	r.World.OnEvent(r.dispatchEvent)
 	r.World.Sched.Hooks().Violated = r.assertionFailed
 	r.Oracle = oracle.New(r.World, r.Rec, func() []*client.Topic { return r.Topics })
 	if record || o.Transcript != nil {
@@ -195,15 +195,15 @@ func (r *Run) result(name string, began time.Time) *Result {
 	return res
 }
 
-// saw passes a node's event to the checks and hooks.
-func (r *Run) saw(m *sim.Machine, e event.Event) {
+// dispatchEvent passes a node's event to the checks and hooks.
+func (r *Run) dispatchEvent(m *sim.Machine, e event.Event) {
 	s := r.ServerOn(m)
 	if s == nil {
 		return
 	}
 	switch {
 	case r.BlackBox != nil:
-		r.BlackBox.saw(s, e)
+		r.BlackBox.handleEvent(s, e)
 	case r.Cluster != nil:
 		r.Cluster.mark(s, e)
 		fallthrough
@@ -218,10 +218,10 @@ func (r *Run) saw(m *sim.Machine, e event.Event) {
 	}
 }
 
-// Rand is a stream of the run.
+// Rand returns the run's random stream with this name.
 func (r *Run) Rand(name string) *rand.Rand { return r.World.Sched.Stream(name) }
 
-// Aborted reports that there is no point in going on.
+// Aborted reports whether the run has already failed.
 func (r *Run) Aborted() bool { return r.World.Failure() != nil || r.Rec.Failed() || r.Found }
 
 // Set sets a broker property before Boot.
@@ -246,7 +246,7 @@ func (r *Run) Boot() bool {
 	return true
 }
 
-// Env is a new client's surroundings, and the group of its tasks.
+// Env returns the environment and the task group for a new client.
 func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	r.ClientCount++
 	name := fmt.Sprintf("client%d", r.ClientCount)
@@ -271,7 +271,7 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	return e, group
 }
 
-// Do runs fn as a client's task to its end, and reports whether it got there in time.
+// Do runs fn as a client's task, and reports whether it returned within limit.
 func (r *Run) Do(name string, limit time.Duration, fn func(t *task.T, e *client.Env)) bool {
 	e, group := r.Env(5 * time.Second)
 	done := false
@@ -290,7 +290,7 @@ func (r *Run) Do(name string, limit time.Duration, fn func(t *task.T, e *client.
 	return false
 }
 
-// CreateTopic makes a topic, to be used by workloads.
+// CreateTopic creates a topic for the workloads.
 func (r *Run) CreateTopic(topic *client.Topic, configs [][2]string) bool {
 	var err error
 	ok := r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) { err = client.Create(t, e, topic, configs) })
@@ -309,13 +309,13 @@ func (r *Run) CreateTopic(topic *client.Topic, configs [][2]string) bool {
 			}
 		}
 		if r.Monitor != nil {
-			r.Cluster.made(topic)
+			r.Cluster.checkCreated(topic)
 		}
 	}
 	return ok && err == nil
 }
 
-// LogUniform is log-uniform between the bounds.
+// LogUniform draws a number between lo and hi from a log-uniform distribution.
 func LogUniform[N ~int64](rng *rand.Rand, lo, hi N) N {
 	octaves := 0
 	for lo<<octaves < hi {

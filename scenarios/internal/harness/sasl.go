@@ -20,7 +20,7 @@ const (
 // SASL is the authentication of a run.
 type SASL struct {
 	r         *Run
-	users     []string      // of PLAIN
+	users     []string      // the SASL/PLAIN users
 	bootstrap []meta.Record // the nodes' SCRAM credentials
 }
 

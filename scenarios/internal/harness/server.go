@@ -55,7 +55,7 @@ func (s *Server) RestoreSpace() {
 	s.Disk.SetQuota(0, 0)
 }
 
-// ServerOn finds what the run knows of a machine, or nil.
+// ServerOn returns the server on a machine, or nil.
 func (r *Run) ServerOn(m *sim.Machine) *Server {
 	for _, s := range r.Servers {
 		if s.Machine == m {
@@ -106,7 +106,7 @@ func (s *Server) Crash(power bool) {
 	}
 }
 
-// WatchReady runs the guard's comparison as soon as the incarnation serves.
+// WatchReady checks the recovered logs as soon as the process is ready.
 func (s *Server) WatchReady() {
 	if s.r.Cluster != nil {
 		return // its directories are compared as they are loaded
@@ -125,8 +125,8 @@ func (s *Server) WatchReady() {
 	look()
 }
 
-// serving is polled while the server is brought up: it boots what is down and restarts what
-// lost a directory.
+// serving is polled until the server is ready. It boots a stopped node, and restarts one with an offline
+// directory.
 func (s *Server) serving() bool {
 	inc := s.Incarnation()
 	switch {

@@ -28,10 +28,10 @@ const (
 	framesWithin = time.Minute
 )
 
-// readyPoll is how often a server that starts is looked at.
+// readyPoll is the interval for polling a starting server.
 const readyPoll = 5 * time.Millisecond
 
-// WatchReady runs the guards' comparison as soon as the incarnations serve.
+// WatchReady calls [Server.WatchReady] on every server.
 func (r *Run) WatchReady() {
 	for _, s := range r.Servers {
 		s.WatchReady()
@@ -69,7 +69,7 @@ func (r *Run) Settle(done func() bool, online func()) {
 		r.CollectClientFailures()
 		return
 	}
-	if r.Cluster != nil && !r.RequireNonePending("the replicas become equal", InSyncWithin, r.Cluster.equal) {
+	if r.Cluster != nil && !r.RequireNonePending("the replicas become equal", InSyncWithin, r.Cluster.differingPartitions) {
 		return
 	}
 	r.World.Phase("judgement")
@@ -91,7 +91,7 @@ func (r *Run) quiesce(done func() bool) bool {
 	}
 	return r.Require("every node is ready", ReadyWithin, r.BringUp) &&
 		inSync("every partition has a leader and a full ISR") &&
-		r.Require("every client gets its responses", finishWithin, r.mended(done)) &&
+		r.Require("every client gets its responses", finishWithin, r.withRestarts(done)) &&
 		r.drain() &&
 		inSync("every partition has a leader and a full ISR after writes stop")
 }
@@ -102,7 +102,7 @@ func (r *Run) checkReplicas() {
 	}
 }
 
-// CollectClientFailures takes over what clients saw.
+// CollectClientFailures adds the violations that clients observed to the run's verdict.
 func (r *Run) CollectClientFailures() {
 	_, _, _, v := r.Rec.Take()
 	r.Verdict.Merge(v)
@@ -121,7 +121,8 @@ func (r *Run) Heal() {
 	}
 }
 
-// BringUp is polled while the servers are brought up.
+// BringUp starts or restarts servers as needed, and reports whether all are ready. Poll it until it returns
+// true.
 func (r *Run) BringUp() bool {
 	all := true
 	for _, s := range r.Servers {
@@ -130,18 +131,18 @@ func (r *Run) BringUp() bool {
 	return all
 }
 
-// broken reports whether a server lost a directory.
-func (r *Run) broken() bool {
+// anyOffline reports whether a server has an offline directory.
+func (r *Run) anyOffline() bool {
 	return slices.ContainsFunc(r.Servers, func(s *Server) bool { return s.Offline && !s.Gone })
 }
 
-// mended is a condition that is asked while the broker serves. A call that was under way when
-// the world was healed may still fail and take a directory offline: the operator restarts the
-// broker then, but does not bring back one that ends without such a reason.
-func (r *Run) mended(cond func() bool) func() bool {
+// withRestarts wraps a condition so that polling it restarts brokers with an offline directory. A disk call
+// that was in progress when the faults ended may still fail. A broker that exits for any other reason is not
+// restarted.
+func (r *Run) withRestarts(cond func() bool) func() bool {
 	mending := false
 	return func() bool {
-		if mending = mending || r.broken(); mending {
+		if mending = mending || r.anyOffline(); mending {
 			mending = !r.BringUp()
 			return false
 		}
@@ -149,8 +150,7 @@ func (r *Run) mended(cond func() bool) func() bool {
 	}
 }
 
-// Require runs the world until the condition holds. What is pending after the limit is a
-// failure with a name.
+// Require runs the world until the condition holds. After limit it fails the run, naming what it waited for.
 func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
 	if r.World.Run(func() bool { return cond() || r.Aborted() }, limit) && !r.Aborted() {
 		return true
@@ -171,7 +171,7 @@ func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
 	return false
 }
 
-// ReportNodeStates says of each node that does not serve what became of it.
+// ReportNodeStates reports the state of each node that is not ready.
 func (r *Run) ReportNodeStates() {
 	for _, s := range r.Servers {
 		inc := s.Incarnation()
@@ -189,24 +189,22 @@ func (r *Run) ReportNodeStates() {
 	}
 }
 
-// drain waits until the broker has read all that clients sent before they went: a request
-// whose client needs no answer, or stopped waiting for it, may still be on its way, and what
-// it appends is for the final reader to see. A connection whose client vanished is ended by
-// keep-alive. A connection may also end before its last request does, which then takes a
-// moment of a calm disk.
+// drain waits until the brokers have processed everything that clients sent. An acks=0 or timed-out request
+// may still be in flight, and the final reader must see its records. Keep-alive ends the connections of
+// vanished clients. A request may also outlive its connection by a few disk calls.
 func (r *Run) drain() bool {
-	// A fetch that a damaged request lets wait for days waits as long as a connection may be idle.
+	// A corrupted Fetch may ask to wait for days. connections.max.idle.ms bounds that.
 	idle := time.Duration(r.Config.ConnectionsMaxIdleMs) * time.Millisecond
-	if !r.Require("every connection closes", drainWithin+idle, r.mended(r.drained)) {
+	if !r.Require("every connection closes", drainWithin+idle, r.withRestarts(r.drained)) {
 		return false
 	}
 	r.World.Run(r.Aborted, time.Second)
-	// Nodes go on asking each other, and hold what they are asked with.
+	// The nodes of a cluster keep sending each other requests, so their request memory never drops to zero.
 	return r.Cluster != nil || r.AwaitFramesFreed()
 }
 
-// AwaitFramesFreed waits until the memory of all requests is given back: nobody is connected, and
-// what such a request still waited for is over by its deadline.
+// AwaitFramesFreed waits until all request memory is released. With no client connected, each remaining
+// request ends by its deadline.
 func (r *Run) AwaitFramesFreed() bool {
 	held := int64(0)
 	if !r.World.Run(func() bool { held = r.Broker.FrameBytes(); return held == 0 || r.Aborted() }, framesWithin) {
@@ -229,8 +227,8 @@ func (r *Run) drained() bool {
 	return true
 }
 
-// logEnds is where each log ends on the disk, by its number: its leader's, for a replica that has
-// not heard of it yet may have a tail that will be cut. Nobody writes any more.
+// logEnds returns each leader's log end offset on disk, by log number. Another replica may still have a tail
+// to truncate. All writes must have ended.
 func (r *Run) logEnds() map[int]int64 {
 	byName := make(map[string]int64)
 	for _, s := range r.Servers {
@@ -252,8 +250,8 @@ func (r *Run) logEnds() map[int]int64 {
 	return ends
 }
 
-// readAll reads every partition from its start to its end with one client: the high watermark
-// must come to the end of the log by itself.
+// readAll reads every partition from start to end with one client. The high watermark must reach the log end
+// without further writes.
 func (r *Run) readAll() (id int, ok bool) {
 	env, group := r.Env(20 * time.Second)
 	c := &client.Consumer{Env: env, Topics: r.Topics, Version: 18, MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, ToEnd: true, Ends: r.logEnds()}
@@ -263,9 +261,9 @@ func (r *Run) readAll() (id int, ok bool) {
 		done = true
 	})
 	again := r.World.Now().Add(5 * time.Second)
-	return env.ID, r.Require("every record can be read", readWithin, r.mended(func() bool {
+	return env.ID, r.Require("every record can be read", readWithin, r.withRestarts(func() bool {
 		if now := r.World.Now(); now >= again && r.Cluster != nil {
-			// Another replica may lead by now, which has not all that nobody was told is committed.
+			// A new leader may lack uncommitted records, so read the log ends again.
 			maps.Copy(c.Ends, r.logEnds())
 			again = now.Add(5 * time.Second)
 		}
@@ -273,7 +271,7 @@ func (r *Run) readAll() (id int, ok bool) {
 	}))
 }
 
-// StopCleanly stops every node and looks for what it left behind.
+// StopCleanly stops every node and checks for leaked tasks and files.
 func (r *Run) StopCleanly() bool {
 	var incs []*sim.Incarnation
 	for _, s := range r.Servers {

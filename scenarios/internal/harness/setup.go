@@ -13,7 +13,7 @@ const noisySetupFor = time.Minute
 // can lose so much that brokers are fenced faster than the quorum replicates those records.
 type setupNetwork struct {
 	noisy bool
-	// drawn is set while the network is calm.
+	// drawn holds the seed's network configuration while a calm one replaces it.
 	drawn *simnet.Config
 }
 

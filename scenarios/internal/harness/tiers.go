@@ -5,9 +5,9 @@ import (
 	"strconv"
 )
 
-// Tiers is what a run with tiered storage has.
+// Tiers holds the options of a run with tiered storage.
 type Tiers struct {
-	// Rand is the stream of all choices about it.
+	// Rand is the random stream for all tiering choices.
 	Rand *rand.Rand
 	// Alone leaves most other workloads out. The run then lasts long enough for faults of many steps.
 	Alone bool

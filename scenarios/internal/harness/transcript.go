@@ -27,19 +27,19 @@ func (r *Run) transcribe() {
 			}
 			text += " " + f.Key + "=" + f.Text
 		}
-		r.say(m.Name, "event", text)
+		r.writeTranscript(m.Name, "event", text)
 	})
-	r.OnFact(func(s *Server, fact any) { r.say(s.Name, "fact", fmt.Sprintf("%T%s", fact, compact(fact))) })
+	r.OnFact(func(s *Server, fact any) { r.writeTranscript(s.Name, "fact", fmt.Sprintf("%T%s", fact, compact(fact))) })
 	tap := r.Wire()
 	tap.OnRequest(func(x *wiretap.Exchange) {
-		r.say(x.Client, "request", fmt.Sprintf("to %s conn=%d %s v%d %s", x.Server, x.Conn, kmsg.NameForKey(x.Request.Key()), x.Request.GetVersion(), compact(x.Request)))
+		r.writeTranscript(x.Client, "request", fmt.Sprintf("to %s conn=%d %s v%d %s", x.Server, x.Conn, kmsg.NameForKey(x.Request.Key()), x.Request.GetVersion(), compact(x.Request)))
 	})
 	tap.OnResponse(func(x *wiretap.Exchange) {
-		r.say(x.Server, "response", fmt.Sprintf("to %s conn=%d %s %s", x.Client, x.Conn, kmsg.NameForKey(x.Request.Key()), compact(x.Response)))
+		r.writeTranscript(x.Server, "response", fmt.Sprintf("to %s conn=%d %s %s", x.Client, x.Conn, kmsg.NameForKey(x.Request.Key()), compact(x.Response)))
 	})
 }
 
-func (r *Run) say(actor, kind, text string) {
+func (r *Run) writeTranscript(actor, kind, text string) {
 	if w := r.Options.Transcript; w != nil {
 		fmt.Fprintf(w, "%.6f %s %s %s\n", time.Duration(r.World.Now()).Seconds(), actor, kind, strings.ReplaceAll(text, "\n", `\n`))
 	}
