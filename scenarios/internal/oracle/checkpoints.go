@@ -14,24 +14,23 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// claims judges what a crash left behind, before the next start mends it: every checkpoint
-// is the old one or the new one, whole, and what lies below a recovery point is durable with
-// all that is derived from it (I16).
-func (g *Recovery) claims() {
+// checkCrashState checks I16 after a crash, before recovery changes the files. Each checkpoint is intact, in
+// its old or its new version. Everything below a recovery point is durable, including derived files.
+func (g *Recovery) checkCrashState() {
 	for _, dir := range g.LogDirs {
 		for _, name := range []string{"recovery-point-offset-checkpoint", "log-start-offset-checkpoint", "replication-offset-checkpoint"} {
-			g.whole(dir+"/"+name, wholeList)
+			g.checkIntact(dir+"/"+name, validCheckpoint)
 		}
 		for _, info := range g.Files.List(dir) {
 			if info.Dir && info.Name == MetadataDir && g.s.Intact(checker.DurableFiles, dir+"/"+info.Name) {
-				g.claimsOfMetadata(dir + "/" + info.Name)
+				g.checkMetadataCrashState(dir + "/" + info.Name)
 			}
 		}
 	}
 	g.CheckHighWatermarks()
 	for _, path := range g.Dirs() {
-		g.whole(path+"/leader-epoch-checkpoint", wholeList)
-		g.whole(path+"/partition.metadata", func(b string) bool { return strings.HasPrefix(b, "version: 0\ntopic_id: ") })
+		g.checkIntact(path+"/leader-epoch-checkpoint", validCheckpoint)
+		g.checkIntact(path+"/partition.metadata", func(b string) bool { return strings.HasPrefix(b, "version: 0\ntopic_id: ") })
 		if !g.s.Intact(checker.DurableFiles, path) {
 			continue
 		}
@@ -44,8 +43,8 @@ func (g *Recovery) claims() {
 	}
 }
 
-// CheckHighWatermarks is I14 for every replica of a directory that was stopped cleanly, whoever led:
-// its high watermark lies within its own log. After a crash it may lie above what is left.
+// CheckHighWatermarks checks I14 in cleanly stopped directories: each replica's high watermark is within its
+// log. After a crash it may be above the log end.
 func (g *Recovery) CheckHighWatermarks() {
 	for _, dir := range g.LogDirs {
 		if _, clean := g.Files.ReadFile(dir + "/.kafka_cleanshutdown"); !clean {
@@ -64,26 +63,26 @@ func (g *Recovery) CheckHighWatermarks() {
 	}
 }
 
-func (g *Recovery) claimsOfMetadata(path string) {
-	g.whole(path+"/quorum-state", func(b string) bool { return json.Valid([]byte(b)) })
-	g.whole(path+"/leader-epoch-checkpoint", wholeList)
-	g.snapshotThere(path, g.metadataStart(path), g.Files.ReadFile)
+func (g *Recovery) checkMetadataCrashState(path string) {
+	g.checkIntact(path+"/quorum-state", func(b string) bool { return json.Valid([]byte(b)) })
+	g.checkIntact(path+"/leader-epoch-checkpoint", validCheckpoint)
+	g.checkSnapshot(path, g.metadataStart(path), g.Files.ReadFile)
 	for _, info := range g.Files.List(path) {
 		if strings.HasSuffix(info.Name, ".checkpoint") {
-			g.whole(path+"/"+info.Name, func(b string) bool { return b != "" && store.ScanFile([]byte(b)) == "" })
+			g.checkIntact(path+"/"+info.Name, func(b string) bool { return b != "" && store.ScanFile([]byte(b)) == "" })
 		}
 	}
 }
 
-// whole is I16 for a file that is only ever replaced.
-func (g *Recovery) whole(path string, sound func(content string) bool) {
+// checkIntact checks that a file which is replaced atomically has valid content (I16).
+func (g *Recovery) checkIntact(path string, sound func(content string) bool) {
 	if b, ok := g.Files.ReadFile(path); ok && g.s.Intact(checker.DurableFiles, path) && !sound(string(b)) {
 		g.r.Failf(checker.RecoveryKeepsPrefix, path, "a crash left neither the old file nor the new one, but %d bytes: %.60q", len(b), b)
 	}
 }
 
-// wholeList reports whether a checkpoint is version 0, a count, and as many lines.
-func wholeList(b string) bool {
+// validCheckpoint reports whether b has version 0, a count, and that many lines.
+func validCheckpoint(b string) bool {
 	lines := strings.Split(b, "\n")
 	if len(lines) < 3 || lines[0] != "0" || lines[len(lines)-1] != "" {
 		return false
@@ -92,9 +91,9 @@ func wholeList(b string) bool {
 	return err == nil && len(lines) == n+3 && !slices.Contains(lines[:n+2], "")
 }
 
-// kept is I16 and I32 for what a start made of the directories: the torn tail is gone, what
-// is corrupt is whole, and live replicas are where they were.
-func (g *Recovery) kept() {
+// checkAfterRecovery checks I16 and I32 after a start. Torn tails are removed, corrupt logs are untouched, and
+// the replicas of existing topics are still there.
+func (g *Recovery) checkAfterRecovery() {
 	for _, path := range slices.Sorted(maps.Keys(g.expected)) {
 		rec, after := g.expected[path], g.ParseLogs(path)
 		if rec.Corrupt != "" {
@@ -108,12 +107,12 @@ func (g *Recovery) kept() {
 	}
 }
 
-// corrupt is I16 for what a recovery calls damaged: it must be, below the recovery point or
-// under a clean marker, and not merely torn.
-func (g *Recovery) corrupt(e event.Storage) {
+// checkCorrupt checks a log that recovery reported as corrupt (I16). The damage must be below the recovery
+// point or follow a clean shutdown; a torn tail does not count.
+func (g *Recovery) checkCorrupt(e event.Storage) {
 	path := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 	if g.s.Disk.HadFlaws(path) {
-		delete(g.expected, path) // it is recovered after its repair
+		delete(g.expected, path) // the log is recovered only after its repair
 		return
 	}
 	if g.expected[path].Corrupt == "" && g.s.Intact(checker.Recoveries, path) {
@@ -121,13 +120,13 @@ func (g *Recovery) corrupt(e event.Storage) {
 	}
 }
 
-// live reports whether a directory is that of a topic which nobody deletes.
+// live reports whether a partition belongs to a topic that is never deleted.
 func (g *Recovery) live(name string) bool {
 	return slices.ContainsFunc(g.r.topics(), func(t *client.Topic) bool { return t.Name == topicOf(name) })
 }
 
-// sizes is the bytes of all logs of a directory, the metadata's too.
-func (g *Recovery) sizes(dir string) (sum int64) {
+// logBytes returns the total size of a directory's logs, including the metadata log.
+func (g *Recovery) logBytes(dir string) (sum int64) {
 	for _, info := range g.Files.List(dir) {
 		if !info.Dir {
 			continue
@@ -141,10 +140,9 @@ func (g *Recovery) sizes(dir string) (sum int64) {
 	return sum
 }
 
-// BeforeCrash is called right before a crash. It is I15 for the clean-shutdown marker: a process
-// that was not asked to stop and has written to a directory's logs has removed the marker
-// before, and durably: what a power loss would bring back counts. The sizes are those that
-// the process saw: a power loss may also undo how an earlier one cut a log.
+// BeforeCrash checks the clean-shutdown marker just before a crash (I15). A running process must have durably
+// removed the marker before it changed the directory's logs. Sizes are compared before the crash, because a
+// power loss may also undo an earlier process's truncation.
 func (g *Recovery) BeforeCrash(power bool) {
 	if g.s.StopAsked() {
 		return
@@ -155,7 +153,7 @@ func (g *Recovery) BeforeCrash(power bool) {
 		if power && !marker {
 			_, marker = g.s.Disk.ReadDurable(path)
 		}
-		if now := g.sizes(dir); marker && now != g.before[dir] {
+		if now := g.logBytes(dir); marker && now != g.before[dir] {
 			g.r.Failf(checker.CleanMeansDurable, g.s.Where(dir), "the logs changed from %d to %d bytes while a clean-shutdown marker existed", g.before[dir], now)
 		}
 	}

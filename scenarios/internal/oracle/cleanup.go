@@ -48,7 +48,7 @@ type pass struct {
 	task *task.T
 	// nowMs and jumpedMs are the machine's clock when it began.
 	nowMs, jumpedMs int64
-	// images are all that the node has acted on since.
+	// images are the metadata images that the node has used since the pass began.
 	images []*meta.Image
 }
 
@@ -100,7 +100,7 @@ func (c *Cleanup) HandleEvent(s *Node, e event.Event) {
 func (c *Cleanup) HandleFact(s *Node, fact any) {
 	switch f := fact.(type) {
 	case quorum.Publishing:
-		for name, p := range c.passes { //order: each by itself
+		for name, p := range c.passes { //order: each entry is independent
 			if name.node == s.ID && !f.Done {
 				p.images = append(p.images, f.Image)
 			}
@@ -129,7 +129,8 @@ func (s *Node) policies(topic string, images []*meta.Image) (list []store.Policy
 	return list
 }
 
-// intact counts a look at a log, and excuses it if a fault has changed what this process wrote or found there.
+// intact counts one check of a log. It excuses the check and returns false if a fault has damaged the log or
+// dropped its writes.
 func intact(s *Node, c checker.Check, dir string) bool {
 	s.r.Count(c, 1)
 	return !((s.Recovery.damaged(dir) || s.Recovery.forgot(dir)) && s.r.Excuse(c, checker.DroppedWrites))
@@ -189,11 +190,11 @@ func durableEnd(s *Node, dir string, p *store.Partition) int64 {
 	return p.LogEndOffset()
 }
 
-// committed treats what a broker relies on like a high watermark that it told a client: every
-// electable replica must have it (I3).
+// committed treats an offset that cleanup relies on as a reported high watermark, so every electable replica
+// must reach it (I3).
 func (c *Cleanup) committed(s *Node, name string, below int64) {
 	if g, log := c.r.Monitor, c.r.Rec.Index(name); g != nil && log >= 0 && below > g.Replicas.HighWatermark(name) {
-		g.told(client.Told{Log: log, Below: below, By: s.Addr(), Epoch: -1})
+		g.onResponse(client.Told{Log: log, Below: below, By: s.Addr(), Epoch: -1})
 		g.Check()
 	}
 }
@@ -226,8 +227,8 @@ func (c *Cleanup) startsStored(s *Node, path string) {
 	}
 }
 
-// decidedWith returns the settings with which a replica decided to delete beyond from. If a segment began
-// at to then, none has to now: tiering may have evicted it since.
+// decidedWith returns the settings under which a replica decided to delete beyond offset from. If offset to
+// was a segment boundary then, it need not be one now, because tiering may have evicted that segment.
 func (c *Cleanup) decidedWith(name replicaName, from, to int64) (policies []store.Policy) {
 	c.decisions[name] = slices.DeleteFunc(c.decisions[name], func(d decision) bool { return d.offset <= from })
 	for _, d := range c.decisions[name] {

@@ -12,17 +12,17 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// ClusterJudge compares what clients were told with what the disks of all stopped nodes hold,
-// which must be the same on each by then. It holds one partition at a time.
+// ClusterJudge compares the clients' history with the disks of a stopped cluster, whose replicas must be
+// equal. It keeps one partition in memory at a time.
 type ClusterJudge struct {
 	// Nodes are the judges of each node's directories.
 	Nodes []*Judge
 	Rec   *client.Recorder
-	// Dead logs have lost their only copy lawfully.
+	// Dead marks the logs whose only replica was destroyed by a permitted loss.
 	Dead map[int]bool
-	// Interval and Segment are those of each topic that was created with them for life.
+	// Interval and Segment are index.interval.bytes and segment.bytes, for the topics in which they never changed.
 	Interval, Segment map[string]int64
-	// ProducersExpire says that producer state may be gone.
+	// ProducersExpire means that producer state may be gone.
 	ProducersExpire bool
 	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept bool
@@ -57,7 +57,7 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 	}
 	for _, name := range slices.Sorted(maps.Keys(dirs)) {
 		cuts := slices.DeleteFunc(slices.Clone(h.Cuts), func(c history.Cut) bool { return !slices.Contains(logs[name], c.Partition) })
-		p, epochs := j.copies(name, dirs[name], len(logs[name]) > 0, cuts, &v)
+		p, epochs := j.checkReplicas(name, dirs[name], len(logs[name]) > 0, cuts, &v)
 		for _, i := range logs[name] {
 			h.Logs[i], h.Epochs[i] = resolve(p, starts[name]), epochs
 		}
@@ -88,10 +88,11 @@ type nodeDir struct {
 	path string
 }
 
-// copies judges each copy of a partition and compares them, byte for byte (I1), if clients used
-// it: what coordinators write as their nodes stop may have got to some only. It returns the copy
-// that begins first, and where the leader epochs begin. cuts are its permitted losses.
-func (j *ClusterJudge) copies(name string, dirs []nodeDir, used bool, cuts []history.Cut, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
+// checkReplicas checks each replica of a partition. If clients used the partition, it also compares the
+// replicas byte for byte (I1); a coordinator's writes during shutdown may reach only some. It returns the
+// replica with the lowest start, and the start offsets of the leader epochs. cuts are the partition's
+// permitted losses.
+func (j *ClusterJudge) checkReplicas(name string, dirs []nodeDir, used bool, cuts []history.Cut, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
 	var lost, forgot []int64
 	for _, c := range cuts {
 		if lost = append(lost, c.Offset); c.Empty {

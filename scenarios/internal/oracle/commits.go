@@ -34,8 +34,8 @@ func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 	if slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), func(id int32) bool { return ends[id] < e.Offset }) {
 		g.Check()
 	}
-	g.synced(name, e.Offset)
-	g.hand()
+	g.checkSynced(name, e.Offset)
+	g.flushVerdict()
 }
 
 // metadataCommitted checks I35: a majority of the voters has synced what a node calls committed.
@@ -52,5 +52,5 @@ func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
 	if leads && e.Offset > g.Quorum.Committed() {
 		g.verdict.Failf(checker.MetadataOnMajority, s.Name, "commits the metadata up to offset %d, but a majority of %v has synced only up to %d", e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
 	}
-	g.hand()
+	g.flushVerdict()
 }

@@ -9,20 +9,20 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// crashed tells the checks of an unclean end, after the history's guard has seen it.
+// crashed records an unclean shutdown. Recovery.crashed calls it.
 func (g *Monitor) crashed(s *Node, power bool) {
 	g.Replicas.Crashed(s.ID, g.lost(s, power))
 	g.storedStarts(s)
 	g.Check()
-	for _, w := range g.logs[s.ID-1] { //order: each by itself
-		w.had = 0
+	for _, w := range g.logs[s.ID-1] { //order: each entry is independent
+		w.endBeforeDrop = 0
 	}
 }
 
-// storedStarts tells the checks of log start offsets that a process stored but did not live to report.
+// storedStarts records the log start offsets that a process stored but had not reported when it crashed.
 func (g *Monitor) storedStarts(s *Node) {
 	for _, dir := range s.Recovery.LogDirs {
-		for name, start := range s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint") { //order: each by itself
+		for name, start := range s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint") { //order: each entry is independent
 			w := g.logs[s.ID-1][dir+"/"+name]
 			if id, ok := g.Replicas.ID(name); ok && w != nil && w.id == id {
 				g.Replicas.Starts(s.ID, name, start)
@@ -31,9 +31,9 @@ func (g *Monitor) storedStarts(s *Node) {
 	}
 }
 
-// cleanly reports whether a process that has stopped did so cleanly, as a start and the controller will
-// take it: each directory says so, in the broker's epoch. It has lost nothing then, and stays eligible.
-func (g *Monitor) cleanly(s *Node) bool {
+// stoppedCleanly reports whether every log directory has a clean-shutdown marker with the broker's current
+// epoch. Such a broker has lost nothing, and stays eligible for leadership.
+func (g *Monitor) stoppedCleanly(s *Node) bool {
 	b := g.Quorum.State.Broker(s.ID)
 	if b == nil || s.Offline || s.DiskLostData() {
 		return false
@@ -48,27 +48,27 @@ func (g *Monitor) cleanly(s *Node) bool {
 	return true
 }
 
-// begins notes that a server has lost a directory before it serves: it registers as one that did not
-// stop cleanly, whatever the others say.
-func (g *Monitor) begins(s *Node) {
+// markUnclean records that a server will register as uncleanly stopped, because it lost a directory or marker
+// before it served.
+func (g *Monitor) markUnclean(s *Node) {
 	g.Replicas.Crashed(s.ID, func(string) bool { return false })
 }
 
-// lost says of the server's logs whether the end of its process took some. What a failed sync
-// forgot under the process counts: the disk may have dropped it long before.
+// lost returns a function that reports whether a partition lost records when the process ended. Data that an
+// earlier failed sync dropped counts too.
 func (g *Monitor) lost(s *Node, power bool) func(name string) bool {
 	before := make(map[string]*watched)
-	another := func(path string) bool { // it is of a topic that had the name before
+	another := func(path string) bool { // whether the folder belongs to an earlier topic of that name
 		w := g.logs[s.ID-1][path]
 		id, ok := g.Replicas.ID(Base(path))
 		return w != nil && !w.Metadata && ok && w.id != id
 	}
-	for _, path := range slices.Sorted(maps.Keys(g.logs[s.ID-1])) { // of two directories with the log, who reaches farthest
+	for _, path := range slices.Sorted(maps.Keys(g.logs[s.ID-1])) { // if two directories have the log, use the longer one
 		w := g.logs[s.ID-1][path]
 		if another(path) {
 			continue
 		}
-		if o := before[Base(path)]; max(w.End(), w.had) > 0 && (o == nil || max(o.End(), o.had) < max(w.End(), w.had)) {
+		if o := before[Base(path)]; max(w.End(), w.endBeforeDrop) > 0 && (o == nil || max(o.End(), o.endBeforeDrop) < max(w.End(), w.endBeforeDrop)) {
 			before[Base(path)] = w
 		}
 	}
@@ -84,15 +84,14 @@ func (g *Monitor) lost(s *Node, power bool) func(name string) bool {
 			}
 		}
 		if w, ok := before[name]; ok {
-			had = max(had, w.had, w.End())
-			has = min(has, w.End()) // a recovery does not look for holes below its point
+			had = max(had, w.endBeforeDrop, w.End())
+			has = min(has, w.End()) // recovery does not detect holes below the recovery point
 		}
 		return has < had
 	}
 }
 
-// DirectoryRemoved tells the checks that a server, which is down, comes back without one of its
-// directories.
+// DirectoryRemoved records that a stopped server has lost one of its log directories.
 func (g *Monitor) DirectoryRemoved(s *Node, dir string) {
 	there := make(map[string]bool)
 	for path := range g.logs[s.ID-1] { //order: into a map
@@ -103,7 +102,7 @@ func (g *Monitor) DirectoryRemoved(s *Node, dir string) {
 	g.Replicas.Crashed(s.ID, func(name string) bool { return there[name] })
 }
 
-// FolderRemoved tells the checks that a partition's folder is deleted from a server that is down.
+// FolderRemoved records that a partition's folder was deleted from a stopped server.
 func (g *Monitor) FolderRemoved(s *Node, path string) {
 	g.Refresh()
 	delete(g.logs[s.ID-1], path)
@@ -111,7 +110,7 @@ func (g *Monitor) FolderRemoved(s *Node, path string) {
 	g.Replicas.Erased(s.ID, func(name string) bool { return name == Base(path) })
 }
 
-// Wiped tells the checks that a server has an empty disk now.
+// Wiped records that a server's disk was replaced by an empty one.
 func (g *Monitor) Wiped(s *Node) {
 	for path, w := range g.logs[s.ID-1] { //order: each is forgotten
 		if !w.Metadata {

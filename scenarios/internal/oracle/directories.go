@@ -7,10 +7,10 @@ import (
 	"seedlog/checker"
 )
 
-// Catalog is what the metadata says there is, by the name of the partition's directory.
+// Catalog maps the directory name of each partition in the metadata to its topic id.
 type Catalog map[string][16]byte
 
-// CheckDirectories is I32 for directories: each belongs to a topic of the metadata, by its id, and
+// CheckDirectories checks I32 for directories: each belongs to a topic of the metadata, by its id, and
 // each partition has one.
 func (g *Recovery) CheckDirectories(c Catalog) {
 	found := make(map[string]bool)

@@ -38,7 +38,7 @@ func (s *Node) HandleEvent(e event.Event) {
 		}
 	case "log-stray":
 		if e, ok := e.(event.LogStray); ok && s.r.Monitor != nil {
-			s.r.Monitor.stray(s, e)
+			s.r.Monitor.checkStray(s, e)
 		}
 	case "dir-full":
 		s.TimesFull++
@@ -50,7 +50,7 @@ func (s *Node) HandleEvent(e event.Event) {
 			break // the node must repair and reload the log by itself
 		}
 		if c := s.r.Monitor; c != nil && !s.serves {
-			c.begins(s)
+			c.markUnclean(s)
 		}
 		s.Offline = true
 	case "quorum-failed":
@@ -59,10 +59,10 @@ func (s *Node) HandleEvent(e event.Event) {
 		}
 	case "log-corrupt":
 		if e, ok := e.(event.Storage); ok {
-			s.Recovery.corrupt(e)
+			s.Recovery.checkCorrupt(e)
 		}
 	case "log-truncated":
-		// What is left of the producers is loaded again.
+		// The log rebuilds its producer state.
 		if e, ok := e.(event.Storage); ok && e.Topic != quorum.ClusterMetadata {
 			s.r.Rec.Reload(s.Addr(), fmt.Sprintf("%s-%d", e.Topic, e.Partition))
 			s.mayExpireProducers(fmt.Sprintf("%s-%d", e.Topic, e.Partition), e.Offset)

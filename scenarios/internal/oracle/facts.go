@@ -136,12 +136,12 @@ func partitionOfFolder(name string) string {
 // TopicOfFolder returns the topic of a partition's folder, which may be the copy of a move.
 func TopicOfFolder(path string) string { return topicOf(partitionOfFolder(Base(path))) }
 
-// ProducerExpired is ExpiredBetween with a record timestamp, which no longer counts.
+// ProducerExpired is like ExpiredBetween, with a record timestamp, which no longer counts.
 func (r *Oracle) ProducerExpired(partition string, _, after, upTo int64) bool {
 	return r.ExpiredBetween(partition, after, upTo)
 }
 
-// ForgottenSince says how this node's replica may have expired a producer whose last batch is at an offset.
+// ForgottenSince describes how this node's replica may have expired a producer whose last batch is at an offset.
 func (s *Node) ForgottenSince(partition string, producer, after int64) store.Forgetting {
 	lastMs := s.r.producerClock.wroteMs(partition, after)
 	f := store.Forgetting{RemovedAt: math.MaxInt64}

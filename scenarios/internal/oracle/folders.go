@@ -9,16 +9,16 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// watched is a folder's log at the last look, with the monitor's notes about it.
+// watched is a folder's log as of the last scan, with the monitor's state for it.
 type watched struct {
 	disklog.Log
 	id    cluster.ID
-	named simdisk.Seen // the file that has the id
-	// current is set while the checks have this folder as the replica.
+	named simdisk.Seen // the version of partition.metadata that id was read from
+	// current is set while the checks treat this folder as the replica.
 	current bool
-	// had is where it ended before a failed sync forgot some of it under the running process, or 0.
-	had int64
-	// snapshots are those of the metadata log that were seen.
+	// endBeforeDrop is the log end before a failed sync of the running process dropped data, or 0.
+	endBeforeDrop int64
+	// snapshots holds the names of the metadata snapshots already seen.
 	snapshots map[string]bool
 }
 
@@ -27,11 +27,11 @@ func (w *watched) read(s *Node, path string) (kept int, changed bool) {
 	return w.Update(s.Segments, path, s.r.archives[Base(path)], !s.serves || s.dropped())
 }
 
-// folder is what one look found in a partition's folder. A node may have several for one replica: a move
+// folder is the result of scanning a partition's folder. A node may have several for one replica: a move
 // (KIP-113) or a failed log directory can leave the old one behind.
 type folder struct {
 	*watched
-	// kept is how many entries are as they were.
+	// kept is the number of unchanged entries.
 	kept    int
 	changed bool
 	// written is set if the bounds of the log have changed and the process serves, and moved if the
@@ -39,8 +39,8 @@ type folder struct {
 	written, moved bool
 }
 
-// lookAt reads what is new in a server's partitions.
-func (g *Monitor) lookAt(i int, s *Node) {
+// scanNode reads the changes in a server's partitions.
+func (g *Monitor) scanNode(i int, s *Node) {
 	seen, listed := g.logs[i], map[string]bool{}
 	var names []string
 	for _, dir := range s.Recovery.LogDirs {
@@ -74,8 +74,8 @@ func (g *Monitor) lookAt(i int, s *Node) {
 	}
 }
 
-// identify reads the folder's topic id, and reports whether it has one. A topic that was deleted and
-// created again since the last look has the same path.
+// identify reads the folder's topic id, and reports whether it has one. A topic that was deleted and recreated
+// since the last scan has the same path.
 func (w *watched) identify(s *Node, path string) bool {
 	_, named, _, ok := s.Disk.Appended(path+"/partition.metadata", w.named)
 	if ok && named == w.named {
@@ -97,7 +97,7 @@ func (g *Monitor) partition(s *Node, name string) {
 		if w == nil || !w.identify(s, path) {
 			continue
 		}
-		f := w.look(s, path)
+		f := w.scan(s, path)
 		switch i := slices.IndexFunc(replicas, func(o folder) bool { return o.id == f.id }); {
 		case i < 0:
 			replicas = append(replicas, f)
@@ -118,13 +118,13 @@ func (g *Monitor) partition(s *Node, name string) {
 	}
 }
 
-func (w *watched) look(s *Node, path string) folder {
+func (w *watched) scan(s *Node, path string) folder {
 	f := folder{watched: w, moved: s.movedTo[Base(path)] == Parent(path)}
 	known, start, end, epoch := w.HasSegments(), w.Start(), w.End(), w.Epoch()
 	f.kept, f.changed = w.read(s, path)
 	f.written = known && s.serves && (w.Start() != start || w.End() != end || w.Epoch() != epoch)
 	if w.End() < end && s.Recovery.forgot(path) {
-		w.had = max(w.had, end)
+		w.endBeforeDrop = max(w.endBeforeDrop, end)
 	}
 	return f
 }

@@ -43,12 +43,12 @@ func TestALeftoverFolderIsNotTheReplica(t *testing.T) {
 		},
 	} {
 		for _, dirs := range [][]string{{"/old", "/new"}, {"/new", "/old"}} {
-			s := onDisk(t)
-			g := lookingAt(s, dirs...)
+			s := stoppedNode(t)
+			g := monitorFor(s, dirs...)
 			s.serves, s.Recovery.s = true, s
-			change(s, func() { g.lookAt(0, s) })
+			change(s, func() { g.scanNode(0, s) })
 			for range 2 {
-				if g.lookAt(0, s); g.Replicas.Ends("t-0")[1] != 16 {
+				if g.scanNode(0, s); g.Replicas.Ends("t-0")[1] != 16 {
 					t.Errorf("%s, directories %v: ends %v, want 16", name, dirs, g.Replicas.Ends("t-0"))
 				}
 			}
@@ -61,25 +61,25 @@ func TestARepairMayEmptyOnlyADeletedBatch(t *testing.T) {
 	record.Stamp(empty, 3, 1)
 	repaired := slices.Concat(ledBytes(0, 3), empty, ledBytes(4, 2))
 	for start, ok := range map[int]bool{4: true, 3: false} {
-		s := onDisk(t)
-		g := lookingAt(s, "/data")
+		s := stoppedNode(t)
+		g := monitorFor(s, "/data")
 		s.r.nodes, s.r.archives = []*Node{s}, map[string]*store.Archive{}
 		writeSegment(s, "/data", 0, ledBytes(0, 6))
-		g.lookAt(0, s)
+		g.scanNode(0, s)
 		s.Disk.WriteFile("/data/log-start-offset-checkpoint", fmt.Appendf(nil, "0\n1\nt 0 %d\n", start))
 		s.Disk.WriteFile(segmentPath(0)+".swap", repaired)
 		(&Cleanup{r: s.r}).swapped(s, segmentPath(0)+".swap")
-		if g.lookAt(0, s); g.verdict.OK() != ok {
+		if g.scanNode(0, s); g.verdict.OK() != ok {
 			t.Errorf("log start %d: violations %v", start, g.verdict.Violations)
 		}
 	}
 }
 
 func TestDurabilityIsJudgedInTheFolderThatAReplicaHasMovedTo(t *testing.T) {
-	s := onDisk(t)
-	g := lookingAt(s, "/old", "/new")
+	s := stoppedNode(t)
+	g := monitorFor(s, "/old", "/new")
 	writeSegment(s, "/old", 0, ledBytes(0, 5))
-	g.lookAt(0, s)
+	g.scanNode(0, s)
 	writeSegment(s, "/new", 0, ledBytes(0, 5))
 	s.Disk.RemoveFolder("/old/t-0")
 	for below, want := range map[int64]bool{5: true, 6: false} {

@@ -17,24 +17,24 @@ import (
 
 // Files is a broker's disk as the judge reads it: the simulated one, or real directories.
 type Files interface {
-	// List lists a directory by name, or nothing.
+	// List returns a directory's entries sorted by name, or nil if it does not exist.
 	List(path string) []disk.Info
 	// ReadFile returns a file's bytes; false if there is none.
 	ReadFile(path string) ([]byte, bool)
 }
 
-// Judge compares what clients were told with what a stopped broker's disk holds.
+// Judge compares the clients' history with a stopped broker's disk.
 type Judge struct {
 	Files   Files
 	LogDirs []string
 	Rec     *client.Recorder
-	// Dead logs have lost their only copy lawfully.
+	// Dead marks the logs whose only replica was destroyed by a permitted loss.
 	Dead map[int]bool
-	// Interval is index.interval.bytes of each topic that was created with it for life.
+	// Interval is index.interval.bytes, for the topics in which it never changed.
 	Interval map[string]int64
-	// Segment is segment.bytes of each topic that was created with it for life.
+	// Segment is segment.bytes, for the topics in which it never changed.
 	Segment map[string]int64
-	// ProducersExpire says that producer state may be gone.
+	// ProducersExpire means that producer state may be gone.
 	ProducersExpire bool
 	// Expired, if set, narrows that like [store.Options.Expired], for a partition.
 	Expired func(partition string, lastMs, after, upTo int64) bool
@@ -68,9 +68,9 @@ func (j *Judge) Dirs() (paths []string) {
 	return paths
 }
 
-// isPartition tells a partition's directory from those of copies, of strays and of what is being
-// deleted, whose names end in a word. A topic may have dots in its name, if only because the rude
-// client made a request for another one illegible.
+// isPartition reports whether a folder name is a partition's, and not that of a future, stray or deleted
+// replica. Those end in a word. Dots prove nothing, because a corrupted request from client.Rude can create a
+// topic with one.
 func isPartition(name string) bool {
 	i := strings.LastIndexByte(name, '-')
 	if i < 1 || strings.HasPrefix(name, ForeignPrefix) {
@@ -93,7 +93,7 @@ func (j *Judge) Parse(path string) (*store.Partition, checker.Verdict) {
 	return j.bothTiers(path, p), v
 }
 
-// ParseLogs is Parse without remote records and without the derived files, of which an index in use may be large.
+// ParseLogs is like Parse, without remote records and without the derived files, of which an index in use may be large.
 func (j *Judge) ParseLogs(path string) *store.Partition {
 	if j.node != nil {
 		return j.node.Segments.Partition(path).Restored(j.archives[Base(path)])
@@ -108,8 +108,8 @@ func (j *Judge) ParseEpochs(path string) []store.Epoch {
 	return p.Epochs
 }
 
-// ParseSealed is Parse without the indexes of the last segment: they are in use, may be large,
-// and say nothing after a crash.
+// ParseSealed is like Parse, but skips the active segment's indexes, which may be large and are unreliable
+// after a crash.
 func (j *Judge) ParseSealed(path string) *store.Partition {
 	last := ""
 	for _, info := range disklog.LiveFiles(j.Files, path) {
@@ -151,10 +151,10 @@ func (j *Judge) ReadCheckpoint(path string) map[string]int64 {
 	return out
 }
 
-// Recovered works out what a recovery of the directory must come to.
+// Recovered returns the expected result of recovering a partition directory.
 func (j *Judge) Recovered(path string) store.Recovered {
 	_, clean := j.Files.ReadFile(Parent(path) + "/.kafka_cleanshutdown")
-	// What a crash may do to derived files is the broker's to mend: no verdict here.
+	// Derived files are not checked here, because the broker rebuilds them after a crash.
 	point := j.ReadCheckpoint(Parent(path) + "/recovery-point-offset-checkpoint")[Base(path)]
 	start := j.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[Base(path)]
 	return j.ParseLogs(path).Recover(point, start, clean)

@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-func TestWhatIsTheDirectoryOfAPartition(t *testing.T) {
+func TestPartitionDirectoryNames(t *testing.T) {
 	for name, want := range map[string]bool{
 		"t-0": true, "t-a-12": true, "t.-0": true, "a.b-3": true,
 		MetadataDir: false, "t": false, "-0": false, "t-": false,
@@ -20,8 +20,8 @@ func TestWhatIsTheDirectoryOfAPartition(t *testing.T) {
 	}
 }
 
-// Copies of a log are equal (I1), but for what a copy has below its log start.
-func TestCopiesAreComparedFromTheirLogStarts(t *testing.T) {
+// Replicas must be equal (I1), except below their log start offsets.
+func TestReplicasAreComparedFromTheirLogStarts(t *testing.T) {
 	one := func(at byte, seq int32, value string) []byte {
 		b := client.Encode(client.BatchSpec{ProducerID: 7, BaseSequence: seq}, []client.Record{{Value: []byte(value)}})
 		b[7] = at
@@ -43,7 +43,7 @@ func TestCopiesAreComparedFromTheirLogStarts(t *testing.T) {
 	} {
 		var dirs []nodeDir
 		for i, log := range [][]byte{good, c.log} {
-			s := onDisk(t)
+			s := stoppedNode(t)
 			s.Disk.WriteFile(segmentPath(0), log)
 			if i == 1 {
 				s.Disk.WriteFile("/data/log-start-offset-checkpoint", []byte(c.start))
@@ -51,7 +51,7 @@ func TestCopiesAreComparedFromTheirLogStarts(t *testing.T) {
 			dirs = append(dirs, nodeDir{&Judge{Files: s.Disk, LogDirs: []string{"/data"}}, "/data/t-0"})
 		}
 		var v checker.Verdict
-		new(ClusterJudge).copies("t-0", dirs, true, nil, &v)
+		new(ClusterJudge).checkReplicas("t-0", dirs, true, nil, &v)
 		var got []string
 		for _, x := range v.Violations {
 			if x.Invariant == "I1" || x.Invariant == "I18" {

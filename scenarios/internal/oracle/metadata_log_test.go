@@ -7,10 +7,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// A snapshot counts for a log that begins somewhere if it ends within it. One that ends above takes
-// the log's place once nothing is left of that: seed 803194 lost power as the last segment was
-// emptied and not yet removed.
-func TestASnapshotIsThereForTheLog(t *testing.T) {
+// A snapshot covers a log's start if it ends within the log. One that ends above counts only if the log is
+// empty, as after a power loss between emptying and removing the last segment.
+func TestASnapshotCoversTheLogStart(t *testing.T) {
 	const dir = "/data/" + MetadataDir
 	for _, c := range []struct {
 		name     string
@@ -25,14 +24,14 @@ func TestASnapshotIsThereForTheLog(t *testing.T) {
 		{"the last one is empty", 9, map[int64][]byte{3: nil}, true},
 		{"the log is cut to its start", 9, map[int64][]byte{3: ledBytes(3, 1)}, true},
 	} {
-		s := onDisk(t)
+		s := stoppedNode(t)
 		rec := client.NewRecorder()
 		s.Recovery = &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: []string{"/data"}, Rec: rec}, s: s}
 		for base, content := range c.segments {
 			s.Disk.WriteFile(fmt.Sprintf("%s/%020d.log", dir, base), content)
 		}
 		s.Disk.WriteFile(fmt.Sprintf("%s/%020d-0000000001.checkpoint", dir, c.snapshot), ledBytes(0, 1))
-		s.Recovery.snapshotThere(dir, 4, s.Disk.ReadFile)
+		s.Recovery.checkSnapshot(dir, 4, s.Disk.ReadFile)
 		if _, _, _, v := rec.Take(); v.OK() != c.ok {
 			t.Errorf("%s: %v", c.name, v.Violations)
 		}

@@ -13,31 +13,31 @@ import (
 	"seedlog/scenarios/internal/disklog"
 )
 
-// Monitor reads the logs of all servers from their disks as the run goes on, a bit of it at a
-// time, and hands them to the checks of package cluster.
+// Monitor incrementally reads all servers' logs from their disks during a run, and passes them to package
+// cluster.
 type Monitor struct {
-	r        *Oracle
-	Quorum   *cluster.Quorum
-	Replicas *cluster.Replicas
-	verdict  checker.Verdict
-	logs     []map[string]*watched // by server and path
-	cuts     map[int]cut           // by log
-	heard    map[processLog][]reportedMark
-	copies   map[processLog]copied
-	starts   map[string]int64 // the highest log start offset, by partition
-	rises    int
+	r          *Oracle
+	Quorum     *cluster.Quorum
+	Replicas   *cluster.Replicas
+	verdict    checker.Verdict
+	logs       []map[string]*watched // by server and path
+	cuts       map[int]cut           // by log
+	watermarks map[processLog][]reportedMark
+	followers  map[processLog]followerStart
+	starts     map[string]int64 // the highest log start offset, by partition
+	rises      int
 }
 
 // NewMonitor returns the monitor of a cluster with these initial voters.
 func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
-	g := &Monitor{r: r, cuts: make(map[int]cut), heard: make(map[processLog][]reportedMark), copies: make(map[processLog]copied)}
+	g := &Monitor{r: r, cuts: make(map[int]cut), watermarks: make(map[processLog][]reportedMark), followers: make(map[processLog]followerStart)}
 	g.starts = make(map[string]int64)
 	g.Quorum = cluster.NewQuorum(len(r.nodes), voters, &g.verdict)
 	g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)
 	for range r.nodes {
 		g.logs = append(g.logs, make(map[string]*watched))
 	}
-	r.Rec.OnTold, r.Rec.OnPoll, r.Rec.Leads, r.Rec.LedIn = g.told, g.polled, g.leads, g.ledIn
+	r.Rec.OnTold, r.Rec.OnPoll, r.Rec.Leads, r.Rec.LedIn = g.onResponse, g.polled, g.leads, g.ledIn
 	r.Rec.Reelected = g.reelected
 	return g
 }
@@ -46,24 +46,25 @@ func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 func (g *Monitor) Refresh() {
 	g.refreshMetadata()
 	for i, s := range g.r.nodes {
-		g.lookAt(i, s) // whose topics they are is known by now
+		g.scanNode(i, s) // after the metadata, which identifies their topics
 	}
 }
 
 // refreshMetadata reads what is new in the metadata logs.
 func (g *Monitor) refreshMetadata() {
 	for i, s := range g.r.nodes {
-		g.lookAtMetadata(i, s)
+		g.scanMetadata(i, s)
 	}
 	g.Quorum.Advance()
 	if id, behind := g.Quorum.Behind(); behind {
-		g.jump(g.r.nodes[id-1])
+		g.loadSnapshot(g.r.nodes[id-1])
 		g.Quorum.Advance()
 	}
 }
 
-// jump begins anew with a server's newest snapshot, where the logs go on nowhere else.
-func (g *Monitor) jump(s *Node) {
+// loadSnapshot continues the committed metadata from a server's newest snapshot, when no log has the next
+// records.
+func (g *Monitor) loadSnapshot(s *Node) {
 	for _, dir := range s.Recovery.LogDirs {
 		path, newest := dir+"/"+MetadataDir, ""
 		for _, info := range s.Disk.List(path) {
@@ -81,17 +82,17 @@ func (g *Monitor) jump(s *Node) {
 	}
 }
 
-// Check looks and compares.
+// Check scans the disks and checks all replicas.
 func (g *Monitor) Check() {
 	g.Refresh()
-	g.losses()
+	g.recordLosses()
 	pending := g.Quorum.Unsettled()
 	g.Replicas.CheckReplicas(pending, g.usable)
-	g.hand()
+	g.flushVerdict()
 }
 
-// usable reports whether a replica's files must still have what it has fetched. A node that has lost a
-// directory answers for the folders in which no write was dropped.
+// usable reports whether a replica's files must still have what it has fetched. On a node with a failed
+// directory, that applies only to folders in which no write was dropped.
 func (g *Monitor) usable(node int32, name string) bool {
 	s := g.r.nodes[node-1]
 	if s.Gone || !s.Offline && !s.dropped() {
@@ -101,15 +102,15 @@ func (g *Monitor) usable(node int32, name string) bool {
 	return there && !s.Spoiled("/"+name)
 }
 
-// hand gives what was found to the run.
-func (g *Monitor) hand() {
+// flushVerdict moves the monitor's violations and counts to the run's verdict.
+func (g *Monitor) flushVerdict() {
 	g.r.Found = g.r.Found || !g.verdict.OK()
 	g.r.Verdict.Merge(g.verdict)
 	g.verdict = checker.Verdict{}
 }
 
-// lookAtMetadata reads what is new in a server's metadata log.
-func (g *Monitor) lookAtMetadata(i int, s *Node) {
+// scanMetadata reads the changes in a server's metadata log.
+func (g *Monitor) scanMetadata(i int, s *Node) {
 	seen := g.logs[i]
 	for _, dir := range s.Recovery.LogDirs {
 		path := dir + "/" + MetadataDir
@@ -134,11 +135,11 @@ func (g *Monitor) metadata(s *Node, seen map[string]*watched, path string) {
 	}
 	g.Quorum.See(s.ID, w.MetadataStart(s.Segments, path), w.Batches, kept, w.DurableEnd(s.Segments))
 	g.vote(s, path)
-	g.snapshots(s, w, path)
+	g.checkSnapshots(s, w, path)
 }
 
-// snapshots has those compared that are new.
-func (g *Monitor) snapshots(s *Node, w *watched, path string) {
+// checkSnapshots passes new metadata snapshots to the quorum checker.
+func (g *Monitor) checkSnapshots(s *Node, w *watched, path string) {
 	for _, info := range s.Disk.List(path) {
 		end, epoch, ok := cluster.SnapshotID(info.Name)
 		if !ok || w.snapshots[info.Name] {
@@ -172,9 +173,8 @@ func (g *Monitor) vote(s *Node, path string) {
 	}
 }
 
-// began notes where a leader begins, and compares it with what was told to be committed as soon
-// as the metadata on the disks has come to that. Who has not read yet that a topic was deleted may
-// begin to lead it when there is another of the name.
+// began records a new leader's start offset, which is checked once the metadata on disk has its epoch. It
+// ignores a lagging broker that starts to lead a deleted topic whose name was reused.
 func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
 	g.Refresh()
 	if id, ok := g.Replicas.ID(name); ok && (!g.has(s, name, id) || s.knowsAnother(name, id)) {
@@ -205,16 +205,16 @@ func (g *Monitor) has(s *Node, name string, id cluster.ID) bool {
 	return false
 }
 
-// every is the simulated time between two looks.
-const every = time.Second
+// scanInterval is the simulated time between two periodic scans.
+const scanInterval = time.Second
 
-// Watch looks now and then until the run ends.
+// Watch scans the disks periodically until the run ends.
 func (g *Monitor) Watch() {
 	w := g.r.World
 	var again func()
 	again = func() {
 		g.Check()
-		w.Sched.At(w.Now().Add(every), again)
+		w.Sched.At(w.Now().Add(scanInterval), again)
 	}
-	w.Sched.At(w.Now().Add(every), again)
+	w.Sched.At(w.Now().Add(scanInterval), again)
 }

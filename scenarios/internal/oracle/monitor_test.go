@@ -21,8 +21,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// onDisk is a server that never runs, and what is written to its disk.
-func onDisk(t *testing.T) *Node {
+// stoppedNode returns a server that never runs. Tests write to its disk directly.
+func stoppedNode(t *testing.T) *Node {
 	w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 	t.Cleanup(w.Close)
 	m := w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{})
@@ -33,7 +33,7 @@ const watchedDir = "/data/t-0"
 
 func segmentPath(base int64) string { return fmt.Sprintf("%s/%020d.log", watchedDir, base) }
 
-// log is n batches of one record from an offset on.
+// logBytes returns n batches of one record each, starting at offset from.
 func logBytes(from, n int64, epoch byte) (b []byte) {
 	for i := range n {
 		one := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Value: []byte{byte(from + i), epoch}}})
@@ -43,7 +43,7 @@ func logBytes(from, n int64, epoch byte) (b []byte) {
 	return b
 }
 
-// ledBytes is the same of a leader's epoch, the first: a recovery keeps it.
+// ledBytes is like logBytes, with a valid leader epoch so that recovery keeps the batches.
 func ledBytes(from, n int64) []byte {
 	b := logBytes(from, n, 1)
 	for size := len(b) / int(n); n > 0; n-- {
@@ -52,14 +52,14 @@ func ledBytes(from, n int64) []byte {
 	return b
 }
 
-// A topic that is deleted and made again between two looks has its new directory where the old
-// one was: what is there is the new topic's.
-func TestADirectoryOfTheSameNameIsAnotherTopics(t *testing.T) {
-	s := onDisk(t)
-	g := lookingAt(s, "/data")
+// A topic that is deleted and recreated between two scans reuses its path. The contents belong to the new
+// topic.
+func TestARecreatedTopicReusesItsPath(t *testing.T) {
+	s := stoppedNode(t)
+	g := monitorFor(s, "/data")
 	look := func(id byte, want string) {
 		t.Helper()
-		g.lookAt(0, s)
+		g.scanNode(0, s)
 		p := &cluster.Partition{Topic: "t", ID: cluster.ID{id}, Replicas: []int32{1}}
 		if got := g.Replicas.Differ(p); got != want {
 			t.Errorf("topic id %d: %q, want %q", id, got, want)
@@ -81,8 +81,8 @@ func TestADirectoryOfTheSameNameIsAnotherTopics(t *testing.T) {
 	look(8, "t-0 has no directory on node 1")
 }
 
-// lookingAt is the checks of one server that never ran, with these directories.
-func lookingAt(s *Node, dirs ...string) *Monitor {
+// monitorFor returns a monitor for one stopped server with these directories.
+func monitorFor(s *Node, dirs ...string) *Monitor {
 	s.ID, s.Recovery = 1, &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: dirs}}
 	g := &Monitor{r: s.r, logs: []map[string]*watched{{}}}
 	g.Quorum = cluster.NewQuorum(1, nil, &g.verdict)
@@ -90,34 +90,34 @@ func lookingAt(s *Node, dirs ...string) *Monitor {
 	return g
 }
 
-// A directory that failed as a replica was made in it keeps a name without a log. The replica is
-// where it was made anew, whichever of the two is looked at last.
-func TestAReplicaIsWhereItWasMadeToTheEnd(t *testing.T) {
+// A directory that fails while a replica is being created keeps a folder without a log. The replica is the one
+// created in another directory, whichever is scanned last.
+func TestAHalfCreatedFolderIsNotTheReplica(t *testing.T) {
 	const metadata = "version: 0\ntopic_id: BwAAAAAAAAAAAAAAAAAAAA"
 	for _, dirs := range [][]string{{"/data", "/more"}, {"/more", "/data"}} {
-		s := onDisk(t)
-		g := lookingAt(s, dirs...)
+		s := stoppedNode(t)
+		g := monitorFor(s, dirs...)
 		s.Disk.WriteFile("/more/t-0/partition.metadata.tmp", nil)
 		s.Disk.WriteFile(watchedDir+"/partition.metadata", []byte(metadata))
 		s.Disk.WriteFile(segmentPath(0), logBytes(0, 3, 1))
 		for range 2 {
-			g.lookAt(0, s)
+			g.scanNode(0, s)
 			if got := g.Replicas.Ends("t-0"); got[1] != 3 {
 				t.Errorf("directories %v: ends %v", dirs, got)
 			}
 		}
 		s.Disk.RemoveFile(segmentPath(0))
 		s.Disk.RemoveFile(watchedDir + "/partition.metadata")
-		g.lookAt(0, s)
+		g.scanNode(0, s)
 		if got := g.Replicas.Ends("t-0"); len(got) != 0 {
 			t.Errorf("directories %v: ends %v after it was deleted", dirs, got)
 		}
 	}
 }
 
-// What a directory of an earlier topic of the name has is nothing of the replica's, whether it goes or
-// stays: neither is the replica gone with it, nor there by it, nor has it what that has.
-func TestAnEarlierTopicsDirectoryIsAnothers(t *testing.T) {
+// The folder of an earlier topic with the same name does not affect the replica, whether it is removed or
+// stays.
+func TestAnEarlierTopicsDirectoryIsIgnored(t *testing.T) {
 	name := func(id byte) []byte {
 		return []byte("version: 0\ntopic_id: " + base64.RawURLEncoding.EncodeToString(append([]byte{id}, make([]byte, 15)...)))
 	}
@@ -125,13 +125,13 @@ func TestAnEarlierTopicsDirectoryIsAnothers(t *testing.T) {
 		goes string
 		want int
 	}{{"/more/t-0", 1}, {watchedDir, 0}} {
-		s := onDisk(t)
-		g := lookingAt(s, "/more", "/data")
+		s := stoppedNode(t)
+		g := monitorFor(s, "/more", "/data")
 		s.Disk.WriteFile("/more/t-0/partition.metadata", name(7))
 		s.Disk.WriteFile("/more/t-0/00000000000000000000.log", ledBytes(0, 9))
 		s.Disk.WriteFile(watchedDir+"/partition.metadata", name(8))
 		s.Disk.WriteFile(segmentPath(0), ledBytes(0, 5))
-		g.lookAt(0, s)
+		g.scanNode(0, s)
 		if got := g.Replicas.Ends("t-0"); got[1] != 5 {
 			t.Fatalf("ends %v", got)
 		}
@@ -148,39 +148,38 @@ func TestAnEarlierTopicsDirectoryIsAnothers(t *testing.T) {
 		for _, info := range s.Disk.List(c.goes) {
 			s.Disk.RemoveFile(c.goes + "/" + info.Name)
 		}
-		g.lookAt(0, s)
+		g.scanNode(0, s)
 		if got := g.Replicas.Ends("t-0"); len(got) != c.want {
 			t.Errorf("%s goes: ends %v", c.goes, got)
 		}
 	}
 }
 
-// The monitor looks only after two moves, the second of which could not remove its source.
+// The monitor scans only after two moves, the second of which could not remove its source.
 func TestAFolderThatAMoveLeftBehindIsNotTheReplica(t *testing.T) {
-	s := onDisk(t)
-	g := lookingAt(s, "/data", "/more", "/third")
+	s := stoppedNode(t)
+	g := monitorFor(s, "/data", "/more", "/third")
 	write := func(dir string, end int64) {
 		s.Disk.WriteFile(dir+"/t-0/partition.metadata", []byte("version: 0\ntopic_id: BwAAAAAAAAAAAAAAAAAAAA"))
 		s.Disk.WriteFile(dir+"/t-0/00000000000000000000.log", logBytes(0, end, 1))
 	}
 	write("/data", 2)
-	g.lookAt(0, s)
+	g.scanNode(0, s)
 	s.Recovery.LogDirs, s.movedTo = []string{"/more", "/third"}, map[string]string{"t-0": "/third"}
 	write("/more", 3)
 	write("/third", 5)
-	if g.lookAt(0, s); g.Replicas.Ends("t-0")[1] != 5 {
+	if g.scanNode(0, s); g.Replicas.Ends("t-0")[1] != 5 {
 		t.Errorf("ends %v", g.Replicas.Ends("t-0"))
 	}
 }
 
-// A disk that was replaced has none of the logs that were seen on it: nobody takes the node for
-// one that holds what is committed once it registers again.
+// After a disk is replaced, the node must not count as holding committed records when it registers again.
 func TestAWipedDiskHasNoLogs(t *testing.T) {
-	s := onDisk(t)
-	g := lookingAt(s, "/data")
+	s := stoppedNode(t)
+	g := monitorFor(s, "/data")
 	s.Disk.WriteFile(watchedDir+"/partition.metadata", []byte("version: 0\ntopic_id: BwAAAAAAAAAAAAAAAAAAAA"))
 	s.Disk.WriteFile(segmentPath(0), logBytes(0, 3, 1))
-	g.lookAt(0, s)
+	g.scanNode(0, s)
 	if got := g.Replicas.Ends("t-0"); got[1] != 3 {
 		t.Fatalf("ends %v", got)
 	}
@@ -190,8 +189,8 @@ func TestAWipedDiskHasNoLogs(t *testing.T) {
 	}
 }
 
-// What a failed sync makes the disk drop is lost with the process, though the log was seen
-// without it before that ended; what a process cuts itself is not.
+// Data that a failed sync dropped counts as lost when the process ends, even if a scan has already seen the
+// shorter log. The process's own truncations do not count.
 func TestWhatTheDiskDroppedIsLostWithTheProcess(t *testing.T) {
 	whole := ledBytes(0, 20)
 	for _, drops := range []bool{true, false} {
@@ -210,7 +209,7 @@ func TestWhatTheDiskDroppedIsLostWithTheProcess(t *testing.T) {
 			g.Refresh()
 			return bytes.Equal(b, whole) != drops
 		})
-		if !drops { // the process that saw the sync fail has ended, and another one cuts
+		if !drops { // the process with the failed sync has ended, and its successor truncates
 			g.crashed(s, false)
 			s.Recovery.forgotten = len(s.Disk.Forgotten())
 			s.Disk.WriteFile(segmentPath(0), ledBytes(0, 9))
@@ -229,8 +228,8 @@ func TestWhatTheDiskDroppedIsLostWithTheProcess(t *testing.T) {
 	}
 }
 
-// What a failed sync drops was there before, and may have been acknowledged, though nobody had
-// looked since it was written.
+// The monitor scans before a failed sync drops data, because that data may have been acknowledged since the
+// last scan.
 func TestWhatTheDiskDropsIsSeenFirst(t *testing.T) {
 	w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 	t.Cleanup(w.Close)
@@ -255,8 +254,8 @@ func TestWhatTheDiskDropsIsSeenFirst(t *testing.T) {
 	}
 }
 
-// Who stopped cleanly has lost nothing, and no loss of others is lawful by it: each directory says so,
-// in the epoch in which the broker is registered. Any other end may have taken something.
+// A clean shutdown does not count toward the crashes that permit a loss. It requires a marker with the
+// broker's current epoch in every directory.
 func TestACleanStopIsNoCrash(t *testing.T) {
 	const marker = `{"version":0,"brokerEpoch":7}`
 	for _, c := range []struct {
@@ -273,8 +272,8 @@ func TestACleanStopIsNoCrash(t *testing.T) {
 		{"without an epoch", true, map[string]string{"/data": marker, "/more": `{"version":0}`}, false, false},
 		{"it had lost a directory", true, map[string]string{"/data": marker, "/more": marker}, true, false},
 	} {
-		s := onDisk(t)
-		g := lookingAt(s, "/data", "/more")
+		s := stoppedNode(t)
+		g := monitorFor(s, "/data", "/more")
 		s.Offline, s.Recovery.s = c.offline, s
 		g.r = &Oracle{nodes: []*Node{s}, Monitor: g}
 		s.Recovery.r = g.r
@@ -292,7 +291,7 @@ func TestACleanStopIsNoCrash(t *testing.T) {
 	}
 }
 
-// failSync writes a file and fails its sync, so that the disk forgets, until there is enough.
+// failSync repeatedly writes a file and fails its sync with SyncForgets, until enough returns true.
 func failSync(t *testing.T, w *sim.World, d *simdisk.Disk, path string, content []byte, enough func() bool) {
 	t.Helper()
 	ended := false
@@ -307,7 +306,7 @@ func failSync(t *testing.T, w *sim.World, d *simdisk.Disk, path string, content 
 			if _, err = f.WriteAt(t, content, 0); err != nil {
 				return
 			}
-			enough() // as it is before
+			enough() // let it see the state before the failure
 			d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets})
 			ended = f.Sync(t) != nil && enough()
 			f.Close(t)
@@ -318,8 +317,8 @@ func failSync(t *testing.T, w *sim.World, d *simdisk.Disk, path string, content 
 	}
 }
 
-// A snapshot that is being installed has what is below it while the segments go that it takes
-// the place of; a log that loses them to nothing has lost what was committed.
+// Segments may disappear while a snapshot that replaces them is being installed. Without such a snapshot,
+// committed records are lost.
 func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	const dir = "/data/" + MetadataDir
 	segment := func(base int64) string { return fmt.Sprintf("%s/%020d.log", dir, base) }
@@ -335,7 +334,7 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 		{"", []int64{0}, false},
 		{"", nil, false},
 	} {
-		s := onDisk(t)
+		s := stoppedNode(t)
 		s.ID, s.Recovery = 1, &Recovery{Judge: &Judge{Files: s.Disk, LogDirs: []string{"/data"}}, s: s}
 		g := &Monitor{r: s.r, logs: []map[string]*watched{{}}}
 		g.Quorum = cluster.NewQuorum(1, []cluster.Voter{{ID: 1}}, &g.verdict)
@@ -346,13 +345,13 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 		s.Disk.WriteFile(segment(0), ledBytes(0, 3))
 		s.Disk.WriteFile(segment(3), ledBytes(3, 2))
 		look()
-		look() // what is committed is compared when the next one is
+		look() // committed records are compared only at the next commit
 		if got := g.Quorum.Committed(); got != 5 {
 			t.Fatalf("committed %d", got)
 		}
 		if c.snapshot != "" {
 			s.Disk.WriteFile(dir+"/"+c.snapshot, ledBytes(0, 1))
-			g.logs[0][dir].snapshots = map[string]bool{c.snapshot: true} // what it says is not judged here
+			g.logs[0][dir].snapshots = map[string]bool{c.snapshot: true} // skip the check of its contents
 		}
 		for _, base := range []int64{0, 3} {
 			if !slices.Contains(c.segments, base) {
@@ -362,7 +361,7 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 		if slices.Contains(c.segments, 9) {
 			s.Disk.WriteFile(segment(9), nil)
 		}
-		g.verdict = checker.Verdict{} // the records are nobody's
+		g.verdict = checker.Verdict{} // the test's records are not valid metadata
 		look()
 		if lost := strings.Contains(fmt.Sprint(g.verdict), "I35"); lost == c.ok {
 			t.Errorf("snapshot %q, segments %v: %v", c.snapshot, c.segments, g.verdict)
@@ -370,9 +369,9 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 	}
 }
 
-// After a lawful loss, who has not led since tells of what was before; below the loss, and by
-// who leads, an answer counts.
-func TestWhoHasNotLedSinceALossTellsOfBefore(t *testing.T) {
+// After a permitted loss, a broker that has not led since may report the old log. Its response counts only
+// below the loss, while the leader's always counts.
+func TestOldLeadersResponsesAreIgnoredAboveALoss(t *testing.T) {
 	const log, name, cutAt, epoch = 0, "t-0", 9, 3
 	for _, c := range []struct {
 		told   client.Told
@@ -383,12 +382,12 @@ func TestWhoHasNotLedSinceALossTellsOfBefore(t *testing.T) {
 		{client.Told{Below: 8, Asked: 20, Epoch: -1, By: "b1:9092"}, false, client.Leading, true},
 		{client.Told{Below: 8, Asked: 20, Epoch: 3, By: "b1:9092"}, false, client.Following, true},
 		{client.Told{Below: 8, Asked: 20, Epoch: 3, By: "b2:9092"}, false, client.Leading, true},
-		{client.Told{Below: 8, Asked: 20, Epoch: 5, By: "b2:9092"}, false, client.Following, true}, // nobody leads in it yet
+		{client.Told{Below: 8, Asked: 20, Epoch: 5, By: "b2:9092"}, false, client.Following, true}, // the epoch has no leader yet
 		{client.Told{Below: 8, Asked: 20, Epoch: -1, By: "b1:9092"}, true, client.Stranded, false},
 		{client.Told{Below: 8, Asked: 20, Epoch: 3, By: "b1:9092"}, true, client.Stranded, false},
 		{client.Told{Below: 8, Asked: 20, Epoch: -1, By: "b2:9092"}, true, client.Leading, true},
 		{client.Told{Below: 8, Asked: 8, Epoch: -1, By: "b2:9092"}, true, client.Leading, false},
-		{client.Told{Below: 8, Asked: 20, Epoch: -1, By: "b3:9092"}, true, client.Stranded, false}, // it leads again since 21
+		{client.Told{Below: 8, Asked: 20, Epoch: -1, By: "b3:9092"}, true, client.Stranded, false}, // it leads again only from event 21
 		{client.Told{Below: 8, Asked: 20, Epoch: 1, By: "b2:9092"}, true, client.Following, false},
 		{client.Told{Below: 4, Asked: 20, Epoch: -1, By: "b1:9092"}, true, client.Leading, true},
 		{client.Told{Below: 4, Asked: 20, Epoch: 1, By: "b1:9092"}, true, client.Leading, false},
@@ -410,7 +409,7 @@ func TestWhoHasNotLedSinceALossTellsOfBefore(t *testing.T) {
 		if c.lost {
 			g.cuts[log] = cut{at: cutAt, epoch: epoch, offset: 5}
 		}
-		if got := g.told(c.told); got != c.teller {
+		if got := g.onResponse(c.told); got != c.teller {
 			t.Errorf("lost %v, %+v: teller %v", c.lost, c.told, got)
 		}
 		if counts := g.Replicas.HighWatermark(name) == c.told.Below; counts != c.counts {

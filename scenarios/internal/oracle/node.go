@@ -32,7 +32,7 @@ type Node struct {
 	recoveredFrom map[string]int
 	// born is when the process started. An earlier process answered older requests.
 	born history.Stamp
-	// deletedAt is when each partition's replica was last deleted. That one answered older requests.
+	// deletedAt is when each partition's replica was last deleted. The deleted replica served any older requests.
 	deletedAt map[string]history.Stamp
 	// Offline is set if the process lost a directory and must be restarted.
 	Offline bool
@@ -66,7 +66,7 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s.Disk.OnForget(func() {
 		s.Recovery.witnessLogs()
 		if c := r.Monitor; c != nil {
-			c.lookAt(int(s.ID-1), s) // who is told of what goes now may not have heard yet
+			c.scanNode(int(s.ID-1), s) // the data about to be dropped may be acknowledged in a response in flight
 		}
 	})
 	return s
@@ -85,7 +85,7 @@ func (s *Node) BeforeBoot(cfg *config.Config) {
 	s.Recovery.beforeBoot()
 }
 
-// Where names a place on the machine; a lone broker needs no name.
+// Where returns a path for messages, with the machine's name if there are several.
 func (s *Node) Where(path string) string {
 	if len(s.r.nodes) == 1 {
 		return path
@@ -93,7 +93,7 @@ func (s *Node) Where(path string) string {
 	return s.Name + ":" + path
 }
 
-// Crash ends the process, by kill or by power loss; the checks look right before and after.
+// Crash ends the process by a kill or a power loss. The disks are scanned just before and after.
 func (s *Node) Crash(power bool) {
 	if c := s.r.Monitor; c != nil {
 		c.Refresh()
@@ -119,8 +119,8 @@ func (s *Node) Crash(power bool) {
 	s.Recovery.crashed(power, stopped)
 }
 
-// dropped reports whether a sync failed and forgot under the running incarnation: what the page cache had is
-// gone, and the process is about to take the directory offline.
+// dropped reports whether a failed sync has dropped data during the current process, which then takes the
+// directory offline.
 func (s *Node) dropped() bool { return s.Disk.Count(simdisk.SyncForgets).Fired > s.forgets }
 
 // diskFailed reports whether an error is the disk's.
@@ -140,7 +140,7 @@ func (s *Node) DirectoryID(dir string) (id cluster.ID, ok bool) {
 	return id, false
 }
 
-// DiskLostData says that the disk does not keep what it was told to sync, or spoils it.
+// DiskLostData reports whether a failed sync has dropped data, or a fault has corrupted any.
 func (s *Node) DiskLostData() bool {
 	return s.Disk.Count(simdisk.SyncForgets).Fired > 0 || len(s.Disk.Damages()) > 0
 }
@@ -149,7 +149,7 @@ func (s *Node) DiskLostData() bool {
 // fault changed their bytes. A partition's folder may have been renamed or moved since.
 func (s *Node) Spoiled(path string) bool { return s.spoiledSince(path, 0) }
 
-// spoiledSince is Spoiled without the first so many failed syncs.
+// spoiledSince is like Spoiled, but ignores the given number of earliest failed syncs.
 func (s *Node) spoiledSince(path string, syncs int) bool {
 	of := func(file string) bool {
 		folder := Base(Parent(file))
@@ -158,8 +158,8 @@ func (s *Node) spoiledSince(path string, syncs int) bool {
 	return slices.ContainsFunc(s.Disk.Forgotten()[syncs:], of) || slices.ContainsFunc(s.Disk.Damages(), func(d simdisk.Damage) bool { return of(d.Path) })
 }
 
-// Intact counts a look of a check at a file or folder, and excuses it if it is spoiled. Dropped
-// writes excuse a partition's folder only until a later process has recovered its log.
+// Intact counts one check of a file or folder. If that is [Node.Spoiled], it excuses the check and returns
+// false. Dropped writes excuse a partition's folder only until a later process has recovered its log.
 func (s *Node) Intact(c checker.Check, path string) bool {
 	s.r.Count(c, 1)
 	return !(s.spoiledSince(path, min(s.recoveredFrom[path], len(s.Disk.Forgotten()))) && s.r.Excuse(c, checker.DroppedWrites))

@@ -21,8 +21,8 @@ type Oracle struct {
 	Found bool
 	// Dead marks logs that are left out of the history. No built-in scenario sets it.
 	Dead map[int]bool
-	// IndexInterval and segment are index.interval.bytes and segment.bytes of the topics that keep
-	// them for the whole run.
+	// IndexInterval and SegmentBytes are index.interval.bytes and segment.bytes, for the topics in which they
+	// never change.
 	IndexInterval, SegmentBytes map[string]int64
 
 	nodes []*Node

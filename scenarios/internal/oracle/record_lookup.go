@@ -6,8 +6,8 @@ import (
 	"seedlog/checker/history"
 )
 
-// holds looks for a record on the disk of the broker at an address, as the broker would read it
-// now. It costs the run nothing: no task waits, nothing is drawn.
+// holds looks for a record on the disk of the broker at an address. It neither waits nor draws random numbers,
+// so it does not affect the run.
 func (r *Oracle) holds(log int, digest uint64, addr string) history.Held {
 	i := slices.IndexFunc(r.nodes, func(s *Node) bool { return s.Addr() == addr })
 	if i < 0 || !r.nodes[i].Up() {

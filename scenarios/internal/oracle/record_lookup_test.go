@@ -7,9 +7,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// A broker has what lies in its own log of the partition, and in no other.
-func TestWhoHasARecord(t *testing.T) {
-	s := onDisk(t)
+// A record is found only in the broker's own log of that partition.
+func TestRecordLookup(t *testing.T) {
+	s := stoppedNode(t)
 	j := &Judge{Files: s.Disk, LogDirs: []string{"/data"}}
 	batch := func(value string) ([]byte, uint64) {
 		r := client.Record{Value: []byte(value)}
@@ -33,7 +33,7 @@ func TestWhoHasARecord(t *testing.T) {
 			t.Errorf("%s: %v, want %v", c.name, got, c.want)
 		}
 	}
-	// Of a broker that does not run, or is not known, nothing can be said.
+	// For a stopped or unknown broker, the result is Unseen.
 	r := &Oracle{Rec: client.NewRecorder(), nodes: []*Node{s}}
 	s.Recovery = &Recovery{Judge: j}
 	log := r.Rec.Log("t", [16]byte{1}, 0)

@@ -12,21 +12,20 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// Recovery compares what is on the broker's disk before a boot with what the broker makes of
-// it (I16), judges recovery points and clean markers by what a crash left (I15), and tells
-// the history where a power loss ended each log.
+// Recovery compares a broker's disk before a boot with the recovered logs (I16). It checks recovery points and
+// clean-shutdown markers after a crash (I15), and records in the history where a power loss cut each log.
 type Recovery struct {
 	*Judge
 	s *Node
 	r *Oracle
-	// expected is what the recovery of the running incarnation must come to, by directory.
+	// expected holds the expected result of the current process's recovery, by partition directory.
 	expected map[string]store.Recovered
 	Pending  bool
 	// forgotten is how many syncs had forgotten their data before the boot.
 	forgotten int
 	// before is the bytes of the logs of each log directory when the incarnation began.
-	before map[string]int64
-	led    led
+	before     map[string]int64
+	lastLeader leaderRecord
 	// topicIDs are those of the folders before the boot. A folder whose creation was cut short has none.
 	topicIDs map[string]string
 	// rebuilding are the folders from which a fault may have taken derived files, until their logs are
@@ -63,7 +62,7 @@ func (g *Recovery) Rebuilding(path string) bool {
 // LostCleanMarker notes that the node will register as one that crashed.
 func (g *Recovery) LostCleanMarker() {
 	if g.r.Monitor != nil {
-		g.r.Monitor.begins(g.s)
+		g.r.Monitor.markUnclean(g.s)
 	}
 }
 
@@ -83,10 +82,10 @@ func (g *Recovery) beforeBoot() {
 	g.forgotten = len(g.s.Disk.Forgotten())
 	g.before, g.topicIDs = make(map[string]int64), make(map[string]string)
 	for _, dir := range g.LogDirs {
-		g.before[dir] = g.sizes(dir)
+		g.before[dir] = g.logBytes(dir)
 	}
-	g.claims()
-	g.leaders()
+	g.checkCrashState()
+	g.checkLeaderEpochs()
 	for _, path := range g.Dirs() {
 		g.Rec.Reload(g.s.Addr(), Base(path))
 		rec := g.Recovered(path)
@@ -130,8 +129,7 @@ func (g *Recovery) forgot(path string) bool {
 	return slices.ContainsFunc(g.s.Disk.Forgotten()[g.forgotten:], func(file string) bool { return Parent(file) == path })
 }
 
-// afterLoad compares, once a directory's logs are loaded and before anybody follows or
-// truncates, what was recovered there.
+// afterLoad checks a directory's recovered logs, before any replica fetches or truncates.
 func (g *Recovery) afterLoad(dir string) {
 	for _, path := range g.Dirs() {
 		rec, ok := g.expected[path]
@@ -151,16 +149,16 @@ func (g *Recovery) afterLoad(dir string) {
 	}
 }
 
-// AfterBoot compares, once the broker serves, what it recovered. Where a sync of the recovery
-// itself failed, what was found unsynced may be gone.
+// AfterBoot checks a single broker's recovered logs once it is ready. If a sync failed during recovery,
+// unsynced data may be missing.
 func (g *Recovery) AfterBoot() {
 	if !g.Pending || g.r.Monitor != nil {
 		return
 	}
 	g.Pending = false
 	g.forgetRemoved()
-	g.kept()
-	g.leaders()
+	g.checkAfterRecovery()
+	g.checkLeaderEpochs()
 	for _, path := range g.Dirs() {
 		if rec, ok := g.expected[path]; ok && !(g.forgot(path) && g.r.Excuse(checker.Recoveries, checker.DroppedWrites)) {
 			g.r.Verdict.Merge(rec.CheckRecovered(g.ParseLogs(path), g.s.Offline))
@@ -168,11 +166,11 @@ func (g *Recovery) AfterBoot() {
 	}
 }
 
-// crashed is called right after a process ended, by a crash or after it had stopped. After a power
-// loss, or where the disk was damaged or forgot, the history learns where each log now ends.
+// crashed is called just after a process has ended, cleanly or not. After a power loss, disk damage or dropped
+// writes, it records each log's new end in the history.
 func (g *Recovery) crashed(power, stopped bool) {
 	if c := g.r.Monitor; c != nil {
-		if !stopped || !c.cleanly(g.s) {
+		if !stopped || !c.stoppedCleanly(g.s) {
 			c.crashed(g.s, power)
 		}
 		return
@@ -186,15 +184,15 @@ func (g *Recovery) crashed(power, stopped bool) {
 	ends := make(map[string]int64)
 	for _, path := range g.Dirs() {
 		recovered := g.Recovered(path)
-		ends[Base(path)] = max(ends[Base(path)], recovered.LogEndOffset) // one that moved may be there twice
+		ends[Base(path)] = max(ends[Base(path)], recovered.LogEndOffset) // a moved replica may have two folders
 		if recovered.Restarted {
-			g.r.noteLoss(Base(path)) // of deleted records, but with the state of their producers
+			g.r.noteLoss(Base(path)) // only deleted records are lost, but so is their producer state
 		}
 	}
 	h, _, _, _ := g.Rec.Take()
 	for i, p := range h.Partitions {
 		name := client.PartitionName(p)
-		g.Rec.Cut(history.Cut{At: at, Partition: i, Offset: ends[name], Before: g.took(name, ends[name])})
+		g.Rec.Cut(history.Cut{At: at, Partition: i, Offset: ends[name], Before: g.lostRecords(name, ends[name])})
 	}
 	clear(g.witnesses)
 	for _, name := range g.r.ledger.Logs() {

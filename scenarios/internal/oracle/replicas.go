@@ -14,17 +14,17 @@ import (
 	"seedlog/scenarios/internal/disklog"
 )
 
-// Acknowledged takes the end of a record that a script was told is committed.
+// Acknowledged records the end offset of a write that was acknowledged to a script as committed.
 func (g *Monitor) Acknowledged(name string, below int64) {
 	g.Replicas.Told(name, below)
 	g.Refresh()
-	g.synced(name, below)
-	g.hand()
+	g.checkSynced(name, below)
+	g.flushVerdict()
 }
 
-// synced is I4 for topics that acknowledge only what is synced: what was told to be committed
-// is durable on every member of the ISR.
-func (g *Monitor) synced(name string, below int64) {
+// checkSynced checks I4 for topics that sync before they acknowledge: committed records are durable on every
+// ISR member.
+func (g *Monitor) checkSynced(name string, below int64) {
 	p := g.Quorum.State.Named(name)
 	if p == nil {
 		return
@@ -40,9 +40,9 @@ func (g *Monitor) synced(name string, below int64) {
 	})
 }
 
-// durableBelow reports whether a power loss would leave a replica the batch right below an offset. One
-// that takes its copy's place is in two directories for a moment: in one of them is enough.
-// It reads the disk, because the replica may have moved since the last look.
+// durableBelow reports whether the replica's batch just below an offset would survive a power loss. A moving
+// replica is briefly in two directories, and either suffices. It reads the disk, because the replica may have
+// moved since the last scan.
 func durableBelow(s *Node, name string, below int64) bool {
 	there := false
 	for _, dir := range s.Recovery.LogDirs {
@@ -50,15 +50,15 @@ func durableBelow(s *Node, name string, below int64) bool {
 		if _, ok := s.Recovery.TopicID(path); !ok {
 			continue
 		}
-		if there = true; keeps(s, path, below) {
+		if there = true; folderDurableBelow(s, path, below) {
 			return true
 		}
 	}
 	return !there
 }
 
-// keeps is durableBelow for one folder.
-func keeps(s *Node, path string, below int64) bool {
+// folderDurableBelow is like durableBelow, for one folder.
+func folderDurableBelow(s *Node, path string, below int64) bool {
 	if below <= s.r.archives[Base(path)].End() {
 		return true // the file may be in the middle of a swap, which was checked to be durable
 	}
@@ -69,10 +69,10 @@ func keeps(s *Node, path string, below int64) bool {
 		batches := s.Segments.Durable(strings.TrimSuffix(f.Path, ".swap"))
 		return len(batches) > 0 && batches[len(batches)-1].Last >= below-1
 	}
-	return true // it begins above
+	return true // the log starts above the offset
 }
 
-// processLog is one process about one log. The topic's id is left out where an event does not tell it.
+// processLog identifies one log in one process. The topic id is zero if the event does not include it.
 type processLog struct {
 	node  int32
 	boots int
@@ -80,15 +80,15 @@ type processLog struct {
 	id    [16]byte
 }
 
-// reportedMark is the largest high watermark that a process has told of a log, and when it had.
+// reportedMark is the highest high watermark that a process had reported for a log at an event.
 type reportedMark struct {
 	at            history.Stamp
 	highWatermark int64
 }
 
-// polled is I6 for each replica by itself: the high watermark that a process tells consumers of
-// a log goes on, also over changes of its leader, until a loss of the log is lawful. A follower
-// whose own went back would let a consumer see less than before.
+// polled checks I6 for each replica: the high watermark that one process reports never decreases, even across
+// leader changes, except after a permitted loss. Otherwise a consumer that reads from a follower would see
+// records disappear.
 func (g *Monitor) polled(p history.Poll) {
 	for _, s := range g.r.nodes {
 		if s.Addr() != p.Node {
@@ -102,83 +102,84 @@ func (g *Monitor) polled(p history.Poll) {
 		if c, ok := g.cuts[p.Partition]; ok && (p.Invoke < c.at || p.LeaderEpoch < c.epoch || g.stranded(name, c, told)) {
 			return
 		}
-		g.heardOf(processLog{s.ID, s.Boots, name, g.r.Rec.TopicID(p.Partition)}, p.HighWatermark, p.Invoke, p.Return)
+		g.checkWatermark(processLog{s.ID, s.Boots, name, g.r.Rec.TopicID(p.Partition)}, p.HighWatermark, p.Invoke, p.Return)
 		return
 	}
 }
 
-// heardOf takes a high watermark that a process told, in an answer to a question.
-func (g *Monitor) heardOf(v processLog, highWatermark int64, asked, answered history.Stamp) {
-	list := g.heard[v]
+// checkWatermark records a reported high watermark, and compares it with those returned before the request was
+// sent.
+func (g *Monitor) checkWatermark(v processLog, highWatermark int64, asked, answered history.Stamp) {
+	list := g.watermarks[v]
 	for i := len(list) - 1; i >= 0; i-- {
 		if list[i].at >= asked {
 			continue
 		}
 		if highWatermark < list[i].highWatermark {
 			g.verdict.Failf(checker.HighWatermarkMonotonic, v.name, "node %d returns the high watermark %d, but had returned %d before this request was sent", v.node, highWatermark, list[i].highWatermark)
-			g.hand()
+			g.flushVerdict()
 		}
 		break
 	}
 	if n := len(list); n == 0 || list[n-1].highWatermark < highWatermark {
-		g.heard[v] = append(list, reportedMark{answered, highWatermark})
+		g.watermarks[v] = append(list, reportedMark{answered, highWatermark})
 	}
 }
 
-// forgets drops what processes said of a log that has lost something.
-func (g *Monitor) forgets(name string) {
-	for v := range g.heard { //order: each by itself
+// resetWatermarks discards a log's reported high watermarks after a loss.
+func (g *Monitor) resetWatermarks(name string) {
+	for v := range g.watermarks { //order: each entry is independent
 		if v.name == name {
-			delete(g.heard, v)
+			delete(g.watermarks, v)
 		}
 	}
 }
 
-// copied is where a follower's log ended when it began to follow in an epoch.
-type copied struct {
+// followerStart is a follower's log end when it began to follow in an epoch.
+type followerStart struct {
 	epoch int32
 	end   int64
 }
 
-// follows notes where a follower begins. What ends below what its process said of it is a new
-// log of that name.
+// follows records where a follower starts. If that is below a high watermark that the process has reported,
+// this is a new log with the same name.
 func (g *Monitor) follows(s *Node, e replica.FollowerBegan) {
 	name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
-	g.copies[processLog{node: s.ID, boots: s.Boots, name: name}] = copied{e.LeaderEpoch, e.Offset}
-	for v, list := range g.heard { //order: each by itself
+	g.followers[processLog{node: s.ID, boots: s.Boots, name: name}] = followerStart{e.LeaderEpoch, e.Offset}
+	for v, list := range g.watermarks { //order: each entry is independent
 		if v.node == s.ID && v.name == name && e.Offset < list[len(list)-1].highWatermark {
-			delete(g.heard, v)
+			delete(g.watermarks, v)
 		}
 	}
 }
 
-// diverged is I1 for what a follower copies: what it appended in an epoch is from the log of
-// that epoch's leader, which does not part from itself. What is cut is older than the epoch.
+// diverged checks a follower's truncation (I1). Records fetched from the current leader cannot diverge from
+// that leader's log, so only older ones may be truncated.
 func (g *Monitor) diverged(s *Node, e replica.LogDiverged) {
 	name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
 	v := processLog{node: s.ID, boots: s.Boots, name: name}
-	c, ok := g.copies[v]
+	c, ok := g.followers[v]
 	if ok && c.epoch == e.LeaderEpoch && e.From > c.end {
 		g.verdict.Failf(checker.ReplicasMatch, name, "node %d began to follow in epoch %d at log end offset %d, and now truncates offsets %d to %d: it has since appended records that its leader lacks",
 			s.ID, e.LeaderEpoch, c.end, e.To, e.From)
-		g.hand()
+		g.flushVerdict()
 	}
-	g.copies[v] = copied{e.LeaderEpoch, e.To}
+	g.followers[v] = followerStart{e.LeaderEpoch, e.To}
 }
 
 // ReportedHighWatermark checks I6 for a high watermark of partition 0 that the node has just
 // returned to a request sent at asked.
 func (s *Node) ReportedHighWatermark(topic *client.Topic, highWatermark int64, asked history.Stamp) {
 	if g := s.r.Monitor; g != nil {
-		g.heardOf(processLog{s.ID, s.Boots, topic.Name + "-0", topic.ID}, highWatermark, asked, s.r.Rec.Stamp())
+		g.checkWatermark(processLog{s.ID, s.Boots, topic.Name + "-0", topic.ID}, highWatermark, asked, s.r.Rec.Stamp())
 	}
 }
 
-// stray is I32 at once: what a broker puts aside is no replica that it has had since before it
-// started (KAFKA-13127), whatever it has read of the metadata by then. That it is to have a replica
-// again it may not know yet: the leader of the quorum hears late that a majority has what it wrote,
-// and who starts goes by what the leader knows. Nobody counts on such a copy before it has fetched.
-func (g *Monitor) stray(s *Node, e event.LogStray) {
+// checkStray checks I32 when a broker sets a log aside as stray. The replica must not have been assigned to it
+// since before its start (KAFKA-13127), however far its metadata lags. It may not know of a newer assignment
+// yet, because the quorum's leader learns of commits late. That is safe: nothing relies on a new replica
+// before it has fetched.
+func (g *Monitor) checkStray(s *Node, e event.LogStray) {
 	g.Refresh()
 	p := g.Quorum.State.Named(e.Log)
 	if p == nil || meta.UUIDString(p.ID) != e.TopicID || !slices.Contains(p.Replicas, s.ID) || p.Placed >= s.bootedAt {
@@ -188,5 +189,5 @@ func (g *Monitor) stray(s *Node, e event.LogStray) {
 		return
 	}
 	g.verdict.Failf(checker.FilesMatchTopicID, s.Where(e.Log), "is marked as stray, but has been assigned to this broker since metadata offset %d (the broker started at metadata offset %d)", p.Placed, s.bootedAt)
-	g.hand()
+	g.flushVerdict()
 }

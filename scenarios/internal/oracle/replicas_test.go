@@ -12,8 +12,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// watching is the checks of a run whose servers never ran.
-func watching(t *testing.T) (*Monitor, *Node) {
+// newTestMonitor returns the monitor of a run whose servers never start.
+func newTestMonitor(t *testing.T) (*Monitor, *Node) {
 	w := sim.New(1, sched.Calm(), simnet.Calm(), nil)
 	t.Cleanup(w.Close)
 	r := &Oracle{World: w, Rec: client.NewRecorder()}
@@ -21,7 +21,7 @@ func watching(t *testing.T) (*Monitor, *Node) {
 	return g, &Node{Machine: w.AddMachine("b1", simdisk.Config{}, sched.ClockParams{}), r: r, ID: 1}
 }
 
-func TestAHighWatermarkOfOneProcessGoesOn(t *testing.T) {
+func TestAProcessNeverLowersItsHighWatermark(t *testing.T) {
 	type line struct {
 		hw              int64
 		asked, answered history.Stamp
@@ -37,7 +37,7 @@ func TestAHighWatermarkOfOneProcessGoesOn(t *testing.T) {
 		{"it goes back", []line{{5, 1, 2}}, nil, line{4, 3, 4}, true},
 		{"it goes back below an older one", []line{{5, 1, 2}, {9, 3, 8}}, nil, line{4, 6, 9}, true},
 		{"the answers overlap", []line{{5, 1, 2}, {9, 3, 8}}, nil, line{5, 6, 9}, false},
-		{"a loss was lawful", []line{{5, 1, 2}}, func(g *Monitor, _ *Node) { g.forgets("t-0") }, line{4, 3, 4}, false},
+		{"a loss was lawful", []line{{5, 1, 2}}, func(g *Monitor, _ *Node) { g.resetWatermarks("t-0") }, line{4, 3, 4}, false},
 		{"the log is a new one", []line{{5, 1, 2}}, func(g *Monitor, s *Node) {
 			g.follows(s, replica.FollowerBegan{Topic: "t", LeaderEpoch: 3})
 		}, line{4, 3, 4}, false},
@@ -46,15 +46,15 @@ func TestAHighWatermarkOfOneProcessGoesOn(t *testing.T) {
 		}, line{4, 3, 4}, true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			g, s := watching(t)
+			g, s := newTestMonitor(t)
 			v := processLog{node: 1, name: "t-0"}
 			for _, l := range c.lines {
-				g.heardOf(v, l.hw, l.asked, l.answered)
+				g.checkWatermark(v, l.hw, l.asked, l.answered)
 			}
 			if c.then != nil {
 				c.then(g, s)
 			}
-			g.heardOf(v, c.last.hw, c.last.asked, c.last.answered)
+			g.checkWatermark(v, c.last.hw, c.last.asked, c.last.answered)
 			if g.r.Found != c.bad {
 				t.Errorf("found %v", g.r.Verdict.Violations)
 			}
@@ -62,7 +62,7 @@ func TestAHighWatermarkOfOneProcessGoesOn(t *testing.T) {
 	}
 }
 
-func TestWhatWasCopiedInAnEpochIsNotCutInIt(t *testing.T) {
+func TestRecordsFetchedInAnEpochAreNotTruncatedInIt(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		cuts []replica.LogDiverged
@@ -75,7 +75,7 @@ func TestWhatWasCopiedInAnEpochIsNotCutInIt(t *testing.T) {
 		{"in an epoch whose beginning was not seen", []replica.LogDiverged{{LeaderEpoch: 4, From: 12, To: 10}}, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			g, s := watching(t)
+			g, s := newTestMonitor(t)
 			g.follows(s, replica.FollowerBegan{Topic: "t", LeaderEpoch: 3, Offset: 10})
 			for _, e := range c.cuts {
 				e.Topic = "t"

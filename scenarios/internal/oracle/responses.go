@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// cut is the last lawful loss of a log.
+// cut is the last permitted loss of a log.
 type cut struct {
 	at     history.Stamp
 	epoch  int32
@@ -18,8 +18,9 @@ type cut struct {
 // risesPerCheck is how often clients may see a high watermark rise before all logs are compared.
 const risesPerCheck = 8
 
-// told takes what a client was told, unless it is of what was before a lawful loss.
-func (g *Monitor) told(told client.Told) client.Teller {
+// onResponse records the offset that a response showed as committed, unless it describes the log before a
+// permitted loss.
+func (g *Monitor) onResponse(told client.Told) client.Teller {
 	name := g.r.Rec.Name(told.Log)
 	if told.Below > g.Replicas.HighWatermark(name) {
 		if c, lost := g.cuts[told.Log]; lost {
@@ -27,22 +28,21 @@ func (g *Monitor) told(told client.Told) client.Teller {
 				return client.Stranded
 			}
 			if c.before(told) {
-				return g.teller(name, told)
+				return g.responderRole(name, told)
 			}
 		}
 		g.Replicas.Told(name, told.Below)
 		if g.rises++; g.rises%risesPerCheck == 0 {
 			g.Check()
-			g.synced(name, told.Below)
+			g.checkSynced(name, told.Below)
 		}
 	}
-	return g.teller(name, told)
+	return g.responderRole(name, told)
 }
 
-// teller is who told it. A broker that led before answers consumers as a follower, whether they
-// know that it is one or not; and as long as nobody has begun to lead in an epoch, all that
-// answer in it follow.
-func (g *Monitor) teller(name string, told client.Told) client.Teller {
+// responderRole returns the role of the responding broker. A former leader responds as a follower, whether or
+// not the client knows that. So does every broker in an epoch whose leader has not started yet.
+func (g *Monitor) responderRole(name string, told client.Told) client.Teller {
 	if told.Epoch < 0 {
 		return client.Leading
 	}
@@ -58,8 +58,7 @@ func (g *Monitor) leads(log int, addr string) bool {
 	return leader >= 0 && g.addr(leader) == addr
 }
 
-// ledIn is the newest epoch of a log in which the broker at an address had begun to lead before it
-// was asked, or -1.
+// ledIn returns the newest epoch that the broker at an address had led before the event asked, or -1.
 func (g *Monitor) ledIn(log int, addr string, asked history.Stamp) int32 {
 	i := slices.IndexFunc(g.r.nodes, func(s *Node) bool { return s.Addr() == addr })
 	if i < 0 {
@@ -78,38 +77,36 @@ func (g *Monitor) reelected(log int, addr string, after int32, offset int64) boo
 // addr is where clients reach a node.
 func (g *Monitor) addr(id int32) string { return g.r.nodes[id-1].Addr() }
 
-// before reports whether an answer was asked for before the loss, or is in an older leader's
-// epoch.
+// before reports whether the request was sent before the loss, or the response is from an older leader epoch.
 func (c cut) before(told client.Told) bool {
 	return told.Asked < c.at || told.Epoch >= 0 && told.Epoch < c.epoch
 }
 
-// stranded reports whether an answer is of a broker that had not led since the last lawful loss
-// when it was asked, and tells of more than that left. Who led before, and does not know yet that another does,
-// goes on; and a follower answers with what it has until it has heard from the new leader. What
-// a follower knows to be committed a leader knew first.
+// stranded reports whether a response shows offsets beyond the last permitted loss, from a broker that had not
+// led since. An old leader or a follower serves its old log until it learns of the new leader. Ignoring a
+// follower misses nothing, since its high watermark comes from a leader.
 func (g *Monitor) stranded(name string, c cut, told client.Told) bool {
 	if told.Below <= c.offset {
 		return false
 	}
 	i := slices.IndexFunc(g.r.nodes, func(s *Node) bool { return s.Addr() == told.By })
-	by := max(told.Asked, c.at+1) // it may have led again by now
+	by := max(told.Asked, c.at+1) // ignore any leadership that began after the request
 	return i >= 0 && !g.Replicas.Led(name, g.r.nodes[i].ID, c.epoch, uint64(by))
 }
 
-// OffsetsTopic is the coordinators' log.
+// OffsetsTopic is the topic of the group coordinators.
 const OffsetsTopic = "__consumer_offsets"
 
-// losses tells the history of lawful losses.
-func (g *Monitor) losses() {
+// recordLosses adds new permitted losses to the history.
+func (g *Monitor) recordLosses() {
 	for _, loss := range g.Replicas.Losses() {
 		g.r.World.Probe("lawful-loss")
 		if strings.HasPrefix(loss.Name, OffsetsTopic+"-") {
-			g.r.Rec.PowerLoss() // the coordinators may have forgotten
+			g.r.Rec.PowerLoss() // the coordinators may have lost state
 		}
 		g.r.ledger.Lost(loss.Name, loss.Offset, int64(loss.At), loss.Epoch)
 		g.r.noteLoss(loss.Name)
-		g.forgets(loss.Name)
+		g.resetWatermarks(loss.Name)
 		at := history.Stamp(loss.At)
 		if i := g.r.Rec.Index(loss.Name); i >= 0 {
 			if !loss.Superseded {

@@ -53,8 +53,8 @@ func (g *Recovery) retained(folder string, from int64) *store.Partition {
 	return &whole
 }
 
-// RemoteSegments returns the batches of remote segments that reach the offset from and lie below to. It returns
-// nil unless they reach to.
+// RemoteSegments returns the remote segments' batches for the offsets [from, to). It returns nil if they end
+// before to.
 func RemoteSegments(uploaded []*remote.Segment, from, to int64) (segments []store.Segment) {
 	next := int64(-1)
 	for _, s := range uploaded {
@@ -70,7 +70,7 @@ func RemoteSegments(uploaded []*remote.Segment, from, to int64) (segments []stor
 	return segments
 }
 
-// bothTiers puts the listed remote records from the log start on before the parsed files of a folder.
+// bothTiers prepends a folder's remote records, from the log start on, to its local log.
 func (j *Judge) bothTiers(folder string, local *store.Partition) *store.Partition {
 	if j.node == nil {
 		return local
@@ -83,12 +83,12 @@ func (j *Judge) bothTiers(folder string, local *store.Partition) *store.Partitio
 	return local.After(RemoteSegments(log.Listed(), start, local.Segments[0].Base))
 }
 
-// ParseBothTiers is ParseLogs with the remote records.
+// ParseBothTiers is like ParseLogs, with the remote records.
 func (j *Judge) ParseBothTiers(folder string) *store.Partition {
 	return j.bothTiers(folder, j.ParseLogs(folder))
 }
 
-// ProducerOptions says which producers this node's replica of a partition may have expired.
+// ProducerOptions describes which producers this node's replica of a partition may have expired.
 func (s *Node) ProducerOptions(partition string) store.Options {
 	return store.Options{ProducersExpire: true, Forgotten: s.Recovery.forgottenIn(partition)}
 }

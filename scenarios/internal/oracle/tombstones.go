@@ -2,8 +2,8 @@ package oracle
 
 import "seedlog/checker"
 
-// checkExpired is I23 for the tombstones and markers that a swap removes for their age: the committed
-// metadata has recorded that, so a replica that lacks them can tell.
+// checkExpired checks I23 for the tombstones and markers that a swap removes for their age. The committed
+// metadata must record the expiry, so that a replica which missed them can detect that.
 func (c *Cleanup) checkExpired(s *Node, name string) {
 	expired := c.r.archives[name].Expired()
 	if c.r.Monitor == nil || len(expired) == 0 {

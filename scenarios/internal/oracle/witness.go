@@ -33,7 +33,7 @@ func (g *Recovery) witnessLogs() {
 			continue
 		}
 		name, log := Base(path), g.ParseBothTiers(path)
-		if other := logs[name]; len(log.Segments) > 0 && (other == nil || other.LogEndOffset() < log.LogEndOffset()) { // one that moved may be there twice
+		if other := logs[name]; len(log.Segments) > 0 && (other == nil || other.LogEndOffset() < log.LogEndOffset()) { // a moved replica may have two folders
 			start := max(log.Segments[0].Base, g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[name])
 			if g.RemoteLog(path) == nil { // a batch that is restored from the archive may begin below the first file
 				start = max(start, g.firstFile(path))
@@ -63,9 +63,9 @@ func (g *Recovery) firstFile(path string) int64 {
 	return 0
 }
 
-// took returns what a log had from an offset on before the fault that ended it there, or nil if that
-// is not known.
-func (g *Recovery) took(name string, from int64) *history.Witness {
+// lostRecords returns a log's records from an offset on, as they were before the fault that removed them, or
+// nil if unknown.
+func (g *Recovery) lostRecords(name string, from int64) *history.Witness {
 	w, ok := g.witnesses[name]
 	if !ok {
 		return nil
