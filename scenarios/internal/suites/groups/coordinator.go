@@ -17,9 +17,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// overtakenCoordinator is a coordinator that waits for its disk, with more to write, when its broker
-// leads on in the next epoch, in which another coordinator has loaded what there is. That one is not
-// told of anything, so nothing may be written but by it.
+// overtakenCoordinator raises the leader epoch while a coordinator is blocked on its disk with writes queued.
+// The same broker loads a new coordinator. The old one must not append any more, because the new one would
+// miss those records.
 func overtakenCoordinator(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -45,11 +45,11 @@ func overtakenCoordinator(r *harness.Run) {
 		})
 		s.Wait(time.Second)
 		var first, second bool
-		s.Node(4).Disk.HoldFor(simdisk.OpSync, 4*time.Second, ofOffsets)
+		s.Node(4).Disk.HoldFor(simdisk.OpSync, 4*time.Second, isOffsetsSegment)
 		commit("the first commit", &first, "u", 0, 1, 2)
 		s.Wait(time.Second)
 		s.ClientAt(1, "delete", func(t *task.T, p *client.Plain) {
-			for _, name := range []string{"u", "v"} { // of the second it writes when that of the first is synced
+			for _, name := range []string{"u", "v"} { // the tombstones for v are written after those for u are synced
 				code, err := p.Delete(t, name)
 				if s.NoError(err, "delete") {
 					s.ExpectCode(code, nil, "delete")
@@ -65,7 +65,7 @@ func overtakenCoordinator(r *harness.Run) {
 			p := s.Partition(offsets)
 			return p.LeaderEpoch > epoch && p.Leader == 4 && slices.Equal(p.Replicas, []int32{4, 5})
 		})
-		s.Wait(time.Second) // the broker is to hear of it
+		s.Wait(time.Second) // let the broker learn of the new epoch
 		end := int64(0)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
@@ -81,9 +81,8 @@ func overtakenCoordinator(r *harness.Run) {
 	})
 }
 
-// endedCoordinator is a coordinator whose broker leads on in the next epoch: who waits for other
-// members there is sent to the next one at once, and so is who is queued behind an append that
-// waits for the disk.
+// endedCoordinator raises the leader epoch of a coordinator's partition. Requests that wait for other members,
+// or behind a blocked append, must be redirected to the new coordinator at once.
 func endedCoordinator(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	r.Set("group.initial.rebalance.delay.ms", "0")
@@ -127,7 +126,7 @@ func endedCoordinator(r *harness.Run) {
 		nextEpoch(4, 5)
 		s.Until("the pending JoinGroup is answered", 5*time.Second, func() bool { return answered == 1 })
 		s.ClientAt(4, "wait for the coordinator", func(t *task.T, p *client.Plain) { readOffset(s, t, p) })
-		s.Node(4).Disk.HoldFor(simdisk.OpSync, 8*time.Second, ofOffsets)
+		s.Node(4).Disk.HoldFor(simdisk.OpSync, 8*time.Second, isOffsetsSegment)
 		commit := func(topic string, partitions ...int32) {
 			ask("a commit", func(t *task.T, p *client.Plain) int16 {
 				return commitIn(s, t, p, "of its own", 5, topic, partitions...)
@@ -144,14 +143,14 @@ func endedCoordinator(r *harness.Run) {
 	})
 }
 
-// coordinatorsDisk is a coordinator whose disk fails as it writes that the offsets of a deleted topic
-// are gone: who is queued behind that is told, and the broker can still be stopped.
+// coordinatorsDisk fails a coordinator's disk while it writes the tombstones for a deleted topic's offsets.
+// Queued requests must get a response, and the broker must still be able to stop.
 func coordinatorsDisk(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Topic("u", 2) // the next partition goes to the other directory than that of the metadata
+		s.Topic("u", 2) // so that the next partition is not placed with the metadata log
 		s.Client("find", func(t *task.T, p *client.Plain) {
 			if s.FindCoordinator(t, p) {
 				readOffset(s, t, p)
@@ -159,7 +158,7 @@ func coordinatorsDisk(r *harness.Run) {
 		})
 		dir, _, _ := script.LocateReplica(s.ServerOn(s.Broker), oracle.OffsetsTopic+"-0")
 		s.Must(dir == script.TwoDirs[1], checker.StepsSucceed, "the coordinator's log is in the wrong directory, %q", dir)
-		s.Broker.Disk.HoldFor(simdisk.OpWrite, 4*time.Second, ofOffsets)
+		s.Broker.Disk.HoldFor(simdisk.OpWrite, 4*time.Second, isOffsetsSegment)
 		var codes []int16
 		commit := func(topic string, partitions ...int32) {
 			e, group := s.Env(time.Minute)
@@ -180,13 +179,13 @@ func coordinatorsDisk(r *harness.Run) {
 		})
 		commit("t", 0)
 		commit("t", 0)
-		before := 1 // writes: that of the first commit, unless the disk has it and only has yet to say so
+		before := 1 // skip the first commit's write, unless it has already taken effect
 		s.Broker.Disk.Walk(func(path string, size int64) {
-			if ofOffsets(path) && size > 0 {
+			if isOffsetsSegment(path) && size > 0 {
 				before = 0
 			}
 		})
-		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: ofOffsets, Skip: before})
+		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: isOffsetsSegment, Skip: before})
 		s.Must(len(codes) == 0, checker.StepsSucceed, "the commit does not wait for the disk")
 		s.Wait(8 * time.Second)
 		s.Must(in.Fired && len(codes) == 3, checker.Liveness, "%d of three commits are answered after the disk has failed", len(codes))
@@ -195,9 +194,9 @@ func coordinatorsDisk(r *harness.Run) {
 	})
 }
 
-// longTexts: no string is so long that it harms a coordinator. What fits into no record is
-// refused; an id that begins with a long name fits, and what is kept of a group with a long
-// id is loaded, which takes more than one read, and can be written away.
+// longTexts checks that long strings do not harm a coordinator. A group id that fits no record is rejected,
+// and the longest client id still yields a valid member id. A group with the longest id is loaded, which takes
+// several reads, and its offsets can be deleted.
 func longTexts(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	r.Set("group.initial.rebalance.delay.ms", "0")
@@ -290,8 +289,8 @@ func commitIn(s *script.Script, t *task.T, p *client.Plain, group string, offset
 	return resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 }
 
-// coordinatorDurability: with every topic synced (log.flush.interval.messages=1) what the
-// coordinator has answered survives a power loss.
+// coordinatorDurability checks that, with log.flush.interval.messages=1, everything that a coordinator
+// acknowledged survives a power loss.
 func coordinatorDurability(r *harness.Run) {
 	r.Set("log.flush.interval.messages", "1")
 	r.Set("group.min.session.timeout.ms", "100")
@@ -323,8 +322,8 @@ func coordinatorDurability(r *harness.Run) {
 	})
 }
 
-// countedPartitions is a topic of offsets that was made under another offsets.topic.num.partitions:
-// where a group belongs is counted by the partitions that there are.
+// countedPartitions changes offsets.topic.num.partitions after the topic exists. Groups must still be mapped
+// by the actual partition count.
 func countedPartitions(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "2")
 	script.Single(r, func(s *script.Script) {

@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// joinGroup makes a generation of one member, which hands everything to itself.
+// joinGroup joins and syncs as the group's only member.
 func joinGroup(s *script.Script, t *task.T, p *client.Plain, member string, session time.Duration) (id string, generation int32, ok bool) {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.MemberID, req.ProtocolType = 3, "g", member, "consumer"
@@ -58,8 +58,8 @@ func committedOffset(s *script.Script, t *task.T, p *client.Plain) int64 {
 	return resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset
 }
 
-// silentMember: who says nothing for longer than its session is put out of the group, and
-// the group is empty.
+// silentMember checks that a member without heartbeats is removed after its session timeout, which empties the
+// group.
 func silentMember(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	script.Single(r, func(s *script.Script) {
@@ -88,7 +88,7 @@ func groupState(s *script.Script, t *task.T, p *client.Plain, want, when string)
 	}
 }
 
-// staleMember: commits are fenced by generation and member.
+// staleMember checks that commits are fenced by generation and member.
 func staleMember(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	script.Single(r, func(s *script.Script) {
@@ -134,8 +134,8 @@ func sendHeartbeat(s *script.Script, t *task.T, p *client.Plain, member string, 
 	return resp.(*kmsg.HeartbeatResponse).ErrorCode
 }
 
-// livingMember: heartbeats and commits, and each of them alone, keep a member in its group;
-// after a restart it has its session again, and not for ever.
+// livingMember checks that either heartbeats or commits keep a member in its group. After a broker restart its
+// session starts again, and can still expire.
 func livingMember(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	script.Single(r, func(s *script.Script) {
@@ -168,7 +168,7 @@ func livingMember(r *harness.Run) {
 	})
 }
 
-// joinStatic takes the instance's place, and returns the share that it was given.
+// joinStatic joins as a static member, and returns its assignment.
 func joinStatic(s *script.Script, t *task.T, p *client.Plain, instance string) (id string, generation int32, share string, ok bool) {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.InstanceID, req.ProtocolType = 5, "g", &instance, "consumer"
@@ -199,9 +199,9 @@ func joinStatic(s *script.Script, t *task.T, p *client.Plain, instance string) (
 	return j.MemberID, j.Generation, string(got.MemberAssignment), s.ExpectCode(got.ErrorCode, nil, "sync of a static member")
 }
 
-// staticMember: one that restarts gets its place, its share and no rebalance, its older self
-// is fenced; a restart of the broker changes nothing of that. Who sleeps through a rebalance is a
-// member as long as its session.
+// staticMember checks that a restarted static member keeps its assignment without a rebalance, and that its
+// old member id is fenced, also across a broker restart. A static member that misses a rebalance stays until
+// its session expires.
 func staticMember(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	instance := "one"

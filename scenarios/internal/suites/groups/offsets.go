@@ -16,13 +16,13 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// ofOffsets are the segments of the topic of the groups.
-func ofOffsets(path string) bool {
+// isOffsetsSegment reports whether path is a segment of __consumer_offsets.
+func isOffsetsSegment(path string) bool {
 	return strings.Contains(path, "/"+oracle.OffsetsTopic+"-") && strings.HasSuffix(path, ".log")
 }
 
-// deletedWhileLoading is a topic that is deleted while the coordinator loads, which takes long:
-// what was committed for it goes, too.
+// deletedWhileLoading deletes a topic during a slow coordinator load. Its committed offsets must still be
+// removed.
 func deletedWhileLoading(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Single(r, func(s *script.Script) {
@@ -35,7 +35,7 @@ func deletedWhileLoading(r *harness.Run) {
 		if s.Failed || !s.StopBroker() {
 			return
 		}
-		s.Broker.Disk.HoldFor(simdisk.OpRead, 5*time.Second, ofOffsets)
+		s.Broker.Disk.HoldFor(simdisk.OpRead, 5*time.Second, isOffsetsSegment)
 		if !s.StartBroker() {
 			return
 		}
@@ -61,8 +61,8 @@ func deletedWhileLoading(r *harness.Run) {
 	})
 }
 
-// lateTombstone is a topic that is deleted and made again while its coordinator can write nothing:
-// who asks for the offset by the new topic's id is not told that of the old one.
+// lateTombstone deletes and recreates a topic while the coordinator cannot write. An OffsetFetch with the new
+// topic id must not return the old topic's offset.
 func lateTombstone(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	r.Set("replica.lag.time.max.ms", "1000")
@@ -121,8 +121,8 @@ func lateTombstone(r *harness.Run) {
 	})
 }
 
-// offsetsRetention: offsets outlive their retention while the group has members, and that
-// long after the last has left; with their topic they go at once.
+// offsetsRetention checks that offsets expire one retention period after the last member has left, and no
+// earlier. Deleting their topic removes them at once.
 func offsetsRetention(r *harness.Run) {
 	r.Set("offsets.retention.minutes", "1")
 	r.Set("offsets.retention.check.interval.ms", "1000")
@@ -169,8 +169,8 @@ func offsetsRetention(r *harness.Run) {
 	})
 }
 
-// uncommittedOffset is invariant I27 for a coordinator that has taken over: what it loaded and is
-// not committed yet is told to nobody.
+// uncommittedOffset checks that a new coordinator does not return offsets that it has loaded but that are not
+// committed yet (I27).
 func uncommittedOffset(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("offsets.topic.num.partitions", "1")
@@ -211,9 +211,8 @@ func uncommittedOffset(r *harness.Run) {
 	})
 }
 
-// recreatedOffsets is invariant I32 for coordinators: the topic of the groups is deleted and made
-// again while a broker that leads it hears nothing of the metadata, and then of both at once. It
-// coordinates what is in the new one, which is nothing.
+// recreatedOffsets deletes and recreates __consumer_offsets while its leader is cut off from the metadata.
+// When the broker learns of both changes at once, it must serve the new, empty topic (I32).
 func recreatedOffsets(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "60000")
 	r.Set("offsets.topic.num.partitions", "1")
@@ -226,7 +225,7 @@ func recreatedOffsets(r *harness.Run) {
 					code := int16(0)
 					for range 100 {
 						code = s.CommitOffset(t, p, "", -1, offset)
-						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code { // of which it has yet to hear
+						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code { // these errors mean that its metadata still lags
 							break
 						}
 						t.Sleep(t.Now().Add(100 * time.Millisecond))
@@ -249,7 +248,7 @@ func recreatedOffsets(r *harness.Run) {
 		s.AwaitISR(again, 2)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			for i := 0; i < 100 && got != -1 && !s.Failed; i++ { // it has yet to hear of that
+			for i := 0; i < 100 && got != -1 && !s.Failed; i++ { // its metadata may still lag
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				got, code = readOffset(s, t, p)
 			}
@@ -264,7 +263,7 @@ func recreatedOffsets(r *harness.Run) {
 	})
 }
 
-// offsetFetch asks for the offset of "t".
+// offsetFetch returns a request for the committed offset of topic "t".
 func offsetFetch(s *script.Script) *kmsg.OffsetFetchRequest {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Version, req.Group = 5, "g"
@@ -274,7 +273,8 @@ func offsetFetch(s *script.Script) *kmsg.OffsetFetchRequest {
 	return req
 }
 
-// readOffset asks a coordinator, again while it loads, and returns what it says of its own then.
+// readOffset returns the committed offset and error code from a coordinator. It retries while the coordinator
+// is loading.
 func readOffset(s *script.Script, t *task.T, p *client.Plain) (offset int64, code int16) {
 	for range 100 {
 		resp, err := p.Call(t, offsetFetch(s))
@@ -300,8 +300,8 @@ func settledOn(s *script.Script, topic *client.Topic) bool {
 	return len(p.ISR) == len(p.Replicas) && s.Monitor.Replicas.Differ(p) == ""
 }
 
-// committedAnew: a topic takes its offsets along when it is deleted, and none that was committed
-// since for the next topic of its name.
+// committedAnew checks that deleting a topic removes its offsets, but not those committed later for a new
+// topic of the same name.
 func committedAnew(r *harness.Run) {
 	r.Set("offsets.retention.check.interval.ms", "20000")
 	script.Single(r, func(s *script.Script) {

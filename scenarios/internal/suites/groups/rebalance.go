@@ -15,9 +15,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// rejoiningLeader checks rebalancing for who joins a stable group again: the leader does so when there is
-// something else to share, and gets the next generation; another member has missed the answer, and
-// gets it once more.
+// rejoiningLeader checks JoinGroup in a stable group. The leader's join starts a new generation, since it may
+// have partitions to reassign. Another member's join counts as a retry, and gets the same response again.
 func rejoiningLeader(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	script.Single(r, func(s *script.Script) {
@@ -41,8 +40,8 @@ func rejoiningLeader(r *harness.Run) {
 	})
 }
 
-// refusedGeneration is invariant I27 for a generation that the log does not take: its group is what
-// the log says, and those go on who were in it.
+// refusedGeneration checks I27 for a generation that is too large for the log. The group reverts to its stored
+// state, and its earlier members continue.
 func refusedGeneration(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	r.Set("group.initial.rebalance.delay.ms", "0")
@@ -67,10 +66,10 @@ func refusedGeneration(r *harness.Run) {
 					code, answered = resp.(*kmsg.JoinGroupResponse).ErrorCode, true
 				}
 			})
-			if !awaitNotice(s, t, p, id, generation, "a member that joins") {
+			if !awaitRebalance(s, t, p, id, generation, "a member that joins") {
 				return
 			}
-			for i := 0; i < 40 && !answered && !s.Failed; i++ { // the first one lives, and does not join
+			for i := 0; i < 40 && !answered && !s.Failed; i++ { // the first member heartbeats, but does not rejoin
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				sendHeartbeat(s, t, p, id, nil, generation)
 			}
@@ -95,8 +94,8 @@ func leaveGroup(s *script.Script, t *task.T, p *client.Plain, member string) {
 	}
 }
 
-// awaitNotice heartbeats until the member hears of a rebalance.
-func awaitNotice(s *script.Script, t *task.T, p *client.Plain, member string, generation int32, why string) bool {
+// awaitRebalance sends heartbeats until one returns REBALANCE_IN_PROGRESS.
+func awaitRebalance(s *script.Script, t *task.T, p *client.Plain, member string, generation int32, why string) bool {
 	for range 15 {
 		code := sendHeartbeat(s, t, p, member, nil, generation)
 		if code == kerr.RebalanceInProgress.Code {
@@ -110,8 +109,8 @@ func awaitNotice(s *script.Script, t *task.T, p *client.Plain, member string, ge
 	return s.Must(false, checker.Liveness, "%s starts no rebalance that the other member learns of", why)
 }
 
-// rebalances: joining and leaving make one that the others hear of, and it does not wait
-// longer for a member that lives and does not join than the member asked for.
+// rebalances checks that joining and leaving each start a rebalance. A member that heartbeats but does not
+// rejoin delays it by at most its rebalance timeout.
 func rebalances(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	r.Set("group.initial.rebalance.delay.ms", "0")
@@ -134,11 +133,11 @@ func rebalances(r *harness.Run) {
 				defer q.Close()
 				other, otherGeneration, joined = joinGroup(s, t, q, "", session)
 			})
-			if !awaitNotice(s, t, p, first, generation, "a member that joins") {
+			if !awaitRebalance(s, t, p, first, generation, "a member that joins") {
 				return
 			}
 			s.ExpectCode(s.CommitOffset(t, p, first, generation, 5), nil, "commit before the member joins again")
-			// It says that it lives and does not join.
+			// The first member heartbeats, but does not rejoin.
 			for i := 0; i < 40 && !joined && !s.Failed; i++ {
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				sendHeartbeat(s, t, p, first, nil, generation)
@@ -154,7 +153,7 @@ func rebalances(r *harness.Run) {
 				defer q.Close()
 				back, _, again = joinGroup(s, t, q, "", session)
 			})
-			if !awaitNotice(s, t, p, other, otherGeneration, "the member that comes back") {
+			if !awaitRebalance(s, t, p, other, otherGeneration, "the member that comes back") {
 				return
 			}
 			if other, otherGeneration, ok = joinGroup(s, t, p, other, session); !ok {
@@ -165,13 +164,13 @@ func rebalances(r *harness.Run) {
 			}
 			if s.Must(again, checker.Liveness, "the second member did not join the new generation") {
 				leaveGroup(s, t, p, back)
-				awaitNotice(s, t, p, other, otherGeneration, "the member that leaves")
+				awaitRebalance(s, t, p, other, otherGeneration, "the member that leaves")
 			}
 		})
 	})
 }
 
-// joinAlone makes a generation of one member, which gets no assignment yet.
+// joinAlone joins as the group's only member, without sending SyncGroup.
 func joinAlone(s *script.Script, t *task.T, p *client.Plain, session, rebalance time.Duration) *kmsg.JoinGroupResponse {
 	resp := s.CallCoordinator(t, p, joinRequest(session, rebalance), func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
 	if resp == nil || !s.ExpectCode(resp.(*kmsg.JoinGroupResponse).ErrorCode, nil, "join") {
@@ -180,7 +179,7 @@ func joinAlone(s *script.Script, t *task.T, p *client.Plain, session, rebalance 
 	return resp.(*kmsg.JoinGroupResponse)
 }
 
-// joinRequest is of a member without an id.
+// joinRequest returns a JoinGroup request without a member id.
 func joinRequest(session, rebalance time.Duration) *kmsg.JoinGroupRequest {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Version, req.Group, req.ProtocolType = 3, "g", "consumer"
@@ -191,9 +190,9 @@ func joinRequest(session, rebalance time.Duration) *kmsg.JoinGroupRequest {
 	return req
 }
 
-// unassignedMember: a generation without an assignment is no stable one, in half of the runs for a
-// broker that loads it: nobody commits in it, and a member that lives and never asks for its share is put out
-// when the time of the rebalance is up.
+// unassignedMember checks a generation without an assignment, in half of the runs after the broker has
+// reloaded it. Commits are rejected, and a member that heartbeats but never syncs is removed after the
+// rebalance timeout.
 func unassignedMember(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "0")
 	script.Single(r, func(s *script.Script) {
@@ -230,8 +229,7 @@ func unassignedMember(r *harness.Run) {
 	})
 }
 
-// abandonedSync: whoever waits for its share is told at once when there will be none, for the
-// leader of the generation has left.
+// abandonedSync checks that a pending SyncGroup fails at once when the group's leader leaves.
 func abandonedSync(r *harness.Run) {
 	r.Set("group.initial.rebalance.delay.ms", "500")
 	script.Single(r, func(s *script.Script) {
@@ -270,24 +268,23 @@ func abandonedSync(r *harness.Run) {
 	})
 }
 
-// subscriber is a member of a group that offers protocols, the one that it likes best first, and
-// says by each what it reads.
+// subscriber is a group member that offers protocols in order of preference, each with its subscription.
 type subscriber struct {
-	id     string
-	offers []string
-	reads  string
-	told   *kmsg.JoinGroupResponse // nil while it waits for the others
+	id       string
+	offers   []string
+	reads    string
+	response *kmsg.JoinGroupResponse // nil while its JoinGroup is pending
 }
 
 func (m *subscriber) metadata(protocol string) string { return protocol + ": " + m.reads }
 
-// subscribe joins, and does not wait for the answer.
+// subscribe sends JoinGroup without waiting for the response.
 func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
-	m.told = nil
+	m.response = nil
 	req := joinRequest(time.Second, 5*time.Second)
 	req.MemberID, req.Protocols = m.id, nil
 	if m.reads == "c" {
-		req.RebalanceTimeoutMillis = 1000 // the longest of the group counts
+		req.RebalanceTimeoutMillis = 1000 // the group's longest timeout applies
 	}
 	for _, name := range m.offers {
 		proto := kmsg.NewJoinGroupRequestProtocol()
@@ -298,28 +295,28 @@ func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
 		q := client.Open(t, p.Env)
 		defer q.Close()
 		if resp, err := q.Call(t, req); s.NoError(err, "join") {
-			m.told = resp.(*kmsg.JoinGroupResponse)
+			m.response = resp.(*kmsg.JoinGroupResponse)
 		}
 	})
 	t.Sleep(t.Now().Add(100 * time.Millisecond))
 }
 
-// shared waits until all are in one generation, the first of them as its leader, who hears what each
-// says by the protocol that is chosen; then they ask for their shares.
-func shared(s *script.Script, t *task.T, p *client.Plain, protocol string, members ...*subscriber) bool {
+// completeRebalance waits until all members are in one generation, and then syncs them. The first must be the
+// leader, and must receive each member's metadata for the chosen protocol.
+func completeRebalance(s *script.Script, t *task.T, p *client.Plain, protocol string, members ...*subscriber) bool {
 	says := map[string]string{}
 	for _, m := range members {
-		for i := 0; i < 50 && m.told == nil && !s.Failed; i++ {
+		for i := 0; i < 50 && m.response == nil && !s.Failed; i++ {
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
 		}
-		if !s.Must(m.told != nil, checker.Liveness, "the member that subscribes to %s has not joined a generation", m.reads) || !s.ExpectCode(m.told.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads) {
+		if !s.Must(m.response != nil, checker.Liveness, "the member that subscribes to %s has not joined a generation", m.reads) || !s.ExpectCode(m.response.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads) {
 			return false
 		}
-		s.Must(m.id == "" || m.id == m.told.MemberID, checker.OneOwnerPerPartition, "member %s rejoins, and gets the different member id %s", m.id, m.told.MemberID)
-		m.id = m.told.MemberID
+		s.Must(m.id == "" || m.id == m.response.MemberID, checker.OneOwnerPerPartition, "member %s rejoins, and gets the different member id %s", m.id, m.response.MemberID)
+		m.id = m.response.MemberID
 		says[m.id] = m.metadata(protocol)
 	}
-	lead, heard := members[0].told, map[string]string{}
+	lead, heard := members[0].response, map[string]string{}
 	for _, m := range lead.Members {
 		heard[m.MemberID] = string(m.ProtocolMetadata)
 	}
@@ -338,15 +335,15 @@ func shared(s *script.Script, t *task.T, p *client.Plain, protocol string, membe
 	return !s.Failed
 }
 
-// changedSubscription is a member of a stable group that joins again to read something else: the
-// leader hears of it. Who waits for a member that takes its time stays one for longer than its session.
+// changedSubscription checks that the leader receives the new subscription of a member that rejoins a stable
+// group. A member's session does not expire while its JoinGroup waits for a slow member.
 func changedSubscription(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	r.Set("group.initial.rebalance.delay.ms", "500")
 	script.Single(r, func(s *script.Script) {
 		s.Client("subscribe, then change the subscription", func(t *task.T, p *client.Plain) {
 			p.RequestTimeout = 20 * time.Second
-			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 { // it has loaded
+			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 { // waits until the coordinator has loaded
 				return
 			}
 			first := &subscriber{reads: "a", offers: []string{"range", "sticky"}}
@@ -355,21 +352,21 @@ func changedSubscription(r *harness.Run) {
 			for _, m := range []*subscriber{first, second, third} {
 				subscribe(s, t, p, m)
 			}
-			if !shared(s, t, p, "sticky", first, second, third) {
+			if !completeRebalance(s, t, p, "sticky", first, second, third) {
 				return
 			}
-			generation := first.told.Generation
+			generation := first.response.Generation
 			second.reads, second.offers = "b and d", []string{"range", "sticky"}
 			subscribe(s, t, p, second)
 			subscribe(s, t, p, third)
-			for range 6 { // the first one has something to finish
+			for range 6 { // the first member is slow to rejoin
 				if !s.ExpectCode(sendHeartbeat(s, t, p, first.id, nil, generation), kerr.RebalanceInProgress, "heartbeat after another member changed its subscription") {
 					return
 				}
 				t.Sleep(t.Now().Add(500 * time.Millisecond))
 			}
 			subscribe(s, t, p, first)
-			shared(s, t, p, "range", first, second, third)
+			completeRebalance(s, t, p, "range", first, second, third)
 		})
 	})
 }

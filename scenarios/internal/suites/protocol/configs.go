@@ -19,9 +19,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// missedSettings are changed while a broker is cut off, and come to it within a snapshot of the
-// leader: in the record that it missed they were, and in the snapshot is only what they are. A
-// replica that it had all the time works by the new ones from then on.
+// missedSettings changes settings while a broker is cut off, so that it learns of them only from a metadata
+// snapshot. Its existing replica must apply the new values.
 func missedSettings(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "1000")
 	installed := false
@@ -54,8 +53,8 @@ func missedSettings(r *harness.Run) {
 	})
 }
 
-// manySettings: no request makes settings that cannot be told any more, or more of them than fit
-// into a batch that others can fetch.
+// manySettings checks that no request creates settings that are too long to describe, or too many for a
+// metadata batch that other nodes can fetch.
 func manySettings(r *harness.Run) {
 	const name, topic, broker = "follower.replication.throttled.replicas", kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeBroker
 	script.Single(r, func(s *script.Script) {
@@ -66,7 +65,7 @@ func manySettings(r *harness.Run) {
 			more := "2:" + strings.Repeat("2", 20000)
 			s.ExpectCode(changeConfigs(s, t, p, topic, "t", kmsg.IncrementalAlterConfigOpAppend, more, name), kerr.InvalidConfig, "append")
 			req := kmsg.NewPtrDescribeConfigsRequest()
-			req.Version = 3 // the last one whose strings have two bytes for their length
+			req.Version = 3 // the last version with 16-bit string lengths
 			res := kmsg.NewDescribeConfigsRequestResource()
 			res.ResourceType, res.ResourceName, res.ConfigNames = topic, "t", []string{name}
 			req.Resources = append(req.Resources, res)
@@ -87,7 +86,7 @@ func manySettings(r *harness.Run) {
 	})
 }
 
-// changeConfigs does the same to each of the named settings of a resource.
+// changeConfigs applies one operation to each of the named settings of a resource.
 func changeConfigs(s *script.Script, t *task.T, p *client.Plain, kind kmsg.ConfigResourceType, resource string, op kmsg.IncrementalAlterConfigOp, value string, names ...string) int16 {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1
@@ -109,7 +108,7 @@ func changeConfigs(s *script.Script, t *task.T, p *client.Plain, kind kmsg.Confi
 	return resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
 }
 
-// changedSettings: a log that runs takes over what is altered.
+// changedSettings checks that an open log applies altered settings.
 func changedSettings(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		limited := s.Topic("limited", 1)
@@ -144,7 +143,7 @@ func changedSettings(r *harness.Run) {
 	})
 }
 
-// setting asks for a topic's own setting; "" if it has none.
+// setting returns a topic's override of a setting, or "".
 func setting(s *script.Script, topic, name string) (value string) {
 	s.Client("settings of "+topic, func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -164,8 +163,8 @@ func setting(s *script.Script, topic, name string) (value string) {
 	return value
 }
 
-// topicSettings: a topic's settings live as long as the topic, whether the log has them or a
-// snapshot of the metadata.
+// topicSettings checks that a topic's settings last exactly as long as the topic, whether they are in the
+// metadata log or in a snapshot.
 func topicSettings(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "300")
 	script.Single(r, func(s *script.Script) {

@@ -12,7 +12,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// idleConnection: one that is used stays, one that is not is closed.
+// idleConnection checks that an idle connection is closed and an active one is not.
 func idleConnection(r *harness.Run) {
 	r.Set("connections.max.idle.ms", "1000")
 	script.Single(r, func(s *script.Script) {
@@ -20,7 +20,7 @@ func idleConnection(r *harness.Run) {
 		s.Client("produce with acks=0", func(t *task.T, p *client.Plain) {
 			for range 8 {
 				if err := p.Conn.Send(t, client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0)), t.Now().Add(time.Second)); err != nil {
-					break // the question below tells
+					break // the request below reports the failure
 				}
 				t.Sleep(t.Now().Add(600 * time.Millisecond))
 			}
@@ -46,9 +46,9 @@ func idleConnection(r *harness.Run) {
 	})
 }
 
-// sharedMemory: requests that together are larger than the memory of requests wait for each
-// other, and all are answered. A fetch that waits for news has given its share back, and so has one
-// whose answer nobody reads.
+// sharedMemory checks that requests which together exceed queued.max.request.bytes wait for each other and all
+// complete. A Fetch must release its memory while it waits for records, or for its client to read the
+// response.
 func sharedMemory(r *harness.Run) {
 	r.Set("queued.max.request.bytes", "65536")
 	script.Single(r, func(s *script.Script) {
@@ -78,12 +78,12 @@ func sharedMemory(r *harness.Run) {
 		})
 		s.Client("produce during a delayed fetch", func(t *task.T, p *client.Plain) {
 			answered := false
-			for range 5 { // their frames together are more than the memory
+			for range 5 { // together, their frames exceed the request memory
 				t.Go("a consumer", func(t *task.T) {
 					q := client.Open(t, p.Env)
 					defer q.Close()
 					q.RequestTimeout = 20 * time.Second
-					_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second)) // more than 8 KiB, and not so wide that it may not wait
+					_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second)) // above 8 KiB, but small enough to be allowed to wait
 					s.NoError(err, "fetch")
 					answered = true
 				})
@@ -113,8 +113,8 @@ func sharedMemory(r *harness.Run) {
 	})
 }
 
-// brokenFrames: large requests that never come to their end give their memory back, and who
-// comes after them is served. Nor do their connections count any more.
+// brokenFrames checks that abandoned large requests release their memory and their connection slots, so that
+// later clients are served.
 func brokenFrames(r *harness.Run) {
 	r.Set("queued.max.request.bytes", "262144")
 	r.Set("max.connections.per.ip", "20")
@@ -124,7 +124,7 @@ func brokenFrames(r *harness.Run) {
 		s.Client("abandon large requests, then send a complete one", func(t *task.T, p *client.Plain) {
 			for range 30 {
 				q := client.Open(t, p.Env)
-				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second)) // it may be sent away before the end
+				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second)) // the broker may close the connection first
 				t.Sleep(t.Now().Add(time.Duration(rng.IntN(20)) * time.Millisecond))
 				q.Close()
 			}

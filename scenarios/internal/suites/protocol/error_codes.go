@@ -57,7 +57,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	}
 	now := t.UnixMilli()
 	fine := func() []byte { return script.Batch(now, script.NoProducer, 2, 50, 0) }
-	// A record of n bytes below 8 KiB costs n+9 in a batch, with the header's 61: the limit is 1000.
+	// The limit is 1000 bytes. A batch has a 61-byte header, and a record below 8 KiB has 9 bytes of overhead.
 	over := script.Batch(now, script.NoProducer, 1, 1001-61-9, 0)
 	if !s.Must(len(over) == 1001, checker.StepsSucceed, "a batch has %d bytes, not 1001", len(over)) {
 		return
@@ -75,7 +75,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	spec := script.NoProducer
 	spec.Codec = client.Zstd
 	send(topic, 6, -1, script.Batch(now, spec, 2, 50, 0), kerr.UnsupportedCompressionType, "zstd below version 7")
-	for range 30 { // each is inflated in 10 MiB, of the 256 that requests have
+	for range 30 { // each needs 10 MiB to decompress, out of 256 MiB for all requests
 		b = script.Batch(now, spec, 2, 50, 0)
 		b[60]++
 		client.Seal(b)
@@ -98,7 +98,7 @@ func fetchCodes(s *script.Script, t *task.T, p *client.Plain, topic *client.Topi
 			s.ExpectCode(got.Code, want, what)
 		}
 	}
-	end := int64(8) // six by fill, two by zstd
+	end := int64(8) // six records from Fill, and two from the zstd batch
 	get(topic, 11, end, -1, nil, "fetch at the end")
 	get(topic, 11, end+1, -1, kerr.OffsetOutOfRange, "fetch above the end")
 	get(topic, 11, -5, -1, kerr.OffsetOutOfRange, "fetch below the start")

@@ -23,8 +23,8 @@ type fetchSession struct {
 	maxBytes int32
 }
 
-// fetch sends one request of a session, which asks for partitions from offsets and forgets
-// others, and returns the answer.
+// fetch sends one request in the session and returns the response. ask has the fetch offsets by partition, and
+// forget the partitions to remove.
 func (f *fetchSession) fetch(t *task.T, epoch int32, ask map[int32]int64, forget ...int32) *kmsg.FetchResponse {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxBytes, req.SessionID, req.SessionEpoch = 11, f.maxBytes, f.id, epoch
@@ -52,8 +52,8 @@ func (f *fetchSession) fetch(t *task.T, epoch int32, ask map[int32]int64, forget
 	return resp.(*kmsg.FetchResponse)
 }
 
-// answers is which partitions an answer has, and which of them with records.
-func answers(resp *kmsg.FetchResponse) (all, full []int32) {
+// partitionsIn returns all partitions in a response, and those with records.
+func partitionsIn(resp *kmsg.FetchResponse) (all, full []int32) {
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {
 			all = append(all, topic.Partitions[i].Partition)
@@ -67,7 +67,8 @@ func answers(resp *kmsg.FetchResponse) (all, full []int32) {
 	return all, full
 }
 
-// fetchSessions walks through a session: what it leaves out, tells, forgets and refuses.
+// fetchSessions checks which partitions a fetch session returns, omits and forgets, and which requests it
+// rejects.
 func fetchSessions(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 3)
@@ -75,7 +76,7 @@ func fetchSessions(r *harness.Run) {
 		s.Client("a session", func(t *task.T, p *client.Plain) {
 			f := &fetchSession{s: s, p: p, topic: topic, maxBytes: 1}
 			has := func(resp *kmsg.FetchResponse, all, full []int32, what string) {
-				gotAll, gotFull := answers(resp)
+				gotAll, gotFull := partitionsIn(resp)
 				s.Must(resp.ErrorCode == 0 && slices.Equal(gotAll, all) && slices.Equal(gotFull, full), checker.FetchesComplete,
 					"%s: %s, partitions %v, with records %v; expected %v, %v", what, client.CodeName(resp.ErrorCode), gotAll, gotFull, all, full)
 			}
@@ -115,13 +116,13 @@ func fetchSessions(r *harness.Run) {
 			s.NoError(err, "fetch")
 			s.Must(t.Now().Sub(began) >= 2*time.Second, checker.FetchesComplete, "a fetch returns less than min_bytes after only %v", t.Now().Sub(began))
 		})
-		inTurn(s, topic)
-		ownSessions(s, topic)
+		checkFairness(s, topic)
+		checkDistinctSessions(s, topic)
 	})
 }
 
-// ownSessions: no session is anybody else's, also when others ended.
-func ownSessions(s *script.Script, topic *client.Topic) {
+// checkDistinctSessions checks that open sessions never share an id, even after others have closed.
+func checkDistinctSessions(s *script.Script, topic *client.Topic) {
 	s.Client("several sessions", func(t *task.T, p *client.Plain) {
 		var live []*fetchSession
 		for i := range int32(24) {
@@ -139,15 +140,15 @@ func ownSessions(s *script.Script, topic *client.Topic) {
 		for _, f := range live {
 			resp := f.fetch(t, 1, nil)
 			s.ExpectCode(resp.ErrorCode, nil, "an open session")
-			all, _ := answers(resp)
+			all, _ := partitionsIn(resp)
 			s.Must(len(all) <= 1, checker.FetchesComplete, "a session of one partition returns the partitions %v", all)
 		}
 	})
 }
 
-// inTurn is what max_bytes lets through: so many bytes in all, and whoever got nothing comes first
-// the next time.
-func inTurn(s *script.Script, topic *client.Topic) {
+// checkFairness checks that a response obeys max_bytes, and that partitions which got no records come first in
+// the next one.
+func checkFairness(s *script.Script, topic *client.Topic) {
 	s.Client("in turn", func(t *task.T, p *client.Plain) {
 		f := &fetchSession{s: s, p: p, topic: topic, maxBytes: 1 << 20}
 		start := make(map[int32]int64)
@@ -159,7 +160,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 			start[i] = a.Base
 		}
 		first := f.fetch(t, 0, start)
-		_, full := answers(first)
+		_, full := partitionsIn(first)
 		if !s.Must(len(full) == 3, checker.FetchesComplete, "max_bytes allows all three partitions, but only %v have records", full) {
 			return
 		}
@@ -173,7 +174,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 		f.maxBytes = 1
 		seen := make(map[int32]bool)
 		for i := range 3 {
-			_, full := answers(f.fetch(t, int32(i+4), nil))
+			_, full := partitionsIn(f.fetch(t, int32(i+4), nil))
 			for _, id := range full {
 				seen[id] = true
 			}
@@ -182,7 +183,7 @@ func inTurn(s *script.Script, topic *client.Topic) {
 	})
 }
 
-// bytesOf is how many bytes of records an answer has.
+// bytesOf returns the size of the records in a response.
 func bytesOf(resp *kmsg.FetchResponse) (n int) {
 	for _, topic := range resp.Topics {
 		for i := range topic.Partitions {

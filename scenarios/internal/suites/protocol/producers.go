@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// sequences: where a producer's sequences wrap, and what a new epoch begins with.
+// sequences checks the wrap-around of sequence numbers, and the first sequence of a new producer epoch.
 func sequences(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"message.timestamp.type", "LogAppendTime"})
@@ -64,8 +64,8 @@ func sequences(r *harness.Run) {
 	})
 }
 
-// idleProducers: a broker forgets who was idle for producer.id.expiration.ms, while it runs, and
-// lets whoever comes back begin anywhere. Of those who write it forgets nobody.
+// idleProducers checks that a running broker expires a producer after producer.id.expiration.ms of idleness,
+// and then accepts any sequence from it. Active producers never expire.
 func idleProducers(r *harness.Run) {
 	r.Set("producer.id.expiration.ms", "3000")
 	r.Set("producer.id.expiration.check.interval.ms", "500")
@@ -102,7 +102,7 @@ func idleProducers(r *harness.Run) {
 	})
 }
 
-// producerIDs: a broker asks for ids in blocks, and gives each of them once.
+// producerIDs checks that producer ids are unique across several blocks.
 func producerIDs(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		s.Client("request more than two blocks of producer ids", func(t *task.T, p *client.Plain) {
@@ -122,7 +122,7 @@ func producerIDs(r *harness.Run) {
 	})
 }
 
-// producerOutlivesData: the records of a producer are deleted, and it is still known.
+// producerOutlivesData checks that a producer's state survives the deletion of its records.
 func producerOutlivesData(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "1200"})
@@ -176,7 +176,7 @@ func timestamps(r *harness.Run) {
 			if s.NoError(err, "fetch") && s.Must(len(got.Batches) == 1, checker.AppendTimeStamped, "%d batches", len(got.Batches)) {
 				s.Must(got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime, checker.AppendTimeStamped, "the stored batch lacks the response's LogAppendTime; its timestamp is %d", got.Batches[0].MaxTs)
 			}
-			send(stamped, 2*hour, nil) // what is replaced is not looked at
+			send(stamped, 2*hour, nil) // LogAppendTime replaces the timestamp without validating it
 		})
 	})
 }

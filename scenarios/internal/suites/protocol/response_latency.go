@@ -12,8 +12,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// promptAnswers: who waits is woken by what it waits for, not by its deadline, however the
-// tasks interleave. Producers wait for syncs that they share, a consumer for their records.
+// promptAnswers checks that delayed requests complete when their condition is met, not at their deadline,
+// under any interleaving. Producers wait for shared syncs, and a consumer for their records.
 func promptAnswers(r *harness.Run) {
 	rng := r.Rand("prompt")
 	script.Single(r, func(s *script.Script) {
@@ -23,7 +23,7 @@ func promptAnswers(r *harness.Run) {
 		}
 		const each = 80
 		c := s.Concurrently("jostle")
-		producers := 1 + rng.IntN(3) // one alone is woken by nobody else's append
+		producers := 1 + rng.IntN(3) // with one producer, no other append can hide a missed wake-up
 		next := int64(0)
 		for range producers {
 			c.Spawn("produce", each, func(t *task.T, p *client.Plain, _ int) error {
@@ -42,7 +42,7 @@ func promptAnswers(r *harness.Run) {
 			return err
 		})
 		c.Spawn("produce and fetch", each/2, func(t *task.T, p *client.Plain, _ int) error {
-			return produceAndAsk(t, p, topic)
+			return produceAndFetch(t, p, topic)
 		})
 		c.Join()
 		c.FetchTogether(topic, int64(producers)*each)
@@ -50,9 +50,9 @@ func promptAnswers(r *harness.Run) {
 	})
 }
 
-// produceAndAsk sends batches and a fetch behind them, which is served in its turn: once the last of
-// their answers, which come late, is written. It knows of what was acknowledged before it.
-func produceAndAsk(t *task.T, p *client.Plain, topic *client.Topic) error {
+// produceAndFetch pipelines a Fetch behind Produce requests. The Fetch is served after their delayed
+// responses, so it must see the acknowledged records.
+func produceAndFetch(t *task.T, p *client.Plain, topic *client.Topic) error {
 	until := t.Now().Add(script.ResponseDeadline)
 	for range 2 {
 		req := client.ProduceRequest(topic, 1, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
@@ -83,8 +83,7 @@ func produceAndAsk(t *task.T, p *client.Plain, topic *client.Topic) error {
 	return nil
 }
 
-// promptGroups: commits, joins and leaves wait for the coordinator's log to be synced, and
-// are answered when it is.
+// promptGroups checks that commits, joins and leaves complete as soon as the coordinator's log is synced.
 func promptGroups(r *harness.Run) {
 	r.Set("log.flush.interval.messages", "1")
 	r.Set("offsets.topic.num.partitions", "1")
@@ -96,7 +95,7 @@ func promptGroups(r *harness.Run) {
 			return
 		}
 		c := s.Concurrently("jostle")
-		for range 1 + rng.IntN(2) { // one alone is woken by nobody else's request
+		for range 1 + rng.IntN(2) { // with one client, no other request can hide a missed wake-up
 			c.Spawn("commit", 60, func(t *task.T, p *client.Plain, i int) error {
 				s.ExpectCode(s.CommitOffset(t, p, "", -1, int64(i)), nil, "commit without a member id")
 				return nil
@@ -111,7 +110,7 @@ func promptGroups(r *harness.Run) {
 	})
 }
 
-// joinAndLeave is a short life in a group of its own.
+// joinAndLeave joins a group as its only member, and leaves it.
 func joinAndLeave(t *task.T, p *client.Plain, group string) error {
 	join := kmsg.NewPtrJoinGroupRequest()
 	join.Version, join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 3, group, "consumer", 30_000, 30_000
@@ -140,8 +139,8 @@ func joinAndLeave(t *task.T, p *client.Plain, group string) error {
 	return err
 }
 
-// promptControl: whoever changes the metadata is told when the change is committed, and a
-// change is seen right after it was told.
+// promptControl checks that a metadata change is acknowledged as soon as it is committed, and is visible right
+// afterwards.
 func promptControl(r *harness.Run) {
 	rng := r.Rand("prompt")
 	script.Single(r, func(s *script.Script) {

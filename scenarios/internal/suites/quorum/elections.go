@@ -19,8 +19,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// isolatedController is KAFKA-15489: a leader of the quorum that no majority hears of resigns,
-// and brokers that still hear of it find the new one.
+// isolatedController checks that a quorum leader without a majority resigns, and that brokers which still
+// reach it find the new leader (KAFKA-15489).
 func isolatedController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		old := s.Cluster.Controller()
@@ -33,7 +33,7 @@ func isolatedController(r *harness.Run) {
 				s.World.Net.Partition(s.Node(id).Name, old.Name)
 			}
 		}
-		// What it decides alone is not decided.
+		// The isolated leader cannot commit anything.
 		code := s.TryCreateTopic(4, "alone", 1000)
 		known := func(name string) bool {
 			s.Monitor.Refresh()
@@ -46,7 +46,7 @@ func isolatedController(r *harness.Run) {
 		s.Wait(5 * time.Second)
 		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
 			if code = s.TryCreateTopic(4, "new", 2000); code == kerr.TopicAlreadyExists.Code {
-				code = 0 // an answer was lost
+				code = 0 // an earlier attempt succeeded, but its response was lost
 			}
 		}
 		s.Must(code == 0, checker.Liveness, "CreateTopics fails 25 seconds after the quorum leader was isolated: %s", client.CodeName(code))
@@ -55,8 +55,7 @@ func isolatedController(r *harness.Run) {
 	})
 }
 
-// minorityController is isolatedController for a leader that still hears of somebody: of five
-// voters one other is not enough.
+// minorityController is like isolatedController, but the leader still reaches one of the other four voters.
 func minorityController(r *harness.Run) {
 	script.Cluster(r, harness.Shape{Nodes: 6, Voters: 5, ELR: 1}, func(s *script.Script) {
 		old := s.Cluster.Controller()
@@ -73,7 +72,7 @@ func minorityController(r *harness.Run) {
 		code := int16(-1)
 		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
 			if code = s.TryCreateTopic(6, "new", 2000); code == kerr.TopicAlreadyExists.Code {
-				code = 0 // an answer was lost
+				code = 0 // an earlier attempt succeeded, but its response was lost
 			}
 		}
 		s.Must(code == 0, checker.Liveness, "CreateTopics fails on a connected broker 20 seconds after the quorum leader lost all but one of its four followers: %s", client.CodeName(code))
@@ -81,8 +80,8 @@ func minorityController(r *harness.Run) {
 	})
 }
 
-// slowVoter is a voter whose disk is slow: DescribeQuorum tells when it asked last, and that it had
-// everything long before that.
+// slowVoter checks DescribeQuorum for a voter with a slow disk. Its last caught-up time must be well before
+// its last fetch time.
 func slowVoter(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		c := s.AwaitController(func(c *harness.Server) bool { return true })
@@ -90,7 +89,7 @@ func slowVoter(r *harness.Run) {
 			return
 		}
 		slow := s.Node(otherServers(s, c)[0])
-		slow.Disk.HoldFor(simdisk.OpSync, 3*time.Second, ofMetadata)
+		slow.Disk.HoldFor(simdisk.OpSync, 3*time.Second, isMetadataSegment)
 		behind := func(at kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {
 			return at.LastFetchTimestamp-at.LastCaughtUpTimestamp > 2000
 		}
@@ -98,7 +97,7 @@ func slowVoter(r *harness.Run) {
 		for i := range 20 {
 			s.CreateAnyTopicAt(4, fmt.Sprintf("t%d", i))
 			s.Wait(300 * time.Millisecond)
-			for _, at := range described(s, c) {
+			for _, at := range describeVoters(s, c) {
 				told = told || at.ReplicaID == slow.ID && behind(at)
 				s.Must(at.ReplicaID == slow.ID || !behind(at), checker.QuorumAvailable, "DescribeQuorum reports lag for voter %d, which is caught up: %+v", at.ReplicaID, at)
 			}
@@ -108,8 +107,8 @@ func slowVoter(r *harness.Run) {
 	})
 }
 
-// described is what the leader of the quorum says of its voters.
-func described(s *script.Script, c *harness.Server) (voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+// describeVoters returns the voters from a DescribeQuorum response.
+func describeVoters(s *script.Script, c *harness.Server) (voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	s.CallController("describe", func(ask func(kmsg.Request) kmsg.Response) {
 		req := kmsg.NewPtrDescribeQuorumRequest()
 		req.Version = 1
@@ -127,8 +126,8 @@ func described(s *script.Script, c *harness.Server) (voters []kmsg.DescribeQuoru
 	return voters
 }
 
-// restartedController is KAFKA-10527: a leader of the quorum that restarts at once does not lead
-// on in its epoch, of which it may have lost something.
+// restartedController checks that a quorum leader that restarts at once does not resume its epoch, since it
+// may have lost records of it (KAFKA-10527).
 func restartedController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		for range 3 {
@@ -143,8 +142,8 @@ func restartedController(r *harness.Run) {
 	})
 }
 
-// steadily lets time pass, in which nobody else may begin to lead the quorum.
-func steadily(s *script.Script, d time.Duration, why string) {
+// expectNoElection waits for d, during which the quorum's epoch must not change.
+func expectNoElection(s *script.Script, d time.Duration, why string) {
 	epoch := quorumEpoch(s)
 	for until := s.World.Now().Add(d); s.World.Now() < until && !s.Failed; {
 		s.Wait(20 * time.Millisecond)
@@ -158,8 +157,8 @@ func quorumEpoch(s *script.Script) int32 {
 	return s.Monitor.Quorum.Epoch()
 }
 
-// deafVoter is KIP-996: a voter that does not hear the leader wants to lead, and the voter that
-// it reaches hears the leader and is not for it. The leader goes on.
+// deafVoter checks pre-votes (KIP-996). A voter that is cut off from the leader starts an election. The other
+// voter still reaches the leader and rejects it, so the leader stays.
 func deafVoter(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		c := s.AwaitController(func(c *harness.Server) bool { return true })
@@ -168,15 +167,15 @@ func deafVoter(r *harness.Run) {
 		}
 		s.CreateAnyTopic("one")
 		s.Disconnect(otherServers(s, c)[0], c.ID)
-		steadily(s, 8*time.Second, "a voter that hears from the leader supported another candidate")
+		expectNoElection(s, 8*time.Second, "a voter that hears from the leader supported another candidate")
 		s.CreateAnyTopic("two")
 		s.Reconnect()
-		steadily(s, 3*time.Second, "a voter that was cut off from the leader caused an election on its return")
+		expectNoElection(s, 3*time.Second, "a voter that was cut off from the leader caused an election on its return")
 	})
 }
 
-// installingVoter is KIP-630: a voter that fetches a snapshot does not fetch the log, and its
-// leader hears it all the same. The script fetches in its place, as long as it takes a slow one.
+// installingVoter checks that FetchSnapshot requests count as contact with a voter, which sends no Fetch
+// meanwhile (KIP-630). The script impersonates a slow voter.
 func installingVoter(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -195,9 +194,9 @@ func installingVoter(r *harness.Run) {
 		done := false
 		group := awaitSnapshotInstall(s, c, installs, &done)
 		s.Disconnect(installs, c.ID)
-		steadily(s, 6*time.Second, "the leader resigned, although a majority still reaches it")
+		expectNoElection(s, 6*time.Second, "the leader resigned, although a majority still reaches it")
 		s.Reconnect()
-		steadily(s, 2*time.Second, "the voter that installed a snapshot caused an election on its return")
+		expectNoElection(s, 2*time.Second, "the voter that installed a snapshot caused an election on its return")
 		done = true
 		s.Until("the snapshot fetches end", 5*time.Second, func() bool { return group() == 0 })
 		s.Start(away)
@@ -216,7 +215,7 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 			path := newestSnapshot(leader)
 			file, _ := leader.Disk.ReadFile(path)
 			for at := 0; at < len(file) && !*done && !s.Aborted(); {
-				req := pieceOf(s, path, at)
+				req := snapshotRequest(s, path, at)
 				req.ReplicaID = voter
 				resp, err := p.Call(t, req)
 				if !s.NoError(err, "fetch a snapshot") {
@@ -250,8 +249,8 @@ func newestSnapshot(n *harness.Server) (path string) {
 	return path
 }
 
-// pieceOf asks for a piece of a snapshot.
-func pieceOf(s *script.Script, path string, at int) *kmsg.FetchSnapshotRequest {
+// snapshotRequest returns a FetchSnapshot request for a position in the snapshot at path.
+func snapshotRequest(s *script.Script, path string, at int) *kmsg.FetchSnapshotRequest {
 	name := strings.TrimSuffix(path[strings.LastIndexByte(path, '/')+1:], ".checkpoint")
 	end, _ := strconv.ParseInt(name[:20], 10, 64)
 	epoch, _ := strconv.ParseInt(name[21:], 10, 32)

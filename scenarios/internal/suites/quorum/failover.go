@@ -65,7 +65,7 @@ func flakyLink(r *harness.Run) {
 			net.RefuseFor(active.Name, other.Name, 400*time.Millisecond)
 			net.RefuseFor(other.Name, active.Name, 400*time.Millisecond)
 			net.ResetAll(active.Name, other.Name)
-			steadily(s, time.Second, "one flaky link caused an election")
+			expectNoElection(s, time.Second, "one flaky link caused an election")
 		}
 		s.Must(fenced == 1, checker.Liveness, "the broker was fenced %d times, want once", fenced)
 	})

@@ -18,7 +18,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// finalize asks the first node for a level of metadata.version: an upgrade, or else a downgrade.
+// finalize sets metadata.version through node 1. It tries an upgrade, and then a downgrade.
 func finalize(s *script.Script, level int16, want *kerr.Error, words string) bool {
 	return s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
@@ -43,8 +43,8 @@ func finalize(s *script.Script, level int16, want *kerr.Error, words string) boo
 	})
 }
 
-// mixedLevels: the cluster finalizes what all builds serve, writes what all read, and a build
-// that does not serve what is finalized ends with a line that says so.
+// mixedLevels checks a cluster of mixed builds. It finalizes only levels that all support, and writes only
+// records that all can read. A build that does not support a finalized level exits with a clear error.
 func mixedLevels(r *harness.Run) {
 	older := harness.Build{MetadataVersion: meta.MetadataVersion40IV1 - 1}
 	sh := harness.Shape{Nodes: 4, Voters: 3, Builds: []harness.Build{harness.NewestBuild, harness.NewestBuild, older, older}}
@@ -53,11 +53,11 @@ func mixedLevels(r *harness.Run) {
 		if !s.Produce(4, topic, -1, 3, nil) || !s.Stop(3) {
 			return
 		}
-		s.Node(3).Install(harness.NewestBuild) // a voter: its controller registers anew, too
+		s.Node(3).Install(harness.NewestBuild) // node 3 is a voter, so its controller also registers again
 		if !s.Start(3) || !finalize(s, 27, kerr.InvalidUpdateVersion, "Broker 4 only supports versions 21-22") {
 			return
 		}
-		// Whatever the controller writes now the older build reads.
+		// The older build must be able to read everything that the controller writes now.
 		s.Kill(4)
 		if !s.AwaitISR(topic, 2) || !s.Start(4) || !s.AwaitISR(topic, 3) || !finalize(s, 21, nil, "") || !s.Stop(4) {
 			return
@@ -77,7 +77,7 @@ func mixedLevels(r *harness.Run) {
 	})
 }
 
-// expectRefused starts a node that must end by itself, with a line.
+// expectRefused starts a node, which must exit with an error that contains line.
 func expectRefused(s *script.Script, id int32, line string) bool {
 	n := s.Node(id)
 	if s.Failed || !n.Start() {
@@ -92,12 +92,14 @@ func expectRefused(s *script.Script, id int32, line string) bool {
 	return s.Must(err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n"), checker.KafkaErrorCodes, "the node exits with the wrong error: %v", err)
 }
 
-// raisedVersion is KIP-853 for configured voters: while the cluster works, kraft.version is
-// raised, and they are those that the log names, with the directories that they have. It is
-// refused while one of them is not known. Once the leader has it in its log alone and is cut
-// off, which comes undone; then the leader is killed around the append, which may or may not.
-// What was down meanwhile comes up from snapshots and logs of before. Then voters can go and come,
-// also one that no configuration file of the others names.
+// raisedVersion converts a static quorum to a dynamic one under load, by raising kraft.version (KIP-853). The
+// log must then list the configured voters with their directories. The steps are:
+//
+//  1. The upgrade is rejected while a voter's directory id is unknown.
+//  2. An isolated leader appends it, and the record is truncated.
+//  3. The leader is killed around the append, which may or may not survive.
+//  4. Nodes that were down recover from older snapshots and logs.
+//  5. Voters are removed and added, including one that no other node's configuration lists.
 func raisedVersion(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "1500")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -105,26 +107,26 @@ func raisedVersion(r *harness.Run) {
 		traffic := traffic(s, topic, 4, 5)
 		unknownVoter(s)
 		raise(s, true, nil, "")
-		shows(s, 0, 1, 2, 3, 4, 5, 6)
+		awaitKRaftVersion(s, 0, 1, 2, 3, 4, 5, 6)
 		s.Kill(6)
 		raisedAlone(s)
 		raisedAndKilled(s)
 		s.Start(6)
-		shows(s, 1, 1, 2, 3, 4, 5, 6)
-		lowered(s)
-		votersGoAndCome(s)
+		awaitKRaftVersion(s, 1, 1, 2, 3, 4, 5, 6)
+		expectNoDowngrade(s)
+		changeVoters(s)
 		for _, ids := range [][]int32{{1, 2, 3}, {6}} {
 			s.PowerOff(ids...)
 			s.Start(ids...)
 		}
-		shows(s, 1, 1, 2, 3, 4, 5, 6)
+		awaitKRaftVersion(s, 1, 1, 2, 3, 4, 5, 6)
 		s.CreateAnyTopic("one", "two", "three", "four")
 		s.AwaitEqualLogs(topic, traffic())
 	})
 }
 
-// traffic has a topic written to until the end of its log is asked for. Brokers may be fenced
-// while nobody leads the quorum: then it is not, for a while.
+// traffic produces to a topic until end is called, which returns the log end offset. Writes may pause, because
+// brokers can be fenced while the quorum has no leader.
 func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() int64) {
 	e, group := s.Env(20 * time.Second)
 	n, over, done := 0, false, false
@@ -153,7 +155,7 @@ func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() in
 	}
 }
 
-// raise asks the first broker for kraft.version 1, and has what it answers compared.
+// raise requests kraft.version 1 through node 4, and checks the error code and message.
 func raise(s *script.Script, dry bool, want *kerr.Error, words string) bool {
 	return s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
 		code, text, err := raiseOne(t, p, 1, 1, dry)
@@ -180,8 +182,8 @@ func raiseOne(t *task.T, p *client.Plain, level int16, kind int8, dry bool) (cod
 	return r.ErrorCode, text, nil
 }
 
-// asksToRaise asks a node, which may be gone before it answers.
-func asksToRaise(s *script.Script, id int32) *script.PendingProduce {
+// startRaise requests kraft.version 1 in the background, from a node that may crash before it responds.
+func startRaise(s *script.Script, id int32) *script.PendingProduce {
 	e, group := s.Env(20 * time.Second)
 	a := &script.PendingProduce{}
 	group.Go("raise", func(t *task.T) {
@@ -193,8 +195,8 @@ func asksToRaise(s *script.Script, id int32) *script.PendingProduce {
 	return a
 }
 
-// shows waits until nodes show a level of kraft.version, as ApiVersions has it.
-func shows(s *script.Script, want int16, ids ...int32) {
+// awaitKRaftVersion waits until the nodes report a kraft.version in ApiVersions.
+func awaitKRaftVersion(s *script.Script, want int16, ids ...int32) {
 	for _, id := range ids {
 		level := int16(-1)
 		for range 40 {
@@ -221,7 +223,7 @@ func shows(s *script.Script, want int16, ids ...int32) {
 	}
 }
 
-// unknownVoter: a voter that no process of this time has heard of cannot be written down.
+// unknownVoter checks that the upgrade is rejected while no running process knows a voter's directory id.
 func unknownVoter(s *script.Script) {
 	s.Kill(1, 2, 3)
 	s.Start(1, 2)
@@ -233,8 +235,8 @@ func unknownVoter(s *script.Script) {
 	s.Wait(3 * time.Second)
 }
 
-// refusedLevel: of an update of several levels that the quorum refuses nothing is written, and
-// nothing waits for leaders to read it.
+// refusedLevel sends an update of several features that the quorum rejects. Nothing may be written, and later
+// ISR changes must not wait for leaders to read the update.
 func refusedLevel(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("asks", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
@@ -267,7 +269,7 @@ func refusedLevel(r *harness.Run) {
 	})
 }
 
-// raisedAlone: nobody hears of it from the leader, which is then lost with its power.
+// raisedAlone has an isolated leader append the upgrade and then lose power.
 func raisedAlone(s *script.Script) {
 	c := s.AwaitController(func(c *harness.Server) bool { return true })
 	if s.Failed {
@@ -281,9 +283,9 @@ func raisedAlone(s *script.Script) {
 			s.World.Net.Partition(o.Name, c.Name)
 		}
 	}
-	a := asksToRaise(s, 4)
+	a := startRaise(s, 4)
 	s.Until("the quorum leader appends the new kraft.version", 10*time.Second, func() bool { return raised == c })
-	shows(s, 0, c.ID) // which is not committed
+	awaitKRaftVersion(s, 0, c.ID) // the upgrade is not committed
 	s.AwaitController(func(now *harness.Server) bool { return now != c })
 	s.OnEvent = nil
 	s.PowerOff(c.ID)
@@ -292,11 +294,11 @@ func raisedAlone(s *script.Script) {
 	s.Until("the client gets a response", 60*time.Second, func() bool { return a.Done })
 	s.Must(a.Err != nil || a.Code != 0, checker.MetadataMatchesLog, "the kraft.version upgrade is acknowledged, but was not committed")
 	s.Wait(2 * time.Second)
-	shows(s, 0, 1, 2, 3, 4, 5)
-	votesAre(s, cluster.Voter{ID: 1}, cluster.Voter{ID: 2}, cluster.Voter{ID: 3})
+	awaitKRaftVersion(s, 0, 1, 2, 3, 4, 5)
+	awaitVoters(s, cluster.Voter{ID: 1}, cluster.Voter{ID: 2}, cluster.Voter{ID: 3})
 }
 
-// raisedAndKilled: the leader is killed soon after it has it in its log, with an answer or not.
+// raisedAndKilled kills the leader soon after it appends the upgrade, before or after it responds.
 func raisedAndKilled(s *script.Script) {
 	rng := s.Rand("raise")
 	var raised *harness.Server
@@ -306,7 +308,7 @@ func raisedAndKilled(s *script.Script) {
 			s.World.Sched.At(s.World.Now().Add(harness.LogUniform(rng, 20*time.Microsecond, 30*time.Millisecond)), func() { by.Crash(rng.IntN(2) == 0) })
 		}
 	})
-	a := asksToRaise(s, 4)
+	a := startRaise(s, 4)
 	s.Until("the quorum leader appends the new kraft.version and is killed", 20*time.Second, func() bool { return raised != nil && !raised.Up() })
 	s.OnEvent = nil
 	if s.Failed {
@@ -315,14 +317,14 @@ func raisedAndKilled(s *script.Script) {
 	s.AwaitController(func(now *harness.Server) bool { return now != raised })
 	s.Until("the client gets a response", 60*time.Second, func() bool { return a.Done })
 	if a.Err == nil && a.Code == 0 {
-		shows(s, 1, otherServers(s, raised)...)
+		awaitKRaftVersion(s, 1, otherServers(s, raised)...)
 	}
 	s.Start(raised.ID)
 	s.Wait(3 * time.Second)
 	raise(s, false, nil, "")
 }
 
-// otherServers are the voters but one.
+// otherServers returns the ids of the three voters, except that of but.
 func otherServers(s *script.Script, but *harness.Server) (ids []int32) {
 	for id := int32(1); id <= 3; id++ {
 		if id != but.ID {
@@ -332,8 +334,8 @@ func otherServers(s *script.Script, but *harness.Server) (ids []int32) {
 	return ids
 }
 
-// lowered: there is no way back.
-func lowered(s *script.Script) {
+// expectNoDowngrade checks that kraft.version cannot be lowered.
+func expectNoDowngrade(s *script.Script) {
 	s.ClientAt(5, "lower", func(t *task.T, p *client.Plain) {
 		for kind := int8(1); kind <= 3; kind++ {
 			code, text, err := raiseOne(t, p, 0, kind, false)
@@ -344,17 +346,16 @@ func lowered(s *script.Script) {
 	})
 }
 
-// votersGoAndCome: a voter goes and comes back, and a node of which no configuration file says
-// that it votes becomes one.
-func votersGoAndCome(s *script.Script) {
+// changeVoters removes a voter and adds it back, and adds a node that no configuration lists as a voter.
+func changeVoters(s *script.Script) {
 	voters := namedVoters(s, 1, 2, 3)
-	votesAre(s, voters...)
+	awaitVoters(s, voters...)
 	c := s.AwaitController(func(c *harness.Server) bool { return true })
 	if s.Failed {
 		return
 	}
 	out := voters[otherServers(s, c)[0]-1]
-	removes(s, out)
+	removeVoters(s, out)
 	s.Until("the removed node is no longer a voter", 10*time.Second, func() bool { s.Monitor.Refresh(); return !s.Monitor.Quorum.Votes(out.ID) })
 	n := s.Node(6)
 	if !s.Stop(n.ID) {
@@ -368,14 +369,14 @@ func votersGoAndCome(s *script.Script) {
 		return
 	}
 	s.Wait(3 * time.Second)
-	adds(s, append(namedVoters(s, n.ID), out)...)
-	votesAre(s, namedVoters(s, 1, 2, 3, n.ID)...)
+	addVoters(s, append(namedVoters(s, n.ID), out)...)
+	awaitVoters(s, namedVoters(s, 1, 2, 3, n.ID)...)
 }
 
-// removes has voters removed, one after the other.
-func removes(s *script.Script, voters ...cluster.Voter) {
+// removeVoters removes voters one at a time.
+func removeVoters(s *script.Script, voters ...cluster.Voter) {
 	for _, v := range voters {
-		changes(s, "remove", func() kmsg.Request {
+		retryVoterChange(s, "remove", func() kmsg.Request {
 			req := kmsg.NewPtrRemoveRaftVoterRequest()
 			req.VoterID, req.VoterDirectoryID = v.ID, [16]byte(v.Directory)
 			return req
@@ -383,15 +384,15 @@ func removes(s *script.Script, voters ...cluster.Voter) {
 	}
 }
 
-// adds has nodes made voters, one after the other.
-func adds(s *script.Script, voters ...cluster.Voter) {
+// addVoters adds voters one at a time.
+func addVoters(s *script.Script, voters ...cluster.Voter) {
 	for _, v := range voters {
-		changes(s, "add", func() kmsg.Request { return addition(s, v) })
+		retryVoterChange(s, "add", func() kmsg.Request { return addVoterRequest(s, v) })
 	}
 }
 
-// addition asks that a node becomes a voter.
-func addition(s *script.Script, v cluster.Voter) *kmsg.AddRaftVoterRequest {
+// addVoterRequest returns the request that makes a node a voter.
+func addVoterRequest(s *script.Script, v cluster.Voter) *kmsg.AddRaftVoterRequest {
 	req := kmsg.NewPtrAddRaftVoterRequest()
 	req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = v.ID, [16]byte(v.Directory), 5000
 	l := kmsg.NewAddRaftVoterRequestListener()
@@ -400,8 +401,8 @@ func addition(s *script.Script, v cluster.Voter) *kmsg.AddRaftVoterRequest {
 	return req
 }
 
-// changes asks for a change of the voters until it is made.
-func changes(s *script.Script, what string, req func() kmsg.Request) {
+// retryVoterChange repeats a voter change until it succeeds.
+func retryVoterChange(s *script.Script, what string, req func() kmsg.Request) {
 	code := int16(-1)
 	for range 10 {
 		s.ClientAt(4, what, func(t *task.T, p *client.Plain) {
@@ -424,7 +425,7 @@ func changes(s *script.Script, what string, req func() kmsg.Request) {
 	s.Must(false, checker.Liveness, "%s a voter: %s", what, client.CodeName(code))
 }
 
-// namedVoters are nodes as the log should name them.
+// namedVoters returns the nodes as voters, with their current directory ids.
 func namedVoters(s *script.Script, ids ...int32) (voters []cluster.Voter) {
 	for _, id := range ids {
 		dir, ok := s.Node(id).DirectoryID(s.Node(id).Config.LogDirs[0])
@@ -434,8 +435,8 @@ func namedVoters(s *script.Script, ids ...int32) (voters []cluster.Voter) {
 	return voters
 }
 
-// votesAre waits until these are the voters, as far as it is committed.
-func votesAre(s *script.Script, want ...cluster.Voter) {
+// awaitVoters waits until the committed voter set equals want.
+func awaitVoters(s *script.Script, want ...cluster.Voter) {
 	var got []cluster.Voter
 	ok := s.Until("the voters", 10*time.Second, func() bool {
 		s.Monitor.Refresh()

@@ -15,31 +15,32 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// forwardedOnce: what a broker passes on to the controller is done once. The first time, its
-// bytes lie in a connection that the broker has given up, until the same node is the controller
-// again, two terms later. The second time it was done, the answer is lost, and the broker asks
-// again; the third time there is another controller to ask by then. Meanwhile somebody else
-// deleted the topic, and was told so: it stays deleted. The fourth time the controller was killed
-// before it answered, and says when it is back that it is none.
+// forwardedOnce checks that a forwarded CreateTopics is applied at most once. In the first three cases another
+// client deletes the topic meanwhile, and it must stay deleted.
+//
+//  1. The request is delayed in an abandoned connection until the same node is the controller again.
+//  2. The response is lost, and the broker retries.
+//  3. The response is lost, and the controller changes before the retry.
+//  4. The controller is killed before it responds, and returns NOT_CONTROLLER after its restart.
 func forwardedOnce(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		lateCreation(s, "late")
 		s.Reconnect()
-		lostAnswer(s, "lost", false)
-		lostAnswer(s, "moved", true)
-		restarted(s, "restarted")
+		lostResponse(s, "lost", false)
+		lostResponse(s, "moved", true)
+		restartBeforeResponse(s, "restarted")
 	})
 }
 
-// lateCreation has a CreateTopics arrive when its connection is long given up.
+// lateCreation delivers a CreateTopics request long after the broker abandoned its connection.
 func lateCreation(s *script.Script, name string) {
-	s.TryCreateTopic(4, "warm", 20_000) // the connection is there
+	s.TryCreateTopic(4, "warm", 20_000) // opens the forwarding connection
 	first := s.Cluster.Controller()
 	if !s.Must(first != nil, checker.StepsSucceed, "there is no active controller") {
 		return
 	}
 	s.World.Net.StallAll(s.Node(4).Name, first.Name)
-	a := creates(s, 4, name)
+	a := startCreate(s, 4, name)
 	s.Wait(200 * time.Millisecond)
 	s.MoveController(first, nil)
 	s.Until("the client gets a response", 30*time.Second, func() bool { return a.Done })
@@ -54,22 +55,22 @@ func lateCreation(s *script.Script, name string) {
 		}
 	}
 	s.Must(s.Cluster.Controller() == first, checker.StepsSucceed, "node %d did not become the controller again", first.ID)
-	s.TryCreateTopic(5, "again", 20_000) // it decides
+	s.TryCreateTopic(5, "again", 20_000) // the controller is active
 	s.Reconnect()
 	s.Wait(5 * time.Second)
 	awaitDeleted(s, 5, name)
 }
 
-// lostAnswer has a broker lose the answer of what was done, and was undone by somebody else. It
-// hears it from the same controller. The next one could not know it.
-func lostAnswer(s *script.Script, name string, moves bool) {
+// lostResponse drops the response to a CreateTopics whose topic another client then deletes. The same
+// controller repeats its response to the retry. If the controller moves, the outcome is unknown.
+func lostResponse(s *script.Script, name string, moves bool) {
 	c := s.Cluster.Controller()
 	if !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
 		return
 	}
 	s.TryCreateTopic(4, "warm-"+name, 20_000)
 	s.World.Net.Clog(c.Name, s.Node(4).Name)
-	a := creates(s, 4, name)
+	a := startCreate(s, 4, name)
 	s.Wait(500 * time.Millisecond)
 	s.Must(!a.Done, checker.StepsSucceed, "the client got a response while it should still be waiting")
 	s.DeleteTopic(5, name)
@@ -89,19 +90,20 @@ func lostAnswer(s *script.Script, name string, moves bool) {
 	awaitDeleted(s, 5, name)
 }
 
-// restarted kills the controller that has done what a broker asked, and starts it at once. Its
-// refusal then says nothing of what it did before: nobody knows, and the client is told so.
-func restarted(s *script.Script, name string) {
+// restartBeforeResponse kills and restarts the controller after it has applied a forwarded request. Its
+// rejection of the retry does not show whether the request was applied, so the client must get an unknown
+// outcome.
+func restartBeforeResponse(s *script.Script, name string) {
 	c := s.Cluster.Controller()
 	if !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
 		return
 	}
 	s.TryCreateTopic(4, "warm-"+name, 20_000)
 	s.World.Net.Clog(c.Name, s.Node(4).Name)
-	a := creates(s, 4, name)
+	a := startCreate(s, 4, name)
 	s.Wait(500 * time.Millisecond)
 	s.Must(!a.Done, checker.StepsSucceed, "the client got a response while it should still be waiting")
-	s.World.Net.ResetAll(s.Node(4).Name, c.Name) // or the answer would come when the clog ends
+	s.World.Net.ResetAll(s.Node(4).Name, c.Name) // or the response would arrive when the clog ends
 	s.Kill(c.ID)
 	s.World.Net.Heal(c.Name, s.Node(4).Name)
 	s.Start(c.ID)
@@ -109,9 +111,9 @@ func restarted(s *script.Script, name string) {
 	_ = s.NoError(a.Err, "create") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a CreateTopics whose controller was restarted")
 }
 
-// waitingForward: a broker passes on more requests at once than it has connections for, to a
-// controller that is paused. Those that waited for a connection are for the next controller: at
-// the one of before they would hang until their clients have given up, and all others behind them.
+// waitingForward forwards more requests than the broker has connections, while the controller is paused. The
+// queued requests must go to the next controller. At the old one they would hang until their timeout, and
+// block all later requests.
 func waitingForward(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		s.TryCreateTopic(4, "warm", 20_000)
@@ -122,7 +124,7 @@ func waitingForward(r *harness.Run) {
 		old.Pause()
 		var clients []*script.PendingProduce
 		for i := range 12 {
-			clients = append(clients, creates(s, 4, fmt.Sprint("waiting-", i)))
+			clients = append(clients, startCreate(s, 4, fmt.Sprint("waiting-", i)))
 		}
 		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
 		waits := func(a *script.PendingProduce) bool { return !a.Done }
@@ -138,8 +140,8 @@ func waitingForward(r *harness.Run) {
 	})
 }
 
-// creates asks a node for a topic in the background.
-func creates(s *script.Script, id int32, name string) *script.PendingProduce {
+// startCreate sends CreateTopics to a node in the background.
+func startCreate(s *script.Script, id int32, name string) *script.PendingProduce {
 	a := &script.PendingProduce{}
 	e, group := s.Env(2 * time.Minute)
 	group.Go("creates", func(t *task.T) {

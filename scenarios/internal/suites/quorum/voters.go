@@ -19,8 +19,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// voterChanges is invariant I35 for who votes: a leader changes the voters only when something
-// of its own epoch is committed, and one at a time.
+// voterChanges checks that a leader changes voters one at a time, and only after it has committed a record of
+// its own epoch (I35).
 func voterChanges(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Dynamic = true
@@ -30,7 +30,7 @@ func voterChanges(r *harness.Run) {
 			return
 		}
 		s.Wait(time.Second)
-		// Whoever leads next is cut off from the other voters as it begins.
+		// Isolate the next leader from the other voters as soon as it is elected.
 		var leader *harness.Server
 		s.On("quorum-leader", func(l *harness.Server) {
 			if leader == nil && l != old {
@@ -71,13 +71,13 @@ func voterChanges(r *harness.Run) {
 		s.AwaitController(func(c *harness.Server) bool { return c != leader })
 		s.Reconnect()
 		s.CreateAnyTopic("nine", "ten", "eleven", "twelve", "thirteen", "fourteen", "fifteen", "sixteen")
-		returns(s, leader)
+		reelect(s, leader)
 		removesItself(s)
 	})
 }
 
-// snapshotVoters is a voter that was away while the others were replaced, and hears of that from a
-// snapshot alone: it asks those for their votes who vote now, when nobody but it can be elected.
+// snapshotVoters replaces the other voters while one is down. That voter learns of it only from a snapshot.
+// When it is the only electable node, it must request votes from the new set.
 func snapshotVoters(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "4000")
 	sh := script.SixNodes(1)
@@ -90,10 +90,10 @@ func snapshotVoters(r *harness.Run) {
 		away, first := s.Node(otherServers(s, c)[0]), otherServers(s, c)[1]
 		s.Kill(away.ID)
 		had := s.Monitor.Quorum.Committed()
-		adds(s, namedVoters(s, 4, 5)...)
-		removes(s, namedVoters(s, first, c.ID)...)
+		addVoters(s, namedVoters(s, 4, 5)...)
+		removeVoters(s, namedVoters(s, first, c.ID)...)
 		want := namedVoters(s, away.ID, 4, 5)
-		votesAre(s, want...)
+		awaitVoters(s, want...)
 		start := func(id int32) int64 {
 			return s.Node(id).Recovery.ReadCheckpoint("/data/log-start-offset-checkpoint")[oracle.MetadataDir]
 		}
@@ -115,13 +115,12 @@ func snapshotVoters(r *harness.Run) {
 		s.Node(behind).Start()
 		s.AwaitController(func(now *harness.Server) bool { return now == away })
 		s.Start(leader.ID, first, c.ID)
-		votesAre(s, want...)
+		awaitVoters(s, want...)
 	})
 }
 
-// anotherDirectory is KIP-853 for a voter whose disk is replaced: under its id it comes back with a
-// directory that nobody named, and has no vote, neither in elections nor for what is committed. It
-// is given one with the new directory in place of the old.
+// anotherDirectory replaces a voter's disk (KIP-853). With its new directory id, the node counts for neither
+// elections nor commits until it is added in place of the old one.
 func anotherDirectory(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Dynamic = true
@@ -140,8 +139,8 @@ func anotherDirectory(r *harness.Run) {
 		}
 		s.Start(away)
 		s.CreateAnyTopic("one", "two", "three")
-		removes(s, old...)
-		adds(s, namedVoters(s, wiped)...)
+		removeVoters(s, old...)
+		addVoters(s, namedVoters(s, wiped)...)
 		s.Kill(away)
 		s.CreateAnyTopic("four", "five", "six", "seven")
 		s.Start(away)
@@ -158,9 +157,9 @@ func replaceDisk(s *script.Script, id int32) {
 	s.Failed = s.Failed || !s.Cluster.Format(n) || !n.Start()
 }
 
-// returns lets the leaders of the quorum fail until the old one leads again: the voters that it
-// wanted, and that were cut off its log, are not those that it asks then.
-func returns(s *script.Script, old *harness.Server) {
+// reelect kills quorum leaders until old leads again. It must not use the voter change that was truncated from
+// its log.
+func reelect(s *script.Script, old *harness.Server) {
 	for range 6 {
 		c := s.AwaitController(func(c *harness.Server) bool { return true })
 		if s.Failed || c == old {
@@ -175,8 +174,8 @@ func returns(s *script.Script, old *harness.Server) {
 	}
 }
 
-// removesItself: a leader of the quorum that is asked to remove itself does so, and ends with
-// the commit of that. Its own log does not count for it: of two others both must have it.
+// removesItself has the quorum's leader remove itself, and resign once that is committed. Its own log does not
+// count toward that commit, so both other voters need the record.
 func removesItself(s *script.Script) {
 	c := s.AwaitController(func(c *harness.Server) bool { return true })
 	if s.Failed {
@@ -194,19 +193,19 @@ func removesItself(s *script.Script) {
 	s.CreateAnyTopic("seventeen", "eighteen", "nineteen", "twenty")
 }
 
-// joiningVoter is a node that is to become a voter and has not caught up with the log, for its disk is
-// slow. A majority with it could commit nothing until it has, so it is refused until then.
+// joiningVoter checks that a node with a slow disk cannot become a voter until it has caught up. A majority
+// that needed it could not commit meanwhile.
 func joiningVoter(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Dynamic = true
 	script.Cluster(r, sh, func(s *script.Script) {
 		joiner := namedVoters(s, 4)[0]
-		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 10*time.Second, ofMetadata)
+		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 10*time.Second, isMetadataSegment)
 		s.CreateAnyTopicAt(6, "one")
 		s.Wait(3 * time.Second)
 		code := int16(0)
 		s.ClientAt(6, "add", func(t *task.T, p *client.Plain) {
-			resp, err := p.Call(t, addition(s, joiner))
+			resp, err := p.Call(t, addVoterRequest(s, joiner))
 			if s.NoError(err, "add") {
 				code = resp.(*kmsg.AddRaftVoterResponse).ErrorCode
 			}
@@ -216,18 +215,18 @@ func joiningVoter(r *harness.Run) {
 		s.ExpectCode(code, kerr.RequestTimedOut, "adding a voter that is seconds behind")
 		s.Node(4).Disk.HoldFor(simdisk.OpWrite, 0, nil)
 		s.Wait(12 * time.Second)
-		adds(s, joiner)
-		votesAre(s, namedVoters(s, 1, 2, 3, 4)...)
+		addVoters(s, joiner)
+		awaitVoters(s, namedVoters(s, 1, 2, 3, 4)...)
 	})
 }
 
-// ofMetadata are the segments of the metadata log.
-func ofMetadata(path string) bool {
+// isMetadataSegment reports whether path is a segment of the metadata log.
+func isMetadataSegment(path string) bool {
 	return strings.Contains(path, "/"+oracle.MetadataDir+"/") && strings.HasSuffix(path, ".log")
 }
 
-// removeVoter asks a leader of the quorum to remove a voter, and waits for so long; what it
-// answers, and whether it does, depends on how long it leads. If it says that it is done, it is.
+// removeVoter sends RemoveRaftVoter to a leader, and waits at most within. The request may fail if leadership
+// changes, but a success must be durable.
 func removeVoter(s *script.Script, leader *harness.Server, id int32, within time.Duration) {
 	e, group := s.Env(within)
 	done := false
@@ -258,8 +257,8 @@ func cutOffAtRemoval(s *script.Script, id int32, from ...int32) {
 	})
 }
 
-// movedVoters is KIP-853 for voters that come back at other addresses, one after the other: the voter
-// set names these, and without the leader the others find each other by them.
+// movedVoters restarts the voters at new addresses, one at a time (KIP-853). The voter set must get these
+// addresses, so that the others find each other when the leader fails.
 func movedVoters(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Dynamic = true
@@ -287,13 +286,13 @@ func movedVoters(r *harness.Run) {
 	})
 }
 
-// neededByItsRemoval is KIP-853 for a voter whose removal is in its own log alone, with a leader that
-// is lost: no other voter is elected against it, so it has to lead until its removal is committed.
+// neededByItsRemoval kills the leader when a voter's removal has reached only that voter (KIP-853). No other
+// node can win against its longer log, so it must lead until its removal is committed.
 func neededByItsRemoval(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Dynamic = true
 	script.Cluster(r, sh, func(s *script.Script) {
-		adds(s, namedVoters(s, 4)...)
+		addVoters(s, namedVoters(s, 4)...)
 		c := s.AwaitController(func(c *harness.Server) bool { return c.ID != 4 })
 		if s.Failed {
 			return
@@ -303,7 +302,7 @@ func neededByItsRemoval(r *harness.Run) {
 		removeVoter(s, c, out, 200*time.Millisecond)
 		s.Kill(c.ID)
 		s.AwaitController(func(now *harness.Server) bool { return now != c })
-		votesAre(s, slices.DeleteFunc(namedVoters(s, 1, 2, 3, 4), func(v cluster.Voter) bool { return v.ID == out })...)
+		awaitVoters(s, slices.DeleteFunc(namedVoters(s, 1, 2, 3, 4), func(v cluster.Voter) bool { return v.ID == out })...)
 		s.CreateAnyTopicAt(6, "one", "two", "three", "four")
 	})
 }

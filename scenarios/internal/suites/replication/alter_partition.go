@@ -14,14 +14,14 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// fencedReplica is KIP-841: who is fenced, or shuts down, does not join the ISR, however well it
-// follows; neither does its leader propose that, nor does the controller take it.
+// fencedReplica checks that a fenced or stopping broker does not join the ISR, even if caught up (KIP-841).
+// The leader must not propose it, and the controller must not accept it.
 func fencedReplica(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "3000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("fenced", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
 		s.Produce(4, topic, -1, 10, nil)
-		s.Disconnect(6, 1, 2, 3) // it follows, and the controller does not hear of it
+		s.Disconnect(6, 1, 2, 3) // node 6 keeps fetching, but its heartbeats are lost
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 10, nil)
 		s.Until("the fenced broker catches up", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
@@ -49,8 +49,8 @@ func fencedReplica(r *harness.Run) {
 	})
 }
 
-// staleReplica is KIP-903: who restarted is another, and what its leader saw of the one before
-// lets it into no ISR.
+// staleReplica checks that the progress of a broker's previous incarnation does not let it join the ISR
+// (KIP-903).
 func staleReplica(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -60,7 +60,7 @@ func staleReplica(r *harness.Run) {
 		old := s.BrokerEpochs(ids...)
 		s.Kill(6)
 		s.AwaitISR(topic, 2)
-		s.Disconnect(6, 4) // so that the leader does not let it in before we ask
+		s.Disconnect(6, 4) // so that the leader does not add it before the script's proposal
 		s.Start(6)
 		s.Wait(2 * time.Second)
 		now := s.BrokerEpochs(ids...)
@@ -83,10 +83,10 @@ func staleReplica(r *harness.Run) {
 	})
 }
 
-// refusedProposals: an AlterPartition is fenced by three epochs, and by what an ISR may be. Each
-// proposal of this script would do without the one thing that is wrong about it.
+// refusedProposals checks that AlterPartition validates the broker, leader and partition epochs, and the ISR.
+// Each proposal has exactly one defect.
 func refusedProposals(r *harness.Run) {
-	r.Set("leader.imbalance.check.interval.seconds", "1") // and auto.leader.rebalance.enable is false
+	r.Set("leader.imbalance.check.interval.seconds", "1") // must have no effect, since auto.leader.rebalance.enable is false
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("proposed", []int32{4, 5, 6})
 		s.Kill(4)
@@ -122,8 +122,8 @@ func refusedProposals(r *harness.Run) {
 	})
 }
 
-// unknownDirectory is KIP-858: a replica that its broker says to be in a directory which it has not, for
-// that failed meanwhile, is not in sync until the broker says better.
+// unknownDirectory checks that a replica assigned to a failed directory stays out of the ISR until its broker
+// reports a valid one (KIP-858).
 func unknownDirectory(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -152,9 +152,9 @@ func unknownDirectory(r *harness.Run) {
 	})
 }
 
-// lateProposal: a proposal lies in a connection that its leader has given up, and is refused when it
-// comes again, for the replica that is to join is fenced. It counts no more from then on, and is not
-// to be taken when the first one arrives: what was committed meanwhile the replica does not have.
+// lateProposal delays an ISR expansion in an abandoned connection. The leader's retry is rejected because the
+// replica is fenced, so the leader commits without it. The original request must then be rejected too, since
+// the replica lacks those records.
 func lateProposal(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "30000")
 	r.Set("replica.lag.time.max.ms", "6000")
@@ -165,16 +165,16 @@ func lateProposal(r *harness.Run) {
 		s.Produce(4, topic, 1, 1, nil)
 		s.AwaitISR(topic, 2)
 		s.World.Net.StallAll(s.Node(4).Name, s.Cluster.Controller().Name)
-		produceAgain(s, 6, 4)
+		reconnect(s, 6, 4)
 		s.Until("node 6 replicates the record", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 11 })
 		s.Wait(500 * time.Millisecond)
-		s.Disconnect(6, 1, 2, 3, 4) // it stays fenced
+		s.Disconnect(6, 1, 2, 3, 4) // node 6 stays fenced
 		wantsFence(s, 6)
-		s.Wait(15 * time.Second) // it was proposed again
+		s.Wait(15 * time.Second) // the leader retries the proposal
 		s.Produce(4, topic, -1, 5, nil)
-		produceAgain(s, 6, 1, 2, 3)
-		s.Wait(10 * time.Second) // it is not fenced any more
-		s.Reconnect()            // the first one arrives
+		reconnect(s, 6, 1, 2, 3)
+		s.Wait(10 * time.Second) // node 6 is unfenced
+		s.Reconnect()            // the original proposal arrives
 		s.Disconnect(6, 4)
 		s.Wait(5 * time.Second)
 		p := s.Partition(topic)

@@ -12,16 +12,16 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// impostor is a broker without a process: it is registered, and reports what the script says.
-type impostor struct {
+// fakeBroker is a registered broker without a process. The script sends its heartbeats.
+type fakeBroker struct {
 	s     *script.Script
 	id    int32
 	epoch int64
 }
 
-// register has a new broker known to the controller, which is fenced at first.
-func register(s *script.Script, id int32) *impostor {
-	b := &impostor{s: s, id: id, epoch: -1}
+// register registers a fake broker, which starts fenced.
+func register(s *script.Script, id int32) *fakeBroker {
+	b := &fakeBroker{s: s, id: id, epoch: -1}
 	s.CallController("register", func(ask func(kmsg.Request) kmsg.Response) {
 		if resp, ok := ask(registration(id)).(*kmsg.BrokerRegistrationResponse); ok && s.ExpectCode(resp.ErrorCode, nil, "register") {
 			b.epoch = resp.BrokerEpoch
@@ -30,7 +30,7 @@ func register(s *script.Script, id int32) *impostor {
 	return b
 }
 
-// registration is that of a broker without a process.
+// registration returns a fake broker's registration request.
 func registration(id int32) *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, id, harness.ClusterID, -1
@@ -48,8 +48,8 @@ func registration(id int32) *kmsg.BrokerRegistrationRequest {
 	return req
 }
 
-// reports that the broker has read the metadata up to an offset, and returns whether it is fenced.
-func (b *impostor) reports(offset int64) (fenced bool) {
+// heartbeat reports that the broker has read the metadata up to an offset, and returns whether it is fenced.
+func (b *fakeBroker) heartbeat(offset int64) (fenced bool) {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = 1, b.id, b.epoch, offset
 	b.s.CallController("heartbeat", func(ask func(kmsg.Request) kmsg.Response) {
@@ -60,25 +60,25 @@ func (b *impostor) reports(offset int64) (fenced bool) {
 	return fenced
 }
 
-// laggingBrokers: whoever has not read the metadata is waited for. A broker is unfenced when it
-// knows of its own registration, not before; and one that stops goes on until every other has
-// read who leads instead.
+// laggingBrokers checks that the controller waits for brokers with stale metadata. A broker is unfenced only
+// after reading its own registration. A controlled shutdown completes only after all other brokers know the
+// new leaders.
 func laggingBrokers(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "9000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("lagging", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		late := register(s, 77)
-		s.Must(late.reports(-1), checker.MetadataMatchesLog, "a broker that has read no metadata is unfenced")
-		s.Must(late.reports(late.epoch-1), checker.MetadataMatchesLog, "a broker that has not read its own registration is unfenced")
-		s.Must(!late.reports(late.epoch), checker.Liveness, "a broker that has read its registration stays fenced")
+		s.Must(late.heartbeat(-1), checker.MetadataMatchesLog, "a broker that has read no metadata is unfenced")
+		s.Must(late.heartbeat(late.epoch-1), checker.MetadataMatchesLog, "a broker that has not read its own registration is unfenced")
+		s.Must(!late.heartbeat(late.epoch), checker.Liveness, "a broker that has read its registration stays fenced")
 		inc := s.Node(4).Incarnation()
 		s.Node(4).Stop()
 		s.Until("leadership moves", 20*time.Second, func() bool { return s.Partition(topic).Leader != 4 })
 		s.Wait(2 * time.Second)
 		ended, _ := inc.Ended()
 		s.Must(!ended, checker.ShutdownMovesLeaders, "the controlled shutdown ended before all brokers had learned of the new leaders")
-		late.reports(1 << 40)
+		late.heartbeat(1 << 40)
 		s.AwaitStop(4, inc)
 		s.Produce(s.Partition(topic).Leader, topic, -1, 10, nil)
 		s.Start(4)
@@ -86,15 +86,15 @@ func laggingBrokers(r *harness.Run) {
 	})
 }
 
-// shutdownOfTwoControllers checks controlled shutdown over a change of the controller: the next one waits, too,
-// until every broker has read who leads instead of the one that stops.
+// shutdownOfTwoControllers changes the controller during a controlled shutdown. The new controller must also
+// wait until all brokers know the new leaders.
 func shutdownOfTwoControllers(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "9000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("handed", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		late := register(s, 77)
-		late.reports(late.epoch)
+		late.heartbeat(late.epoch)
 		inc := s.Node(4).Incarnation()
 		s.Node(4).Stop()
 		s.Until("leadership moves", 20*time.Second, func() bool { return s.Partition(topic).Leader != 4 })
@@ -103,16 +103,16 @@ func shutdownOfTwoControllers(r *harness.Run) {
 		s.Wait(4 * time.Second)
 		ended, _ := inc.Ended()
 		s.Must(!ended, checker.ShutdownMovesLeaders, "the controlled shutdown ended before all brokers had learned of the new leaders")
-		late.reports(1 << 40)
+		late.heartbeat(1 << 40)
 		s.AwaitStop(4, inc)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 10)
 	})
 }
 
-// registrations is KIP-631: who may be which broker, and for how long. Nobody takes the place of a
-// broker that lives; what an earlier incarnation asks for is refused; who falls silent is fenced
-// when its session is over; and a broker that is unregistered is in no ISR.
+// registrations checks the rules of KIP-631. A live broker's id cannot be taken over, and requests from an
+// earlier incarnation are rejected. A silent broker is fenced when its session expires, and an unregistered
+// one is in no ISR.
 func registrations(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("registered", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
@@ -148,7 +148,7 @@ func registrations(r *harness.Run) {
 		}
 		p := s.Partition(topic)
 		s.Must(p.Leader == 4 && p.LeaderEpoch == 0 && len(p.ISR) == 3, checker.ValidISR, "a refused request changed the partition: %+v", p)
-		falls(s, register(s, 78))
+		expectSessionExpiry(s, register(s, 78))
 		s.Kill(6)
 		unregister(s, 6)
 		p = s.Partition(topic)
@@ -160,9 +160,9 @@ func registrations(r *harness.Run) {
 	})
 }
 
-// lateRegistration: the registration of a process that is long dead arrives while a later life of its
-// broker has no session. That one has lost nothing, and must stay eligible: it is the copy that
-// survives the power loss of the others.
+// lateRegistration delivers a dead process's registration while the broker's current process has no session.
+// That process has lost nothing and must stay eligible, because only its replica survives the others' power
+// loss.
 func lateRegistration(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("late", []int32{5, 6, 4}, [2]string{"min.insync.replicas", "3"})
@@ -171,9 +171,9 @@ func lateRegistration(r *harness.Run) {
 		if !s.Must(active != nil, checker.StepsSucceed, "there is no active controller") || !s.Node(4).Start() {
 			return
 		}
-		s.Wait(500 * time.Millisecond) // it asks again and again, for its last life still has a session
+		s.Wait(500 * time.Millisecond) // it retries, because its previous process still has a session
 		s.World.Net.StallAll(s.Node(4).Name, active.Name)
-		s.Wait(1500 * time.Millisecond) // and gives that connection up
+		s.Wait(1500 * time.Millisecond) // it abandons that connection
 		s.Kill(4)
 		s.Start(4)
 		s.AwaitISR(topic, 3)
@@ -200,8 +200,8 @@ func unregister(s *script.Script, id int32) {
 	})
 }
 
-// killedStopping: who is killed over its controlled shutdown comes back at once, though the session
-// of the process that was to stop is not over.
+// killedStopping checks that a broker killed during controlled shutdown can register again before its old
+// session expires.
 func killedStopping(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -227,9 +227,9 @@ func killedStopping(r *harness.Run) {
 	})
 }
 
-// falls silent: a broker that reports once is unfenced for its session, 1.5 s, and no longer.
-func falls(s *script.Script, b *impostor) {
-	s.Must(!b.reports(1<<40), checker.Liveness, "a broker that has read all metadata stays fenced")
+// expectSessionExpiry checks that one heartbeat unfences a broker for one session (1.5 s) and no longer.
+func expectSessionExpiry(s *script.Script, b *fakeBroker) {
+	s.Must(!b.heartbeat(1<<40), checker.Liveness, "a broker that has read all metadata stays fenced")
 	fenced := func() bool {
 		s.Monitor.Refresh()
 		known := s.Monitor.Quorum.State.Broker(b.id)
@@ -240,8 +240,8 @@ func falls(s *script.Script, b *impostor) {
 	s.Until("the broker is fenced", time.Second, fenced)
 }
 
-// nextController checks controller failover for brokers: who leads the quorum changes, and they go on as they
-// were. A new controller has not heard of any of them yet.
+// nextController checks that a controller failover does not disturb the brokers, although the new controller
+// has had no heartbeat from them yet.
 func nextController(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("steady", []int32{4, 5, 6})

@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// followedStart: records are deleted when every living replica has deleted them.
+// followedStart checks that DeleteRecords completes only when every live replica has deleted the records.
 func followedStart(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("start", []int32{4, 5, 6})
@@ -50,8 +50,8 @@ func followedStart(r *harness.Run) {
 	})
 }
 
-// deletesRecords asks a node to delete records, and waits in the background.
-func deletesRecords(s *script.Script, id int32, topic *client.Topic, before int64, within time.Duration) *script.PendingProduce {
+// startDeleteRecords sends DeleteRecords to a node in the background.
+func startDeleteRecords(s *script.Script, id int32, topic *client.Topic, before int64, within time.Duration) *script.PendingProduce {
 	a := &script.PendingProduce{}
 	e, group := s.Env(2 * time.Minute)
 	group.Go("delete records", func(t *task.T) {
@@ -74,8 +74,8 @@ func deletesRecords(s *script.Script, id int32, topic *client.Topic, before int6
 	return a
 }
 
-// waitingDeletion: records are deleted when no living replica has them, be it in the ISR or not,
-// and whether its leader has heard from it or not. Who is fenced is not waited for.
+// waitingDeletion checks that DeleteRecords waits for every unfenced replica, even one that is outside the ISR
+// or has never fetched from this leader.
 func waitingDeletion(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -85,7 +85,7 @@ func waitingDeletion(r *harness.Run) {
 		s.Produce(4, topic, 1, 1, nil)
 		s.AwaitISR(topic, 2)
 		s.Wait(time.Second)
-		a := deletesRecords(s, 4, topic, 7, time.Minute)
+		a := startDeleteRecords(s, 4, topic, 7, time.Minute)
 		s.Wait(3 * time.Second)
 		s.Must(!a.Done, checker.ValidLogStart, "DeleteRecords completes while the live replica on node 6 still has the records")
 		s.Disconnect(6, 1, 2, 3)
@@ -104,7 +104,7 @@ func waitingDeletion(r *harness.Run) {
 		s.AwaitISR(topic, 1)
 		hw, _ := s.HighWatermark(5, topic, 7)
 		s.Must(hw == 11, checker.FetchCarriesOffsets, "the high watermark with an ISR of one is %d, want 11", hw)
-		a = deletesRecords(s, 5, topic, 9, 2*time.Second)
+		a = startDeleteRecords(s, 5, topic, 9, 2*time.Second)
 		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
 		_ = s.Must(a.Done, checker.TimelyResponses, "no answer") && s.NoError(a.Err, "delete records") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a DeleteRecords that a live replica has not applied")
 		s.Reconnect()

@@ -14,10 +14,10 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// uncleanOff checks: the partition waits for the one replica that has everything.
+// uncleanOff checks that, without unclean elections, a partition waits for the only complete replica.
 func uncleanOff(r *harness.Run) { unclean(r, "false") }
 
-// uncleanOn is the other side: it does not wait, and loses lawfully what only the old leader had.
+// uncleanOn checks that an unclean election does not wait, and loses the records that only the old leader had.
 func uncleanOn(r *harness.Run) { unclean(r, "true") }
 
 func unclean(r *harness.Run, allowed string) {
@@ -27,7 +27,7 @@ func unclean(r *harness.Run, allowed string) {
 		topic := s.ReplicatedTopic("unclean", []int32{4, 5, 6}, [2]string{"unclean.leader.election.enable", allowed})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(4, 5, 6)
-		s.Produce(4, topic, 1, 1, nil) // who has everything stays in the ISR, however silent
+		s.Produce(4, topic, 1, 1, nil) // a caught-up follower would stay in the ISR without fetching
 		s.AwaitISR(topic, 1)
 		s.Produce(4, topic, -1, 9, nil)
 		s.Kill(4)
@@ -49,7 +49,7 @@ func unclean(r *harness.Run, allowed string) {
 	})
 }
 
-// preferredLeader checks: the first replica leads again by command, and by timer.
+// preferredLeader checks preferred leader elections, both requested and automatic.
 func preferredLeader(r *harness.Run) {
 	r.Set("auto.leader.rebalance.enable", "true")
 	r.Set("leader.imbalance.check.interval.seconds", "30")
@@ -69,10 +69,10 @@ func preferredLeader(r *harness.Run) {
 	})
 }
 
-// controlledShutdown checks: leadership moves before the node stops, and the partition is
+// controlledShutdown checks that leadership moves before the node stops, and the partition is
 // unavailable for a second at most.
 func controlledShutdown(r *harness.Run) {
-	r.Set("controller.quorum.fetch.timeout.ms", "10000") // of a silent leader; one that stops hands over
+	r.Set("controller.quorum.fetch.timeout.ms", "10000") // applies only to a silent leader; a stopping one resigns
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("shutdown", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
@@ -110,8 +110,8 @@ func controlledShutdown(r *harness.Run) {
 	})
 }
 
-// returnedLeader: a leader comes back without what it had, sooner than anybody noticed, and
-// reads from its own disk that it leads. It does not, before the controller knows of it.
+// returnedLeader restarts a leader without its records, before its session expires. Its local metadata still
+// names it as leader, but it must not lead before it has registered again.
 func returnedLeader(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "8000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -127,8 +127,8 @@ func returnedLeader(r *harness.Run) {
 	})
 }
 
-// electedByHand is KIP-460: where nobody may lead, an operator has who is left elected, and the log
-// goes on with what that one has.
+// electedByHand checks a manual unclean election for a leaderless partition (KIP-460). The log continues from
+// the remaining replica.
 func electedByHand(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("by-hand", []int32{4, 5})
@@ -137,7 +137,7 @@ func electedByHand(r *harness.Run) {
 		s.AwaitISR(topic, 1)
 		s.Kill(4)
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
-		unregister(s, 4) // for I3 a member that may come back is one to wait for, whoever asks
+		unregister(s, 4) // I3 would otherwise require waiting for node 4
 		s.Start(5)
 		s.Wait(time.Second)
 		p := s.Partition(topic)

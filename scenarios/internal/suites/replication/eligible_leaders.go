@@ -15,12 +15,12 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// uncleanlyStopped is KIP-966: who comes back without having stopped cleanly may have lost what
-// it had. It is no eligible leader any more, though it was one when it left.
+// uncleanlyStopped checks that a broker leaves the ELR when it returns from an unclean shutdown, since it may
+// have lost records (KIP-966).
 func uncleanlyStopped(r *harness.Run) { stoppedUncleanly(r, "false") }
 
-// uncleanlyLed is the same where an unclean election is allowed: the one that may have lost
-// something leads at once, and as who is no member.
+// uncleanlyLed is like uncleanlyStopped with unclean elections enabled. The returning broker is elected at
+// once, but uncleanly.
 func uncleanlyLed(r *harness.Run) { stoppedUncleanly(r, "true") }
 
 func stoppedUncleanly(r *harness.Run, allowed string) {
@@ -31,7 +31,7 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 		s.Stop(6)
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 10, nil)
-		s.PowerOff(5) // with all 20 records: nothing was synced
+		s.PowerOff(5) // loses all 20 records, since none was synced
 		s.AwaitISR(topic, 1)
 		p := s.Partition(topic)
 		s.Must(slices.Equal(p.ELR, []int32{5}), checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
@@ -44,7 +44,7 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 		p = s.Partition(topic)
 		if allowed == "true" {
 			s.AwaitLeader(topic, 5)
-			end := s.LogEnds(topic)[5] // whatever the power left it
+			end := s.LogEnds(topic)[5] // whatever survived the power loss
 			s.Reconnect()
 			s.Start(4, 6)
 			s.AwaitEqualLogs(topic, end)
@@ -59,8 +59,8 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 	})
 }
 
-// lastKnownLeader checks KIP-966: ISR and eligible leaders are both empty after an
-// unclean restart of the last one, and it leads again by itself.
+// lastKnownLeader checks that the last known leader is elected again after an unclean restart has emptied both
+// the ISR and the ELR (KIP-966).
 func lastKnownLeader(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("last", []int32{4})
@@ -74,8 +74,8 @@ func lastKnownLeader(r *harness.Run) {
 	})
 }
 
-// eligibleLeaders is KIP-966: the ISR shrinks below min.insync.replicas, those who leave stay
-// eligible, the last member loses its tail, and nothing that is committed is lost.
+// eligibleLeaders checks KIP-966. Replicas that leave an ISR below min.insync.replicas stay eligible, so no
+// committed record is lost when the last member loses its tail.
 func eligibleLeaders(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "1000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -88,7 +88,7 @@ func eligibleLeaders(r *harness.Run) {
 		s.AwaitISR(topic, 1)
 		p := s.Partition(topic)
 		s.Must(len(p.ELR) == 1 && p.ELR[0] == 5, checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
-		s.PowerOff(4) // with all 20 records: nothing was synced
+		s.PowerOff(4) // loses all 20 records, since none was synced
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
 		s.Start(4)
 		s.Wait(3 * time.Second)
@@ -99,12 +99,11 @@ func eligibleLeaders(r *harness.Run) {
 	})
 }
 
-// unreadSetting: whoever leaves an ISR that is too small is eligible, for the high watermark stands
-// still from then on. It would not where the leader has not read that min.insync.replicas was
-// raised, so the leader gets no such ISR: not until it is known to have read, be it that the setting
-// is new or the controller.
+// unreadSetting checks that the controller postpones shrinking an ISR below min.insync.replicas until the
+// leader has read that setting, also after a controller failover. The ELR is safe only if the high watermark
+// stops, and a leader with the old, lower value would keep advancing it.
 func unreadSetting(r *harness.Run) {
-	r.Set("broker.heartbeat.interval.ms", "4000") // so long nobody hears what brokers have read
+	r.Set("broker.heartbeat.interval.ms", "4000") // delays the brokers' reports of their metadata offsets
 	r.Set("broker.session.timeout.ms", "30000")
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -128,7 +127,7 @@ func unreadSetting(r *harness.Run) {
 		postponed(two(), "after the setting changed")
 		made()
 		s.Wait(10 * time.Second)
-		s.Disconnect(4, 1, 2, 3) // it tells the next controller nothing
+		s.Disconnect(4, 1, 2, 3) // the next controller gets no heartbeat from node 4
 		old := s.Cluster.Controller()
 		s.Kill(old.ID)
 		s.Until("another controller", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
@@ -145,9 +144,8 @@ func unreadSetting(r *harness.Run) {
 	})
 }
 
-// settingWithISR: a leader that was cut off from the controllers hears at once that
-// min.insync.replicas was raised and that a replica left the ISR, which is too small now and leaves
-// that one eligible. What the leader has waited for meanwhile is not to be committed without it.
+// settingWithISR has a leader learn of two changes at once: min.insync.replicas was raised, and a replica
+// moved from the ISR to the ELR. The leader must not commit its pending records without that replica.
 func settingWithISR(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "30000")
 	r.Set("replica.lag.time.max.ms", "60000")
@@ -155,7 +153,7 @@ func settingWithISR(r *harness.Run) {
 		topic := s.ReplicatedTopic("behind", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(4, 1, 2, 3, 6)
-		s.Disconnect(6, 1, 2, 3) // it stays fenced
+		s.Disconnect(6, 1, 2, 3) // node 6 stays fenced
 		a := startProduce(s, 4, topic)
 		s.Wait(time.Second)
 		s.ClientAt(5, "alter", func(t *task.T, p *client.Plain) {
@@ -164,7 +162,7 @@ func settingWithISR(r *harness.Run) {
 		wantsFence(s, 6)
 		p := s.Partition(topic)
 		s.Must(slices.Equal(p.ISR, []int32{4, 5}) && slices.Equal(p.ELR, []int32{6}), checker.StepsSucceed, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
-		produceAgain(s, 4, 1, 2, 3)
+		reconnect(s, 4, 1, 2, 3)
 		s.Wait(5 * time.Second)
 		hw, _ := s.HighWatermark(4, topic, 0)
 		s.Must(hw == 10 && !a.Done, checker.ElectableReplicasComplete, "the high watermark is %d, or the write was acknowledged, but the eligible leader 6 has only 10 records", hw)
@@ -175,8 +173,7 @@ func settingWithISR(r *harness.Run) {
 	})
 }
 
-// wantsFence reports in the name of a broker that it wants to be fenced. Its own next report takes
-// that back.
+// wantsFence sends a heartbeat with WantFence on a broker's behalf. The broker's next heartbeat undoes it.
 func wantsFence(s *script.Script, id int32) {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
 	req.Version, req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset, req.WantFence = 1, id, s.BrokerEpochs(id)[0], -1, true
@@ -187,8 +184,8 @@ func wantsFence(s *script.Script, id int32) {
 	})
 }
 
-// twiceEligible is KIP-966 for an ISR that shrinks twice below min.insync.replicas: who left
-// first has everything that was committed, too.
+// twiceEligible shrinks an ISR twice below min.insync.replicas. The replica that left first also has all
+// committed records, and stays eligible (KIP-966).
 func twiceEligible(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("twice", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
@@ -209,9 +206,8 @@ func twiceEligible(r *harness.Run) {
 	})
 }
 
-// settledSettings: what a setting means for a partition that waits for it counts at once, though
-// nothing else happens to the partition: fewer that must be in sync need no eligible leaders beside
-// them (KIP-966), and where an unclean election is allowed it is held.
+// settledSettings checks that a changed setting takes effect at once on an otherwise idle partition. Lowering
+// min.insync.replicas clears the ELR (KIP-966), and allowing unclean elections triggers one.
 func settledSettings(r *harness.Run) {
 	r.Set("unclean.leader.election.interval.ms", "600000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -242,9 +238,8 @@ func settledSettings(r *harness.Run) {
 	})
 }
 
-// keptOrNot is KIP-966 where it ends, and where it begins, while nobody of a partition is there:
-// the best of those that were eligible is the last member of the ISR then, which a cluster without
-// eligible leaders keeps, and where they are kept again it is in no ISR, but eligible.
+// keptOrNot toggles the ELR feature while all replicas are down (KIP-966). Disabling it makes the best
+// eligible replica the last ISR member. Enabling it moves that replica back to the ELR.
 func keptOrNot(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("kept", []int32{4, 5}, [2]string{"min.insync.replicas", "2"})

@@ -12,8 +12,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// closestReplica checks KIP-392: the leader sends a client of a rack to the replica
-// there, which answers up to what it knows committed.
+// closestReplica checks KIP-392. The leader redirects a client to the replica in its rack, which serves
+// records up to its own high watermark.
 func closestReplica(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "6000")
 	r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
@@ -42,7 +42,7 @@ func closestReplica(r *harness.Run) {
 		s.AwaitISR(topic, 2)
 		got = ask(4, 0)
 		s.Must(got.Preferred < 0 && len(got.Batches) == 15, checker.FollowersServeReads, "the leader returns the preferred read replica %d with the ISR %v and %d batches, want no redirect and 15 batches", got.Preferred, s.Partition(topic).ISR, len(got.Batches))
-		session, preferred := follows(s, topic, 0, 0)
+		session, preferred := fetchInSession(s, topic, 0, 0)
 		s.Must(session != 0 && preferred < 0, checker.FollowersServeReads, "the fetch returns session %d and the preferred read replica %d, want a session and no redirect", session, preferred)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 15)
@@ -53,14 +53,14 @@ func closestReplica(r *harness.Run) {
 			s.Wait(500 * time.Millisecond)
 		}
 		s.Must(got.Preferred == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the preferred read replica is %d", got.Preferred)
-		_, preferred = follows(s, topic, session, 1)
+		_, preferred = fetchInSession(s, topic, session, 1)
 		s.Must(preferred == 5, checker.FollowersServeReads, "replica 5 is in sync again, but the session's preferred read replica is %d", preferred)
 	})
 }
 
-// follows is one request of a fetch session at node 4, by a client in node 5's rack, which asks for the
-// same all the time. It returns the session and where the answer sends to: -1 without a word on that.
-func follows(s *script.Script, topic *client.Topic, session, epoch int32) (id, preferred int32) {
+// fetchInSession sends one request of a fetch session to node 4, from a client in node 5's rack. It returns
+// the session id and the preferred read replica, or -1 for none.
+func fetchInSession(s *script.Script, topic *client.Topic, session, epoch int32) (id, preferred int32) {
 	preferred = -1
 	s.ClientAt(4, "fetch in a session", func(t *task.T, p *client.Plain) {
 		p.Routes.Rack = s.Node(5).Rack
@@ -82,8 +82,8 @@ func follows(s *script.Script, topic *client.Topic, session, epoch int32) (id, p
 	return id, preferred
 }
 
-// uncommittedTail is KAFKA-14704 and KIP-392: nobody reads from a follower what its leader has
-// not committed, neither while it is behind nor as it is cut off.
+// uncommittedTail checks that a follower never serves uncommitted records, whether it lags or is cut off
+// (KAFKA-14704, KIP-392).
 func uncommittedTail(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector")
@@ -126,8 +126,8 @@ func uncommittedTail(r *harness.Run) {
 	})
 }
 
-// laggingLeader is invariant I6 for a follower that consumers read from: a new leader knows less
-// of what is committed than it does, and takes nothing of that back.
+// laggingLeader checks that a follower does not lower its high watermark when a new leader has a lower one
+// (I6).
 func laggingLeader(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("leader.replication.throttled.rate", "0")
@@ -137,14 +137,14 @@ func laggingLeader(r *harness.Run) {
 	script.Cluster(r, sh, func(s *script.Script) {
 		topic := s.ReplicatedTopic("lagging", []int32{4, 5, 6, 7})
 		s.Produce(4, topic, -1, 10, nil)
-		// Node 5 gets the last one and does not hear that it is committed.
+		// Node 5 gets the last record, but does not learn that it is committed.
 		s.World.Net.Partition(s.Node(7).Name, s.Node(4).Name)
 		s.Wait(time.Second)
 		a := startProduce(s, 4, topic)
 		s.Until("nodes 5 and 6 replicate the record", 10*time.Second, func() bool { e := s.LogEnds(topic); return e[5] == 11 && e[6] == 11 })
 		s.Wait(time.Second)
 		s.Disconnect(5, 4, 7)
-		produceAgain(s, 4, 7)
+		reconnect(s, 4, 7)
 		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
 		s.Must(a.Done && a.Code == 0, checker.Liveness, "the record is not committed")
 		s.AwaitHighWatermark(6, topic, 11)

@@ -12,8 +12,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// cleanlyBehind is I14 for a follower: what its leader says is committed is so here as far as its
-// own log goes, and that is what it keeps when it is stopped on the way.
+// cleanlyBehind stops a follower while it catches up. Its stored high watermark must be limited to its own log
+// end (I14).
 func cleanlyBehind(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
 	r.Set("replica.fetch.max.bytes", "1")
@@ -21,11 +21,11 @@ func cleanlyBehind(r *harness.Run) {
 		topic := s.ReplicatedTopic("behind", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(6, 4, 5)
-		s.Produce(4, topic, 1, 1, nil) // who has everything stays in the ISR, however silent
+		s.Produce(4, topic, 1, 1, nil) // a caught-up follower would stay in the ISR without fetching
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 39, nil)
-		produceAgain(s, 6, 4, 5)
-		// It gets batch after batch, and hears with the first that 50 are committed.
+		reconnect(s, 6, 4, 5)
+		// Node 6 fetches one batch at a time. The first response already has high watermark 50.
 		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[6] > 10 }, 20*time.Second)
 		for _, id := range []int32{4, 5} {
 			s.World.Net.Partition(s.Node(id).Name, s.Node(6).Name)
@@ -40,8 +40,8 @@ func cleanlyBehind(r *harness.Run) {
 	})
 }
 
-// silentFollower: a new leader does not know how far its followers are before they have asked,
-// and commits nothing that one of the ISR may not have.
+// silentFollower checks that a new leader does not advance the high watermark before every ISR member has
+// fetched.
 func silentFollower(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -62,7 +62,7 @@ func silentFollower(r *harness.Run) {
 	})
 }
 
-// startProduce produces one record at a node in the background, with acks=all and a minute for it.
+// startProduce produces one record in the background, with acks=all and a timeout of one minute.
 func startProduce(s *script.Script, id int32, topic *client.Topic) *script.PendingProduce {
 	a := &script.PendingProduce{}
 	e, group := s.Env(2 * time.Minute)
@@ -77,14 +77,14 @@ func startProduce(s *script.Script, id int32, topic *client.Topic) *script.Pendi
 	return a
 }
 
-// awaitProduce expects the answer within a second.
+// awaitProduce expects the response within a second.
 func awaitProduce(s *script.Script, a *script.PendingProduce, want *kerr.Error, after string) {
 	s.World.Run(func() bool { return a.Done || s.Aborted() }, time.Second)
 	_ = s.Must(a.Done, checker.TimelyResponses, "no Produce response a second after %s", after) && s.NoError(a.Err, "produce") && s.ExpectCode(a.Code, want, "produce")
 }
 
-// shrunkISR is KAFKA-13091: when a silent follower has left the ISR, what waited for it is
-// committed at once, though nobody produces or fetches any more.
+// shrunkISR checks that removing a silent follower from the ISR commits pending records at once, without
+// another Produce or Fetch (KAFKA-13091).
 func shrunkISR(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "8000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -97,8 +97,8 @@ func shrunkISR(r *harness.Run) {
 	})
 }
 
-// killedFollower: who is fenced is waited for no longer, though it had everything a moment ago and
-// would have a minute to come back with more.
+// killedFollower checks that the leader stops waiting for a fenced follower at once, not after
+// replica.lag.time.max.ms.
 func killedFollower(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -111,8 +111,8 @@ func killedFollower(r *harness.Run) {
 	})
 }
 
-// hiddenRecords: who waits for records that are in the log and not committed is woken when they
-// are, though nothing more is appended.
+// hiddenRecords checks that a waiting Fetch completes when the high watermark advances, without another
+// append.
 func hiddenRecords(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -142,7 +142,7 @@ func hiddenRecords(r *harness.Run) {
 	})
 }
 
-// demotedLeader is KAFKA-2960: whoever waits for a leader is told at once that it leads no more.
+// demotedLeader checks that delayed requests fail as soon as their broker loses leadership (KAFKA-2960).
 func demotedLeader(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("demoted", []int32{4, 5, 6})
@@ -154,7 +154,7 @@ func demotedLeader(r *harness.Run) {
 		a := startProduce(s, 5, topic)
 		s.Wait(500 * time.Millisecond)
 		s.Must(!a.Done, checker.AcksObeyed, "a Produce with acks=all returned code %d before any follower had the record", a.Code)
-		prefer(s)
+		electPreferred(s)
 		s.AwaitLeader(topic, 4)
 		awaitProduce(s, a, kerr.NotLeaderForPartition, "another leads")
 		s.Reconnect()
@@ -162,8 +162,8 @@ func demotedLeader(r *harness.Run) {
 	})
 }
 
-// highWatermarkExample checks: the leader at 5, followers at 5 and 4, and the high
-// watermark is 4: that is what a consumer can read. It is 5 when the last one has come.
+// highWatermarkExample has the leader at offset 5 and followers at 5 and 4. Consumers can read up to 4, and up
+// to 5 once the last follower catches up.
 func highWatermarkExample(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("hw", []int32{4, 5, 6})
@@ -179,7 +179,7 @@ func highWatermarkExample(r *harness.Run) {
 		hw, n := s.HighWatermark(4, topic, 0)
 		s.Must(hw == 4 && n == 4, checker.HighWatermarkIsMinimum, "the high watermark is %d and %d records are readable, want 4 and 4", hw, n)
 		s.ClientAt(4, "look up", func(t *task.T, p *client.Plain) {
-			for _, when := range []int64{began, -3} { // the time, and the largest
+			for _, when := range []int64{began, -3} { // by timestamp, and by largest timestamp
 				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, when)
 				if s.NoError(err, "ListOffsets") {
 					s.Must(got == -1, checker.ReadRecordsStay, "ListOffsets for time %d returns offset %d, which is not committed", when, got)
@@ -199,12 +199,12 @@ func acksTable(r *harness.Run) {
 		for _, topic := range []*client.Topic{one, two, three} {
 			s.Produce(4, topic, -1, 1, nil)
 		}
-		// No more can be asked for than there are.
+		// min.insync.replicas is capped at the replication factor.
 		alone := s.ReplicatedTopic("alone", []int32{4}, min("2"))
 		s.Produce(4, alone, -1, 1, nil)
 		s.AwaitHighWatermark(4, alone, 1)
-		// Three replicas and all of them asked for: one that is gone and still in the ISR holds
-		// the answer up, and when it has left the high watermark does not move (KIP-966).
+		// With min.insync.replicas=3, a dead ISR member blocks the response. After it leaves the ISR, the high
+		// watermark still does not move (KIP-966).
 		s.Kill(5)
 		s.Produce(4, three, -1, 1, kerr.RequestTimedOut)
 		s.AwaitISR(three, 2)
@@ -215,7 +215,7 @@ func acksTable(r *harness.Run) {
 		s.AwaitISR(two, 1)
 		s.AwaitISR(one, 1)
 		s.Produce(4, two, -1, 1, kerr.NotEnoughReplicas)
-		s.Produce(4, one, -1, 1, nil) // all of one
+		s.Produce(4, one, -1, 1, nil) // acks=all with an ISR of one
 		hw, _ := s.HighWatermark(4, one, 0)
 		s.Must(hw == 2, checker.AcksObeyed, "acks=all with min.insync.replicas=1: the high watermark is %d, want 2", hw)
 		// acks=1 below min.insync.replicas succeeds, and stays invisible (R1).
@@ -231,16 +231,16 @@ func acksTable(r *harness.Run) {
 	})
 }
 
-// produceAgain connects two nodes that were cut off from each other.
-func produceAgain(s *script.Script, id int32, to ...int32) {
+// reconnect heals the links between a node and others.
+func reconnect(s *script.Script, id int32, to ...int32) {
 	for _, o := range to {
 		s.World.Net.Heal(s.Node(id).Name, s.Node(o).Name)
 		s.World.Net.Heal(s.Node(o).Name, s.Node(id).Name)
 	}
 }
 
-// ledBefore is what went wrong in KIP-320's first try: a leader must not count what a follower
-// had when it led before, for the follower has cut it off since.
+// ledBefore checks that a re-elected leader ignores follower positions from its earlier epoch, because the
+// follower may have truncated since. KIP-320's first attempt had this bug.
 func ledBefore(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -252,11 +252,11 @@ func ledBefore(r *harness.Run) {
 		s.Disconnect(4, 1, 2, 3, 6)
 		s.AwaitLeader(topic, 5)
 		equalOn(s, topic, 10, 5, 6)
-		produceAgain(s, 4, 1, 2, 3, 5, 6)
+		reconnect(s, 4, 1, 2, 3, 5, 6)
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 10)
 		s.Disconnect(6, 4)
-		prefer(s)
+		electPreferred(s)
 		s.AwaitLeader(topic, 4)
 		s.Produce(4, topic, -1, 1, kerr.RequestTimedOut)
 		s.Reconnect()
@@ -264,8 +264,8 @@ func ledBefore(r *harness.Run) {
 	})
 }
 
-// syncedFollowers checks acks=all with flush.messages=1: what a follower has not synced does not
-// count for anybody.
+// syncedFollowers checks that, with acks=all and flush.messages=1, only records that a follower has synced
+// count as replicated.
 func syncedFollowers(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("synced", []int32{4, 5, 6}, [2]string{"flush.messages", "1"}, [2]string{"min.insync.replicas", "2"})

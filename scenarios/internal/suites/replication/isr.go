@@ -15,8 +15,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// steadyStream: a follower joins the ISR while its leader is written to without a pause: by so
-// many that there is always something that it has not got when it asks.
+// steadyStream checks that a follower joins the ISR under continuous writes, although each of its fetches is
+// behind the log end.
 func steadyStream(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("stream", []int32{4, 5})
@@ -43,8 +43,8 @@ func steadyStream(r *harness.Run) {
 	})
 }
 
-// oldIncarnation is KIP-903: a proposal that names an incarnation which is gone by the time
-// that the controller hears of it does not let the present one into the ISR.
+// oldIncarnation checks that a delayed proposal with an old broker epoch does not add the restarted broker to
+// the ISR (KIP-903).
 func oldIncarnation(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "30000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -53,19 +53,19 @@ func oldIncarnation(r *harness.Run) {
 		s.Stop(5)
 		s.AwaitISR(topic, 1)
 		s.Produce(4, topic, -1, 10, nil)
-		// The leader knows that node 5 is back, and then says nothing to the controller.
+		// The leader learns that node 5 is back, and is then cut off from the controller.
 		s.Disconnect(5, 4)
 		s.Start(5)
 		s.Wait(time.Second)
 		s.Disconnect(4, 1, 2, 3)
-		produceAgain(s, 4, 5)
+		reconnect(s, 4, 5)
 		s.Until("node 5 has caught up", 20*time.Second, func() bool { return s.LogEnds(topic)[5] == 20 })
 		s.Wait(time.Second)
 		s.Disconnect(5, 4)
 		s.Stop(5)
 		s.Start(5)
 		s.Wait(time.Second)
-		produceAgain(s, 4, 1, 2, 3)
+		reconnect(s, 4, 1, 2, 3)
 		s.Wait(5 * time.Second)
 		p := s.Partition(topic)
 		s.Must(!slices.Contains(p.ISR, 5), checker.ValidISR, "node 5 is in the ISR %v, but has not fetched since it registered", p.ISR)
@@ -74,8 +74,8 @@ func oldIncarnation(r *harness.Run) {
 	})
 }
 
-// unheardController: a leader does not hear what became of its proposal. Whoever may be in the
-// ISR by it counts, until the metadata says what it is.
+// unheardController drops the response to an ISR expansion. The leader must wait for the proposed member until
+// the metadata shows the outcome.
 func unheardController(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "60000")
 	r.Set("replica.lag.time.max.ms", "3000")
@@ -84,13 +84,13 @@ func unheardController(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(5, 4)
 		s.Produce(4, topic, 1, 1, nil)
-		s.AwaitISR(topic, 1) // by a proposal: they have a connection now
+		s.AwaitISR(topic, 1) // this proposal opens the connection to the controller
 		s.Produce(4, topic, -1, 9, nil)
-		produceAgain(s, 5, 4)
-		// At the instant at which it has everything, and its leader is about to propose it.
+		reconnect(s, 5, 4)
+		// Stop when node 5 has caught up, just before the leader proposes it.
 		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[5] == 20 }, 20*time.Second)
 		for id := int32(1); id <= 3; id++ {
-			s.World.Net.Partition(s.Node(id).Name, s.Node(4).Name) // what they say, not what they hear
+			s.World.Net.Partition(s.Node(id).Name, s.Node(4).Name) // drop only the controllers' responses
 		}
 		s.AwaitISR(topic, 2)
 		s.Disconnect(5, 4)
@@ -100,8 +100,8 @@ func unheardController(r *harness.Run) {
 	})
 }
 
-// deafController: the controller does not hear that a follower is to leave the ISR, and may
-// elect it: it counts until the controller said otherwise. And the proposal is made again.
+// deafController drops a request to shrink the ISR. The controller could still elect that follower, so the
+// leader must keep waiting for it, and must retry the request.
 func deafController(r *harness.Run) {
 	r.Set("broker.session.timeout.ms", "60000")
 	r.Set("replica.lag.time.max.ms", "2000")
@@ -112,7 +112,7 @@ func deafController(r *harness.Run) {
 		s.AwaitISR(topic, 2)
 		s.Disconnect(4, 1, 2, 3, 5)
 		s.Produce(4, topic, -1, 1, kerr.RequestTimedOut)
-		produceAgain(s, 4, 1, 2, 3)
+		reconnect(s, 4, 1, 2, 3)
 		s.AwaitISR(topic, 1)
 		s.AwaitHighWatermark(4, topic, 11)
 		s.Reconnect()
@@ -121,8 +121,8 @@ func deafController(r *harness.Run) {
 	})
 }
 
-// zombieController is KAFKA-14154: a controller that others have replaced, and does not know,
-// lets nobody out of an ISR.
+// zombieController checks that a controller that was replaced without knowing it cannot shrink an ISR
+// (KAFKA-14154).
 func zombieController(r *harness.Run) {
 	r.Set("controller.quorum.fetch.timeout.ms", "4000")
 	r.Set("replica.lag.time.max.ms", "1000")
@@ -152,8 +152,8 @@ func zombieController(r *harness.Run) {
 	})
 }
 
-// behindTheEpoch is KAFKA-7128: a new leader does not know yet what is committed. Who has all
-// below its high watermark, and not all of before its epoch, may not join the ISR.
+// behindTheEpoch checks that a follower must reach the start of the leader's epoch to join the ISR
+// (KAFKA-7128). The high watermark is not enough, because a new leader's may lag.
 func behindTheEpoch(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("leader.replication.throttled.rate", "0")
@@ -164,13 +164,13 @@ func behindTheEpoch(r *harness.Run) {
 		s.Produce(4, topic, -1, 19, nil)
 		s.Stop(1)
 		s.AwaitISR(topic, 3)
-		s.Produce(5, other, -1, 10, nil) // so that node 5 has sent more than it may
+		s.Produce(5, other, -1, 10, nil) // so that node 5 exceeds its replication throttle
 		s.Produce(4, topic, -1, 1, nil)
 		s.World.Net.Partition(s.Node(5).Name, s.Node(6).Name)
 		s.World.Net.Partition(s.Node(6).Name, s.Node(5).Name)
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
-		ends20(s, topic)
+		expectLatestOffset(s, topic)
 		s.Start(1)
 		s.Wait(2 * time.Second)
 		p := s.Partition(topic)
@@ -181,9 +181,9 @@ func behindTheEpoch(r *harness.Run) {
 	})
 }
 
-// ends20 is KIP-207: whoever asks a new leader for the end of what is committed is not told
-// less than what its predecessor had committed, which is 20.
-func ends20(s *script.Script, topic *client.Topic) {
+// expectLatestOffset checks that ListOffsets at a new leader never returns less than 20, its predecessor's
+// high watermark (KIP-207).
+func expectLatestOffset(s *script.Script, topic *client.Topic) {
 	s.ClientAt(5, "ListOffsets", func(t *task.T, p *client.Plain) {
 		var got kmsg.ListOffsetsResponseTopicPartition
 		script.RetryWhileStale(t, func() int16 {
@@ -205,8 +205,8 @@ func ends20(s *script.Script, topic *client.Topic) {
 	})
 }
 
-// patientLeader checks the lag limit for who has just begun to lead: a member of the ISR that it has not
-// heard of has as long as any other.
+// patientLeader checks that a new leader gives an ISR member that has not fetched yet the full
+// replica.lag.time.max.ms.
 func patientLeader(r *harness.Run) {
 	const lag = 10 * time.Second
 	r.Set("replica.lag.time.max.ms", strconv.FormatInt(lag.Milliseconds(), 10))
@@ -229,8 +229,8 @@ func patientLeader(r *harness.Run) {
 	})
 }
 
-// slowFollower checks: a follower that asks all the time, and gets less than is written, is
-// behind all the time. It leaves the ISR, and comes back when it has everything.
+// slowFollower checks that a follower that fetches steadily but too slowly leaves the ISR, and rejoins once it
+// has caught up.
 func slowFollower(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
 	r.Set("replica.fetch.max.bytes", "1") // a batch for each request
@@ -255,13 +255,13 @@ func slowFollower(r *harness.Run) {
 	})
 }
 
-// writers write one record after the other, each of them.
+// writers is a set of clients that each produce one record at a time.
 type writers struct {
 	enough           bool
 	writing, written int
 }
 
-// startWriters lets so many clients write with acks=1 at node 4.
+// startWriters starts n clients that produce to node 4 with acks=1.
 func startWriters(s *script.Script, topic *client.Topic, n int) *writers {
 	w := &writers{writing: n}
 	for range n {

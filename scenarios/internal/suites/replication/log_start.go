@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// retryAfterDeletion: node 4 returns with a stale high watermark and a log that ends at its leader's
+// In retryAfterDeletion, node 4 returns with a stale high watermark and a log that ends at its leader's
 // start, or one record later. When it leads again, it recognizes the retry of a committed batch and
 // stores that of an uncommitted one.
 func retryAfterDeletion(r *harness.Run) {

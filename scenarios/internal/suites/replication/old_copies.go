@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// oldCopyOfLastReplica: the last replica in sync returns first, with an old copy of its disk. The copy was
+// In oldCopyOfLastReplica, the last replica in sync returns first, with an old copy of its disk. The copy was
 // taken while the node was stopped or while it ran.
 func oldCopyOfLastReplica(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {

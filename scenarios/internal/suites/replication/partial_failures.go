@@ -38,9 +38,9 @@ func withDefaultTimeouts(r *harness.Run, sh harness.Shape, fn func(s *script.Scr
 type partialFailure struct {
 	failure partial.Failure
 	nodes   int
-	// controller says that the victim is the active controller.
+	// controller means that the victim is the active controller.
 	controller bool
-	// keepsLead and withdraws are what is expected of the victim.
+	// keepsLead and withdraws are whether the victim should keep its leadership and fail its readiness check.
 	keepsLead, withdraws bool
 }
 

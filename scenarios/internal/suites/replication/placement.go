@@ -14,7 +14,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// grownTopic checks replica placement for partitions that come later: they have as many replicas as the first.
+// grownTopic checks that added partitions get the topic's replication factor.
 func grownTopic(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("grown", []int32{4, 5, 6})
@@ -69,8 +69,8 @@ func moveBoth(s *script.Script, topic *client.Topic, target []int32) {
 	})
 }
 
-// spreadReplicas checks: whom the controller chooses. No two replicas of a partition stand on
-// one node or, while there are racks enough, in one rack; each node leads as many as any other.
+// spreadReplicas checks the controller's replica placement. A partition's replicas are on different nodes and,
+// if possible, in different racks. All nodes lead equally many partitions.
 func spreadReplicas(r *harness.Run) {
 	sh := script.SixNodes(1)
 	sh.Racks = 3
@@ -109,12 +109,12 @@ func spreadReplicas(r *harness.Run) {
 			}
 		}
 		s.Must(len(first) > 1, checker.ReplicasSpread, "twelve topics of one partition all have the same first replica")
-		passesFenced(s, 6)
+		skipsFenced(s, 6)
 	})
 }
 
-// passesFenced: who is fenced gets no replica while there are others enough.
-func passesFenced(s *script.Script, id int32) {
+// skipsFenced checks that a fenced broker gets no replica while there are enough others.
+func skipsFenced(s *script.Script, id int32) {
 	s.Kill(id)
 	s.Until("the broker is fenced", 20*time.Second, func() bool {
 		s.Monitor.Refresh()

@@ -54,7 +54,7 @@ func (s sequencer) sendEight(node int32, acks int16) {
 	}
 }
 
-// retryEight expects that a leader recognizes them.
+// retryEight resends the sequences 0 to 7, and expects the leader to recognize them as duplicates.
 func (s sequencer) retryEight(node int32) {
 	s.AwaitLeader(s.topic, node)
 	for sequence := range int32(8) {

@@ -15,7 +15,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// shrinkingReassignment is invariant I33: copies go only when all that stay are in sync.
+// shrinkingReassignment checks that replicas are removed only when all remaining ones are in sync (I33).
 func shrinkingReassignment(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("fewer", []int32{4, 5, 6})
@@ -32,13 +32,13 @@ func shrinkingReassignment(r *harness.Run) {
 	})
 }
 
-// reassignment checks: replicas move, old ones serve until the new ones have
-// everything, offsets stay; one that is taken back ends as it began.
+// reassignment checks that old replicas serve until the new ones have caught up, and that offsets are
+// preserved. A cancellation restores the original replicas.
 func reassignment(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("move", []int32{4, 5})
 		s.Produce(4, topic, -1, 100, nil)
-		// Nobody comes to node 6's replica: the reassignment goes on until it is taken back.
+		// Node 6 cannot fetch, so the reassignment lasts until it is cancelled.
 		s.Disconnect(6, 4)
 		s.Reassign(topic, []int32{6, 2})
 		s.Wait(2 * time.Second)
@@ -68,9 +68,9 @@ func reassignment(r *harness.Run) {
 	})
 }
 
-// keptReassignment is a reassignment whose only member in sync is one that it adds: taking it
-// back would leave nobody who has everything, and is refused (docs/decisions/0009). So is another
-// target that drops it, where unclean elections are allowed, too.
+// keptReassignment checks a reassignment whose only in-sync replica is an added one. Cancelling it would drop
+// the only complete log, and is rejected (docs/decisions/0009). A new target without that replica is rejected
+// too, even if unclean elections are allowed.
 func keptReassignment(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("kept", []int32{4})
@@ -100,8 +100,8 @@ func keptReassignment(r *harness.Run) {
 	})
 }
 
-// takenBackUncleanly checks unclean election for a reassignment that is taken back where only what it added is in
-// sync, and an unclean election is allowed: who leads then loses lawfully what it has not got.
+// takenBackUncleanly cancels a reassignment whose only in-sync replica is an added one, with unclean elections
+// allowed. The new leader may then lack committed records.
 func takenBackUncleanly(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("back", []int32{4}, [2]string{"unclean.leader.election.enable", "true"})
@@ -122,8 +122,8 @@ func takenBackUncleanly(r *harness.Run) {
 	})
 }
 
-// failedOverReassignment checks reassignment over a change of controllers: what one began goes on under
-// the next, which takes it back when it is asked to; nothing of the new replica stays (B79).
+// failedOverReassignment checks that a reassignment survives a controller failover, and that the new
+// controller can cancel it. The added replica must be deleted completely (B79).
 func failedOverReassignment(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("over", []int32{4, 5})
@@ -152,8 +152,8 @@ func failedOverReassignment(r *harness.Run) {
 	})
 }
 
-// waitingReassignment checks reassignment with min.insync.replicas: what it adds is in sync, and who stays is
-// not. Until two are that stay, the one that leaves is one of two copies of what is acknowledged.
+// waitingReassignment checks that a reassignment waits until min.insync.replicas of its target replicas are in
+// sync. Until then, the departing replica holds one of only two copies of acknowledged records.
 func waitingReassignment(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("waits", []int32{4, 5}, [2]string{"min.insync.replicas", "2"})
@@ -173,36 +173,35 @@ func waitingReassignment(r *harness.Run) {
 	})
 }
 
-// throttled are the sizes of the script of throttles: so many records of so many bytes, at a rate
-// that is measured over ten seconds, so that ten seconds' worth goes at once.
+// The load and the rate for throttledReplicas. The rate is measured over ten seconds, which allows an initial
+// burst of that size.
 const (
 	throttledRecords = 60
 	throttledBytes   = 1000
 	throttledRate    = 1000 // bytes per second
 )
 
-// throttledReplicas checks the replication throttle, on the side of the leader and on that of the
-// follower: who is behind gets no more than the rate, and gets there; members of the ISR are not
-// held up.
+// throttledReplicas checks the leader's and the follower's replication throttle. A lagging replica catches up
+// at no more than the rate, and ISR members are not throttled.
 func throttledReplicas(r *harness.Run) {
 	r.Set("replica.fetch.max.bytes", fmt.Sprint(throttledBytes))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		limits(s, 4, "leader.replication.throttled.rate")
-		limits(s, 6, "follower.replication.throttled.rate")
-		throttles(s, "out", [2]string{"leader.replication.throttled.replicas", "0:4"})
-		throttles(s, "in", [2]string{"follower.replication.throttled.replicas", "0:6"})
+		setRate(s, 4, "leader.replication.throttled.rate")
+		setRate(s, 6, "follower.replication.throttled.rate")
+		checkThrottle(s, "out", [2]string{"leader.replication.throttled.replicas", "0:4"})
+		checkThrottle(s, "in", [2]string{"follower.replication.throttled.replicas", "0:6"})
 	})
 }
 
-// limits sets a rate for one broker alone, as kafka-reassign-partitions --throttle does.
-func limits(s *script.Script, id int32, rate string) {
+// setRate sets a throttle rate on one broker, as kafka-reassign-partitions --throttle does.
+func setRate(s *script.Script, id int32, rate string) {
 	s.ClientAt(id, "limit", func(t *task.T, p *client.Plain) {
 		s.AlterConfigsOn(t, p, kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), [2]string{rate, fmt.Sprint(throttledRate)})
 	})
 }
 
-// throttles has a replica added under the setting.
-func throttles(s *script.Script, name string, setting [2]string) {
+// checkThrottle adds a replica to a topic with a throttle setting, and checks how long it takes to catch up.
+func checkThrottle(s *script.Script, name string, setting [2]string) {
 	topic := s.ReplicatedTopic(name, []int32{4, 5}, setting)
 	s.Produce(4, topic, -1, 1, nil)
 	s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
@@ -221,15 +220,14 @@ func throttles(s *script.Script, name string, setting [2]string) {
 	}
 	s.Until(name+" has its third replica", 2*time.Minute, func() bool { return len(s.Partition(topic).ISR) == 3 })
 	took := s.World.Now().Sub(began)
-	// Ten seconds' worth at once, one fetch more, and some slack for the windows of a second.
+	// Allow for the ten-second burst, one more fetch, and rounding to one-second windows.
 	least := time.Duration(throttledRecords*throttledBytes/throttledRate-10-1-5) * time.Second
 	s.Must(took >= least, checker.ReassignmentsWork, "%s: %d bytes are copied in %v, faster than the throttle of %d bytes a second", name, throttledRecords*throttledBytes, took, throttledRate)
 	s.AwaitEqualLogs(topic, 1+throttledRecords+10)
 }
 
-// ledReassignment is invariant I33 where nobody in sync is there: one who was added was the last
-// member of the ISR, and is away, and an unclean election puts another in its place. The
-// reassignment does not end in the same change, for who was added is not in sync any more.
+// ledReassignment checks I33 when the last ISR member is an added replica that is down. The unclean election
+// of another replica must not complete the reassignment, because the added one is then out of sync.
 func ledReassignment(r *harness.Run) {
 	r.Set("unclean.leader.election.interval.ms", "600000")
 	script.Cluster(r, script.SixNodes(0), func(s *script.Script) {

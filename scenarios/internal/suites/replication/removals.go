@@ -15,7 +15,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// missedDeletion: node 5 is down while records are deleted, and is then elected. It is an eligible leader
+// In missedDeletion, node 5 is down while records are deleted, and is then elected. It is an eligible leader
 // of one topic. In the other it is elected uncleanly, with a log that ends below the deletion.
 func missedDeletion(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "500")
@@ -45,7 +45,7 @@ func missedDeletion(r *harness.Run) {
 	})
 }
 
-// forgottenDeletion: both replicas lose their log start offsets. The follower returns first.
+// In forgottenDeletion, both replicas lose their log start offsets. The follower returns first.
 func forgottenDeletion(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("orders", []int32{4, 5})
@@ -83,7 +83,7 @@ func expectStart(s *script.Script, id int32, topic *client.Topic, start int64) {
 	})
 }
 
-// missedTombstone: a follower returns with a copy of its disk from before a tombstone that has expired since.
+// In missedTombstone, a follower returns with a copy of its disk from before a tombstone that has expired since.
 func missedTombstone(r *harness.Run) {
 	withDeletedKey(r, func(s *script.Script, topic *client.Topic, deleteKey func()) {
 		s.Stop(5)
@@ -97,7 +97,7 @@ func missedTombstone(r *harness.Run) {
 	})
 }
 
-// damagedTombstone: a follower that has not compacted loses a tombstone, which has expired on the leader.
+// In damagedTombstone, a follower that has not compacted loses a tombstone, which has expired on the leader.
 func damagedTombstone(r *harness.Run) {
 	r.Set("log.scrub.interval.ms", "1000")
 	withDeletedKey(r, func(s *script.Script, _ *client.Topic, deleteKey func()) {
@@ -173,7 +173,7 @@ func readKeys(s *script.Script, id int32, topic *client.Topic, end int64) (keys 
 	return keys
 }
 
-// writesDuringMove: a partition with one replica and min.insync.replicas=2 gets two more, of which one is down.
+// In writesDuringMove, a partition with one replica and min.insync.replicas=2 gets two more, of which one is down.
 func writesDuringMove(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("orders", []int32{4}, [2]string{"min.insync.replicas", "2"})

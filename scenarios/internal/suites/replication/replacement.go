@@ -11,7 +11,7 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// replacedLastReplica: all replicas crash, and the last one in sync returns first, with a new disk.
+// In replacedLastReplica, all replicas crash, and the last one in sync returns first, with a new disk.
 func replacedLastReplica(r *harness.Run) {
 	loseLastReplica(r, func(s *script.Script) {
 		n := s.Node(4)
@@ -23,7 +23,7 @@ func replacedLastReplica(r *harness.Run) {
 	})
 }
 
-// deletedLastReplica: the last replica in sync stops cleanly, and returns without its folder.
+// In deletedLastReplica, the last replica in sync stops cleanly, and returns without its folder.
 func deletedLastReplica(r *harness.Run) {
 	loseLastReplica(r, func(s *script.Script) {
 		n := s.Node(4)
@@ -35,7 +35,7 @@ func deletedLastReplica(r *harness.Run) {
 	})
 }
 
-// replacedMetadataDisk: a broker's first directory, which has the metadata log, is replaced. The
+// In replacedMetadataDisk, a broker's first directory, which has the metadata log, is replaced. The
 // broker first gets the leader's snapshot, which is older than some logs in its second directory.
 func replacedMetadataDisk(r *harness.Run) {
 	r.Set("log.dirs", "/data,/more")

@@ -14,8 +14,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// cutAfterFailover checks KIP-101: 200 records that were never replicated are cut off
-// the old leader when it comes back, and the epochs say where.
+// cutAfterFailover checks that a returning leader truncates its 200 unreplicated records, at the offset that
+// the leader epochs give (KIP-101).
 func cutAfterFailover(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "30000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -36,9 +36,8 @@ func cutAfterFailover(r *harness.Run) {
 	})
 }
 
-// shortenedReplica: a replica that came back cuts off what its leader does not have, and takes nothing
-// else from the answer that said so. It hears again how much is committed, though nothing more is
-// written: its readers would wait.
+// shortenedReplica checks that a follower only truncates, and applies nothing else, from a response with a
+// diverging epoch. It must then learn the high watermark without further writes, or its consumers would wait.
 func shortenedReplica(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("replica.high.watermark.checkpoint.interval.ms", "3600000")
@@ -60,8 +59,8 @@ func shortenedReplica(r *harness.Run) {
 	})
 }
 
-// prefer has the first replica of every partition elected.
-func prefer(s *script.Script) {
+// electPreferred requests a preferred leader election for all partitions.
+func electPreferred(s *script.Script) {
 	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrElectLeadersRequest()
 		req.Version, req.TimeoutMillis = 2, 10_000
@@ -70,9 +69,8 @@ func prefer(s *script.Script) {
 	})
 }
 
-// twoFailovers is KAFKA-6361 and KIP-279: what a leader of one epoch wrote lies where the next
-// leader has records of the epoch before, and more of them. Where the logs part only the epochs
-// tell.
+// twoFailovers checks KIP-279 (KAFKA-6361). One leader writes at offsets where its successor has a longer run
+// of records from the previous epoch. Only the epochs show where the logs diverge.
 func twoFailovers(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -83,7 +81,7 @@ func twoFailovers(r *harness.Run) {
 		s.Until("node 6 replicates the records", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 15 })
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
-		begins(s, 5, topic, 10)
+		expectEpochStart(s, 5, topic, 10)
 		s.Produce(5, topic, 1, 6, nil)
 		s.Kill(5)
 		s.AwaitLeader(topic, 6)
@@ -99,8 +97,8 @@ func twoFailovers(r *harness.Run) {
 	})
 }
 
-// demotedWhileWriting: a leader's write lasts longer than its leadership. It follows the next leader
-// only from where its log ends after that.
+// demotedWhileWriting demotes a leader during a slow write. It must start to fetch only from the log end after
+// that write.
 func demotedWhileWriting(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("demoted", []int32{4, 5, 6})
@@ -118,8 +116,7 @@ func demotedWhileWriting(r *harness.Run) {
 	})
 }
 
-// readAfterACut: batches of another size take the offsets of those that were cut, and are found
-// where they lie.
+// readAfterACut checks reads after a truncation, when batches of another size have reused the offsets.
 func readAfterACut(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -136,7 +133,7 @@ func readAfterACut(r *harness.Run) {
 		})
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 6)
-		prefer(s)
+		electPreferred(s)
 		s.AwaitLeader(topic, 4)
 		s.Wait(2 * time.Second)
 		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
@@ -146,13 +143,13 @@ func readAfterACut(r *harness.Run) {
 	})
 }
 
-// unknownEpoch is KIP-279 for who does not know the epoch that its leader names: all that it has of
-// later ones goes, though that epoch ends further on at the leader than its own log does. Three
-// leaders have records of their own behind the same ten.
+// unknownEpoch checks KIP-279 for a follower that lacks the epoch which the leader returns. It must truncate
+// all its later epochs, although the returned end offset is beyond its own log end. Three leaders each append
+// different records to the same first ten.
 func unknownEpoch(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("unknown", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"}) // who leaves stays eligible
+		topic := s.ReplicatedTopic("unknown", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"}) // replicas that leave the ISR stay eligible
 		s.Produce(4, topic, -1, 10, nil)
 		s.Stop(4)
 		s.AwaitLeader(topic, 5)
@@ -174,9 +171,9 @@ func unknownEpoch(r *harness.Run) {
 	})
 }
 
-// begins is I12: a leader knows where its own epoch begins before it writes anything
-// (KAFKA-7415).
-func begins(s *script.Script, id int32, topic *client.Topic, at int64) {
+// expectEpochStart checks that a leader knows its epoch's start offset before its first append (I12,
+// KAFKA-7415).
+func expectEpochStart(s *script.Script, id int32, topic *client.Topic, at int64) {
 	epoch := s.Partition(topic).LeaderEpoch
 	s.ClientAt(id, "OffsetForLeaderEpoch", func(t *task.T, p *client.Plain) {
 		var got kmsg.OffsetForLeaderEpochResponseTopicPartition
@@ -210,8 +207,8 @@ func equalOn(s *script.Script, topic *client.Topic, end int64, a, b int32) {
 	})
 }
 
-// idleThenElected is KAFKA-15510: a follower had nothing to fetch for a while, led, wrote what
-// nobody got, and follows again: it must still know the epoch of its last record.
+// idleThenElected checks KAFKA-15510. An idle follower becomes the leader, appends unreplicated records, and
+// follows again. It must fetch with the epoch of its last record.
 func idleThenElected(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -224,7 +221,7 @@ func idleThenElected(r *harness.Run) {
 		s.AwaitISR(topic, 2)
 		s.Disconnect(5, 4)
 		s.Produce(5, topic, 1, 3, nil)
-		prefer(s)
+		electPreferred(s)
 		s.AwaitLeader(topic, 4)
 		s.Produce(4, topic, 1, 5, nil)
 		s.Reconnect()
@@ -234,8 +231,8 @@ func idleThenElected(r *harness.Run) {
 	})
 }
 
-// fastFailovers is KIP-279: two leaders in a row fail with records that nobody else has. Both
-// come back to a leader that never heard of their last epoch, and are cut where it parts.
+// fastFailovers checks KIP-279. Two successive leaders fail with unreplicated records. Both return to a leader
+// that lacks their last epoch, and must truncate where the logs diverge.
 func fastFailovers(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -253,8 +250,7 @@ func fastFailovers(r *harness.Run) {
 		s.AwaitLeader(topic, 6)
 		s.Produce(6, topic, -1, 2, nil)
 		s.Reconnect()
-		// The one with the epoch that the leader does not know comes first: what it is told must
-		// name an epoch that both have.
+		// First start the node whose epoch the leader lacks. The leader must respond with an epoch that both have.
 		s.Start(5)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 12)
@@ -262,9 +258,8 @@ func fastFailovers(r *harness.Run) {
 	})
 }
 
-// fencedReaders is KIP-320: a reader says which leader epoch it knows. An older one is fenced, a
-// newer one unknown to who was replaced and has not heard; and where it read what is gone, it
-// is told where the logs part.
+// fencedReaders checks a consumer's leader epoch (KIP-320). An older epoch is fenced, and a newer one is
+// unknown to a stale leader. A consumer that has read truncated records learns where the logs diverge.
 func fencedReaders(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -288,7 +283,7 @@ func fencedReaders(r *harness.Run) {
 		ask(leader, 10, before, before, kerr.FencedLeaderEpoch)
 		ask(leader, 10, now+1, before, kerr.UnknownLeaderEpoch)
 		ask(4, 10, now, before, kerr.UnknownLeaderEpoch)
-		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // a follower knows it, too (KIP-392)
+		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // followers also fence old epochs (KIP-392)
 		got := ask(leader, 10, now, before, nil)
 		s.Must(got.DivergingEpoch < 0 && len(got.Batches) == 3, checker.ReadRecordsStay, "a fetch at the divergence point gets %d batches and the diverging epoch %d, want 3 batches and no divergence", len(got.Batches), got.DivergingEpoch)
 		got = ask(leader, 12, now, before, nil)
@@ -304,8 +299,7 @@ func fencedReaders(r *harness.Run) {
 	})
 }
 
-// olderLeader is invariant I1 for what is under way: an answer that an older leader gives to
-// who follows another by then is not copied.
+// olderLeader checks that a follower discards a late Fetch response from its previous leader (I1).
 func olderLeader(r *harness.Run) {
 	r.Set("replica.fetch.wait.max.ms", "10000")
 	r.Set("replica.lag.time.max.ms", "60000")
@@ -313,7 +307,7 @@ func olderLeader(r *harness.Run) {
 		topic := s.ReplicatedTopic("older", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Wait(time.Second)
-		s.Disconnect(4, 1, 2, 3) // and it goes on to answer nodes 5 and 6
+		s.Disconnect(4, 1, 2, 3) // node 4 still serves nodes 5 and 6
 		s.AwaitLeader(topic, 5)
 		s.Wait(time.Second)
 		s.Produce(4, topic, 1, 3, nil)

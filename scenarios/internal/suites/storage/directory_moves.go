@@ -42,9 +42,8 @@ func moveReplica(s *script.Script, t *task.T, p *client.Plain, topic *client.Top
 	}
 }
 
-// movedReplica moves the only copy of a topic to and fro while it is written to, and ends the
-// process at a drawn moment in the midst of it, by kill or with the power. What was acknowledged as
-// synced is there, once, and the move goes on.
+// movedReplica moves a sole replica between directories under load, with a kill or power loss at a random
+// moment. Every synced and acknowledged record must exist exactly once, and the move must resume.
 func movedReplica(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	r.Set("log.segment.delete.delay.ms", "1000")
@@ -135,15 +134,15 @@ func awaitMove(s *script.Script, b *harness.Server, topic *client.Topic, over fu
 	}
 }
 
-// movedFollower is KIP-101 for a copy: a leader that is cut off has records of its own, and a copy
-// of them in another directory, when it hears of the next leader. What is cut off the log goes from
-// the copy, which then takes its place, and has what the others have. The copy is made so slowly
-// that it looks at the log before, and again when the log has grown past it.
+// movedFollower checks truncation of a future replica (KIP-101). An isolated leader has copied its
+// unreplicated records to another directory when it learns of its successor. The future replica must be
+// truncated too, and must match the other replicas after the move. The move is so slow that its next read
+// comes only after the log has grown past the old end.
 func movedFollower(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("replica.fetch.max.bytes", "1")
-	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "125") // over ten seconds: fourteen batches
+	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "125") // fourteen batches in ten seconds
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("cut", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
@@ -168,9 +167,9 @@ func movedFollower(r *harness.Run) {
 	})
 }
 
-// unfinishedMove is KIP-858: the controller has heard where the replica is about to be, and the
-// broker ends before it is there, and starts without the directory where it is. The copy is not the
-// replica, and nor is an empty log in its place.
+// unfinishedMove stops a broker after the controller has recorded a move's target but before the move
+// completes. The broker restarts without the source directory. Neither the partial copy nor an empty log may
+// become the replica (KIP-858).
 func unfinishedMove(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Single(r, func(s *script.Script) {
@@ -201,7 +200,7 @@ func unfinishedMove(r *harness.Run) {
 		produce := func(what string, want *kerr.Error) {
 			s.Client(what, func(t *task.T, p *client.Plain) {
 				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
-				for i := 0; err == nil && a.Code == kerr.NotLeaderForPartition.Code && i < 100; i++ { // it has just come back
+				for i := 0; err == nil && a.Code == kerr.NotLeaderForPartition.Code && i < 100; i++ { // the broker has just restarted
 					t.Sleep(t.Now().Add(50 * time.Millisecond))
 					a, err = p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
 				}
@@ -223,8 +222,7 @@ func unfinishedMove(r *harness.Run) {
 	})
 }
 
-// sentOn is KIP-113 for a replica that is on its way to one directory when it is asked to be in
-// another: it goes there.
+// sentOn redirects a moving replica to a third directory, where it must end up (KIP-113).
 func sentOn(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
 	r.Set("replica.fetch.max.bytes", "1")

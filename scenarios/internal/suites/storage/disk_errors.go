@@ -16,14 +16,14 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// unreadableDirectory is a directory whose identity cannot be read when its broker starts. The
-// broker serves what is in the other, and has no part in the rest, which is led and held in sync
-// elsewhere; when it comes back with the directory, it has what the others have.
+// unreadableDirectory starts a broker that cannot read one directory's meta.properties. It serves the other
+// directory, and leaves the affected partitions to other brokers. When the directory is readable again, its
+// replicas catch up.
 func unreadableDirectory(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		b := s.Node(6)
-		in := map[string]*client.Topic{} // by where 6 has the log
+		in := map[string]*client.Topic{} // by node 6's log directory
 		for _, name := range []string{"a", "b", "c"} {
 			topic := s.ReplicatedTopic(name, []int32{6, 4, 5})
 			dir, _, _ := script.LocateReplica(b, name+"-0")
@@ -56,8 +56,8 @@ func unreadableDirectory(r *harness.Run) {
 	})
 }
 
-// fullBroker is KIP-112: the only directory of a leader finds its disk full, and the process lives on
-// for its metadata (decision 0005). It leads no more, and whoever has the records does.
+// fullBroker fills the disk of a leader's only directory (KIP-112). The process keeps running for its metadata
+// (decision 0005), and leadership moves to another complete replica.
 func fullBroker(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("full", []int32{4, 5})
@@ -91,7 +91,7 @@ func failedFsync(r *harness.Run) {
 			}
 		})
 		s.Must(in.Fired, checker.StepsSucceed, "no fsync failed")
-		// What the kernel still has is read after a kill, is not on the device, and looks clean.
+		// After a kill, the page cache may still serve data that looks clean but is not on the device.
 		end := int64(10)
 		if s.Rand("how").IntN(2) == 0 {
 			if !s.CrashAndRestart(false) {
@@ -107,8 +107,8 @@ func failedFsync(r *harness.Run) {
 	})
 }
 
-// writeError fails one write of one of two directories. Who waits for a partition there is told at
-// once.
+// writeError fails a write in one of two directories. Delayed requests for that directory's partitions must
+// fail at once.
 func writeError(r *harness.Run) {
 	r.Set("log.dirs", "/data,/more")
 	script.Single(r, func(s *script.Script) {
@@ -152,8 +152,9 @@ func writeError(r *harness.Run) {
 	})
 }
 
-// failedCreation: a directory that fails while a partition is made in it fails alone. The partition
-// is made in another, and stays there when the directory is back with what was begun.
+// failedCreation fails a directory while a partition is being created in it. Other directories are unaffected,
+// and the partition is created in one of them. It stays there when the failed directory returns with its
+// partial folder.
 func failedCreation(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Single(r, func(s *script.Script) {
@@ -176,8 +177,8 @@ func failedCreation(r *harness.Run) {
 	})
 }
 
-// absentDirectory: a directory that cannot be read when the broker starts may have the logs that it
-// lacks. None of them begins anew elsewhere, and all are back with the directory.
+// absentDirectory starts a broker with an unreadable directory. Missing logs may be in there, so they must not
+// be recreated elsewhere. All must return with the directory.
 func absentDirectory(r *harness.Run) {
 	r.Set("log.dirs", "/data,/more")
 	script.Single(r, func(s *script.Script) {

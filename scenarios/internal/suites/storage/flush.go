@@ -19,9 +19,8 @@ import (
 	"seedlog/storage"
 )
 
-// syncedTail is a log of which the leader has more than it has synced when only what is synced
-// begins to count (flush.messages=1). It syncs that by itself: nobody writes any more, and a
-// follower that was away waits for it.
+// syncedTail sets flush.messages=1 while the leader has unsynced records. It must sync them without another
+// write, because a returning follower waits for them.
 func syncedTail(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "2000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -36,9 +35,8 @@ func syncedTail(r *harness.Run) {
 	})
 }
 
-// sharedWrites: with flush.messages=1 the batches of a burst wait in memory for one write. A fetch
-// that comes meanwhile is woken by them, though nothing follows, and indexes fill as they would
-// batch by batch.
+// sharedWrites checks batches that are staged for one write under flush.messages=1. They must wake a waiting
+// Fetch without a later append, and be indexed as if written one by one.
 func sharedWrites(r *harness.Run) {
 	rng := r.Rand("bursts")
 	script.Single(r, func(s *script.Script) {
@@ -60,8 +58,7 @@ func sharedWrites(r *harness.Run) {
 	})
 }
 
-// burst sends n records that have no answer, so that the fetch behind them runs at once, and reads
-// them up to the end.
+// burst sends n records with acks=0, so that the following Fetch runs at once, and reads up to end.
 func burst(t *task.T, p *client.Plain, topic *client.Topic, n int, end int64) error {
 	for range n {
 		req := client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
@@ -79,8 +76,8 @@ func burst(t *task.T, p *client.Plain, topic *client.Topic, n int, end int64) er
 	return nil
 }
 
-// duringASync: a batch comes while a sync runs, small enough to be staged or so large that it is
-// written at once. That sync does not cover it: the power fails the moment it is acknowledged.
+// duringASync appends a batch during a sync, which does not cover it. The batch is either staged or large
+// enough to be written at once. It must survive a power loss right after its acknowledgement.
 func duringASync(r *harness.Run) {
 	rng := r.Rand("during")
 	script.Single(r, func(s *script.Script) {
@@ -105,15 +102,15 @@ func duringASync(r *harness.Run) {
 	})
 }
 
-// stagedAtTheEnd: batches are staged when their leader's epoch ends, and when the node stops. If
-// their write fails then, the next life must not take them for appended.
+// stagedAtTheEnd checks batches that are still staged when the leader epoch ends or the node stops. If their
+// write fails, the next process must not treat them as appended.
 func stagedAtTheEnd(r *harness.Run) {
-	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // its disk is what is needed
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
 	rng := r.Rand("staged")
 	for round := 0; round < 10 && !r.Aborted(); round++ {
-		x := &lives{Run: r, rng: rng, root: fmt.Sprint("/staged", round)}
-		x.live(harness.ReadyWithin, func(t *task.T, env storage.Env) error { return x.stageAndStop(t, env, round%2 == 1) })
-		x.live(harness.ReadyWithin, x.sendAgain)
+		x := &processes{Run: r, rng: rng, root: fmt.Sprint("/staged", round)}
+		x.run(harness.ReadyWithin, func(t *task.T, env storage.Env) error { return x.stageAndStop(t, env, round%2 == 1) })
+		x.run(harness.ReadyWithin, x.sendAgain)
 		p, v := store.Parse("t-0", filesOf(r.Broker.Disk, x.root+"/t-0"))
 		v.Merge(p.Check(store.Options{IndexIntervalBytes: storage.DefaultIndexIntervalBytes, SegmentBytes: storage.DefaultSegmentBytes, Closed: true}))
 		r.Verdict.Merge(v)
@@ -130,7 +127,7 @@ func leadAndStage(t *task.T, log *storage.Log, epoch, from, to int32) error {
 }
 
 // stageAndStop syncs four records of two epochs, and stops with a fifth staged.
-func (x *lives) stageAndStop(t *task.T, env storage.Env, writeFails bool) error {
+func (x *processes) stageAndStop(t *task.T, env storage.Env, writeFails bool) error {
 	dir, err := storage.OpenDir(t, env, x.root, storage.DirConfig{})
 	if err != nil {
 		return err
@@ -154,8 +151,8 @@ func (x *lives) stageAndStop(t *task.T, env storage.Env, writeFails bool) error 
 	return err
 }
 
-// sendAgain repeats the fifth record, which had no answer: then it is in the log, once.
-func (x *lives) sendAgain(t *task.T, env storage.Env) error {
+// sendAgain retries the unacknowledged fifth record, which must then be in the log exactly once.
+func (x *processes) sendAgain(t *task.T, env storage.Env) error {
 	log, err := x.load(t, env)
 	if err != nil {
 		return err
@@ -167,8 +164,8 @@ func (x *lives) sendAgain(t *task.T, env storage.Env) error {
 	return errors.Join(err, log.Dir().CloseClean(t, 1))
 }
 
-// flushSettings: what flush.messages and flush.ms call durable survives a power loss that
-// takes everything else, and segment.ms ends a segment.
+// flushSettings checks that records synced for flush.messages or flush.ms survive a power loss that drops all
+// unsynced data, and that segment.ms rolls a segment.
 func flushSettings(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		counted := s.Topic("counted", 1, [2]string{"flush.messages", "4"})

@@ -12,40 +12,40 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// epochLine is where a leadership began.
-type epochLine struct {
+// epochStart is the first offset of a leader epoch.
+type epochStart struct {
 	epoch int32
 	start int64
 }
 
-// leaderEpochs: a log of many leaderships, whose start is moved onto, below and above the
-// beginning of one; what is said of each epoch is what the batches say.
+// leaderEpochs moves the log start to, below and above the start of a leader epoch. Each time, the broker's
+// epoch lookups must match the batches.
 func leaderEpochs(r *harness.Run) {
 	rng := r.Rand("epochs")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
 		for range 6 {
 			s.Fill(topic, 1+rng.IntN(3))
-			epochsTold(s, topic)
+			checkEpochLookups(s, topic)
 			if s.Failed || !s.CrashAndRestart(rng.IntN(2) == 0) {
 				return
 			}
 		}
 		s.Fill(topic, 1)
 		for range 3 {
-			lines, _, _ := epochLines(s, topic)
+			lines, _, _ := epochStarts(s, topic)
 			if s.Failed || len(lines) < 2 {
 				break
 			}
-			to := lines[1].start + int64(rng.IntN(2)) // the next leadership's beginning, or one above
+			to := lines[1].start + int64(rng.IntN(2)) // the start of the next epoch, or one above
 			s.Client("move the log start", func(t *task.T, p *client.Plain) {
 				s.ExpectCode(s.DeleteRecords(t, p, topic, to), nil, "delete records")
 			})
-			epochsTold(s, topic)
+			checkEpochLookups(s, topic)
 			if s.Failed || rng.IntN(2) == 0 && !s.CrashAndRestart(rng.IntN(2) == 0) {
 				return
 			}
-			s.Fill(topic, 1) // a leadership without a batch is not seen in the batches
+			s.Fill(topic, 1) // an epoch shows in the log only if it has a batch
 		}
 		if s.StopBroker() {
 			s.CheckLogs()
@@ -53,8 +53,8 @@ func leaderEpochs(r *harness.Run) {
 	})
 }
 
-// epochLines reads the leaderships in the batches at and above the log start.
-func epochLines(s *script.Script, topic *client.Topic) (lines []epochLine, start, end int64) {
+// epochStarts reads the leader epochs of the batches from the log start on.
+func epochStarts(s *script.Script, topic *client.Topic) (lines []epochStart, start, end int64) {
 	s.Client("epochs of "+topic.Name, func(t *task.T, p *client.Plain) {
 		var err error
 		if start, end, err = client.Bounds(t, p.Env, p.Conn, topic, 0); !s.NoError(err, "bounds") {
@@ -66,18 +66,18 @@ func epochLines(s *script.Script, topic *client.Topic) (lines []epochLine, start
 		}
 		for _, b := range got.Batches {
 			if n := len(lines); n == 0 || lines[n-1].epoch != b.Epoch {
-				lines = append(lines, epochLine{b.Epoch, max(b.Base, start)})
+				lines = append(lines, epochStart{b.Epoch, max(b.Base, start)})
 			}
 		}
 	})
 	return lines, start, end
 }
 
-// epochsTold compares what OffsetForLeaderEpoch says of each epoch with the batches (KIP-101:
-// the largest epoch not above the one asked for, and where the next begins), and what ListOffsets
-// says of the first record.
-func epochsTold(s *script.Script, topic *client.Topic) {
-	lines, _, end := epochLines(s, topic)
+// checkEpochLookups compares OffsetForLeaderEpoch with the batches. It must return the largest epoch at or
+// below the requested one, and the start of the next (KIP-101). It also checks ListOffsets for the first
+// record.
+func checkEpochLookups(s *script.Script, topic *client.Topic) {
+	lines, _, end := epochStarts(s, topic)
 	if s.Failed || !s.Must(len(lines) > 0, checker.StepsSucceed, "no epochs") {
 		return
 	}
@@ -95,15 +95,15 @@ func epochsTold(s *script.Script, topic *client.Topic) {
 			if !s.NoError(err, "OffsetForLeaderEpoch") || !s.ExpectCode(code, nil, "OffsetForLeaderEpoch") {
 				return
 			}
-			i := slices.IndexFunc(lines, func(l epochLine) bool { return l.epoch > e })
-			want := epochLine{e, end}
+			i := slices.IndexFunc(lines, func(l epochStart) bool { return l.epoch > e })
+			want := epochStart{e, end}
 			switch {
 			case e > latest:
-				want = epochLine{-1, -1}
+				want = epochStart{-1, -1}
 			case i > 0:
-				want = epochLine{lines[i-1].epoch, lines[i].start}
+				want = epochStart{lines[i-1].epoch, lines[i].start}
 			case i == 0:
-				want = epochLine{e, lines[0].start}
+				want = epochStart{e, lines[0].start}
 			}
 			if !s.Must(epoch == want.epoch && offset == want.start, checker.ValidEpochCache, "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d (%v)", e, epoch, offset, want.epoch, want.start, lines) {
 				return
@@ -112,11 +112,11 @@ func epochsTold(s *script.Script, topic *client.Topic) {
 	})
 }
 
-// smallIndex: a segment ends when its index is full, so that each index is whole.
+// smallIndex checks that a segment rolls when its index is full, so that no entry is missing.
 func smallIndex(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"segment.index.bytes", "256"}, [2]string{"index.interval.bytes", "100"})
-		s.Fill(topic, 120) // each with an entry, but for the first of a segment
+		s.Fill(topic, 120) // each batch but a segment's first gets an index entry
 		n := s.SegmentCount("/data/t-0")
 		s.Must(s.Failed || n > 2, checker.SegmentsRoll, "120 batches with an index of 32 entries are in %d segments, want more than 2", n)
 		if s.StopBroker() {
@@ -125,12 +125,12 @@ func smallIndex(r *harness.Run) {
 	})
 }
 
-// longIndex: a segment with so many index entries that most of them are read from the file. Who
-// catches up from an offset, or from a time, gets the record there first.
+// longIndex checks lookups by offset and by time in an index so large that most entries are read from the
+// file.
 func longIndex(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"index.interval.bytes", "64"})
-		const records = 1200 // each a batch with an entry; a page of the index has 512
+		const records = 1200 // one batch and index entry each; an index page has 512 entries
 		s.Client("fetch from many offsets", func(t *task.T, p *client.Plain) {
 			began := t.UnixMilli() - records
 			for i := range records {
@@ -158,12 +158,12 @@ func longIndex(r *harness.Run) {
 	})
 }
 
-// lookUpByTime compares ListOffsets by time with what was sent, timestamps going up and down: of
-// segments that the process wrote itself, and of those that it finds, some of them checked after a crash.
+// lookUpByTime checks ListOffsets with unordered timestamps. It covers segments that the process wrote, that
+// it reopened, and that it recovered after a crash.
 func lookUpByTime(r *harness.Run) {
 	rng := r.Rand("times")
 	script.Single(r, func(s *script.Script) {
-		interval := []string{"300", "4096"}[rng.IntN(2)] // a segment has several entries, or the one of its end
+		interval := []string{"300", "4096"}[rng.IntN(2)] // several index entries per segment, or only the final one
 		topic := s.Topic("t", 1, [2]string{"internal.segment.bytes", "3000"}, [2]string{"index.interval.bytes", interval})
 		var stamps []int64
 		s.Client("produce", func(t *task.T, p *client.Plain) {
@@ -175,7 +175,7 @@ func lookUpByTime(r *harness.Run) {
 					stamps = append(stamps, records[i].Timestamp)
 				}
 				b := client.Encode(script.NoProducer, records)
-				if rng.IntN(4) == 0 { // what a client says of its largest timestamp is not believed
+				if rng.IntN(4) == 0 { // the broker must not trust the batch's max timestamp
 					binary.BigEndian.PutUint64(b[35:], uint64(began-2000+rng.Int64N(4000)))
 					client.Seal(b)
 				}
@@ -184,7 +184,7 @@ func lookUpByTime(r *harness.Run) {
 					return
 				}
 			}
-			// The largest comes again, in other segments too: the first one counts.
+			// Repeat the largest timestamp, also in later segments. Its first occurrence counts.
 			for range 30 {
 				stamps = append(stamps, slices.Max(stamps))
 				a, err := p.Produce(t, topic, 0, 9, -1, client.Encode(script.NoProducer, []client.Record{{Timestamp: stamps[len(stamps)-1], Value: make([]byte, 50)}}))
@@ -204,7 +204,7 @@ func lookUpByTime(r *harness.Run) {
 	})
 }
 
-// lookUp asks for some times around those of the records, and for the largest.
+// lookUp checks ListOffsets for timestamps near those of the records, and for the largest timestamp.
 func lookUp(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, stamps []int64, rng *rand.Rand) {
 	for range 80 {
 		ts := stamps[rng.IntN(len(stamps))] + rng.Int64N(3) - 1
@@ -221,7 +221,7 @@ func lookUp(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, s
 	}
 }
 
-// lookUpBehindStart moves the log start, above the largest timestamp in the end, and asks again.
+// lookUpBehindStart repeats the lookups as the log start advances, finally past the largest timestamp.
 func lookUpBehindStart(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, stamps []int64) {
 	newest := int64(slices.Index(stamps, slices.Max(stamps)))
 	for _, start := range []int64{int64(len(stamps) / 3), newest, newest + 1} {

@@ -11,8 +11,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// referenceExperiment checks: 20,000 records of 200 bytes in batches of 4 by one
-// idempotent producer, and every number that was measured on Kafka 4.1.2.
+// referenceExperiment writes 20,000 records of 200 bytes, in batches of 4 from one idempotent producer. It
+// compares the results with those measured on Kafka 4.1.2.
 func referenceExperiment(r *harness.Run) {
 	r.Set("node.id", "1")
 	script.Single(r, func(s *script.Script) {

@@ -12,10 +12,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// lostDirectory is a directory that fails by a write to one of its logs, while a fetch for another
-// waits at its leader. That replica leaves the ISR and stays outside, though the fetch is answered
-// later and had everything; when the broker comes back with the directory, it has what the others
-// have.
+// lostDirectory fails a follower's directory while the Fetch for another of its logs waits at the leader. That
+// replica must leave the ISR, and the caught-up Fetch must not bring it back. It catches up when the broker
+// restarts with the directory.
 func lostDirectory(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -24,7 +23,7 @@ func lostDirectory(r *harness.Run) {
 		for _, name := range []string{"a1", "b1", "b2", "a2", "a3", "b3"} { // a's are led by 4, b's by 5
 			topic := s.ReplicatedTopic(name, map[byte][]int32{'a': {4, 5, 6}, 'b': {5, 4, 6}}[name[0]])
 			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir != script.TwoDirs[1] {
-				continue // the metadata log's is not to fail
+				continue // the metadata log's directory must not fail
 			}
 			if name[0] == 'a' {
 				idle = topic
@@ -55,8 +54,8 @@ func lostDirectory(r *harness.Run) {
 	})
 }
 
-// addedBesideLost checks reassignment for a broker that has lost one of three directories: a replica that is
-// added to it is made in one of the others, and the reassignment ends.
+// addedBesideLost adds a replica to a broker that has lost one of three directories. The replica must be
+// created in another one, and the reassignment must complete.
 func addedBesideLost(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -66,7 +65,7 @@ func addedBesideLost(r *harness.Run) {
 		var lost *client.Topic
 		for _, name := range []string{"a", "b", "c"} {
 			topic := s.ReplicatedTopic(name, []int32{5, 6})
-			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] { // the metadata log's is not to fail
+			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] { // the metadata log's directory must not fail
 				lost = topic
 			}
 		}
@@ -92,15 +91,15 @@ func addedBesideLost(r *harness.Run) {
 	})
 }
 
-// withoutDirectory is KIP-858 and KIP-966 for a broker that stops cleanly and comes back without one
-// of its directories, which it was told is not its any more. What it had there nobody may count on:
-// it is no eligible leader of that, and does not lead though nobody else is there.
+// withoutDirectory stops a broker cleanly and restarts it with one directory removed from log.dirs. It must
+// leave the ELR of that directory's partitions, and must not lead them even if no other replica is up
+// (KIP-858, KIP-966).
 func withoutDirectory(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		b := s.Node(6)
 		var topic *client.Topic
-		dir := script.TwoDirs[0] // which has the metadata log, and is not to go
+		dir := script.TwoDirs[0] // holds the metadata log, so it must stay
 		for _, name := range []string{"a", "b", "c"} {
 			if topic = s.ReplicatedTopic(name, []int32{4, 6}, [2]string{"min.insync.replicas", "2"}); s.Failed {
 				return

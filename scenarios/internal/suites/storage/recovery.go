@@ -16,8 +16,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// durableCheckpoints: what was answered on the strength of a small file survives the worst
-// power loss right after it: the log start, and the quorum's epoch.
+// durableCheckpoints checks that the log start offset and the quorum's epoch survive a power loss right after
+// a response that relies on them.
 func durableCheckpoints(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
@@ -40,15 +40,14 @@ func durableCheckpoints(r *harness.Run) {
 	})
 }
 
-// sealedSegments: power losses around the end of segments. What lies below the
-// recovery point is durable, with the indexes of the segments that end there; the guard looks
-// at it before the next start does (I16).
+// sealedSegments cuts the power around segment rolls. Everything below the recovery point must be durable,
+// including the indexes of sealed segments. oracle.Recovery checks that before each start (I16).
 func sealedSegments(r *harness.Run) {
 	r.Set("log.flush.offset.checkpoint.interval.ms", "20")
 	rng := r.Rand("sealed")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "4"}, [2]string{"internal.segment.bytes", "1000"}, [2]string{"index.interval.bytes", "100"})
-		// The name of a new segment may be durable, and nothing that was written meanwhile.
+		// A new segment's directory entry may survive while the data written meanwhile does not.
 		s.Broker.Disk.SetPower(simdisk.Power{All: 1, None: 1})
 		for range 80 { // a segment has three batches
 			for range 1 + rng.IntN(3) {
@@ -64,8 +63,8 @@ func sealedSegments(r *harness.Run) {
 	})
 }
 
-// tornTail: half of the records are synced, half are not; then the power fails with each of
-// the drawn fates. The guard compares bytes (I16); here the numbers are looked at.
+// tornTail cuts the power when half of the records are synced, with random outcomes for the rest. It checks
+// the offsets, and oracle.Recovery compares the bytes (I16).
 func tornTail(r *harness.Run) {
 	rng := r.Rand("torn")
 	script.Single(r, func(s *script.Script) {
@@ -87,7 +86,7 @@ func tornTail(r *harness.Run) {
 	})
 }
 
-// corruption: bytes below the recovery point are damaged while the node is down.
+// In corruption, bytes below the recovery point are damaged while the node is down.
 func corruption(r *harness.Run) {
 	r.Set("log.flush.offset.checkpoint.interval.ms", "100")
 	rng := r.Rand("damage")
@@ -100,9 +99,9 @@ func corruption(r *harness.Run) {
 		s.CrashBroker(false)
 		const log = "/data/t-0/00000000000000000000.log"
 		size, _ := s.Broker.Disk.Size(log)
-		at := size/2 + rng.Int64N(size/4) // mostly in a record, of which only the CRC tells
+		at := size/2 + rng.Int64N(size/4) // usually inside a record, where only the CRC detects it
 		if rng.IntN(2) == 0 {
-			at = size/20*(10+rng.Int64N(5)) + rng.Int64N(16) // offset, size and epoch, of which it does not
+			at = size/20*(10+rng.Int64N(5)) + rng.Int64N(16) // the offset, length or epoch, which the CRC does not cover
 		}
 		s.Must(s.Broker.Disk.FlipBits(log, at, 0x10), checker.StepsSucceed, "the segment of %d bytes is too short to damage", size)
 		if !s.StartBroker() {
@@ -134,7 +133,7 @@ func corruption(r *harness.Run) {
 	})
 }
 
-// crashWhileRecovering kills at drawn moments of recoveries, with unsynced tails before.
+// crashWhileRecovering kills the broker at random moments while it recovers logs with unsynced tails.
 func crashWhileRecovering(r *harness.Run) {
 	rng := r.Rand("moments")
 	script.Single(r, func(s *script.Script) {
@@ -152,7 +151,7 @@ func crashWhileRecovering(r *harness.Run) {
 					return
 				}
 				s.Wait(time.Duration(rng.IntN(30_000)) * time.Microsecond)
-				s.Recovery.Pending = false // it need not have recovered yet
+				s.Recovery.Pending = false // recovery may be incomplete, so do not check it
 				s.CrashBroker(rng.IntN(3) == 0)
 				_, marker := s.Broker.Disk.ReadFile("/data/.kafka_cleanshutdown")
 				s.Must(clean || !marker, checker.CleanMeansDurable, "a node that crashed during recovery left a clean-shutdown marker")
@@ -164,7 +163,7 @@ func crashWhileRecovering(r *harness.Run) {
 	})
 }
 
-// firstEpoch: the first leadership is epoch 0, and an unclean restart must find it again.
+// firstEpoch checks that the first leader epoch is 0, and that recovery after an unclean restart finds it.
 func firstEpoch(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
@@ -190,9 +189,9 @@ func firstEpoch(r *harness.Run) {
 	})
 }
 
-// loadingLogs is a node that installs a snapshot of the metadata while it loads a log whose reads
-// take long, and is killed then: the log starts that are written for the metadata log keep the
-// line of the one that is not loaded yet, or what was deleted would come back.
+// loadingLogs kills a node that installs a metadata snapshot while another log is still loading. The log start
+// checkpoint that it wrote for the metadata log must keep the other log's entry, or deleted records would
+// return.
 func loadingLogs(r *harness.Run) {
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "300")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {

@@ -22,12 +22,11 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// recreationCycles is how often a run of the script makes a topic and deletes it.
+// recreationCycles is how often one run creates and deletes a topic.
 const recreationCycles = 200
 
-// recreation checks: topics of a few names are made, written to, deleted and made
-// again while nodes are killed, lose power, stop and come back. In the end the directories are
-// those of the replicas that there are, and nothing else is open.
+// recreation repeatedly creates, writes and deletes topics with a few names, while nodes crash and restart. In
+// the end, only existing replicas may have directories or open files.
 func recreation(r *harness.Run) {
 	rng := r.Rand("recreation")
 	r.Set("log.segment.delete.delay.ms", strconv.FormatInt(harness.LogUniform[int64](rng, 1, 3000), 10))
@@ -42,22 +41,22 @@ func recreation(r *harness.Run) {
 			s.Failed = true
 			return
 		}
-		x.clean()
+		x.checkLeftovers()
 	})
 }
 
-// recreating is the script while it is told.
+// recreating is the state of the recreation scenario.
 type recreating struct {
 	*script.Script
 	rng   *rand.Rand
 	names []string
 }
 
-// strike ends a node, one way or another, and does so again until the run is stopped.
+// strike crashes or restarts random nodes until the faults end.
 func (x *recreating) strike() {
 	rng := x.Rand("recreation/strikes")
 	p := fault.Alternate(x.Run, rng, "kill", "power-loss", "kill-in-recovery", "clean-restart", "kill-several")
-	// What a snapshot says nothing of must be done when it is there.
+	// A snapshot has no record of earlier deletions, so they must be complete before it is written.
 	x.OnEvent = func(s *harness.Server, e event.Event) {
 		if e.Name() == "metadata-snapshot" && rng.IntN(8) == 0 {
 			p.After(0, func() {
@@ -69,23 +68,23 @@ func (x *recreating) strike() {
 	}
 }
 
-// cycles makes and deletes topics. What it leaves of them is drawn.
+// cycles creates and deletes topics, and leaves some of them at random.
 func (x *recreating) cycles(t *task.T, e *client.Env) {
 	for i := range recreationCycles {
 		topic := &client.Topic{Name: x.names[x.rng.IntN(len(x.names))], Partitions: 1 + x.rng.Int32N(3), Replication: 3}
-		x.insist(t, e, topic, x.create)
+		x.retry(t, e, topic, x.create)
 		for index := range topic.Partitions {
 			x.write(t, e, topic, index)
 		}
 		t.Sleep(t.Now().Add(harness.LogUniform(x.rng, time.Millisecond, time.Second)))
 		if i < recreationCycles-len(x.names) || i < recreationCycles-1 && x.rng.IntN(2) == 0 {
-			x.insist(t, e, topic, x.remove)
+			x.retry(t, e, topic, x.remove)
 		}
 	}
 }
 
-// insist asks until the answer says that it is so.
-func (x *recreating) insist(t *task.T, e *client.Env, topic *client.Topic, ask func(*task.T, *client.Plain, *client.Topic) bool) {
+// retry repeats ask on new connections until it returns true.
+func (x *recreating) retry(t *task.T, e *client.Env, topic *client.Topic, ask func(*task.T, *client.Plain, *client.Topic) bool) {
 	for done := false; !done && !t.Stopping(); {
 		p := client.Open(t, e)
 		if done = ask(t, p, topic); !done {
@@ -115,8 +114,7 @@ func (x *recreating) create(t *task.T, p *client.Plain, topic *client.Topic) boo
 	return false // too few nodes are up
 }
 
-// write asks one node after the other to take records, until one leads: what matters is that
-// there are some.
+// write tries each node until the leader accepts some records. Their content does not matter.
 func (x *recreating) write(t *task.T, e *client.Env, topic *client.Topic, index int32) {
 	for _, s := range x.Servers {
 		conn, err := client.Dial(t, e.Net, s.Addr(), e.Name, t.Now().Add(time.Second))
@@ -138,11 +136,11 @@ func (x *recreating) remove(t *task.T, p *client.Plain, topic *client.Topic) boo
 	return err == nil && (code == 0 || code == kerr.UnknownTopicOrPartition.Code)
 }
 
-// clean looks at what is left, when everything that is deleted has had the time to go.
-func (x *recreating) clean() {
+// checkLeftovers waits for deletions to finish, and reports any leftover files.
+func (x *recreating) checkLeftovers() {
 	var litter []string
 	for range 18 {
-		if litter = x.litter(); len(litter) == 0 {
+		if litter = x.leftovers(); len(litter) == 0 {
 			break
 		}
 		x.Wait(10 * time.Second)
@@ -158,8 +156,8 @@ func (x *recreating) clean() {
 	x.Cluster.CheckDirectories(topics)
 }
 
-// litter is what is on the disks, or open, and belongs to no replica.
-func (x *recreating) litter() (out []string) {
+// leftovers lists the stored or open files that belong to no replica.
+func (x *recreating) leftovers() (out []string) {
 	x.Monitor.Refresh()
 	for _, s := range x.Servers {
 		owned := map[string]bool{}
@@ -189,9 +187,8 @@ func (x *recreating) litter() (out []string) {
 	return out
 }
 
-// unseenDeletion is a topic's deletion that a broker has replayed and not seen to when a
-// snapshot of the leader takes the place of its metadata log and it is killed: a slow disk takes
-// its time to delete many directories. They are no strays to its next life.
+// unseenDeletion kills a broker whose slow disk is still deleting a topic's directories, after a snapshot has
+// replaced its metadata log. The next process must not treat those directories as stray.
 func unseenDeletion(r *harness.Run) {
 	r.Set("log.segment.delete.delay.ms", "1")
 	r.Set("metadata.log.max.record.bytes.between.snapshots", "1000")
@@ -233,8 +230,8 @@ func unseenDeletion(r *harness.Run) {
 	})
 }
 
-// returningDirectory: a topic is deleted and made again while a disk is away that has its
-// old directory; when the disk is back the old bytes are nobody's.
+// returningDirectory deletes and recreates a topic while the disk with its old directory is missing. When the
+// disk returns, the old records must not appear in the new topic.
 func returningDirectory(r *harness.Run) {
 	r.Set("log.dirs", "/data,/more")
 	script.Single(r, func(s *script.Script) {
@@ -324,7 +321,7 @@ func strays(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 3)
 		s.FillAll(topic)
-		// A directory that no metadata knows.
+		// Add a directory for a topic that is not in the metadata.
 		s.Broker.Disk.WriteFile("/data/ghost-0/partition.metadata", []byte("version: 0\ntopic_id: AAAAAAAAAAAAAAAAAAAAQQ"))
 		s.Broker.Disk.WriteFile("/data/ghost-0/00000000000000000000.log", nil)
 		for range 2 {

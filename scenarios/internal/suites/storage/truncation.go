@@ -19,8 +19,8 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// lostMark is invariant I5 after a lawful loss: the high watermark that was stored before it says
-// nothing of what is appended since, to whoever starts again before another one is stored.
+// lostMark checks I5 after a permitted loss. A restart must not apply a high watermark stored before the loss
+// to records appended after it.
 func lostMark(r *harness.Run) {
 	markedLog(r, func(s *script.Script, topic *client.Topic) (leader, follower int32) {
 		s.Kill(5)
@@ -35,7 +35,7 @@ func lostMark(r *harness.Run) {
 	})
 }
 
-// cutMark is the same of who did not lose it, and is cut to what the next leader has.
+// cutMark is like lostMark, for a replica that loses the records by truncating to the new leader's log.
 func cutMark(r *harness.Run) {
 	markedLog(r, func(s *script.Script, topic *client.Topic) (leader, follower int32) {
 		s.Produce(4, topic, -1, 40, nil)
@@ -45,7 +45,7 @@ func cutMark(r *harness.Run) {
 		s.PowerOff(4)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
-		s.Start(5) // it is cut
+		s.Start(5) // node 5 truncates
 		s.AwaitISR(topic, 2)
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
@@ -54,8 +54,8 @@ func cutMark(r *harness.Run) {
 	})
 }
 
-// markedLog has one replica's stored high watermark be above the end of its log, and that replica
-// lead and append what the other one does not get. When it is back it must not hand that out.
+// markedLog calls lose, which leaves a replica's stored high watermark above its log end. That replica then
+// leads and appends unreplicated records. After a restart it must not serve them.
 func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) (leader, follower int32)) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("replica.high.watermark.checkpoint.interval.ms", "20000")
@@ -77,11 +77,10 @@ func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) 
 	})
 }
 
-// followerLog feeds a log what a follower gets from its leader: batches with their offsets,
-// some of them twice.
+// followerLog appends batches to a log as a follower does, with their offsets set and some repeated.
 func followerLog(r *harness.Run) {
 	rng := r.Rand("follower")
-	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // its disk is what is needed
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
 	disk := r.Broker.Disk
 	rt := r.World.Sched.NewRuntime("follower", sched.ClockParams{})
 	group := task.NewGroup(rt, "follower")
@@ -129,10 +128,10 @@ func followerLog(r *harness.Run) {
 	r.Verdict.Merge(v)
 }
 
-// cutAtThePoint cuts a follower's log at its recovery point and begins a segment there, and the
-// power fails: what the recovery point says is durable has to be.
+// cutAtThePoint truncates a log at its recovery point, rolls a segment there and cuts the power. Everything
+// below the recovery point must survive.
 func cutAtThePoint(r *harness.Run) {
-	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // its disk is what is needed
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
 	disk := r.Broker.Disk
 	disk.SetPower(simdisk.Power{All: 1, None: 1})
 	for round := range 40 {
@@ -164,8 +163,8 @@ func cutAtThePoint(r *harness.Run) {
 	}
 }
 
-// rollAtThePoint makes a log whose recovery point is on disk where what is not synced begins, cuts
-// it there, and begins a segment.
+// rollAtThePoint creates a log with an unsynced tail, stores its recovery point, truncates there and rolls a
+// segment.
 func rollAtThePoint(t *task.T, env storage.Env, root string) error {
 	dir, err := storage.OpenDir(t, env, root, storage.DirConfig{})
 	if err != nil {
@@ -191,23 +190,23 @@ func feed(log *storage.Log, t *task.T, n int) (err error) {
 	return err
 }
 
-// unfinishedTruncation is a follower's log that its leader's does not reach down to any more: all
-// of it goes. A crash in the midst leaves some of the files, which is no damage.
+// unfinishedTruncation crashes during a full truncation, as of a follower that is behind its leader's log
+// start. The remaining files must not count as damage.
 func unfinishedTruncation(r *harness.Run) {
 	rng := r.Rand("unfinished")
-	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // its disk is what is needed
+	r.AddBroker(simdisk.Config{}, sched.ClockParams{}) // only its disk is used
 	for round := 0; round < 60 && !r.Aborted(); round++ {
-		x := &lives{Run: r, rng: rng, root: fmt.Sprint("/gone", round)}
-		x.live(harness.ReadyWithin, x.fill)
-		x.live(time.Duration(rng.Int64N(int64(40*time.Millisecond))), func(t *task.T, env storage.Env) error {
+		x := &processes{Run: r, rng: rng, root: fmt.Sprint("/gone", round)}
+		x.run(harness.ReadyWithin, x.fill)
+		x.run(time.Duration(rng.Int64N(int64(40*time.Millisecond))), func(t *task.T, env storage.Env) error {
 			log, err := x.load(t, env)
 			if err == nil {
 				err = log.TruncateFullyAt(t, 200)
 			}
 			return err
 		})
-		for range 2 { // a second start finds what the first one made of it
-			x.live(harness.ReadyWithin, func(t *task.T, env storage.Env) error {
+		for range 2 { // the second start checks what the first one left
+			x.run(harness.ReadyWithin, func(t *task.T, env storage.Env) error {
 				_, err := x.load(t, env)
 				return err
 			})
@@ -215,15 +214,15 @@ func unfinishedTruncation(r *harness.Run) {
 	}
 }
 
-// lives are the processes that open a directory one after the other, each of which is killed.
-type lives struct {
+// processes runs successive processes on one directory, and kills each.
+type processes struct {
 	*harness.Run
 	rng  *rand.Rand
 	root string
 }
 
-// live runs fn in a process until it is done or the time is over, and ends that.
-func (x *lives) live(within time.Duration, fn func(t *task.T, env storage.Env) error) {
+// run runs fn in a new process, and kills that when fn returns or the time is up.
+func (x *processes) run(within time.Duration, fn func(t *task.T, env storage.Env) error) {
 	disk := x.Broker.Disk
 	rt := x.World.Sched.NewRuntime(x.root, sched.ClockParams{})
 	mount := disk.Mount(rt)
@@ -243,8 +242,8 @@ func (x *lives) live(within time.Duration, fn func(t *task.T, env storage.Env) e
 	rt.Kill()
 }
 
-// fill makes a log of several segments, all of it durable.
-func (x *lives) fill(t *task.T, env storage.Env) error {
+// fill creates a fully synced log of several segments.
+func (x *processes) fill(t *task.T, env storage.Env) error {
 	dir, err := storage.OpenDir(t, env, x.root, storage.DirConfig{})
 	if err != nil {
 		return err
@@ -259,8 +258,8 @@ func (x *lives) fill(t *task.T, env storage.Env) error {
 	return errors.Join(feed(log, t, 1), log.Flush(t), dir.CheckpointRecoveryPoints(t))
 }
 
-// load opens the log that is there.
-func (x *lives) load(t *task.T, env storage.Env) (*storage.Log, error) {
+// load opens the existing log.
+func (x *processes) load(t *task.T, env storage.Env) (*storage.Log, error) {
 	dir, err := storage.OpenDir(t, env, x.root, storage.DirConfig{})
 	if err != nil {
 		return nil, err
