@@ -3,7 +3,7 @@
 //
 // A random run has three phases. First the workloads run under faults. Then the faults are healed,
 // and the cluster must make progress by a deadline. Last the nodes stop, and the logs on their
-// disks are compared with what clients were told.
+// disks are compared with the clients' history.
 //
 // Each package under internal imports only those above it in this list:
 //

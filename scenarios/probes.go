@@ -2,17 +2,13 @@ package scenarios
 
 import "seedlog/scenarios/internal/harness"
 
-// Probes are the places that a campaign of the swarm must reach, by the name of the node's
-// event or of the run's own mark.
+// Probes lists the node events and scenario probes that a campaign of [Swarm] must reach.
 //
-// Not here, because one node cannot come there: log-truncated is a follower's, a stray log is of
-// a replica that was moved to another node (log-stray), and an append of a group is refused for
-// want of replicas (group-append-refused). Nor can the swarm: it damages
-// no stored bytes (log-corrupt, group-record-skipped),
-// and its listeners never fail
-// (accept-failed). The named scenarios come to some of these.
+// It omits events that need several nodes: log-truncated, log-stray and group-append-refused. It also omits
+// log-corrupt, group-record-skipped and accept-failed, whose faults these runs do not inject. Scripted
+// scenarios reach some of them.
 var Probes = []string{
-	// The node's life.
+	// The node's lifecycle.
 	"loading", "node-state", "checkpoint-failed", "leader-began", "partition-failed",
 	// Directories and logs.
 	"ballast-released", "descriptors-exhausted", "dir-full", "log-damaged", "dir-writable", "foreign-file",
@@ -35,15 +31,15 @@ var Probes = []string{
 	// Tiered storage.
 	"segment-uploaded", "local-segments-evicted", "remote-log-expired", "remote-objects-swept", "tiering-failed", "remote-read-failed",
 	"tiering-disabled", "uploads-disabled", "tiering-enabled-again",
-	// The run's own.
+	// Probes that the scenario counts itself.
 	"crash-in-recovery", "restart-after-offline",
 }
 
-// ClusterProbes are the places that a campaign of clusters must reach, beside those of one
-// node: names of events, and marks that the run makes of several.
+// ClusterProbes lists what a campaign of [Cluster] must reach in addition to [Probes]: node events, and probes
+// that the scenario derives from several events.
 //
-// Not here: empty-epoch-diverged and log-out-of-range need what the named scripts set up, and
-// quorum-bad-records, quorum-bad-answer and quorum-truncation-refused a node that is not sound.
+// It omits empty-epoch-diverged and log-out-of-range, which need a scripted setup. It also omits
+// quorum-bad-records, quorum-bad-answer and quorum-truncation-refused, which need a faulty node.
 var ClusterProbes = []string{
 	// The metadata quorum.
 	"quorum-prospective", "quorum-candidate", "quorum-leader", "quorum-follower", "quorum-vote-granted", "quorum-quorum-lost", "quorum-diverged",
@@ -60,7 +56,7 @@ var ClusterProbes = []string{
 	"reassignment-begun", "reassignment-completed", "reassignment-cancelled", "reassignment-replaced", "reassignment-cancelled-after-failover",
 }
 
-// ProbesOf are the places that a campaign of a scenario must reach.
+// ProbesOf returns the probes that a campaign of a scenario must reach.
 func ProbesOf(scenario string) []string {
 	switch scenario {
 	case "", harness.Swarm:

@@ -23,7 +23,7 @@ type (
 	Branch = harness.Branch
 	// Branches lists the branches of a run.
 	Branches = harness.Branches
-	// Locator tells code outside a run where the run is.
+	// Locator gives code outside a run access to the run's current Position.
 	Locator = harness.Locator
 	// Position is where a run is at some moment.
 	Position = harness.Position

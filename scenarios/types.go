@@ -19,9 +19,9 @@ type (
 	FaultCount = harness.FaultCount
 	// Files is a broker's disk as a Judge reads it, simulated or real.
 	Files = oracle.Files
-	// Judge compares what clients were told with the disk of a stopped broker.
+	// Judge compares the clients' history with the disk of a stopped broker.
 	Judge = oracle.Judge
-	// ClusterJudge compares what clients were told with the disks of a stopped cluster.
+	// ClusterJudge compares the clients' history with the disks of a stopped cluster.
 	ClusterJudge = oracle.ClusterJudge
 	// Surroundings creates the environment and the task group of a new client.
 	Surroundings = workload.Surroundings

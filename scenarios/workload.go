@@ -18,7 +18,7 @@ func DrawWorkload(rng *rand.Rand, topics []*client.Topic, env Surroundings) *Wor
 	return w
 }
 
-// DrawDurableWorkload is DrawWorkload with idempotent acks=all producers, so that no acknowledged
+// DrawDurableWorkload is like DrawWorkload, with idempotent acks=all producers, so that no acknowledged
 // record may be lost or duplicated.
 func DrawDurableWorkload(rng *rand.Rand, topics []*client.Topic, env Surroundings) *Workload {
 	w := new(Workload)

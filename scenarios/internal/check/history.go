@@ -6,7 +6,7 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// storedHistory compares what clients were told with the logs on the disks.
+// storedHistory compares the clients' history with the logs on the disks.
 type storedHistory struct{}
 
 func (storedHistory) Start(*harness.Run) {}

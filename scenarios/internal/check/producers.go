@@ -28,9 +28,9 @@ func (forgottenProducers) Start(r *harness.Run) {
 
 func (forgottenProducers) Verify(*harness.Run) {}
 
-// checkDropped reports a follower that empties its log without need. It would depend on its leader
-// for its producers. It may start again only where records were deleted, and only if its leader
-// cannot confirm what it has below that.
+// checkDropped reports a follower that empties its log needlessly, and so must get its producer state from the
+// leader. A log may restart only at an offset below which records were deleted, and only if the leader cannot
+// confirm the follower's earlier records.
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)
 	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {

@@ -32,7 +32,7 @@ type memberKey struct {
 }
 
 type session struct {
-	lastsUntil clock.Instant // at least
+	lastsUntil clock.Instant // the earliest time at which the session may expire
 	timedOut   bool
 }
 

@@ -19,7 +19,7 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// coordinatorState is what the bounds of the coordinators remember.
+// coordinatorState is the state for checking the coordinators' deadlines.
 type coordinatorState struct {
 	shards []*shard
 	// contacts holds what each member has sent. The member "" counts the joins, migrations and generations of its group.
@@ -203,20 +203,20 @@ func (w *watcher) pollCoordinators() {
 	}
 }
 
-// about is the subject of a coordinator's duty.
-type about struct {
+// shardSubject is the group or transactional id that a coordinator's duty concerns.
+type shardSubject struct {
 	*shard
 	id    string
 	state any
 }
 
-func (a about) String() string { return fmt.Sprintf("%s on %v, %+v", a.id, a.shard, a.state) }
+func (a shardSubject) String() string { return fmt.Sprintf("%s on %v, %+v", a.id, a.shard, a.state) }
 
 func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transaction) {
-	d := duty{check: checker.TransactionTimes, server: x.server, subject: about{x, id, t}}
+	d := duty{check: checker.TransactionTimes, server: x.server, subject: shardSubject{x, id, t}}
 	switch {
 	case t.Ongoing():
-		d.what, d.subject = "the abort of an open transaction", about{x, id, [2]int64{int64(t.ProducerEpoch), t.StartTimestamp}}
+		d.what, d.subject = "the abort of an open transaction", shardSubject{x, id, [2]int64{int64(t.ProducerEpoch), t.StartTimestamp}}
 		w.owes(d, checker.TransactionsEnd, millis(t.TimeoutMillis))
 	case t.Prepared():
 		if d.what = "the completion of a decided transaction"; slices.ContainsFunc(t.Partitions, w.degraded) {
@@ -232,8 +232,8 @@ func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transactio
 
 // postponeAll postpones the open duties of a shard.
 func (w *watcher) postponeAll(x *shard) {
-	for d := range w.duties { //order: each by itself
-		if a, ok := d.subject.(about); ok && a.shard == x {
+	for d := range w.duties { //order: each entry is independent
+		if a, ok := d.subject.(shardSubject); ok && a.shard == x {
 			w.postpone(d)
 		}
 	}
@@ -274,7 +274,7 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 		if g.Classic != nil {
 			seen.generations = c.contact(member{id, ""}).generations
 		}
-		d := duty{checker.GroupTimes, x.server, "the removal of a silent member", about{x, memberID, seen}}
+		d := duty{checker.GroupTimes, x.server, "the removal of a silent member", shardSubject{x, memberID, seen}}
 		// The replica may have compacted the member away before a permitted loss took its tombstone.
 		if cut := w.r.Rec.GroupCut; !x.removed[m] && !x.answered[m] && w.overdue(d, session) && cut != nil && cut(id) {
 			w.r.Verdict.Count(checker.GroupTimes, 1)
@@ -293,7 +293,7 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 	for _, memberID := range slices.Sorted(maps.Keys(g.Members)) {
 		silent(memberID, millis(max(joins.sessionMs, x.server.Config.ConsumerGroups.SessionTimeoutMs)))
 		if m := g.Members[memberID]; len(m.Revoking) > 0 && !x.removed[member{id, memberID}] {
-			d := duty{checker.GroupTimes, x.server, "the removal of a member that does not revoke", about{x, memberID, fmt.Sprint(m.Epoch, m.Revoking)}}
+			d := duty{checker.GroupTimes, x.server, "the removal of a member that does not revoke", shardSubject{x, memberID, fmt.Sprint(m.Epoch, m.Revoking)}}
 			w.owes(d, checker.NotLate, millis(m.RebalanceTimeoutMs))
 		}
 	}
@@ -312,16 +312,16 @@ func (w *watcher) pollOffsets(x *shard, id string, g coordinator.Group) {
 	}
 	if c := &w.coordinators; oldest >= 0 {
 		state := [3]int64{oldest, x.server.JumpedMs(), int64(c.contact(member{id, ""}).requests)}
-		joining := millis(c.joins[id].rebalanceMs) // members that no record has yet keep the offsets
-		w.owes(duty{checker.GroupTimes, x.server, "the expiry of an offset", about{x, id, state}}, checker.NotLate, millis(x.server.Config.OffsetsRetentionCheckMs)+joining)
+		joining := millis(c.joins[id].rebalanceMs) // a joining member, not yet in any record, prevents expiry
+		w.owes(duty{checker.GroupTimes, x.server, "the expiry of an offset", shardSubject{x, id, state}}, checker.NotLate, millis(x.server.Config.OffsetsRetentionCheckMs)+joining)
 	}
 }
 
 // ownBufferBytes is the size up to which a request never waits for memory.
 const ownBufferBytes = 4 << 10
 
-// responded bounds the requests that wait on purpose. Before the faults end, a node may also wait for
-// a quota or a slow client.
+// responded checks the response time of requests that wait by design, such as long polls. It applies only
+// after the faults, when no quota or slow client delays the node.
 func (w *watcher) responded(x *wiretap.Exchange) {
 	s := w.r.ServerNamed(x.Server)
 	if !w.r.Stopping || x.Due < w.calmSince || x.Previous == nil || x.Size > ownBufferBytes || s == nil {

@@ -22,7 +22,7 @@ const (
 	slack = 1500 * time.Millisecond
 )
 
-// watcher looks at what the nodes owe, and fails the run if something stays owed for too long.
+// watcher tracks the nodes' pending duties, and fails the run if one is overdue.
 type watcher struct {
 	r *harness.Run
 	l *ledger.Ledger
@@ -53,9 +53,9 @@ type duty struct {
 
 type owed struct {
 	since clock.Instant
-	round int // in which it was last seen
-	boots int // of the server
-	// disturbed is set while a fault or an unavailable partition stops its time.
+	round int // the last polling round in which the duty was pending
+	boots int // the server's boot count
+	// disturbed is set while a fault or an unavailable partition suspends the deadline.
 	disturbed bool
 }
 
@@ -101,10 +101,10 @@ func (w *watcher) poll() {
 	}
 }
 
-// interrupt stops the time of all duties. Those of a process that ended with the calm period were
-// watched for all their life.
+// interrupt suspends all deadlines at the end of a calm period. A duty whose process ended at that moment
+// counts as fully checked.
 func (w *watcher) interrupt() {
-	for d, o := range w.duties { //order: each by itself
+	for d, o := range w.duties { //order: each entry is independent
 		if !o.disturbed && (!d.server.Up() || d.server.Stopping() || d.server.Boots != o.boots) {
 			w.r.Verdict.Count(d.check, 1)
 			delete(w.duties, d)

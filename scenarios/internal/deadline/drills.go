@@ -47,7 +47,7 @@ type drill struct {
 	rng *rand.Rand
 }
 
-// drawn is true in one of so many runs, unless the run was shrunk to do without the drill.
+// drawn returns true in one of odds runs, unless shrinking has removed the drill.
 func (d drill) drawn(odds int) bool {
 	return d.rng.IntN(odds) == 0 && d.Gate(harness.FaultPart, "drill").Pass()
 }
@@ -107,8 +107,8 @@ func (d drill) idleConnection() {
 	}
 }
 
-// spare reports whether the quorum has a majority without a node.
-func (d drill) spare(s *harness.Server) bool {
+// hasQuorumWithout reports whether a majority of the voters remains without s.
+func (d drill) hasQuorumWithout(s *harness.Server) bool {
 	q, others := d.Monitor.Quorum, 0
 	for _, v := range q.Voters() {
 		if v.ID != s.ID && q.Live(v) && !d.Servers[v.ID-1].Gone {
@@ -130,12 +130,12 @@ func (d drill) failover() {
 	if !d.within(checker.ClusterTimes, checker.ShutdownMovesLeaders, s.Name+" stops", time.Minute+settleTime, stopped) || !d.recover() || !d.settle() {
 		return
 	}
-	// A process that was once suspected wrongly is not fenced early again, so only a new one must be.
+	// Fast failover skips a process that was once suspected wrongly, so require it only for the restarted node.
 	controller, restarted := d.Cluster.Controller(), s
 	if d.rng.IntN(2) == 0 {
 		s = controller
 	}
-	if s == nil || !d.spare(s) {
+	if s == nil || !d.hasQuorumWithout(s) {
 		return
 	}
 	dies := d.rng.IntN(2) == 0
@@ -172,7 +172,7 @@ func (d drill) replacementTime() time.Duration {
 }
 
 // fenced requires that the controller fences a broker in time. Right after an election, a rival that has
-// collected pre-votes may force another one, whose winner starts all sessions anew.
+// collected pre-votes may force another one, whose winner restarts all sessions.
 func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 	session := millis(d.Config.BrokerSessionTimeoutMs)
 	limit, deposed, elected := session, false, false
@@ -231,7 +231,7 @@ func (d drill) lag(topic *client.Topic, index int32, leader, follower *harness.S
 	})
 	epoch := d.metadata().Find(topic.ID, index).LeaderEpoch
 	if lag := millis(d.Config.ReplicaLagTimeMaxMs); written {
-		// Like Kafka's, a leader looks every half of that time.
+		// As in Kafka, the leader checks for lag every half of replica.lag.time.max.ms.
 		d.within(checker.ClusterTimes, checker.ISRFollowsLag, follower.Name+" leaves the ISR", lag+lag/2+slack, func() bool {
 			p := d.metadata().Find(topic.ID, index)
 			return p.LeaderEpoch != epoch || !slices.Contains(p.ISR, follower.ID)

@@ -45,7 +45,7 @@ func lastRecord(b *ledger.Batch, id string) *ledger.Batch {
 	return b
 }
 
-// age is the most time that a node may count since a record with a wall time was written.
+// age returns an upper bound on the age that a node may compute for a record with timestamp wallMs.
 func (w *watcher) age(s *harness.Server, b *ledger.Batch, wallMs int64) time.Duration {
 	return max(w.r.World.Now().Sub(b.Time), millis(s.UnixMilli()+s.JumpedMs()-wallMs))
 }
@@ -53,7 +53,7 @@ func (w *watcher) age(s *harness.Server, b *ledger.Batch, wallMs int64) time.Dur
 func (w *watcher) timedOut(s *harness.Server, id string) {
 	var opened *ledger.Batch
 	b := lastRecord(w.l.TransactionLog(id).Tip(s.ID).Batch, id)
-	if b != nil && b.Stored.Transactions[id].Prepared() { // the abort, unless it is staged
+	if b != nil && b.Stored.Transactions[id].Prepared() { // the abort's record, which is missing here while it is only staged
 		b = lastRecord(b.Prev, id)
 	}
 	for ; b != nil && b.Stored.Transactions[id].Ongoing(); b = lastRecord(b.Prev, id) {

@@ -15,7 +15,7 @@ import (
 	"seedlog/storage"
 )
 
-// logState is what the bounds of logs and their directories remember.
+// logState is the state for checking the deadlines of logs and their directories.
 type logState struct {
 	// chores are the duties that an event has started.
 	chores []chore

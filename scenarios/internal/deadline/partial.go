@@ -36,17 +36,18 @@ func (w *watcher) impaired() bool {
 	return slices.ContainsFunc(w.r.Servers, func(s *harness.Server) bool { return !s.Gone && w.reports[process{s, s.Boots}] > 0 })
 }
 
-// partialDrill is a partial failure with what must follow from it.
+// partialDrill is a partial failure with its expected outcome.
 type partialDrill struct {
 	name    string
 	failure partial.Failure
 	// resumes bounds the time without writes. It is 0 if a leader may drop its followers for their lag first.
 	resumes time.Duration
-	// withdraws says that the victim must fail its readiness check.
+	// withdraws means that the victim must fail its readiness check.
 	withdraws bool
 }
 
-// partialFailure afflicts one broker under load. Writes must resume in time, after few elections (R13).
+// partialFailure injects a partial failure into one broker under load. Writes must resume in time, after few
+// elections (R13).
 func (d drill) partialFailure() {
 	var brokers [3]int32
 	for i, at := range d.rng.Perm(len(d.Servers))[:3] {
@@ -54,7 +55,7 @@ func (d drill) partialFailure() {
 	}
 	victim := d.Servers[brokers[0]-1]
 	unfit := func(s *harness.Server) bool { return s.Gone || s.Config.PartialFailureTimeoutMs == 0 }
-	if slices.ContainsFunc(d.Servers, unfit) || !d.settle() || !d.spare(victim) {
+	if slices.ContainsFunc(d.Servers, unfit) || !d.settle() || !d.hasQuorumWithout(victim) {
 		return
 	}
 	x := d.drawPartial(victim)

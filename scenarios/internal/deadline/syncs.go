@@ -11,7 +11,7 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// syncSteps is the share of log.background.sync.bytes by which each partition may exceed it.
+// Each partition may exceed log.background.sync.bytes by one step, which is 1/syncSteps of that setting.
 const syncSteps = 128
 
 // backlog is what one process has appended in a log directory. On a node with several directories, each
@@ -25,8 +25,8 @@ type backlog struct {
 
 type unsyncedBatch struct {
 	*ledger.Batch
-	behind  int64 // bytes of its log from it on
-	counted int64 // backlog.bytes when those were a step, or 0
+	behind  int64 // the bytes in its log from this batch on
+	counted int64 // backlog.bytes when behind reached one step, or 0
 	due     bool
 }
 
@@ -73,7 +73,7 @@ func (w *watcher) syncBySize(s *harness.Server, b, _ *ledger.Batch) {
 				u.counted = q.bytes
 			}
 		}
-		// A log may hold back less than a step, before and after a sync of its own.
+		// Each log may have up to one step of uncounted bytes, both before and after it syncs.
 		if u.counted > 0 && !u.due && q.bytes-u.counted >= limit+2*step*int64(len(q.oldest)) {
 			u.due = true
 			w.awaitSync(s, u.Batch, "log.background.sync.bytes", 0)

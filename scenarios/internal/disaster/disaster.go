@@ -31,7 +31,7 @@ type Check struct {
 	// strikesAt is the number of client operations after which the survivors are chosen.
 	strikesAt int
 	survivors map[int32]*survivor
-	// moved says that all nodes get new addresses. newerBucket says that the object store is that of the run's end.
+	// moved means that all nodes get new addresses. newerBucket means that the object store is that of the run's end.
 	moved, newerBucket bool
 	bucket             bucket
 }
@@ -64,7 +64,7 @@ func (c *Check) Start(r *harness.Run) {
 	})
 }
 
-// copyDisks copies the disks of the survivors that are due after so many operations.
+// copyDisks copies the survivors' disks that are due after ops client operations.
 func (c *Check) copyDisks(ops int) {
 	if c.survivors == nil {
 		c.chooseSurvivors()

@@ -19,8 +19,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// patience is how long a step may take.
-const patience = 3 * time.Minute
+// stepTimeout is how long a step may take.
+const stepTimeout = 3 * time.Minute
 
 // drill is the world in which the quorum is recovered.
 type drill struct {
@@ -124,7 +124,7 @@ func (d *drill) configure(m *machine, static bool) (err error) {
 
 // await runs the world until pending returns nil. It fails early if a recovered node ends.
 func (d *drill) await(pending func() error) error {
-	for until := d.world.Now().Add(patience); ; d.world.Run(nil, 100*time.Millisecond) {
+	for until := d.world.Now().Add(stepTimeout); ; d.world.Run(nil, 100*time.Millisecond) {
 		if f := d.world.Failure(); f != nil {
 			return fmt.Errorf("%v", f)
 		}

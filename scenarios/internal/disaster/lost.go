@@ -1,6 +1,6 @@
 package disaster
 
-// The checks of what the lost end of the metadata log has left behind.
+// This file checks the effects of losing the end of the metadata log.
 
 import (
 	"bytes"

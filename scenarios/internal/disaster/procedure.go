@@ -45,7 +45,7 @@ func (d *drill) makePlan() error {
 		}
 	}}
 	for _, m := range d.survived {
-		if err := d.tool(m, patience, func(t *task.T, fs disk.Disk, n quorum.StoppedNode) error {
+		if err := d.tool(m, stepTimeout, func(t *task.T, fs disk.Disk, n quorum.StoppedNode) error {
 			e, err := quorum.ExportNode(t, fs, n)
 			spec.Exports = append(spec.Exports, e)
 			return err
@@ -69,12 +69,12 @@ func (d *drill) makePlan() error {
 	return d.checkSource()
 }
 
-// apply applies the plan, with power losses, until it succeeds or says that it has.
+// apply applies the plan, with power losses, until it succeeds or reports that the plan is already applied.
 func (d *drill) apply(m *machine, force bool) error {
 	old := copyOf(m.Disk)
 	err := errPowerLoss
 	for tries := d.rng.IntN(4); errors.Is(err, errPowerLoss); tries-- {
-		limit := patience
+		limit := stepTimeout
 		if tries > 0 {
 			limit = harness.LogUniform(d.rng, 200*time.Microsecond, 50*time.Millisecond)
 		}
@@ -209,7 +209,7 @@ func (d *drill) stats(m *machine) node.Stats {
 		s, _ = m.Incarnation().Node.Stats()
 		done = true
 	})
-	d.world.Run(func() bool { return done }, patience)
+	d.world.Run(func() bool { return done }, stepTimeout)
 	return s
 }
 

@@ -12,7 +12,7 @@ import (
 
 // Log is the live segments of one folder at the last [Log.Update], in the form that checker/cluster takes.
 type Log struct {
-	// Metadata is set for a metadata log. Only that has Batches, one for each entry.
+	// Metadata is set for a metadata log. Only such a log has Batches, one for each entry.
 	Metadata bool
 	Entries  []cluster.Entry
 	Batches  []logfile.Batch
@@ -22,7 +22,7 @@ type Log struct {
 	parts []part
 }
 
-// part is how much of a segment a log has taken.
+// part records how much of a segment the Log has read.
 type part struct {
 	SegmentFile
 	state fileState
@@ -30,8 +30,8 @@ type part struct {
 	end   int64 // bytes
 }
 
-// Update takes the changes of the folder; Entries[:kept] are as they were. The archive restores what
-// compaction removed. If a fault may have torn headers, each segment ends before the first torn one.
+// Update reads the folder's changes; Entries[:kept] are unchanged. The archive restores what compaction
+// removed. If a fault may have torn headers, each segment ends before the first torn one.
 func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn bool) (kept int, changed bool) {
 	version := r.disk.Version(folder)
 	if version != 0 && version == l.Version {
@@ -63,7 +63,7 @@ func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn
 	return min(kept, at), changed || kept > at
 }
 
-// extend takes the new batches of a segment whose entries begin at the index at.
+// extend adds the new batches of a segment whose entries begin at index at.
 func (l *Log) extend(p *part, at int, s Segment, archive *store.Archive, mayBeTorn bool) {
 	n, next, epoch := at+p.count, p.Base, int32(-1)
 	if n > 0 {

@@ -36,8 +36,8 @@ func logBytes(from, n int64, epoch byte) (b []byte) {
 	return b
 }
 
-// A watcher that reads what is new must come to what one comes to that reads everything.
-func TestWatchingALogIsReadingIt(t *testing.T) {
+// Incremental updates must give the same result as reading the whole log.
+func TestIncrementalUpdatesMatchAFullRead(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 40 {
 		r := newReader(t)
@@ -114,9 +114,8 @@ func lastBase(e []cluster.Entry) int64 {
 	return e[0].Base
 }
 
-// A power loss tears a header where the CRC does not reach: the batch names nothing, and what lies
-// behind it neither.
-func TestATornHeaderIsNoBatch(t *testing.T) {
+// A power loss tears a header outside the CRC. That batch and all later ones are ignored.
+func TestATornHeaderEndsTheLog(t *testing.T) {
 	b := func(base, last int64, epoch int32) logfile.Batch {
 		return logfile.Batch{Base: base, Last: last, Epoch: epoch}
 	}

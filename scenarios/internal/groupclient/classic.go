@@ -10,7 +10,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// runClassic is a life with the classic protocol, eager or cooperative.
+// runClassic runs one member with the classic protocol, eager or cooperative.
 func (m *member) runClassic(t *task.T) {
 	cooperative, rejoin, partitions := m.oneIn(2), true, 0
 	for alive := true; alive; alive = m.step(t) {

@@ -10,7 +10,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// runConsumer is a life with the KIP-848 protocol.
+// runConsumer runs one member with the KIP-848 protocol.
 func (m *member) runConsumer(t *task.T) {
 	var assigned []partition
 	byRegex, slowness, full := m.oneIn(3), 1<<m.Rand.IntN(5), true
@@ -81,7 +81,7 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 	return req
 }
 
-// audit checks that the coordinator, which may be a new one, has the epoch that the member was told
+// audit checks that the coordinator, which may be a new one, has the epoch that the member received
 // and knows what it still owns.
 func (m *member) audit(t *task.T) {
 	for m.epoch > 0 && m.running(t) {

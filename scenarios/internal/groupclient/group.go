@@ -23,14 +23,14 @@ type Group struct {
 	Session time.Duration
 	// Interval bounds the usual time between two heartbeats.
 	Interval time.Duration
-	// ClassicPercent is how many of the members' lives use the classic protocol.
+	// ClassicPercent is the percentage of members that use the classic protocol.
 	ClassicPercent int
 
 	History groups.Membership
-	// Stuck says why the group did not converge, or is empty.
+	// Stuck describes why the group did not converge, or is empty.
 	Stuck string
 
-	members  []*member // the current life of each client
+	members  []*member // each client's current member
 	finished bool
 	streams  bool // the members are the threads of a streams group
 	// created is when the group got its first offset.
@@ -56,7 +56,7 @@ func (g *Group) Create(t *task.T, e *client.Env) {
 	g.created = int64(e.Rec.Stamp())
 }
 
-// observation is something that a member saw at an event of the life that began at born.
+// observation is something that a member saw at event at. born is the event at which the member started.
 type observation struct {
 	born, at int64
 	add      func()
@@ -124,7 +124,7 @@ func (g *Group) partitions() (all []partition) {
 	return all
 }
 
-// pending names something that has not converged, or nothing.
+// pending describes why the group has not converged, or returns "".
 func (g *Group) pending() string {
 	for _, m := range g.members {
 		if m.epoch == 0 {

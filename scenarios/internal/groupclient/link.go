@@ -75,8 +75,8 @@ func (l *link) succeeds(t *task.T, req kmsg.Request) bool {
 	return code == 0
 }
 
-// read is call for a request that writes nothing, which a deposed coordinator would answer from old
-// state. A commit to the group's twin first proves that the coordinator is current.
+// read is like call, for read-only requests, which a deposed coordinator would serve from stale state. It
+// first commits to the group's twin (see twinSuffix) to prove that the coordinator is current.
 func (l *link) read(t *task.T, topic *client.Topic, req kmsg.Request) (kmsg.Response, int16) {
 	if !l.succeeds(t, commitRequest(strings.TrimSuffix(l.key, idSuffix)+twinSuffix, 0, partition{topic, 0})) {
 		return nil, unknown
@@ -99,7 +99,7 @@ type partition struct {
 
 func (p partition) String() string { return fmt.Sprintf("%s-%d", p.topic.Name, p.index) }
 
-// commitRequest commits one offset to partitions, in the name of no member.
+// commitRequest returns a request that commits one offset to the partitions, without a member id.
 func commitRequest(group string, offset int64, partitions ...partition) *kmsg.OffsetCommitRequest {
 	req := &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1}
 	for _, p := range partitions {

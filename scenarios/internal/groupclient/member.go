@@ -11,7 +11,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// member is one life of a consumer, from its first join until it leaves, dies or is fenced.
+// member is one instance of a consumer, from its first join until it leaves, dies or is fenced.
 type member struct {
 	*link
 	g        *Group
@@ -21,8 +21,8 @@ type member struct {
 	epoch    int32 // or generation; 0 before it has joined
 	owned    []partition
 	leases   map[partition]*groups.Lease
-	// inDoubt is set after a request with an unknown outcome. It may still arrive, and then reports
-	// partitions as given up that the member received later. So those get no lease.
+	// inDoubt is set after a request with an unknown outcome. If that request arrives late, it gives up the
+	// partitions that the member has received since, so no lease is recorded for them.
 	inDoubt bool
 	// steps is how many more heartbeats the member lives for.
 	steps int
@@ -63,7 +63,7 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 
 func (m *member) running(t *task.T) bool { return !m.g.finished && !t.Stopping() }
 
-// step waits for the next heartbeat, and reports whether this life goes on.
+// step waits for the next heartbeat, and reports whether the member should continue.
 func (m *member) step(t *task.T) bool {
 	m.sleep(t, m.g.Interval)
 	if m.rarely(100) { // a pause that may outlast the session
@@ -74,7 +74,7 @@ func (m *member) step(t *task.T) bool {
 	return m.running(t) && (m.steps >= 0 || m.Enough() && !m.Rec.LossesOfGroup(m.key).Between(m.born, int64(m.Rec.Now())))
 }
 
-// rarely is oneIn until the faults end.
+// rarely is like oneIn, but always returns false once the faults have ended.
 func (m *member) rarely(n int) bool { return !m.Enough() && m.oneIn(n) }
 
 func (m *member) resubscribe() {

@@ -38,18 +38,18 @@ func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 	return false
 }
 
-// thread is a member of a streams group. What it owns are its active tasks.
+// thread is a member of a streams group. Its owned partitions stand for its active tasks.
 type thread struct {
 	*member
 	process  string
 	assigned []partition
-	// standbys are those that it runs, and assignedStandbys those that it should.
+	// standbys are the standby tasks that the thread runs, and assignedStandbys those assigned to it.
 	standbys, assignedStandbys []partition
 	// delayed is a commit that it has prepared and not sent yet.
 	delayed *kmsg.OffsetCommitRequest
 }
 
-// runThread is a life with the streams protocol. Threads of different clients may share a process.
+// runThread runs one member with the streams protocol. Threads of different clients may share a process.
 func (m *member) runThread(t *task.T) {
 	th := &thread{member: m, process: fmt.Sprint("process-", m.Rand.IntN(3))}
 	slowness := 1 << m.Rand.IntN(4)
@@ -144,7 +144,7 @@ func (th *thread) partitionsOf(tasks []kmsg.TaskIDs) (partitions []partition) {
 	return partitions
 }
 
-// audit checks that the coordinator, which may be a new one, has the epoch that the thread was told.
+// audit checks that the coordinator, which may be a new one, has the epoch that the thread received.
 func (th *thread) audit(t *task.T) {
 	if th.epoch <= 0 {
 		return

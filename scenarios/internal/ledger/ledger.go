@@ -61,8 +61,8 @@ type segment struct {
 	file simdisk.File
 	path string
 	log  *Log
-	// batches are those written to it, in order. The first synced of them are durable, and the first
-	// flushed have been through a sync.
+	// batches lists the batches written to the file, in order. batches[:synced] are durable, and batches[:flushed]
+	// have been through a sync.
 	batches         []placed
 	synced, flushed int
 }
@@ -254,7 +254,7 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 	}
 }
 
-// adopt takes the batches of a segment that a log had before the run, as committed.
+// adopt records the batches of a segment that existed before the run, as committed.
 func (l *Ledger) adopt(s *harness.Server, path string) {
 	log := l.In(s, oracle.Parent(path))
 	file, _ := s.Segments.Segment(path)
@@ -263,14 +263,14 @@ func (l *Ledger) adopt(s *harness.Server, path string) {
 		b, _ := log.wrote(s.ID, &batches[i], l.r.World)
 		if n := slices.Index(log.Batches, b); n > 0 {
 			b.Prev = log.Batches[n-1]
-			b.Base = b.Prev.Last + 1 // it stands for the gap before it, too
+			b.Base = b.Prev.Last + 1 // extend the batch over the preceding gap
 		}
 		b.synced.add(s.ID)
 		b.committed = true
 	}
 }
 
-// appended takes a batch that no node has written before.
+// appended records a batch that no node has written before.
 func (l *Ledger) appended(b *Batch) {
 	if b.Log == l.Metadata.Log {
 		l.Metadata.appended(b)

@@ -63,9 +63,9 @@ type Batch struct {
 	Stored Stored
 
 	written nodeSet
-	held    nodeSet // wrote it or a batch after it
+	held    nodeSet // the nodes that wrote this batch or a successor
 	synced  nodeSet
-	durable nodeSet // synced it and all before it
+	durable nodeSet // the nodes that synced this batch and all before it
 
 	committed bool
 }
@@ -151,7 +151,7 @@ func (l *Log) EndOf(node int32, end int64) *Batch {
 		return b
 	}
 	for _, b := range slices.Backward(l.byEnd[end]) {
-		if b.held.has(node) { // compaction removed it before the node came
+		if b.held.has(node) { // compaction removed it before the node could fetch it
 			return b
 		}
 	}

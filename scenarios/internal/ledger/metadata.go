@@ -108,7 +108,7 @@ func (m *Metadata) Voters(after *Batch) []cluster.Voter {
 func Folder(s *harness.Server) string { return metadataDir(s) + "/" + oracle.MetadataDir }
 
 func metadataDir(s *harness.Server) string {
-	if s.Config == nil { // it is being formatted
+	if s.Config == nil { // the node is being formatted
 		return s.Recovery.LogDirs[0]
 	}
 	return s.Config.MetadataLogDir
@@ -138,7 +138,7 @@ func (m *Metadata) InEpochSince(node, epoch int32, event uint64) bool {
 	return !slices.ContainsFunc(m.elections[node], func(e Election) bool { return e.Epoch > epoch && e.since < event })
 }
 
-// keysOf names a node as a dynamic and as a static voter.
+// keysOf returns a node's keys as a dynamic and as a static voter.
 func keysOf(s *harness.Server, epoch int32) [2]ack {
 	directory, _ := s.DirectoryID(metadataDir(s))
 	return [2]ack{{cluster.Voter{ID: s.ID, Directory: directory}, epoch}, {cluster.Voter{ID: s.ID}, epoch}}
@@ -150,7 +150,7 @@ func (m *Metadata) Voted(voter cluster.Voter, epoch, candidate int32) bool {
 	return ok && vote == candidate
 }
 
-// appended takes a batch that the quorum's leader has written.
+// appended records a batch that the quorum's leader has written.
 func (m *Metadata) appended(b *Batch) {
 	for _, v := range slices.Backward(m.Versions[1:]) {
 		if v.Batch.Last+1 == b.Base && b.Epoch >= m.Latest().Epoch {

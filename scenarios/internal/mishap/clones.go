@@ -15,7 +15,7 @@ func clonedNode(w *world) {
 	w.create("orders", nodes...)
 	for _, original := range nodes {
 		w.Run(nil, 15*time.Second)
-		w.must(!w.reports("node-clone-refused", nodes...), "a clone is reported, and none runs")
+		w.must(!w.hasCondition("node-clone-refused", nodes...), "a clone is reported, and none runs")
 		before := w.image(original).Offset
 		clone := w.add("clone-of-"+original.Name, original.id)
 		clone.restore("/data", original.copyOf("/data"))
@@ -26,8 +26,8 @@ func clonedNode(w *world) {
 			fetch := m.From == clone.Name && !m.Response && len(m.Head) >= 6 && kmsg.Key(binary.BigEndian.Uint16(m.Head[4:])) == kmsg.Fetch
 			w.must(!fetch || m.To == original.Name || original.id > w.voters, "%s fetches from %s as a voter", clone.Name, m.To)
 		})
-		w.refuses(clone, "is taken by")
-		w.must(w.reports("node-clone-refused", nodes...), "nobody reports %s", clone.Name)
+		w.requireExit(clone, "is taken by")
+		w.must(w.hasCondition("node-clone-refused", nodes...), "nobody reports %s", clone.Name)
 		w.Run(nil, time.Second)
 		w.start(nodes...)
 		after := w.image(original).Offset

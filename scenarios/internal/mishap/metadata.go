@@ -54,7 +54,7 @@ func divergedQuorum(w *world) {
 	w.Run(nil, 15*time.Second)
 	w.keeps("orders", survivors...)
 	w.must(!survivors[0].Ready() && !survivors[1].Ready(), "a survivor has joined the other quorum")
-	w.must(w.reports("metadata-diverged", others...), "the other quorum does not report the survivors")
+	w.must(w.hasCondition("metadata-diverged", others...), "the other quorum does not report the survivors")
 	w.create("undisturbed", others...)
 
 	all := slices.Concat(survivors, others)
@@ -105,7 +105,7 @@ func emptiedVoter(w *world) {
 	default:
 		w.empty(emptied)
 	}
-	for range 2 { // a restart must not make it a full voter
+	for range 2 { // a restart must not make the emptied node a full voter
 		w.boot(emptied, lagging)
 		w.Run(nil, 15*time.Second)
 		w.must(!lagging.Ready(), "a leader without the committed metadata was elected")
@@ -129,21 +129,21 @@ func wrongMetadataLog(w *world) {
 	m.settings["log.dirs"] = "/data,/new"
 	w.must(w.format(m) == nil, "a second data directory is not formatted")
 	m.settings["log.dirs"] = "/new,/data"
-	w.refuses(m, "set metadata.log.dir=/data")
+	w.requireExit(m, "set metadata.log.dir=/data")
 	m.settings["metadata.log.dir"] = "/data"
 
 	m.restore(metadataLog, nil)
 	m.Disk.RemoveFile("/data/metadata-history") // as with an earlier release
-	w.refuses(m, "has no records")
+	w.requireExit(m, "has no records")
 	m.restore("/data", current)
 	w.serves("orders", m)
 	w.Run(nil, time.Second)
 	m.Kill()
 
-	m.restore("/data", current) // only the other directory shows that it is old
-	w.refuses(m, "were committed")
+	m.restore("/data", current) // only the other directory shows that the metadata log is stale
+	w.requireExit(m, "were committed")
 	m.restore(metadataLog, old)
-	w.refuses(m, "quorum recover")
+	w.requireExit(m, "quorum recover")
 	w.keeps("orders", m)
 	err := w.recover(m)
 	w.must(err == nil, "recovering: %v", err)

@@ -36,7 +36,7 @@ type world struct {
 	rng    *rand.Rand
 	voters int32
 	static bool
-	// recovered says that new disks join a recovered quorum, and get no voters.
+	// recovered means that new disks join a recovered quorum, and get no voters.
 	recovered bool
 	err       error
 }
@@ -161,8 +161,8 @@ func (w *world) crash(nodes ...*machine) {
 	}
 }
 
-// refuses boots a node, which must exit with an error that contains the text.
-func (w *world) refuses(m *machine, text string) {
+// requireExit boots a node, which must exit with an error that contains the text.
+func (w *world) requireExit(m *machine, text string) {
 	w.boot(m)
 	if w.await(m.Name+" exits", func() bool { return !m.Up() }); w.err == nil {
 		_, err := m.Incarnation().Ended()
@@ -214,8 +214,8 @@ func (w *world) image(m *machine) *meta.Image {
 	return image
 }
 
-// reports tells whether the health of one of the nodes shows a condition.
-func (w *world) reports(kind string, nodes ...*machine) (found bool) {
+// hasCondition reports whether any of the nodes has a health condition of this kind.
+func (w *world) hasCondition(kind string, nodes ...*machine) (found bool) {
 	w.do(func(*task.T, *peer.Client) {
 		for _, m := range nodes {
 			found = found || slices.ContainsFunc(m.Incarnation().Node.Stuck(), func(c node.StuckCondition) bool { return c.Kind == kind })

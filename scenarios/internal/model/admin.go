@@ -124,7 +124,7 @@ func (c *conn) deleteTopic(name string) {
 	c.call(&kmsg.DeleteTopicsRequest{Version: c.version(1, 6), TimeoutMillis: 1000, TopicNames: []string{name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}})
 }
 
-// checkOverrides checks that a topic that was created with so many settings has inherited no other.
+// checkOverrides checks that a recreated topic has only the given number of settings, and has inherited none.
 func (c *conn) checkOverrides(topic *client.Topic, settings int) {
 	resp, ok := c.call(describeConfigs(topic.Name)).(*kmsg.DescribeConfigsResponse)
 	if !ok || resp.Resources[0].ErrorCode != 0 {

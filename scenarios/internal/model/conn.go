@@ -93,7 +93,7 @@ func (c *Client) version(oldest, newest int16) int16 {
 	return oldest + int16(c.Rand.IntN(int(newest-oldest)+1))
 }
 
-// pause is rest between two operations. It is shorter in a profile.
+// pause is like rest, but shorter in a run with a profile.
 func (c *Client) pause(d time.Duration) bool {
 	if c.Run.Profile != nil {
 		d /= 4

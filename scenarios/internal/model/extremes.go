@@ -23,9 +23,9 @@ var anonymous = client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence
 type extremeWriter struct {
 	*Client
 	topic *client.Topic
-	// compacted says that records need keys, and may be gone.
+	// compacted means that records need keys, and may be gone.
 	compacted bool
-	// headerOnly says that the topic has compression.validation=header.
+	// headerOnly means that the topic has compression.validation=header.
 	headerOnly bool
 	budget     int // bytes
 	acked      []extremeBatch
@@ -67,7 +67,7 @@ func (w *extremeWriter) size(most int) int {
 	return int(harness.LogUniform(w.Rand, 1, int64(max(most, 1))))
 }
 
-// content draws null, nothing, or up to most bytes.
+// content returns nil, an empty slice, or up to most bytes.
 func (w *extremeWriter) content(most int) []byte {
 	return pick(w.Rand, nil, []byte{}, bytes.Repeat([]byte{byte(w.Rand.Uint32())}, w.size(most)))
 }

@@ -283,7 +283,7 @@ func (g *group) refusedHeartbeat(m *member, generation int32) int16 {
 	return code
 }
 
-// wasLoading reports whether the coordinator may have been loading since it had finished so many loads.
+// wasLoading reports whether the coordinator may have been loading since coordinatorLoads returned loads.
 func (g *group) wasLoading(m *member, loads int64) bool {
 	if !unavailable(g.describe(m).ErrorCode) && loads == g.coordinatorLoads() {
 		return false

@@ -22,7 +22,7 @@ func (c *Client) dialCoordinator(group string) *conn {
 	return c.dial(fmt.Sprintf("%s:%d", resp.Host, resp.Port))
 }
 
-// commit commits an offset of partition 0 in the name of no member.
+// commit commits an offset for partition 0, without a member id.
 func (c *conn) commit(group string, topic *client.Topic, p kmsg.OffsetCommitRequestTopicPartition) int16 {
 	resp, ok := c.call(&kmsg.OffsetCommitRequest{Version: c.version(5, 10), Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}},
@@ -33,7 +33,8 @@ func (c *conn) commit(group string, topic *client.Topic, p kmsg.OffsetCommitRequ
 	return resp.Topics[0].Partitions[0].ErrorCode
 }
 
-// Remains says what is left of one record and one committed offset.
+// Remains reports which effects of LeaveRemains still exist: the record, its producer's state and the
+// committed offset.
 type Remains struct{ Record, Producer, Offset bool }
 
 // LeaveRemains writes a record as an idempotent producer to an empty topic, and commits an offset for a
@@ -52,7 +53,7 @@ func (c *Client) LeaveRemains(topic *client.Topic) bool {
 	return ok && resp.Topics[0].Partitions[0].ErrorCode == 0 && coordinator.commit(topic.Name, topic, kmsg.OffsetCommitRequestTopicPartition{Offset: 1}) == 0
 }
 
-// FindRemains reports false if a broker could not tell.
+// FindRemains looks up what LeaveRemains wrote. ok is false if a request failed.
 func (c *Client) FindRemains(topic *client.Topic) (r Remains, ok bool) {
 	v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
 	defer v.close()

@@ -15,8 +15,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// writeMangled sends a batch with a right CRC and damaged records. It may be accepted only if a
-// consumer can read it.
+// writeMangled sends a batch with a valid CRC and damaged records. It may be accepted only if a consumer can
+// read it.
 func (w *extremeWriter) writeMangled() {
 	spec := anonymous
 	spec.Codec = client.Codec(w.Rand.IntN(5))
@@ -24,7 +24,7 @@ func (w *extremeWriter) writeMangled() {
 	records := slices.Repeat([]client.Record{r}, 1+w.Rand.IntN(3))
 	batch := client.EncodeDamaged(spec, records, w.Rand.IntN(3) == 0, w.mangle)
 	if w.headerOnly && !w.compacted && spec.Codec != client.Uncompressed {
-		pick(w.Rand, unsetMaxTimestamp, claimMillions, breakCRC)(batch) // or the broker may accept it unread
+		pick(w.Rand, unsetMaxTimestamp, claimMillions, breakCRC)(batch) // otherwise the broker may accept the batch without reading its records
 	}
 	leader := w.dialLeader(w.topic, 0)
 	defer leader.close()

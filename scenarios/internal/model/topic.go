@@ -22,7 +22,7 @@ type topicModel struct {
 	*conn
 	name       string
 	replicas   int
-	partitions int32               // the most
+	partitions int32               // the highest count requested
 	values     map[string][]string // by setting
 	listed     int                 // entries appended to listSetting
 	// reassigned is set once an operator has moved a partition, which has more replicas meanwhile.

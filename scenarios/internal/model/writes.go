@@ -25,8 +25,8 @@ type writer struct {
 	spec client.BatchSpec
 	// acked are the batches of this producer epoch, the oldest first.
 	acked []written
-	// losses is Run.Losses when the producer got its id. A later loss may have taken its batches.
-	// began is the number of trace events when the producer was created.
+	// began is the number of trace events when the producer was created. A later loss may have removed its
+	// batches.
 	began uint64
 }
 

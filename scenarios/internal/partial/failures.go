@@ -9,7 +9,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// Failure afflicts one broker for a time. It returns what ends it early, as far as that is possible.
+// Failure injects a failure into one broker for a time. The returned function ends it early, if possible.
 type Failure func(r *harness.Run, victim *harness.Server, d time.Duration) (heal func())
 
 // Unreachable drops what other nodes send to the victim's broker listener. Clients still reach it, and it

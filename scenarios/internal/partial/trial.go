@@ -26,7 +26,7 @@ type Outcome struct {
 	// Elections is the most leader epochs that a partition of the topic has begun, and ElectionsElsewhere
 	// the most of any other.
 	Elections, ElectionsElsewhere int32
-	// VictimLeads says that the victim still leads a partition of the topic.
+	// VictimLeads means that the victim still leads a partition of the topic.
 	VictimLeads bool
 	// NotReady lists the nodes that fail their readiness check.
 	NotReady []int32

@@ -47,7 +47,8 @@ func (o *Operator) describeDirs(s *harness.Server, topic string) []kmsg.Describe
 	return nil
 }
 
-// checkCordon reports whether it could judge. A directory that is online has been so since the boot.
+// checkCordon checks a new replica's directory, and reports whether it reached a verdict. A directory that is
+// online has been online since the boot.
 func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots int) bool {
 	dirs := o.describeDirs(s, topic)
 	at := slices.IndexFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return len(d.Topics) > 0 })

@@ -123,7 +123,7 @@ func mayMove(r *harness.Run, s *harness.Server, folder string) bool {
 	}
 	start := s.Recovery.ReadCheckpoint(oracle.Parent(folder) + "/log-start-offset-checkpoint")[name]
 	if start > 0 && r.IsTiered(oracle.TopicOfFolder(folder)) {
-		return false // its first segment does not tell where it starts
+		return false // a tiered log may start below its first segment
 	}
 	return len(log.Segments) > 0 && start <= log.Segments[0].Base &&
 		!s.DiskLostData() && !s.Disk.HadFlaws(folder) && !hasForeignFiles(s, folder) && !s.SpaceLimited && !s.Recovery.Rebuilding(folder)

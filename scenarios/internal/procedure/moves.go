@@ -12,7 +12,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// UnmovedTopic belongs to an operator who works on its files. No plan moves it.
+// UnmovedTopic is a topic that no plan moves, because an operator works on its files.
 const UnmovedTopic = "operated"
 
 // Rebalance does what `seedlog cluster rebalance` does. It makes up the sizes, so that bytes are uneven.
@@ -46,7 +46,7 @@ func Decommission(s *harness.Server) Procedure {
 			}
 			o.startMoves(placement.Compute(brokers, partitions, placement.Options{}).Moves)
 			return len(o.hosted(s)) == 0
-		}) && o.sleep(harness.LogUniform(o.Rand, patience/100, patience/3)) && cordon(nil)
+		}) && o.sleep(harness.LogUniform(o.Rand, stepTimeout/100, stepTimeout/3)) && cordon(nil)
 	}}
 }
 
@@ -118,7 +118,7 @@ func (o *Operator) startMoves(moves []placement.Move) bool {
 	return ok && resp.ErrorCode == 0
 }
 
-// throttleMoves sets the commands' throttle half of the time, and returns what removes it.
+// throttleMoves sets the reassignment throttle half of the time, and returns a function that removes it.
 func (o *Operator) throttleMoves() (remove func()) {
 	const name = "reassignment.throttled.rate.override"
 	if o.Rand.IntN(2) == 0 {

@@ -20,7 +20,7 @@ type Procedure struct {
 	Name string
 	// Applies reports whether the run's nodes permit it.
 	Applies func(r *harness.Run) bool
-	// Follow reports whether it got to the end.
+	// Follow performs the procedure, and reports whether it completed.
 	Follow func(o *Operator) bool
 }
 
@@ -43,12 +43,12 @@ func (o *Operator) Work(p Procedure) {
 // sleep reports whether the operator should go on.
 func (o *Operator) sleep(d time.Duration) bool { return o.T.Sleep(o.T.Now().Add(d)) && !o.Enough() }
 
-// patience is how long a step may take.
-const patience = 15 * time.Second
+// stepTimeout is how long a step may take.
+const stepTimeout = 15 * time.Second
 
 // retry repeats a step until it succeeds.
 func (o *Operator) retry(step func() bool) bool {
-	for until := o.T.Now().Add(patience); !step(); {
+	for until := o.T.Now().Add(stepTimeout); !step(); {
 		if o.T.Now() > until || !o.sleep(200*time.Millisecond) {
 			return false
 		}
@@ -101,7 +101,7 @@ func (o *Operator) onMachine(fn func()) {
 	o.await(func() bool { return done })
 }
 
-// await waits for work on a machine, which also ends when the faults do.
+// await waits until done returns true. Unlike sleep, it does not give up when the faults end.
 func (o *Operator) await(done func() bool) {
 	for !done() && o.T.Sleep(o.T.Now().Add(5*time.Millisecond)) {
 	}

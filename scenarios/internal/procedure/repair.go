@@ -71,7 +71,7 @@ func (o *Operator) chooseDamage(s *harness.Server, own *client.Topic) *damage {
 	}
 	i := o.Rand.IntN(len(segment.Batches))
 	x := &damage{s, fmt.Sprintf("%s/%020d.log", folder, segment.Base), segment.Base, segment.Batches[i], -1, loses, slices.Delete(slices.Clone(segment.Batches), i, i+1)}
-	// The format shows a changed offset only between neighbors that leave it no room.
+	// A changed offset is detectable only if the batch has no gap to either neighbor.
 	dense := i > 0 && i+1 < len(segment.Batches) && segment.Batches[i-1].Last+1 == x.batch.Base && segment.Batches[i+1].Base == x.batch.Last+1
 	const epochEnd, crcFrom = 16, 17
 	switch {

@@ -15,7 +15,7 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// watchCheckpoints checks the promises that a process makes to the next one on its machine.
+// watchCheckpoints checks each checkpoint when it is written, since the next process will rely on it.
 func (w *watcher) watchCheckpoints() {
 	w.watchSegmentPoints()
 	w.l.OnRename(func(s *harness.Server, path string) {
@@ -165,11 +165,11 @@ func (w *watcher) readStart(s *harness.Server, log *ledger.Log) {
 			}
 		})
 		if m := s.Recovery.RemoteLog(folder); m != nil && w.live(m.Location) {
-			continue // its first segment does not tell where it starts
+			continue // a tiered log may start below its first segment
 		}
 		file, _ = s.Disk.ReadDurable(folder + "/" + store.EvictionFile)
 		if e, ok := store.ParseEviction(file); ok {
-			raise(e.Below) // a start removes the segments below it
+			raise(e.Below) // startup removes the evicted segments
 		}
 		for _, f := range s.Disk.List(folder) {
 			if base, ok := strings.CutSuffix(f.Name, ".log"); ok {

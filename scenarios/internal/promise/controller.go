@@ -53,7 +53,7 @@ func (m *message) requireChange(check checker.Check, subject any, shows func(*le
 	m.require(check, checker.MetadataMatchesLog, subject, err)
 }
 
-// requireState is requireChange for a request that succeeds without a record if nothing has to change.
+// requireState is like requireChange, for a request that succeeds without a record if nothing has to change.
 func (m *message) requireState(check checker.Check, subject any, shows func(*ledger.Version) bool) {
 	var err error
 	if !slices.ContainsFunc(m.l.Metadata.Since(m.Asked), shows) && !(m.deposed(shows) && m.r.Verdict.Excuse(check, checker.DeposedController)) {
@@ -62,8 +62,8 @@ func (m *message) requireState(check checker.Check, subject any, shows func(*led
 	m.require(check, checker.MetadataMatchesLog, subject, err)
 }
 
-// deposed reports whether shows holds at the end of an earlier epoch, whose controller has not left it
-// before the request.
+// deposed reports whether shows holds at the end of an earlier epoch, whose controller was still in that epoch
+// when the request was sent.
 func (m *message) deposed(shows func(*ledger.Version) bool) bool {
 	all := m.l.Metadata.Versions
 	for i := len(all) - 2; i > 0; i-- {

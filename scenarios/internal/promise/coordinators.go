@@ -10,8 +10,8 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// requireStored requires what every response of a coordinator promises: at some moment since the
-// request, the sender's log ended with a state for which test holds, and that is committed.
+// requireStored checks a coordinator's response. At some moment since the request, the sender's log must have
+// ended in a state that passes test, and that state must be committed.
 func (m *message) requireStored(check checker.Check, invariant, id string, log *ledger.Log, test func(ledger.Tip) error) {
 	if log == nil {
 		m.require(check, invariant, id, errors.New("the coordinator's topic does not exist"))

@@ -70,7 +70,7 @@ func (w *watcher) groupChanged(s *harness.Server, b *ledger.Batch, id string) {
 	}
 }
 
-// requireGroup is requireStored for the state of one group.
+// requireGroup is like requireStored, for the state of one group.
 func (m *message) requireGroup(invariant, id string, test func(coordinator.Group) error) {
 	m.requireStored(checker.GroupResponses, invariant, id, m.l.GroupLog(id), func(tip ledger.Tip) error { return test(tip.Stored().Groups[id]) })
 }
@@ -148,7 +148,8 @@ func heartbeatAccepted(m *message, req *kmsg.HeartbeatRequest, resp *kmsg.Heartb
 	})
 }
 
-// left checks consumer groups. A classic group stores a departure only with its next generation.
+// left checks a LeaveGroup response for consumer groups only. A classic group stores a departure with its next
+// generation.
 func left(m *message, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) {
 	members := resp.Members
 	if resp.Version < 3 {
@@ -183,7 +184,7 @@ func consumerHeartbeatAccepted(m *message, req *kmsg.ConsumerGroupHeartbeatReque
 	})
 }
 
-// requireMember checks an accepted heartbeat by the epoch that the member sent and the one that it is told.
+// requireMember checks an accepted heartbeat, given the member epochs in the request and in the response.
 func (m *message) requireMember(group, id string, instance *string, sent, told int32, assignment func(coordinator.Group) error) {
 	const joining, leaving = 0, -1
 	m.requireGroup(checker.GenerationsIncrease, group, func(g coordinator.Group) error {

@@ -74,7 +74,7 @@ func (c *commit) answered(p coordinator.Partition, code int16) {
 	if code == 0 {
 		c.accepted = append(c.accepted, p)
 	} else {
-		delete(c.asked, p) // if it is named twice, either value may be stored
+		delete(c.asked, p) // if the request lists a partition twice, either value may be stored
 	}
 }
 
@@ -112,7 +112,7 @@ func (m *message) mayCommit(c *commit, g coordinator.Group) error {
 		// A member that is joining a classic group is in no record yet.
 		return unless(c.generation == g.Classic.Generation, "the generation is %d, not %d", g.Classic.Generation, c.generation)
 	case !isMember && !g.Consumer && g.Classic == nil && c.generation == 0:
-		return nil // the same, before the first generation
+		return nil // a joining member, before the group's first generation
 	case !isMember:
 		return fmt.Errorf("%q is not a member", c.member)
 	case g.Classic != nil:

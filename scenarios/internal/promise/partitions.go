@@ -93,7 +93,8 @@ func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, ack
 	})
 }
 
-// storedSomewhere is stored for a response without an offset. It checks the batch that has the last sequence.
+// storedSomewhere is like stored, for a response without an offset. It checks the batch that has the last
+// sequence.
 func (m *message) storedSomewhere(log *ledger.Log, sent *logfile.Batch, acks int16) error {
 	same := slices.DeleteFunc(slices.Clone(log.Batches), func(b *ledger.Batch) bool {
 		behind := (sent.LastSequence() - b.BaseSequence) & (1<<31 - 1)
@@ -212,7 +213,7 @@ func offsetsListed(m *message, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffs
 				continue
 			}
 			end := p.Offset
-			if p.Timestamp >= 0 { // it names a record
+			if p.Timestamp >= 0 { // the offset is that of a record
 				end++
 			}
 			m.requireOfLog(checker.Reads, checker.ReadRecordsStay, m.l.Named(t.Topic, p.Partition), func(log *ledger.Log) error { return log.CommittedTo(end) })

@@ -23,7 +23,7 @@ import (
 // by itself (R15).
 type placements struct {
 	*watcher
-	// heard holds when the last heartbeat was sent that a controller has accepted from a broker.
+	// heard holds, by controller and broker, when the last accepted heartbeat was sent.
 	heard map[[2]int32]clock.Instant
 	// automatic holds every target that a controller has chosen.
 	automatic map[string]bool
@@ -104,7 +104,8 @@ func (p *placements) checkMoves(s *harness.Server, from, to *meta.Image) {
 	}
 }
 
-// checkMove permits a repair, which drops only dead brokers, and a balance, which disturbs nobody.
+// checkMove permits two kinds of automatic move: a repair, which drops only dead brokers, and a rebalance that
+// does not interfere with operators' moves.
 func (p *placements) checkMove(m automaticMove, operators int) error {
 	old, now := targetOf(m.old), targetOf(m.now)
 	repair := true

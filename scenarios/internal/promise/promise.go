@@ -128,7 +128,8 @@ func unless(holds bool, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// anyOf returns nil if test does for an element, and otherwise the last error, or none if there is none.
+// anyOf returns nil if test passes for any element. Otherwise it returns the last error, or none for an empty
+// list.
 func anyOf[E any](list []E, none error, test func(E) error) error {
 	err := none
 	for _, e := range list {

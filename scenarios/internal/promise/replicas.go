@@ -116,7 +116,7 @@ func (w *watcher) began(s *harness.Server, topic string, index int32, now role, 
 	}
 }
 
-// acknowledged is committed for a batch that a client is told of.
+// acknowledged is like committed, and also records that followers need the batch to join the ISR.
 func (w *watcher) acknowledged(check checker.Check, b *ledger.Batch) error {
 	key := termKey{b.Log, b.Epoch}
 	if old := w.replicas.required[key]; old == nil || old.Last < b.Last {

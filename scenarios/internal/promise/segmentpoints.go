@@ -12,7 +12,7 @@ import (
 
 const segmentPointFile = "segment-recovery-point"
 
-// segmentPoint is what that file promises. docs/formats/checkpoints.md has its layout.
+// segmentPoint is a recovery point inside a segment. docs/formats/checkpoints.md has the file's layout.
 type segmentPoint struct {
 	base, end, highWatermark int64
 	durable                  []durablePrefix

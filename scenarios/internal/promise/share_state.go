@@ -53,7 +53,7 @@ func (w *watcher) lostSnapshot(log *ledger.Log, s *coordinator.Share) bool {
 	return s != nil && s.SnapshotOffset < log.Start && w.r.Verdict.Excuse(checker.ShareState, checker.PrunedSnapshot)
 }
 
-// requireShare is requireStored for a share-partition. With appended, the state must be that after a
+// requireShare is like requireStored, for a share-partition. With appended, the state must be that after a
 // record that the sender appended for the key since the request.
 func (m *message) requireShare(key string, appended bool, test func(*coordinator.Share) bool) {
 	log := m.l.ShareLog(key)

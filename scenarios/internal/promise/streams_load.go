@@ -21,9 +21,9 @@ const (
 	streamsLoadRecords = 400
 )
 
-// overtakenLoads loads the run's streams groups as a coordinator does that compaction keeps overtaking:
-// of each stretch of records it finds only the last for each key (KAFKA-19862). A run hardly ever has that
-// timing by itself.
+// overtakenLoads replays the run's streams groups as if compaction kept overtaking the coordinator's load. In
+// each stretch of records, the load sees only the last one for each key (KAFKA-19862). Random runs rarely have
+// that timing.
 type overtakenLoads struct{ l *ledger.Ledger }
 
 // Start implements harness.Check.

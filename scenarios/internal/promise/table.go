@@ -104,11 +104,11 @@ func withoutPromise() []kmsg.Key {
 		kmsg.DescribeConfigs, kmsg.ListConfigResources, kmsg.DescribeLogDirs, kmsg.DescribeCluster, kmsg.DescribeTopicPartitions,
 		kmsg.ListPartitionReassignments, kmsg.DescribeACLs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials,
 		kmsg.DescribeDelegationToken,
-		// It passes on what several other brokers told it.
+		// It relays the responses of other brokers.
 		kmsg.DescribeShareGroupOffsets,
 		// It is always refused.
 		kmsg.StreamsGroupTopologyDescriptionUpdate,
-		// They only start something.
+		// They only start an asynchronous operation.
 		kmsg.AlterReplicaLogDirs, kmsg.UpdateRaftVoter,
 		// Its contents are checked when the broker passes them on to its client.
 		kmsg.Envelope,

@@ -115,7 +115,7 @@ func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log
 		last = b
 	}
 	if last == nil {
-		return nil // it has only the empty batch of a repair
+		return nil // the segment has only a repair's empty batch
 	}
 	return cmp.Or(w.committed(checker.Uploads, last), unless(last.DurableOn(s.ID), "%v is uploaded before it is synced", last))
 }
@@ -179,7 +179,7 @@ func (w *watcher) evictionStored(s *harness.Server, folder string) {
 	}
 }
 
-// evicted is I36 for a segment that a replica leaves to the remote log.
+// evicted checks I36 for a segment that a replica leaves to the remote log.
 func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, path string) {
 	file, _ := s.Segments.Segment(path)
 	batches := file.Batches
@@ -194,7 +194,7 @@ func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, pat
 	}
 }
 
-// restarted is I38 for a folder that has its epochs and one snapshot, and is about to get its first segment.
+// restarted checks I38 for a folder that has its epochs and one snapshot, and is about to get its first segment.
 func (w *watcher) restarted(s *harness.Server, log *ledger.Log, m *remote.Log, folder, snapshot string) {
 	end := number(strings.TrimSuffix(snapshot, ".snapshot"))
 	s.LeftToRemote(log.String(), end)

@@ -81,7 +81,7 @@ func (w *watcher) noteForced(req *kmsg.WriteTxnMarkersRequest) {
 	}
 }
 
-// notePlanted takes the records that a client writes to __transaction_state itself.
+// notePlanted notes the records that a client writes directly to __transaction_state.
 func (w *watcher) notePlanted(req *kmsg.ProduceRequest) {
 	if len(req.Topics) == 0 || req.Topics[0].Topic != coord.TxnTopic || len(req.Topics[0].Partitions) == 0 {
 		return

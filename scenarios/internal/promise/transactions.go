@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// requireTransaction is requireStored for the state of one transactional id.
+// requireTransaction is like requireStored, for the state of one transactional id.
 func (m *message) requireTransaction(id string, test func(*coordinator.Transaction) bool) {
 	m.requireStored(checker.TransactionResponses, checker.TransactionStateDurable, id, m.l.TransactionLog(id), func(tip ledger.Tip) error {
 		if t := tip.Stored().Transactions[id]; !test(t) {

@@ -44,12 +44,13 @@ func (o *original) request() kmsg.Request {
 	req := kmsg.RequestForKey(o.key)
 	req.SetVersion(o.version)
 	if err := req.ReadFrom(slices.Clone(o.body)); err != nil {
-		panic(err) // kmsg encoded it
+		panic(err) // kmsg must be able to decode its own encoding
 	}
 	return req
 }
 
-// samples are originals of one kind. Slot i is replaced by every 8^i-th, so their ages differ widely.
+// samples are captured requests of one kind. Slot i is replaced once in 8^i requests, so their ages differ
+// widely.
 type samples struct {
 	kind
 	seen  int
@@ -68,9 +69,9 @@ type Capture struct {
 	topicNames map[[16]byte]string
 	// forgotten holds the number of trace events at the last time that a node may have lost state.
 	forgotten map[state]uint64
-	// expired is the same for the producers that a log may have expired.
+	// expired is like forgotten, for the last time that a log may have expired producers.
 	expired map[state]uint64
-	trimmed map[string]bool // topics
+	trimmed map[string]bool // the topics whose log start has moved
 	// tooLargeAt is the last time that a coordinator could not store records for their size.
 	tooLargeAt uint64
 }
@@ -112,7 +113,7 @@ func (c *Capture) answered(x *wiretap.Exchange) {
 	s := c.kinds[i]
 	n := s.seen
 	if s.seen++; n > 64 && n%16 != 0 {
-		return // it is common, and encoding all of them would slow the run
+		return // only sample frequent requests, because encoding all would slow the run
 	}
 	o := &original{
 		kind: k, version: x.Request.GetVersion(), body: x.Request.AppendTo(nil), clientID: x.ClientID,
@@ -197,7 +198,7 @@ func (c *Capture) observe(s *harness.Server, e event.Event) {
 			c.forget(s, anyTopic)
 		}
 		if (e.Kind == "log-recovered" || e.Kind == "log-truncated") && c.r.ProducersMayExpire() {
-			c.mayExpire(s, e.Topic) // a load leaves out the expired
+			c.mayExpire(s, e.Topic) // loading a log drops expired producers
 		}
 	case coord.ShardLoaded: // a generation is stored only when its assignment is
 		c.forget(s, "")

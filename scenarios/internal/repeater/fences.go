@@ -25,14 +25,14 @@ type fence struct {
 	errors  []*kerr.Error
 }
 
-// memory is state of the node that a fence relies on, and that it may lose legally.
+// memory is the node state that a fence relies on. A node may legitimately lose it, and then cannot fence.
 type memory int
 
 const (
 	_ memory = iota // none
-	// logMemory is the leader epoch and the producers of the partitions in the request.
+	// logMemory stands for the leader epochs and producer state of the request's partitions.
 	logMemory
-	// coordinatorMemory is the groups and transactional ids.
+	// coordinatorMemory stands for the state of groups and transactional ids.
 	coordinatorMemory
 )
 
@@ -137,7 +137,7 @@ func leaveSession(req *kmsg.FetchRequest) {
 	req.SessionID, req.SessionEpoch, req.ForgottenTopics = 0, -1, nil
 }
 
-// repairEpoch is no epoch: it marks the Fetch of a repair.
+// repairEpoch is a sentinel leader epoch that marks the Fetch of a repair.
 const repairEpoch = 0x7fff5eed
 
 // lower subtracts at least by, and stays at or above least. A field that may be -1 stays so.
@@ -158,7 +158,7 @@ func lower(by, least int64) func(field, *rand.Rand) bool {
 	}
 }
 
-// raise moves a field that is in use further than a run does.
+// raise increases a non-negative field beyond any value that a run reaches.
 func raise(f field, _ *rand.Rand) bool {
 	future := f.Int() + 1<<(f.Type().Bits()*3/4)
 	if f.Int() < 0 || f.OverflowInt(future) {
@@ -206,7 +206,7 @@ func notAboveCurrentEpoch(req kmsg.Request) bool {
 	return true
 }
 
-// ofMember leaves out requests that join a group or are sent in the name of no member.
+// ofMember excludes requests that join a group or have no member id.
 func ofMember(req kmsg.Request) bool {
 	if heartbeat, ok := req.(*kmsg.StreamsGroupHeartbeatRequest); ok {
 		heartbeat.Topology = nil // only a join may have it

@@ -87,13 +87,13 @@ func encoded(req kmsg.Request, f field) bool {
 	return !bytes.Equal(before, req.AppendTo(nil))
 }
 
-// encodedFields is fields without those that the request's version lacks.
+// encodedFields is like fields, without those that the request's version lacks.
 func encodedFields(req kmsg.Request, names ...string) []field {
 	return slices.DeleteFunc(fields(req, names...), func(f field) bool { return !encoded(req, f) })
 }
 
-// outcomes returns an error code for each innermost element of a response: the first on the way to
-// it that is not 0.
+// outcomes returns an error code for each innermost element of a response. It is the first non-zero code on
+// the path from the top level.
 func outcomes(resp kmsg.Response) []int16 {
 	var visit func(v reflect.Value) []int16
 	visit = func(v reflect.Value) (codes []int16) {

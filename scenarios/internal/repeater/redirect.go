@@ -122,7 +122,7 @@ func shortenWaits(req kmsg.Request) {
 	}
 }
 
-// asConsumer keeps a Fetch from speaking for a replica or for another client's session.
+// asConsumer removes the replica id and the fetch session from a Fetch.
 func asConsumer(req kmsg.Request) {
 	if fetch, ok := req.(*kmsg.FetchRequest); ok {
 		leaveSession(fetch)

@@ -129,7 +129,7 @@ func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Resp
 		return
 	}
 	if m := r.run.Monitor; m != nil {
-		m.Check() // it may not have noticed a permitted loss yet
+		m.Check() // the monitor may not have noticed a permitted loss yet
 	}
 	if !r.capture.remembers(o, f) && r.run.Excuse(checker.StaleRequests, checker.ForgottenFence) {
 		return
@@ -166,7 +166,7 @@ func (r *Repeater) sendHarmless(t *task.T, o *original) {
 	}
 }
 
-// allowUnclean tells the checks of the sandbox topic for which a request asks for an unclean election.
+// allowUnclean tells the checker when a request asks for an unclean election in the sandbox topic.
 func (r *Repeater) allowUnclean(req kmsg.Request) {
 	const unclean = 1
 	elect, ok := req.(*kmsg.ElectLeadersRequest)

@@ -36,11 +36,11 @@ type cluster struct {
 	t        *testing.T
 	size     size
 	world    *sim.World
-	settings map[string]string // of the row that the brokers were last started for
+	settings map[string]string // the extra settings that the brokers were last started with
 	clients  *task.Group
 	net      *simnet.Iface
 	conn     *client.Conn
-	spent    cost           // of the disks
+	spent    cost           // the disks' cost so far
 	events   map[string]int // by name
 	round    int            // counts the measurements, so that each can use new names
 }

@@ -24,7 +24,7 @@ func (c *cluster) initialRecords() []meta.Record {
 	return records
 }
 
-// populate gives the cluster its size.
+// populate creates the topics, groups and producers for the cluster's size.
 func (c *cluster) populate() {
 	c.must(createTopic(coord.Topic, 1, "cleanup.policy=compact"))
 	c.must(createTopic(coord.TxnTopic, 1, "cleanup.policy=compact"))
@@ -79,7 +79,7 @@ func (c *cluster) produce(topic string, n int, spec client.BatchSpec) {
 	}}})
 }
 
-// create makes a topic and waits until both brokers have it.
+// create creates a topic and waits until both brokers have it.
 func (c *cluster) create(name string, n int, settings ...string) {
 	c.must(createTopic(name, n, settings...))
 	c.wait(period)

@@ -9,8 +9,8 @@ import (
 	"seedlog/sim/sched"
 )
 
-// ConcurrentClients is clients that all ask at once, and each of whose answers must come promptly: long
-// before it has to, for nothing is slow.
+// ConcurrentClients runs several clients at once. No fault delays them, so every response must arrive long
+// before its timeout.
 type ConcurrentClients struct {
 	*Script
 	left int
@@ -18,11 +18,11 @@ type ConcurrentClients struct {
 
 const (
 	ResponseDeadline = 20 * time.Second
-	crowdPrompt      = 3 * time.Second
+	promptLimit      = 3 * time.Second
 )
 
-// Concurrently lets tasks interleave: locks let others go first, and tasks come a little late;
-// nothing takes long.
+// Concurrently makes the scheduler interleave tasks, with yields at locks and short delays, and returns an
+// empty set of clients.
 func (s *Script) Concurrently(name string) *ConcurrentClients {
 	rng := s.Rand(name)
 	cfg := sched.Calm()
@@ -31,7 +31,7 @@ func (s *Script) Concurrently(name string) *ConcurrentClients {
 	return &ConcurrentClients{Script: s}
 }
 
-// Spawn asks n times.
+// Spawn starts a client that calls fn n times. Each call must return promptly.
 func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *client.Plain, i int) error) {
 	c.left++
 	e, group := c.Env(ResponseDeadline)
@@ -41,7 +41,7 @@ func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *clie
 			began := t.Now()
 			err := fn(t, p, i)
 			took := t.Now().Sub(began)
-			if c.Failed || !c.Must(took < crowdPrompt, checker.TimelyResponses, "%s %d took %v (its timeout is %v), although no fault delays it", what, i, took, ResponseDeadline) || !c.NoError(err, what) {
+			if c.Failed || !c.Must(took < promptLimit, checker.TimelyResponses, "%s %d took %v (its timeout is %v), although no fault delays it", what, i, took, ResponseDeadline) || !c.NoError(err, what) {
 				break
 			}
 		}
@@ -50,14 +50,13 @@ func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *clie
 	})
 }
 
-// Join waits until all have asked.
+// Join waits until all clients have finished.
 func (c *ConcurrentClients) Join() {
 	c.World.Run(func() bool { return c.left == 0 }, time.Minute)
 	c.Must(c.left == 0, checker.TimelyResponses, "%d clients are still waiting for a response", c.left)
 }
 
-// FetchTogether is many who wait for one record, after which nothing comes that could wake those who were
-// passed by.
+// FetchTogether makes many clients wait for one record. No later append can hide a missed wake-up.
 func (c *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
 	for range 60 {
 		c.Spawn("wait", 1, func(t *task.T, p *client.Plain, _ int) error {
@@ -73,7 +72,7 @@ func (c *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
 	c.Join()
 }
 
-// FetchWhileDeleted is who waits for records of a topic that is deleted.
+// FetchWhileDeleted deletes a topic while clients wait for its records.
 func (c *ConcurrentClients) FetchWhileDeleted(topic *client.Topic, end int64) {
 	for range 3 {
 		c.Spawn("fetch from a topic that is being deleted", 1, func(t *task.T, p *client.Plain, _ int) error {

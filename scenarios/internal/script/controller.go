@@ -12,8 +12,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// CallController talks to the active controller on its own listener. What it is asked is answered, or
-// the script has failed and the answer is nil.
+// CallController runs fn with a connection to the active controller's listener. If a request gets no response,
+// the script fails and ask returns nil.
 func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg.Response)) {
 	c := s.Cluster.Controller()
 	if s.Failed || !s.Must(c != nil, checker.StepsSucceed, "there is no active controller") {
@@ -33,8 +33,8 @@ func (s *Script) CallController(what string, fn func(ask func(kmsg.Request) kmsg
 	s.Failed = s.Failed || !ok
 }
 
-// MoveController isolates the controller from the other voters until one of them leads, or
-// this one if that was wanted.
+// MoveController isolates the controller from the other voters until one of them leads. It then reconnects it,
+// and waits a second unless the new controller is to.
 func (s *Script) MoveController(from, to *harness.Server) {
 	others := slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == from.ID })
 	net := s.World.Net
@@ -52,13 +52,13 @@ func (s *Script) MoveController(from, to *harness.Server) {
 	}
 }
 
-// ProposeISR sends an AlterPartition in the name of the partition's leader to the active
-// controller: the ISR with the brokers' epochs.
+// ProposeISR sends the active controller an AlterPartition request as the partition's leader. epochs are the
+// broker epochs of the ISR's members.
 func (s *Script) ProposeISR(topic *client.Topic, isr []int32, epochs []int64) (code int16) {
 	return s.ProposeAlteredISR(topic, isr, epochs, nil)
 }
 
-// ProposeAlteredISR is propose with something wrong about it.
+// ProposeAlteredISR is like ProposeISR, but lets spoil modify the request.
 func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []int64, spoil func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) (code int16) {
 	c := s.Cluster.Controller()
 	p := s.Partition(topic)
@@ -111,7 +111,7 @@ func (s *Script) BrokerEpochs(ids ...int32) (out []int64) {
 	return out
 }
 
-// AwaitController waits for a leader of the quorum that will do.
+// AwaitController waits for an active controller that satisfies the condition, and returns it.
 func (s *Script) AwaitController(will func(c *harness.Server) bool) (c *harness.Server) {
 	s.Until("the quorum has a leader", 30*time.Second, func() bool {
 		c = s.Cluster.Controller()

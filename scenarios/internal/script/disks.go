@@ -11,11 +11,11 @@ import (
 // TwoDirs are the directories that replicas move between.
 var TwoDirs = []string{"/data", "/more"}
 
-// ThreeDirs are those, and one more.
+// ThreeDirs is TwoDirs plus a third directory.
 var ThreeDirs = append(slices.Clone(TwoDirs), "/third")
 
-// LocateReplica is where a server has the partition: the directory of its log, whether there is a
-// copy elsewhere, and how many logs there are.
+// LocateReplica returns the log directory of a server's replica, whether a future replica exists, and the
+// number of the partition's logs.
 func LocateReplica(s *harness.Server, name string) (dir string, copied bool, logs int) {
 	for _, d := range ThreeDirs {
 		for _, info := range s.Disk.List(d) {
@@ -35,7 +35,7 @@ func (s *Script) CheckLogs() {
 	s.Verdict.Merge(s.Recovery.Verdict())
 }
 
-// IsSegmentOf chooses the .log files of a topic's first partition.
+// IsSegmentOf returns a matcher for the .log files of a topic's partition 0.
 func IsSegmentOf(topic *client.Topic) func(path string) bool {
 	return func(path string) bool {
 		return strings.Contains(path, "/"+topic.Name+"-0/") && strings.HasSuffix(path, ".log")

@@ -11,7 +11,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// CallCoordinator asks the group coordinator, again while it is being made or loads.
+// CallCoordinator sends a request to the group coordinator, and retries while it is unavailable or loading.
 func (s *Script) CallCoordinator(t *task.T, p *client.Plain, req kmsg.Request, code func(kmsg.Response) int16) kmsg.Response {
 	for range 100 {
 		resp, err := p.Call(t, req)
@@ -29,7 +29,7 @@ func (s *Script) CallCoordinator(t *task.T, p *client.Plain, req kmsg.Request, c
 	return nil
 }
 
-// FindCoordinator has the offsets topic made.
+// FindCoordinator looks up the coordinator of group "g", which creates the offsets topic.
 func (s *Script) FindCoordinator(t *task.T, p *client.Plain) bool {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorKey = 3, "g"

@@ -13,11 +13,11 @@ import (
 // LoseAll is a power loss that keeps nothing unsynced.
 var LoseAll = simdisk.Power{None: 1}
 
-// Node is one by its id.
+// Node returns the server with a node id.
 func (s *Script) Node(id int32) *harness.Server { return s.Servers[id-1] }
 
-// Disconnect cuts a node off from others, both ways, and waits until no question of theirs is left
-// that it could answer later.
+// Disconnect partitions a node from others in both directions. It then waits until their pending requests have
+// expired, so that none is served later.
 func (s *Script) Disconnect(id int32, from ...int32) {
 	for _, o := range from {
 		s.World.Net.Partition(s.Node(id).Name, s.Node(o).Name)
@@ -26,7 +26,7 @@ func (s *Script) Disconnect(id int32, from ...int32) {
 	s.Wait(time.Second)
 }
 
-// Reconnect ends all cuts.
+// Reconnect heals all network partitions.
 func (s *Script) Reconnect() { s.World.Net.HealAll() }
 
 // Kill ends nodes as kill -9 does, at one instant.
@@ -36,7 +36,7 @@ func (s *Script) Kill(ids ...int32) {
 	}
 }
 
-// PowerOff takes the power of nodes at one instant, with everything that was not synced.
+// PowerOff cuts the power of nodes at one instant. They lose all unsynced data.
 func (s *Script) PowerOff(ids ...int32) {
 	for _, id := range ids {
 		s.Node(id).Disk.SetPower(LoseAll)
@@ -70,8 +70,8 @@ func (s *Script) Stop(id int32) bool {
 	return s.AwaitStop(id, inc)
 }
 
-// AwaitStop waits until an incarnation of a node that was asked to stop has done so, cleanly, and
-// long before it would give up asking the controller.
+// AwaitStop waits until a stopping process has exited cleanly, which must be well before its controlled
+// shutdown would time out.
 func (s *Script) AwaitStop(id int32, inc *sim.Incarnation) bool {
 	if !s.Until("the node stops", 20*time.Second, func() bool { ended, _ := inc.Ended(); return ended }) {
 		return false

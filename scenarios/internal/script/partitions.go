@@ -12,7 +12,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// ReplicatedTopic makes a topic of one partition on these nodes.
+// ReplicatedTopic creates a topic with one partition on these nodes.
 func (s *Script) ReplicatedTopic(name string, replicas []int32, configs ...[2]string) *client.Topic {
 	topic := &client.Topic{Name: name, Partitions: 1, Replication: int16(len(replicas)), Assignment: [][]int32{replicas}}
 	s.Failed = s.Failed || !s.CreateTopic(topic, configs)
@@ -23,13 +23,13 @@ func (s *Script) ReplicatedTopic(name string, replicas []int32, configs ...[2]st
 	return topic
 }
 
-// Partition is what the committed metadata says of the topic's only partition now, or nil.
+// Partition returns the topic's partition 0 from the committed metadata, or nil.
 func (s *Script) Partition(topic *client.Topic) *cluster.Partition {
 	s.Monitor.Refresh()
 	return s.Monitor.Quorum.State.Find(topic.ID, 0)
 }
 
-// LogEnds is where the replicas end, by node.
+// LogEnds returns each replica's log end offset, by node id.
 func (s *Script) LogEnds(topic *client.Topic) map[int32]int64 {
 	s.Monitor.Refresh()
 	return s.Monitor.Replicas.Ends(topic.Name + "-0")
@@ -63,13 +63,13 @@ func (s *Script) AwaitLeader(topic *client.Topic, by ...int32) bool {
 	})
 }
 
-// AwaitISR waits until it has so many members.
+// AwaitISR waits until the ISR has n members.
 func (s *Script) AwaitISR(topic *client.Topic, n int) bool {
 	ok := s.Until(topic.Name+" has the expected ISR size", 40*time.Second, func() bool { return len(s.Partition(topic).ISR) == n })
 	if p := s.Partition(topic); !ok && p != nil {
 		s.Failf(checker.Liveness, topic.Name, "want an ISR of %d; ISR %v, ELR %v, leader %d in epoch %d", n, p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
 	}
-	s.Wait(200 * time.Millisecond) // what the controller has written, the leader has yet to hear
+	s.Wait(200 * time.Millisecond) // let the leader learn of the change
 	return ok
 }
 
@@ -95,7 +95,8 @@ func (s *Script) Produce(id int32, topic *client.Topic, acks int16, n int, want 
 	})
 }
 
-// HighWatermark asks a node for it, with a fetch at an offset; it returns what could be read.
+// HighWatermark fetches from a node at an offset. It returns the high watermark and the number of records
+// read.
 func (s *Script) HighWatermark(id int32, topic *client.Topic, from int64) (hw int64, records int) {
 	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
 		var got client.Fetched
@@ -117,7 +118,7 @@ func (s *Script) HighWatermark(id int32, topic *client.Topic, from int64) (hw in
 	return hw, records
 }
 
-// AwaitHighWatermark waits until a node says that the high watermark is there.
+// AwaitHighWatermark waits until a node reports the wanted high watermark.
 func (s *Script) AwaitHighWatermark(id int32, topic *client.Topic, want int64) bool {
 	hw := int64(-1)
 	for range 60 {
@@ -129,7 +130,7 @@ func (s *Script) AwaitHighWatermark(id int32, topic *client.Topic, want int64) b
 	return s.Must(hw == want, checker.FetchCarriesOffsets, "the high watermark of %s is %d, want %d", topic.Name, hw, want)
 }
 
-// RetryWhileStale calls ask again while a broker has not heard of what the controller decided.
+// RetryWhileStale repeats ask while its error code shows that the broker's metadata is stale.
 func RetryWhileStale(t *task.T, ask func() int16) {
 	for until := t.Now().Add(10 * time.Second); ; {
 		switch kerr.ErrorForCode(ask()) {

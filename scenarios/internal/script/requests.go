@@ -11,14 +11,14 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// PendingProduce is a produce request that somebody waits for while the script goes on.
+// PendingProduce holds the result of a request that runs in the background.
 type PendingProduce struct {
 	Done bool
 	Code int16
 	Err  error
 }
 
-// TryCreateTopic asks a node for a topic and returns the code of its answer.
+// TryCreateTopic sends CreateTopics to a node and returns the error code.
 func (s *Script) TryCreateTopic(id int32, name string, timeoutMillis int32) (code int16) {
 	s.ClientAt(id, "create", func(t *task.T, p *client.Plain) {
 		var err error
@@ -42,10 +42,10 @@ func CreateOne(t *task.T, p *client.Plain, name string, timeoutMillis int32) (co
 	return resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode, nil
 }
 
-// Reassign asks for a reassignment, or, for nil, that one is taken back.
+// Reassign starts a reassignment through node 4, or cancels it if target is nil.
 func (s *Script) Reassign(topic *client.Topic, target []int32) { s.ReassignAt(4, topic, target, nil) }
 
-// ReassignAt asks a node, and expects the code for the partition.
+// ReassignAt is like Reassign on a chosen node, and expects the partition's error to be want.
 func (s *Script) ReassignAt(id int32, topic *client.Topic, target []int32, want *kerr.Error) {
 	s.ClientAt(id, "reassign", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
@@ -65,7 +65,7 @@ func (s *Script) ReassignAt(id int32, topic *client.Topic, target []int32, want 
 	})
 }
 
-// DeleteTopic has a node delete a topic that is there.
+// DeleteTopic deletes an existing topic through a node.
 func (s *Script) DeleteTopic(id int32, name string) {
 	s.ClientAt(id, "delete", func(t *task.T, p *client.Plain) {
 		code, err := p.Delete(t, name)
@@ -73,10 +73,10 @@ func (s *Script) DeleteTopic(id int32, name string) {
 	})
 }
 
-// CreateAnyTopic tries to make a topic by several names, one after the other, until one is made.
+// CreateAnyTopic tries each name in turn until a topic is created.
 func (s *Script) CreateAnyTopic(names ...string) { s.CreateAnyTopicAt(4, names...) }
 
-// CreateAnyTopicAt is CreateAnyTopic on a chosen node.
+// CreateAnyTopicAt is like CreateAnyTopic, on a chosen node.
 func (s *Script) CreateAnyTopicAt(id int32, names ...string) {
 	code := int16(-1)
 	for _, name := range names {
@@ -145,7 +145,7 @@ func (s *Script) AlterConfigs(kind kmsg.ConfigResourceType, name string, setting
 	s.Client("alter", func(t *task.T, p *client.Plain) { s.AlterConfigsOn(t, p, kind, name, settings...) })
 }
 
-// AlterConfigsOn is alter over a connection of the script's.
+// AlterConfigsOn is like AlterConfigs, on an existing connection.
 func (s *Script) AlterConfigsOn(t *task.T, p *client.Plain, kind kmsg.ConfigResourceType, name string, settings ...[2]string) {
 	code, err := p.AlterConfigs(t, kind, name, settings)
 	if s.NoError(err, "alter") {

@@ -37,7 +37,7 @@ func Single(r *harness.Run, fn func(s *Script)) {
 	}
 }
 
-// Must notes a broken expectation.
+// Must fails the script with a violation unless ok is true.
 func (s *Script) Must(ok bool, invariant, format string, args ...any) bool {
 	if !ok && !s.Failed {
 		s.Failed = true
@@ -74,7 +74,7 @@ func (s *Script) Client(what string, fn func(t *task.T, p *client.Plain)) bool {
 	return !s.Failed
 }
 
-// Topic makes a topic.
+// Topic creates a topic.
 func (s *Script) Topic(name string, partitions int32, configs ...[2]string) *client.Topic {
 	topic := &client.Topic{Name: name, Partitions: partitions}
 	s.Failed = s.Failed || !s.CreateTopic(topic, configs)
@@ -84,7 +84,7 @@ func (s *Script) Topic(name string, partitions int32, configs ...[2]string) *cli
 // Wait lets simulated time pass.
 func (s *Script) Wait(d time.Duration) { s.World.Run(nil, d) }
 
-// Batch is n records of the given size with a running number, stamped now.
+// Batch encodes n records of the given size with timestamp now, numbered from first.
 func Batch(now int64, spec client.BatchSpec, n, size int, first int) []byte {
 	records := make([]client.Record, n)
 	for i := range records {
@@ -95,7 +95,7 @@ func Batch(now int64, spec client.BatchSpec, n, size int, first int) []byte {
 	return client.Encode(spec, records)
 }
 
-// NoProducer is the producer of batches without one.
+// NoProducer is the BatchSpec of a non-idempotent producer.
 var NoProducer = client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 
 // HistoryPartition names a partition as the history does.
@@ -110,7 +110,7 @@ func Cluster(r *harness.Run, sh harness.Shape, fn func(s *Script)) {
 		"broker.heartbeat.interval.ms": "200", "broker.session.timeout.ms": "1500", "controller.quorum.election.timeout.ms": "300",
 		"controller.quorum.fetch.timeout.ms": "1000", "auto.leader.rebalance.enable": "false",
 		"fast.failover.enable":       "false", // scripts act between a kill and the end of its session
-		"partial.failure.timeout.ms": "0",     // and they cut links to keep followers behind
+		"partial.failure.timeout.ms": "0",     // scripts cut links to keep followers behind
 	} {
 		if _, ok := r.Settings[name]; !ok {
 			r.Set(name, value)

@@ -39,7 +39,8 @@ type adminGroup struct {
 	epochs      [3]int32
 	// starts has the last confirmed start offset of each partition, or noState.
 	starts []int64
-	// setAt has the event at which the last confirmed alteration of each partition began, or else the use of the group.
+	// setAt has the event at which each partition's last confirmed alteration began. Initially it is the group's
+	// first use.
 	setAt []int64
 	// doubtful has the offsets of requests that failed, and may take effect at any time.
 	doubtful [][]int64
@@ -238,13 +239,13 @@ func (g *adminGroup) allows(partition int, start int64) bool {
 // Result is what Settle found out about one group.
 type Result struct {
 	Group string
-	// Failure is empty if all is well.
+	// Failure is empty if the group passed.
 	Failure string
-	// Wrong lists the partitions whose stored state is the failure, which a permitted loss may explain.
+	// Wrong lists the partitions with a wrong start offset, which a permitted loss may explain.
 	Wrong []Wrong
 }
 
-// Wrong is a partition with a wrong start offset. Nothing that was stored before the event Since bears on it.
+// Wrong is a partition with a wrong start offset. Only state stored since the event Since can affect it.
 type Wrong struct {
 	Partition int32
 	Since     int64

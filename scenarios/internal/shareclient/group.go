@@ -28,7 +28,7 @@ type Partition struct {
 	Index int32
 	// assigned is set once a member has been given the partition. Until then the group may initialize its state again.
 	assigned bool
-	// Pending says why the last member could not finish the partition, or is empty.
+	// Pending describes why the last member could not finish the partition, or is empty.
 	Pending string
 }
 
@@ -61,7 +61,7 @@ func (g *Group) noteAssigned(a *kmsg.ShareGroupHeartbeatResponseAssignment) {
 	}
 }
 
-// link is a connection to a broker, which is made when it is needed.
+// link is a connection to a broker, opened on demand.
 type link struct {
 	addr string
 	conn *client.Conn

@@ -19,9 +19,9 @@ import (
 type session struct {
 	*Member
 	link
-	id                 int // in the history
+	id                 int // the session's number in the history
 	epoch              int32
-	wanted, partitions []*Partition // in this round, and as the broker knows them
+	wanted, partitions []*Partition // the partitions to fetch in this round, and those in the broker's session
 	held               []held
 }
 
@@ -105,7 +105,7 @@ func (s *session) note(p *Partition, code int16) {
 	}
 }
 
-// advance follows a response's top-level code, and reports whether the session goes on.
+// advance updates the session from a response's top-level error code, and reports whether it is still open.
 func (s *session) advance(code int16, sentAt queue.Moment) bool {
 	if code != 0 {
 		s.Rec.Note(s.ID, "share session: %s", client.CodeName(code))

@@ -28,7 +28,7 @@ type Client struct {
 
 	conns        map[string]*client.Conn
 	coordinators map[coordinator]string
-	lastAddr     string // of the last request
+	lastAddr     string // the address that the last request went to
 	// unanswered is set when a request may still be on its way.
 	unanswered bool
 }

@@ -11,7 +11,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// RunNearExhaustion is Run for an id that has almost used up its epochs, which no run is long enough
+// RunNearExhaustion is like Run, for an id that has almost used up its epochs, which no run is long enough
 // for. It writes the id's record to __transaction_state and waits until a coordinator has loaded it.
 // It reports whether that happened.
 func (p *Producer) RunNearExhaustion(t *task.T, stateTopic *client.Topic) bool {

@@ -26,11 +26,11 @@ type Producer struct {
 	V2      bool
 	Timeout time.Duration
 	Txns    int // how many transactions it tries
-	// It reads Input and writes to Logs and to the compacted Tables.
+	// The producer reads Input, and writes to Logs and to the compacted Tables.
 	Input        Partition
 	Logs, Tables []Partition
-	// One step in so many outlasts Timeout, is delivered again later, or aborts a transaction whose
-	// Produce is in flight. 0 is never.
+	// These are "one in n" rates; 0 is never. StallOdds is for outlasting Timeout, DuplicateOdds for delivering a
+	// request again later, and CancelOdds for aborting while a Produce is in flight.
 	StallOdds, DuplicateOdds, CancelOdds int
 	// Probe notes that something rare was reached.
 	Probe func(name string)
@@ -39,7 +39,7 @@ type Producer struct {
 	epoch     int16
 	sequences map[Partition]int32
 	delayed   *task.Group
-	retry     func() // of an abandoned Produce
+	retry     func() // resends an abandoned Produce
 }
 
 // Run runs transactions until it has tried enough or the run ends.
@@ -128,7 +128,7 @@ func (p *Producer) transact(t *task.T) bool {
 	return ended && (ok || p.V2)
 }
 
-// send is call for the requests of a transaction.
+// send is like call, and sometimes delivers the request again later.
 func (p *Producer) send(t *task.T, to destination, req kmsg.Request) (kmsg.Response, bool) {
 	resp, code := p.call(t, to, req)
 	if p.oneIn(p.DuplicateOdds) {

@@ -22,7 +22,7 @@ type Exchange struct {
 	ClientID                 string
 	Request                  kmsg.Request
 	Response                 kmsg.Response
-	// Size is that of the request, in bytes.
+	// Size is the size of the request in bytes.
 	Size int
 	// Asked is the number of trace events when the request began to be sent.
 	Asked uint64
@@ -54,7 +54,7 @@ type stream struct {
 	// began and beganAt are when the first byte of buf was sent.
 	began   uint64
 	beganAt clock.Instant
-	broken  bool // by an impossible frame size
+	broken  bool // an invalid frame size was seen
 }
 
 // frameMax is Kafka's default socket.request.max.bytes.

@@ -65,7 +65,8 @@ func (w *acls) asTenant(e *client.Env) *client.Env {
 
 func oneOf[V any](rng *rand.Rand, from ...V) V { return from[rng.IntN(len(from))] }
 
-// drawACL returns an ACL on reading, or one that narrowly misses giving the tenant everything.
+// drawACL returns a random read ACL, or one that would allow the tenant everything but for one mismatched
+// field.
 func (w *acls) drawACL(rng *rand.Rand) kmsg.CreateACLsRequestCreation {
 	topic := oneOf(rng, w.r.Topics...).Name
 	a := kmsg.CreateACLsRequestCreation{

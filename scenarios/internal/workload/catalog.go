@@ -25,7 +25,7 @@ func All() []Workload {
 		checkOnly(moved.settle), // the checks of the others need replicas at rest
 		damages,                 // early: the checks of the others need repaired logs
 		cleanups,                // before the others, so that they use its topic
-		tiered,                  // the same
+		tiered,                  // also before the others, so that they use its topic
 		new(credentials),
 		setupOnly(drawStandard),
 		setupOnly(drawOperators),
@@ -44,7 +44,7 @@ func All() []Workload {
 		setupOnly(drawExtremes),
 		&procedures{damage: damages, transactions: txns, groups: groups},
 		new(autoJoin),
-		new(longIdle),          // late: the checks of the others need what it lets expire
+		new(longIdle),          // late: it expires data that the other checks need
 		setupOnly(moved.setup), // last: no replica moves while the others prepare their topics
 		checkOnly(tiered.settle),
 		checkOnly(removeSetAside),

@@ -21,7 +21,7 @@ import (
 // cleanup runs retention and compaction often in half of the runs. It compacts the internal topics
 // and adds a keyed topic, whose policy may change. The standard clients use that topic too.
 type cleanup struct {
-	rng       *rand.Rand // nil if it takes no part
+	rng       *rand.Rand // nil if the run does not have this workload
 	slow      bool       // see slowCompactions
 	watch     *oracle.Cleanup
 	idleSince map[int32]int64

@@ -19,7 +19,7 @@ type Clients struct {
 	cordoned string
 }
 
-// Surroundings makes those of a client, with the group of its tasks.
+// Surroundings returns the environment and the task group for a new client.
 type Surroundings func(timeout time.Duration) (client.Env, *task.Group)
 
 // Add adds a client. The first word of text names its task. run must return soon after its
@@ -52,7 +52,7 @@ func (w *Clients) StartWith(schedule func(name string, start func()) bool) {
 	}
 }
 
-// Done reports that every client came to its end.
+// Done reports whether every client has finished.
 func (w *Clients) Done() bool { return w.running.Load() == 0 }
 
 func (w *Clients) String() string { return strings.Join(w.text, ", ") }

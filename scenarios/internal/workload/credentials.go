@@ -46,7 +46,7 @@ type credentialChange struct {
 	deletion bool
 	// acknowledged is false if the change may take effect at any later time, or never.
 	acknowledged bool
-	// login uses the change's password. That of a deletion was never valid.
+	// login uses the change's password. For a deletion, that password was never valid.
 	login func() sasl.Client
 }
 

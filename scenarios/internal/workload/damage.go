@@ -153,7 +153,7 @@ func (d *damage) inflict(s *harness.Server, path string) {
 		return o.server == s && o.epoch == site.epoch && o.Path() == path && (o.index == site.index-1 || o.index == site.index+1)
 	}
 	if site.epoch != 0 && slices.ContainsFunc(d.sites, agrees) {
-		return // consecutive batches that agree on an epoch are believed against the epoch cache
+		return // recovery trusts consecutive batches with the same epoch over the epoch cache
 	}
 	site.Flaw = s.Disk.AddFlaw(path, at, content)
 	d.sites = append(d.sites, site)
@@ -196,8 +196,8 @@ func ascendingBatches(data []byte) ([]logfile.Batch, int64) {
 	return batches, end
 }
 
-// locate finds the offsets that the change damages. It reports false if there are none, or if Kafka's
-// format cannot show the change: a batch stays valid, and has room to move or is another one.
+// locate finds the offsets that the change damages. It returns false if there are none, or if the damage is
+// undetectable: a batch stays valid and either moves within a gap or is replaced by another.
 func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, content []byte) bool {
 	changed := slices.Concat(data[:at], content, data[at+int64(len(content)):])
 	for i, b := range batches {

@@ -83,7 +83,7 @@ type watchedSession struct {
 type watchedPartition struct {
 	topic        *client.Topic
 	index        int32
-	offset, sent int64 // to fetch from, and as the session has it
+	offset, sent int64 // the next fetch offset, and the one last sent in the session
 	reported     fetchState
 }
 

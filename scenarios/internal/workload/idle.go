@@ -47,7 +47,7 @@ func (w *longIdle) Check(r *harness.Run) {
 		!w.ask(r, "a record and an offset are stored", func(m *model.Client) bool { return m.LeaveRemains(topic) }) {
 		return
 	}
-	apart := time.Duration(0) // the clocks of two nodes
+	apart := time.Duration(0) // the largest difference between two nodes' clocks
 	for _, s := range r.Servers {
 		apart += time.Duration(s.JumpedMs()) * time.Millisecond
 	}
@@ -62,7 +62,7 @@ func (w *longIdle) Check(r *harness.Run) {
 // pass moves all clocks on, while the nodes run or while they are down.
 func (w *longIdle) pass(r *harness.Run, d time.Duration) {
 	r.NoteFault("", "%v pass", d)
-	if r.Cluster == nil && w.rng.IntN(4) == 0 { // a lone broker is cheap to run for minutes, which its timers count
+	if r.Cluster == nil && w.rng.IntN(4) == 0 { // a single broker is cheap enough to run for minutes, so that its timers advance too
 		r.World.Run(r.Aborted, harness.LogUniform(w.rng, 20*time.Second, 5*time.Minute))
 	}
 	for _, s := range r.Servers {

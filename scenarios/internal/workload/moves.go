@@ -17,8 +17,8 @@ import (
 	"seedlog/scenarios/internal/procedure"
 )
 
-// moves has replicas moved by plans in a third of the cluster runs: by the controller itself, by an
-// operator's command, or by both.
+// moves runs reassignment plans in a third of the cluster runs. The controller, an operator or both start
+// them.
 type moves struct {
 	automatic bool
 	// balances is set if the controller must end up with nothing to balance.
@@ -83,7 +83,7 @@ func alterBroker(r *harness.Run, broker, name string, value *string) {
 func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	s := oneOf(rng, r.Servers...)
 	possible := []procedure.Procedure{procedure.Rebalance(), procedure.Resize()}
-	cordoning := len(possible) // those from here on cordon s
+	cordoning := len(possible) // the procedures from this index on cordon s
 	if len(r.Servers) > 3 {
 		possible = append(possible, procedure.Decommission(s), procedure.Decommission(s))
 	}

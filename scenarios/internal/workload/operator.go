@@ -46,7 +46,7 @@ func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 	}
 }
 
-// drawRaise has kraft.version raised in half of the clusters whose voters are configured.
+// drawRaise adds a client that raises kraft.version, to half of the clusters with a static quorum.
 func drawRaise(r *harness.Run, w *Clients) {
 	rng := r.Rand("raise")
 	if r.Cluster.Dynamic || r.Cluster.Voting == harness.ReplacedVoters || rng.IntN(2) == 0 {
@@ -58,7 +58,7 @@ func drawRaise(r *harness.Run, w *Clients) {
 	w.Add(group, "raiser", o.Run)
 }
 
-// drawUpgrader has the levels of features raised and lowered, where the builds differ.
+// drawUpgrader adds a client that raises and lowers feature levels, if the cluster has mixed builds.
 func drawUpgrader(r *harness.Run, w *Clients) {
 	if !r.Cluster.Mixed {
 		return
@@ -69,7 +69,7 @@ func drawUpgrader(r *harness.Run, w *Clients) {
 	w.Add(group, "upgrader", o.Run)
 }
 
-// drawDirMoves has replicas moved between directories, where the brokers have several.
+// drawDirMoves may add a client that moves replicas between log directories, if the brokers have several.
 func drawDirMoves(r *harness.Run, w *Clients) {
 	rng, dirs := r.Rand("directory moves"), r.Servers[0].Recovery.LogDirs
 	if len(dirs) < 2 || rng.IntN(len(dirs)) == 0 {

@@ -24,7 +24,7 @@ type shareState struct {
 	rng    *rand.Rand // nil if the run has no such clients
 	topic  *client.Topic
 	admins shareAdmins
-	// progress holds, for each of the two groups, about where its epochs and start offset are.
+	// progress holds the approximate epochs and start offset of each of the two groups.
 	progress [2]struct {
 		stateEpoch, leaderEpoch, stamp int32
 		start                          int64

@@ -35,9 +35,9 @@ type shares struct {
 	group        shareclient.Group
 	transactions *transactions
 	losses       shareLosses
-	// lateLetters means that the dead-letter topic takes nothing until a write has failed.
+	// lateLetters means that the dead-letter topic is enabled only after a write to it has failed.
 	lateLetters bool
-	drainedFrom int64 // the event
+	drainedFrom int64 // the event at which the final drain began
 }
 
 func (w *shares) Configure(r *harness.Run) {

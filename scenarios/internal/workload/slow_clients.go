@@ -31,7 +31,7 @@ const (
 // After healing they do so on every broker. It checks that a new client's large record is then
 // replicated and acknowledged in time, and that a follower's large Fetch is served.
 type slowClients struct {
-	r      *harness.Run // nil if it takes no part
+	r      *harness.Run // nil if the run does not have this workload
 	memory int64
 	floods bool
 }
@@ -91,7 +91,8 @@ func (w *slowClients) hold(t *task.T, e *client.Env, addr string) (held heldConn
 	return held
 }
 
-// stall begins something on a connection and does not finish it. Its task ends with the connection.
+// stall starts a request or response on a connection and never completes it. Its task ends with the
+// connection.
 func (w *slowClients) stall(t *task.T, e *client.Env, conn *client.Conn) {
 	kind, size := e.Rand.IntN(6), harness.LogUniform(e.Rand, w.memory/2, 4*w.memory)
 	sent := min(harness.LogUniform(e.Rand, 1, size), size-100, 128<<10)
@@ -119,7 +120,7 @@ func (w *slowClients) stall(t *task.T, e *client.Env, conn *client.Conn) {
 	})
 }
 
-// wideFetch names one partition of a missing topic so many times.
+// wideFetch returns a Fetch that lists one partition of a missing topic the given number of times.
 func wideFetch(partitions int, wait time.Duration) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.SessionEpoch, req.MinBytes, req.MaxWaitMillis = 11, -1, 1<<20, int32(wait.Milliseconds())
@@ -165,7 +166,7 @@ func (w *slowClients) Check(r *harness.Run) {
 	})
 }
 
-// writeBeside has a record acknowledged by all replicas that is too large for a connection's own buffer.
+// writeBeside produces, with acks=all, a record that is too large for a connection's own buffer.
 func writeBeside(t *task.T, e *client.Env, topic *client.Topic) error {
 	record := client.Record{Timestamp: t.UnixMilli(), Value: make([]byte, harness.LogUniform[int64](e.Rand, 9<<10, 60<<10))}
 	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{record})

@@ -63,7 +63,7 @@ func (w *tiers) settle(r *harness.Run) {
 	}
 }
 
-// awaitSettled is I40: uploads, both retentions and sweeps come to an end.
+// awaitSettled checks I40: uploads, both retentions and sweeps come to an end.
 func (w *tiers) awaitSettled() bool {
 	r, pending := w.r, ""
 	for until := r.World.Now().Add(tiersSettleWithin); r.World.Now() < until; r.World.Run(r.Aborted, 500*time.Millisecond) {
@@ -219,7 +219,7 @@ func (x *tieredReplica) lastStable() int64 {
 	return x.log.LogEndOffset()
 }
 
-// checkIdle is I40 for partitions without work: only a leader asks for a manifest, once for each sweep.
+// checkIdle checks I40 for partitions without work: only a leader asks for a manifest, once for each sweep.
 func (w *tiers) checkIdle() {
 	r := w.r
 	sweepEvery := time.Duration(r.Config.Tiering.SweepIntervalMs) * time.Millisecond
@@ -239,10 +239,11 @@ func (w *tiers) checkIdle() {
 	r.Count(checker.SettledTiers, 1)
 }
 
-// maxIdleReads allows for a change of leader, and for a follower that reads ever more seldom while it waits for an upload.
+// maxIdleReads allows for a change of leader, and for a follower that polls with back-off while it waits for
+// an upload.
 const maxIdleReads = 7
 
-// checkOutage is I39: while the store answers no request, a partition takes records at once and refuses no offset.
+// checkOutage checks I39: while the store answers no request, a partition takes records at once and refuses no offset.
 func (w *tiers) checkOutage() {
 	r := w.r
 	topic := &client.Topic{Name: "outage", Partitions: 1, Replication: int16(min(3, len(r.Servers)))}

@@ -29,7 +29,7 @@ type transactions struct {
 	stuck bool
 	// pending is what the final reader was still waiting for when its time ran out.
 	pending string
-	// blocked lists the checks that a hanging transaction kept the final reader from, once for each key.
+	// blocked lists the checks that a hanging transaction prevented, once for each key.
 	blocked []checker.Check
 }
 
