@@ -50,11 +50,10 @@ func (s shell) start(command string) (*exec.Cmd, io.WriteCloser, io.ReadCloser) 
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	s.t.Cleanup(cancel)
-	self, err := os.Executable()
-	cmd := exec.CommandContext(ctx, self, s.args(command)...)
+	cmd := seedlogCommand(ctx, s.t, s.args(command)...)
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
-	if err := errors.Join(err, inErr, outErr, cmd.Start()); err != nil {
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
 		s.t.Fatal(err)
 	}
 	return cmd, in, out

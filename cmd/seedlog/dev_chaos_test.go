@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -23,11 +22,7 @@ import (
 
 func TestDevChaosPrintsFaultsAndReportsDuplicates(t *testing.T) {
 	t.Parallel()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	dev := exec.CommandContext(t.Context(), self, "dev", "--nodes", "1", "--port", strconv.Itoa(portRow(t, 2)), "--data-dir", t.TempDir(),
+	dev := seedlogCommand(t.Context(), t, "dev", "--nodes", "1", "--port", strconv.Itoa(portRow(t, 2)), "--data-dir", t.TempDir(),
 		"--chaos", "--seed", "7", "--chaos-faults", "lost-responses", "--chaos-interval", "100ms")
 	var faults syncedText
 	dev.Stderr = &faults

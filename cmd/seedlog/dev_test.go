@@ -4,21 +4,18 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
-	"seedlog/cmd/port"
+	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
@@ -29,40 +26,8 @@ type devCluster struct {
 	dir     string
 	port    int
 	brokers []string
-	cmd     *exec.Cmd
-	said    syncedText // what it says on standard error
-}
-
-// syncedText takes text from one goroutine and gives it to others.
-type syncedText struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (s *syncedText) Write(b []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.Write(b)
-}
-
-func (s *syncedText) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.text.String()
-}
-
-// patience is for how long a test waits for what an idle machine does in no time. It only
-// says when to give up: no test that passes takes longer for it.
-const patience = 2 * time.Minute
-
-// portRow is the first of n ports in a row that nobody listens on.
-func portRow(t *testing.T, n int) int {
-	t.Helper()
-	first, err := port.Free(n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return first
+	proc    *child.Process // nil after stop
+	said    syncedText     // what it says on standard error
 }
 
 // startDev starts n nodes, waits until they serve, and stops them at the end of the test. A
@@ -77,19 +42,13 @@ func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster
 	for _, s := range settings {
 		args = append(args, "--set", s)
 	}
-	self, err := os.Executable()
+	cmd := seedlogCommand(context.Background(), t, args...)
+	cmd.Stderr = &d.said
+	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.cmd = exec.Command(self, args...)
-	d.cmd.Stderr = &d.said
-	out, err := d.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := d.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	d.proc = launch(t, cmd)
 	t.Cleanup(d.stop)
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if want := "bootstrap.servers=" + strings.Join(d.brokers, ",") + "\n"; line != want {
@@ -100,15 +59,13 @@ func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster
 
 // stop ends the cluster if it runs; a clean stop exits with 0.
 func (d *devCluster) stop() {
-	if d.cmd.ProcessState != nil {
+	if d.proc == nil {
 		return
 	}
-	_ = d.cmd.Process.Signal(syscall.SIGTERM)
-	late := time.AfterFunc(patience, func() { d.cmd.Process.Kill() })
-	defer late.Stop()
-	if err := d.cmd.Wait(); err != nil {
+	if err := d.proc.Terminate(patience); err != nil {
 		d.t.Errorf("dev ended with %v", err)
 	}
+	d.proc = nil
 	if d.t.Failed() {
 		d.t.Logf("%s", &d.said)
 		for i := range d.brokers {
@@ -155,44 +112,11 @@ func (d *devCluster) start(id int) {
 	d.t.Helper()
 	n := startNode(d.t, filepath.Join(d.node(id), "server.properties"))
 	d.t.Cleanup(func() {
-		_ = n.cmd.Process.Signal(syscall.SIGTERM)
+		_ = n.Signal(syscall.SIGTERM)
 		if code, line := n.ended(); code != 0 {
 			d.t.Errorf("node %d ended with %d: %s", id, code, line)
 		}
 	})
-}
-
-// devNodeProcess is a node that the test started itself.
-type devNodeProcess struct {
-	t    *testing.T
-	cmd  *exec.Cmd
-	said syncedText
-}
-
-// startNode starts a node of a file with settings.
-func startNode(t *testing.T, file string, args ...string) *devNodeProcess {
-	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := &devNodeProcess{t: t, cmd: exec.Command(self, append([]string{"start", "--config", file}, args...)...)}
-	n.cmd.Stderr = &n.said
-	if err := n.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = n.cmd.Process.Kill() })
-	return n
-}
-
-// ended waits for the process to end and returns its last line.
-func (n *devNodeProcess) ended() (code int, line string) {
-	n.t.Helper()
-	late := time.AfterFunc(patience, func() { _ = n.cmd.Process.Kill() })
-	defer late.Stop()
-	_ = n.cmd.Wait() // the code says it
-	text := strings.TrimSpace(n.said.String())
-	return n.cmd.ProcessState.ExitCode(), text[strings.LastIndexByte(text, '\n')+1:]
 }
 
 // active reports whether a broker is there and not fenced.
@@ -222,25 +146,6 @@ func (d *devCluster) run(stdin string, args ...string) (out string, code int) {
 		d.t.Logf("%v: exit code %d: %s%s", args, code, out, errs)
 	}
 	return out, code
-}
-
-// ran runs this binary to its end.
-func ran(t *testing.T, stdin string, args ...string) (out, errs string, code int) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var o, e strings.Builder
-	cmd := exec.CommandContext(ctx, self, args...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &o, &e
-	var exit *exec.ExitError
-	if err := cmd.Run(); err != nil && !errors.As(err, &exit) {
-		t.Fatal(err)
-	}
-	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
 // health asks for the cluster's health, by its exit code and by its lists, which must agree.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"seedlog/cmd/internal/adapter/security/testca"
+	"seedlog/cmd/internal/harness/testca"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 

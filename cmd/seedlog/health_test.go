@@ -93,17 +93,12 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	}
 	write(t, filepath.Join(obstacle, "notes.txt"), "mine")
 	d.must("", "topic", "create", "orders", "-p", "1")
-	start := func(file string) *os.Process {
-		p := startNode(t, file).cmd.Process
-		t.Cleanup(func() { _ = p.Kill() })
-		return p
-	}
-	start(file)
+	startNode(t, file)
 	file, _ = d.outsider(8, id)
-	start(file)
+	startNode(t, file)
 	eventually(t, "broker 8 is active", func() bool { return d.active(8) })
 	file, _ = d.outsider(8, id, "initial.broker.registration.timeout.ms=600000")
-	twin := start(file)
+	twin := startNode(t, file)
 
 	d.await("three stuck nodes", func(h cluster.Health) bool { return len(h.Stuck) >= 3 })
 	out := shell{t, d.brokers[0]}.expect(1, "", "cluster health", "Remedy:")
@@ -113,7 +108,7 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 
 	_, errs, _ := ran(t, "", "cluster", "set-aside", "remove", "--bootstrap-controller", listener, "--all", "--execute")
 	requireText(t, errs, "Removed")
-	if err := errors.Join(os.RemoveAll(obstacle), twin.Kill()); err != nil {
+	if err := errors.Join(os.RemoveAll(obstacle), twin.Signal(syscall.SIGKILL)); err != nil {
 		t.Fatal(err)
 	}
 	d.await("healthy", func(h cluster.Health) bool { return h.Healthy && len(h.SetAside) == 0 })

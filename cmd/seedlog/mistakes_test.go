@@ -1,10 +1,8 @@
 package main
 
 import (
-	"context"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,27 +17,18 @@ import (
 // that has all of want in it.
 func mistake(t *testing.T, code int, args []string, want ...string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(ctx, self, args...)
-	var out, errs strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &errs
-	_ = cmd.Run()
+	out, errs, got := ran(t, "", args...)
 	var lines []string
-	for line := range strings.Lines(errs.String()) {
+	for line := range strings.Lines(errs) {
 		if !strings.HasPrefix(line, "time=") || strings.Contains(line, "level=ERROR") { // what was logged before
 			lines = append(lines, line)
 		}
 	}
-	if got := cmd.ProcessState.ExitCode(); got != code {
-		t.Errorf("%v: exit code %d, want %d\n%s", args, got, code, errs.String())
+	if got != code {
+		t.Errorf("%v: exit code %d, want %d\n%s", args, got, code, errs)
 	}
-	if len(lines) != 1 || out.Len() > 0 {
-		t.Errorf("%v: %d lines, want one\n%s%s", args, len(lines), out.String(), errs.String())
+	if len(lines) != 1 || out != "" {
+		t.Errorf("%v: %d lines, want one\n%s%s", args, len(lines), out, errs)
 		return
 	}
 	for _, w := range want {
@@ -176,7 +165,7 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	log, err := os.ReadFile(b.Log.Name())
+	log, err := os.ReadFile(b.Log)
 	if err != nil || !strings.Contains(string(log), "zookeeper.connect") {
 		t.Errorf("no warning of an unknown setting: %v\n%s", err, log)
 	}
@@ -200,7 +189,7 @@ func TestTooFewBrokersForGroupsIsOneLine(t *testing.T) {
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	if log, err := os.ReadFile(b.Log.Name()); err != nil || strings.Count(string(log), "lower offsets.topic.replication.factor") != 1 {
+	if log, err := os.ReadFile(b.Log); err != nil || strings.Count(string(log), "lower offsets.topic.replication.factor") != 1 {
 		t.Errorf("want one line that says what to do: %v\n%s", err, log)
 	}
 }
@@ -221,13 +210,7 @@ func TestAFileWithUnformattedDirectoriesIsOneLine(t *testing.T) {
 			t.Errorf("it left %v (%v)", left, err)
 		}
 	}
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command(self, "storage", "format", "--config", file).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	program(t, "storage", "format", "--config", file)
 	mistake(t, 1, []string{"storage", "format", "--config", file}, data, "formatted")
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

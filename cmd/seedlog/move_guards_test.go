@@ -31,8 +31,7 @@ func TestABrokerWithTheOnlyRackThatThenGoesDown(t *testing.T) {
 	s.expect(0, "", "cluster rebalance --dry-run --force", mixed)
 	s.expect(0, "", "topic reassign --generate --topics t --broker-list 1,7", mixed)
 
-	_ = joined.cmd.Process.Kill()
-	joined.ended()
+	joined.Kill()
 	eventually(t, "broker 7 is fenced", func() bool { return !d.active(7) })
 	s.expect(0, "", "config alter --broker 7 -c cordoned.log.dirs=*", "Altered")
 	const plan = `{"partitions":[{"topic":"t","partition":0,"replicas":[1,7]}]}`

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -33,7 +32,7 @@ func (d *devCluster) awaitLoad(want string) {
 // interrupt runs a command until it prints a text to standard error, calls meanwhile, and presses Ctrl-C.
 func (s shell) interrupt(command, text string, meanwhile func()) (code int) {
 	s.t.Helper()
-	cmd := exec.CommandContext(s.t.Context(), os.Args[0], s.args(command)...)
+	cmd := seedlogCommand(s.t.Context(), s.t, s.args(command)...)
 	errs, err := cmd.StderrPipe()
 	if err != nil || cmd.Start() != nil {
 		s.t.Fatalf("%s does not start: %v", command, err)

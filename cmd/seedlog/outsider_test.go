@@ -99,7 +99,7 @@ func TestAStaleIncarnationIsOneLine(t *testing.T) {
 	file, data := d.outsider(7, d.info().ClusterID)
 	first := startNode(t, file)
 	d.await("joined by a broker", func(cluster.Health) bool { return d.active(7) })
-	if err := first.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+	if err := first.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	d.unregister(7)
@@ -109,7 +109,7 @@ func TestAStaleIncarnationIsOneLine(t *testing.T) {
 	}
 	second := startNode(t, file, "--data-dir", copied, "--listen", fmt.Sprintf("127.0.0.1:%d", portRow(t, 1)))
 	d.await("joined by its successor", func(cluster.Health) bool { return d.active(7) })
-	if err := first.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+	if err := first.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	code, line := first.ended()
@@ -118,7 +118,7 @@ func TestAStaleIncarnationIsOneLine(t *testing.T) {
 		t.Errorf("exit code %d, and it said %q", code, line)
 	}
 	d.await("left to its successor", func(cluster.Health) bool { return d.active(7) })
-	_ = second.cmd.Process.Signal(syscall.SIGTERM)
+	_ = second.Signal(syscall.SIGTERM)
 	if code, line := second.ended(); code != 0 {
 		t.Errorf("the successor ended with %d: %s", code, line)
 	}

@@ -25,8 +25,8 @@ func newManualCluster(t *testing.T, static bool) *manualCluster {
 	c := &manualCluster{&devCluster{t: t, dir: t.TempDir()}, map[int]*devNodeProcess{}}
 	t.Cleanup(func() {
 		for id, n := range c.running {
-			_ = n.cmd.Process.Kill()
-			if n.ended(); t.Failed() {
+			n.Kill()
+			if t.Failed() {
 				t.Logf("node %d:\n%s", id, &n.said)
 			}
 		}
@@ -93,7 +93,7 @@ func (c *manualCluster) start(id int) { c.running[id] = startNode(c.t, c.file("p
 // end sends a signal, unless it is 0, and returns the node's last line.
 func (c *manualCluster) end(id int, signal syscall.Signal) string {
 	n := c.running[id]
-	_ = n.cmd.Process.Signal(signal) // it may have ended
+	_ = n.Signal(signal) // it may have ended
 	_, line := n.ended()
 	delete(c.running, id)
 	return line

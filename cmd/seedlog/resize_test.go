@@ -177,7 +177,7 @@ func (c *resizedCluster) grow() {
 func (c *resizedCluster) shrink() {
 	for _, id := range []int{5, 4} {
 		c.step(fmt.Sprint("cluster decommission --throttle 20000000 --id ", id), "has no replicas")
-		_ = c.nodes[id].cmd.Process.Signal(syscall.SIGTERM)
+		_ = c.nodes[id].Signal(syscall.SIGTERM)
 		if code, line := c.nodes[id].ended(); code != 0 {
 			c.t.Fatalf("node %d ended with %d: %s", id, code, line)
 		}

@@ -23,7 +23,7 @@ var statusKB = regexp.MustCompile(`(?m)^VmRSS:\s+(\d+) kB$`)
 // resources are the resident memory in bytes and the descriptors of the broker.
 func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
 	t.Helper()
-	proc := fmt.Sprintf("/proc/%d/", b.Cmd.Process.Pid)
+	proc := fmt.Sprintf("/proc/%d/", b.PID())
 	status, err := os.ReadFile(proc + "status")
 	if err != nil {
 		t.Fatal(err)

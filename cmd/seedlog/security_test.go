@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/internal/adapter/security/testca"
+	"seedlog/cmd/internal/harness/testca"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
@@ -49,7 +49,7 @@ func (n *securedNode) file(name string, lines ...string) string {
 }
 
 func (n *securedNode) logged(text string) bool {
-	log, _ := os.ReadFile(n.Log.Name())
+	log, _ := os.ReadFile(n.Log)
 	return strings.Contains(string(log), text)
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -80,11 +79,7 @@ func TestFormatWarnsAControllerThatIsNotAnInitialVoter(t *testing.T) {
 // program runs the program, which must succeed, and returns what it printed.
 func program(t *testing.T, args ...string) string {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.CommandContext(t.Context(), self, args...).CombinedOutput()
+	out, err := seedlogCommand(t.Context(), t, args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %v\n%s", args, err, out)
 	}

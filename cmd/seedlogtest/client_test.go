@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/cmd/internal/testkit/testcluster"
+	"seedlog/cmd/internal/harness/rawclient"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/storage/record"
 )
@@ -51,7 +51,7 @@ func send[R kmsg.Response](c client, node int, version int16, req kmsg.Request) 
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(c.timeout))
 	req.SetVersion(version)
-	body, err := testcluster.RoundTrip(conn, c.id, req)
+	body, err := rawclient.New(conn, c.id).Request(req)
 	if err != nil {
 		return resp, err
 	}

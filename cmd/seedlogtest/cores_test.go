@@ -1,12 +1,9 @@
 package seedlogtest_test
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"testing"
@@ -17,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/harness/rawclient"
 	"seedlog/cmd/seedlogtest"
 	"seedlog/storage/record"
 )
@@ -61,7 +59,7 @@ func batchOf(tb testing.TB, records int, codec record.Codec) []byte {
 // stream is a partition with a producer, and a consumer that has a fetch session.
 type stream struct {
 	partition          int32
-	producer, consumer *wireConn
+	producer, consumer *rawclient.Client
 	offset             int64
 	session, epoch     int32
 }
@@ -74,7 +72,7 @@ func openStreams(tb testing.TB, broker string, partitions, replicas int) []*stre
 	}
 	streams := make([]*stream, partitions)
 	for i, addr := range leaders {
-		streams[i] = &stream{partition: int32(i), producer: dialWire(tb, addr), consumer: dialWire(tb, addr)}
+		streams[i] = &stream{partition: int32(i), producer: dialRaw(tb, addr), consumer: dialRaw(tb, addr)}
 	}
 	runStreams(tb, streams, batchOf(tb, 1, record.None), 1)
 	return streams
@@ -138,13 +136,13 @@ func (s *stream) pass(batch []byte) error {
 		{Topic: streamTopic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: s.partition, Records: batch}}},
 	}}
 	produced, fetched := kmsg.ProduceResponse{Version: produce.Version}, kmsg.FetchResponse{Version: fetch.Version}
-	if err := errors.Join(s.consumer.send(fetch), s.producer.send(produce), s.producer.receive(&produced)); err != nil {
+	if err := errors.Join(s.consumer.Send(fetch), s.producer.Send(produce), s.producer.Receive(&produced)); err != nil {
 		return err
 	}
 	if err := kerr.ErrorForCode(produced.Topics[0].Partitions[0].ErrorCode); err != nil {
 		return err
 	}
-	if err := s.consumer.receive(&fetched); err != nil {
+	if err := s.consumer.Receive(&fetched); err != nil {
 		return err
 	}
 	if len(fetched.Topics) != 1 || fetched.SessionID == 0 || len(fetched.Topics[0].Partitions[0].RecordBatches) != len(batch) {
@@ -154,36 +152,11 @@ func (s *stream) pass(batch []byte) error {
 	return nil
 }
 
-// wireConn exchanges requests of flexible versions.
-type wireConn struct {
-	net.Conn
-	in  *bufio.Reader
-	buf []byte
-}
-
-func dialWire(tb testing.TB, addr string) *wireConn {
+func dialRaw(tb testing.TB, addr string) *rawclient.Client {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(func() { c.Close() })
-	return &wireConn{Conn: c, in: bufio.NewReader(c)}
-}
-
-func (c *wireConn) send(req kmsg.Request) error {
-	c.buf = new(kmsg.RequestFormatter).AppendRequest(c.buf[:0], req, 0)
-	_, err := c.Write(c.buf)
-	return err
-}
-
-func (c *wireConn) receive(resp kmsg.Response) error {
-	var head [9]byte // size, correlation id, tags
-	if _, err := io.ReadFull(c.in, head[:]); err != nil {
-		return err
-	}
-	c.buf = append(c.buf[:0], make([]byte, binary.BigEndian.Uint32(head[:])-5)...)
-	if _, err := io.ReadFull(c.in, c.buf); err != nil {
-		return err
-	}
-	return resp.ReadFrom(c.buf)
+	return rawclient.New(c, "bench")
 }

@@ -1,7 +1,6 @@
 package seedlogtest_test
 
 import (
-	"encoding/binary"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/harness/rawclient"
 	"seedlog/cmd/seedlogtest"
 )
 
@@ -186,19 +186,12 @@ func (x *tieredBench) fetch(b *testing.B) time.Duration {
 	defer conn.Close()
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.MinBytes, req.MaxWaitMillis, p.PartitionMaxBytes = 11, 1, 500, 1<<20
-	began, buf := time.Now(), make([]byte, 2<<20)
+	began, client := time.Now(), rawclient.New(conn, "bench")
 	for p.FetchOffset < int64(*tieredMiB<<20/tieredRecordBytes) {
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: "cold", Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 		resp := kmsg.FetchResponse{Version: req.Version}
-		if _, err = conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0)); err == nil {
-			_, err = io.ReadFull(conn, buf[:4])
-		}
-		if err != nil {
-			b.Fatal(err)
-		}
-		frame := buf[:binary.BigEndian.Uint32(buf)]
-		if _, err = io.ReadFull(conn, frame); errors.Join(err, resp.ReadFrom(frame[4:])) != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
-			b.Fatal("the fetch failed at offset ", p.FetchOffset)
+		if err := errors.Join(client.Send(req), client.Receive(&resp)); err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			b.Fatalf("the fetch failed at offset %d: %v", p.FetchOffset, err)
 		}
 		var batch kmsg.RecordBatch
 		for rest := resp.Topics[0].Partitions[0].RecordBatches; batch.ReadFrom(rest) == nil; rest = rest[12+batch.Length:] {

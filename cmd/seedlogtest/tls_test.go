@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/internal/adapter/security/testca"
+	"seedlog/cmd/internal/harness/testca"
 	"seedlog/cmd/seedlogtest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"syscall"
 
-	"seedlog/cmd/internal/child"
+	"seedlog/cmd/internal/harness/child"
 )
 
 // thread is a thread of the kernel that lives as long as its work. It is not given back to the

@@ -1,8 +1,6 @@
 package realrun
 
 import (
-	"crypto/rand"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -16,6 +14,8 @@ import (
 
 	"seedlog/checker/logfile"
 	"seedlog/cmd/campaign/links"
+	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/harness/child"
 )
 
 // nodeState is what became of a node's process.
@@ -36,7 +36,7 @@ type node struct {
 	broker string // where clients connect to
 	net    links.Network
 	exits  chan<- nodeExit
-	cmd    *exec.Cmd
+	proc   *child.Process
 	state  nodeState
 	paused bool
 	begun  time.Time
@@ -56,19 +56,19 @@ func (n *node) log() string  { return filepath.Join(n.root, "log") }
 // are in the settings, else in the format.
 func newNodes(binary, root string, network links.Network, count int, static bool, settings []string, exits chan<- nodeExit, formatArgs ...string) ([]*node, error) {
 	var nodes []*node
-	var controllers, static3, initial []string
+	var controllers, voters, initial []string
 	for i := 1; i <= count; i++ {
 		broker, controller := network.Advertised(i)
 		nodes = append(nodes, &node{id: i, binary: binary, root: filepath.Join(root, fmt.Sprintf("node-%d", i)), broker: broker, net: network, exits: exits})
 		controllers = append(controllers, controller)
-		static3 = append(static3, fmt.Sprintf("%d@%s", i, controller))
-		initial = append(initial, fmt.Sprintf("%d@%s:%s", i, controller, newID()))
+		voters = append(voters, fmt.Sprintf("%d@%s", i, controller))
+		initial = append(initial, fmt.Sprintf("%d@%s:%s", i, controller, livenode.RandomID()))
 	}
 	quorum := "controller.quorum.bootstrap.servers=" + strings.Join(controllers, ",")
 	if static {
-		quorum = "controller.quorum.voters=" + strings.Join(static3, ",")
+		quorum = "controller.quorum.voters=" + strings.Join(voters, ",")
 	}
-	clusterID := newID()
+	clusterID := livenode.RandomID()
 	for _, n := range nodes {
 		broker, controller := network.Listen(n.id)
 		_, advertised := network.Advertised(n.id)
@@ -102,36 +102,21 @@ func newNodes(binary, root string, network links.Network, count int, static bool
 	return nodes, nil
 }
 
-// newID is an id as Kafka writes them. None begins with a dash: that is a flag.
-func newID() string {
-	for {
-		var id [16]byte
-		_, _ = rand.Read(id[:]) // it never fails
-		id[6], id[8] = id[6]&0x0f|0x40, id[8]&0x3f|0x80
-		if s := base64.RawURLEncoding.EncodeToString(id[:]); s[0] != '-' {
-			return s
-		}
-	}
-}
-
 // start starts the process; its end is told to exits.
 func (n *node) start() error {
-	log, err := os.OpenFile(n.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	p, err := child.Start(exec.Command(n.binary, "start", "--config", n.file()), child.Options{
+		Log:   n.log(),
+		Start: func(cmd *exec.Cmd) error { return n.net.Start(n.id, cmd) },
+	})
 	if err != nil {
-		return err
-	}
-	defer log.Close()
-	cmd := exec.Command(n.binary, "start", "--config", n.file())
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := n.net.Start(n.id, cmd); err != nil {
 		return fmt.Errorf("starting node %d: %w", n.id, err)
 	}
-	n.cmd, n.state, n.paused, n.begun = cmd, nodeUp, false, time.Now()
-	go func() { n.exits <- nodeExit{n, cmd.Wait()} }()
+	n.proc, n.state, n.paused, n.begun = p, nodeUp, false, time.Now()
+	go func() { n.exits <- nodeExit{n, p.Wait()} }()
 	return nil
 }
 
-func (n *node) signal(s syscall.Signal) { _ = n.cmd.Process.Signal(s) } // it may have ended this moment
+func (n *node) signal(s syscall.Signal) { _ = n.proc.Signal(s) } // it may have ended this moment
 
 // kill ends the process at once.
 func (n *node) kill() {
@@ -173,16 +158,14 @@ func (n *node) ended(err error) error {
 
 // lastWords are the last lines of its log, and those about races or panics before.
 func (n *node) lastWords() string {
-	b, _ := os.ReadFile(n.log())
-	text := string(b)
+	text := readText(n.log())
 	for _, what := range []string{"WARNING: DATA RACE", "panic:", "fatal error:"} {
 		if i := strings.Index(text, what); i >= 0 {
 			text = text[i:min(len(text), i+8000)]
 			break
 		}
 	}
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	return strings.Join(lines[max(0, len(lines)-60):], "\n")
+	return child.LastLines(text, 60)
 }
 
 // leads is what a node last wrote down of the quorum: the leader and its epoch.

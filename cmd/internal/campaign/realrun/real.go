@@ -6,23 +6,16 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
-	"sync/atomic"
-	"syscall"
 	"time"
 
 	"seedlog/checker"
 	"seedlog/clock/live"
-	"seedlog/clock/task"
 	"seedlog/cmd/campaign/links"
-	"seedlog/cmd/port"
 	"seedlog/disk"
 	"seedlog/net/tcp"
-	"seedlog/scenarios"
 	"seedlog/scenarios/client"
 )
 
@@ -205,133 +198,6 @@ func printViolations(v checker.Verdict) {
 	}
 }
 
-type realRun struct {
-	seed     uint64
-	dir      string
-	rec      *client.Recorder
-	interval map[string]int64
-	broker   *process
-	net      *tcp.Network
-	rt       *live.Runtime
-	clients  int
-	stopped  atomic.Bool
-
-	kills, stops, pauses int
-}
-
-func (r *realRun) env(timeout time.Duration) (client.Env, *task.Group) {
-	r.clients++
-	name := fmt.Sprintf("client%d", r.clients)
-	return client.Env{
-		Net: r.net, Addr: r.broker.addr, Rand: stream(r.seed, name), Rec: r.rec, ID: r.clients, Name: name,
-		RequestTimeout: max(timeout, 2*time.Second), Pace: 4 * time.Millisecond,
-		GiveUp: func(int) bool { return false }, Enough: r.stopped.Load,
-	}, task.NewGroup(r.rt, name)
-}
-
-func (r *realRun) run(duration time.Duration) (v checker.Verdict, err error) {
-	rng := stream(r.seed, "real")
-	if err := r.broker.start(); err != nil {
-		return v, err
-	}
-	defer r.broker.signal(syscall.SIGKILL)
-	topics, err := r.createTopics(rng)
-	if err != nil {
-		return v, err
-	}
-	w := scenarios.DrawWorkload(rng, topics, r.env)
-	fmt.Printf("real: seed=%d %s\n", r.seed, w)
-	w.Start()
-	if err := r.disturb(rng, duration); err != nil {
-		return v, err
-	}
-	r.stopped.Store(true)
-	if !within(time.Minute, w.Done) {
-		v.Failf(checker.Liveness, "clients", "a client has no response a minute after the last fault")
-		return v, nil
-	}
-	reader, ok := r.readAll(topics)
-	if !ok {
-		v.Failf(checker.Liveness, "reader", "the final reader did not read all records within a minute")
-		return v, nil
-	}
-	if err := r.broker.stop(); err != nil {
-		v.Failf(checker.CleanStop, "broker", "%v", err)
-		return v, nil
-	}
-	j := scenarios.Judge{Files: osFiles{}, LogDirs: []string{r.dir}, Rec: r.rec, Dead: map[int]bool{}, Interval: r.interval, Reader: reader, Final: true}
-	return j.Verdict(), nil
-}
-
-func (r *realRun) createTopics(rng *rand.Rand) ([]*client.Topic, error) {
-	var topics []*client.Topic
-	for i := range 3 {
-		t := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + rng.Int32N(4)}
-		configs := [][2]string{{"internal.segment.bytes", fmt.Sprint(4096 << rng.IntN(8))}, {"index.interval.bytes", "512"}}
-		if i == 0 {
-			t.Synced = true
-			configs = append(configs, [2]string{"flush.messages", "1"})
-		}
-		var err error
-		env, group := r.env(5 * time.Second)
-		group.Go("create", func(k *task.T) { err = client.Create(k, &env, t, configs) })
-		if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
-			return nil, fmt.Errorf("creating %s: %v", t.Name, err)
-		}
-		r.interval[t.Name] = 512
-		topics = append(topics, t)
-	}
-	return topics, nil
-}
-
-// disturb kills, pauses and restarts the broker until the time is over.
-func (r *realRun) disturb(rng *rand.Rand, duration time.Duration) error {
-	end := time.Now().Add(duration)
-	for time.Now().Before(end) {
-		time.Sleep(time.Duration(500+rng.IntN(4000)) * time.Millisecond)
-		switch rng.IntN(4) {
-		case 0, 1:
-			r.kills++
-			r.broker.signal(syscall.SIGKILL)
-			r.broker.wait()
-			if rng.IntN(3) == 0 {
-				// Once more, while it recovers.
-				if err := r.broker.spawn(); err != nil {
-					return err
-				}
-				time.Sleep(time.Duration(rng.IntN(40)) * time.Millisecond)
-				r.broker.signal(syscall.SIGKILL)
-				r.broker.wait()
-			}
-			if err := r.broker.start(); err != nil {
-				return err
-			}
-		case 2:
-			r.pauses++
-			r.broker.signal(syscall.SIGSTOP)
-			time.Sleep(time.Duration(10+rng.IntN(3000)) * time.Millisecond)
-			r.broker.signal(syscall.SIGCONT)
-		default:
-			r.stops++
-			if err := r.broker.stop(); err != nil {
-				return err
-			}
-			if err := r.broker.start(); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (r *realRun) readAll(topics []*client.Topic) (id int, ok bool) {
-	env, group := r.env(20 * time.Second)
-	env.Pace = 0
-	c := &client.Consumer{Env: env, Topics: topics, Version: 18, MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, ToEnd: true}
-	group.Go("final reader", c.Run)
-	return env.ID, within(time.Minute, func() bool { return group.Len() == 0 })
-}
-
 // within polls a condition of the real world.
 func within(limit time.Duration, cond func() bool) bool {
 	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
@@ -360,63 +226,4 @@ func (osFiles) List(path string) []disk.Info {
 func (osFiles) ReadFile(path string) ([]byte, bool) {
 	b, err := os.ReadFile(path)
 	return b, err == nil
-}
-
-// process is the broker's.
-type process struct {
-	binary, dir, log string
-	addr             string
-	cmd              *exec.Cmd
-}
-
-// start runs the broker and waits until it takes connections.
-func (p *process) start() error {
-	if p.addr == "" {
-		at, err := port.Free(1)
-		if err != nil {
-			return err
-		}
-		p.addr = fmt.Sprintf("127.0.0.1:%d", at)
-	}
-	if err := p.spawn(); err != nil {
-		return err
-	}
-	if !within(30*time.Second, func() bool { return reachable(p.addr) }) {
-		return fmt.Errorf("the broker does not come up:\n%s", p.lastWords())
-	}
-	return nil
-}
-
-func (p *process) spawn() error {
-	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	defer log.Close()
-	p.cmd = exec.Command(p.binary, "start", "--listen", p.addr, "--data-dir", p.dir, "--set", "group.min.session.timeout.ms=100",
-		"--set", "offsets.topic.num.partitions=3", "--set", "log.flush.offset.checkpoint.interval.ms=2000")
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	return p.cmd.Start()
-}
-
-func (p *process) signal(s syscall.Signal) {
-	if p.cmd != nil && p.cmd.Process != nil {
-		_ = p.cmd.Process.Signal(s)
-	}
-}
-
-func (p *process) wait() error { return p.cmd.Wait() }
-
-// stop stops cleanly; a broker that does not within half a minute is killed.
-func (p *process) stop() error {
-	p.signal(syscall.SIGTERM)
-	timer := time.AfterFunc(30*time.Second, func() { p.signal(syscall.SIGKILL) })
-	defer timer.Stop()
-	return p.wait()
-}
-
-func (p *process) lastWords() string {
-	b, _ := os.ReadFile(p.log)
-	lines := strings.Split(strings.TrimSpace(string(b)), "\n")
-	return strings.Join(lines[max(0, len(lines)-40):], "\n")
 }

@@ -5,19 +5,17 @@ package testcluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/harness/rawclient"
 	"seedlog/cmd/internal/testkit/faulthost"
 	"seedlog/node/config"
-	"seedlog/node/conn"
 )
 
 const requestTimeout = 5 * time.Second
@@ -62,37 +60,11 @@ func request[R kmsg.Response](ctx context.Context, n *Node, req kmsg.Request, ve
 		}
 	}
 	req.SetVersion(version)
-	body, err := RoundTrip(c, "seedlog", req)
+	body, err := rawclient.New(c, "seedlog").Request(req)
 	if err != nil {
 		return resp, fmt.Errorf("%s to node %d: %w", kmsg.NameForKey(req.Key()), n.id, err)
 	}
 	return body.(R), nil
-}
-
-// RoundTrip sends a request in its own version, and reads the response.
-func RoundTrip(c io.ReadWriter, clientID string, req kmsg.Request) (kmsg.Response, error) {
-	if _, err := c.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID)).AppendRequest(nil, req, 0)); err != nil {
-		return nil, err
-	}
-	resp := req.ResponseKind()
-	return resp, readResponse(c, resp)
-}
-
-func readResponse(r io.Reader, resp kmsg.Response) (err error) {
-	var head [8]byte // size and correlation ID
-	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return err
-	}
-	body := make([]byte, max(4, binary.BigEndian.Uint32(head[:]))-4)
-	if _, err := io.ReadFull(r, body); err != nil {
-		return err
-	}
-	if resp.IsFlexible() {
-		if body, err = conn.SkipTags(body); err != nil {
-			return err
-		}
-	}
-	return resp.ReadFrom(body)
 }
 
 // firstError returns the error of the first code that is not zero.

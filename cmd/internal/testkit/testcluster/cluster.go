@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/testkit/audit"
 	"seedlog/cmd/internal/testkit/faulthost"
 	"seedlog/cmd/internal/testkit/intercept"
@@ -192,14 +193,15 @@ func (c *Cluster) AwaitTransactions(begunBy time.Time) {
 
 // poll calls done until it returns true or an error, or until ctx ends.
 func poll(ctx context.Context, done func() (bool, error)) error {
-	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
+	pauses := backoff.Exponential{Min: time.Millisecond, Max: 50 * time.Millisecond}
+	for {
 		if ok, err := done(); ok || err != nil {
 			return err
 		}
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-time.After(pause):
+		case <-time.After(pauses.Next()):
 		}
 	}
 }

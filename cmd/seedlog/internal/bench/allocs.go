@@ -4,9 +4,7 @@ package bench
 
 import (
 	"fmt"
-	"net"
 	"runtime"
-	"slices"
 
 	"seedlog/cmd/seedlog/internal/rig"
 	"seedlog/cmd/seedlog/internal/server"
@@ -21,11 +19,10 @@ func (r *limitsRun) allocs() error {
 	}
 	defer remove()
 	return server.RunInProcess(dir, func(addr string) error {
-		nc, err := net.Dial("tcp", addr)
+		c, err := rig.Dial(addr)
 		if err != nil {
 			return err
 		}
-		c := rig.NewConn(nc.(*net.TCPConn))
 		defer c.Close()
 		for _, size := range []int{1, 16 << 10, 1 << 20} {
 			if err := r.allocsOf(c, size); err != nil {
@@ -67,7 +64,7 @@ func (r *limitsRun) allocsOf(c *rig.Conn, size int) error {
 
 // mallocsOf is the median of three runs, for a ticking node allocates now and then.
 func mallocsOf(n int, fn func() error) (float64, error) {
-	var runs []float64
+	var runs series
 	for range 3 {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
@@ -77,6 +74,5 @@ func mallocsOf(n int, fn func() error) (float64, error) {
 		runtime.ReadMemStats(&after)
 		runs = append(runs, float64(after.Mallocs-before.Mallocs)/float64(n))
 	}
-	slices.Sort(runs)
-	return runs[1], nil
+	return runs.median(), nil
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/port"
@@ -24,13 +23,9 @@ import (
 )
 
 type clusterBenchFlags struct {
-	memory, format string
-	rounds         int
-	bytes          int64
-	recordSize     int
-	requests       int
-	window         time.Duration
-	only           []string
+	comparison
+	requests int
+	window   time.Duration
 }
 
 func benchClusterCommand() *cobra.Command {
@@ -49,12 +44,9 @@ prebuilt requests.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
+	f.register(c, 128<<20)
 	fl := c.Flags()
 	fl.StringVar(&f.memory, "memory-dir", "/dev/shm", "a directory on tmpfs, so that a shared disk does not limit the three replicas")
-	fl.StringVar(&f.format, "format", "text", "text or markdown")
-	fl.IntVar(&f.rounds, "rounds", 7, "rounds of each test")
-	fl.Int64Var(&f.bytes, "bytes", 128<<20, "bytes per round with 1 MiB requests; rounds with smaller requests move less")
-	fl.IntVar(&f.recordSize, "record-size", 1024, "bytes of a record's value")
 	fl.IntVar(&f.requests, "requests", 2000, "requests per round of the latency test")
 	fl.DurationVar(&f.window, "window", 2*time.Second, "duration of each measurement in the follower test")
 	fl.StringSliceVar(&f.only, "only", []string{"throughput", "latency", "follower"}, "what to measure")
@@ -65,19 +57,18 @@ prebuilt requests.`,
 type clusterBench struct {
 	clusterBenchFlags
 	ctx   context.Context
-	note  io.Writer
 	out   io.Writer
 	one   *rig.Broker
 	nodes []*rig.Broker
 }
 
 func (f *clusterBenchFlags) run(c *cobra.Command) error {
-	if f.format != "text" && f.format != "markdown" {
-		return cli.Usagef("--format is %q: use text or markdown", f.format)
+	if err := f.checkFormat(); err != nil {
+		return err
 	}
 	ctx, stop := cli.SignalContext(c.Context())
 	defer stop()
-	r := &clusterBench{clusterBenchFlags: *f, ctx: ctx, note: c.ErrOrStderr(), out: c.OutOrStdout()}
+	r := &clusterBench{clusterBenchFlags: *f, ctx: ctx, out: c.OutOrStdout()}
 	dir, remove, err := rig.TempDir(f.memory)
 	if err != nil {
 		return err
@@ -88,16 +79,8 @@ func (f *clusterBenchFlags) run(c *cobra.Command) error {
 		return err
 	}
 	fmt.Fprintf(r.out, "%s, %d cores, %d rounds, records of %d bytes, no codec\n", runtime.GOOS+"/"+runtime.GOARCH, runtime.NumCPU(), r.rounds, r.recordSize)
-	for _, step := range []struct {
-		name string
-		run  func() error
-	}{{"throughput", r.throughput}, {"latency", r.latency}, {"follower", r.follower}} {
-		if !slices.Contains(f.only, step.name) {
-			continue
-		}
-		if err := step.run(); err != nil {
-			return fmt.Errorf("%s: %w", step.name, err)
-		}
+	if err := f.runSelected([]measurement{{"throughput", r.throughput}, {"latency", r.latency}, {"follower", r.follower}}); err != nil {
+		return err
 	}
 	return r.stop()
 }
@@ -200,7 +183,7 @@ func (r *clusterBench) create(topic string, settings [][2]string, replicas ...in
 		return err
 	}
 	defer c.Close()
-	if err := createPlaced(c, topic, replicas, slices.Concat([][2]string{{"min.insync.replicas", "2"}}, benchTopicSettings, settings)...); err != nil {
+	if err := c.CreateTopicOn(replicas, topic, slices.Concat([][2]string{{"min.insync.replicas", "2"}}, benchTopicSettings, settings)...); err != nil {
 		return err
 	}
 	return r.until(topic+" has a full ISR", func() (bool, error) { return r.inSync(topic, replicas[0], replicas...) })
@@ -228,32 +211,4 @@ func (r *clusterBench) remove(topic string) error {
 	}
 	defer c.Close()
 	return c.DeleteTopic(topic)
-}
-
-// createPlaced makes a topic of one partition on given nodes; on any if there are none.
-func createPlaced(c *rig.Conn, name string, replicas []int32, settings ...[2]string) error {
-	if len(replicas) == 0 {
-		return c.CreateTopic(name, settings...)
-	}
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis = 7, 10_000
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
-	a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-	a.Replicas = replicas
-	t.ReplicaAssignment = append(t.ReplicaAssignment, a)
-	for _, s := range settings {
-		cfg := kmsg.NewCreateTopicsRequestTopicConfig()
-		cfg.Name, cfg.Value = s[0], &s[1]
-		t.Configs = append(t.Configs, cfg)
-	}
-	req.Topics = append(req.Topics, t)
-	resp, err := c.Request(req)
-	if err != nil {
-		return err
-	}
-	if err := kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode); err != nil {
-		return fmt.Errorf("topic %s: %w", name, err)
-	}
-	return nil
 }

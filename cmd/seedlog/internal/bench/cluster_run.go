@@ -152,7 +152,7 @@ func (r *clusterBench) follower() error {
 	load.rate(r.window) // it warms up
 	before := load.rate(r.window)
 	for range r.rounds {
-		if err := r.nodes[victim-1].Cmd.Process.Signal(syscall.SIGSTOP); err != nil {
+		if err := r.nodes[victim-1].Signal(syscall.SIGSTOP); err != nil {
 			return err
 		}
 		gone := r.until("the ISR shrinks", func() (bool, error) { return r.inSync("loser", lead, lead, other) })
@@ -163,7 +163,7 @@ func (r *clusterBench) follower() error {
 			})
 		}
 		during := load.rate(r.window)
-		if err := errors.Join(gone, r.nodes[victim-1].Cmd.Process.Signal(syscall.SIGCONT)); err != nil {
+		if err := errors.Join(gone, r.nodes[victim-1].Signal(syscall.SIGCONT)); err != nil {
 			return err
 		}
 		if err := r.until("the ISR is full again", func() (bool, error) { return r.inSync("loser", lead, lead, other, victim) }); err != nil {
@@ -317,9 +317,5 @@ func (r *clusterBench) table(title string, head []string, lines [][]string) {
 	load, _ := os.ReadFile("/proc/loadavg")
 	one, _, _ := strings.Cut(string(load), " ")
 	fmt.Fprintf(r.out, "\n%s; load average %s:\n\n", title, one)
-	if r.format == "markdown" {
-		printMarkdown(r.out, head, lines)
-	} else {
-		printTable(r.out, head, lines)
-	}
+	r.printRows(r.out, head, lines)
 }

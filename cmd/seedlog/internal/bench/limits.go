@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,11 +16,9 @@ import (
 )
 
 type limitsFlags struct {
-	dir, memory, format string
-	rounds, starts      int
-	bytes               int64
-	recordSize          int
-	only                []string
+	comparison
+	dir    string
+	starts int
 }
 
 func benchLimitsCommand() *cobra.Command {
@@ -43,14 +39,11 @@ the first acknowledged produce, and resident memory.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
+	f.register(c, 512<<20)
 	fl := c.Flags()
 	fl.StringVar(&f.dir, "dir", os.TempDir(), "a directory on the disk to measure")
 	fl.StringVar(&f.memory, "memory-dir", "/dev/shm", "a directory on tmpfs, for the produce and fetch tests")
-	fl.StringVar(&f.format, "format", "text", "text or markdown")
-	fl.IntVar(&f.rounds, "rounds", 7, "rounds of each test")
 	fl.IntVar(&f.starts, "starts", 20, "number of broker starts to time")
-	fl.Int64Var(&f.bytes, "bytes", 512<<20, "bytes per round with 1 MiB requests; rounds with smaller requests move less")
-	fl.IntVar(&f.recordSize, "record-size", 1024, "bytes of a record's value")
 	fl.StringSliceVar(&f.only, "only", []string{"produce", "fetch", "sync", "allocs", "start"}, "what to measure")
 	return c
 }
@@ -73,35 +66,18 @@ type limitsRow struct {
 }
 
 func (f *limitsFlags) run(c *cobra.Command) error {
-	if f.format != "text" && f.format != "markdown" {
-		return cli.Usagef("--format is %q: use text or markdown", f.format)
+	if err := f.checkFormat(); err != nil {
+		return err
 	}
 	ctx, stop := cli.SignalContext(c.Context())
 	defer stop()
 	r := &limitsRun{limitsFlags: *f, ctx: ctx, note: c.ErrOrStderr()}
-	for _, step := range []struct {
-		name string
-		run  func() error
-	}{{"produce", r.produce}, {"fetch", r.fetch}, {"sync", r.sync}, {"allocs", r.allocs}, {"start", r.start}} {
-		if !slices.Contains(f.only, step.name) {
-			continue
-		}
-		if err := step.run(); err != nil {
-			return fmt.Errorf("%s: %w", step.name, err)
-		}
+	if err := f.runSelected([]measurement{{"produce", r.produce}, {"fetch", r.fetch}, {"sync", r.sync}, {"allocs", r.allocs}, {"start", r.start}}); err != nil {
+		return err
 	}
 	r.print(c.OutOrStdout())
 	return nil
 }
-
-// inFlight is how many requests are on the way at a time.
-const inFlight = 8
-
-// The sizes of requests, and how much of --bytes a round of each moves.
-var limitsSizes = []struct {
-	frame int
-	share int64
-}{{1 << 20, 1}, {16 << 10, 4}, {1, 64}}
 
 // with runs fn with a broker whose data is in root, and a connection to it.
 func (r *limitsRun) with(root string, fn func(b *rig.Broker, c *rig.Conn) error) error {
@@ -125,9 +101,6 @@ func (r *limitsRun) with(root string, fn func(b *rig.Broker, c *rig.Conn) error)
 	}
 	return b.Stop()
 }
-
-// benchTopicSettings let a round leave nothing behind for the next one.
-var benchTopicSettings = [][2]string{{"file.delete.delay.ms", "0"}}
 
 func (r *limitsRun) produce() error {
 	return r.with(r.memory, func(b *rig.Broker, c *rig.Conn) error {
@@ -177,22 +150,6 @@ func (r *limitsRun) compareProduce(b *rig.Broker, c *rig.Conn, frame int, share 
 // loop is one round of a raw loop.
 func (r *limitsRun) loop(dir string, frame, frames int) limits.Config {
 	return limits.Config{Dir: dir, Frame: frame, Bytes: int64(frame) * int64(frames), InFlight: inFlight, Rounds: 1}
-}
-
-// timed runs fn, which moves so many bytes through the broker, and returns MB/s and the
-// broker's processor seconds per GB.
-func timed(b *rig.Broker, bytes int, fn func() error) (rate, cpu float64, err error) {
-	before, err := b.CPU()
-	if err != nil {
-		return 0, 0, err
-	}
-	began := time.Now()
-	if err := fn(); err != nil {
-		return 0, 0, err
-	}
-	took := time.Since(began)
-	after, err := b.CPU()
-	return float64(bytes) / 1e6 / took.Seconds(), (after - before).Seconds() / (float64(bytes) / 1e9), err
 }
 
 func (r *limitsRun) fetch() error {

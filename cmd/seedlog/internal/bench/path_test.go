@@ -5,7 +5,6 @@ package bench
 import (
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"os"
 	"path/filepath"
 	"testing"
@@ -52,11 +51,10 @@ func withTopic(b *testing.B, settings [][2]string, run func(c *rig.Conn, topic s
 	}
 	defer os.RemoveAll(dir)
 	err = server.RunInProcess(filepath.Join(dir, "data"), func(addr string) error {
-		nc, err := net.Dial("tcp", addr)
+		c, err := rig.Dial(addr)
 		if err != nil {
 			return err
 		}
-		c := rig.NewConn(nc.(*net.TCPConn))
 		defer c.Close()
 		if err := c.CreateTopic("path", append(settings, benchTopicSettings...)...); err != nil {
 			return err
@@ -169,11 +167,10 @@ func benchSync(b *testing.B, dir string, delay time.Duration) {
 				b.Fatal(err)
 			}
 			err = server.RunInProcess(filepath.Join(dir, fmt.Sprint("data-", w.size, "-", w.inFlight, "-", b.N)), func(addr string) error {
-				nc, err := net.Dial("tcp", addr)
+				c, err := rig.Dial(addr)
 				if err != nil {
 					return err
 				}
-				c := rig.NewConn(nc.(*net.TCPConn))
 				defer c.Close()
 				if err := c.CreateTopic("sync", [2]string{"flush.messages", "1"}); err != nil {
 					return err

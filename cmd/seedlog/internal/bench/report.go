@@ -20,11 +20,7 @@ func (r *limitsRun) print(w io.Writer) {
 			row.name, fmt.Sprint(row.request), spread(row.raw, 0), spread(row.broker, 0), spread(row.broker.over(row.raw), 2), spread(row.cpu, 2),
 		})
 	}
-	if r.format == "markdown" {
-		printMarkdown(w, head, lines)
-	} else {
-		printTable(w, head, lines)
-	}
+	r.printRows(w, head, lines)
 	if len(r.more) > 0 {
 		fmt.Fprintln(w)
 	}

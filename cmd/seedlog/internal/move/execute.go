@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/placement"
 )
@@ -108,7 +109,8 @@ func reassignError(resp *kmsg.AlterPartitionAssignmentsResponse) error {
 // await returns when no move is in progress, with those that did not reach their targets.
 func (r *runner) await(ctx context.Context, moves []placement.Move, progress *progress) (diverted []placement.Move, err error) {
 	lastMoving := time.Now()
-	for pause := pollFirst; len(moves) > 0; pause = min(2*pause, pollMax) {
+	pauses := backoff.Exponential{Min: pollFirst, Max: pollMax}
+	for len(moves) > 0 {
 		now, err := r.readPartitions(ctx, setOf(moves).Topics())
 		if err != nil {
 			return nil, err
@@ -123,7 +125,7 @@ func (r *runner) await(ctx context.Context, moves []placement.Move, progress *pr
 		} else if len(diverted) == 0 || time.Since(lastMoving) > metadataLagMax {
 			return diverted, nil
 		}
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, pauses.Next()) {
 			return nil, ctx.Err()
 		}
 	}

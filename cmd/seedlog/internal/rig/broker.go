@@ -16,17 +16,16 @@ import (
 	"syscall"
 	"time"
 
+	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/port"
 )
 
 // Broker is a broker in a process of its own: this binary.
 type Broker struct {
-	Cmd  *exec.Cmd
+	*child.Process
 	Addr string
 	Dir  string
-	Log  *os.File
-	done chan struct{} // closed when the process has ended, by err
-	err  error
+	Log  string // the path of the log file
 }
 
 // StartBroker starts a broker on a free port with its data in dir. It does not wait
@@ -55,38 +54,26 @@ func StartBrokerUnder(wrap []string, dir string, settings ...string) (*Broker, e
 
 // RunBroker runs a command that becomes a broker.
 func RunBroker(addr, dir string, args []string) (*Broker, error) {
-	b := &Broker{Addr: addr, Dir: dir, done: make(chan struct{})}
-	var err error
-	if b.Log, err = os.Create(dir + ".stderr"); err != nil {
+	log := dir + ".stderr"
+	if err := os.WriteFile(log, nil, 0o666); err != nil { // discards the log of an earlier start
 		return nil, err
 	}
-	b.Cmd = exec.Command(args[0], args[1:]...)
-	b.Cmd.Stderr = b.Log
-	if err := b.Cmd.Start(); err != nil {
-		b.Log.Close()
+	p, err := child.Start(exec.Command(args[0], args[1:]...), child.Options{Log: log})
+	if err != nil {
 		return nil, err
 	}
-	go func() {
-		b.err = b.Cmd.Wait()
-		b.Log.Close()
-		close(b.done)
-	}()
-	return b, nil
+	return &Broker{Process: p, Addr: addr, Dir: dir, Log: log}, nil
 }
 
 // Dial connects as soon as somebody listens.
 func (b *Broker) Dial(ctx context.Context) (*Conn, error) {
 	for {
-		nc, err := net.Dial("tcp", b.Addr)
-		if err == nil {
-			return NewConn(nc.(*net.TCPConn)), nil
-		}
-		if !errors.Is(err, syscall.ECONNREFUSED) {
-			return nil, err
+		if c, err := Dial(b.Addr); !errors.Is(err, syscall.ECONNREFUSED) {
+			return c, err
 		}
 		select {
-		case <-b.done:
-			return nil, fmt.Errorf("the broker ended: %v: %s", b.err, b.lastWords())
+		case <-b.Exited():
+			return nil, fmt.Errorf("the broker ended: %v: %s", b.Wait(), b.lastLogLine())
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-time.After(200 * time.Microsecond):
@@ -94,42 +81,32 @@ func (b *Broker) Dial(ctx context.Context) (*Conn, error) {
 	}
 }
 
-// lastWords is the last line that the broker logged.
-func (b *Broker) lastWords() string {
-	text, err := os.ReadFile(b.Log.Name())
+// lastLogLine is the last line that the broker logged.
+func (b *Broker) lastLogLine() string {
+	text, err := os.ReadFile(b.Log)
 	if err != nil {
 		return err.Error()
 	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return lines[len(lines)-1]
+	return child.LastLines(string(text), 1)
 }
 
 // Stop sends SIGTERM and returns an error unless the broker ends with 0.
 func (b *Broker) Stop() error {
-	if err := b.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := b.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	select {
-	case <-b.done:
-		if b.err != nil {
-			return fmt.Errorf("the broker ended: %w: %s", b.err, b.lastWords())
-		}
-		return nil
-	case <-time.After(2 * time.Minute):
-		b.Kill()
+	if killed := b.WaitOrKill(2 * time.Minute); killed {
 		return errors.New("the broker did not stop within two minutes of SIGTERM")
 	}
-}
-
-// Kill ends the broker at once, if it still runs.
-func (b *Broker) Kill() {
-	b.Cmd.Process.Kill()
-	<-b.done
+	if err := b.Wait(); err != nil {
+		return fmt.Errorf("the broker ended: %w: %s", err, b.lastLogLine())
+	}
+	return nil
 }
 
 // CPU is the processor time that the broker took so far.
 func (b *Broker) CPU() (time.Duration, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", b.Cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", b.PID()))
 	if err != nil {
 		return 0, err
 	}
@@ -137,7 +114,7 @@ func (b *Broker) CPU() (time.Duration, error) {
 	_, rest, ok := strings.Cut(string(text), ") ")
 	fields := strings.Fields(rest)
 	if !ok || len(fields) < 13 {
-		return 0, fmt.Errorf("/proc/%d/stat: %q", b.Cmd.Process.Pid, text)
+		return 0, fmt.Errorf("/proc/%d/stat: %q", b.PID(), text)
 	}
 	const ticks = 100 // per second, on every Linux
 	var sum time.Duration
@@ -153,7 +130,7 @@ func (b *Broker) CPU() (time.Duration, error) {
 
 // ResidentKB is the broker's resident memory.
 func (b *Broker) ResidentKB() (int64, error) {
-	f, err := os.Open(fmt.Sprintf("/proc/%d/status", b.Cmd.Process.Pid))
+	f, err := os.Open(fmt.Sprintf("/proc/%d/status", b.PID()))
 	if err != nil {
 		return 0, err
 	}

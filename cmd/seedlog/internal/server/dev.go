@@ -21,7 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/adapter/livenode"
-	"seedlog/cmd/internal/child"
+	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
@@ -258,37 +258,26 @@ func endedBy(err error) syscall.Signal {
 
 func (n *devNode) log() string { return filepath.Join(n.Dir, "log") }
 
-func (n *devNode) openLog() (*os.File, error) {
-	return os.OpenFile(n.log(), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-}
-
 // once runs one process to its end; the end of ctx stops it cleanly.
 func (n *devNode) once(ctx context.Context, said *lines) error {
-	log, err := n.openLog()
-	if err != nil {
-		return err
-	}
-	defer log.Close()
 	cmd := exec.Command(n.self, "start", "--config", n.File)
-	cmd.Stdout, cmd.Stderr = log, log
 	// A terminal's Ctrl-C is this process's to pass on; and no node outlives it, which the
 	// kernel ties to the thread that starts the node.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr = child.Attributes(syscall.SIGTERM)
-	if err := cmd.Start(); err != nil {
+	p, err := child.Start(cmd, child.Options{Log: n.log()})
+	if err != nil {
 		return err
 	}
-	said.printf("node %d: %s, process %d, log in %s\n", n.id, n.Broker, cmd.Process.Pid, n.log())
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
+	said.printf("node %d: %s, process %d, log in %s\n", n.id, n.Broker, p.PID(), n.log())
 	select {
-	case err = <-ended:
-		return err
+	case <-p.Exited():
+		return p.Wait()
 	case <-ctx.Done():
 	}
-	_ = cmd.Process.Signal(syscall.SIGTERM) // it may have ended this moment
-	if err = <-ended; endedBy(err) == syscall.SIGTERM {
+	_ = p.Signal(syscall.SIGTERM) // it may have ended this moment
+	if err = p.Wait(); endedBy(err) == syscall.SIGTERM {
 		return nil // it had not come as far as to handle it: nothing was open
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/seedlog/internal/cli"
@@ -67,7 +68,7 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 	var spec testcluster.Spec
 	said := &lines{w: c.ErrOrStderr()}
 	for _, n := range nodes {
-		file, err := n.openLog()
+		file, err := child.OpenLog(n.log())
 		if err != nil {
 			return err
 		}

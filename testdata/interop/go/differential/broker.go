@@ -3,25 +3,26 @@ package main
 import (
 	"fmt"
 	"log"
-	"net"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog-interop/wire"
 )
 
 // A broker is the client side of Seedlog or of Kafka.
 type broker struct {
 	addr         string
 	admin, login login
-	conns        map[login]net.Conn
+	conns        map[login]*wire.Conn
 	vars         map[string]any // by "$name"
 	changes      int            // made by settle
 }
 
 func newBroker(addr string, admin login) *broker {
-	return &broker{addr: addr, admin: admin, conns: map[login]net.Conn{}, vars: map[string]any{}}
+	return &broker{addr: addr, admin: admin, conns: map[login]*wire.Conn{}, vars: map[string]any{}}
 }
 
 // do sends a request; see fill for the body. It returns nil if the broker closes the

@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
-	"io"
 	"log"
 	"net"
 	"net/netip"
@@ -14,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"seedlog-interop/wire"
 )
 
 // waitMax bounds every wait for a broker.
@@ -30,15 +30,16 @@ type login struct {
 
 // dial connects and authenticates. If authentication fails, it returns no connection and the
 // response that reported the failure, if any.
-func dial(addr string, l login) (net.Conn, kmsg.Response) {
+func dial(addr string, l login) (*wire.Conn, kmsg.Response) {
 	if l.controller {
 		broker := netip.MustParseAddrPort(addr)
 		addr = netip.AddrPortFrom(broker.Addr(), broker.Port()+1).String()
 	}
-	conn, err := net.DialTimeout("tcp", addr, waitMax)
+	socket, err := net.DialTimeout("tcp", addr, waitMax)
 	if err != nil {
 		log.Fatal(err)
 	}
+	conn := wire.NewConn(socket, "differential")
 	if l == (login{}) {
 		return conn, nil
 	}
@@ -49,7 +50,7 @@ func dial(addr string, l login) (net.Conn, kmsg.Response) {
 	return conn, nil
 }
 
-func authenticate(conn net.Conn, l login) (refusal kmsg.Response, ok bool) {
+func authenticate(conn *wire.Conn, l login) (refusal kmsg.Response, ok bool) {
 	mechanism := plain.Auth{User: l.user, Pass: l.password}.AsMechanism()
 	if l.token {
 		mechanism = scram.Auth{User: l.user, Pass: l.password, IsToken: true}.AsSha256Mechanism()
@@ -72,36 +73,16 @@ func authenticate(conn net.Conn, l login) (refusal kmsg.Response, ok bool) {
 }
 
 // roundTrip returns nil if the broker closes the connection.
-func roundTrip(conn net.Conn, req kmsg.Request) kmsg.Response {
-	frame, err := exchange(conn, kmsg.NewRequestFormatter(kmsg.FormatterClientID("differential")).AppendRequest(nil, req, 1))
-	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+func roundTrip(conn *wire.Conn, req kmsg.Request) kmsg.Response {
+	if conn.SetDeadline(time.Now().Add(waitMax)) != nil {
 		return nil
 	}
-	resp, headerSize := req.ResponseKind(), 4
-	if resp.IsFlexible() && req.Key() != kmsg.ApiVersions.Int16() {
-		headerSize++ // an empty list of tags
-	}
-	if err == nil {
-		err = resp.ReadFrom(frame[headerSize:])
-	}
-	if err != nil {
+	resp, err := conn.Request(req)
+	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, wire.ErrMalformed) {
 		log.Fatalf("%s: %s v%d: %v", conn.RemoteAddr(), kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
+	if err != nil {
+		return nil
+	}
 	return resp
-}
-
-func exchange(conn net.Conn, request []byte) ([]byte, error) {
-	if err := conn.SetDeadline(time.Now().Add(waitMax)); err != nil {
-		return nil, err
-	}
-	if _, err := conn.Write(request); err != nil {
-		return nil, err
-	}
-	var size uint32
-	if err := binary.Read(conn, binary.BigEndian, &size); err != nil {
-		return nil, err
-	}
-	response := make([]byte, size)
-	_, err := io.ReadFull(conn, response)
-	return response, err
 }

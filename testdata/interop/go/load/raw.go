@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog-interop/gen"
+	"seedlog-interop/wire"
 )
 
 type worker = func(end time.Time) tally
@@ -31,7 +32,7 @@ func (o *options) eachConnection(prepare func(cl *kgo.Client, i int) (worker, er
 	return o.measure(workers...)
 }
 
-func (o *options) dialLeader(cl *kgo.Client, partition int32) (*conn, error) {
+func (o *options) dialLeader(cl *kgo.Client, partition int32) (*wire.Conn, error) {
 	m, err := kadm.NewClient(cl).Metadata(o.ctx, o.topic)
 	if err != nil {
 		return nil, err
@@ -47,7 +48,7 @@ func (o *options) dialLeader(cl *kgo.Client, partition int32) (*conn, error) {
 
 // exchange sends a few different prebuilt requests in turn, and checks each response.
 type exchange struct {
-	*conn
+	*wire.Conn
 	frames [][]byte
 	sent   int
 	check  func() error // receives one response
@@ -80,8 +81,8 @@ func (e *exchange) saturate(end time.Time, inFlight int, maxBytes int64) (t tall
 		if len(starts) == 0 {
 			return t
 		}
-		must(out.WriteTo(e.Conn))
-		for more := true; more; more = e.in.Buffered() > 0 {
+		must(out.WriteTo(e.Conn.Conn)) // only the unwrapped connection supports writev
+		for more := true; more; more = e.Buffered() {
 			gen.Fatal(e.check())
 			now = time.Now()
 			t.latencies, starts = append(t.latencies, now.Sub(starts[0])), starts[1:]
@@ -119,12 +120,12 @@ func produce(o *options) result {
 			return nil, err
 		}
 		resp := kmsg.ProduceResponse{Version: 11}
-		e := &exchange{conn: c, check: func() error {
-			c.receive(&resp)
+		e := &exchange{Conn: c, check: func() error {
+			gen.Fatal(c.Receive(&resp))
 			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}}
 		for _, b := range batches {
-			e.frames = append(e.frames, frame(&kmsg.ProduceRequest{Version: resp.Version, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
+			e.frames = append(e.frames, c.Frame(&kmsg.ProduceRequest{Version: resp.Version, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
 				{Topic: o.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b}}},
 			}}))
 		}
@@ -145,12 +146,12 @@ func commit(o *options) result {
 			return nil, coordinator.Err
 		}
 		c, resp := dial(coordinator.Host, coordinator.Port), kmsg.OffsetCommitResponse{Version: 8}
-		e := &exchange{conn: c, check: func() error {
-			c.receive(&resp)
+		e := &exchange{Conn: c, check: func() error {
+			gen.Fatal(c.Receive(&resp))
 			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}}
 		for offset := range int64(16) {
-			e.frames = append(e.frames, frame(&kmsg.OffsetCommitRequest{Version: resp.Version, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+			e.frames = append(e.frames, c.Frame(&kmsg.OffsetCommitRequest{Version: resp.Version, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 				{Topic: o.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
 			}}))
 		}
@@ -172,8 +173,8 @@ func consume(o *options) result {
 		return func(end time.Time) (t tally) {
 			resp, offset := kmsg.FetchResponse{Version: req.Version}, &req.Topics[0].Partitions[0].FetchOffset
 			for start := time.Now(); start.Before(end); start = time.Now() {
-				must(c.Write(frame(req)))
-				c.receive(&resp)
+				must(c.Write(c.Frame(req)))
+				gen.Fatal(c.Receive(&resp))
 				got := &resp.Topics[0].Partitions[0]
 				gen.Fatal(kerr.ErrorForCode(got.ErrorCode))
 				next, bytes := wholeBatches(got.RecordBatches)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog-interop/gen"
+	"seedlog-interop/wire"
 )
 
 // shareRound is a new share group that consumes partition 0 from its start.
@@ -59,7 +60,7 @@ func (o *options) newShareRound() *shareRound {
 }
 
 // consume accepts each response's records in its next fetch, with the limits of Kafka's Java client.
-func (s *shareRound) consume(c *conn, member string, end time.Time) (t tally) {
+func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tally) {
 	defer c.Close()
 	req := &kmsg.ShareFetchRequest{
 		Version: 2, GroupID: &s.group, MemberID: &member, MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 50 << 20, MaxRecords: 500, BatchSize: 500,
@@ -68,8 +69,8 @@ func (s *shareRound) consume(c *conn, member string, end time.Time) (t tally) {
 	acks, accept := &req.Topics[0].Partitions[0].AcknowledgementBatches, []int8{int8(kgo.AckAccept)}
 	resp, held := kmsg.ShareFetchResponse{Version: req.Version}, int64(0)
 	for start := time.Now(); start.Before(end) && !s.atEnd.Load(); start = time.Now() {
-		must(c.Write(frame(req)))
-		c.receive(&resp)
+		must(c.Write(c.Frame(req)))
+		gen.Fatal(c.Receive(&resp))
 		gen.Fatal(kerr.ErrorForCode(resp.ErrorCode))
 		if req.ShareSessionEpoch++; len(resp.Topics) == 0 {
 			continue

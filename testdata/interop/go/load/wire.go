@@ -1,12 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -17,34 +15,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog-interop/gen"
+	"seedlog-interop/wire"
 )
 
-// conn speaks flexible request versions to one broker.
-type conn struct {
-	net.Conn
-	in  *bufio.Reader
-	buf []byte
-}
-
-func dial(host string, port int32) *conn {
-	c := must(net.Dial("tcp", net.JoinHostPort(host, strconv.Itoa(int(port)))))
-	return &conn{Conn: c, in: bufio.NewReader(c)}
-}
-
-func frame(req kmsg.Request) []byte {
-	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("load")).AppendRequest(nil, req, 0)
-}
-
-// receive decodes the next response, which is valid until the next call.
-func (c *conn) receive(resp kmsg.Response) {
-	var size [4]byte
-	must(io.ReadFull(c.in, size[:]))
-	n := int(binary.BigEndian.Uint32(size[:]))
-	if n > cap(c.buf) {
-		c.buf = make([]byte, n)
-	}
-	must(io.ReadFull(c.in, c.buf[:n]))
-	gen.Fatal(resp.ReadFrom(c.buf[5:n])) // after the correlation id and the empty tags
+func dial(host string, port int32) *wire.Conn {
+	return wire.NewConn(must(net.Dial("tcp", net.JoinHostPort(host, strconv.Itoa(int(port))))), "load")
 }
 
 // retry repeats attempt until it succeeds, for example until a new partition has a leader.

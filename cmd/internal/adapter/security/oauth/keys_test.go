@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"seedlog/cmd/internal/adapter/security/testca"
+	"seedlog/cmd/internal/harness/testca"
 	"seedlog/node/config"
 	"seedlog/node/sasl"
 )

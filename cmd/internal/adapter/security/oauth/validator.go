@@ -10,6 +10,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/node/config"
 	"seedlog/node/sasl"
 )
@@ -49,8 +50,10 @@ func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) 
 		skew:      time.Duration(s.Int("sasl.oauthbearer.clock.skew.seconds")) * time.Second,
 		userClaim: s["sasl.oauthbearer.sub.claim.name"],
 	}
-	deadline := time.Now().Add(s.Millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms"))
-	for pause := max(s.Millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"), time.Millisecond); ; pause *= 2 {
+	limit := s.Millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")
+	pauses := backoff.Exponential{Min: max(s.Millis("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms"), time.Millisecond), Max: limit}
+	deadline := time.Now().Add(limit)
+	for {
 		err := v.keys.refresh(time.Now())
 		if err == nil {
 			return v, v.checkUsable()
@@ -58,7 +61,7 @@ func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) 
 		if jwks.client == nil || time.Now().After(deadline) {
 			return nil, err
 		}
-		time.Sleep(min(pause, time.Until(deadline)))
+		time.Sleep(min(pauses.Next(), time.Until(deadline)))
 	}
 }
 

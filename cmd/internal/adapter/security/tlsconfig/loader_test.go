@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/adapter/security/algorithms"
-	"seedlog/cmd/internal/adapter/security/testca"
+	"seedlog/cmd/internal/harness/testca"
 )
 
 func TestListenersShareADecodedStore(t *testing.T) {

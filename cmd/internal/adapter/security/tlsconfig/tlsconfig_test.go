@@ -13,7 +13,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/cmd/internal/adapter/security/keystore"
-	"seedlog/cmd/internal/adapter/security/testca"
+	"seedlog/cmd/internal/harness/testca"
 	"seedlog/net"
 	"seedlog/net/tcp"
 	"seedlog/node/config"

@@ -1,0 +1,17 @@
+// Package backoff computes the pauses of the retry and polling loops below cmd, which cannot import
+// node/internal/retry.
+package backoff
+
+import "time"
+
+// Exponential is a sequence of pauses that starts at Min and doubles up to Max.
+type Exponential struct {
+	Min, Max time.Duration
+	last     time.Duration
+}
+
+// Next returns the next pause.
+func (e *Exponential) Next() time.Duration {
+	e.last = min(max(2*e.last, e.Min), e.Max)
+	return e.last
+}

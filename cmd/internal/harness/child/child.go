@@ -1,0 +1,106 @@
+// Package child starts, signals and stops broker processes for `seedlog dev`, the benchmarks, the
+// campaign's real runs and tests.
+package child
+
+import (
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// Options are the optional arguments of Start.
+type Options struct {
+	// Log names a file to which the process appends its standard output and error.
+	Log string
+	// Start replaces exec.Cmd.Start, for example to start the process in a network namespace.
+	Start func(*exec.Cmd) error
+}
+
+// Process is a child process. Its methods may be called concurrently, and after it has exited.
+type Process struct {
+	cmd    *exec.Cmd
+	exited chan struct{}
+	err    error // the result of cmd.Wait, set before exited is closed
+}
+
+// Start starts cmd from the calling goroutine. The caller must not call cmd.Wait.
+func Start(cmd *exec.Cmd, o Options) (*Process, error) {
+	if o.Log != "" {
+		log, err := OpenLog(o.Log)
+		if err != nil {
+			return nil, err
+		}
+		defer log.Close() // the process has its own descriptor
+		cmd.Stdout, cmd.Stderr = log, log
+	}
+	if o.Start == nil {
+		o.Start = (*exec.Cmd).Start
+	}
+	if err := o.Start(cmd); err != nil {
+		return nil, err
+	}
+	p := &Process{cmd: cmd, exited: make(chan struct{})}
+	go func() {
+		p.err = cmd.Wait()
+		close(p.exited)
+	}()
+	return p, nil
+}
+
+// PID returns the process ID.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
+// Signal sends a signal. It returns os.ErrProcessDone if the process has exited.
+func (p *Process) Signal(s os.Signal) error { return p.cmd.Process.Signal(s) }
+
+// Exited returns a channel that is closed when the process has exited.
+func (p *Process) Exited() <-chan struct{} { return p.exited }
+
+// Wait waits for the process to exit, and returns the result of exec.Cmd.Wait.
+func (p *Process) Wait() error {
+	<-p.exited
+	return p.err
+}
+
+// ExitCode waits for the process to exit. It returns -1 if a signal ended the process.
+func (p *Process) ExitCode() int {
+	<-p.exited
+	return p.cmd.ProcessState.ExitCode()
+}
+
+// Kill sends SIGKILL and waits for the process to exit.
+func (p *Process) Kill() {
+	_ = p.Signal(syscall.SIGKILL) // the process may have exited
+	<-p.exited
+}
+
+// WaitOrKill waits for the process to exit, and kills it after the timeout.
+func (p *Process) WaitOrKill(timeout time.Duration) (killed bool) {
+	select {
+	case <-p.exited:
+		return false
+	case <-time.After(timeout):
+		p.Kill()
+		return true
+	}
+}
+
+// Terminate sends SIGTERM, and SIGKILL after the timeout. It returns the result of Wait.
+func (p *Process) Terminate(timeout time.Duration) error {
+	_ = p.Signal(syscall.SIGTERM) // the process may have exited
+	p.WaitOrKill(timeout)
+	return p.Wait()
+}
+
+// OpenLog opens a log file for appending, and creates it if necessary.
+func OpenLog(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+}
+
+// LastLines returns the last n lines of a process's output, without the final newline.
+func LastLines(output string, n int) string {
+	lines := strings.Split(strings.TrimSpace(output), "\n")
+	return strings.Join(lines[max(0, len(lines)-n):], "\n")
+}

@@ -1,0 +1,146 @@
+package rig
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/storage/record"
+)
+
+// Batch is a batch of records with values of valueBytes: of one, or of as many as fit
+// into size.
+func Batch(size, valueBytes int) (batch []byte, records int, err error) {
+	value := make([]byte, valueBytes)
+	x := uint32(1)
+	for i := range value {
+		x = x*1664525 + 1013904223
+		value[i] = byte(x >> 24)
+	}
+	now := time.Now().UnixMilli()
+	b := record.NewBuilder(record.NewOptions(0), nil)
+	b.Append(record.Record{Timestamp: now, Value: value})
+	most := b.EstimatedSize() - record.HeaderSize + 4 // later offsets are longer
+	for b.EstimatedSize()+most <= size {
+		b.Append(record.Record{Timestamp: now, Value: value})
+	}
+	batch, err = b.Build(nil)
+	return batch, b.Count(), err
+}
+
+// ProduceFrame is the request, ready to send again and again.
+func (c *Conn) ProduceFrame(topic string, acks int16, batch []byte) []byte {
+	req := kmsg.NewPtrProduceRequest()
+	req.Version, req.Acks, req.TimeoutMillis = benchProduceVersion, acks, 30_000
+	t := kmsg.NewProduceRequestTopic()
+	t.Topic = topic
+	p := kmsg.NewProduceRequestTopicPartition()
+	p.Records = batch
+	t.Partitions = append(t.Partitions, p)
+	req.Topics = append(req.Topics, t)
+	return c.Frame(req)
+}
+
+// ProduceReply checks replies to a produceFrame without decoding them.
+type ProduceReply struct{ codeAt, size int }
+
+// NewProduceReply returns the layout of a topic's produce response.
+func NewProduceReply(topic string) ProduceReply {
+	// correlation id, tags, one topic of that name, one partition with its index
+	at := 4 + 1 + 1 + 1 + len(topic) + 1 + 4
+	return ProduceReply{codeAt: at}
+}
+
+// Check returns the base offset of the batch.
+func (p *ProduceReply) Check(b []byte) (int64, error) {
+	if len(b) < p.codeAt+10 {
+		return 0, fmt.Errorf("reply of %d bytes", len(b))
+	}
+	if code := int16(binary.BigEndian.Uint16(b[p.codeAt:])); code != 0 {
+		return 0, kerr.ErrorForCode(code)
+	}
+	if p.size != 0 && len(b) != p.size {
+		return 0, fmt.Errorf("reply of %d bytes", len(b))
+	}
+	p.size = len(b)
+	return int64(binary.BigEndian.Uint64(b[p.codeAt+2:])), nil
+}
+
+// Produce sends the frame n times with so many in flight, and checks that offsets ascend by
+// the number of records.
+func (c *Conn) Produce(topic string, frame []byte, n, records, inFlight int) error {
+	slots := make(chan struct{}, inFlight)
+	readerDone := make(chan struct{})
+	sent := make(chan error, 1)
+	go func() {
+		for range n {
+			select {
+			case slots <- struct{}{}:
+			case <-readerDone:
+				sent <- nil
+				return
+			}
+			if _, err := c.TCP.Write(frame); err != nil {
+				sent <- err
+				return
+			}
+		}
+		sent <- nil
+	}()
+	err := c.readProduceResponses(topic, n, records, slots)
+	close(readerDone)
+	if err != nil {
+		c.Close()
+	}
+	return errors.Join(err, <-sent)
+}
+
+// readProduceResponses reads n replies.
+func (c *Conn) readProduceResponses(topic string, n, records int, slots <-chan struct{}) error {
+	reply := NewProduceReply(topic)
+	next := int64(-1)
+	for i := range n {
+		b, err := c.ReadFrame()
+		if err != nil {
+			return fmt.Errorf("reply %d of %d: %w", i, n, err)
+		}
+		base, err := reply.Check(b)
+		if err != nil {
+			return fmt.Errorf("produce %d of %d: %w", i, n, err)
+		}
+		if next >= 0 && base != next {
+			return fmt.Errorf("produce %d got offset %d, not %d", i, base, next)
+		}
+		next = base + int64(records)
+		<-slots
+	}
+	return nil
+}
+
+// OneByOne sends the next frame when the reply to the last one is there.
+func (c *Conn) OneByOne(topic string, frame []byte, n int) error {
+	reply := NewProduceReply(topic)
+	last := int64(-1)
+	for range n {
+		if _, err := c.TCP.Write(frame); err != nil {
+			return err
+		}
+		b, err := c.ReadFrame()
+		if err != nil {
+			return err
+		}
+		base, err := reply.Check(b)
+		if err != nil {
+			return err
+		}
+		if base <= last {
+			return fmt.Errorf("offset %d after %d", base, last)
+		}
+		last = base
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/port"
+)
+
+// seedlogCommand returns a command that runs the test binary as the seedlog program; see TestMain.
+func seedlogCommand(ctx context.Context, t *testing.T, args ...string) *exec.Cmd {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return exec.CommandContext(ctx, self, args...)
+}
+
+// launch starts a process, and kills it at the end of the test.
+func launch(t *testing.T, cmd *exec.Cmd) *child.Process {
+	t.Helper()
+	p, err := child.Start(cmd, child.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Kill)
+	return p
+}
+
+// ran runs this binary to its end.
+func ran(t *testing.T, stdin string, args ...string) (out, errs string, code int) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	var o, e strings.Builder
+	cmd := seedlogCommand(ctx, t, args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), &o, &e
+	var exit *exec.ExitError
+	if err := cmd.Run(); err != nil && !errors.As(err, &exit) {
+		t.Fatal(err)
+	}
+	return o.String(), e.String(), cmd.ProcessState.ExitCode()
+}
+
+// devNodeProcess is a node that the test started itself.
+type devNodeProcess struct {
+	*child.Process
+	said syncedText
+}
+
+// startNode starts a node of a file with settings.
+func startNode(t *testing.T, file string, args ...string) *devNodeProcess {
+	t.Helper()
+	n := new(devNodeProcess)
+	cmd := seedlogCommand(context.Background(), t, append([]string{"start", "--config", file}, args...)...)
+	cmd.Stderr = &n.said
+	n.Process = launch(t, cmd)
+	return n
+}
+
+// ended waits for the process to end and returns its last line.
+func (n *devNodeProcess) ended() (code int, line string) {
+	n.WaitOrKill(patience)
+	return n.ExitCode(), child.LastLines(n.said.String(), 1)
+}
+
+// syncedText takes text from one goroutine and gives it to others.
+type syncedText struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (s *syncedText) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.Write(b)
+}
+
+func (s *syncedText) String() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.text.String()
+}
+
+// patience is for how long a test waits for what an idle machine does in no time. It only
+// says when to give up: no test that passes takes longer for it.
+const patience = 2 * time.Minute
+
+// portRow is the first of n ports in a row that nobody listens on.
+func portRow(t *testing.T, n int) int {
+	t.Helper()
+	first, err := port.Free(n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return first
+}
