@@ -19,26 +19,27 @@ import (
 	"seedlog/sim/mutantswitch"
 )
 
-// mutantDir holds the patches, from the repository's root.
+// mutantDir is the directory of the patches, relative to the repository's root.
 const mutantDir = "testdata/mutants"
 
-// build is the executables that workers run. It compiles only what this executable lacks.
+// build holds the executables that workers run. They are compiled only if the running executable lacks a
+// mutant or the branch counters.
 type build struct {
 	self string
-	// shared runs without a mutant and with those in switched.
+	// shared is the executable for the unmodified code and for the mutants in switched.
 	shared   string
 	switched map[string]bool
-	// own has the executables of other mutants.
+	// own maps each other mutant to its executable.
 	own map[string]string
-	// counters is set if all of these count branches.
+	// counters is set if the executables have branch counters.
 	counters bool
 	tmp      string
 }
 
-// newBuild prepares the shared executable. It then needs a call of include for each mutant.
+// newBuild prepares the shared executable. The caller must then call include for each mutant.
 //
-// If any mutant is compiled from the source tree, so is the shared executable. This one may be older,
-// and the runs with and without a patch must differ only in the patch.
+// If any mutant is compiled from the source tree, so is the shared executable. The running executable may be
+// older, and the runs with and without a patch must differ only in the patch.
 func newBuild(counters bool, mutants ...*mutant.Mutant) (b *build, err error) {
 	b = &build{counters: counters, own: make(map[string]string), switched: make(map[string]bool)}
 	if b.self, err = os.Executable(); err != nil {
@@ -74,7 +75,7 @@ func needsTree(counters bool, mutants []*mutant.Mutant) bool {
 	return counters && len(guard.Sites()) == 0 || slices.ContainsFunc(mutants, func(m *mutant.Mutant) bool { return !mutantswitch.Includes(m.ID) })
 }
 
-// buildWith is the build for the named mutant, or for none.
+// buildWith returns a build that includes the named mutant, or no mutant if name is empty.
 func buildWith(counters bool, name string) (*build, *mutant.Mutant, error) {
 	if name == "" {
 		b, err := newBuild(counters)
@@ -111,7 +112,7 @@ func (b *build) include(m *mutant.Mutant) error {
 	return nil
 }
 
-// exclude frees the disk space that include took.
+// exclude deletes the executable that include compiled.
 func (b *build) exclude(m *mutant.Mutant) {
 	if binary := b.own[m.Name]; binary != "" {
 		os.Remove(binary)
@@ -126,10 +127,11 @@ func (b *build) compile(name string, files overlay.Files) (binary string, err er
 		}
 	}
 	binary = filepath.Join(b.tmp, name)
-	// An interrupt also ends the compiler, and is no reason to try another way.
+	// An interrupt also kills the compiler. Callers must not mistake that for a compile error and try a fallback.
 	ctx, stop := interruptible()
 	defer stop()
-	// A corpus and a shard belong to the executable's hash, which a commit or an untracked file must not change.
+	// Corpora and shards are tied to the executable's hash. Without VCS information, commits and untracked files
+	// do not change it.
 	if err = compileSimulator(binary, files, b.counters, "-buildvcs=false"); ctx.Err() != nil {
 		err = errInterrupted
 	}

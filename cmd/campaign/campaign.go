@@ -31,15 +31,15 @@ type campaign struct {
 	dir                    string
 	duration, shrinkBudget time.Duration
 	store                  *results.Store // nil without dir
-	// origin is the start, moved back by the time that earlier starts used.
+	// origin is the start time minus the time that the shard ran before it was resumed.
 	origin time.Time
 
 	mu    sync.Mutex
 	shard *results.Shard
 	guide *guide // nil unless the search is guided
-	// repeat lists the runs that an earlier start did not finish.
+	// repeat lists the runs that were in progress when the shard was last stopped.
 	repeat []uint64
-	// offered counts the groups that were considered for shrinking.
+	// offered counts the failure groups that were considered for shrinking.
 	offered       int
 	saved, logged time.Time
 }
@@ -115,7 +115,7 @@ func (c *campaign) work(ctx context.Context) (err error) {
 	return err
 }
 
-// job is the plan's nth run, or else one that the corpus proposed. A kill may lose the latter.
+// job is the plan's nth run, or a run that the corpus proposed. Only planned runs are repeated after a kill.
 type job struct {
 	run     scenarios.Replay
 	planned bool
@@ -196,13 +196,13 @@ func (c *campaign) shrink(ctx context.Context, w *worker, g *results.Group, run 
 	fmt.Fprintf(os.Stderr, "shrinking seed %d of %s\n", run.Seed, run.Scenario)
 	shrunk, err := c.build.shrinkRun(ctx, w, run, c.shrinkBudget)
 	if ctx.Err() != nil {
-		return nil // the next start shrinks it
+		return nil // the resumed campaign shrinks the run
 	}
 	if err == nil {
 		if err := writeShrunk(base+".json", shrunk); err != nil {
 			return err
 		}
-		// A run that cannot be drawn would otherwise end every start of the campaign.
+		// Only report the error. Otherwise the campaign would fail here each time that it resumes.
 		if err := writePage(base+".html", w, shrunk.Replay, runpage.Zoom{}); err != nil {
 			fmt.Fprintf(os.Stderr, "note: cannot write %s.html: %v\n", base, err)
 		}

@@ -66,7 +66,7 @@ func coverageCommand(args []string) error {
 	return err
 }
 
-// runPlan makes all runs of a plan, or fewer if it is interrupted.
+// runPlan executes the runs of a plan until all are done or ctx ends.
 func runPlan(ctx context.Context, plan results.Plan, workers int, start func() *worker, handle func(scenarios.Replay, *outcome)) error {
 	n := uint64(0)
 	next := func() (request, bool) {

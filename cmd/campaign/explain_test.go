@@ -15,7 +15,7 @@ import (
 	"seedlog/sim/timeline"
 )
 
-// There is a page only if recording the timeline leaves the trace unchanged.
+// explain writes a page only if recording the timeline leaves the trace unchanged, so this tests that too.
 func TestExplainDrawsEveryNode(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.html")
 	if err := explainCommand([]string{"-seed=0", "-scenario=cluster-of-three", "-ops=50", "-o", path}); err != nil {

@@ -18,11 +18,12 @@ const saveCorpusEvery = time.Minute
 // guide is the corpus of a campaign, with its file.
 type guide struct {
 	*corpus.Corpus
-	path  string // "" if it is not kept
+	path  string // "" if the corpus is not saved
 	saved time.Time
 }
 
-// newGuide checks that the build with counters is this executable's code, and starts an empty corpus.
+// newGuide checks that the build with counters behaves like the running executable, and starts an empty
+// corpus.
 func newGuide(b *build, plan results.Plan) (*guide, error) {
 	probe, _ := plan.Run(0)
 	if err := b.checkSameTrace(probe); err != nil {
@@ -39,7 +40,7 @@ func newGuide(b *build, plan results.Plan) (*guide, error) {
 	return &guide{Corpus: corpus.New(id+plan.Mutant, sites)}, nil
 }
 
-// load continues with the corpus of a file.
+// load replaces the corpus with the one in a file.
 func (g *guide) load(path string) error {
 	kept, err := corpus.Open(path, g.Build, g.Sites)
 	if err != nil {
@@ -52,7 +53,7 @@ func (g *guide) load(path string) error {
 	return nil
 }
 
-// save writes the file if that is due, or at the end.
+// save writes the file if saveCorpusEvery has passed, or if atEnd is set.
 func (g *guide) save(atEnd bool) error {
 	if g == nil || g.path == "" || !atEnd && time.Since(g.saved) < saveCorpusEvery {
 		return nil
@@ -61,7 +62,7 @@ func (g *guide) save(atEnd bool) error {
 	return results.WriteJSON(g.path, g.Corpus)
 }
 
-// checkSameTrace makes one run in this executable and in the shared one.
+// checkSameTrace checks that a run has the same trace in the running executable and in the shared one.
 func (b *build) checkSameTrace(run scenarios.Replay) error {
 	if b.shared == b.self {
 		return nil

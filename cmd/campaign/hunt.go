@@ -15,7 +15,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// scriptSeeds is how many seeds of a scripted scenario are tried. Scripts draw little.
+// scriptSeeds is the number of seeds tried for a scripted scenario. It is small because scripts make few
+// random choices.
 const scriptSeeds = 12
 
 // hunter searches for failures under mutants.
@@ -32,11 +33,12 @@ type hunter struct {
 	state      string
 	// scenarios, if any, replace the mix and those that a patch names.
 	scenarios []string
-	// codes identify this executable and the source tree, for the state. The workers run the first.
+	// codes are the hashes of this executable and of the source tree. Saved results carry the first, which
+	// identifies the workers' code.
 	codes [2]string
 }
 
-// hunt is what came of one mutant.
+// hunt is the result of the search for a failure under one mutant.
 type hunt struct {
 	m *mutant.Mutant
 	// Code identifies the code and the patch that the result belongs to.
@@ -45,7 +47,7 @@ type hunt struct {
 	Runs, Idle int
 	Spent      time.Duration
 	Caught     *finding
-	// Findings are the failures that do not count, one for each signature and verdict.
+	// Findings are the failures that do not count as catching the mutant, one for each signature and verdict.
 	Findings  []finding
 	Shrunk    *results.Shrunk
 	NotShrunk string
@@ -58,13 +60,13 @@ type finding struct {
 	Verdict             score.Verdict
 }
 
-// The verdicts that need no judge.
+// These verdicts are reached without a score.Judge.
 const (
 	notNamed   score.Verdict = "the patch names another invariant"
 	unmodified score.Verdict = "found without the patch"
 )
 
-// share is one scenario's part of a hunt.
+// share is one scenario's share of a hunt's CPU time.
 type share struct {
 	scenario string
 	weight   float64
@@ -113,8 +115,9 @@ func (g *hunter) hunt(h *hunt) error {
 // score records a failure as the catch or as a finding.
 func (g *hunter) score(h *hunt, judge *score.Judge, run scenarios.Replay, o *outcome) (err error) {
 	f := finding{run, o.Found, o.Signature, o.Line, notNamed}
-	// What a run reports that ended by a panic or a deadlock is not a named invariant.
-	// A model has one verdict for everything, and a postcondition ends the run before the named check.
+	// Violations do not count if the run ended in a panic or a deadlock. Two invariants count for every mutant: a
+	// model reports all failures as MatchesModel, and a storage postcondition ends the run before the expected
+	// check.
 	expect := append([]string{checker.MatchesModel, checker.StoragePostconditions}, h.m.Expect...)
 	i := slices.IndexFunc(o.All, func(name string) bool { return o.Kind == "" && slices.Contains(expect, name) })
 	if i >= 0 {

@@ -104,7 +104,7 @@ func interruptible() (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// parseFlags parses the flags of a command that takes no other words.
+// parseFlags parses the flags of a command that has no positional arguments.
 func parseFlags(f *flag.FlagSet, args []string) error {
 	_ = f.Parse(args)
 	if f.NArg() > 0 {

@@ -8,7 +8,6 @@ import (
 	"seedlog/scenarios"
 )
 
-// A campaign that would run nothing is a mistake, and no success.
 func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 	t.Chdir("../..")
 	for _, c := range []struct {

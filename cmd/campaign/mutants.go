@@ -21,8 +21,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// mutantsCommand puts each bug of testdata/mutants back by overlay, and runs seeds until a failure
-// follows from it.
+// mutantsCommand applies each patch of testdata/mutants through an overlay, and runs seeds until the patch
+// causes a failure.
 func mutantsCommand(args []string) error {
 	f := flag.NewFlagSet("mutants", flag.ExitOnError)
 	g := new(hunter)
@@ -148,8 +148,8 @@ func (g *hunter) load(m *mutant.Mutant) (*hunt, error) {
 	return kept, nil
 }
 
-// resume hunts a mutant and shrinks its failure, except for what the state directory already holds.
-// With an error it returns what was found until then.
+// resume hunts a mutant and shrinks its failure. It skips the steps whose results are in the state directory.
+// On an error it also returns the partial result.
 func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 	h, err := g.load(m)
 	if err != nil || h.Runs > 0 && !g.needsShrinking(h) {

@@ -87,14 +87,14 @@ func (w *worker) run(seed uint64, traceFile string) (*outcome, error) {
 	return w.exchange(seed, fmt.Sprintf("%d %s", seed, traceFile))
 }
 
-// ask is run for a request.
+// send is like run, but takes a request.
 func (w *worker) ask(r request) (*outcome, error) {
 	line, err := json.Marshal(r)
 	if err != nil {
 		return nil, err
 	}
 	o, err := w.exchange(r.Run.Seed, string(line))
-	if err == nil && w.cmd == nil && r.Report && r.Run.Reduction == nil { // the process died before it could say so
+	if err == nil && w.cmd == nil && r.Report && r.Run.Reduction == nil { // the process died before it could print the replay command
 		o.Report += "\n  replay: " + replayCommandLine(r.Run)
 	}
 	return o, err
@@ -172,8 +172,8 @@ func drive(n int, start func() *worker, next func() (request, bool), handle func
 	return failed
 }
 
-// count hands out the seeds from lo to hi, until it is interrupted: a long campaign that is
-// ended early still says what it saw.
+// seedRange sends the seeds from lo to hi. SIGINT or SIGTERM closes the channel early, so that an interrupted
+// campaign still prints its results.
 func count(lo, hi uint64) <-chan uint64 {
 	c := make(chan uint64)
 	signals := make(chan os.Signal, 1)

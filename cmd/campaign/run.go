@@ -115,7 +115,7 @@ var errInterrupted = errors.New("interrupted")
 
 var errResumable = fmt.Errorf("%w; repeat the command to resume", errInterrupted)
 
-// parseScenarios reads names that are separated by commas. One may be that of the mix.
+// parseScenarios parses a comma-separated list of scenario names, which may include mix.Name.
 func parseScenarios(list string) (names []string, err error) {
 	for name := range strings.SplitSeq(list, ",") {
 		name = cmp.Or(strings.TrimSpace(name), scenarios.Swarm)

@@ -42,7 +42,7 @@ func shrinkCommand(args []string) error {
 	})
 }
 
-// checkOutput finds a wrong path before the work whose result would be lost.
+// checkOutput rejects an unusable output path before the time for shrinking is spent.
 func checkOutput(path string) error {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return fmt.Errorf("-o %s is a directory", path)

@@ -12,7 +12,7 @@ import (
 	"seedlog/scenarios"
 )
 
-// totals counts one run.
+// totals returns the totals of a single run.
 func (o *outcome) totals(scenario string) results.Totals {
 	one := map[bool]int{true: 1}
 	t := results.Totals{

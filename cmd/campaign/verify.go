@@ -76,11 +76,11 @@ func verifyCommand(args []string) error {
 	return nil
 }
 
-// blockSeeds is how many seeds the two processes run, each in its own order, before they are
-// compared: a campaign that is interrupted has compared whole blocks.
+// blockSeeds is the number of seeds that the two processes run between comparisons. An interrupted campaign
+// has therefore already compared its earlier blocks.
 const blockSeeds = 500
 
-// blocks gathers seeds. An interrupted campaign's last block is shorter.
+// blocks groups seeds into blocks of blockSeeds. The last block may be shorter.
 func blocks(seeds <-chan uint64) iter.Seq[[]uint64] {
 	return func(yield func([]uint64) bool) {
 		var block []uint64
@@ -116,10 +116,10 @@ func compare(sides *[2]side, block []uint64) error {
 	return errors.Join(sides[0].err, sides[1].err)
 }
 
-// side is one of the two processes.
+// side is one of the two worker processes whose traces are compared.
 type side struct {
 	worker worker
-	order  []uint64 // of all that ran
+	order  []uint64 // the seeds, in the order in which they ran
 	hash   map[uint64]uint64
 	found  []*outcome
 	err    error
@@ -139,8 +139,8 @@ func (s *side) run(order []uint64) {
 	}
 }
 
-// explain runs a seed again on both sides with its trace written, each side after the seeds
-// that it ran before, and prints the first event that differs.
+// explain repeats a seed in both processes with tracing, and prints the first event that differs. Each process
+// first repeats the seeds that it ran before that seed.
 func explain(self string, common []string, sides *[2]side, seed uint64) error {
 	dir, err := os.MkdirTemp("", "seedlog-verify")
 	if err != nil {

@@ -42,7 +42,7 @@ func watch(p *os.Process) (stop func() (hung bool)) {
 // processCPU returns the user time of a process, or 0 where there is no /proc.
 func processCPU(pid int) time.Duration {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	const utime, tick = 11, 10 * time.Millisecond // see proc_pid_stat(5); counted after the name
+	const utime, tick = 11, 10 * time.Millisecond // utime's index among the fields after the name; see proc_pid_stat(5)
 	fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 	if len(fields) <= utime {
 		return 0

@@ -22,13 +22,13 @@ import (
 	"seedlog/sim/trace"
 )
 
-// outcome is what a worker says of one seed, as a line of JSON.
+// outcome is the result of one seed, which a worker prints as a line of JSON.
 type outcome struct {
 	Seed   uint64
 	OK     bool
 	Found  string
 	All    []string // every invariant that was broken
-	Kind   string   // of a failure from inside; a crash of the code under test is one
+	Kind   string   // set if the run itself failed, for example by a panic in the broker
 	Line   string
 	Report string
 	Events uint64
@@ -42,7 +42,7 @@ type outcome struct {
 
 	// PatchIdle is set if the run's mutant can be switched and none of its functions was called.
 	PatchIdle bool
-	// Hits and Sites answer the requests for Guards and Sites.
+	// Hits is set if the request has Guards, and Sites if it has Sites.
 	Hits  guard.Hits
 	Sites []guard.Site
 
@@ -59,7 +59,8 @@ type outcome struct {
 type request struct {
 	Run              scenarios.Replay
 	Report, Timeline bool
-	// Guards asks which way the branches in the code went. Sites asks for their list instead of a run.
+	// Guards requests the branch outcomes of the run. Sites requests the list of instrumented branches instead of
+	// a run.
 	Guards, Sites bool
 	traceFile     string
 }
@@ -99,7 +100,7 @@ func workerCommand(args []string) error {
 		if err != nil {
 			return err
 		}
-		// The seed is written down before it runs, so that a process that dies names it.
+		// Print the seed first, so that the output of a crashed process shows it.
 		fmt.Fprintf(os.Stderr, "seed %d %s\n", req.Run.Seed, req.Run.Scenario)
 		r, err := req.execute()
 		if err != nil {
@@ -127,7 +128,7 @@ func (req request) execute() (_ *outcome, err error) {
 		defer func() { err = errors.Join(err, o.Log.Flush(), file.Close()) }()
 	}
 	cpu := cpuTime()
-	mutantswitch.Ran() // forget the runs before
+	mutantswitch.Ran() // resets the flag of earlier runs
 	r, hits, err := executeCounting(o, req.Guards)
 	if err != nil {
 		return nil, err

@@ -1,12 +1,8 @@
-// Package port finds ports for brokers that this machine's tools start.
+// Package port finds free ports for the brokers that local tools start.
 //
-// Such a port must still be free when its broker binds it, and again each time the broker
-// comes back from a crash. So it lies below the range from which the kernel takes ports for
-// outgoing connections, and no port is named twice by one process:
-//
-//	0        10000 ------------------------ 32768 ------------- 61000
-//	         named in a row, from a place     the kernel's
-//	         drawn at random, then around
+// Such a port must still be free when its broker binds it, and again after each restart. Ports are therefore
+// taken from 10000 to 32767, below the kernel's range for outgoing connections. A process hands them out in
+// sequence from a random start, so it repeats none until it has used the whole range.
 package port
 
 import (
@@ -22,16 +18,16 @@ const (
 	after = 32_768
 )
 
-// ErrNone: all ports are in use.
+// ErrNone means that there are not enough consecutive free ports.
 var ErrNone = errors.New("no free ports in a row")
 
-// next is where the search goes on.
+// next is the port at which the next search starts.
 var next = struct {
 	sync.Mutex
 	port int
 }{port: first + rand.IntN(after-first)}
 
-// Free is the first of n ports in a row of 127.0.0.1 that nobody listens on.
+// Free returns the first of n consecutive free ports on 127.0.0.1.
 func Free(n int) (int, error) {
 	next.Lock()
 	defer next.Unlock()
@@ -50,7 +46,7 @@ func Free(n int) (int, error) {
 	return 0, fmt.Errorf("%w: %d below %d", ErrNone, n, after)
 }
 
-// firstUsed is the first of n ports from one on that cannot be listened on, or -1.
+// firstUsed returns the first port in [from, from+n) that cannot be bound, or -1.
 func firstUsed(from, n int) int {
 	for p := from; p < from+n; p++ {
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// from has the search begin at a port, and go on where it was after the test.
+// from makes the search start at port p for the duration of the test.
 func from(t *testing.T, p int) {
 	t.Helper()
 	before := next.port
@@ -16,7 +16,7 @@ func from(t *testing.T, p int) {
 }
 
 func TestRowsDoNotOverlap(t *testing.T) {
-	from(t, after-7) // and the search goes around
+	from(t, after-7) // forces the search to wrap around
 	seen := map[int]bool{}
 	for range 5 {
 		p, err := Free(3)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// numbers are those from one to another, one a line.
+// numbers returns the integers in [from, to], one on each line.
 func numbers(from, to int) string {
 	var b strings.Builder
 	for i := from; i <= to; i++ {
@@ -21,7 +21,7 @@ func numbers(from, to int) string {
 	return b.String()
 }
 
-// Whoever asks for JSON gets JSON of every verb: scripts read nothing else.
+// Scripts rely on --format json, so every command must support it.
 func TestEveryVerbSpeaksJSON(t *testing.T) {
 	b, _ := runningBroker(t)
 	plan := `{"version":1,"partitions":[{"topic":"t","partition":0,"replicas":[1]}]}`
@@ -81,7 +81,7 @@ func TestConsumeBeginsAndEndsWhereItIsTold(t *testing.T) {
 	consume(numbers(1, 10), "-o", "-200", "-e")
 	consume("", "-o", "1000", "-e")
 
-	// A group goes on behind what was printed, and only behind that.
+	// A group resumes exactly after the last record that was printed.
 	consume(numbers(1, 3), "-g", "g", "-o", "start", "-n", "3")
 	consume(numbers(4, 6), "-g", "g", "-o", "start", "-n", "3")
 	consume(numbers(7, 10), "-g", "g", "-o", "start", "-e")
@@ -90,7 +90,7 @@ func TestConsumeBeginsAndEndsWhereItIsTold(t *testing.T) {
 	consume(numbers(11, 12), "-g", "g", "-o", "start", "-e")
 }
 
-// The only partition is another member's, who commits its end once the command has joined.
+// Another member owns the only partition. It commits the end offset after the command has joined the group.
 func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
 	if _, errs, code := ran(t, numbers(1, 10), "produce", "t", "-q", "-b", b.Addr); code != 0 {
@@ -99,7 +99,7 @@ func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
 	other, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"),
 		kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(ctx context.Context, cl *kgo.Client, _ map[string][]int32) {
-			_ = cl.CommitUncommittedOffsets(ctx) // or the command does not end
+			_ = cl.CommitUncommittedOffsets(ctx) // the command ends only after this commit
 		}))
 	if err != nil {
 		t.Fatal(err)

@@ -20,8 +20,8 @@ func (s shell) awaitFailure(command, want string) {
 	})
 }
 
-// One node of three dies, and later a second. The guards refuse what would make it worse, and the
-// commands show what is left.
+// One node of three dies, and later a second. Commands must refuse changes that would reduce availability
+// further, and still describe the remaining nodes.
 func TestCommandsOnADegradedCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("NOT TESTED: a refused change and a lost quorum take seconds; leave -short out")

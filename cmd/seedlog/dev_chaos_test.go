@@ -65,7 +65,8 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 	}
 }
 
-// No setting or environment variable can turn on what `seedlog start` never calls.
+// Only devchaos.go may import the fault injectors, so no setting or environment variable can enable them in
+// `seedlog start`.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 	mistake(t, 2, []string{"start", "--chaos"}, "unknown flag")
 	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/campaign/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}

@@ -20,18 +20,18 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// devCluster is a `seedlog dev` in a process of its own: this binary.
+// devCluster is `seedlog dev`, run as a child process of the test.
 type devCluster struct {
 	t       *testing.T
 	dir     string
 	port    int
 	brokers []string
 	proc    *child.Process // nil after stop
-	said    syncedText     // what it says on standard error
+	said    syncedText
 }
 
-// startDev starts n nodes, waits until they serve, and stops them at the end of the test. A
-// node that dies is down for the pause.
+// startDev starts n nodes, waits until they serve, and stops them at the end of the test. pause is the value
+// of --restart.
 func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster {
 	t.Helper()
 	d := &devCluster{t: t, dir: t.TempDir(), port: portRow(t, 2*n)}
@@ -57,7 +57,7 @@ func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster
 	return d
 }
 
-// stop ends the cluster if it runs; a clean stop exits with 0.
+// stop stops the cluster if it is running, and expects exit code 0.
 func (d *devCluster) stop() {
 	if d.proc == nil {
 		return
@@ -76,7 +76,7 @@ func (d *devCluster) stop() {
 
 func (d *devCluster) node(id int) string { return filepath.Join(d.dir, fmt.Sprint("node-", id)) }
 
-// log is what a node has logged so far.
+// log returns a node's log.
 func (d *devCluster) log(id int) string {
 	text, err := os.ReadFile(filepath.Join(d.node(id), "log"))
 	if err != nil {
@@ -85,7 +85,7 @@ func (d *devCluster) log(id int) string {
 	return string(text)
 }
 
-// kill ends a node as a crash does.
+// kill sends SIGKILL to a node.
 func (d *devCluster) kill(id int) {
 	d.t.Helper()
 	if err := syscall.Kill(d.process(id), syscall.SIGKILL); err != nil {
@@ -93,7 +93,7 @@ func (d *devCluster) kill(id int) {
 	}
 }
 
-// process is a node's process, by what dev said of it last.
+// process returns the process ID that dev last printed for a node.
 func (d *devCluster) process(id int) int {
 	d.t.Helper()
 	all := regexp.MustCompile(fmt.Sprintf(`(?m)^node %d: .* process (\d+),`, id)).FindAllStringSubmatch(d.said.String(), -1)
@@ -107,7 +107,7 @@ func (d *devCluster) process(id int) int {
 	return pid
 }
 
-// start starts a node that stays down, as an operator does, and stops it with the test.
+// start restarts a dead node with `seedlog start`, and stops it at the end of the test.
 func (d *devCluster) start(id int) {
 	d.t.Helper()
 	n := startNode(d.t, filepath.Join(d.node(id), "server.properties"))
@@ -119,18 +119,18 @@ func (d *devCluster) start(id int) {
 	})
 }
 
-// active reports whether a broker is there and not fenced.
+// active reports whether a broker is registered and not fenced.
 func (d *devCluster) active(id int32) bool {
 	d.t.Helper()
 	return slices.ContainsFunc(d.state().Brokers, func(b cluster.Broker) bool { return b.ID == id && !b.Fenced })
 }
 
-// state is the cluster as it says it is now.
+// state returns the result of `cluster info`.
 func (d *devCluster) state() (s cluster.State) {
 	d.t.Helper()
 	out, code := d.run("", "cluster", "info", "--format", "json")
 	if out == "" && code == 1 {
-		return s // nobody answers
+		return s // no broker responds
 	}
 	if err := json.Unmarshal([]byte(out), &s); err != nil {
 		d.t.Fatalf("%v: %s", err, out)
@@ -138,23 +138,23 @@ func (d *devCluster) state() (s cluster.State) {
 	return s
 }
 
-// run runs a verb against the cluster and returns what it prints and its exit code.
+// run runs a command against the cluster, and returns its output and exit code.
 func (d *devCluster) run(stdin string, args ...string) (out string, code int) {
 	d.t.Helper()
 	out, errs, code := ran(d.t, stdin, append(args, "-b", strings.Join(d.brokers, ","))...)
-	if code != 0 && args[0] != "cluster" { // that is asked until it is well
+	if code != 0 && args[0] != "cluster" { // cluster commands are polled, so their failures are expected
 		d.t.Logf("%v: exit code %d: %s%s", args, code, out, errs)
 	}
 	return out, code
 }
 
-// health asks for the cluster's health, by its exit code and by its lists, which must agree.
+// health returns the result of `cluster health`, and checks that the exit code matches it.
 func (d *devCluster) health() cluster.Health {
 	d.t.Helper()
 	out, code := d.run("", "cluster", "health", "--format", "json")
 	var h cluster.Health
 	if out == "" && code == 1 {
-		return h // nobody answers
+		return h // no broker responds
 	}
 	if err := json.Unmarshal([]byte(out), &h); err != nil {
 		d.t.Fatalf("%v: %s", err, out)
@@ -165,7 +165,7 @@ func (d *devCluster) health() cluster.Health {
 	return h
 }
 
-// await asks until the health is as it should be.
+// await polls the cluster's health until holds returns true.
 func (d *devCluster) await(what string, holds func(cluster.Health) bool) {
 	d.t.Helper()
 	began := time.Now()
@@ -182,8 +182,8 @@ func (d *devCluster) await(what string, holds func(cluster.Health) bool) {
 	}
 }
 
-// A node of three is killed under a writer: nothing that was acknowledged is lost, the health
-// says what is wrong while it is, and is good again when the node is back.
+// One of three nodes is killed between two writes. No acknowledged record is lost, and `cluster health`
+// reports the outage until the node returns.
 func TestDevThroughAKill(t *testing.T) {
 	if testing.Short() {
 		t.Skip("NOT TESTED: three nodes and a session that runs out take seconds; leave -short out")
@@ -191,7 +191,7 @@ func TestDevThroughAKill(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 3, "-1s", "broker.session.timeout.ms=1500", "broker.heartbeat.interval.ms=200")
 	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
-	victim := d.info().Controller // the hardest to lose: it leads the quorum too
+	victim := d.info().Controller // the worst case, because the quorum also loses its leader
 	if _, code := d.run("", "topic", "create", "t", "-p", "3", "-r", "3"); code != 0 {
 		t.Fatal("no topic")
 	}
@@ -205,7 +205,7 @@ func TestDevThroughAKill(t *testing.T) {
 	d.await("unhealthy", func(h cluster.Health) bool {
 		return !h.Healthy && slices.Equal(h.FencedBrokers, []int32{victim}) && len(h.UnderReplicated) == 3 && len(h.Offline)+len(h.UnderMinISR) == 0
 	})
-	// While it is away, for afterwards it may be elected again.
+	// Check this before the restart, after which the victim may be elected again.
 	d.await("led by another controller", func(cluster.Health) bool {
 		now := d.state().Controller
 		if now == victim {
@@ -221,8 +221,7 @@ func TestDevThroughAKill(t *testing.T) {
 	}
 }
 
-// Two of three nodes are killed: the one that is left says that there is no controller, and what
-// has no leader.
+// Two of three nodes are killed. The remaining node reports that there is no controller.
 func TestHealthWithoutAController(t *testing.T) {
 	if testing.Short() {
 		t.Skip("NOT TESTED: a leader that gives up takes seconds; leave -short out")
@@ -240,8 +239,8 @@ func TestHealthWithoutAController(t *testing.T) {
 	mistake(t, 1, []string{"quorum", "describe", "-b", d.brokers[left-1]}, "no leader")
 }
 
-// Partitions are moved away from a broker that is down, with a throttle; and a plan that is refused
-// leaves no throttle behind.
+// A throttled reassignment moves partitions off a broker that is down. A rejected plan leaves no throttle
+// behind.
 func TestReassignFromABrokerThatIsDown(t *testing.T) {
 	if testing.Short() {
 		t.Skip("NOT TESTED: a session that runs out takes seconds; leave -short out")
@@ -272,7 +271,7 @@ func TestReassignFromABrokerThatIsDown(t *testing.T) {
 	d.await("moved", func(h cluster.Health) bool { return len(h.UnderReplicated) == 0 && len(h.FencedBrokers) == 1 })
 }
 
-// numbered are lines for `produce`.
+// numbered returns numbered input lines for `produce`.
 func numbered(from, to int) string {
 	var s strings.Builder
 	for i := from; i < to; i++ {
@@ -281,8 +280,8 @@ func numbered(from, to int) string {
 	return s.String()
 }
 
-// info asks for the cluster, whose brokers are all active, and checks what does not change.
-// On a machine that stood still a broker may be fenced, or nobody lead, for a moment.
+// info returns the cluster's state, and checks its IDs and addresses. It first waits for a controller and
+// unfenced brokers, because a stalled machine can briefly lack them.
 func (d *devCluster) info() (s cluster.State) {
 	d.t.Helper()
 	d.await("whole", func(cluster.Health) bool {
@@ -300,7 +299,7 @@ func (d *devCluster) info() (s cluster.State) {
 	return s
 }
 
-// A node that dies is started again, with what it had.
+// A killed node is restarted with its data and cluster ID.
 func TestDevStartsANodeAgain(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 1, "100ms", longSession)

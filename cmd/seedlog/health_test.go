@@ -74,8 +74,8 @@ func TestRemovingSetAsideDataNeedsAlterOnTheCluster(t *testing.T) {
 	n.expect(admin, "cluster set-aside remove --broker 1 --all --execute", "", 0, strayName("a"))
 }
 
-// A broker cannot create a replica, a process with another's ID cannot register, and a backup fills the disk of
-// a node that is only a controller.
+// Three nodes are stuck: a broker cannot create a replica, a process with a duplicate node ID cannot register,
+// and a backup fills the disk of a controller-only node.
 func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	if testing.Short() {
 		t.Skip("NOT TESTED: a failure must last 15 seconds; leave -short out")
@@ -88,7 +88,7 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	backup, obstacle := filepath.Join(data, "quorum-backup.1", segmentFile(0, ".log")), filepath.Join(d.node(1), "data", "orders-0")
 	var fs syscall.Statfs_t
 	err := errors.Join(syscall.Statfs(data, &fs), os.Mkdir(filepath.Dir(backup), 0o755), os.Mkdir(obstacle, 0o755))
-	if err = errors.Join(err, os.Truncate(write(t, backup, ""), int64(fs.Blocks)*int64(fs.Bsize))); err != nil { // sparse
+	if err = errors.Join(err, os.Truncate(write(t, backup, ""), int64(fs.Blocks)*int64(fs.Bsize))); err != nil { // a sparse file, which uses no space
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(obstacle, "notes.txt"), "mine")

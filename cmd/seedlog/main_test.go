@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// runAsProgram makes the test binary the program itself, for tests that need a process.
+// runAsProgram is the environment variable that makes the test binary run main instead of the tests.
 const runAsProgram = "SEEDLOG_TEST_IS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -14,8 +14,8 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	os.Setenv(runAsProgram, "1") // for the children
-	// What runs side by side are processes that mostly wait: for a session, or for each other.
+	os.Setenv(runAsProgram, "1") // inherited by child processes
+	// The parallel tests mostly wait for timeouts and other processes, so run four even on fewer cores.
 	_ = flag.Set("test.parallel", "4")
 	os.Exit(m.Run())
 }

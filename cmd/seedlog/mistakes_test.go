@@ -13,14 +13,13 @@ import (
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
-// mistake runs the program, which must end by itself with the code and one line on stderr
-// that has all of want in it.
+// mistake runs seedlog, and expects the exit code and a single error line that contains every string in want.
 func mistake(t *testing.T, code int, args []string, want ...string) {
 	t.Helper()
 	out, errs, got := ran(t, "", args...)
 	var lines []string
 	for line := range strings.Lines(errs) {
-		if !strings.HasPrefix(line, "time=") || strings.Contains(line, "level=ERROR") { // what was logged before
+		if !strings.HasPrefix(line, "time=") || strings.Contains(line, "level=ERROR") { // skips ordinary log lines
 			lines = append(lines, line)
 		}
 	}
@@ -39,7 +38,7 @@ func mistake(t *testing.T, code int, args []string, want ...string) {
 	t.Logf("%s", strings.TrimSpace(lines[0]))
 }
 
-// formatted is a data directory with meta.properties.
+// formatted returns a formatted data directory.
 func formatted(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -107,10 +106,10 @@ func TestADamagedIdentityIsOneLine(t *testing.T) {
 	write(t, path, string(good))
 	mistake(t, 1, append(start, "--set", "node.id=2"), path, "2")
 
-	// A directory of another cluster beside it.
+	// A second log directory that belongs to another cluster.
 	other := formatted(t)
 	mistake(t, 1, append(start, "--set", "log.dirs="+dir+","+other), other)
-	// And one that was never formatted.
+	// A second log directory that was never formatted.
 	empty := t.TempDir()
 	mistake(t, 1, append(start, "--set", "log.dirs="+dir+","+empty), empty, "meta.properties")
 }
@@ -151,7 +150,7 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 	mistake(t, 2, start("a", "--config", "b"), "once")
 	mistake(t, 2, start("--port", "9"), "unknown flag", "--port")
 
-	// A name that is not known is a warning: the node runs.
+	// An unknown setting causes only a warning.
 	b, err := rig.StartBroker(filepath.Join(t.TempDir(), "data"), "zookeeper.connect=here")
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +170,7 @@ func TestWrongSettingsAreOneLine(t *testing.T) {
 	}
 }
 
-// Kafka's default of three copies leaves the groups of a lone node without a coordinator.
+// With Kafka's default replication factor of three, a single node has no group coordinator.
 func TestTooFewBrokersForGroupsIsOneLine(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.replication.factor=3")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
@@ -194,8 +193,8 @@ func TestTooFewBrokersForGroupsIsOneLine(t *testing.T) {
 	}
 }
 
-// With a file the directories have to be formatted: an unmounted disk must not become an
-// empty voter.
+// A node with a properties file needs formatted directories, so that an unmounted disk cannot become an empty
+// voter.
 func TestAFileWithUnformattedDirectoriesIsOneLine(t *testing.T) {
 	dir := t.TempDir()
 	data := filepath.Join(dir, "data")
@@ -217,11 +216,11 @@ func TestAFileWithUnformattedDirectoriesIsOneLine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ln.Close()
-	// Formatted now: it comes as far as the port.
+	// With formatted directories, the only error is the port in use.
 	mistake(t, 1, []string{"start", "--config", file, "--listen", ln.Addr().String()}, "in use")
 }
 
-// A cluster that was made of three nodes is not one of two: they would wait for the third.
+// A cluster that was formatted with three nodes must not start with two, which would wait for the third.
 func TestDevWithOtherNodesIsOneLine(t *testing.T) {
 	dir := t.TempDir()
 	for i := range 3 {
@@ -255,7 +254,7 @@ func TestWordsThatCobraRefusesAreTheUsersMistake(t *testing.T) {
 	}
 }
 
-// Nobody who waits for a broker, a topic or a partition that is not there is left without a word.
+// Commands must report a missing broker, topic or partition instead of waiting silently.
 func TestWhatIsNotThereIsOneLine(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -269,7 +268,7 @@ func TestWhatIsNotThereIsOneLine(t *testing.T) {
 	b, _ := runningBroker(t)
 	mistake(t, 1, []string{"consume", "orders", "-b", b.Addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
 	mistake(t, 1, []string{"consume", "orders", "-g", "billing", "-b", b.Addr}, "orders", "UNKNOWN_TOPIC_OR_PARTITION")
-	// What cannot be printed is not begun: the topic is not there afterwards.
+	// An invalid --format is rejected before the topic is created.
 	mistake(t, 2, []string{"topic", "create", "orders", "--format", "yaml", "-b", b.Addr}, "--format", "yaml")
 	mistake(t, 1, []string{"topic", "describe", "orders", "-b", b.Addr}, "UNKNOWN_TOPIC_OR_PARTITION")
 	if out, errs, code := ran(t, "", "topic", "create", "orders", "-b", b.Addr); code != 0 {

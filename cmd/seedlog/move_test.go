@@ -44,7 +44,7 @@ func (s shell) interrupt(command, text string, meanwhile func()) (code int) {
 	_ = cmd.Process.Signal(os.Interrupt)
 	for lines.Scan() {
 	}
-	_ = cmd.Wait() // the code says it
+	_ = cmd.Wait() // the exit code is returned below
 	return cmd.ProcessState.ExitCode()
 }
 
@@ -134,7 +134,7 @@ func TestCordoningByPath(t *testing.T) {
 	if t.Failed() {
 		t.FailNow()
 	}
-	// The controller learns of it from a heartbeat.
+	// The controller learns of the cordon from the broker's next heartbeat.
 	n := 0
 	creates := func() bool {
 		n++

@@ -15,8 +15,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// outsider writes the settings of a broker that would join the cluster, and formats its
-// directory.
+// outsider writes the settings of an additional broker, and formats its directory with the given cluster ID.
 func (d *devCluster) outsider(id int, cluster string, settings ...string) (file, data string) {
 	d.t.Helper()
 	dir := d.t.TempDir()
@@ -38,11 +37,10 @@ func (d *devCluster) outsider(id int, cluster string, settings ...string) (file,
 	return file, data
 }
 
-// longSession has no broker fenced because the machine stood still: what a test is about may
-// depend on who is there.
+// longSession keeps a stalled machine from fencing brokers, for tests that depend on which brokers are active.
 var longSession = fmt.Sprint("broker.session.timeout.ms=", patience.Milliseconds())
 
-// Who does not belong to a cluster ends with 1 and one line that says why, and harms nobody.
+// A node that cannot join exits with code 1 and one error line, and leaves the cluster unaffected.
 func TestAnOutsiderIsOneLine(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 3, "-1s", longSession)
@@ -84,15 +82,15 @@ func (d *devCluster) unregister(id int32) {
 	defer cancel()
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
-	// Not through any broker: the client might choose the one that hangs.
+	// Use a seed broker, because the client might otherwise choose the paused broker.
 	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
 	if err != nil || resp.(*kmsg.UnregisterBrokerResponse).ErrorCode != 0 {
 		d.t.Fatalf("unregistering %d: %+v, %v", id, resp, err)
 	}
 }
 
-// A broker that hung and was given up, and whose successor runs with a copy of its directory,
-// ends when it wakes up: its incarnation is stale.
+// A paused broker is unregistered, and a successor starts from a copy of its directory. When the first broker
+// resumes, it exits because its incarnation is stale.
 func TestAStaleIncarnationIsOneLine(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 1, "-1s", longSession)

@@ -35,7 +35,7 @@ func launch(t *testing.T, cmd *exec.Cmd) *child.Process {
 	return p
 }
 
-// ran runs this binary to its end.
+// ran runs seedlog, and returns its output and exit code.
 func ran(t *testing.T, stdin string, args ...string) (out, errs string, code int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -56,7 +56,7 @@ type devNodeProcess struct {
 	said syncedText
 }
 
-// startNode starts a node of a file with settings.
+// startNode runs `seedlog start` with a properties file.
 func startNode(t *testing.T, file string, args ...string) *devNodeProcess {
 	t.Helper()
 	n := new(devNodeProcess)
@@ -66,13 +66,13 @@ func startNode(t *testing.T, file string, args ...string) *devNodeProcess {
 	return n
 }
 
-// ended waits for the process to end and returns its last line.
+// ended waits for the process to exit, and returns its exit code and last log line.
 func (n *devNodeProcess) ended() (code int, line string) {
 	n.WaitOrKill(patience)
 	return n.ExitCode(), child.LastLines(n.said.String(), 1)
 }
 
-// syncedText takes text from one goroutine and gives it to others.
+// syncedText is a text buffer that is safe for concurrent use.
 type syncedText struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -90,11 +90,11 @@ func (s *syncedText) String() string {
 	return s.text.String()
 }
 
-// patience is for how long a test waits for what an idle machine does in no time. It only
-// says when to give up: no test that passes takes longer for it.
+// patience bounds every wait in these tests. It is generous for busy machines, and does not slow down a
+// passing test.
 const patience = 2 * time.Minute
 
-// portRow is the first of n ports in a row that nobody listens on.
+// portRow returns the first of n consecutive free ports.
 func portRow(t *testing.T, n int) int {
 	t.Helper()
 	first, err := port.Free(n)

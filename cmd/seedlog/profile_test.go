@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// .ci/profile makes the file.
+// .ci/profile generates release.pgo.
 func TestTheReleaseProfileHasTheDataPathAndNoLocalPaths(t *testing.T) {
 	packed, err := os.ReadFile("release.pgo")
 	if err != nil {

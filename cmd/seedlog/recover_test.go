@@ -90,10 +90,10 @@ func (c *manualCluster) format(id int, flags ...string) string {
 
 func (c *manualCluster) start(id int) { c.running[id] = startNode(c.t, c.file("properties", id)) }
 
-// end sends a signal, unless it is 0, and returns the node's last line.
+// end sends a signal, unless it is 0, waits for the node to exit, and returns its last log line.
 func (c *manualCluster) end(id int, signal syscall.Signal) string {
 	n := c.running[id]
-	_ = n.Signal(signal) // it may have ended
+	_ = n.Signal(signal) // the process may have exited
 	_, line := n.ended()
 	delete(c.running, id)
 	return line
@@ -135,7 +135,7 @@ func requireText(t *testing.T, got string, want ...string) {
 	}
 }
 
-// Node 3 is destroyed. Node 2 seems to be, and returns later with a topic that node 1 never heard of.
+// Node 3 is destroyed. Node 2 is presumed lost, but returns later with a topic that node 1 does not know.
 func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 	t.Parallel()
 	c := newManualCluster(t, false)

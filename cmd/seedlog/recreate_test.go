@@ -18,11 +18,11 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// Four topics at a time are made and deleted so often: 200 times in all.
+// recreations is how often each of four topics is created and deleted.
 const recreations = 50
 
-// Topics are made, written to and deleted 200 times while one node after the other is killed and
-// comes back: in the end each node has the directories and the open files of a cluster without.
+// Topics are created, written to and deleted 200 times while the nodes are killed in turn. Afterwards no node
+// may have a directory or an open file of these topics.
 func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("200 topics take seconds: not with -short")
@@ -51,7 +51,7 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	}
 	for n := range topics * recreations {
 		if n%60 == 30 {
-			d.kill(1 + n/60) // each of them once
+			d.kill(1 + n/60) // kills each node once
 		}
 		select {
 		case err := <-failed:
@@ -69,7 +69,7 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	t.Errorf("left behind: %q", left)
 }
 
-// recreator makes a topic and deletes it.
+// recreator repeatedly creates and deletes a topic.
 type recreator struct {
 	admin   *kadm.Client
 	brokers []string
@@ -81,7 +81,7 @@ func (r recreator) cycle(ctx context.Context, write bool) error {
 	defer cancel()
 	err := insist(ctx, kerr.TopicAlreadyExists, func() error {
 		_, err := r.admin.CreateTopic(ctx, 2, 3, nil, r.topic)
-		return err // that there are too few nodes ends when the one is back that was killed
+		return err // an error about too few brokers is retried until the killed node returns
 	})
 	if err == nil && write {
 		err = insist(ctx, kerr.TopicAlreadyExists, func() error { return r.write(ctx) })
@@ -95,8 +95,8 @@ func (r recreator) cycle(ctx context.Context, write bool) error {
 	return err
 }
 
-// write writes with a client of its own: others remember the topic of that name before. So may a
-// node that is behind, and the client ends with UNKNOWN_TOPIC_ID when it hears better.
+// write produces with a new client, because an old one would cache the ID of the deleted topic. A lagging node
+// may still report that ID, in which case the write fails with UNKNOWN_TOPIC_ID.
 func (r recreator) write(ctx context.Context) error {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(r.brokers...), kgo.AlwaysRetryEOF(), kgo.UnknownTopicRetries(-1))
 	if err != nil {
@@ -106,7 +106,7 @@ func (r recreator) write(ctx context.Context) error {
 	return cl.ProduceSync(ctx, &kgo.Record{Topic: r.topic, Value: []byte("v")}).FirstErr()
 }
 
-// insist tries until it works or an error says that it had worked before.
+// insist repeats try until it succeeds or returns done, which means that an earlier attempt succeeded.
 func insist(ctx context.Context, done error, try func() error) error {
 	for {
 		err := try()
@@ -120,8 +120,7 @@ func insist(ctx context.Context, done error, try func() error) error {
 	}
 }
 
-// leftovers are the directories of partitions, and the open files that are gone or are theirs,
-// of a cluster without topics.
+// leftovers lists the directories and open files of the deleted topics, and any open files that were unlinked.
 func (d *devCluster) leftovers() (left []string) {
 	d.t.Helper()
 	for id := 1; id <= len(d.brokers); id++ {
@@ -129,7 +128,7 @@ func (d *devCluster) leftovers() (left []string) {
 			if err == nil && e.IsDir() && strings.Contains(e.Name(), "again-") {
 				left = append(left, path)
 			}
-			return nil // it may go while it is looked at
+			return nil // ignore errors: directories may be deleted during the walk
 		})
 		fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", d.process(id)))
 		if err != nil {

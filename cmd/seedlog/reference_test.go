@@ -22,8 +22,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// The reference experiment, as Kafka 4.1.2 was measured: 20,000 records of 200 bytes of one
-// idempotent producer, in batches of four, into segments of 1 MiB.
+// The expected values were measured on Kafka 4.1.2 with this experiment: one idempotent producer writes 20,000
+// records of 200 bytes, in batches of four, to segments of 1 MiB.
 const (
 	refTopic     = "reference"
 	refRecords   = 20_000
@@ -79,7 +79,7 @@ func (r *reference) stop() {
 	}
 }
 
-// write is the producer.
+// write produces the experiment's records.
 func (r *reference) write() {
 	r.t.Helper()
 	init := kmsg.NewPtrInitProducerIDRequest()
@@ -170,7 +170,7 @@ func (r *reference) path(name string) string {
 	return filepath.Join(r.dir, refTopic+"-0", name)
 }
 
-// expect compares a number with the measured one.
+// expect compares a number with the value measured on Kafka.
 func (r *reference) expect(what string, got, want int64) {
 	r.t.Helper()
 	if got != want {
@@ -232,8 +232,8 @@ func TestReferenceExperimentOverTheWire(t *testing.T) {
 	r.expect("bytes read from the beginning", r.readAll(), refTotal)
 	r.stop()
 
-	// The stop leaves a snapshot of the end, trims the active indexes, and another start
-	// serves the same.
+	// A clean shutdown writes a producer snapshot at the log end and trims the active indexes. After a restart the
+	// broker serves the same records.
 	r.expectSize(segmentFile(refRecords, ".snapshot"), 56)
 	r.expectSize(segmentFile(18688, ".index"), 65*8)
 	r.expectSize("../.kafka_cleanshutdown", int64(len(`{"version":0,"brokerEpoch":`))+cleanEpochDigits(t, r)+1)
@@ -257,7 +257,7 @@ func cleanEpochDigits(t *testing.T, r *reference) int64 {
 	return int64(len(digits[1]))
 }
 
-// expectIndex looks at the first entries: last offset of a batch, its position.
+// expectIndex checks the first entries of the offset indexes. Each has a batch's last offset and its position.
 func (r *reference) expectIndex() {
 	r.t.Helper()
 	b, err := os.ReadFile(r.path(segmentFile(0, ".index")))
@@ -280,7 +280,7 @@ func (r *reference) expectIndex() {
 	r.expect("position of the entry before 4730", int64(binary.BigEndian.Uint32(b[12:])), 8970)
 }
 
-// expectFetchOf4730 finds batch 4728–4731, and from there on the file's own bytes.
+// expectFetchOf4730 checks that a fetch at offset 4730 returns the segment's bytes from batch 4728–4731 on.
 func (r *reference) expectFetchOf4730() {
 	r.t.Helper()
 	got := r.fetch(4730, 1<<20)
@@ -322,7 +322,7 @@ func TestALogLeavesBySendfile(t *testing.T) {
 		at12558 = at12558 || c.offset == 12_558
 	}
 	t.Logf("%d sendfile calls, %d bytes", len(calls), sent)
-	// What a limit cut off is sent again, so there may be more than the log has.
+	// A batch that a fetch's size limit truncates is sent again, so the total may exceed the log's size.
 	if want := int64(refTotal + 1_047_696 - 12_558); sent < want || sent > want+5*refBatchSize {
 		t.Errorf("%d bytes left by sendfile, want %d and at most the batches that limits cut off", sent, want)
 	}
@@ -333,8 +333,7 @@ func TestALogLeavesBySendfile(t *testing.T) {
 
 type sent struct{ offset, bytes int64 }
 
-// sendfileCalls waits until the tracer has written the end of the trace, for it outlives the
-// traced process a little.
+// sendfileCalls parses the trace. It first waits for strace, which exits shortly after the broker.
 func sendfileCalls(t *testing.T, path string) (calls []sent) {
 	t.Helper()
 	eventually(t, "the tracer has ended", func() bool { return tracerGone(path) })
@@ -357,7 +356,7 @@ func sendfileCalls(t *testing.T, path string) (calls []sent) {
 	return calls
 }
 
-// tracerGone tells that no process has the trace open.
+// tracerGone reports whether no process has the trace file open.
 func tracerGone(path string) bool {
 	fds, err := filepath.Glob("/proc/[0-9]*/fd/*")
 	if err != nil {

@@ -94,7 +94,7 @@ func (l *numberedLoad) consume(ctx context.Context, client *kgo.Client) {
 				l.t.Errorf("partition %d has %s at offset %d, and %d was next", r.Partition, r.Key, r.Offset, next[r.Partition])
 				return
 			}
-			if r.Offset == next[r.Partition] { // a group reads again after a rebalance
+			if r.Offset == next[r.Partition] { // a group may repeat records after a rebalance
 				next[r.Partition]++
 				l.read.Add(1)
 			}
@@ -102,7 +102,7 @@ func (l *numberedLoad) consume(ctx context.Context, client *kgo.Client) {
 	}
 }
 
-// readAll reads until it has every acknowledged record, once done is closed.
+// readAll consumes until done is closed and every acknowledged record has been read.
 func (l *numberedLoad) readAll(client *kgo.Client, done <-chan struct{}) {
 	ctx, stop := context.WithCancel(l.t.Context())
 	var reader sync.WaitGroup

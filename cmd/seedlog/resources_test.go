@@ -20,7 +20,7 @@ import (
 
 var statusKB = regexp.MustCompile(`(?m)^VmRSS:\s+(\d+) kB$`)
 
-// resources are the resident memory in bytes and the descriptors of the broker.
+// resources returns the broker's resident memory in bytes and its number of file descriptors.
 func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
 	t.Helper()
 	proc := fmt.Sprintf("/proc/%d/", b.PID())
@@ -40,7 +40,7 @@ func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
 	return kb << 10, len(fds)
 }
 
-// eventually waits until ok, for things that end by themselves soon after.
+// eventually polls ok, and fails the test after waitTimeout.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(patience); !ok(); {
@@ -51,7 +51,8 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// runningBroker is a broker that serves: it listens before it opens its files.
+// runningBroker starts a broker and waits for a response. A connection is not enough, because a broker listens
+// before it opens its files.
 func runningBroker(t *testing.T, settings ...string) (*rig.Broker, *rig.Conn) {
 	t.Helper()
 	b, err := rig.StartBroker(filepath.Join(t.TempDir(), "data"), settings...)

@@ -19,7 +19,7 @@ import (
 	"seedlog/node/restore"
 )
 
-// must runs a verb against the cluster, and returns what it prints.
+// must runs a command that must succeed, and returns its output.
 func (d *devCluster) must(stdin string, args ...string) string {
 	d.t.Helper()
 	out, code := d.run(stdin, args...)

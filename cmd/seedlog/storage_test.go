@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// clusterFile is the settings of a combined node whose quorum is found by bootstrap servers.
+// clusterFile writes the properties file of a combined node with a dynamic quorum, and returns its path.
 func clusterFile(t *testing.T, more ...string) string {
 	dir := t.TempDir()
 	lines := append([]string{
@@ -33,7 +33,7 @@ func TestFormatOfAClusterAsksWhoTheVotersAre(t *testing.T) {
 	mistake(t, 2, []string{"storage", "format", "--config", file, "-t", aCluster, "-N", "-f", "kraft.version"}, "write name=level")
 	broker := clusterFile(t, "process.roles=broker", "listeners=PLAINTEXT://:9092")
 	mistake(t, 2, []string{"storage", "format", "--config", broker, "-t", aCluster, "-s"}, "You can only use --standalone on a controller.")
-	// Nothing was written by any of them; a node that is not formatted does not start.
+	// The failed commands wrote nothing, so the node is still unformatted and does not start.
 	mistake(t, 1, []string{"start", "--config", file, "--set", "listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0"}, "not formatted")
 }
 
@@ -70,13 +70,13 @@ func TestFormatWarnsAControllerThatIsNotAnInitialVoter(t *testing.T) {
 		if out := program(t, args...); strings.Contains(out, "does not list node.id 1") != warns {
 			t.Errorf("voter %s: %s", id, out)
 		}
-		if out := program(t, args...); strings.Contains(out, "Warning") { // it may have become a voter since
+		if out := program(t, args...); strings.Contains(out, "Warning") { // the node may have become a voter since it was formatted
 			t.Errorf("voter %s, formatted already: %s", id, out)
 		}
 	}
 }
 
-// program runs the program, which must succeed, and returns what it printed.
+// program runs seedlog, requires success, and returns the output.
 func program(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := seedlogCommand(t.Context(), t, args...).CombinedOutput()

@@ -24,7 +24,7 @@ import (
 // require certificates, and ADMIN is plaintext.
 type mutualNode struct {
 	securedNode
-	port   int // of ADMIN; CLIENT, BROKER, CONTROLLER and HTTP follow
+	port   int // the ADMIN port; those of CLIENT, BROKER, CONTROLLER and HTTP follow
 	server string
 }
 
@@ -56,7 +56,7 @@ func (n *mutualNode) start() *mutualNode {
 	return n
 }
 
-// client returns the properties of a client of CLIENT.
+// client writes a properties file for the CLIENT listener, and returns its path.
 func (n *mutualNode) client(keys string) string {
 	return n.file("client.properties", "bootstrap.servers="+n.addr(1), "security.protocol=SSL",
 		"ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"), "ssl.keystore.location="+n.file("client.pem", keys))

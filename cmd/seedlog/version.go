@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// version is the release, which a release build sets; the commit comes from the build.
+// version is the release number. A release build overrides it.
 var version = "0.1.0"
 
 func versionCommand() *cobra.Command {

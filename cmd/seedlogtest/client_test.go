@@ -20,7 +20,7 @@ import (
 
 const topic = "orders"
 
-// client sends single requests about partition 0 of the topic, and retries nothing unless it is told to.
+// client sends single requests for partition 0 of the topic, without automatic retries.
 type client struct {
 	*seedlogtest.Cluster
 	t       *testing.T

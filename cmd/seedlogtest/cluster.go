@@ -34,7 +34,7 @@ type Cluster struct {
 	inner    *testcluster.Cluster
 	nodes    []*Node
 	inMemory bool
-	virtual  bool          // it was started inside testing/synctest
+	virtual  bool          // set if the cluster was started inside testing/synctest
 	chaos    *chaos.Runner // nil without the option
 	closed   atomic.Bool
 	returned sync.Map // the findings that Report has returned
@@ -72,7 +72,7 @@ func (c *Cluster) close() {
 	c.closed.Store(true)
 	c.inner.Heal()
 	for _, n := range c.inner.Nodes() {
-		if c.inMemory && n.Running() { // nobody can read its disk, so a clean stop would only take time
+		if c.inMemory && n.Running() { // an in-memory disk is discarded, so a clean stop would only waste time
 			c.check(n.Kill())
 		}
 	}
@@ -113,7 +113,8 @@ func (c *Cluster) do(op func() error) {
 	c.must(op())
 }
 
-// stop is do for a clean stop, which is harmless after the test, and whose error does not end it.
+// stop is like do, for a clean stop. It does nothing after the test has ended, and an error fails the test
+// without ending it.
 func (c *Cluster) stop(op func() error) {
 	c.tb.Helper()
 	if !c.closed.Load() {

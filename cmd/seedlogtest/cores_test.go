@@ -78,7 +78,8 @@ func openStreams(tb testing.TB, broker string, partitions, replicas int) []*stre
 	return streams
 }
 
-// createStreamTopic returns the address of each partition's leader, once that has the partition.
+// createStreamTopic creates the topic, waits until every partition is served, and returns the leaders'
+// addresses.
 func createStreamTopic(broker string, partitions, replicas int) ([]string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
@@ -108,7 +109,7 @@ func createStreamTopic(broker string, partitions, replicas int) ([]string, error
 	return leaders, err
 }
 
-// runStreams passes the batch through all streams at once, so many times each.
+// runStreams produces and fetches the batch the given number of times on each stream, concurrently.
 func runStreams(tb testing.TB, streams []*stream, batch []byte, times int) {
 	var running sync.WaitGroup
 	errs := make([]error, len(streams))

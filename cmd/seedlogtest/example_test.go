@@ -93,5 +93,5 @@ func ExampleCluster_FailResponses() {
 	cluster := seedlogtest.Start(t)
 	rule := cluster.FailResponses(seedlogtest.Requests{API: "OffsetCommit", ClientID: "shipping"}, "REQUEST_TIMED_OUT")
 	defer rule.Remove()
-	// The commits of "shipping" are stored, and it is told that they timed out.
+	// The commits of "shipping" are stored, but the client receives a timeout.
 }

@@ -100,7 +100,7 @@ func (s *fakeS3) readBody(r *http.Request) ([]byte, error) {
 
 func (s *fakeS3) get(w http.ResponseWriter, r *http.Request, o fakeObject) {
 	delay, first, last := time.Duration(s.latency.Load()), 0, len(o.data)
-	_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last) // otherwise it is the whole object
+	_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last) // without a range, the whole object is sent
 	if rate := s.bytesPerSecond.Load(); rate > 0 {
 		delay += time.Duration(min(last, len(o.data))-first) * time.Second / time.Duration(rate)
 	}

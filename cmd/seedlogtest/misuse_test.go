@@ -14,7 +14,7 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// recorder is a test that keeps its failure and its output, and ends when it is told to.
+// recorder is a testing.TB that records failures and output. Its cleanups run when end is called.
 type recorder struct {
 	testing.TB
 	cleanups []func()

@@ -30,7 +30,7 @@ const (
 type Finding struct {
 	Kind     FindingKind
 	ClientID string
-	// Problem says what happened, and Remedy what to change. Their wording is for people and may change.
+	// Problem describes what happened, and Remedy what to change. The wording may change between releases.
 	Problem, Remedy string
 }
 

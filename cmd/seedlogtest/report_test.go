@@ -82,7 +82,7 @@ func TestCompactedRecordsAreNotReportedAsLost(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			c.produceEach(value)
 		}
-		c.expectStored("2") // a fetch ends with its segment
+		c.expectStored("2") // a fetch returns records of only one segment
 		c.Node(follower).Start()
 		c.MoveLeader(topic, 0, follower)
 		c.expectNoFindings()
@@ -133,7 +133,7 @@ func TestEqualRecordsThatAreIntendedAreNotReported(t *testing.T) {
 
 		c.DropResponses(nextProduce)
 		for range 3 {
-			_ = c.produce("ping") // at most once
+			_ = c.produce("ping") // an at-most-once producer does not retry
 		}
 		c.DropResponses(nextProduce)
 		_ = c.produce("pair", "pair")
@@ -230,7 +230,7 @@ func TestAnOpenTransactionIsReportedUntilItEnds(t *testing.T) {
 		_, err = send[*kmsg.EndTxnResponse](c, c.TransactionCoordinator("billing"), 5, end)
 		c.must(err)
 		time.Sleep(time.Second)
-		c.commit(2) // past the marker, which is no record
+		c.commit(2) // skips only the transaction marker
 		c.expectNoFindings()
 	}, three)
 }

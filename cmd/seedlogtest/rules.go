@@ -15,7 +15,7 @@ type Requests struct {
 	Topic string
 	// ClientID, if set, must equal the request's client ID.
 	ClientID string
-	// Count, if set, ends the rule after so many responses.
+	// Count, if set, is the number of responses after which the rule ends.
 	Count int
 }
 
@@ -41,7 +41,8 @@ func (c *Cluster) DelayResponses(to Requests, delay time.Duration) *Rule {
 	return c.addRule(to, intercept.Action{Delay: delay})
 }
 
-// FailResponses puts an error into responses. It has its name in Kafka's protocol, such as "REQUEST_TIMED_OUT".
+// FailResponses puts an error code into responses. errorName is from Kafka's protocol, such as
+// "REQUEST_TIMED_OUT".
 func (c *Cluster) FailResponses(to Requests, errorName string) *Rule {
 	c.tb.Helper()
 	code, err := intercept.ParseErrorCode(errorName)

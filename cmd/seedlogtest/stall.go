@@ -1,8 +1,8 @@
 package seedlogtest
 
-// The clock of testing/synctest advances only when every goroutine waits in a way that it recognizes, and
-// a sync.Mutex is not such a way. A client that holds a mutex while it waits for a broker thus hangs the
-// test for good. This file turns that hang into a message.
+// The clock of testing/synctest advances only when every goroutine is durably blocked, which waiting for a
+// sync.Mutex is not. A client that holds a mutex while it waits for a broker can therefore hang the test. This
+// file detects such a hang and reports it.
 
 import (
 	"fmt"
@@ -22,10 +22,11 @@ const (
 // virtualClusters counts the clusters that run in virtual time.
 var virtualClusters atomic.Int32
 
-// A timer that is made inside a test would run on the clock that it must watch. This one has no goroutine between checks.
+// The timer starts here because one created inside a test would run on the virtual clock that it must watch.
+// It needs no goroutine between checks.
 func init() { checkForStallLater(stall{}, 0) }
 
-// stall is a goroutine that waits for a mutex while all others on its clock wait for that clock.
+// stall identifies a goroutine that waits for a mutex while all others in its synctest bubble are blocked.
 type stall struct{ goroutine, function string }
 
 func checkForStallLater(previous stall, times int) {
@@ -44,7 +45,8 @@ func checkForStallLater(previous stall, times int) {
 	})
 }
 
-// report ends the process only for the known clients. Another mutex may yet be released from outside the test.
+// report panics if the mutex belongs to a client library that is known to hang. Any other mutex may yet be
+// released from outside the test.
 func (s stall) report() {
 	problem := fmt.Sprintf("seedlogtest: virtual time cannot advance, because %s waits for a sync.Mutex", s.function)
 	switch {
@@ -71,7 +73,8 @@ var (
 	libraryFrame = regexp.MustCompile(`(?m)^(?:(?:internal/)?sync\..*\n\t.*\n)+(.*)\(`)
 )
 
-// findStall returns the zero value if a dump of all stacks has no stall. Of several, it always picks the same.
+// findStall returns a stall in a dump of all stacks, or the zero value. Its choice among several is
+// deterministic.
 func findStall(dump string) (first stall) {
 	busy, stalls := map[string]bool{}, map[stall]string{}
 	for stack := range strings.SplitSeq(dump, "\n\n") {

@@ -212,7 +212,7 @@ func BenchmarkProduceDuringUploads(b *testing.B) {
 	x.poll(func() bool {
 		for _, uploads := range []bool{false, true} {
 			x.set(fmt.Sprint("remote.log.copy.disable=", !uploads))
-			time.Sleep(500 * time.Millisecond) // an upload that has begun goes on
+			time.Sleep(500 * time.Millisecond) // lets an upload in progress finish
 			for end := time.Now().Add(2 * time.Second); time.Now().Before(end); time.Sleep(2 * time.Millisecond) {
 				began := time.Now()
 				x.check(cl.ProduceSync(b.Context(), &kgo.Record{Topic: "cold", Value: make([]byte, 1024)}).FirstErr())

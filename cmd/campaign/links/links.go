@@ -1,7 +1,5 @@
-// Package links is the network between the processes of a cluster on one machine, with a
-// hand on every direction of every pair.
-//
-// There are two of them:
+// Package links connects the processes of a cluster on one machine, and injects network faults separately for
+// each direction between two endpoints. It has two implementations:
 //
 //	namespaces   node 1 [netns, tun] --.                .-- [tun, netns] node 3
 //	                                    >-- [Switch] --<
@@ -9,16 +7,16 @@
 //
 //	relay        peer or client --> 127.0.0.1:relay of node 2 [Relay] --> 127.0.0.1:node 2
 //
-// Namespaces are the honest one: each node has a network of its own in the kernel, and the
-// switch forwards, holds or drops its IP packets, so that TCP's timers, retransmissions and
-// half-open connections are the real ones. They need the right to make network namespaces
-// and /dev/net/tun. The relay needs nothing: everybody is told to connect to a relay in front
-// of each node, which finds out from the kernel's tables whose socket dialled it and then
-// holds bytes back. A relay accepts a connection even where the path is cut; what is sent into
-// it waits.
+// Namespaces are more realistic. Each node has its own network stack, and the switch forwards, delays or drops
+// its IP packets, so TCP's timers, retransmissions and half-open connections are real. They need /dev/net/tun
+// and permission to create network namespaces.
 //
-// What a pair may do at the moment is a [Rule] of its own for each direction ([Rules]). Which
-// rules there are and when is the caller's: nothing here is drawn but which packet is lost.
+// Relays need no privileges. Each node advertises the address of a relay, which looks up the connecting
+// process in the kernel's tables and then delays its bytes. A relay accepts connections even while the link is
+// cut, and holds their data.
+//
+// [Rules] has one [Rule] for each direction. The caller decides when rules change. The only random choice in
+// this package is which packets are lost.
 package links
 
 import (
@@ -27,16 +25,16 @@ import (
 	"time"
 )
 
-// Clients is the place of this process and its clients; nodes have the places 1, 2, ...
+// Clients is the endpoint number of this process and its clients. Nodes are numbered from 1.
 const Clients = 0
 
-// Rule is what happens to what goes from one place to another.
+// Rule describes the faults of the traffic from one endpoint to another.
 type Rule struct {
-	// Cut: nothing arrives.
+	// Cut blocks all traffic.
 	Cut bool
-	// Delay is how much later it arrives.
+	// Delay is the added latency.
 	Delay time.Duration
-	// Loss is how many packets of 1,000 are lost. A relay, which has bytes, loses none.
+	// Loss is the number of packets in 1,000 that are dropped. Relays carry byte streams and ignore it.
 	Loss int
 }
 
@@ -49,8 +47,8 @@ type Rules struct {
 	changed chan struct{} // closed at the next change
 }
 
-// NewRules returns rules for so many nodes and the clients: all is let through. rng draws
-// which packets are lost.
+// NewRules returns rules that pass all traffic among the nodes and the clients. rng chooses the packets to
+// drop.
 func NewRules(nodes int, rng *rand.Rand) *Rules {
 	return &Rules{n: nodes + 1, rules: make([]Rule, (nodes+1)*(nodes+1)), rng: rng, changed: make(chan struct{})}
 }
@@ -63,7 +61,7 @@ func (r *Rules) Set(from, to int, rule Rule) {
 	r.moved()
 }
 
-// Clear lets everything through again.
+// Clear removes all faults.
 func (r *Rules) Clear() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -76,14 +74,14 @@ func (r *Rules) moved() {
 	r.changed = make(chan struct{})
 }
 
-// Get is the rule of one direction, and a channel that is closed when any rule changes.
+// Get returns the rule of one direction, and a channel that is closed when any rule changes.
 func (r *Rules) Get(from, to int) (Rule, <-chan struct{}) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.rules[from*r.n+to], r.changed
 }
 
-// packet says what becomes of one packet.
+// packet decides whether a packet is forwarded, and after what delay.
 func (r *Rules) packet(from, to int) (pass bool, delay time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 
 func newRules(nodes int) *Rules { return NewRules(nodes, rand.New(rand.NewPCG(1, 2))) }
 
-// until waits for what other goroutines do; it fails the test when they never do it.
+// until polls cond, and fails the test after 30 seconds.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); !cond(); runtime.Gosched() {
@@ -26,7 +26,7 @@ func until(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-// echo serves a listener that answers what it hears, in the namespace of its caller.
+// echo runs an echo server on ln.
 func echo(t *testing.T, ln net.Listener) {
 	t.Helper()
 	t.Cleanup(func() { ln.Close() })
@@ -55,7 +55,7 @@ func ask(t *testing.T, c net.Conn, text string) {
 	}
 }
 
-// listen is a node's own listener.
+// listen returns a listener that stands in for a node.
 func listen(t *testing.T) net.Listener {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -95,8 +95,8 @@ func TestARelayCarriesBothDirections(t *testing.T) {
 	}
 }
 
-// One direction of one pair is cut: what goes that way waits in the relay, what comes back
-// arrives, and so does all of another pair.
+// While one direction is cut, its bytes wait in the relay. The reverse direction and other pairs are
+// unaffected.
 func TestARelayCutsOneDirectionOfOnePair(t *testing.T) {
 	ln, rules := listen(t), newRules(2)
 	var from atomic.Int32
@@ -140,7 +140,7 @@ func TestARelayCutsOneDirectionOfOnePair(t *testing.T) {
 	hear(node, "lost?")
 }
 
-// A connection through a cut comes about when it is healed.
+// A connection that is opened during a cut reaches the node when the cut ends.
 func TestARelayDialsWhenBothDirectionsAreOpen(t *testing.T) {
 	ln, rules := listen(t), newRules(2)
 	echo(t, ln)
@@ -166,7 +166,7 @@ func TestARelayOfANodeThatIsDownResets(t *testing.T) {
 	defer r.Close()
 	c, err := net.Dial("tcp", r.Addr())
 	if err != nil {
-		return // the reset was faster
+		return // the reset arrived before Dial returned
 	}
 	defer c.Close()
 	if n, err := c.Read(make([]byte, 1)); n != 0 || err == nil {
@@ -186,7 +186,7 @@ func TestClosingARelayEndsWhoWaits(t *testing.T) {
 	rules.Set(Clients, 1, Rule{Cut: true})
 	_, _ = io.WriteString(c, "held")
 	until(t, "the bytes wait in the relay", func() bool { return r.Held.Load() == 4 })
-	r.Close() // comes back, though the cut is never healed
+	r.Close() // must return although the link is still cut
 	if n, err := c.Read(make([]byte, 1)); n != 0 || err == nil {
 		t.Errorf("read %d bytes, %v, after the relay ended", n, err)
 	}
@@ -218,7 +218,7 @@ func TestASocketThatIsNotThereHasNoOwner(t *testing.T) {
 	}
 }
 
-// fakePort is an interface whose packets a test makes.
+// fakePort is a network interface whose packets the test sends and receives.
 type fakePort struct {
 	in, out chan []byte
 	closed  chan struct{}
@@ -247,7 +247,7 @@ func (p *fakePort) Close() error {
 	return nil
 }
 
-// packetTo is an IPv4 header with a mark.
+// packetTo returns an IPv4 packet whose payload is the byte mark.
 func packetTo(host, mark byte) []byte {
 	b := make([]byte, 21)
 	b[0], b[19], b[20] = 0x45, host, mark
@@ -269,7 +269,8 @@ func TestTheSwitchForwardsCutsAndKeepsOrder(t *testing.T) {
 	}
 	ports[1].in <- packetTo(2, 1)
 	hear(2, 1)
-	// Cut one way: a packet behind the lost one, on another way, says that it was passed over.
+	// Cut one direction. A later packet to another destination shows that the switch has processed the dropped
+	// one.
 	rules.Set(1, 2, Rule{Cut: true})
 	ports[1].in <- packetTo(2, 2)
 	ports[1].in <- packetTo(254, 3)
@@ -279,7 +280,7 @@ func TestTheSwitchForwardsCutsAndKeepsOrder(t *testing.T) {
 	if n := s.Dropped.Load(); n != 1 || len(ports[2].out) != 0 {
 		t.Fatalf("%d packets were dropped, %d came through the cut", n, len(ports[2].out))
 	}
-	// What is held for longer does not overtake, nor is it overtaken.
+	// Packets stay in order when the delay changes.
 	rules.Set(1, 2, Rule{Delay: 30 * time.Millisecond})
 	ports[1].in <- packetTo(2, 5)
 	rules.Set(1, 2, Rule{Delay: 5 * time.Millisecond})
@@ -287,7 +288,7 @@ func TestTheSwitchForwardsCutsAndKeepsOrder(t *testing.T) {
 	rules.Set(1, 2, Rule{})
 	ports[1].in <- packetTo(2, 7)
 	hear(2, 5, 6, 7)
-	// What is no packet of ours goes nowhere.
+	// Packets for unknown hosts and IPv6 packets are dropped.
 	ports[1].in <- packetTo(9, 8)
 	ports[1].in <- []byte{0x60, 0, 0}
 	ports[1].in <- packetTo(1, 9)
@@ -312,8 +313,8 @@ func TestLossIsAShare(t *testing.T) {
 	}
 }
 
-// Two namespaces with a switch between them carry TCP, and a one-way cut stops it until it
-// is healed: the kernel's retransmission brings what was lost.
+// A one-way cut stalls a TCP connection between two namespaces. After the cut, the kernel retransmits the lost
+// data.
 func TestNamespacesCarryTCP(t *testing.T) {
 	var spaces []*Space
 	for i := range 2 {

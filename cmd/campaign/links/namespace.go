@@ -5,20 +5,19 @@ import (
 	"io"
 )
 
-// subnet is where all places live; node i is at .i, the clients are at .254. It is private to
-// the namespaces.
+// subnet is the address prefix inside the namespaces. Node i is at .i, and the clients are at .254.
 const subnet = "10.213.77."
 
 const clientsHost = 254
 
-// Space is a network namespace with one interface, and the thread that lives in it.
+// Space is a network namespace with one interface, and a thread that runs in the namespace.
 type Space struct {
-	// Port gives and takes the packets of the interface.
+	// Port reads and writes the packets of the interface.
 	Port io.ReadWriteCloser
 	*thread
 }
 
-// NewSpace makes a namespace whose interface has an address, on a thread of its own.
+// NewSpace creates a namespace on a new thread. host is the last byte of the interface's address.
 func NewSpace(host byte) (*Space, error) {
 	s := &Space{thread: newThread()}
 	var err error
@@ -36,5 +35,5 @@ func NewSpace(host byte) (*Space, error) {
 	return s, nil
 }
 
-// OpenClients makes the interface of this process, in the namespace it runs in.
+// OpenClients creates the clients' interface in this process's namespace.
 func OpenClients() (io.ReadWriteCloser, error) { return openInterface(clientsHost) }

@@ -14,21 +14,21 @@ import (
 
 var errNeedsLinux = errors.New("network faults between real processes need Linux")
 
-// Network is where the nodes of a cluster listen, and what is between them.
+// Network assigns addresses to the nodes of a cluster and carries their traffic.
 type Network interface {
-	// String says what it is, for the report.
+	// String describes the network for the report.
 	String() string
-	// Listen is where a node binds its listeners for brokers and for controllers.
+	// Listen returns the addresses that a node binds.
 	Listen(node int) (broker, controller string)
-	// Advertised is where everybody connects to.
+	// Advertised returns the addresses at which clients and other nodes reach a node.
 	Advertised(node int) (broker, controller string)
 	// Start starts a node's process.
 	Start(node int, cmd *exec.Cmd) error
-	// Close ends it; processes of nodes end with it.
+	// Close shuts the network down and kills the nodes' processes.
 	Close()
 }
 
-// The ports of a node that has an address for itself.
+// In namespaces each node has its own IP address, so all use the same ports.
 const (
 	brokerPort     = 9092
 	controllerPort = 9093
@@ -39,8 +39,8 @@ type namespaces struct {
 	sw     *Switch
 }
 
-// NewNamespaces makes a namespace for each node, around the namespace of this process, which
-// must be its own ([Again]).
+// NewNamespaces creates a namespace for each node, and connects them to this process's namespace. The process
+// must have been started by [Again].
 func NewNamespaces(rules *Rules, nodes int) (Network, error) {
 	n := new(namespaces)
 	clients, err := OpenClients()
@@ -90,7 +90,7 @@ type relays struct {
 	nodes []relayed
 
 	mu   sync.Mutex
-	pids []int // of the nodes now, 0 for one that was never started
+	pids []int // each node's latest process ID, or 0 before its first start
 }
 
 type relayed struct {
@@ -124,7 +124,7 @@ func NewRelays(rules *Rules, nodes int) (Network, error) {
 	return n, nil
 }
 
-// freeAddr is an address of the loopback interface that nobody listens on now.
+// freeAddr returns a loopback address with a port that is currently free.
 func freeAddr() (string, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -148,7 +148,7 @@ func (n *relays) Advertised(node int) (broker, controller string) {
 	return x.relays[0].Addr(), x.relays[1].Addr()
 }
 
-// Start notes the process, so that its connections are known to be the node's.
+// Start records the process ID, by which the relays recognize the node's connections.
 func (n *relays) Start(node int, cmd *exec.Cmd) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -159,7 +159,7 @@ func (n *relays) Start(node int, cmd *exec.Cmd) error {
 	return nil
 }
 
-// place is whose socket dialled an accepted connection.
+// place returns the number of the endpoint that opened an accepted connection.
 func (n *relays) place(c net.Conn) int {
 	n.mu.Lock()
 	pids := append([]int(nil), n.pids...)
@@ -220,8 +220,8 @@ const alone = "SEEDLOG_CAMPAIGN_ALONE"
 // Alone reports whether this process has a network namespace of its own.
 func Alone() bool { return os.Getenv(alone) != "" }
 
-// Again runs this program once more with other arguments in a network namespace of its own,
-// and waits for it. started is false where the machine does not let it.
+// Again runs this program with args in a new network namespace, and waits for it. started is false if the
+// process could not be started there.
 func Again(args []string) (started bool, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -233,7 +233,7 @@ func Again(args []string) (started bool, err error) {
 	if err := isolate(cmd); err != nil {
 		return false, err
 	}
-	t := newThread() // the kernel kills the process when this thread ends: it waits
+	t := newThread() // must outlive the process, which the kernel kills when this thread ends
 	defer t.Close()
 	t.Do(func() {
 		if err = cmd.Start(); err == nil {

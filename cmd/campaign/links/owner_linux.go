@@ -9,9 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Owner tells which of some processes has the socket whose addresses are local and remote,
-// 0 if none has. It asks the kernel for the socket's inode, and then each process's
-// descriptors for that.
+// Owner returns the process among pids that owns the socket with the given addresses, or 0. It gets the
+// socket's inode from the kernel, and searches each process's descriptors for it.
 func Owner(local, remote net.Addr, pids []int) int {
 	inode, err := inodeOf(local, remote)
 	if err != nil {
@@ -26,12 +25,12 @@ func Owner(local, remote net.Addr, pids []int) int {
 	return 0
 }
 
-// holds reports whether a process has a descriptor of a name.
+// holds reports whether one of a process's file descriptors links to name.
 func holds(pid int, name string) bool {
 	dir := fmt.Sprintf("/proc/%d/fd", pid)
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return false // it ended
+		return false // the process has exited
 	}
 	for _, e := range entries {
 		if target, err := os.Readlink(dir + "/" + e.Name()); err == nil && target == name {
@@ -41,8 +40,7 @@ func holds(pid int, name string) bool {
 	return false
 }
 
-// Of sock_diag(7): a request for one socket by its addresses, and where its answer has the
-// inode.
+// The message type and size of a sock_diag(7) request, and the position of the inode in its response.
 const (
 	diagByFamily = 20
 	requestBytes = unix.SizeofNlMsghdr + 56
@@ -74,8 +72,8 @@ func inodeOf(local, remote net.Addr) (uint32, error) {
 	return binary.NativeEndian.Uint32(answer[inodeAt:]), nil
 }
 
-// diagRequest is the message: a header, then family, protocol, states and the addresses,
-// ports and addresses in the order of the network.
+// diagRequest encodes a sock_diag request: a header, then family, protocol, states, ports and addresses. Ports
+// and addresses are in network byte order.
 func diagRequest(local, remote net.Addr) ([]byte, error) {
 	l, ok1 := local.(*net.TCPAddr)
 	r, ok2 := remote.(*net.TCPAddr)
@@ -88,13 +86,13 @@ func diagRequest(local, remote net.Addr) ([]byte, error) {
 	binary.NativeEndian.PutUint16(b[6:], unix.NLM_F_REQUEST)
 	body := b[unix.SizeofNlMsghdr:]
 	body[0], body[1] = unix.AF_INET, unix.IPPROTO_TCP
-	binary.NativeEndian.PutUint32(body[4:], 1<<32-1) // in any state
+	binary.NativeEndian.PutUint32(body[4:], 1<<32-1) // matches every TCP state
 	binary.BigEndian.PutUint16(body[8:], uint16(l.Port))
 	binary.BigEndian.PutUint16(body[10:], uint16(r.Port))
 	copy(body[12:], l.IP.To4())
 	copy(body[28:], r.IP.To4())
 	for i := 48; i < 56; i++ {
-		body[i] = 0xff // no cookie: the addresses say which
+		body[i] = 0xff // no cookie, so the addresses identify the socket
 	}
 	return b, nil
 }

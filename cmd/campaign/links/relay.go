@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Relay stands in front of one listener of a node: everybody connects to it instead.
+// Relay is a TCP proxy in front of one listener of a node.
 type Relay struct {
 	rules *Rules
 	node  int
@@ -20,18 +20,18 @@ type Relay struct {
 	mu    sync.Mutex
 	conns map[net.Conn]bool
 
-	// Held is how many bytes wait now, in all connections.
+	// Held is the number of bytes that are currently delayed, over all connections.
 	Held atomic.Int64
 }
 
-// Pieces of a connection that are on their way, and how large one is.
+// Each direction of a connection buffers up to maxPieces reads of up to pieceMax bytes.
 const (
 	maxPieces = 64
 	pieceMax  = 64 << 10
 )
 
-// NewRelay listens on a port of the loopback interface and connects what comes there with to,
-// an address of the node. who tells the place of a dialler.
+// NewRelay listens on a loopback port, and forwards connections to the node's address to. The function who
+// returns the number of the endpoint that opened a connection.
 func NewRelay(rules *Rules, node int, to string, who func(accepted net.Conn) int) (*Relay, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -42,7 +42,7 @@ func NewRelay(rules *Rules, node int, to string, who func(accepted net.Conn) int
 	return r, nil
 }
 
-// Addr is where to connect to.
+// Addr returns the address on which the relay listens.
 func (r *Relay) Addr() string { return r.ln.Addr().String() }
 
 // Close ends the relay and every connection through it.
@@ -57,7 +57,7 @@ func (r *Relay) Close() {
 	r.tasks.Wait()
 }
 
-// keep remembers a connection, to close it with the relay; false if that is closed.
+// keep registers a connection for Close. If the relay is already closed, it closes c and returns false.
 func (r *Relay) keep(c net.Conn) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,8 +90,8 @@ func (r *Relay) accept() {
 	}
 }
 
-// serve carries one connection. It reaches the node when both directions are open, as the
-// packets that begin a connection would have to.
+// serve forwards one connection. It dials the node only when both directions are open, as a TCP handshake
+// would require.
 func (r *Relay) serve(dialled net.Conn) {
 	defer r.end(dialled)
 	from := r.who(dialled)
@@ -100,7 +100,7 @@ func (r *Relay) serve(dialled net.Conn) {
 	}
 	c, err := net.Dial("tcp", r.to)
 	if err != nil {
-		_ = dialled.(*net.TCPConn).SetLinger(0) // a reset: the nearest to a refusal that is left
+		_ = dialled.(*net.TCPConn).SetLinger(0) // too late to refuse the connection, so reset it
 		return
 	}
 	if !r.keep(c) {
@@ -113,7 +113,7 @@ func (r *Relay) serve(dialled net.Conn) {
 	both.Wait()
 }
 
-// open waits until a direction is not cut; false if the relay ended.
+// open waits until a direction is not cut. It returns false if the relay is closed first.
 func (r *Relay) open(from, to int) bool {
 	for {
 		rule, changed := r.rules.Get(from, to)
@@ -133,8 +133,8 @@ type piece struct {
 	due   time.Time
 }
 
-// pump carries one direction, in order; the end of one side reaches the other as its bytes
-// do. What was read and may not pass waits, and then nothing more is read.
+// pump copies one direction of a connection in order, including its EOF. While the direction is cut, it
+// buffers data, and stops reading when the buffer is full.
 func (r *Relay) pump(src, dst net.Conn, from, to int) {
 	pieces := make(chan piece, maxPieces)
 	gone := make(chan struct{})
@@ -175,11 +175,11 @@ func (r *Relay) pump(src, dst net.Conn, from, to int) {
 			return
 		}
 	}
-	// The end of a connection is a packet too.
+	// A cut also blocks the FIN.
 	if !r.open(from, to) {
 		return
 	}
-	_ = dst.(*net.TCPConn).CloseWrite() // it may have ended before
+	_ = dst.(*net.TCPConn).CloseWrite() // dst may already be closed
 }
 
 func (r *Relay) wait(d time.Duration) bool {

@@ -10,15 +10,14 @@ import (
 // maxPacket is the largest IP packet, and the MTU of all interfaces.
 const maxPacket = 65_520
 
-// maxHeld bounds how many packets of a direction are on their way; what comes on top is
-// dropped, as a full queue does.
+// maxHeld limits the delayed packets of one direction. Further packets are dropped, as by a full router queue.
 const maxHeld = 4096
 
 // Switch carries IP packets between ports by the last byte of their destination.
 type Switch struct {
 	rules *Rules
 	ports []io.ReadWriteCloser
-	// place is the port of a destination, by the last byte of its address; -1 for nobody.
+	// place maps the last byte of an address to its port, or to -1.
 	place [256]int
 	held  []chan heldPacket // by direction
 	done  chan struct{}
@@ -33,8 +32,8 @@ type heldPacket struct {
 	bytes []byte
 }
 
-// NewSwitch begins to forward between ports, of which hosts[i] is the last byte of the
-// address behind port i. Each read of a port is one packet, and so is each write.
+// NewSwitch starts forwarding between ports. hosts[i] is the last byte of the address behind port i. Each read
+// or write of a port transfers one packet.
 func NewSwitch(rules *Rules, ports []io.ReadWriteCloser, hosts []byte) *Switch {
 	s := &Switch{rules: rules, ports: ports, held: make([]chan heldPacket, len(ports)*len(ports)), done: make(chan struct{})}
 	for i := range s.place {
@@ -66,8 +65,8 @@ func (s *Switch) Close() {
 	s.tasks.Wait()
 }
 
-// forward takes what a port sends. Packets of a direction stay in order: while some are
-// held, the next ones queue behind them.
+// forward reads the packets of one port and forwards them. Packets of a direction stay in order: new packets
+// queue behind delayed ones.
 func (s *Switch) forward(from int) {
 	buf := make([]byte, maxPacket)
 	last := make([]time.Time, len(s.ports))
@@ -131,7 +130,7 @@ func (s *Switch) write(to int, b []byte) {
 	}
 }
 
-// destination is the port of an IPv4 packet's destination, or -1.
+// destination returns the port to which an IPv4 packet is addressed, or -1.
 func (s *Switch) destination(b []byte) int {
 	if len(b) < 20 || b[0]>>4 != 4 {
 		return -1

@@ -8,8 +8,8 @@ import (
 	"seedlog/cmd/internal/harness/child"
 )
 
-// thread is a thread of the kernel that lives as long as its work. It is not given back to the
-// Go runtime: whatever namespace it is in, and whatever is tied to it, ends with it.
+// thread is a dedicated OS thread. It never returns to the Go runtime, so its namespace and its child
+// processes end with it.
 type thread struct{ work chan func() }
 
 func newThread() *thread {
@@ -23,7 +23,7 @@ func newThread() *thread {
 	return t
 }
 
-// Do runs fn on the thread: what it dials, opens or starts belongs to the thread's namespace.
+// Do runs fn on the thread. The sockets and processes that fn creates belong to the thread's namespace.
 func (t *thread) Do(fn func()) {
 	done := make(chan struct{})
 	t.work <- func() {
@@ -36,8 +36,8 @@ func (t *thread) Do(fn func()) {
 // Close ends the thread.
 func (t *thread) Close() { close(t.work) }
 
-// start starts a process that the kernel kills when the thread ends: no node outlives the
-// campaign, however that ends.
+// start starts a process that the kernel kills when the thread ends, so that no node outlives even a killed
+// campaign.
 func (t *thread) start(cmd *exec.Cmd) (err error) {
 	cmd.SysProcAttr = child.Attributes(syscall.SIGKILL)
 	t.Do(func() { err = cmd.Start() })

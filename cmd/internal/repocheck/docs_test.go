@@ -102,7 +102,7 @@ func brokenLinks(t *testing.T, files fs.FS) (problems []string) {
 	return problems
 }
 
-// checkLink says what is wrong with a relative link, or returns "".
+// checkLink returns the problem of a relative link, or "".
 func checkLink(t *testing.T, files fs.FS, from, link string) string {
 	t.Helper()
 	u, err := url.Parse(link)

@@ -15,7 +15,7 @@ import (
 
 const taskPath = "seedlog/clock/task"
 
-// problem is one broken rule at a place.
+// problem is a violation of a rule, with its position.
 type problem struct {
 	pos  token.Position
 	text string
@@ -23,7 +23,7 @@ type problem struct {
 
 func (p problem) String() string { return fmt.Sprintf("%s:%d: %s", p.pos.Filename, p.pos.Line, p.text) }
 
-// walker looks at one package of class P or T.
+// walker checks one pure (P) or task (T) package.
 type walker struct {
 	pkg      *packages.Package
 	path     string // without the module
@@ -204,7 +204,7 @@ func (w *walker) call(n *ast.CallExpr) {
 	}
 }
 
-// format refuses to print pointers.
+// format reports format strings that print pointers.
 func (w *walker) format(n *ast.CallExpr) {
 	for _, arg := range n.Args {
 		if v := w.pkg.TypesInfo.Types[arg].Value; v != nil && v.Kind() == constant.String && strings.Contains(constant.StringVal(v), "%p") {
@@ -213,7 +213,7 @@ func (w *walker) format(n *ast.CallExpr) {
 	}
 }
 
-// codec demands that zstd runs in the calling task.
+// codec reports zstd readers and writers that would start goroutines.
 func (w *walker) codec(n *ast.CallExpr, name string) {
 	option := map[string]string{"NewReader": "WithDecoderConcurrency", "NewWriter": "WithEncoderConcurrency"}[name]
 	if option == "" {
@@ -235,7 +235,7 @@ func isFloat(t types.Type) bool {
 	return ok && b.Info()&types.IsFloat != 0
 }
 
-// compare refuses to decide by a floating-point number.
+// compare reports comparisons of floating-point numbers.
 func (w *walker) compare(n *ast.BinaryExpr) {
 	switch n.Op {
 	case token.EQL, token.NEQ, token.LSS, token.LEQ, token.GTR, token.GEQ:
@@ -290,7 +290,7 @@ func isError(t types.Type) bool {
 	return types.Implements(t, e)
 }
 
-// mutable says why a variable of the type cannot be a constant table, or "".
+// mutable returns the reason why a variable of the type cannot be a constant table, or "".
 func (w *walker) mutable(t types.Type, seen map[types.Type]bool) string {
 	if seen[t] || isError(t) || immutable[types.TypeString(t, nil)] {
 		return ""

@@ -8,10 +8,9 @@ import (
 	"slices"
 )
 
-// locks finds calls that may wait (they take a *task.T, or are a wait of one) while a
-// task.Mutex is held. It follows each function body on its own, statement by statement: a
-// lock is named by its expression, branches that go on are merged, and a deferred Unlock
-// holds to the end of the function.
+// locks reports calls that may wait while a task.Mutex is held. It analyzes each function separately,
+// statement by statement. A lock is identified by its expression, branches that fall through are merged, and a
+// deferred Unlock holds the lock until the function ends.
 func (w *walker) locks(f *ast.File) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		switch n := n.(type) {
@@ -29,7 +28,7 @@ func (w *walker) locks(f *ast.File) {
 // held are the locks held, by the text of their expression.
 type held map[string]bool
 
-// block follows the statements and reports whether control leaves the block by its end.
+// block checks the statements, and reports whether control can reach the end of the block.
 func (w *walker) block(list []ast.Stmt, h held) (goesOn bool) {
 	for _, s := range list {
 		if !w.stmt(s, h) {
@@ -114,7 +113,7 @@ func (w *walker) ifStmt(s *ast.IfStmt, h held) bool {
 	return yesOn || noOn
 }
 
-// loop follows the body twice, for what the first round leaves held.
+// loop checks the body twice, because the first iteration may leave a lock held.
 func (w *walker) loop(body *ast.BlockStmt, h held) {
 	before := len(w.problems)
 	round := maps.Clone(h)
@@ -187,8 +186,8 @@ func (w *walker) mutexCall(call *ast.CallExpr) (name, method string) {
 	return types.ExprString(sel.X), fn.Name()
 }
 
-// waits reports whether the call takes a *task.T, or is one of the waits of a *task.T. To
-// start a task waits for nothing.
+// waits reports whether a call may wait: it takes a *task.T, or is a waiting method of one. Starting a task
+// does not wait.
 func (w *walker) waits(call *ast.CallExpr) bool {
 	if fn := w.callee(call); fn != nil {
 		if recv := fn.Signature().Recv(); recv != nil && isTaskType(recv.Type(), "T") {

@@ -27,7 +27,7 @@ func load(t *testing.T, patterns ...string) []*packages.Package {
 	for _, p := range pkgs {
 		for _, e := range p.Errors {
 			if e.Pos == "-" && len(p.Errors) > 1 {
-				continue // the compiler's summary of the others
+				continue // this error only summarizes the other errors
 			}
 			t.Errorf("%s does not compile, so its rules are not checked: %v", p.PkgPath, e)
 		}
@@ -35,7 +35,7 @@ func load(t *testing.T, patterns ...string) []*packages.Package {
 	return pkgs
 }
 
-// show reports problems by place, with paths from the module's root.
+// show reports problems in the order of their positions, with paths relative to the module's root.
 func show(t *testing.T, problems []problem) {
 	t.Helper()
 	root, err := os.Getwd()
@@ -79,7 +79,7 @@ func TestEveryPackageKeepsTheRules(t *testing.T) {
 	}
 }
 
-// lengths reports functions and files that have grown beyond what one reads at once.
+// lengths reports functions and files that exceed maxFuncLines or maxFileLines.
 func lengths(t *testing.T, pkg *packages.Package, path string) (out []problem) {
 	for i, f := range pkg.Syntax {
 		pos := pkg.Fset.Position(f.FileStart)
@@ -109,7 +109,7 @@ func lengths(t *testing.T, pkg *packages.Package, path string) (out []problem) {
 	return out
 }
 
-// want is how the bad snippets say what is to be reported on their line.
+// want matches the comments in testdata/rules that give a line's expected problem.
 var want = regexp.MustCompile("// want `([^`]*)`")
 
 func TestEveryBanFires(t *testing.T) {

@@ -38,7 +38,7 @@ func control(r *record.Record) string {
 	return fmt.Sprintf("controlType: %v(%d)", t, int16(t))
 }
 
-// The JSON of Kafka's schemas, whose names for the fields of a voter are longer than ours.
+// These types have the JSON field names of Kafka's schemas, which differ from those of package record.
 
 type voterID0 struct{ VoterID int32 }
 

@@ -18,7 +18,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// contents shows key and value of a record as the decoder has it.
+// contents formats a record's key and value with the selected decoder.
 func (w *logWriter) contents(r *record.Record) string {
 	switch w.Decoder {
 	case ClusterMetadata:
@@ -57,7 +57,7 @@ func metadataRecord(r *record.Record) string {
 	return fmt.Sprintf(`{"type":%s,"version":%d,"data":%s}`, quote(screamingName(meta.Name(m.Body))), m.Version, toJSON(m.Body))
 }
 
-// message is what kmsg's record types have in common.
+// message is implemented by kmsg's record types.
 type message interface{ ReadFrom([]byte) error }
 
 // groupRecord shows a record of __consumer_offsets.
@@ -113,7 +113,7 @@ func keyAndValue(r *record.Record, version int16, k, v message) (key, value stri
 	return key, fmt.Sprintf(`{"version":"%d","data":%s}`, binary.BigEndian.Uint16(r.Value), toJSON(view(v)))
 }
 
-// printable returns s as it is if a terminal can take it, quoted otherwise.
+// printable returns s, quoted if it has control characters or invalid UTF-8.
 func printable(s string) string {
 	if !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl) {
 		return strconv.Quote(s)
@@ -129,8 +129,8 @@ func quote(s string) string {
 	return string(b)
 }
 
-// toJSON shows a message with Kafka's field names: exported fields in lower camel case, ids in
-// base64, bytes too, null for nil.
+// toJSON formats a message as Kafka does. Exported fields are in lower camel case, IDs and bytes are in
+// base64, and nil is null.
 func toJSON(v any) string {
 	var b strings.Builder
 	writeJSON(&b, reflect.ValueOf(v))
@@ -152,7 +152,7 @@ func writeJSON(b *strings.Builder, v reflect.Value) {
 	case reflect.String:
 		b.WriteString(quote(v.String()))
 	case reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
-		b.WriteString(strconv.FormatInt(v.Int(), 10)) // also where a type has a name to print
+		b.WriteString(strconv.FormatInt(v.Int(), 10)) // a number, even if the type has a String method
 	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
 		b.WriteString(strconv.FormatUint(v.Uint(), 10))
 	default:

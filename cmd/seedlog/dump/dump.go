@@ -1,9 +1,9 @@
-// Package dump prints the files of a data directory for people: segments of every version,
-// their indexes, producer snapshots, metadata snapshots, checkpoints and property files. Its
-// lines are those of Kafka's log dump tool, so that scripts and eyes find what they know.
+// Package dump prints the files of a data directory: segments of every version, their indexes, producer
+// snapshots, metadata snapshots, checkpoints and property files. Its output matches Kafka's log dump tool, so
+// existing scripts work.
 //
-// It reads and never writes, trusts no length, and goes on behind what it cannot read as far as
-// that is possible. It knows nothing of a running node.
+// It never writes, validates every length, and continues after damage where possible. It does not contact a
+// running node.
 package dump
 
 import (
@@ -17,10 +17,10 @@ import (
 	"strings"
 )
 
-// Decoder says how keys and values of records are shown.
+// Decoder selects how the keys and values of records are printed.
 type Decoder int
 
-// The decoders. Text is for people's own topics; the others know the internal ones.
+// Text is the decoder for user topics. The others are for internal topics.
 const (
 	Text Decoder = iota
 	ClusterMetadata
@@ -31,26 +31,25 @@ const (
 
 // Options are the flags of the command, named as Kafka's.
 type Options struct {
-	PrintDataLog       bool // keys and values; implies DeepIteration
-	DeepIteration      bool // every record, not only every batch
-	SkipRecordMetadata bool // with PrintDataLog: key and value alone
+	PrintDataLog       bool // print keys and values; implies DeepIteration
+	DeepIteration      bool // print every record, not only every batch
+	SkipRecordMetadata bool // with PrintDataLog, print only keys and values
 	VerifyIndexOnly    bool // do not print index entries
-	IndexSanityCheck   bool // only what decides whether an index is rebuilt
+	IndexSanityCheck   bool // run only the checks that decide whether an index is rebuilt
 	Decoder            Decoder
 	// MaxBytes bounds how much of a segment is read; 0 means all of it.
 	MaxBytes int64
-	Out      io.Writer // what was asked for
-	Err      io.Writer // what is wrong with it
+	Out      io.Writer // receives the dump
+	Err      io.Writer // receives descriptions of damage
 }
 
-// ErrMismatch says that a file was read and is not what it should be; Err has the details.
+// ErrMismatch means that a file is damaged. The details were written to Options.Err.
 var ErrMismatch = errors.New("the dump found damage")
 
-// inflatedMaxBytes bounds what one batch may inflate to.
+// inflatedMaxBytes limits the decompressed size of one batch.
 const inflatedMaxBytes = 1 << 30
 
-// Files dumps the files one after another. It goes on after a file that fails, and returns the
-// errors of all.
+// Files dumps the files in order. It continues after a failure, and returns all errors.
 func Files(paths []string, o Options) error {
 	var failed []error
 	for _, p := range paths {
@@ -61,7 +60,7 @@ func Files(paths []string, o Options) error {
 	return errors.Join(failed...)
 }
 
-// File dumps one file; what kind it is, its name says.
+// File dumps one file. The file's name determines its format.
 func File(path string, o Options) error {
 	if o.PrintDataLog || o.Decoder != Text {
 		o.PrintDataLog, o.DeepIteration = true, true
@@ -145,7 +144,7 @@ func (d *dumper) metadataSnapshot() error {
 	return d.log()
 }
 
-// wrong reports damage and goes on.
+// wrong prints and counts a mismatch.
 func (d *dumper) wrong(format string, args ...any) {
 	d.mismatches++
 	fmt.Fprintf(d.Err, format+"\n", args...)

@@ -186,7 +186,7 @@ func TestDamageIsReportedAndPassedOver(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	bend(segment+".log", func(b []byte) []byte { b[70] ^= 1; return b }) // in the first batch's records
+	bend(segment+".log", func(b []byte) []byte { b[70] ^= 1; return b }) // corrupts the first batch's records
 	bend(segment+".index", func(b []byte) []byte { binary.BigEndian.PutUint32(b[4:], 5); return b })
 	bend(segment+".timeindex", func(b []byte) []byte { b[7] ^= 1; return b })
 	bend(segment+".txnindex", func(b []byte) []byte { return b[:20] })

@@ -5,13 +5,13 @@ import "reflect"
 // shownField is how a field appears in Kafka's JSON.
 type shownField struct {
 	name string
-	// optional fields, tagged or of some versions only, are left out at their default.
+	// optional marks a tagged or version-specific field, which is omitted if it has its default value.
 	optional bool
-	def      int64 // of an optional number; of all else it is the zero value
+	def      int64 // the default of an optional integer; other types default to zero
 	never    bool
 }
 
-// omits tells whether the field is left out with this value.
+// omits reports whether the field is omitted when it has the value v.
 func (f shownField) omits(v reflect.Value) bool {
 	if f.never {
 		return true
@@ -25,7 +25,7 @@ func (f shownField) omits(v reflect.Value) bool {
 	return v.IsZero()
 }
 
-// field is how a field of a type is shown: under its own name, always, unless there is a rule.
+// field returns the rule for a field of a type. By default a field is always shown, in lower camel case.
 func field(typeName, name string) shownField {
 	f := fieldRules[typeName+"."+name]
 	if f.name == "" {
@@ -35,7 +35,7 @@ func field(typeName, name string) shownField {
 	return f
 }
 
-// fieldRules are Kafka's names where ours differ, and what Kafka leaves out at its default.
+// fieldRules lists the fields that Kafka names differently or omits.
 var fieldRules = map[string]shownField{
 	"RegisterBrokerRecord.Endpoints":       {name: "endPoints"},
 	"RegisterBrokerRecord.CordonedLogDirs": {optional: true},
@@ -67,7 +67,7 @@ var fieldRules = map[string]shownField{
 	"PartitionChangeRecord.LastKnownELR":           {optional: true},
 	"PartitionChangeRecord.Directories":            {optional: true},
 
-	// What a record's version is stands before its data.
+	// A record's version is printed before its data, not among the fields.
 	"OffsetCommitKey.Version":   {never: true},
 	"OffsetCommitValue.Version": {never: true},
 	"GroupMetadataKey.Version":  {never: true},

@@ -11,7 +11,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// Largest files of their kinds: an index cannot be larger, a snapshot is not by far.
+// Limits on file sizes. No index can be larger, and real snapshots are far smaller.
 const (
 	indexMaxBytes    = 1 << 31
 	snapshotMaxBytes = 1 << 30
@@ -23,7 +23,7 @@ func (d *dumper) beside(suffix string) (*segment, error) {
 	return openSegment(d.path[:i]+".log"+d.path[i+len(suffix):], 0)
 }
 
-// offsetIndex prints the entries, and holds each against the batch that it points at.
+// offsetIndex prints the entries, and checks each against the batch that it points to.
 func (d *dumper) offsetIndex() error {
 	base, err := d.baseOffset()
 	if err != nil {
@@ -80,7 +80,7 @@ func (d *dumper) sane() {
 	}
 }
 
-// checkEntry looks for the batch with the last offset at the position.
+// checkEntry checks that the batch at position ends with offset.
 func (d *dumper) checkEntry(log *segment, offset, position int64) {
 	log.pos = position
 	b, magic, err := log.next()
@@ -112,7 +112,7 @@ func maxTimestamp(b []byte, magic int8) int64 {
 	return m.Timestamp
 }
 
-// timeIndex prints the entries, and holds each against the batch with its offset.
+// timeIndex prints the entries, and checks each against the batch at its offset.
 func (d *dumper) timeIndex() error {
 	base, err := d.baseOffset()
 	if err != nil {
@@ -154,8 +154,8 @@ func (d *dumper) timeIndex() error {
 	return nil
 }
 
-// checkTime goes forward to the batch with the last offset: entries ascend, so the segment is
-// read once.
+// checkTime advances to the batch that ends with offset, and checks its timestamp. Entries ascend, so the
+// segment is read only once.
 func (d *dumper) checkTime(log *segment, timestamp, offset int64) {
 	at := log.pos
 	for {

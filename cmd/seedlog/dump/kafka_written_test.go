@@ -11,8 +11,7 @@ import (
 	"seedlog/cmd/seedlog/dump"
 )
 
-// TestKafkasFilesAreDumpedAsItsToolDumpsThem: dumps/*.txt in the directory that Kafka wrote are
-// the words of its own tool on the same files.
+// The expected output, testdata/kafka-written/dumps/*.txt, comes from Kafka's own tool.
 func TestKafkasFilesAreDumpedAsItsToolDumpsThem(t *testing.T) {
 	root := filepath.Join("..", "..", "..", "testdata", "kafka-written")
 	options := map[string]dump.Options{
@@ -45,7 +44,7 @@ func TestKafkasFilesAreDumpedAsItsToolDumpsThem(t *testing.T) {
 	}
 }
 
-// dumped are the files of a partition that both tools know.
+// dumped returns the files of a partition that both tools can dump.
 func dumped(t *testing.T, dir string) (files []string) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // segment reads a .log batch by batch; only one batch is in memory.
 type segment struct {
 	file *os.File
-	size int64 // or where to stop
+	size int64 // the file's size, or the limit of MaxBytes
 	pos  int64
 	buf  []byte
 }
@@ -35,8 +35,8 @@ func openSegment(path string, maxBytes int64) (*segment, error) {
 	return s, nil
 }
 
-// next returns the batch or message at s.pos and its magic, and moves behind it. io.EOF where no
-// whole one follows; a header that cannot be is the error.
+// next returns the batch or message at s.pos with its magic, and advances past it. It returns io.EOF if no
+// complete batch remains, and another error for an invalid header.
 func (s *segment) next() (b []byte, magic int8, err error) {
 	var head [record.PeekSize]byte
 	if s.size-s.pos < int64(len(head)) {
@@ -100,12 +100,12 @@ func (d *dumper) log() error {
 		}
 		if err != nil {
 			d.wrong("At position %d: %v", at, err)
-			if s.pos == at { // no size to go on by
+			if s.pos == at { // without a valid size, the next batch cannot be found
 				break
 			}
 		}
 	}
-	for _, gap := range w.gaps { // no damage: compaction leaves them
+	for _, gap := range w.gaps { // gaps are not damage, because compaction creates them
 		fmt.Fprintf(d.Err, "Non-consecutive offsets in %s\n  %d is followed by %d\n", d.path, gap[0], gap[1])
 	}
 	if s.size > s.pos && d.MaxBytes == 0 && !s.completed() {
@@ -115,7 +115,7 @@ func (d *dumper) log() error {
 	return nil
 }
 
-// logWriter prints batches and records, and watches the offsets.
+// logWriter prints batches and records, and collects gaps in their offsets.
 type logWriter struct {
 	*dumper
 	last int64
@@ -178,7 +178,7 @@ func (w *logWriter) record(h *record.Header, r *record.Record) {
 	fmt.Fprintln(w.Out, line)
 }
 
-// message prints a message of magic 0 or 1, and with DeepIteration what it wraps.
+// message prints a message of magic 0 or 1. With DeepIteration it also prints the inner messages.
 func (w *logWriter) message(b []byte, at int64) error {
 	m, err := record.ParseMessage(b)
 	if err != nil {
@@ -211,7 +211,7 @@ func (w *logWriter) message(b []byte, at int64) error {
 	return nil
 }
 
-// follow notes an offset that does not follow the last one: compaction leaves gaps.
+// follow records a gap if offset does not directly follow the previous one.
 func (w *logWriter) follow(offset int64) {
 	if w.last >= 0 && offset != w.last+1 {
 		w.gaps = append(w.gaps, [2]int64{w.last, offset})

@@ -10,7 +10,7 @@ import (
 // smallMaxBytes bounds checkpoints and property files.
 const smallMaxBytes = 64 << 20
 
-// ErrUnknownFile: no kind of file has such a name.
+// ErrUnknownFile means that a file's name matches no known format.
 var ErrUnknownFile = errors.New("not a file of a data directory")
 
 // smallFile dumps the checkpoints and property files, which Kafka's tool does not know.

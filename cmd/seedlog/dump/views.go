@@ -2,8 +2,8 @@ package dump
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// view is what to show of a coordinator's value: Kafka's names in Kafka's order, and what the
-// consumer protocol keeps in the bytes of a member.
+// view converts a coordinator's record value to Kafka's field names and order. It also decodes the
+// subscriptions and assignments of consumers.
 func view(v message) any {
 	switch v := v.(type) {
 	case *kmsg.GroupMetadataValue:

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// requestBytes is a request of the fetch loop: the offset to read at.
+// requestBytes is the size of a request in the fetch loop, which holds a file offset.
 const requestBytes = 8
 
 // fill writes the file that fetch reads, so that it is in the page cache.

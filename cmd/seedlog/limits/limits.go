@@ -19,33 +19,33 @@ import (
 	"time"
 )
 
-// Config says what to measure.
+// Config describes a measurement.
 type Config struct {
-	// Dir is where the files go: the file system to measure.
+	// Dir is a directory on the file system to measure.
 	Dir string
 	// Frame is the size in bytes of a frame, a response, or a single positional write.
 	Frame int
 	// Bytes is how much one round moves; it is rounded up to whole frames.
 	Bytes int64
-	// InFlight is how many frames or requests are on the way at a time.
+	// InFlight is the number of outstanding frames or requests.
 	InFlight int
-	// Rounds is how often to measure; one more, before, warms up.
+	// Rounds is the number of measured rounds. A warm-up round precedes them.
 	Rounds int
-	// Progress, if set, is told before each round; done counts from 0.
+	// Progress, if set, is called before each round; done counts from 0.
 	Progress func(loop string, frame, done, rounds int)
 }
 
 // WritesPerSync is the size of a group in the Sync loop.
 const WritesPerSync = 64
 
-// Result is what a loop reached.
+// Result holds the throughput of a loop.
 type Result struct {
 	Loop  string
 	Frame int       // bytes
 	MBps  []float64 // 10^6 bytes of frames a second, by round
 }
 
-// Median is the middle round in MB/s.
+// Median returns the median throughput in MB/s.
 func (r Result) Median() float64 { s := r.sorted(); return s[len(s)/2] }
 
 // Min is the slowest round in MB/s.
@@ -59,18 +59,18 @@ func (r Result) FramesPerSecond() float64 { return r.Median() * 1e6 / float64(r.
 
 func (r Result) sorted() []float64 { return slices.Sorted(slices.Values(r.MBps)) }
 
-// String is one line with the spread.
+// String formats the median, minimum and maximum on one line.
 func (r Result) String() string {
 	return fmt.Sprintf("%s %d bytes: %.1f MB/s (%.1f to %.1f in %d rounds), %.0f frames/s",
 		r.Loop, r.Frame, r.Median(), r.Min(), r.Max(), len(r.MBps), r.FramesPerSecond())
 }
 
-// Produce measures socket to CRC to page cache.
+// Produce measures reading frames from a socket, checking their CRCs and writing them to the page cache.
 func Produce(ctx context.Context, c Config) (Result, error) {
 	return c.measure(ctx, "produce", c.produce)
 }
 
-// Fetch measures page cache to sendfile to socket.
+// Fetch measures sending frames from the page cache to a socket with sendfile.
 func Fetch(ctx context.Context, c Config) (Result, error) { return c.measure(ctx, "fetch", c.fetch) }
 
 // Sync measures groups of positional writes with one fdatasync each.
@@ -105,7 +105,7 @@ func (c Config) measure(ctx context.Context, loop string, round func(*os.File, i
 	return r, nil
 }
 
-// timed runs one round. Fetch fills its file before its clock starts.
+// timed returns the duration of one round. For Fetch, it excludes the time to fill the file.
 func (c Config) timed(loop string, frames int, round func(*os.File, int) error) (took time.Duration, err error) {
 	f, err := os.CreateTemp(c.Dir, "seedlog-limits-*")
 	if err != nil {
@@ -125,7 +125,7 @@ func (c Config) timed(loop string, frames int, round func(*os.File, int) error) 
 	return max(time.Since(start), time.Nanosecond), err
 }
 
-// pattern is a frame's worth of bytes that are not all the same.
+// pattern returns one frame of pseudo-random bytes.
 func (c Config) pattern() []byte {
 	b := make([]byte, c.Frame)
 	x := uint32(1)

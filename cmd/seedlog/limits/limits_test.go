@@ -66,7 +66,7 @@ func TestServedStoresEachFrameAndEndsWithItsFile(t *testing.T) {
 	}
 }
 
-// What the loops move arrives: the file holds the frames, and the client read the file.
+// The loops must really transfer their data: produce fills the file, and fetch reads it back.
 func TestLoopsMoveTheBytes(t *testing.T) {
 	c := small(t.TempDir())
 	f, err := os.CreateTemp(c.Dir, "x")

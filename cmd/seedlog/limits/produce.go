@@ -15,7 +15,7 @@ import (
 
 const (
 	headerBytes = 8  // length and CRC-32C before a frame
-	replyBytes  = 16 // about a produce response
+	replyBytes  = 16 // roughly the size of a Produce response
 	readBuffer  = 64 << 10
 )
 
@@ -100,7 +100,7 @@ func (c Config) produce(f *os.File, frames int) error {
 	return together(client, server, send, receive, func() error { return c.store(server, f, frames) })
 }
 
-// store is the server of produce. Replies leave when nothing more has arrived.
+// store is the server side of produce. It flushes its responses when no further request is buffered.
 func (c Config) store(conn *net.TCPConn, f *os.File, frames int) error {
 	r, w := bufio.NewReaderSize(conn, readBuffer), bufio.NewWriter(conn)
 	var header [headerBytes]byte

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Served measures group commit behind WritesPerSync connections with one frame in flight each.
-// Its server only reads what has come, writes it with one call, syncs and replies, on one thread:
-// against Sync it tells what the sockets and their client cost on this machine, without a broker.
+// Served measures group commit with WritesPerSync connections that each have one frame in flight. Its
+// single-threaded server reads the available frames, writes them with one call, syncs and responds. The
+// difference from [Sync] is the cost of the sockets and the client, without a broker.
 func Served(ctx context.Context, c Config) (Result, error) {
 	clients, servers, err := connectMany(WritesPerSync)
 	defer clients.close()
@@ -55,7 +55,7 @@ func (c Config) askAll(s *sockets, frames int) (err error) {
 	return err
 }
 
-// commitAll answers each frame when it is synced.
+// commitAll writes and syncs the frames, and then responds to each.
 func (c Config) commitAll(s *sockets, f *os.File, frames int) (err error) {
 	group, reply := make([]byte, len(s.conns)*c.Frame), make([]byte, replyBytes)
 	var ready []*os.File
@@ -83,14 +83,14 @@ func (c Config) commitAll(s *sockets, f *os.File, frames int) (err error) {
 	return nil
 }
 
-// sockets are one end of many connections. They block, and the runtime's poller does not know
-// them: it would wake a thread for each frame.
+// sockets holds one end of many connections. They are blocking and bypass the Go runtime's poller, which would
+// wake a thread for each frame.
 type sockets struct {
 	poll  int
 	conns []*os.File
 }
 
-// connectMany makes n connections. Both ends are to be closed, after an error too.
+// connectMany creates n connections. The caller must close both results, even after an error.
 func connectMany(n int) (clients, servers *sockets, err error) {
 	clients, servers = new(sockets), new(sockets)
 	err = errors.Join(clients.open(), servers.open())
@@ -108,7 +108,7 @@ func (s *sockets) open() (err error) {
 	return err
 }
 
-// adopt takes a socket from the runtime.
+// adopt adds a duplicate of c's descriptor that the Go runtime does not poll, and closes c.
 func (s *sockets) adopt(c *net.TCPConn) error {
 	defer c.Close()
 	f, err := c.File()

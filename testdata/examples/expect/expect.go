@@ -16,8 +16,8 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// buggySeeds is on how many seeds a buggy application runs. It must fail on at least half of them, because
-// a seed does not fix at which point a fault hits it.
+// buggySeeds is the number of seeds on which a buggy application runs. It need fail on only half of them,
+// because a seed does not fix the point at which a fault hits it.
 const buggySeeds = 6
 
 // App runs the buggy or the fixed version of an application, and returns an error if its result is wrong.

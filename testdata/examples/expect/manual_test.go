@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// A block that defines a function, or is in Python, is a piece of an example that runs.
+// Each Python block in the manual, and each Go block that defines a function, must be copied from a tested
+// example.
 func TestTheManualShowsTheExamples(t *testing.T) {
 	read := func(name string) string {
 		text, err := os.ReadFile(name)

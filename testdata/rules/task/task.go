@@ -1,4 +1,4 @@
-// Package task breaks every rule of a package of tasks, each on a line that says so.
+// Package task breaks every rule for task packages. A comment on each such line gives the expected message.
 package task
 
 import (

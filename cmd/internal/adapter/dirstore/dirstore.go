@@ -98,7 +98,8 @@ func (s *Store) prune(dir string) {
 	}
 }
 
-// begin checks what every call needs.
+// begin returns invalid, the result of checking a call's arguments, if it is not nil. Otherwise it checks the
+// root and the deadline.
 func (s *Store) begin(t *task.T, until clock.Instant, invalid error) error {
 	if invalid != nil {
 		return invalid
@@ -164,7 +165,7 @@ func syncDir(path string) error {
 
 func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
 
-// osError turns an error of the operating system into one of the contract.
+// osError maps an operating system error to an objstore error.
 func osError(err error) error {
 	switch {
 	case err == nil:

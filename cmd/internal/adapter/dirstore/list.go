@@ -74,7 +74,7 @@ func (l *listing) walk(dir string) error {
 	return nil
 }
 
-// nameOf is an entry's part of a key.
+// nameOf returns an entry's name as it appears in keys, with a slash after a directory.
 func nameOf(e fs.DirEntry) string {
 	if e.IsDir() {
 		return e.Name() + "/"

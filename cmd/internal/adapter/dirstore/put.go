@@ -32,16 +32,16 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 		return "", err
 	}
 	defer func() {
-		temp.Close() // it was synced, or is not needed
+		temp.Close() // the error is irrelevant: the file was synced, or is discarded
 		if err != nil {
-			os.Remove(temp.Name()) // otherwise a later listing removes it
+			os.Remove(temp.Name()) // if this fails, a later List removes the file
 			s.prune(filepath.Dir(path))
 		}
 	}()
 	if err := write(t, temp, body, until); err != nil {
 		return "", err
 	}
-	// Another process may have made the directories and died before it synced them.
+	// Another process may have created the directories and died before it synced them.
 	for dir := filepath.Dir(path); dir != s.root; dir = filepath.Dir(dir) {
 		if err := syncDir(filepath.Dir(dir)); err != nil {
 			return "", osError(err)
@@ -64,7 +64,7 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 	return version, nil
 }
 
-// createTemp makes dir and a temporary file in it, which keeps a Delete from pruning dir.
+// createTemp creates dir and a temporary file in it, which keeps a Delete from pruning dir.
 func (s *Store) createTemp(t *task.T, dir string, until clock.Instant) (*os.File, error) {
 	for {
 		var f *os.File
@@ -82,7 +82,7 @@ func (s *Store) createTemp(t *task.T, dir string, until clock.Instant) (*os.File
 	}
 }
 
-// mkdirs makes dir and its parents, but never the root.
+// mkdirs creates dir and its parents, but never the root.
 func (s *Store) mkdirs(dir string) error {
 	if dir == s.root {
 		return nil

@@ -19,8 +19,8 @@ const (
 	allowedProviders  = "org.apache.kafka.automatic.config.providers"
 )
 
-// tlsPrefixes begin the names of the JVM's properties about TLS, trust and revocation. One that is
-// not listed below is refused.
+// tlsPrefixes are the prefixes of the JVM's properties for TLS, trust and revocation. Such a property is
+// refused unless it is listed below.
 var tlsPrefixes = []string{
 	"com.sun.net.ssl.", "com.sun.security.", "javax.net.ssl.", "jdk.certpath.",
 	"jdk.disabled.namedCurves", "jdk.security.", "jdk.tls.", "jsse.", "ocsp.", "ssl.KeyManagerFactory.", "ssl.ServerSocketFactory.",
@@ -77,7 +77,8 @@ func refusedForTLS(name, value string) bool {
 		!(slices.Contains(offByDefault, name) && strings.EqualFold(value, "false"))
 }
 
-// restrictsHTTPS reports whether a property forbids what Seedlog may use with an identity provider.
+// restrictsHTTPS reports whether a property forbids a TLS version or cipher suite that Seedlog may use with an
+// identity provider.
 func restrictsHTTPS(name, value string) bool {
 	return name == "https.cipherSuites" ||
 		(name == "https.protocols" || name == "jdk.tls.client.protocols") && !strings.Contains(value, "TLSv1.2")
@@ -126,7 +127,7 @@ func (o *Options) checkSecurityFile(usesTLS bool) error {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(file)) {
-		// The JVM reads its named groups only from an option.
+		// The JVM reads its named groups only from a system property, not from this file.
 		if usesTLS && (refusedForTLS(name, file[name]) || name == algorithms.NamedGroups) || hasPrefix(name, "login.", "policy.", "security.provider.", "include") {
 			return fmt.Errorf("%s: the file sets %s: %s", o.describe(securityFile), name, remedy(name))
 		}

@@ -34,7 +34,7 @@ func (o *Options) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
 	} else if home != "" {
 		name = filepath.Join(home, ".java.login.config")
 		if _, err := os.Stat(name); err != nil {
-			return nil, nil // as in the JVM, also if the directory cannot be searched
+			return nil, nil // like the JVM, ignore a missing file or an inaccessible directory
 		}
 		if text, err = readFile(name); err != nil {
 			return nil, err
@@ -52,7 +52,7 @@ func (o *Options) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
 	return nil, nil
 }
 
-// parsedJAAS keeps the last JAAS file, which every listener and mechanism asks for.
+// parsedJAAS caches the parsed JAAS file, because every listener and mechanism reads it.
 type parsedJAAS struct {
 	mu       sync.Mutex
 	text     string

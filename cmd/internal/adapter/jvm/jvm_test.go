@@ -141,7 +141,7 @@ func TestClientsGetTheTrustStoreAndTheJAASFile(t *testing.T) {
 	}
 }
 
-// Whatever precedes a request for revocation checks, it is not overlooked.
+// An option that enables revocation checks must be detected after any other text.
 func FuzzOptions(f *testing.F) {
 	f.Add(`-Da="b c" '-Dd=e' -Xmx1g`)
 	f.Add(`"-Da=b`)

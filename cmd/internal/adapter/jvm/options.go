@@ -14,8 +14,8 @@ import (
 	"sync"
 )
 
-// variables holds options in the order in which the JVM receives them from kafka-server-start.sh.
-// A later value of a property wins.
+// variables lists the environment variables with JVM options, in the order in which kafka-server-start.sh
+// passes them. A later value of a property wins.
 var variables = []struct {
 	name string
 	// quoting is set if the JVM splits the value. The shell splits the others at every space.
@@ -49,7 +49,7 @@ type Options struct {
 	properties map[string]string
 	sources    map[string]string // the variable that sets each property
 
-	securityProperties func() (map[string]string, error) // readSecurityFile, once
+	securityProperties func() (map[string]string, error) // caches readSecurityFile
 	jaas               parsedJAAS
 }
 

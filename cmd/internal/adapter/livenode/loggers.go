@@ -59,8 +59,8 @@ type loggers struct {
 	set     atomic.Pointer[map[string]string] // levels by logger; nil until the first change
 }
 
-// NewLogger returns a logger that follows the root level of the node whose [Host] it is given to. With
-// another logger, only the node's events do.
+// NewLogger returns a logger for [Host] whose level follows the node's root logger. If Host gets any other
+// logger, level changes affect only the node's events.
 func NewLogger(h slog.Handler) *slog.Logger {
 	return slog.New(rootHandler{h, &loggers{handler: h}})
 }

@@ -64,7 +64,7 @@ func ObjectStore(cfg *config.Config) (store objstore.Store, release func(), err 
 	return store, func() {}, nil
 }
 
-// NodeObjectStore is ObjectStore for a node that is about to start. It makes remote.storage.dir, and
+// NodeObjectStore is like ObjectStore, for a node that is about to start. It creates remote.storage.dir, and
 // returns no store unless the node is a broker with tiered storage.
 func NodeObjectStore(cfg *config.Config, log *slog.Logger) (store objstore.Store, release func(), err error) {
 	store, release, err = ObjectStore(cfg)

@@ -57,8 +57,8 @@ func expired(t *task.T, until clock.Instant) error {
 	return nil
 }
 
-// attempt makes a client for one request, because minio-go's listing takes no context, and its
-// clients wait for credentials without one. All clients share the connections.
+// attempt runs one request on a new client, because minio-go takes no context when it lists objects or waits
+// for credentials. All clients share the connections.
 func (s *Store) attempt(ctx context.Context, do request) error {
 	keys, err := s.credentials.get(ctx)
 	if err != nil {
@@ -91,7 +91,8 @@ func (b *boundTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// classify turns an error of minio-go into one of the contract. xml tells S3's errors from a proxy's.
+// classify maps a minio-go error to an objstore error. xml is set if the response was XML, which distinguishes
+// S3's errors from a proxy's.
 func (s *Store) classify(err error, xml bool) error {
 	var r minio.ErrorResponse
 	if !errors.As(err, &r) {

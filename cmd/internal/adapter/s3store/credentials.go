@@ -111,7 +111,7 @@ func (c *credentialCache) find() (credentials.Value, error) {
 	if err == nil || isSet("AWS_PROFILE") || !noDefaultProfile(err) {
 		return value, err
 	}
-	transport.Proxy = nil // the remaining sources are on this host or its link
+	transport.Proxy = nil // the remaining sources have loopback or link-local addresses
 	if isSet("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") || isSet("AWS_CONTAINER_CREDENTIALS_FULL_URI") {
 		return from("the container", new(credentials.IAM))
 	}

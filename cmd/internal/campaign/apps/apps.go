@@ -25,9 +25,9 @@ type app struct {
 	config request
 	// step reports whether it succeeded.
 	step func(*app) bool
-	// skew is the difference between its event times and the clock.
+	// skew is added to the clock for the timestamps of records.
 	skew time.Duration
-	// progress is that of its group, or of the group that it follows.
+	// progress tracks the application's group, or the group whose records it deletes.
 	progress *progress
 
 	run    *run
@@ -142,12 +142,14 @@ func (a *app) trim() bool {
 	return a.client.deleteRecords(p, max(0, a.progress.get(p)-a.rand.Int64N(20)))
 }
 
-// bookmark commits a few times for each of many groups. The other groups soon overwrite a lost commit.
+// bookmark commits a few offsets for a group and then moves to a new group. This exposes a lost commit, which
+// an active group would soon overwrite.
 func (a *app) bookmark() bool {
 	return a.client.alterOffset(fmt.Sprintf("bookmark-%d", a.steps/5), partition{plainTopic, 0}, int64(a.steps))
 }
 
-// monitor fetches the processors' offsets, which must never be those of an aborted transaction. A replaced coordinator may answer.
+// monitor fetches the processors' offsets, which must never come from an aborted transaction. The response may
+// be stale, from a former coordinator.
 func (a *app) monitor() bool {
 	group := processorID(a.steps / 20 % 2)
 	return a.client.fetchOffset(group, pick(a.rand, partitionsOf(plainTopic)), false)

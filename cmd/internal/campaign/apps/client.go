@@ -30,7 +30,7 @@ func (r *run) open(name string, config request) *client {
 	return c
 }
 
-// close also closes a dead client.
+// close closes the client, even if it is dead.
 func (c *client) close() {
 	c.dead = false
 	c.call(request{Method: closeClient})
@@ -75,7 +75,7 @@ func (c *client) checkFatal(m method, r result) {
 	}
 }
 
-// begin records the call of an operation. Its outcome is unknown until end.
+// begin records the start of an operation. Its outcome is unknown until end is called.
 func (c *client) begin(op contract.Op) *contract.Op {
 	op.Client = c.config.Client
 	return c.run.record(op)
@@ -122,7 +122,7 @@ func (c *client) flush() bool {
 	for i, r := range resp.Results {
 		if c.end(r, sends[i]) {
 			sends[i].Record.Offset = r.Offset
-		} else if all = false; c.txn == "" { // the end of a transaction tells whether its errors are fatal
+		} else if all = false; c.txn == "" { // in a transaction, endTxn finds out whether the error is fatal
 			c.checkFatal(send, r)
 		}
 	}

@@ -16,9 +16,9 @@ import (
 	"seedlog/checker/contract"
 )
 
-// Franz is the library franz-go.
+// Franz implements Library with franz-go.
 type Franz struct {
-	// Options say how to reach the cluster.
+	// Options configure the connection to the cluster.
 	Options []kgo.Opt
 	// Log receives the clients' logs, concurrently.
 	Log     io.Writer

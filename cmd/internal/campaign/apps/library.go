@@ -1,6 +1,6 @@
 // Package apps runs applications on a real client library, and records their history for package contract.
 //
-// The applications exist once. A [Library] only translates their calls, so one process has the clock
+// All libraries share the applications. A [Library] only translates calls, so one process has the clock
 // and the history:
 //
 //	applications ──> Franz   ──> franz-go
@@ -15,7 +15,8 @@ import (
 
 // Library is a Kafka client library. Calls for different clients may be concurrent.
 type Library interface {
-	// do returns an error if the call's result is missing. The client's own errors are in the response.
+	// do performs a call. It returns an error only if no result arrives. The client's own errors are in the
+	// response.
 	do(context.Context, request) (response, error)
 }
 
@@ -24,14 +25,15 @@ type method string
 
 const (
 	openProducer method = "open-producer"
-	// openMember subscribes to Topics: Group, ReadCommitted. With a TransactionalID it also produces.
+	// openMember joins Group and subscribes to Topics. It uses ReadCommitted. With a TransactionalID the client
+	// can also produce.
 	openMember method = "open-member"
-	// openReader reads a Topic's Partition from the beginning: ReadCommitted.
+	// openReader reads a Topic's Partition from the beginning. It uses ReadCommitted.
 	openReader  method = "open-reader"
 	openAdmin   method = "open-admin"
 	closeClient method = "close"
 
-	// send queues a Record for a Topic's Partition, with its ID in a header: Timestamp.
+	// send queues a Record with a Timestamp for a Topic's Partition. The record's ID is sent in a header.
 	send method = "send"
 	// flush returns the Results of the sends since the last flush, in their order.
 	flush method = "flush"
@@ -71,7 +73,7 @@ type request struct {
 	Offset          int64           `json:"offset"`
 }
 
-// failure is what an error means by the library's documentation. It is empty after a success.
+// failure classifies an error according to the library's documentation. It is empty after a success.
 type failure string
 
 const (
@@ -92,7 +94,7 @@ type result struct {
 
 func (r result) ok() bool { return r.Failure == "" }
 
-// event is a record, or without one the assignment of a partition.
+// event is a consumed record or, if Record is nil, the assignment of a partition.
 type event struct {
 	partition
 	Record *contract.Record `json:"record"`

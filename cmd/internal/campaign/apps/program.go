@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// Program is a library in another process. It reads one request from each line of its standard input,
-// writes one response for each, and exits at the end of the input.
+// Program implements Library with a child process. The process reads one request from each line of its
+// standard input, writes one response for each, and exits at the end of the input.
 type Program struct {
 	cmd     *exec.Cmd
 	waiting sync.Map // a chan response for each client that has a call in progress
@@ -75,7 +75,7 @@ func (p *Program) do(ctx context.Context, req request) (response, error) {
 	err := p.requests.Encode(req)
 	p.mu.Unlock()
 	if err != nil {
-		p.Close() // the reader knows why the process does not listen
+		p.Close() // waits until p.err has the cause
 		return response{}, errors.Join(p.err, err)
 	}
 	select {

@@ -85,7 +85,7 @@ func (r *run) noteUnfinished(req request, called time.Duration) {
 	r.unfinished = errors.Join(r.unfinished, fmt.Errorf("  %s was in %s for %v", req.Client, req.Method, (r.now()-called).Round(time.Millisecond)))
 }
 
-// history must not be called while an application runs.
+// history returns a copy of the operations. It must not be called while an application runs.
 func (r *run) history() (ops []contract.Op) {
 	for _, op := range r.ops {
 		ops = append(ops, *op)

@@ -1,5 +1,6 @@
-// Package corpus guides a search: it counts the runs that reach each outcome of each branch in the
-// broker, keeps a run for each outcome, and proposes branches of the runs that reached rare ones.
+// Package corpus guides a search by coverage. It counts the runs that reach each outcome of each condition in
+// the broker, and keeps one run for each outcome. It proposes branches of the runs that reached rare outcomes.
+// A branch repeats a run up to some time, and then makes other random choices.
 package corpus
 
 import (
@@ -14,9 +15,9 @@ import (
 const (
 	// An outcome is rare if at most one run in rareOdds reaches it.
 	rareOdds = 20
-	// guardWeight is how much more a guard attracts the search than another branch.
+	// guardWeight is the weight of a guard, such as an error or epoch check, relative to other conditions.
 	guardWeight = 4
-	// One run in branchOdds is a branch. The others are fresh seeds, which alone bring new settings.
+	// One run in branchOdds is a branch. The others use fresh seeds, because a branch keeps its parent's settings.
 	branchOdds  = 3
 	maxBranches = 8
 	// Outcomes of one run that are less than samePoint apart count as one point to branch from.
@@ -37,11 +38,12 @@ type Corpus struct {
 	Inherited []scenarios.Replay `json:"inherited,omitempty"`
 }
 
-// Outcome is what is known about one way of one branch in the code.
+// Outcome holds the statistics of one result, true or false, of a condition in the code.
 type Outcome struct {
-	// Runs counts the runs that reached it. A branched run counts only after its last branch.
+	// Runs counts the runs that reached the outcome. For a branched run, only the part after its last branch
+	// counts.
 	Runs int `json:"runs,omitempty"`
-	// Tries counts the branches that were made there.
+	// Tries counts the branches that were started from Point.
 	Tries int    `json:"tries,omitempty"`
 	Point *Point `json:"point,omitempty"`
 }
@@ -66,7 +68,7 @@ func (c *Corpus) Add(run scenarios.Replay, hits guard.Hits, passed bool) {
 	for i, id := range hits.Outcomes {
 		o := &c.Outcomes[id]
 		if depth > 0 && hits.At[i] <= last && o.Runs > 0 {
-			continue // the parent has counted it
+			continue // already counted for the parent run
 		}
 		// Each run that reaches an outcome is equally likely to be the one that is kept.
 		if o.Runs++; passed && depth < maxBranches && (o.Point == nil || rng.IntN(o.Runs) == 0) {
@@ -100,7 +102,7 @@ func (c *Corpus) Next(salt uint64, wanted func(scenarios.Replay) bool) (scenario
 	return p.branch(rng), true
 }
 
-// choose draws a rare outcome's point. One that few runs have reached or branched from is likelier.
+// choose picks the point of a rare outcome at random. It favors outcomes with few runs and few tries.
 func (c *Corpus) choose(rng *rand.Rand, wanted func(scenarios.Replay) bool) (chosen *Point) {
 	total := 0.0
 	for id, o := range c.Outcomes {

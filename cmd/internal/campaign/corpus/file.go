@@ -42,8 +42,8 @@ func Read(path string) (*Corpus, error) {
 
 // Open returns the corpus of a build from a file, or a new one if there is no file yet.
 //
-// A seed means the same run only within one build, so nothing that another build counted is
-// believed. Its rare runs are still likely to be unusual, and are inherited to be run again.
+// A seed produces the same run only within one build, so the counts of another build are discarded. That
+// build's rare runs are still likely to be unusual, so they are kept to be run again.
 func Open(path, build string, sites []guard.Site) (*Corpus, error) {
 	old, err := Read(path)
 	switch {

@@ -10,17 +10,17 @@ import (
 	"seedlog/sim/guard"
 )
 
-// Guards are told from other branches by the names that they use. A wrong guess only changes a
+// These patterns distinguish guards from other branches by their identifiers. A wrong guess only changes a
 // site's weight in the search and whether it is listed.
 var (
-	// errorName matches what holds an error or an error code.
+	// errorName matches an expression that holds an error or an error code.
 	errorName = regexp.MustCompile(`(^|\.)(err|code|failure)(\(\))?$|(Err|Code)(\(\))?$`)
-	// errorTest matches what examines one.
+	// errorTest matches the names that are used to test for a specific error.
 	errorTest = regexp.MustCompile(`^errors\.(Is|As|AsType)$|^kerr\.|(^|\.)[Ee]rr[A-Z]`)
-	// newError matches what makes one.
+	// newError matches the names that are used to create an error.
 	newError  = regexp.MustCompile(`^kerr\.|^errors\.New$|Errorf$|(^|\.)[Ee]rr[A-Z]|[a-z]Error$|(?i:(^|\.)(refus|reject|invalid|corrupt|malformed|fail))`)
 	fenceName = regexp.MustCompile(`(?i)epoch|generation|fenc|incarnation|stale|topicid`)
-	// assertion matches what reports a bug. Such a branch must never be taken, so it is no guard.
+	// assertion matches the calls that report a bug. Such a branch must never be taken, so it is not a guard.
 	assertion = regexp.MustCompile(`^panic$|\.Violated$`)
 	// assertionFile matches the files whose functions only look for bugs.
 	assertionFile = regexp.MustCompile(`/(assert|audit)\.go$`)
@@ -87,7 +87,8 @@ func leaves(body []ast.Stmt) bool {
 	})
 }
 
-// directlyMentions ignores statements with branches of their own.
+// directlyMentions reports whether a return, assignment or call in body matches name. It ignores nested
+// blocks.
 func directlyMentions(body []ast.Stmt, name *regexp.Regexp) bool {
 	return slices.ContainsFunc(body, func(s ast.Stmt) bool {
 		switch s.(type) {

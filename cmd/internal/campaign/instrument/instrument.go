@@ -18,7 +18,8 @@ import (
 	"seedlog/sim/guard"
 )
 
-// Tree instruments the packages in and below the directories, on top of what files already holds.
+// Tree instruments the packages in and below dirs, and stores the results in files. It reads a source from
+// files if it is already there.
 func Tree(root string, files overlay.Files, dirs ...string) error {
 	visit := func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -76,7 +77,7 @@ type file struct {
 	lines  *token.File
 	// array names the variable with the file's counters.
 	array string
-	// function is the one being visited.
+	// function names the function being visited.
 	function string
 	// patchEnd is the end of the last copy of a function that package mutant has added.
 	patchEnd   token.Pos

@@ -16,7 +16,7 @@ type Part struct {
 }
 
 var parts = []Part{
-	// The contract.
+	// The check of the durability contract.
 	{scenarios.Contract, 20, 150},
 
 	// Models of the pure cores.
@@ -55,13 +55,13 @@ var parts = []Part{
 	{"dense-moves", 3, 230},
 	{"dense-tiering", 3, 200},
 
-	// Failures and procedures that need a calm cluster or a separate one.
+	// Failures and procedures that need a cluster without other faults, or a second cluster.
 	{"drills", 2, 130},
 	{"restores", 0.5, 170},
 	{"quorum-recoveries", 2, 460},
 	{"mishaps", 1.5, 130},
 
-	// Broad runs.
+	// Scenarios that combine many features.
 	{scenarios.Cluster, 15, 1200},
 	{scenarios.Swarm, 4, 360},
 }

@@ -10,8 +10,8 @@ import (
 	"seedlog/cmd/internal/campaign/overlay"
 )
 
-// CompileAll applies every mutant and compiles the packages that it changes. Mutants of different
-// files share one build. If that fails, each is tried by itself, to name it.
+// CompileAll applies every mutant and compiles the packages that it changes. Mutants of different files share
+// one build. If that build fails, they are compiled one by one to find the culprit.
 func CompileAll(root string, list []*Mutant) error {
 	var batches [][]*Mutant
 	for _, m := range list {

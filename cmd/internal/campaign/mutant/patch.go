@@ -16,15 +16,15 @@ import (
 	"seedlog/cmd/internal/campaign/overlay"
 )
 
-// Mutant is one patch of testdata/mutants: a header of "# key: value" lines, then a unified
-// diff. Line numbers are ignored: a hunk applies where its old lines stand, which must be one
-// place.
+// Mutant is one patch of testdata/mutants: a header of "# key: value" lines, then a unified diff. Line numbers
+// are ignored, so the old lines of a hunk must occur exactly once in the file.
 type Mutant struct {
 	Name string
 	// ID changes with the patch's content.
 	ID     string
-	Expect []string // invariants, any of which catches it
-	// Scenarios are tried first, in turn; then Swarm, which is the lone broker's if it is empty.
+	Expect []string // a violation of any of these invariants catches the mutant
+	// Scenarios are tried first, in order. Swarm is the random scenario that follows, by default the one for a
+	// single broker.
 	Scenarios []string
 	Swarm     string
 	Doc       string

@@ -56,7 +56,7 @@ func Switched(root string, list []*Mutant) (files overlay.Files, included map[st
 	return files, included, nil
 }
 
-// variant is what mutants add to one file.
+// variant holds the code that mutants add to one file.
 type variant struct {
 	original   *source
 	imports    []string
@@ -89,7 +89,7 @@ func (m *Mutant) variants(root string) (list []*variant, err error) {
 	return list, nil
 }
 
-// add adds what the patched file does differently, and reports whether that was possible.
+// add merges the changes of a patched file into v, and reports whether that was possible.
 func (v *variant) add(m *Mutant, patched *source) bool {
 	before, after := v.original.declarations(), patched.declarations()
 	for key, decl := range before {
@@ -197,7 +197,7 @@ func (s *source) prologue(mutant string, fn *ast.FuncDecl) string {
 	return fmt.Sprintf("if _mutant.On(%q) { func() { %s }(); return };", mutant, &body)
 }
 
-// lineDirective makes stack traces and guards name the lines from at on as in this source.
+// lineDirective returns a directive that keeps this source's line numbers in stack traces and guard sites.
 func (s *source) lineDirective(at token.Pos) string {
 	return fmt.Sprintf("/*line :%d:1*/", s.lines.Line(at))
 }

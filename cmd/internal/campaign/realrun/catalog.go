@@ -13,8 +13,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// judgeCatalog is I32: each directory of a stopped node belongs to a replica that the metadata,
-// as a node last told it, assigns to the node, by topic id; and each replica has one.
+// judgeCatalog checks invariant I32 on stopped nodes. Each partition directory must belong, by topic ID, to a
+// replica that m assigns to the node. Each assigned replica must have a directory.
 func judgeCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
 	type replica struct {
 		id       [16]byte
@@ -49,12 +49,12 @@ func judgeCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
 	}
 }
 
-// topicID is the topic id that a partition's directory carries, as text; empty if it has none.
+// topicID returns the topic ID in a partition directory, or "".
 func topicID(path string) (id string) {
 	b, err := os.ReadFile(filepath.Join(path, "partition.metadata"))
 	if err != nil {
 		return ""
 	}
-	_, _ = fmt.Sscanf(string(b), "version: 0\ntopic_id: %s", &id) // nothing was found: empty
+	_, _ = fmt.Sscanf(string(b), "version: 0\ntopic_id: %s", &id) // id stays empty on an error
 	return id
 }

@@ -21,7 +21,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// The limits of what follows the last fault, on a machine that others use too.
+// The timeouts of the phases after the last fault. They allow for a busy machine.
 const (
 	serveWithin = time.Minute
 	wholeWithin = 3 * time.Minute
@@ -52,10 +52,10 @@ type clusterRun struct {
 	faults   *faultPlan
 	security *security // nil without -secure
 	began    time.Time
-	story    []string // what was done, for the report
+	story    []string // the log of steps, for the report
 }
 
-// stream is a random stream of the seed.
+// stream returns a random source that is derived from the seed and a name.
 func stream(seed uint64, name string) *rand.Rand {
 	h := seed
 	for _, b := range []byte(name) {
@@ -70,12 +70,12 @@ func newClusterRun(seed uint64, duration time.Duration, verbose bool) *clusterRu
 	return &clusterRun{
 		seed: seed, rng: stream(seed, "real"), verbose: verbose, rec: rec, exits: make(chan nodeExit, 64),
 		net: tcp.New(tcp.Config{}), rt: live.New(live.Options{}), interval: make(map[string]int64), segment: make(map[string]int64), began: time.Now(),
-		// A long run has slower clients, so that its history stays about as long.
+		// A long run has slower clients, to keep the size of its history about constant.
 		pace: 4*time.Millisecond + duration/60_000,
 	}
 }
 
-// say notes what was done.
+// say records a step for the report, and prints it with -v.
 func (r *clusterRun) say(format string, args ...any) {
 	line := fmt.Sprintf("%7.2f s", time.Since(r.began).Seconds())
 	if ops := r.rec.Ops(); ops > 0 {
@@ -88,7 +88,7 @@ func (r *clusterRun) say(format string, args ...any) {
 	}
 }
 
-// drawSettings draws what decides how fast the cluster notices.
+// drawSettings returns broker settings with random timeouts for failure detection.
 func (r *clusterRun) drawSettings() []string {
 	settings := []string{
 		"group.min.session.timeout.ms=100", "offsets.topic.num.partitions=3", "log.flush.offset.checkpoint.interval.ms=2000",
@@ -107,7 +107,7 @@ func (r *clusterRun) drawSettings() []string {
 	)
 }
 
-// start lays the cluster out and starts it, with the seed's settings and more.
+// start formats and starts the nodes. more is appended to the seed's settings.
 func (r *clusterRun) start(binary, dir string, network links.Network, count int, more ...string) error {
 	static, settings := r.rng.IntN(3) == 0, append(r.drawSettings(), more...)
 	fmt.Printf("real: seed=%d nodes=%d static-voters=%v %s\n", r.seed, count, static, strings.Join(settings, " "))
@@ -134,7 +134,7 @@ func (r *clusterRun) start(binary, dir string, network links.Network, count int,
 	return nil
 }
 
-// env is a new client's surroundings.
+// env returns the environment and the task group of a new client.
 func (r *clusterRun) env(timeout time.Duration) (client.Env, *task.Group) {
 	r.clients++
 	name := fmt.Sprintf("client%d", r.clients)
@@ -173,7 +173,7 @@ func (r *clusterRun) createTopics() error {
 	return nil
 }
 
-// run runs everything and judges it.
+// run runs the workload under faults, lets the cluster recover, and checks the invariants.
 func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) {
 	if err := r.createTopics(); err != nil {
 		return v, err
@@ -225,8 +225,8 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 	return v, nil
 }
 
-// require waits until a condition has nothing pending; it returns what still is. A node that
-// ends meanwhile is an error that counts as pending.
+// require polls cond, which describes what is still pending, until it returns "". After the limit it returns
+// cond's last result. If a node exits meanwhile, it returns a description of the exit.
 func (r *clusterRun) require(limit time.Duration, cond func() string) (pending string) {
 	for end := time.Now().Add(limit); ; time.Sleep(50 * time.Millisecond) {
 		select {
@@ -243,7 +243,7 @@ func (r *clusterRun) require(limit time.Duration, cond func() string) (pending s
 	}
 }
 
-// serving asks each node for the brokers that are alive.
+// serving returns "" once every node lists all brokers in its metadata.
 func (r *clusterRun) serving() string {
 	for _, n := range r.nodes {
 		m, err := r.metadata(n.broker)
@@ -257,7 +257,7 @@ func (r *clusterRun) serving() string {
 	return ""
 }
 
-// whole asks each node for leaders and ISRs.
+// whole returns "" once every node reports a leader and a full ISR for each partition.
 func (r *clusterRun) whole() string {
 	for _, n := range r.nodes {
 		m, err := r.metadata(n.broker)
@@ -275,7 +275,7 @@ func (r *clusterRun) whole() string {
 	return ""
 }
 
-// metadata asks one node about everything.
+// metadata requests the metadata of all topics from one node.
 func (r *clusterRun) metadata(addr string) (*kmsg.MetadataResponse, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Version = 12
@@ -286,7 +286,7 @@ func (r *clusterRun) metadata(addr string) (*kmsg.MetadataResponse, error) {
 	return resp.(*kmsg.MetadataResponse), nil
 }
 
-// ask asks one node, within two seconds.
+// ask sends a request to one node, with a timeout of two seconds.
 func (r *clusterRun) ask(addr string, req kmsg.Request) (resp kmsg.Response, err error) {
 	group := task.NewGroup(r.rt, "ask")
 	done := make(chan struct{})
@@ -304,7 +304,7 @@ func (r *clusterRun) ask(addr string, req kmsg.Request) (resp kmsg.Response, err
 	return resp, err
 }
 
-// answered waits for the clients, and says who waits for what.
+// answered returns a condition for await that lists the clients' last responses until the workload is done.
 func (r *clusterRun) answered(w *scenarios.Workload) func() string {
 	return func() string {
 		if w.Done() {
@@ -319,7 +319,8 @@ func (r *clusterRun) answered(w *scenarios.Workload) func() string {
 	}
 }
 
-// equal compares where the copies of each partition end. Nobody writes any more.
+// equal returns "" once the replicas of each partition have the same log end offset. The producers must have
+// stopped.
 func (r *clusterRun) equal() string {
 	for _, t := range r.topics {
 		for p := range t.Partitions {
@@ -336,7 +337,8 @@ func (r *clusterRun) equal() string {
 	return ""
 }
 
-// reading reads everything with one client, to where the copies end.
+// reading returns a condition for await that starts a consumer, and is pending until it has read every
+// partition to its end.
 func (r *clusterRun) reading(id *int) func() string {
 	var group *task.Group
 	return func() string {
@@ -388,7 +390,7 @@ func (r *clusterRun) stopAll() error {
 	return failed
 }
 
-// killAll leaves no process behind.
+// killAll kills the nodes that are still running.
 func (r *clusterRun) killAll() {
 	for _, n := range r.nodes {
 		if n.state != nodeDown {

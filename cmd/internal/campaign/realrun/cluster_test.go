@@ -122,7 +122,6 @@ func TestADistributionIsOfAll(t *testing.T) {
 	}
 }
 
-// What a seed draws for the plan does not depend on the machine.
 func TestAgendasAreDrawnFromTheSeed(t *testing.T) {
 	draw := func(seed uint64) string {
 		p := newFaultPlan(new(clusterRun), seed)
@@ -134,8 +133,8 @@ func TestAgendasAreDrawnFromTheSeed(t *testing.T) {
 	}
 }
 
-// A gap is the time between two acknowledgements, also if it began before what is looked at
-// or ends after.
+// A gap is the time between two acknowledgements. It counts in full even if it only overlaps the measured
+// period.
 func TestTheLongestGap(t *testing.T) {
 	at := time.Now()
 	m := &failover{}

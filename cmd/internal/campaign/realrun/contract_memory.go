@@ -72,7 +72,7 @@ func newMemoryCluster(log *slog.Logger) (cluster *testcluster.Cluster, brokers [
 	for i, addr := range brokers {
 		settings := livenode.LocalSettings(i+1, addr, controllers, "/data")
 		maps.Copy(settings, apps.BrokerSettings())
-		// The next fault waits for the recovery, so short sessions allow more faults.
+		// Each fault waits until the cluster has recovered from the last, so short broker sessions allow more faults.
 		settings["broker.session.timeout.ms"], settings["broker.heartbeat.interval.ms"] = "3000", "500"
 		cfg, _, err := config.Parse(settings)
 		if err != nil {

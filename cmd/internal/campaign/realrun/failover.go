@@ -17,19 +17,18 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// What a failover may take with default time-outs.
+// The limits for failovers with default timeouts.
 const (
 	failoverMax           = time.Second
 	controllerFailoverMax = 2 * time.Second
 	shutdownMax           = time.Second
 )
 
-// failoverPartitions are enough that every node leads some.
+// failoverPartitions is large enough that every node leads some partitions.
 const failoverPartitions = 9
 
-// measureFailover starts a cluster with the default time-outs and measures how long a partition
-// takes no records when its leader is killed, when the leader is the active controller too, and
-// when it is shut down in a controlled way.
+// measureFailover measures how long a partition rejects writes after its leader is killed or shut down, with
+// default timeouts. It covers leaders that are the active controller and leaders that are not.
 func measureFailover(o realFlags) error {
 	o.nodes = max(o.nodes, 3)
 	network, err := links.NewLoopback(o.nodes)
@@ -89,7 +88,7 @@ func measureFailover(o realFlags) error {
 	return errors.Join(failed, r.stopAll())
 }
 
-// failover has a probe for each partition: a producer with acks=all of one record at a time.
+// failover is a cluster with a probe for each partition. A probe produces one record at a time with acks=all.
 type failover struct {
 	*clusterRun
 	group *task.Group
@@ -138,7 +137,7 @@ func (m *failover) stopProbes() {
 	within(30*time.Second, func() bool { return m.group.Len() == 0 })
 }
 
-// probeEvery is the rest between two records of a probe, and what a gap is at least.
+// probeEvery is the pause between two records of a probe, and therefore the smallest measurable gap.
 const probeEvery = 5 * time.Millisecond
 
 func (m *failover) probe(t *task.T, index int32) {
@@ -177,7 +176,7 @@ func (m *failover) probe(t *task.T, index int32) {
 	}
 }
 
-// leader asks whoever answers for a partition's leader, and connects to it.
+// leader connects to a partition's leader, trying each node's metadata in turn. It returns nil on failure.
 func (m *failover) leader(t *task.T, index int32) *client.Conn {
 	for _, n := range m.nodes {
 		until := t.Now().Add(2 * time.Second)
@@ -217,7 +216,7 @@ func leaderOf(m *kmsg.MetadataResponse, index int32) int32 {
 	return -1
 }
 
-// victim is a node that leads partitions, the active controller or another one.
+// victim returns a node that leads partitions. asController selects whether it is the active controller.
 func (m *failover) victim(asController bool) (*node, error) {
 	var found *node
 	pending := m.require(wholeWithin, func() string {
@@ -242,7 +241,7 @@ func (m *failover) victim(asController bool) (*node, error) {
 	return found, nil
 }
 
-// led are the partitions that a node leads by its own word.
+// led returns the partitions that a node leads according to its own metadata.
 func (m *failover) led(n *node) (out []int) {
 	resp, err := m.metadata(n.broker)
 	if err != nil {
@@ -256,8 +255,8 @@ func (m *failover) led(n *node) (out []int) {
 	return out
 }
 
-// killed kills a node and waits for each of its partitions' first acknowledged produce that was
-// sent since.
+// killed kills a node. For each partition that it led, it returns the time until a new record was
+// acknowledged.
 func (m *failover) killed(n *node) ([]time.Duration, error) {
 	led := m.led(n)
 	at := time.Now()
@@ -285,8 +284,8 @@ func (m *failover) killed(n *node) ([]time.Duration, error) {
 	return took, nil
 }
 
-// firstAfter is how long after an instant a partition acknowledged a record sent since; 0 if
-// it has not.
+// firstAfter returns the time from at until a partition acknowledged a record sent after at, or 0 if it has
+// not yet.
 func (m *failover) firstAfter(p int, at time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -298,8 +297,8 @@ func (m *failover) firstAfter(p int, at time.Time) time.Duration {
 	return 0
 }
 
-// shutDown stops a node cleanly and returns, of each partition that it led, the longest time
-// between two acknowledged records from then until it had ended and was replaced.
+// shutDown stops a node cleanly. For each partition that it led, it returns the longest gap between
+// acknowledgements during the shutdown.
 func (m *failover) shutDown(n *node) ([]time.Duration, error) {
 	led := m.led(n)
 	at := time.Now()
@@ -332,8 +331,8 @@ func (m *failover) idleSince(at time.Time) string {
 	return ""
 }
 
-// longestGap is the longest time between two acknowledgements of a partition, of which the
-// later one came after at and the earlier one before end.
+// longestGap returns the longest gap between a partition's acknowledgements that overlaps the period from at
+// to end.
 func (m *failover) longestGap(p int, at, end time.Time) (gap time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -354,7 +353,7 @@ func (m *failover) again(n *node) error {
 	return m.restore()
 }
 
-// restore waits until the cluster is whole, elects the preferred leaders and forgets what was measured.
+// restore waits for all brokers and full ISRs, elects the preferred leaders and clears the measurements.
 func (m *failover) restore() error {
 	if pending := m.require(wholeWithin, func() string {
 		if what := m.serving(); what != "" {
@@ -375,7 +374,7 @@ func (m *failover) restore() error {
 	return nil
 }
 
-// preferred gives every partition back to its first replica, so that every node leads some.
+// preferred elects the preferred leaders, and waits until every node leads a partition.
 func (m *failover) preferred() error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.Version, req.TimeoutMillis = 2, 10_000
@@ -395,7 +394,7 @@ func (m *failover) preferred() error {
 	return nil
 }
 
-// distribution is least, median, ninth decile and greatest.
+// distribution formats the minimum, median, 90th percentile and maximum.
 func distribution(all []time.Duration) string {
 	if len(all) == 0 {
 		return "nothing was measured"
@@ -407,7 +406,7 @@ func distribution(all []time.Duration) string {
 	return fmt.Sprintf("n=%d min %v median %v p90 %v max %v", len(all), at(0), at(0.5), at(0.9), at(1))
 }
 
-// loadAverage is the machine's, of the last minute.
+// loadAverage returns the machine's one-minute load average.
 func loadAverage() string {
 	one, _, _ := strings.Cut(readText("/proc/loadavg"), " ")
 	return one

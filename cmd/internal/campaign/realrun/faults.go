@@ -10,23 +10,23 @@ import (
 	"seedlog/cmd/campaign/links"
 )
 
-// faultPlan draws faults and does them, one decision at a time: everything about processes
-// happens in run.
+// faultPlan chooses and injects random faults. All its actions run on one goroutine, so the nodes' state needs
+// no lock.
 type faultPlan struct {
 	r      *clusterRun
 	rng    *rand.Rand
 	agenda []later
 	counts map[string]int
-	calm   time.Duration // the longest between two faults
-	// single: a fault waits until the nodes have got over the last one.
+	calm   time.Duration // the longest time between two faults
+	// oneAtATime skips new faults while an earlier one is active.
 	single  bool
-	changes int // of the network, that still hold
+	changes int // the number of active network faults
 	healing bool
 	// clientsReachNodes forbids cuts of the clients' links, which could deliver a request that its client has given up.
 	clientsReachNodes bool
 }
 
-// later is something that is to be done at a time.
+// later is an action and the time at which it is due.
 type later struct {
 	at time.Time
 	do func() error
@@ -71,7 +71,7 @@ func (p *faultPlan) classes() []fault {
 	return all
 }
 
-// run does faults until the time is over. An error is what no node may do: ending by itself.
+// run injects faults for the duration. It returns an error if a node exits unexpectedly.
 func (p *faultPlan) run(duration time.Duration) error {
 	all, sum := p.classes(), 0
 	for _, f := range all {
@@ -96,12 +96,12 @@ func (p *faultPlan) run(duration time.Duration) error {
 	return p.until(time.Now().Add(duration))
 }
 
-// troubled reports whether some node is away, or cut off.
+// troubled reports whether a node is down or paused, or a network fault is active.
 func (p *faultPlan) troubled() bool {
 	return p.changes > 0 || slices.ContainsFunc(p.r.nodes, func(n *node) bool { return n.state != nodeUp || n.paused })
 }
 
-// until does what is on the agenda, and takes what happens, up to a time.
+// until runs the scheduled actions and handles process exits until end.
 func (p *faultPlan) until(end time.Time) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -134,7 +134,7 @@ func (p *faultPlan) until(end time.Time) error {
 	}
 }
 
-// exited starts a node again, some time after its process has ended.
+// exited records a node's exit and schedules its restart.
 func (p *faultPlan) exited(x nodeExit) error {
 	if err := x.n.ended(x.err); err != nil {
 		return err
@@ -157,7 +157,7 @@ func (p *faultPlan) boot(n *node) error {
 	if err := n.start(); err != nil {
 		return err
 	}
-	if !p.healing && p.rng.IntN(5) == 0 { // once more, while it recovers
+	if !p.healing && p.rng.IntN(5) == 0 { // kill the node again during its recovery
 		begun := n.begun
 		p.after(p.between(0, 300*time.Millisecond), func() error {
 			if n.state == nodeUp && n.begun.Equal(begun) {
@@ -181,7 +181,7 @@ func (p *faultPlan) between(lo, hi time.Duration) time.Duration {
 
 func (p *faultPlan) any() *node { return p.r.nodes[p.rng.IntN(len(p.r.nodes))] }
 
-// leader is the active controller, as far as the disks say.
+// leader returns the active controller, or a random node if there is none.
 func (p *faultPlan) leader() *node {
 	if n := controller(p.r.nodes); n != nil {
 		return n
@@ -197,7 +197,7 @@ func (p *faultPlan) kill(n *node) error {
 	return nil
 }
 
-// role says for the report whether a node leads the quorum.
+// role returns a suffix for the report if the node is the active controller.
 func (p *faultPlan) role(n *node) string {
 	if controller(p.r.nodes) == n {
 		return ", the active controller"
@@ -219,7 +219,7 @@ func (p *faultPlan) pause(n *node) error {
 	}
 	d := p.between(50*time.Millisecond, 3*time.Second)
 	if p.rng.IntN(3) == 0 {
-		d = p.between(3*time.Second, 14*time.Second) // beyond its session
+		d = p.between(3*time.Second, 14*time.Second) // may exceed the broker's session timeout
 	}
 	p.r.say("node %d is paused for %v%s", n.id, d, p.role(n))
 	n.pause()
@@ -239,7 +239,7 @@ func (p *faultPlan) restart(n *node) error {
 		p.r.say("node %d is asked to stop%s", n.id, p.role(n))
 		n.stop()
 		begun := n.begun
-		// It may wait for a quorum that others, or a cut, keep away.
+		// The shutdown may block while other faults leave the quorum without a majority.
 		p.after(40*time.Second, func() error {
 			if n.state == nodeStopping && n.begun.Equal(begun) {
 				p.counts["stop-that-was-killed"]++
@@ -273,8 +273,8 @@ func (p *faultPlan) cut(both bool) error {
 	return nil
 }
 
-// isolate cuts a node off from the others: what it says, what it hears, or both; clients may
-// be among the others.
+// isolate cuts a node's outgoing traffic, its incoming traffic, or both. The cut sometimes includes the
+// clients.
 func (p *faultPlan) isolate(n *node) error {
 	how, from := p.rng.IntN(3), 1
 	if p.rng.IntN(3) == 0 && !p.clientsReachNodes {
@@ -296,7 +296,7 @@ func (p *faultPlan) isolate(n *node) error {
 	return nil
 }
 
-// slow delays what goes between nodes, or loses some of it.
+// slow adds latency, and sometimes packet loss, to some links of a random node.
 func (p *faultPlan) slow() error {
 	rule := links.Rule{Delay: p.between(5*time.Millisecond, 600*time.Millisecond)}
 	if p.rng.IntN(2) == 0 {
@@ -316,7 +316,7 @@ func (p *faultPlan) slow() error {
 	return nil
 }
 
-// change sets a rule for a while.
+// change applies a rule to the given directions for a random duration.
 func (p *faultPlan) change(pairs [][2]int, rule links.Rule, what string) {
 	d := p.between(200*time.Millisecond, 4*time.Second)
 	if p.rng.IntN(2) == 0 {
@@ -374,7 +374,7 @@ func (p *faultPlan) heal() error {
 	}
 }
 
-// String counts what was done.
+// String lists the number of faults of each class.
 func (p *faultPlan) String() string {
 	names := []string{fmt.Sprintf("one-at-a-time=%v", p.single)}
 	for name := range p.counts {

@@ -18,22 +18,22 @@ import (
 	"seedlog/cmd/internal/harness/child"
 )
 
-// nodeState is what became of a node's process.
+// nodeState is the state of a node's process.
 type nodeState int
 
 const (
 	nodeDown nodeState = iota
 	nodeUp
-	nodeKilled   // until its process has ended
-	nodeStopping // cleanly
+	nodeKilled   // SIGKILL was sent, and the exit is not yet recorded
+	nodeStopping // SIGTERM was sent, and the exit is not yet recorded
 )
 
 // node is one process of a cluster with its directory.
 type node struct {
 	id     int
 	binary string
-	root   string // of everything of the node
-	broker string // where clients connect to
+	root   string // the directory of the node's data, settings and log
+	broker string // the address for clients
 	net    links.Network
 	exits  chan<- nodeExit
 	proc   *child.Process
@@ -42,7 +42,7 @@ type node struct {
 	begun  time.Time
 }
 
-// nodeExit says that a process has ended.
+// nodeExit reports the exit of a node's process.
 type nodeExit struct {
 	n   *node
 	err error
@@ -52,8 +52,8 @@ func (n *node) data() string { return filepath.Join(n.root, "data") }
 func (n *node) file() string { return filepath.Join(n.root, "server.properties") }
 func (n *node) log() string  { return filepath.Join(n.root, "log") }
 
-// newNodes lays out a cluster: directories, settings, formatted disks. With static voters they
-// are in the settings, else in the format.
+// newNodes writes the settings of a cluster's nodes and formats their directories. static selects
+// controller.quorum.voters instead of a dynamic quorum.
 func newNodes(binary, root string, network links.Network, count int, static bool, settings []string, exits chan<- nodeExit, formatArgs ...string) ([]*node, error) {
 	var nodes []*node
 	var controllers, voters, initial []string
@@ -102,7 +102,7 @@ func newNodes(binary, root string, network links.Network, count int, static bool
 	return nodes, nil
 }
 
-// start starts the process; its end is told to exits.
+// start starts the process. Its exit is reported on n.exits.
 func (n *node) start() error {
 	p, err := child.Start(exec.Command(n.binary, "start", "--config", n.file()), child.Options{
 		Log:   n.log(),
@@ -116,15 +116,15 @@ func (n *node) start() error {
 	return nil
 }
 
-func (n *node) signal(s syscall.Signal) { _ = n.proc.Signal(s) } // it may have ended this moment
+func (n *node) signal(s syscall.Signal) { _ = n.proc.Signal(s) } // the process may have exited
 
-// kill ends the process at once.
+// kill sends SIGKILL without waiting.
 func (n *node) kill() {
 	n.state = nodeKilled
 	n.signal(syscall.SIGKILL)
 }
 
-// stop asks for a clean end.
+// stop starts a clean shutdown without waiting.
 func (n *node) stop() {
 	n.resume()
 	n.state = nodeStopping
@@ -143,7 +143,7 @@ func (n *node) resume() {
 	}
 }
 
-// ended takes the end of the process, and says what is wrong with it.
+// ended marks the node as down. It returns an error if the exit was unexpected or a clean shutdown failed.
 func (n *node) ended(err error) error {
 	was := n.state
 	n.state, n.paused = nodeDown, false
@@ -156,7 +156,7 @@ func (n *node) ended(err error) error {
 	return nil
 }
 
-// lastWords are the last lines of its log, and those about races or panics before.
+// lastWords returns an excerpt of a race report or panic in the node's log, or else the log's last lines.
 func (n *node) lastWords() string {
 	text := readText(n.log())
 	for _, what := range []string{"WARNING: DATA RACE", "panic:", "fatal error:"} {
@@ -168,7 +168,7 @@ func (n *node) lastWords() string {
 	return child.LastLines(text, 60)
 }
 
-// leads is what a node last wrote down of the quorum: the leader and its epoch.
+// leads returns the leader and epoch in the node's quorum-state file, or -1 for both.
 func (n *node) leads() (id, epoch int) {
 	var state struct{ LeaderID, LeaderEpoch int }
 	state.LeaderID = -1
@@ -179,7 +179,7 @@ func (n *node) leads() (id, epoch int) {
 	return state.LeaderID, state.LeaderEpoch
 }
 
-// controller is the node that leads the quorum by what is on the disks, or nil.
+// controller returns the quorum's leader according to the nodes' quorum-state files, or nil.
 func controller(nodes []*node) *node {
 	leader, newest := -1, -1
 	for _, n := range nodes {
@@ -193,14 +193,14 @@ func controller(nodes []*node) *node {
 	return nil
 }
 
-// logEnd is where a node's copy of a partition ends, by its last segment; -1 if it has none.
+// logEnd reads a replica's log end offset from its segments. It returns -1 if there are none.
 func (n *node) logEnd(partition string) int64 {
 	entries, err := os.ReadDir(filepath.Join(n.data(), partition))
 	if err != nil {
 		return -1
 	}
 	end := int64(-1)
-	for _, e := range entries { // in the order of names, which is that of offsets
+	for _, e := range entries { // sorted by name, and so by base offset
 		digits, ok := strings.CutSuffix(e.Name(), ".log")
 		start, err := strconv.ParseInt(digits, 10, 64)
 		if !ok || err != nil {
@@ -218,7 +218,7 @@ func (n *node) logEnd(partition string) int64 {
 	return end
 }
 
-// readText is a file's text, or nothing.
+// readText returns a file's content, or "" on an error.
 func readText(path string) string {
 	b, _ := os.ReadFile(path)
 	return string(b)

@@ -15,8 +15,8 @@ const (
 	partialLasts = resumeMax + 2*time.Second
 )
 
-// measurePartial starts a cluster with the default timeouts behind relays. It measures how long partitions take
-// no records when a leader is cut off from all nodes, or from all but the active controller.
+// measurePartial measures how long partitions reject writes when a leader is cut off from all nodes, or from
+// all but the active controller. The cluster has default timeouts and runs behind relays.
 func measurePartial(o realFlags) error {
 	o.nodes = max(o.nodes, 3)
 	rules := links.NewRules(o.nodes, stream(o.seed, "loss"))
@@ -57,13 +57,14 @@ func measurePartial(o realFlags) error {
 	return errors.Join(failed, m.stopAll())
 }
 
-// cutOff cuts a leader's links for a time, and returns the longest time that any partition took no records.
+// cutOff cuts a leader's links for partialLasts, and returns the longest gap in any partition's
+// acknowledgements.
 func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err error) {
 	victim, err := m.victim(asController)
 	if err != nil {
 		return 0, err
 	}
-	time.Sleep(time.Second) // the probes find the preferred leaders
+	time.Sleep(time.Second) // let the probes find the preferred leaders
 	active, at := controller(m.nodes), time.Now()
 	for _, n := range m.nodes {
 		if n != victim && !(bridge && n == active) {

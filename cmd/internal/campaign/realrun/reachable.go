@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// reachable reports whether somebody accepts connections there.
+// reachable reports whether addr accepts connections.
 func reachable(addr string) bool {
 	c, err := net.DialTimeout("tcp", addr, 200*time.Millisecond)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// realFlags are those of campaign real.
+// realFlags holds the flags of `campaign real`.
 type realFlags struct {
 	seed              uint64
 	duration          time.Duration
@@ -29,9 +29,8 @@ type realFlags struct {
 	verbose, secure   bool
 }
 
-// Command runs the simulator's workload and checkers against real processes on a real
-// disk, with kill -9, SIGSTOP and clean restarts, and what cuts and delays a network if there
-// are several.
+// Command runs the simulator's workload and checkers against real processes on a real disk. It injects kill
+// -9, SIGSTOP and clean restarts. With several nodes it also cuts and delays network links.
 func Command(args []string) error {
 	var o realFlags
 	f := flag.NewFlagSet("real", flag.ExitOnError)
@@ -87,7 +86,7 @@ func Command(args []string) error {
 	return realOne(o, tmp)
 }
 
-// realOne is campaign real of one node.
+// realOne runs `campaign real` with one node.
 func realOne(o realFlags, tmp string) error {
 	r := &realRun{
 		seed: o.seed, dir: o.dir, rec: client.NewRecorder(), interval: make(map[string]int64),
@@ -106,11 +105,11 @@ func realOne(o realFlags, tmp string) error {
 	return nil
 }
 
-// realCluster is campaign real of several nodes. It reports whether its directory is worth
-// keeping.
+// realCluster runs `campaign real` with several nodes. It reports whether to keep the data directory for
+// debugging.
 func realCluster(o realFlags) (kept bool, err error) {
 	if !links.Alone() && o.net != "relay" {
-		// Once more, in a network namespace of its own; the binary and the directory are made.
+		// Run this command again in a new network namespace, with the same broker binary and directory.
 		args := []string{"real", "-seed", fmt.Sprint(o.seed), "-duration", o.duration.String(), "-binary", o.binary, "-dir", o.dir, "-network", o.net,
 			"-nodes", fmt.Sprint(o.nodes), fmt.Sprintf("-v=%v", o.verbose), fmt.Sprintf("-secure=%v", o.secure)}
 		started, err := links.Again(args)
@@ -146,7 +145,7 @@ func realCluster(o realFlags) (kept bool, err error) {
 	return true, errors.New("the run did not pass")
 }
 
-// between makes the network, and says which it is.
+// between creates the network between the nodes, and prints which kind it is.
 func (r *clusterRun) between(o realFlags) (network links.Network, err error) {
 	r.rules = links.NewRules(o.nodes, stream(o.seed, "loss"))
 	if links.Alone() {
@@ -167,7 +166,7 @@ func (r *clusterRun) between(o realFlags) (network links.Network, err error) {
 	return network, err
 }
 
-// report says what was found, what was done before, and where everything is.
+// report prints the last steps, the violations and the location of the nodes' files.
 func (r *clusterRun) report(o realFlags, v checker.Verdict, err error) {
 	fmt.Println("the last steps:")
 	for _, line := range r.story[max(0, len(r.story)-60):] {
@@ -198,7 +197,7 @@ func printViolations(v checker.Verdict) {
 	}
 }
 
-// within polls a condition of the real world.
+// within polls cond, and reports whether it became true within the limit.
 func within(limit time.Duration, cond func() bool) bool {
 	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
 		if cond() {
@@ -208,7 +207,7 @@ func within(limit time.Duration, cond func() bool) bool {
 	return cond()
 }
 
-// osFiles is the real disk as the judge reads it.
+// osFiles gives scenarios.Judge access to the real file system.
 type osFiles struct{}
 
 func (osFiles) List(path string) []disk.Info {

@@ -25,10 +25,10 @@ import (
 
 const rotateEvery = 5 * time.Second
 
-// security is what -secure adds to a cluster: mutual TLS, SCRAM and ACLs on every listener. Each rotation
-// replaces the certificate authority too, so a node that does not reload is soon locked out.
+// security holds the state of -secure, which enables mutual TLS, SCRAM and ACLs on every listener. Each
+// rotation replaces the certificate authority too, so a node that does not reload is soon locked out.
 type security struct {
-	net.Network // without TLS
+	net.Network // the underlying network, without TLS
 	dir         string
 	hosts       []string
 	password    string
@@ -78,8 +78,8 @@ func (s *security) formatArgs() []string {
 	}
 }
 
-// grantClients gives the clients' user its ACLs. It asks every node, because a node responds only
-// once it has them.
+// grantClients creates the ACLs of the clients' user. It sends the request to every node, because a node's
+// response proves that this node has applied them.
 func (r *clusterRun) grantClients() error {
 	if r.security == nil {
 		return nil

@@ -107,7 +107,7 @@ func (r *realRun) disturb(rng *rand.Rand, duration time.Duration) error {
 			r.kills++
 			r.broker.Kill()
 			if rng.IntN(3) == 0 {
-				// Once more, while it recovers.
+				// Kill the broker again during its recovery.
 				if err := r.broker.spawn(); err != nil {
 					return err
 				}
@@ -143,14 +143,14 @@ func (r *realRun) readAll(topics []*client.Topic) (id int, ok bool) {
 	return env.ID, within(time.Minute, func() bool { return group.Len() == 0 })
 }
 
-// process is the broker's.
+// process is a single broker that keeps its address and directory across restarts.
 type process struct {
 	*child.Process   // replaced at each start
 	binary, dir, log string
 	addr             string
 }
 
-// start runs the broker and waits until it takes connections.
+// start runs the broker and waits until it accepts connections.
 func (p *process) start() error {
 	if p.addr == "" {
 		at, err := port.Free(1)

@@ -11,11 +11,11 @@ import (
 	"seedlog/scenarios"
 )
 
-// minRunsForIdle is the number of runs of a random scenario in which even the rarest check is all
-// but certain to judge something.
+// minRunsForIdle is the number of runs of a random scenario after which even the rarest check should have
+// applied at least once.
 const minRunsForIdle = 1000
 
-// runsOf says which checks a long campaign of a scenario must exercise.
+// runsOf maps a scenario to the checks that a long campaign of it must exercise.
 var runsOf = map[string]checker.Runs{
 	scenarios.Swarm:    checker.SingleRuns,
 	scenarios.Cluster:  checker.ClusterRuns,
@@ -23,8 +23,8 @@ var runsOf = map[string]checker.Runs{
 	scenarios.Contract: checker.ContractRuns,
 }
 
-// IdleChecks lists the checks that judged nothing although the shard has run enough seeds for them.
-// Shortened runs and runs with a mutant prove nothing about that.
+// IdleChecks lists the checks that never applied although the shard has run enough seeds. It returns nil for a
+// plan with shortened runs or a mutant, where that is to be expected.
 func (s *Shard) IdleChecks() []checker.Check {
 	p := s.Plan
 	if p.Ops != 0 || p.Mutant != "" || s.Totals.Runs < minRunsForIdle*len(p.Scenarios) {

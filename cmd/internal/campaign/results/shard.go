@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios"
 )
 
-// Plan says which runs a shard makes. A shard resumes only with an equal plan.
+// Plan defines the runs of a shard. A shard resumes only with an equal plan.
 type Plan struct {
 	// Build identifies the executable. A seed means the same run only within one build.
 	Build     string   `json:"build"`
@@ -48,7 +48,7 @@ func (p Plan) Expanded() (names []string) {
 	return names
 }
 
-// Includes reports whether a run has one of the plan's scenarios, and its other settings.
+// Includes reports whether a run matches the plan's scenarios, operation count and mutant.
 func (p Plan) Includes(run scenarios.Replay) bool {
 	return slices.Contains(p.Expanded(), run.Scenario) && run.Ops == p.Ops && run.Mutant == p.Mutant
 }
@@ -78,13 +78,13 @@ type Shard struct {
 	Findings
 }
 
-// Findings is what some runs found.
+// Findings holds the totals and the failures of a set of runs.
 type Findings struct {
 	Totals Totals   `json:"totals"`
 	Groups []*Group `json:"failures"`
 }
 
-// Group is the failures with one signature.
+// Group collects the failures that have the same signature.
 type Group struct {
 	Signature string `json:"signature"`
 	Count     int    `json:"count"`
@@ -105,13 +105,13 @@ type Shrunk struct {
 	After  shrink.Size      `json:"after"`
 	Replay scenarios.Replay `json:"replay"`
 	Report string           `json:"report"`
-	// Notes say why the reduced run may show another bug than the whole one.
+	// Notes are reasons why the reduced run may show a different bug than the original.
 	Notes []string `json:"notes,omitempty"`
 	// Others are candidates that failed in another way, one for each verdict.
 	Others []scenarios.Replay `json:"others,omitempty"`
 }
 
-// AddGroup adds failures to the group with their signature, and reports whether that is new.
+// AddGroup adds failures to the group with their signature, and reports whether it created the group.
 func (f *Findings) AddGroup(g Group) bool {
 	i := slices.IndexFunc(f.Groups, func(old *Group) bool { return old.Signature == g.Signature })
 	if i < 0 {
@@ -142,7 +142,7 @@ type Totals struct {
 	Rolled int                   `json:"rolled"`
 	Faults map[string]FaultTotal `json:"faults"`
 	Probes map[string]int64      `json:"probes"`
-	// Counts says what the checks judged and excused.
+	// Counts has the number of cases that each check examined or exempted.
 	Counts    checker.Counts           `json:"counts"`
 	Scenarios map[string]ScenarioTotal `json:"scenarios,omitempty"`
 }

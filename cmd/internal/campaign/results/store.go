@@ -77,8 +77,7 @@ func JSON(v any) (string, error) {
 	return string(b) + "\n", err
 }
 
-// WriteJSON replaces a file by a value, and creates its directory if needed. A kill leaves the old or
-// the new content.
+// WriteJSON atomically replaces a file with the JSON of v, and creates its directory if needed.
 func WriteJSON(path string, v any) error {
 	content, err := json.Marshal(v)
 	if err != nil {

@@ -22,13 +22,13 @@ type Result struct {
 	Signature string
 	// Broad is set if the first failure's name covers unrelated causes, as "panic" does.
 	Broad bool
-	// Died is set if the process ended or hung, which the machine can cause as well.
+	// Died is set if the worker process exited or hung. The cause may be the machine rather than the patch.
 	Died bool
 	// PatchIdle is set if the patched code is known not to have run.
 	PatchIdle bool
 }
 
-// Verdict says whether a failure counts, and why.
+// Verdict is the reason why a failure does or does not count as catching the mutant.
 type Verdict string
 
 // The verdicts that count.
@@ -54,7 +54,7 @@ func (v Verdict) Counts() bool { return v == Named || v == Repeats || v == Secon
 
 // Judge judges the failures of one mutant.
 type Judge struct {
-	// Execute makes a run, with the patch if the run names the mutant.
+	// Execute executes a run, with the patch if the run names the mutant.
 	Execute func(scenarios.Replay) (Result, error)
 	// Expect lists the invariants that the patch names.
 	Expect []string
@@ -70,7 +70,8 @@ func (j *Judge) Decide(run scenarios.Replay, result Result, failure string) (Ver
 	if result.PatchIdle {
 		return NotRun, nil
 	}
-	// Any failure of that name speaks against the patch, but only one with the same cause speaks for it.
+	// Without the patch, any failure of this name disqualifies the catch. To confirm it, a failure must also have
+	// the same cause.
 	similar := func(other Result) bool { return slices.Contains(other.Failures, failure) }
 	same, cause := similar, failure
 	if result.Broad {

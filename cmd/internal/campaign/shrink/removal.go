@@ -8,11 +8,11 @@ import (
 	"seedlog/scenarios"
 )
 
-// Removal follows probabilistic delta debugging (Wang et al., 2021). Each unit has a probability of
-// being needed. A candidate removes the units that promise the largest expected gain, and if it
-// passes, their probabilities rise. Unlike there, a pass may be chance, so they never reach 1.
+// Removal follows probabilistic delta debugging (Wang et al., 2021). Each unit has a probability of being
+// needed for the failure. A candidate removes the units with the largest expected gain. If it passes, their
+// probabilities rise. Unlike in the paper they never reach 1, because a run can pass by chance.
 
-// unitID names a part, or what a repeating fault did in one window.
+// unitID identifies a part of a run, or the actions of a repeating fault in one time window.
 type unitID struct {
 	name   string
 	window int
@@ -25,7 +25,7 @@ type unit struct {
 	repeats bool
 	// class groups the units whose number determines their prior probability.
 	class string
-	// gain is the worth of removing it, in faults.
+	// gain is the benefit of removing the unit. Removing one fault has a gain of 1.
 	gain   float64
 	needed float64
 }
@@ -39,7 +39,7 @@ var causes = map[string]float64{"injection": 2.5, string(scenarios.ClientPart): 
 
 const causesOfRepeatingFault = 0.25
 
-// units lists what the current run consists of.
+// units returns the removable units of the current run.
 func (s *search) units() (units []unit) {
 	for _, p := range s.current.Parts {
 		switch {
@@ -70,7 +70,7 @@ func (s *search) units() (units []unit) {
 	return slices.DeleteFunc(units, func(u unit) bool { return u.kind == scenarios.TopicPart && sizes[u.class] == 1 })
 }
 
-// removeAll tries to do without all units that match.
+// removeAll tries to remove all matching units at once.
 func (s *search) removeAll(match func(unit) bool) {
 	if units := slices.DeleteFunc(s.units(), func(u unit) bool { return !match(u) }); len(units) > 0 {
 		s.remove(units)
@@ -83,7 +83,7 @@ func (s *search) removeLikely() bool {
 	if len(units) == 0 {
 		return false
 	}
-	// The jitter makes each candidate another mix.
+	// Random jitter makes successive candidates remove different units.
 	risk := make(map[unitID]float64)
 	for _, u := range units {
 		risk[u.unitID] = u.needed / (1 - u.needed) / u.gain * (0.5 + s.rng.Float64())
@@ -99,7 +99,7 @@ func (s *search) removeLikely() bool {
 	return true
 }
 
-// remove tries to do without the units, and learns from the result.
+// remove tries a candidate without the units, and updates their probabilities.
 func (s *search) remove(units []unit) {
 	harmless, removed := 1.0, make(map[unitID]bool)
 	for _, u := range units {
@@ -113,7 +113,8 @@ func (s *search) remove(units []unit) {
 		return
 	}
 	for _, u := range units {
-		// A pass is certain if u is needed. Otherwise another unit is, or it was chance.
+		// Bayesian update: if u is needed, the candidate always passes. Otherwise it passes only if another unit is
+		// needed, or by chance.
 		s.evidence[u.unitID] = cmp.Or(s.evidence[u.unitID], 1) / (1 - repeatable*harmless/(1-u.needed))
 	}
 }

@@ -17,7 +17,7 @@ import (
 
 // Run is a failing run.
 type Run struct {
-	// Replay has no reduction for the whole seed.
+	// Replay.Reduction is nil for the original, unreduced run.
 	Replay scenarios.Replay
 	Parts  []scenarios.Usage
 	// Activity has the window of each action of each fault.
@@ -57,7 +57,7 @@ func (r Run) Size() (s Size) {
 	return s
 }
 
-// fewFaults is the number of faults below which the clients' work is worth narrowing.
+// fewFaults is the number of faults below which the search also reduces the clients' operations.
 const fewFaults = 10
 
 // Minimize returns the smallest failing run that it finds. try runs a candidate and reports whether
@@ -91,7 +91,8 @@ func Minimize(failing Run, try func(scenarios.Replay) (Run, bool), exhausted fun
 }
 
 type search struct {
-	// current has the fewest parts and the tightest limits. It can still do more than best.
+	// current has the fewest parts and the tightest limits. best has the smallest Size, which also depends on
+	// timing.
 	current, best Run
 	run           func(scenarios.Replay) (Run, bool)
 	exhausted     func() bool
@@ -120,7 +121,7 @@ func (s *search) try(change func(*scenarios.Reduction)) bool {
 			c.Reduction.Variant = 1 + s.rng.IntN(1000)
 		}
 	}
-	// What was found during the faults will be found there again, so the later phases are left out.
+	// If the violation occurred during the fault phase, skip the later phases.
 	c.Reduction.SafetyOnly = s.current.Aborted
 	r, fails := s.run(c)
 	if c.Reduction.SafetyOnly = false; !fails {
@@ -200,7 +201,7 @@ func (s *search) compress(factor int) {
 	})
 }
 
-// narrow tries to keep only the start or only the end of what a part does, and reports success.
+// narrow tries to keep only the first or only the last actions of a part, and reports success.
 func (s *search) narrow(name string) bool {
 	i := slices.IndexFunc(s.current.Parts, func(p scenarios.Usage) bool { return p.Name == name })
 	if i < 0 {

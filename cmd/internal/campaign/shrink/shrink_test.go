@@ -11,8 +11,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// simulate fails if kill#7 and kill#31 happen, a packet is lost in window 77, and client3 takes a step
-// at second 63. A client takes one step a second, up to that one. A packet is lost in each of 200 windows.
+// simulate fails if kill#7 and kill#31 happen, a packet is lost in window 77, and client3 takes a step at
+// second 63. Clients take one step a second until then. A packet is lost in each of 200 windows.
 func simulate(run scenarios.Replay) (Run, bool) {
 	c := run.Reduction
 	r, causes := Run{Length: c.Length, Activity: make(map[string][]int)}, 0

@@ -1,10 +1,10 @@
-// Package audit finds mistakes of applications in the requests that brokers served. It notes what
-// clients sent and were told, and compares that with the leaders' logs when a report is requested.
+// Package audit detects mistakes of applications from their traffic. It records clients' requests and
+// responses, and compares them with the leaders' logs when a report is requested.
 //
-// Where the evidence also fits a correct application, it reports nothing.
+// It reports nothing if a correct application could have caused the same traffic.
 //
-// Its memory is bounded: stateMaxBytes for offsets and names, and two generations of record hashes.
-// Together that stays below 64 MiB.
+// Its memory is bounded: stateMaxBytes for offsets and names, and two generations of record hashes. The total
+// stays below 64 MiB.
 package audit
 
 import (
@@ -26,7 +26,7 @@ const (
 	spanBytes  = 32
 )
 
-// Cluster is what an Audit reads. No method waits.
+// Cluster gives an Audit access to the nodes' state. Its methods do not block.
 type Cluster interface {
 	// Image is the newest metadata that any node has had.
 	Image() *meta.Image
@@ -42,7 +42,7 @@ type Audit struct {
 	seed    maphash.Seed
 
 	mu           sync.Mutex
-	freeBytes    int // negative once evidence was left out
+	freeBytes    int // negative once the memory limit has been reached
 	acknowledged map[ackKey]*spans
 	sent         recentRecords
 	resent       map[recordHash]*resentRecord
@@ -94,7 +94,7 @@ func (a *Audit) Observe(r *intercept.Request) intercept.Watch {
 	return intercept.Watch{}
 }
 
-// onResponse calls fn with the Audit locked.
+// onResponse returns a Watch that passes the response to fn, with the Audit locked.
 func onResponse[R kmsg.Response](a *Audit, fn func(R)) intercept.Watch {
 	return intercept.Watch{Responded: func(resp kmsg.Response) {
 		a.mu.Lock()
@@ -103,7 +103,7 @@ func onResponse[R kmsg.Response](a *Audit, fn func(R)) intercept.Watch {
 	}}
 }
 
-// spend reports whether the memory limit allows more state. After one refusal it allows none.
+// spend charges bytes to the memory budget, and reports whether they fit. After one failure it always fails.
 func (a *Audit) spend(bytes int) bool {
 	if a.freeBytes >= 0 {
 		a.freeBytes -= bytes
@@ -130,7 +130,7 @@ func (a *Audit) addSpan(set *spans, s span) {
 	}
 }
 
-// topicID returns the ID of a topic that a message names in either way, or zero.
+// topicID returns the ID of a topic that is given by name or by ID, or zero if the name is unknown.
 func (a *Audit) topicID(name string, id meta.UUID) meta.UUID {
 	if id == (meta.UUID{}) {
 		if topic := a.cluster.Image().Topic(name); topic != nil {

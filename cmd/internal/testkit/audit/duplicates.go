@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// generationRecords is how many records are remembered at least, and half of how many at most.
+	// generationRecords is the capacity of each of the two generations of recentRecords.
 	generationRecords = 65536
 	// inflatedMaxBytes is how much of a compressed batch is read.
 	inflatedMaxBytes = 64 << 20
@@ -29,8 +29,8 @@ type recordHash uint64
 
 // sentRecord is the history of all equal records of a partition.
 type sentRecord struct {
-	conn             uint64 // of the last attempt
-	from             int64  // no copy lies before this offset
+	conn             uint64 // the connection of the last attempt
+	from             int64  // the lowest offset at which the record can be stored
 	inFlight, acked  int32
 	failed, intended bool
 }
@@ -42,7 +42,7 @@ type resentRecord struct {
 	client    string
 }
 
-// recentRecords forgets the records that were not sent for the longest time.
+// recentRecords is a cache that evicts the least recently sent records, a generation at a time.
 type recentRecords struct{ young, old map[recordHash]*sentRecord }
 
 func (r *recentRecords) get(h recordHash, from int64) *sentRecord {
@@ -80,7 +80,7 @@ func (a *Audit) hashes(partition replica.Key, r *record.Record) [2]recordHash {
 	return [2]recordHash{recordHash(content), recordHash(h.Sum64())}
 }
 
-// sending notes an attempt to store a batch. The caller settles the result.
+// sending records an attempt to produce a batch. The caller passes the outcome to settle.
 func (a *Audit) sending(r *intercept.Request, partition replica.Key, batch []byte) (attempts []*sentRecord) {
 	own := a.cluster.Replica(r.Node, partition)
 	if own == nil {
@@ -122,7 +122,7 @@ func settle(attempts []*sentRecord, acknowledged bool) {
 type retry struct {
 	client string
 	from   int64
-	stored bool // the scan has passed one copy
+	stored bool // the scan has already found one copy
 }
 
 func (a *Audit) retries() map[replica.Key]map[recordHash]*retry {

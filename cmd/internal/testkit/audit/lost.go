@@ -14,7 +14,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// ackKey is what acknowledged records have in common.
+// ackKey groups acknowledged records.
 type ackKey struct {
 	partition replica.Key
 	client    string
@@ -52,7 +52,7 @@ type ack struct {
 	offsets span
 }
 
-// produce follows a Produce request for all checks.
+// produce tracks a Produce request and its response for all checks.
 func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercept.Watch {
 	counts, attempts := map[replica.Key]int64{}, map[replica.Key][]*sentRecord{}
 	for _, topic := range req.Topics {
@@ -92,7 +92,7 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 	return watch
 }
 
-// acks lists what a response acknowledges. The epoch is -1 where it is unknown.
+// acks returns the offset ranges that a response acknowledges. An unknown epoch is -1.
 func (a *Audit) acks(r *intercept.Request, requiredAcks int16, resp *kmsg.ProduceResponse, counts map[replica.Key]int64) (acks []ack) {
 	for _, topic := range resp.Topics {
 		id := a.topicID(topic.Topic, topic.TopicID)

@@ -18,7 +18,7 @@ import (
 // Kind is the kind of a finding.
 type Kind string
 
-// The kinds. Their text is part of the public report.
+// The kinds of findings. Their text is part of the public report.
 const (
 	Lost       Kind = "lost-records"
 	Duplicated Kind = "duplicate-records"
@@ -37,8 +37,8 @@ func (f Finding) String() string {
 	return fmt.Sprintf("%s: client %q %s. Fix: %s.", f.Kind, f.ClientID, f.Problem, f.Remedy)
 }
 
-// Report returns the findings, and says what it could not check. It leaves out transactions that began after begunBy.
-// No node may be paused or killed while it runs.
+// Report returns the findings and a list of what could not be checked. It ignores transactions that began
+// after begunBy. No node may be paused or killed while it runs.
 func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []string) {
 	a.mu.Lock()
 	acknowledged, skipped, retries, full := cloneSpans(a.acknowledged), cloneSpans(a.skipped), a.retries(), !a.spend(0)
@@ -81,7 +81,7 @@ type report struct {
 	unchecked    map[string]bool
 }
 
-// subject is what the records of one finding have in common.
+// subject is the key by which records are grouped into findings.
 type subject struct {
 	kind           Kind
 	client         string
@@ -89,7 +89,7 @@ type subject struct {
 	detail, remedy string
 }
 
-// tally is a number of records, and where the first one is.
+// tally counts records and holds the position of the first.
 type tally struct {
 	records   int64
 	partition int32

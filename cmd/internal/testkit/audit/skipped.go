@@ -17,14 +17,14 @@ import (
 // listedMax is how many results of ListOffsets are kept for a client and a partition.
 const listedMax = 8
 
-// reader is what one client ID has learned of one partition.
+// reader holds the offsets of one partition that one client ID has fetched or listed.
 type reader struct {
 	fetched spans
 	listed  []int64 // the latest results of ListOffsets
 }
 
 type group struct {
-	clients map[string]*struct{} // that have read or committed its offsets
+	clients map[string]*struct{} // the client IDs that have fetched or committed the group's offsets
 	offsets map[replica.Key]*int64
 }
 
@@ -33,7 +33,8 @@ type skipKey struct {
 	group, client string
 }
 
-// reader returns nil at the memory limit.
+// reader returns a client's state for a partition, and creates it if needed. It returns nil at the memory
+// limit.
 func (a *Audit) reader(client string, key replica.Key) *reader {
 	if a.readers[key] == nil {
 		if !a.spend(2 * entryBytes) {
@@ -159,7 +160,8 @@ func (a *Audit) txnOffsetsCommitted(client string, req *kmsg.TxnOffsetCommitRequ
 	return accepted
 }
 
-// committed judges one accepted offset. At the memory limit fetches are no longer noted, so it judges nothing.
+// committed checks whether an accepted commit skips records. It does nothing at the memory limit, because
+// fetches are then no longer recorded.
 func (a *Audit) committed(c commit, key replica.Key) {
 	g := a.group(c.group, c.client)
 	offset, ok := c.offsets[key]
@@ -187,8 +189,8 @@ func (a *Audit) isSeek(c commit, key replica.Key) bool {
 	return !c.byMember && (c.client == "seedlog" || own != nil && len(own.fetched) == 0)
 }
 
-// readersOf returns the group's clients. If none of them has fetched from the partition, the application
-// may fetch under another client ID, so it returns all.
+// readersOf returns the readers of the group's clients. If none of them has fetched from the partition, it
+// returns all readers, because the application may fetch under another client ID.
 func (a *Audit) readersOf(g *group, key replica.Key) []*reader {
 	var own, all []*reader
 	for client, r := range a.readers[key] {
@@ -202,8 +204,8 @@ func (a *Audit) readersOf(g *group, key replica.Key) []*reader {
 	return all
 }
 
-// previousOffset is where a group stood before it committed an offset. Without a committed offset, that is
-// the latest position at which it can have started.
+// previousOffset returns a group's position before a commit. If the group had no committed offset, it returns
+// the latest position at which the group can have started.
 func previousOffset(g *group, key replica.Key, readers []*reader, offset int64, byMember bool) int64 {
 	known := g.offsets[key]
 	if known != nil && *known >= 0 {

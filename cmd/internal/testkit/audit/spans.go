@@ -5,7 +5,7 @@ import (
 	"sort"
 )
 
-// span is the offsets from one up to, and without, another.
+// span is the half-open range of offsets [from, to).
 type span struct{ from, to int64 }
 
 func (s span) size() int64 { return max(s.from, s.to) - s.from }

@@ -1,7 +1,7 @@
 package audit
 
-// A transaction is open from its first accepted write until its producer tries to end it, or a successor
-// takes over its transactional ID. One that the coordinator aborts after its timeout was still left open.
+// A transaction is open from its first accepted write until its producer tries to end it, or a successor takes
+// over its transactional ID. It counts as left open even if the coordinator aborts it after its timeout.
 
 import (
 	"fmt"
@@ -12,11 +12,12 @@ import (
 
 type transaction struct {
 	client string
-	opened time.Time // zero if none is open
-	ends   int       // attempts to end one
+	opened time.Time // zero if no transaction is open
+	ends   int       // counts the attempts to end a transaction
 }
 
-// mayOpen returns what to call if a write is accepted. A write that an abort has overtaken opens nothing.
+// mayOpen returns a function that marks the transaction as open when a write is accepted. The function does
+// nothing if the producer has tried to end the transaction meanwhile.
 func (a *Audit) mayOpen(client string, id *string) (accepted func()) {
 	var txn *transaction
 	if id != nil {
@@ -33,7 +34,7 @@ func (a *Audit) mayOpen(client string, id *string) (accepted func()) {
 	}
 }
 
-// end counts a transaction as ended, unless the response then says that the request must be repeated.
+// end marks a transaction as ended. The returned function undoes that if the error code requires a retry.
 func (a *Audit) end(id *string) (responded func(code int16)) {
 	if id == nil || a.transactions[*id] == nil {
 		return func(int16) {}

@@ -1,7 +1,8 @@
 // Package chaos injects a seeded sequence of faults that a correct application must survive.
 //
-// A fault begins only when the cluster is whole, and never takes away a quorum or a replica that a
-// write needs. The seed fixes the kinds, pauses and choices. It does not fix the scheduling of goroutines.
+// A fault begins only when all nodes serve and all replicas are in sync. It never takes away a quorum or a
+// replica that a write needs. The seed fixes the kinds, pauses and choices, but not the scheduling of
+// goroutines.
 package chaos
 
 import (
@@ -20,7 +21,7 @@ import (
 
 const (
 	wholePoll = 100 * time.Millisecond
-	// patience is how long the cluster may be not whole before the reason is printed.
+	// reportUnhealthyAfter is how long the Runner waits for a healthy cluster before it prints the reason.
 	patience = 30 * time.Second
 )
 
@@ -30,11 +31,11 @@ type Runner struct {
 	began   time.Time
 	cancel  context.CancelFunc
 	done    chan struct{}
-	turn    chan struct{} // full during a fault, or while the Runner is suspended
+	turn    chan struct{} // a lock, held during a fault and while the Runner is suspended
 	faults  atomic.Int64
 	err     error // set before done is closed
 
-	// Of the goroutine that injects.
+	// Only the injecting goroutine uses these fields.
 	drops   map[kmsg.Key]*intercept.Rule
 	skipped map[Kind]string // the reason that was printed last
 
@@ -82,8 +83,8 @@ func Start(c *testcluster.Cluster, cfg Config, out io.Writer) *Runner {
 	return r
 }
 
-// Stop ends the current fault and injects no more. A node that was killed serves again when it returns.
-// The error is that of a node that failed.
+// Stop ends the current fault and stops the Runner. It waits until a killed node serves again. It returns an
+// error if a node has failed.
 func (r *Runner) Stop() error {
 	r.cancel()
 	<-r.done
@@ -120,7 +121,7 @@ func (r *Runner) run(ctx context.Context, p *plan) error {
 	}
 }
 
-// awaitWhole returns holding the turn, or nil if ctx ends first.
+// awaitWhole waits for a healthy cluster, and returns with r.turn held. It returns nil if ctx ends first.
 func (r *Runner) awaitWhole(ctx context.Context) (resume func()) {
 	for polls := 1; ; polls++ {
 		resume = r.Suspend()
@@ -138,7 +139,7 @@ func (r *Runner) awaitWhole(ctx context.Context) (resume func()) {
 	}
 }
 
-// skip is why a fault was left out.
+// skip is the reason why a fault was skipped.
 type skip struct{ error }
 
 func (r *Runner) noteSkipped(ctx context.Context, k Kind, reason skip) {

@@ -12,13 +12,14 @@ import (
 	"seedlog/node/coord"
 )
 
-// shareStateTopic is led by the share coordinators.
+// shareStateTopic is the internal topic of the share coordinators.
 const shareStateTopic = "__share_group_state"
 
-// sparedMin is the least number of responses of an API between two that are dropped.
+// sparedMin is the minimum number of an API's responses that are delivered between two drops.
 const sparedMin = 5
 
-// inject returns a skip if the fault has no target or is not tolerated. Any other error ends the chaos.
+// inject returns a skipError if the fault has no target or the cluster cannot tolerate it. Any other error
+// stops the Runner.
 func (r *Runner) inject(ctx context.Context, s step) error {
 	switch s.kind {
 	case Kills:
@@ -98,7 +99,8 @@ func (r *Runner) moveLeader(ctx context.Context, s step) error {
 	return skipIf(r.cluster.MoveLeader(ctx, p.Partition, int(to)))
 }
 
-// moveCoordinators moves all that one node coordinates, because a single partition seldom has a group.
+// moveCoordinators moves all coordinator partitions of one node, because a single partition seldom has a
+// group.
 func (r *Runner) moveCoordinators(ctx context.Context, s step) error {
 	all := r.movables(true)
 	if len(all) == 0 {
@@ -161,7 +163,8 @@ func (r *Runner) rebalance(ctx context.Context, s step) error {
 	return skipIf(g.Remove(ctx, m))
 }
 
-// throttle does not use quotas, which would replace the user's own and depend on the workload's rate.
+// throttle throttles clients with interception rules. Quotas would replace the user's own, and their effect
+// would depend on the workload's rate.
 func (r *Runner) throttle(ctx context.Context, s step) error {
 	r.announce("throttle producers and consumers for %v, by %v a request", s.long, s.short)
 	for _, api := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch} {

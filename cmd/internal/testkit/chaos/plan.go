@@ -35,12 +35,12 @@ const (
 // Config chooses the faults.
 type Config struct {
 	Seed int
-	// Kinds is empty for all that the cluster tolerates.
+	// Kinds selects the faults. If it is empty, all kinds that the cluster tolerates are used.
 	Kinds    []Kind
 	Interval time.Duration
 }
 
-// Check returns what is wrong with the Config for a cluster of some size.
+// Check validates the Config for a cluster with the given number of nodes.
 func (c Config) Check(nodes int) error {
 	if c.Interval < intervalMin || c.Interval > intervalMax {
 		return fmt.Errorf("the interval between faults must be from %v to %v, not %v", intervalMin, intervalMax, c.Interval)

@@ -21,7 +21,7 @@ var errSocketOfDead = fmt.Errorf("%w: the node was killed", net.ErrClosed)
 // ClientConn wraps the connection of an application.
 type ClientConn interface {
 	net.Conn
-	// Received passes on the bytes that were read to find out who has connected.
+	// Received hands over the bytes that were already read to check for the Marker.
 	Received([]byte)
 }
 
@@ -33,7 +33,7 @@ type network struct {
 	client func(net.Conn) ClientConn
 }
 
-// adopt makes Kill close a socket. It closes the socket itself if it is too late for that.
+// adopt registers a socket for Kill to close. If the process is already dead, it closes the socket and fails.
 func (n *network) adopt(s socket) error {
 	track(n.p, n.p.sockets, s)
 	if !n.p.proceed() {
@@ -64,7 +64,7 @@ func (n *network) Listen(t *task.T, addr string) (net.Listener, error) {
 func (n *network) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, error) {
 	to, isNode := n.links.nodeAt[addr]
 	if !isNode {
-		to = n.id // which is never cut off
+		to = n.id // treat an unknown address like the node itself, which is never cut off
 	}
 	c := &dialled{n: n, to: to, mark: isNode, closed: make(chan struct{})}
 	if !n.p.proceed() {
@@ -101,7 +101,8 @@ func (l *listener) Accept(t *task.T) (net.Conn, error) {
 	return &accepted{guardedConn: c, client: l.n.client(c)}, nil
 }
 
-// accepted is a connection from a node or from an application. Its first byte tells which.
+// accepted is an incoming connection. It comes from a node if its first byte is the Marker, and otherwise from
+// an application.
 type accepted struct {
 	*guardedConn
 	client ClientConn
@@ -179,7 +180,7 @@ type dialled struct {
 	closed  chan struct{}
 	closing sync.Once
 
-	// What arrived while the link was cut.
+	// The data and the error that arrived while the link was cut.
 	held    []byte
 	heldErr error
 }

@@ -1,7 +1,8 @@
-// Package faulthost wraps the runtime, disk and network of a node that runs in this process, so that the
-// node can be paused, killed and cut off from other nodes. The node's own code knows nothing of it.
+// Package faulthost wraps the runtime, disk and network of a node that runs in this process, so that the node
+// can be paused, killed and cut off from other nodes. The node's own code is unaware of the wrappers.
 //
-// A goroutine cannot be killed. Instead, a killed node loses every effect on the world, and then shuts down.
+// A goroutine cannot be killed. Instead, a killed node's disk writes and network calls fail, and it then shuts
+// down.
 package faulthost
 
 import (
@@ -76,7 +77,7 @@ func (p *Process) Dead() bool { return p.diedAt.Load() != nil }
 // CloseFiles closes what the node has left open, as the kernel does when a process ends.
 func (p *Process) CloseFiles(t *task.T) {
 	for f := range snapshot(p, p.files) {
-		_ = f.Close(t) // nobody is left to tell
+		_ = f.Close(t) // the node has ended, so the error is irrelevant
 	}
 }
 
@@ -106,8 +107,8 @@ func snapshot[H comparable](p *Process, handles map[H]struct{}) map[H]struct{} {
 	return maps.Clone(handles)
 }
 
-// deadClockRate is how much faster the clock of a killed node runs. Its shutdown waits for seconds for
-// a controller that it can no longer reach.
+// deadClockRate is the factor by which a killed node's clock speeds up. Otherwise its shutdown would wait
+// seconds for a controller that it can no longer reach.
 const deadClockRate = 1000
 
 type runtime struct {
@@ -132,7 +133,7 @@ func (r runtime) Park(t *task.T, until clock.Instant) task.Reason {
 	return reason
 }
 
-// events drops what a killed node reports about its failing disk and network.
+// events drops the events of a killed node, which would only report its failing disk and network.
 type events struct {
 	sink event.Sink
 	p    *Process

@@ -41,7 +41,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// opError has the form of TCP's errors, by which clients decide whether to retry.
+// opError wraps err like an error of a TCP connection, because clients inspect it to decide whether to retry.
 func (c *conn) opError(op string, err error) error {
 	if err == nil || err == io.EOF {
 		return err
@@ -69,10 +69,10 @@ func (c *conn) SetWriteDeadline(t time.Time) error {
 	return nil
 }
 
-// pieceBytes is how much of a node's write enters the window at once.
+// pieceBytes is the most that a node writes to the pipe at once.
 const pieceBytes = 64 << 10
 
-// nodeConn is a conn as a node uses it.
+// nodeConn adapts a conn to the Conn interface of package seedlog/net.
 type nodeConn struct{ c *conn }
 
 func (n nodeConn) LocalAddr() string  { return string(n.c.local) }
@@ -139,6 +139,6 @@ func deadline(t *task.T, until clock.Instant) time.Time {
 	if until == clock.Never {
 		return time.Time{}
 	}
-	left := max(0, max(until, 0).Sub(t.Now())) // first, or a pause would make the deadline early
+	left := max(0, max(until, 0).Sub(t.Now())) // before time.Now, so that a pause in between cannot make the deadline early
 	return time.Now().Add(left)
 }

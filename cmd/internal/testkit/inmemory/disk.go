@@ -28,7 +28,7 @@ func NewDisk() *Disk {
 	})}
 }
 
-// Mount opens the disk for a process. The handles and locks of the previous process end.
+// Mount opens the disk for a process. It invalidates the handles and locks of the previous process.
 func (d *Disk) Mount(rt task.Runtime) disk.Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -113,7 +113,8 @@ func (l *dirLock) Close(t *task.T) error {
 	return locked(l.mu, func() error { return l.sim.Close(t) })
 }
 
-// file has its own ranges: Truncate waits for their readers, which it must not do under the disk's lock.
+// file tracks its ranges itself, because Truncate waits for their readers and must not hold the disk's lock
+// meanwhile.
 type file struct {
 	mu   *sync.Mutex
 	sim  disk.Pinned

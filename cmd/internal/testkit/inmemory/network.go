@@ -18,7 +18,7 @@ import (
 	"seedlog/net"
 )
 
-// Ports that are not chosen by a listener are taken from Linux's ephemeral range in turn.
+// Ephemeral ports are assigned in sequence from Linux's default range.
 const (
 	firstEphemeralPort = 32768
 	ephemeralPorts     = 28232
@@ -90,7 +90,7 @@ func asSyscallError(call string, err error) error {
 	return err
 }
 
-// connect returns nil if nobody listens.
+// connect returns nil if the address has no listener.
 func (n *Network) connect(to address) *conn {
 	time.Sleep(n.latency)
 	n.mu.Lock()

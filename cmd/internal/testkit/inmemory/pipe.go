@@ -40,7 +40,7 @@ func newPipe(latency time.Duration) *pipe {
 
 func (e *pipeEnd) expired(now time.Time) bool { return !e.deadline.IsZero() && !now.Before(e.deadline) }
 
-// read returns bytes that have arrived even after the deadline if late is set.
+// read waits for data. If late is set, it returns available data even when the deadline has passed.
 func (p *pipe) read(b []byte, late bool) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -24,21 +24,21 @@ type Conn struct {
 	node  int
 	id    uint64
 
-	// Of the reading task.
-	in       []byte // the beginning of a request
+	// Only the reading task uses these fields.
+	in       []byte // an incomplete request
 	unframed bool   // the client sent an impossible size
-	// Of the writing task.
-	out        []byte // the beginning of a response
+	// Only the writing task uses these fields.
+	out        []byte // an incomplete response
 	mutedUntil clock.Instant
 
 	mu      sync.Mutex
 	closed  bool
 	pending []*Request // without a response yet
 	delayed []delivery
-	sender  *task.T // sends delayed; nil if that is empty
+	sender  *task.T // the task that sends the delayed responses; nil if there are none
 }
 
-// delivery is a response with its fate.
+// delivery is a response together with when and whether to send it.
 type delivery struct {
 	request *Request // nil if it is unknown
 	frame   []byte
@@ -54,7 +54,7 @@ func (c *Conn) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
 	return n, err
 }
 
-// Received notes bytes that the broker is about to see.
+// Received parses requests from bytes that the broker is about to read.
 func (c *Conn) Received(b []byte) {
 	if c.unframed {
 		return

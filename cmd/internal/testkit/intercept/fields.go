@@ -61,7 +61,7 @@ func setErrorCode(resp kmsg.Response, code int16) bool {
 	all := levels(resp)
 	switch kmsg.Key(resp.Key()) {
 	case kmsg.Fetch, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.Metadata:
-		all = all[1:] // their own code is about the session or the connection
+		all = all[1:] // the top-level code of these APIs concerns the session or the connection
 	}
 	for _, level := range all {
 		setErrorCodes(level, ^code)

@@ -43,7 +43,7 @@ func (r *Request) expectsResponse() bool {
 	return !ok || produce.Acks != 0
 }
 
-// parseRequest decodes a frame. It returns nil for what kmsg does not know, which is left to the broker.
+// parseRequest decodes a frame. It returns nil if kmsg cannot decode it; the broker still gets the frame.
 func parseRequest(frame []byte) *Request {
 	b := kbin.Reader{Src: frame[sizeBytes:]}
 	body, version := kmsg.RequestForKey(b.Int16()), b.Int16()

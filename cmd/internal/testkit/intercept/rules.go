@@ -51,10 +51,10 @@ type Rule struct {
 	Topic, ClientID string
 	// Spare is the number of matching responses that pass before the first hit.
 	Spare int
-	// Limit is the number of hits after which the rule is removed; 0 means none.
+	// Limit is the number of hits after which the rule is removed; 0 means no limit.
 	Limit  int
 	Action Action
-	// Yields puts the rule behind all rules without this flag, whatever their age.
+	// Yields gives the rule a lower priority than all rules without this flag, even newer ones.
 	Yields bool
 	// OnHit may be nil. It is called with the Interceptor locked.
 	OnHit func(*Request)

@@ -1,7 +1,7 @@
 package testcluster
 
-// Administrative requests use fixed versions on a connection of their own. A client library would
-// bring goroutines and mutexes that hold up virtual time.
+// Administrative requests use fixed versions on a new connection. A client library would add goroutines and
+// mutexes that keep virtual time from advancing.
 
 import (
 	"context"
@@ -20,7 +20,7 @@ import (
 
 const requestTimeout = 5 * time.Second
 
-// errNeedsPlaintext is final, unlike the errors of a connection.
+// errNeedsPlaintext is not retried, unlike connection errors.
 var errNeedsPlaintext = errors.New("moves and rebalances need a PLAINTEXT listener for clients")
 
 // CheckAdmin returns why the cluster cannot send itself administrative requests, or nil.
@@ -40,7 +40,7 @@ func (n *Node) plaintextAddr() (string, error) {
 	return cfg.Listeners[i].Addr(), nil
 }
 
-// request sends a request that neither the rules nor the report see.
+// request sends a request that bypasses the interception rules and the audit.
 func request[R kmsg.Response](ctx context.Context, n *Node, req kmsg.Request, version int16) (resp R, err error) {
 	addr, err := n.plaintextAddr()
 	if err != nil {

@@ -40,7 +40,7 @@ type Spec struct {
 type NodeSpec struct {
 	Config *config.Config
 	Log    *slog.Logger
-	// Disk is nil for this machine's.
+	// Disk is nil for the real file system.
 	Disk Disk
 }
 
@@ -66,7 +66,7 @@ type Cluster struct {
 	audit       *audit.Audit
 	image       atomic.Pointer[meta.Image]
 	started     atomic.Bool
-	failed      chan struct{} // has a value once a node has ended by itself
+	failed      chan struct{} // receives a value when a node fails
 }
 
 // New returns a cluster whose nodes are stopped.
@@ -110,10 +110,10 @@ func (c *Cluster) Node(id int) (*Node, error) {
 	return c.nodes[id-1], nil
 }
 
-// Rules returns what holds the rules for responses.
+// Rules returns the interceptor, which holds the rules for responses.
 func (c *Cluster) Rules() *intercept.Interceptor { return c.interceptor }
 
-// Failed yields a value when a node has ended by itself. Stop returns the reason.
+// Failed yields a value when a node has exited unexpectedly. Stop returns the reason.
 func (c *Cluster) Failed() <-chan struct{} { return c.failed }
 
 // Dial connects to a node.
@@ -140,7 +140,7 @@ func (c *Cluster) Start(ctx context.Context) error {
 	return nil
 }
 
-// Stop stops every node cleanly, and returns why nodes have failed.
+// Stop stops every node cleanly, and returns the errors of nodes that have failed.
 func (c *Cluster) Stop() error {
 	var failures []error
 	for _, n := range c.nodes {
@@ -174,17 +174,18 @@ func (c *Cluster) Isolate(id int) error {
 // Heal ends every isolation.
 func (c *Cluster) Heal() { c.links.Heal() }
 
-// Report compares what clients were told with the leaders' logs. Until ctx ends, it first waits for
-// failovers that are under way.
+// Report compares the responses that clients received with the leaders' logs. It first waits for failovers in
+// progress, until ctx ends.
 func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (findings []audit.Finding, unchecked []string) {
-	_ = poll(ctx, func() (bool, error) { return !c.failingOver(), nil }) // the report names what has no leader
+	_ = poll(ctx, func() (bool, error) { return !c.failingOver(), nil }) // after a timeout, the report lists leaderless partitions as unchecked
 	return c.audit.Report(transactionsBegunBy)
 }
 
 // transactionPatience is how long an application that still runs may take to end its transaction.
 const transactionPatience = 10 * time.Second
 
-// AwaitTransactions waits until the transactions that began by a time have ended, at most for transactionPatience.
+// AwaitTransactions waits up to transactionWaitMax for the end of the transactions that began no later than
+// begunBy.
 func (c *Cluster) AwaitTransactions(begunBy time.Time) {
 	ctx, cancel := context.WithTimeout(context.Background(), transactionPatience)
 	defer cancel()

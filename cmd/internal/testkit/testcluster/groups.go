@@ -57,7 +57,7 @@ func (g Group) Members(ctx context.Context) (members []Member, err error) {
 	return members, nil
 }
 
-// Remove removes a member as the end of its session does. It learns that from its next request.
+// Remove removes a member, as if its session had expired. The member finds out with its next request.
 func (g Group) Remove(ctx context.Context, m Member) error {
 	req := &kmsg.LeaveGroupRequest{Group: g.ID, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.ID}}}
 	resp, err := request[*kmsg.LeaveGroupResponse](ctx, g.coordinator, req, 4)

@@ -17,7 +17,7 @@ const quorumTask = "quorum"
 type headStartRuntime struct {
 	task.Runtime
 	ahead atomic.Int64  // nanoseconds
-	left  time.Duration // of the head start; only the quorum's task uses it
+	left  time.Duration // the remaining head start; only the quorum's task uses it
 }
 
 func (r *headStartRuntime) Now() clock.Instant {

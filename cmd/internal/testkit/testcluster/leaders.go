@@ -14,13 +14,13 @@ import (
 	"seedlog/node/replica"
 )
 
-// settleTimeout is well above the session after which a silent broker is replaced.
+// settleTimeout is well above the broker session timeout, so that it covers a failover.
 const settleTimeout = time.Minute
 
-// pending is an obstacle that may pass.
+// pending marks an error as temporary.
 type pending struct{ error }
 
-// settle repeats step while it returns a pending error.
+// settle repeats step while it returns a retriableError.
 func settle(ctx context.Context, step func() error) (last error) {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
@@ -35,7 +35,7 @@ func settle(ctx context.Context, step func() error) (last error) {
 	return last
 }
 
-// unlessRefused makes a request's error pending if the request may succeed later.
+// unlessRefused marks a request's error as retriable if the request may succeed later.
 func unlessRefused(err error) error {
 	if err == nil || refused(err) {
 		return err
@@ -83,7 +83,7 @@ func (c *Cluster) Leader(ctx context.Context, p Partition) (id int, err error) {
 	return id, err
 }
 
-// leads reports whether a node leads a partition, and every available node tells clients so.
+// leads reports whether a node leads a partition, and the metadata of every available node agrees.
 func (c *Cluster) leads(id int, key replica.Key) bool {
 	for _, n := range c.availableNodes() {
 		if image := n.image(); image != nil {
@@ -164,8 +164,8 @@ const (
 	TxnCoordinator
 )
 
-// CoordinatorPartition returns the partition whose leader coordinates a group or a transactional ID. It has
-// the internal topic created if no client has needed it yet.
+// CoordinatorPartition returns the partition whose leader coordinates a group or a transactional ID. It
+// triggers the creation of the internal topic if necessary.
 func (c *Cluster) CoordinatorPartition(ctx context.Context, typ CoordinatorType, key string) (Partition, error) {
 	p, indexOf := Partition{Topic: coord.Topic}, coord.GroupPartition
 	if typ == TxnCoordinator {

@@ -166,7 +166,7 @@ func (n *Node) Stop() error {
 	return nil
 }
 
-// process returns the running process, for a fault.
+// process returns the node's process, or an error if faults cannot be injected into it.
 func (n *Node) process() (*faulthost.Process, error) {
 	r := n.running.Load()
 	switch {
@@ -184,7 +184,7 @@ func (n *Node) Kill() error {
 	if err != nil {
 		return err
 	}
-	n.cluster.Image() // the node may be the last one that has it
+	n.cluster.Image() // caches the metadata, because this may be the last running node
 	p.Kill()
 	return n.Stop()
 }
@@ -219,7 +219,7 @@ func (n *Node) Resume() error {
 	return err
 }
 
-// available returns the node if it runs and no fault affects it, and otherwise why not.
+// available returns the node, or an error if it is stopped, paused or isolated.
 func (n *Node) available() (*node.Node, error) {
 	r := n.running.Load()
 	switch {

@@ -97,7 +97,7 @@ func (c *Cluster) failingOver() bool {
 	return false
 }
 
-// CheckWhole returns nil if every node serves and every replica is in sync, and otherwise the first obstacle.
+// CheckWhole returns an error unless every node serves and every replica is in sync.
 func (c *Cluster) CheckWhole() error {
 	image := c.Image()
 	for _, n := range c.nodes {
@@ -124,7 +124,7 @@ func (c *Cluster) CheckWhole() error {
 
 func reassigning(p *meta.Partition) bool { return len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 }
 
-// CheckDispensable returns nil if a whole cluster accepts all writes without a node, and otherwise why it does not.
+// CheckDispensable returns an error unless an otherwise healthy cluster would accept all writes without n.
 func (c *Cluster) CheckDispensable(n *Node) error {
 	if len(c.nodes) < 3 {
 		return fmt.Errorf("a quorum of %d needs every node", len(c.nodes))

@@ -84,7 +84,7 @@ func (r row) cells() string {
 	}, "\t")
 }
 
-// run prints the ACLs that an action returns, also if it fails for others.
+// run runs an action and prints the ACLs that it returns, even after a partial failure.
 func (s *selection) run(c *cobra.Command, action func(context.Context, *kgo.Client, []filter) ([]row, error)) error {
 	filters, err := s.filters()
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// filter selects ACLs. One without nil or ANY is also the description of a new ACL.
+// filter selects ACLs. A filter without nil or ANY fields also describes an ACL to create.
 type filter = kmsg.DeleteACLsRequestFilter
 
 // selection holds the flags that describe ACLs. They are those of kafka-acls.

@@ -10,8 +10,8 @@ import (
 	"seedlog/cmd/seedlog/internal/server"
 )
 
-// allocs counts allocations of the whole process, of which the client makes none, for every
-// produce and every fetch.
+// allocs measures the allocations of each Produce and Fetch request. The count covers the whole process,
+// including the client.
 func (r *limitsRun) allocs() error {
 	dir, remove, err := rig.TempDir(r.memory)
 	if err != nil {
@@ -62,7 +62,8 @@ func (r *limitsRun) allocsOf(c *rig.Conn, size int) error {
 	return c.DeleteTopic(topic)
 }
 
-// mallocsOf is the median of three runs, for a ticking node allocates now and then.
+// mallocsOf returns fn's allocations divided by n. It takes the median of three runs, because the node's
+// periodic tasks also allocate.
 func mallocsOf(n int, fn func() error) (float64, error) {
 	var runs series
 	for range 3 {

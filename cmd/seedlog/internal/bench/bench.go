@@ -16,12 +16,12 @@ func Command() *cobra.Command {
 		benchLimitsCommand(), benchClusterCommand(), benchProduceCommand(), benchConsumeCommand(), benchReplayCommand(), benchTxnCommand())
 }
 
-// series is what was measured, round by round.
+// series holds one measurement for each round.
 type series []float64
 
 func (s series) sorted() series { return slices.Sorted(slices.Values(s)) }
 
-// at is the value below which the share q of all lies; 0 if there is none.
+// at returns the q-quantile, or 0 for an empty series.
 func (s series) at(q float64) float64 {
 	if len(s) == 0 {
 		return 0
@@ -34,7 +34,7 @@ func (s series) median() float64 { return s.at(0.5) }
 func (s series) min() float64    { return s.at(0) }
 func (s series) max() float64    { return s.at(1) }
 
-// over is the ratio to another series measured in the same rounds.
+// over returns the ratio of s to o in each round.
 func (s series) over(o series) series {
 	r := make(series, min(len(s), len(o)))
 	for i := range r {
@@ -43,7 +43,7 @@ func (s series) over(o series) series {
 	return r
 }
 
-// spread is the median and, in parentheses, the least and the greatest.
+// spread formats the median, followed by the minimum and maximum in parentheses.
 func spread(s series, digits int) string {
 	if s.max() < 10 {
 		digits = 2

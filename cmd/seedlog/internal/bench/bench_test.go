@@ -52,7 +52,7 @@ func TestBenchBatchesAreAsLargeAsTheyMayBe(t *testing.T) {
 	}
 }
 
-// The whole of bench limits, small: it says whether the numbers are there, not what they are.
+// A short run of `bench limits` must print every figure. The values are not checked.
 func TestBenchLimitsMeasuresEverything(t *testing.T) {
 	c := benchLimitsCommand()
 	var out bytes.Buffer
@@ -81,7 +81,7 @@ func TestBenchLimitsMeasuresEverything(t *testing.T) {
 	}
 }
 
-// The whole of bench cluster, small.
+// A short run of `bench cluster` must print every table.
 func TestBenchClusterMeasuresEverything(t *testing.T) {
 	t.Parallel()
 	c := benchClusterCommand()

@@ -85,7 +85,7 @@ func (f *clusterBenchFlags) run(c *cobra.Command) error {
 	return r.stop()
 }
 
-// start starts the node and the cluster, with the time-outs that they have by default.
+// start starts the single node and the cluster, with default timeouts.
 func (r *clusterBench) start(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -117,7 +117,7 @@ func (r *clusterBench) start(dir string) error {
 	return r.until("every node is ready and knows all others", func() (bool, error) {
 		for _, b := range r.nodes {
 			if m, err := r.metadata(b); err != nil || len(m.Brokers) != len(r.nodes) {
-				return false, nil // it starts
+				return false, nil // the node is still starting
 			}
 		}
 		return true, nil
@@ -132,7 +132,7 @@ func (r *clusterBench) stop() error {
 	return failed
 }
 
-// kill ends who still runs.
+// kill kills the brokers that are still running.
 func (r *clusterBench) kill() {
 	for _, b := range append(slices.Clone(r.nodes), r.one) {
 		if b != nil {
@@ -159,7 +159,7 @@ func (r *clusterBench) until(what string, cond func() (bool, error)) error {
 	}
 }
 
-// metadata asks one node about everything, over a connection of its own.
+// metadata requests the metadata of all topics from one node, on a new connection.
 func (r *clusterBench) metadata(b *rig.Broker) (*kmsg.MetadataResponse, error) {
 	c, err := b.Dial(r.ctx)
 	if err != nil {
@@ -175,8 +175,8 @@ func (r *clusterBench) metadata(b *rig.Broker) (*kmsg.MetadataResponse, error) {
 	return resp.(*kmsg.MetadataResponse), nil
 }
 
-// create makes a topic of one partition whose copies are on these nodes, the first of which
-// leads it, and waits until that takes records with all of them in sync.
+// create creates a topic with one partition on the given replicas. It waits until the first replica leads and
+// all are in sync.
 func (r *clusterBench) create(topic string, settings [][2]string, replicas ...int32) error {
 	c, err := r.nodes[0].Dial(r.ctx)
 	if err != nil {
@@ -189,7 +189,7 @@ func (r *clusterBench) create(topic string, settings [][2]string, replicas ...in
 	return r.until(topic+" has a full ISR", func() (bool, error) { return r.inSync(topic, replicas[0], replicas...) })
 }
 
-// inSync asks a partition's leader whether it leads with just these replicas in sync.
+// inSync reports whether the leader's metadata shows it as the leader, with exactly these replicas in the ISR.
 func (r *clusterBench) inSync(topic string, leader int32, replicas ...int32) (bool, error) {
 	m, err := r.metadata(r.nodes[leader-1])
 	if err != nil {

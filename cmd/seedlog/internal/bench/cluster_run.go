@@ -18,8 +18,8 @@ import (
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
-// side is what is compared: a topic on the lone node with acks=1, or on the cluster with
-// acks=all and three copies.
+// side is one of the two compared setups: the single node with acks=1, or the cluster with acks=all and three
+// replicas.
 type side struct {
 	b       *rig.Broker
 	acks    int16
@@ -30,7 +30,7 @@ func (r *clusterBench) sides() [2]side {
 	return [2]side{{r.one, 1, false}, {r.nodes[0], -1, true}}
 }
 
-// on runs fn with a connection to the leader of a new topic of the side.
+// on creates a topic on the target, calls fn with a connection to its leader, and deletes the topic.
 func (r *clusterBench) on(s side, topic string, fn func(c *rig.Conn) error) error {
 	c, err := s.b.Dial(r.ctx)
 	if err != nil {
@@ -54,7 +54,7 @@ func (r *clusterBench) on(s side, topic string, fn func(c *rig.Conn) error) erro
 	return c.DeleteTopic(topic)
 }
 
-// throughput compares what one connection with eight requests in flight gets through.
+// throughput compares the throughput of one connection with eight requests in flight.
 func (r *clusterBench) throughput() error {
 	head := []string{"request", "one node acks=1 MB/s", "cluster acks=all MB/s", "ratio"}
 	var lines [][]string
@@ -88,7 +88,7 @@ func (r *clusterBench) throughput() error {
 	return nil
 }
 
-// latency compares how long one request takes when it is the only one.
+// latency compares the latency with one request in flight.
 func (r *clusterBench) latency() error {
 	head := []string{"request", "where", "p50 ms", "p95 ms", "p99 ms", "p99.9 ms", "max ms"}
 	var lines [][]string
@@ -132,9 +132,8 @@ func (r *clusterBench) latency() error {
 	return nil
 }
 
-// follower stops the process that follows one partition, waits until the partition goes on
-// without it, and compares what the other partitions get through with what they got right
-// before and right after.
+// follower pauses a follower of one partition and waits until it leaves the ISR. It compares the other
+// partitions' throughput with their throughput just before and after the pause.
 func (r *clusterBench) follower() error {
 	victim, err := r.bystander()
 	if err != nil {
@@ -149,7 +148,7 @@ func (r *clusterBench) follower() error {
 		return err
 	}
 	var with, without series
-	load.rate(r.window) // it warms up
+	load.rate(r.window) // warm-up
 	before := load.rate(r.window)
 	for range r.rounds {
 		if err := r.nodes[victim-1].Signal(syscall.SIGSTOP); err != nil {
@@ -182,7 +181,7 @@ func (r *clusterBench) follower() error {
 	return nil
 }
 
-// bystander is a node that does not lead the quorum, as soon as somebody leads it.
+// bystander waits until the quorum has a leader, and returns the ID of another node.
 func (r *clusterBench) bystander() (id int32, err error) {
 	err = r.until("the quorum has a leader", func() (bool, error) {
 		leader, err := r.quorumLeader()
@@ -192,7 +191,7 @@ func (r *clusterBench) bystander() (id int32, err error) {
 	return id, err
 }
 
-// quorumLeader is who leads the quorum, less than 1 if nobody does.
+// quorumLeader returns the ID of the quorum's leader, or a value below 1 if there is none.
 func (r *clusterBench) quorumLeader() (id int32, err error) {
 	c, err := r.nodes[0].Dial(r.ctx)
 	if err != nil {
@@ -215,23 +214,23 @@ func (r *clusterBench) quorumLeader() (id int32, err error) {
 	return topics[0].Partitions[0].LeaderID, nil
 }
 
-// followerLoad is producers that go on until they are ended.
+// followerLoad is a set of producers that run until end is called.
 type followerLoad struct {
-	bytes   atomic.Int64 // acknowledged, by the partitions that count
+	bytes   atomic.Int64 // bytes acknowledged by the measured partitions
 	stop    atomic.Bool
 	running sync.WaitGroup
 	mu      sync.Mutex
 	failed  error
 }
 
-// small segments are removed soon after their records are.
+// small makes segments small, so that deleting records soon frees their memory.
 var small = [][2]string{{"segment.bytes", "16777216"}}
 
-// trimEvery bounds what a topic that is written for long keeps in memory.
+// trimEvery is the interval between deletions of records, which bound the topics' use of tmpfs.
 const trimEvery = 500 * time.Millisecond
 
-// load starts a producer of each of the topics, which it makes, and a slow one of the topic
-// that is to lose its follower.
+// load creates a topic with a producer for each replica list in others. It also starts a slow producer for
+// loser, the topic whose follower is paused.
 func (r *clusterBench) load(loser string, leader int32, others [][]int32) (*followerLoad, error) {
 	batch, _, err := rig.Batch(16<<10, r.recordSize)
 	if err != nil {
@@ -296,14 +295,14 @@ func (l *followerLoad) fail(err error) {
 	l.failed = errors.Join(l.failed, err)
 }
 
-// rate is what the others get through in a while, in MB/s.
+// rate measures the throughput during the window, in MB/s.
 func (l *followerLoad) rate(window time.Duration) float64 {
 	before, began := l.bytes.Load(), time.Now()
 	time.Sleep(window)
 	return float64(l.bytes.Load()-before) / 1e6 / time.Since(began).Seconds()
 }
 
-// end ends the load; an error is that of any producer.
+// end stops the producers and returns their errors.
 func (l *followerLoad) end() error {
 	l.stop.Store(true)
 	l.running.Wait()
@@ -312,7 +311,7 @@ func (l *followerLoad) end() error {
 	return l.failed
 }
 
-// table prints what was found, with the load of the machine by then.
+// table prints results with the machine's current load average.
 func (r *clusterBench) table(title string, head []string, lines [][]string) {
 	load, _ := os.ReadFile("/proc/loadavg")
 	one, _, _ := strings.Cut(string(load), " ")

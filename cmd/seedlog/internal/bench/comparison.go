@@ -67,20 +67,20 @@ func (f *comparison) printRows(w io.Writer, head []string, rows [][]string) {
 	}
 }
 
-// inFlight is how many requests are on the way at a time.
+// inFlight is the number of outstanding requests on a connection.
 const inFlight = 8
 
-// The sizes of requests, and how much of --bytes a round of each moves.
+// limitsSizes lists the measured request sizes. A round transfers --bytes divided by share.
 var limitsSizes = []struct {
 	frame int
 	share int64
 }{{1 << 20, 1}, {16 << 10, 4}, {1, 64}}
 
-// benchTopicSettings let a round leave nothing behind for the next one.
+// benchTopicSettings deletes files without delay, so that one round does not affect the next.
 var benchTopicSettings = [][2]string{{"file.delete.delay.ms", "0"}}
 
-// timed runs fn, which moves so many bytes through the broker, and returns MB/s and the
-// broker's processor seconds per GB.
+// timed runs fn, which transfers the given number of bytes. It returns MB/s and the broker's CPU seconds per
+// GB.
 func timed(b *rig.Broker, bytes int, fn func() error) (rate, cpu float64, err error) {
 	before, err := b.CPU()
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// histogram counts durations in buckets that are 1/32 of their power of two wide.
+// histogram counts durations in 32 buckets for each power of two.
 type histogram struct {
 	count [64 * 32]int64
 	n     int64
@@ -37,7 +37,7 @@ func (h *histogram) quantile(q float64) float64 {
 	return float64(h.max.Microseconds()) / 1000
 }
 
-// bucketOf is exact below 32, and then 32 buckets for every power of two.
+// bucketOf returns the index of v's bucket. Each value below 32 has its own bucket.
 func bucketOf(v uint64) int {
 	if v < 32 {
 		return int(v)

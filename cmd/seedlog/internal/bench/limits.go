@@ -52,9 +52,9 @@ the first acknowledged produce, and resident memory.`,
 type limitsRun struct {
 	limitsFlags
 	ctx  context.Context
-	note io.Writer // progress
+	note io.Writer
 	rows []limitsRow
-	more []string // other findings, a line each
+	more []string // results that are printed below the table, one on each line
 }
 
 // limitsRow compares one raw loop with the broker.
@@ -131,7 +131,7 @@ func (r *limitsRun) compareProduce(b *rig.Broker, c *rig.Conn, frame int, share 
 			return err
 		}
 		request := c.ProduceFrame(topic, -1, batch)
-		if err := c.Produce(topic, request, max(1, n/4), records, inFlight); err != nil { // as the raw loop warms up
+		if err := c.Produce(topic, request, max(1, n/4), records, inFlight); err != nil { // warm-up, as in the raw loop
 			return err
 		}
 		rate, cpu, err := timed(b, n*len(batch), func() error { return c.Produce(topic, request, n, records, inFlight) })
@@ -147,7 +147,7 @@ func (r *limitsRun) compareProduce(b *rig.Broker, c *rig.Conn, frame int, share 
 	return nil
 }
 
-// loop is one round of a raw loop.
+// loop returns the configuration for one round of a raw loop.
 func (r *limitsRun) loop(dir string, frame, frames int) limits.Config {
 	return limits.Config{Dir: dir, Frame: frame, Bytes: int64(frame) * int64(frames), InFlight: inFlight, Rounds: 1}
 }

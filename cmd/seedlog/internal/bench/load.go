@@ -161,13 +161,13 @@ func (f *benchConsumeFlags) bench(c *cobra.Command, topic string) error {
 	return load.report(c.OutOrStdout(), asJSON)
 }
 
-// bar is what load needs of a progress bar.
+// bar is the part of a progress bar that load uses.
 type bar interface {
 	Add64(int64) error
 	Finish() error
 }
 
-// load counts what is done. Safe for concurrent use.
+// load counts completed records and their latencies. It is safe for concurrent use.
 type load struct {
 	began time.Time
 	bar   bar
@@ -185,7 +185,7 @@ func newLoad(total int64, what string, terminal bool) *load {
 	return &load{began: time.Now(), bar: cli.NewBar(total, what, false, !terminal)}
 }
 
-// done notes n records of so many bytes in all. A latency of 0 is not counted.
+// done counts n records with the given total size. A latency of 0 is not recorded.
 func (l *load) done(n int64, bytes int, took time.Duration, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -200,7 +200,7 @@ func (l *load) done(n int64, bytes int, took time.Duration, err error) {
 		l.latency.add(took)
 	}
 	if step := l.n - l.shown; step >= 4096 {
-		_ = l.bar.Add64(step) // a bar that cannot be drawn is nobody's loss
+		_ = l.bar.Add64(step) // a failure to draw the bar is harmless
 		l.shown = l.n
 	}
 }

@@ -141,8 +141,8 @@ func BenchmarkManyProducers(b *testing.B) {
 	})
 }
 
-// BenchmarkSync is flush.messages=1 with 64 producers: on the disk of the temporary directory,
-// and on disks in memory whose syncs take a while.
+// BenchmarkSync measures flush.messages=1 with 64 producers. It runs on the disk of the temporary directory,
+// and on tmpfs with artificial sync latencies.
 func BenchmarkSync(b *testing.B) {
 	b.Run("disk", func(b *testing.B) { benchSync(b, b.TempDir(), 0) })
 	for _, d := range []time.Duration{500 * time.Microsecond, 2 * time.Millisecond, 10 * time.Millisecond} {
@@ -202,7 +202,7 @@ func benchSync(b *testing.B, dir string, delay time.Duration) {
 	}
 }
 
-// processorTime is what this process used so far.
+// processorTime returns the CPU time that this process has used.
 func processorTime(b *testing.B) time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {

@@ -33,7 +33,7 @@ type replayRun struct {
 
 	dir                          string
 	producer, consumer, replayer *rig.Conn
-	pieceBytes, pieceRecords     int // of one fetch of the replay
+	pieceBytes, pieceRecords     int // the size of one fetch of the replay
 	tailFrame                    []byte
 	tailOffset                   int64
 }
@@ -123,7 +123,7 @@ func (r *replayRun) fill() error {
 		return err
 	}
 	r.pieceBytes, r.pieceRecords = replayBatchesPerMB*len(batch), replayBatchesPerMB*records
-	// A fetch ends with its segment, so segments hold whole pieces.
+	// A fetch does not cross a segment boundary, so make the segment size a multiple of the fetch size.
 	if err := r.producer.CreateTopic("old", [2]string{"segment.bytes", fmt.Sprint(1024 * r.pieceBytes)}, [2]string{"retention.ms", "-1"}); err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (r *replayRun) evict() error {
 	return err
 }
 
-// tailDuring measures records at the tail until work returns.
+// tailDuring measures the tailing consumer's latency until work returns.
 func (r *replayRun) tailDuring(ctx context.Context, h *histogram, work func() error) error {
 	done := make(chan error, 1)
 	go func() { done <- work() }()

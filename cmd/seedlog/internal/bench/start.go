@@ -16,7 +16,7 @@ import (
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
-// start measures starts of a new broker, in memory and on disk, and its idle memory.
+// start measures a new broker's startup time on tmpfs and on disk, and its idle memory.
 func (r *limitsRun) start() error {
 	memory, kb, err := r.starts20(r.memory)
 	if err != nil {
@@ -50,7 +50,7 @@ func (r *limitsRun) say(format string, args ...any) {
 	r.more = append(r.more, fmt.Sprintf(format, args...))
 }
 
-// starts20 starts that many brokers one after the other.
+// starts20 measures --starts broker starts, one after another.
 func (r *limitsRun) starts20(root string) (ms, residentKB series, err error) {
 	batch, _, err := rig.Batch(1, r.recordSize)
 	if err != nil {
@@ -88,12 +88,12 @@ func (r *limitsRun) oneStart(root string, batch []byte) (ms, residentKB float64,
 		b.Kill()
 		return 0, 0, err
 	}
-	time.Sleep(20 * time.Millisecond) // idle
+	time.Sleep(20 * time.Millisecond) // let the broker become idle
 	kb, err := b.ResidentKB()
 	return float64(took.Microseconds()) / 1000, float64(kb), errors.Join(err, b.Stop())
 }
 
-// firstProduce makes a topic and produces into it, as soon as the broker can.
+// firstProduce creates a topic, and returns the time from began until a record is acknowledged.
 func firstProduce(ctx context.Context, b *rig.Broker, batch []byte, began time.Time) (time.Duration, error) {
 	c, err := b.Dial(ctx)
 	if err != nil {

@@ -16,8 +16,7 @@ import (
 	"seedlog/cmd/seedlog/limits"
 )
 
-// producerInFlight is how many requests a Kafka producer has on the way by default
-// (max.in.flight.requests.per.connection).
+// producerInFlight is Kafka's default for max.in.flight.requests.per.connection.
 const producerInFlight = 5
 
 func (r *limitsRun) sync() error {
@@ -38,13 +37,13 @@ func (r *limitsRun) sync() error {
 	})
 }
 
-// syncRequests is how many requests of a size a round has.
+// syncRequests returns the number of requests in a round, for a request size.
 func (r *limitsRun) syncRequests(size int) int {
 	return int(max(min(r.bytes/int64(size), 4096), 2*limits.WritesPerSync))
 }
 
-// compareServed tells how much of the raw loop, which has no network, is left once each record
-// takes a round trip of its own.
+// compareServed compares a minimal server with the raw loop, which has no network. The ratio shows the cost of
+// a round trip for each record.
 func (r *limitsRun) compareServed() error {
 	batch, _, err := rig.Batch(1, r.recordSize)
 	if err != nil {
@@ -69,7 +68,8 @@ func (r *limitsRun) compareServed() error {
 	return nil
 }
 
-// compareSync has each producer of the group keep so many requests of a size in flight.
+// compareSync compares the broker with the raw loop for one request size. each is the number of requests in
+// flight per producer.
 func (r *limitsRun) compareSync(b *rig.Broker, c *rig.Conn, group *syncGroup, frame, each int) error {
 	batch, _, err := rig.Batch(frame, r.recordSize)
 	if err != nil {
@@ -104,27 +104,27 @@ func (r *limitsRun) compareSync(b *rig.Broker, c *rig.Conn, group *syncGroup, fr
 	return nil
 }
 
-// syncGroup is producers on a connection each. One loop serves all of them, and what a producer
-// is free to send leaves in one write, so that a request costs the client little: what the
-// clients take of the processors counts against the broker.
+// syncGroup is a set of producers with one connection each. A single epoll loop drives them, and combines each
+// producer's requests into one write. This minimizes the client's CPU time, which would otherwise be taken
+// from the broker.
 type syncGroup struct {
 	poll      int // an epoll instance, level-triggered
 	producers []*syncProducer
 	events    []unix.EpollEvent
 }
 
-// syncProducer is one of them. Its socket is not known to the runtime's own poller.
+// syncProducer is one producer of a syncGroup. Its socket bypasses the Go runtime's poller.
 type syncProducer struct {
 	fd      int
-	owed    int // bytes that are to be sent
-	sent    int // bytes of the first frame of those that are out
+	owed    int // bytes that wait to be written
+	sent    int // bytes of the current frame that are already written
 	blocked bool
 	replies [1024]byte
-	got     int // bytes of replies
+	got     int // bytes buffered in replies
 	check   rig.ProduceReply
-	last    int64 // the offset of the last reply
-	unsent  int   // requests that are not owed yet
-	left    int   // replies to come
+	last    int64 // the base offset in the last response
+	unsent  int   // requests that are not queued yet
+	left    int   // responses still to be received
 }
 
 func newSyncGroup(addr string, n int) (g *syncGroup, err error) {
@@ -150,7 +150,7 @@ func newSyncGroup(addr string, n int) (g *syncGroup, err error) {
 	return g, nil
 }
 
-// dialRaw connects a socket that does not block from then on.
+// dialRaw returns a connected, non-blocking socket.
 func dialRaw(to netip.AddrPort) (int, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -185,8 +185,8 @@ func (g *syncGroup) close() {
 	unix.Close(g.poll)
 }
 
-// produce sends n requests in all, each producer its share with so many in flight, and checks
-// the replies: no error, and offsets that ascend.
+// produce sends n requests, divided among the producers, each of which keeps inFlight outstanding. It checks
+// that the responses have no errors and ascending offsets.
 func (g *syncGroup) produce(topic string, frame []byte, n, inFlight int) error {
 	frames := bytes.Repeat(frame, inFlight)
 	busy := 0
@@ -223,7 +223,7 @@ func (g *syncGroup) produce(topic string, frame []byte, n, inFlight int) error {
 	return nil
 }
 
-// step goes on with a producer whose socket is ready, and tells whether it had its last reply.
+// step serves a producer whose socket is ready, and reports whether it has received its last response.
 func (g *syncGroup) step(i int, events uint32, frames []byte, size int) (done bool, err error) {
 	p := g.producers[i]
 	if events&^unix.EPOLLOUT != 0 {
@@ -238,14 +238,14 @@ func (g *syncGroup) step(i int, events uint32, frames []byte, size int) (done bo
 	return done, g.send(i, frames, size)
 }
 
-// owe lets the producer send n more requests of a size, if it has any.
+// owe queues up to n of the producer's remaining requests, of size bytes each.
 func (p *syncProducer) owe(n, size int) {
 	n = min(n, p.unsent)
 	p.unsent -= n
 	p.owed += n * size
 }
 
-// send writes what is owed, as far as the socket takes it. frames is one frame again and again.
+// send writes queued bytes until the socket would block. frames holds several copies of one frame.
 func (g *syncGroup) send(i int, frames []byte, size int) error {
 	p := g.producers[i]
 	for p.owed > 0 {
@@ -272,7 +272,7 @@ func (g *syncGroup) send(i int, frames []byte, size int) error {
 	return nil
 }
 
-// receive reads what is there of the replies, checks those that are whole, and counts them.
+// receive reads the available bytes, checks the complete responses, and returns their number.
 func (p *syncProducer) receive() (n int, err error) {
 	m, err := unix.Read(p.fd, p.replies[p.got:])
 	switch {
@@ -308,8 +308,8 @@ func (p *syncProducer) receive() (n int, err error) {
 	return n, nil
 }
 
-// epollWait waits without telling the runtime: nothing else is to run in this process, and
-// handing the processor over and taking it back costs as much as the wait.
+// epollWait uses a raw system call, which bypasses the Go scheduler. No other goroutine needs to run, and a
+// scheduler handoff would cost as much as the wait.
 func epollWait(poll int, events []unix.EpollEvent) (int, error) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(poll), uintptr(unsafe.Pointer(unsafe.SliceData(events))), uintptr(len(events)), ^uintptr(0), 0, 0)
 	if errno != 0 {

@@ -86,7 +86,7 @@ func (f *benchTxnFlags) bench(c *cobra.Command) (err error) {
 	return f.Print(c, result, "%s\n", text)
 }
 
-// txnLoad is the producers of one cluster.
+// txnLoad holds the producers of one cluster.
 type txnLoad struct {
 	benchTxnFlags
 	topic   string // empty until it is created

@@ -1,8 +1,8 @@
 package cli
 
-// The client sends most requests to a random broker of the metadata. Without a controller, nobody removes
-// dead brokers from that, and a wrong advertised address makes all of them useless. Commands that
-// inspect a cluster therefore ask the bootstrap servers.
+// franz-go sends most requests to a random broker from the metadata. Without a controller the metadata keeps
+// dead brokers, and with wrong advertised addresses no broker in it is reachable. Commands that inspect a
+// cluster therefore use the bootstrap servers.
 
 import (
 	"cmp"

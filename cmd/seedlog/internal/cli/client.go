@@ -19,7 +19,7 @@ import (
 	"seedlog/node/config"
 )
 
-// ClientFlags are what every verb that talks to a cluster takes.
+// ClientFlags holds the flags of every command that connects to a cluster.
 type ClientFlags struct {
 	Brokers []string
 	format  string
@@ -77,7 +77,7 @@ func (f *ClientFlags) Admin(c *cobra.Command, fn func(ctx context.Context, a *ka
 // Connect opens a client and runs fn with it.
 func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl *kgo.Client) error) error {
 	if _, err := f.JSON(); err != nil {
-		return err // before anything is changed that could not be printed then
+		return err // reject a bad --format before the command changes anything
 	}
 	cl, err := f.Client()
 	if err != nil {
@@ -92,7 +92,7 @@ func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl 
 	return Explain(fn(ctx, cl), f.Brokers)
 }
 
-// Explain adds what to do to an error that says only what failed.
+// Explain adds a likely cause or remedy to common client errors.
 func Explain(err error, brokers []string) error {
 	err = nameFailedBrokers(err)
 	switch {
@@ -104,7 +104,7 @@ func Explain(err error, brokers []string) error {
 		return nil
 	}
 	op, _ := errors.AsType[*net.OpError](err)
-	// By text, because some errors of the client keep nothing else. A broker's own messages lack "dial tcp".
+	// Match the text, because some client errors do not wrap their cause. A broker's own messages lack "dial tcp".
 	refused := strings.Contains(err.Error(), "dial tcp") && strings.Contains(err.Error(), "connection refused")
 	switch {
 	case op != nil && op.Op == "read" && op.Timeout():

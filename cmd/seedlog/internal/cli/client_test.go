@@ -22,7 +22,7 @@ func TestBrokersMessageReplacesTheGenericDescription(t *testing.T) {
 	}
 }
 
-// One broker that is down is not a cluster that is down.
+// The message must distinguish one broker that is down from a cluster that is down.
 func TestRefusedConnectionsAreExplained(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -54,7 +54,7 @@ func Family(use, short string, below ...*cobra.Command) *cobra.Command {
 	return c
 }
 
-// usageError is a mistake in the words of a command; it exits with 2.
+// usageError reports invalid arguments. The exit code is 2.
 type usageError struct{ text string }
 
 func (e *usageError) Error() string { return e.text }

@@ -1,7 +1,7 @@
 package cli
 
-// Metadata leaves out the topics that the user may not describe. A command that says that a broker can
-// go must not take them for absent.
+// Metadata responses omit the topics that the user may not describe. A command must rule out such hidden
+// topics before it reports that a broker can be stopped or removed.
 
 import (
 	"context"
@@ -14,8 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// CheckNoneHidden fails if a broker's log directories hold a topic that the user may not describe.
-// listed reports whether the metadata has a topic. Any other is hidden, or was just created or deleted.
+// CheckNoneHidden fails if a broker's log directories hold a topic that the user may not describe. listed
+// reports whether a topic is in the metadata. An unlisted topic is either hidden, or was just created or
+// deleted.
 func CheckNoneHidden(ctx context.Context, cl *kgo.Client, broker int32, dirs kadm.DescribedLogDirs, listed func(topic string) bool) error {
 	unlisted := map[string]bool{}
 	dirs.EachPartition(func(p kadm.DescribedLogDirPartition) {
@@ -33,8 +34,8 @@ func CheckNoneHidden(ctx context.Context, cl *kgo.Client, broker int32, dirs kad
 	return nil
 }
 
-// WarnOfHiddenTopics is for a broker that is down, and cannot list its replicas. It asks for a name that
-// only a permission for all topics would cover.
+// WarnOfHiddenTopics warns if the user may not describe all topics. It replaces CheckNoneHidden for a broker
+// that is down. It probes a topic name that only a wildcard permission would cover.
 func WarnOfHiddenTopics(ctx context.Context, cl *kgo.Client, broker int32, w io.Writer) {
 	if hidden, _ := isHidden(ctx, cl, "any-topic.seedlog"); hidden {
 		fmt.Fprintf(w, "Warning: you lack DESCRIBE on all topics, so broker %d may have replicas that this command does not see.\n", broker)

@@ -56,7 +56,7 @@ type offsetQuery struct {
 	listed kadm.ListedOffsets
 }
 
-// A new leader needs a moment before it answers.
+// ListOffsets is retried, because a new leader rejects it for a moment.
 const (
 	listAttempts = 10
 	listPause    = 200 * time.Millisecond
@@ -91,7 +91,7 @@ func (q *offsetQuery) request(partitions []kadm.PartitionDetail) *kmsg.ListOffse
 	return req
 }
 
-// take stores a response, and returns the partitions that are worth asking for again.
+// take stores a response, and returns the partitions that have retriable errors.
 func (q *offsetQuery) take(resp *kmsg.ListOffsetsResponse, asked []kadm.PartitionDetail) []kadm.PartitionDetail {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -96,7 +96,7 @@ func Text(s *string) string {
 	return *s
 }
 
-// SortedKeys are a map's keys in order.
+// SortedKeys returns a map's keys in order.
 func SortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }
 
 // IDList joins ids with commas.
@@ -108,7 +108,7 @@ func IDList(list []int32) string {
 	return strings.Join(s, ",")
 }
 
-// NewBar is a progress bar on standard error, silent where that is no terminal.
+// NewBar returns a progress bar on standard error. The bar is silent unless that is a terminal.
 func NewBar(total int64, what string, bytes, quiet bool) *progressbar.ProgressBar {
 	if quiet || !term.IsTerminal(int(os.Stderr.Fd())) {
 		return progressbar.DefaultSilent(total)

@@ -50,8 +50,8 @@ func ReadProperties(path string) (map[string]string, error) {
 // settingName matches lower-case words with dots, and the two client properties that have no dot.
 var settingName = regexp.MustCompile(`^(?:[a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+|acks|retries)$`)
 
-// Printable returns the name of an unknown property, or its line if it does not look like a setting.
-// A key or password whose previous line lacks a backslash is read as a name. f may be nil.
+// Printable returns the name of an unknown property, or only its line number if the name does not look like a
+// setting. The name may be part of a key or password whose previous line lacks a backslash. f may be nil.
 func (f *PropertiesFile) Printable(name string) string {
 	if f == nil {
 		return name
@@ -63,7 +63,7 @@ func (f *PropertiesFile) Printable(name string) string {
 	return fmt.Sprintf("[hidden, line %d]", p.Line)
 }
 
-// HasUTF8 reports whether the file gives a property in UTF-8 outside ASCII. f may be nil.
+// HasUTF8 reports whether a property has non-ASCII UTF-8 characters in the file. f may be nil.
 func (f *PropertiesFile) HasUTF8(name string) bool { return f != nil && f.entries[name].UTF8 }
 
 // ResolveProviders replaces the placeholders of config.providers with this machine's values.

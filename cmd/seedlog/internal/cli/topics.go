@@ -113,7 +113,7 @@ func EachPartitionState(ctx context.Context, cl *kgo.Client, topics []string, fn
 // WarnOfOfflineCoordinators warns if partitions of a coordinator's topic have no leader. No broker lists
 // their groups or transactions.
 func WarnOfOfflineCoordinators(ctx context.Context, cl *kgo.Client, topic string, w io.Writer) {
-	topics, _ := Topics(ctx, cl, topic) // the user need not be allowed to describe it
+	topics, _ := Topics(ctx, cl, topic) // ignore errors: the user may lack permission for the topic
 	var offline []int32
 	for _, p := range topics[topic].Partitions.Sorted() {
 		if p.Leader < 0 {

@@ -14,7 +14,7 @@ import (
 	"seedlog/node/health"
 )
 
-// logDir is what `cluster log-dirs` prints of a directory.
+// logDir is one directory in the output of `cluster log-dirs`.
 type logDir struct {
 	Broker   int32                 `json:"broker"`
 	Path     string                `json:"logDir"`
@@ -69,7 +69,7 @@ func (s *State) warnOfFenced(c *cobra.Command) {
 	}
 }
 
-// setAsideOn returns the items of those brokers that can list them.
+// setAsideOn returns the set-aside data of those brokers that can list it.
 func setAsideOn(ctx context.Context, cl *kgo.Client, c *cobra.Command, brokers []int32) (items []health.SetAsideItem) {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()

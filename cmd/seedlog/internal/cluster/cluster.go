@@ -35,7 +35,7 @@ type State struct {
 
 	topics   kadm.TopicDetails
 	quorum   *quorumState // nil without a leader
-	noQuorum error        // why there is none
+	noQuorum error        // the reason why quorum is nil
 }
 
 type Broker struct {
@@ -97,7 +97,7 @@ func (s *State) print(w io.Writer) error {
 	return nil
 }
 
-// readCluster asks a broker for what is known of the cluster.
+// readCluster reads the cluster's brokers, controller, features and topics.
 func readCluster(ctx context.Context, cl *kgo.Client) (*State, error) {
 	s := &State{Features: map[string]int16{}}
 	for _, step := range []func(context.Context, *kgo.Client) error{s.readBrokers, s.readController, s.readFeatures, s.readTopics} {
@@ -125,8 +125,8 @@ func (s *State) readBrokers(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-// readController asks the quorum who leads it: brokers name some broker as the controller,
-// for all of them pass on what is for the controller.
+// readController gets the active controller from DescribeQuorum. Other responses name an arbitrary broker as
+// the controller, because every broker forwards requests to it.
 func (s *State) readController(ctx context.Context, cl *kgo.Client) error {
 	q, err := readQuorum(ctx, cl)
 	switch {

@@ -11,15 +11,15 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// PendingElection says which brokers a partition without a leader waits for.
+// PendingElection lists the brokers that a partition without a leader waits for.
 type PendingElection struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
 	WaitsFor  []int32 `json:"waitsFor"`
-	// CompareLogs says that all of them must return, so that the longest log can be elected.
-	// Otherwise each has all committed records, and one is enough.
+	// CompareLogs is set if all brokers in WaitsFor must return, so that the longest log can be elected. Otherwise
+	// each has all committed records, and one is enough.
 	CompareLogs bool `json:"compareLogs"`
-	// CanForce says that an unclean election would find a leader now.
+	// CanForce is set if an unclean election would find a leader now.
 	CanForce bool `json:"canForce"`
 }
 
@@ -29,8 +29,8 @@ type replicaID struct {
 	partition, broker int32
 }
 
-// readElections explains the offline partitions of the topics. A cluster that cannot describe
-// them leaves them unexplained; they are still listed as offline.
+// readElections finds out what the offline partitions of the topics wait for. It ignores errors, because the
+// partitions are listed as offline in any case.
 func (h *Health) readElections(ctx context.Context, cl *kgo.Client, topics []string) {
 	h.Elections = []PendingElection{}
 	_ = cli.EachPartitionState(ctx, cl, topics, func(topic string, p *cli.PartitionState) {

@@ -18,7 +18,7 @@ import (
 	"seedlog/node/health"
 )
 
-// Health is what `cluster health` prints: lists of what is not as it should be.
+// Health is the output of `cluster health`. Its lists name the cluster's problems.
 type Health struct {
 	Healthy         bool     `json:"healthy"`
 	NoController    bool     `json:"noController"`
@@ -52,8 +52,8 @@ type Health struct {
 	online  map[replicaID]bool // the replicas that their brokers describe as undamaged
 }
 
-// voterSilentMaxMs is how long a voter may not have fetched before it counts as silent: the
-// default session of a broker.
+// voterSilentMaxMs is the time without a fetch after which a voter counts as silent. It equals the default
+// broker session timeout.
 const voterSilentMaxMs = 9000
 
 func clusterHealth() *cobra.Command {
@@ -131,7 +131,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	return h, ctx.Err()
 }
 
-// readPartitions judges all partitions, and returns the topics that have offline ones.
+// readPartitions classifies all partitions, and returns the topics that have offline partitions.
 func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (leaderless []string, err error) {
 	adding := s.readAdding(ctx, cl)
 	minISR, err := cli.MinISR(ctx, cl, s.topics.Names())
@@ -150,8 +150,8 @@ func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (
 	return leaderless, nil
 }
 
-// judge notes what is wrong with a partition, the worst only. As in Kafka, the replicas that a
-// reassignment is adding are not missed (KIP-352).
+// judge records a partition's worst problem, if it has any. As in Kafka, replicas that a reassignment is
+// adding do not count as missing (KIP-352).
 func (h *Health) judge(p kadm.PartitionDetail, minISR, adding int) {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
 	need := min(minISR, len(p.Replicas)-adding)
@@ -168,8 +168,8 @@ func (h *Health) judge(p kadm.PartitionDetail, minISR, adding int) {
 	}
 }
 
-// readAdding counts the replicas that reassignments add, by topic and partition. Only the controller
-// knows them. If it does not tell, they count as missing.
+// readAdding counts the replicas that reassignments are adding, by topic and partition. If the controller does
+// not respond, those replicas count as missing.
 func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32]int {
 	short := false
 	s.topics.EachPartition(func(p kadm.PartitionDetail) { short = short || len(p.ISR) < len(p.Replicas) })

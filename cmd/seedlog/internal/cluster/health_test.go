@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// Each partition counts once, by the worst that is wrong with it.
 func TestHealthNamesTheWorst(t *testing.T) {
 	var h Health
 	for i, p := range []kadm.PartitionDetail{

@@ -15,7 +15,7 @@ import (
 
 var errNoInventory = errors.New("it runs Kafka or an earlier release, which cannot list what is set aside")
 
-// inventory is what one node has set aside. With an error it is incomplete.
+// inventory lists one node's set-aside data. It is incomplete if err is set.
 type inventory struct {
 	health.SetAsideResponse
 	from kmsg.Requestor

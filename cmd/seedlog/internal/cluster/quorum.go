@@ -30,10 +30,10 @@ type quorumState struct {
 	LeaderEpoch   int32           `json:"leaderEpoch"`
 	HighWatermark int64           `json:"highWatermark"`
 	Replicas      []quorumReplica `json:"replicas"`
-	// at is the time of the answer in milliseconds, by the clock of the leader, as all times in
-	// it are: the leader says that it fetches now.
+	// at is the time of the response in milliseconds. Like all times here it is on the leader's clock: the leader
+	// reports the current time as its own last fetch.
 	at int64
-	// reports are those that the leader has of all nodes.
+	// reports are the health reports that the leader has collected from all nodes.
 	reports []health.Report
 }
 
@@ -71,10 +71,10 @@ func quorumDescribe() *cobra.Command {
 	return c
 }
 
-// errNoLeader: the broker found nobody who leads the quorum, for as long as an election takes.
+// errNoLeader means that the broker found no quorum leader within the time that an election takes.
 var errNoLeader = errors.New("the metadata quorum has no leader that can be reached")
 
-// unled is errNoLeader for the codes that say so.
+// unled returns the error of a code, or errNoLeader if the code means that the quorum has no leader.
 func unled(code int16) error {
 	err := kerr.ErrorForCode(code)
 	for _, e := range []error{kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.NotController, kerr.RequestTimedOut} {
@@ -91,7 +91,7 @@ func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
 	topic.Topic = quorum.ClusterMetadata
 	topic.Partitions = append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(ctx, cli.Bootstrap(cl)) // each broker passes it on to the leader
+	resp, err := req.RequestWith(ctx, cli.Bootstrap(cl)) // any broker forwards the request to the leader
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +123,7 @@ func (q *quorumState) add(states []kmsg.DescribeQuorumResponseTopicPartitionRepl
 	}
 }
 
-// measure fills in how far each replica is behind the leader, and when that was.
+// measure computes each replica's lag, and sets q.at.
 func (q *quorumState) measure() {
 	i := slices.IndexFunc(q.Replicas, func(r quorumReplica) bool { return r.Status == "leader" })
 	if i < 0 {
@@ -148,7 +148,7 @@ func (q *quorumState) silent(maxMs int64) (out []int32) {
 	return out
 }
 
-// voters lists the voters. A leader that is being removed is none.
+// voters returns the IDs of the voters. It excludes a leader that is being removed.
 func (q *quorumState) voters() (ids []int32) {
 	for _, r := range q.Replicas {
 		if r.Status != "observer" {
@@ -158,7 +158,7 @@ func (q *quorumState) voters() (ids []int32) {
 	return ids
 }
 
-// caughtUpAfter lists the leader and the voters that have had all of its log after a time of its clock.
+// caughtUpAfter returns the leader and the voters that were caught up later than ms, on the leader's clock.
 func (q *quorumState) caughtUpAfter(ms int64) (ids []int32) {
 	for _, r := range q.Replicas {
 		if r.Status == "leader" || r.Status == "follower" && r.LastCaughtUpMs > ms {

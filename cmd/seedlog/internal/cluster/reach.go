@@ -20,7 +20,7 @@ type UnreachableBroker struct {
 	Error   string `json:"error"`
 }
 
-// unreachable connects to every active broker as a client would.
+// unreachable connects to every active broker as a client would, and returns those that fail.
 func (s *State) unreachable(ctx context.Context, cl *kgo.Client) []UnreachableBroker {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()

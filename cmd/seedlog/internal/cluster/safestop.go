@@ -28,7 +28,7 @@ type StopRisk struct {
 	Kind       string   `json:"kind"` // quorum, offline or under-min-isr
 	Message    string   `json:"message"`
 	Partitions []string `json:"partitions,omitempty"`
-	// Unavoidable says that waiting does not help: there are too few voters or replicas to spare one.
+	// Unavoidable is set if waiting does not help, because there are too few voters or replicas to spare one.
 	Unavoidable bool `json:"unavoidable"`
 }
 
@@ -134,8 +134,9 @@ const (
 	liveVotersPause = 100 * time.Millisecond
 )
 
-// readLiveVoters returns the voters other than id that catch up with the leader while it watches. The time
-// of a voter's last fetch would count one that has just died. It returns as soon as they are a majority.
+// readLiveVoters polls the quorum, and returns the voters other than id that catch up with the leader
+// meanwhile. It returns as soon as they are a majority. A single reading would also count a voter that has
+// just died.
 func readLiveVoters(ctx context.Context, cl *kgo.Client, id int32) (q *quorumState, live []int32, err error) {
 	var first *quorumState
 	for deadline := time.Now().Add(liveVotersWait); ; time.Sleep(liveVotersPause) {
@@ -157,7 +158,7 @@ func without(ids []int32, id int32) []int32 {
 	return slices.DeleteFunc(slices.Clone(ids), func(other int32) bool { return other == id })
 }
 
-// quorumRisk reports if the live voters, which do not include the node, are no majority.
+// quorumRisk returns a risk if the live voters, which exclude node id, are not a majority.
 func quorumRisk(id int32, voters, live []int32) []StopRisk {
 	need := len(voters)/2 + 1
 	if !slices.Contains(voters, id) || len(live) >= need {

@@ -175,7 +175,7 @@ func (in *inventory) choose(paths []string) (items []health.SetAsideItem, err er
 	return items, nil
 }
 
-// remove stops at the first error, and returns the items that are gone.
+// remove deletes items until the first error, and returns those that it deleted.
 func (in *inventory) remove(ctx context.Context, c *cobra.Command, items []health.SetAsideItem) ([]health.SetAsideItem, error) {
 	for i, x := range items {
 		result, err := requestSetAside(ctx, in.from, health.SetAsideRequest{Remove: &health.Removal{Node: in.Node, Path: x.Path}})

@@ -86,7 +86,7 @@ func (f *consumeFlags) start() (kgo.Offset, error) {
 	return kgo.NewOffset().At(n), nil
 }
 
-// printer is how a record is laid out.
+// printer returns the function that formats a record.
 func (f *consumeFlags) printer(c *cobra.Command) (func([]byte, *kgo.Record) []byte, error) {
 	asJSON, err := f.JSON()
 	switch {
@@ -154,7 +154,7 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	}
 	defer cl.Close()
 	if err = f.read(ctx, cl, left, out, c); errors.Is(err, syscall.EPIPE) {
-		err = nil // the reader, such as head, has seen enough
+		err = nil // the reader, such as head, has closed the pipe
 	}
 	return errors.Join(err, f.commit(cl), skipped)
 }
@@ -172,7 +172,7 @@ func (f *consumeFlags) options(topic string, start kgo.Offset, left *remaining) 
 		for p, s := range left.spans {
 			from[p] = kgo.NewOffset().At(s.next)
 		}
-		start = kgo.NewOffset().AtStart() // if retention overtakes the command
+		start = kgo.NewOffset().AtStart() // applies if retention deletes the records that the command has yet to read
 	default:
 		for _, p := range f.partitions {
 			from[p] = start
@@ -191,7 +191,7 @@ const stallCheckEvery = 500 * time.Millisecond
 // read prints records until a limit is reached. left is nil without --exit-at-end.
 func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining, layout func([]byte, *kgo.Record) []byte, c *cobra.Command) error {
 	w := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
-	var waited, idle time.Duration // for records that count: since the last check, and since the last record
+	var waited, idle time.Duration // time spent waiting for records: since the last stall check, and since the last record
 	printed := int64(0)
 	more := func() bool { return (f.max <= 0 || printed < f.max) && (left == nil || len(left.spans) > 0) }
 	for more() && (f.timeoutMs == 0 || idle.Milliseconds() < int64(f.timeoutMs)) {
@@ -251,11 +251,11 @@ func poll(ctx context.Context, cl *kgo.Client, warnings io.Writer) (kgo.Fetches,
 	return fetches, nil
 }
 
-// commitMax is how long the command may take to end for a commit.
+// commitMax bounds the final commit.
 const commitMax = 5 * time.Second
 
-// commit commits what was printed, however the command ends. By itself the client commits now and
-// then, and nothing of its last poll.
+// commit commits the offsets of the printed records when the command ends. The client's automatic commits are
+// periodic, and never include its last poll.
 func (f *consumeFlags) commit(cl *kgo.Client) error {
 	if f.group == "" {
 		return nil
@@ -268,7 +268,7 @@ func (f *consumeFlags) commit(cl *kgo.Client) error {
 	return nil
 }
 
-// check finds out whether what is to be read is there: the client would wait for it without a word.
+// check verifies that the topic and partitions exist. The client would otherwise wait for them silently.
 func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, topic string, notes io.Writer) error {
 	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, topic)
 	if err != nil {
@@ -321,7 +321,7 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic strin
 	return left, nil
 }
 
-// begins is the offset that --offset means in a log from start to end.
+// begins resolves --offset for a log with the given start and end offsets.
 func (f *consumeFlags) begins(start, end int64) int64 {
 	n, err := strconv.ParseInt(f.offset, 10, 64)
 	switch {

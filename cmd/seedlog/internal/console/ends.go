@@ -137,8 +137,8 @@ func (m *remaining) skipGaps(ctx context.Context) error {
 	return nil
 }
 
-// nextRecord fetches at s.next, and returns an offset below which there is nothing to print.
-// The consuming client cannot tell: it hides fetches that have no records.
+// nextRecord fetches at s.next, and returns an offset below which there is nothing to print. It sends its own
+// request, because the consuming client hides responses without records.
 func (m *remaining) nextRecord(ctx context.Context, topic kadm.TopicDetail, partition int32, s *span) int64 {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, s.next, 16<<10

@@ -15,7 +15,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// inputFlags say how standard input becomes records.
+// inputFlags control how standard input is parsed into records.
 type inputFlags struct {
 	layout, nullMarker  string
 	keepCR, ignoreError bool
@@ -87,7 +87,7 @@ func newInput(r io.Reader, f inputFlags) (*input, error) {
 	return in, nil
 }
 
-// at names a line or record in an error.
+// at prefixes an error with the number of its line or record.
 func (in *input) at(number int, err error) error {
 	if string(in.terminator) == "\n" && in.lines != nil {
 		return fmt.Errorf("line %d: %w", number, err)
@@ -155,7 +155,7 @@ func (in *input) field(verb string, b []byte) []byte {
 	return b
 }
 
-// readLine returns a line without its terminator, in memory of its own.
+// readLine returns a newly allocated line without its terminator.
 func (in *input) readLine() ([]byte, error) {
 	var line []byte
 	for !bytes.HasSuffix(line, in.terminator) {

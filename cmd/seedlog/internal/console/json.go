@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// consumed is a line of --format json. What is no text stands in base64.
+// consumed is one line of the output with --format json.
 type consumed struct {
 	Topic     string     `json:"topic"`
 	Partition int32      `json:"partition"`
@@ -23,7 +23,7 @@ type jsonPair struct {
 	Value *jsonBytes `json:"value"`
 }
 
-// jsonBytes is a string, or {"base64": ...} if it is no UTF-8.
+// jsonBytes is encoded as a string, or as {"base64": ...} if it is not valid UTF-8.
 type jsonBytes []byte
 
 func (b jsonBytes) MarshalJSON() ([]byte, error) {
@@ -46,7 +46,7 @@ func appendJSON(to []byte, r *kgo.Record) []byte {
 	}
 	line, err := json.Marshal(out)
 	if err != nil {
-		panic(err) // nothing in it cannot be written
+		panic(err) // every field can be encoded
 	}
 	return append(append(to, line...), '\n')
 }

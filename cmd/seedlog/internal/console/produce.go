@@ -60,7 +60,7 @@ func ProduceCommand() *cobra.Command {
 	return c
 }
 
-// written is a line of --format json: where a record went.
+// written is one line of the output with --format json.
 type written struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

@@ -17,7 +17,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// checkShareFlags refuses the flags that a share group has no use for.
+// checkShareFlags rejects the flags that do not apply to a share group.
 func (f *consumeFlags) checkShareFlags(c *cobra.Command) error {
 	const position = "move the group with `seedlog group seek --share`, or set its share.auto.offset.reset"
 	for _, other := range [][2]string{
@@ -35,8 +35,9 @@ func (f *consumeFlags) checkShareFlags(c *cobra.Command) error {
 	return nil
 }
 
-// isOtherGroupType reports whether the ID belongs to a group of another type, which the client would try to join
-// forever. Only the message tells that from a missing group. Other errors are left to the consumer.
+// isOtherGroupType reports whether the ID belongs to a group of another type, which the client would try to
+// join forever. Only the error message distinguishes this from a missing group. Other errors are left to the
+// consumer.
 func isOtherGroupType(ctx context.Context, cl *kgo.Client, group string) bool {
 	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{group}}).RequestWith(ctx, cl)
 	return err == nil && slices.ContainsFunc(resp.Groups, func(g kmsg.ShareGroupDescribeResponseGroup) bool {
@@ -89,11 +90,11 @@ func (a *ackFailure) first() error {
 	return a.err
 }
 
-// markDone has the records committed or accepted.
+// markDone marks records to be committed or, in a share group, accepted.
 func (f *consumeFlags) markDone(cl *kgo.Client, done []*kgo.Record) {
 	if f.shareGroup == "" {
 		cl.MarkCommitRecords(done...)
-	} else if len(done) > 0 { // none would mean all
+	} else if len(done) > 0 { // without records, MarkAcks would accept all
 		cl.MarkAcks(kgo.AckAccept, done...)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// leaderWait bounds the wait for unread records. What the leaders have not sent by then stays unknown.
+// leaderWait bounds the fetch of the first unread records. Time lags that are missing by then stay unknown.
 const leaderWait = 10 * time.Second
 
-// progress is a group's position in one partition. Nil is unknown.
+// progress is a group's position in one partition. Nil fields are unknown.
 type progress struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -23,9 +23,9 @@ type progress struct {
 	End       *int64 `json:"end"`
 	Lag       *int64 `json:"lag"`
 	TimeLagMs *int64 `json:"timeLagMs"`
-	// Member lists several, with commas, for a share group.
+	// Member is the assigned member. For a share group it is a comma-separated list.
 	Member string `json:"member"`
-	unread int64  // the first such offset, if Lag is known
+	unread int64  // the first unread offset, if Lag is known
 }
 
 type topicPartition struct {

@@ -69,7 +69,7 @@ func seekCommand() *cobra.Command {
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				if !share {
-					share, _ = isShareGroup(ctx, cl, args[0]) // if a share group is missed here, it refuses the commit
+					share, _ = isShareGroup(ctx, cl, args[0]) // an error is harmless: a share group would reject the ordinary commit
 				}
 				a := kadm.NewClient(cl)
 				moves, err := planSeek(ctx, a, args[0], share, topics, pos)

@@ -1,7 +1,8 @@
 package image
 
-// The inputs of Bitnami's image. It derives TLS and SASL settings from its own variables, and a
-// setting that is given explicitly wins. Its default passwords are public, so they are never used.
+// This file reads the inputs of Bitnami's image. The image derives TLS and SASL settings from its own
+// variables, and explicit settings take precedence. Its default passwords are public, so Seedlog never uses
+// them.
 
 import (
 	"cmp"
@@ -28,11 +29,11 @@ var ownVariable = regexp.MustCompile(`^(KAFKA_(?:(?:INTER_BROKER|CONTROLLER|BROK
 	`CERTIFICATE_PASSWORD|TLS_TYPE|TLS_TRUSTSTORE_FILE|TLS_(?:\w+_)?CLIENT_AUTH|MOUNTED_CONF_DIR|` +
 	`(?:NODE_ID|BROKER_ID|BROKER_RACK|CONTROLLER_QUORUM_VOTERS)_COMMAND))(_FILE)?$`)
 
-// clusterIDVariables are read only by Bitnami's image. They are often set for that of apache/kafka
-// too, whose volumes then have the default ID.
+// clusterIDVariables are read only by Bitnami's image. Users often set them for apache/kafka too, which
+// ignores them and formats its volumes with the default ID.
 var clusterIDVariables = []string{"KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"}
 
-// fileVariable returns the variable whose value is in the file that another one names, or "".
+// fileVariable returns NAME for a supported variable NAME_FILE, and otherwise "".
 func fileVariable(name string) string {
 	if m := ownVariable.FindStringSubmatch(name); m != nil && m[2] != "" {
 		return m[1]
@@ -52,7 +53,8 @@ func (r *reader) isBitnami() bool {
 	return slices.ContainsFunc(cli.SortedKeys(r.env), isBitnamiVariable) || r.mounted("server.properties") != ""
 }
 
-// writtenForBitnami tells a setup for Bitnami's image from one for apache/kafka with a stray variable.
+// writtenForBitnami reports whether the setup is for Bitnami's image, rather than for apache/kafka with a
+// stray Bitnami variable.
 func (r *reader) writtenForBitnami() bool {
 	if r.env["KAFKA_PROCESS_ROLES"] != "" && r.env[settingPrefix+"PROCESS_ROLES"] == "" && r.env[settingPrefix+"LISTENERS"] == "" {
 		return false
@@ -158,7 +160,7 @@ func listenerPrefix(listener string) string {
 	return "listener.name." + strings.ToLower(listener) + "."
 }
 
-// derive sets what the image derives from its variables, unless it is empty or given explicitly.
+// derive stores a derived setting, unless the value is empty or the setting was given explicitly.
 func (r *reader) derive(name, value string) {
 	if _, set := r.Settings[name]; !set && value != "" {
 		r.Settings[name] = value

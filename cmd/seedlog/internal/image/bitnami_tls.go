@@ -66,7 +66,7 @@ func (r *reader) deriveKeyStore(format string) error {
 	return nil
 }
 
-// deriveTrustStore insists on a store, as the image does. Without one, a certificate from any public
+// deriveTrustStore requires a trust store, as the image does. Without one, a certificate from any public
 // authority would authenticate a client.
 func (r *reader) deriveTrustStore(format string) error {
 	if r.Settings["ssl.truststore.location"] != "" || r.Settings["ssl.truststore.certificates"] != "" {

@@ -38,10 +38,10 @@ type Source struct {
 	QuickStart map[string]string
 }
 
-// Inputs is what a container is asked to run.
+// Inputs is the configuration of a container's node.
 type Inputs struct {
 	Settings map[string]string
-	// File is the properties file among them, or nil.
+	// File is the properties file that was read, or nil.
 	File *cli.PropertiesFile
 	// UTF8 lists the settings whose variables have UTF-8 outside ASCII.
 	UTF8 []string
@@ -145,8 +145,8 @@ func (r *reader) set(name, text string) error {
 	if err != nil {
 		return err
 	}
-	// The images end the value at a line break. Kafka cannot start with part of a PEM text or login
-	// module, so only those can be read whole without meaning something else.
+	// The images end a value at its first line break. Kafka cannot start with a truncated PEM text or login
+	// module, so accepting those whole changes no working setup. Other values with line breaks are rejected.
 	if multiline && !strings.HasSuffix(name, "sasl.jaas.config") && !strings.Contains(value, "-----BEGIN") {
 		return errors.New("the value has a line break, where Kafka would end it: join the lines, or end each with a backslash")
 	}

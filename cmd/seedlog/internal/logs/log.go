@@ -88,7 +88,7 @@ func (f *dumpFlags) run(c *cobra.Command, args []string) error {
 			failed = append(failed, err)
 		}
 		if statErr == nil {
-			_ = bar.Add64(info.Size()) // a bar that cannot be drawn is nobody's loss
+			_ = bar.Add64(info.Size()) // a failure to draw the bar is harmless
 		}
 	}
 	_ = bar.Finish()
@@ -112,8 +112,7 @@ func (f *dumpFlags) decoder() (dump.Decoder, error) {
 	return d, nil
 }
 
-// bar shows progress by bytes on standard error if somebody is there to see it, and the dump
-// itself goes elsewhere.
+// bar returns a progress bar by bytes. It is silent if the dump itself is printed to a terminal.
 func (f *dumpFlags) bar(paths []string) *progressbar.ProgressBar {
 	total := int64(0)
 	for _, p := range paths {
@@ -124,8 +123,7 @@ func (f *dumpFlags) bar(paths []string) *progressbar.ProgressBar {
 	return cli.NewBar(total, "dumping", true, f.quiet || term.IsTerminal(int(os.Stdout.Fd())))
 }
 
-// dumpPaths replaces directories by the files in them that a broker writes, in the order of
-// their names.
+// dumpPaths expands each directory to the broker's files in it, sorted by name.
 func dumpPaths(args []string) ([]string, error) {
 	var out []string
 	for _, a := range args {
@@ -153,7 +151,7 @@ func dumpPaths(args []string) ([]string, error) {
 	return out, nil
 }
 
-// dumpable tells whether a file found in a directory is one to print.
+// dumpable reports whether a file in a directory has a format that can be dumped.
 func dumpable(name string) bool {
 	for _, suffix := range []string{".deleted", ".cleaned", ".swap"} {
 		name = strings.TrimSuffix(name, suffix)

@@ -4,8 +4,8 @@ import "seedlog/net"
 
 var certificateExpiry = describe("certificate_expiry_timestamp_seconds", "When a certificate in use expires.", "listener", "store", "subject")
 
-// certificates reports one series per subject and store. A trust store may hold an authority's old
-// and new certificates, of which the later counts. In a key store the earlier one does.
+// certificates reports one series per subject and store. A trust store may hold an authority's old and new
+// certificates, so it reports the latest expiry. A key store reports the earliest.
 func (s scrape) certificates(byListener map[string][]net.Certificate) {
 	for listener, certs := range byListener {
 		expiries := map[[2]string]int64{}

@@ -12,7 +12,8 @@ import (
 const (
 	maxConnections = 64 // HTTP clients must not take the descriptors that logs need
 	maxScrapes     = 8
-	// scrapePatience is how long a scrape waits for its turn before one that is not being read is closed.
+	// scrapePatience is how long a scrape waits for a slot before it closes a connection whose client is not
+	// reading.
 	scrapePatience = time.Second
 )
 
@@ -78,8 +79,9 @@ func (w watchedWriter) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// limitScrapes runs at most maxScrapes requests at once. A client that does not read its response
-// loses its turn to one that waits. A scrape that is still collecting does not: closing would not stop it.
+// limitScrapes runs at most maxScrapes requests at once. A client that does not read its response is
+// disconnected in favor of a waiting one. A scrape that is still collecting keeps its slot, because
+// disconnecting would not stop it.
 func limitScrapes(next http.Handler) http.Handler {
 	turns := make(chan struct{}, maxScrapes)
 	var writing connList

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// limitedServer has the hooks of Serve, and no time-outs that could free anything.
+// limitedServer starts a server with the hooks of Serve, but without timeouts that could close connections.
 func limitedServer(t *testing.T, h http.Handler) *httptest.Server {
 	s := httptest.NewUnstartedServer(h)
 	s.Config.ConnState, s.Config.ConnContext = limitConnections(), withConn

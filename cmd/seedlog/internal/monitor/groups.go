@@ -54,7 +54,8 @@ func readOffsets(rt *live.Runtime, n *node.Node, limit int) (list []committed) {
 	return list
 }
 
-// readShareLags returns the positions of a node's share groups, and one more than the limit if there are.
+// readShareLags returns the lags of a node's share groups. It returns up to limit+1, so that the caller can
+// detect truncation.
 func readShareLags(rt *live.Runtime, n *node.Node, limit int) (list []node.SharePartitionLag) {
 	live.Main(rt, func(t *task.T) { list = n.ShareLags(t, limit+1) })
 	return list

@@ -25,7 +25,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc(prefix+name, help, labels, nil)
 }
 
-// scrape takes the samples of one scrape.
+// scrape receives the samples of one scrape.
 type scrape chan<- prometheus.Metric
 
 func (s scrape) gauge(d *prometheus.Desc, value float64, labels ...string) {

@@ -21,7 +21,7 @@ var (
 	truncated     = describe("series_truncated", "1 if http.metrics.max.series left series out.", "kind")
 )
 
-// stateCollector reads a node's state from memory, so it answers when a disk hangs.
+// stateCollector reads a node's state from memory, so scrapes work while a disk hangs.
 type stateCollector struct {
 	node      *node.Node
 	maxSeries int

@@ -23,11 +23,11 @@ const (
 // conn sends all requests to one broker while that works, so that the metadata does not go back in time.
 type conn struct {
 	client *kgo.Client
-	live   []int32   // the first is in use
-	notes  io.Writer // for the operator
+	live   []int32   // live brokers; requests go to the first
+	notes  io.Writer // receives messages for the operator
 }
 
-// connect asks any broker for the live ones.
+// connect gets the list of live brokers from any broker.
 func (c *conn) connect(ctx context.Context) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
@@ -60,7 +60,7 @@ func (c *conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 	return resp, err
 }
 
-// persist repeats a step while it fails with an error that may pass.
+// persist repeats step while it fails with a retriable error, for up to outageMax.
 func (c *conn) persist(ctx context.Context, step func() error) error {
 	for began, first := time.Now(), true; ; first = false {
 		err := step()
@@ -87,7 +87,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// setBrokerConfig sets, or for nil removes, a dynamic setting of one broker or, for "", of all.
+// setBrokerConfig sets a dynamic broker setting, or removes it if value is nil. An empty broker selects the
+// cluster-wide default.
 func (c *conn) setBrokerConfig(ctx context.Context, broker, name string, value *string) error {
 	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
 	if value == nil {

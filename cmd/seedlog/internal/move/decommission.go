@@ -38,7 +38,7 @@ The brokers may be running or down. The command waits until they are empty. Run 
 
 type decommission struct {
 	ids        []int32
-	registered []int32 // those of ids that are
+	registered []int32 // the subset of ids that is registered
 	planned    bool
 }
 
@@ -83,7 +83,8 @@ func (j *decommission) checkIDs(v *view) error {
 	return nil
 }
 
-// checkNoneHidden keeps the command from calling a broker empty that has topics which the user cannot see.
+// checkNoneHidden fails if a broker has topics that the user cannot see, because the command would wrongly
+// report it as empty.
 func (j *decommission) checkNoneHidden(ctx context.Context, r *runner, v *view) error {
 	listed := func(topic string) bool {
 		_, found := slices.BinarySearchFunc(v.partitions, topic, func(p *partition, t string) int { return strings.Compare(p.Topic, t) })
@@ -100,7 +101,7 @@ func (j *decommission) checkNoneHidden(ctx context.Context, r *runner, v *view) 
 	return nil
 }
 
-// awaits is false for a reassignment that keeps or adds one of the brokers: the plan replaces that.
+// awaits returns false for a reassignment that keeps or adds one of the brokers, because the plan replaces it.
 func (j *decommission) awaits(p *partition) bool {
 	return containsAny(p.removing, j.ids) && !containsAny(p.Replicas, j.ids)
 }
@@ -130,7 +131,8 @@ func (j *decommission) end(_ context.Context, _ *runner, v *view) (string, error
 	return strings.Join(lines, "\n"), nil
 }
 
-// checkNoneLeft fails if partitions still need a move. After an empty plan, those have no leader.
+// checkNoneLeft fails if partitions still need a move. If the plan was empty, these are partitions without a
+// leader.
 func (v *view) checkNoneLeft(needsMove func(*partition) bool) error {
 	var left []placement.Partition
 	for _, p := range v.partitions {

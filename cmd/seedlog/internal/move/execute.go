@@ -35,7 +35,7 @@ func (r *runner) execute(ctx context.Context, moves []placement.Move) error {
 		if err != nil {
 			return err
 		}
-		if len(diverted) > 0 { // starting it again would undo somebody's decision
+		if len(diverted) > 0 { // another client has changed these reassignments; do not override it
 			return fmt.Errorf("the reassignment of %v was cancelled or replaced; run the command again to go on", keyOf(diverted[0].Partition))
 		}
 		r.done = append(r.done, started...)
@@ -55,7 +55,7 @@ func (r *runner) awaitOthers(ctx context.Context, moves []placement.Move) error 
 	return err
 }
 
-// start leaves out the partitions that somebody else has moved or deleted since the plan.
+// start submits a batch, without the partitions that were moved or deleted since the plan was computed.
 func (r *runner) start(ctx context.Context, batch []placement.Move) ([]placement.Move, error) {
 	now, err := r.readPartitions(ctx, setOf(batch).Topics())
 	if err != nil {
@@ -94,7 +94,7 @@ func reassignRequest(moves []placement.Move) *kmsg.AlterPartitionAssignmentsRequ
 	return req
 }
 
-// reassignError returns the first error. A topic that was just deleted is none.
+// reassignError returns the first error of a response. It ignores topics that were just deleted.
 func reassignError(resp *kmsg.AlterPartitionAssignmentsResponse) error {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
@@ -106,7 +106,7 @@ func reassignError(resp *kmsg.AlterPartitionAssignmentsResponse) error {
 	return cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
-// await returns when no move is in progress, with those that did not reach their targets.
+// await waits until no move is in progress, and returns the moves that did not reach their targets.
 func (r *runner) await(ctx context.Context, moves []placement.Move, progress *progress) (diverted []placement.Move, err error) {
 	lastMoving := time.Now()
 	pauses := backoff.Exponential{Min: pollFirst, Max: pollMax}
@@ -132,7 +132,7 @@ func (r *runner) await(ctx context.Context, moves []placement.Move, progress *pr
 	return nil, nil
 }
 
-// sortOut returns the moves that are on their way, and those whose partitions are or are going elsewhere.
+// sortOut returns the moves in progress, and those whose partitions now have a different target.
 func sortOut(moves []placement.Move, now map[partitionKey]*partition) (moving, diverted []placement.Move) {
 	for _, m := range moves {
 		switch p := now[keyOf(m.Partition)]; {

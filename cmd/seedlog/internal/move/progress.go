@@ -47,7 +47,7 @@ func newProgress(out io.Writer, moves []placement.Move) *progress {
 	return p
 }
 
-// update counts the finished moves of a batch, and what the new replicas of the others hold so far.
+// update counts a batch's finished moves, and the bytes that its unfinished moves have copied so far.
 func (p *progress) update(batch, moving []placement.Move, dirs kadm.DescribedAllLogDirs, now map[partitionKey]*partition) {
 	at, obstacle := p.done.plus(batch, 1).plus(moving, -1), ""
 	for _, m := range moving {

@@ -15,7 +15,7 @@ import (
 	"seedlog/node/placement"
 )
 
-// slackBytes is a difference between two brokers' disks that no operator would copy replicas for.
+// slackBytes is the difference in disk usage between brokers that is too small to be worth a move.
 const slackBytes = 256 << 20
 
 // RebalanceCommand returns `seedlog cluster rebalance`.

@@ -49,7 +49,7 @@ func (f *Flags) check(c *cobra.Command) error {
 	return nil
 }
 
-// job is what distinguishes the commands.
+// job is the part of a run that is specific to each command.
 type job interface {
 	// plan returns the remaining moves, or an error if the job cannot be done.
 	plan(ctx context.Context, r *runner, v *view) (placement.Plan, error)
@@ -98,7 +98,7 @@ func (f *Flags) run(c *cobra.Command, client *cli.ClientFlags, j job, once bool)
 	})
 }
 
-// firstPlan applies the guards that need no change to the cluster.
+// firstPlan computes the first plan and runs the safety checks, without changing the cluster.
 func (r *runner) firstPlan(ctx context.Context) (*view, placement.Plan, error) {
 	if err := r.connect(ctx); err != nil {
 		return nil, placement.Plan{}, err
@@ -143,7 +143,7 @@ func (r *runner) carryOut(ctx context.Context, v *view, plan placement.Plan) (su
 	if err := r.setThrottle(ctx); err != nil {
 		return "", err
 	}
-	// The first plan is older than begin, so an empty one does not end the job.
+	// The first plan was computed before job.begin, so the job continues even if that plan is empty.
 	for first := true; ; first = false {
 		awaited := r.awaited(v)
 		switch {

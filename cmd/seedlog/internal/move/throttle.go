@@ -12,14 +12,14 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// throttleSetting belongs to these commands, so they never change a throttle of the operator's, and a
-// later run knows what to remove.
+// throttleSetting is reserved for these commands. They therefore never change an operator's throttle, and a
+// later run knows which setting to remove.
 const throttleSetting = "reassignment.throttled.rate.override"
 
-// cleanUpMax bounds the removal of the throttle, which also follows Ctrl-C.
+// cleanUpMax is the timeout for removing the throttle, which also happens after Ctrl-C.
 const cleanUpMax = 10 * time.Second
 
-// checkThrottleSupport refuses --throttle if an open broker would ignore it.
+// checkThrottleSupport refuses --throttle if a broker that can receive replicas would ignore it.
 func (r *runner) checkThrottleSupport(ctx context.Context, v *view) error {
 	for _, b := range v.brokers {
 		if r.throttle == 0 || b.closed != "" {
@@ -52,8 +52,8 @@ func (r *runner) throttled(ctx context.Context) (set bool, err error) {
 	return set, err
 }
 
-// ThrottleWarnings names the throttle of a command, which outlives an interrupted one and then slows
-// every reassignment. It returns nothing if the user may not read the brokers' settings.
+// ThrottleWarnings returns a warning if throttleSetting is set. An interrupted command leaves it behind, and
+// it then slows every reassignment. It returns nothing if the user may not read the brokers' settings.
 func ThrottleWarnings(ctx context.Context, cl *kgo.Client) []string {
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()
@@ -76,13 +76,14 @@ func (r *runner) keepThrottle(ctx context.Context) error {
 	return r.setThrottle(ctx)
 }
 
-// removeThrottle leaves the throttle while reassignments are in progress, unless this run has set it
-// and has finished its own.
+// removeThrottle removes the throttle if no reassignment is in progress, or if this run set it and has
+// finished.
 func (r *runner) removeThrottle(ctx context.Context, finished bool) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpMax)
 	defer cancel()
 	if r.throttle == 0 {
-		// A user who may not read the brokers' settings has not set it in an earlier run either.
+		// Ignore the error: a user who may not read the brokers' settings cannot have set the throttle in an earlier
+		// run.
 		if set, _ := r.throttled(ctx); !set {
 			return nil
 		}

@@ -14,17 +14,17 @@ import (
 	"seedlog/node/placement"
 )
 
-// view is what a plan is made from.
+// view is the snapshot of the cluster from which a plan is computed.
 type view struct {
-	brokers    []broker     // the registered ones, by ID
-	partitions []*partition // by topic and index
+	brokers    []broker     // the registered brokers, sorted by ID
+	partitions []*partition // sorted by topic and index
 }
 
 type broker struct {
 	placement.Broker
-	closed    string // why it gets no new replicas
+	closed    string // why the broker cannot receive replicas, or ""
 	down      bool
-	freeBytes int64                 // in its open directories; negative if unknown
+	freeBytes int64                 // in directories that accept replicas; negative if unknown
 	dirs      kadm.DescribedLogDirs // empty if it does not respond
 }
 
@@ -99,7 +99,7 @@ func (c *conn) readLogDirs(ctx context.Context, partitions kadm.TopicsSet) kadm.
 	return dirs
 }
 
-// takeDirs closes a broker that has no directory for new replicas.
+// takeDirs stores a broker's log directories, and marks the broker as closed if none accepts new replicas.
 func (b *broker) takeDirs(dirs kadm.DescribedLogDirs) {
 	b.dirs = dirs
 	open := 0
@@ -121,8 +121,8 @@ func (b *broker) takeDirs(dirs kadm.DescribedLogDirs) {
 	b.State = placement.Closed
 }
 
-// readPartitions returns the partitions of some topics, or for nil of all. It asks the controller for the
-// reassignments first, because a broker's metadata does not say which replicas are leaving.
+// readPartitions returns the partitions of the topics, or of all topics if that is nil. It first lists the
+// reassignments, because a broker's metadata does not show which replicas are leaving.
 func (c *conn) readPartitions(ctx context.Context, topics []string) (byKey map[partitionKey]*partition, err error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, topic := range topics {
@@ -173,8 +173,8 @@ func partitionsOf(metadata *kmsg.MetadataResponse, moving []kmsg.ListPartitionRe
 	return byKey, nil
 }
 
-// compute plans for the view. adjust says what is wanted of each partition. One without a leader has
-// nothing to copy from, and never moves.
+// compute returns a plan for the view. adjust sets the goal of each partition. A partition without a leader
+// never moves, because there is nothing to copy from.
 func (v *view) compute(leaving []int32, o placement.Options, adjust func(*partition, *placement.Partition)) placement.Plan {
 	var brokers []placement.Broker
 	for _, b := range v.brokers {

@@ -66,7 +66,7 @@ func (r *runner) warnOfPauses(ctx context.Context, plan placement.Plan) error {
 	return err
 }
 
-// checkRacks fails if only some of the open brokers have a rack.
+// checkRacks fails if only some of the brokers that can receive replicas have a rack.
 func (v *view) checkRacks() error {
 	var brokers []placement.Broker
 	for _, b := range v.brokers {

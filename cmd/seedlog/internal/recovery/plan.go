@@ -19,7 +19,7 @@ import (
 const probeTimeout = 2 * time.Second
 
 func planCommand() *cobra.Command {
-	spec := quorum.RecoverySpec{Entropy: func(b []byte) { _, _ = rand.Read(b) }} // it never fails
+	spec := quorum.RecoverySpec{Entropy: func(b []byte) { _, _ = rand.Read(b) }} // rand.Read never fails
 	var output string
 	c := &cobra.Command{
 		Use:   "plan EXPORT...",
@@ -60,7 +60,8 @@ The plan holds secrets, such as SCRAM credentials.`,
 	return c
 }
 
-// checkSilent refuses to give up nodes that run. With force, it tells apply not to mind them either.
+// checkSilent fails if the former address of a lost or moved node accepts connections. With force it removes
+// such addresses from the plan, so that apply does not check them either.
 func checkSilent(p *quorum.RecoveryPlan, force bool) error {
 	found := listening(p.FormerAddresses)
 	if len(found) > 0 && !force {

@@ -149,7 +149,7 @@ func writeJSON(path string, v any) error {
 		return err
 	}
 	if err = cmp.Or(cli.PrintJSON(f, v), f.Sync(), f.Close()); err != nil {
-		_ = os.Remove(path) // the error matters more
+		_ = os.Remove(path) // best effort; the write error is returned
 	}
 	return err
 }

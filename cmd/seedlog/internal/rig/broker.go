@@ -20,7 +20,7 @@ import (
 	"seedlog/cmd/port"
 )
 
-// Broker is a broker in a process of its own: this binary.
+// Broker is a broker that runs as a child process of this executable.
 type Broker struct {
 	*child.Process
 	Addr string
@@ -34,7 +34,8 @@ func StartBroker(dir string, settings ...string) (*Broker, error) {
 	return StartBrokerUnder(nil, dir, settings...)
 }
 
-// StartBrokerUnder starts it as an argument of another command, which must become it.
+// StartBrokerUnder is like StartBroker, but runs the broker through the command wrap, which must exec its
+// arguments.
 func StartBrokerUnder(wrap []string, dir string, settings ...string) (*Broker, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -52,7 +53,7 @@ func StartBrokerUnder(wrap []string, dir string, settings ...string) (*Broker, e
 	return RunBroker(addr, dir, args)
 }
 
-// RunBroker runs a command that becomes a broker.
+// RunBroker starts the command args, which must run a broker at addr with its data in dir.
 func RunBroker(addr, dir string, args []string) (*Broker, error) {
 	log := dir + ".stderr"
 	if err := os.WriteFile(log, nil, 0o666); err != nil { // discards the log of an earlier start
@@ -65,7 +66,7 @@ func RunBroker(addr, dir string, args []string) (*Broker, error) {
 	return &Broker{Process: p, Addr: addr, Dir: dir, Log: log}, nil
 }
 
-// Dial connects as soon as somebody listens.
+// Dial connects to the broker, retrying until it listens.
 func (b *Broker) Dial(ctx context.Context) (*Conn, error) {
 	for {
 		if c, err := Dial(b.Addr); !errors.Is(err, syscall.ECONNREFUSED) {
@@ -81,7 +82,6 @@ func (b *Broker) Dial(ctx context.Context) (*Conn, error) {
 	}
 }
 
-// lastLogLine is the last line that the broker logged.
 func (b *Broker) lastLogLine() string {
 	text, err := os.ReadFile(b.Log)
 	if err != nil {
@@ -90,7 +90,7 @@ func (b *Broker) lastLogLine() string {
 	return child.LastLines(string(text), 1)
 }
 
-// Stop sends SIGTERM and returns an error unless the broker ends with 0.
+// Stop sends SIGTERM and returns an error unless the broker exits with code 0.
 func (b *Broker) Stop() error {
 	if err := b.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -104,7 +104,7 @@ func (b *Broker) Stop() error {
 	return nil
 }
 
-// CPU is the processor time that the broker took so far.
+// CPU returns the CPU time that the broker has used.
 func (b *Broker) CPU() (time.Duration, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", b.PID()))
 	if err != nil {
@@ -143,7 +143,8 @@ func (b *Broker) ResidentKB() (int64, error) {
 	return 0, errors.New("no VmRSS in /proc")
 }
 
-// TempDir makes an empty directory below root, and what is removed with it.
+// TempDir returns the path for a data directory inside a new temporary directory below root. remove deletes
+// both.
 func TempDir(root string) (dir string, remove func(), err error) {
 	base, err := os.MkdirTemp(root, "seedlog-bench-*")
 	if err != nil {

@@ -10,14 +10,14 @@ import (
 	"seedlog/cmd/internal/harness/rawclient"
 )
 
-// The versions that the raw client speaks: the last ones with topic names.
+// The request versions are the last ones that identify topics by name.
 const (
 	benchProduceVersion = 12
 	FetchVersion        = 12
 )
 
-// Conn is a connection of a client that does as little as it can: frames are built
-// before the clock starts, and replies are compared with the first one, not decoded.
+// Conn is a load-generating client that uses as little CPU as possible. It builds requests before the
+// measurement, and checks Produce and Fetch responses without decoding them.
 type Conn struct {
 	*rawclient.Client
 	TCP net.Conn

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// fetchFrame is a request for one partition, with the place of its offset.
+// fetchFrame encodes a Fetch request for one partition, and returns the position of the fetch offset in it.
 func (c *Conn) fetchFrame(topic string, maxBytes int32) (frame []byte, offsetAt int) {
 	build := func(offset int64) []byte {
 		req := kmsg.NewPtrFetchRequest()
@@ -31,8 +31,8 @@ func (c *Conn) fetchFrame(topic string, maxBytes int32) (frame []byte, offsetAt 
 	panic("the fetch offset is not in the frame")
 }
 
-// Fetch reads n pieces of pieceBytes, which have so many records each, from the beginning of
-// the partition, with requests in flight. Contents are read and dropped.
+// Fetch reads the partition from its start with n requests, of which inFlight are outstanding. Each must
+// return pieceBytes bytes with the given number of records, which are discarded.
 func (c *Conn) Fetch(topic string, n, pieceBytes, records, inFlight int) error {
 	frame, at := c.fetchFrame(topic, int32(pieceBytes))
 	next := 0
@@ -65,7 +65,7 @@ func (c *Conn) Fetch(topic string, n, pieceBytes, records, inFlight int) error {
 	return nil
 }
 
-// checkFetched looks at the error, the number of bytes and the first batch's offset.
+// checkFetched checks a response's error code, its number of bytes and its first batch's offset.
 func checkFetched(topic string, b []byte, pieceBytes int, offset int64) error {
 	// correlation id, tags, throttle, error, session, one topic, one partition with its index
 	codeAt := 4 + 1 + 4 + 2 + 4 + 1 + 1 + len(topic) + 1 + 4

@@ -12,8 +12,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Batch is a batch of records with values of valueBytes: of one, or of as many as fit
-// into size.
+// Batch builds a batch of as many records as fit in size bytes, but at least one. Each value has valueBytes
+// bytes.
 func Batch(size, valueBytes int) (batch []byte, records int, err error) {
 	value := make([]byte, valueBytes)
 	x := uint32(1)
@@ -24,7 +24,7 @@ func Batch(size, valueBytes int) (batch []byte, records int, err error) {
 	now := time.Now().UnixMilli()
 	b := record.NewBuilder(record.NewOptions(0), nil)
 	b.Append(record.Record{Timestamp: now, Value: value})
-	most := b.EstimatedSize() - record.HeaderSize + 4 // later offsets are longer
+	most := b.EstimatedSize() - record.HeaderSize + 4 // the offset deltas of later records need more bytes
 	for b.EstimatedSize()+most <= size {
 		b.Append(record.Record{Timestamp: now, Value: value})
 	}
@@ -32,7 +32,7 @@ func Batch(size, valueBytes int) (batch []byte, records int, err error) {
 	return batch, b.Count(), err
 }
 
-// ProduceFrame is the request, ready to send again and again.
+// ProduceFrame encodes a Produce request that can be sent repeatedly.
 func (c *Conn) ProduceFrame(topic string, acks int16, batch []byte) []byte {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version, req.Acks, req.TimeoutMillis = benchProduceVersion, acks, 30_000
@@ -45,7 +45,7 @@ func (c *Conn) ProduceFrame(topic string, acks int16, batch []byte) []byte {
 	return c.Frame(req)
 }
 
-// ProduceReply checks replies to a produceFrame without decoding them.
+// ProduceReply checks the responses to a ProduceFrame without decoding them.
 type ProduceReply struct{ codeAt, size int }
 
 // NewProduceReply returns the layout of a topic's produce response.
@@ -70,8 +70,8 @@ func (p *ProduceReply) Check(b []byte) (int64, error) {
 	return int64(binary.BigEndian.Uint64(b[p.codeAt+2:])), nil
 }
 
-// Produce sends the frame n times with so many in flight, and checks that offsets ascend by
-// the number of records.
+// Produce sends the frame n times with inFlight requests outstanding, and checks that offsets ascend by the
+// number of records.
 func (c *Conn) Produce(topic string, frame []byte, n, records, inFlight int) error {
 	slots := make(chan struct{}, inFlight)
 	readerDone := make(chan struct{})
@@ -99,7 +99,6 @@ func (c *Conn) Produce(topic string, frame []byte, n, records, inFlight int) err
 	return errors.Join(err, <-sent)
 }
 
-// readProduceResponses reads n replies.
 func (c *Conn) readProduceResponses(topic string, n, records int, slots <-chan struct{}) error {
 	reply := NewProduceReply(topic)
 	next := int64(-1)
@@ -121,7 +120,7 @@ func (c *Conn) readProduceResponses(topic string, n, records int, slots <-chan s
 	return nil
 }
 
-// OneByOne sends the next frame when the reply to the last one is there.
+// OneByOne sends the frame n times, and waits for each response before the next request.
 func (c *Conn) OneByOne(topic string, frame []byte, n int) error {
 	reply := NewProduceReply(topic)
 	last := int64(-1)

@@ -20,7 +20,7 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// quorumWait is how long a new controller waits for a bootstrap server that starts beside it.
+// quorumWait is how long a new controller waits for a bootstrap server that is starting at the same time.
 const quorumWait = 5 * time.Second
 
 // ContainerCommand returns `seedlog container`.
@@ -55,7 +55,7 @@ Directories that are not formatted yet are formatted with CLUSTER_ID.`,
 			}
 			cfg, err := f.Load(slog.New(slog.DiscardHandler)) // run logs the warnings
 			if err != nil {
-				_, _ = f.Load(log) // an unknown name may be the cause
+				_, _ = f.Load(log) // log the warnings, because an unknown name may be the cause
 				return err
 			}
 			if err := formatVolume(c.OutOrStdout(), cfg, in, quorumWait); err != nil {

@@ -101,16 +101,16 @@ func (f *DevFlags) run(c *cobra.Command) error {
 		return f.runChaos(ctx, c, nodes)
 	}
 	var running sync.WaitGroup
-	said := &lines{w: c.ErrOrStderr()}
+	stderr := &lines{w: c.ErrOrStderr()}
 	failures := make([]error, len(nodes))
 	for i, n := range nodes {
 		running.Go(func() {
-			if failures[i] = n.keep(ctx, said, f.restart); failures[i] != nil {
-				stop() // without one of them it is not the cluster that was asked for
+			if failures[i] = n.keep(ctx, stderr, f.restart); failures[i] != nil {
+				stop() // one failed node stops the whole cluster
 			}
 		})
 	}
-	if err := f.announce(ctx, c, said, nodes); err != nil && ctx.Err() == nil {
+	if err := f.announce(ctx, c, stderr, nodes); err != nil && ctx.Err() == nil {
 		stop()
 		failures = append(failures, err)
 	}
@@ -123,11 +123,11 @@ type devNode struct {
 	id              int
 	Dir, File       string
 	Broker, control string // host:port
-	self            string // the binary
+	self            string // the path of this executable
 	http            string // http.address
 }
 
-// Prepare writes each node's settings, and formats the nodes if none is.
+// Prepare writes each node's settings, and formats the nodes of a new cluster.
 func (f *DevFlags) Prepare(self string) ([]*devNode, error) {
 	http, err := httpAddresses(f.http, f.Nodes)
 	if err != nil {
@@ -169,13 +169,13 @@ func (f *DevFlags) Prepare(self string) ([]*devNode, error) {
 	return nil, fmt.Errorf("%s is not formatted and other nodes are: restore its directory, or use another --data-dir", unformatted[0].Dir)
 }
 
-// isFormatted reports whether a node's directory has an identity, or one that cannot be read.
+// isFormatted reports whether a node has a meta.properties file. An inaccessible file counts as present.
 func isFormatted(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "data", "meta.properties"))
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// properties is the file of a node's settings.
+// properties returns the content of the node's properties file.
 func (n *devNode) properties(all []*devNode, set []string) string {
 	var controllers []string
 	for _, o := range all {
@@ -190,7 +190,7 @@ func (n *devNode) properties(all []*devNode, set []string) string {
 		lines = append(lines, name+"="+settings[name])
 	}
 	lines = append(lines, set...)
-	escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`) // a flag's value has no escapes
+	escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`) // flag values are literal, so escape them for the file
 	for i := range lines {
 		lines[i] = escape.Replace(lines[i])
 	}
@@ -212,22 +212,22 @@ func format(nodes []*devNode) error {
 	return nil
 }
 
-// keep runs the node until ctx ends, and again when it dies.
-func (n *devNode) keep(ctx context.Context, said *lines, pause time.Duration) error {
+// keep runs the node until ctx ends, and restarts it after the pause if it dies.
+func (n *devNode) keep(ctx context.Context, stderr *lines, pause time.Duration) error {
 	for {
 		began := time.Now()
-		err := n.once(ctx, said)
+		err := n.once(ctx, stderr)
 		switch {
 		case ctx.Err() != nil:
 			return err
 		case time.Since(began) < time.Second && endedBy(err) == 0:
 			return fmt.Errorf("node %d exited during startup (%v): see %s", n.id, err, n.log())
 		case pause < 0:
-			said.printf("node %d ended: %s; it stays down\n", n.id, ending(err))
+			stderr.printf("node %d ended: %s; it stays down\n", n.id, ending(err))
 			<-ctx.Done()
 			return nil
 		}
-		said.printf("node %d ended: %s; it starts again in %v\n", n.id, ending(err), pause)
+		stderr.printf("node %d ended: %s; it starts again in %v\n", n.id, ending(err), pause)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -236,7 +236,6 @@ func (n *devNode) keep(ctx context.Context, said *lines, pause time.Duration) er
 	}
 }
 
-// ending says how a process ended.
 func ending(err error) string {
 	if err == nil {
 		return "stopped cleanly"
@@ -244,7 +243,7 @@ func ending(err error) string {
 	return err.Error()
 }
 
-// endedBy is the signal that ended a process, or 0.
+// endedBy returns the signal that killed a process, or 0.
 func endedBy(err error) syscall.Signal {
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {
@@ -258,11 +257,11 @@ func endedBy(err error) syscall.Signal {
 
 func (n *devNode) log() string { return filepath.Join(n.Dir, "log") }
 
-// once runs one process to its end; the end of ctx stops it cleanly.
-func (n *devNode) once(ctx context.Context, said *lines) error {
+// once runs the node's process until it exits. When ctx ends, it stops the process cleanly.
+func (n *devNode) once(ctx context.Context, stderr *lines) error {
 	cmd := exec.Command(n.self, "start", "--config", n.File)
-	// A terminal's Ctrl-C is this process's to pass on; and no node outlives it, which the
-	// kernel ties to the thread that starts the node.
+	// The node has its own process group, so Ctrl-C reaches only this process, which then stops it. The kernel
+	// also sends the node SIGTERM when the starting thread ends, so that thread stays locked until the node exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr = child.Attributes(syscall.SIGTERM)
@@ -270,22 +269,21 @@ func (n *devNode) once(ctx context.Context, said *lines) error {
 	if err != nil {
 		return err
 	}
-	said.printf("node %d: %s, process %d, log in %s\n", n.id, n.Broker, p.PID(), n.log())
+	stderr.printf("node %d: %s, process %d, log in %s\n", n.id, n.Broker, p.PID(), n.log())
 	select {
 	case <-p.Exited():
 		return p.Wait()
 	case <-ctx.Done():
 	}
-	_ = p.Signal(syscall.SIGTERM) // it may have ended this moment
+	_ = p.Signal(syscall.SIGTERM) // the process may have exited
 	if err = p.Wait(); endedBy(err) == syscall.SIGTERM {
-		return nil // it had not come as far as to handle it: nothing was open
+		return nil // the node had not yet installed its signal handler or opened any data
 	}
 	return err
 }
 
-// announce waits until every broker serves and knows of all others, and prints where the
-// cluster is.
-func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, said *lines, nodes []*devNode) error {
+// announce waits until every broker lists all others, and prints bootstrap.servers.
+func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *lines, nodes []*devNode) error {
 	var brokers []string
 	for _, n := range nodes {
 		brokers = append(brokers, n.Broker)
@@ -306,17 +304,17 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, said *lines, 
 		select {
 		case <-ctx.Done():
 		case <-reports.C:
-			reportNotReady(said, nodes, time.Since(began))
+			reportNotReady(stderr, nodes, time.Since(began))
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
 	return ctx.Err()
 }
 
-// allKnow reports whether each of the client's brokers names n brokers that are alive.
+// allKnow reports whether each seed broker lists n live brokers.
 func allKnow(ctx context.Context, cl *kgo.Client, n int) bool {
 	for _, b := range cl.SeedBrokers() {
-		// Asked directly: the client's own cache would go on with the first answer.
+		// Send the request directly, because the client would keep returning its cached metadata.
 		req := kmsg.NewPtrMetadataRequest()
 		req.Topics = []kmsg.MetadataRequestTopic{}
 		resp, err := b.Request(ctx, req)
@@ -327,7 +325,7 @@ func allKnow(ctx context.Context, cl *kgo.Client, n int) bool {
 	return true
 }
 
-// lines writes whole lines from several goroutines.
+// lines serializes the output of several goroutines.
 type lines struct {
 	mu sync.Mutex
 	w  io.Writer

@@ -6,7 +6,7 @@ import (
 	"seedlog/node/config"
 )
 
-// The settings that `seedlog dev` writes are settings that a node takes.
+// A node must accept the settings that `seedlog dev` writes.
 func TestSettingsOfDev(t *testing.T) {
 	nodes := []*devNode{
 		{id: 1, Dir: "d/node-1", Broker: "127.0.0.1:9092", control: "127.0.0.1:9093"},

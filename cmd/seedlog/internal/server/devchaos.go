@@ -66,7 +66,7 @@ func (f *chaosFlags) check(c *cobra.Command, nodes int) error {
 // runChaos runs the nodes in this process until ctx ends or one of them fails.
 func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devNode) error {
 	var spec testcluster.Spec
-	said := &lines{w: c.ErrOrStderr()}
+	stderr := &lines{w: c.ErrOrStderr()}
 	for _, n := range nodes {
 		file, err := child.OpenLog(n.log())
 		if err != nil {
@@ -82,7 +82,7 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 			return cli.Usagef("http.address does not work with --chaos")
 		}
 		spec.Nodes = append(spec.Nodes, testcluster.NodeSpec{Config: cfg, Log: log})
-		said.printf("node %d: %s, log in %s\n", n.id, n.Broker, n.log())
+		stderr.printf("node %d: %s, log in %s\n", n.id, n.Broker, n.log())
 	}
 	cluster := testcluster.New(spec)
 	if err := chaos.Check(cluster, f.chaos.config); err != nil {
@@ -99,7 +99,7 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 	}()
 	err := cluster.Start(ctx)
 	if err == nil {
-		err = f.announce(ctx, c, said, nodes)
+		err = f.announce(ctx, c, stderr, nodes)
 	}
 	if err == nil {
 		err = f.chaos.injectAndReport(ctx, c, cluster)

@@ -29,15 +29,15 @@ func checkSuperUsers(nodes []*devNode) error {
 	return cli.Usagef("with an authorizer, the nodes must be super users to elect a controller, and they connect as %s: add --set super.users=%s", anonymous, anonymous)
 }
 
-// devReportEvery is how often dev says why the cluster is not ready.
+// devReportEvery is how often `seedlog dev` prints why the cluster is not ready.
 const devReportEvery = 10 * time.Second
 
 // reportNotReady repeats the last warning of each node, which the terminal does not show otherwise.
-func reportNotReady(said *lines, nodes []*devNode, waited time.Duration) {
-	said.printf("the cluster is not ready after %v\n", waited.Round(time.Second))
+func reportNotReady(stderr *lines, nodes []*devNode, waited time.Duration) {
+	stderr.printf("the cluster is not ready after %v\n", waited.Round(time.Second))
 	for _, n := range nodes {
 		for _, line := range lastWarnings(n.log()) {
-			said.printf("node %d: %s\n", n.id, line)
+			stderr.printf("node %d: %s\n", n.id, line)
 		}
 	}
 }
@@ -47,7 +47,7 @@ const (
 	warningsShown = 2
 )
 
-// lastWarnings returns the last warning or error of each of the latest kinds in a log.
+// lastWarnings returns a log's most recent warnings and errors, at most one for each message.
 func lastWarnings(path string) (warnings []string) {
 	tail, err := readTail(path)
 	if err != nil {

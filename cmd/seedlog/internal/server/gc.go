@@ -7,7 +7,7 @@ import (
 	"runtime/metrics"
 )
 
-// gcHeadroomBytes is how much garbage a heap of middle size may gather between collections.
+// gcHeadroomBytes is how much garbage a medium-sized heap may accumulate between collections.
 const gcHeadroomBytes = 16 << 20
 
 // gcPercent lets a small heap triple, which saves collections, and a large one grow by half. A large

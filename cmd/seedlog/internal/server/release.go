@@ -26,8 +26,8 @@ func readHeapUsage() heapUsage {
 	return heapUsage{s[0].Value.Uint64(), s[1].Value.Uint64(), s[2].Value.Uint64() + s[3].Value.Uint64()}
 }
 
-// worthReleasing reports whether the node was idle since the previous reading, and holds much garbage.
-// A quarter of the live heap keeps the collections rare for a large one.
+// worthReleasing reports whether the node was idle since the previous reading, and holds much garbage. The
+// threshold grows with the live heap, so that large heaps are rarely collected.
 func (u heapUsage) worthReleasing(previous heapUsage) bool {
 	return u.allocated-previous.allocated < idleBytes && u.held >= u.live+max(releaseMinBytes, u.live/4)
 }

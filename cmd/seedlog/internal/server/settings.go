@@ -17,7 +17,8 @@ import (
 	"seedlog/node/config"
 )
 
-// quickStart is what a node without a file runs with: one machine, one copy of everything.
+// quickStart holds the settings of a node without a properties file: a single broker with one replica of each
+// internal topic.
 var quickStart = map[string]string{
 	"listeners":                                        "PLAINTEXT://127.0.0.1:9092",
 	"offsets.topic.replication.factor":                 "1",
@@ -129,8 +130,8 @@ func checkHTTPAddress(addr string) error {
 	return nil
 }
 
-// checkPrefixCase refuses a security setting with capitals in its listener prefix if it contradicts
-// one without. Seedlog would use the first, and Kafka the second.
+// checkPrefixCase refuses a security setting with capitals in its listener prefix if it contradicts the
+// lower-case or unprefixed setting. Seedlog would use the former, and Kafka the latter.
 func checkPrefixCase(props map[string]string) error {
 	for _, name := range cli.SortedKeys(props) {
 		lower := strings.ToLower(name)

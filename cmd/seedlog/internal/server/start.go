@@ -105,7 +105,8 @@ func (f *startFlags) serve(log *slog.Logger) error {
 
 	rt := live.New(live.Options{})
 	host := livenode.Host(rt, log)
-	// An unmounted disk must not become an empty voter: only a node without a file formats.
+	// Only a node without a properties file formats its directory. Otherwise an unmounted disk could become an
+	// empty voter.
 	host.Format = f.file == "" && f.base == nil
 	objects, release, err := livenode.NodeObjectStore(cfg, log)
 	if err != nil {
@@ -142,8 +143,8 @@ func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
 	os.Exit(130)
 }
 
-// raiseDescriptors lifts the soft limit of open files to the hard one, for partitions and
-// connections cost descriptors.
+// raiseDescriptors raises the soft limit of open files to the hard limit, because partitions and connections
+// need descriptors.
 func raiseDescriptors(log *slog.Logger) {
 	if runtime.GOOS == "darwin" {
 		return // Go has raised it to kern.maxfilesperproc, which is the real limit

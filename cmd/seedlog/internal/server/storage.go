@@ -23,7 +23,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// formatFlags say what to format; the names are those of Kafka's tool.
+// formatFlags holds the flags of `storage format`, named as in kafka-storage.
 type formatFlags struct {
 	NodeFlags
 	clusterID     string
@@ -125,7 +125,7 @@ func (f *formatFlags) format(w io.Writer, cfg *config.Config) error {
 	return nil
 }
 
-// spec turns the flags and settings into what is written.
+// spec builds a FormatSpec from the flags and settings.
 func (f *formatFlags) spec(h node.Host, cfg *config.Config) (quorum.FormatSpec, error) {
 	spec := quorum.FormatSpec{
 		LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, NodeID: cfg.NodeID,
@@ -163,7 +163,7 @@ func (f *formatFlags) clusterIDError(cfg *config.Config) error {
 	return nil
 }
 
-// voters decides who the voters are, with Kafka's words for what is missing.
+// voters sets the initial voters. Its errors use Kafka's wording.
 func (f *formatFlags) voters(cfg *config.Config, spec *quorum.FormatSpec) error {
 	listeners := cfg.AdvertisedControllers()
 	switch {
@@ -184,7 +184,7 @@ func (f *formatFlags) voters(cfg *config.Config, spec *quorum.FormatSpec) error 
 	case !f.standalone && !cfg.Alone():
 		return cli.Usagef("Because controller.quorum.voters is not set on this controller, you must specify one of the following: --standalone, --initial-controllers, or --no-initial-controllers.")
 	}
-	if len(listeners) == 0 { // alone: nobody will ever connect to it
+	if len(listeners) == 0 { // a single node, whose controller gets no connections
 		listeners = cfg.AdvertisedBrokers()
 	}
 	l := listeners[0]

@@ -88,7 +88,7 @@ func (ch Changes) Apply(ctx context.Context, cl *kgo.Client, r Resource) error {
 	req.Resources = append(req.Resources, resource)
 	resp, err := req.RequestWith(ctx, cl)
 	if _, cordons := ch[config.CordonedLogDirs]; err != nil && cordons && len(ch) == 1 {
-		resp, err = req.RequestWith(ctx, cli.Bootstrap(cl)) // the others accept this setting for a broker that is down
+		resp, err = req.RequestWith(ctx, cli.Bootstrap(cl)) // any broker accepts this setting on behalf of a broker that is down
 	}
 	if err != nil {
 		return r.explain(err)

@@ -30,7 +30,7 @@ type Resource struct {
 
 // explain rewords the client's error for a broker that is not in the metadata.
 func (r Resource) explain(err error) error {
-	if err.Error() == "unknown broker" { // the client does not export it
+	if err.Error() == "unknown broker" { // the client does not export this error
 		return fmt.Errorf("broker %s is fenced or not registered, and only it can answer for its settings", r.Name)
 	}
 	return err
@@ -87,7 +87,7 @@ func (f *resourceFlags) resource(c *cobra.Command) (Resource, error) {
 	return r, nil
 }
 
-// described is what `config describe` prints of a setting.
+// described is one setting in the output of `config describe`.
 type described struct {
 	Name          string  `json:"name"`
 	Value         *string `json:"value"` // null if unset or sensitive

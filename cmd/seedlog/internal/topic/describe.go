@@ -32,7 +32,7 @@ type describedPart struct {
 	Epoch     int32   `json:"leaderEpoch"`
 	Replicas  []int32 `json:"replicas"`
 	ISR       []int32 `json:"isr"`
-	// Start and End are -1 if the leader did not tell them.
+	// Start and End are -1 if the leader did not report them.
 	Start        int64   `json:"logStartOffset"`
 	End          int64   `json:"highWatermark"`
 	ELR          []int32 `json:"eligibleLeaderReplicas"`

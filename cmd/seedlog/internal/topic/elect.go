@@ -69,7 +69,7 @@ func electionType(kind string) (kadm.ElectLeadersHow, error) {
 	return 0, cli.Usagef("--election-type is %q: use preferred or unclean", kind)
 }
 
-// electionSet is what to elect for; nil is everything.
+// electionSet returns the partitions that the arguments select, or nil for all partitions.
 func electionSet(args []string, topic string, partitions []int32, all bool) (kadm.TopicsSet, error) {
 	if all {
 		if len(args) > 0 || topic != "" || len(partitions) > 0 {
@@ -102,7 +102,7 @@ func addAll(ctx context.Context, a *kadm.Client, set kadm.TopicsSet) error {
 	return nil
 }
 
-// elected is what `topic elect-leaders` prints of a partition.
+// elected is one partition in the output of `topic elect-leaders`.
 type elected struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`

@@ -14,7 +14,7 @@ import (
 	"seedlog/node/placement"
 )
 
-// runGenerate prints a plan that spreads the topics over the brokers with the fewest copies.
+// runGenerate prints a plan that spreads the topics over the brokers and moves as few replicas as possible.
 func (f *reassignFlags) runGenerate(ctx context.Context, c *cobra.Command, a *kadm.Client) error {
 	if len(f.topics) == 0 || len(f.brokers) == 0 {
 		return cli.Usagef("--generate needs --topics and --broker-list")
@@ -46,7 +46,7 @@ func (f *reassignFlags) runGenerate(ctx context.Context, c *cobra.Command, a *ka
 	return errors.Join(json.NewEncoder(c.ErrOrStderr()).Encode(now), json.NewEncoder(c.OutOrStdout()).Encode(plan))
 }
 
-// chosen are the brokers of a list, with their racks.
+// chosen returns the listed brokers with their racks.
 func chosen(all kadm.BrokerDetails, list []int32) ([]placement.Broker, error) {
 	var out []placement.Broker
 	for i, id := range list {
@@ -62,7 +62,8 @@ func chosen(all kadm.BrokerDetails, list []int32) ([]placement.Broker, error) {
 	return out, nil
 }
 
-// assignmentOf counts a partition that is being moved as being at its target.
+// assignmentOf returns the topics' assignment. For a partition that is being moved, it uses the target
+// replicas.
 func assignmentOf(topics kadm.TopicDetails, moving kadm.ListPartitionReassignmentsResponses) *reassignment {
 	now := &reassignment{Version: 1}
 	for _, topic := range topics.Sorted() {

@@ -12,7 +12,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// listedMove is what `topic reassign --list` prints of a reassignment in progress.
+// listedMove is one reassignment in the output of `topic reassign --list`.
 type listedMove struct {
 	Topic     string  `json:"topic"`
 	Partition int32   `json:"partition"`
@@ -21,11 +21,12 @@ type listedMove struct {
 	Removing  []int32 `json:"removing"`
 }
 
-// listMoves gives up soon if no controller answers. nil lists the reassignments of all topics.
+// listMoves lists the reassignments in progress, of all topics if partitions is nil. It times out early if no
+// controller responds.
 func listMoves(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet) (kadm.ListPartitionReassignmentsResponses, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
 	defer cancel()
-	if partitions == nil { // kadm would send no request, and return none
+	if partitions == nil { // for nil, kadm would return nothing without sending a request
 		m, err := a.Metadata(ctx)
 		if err != nil {
 			return nil, err

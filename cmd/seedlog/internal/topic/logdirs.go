@@ -20,7 +20,7 @@ const replicaWaitMax = 30 * time.Second
 
 // dirMove is a replica for which a plan names a log directory.
 type dirMove struct {
-	entry             int // in the plan
+	entry             int // the index in the plan's partitions
 	topic             string
 	partition, broker int32
 	target            string

@@ -41,7 +41,7 @@ type reassignFlags struct {
 	throttle, dirThrottle                   int64
 	additional, keepThrottle                bool
 
-	client *kgo.Client // set while a verb runs
+	client *kgo.Client // set while an action runs
 }
 
 func topicReassign() *cobra.Command {
@@ -80,7 +80,7 @@ func topicReassign() *cobra.Command {
 	return c
 }
 
-// reassignVerb is one of the things to do.
+// reassignVerb implements one action, such as --execute or --verify.
 type reassignVerb func(context.Context, *cobra.Command, *kadm.Client) error
 
 func (f *reassignFlags) run(c *cobra.Command) error {
@@ -141,7 +141,7 @@ func (r *reassignment) set() kadm.TopicsSet {
 	return set
 }
 
-// alter sends the plan, or the end of it, and joins what failed.
+// alter submits or cancels the plan's reassignments, and returns the errors of all partitions.
 func (r *reassignment) alter(ctx context.Context, a *kadm.Client, cancel bool) error {
 	req := make(kadm.AlterPartitionAssignmentsReq)
 	for _, p := range r.Partitions {
@@ -192,7 +192,7 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 		return err
 	}
 	if f.throttle >= 0 {
-		// Before the move begins: none of it may run unthrottled.
+		// Set the throttle first, so that no part of the move runs unthrottled.
 		from, to := plan.concerned(now, moving)
 		err = setThrottle(ctx, a, from, to, f.throttle)
 	}
@@ -203,7 +203,7 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 		err = startDirMoves(ctx, a, dirMoves, f.dirThrottle)
 	}
 	if err != nil && (f.throttle >= 0 || f.dirThrottle >= 0) {
-		// Ctrl-C ends the move, and not that nothing is left of it.
+		// Remove the throttle even if Ctrl-C has cancelled ctx.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), takeBackMax)
 		defer cancel()
 		err = errors.Join(err, clearThrottle(ctx, a, plan))
@@ -236,7 +236,7 @@ func (r *reassignment) checkBrokers(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-// present is the assignment that the partitions of a plan have now.
+// present returns the current assignment of a plan's partitions.
 func present(ctx context.Context, a *kadm.Client, plan *reassignment) (*reassignment, error) {
 	topics, err := a.ListTopicsWithInternal(ctx, plan.set().Topics()...)
 	if err == nil {
@@ -256,16 +256,16 @@ func present(ctx context.Context, a *kadm.Client, plan *reassignment) (*reassign
 	return now, nil
 }
 
-// progress is how far one partition of a plan is.
+// progress is the state of one partition of a plan.
 type progress uint8
 
 const (
 	reassignDone progress = iota
 	reassignMoving
-	reassignElsewhere // neither moving nor where the plan wants it
+	reassignElsewhere // not moving, and not on the plan's replicas
 )
 
-// verified is what --verify prints of a partition.
+// verified is one partition in the output of --verify.
 type verified struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -325,7 +325,7 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 	return err
 }
 
-// howFar compares the plan with the cluster.
+// howFar returns the state of each partition of the plan.
 func howFar(ctx context.Context, a *kadm.Client, plan *reassignment) ([]progress, error) {
 	under, err := listMoves(ctx, a, plan.set())
 	if err != nil {

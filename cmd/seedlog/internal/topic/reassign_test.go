@@ -13,7 +13,7 @@ import (
 	"seedlog/node/placement"
 )
 
-// A plan that would do something else than it says is refused, and says why.
+// An invalid or ambiguous plan is rejected with a reason.
 func TestPlansThatAreRefused(t *testing.T) {
 	for text, want := range map[string]string{
 		`{`: "unexpected end",
@@ -32,8 +32,8 @@ func TestPlansThatAreRefused(t *testing.T) {
 	}
 }
 
-// What another move needs of a throttle stays: its topics', also if they are of this plan,
-// and the brokers' while anything moves.
+// A topic's throttle stays while any of its partitions moves. The brokers' rates stay while any partition at
+// all moves.
 func TestAThrottleStaysWhileItIsNeeded(t *testing.T) {
 	plan := &reassignment{Partitions: []reassignPart{{Topic: "b"}, {Topic: "a", Partition: 0}, {Topic: "a", Partition: 1}}}
 	under := func(topics ...string) kadm.ListPartitionReassignmentsResponses {
@@ -60,8 +60,8 @@ func TestAThrottleStaysWhileItIsNeeded(t *testing.T) {
 	}
 }
 
-// A plan beside other moves: the settings of its topics name those, too, and who is on the way to a
-// replica counts as one that it has yet to come to.
+// A topic's throttled replicas also cover its other moves in progress. A replica that is still being added
+// counts as a target, not as a source.
 func TestAThrottleNamesWhatMovesAlready(t *testing.T) {
 	plan := &reassignment{Partitions: []reassignPart{{Topic: "a", Partition: 0, Replicas: []int32{2, 3}}, {Topic: "a", Partition: 1, Replicas: []int32{3}}}}
 	now := &reassignment{Partitions: []reassignPart{{Topic: "a", Partition: 0, Replicas: []int32{2, 1}}, {Topic: "a", Partition: 1, Replicas: []int32{1}}}}
@@ -86,8 +86,8 @@ func TestAThrottleNamesWhatMovesAlready(t *testing.T) {
 	}
 }
 
-// A throttle of brokers that are all away is nobody's: settings of no broker in particular are the
-// cluster's, and the end of the move takes away each broker's own.
+// If all brokers of a move are down, no rate is set. A request without brokers would set the cluster-wide
+// default, which the end of the move does not remove.
 func TestAThrottleOfNobodyIsNotEverybodys(t *testing.T) {
 	addr := serve(t)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(addr))
@@ -124,7 +124,7 @@ func TestGeneratedPlans(t *testing.T) {
 		name    string
 		brokers []placement.Broker
 		now     [][]int32
-		want    string // the number of replicas and of copies, by partition
+		want    string // for each partition, the number of replicas and of replicas to copy
 	}{
 		{"an even topic stays", brokers, [][]int32{{1, 3}, {4, 2}, {2, 3}, {3, 1}, {1, 4}, {4, 2}}, "[2 2 2 2 2 2] [0 0 0 0 0 0]"},
 		{"each partition keeps its factor", brokers[:3], [][]int32{{1}, {1, 2, 3}, {2, 3, 1}}, "[1 3 3] [0 0 0]"},

@@ -13,7 +13,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// takeBackMax is how long the throttle of a move that did not begin is tried to be taken away.
+// takeBackMax is the timeout for removing the throttle of a move that failed to start.
 const takeBackMax = 10 * time.Second
 
 // The settings of a throttle, in Kafka's names.
@@ -25,9 +25,9 @@ const (
 	followerReplicas = "follower.replication.throttled.replicas"
 )
 
-// concerned are the moves that a throttle has to name: those of the plan, and those that are under
-// way in its topics, whose settings are replaced. What is being added has not got there yet: it comes
-// from the others.
+// concerned returns the sources and targets of the moves that the throttle must cover. These include the moves
+// already in progress in the plan's topics, because those topics' settings are replaced. A replica that is
+// still being added is not a source.
 func (r *reassignment) concerned(now *reassignment, moving kadm.ListPartitionReassignmentsResponses) (from, to *reassignment) {
 	from, to = &reassignment{}, &reassignment{Partitions: slices.Clone(r.Partitions)}
 	without := func(all, some []int32) []int32 {
@@ -48,8 +48,7 @@ func (r *reassignment) concerned(now *reassignment, moving kadm.ListPartitionRea
 	return from, to
 }
 
-// setThrottle limits what the move may take: on each topic the replicas that it concerns, on
-// each broker the rate.
+// setThrottle sets the throttled replicas of each topic, and the rate of each broker involved.
 func setThrottle(ctx context.Context, a *kadm.Client, now, plan *reassignment, bytesPerSecond int64) error {
 	sources, targets := map[string][]string{}, map[string][]string{}
 	var brokers []int32
@@ -79,14 +78,14 @@ func setThrottle(ctx context.Context, a *kadm.Client, now, plan *reassignment, b
 		}
 	}
 	if len(brokers) == 0 {
-		return nil // nobody named would be everybody
+		return nil // an empty list of brokers would set the cluster-wide default
 	}
 	rate := fmt.Sprint(bytesPerSecond)
 	return altered(a.AlterBrokerConfigs(ctx, []kadm.AlterConfig{setConfig(leaderRate, rate), setConfig(followerRate, rate)}, brokers...))
 }
 
-// alive are those of the brokers that are there. A rate is set on the broker itself, and one that is
-// away, which a partition is often moved because of, neither sends nor fetches.
+// alive returns those of the brokers that are in the metadata. A broker that is down cannot accept a rate, and
+// needs none.
 func alive(ctx context.Context, a *kadm.Client, brokers []int32) ([]int32, error) {
 	m, err := a.BrokerMetadata(ctx)
 	if err != nil {
@@ -100,16 +99,16 @@ func setConfig(name, value string) kadm.AlterConfig {
 	return kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}
 }
 
-// unneeded is where nothing moves any more that a throttle is for: topics of the plan, and
-// the brokers, all or none, whose rates all moves share.
+// unneeded returns the plan's topics that have no moves in progress. brokers is true if no topic has any,
+// because all moves share the brokers' rates.
 func (r *reassignment) unneeded(under kadm.ListPartitionReassignmentsResponses) (topics []string, brokers bool) {
 	topics = slices.DeleteFunc(r.set().Topics(), func(topic string) bool { return len(under[topic]) > 0 })
 	slices.Sort(topics)
 	return topics, len(under.Sorted()) == 0
 }
 
-// clearThrottle takes the throttle of a move away: from the topics of the plan, and from all
-// brokers. What other moves that are under way need stays until the last of them is done.
+// clearThrottle removes the throttle from the plan's topics and from all brokers, except where other moves in
+// progress still need it.
 func clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) error {
 	under, err := listMoves(ctx, a, nil)
 	if err != nil {
@@ -140,7 +139,7 @@ func clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) erro
 	return altered(a.AlterBrokerConfigs(ctx, remove(leaderRate, followerRate), m.Brokers.NodeIDs()...))
 }
 
-// altered is the first thing that an alteration of settings failed with.
+// altered returns err, or else the joined errors of the results.
 func altered(results kadm.AlterConfigsResponses, err error) error {
 	if err != nil {
 		return err

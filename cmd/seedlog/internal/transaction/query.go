@@ -75,9 +75,9 @@ func (o openTxn) line() string {
 		printable(o.ID), o.HoldsLSO, o.Hanging, since(o.Since))
 }
 
-// findOpen lists the open transactions of partitions. With an error it returns those that it could
-// judge. It asks the leaders before and after the coordinators, so that a transaction that begins or
-// ends meanwhile is not taken for a hanging one.
+// findOpen lists the open transactions of partitions. On an error it also returns the partial result. It
+// queries the leaders before and after the coordinators, so that a transaction that begins or ends meanwhile
+// is not reported as hanging.
 func findOpen(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) (open []openTxn, err error) {
 	a := kadm.NewClient(cl)
 	before, errBefore := describeOpen(ctx, a, partitions)

@@ -60,7 +60,7 @@ func setCommand() *cobra.Command {
 			}
 			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
 				var set []credential
-				for _, m := range mechanisms { // a request changes one credential of a user
+				for _, m := range mechanisms { // one request can change only one credential of a user
 					upsert := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
 					if err := firstError(a.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert})); err != nil {
 						return fmt.Errorf("setting the %s credential: %w", m, err)
@@ -149,7 +149,8 @@ func selectMechanisms(name string) ([]kadm.ScramMechanism, error) {
 	return []kadm.ScramMechanism{kadm.ScramMechanism(m)}, nil
 }
 
-// readPassword keeps the password out of the process list and the shell's history.
+// readPassword reads a password from standard input, which keeps it out of the process list and the shell's
+// history.
 func readPassword(c *cobra.Command) (string, error) {
 	var input []byte
 	var err error

@@ -10,7 +10,8 @@ import (
 	"seedlog/checker/linear"
 )
 
-// check judges the finished workload. What the final reader saw stands in for the brokers' disks.
+// check checks the history of the finished workload. It treats the final reader's records as the content of
+// the logs.
 func (w *workload) check() report {
 	n := w.partitions
 	h := history.History{Sends: w.sends, Polls: w.polls, Logs: make([]history.Log, n), Deleted: make([]bool, n)}

@@ -126,7 +126,7 @@ type report struct {
 	Violations   map[string]*finding `json:"violations"`
 }
 
-// finding is the violations of one invariant.
+// finding summarizes the violations of one invariant.
 type finding struct {
 	Rule  string `json:"rule"`
 	Count int    `json:"count"`

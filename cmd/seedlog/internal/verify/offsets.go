@@ -73,8 +73,8 @@ func (w *workload) recordOffset(op linear.OffsetOp) {
 	w.offsets = append(w.offsets, op)
 }
 
-// resolvedOffsets leaves out the commits with unknown outcomes that nobody read. Each commit has a
-// unique value, so they cannot explain anything, and each would double the search.
+// resolvedOffsets returns the offset operations, except commits with unknown outcomes whose value was never
+// read. Values are unique, so such commits cannot explain any read, and each would double the search.
 func (w *workload) resolvedOffsets() (ops []linear.OffsetOp) {
 	read := make(map[int64]bool)
 	for _, op := range w.offsets {

@@ -14,7 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// proxy forwards requests to one broker, but forwards the tenth Produce request copies times.
+// proxy forwards requests to one broker. copies is the number of times that it forwards the tenth Produce
+// request.
 type proxy struct {
 	broker, addr string
 	copies       int
@@ -83,7 +84,7 @@ func stripProducer(frame []byte) []byte {
 	return resp.AppendTo(slices.Concat(frame[4:8], []byte{0}))
 }
 
-// encodeAddress is a host and port as they stand in Metadata and FindCoordinator responses.
+// encodeAddress encodes a host and port as in Metadata and FindCoordinator responses.
 func encodeAddress(addr string) []byte {
 	a := netip.MustParseAddrPort(addr)
 	return binary.BigEndian.AppendUint32([]byte(a.Addr().String()), uint32(a.Port()))

@@ -25,7 +25,7 @@ import (
 // finalReader is the client that reads the whole topic after all writes.
 const finalReader = -1
 
-// workload runs the clients and records what they were told.
+// workload runs the clients and records their results.
 type workload struct {
 	*options
 	name     string // of the topic and the group
@@ -179,10 +179,10 @@ func (w *workload) recordSends(id int, invoked history.Stamp, results kgo.Produc
 		}
 		w.sends = append(w.sends, s)
 	}
-	_ = w.progress.Add(len(results)) // only a display
+	_ = w.progress.Add(len(results)) // a failure to draw the bar is harmless
 }
 
-// consume reads the topic from its start up to ends, or without ends until it is cancelled.
+// consume reads the topic from its start up to ends. If ends is nil, it reads until ctx is cancelled.
 func (w *workload) consume(ctx context.Context, id int, ends []int64) error {
 	starts, next := make(map[int32]kgo.Offset), make([]int64, w.partitions)
 	for p := range int32(w.partitions) {

@@ -100,7 +100,7 @@ func (t *target) history(deleteRetentionMs int) {
 			}
 		}
 	}
-	// This batch will be emptied, and stays for its producer's sequence.
+	// Compaction will empty this batch, but keep it for its producer's sequence number.
 	gen.Fatal(producers[2].ProduceSync(t.ctx, kgo.KeyStringRecord(rollKey, "")).FirstErr())
 }
 
@@ -133,7 +133,8 @@ func (t *target) fill(records, keys, keyBytes int) {
 // rollKey is the key of the records that roll a log. Their timestamps differ from run to run.
 const rollKey = "roll"
 
-// compact appends a record that is some minutes ahead, which must be more than segment.ms after the previous one.
+// compact rolls the log and enables compaction. It rolls by appending a record dated minutes ahead, which must
+// be more than segment.ms after the previous record.
 func (t *target) compact(minutes int) {
 	r := &kgo.Record{Key: []byte(rollKey), Value: []byte{}, Timestamp: time.Now().Add(time.Duration(minutes) * time.Minute)}
 	gen.Fatal(t.client.ProduceSync(t.ctx, r).FirstErr())

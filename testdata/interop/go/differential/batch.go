@@ -13,7 +13,7 @@ import (
 
 type header = kmsg.RecordBatch
 
-// batch is three records 10 ms apart, changed by the edits and then given length and CRC.
+// batch builds a batch of three records 10 ms apart. It applies the edits before it sets the length and CRC.
 func batch(edits ...func(*header)) []byte {
 	h := header{Magic: 2, PartitionLeaderEpoch: -1, ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1}
 	for _, edit := range append([]func(*header){at(nowMs), records([]byte("k"), 10, 0, 1, 2)}, edits...) {
@@ -56,8 +56,8 @@ func compress[W io.WriteCloser](h *header, codec int16, open func(io.Writer) W) 
 
 func gzipped(h *header) { compress(h, 1, gzip.NewWriter) }
 
-// zstdWindow is a streamed frame that declares a window of 2^log bytes, as Java's producer
-// writes: 25 at level 20, 27 at level 22.
+// zstdWindow compresses the records as a streamed frame that declares a window of 2^log bytes. Java's producer
+// uses log 25 at level 20, and 27 at level 22.
 func zstdWindow(log byte) func(*header) {
 	return func(h *header) {
 		z, _ := zstd.NewWriter(nil, zstd.WithSingleSegment(false))

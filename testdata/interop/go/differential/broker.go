@@ -12,13 +12,13 @@ import (
 	"seedlog-interop/wire"
 )
 
-// A broker is the client side of Seedlog or of Kafka.
+// A broker holds the connections and variables for one broker, Seedlog or Kafka.
 type broker struct {
 	addr         string
 	admin, login login
 	conns        map[login]*wire.Conn
 	vars         map[string]any // by "$name"
-	changes      int            // made by settle
+	changes      int            // counts the metadata changes of settle
 }
 
 func newBroker(addr string, admin login) *broker {

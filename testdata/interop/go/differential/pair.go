@@ -45,14 +45,14 @@ func (p *pair) as(l login) { p.each(func(b *broker) { b.login = l }) }
 // set defines a $variable for the following requests.
 func (p *pair) set(name string, value any) { p.each(func(b *broker) { b.vars[name] = value }) }
 
-// send is a case of one request; see broker.fill for the body. Fields named in skip are not compared.
+// send runs a case of one request; see broker.fill for the body. Fields named in skip are not compared.
 func (p *pair) send(name string, key kmsg.Key, version int16, body string, skip ...string) {
 	p.compare(fmt.Sprintf("%s v%d: %s", key.Name(), version, name), func(b *broker) fields {
 		return flatten(b.do(key, version, body), skip...)
 	})
 }
 
-// change is send for a request that may change the cluster metadata.
+// change is like send, but then waits until both brokers have applied any metadata change.
 func (p *pair) change(name string, key kmsg.Key, version int16, body string, skip ...string) {
 	p.send(name, key, version, body, skip...)
 	p.each((*broker).settle)
@@ -64,7 +64,7 @@ func (p *pair) create(name string, partitions int, configs string) {
 	p.change(name, kmsg.CreateTopics, 7, body, "Configs")
 }
 
-// compare is a case of any number of requests: run must return the same for both brokers.
+// compare runs a case of any number of requests. run must return the same fields for both brokers.
 func (p *pair) compare(name string, run func(*broker) fields) {
 	if l := p.kafka.login; l != p.kafka.admin {
 		name += " as " + l.user

@@ -42,7 +42,7 @@ type apiCall struct {
 	key     kmsg.Key
 	version int16
 	body    string
-	skip    string // fields that differ whoever asks
+	skip    string // fields that differ between the brokers for every principal
 }
 
 const (

@@ -27,7 +27,8 @@ type shareSession struct {
 	epoch                int
 }
 
-// queue creates a topic with three batches of three records, and a share group that starts at its first.
+// queue creates a topic with three batches of three records, and a share group that starts at the first
+// record.
 func (p *pair) queue(name string, settings ...string) *shareSession {
 	p.create(name, 1, "")
 	for range 3 {
@@ -96,7 +97,7 @@ func acknowledgements(a *shareSession) {
 	a.acknowledge("the session closes", acks(3, 5, ackAccept), "ShareSessionEpoch:-1")
 	b.fetch("what the closed session held", "", "")
 	b.acknowledge("the rest", acks(6, 8, ackAccept), "")
-	a.p.send("all accepted", kmsg.DescribeShareGroupOffsets, 1, `Groups:[{GroupID:~acks}]`, "StartOffset") // it may trail
+	a.p.send("all accepted", kmsg.DescribeShareGroupOffsets, 1, `Groups:[{GroupID:~acks}]`, "StartOffset") // the start offset may lag
 }
 
 func recordLimits(a *shareSession) {

@@ -22,7 +22,8 @@ var streamsGroupsAllowed = []allowance{
 }
 
 const (
-	// A request sends noRoutes in place of an epoch of endpoints that it has seen. The numbers differ between the brokers.
+	// noRoutes replaces the endpoint information epoch in a request, because real epochs differ between the
+	// brokers.
 	noRoutes = ` EndpointInformationEpoch:-1 `
 	noTasks  = ` ActiveTasks:[] StandbyTasks:[] WarmupTasks:[] `
 	// counting is a stateful subtopology whose changelog exists.

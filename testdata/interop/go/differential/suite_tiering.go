@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Each broker ignores the other's settings for the store. $directory is its own.
+// Each broker ignores the other's settings for the object store. $directory is the broker's own directory.
 const tieringSettings = `remote.log.storage.system.enable=true
 remote.storage.dir=$directory/remote
 remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage
@@ -113,7 +113,7 @@ func listOffset(time int64) string {
 	return fmt.Sprintf(`ReplicaID:-1 TimeoutMillis:30000 Topics:[{Topic:~x Partitions:[{Timestamp:%d}]}]`, time)
 }
 
-// offsets compares the special offsets, and those of the times.
+// offsets compares ListOffsets for the special timestamps -1 to -6, and for the given times.
 func (p *pair) offsets(state string, times ...int64) {
 	for time := int64(-1); time >= -6; time-- {
 		if time != -3 || len(times) > 0 {

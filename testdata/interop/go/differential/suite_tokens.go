@@ -20,7 +20,7 @@ var tokensAllowed = []allowance{
 
 var tokenTimes = []string{"IssueTimestamp", "ExpiryTimestamp", "MaxTimestamp", "TokenID", "HMAC"}
 
-// delegationTokens follows a token of the user allowed, which the user limited may renew.
+// delegationTokens follows a token that the user "allowed" owns and the user "limited" may renew.
 func delegationTokens(p *pair) {
 	const allow = kmsg.ACLPermissionTypeAllow
 	p.create("a", 1, "")
@@ -97,7 +97,7 @@ func describeTokens(p *pair, name string) {
 	}
 }
 
-// useToken makes the last token the login, on a new connection.
+// useToken logs in with the most recent token on a new connection, and sends a request.
 func useToken(p *pair, name string) {
 	p.each(func(b *broker) {
 		if b.login = b.vars["$token"].(login); b.conns[b.login] != nil {

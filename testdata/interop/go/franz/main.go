@@ -1,4 +1,5 @@
-// Command franz is the interop client on franz-go; it also makes topics and asks for commits on the harness's behalf.
+// Command franz is the interop client on franz-go. It also creates topics and checks committed offsets for the
+// harness.
 package main
 
 import (
@@ -128,13 +129,13 @@ func got(r *kgo.Record) gen.Got {
 	return g
 }
 
-// open connects to the brokers, one of which may be killed at any moment: kgo takes a connection that ends
-// at once for a missing login unless it is told to try again.
+// open returns a client that tolerates killed brokers. Without AlwaysRetryEOF, kgo treats an immediate EOF as
+// a missing login and gives up.
 func open(a gen.Args, opts ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(opts, kgo.SeedBrokers(strings.Split(a.Broker, ",")...), kgo.AlwaysRetryEOF())...)
 }
 
-// administer tries again while brokers cannot be reached.
+// administer runs an admin operation, and retries while brokers cannot be reached.
 func administer(ctx context.Context, a gen.Args, what func(*kadm.Client) error) error {
 	cl, err := open(a)
 	if err != nil {
@@ -155,14 +156,14 @@ func administer(ctx context.Context, a gen.Args, what func(*kadm.Client) error) 
 	}
 }
 
-// create makes a topic of N partitions, each with the cluster's default number of replicas. The
-// records' timestamps lie years back, so nothing but -1 keeps them from retention.
+// create creates a topic of N partitions with the default replication factor. It disables retention, because
+// the records' timestamps are years old.
 func create(ctx context.Context, a gen.Args) error {
 	forever, first := "-1", true
 	return administer(ctx, a, func(adm *kadm.Client) error {
 		_, err := adm.CreateTopic(ctx, int32(a.N), -1, map[string]*string{"retention.ms": &forever}, a.Topic)
 		if !first && errors.Is(err, kerr.TopicAlreadyExists) {
-			return nil // by the attempt before, whose answer was lost
+			return nil // an earlier attempt created the topic, but its response was lost
 		}
 		if first = false; err != nil {
 			return fmt.Errorf("create %s: %w", a.Topic, err)

@@ -1,4 +1,4 @@
-// Package gen makes and checks the records that every interop client writes; README.md has the formula.
+// Package gen generates and checks the records that every interop client writes. README.md has the formula.
 package gen
 
 import (
@@ -115,7 +115,7 @@ type Checker struct {
 	seen    []bool
 	last    map[int]place
 	Count   int
-	// NullIsEmpty is for a library that hands its caller the same for a null and an empty value.
+	// NullIsEmpty is for a library that does not distinguish null values from empty ones.
 	NullIsEmpty bool
 }
 
@@ -124,7 +124,7 @@ func NewChecker(n int, seed uint32, profile string) *Checker {
 	return &Checker{n: n, seed: seed, profile: profile, seen: make([]bool, n), last: map[int]place{}}
 }
 
-// Done says whether every record was seen.
+// Done reports whether every record was seen.
 func (c *Checker) Done() bool { return c.Count == c.n }
 
 // Add checks one record.
@@ -185,7 +185,8 @@ func (c *Checker) compare(i int, got Record) error {
 
 func same(a, b []byte) bool { return (a == nil) == (b == nil) && bytes.Equal(a, b) }
 
-// Args are what the harness asks of a client: VERB BROKER TOPIC N SEED, then CODECS to write or PROFILE and GROUP to read.
+// Args are a client's command-line arguments: VERB BROKER TOPIC N SEED, then CODECS for write, or PROFILE and
+// GROUP for read.
 type Args struct {
 	Verb, Broker, Topic string
 	N                   int
@@ -221,7 +222,7 @@ func (a Args) Run(k int) (from, to int) {
 	return k * a.N / len(a.Codecs), (k + 1) * a.N / len(a.Codecs)
 }
 
-// Fatal ends the client as failed.
+// Fatal prints err and exits with code 1, unless err is nil.
 func Fatal(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -229,7 +230,7 @@ func Fatal(err error) {
 	}
 }
 
-// Report prints the client's last line: the version of its library and what it did.
+// Report prints the client's result as JSON: its library's version and the number of records.
 func Report(module string, records int) {
 	version := "unknown"
 	if info, ok := debug.ReadBuildInfo(); ok {

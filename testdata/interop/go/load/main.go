@@ -56,7 +56,7 @@ type result struct {
 	P999Ms           float64 `json:"p999_ms"`
 }
 
-// tally is what one connection did.
+// tally holds the bytes and latencies of one connection.
 type tally struct {
 	bytes     int64
 	latencies []time.Duration

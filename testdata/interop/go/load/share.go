@@ -78,7 +78,7 @@ func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tall
 		got := &resp.Topics[0].Partitions[0]
 		gen.Fatal(kerr.ErrorForCode(got.ErrorCode))
 		gen.Fatal(kerr.ErrorForCode(got.AcknowledgeErrorCode))
-		if len(got.AcquiredRecords) > 0 || !s.atEnd.Load() && time.Now().Before(end) { // or it has waited beyond the round
+		if len(got.AcquiredRecords) > 0 || !s.atEnd.Load() && time.Now().Before(end) { // skips an empty long poll that outlasted the round
 			s.accepted.Add(held)
 			s.lastAt.Store(time.Now().UnixNano())
 		}

@@ -24,7 +24,7 @@ func sustain(o *options) result {
 		pace(o.rate, end, func(start time.Time) {
 			producer.Produce(o.ctx, &kgo.Record{Partition: int32(sent % o.partitions), Value: value}, func(_ *kgo.Record, err error) {
 				gen.Fatal(err)
-				t.bytes, t.latencies = t.bytes+int64(len(value)), append(t.latencies, time.Since(start)) // one callback at a time
+				t.bytes, t.latencies = t.bytes+int64(len(value)), append(t.latencies, time.Since(start)) // franz-go runs callbacks one at a time
 			})
 			sent++
 		})
@@ -53,7 +53,7 @@ func appendFiles(o *options) result {
 	})
 }
 
-// pacedTally has room for all operations of a round, since copying them would show as latency.
+// pacedTally preallocates a round's latencies, because growing the slice would itself add latency.
 func (o *options) pacedTally() tally {
 	return tally{latencies: make([]time.Duration, 0, int(o.rate*(o.duration.Seconds()+1)))}
 }

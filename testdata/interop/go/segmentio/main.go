@@ -52,7 +52,8 @@ func write(ctx context.Context, a gen.Args, k int, codec string) error {
 	return w.Close()
 }
 
-// unfiltered reports a transaction marker or an aborted record, which kafka-go's Reader delivers.
+// unfiltered reports whether m is a transaction marker or an aborted record, which kafka-go's Reader does not
+// filter out.
 func unfiltered(m kafka.Message) bool {
 	return bytes.HasPrefix(m.Key, []byte{0, 0, 0}) || bytes.HasPrefix(m.Value, []byte(gen.Stale))
 }

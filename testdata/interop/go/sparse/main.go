@@ -1,12 +1,12 @@
-// Command sparse writes the records of the sparse profile to partition 0 of a topic, together with
-// stale ones that no consumer may get in the end. It prints the log end offset.
+// Command sparse writes the records of the sparse profile to partition 0 of a topic. Among these live records
+// it writes stale ones, which consumers must not see in the end. It prints the log end offset.
 //
 //	sparse MODE BROKER TOPIC N SEED -
 //
-//	superseded   batches of stale records with the keys of later ones, from many producers
-//	aborted      the same in aborted transactions, and the others in committed ones
-//	spaced       stale batches of 25 kB between the others
-//	prefixed     stale records first; the last of them share a batch with the first others
+//	superseded  batches of stale records with the keys of later live records, from many producers
+//	aborted     stale records in aborted transactions, and live records in committed ones
+//	spaced      stale batches of 25 kB between the live batches
+//	prefixed    stale records first; the last of them share a batch with the first live records
 package main
 
 import (

@@ -20,10 +20,10 @@ const (
 	NamedGroups = "jdk.tls.namedGroups"
 )
 
-// Properties lists them.
+// Properties lists the properties that Parse reads.
 var Properties = []string{Disabled, NamedGroups}
 
-// neverUsed has patterns for the names of what crypto/tls neither offers nor accepts here.
+// neverUsed matches the algorithms that Seedlog's TLS configuration never offers or accepts.
 var neverUsed = strings.Fields(`
 	sslv* tlsv1 tlsv1.1 dtls* rc2* rc4* des des_* des40* desede 3des* idea* null *anon *export* krb5* md2* md4* md5* hmacmd5
 	dsa dss *withdsa dsa_* dh dh_* dhe dhe_* diffiehellman ecdh ecdh_* sha1with* rsa_md5 *_sha1 sha224with* *_sha224
@@ -55,14 +55,14 @@ var groups = []group{
 	{"secp521r1", tls.CurveP521, "P-521", 521},
 }
 
-// Policy says what TLS may use. The zero value allows everything.
+// Policy restricts TLS versions, cipher suites, groups and key sizes. The zero value allows everything.
 type Policy struct {
 	// Groups is the value of tls.Config.CurvePreferences.
 	Groups []tls.CurveID
 
 	names           []string // of disabled versions and groups
 	suites          []string // patterns of disabled cipher suites
-	rsaBits, ecBits int      // the least sizes of keys
+	rsaBits, ecBits int      // minimum key sizes
 }
 
 // Parse reads the Properties among settings. Its errors do not quote a value.
@@ -146,12 +146,12 @@ func (p Policy) allowsGroup(g group) bool {
 	return !slices.Contains(p.names, g.name) && !slices.Contains(p.names, curve) && (g.bits == 0 || g.bits >= p.ecBits)
 }
 
-// AllowsVersion takes a name such as TLSv1.2.
+// AllowsVersion reports whether a version, such as TLSv1.2, is allowed.
 func (p Policy) AllowsVersion(name string) bool {
 	return !slices.Contains(p.names, strings.ToLower(name))
 }
 
-// AllowsSuite takes a cipher suite's standard name.
+// AllowsSuite reports whether the cipher suite with this standard name is allowed.
 func (p Policy) AllowsSuite(name string) bool { return !matches(strings.ToLower(name), p.suites) }
 
 // CheckChain refuses a certificate whose key is too small or on a disabled curve.

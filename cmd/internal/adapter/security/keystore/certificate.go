@@ -67,7 +67,7 @@ func parseName(der []byte) (name pkix.Name) {
 	return name
 }
 
-// checkUsable says why crypto/x509 would verify nothing with a certificate.
+// checkUsable returns an error if crypto/x509 cannot use the certificate for verification.
 func checkUsable(c *x509.Certificate) error {
 	if key, ok := c.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() < minRSABits {
 		return fmt.Errorf("its RSA key has fewer than %d bits", minRSABits)
@@ -94,7 +94,8 @@ func buildChain(leaf certificate, certs []certificate) []*x509.Certificate {
 	return chain
 }
 
-// issued compares names and key identifiers. It does not verify the signature.
+// issued reports whether c issued child, judging by names and key identifiers. It does not verify the
+// signature.
 func (c certificate) issued(child certificate) bool {
 	if len(c.SubjectKeyId) > 0 && len(child.AuthorityKeyId) > 0 && !bytes.Equal(c.SubjectKeyId, child.AuthorityKeyId) {
 		return false

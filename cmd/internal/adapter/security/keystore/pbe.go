@@ -66,7 +66,7 @@ var pkcs12Ciphers = map[string]cbcCipher{
 	"1.2.840.113549.1.12.1.6": {5, newRC2},
 }
 
-// pbes1Hashes has the schemes with DES.
+// pbes1Hashes maps the OID of each PBES1 scheme with DES to its hash.
 var pbes1Hashes = map[string]func() hash.Hash{"1.2.840.113549.1.5.3": md5.New, "1.2.840.113549.1.5.10": sha1.New}
 
 // kdfParams is PBKDF2-params of RFC 8018. Its required fields are the parameters of the older schemes.
@@ -120,7 +120,7 @@ func deriveCipher(scheme pkix.AlgorithmIdentifier, password string) (block ciphe
 	return nil, nil, unsupported(scheme)
 }
 
-// pbes2Params is also PBMAC1-params.
+// pbes2Params is PBES2-params of RFC 8018. PBMAC1-params has the same structure.
 type pbes2Params struct{ KDF, Scheme pkix.AlgorithmIdentifier }
 
 func derivePBES2(scheme pkix.AlgorithmIdentifier, password string) (block cipher.Block, iv []byte, err error) {
@@ -152,7 +152,7 @@ func derivePBKDF2(kdf pkix.AlgorithmIdentifier, password string, keyBytes int) (
 	return pbkdf2.Key(prf, password, p.Salt, p.Iterations, keyBytes)
 }
 
-// The purposes of pkcs12KDF.
+// The values of the purpose argument of pkcs12KDF.
 const (
 	purposeKey = 1
 	purposeIV  = 2

@@ -9,7 +9,7 @@ import (
 	"math/bits"
 )
 
-// rc2Table is PITABLE.
+// rc2Table is the PITABLE permutation of RFC 2268.
 const rc2Table = "" +
 	"\xd9\x78\xf9\xc4\x19\xdd\xb5\xed\x28\xe9\xfd\x79\x4a\xa0\xd8\x9d\xc6\x7e\x37\x83\x2b\x76\x53\x8e\x62\x4c\x64\x88\x44\x8b\xfb\xa2" +
 	"\x17\x9a\x59\xf5\x87\xb3\x4f\x13\x61\x45\x6d\x8d\x09\x81\x7d\x32\xbd\x8f\x40\xeb\x86\xb7\x7b\x0b\xf0\x95\x21\x22\x5c\x6b\x4e\x82" +
@@ -25,7 +25,7 @@ type rc2 [64]uint16
 
 var rc2Rotations = [4]int{1, 2, 3, 5}
 
-// newRC2 takes all bits of the key as effective.
+// newRC2 expands a key. The effective key length is the key's full length.
 func newRC2(key []byte) (cipher.Block, error) {
 	var l [128]byte
 	n := copy(l[:], key)

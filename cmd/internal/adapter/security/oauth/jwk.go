@@ -1,7 +1,7 @@
 package oauth
 
-// JSON Web Keys (RFC 7517, 7518 and 8037). go-jose refuses encodings that identity providers
-// publish and Kafka accepts, and ignores key_ops.
+// This file parses JSON Web Keys (RFC 7517, 7518 and 8037) without go-jose, which ignores key_ops and refuses
+// encodings that identity providers publish and Kafka accepts.
 
 import (
 	"crypto"

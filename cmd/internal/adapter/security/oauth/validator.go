@@ -28,8 +28,8 @@ type Validator struct {
 	userClaim string
 }
 
-// NewValidator checks the settings and fetches the keys. log hears of skipped keys, and of later
-// fetches that fail.
+// NewValidator checks the settings and fetches the keys. Skipped keys and failures of later fetches are
+// reported to log.
 func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) (*Validator, error) {
 	jwks, err := newEndpoint(s, "sasl.oauthbearer.jwks.endpoint.url", module)
 	if err != nil {
@@ -84,7 +84,7 @@ func (v *Validator) Validate(token string, now time.Time) (sasl.Identity, error)
 	if user = strings.TrimSpace(user); user == "" || claims.Expiry == nil || claims.IssuedAt == nil {
 		return sasl.Identity{}, fmt.Errorf("the token lacks one of the claims %s, exp and iat", v.userClaim)
 	}
-	claims.IssuedAt = nil // Kafka accepts one in the future
+	claims.IssuedAt = nil // Kafka accepts an issue time in the future
 	if err := claims.ValidateWithLeeway(v.expected.WithTime(now), v.skew); err != nil {
 		return sasl.Identity{}, fmt.Errorf("token of user %q: %w", user, err)
 	}

@@ -22,7 +22,7 @@ func (c *Config) CheckClientCertificate() error {
 
 // CheckServer implements net.TLSInspector with a handshake in memory.
 func (c *Config) CheckServer(server net.TLS, host string) error {
-	// Each side writes a few flights of a few records, so no write waits.
+	// A handshake has far fewer writes than these buffers hold, so no write blocks.
 	up, down := make(chan []byte, 256), make(chan []byte, 256)
 	accepted, other := make(chan error), server.(*Config)
 	go func() {
@@ -32,7 +32,7 @@ func (c *Config) CheckServer(server net.TLS, host string) error {
 	}()
 	err := tls.Client(&memoryConn{in: down, out: up}, c.client(host, host != "" && c.verifiesHosts())).Handshake()
 	close(up)
-	// The side that did not refuse has only an alert.
+	// Prefer the error of the side that rejected the handshake. The other side only sees a TLS alert.
 	if _, alert := errors.AsType[*stdnet.OpError](err); alert || err == nil {
 		err = cmp.Or(<-accepted, err)
 	} else {
@@ -51,15 +51,16 @@ func (c *Config) CheckServer(server net.TLS, host string) error {
 
 func isSelfIssued(cert *x509.Certificate) bool { return bytes.Equal(cert.RawSubject, cert.RawIssuer) }
 
-// signedWithSHA1 ignores a root, whose own signature is never verified.
+// signedWithSHA1 reports whether the chain has a SHA-1 signature. It ignores a root, whose own signature is
+// never verified.
 func signedWithSHA1(pair keystore.KeyPair) bool {
 	return slices.ContainsFunc(pair.Chain, func(cert *x509.Certificate) bool {
 		return !isSelfIssued(cert) && (cert.SignatureAlgorithm == x509.SHA1WithRSA || cert.SignatureAlgorithm == x509.ECDSAWithSHA1)
 	})
 }
 
-// memoryConn has what a handshake needs of a connection. net.Pipe has no buffer, so both sides
-// would wait when one sends an alert.
+// memoryConn is a buffered in-memory connection for a handshake. net.Pipe has no buffer, so both sides would
+// block when one sends an alert.
 type memoryConn struct {
 	stdnet.Conn
 	in     <-chan []byte

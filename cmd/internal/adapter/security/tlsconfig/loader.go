@@ -18,7 +18,7 @@ type Loader struct {
 	decoded map[storeID]func() decodedStore
 }
 
-// storeID is all that the result of decoding depends on.
+// storeID is the cache key. It has every input of decoding.
 type storeID struct {
 	digest                [sha256.Size]byte
 	password, keyPassword string

@@ -31,8 +31,8 @@ func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
 	ca := testca.New()
 	keys := ca.KeyStore("node")
 	for _, c := range []struct {
-		disabled, groups string // of one side
-		protocols, only  string // the versions and the group of the other
+		disabled, groups string // the JVM restrictions of one side
+		protocols, only  string // the TLS versions and the only group of the other side
 		connects         bool
 	}{
 		{"SSLv3, TLSv1, RC4, DH keySize < 2048, RSA keySize < 2048, TLS_RSA_*", "", "TLSv1.2", "", true},

@@ -18,7 +18,7 @@ var partOfJDK = []struct {
 	{"ssl.provider", []string{"SunJSSE"}},
 }
 
-// checkNoPlugins refuses any other implementation, which would decide in its own way whom to trust.
+// checkNoPlugins refuses implementations outside partOfJDK, because they may have their own rules of trust.
 func checkNoPlugins(s config.Security) error {
 	for _, p := range partOfJDK {
 		if v := s[p.setting]; v != "" && !slices.ContainsFunc(p.names, func(name string) bool { return strings.EqualFold(name, v) }) {

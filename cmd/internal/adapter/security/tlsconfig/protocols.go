@@ -9,7 +9,8 @@ import (
 	"seedlog/node/config"
 )
 
-// protocolVersions has the names that Java knows. Its default policy disables those without a version.
+// protocolVersions maps Java's protocol names to TLS versions. Zero marks a protocol that Java disables by
+// default.
 var protocolVersions = map[string]uint16{
 	"TLSv1.3": tls.VersionTLS13, "TLSv1.2": tls.VersionTLS12, "TLSv1.1": 0, "TLSv1": 0, "SSLv3": 0, "SSLv2Hello": 0,
 }
@@ -67,9 +68,9 @@ func (c *Config) listedSuites() []*tls.CipherSuite {
 
 func (c *Config) forbids(suite uint16) bool { return !slices.Contains(c.tls.CipherSuites, suite) }
 
-// hideForbiddenSuites applies ssl.cipher.suites to TLS 1.3, for which crypto/tls has no setting. It
-// chooses from the slice that it passes here, and hashes the message as it was received. That is not
-// a documented behavior, so verifyClient checks the outcome.
+// hideForbiddenSuites applies ssl.cipher.suites to TLS 1.3, for which crypto/tls has no setting. It edits
+// hello.CipherSuites: crypto/tls chooses from that slice, but hashes the original message. This behavior is
+// undocumented, so verifyClient checks the outcome.
 func (c *Config) hideForbiddenSuites(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	const nullSuite = 0 // is never negotiated
 	// After a HelloRetryRequest, crypto/tls compares the second ClientHello with this one.

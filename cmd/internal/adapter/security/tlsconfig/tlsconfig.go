@@ -42,7 +42,7 @@ type store struct {
 	data   []byte
 }
 
-// ClientSettings is config.ClientSecurity with the JVM's restrictions of algorithms among props.
+// ClientSettings is like config.ClientSecurity, but also keeps the JVM's algorithm restrictions in props.
 func ClientSettings(props map[string]string) (config.Security, error) {
 	s, err := config.ClientSecurity(props)
 	for _, name := range algorithms.Properties {
@@ -211,7 +211,7 @@ func (c *Config) client(host string, verifiesHost bool) *tls.Config {
 	// The built-in verification can neither skip the host name nor match a common name.
 	cfg.InsecureSkipVerify = true
 	cfg.VerifyConnection = func(state tls.ConnectionState) error {
-		if !c.policy.AllowsSuite(tls.CipherSuiteName(state.CipherSuite)) { // a TLS 1.3 client offers all
+		if !c.policy.AllowsSuite(tls.CipherSuiteName(state.CipherSuite)) { // a TLS 1.3 client always offers all suites
 			return fmt.Errorf("the server chose %s, which %s does not allow: disable it on the server too, or set ssl.enabled.protocols=TLSv1.2",
 				tls.CipherSuiteName(state.CipherSuite), algorithms.Disabled)
 		}
